@@ -21,9 +21,9 @@ import (
 // action performs a command with its positional arguments, once its flags are parsed.
 type action = func(ctx context.Context, args []string) error
 
-// command declares a command, which build turns into a cli.Command. Its flags are those of package
+// subcommand declares a command, which build turns into a cli.Command. Its flags are those of package
 // flag, because `go test`, adapters, recorded runs and the settings files of nodes share them.
-type command struct {
+type subcommand struct {
 	// name holds the words that follow "ordeal", such as "ctl get".
 	name string
 	// args describes the positional arguments. If it is "", they are rejected.
@@ -54,7 +54,7 @@ type command struct {
 
 // page describes a cli.Command for the help and the completion.
 type page struct {
-	command
+	subcommand
 	// list holds the flags that the command accepts.
 	list driver.FlagList
 	// helpFlags defines -h and -help.
@@ -68,7 +68,7 @@ const pageKey = "page"
 func pageOf(cmd *cli.Command) *page { return cmd.Metadata[pageKey].(*page) }
 
 // build returns the command for package cli.
-func (c command) build() *cli.Command {
+func (c subcommand) build() *cli.Command {
 	fs := flag.NewFlagSet(c.name, flag.ContinueOnError)
 	if c.load == nil {
 		run := c.flags(fs)
@@ -90,8 +90,8 @@ func (c command) build() *cli.Command {
 
 // bind returns the command for package cli, given flags that are defined already. It parses all
 // flags of list.FlagSet, so that run can explain why one that is not listed does not apply.
-func (c command) bind(list driver.FlagList, run action) *cli.Command {
-	p := &page{command: c, list: list, helpFlags: flag.NewFlagSet("", flag.ContinueOnError)}
+func (c subcommand) bind(list driver.FlagList, run action) *cli.Command {
+	p := &page{subcommand: c, list: list, helpFlags: flag.NewFlagSet("", flag.ContinueOnError)}
 	p.helpFlags.Bool("h", false, "")
 	p.helpFlags.Bool("help", false, "")
 	return &cli.Command{
@@ -113,7 +113,7 @@ func (c command) bind(list driver.FlagList, run action) *cli.Command {
 }
 
 // perform checks the positional arguments, and then prints the short help or calls run.
-func (c command) perform(ctx context.Context, cmd *cli.Command, run action) error {
+func (c subcommand) perform(ctx context.Context, cmd *cli.Command, run action) error {
 	args := xslices.Map(cmd.Args().Slice(), unescape)
 	switch {
 	case len(args) > 0 && len(cmd.Commands) > 0:

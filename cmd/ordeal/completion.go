@@ -48,7 +48,7 @@ complete -o default -F _ordeal ordeal
 // configureCompletion turns the command that package cli adds into `ordeal completion`.
 func configureCompletion(cmd *cli.Command) {
 	scripts := &cli.Command{Commands: cmd.Commands}
-	*cmd = *command{
+	*cmd = *subcommand{
 		name:    "completion",
 		args:    "SHELL",
 		short:   "Print a script that completes commands and flags in bash, zsh or fish",

@@ -86,7 +86,7 @@ func buildCtl() *cli.Command {
 	}
 	a.register(a.flags)
 	bench := ctl.Description{Name: benchCommand, Summary: "measure throughput and latency"}
-	c := command{
+	c := subcommand{
 		name:        "ctl",
 		args:        "COMMAND",
 		short:       "Query and administer a running cluster of the built-in store",
@@ -121,7 +121,7 @@ func (a *ctlArgs) subcommand(d ctl.Description) *cli.Command {
 	}
 	list := driver.FlagList{FlagSet: a.flags, Groups: []driver.FlagGroup{own, connection}}
 
-	c := command{name: "ctl " + d.Name, args: d.Args, short: strings.ToUpper(d.Summary[:1]) + d.Summary[1:]}
+	c := subcommand{name: "ctl " + d.Name, args: d.Args, short: strings.ToUpper(d.Summary[:1]) + d.Summary[1:]}
 	if strings.Contains(d.Args, "KEY") {
 		c.details = dashHelp
 	}

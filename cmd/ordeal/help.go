@@ -58,7 +58,7 @@ func (p *page) synopsis() string {
 
 // helpCommand returns `ordeal help`.
 func helpCommand() *cli.Command {
-	c := command{
+	c := subcommand{
 		name:  "help",
 		args:  "[COMMAND]",
 		short: "Print the full help of a command, with all of its flags",

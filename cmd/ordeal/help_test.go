@@ -299,7 +299,7 @@ func TestHelpWithUnfinishedFile(t *testing.T) {
 func TestDashPrefixedArguments(t *testing.T) {
 	t.Parallel()
 	parse := func(args ...string) (result string, err error) {
-		c := command{name: "ordeal", args: "ARGS", flags: func(fs *flag.FlagSet) action {
+		c := subcommand{name: "ordeal", args: "ARGS", flags: func(fs *flag.FlagSet) action {
 			json := fs.Bool("json", false, "")
 			wait := fs.Duration("wait", 0, "")
 			return func(_ context.Context, args []string) error {

@@ -30,7 +30,7 @@ func clientTemplate(name string) string {
 }
 
 // initCommand is `ordeal init`. It writes to the current directory, and replaces only the schema.
-var initCommand = command{
+var initCommand = subcommand{
 	name:  "init",
 	short: "Write an ordeal.yaml that describes the server in this directory, for ordeal test",
 	flags: func(fs *flag.FlagSet) func(context.Context, []string) error {

@@ -254,7 +254,7 @@ func listLessons() string {
 
 // explainCommand is `ordeal explain`. It takes one of lessonNames, or else lists them. It needs no
 // running cluster.
-var explainCommand = command{
+var explainCommand = subcommand{
 	name:    "explain",
 	args:    "[TOPIC]",
 	choices: lessonNames,

@@ -3,13 +3,13 @@ package main
 import (
 	"ordeal/cluster/simtest/runner"
 	"ordeal/harness/driver"
-	"ordeal/harness/process"
+	"ordeal/harness/process/command"
 	"ordeal/internal/nightly"
 )
 
 // nightlyCommand is `ordeal nightly`.
 var nightlyCommand = search{
-	command: command{
+	subcommand: subcommand{
 		name:  "nightly",
 		args:  "[SYSTEM]",
 		short: "Test new seeds for hours, on one or more machines, and merge the results",
@@ -33,6 +33,6 @@ run or, if the run has finished, starts a new one with the next seeds.`,
 		// Shards run on several machines and are merged on another, so their paths stay relative.
 		d.Name = testPrefix + system
 		d.ReplayCommand = runner.ReplayCommand
-		return process.Nightly(d)
+		return command.Nightly(d)
 	},
 }

@@ -18,7 +18,7 @@ import (
 
 // replayCommand is `ordeal replay`. It finds out which system a run has tested, and passes its flags
 // on to the driver of that system.
-var replayCommand = command{
+var replayCommand = subcommand{
 	name:       "replay",
 	args:       "DIR|CASE [SYSTEM]",
 	ownSignals: true,

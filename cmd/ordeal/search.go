@@ -11,12 +11,13 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/harness/process"
+	"ordeal/harness/process/command"
 )
 
 // search is a command that performs runs: run, test, nightly or hashes. All of them parse the flags
 // of a driver.Driver and execute it. They differ in the system and in how they configure the driver.
 type search struct {
-	command
+	subcommand
 	// defaultSystem is tested unless the first argument names a system, which requires command.args.
 	defaultSystem string
 	// adapterArgs precede the user's arguments if the system is an adapter in Go.
@@ -31,7 +32,7 @@ const simulatedStore = ""
 
 // build returns the command for package cli.
 func (s search) build() *cli.Command {
-	c := s.command
+	c := s.subcommand
 	c.load = s.load
 	if c.args != "" {
 		c.choices = slices.Sorted(slices.Values(append(systems.Bundled(), ownStore)))
@@ -90,7 +91,7 @@ func (s search) bindDriver(d *driver.Driver, system string) *cli.Command {
 // adapterCommand returns the command that passes all its arguments to the adapter in dir.
 func (s search) adapterCommand(dir, version string) *cli.Command {
 	s.flags = noFlags(nil)
-	cmd := s.command.build()
+	cmd := s.subcommand.build()
 	cmd.SkipFlagParsing = true
 	cmd.Action = func(_ context.Context, cmd *cli.Command) error {
 		return execAdapter(dir, version, slices.Concat(s.adapterArgs, cmd.Args().Slice()))
@@ -100,7 +101,7 @@ func (s search) adapterCommand(dir, version string) *cli.Command {
 
 // anyFileDriver returns a driver with every flag that some ordeal.yaml accepts. It cannot run.
 func anyFileDriver() *driver.Driver {
-	d := process.NewDriver(anyFile{}, process.Invocation{})
+	d := command.NewDriver(anyFile{}, command.Invocation{})
 	d.Unlisted = nil
 	d.FlagSet.Lookup("with").Usage += "; requires \"shared: true\" in the file"
 	return d

@@ -27,7 +27,7 @@ const (
 
 // serveCommand is `ordeal serve`. The server has neither TLS nor authentication, so any client that
 // can reach -listen can read the runs.
-var serveCommand = command{
+var serveCommand = subcommand{
 	name:  "serve",
 	args:  "[DIR]",
 	short: "Browse the reports of the runs in a directory, which is out by default",

@@ -15,13 +15,14 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/harness/process"
+	"ordeal/harness/process/command"
 	"ordeal/harness/simproc/toolchain"
 	"ordeal/internal/xslices"
 )
 
 // testCommand is `ordeal test`.
 var testCommand = search{
-	command: command{
+	subcommand: subcommand{
 		name:  "test",
 		args:  "[SYSTEM]",
 		short: "Test your server or a bundled system under faults, as processes on this machine",
@@ -66,7 +67,7 @@ func loadSystem(name string) (process.Adapter, error) {
 
 // newTestDriver returns the driver of Ordeal's store, of a bundled system or of a file.
 func newTestDriver(name, version string) (*driver.Driver, error) {
-	in := process.Invocation{Version: version}
+	in := command.Invocation{Version: version}
 	adapter, err := loadSystem(name)
 	if err != nil {
 		return nil, err
@@ -93,7 +94,7 @@ func newTestDriver(name, version string) (*driver.Driver, error) {
 	if version != "" {
 		in.Name += "@" + version
 	}
-	d := process.NewDriver(adapter, in)
+	d := command.NewDriver(adapter, in)
 	d.SetDefault("cases", casesDir)
 	return d, nil
 }
@@ -119,7 +120,7 @@ func execAdapter(dir, version string, args []string) error {
 	}
 	// The program takes its name, which it records, from the first argument.
 	argv := append([]string{testPrefix + harness.Absolute(dir)}, xslices.Map(args, unescape)...)
-	if err := os.Setenv(process.CommandVariable, harness.Command()); err != nil {
+	if err := os.Setenv(command.CommandVariable, harness.Command()); err != nil {
 		return err
 	}
 	return syscall.Exec(bin, argv, os.Environ())

@@ -17,6 +17,7 @@ import (
 	"example.com/raftd/server"
 
 	"ordeal/harness/process"
+	"ordeal/harness/process/command"
 	"ordeal/workloads"
 )
 
@@ -25,7 +26,7 @@ func main() {
 		server.Main(os.Args[2:])
 		return
 	}
-	process.Main(adapter{})
+	command.Main(adapter{})
 }
 
 // Each server listens on one port for clients and one for its Raft peers.

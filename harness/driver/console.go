@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/internal/phrase"
 )
 
 const (
@@ -96,7 +97,7 @@ func (c *Console) Status(text string) {
 		}
 		return
 	}
-	text = Clip(text, statusWidth)
+	text = phrase.Clip(text, statusWidth)
 	c.clear()
 	fmt.Fprint(c.w, text)
 	c.shown = len([]rune(text))
@@ -119,15 +120,6 @@ func (c *Console) clear() {
 		fmt.Fprintf(c.w, "\r%s\r", strings.Repeat(" ", c.shown))
 		c.shown = 0
 	}
-}
-
-// Clip shortens text to at most width characters, and marks the cut with an ellipsis. Characters
-// are counted as runes, and width must be positive.
-func Clip(text string, width int) string {
-	if r := []rune(text); len(r) > width {
-		return string(r[:width-1]) + "…"
-	}
-	return text
 }
 
 // Wrap breaks text between words into lines of at most width characters, and indents all lines but

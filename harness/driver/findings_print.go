@@ -12,6 +12,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 )
 
 // The results are for a person: what was tested, the verdict, what went wrong, and finally the
@@ -101,7 +102,7 @@ var intervalPattern = regexp.MustCompile(` at \[[\d.]+ s, [\d.]+ s\]`)
 
 // describeFailure returns what went wrong in a run, in a sentence or two.
 func describeFailure(e Example) string {
-	return Clip(intervalPattern.ReplaceAllString(e.Reason, ""), headlineMax)
+	return phrase.Clip(intervalPattern.ReplaceAllString(e.Reason, ""), headlineMax)
 }
 
 // print describes the example of a finding.

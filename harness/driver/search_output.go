@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 )
 
 // barWidth is the width of the progress bar, in characters.
@@ -135,7 +136,7 @@ func (s *search) noteKnown(sum *harness.Summary, f *Finding) (err error) {
 	if s.Verbose && f.Status == harness.StatusDocumented && f.Runs == 1 {
 		s.Console.Line("documented failure: %s: first in %s", f.Name, where)
 		for _, reason := range slices.Concat(f.Example.Related, f.Example.Context) {
-			s.Console.Line("  %s", Wrap(Clip(reason, headlineMax), lineWidth, 2))
+			s.Console.Line("  %s", Wrap(phrase.Clip(reason, headlineMax), lineWidth, 2))
 		}
 	}
 

@@ -13,6 +13,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -99,7 +100,7 @@ func printSteps(w io.Writer, s *harness.Summary) {
 	lines = append(planStepsOf(s), lines...)
 	slices.SortStableFunc(lines, byTime)
 	for _, l := range lines {
-		fmt.Fprintln(w, Clip(fmt.Sprintf("  %6.3f s  %s", l.at.Seconds(), l.text), lineWidth))
+		fmt.Fprintln(w, phrase.Clip(fmt.Sprintf("  %6.3f s  %s", l.at.Seconds(), l.text), lineWidth))
 	}
 	fmt.Fprintf(w, "%*s%s\n", indent, "failure  ", Wrap(describeFailure(exampleOf(s)), lineWidth-indent, indent))
 }

@@ -10,6 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 )
 
 const (
@@ -120,14 +121,14 @@ func (d *Driver) printTables(w io.Writer, t *Tally) {
 	for _, family := range slices.Sorted(maps.Keys(t.Faults)) {
 		n := t.Faults[family]
 		fmt.Fprintf(tables, "%s\t%d\t%d\t%d\t%d\t%s\n",
-			family, n.TookEffect, n.Applied, n.Skipped, n.InSteps, Clip(n.Example, evidenceMax))
+			family, n.TookEffect, n.Applied, n.Skipped, n.InSteps, phrase.Clip(n.Example, evidenceMax))
 	}
 
 	if len(t.Reached) > 0 {
 		fmt.Fprintln(tables, "\nstate\truns\tdescription")
 	}
 	for _, state := range t.RarestStates() {
-		fmt.Fprintf(tables, "%s\t%d\t%s\n", state, t.Reached[state], Clip(d.States[state], evidenceMax))
+		fmt.Fprintf(tables, "%s\t%d\t%s\n", state, t.Reached[state], phrase.Clip(d.States[state], evidenceMax))
 	}
 	fmt.Fprintln(tables)
 	_ = tables.Flush() // terminal write errors are ignored
@@ -195,5 +196,5 @@ func printWithNames(w io.Writer, line, label string, names []string) {
 	if len(names) > 0 {
 		line += "; " + label + ": " + strings.Join(names, ", ")
 	}
-	fmt.Fprintln(w, Clip(line, lineWidth))
+	fmt.Fprintln(w, phrase.Clip(line, lineWidth))
 }

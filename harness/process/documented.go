@@ -11,7 +11,7 @@ import (
 	"ordeal/checker/anomaly"
 	"ordeal/checker/report"
 	"ordeal/harness"
-	"ordeal/internal/nodelog"
+	"ordeal/harness/process/internal/violations"
 	"ordeal/world"
 )
 
@@ -36,13 +36,12 @@ type Failure struct {
 	// Logged reports whether any node has logged a line that contains the text, between a time and the
 	// failure.
 	Logged func(text string, from world.Time) bool
-
-	// losses lists the losses between Since and Seen.
-	losses []Loss
-	// involved lists the nodes that the violation identifies.
-	involved []*machine
-	// leaders lists the leader changes of the run.
-	leaders []report.Leader
+	// Losses lists the losses between Since and Seen, by node and then by time.
+	Losses []Loss
+	// Involved lists the nodes that the violation identifies.
+	Involved []*Node
+	// Leaders lists the leader changes of the run, as polls have revealed them.
+	Leaders []report.Leader
 }
 
 // RecentFaults returns the sorted families of the faults that were active during the failure's
@@ -80,13 +79,17 @@ func (f Failure) faultsSince(from world.Time) (families []string, evidence strin
 	return slices.Compact(families), evidence
 }
 
+// leaderPollLag bounds the time that a poll takes to reveal a new leader: the interval between two polls
+// of a list of shards, and the timeout of one.
+const leaderPollLag = 3 * time.Second
+
 // LeaderChanged reports whether the system, or one of its shards, got another leader during the failure's
 // operations or at most window before them. A change that a leader transfer has caused does not count.
 func (f Failure) LeaderChanged(window time.Duration) bool {
 	from := cmp.Or(f.Since, f.Seen).Add(-window)
-	to := f.Seen.Add(listTimeout + shardPollMax) // a poll reveals a change only later
+	to := f.Seen.Add(leaderPollLag)
 	previous := map[uint64]world.NodeID{}
-	for _, l := range f.leaders {
+	for _, l := range f.Leaders {
 		old := previous[l.Region]
 		isTransfer := func(fault harness.Fault) bool {
 			return fault.Kind == TransferFamily && fault.TookEffect && fault.During(l.From, l.From)
@@ -107,14 +110,14 @@ func (f Failure) IsStaleRead() bool {
 
 // isCrash reports whether the failure is a panic, an exit or a failed assertion of a server.
 func (f Failure) isCrash() bool {
-	return strings.HasPrefix(f.Name, kindPanic) ||
-		strings.HasPrefix(f.Name, kindExit) ||
-		strings.HasPrefix(f.Name, kindAssertion)
+	return strings.HasPrefix(f.Name, violations.KindPanic) ||
+		strings.HasPrefix(f.Name, violations.KindExit) ||
+		strings.HasPrefix(f.Name, violations.KindAssertion)
 }
 
 // IsDivergence reports whether the failure is a lasting difference between replicas.
 func (f Failure) IsDivergence() bool {
-	return f.Name == harness.KindDiverged || f.Name == newMemberProperty.Title
+	return f.Name == harness.KindDiverged || f.Name == violations.NewMember.Title
 }
 
 // IsLoss reports whether the loss of acknowledged writes can explain the failure. A lost write
@@ -128,37 +131,80 @@ func (f Failure) IsLoss() bool {
 	return !f.isCrash()
 }
 
-// Documented implements harness.Documenter.
-func (s *System) Documented(o harness.Observation) *harness.Excuse {
-	d, ok := s.cfg.Adapter.(Documenter)
-	if !ok {
-		return nil
-	}
-	return d.Documented(s.failure(o))
+// Loss is a fault that has taken data from one node: a power loss that has reverted writes, a
+// damaged file, or a wipe in place.
+type Loss struct {
+	// At is the time of the loss on the run's clock.
+	At world.Time
+	// Power is set for a power loss.
+	Power bool
+	// Description states what was lost. For a damaged file, it ends with the file's path.
+	Description string
+	// Node is the node that has lost the data.
+	Node *Node
+	// LogAfter holds the lines that the node has logged within two seconds after the loss.
+	LogAfter []string
 }
 
-// failure completes an observation with the settings and the events of the run.
-func (s *System) failure(o harness.Observation) Failure {
-	f := Failure{
-		Observation:     o,
-		Settings:        s.settings,
-		ChangedSettings: changedValues(s.nodes, o.Seen),
-		Nodes:           s.cfg.Nodes,
-		losses:          s.lossesBetween(o.Since, o.Seen),
+// String returns the node, the time and the description.
+func (l Loss) String() string {
+	return fmt.Sprintf("%s at %s: %s", l.Node.Name, checker.Clock(l.At), l.Description)
+}
+
+// LedTo reports whether the node has logged a text within two seconds after the loss.
+func (l Loss) LedTo(text string) bool {
+	return slices.ContainsFunc(l.LogAfter, func(line string) bool { return strings.Contains(line, text) })
+}
+
+// Reaches reports whether a loss can have reached the nodes of a failure: its node is one of them,
+// or has since become their leader. A failure that identifies no node may concern any.
+func (f Failure) Reaches(l Loss) bool {
+	led := func(leader report.Leader) bool {
+		return leader.Store == world.NodeID(l.Node.ID) && leader.From >= l.At && leader.From <= f.Seen
 	}
-	f.Logged = func(text string, from world.Time) bool {
-		matches := func(l nodelog.Line) bool { return l.At >= from && l.At <= o.Seen && strings.Contains(l.Text, text) }
-		return slices.ContainsFunc(s.nodes, func(m *machine) bool { return slices.ContainsFunc(m.log.Since(0), matches) })
-	}
-	if s.shards != nil {
-		f.leaders = s.shards.pastLeaders()
-	} else if s.leaders != nil {
-		f.leaders = s.leaders.history
-	}
-	for _, m := range s.nodes {
-		if involves(o.Violation, m) {
-			f.involved = append(f.involved, m)
+	return len(f.Involved) == 0 || slices.Contains(f.Involved, l.Node) || slices.ContainsFunc(f.Leaders, led)
+}
+
+// LostData describes the selected losses that can explain the failure, or returns "" if none can.
+// Such a loss has happened between Since and Seen. It has affected a node of the failure or a later
+// leader, unless a majority has lost data at once, which majority reports.
+func (f Failure) LostData(selects func(Loss) bool) (evidence string, majority bool) {
+	losses := slices.DeleteFunc(slices.Clone(f.Losses), func(l Loss) bool { return !selects(l) })
+	for _, l := range losses {
+		if texts := describeSimultaneous(losses, l.At); 2*len(texts) > f.Nodes {
+			return strings.Join(texts, ", "), true
+		}
+		if f.Reaches(l) {
+			evidence = l.String()
 		}
 	}
-	return f
+	return evidence, false
+}
+
+// LostElsewhere describes a selected loss between Since and Seen on a node other than those of the
+// failure. It returns "" if there is none, or if the failure identifies no node.
+func (f Failure) LostElsewhere(selects func(Loss) bool) string {
+	for _, l := range f.Losses {
+		if selects(l) && len(f.Involved) > 0 && !slices.Contains(f.Involved, l.Node) {
+			return l.String()
+		}
+	}
+	return ""
+}
+
+// simultaneousWindow bounds the time between losses that count as simultaneous. The nodes of a
+// blackout revert their writes one after another.
+const simultaneousWindow = 500 * time.Millisecond
+
+// describeSimultaneous describes one loss of each node that has any in the simultaneousWindow that
+// starts at from.
+func describeSimultaneous(losses []Loss, from world.Time) (texts []string) {
+	seen := map[*Node]bool{}
+	for _, l := range losses {
+		if l.At >= from && l.At.Sub(from) <= simultaneousWindow && !seen[l.Node] {
+			seen[l.Node] = true
+			texts = append(texts, l.String())
+		}
+	}
+	return texts
 }

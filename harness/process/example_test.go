@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ordeal/harness/process"
+	"ordeal/workloads"
 )
 
 // myDB is the adapter of a server whose nodes join the first one.
@@ -18,8 +19,16 @@ func (myDB) Command(n *process.Node) (*exec.Cmd, error) {
 
 // Dial returns a client with the methods Get, Put, Delete, CompareAndSwap and Close.
 func (myDB) Dial(_ context.Context, n *process.Node) (process.Client, error) {
-	return &client{at: n.Addr(8080)}, nil
+	return &client{address: n.Addr(8080)}, nil
 }
+
+// client stands for a real one, which would send the requests of workloads.KV to its address.
+type client struct {
+	workloads.NoKV
+	address string
+}
+
+func (*client) Close() {}
 
 // Traits is optional.
 func (myDB) Traits() process.Traits {
@@ -38,9 +47,4 @@ func Example() {
 	// [mydb -name n1 -listen 127.0.1.1:8080 -join 127.0.1.1:8080] <nil>
 	// [mydb -name n2 -listen 127.0.2.1:8080 -join 127.0.1.1:8080] <nil>
 	// an election takes up to 5s
-}
-
-// A complete test program consists of an Adapter and this call.
-func ExampleMain() {
-	process.Main(myDB{})
 }

@@ -7,11 +7,12 @@ import (
 	"sync"
 
 	"ordeal/checker"
+	"ordeal/harness/process/internal/violations"
 	"ordeal/internal/phrase"
 	"ordeal/workloads"
 )
 
-// absenceProperty is the counterpart of existenceProperty.
+// absenceProperty is the counterpart of violations.Existence.
 var absenceProperty = checker.Property{
 	Title: "deleted object used",
 	Text:  "No call finds an object whose deletion or absence was known before the call began.",
@@ -110,7 +111,7 @@ func (witness *LedgerEntry) Contradiction(later *LedgerEntry, seen Claim) error 
 		return absenceProperty.Violation("%s found %s, which was absent after %s",
 			later.Description, object, witness.Description)
 	}
-	return existenceProperty.Violation("%s missed %s, which existed after %s",
+	return violations.Existence.Violation("%s missed %s, which existed after %s",
 		later.Description, object, witness.Description)
 }
 

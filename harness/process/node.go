@@ -4,12 +4,9 @@ import (
 	"context"
 	"net"
 	"slices"
-	"sync/atomic"
-	"time"
 
-	"ordeal/harness"
 	"ordeal/harness/internal/network"
-	"ordeal/internal/xslices"
+	"ordeal/harness/process/internal/live"
 	"ordeal/nemesis"
 )
 
@@ -36,65 +33,50 @@ type Node struct {
 	// Workload is the name of the run's main workload, or "" if clients may use any interface.
 	Workload string
 
-	// adapter is nil for a node that no System runs.
+	// adapter is nil for a node that PlanNodes has not returned.
 	adapter Adapter
-	// net assigns the node's addresses.
-	net network.Network
-	// up is nil for a node that no System runs, which counts as up.
-	up func() bool
-	// member is shared by the copies of the node. It is nil for a node that no System has planned.
-	member *membership
-	// past is nil for a node that no System runs.
-	past func() Past
-	// note is nil for a node that no System runs.
-	note func(text string)
-	// poller holds the client that PollClient keeps. It is nil for a node that no System runs.
-	poller *atomic.Pointer[Client]
-	// changes is shared by the copies of the node; see reconfigure.go. It is nil for a node that no
-	// System runs.
-	changes *atomic.Pointer[[]settingChange]
-	// ownID is shared by the copies of the node; see SetOwnID. It is nil for a node that no System runs.
-	ownID *atomic.Pointer[string]
-	// runsServer is set if the node's executable is Settings.Bin.
-	runsServer bool
-	// clients is shared by the nodes of a run.
-	clients *clientProcesses
-	// resources is shared by the nodes of a run. It is nil for a node that no System runs.
-	resources *resources
+	// state is shared by the copies of the node. It is nil in a literal; see shared.
+	state *live.Node
 }
 
-// Up reports whether the node's process is running.
-func (n *Node) Up() bool { return n.up == nil || n.up() }
+// shared returns the state that the copies of the node share. A literal has an empty one.
+func (n *Node) shared() *live.Node {
+	if n.state == nil {
+		return new(live.Run).AddNode()
+	}
+	return n.state
+}
+
+// Up reports whether the node's process is running. A node that is not part of a run counts as up.
+func (n *Node) Up() bool {
+	up := n.shared().Up
+	return up == nil || up()
+}
+
+// Note adds a line to the node's log, for a request that Ordeal does not record by itself. It is safe
+// for concurrent use.
+func (n *Node) Note(text string) {
+	if note := n.shared().Note; note != nil {
+		note(text)
+	}
+}
 
 // SetOwnID records the ID that the system itself has assigned to the node, and that its logs use instead
 // of Name. The node's log and the report of a failure then show both. It is safe for concurrent use.
 func (n *Node) SetOwnID(id string) {
-	if n.ownID == nil {
-		return
-	}
-	if old := n.ownID.Swap(&id); old == nil || *old != id {
+	if old := n.shared().OwnID.Swap(&id); old == nil || *old != id {
 		n.Note("the system calls this node " + id)
 	}
 }
 
-// describeOwnIDs returns a reason that lists the arguments of SetOwnID, or "" if there are none.
-func describeOwnIDs(nodes []*machine) string {
-	known := xslices.Filter(nodes, func(m *machine) bool { return m.ownID.Load() != nil })
-	if len(known) == 0 {
-		return ""
-	}
-	describe := func(m *machine) string { return m.Name + " is " + *m.ownID.Load() }
-	return harness.OwnIDsPrefix + xslices.Join(known, ", ", describe)
-}
-
-// Dial calls Adapter.Dial for a node that a System runs. It lets a client reach other nodes than its
+// Dial calls Adapter.Dial for a node of a run. It lets a client reach other nodes than its
 // own.
 func (n *Node) Dial(ctx context.Context) (Client, error) { return n.adapter.Dial(ctx, n) }
 
 // NodeFor returns a copy of n that is attached to net. It is intended for adapter tests.
 func NodeFor(n Node, net network.Network) *Node {
-	n.net = net
-	n.clients = new(clientProcesses)
+	run := &live.Run{Net: net}
+	n.state = run.AddNode()
 	return &n
 }
 
@@ -131,23 +113,64 @@ func HostPort(addr string) (host, port string) {
 //
 // Nodes may share a machine's network, so a server must bind this address and not a wildcard. With
 // n.Listen(2379), for example, the result may be 10.9.0.1:2379 or 127.83.1.1:2379.
-func (n *Node) Listen(port int) string { return n.net.Listen(n.ID, port) }
+func (n *Node) Listen(port int) string { return n.shared().Run.Net.Listen(n.ID, port) }
 
 // Addr returns the host:port that the node advertises and clients dial for the given port. It
 // differs from Listen if a fault-injecting proxy is in between.
-func (n *Node) Addr(port int) string { return n.net.Addr(n.ID, port) }
+func (n *Node) Addr(port int) string { return n.shared().Run.Net.Addr(n.ID, port) }
 
 // Stores returns the nodes that store data.
 func (n *Node) Stores() []*Node {
 	return slices.DeleteFunc(slices.Clone(n.All), func(m *Node) bool { return m.Role != nemesis.RoleStore })
 }
 
-// queryTimeout is the timeout for a status query, such as whether a node is the leader.
-const queryTimeout = 500 * time.Millisecond
-
-// queryNode calls an adapter's method for a node, with the timeout of a status query.
-func queryNode[T any](method func(context.Context, *Node) (T, error), n *Node) (T, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
-	defer cancel()
-	return method(ctx, n)
+// lastChange returns the latest change of one of the node's settings, and whether there is one.
+func (n *Node) lastChange(name string) (live.SettingChange, bool) {
+	for _, c := range slices.Backward(n.shared().SettingChanges()) {
+		if c.Name == name {
+			return c, true
+		}
+	}
+	return live.SettingChange{}, false
 }
+
+// Setting returns the current value of one of the node's settings, which may be Default. ok is false if
+// the run has no such setting. It is safe for concurrent use. For a setting that is not
+// Tunable.Changeable, it is equivalent to Settings.Values.
+func (n *Node) Setting(name string) (value string, ok bool) {
+	if c, changed := n.lastChange(name); changed {
+		return c.To, true
+	}
+	value, ok = n.Settings.Values[name]
+	return value, ok
+}
+
+// PreviousSetting returns the value that one of the node's settings had before its latest change, for
+// a server that needs that value to convert its data. ok is false if the setting has never changed.
+func (n *Node) PreviousSetting(name string) (value string, ok bool) {
+	c, ok := n.lastChange(name)
+	return c.From, ok
+}
+
+// Removals returns how often the node has been removed from the cluster. An adapter can derive a
+// new member ID from it, since it grows between Members.Remove and Members.Add.
+func (n *Node) Removals() int { return int(n.shared().Member.Removals.Load()) }
+
+// Leader returns the leader according to the latest poll of the LeaderReporter, or nil.
+func (n *Node) Leader() *Node {
+	for _, other := range n.All {
+		if other.shared().Member.Leads.Load() {
+			return other
+		}
+	}
+	return nil
+}
+
+// Members returns the stores that belong to the cluster, and n itself if it is a store. These are all of
+// Stores, unless the system has Traits.Spares.
+func (n *Node) Members() []*Node {
+	return slices.DeleteFunc(n.Stores(), func(other *Node) bool { return other.ID != n.ID && other.IsAbsent() })
+}
+
+// IsAbsent reports whether the node is a store that has not joined the cluster, or has left it.
+func (n *Node) IsAbsent() bool { return n.shared().Member.Absent.Load() }

@@ -18,22 +18,12 @@ type Past struct {
 
 // Past returns the past of the node's whole cluster. It is safe for concurrent use.
 func (n *Node) Past() Past {
-	if n.past == nil {
-		return Past{}
+	run := n.shared().Run
+	return Past{
+		Restart:     run.Restart.Load(),
+		PowerLoss:   run.PowerLoss.Load(),
+		Damage:      run.Damage.Load(),
+		Replacement: run.Replacement.Load(),
+		Unrestored:  run.Unrestored.Load(),
 	}
-	return n.past()
-}
-
-// past implements Node.Past.
-func (s *System) past() Past {
-	p := Past{
-		PowerLoss:  s.powerLost.Load(),
-		Damage:     s.data.injected.Load(),
-		Unrestored: s.operations.unrestored.Load(),
-	}
-	for _, m := range s.nodes {
-		p.Restart = p.Restart || m.restarted.Load()
-		p.Replacement = p.Replacement || m.replaced.Load()
-	}
-	return p
 }

@@ -1,7 +1,6 @@
 package process
 
 import (
-	"cmp"
 	"regexp"
 	"time"
 
@@ -89,14 +88,6 @@ const (
 	DefaultValueBytesMax = 30_000
 )
 
-// encodingBytes is the room for a client that escapes the one punctuation mark in a padded value.
-const encodingBytes = 4
-
-// ValueBytesMax implements harness.Sized.
-func (s *System) ValueBytesMax() int {
-	return cmp.Or(TraitsOf(s.cfg.Adapter).ValueBytesMax, DefaultValueBytesMax) - encodingBytes
-}
-
 // Read is a read mode.
 type Read struct {
 	// Name is the value of -read-mode that selects the mode.
@@ -111,4 +102,27 @@ func TraitsOf(a Adapter) Traits {
 		return d.Traits()
 	}
 	return Traits{}
+}
+
+// Tolerances lists the damage that a system claims to survive. A node may detect the damage and
+// exit. Files are selected by patterns of [path.Match], which match the name of a file or of a
+// directory above it, or their path relative to Node.Dir. Log files are never damaged.
+type Tolerances struct {
+	// Corruption selects the files in which Ordeal may flip bits.
+	//
+	// Example: ["*.wal"]
+	Corruption []string `yaml:"corruption"`
+	// Truncation selects the files that may lose their end, or a block that then reads as zeros.
+	//
+	// Example: ["*.wal", snapshots]
+	Truncation []string `yaml:"truncation"`
+	// Except selects files that are never damaged, although another pattern matches them.
+	//
+	// Example: [meta.wal]
+	Except []string `yaml:"except"`
+	// Wipe declares that a node may restart with an empty directory under its old identity, as
+	// after the replacement of its disk.
+	//
+	// Example: true
+	Wipe bool `yaml:"wipe"`
 }

@@ -11,6 +11,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/internal/phrase"
 	"ordeal/internal/results"
 )
 
@@ -115,6 +116,6 @@ func (c *command) announce(f *driver.Finding) {
 	cmd.WaitDelay = time.Second // a child of the shell may keep the output open
 	cmd.Env = append(os.Environ(), "ORDEAL_KIND="+f.Name, "ORDEAL_REPLAY="+c.replayCommand(dir))
 	if out, err := cmd.CombinedOutput(); err != nil {
-		c.Console.Line("-notify failed: %v: %s", err, driver.Clip(string(out), outputMax))
+		c.Console.Line("-notify failed: %v: %s", err, phrase.Clip(string(out), outputMax))
 	}
 }

@@ -119,3 +119,18 @@ func (t Text) Rename(n Names) Text {
 	}
 	return t.rename(n)
 }
+
+// Clip shortens text to at most width characters, and marks the cut with an ellipsis. Characters
+// are counted as runes, and width must be positive.
+func Clip(text string, width int) string {
+	if r := []rune(text); len(r) > width {
+		return string(r[:width-1]) + "…"
+	}
+	return text
+}
+
+// FirstLines returns the first n lines of a text.
+func FirstLines(text string, n int) string {
+	lines := slices.Collect(strings.Lines(text))
+	return strings.Join(lines[:min(n, len(lines))], "")
+}

@@ -14,6 +14,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/internal/phrase"
 )
 
 const (
@@ -146,10 +147,10 @@ func findingsOf(all []Run) (rows []systemFinding) {
 }
 
 // Why returns the reason of the example, truncated for display.
-func (f systemFinding) Why() string { return driver.Clip(f.Example.Reason, shownMax) }
+func (f systemFinding) Why() string { return phrase.Clip(f.Example.Reason, shownMax) }
 
 // Why returns the failure's headline or first reason, truncated for display.
-func (r Run) Why() string { return driver.Clip(cmp.Or(r.Headline, r.Reason()), shownMax) }
+func (r Run) Why() string { return phrase.Clip(cmp.Or(r.Headline, r.Reason()), shownMax) }
 
 // filterNames are the properties by which runs can be filtered.
 var filterNames = []string{"verdict", "system", "workload", "fault", "option"}

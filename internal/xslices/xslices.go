@@ -2,7 +2,11 @@
 // modify their input, and they visit its elements in order.
 package xslices
 
-import "strings"
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
 
 // Map returns the results of applying f to each element of s, in order. It returns nil if s is
 // empty.
@@ -60,3 +64,6 @@ func Select[E, R any](s []E, keep func(E) bool, f func(E) R) []R { return Map(Fi
 func Join[E any](s []E, sep string, format func(E) string) string {
 	return strings.Join(Map(s, format), sep)
 }
+
+// SortedSet returns a sorted copy of a slice, without duplicates.
+func SortedSet[T cmp.Ordered](all []T) []T { return slices.Compact(slices.Sorted(slices.Values(all))) }

@@ -9,7 +9,7 @@ import (
 
 	"ordeal/cmd/internal/systems"
 	"ordeal/harness/driver"
-	"ordeal/harness/process"
+	"ordeal/harness/process/command"
 )
 
 func main() {
@@ -19,7 +19,7 @@ func main() {
 			fmt.Println(err)
 			os.Exit(driver.ExitUsage)
 		}
-		process.Guest(adapter)
+		command.Guest(adapter)
 	}
 	fmt.Println("this program is started by `ordeal test -simulated`")
 	os.Exit(driver.ExitUsage)

@@ -19,7 +19,7 @@ import (
 // It covers the read modes, the maintenance commands, leader transfer and the replacement of a
 // member, as far as the adapter implements them, and finally compares the replicas.
 func checkAdminOperations(t *testing.T, c cluster) {
-	nodes := c.Stores()
+	nodes := c.StoreNodes()
 	client := c.dial(nodes[0])
 	retry(t, func(ctx context.Context) error { return client.Put(ctx, "kept", "yes") })
 
@@ -87,7 +87,7 @@ func (c cluster) awaitLeader() (leader *process.Node) {
 	require.True(c.t, ok, "adapter cannot identify the leader")
 	retry(c.t, func(ctx context.Context) error {
 		leaders := 0
-		for _, n := range c.Stores() {
+		for _, n := range c.StoreNodes() {
 			leads, err := adapter.Leads(ctx, n)
 			if err == nil && leads { // a failing node is not the leader
 				leader = n
@@ -105,7 +105,7 @@ func (c cluster) awaitLeader() (leader *process.Node) {
 // checkTransfers makes each node the leader once. Only the outcome counts, because a transfer may
 // take effect despite an error.
 func (c cluster) checkTransfers(a process.Transfer) {
-	for _, to := range c.Stores() {
+	for _, to := range c.StoreNodes() {
 		retry(c.t, func(ctx context.Context) (err error) {
 			if from := c.awaitLeader(); from != to {
 				err = a.Transfer(ctx, from, to)

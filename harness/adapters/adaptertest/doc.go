@@ -2,6 +2,6 @@
 // checks that the client meets the contract of process.Client. A verdict about a system is only as
 // reliable as its adapter.
 //
-// The test performs the check of `ordeal test`, process.System.CheckSetup, and also fails on its
+// The test performs the check of `ordeal test`, which tries each call, and also fails on its
 // warnings. It then tests the optional interfaces of the adapter and its client.
 package adaptertest

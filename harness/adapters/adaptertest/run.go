@@ -13,6 +13,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/internal/network"
 	"ordeal/harness/process"
+	"ordeal/harness/process/servers"
 	"ordeal/nemesis"
 )
 
@@ -34,7 +35,7 @@ const (
 // is missing. It takes six cluster starts plus a few seconds.
 func Run(t *testing.T, a process.Adapter, s process.Settings) {
 	skipUnlessInstalled(t, a, s)
-	for name, cfg := range map[string]process.Config{
+	for name, cfg := range map[string]servers.Config{
 		"calls": {Nodes: clusterSize, Network: network.NewPlain},
 		// Only a single node must keep all writes, because replication may lose some.
 		"killed": {Nodes: 1, Network: network.NewPlain},
@@ -47,8 +48,8 @@ func Run(t *testing.T, a process.Adapter, s process.Settings) {
 			cfg.Settings = s
 			c := start(t, cfg)
 			if name == "calls" {
-				first := c.dial(c.Stores()[0])
-				second := c.dial(c.Stores()[1])
+				first := c.dial(c.StoreNodes()[0])
+				second := c.dial(c.StoreNodes()[1])
 				checkOptionalInterfaces(t, first, second)
 				checkAdminOperations(t, c)
 			}
@@ -74,14 +75,14 @@ func skipUnlessInstalled(t *testing.T, a process.Adapter, s process.Settings) {
 
 // cluster is a running system that is stopped at the end of the test.
 type cluster struct {
-	*process.System
+	*servers.System
 	t       *testing.T
 	adapter process.Adapter
 }
 
 // start starts a cluster and waits until it is ready.
-func start(t *testing.T, cfg process.Config) cluster {
-	c := cluster{System: process.New(cfg), t: t, adapter: cfg.Adapter}
+func start(t *testing.T, cfg servers.Config) cluster {
+	c := cluster{System: servers.New(cfg), t: t, adapter: cfg.Adapter}
 	out := t.TempDir()
 	run, err := harness.Prepare(harness.Config{
 		System:   c.System,

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/checker"
-	"ordeal/harness/driver"
+	"ordeal/internal/phrase"
 )
 
 // A response of the KV service has a revision, and etcd keeps the states at past revisions. A call
@@ -45,7 +45,7 @@ type keyState []*mvccpb.KeyValue
 
 // String formats the pairs for a failure.
 func (s keyState) String() string {
-	return driver.Clip(describe([]*mvccpb.KeyValue(s)), quotedPairsMax)
+	return phrase.Clip(describe([]*mvccpb.KeyValue(s)), quotedPairsMax)
 }
 
 // readPool returns the member's own copy of the generated keys at a revision.

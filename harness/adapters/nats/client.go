@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"ordeal/harness/adapters/spec"
+	"ordeal/harness/internal/wait"
 	"ordeal/harness/process"
 	"ordeal/workloads"
 )
@@ -140,7 +141,7 @@ func (c *conn) call(ctx context.Context, to string, header nats.Header, data str
 			return workloads.NoEffect(resp.Error)
 		}
 		if hasCode(resp.Error, unavailable, nats.JSErrCodeStreamNotFound) {
-			process.Sleep(ctx, leaderlessPause)
+			wait.Sleep(ctx, leaderlessPause)
 		}
 		return resp.Error
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"ordeal/harness/process"
+	"ordeal/harness/internal/wait"
 	"ordeal/workloads"
 )
 
@@ -81,7 +81,7 @@ func (c *conn) do(ctx context.Context, exchange func() error) (err error) {
 		err = workloads.NoEffect(err)
 	}
 	if noResponders {
-		process.Sleep(ctx, leaderlessPause)
+		wait.Sleep(ctx, leaderlessPause)
 	}
 
 	// Keep the connection only if it is known to work: ctx has not closed it, and the server has

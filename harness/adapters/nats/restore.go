@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"ordeal/harness"
+	"ordeal/harness/internal/wait"
 	"ordeal/harness/process"
 )
 
@@ -155,7 +156,7 @@ func (g *generator) updateConsumers(ctx context.Context, c *client, n *process.N
 		if err != nil && !isRejection(err) {
 			return err
 		}
-		process.Sleep(ctx, pollInterval) // lets the followers apply it
+		wait.Sleep(ctx, pollInterval) // lets the followers apply it
 	}
 	return nil
 }

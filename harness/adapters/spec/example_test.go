@@ -9,6 +9,7 @@ import (
 	"ordeal/harness/adapters/etcd"
 	"ordeal/harness/adapters/spec"
 	"ordeal/harness/process"
+	"ordeal/harness/process/command"
 )
 
 // A program of your own can combine a file with any client that is written in Go; see NewProtocol.
@@ -17,7 +18,7 @@ func ExampleLoad() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	process.Main(adapter)
+	command.Main(adapter)
 }
 
 // Load validates a file without building or starting anything. The adapter then returns the command

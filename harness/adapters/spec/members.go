@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"ordeal/harness/internal/wait"
 	"ordeal/harness/process"
 	"ordeal/workloads"
 )
@@ -198,7 +199,7 @@ func (f formation) Setup(ctx context.Context, first *process.Node) error {
 	}
 	for _, step := range steps {
 		for err := step(); err != nil; err = step() {
-			if !process.Sleep(ctx, setupRetryInterval) {
+			if !wait.Sleep(ctx, setupRetryInterval) {
 				return err
 			}
 		}

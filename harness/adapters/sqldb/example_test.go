@@ -7,7 +7,7 @@ import (
 	"ordeal/harness/process"
 )
 
-// Pass the adapter to process.Main to build a test program. Its read modes are the values of -read-mode.
+// Pass the adapter to command.Main to build a test program. Its read modes are the values of -read-mode.
 func ExampleNewPostgres() {
 	for _, mode := range process.TraitsOf(sqldb.NewPostgres()).Reads {
 		fmt.Println(mode.Name)

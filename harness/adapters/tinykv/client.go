@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"ordeal/harness/internal/wait"
 	"ordeal/harness/process"
 	"ordeal/workloads"
 )
@@ -156,7 +157,7 @@ func (c *client) send(ctx context.Context, method, key, value string) (_ rawResp
 			err = workloads.NoEffect(err)
 		}
 		mayRetry := (f.noEffect || method == rawGet) && attempt < attemptsMax && ctx.Err() == nil
-		if !mayRetry || !redirected && !process.Sleep(ctx, retryPause) {
+		if !mayRetry || !redirected && !wait.Sleep(ctx, retryPause) {
 			return rawResponse{}, err
 		}
 		if !slices.Contains(earlier, text) {

@@ -7,7 +7,7 @@ import (
 	"ordeal/harness/process"
 )
 
-// Pass the adapter to process.Main to build a test program. Its read modes are the values of -read-mode.
+// Pass the adapter to command.Main to build a test program. Its read modes are the values of -read-mode.
 func ExampleNew() {
 	for _, mode := range process.TraitsOf(zookeeper.New()).Reads {
 		fmt.Println(mode.Name)

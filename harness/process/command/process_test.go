@@ -1,4 +1,4 @@
-package process_test
+package command_test
 
 import (
 	"bufio"
@@ -21,6 +21,7 @@ import (
 	"ordeal/harness/adapters/program"
 	"ordeal/harness/driver"
 	"ordeal/harness/process"
+	"ordeal/harness/process/command"
 	"ordeal/workloads"
 )
 
@@ -32,7 +33,7 @@ const (
 )
 
 func TestMain(m *testing.M) {
-	process.Child()
+	command.Child()
 	if mode := os.Getenv(serverVariable); mode != "" {
 		serve(mode, os.Args[1], os.Args[2])
 		return
@@ -42,7 +43,7 @@ func TestMain(m *testing.M) {
 		if flaw, ok := strings.CutPrefix(mode, "check:"); ok {
 			a = checkedAdapter{adapter{"careful"}, flaw}
 		}
-		os.Exit(process.NewDriver(a, process.Invocation{Name: "trial"}).Main(os.Args[1:]))
+		os.Exit(command.NewDriver(a, command.Invocation{Name: "trial"}).Main(os.Args[1:]))
 	}
 	os.Exit(m.Run())
 }
@@ -426,7 +427,7 @@ func TestPanicFailsTheRun(t *testing.T) {
 	for _, name := range []string{harness.SummaryFile, harness.CrashFile, harness.ReportFile, harness.IssueFile} {
 		content, err := os.ReadFile(filepath.Join(out, "register-1", name))
 		require.NoError(t, err)
-		require.Contains(t, string(content), "process_test.serve.func1", name)
+		require.Contains(t, string(content), "command_test.serve.func1", name)
 	}
 }
 

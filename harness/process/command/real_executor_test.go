@@ -1,4 +1,4 @@
-package process_test
+package command_test
 
 import (
 	"os"

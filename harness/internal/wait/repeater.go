@@ -1,0 +1,54 @@
+package wait
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+)
+
+// Repeater repeats faults in the background and counts them. Its zero value is ready for use.
+type Repeater struct {
+	// mu guards stops.
+	mu sync.Mutex
+	// stops has a function for each repetition, which cancels it and waits for it.
+	stops []func()
+	// count is the number of faults since it was last reset.
+	count atomic.Uint64
+	// last holds the description of the latest fault, as a string.
+	last atomic.Value
+}
+
+// Repeat calls inject until end is called. inject describes its fault, or returns "" if there was
+// none. It must block for some time.
+func (r *Repeater) Repeat(inject func(context.Context) string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	stop := Background(context.Background(), func(ctx context.Context) {
+		for ctx.Err() == nil {
+			if description := inject(ctx); description != "" {
+				r.last.Store(description)
+				r.count.Add(1)
+			}
+		}
+	})
+	r.stops = append(r.stops, stop)
+}
+
+// End stops all repetitions. It returns the number of faults and the description of the last one.
+func (r *Repeater) End() (count uint64, last string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, stop := range r.stops {
+		stop()
+	}
+	r.stops = nil
+	return r.Take()
+}
+
+// Take returns the number of faults since the previous call, and the description of the last fault,
+// which is "" if there has never been one.
+func (r *Repeater) Take() (count uint64, last string) {
+	count = r.count.Swap(0)
+	last, _ = r.last.Load().(string)
+	return count, last
+}

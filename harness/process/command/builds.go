@@ -1,0 +1,177 @@
+package command
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/harness/driver"
+	"ordeal/harness/internal/build"
+	"ordeal/harness/internal/sandbox"
+	"ordeal/harness/process"
+	"ordeal/harness/process/internal/machines"
+	"ordeal/harness/process/internal/simrun"
+	"ordeal/harness/process/internal/tuning"
+	"ordeal/harness/simproc/toolchain"
+)
+
+// buildSetup is harness.Build.Setup: the fields of a command on which its runs depend, apart from their
+// configurations.
+type buildSetup struct {
+	Settings  process.Settings
+	Upgrade   *machines.Upgrade `json:",omitempty"`
+	Simulated bool
+	Guest     string
+	GuestArgs []string
+	FileText  string `json:",omitempty"`
+	Nodes     int
+	Timeout   time.Duration
+	Pauses    int
+}
+
+// describeBuild returns driver.Driver.Build.
+func (c *command) describeBuild() harness.Build {
+	var b harness.Build
+	add := func(path string, needed bool) {
+		// A system may be installed in a directory, or have no executable of its own.
+		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
+			b.Files = append(b.Files, harness.BuildFile{Path: path, Needed: needed})
+		}
+	}
+	addAll := func(s process.Settings) {
+		add(s.Bin, true /* needed */)
+		for _, name := range slices.Sorted(maps.Keys(s.Programs)) {
+			add(s.Programs[name], true /* needed */)
+		}
+	}
+	addAll(c.Settings)
+	if c.Upgrade != nil {
+		addAll(c.Upgrade.Settings)
+	}
+	if c.simulated {
+		add(c.guest, true /* needed */)
+	}
+	add(driver.OwnExecutable(), false /* needed */)
+	add(c.invocation.File, false /* needed */)
+
+	b.Setup, _ = json.Marshal(buildSetup{ // cannot fail
+		Settings:  c.Settings,
+		Upgrade:   c.Upgrade,
+		Simulated: c.simulated,
+		Guest:     c.guest,
+		GuestArgs: c.invocation.GuestArgs,
+		FileText:  c.invocation.FileText,
+		Nodes:     c.Nodes,
+		Timeout:   c.Timeout,
+		Pauses:    c.pauses,
+	})
+	return b
+}
+
+// openBuild implements driver.Driver.OpenBuild.
+func (c *command) openBuild(box *sandbox.Sandbox, b harness.Build, paths map[string]string) (harness.Executor, error) {
+	var setup buildSetup
+	if err := json.Unmarshal(b.Setup, &setup); err != nil {
+		return nil, err
+	}
+	if setup.Simulated != c.simulated {
+		return nil, fmt.Errorf("it needs -simulated=%t", setup.Simulated)
+	}
+	old := *c
+	old.Settings = setup.Settings
+	old.Upgrade = setup.Upgrade
+	old.guest = setup.Guest
+	old.invocation.GuestArgs = setup.GuestArgs
+	old.invocation.FileText = setup.FileText
+	old.Nodes = setup.Nodes
+	old.Timeout = setup.Timeout
+	old.pauses = setup.Pauses
+	old.blocks = nil
+	if c.simulated {
+		// A run is exact only if its processes see the recorded paths.
+		executor := old.newSimulator(box)
+		executor.Locations = paths
+		return executor, nil
+	}
+
+	old.Settings.Bin = cmp.Or(paths[old.Settings.Bin], old.Settings.Bin)
+	for name, path := range old.Settings.Programs {
+		old.Settings.Programs[name] = cmp.Or(paths[path], path)
+	}
+	return realExecutor{command: &old, box: box}, nil
+}
+
+// newSimulator returns the executor of the command's runs in simulated time.
+func (c *command) newSimulator(box *sandbox.Sandbox) *simrun.Executor {
+	return &simrun.Executor{
+		Config:   c.Config,
+		Sandbox:  box,
+		Program:  c.guest,
+		Args:     c.invocation.GuestArgs,
+		FileText: c.invocation.FileText,
+		Pauses:   c.pauses,
+		Blocks:   c.blocks,
+	}
+}
+
+// buildBase builds the revision of -base, and sets c.base. The version under test must have been built.
+//
+// A pull request may add the server or repair its build, so a base that exists but cannot be built yields
+// only a warning. All failures then count as new.
+func (c *command) buildBase(revision string) error {
+	from := source{version: revision, isWhole: true}
+	other := *c
+	other.source = from
+	other.Upgrade = nil
+	settings, err := other.fetchSource(&from, c.simulated)
+	if err == nil {
+		other.Settings = settings
+		err = other.inspect()
+	}
+	if err == nil {
+		err = tuning.Tune(other.Adapter, &other.Settings, other.pins, other.status)
+	}
+	switch {
+	case errors.Is(err, process.ErrNoVersions) || errors.Is(err, toolchain.ErrUnknownRevision):
+		return fmt.Errorf("-base=%s: %w", revision, err)
+	case err != nil:
+		fmt.Fprintf(c.status, "warning: all failures count as new, because -base=%s is unusable: %v\n", revision, err)
+	default:
+		c.base = &other.Settings
+	}
+	return nil
+}
+
+// baseExecutor returns driver.Driver.Base. The check of the setup must be over.
+func (c *command) baseExecutor(box *sandbox.Sandbox) harness.Executor {
+	base := *c
+	base.Settings = *c.base
+	base.Settings.Simulated = c.simulated
+	base.blocks = nil
+	if c.simulated {
+		return base.newSimulator(box)
+	}
+	return realExecutor{command: &base, box: box}
+}
+
+// loadBlocks sets c.blocks if -cover is set. The server must have been built.
+func (c *command) loadBlocks() (err error) {
+	if !c.cover {
+		return nil
+	}
+	c.blocks, err = build.Blocks(c.Settings.Bin)
+	if err != nil {
+		return fmt.Errorf("-cover: read the server's blocks: %w", err)
+	}
+	if len(c.blocks) == 0 {
+		return errors.New("-cover: the server is not instrumented: let Ordeal build it from its Go source, with " +
+			"`build` in ordeal.yaml and without -bin; for Ordeal's own store, use `ordeal run -cover`")
+	}
+	return nil
+}

@@ -1,0 +1,159 @@
+package command
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"ordeal/harness"
+	"ordeal/harness/internal/build"
+	"ordeal/harness/process"
+)
+
+// source selects the server's executable. The zero value selects the adapter's default.
+type source struct {
+	// version is a version of the source code, as in GoProgram.Version.
+	version string
+	// bin is the path of an existing executable.
+	bin string
+	// isWhole applies version to all programs that are built from directories, not only to the server.
+	isWhole bool
+	// built describes the version that was built, once the source has been fetched.
+	built string
+}
+
+// fetch locates the system's executables, and fetches and builds them if necessary. With
+// forSimulation, the results can run in both simulated and real time. A dry run builds nothing,
+// unless it lists variants.
+func (c *command) fetch(forSimulation bool) error {
+	settings, err := c.fetchSource(&c.source, forSimulation)
+	if err != nil {
+		return err
+	}
+	c.Settings = settings
+	if c.upgradeTo == "" {
+		return nil
+	}
+	return c.fetchUpgrade(forSimulation)
+}
+
+// resolveVersion returns the version to pass to Builder.Programs. It makes the path of a checkout
+// absolute, also in s.
+//
+// s.version may be "" or "latest" for the adapter's default, a path, or anything else that
+// GoProgram.Version accepts. A release may omit its v, as in 3.5.4.
+func (s *source) resolveVersion() (string, error) {
+	if s.version == "" || s.version == "latest" {
+		return "", nil
+	}
+	if build.IsPath(s.version) {
+		path, err := filepath.Abs(s.version)
+		if err != nil {
+			return "", err
+		}
+		s.version = path
+		return path, nil
+	}
+	// A commit may start with a digit too, but has no dot.
+	startsWithDigit := '0' <= s.version[0] && s.version[0] <= '9'
+	if startsWithDigit && strings.Contains(s.version, ".") {
+		return "v" + s.version, nil
+	}
+	return s.version, nil
+}
+
+// fetchSource returns a copy of c.Settings with the executables and failpoints of a source. It
+// replaces a branch in from with its commit, and makes the path of a checkout absolute.
+func (c *command) fetchSource(from *source, forSimulation bool) (s process.Settings, err error) {
+	version, err := from.resolveVersion()
+	if err != nil {
+		return s, err
+	}
+	var programs map[string]process.GoProgram
+	if b, ok := c.Adapter.(process.Builder); ok {
+		programs, err = b.Programs(version)
+	} else if from.version != "" {
+		err = process.ErrNoVersions
+	}
+	if err != nil {
+		return s, err
+	}
+
+	paths := map[string]string{}
+	if from.bin != "" {
+		if from.version != "" {
+			return s, errors.New("want a version or -bin, not both")
+		}
+		paths[process.Server], err = filepath.Abs(from.bin)
+		if err != nil {
+			return s, err
+		}
+		if _, err := os.Stat(from.bin); err != nil {
+			return s, err
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(programs)) {
+		if paths[name] != "" {
+			continue // -bin replaces the server, but not the other programs
+		}
+		p := programs[name]
+		if from.isWhole && p.Dir != "" {
+			p.Version = version
+		}
+		p, err := build.Pin(p, c.status)
+		if err != nil {
+			return s, err
+		}
+		if name == process.Server && version != "" && p.Version != version {
+			from.version = p.Version
+		}
+		if name == process.Server {
+			from.built = p.Describe()
+			p.RecordsBlocks = forSimulation
+		}
+		if c.DryRun && !c.listsVariants {
+			paths[name] = build.Lookup(p, forSimulation)
+			continue
+		}
+		paths[name], err = build.Cached(p, forSimulation, c.status)
+		if err != nil {
+			return s, err
+		}
+	}
+
+	s = c.Settings
+	s.Args = slices.Clone(s.Args)
+	s.Failpoints = build.Failpoints(paths[process.Server])
+	// A dry run lists the faults that depend on failpoints even if the server has not been built.
+	if _, ok := programs[process.Server]; ok && paths[process.Server] == "" {
+		fmt.Fprintln(c.status, "crash-at requires gofail failpoints; add -v to build the server and look for them")
+		s.Failpoints = []string{"unknown"}
+	}
+	s.Bin = paths[process.Server]
+	delete(paths, process.Server)
+	s.Programs = paths
+	return s, nil
+}
+
+// inspect sets c.subject and the operations of the client. The programs must have been built.
+func (c *command) inspect() (err error) {
+	c.subject = harness.Subject{Name: cmp.Or(c.traits.Name, c.invocation.System), Version: c.built}
+	a, ok := c.Adapter.(process.Inspector)
+	if !ok {
+		if c.Settings.Bin == "" { // the server is usually part of this program
+			c.subject.Version = harness.Revision()
+		}
+		return nil
+	}
+	c.subject.Version, err = a.Version(c.Settings, c.built)
+	if err != nil {
+		return err
+	}
+	c.Settings.Operations, err = a.Operations(c.Settings)
+	return err
+}

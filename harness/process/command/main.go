@@ -1,0 +1,304 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/harness/driver"
+	"ordeal/harness/internal/disk"
+	"ordeal/harness/internal/sandbox"
+	"ordeal/harness/process"
+	"ordeal/harness/process/internal/machines"
+	"ordeal/harness/process/internal/simrun"
+	"ordeal/harness/process/internal/tuning"
+	"ordeal/internal/nightly"
+)
+
+// CommandVariable is the environment variable with the shell command that replays the runs of the
+// program of Main, if another program has started it.
+const CommandVariable = "ORDEAL_COMMAND"
+
+// Main is the main function of a program that tests an adapter's system, as `ordeal test` does.
+// With "nightly" as its first argument, the program works like `ordeal nightly`. See driver.Main
+// for flags and exit codes. Main must be the first call in main.
+func Main(a process.Adapter) {
+	Child()
+	d := NewDriver(a, Invocation{Name: driver.ProgramName(), System: filepath.Base(os.Args[0])})
+	args := os.Args[1:]
+	if len(args) > 0 && args[0] == "nightly" {
+		// Shards run on several machines and are merged on another, so their paths stay relative.
+		command := cmp.Or(os.Getenv(CommandVariable), d.Name)
+		d.ReplayCommand = func(dir string) string { return command + " replay " + harness.ShellQuote(dir) }
+		d.Usage = "Usage:\n  " + d.Name + " nightly [flags]\n"
+		release := Nightly(d)
+		code := d.Main(args[1:])
+		release()
+		os.Exit(code)
+	}
+	d.Usage += "  " + d.Name + " nightly [flags]\n"
+	d.ReplayCommand = func(dir string) string {
+		command := cmp.Or(os.Getenv(CommandVariable), harness.Command())
+		return command + " replay " + harness.ShellQuote(harness.Absolute(dir))
+	}
+	os.Exit(d.Main(args))
+}
+
+// Nightly makes a driver from NewDriver perform a nightly run, by default in simulated time if the
+// system supports that. The caller must call release once the driver has finished.
+func Nightly(d *driver.Driver) (release func()) {
+	if !slices.Contains(d.Unlisted, "simulated") {
+		d.SetDefault("simulated", true)
+	}
+	d.DefaultSearch = 0
+	return nightly.Configure(d, sandbox.Inside())
+}
+
+// Guest performs one run and exits, if a simulation has started this process. Otherwise it returns at once.
+// A program that only serves as Invocation.GuestDir needs no other call.
+func Guest(a process.Adapter) { simrun.Guest(a) }
+
+// Child must be the first call in main and TestMain of a program that tests real processes. If the
+// program was re-executed as a helper process of a run, Child does not return.
+func Child() {
+	disk.Child()
+	sandbox.Child()
+}
+
+// Defaults for runs with real processes.
+const (
+	// nodesDefault is the smallest cluster that survives the loss of a node.
+	nodesDefault = 3
+	// durationDefault is the length of the fault phase in real time.
+	durationDefault = 60 * time.Second
+	// simulatedDuration replaces it in simulated time. It is short because many seeds find more
+	// bugs than one long run.
+	simulatedDuration = 10 * time.Second
+	// searchDefault is how long a command without flags searches. A single seed misses even a store
+	// that never syncs.
+	searchDefault = time.Minute
+	// searchDuration is the length of the fault phase in such a search in real time.
+	searchDuration = 15 * time.Second
+	// electionsMin is the minimum length in election times, which matters for a slow system.
+	electionsMin = 4
+	// baselineDuration is the length of the run without faults that follows the check.
+	baselineDuration = 3 * time.Second
+	// clientsDefault is the number of concurrent clients.
+	clientsDefault = 12
+	// timeoutDefault bounds each client request.
+	timeoutDefault = 2 * time.Second
+	// pausesDefault is the default of simproc.Command.GoroutinePauses for nodes.
+	pausesDefault = 60
+)
+
+// command holds the settings from the command line.
+type command struct {
+	machines.Config
+	source
+	// upgradeTo is the new version of an upgrade, or "".
+	upgradeTo string
+	// base holds the settings of the revision of -base, or is nil.
+	base *process.Settings
+	// args is the value of -args, which check splits into Settings.Args.
+	args string
+	// pins is the value of -set, which tune applies.
+	pins string
+	// net is one of netKinds.
+	net string
+	// noDisk runs the nodes without intercepting their system calls.
+	noDisk bool
+	// noClock runs the nodes without adjustable clocks.
+	noClock bool
+	// selectedNet is the type of network in use, which is never netAuto.
+	selectedNet string
+	// automatic is set if the user has left the kind of time open.
+	automatic bool
+	// namesWorkloads is set if the user has listed the workloads.
+	namesWorkloads bool
+	// listsVariants is set if a dry run lists the variants of faults, whose examples name failpoints.
+	listsVariants bool
+	// subject identifies the system, once it has been built.
+	subject harness.Subject
+	// flags holds the flags of the adapter, of this package and of the driver.
+	flags *flag.FlagSet
+	// adapterFlags are the names of the flags that the adapter defines.
+	adapterFlags []string
+	// simulated selects simulated time. Unless the user has set it, prepare may change it.
+	simulated bool
+	// pauses controls how often the nodes' goroutines are delayed.
+	pauses int
+	// cover is the value of -cover.
+	cover bool
+	// blocks lists the server's basic blocks if cover is set.
+	blocks []harness.Block
+	// traits holds the adapter's traits, as they were before the command line was parsed.
+	traits process.Traits
+	// checkSetup is set if the runs are preceded by a check.
+	checkSetup bool
+	// invocation is the argument of NewDriver.
+	invocation Invocation
+	// guest is the path of the guest's executable.
+	guest string
+	// status receives progress messages and warnings.
+	status io.Writer
+}
+
+// Invocation describes the command that tests a system.
+type Invocation struct {
+	// Name is the command without flags, such as "ordeal test etcd@v3.5.4".
+	Name string
+	// System is the name of the system in reports, unless the adapter's Traits have one.
+	System string
+	// Version is the version of the system, or "" for the default or the installed one.
+	Version string
+	// GuestDir returns the directory of the main package that performs a run in simulated time, by
+	// calling Guest or NewDriver. If it is nil, that package is this program's.
+	GuestDir func() (string, error)
+	// GuestArgs holds the arguments with which that program selects the same system.
+	GuestArgs []string
+	// File is the path of the file that describes the system, or "". It must be among GuestArgs.
+	File string
+	// FileText is the content of File. Guests get this text from ReadFile, even if the file has changed.
+	FileText string
+}
+
+// NewDriver returns the driver for a system. It first calls Guest, so it does not return in the
+// process of a simulated run.
+func NewDriver(a process.Adapter, in Invocation) *driver.Driver {
+	simrun.Guest(a)
+	c := &command{
+		Config:     machines.Config{Adapter: a, Nodes: nodesDefault, Timeout: timeoutDefault},
+		source:     source{version: in.Version},
+		flags:      flag.NewFlagSet(in.Name, flag.ContinueOnError),
+		invocation: in,
+		status:     os.Stderr,
+	}
+	if own, ok := a.(process.Flags); ok {
+		own.Flags(c.flags)
+	}
+	c.traits = process.TraitsOf(a)
+	c.Nodes = cmp.Or(c.traits.Nodes, c.Nodes)
+	c.adapterFlags = driver.FlagsExcept(c.flags) // no others are defined yet
+	c.defineFlags(c.flags)
+	d := driver.New(in.Name, c.flags, harness.Config{
+		Wall:         true,
+		Duration:     durationDefault,
+		Clients:      clientsDefault,
+		Known:        c.traits.Known,
+		StartTimeout: c.traits.StartTimeout,
+	})
+	c.flags.Lookup("workload").Usage += "; the default adds append and counter if the client has those calls, " +
+		"and is all in a simulated search of a bundled system"
+	c.flags.Lookup("duration").Usage += "; the default is 10s in simulated time; in real time, it is 15s for an " +
+		"ordeal.yaml or a search of a minute, and otherwise 1m"
+	d.DefaultSearch = searchDefault
+	d.SharesCluster = c.traits.SharesCluster
+	d.ChoosesWorkload = c.traits.ClientProgram
+	// These flags are defined after the driver's, so that they are not recorded.
+	c.flags.BoolVar(&c.cover, "cover", false,
+		"with -simulated, write the statement coverage of the server to "+harness.CoveragePage+" in -out")
+	if c.traits.Check {
+		c.flags.BoolVar(&c.checkSetup, "check", true,
+			"for an ordeal.yaml, first check the start of the nodes and the client, "+
+				"and perform a run without faults")
+	}
+	d.ShortHelp = append(d.ShortHelp, simrun.NodesOption, "simulated", tuning.Option)
+	d.Unlisted = c.inapplicableFlags()
+	d.Validate = func() error { return c.validate(d) }
+	d.Prepare = func(ctx context.Context) error { return c.prepare(ctx, d) }
+	return d
+}
+
+// defineFlags defines the flags that apply to all systems of processes.
+func (c *command) defineFlags(fs *flag.FlagSet) {
+	fs.IntVar(&c.Nodes, simrun.NodesOption, c.Nodes, "`number` of nodes that store data")
+	fs.StringVar(&c.bin, "bin", "", "`path` of the system's executable")
+	fs.StringVar(&c.upgradeTo, upgradeFlag, "", "upgrade the nodes one at a time to this `version`: a release, "+
+		"a commit or a branch, or the path of a checkout or an executable; adds upgrade to -nemesis")
+	fs.StringVar(&c.args, "args", "", "additional `arguments` for each node, separated by spaces")
+	fs.StringVar(&c.pins, tuning.Option, "", "comma-separated `name=value` pairs for settings that seeds otherwise "+
+		"choose; \"default\" selects the first choice of all others")
+	fs.StringVar(&c.Settings.Read, simrun.ReadModeOption, "", "read `mode` of the clients; list prints the valid modes")
+	fs.DurationVar(&c.Timeout, simrun.TimeoutOption, c.Timeout, "maximum `duration` of each request")
+	fs.StringVar(&c.net, "net", netAuto, "network `type` in real time: namespaces, proxies, or plain (loopback "+
+		"without link faults); auto selects the first that this machine supports")
+	fs.BoolVar(&c.noDisk, "no-disk", false, "in real time, disable disk faults and the loss of unsynced writes")
+	fs.BoolVar(&c.noClock, "no-clock", false,
+		"in real time, disable clock jumps, for which the nodes are started under ptrace")
+	fs.BoolVar(&c.simulated, "simulated", false, "run nodes and clients in simulated time, so that a seed "+
+		"reproduces a run exactly; Go systems only, and the default for an ordeal.yaml where possible")
+	fs.IntVar(&c.pauses, simrun.PausesOption, pausesDefault, "with -simulated, delay a node's goroutine at one in `n` "+
+		"allocations, locks and channel operations to expose races; 0 disables it")
+}
+
+// inapplicableFlags returns the flags of defineFlags and NewDriver for which the system has no use.
+func (c *command) inapplicableFlags() (names []string) {
+	if c.traits.RealTime != "" {
+		names = append(names, "simulated", "pauses", "cover")
+	}
+	if len(c.traits.Reads) == 0 {
+		names = append(names, simrun.ReadModeOption)
+	}
+	if _, isTuner := process.As[process.Tuner](c.Adapter); !isTuner || c.traits.NoSettings {
+		names = append(names, tuning.Option)
+	}
+	return names
+}
+
+// check checks the flags. It returns a driver.Exit if they only request a list.
+func (c *command) check() error {
+	c.Settings.Args = strings.Fields(c.args)
+	listsReads := c.Settings.Read == driver.ListValue
+	if err := cmp.Or(
+		driver.RejectFlags(c.flags, listsReads, "with -read-mode=list",
+			driver.FlagsExcept(c.flags, simrun.ReadModeOption)...),
+		driver.RejectFlags(c.flags, c.simulated, "with -simulated", c.adapterFlags...),
+		driver.RejectFlags(c.flags, c.simulated, "with -simulated", "net", "no-disk", "no-clock"),
+		driver.RejectFlags(c.flags, !c.simulated, "without -simulated", "pauses", "cover"),
+		driver.RejectFlags(c.flags, c.cover, "with -cover, which measures a search of one version", upgradeFlag),
+	); err != nil {
+		return err
+	}
+	switch {
+	case c.Nodes < 1 || c.Nodes > process.NodesMax:
+		return fmt.Errorf("-nodes=%d: want 1 to %d", c.Nodes, process.NodesMax)
+	case c.Timeout <= 0:
+		return fmt.Errorf("-timeout=%v: want a positive duration", c.Timeout)
+	case !slices.Contains(netKinds, c.net):
+		return fmt.Errorf("-net=%s: want %s", c.net, strings.Join(netKinds, ", "))
+	}
+	return c.checkRead()
+}
+
+// checkRead validates -read-mode against the adapter's read modes.
+//
+// For -read-mode=list, it prints the modes and returns a driver.Exit.
+func (c *command) checkRead() error {
+	if c.Settings.Read == "" {
+		return nil
+	}
+	var names []string
+	for _, read := range process.TraitsOf(c.Adapter).Reads {
+		names = append(names, read.Name)
+		if c.Settings.Read == driver.ListValue {
+			fmt.Fprintf(c.status, "%s: %s\n", read.Name, read.About)
+		}
+	}
+	switch {
+	case len(names) == 0:
+		return fmt.Errorf("-read-mode=%s: this system has only one read mode", c.Settings.Read)
+	case c.Settings.Read == driver.ListValue:
+		return driver.Exit(driver.ExitOK)
+	case !slices.Contains(names, c.Settings.Read):
+		return fmt.Errorf("-read-mode=%s: want %s", c.Settings.Read, strings.Join(names, ", "))
+	}
+	return nil
+}

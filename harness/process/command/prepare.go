@@ -1,0 +1,320 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/harness/driver"
+	"ordeal/harness/internal/build"
+	"ordeal/harness/internal/sandbox"
+	"ordeal/harness/process"
+	"ordeal/harness/process/internal/machines"
+	"ordeal/harness/process/internal/shards"
+	"ordeal/harness/process/internal/simrun"
+	"ordeal/harness/process/internal/simulated"
+	"ordeal/harness/process/internal/tuning"
+	"ordeal/harness/process/servers"
+)
+
+// validate checks the flags, and makes the choices that need no build.
+//
+// If the adapter requests a check and the user has not chosen the kind of time, validate selects
+// simulated time unless a flag rules that out. prepare falls back to real time if the build or the check
+// fails.
+func (c *command) validate(d *driver.Driver) error {
+	if err := driver.RejectFlags(c.flags, d.ReplayPath != "", "to a replay", "cover", "check"); err != nil {
+		return err
+	}
+	// A replay runs in the kind of time that was recorded, and nightly runs have their own default.
+	chosen := c.simulated || driver.IsSet(c.flags, "simulated") || d.ReplayPath != ""
+	c.automatic = c.traits.Check && !chosen
+	if c.automatic {
+		c.simulated = true
+		if reason := c.needsRealTime(); reason != "" {
+			if err := c.useRealTime(reason, !sandbox.Inside()); err != nil {
+				return err
+			}
+		}
+	}
+	if err := driver.RejectFlags(c.flags, c.upgradeTo != "", "with -"+upgradeFlag, "base"); err != nil {
+		return err
+	}
+	if err := c.check(); err != nil {
+		return harness.Usagef("%w", err)
+	}
+	c.namesWorkloads = driver.IsSet(c.flags, "workload") && d.Workload != "all"
+	// A mistake is reported before the build, unless the client must be built to tell.
+	if !c.traits.ClientProgram {
+		if err := c.chooseWorkloads(d); err != nil {
+			return harness.Usagef("%w", err)
+		}
+	}
+	return nil
+}
+
+// prepare builds the system's executables and enters the sandbox. It runs twice: in the process
+// that the user started, and again inside the sandbox.
+//
+// The first call builds, waits in sandbox.Enter until all runs are over, and returns their exit
+// code as a driver.Exit. The second call takes over the results of the build, checks the setup and
+// returns nil, so that the driver performs the runs. In real time, the process of each run makes a third
+// call, which performs that run; see realExecutor.
+func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
+	c.DryRun = d.Nemesis == driver.ListValue
+	c.listsVariants = c.DryRun && (d.Verbose || d.JSON)
+	requested := "@" + c.version
+	if err := c.build(c.automatic, d.BaseRevision); err != nil {
+		return harness.Usagef("%w", err)
+	}
+	if err := c.chooseWorkloads(d); err != nil {
+		return harness.Usagef("%w", err)
+	}
+	if err := c.loadBlocks(); err != nil {
+		return harness.Usagef("%w", err)
+	}
+	c.recordVersion(d, requested)
+	c.enableUpgrades(d)
+
+	box, code, err := sandbox.Enter()
+	if box == nil {
+		// This is the first call. The runs are over, or the sandbox could not be started.
+		return cmp.Or(err, error(driver.Exit(code)))
+	}
+	return c.prepareInSandbox(ctx, d, box)
+}
+
+// prepareInSandbox is the part of prepare that only the processes in the sandbox reach.
+func (c *command) prepareInSandbox(ctx context.Context, d *driver.Driver, box *sandbox.Sandbox) error {
+	// The nodes' data is on the same disk as the report, and is removed with the sandbox.
+	dir, err := box.MkdirTemp(d.Out)
+	if err != nil {
+		return fmt.Errorf("create data directory: %w", err)
+	}
+	if err := os.Setenv("TMPDIR", dir); err != nil {
+		return err
+	}
+	if job := os.Getenv(jobVariable); job != "" {
+		return c.performJob(ctx, job, box)
+	}
+
+	c.install(d, box)
+	if !c.simulated {
+		fmt.Fprintln(c.status, c.selectFeatures(box.Features))
+	}
+	if c.checkSetup && d.ReplayPath == "" && !c.DryRun {
+		check := layerCheck{command: c, driver: d, box: box}
+		if err := check.run(ctx); err != nil {
+			return harness.Usagef("%w", err)
+		}
+		if c.Upgrade == nil { // a run without faults would not upgrade
+			d.Baseline = baselineDuration
+		}
+		if sharded, ok := process.As[process.Shards](c.Adapter); ok && d.SearchesByDefault() && d.Nemesis == harness.DefaultNemesis {
+			d.Opening = shards.OpeningPlan(sharded.Sharding(), machines.ElectionMax(c.Adapter))
+		}
+	}
+	c.setDefaults(d)
+	c.offerBuilds(d, box)
+	return d.OmitUnsupported(ctx) // "all" is still unresolved if Dial requires a running node
+}
+
+// offerBuilds tells the driver how to run other builds.
+func (c *command) offerBuilds(d *driver.Driver, box *sandbox.Sandbox) {
+	d.OpenBuild = func(b harness.Build, paths map[string]string) (harness.Executor, error) {
+		return c.openBuild(box, b, paths)
+	}
+	d.BuildOptions = []string{"bin"}
+	if c.simulated {
+		d.RunOptions = simrun.RunOptions
+	}
+	if c.base != nil {
+		d.Base = c.baseExecutor(box)
+	} else {
+		d.BaseRevision = "" // buildBase has printed a warning
+	}
+}
+
+// setDefaults applies the defaults that depend on the kind of time.
+func (c *command) setDefaults(d *driver.Driver) {
+	if c.simulated {
+		d.Options["simulated"] = "true"
+	}
+	if d.ReplayPath != "" {
+		return
+	}
+	switch {
+	case c.simulated:
+		d.SetDefault("duration", c.scaleDuration(simulatedDuration))
+	case d.SearchesByDefault() || c.traits.Check:
+		// For a user's file, -seed then selects the same run as the search has performed.
+		d.SetDefault("duration", c.scaleDuration(searchDuration))
+	}
+	if d.SearchesByDefault() && !c.DryRun {
+		clock := "real"
+		if c.simulated {
+			clock = "simulated"
+		}
+		fmt.Fprintf(c.status, "testing %s in %s time for %v, or until a run fails (-for=10m searches longer)\n",
+			c.subject, clock, d.For)
+	}
+}
+
+// scaleDuration extends the length of a fault phase for a slow system, and for an upgrade.
+func (c *command) scaleDuration(duration time.Duration) time.Duration {
+	duration = max(duration, electionsMin*machines.ElectionMax(c.Adapter))
+	if c.Upgrade != nil {
+		duration *= upgradeDurationFactor
+	}
+	return duration
+}
+
+// recordVersion records the server that the runs use. For replays, it replaces a branch with its
+// commit, and a relative path with an absolute one.
+func (c *command) recordVersion(d *driver.Driver, requested string) {
+	d.Subject = c.subject
+	if c.bin != "" {
+		d.Options["bin"] = c.Settings.Bin
+	}
+	if name, ok := strings.CutSuffix(d.Name, requested); ok {
+		d.Name = name + "@" + c.version
+	}
+}
+
+// install makes the driver perform its runs in the selected kind of time.
+func (c *command) install(d *driver.Driver, box *sandbox.Sandbox) {
+	c.Settings.Simulated = c.simulated
+	d.Wall = !c.simulated || c.DryRun
+	d.Build = c.describeBuild() // the check of the setup may fail
+	switch {
+	case !c.simulated && !c.DryRun:
+		// The process of each run creates its own System.
+		c.selectFeatures(box.Features)
+		d.System = nil
+		d.Executor = realExecutor{command: c, box: box}
+		d.Workers = 1
+	case !c.simulated:
+		c.selectFeatures(box.Features)
+		d.System = servers.New(c.Config)
+		d.Executor = nil
+	case c.DryRun:
+		// Listing the faults needs no simulation, only a system with the same capabilities.
+		c.Network = networks[netProxies]
+		c.Disks = true
+		c.Clocks = true
+		c.Simulation = new(simulated.Conn)
+		d.System = servers.New(c.Config)
+		d.Executor = nil
+	default:
+		// The guest of each run creates its own System.
+		d.System = nil
+		executor := c.newSimulator(box)
+		d.Executor = executor
+		d.Workers = 0 // one for each processor
+		d.Passes = executor.ShrinkPasses()
+	}
+}
+
+// needsRealTime returns the reason why simulated time cannot be the default, or "".
+func (c *command) needsRealTime() string {
+	realTimeFlags := append([]string{"bin", "net", "no-disk", "no-clock", "repeat"}, c.adapterFlags...)
+	for _, name := range realTimeFlags {
+		if driver.IsSet(c.flags, name) {
+			return "-" + name + " requires it"
+		}
+	}
+	if c.upgradesToExecutable() {
+		return "an executable in -" + upgradeFlag + " requires it"
+	}
+	return c.traits.RealTime
+}
+
+// useRealTime gives up on simulated time, and prints the reason if announce is set. It returns a
+// usage error if a flag requires simulated time.
+func (c *command) useRealTime(reason string, announce bool) error {
+	for _, name := range []string{"pauses", "cover"} {
+		if driver.IsSet(c.flags, name) {
+			return harness.Usagef("-%s does not apply in real time; remove it. "+
+				"Simulated time is unavailable: %s", name, reason)
+		}
+	}
+	c.simulated = false
+	if announce {
+		fmt.Fprintf(c.status, "%s: %s\n", simulationLayer.loss, reason)
+	}
+	return nil
+}
+
+// builtVariable passes the results of build into the sandbox.
+const builtVariable = "ORDEAL_BUILT"
+
+// build builds the system and, for simulated time, the guest. With fallBack, it selects real
+// time if they can be built only for that. baseRevision is the value of -base.
+func (c *command) build(fallBack bool, baseRevision string) error {
+	// The sandbox may have no network, so it cannot repeat the build. These are the fields that a
+	// build changes.
+	results := []any{&c.Settings, &c.simulated, &c.guest, &c.version, &c.Upgrade, &c.upgradeTo, &c.subject, &c.base}
+	if sandbox.Inside() {
+		return json.Unmarshal([]byte(os.Getenv(builtVariable)), &results)
+	}
+
+	err := c.fetch(c.simulated)
+	if err == nil && c.simulated && !c.DryRun {
+		c.guest, err = c.buildGuest()
+	}
+	if err != nil && c.simulated && fallBack && !errors.Is(err, build.ErrOldGo) {
+		reason := err
+		err = c.fetch(false /* forSimulation */)
+		if err == nil {
+			err = c.useRealTime(reason.Error(), true /* announce */)
+		}
+	}
+	if err != nil {
+		return err
+	}
+
+	if !c.DryRun {
+		if err := c.inspect(); err != nil {
+			return err
+		}
+		if err := tuning.Tune(c.Adapter, &c.Settings, c.pins, c.status); err != nil {
+			return err
+		}
+		if c.Upgrade != nil {
+			if err := tuning.Tune(c.Adapter, &c.Upgrade.Settings, c.pins, c.status); err != nil {
+				return err
+			}
+		}
+	}
+	if baseRevision != "" {
+		if err := c.buildBase(baseRevision); err != nil {
+			return err
+		}
+	}
+	text, err := json.Marshal(results)
+	if err != nil {
+		return err
+	}
+	return os.Setenv(builtVariable, string(text))
+}
+
+// buildGuest builds the guest and returns its path.
+func (c *command) buildGuest() (string, error) {
+	locate := c.invocation.GuestDir
+	env := []string{"GOFLAGS=", "GOWORK="} // the user's settings are meant for another module
+	if locate == nil {
+		env = nil
+		locate = build.MainDir
+	}
+	dir, err := locate()
+	if err != nil {
+		return "", err
+	}
+	return build.Guest(dir, env, c.status)
+}

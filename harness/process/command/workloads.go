@@ -1,0 +1,116 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ordeal/harness"
+	"ordeal/harness/driver"
+	"ordeal/harness/process"
+	"ordeal/harness/process/internal/machines"
+	"ordeal/harness/process/internal/simrun"
+	"ordeal/workloads"
+)
+
+// chooseWorkloads resolves the default and the value "all" of -workload, and rejects workloads that
+// the adapter's client does not support. If Dial requires a running node, the check is left to the
+// runs.
+func (c *command) chooseWorkloads(d *driver.Driver) error {
+	if d.ReplayPath != "" {
+		return nil
+	}
+	node := process.ExampleNodes(c.Adapter, 1, c.Settings)[0]
+	conn, err := machines.QueryNode(c.Adapter.Dial, node)
+	if err != nil {
+		return nil
+	}
+	defer conn.Close()
+
+	supported := workloads.Supported(conn)
+	if len(supported) == 0 {
+		return errors.New("the client's operations suffice for no workload: it needs get and put, " +
+			"or the operations of queues, streams, watches or locks")
+	}
+	if err := requireSupport(conn, "with", d.Companions); err != nil {
+		return err
+	}
+	if c.searchesAllWorkloads(d) {
+		d.Workload = "all"
+	}
+	if !driver.IsSet(c.flags, "workload") && d.Workload == harness.DefaultWorkload {
+		names := workloads.Select(d.Workload)
+		if _, declares := conn.(workloads.Partial); declares {
+			names = onePerInterface(supported)
+		}
+		for _, name := range workloads.NonIdempotent(conn) {
+			if !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
+		d.Workload = strings.Join(names, ",")
+		return d.CheckWorkloads()
+	}
+	if d.Workload == "all" {
+		d.Workload = strings.Join(supported, ",")
+	}
+	return requireSupport(conn, "workload", d.Workloads())
+}
+
+// requireSupport returns an error if the client lacks a call of one of the workloads that a flag
+// names.
+func requireSupport(conn process.Client, flag string, names []string) error {
+	for _, name := range names {
+		load, err := workloads.ByName(name)
+		if err != nil {
+			return fmt.Errorf("-%s=%s: %w", flag, name, err)
+		}
+		if missing := load.MissingFeature(conn); missing != "" {
+			return fmt.Errorf("-%s=%s: unsupported by this system's client (supported: %s): %s",
+				flag, name, strings.Join(workloads.Supported(conn), ", "), missing)
+		}
+	}
+	return nil
+}
+
+// searchesAllWorkloads reports whether the default of -workload is "all". That holds for an
+// open-ended search in simulated time, unless a flag concerns only registers. It does not hold for a
+// user's file, whose server may implement only a part of its client's protocol.
+func (c *command) searchesAllWorkloads(d *driver.Driver) bool {
+	isSet := func(name string) bool { return driver.IsSet(c.flags, name) }
+	restricted := slices.ContainsFunc([]string{"workload", "with", simrun.ReadModeOption}, isSet) || d.Reads != ""
+	return c.simulated && d.IsOpenEnded() && !c.traits.Check && !restricted
+}
+
+// onePerInterface removes all but two of the workloads that need only workloads.KV: the first, which has
+// few keys, and the one with many. The result still uses every operation that the user has taken the
+// trouble to implement.
+func onePerInterface(names []string) []string {
+	keyValue := workloads.Select("all")
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return name != names[0] && name != workloads.ManyKeys && slices.Contains(keyValue, name)
+	})
+}
+
+// dropWorkloads removes the workloads for which lacks has a reason. It returns an error if the user
+// has named one of them, or if none would remain.
+func (c layerCheck) dropWorkloads(lacks map[string]string) error {
+	d := c.driver
+	for _, name := range d.Companions {
+		if lacks[name] != "" {
+			return fmt.Errorf("-with=%s: %s", name, lacks[name])
+		}
+	}
+	all := d.Workloads()
+	rest := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return lacks[name] != "" })
+	for _, name := range all {
+		if lacks[name] != "" && (c.namesWorkloads || len(rest) == 0) {
+			return fmt.Errorf("-workload=%s: %s", name, lacks[name])
+		}
+	}
+	if len(rest) < len(all) {
+		d.Workload = strings.Join(rest, ",")
+	}
+	return nil
+}

@@ -1,0 +1,3 @@
+// Package damage corrupts the files of a stopped server, within the limits that its adapter
+// declares, and can undo that.
+package damage

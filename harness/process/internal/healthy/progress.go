@@ -1,0 +1,357 @@
+package healthy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/internal/wait"
+	"ordeal/harness/process"
+	"ordeal/harness/process/internal/machines"
+	"ordeal/harness/process/internal/violations"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+// During the faults, a timeout is an unknown outcome, which no checker can object to. A call that always
+// times out would thus go unnoticed. Once the system is healthy, each kind of call is therefore sent
+// through each node. Any prompt response counts as an answer, even an error, because most generated
+// requests may be refused.
+
+// The properties of progress.
+var (
+	answerProperty = checker.Property{
+		Title: "call not answered",
+		Text:  "In a healthy cluster, each kind of call is answered through each node.",
+	}
+	successProperty = checker.Property{
+		Title: harness.KindNoRecovery,
+		Text:  "Once all faults are healed, a system that has accepted writes accepts them again.",
+	}
+)
+
+const (
+	// unansweredMin is the time after which an error is no answer. Many servers give up before a client does.
+	unansweredMin = machines.CommandTimeout / 2
+	// A node must leave timeoutsMax generated requests of one kind unanswered, among answerAttemptsMax of
+	// which none succeeds.
+	timeoutsMax       = 3
+	answerAttemptsMax = 6
+	// refusalsMax is the number of failures after which a kind counts as covered. One would not do, because
+	// a request is often refused before it reaches most of its code.
+	refusalsMax = 3
+
+	// everyCallTurns bounds the operations that are generated in search of new kinds.
+	everyCallTurns = 600
+	// After stuckTurns operations without a new kind, the generator may be waiting for a Restore. After
+	// exhaustedTurns, it probably has no other kinds.
+	stuckTurns     = 20
+	exhaustedTurns = 80
+)
+
+// The values that the checks write.
+const (
+	firstValue  = "one"
+	secondValue = "two"
+)
+
+// answerTimeout returns the timeout of a call whose answer is due.
+func (s *Suite) answerTimeout() time.Duration {
+	return max(machines.CommandTimeout, s.params.RequestTimeout, s.params.Election)
+}
+
+// isUnanswered reports whether a call that began at the given time has just ended without an answer.
+func (s *Suite) isUnanswered(began time.Time, err error) bool {
+	return err != nil && time.Since(began) >= max(unansweredMin, s.answerTimeout()/2)
+}
+
+// keyCall is a call on a key that no workload uses.
+type keyCall struct {
+	// method is the name of the method.
+	method string
+	// kind, if not "", is the kind of the operations whose success shows that the server accepts the call.
+	kind checker.OpKind
+	// stores is set if the call may store a value.
+	stores bool
+	do     func(ctx context.Context, c process.Client, key string) error
+}
+
+// optionalCall returns a call of an interface that a client need not implement.
+func optionalCall[I any](method string, do func(ctx context.Context, c I, key string) error) keyCall {
+	return keyCall{method: method, do: func(ctx context.Context, c process.Client, key string) error {
+		if implementation, ok := c.(I); ok {
+			return do(ctx, implementation, key)
+		}
+		return errors.ErrUnsupported
+	}}
+}
+
+// storing returns the call with the field stores set, and with the given kind.
+func (c keyCall) storing(kind checker.OpKind) keyCall {
+	c.stores = true
+	c.kind = kind
+	return c
+}
+
+// keyCalls returns the calls of the key-value workloads. The final reads have covered Get.
+func keyCalls() []keyCall { return slices.Concat(basicKeyCalls(), optionalKeyCalls()) }
+
+// basicKeyCalls returns the writes of workloads.KV.
+func basicKeyCalls() []keyCall {
+	return []keyCall{
+		{method: "Put", kind: checker.Put, stores: true, do: func(ctx context.Context, c process.Client, key string) error {
+			return c.Put(ctx, key, firstValue)
+		}},
+		{method: "CompareAndSwap", stores: true, do: func(ctx context.Context, c process.Client, key string) error {
+			if !workloads.CanSwap(c, workloads.Some(firstValue)) {
+				return errors.ErrUnsupported
+			}
+			_, err := c.CompareAndSwap(ctx, key, workloads.Some(firstValue), secondValue)
+			return err
+		}},
+		{method: "Delete", kind: checker.Delete, do: func(ctx context.Context, c process.Client, key string) error {
+			return c.Delete(ctx, key)
+		}},
+	}
+}
+
+// optionalKeyCalls returns the calls that only some clients have.
+func optionalKeyCalls() []keyCall {
+	return []keyCall{
+		optionalCall("Increment", func(ctx context.Context, c workloads.Incrementer, key string) error {
+			return c.Increment(ctx, key+"/counter")
+		}).storing(checker.Increment),
+		optionalCall("AppendValue", func(ctx context.Context, c workloads.Appender, key string) error {
+			return c.AppendValue(ctx, key, firstValue)
+		}).storing(""),
+		optionalCall("CompareAndDelete", func(ctx context.Context, c workloads.CompareAndDeleter, key string) error {
+			_, err := c.CompareAndDelete(ctx, key, firstValue)
+			return err
+		}),
+		optionalCall("BatchPut", func(ctx context.Context, c workloads.Batches, key string) error {
+			return c.BatchPut(ctx, []checker.KV{{Key: key, Value: firstValue}})
+		}).storing(""),
+		optionalCall("BatchGet", func(ctx context.Context, c workloads.Batches, key string) error {
+			_, err := c.BatchGet(ctx, []string{key})
+			return err
+		}),
+		optionalCall("Scan", func(ctx context.Context, c workloads.Ranges, key string) error {
+			_, err := c.Scan(ctx, key, key+"/", 1, false /* reverse */)
+			return err
+		}),
+		optionalCall("DeleteRange", func(ctx context.Context, c workloads.Ranges, key string) error {
+			_, err := c.DeleteRange(ctx, key, key+"/")
+			return err
+		}),
+		optionalCall("Transact", func(ctx context.Context, c workloads.Transactions, key string) error {
+			write := func([]workloads.Value) []checker.KV { return []checker.KV{{Key: key, Value: firstValue}} }
+			_, err := c.Transact(ctx, []string{key}, write)
+			return err
+		}).storing(""),
+	}
+}
+
+// acknowledgedWrites returns the set of the kinds of writes that have succeeded in h, which may be nil.
+func acknowledgedWrites(h *checker.History) map[checker.OpKind]bool {
+	kinds := map[checker.OpKind]bool{}
+	if h == nil {
+		return kinds
+	}
+	for _, op := range checker.Each(h) {
+		if op.Kind.Writes() && op.Outcome == checker.Ok {
+			kinds[op.Kind] = true
+		}
+	}
+	return kinds
+}
+
+// checkProgress checks that each kind of call is answered through each store. A kind of write that the
+// system has acknowledged must also succeed through at least one store. The result is that of a
+// harness.Check.
+//
+// Other writes do not show that a system accepts puts: it may be configured to serve only transactions,
+// for example. But it must then accept some write.
+func (s *Suite) checkProgress(acknowledged map[checker.OpKind]bool) error {
+	clients := process.ClientPool[process.Client]{Dial: s.params.Adapter.Dial}
+	defer clients.Close()
+	persist := func(f func() error) error { return wait.Retry(s.params.RecoveryLimit, s.params.Election/4, f) }
+	for _, call := range keyCalls() {
+		err := persist(func() error { return s.callAll(&clients, call, acknowledged[call.kind]) })
+		s.findings.Count(answerProperty, len(s.cluster.Stores()))
+		if err != nil {
+			return err
+		}
+	}
+	if len(acknowledged) == 0 || acknowledged[checker.Put] {
+		return nil
+	}
+	return persist(func() error { return s.writeSomehow(&clients) })
+}
+
+// writeSomehow returns nil once any call that stores a value has succeeded through any store, or if the
+// client has no such call.
+func (s *Suite) writeSomehow(clients *process.ClientPool[process.Client]) error {
+	var first error
+	for _, call := range keyCalls() {
+		if !call.stores {
+			continue
+		}
+		for _, m := range s.cluster.Stores() {
+			err := s.callThrough(clients, m, call)
+			if err == nil {
+				return nil
+			}
+			if first == nil && !errors.Is(err, errors.ErrUnsupported) {
+				first = successProperty.Violation("every write fails through all nodes %v"+harness.AfterHealing+": %s: %v",
+					s.params.RecoveryLimit, call.method, err)
+			}
+		}
+	}
+	return first
+}
+
+// callThrough makes a call through a store, on a key of that store.
+func (s *Suite) callThrough(clients *process.ClientPool[process.Client], m *machines.Machine, call keyCall) error {
+	return wait.WithTimeout(s.answerTimeout(), func(ctx context.Context) error {
+		return clients.With(ctx, m.Node, func(c process.Client) error {
+			if !workloads.Supports(c, call.method) {
+				return errors.ErrUnsupported
+			}
+			return call.do(ctx, c, "progress/"+m.Name)
+		})
+	})
+}
+
+// callAll makes a call through all stores at once, and returns a violation or nil.
+func (s *Suite) callAll(clients *process.ClientPool[process.Client], call keyCall, mustSucceed bool) error {
+	stores := s.cluster.Stores()
+	results := make([]error, len(stores))
+	err := wait.Each(stores, func(m *machines.Machine) error {
+		began := time.Now()
+		err := s.callThrough(clients, m, call)
+		results[slices.Index(stores, m)] = err
+		if s.isUnanswered(began, err) {
+			return unanswered(call.method, m, err)
+		}
+		return nil
+	})
+	if v, ok := errors.AsType[*checker.Violation](err); ok {
+		return v
+	}
+	isFine := func(err error) bool { return err == nil || errors.Is(err, errors.ErrUnsupported) }
+	if !mustSucceed || slices.ContainsFunc(results, isFine) {
+		return nil
+	}
+	return successProperty.Violation("%s fails through all nodes %v"+harness.AfterHealing+": %v",
+		call.method, s.params.RecoveryLimit, cmp.Or(results...))
+}
+
+// unanswered returns the violation for a kind of call that a node keeps leaving without an answer. err is
+// the error of the last attempt.
+func unanswered(kind string, m *machines.Machine, err error) *checker.Violation {
+	v := answerProperty.Violation("%s on %s keeps timing out with %q, although the cluster is healthy", kind, m.Name, err)
+	v.Part = kind
+	v.Concerns.Nodes = []world.NodeID{world.NodeID(m.ID)}
+	return v
+}
+
+// checkEveryCall sends each kind of generated operation through each store.
+func (q *quietChecks) checkEveryCall() error {
+	if err := q.awaitHealthy("the faults"); err != nil {
+		return err
+	}
+	type kindOnStore struct {
+		name  string
+		store *machines.Machine
+	}
+	attempts := map[kindOnStore]int{}
+	idleTurns := 0
+	var skipped error
+	for _, turn := range q.turns(everyCallTurns) {
+		op, err := q.next(turn.Turn, turn.store, true /* quiet */)
+		skipped = cmp.Or(skipped, err)
+		kind := kindOnStore{name: op.Name, store: turn.store}
+		idleTurns++
+		switch {
+		case err == nil && attempts[kind] < refusalsMax:
+			idleTurns = 0
+			attempts[kind]++
+			var succeeded bool
+			if succeeded, err = q.checkAnswer(turn, op); succeeded {
+				attempts[kind] = refusalsMax
+			}
+		case idleTurns == stuckTurns:
+			err = q.restore()
+		default:
+			err = nil
+		}
+		if err != nil {
+			return err
+		}
+		if idleTurns == exhaustedTurns {
+			break
+		}
+	}
+	if len(attempts) == 0 && skipped != nil {
+		return fmt.Errorf("no operation could be generated: %v", skipped) // not wrapped: no violation
+	}
+	if err := q.restore(); err != nil {
+		return err
+	}
+	return q.awaitHealthy("an operation of each kind")
+}
+
+// checkAnswer performs an operation, and reports whether it has succeeded. If it gets no answer, others of
+// the same kind follow, because a correct server may keep a particular request waiting.
+func (q *quietChecks) checkAnswer(turn quietTurn, op process.Operation) (succeeded bool, err error) {
+	q.suite.findings.Count(answerProperty, 1)
+	timeouts := 0
+	for range answerAttemptsMax {
+		op.Timeout = max(op.Timeout, q.suite.answerTimeout())
+		began := time.Now()
+		result := turn.runner.Perform(turn.Turn, q.callOf(turn.store, op))
+		if violations.IsViolation(result) {
+			return false, harness.ErrViolated // the runner has recorded it
+		}
+		if result != nil && !errors.Is(result, workloads.ErrNoEffect) {
+			q.unknown = fmt.Errorf("%w: %s", errUnknownOutcome, op.Name)
+		}
+		if q.suite.isUnanswered(began, result) {
+			timeouts++
+			// The operation may have harmed the cluster, which would explain the next timeout.
+			if err := cmp.Or(q.restore(), q.awaitHealthy(op.String())); err != nil {
+				return false, err
+			}
+		}
+		switch {
+		case timeouts == timeoutsMax:
+			return false, unanswered(op.Name, turn.store, result)
+		case timeouts == 0 || result == nil:
+			return result == nil, nil
+		}
+		var found bool
+		if op, found = q.nextNamed(turn, op.Name); !found {
+			break // the generator no longer considers such an operation possible
+		}
+	}
+	return false, nil
+}
+
+// nextNamed returns another operation of a kind for the store of a turn, unless the generator yields none.
+func (q *quietChecks) nextNamed(turn quietTurn, name string) (op process.Operation, found bool) {
+	for i := 1; i <= everyCallTurns; i++ {
+		op, err := q.next(turn.Turn, turn.store, true /* quiet */)
+		if err == nil && op.Name == name {
+			return op, true
+		}
+		if i%stuckTurns == 0 && q.restore() != nil {
+			break
+		}
+	}
+	return op, false
+}

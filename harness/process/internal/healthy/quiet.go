@@ -1,0 +1,318 @@
+package healthy
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/internal/wait"
+	"ordeal/harness/process"
+	"ordeal/harness/process/internal/machines"
+	"ordeal/harness/process/internal/violations"
+	"ordeal/world"
+)
+
+// Once the faults have ended and the clients have stopped, nothing changes the system. That allows
+// checks without a model: read the views, do one thing whose effect is the same in every correct
+// system, and read the views again. The state is the one that the faults have left behind, so a
+// restart shows what a node has failed to persist, and a new member what a snapshot omits. Each check
+// disturbs the system, and is therefore a step of the plan; see quiet_steps.go.
+
+// The properties of the quiet checks.
+var (
+	agreementProperty = checker.Property{
+		Title: harness.KindDiverged,
+		Text:  "In a quiet system, all nodes have the same views.",
+	}
+	restartProperty = checker.Property{
+		Title: "restart changed a view",
+		Text:  "A restart of all nodes changes no durable view.",
+	}
+	upgradeProperty = checker.Property{
+		Title: "upgrade changed a view",
+		Text:  "An upgrade of all nodes changes no field of a durable view. It may add fields.",
+	}
+	rejectionProperty = checker.Property{
+		Title: "rejected operation changed a view",
+		Text:  "An operation that was rejected changes no view.",
+	}
+	validityProperty = checker.Property{
+		Title: "valid operation failed",
+		Text:  "An operation that is declared valid succeeds while a quorum is healthy.",
+	}
+	recoveryProperty = checker.Property{
+		Title: harness.KindNoRecovery,
+		Text:  "Without faults, all nodes serve again after a restart.",
+	}
+)
+
+const (
+	// quietOperations is the number of operations between which the views are compared.
+	quietOperations = 6
+	// degradedOperations is the number of operations while a store is down. They are cheaper,
+	// because no view is read.
+	degradedOperations = 24
+	// A valid operation is retried for validElections election times, and at least for validMin.
+	// Servers may refuse a change until their peers have been connected for some seconds.
+	validElections = 5
+	validMin       = 15 * time.Second
+	// StableInterval is how long the views must stay the same for the system to count as quiet.
+	StableInterval = 500 * time.Millisecond
+	// stableAttempts is the number of such intervals that a check waits for.
+	stableAttempts = 10
+)
+
+// errUnknownOutcome is the result of an operation that may take effect at any time.
+var errUnknownOutcome = errors.New("an operation has an unknown outcome")
+
+// quietChecks performs the quiet checks of a run. Each check returns a *checker.Violation, or another error
+// if it could not be completed.
+type quietChecks struct {
+	*operations
+	// loads names the workloads of the run.
+	loads []string
+	// step is the step that the current check belongs to.
+	step *harness.StepRun
+	// rand makes the choices of that step.
+	rand *rand.Rand
+	// unknown is the error of the latest operation with an unknown outcome, or nil.
+	unknown error
+}
+
+// run performs a check as a part of a step, and records its violation.
+func (q *quietChecks) run(step *harness.StepRun, check func() error) error {
+	q.step = step
+	q.rand = step.Rand(0)
+	err := q.repairSuspects()
+	if err == nil {
+		err = check()
+	}
+	if v, ok := errors.AsType[*checker.Violation](err); ok {
+		q.suite.findings.Add(v)
+		return harness.ErrViolated
+	}
+	return err
+}
+
+// repairSuspects repairs the nodes that have continued to serve with damaged files. They could
+// otherwise fail, and be repaired, in the middle of a check.
+func (q *quietChecks) repairSuspects() error {
+	for _, m := range q.suite.cluster.Stores() {
+		if !m.IsSuspect() {
+			continue
+		}
+		// The repair must not hide what the damage has done.
+		if err := q.awaitHealthy("the faults"); err != nil {
+			return err
+		}
+		q.note(noFamily, "repairs "+m.Name+", which has had damaged files", m)
+		err := wait.Retry(q.suite.params.RecoveryLimit, q.retryInterval(), func() error { return q.suite.cluster.Repair(m) })
+		if err != nil {
+			return fmt.Errorf("repair %s: %v", m.Name, err) // not wrapped, because it is no violation
+		}
+		if err := q.awaitHealthy("the repair of " + m.Name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitHealthy waits until all stores serve and have the same views.
+func (q *quietChecks) awaitHealthy(event string) error {
+	if err := q.startAll(event); err != nil {
+		return err
+	}
+	_, err := q.views(agreementProperty, event)
+	return err
+}
+
+// checkRestart stops all stores and starts them again. They keep their unsynced writes.
+func (q *quietChecks) checkRestart() error {
+	before, err := q.stableViews("the faults")
+	if err != nil {
+		return err
+	}
+	if q.rand.IntN(2) == 0 {
+		q.note(q.stopFamily(), "stops all nodes with SIGTERM, and restarts them", q.suite.cluster.Stores()...)
+		_, err = q.suite.cluster.Signals().StopGracefully(machines.IDsOf(q.suite.cluster.Stores()))
+	} else {
+		q.note(q.stopFamily(), "kills all nodes with SIGKILL, and restarts them", q.suite.cluster.Stores()...)
+		err = wait.Each(q.suite.cluster.Stores(), (*machines.Machine).Kill)
+	}
+	if err != nil {
+		return err
+	}
+	const event = "a restart of all nodes"
+	if err := q.startAll(event); err != nil {
+		return err
+	}
+	return q.expectUnchanged(restartProperty, event, func(after viewSet) *checker.Violation {
+		return after.changeSince(before, process.Durable)
+	})
+}
+
+// viewsBeforeUpgrade returns the views for checkUpgraded.
+func (q *quietChecks) viewsBeforeUpgrade() (viewSet, error) {
+	// This step precedes the final reads, which wait for the recovery otherwise.
+	if err := q.startAll("the faults"); err != nil {
+		return nil, err
+	}
+	return q.stableViews("the faults")
+}
+
+// checkUpgraded compares the views after an upgrade of all nodes with those before it.
+func (q *quietChecks) checkUpgraded(before viewSet) error {
+	return q.expectUnchanged(upgradeProperty, "the upgrade", func(after viewSet) *checker.Violation {
+		after.dropAdditions(before)
+		return after.changeSince(before, process.Durable)
+	})
+}
+
+// checkNewMember replaces a member by an empty one. The views may change, since they may list the
+// members.
+func (q *quietChecks) checkNewMember() error {
+	m := q.randomStore()
+	q.note(process.ReplaceFamily, "removes "+m.Name+", wipes its data, and adds it as a new member", m)
+	removals := m.Removals()
+	err := wait.Retry(q.suite.ValidLimit(), q.retryInterval(), func() error { return q.suite.cluster.ReplaceOnce(m, removals) })
+	q.suite.findings.Count(validityProperty, 1)
+	if err != nil {
+		message := fmt.Sprintf("a member of a healthy cluster was not replaced within %v: %v", q.suite.ValidLimit(), err)
+		return validityProperty.Violation("%s", message)
+	}
+	event := "the replacement of " + m.Name
+	if err := q.startAll(event); err != nil {
+		return err
+	}
+	views, err := q.views(violations.NewMember, event)
+	q.suite.findings.Count(violations.NewMember, len(views))
+	return err
+}
+
+// views returns the views once the nodes agree on them. A lasting difference violates p. event
+// describes what has preceded it.
+func (q *quietChecks) views(p checker.Property, event string) (viewSet, error) {
+	views, err := q.suite.awaitAgreement()
+	v, diverged := errors.AsType[*checker.Violation](err)
+	switch {
+	case diverged:
+		return nil, differenceAfter(event, v, p)
+	case errors.Is(err, harness.ErrVanished):
+		p = violations.Existence
+	case errors.Is(err, harness.ErrCatchingUp) || errors.Is(err, harness.ErrNoResponse):
+		p = recoveryProperty
+	default:
+		return views, err
+	}
+	return nil, p.Violation("%v, after %s", err, event)
+}
+
+// differenceAfter returns the violation of p for a difference between views that follows an event.
+func differenceAfter(event string, difference *checker.Violation, p checker.Property) *checker.Violation {
+	v := p.Violation("%s, after %s", difference.Message, event)
+	v.Part = difference.Part
+	v.Concerns = difference.Concerns
+	return v
+}
+
+// stableViews returns the views once they have stopped changing, because an acknowledged request
+// may complete in the background.
+func (q *quietChecks) stableViews(event string) (viewSet, error) {
+	before, err := q.views(agreementProperty, event)
+	if err != nil || !q.suite.hasViews() {
+		return nil, err
+	}
+	var change *checker.Violation
+	for range stableAttempts {
+		time.Sleep(StableInterval)
+		after, err := q.views(agreementProperty, event)
+		change = after.changeSince(before, process.Volatile)
+		if err != nil || change == nil {
+			return after, err
+		}
+		before = after
+	}
+	return nil, fmt.Errorf("a view keeps changing without requests: %s", change.Message)
+}
+
+// expectUnchanged violates p unless compare returns nil for the current views. It allows some time
+// for that, because restarted nodes may agree on an old state while they replay their logs.
+func (q *quietChecks) expectUnchanged(
+	p checker.Property, event string, compare func(viewSet) *checker.Violation,
+) error {
+	deadline := time.Now().Add(max(ConvergenceTimeout, 2*q.suite.params.Election))
+	for {
+		after, err := q.views(p, event)
+		if err != nil {
+			return err
+		}
+		change := compare(after)
+		if change == nil {
+			q.suite.findings.Count(p, len(after))
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return differenceAfter(event, change, p)
+		}
+		time.Sleep(viewsPauseMax)
+	}
+}
+
+// startAll starts the stores that are down, and waits until all of them serve.
+func (q *quietChecks) startAll(event string) error {
+	stores := q.suite.cluster.Stores()
+	if err := wait.Each(stores, (*machines.Machine).Start); err != nil {
+		return err
+	}
+	err := wait.Each(stores, func(m *machines.Machine) error {
+		return wait.Retry(q.suite.params.RecoveryLimit, q.retryInterval(), func() error {
+			err := m.CheckServing()
+			if m.Exits().InCrashLoop() && !m.IsSuspect() {
+				return harness.Permanent(err)
+			}
+			return err
+		})
+	})
+	if err != nil {
+		return q.notRecovered("a node does not serve after "+event, err)
+	}
+	return nil
+}
+
+// notRecovered returns the violation for nodes that do not serve, with their diagnosis.
+func (q *quietChecks) notRecovered(text string, err error) error {
+	diagnosis := q.suite.cluster.Diagnose()
+	v := recoveryProperty.Violation("%s: %s", text, cmp.Or(diagnosis.Cause, err.Error()))
+	v.Concerns.Nodes = diagnosis.Nodes
+	return v
+}
+
+// noFamily is the family of an action that is no fault, such as a repair.
+const noFamily = ""
+
+// note records that the step is about to stop or start nodes. text begins with a verb.
+func (q *quietChecks) note(family, text string, nodes ...*machines.Machine) {
+	q.suite.cluster.NoteDisturbance()
+	q.step.Record(harness.Action{Family: family, Text: text, Objects: world.Objects{Nodes: machines.IDsOf(nodes)}})
+}
+
+// stopFamily returns the family in whose name the step stops nodes.
+func (q *quietChecks) stopFamily() string {
+	if q.step.Allows(machines.KillFamily) {
+		return machines.KillFamily
+	}
+	return machines.RestartFamily
+}
+
+// randomStore returns one of the stores.
+func (q *quietChecks) randomStore() *machines.Machine {
+	stores := q.suite.cluster.Stores()
+	return stores[q.rand.IntN(len(stores))]
+}
+
+// retryInterval returns the pause between two attempts.
+func (q *quietChecks) retryInterval() time.Duration { return q.suite.params.Election / 4 }

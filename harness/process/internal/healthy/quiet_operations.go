@@ -1,0 +1,163 @@
+package healthy
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/calls"
+	"ordeal/harness/process"
+	"ordeal/harness/process/internal/machines"
+	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
+	"ordeal/workloads"
+)
+
+// checkOperations performs operations one at a time, and compares the views after each.
+func (q *quietChecks) checkOperations() error {
+	before, err := q.stableViews("the faults")
+	var skipped []error
+	turns := q.turns(quietOperations)
+	for _, turn := range turns {
+		if err != nil {
+			return err
+		}
+		op, nextErr := q.next(turn.Turn, turn.store, true /* quiet */)
+		if nextErr != nil {
+			skipped = append(skipped, nextErr)
+			continue
+		}
+		before, err = q.checkOperation(turn, op, before)
+	}
+	if err != nil {
+		return err
+	}
+	if len(turns) > 0 && len(skipped) == len(turns) {
+		return fmt.Errorf("no operation could be generated: %v", skipped[0]) // not wrapped: no violation
+	}
+	return q.restore()
+}
+
+// checkOperation performs one operation, and returns the views after it.
+func (q *quietChecks) checkOperation(turn quietTurn, op process.Operation, before viewSet) (viewSet, error) {
+	event := fmt.Sprintf("%v on %s", op, turn.store.Name)
+	err := q.attempt(turn, op, "all nodes were healthy")
+	switch {
+	case errors.Is(err, workloads.ErrNoEffect):
+		event += fmt.Sprintf(", which was rejected with %q", err)
+		err := q.expectUnchanged(rejectionProperty, event, func(after viewSet) *checker.Violation {
+			return after.changeSince(before, process.Volatile)
+		})
+		return before, q.unlessUnknown(err)
+	case errors.Is(err, errUnknownOutcome):
+		// The system is now in the same condition as after the faults.
+		if err := q.restore(); err != nil {
+			return nil, err
+		}
+	case err != nil:
+		return nil, err
+	}
+	return q.stableViews(event)
+}
+
+// unlessUnknown returns err, but no violation that an earlier operation with an unknown outcome can
+// explain by taking effect late. The checks continue after such an operation, because whatever
+// passes still counts.
+func (q *quietChecks) unlessUnknown(err error) error {
+	v, ok := errors.AsType[*checker.Violation](err)
+	if !ok || q.unknown == nil {
+		return err
+	}
+	if v.Check == rejectionProperty.Title || v.Check == validityProperty.Title {
+		return fmt.Errorf("%w, which may explain that %s", q.unknown, v.Message)
+	}
+	return err
+}
+
+// checkDegraded performs operations while one store is down, which must then catch up.
+func (q *quietChecks) checkDegraded() error {
+	down := q.randomStore()
+	q.note(q.stopFamily(), "kills "+down.Name+" with SIGKILL", down)
+	if err := down.Kill(); err != nil {
+		return err
+	}
+	time.Sleep(q.suite.params.Election)
+	for _, turn := range q.turns(degradedOperations) {
+		if turn.store == down {
+			continue
+		}
+		op, err := q.next(turn.Turn, turn.store, true /* quiet */)
+		if err != nil {
+			continue
+		}
+		err = q.attempt(turn, op, "only "+down.Name+" was down")
+		if errors.Is(err, errUnknownOutcome) {
+			break // the generator cannot tell anymore which operations are valid
+		}
+		if err != nil && !errors.Is(err, workloads.ErrNoEffect) {
+			return err
+		}
+	}
+	q.note(noFamily, "restarts "+down.Name, down)
+	if err := down.Start(); err != nil {
+		return err
+	}
+	if err := q.restore(); err != nil {
+		return err
+	}
+	return q.awaitHealthy("operations while " + down.Name + " was down")
+}
+
+// quietTurn is a turn of a quiet step.
+type quietTurn struct {
+	calls.Turn
+	// runner is that of the step.
+	runner *calls.Runner
+	// store receives the operation.
+	store *machines.Machine
+}
+
+// turns returns those of n turns that the current step performs.
+func (q *quietChecks) turns(n int) []quietTurn {
+	runner := q.newRunner(q.step)
+	return xslices.Map(runner.Turns(n), func(turn calls.Turn) quietTurn {
+		return quietTurn{Turn: turn, runner: runner, store: xrand.Pick(turn.Rand, q.suite.cluster.Stores()...)}
+	})
+}
+
+// attempt performs an operation, and repeats it until it succeeds if it is valid. It returns nil, a
+// rejection, errUnknownOutcome, or an error that ends the check. health describes the cluster.
+func (q *quietChecks) attempt(turn quietTurn, op process.Operation, health string) error {
+	m := turn.store
+	// A slow operation must not fail because Ordeal has canceled it.
+	op.Timeout = max(op.Timeout, machines.CommandTimeout, q.suite.params.Election)
+	deadline := time.Now().Add(q.suite.ValidLimit())
+	if op.Valid {
+		q.suite.findings.Count(validityProperty, 1)
+	}
+	uncertain := false // set once any attempt may have taken effect, or may yet do so
+	for {
+		err := turn.runner.Perform(turn.Turn, q.callOf(m, op))
+		rejected := errors.Is(err, workloads.ErrNoEffect)
+		_, violated := errors.AsType[*checker.Violation](err) // the runner has recorded it
+		definite := err == nil || rejected
+		uncertain = uncertain || !definite
+		switch {
+		case violated:
+			return harness.ErrViolated
+		case uncertain && (definite || !op.Valid):
+			// The earlier attempt may be the reason for a rejection.
+			q.unknown = fmt.Errorf("%w: %s", errUnknownOutcome, op.Name)
+			return q.unknown
+		case err == nil || !op.Valid:
+			return err
+		case time.Now().After(deadline):
+			message := fmt.Sprintf("%s on %s failed for %v with %q, although %s; the request was %v",
+				op.Name, m.Name, q.suite.ValidLimit(), err, health, op)
+			return q.unlessUnknown(validityProperty.Violation("%s", message))
+		}
+		time.Sleep(q.retryInterval())
+	}
+}

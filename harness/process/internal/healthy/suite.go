@@ -1,0 +1,133 @@
+package healthy
+
+import (
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/process"
+	"ordeal/harness/process/internal/machines"
+	"ordeal/harness/process/internal/violations"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+// Cluster is what the checks need from the nodes of their system.
+type Cluster interface {
+	// Stores returns the members that store data.
+	Stores() []*machines.Machine
+	// Signals returns the faults that stop nodes.
+	Signals() machines.Signals
+	// Observe notifies the faults that wait for a state of a store. kind is the name of an operation.
+	Observe(n *process.Node, state, kind string)
+	// NoteDisturbance announces that a step is about to stop nodes.
+	NoteDisturbance()
+	// NoteRestore records the result of an attempt to undo the generated operations.
+	NoteRestore(err error)
+	// HasCrashLoop reports whether a node keeps exiting.
+	HasCrashLoop() bool
+	// Diagnose explains why nodes do not serve.
+	Diagnose() harness.Diagnosis
+	// Repair makes one attempt to repair a suspect node.
+	Repair(m *machines.Machine) error
+	// ReplaceOnce makes one attempt to replace a member that had been removed the given number of times
+	// before the first attempt.
+	ReplaceOnce(m *machines.Machine, removals int) error
+}
+
+// ShardKeys is what the check of progress needs to know about the shards of a system.
+type ShardKeys interface {
+	// KeysOfOtherShards returns a key for each shard that holds none of the covered keys. It prefers the
+	// written ones.
+	KeysOfOtherShards(covered, written []string) []string
+	// DescribeOwner returns a phrase such as " in shard 7", or "" if the shard of the key is unknown.
+	DescribeOwner(key string) string
+}
+
+// Suite holds the steps and checks of one run.
+type Suite struct {
+	cluster Cluster
+	params  machines.Params
+	// shards is nil unless the system lists its shards.
+	shards ShardKeys
+	// findings receives the violations and the counts of the checks.
+	findings *violations.Log
+	// operations performs the generated operations.
+	operations *operations
+	// quiet is nil until Extend is called.
+	quiet *quietSteps
+}
+
+// NewSuite returns the suite of a run. shards may be nil. seed is the result of harness.WorkloadSeed.
+func NewSuite(cluster Cluster, params machines.Params, shards ShardKeys, log *violations.Log, seed uint64) *Suite {
+	s := &Suite{cluster: cluster, params: params, shards: shards, findings: log}
+	s.operations = newOperations(s, seed)
+	return s
+}
+
+// Extend returns the steps of the suite, without its checks. The nodes must have started.
+func (s *Suite) Extend(run *harness.Handle) harness.Extension {
+	o := s.operations
+	o.prepare()
+	loads := append([]string{run.Config().Workload}, run.Config().Companions...)
+	s.quiet = &quietSteps{run: run, checks: &quietChecks{operations: o, loads: loads}}
+	return harness.Extension{
+		Steps:  append([]harness.StepKind{o.stepKind()}, s.quiet.kinds()...),
+		Revise: s.quiet.revise,
+		Hold:   o.hold,
+	}
+}
+
+// Checks returns the checks that the adapter supports. Extend must have been called.
+func (s *Suite) Checks(run *harness.Handle) (all []harness.Check) {
+	if s.operations.generator != nil {
+		audit := func() error {
+			err := run.Await("audit", machines.StepTimeout, func(world.Proc) error { return s.operations.end() })
+			if err != nil {
+				s.quiet.obstacle = errUnrestored
+			}
+			return err
+		}
+		all = append(all, harness.Check{Name: "audit of operations", At: harness.Healed, Run: audit})
+	}
+	if s.hasViews() {
+		compare := func() error { return run.Await("compare", machines.StepTimeout, s.CompareReplicas) }
+		all = append(all, harness.Check{Name: "comparison of replicas", At: harness.KeysRead, Run: compare})
+	}
+	loads, _ := run.Config().Loads() // the harness has reported the error
+	if slices.ContainsFunc(loads, workloads.Workload.IsKeyValue) {
+		progress := func() error {
+			history := run.History()
+			acknowledged := acknowledgedWrites(history)
+			return run.Await("progress", machines.StepTimeout, func(world.Proc) error {
+				if err := s.checkProgress(acknowledged); err != nil || !acknowledged[checker.Put] {
+					return err
+				}
+				return s.checkWritesEverywhere(writtenKeys(history))
+			})
+		}
+		all = append(all, harness.Check{Name: "calls through each node", At: harness.Quiescent, Run: progress})
+	}
+	return all
+}
+
+// ValidLimit returns the time within which a valid operation must succeed.
+func (s *Suite) ValidLimit() time.Duration { return max(validMin, validElections*s.params.Election) }
+
+// QuietTurn returns a turn on a store, for an operation that belongs to no step.
+func (s *Suite) QuietTurn(m *machines.Machine) process.Turn {
+	return process.Turn{Node: m.Node, Rand: s.operations.rand, Quiet: true}
+}
+
+// Perform performs an operation once, counts it, and notes it in the log of its store.
+func (s *Suite) Perform(m *machines.Machine, op process.Operation) error {
+	_, err := s.operations.callOf(m, op).Do()
+	return err
+}
+
+// AddReached adds the number of successes of each kind of operation to harness.Summary.Reached.
+func (s *Suite) AddReached(reached map[string]uint64) { s.operations.addReached(reached) }
+
+// Close stops the generated operations, and closes their generator.
+func (s *Suite) Close() { s.operations.close() }

@@ -1,0 +1,137 @@
+package live
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os/exec"
+	"sync"
+	"sync/atomic"
+	"syscall"
+
+	"ordeal/harness/process/internal/backend"
+	"ordeal/harness/process/internal/simulated"
+)
+
+// Process is the process behind a process.ClientProcess.
+type Process struct {
+	// Stdin is connected to the process's standard input.
+	Stdin io.WriteCloser
+	// Stdout is connected to its standard output, and ends when the process exits.
+	Stdout io.Reader
+
+	program backend.Program
+	// stderr may be read only after the process has exited.
+	stderr tailBuffer
+	// once guards the kill, which sets status.
+	once sync.Once
+	// status is the exit status.
+	status string
+}
+
+// Stop kills the process unless it has exited, and returns its exit status and the end of its
+// standard error. It may be called repeatedly and concurrently.
+func (p *Process) Stop() (status, stderr string) {
+	p.once.Do(func() {
+		p.program.Signal(syscall.SIGKILL)
+		p.status = p.program.Wait()
+		_ = p.Stdin.Close() // the process has exited
+	})
+	return p.status, string(p.stderr)
+}
+
+// stderrMax is the number of bytes that are kept of a client process's standard error.
+const stderrMax = 8 << 10
+
+// tailBuffer keeps the last stderrMax bytes written to it.
+type tailBuffer []byte
+
+func (t *tailBuffer) Write(b []byte) (int, error) {
+	*t = append(*t, b...)
+	if excess := len(*t) - stderrMax; excess > 0 {
+		*t = (*t)[excess:]
+	}
+	return len(b), nil
+}
+
+func (*tailBuffer) Close() error { return nil }
+
+// clientProcesses holds the client processes of a run.
+type clientProcesses struct {
+	// Simulation is nil in real time.
+	Simulation *simulated.Conn
+	// aborted is the first error passed to Abort.
+	aborted atomic.Pointer[error]
+
+	// mu is held during a start, so that stop misses no process and no two starts select the same
+	// simulated node.
+	mu sync.Mutex
+	// all includes the processes that have exited.
+	all []*Process
+	// stopped is set at the end of the run, and prevents further starts.
+	stopped bool
+}
+
+// Start starts a process for a client of a system with the given number of nodes.
+func (c *clientProcesses) Start(cmd *exec.Cmd, nodes int) (*Process, error) {
+	p := new(Process)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var err error
+	switch {
+	case c.stopped:
+		err = errors.New("the run has ended")
+	case c.Simulation != nil:
+		var conn net.Conn
+		p.program, conn, err = c.Simulation.StartClient(cmd, nodes, &p.stderr)
+		p.Stdin = conn
+		p.Stdout = conn
+	default:
+		err = p.startLocal(cmd)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.all = append(c.all, p)
+	return p, nil
+}
+
+// Abort records that the test setup has failed. Only the first call has an effect.
+func (c *clientProcesses) Abort(err error) { c.aborted.CompareAndSwap(nil, &err) }
+
+// Aborted returns the argument of the first call of Abort before the end of the run, or nil.
+func (c *clientProcesses) Aborted() error {
+	if err := c.aborted.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Stop stops all processes. The exits that it causes do not abort the run.
+//
+// It fills aborted with a nil error first, so that later calls of Abort have no effect.
+func (c *clientProcesses) Stop() {
+	c.aborted.CompareAndSwap(nil, new(error))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stopped = true
+	for _, p := range c.all {
+		p.Stop()
+	}
+}
+
+// startLocal starts the process on this machine. It shares the network of the harness, so its
+// connections count as those of the clients.
+func (p *Process) startLocal(cmd *exec.Cmd) (err error) {
+	p.Stdin, err = cmd.StdinPipe()
+	if err != nil {
+		return err
+	}
+	p.Stdout, err = cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	cmd.Stderr = &p.stderr
+	p.program, err = backend.StartPlain(cmd)
+	return err
+}

@@ -1,0 +1,135 @@
+package machines
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/harness/internal/wait"
+	"ordeal/harness/process"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+// A client waits after an error, so that a down node does not flood the history with failures. The
+// pause is a fraction of the time for which its requests have been failing, within bounds.
+const (
+	errorPause        = 20 * time.Millisecond
+	errorPauseMax     = 200 * time.Millisecond
+	errorPauseDivisor = 16
+)
+
+// client is the workloads.Wrapper around an adapter's Client.
+//
+// It belongs to one proc. An adapter's calls block on real sockets, so Request makes them outside
+// of the scheduler of procs, and the adapter need not know about package world.
+type client struct {
+	// Client is nil until Dial has succeeded.
+	process.Client
+	// connected is set unless Client is nil or closed.
+	connected bool
+	// pinned is set by Pin.
+	pinned  bool
+	cluster *Cluster
+	// proc is the proc of the workload that makes the requests.
+	proc world.Proc
+	// node is the store that the client dials. It changes only if that store is no member.
+	node *process.Node
+	// failingSince is the time of the first of the current series of errors, or 0.
+	failingSince world.Time
+}
+
+var _ workloads.Wrapper = (*client)(nil)
+
+// Unwrap implements workloads.Wrapper.
+func (c *client) Unwrap() workloads.KV { return c.Client }
+
+// Request implements workloads.Wrapper. It dials if necessary, and calls f with a deadline while
+// other procs run. A timeout of 0 selects Config.timeout. f reports whether a write was
+// acknowledged, which decides the moment of a power cut; see backend.PowerCutSyncDelay.
+func (c *client) Request(timeout time.Duration, f func(context.Context) (bool, error)) (err error) {
+	timeout = cmp.Or(timeout, c.cluster.cfg.Timeout)
+	if c.node.IsAbsent() {
+		c.Disconnect()
+		members := NodesOf(c.cluster.Stores())
+		c.node = members[c.node.ID%len(members)]
+	}
+	harness.Outside(c.proc, func() {
+		err = wait.WithTimeout(timeout, func(ctx context.Context) error {
+			if !c.connected {
+				conn, err := c.cluster.cfg.Adapter.Dial(ctx, c.node)
+				if err != nil {
+					return workloads.NoEffect(err)
+				}
+				c.Client = conn
+				c.connected = true
+			}
+			if p, ok := c.Client.(harness.Pinner); ok && c.pinned {
+				p.Pin()
+			}
+			wrote, err := f(ctx)
+			if wrote {
+				c.cluster.lastAck.Store(time.Now().UnixNano())
+			}
+			return err
+		})
+	})
+	if err == nil || errors.Is(err, workloads.ErrUnconfirmed) {
+		c.failingSince = 0
+		return err
+	}
+	c.failingSince = cmp.Or(c.failingSince, c.proc.Now())
+	pause := c.proc.Now().Sub(c.failingSince) / errorPauseDivisor
+	c.proc.Sleep(min(max(errorPause, pause), errorPauseMax))
+	return err
+}
+
+// HasHashTags implements workloads.HashTags.
+func (c *client) HasHashTags() bool { return HasHashTags(c.cluster.cfg.Adapter) }
+
+// HasHashTags reports whether the system computes the slot of a key from its hash tag.
+func HasHashTags(a process.Adapter) bool {
+	shards, ok := process.As[process.Shards](a)
+	if !ok {
+		return false
+	}
+	slotOf := shards.Sharding().SlotOf
+	return slotOf != nil && slotOf("{tag}a") == slotOf("tag") && slotOf("{tag}b") == slotOf("tag")
+}
+
+// Disconnect closes the adapter's client. The next request dials again.
+func (c *client) Disconnect() {
+	if c.connected {
+		c.connected = false
+		harness.Outside(c.proc, c.Close)
+	}
+}
+
+// Pin implements harness.Pinner.
+func (c *client) Pin() { c.pinned = true }
+
+// Node returns the ID of the node that the client dials, or 0 if it may use any node.
+func (c *client) Node() uint64 {
+	if _, routes := c.Client.(workloads.LogPositions); routes {
+		return 0
+	}
+	return uint64(c.node.ID)
+}
+
+// Positions implements workloads.LogPositions. Unless the adapter's client reports positions, only
+// the node and the revision are known.
+func (c *client) Positions() []workloads.LogPosition {
+	if own, ok := c.Client.(workloads.LogPositions); ok {
+		return own.Positions()
+	}
+	at := workloads.LogPosition{Store: uint64(c.node.ID)}
+	if r, ok := c.Client.(process.Redirected); ok && r.Redirected() {
+		at.Store = 0
+	}
+	if r, ok := c.Client.(workloads.Revisions); ok {
+		at.Revision = r.Revision()
+	}
+	return []workloads.LogPosition{at}
+}

@@ -1,0 +1,210 @@
+package machines
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+
+	"ordeal/harness"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+const (
+	// failpointsVariable names the file that arms a node's failpoints.
+	failpointsVariable = "ORDEAL_FAILPOINTS"
+	// failpointsSuffix is appended to a node's directory to name that file.
+	failpointsSuffix = ".failpoints"
+	// hookReached is the event that follows hookPrefix at the first hit of a failpoint in a process.
+	hookReached = "reached"
+	// hookCrash is the event with which the hook requests a crash.
+	hookCrash = "crash"
+)
+
+// failpoints implements nemesis.ServerFailpoints for a server into which package build has compiled
+// its hook. The hook decides when a failpoint fires. For a crash, it blocks its goroutine until the
+// harness has ended the process, so the exit is that of any other injected crash.
+type failpoints struct {
+	cluster *Cluster
+
+	// mu is held during crashes, so that none follows Disarm.
+	mu sync.Mutex
+	// armed holds the armed failpoints. Those that one call has armed share their arming.
+	armed map[nodePoint]*arming
+	// serial is the serial number of the latest arming.
+	serial int
+	// reached counts the processes that have hit each failpoint.
+	reached map[nodePoint]uint64
+	// fired lists the failpoints that have fired since the last Disarm.
+	fired []string
+}
+
+// nodePoint is a failpoint of one node.
+type nodePoint struct {
+	node  *Machine
+	point string
+}
+
+// arming is the action of one call of ArmAll.
+type arming struct {
+	nemesis.Act
+	// serial lets the hook distinguish a new arming, whose hits it counts from zero, from one that
+	// is merely written to the file again.
+	serial int
+}
+
+func newFailpoints(s *Cluster) *failpoints {
+	return &failpoints{cluster: s, armed: map[nodePoint]*arming{}, reached: map[nodePoint]uint64{}}
+}
+
+// Failpoints implements nemesis.FailpointControl.
+func (f *failpoints) Failpoints() []string { return f.cluster.cfg.Settings.Failpoints }
+
+// Arm implements nemesis.FailpointControl.
+func (f *failpoints) Arm(point string, n world.NodeID, act nemesis.Act) error {
+	return f.ArmAll([]string{point}, n, act)
+}
+
+// ArmAll implements nemesis.ServerFailpoints.
+func (f *failpoints) ArmAll(points []string, n world.NodeID, act nemesis.Act) error {
+	if act.Kind == nemesis.ActError {
+		return errors.New("a server's failpoints cannot inject errors: use crash-at or delay-at")
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.serial++
+	a := &arming{Act: act, serial: f.serial}
+	for _, m := range f.cluster.Stores() {
+		if n != nemesis.AnyNode && int(n) != m.ID {
+			continue
+		}
+		for _, point := range points {
+			f.armed[nodePoint{node: m, point: point}] = a
+		}
+	}
+	return f.publish()
+}
+
+// Disarm implements nemesis.FailpointControl.
+func (f *failpoints) Disarm() (fired []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.armed) > 0 {
+		clear(f.armed)
+		f.republish()
+	}
+	fired = xslices.SortedSet(f.fired)
+	f.fired = nil
+	return fired
+}
+
+// publish writes the file of each store. f.mu must be held.
+//
+// The file has a line for each armed failpoint: its name, the serial number, the hit at which it
+// fires or 0, and Act.Rare and Act.By in nanoseconds. For example, this line delays the third hit
+// by 1 ms:
+//
+//	beforeCommit 7 3 0 1000000
+func (f *failpoints) publish() error {
+	for _, m := range f.cluster.Stores() {
+		var text strings.Builder
+		for _, point := range f.Failpoints() {
+			at := nodePoint{node: m, point: point}
+			a := f.armed[at]
+			if a == nil {
+				continue
+			}
+			nth := a.Skip + 1
+			if a.Rare > 0 && f.reached[at] > 0 {
+				nth = 0 // only the hook knows whether it is rare
+			}
+			fmt.Fprintf(&text, "%s %d %d %d %d\n", point, a.serial, nth, a.Rare, a.By)
+		}
+		if err := f.cluster.cfg.Simulation.ReplaceFile(m.Dir+failpointsSuffix, text.String()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// republish is publish for a caller that cannot return the error. f.mu must be held.
+func (f *failpoints) republish() {
+	if err := f.publish(); err != nil {
+		f.noteError(err)
+	}
+}
+
+// noteError logs an error that has no caller to return to, in the log of the first node.
+func (f *failpoints) noteError(err error) {
+	f.cluster.nodes[0].log.Note("failpoints: " + err.Error())
+}
+
+// handleReport handles the text after hookPrefix in a node's output. It does not block, because a
+// crash waits for the end of that output.
+func (f *failpoints) handleReport(m *Machine, report string) {
+	point, event, _ := strings.Cut(report, " ")
+	if event != hookReached && event != hookCrash {
+		m.log.Note("delay of " + event + " at failpoint " + point)
+	}
+	go f.handleEvent(nodePoint{node: m, point: point}, event, m.log.Incarnation())
+}
+
+// handleEvent records an event and performs a crash. started identifies the process that reported
+// it.
+func (f *failpoints) handleEvent(at nodePoint, event string, started int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	m := at.node
+	a := f.armed[at]
+	if event == hookReached {
+		f.reached[at]++
+		return
+	}
+	if a == nil {
+		return // the fault has ended
+	}
+
+	crash := event == hookCrash
+	if crash {
+		replaced := a.Kind != nemesis.ActCrash
+		restarted := started != m.log.Incarnation()
+		if replaced || restarted || m.paused.Load() || !m.IsUp() {
+			return // another fault came first
+		}
+	}
+	f.fired = append(f.fired, at.point)
+	if !crash && a.Rare > 0 {
+		return // such delays repeat
+	}
+
+	// The failpoint fires only once, even if the call has armed it on all nodes.
+	for _, other := range f.cluster.Stores() {
+		same := nodePoint{node: other, point: at.point}
+		if f.armed[same] == a {
+			delete(f.armed, same)
+		}
+	}
+	if crash {
+		m.log.NoteAction("crash at failpoint " + at.point)
+		powerLoss := !a.Process
+		if err := m.crashAndRestart(powerLoss); err != nil {
+			f.noteError(err)
+		}
+	}
+	f.republish()
+}
+
+// countReached returns the number of processes that have hit each failpoint, for Summary.Reached.
+func (f *failpoints) countReached() map[string]uint64 {
+	counts := map[string]uint64{}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, point := range f.Failpoints() {
+		for _, m := range f.cluster.nodes {
+			counts[harness.FailpointPrefix+point] += f.reached[nodePoint{node: m, point: point}]
+		}
+	}
+	return counts
+}

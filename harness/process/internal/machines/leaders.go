@@ -1,0 +1,143 @@
+package machines
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"ordeal/checker/report"
+	"ordeal/harness/internal/wait"
+	"ordeal/harness/process"
+	"ordeal/world"
+)
+
+// leaderTracker tracks the leader by polling. Faults need the current leader immediately, and
+// reports need the history of leaders.
+type leaderTracker struct {
+	// leads reports whether a node claims to be the leader.
+	leads func(context.Context, *process.Node) (bool, error)
+	// nodes lists the candidates.
+	nodes []*Machine
+	// now returns the time of the run, on the scale of its history.
+	now func() world.Time
+	// stopPolling ends the polling.
+	stopPolling func()
+	// publish is called with the result of each poll.
+	publish func(leader int)
+
+	// current is the ID of the leader, or 0 if none is known.
+	current atomic.Int64
+	// history lists the leaders in time order. It may be read once the polling has ended.
+	history []report.Leader
+	// claimed holds the nodes' claims of leadership in the previous poll.
+	claimed []bool
+}
+
+// leaderPollInterval is the interval for polling the nodes for leadership.
+const leaderPollInterval = 200 * time.Millisecond
+
+// leaderTimeout is how long a fault that targets the leader waits for one.
+const leaderTimeout = time.Second
+
+// leaderWaitInterval is the interval at which such a fault checks the result of the latest poll.
+const leaderWaitInterval = leaderPollInterval / 4
+
+// watchLeaders starts polling for the leader of the system and that of its coordinator, if the adapter
+// can report them.
+func (s *Cluster) watchLeaders(now func() world.Time) {
+	if reporter, ok := process.As[process.LeaderReporter](s.cfg.Adapter); ok {
+		s.leaders = startLeaderTracker(reporter.Leads, s.nodes, now, func(leader int) {
+			for _, m := range s.nodes {
+				m.member.Leads.Store(m.ID == leader)
+			}
+		})
+	}
+	s.watchCoordinator(now)
+}
+
+// startLeaderTracker starts polling the nodes.
+func startLeaderTracker(
+	leads func(context.Context, *process.Node) (bool, error), nodes []*Machine, now func() world.Time, publish func(int),
+) *leaderTracker {
+	l := &leaderTracker{leads: leads, nodes: nodes, now: now, publish: publish}
+	l.stopPolling = wait.Background(context.Background(), func(ctx context.Context) {
+		l.poll()
+		for wait.Sleep(ctx, leaderPollInterval) {
+			l.poll()
+		}
+	})
+	return l
+}
+
+// stop ends the polling. l may be nil.
+func (l *leaderTracker) stop() {
+	if l != nil {
+		l.stopPolling()
+	}
+}
+
+// poll polls all nodes concurrently. If several claim to be the leader, it prefers the new one.
+//
+// A deposed leader may keep its claim until it learns of the new term, as it does behind a
+// partition.
+func (l *leaderTracker) poll() {
+	isLeader := make([]bool, len(l.nodes))
+	_ = wait.Each(l.nodes, func(m *Machine) (err error) { // a failing node is not the leader
+		if m.IsUp() {
+			isLeader[slices.Index(l.nodes, m)], err = QueryNode(l.leads, m.Node)
+		}
+		return err
+	})
+
+	last := int(l.current.Load())
+	leader := 0
+	for i, m := range l.nodes {
+		if isLeader[i] && (leader == 0 || m.ID != last) {
+			leader = m.ID
+		}
+	}
+	l.publish(leader)
+	l.current.Store(int64(leader))
+	l.record(leader, isLeader)
+}
+
+// record adds the result of a poll to the history. While a deposed leader keeps its claim, polls
+// alternate between it and its successor, which is not a change of leadership.
+func (l *leaderTracker) record(leader int, claims []bool) {
+	sameClaims := slices.Equal(claims, l.claimed)
+	l.claimed = claims
+	if n := len(l.history); n > 0 && (sameClaims || l.history[n-1].Store == world.NodeID(leader)) {
+		return
+	}
+	l.history = append(l.history, report.Leader{
+		Region: singleRegion,
+		Store:  world.NodeID(leader),
+		From:   l.now(),
+		Term:   uint64(len(l.history) + 1), // the real term is unknown
+	})
+}
+
+// Leader implements nemesis.Leaders. It waits up to leaderTimeout for an election to finish.
+func (l *leaderTracker) Leader() world.NodeID {
+	deadline := time.Now().Add(leaderTimeout)
+	for {
+		leader := l.current.Load()
+		if leader != 0 || time.Now().After(deadline) {
+			return world.NodeID(leader)
+		}
+		time.Sleep(leaderWaitInterval)
+	}
+}
+
+// singleRegion is the region ID that reports use for the whole system, which is treated as one
+// group.
+const singleRegion = 1
+
+// AwaitLeader returns the ID of the leader, or 0 if the adapter reports none within leaderTimeout.
+func (s *Cluster) AwaitLeader() world.NodeID {
+	if s.leaders == nil {
+		return 0
+	}
+	return s.leaders.Leader()
+}

@@ -1,0 +1,55 @@
+package machines
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness/internal/network"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// recordingNetwork stores the state of each link.
+type recordingNetwork struct {
+	network.Network
+	state map[[2]int]world.Link
+	done  world.LinkEffects
+	err   error
+}
+
+func (n *recordingNetwork) Set(from, to int, l world.Link) error {
+	n.state[[2]int{from, to}] = l
+	return n.err
+}
+
+func (n *recordingNetwork) Effects() world.LinkEffects { return n.done }
+
+func TestLinksCombineFaults(t *testing.T) {
+	t.Parallel()
+	net := &recordingNetwork{state: map[[2]int]world.Link{}, done: world.LinkEffects{Lost: 5, Late: 1}}
+	s := newLinks(net, []nemesis.Node{{ID: 1}, {ID: 2}, {ID: 3}})
+	lossy := world.LinkFault{Loss: 10}
+	slow := world.LinkFault{Delay: time.Second}
+	s.Cut(1, 2)
+	s.Delay(1, 2, time.Minute)
+	require.NoError(t, s.DegradeLinks("older", 1, world.LinkFault{Loss: 10, Replay: 50}))
+	require.NoError(t, s.DegradeLinks("newer", 2, slow))
+	require.Equal(t, world.Link{LinkFault: slow, Cut: true, Latency: time.Minute}, net.state[[2]int{1, 2}])
+	require.Equal(t, world.Link{LinkFault: lossy}, net.state[[2]int{3, 1}])
+
+	net.done = world.LinkEffects{Lost: 7, Late: 4}
+	s.RestoreLinks("newer")
+	s.HealNetwork()
+	require.EqualValues(t, 3, s.EndDelays())
+	require.Equal(t, world.Link{LinkFault: lossy}, net.state[[2]int{1, 2}])
+	require.Equal(t, world.LinkEffects{Lost: 2}, s.RestoreLinks("older"))
+	for link, state := range net.state {
+		require.Zero(t, state, "link %v", link)
+	}
+
+	net.err = errors.New("no such device")
+	require.ErrorIs(t, s.DegradeLinks("older", 1, lossy), net.err)
+}

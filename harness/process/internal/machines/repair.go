@@ -1,0 +1,261 @@
+package machines
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ordeal/harness/internal/wait"
+	"ordeal/harness/process"
+	"ordeal/harness/process/internal/damage"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// A data fault damages a node's files or takes its disk away. A correct server may then refuse to
+// start, so the fault cannot simply be healed by a restart. Instead, each affected node gets an
+// operator: a goroutine that does what a human operator would. If the node stops serving, it uses
+// the first of these repairs that the system supports:
+//
+//  1. Remove the member, and add an empty one.
+//  2. Restart the node with an empty directory.
+//  3. Undo the damage.
+
+// repairState tracks a node from the loss of data until its repair.
+type repairState struct {
+	// impaired is set while the node may lack data that it has acknowledged. Only a replacement
+	// clears it, because no probe shows that a server has noticed the loss and has caught up.
+	impaired atomic.Bool
+	// suspect is set while the node must be repaired if it stops serving.
+	suspect atomic.Bool
+	// lost is set while the node must be replaced. It prevents starts.
+	lost atomic.Bool
+	// removed is set from the node's removal from the cluster until it is added again. It prevents
+	// starts too.
+	removed atomic.Bool
+	// operated is set once an operator watches the node.
+	operated atomic.Bool
+
+	// repairMu is held during a data fault or a repair, and guards the fields below.
+	repairMu sync.Mutex
+	// undo holds the functions that restore the damaged files, newest first.
+	undo []func(refuses bool) error
+	// attempts counts the attempts at the current replacement.
+	attempts int
+}
+
+// dataFaults implements nemesis.DataFaults. Its repeater runs the operators.
+type dataFaults struct {
+	cluster *Cluster
+	wait.Repeater
+}
+
+// tolerances returns the adapter's claims, or the zero value if it makes none.
+func (d *dataFaults) tolerances() process.Tolerances {
+	return process.TraitsOf(d.cluster.cfg.Adapter).Tolerances
+}
+
+// Tolerates implements nemesis.DataFaults.
+func (d *dataFaults) Tolerates(f nemesis.DataFault) bool {
+	switch f {
+	case nemesis.LoseDisk:
+		_, ok := process.As[process.Members](d.cluster.cfg.Adapter)
+		return ok
+	case nemesis.WipeInPlace:
+		return d.tolerances().Wipe
+	}
+	return len(damage.Patterns(d.tolerances(), f)) > 0
+}
+
+// InjectDataFault implements nemesis.DataFaults.
+//
+// A node that has lost its disk stays down until its operator replaces it. After the other faults,
+// the node restarts immediately. description is "" if no eligible file has data.
+func (d *dataFaults) InjectDataFault(
+	id world.NodeID, f nemesis.DataFault, choice uint64,
+) (description string, err error) {
+	m := d.cluster.node(id)
+	m.repairMu.Lock()
+	defer m.repairMu.Unlock()
+	if err := d.cluster.Members.checkReplicasIntact(); err != nil {
+		return "", err
+	}
+	switch f {
+	case nemesis.LoseDisk:
+		m.lost.Store(true)
+		d.watch(m)
+		err = m.Kill()
+		return "lost its disk", err
+	case nemesis.WipeInPlace:
+		err = d.wipeInPlace(m)
+		return "restarted with an empty directory", err
+	}
+
+	err = m.whileStopped(func() (err error) {
+		var undo func(bool) error
+		choice += uint64(len(m.undo)) // a repeated fault hits other files
+		description, undo, err = damage.File(d.tolerances(), m.Dir, f, choice)
+		if description != "" {
+			m.undo = slices.Insert(m.undo, 0, undo)
+			m.log.Note(description)
+			m.recordLoss(process.Loss{Description: description})
+			m.expectExitsUntilWiped("damaged file")
+			d.cluster.state.Damage.Store(true)
+			d.watch(m)
+		}
+		return err
+	})
+	return description, err
+}
+
+// wipeInPlace restarts a node with an empty directory under its old identity. The node is no longer
+// suspect, because the system claims to recover from this by itself. m.repairMu must be held.
+func (d *dataFaults) wipeInPlace(m *Machine) error {
+	d.cluster.state.Damage.Store(true)
+	m.impaired.Store(true)
+	m.suspect.Store(false)
+	m.undo = nil
+	m.recordLoss(process.Loss{Description: "wiped"})
+	return m.whileStopped(m.wipe)
+}
+
+// whileStopped kills the node's process, changes its files and starts it, atomically with respect
+// to other faults.
+func (m *Machine) whileStopped(change func() error) error {
+	m.powerMu.Lock()
+	defer m.powerMu.Unlock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err := m.killLocked(); err != nil {
+		return err
+	}
+	m.backend.Close() // otherwise a later power loss could revert the change
+	m.lastExits.Store(nil)
+
+	// The node is restarted even if the change has failed.
+	changeErr := change()
+	startErr := m.startLocked()
+	return cmp.Or(changeErr, startErr)
+}
+
+// Impaired implements nemesis.DataFaults.
+func (d *dataFaults) Impaired() (ids []world.NodeID) {
+	for _, m := range d.cluster.Stores() {
+		if m.impaired.Load() || m.CheckMember() != nil || d.cluster.resizer.isChanging(m) {
+			ids = append(ids, world.NodeID(m.ID))
+		}
+	}
+	return ids
+}
+
+// RepairStatus implements nemesis.DataFaults.
+//
+// It describes the latest repair since the previous call, and the suspect nodes that keep exiting.
+func (d *dataFaults) RepairStatus() string {
+	var all []string
+	if repairs, last := d.Take(); repairs > 0 {
+		all = append(all, last)
+	}
+	for _, m := range d.cluster.Stores() {
+		if e := m.Exits(); m.suspect.Load() && e.consecutive > 0 {
+			all = append(all, fmt.Sprintf("%s %v", m.Name, e))
+		}
+	}
+	return strings.Join(all, "; ")
+}
+
+const (
+	// repairInterval is the interval at which an operator checks a suspect node.
+	repairInterval = 300 * time.Millisecond
+	// repairExits is the number of recent exits after which the node needs a repair.
+	repairExits = 2
+	// repairElections is the number of election times without serving after which it needs one.
+	repairElections = 3
+)
+
+// watch marks a node as impaired and suspect, and starts its operator. Repairs wait until all nodes
+// that are not impaired serve, and are retried until the end of the run.
+func (d *dataFaults) watch(m *Machine) {
+	m.impaired.Store(true)
+	m.suspect.Store(true)
+	hasOperator := m.operated.Swap(true)
+	if hasOperator {
+		return
+	}
+
+	s := d.cluster
+	healthy := time.Now() // when the node last gave no reason for a repair
+	// A repair could otherwise remove the last copy of some data.
+	intactButDown := func(o *Machine) bool { return !o.impaired.Load() && o.CheckServing() != nil }
+	d.Repeat(func(ctx context.Context) string {
+		if !wait.Sleep(ctx, repairInterval) {
+			return ""
+		}
+		// The time that the node spends down because of another fault does not count.
+		killed := !m.IsUp() && m.UnexpectedExit() == ""
+		if !m.suspect.Load() || killed || m.CheckServing() == nil {
+			healthy = time.Now()
+		}
+		stalled := time.Since(healthy) > repairElections*s.params.Election
+		awaitsReplacement := m.lost.Load() || m.removed.Load()
+		broken := awaitsReplacement || stalled || m.Exits().recent >= repairExits
+		if !broken || !m.suspect.Load() || slices.ContainsFunc(s.Stores(), intactButDown) {
+			return ""
+		}
+
+		method, err := d.repair(m)
+		if err != nil {
+			m.log.Note("repair: " + err.Error())
+			return ""
+		}
+		m.log.NoteAction("repair: " + method)
+		return m.Name + " " + method
+	})
+}
+
+// removalAttemptsMax is the number of failed removals after which a node is repaired in another
+// way, because a system need not be able to remove a member that is down.
+const removalAttemptsMax = 3
+
+// repair repairs a node in the best way that the system supports.
+func (d *dataFaults) repair(m *Machine) (method string, err error) {
+	m.repairMu.Lock()
+	defer m.repairMu.Unlock()
+	if !m.suspect.Load() {
+		return "was replaced meanwhile", nil
+	}
+
+	// Once the member has been removed, only adding it again can bring the node back.
+	keepTrying := m.attempts < removalAttemptsMax || m.removed.Load()
+	if d.Tolerates(nemesis.LoseDisk) && keepTrying {
+		m.attempts++
+		m.lost.Store(true)
+		killErr := m.Kill()
+		replaceErr := d.cluster.Members.replace(m)
+		return "was replaced by a new member", cmp.Or(killErr, replaceErr)
+	}
+
+	m.attempts = 0
+	m.lost.Store(false) // its files are kept until the removal
+	if d.Tolerates(nemesis.WipeInPlace) {
+		err = d.wipeInPlace(m)
+		return "was wiped", err
+	}
+
+	m.suspect.Store(d.Tolerates(nemesis.LoseDisk)) // a removal may yet take effect
+	refuses := m.Exits().consecutive > 0
+	err = m.whileStopped(func() (first error) {
+		for _, undo := range m.undo {
+			err := undo(refuses)
+			first = cmp.Or(first, err)
+		}
+		m.undo = nil
+		return first
+	})
+	return "got its files back", err
+}

@@ -1,0 +1,255 @@
+package machines
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"ordeal/harness/internal/network"
+	"ordeal/harness/internal/wait"
+	"ordeal/harness/process"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// Package nemesis selects the faults of a run by the interfaces that its target implements. Which
+// faults are possible here depends on the machine and on the adapter, so System itself implements
+// only nemesis.Target. Each group of capabilities is a separate small type, which Unwrap returns
+// only if it is available.
+
+// clientsNode is the node ID that all clients share.
+const clientsNode world.NodeID = network.Clients
+
+// Nodes implements nemesis.Target.
+func (s *Cluster) Nodes() []nemesis.Node { return targetNodes(present(s.nodes)) }
+
+// targetNodes describes the machines and the clients to package nemesis.
+func targetNodes(machines []*Machine) []nemesis.Node {
+	clients := nemesis.Node{ID: clientsNode, Name: "clients", Role: nemesis.RoleClient}
+	return append(xslices.Map(machines, asTarget), clients)
+}
+
+// asTarget describes the machine to package nemesis.
+func asTarget(m *Machine) nemesis.Node {
+	return nemesis.Node{ID: world.NodeID(m.ID), Name: m.Name, Role: m.Role, Service: m.Service}
+}
+
+// node returns the machine with the given ID, which must be valid.
+func (s *Cluster) node(id world.NodeID) *Machine { return s.nodes[id-1] }
+
+// Up implements nemesis.Target. A node whose process has exited is not up.
+func (s *Cluster) Up(id world.NodeID) bool { return id == clientsNode || s.node(id).IsUp() }
+
+// Crash implements nemesis.Target.
+func (s *Cluster) Crash(id world.NodeID) (nemesis.LostWrites, error) {
+	return processes{s}.Blackout([]world.NodeID{id})
+}
+
+// Restart implements nemesis.Target.
+func (s *Cluster) Restart(id world.NodeID) error { return s.node(id).Start() }
+
+// Unwrap returns the values in which nemesis.As searches for capabilities: those that this machine
+// supports, and those of the adapter.
+func (s *Cluster) Unwrap() []any {
+	parts := []any{processes{s}, reconfigurations{s}, s.data, s.states}
+	if _, plain := s.state.Net.(*network.NoFaults); !plain {
+		parts = append(parts, s.links)
+	}
+	if s.cfg.Disks {
+		parts = append(parts, disks{s}, s.crashes)
+	}
+	if s.cfg.Simulation != nil {
+		parts = append(parts, manyRuns{}, s.pauses)
+	}
+	if s.cfg.Clocks {
+		parts = append(parts, clocks{s})
+	}
+	if len(s.cfg.Settings.Failpoints) > 0 {
+		parts = append(parts, s.points)
+	}
+	if s.rollout != nil {
+		parts = append(parts, s.rollout)
+	}
+	return append(parts, s.adapterCapabilities()...)
+}
+
+// manyRuns marks a system in simulated time, where a search performs many short runs rather than
+// one long run.
+type manyRuns struct{}
+
+// ManyRuns implements nemesis.ManyRuns.
+func (manyRuns) ManyRuns() {}
+
+// processes provides the capabilities that need only signals, and are therefore always available.
+type processes struct{ cluster *Cluster }
+
+// Go implements nemesis.Concurrent.
+func (s processes) Go(f func(world.Proc)) { s.cluster.run.GoFault(f) }
+
+// Blackout implements nemesis.Blackouts. All nodes are frozen before the first is killed.
+func (s processes) Blackout(ids []world.NodeID) (sum nemesis.LostWrites, errs error) {
+	s.cluster.state.PowerLoss.Store(true)
+	called := time.Now()
+	for _, m := range s.cluster.nodes { // in a fixed order, because blackouts may overlap
+		if slices.Contains(ids, world.NodeID(m.ID)) {
+			m.powerMu.Lock()
+			defer m.powerMu.Unlock()
+		}
+	}
+	var all sync.WaitGroup
+	for _, id := range ids {
+		all.Go(func() { s.cluster.node(id).cutPower(s.cluster.lastAckTime) })
+	}
+	all.Wait()
+	sum.Delay = time.Since(called)
+
+	for _, id := range ids {
+		lost, err := s.cluster.node(id).settle()
+		s.cluster.node(id).recordPowerLoss(lost)
+		sum.Count += lost.Count
+		sum.Unit = cmp.Or(sum.Unit, lost.Unit)
+		errs = errors.Join(errs, err)
+	}
+	return sum, errs
+}
+
+// Kill implements nemesis.Processes.
+func (s processes) Kill(id world.NodeID) error { return s.cluster.node(id).Kill() }
+
+// StopGracefully implements nemesis.Processes.
+//
+// It sends SIGTERM to all nodes at once, and kills those that are still running after an election
+// time.
+func (s processes) StopGracefully(ids []world.NodeID) (killed []world.NodeID, err error) {
+	// late is indexed by ID, so that each goroutine writes its own element.
+	late := make([]bool, len(s.cluster.nodes)+1)
+	err = wait.Each(ids, func(id world.NodeID) error {
+		m := s.cluster.node(id)
+		exited := terminate(m, s.ElectionMax())
+		late[id] = !exited
+		// After an exit, the kill only marks the node as stopped, so that Supervise leaves it down.
+		return m.Kill()
+	})
+	return slices.DeleteFunc(slices.Clone(ids), func(id world.NodeID) bool { return !late[id] }), err
+}
+
+// Exited implements nemesis.Processes.
+func (s processes) Exited() (ids []world.NodeID) {
+	for _, m := range s.cluster.nodes {
+		if !m.powerMu.TryLock() {
+			continue // a fault is stopping or starting the node
+		}
+		if m.UnexpectedExit() != "" {
+			ids = append(ids, world.NodeID(m.ID))
+		}
+		m.powerMu.Unlock()
+	}
+	return ids
+}
+
+// Serves implements nemesis.Serving.
+func (s processes) Serves(_ world.Proc, id world.NodeID) bool {
+	return s.cluster.node(id).CheckServing() == nil
+}
+
+// ElectionMax implements nemesis.Pace.
+func (s processes) ElectionMax() time.Duration { return s.cluster.params.Election }
+
+// Pause implements nemesis.Pauses.
+func (s processes) Pause(id world.NodeID) error {
+	m := s.cluster.node(id)
+	m.paused.Store(true)
+	m.signal(syscall.SIGSTOP)
+	return nil
+}
+
+// Resume implements nemesis.Pauses. It returns the number of running nodes, because the number of
+// queued messages is unknown.
+func (s processes) Resume() (waiting uint64) {
+	for _, m := range s.cluster.nodes {
+		m.paused.Store(false)
+		if m.IsUp() {
+			m.signal(syscall.SIGCONT)
+			waiting++
+		}
+	}
+	return waiting
+}
+
+// disks provides the capabilities that require Config.disks.
+type disks struct{ cluster *Cluster }
+
+// InjectDiskFault implements nemesis.Disks.
+func (s disks) InjectDiskFault(id world.NodeID, d nemesis.DiskFault) error {
+	s.cluster.node(id).injectDiskFault(d)
+	return nil
+}
+
+// SupportsStorageFaults implements nemesis.Storage.
+func (disks) SupportsStorageFaults() {}
+
+// HealDisks implements nemesis.Disks.
+func (s disks) HealDisks() (touched uint64) {
+	for _, m := range s.cluster.nodes {
+		touched += m.healDisk()
+	}
+	return touched
+}
+
+// clocks provides the capability that requires Config.clocks.
+type clocks struct{ cluster *Cluster }
+
+// JumpWallClock implements nemesis.WallClocks.
+func (s clocks) JumpWallClock(id world.NodeID, delta time.Duration) error {
+	return jumpClock(s.cluster.node(id), delta)
+}
+
+// terminate asks the node's processes to exit, and reports whether they have done so within the
+// limit.
+func terminate(m *Machine, limit time.Duration) (exited bool) {
+	m.mu.Lock()
+	run := m.run
+	if !m.isRunningLocked() {
+		m.mu.Unlock()
+		return true
+	}
+	m.expectOrderlyExit("graceful stop")
+	// Restore the history afterward, because this exit is not part of a crash loop.
+	history := m.lastExits.Load()
+	defer m.lastExits.Store(history)
+	m.log.Note("process stopped by a fault")
+	run.Signal(syscall.SIGTERM)
+	m.mu.Unlock()
+	select {
+	case <-run.exited:
+		return true
+	case <-time.After(limit):
+		return false
+	}
+}
+
+// jumpClock moves the node's clock.
+func jumpClock(m *Machine, delta time.Duration) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.clockOffset += delta
+	// Some servers exit if their clock differs from those of their peers.
+	m.setCause(&m.clockJump, "clock jump")
+	return m.backend.SetClock(m.runningProgram(), m.clockOffset)
+}
+
+// NoteAction adds an action on a node to its log, and to the steps that a report lists.
+func (s *Cluster) NoteAction(n *process.Node, text string) { s.nodes[n.ID-1].log.NoteAction(text) }
+
+// Signals is the set of faults that every cluster supports.
+type Signals interface {
+	nemesis.Processes
+	nemesis.Pauses
+}
+
+// Signals returns those faults, for a step or a check that injects them itself.
+func (s *Cluster) Signals() Signals { return processes{s} }

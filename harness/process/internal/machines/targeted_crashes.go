@@ -1,0 +1,288 @@
+package machines
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"syscall"
+	"time"
+
+	"ordeal/harness/internal/wait"
+	"ordeal/harness/process"
+	"ordeal/harness/simproc"
+	"ordeal/internal/xrand"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// targetedCrashes implements nemesis.TargetedCrashes for processes whose system calls are
+// intercepted or simulated.
+//
+// A crash at a random time rarely hits the short windows in which recovery bugs hide, such as that
+// between a rename and the sync of its directory. A targeted crash instead sets a trap in the
+// node's backend, which stops the process at a chosen file operation. The node is then crashed and
+// restarted, and the trap is set again.
+type targetedCrashes struct {
+	cluster *Cluster
+	wait.Repeater
+	// points counts where the traps of the run have triggered.
+	points trapPoints
+}
+
+const (
+	// In real time, the delay before a sync is trapped is sampled log-uniformly between these
+	// bounds.
+	trapDelayMin = 300 * time.Millisecond
+	trapDelayMax = 900 * time.Millisecond
+	// One crash in recoveryOdds does not wait until the node serves.
+	recoveryOdds = 4
+	// servingPollInterval is the polling interval while the other crashes wait for that.
+	servingPollInterval = 50 * time.Millisecond
+	// adminCommandInterval is the pause between admin commands while a crash waits for a rename or
+	// a snapshot.
+	adminCommandInterval = 200 * time.Millisecond
+	// initialThrottleStop is the length of the first stop of a throttled node.
+	initialThrottleStop = 500 * time.Millisecond
+	// throttleStop is the length of each later stop.
+	throttleStop = 100 * time.Millisecond
+	// Between two stops, a throttled node runs for a time within these bounds.
+	throttleRunMin = 100 * time.Microsecond
+	throttleRunMax = 2 * time.Millisecond
+)
+
+const (
+	// In simulated time, a crash of a recovering node waits for a time within these bounds, so that
+	// it can hit any phase from opening the files to catching up.
+	recoveryMin = time.Millisecond
+	recoveryMax = 300 * time.Millisecond
+	// In simulated time, simproc.Trap.Interval is sampled log-uniformly between these bounds.
+	trapIntervalMin = 30 * time.Millisecond
+	trapIntervalMax = 300 * time.Millisecond
+	// Each kind of operation triggers a trap after trapOdds intervals on average, and a rare
+	// operation does so once in trapOdds times.
+	trapOdds = 3
+	// During an admin command, the odds are a power of two up to 2^commandOddsBits, because
+	// commands differ widely in their number of operations.
+	commandOddsBits = 5
+	// commandLinger is how long the trap stays after a command's response, because the work may
+	// continue in the background.
+	commandLinger = 50 * time.Millisecond
+)
+
+// newLeaderPollInterval is the polling interval while a crash waits for a node to become leader.
+const newLeaderPollInterval = 20 * time.Millisecond
+
+// traps holds the operations and files of each event. Words are common in the names of snapshots.
+var traps = map[nemesis.CrashEvent]simproc.Trap{
+	nemesis.OnSync:         {Ops: simproc.Syncs},
+	nemesis.OnRename:       {Ops: simproc.Renames},
+	nemesis.OnSnapshot:     {Ops: simproc.AllFileOps, Words: []string{"snap", ".rdb", "checkpoint"}},
+	nemesis.OnFileOp:       {Ops: simproc.AllFileOps},
+	nemesis.OnAdminCommand: {Ops: simproc.AllFileOps},
+}
+
+// StartTargetedCrashes implements nemesis.TargetedCrashes.
+func (c *targetedCrashes) StartTargetedCrashes(id world.NodeID, trigger nemesis.CrashEvent, powerLoss bool) {
+	m := c.cluster.node(id)
+	c.Repeat(func(ctx context.Context) string {
+		location := c.awaitEvent(ctx, m, trigger, powerLoss)
+		if location == "" {
+			return ""
+		}
+		m.log.NoteAction("crash " + location)
+		if err := m.crashAndRestart(powerLoss); err != nil {
+			m.log.Note(err.Error()) // healing restarts the node and reports any error
+		}
+		return m.Name + " " + location
+	})
+}
+
+// awaitEvent waits for an event and describes it, or returns "" if it has not occurred. It usually
+// waits until the node serves; the remaining crashes hit its recovery.
+func (c *targetedCrashes) awaitEvent(
+	ctx context.Context, m *Machine, trigger nemesis.CrashEvent, powerLoss bool,
+) (location string) {
+	if trigger == nemesis.OnNewLeader {
+		return c.awaitLeader(ctx, m)
+	}
+	frequent := trigger == nemesis.OnSync || trigger == nemesis.OnFileOp
+	trap := traps[trigger]
+	trap.CutsPower = powerLoss
+	serving := trigger == nemesis.OnAdminCommand || rand.IntN(recoveryOdds) > 0
+	group := servingCrashes
+	if serving {
+		c.awaitServing(ctx, m)
+	} else if !m.served.Load() {
+		group = recoveryCrashes
+	}
+
+	admin, hasAdmin := process.As[process.Maintenance](c.cluster.cfg.Adapter)
+	switch {
+	case trigger == nemesis.OnAdminCommand:
+		return awaitTrapInCommand(ctx, m, admin, trap)
+	case !frequent && hasAdmin && len(admin.AdminCommands()) > 0:
+		// Without a request to compact, defragment or save, most servers rename files and take
+		// snapshots only every few minutes.
+		stop := wait.Background(ctx, func(ctx context.Context) { cycleAdminCommands(ctx, m, admin) })
+		defer stop()
+	}
+
+	if trigger == nemesis.OnFileOp && rand.IntN(2) == 0 {
+		trap.Odds = 2 // so that a short recovery is not always interrupted at its first operation
+		return awaitNewPoint(ctx, m, trap, group)
+	}
+	switch {
+	case c.cluster.cfg.Simulation != nil:
+		trap.Odds = trapOdds
+		if frequent {
+			trap.Interval = logUniform(trapIntervalMin, trapIntervalMax)
+		}
+		if !serving {
+			wait.Sleep(ctx, logUniform(recoveryMin, recoveryMax))
+		}
+	case frequent:
+		// Skip some operations, and throttle a serving node. Rare events would then never occur.
+		if serving {
+			stop := wait.Background(ctx, func(ctx context.Context) { throttle(ctx, m) })
+			defer stop()
+			wait.Sleep(ctx, initialThrottleStop)
+		}
+		wait.Sleep(ctx, logUniform(trapDelayMin, trapDelayMax))
+	}
+	return awaitTrap(ctx, m, trap, group)
+}
+
+// awaitServing waits until the node serves or ctx ends.
+func (c *targetedCrashes) awaitServing(ctx context.Context, m *Machine) {
+	for m.CheckServing() != nil {
+		if !wait.Sleep(ctx, servingPollInterval) {
+			return
+		}
+	}
+}
+
+// cycleAdminCommands runs the admin commands in turn, starting with a random one, until ctx ends.
+func cycleAdminCommands(ctx context.Context, m *Machine, admin process.Maintenance) {
+	names := admin.AdminCommands()
+	for i := rand.Uint(); wait.Sleep(ctx, adminCommandInterval); i++ {
+		name := names[i%uint(len(names))]
+		_ = runAdminCommand(ctx, m, admin, name) // the crash makes the command fail
+	}
+}
+
+// awaitTrapInCommand runs a random admin command, and sets the trap only for its duration.
+func awaitTrapInCommand(ctx context.Context, m *Machine, admin process.Maintenance, trap simproc.Trap) (location string) {
+	if !wait.Sleep(ctx, adminCommandInterval) {
+		return ""
+	}
+	names := admin.AdminCommands()
+	name := names[rand.IntN(len(names))]
+
+	// The end of the command cancels ctx, which removes the trap.
+	ctx, cancel := context.WithCancel(ctx)
+	stop := wait.Background(ctx, func(ctx context.Context) {
+		defer cancel()
+		_ = runAdminCommand(ctx, m, admin, name) // the crash makes the command fail
+		wait.Sleep(ctx, commandLinger)
+	})
+	defer stop()
+
+	trap.Odds = 2 << rand.IntN(commandOddsBits)
+	location = awaitNewPoint(ctx, m, trap, servingCrashes)
+	if location != "" {
+		location += " during " + name
+	}
+	return location
+}
+
+// runAdminCommand runs an admin command on the node, for at most adminCommandTimeout.
+func runAdminCommand(ctx context.Context, m *Machine, admin process.Maintenance, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, adminCommandTimeout)
+	defer cancel()
+	m.cluster.states.observe(m, commandPrefix+name, "" /* kind */)
+	return admin.Do(ctx, m.Node, name)
+}
+
+// throttle runs the node in short time slices, as on an overloaded machine. Its timers then fire in
+// the middle of other work, so a periodic commit or checkpoint observes partial updates. On a fast
+// machine, that happens only once in hundreds of times.
+func throttle(ctx context.Context, m *Machine) {
+	for stop := initialThrottleStop; ctx.Err() == nil; stop = throttleStop {
+		signalUnlessPaused(m, syscall.SIGSTOP)
+		wait.Sleep(ctx, stop)
+		signalUnlessPaused(m, syscall.SIGCONT)
+		wait.Sleep(ctx, logUniform(throttleRunMin, throttleRunMax))
+	}
+}
+
+// signalUnlessPaused sends a signal, unless another fault has paused the node.
+func signalUnlessPaused(m *Machine, s syscall.Signal) {
+	if !m.paused.Load() {
+		m.signal(s)
+	}
+}
+
+// logUniform returns a random duration between two positive bounds. It is often one of them.
+// Otherwise each order of magnitude is equally likely, which suits a delay whose most effective
+// size is unknown.
+func logUniform(low, high time.Duration) time.Duration {
+	return xrand.LogBetween(rand.New(rand.NewPCG(rand.Uint64(), 0)), low, high)
+}
+
+// awaitLeader waits until the node is the leader. It returns "" if ctx ends first.
+func (c *targetedCrashes) awaitLeader(ctx context.Context, m *Machine) (location string) {
+	for wait.Sleep(ctx, newLeaderPollInterval) {
+		if c.leads(m) {
+			return "as the leader"
+		}
+	}
+	return ""
+}
+
+// leads reports whether the node is the leader of the system or, if the system has regions, of any
+// of them.
+func (c *targetedCrashes) leads(m *Machine) bool {
+	if regions, ok := nemesis.As[nemesis.RegionMap](c.cluster); ok {
+		isLed := func(r nemesis.Region) bool { return r.Leader == world.NodeID(m.ID) }
+		return slices.ContainsFunc(regions.Regions(), isLed)
+	}
+	leads, err := QueryNode(c.cluster.leaders.leads, m.Node)
+	return err == nil && leads
+}
+
+// EndTargetedCrashes implements nemesis.TargetedCrashes.
+func (c *targetedCrashes) EndTargetedCrashes() (crashes uint64, last string) { return c.End() }
+
+// crashAndRestart crashes and restarts the node, atomically with respect to other faults.
+//
+// With powerLoss, the node's unsynced writes are reverted. Unlike in System.Crash, the power is cut
+// immediately, because the caller has already chosen the moment.
+func (m *Machine) crashAndRestart(powerLoss bool) error {
+	m.powerMu.Lock()
+	defer m.powerMu.Unlock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	ran := m.run != nil
+	if ran {
+		m.run.killed.Store(true) // a simulated process ends as soon as its power is cut
+	}
+	if powerLoss {
+		m.cluster.state.PowerLoss.Store(true)
+		m.backend.CutPower(nil, nil)
+	}
+	if err := m.killLocked(); err != nil {
+		return err
+	}
+	lost, err := m.backend.Settle(m.diskFault)
+	if err != nil {
+		return fmt.Errorf("%s: %w", m.Name, err)
+	}
+	if powerLoss {
+		m.recordPowerLoss(lost)
+	}
+	if !ran { // another fault has stopped the node
+		return nil
+	}
+	return m.startLocked()
+}

@@ -1,0 +1,3 @@
+// Package serverlog records the output of a server's processes, and finds the line that explains an
+// exit.
+package serverlog

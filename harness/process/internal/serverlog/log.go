@@ -1,0 +1,139 @@
+package serverlog
+
+import (
+	"bufio"
+	"bytes"
+	"io"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"ordeal/checker/report"
+	"ordeal/internal/nodelog"
+	"ordeal/world"
+)
+
+// Log logs a node's output across all its incarnations.
+type Log struct {
+	*nodelog.Writer
+	// node is the name that each line is attributed to.
+	node string
+	// Now returns the time of the run. A line gets the time at which it is read, not the server's
+	// own timestamp, which clock faults distort.
+	Now func() world.Time
+	// started is how many lines were logged before the node's current or last process started.
+	started atomic.Int64
+	// OnHook, if not nil, receives the reports of the failpoint hook, which are not logged.
+	OnHook func(report string)
+	// OnLine, if not nil, receives each other line of output. It must not block.
+	OnLine func(line string)
+	// actions holds the notes that reports list among the steps of a failure.
+	actions actionLog
+}
+
+const (
+	// LogLinesMax is how many of a node's newest lines are kept for the report.
+	LogLinesMax = 200_000
+	// LastLinesMax is how many lines are searched for the cause of a process's exit.
+	LastLinesMax = 200
+	// usageLinesMax is how many lines of usage text may follow them.
+	usageLinesMax = 1000
+	// lineBytesMax is the length at which a line of output is split.
+	lineBytesMax = 64 << 10
+)
+
+// hookPrefix starts a report of the failpoint hook on the standard error. A failpoint's name and an
+// event follow, as in "ordeal-failpoint beforeCommit 12ms". The event is the duration of a delay,
+// "reached" or "crash".
+const hookPrefix = "ordeal-failpoint "
+
+// Create creates the log of the named node in a directory. now returns the time of the run.
+func Create(dir, node string, now func() world.Time) (*Log, error) {
+	w, err := nodelog.Create(filepath.Join(dir, node+".log"), LogLinesMax)
+	if err != nil {
+		return nil, err
+	}
+	return &Log{Writer: w, node: node, Now: now}, nil
+}
+
+// Read logs lines until all writers have closed the pipe.
+//
+// It passes the reports of the failpoint hook to OnHook, which must not block: the process would
+// stall on its next write.
+func (l *Log) Read(r io.ReadCloser) {
+	defer r.Close()
+	in := bufio.NewReaderSize(r, lineBytesMax)
+	for {
+		line, err := in.ReadSlice('\n')
+		before, report, hasReport := bytes.Cut(line, []byte(hookPrefix))
+		if hasReport && l.OnHook != nil {
+			l.OnHook(string(bytes.TrimSpace(report)))
+			line = before // the server's unfinished line
+		}
+		if len(line) > 0 {
+			text := StripEscapes(bytes.TrimRight(line, "\r\n"))
+			l.Print(text)
+			if l.OnLine != nil {
+				l.OnLine(text)
+			}
+		}
+		if err != nil && err != bufio.ErrBufferFull {
+			return
+		}
+	}
+}
+
+// escapePattern matches the control sequences of terminals, such as those that set colors.
+var escapePattern = regexp.MustCompile(`\x1b\[[0-?]*[ -/]*[@-~]`)
+
+// StripEscapes removes those sequences, which would clutter the report and keep patterns from
+// matching.
+func StripEscapes(text []byte) string { return string(escapePattern.ReplaceAll(text, nil)) }
+
+// NotePrefix marks Ordeal's own lines in a node's log, so that they are not taken for the cause of
+// an exit.
+const NotePrefix = "ordeal: "
+
+// Note logs a message from Ordeal itself.
+func (l *Log) Note(text string) { l.Print(NotePrefix + text) }
+
+// NoteAction is like note, for an action that a report lists among the steps of a failure.
+func (l *Log) NoteAction(text string) {
+	l.Note(text)
+	l.actions.add(l.Now(), text)
+}
+
+// NoteLostFiles records the files whose contents or names a power loss has reverted, if any.
+func (l *Log) NoteLostFiles(files []string) {
+	if len(files) > 0 {
+		l.NoteAction("the power loss reverted unsynced changes of " + strings.Join(files, ", "))
+	}
+}
+
+// Print logs a line at the current time.
+func (l *Log) Print(text string) { l.Add(nodelog.Line{At: l.Now(), Node: l.node, Text: text}) }
+
+// NewIncarnation records that the following lines come from a new process.
+func (l *Log) NewIncarnation() { l.started.Store(int64(l.Count())) }
+
+// Incarnation returns a number that identifies the node's current or last process, provided that the
+// one before it has left any line in the log.
+func (l *Log) Incarnation() int64 { return l.started.Load() }
+
+// AddToReport adds the lines and the actions to a page, as those of the node with the given ID.
+func (l *Log) AddToReport(page *report.Data, id world.NodeID) {
+	page.Logs = append(page.Logs, l.Since(0)...)
+	l.actions.addToReport(page, id)
+}
+
+// LastLines returns the newest lines of the current or last process, without Ordeal's notes.
+func (l *Log) LastLines() []nodelog.Line { return l.Lines(LastLinesMax + usageLinesMax) }
+
+// Lines is like LastLines, with a limit of n lines.
+func (l *Log) Lines(n int) []nodelog.Line {
+	first := max(int(l.started.Load()), l.Count()-n)
+	lines := l.Since(first)
+	return slices.DeleteFunc(lines, func(line nodelog.Line) bool { return strings.HasPrefix(line.Text, NotePrefix) })
+}

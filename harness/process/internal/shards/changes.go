@@ -1,0 +1,317 @@
+package shards
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"ordeal/harness/internal/wait"
+	"ordeal/harness/process"
+	"ordeal/harness/process/internal/machines"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// This file presents the roles of Shards.ChangeShard as capabilities of package nemesis. The faults are
+// therefore those of the built-in store.
+
+const (
+	// A request for a change may take an election time, but at least changeTimeoutMin. changeTimeoutMax
+	// lets the last fault end before the harness stops waiting for it.
+	changeTimeoutMin = 3 * time.Second
+	changeTimeoutMax = 8 * time.Second
+	// changeElections is the number of election times for which a change of the replicas or the keys
+	// stays in progress, unless the list shows its result earlier.
+	changeElections = 2
+)
+
+// shardStates maps each role to the state that a store reaches when such a change is requested, and to
+// the fault family that causes the state.
+var shardStates = map[process.ShardRole]nemesis.TriggerState{
+	process.TransferShard: {State: machines.StateTransfer, By: process.TransferFamily},
+	process.AddReplica:    {State: "adding-replica", By: "conf-change add"},
+	process.RemoveReplica: {State: "removing-replica", By: "conf-change remove"},
+	process.SplitShard:    {State: "splitting", By: "split"},
+	process.MergeShard:    {State: "merging", By: "merge"},
+	process.MoveShard:     {State: "moving", By: "move"},
+}
+
+// Triggers returns the states of the system's roles.
+func (t *Tracker) Triggers() (all []nemesis.TriggerState) {
+	g := t.sharding
+	for _, role := range g.Roles {
+		trigger, ok := shardStates[role]
+		if role == process.MoveShard && !g.movesInSteps() {
+			trigger.By = "replace"
+		}
+		if ok {
+			all = append(all, trigger)
+		}
+	}
+	return all
+}
+
+// Capabilities returns the tracker and the capabilities that the system's roles provide.
+func (t *Tracker) Capabilities() []any {
+	g := t.sharding
+	parts := []any{t}
+	if g.can(process.TransferShard) {
+		parts = append(parts, shardTransfers{t.changer})
+	}
+	if g.can(process.AddReplica) {
+		parts = append(parts, shardMembers{t.changer})
+	}
+	if g.can(process.SplitShard) {
+		parts = append(parts, shardSplits{t.changer})
+	}
+	if g.can(process.MergeShard) {
+		parts = append(parts, shardMerges{t.changer})
+	}
+	if g.movesInSteps() {
+		parts = append(parts, shardMoves{t.changer})
+	} else if g.can(process.MoveShard) {
+		parts = append(parts, replicaMoves{t.changer})
+	} else if g.can(process.AddReplica) {
+		parts = append(parts, replicaSwaps{shardMembers{t.changer}})
+	}
+	return parts
+}
+
+// changer requests changes of the shards, and keeps two changes of one shard from overlapping. It is
+// safe for concurrent use.
+type changer struct {
+	*Tracker
+	// changesMu guards the fields below.
+	changesMu sync.Mutex
+	// reserved is the set of the IDs of the shards for which a change is in progress.
+	reserved map[string]bool
+	// move is the move in progress, or nil.
+	move *shardMove
+}
+
+// change performs a change of a region, and returns once isDone holds for the region's shard. If isDone
+// is nil, it returns as soon as the system has accepted the request, so that a fault can interrupt the
+// change. The caller sets the fields of c that depend on its role.
+func (t *changer) change(p world.Proc, region uint64, c process.ShardChange, isDone func(process.Shard) bool) error {
+	if err := t.reserve(p, region, &c); err != nil {
+		return err
+	}
+	defer t.release(c)
+	if err := t.request(c); err != nil || isDone == nil {
+		return err
+	}
+	// A balancer may undo a change of the replicas between two polls. The epoch then counts both changes.
+	wasUndone := func(now process.Shard) bool {
+		changesOneReplica := c.Role == process.AddReplica || c.Role == process.RemoveReplica
+		return changesOneReplica && min(len(now.Epoch), len(c.Shard.Epoch)) >= 2 && now.Epoch[0] >= c.Shard.Epoch[0]+2
+	}
+	if !t.await(p, c.Shard.ID, func(now process.Shard) bool { return isDone(now) || wasUndone(now) }) {
+		return fmt.Errorf("the list of shards does not show the change after %v", changeElections*t.params.Election)
+	}
+	return nil
+}
+
+// reserve waits up to an election time until no other change of the region or of c.Other is in
+// progress, and reserves both. It then sets c.Shard, and c.Key and c.Slot unless c has a key.
+func (t *changer) reserve(p world.Proc, region uint64, c *process.ShardChange) (err error) {
+	for deadline := p.Now().Add(t.params.Election); ; p.Sleep(t.pollInterval()) {
+		if c.Shard, err = t.shardOf(region); err != nil {
+			return err
+		}
+		if t.tryReserve(*c) {
+			break
+		}
+		if p.Now() >= deadline {
+			return fmt.Errorf("another change of region %d or its partner is in progress", region)
+		}
+	}
+	if c.Key == "" {
+		t.aim(c, 0 /* pick */)
+	}
+	return nil
+}
+
+// tryReserve reserves the shards of a change, and reports whether both were free.
+func (t *changer) tryReserve(c process.ShardChange) bool {
+	t.changesMu.Lock()
+	defer t.changesMu.Unlock()
+	if t.reserved[c.Shard.ID] || t.reserved[c.Other.ID] {
+		return false
+	}
+	t.reserved[c.Shard.ID] = true
+	if c.Other.ID != "" {
+		t.reserved[c.Other.ID] = true
+	}
+	return true
+}
+
+// release ends the reservation of the shards of a change.
+func (t *changer) release(c process.ShardChange) {
+	t.changesMu.Lock()
+	defer t.changesMu.Unlock()
+	delete(t.reserved, c.Shard.ID)
+	delete(t.reserved, c.Other.ID)
+}
+
+// aim sets c.Key and c.Slot. pick selects among the used keys of c.Shard, modulo their number. A shard
+// without any gets its first key, or the first slot of one of its ranges.
+func (t *changer) aim(c *process.ShardChange, pick uint64) {
+	keys := t.usedKeys(c.Shard)
+	switch slots := c.Shard.Slots; {
+	case len(keys) > 0:
+		t.setKey(c, keys[pick%uint64(len(keys))])
+	case len(slots) > 0:
+		c.Key = ""
+		c.Slot = slots[pick%uint64(len(slots))].First
+	default:
+		c.Key = c.Shard.Start
+	}
+}
+
+// setKey sets c.Key and c.Slot.
+func (t *changer) setKey(c *process.ShardChange, key string) {
+	c.Key = key
+	if t.sharding.SlotOf != nil {
+		c.Slot = t.sharding.SlotOf(key)
+	}
+}
+
+// request sends one request for a change. It first notifies the faults that wait for such a change, on
+// one of the nodes that take part.
+func (t *changer) request(c process.ShardChange) error {
+	if c.Role == process.RemoveReplica || (c.Role == process.MoveShard && t.sharding.Slots == 0) {
+		if err := t.cluster.NoteReplicaRemoval(); err != nil {
+			return err
+		}
+	}
+	involved := slices.DeleteFunc([]*process.Node{c.Shard.Leader, c.From, c.To}, func(n *process.Node) bool { return n == nil })
+	if len(involved) > 0 {
+		t.cluster.Observe(involved[rand.IntN(len(involved))], shardStates[c.Role].State, "" /* kind */)
+	}
+	timeout := min(max(t.params.Election, changeTimeoutMin), changeTimeoutMax)
+	return wait.WithTimeout(timeout, func(ctx context.Context) error { return t.adapter.ChangeShard(ctx, c) })
+}
+
+// await waits until a shard satisfies isDone or has ceased to exist, for at most changeElections. It
+// returns false after a timeout.
+func (t *changer) await(p world.Proc, id string, isDone func(process.Shard) bool) bool {
+	deadline := p.Now().Add(changeElections * t.params.Election)
+	for {
+		now, exists := t.currentShard(func(s process.Shard) bool { return s.ID == id })
+		done := !exists || isDone(now)
+		if done || p.Now() >= deadline {
+			return done
+		}
+		p.Sleep(t.pollInterval() / 2)
+	}
+}
+
+// shardTransfers provides the role TransferShard.
+type shardTransfers struct{ changer *changer }
+
+// TransferLeader implements nemesis.Transfers.
+func (s shardTransfers) TransferLeader(p world.Proc, region uint64, to world.NodeID) error {
+	t := s.changer
+	c := process.ShardChange{Role: process.TransferShard, To: t.node(to)}
+	if err := t.reserve(p, region, &c); err != nil {
+		return err
+	}
+	defer t.release(c)
+	c.From = c.Shard.Leader
+	if c.From == nil || c.From.ID == c.To.ID || !hasReplica(c.Shard, c.To) {
+		return fmt.Errorf("%s does not follow a known leader", c.To.Name)
+	}
+	return t.request(c)
+}
+
+// shardMembers provides the roles AddReplica and RemoveReplica.
+type shardMembers struct{ changer *changer }
+
+// AddPeer implements nemesis.Members.
+func (s shardMembers) AddPeer(p world.Proc, region uint64, on world.NodeID) error {
+	c := process.ShardChange{Role: process.AddReplica, To: s.changer.node(on)}
+	return s.changer.change(p, region, c, func(now process.Shard) bool { return hasReplica(now, c.To) })
+}
+
+// RemovePeer implements nemesis.Members.
+func (s shardMembers) RemovePeer(p world.Proc, region uint64, from world.NodeID) error {
+	c := process.ShardChange{Role: process.RemoveReplica, From: s.changer.node(from)}
+	return s.changer.change(p, region, c, func(now process.Shard) bool { return !hasReplica(now, c.From) })
+}
+
+// replicaSwaps moves replicas in a system without the role MoveShard.
+type replicaSwaps struct{ members shardMembers }
+
+// MoveReplica implements nemesis.ReplicaMoves.
+func (s replicaSwaps) MoveReplica(p world.Proc, region uint64, from, to world.NodeID) error {
+	if err := s.members.AddPeer(p, region, to); err != nil {
+		return err
+	}
+	t := s.members.changer
+	shard, err := t.shardOf(region)
+	if err != nil {
+		return err
+	}
+	if target := t.node(to); !hasReplica(shard, target) {
+		return fmt.Errorf("the system has removed the new replica on %s again", target.Name)
+	}
+	return s.members.RemovePeer(p, region, from)
+}
+
+// replicaMoves provides the role MoveShard for a replica that moves in one call.
+type replicaMoves struct{ changer *changer }
+
+// MoveReplica implements nemesis.ReplicaMoves.
+func (s replicaMoves) MoveReplica(p world.Proc, region uint64, from, to world.NodeID) error {
+	c := process.ShardChange{Role: process.MoveShard, From: s.changer.node(from), To: s.changer.node(to)}
+	return s.changer.change(p, region, c, func(now process.Shard) bool { return hasMoved(c, now) })
+}
+
+// shardSplits provides the role SplitShard.
+type shardSplits struct{ changer *changer }
+
+// SplitKey implements nemesis.Splits. It returns the median of the shard's keys in use.
+func (s shardSplits) SplitKey(_ world.Proc, region uint64) []byte {
+	shard, err := s.changer.shardOf(region)
+	if err != nil {
+		return nil
+	}
+	keys := s.changer.usedKeys(shard)
+	if len(keys) == 0 {
+		return nil
+	}
+	slices.Sort(keys)
+	return []byte(keys[len(keys)/2])
+}
+
+// Split implements nemesis.Splits.
+func (s shardSplits) Split(p world.Proc, key []byte) error {
+	t := s.changer
+	var region uint64
+	before, ok := t.currentShard(func(shard process.Shard) bool {
+		region = t.records[shard.ID].region
+		return t.sharding.holds(shard, string(key))
+	})
+	if !ok {
+		return errors.New("no shard has the key")
+	}
+	c := process.ShardChange{Role: process.SplitShard}
+	t.setKey(&c, string(key))
+	return t.change(p, region, c, func(now process.Shard) bool { return !sameKeys(now, before) })
+}
+
+// shardMerges provides the role MergeShard.
+type shardMerges struct{ changer *changer }
+
+// Merge implements nemesis.Merges.
+func (s shardMerges) Merge(p world.Proc, source, target uint64) error {
+	other, err := s.changer.shardOf(target)
+	if err != nil {
+		return err
+	}
+	return s.changer.change(p, source, process.ShardChange{Role: process.MergeShard, Other: other}, nil /* isDone */)
+}

@@ -1,0 +1,99 @@
+package shards
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"ordeal/harness"
+	"ordeal/harness/internal/network"
+	"ordeal/harness/process"
+	"ordeal/internal/xslices"
+	"ordeal/world"
+)
+
+// DescribeOwner returns a phrase such as " in shard 7", or "" if the shard of the key is unknown.
+func (t *Tracker) DescribeOwner(key string) string {
+	if s, ok := t.currentShard(func(s process.Shard) bool { return t.sharding.holds(s, key) }); ok {
+		return " in shard " + s.ID
+	}
+	return ""
+}
+
+// KeysOfOtherShards returns a key for each current shard that holds none of the covered keys. It prefers
+// the written ones, and omits a shard for which it finds no key.
+func (t *Tracker) KeysOfOtherShards(covered, written []string) (keys []string) {
+	t.mu.Lock()
+	shards := t.current
+	t.mu.Unlock()
+	for _, s := range shards {
+		holds := func(key string) bool { return t.sharding.holds(s, key) }
+		if slices.ContainsFunc(covered, holds) {
+			continue
+		}
+		if key := xslices.Find(written, holds); key != "" {
+			keys = append(keys, key)
+		} else if key, ok := t.sharding.inventKey(s); ok {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// slotTriesPerSlot bounds the search for a key in a shard, as a multiple of the number of slots.
+const slotTriesPerSlot = 16
+
+// inventKey returns a key of the shard that any client can write, unless it finds none. Such a key consists
+// of printable ASCII characters, which also keeps it out of the ranges that systems reserve for themselves.
+func (g scheme) inventKey(s process.Shard) (key string, ok bool) {
+	if g.Slots > 0 {
+		for n := 0; n < slotTriesPerSlot*g.Slots && g.hasKeys(s); n++ {
+			if key := fmt.Sprint("progress/", n); g.holds(s, key) {
+				return key, true
+			}
+		}
+		return "", false
+	}
+	isUnprintable := func(r rune) bool { return r < ' ' || r > '~' }
+	for _, key := range []string{s.Start + "progress", s.Start + "0progress", s.Start} {
+		if key != "" && g.holds(s, key) && !strings.ContainsFunc(key, isUnprintable) {
+			return key, true
+		}
+	}
+	return "", false
+}
+
+// followKeys copies the newest keys of the main workload until its clients stop. It needs a proc, because
+// only procs may read them.
+func (t *Tracker) followKeys(run *harness.Handle) {
+	run.Go(network.Clients, "keys of shards", func(p world.Proc) {
+		for ; !run.Stopped(); p.Sleep(keyPollInterval) {
+			used := run.Keys().Used()
+			t.mu.Lock()
+			t.keys = append(t.keys[:0], used[max(0, len(used)-usedKeysMax):]...)
+			t.mu.Unlock()
+		}
+	})
+}
+
+// keysIn returns the keys of a shard among the n newest, the newest first. t.mu must be held.
+func (t *Tracker) keysIn(s process.Shard, n int) (keys []string) {
+	for _, key := range slices.Backward(t.keys[max(0, len(t.keys)-n):]) {
+		if t.sharding.holds(s, key) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// usedKeys returns the keys of a shard that are in use or, if there are none, those that were used
+// earlier. It omits the first key of a range, at which a shard cannot be split.
+func (t *Tracker) usedKeys(s process.Shard) []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	isFirst := func(key string) bool { return key == s.Start }
+	if hot := slices.DeleteFunc(t.keysIn(s, hotKeysMax), isFirst); len(hot) > 0 {
+		return hot
+	}
+	return slices.DeleteFunc(t.keysIn(s, usedKeysMax), isFirst)
+}

@@ -1,0 +1,77 @@
+package shards
+
+import (
+	"hash/crc32"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness/process"
+)
+
+func TestOwnersOfKeys(t *testing.T) {
+	t.Parallel()
+	slots := func(id string, first, last int) process.Shard {
+		return process.Shard{ID: id, Slots: []process.SlotRange{{first, last}}}
+	}
+	for want, list := range map[string][]process.Shard{
+		"":                           {{ID: "2", Start: "m"}, {ID: "1", End: "m"}},
+		"there are no shards":        nil,
+		"shard 1 appears twice":      {{ID: "1", End: "m"}, {ID: "1", Start: "m"}},
+		"overlaps shard 2":           {{ID: "1"}, {ID: "2", Start: "m"}},
+		`no shard has the keys ["m"`: {{ID: "1", End: "m"}, {ID: "2", Start: "n"}},
+		`no shard has the keys ["z"`: {{ID: "1", End: "z"}},
+		"has the empty range":        {{ID: "1", End: "m"}, {ID: "2", Start: "m", End: "a"}},
+		"slot 4 belongs to both":     {slots("a", 0, 4), slots("b", 4, 9)},
+		"no shard has the slots 5-5": {slots("a", 0, 4), slots("b", 6, 9)},
+		"no shard has the slots 9-9": {slots("a", 0, 8)},
+		"invalid slots 0-10":         {slots("a", 0, 10)},
+	} {
+		var g scheme
+		if len(list) > 0 && list[0].Slots != nil {
+			g.Slots = 10
+		}
+		list, err := g.normalize(list)
+		if err == nil {
+			err = g.checkOwners(list)
+		}
+		if want == "" {
+			require.NoError(t, err)
+		} else {
+			require.ErrorContains(t, err, want)
+		}
+	}
+}
+
+func TestKeysOfOtherShards(t *testing.T) {
+	t.Parallel()
+	tracker := &Tracker{current: []process.Shard{
+		{End: "c"},
+		{Start: "c", End: "d"},
+		{Start: "d", End: "da"},
+		{Start: "da", End: "da!"},
+		{Start: "da!", End: "e"},
+		{Start: "e", End: "\xff"},
+		{Start: "\xff"},
+	}}
+	require.Empty(t, new(Tracker).DescribeOwner("a"))
+	keys := tracker.KeysOfOtherShards([]string{"a"}, []string{"a", "c1", "c2"})
+	require.Equal(t, []string{"c1", "d0progress", "da", "da!progress", "eprogress"}, keys)
+	for _, s := range []process.Shard{{End: "!"}, {Start: "a\x00"}} {
+		_, ok := scheme{}.inventKey(s)
+		require.False(t, ok, s)
+	}
+
+	const testSlots = 64
+	g := scheme{Slots: testSlots, SlotOf: func(key string) int { return int(crc32.ChecksumIEEE([]byte(key)) % testSlots) }}
+	for slot := range testSlots {
+		key, ok := g.inventKey(process.Shard{Slots: []process.SlotRange{{slot, slot}}})
+		require.True(t, ok)
+		require.Equal(t, slot, g.SlotOf(key))
+	}
+	_, ok := scheme{Slots: 1}.inventKey(process.Shard{Slots: []process.SlotRange{{0, 0}}})
+	require.False(t, ok, "the hash function is unknown")
+	g.SlotOf = func(string) int { panic("the search is futile") }
+	_, ok = g.inventKey(process.Shard{})
+	require.False(t, ok)
+}

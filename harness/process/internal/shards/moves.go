@@ -1,0 +1,193 @@
+package shards
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"ordeal/harness/internal/wait"
+	"ordeal/harness/process"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+// shardMove is a move that has begun and not ended. Only the fault that performs it uses its fields, or
+// the repair once the faults have ended.
+type shardMove struct {
+	// move has the steps that remain.
+	move nemesis.Move
+	// change is the request for the next step.
+	change process.ShardChange
+	// started is set once a step may have taken effect.
+	started bool
+}
+
+// hasMoved reports whether a shard shows the result of c, which is a move of that shard.
+func hasMoved(c process.ShardChange, now process.Shard) bool {
+	if c.Other.ID != "" {
+		return !hasSlot(now, c.Slot)
+	}
+	return hasReplica(now, c.To) && !hasReplica(now, c.From)
+}
+
+// shardMoves implements nemesis.Moves with the role MoveShard.
+type shardMoves struct{ changer *changer }
+
+// MovesSlots implements nemesis.Moves.
+func (s shardMoves) MovesSlots() bool { return s.changer.sharding.Slots > 0 }
+
+// BeginMove implements nemesis.Moves.
+func (s shardMoves) BeginMove(p world.Proc, m nemesis.Move, pick uint64) (_ nemesis.Move, err error) {
+	t := s.changer
+	c := process.ShardChange{Role: process.MoveShard, From: t.node(m.From), To: t.node(m.To)}
+	if s.MovesSlots() {
+		if c.Other, err = t.shardOf(m.Other); err != nil {
+			return m, err
+		}
+	}
+	if err := t.reserve(p, m.Region, &c); err != nil {
+		return m, err
+	}
+	if s.MovesSlots() && len(c.Shard.Slots) == 0 {
+		t.release(c)
+		return m, fmt.Errorf("region %d has no slots", m.Region)
+	}
+	t.aim(&c, pick)
+
+	switch {
+	case !s.MovesSlots():
+		m.Subject = "the replica on " + c.From.Name
+	case c.Key == "":
+		m.Subject = fmt.Sprintf("slot %d", c.Slot)
+	default:
+		m.Subject = fmt.Sprintf("slot %d (key %q)", c.Slot, c.Key)
+	}
+	m.Steps = t.sharding.MoveSteps
+	if len(m.Steps) == 0 {
+		m.Steps = []string{string(process.MoveShard)}
+	}
+	t.setMove(&shardMove{move: m, change: c})
+	return m, nil
+}
+
+// UnfinishedMove implements nemesis.Moves.
+func (s shardMoves) UnfinishedMove() (nemesis.Move, bool) {
+	if m := s.changer.currentMove(); m != nil {
+		return m.move, true
+	}
+	return nemesis.Move{}, false
+}
+
+// ContinueMove implements nemesis.Moves. Each attempt is an action in the report.
+func (s shardMoves) ContinueMove() error {
+	t := s.changer
+	m := t.currentMove()
+	if m == nil {
+		return errors.New("no move is in progress")
+	}
+	if t.sharding.Slots > 0 { // a failover may have replaced either end
+		m.change.From = cmp.Or(t.leaderOf(m.change.Shard), m.change.From)
+		m.change.To = cmp.Or(t.leaderOf(m.change.Other), m.change.To)
+	}
+	c := m.change
+	action := fmt.Sprintf("step %s of the move of %s to %s", m.move.Steps[0], m.move.Subject, c.To.Name)
+	err := t.request(c)
+	m.started = m.started || !errors.Is(err, workloads.ErrNoEffect)
+	if err != nil {
+		c.From.Note(fmt.Sprintf("%s: %v", action, err))
+		return err
+	}
+	t.cluster.NoteAction(c.From, action)
+	m.change.Step++
+	m.move.Steps = m.move.Steps[1:]
+	return nil
+}
+
+// EndMove implements nemesis.Moves. A move of one call has no state that could be resumed, and so ends
+// even if that call has failed.
+func (s shardMoves) EndMove(p world.Proc) (moved bool) {
+	t := s.changer
+	m := t.currentMove()
+	if m == nil {
+		return false
+	}
+	complete := len(m.move.Steps) == 0
+	if !complete && m.started && len(t.sharding.MoveSteps) > 1 {
+		return false
+	}
+	defer t.forgetMove()
+	return complete && t.await(p, m.change.Shard.ID, func(now process.Shard) bool { return hasMoved(m.change, now) })
+}
+
+// leaderOf returns the current leader of a shard, or nil.
+func (t *changer) leaderOf(s process.Shard) *process.Node {
+	now, _ := t.currentShard(func(other process.Shard) bool { return other.ID == s.ID })
+	return now.Leader
+}
+
+// currentMove returns the move in progress, or nil.
+func (t *changer) currentMove() *shardMove {
+	t.changesMu.Lock()
+	defer t.changesMu.Unlock()
+	return t.move
+}
+
+// setMove replaces the move in progress.
+func (t *changer) setMove(m *shardMove) {
+	t.changesMu.Lock()
+	defer t.changesMu.Unlock()
+	t.move = m
+}
+
+// forgetMove ends the move in progress, if there is one, and releases its shards.
+func (t *changer) forgetMove() {
+	if m := t.currentMove(); m != nil {
+		t.release(m.change)
+		t.setMove(nil)
+	}
+}
+
+// repair completes the changes that faults have interrupted, as an operator would. It uses the role
+// RepairShards if the system has it, and otherwise performs the remaining steps of the last move. Both
+// are retried for the time that the system may take to recover.
+func (t *changer) repair() error {
+	defer t.forgetMove()
+	attempt := t.finishMove
+	if t.sharding.can(process.RepairShards) {
+		attempts := 0
+		attempt = func() error {
+			attempts++
+			stores := t.members()
+			return t.repairThrough(stores[(attempts-1)%len(stores)])
+		}
+	}
+	return wait.Retry(t.patience(), t.pollInterval(), attempt)
+}
+
+// finishMove performs the remaining steps of the move in progress, if there is one.
+func (t *changer) finishMove() error {
+	for m := t.currentMove(); m != nil && len(m.move.Steps) > 0; {
+		if err := (shardMoves{t}).ContinueMove(); err != nil {
+			return fmt.Errorf("step %s of the move of %s: %w", m.move.Steps[0], m.move.Subject, err)
+		}
+	}
+	return nil
+}
+
+// repairThrough requests the role RepairShards from a store.
+func (t *changer) repairThrough(n *process.Node) error {
+	if !n.Up() {
+		return fmt.Errorf("%s is down", n.Name)
+	}
+	err := wait.WithTimeout(t.params.RecoveryLimit, func(ctx context.Context) error {
+		return t.adapter.ChangeShard(ctx, process.ShardChange{Role: process.RepairShards, From: n})
+	})
+	if err != nil {
+		n.Note("repair of the shards: " + err.Error())
+		return err
+	}
+	t.cluster.NoteAction(n, "repair of the shards")
+	return nil
+}

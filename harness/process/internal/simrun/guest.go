@@ -1,0 +1,96 @@
+package simrun
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"strconv"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/harness/driver"
+	"ordeal/harness/internal/network"
+	"ordeal/harness/process"
+	"ordeal/harness/process/internal/machines"
+	"ordeal/harness/process/internal/simulated"
+	"ordeal/harness/process/servers"
+	"ordeal/harness/simproc"
+	"ordeal/world"
+)
+
+// Guest performs one run and exits, if a simulation has started this process. Otherwise it returns
+// at once.
+func Guest(a process.Adapter) {
+	if os.Getenv(simulated.Variable) == "" {
+		return
+	}
+	// The host reads the outcome from the standard output; see doneLine.
+	err := runSimulated(a)
+	switch {
+	case err == nil:
+		fmt.Print(doneLine)
+	case harness.IsUsage(err):
+		fmt.Println(usagePrefix + err.Error())
+	default:
+		fmt.Println(err)
+	}
+	os.Exit(driver.ExitOK)
+}
+
+// runSimulated performs the run that this process was started for, in simulated time.
+func runSimulated(a process.Adapter) error {
+	b, err := os.ReadFile(planFile)
+	if err != nil {
+		return err
+	}
+	var p runPlan
+	if err := json.Unmarshal(b, &p); err != nil {
+		return err
+	}
+	host, err := simulated.Join()
+	if err != nil {
+		return err
+	}
+	host.Reseed()
+
+	cfg := machines.Config{
+		Adapter:    a,
+		Settings:   p.Settings,
+		Upgrade:    p.Upgrade,
+		Nodes:      p.Nodes,
+		Timeout:    p.Timeout,
+		Simulation: host,
+		Disks:      true,
+		Clocks:     true,
+		Network:    func() (network.Network, error) { return host.Network(), nil },
+	}
+	t := p.Config
+	t.System = servers.New(cfg)
+	t.Wall = true // the clock of this process is the simulated one
+	t.Out = reportDir
+	t.LoadKnown = func(c *harness.Config) error { return loadKnown(host, c) }
+	t.DeferReport = true // the replay command names the output directory, which must not affect the guest
+	sum, err := harness.Runner{Executor: guestExecutor{}}.Run(context.Background(), t)
+	if err != nil {
+		return err
+	}
+	// No simulated time has passed since the summary was made.
+	origin := simproc.Time(time.Now()) - time.Duration(sum.VirtualS*float64(time.Second))
+	results, _ := json.Marshal(guestResults{Script: sum.Script, Origin: origin}) // cannot fail
+	return os.WriteFile(resultsFile, results, 0o644)
+}
+
+// guestExecutor performs the run of a guest. It adds the cut only after the Runner has recorded the
+// configuration, so that the cut causes no allocation.
+type guestExecutor struct{}
+
+// Run implements harness.Executor.
+func (guestExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+	cutAt, err := strconv.ParseInt(os.Getenv(simulated.Variable), 10, 64)
+	if err != nil {
+		return nil, fmt.Errorf("parse %s: %w", simulated.Variable, err)
+	}
+	c.CutAt = world.Time(cutAt)
+	return harness.Execute(c)
+}

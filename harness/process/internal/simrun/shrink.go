@@ -1,0 +1,114 @@
+package simrun
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/harness/driver"
+	"ordeal/harness/process"
+	"ordeal/harness/process/internal/machines"
+	"ordeal/harness/process/internal/tuning"
+)
+
+// The runs of a simulator may differ in these options, and in tuning.Option. Shrinking changes the nodes and
+// the settings, and each case has its own options. A replay sets the flags from them, which must lead to
+// the same plan.
+const (
+	NodesOption    = "nodes"
+	TimeoutOption  = "timeout"
+	PausesOption   = "pauses"
+	ReadModeOption = "read-mode"
+)
+
+// RunOptions is driver.Driver.RunOptions in simulated time.
+var RunOptions = []string{NodesOption, tuning.Option, TimeoutOption, PausesOption, ReadModeOption}
+
+// timeoutOf returns the time limit of the requests in a run.
+func (s *Executor) timeoutOf(c harness.Config) time.Duration {
+	if timeout, err := time.ParseDuration(c.Options[TimeoutOption]); err == nil {
+		return timeout
+	}
+	return s.Timeout
+}
+
+// pausesOf returns the odds of the random pauses in a run.
+func (s *Executor) pausesOf(c harness.Config) int {
+	if odds, err := strconv.Atoi(c.Options[PausesOption]); err == nil {
+		return odds
+	}
+	return s.Pauses
+}
+
+// withOption returns c with an option changed.
+func withOption(c harness.Config, name, value string) harness.Config {
+	options := map[string]string{}
+	maps.Copy(options, c.Options)
+	options[name] = value
+	c.Options = options
+	return c
+}
+
+// withSetting returns c with a value for a setting that seeds otherwise choose.
+func withSetting(c harness.Config, name, value string) harness.Config {
+	pins := append(tuning.SplitPins(c.Options[tuning.Option]), name+"="+value)
+	return withOption(c, tuning.Option, strings.Join(pins, ","))
+}
+
+// nodesOf returns the number of data nodes in a run.
+func (s *Executor) nodesOf(c harness.Config) int {
+	if n, err := strconv.Atoi(c.Options[NodesOption]); err == nil {
+		return n
+	}
+	return s.Nodes
+}
+
+// settingsOf returns the settings from which the seed of a run chooses.
+func (s *Executor) settingsOf(c harness.Config) process.Settings {
+	settings := tuning.PinnedFor(s.Settings, c)
+	if mode, ok := c.Options[ReadModeOption]; ok {
+		settings.Read = mode
+	}
+	return settings
+}
+
+// ShrinkPasses returns the passes that restore the first choices of settings, and remove nodes.
+func (s *Executor) ShrinkPasses() []driver.ShrinkPass {
+	return []driver.ShrinkPass{
+		{Parts: func(c harness.Config) int { return len(s.variedSettings(c)) }, Smaller: s.withFewerSettings},
+		{Parts: func(c harness.Config) int { return s.nodesOf(c) / 2 }, Smaller: s.withFewerNodes},
+	}
+}
+
+// variedSettings returns the settings for which the seed has not taken the first choice, and those
+// that the run's faults may change.
+func (s *Executor) variedSettings(c harness.Config) []process.Tunable {
+	settings := s.settingsOf(c)
+	values := tuning.Choose(settings, c.Seed, c.Workload).Values
+	reconfigures := strings.Contains(c.Schedule, machines.ReconfigureFamily)
+	return slices.DeleteFunc(settings.Tunables, func(t process.Tunable) bool {
+		startsSimple := len(t.Choices) == 1 || values[t.Name] == t.Choices[0]
+		return startsSimple && !(t.Changeable && reconfigures)
+	})
+}
+
+// withFewerSettings returns runs in each of which n more settings have their first choice.
+func (s *Executor) withFewerSettings(c harness.Config, n int) (all []harness.Config) {
+	for chunk := range slices.Chunk(s.variedSettings(c), n) {
+		simpler := c
+		for _, t := range chunk {
+			simpler = withSetting(simpler, t.Name, t.Choices[0])
+		}
+		all = append(all, simpler)
+	}
+	return all
+}
+
+// withFewerNodes removes pairs of nodes, so that the size of a cluster stays odd.
+func (s *Executor) withFewerNodes(c harness.Config, pairs int) []harness.Config {
+	nodes := max(1+process.TraitsOf(s.Adapter).Spares, s.nodesOf(c)-2*pairs)
+	return []harness.Config{withOption(c, NodesOption, strconv.Itoa(nodes))}
+}

@@ -1,0 +1,216 @@
+package servers
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/checker/txn"
+	"ordeal/harness"
+	"ordeal/harness/process"
+	"ordeal/harness/process/internal/healthy"
+	"ordeal/harness/process/internal/machines"
+	"ordeal/harness/process/internal/setup"
+	"ordeal/harness/process/internal/shards"
+	"ordeal/harness/process/internal/violations"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// Config specifies how the nodes of a system are run.
+type Config = machines.Config
+
+// System is a harness.System whose nodes are processes. It can perform several runs, one after the
+// other. Each Start creates a new network and new machines.
+type System struct {
+	// System holds the machines of the current or last run, and provides their faults.
+	*machines.Cluster
+	cfg machines.Config
+	// findings holds the results of the checks of the run.
+	findings *violations.Log
+	// shards is nil unless the adapter implements Shards.
+	shards *shards.Tracker
+	// suite is nil until the machines of a run have been prepared.
+	suite *healthy.Suite
+	// check is nil until then too.
+	check *setup.Check
+	// setupCheckedAt is the time at which the check of the setup began, or 0.
+	setupCheckedAt world.Time
+}
+
+var _ interface {
+	harness.System
+	harness.Ready
+	harness.Sized
+	harness.Stopper
+	harness.Supervised
+	harness.Aborter
+	harness.Extender
+	harness.Documenter
+	harness.Circumstantial
+	harness.Reporter
+	nemesis.Target
+} = (*System)(nil)
+
+// New returns a system that has not started.
+func New(cfg machines.Config) *System {
+	return &System{Cluster: machines.New(cfg), cfg: cfg, findings: new(violations.Log)}
+}
+
+// Start implements harness.System. It starts all nodes.
+func (s *System) Start(testbed *harness.Testbed) error {
+	if testbed.Dir == "" {
+		return fmt.Errorf("a system of processes requires Config.Wall: %w", errors.ErrUnsupported)
+	}
+	*s = *New(s.cfg) // forgets the previous run
+	s.findings.Now = testbed.Now
+	err := s.Prepare(machines.Run{
+		Seed:            testbed.Seed,
+		Workload:        testbed.Workload.Name,
+		Dir:             testbed.Dir,
+		Out:             testbed.Out,
+		StartTimeout:    testbed.StartTimeout,
+		RecoveryTimeout: testbed.RecoveryTimeout,
+		Now:             testbed.Now,
+		GoFault:         testbed.GoFault,
+	})
+	if err != nil {
+		return err
+	}
+
+	parts := s.Parts()
+	var keys healthy.ShardKeys
+	if adapter, ok := process.As[process.Shards](s.cfg.Adapter); ok {
+		s.shards, err = shards.NewTracker(parts, s.Params(), adapter, machines.NodesOf(s.AllStores()), s.findings)
+		if err != nil {
+			return harness.Usagef("%w", err)
+		}
+		s.SetShards(s.shards)
+		keys = s.shards
+	}
+	s.suite = healthy.NewSuite(parts, s.Params(), keys, s.findings, harness.WorkloadSeed(testbed.Seed, testbed.Workload.Name))
+	s.check = setup.NewCheck(parts, s.Members, s.Params(), s.suite)
+	return s.Cluster.Start()
+}
+
+// Stop implements harness.Stopper. It kills all nodes.
+func (s *System) Stop() error {
+	s.shards.Stop()
+	if s.suite != nil {
+		s.suite.Close()
+	}
+	return s.Cluster.Stop()
+}
+
+// Extend implements harness.Extender. A run that checks the setup has no other step or check.
+func (s *System) Extend(run *harness.Handle) harness.Extension {
+	if setup.IsPlanned(run.Config()) {
+		return harness.Extension{Steps: []harness.StepKind{s.setupStep(run)}}
+	}
+	extension := s.suite.Extend(run)
+	extension.Checks = s.checks(run)
+	return extension
+}
+
+// setupStep declares the step that checks the setup, and records when it begins.
+func (s *System) setupStep(run *harness.Handle) harness.StepKind {
+	kind := s.check.Step(run)
+	check := kind.Run
+	kind.Run = func(step *harness.StepRun) error {
+		s.setupCheckedAt = s.findings.Now()
+		return check(step)
+	}
+	return kind
+}
+
+// checks returns the checks that the adapter supports. Those of one phase are performed in this order.
+func (s *System) checks(run *harness.Handle) []harness.Check {
+	restartSurvivors := func() error {
+		s.Supervisor.RestartSurvivors() // the healing follows
+		return nil
+	}
+	starts := func() error {
+		return run.Await("starts", machines.StepTimeout, func(world.Proc) error { return s.Supervisor.CheckStarts() })
+	}
+	all := []harness.Check{
+		{At: harness.FaultsEnded, Run: restartSurvivors},
+		{Name: "start of each node", At: harness.Quiescent, Run: starts},
+	}
+	all = append(all, s.Members.Checks(run)...)
+	if s.shards == nil {
+		return append(all, s.suite.Checks(run)...)
+	}
+	all = slices.Concat(all, s.shards.Checks(run), s.suite.Checks(run))
+	return append(all, s.shards.LeadersCheck(run))
+}
+
+// CheckSetup performs the check of the setup outside of a plan; see setup.Check.Run.
+func (s *System) CheckSetup(step nemesis.Step) (warnings []string, err error) {
+	return s.check.Run(step)
+}
+
+// CompareReplicas waits until all stores have the same views. Its result is that of a harness.Check.
+func (s *System) CompareReplicas(p world.Proc) error { return s.suite.CompareReplicas(p) }
+
+// StoreNodes returns the members that store data, as the adapter sees them. The system must have started.
+func (s *System) StoreNodes() []*process.Node { return machines.NodesOf(s.Stores()) }
+
+// Ready implements harness.Ready.
+func (s *System) Ready(world.Proc) error { return s.Startup.Ready() }
+
+// ValueBytesMax implements harness.Sized.
+func (s *System) ValueBytesMax() int { return machines.ValueBytesMax(s.cfg.Adapter) }
+
+// Isolation implements harness.Isolated.
+func (s *System) Isolation() txn.Level {
+	if a, ok := process.As[harness.Isolated](s.cfg.Adapter); ok {
+		return a.Isolation()
+	}
+	return txn.StrictSerializable
+}
+
+// Supervise implements harness.Supervised.
+func (s *System) Supervise() (crashLoop bool) { return s.Supervisor.Supervise() }
+
+// Diagnose implements harness.Supervised.
+func (s *System) Diagnose() harness.Diagnosis { return s.Supervisor.Diagnose() }
+
+// Incidents implements harness.Supervised. It adds the results of the checks to those of the nodes.
+func (s *System) Incidents(faults []harness.Fault) harness.Incidents {
+	result := s.Supervisor.Incidents(faults)
+	found, checks := s.findings.Results()
+	if s.setupCheckedAt > 0 {
+		// The check of the setup takes a wrong response for a mistake in the client, and reports it itself.
+		found = slices.DeleteFunc(found, func(v checker.Violation) bool { return v.At > s.setupCheckedAt })
+	}
+	result.Violations = append(result.Violations, found...)
+	result.Assertions = append(checks, result.Assertions...)
+	return result
+}
+
+// Documented implements harness.Documenter.
+func (s *System) Documented(o harness.Observation) *harness.Excuse {
+	return s.Reporter.Documented(o)
+}
+
+// Circumstances implements harness.Circumstantial.
+func (s *System) Circumstances(o harness.Observation) harness.Circumstances {
+	return s.Reporter.Circumstances(o)
+}
+
+// AddToReport implements harness.Reporter.
+func (s *System) AddToReport(page *report.Data) { s.Reporter.AddToReport(page) }
+
+// AddToSummary implements harness.Reporter. Summary.Details receives the setup.Facts.
+func (s *System) AddToSummary(sum *harness.Summary) {
+	s.Reporter.AddToSummary(sum)
+	facts := setup.Facts{StartFacts: s.Startup.Facts()}
+	if s.suite != nil {
+		s.suite.AddReached(sum.Reached)
+		facts = s.check.Facts(facts.StartFacts)
+	}
+	sum.Details, _ = json.Marshal(facts) // cannot fail
+}
