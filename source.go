@@ -42,7 +42,7 @@ import (
 //go:embed cmd/*/*.go cmd/internal/*/*.* cmd/ordeal/_client/*.*
 //go:embed harness/*.* harness/*/*.go harness/driver/*.tmpl harness/adapters/*/*.* harness/internal/*/*.*
 //go:embed harness/internal/build/_hook harness/simproc/toolchain/*.go harness/simproc/toolchain/_overlay
-//go:embed internal/*/*.go internal/*/*/*.go internal/results/*.* internal/webstyle/*.css
+//go:embed internal/*/*.go internal/*/*/*.go harness/results/*.* internal/webstyle/*.css
 //go:embed nemesis/*.go pd/*.go pd/*/*.go raft/*.go workloads/*.go world/*.go world/*/*.go
 //go:embed system/backup/*.go system/client/*.go system/client/internal/*/*.go system/internal/*/*.go
 //go:embed system/kvclient/*.go system/kvclient/*/*.go system/mvcc/*.go system/recovery/*.go

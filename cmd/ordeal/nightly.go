@@ -3,8 +3,8 @@ package main
 import (
 	"ordeal/cluster/simtest/runner"
 	"ordeal/harness/driver"
+	"ordeal/harness/nightly"
 	"ordeal/harness/process/command"
-	"ordeal/internal/nightly"
 )
 
 // nightlyCommand is `ordeal nightly`.

@@ -82,7 +82,7 @@ var sharedPackages = []sharedPackage{
 	},
 	{
 		pkg:       "internal/nodelog",
-		importers: []string{"checker", "harness", "cluster", "cmd", "internal/nightly"},
+		importers: []string{"checker", "harness", "cluster", "cmd"},
 		imports:   []string{"world"},
 		why:       "it holds the log lines that reports show",
 	},
@@ -90,18 +90,6 @@ var sharedPackages = []sharedPackage{
 		pkg:       "internal/apigen",
 		importers: []string{"harness", "cluster"},
 		why:       "it fills the requests of any system",
-	},
-	{
-		pkg:       "internal/results",
-		importers: []string{"cmd", "internal/nightly"},
-		imports:   []string{"checker", "harness"},
-		why:       "it reads the files of finished runs",
-	},
-	{
-		pkg:       "internal/nightly",
-		importers: []string{"harness", "cmd"},
-		imports:   []string{"nemesis", "checker", "harness"},
-		why:       "it adds shards and saved state to the search of any system",
 	},
 }
 

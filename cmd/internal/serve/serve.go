@@ -16,7 +16,7 @@ import (
 
 	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
-	"ordeal/internal/results"
+	"ordeal/harness/results"
 	"ordeal/system/server"
 )
 

@@ -16,11 +16,11 @@ import (
 	"ordeal/harness/driver"
 	"ordeal/harness/internal/disk"
 	"ordeal/harness/internal/sandbox"
+	"ordeal/harness/nightly"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/simrun"
 	"ordeal/harness/process/internal/tuning"
-	"ordeal/internal/nightly"
 )
 
 // CommandVariable is the environment variable with the shell command that replays the runs of the

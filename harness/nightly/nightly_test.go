@@ -25,9 +25,9 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/results"
 	"ordeal/internal/browsertest"
 	"ordeal/internal/nodelog"
-	"ordeal/internal/results"
 	"ordeal/world"
 )
 

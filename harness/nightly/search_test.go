@@ -14,7 +14,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
-	"ordeal/internal/results"
+	"ordeal/harness/results"
 )
 
 // TestNewFailureDoesNotJoinKnownOne has two failures of one kind, of which -known matches only the

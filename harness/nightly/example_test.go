@@ -11,7 +11,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
-	"ordeal/internal/nightly"
+	"ordeal/harness/nightly"
 )
 
 // passingExecutor is an executor whose runs always pass.

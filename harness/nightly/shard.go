@@ -19,7 +19,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
-	"ordeal/internal/results"
+	"ordeal/harness/results"
 )
 
 // A shard is the driver's search with its own seeds and a saved state. The state is saved after each

@@ -26,7 +26,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
-	"ordeal/internal/results"
+	"ordeal/harness/results"
 	"ordeal/nemesis"
 )
 

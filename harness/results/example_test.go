@@ -3,7 +3,7 @@ package results_test
 import (
 	"fmt"
 
-	"ordeal/internal/results"
+	"ordeal/harness/results"
 )
 
 // A nightly run is inconclusive until all of its shards have finished.

@@ -11,8 +11,8 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/results"
 	"ordeal/internal/phrase"
-	"ordeal/internal/results"
 )
 
 // Notifications are derived from the saved state instead of from the runs themselves. The runs may

@@ -12,7 +12,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/cases"
 	"ordeal/harness/driver"
-	"ordeal/internal/results"
+	"ordeal/harness/results"
 )
 
 // A finding is new in the nightly run in which it first occurs, and seen before in later ones. It
