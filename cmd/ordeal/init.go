@@ -64,7 +64,7 @@ func writeTemplates(ctx context.Context, language string) error {
 	default:
 		return fmt.Errorf("unknown client language %q (valid: go, python)", language)
 	}
-	result, err := scaffold.Generate(ctx, ".", client)
+	result, err := scaffold.Generate(".", client)
 	if err != nil {
 		return asFailure(err)
 	}
@@ -93,9 +93,6 @@ func writeTemplates(ctx context.Context, language string) error {
 		fmt.Printf("wrote %s: in %s, use this line with your port:\n%s\n",
 			names, systems.FileName, clientLine.FindString(result.Text))
 		return nil
-	}
-	if result.Source != "" {
-		fmt.Println("read", result.Source)
 	}
 	for _, note := range result.Notes {
 		fmt.Println("note:", note)

@@ -17,9 +17,7 @@ func TestInit(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "mydb")
 	for name, text := range map[string]string{
 		"go.mod":        "module mydb",
-		"cmd/a/a.go":    "package main",
 		"cmd/mydb/a.go": "package main",
-		"Dockerfile":    "FROM golang\nCOPY . .\nRUN go build ./cmd/mydb",
 	} {
 		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))

@@ -1,14 +1,11 @@
 # yaml-language-server: $schema=ordeal.schema.json
-{{if .Server -}}
-# Translated from {{.Source}}. Check start, edit client, and then run `ordeal test`.
-{{else -}}
 # Edit start and client, and then run `ordeal test`. Nothing else is needed for a first verdict.
-{{end -}}
 # A kill is a power loss. An in-memory server needs faults without it: ordeal test -nemesis=partition,pause
-{{.Notes}}
+{{range .Notes}}# Note: {{.}}
+{{end}}
 # build also takes tags: [x], dir: PATH, or module: PATH@VERSION.
 {{.Program -}}
-nodes: {{.Nodes}} # 1 for a server without replication
+nodes: 3 # 1 for a server without replication
 
 # The command that runs one node in the foreground, initially and after each crash. There is no shell.
 #   $BIN        the executable          $DIR        the working directory, whose data survives crashes
@@ -17,23 +14,19 @@ nodes: {{.Nodes}} # 1 for a server without replication
 #   $SRC        this file's directory   ${others X} the same without this node
 #   $HOST and ${port 7000} are the host and the port separately.
 #   ${unless $IS_FIRST --join $FIRST:7000} makes the other nodes join n1.
-{{with .Server}}{{.}}{{else -}}
 start: >
-  $BIN --name $NAME --data $DIR --listen $HOST:{{.Port}} --peers ${each $NAME=$HOST:{{.Port}}}
-{{end}}{{with .Services}}
-# Other nodes that the server calls. The address of each is its name in upper case.
-services:
-{{.}}{{end}}
+  $BIN --name $NAME --data $DIR --listen $HOST:7000 --peers ${each $NAME=$HOST:7000}
+
 # The client must be able to read and write through every node. Stock protocols are etcd, http,
 # nats, redis, sql, tinykv and zookeeper. For others, `ordeal init -client=python` or `-client=go`
 # writes a program to fill in; adjust the port below.
 client: {{.Client}}
-# client: {protocol: http, port: {{.Port}}, get: {path: /keys/$KEY}, put: {method: PUT, path: /keys/$KEY, body: $VALUE}}
+# client: {protocol: http, port: 7000, get: {path: /keys/$KEY}, put: {method: PUT, path: /keys/$KEY, body: $VALUE}}
 #   Patterns match the status and the body. In get, ok: '200 .*"value":"(.*?)"' extracts the value.
 #   Next to protocol, absent: '404' matches a missing key. If followers reject writes, add their
-#   response as no_effect: '503', and use address: '$HOST:{{.Port}},${others $HOST:{{.Port}}}' for port.
+#   response as no_effect: '503', and use address: '$HOST:7000,${others $HOST:7000}' for port.
 #   With append or increment next to put, a write that is applied twice fails the test.
-# client: {protocol: redis, port: {{.Port}}, get: MY.GET $KEY, put: MY.PUT $KEY $VALUE, absent: NOTFOUND} # if not GET and SET
+# client: {protocol: redis, port: 7000, get: MY.GET $KEY, put: MY.PUT $KEY $VALUE, absent: NOTFOUND} # if not GET and SET
 
 # The rest is optional. docs/reference/ordeal-yaml.md in Ordeal's source is the reference.
 
@@ -46,7 +39,7 @@ client: {{.Client}}
 # unprivileged: true # for a server that refuses to run as root
 
 # By default, a node is ready once a read succeeds.
-# ready: {get: "http://$HOST:{{.Health}}"}
+# ready: {get: "http://$HOST:8080/health"}
 # start_timeout: 60s # how long the nodes may take to become ready
 # join_delay: 3s # how long n1 runs before the other nodes first start
 

@@ -3,11 +3,9 @@ package scaffold
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
-	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/adapters/spec"
@@ -42,57 +40,60 @@ type idleClient struct{ process.Client }
 // Close implements process.Client.
 func (idleClient) Close() {}
 
-// TestGenerate runs the files in testdata, each in a directory of its own. The commands are:
-//
-//	mains DIR...  creates a module with these main packages
-//	file PATH     creates or replaces a file
-//	generate      checks that the result loads, and prints its keys and notes
-func TestGenerate(t *testing.T) {
+func TestProgramOfAProject(t *testing.T) {
 	t.Parallel()
-	datadriven.Walk(t, "testdata", func(t *testing.T, file string) {
-		t.Parallel()
-		dir := t.TempDir()
-		datadriven.RunTest(t, file, func(t *testing.T, d *datadriven.TestData) string {
-			switch d.Cmd {
-			case "mains":
-				write(t, dir, "go.mod", "module example.com/pantry\n")
-				for _, arg := range d.CmdArgs {
-					write(t, dir, arg.Key+"/main.go", "package main\nfunc main() {}\n")
-				}
-			case "file":
-				write(t, dir, d.CmdArgs[0].Key, d.Input+"\n")
-			case "generate":
-				return summarize(t, dir)
-			default:
-				d.Fatalf(t, "unknown command %q", d.Cmd)
+	const program = "package main\n"
+	for name, c := range map[string]struct {
+		files map[string]string
+		// lines is a part of the file, and note a part of its notes.
+		lines, note string
+	}{
+		"no Go":         {files: map[string]string{"server.py": ""}, lines: "\nbin: myserver"},
+		"root":          {files: map[string]string{"go.mod": "module db", "a.go": program}, lines: "\nbuild: {package: .}\n"},
+		"no module":     {files: map[string]string{"db/a.go": program}, lines: "{package: ./db}", note: "go mod init"},
+		"nested module": {files: map[string]string{"a b/go.mod": "module db", "a b/a.go": program}, lines: `"./a b"}`},
+		"several": {
+			files: map[string]string{"go.mod": "module db", "cli/a.go": program, "db/a.go": program},
+			lines: "\n# build: {package: ./cli}\n# build: {package: ./db}\n",
+			note:  "uncomment the server's build line",
+		},
+		"ignored": {
+			files: map[string]string{
+				"go.mod":             "module db",
+				"db/a.go":            program,
+				"lib/a.go":           "package lib",
+				"lib/generate.go":    "//go:build ignore\n\n" + program,
+				"lib/a_test.go":      program,
+				"_old/a.go":          program,
+				"vendor/a/a.go":      program,
+				"testclient/main.go": program,
+			},
+			lines: "\nbuild: {package: ./db}\n",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			for file, text := range c.files {
+				write(t, dir, file, text)
 			}
-			return ""
+			result, err := Generate(dir, StockClient)
+			require.NoError(t, err)
+			require.Contains(t, result.Text, c.lines)
+			require.Equal(t, c.note == "", len(result.Notes) == 0, result.Notes)
+			require.Contains(t, strings.Join(result.Notes, "\n"), c.note)
+			load(t, dir, strings.Replace(result.Text, "# build: ", "build: ", 1))
 		})
-	})
+	}
 }
 
 func TestTinyKVIsRecognized(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	write(t, dir, "go.mod", "module "+tinyKVModule+"\n")
-	result, err := Generate(t.Context(), dir, StockClient)
+	result, err := Generate(dir, StockClient)
 	require.NoError(t, err)
 	require.True(t, result.IsComplete)
 	require.Contains(t, result.Text, "client: {protocol: tinykv}")
-}
-
-// summarize returns the keys, the candidates for build, and the notes that dir results in.
-func summarize(t *testing.T, dir string) string {
-	result, err := Generate(t.Context(), dir, StockClient)
-	require.NoError(t, err)
-	load(t, dir, strings.Replace(result.Text, "# build: ", "build: ", 1))
-	keys := regexp.MustCompile(`(?m)^([^#\n]|# build: ).*\n`).FindAllString(result.Text, -1)
-	summary := trailingComment.ReplaceAllString(strings.Join(keys, ""), "")
-	for _, note := range result.Notes {
-		require.Contains(t, strings.ReplaceAll(result.Text, "\n#   ", " "), note)
-		summary += "note: " + note + "\n"
-	}
-	return summary
 }
 
 // TestClients checks that each client is valid and has the server's port.
@@ -102,36 +103,11 @@ func TestClients(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
-			write(t, dir, "Dockerfile", "FROM alpine\nEXPOSE 4100\nCMD pantry")
 			write(t, dir, "testclient/main.go", "package main")
-			result, err := Generate(t.Context(), dir, client)
+			result, err := Generate(dir, client)
 			require.NoError(t, err)
-			require.Regexp(t, `\nclient: .*4100`, result.Text)
+			require.Regexp(t, `\nclient: .*7000`, result.Text)
 			load(t, dir, result.Text)
 		})
 	}
-}
-
-// TestRoundTrip checks that special characters reach the server as they would in a container.
-func TestRoundTrip(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	write(t, dir, "compose.yaml", `
-services:
-  db1: {image: db, command: [seq, db1x, "a b", "it's", "", "$$ID", "|", "#: {"], environment: {A: '"$${B}": #'}}
-  db2: {image: db, command: [seq, db2x, "a b", "it's", "", "$$ID", "|", "#: {"], environment: {A: '"$${B}": #'}}
-`)
-	result, err := Generate(t.Context(), dir, StockClient)
-	require.NoError(t, err)
-	adapter := load(t, dir, result.Text)
-	cmd, err := adapter.Command(process.ExampleNodes(adapter, 2, process.Settings{})[1])
-	require.NoError(t, err)
-	require.Equal(t, []string{"seq", "db2x", "a b", "it's", "", "$ID", "|", "#: {"}, cmd.Args)
-	require.Equal(t, `A="${B}": #`, cmd.Env[len(cmd.Env)-1])
-}
-
-// TestNodesMax checks that the copy of the limit is current.
-func TestNodesMax(t *testing.T) {
-	t.Parallel()
-	require.Equal(t, process.NodesMax, nodesMax)
 }

@@ -9,8 +9,8 @@ import (
 
 // noContainers is the message for a start command that uses the given container engine.
 const noContainers = "Ordeal does not run containers: %s would start them out of reach of its faults, and leave " +
-	"them running. Start the server itself, with build or bin; `ordeal init` derives that from a Dockerfile " +
-	"and a Compose file, and `docker cp` extracts an executable from an image"
+	"them running. Start the server itself, with build or bin; `docker cp` extracts " +
+	"an executable from an image"
 
 // enginePattern matches a command that starts containers, also after sudo or within sh -c. It
 // captures the engine. A mere argument, as in --mode docker, has no subcommand after it.
