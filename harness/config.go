@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/harness/known"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -65,7 +66,7 @@ type Config struct {
 	CutAt world.Time `json:"cut_at_ns,omitempty"`
 	// Known lists known failures. A run with only such failures is still a FAIL, but its signature
 	// has StatusKnown.
-	Known []Rule `json:"rules,omitempty"`
+	Known []known.Rule `json:"rules,omitempty"`
 	// Refuted names the failures that are not documented, because they have also occurred without
 	// their Excuse. Like Known, it does not affect the trace.
 	Refuted []string `json:"refuted,omitempty"`
@@ -199,7 +200,7 @@ func (c Config) Args() (args []string) {
 
 // check returns the errors in c that can be found without starting the system.
 func (c Config) check() error {
-	if err := checkRules(c.Known); err != nil {
+	if err := known.Validate(c.Known); err != nil {
 		return err
 	}
 	switch {

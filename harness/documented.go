@@ -10,6 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
+	"ordeal/harness/known"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -36,7 +37,7 @@ type Observation struct {
 	// Version is the version of the system at the start of the run, or "" if it is unknown.
 	Version string
 	// Circumstances is set only for matching rules.
-	Circumstances Circumstances
+	Circumstances known.Circumstances
 
 	// documented is set if the system has an excuse that no control run has refuted.
 	documented bool
@@ -128,7 +129,7 @@ func (tr *triage) excuse(v checker.Violation) (e *Excuse, refuted bool) {
 // refuted.
 func (tr *triage) documentedReasons() (reasons []string) {
 	noted := map[string]bool{}
-	for _, v := range tr.failures() {
+	for _, v := range tr.violations() {
 		// New failures come first, and must not appear to share the excuse of a later one.
 		name := tr.observe(v).Name
 		e, refuted := tr.excuse(v)
@@ -153,8 +154,8 @@ func (tr *triage) documentedReasons() (reasons []string) {
 func (r Runner) confirmExcuses(ctx context.Context, s *Summary) (*Summary, error) {
 	var refuted, warnings []string
 	var due []checker.DueCheck
-	controls := map[string][]Finding{}
-	for _, f := range s.Findings {
+	controls := map[string][]Failure{}
+	for _, f := range s.Failures {
 		if f.Excuse == nil || f.Excuse.control() == "" {
 			continue
 		}
@@ -170,7 +171,7 @@ func (r Runner) confirmExcuses(ctx context.Context, s *Summary) (*Summary, error
 			}
 			controls[change] = failures
 		}
-		recurs := func(other Finding) bool { return other.Symptom == f.Symptom && other.Excuse == nil }
+		recurs := func(other Failure) bool { return other.Symptom == f.Symptom && other.Excuse == nil }
 		if slices.ContainsFunc(controls[change], recurs) {
 			refuted = append(refuted, f.Symptom)
 		}
@@ -202,7 +203,7 @@ func (r Runner) confirmExcuses(ctx context.Context, s *Summary) (*Summary, error
 
 // runControl repeats the run s without the conditions of an excuse, and returns its failures. It
 // writes no files. A verdict other than OK or FAIL is an error.
-func (r Runner) runControl(ctx context.Context, s *Summary, e *Excuse) ([]Finding, error) {
+func (r Runner) runControl(ctx context.Context, s *Summary, e *Excuse) ([]Failure, error) {
 	c := s.Config
 	c.Out = ""
 	c.Trace = ""
@@ -222,7 +223,7 @@ func (r Runner) runControl(ctx context.Context, s *Summary, e *Excuse) ([]Findin
 	if control.Verdict != checker.OK && control.Verdict != checker.FAIL {
 		return nil, fmt.Errorf("%s: %s", control.Verdict, control.Reason())
 	}
-	return control.Findings, nil
+	return control.Failures, nil
 }
 
 // failureName returns the name of a failure without the parenthesized Elle name.

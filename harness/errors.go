@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"ordeal/checker"
-	"ordeal/workloads"
 )
 
 // essentialKinds lists the operations without which their workloads test nothing. Others may be
@@ -20,7 +19,7 @@ func neverSucceeded(h *checker.History) error {
 	succeeded := map[checker.OpKind]bool{}
 	errs := map[checker.OpKind][]string{}
 	for _, op := range checker.Each(h) {
-		if op.Outcome == checker.Ok || op.Err == workloads.ErrUnconfirmed.Error() {
+		if op.Outcome == checker.Ok || op.ErrKind == checker.Unconfirmed {
 			succeeded[op.Kind] = true
 		} else {
 			errs[op.Kind] = append(errs[op.Kind], op.Err)

@@ -10,6 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
+	"ordeal/harness/known"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -19,11 +20,11 @@ import (
 type explainingSystem struct {
 	System
 	excuse        *Excuse
-	circumstances Circumstances
+	circumstances known.Circumstances
 }
 
-func (s explainingSystem) Documented(Observation) *Excuse          { return s.excuse }
-func (s explainingSystem) Circumstances(Observation) Circumstances { return s.circumstances }
+func (s explainingSystem) Documented(Observation) *Excuse                { return s.excuse }
+func (s explainingSystem) Circumstances(Observation) known.Circumstances { return s.circumstances }
 
 // namedNodes is a target with the store n7.
 type namedNodes struct{ nemesis.Target }
@@ -72,24 +73,24 @@ func TestEachExcuseIsGivenOnce(t *testing.T) {
 	r.verdict.recorded = []checker.Violation{{Check: "loss"}, {Check: "loss"}, {Check: "gap"}}
 	text := "): see the manual; n1 lost power; to prevent it, run with -sync and without kill"
 	require.Equal(t, []string{"documented (loss" + text, "documented (gap" + text}, r.triage.documentedReasons())
-	names := xslices.Map(r.triage.findings(), func(f Finding) string { return f.Name + ": " + f.Symptom })
+	names := xslices.Map(r.triage.failures(), func(f Failure) string { return f.Name + ": " + f.Symptom })
 	require.Equal(t, []string{"lazy sync: loss", "lazy sync: gap"}, names)
 }
 
 func TestViolationsAreGrouped(t *testing.T) {
 	t.Parallel()
-	r := failedRun(t, Rule{Message: "one"}, Rule{Message: "two"}, Rule{Message: "one", Versions: List{"v9.9"}})
-	r.triage.cfg.System = explainingSystem{circumstances: Circumstances{UpgradedTo: "v2.0.1"}}
+	r := failedRun(t, known.Rule{Message: "one"}, known.Rule{Message: "two"}, known.Rule{Message: "one", Versions: known.List{"v9.9"}})
+	r.triage.cfg.System = explainingSystem{circumstances: known.Circumstances{UpgradedTo: "v2.0.1"}}
 	r.verdict.recorded = []checker.Violation{
 		{Check: "loss", Message: "one", At: 3 * second},
 		{Check: "loss", Message: "two", At: 2 * second},
 		{Check: "loss", Message: "other", At: 4 * second},
 		{Check: "loss", Message: "other", At: 5 * second},
 	}
-	found := r.triage.findings()
+	found := r.triage.failures()
 	require.Len(t, found, 2)
-	suggested := Rule{Name: "loss", Versions: List{"v2.0.1"}, Check: List{"loss"}, Message: "other"}
-	require.Equal(t, []Rule{suggested}, found[0].Suggested)
+	suggested := known.Rule{Name: "loss", Versions: known.List{"v2.0.1"}, Check: known.List{"loss"}, Message: "other"}
+	require.Equal(t, []known.Rule{suggested}, found[0].Suggested)
 	require.Equal(t, 2.0, found[1].AtS)
 	require.Len(t, found[1].Rules, 2)
 	require.Nil(t, r.triage.classify(r.verdict.recorded[0]).Resembles)
@@ -97,7 +98,7 @@ func TestViolationsAreGrouped(t *testing.T) {
 
 func TestFirstNamedRuleNamesAFailure(t *testing.T) {
 	t.Parallel()
-	c := Config{Known: []Rule{{Pattern: "loss"}, {Name: "bug 1", Pattern: "loss"}, {Name: "bug 2", Pattern: "loss"}}}
+	c := Config{Known: []known.Rule{{Pattern: "loss"}, {Name: "bug 1", Pattern: "loss"}, {Name: "bug 2", Pattern: "loss"}}}
 	f := c.classify(Observation{Name: "loss"}, nil /* excuse */, nil /* circumstances, which patterns do not need */)
 	require.Equal(t, "bug 1", f.Name)
 }
@@ -112,13 +113,13 @@ func TestUndiagnosedKeysCountOnlyAlone(t *testing.T) {
 	} {
 		r := failedRun(t)
 		r.verdict.histories.result.Violations = violations
-		require.Equal(t, []string{want}, xslices.Map(r.triage.findings(), func(f Finding) string { return f.Name }))
+		require.Equal(t, []string{want}, xslices.Map(r.triage.failures(), func(f Failure) string { return f.Name }))
 	}
 }
 
 func TestOnlyDistinctViolationsAreRevealed(t *testing.T) {
 	t.Parallel()
-	r := failedRun(t, Rule{Message: "one"}, Rule{Message: "two"})
+	r := failedRun(t, known.Rule{Message: "one"}, known.Rule{Message: "two"})
 	var all []checker.Violation
 	for _, message := range []string{"one", "one again", "two", "two again", "other"} {
 		all = append(all, checker.Violation{Check: "loss", Message: message})
@@ -132,7 +133,7 @@ func TestWhenAllKeysAreDiagnosed(t *testing.T) {
 	violationOf := func(workload, check string) checker.Violation {
 		return checker.Violation{Workload: workload, Check: check, Ops: []checker.Op{{ID: 1}}}
 	}
-	known := violationOf(DefaultWorkload, "known")
+	listed := violationOf(DefaultWorkload, "known")
 	undiagnosed := checker.Violation{Workload: DefaultWorkload, Check: "undiagnosed"}
 	for _, c := range []struct {
 		listed   checker.Violation
@@ -140,13 +141,13 @@ func TestWhenAllKeysAreDiagnosed(t *testing.T) {
 		// want lists the checks of the violations afterward.
 		want []string
 	}{
-		{listed: known, want: []string{"known", "hidden"}},
-		{listed: known, complete: true, want: []string{"known", "undiagnosed"}},
+		{listed: listed, want: []string{"known", "hidden"}},
+		{listed: listed, complete: true, want: []string{"known", "undiagnosed"}},
 		{listed: violationOf(DefaultWorkload, "new"), want: []string{"new", "undiagnosed"}},
 		{listed: violationOf("other", "new"), want: []string{"new", "hidden"}},
 		{listed: checker.Violation{Workload: "other", Check: "new"}, want: []string{"new", "hidden"}},
 	} {
-		r := failedRun(t, Rule{Check: List{"known"}})
+		r := failedRun(t, known.Rule{Check: known.List{"known"}})
 		main := r.record.main()
 		read := checker.Op{ID: 1, Client: 1, Kind: checker.Get, Key: "k", Found: true, Read: "1", Invoke: 1, Return: 2}
 		read.Outcome = checker.Ok
@@ -165,8 +166,8 @@ func TestWhenAllKeysAreDiagnosed(t *testing.T) {
 }
 
 // findingOf returns a finding of a failed run.
-func findingOf(status Status, name, symptom string, atS float64) Finding {
-	return Finding{Signature: Signature{Verdict: checker.FAIL, Name: name, Status: status}, Symptom: symptom, AtS: atS}
+func findingOf(status Status, name, symptom string, atS float64) Failure {
+	return Failure{Signature: Signature{Verdict: checker.FAIL, Name: name, Status: status}, Symptom: symptom, AtS: atS}
 }
 
 func TestDescriptionsOfKnownFailures(t *testing.T) {
@@ -175,7 +176,7 @@ func TestDescriptionsOfKnownFailures(t *testing.T) {
 	linked.Link = "page"
 	excused := findingOf(StatusDocumented, "bug 1", "loss", 4)
 	excused.Excuse = &Excuse{Note: "see the manual"}
-	s := &Summary{Verdict: checker.FAIL, Findings: []Finding{
+	s := &Summary{Verdict: checker.FAIL, Failures: []Failure{
 		findingOf(StatusKnown, "bug 1", "loss", 1),
 		findingOf(StatusKnown, "bug 1", "stale read", 1),
 		findingOf(StatusKnown, "outage", "outage", 3),
@@ -185,7 +186,7 @@ func TestDescriptionsOfKnownFailures(t *testing.T) {
 	lines := []string{`known (loss): "bug 1"`, `known (stale read): "bug 1"`, `known (gap): "gap" (page)`}
 	require.Equal(t, lines, s.describeKnown())
 
-	s.Findings = append(s.Findings, findingOf(StatusNew, "diverged (users)", "diverged", 2))
+	s.Failures = append(s.Failures, findingOf(StatusNew, "diverged (users)", "diverged", 2))
 	require.Equal(t, []string{`may be a consequence of the earlier known failure "bug 1"`, lines[2]}, s.describeKnown())
 	require.Equal(t, []report.Known{
 		{Name: "bug 1", Status: "known"},
@@ -199,8 +200,8 @@ func TestOnlyAFailedRunHasFindings(t *testing.T) {
 	t.Parallel()
 	require.Zero(t, (&Summary{Verdict: checker.OK}).Signature())
 	s := &Summary{Verdict: checker.UNKNOWN, Kind: KindInternal}
-	require.Zero(t, s.MainFinding())
-	s.Findings = []Finding{findingOf(StatusKnown, "bug 1", "loss", 1)}
+	require.Zero(t, s.MainFailure())
+	s.Failures = []Failure{findingOf(StatusKnown, "bug 1", "loss", 1)}
 	require.Equal(t, Signature{Verdict: checker.UNKNOWN, Name: KindInternal, Status: StatusNew}, s.Signature())
 }
 
@@ -212,7 +213,7 @@ func (f executorFunc) Run(_ context.Context, c Config) (*Summary, error) { retur
 // runWithControl performs a run with two failures that have one excuse, and a third whose excuse needs no
 // control run. control returns the result of the control run. It returns the configurations of all runs.
 func runWithControl(ctx context.Context, t *testing.T, control executorFunc) (s *Summary, runs []Config, err error) {
-	excusedBy := func(symptom string, e *Excuse) Finding {
+	excusedBy := func(symptom string, e *Excuse) Failure {
 		f := findingOf(StatusDocumented, symptom, symptom, 1)
 		f.Excuse = e
 		return f
@@ -222,8 +223,8 @@ func runWithControl(ctx context.Context, t *testing.T, control executorFunc) (s 
 		if runs = append(runs, c); c.Prevention != "" {
 			return control(c)
 		}
-		findings := []Finding{excusedBy("loss", lazy), excusedBy("gap", lazy), excusedBy("duplicate", new(Excuse))}
-		s := &Summary{Verdict: checker.FAIL, Kind: "loss", Findings: findings, Schedule: "+1s for 1s kill all"}
+		findings := []Failure{excusedBy("loss", lazy), excusedBy("gap", lazy), excusedBy("duplicate", new(Excuse))}
+		s := &Summary{Verdict: checker.FAIL, Kind: "loss", Failures: findings, Schedule: "+1s for 1s kill all"}
 		return s, writeReportData(c.Out, report.Data{Verdict: checker.FAIL, History: new(checker.History)})
 	})
 	c := Config{Out: t.TempDir(), Trace: "trace", OnProgress: func(Progress) {}, ConfirmExcuses: true}.WithDefaults()
@@ -233,16 +234,16 @@ func runWithControl(ctx context.Context, t *testing.T, control executorFunc) (s 
 
 func TestResultsOfControlRuns(t *testing.T) {
 	t.Parallel()
-	failing := func(f Finding) *Summary { return &Summary{Verdict: checker.FAIL, Kind: f.Name, Findings: []Finding{f}} }
+	failing := func(f Failure) *Summary { return &Summary{Verdict: checker.FAIL, Kind: f.Name, Failures: []Failure{f}} }
 	for name, c := range map[string]struct {
 		control *Summary
 		refuted []string
 		state   checker.CheckState
 	}{
 		"passes":          {control: &Summary{Verdict: checker.OK}, state: checker.Finished},
-		"same failure":    {failing(Finding{Symptom: "gap"}), []string{"gap"}, checker.Finished},
-		"another failure": {control: failing(Finding{Symptom: "panic"}), state: checker.Finished},
-		"another excuse":  {control: failing(Finding{Symptom: "gap", Excuse: new(Excuse)}), state: checker.Finished},
+		"same failure":    {failing(Failure{Symptom: "gap"}), []string{"gap"}, checker.Finished},
+		"another failure": {control: failing(Failure{Symptom: "panic"}), state: checker.Finished},
+		"another excuse":  {control: failing(Failure{Symptom: "gap", Excuse: new(Excuse)}), state: checker.Finished},
 		"no result":       {control: Unfinished(checker.INCONCLUSIVE, "too slow"), state: checker.Unfinished},
 	} {
 		s, runs, err := runWithControl(t.Context(), t, func(Config) (*Summary, error) { return c.control, nil })
@@ -277,7 +278,7 @@ func TestControlRunWithoutADirectoryReadsNoReport(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile(ReportDataFile, []byte("the user's own file"), 0o644))
 	executor := executorFunc(func(Config) (*Summary, error) {
-		return &Summary{Verdict: checker.FAIL, Findings: []Finding{{Excuse: &Excuse{Flag: "-sync"}}}}, nil
+		return &Summary{Verdict: checker.FAIL, Failures: []Failure{{Excuse: &Excuse{Flag: "-sync"}}}}, nil
 	})
 	_, err := Runner{Executor: executor}.Run(t.Context(), Config{ConfirmExcuses: true}.WithDefaults())
 	require.NoError(t, err)

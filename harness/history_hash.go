@@ -25,6 +25,7 @@ func (rec *record) historyHash() string {
 		for _, recorded := range checker.Each(t.history) {
 			op := *recorded
 			op.Err = ""
+			op.ErrKind = ""
 			_ = out.Write(&op) // a hash accepts all writes
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
+	"ordeal/harness/known"
 )
 
 // A search for new bugs must get past those that are already understood: a rule of Config.Known
@@ -15,8 +16,8 @@ import (
 // its violations is classified by itself, and a single new one makes the run new, even if it may be
 // the consequence of a known one. docs/decisions/failures.md has the reasons.
 
-// Finding describes the violations of a run that have the same signature and symptom.
-type Finding struct {
+// Failure describes the violations of a run that have the same signature and symptom.
+type Failure struct {
 	Signature
 	// Symptom is the name of the anomaly or the check. For a panic it includes the function.
 	Symptom string `json:"symptom"`
@@ -31,13 +32,13 @@ type Finding struct {
 	// Excuse is nil unless the system documents the failure. A rule may match it too.
 	Excuse *Excuse `json:"excuse,omitempty"`
 	// Resembles, unless it is nil, is a rule that would match a new failure in other versions.
-	Resembles *Rule `json:"resembles,omitempty"`
-	// Suggested has narrow rules that together match the violations of a new finding.
-	Suggested []Rule `json:"suggested,omitempty"`
+	Resembles *known.Rule `json:"resembles,omitempty"`
+	// Suggested has narrow rules that together match the violations of a new failure.
+	Suggested []known.Rule `json:"suggested,omitempty"`
 }
 
-// sameAs reports whether two violations of a run belong to one finding.
-func (f Finding) sameAs(other Finding) bool {
+// sameAs reports whether two violations of a run belong to one failure.
+func (f Failure) sameAs(other Failure) bool {
 	return f.Signature == other.Signature && f.Symptom == other.Symptom
 }
 
@@ -49,10 +50,38 @@ func (o Observation) signatureName() string {
 	return o.Name
 }
 
-// classify returns the finding of a single violation. excuse may be nil. circumstances is called
+// Circumstantial is implemented by a System that knows more about the circumstances of a failure
+// than the schedule shows.
+type Circumstantial interface {
+	// Circumstances returns the circumstances of a failure. The system has stopped.
+	Circumstances(o Observation) known.Circumstances
+}
+
+// Facts returns the part of the observation to which rules can refer.
+func (o Observation) Facts() known.Facts {
+	facts := known.Facts{
+		Violation:     o.Violation,
+		Name:          o.Name,
+		Documented:    o.documented,
+		Version:       o.Version,
+		Circumstances: o.Circumstances,
+	}
+	if site, ok := strings.CutPrefix(o.Check, panicCheck+" in "); ok {
+		facts.CrashSite = site
+	}
+	from, to := report.Span(&o.Violation)
+	for _, f := range o.Faults {
+		if f.During(from, to) {
+			facts.Faults = append(facts.Faults, known.ActiveFault{Text: f.Fault, Nodes: f.Nodes})
+		}
+	}
+	return facts
+}
+
+// classify returns the failure of a single violation. excuse may be nil. circumstances is called
 // only if a rule needs its result.
-func (c Config) classify(o Observation, excuse *Excuse, circumstances func(Observation) Circumstances) Finding {
-	f := Finding{
+func (c Config) classify(o Observation, excuse *Excuse, circumstances func(Observation) known.Circumstances) Failure {
+	f := Failure{
 		Signature: Signature{Verdict: checker.FAIL, Name: o.signatureName(), Status: StatusNew},
 		Symptom:   o.Name,
 		Check:     o.Check,
@@ -65,16 +94,17 @@ func (c Config) classify(o Observation, excuse *Excuse, circumstances func(Obser
 		f.Name = cmp.Or(excuse.Name, f.Name)
 	}
 
-	candidates := slices.DeleteFunc(slices.Clone(c.Known), func(r Rule) bool { return !r.matchesSymptom(o) })
-	if slices.ContainsFunc(candidates, func(r Rule) bool { return r.Pattern == "" }) {
-		o.Circumstances = circumstances(o)
+	facts := o.Facts()
+	candidates := slices.DeleteFunc(slices.Clone(c.Known), func(r known.Rule) bool { return !r.MatchesSymptom(facts) })
+	if slices.ContainsFunc(candidates, func(r known.Rule) bool { return r.Pattern == "" }) {
+		facts.Circumstances = circumstances(o)
 	}
 	var name string
-	var resembles *Rule
+	var resembles *known.Rule
 	for _, r := range candidates {
 		switch {
-		case !r.matchesCircumstances(o):
-		case !r.matchesVersion(o):
+		case !r.MatchesCircumstances(facts):
+		case !r.MatchesVersion(facts):
 			resembles = cmp.Or(resembles, &r)
 		default:
 			f.Status = StatusKnown
@@ -92,8 +122,8 @@ func (c Config) classify(o Observation, excuse *Excuse, circumstances func(Obser
 	return f
 }
 
-// classify returns the finding of a single violation, without suggestions.
-func (tr *triage) classify(v checker.Violation) Finding {
+// classify returns the failure of a single violation, without suggestions.
+func (tr *triage) classify(v checker.Violation) Failure {
 	excuse, refuted := tr.excuse(v)
 	if refuted {
 		excuse = nil
@@ -104,11 +134,11 @@ func (tr *triage) classify(v checker.Violation) Finding {
 }
 
 // circumstances returns the circumstances of a failure, as far as the system knows them.
-func (tr *triage) circumstances(o Observation) Circumstances {
+func (tr *triage) circumstances(o Observation) known.Circumstances {
 	if system, ok := tr.cfg.System.(Circumstantial); ok {
 		return system.Circumstances(o)
 	}
-	return Circumstances{}
+	return known.Circumstances{}
 }
 
 // classifySummary classifies a failed run that has no summary of its own, such as one whose process
@@ -116,16 +146,16 @@ func (tr *triage) circumstances(o Observation) Circumstances {
 func (c Config) classifySummary(s *Summary) {
 	v := checker.Violation{Check: s.Kind, Headline: s.Headline, Message: s.Reason(), Workload: c.Workload}
 	o := Observation{Violation: v, Name: s.Kind, Version: c.Subject.Version}
-	f := c.classify(o, nil, func(Observation) Circumstances { return Circumstances{Settings: s.Settings} })
-	s.Findings = []Finding{f}
+	f := c.classify(o, nil, func(Observation) known.Circumstances { return known.Circumstances{Settings: s.Settings} })
+	s.Failures = []Failure{f}
 }
 
 // isNew reports whether a violation is neither known nor documented.
 func (tr *triage) isNew(v checker.Violation) bool { return tr.classify(v).Status == StatusNew }
 
-// findings groups the failures of the run, in the order of failures.
-func (tr *triage) findings() (all []Finding) {
-	for _, v := range tr.failures() {
+// failures groups the violations of the run, and keeps their order.
+func (tr *triage) failures() (all []Failure) {
+	for _, v := range tr.violations() {
 		if isUndiagnosed(v) && len(all) > 0 {
 			continue // the run is new anyway, and this key would be diagnosed otherwise
 		}
@@ -145,12 +175,12 @@ func (tr *triage) findings() (all []Finding) {
 	return all
 }
 
-// suggest adds a rule for a new violation to its finding, unless an earlier suggestion matches it.
-func (tr *triage) suggest(f *Finding, v checker.Violation) {
+// suggest adds a rule for a new violation to its failure, unless an earlier suggestion matches it.
+func (tr *triage) suggest(f *Failure, v checker.Violation) {
 	o := tr.observe(v)
 	o.Circumstances = tr.circumstances(o)
-	if !slices.ContainsFunc(f.Suggested, func(r Rule) bool { return r.Matches(o) }) {
-		f.Suggested = append(f.Suggested, suggestRule(o))
+	if !slices.ContainsFunc(f.Suggested, func(r known.Rule) bool { return r.Matches(o.Facts()) }) {
+		f.Suggested = append(f.Suggested, known.Suggest(o.signatureName(), o.Facts()))
 	}
 }
 
@@ -161,7 +191,7 @@ func sortedUnion(a, b []string) []string {
 
 // describeResemblances returns a line for each new failure that would be known in other versions.
 func (s *Summary) describeResemblances() (lines []string) {
-	for _, f := range s.Findings {
+	for _, f := range s.Failures {
 		if f.Resembles != nil {
 			lines = append(lines, fmt.Sprintf("%s resembles the known failure %s, which is listed only for %s",
 				f.Symptom, withLink(f.Resembles.Label(), f.Resembles.Link), strings.Join(f.Resembles.Versions, ", ")))
@@ -174,7 +204,7 @@ func (s *Summary) describeResemblances() (lines []string) {
 // or documented one that has preceded a new one.
 func (s *Summary) describeKnown() (lines []string) {
 	cause := s.cause()
-	for _, f := range s.Findings {
+	for _, f := range s.Failures {
 		var line string
 		switch {
 		case f.Status != StatusNew && cause.Status == StatusNew && f.AtS <= cause.AtS:
@@ -199,14 +229,14 @@ func withLink(name, link string) string {
 
 // knownForReport returns the known failures of a run as its report shows them.
 func (s *Summary) knownForReport() (all []report.Known) {
-	for i, f := range s.Findings {
-		known := report.Known{Name: f.Name, Status: string(f.Status), Other: i > 0, Link: f.Link}
+	for i, f := range s.Failures {
+		item := report.Known{Name: f.Name, Status: string(f.Status), Other: i > 0, Link: f.Link}
 		if f.Excuse != nil {
-			known.Note = f.Excuse.String()
+			item.Note = f.Excuse.String()
 		}
-		sameName := func(other report.Known) bool { return other.Name == known.Name && other.Status == known.Status }
+		sameName := func(other report.Known) bool { return other.Name == item.Name && other.Status == item.Status }
 		if f.Status != StatusNew && !slices.ContainsFunc(all, sameName) {
-			all = append(all, known)
+			all = append(all, item)
 		}
 	}
 	return all

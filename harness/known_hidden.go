@@ -14,7 +14,7 @@ import (
 // counterexample. Neither a rule nor an excuse can identify its anomaly.
 func isUndiagnosed(v checker.Violation) bool { return v.Workload != "" && len(v.Ops) == 0 }
 
-// revealHidden adds the omitted violations whose findings differ from those of the listed ones. The
+// revealHidden adds the omitted violations whose failures differ from those of the listed ones. The
 // known failures must have been loaded.
 func (tr *triage) revealHidden() error {
 	for _, t := range tr.record.traffic {
@@ -49,15 +49,15 @@ func (tr *triage) diagnoseAllKeys(t *traffic) error {
 	return nil
 }
 
-// appendDistinct appends each of the candidates that has a finding or a rule of its own.
+// appendDistinct appends each of the candidates that has a failure or a rule of its own.
 func (tr *triage) appendDistinct(listed, candidates []checker.Violation) []checker.Violation {
-	var seen []Finding
+	var seen []Failure
 	for _, v := range listed {
 		seen = append(seen, tr.classify(v))
 	}
 	for _, v := range candidates {
 		f := tr.classify(v)
-		covers := func(other Finding) bool { return f.sameAs(other) && slices.Equal(f.Rules, other.Rules) }
+		covers := func(other Failure) bool { return f.sameAs(other) && slices.Equal(f.Rules, other.Rules) }
 		if !slices.ContainsFunc(seen, covers) {
 			seen = append(seen, f)
 			listed = append(listed, v)

@@ -7,6 +7,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/anomaly"
+	"ordeal/harness/known"
 )
 
 // TestSuggestionsAreNarrow checks that the rule for a bug matches another occurrence of that bug,
@@ -30,14 +31,14 @@ func TestSuggestionsAreNarrow(t *testing.T) {
 	}
 	s := failedRun(t)
 	for i, bug := range bugs {
-		r, err := ParseRule(suggestRule(s.triage.observe(bug[0])).String())
+		r, err := known.ParseRule(known.Suggest("bug", s.triage.observe(bug[0]).Facts()).String())
 		require.NoError(t, err)
-		s.triage.cfg.Known = []Rule{r}
+		s.triage.cfg.Known = []known.Rule{r}
 		for j, other := range bugs {
 			require.Equal(t, i != j, s.triage.isNew(other[1]), "%s against bug %d", r, j)
 		}
 	}
-	s.triage.cfg.Known = []Rule{{Pattern: "compacted"}}
+	s.triage.cfg.Known = []known.Rule{{Pattern: "compacted"}}
 	require.True(t, s.triage.isNew(bugs[0][0]), "a pattern must match the symptom")
 }
 
@@ -48,4 +49,24 @@ func TestAdvice(t *testing.T) {
 	s.verdict.recorded = []checker.Violation{{Check: "panic in a.go:b", Headline: "Panic on n1: index 7 is out of range"}}
 	const rule = `{name: "panic in a.go:b", versions: v1.2.3, crash: "a.go:b", message: index.*is out of range}`
 	require.Equal(t, []string{"  -known='" + rule + "'"}, s.summary().Advice()[1:])
+}
+
+// TestRuleOfAnotherVersion checks that a failure outside of the listed versions is new, and that the
+// user learns which rule it resembles.
+func TestRuleOfAnotherVersion(t *testing.T) {
+	t.Parallel()
+	c := Config{Known: []known.Rule{{Name: "bug 7", Link: "page", Versions: known.List{"v1.0.0..v1.0.5"}, Check: known.List{"loss"}}}}
+	summarize := func(version, upgradedTo string) *Summary {
+		o := Observation{Violation: checker.Violation{Check: "loss"}, Name: "loss", Version: version}
+		f := c.classify(o, nil, func(Observation) known.Circumstances { return known.Circumstances{UpgradedTo: upgradedTo} })
+		return &Summary{Verdict: checker.FAIL, Failures: []Failure{f}}
+	}
+	want := Signature{Verdict: checker.FAIL, Name: "bug 7", Status: StatusKnown, Link: "page"}
+	require.Equal(t, want, summarize("v1.0.5", "").Signature())
+	require.Equal(t, want, summarize("v0.9.0", "v1.0.5").Signature())
+	for _, s := range []*Summary{summarize("v1.0.6", ""), summarize("1a2b3c4", ""), summarize("v1.0.5", "v1.1.0")} {
+		require.Equal(t, Signature{Verdict: checker.FAIL, Name: "loss", Status: StatusNew}, s.Signature())
+		require.Equal(t, []string{`loss resembles the known failure "bug 7" (page), which is listed only for v1.0.0..v1.0.5`},
+			s.Context())
+	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/world"
 )
 
@@ -48,9 +49,9 @@ func TestUnknownFailureHeadsTheRun(t *testing.T) {
 		{patterns: "blue", documented: "first", kind: "first (P1)", status: harness.StatusDocumented},
 		{patterns: "blue ^documented$", documented: "first", kind: "first (P1)", status: harness.StatusKnown},
 	} {
-		var rules []harness.Rule
+		var rules []known.Rule
 		for pattern := range strings.FieldsSeq(c.patterns) {
-			rules = append(rules, harness.Rule{Pattern: pattern})
+			rules = append(rules, known.Rule{Pattern: pattern})
 		}
 		s, err := harness.Run(harness.Config{System: &twiceBroken{documented: c.documented}, Nemesis: "none",
 			Duration: 100 * time.Millisecond, Known: rules})
@@ -59,14 +60,14 @@ func TestUnknownFailureHeadsTheRun(t *testing.T) {
 		require.Equal(t, c.kind, s.Kind, c)
 		require.Equal(t, c.status, s.Signature().Status, c)
 		var unlisted []string
-		for _, f := range s.Findings {
+		for _, f := range s.Failures {
 			if f.Status == harness.StatusNew {
 				unlisted = append(unlisted, f.Name)
 			}
 		}
 		require.Equal(t, c.unlisted, strings.Join(unlisted, " "), c)
 		require.Contains(t, s.Headline, checker.Capitalize(c.kind))
-		require.Len(t, s.Findings, 2)
+		require.Len(t, s.Failures, 2)
 	}
 }
 
@@ -107,7 +108,7 @@ func TestKnownIncidentDoesNotHideLaterOne(t *testing.T) {
 			System:   repeatingSystem{minimalSystem: &minimalSystem{}, messages: messages},
 			Nemesis:  "none",
 			Duration: 10 * time.Millisecond,
-			Known:    []harness.Rule{{Check: harness.List{"wrong result"}, Message: "of Range"}},
+			Known:    []known.Rule{{Check: known.List{"wrong result"}, Message: "of Range"}},
 		})
 		require.NoError(t, err)
 		return s

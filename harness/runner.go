@@ -145,7 +145,7 @@ func (r Runner) Record(c Config, s *Summary) error {
 		s.Reasons = append(s.Reasons, InternalAdvice)
 	}
 
-	if s.Verdict == checker.FAIL && s.Findings == nil {
+	if s.Verdict == checker.FAIL && s.Failures == nil {
 		c.classifySummary(s)
 	}
 

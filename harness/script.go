@@ -50,7 +50,7 @@ func (cl *clients) awaitScript() {
 
 // recordedScript returns the calls of a failed run, or nil if it has not failed or had no clients.
 func (res *results) recordedScript() *workloads.Script {
-	failures := res.triage.failures()
+	failures := res.triage.violations()
 	if len(failures) == 0 || !res.record.hadClients() {
 		return nil
 	}

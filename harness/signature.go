@@ -47,14 +47,14 @@ func (s *Summary) Signature() Signature {
 	return s.cause().Signature
 }
 
-// cause returns the finding under which a run that is not OK counts. Later violations are often
+// cause returns the failure under which a run that is not OK counts. Later violations are often
 // mere consequences, and differ between the runs with one bug.
-func (s *Summary) cause() Finding {
-	if s.Verdict != checker.FAIL || len(s.Findings) == 0 {
-		return Finding{Signature: Signature{Verdict: s.Verdict, Name: s.Kind, Status: StatusNew}}
+func (s *Summary) cause() Failure {
+	if s.Verdict != checker.FAIL || len(s.Failures) == 0 {
+		return Failure{Signature: Signature{Verdict: s.Verdict, Name: s.Kind, Status: StatusNew}}
 	}
-	// class is 0 for the findings that are preferred whatever their time.
-	class := func(f Finding) (n int) {
+	// class is 0 for the failures that are preferred whatever their time.
+	class := func(f Failure) (n int) {
 		if f.Status != StatusNew {
 			n += 2
 		}
@@ -63,26 +63,26 @@ func (s *Summary) cause() Finding {
 		}
 		return n
 	}
-	return slices.MinFunc(s.Findings, func(a, b Finding) int {
+	return slices.MinFunc(s.Failures, func(a, b Failure) int {
 		return cmp.Or(class(a)-class(b), cmp.Compare(a.AtS, b.AtS))
 	})
 }
 
-// MainFinding returns the finding that Headline describes. It is zero if the run has not failed.
-func (s *Summary) MainFinding() Finding {
+// MainFailure returns the failure that Headline describes. It is zero if the run has not failed.
+func (s *Summary) MainFailure() Failure {
 	switch {
-	case len(s.Findings) > 0:
-		return s.Findings[0]
+	case len(s.Failures) > 0:
+		return s.Failures[0]
 	case s.Verdict == checker.FAIL:
-		// An Executor may return a summary without findings. Its failure counts as new.
-		return Finding{Signature: s.Signature(), Symptom: s.Kind, Check: s.Kind}
+		// An Executor may return a summary without failures. Its failure counts as new.
+		return Failure{Signature: s.Signature(), Symptom: s.Kind, Check: s.Kind}
 	}
-	return Finding{}
+	return Failure{}
 }
 
 // Rules returns the sorted labels of the rules of Config.Known that match any failure of the run.
 func (s *Summary) Rules() (labels []string) {
-	for _, f := range s.Findings {
+	for _, f := range s.Failures {
 		labels = sortedUnion(labels, f.Rules)
 	}
 	return labels
@@ -91,7 +91,7 @@ func (s *Summary) Rules() (labels []string) {
 // Advice returns lines for the user about a run with a new failure: how to declare it known. The
 // lines must not be wrapped.
 func (s *Summary) Advice() (lines []string) {
-	for _, f := range s.Findings {
+	for _, f := range s.Failures {
 		for _, r := range f.Suggested {
 			lines = append(lines, "  -known="+ShellQuote(r.String()))
 		}

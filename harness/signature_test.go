@@ -8,12 +8,13 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/anomaly"
+	"ordeal/harness/known"
 	"ordeal/world"
 )
 
 // failedRun returns the results of a run of the register workload that has failed, but has no violation
 // so far.
-func failedRun(t *testing.T, rules ...Rule) *results {
+func failedRun(t *testing.T, rules ...known.Rule) *results {
 	c := Config{Workload: DefaultWorkload, Known: rules}
 	loads, err := c.Loads()
 	require.NoError(t, err)
@@ -46,7 +47,7 @@ func TestRunCountsUnderItsFirstViolation(t *testing.T) {
 	stuck := checker.Violation{Check: KindNoRecovery, At: second}
 	cause := checker.Violation{Check: "view changed", Part: "members", At: 2 * second}
 	crash := checker.Violation{Check: "panic in a.go:b", Stack: "stack", At: 3 * second}
-	summarize := func(rules ...Rule) *Summary {
+	summarize := func(rules ...known.Rule) *Summary {
 		s := failedRun(t, rules...)
 		s.verdict.recorded = []checker.Violation{stuck, cause, crash}
 		return s.summary()
@@ -56,15 +57,15 @@ func TestRunCountsUnderItsFirstViolation(t *testing.T) {
 	require.Equal(t, crash.Check, s.Kind, "the headline is the most informative failure")
 	require.Equal(t, Signature{Verdict: checker.FAIL, Name: "view changed (members)", Status: StatusNew}, s.Signature())
 
-	first := Rule{Name: "bug 1", Check: List{cause.Check}}
+	first := known.Rule{Name: "bug 1", Check: known.List{cause.Check}}
 	s = summarize(first)
 	require.Equal(t, Signature{Verdict: checker.FAIL, Name: crash.Check, Status: StatusNew}, s.Signature())
 	require.Equal(t, []string{`may be a consequence of the earlier known failure "bug 1"`}, s.Related())
 
-	s = summarize(first, Rule{Name: "bug 2", Crash: List{"b"}})
+	s = summarize(first, known.Rule{Name: "bug 2", Crash: known.List{"b"}})
 	require.Equal(t, StatusNew, s.Signature().Status, "even a liveness failure needs a rule")
 
-	s = summarize(Rule{Pattern: "."}, first)
+	s = summarize(known.Rule{Pattern: "."}, first)
 	require.Equal(t, Signature{Verdict: checker.FAIL, Name: "bug 1", Status: StatusKnown}, s.Signature())
 	require.Equal(t, []string{".", "bug 1"}, s.Rules())
 	require.Empty(t, s.Advice())
@@ -74,7 +75,7 @@ func TestRunCountsUnderItsFirstViolation(t *testing.T) {
 // If lastIsWorse is set, the last key returns a value that was never written instead.
 func checkFailingKeys(t *testing.T, lastIsWorse bool) *Summary {
 	const keys = 30
-	s := failedRun(t, Rule{Check: List{anomaly.StaleRead}})
+	s := failedRun(t, known.Rule{Check: known.List{anomaly.StaleRead}})
 	main := s.record.main()
 	main.history = &checker.History{}
 	for key := range keys {
@@ -99,7 +100,7 @@ func checkFailingKeys(t *testing.T, lastIsWorse bool) *Summary {
 	s.verdict.histories.explain(main, &s.verdict.histories.result)
 	main.abridged = s.verdict.histories.result.Abridged
 	require.NoError(t, s.triage.revealHidden())
-	return &Summary{Verdict: checker.FAIL, Findings: s.triage.findings()}
+	return &Summary{Verdict: checker.FAIL, Failures: s.triage.failures()}
 }
 
 // TestAllFailingKeysAreClassified checks that the keys beyond the checker's limits neither make a

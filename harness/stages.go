@@ -95,7 +95,7 @@ func (l *stageLog) list() (all []Stage) {
 // not failed. No step begins after a violation, so the later of two adjacent stages gets their common
 // instant.
 func (s *Summary) failedStage() *Stage {
-	if len(s.Findings) == 0 {
+	if len(s.Failures) == 0 {
 		return nil
 	}
 	for _, stage := range slices.Backward(s.Stages) {

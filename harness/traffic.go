@@ -84,7 +84,7 @@ func (rec *record) trafficOf(v checker.Violation) *traffic {
 // reported returns the workload whose history the run's report and HistoryFile show. That is the
 // first one with a failure of its own, in the order of failures, or else the main workload.
 func (tr *triage) reported() *traffic {
-	for _, v := range tr.failures() {
+	for _, v := range tr.violations() {
 		if v.Workload != "" {
 			return tr.record.trafficOf(v)
 		}
@@ -96,7 +96,7 @@ func (tr *triage) reported() *traffic {
 // The reasons of the run still list them.
 func (tr *triage) reportedFailures() []checker.Violation {
 	reported := tr.reported()
-	return slices.DeleteFunc(tr.failures(), func(v checker.Violation) bool {
+	return slices.DeleteFunc(tr.violations(), func(v checker.Violation) bool {
 		return len(v.Ops) > 0 && tr.record.trafficOf(v) != reported
 	})
 }

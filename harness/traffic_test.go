@@ -12,6 +12,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -57,7 +58,7 @@ func TestCompanions(t *testing.T) {
 		Companions: []string{"lock"},
 		Nemesis:    "none",
 		Duration:   time.Second / 2,
-		Known:      []harness.Rule{{Pattern: " in lock$"}, {Pattern: " in register$"}},
+		Known:      []known.Rule{{Pattern: " in lock$"}, {Pattern: " in register$"}},
 	}
 	r, err := harness.Run(c)
 	require.NoError(t, err)

@@ -189,7 +189,7 @@ func (vd *verdict) checkProgress(rec *record, t *traffic) {
 			vd.markInconclusive(KindInvalidSetup, err)
 		}
 	}
-	if slices.ContainsFunc(t.history.Ops, func(o checker.Op) bool { return o.Err == workloads.ErrNoUpdates.Error() }) {
+	if slices.ContainsFunc(t.history.Ops, func(o checker.Op) bool { return o.ErrKind == checker.NoUpdates }) {
 		vd.markInconclusive(KindInvalidSetup, fmt.Errorf("workload %s: %w; implement workloads.Partial, "+
 			"so that -workload=all omits it", t.Load.Name, workloads.ErrNoUpdates))
 	}

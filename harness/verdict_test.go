@@ -34,6 +34,10 @@ func opsOf(n int, kind checker.OpKind, outcome checker.Outcome, errText string) 
 	return slices.Repeat([]checker.Op{{Client: 1, Kind: kind, Outcome: outcome, Err: errText}}, n)
 }
 
+// unconfirmedSends holds enough operations to count as never succeeding, if they had failed.
+var unconfirmedSends = slices.Repeat(
+	[]checker.Op{{Client: 1, Kind: checker.Send, Outcome: checker.Unknown, ErrKind: checker.Unconfirmed}}, attemptsMin)
+
 // addWorkload adds a workload with a history to a run.
 func addWorkload(r *results, name string, ops ...[]checker.Op) {
 	h := &checker.History{Ops: slices.Concat(ops...)}
@@ -91,11 +95,11 @@ func TestConclusionOfARun(t *testing.T) {
 		"cut":                  {stoppedEarly: true},
 		"stopped":              {changes: changes{failed}, stoppedEarly: true, reasons: []string{"the run was stopped at"}},
 		"no updates": {
-			ops:     [][]checker.Op{reads, opsOf(1, checker.Put, checker.Failed, workloads.ErrNoUpdates.Error())},
+			ops:     [][]checker.Op{reads, {{Kind: checker.Put, Outcome: checker.Failed, ErrKind: checker.NoUpdates}}},
 			reasons: []string{KindInvalidSetup + ": workload main: "},
 		},
 		"sent without confirmation": {
-			ops:     [][]checker.Op{reads, opsOf(attemptsMin, checker.Send, checker.Unknown, workloads.ErrUnconfirmed.Error())},
+			ops:     [][]checker.Op{reads, unconfirmedSends},
 			changes: changes{inRealTime},
 		},
 	} {

@@ -101,8 +101,20 @@ func (c *Ctx) endAs(op *checker.Op, err error) bool {
 		c.Rec.End(op, checker.Failed, c.Proc.Now())
 	}
 	op.Err = err.Error()
+	op.ErrKind = kindOfError(err)
 	op.Store = c.boundNode()
 	return false
+}
+
+// kindOfError returns checker.Op.ErrKind for an error.
+func kindOfError(err error) checker.ErrKind {
+	switch {
+	case errors.Is(err, ErrUnconfirmed):
+		return checker.Unconfirmed
+	case errors.Is(err, ErrNoUpdates):
+		return checker.NoUpdates
+	}
+	return ""
 }
 
 // beginAll records the invocation of a multi-key call, as a copy of op for each key.

@@ -45,6 +45,7 @@ func nativeFields(o *checker.Op) map[string]any {
 		"store":          &o.Store,
 		"store_revision": &o.Revision,
 		"err":            &o.Err,
+		"err_kind":       (*string)(&o.ErrKind),
 	}
 }
 

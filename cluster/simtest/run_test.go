@@ -41,4 +41,4 @@ func (r *testRun) Close() error {
 func (r *testRun) Verdict() checker.Verdict { return r.Summary().Verdict }
 
 // Failures returns the findings so far, the most informative first.
-func (r *testRun) Failures() []harness.Finding { return r.Summary().Findings }
+func (r *testRun) Failures() []harness.Failure { return r.Summary().Failures }

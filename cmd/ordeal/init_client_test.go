@@ -238,7 +238,7 @@ func TestExampleHasCurrentTemplate(t *testing.T) {
 // TestInitStockClients checks that the commented clients in the file are valid.
 func TestInitStockClients(t *testing.T) {
 	t.Parallel()
-	file, err := scaffold.Generate(t.Context(), t.TempDir(), scaffold.StockClient)
+	file, err := scaffold.Generate(t.TempDir(), scaffold.StockClient)
 	require.NoError(t, err)
 	clients := regexp.MustCompile(`(?m)^# (client: .*)`).FindAllStringSubmatch(file.Text, -1)
 	require.NotEmpty(t, clients)

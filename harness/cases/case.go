@@ -27,7 +27,7 @@ type Case struct {
 	// "" for a user's own system.
 	Program string
 	// Failure identifies the failure.
-	Failure Failure
+	Failure FailureID
 	// Timeline is the run from which the attempts are derived.
 	Timeline
 	// Needs lists what has happened in every failed attempt, as Happenings names it. An attempt that
@@ -41,9 +41,9 @@ type Case struct {
 	Effort time.Duration
 }
 
-// Failure identifies a failure across runs and builds.
-type Failure struct {
-	// Symptom is harness.Finding.Symptom.
+// FailureID identifies a failure across runs and builds.
+type FailureID struct {
+	// Symptom is harness.Failure.Symptom.
 	Symptom string `json:"symptom"`
 	// Known is the name of the rule or the excuse that has matched the failure, or "" if it was new.
 	Known string `json:"known,omitempty"`
@@ -51,10 +51,10 @@ type Failure struct {
 	Stuck bool `json:"stuck,omitempty"`
 }
 
-// FailureOf returns the main failure of a failed run.
-func FailureOf(s *harness.Summary) Failure {
-	main := s.MainFinding()
-	f := Failure{Symptom: main.Symptom, Stuck: main.Follows || s.Kind == harness.KindNoRecovery}
+// IDOf returns the main failure of a failed run.
+func IDOf(s *harness.Summary) FailureID {
+	main := s.MainFailure()
+	f := FailureID{Symptom: main.Symptom, Stuck: main.Follows || s.Kind == harness.KindNoRecovery}
 	if main.Status != harness.StatusNew {
 		f.Known = main.Name
 	}
@@ -63,12 +63,12 @@ func FailureOf(s *harness.Summary) Failure {
 
 // In reports whether a run has the failure. One that a different rule explains is another bug with the
 // same symptom.
-func (f Failure) In(s *harness.Summary) bool {
+func (f FailureID) In(s *harness.Summary) bool {
 	if s.Verdict != checker.FAIL {
 		return false
 	}
-	return slices.ContainsFunc(append([]harness.Finding{s.MainFinding()}, s.Findings...), func(g harness.Finding) bool {
-		alike := g.Symptom == f.Symptom || (f.Stuck && FailureOf(s).Stuck)
+	return slices.ContainsFunc(append([]harness.Failure{s.MainFailure()}, s.Failures...), func(g harness.Failure) bool {
+		alike := g.Symptom == f.Symptom || (f.Stuck && IDOf(s).Stuck)
 		return alike && (g.Status == harness.StatusNew || g.Name == f.Known)
 	})
 }

@@ -124,15 +124,15 @@ func TestFailureIsNotConfusedWithAnother(t *testing.T) {
 	t.Parallel()
 	run := func(symptom, name string, status harness.Status) *harness.Summary {
 		signature := harness.Signature{Verdict: checker.FAIL, Name: name, Status: status}
-		return &harness.Summary{Verdict: checker.FAIL, Findings: []harness.Finding{{Signature: signature, Symptom: symptom}}}
+		return &harness.Summary{Verdict: checker.FAIL, Failures: []harness.Failure{{Signature: signature, Symptom: symptom}}}
 	}
 	fresh := run("stale read", "stale read", harness.StatusNew)
 	listed := run("stale read", "issue 1", harness.StatusKnown)
-	require.True(t, FailureOf(fresh).In(fresh))
-	require.False(t, FailureOf(fresh).In(run("lost write", "lost write", harness.StatusNew)))
-	require.False(t, FailureOf(fresh).In(listed))
-	require.True(t, FailureOf(listed).In(fresh), "the rule may not cover the next version")
-	require.False(t, FailureOf(listed).In(run("stale read", "issue 2", harness.StatusKnown)))
+	require.True(t, IDOf(fresh).In(fresh))
+	require.False(t, IDOf(fresh).In(run("lost write", "lost write", harness.StatusNew)))
+	require.False(t, IDOf(fresh).In(listed))
+	require.True(t, IDOf(listed).In(fresh), "the rule may not cover the next version")
+	require.False(t, IDOf(listed).In(run("stale read", "issue 2", harness.StatusKnown)))
 }
 
 func TestRateExceeds(t *testing.T) {
@@ -158,21 +158,21 @@ func TestRateExceeds(t *testing.T) {
 func TestLivenessFailuresAreAlike(t *testing.T) {
 	t.Parallel()
 	run := func(kind string, follows bool, status harness.Status) *harness.Summary {
-		f := harness.Finding{Signature: harness.Signature{Name: kind, Status: status}, Symptom: kind, Follows: follows}
-		return &harness.Summary{Verdict: checker.FAIL, Kind: kind, Findings: []harness.Finding{f}}
+		f := harness.Failure{Signature: harness.Signature{Name: kind, Status: status}, Symptom: kind, Follows: follows}
+		return &harness.Summary{Verdict: checker.FAIL, Kind: kind, Failures: []harness.Failure{f}}
 	}
 	stuck := run("no leader", true, harness.StatusNew)
 	unrecovered := run(harness.KindNoRecovery, false, harness.StatusNew)
 	loss := run("lost write", false, harness.StatusNew)
-	require.True(t, FailureOf(stuck).In(unrecovered))
-	require.False(t, FailureOf(stuck).In(loss))
-	require.False(t, FailureOf(loss).In(stuck))
-	require.Empty(t, FailureOf(loss).Known)
+	require.True(t, IDOf(stuck).In(unrecovered))
+	require.False(t, IDOf(stuck).In(loss))
+	require.False(t, IDOf(loss).In(stuck))
+	require.Empty(t, IDOf(loss).Known)
 
 	known := run("lost write", false, harness.StatusKnown)
-	require.True(t, FailureOf(known).In(known))
+	require.True(t, IDOf(known).In(known))
 	loss.Verdict = checker.UNKNOWN
-	require.False(t, FailureOf(known).In(loss))
+	require.False(t, IDOf(known).In(loss))
 }
 
 func TestOnlyWhatPrecedesAFailureHasHappened(t *testing.T) {

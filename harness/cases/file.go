@@ -26,17 +26,17 @@ const Version = 1
 // file is the content of a case's file. The file is YAML, but the types of calls and knobs have only JSON
 // names, so both directions pass through JSON.
 type file struct {
-	Version  int      `json:"version"`
-	Program  string   `json:"program,omitempty"`
-	RealTime bool     `json:"real_time,omitempty"`
-	Failure  Failure  `json:"failure"`
-	Rate     Rate     `json:"rate"`
-	Effort   duration `json:"effort"`
-	Run      run      `json:"run"`
-	Plan     string   `json:"plan"`
-	Calls    *[]call  `json:"calls,omitempty"`
-	Needs    []string `json:"needs,omitempty"`
-	Also     []string `json:"also,omitempty"`
+	Version  int       `json:"version"`
+	Program  string    `json:"program,omitempty"`
+	RealTime bool      `json:"real_time,omitempty"`
+	Failure  FailureID `json:"failure"`
+	Rate     Rate      `json:"rate"`
+	Effort   duration  `json:"effort"`
+	Run      run       `json:"run"`
+	Plan     string    `json:"plan"`
+	Calls    *[]call   `json:"calls,omitempty"`
+	Needs    []string  `json:"needs,omitempty"`
+	Also     []string  `json:"also,omitempty"`
 	// Checksum covers all other values, but neither comments nor the layout. It protects the rate, which
 	// would be wrong for a case that has been cut off or edited.
 	Checksum string `json:"checksum,omitempty"`

@@ -134,7 +134,7 @@ func (q *inquiry) take(s *harness.Summary) {
 	case s.Verdict == checker.FAIL:
 		q.wasted["failed with "+name]++
 		// A rule that was added since may explain the very failure of the case.
-		maybeSame := s.MainFinding().Symptom == q.Failure.Symptom && !slices.Contains(q.Also, name)
+		maybeSame := s.MainFailure().Symptom == q.Failure.Symptom && !slices.Contains(q.Also, name)
 		if q.other == nil && (isNewFailure(s) || maybeSame) {
 			q.other = s
 		}

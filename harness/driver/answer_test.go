@@ -23,7 +23,7 @@ func attemptsOf(n int, verdict checker.Verdict, kind string) []*harness.Summary 
 func knownAttempts(n int, name, symptom string) []*harness.Summary {
 	all := attemptsOf(n, checker.FAIL, symptom)
 	signature := harness.Signature{Verdict: checker.FAIL, Name: name, Status: harness.StatusKnown}
-	all[0].Findings = []harness.Finding{{Signature: signature, Symptom: symptom}}
+	all[0].Failures = []harness.Failure{{Signature: signature, Symptom: symptom}}
 	return all
 }
 
@@ -35,7 +35,7 @@ func idleAttempts(n int, verdict checker.Verdict) []*harness.Summary {
 // newTestInquiry returns an inquiry that needs 20 passes, and has taken the attempts.
 func newTestInquiry(attempts ...[]*harness.Summary) *inquiry {
 	q := new(Driver).newInquiry(&cases.Case{
-		Failure: cases.Failure{Symptom: "lost write"},
+		Failure: cases.FailureID{Symptom: "lost write"},
 		Needs:   []string{"a successful operation"},
 		Also:    []string{"usual", "old loss"},
 		Rate:    cases.Rate{Failures: 12, Attempts: 12},

@@ -13,6 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/known"
 	"ordeal/internal/xslices"
 )
 
@@ -134,10 +135,10 @@ func TestOptionsOfACase(t *testing.T) {
 func TestCaseRunsAsTheDriverDemands(t *testing.T) {
 	t.Parallel()
 	d := driverOf(fixedBuild())
-	d.Known = []harness.Rule{{Pattern: "current"}}
+	d.Known = []known.Rule{{Pattern: "current"}}
 	d.Subject.Version = "v2"
 	c := lossCase(40)
-	c.Known = []harness.Rule{{Pattern: "recorded"}}
+	c.Known = []known.Rule{{Pattern: "recorded"}}
 	timeline, _ := d.timelineFor(c)
 	require.Equal(t, d.Known, timeline.Known)
 	require.Equal(t, d.Subject, timeline.Subject)

@@ -75,7 +75,7 @@ func (s *search) compareWithBase(ctx context.Context, sum *harness.Summary) {
 		return
 	}
 	q := &baseQuestion{search: s, sum: sum, twin: twin}
-	findings := slices.Clone(sum.Findings)
+	findings := slices.Clone(sum.Failures)
 	for i, f := range findings {
 		switch {
 		case f.Status != harness.StatusNew:
@@ -86,7 +86,7 @@ func (s *search) compareWithBase(ctx context.Context, sum *harness.Summary) {
 			return // the run is new, whatever its other failures
 		}
 	}
-	sum.Findings = findings
+	sum.Failures = findings
 	if sum.RunDir == "" {
 		return
 	}
@@ -108,7 +108,7 @@ type baseQuestion struct {
 
 // isOnBase reports whether the base has a failure of the run, and prints the reason unless earlier answers
 // suffice. isMain is set for the failure that shrinking preserves.
-func (q *baseQuestion) isOnBase(ctx context.Context, f harness.Finding, isMain bool) bool {
+func (q *baseQuestion) isOnBase(ctx context.Context, f harness.Failure, isMain bool) bool {
 	record := q.count(f)
 	rate := cases.Rate{Failures: record.occurrences, Attempts: q.comparison.runs}
 	if rate.Exceeds(record.onSameSeeds) {
@@ -142,7 +142,7 @@ func (q *baseQuestion) isOnBase(ctx context.Context, f harness.Finding, isMain b
 }
 
 // count adds a failure of the run to its record, which it returns.
-func (q *baseQuestion) count(f harness.Finding) *baseRecord {
+func (q *baseQuestion) count(f harness.Failure) *baseRecord {
 	record := cmp.Or(q.comparison.failures[f.Name], new(baseRecord))
 	q.comparison.failures[f.Name] = record
 	record.occurrences++
@@ -157,15 +157,15 @@ func (q *baseQuestion) count(f harness.Finding) *baseRecord {
 
 // hasFailure reports whether a run has a new failure with the name of f. Liveness failures count as alike,
 // because it varies which check detects one first.
-func hasFailure(s *harness.Summary, f harness.Finding) bool {
-	return s != nil && s.Verdict == checker.FAIL && slices.ContainsFunc(s.Findings, func(other harness.Finding) bool {
+func hasFailure(s *harness.Summary, f harness.Failure) bool {
+	return s != nil && s.Verdict == checker.FAIL && slices.ContainsFunc(s.Failures, func(other harness.Failure) bool {
 		return other.Status == harness.StatusNew && (other.Name == f.Name || (other.Follows && f.Follows))
 	})
 }
 
 // find looks for a run of the base that has a failure: first among those that it has performed already, and
 // then among the attempts of a case.
-func (q *baseQuestion) find(ctx context.Context, f harness.Finding, isMain bool) (Answer, error) {
+func (q *baseQuestion) find(ctx context.Context, f harness.Failure, isMain bool) (Answer, error) {
 	if hasFailure(q.twin, f) {
 		return Answer{Outcome: StillFails, Reason: "the recorded seed had the same failure", Run: q.twin}, nil
 	}

@@ -12,12 +12,13 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/internal/xslices"
 )
 
 // statusesOf returns the statuses of a run's findings.
 func statusesOf(s *harness.Summary) []harness.Status {
-	return xslices.Map(s.Findings, func(f harness.Finding) harness.Status { return f.Status })
+	return xslices.Map(s.Failures, func(f harness.Failure) harness.Status { return f.Status })
 }
 
 // compareLoss compares n runs of a search with the base. Both builds always lose a write. It returns the last
@@ -72,13 +73,13 @@ func TestRunWithoutADirectoryUsesNoFiles(t *testing.T) {
 
 func TestOnlyANewFailureOfTheBaseIsEvidence(t *testing.T) {
 	t.Parallel()
-	f := harness.Finding{Signature: harness.Signature{Name: "loss", Status: harness.StatusNew}}
-	base := &harness.Summary{Verdict: checker.FAIL, Findings: []harness.Finding{f}}
+	f := harness.Failure{Signature: harness.Signature{Name: "loss", Status: harness.StatusNew}}
+	base := &harness.Summary{Verdict: checker.FAIL, Failures: []harness.Failure{f}}
 	require.True(t, hasFailure(base, f))
 	base.Verdict = checker.UNKNOWN
 	require.False(t, hasFailure(base, f))
 	base.Verdict = checker.FAIL
-	base.Findings[0].Status = harness.StatusKnown
+	base.Failures[0].Status = harness.StatusKnown
 	require.False(t, hasFailure(base, f))
 }
 
@@ -92,7 +93,7 @@ func TestWhatTheBaseIsAsked(t *testing.T) {
 		sum, err := harness.ReadSummary(dir.path)
 		require.NoError(t, err)
 		sum.RunDir = dir.path
-		sum.Findings[0].Suggested = []harness.Rule{{Pattern: "loss"}}
+		sum.Failures[0].Suggested = []known.Rule{{Pattern: "loss"}}
 		d.newSearch(new(Results), noSeries{}).compareWithBase(t.Context(), sum)
 		return sum, change
 	}
@@ -100,7 +101,7 @@ func TestWhatTheBaseIsAsked(t *testing.T) {
 	base := failsWhen("base", isAttempt, "loss")
 	sum, change := compare(recordFailure(t, nil, "loss", "(old)").withCase(lossCase(40)), base, "loss")
 	require.Equal(t, []harness.Status{harness.StatusOnBase, harness.StatusKnown}, statusesOf(sum))
-	require.Empty(t, sum.Findings[0].Suggested)
+	require.Empty(t, sum.Failures[0].Suggested)
 	require.Empty(t, change.runs, "the run has a case")
 	require.Empty(t, base.runs[0].Options, "-bin selects the build under test")
 

@@ -21,15 +21,15 @@ type buggyBuild func(c harness.Config) []string
 func (b buggyBuild) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
 	s := &harness.Summary{Verdict: checker.OK, VirtualS: 10, Events: 100, ProcessorS: 0.2}
 	for _, name := range b(c) {
-		f := harness.Finding{Follows: strings.HasPrefix(name, "no ")}
+		f := harness.Failure{Follows: strings.HasPrefix(name, "no ")}
 		f.Signature = harness.Signature{Verdict: checker.FAIL, Name: name, Status: harness.StatusNew}
 		if strings.HasPrefix(name, "(") {
 			f.Status = harness.StatusKnown
 		}
 		f.Symptom, _, _ = strings.Cut(strings.Trim(name, "()"), ",")
 		s.Verdict = checker.FAIL
-		s.Findings = append(s.Findings, f)
-		s.Kind = s.Findings[0].Symptom
+		s.Failures = append(s.Failures, f)
+		s.Kind = s.Failures[0].Symptom
 	}
 	return s, nil
 }
@@ -178,7 +178,7 @@ func TestStatusOnBaseIsSaved(t *testing.T) {
 	s, err := harness.ReadSummary(out + "/register-1")
 	require.NoError(t, err)
 	var statuses []harness.Status
-	for _, f := range s.Findings {
+	for _, f := range s.Failures {
 		statuses = append(statuses, f.Status)
 	}
 	require.Equal(t, []harness.Status{harness.StatusOnBase, harness.StatusKnown}, statuses)

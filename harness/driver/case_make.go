@@ -70,7 +70,7 @@ func (s *contender) cost() float64 { return float64(s.events+1) / float64(max(1,
 // A caseMaker makes the case of one failure.
 type caseMaker struct {
 	driver  *Driver
-	failure cases.Failure
+	failure cases.FailureID
 	// best is the best timeline so far.
 	best *contender
 	// challenged holds the fingerprints of the proposals that have had a challenge at the current goal.
@@ -93,7 +93,7 @@ func (d *Driver) makeCase(
 ) (_ *cases.Case, spent time.Duration, err error) {
 	defer harness.RecoverInternal(&err)
 	defer d.Console.done()
-	m := &caseMaker{driver: d, failure: cases.FailureOf(small), budget: budget, challenged: map[uint64]bool{}}
+	m := &caseMaker{driver: d, failure: cases.IDOf(small), budget: budget, challenged: map[uint64]bool{}}
 	starts, err := startingTimelines(original, small)
 	if err != nil {
 		return nil, 0, err
@@ -119,13 +119,13 @@ func (d *Driver) makeCase(
 
 // measureWhole returns a case of one of a run's failures whose timeline is the whole run.
 func (d *Driver) measureWhole(
-	ctx context.Context, s *harness.Summary, f harness.Finding, budget time.Duration,
+	ctx context.Context, s *harness.Summary, f harness.Failure, budget time.Duration,
 ) (*cases.Case, error) {
 	plan, err := nemesis.ParsePlan(s.Schedule)
 	if err != nil {
 		return nil, err
 	}
-	c := &cases.Case{Failure: cases.Failure{Symptom: f.Symptom}}
+	c := &cases.Case{Failure: cases.FailureID{Symptom: f.Symptom}}
 	c.Timeline = cases.Timeline{Config: withoutFiles(s.Config), Plan: plan}
 	m := &caseMaker{driver: d, failure: c.Failure, budget: budget}
 	m.measure(ctx, c)

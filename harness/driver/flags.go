@@ -16,6 +16,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/txn"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 )
@@ -118,11 +119,11 @@ func (d *Driver) defineSearchFlags(fs *flag.FlagSet) {
 		"pass over failures whose name or description matches this `regexp`, or a rule such as "+
 			"'{check: stale read, fault: partition}', and exclude them from the exit code; may be repeated",
 		func(text string) error {
-			rule, err := harness.ParseRule(text)
+			rule, err := known.ParseRule(text)
 			if err != nil {
 				return err
 			}
-			if !slices.ContainsFunc(d.Known, func(r harness.Rule) bool { return r.String() == rule.String() }) {
+			if !slices.ContainsFunc(d.Known, func(r known.Rule) bool { return r.String() == rule.String() }) {
 				d.Known = append(slices.Clip(d.Known), rule)
 			}
 			if !slices.Contains(d.knownFlags, rule.Label()) {

@@ -14,6 +14,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/known"
 )
 
 // knownExecutor fails every run. Seeds 1 to 3 have a failure named "old", seed 4 a documented one,
@@ -21,16 +22,16 @@ import (
 var knownExecutor fakeExecutor = func(_ context.Context, c harness.Config, s *harness.Summary) error {
 	s.Verdict = checker.FAIL
 	s.Kind = "old"
-	finding := func(name string, status harness.Status) harness.Finding {
-		return harness.Finding{Signature: harness.Signature{Verdict: checker.FAIL, Name: name, Status: status}}
+	finding := func(name string, status harness.Status) harness.Failure {
+		return harness.Failure{Signature: harness.Signature{Verdict: checker.FAIL, Name: name, Status: status}}
 	}
 	if c.Seed == 4 {
 		s.Kind = "manual"
-		s.Findings = []harness.Finding{finding("manual", harness.StatusDocumented)}
+		s.Failures = []harness.Failure{finding("manual", harness.StatusDocumented)}
 	} else if c.Seed > 4 {
 		s.Kind = "new"
-		s.Findings = []harness.Finding{finding("new", harness.StatusNew), finding("second", harness.StatusKnown)}
-		s.Findings[0].Suggested = []harness.Rule{{Check: harness.List{"new (P1)"}}}
+		s.Failures = []harness.Failure{finding("new", harness.StatusNew), finding("second", harness.StatusKnown)}
+		s.Failures[0].Suggested = []known.Rule{{Check: known.List{"new (P1)"}}}
 	}
 	return nil
 }
@@ -89,7 +90,7 @@ func TestKnownFailurePassesGoTest(t *testing.T) {
 		System:   toy{AnyReads: true},
 		Nemesis:  "partition",
 		Duration: time.Second,
-		Known:    []harness.Rule{{Pattern: "."}},
+		Known:    []known.Rule{{Pattern: "."}},
 		Out:      out,
 	}, 1)
 	s, err := harness.ReadSummary(filepath.Join(out, t.Name(), "register-1"))

@@ -164,12 +164,12 @@ func failsAlike(a, b *harness.Summary) bool {
 		return true
 	}
 	// In real time, even the repetitions of one run differ in the anomaly that comes first.
-	return a.Kind == b.Kind && (a.MainFinding().Symptom == b.MainFinding().Symptom || b.Config.Wall)
+	return a.Kind == b.Kind && (a.MainFailure().Symptom == b.MainFailure().Symptom || b.Config.Wall)
 }
 
 // isStuck reports whether the system has failed to recover, while its history is correct.
 func isStuck(s *harness.Summary) bool {
-	return !citesCalls(s) && (s.Kind == harness.KindNoRecovery || s.MainFinding().Follows)
+	return !citesCalls(s) && (s.Kind == harness.KindNoRecovery || s.MainFailure().Follows)
 }
 
 // citesCalls reports whether the evidence for the failure includes calls of the clients.

@@ -14,8 +14,8 @@ import (
 )
 
 // findingsOf returns the findings of a run with one new anomaly.
-func findingsOf(anomaly string) []harness.Finding {
-	return []harness.Finding{{Signature: harness.Signature{Status: harness.StatusNew}, Symptom: anomaly}}
+func findingsOf(anomaly string) []harness.Failure {
+	return []harness.Failure{{Signature: harness.Signature{Status: harness.StatusNew}, Symptom: anomaly}}
 }
 
 // shrinkPuts shrinks a run of two faults and 1,000 puts, one to each of the keys "0" to "999". anomaly
@@ -23,7 +23,7 @@ func findingsOf(anomaly string) []harness.Finding {
 func shrinkPuts(t *testing.T, anomaly func(c fakeRun, keys []string) string) (best fakeRun, runs int) {
 	t.Helper()
 	first := fakeFailure("+1.000s for 1.000s kill all\n+5.000s for 1.000s kill store(2)", 10*time.Second)
-	first.Findings = findingsOf("lost write")
+	first.Failures = findingsOf("lost write")
 	first.Script = &workloads.Script{Version: workloads.ScriptVersion}
 	for i := range 1000 {
 		first.Script.Lines = append(first.Script.Lines, workloads.Line{
@@ -43,7 +43,7 @@ func shrinkPuts(t *testing.T, anomaly func(c fakeRun, keys []string) string) (be
 		sum.Script = c.Script
 		sum.Ops.OK = len(c.Script.Lines)
 		found := anomaly(c, keysOf(c))
-		sum.Findings = findingsOf(found)
+		sum.Failures = findingsOf(found)
 		return found != "", nil
 	})
 	small, err := d.Shrink(t.Context(), first, time.Hour)

@@ -212,9 +212,9 @@ func TestShrinkStopsAtFirstError(t *testing.T) {
 
 func TestLivenessFailuresAreAlike(t *testing.T) {
 	t.Parallel()
-	liveness := []harness.Finding{{Follows: true}}
-	serves := &harness.Summary{Verdict: checker.FAIL, Kind: "region does not serve", Findings: liveness}
-	settles := &harness.Summary{Verdict: checker.FAIL, Kind: "cluster does not settle", Findings: liveness}
+	liveness := []harness.Failure{{Follows: true}}
+	serves := &harness.Summary{Verdict: checker.FAIL, Kind: "region does not serve", Failures: liveness}
+	settles := &harness.Summary{Verdict: checker.FAIL, Kind: "cluster does not settle", Failures: liveness}
 	safety := &harness.Summary{Verdict: checker.FAIL, Kind: "ID reused"}
 	require.True(t, failsAlike(serves, settles))
 	require.False(t, failsAlike(serves, safety))

@@ -38,7 +38,7 @@ func TestShrink(t *testing.T) {
 			require.Equal(t, large.Nemesis == "kill", len(found.Faults) > 0, "only the data loss requires a fault")
 			require.LessOrEqual(t, len(found.Faults), 3)
 			require.Less(t, found.Ops.All(), 10)
-			require.Equal(t, r.MainFinding().Symptom, found.MainFinding().Symptom)
+			require.Equal(t, r.MainFailure().Symptom, found.MainFailure().Symptom)
 			issue, err := os.ReadFile(filepath.Join(large.Out, harness.IssueFile))
 			require.NoError(t, err)
 			require.Contains(t, string(issue), "Shrinking removed all that it could")

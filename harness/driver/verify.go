@@ -13,6 +13,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/known"
 )
 
 const (
@@ -53,9 +54,9 @@ func (d *Driver) Verify(ctx context.Context, dir string) (Answer, error) {
 	}
 	// An old rule that matches an attempt has matched another bug, or it would have matched the run.
 	isAdded := func(label string) bool {
-		return !slices.ContainsFunc(recorded.Config.Known, func(r harness.Rule) bool { return r.Label() == label })
+		return !slices.ContainsFunc(recorded.Config.Known, func(r known.Rule) bool { return r.Label() == label })
 	}
-	if a.isExact || slices.ContainsFunc(a.Run.MainFinding().Rules, isAdded) {
+	if a.isExact || slices.ContainsFunc(a.Run.MainFailure().Rules, isAdded) {
 		a.NowKnown = a.Run.Signature().Status
 	}
 	return a, err
@@ -139,8 +140,8 @@ func lostInShrinking(dir string, recorded *harness.Summary) (names []string) {
 	if err != nil {
 		return nil
 	}
-	for _, f := range recorded.Findings {
-		if f.Status == harness.StatusNew && !f.Follows && !(cases.Failure{Symptom: f.Symptom}).In(shrunk) {
+	for _, f := range recorded.Failures {
+		if f.Status == harness.StatusNew && !f.Follows && !(cases.FailureID{Symptom: f.Symptom}).In(shrunk) {
 			names = append(names, f.Name)
 		}
 	}
@@ -158,7 +159,7 @@ func (d *Driver) repeatSeed(ctx context.Context, recorded *harness.Summary, out 
 		return Answer{}, nil
 	}
 	isExact := s.TraceHash != "" && s.Reproduces(recorded)
-	if !isExact && !cases.FailureOf(recorded).In(s) {
+	if !isExact && !cases.IDOf(recorded).In(s) {
 		return Answer{}, harness.RemoveRun(out)
 	}
 	return Answer{
@@ -240,7 +241,7 @@ func (d *Driver) caseOf(
 		d.Console.Line("warning: the run's case seldom fails, and no better one can be made: %v", missing)
 		return c, nil, nil
 	}
-	c = &cases.Case{Headline: recorded.Headline, Program: builtinSystem(d.Name), Failure: cases.FailureOf(recorded)}
+	c = &cases.Case{Headline: recorded.Headline, Program: builtinSystem(d.Name), Failure: cases.IDOf(recorded)}
 	c.Timeline, err = timelineOf(recorded)
 	c.Wall = d.Wall
 	return c, missing, err
@@ -270,7 +271,7 @@ func (d *Driver) makeCaseLate(
 		if err != nil {
 			return nil, err
 		}
-		if !cases.FailureOf(s).In(again) {
+		if !cases.IDOf(s).In(again) {
 			return nil, errors.New("the build that failed no longer repeats the run")
 		}
 		again.Schedule = s.Schedule // a process that has died leaves none

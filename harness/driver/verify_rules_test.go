@@ -18,6 +18,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/known"
 )
 
 // scriptedBuild is an Executor whose runs have the failures that a function names. A name in parentheses is
@@ -44,15 +45,15 @@ func (b *scriptedBuild) Run(_ context.Context, c harness.Config) (*harness.Summa
 		if name == "error" {
 			return nil, errScripted
 		}
-		f := harness.Finding{Symptom: strings.Trim(name, "()"), Follows: strings.HasPrefix(name, "no ")}
+		f := harness.Failure{Symptom: strings.Trim(name, "()"), Follows: strings.HasPrefix(name, "no ")}
 		f.Signature = harness.Signature{Verdict: checker.FAIL, Name: name, Status: harness.StatusNew}
 		if name != f.Symptom {
 			f.Status = harness.StatusKnown
 			f.Rules = []string{"rule"}
 		}
 		s.Verdict = checker.FAIL
-		s.Findings = append(s.Findings, f)
-		s.Kind = s.Findings[0].Symptom
+		s.Failures = append(s.Failures, f)
+		s.Kind = s.Failures[0].Symptom
 	}
 	return s, nil
 }
@@ -137,7 +138,7 @@ func (dir failedDir) shrunkTo(build string, failures ...string) failedDir {
 
 // lossCase returns a case of the failure "loss", with the given failures in 40 attempts.
 func lossCase(failures int) *cases.Case {
-	c := &cases.Case{Failure: cases.Failure{Symptom: "loss"}, Rate: cases.Rate{Failures: failures, Attempts: 40}}
+	c := &cases.Case{Failure: cases.FailureID{Symptom: "loss"}, Rate: cases.Rate{Failures: failures, Attempts: 40}}
 	c.Config = harness.Config{Seed: 1}.WithDefaults()
 	return c
 }
@@ -257,7 +258,7 @@ func TestFailuresThatShrinkingHasLostAreNotFixed(t *testing.T) {
 func TestFailureThatARuleNowExplains(t *testing.T) {
 	t.Parallel()
 	withRule := func(name string) func(*harness.Config) {
-		return func(c *harness.Config) { c.Known = []harness.Rule{{Name: name, Pattern: "unused"}} }
+		return func(c *harness.Config) { c.Known = []known.Rule{{Name: name, Pattern: "unused"}} }
 	}
 	inAttempts := func(failure string) *scriptedBuild { return failsWhen("new", isAttempt, failure) }
 	exact := func(failure string) *scriptedBuild {

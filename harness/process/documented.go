@@ -20,11 +20,11 @@ import (
 type Documenter interface {
 	// Documented returns the excuse for a failure, or nil if the failure must not happen with these
 	// settings and faults.
-	Documented(f Failure) *harness.Excuse
+	Documented(f Occurrence) *harness.Excuse
 }
 
-// Failure describes one failure of a run.
-type Failure struct {
+// Occurrence is one occurrence of a failure, with the settings and the events of its run.
+type Occurrence struct {
 	harness.Observation
 	// Settings includes the values that the run's seed has chosen.
 	Settings Settings
@@ -46,7 +46,7 @@ type Failure struct {
 
 // RecentFaults returns the sorted families of the faults that were active during the failure's
 // operations or at most window before them, and a description of the latest such fault.
-func (f Failure) RecentFaults(window time.Duration) (families []string, evidence string) {
+func (f Occurrence) RecentFaults(window time.Duration) (families []string, evidence string) {
 	return f.faultsSince(cmp.Or(f.Since, f.Seen).Add(-window))
 }
 
@@ -56,7 +56,7 @@ func (f Failure) RecentFaults(window time.Duration) (families []string, evidence
 // The history often cannot distinguish a stale read from a lost write, because the key was overwritten
 // before the next read. The read then counts as stale if it falls within the window itself, and the
 // write has not stayed missing for longer.
-func (f Failure) TransientStaleRead(window time.Duration) (families []string, evidence string) {
+func (f Occurrence) TransientStaleRead(window time.Duration) (families []string, evidence string) {
 	switch {
 	case f.Name == anomaly.StaleRead:
 		return f.RecentFaults(window)
@@ -68,7 +68,7 @@ func (f Failure) TransientStaleRead(window time.Duration) (families []string, ev
 
 // faultsSince returns the sorted families of the faults that were active between from and the
 // failure, and a description of the latest such fault.
-func (f Failure) faultsSince(from world.Time) (families []string, evidence string) {
+func (f Occurrence) faultsSince(from world.Time) (families []string, evidence string) {
 	for _, fault := range f.Faults {
 		if fault.During(from, f.Seen) {
 			families = append(families, fault.Kind)
@@ -85,7 +85,7 @@ const leaderPollLag = 3 * time.Second
 
 // LeaderChanged reports whether the system, or one of its shards, got another leader during the failure's
 // operations or at most window before them. A change that a leader transfer has caused does not count.
-func (f Failure) LeaderChanged(window time.Duration) bool {
+func (f Occurrence) LeaderChanged(window time.Duration) bool {
 	from := cmp.Or(f.Since, f.Seen).Add(-window)
 	to := f.Seen.Add(leaderPollLag)
 	previous := map[uint64]world.NodeID{}
@@ -104,26 +104,26 @@ func (f Failure) LeaderChanged(window time.Duration) bool {
 }
 
 // IsStaleRead reports whether stale reads can explain the failure.
-func (f Failure) IsStaleRead() bool {
+func (f Occurrence) IsStaleRead() bool {
 	return f.Name == anomaly.StaleRead || f.Name == anomaly.LostOrStale
 }
 
 // isCrash reports whether the failure is a panic, an exit or a failed assertion of a server.
-func (f Failure) isCrash() bool {
+func (f Occurrence) isCrash() bool {
 	return strings.HasPrefix(f.Name, violations.KindPanic) ||
 		strings.HasPrefix(f.Name, violations.KindExit) ||
 		strings.HasPrefix(f.Name, violations.KindAssertion)
 }
 
 // IsDivergence reports whether the failure is a lasting difference between replicas.
-func (f Failure) IsDivergence() bool {
+func (f Occurrence) IsDivergence() bool {
 	return f.Name == harness.KindDiverged || f.Name == violations.NewMember.Title
 }
 
 // IsLoss reports whether the loss of acknowledged writes can explain the failure. A lost write
 // appears as various anomalies in lists and transactions. It cannot explain a value that was never
 // written, nor a crash.
-func (f Failure) IsLoss() bool {
+func (f Occurrence) IsLoss() bool {
 	switch f.Name {
 	case harness.KindNoRecovery, anomaly.FromNowhere, anomaly.FromFuture, anomaly.AbortedRead:
 		return false
@@ -158,7 +158,7 @@ func (l Loss) LedTo(text string) bool {
 
 // Reaches reports whether a loss can have reached the nodes of a failure: its node is one of them,
 // or has since become their leader. A failure that identifies no node may concern any.
-func (f Failure) Reaches(l Loss) bool {
+func (f Occurrence) Reaches(l Loss) bool {
 	led := func(leader report.Leader) bool {
 		return leader.Store == world.NodeID(l.Node.ID) && leader.From >= l.At && leader.From <= f.Seen
 	}
@@ -168,7 +168,7 @@ func (f Failure) Reaches(l Loss) bool {
 // LostData describes the selected losses that can explain the failure, or returns "" if none can.
 // Such a loss has happened between Since and Seen. It has affected a node of the failure or a later
 // leader, unless a majority has lost data at once, which majority reports.
-func (f Failure) LostData(selects func(Loss) bool) (evidence string, majority bool) {
+func (f Occurrence) LostData(selects func(Loss) bool) (evidence string, majority bool) {
 	losses := slices.DeleteFunc(slices.Clone(f.Losses), func(l Loss) bool { return !selects(l) })
 	for _, l := range losses {
 		if texts := describeSimultaneous(losses, l.At); 2*len(texts) > f.Nodes {
@@ -183,7 +183,7 @@ func (f Failure) LostData(selects func(Loss) bool) (evidence string, majority bo
 
 // LostElsewhere describes a selected loss between Since and Seen on a node other than those of the
 // failure. It returns "" if there is none, or if the failure identifies no node.
-func (f Failure) LostElsewhere(selects func(Loss) bool) string {
+func (f Occurrence) LostElsewhere(selects func(Loss) bool) string {
 	for _, l := range f.Losses {
 		if selects(l) && len(f.Involved) > 0 && !slices.Contains(f.Involved, l.Node) {
 			return l.String()

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"time"
 
-	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/nemesis"
 )
 
@@ -61,7 +61,7 @@ type Traits struct {
 	// in a node's directory.
 	Milestones map[string]*regexp.Regexp
 	// Known holds the rules of harness.Config.Known, to which -known adds.
-	Known []harness.Rule
+	Known []known.Rule
 
 	// Check precedes the runs with a short one that checks the start of the nodes and the client.
 	// Simulated time is then the default, provided that this run passes in it.

@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -40,7 +41,7 @@ func TestSchemaAcceptsFilesOfRepository(t *testing.T) {
 	t.Parallel()
 	found := 0
 	err := filepath.WalkDir("../../..", func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() && oneOf(entry.Name(), ".git out") {
+		if err != nil || entry.IsDir() && slices.Contains([]string{".git", "out"}, entry.Name()) {
 			return fs.SkipDir // other tests create and remove directories
 		}
 		if entry.Name() == "ordeal.yaml" {

@@ -12,6 +12,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/world"
 )
@@ -68,9 +69,9 @@ func (o observed) afterBlackout(syncInterval string) observed {
 }
 
 // matchedBy returns a function that reports whether a rule matches o in the given version.
-func (o observed) matchedBy(version string) func(harness.Rule) bool {
+func (o observed) matchedBy(version string) func(known.Rule) bool {
 	o.Version = version
-	return func(r harness.Rule) bool { return r.Matches(harness.Observation(o)) }
+	return func(r known.Rule) bool { return r.Matches(harness.Observation(o).Facts()) }
 }
 
 // TestKnownFailures checks that each rule of a bundled system has a case, matches its bug and nothing
@@ -98,7 +99,7 @@ func redisClusterCases() []ruleCase {
 }
 
 // checkRule checks one of the rules of a system.
-func checkRule(t *testing.T, r harness.Rule, c ruleCase, rules []harness.Rule) {
+func checkRule(t *testing.T, r known.Rule, c ruleCase, rules []known.Rule) {
 	require.Equal(t, c.name, r.Name)
 	require.NotEmpty(t, r.Link)
 	require.NotEmpty(t, c.similar.Check, "the case needs a similar failure")

@@ -92,7 +92,7 @@ func (a *adapter) Programs(version string) (map[string]process.GoProgram, error)
 }
 
 // Documented implements process.Documenter.
-func (*adapter) Documented(f process.Failure) *harness.Excuse {
+func (*adapter) Documented(f process.Occurrence) *harness.Excuse {
 	if f.IsStaleRead() && f.Settings.Read == serializable {
 		return &harness.Excuse{
 			Name: "stale serializable read",

@@ -29,7 +29,7 @@ func TestStaleReadsOfADeposedLeader(t *testing.T) {
 		{name: anomaly.StaleRead, readAt: 5 * time.Second, keepsLeader: true},
 		{name: anomaly.LostWrite, readAt: 5 * time.Second},
 	} {
-		f := process.Failure{Nodes: 3}
+		f := process.Occurrence{Nodes: 3}
 		f.Name = c.name
 		f.Since = world.Time(time.Second)
 		f.Seen = world.Time(c.readAt)

@@ -65,13 +65,13 @@ func storeLimit(n *process.Node) int {
 
 // hadElection reports whether a stream got a new leader after the first fault, and at most window before the
 // operations of a failure. f must have a fault.
-func hadElection(f process.Failure, window time.Duration) bool {
+func hadElection(f process.Occurrence, window time.Duration) bool {
 	from := max(cmp.Or(f.Since, f.Seen).Add(-window), f.Faults[0].From())
 	return f.Logged("new stream leader", from)
 }
 
 // Documented implements process.Documenter.
-func (*adapter) Documented(f process.Failure) *harness.Excuse {
+func (*adapter) Documented(f process.Occurrence) *harness.Excuse {
 	const manual = "https://docs.nats.io/nats-concepts/jetstream/key-value-store"
 	// deposedMax bounds the time after a fault for which a deposed leader may still serve reads.
 	const deposedMax = 20 * time.Second

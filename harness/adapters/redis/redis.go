@@ -31,7 +31,7 @@ const asynchronous = "asynchronous replication"
 const failoverMax = 30 * time.Second
 
 // Documented implements process.Documenter.
-func (adapter) Documented(f process.Failure) *harness.Excuse {
+func (adapter) Documented(f process.Occurrence) *harness.Excuse {
 	families, fault := f.RecentFaults(failoverMax)
 	lags := f.IsStaleRead() && f.Settings.Read == replica
 	// A failover loses writes, but the replicas must then converge on the new master.
@@ -61,7 +61,7 @@ type clusterAdapter struct{ *spec.Adapter }
 
 // Documented implements process.Documenter. Neither a move nor a manual failover may lose writes, so it
 // requires a fault that disturbs nodes, and a new master.
-func (clusterAdapter) Documented(f process.Failure) *harness.Excuse {
+func (clusterAdapter) Documented(f process.Occurrence) *harness.Excuse {
 	isPlanned := func(fault harness.Fault) bool { return fault.Kind == "move" || fault.Kind == "transfer-leader" }
 	failedOver := f.LeaderChanged(failoverMax)
 	f.Faults = slices.DeleteFunc(slices.Clone(f.Faults), isPlanned)

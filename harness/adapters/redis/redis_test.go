@@ -14,7 +14,7 @@ import (
 // TestDocumented checks that an excuse needs a failover or a read from a replica.
 func TestDocumented(t *testing.T) {
 	t.Parallel()
-	f := process.Failure{Nodes: 3}
+	f := process.Occurrence{Nodes: 3}
 	f.Name = anomaly.StaleRead
 	f.Seen = 10
 	require.Nil(t, adapter{}.Documented(f), "the master without a fault")
@@ -36,7 +36,7 @@ func TestDocumented(t *testing.T) {
 // TestClusterNeedsFailover checks that a fault alone excuses no loss in Redis Cluster.
 func TestClusterNeedsFailover(t *testing.T) {
 	t.Parallel()
-	f := process.Failure{Nodes: 6}
+	f := process.Occurrence{Nodes: 6}
 	f.Name = anomaly.LostWrite
 	f.Seen = 10
 	f.Ops = []checker.Op{{Kind: checker.Get}}

@@ -184,7 +184,7 @@ func (a *Adapter) parse(text string, protocols []Protocol) error {
 	root := document.Content[0]
 	if isComposeFile(root) {
 		return errorAt(1, "this is a Compose file, and Ordeal does not run containers; "+
-			"`ordeal init` translates it to an ordeal.yaml")
+			"`ordeal init` writes a template, into which you can copy the server's command")
 	}
 	if err := a.applyDefaults(root, protocols); err != nil {
 		return err

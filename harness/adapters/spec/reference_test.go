@@ -12,9 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
 	"ordeal/harness/adapters/httpkv"
 	"ordeal/harness/adapters/spec"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 )
 
@@ -29,7 +29,7 @@ func TestGeneratedReference(t *testing.T) {
 	structs := maps.Clone(spec.Types)
 	structs["request"] = reflect.TypeFor[httpkv.Request]()
 	structs["tolerances"] = reflect.TypeFor[process.Tolerances]()
-	structs["rule"] = reflect.TypeFor[harness.Rule]()
+	structs["rule"] = reflect.TypeFor[known.Rule]()
 	for _, p := range stockClients {
 		name, keys := spec.KeysOf(p)
 		options, _ := keys.FieldByName("Options")

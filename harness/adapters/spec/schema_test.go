@@ -18,7 +18,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"ordeal/cluster/ordealkv"
-	"ordeal/harness"
 	"ordeal/harness/adapters/etcd"
 	"ordeal/harness/adapters/httpkv"
 	"ordeal/harness/adapters/nats"
@@ -27,6 +26,7 @@ import (
 	"ordeal/harness/adapters/sqldb"
 	"ordeal/harness/adapters/tinykv"
 	"ordeal/harness/adapters/zookeeper"
+	"ordeal/harness/known"
 )
 
 // The schema and the reference page are generated from the structs into which a file is decoded.
@@ -128,7 +128,7 @@ func (g *generator) readComments(importPath string) map[string]string {
 }
 
 // modulePath is the path of this module.
-var modulePath = strings.TrimSuffix(reflect.TypeFor[harness.Rule]().PkgPath(), "/harness")
+var modulePath = strings.TrimSuffix(reflect.TypeFor[known.Rule]().PkgPath(), "/harness/known")
 
 // doc returns the documentation of a field of the struct owner, and checks its form.
 func (g *generator) doc(owner reflect.Type, field reflect.StructField) keyDoc {

@@ -16,7 +16,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 )
 
@@ -106,14 +106,14 @@ func (l list) first() string {
 }
 
 // knownRules is the value of the key known.
-type knownRules []harness.Rule
+type knownRules []known.Rule
 
 // UnmarshalYAML implements yaml.Unmarshaler. A single rule is short for a list of one.
 func (k *knownRules) UnmarshalYAML(node *yaml.Node) error {
 	if node.Kind != yaml.SequenceNode {
 		node = &yaml.Node{Kind: yaml.SequenceNode, Content: []*yaml.Node{node}}
 	}
-	return node.Decode((*[]harness.Rule)(k))
+	return node.Decode((*[]known.Rule)(k))
 }
 
 // parseSettings validates the keys settings and reached. It records each error in m and

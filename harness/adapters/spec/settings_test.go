@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 )
 
@@ -40,9 +40,9 @@ func TestKnownRules(t *testing.T) {
 	t.Parallel()
 	a, err := load(t, validClient+"\nstart: ls\nknown: [{check: a}, {crash: [b, c], versions: 1.10, link: page}]")
 	require.NoError(t, err)
-	require.Equal(t, []harness.Rule{
-		{Check: harness.List{"a"}},
-		{Crash: harness.List{"b", "c"}, Versions: harness.List{"1.10"}, Link: "page"},
+	require.Equal(t, []known.Rule{
+		{Check: known.List{"a"}},
+		{Crash: known.List{"b", "c"}, Versions: known.List{"1.10"}, Link: "page"},
 	}, a.Traits().Known)
 }
 

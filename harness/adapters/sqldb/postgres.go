@@ -70,7 +70,7 @@ func (c postgresClient) Do(ctx context.Context, _ *process.Node, command string)
 }
 
 // Documented implements process.Documenter.
-func (p *postgres) Documented(f process.Failure) *harness.Excuse {
+func (p *postgres) Documented(f process.Occurrence) *harness.Excuse {
 	const manual = "https://www.postgresql.org/docs/current/"
 	skew := f.Name == "write skew" || f.Name == "read-only anomaly"
 	standbys := f.Settings.Read == standby && f.Nodes > 1

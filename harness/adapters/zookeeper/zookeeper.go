@@ -90,7 +90,7 @@ func findInstallation(bin string) (classes, script string, err error) {
 }
 
 // Documented implements process.Documenter.
-func (adapter) Documented(f process.Failure) *harness.Excuse {
+func (adapter) Documented(f process.Occurrence) *harness.Excuse {
 	if f.IsStaleRead() && f.Nodes > 1 && f.Settings.Read != syncFirst {
 		return &harness.Excuse{
 			Name: "stale local read",

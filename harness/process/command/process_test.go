@@ -423,7 +423,7 @@ func TestPanicFailsTheRun(t *testing.T) {
 	s, err := harness.ReadSummary(filepath.Join(out, "register-1"))
 	require.NoError(t, err)
 	require.True(t, strings.HasPrefix(s.Kind, "panic"), s.Kind)
-	require.Len(t, s.Findings, 1)
+	require.Len(t, s.Failures, 1)
 	for _, name := range []string{harness.SummaryFile, harness.CrashFile, harness.ReportFile, harness.IssueFile} {
 		content, err := os.ReadFile(filepath.Join(out, "register-1", name))
 		require.NoError(t, err)

@@ -10,6 +10,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/checker/txn"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/healthy"
 	"ordeal/harness/process/internal/machines"
@@ -197,7 +198,7 @@ func (s *System) Documented(o harness.Observation) *harness.Excuse {
 }
 
 // Circumstances implements harness.Circumstantial.
-func (s *System) Circumstances(o harness.Observation) harness.Circumstances {
+func (s *System) Circumstances(o harness.Observation) known.Circumstances {
 	return s.Reporter.Circumstances(o)
 }
 

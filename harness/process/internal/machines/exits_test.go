@@ -92,7 +92,7 @@ func TestKindsOfExits(t *testing.T) {
 			require.Equal(t, c.crashed, crashed)
 			require.Contains(t, in.Headline, c.headline)
 			require.NotContains(t, in.Stack, "main.main")
-			require.False(t, process.Failure{Observation: harness.Observation{Name: in.Check}}.IsLoss())
+			require.False(t, process.Occurrence{Observation: harness.Observation{Name: in.Check}}.IsLoss())
 		})
 	}
 }
@@ -283,7 +283,7 @@ func TestAssertions(t *testing.T) {
 		`assertion "reached" (damage)`: 1,
 		"exit (damage)":                1,
 	}, incidents.Explained)
-	require.False(t, process.Failure{Observation: harness.Observation{Name: got[0]}}.IsLoss())
+	require.False(t, process.Occurrence{Observation: harness.Observation{Name: got[0]}}.IsLoss())
 
 	type count struct {
 		title string

@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/serverlog"
 	"ordeal/internal/nodelog"
@@ -79,10 +80,10 @@ func involves(v checker.Violation, m *Machine) bool {
 }
 
 // Circumstances implements harness.Circumstantial.
-func (r *reporter) Circumstances(o harness.Observation) harness.Circumstances {
-	f := r.failure(o)
+func (r *reporter) Circumstances(o harness.Observation) known.Circumstances {
+	f := r.occurrence(o)
 	concerned := xslices.Filter(r.cluster.nodes, func(m *Machine) bool { return concerns(f, m) })
-	c := harness.Circumstances{
+	c := known.Circumstances{
 		Settings:        f.Settings.Values,
 		ChangedSettings: changedValues(concerned, o.Seen),
 		Log:             recentLogs(concerned, o),
@@ -113,7 +114,7 @@ const recentLogWindow = 10 * time.Second
 // concerns reports whether the cause of the failure may lie on a node: it is one of the failure's nodes or a
 // service, or has been a leader during the failure's operations or at most recentLogWindow before them. A
 // failure that identifies no node may concern any.
-func concerns(f process.Failure, m *Machine) bool {
+func concerns(f process.Occurrence, m *Machine) bool {
 	from := cmp.Or(f.Since, f.Seen).Add(-recentLogWindow)
 	// isLeader holds, by region, whether the node was the latest leader before from.
 	isLeader := map[uint64]bool{}
@@ -185,12 +186,12 @@ func (r *reporter) Documented(o harness.Observation) *harness.Excuse {
 	if !ok {
 		return nil
 	}
-	return d.Documented(r.failure(o))
+	return d.Documented(r.occurrence(o))
 }
 
-// failure completes an observation with the settings and the events of the run.
-func (r *reporter) failure(o harness.Observation) process.Failure {
-	f := process.Failure{
+// occurrence completes an observation with the settings and the events of the run.
+func (r *reporter) occurrence(o harness.Observation) process.Occurrence {
+	f := process.Occurrence{
 		Observation:     o,
 		Settings:        r.cluster.settings,
 		ChangedSettings: changedValues(r.cluster.nodes, o.Seen),

@@ -9,6 +9,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/internal/nodelog"
 	"ordeal/nemesis"
@@ -43,7 +44,7 @@ func TestLostData(t *testing.T) {
 			}
 		}
 		for _, v := range []checker.Violation{{Ops: []checker.Op{{Store: 1}}}, {Message: "n1 is empty"}} {
-			f := s.Reporter.failure(harness.Observation{Violation: v, Since: 10 * second, Seen: 20 * second})
+			f := s.Reporter.occurrence(harness.Observation{Violation: v, Since: 10 * second, Seen: 20 * second})
 			evidence, _ := f.LostData(func(process.Loss) bool { return true })
 			require.Equal(t, c.explains, evidence != "", name)
 			_, elsewhere := c.losses["n2"]
@@ -66,7 +67,7 @@ func TestCircumstances(t *testing.T) {
 	o := harness.Observation{Seen: 20 * second}
 
 	n1.losses = []process.Loss{{At: second, Power: true, Node: n1.Node}}
-	require.Equal(t, harness.Circumstances{Settings: s.settings.Values, Log: []string{"recent"}}, s.Reporter.Circumstances(o))
+	require.Equal(t, known.Circumstances{Settings: s.settings.Values, Log: []string{"recent"}}, s.Reporter.Circumstances(o))
 
 	n2.losses = []process.Loss{{At: second, Power: true, Node: n2.Node}}
 	require.True(t, s.Reporter.Circumstances(o).MajorityLostPower)
@@ -110,9 +111,9 @@ func TestCircumstancesAreThoseOfTheFailuresNodes(t *testing.T) {
 		o := harness.Observation{Violation: checker.Violation{Message: "n1 is empty", At: 20 * second}, Seen: 20 * second}
 		o.Faults = []harness.Fault{{Fault: "pause store(2)", Nodes: []world.NodeID{2}, AtS: 19, HealS: 21}}
 		o.Circumstances = s.Reporter.Circumstances(o)
-		for _, r := range []harness.Rule{{Log: "setting changed"}, {Changed: harness.List{"cipher"}}, {Fault: "pause"}} {
-			require.Equal(t, c.concerned, r.Matches(o), "%s: %v", name, r)
+		for _, r := range []known.Rule{{Log: "setting changed"}, {Changed: known.List{"cipher"}}, {Fault: "pause"}} {
+			require.Equal(t, c.concerned, r.Matches(o.Facts()), "%s: %v", name, r)
 		}
-		require.False(t, harness.Rule{Fault: "none"}.Matches(o), name)
+		require.False(t, known.Rule{Fault: "none"}.Matches(o.Facts()), name)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/tuning"
 	"ordeal/nemesis"
@@ -43,11 +44,11 @@ func TestChangedSettingReachesOnlyItsNode(t *testing.T) {
 	previous, _ := changed.PreviousSetting("cipher")
 	require.Equal(t, []string{process.Default, "aes"}, []string{previous, current})
 
-	rule := harness.Rule{Setting: map[string]harness.List{"cipher": {"aes"}}}
+	rule := known.Rule{Setting: map[string]known.List{"cipher": {"aes"}}}
 	for _, seen := range []world.Time{changeTime - 1, changeTime} {
 		o := harness.Observation{Seen: seen}
 		o.Circumstances = s.Reporter.Circumstances(o)
-		require.Equal(t, seen == changeTime, rule.Matches(o))
+		require.Equal(t, seen == changeTime, rule.Matches(o.Facts()))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/harness/process/internal/simulated"
 	"ordeal/harness/process/internal/tuning"
 )
@@ -20,7 +21,7 @@ const knownFile = "known.json"
 
 // knownFailures holds the fields of harness.Config that only classify failures.
 type knownFailures struct {
-	Known   []harness.Rule
+	Known   []known.Rule
 	Refuted []string
 	Subject harness.Subject
 }

@@ -1,4 +1,4 @@
-package harness
+package known
 
 import (
 	"cmp"
@@ -9,8 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/checker/report"
-	"ordeal/internal/xslices"
+	"ordeal/checker"
 	"ordeal/world"
 )
 
@@ -126,12 +125,38 @@ type Circumstances struct {
 	MajorityLostPower bool
 }
 
-// Circumstantial is implemented by a System that knows more about the circumstances of a failure
-// than the schedule shows.
-type Circumstantial interface {
-	// Circumstances returns the circumstances of a failure. The system has stopped.
-	Circumstances(o Observation) Circumstances
+// Facts describes one violation, as far as rules can refer to it.
+type Facts struct {
+	checker.Violation
+	// Name is the name of the anomaly or the check in lower case, such as "lost write".
+	Name string
+	// CrashSite is the function that has panicked, such as "store/apply.go:apply", or "".
+	CrashSite string
+	// Documented is set if the system has an excuse that no control run has refuted.
+	Documented bool
+	// Version is the version of the system at the start of the run, or "" if it is unknown.
+	Version string
+	// Faults lists the faults that were active during the violation.
+	Faults []ActiveFault
+	// Circumstances need not be set for Rule.MatchesSymptom.
+	Circumstances Circumstances
 }
+
+// ActiveFault is a fault that was active during a violation.
+type ActiveFault struct {
+	// Text is the fault as a schedule spells it.
+	Text string
+	// Nodes lists the nodes that it has disturbed. It is empty if it may have disturbed any.
+	Nodes []world.NodeID
+}
+
+// Words that a rule can match, although no violation contains them.
+const (
+	// noFaultWord stands for the active faults if there are none.
+	noFaultWord = "none"
+	// documentedWord marks a failure that the system's authors have documented.
+	documentedWord = "documented"
+)
 
 // Label identifies the rule in messages: by its name, or else as the flag -known spells it.
 func (r Rule) Label() string { return cmp.Or(r.Name, r.String()) }
@@ -154,27 +179,28 @@ func (r Rule) validate() error {
 	return nil
 }
 
-// Matches reports whether the rule, which must be valid, matches an observation.
-func (r Rule) Matches(o Observation) bool {
-	return r.matchesSymptom(o) && r.matchesCircumstances(o) && r.matchesVersion(o)
+// Matches reports whether the rule, which must be valid, matches a violation.
+func (r Rule) Matches(f Facts) bool {
+	return r.MatchesSymptom(f) && r.MatchesCircumstances(f) && r.MatchesVersion(f)
 }
 
-// matchesSymptom does not read o.Circumstances, which are costly to collect.
-func (r Rule) matchesSymptom(o Observation) bool {
-	isCheck := func(name string) bool { return strings.EqualFold(name, o.Check) || strings.EqualFold(name, o.Name) }
-	if !r.Check.allows(isCheck) || !r.Crash.allows(o.crashedIn) {
+// MatchesSymptom checks the fields that describe the failure itself. It does not read Circumstances,
+// which are costly to collect.
+func (r Rule) MatchesSymptom(f Facts) bool {
+	isCheck := func(name string) bool { return strings.EqualFold(name, f.Check) || strings.EqualFold(name, f.Name) }
+	if !r.Check.allows(isCheck) || !r.Crash.allows(f.crashedIn) {
 		return false
 	}
-	lines := []string{o.Check, o.Name, o.Name + " in " + o.Workload, o.Title(), o.Message}
-	if o.documented {
-		lines = append(lines, string(StatusDocumented))
+	lines := []string{f.Check, f.Name, f.Name + " in " + f.Workload, f.Title(), f.Message}
+	if f.Documented {
+		lines = append(lines, documentedWord)
 	}
-	return matchesAny(r.Message, o.Title(), o.Message) && matchesAny(r.Pattern, strings.Join(lines, "\n"))
+	return matchesAny(r.Message, f.Title(), f.Message) && matchesAny(r.Pattern, strings.Join(lines, "\n"))
 }
 
-// matchesCircumstances checks the fields other than the symptom and the versions.
-func (r Rule) matchesCircumstances(o Observation) bool {
-	c := o.Circumstances
+// MatchesCircumstances checks the fields other than the symptom and the versions.
+func (r Rule) MatchesCircumstances(f Facts) bool {
+	c := f.Circumstances
 	for _, name := range slices.Sorted(maps.Keys(r.Setting)) {
 		isListed := func(value string) bool { return slices.Contains(r.Setting[name], value) }
 		first, ok := c.Settings[name]
@@ -182,42 +208,34 @@ func (r Rule) matchesCircumstances(o Observation) bool {
 			return false
 		}
 	}
-	return r.Workload.allows(func(name string) bool { return name == o.Workload }) &&
+	return r.Workload.allows(func(name string) bool { return name == f.Workload }) &&
 		r.Changed.allows(func(name string) bool { return len(c.ChangedSettings[name]) > 0 }) &&
 		(c.MajorityLostPower || !r.MajorityLostPower) &&
-		matchesAny(r.Error, o.errors()...) &&
-		matchesAny(r.Fault, o.activeFaults()...) &&
+		matchesAny(r.Error, f.errors()...) &&
+		matchesAny(r.Fault, f.activeFaults()...) &&
 		matchesAny(r.Log, c.Log...) &&
 		matchesAny(r.LogBeforePowerLoss, c.LogBeforePowerLoss...) &&
 		matchesAny(r.Operation, c.Operations...)
 }
 
-// matchesVersion reports whether the rule covers the version that has failed.
-func (r Rule) matchesVersion(o Observation) bool {
-	return r.Versions.allows(func(item string) bool { return includesVersion(item, o.testedVersion()) })
+// MatchesVersion reports whether the rule covers the version that has failed.
+func (r Rule) MatchesVersion(f Facts) bool {
+	return r.Versions.allows(func(item string) bool { return includesVersion(item, f.testedVersion()) })
 }
 
 // testedVersion returns the version to which a failure is attributed. During an upgrade that is the
 // new one, because a rule for the old version must not hide a regression.
-func (o Observation) testedVersion() string { return cmp.Or(o.Circumstances.UpgradedTo, o.Version) }
-
-// crashSite returns the function that has panicked, or "" for other failures.
-func (o Observation) crashSite() string {
-	if site, ok := strings.CutPrefix(o.Check, panicCheck+" in "); ok {
-		return site
-	}
-	return ""
-}
+func (f Facts) testedVersion() string { return cmp.Or(f.Circumstances.UpgradedTo, f.Version) }
 
 // crashedIn reports whether the failure is a panic whose site ends with the given elements.
-func (o Observation) crashedIn(suffix string) bool {
-	site := "/" + o.crashSite()
+func (f Facts) crashedIn(suffix string) bool {
+	site := "/" + f.CrashSite
 	return strings.HasSuffix(site, "/"+suffix) || strings.HasSuffix(site, ":"+suffix)
 }
 
 // errors returns the errors of the operations in the counterexample.
-func (o Observation) errors() (texts []string) {
-	for _, op := range o.Ops {
+func (f Facts) errors() (texts []string) {
+	for _, op := range f.Ops {
 		if op.Err != "" {
 			texts = append(texts, op.Err)
 		}
@@ -226,17 +244,15 @@ func (o Observation) errors() (texts []string) {
 }
 
 // activeFaults returns the texts of the faults that were active during the violation, except those that
-// have disturbed only bystanders. It returns "none" if no fault was active at all.
-func (o Observation) activeFaults() (texts []string) {
-	from, to := report.Span(&o.Violation)
-	active := xslices.Filter(o.Faults, func(f Fault) bool { return f.During(from, to) })
-	if len(active) == 0 {
-		return []string{noFaults}
+// have disturbed only bystanders. It returns noFaultWord if no fault was active at all.
+func (f Facts) activeFaults() (texts []string) {
+	if len(f.Faults) == 0 {
+		return []string{noFaultWord}
 	}
-	isConcerned := func(n world.NodeID) bool { return !slices.Contains(o.Circumstances.Bystanders, n) }
-	for _, f := range active {
-		if len(f.Nodes) == 0 || slices.ContainsFunc(f.Nodes, isConcerned) {
-			texts = append(texts, f.Fault)
+	isConcerned := func(n world.NodeID) bool { return !slices.Contains(f.Circumstances.Bystanders, n) }
+	for _, fault := range f.Faults {
+		if len(fault.Nodes) == 0 || slices.ContainsFunc(fault.Nodes, isConcerned) {
+			texts = append(texts, fault.Text)
 		}
 	}
 	return texts
@@ -248,8 +264,8 @@ func matchesAny(pattern string, texts ...string) bool {
 	return pattern == "" || slices.ContainsFunc(texts, regexp.MustCompile("(?im)"+pattern).MatchString)
 }
 
-// checkRules returns an error for the first invalid rule.
-func checkRules(rules []Rule) error {
+// Validate returns an error for the first invalid rule.
+func Validate(rules []Rule) error {
 	for _, r := range rules {
 		if err := r.validate(); err != nil {
 			return fmt.Errorf("invalid known failure %q: %w", r.Label(), err)

@@ -1,4 +1,4 @@
-package harness
+package known
 
 import (
 	"regexp"
@@ -8,36 +8,36 @@ import (
 	"ordeal/checker"
 )
 
-// suggestRule returns a rule that matches an observation, and as few other bugs as is possible
-// without times, keys and nodes, which differ in each run.
-func suggestRule(o Observation) Rule {
-	r := Rule{Name: o.signatureName(), Check: List{o.Name}}
-	if _, isRelease := parseRelease(o.testedVersion()); isRelease {
-		r.Versions = List{o.testedVersion()} // other versions change with each edit of the server
+// Suggest returns a rule with the given name that matches a violation, and as few other bugs as
+// is possible without times, keys and nodes, which differ in each run.
+func Suggest(name string, f Facts) Rule {
+	r := Rule{Name: name, Check: List{f.Name}}
+	if _, isRelease := parseRelease(f.testedVersion()); isRelease {
+		r.Versions = List{f.testedVersion()} // other versions change with each edit of the server
 	}
-	if site := o.crashSite(); site != "" {
+	if f.CrashSite != "" {
 		r.Check = nil
-		r.Crash = List{site}
+		r.Crash = List{f.CrashSite}
 	}
 
-	detail := o.Title()
+	detail := f.Title()
 	if _, rest, found := strings.Cut(detail, ": "); found {
 		detail = rest
 	}
-	refused := slices.IndexFunc(o.Ops, func(op checker.Op) bool { return op.Outcome == checker.Failed && op.Err != "" })
+	refused := slices.IndexFunc(f.Ops, func(op checker.Op) bool { return op.Outcome == checker.Failed && op.Err != "" })
 	switch {
-	case len(o.Ops) == 0:
+	case len(f.Ops) == 0:
 		r.Message = wordingPattern(detail, messageWordsMax)
 	case refused >= 0:
-		r.Error = wordingPattern(o.Ops[refused].Err, messageWordsMax)
-	case o.Anomaly != "" && strings.HasPrefix(o.Check, o.Anomaly):
+		r.Error = wordingPattern(f.Ops[refused].Err, messageWordsMax)
+	case f.Anomaly != "" && strings.HasPrefix(f.Check, f.Anomaly):
 		// The anomaly has a check of its own, whose name is specific.
 	default:
 		// Many bugs cause an anomaly such as a stale read.
 		r.Message = wordingPattern(detail, anomalyWordsMax)
-		r.Fault = faultsPattern(o.activeFaults())
-		if o.Workload != "" {
-			r.Workload = List{o.Workload}
+		r.Fault = faultsPattern(f.activeFaults())
+		if f.Workload != "" {
+			r.Workload = List{f.Workload}
 		}
 	}
 	return r

@@ -1,4 +1,4 @@
-package harness
+package known
 
 import (
 	"testing"
@@ -73,38 +73,19 @@ func TestRulesSurvivePrinting(t *testing.T) {
 	require.Equal(t, r, parsed)
 }
 
-// TestRuleOfAnotherVersion checks that a failure outside of the listed versions is new, and that the
-// user learns which rule it resembles.
-func TestRuleOfAnotherVersion(t *testing.T) {
-	t.Parallel()
-	c := Config{Known: []Rule{{Name: "bug 7", Link: "page", Versions: List{"v1.0.0..v1.0.5"}, Check: List{"loss"}}}}
-	summarize := func(version, upgradedTo string) *Summary {
-		o := Observation{Violation: checker.Violation{Check: "loss"}, Name: "loss", Version: version}
-		f := c.classify(o, nil, func(Observation) Circumstances { return Circumstances{UpgradedTo: upgradedTo} })
-		return &Summary{Verdict: checker.FAIL, Findings: []Finding{f}}
-	}
-	known := Signature{Verdict: checker.FAIL, Name: "bug 7", Status: StatusKnown, Link: "page"}
-	require.Equal(t, known, summarize("v1.0.5", "").Signature())
-	require.Equal(t, known, summarize("v0.9.0", "v1.0.5").Signature())
-	for _, s := range []*Summary{summarize("v1.0.6", ""), summarize("1a2b3c4", ""), summarize("v1.0.5", "v1.1.0")} {
-		require.Equal(t, Signature{Verdict: checker.FAIL, Name: "loss", Status: StatusNew}, s.Signature())
-		require.Equal(t, []string{`loss resembles the known failure "bug 7" (page), which is listed only for v1.0.0..v1.0.5`},
-			s.Context())
-	}
-}
-
 // TestEachFieldOfARuleMustMatch gives each field a value that matches an observation, and one that does not.
 func TestEachFieldOfARuleMustMatch(t *testing.T) {
 	t.Parallel()
-	o := Observation{
+	o := Facts{
 		Violation: checker.Violation{
 			Check:    "panic in store/apply.go:apply",
 			Message:  "index out of range",
 			Workload: "set",
 			Ops:      []checker.Op{{Err: "refused"}, {}},
 		},
-		Name:    "crash",
-		Version: "v1.2.0",
+		Name:      "crash",
+		CrashSite: "store/apply.go:apply",
+		Version:   "v1.2.0",
 		Circumstances: Circumstances{
 			Settings:           map[string]string{"sync": "2s"},
 			LogBeforePowerLoss: []string{"compacting"},
@@ -133,11 +114,11 @@ func TestEachFieldOfARuleMustMatch(t *testing.T) {
 		}
 	}
 	require.False(t, Rule{Setting: map[string]List{"absent": {""}}}.Matches(o))
-	require.False(t, Rule{Pattern: string(StatusDocumented)}.Matches(o))
-	require.False(t, Rule{Crash: List{"apply"}}.Matches(Observation{Violation: checker.Violation{Check: "apply"}}))
+	require.False(t, Rule{Pattern: documentedWord}.Matches(o))
+	require.False(t, Rule{Crash: List{"apply"}}.Matches(Facts{Violation: checker.Violation{Check: "apply"}}))
 
 	o.Circumstances.MajorityLostPower = true
-	o.Faults = []Fault{{Fault: "net loss", HealS: 1, TookEffect: true}}
+	o.Faults = []ActiveFault{{Text: "net loss"}}
 	require.True(t, Rule{MajorityLostPower: true, Fault: "loss"}.Matches(o), "a fault without nodes concerns all")
 }
 

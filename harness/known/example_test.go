@@ -1,0 +1,21 @@
+package known_test
+
+import (
+	"fmt"
+
+	"ordeal/harness/known"
+)
+
+func Example() {
+	rule, err := known.ParseRule("{name: bug 7, check: stale read, fault: ^partition}")
+	if err != nil {
+		panic(err)
+	}
+	for _, fault := range []string{"partition ring", "kill store(1)"} {
+		facts := known.Facts{Name: "stale read", Faults: []known.ActiveFault{{Text: fault}}}
+		fmt.Println(fault+":", rule.Matches(facts))
+	}
+	// Output:
+	// partition ring: true
+	// kill store(1): false
+}
