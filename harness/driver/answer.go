@@ -207,7 +207,7 @@ func (q *inquiry) describeWasted() string {
 
 // ask performs the attempts of a case until they give an answer. It writes Answer.Run to the directory
 // out, unless that is "". The error is that of a run, or of ctx.
-func (d *Driver) ask(ctx context.Context, c *cases.Case, out string) (Answer, error) {
+func (d verifier) ask(ctx context.Context, c *cases.Case, out string) (Answer, error) {
 	defer d.Console.done()
 	timeline, unusable := d.timelineFor(c)
 	if unusable != "" {
@@ -249,7 +249,7 @@ func (d *Driver) ask(ctx context.Context, c *cases.Case, out string) (Answer, er
 }
 
 // newInquiry returns an inquiry without attempts.
-func (d *Driver) newInquiry(c *cases.Case) *inquiry {
+func (d verifier) newInquiry(c *cases.Case) *inquiry {
 	q := &inquiry{
 		Case:        c,
 		needed:      c.Rate.PassesNeeded(),
@@ -270,7 +270,7 @@ func (d *Driver) newInquiry(c *cases.Case) *inquiry {
 }
 
 // saveAttempt makes the directory out hold a.Run, or nothing if that is nil.
-func (d *Driver) saveAttempt(ctx context.Context, a *Answer, out string) (err error) {
+func (d verifier) saveAttempt(ctx context.Context, a *Answer, out string) (err error) {
 	if out == "" {
 		return nil
 	}
@@ -299,7 +299,7 @@ func (d *Driver) saveAttempt(ctx context.Context, a *Answer, out string) (err er
 }
 
 // caseOptions returns the options of a run without those that select a build.
-func (d *Driver) caseOptions(options map[string]string) map[string]string {
+func (d verifier) caseOptions(options map[string]string) map[string]string {
 	options = maps.Clone(options)
 	maps.DeleteFunc(options, func(name, _ string) bool { return slices.Contains(d.BuildOptions, name) })
 	return options
@@ -307,9 +307,9 @@ func (d *Driver) caseOptions(options map[string]string) map[string]string {
 
 // timelineFor returns the timeline of a case on the build under test, with the options that the user has
 // overridden. If this driver cannot perform it, timelineFor returns the reason instead.
-func (d *Driver) timelineFor(c *cases.Case) (_ cases.Timeline, unusable string) {
+func (d verifier) timelineFor(c *cases.Case) (_ cases.Timeline, unusable string) {
 	t := c.Timeline
-	t.Config = d.withUnrecorded(t.Config)
+	t.Config = d.replayer().withUnrecorded(t.Config)
 	t.Known = d.Known
 	t.Options = map[string]string{}
 	maps.Copy(t.Options, c.Options)

@@ -34,7 +34,7 @@ func idleAttempts(n int, verdict checker.Verdict) []*harness.Summary {
 
 // newTestInquiry returns an inquiry that needs 20 passes, and has taken the attempts.
 func newTestInquiry(attempts ...[]*harness.Summary) *inquiry {
-	q := new(Driver).newInquiry(&cases.Case{
+	q := new(Driver).verifier().newInquiry(&cases.Case{
 		Failure: cases.FailureID{Symptom: "lost write"},
 		Needs:   []string{"a successful operation"},
 		Also:    []string{"usual", "old loss"},
@@ -123,7 +123,7 @@ func TestCaseThatNeverFailedGetsFewAttempts(t *testing.T) {
 	attemptsMax := func(failures int, wall bool) int {
 		c := &cases.Case{Rate: cases.Rate{Failures: failures, Attempts: 10}}
 		c.Wall = wall
-		return new(Driver).newInquiry(c).attemptsMax
+		return new(Driver).verifier().newInquiry(c).attemptsMax
 	}
 	require.Equal(t, unmeasuredAttempts, attemptsMax(0, false))
 	require.Equal(t, replayTries, attemptsMax(0, true))

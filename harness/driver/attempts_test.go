@@ -52,7 +52,7 @@ func TestFailedAttemptIsSaved(t *testing.T) {
 		asked := lossCase(40)
 		asked.Wall = c.wall
 		out := filepath.Join(t.TempDir(), "replay")
-		a, err := d.ask(t.Context(), asked, out)
+		a, err := d.verifier().ask(t.Context(), asked, out)
 		require.NoError(t, err)
 		require.Len(t, c.build.runs, c.runs, name)
 		require.Len(t, xslices.Filter(c.build.runs, func(c harness.Config) bool { return c.Out == out }), c.written, name)
@@ -77,14 +77,14 @@ func TestEarlierFailureDoesNotStandForALaterOne(t *testing.T) {
 		return []string{"loss"}
 	}
 	out := t.TempDir()
-	_, err := driverOf(b).ask(t.Context(), lossCase(40), out)
+	_, err := driverOf(b).verifier().ask(t.Context(), lossCase(40), out)
 	require.NoError(t, err)
 	saved, err := harness.ReadSummary(out)
 	require.NoError(t, err)
 	require.Equal(t, "loss", saved.Kind)
 
 	b = failsInAttempt(1, 1, "loss")
-	a, err := driverOf(b).ask(t.Context(), lossCase(40), "" /* out */)
+	a, err := driverOf(b).verifier().ask(t.Context(), lossCase(40), "" /* out */)
 	require.NoError(t, err)
 	require.Equal(t, StillFails, a.Outcome)
 	require.Len(t, b.runs, 1, "no files are needed")
@@ -123,7 +123,7 @@ func TestOptionsOfACase(t *testing.T) {
 		}
 		asked := lossCase(40)
 		asked.Options = c.inCase
-		timeline, unusable := d.timelineFor(asked)
+		timeline, unusable := d.verifier().timelineFor(asked)
 		require.Equal(t, c.unusable == "", unusable == "", "%s: %s", name, unusable)
 		require.Contains(t, unusable, c.unusable, name)
 		if unusable == "" {
@@ -139,20 +139,20 @@ func TestCaseRunsAsTheDriverDemands(t *testing.T) {
 	d.Subject.Version = "v2"
 	c := lossCase(40)
 	c.Known = []known.Rule{{Pattern: "recorded"}}
-	timeline, _ := d.timelineFor(c)
+	timeline, _ := d.verifier().timelineFor(c)
 	require.Equal(t, d.Known, timeline.Known)
 	require.Equal(t, d.Subject, timeline.Subject)
 
 	c.Options = map[string]string{"bin": "old", "sync": "never"}
-	require.Equal(t, map[string]string{"sync": "never"}, d.caseOptions(c.Options))
+	require.Equal(t, map[string]string{"sync": "never"}, d.verifier().caseOptions(c.Options))
 	require.Len(t, c.Options, 2)
 	d.RunOptions = []string{"sync"}
 	d.Executor = nil
-	_, unusable := d.timelineFor(c)
+	_, unusable := d.verifier().timelineFor(c)
 	require.Contains(t, unusable, "needs -sync=never", "this process has only one system")
 
 	c.Wall = true
-	a, err := d.ask(t.Context(), c, "" /* out */)
+	a, err := d.verifier().ask(t.Context(), c, "" /* out */)
 	require.NoError(t, err)
 	require.Contains(t, a.String(), "cannot tell: the case needs real time")
 }
@@ -163,7 +163,7 @@ func corpusSearch(t *testing.T, b *scriptedBuild) *search {
 	d.Out = t.TempDir()
 	d.Seeds = 5
 	d.corpus = []corpusCase{{Case: lossCase(40), path: "a.yaml"}, {Case: lossCase(40), path: "b.yaml"}}
-	return d.newSearch(new(Results), noSeries{})
+	return newSearch(d, new(Results), noSeries{})
 }
 
 func TestResultsOfTheCorpus(t *testing.T) {
@@ -197,10 +197,10 @@ func TestResultsOfTheCorpus(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, c.ends, ends, name)
 		require.Equal(t, []int{c.runs, c.runs, c.planned}, []int{s.verdicts.Count(), len(s.caseNotes), s.planned}, name)
-		saved, err := harness.ReadSummary(s.caseDir("a.yaml"))
+		saved, err := harness.ReadSummary(s.verifier().caseDir("a.yaml"))
 		require.NoError(t, err, name)
 		require.Equal(t, c.kind, saved.Kind, name)
-		require.Equal(t, c.kind == "loss", exists(filepath.Join(s.caseDir("a.yaml"), harness.CaseFile)), name)
+		require.Equal(t, c.kind == "loss", exists(filepath.Join(s.verifier().caseDir("a.yaml"), harness.CaseFile)), name)
 	}
 }
 
@@ -245,7 +245,7 @@ func TestFilesOfTheCorpus(t *testing.T) {
 			d.ReplayPath = dir
 		}
 		d.corpus = []corpusCase{{Case: new(cases.Case)}}
-		err := d.loadCorpus()
+		err := d.verifier().loadCorpus()
 		return len(d.corpus), err
 	}
 	missing := filepath.Join(dir, "missing")
@@ -290,7 +290,7 @@ func TestFailureOrSignalCancelsOtherAttempts(t *testing.T) {
 	d := driverOf(fixedBuild())
 	d.Workers = 2
 	d.Executor = waitingBuild{new(atomic.Int64), func() checker.Verdict { return checker.FAIL }}
-	a, err := d.ask(t.Context(), lossCase(40), "" /* out */)
+	a, err := d.verifier().ask(t.Context(), lossCase(40), "" /* out */)
 	require.NoError(t, err)
 	require.Equal(t, StillFails, a.Outcome)
 
@@ -299,7 +299,7 @@ func TestFailureOrSignalCancelsOtherAttempts(t *testing.T) {
 		cancel()
 		return checker.OK
 	}}
-	_, err = d.ask(ctx, lossCase(40), "" /* out */)
+	_, err = d.verifier().ask(ctx, lossCase(40), "" /* out */)
 	require.ErrorIs(t, err, context.Canceled)
 }
 
@@ -308,5 +308,5 @@ func TestRepeatLiftsTheBudget(t *testing.T) {
 	d := driverOf(fixedBuild())
 	d.ReplayPath = "run"
 	require.NoError(t, d.FlagSet.Parse([]string{"-repeat=500"}))
-	require.Greater(t, d.newInquiry(lossCase(40)).budget, answerBudget)
+	require.Greater(t, d.verifier().newInquiry(lossCase(40)).budget, answerBudget)
 }

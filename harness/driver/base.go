@@ -69,7 +69,7 @@ func (s *search) compareWithBase(ctx context.Context, sum *harness.Summary) {
 	if s.Base == nil || !isNewFailure(sum) {
 		return
 	}
-	twin, err := s.onBase().runSeedOf(ctx, sum, "" /* out */)
+	twin, err := s.onBase().verifier().runSeedOf(ctx, sum, "" /* out */)
 	if err != nil {
 		s.Console.Line("%s: it counts as new, because of an error on %s: %v", sum.Title(), s.BaseRevision, err)
 		return
@@ -179,12 +179,12 @@ func (q *baseQuestion) find(ctx context.Context, f harness.Failure, isMain bool)
 	if isMain {
 		c, err = q.caseOfMain(ctx, budget)
 	} else {
-		c, err = q.measureWhole(ctx, q.sum, f, budget)
+		c, err = q.verifier().measureWhole(ctx, q.sum, f, budget)
 	}
 	if err != nil {
 		return Answer{}, err
 	}
-	a, err := q.onBase().ask(ctx, c, "" /* out */)
+	a, err := q.onBase().verifier().ask(ctx, c, "" /* out */)
 	if a.Outcome != StillFails {
 		return a, err
 	}
@@ -206,12 +206,12 @@ func (q *baseQuestion) caseOfMain(ctx context.Context, budget time.Duration) (*c
 		return nil, err
 	}
 	// A case that seldom fails would blame the change for an old bug, so it gets a generous budget.
-	return q.makeAndSaveCase(ctx, q.sum, small, max(budget, lateCaseBudget))
+	return q.verifier().makeAndSaveCase(ctx, q.sum, small, max(budget, lateCaseBudget))
 }
 
 // onBase returns a driver that performs its runs on the base.
 func (s *search) onBase() *Driver {
 	base := s.withExecutor(s.Base, s.Subject)
-	base.Options = s.caseOptions(s.Options)
+	base.Options = s.verifier().caseOptions(s.Options)
 	return base
 }

@@ -51,7 +51,7 @@ func newFileHashes() *fileHashes {
 }
 
 // identifyBuild returns the build under test. A file that cannot be read has no hash.
-func (d *Driver) identifyBuild() harness.Build {
+func (d verifier) identifyBuild() harness.Build {
 	if d.files == nil {
 		return harness.Build{}
 	}
@@ -75,7 +75,7 @@ func (d *Driver) identifyBuild() harness.Build {
 }
 
 // keepBuild returns the build under test, after keeping its executables.
-func (d *Driver) keepBuild() harness.Build {
+func (d verifier) keepBuild() harness.Build {
 	b := d.identifyBuild()
 	if d.files == nil {
 		return b
@@ -172,7 +172,7 @@ func removeOldFiles(dir string, bytesMax int64) {
 
 // onRecordedBuild returns a driver that performs runs on the build of an earlier run. The caller must
 // close it. The error completes a sentence about why that is impossible.
-func (d *Driver) onRecordedBuild(recorded *harness.Summary) (*Driver, error) {
+func (d verifier) onRecordedBuild(recorded *harness.Summary) (*Driver, error) {
 	b := recorded.Build
 	if d.OpenBuild == nil || len(b.Files) == 0 {
 		return nil, errors.New("the build that failed was not kept")

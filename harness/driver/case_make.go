@@ -88,12 +88,12 @@ type caseMaker struct {
 
 // makeCase returns the case of a failure, and the cost of making it. small is the result of shrinking
 // original, or original itself. The rate of the case may be 0.
-func (d *Driver) makeCase(
+func (d verifier) makeCase(
 	ctx context.Context, original, small *harness.Summary, budget time.Duration,
 ) (_ *cases.Case, spent time.Duration, err error) {
 	defer harness.RecoverInternal(&err)
 	defer d.Console.done()
-	m := &caseMaker{driver: d, failure: cases.IDOf(small), budget: budget, challenged: map[uint64]bool{}}
+	m := &caseMaker{driver: d.Driver, failure: cases.IDOf(small), budget: budget, challenged: map[uint64]bool{}}
 	starts, err := startingTimelines(original, small)
 	if err != nil {
 		return nil, 0, err
@@ -118,7 +118,7 @@ func (d *Driver) makeCase(
 }
 
 // measureWhole returns a case of one of a run's failures whose timeline is the whole run.
-func (d *Driver) measureWhole(
+func (d verifier) measureWhole(
 	ctx context.Context, s *harness.Summary, f harness.Failure, budget time.Duration,
 ) (*cases.Case, error) {
 	plan, err := nemesis.ParsePlan(s.Schedule)
@@ -127,7 +127,7 @@ func (d *Driver) measureWhole(
 	}
 	c := &cases.Case{Failure: cases.FailureID{Symptom: f.Symptom}}
 	c.Timeline = cases.Timeline{Config: withoutFiles(s.Config), Plan: plan}
-	m := &caseMaker{driver: d, failure: c.Failure, budget: budget}
+	m := &caseMaker{driver: d.Driver, failure: c.Failure, budget: budget}
 	m.measure(ctx, c)
 	c.Options = d.caseOptions(c.Options)
 	return c, m.err

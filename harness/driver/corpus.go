@@ -32,7 +32,7 @@ type corpusCase struct {
 func caseName(path string) string { return strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)) }
 
 // caseDir returns the directory for a failed attempt of the case in a file, or "".
-func (d *Driver) caseDir(path string) string {
+func (d verifier) caseDir(path string) string {
 	if d.Out == "" {
 		return ""
 	}
@@ -40,7 +40,7 @@ func (d *Driver) caseDir(path string) string {
 }
 
 // loadCorpus reads the cases of -cases. The default directory may be missing.
-func (d *Driver) loadCorpus() error {
+func (d verifier) loadCorpus() error {
 	d.corpus = nil
 	if d.ReplayPath != "" {
 		return nil
@@ -103,8 +103,8 @@ func (s *search) runCorpus(ctx context.Context) (ends bool, err error) {
 
 // runCase performs the attempts of one case. Unless its failure is fixed, it adds one run to the results.
 func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err error) {
-	dir := s.caseDir(c.path)
-	a, err := s.ask(ctx, c.Case, dir)
+	dir := s.verifier().caseDir(c.path)
+	a, err := s.verifier().ask(ctx, c.Case, dir)
 	if err != nil {
 		return false, fmt.Errorf("case %s: %w", c.path, err)
 	}
@@ -120,7 +120,7 @@ func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err erro
 	case a.Outcome == CannotTell && (sum == nil || !isNewFailure(sum)): // a test that has not run is not a pass
 		sum = harness.Unfinished(checker.INCONCLUSIVE, fmt.Sprintf("case %s: %v", c.path, a))
 		sum.Kind = "case " + caseName(c.path) + " has no answer"
-		run := s.withUnrecorded(c.Run())
+		run := s.replayer().withUnrecorded(c.Run())
 		run.Out = dir
 		if dir != "" {
 			err = errors.Join(harness.RemoveRun(dir), os.MkdirAll(dir, 0o755))

@@ -169,7 +169,7 @@ func (d *Driver) runner() harness.Runner {
 		Name:          d.Name,
 		ReplayCommand: d.ReplayCommand,
 		Executor:      d.Executor,
-		Build:         d.keepBuild,
+		Build:         d.verifier().keepBuild,
 		Interrupted:   d.interrupted,
 	}
 }

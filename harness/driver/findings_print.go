@@ -31,15 +31,21 @@ const (
 func (d *Driver) PrintResults(
 	r *Results, elapsed time.Duration, verdict checker.Verdict, page string, notes ...string,
 ) {
-	if open := d.printVerdict(r, elapsed, verdict, notes); len(open) > 0 {
-		d.printReplay(open[0].Example)
+	if open := d.printer().printVerdict(r, elapsed, verdict, notes); len(open) > 0 {
+		d.printer().printReplay(open[0].Example)
 	}
 	fmt.Fprintln(d.Stdout, "report:", page)
 }
 
+// printer is the part of a driver that describes its results and its faults on the console.
+type printer struct{ *Driver }
+
+// printer returns that part of the driver.
+func (d *Driver) printer() printer { return printer{d} }
+
 // printVerdict prints the part of the results that precedes the replay command. It returns the
 // findings that affect the verdict, the most important first.
-func (d *Driver) printVerdict(r *Results, elapsed time.Duration, verdict checker.Verdict, notes []string) Findings {
+func (d printer) printVerdict(r *Results, elapsed time.Duration, verdict checker.Verdict, notes []string) Findings {
 	w := d.Stdout
 	if d.Verbose {
 		d.printDetails(w, &r.Tally)
@@ -143,7 +149,7 @@ func (f *Finding) print(w io.Writer, verbose bool) {
 
 // printReplay prints the command that repeats a run, after an empty line. With -v, it adds the path
 // of the run's issue.
-func (d *Driver) printReplay(e Example) {
+func (d printer) printReplay(e Example) {
 	fmt.Fprintln(d.Stdout, "\nreplay:", e.Replay)
 	dir := e.Dir
 	if filepath.Base(dir) == harness.ShrunkDir {
@@ -155,7 +161,7 @@ func (d *Driver) printReplay(e Example) {
 }
 
 // printPage prints the path of the most informative file of a run, unless it has no directory.
-func (d *Driver) printPage(e Example) {
+func (d printer) printPage(e Example) {
 	if e.Dir == "" {
 		return
 	}

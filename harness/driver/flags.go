@@ -84,19 +84,25 @@ func New(name string, fs *flag.FlagSet, c harness.Config) *Driver {
 		ReplayCommand: func(dir string) string { return name + " replay " + harness.ShellQuote(dir) },
 	}
 	fs.VisitAll(func(f *flag.Flag) { d.defaults = append(d.defaults, f.DefValue) })
-	d.defineRunFlags(fs)
-	d.defineSearchFlags(fs)
-	d.defineOutputFlags(fs)
-	d.defineAdvancedFlags(fs)
+	d.commandLine().defineRunFlags(fs)
+	d.commandLine().defineSearchFlags(fs)
+	d.commandLine().defineOutputFlags(fs)
+	d.commandLine().defineAdvancedFlags(fs)
 	if d.Wall {
 		d.SetDefault("shrink", 2*defaultShrink)
 	}
 	return d
 }
 
+// commandLine is the part of a driver that defines its flags, and turns their values into its fields.
+type commandLine struct{ *Driver }
+
+// commandLine returns that part of the driver.
+func (d *Driver) commandLine() commandLine { return commandLine{d} }
+
 // defineRunFlags defines the flags that select the runs. Like the functions below, it corresponds
 // to one group of commonFlags, which must list each of its flags.
-func (d *Driver) defineRunFlags(fs *flag.FlagSet) {
+func (d commandLine) defineRunFlags(fs *flag.FlagSet) {
 	fs.StringVar(&d.Workload, "workload", d.Workload,
 		"comma-separated workload `names` ("+strings.Join(workloads.Names(), ", ")+
 			"), or \"all\" for every workload that the system supports")
@@ -112,7 +118,7 @@ func (d *Driver) defineRunFlags(fs *flag.FlagSet) {
 }
 
 // defineSearchFlags defines the flags for searching and shrinking.
-func (d *Driver) defineSearchFlags(fs *flag.FlagSet) {
+func (d commandLine) defineSearchFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&d.untilFail, "until-fail", false,
 		"run seeds until one has a failure that is neither known nor documented (at most -seeds, if set)")
 	fs.Func("known",
@@ -146,7 +152,7 @@ func (d *Driver) defineSearchFlags(fs *flag.FlagSet) {
 }
 
 // defineOutputFlags defines the flags that determine what is printed and kept.
-func (d *Driver) defineOutputFlags(fs *flag.FlagSet) {
+func (d commandLine) defineOutputFlags(fs *flag.FlagSet) {
 	fs.StringVar(&d.Out, "out", cmp.Or(d.Out, harness.DefaultOut), "output `directory`")
 	DefineFlag(fs, "keep", defaultKeep,
 		"`number` of seeds for which the output of passing runs is kept", Number(&d.keepCount, 0, SeedsMax))
@@ -156,7 +162,7 @@ func (d *Driver) defineOutputFlags(fs *flag.FlagSet) {
 }
 
 // defineAdvancedFlags defines the run options that most users do not need.
-func (d *Driver) defineAdvancedFlags(fs *flag.FlagSet) {
+func (d commandLine) defineAdvancedFlags(fs *flag.FlagSet) {
 	fs.Func("with", "comma-separated `names` of workloads that share the cluster of each run; "+
 		"an open-ended search chooses them unless this is set, even to nothing",
 		func(list string) error {
@@ -182,7 +188,7 @@ func (d *Driver) defineAdvancedFlags(fs *flag.FlagSet) {
 }
 
 // setConsistency parses the value of -consistency. A level that it omits keeps its value.
-func (d *Driver) setConsistency(list string) error {
+func (d commandLine) setConsistency(list string) error {
 	reads, isolation, err := ParseConsistency(list)
 	if checker.Reads(reads) == checker.EventualReads {
 		return errors.New("only `ordeal check` supports this level, for recorded histories")
@@ -208,16 +214,16 @@ func (d *Driver) Workloads() []string { return workloads.Select(d.Workload) }
 // CheckFlags checks the parsed flags without building or starting anything. It loads the run that
 // ReplayPath names, records the system's options in Options, and then calls Validate. Open calls it.
 func (d *Driver) CheckFlags() error {
-	if err := d.checkFlags(); err != nil {
+	if err := d.commandLine().checkFlags(); err != nil {
 		return harness.Usagef("%w", err)
 	}
 	if d.ReplayPath != "" {
-		if err := d.loadRecorded(); err != nil {
+		if err := d.replayer().loadRecorded(); err != nil {
 			return err
 		}
 	}
 
-	if err := d.loadCorpus(); err != nil {
+	if err := d.verifier().loadCorpus(); err != nil {
 		return err
 	}
 
@@ -301,7 +307,7 @@ func (d *Driver) SearchesByDefault() bool {
 
 // checkFlags validates the combination of flags. A search without -seeds uses SeedsMax seeds. A
 // flag that would have no effect is an error, so that no request is silently ignored.
-func (d *Driver) checkFlags() error {
+func (d commandLine) checkFlags() error {
 	fs := d.FlagSet
 	if d.SearchesByDefault() {
 		d.For = d.DefaultSearch
@@ -373,7 +379,7 @@ func (d *Driver) CheckWorkloads() error {
 }
 
 // setNemesis parses the value of -nemesis. It only validates the list, and also accepts ListValue.
-func (d *Driver) setNemesis(list string) (err error) {
+func (d commandLine) setNemesis(list string) (err error) {
 	d.Nemesis = list
 	if list != ListValue {
 		_, err = nemesis.ParseFamilies(list)
@@ -383,7 +389,7 @@ func (d *Driver) setNemesis(list string) (err error) {
 
 // readSchedule reads and validates the file that -schedule names. It rejects an empty file, because
 // an empty Schedule would generate the faults from the seed.
-func (d *Driver) readSchedule(file string) error {
+func (d commandLine) readSchedule(file string) error {
 	d.Schedule = ""
 	if file == "" {
 		return nil

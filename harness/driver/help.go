@@ -180,7 +180,7 @@ func (d *Driver) FlagList() FlagList {
 	groups := append(slices.Clone(commonFlags),
 		FlagGroup{Title: "The system", Names: d.options},
 		FlagGroup{Title: "This command", Names: own})
-	groups = d.accepted(groups)
+	groups = d.commandLine().accepted(groups)
 	if !d.Wall { // only a replay repeats simulated runs
 		for i, g := range groups {
 			groups[i].Names = slices.DeleteFunc(g.Names, func(name string) bool { return name == "repeat" })
@@ -192,11 +192,11 @@ func (d *Driver) FlagList() FlagList {
 // ReplayFlagList returns the flags that a replay accepts. The system's flags replace recorded values.
 func (d *Driver) ReplayFlagList() FlagList {
 	groups := []FlagGroup{{Title: "Flags", Names: replayFlags}, {Title: "Changes to the system", Names: d.options}}
-	return FlagList{FlagSet: d.FlagSet, Groups: d.accepted(groups)}
+	return FlagList{FlagSet: d.FlagSet, Groups: d.commandLine().accepted(groups)}
 }
 
 // accepted returns the groups without the flags that never apply to this command and system.
-func (d *Driver) accepted(groups []FlagGroup) []FlagGroup {
+func (d commandLine) accepted(groups []FlagGroup) []FlagGroup {
 	isRejected := func(name string) bool {
 		return slices.Contains(d.Unlisted, name) || name == "with" && !d.SharesCluster
 	}

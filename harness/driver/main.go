@@ -81,7 +81,7 @@ func Main(c harness.Config) {
 // "help", which prints the full help.
 func (d *Driver) Main(args []string) int {
 	if slices.Equal(args, []string{"help"}) {
-		d.printHelp(d.FlagList(), true /* full */)
+		d.commandLine().printHelp(d.FlagList(), true /* full */)
 		return ExitOK
 	}
 	list := d.FlagList()
@@ -90,7 +90,7 @@ func (d *Driver) Main(args []string) int {
 	}
 	err := d.Parse(args)
 	if errors.Is(err, flag.ErrHelp) {
-		d.printHelp(list, false /* full */)
+		d.commandLine().printHelp(list, false /* full */)
 		return ExitOK
 	}
 	if err == nil {
@@ -100,7 +100,7 @@ func (d *Driver) Main(args []string) int {
 }
 
 // printHelp prints the usage, the flags and the exit codes.
-func (d *Driver) printHelp(list FlagList, full bool) {
+func (d commandLine) printHelp(list FlagList, full bool) {
 	fmt.Fprint(d.Stdout, d.Usage, list.Help(full, d.Name+" help"), "\n", ExitCodesHelp)
 }
 
@@ -122,9 +122,9 @@ func (d *Driver) Execute() (err error) {
 	job := d.searchAndReport
 	switch {
 	case d.Nemesis == ListValue:
-		job = d.listFamilies
+		job = d.printer().listFamilies
 	case d.recorded != nil:
-		job = d.replay
+		job = d.replayer().replay
 	case d.Job != nil:
 		job = d.Job
 	}

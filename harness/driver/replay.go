@@ -20,12 +20,18 @@ import (
 // seed determines the faults and the operations, but not their timing.
 const replayTries = 5
 
+// replayer is the part of a driver that repeats a recorded run.
+type replayer struct{ *Driver }
+
+// replayer returns that part of the driver.
+func (d *Driver) replayer() replayer { return replayer{d} }
+
 // loadRecorded replaces the configuration with that of the run in ReplayPath. An option that
 // the user has given, such as the path of a fixed server, overrides the recorded one.
 //
 // It returns a usage error if a different program recorded the run, or if the run has an option
 // that this program lacks or cannot parse.
-func (d *Driver) loadRecorded() (err error) {
+func (d replayer) loadRecorded() (err error) {
 	d.recorded, d.recordedCase, err = ReadRecorded(d.ReplayPath)
 	if err != nil {
 		return err
@@ -85,7 +91,7 @@ func ReadRecorded(path string) (*harness.Summary, *cases.Case, error) {
 }
 
 // withUnrecorded returns the configuration of a recorded run with the fields that no file has.
-func (d *Driver) withUnrecorded(c harness.Config) harness.Config {
+func (d replayer) withUnrecorded(c harness.Config) harness.Config {
 	c.System = d.System
 	c.Subject = d.Subject
 	if len(c.Known) == 0 {
@@ -112,7 +118,7 @@ func builtinSystem(program string) string {
 // reproduces s, it sets s.Divergence, adds that to the run's summary and report, and keeps the
 // files of the replay in the subdirectory ReplayDir. It does nothing for a run in real time or if
 // ctx ends first. It returns an error only if it cannot update the files.
-func (d *Driver) checkReplay(ctx context.Context, s *harness.Summary) (err error) {
+func (d replayer) checkReplay(ctx context.Context, s *harness.Summary) (err error) {
 	defer harness.RecoverInternal(&err)
 	c := s.Config
 	if c.Wall {
@@ -166,7 +172,7 @@ type Comparison struct {
 // replay repeats the recorded run, compares the two, and shrinks the run if -shrink is set. The
 // verdict is that of the new run, or UNKNOWN if it has diverged. A failure that cannot be repeated exactly
 // gets an answer instead; see answerReplay.
-func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
+func (d replayer) replay(ctx context.Context) (checker.Verdict, error) {
 	recorded := d.recorded
 	if d.shrinkBudget > 0 && recorded.Verdict != checker.FAIL {
 		return "", harness.Usagef("-shrink: only failed runs can be shrunk, but the verdict was %s", recorded.Verdict)
@@ -175,7 +181,7 @@ func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 	isFailure := recorded.Verdict == checker.FAIL && !recorded.Edited
 	hasCase := exists(filepath.Join(d.ReplayPath, harness.CaseFile))
 	// In real time, the system may have changed in a script or a file that its build does not list.
-	if d.recordedCase != nil || (isFailure && (d.hasChanged(recorded) || (d.Wall && hasCase))) {
+	if d.recordedCase != nil || (isFailure && (d.verifier().hasChanged(recorded) || (d.Wall && hasCase))) {
 		a, err := d.answerReplay(ctx)
 		// Another executable may have the same code, as those of `go test` and `go run` do.
 		if err != nil || !a.isExact || !a.Run.Reproduces(recorded) || len(d.overrides) > 0 {
@@ -218,23 +224,23 @@ func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 		example = exampleOf(small)
 	}
 	if s.Verdict != checker.OK {
-		d.printReplay(example)
+		d.printer().printReplay(example)
 	}
-	d.printPage(example)
+	d.printer().printPage(example)
 	return verdict, nil
 }
 
 // answerReplay tells whether the build under test still has the recorded failure.
-func (d *Driver) answerReplay(ctx context.Context) (Answer, error) {
+func (d replayer) answerReplay(ctx context.Context) (Answer, error) {
 	if d.recordedCase != nil {
-		return d.ask(ctx, d.recordedCase, d.caseDir(d.ReplayPath))
+		return d.verifier().ask(ctx, d.recordedCase, d.verifier().caseDir(d.ReplayPath))
 	}
-	return d.answerFor(ctx, d.ReplayPath, d.recorded)
+	return d.verifier().answerFor(ctx, d.ReplayPath, d.recorded)
 }
 
 // reportAnswer prints an answer and its run, and shrinks that run if -shrink is set. If err is not nil, it
 // only returns that.
-func (d *Driver) reportAnswer(ctx context.Context, a Answer, err error) (checker.Verdict, error) {
+func (d replayer) reportAnswer(ctx context.Context, a Answer, err error) (checker.Verdict, error) {
 	if err != nil {
 		return "", err
 	}
@@ -242,7 +248,7 @@ func (d *Driver) reportAnswer(ctx context.Context, a Answer, err error) (checker
 	if d.JSON {
 		return verdict, harness.WriteJSON(d.Stdout, Comparison{Recorded: d.recorded, Replayed: a.Run, Answer: &a})
 	}
-	if d.recordedCase == nil && d.hasChanged(d.recorded) {
+	if d.recordedCase == nil && d.verifier().hasChanged(d.recorded) {
 		fmt.Fprintln(d.Stdout, "the build or its options have changed, so the seed alone cannot show a fix")
 	}
 	fmt.Fprintln(d.Stdout, Wrap(a.String(), lineWidth, 2))
@@ -256,8 +262,8 @@ func (d *Driver) reportAnswer(ctx context.Context, a Answer, err error) (checker
 	findings.Add(a.Run)
 	findings.Print(d.Stdout, d.Verbose)
 	example := exampleOf(d.ShrinkAndPrint(ctx, a.Run))
-	d.printReplay(example)
-	d.printPage(example)
+	d.printer().printReplay(example)
+	d.printer().printPage(example)
 	if a.Outcome == StillFails && d.recordedCase == nil && d.shrinkBudget > 0 {
 		err = copyCase(a.Run.RunDir, d.ReplayPath) // the next replay removes the new run
 	}
@@ -265,7 +271,7 @@ func (d *Driver) reportAnswer(ctx context.Context, a Answer, err error) (checker
 }
 
 // printLogs prints the logs of a run's nodes if -v is set.
-func (d *Driver) printLogs(s *harness.Summary) error {
+func (d replayer) printLogs(s *harness.Summary) error {
 	if !d.Verbose {
 		return nil
 	}
@@ -279,7 +285,7 @@ func (d *Driver) printLogs(s *harness.Summary) error {
 // repeatRecorded performs the recorded run until it fails or the attempts are used up, and returns
 // the summary of the last attempt. The number of attempts is -repeat. If that flag is not set, a
 // failure in real time gets replayTries.
-func (d *Driver) repeatRecorded(ctx context.Context) (s *harness.Summary, err error) {
+func (d replayer) repeatRecorded(ctx context.Context) (s *harness.Summary, err error) {
 	recorded := d.recorded
 	c := d.Config
 	c.Out = filepath.Join(d.ReplayPath, harness.ReplayDir)
@@ -324,7 +330,7 @@ func (d *Driver) repeatRecorded(ctx context.Context) (s *harness.Summary, err er
 
 // printComparison prints the result of a replay and whether it agrees with the recorded run. With
 // -v, the logs of the nodes come first.
-func (d *Driver) printComparison(c Comparison) error {
+func (d replayer) printComparison(c Comparison) error {
 	w := d.Stdout
 	recorded := c.Recorded
 	s := c.Replayed
@@ -335,7 +341,7 @@ func (d *Driver) printComparison(c Comparison) error {
 	tally.Add(s)
 	// No single run is expected to have all families.
 	maps.DeleteFunc(tally.Faults, func(_ string, n FaultCount) bool { return n.Applied+n.InSteps == 0 })
-	for _, line := range d.describeTally(&tally) {
+	for _, line := range d.printer().describeTally(&tally) {
 		fmt.Fprintln(w, Wrap(line, lineWidth, 2))
 	}
 	switch {

@@ -84,7 +84,7 @@ type search struct {
 }
 
 // newSearch returns a search that has not begun.
-func (d *Driver) newSearch(results *Results, series Series) *search {
+func newSearch(d *Driver, results *Results, series Series) *search {
 	s := &search{
 		Driver:     d,
 		results:    results,
@@ -105,7 +105,7 @@ func (d *Driver) newSearch(results *Results, series Series) *search {
 // Search performs the runs that the flags select and that series has not done, and adds them to
 // results. It returns notes for PrintResults. Cancellation of ctx is not an error.
 func (d *Driver) Search(ctx context.Context, results *Results, series Series) (notes []string, err error) {
-	s := d.newSearch(results, series)
+	s := newSearch(d, results, series)
 	err = s.run(ctx)
 	return s.notes(), err
 }
@@ -167,13 +167,13 @@ func isNewFailure(sum *harness.Summary) bool {
 
 // runSeeds performs the runs that the selector chooses.
 func (s *search) runSeeds(ctx context.Context) error {
-	selector := s.newSelector(s.series)
+	selector := newSelector(s.Driver, s.series)
 	var addErr, preserveErr error
 	configs := func(yield func(harness.Config) bool) {
 		started := 0
 		for c := range selector.configs {
 			// Save an earlier failure before the new run replaces its directory.
-			preserveErr = s.preserveFailure(c.Out)
+			preserveErr = preserveFailure(s.Driver, c.Out)
 			started++
 			if preserveErr != nil || !yield(c) || started == s.RunsMax {
 				return
@@ -208,11 +208,11 @@ func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
 	}
 	var configs []harness.Config
 	for _, workload := range s.Workloads() {
-		c := s.baselineFor(workload)
+		c := baselineFor(s.Driver, workload)
 		if s.series.IsDone(c) {
 			continue
 		}
-		if err := s.preserveFailure(c.Out); err != nil {
+		if err := preserveFailure(s.Driver, c.Out); err != nil {
 			return false, err
 		}
 		configs = append(configs, c)
@@ -233,7 +233,7 @@ func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
 
 // baselineFor returns a run of the first seed without faults that lasts at most Baseline. Its
 // directory is kept only if the run is not OK.
-func (d *Driver) baselineFor(workload string) harness.Config {
+func baselineFor(d *Driver, workload string) harness.Config {
 	c := d.ConfigFor(workload, d.Seed)
 	c.Nemesis = "none"
 	c.Duration = min(c.Duration, d.Baseline)
@@ -276,7 +276,7 @@ func (s *search) add(ctx context.Context, sum *harness.Summary) error {
 	if sum.RunDir != "" {
 		s.keep(sum)
 	}
-	printErr := s.printSummary(sum)
+	printErr := s.printer().printSummary(sum)
 	s.Console.Status(s.progress())
 	return cmp.Or(recordErr, knownErr, printErr, s.countInternalErrors(sum))
 }
@@ -285,7 +285,7 @@ func (s *search) add(ctx context.Context, sum *harness.Summary) error {
 // the failure repeats. An error is printed instead of returned, so that it does not end a search.
 func (d *Driver) SetExample(ctx context.Context, f *Finding, sum *harness.Summary) {
 	if isNewFailure(sum) {
-		if err := d.checkReplay(ctx, sum); err != nil {
+		if err := d.replayer().checkReplay(ctx, sum); err != nil {
 			d.Console.Line("ordeal: replay %s: %v", sum.Title(), err)
 		}
 	}
@@ -309,7 +309,7 @@ func (s *search) countInternalErrors(sum *harness.Summary) error {
 // preserveFailure renames dir if it holds a run that failed in real time, which cannot be
 // reproduced exactly. The new name is dir with the first unused suffix of the form "-failed-1". Any
 // other run in dir is left for the new run to replace.
-func (d *Driver) preserveFailure(dir string) error {
+func preserveFailure(d *Driver, dir string) error {
 	if dir == "" {
 		return nil
 	}

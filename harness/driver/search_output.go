@@ -19,7 +19,7 @@ const barWidth = 16
 
 // searchAndReport is the default job of a Driver.
 func (d *Driver) searchAndReport(ctx context.Context) (checker.Verdict, error) {
-	return d.newSearch(new(Results), noSeries{}).runAndReport(ctx)
+	return newSearch(d, new(Results), noSeries{}).runAndReport(ctx)
 }
 
 // runAndReport performs the search, prints and writes the results, and shrinks the first of the
@@ -70,25 +70,25 @@ func (s *search) runAndReport(ctx context.Context) (checker.Verdict, error) {
 	if s.results.Tally.Coverage.Runs > 0 && s.Out != "" {
 		notes = append(notes, "coverage: "+filepath.Join(s.Out, harness.CoveragePage))
 	}
-	switch open := s.printVerdict(s.results, elapsed, verdict, notes); {
+	switch open := s.printer().printVerdict(s.results, elapsed, verdict, notes); {
 	case len(open) > 0:
 		example := open[0].Example
 		if err == nil {
 			example = exampleOf(s.ShrinkAndPrint(ctx, s.examples[open[0]]))
 		}
-		s.printReplay(example)
-		s.printPage(example)
+		s.printer().printReplay(example)
+		s.printer().printPage(example)
 	case page != "":
 		fmt.Fprintln(s.Stdout, "report:", page)
 	case len(s.kept) == 1:
-		s.printPage(s.kept[0].Example)
+		s.printer().printPage(s.kept[0].Example)
 	}
 	return verdict, err
 }
 
 // notes returns lines about the cases and the unavailable faults, and one line for each -known flag.
 func (s *search) notes() []string {
-	lines := slices.Concat(s.caseNotes, s.describeUnavailable(s.unavailable))
+	lines := slices.Concat(s.caseNotes, s.printer().describeUnavailable(s.unavailable))
 	for _, name := range s.knownFlags {
 		if s.matches[name] == 0 {
 			lines = append(lines, "known failure: "+name+": never matched")
@@ -149,7 +149,7 @@ func (s *search) noteKnown(sum *harness.Summary, f *Finding) (err error) {
 
 // printSummary prints a summary if -json or -v is set. It first clears the status line, which would
 // otherwise mix with the output.
-func (d *Driver) printSummary(s *harness.Summary) (err error) {
+func (d printer) printSummary(s *harness.Summary) (err error) {
 	if d.JSON {
 		d.Console.done()
 		return harness.WriteJSON(d.Stdout, s)
@@ -185,7 +185,7 @@ func (s *search) progress() string {
 // describeUnavailable returns lines about the requested faults that the system does not support.
 // Unless -v is set, it replaces many reasons with a count. -nemesis=all requests only the supported
 // faults, so the others are then merely counted, and only with -v.
-func (d *Driver) describeUnavailable(reasons []string) []string {
+func (d printer) describeUnavailable(reasons []string) []string {
 	const listedMax = 3
 	switch {
 	case len(reasons) > 0 && d.Verbose && d.Nemesis == harness.DefaultNemesis:

@@ -59,7 +59,7 @@ func (s *search) writePage(verdict checker.Verdict, notes []string) (path string
 
 	tally := &s.results.Tally
 	var details strings.Builder
-	s.printDetails(&details, tally)
+	s.printer().printDetails(&details, tally)
 	path = filepath.Join(s.Out, searchPageFile)
 	err = harness.ReplaceFile(path, func(w io.Writer) error {
 		return page.Execute(w, map[string]any{
@@ -67,7 +67,7 @@ func (s *search) writePage(verdict checker.Verdict, notes []string) (path string
 			"Verdict":     verdict,
 			"Headline":    tally.Headline(time.Since(s.began)),
 			"Began":       s.began.UTC().Format("2006-01-02 15:04 UTC"),
-			"Lines":       append(s.describeTally(tally), notes...),
+			"Lines":       append(s.printer().describeTally(tally), notes...),
 			"Findings":    s.results.Findings.Sorted(),
 			"Runs":        s.kept,
 			"Unlisted":    s.verdicts.Count() - len(s.kept),

@@ -81,10 +81,10 @@ func (d *Driver) IsOpenEnded() bool { return (d.untilFail || d.For > 0) && !IsSe
 // interleaves the workloads, so that a bug that only one of them finds is found early. With
 // -workload=register,scan -seeds=2, the order is register-1, scan-1, register-2, scan-2. In an
 // open-ended search, some workloads get more seeds than others, and runs may have companions.
-func (d *Driver) Configs(yield func(harness.Config) bool) { d.newSelector(noSeries{}).configs(yield) }
+func (d *Driver) Configs(yield func(harness.Config) bool) { newSelector(d, noSeries{}).configs(yield) }
 
 // newSelector returns a selector that omits the runs that series has done.
-func (d *Driver) newSelector(series Series) *selector {
+func newSelector(d *Driver, series Series) *selector {
 	s := &selector{Driver: d, series: series, rng: rand.New(rand.NewPCG(d.Seed, selectorStream))}
 	keyValue := new(workloadGroup)
 	for _, name := range d.Workloads() {

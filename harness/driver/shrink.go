@@ -25,11 +25,11 @@ import (
 // Shrink returns a usage error unless the verdict of s is FAIL. If a smaller simulated run does not
 // fail again when it is repeated, the system is not deterministic, and Shrink returns an error.
 func (d *Driver) Shrink(ctx context.Context, s *harness.Summary, budget time.Duration) (*harness.Summary, error) {
-	return d.newShrinker(budget).run(ctx, s)
+	return newShrinker(d, budget).run(ctx, s)
 }
 
 // newShrinker returns a shrinker for one call of run.
-func (d *Driver) newShrinker(budget time.Duration) *shrinker {
+func newShrinker(d *Driver, budget time.Duration) *shrinker {
 	return &shrinker{driver: d, budget: budget, repetitions: map[uint64]uint64{}}
 }
 

@@ -38,7 +38,7 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harnes
 		limit = d.shrinkBudget.String()
 	}
 	d.Console.Line("shrinking %s for at most %s (-shrink=0 skips this)", s.Title(), limit)
-	search := d.newShrinker(d.shrinkBudget)
+	search := newShrinker(d, d.shrinkBudget)
 	small, err := search.run(ctx, s)
 	switch {
 	case errors.Is(err, harness.ErrInternal):
@@ -64,7 +64,7 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harnes
 	if s.RunDir == "" || ctx.Err() != nil {
 		return small
 	}
-	if _, err := d.makeAndSaveCase(ctx, s, small, d.shrinkBudget); err == nil {
+	if _, err := d.verifier().makeAndSaveCase(ctx, s, small, d.shrinkBudget); err == nil {
 		fmt.Fprintln(w, "case:", filepath.Join(s.RunDir, harness.CaseFile))
 	} else if ctx.Err() == nil {
 		fmt.Fprintf(w, "making a case failed: %v\n", err)

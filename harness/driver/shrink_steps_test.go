@@ -110,7 +110,7 @@ func shrinkStorm(t *testing.T, d *Driver, budget time.Duration) (*harness.Summar
 	t.Helper()
 	first, err := d.Run(t.Context(), harness.Config{Schedule: stormPlan}.WithDefaults())
 	require.NoError(t, err)
-	search := d.newShrinker(budget)
+	search := newShrinker(d, budget)
 	small, err := search.run(t.Context(), first)
 	require.NoError(t, err)
 	return small, search

@@ -28,7 +28,7 @@ const (
 var changeKinds = []string{harness.LeaderTransfer, harness.ConfChange, harness.Split, harness.Merge, harness.Move}
 
 // describeTally returns the lines that state what the runs have tested, followed by the warnings.
-func (d *Driver) describeTally(t *Tally) (lines []string) {
+func (d printer) describeTally(t *Tally) (lines []string) {
 	if system := strings.TrimSuffix(t.System.String(), " (devel)"); system != "" {
 		lines = append(lines, "system: "+system)
 	}
@@ -64,7 +64,7 @@ func (d *Driver) describeTally(t *Tally) (lines []string) {
 
 // describeFaults returns a line with the number of faults that took effect, and with the families of
 // which none did.
-func (d *Driver) describeFaults(t *Tally) string {
+func (d printer) describeFaults(t *Tally) string {
 	var total FaultCount
 	var ineffective []string
 	for _, family := range slices.Sorted(maps.Keys(t.Faults)) {
@@ -99,7 +99,7 @@ func (d *Driver) describeFaults(t *Tally) string {
 }
 
 // printDetails prints what only -v shows of a series of runs.
-func (d *Driver) printDetails(w io.Writer, t *Tally) {
+func (d printer) printDetails(w io.Writer, t *Tally) {
 	d.printTables(w, t)
 	fmt.Fprintf(w, "test time: %.0f s\n", t.VirtualS)
 	d.printStates(w, t)
@@ -113,7 +113,7 @@ func (d *Driver) printDetails(w io.Writer, t *Tally) {
 
 // printTables prints a table of the fault families, and one of the states with the rarest first. It
 // omits a table without rows.
-func (d *Driver) printTables(w io.Writer, t *Tally) {
+func (d printer) printTables(w io.Writer, t *Tally) {
 	tables := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	if len(t.Faults) > 0 {
 		fmt.Fprintln(tables, "\nfault\ttook effect\tapplied\tskipped\tin steps\tevidence")
@@ -136,7 +136,7 @@ func (d *Driver) printTables(w io.Writer, t *Tally) {
 
 // printStates prints how many states and failpoints the runs have reached, and names the states
 // that no run has. A few states without descriptions get one line each instead.
-func (d *Driver) printStates(w io.Writer, t *Tally) {
+func (d printer) printStates(w io.Writer, t *Tally) {
 	var states, unreached []string
 	var failpoints, failpointsReached int
 	for _, name := range slices.Sorted(maps.Keys(t.Reached)) {

@@ -16,7 +16,7 @@ func TestRareOutagesAreLeftToVerbose(t *testing.T) {
 	t.Parallel()
 	var d Driver
 	var tally Tally
-	printed := func() string { return strings.Join(d.describeTally(&tally), "\n") }
+	printed := func() string { return strings.Join(d.printer().describeTally(&tally), "\n") }
 	tally.Add(&harness.Summary{Verdict: checker.OK, Warnings: []string{checker.MostFailed + ": 3 of 4", "another"}})
 	for range outageOdds {
 		require.Contains(t, printed(), checker.MostFailed)

@@ -68,7 +68,7 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 // that has ended the search, or nil.
 func (d *Driver) RunSubtests(ctx context.Context, t *testing.T) error {
 	tests := &subtests{parent: t, workload: d.Workload, running: map[runID]*testing.T{}}
-	s := d.newSearch(new(Results), tests)
+	s := newSearch(d, new(Results), tests)
 	s.around = tests.run
 	s.aroundCase = tests.runCase
 	_, err := s.runAndReport(ctx)

@@ -45,7 +45,7 @@ func (d *Driver) Verify(ctx context.Context, dir string) (Answer, error) {
 	if recorded.Verdict != checker.FAIL {
 		return Answer{}, harness.Usagef("%s holds no failure: its verdict is %s", dir, recorded.Verdict)
 	}
-	a, err := d.answerFor(ctx, dir, recorded)
+	a, err := d.verifier().answerFor(ctx, dir, recorded)
 	if slices.Contains(a.untested, recorded.Signature().Name) {
 		return cannotTell("its case tests only another failure of the same run, which is fixed"), err
 	}
@@ -76,13 +76,20 @@ func (d *Driver) EnsureCase(ctx context.Context, dir string) error {
 	if d.Wall {
 		budget = max(budget, lateCaseBudget)
 	}
-	_, err = d.makeCaseLate(ctx, dir, recorded, budget)
+	_, err = d.verifier().makeCaseLate(ctx, dir, recorded, budget)
 	return err
 }
 
+// verifier is the part of a driver that keeps builds and cases, and decides with them whether a
+// failure has been fixed.
+type verifier struct{ *Driver }
+
+// verifier returns that part of the driver.
+func (d *Driver) verifier() verifier { return verifier{d} }
+
 // hasChanged reports whether the build or the options differ from those of a recorded run. It is also
 // true if the run's build is unknown.
-func (d *Driver) hasChanged(recorded *harness.Summary) bool {
+func (d verifier) hasChanged(recorded *harness.Summary) bool {
 	return len(d.overrides) > 0 || !recorded.Build.SameAs(d.identifyBuild())
 }
 
@@ -90,7 +97,7 @@ func (d *Driver) hasChanged(recorded *harness.Summary) bool {
 //
 // A recorded run that fails again settles the question, and costs little if it was shrunk. The whole run is
 // repeated only as a last resort, since it costs more than most attempts.
-func (d *Driver) answerFor(ctx context.Context, dir string, recorded *harness.Summary) (a Answer, err error) {
+func (d verifier) answerFor(ctx context.Context, dir string, recorded *harness.Summary) (a Answer, err error) {
 	out := filepath.Join(dir, harness.ReplayDir)
 	smallest := recorded
 	if shrunk, err := harness.ReadSummary(filepath.Join(dir, harness.ShrunkDir)); err == nil && !shrunk.Edited {
@@ -150,7 +157,7 @@ func lostInShrinking(dir string, recorded *harness.Summary) (names []string) {
 
 // repeatSeed performs a recorded run in simulated time on the build under test. The answer is StillFails if
 // that run has the same failure, and is then in the directory out. Otherwise the answer is zero.
-func (d *Driver) repeatSeed(ctx context.Context, recorded *harness.Summary, out string) (Answer, error) {
+func (d verifier) repeatSeed(ctx context.Context, recorded *harness.Summary, out string) (Answer, error) {
 	s, err := d.runSeedOf(ctx, recorded, out)
 	if err != nil {
 		return Answer{}, err
@@ -174,7 +181,7 @@ func (d *Driver) repeatSeed(ctx context.Context, recorded *harness.Summary, out 
 
 // runSeedOf performs a recorded run on the build under test, and writes it to the directory out if it is not
 // OK. It returns nil in real time, and if this driver cannot perform the run.
-func (d *Driver) runSeedOf(ctx context.Context, recorded *harness.Summary, out string) (*harness.Summary, error) {
+func (d verifier) runSeedOf(ctx context.Context, recorded *harness.Summary, out string) (*harness.Summary, error) {
 	c := new(cases.Case)
 	c.Config = recorded.Config
 	t, unusable := d.timelineFor(c)
@@ -215,7 +222,7 @@ func saveCase(c *cases.Case, dir string) (*cases.Case, error) {
 // caseOf returns the case of the failed run in dir. If it has none or a weak one, caseOf makes it on the
 // recorded build, and saves it. If there is no case and none can be made, it returns the reason as missing,
 // and a case without a rate, which can at least show that the failure remains.
-func (d *Driver) caseOf(
+func (d verifier) caseOf(
 	ctx context.Context, dir string, recorded *harness.Summary,
 ) (c *cases.Case, missing, err error) {
 	if path := filepath.Join(dir, harness.CaseFile); exists(path) {
@@ -249,10 +256,10 @@ func (d *Driver) caseOf(
 
 // makeCaseLate shrinks the run in dir on its own build unless that has been done, and makes and saves its
 // case. The error completes a sentence about why that is impossible.
-func (d *Driver) makeCaseLate(
+func (d verifier) makeCaseLate(
 	ctx context.Context, dir string, recorded *harness.Summary, budget time.Duration,
 ) (_ *cases.Case, err error) {
-	old := d
+	old := d.Driver
 	if d.hasChanged(recorded) {
 		if old, err = d.onRecordedBuild(recorded); err != nil {
 			return nil, err
@@ -263,7 +270,7 @@ func (d *Driver) makeCaseLate(
 
 	// repeat returns a recorded run with what its summary omits, and shows that the old build still works.
 	repeat := func(s *harness.Summary) (*harness.Summary, error) {
-		s.Config = old.withUnrecorded(s.Config)
+		s.Config = old.replayer().withUnrecorded(s.Config)
 		if d.Wall {
 			return s, nil
 		}
@@ -294,12 +301,12 @@ func (d *Driver) makeCaseLate(
 	if err != nil {
 		return nil, err
 	}
-	return old.makeAndSaveCase(ctx, original, small, budget)
+	return old.verifier().makeAndSaveCase(ctx, original, small, budget)
 }
 
 // makeAndSaveCase makes the case of a failure, and adds it to the directories and reports of both runs.
 // It prints a description to the console.
-func (d *Driver) makeAndSaveCase(
+func (d verifier) makeAndSaveCase(
 	ctx context.Context, original, small *harness.Summary, budget time.Duration,
 ) (*cases.Case, error) {
 	c, spent, err := d.makeCase(ctx, original, small, budget)

@@ -421,7 +421,7 @@ func TestRunWithOtherOptionsIsNotRepeated(t *testing.T) {
 	recorded, err := harness.ReadSummary(dir.path)
 	require.NoError(t, err)
 	b := failsWhen("new", anyRun, "loss")
-	s, err := driverOf(b).runSeedOf(t.Context(), recorded, "" /* out */)
+	s, err := driverOf(b).verifier().runSeedOf(t.Context(), recorded, "" /* out */)
 	require.NoError(t, err)
 	require.Nil(t, s)
 }
@@ -432,13 +432,13 @@ func TestSeedProvesNothingWithoutATrace(t *testing.T) {
 	require.NoError(t, err)
 	recorded.TraceHash = "" // the process has died
 	d := driverOf(failsWhen("new", anyRun, "panic"))
-	a, err := d.repeatSeed(t.Context(), recorded, t.TempDir())
+	a, err := d.verifier().repeatSeed(t.Context(), recorded, t.TempDir())
 	require.NoError(t, err)
 	require.Zero(t, a)
 
 	d.Wall = true
 	recorded.Config.Wall = true
-	s, err := d.runSeedOf(t.Context(), recorded, "" /* out */)
+	s, err := d.verifier().runSeedOf(t.Context(), recorded, "" /* out */)
 	require.NoError(t, err)
 	require.Nil(t, s)
 }

@@ -148,11 +148,11 @@ func (n *Node) Dir() string { return n.dir }
 // tempDir returns the node's temporary and home directory. It outlives a process, but not the
 // world. A killed process leaves files behind, and in a directory of the real machine they would
 // change the next run of the same seed, which generates the same "random" names.
-func (n *Node) tempDir() string { return n.dir + ".tmp" }
+func tempDir(n *Node) string { return n.dir + ".tmp" }
 
 // keptPath returns the file through which a process passes its unsynced writes to the node's next
 // process, so that a later power loss can still revert them.
-func (n *Node) keptPath() string { return n.dir + ".kept" }
+func keptPath(n *Node) string { return n.dir + ".kept" }
 
 // IP returns the node's address.
 func (n *Node) IP() string { return IP(int(n.ip[3])) }
@@ -181,7 +181,7 @@ func (n *Node) Start(c Command) error {
 		err = toolchain.Check(c.File)
 	}
 	if err == nil {
-		err = n.prepareFiles()
+		err = prepareFiles(n)
 	}
 	if err != nil {
 		return fmt.Errorf("start %s: %w", n.name, err)
@@ -233,7 +233,7 @@ func (n *Node) environment(c Command) []string {
 	if c.ReportsAllDelays {
 		observes = 1
 	}
-	defaults := []string{"TZ=UTC", "HOME=" + n.tempDir(), "TMPDIR=" + n.tempDir(), "PATH=/usr/bin:/bin"}
+	defaults := []string{"TZ=UTC", "HOME=" + tempDir(n), "TMPDIR=" + tempDir(n), "PATH=/usr/bin:/bin"}
 	settings := []string{
 		"GOMAXPROCS=1",
 		"GOGC=off",
@@ -243,9 +243,9 @@ func (n *Node) environment(c Command) []string {
 		"SIM_IP=" + n.IP(),
 		fmt.Sprint("SIM_LIFE=", n.incarnations),
 		fmt.Sprint("SIM_AHEAD=", int64(n.clockOffset)),
-		fmt.Sprint("SIM_DISK=", int64(n.disk.Slow), " ", n.diskFlags()),
+		fmt.Sprint("SIM_DISK=", int64(n.disk.Slow), " ", diskFlags(n)),
 		// The name has the version of the file's format, so that an older program ignores the file.
-		"SIM_KEPT_V2=" + n.keptPath(),
+		"SIM_KEPT_V2=" + keptPath(n),
 		"SIM_HOSTS=" + n.w.hostsPath(),
 		"SIM_STDIO=" + c.Stdio,
 	}
@@ -254,8 +254,8 @@ func (n *Node) environment(c Command) []string {
 
 // prepareFiles creates the node's directories and its output file, and rewrites the hosts file so
 // that it lists all nodes added so far.
-func (n *Node) prepareFiles() error {
-	for _, dir := range []string{n.dir, n.tempDir()} {
+func prepareFiles(n *Node) error {
+	for _, dir := range []string{n.dir, tempDir(n)} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return err
 		}
@@ -281,7 +281,7 @@ func (n *Node) close() error {
 	closeErr := n.out.Close()
 	removeErr := os.Remove(n.out.Name())
 	errs := []error{closeErr, removeErr}
-	for _, path := range []string{n.keptPath(), n.tempDir(), n.dir} {
+	for _, path := range []string{keptPath(n), tempDir(n), n.dir} {
 		errs = append(errs, os.RemoveAll(path))
 	}
 	return errors.Join(errs...)
@@ -308,7 +308,7 @@ func (n *Node) stop(reason string) {
 	}
 	n.w.logEvent("%s exited: %s", n.name, n.exitStatus)
 	if status == unsupportedStatus {
-		n.w.err = cmp.Or(n.w.err, n.unsupportedError())
+		n.w.err = cmp.Or(n.w.err, unsupportedError(n))
 	}
 
 	n.run = nil
@@ -328,7 +328,7 @@ const unsupportedStatus = "exit status 97"
 
 // unsupportedError returns the unsupported feature that the process printed, or nil if the program
 // itself exited with that status.
-func (n *Node) unsupportedError() error {
+func unsupportedError(n *Node) error {
 	const tailBytes = 1 << 16 // includes the stack trace
 	end, seekErr := n.out.Seek(0, io.SeekEnd)
 	text, readErr := io.ReadAll(io.NewSectionReader(n.out, max(0, end-tailBytes), tailBytes))
@@ -416,7 +416,7 @@ func (n *Node) Resume() {
 }
 
 // diskFlags encodes the boolean faults of the node's disk for the simulated runtime.
-func (n *Node) diskFlags() (all byte) {
+func diskFlags(n *Node) (all byte) {
 	d := n.disk
 	for i, active := range []bool{d.Stalls, d.Fails, d.OutOfSpace(), d.Unreadable, d.NoDescriptors, d.KeepsFailing} {
 		if active {
@@ -461,7 +461,7 @@ func (n *Node) sendSettings() {
 	}
 	clock := binary.LittleEndian.AppendUint64(nil, uint64(n.clockOffset))
 	disk := binary.LittleEndian.AppendUint64(nil, uint64(n.disk.Slow))
-	disk = append(disk, n.diskFlags())
+	disk = append(disk, diskFlags(n))
 	n.inbox = append(n.inbox,
 		newPacket(kindClock, n.w.now, n.ip, clock...),
 		newPacket(kindDisk, n.w.now, n.ip, disk...))

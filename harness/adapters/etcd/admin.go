@@ -21,16 +21,22 @@ func dial(n *process.Node) *client {
 	return &client{addr: n.Addr(clientPort), auth: n.Settings.Values["auth"] == "true"}
 }
 
+// admin is the part of a client that calls the administrative services of its node.
+type admin struct{ *client }
+
+// admin returns that part of the client.
+func (c *client) admin() admin { return admin{c} }
+
 // maintenance returns a stub of the Maintenance service. Like that of kv, it must not be kept.
-func (c *client) maintenance() pb.MaintenanceClient { return pb.NewMaintenanceClient(c.connection()) }
+func (c admin) maintenance() pb.MaintenanceClient { return pb.NewMaintenanceClient(c.connection()) }
 
 // cluster returns a stub of the Cluster service. Like that of kv, it must not be kept.
-func (c *client) cluster() pb.ClusterClient { return pb.NewClusterClient(c.connection()) }
+func (c admin) cluster() pb.ClusterClient { return pb.NewClusterClient(c.connection()) }
 
 // Leads reports whether the member considers itself the leader. A deposed leader may do so until it
 // learns of the new term.
 func (c *client) Leads(ctx context.Context, _ *process.Node) (bool, error) {
-	s, err := c.maintenance().Status(ctx, &pb.StatusRequest{})
+	s, err := c.admin().maintenance().Status(ctx, &pb.StatusRequest{})
 	if err != nil {
 		return false, err
 	}
@@ -40,13 +46,13 @@ func (c *client) Leads(ctx context.Context, _ *process.Node) (bool, error) {
 // Transfer moves leadership from the member, which must be the leader, to another one. The target
 // is found by name, so it must have started at least once.
 func (c *client) Transfer(ctx context.Context, _, to *process.Node) error {
-	current, err := c.cluster().MemberList(ctx, &pb.MemberListRequest{})
+	current, err := c.admin().cluster().MemberList(ctx, &pb.MemberListRequest{})
 	if err != nil {
 		return err
 	}
 	for _, m := range current.Members {
 		if m.Name == to.Name {
-			_, err := c.maintenance().MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: m.ID})
+			_, err := c.admin().maintenance().MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: m.ID})
 			return err
 		}
 	}
@@ -58,12 +64,12 @@ func (c *client) Transfer(ctx context.Context, _, to *process.Node) error {
 func (*adapter) Remove(ctx context.Context, gateway, n *process.Node) error {
 	c := dial(gateway)
 	defer c.Close()
-	members, err := c.members(ctx, true /* linearizable */)
+	members, err := c.admin().members(ctx, true /* linearizable */)
 	if err != nil {
 		return workloads.NoEffect(err)
 	}
 	if m := memberAt(members, peerURL(n)); m != nil {
-		_, err = c.cluster().MemberRemove(ctx, &pb.MemberRemoveRequest{ID: m.ID})
+		_, err = c.admin().cluster().MemberRemove(ctx, &pb.MemberRemoveRequest{ID: m.ID})
 	}
 	return err
 }
@@ -73,14 +79,14 @@ func (*adapter) Remove(ctx context.Context, gateway, n *process.Node) error {
 func (a *adapter) Add(ctx context.Context, gateway, n *process.Node) error {
 	c := dial(gateway)
 	defer c.Close()
-	members, err := c.members(ctx, true /* linearizable */)
+	members, err := c.admin().members(ctx, true /* linearizable */)
 	if err != nil {
 		return err
 	}
 	// An earlier attempt may have succeeded even though its response was lost.
 	if memberAt(members, peerURL(n)) == nil {
 		request := &pb.MemberAddRequest{PeerURLs: []string{peerURL(n)}, IsLearner: joinsAsLearner(n)}
-		added, err := c.cluster().MemberAdd(ctx, request)
+		added, err := c.admin().cluster().MemberAdd(ctx, request)
 		if err != nil {
 			return err
 		}
@@ -104,9 +110,9 @@ func (*adapter) Admit(ctx context.Context, n *process.Node) error {
 	others := slices.DeleteFunc(n.Stores(), func(other *process.Node) bool { return other.ID == n.ID })
 	c := dial(others[rand.IntN(len(others))])
 	defer c.Close()
-	members, err := c.members(ctx, true /* linearizable */)
+	members, err := c.admin().members(ctx, true /* linearizable */)
 	if m := memberAt(members, peerURL(n)); m.GetIsLearner() {
-		_, err = c.cluster().MemberPromote(ctx, &pb.MemberPromoteRequest{ID: m.ID})
+		_, err = c.admin().cluster().MemberPromote(ctx, &pb.MemberPromoteRequest{ID: m.ID})
 	}
 	return err
 }
@@ -138,20 +144,20 @@ func (c *client) Do(ctx context.Context, _ *process.Node, command string) error 
 	switch command {
 	case "compact":
 		// The response sets c.revision.
-		if _, err := c.maintenance().Status(ctx, &pb.StatusRequest{}); err != nil {
+		if _, err := c.admin().maintenance().Status(ctx, &pb.StatusRequest{}); err != nil {
 			return err
 		}
-		_, err := c.kv().Compact(ctx, &pb.CompactionRequest{Revision: c.revision, Physical: true})
+		_, err := kv(c).Compact(ctx, &pb.CompactionRequest{Revision: c.revision, Physical: true})
 		if errors.Is(err, workloads.ErrCompacted) {
 			return nil // no writes since the last compaction
 		}
 		return err
 	case "defragment":
-		_, err := c.maintenance().Defragment(ctx, &pb.DefragmentRequest{})
+		_, err := c.admin().maintenance().Defragment(ctx, &pb.DefragmentRequest{})
 		return err
 	case "snapshot":
 		// The member's work is the purpose, so the snapshot is read and discarded.
-		_, err := c.invoke(ctx, methodNamed("Snapshot"), &pb.SnapshotRequest{})
+		_, err := c.admin().invoke(ctx, methodNamed("Snapshot"), &pb.SnapshotRequest{})
 		return err
 	}
 	return fmt.Errorf("etcd: unknown admin command %q", command)

@@ -122,8 +122,8 @@ func withToken(ctx context.Context, conn *grpc.ClientConn, method string, f func
 // token probe, which the interceptors make themselves and must not intercept again.
 type direct struct{ grpc.EmptyCallOption }
 
-// dial returns a new connection to the member, which logs in if necessary.
-func (c *client) dial(options ...grpc.DialOption) *grpc.ClientConn {
+// dialMember returns a new connection to the member, which logs in if necessary.
+func dialMember(c *client, options ...grpc.DialOption) *grpc.ClientConn {
 	unary := func(ctx context.Context, method string, in, out any, conn *grpc.ClientConn,
 		invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 	) error {

@@ -137,7 +137,7 @@ func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 // GetAt implements workloads.Revisions. Revision 0 is the current one. It remembers a pair that it
 // finds, for use by holds.
 func (c *client) GetAt(ctx context.Context, key string, revision int64) (workloads.Value, error) {
-	r, err := c.kv().Range(ctx, &pb.RangeRequest{Key: []byte(key), Serializable: c.serializable, Revision: revision})
+	r, err := kv(c).Range(ctx, &pb.RangeRequest{Key: []byte(key), Serializable: c.serializable, Revision: revision})
 	v, _ := valueOf(r)
 	if v.Found {
 		c.lastRead = r.Kvs[0]
@@ -148,13 +148,13 @@ func (c *client) GetAt(ctx context.Context, key string, revision int64) (workloa
 // Put sets the value of the key. After an error, the outcome is unknown unless the error wraps
 // workloads.ErrNoEffect.
 func (c *client) Put(ctx context.Context, key, value string) error {
-	_, err := c.kv().Put(ctx, &pb.PutRequest{Key: []byte(key), Value: []byte(value)})
+	_, err := kv(c).Put(ctx, &pb.PutRequest{Key: []byte(key), Value: []byte(value)})
 	return err
 }
 
 // Delete deletes the key. An absent key is not an error.
 func (c *client) Delete(ctx context.Context, key string) error {
-	_, err := c.kv().DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte(key)})
+	_, err := kv(c).DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte(key)})
 	return err
 }
 
@@ -163,18 +163,18 @@ func (c *client) Delete(ctx context.Context, key string) error {
 func (c *client) CompareAndSwap(
 	ctx context.Context, key string, old workloads.Value, value string,
 ) (workloads.Swap, error) {
-	return c.swap(ctx, key, old, putOp(key, value))
+	return swap(ctx, c, key, old, putOp(key, value))
 }
 
 // CompareAndDelete deletes the key if it holds old.
 func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloads.Swap, error) {
-	return c.swap(ctx, key, workloads.Some(old), deleteOp(key))
+	return swap(ctx, c, key, workloads.Some(old), deleteOp(key))
 }
 
 // holds returns the condition that the key holds old. If the last read returned old, the condition
 // is on the revision of that value instead, as in Kubernetes. The two are equivalent for registers,
 // whose values are unique; the other workloads retry.
-func (c *client) holds(key string, old workloads.Value) *pb.Compare {
+func holds(c *client, key string, old workloads.Value) *pb.Compare {
 	if !old.Found {
 		// Only an absent key has the create revision 0.
 		return &pb.Compare{
@@ -195,11 +195,11 @@ func (c *client) holds(key string, old workloads.Value) *pb.Compare {
 }
 
 // swap runs an operation if the key holds old. Otherwise, the same transaction reads the key.
-func (c *client) swap(ctx context.Context, key string, old workloads.Value, do *pb.RequestOp) (workloads.Swap, error) {
-	cond := c.holds(key, old)
+func swap(ctx context.Context, c *client, key string, old workloads.Value, do *pb.RequestOp) (workloads.Swap, error) {
+	cond := holds(c, key, old)
 	// Each read serves at most one swap, which may make its revision obsolete.
 	c.lastRead = nil
-	r, err := c.kv().Txn(ctx, &pb.TxnRequest{
+	r, err := kv(c).Txn(ctx, &pb.TxnRequest{
 		Compare: []*pb.Compare{cond},
 		Success: []*pb.RequestOp{do},
 		Failure: []*pb.RequestOp{getOp(key, false /* serializable */)},
@@ -226,7 +226,7 @@ func (c *client) Transact(
 	for _, key := range keys {
 		read.Success = append(read.Success, getOp(key, c.serializable))
 	}
-	r, err := c.kv().Txn(ctx, &read)
+	r, err := kv(c).Txn(ctx, &read)
 	if err != nil {
 		return nil, workloads.NoEffect(err)
 	}
@@ -245,14 +245,14 @@ func (c *client) Transact(
 		return seen, nil
 	}
 	write.Success = putOps(change(seen))
-	err = c.commit(ctx, &write)
+	err = commit(ctx, c, &write)
 	return seen, err
 }
 
 // commit runs a transaction that writes nothing if its conditions fail, and reports that case as a
 // conflict.
-func (c *client) commit(ctx context.Context, txn *pb.TxnRequest) error {
-	r, err := c.kv().Txn(ctx, txn)
+func commit(ctx context.Context, c *client, txn *pb.TxnRequest) error {
+	r, err := kv(c).Txn(ctx, txn)
 	if err == nil && !r.Succeeded {
 		return workloads.NoEffect(errors.New("etcd: transaction conflict"))
 	}

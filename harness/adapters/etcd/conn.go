@@ -42,14 +42,14 @@ func newConn(addr string, options ...grpc.DialOption) *grpc.ClientConn {
 // connection returns the client's connection, and creates one if there is none.
 func (c *client) connection() *grpc.ClientConn {
 	if c.conn == nil {
-		c.conn = c.dial(grpc.WithUnaryInterceptor(c.intercept))
+		c.conn = dialMember(c, grpc.WithUnaryInterceptor(c.intercept))
 	}
 	return c.conn
 }
 
 // kv returns a stub of the KV service. The stub must not be kept, because any failed call replaces
 // the connection.
-func (c *client) kv() pb.KVClient { return pb.NewKVClient(c.connection()) }
+func kv(c *client) pb.KVClient { return pb.NewKVClient(c.connection()) }
 
 // disconnect closes the connection, so that the next call opens a new one. Watches have their own
 // connection and continue.
@@ -87,14 +87,14 @@ func (c *client) intercept(ctx context.Context, method string, in, out any, conn
 		return workloads.NoEffect(fmt.Errorf("etcd: %w", refusals[message]))
 	}
 	if slices.Contains(alarmErrors, message) {
-		c.noteAlarm(ctx)
+		c.admin().noteAlarm(ctx)
 		return responseError(err)
 	}
 	reason, isFromEtcd := strings.CutPrefix(message, "etcdserver: ")
 	if isFromEtcd && slices.Contains(rejectionCodes, status.Code(err)) {
 		return workloads.NoEffect(rejection(reason))
 	}
-	err = c.fail(ctx, err)
+	err = fail(ctx, c, err)
 	if !connected || strings.HasPrefix(message, loginFailed) {
 		return workloads.NoEffect(err)
 	}
@@ -103,7 +103,7 @@ func (c *client) intercept(ctx context.Context, method string, in, out any, conn
 
 // fail converts the error of a call and discards the connection. The next call then waits neither
 // for gRPC's reconnection backoff nor for TCP retransmissions after a partition.
-func (c *client) fail(ctx context.Context, err error) error {
+func fail(ctx context.Context, c *client, err error) error {
 	c.disconnect()
 	if ctx.Err() != nil {
 		return fmt.Errorf("etcd: %w", ctx.Err())

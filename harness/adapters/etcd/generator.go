@@ -236,10 +236,10 @@ func (g *generator) choose(ctx context.Context, turn process.Turn, methods []met
 func (g *generator) inspect(ctx context.Context, c *call) error {
 	return g.clients.With(ctx, c.Node, func(via *client) (err error) {
 		if c.name() == "Downgrade" {
-			c.status, err = via.maintenance().Status(ctx, &pb.StatusRequest{})
+			c.status, err = via.admin().maintenance().Status(ctx, &pb.StatusRequest{})
 		}
 		if err == nil && (c.Parent().Name() == "Cluster" || c.name() == "MoveLeader") {
-			c.members, err = via.members(ctx, c.Quiet)
+			c.members, err = via.admin().members(ctx, c.Quiet)
 		}
 		return err
 	})
@@ -281,7 +281,7 @@ func (g *generator) noteRevision(revision int64) int64 {
 func (g *generator) perform(ctx context.Context, via *client, c *call) error {
 	floor := g.noteRevision(0)
 	entry := g.objects.Begin(c.String(), effectsOf(c.request()))
-	response, err := via.invoke(withAccount(ctx, c.account), c.method, c.requests...)
+	response, err := via.admin().invoke(withAccount(ctx, c.account), c.method, c.requests...)
 	c.response = response
 	if err != nil && (c.isReadOnly() || errors.Is(err, errors.ErrUnsupported)) {
 		err = workloads.NoEffect(err)
@@ -300,7 +300,7 @@ func (g *generator) perform(ctx context.Context, via *client, c *call) error {
 	if alarms, ok := response.(*pb.AlarmResponse); ok {
 		return checkAlarms(alarms.Alarms)
 	}
-	read := func(revision int64) (keyState, error) { return via.readPool(ctx, revision) }
+	read := func(revision int64) (keyState, error) { return via.admin().readPool(ctx, revision) }
 	return checkKeys(c, response, floor, read)
 }
 

@@ -58,7 +58,7 @@ func (c kubernetesClient) CompareAndDelete(ctx context.Context, key, old string)
 func (c kubernetesClient) write(
 	ctx context.Context, key string, old *workloads.Value, do *pb.RequestOp,
 ) (workloads.Swap, error) {
-	r, err := c.full.kv().Range(ctx, &pb.RangeRequest{Key: []byte(key)})
+	r, err := kv(c.full).Range(ctx, &pb.RangeRequest{Key: []byte(key)})
 	if err != nil {
 		return workloads.Swap{}, workloads.NoEffect(err)
 	}
@@ -76,6 +76,6 @@ func (c kubernetesClient) write(
 		// kine recognizes an update or a delete by this read.
 		txn.Failure = []*pb.RequestOp{getOp(key, false /* serializable */)}
 	}
-	err = c.full.commit(ctx, txn)
+	err = commit(ctx, c.full, txn)
 	return workloads.Swap{Swapped: err == nil}, err
 }

@@ -49,9 +49,9 @@ func (s keyState) String() string {
 }
 
 // readPool returns the member's own copy of the generated keys at a revision.
-func (c *client) readPool(ctx context.Context, revision int64) (keyState, error) {
+func (c admin) readPool(ctx context.Context, revision int64) (keyState, error) {
 	all := &pb.RangeRequest{Key: []byte(poolStart), RangeEnd: []byte(poolEnd), Revision: revision, Serializable: true}
-	r, err := c.kv().Range(withAccount(ctx, root), all)
+	r, err := kv(c.client).Range(withAccount(ctx, root), all)
 	return r.GetKvs(), err
 }
 

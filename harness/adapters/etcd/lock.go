@@ -42,7 +42,7 @@ const lockWait = 5 * process.ShortWait
 func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fence int64, err error) {
 	// etcd takes whole seconds. Rounding up keeps the lease at least as long as the client assumes.
 	seconds := int64((ttl + time.Second - 1) / time.Second)
-	granted, err := c.leases().LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: seconds})
+	granted, err := leases(c).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: seconds})
 	if err != nil {
 		return 0, err
 	}
@@ -54,7 +54,7 @@ func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fenc
 	request := &lockRequest{Key: []byte(name), CreateRevision: granted.ID}
 	if err := c.connection().Invoke(wait, "/v3lockpb.Lock/Lock", request, &r); err != nil {
 		// If the revocation fails too, the lease expires eventually.
-		_, _ = c.leases().LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: granted.ID})
+		_, _ = leases(c).LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: granted.ID})
 		return 0, fmt.Errorf("acquire lock: %w", err)
 	}
 	c.held.key = []byte(r.Token)
@@ -62,14 +62,14 @@ func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fenc
 }
 
 // leases returns a stub of the Lease service. Like that of kv, it must not be kept.
-func (c *client) leases() pb.LeaseClient { return pb.NewLeaseClient(c.connection()) }
+func leases(c *client) pb.LeaseClient { return pb.NewLeaseClient(c.connection()) }
 
 // Renew implements workloads.Locks. A successful keep-alive proves nothing: it does not go through
 // Raft, so a deposed leader may answer it, and since pull request 20589 it succeeds for a lease
 // whose revocation is committed. A linearizable read must then find the lock's key, in the same
 // term.
 func (c *client) Renew(ctx context.Context, _ string, _ time.Duration) error {
-	response, err := c.invoke(ctx, methodNamed("LeaseKeepAlive"), &pb.LeaseKeepAliveRequest{ID: c.held.lease})
+	response, err := c.admin().invoke(ctx, methodNamed("LeaseKeepAlive"), &pb.LeaseKeepAliveRequest{ID: c.held.lease})
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (c *client) Renew(ctx context.Context, _ string, _ time.Duration) error {
 		return errors.New("etcd did not renew the lease")
 	}
 
-	now, err := c.kv().Range(ctx, &pb.RangeRequest{Key: c.held.key})
+	now, err := kv(c).Range(ctx, &pb.RangeRequest{Key: c.held.key})
 	switch {
 	case err != nil:
 		return err

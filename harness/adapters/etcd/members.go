@@ -28,7 +28,7 @@ var membershipProperty = checker.Property{
 }
 
 // members returns the member list.
-func (c *client) members(ctx context.Context, linearizable bool) ([]*pb.Member, error) {
+func (c admin) members(ctx context.Context, linearizable bool) ([]*pb.Member, error) {
 	r, err := c.cluster().MemberList(ctx, &pb.MemberListRequest{Linearizable: linearizable})
 	return r.GetMembers(), err
 }

@@ -83,7 +83,7 @@ func headerOf(response any) *pb.ResponseHeader {
 
 // invoke calls any method. The responses of a stream are merged into one. Only a method that takes
 // a stream may have several requests.
-func (c *client) invoke(ctx context.Context, m method, requests ...proto.Message) (proto.Message, error) {
+func (c admin) invoke(ctx context.Context, m method, requests ...proto.Message) (proto.Message, error) {
 	path := fmt.Sprintf("/%s/%s", m.Parent().FullName(), m.Name())
 	response := newMessage(m.Output())
 	if !m.IsStreamingServer() {
@@ -95,7 +95,7 @@ func (c *client) invoke(ctx context.Context, m method, requests ...proto.Message
 	kind := &grpc.StreamDesc{ServerStreams: true, ClientStreams: m.IsStreamingClient()}
 	stream, err := c.connection().NewStream(open, kind, path)
 	if err != nil {
-		return response, c.fail(ctx, err)
+		return response, fail(ctx, c.client, err)
 	}
 	for _, request := range requests {
 		_ = stream.SendMsg(request) // RecvMsg returns the cause of a failure
@@ -114,7 +114,7 @@ func (c *client) invoke(ctx context.Context, m method, requests ...proto.Message
 			return response, nil
 		}
 		if err != nil {
-			return response, c.fail(ctx, err)
+			return response, fail(ctx, c.client, err)
 		}
 		proto.Merge(response, part)
 	}

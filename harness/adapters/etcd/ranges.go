@@ -26,7 +26,7 @@ func (c *client) Scan(ctx context.Context, start, end string, limit int, reverse
 	if reverse {
 		request.SortOrder = pb.RangeRequest_DESCEND
 	}
-	r, err := c.kv().Range(ctx, request)
+	r, err := kv(c).Range(ctx, request)
 	for _, kv := range r.GetKvs() {
 		pairs = append(pairs, checker.KV{Key: string(kv.Key), Value: string(kv.Value)})
 	}
@@ -36,7 +36,7 @@ func (c *client) Scan(ctx context.Context, start, end string, limit int, reverse
 // DeleteRange implements workloads.Ranges. etcd deletes a range atomically, so there is never a
 // partial result to return.
 func (c *client) DeleteRange(ctx context.Context, start, end string) (done string, err error) {
-	_, err = c.kv().DeleteRange(ctx, &pb.DeleteRangeRequest{Key: bound(start), RangeEnd: bound(end)})
+	_, err = kv(c).DeleteRange(ctx, &pb.DeleteRangeRequest{Key: bound(start), RangeEnd: bound(end)})
 	return "", err
 }
 
@@ -48,7 +48,7 @@ func (c *client) BatchGet(ctx context.Context, keys []string) ([]workloads.Value
 // BatchPut implements workloads.Batches. It writes all pairs atomically. etcd rejects a transaction
 // that writes one key twice.
 func (c *client) BatchPut(ctx context.Context, pairs []checker.KV) error {
-	return c.commit(ctx, &pb.TxnRequest{Success: putOps(pairs)})
+	return commit(ctx, c, &pb.TxnRequest{Success: putOps(pairs)})
 }
 
 // putOps returns the operations that write pairs.

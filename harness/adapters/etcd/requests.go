@@ -18,7 +18,7 @@ const lastingTTL = 1e9
 // separately.
 func (c *client) Execute(ctx context.Context, r workloads.Request) (resp workloads.Response, err error) {
 	if r.Txn {
-		return c.executeTxn(ctx, r)
+		return executeTxn(ctx, c, r)
 	}
 	var get *pb.RangeResponse
 	var put *pb.PutResponse
@@ -29,17 +29,17 @@ func (c *client) Execute(ctx context.Context, r workloads.Request) (resp workloa
 	case checker.Get:
 		request := ops[0].GetRequestRange()
 		request.Serializable = step.Local || c.serializable
-		get, err = c.kv().Range(ctx, request)
+		get, err = kv(c).Range(ctx, request)
 	case checker.Put:
-		put, err = c.kv().Put(ctx, ops[0].GetRequestPut())
+		put, err = kv(c).Put(ctx, ops[0].GetRequestPut())
 	case checker.Delete:
-		del, err = c.kv().DeleteRange(ctx, ops[0].GetRequestDeleteRange())
+		del, err = kv(c).DeleteRange(ctx, ops[0].GetRequestDeleteRange())
 	case checker.Compact:
-		_, err = c.kv().Compact(ctx, &pb.CompactionRequest{Revision: step.Revision, Physical: step.Physical})
+		_, err = kv(c).Compact(ctx, &pb.CompactionRequest{Revision: step.Revision, Physical: step.Physical})
 	case workloads.Grant:
-		_, err = c.leases().LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: step.Lease, TTL: lastingTTL})
+		_, err = leases(c).LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: step.Lease, TTL: lastingTTL})
 	case workloads.Revoke:
-		_, err = c.leases().LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: step.Lease})
+		_, err = leases(c).LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: step.Lease})
 	}
 	// intercept has recorded the revision of the response, or 0 if the call failed.
 	resp.Revision = c.revision
@@ -50,7 +50,7 @@ func (c *client) Execute(ctx context.Context, r workloads.Request) (resp workloa
 // executeTxn executes a request that is a transaction. Each condition compares the key's version if
 // it has one, and otherwise its mod revision. If a condition is false, the results are those of
 // r.Else.
-func (c *client) executeTxn(ctx context.Context, r workloads.Request) (resp workloads.Response, err error) {
+func executeTxn(ctx context.Context, c *client, r workloads.Request) (resp workloads.Response, err error) {
 	txn := &pb.TxnRequest{Success: requestOps(r.Then), Failure: requestOps(r.Else)}
 	for _, e := range r.If {
 		cond := modifiedAt(e.Key, e.Modified)
@@ -61,7 +61,7 @@ func (c *client) executeTxn(ctx context.Context, r workloads.Request) (resp work
 		txn.Compare = append(txn.Compare, cond)
 	}
 
-	done, err := c.kv().Txn(ctx, txn)
+	done, err := kv(c).Txn(ctx, txn)
 	resp.TookElse = err == nil && !done.Succeeded
 	resp.Revision = c.revision
 	for _, step := range done.GetResponses() {

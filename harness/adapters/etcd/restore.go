@@ -35,13 +35,13 @@ func (g *generator) Restore(ctx context.Context, n *process.Node) error {
 	left := g.pendingLeftovers()
 	err := g.clients.With(ctx, n, func(c *client) (err error) {
 		if left.alarms {
-			err = c.clearAlarms(ctx)
+			err = c.admin().clearAlarms(ctx)
 		}
 		if err == nil && left.phantoms {
-			err = c.removePhantoms(ctx)
+			err = c.admin().removePhantoms(ctx)
 		}
 		if err == nil && left.downgrade {
-			_, err = c.maintenance().Downgrade(ctx, &pb.DowngradeRequest{Action: pb.DowngradeRequest_CANCEL})
+			_, err = c.admin().maintenance().Downgrade(ctx, &pb.DowngradeRequest{Action: pb.DowngradeRequest_CANCEL})
 		}
 		return err
 	})
@@ -58,7 +58,7 @@ func (g *generator) Restore(ctx context.Context, n *process.Node) error {
 const errNoDowngrade = rejection("no inflight downgrade job")
 
 // removePhantoms removes the members that generated calls have added.
-func (c *client) removePhantoms(ctx context.Context) error {
+func (c admin) removePhantoms(ctx context.Context) error {
 	members, err := c.members(ctx, true /* linearizable */)
 	for _, m := range members {
 		if err == nil && isPhantom(m) {
@@ -95,18 +95,18 @@ const alarmPatience = 8
 
 // noteAlarm is called for each error in alarmErrors. An alarm stops all writes until an operator
 // clears it. Clients play that role, because a workload can exhaust the quota at any time.
-func (c *client) noteAlarm(ctx context.Context) {
+func (c admin) noteAlarm(ctx context.Context) {
 	c.alarmErrors++
 	if c.alarmErrors%alarmPatience == 0 {
 		operator := &client{addr: c.addr, auth: c.auth}
 		defer operator.Close()
-		_ = operator.clearAlarms(withAccount(ctx, root)) // repeated after further errors
+		_ = operator.admin().clearAlarms(withAccount(ctx, root)) // repeated after further errors
 	}
 }
 
 // clearAlarms deactivates all alarms, except for corruption that etcd has found. It first frees
 // space on the members that have exceeded their quota.
-func (c *client) clearAlarms(ctx context.Context) error {
+func (c admin) clearAlarms(ctx context.Context) error {
 	active, err := c.maintenance().Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_GET})
 	failures := []error{err}
 	for _, a := range slices.DeleteFunc(active.GetAlarms(), isCorruption) {
@@ -121,7 +121,7 @@ func (c *client) clearAlarms(ctx context.Context) error {
 }
 
 // freeSpace compacts the history and defragments a member, unless that has been removed.
-func (c *client) freeSpace(ctx context.Context, id uint64) error {
+func (c admin) freeSpace(ctx context.Context, id uint64) error {
 	members, err := c.members(ctx, false /* linearizable */)
 	urls := memberWithID(members, id).GetClientURLs()
 	if len(urls) == 0 {

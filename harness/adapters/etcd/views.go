@@ -53,7 +53,7 @@ func (r *viewReader) add(name string, durable bool) map[string]string {
 
 // readAlarms adds the alarms. A member that is near its quota may raise one as it replays its log.
 func (r *viewReader) readAlarms(ctx context.Context) error {
-	active, err := r.maintenance().Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_GET})
+	active, err := r.admin().maintenance().Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_GET})
 	fields := r.add("alarms", isDefault(r.node, "quota"))
 	for _, a := range active.GetAlarms() {
 		fields[fmt.Sprintf("%v of %x", a.Alarm, a.MemberID)] = "active"
@@ -63,11 +63,11 @@ func (r *viewReader) readAlarms(ctx context.Context) error {
 
 // readLeases adds the leases, and sets r.lasting.
 func (r *viewReader) readLeases(ctx context.Context) error {
-	all, err := r.leases().LeaseLeases(ctx, &pb.LeaseLeasesRequest{})
+	all, err := leases(r.client).LeaseLeases(ctx, &pb.LeaseLeasesRequest{})
 	durable := r.add("leases", true /* durable */)
 	expiring := r.add("expiring leases", false /* durable */)
 	for _, l := range all.GetLeases() {
-		lease, err := r.leases().LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: l.ID, Keys: true})
+		lease, err := leases(r.client).LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: l.ID, Keys: true})
 		if err != nil && !errors.Is(err, errors.ErrUnsupported) {
 			return err
 		}
@@ -84,7 +84,7 @@ func (r *viewReader) readLeases(ctx context.Context) error {
 
 // readKeys adds the keys, the revision, and the history since the last compaction.
 func (r *viewReader) readKeys(ctx context.Context) error {
-	all, err := r.kv().Range(ctx, &pb.RangeRequest{Key: bound(""), RangeEnd: bound(""), Serializable: true})
+	all, err := kv(r.client).Range(ctx, &pb.RangeRequest{Key: bound(""), RangeEnd: bound(""), Serializable: true})
 	if err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func (r *viewReader) readKeys(ctx context.Context) error {
 	// The expiry of a key creates a revision.
 	r.add("revision", len(expiring) == 0)["current"] = fmt.Sprint(all.Header.GetRevision())
 
-	history, err := r.maintenance().HashKV(ctx, &pb.HashKVRequest{})
+	history, err := r.admin().maintenance().HashKV(ctx, &pb.HashKVRequest{})
 	if err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func (r *viewReader) readKeys(ctx context.Context) error {
 
 // readMembers adds the members.
 func (r *viewReader) readMembers(ctx context.Context) error {
-	members, err := r.members(ctx, false /* linearizable */)
+	members, err := r.admin().members(ctx, false /* linearizable */)
 	r.views = append(r.views, process.View{Name: "members", Fields: memberFields(members)})
 	return err
 }
@@ -164,7 +164,7 @@ func (r *viewReader) readAuth(ctx context.Context) error {
 // readVersion adds the target of a downgrade, and the cluster version. The leader changes both by
 // itself, once all members run another version.
 func (r *viewReader) readVersion(ctx context.Context) error {
-	status, err := r.maintenance().Status(ctx, &pb.StatusRequest{})
+	status, err := r.admin().maintenance().Status(ctx, &pb.StatusRequest{})
 	if err != nil {
 		return err
 	}

@@ -78,7 +78,7 @@ func (c *client) Commit(ctx context.Context, writes []checker.Change) (changes [
 		}
 		txn.Success = append(txn.Success, op)
 	}
-	r, err := c.kv().Txn(ctx, &txn)
+	r, err := kv(c).Txn(ctx, &txn)
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +115,7 @@ func (c *client) Commit(ctx context.Context, writes []checker.Change) (changes [
 // Compact implements workloads.Feeds. It does not wait for the physical removal of the old
 // revisions.
 func (c *client) Compact(ctx context.Context, revision int64) error {
-	_, err := c.kv().Compact(ctx, &pb.CompactionRequest{Revision: revision})
+	_, err := kv(c).Compact(ctx, &pb.CompactionRequest{Revision: revision})
 	return err
 }
 
@@ -137,7 +137,7 @@ func (c *client) StartWatch(ctx context.Context, w checker.Watch) error {
 	if w.NoDeletes {
 		create.Filters = append(create.Filters, pb.WatchCreateRequest_NODELETE)
 	}
-	err := c.sendOnStream(ctx, &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}})
+	err := sendOnStream(ctx, c, &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}})
 	if err == nil {
 		c.watch.pending = append(c.watch.pending, w.ID)
 	}
@@ -147,22 +147,22 @@ func (c *client) StartWatch(ctx context.Context, w checker.Watch) error {
 // CancelWatch implements workloads.Feeds. If the server has not confirmed the watch yet, the
 // client's own ID is sent.
 func (c *client) CancelWatch(ctx context.Context, id int64) error {
-	id = cmp.Or(c.watchStream().serverIDs[id], id)
+	id = cmp.Or(streamOf(c).serverIDs[id], id)
 	request := &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}}
-	return c.sendOnStream(ctx, &pb.WatchRequest{RequestUnion: request})
+	return sendOnStream(ctx, c, &pb.WatchRequest{RequestUnion: request})
 }
 
 // RequestProgress implements workloads.Feeds. The request applies to all watches of the stream.
 func (c *client) RequestProgress(ctx context.Context) error {
 	request := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
-	return c.sendOnStream(ctx, &pb.WatchRequest{RequestUnion: request})
+	return sendOnStream(ctx, c, &pb.WatchRequest{RequestUnion: request})
 }
 
 // sendOnStream queues r without waiting for it to be sent. NextNotification reports a failure of
 // the stream.
-func (c *client) sendOnStream(ctx context.Context, r *pb.WatchRequest) error {
+func sendOnStream(ctx context.Context, c *client, r *pb.WatchRequest) error {
 	select {
-	case c.watchStream().requests <- r:
+	case streamOf(c).requests <- r:
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("etcd: %w", ctx.Err())
@@ -174,7 +174,7 @@ func (c *client) sendOnStream(ctx context.Context, r *pb.WatchRequest) error {
 func (c *client) NextNotification(context.Context) (int64, *checker.Notification, error) {
 	var r *pb.WatchResponse
 	select {
-	case r = <-c.watchStream().responses:
+	case r = <-streamOf(c).responses:
 	case <-time.After(process.ShortWait):
 		return 0, nil, nil
 	}
@@ -220,9 +220,9 @@ func (c *client) CloseWatches() {
 	}
 }
 
-// watchStream returns the client's stream, and opens one if there is none. The stream connects in
+// streamOf returns the client's stream, and opens one if there is none. The stream connects in
 // the background and outlives the call that opened it, so it has its own context.
-func (c *client) watchStream() *watchStream {
+func streamOf(c *client) *watchStream {
 	if c.watch == nil {
 		ctx, cancel := context.WithCancel(context.Background())
 		s := &watchStream{
@@ -234,7 +234,7 @@ func (c *client) watchStream() *watchStream {
 		}
 		go func() {
 			defer close(s.responses)
-			conn := c.dial(grpc.WithStaticStreamWindowSize(watchWindow))
+			conn := dialMember(c, grpc.WithStaticStreamWindowSize(watchWindow))
 			s.err = s.run(ctx, conn)
 		}()
 		c.watch = s

@@ -28,7 +28,7 @@ const (
 // audit reads the messages of a recovered stream up to the sequence last, and compares them with its
 // ledger.
 func (g *generator) audit(ctx context.Context, c *client, s *streamRecord, last uint64) error {
-	messages, err := c.readStream(ctx, s.name, last)
+	messages, err := readStream(ctx, c, s.name, last)
 	if err != nil {
 		return err
 	}
@@ -45,7 +45,7 @@ func (g *generator) audit(ctx context.Context, c *client, s *streamRecord, last 
 		}
 		if first, ok := present[seen.id]; ok && seen.id != "" && !s.repeats {
 			// The first copy may have been removed before the second was stored.
-			_, err := c.getMessage(ctx, s.name, object{"seq": first.sequence})
+			_, err := getMessage(ctx, c, s.name, object{"seq": first.sequence})
 			if err == nil {
 				return s.storedTwice(first, seen)
 			}
@@ -60,7 +60,7 @@ func (g *generator) audit(ctx context.Context, c *client, s *streamRecord, last 
 }
 
 // readStream returns the messages of a stream up to the sequence last, in order.
-func (c *client) readStream(ctx context.Context, name string, last uint64) ([]sighting, error) {
+func readStream(ctx context.Context, c *client, name string, last uint64) ([]sighting, error) {
 	readers := min(last/auditShareMin+1, auditReadersMax)
 	parts := make([][]sighting, readers)
 	errs := make([]error, readers)
@@ -69,7 +69,7 @@ func (c *client) readStream(ctx context.Context, name string, last uint64) ([]si
 		all.Go(func() {
 			reader := &client{conn: conn{addr: c.addr, login: c.login}}
 			defer reader.conn.Close()
-			parts[i], errs[i] = reader.readRange(ctx, name, i*last/readers+1, (i+1)*last/readers)
+			parts[i], errs[i] = readRange(ctx, reader, name, i*last/readers+1, (i+1)*last/readers)
 		})
 	}
 	all.Wait()
@@ -78,10 +78,10 @@ func (c *client) readStream(ctx context.Context, name string, last uint64) ([]si
 
 // readRange returns the messages of a stream with the sequences from next to last. The error wraps
 // harness.ErrNoResponse if a single read has timed out, as opposed to ctx.
-func (c *client) readRange(ctx context.Context, name string, next, last uint64) (all []sighting, err error) {
+func readRange(ctx context.Context, c *client, name string, next, last uint64) (all []sighting, err error) {
 	for next <= last {
 		readCtx, cancel := context.WithTimeout(ctx, auditReadTimeout)
-		seen, err := c.getMessage(readCtx, name, object{"seq": next, "next_by_subj": ">"})
+		seen, err := getMessage(readCtx, c, name, object{"seq": next, "next_by_subj": ">"})
 		timedOut := readCtx.Err() != nil && ctx.Err() == nil
 		cancel()
 		switch {

@@ -17,31 +17,31 @@ import (
 
 // consumerKinds has the operations that manage and use consumers.
 var consumerKinds = []kind{
-	{name: "ConsumerCreate", weight: 15, common: true, applies: (*draw).lacksConsumer, choose: (*draw).createConsumer},
-	{name: "ConsumerUpdate", weight: 6, common: true, applies: (*draw).hasConsumer, choose: (*draw).updateConsumer},
-	{name: "ConsumerDelete", weight: 4, applies: (*draw).hasConsumer, choose: (*draw).deleteConsumer},
-	{name: "ConsumerInfo", weight: 2, common: true, applies: (*draw).hasConsumer, choose: (*draw).consumerInfo},
+	{name: "ConsumerCreate", weight: 15, common: true, applies: lacksConsumer, choose: createConsumer},
+	{name: "ConsumerUpdate", weight: 6, common: true, applies: hasConsumer, choose: updateConsumer},
+	{name: "ConsumerDelete", weight: 4, applies: hasConsumer, choose: deleteConsumer},
+	{name: "ConsumerInfo", weight: 2, common: true, applies: hasConsumer, choose: consumerInfo},
 	{
 		name:    "ConsumerStepDown",
 		weight:  3,
-		applies: (*draw).mayDisturbConsumer,
-		choose:  (*draw).stepDownConsumer,
+		applies: mayDisturbConsumer,
+		choose:  stepDownConsumer,
 		family:  process.TransferFamily,
 	},
-	{name: "ConsumerPause", since: 11, weight: 2, applies: (*draw).hasConsumer, choose: (*draw).pauseConsumer},
-	{name: "ConsumerUnpin", since: 11, weight: 2, applies: (*draw).hasConsumer, choose: (*draw).unpinConsumer},
-	{name: "ConsumerReset", since: 14, weight: 2, applies: (*draw).hasConsumer, choose: (*draw).resetConsumer},
-	{name: "Consume", weight: 25, common: true, applies: (*draw).hasConsumer, choose: (*draw).consume},
+	{name: "ConsumerPause", since: 11, weight: 2, applies: hasConsumer, choose: pauseConsumer},
+	{name: "ConsumerUnpin", since: 11, weight: 2, applies: hasConsumer, choose: unpinConsumer},
+	{name: "ConsumerReset", since: 14, weight: 2, applies: hasConsumer, choose: resetConsumer},
+	{name: "Consume", weight: 25, common: true, applies: hasConsumer, choose: consume},
 }
 
 // hasConsumer reports whether the turn has a consumer.
-func (d *draw) hasConsumer() bool { return d.consumer != nil }
+func hasConsumer(d *draw) bool { return d.consumer != nil }
 
 // mayDisturbConsumer is like mayDisturb, for a consumer.
-func (d *draw) mayDisturbConsumer() bool { return d.hasConsumer() && !d.Quiet }
+func mayDisturbConsumer(d *draw) bool { return hasConsumer(d) && !d.Quiet }
 
 // lacksConsumer reports whether the turn has a stream with too few consumers.
-func (d *draw) lacksConsumer() bool { return d.hasStream() && len(d.stream.consumers) < consumersMax }
+func lacksConsumer(d *draw) bool { return hasStream(d) && len(d.stream.consumers) < consumersMax }
 
 // fieldsOfConsumer returns the fields of a push or a pull consumer.
 func fieldsOfConsumer(push bool) []field {
@@ -52,7 +52,7 @@ func fieldsOfConsumer(push bool) []field {
 }
 
 // createConsumer creates a durable or an ephemeral consumer.
-func (d *draw) createConsumer() call {
+func createConsumer(d *draw) call {
 	s := d.stream
 	push := xrand.OneIn(d.Rand, 3)
 	name := fmt.Sprint(generatedPrefix, d.nextNumber())
@@ -72,7 +72,7 @@ func (d *draw) createConsumer() call {
 	creation := d.configureConsumer("create", config).validIf(!restricted && config["num_replicas"] == nil)
 	send := creation.do
 	creation.do = func(ctx context.Context, c *client) error {
-		d.locked(d.rememberConsumer)
+		d.locked(func() { rememberConsumer(d) })
 		return send(ctx, c)
 	}
 	return creation
@@ -80,27 +80,27 @@ func (d *draw) createConsumer() call {
 
 // rememberConsumer lets later turns use the consumer. It must not be called before the creation is sent:
 // that operation may be discarded, and the server does not answer every request for an unknown consumer.
-func (d *draw) rememberConsumer() {
+func rememberConsumer(d *draw) {
 	if !slices.Contains(d.stream.consumers, d.consumer) {
 		d.stream.consumers = append(d.stream.consumers, d.consumer)
 	}
 }
 
 // updateConsumer changes a few fields.
-func (d *draw) updateConsumer() call { return d.updateConsumerFrom(d.consumer.config) }
+func updateConsumer(d *draw) call { return updateConsumerFrom(d, d.consumer.config) }
 
 // renewConsumer also chooses new values for all common fields that an update may change.
-func (d *draw) renewConsumer() call {
+func renewConsumer(d *draw) call {
 	config := maps.Clone(d.consumer.config)
 	stays := func(f field) bool { return !f.common || f.fixed }
 	for _, f := range d.schema(slices.DeleteFunc(slices.Clone(consumerFields), stays)) {
 		f.Set(config)
 	}
-	return d.updateConsumerFrom(config)
+	return updateConsumerFrom(d, config)
 }
 
 // updateConsumerFrom requests a configuration that differs from base in a few fields.
-func (d *draw) updateConsumerFrom(base object) call {
+func updateConsumerFrom(d *draw, base object) call {
 	config := d.mutate(base, fieldsOfConsumer(base["deliver_subject"] != nil))
 	return d.configureConsumer("update", config)
 }
@@ -115,7 +115,7 @@ func (d *draw) configureConsumer(action string, config object) call {
 		if err == nil {
 			d.consumer.config = config
 		} else if (action == "create" && isRejection(err)) || hasCode(err, consumerDoesNotExist) {
-			d.forgetConsumer()
+			forgetConsumer(d)
 		}
 	})
 }
@@ -129,7 +129,7 @@ func (d *draw) consumerSubject(action string) string {
 }
 
 // forgetConsumer ends the use of the consumer.
-func (d *draw) forgetConsumer() {
+func forgetConsumer(d *draw) {
 	d.stream.consumers = slices.DeleteFunc(d.stream.consumers, func(c *consumerRecord) bool { return c == d.consumer })
 }
 
@@ -137,33 +137,33 @@ func (d *draw) forgetConsumer() {
 func (d *draw) consumerRequest(action string, in any) call {
 	return d.request(d.consumerSubject(action), in, func(err error) {
 		if hasCode(err, nats.JSErrCodeConsumerNotFound) || (action == "DELETE" && err == nil) {
-			d.forgetConsumer()
+			forgetConsumer(d)
 		}
 	})
 }
 
 // deleteConsumer deletes the consumer.
-func (d *draw) deleteConsumer() call { return d.consumerRequest("DELETE", nil) }
+func deleteConsumer(d *draw) call { return d.consumerRequest("DELETE", nil) }
 
 // consumerInfo requests the state of the consumer.
-func (d *draw) consumerInfo() call { return d.consumerRequest("INFO", nil) }
+func consumerInfo(d *draw) call { return d.consumerRequest("INFO", nil) }
 
 // stepDownConsumer makes the consumer's leader step down.
-func (d *draw) stepDownConsumer() call { return d.consumerRequest("LEADER.STEPDOWN", nil) }
+func stepDownConsumer(d *draw) call { return d.consumerRequest("LEADER.STEPDOWN", nil) }
 
 // pauseConsumer pauses or resumes the deliveries.
-func (d *draw) pauseConsumer() call {
+func pauseConsumer(d *draw) call {
 	return d.consumerRequest("PAUSE", xrand.Pick(d.Rand, object{}, object{"pause_until": d.futureTime()}))
 }
 
 // unpinConsumer lets another client receive the messages.
-func (d *draw) unpinConsumer() call {
+func unpinConsumer(d *draw) call {
 	return d.consumerRequest("UNPIN", object{"group": priorityGroup})
 }
 
 // resetConsumer moves the consumer to its first unacknowledged message, or to any other.
-func (d *draw) resetConsumer() call {
-	return d.consumerRequest("RESET", xrand.Pick(d.Rand, object{}, object{"seq": d.sequence()}))
+func resetConsumer(d *draw) call {
+	return d.consumerRequest("RESET", xrand.Pick(d.Rand, object{}, object{"seq": sequence(d)}))
 }
 
 // fetchFields has the optional fields of a pull request.
@@ -199,7 +199,7 @@ func (d *draw) fetchRequest(limit int) object {
 }
 
 // consume receives messages for a short time, and responds to each.
-func (d *draw) consume() call {
+func consume(d *draw) call {
 	responses := make([]string, d.amount(burstBits))
 	diligent := xrand.OneIn(d.Rand, 2)
 	for i := range responses {

@@ -17,16 +17,16 @@ import (
 
 // messageKinds has the operations that write and read messages.
 var messageKinds = []kind{
-	{name: "Publish", weight: 35, common: true, applies: configured("subjects"), choose: (*draw).publish},
-	{name: "AtomicBatch", weight: 15, common: true, applies: configured("allow_atomic"), choose: (*draw).atomicBatch},
-	{name: "FastBatch", weight: 10, common: true, applies: configured("allow_batched"), choose: (*draw).fastBatch},
-	{name: "Get", weight: 4, common: true, applies: (*draw).hasStream, choose: (*draw).get},
-	{name: "DirectGet", weight: 6, common: true, applies: configured("allow_direct"), choose: (*draw).directGet},
+	{name: "Publish", weight: 35, common: true, applies: configured("subjects"), choose: publish},
+	{name: "AtomicBatch", weight: 15, common: true, applies: configured("allow_atomic"), choose: atomicBatch},
+	{name: "FastBatch", weight: 10, common: true, applies: configured("allow_batched"), choose: fastBatch},
+	{name: "Get", weight: 4, common: true, applies: hasStream, choose: get},
+	{name: "DirectGet", weight: 6, common: true, applies: configured("allow_direct"), choose: directGet},
 }
 
 // configured returns a kind.applies that requires a stream with the given field.
 func configured(name string) func(*draw) bool {
-	return func(d *draw) bool { return d.hasStream() && d.stream.config[name] != nil }
+	return func(d *draw) bool { return hasStream(d) && d.stream.config[name] != nil }
 }
 
 const (
@@ -44,9 +44,9 @@ const (
 var headerFields = []field{
 	{name: nats.MsgIdHdr, value: upTo(8), common: true},
 	{name: nats.ExpectedStreamHdr, value: func(d *draw) any { return xrand.Pick(d.Rand, d.stream.name, "other") }},
-	{name: nats.ExpectedLastSeqHdr, value: (*draw).sequence},
-	{name: nats.ExpectedLastSubjSeqHdr, value: func(d *draw) any { return xrand.Pick(d.Rand, 0, d.sequence()) }},
-	{name: nats.ExpectedLastSubjSeqHdr + "-Subject", since: 11, value: (*draw).filter},
+	{name: nats.ExpectedLastSeqHdr, value: sequence},
+	{name: nats.ExpectedLastSubjSeqHdr, value: func(d *draw) any { return xrand.Pick(d.Rand, 0, sequence(d)) }},
+	{name: nats.ExpectedLastSubjSeqHdr + "-Subject", since: 11, value: filter},
 	{name: nats.MsgRollup, value: oneOf("sub", "sub", "sub", "all")},
 	{name: nats.MsgTTLHdr, since: 11, value: oneOf("1s", "3s", "never"), common: true},
 }
@@ -118,7 +118,7 @@ type pubAck struct {
 }
 
 // publish sends messages without waiting between them.
-func (d *draw) publish() call {
+func publish(d *draw) call {
 	messages := d.messages(3)
 	return call{
 		parameters: describeMessages(messages),
@@ -202,7 +202,7 @@ func (g *generator) acknowledged(s *streamRecord, header nats.Header, ack pubAck
 
 // atomicBatch sends messages that must be stored together or not at all. Some batches have a gap, and
 // some are abandoned.
-func (d *draw) atomicBatch() call {
+func atomicBatch(d *draw) call {
 	messages := d.messages(12)
 	id := strconv.Itoa(d.nextNumber())
 	for i, m := range messages {
@@ -212,7 +212,7 @@ func (d *draw) atomicBatch() call {
 	if !xrand.OneIn(d.Rand, 8) {
 		messages[len(messages)-1].Header.Set("Nats-Batch-Commit", "1")
 	}
-	sent := d.maybeOmitOne(messages)
+	sent := maybeOmitOne(d, messages)
 	return call{
 		parameters: describeMessages(sent),
 		do: func(ctx context.Context, c *client) error {
@@ -239,7 +239,7 @@ func (d *draw) atomicBatch() call {
 }
 
 // maybeOmitOne sometimes returns a batch without its second message, as if that had been lost.
-func (d *draw) maybeOmitOne(messages []*nats.Msg) []*nats.Msg {
+func maybeOmitOne(d *draw, messages []*nats.Msg) []*nats.Msg {
 	if len(messages) > 2 && xrand.OneIn(d.Rand, 8) {
 		return append(messages[:1:1], messages[2:]...)
 	}
@@ -265,7 +265,7 @@ const (
 )
 
 // fastBatch sends messages that share acknowledgments, and may be stored in part.
-func (d *draw) fastBatch() call {
+func fastBatch(d *draw) call {
 	messages := d.messages(6)
 	prefix := fmt.Sprintf("batch.%d.", d.nextNumber())
 	mode := fmt.Sprintf("%d.%s", d.amount(burstBits), xrand.Pick(d.Rand, "ok", "fail")) // flow control and gaps
@@ -276,7 +276,7 @@ func (d *draw) fastBatch() call {
 		}
 		m.Reply = fmt.Sprintf("%s%s.%d.%d.$FI", prefix, mode, i+1, step)
 	}
-	messages = d.maybeOmitOne(messages)
+	messages = maybeOmitOne(d, messages)
 	return call{
 		parameters: mode + " " + describeMessages(messages),
 		do: func(ctx context.Context, c *client) error {

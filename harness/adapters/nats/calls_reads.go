@@ -18,22 +18,22 @@ const batchGetSince = 11
 // selector returns a request for one message.
 func (d *draw) selector() object {
 	if d.minor >= batchGetSince && xrand.OneIn(d.Rand, 4) {
-		return object{"start_time": d.pastTime(), "next_by_subj": d.filter()}
+		return object{"start_time": d.pastTime(), "next_by_subj": filter(d)}
 	}
 	return xrand.Pick(d.Rand,
-		object{"seq": d.sequence()},
-		object{"last_by_subj": d.filter()},
-		object{"seq": d.sequence(), "next_by_subj": d.filter()},
+		object{"seq": sequence(d)},
+		object{"last_by_subj": filter(d)},
+		object{"seq": sequence(d), "next_by_subj": filter(d)},
 	)
 }
 
 // get reads a message from the stream's leader.
-func (d *draw) get() call {
+func get(d *draw) call {
 	request := d.selector()
 	return call{
 		parameters: describe(d.stream.name, request),
 		do: func(ctx context.Context, c *client) error {
-			seen, err := c.getMessage(ctx, d.stream.name, request)
+			seen, err := getMessage(ctx, c, d.stream.name, request)
 			if err != nil {
 				return workloads.NoEffect(err)
 			}
@@ -43,7 +43,7 @@ func (d *draw) get() call {
 }
 
 // getMessage reads a message from a stream's leader.
-func (c *client) getMessage(ctx context.Context, name string, request object) (sighting, error) {
+func getMessage(ctx context.Context, c *client, name string, request object) (sighting, error) {
 	var resp struct {
 		Message struct {
 			Seq  uint64
@@ -58,14 +58,14 @@ func (c *client) getMessage(ctx context.Context, name string, request object) (s
 }
 
 // directGet reads one or several messages from any replica.
-func (d *draw) directGet() call {
+func directGet(d *draw) call {
 	request := d.selector()
 	if d.minor >= batchGetSince && xrand.OneIn(d.Rand, 2) {
 		request = xrand.Pick(d.Rand,
-			object{"seq": d.sequence(), "max_bytes": d.amount(16)},
-			object{"seq": d.sequence(), "next_by_subj": d.filter()},
+			object{"seq": sequence(d), "max_bytes": d.amount(16)},
+			object{"seq": sequence(d), "next_by_subj": filter(d)},
 			object{"multi_last": d.filters()},
-			object{"multi_last": []any{d.filter()}, "up_to_seq": d.sequence()},
+			object{"multi_last": []any{filter(d)}, "up_to_seq": sequence(d)},
 			object{"multi_last": d.filters(), "up_to_time": d.pastTime()},
 		)
 		request["batch"] = 1 + d.amount(burstBits)
@@ -73,7 +73,7 @@ func (d *draw) directGet() call {
 	return call{
 		parameters: describe(d.stream.name, request),
 		do: func(ctx context.Context, c *client) error {
-			seen, err := c.getDirectly(ctx, d.stream.name, request)
+			seen, err := getDirectly(ctx, c, d.stream.name, request)
 			if err != nil {
 				return workloads.NoEffect(err)
 			}
@@ -84,7 +84,7 @@ func (d *draw) directGet() call {
 
 // getDirectly reads messages from any replica of a stream. It omits those that a mirror returns in
 // the stream's place.
-func (c *client) getDirectly(ctx context.Context, name string, request object) (all []sighting, err error) {
+func getDirectly(ctx context.Context, c *client, name string, request object) (all []sighting, err error) {
 	err = c.listen(ctx, "", "", func(inbox *nats.Subscription) error {
 		get := &nats.Msg{Subject: api + "DIRECT.GET." + name, Reply: inbox.Subject}
 		if last, ok := request["last_by_subj"].(string); ok && !strings.ContainsAny(last, "*>") {

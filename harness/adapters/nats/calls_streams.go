@@ -15,43 +15,43 @@ import (
 
 // streamKinds has the operations that manage streams.
 var streamKinds = []kind{
-	{name: "StreamCreate", weight: 30, common: true, applies: (*draw).lacksStream, choose: (*draw).createStream},
-	{name: "StreamUpdate", weight: 8, applies: (*draw).hasStream, choose: (*draw).updateStream},
-	{name: "StreamDelete", weight: 2, applies: (*draw).mayGiveUp, choose: (*draw).deleteStream},
-	{name: "StreamInfo", weight: 2, common: true, applies: (*draw).hasStream, choose: (*draw).streamInfo},
-	{name: "List", weight: 2, applies: (*draw).hasStream, choose: (*draw).list},
-	{name: "Purge", weight: 5, applies: (*draw).mayRemove, choose: (*draw).purge},
-	{name: "MessageDelete", weight: 8, applies: (*draw).mayRemove, choose: (*draw).deleteMessage},
+	{name: "StreamCreate", weight: 30, common: true, applies: lacksStream, choose: createStream},
+	{name: "StreamUpdate", weight: 8, applies: hasStream, choose: updateStream},
+	{name: "StreamDelete", weight: 2, applies: mayGiveUp, choose: deleteStream},
+	{name: "StreamInfo", weight: 2, common: true, applies: hasStream, choose: streamInfo},
+	{name: "List", weight: 2, applies: hasStream, choose: list},
+	{name: "Purge", weight: 5, applies: mayRemove, choose: purge},
+	{name: "MessageDelete", weight: 8, applies: mayRemove, choose: deleteMessage},
 	{
 		name:    "StreamStepDown",
 		weight:  3,
-		applies: (*draw).mayDisturb,
-		choose:  (*draw).stepDownStream,
+		applies: mayDisturb,
+		choose:  stepDownStream,
 		family:  process.TransferFamily,
 	},
 	{
 		name:    "PeerChange",
 		weight:  4,
-		applies: (*draw).mayMove,
-		choose:  (*draw).changePeer,
+		applies: mayMove,
+		choose:  changePeer,
 		family:  process.ReplaceFamily,
 	},
-	{name: "Snapshot", weight: 2, applies: (*draw).mayDisturb, choose: (*draw).snapshot},
+	{name: "Snapshot", weight: 2, applies: mayDisturb, choose: snapshot},
 }
 
 // hasStream reports whether the turn has a stream.
-func (d *draw) hasStream() bool { return d.stream != nil }
+func hasStream(d *draw) bool { return d.stream != nil }
 
 // mayRemove reports whether the turn has a stream from which it may remove messages.
-func (d *draw) mayRemove() bool { return d.hasStream() && !d.strict }
+func mayRemove(d *draw) bool { return hasStream(d) && !d.strict }
 
 // mayDisturb reports whether the turn has a stream that it may leave without a leader for a while.
-func (d *draw) mayDisturb() bool { return d.hasStream() && !d.Quiet }
+func mayDisturb(d *draw) bool { return hasStream(d) && !d.Quiet }
 
 // mayGiveUp reports whether the turn may end the checks of its stream. Most runs allow that only for
 // the newest stream, so that the others carry the effects of all faults to the final checks.
-func (d *draw) mayGiveUp() bool {
-	if !d.mayRemove() {
+func mayGiveUp(d *draw) bool {
+	if !mayRemove(d) {
 		return false
 	}
 	live := d.live()
@@ -59,28 +59,28 @@ func (d *draw) mayGiveUp() bool {
 }
 
 // mayMove reports whether the turn may disturb a stream whose replicas may have somewhere to go.
-func (d *draw) mayMove() bool {
-	return d.mayDisturb() && d.mayGiveUp() && (d.stream.thin || len(d.stores) > d.replicas)
+func mayMove(d *draw) bool {
+	return mayDisturb(d) && mayGiveUp(d) && (d.stream.thin || len(d.stores) > d.replicas)
 }
 
 // lacksStream reports whether too few streams are known to exist.
-func (d *draw) lacksStream() bool {
+func lacksStream(d *draw) bool {
 	return d.mayAddStream() || slices.ContainsFunc(d.live(), func(s *streamRecord) bool { return !s.created })
 }
 
 // mayAddStream reports whether there is room for another stream. A quiet turn that can use none of the
 // existing ones gets more room, because its check could otherwise make no call at all.
 func (d *draw) mayAddStream() bool {
-	if d.Quiet && !d.hasStream() && !d.degraded() {
+	if d.Quiet && !hasStream(d) && !d.degraded() {
 		return len(d.live()) < quietStreamsMax
 	}
 	return len(d.live()) < streamsMax
 }
 
 // createStream creates a stream, or repeats a creation that was not acknowledged.
-func (d *draw) createStream() call {
+func createStream(d *draw) call {
 	if d.mayAddStream() {
-		d.addStream()
+		addStream(d)
 	} else {
 		d.stream = xrand.Pick(d.Rand, slices.DeleteFunc(d.live(), func(s *streamRecord) bool { return s.created })...)
 	}
@@ -94,7 +94,7 @@ func (d *draw) createStream() call {
 }
 
 // addStream sets d.stream to a new record.
-func (d *draw) addStream() {
+func addStream(d *draw) {
 	s := &streamRecord{
 		number:   d.nextNumber(),
 		sizeBits: xrand.Pick(d.Rand, 8, 13, 15, 16),
@@ -120,7 +120,7 @@ func (d *draw) addStream() {
 }
 
 // updateStream changes a few fields. The server rejects some changes, depending on its version.
-func (d *draw) updateStream() call {
+func updateStream(d *draw) call {
 	s := d.stream
 	fields := slices.DeleteFunc(slices.Clone(streamFields), func(f field) bool { return d.strict && !f.neutral })
 	config := d.mutate(s.config, fields)
@@ -138,42 +138,42 @@ func (d *draw) updateStream() call {
 }
 
 // deleteStream deletes the stream. If that fails, Restore repeats it.
-func (d *draw) deleteStream() call {
+func deleteStream(d *draw) call {
 	d.stream.retired = true
 	return d.request("STREAM.DELETE."+d.stream.name, nil, nil).validIf(true)
 }
 
 // streamInfo requests the state of the stream.
-func (d *draw) streamInfo() call {
-	request := xrand.Pick(d.Rand, object{"deleted_details": true}, object{"subjects_filter": d.filter()})
+func streamInfo(d *draw) call {
+	request := xrand.Pick(d.Rand, object{"deleted_details": true}, object{"subjects_filter": filter(d)})
 	return d.request("STREAM.INFO."+d.stream.name, request, nil).validIf(true)
 }
 
 // list requests the usage of the account, or a list of streams or consumers.
-func (d *draw) list() call {
+func list(d *draw) call {
 	name := d.stream.name
 	to := xrand.Pick(d.Rand, "INFO", "STREAM.NAMES", "STREAM.LIST", "CONSUMER.NAMES."+name, "CONSUMER.LIST."+name)
 	return d.request(to, nil, nil).validIf(true)
 }
 
 // purge removes all messages, or those with some subjects or sequences.
-func (d *draw) purge() call {
+func purge(d *draw) call {
 	s := d.stream
 	s.lossy = true
-	request := xrand.Pick(d.Rand, object{}, object{"seq": d.sequence()})
+	request := xrand.Pick(d.Rand, object{}, object{"seq": sequence(d)})
 	if d.uses("keep") && xrand.OneIn(d.Rand, 3) {
 		request = object{"keep": d.amount(6)}
 	}
 	if xrand.OneIn(d.Rand, 2) {
-		request["filter"] = d.filter()
+		request["filter"] = filter(d)
 	}
 	return d.request("STREAM.PURGE."+s.name, request, nil).validIf(!s.had["deny_purge"] && !s.had["sealed"])
 }
 
 // deleteMessage removes one message, and may overwrite it on disk.
-func (d *draw) deleteMessage() call {
+func deleteMessage(d *draw) call {
 	deleted := d.stream.ledger.deleted
-	sequence := uint64(d.sequence().(int))
+	sequence := uint64(sequence(d).(int))
 	if !deleted[sequence] {
 		deleted[sequence] = false
 	}
@@ -184,7 +184,7 @@ func (d *draw) deleteMessage() call {
 }
 
 // stepDownStream makes the stream's leader step down.
-func (d *draw) stepDownStream() call {
+func stepDownStream(d *draw) call {
 	return d.request("STREAM.LEADER.STEPDOWN."+d.stream.name, nil, nil)
 }
 
@@ -193,7 +193,7 @@ const evacuationSince = 15
 
 // changePeer takes a replica of the stream or a consumer from a server, or cancels such a move. That
 // may drop the only copy, or leave too few replicas.
-func (d *draw) changePeer() call {
+func changePeer(d *draw) call {
 	name := d.stream.name
 	d.stream.unchecked = true
 	peer := object{"peer": xrand.Pick(d.Rand, d.stores...).Name}
@@ -211,23 +211,23 @@ func (d *draw) changePeer() call {
 }
 
 // snapshot downloads a backup of the stream, and sometimes replaces the stream by it.
-func (d *draw) snapshot() call {
+func snapshot(d *draw) call {
 	s := d.stream
 	request := object{
 		"no_consumers": xrand.OneIn(d.Rand, 4),
 		"jsck":         xrand.OneIn(d.Rand, 2),
 		"chunk_size":   xrand.Pick(d.Rand, 4<<10, 128<<10),
 	}
-	restores := d.uses("restore") && d.mayGiveUp()
+	restores := d.uses("restore") && mayGiveUp(d)
 	return call{
 		parameters: fmt.Sprint(describe(s.name, request), " restore=", restores),
 		do: func(ctx context.Context, c *client) error {
-			b, err := c.download(ctx, s.name, request)
+			b, err := download(ctx, c, s.name, request)
 			if err != nil || !restores {
 				return workloads.NoEffect(err)
 			}
 			d.locked(func() { s.unchecked = true })
-			err = c.replaceStream(ctx, s.name, b)
+			err = replaceStream(ctx, c, s.name, b)
 			d.locked(func() { s.retired = s.retired || err != nil })
 			return inconclusive(err)
 		},
@@ -245,7 +245,7 @@ type backup struct {
 }
 
 // download takes a snapshot of a stream.
-func (c *client) download(ctx context.Context, name string, request object) (b backup, err error) {
+func download(ctx context.Context, c *client, name string, request object) (b backup, err error) {
 	err = c.listen(ctx, "", "", func(inbox *nats.Subscription) error {
 		request["deliver_subject"] = inbox.Subject
 		if err := c.callJSON(ctx, "STREAM.SNAPSHOT."+name, request, &b); err != nil {
@@ -270,7 +270,7 @@ func (c *client) download(ctx context.Context, name string, request object) (b b
 }
 
 // replaceStream deletes a stream and restores it from a backup.
-func (c *client) replaceStream(ctx context.Context, name string, b backup) error {
+func replaceStream(ctx context.Context, c *client, name string, b backup) error {
 	if err := c.callJSON(ctx, "STREAM.DELETE."+name, nil, nil); err != nil {
 		return err
 	}

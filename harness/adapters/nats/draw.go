@@ -58,7 +58,7 @@ var leaves = []string{"a.x", "a.y", "b.x", "b.y", "c.x", "c.y"}
 func (d *draw) subject() any { return d.stream.name + "." + xrand.Pick(d.Rand, leaves...) }
 
 // filter returns a subject or a pattern. A pattern also matches messages from other streams.
-func (d *draw) filter() any {
+func filter(d *draw) any {
 	return xrand.Pick[any](d.Rand, d.subject(), d.subject(), "*.a.*", "*.b.>", "*.*.x", "*.c.y", d.stream.name+".>", ">")
 }
 
@@ -69,7 +69,7 @@ func (d *draw) filters() any {
 }
 
 // sequence returns a sequence of the stream, most often a recent one. It may be just after the end.
-func (d *draw) sequence() any { return max(1, int(d.stream.ledger.last)+2-d.amount(8)) }
+func sequence(d *draw) any { return max(1, int(d.stream.ledger.last)+2-d.amount(8)) }
 
 // pastTime returns a time in the last seconds.
 func (d *draw) pastTime() any { return time.Now().UTC().Add(-duration(d).(time.Duration)) }
@@ -105,8 +105,8 @@ func (d *draw) source() object {
 	source := xrand.Pick(d.Rand,
 		object{},
 		object{},
-		object{"filter_subject": origin.filter()},
-		object{"opt_start_seq": origin.sequence()},
+		object{"filter_subject": filter(&origin)},
+		object{"opt_start_seq": sequence(&origin)},
 		object{"opt_start_time": origin.pastTime()},
 		object{"subject_transforms": []any{origin.transform(), object{"src": "*.c.*", "dest": ""}}},
 	)

@@ -54,7 +54,7 @@ func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
 // completes the removal.
 func (a *adapter) Remove(ctx context.Context, gateway, n *process.Node) error {
 	if n.Up() {
-		err := process.WithClient(ctx, a, n, func(c *client) error { return c.handOver(ctx, n) })
+		err := process.WithClient(ctx, a, n, func(c *client) error { return handOver(ctx, c, n) })
 		if err != nil {
 			return err
 		}
@@ -74,7 +74,7 @@ func (a *adapter) Remove(ctx context.Context, gateway, n *process.Node) error {
 
 // handOver makes the client's server step down wherever it leads, and waits until the stream and
 // the consumers of the workload are current under other leaders.
-func (c *client) handOver(ctx context.Context, n *process.Node) error {
+func handOver(ctx context.Context, c *client, n *process.Node) error {
 	var own struct {
 		Meta nats.ClusterInfo `json:"meta_cluster"`
 	}

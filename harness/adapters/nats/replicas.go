@@ -102,14 +102,14 @@ func (c *client) monitor(ctx context.Context, endpoint, options string, out any)
 // lacks a replica that this server could hold, and the server has caught up. So if all nodes are
 // ready, replication is complete, on which the faults that destroy a replica rely.
 func (c *client) Ready(ctx context.Context, n *process.Node) error {
-	_, err := c.checkReplica(ctx, n)
+	_, err := checkReplica(ctx, c, n)
 	return err
 }
 
 // checkReplica implements Ready, and reports whether n is assigned a replica of the stream. Without
 // the system account, it checks only that the groups have leaders, and reports false. An error that
 // wraps harness.ErrCatchingUp means that replication is incomplete.
-func (c *client) checkReplica(ctx context.Context, n *process.Node) (assigned bool, err error) {
+func checkReplica(ctx context.Context, c *client, n *process.Node) (assigned bool, err error) {
 	s := storeOf(n)
 	groups, err := c.groups(ctx, s)
 	if err != nil || c.system.login == "" {

@@ -54,7 +54,7 @@ func (g *generator) retireLarge(ctx context.Context) error {
 	}
 	for _, n := range g.stores {
 		err := g.withClient(ctx, n, func(ctx context.Context, c *client) error {
-			own, err := c.ownStreams(ctx)
+			own, err := ownStreams(ctx, c)
 			for _, s := range g.streams {
 				s.retired = s.retired || own[s.name].State.Bytes > uint64(g.storeBytes/shareMax)
 			}
@@ -150,7 +150,7 @@ func (g *generator) updateConsumers(ctx context.Context, c *client, n *process.N
 		consumer.settled = true
 		turn := process.Turn{Rand: rand.New(rand.NewPCG(uint64(g.swarm), uint64(g.nextNumber())))}
 		d := &draw{generator: g, Turn: turn, stream: s, consumer: consumer}
-		update := d.renewConsumer()
+		update := renewConsumer(d)
 		err := update.do(ctx, c)
 		n.Note(fmt.Sprintf("operation ConsumerUpdate(%s), after the faults: %v", update.parameters, cmp.Or[any](err, "ok")))
 		if err != nil && !isRejection(err) {

@@ -43,7 +43,7 @@ type consumerReplica struct {
 }
 
 // ownStreams returns the copies that the client's server holds, by name.
-func (c *client) ownStreams(ctx context.Context) (map[string]streamReplica, error) {
+func ownStreams(ctx context.Context, c *client) (map[string]streamReplica, error) {
 	var own struct {
 		Accounts []struct {
 			Streams []streamReplica `json:"stream_detail"`
@@ -62,7 +62,7 @@ func (c *client) ownStreams(ctx context.Context) (map[string]streamReplica, erro
 // Views implements process.Views. It describes the server's own copies of all streams and durable
 // consumers, except for generated ones that the faults may have destroyed.
 func (c *client) Views(ctx context.Context, n *process.Node) (all []process.View, err error) {
-	assigned, err := c.checkReplica(ctx, n)
+	assigned, err := checkReplica(ctx, c, n)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func (c *client) Views(ctx context.Context, n *process.Node) (all []process.View
 	if err != nil {
 		return nil, err
 	}
-	own, err := c.ownStreams(ctx)
+	own, err := ownStreams(ctx, c)
 	if err != nil {
 		return nil, err
 	}

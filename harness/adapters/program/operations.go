@@ -116,17 +116,17 @@ func (c *client) DeleteRange(context.Context, string, string) (done string, err 
 
 // Pipeline implements workloads.Pipelines.
 func (c *client) Pipeline(ctx context.Context, commands []workloads.Command) ([]workloads.CommandResult, error) {
-	return c.sendCommands(ctx, "pipeline", commands)
+	return sendCommands(ctx, c, "pipeline", commands)
 }
 
 // Concurrently implements workloads.ConcurrentCalls.
 func (c *client) Concurrently(ctx context.Context, commands []workloads.Command) ([]workloads.CommandResult, error) {
-	return c.sendCommands(ctx, "concurrent", commands)
+	return sendCommands(ctx, c, "concurrent", commands)
 }
 
 // sendCommands performs an operation that has commands.
-func (c *client) sendCommands(
-	ctx context.Context, kind string, commands []workloads.Command,
+func sendCommands(
+	ctx context.Context, c *client, kind string, commands []workloads.Command,
 ) (results []workloads.CommandResult, err error) {
 	r, err := c.do(ctx, request{Kind: kind, Commands: commands})
 	for _, result := range r.Results {
@@ -147,19 +147,19 @@ func (c *client) Take(ctx context.Context, queue string, redeliverAfter time.Dur
 	if err != nil || !*r.Found {
 		return workloads.Message{}, err
 	}
-	return workloads.Message{Found: true, Value: string(*r.Read), Receipt: c.receiptPrefix() + r.Receipt}, nil
+	return workloads.Message{Found: true, Value: string(*r.Read), Receipt: receiptPrefix(c) + r.Receipt}, nil
 }
 
 // receiptPrefix distinguishes the receipts of the current process. Another process may use the same
 // receipt for a different message.
-func (c *client) receiptPrefix() string { return fmt.Sprintf("%d/%d ", c.node.ID, c.starts) }
+func receiptPrefix(c *client) string { return fmt.Sprintf("%d/%d ", c.node.ID, c.starts) }
 
 // settle acknowledges or releases a message, provided that the current process has taken it.
 func (c *client) settle(ctx context.Context, kind, queue string, m workloads.Message) (response, error) {
 	if err := c.prepare(ctx); err != nil {
 		return response{}, workloads.NoEffect(err)
 	}
-	receipt, ok := strings.CutPrefix(m.Receipt, c.receiptPrefix())
+	receipt, ok := strings.CutPrefix(m.Receipt, receiptPrefix(c))
 	if !ok {
 		return response{}, workloads.NoEffect(errors.New("the process that took the message was replaced"))
 	}
@@ -198,7 +198,7 @@ func (c *client) Append(ctx context.Context, stream, value string) (offset int64
 
 // Read implements workloads.Streams.
 func (c *client) Read(ctx context.Context, stream string, after int64, limit int) ([]workloads.Record, error) {
-	return c.poll(ctx, request{Kind: "read", Key: checker.Text(stream), After: &after, Limit: limit})
+	return poll(ctx, c, request{Kind: "read", Key: checker.Text(stream), After: &after, Limit: limit})
 }
 
 // Change implements workloads.Watches.
@@ -209,11 +209,11 @@ func (c *client) Change(ctx context.Context, key, value string) (revision int64,
 
 // Watch implements workloads.Watches.
 func (c *client) Watch(ctx context.Context, key string, after int64, limit int) ([]workloads.Record, error) {
-	return c.poll(ctx, request{Kind: "watch", Key: checker.Text(key), After: &after, Limit: limit})
+	return poll(ctx, c, request{Kind: "watch", Key: checker.Text(key), After: &after, Limit: limit})
 }
 
 // poll performs an operation that returns records.
-func (c *client) poll(ctx context.Context, op request) (records []workloads.Record, err error) {
+func poll(ctx context.Context, c *client, op request) (records []workloads.Record, err error) {
 	r, err := c.do(ctx, op)
 	for _, record := range r.Records {
 		records = append(records, workloads.Record{Offset: record.Offset, Value: string(record.Value)})

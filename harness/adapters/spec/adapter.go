@@ -63,7 +63,7 @@ func (a *Adapter) Traits() process.Traits { return a.traits }
 
 // findTraits returns the traits that the file describes. RealTime is set to the first reason why
 // the system cannot run in simulated time.
-func (a *Adapter) findTraits() process.Traits {
+func (a loader) findTraits() process.Traits {
 	d := process.Traits{
 		Name:          a.file.Name,
 		StartTimeout:  a.file.StartTimeout,
@@ -114,7 +114,7 @@ const defaultJoinDelay = 3 * time.Second
 
 // joinDelay returns the value of the key join_delay. Without the key, there is a delay if a user's
 // nodes are given the address of the first, because many servers ask to join only once.
-func (a *Adapter) joinDelay() time.Duration {
+func (a loader) joinDelay() time.Duration {
 	if a.file.JoinDelay != nil {
 		return *a.file.JoinDelay
 	}
@@ -126,7 +126,7 @@ func (a *Adapter) joinDelay() time.Duration {
 }
 
 // tolerances returns the value of the key tolerates. The files that Command writes are never damaged.
-func (a *Adapter) tolerances() process.Tolerances {
+func (a loader) tolerances() process.Tolerances {
 	t := a.file.Tolerates
 	written := slices.Collect(maps.Keys(a.file.Server.Files))
 	t.Except = slices.Concat(t.Except, written)
@@ -249,7 +249,7 @@ func (a *Adapter) exampleNodes() []*process.Node {
 
 // checkTemplates expands the templates with which the server and each service start, to find their
 // mistakes. It returns all errors joined, or nil.
-func (a *Adapter) checkTemplates() (errs error) {
+func (a loader) checkTemplates() (errs error) {
 	for _, name := range a.serviceNames() {
 		_, _, err := a.render(a.exampleOf(name))
 		errs = errors.Join(errs, err)

@@ -154,7 +154,7 @@ func (c *call) parse(name string, node *yaml.Node, example scope, m *mistakes, r
 	if c.On != "" && !slices.Contains(receivers, c.On) {
 		valid := slices.Compact(append([]string{onLeader}, receivers...))
 		m.require(c.On == onLeader, child(node, "on"), "on: want %s, or no such key", strings.Join(valid, ", "))
-		m.require(c.On != onLeader || example.findsLeader(), child(node, "on"), needsLeader, "on: leader")
+		m.require(c.On != onLeader || example.loader().findsLeader(), child(node, "on"), needsLeader, "on: leader")
 	}
 	if c.kind == kindRun {
 		example.realTimeCall = cmp.Or(example.realTimeCall, name)
@@ -180,8 +180,8 @@ func (c *call) uses(name string) bool {
 }
 
 // findsLeader reports whether the file describes how to find the leader.
-func (a *Adapter) findsLeader() bool {
-	_, ok := process.As[process.LeaderReporter](a)
+func (a loader) findsLeader() bool {
+	_, ok := process.As[process.LeaderReporter](a.Adapter)
 	return ok
 }
 

@@ -104,7 +104,7 @@ type client struct {
 // parseClient validates the client, and adds the optional interfaces that the file enables. A
 // client with the key protocol is one of the stock clients in protocols. Any other is a client
 // program.
-func (a *Adapter) parseClient(protocols []Protocol) error {
+func (a loader) parseClient(protocols []Protocol) error {
 	node := &a.file.Client
 	if node.Kind != yaml.MappingNode {
 		return errorAt(node.Line, "want keys and values, such as {protocol: etcd, port: 2379}")
@@ -126,7 +126,7 @@ func (a *Adapter) parseClient(protocols []Protocol) error {
 
 // parseProtocol sets a.protocol, and validates the keys and the read mode of the client's mapping
 // against it.
-func (a *Adapter) parseProtocol(node *yaml.Node, protocols []Protocol) (err error) {
+func (a loader) parseProtocol(node *yaml.Node, protocols []Protocol) (err error) {
 	protocolName := func(p Protocol) string { return p.name }
 	a.protocol, err = choose(child(node, "protocol"), "protocol", protocols, protocolName)
 	if err != nil {
@@ -143,7 +143,7 @@ func (a *Adapter) parseProtocol(node *yaml.Node, protocols []Protocol) (err erro
 }
 
 // parseAddress validates the keys port and address, and converts a port to an address.
-func (a *Adapter) parseAddress(node *yaml.Node) error {
+func (a loader) parseAddress(node *yaml.Node) error {
 	c := &a.client
 	if (c.Port == "") == (c.Address.text == "") {
 		return errorAt(node.Line, "the client needs either port or address")
@@ -160,7 +160,7 @@ func (a *Adapter) parseAddress(node *yaml.Node) error {
 }
 
 // addClientInterfaces adds the optional interfaces that the stock client provides.
-func (a *Adapter) addClientInterfaces(node *yaml.Node) error {
+func (a loader) addClientInterfaces(node *yaml.Node) error {
 	// Constructors perform no I/O, so a client of a node that never starts validates the options
 	// and shows which optional interfaces the client has.
 	example, err := a.Dial(context.Background(), a.exampleNodes()[0])
@@ -173,9 +173,9 @@ func (a *Adapter) addClientInterfaces(node *yaml.Node) error {
 		// The wrapper hides the client's other methods from process.As.
 		a.parts = append(a.parts, struct{ harness.Isolated }{isolated})
 	}
-	forward[process.Setup](a, example, setup{a})
+	forward[process.Setup](a.Adapter, example, setup{a.Adapter})
 	if _, ok := example.(Coordinated); ok {
-		a.parts = append(a.parts, stockCoordinator{a})
+		a.parts = append(a.parts, stockCoordinator{a.Adapter})
 	}
 	if shards, ok := example.(process.Shards); ok {
 		a.addStockShards(shards.Sharding())
@@ -185,11 +185,11 @@ func (a *Adapter) addClientInterfaces(node *yaml.Node) error {
 	}
 
 	before := len(a.parts)
-	forward[process.LeaderReporter](a, example, leader{a})
-	forward[process.Transfer](a, example, transfer{a})
-	forward[process.Views](a, example, views{a})
-	forward[process.Generated](a, example, generated{a})
-	forward[process.Maintenance](a, example, maintenance{a: a, example: example})
+	forward[process.LeaderReporter](a.Adapter, example, leader{a.Adapter})
+	forward[process.Transfer](a.Adapter, example, transfer{a.Adapter})
+	forward[process.Views](a.Adapter, example, views{a.Adapter})
+	forward[process.Generated](a.Adapter, example, generated{a.Adapter})
+	forward[process.Maintenance](a.Adapter, example, maintenance{a: a.Adapter, example: example})
 	if len(a.parts) == before {
 		return errorAt(child(node, "admin").Line,
 			"this client has no administrative calls: remove admin, and use the key leader")
@@ -219,12 +219,12 @@ func forward[I any](a *Adapter, c process.Client, part I) {
 }
 
 // readModes returns the client's read modes, without those that its other keys rule out.
-func (a *Adapter) readModes() []process.Read {
+func (a loader) readModes() []process.Read {
 	n := a.exampleNodes()[0]
 	return slices.DeleteFunc(slices.Clone(a.protocol.reads), func(r process.Read) bool {
 		n.Settings.Read = r.Name
 		// The protocol's constructor rejects a mode that is ruled out.
-		err := process.WithClient(context.Background(), a, n, func(process.Client) error { return nil })
+		err := process.WithClient(context.Background(), a.Adapter, n, func(process.Client) error { return nil })
 		return err != nil
 	})
 }
@@ -252,7 +252,7 @@ const clientName = "client"
 
 // parseClientProgram validates a client that has no key protocol. It sets a.clientProgram, and adds
 // the client to the programs to build if it has the key build.
-func (a *Adapter) parseClientProgram(node *yaml.Node) error {
+func (a loader) parseClientProgram(node *yaml.Node) error {
 	p := new(clientProgram)
 	if hasKey(node, "run") == hasKey(node, "build") {
 		return errorAt(node.Line, "the client needs either protocol, or one of run and build for a client program")

@@ -25,7 +25,7 @@ func TestContainerEngine(t *testing.T) {
 func TestContainersAreRefusedWithAlternative(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"start: docker run db\nclient: {run: client}", "services: {db: {image: db}}"} {
-		err := new(Adapter).parse(text, nil)
+		err := new(Adapter).loader().parse(text, nil)
 		require.ErrorContains(t, err, "Ordeal does not run containers")
 		require.ErrorContains(t, err, "`ordeal init`")
 	}

@@ -44,7 +44,7 @@ func (p Protocol) parseDefaults() *yaml.Node {
 
 // applyDefaults sets a.protocol, and adds its defaults to the file's root. It does nothing unless the
 // file selects one of the protocols; parseClient reports the mistakes in that key.
-func (a *Adapter) applyDefaults(root *yaml.Node, protocols []Protocol) error {
+func (a loader) applyDefaults(root *yaml.Node, protocols []Protocol) error {
 	name := child(child(root, "client"), "protocol")
 	i := slices.IndexFunc(protocols, func(p Protocol) bool { return p.name == name.Value })
 	if i < 0 {

@@ -150,11 +150,11 @@ func Load(path string, protocols ...Protocol) (*Adapter, error) {
 		return nil, err
 	}
 	a := &Adapter{dir: dir}
-	if err := a.parse(string(text), protocols); err != nil {
+	if err := a.loader().parse(string(text), protocols); err != nil {
 		return nil, withPath(path, err)
 	}
-	a.file.Name = cmp.Or(a.file.Name, a.defaultName(path))
-	a.traits = a.findTraits()
+	a.file.Name = cmp.Or(a.file.Name, a.loader().defaultName(path))
+	a.traits = a.loader().findTraits()
 	return a, nil
 }
 
@@ -163,16 +163,23 @@ func Load(path string, protocols ...Protocol) (*Adapter, error) {
 // Embedded panics if the file is invalid.
 func Embedded(text string, protocol Protocol) *Adapter {
 	a := &Adapter{embedded: true}
-	if err := a.parse(text, []Protocol{protocol}); err != nil {
+	if err := a.loader().parse(text, []Protocol{protocol}); err != nil {
 		panic(fmt.Sprintf("embedded file of %s: %v", protocol.name, err))
 	}
-	a.traits = a.findTraits()
+	a.traits = a.loader().findTraits()
 	return a
 }
 
+// loader is the part of an adapter that checks the decoded file, and derives the other fields from it.
+// It is used only before Load returns.
+type loader struct{ *Adapter }
+
+// loader returns that part of the adapter.
+func (a *Adapter) loader() loader { return loader{a} }
+
 // parse decodes and validates a file. The templates and the client are checked only if the keys are
 // valid, because expansion relies on them.
-func (a *Adapter) parse(text string, protocols []Protocol) error {
+func (a loader) parse(text string, protocols []Protocol) error {
 	var document yaml.Node
 	if err := yaml.Unmarshal([]byte(text), &document); err != nil {
 		return err

@@ -19,7 +19,7 @@ import (
 // defaultName returns the name of the system in the file at path: that of a published program, else
 // that of the file unless it has the usual one, else that of its directory. The name of a local
 // program is too often just "server".
-func (a *Adapter) defaultName(path string) string {
+func (a loader) defaultName(path string) string {
 	if server := a.programs[process.Server]; server.Module != "" {
 		return server.Name
 	}

@@ -45,7 +45,7 @@ func (s scope) peer() *process.Node {
 }
 
 // checkMembership validates the combination of the key bootstrap and the roles of the operations.
-func (a *Adapter) checkMembership(root *yaml.Node, m *mistakes) {
+func (a loader) checkMembership(root *yaml.Node, m *mistakes) {
 	at := child(root, "bootstrap")
 	first := a.file.Bootstrap == bootstrapFirst
 	m.require(first || a.file.Bootstrap == "" || a.file.Bootstrap == bootstrapAll, at,
@@ -86,16 +86,16 @@ func (a *Adapter) foundsCluster() bool {
 }
 
 // clusterParts returns the implementations of the interfaces that clusterRoles enable.
-func (a *Adapter) clusterParts() (parts []any) {
+func (a loader) clusterParts() (parts []any) {
 	if a.withRole(roleTransfer) != nil && !a.isSharded() {
-		parts = append(parts, declaredTransfer{a})
+		parts = append(parts, declaredTransfer{a.Adapter})
 	}
 	if a.withRole(roleRemove) != nil {
-		parts = append(parts, members{a})
+		parts = append(parts, members{a.Adapter})
 	}
 	if a.withRole(roleInit) != nil || a.file.Bootstrap == bootstrapFirst {
-		stock, _ := process.As[process.Setup](a)
-		parts = append(parts, formation{a: a, stock: stock})
+		stock, _ := process.As[process.Setup](a.Adapter)
+		parts = append(parts, formation{a: a.Adapter, stock: stock})
 	}
 	return parts
 }

@@ -85,7 +85,7 @@ var (
 
 // parseDeclared validates the keys operations and views, and adds the interfaces that they enable.
 // The client's interfaces must have been added, since these extend or replace them.
-func (a *Adapter) parseDeclared(root *yaml.Node) (m mistakes) {
+func (a loader) parseDeclared(root *yaml.Node) (m mistakes) {
 	for _, name := range slices.Sorted(maps.Keys(a.file.Operations)) {
 		o := a.file.Operations[name]
 		o.name = name
@@ -98,31 +98,31 @@ func (a *Adapter) parseDeclared(root *yaml.Node) (m mistakes) {
 	}
 	a.checkMembership(root, &m)
 	if a.isSharded() {
-		a.parts = append(a.parts, declaredShards{a})
+		a.parts = append(a.parts, declaredShards{a.Adapter})
 	}
 	if len(a.operations)+len(a.file.Views) == 0 {
 		return m
 	}
 
-	parts := append(a.clusterParts(), declared{a})
+	parts := append(a.clusterParts(), declared{a.Adapter})
 	if a.withRole(roleMaintenance) != nil {
-		stock, _ := process.As[process.Maintenance](a)
-		parts = append(parts, declaredMaintenance{a: a, stock: stock})
+		stock, _ := process.As[process.Maintenance](a.Adapter)
+		parts = append(parts, declaredMaintenance{a: a.Adapter, stock: stock})
 	}
 	if len(a.generated(true /* quiet */)) > 0 {
-		stock, _ := process.As[process.Generated](a)
-		parts = append(parts, declaredGenerated{a: a, stock: stock})
+		stock, _ := process.As[process.Generated](a.Adapter)
+		parts = append(parts, declaredGenerated{a: a.Adapter, stock: stock})
 	}
 	if len(a.file.Views) > 0 {
-		stock, _ := process.As[process.Views](a)
-		parts = append(parts, declaredViews{a: a, stock: stock})
+		stock, _ := process.As[process.Views](a.Adapter)
+		parts = append(parts, declaredViews{a: a.Adapter, stock: stock})
 	}
 	a.parts = append(parts, a.parts...) // process.As returns the first match
 	return m
 }
 
 // parseOperation validates an operation that was decoded from node, and resolves its role.
-func (a *Adapter) parseOperation(o *operation, node *yaml.Node, m *mistakes) {
+func (a loader) parseOperation(o *operation, node *yaml.Node, m *mistakes) {
 	if o.name == "snapshot" {
 		o.Role = cmp.Or(o.Role, roleMaintenance)
 	} else if slices.Contains(operationRoles, o.name) {
@@ -164,7 +164,7 @@ func (a *Adapter) parseOperation(o *operation, node *yaml.Node, m *mistakes) {
 }
 
 // checkParameters validates the parameters of an operation, which were decoded from node.
-func (a *Adapter) checkParameters(o *operation, node *yaml.Node, m *mistakes) {
+func (a loader) checkParameters(o *operation, node *yaml.Node, m *mistakes) {
 	for _, name := range slices.Sorted(maps.Keys(o.Parameters)) {
 		at := child(node, name)
 		_, isSetting := a.settings[name]

@@ -22,7 +22,7 @@ type probe struct {
 }
 
 // parseProbes validates the keys ready, leader and transfer of the server and the services.
-func (a *Adapter) parseProbes(root *yaml.Node, m *mistakes) {
+func (a loader) parseProbes(root *yaml.Node, m *mistakes) {
 	for _, name := range a.serviceNames() {
 		s := a.service(name)
 		node := mappingOf(name, root)
@@ -77,16 +77,16 @@ func (a *Adapter) Ready(ctx context.Context, n *process.Node) error {
 }
 
 // addLeaderProbes adds the interfaces that the keys leader and transfer enable.
-func (a *Adapter) addLeaderProbes() {
+func (a loader) addLeaderProbes() {
 	if a.file.Server.Leader != nil {
-		a.parts = append(a.parts, leaderProbe{a})
+		a.parts = append(a.parts, leaderProbe{a.Adapter})
 	}
 	for _, name := range a.serviceNames()[1:] {
 		if a.service(name).Leader != nil {
-			a.parts = append(a.parts, coordinatorProbe{a})
+			a.parts = append(a.parts, coordinatorProbe{a.Adapter})
 		}
 		if a.service(name).Transfer != nil {
-			a.parts = append(a.parts, coordinatorTransfer{a})
+			a.parts = append(a.parts, coordinatorTransfer{a.Adapter})
 		}
 	}
 }

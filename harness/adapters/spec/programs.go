@@ -59,7 +59,7 @@ var moduleVersion = regexp.MustCompile(`^([^@\s]+)@(\S+)$`)
 
 // addProgram validates the build at the given line and records it under a name. bin, if not "",
 // names the executable.
-func (a *Adapter) addProgram(name, bin string, b build, line int) error {
+func (a loader) addProgram(name, bin string, b build, line int) error {
 	p := process.GoProgram{Package: cmp.Or(b.Package, "."), Tags: b.Tags, Cgo: b.Cgo}
 	m := moduleVersion.FindStringSubmatch(b.Module)
 	switch {

@@ -120,7 +120,7 @@ func mappingOf(name string, root *yaml.Node) *yaml.Node {
 }
 
 // parseServices validates the server and the services, and sets a.programs.
-func (a *Adapter) parseServices(root *yaml.Node, m *mistakes) {
+func (a loader) parseServices(root *yaml.Node, m *mistakes) {
 	a.programs = map[string]process.GoProgram{}
 	a.parseService(process.Server, a.file.Server, root, m)
 	coordinator := ""
@@ -156,7 +156,7 @@ func (a *Adapter) parseServices(root *yaml.Node, m *mistakes) {
 
 // parseService validates the keys that the server and the services share, and records the build if
 // there is one. node is the mapping from which s was decoded.
-func (a *Adapter) parseService(name string, s service, node *yaml.Node, m *mistakes) {
+func (a loader) parseService(name string, s service, node *yaml.Node, m *mistakes) {
 	m.require(strings.TrimSpace(s.Start.text) != "", child(node, "start"), "missing start command")
 	if engine := s.containerEngine(); engine != "" {
 		m.require(false, child(node, "start"), noContainers, engine)

@@ -66,7 +66,7 @@ services:
 		leads, _ := coordinator.LeadsService(t.Context(), n)
 		require.Equal(t, n.Name == "meta2", leads, n.Name)
 	}
-	require.False(t, a.findsLeader())
+	require.False(t, a.loader().findsLeader())
 	require.Equal(t, "leader", a.realTimeCall)
 
 	transfer, _ := process.As[process.CoordinatorTransfer](a)

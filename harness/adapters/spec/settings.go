@@ -118,7 +118,7 @@ func (k *knownRules) UnmarshalYAML(node *yaml.Node) error {
 
 // parseSettings validates the keys settings and reached. It records each error in m and
 // continues, so that all of them are reported at once. It also compiles a.milestones.
-func (a *Adapter) parseSettings(root *yaml.Node, m *mistakes) {
+func (a loader) parseSettings(root *yaml.Node, m *mistakes) {
 	a.settings = map[string]setting{}
 	for _, owner := range a.serviceNames() {
 		declared := a.service(owner).Settings
@@ -146,7 +146,7 @@ func (a *Adapter) parseSettings(root *yaml.Node, m *mistakes) {
 //
 // A setting must be able to reach the server: through a flag, a constant, or a template that uses
 // its variable.
-func (a *Adapter) parseSetting(name string, s setting) error {
+func (a loader) parseSetting(name string, s setting) error {
 	variable := strings.ToUpper(name)
 	_, isService := a.file.Services[name]
 	program := a.programOf(s.service)
@@ -190,7 +190,7 @@ func (a *Adapter) parseSetting(name string, s setting) error {
 
 // usesVariable reports whether the text of the file or of its protocol's defaults refers to a
 // variable, even if only in a comment.
-func (a *Adapter) usesVariable(variable string) bool {
+func (a loader) usesVariable(variable string) bool {
 	use := regexp.MustCompile(`\$\{?` + variable + `\b`)
 	return slices.ContainsFunc(a.lines, use.MatchString) || use.MatchString(a.protocol.defaults)
 }

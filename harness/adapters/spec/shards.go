@@ -60,7 +60,7 @@ const slotsMax = 1 << 20
 func (a *Adapter) isSharded() bool { return a.file.Shards != nil || a.stockShards != nil }
 
 // parseShards validates the key shards, if the file has it.
-func (a *Adapter) parseShards(root *yaml.Node, m *mistakes) {
+func (a loader) parseShards(root *yaml.Node, m *mistakes) {
 	l := a.file.Shards
 	if l == nil {
 		return
@@ -163,9 +163,9 @@ func (d declaredShards) ChangeShard(ctx context.Context, c process.ShardChange) 
 }
 
 // addStockShards sets a.stockShards, unless the client's sharding is zero.
-func (a *Adapter) addStockShards(s process.Sharding) {
+func (a loader) addStockShards(s process.Sharding) {
 	if s.Slots > 0 || s.Replicas > 0 || len(s.Roles) > 0 {
-		a.stockShards = stockShards{a: a, sharding: s}
+		a.stockShards = stockShards{a: a.Adapter, sharding: s}
 	}
 }
 

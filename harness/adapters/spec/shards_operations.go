@@ -57,7 +57,7 @@ func (a *Adapter) changesShard(o *operation) bool {
 
 // parseShardOperation validates the calls of an operation that changes a shard. example has its
 // parameters.
-func (a *Adapter) parseShardOperation(o *operation, node *yaml.Node, example scope, m *mistakes) {
+func (a loader) parseShardOperation(o *operation, node *yaml.Node, example scope, m *mistakes) {
 	if !a.isSharded() {
 		m.require(false, node, "the role %s needs the key shards; for another meaning, add role: none", o.Role)
 		return
