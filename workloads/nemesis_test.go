@@ -25,7 +25,11 @@ var storeDriver = runner.NewDriver(flag.NewFlagSet("", flag.ContinueOnError))
 
 // short holds the flags that TestNemesis uses if none are given. They make a smoke test of a few
 // seconds.
-var short = map[string]string{"seeds": "1", "duration": "5s", "out": filepath.Join(harness.DefaultOut, "test")}
+var short = map[string]string{"seeds": "1", "duration": "5s"}
+
+// testOut is the default of -out. It differs from that of `ordeal run`, whose pages the user may still
+// be reading.
+var testOut = filepath.Join(harness.DefaultOut, "test")
 
 // notInTests lists the flags of `ordeal run` that go test already defines, or that control a
 // search.
@@ -36,6 +40,7 @@ var notInTests = []string{"until-fail", "known", "for", "shrink", "repeat", "wit
 func TestMain(m *testing.M) {
 	runner.Child()
 	debug.SetGCPercent(400) // simulations allocate much and keep little
+	storeDriver.SetDefault("out", testOut)
 	flagsSet := false
 	for _, name := range driver.FlagsExcept(storeDriver.FlagSet, notInTests...) {
 		set := func(value string) error { flagsSet = true; return storeDriver.FlagSet.Set(name, value) }

@@ -117,7 +117,7 @@ func TestReadmeCommands(t *testing.T) {
 	text := documents(t)["README.md"]
 	short := []string{"-seeds=1", "-duration=1s", "-out=" + t.TempDir()}
 
-	const job = "go run ./cmd/ordeal run -nemesis=all -seeds=20 "
+	const job = "go run ./cmd/ordeal run -nemesis=all "
 	require.Contains(t, text, "\n"+job)
 	code, out, stderr := ordeal(t, t.TempDir(), append(ordealArgs(job), short...)...)
 	require.Equal(t, driver.ExitOK, code, "%s%s", out, stderr)

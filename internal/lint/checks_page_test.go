@@ -204,7 +204,7 @@ func TestChecksPage(t *testing.T) {
 		{"revisions", means, revisionAnomalies(s)},
 		{"runs", guarantee, s.collect(properties, "harness", "workloads")},
 		{"results", means, runResults(s)},
-		{"views", guarantee, s.collect(properties, "harness/process")},
+		{"views", guarantee, s.collect(properties, "harness/process/...")},
 		{"etcd", guarantee, s.collect(properties, "harness/adapters/etcd")},
 		{"nats", guarantee, s.collect(properties, "harness/adapters/nats")},
 		{"invariants", guarantee, s.collect(calls("newCheck"), "cluster/invariants")},

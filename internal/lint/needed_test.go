@@ -97,28 +97,13 @@ type needs struct {
 // unneededNames returns the exported names of the given packages that nothing needs. It omits the
 // fields and methods of a type that it returns.
 func unneededNames(repo *typedRepository, dirs []string) (unneeded []apiName) {
-	n := &needs{
-		repo:       repo,
-		names:      map[token.Pos]apiName{},
-		needed:     map[token.Pos]bool{},
-		mentioned:  map[token.Pos]bool{},
-		reflected:  map[types.Type]bool{},
-		interfaces: map[string][]*types.Interface{},
-	}
-	var all []apiName
-	for _, dir := range dirs {
-		all = append(all, exportedNames(repo.packages[dir].pkg)...)
-	}
-	for _, name := range all {
-		n.names[name.object.Pos()] = name
-	}
-	n.collectTypes()
+	n, all := newNeeds(repo, dirs)
 	for _, checked := range slices.AppendSeq(slices.Clone(repo.tests), maps.Values(repo.packages)) {
 		for _, file := range checked.files {
 			n.markUses(file, checked.info)
 		}
 	}
-	n.markMentions(all)
+	n.markMentions(all, "...")
 
 	for count := -1; count < len(n.needed); {
 		count = len(n.needed)
@@ -134,6 +119,26 @@ func unneededNames(repo *typedRepository, dirs []string) (unneeded []apiName) {
 	return slices.DeleteFunc(all, func(name apiName) bool {
 		return n.needed[name.object.Pos()] || name.owner != nil && !n.needed[name.owner.Pos()]
 	})
+}
+
+// newNeeds returns the exported names of the given packages, none of which is needed yet.
+func newNeeds(repo *typedRepository, dirs []string) (n *needs, all []apiName) {
+	n = &needs{
+		repo:       repo,
+		names:      map[token.Pos]apiName{},
+		needed:     map[token.Pos]bool{},
+		mentioned:  map[token.Pos]bool{},
+		reflected:  map[types.Type]bool{},
+		interfaces: map[string][]*types.Interface{},
+	}
+	for _, dir := range dirs {
+		all = append(all, exportedNames(repo.packages[dir].pkg)...)
+	}
+	for _, name := range all {
+		n.names[name.object.Pos()] = name
+	}
+	n.collectTypes()
+	return n, all
 }
 
 // collectTypes fills n.interfaces and n.concrete.
@@ -359,13 +364,16 @@ func isGuide(page string) bool {
 }
 
 // markMentions marks the names in guides, templates, planted bugs, and Go files that are built only
-// by tests or on other platforms.
-func (n *needs) markMentions(all []apiName) {
+// by tests or on other platforms. It reads only the files that match one of the patterns.
+func (n *needs) markMentions(all []apiName, patterns ...string) {
 	byWord := map[string][]apiName{}
 	for _, name := range all {
 		byWord[name.object.Name()] = append(byWord[name.object.Name()], name)
 	}
 	for file := range n.repo.texts {
+		if !matchesAny(patterns, file) {
+			continue
+		}
 		code, anyPackage := n.untypedCode(file)
 		words := exportedWord.FindAllStringSubmatch(code, -1)
 		packages := map[string]bool{}

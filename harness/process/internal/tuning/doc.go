@@ -1,3 +1,3 @@
 // Package tuning chooses the values of a server's settings, from the seed of a run and the flag
-// -set.
+// -set. Each value depends only on its own setting, so it survives shrinking.
 package tuning

@@ -1,4 +1,5 @@
-// Package machinestest starts clusters without processes, for the tests of the packages that check them.
+// Package machinestest starts clusters without processes, for the tests of the packages that check
+// them. Their nodes are those of package fake.
 package machinestest
 
 import (

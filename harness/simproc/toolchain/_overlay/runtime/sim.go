@@ -224,61 +224,6 @@ func simJump(now int64) {
 	})
 }
 
-// simCollect runs the garbage collector at a deterministic point if the heap has grown.
-func simCollect() {
-	const heapMin = 4 << 20 // as without the simulation
-	percent := uint64(100)
-	if simGCPercent >= 0 {
-		percent = min(percent, uint64(simGCPercent))
-	}
-	if gcController.heapLive.Load() < max(simLive+simLive*percent/100, heapMin) {
-		return
-	}
-	GC()
-	for range 10 {
-		Gosched() // let finalizers and cleanups run first
-	}
-	synctestWait()
-	simLive = gcController.heapLive.Load()
-}
-
-// simLive is the size of the live heap after the last collection, in bytes.
-var simLive uint64
-
-// A program's settings of the collector must not reach the runtime, which would then start collections in
-// the middle of an allocation, and let other goroutines run even if that allocation is the overlay's. They
-// are only recorded. A percentage below the default makes simCollect collect earlier.
-var (
-	simGCPercent   int32 = 100
-	simMemoryLimit int64 = 1<<63 - 1
-)
-
-// simSetGCPercent implements debug.SetGCPercent.
-func simSetGCPercent(percent int32) (previous int32) {
-	previous = simGCPercent
-	simGCPercent = max(percent, -1)
-	return previous
-}
-
-// simSetMemoryLimit implements debug.SetMemoryLimit. A negative limit only returns the current one.
-func simSetMemoryLimit(limit int64) (previous int64) {
-	previous = simMemoryLimit
-	if limit >= 0 {
-		simMemoryLimit = limit
-	}
-	return previous
-}
-
-// simRelease zeroes a huge allocation by returning its pages to the kernel, and reports whether it
-// did. Storage engines allocate arenas of which they touch little. The runtime clears such an arena,
-// and thereby makes all of it resident, only if it reuses freed memory. That is more likely here,
-// because simCollect frees memory at other times than the concurrent collector would.
-func simRelease(x unsafe.Pointer, size uintptr) bool {
-	const sizeMin = 16 << 20
-	wholePages := (uintptr(x)|size)%physPageSize == 0
-	return size >= sizeMin && wholePages && madvise(x, size, _MADV_DONTNEED) == 0
-}
-
 // simExitUnsupported is the exit code of simFatal. It must match simproc's unsupportedStatus.
 const simExitUnsupported = 97
 
