@@ -38,11 +38,12 @@ import (
 //go:embed go.mod go.sum source.go
 //go:embed checker/*.go checker/*/*.go checker/*/*/*.go checker/report/page checker/report/uplot
 //go:embed cluster/*.go cluster/*/*.go cluster/*/*/*.go cluster/daemon/page.* cluster/simtest/bugs
-//go:embed cluster/ordealkv/ordeal.yaml
+//go:embed cluster/ordealkv/ordeal.yaml cluster/simtest/internal/*/*.go
 //go:embed cmd/*/*.go cmd/internal/*/*.* cmd/ordeal/_client/*.*
 //go:embed harness/*.* harness/*/*.go harness/driver/*.tmpl harness/adapters/*/*.* harness/internal/*/*.*
 //go:embed harness/internal/build/_hook harness/simproc/toolchain/*.go harness/simproc/toolchain/_overlay
-//go:embed internal/*/*.go internal/*/*/*.go harness/results/*.* internal/webstyle/*.css
+//go:embed harness/process/*/*.go harness/process/internal/*/*.go harness/results/*.*
+//go:embed internal/*/*.go internal/*/*/*.go internal/webstyle/*.css
 //go:embed nemesis/*.go pd/*.go pd/*/*.go raft/*.go workloads/*.go world/*.go world/*/*.go
 //go:embed system/backup/*.go system/client/*.go system/client/internal/*/*.go system/internal/*/*.go
 //go:embed system/kvclient/*.go system/kvclient/*/*.go system/mvcc/*.go system/recovery/*.go

@@ -18,7 +18,7 @@ import (
 //
 //   - all six stores end with equal numbers of regions and leaders, within 10% of the mean or 1;
 //   - no region moves back to its previous store without cause;
-//   - the number of moved peers is close to the minimum that cluster/simtest/joining.go computes.
+//   - the number of moved peers is close to the minimum that cluster/simtest/internal/checks/joining.go computes.
 //
 // There is one run per seed. The runs cycle through the workloads and use 60 to 150 regions.
 //

@@ -65,9 +65,9 @@ var awaitedStates = append(slices.Repeat([]nemesis.TriggerState{{State: "pd-rese
 // checkConditions rejects a handwritten schedule with a condition that can never hold.
 // Such a fault would never be injected, and the run would pass without testing anything.
 func (r *run) checkConditions() error {
-	for _, e := range r.plan.Entries() {
+	for _, e := range r.Plan.Entries() {
 		if w, ok := e.Fault.(nemesis.When); ok {
-			if why := w.Cond.UnsupportedReason(r.cluster); why != "" {
+			if why := w.Cond.UnsupportedReason(r.Cluster); why != "" {
 				return fmt.Errorf("schedule: %v: %s", e, why)
 			}
 		}

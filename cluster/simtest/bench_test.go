@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/nemesis"
 )
@@ -19,7 +20,7 @@ import (
 //	go test ./cluster/simtest -run='^$' -bench=. -cpu=1
 
 func benchConfig(seed uint64) Config {
-	cfg := Config{
+	cfg := state.Config{
 		Workload: "register",
 		Seed:     seed,
 		Duration: 6 * time.Second,
@@ -67,7 +68,7 @@ func BenchmarkIdle(b *testing.B) {
 		}
 		require.NoError(b, r.Prepare())
 		r.Play()
-		virtual += r.w.Now().Seconds()
+		virtual += r.World.Now().Seconds()
 		r.Close()
 	}
 	b.ReportMetric(virtual/b.Elapsed().Seconds(), "virtual-s/s")

@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/cluster/simtest/bugs"
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/internal/failpoint"
 	"ordeal/internal/testutil"
@@ -27,12 +29,12 @@ func TestEveryBugIsDescribed(t *testing.T) {
 	require.NoError(t, err)
 	_, points, err := failpoint.Build(root, t.TempDir())
 	require.NoError(t, err)
-	require.GreaterOrEqual(t, len(Bugs()), 40)
-	for _, b := range Bugs() {
+	require.GreaterOrEqual(t, len(bugs.All()), 40)
+	for _, b := range bugs.All() {
 		require.NotEmpty(t, failpoint.BugPoints(b.Name, points), b.Name)
 		require.True(t, b.Defect != "" && b.Symptom != "" && len(b.Files) > 0,
 			"%s/%s.txt: want lines that begin with wrong: and symptom:", failpoint.BugDir, b.Name)
-		_, err := Decode(harness.Config{Workload: b.Workload, Nemesis: b.Nemesis})
+		_, err := state.Decode(harness.Config{Workload: b.Workload, Nemesis: b.Nemesis})
 		require.NoError(t, err, b.Name)
 	}
 }
@@ -42,7 +44,7 @@ func TestEveryBugIsDescribed(t *testing.T) {
 func TestBugsPage(t *testing.T) {
 	t.Parallel()
 	tables := map[string]string{}
-	for _, b := range Bugs() {
+	for _, b := range bugs.All() {
 		tables[path.Dir(b.Files[0])] += fmt.Sprintf("| `%s` | %s | `-workload=%s -nemesis=%s` | %s | %s |\n",
 			b.Name, b.Defect, b.Workload, b.Nemesis, path.Base(b.Files[0]), linkifyIssues(b.Origin))
 	}

@@ -41,7 +41,7 @@ func TestStreamsBreak(t *testing.T) {
 			require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
 			hashes = append(hashes, s.TraceHash)
 			if workload == "batch" { // transactions retry their commands
-				require.True(t, slices.ContainsFunc(r.handle.History().Ops, func(o checker.Op) bool {
+				require.True(t, slices.ContainsFunc(r.Handle.History().Ops, func(o checker.Op) bool {
 					return o.Outcome == checker.Unknown && strings.Contains(o.Err, "stream broken")
 				}))
 			}

@@ -8,7 +8,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/cluster/simtest/internal/checks"
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
+	"ordeal/cluster/simtest/steps"
 	"ordeal/nemesis"
 )
 
@@ -34,26 +37,26 @@ func shortRunWith(t *testing.T, stores int, plan string) *testRun {
 }
 
 func TestCostsBeyondTheirBoundsFail(t *testing.T) {
-	for _, c := range []*cost{
-		costDisk,
-		costIdleDisk,
-		costIdle,
-		costSent,
-		costCalls,
-		costTSO,
-		costTimeouts,
-		costPackets,
-		costPDCalls,
+	for _, c := range []*checks.Cost{
+		checks.CostDisk,
+		checks.CostIdleDisk,
+		checks.CostIdle,
+		checks.CostSent,
+		checks.CostCalls,
+		checks.CostTSO,
+		checks.CostTimeouts,
+		checks.CostPackets,
+		checks.CostPDCalls,
 	} {
-		r, bound := shortRun(t, 3), c.bound
-		r.costs.recordCost(c, bound, "it")
-		require.Equal(t, checker.OK, r.Verdict(), c.name)
-		r.cfg.Clients = boundedClients + 1
-		r.costs.recordCost(c, bound+1, "it")
-		require.Equal(t, checker.OK, r.Verdict(), "%s must not be checked in a larger run", c.name)
-		r.cfg.Clients = boundedClients
-		r.costs.recordCost(c, bound+1, "it")
-		require.Equal(t, c.check.Title, r.Failures()[0].Check)
+		r, bound := shortRun(t, 3), c.Bound
+		r.Costs.RecordCost(c, bound, "it")
+		require.Equal(t, checker.OK, r.Verdict(), c.Name)
+		r.Config.Clients = state.BoundedClients + 1
+		r.Costs.RecordCost(c, bound+1, "it")
+		require.Equal(t, checker.OK, r.Verdict(), "%s must not be checked in a larger run", c.Name)
+		r.Config.Clients = state.BoundedClients
+		r.Costs.RecordCost(c, bound+1, "it")
+		require.Equal(t, c.Check.Title, r.Failures()[0].Check)
 	}
 }
 
@@ -68,14 +71,14 @@ func TestRegionsOfSeveralMiB(t *testing.T) {
 		// seed 9 has all production values
 		Clients:  2,
 		Nemesis:  []string{"split"},
-		Defaults: []string{randomValue},
-		Schedule: "then bulk" + fmt.Sprintf(bulkSchedule, bulkRegion(nemesis.Step{})),
+		Defaults: []string{state.RandomValue},
+		Schedule: "then bulk" + fmt.Sprintf(steps.BulkSchedule, steps.BulkRegion(nemesis.Step{})),
 	})
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	require.NoError(t, r.Prepare())
 	r.Play()
 	require.Empty(t, r.Failures())
-	require.Positive(t, r.checkCounts[checkBulk])
+	require.Positive(t, r.CheckCounts[steps.CheckBulk])
 }
 
 func TestRunsEndSoonAfterAViolation(t *testing.T) {
@@ -90,29 +93,29 @@ func TestRunsEndSoonAfterAViolation(t *testing.T) {
 	})
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	require.NoError(t, r.Prepare())
-	r.w.After(time.Second, func() { r.violate(checkServes, "injected violation") })
+	r.World.After(time.Second, func() { r.Violate(checks.Serves, "injected violation") })
 	r.Play()
 	s := r.Summary()
 	require.Equal(t, checker.FAIL, s.Verdict)
 	require.Less(t, s.Times.FaultsEnd.Sub(max(s.Times.FaultsStart, s.Times.Failure)), 2*time.Second)
-	require.Equal(t, s.Times.FaultsEnd, r.w.Now())
+	require.Equal(t, s.Times.FaultsEnd, r.World.Now())
 }
 
 // TestSustainedFaults runs each shortage with as many stores as replicas, so that PD has no spare
 // store.
 func TestSustainedFaults(t *testing.T) {
-	for i, s := range sustainedFaults {
+	for i, s := range steps.SustainedFaults {
 		step := nemesis.Step{Stage: nemesis.After, Name: "shortage"}
-		for sustainedFaultOf(step) != &sustainedFaults[i] {
+		for steps.SustainedFaultOf(step) != &steps.SustainedFaults[i] {
 			step.Seed++
 		}
 		r := shortRunWith(t, 3, step.String())
 		r.Play()
 		sum, err := r.Finish()
 		require.NoError(t, err)
-		require.Equal(t, checker.OK, sum.Verdict, "%s: %v", s.description, sum.Reasons)
-		require.Positive(t, r.checkCounts[checkShortage], s.description)
-		require.Contains(t, sum.Costs, costPackets.name, s.description)
-		require.Greater(t, sum.VirtualS, (shortageTicks * knobs.TickMin).Seconds(), s.description)
+		require.Equal(t, checker.OK, sum.Verdict, "%s: %v", s.Description, sum.Reasons)
+		require.Positive(t, r.CheckCounts[steps.CheckShortage], s.Description)
+		require.Contains(t, sum.Costs, checks.CostPackets.Name, s.Description)
+		require.Greater(t, sum.VirtualS, (steps.ShortageTicks * knobs.TickMin).Seconds(), s.Description)
 	}
 }

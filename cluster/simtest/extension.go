@@ -6,26 +6,29 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/invariants"
+	"ordeal/cluster/simtest/internal/checks"
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
+	"ordeal/workloads"
 )
 
 // Extend implements harness.Extender.
 func (sys system) Extend(handle *harness.Handle) harness.Extension {
 	r := sys.r
-	r.handle = handle
-	return harness.Extension{Steps: r.stepKinds(), Checks: r.harnessChecks(), Monitor: monitor{r}, Revise: r.revise}
+	r.Handle = handle
+	return harness.Extension{Steps: r.StepKinds(), Checks: r.harnessChecks(), Monitor: monitor{r}, Revise: r.revise}
 }
 
 // revise completes a generated plan, or checks a given one.
 func (r *run) revise(draft *harness.Draft) error {
-	if r.cfg.Join > 0 && !draft.Given {
-		draft.Schedule = append(draft.Schedule, r.joining.pdFaults(draft.Rand, draft.Families)...)
+	if r.Config.Join > 0 && !draft.Given {
+		draft.Schedule = append(draft.Schedule, r.Joining.PdFaults(draft.Rand, draft.Families)...)
 	}
-	r.plan = draft.Plan
+	r.Plan = draft.Plan
 	r.episodes = draft.Episodes
 	// A delayed message can keep a follower from noticing that its leader is gone.
-	r.observer.inv.Limits.WakeUp += r.plan.Schedule.MessageDelayMax()
+	r.Observer.Invariants.Limits.WakeUp += r.Plan.Schedule.MessageDelayMax()
 	if !draft.Given {
 		return nil
 	}
@@ -38,7 +41,7 @@ func (r *run) revise(draft *harness.Draft) error {
 // part of the trace hash.
 func (r *run) harnessChecks() (all []harness.Check) {
 	due := func(at harness.Phase, name string, check func()) {
-		all = append(all, harness.Check{Name: name, At: at, Run: func() error { return r.perform(check) }})
+		all = append(all, harness.Check{Name: name, At: at, Run: func() error { return r.Perform(check) }})
 	}
 	// An unnamed check has no result.
 	unnamed := func(at harness.Phase, f func()) {
@@ -56,52 +59,52 @@ func (r *run) harnessChecks() (all []harness.Check) {
 	}
 
 	unnamed(harness.Starting, r.bootstrap)
-	unnamed(harness.ClientsStarted, r.pd.observePD)
-	unnamed(harness.ClientsStarted, r.clients.coolRegion)
+	unnamed(harness.ClientsStarted, func() { checks.ObservePD(r.Run) })
+	unnamed(harness.ClientsStarted, r.Clients.CoolRegion)
 	unnamed(harness.FaultsEnded, r.endChaos)
 	unnamed(harness.Healed, r.restorePD)
-	unnamed(harness.Drained, r.pd.undoPDCalls)
-	if r.workload.Transactions {
-		due(harness.Drained, "expiry of locks", r.txns.awaitLocks)
+	unnamed(harness.Drained, r.PD.UndoPDCalls)
+	if r.Workload.Transactions {
+		due(harness.Drained, "expiry of locks", r.Txns.AwaitLocks)
 	}
-	if r.workload.Transactions && r.knobs.GCFinishes {
-		due(harness.Drained, "garbage collection", r.txns.finishGarbage)
+	if r.Workload.Transactions && r.Knobs.GCFinishes {
+		due(harness.Drained, "garbage collection", r.Txns.FinishGarbage)
 	}
 	all = append(all,
 		harness.Check{Name: probeCheck, At: harness.Drained, Run: r.probeEarly},
 		harness.Check{Name: probeCheck, At: harness.Quiescent, Run: r.probeLate},
 	)
 	unnamed(harness.Quiescent, r.checkHistory)
-	due(harness.Quiescent, "quiescence", r.quiescence.settleAndCompare)
+	due(harness.Quiescent, "quiescence", r.Quiescence.SettleAndCompare)
 	selected(harness.Quiescent, r.idlePhases())
 	selected(harness.Stepped, r.closingPhases())
 	unnamed(harness.Checked, r.checkHistory)
-	unnamed(harness.Checked, r.reportPlacement)
+	unnamed(harness.Checked, r.ReportPlacement)
 	return all
 }
 
 // bootstrap starts the cluster, and ends the run if that fails.
 func (r *run) bootstrap() {
 	if err := r.start(); err != nil {
-		r.violate(checkStarts, "%v", err)
-		r.handle.End()
+		r.Violate(checks.Starts, "%v", err)
+		r.Handle.End()
 		return
 	}
-	r.hibernation.awaitMostHibernate(SampleStart)
+	r.Hibernation.AwaitMostHibernate(checks.SampleStart)
 }
 
 // endChaos follows the faults of the workload.
 func (r *run) endChaos() {
-	r.hibernation.sampleHibernation(SampleChaos)
+	r.Hibernation.SampleHibernation(checks.SampleChaos)
 	// The time limits of the remaining checks assume a reliable network.
-	r.w.SetNet(knobs.QuietNet())
+	r.World.SetNet(knobs.QuietNet())
 }
 
 // restorePD adds the members that faults have removed from PD. Healing restores only nodes, links and
 // disks.
 func (r *run) restorePD() {
-	if r.cluster.NeedsPDRepair() {
-		r.pd.completePD()
+	if r.Cluster.NeedsPDRepair() {
+		r.PD.CompletePD()
 	}
 }
 
@@ -117,12 +120,12 @@ var errProbePostponed = errors.New("the run ended before it")
 // if a region waits for a snapshot, because only the probe allows for slow ones.
 func (r *run) probeEarly() error {
 	r.probeResult = errProbePostponed
-	if r.clients.cold != nil && !quorumNeedsSnapshot(r.cluster.Peers(nil)) {
+	if r.Clients.Cold != nil && !checks.QuorumNeedsSnapshot(r.Cluster.Peers(nil)) {
 		return r.probeResult
 	}
-	r.probeResult = r.perform(func() {
-		if serves := r.prober.probe(); !serves {
-			r.handle.End()
+	r.probeResult = r.Perform(func() {
+		if serves := r.Prober.Probe(); !serves {
+			r.Handle.End()
 		}
 	})
 	return r.probeResult
@@ -131,24 +134,15 @@ func (r *run) probeEarly() error {
 // probeLate performs a postponed probe, and returns the result of the probe in any case.
 func (r *run) probeLate() error {
 	if errors.Is(r.probeResult, errProbePostponed) {
-		r.probeResult = r.perform(func() { r.prober.probe() })
+		r.probeResult = r.Perform(func() { r.Prober.Probe() })
 	}
 	return r.probeResult
 }
 
 // checkHistory checks the history and the log positions of its responses, once.
 func (r *run) checkHistory() {
-	if history := r.handle.History(); history != nil && r.logOrder.Verdict == "" {
-		r.logOrder, r.logOrderCount = invariants.CheckLogOrder(history, r.observer.inv)
-	}
-}
-
-// reportPlacement adds the first violation by PD's operators to the verdict, if there is one. The
-// harness then starts no further step.
-func (r *run) reportPlacement() {
-	if p := r.observer.placement; len(p.violations) > 0 && !r.reportedPlacement {
-		r.reportedPlacement = true
-		r.handle.Violate(p.violations[0])
+	if history := r.Handle.History(); history != nil && r.logOrder.Verdict == "" {
+		r.logOrder, r.logOrderCount = invariants.CheckLogOrder(history, r.Observer.Invariants)
 	}
 }
 
@@ -158,12 +152,12 @@ type monitor struct{ r *run }
 // Poll implements harness.Monitor.
 func (m monitor) Poll() {
 	m.r.pollInvariants()
-	m.r.reportPlacement()
+	m.r.ReportPlacement()
 }
 
 // Result implements harness.Monitor. It includes the check of the log order, once that has run.
 func (m monitor) Result() checker.Result {
-	result := m.r.observer.inv.Result()
+	result := m.r.Observer.Invariants.Result()
 	if order := m.r.logOrder; order.Verdict == checker.FAIL {
 		result.Verdict = checker.FAIL
 		result.Violations = slices.Concat(result.Violations, order.Violations)
@@ -174,3 +168,20 @@ func (m monitor) Result() checker.Result {
 
 // CheckCounts implements harness.Monitor.
 func (m monitor) CheckCounts() []checker.CheckCount { return m.r.listChecks() }
+
+// listChecks returns all checks except the history check, with the number of times that each was
+// evaluated.
+func (r *run) listChecks() []checker.CheckCount {
+	all := append(r.Observer.Invariants.CheckCounts(), r.logOrderCount)
+	// The observer counts these evaluations itself.
+	r.CheckCounts[state.CheckSafeOperators] = uint64(r.Observer.Placement.Operators)
+	r.CheckCounts[state.CheckNewPDLeader] = uint64(r.Observer.Placement.Leaders)
+	for _, c := range state.AllChecks {
+		all = append(all, checker.CheckCount{Property: c.Property, Times: r.CheckCounts[c.Counter]})
+	}
+	return append(all,
+		checker.CheckCount{Property: workloads.AtomicBatches, Times: r.Handle.Keys().Batches()},
+		checker.CheckCount{Property: workloads.AtomicRegionReads, Times: r.Handle.Keys().PartialReads()},
+		checker.CheckCount{Property: harness.NoPanic, Times: r.World.Events()},
+	)
+}

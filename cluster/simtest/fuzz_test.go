@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/harness/driver"
@@ -25,11 +26,11 @@ import (
 // most new coverage comes from the faults.
 func fuzzConfig(workload byte, seed uint16, faults []byte) Config {
 	all := workloads.Defaults()
-	cfg := Config{
+	cfg := state.Config{
 		Workload: all[int(workload)%len(all)], Seed: uint64(seed), Duration: 1500 * time.Millisecond,
 		Stores: 5, Replicas: 3, Regions: 3, Clients: 4,
 	}
-	members := knobs.Generate(cfg.knobParams()).PDs
+	members := knobs.Generate(cfg.KnobParams()).PDs
 	schedule := nemesis.FromBytes(faults, nemesis.Families(), cfg.Duration, cfg.Stores, nemesis.Options{
 		Clients: cfg.Clients,
 		PDs:     members,
@@ -106,7 +107,7 @@ func FuzzSummary(f *testing.F) {
 		got, err := json.Marshal(twice)
 		require.NoError(t, err)
 		require.JSONEq(t, string(want), string(got))
-		if _, err := Decode(s.Config); err != nil {
+		if _, err := state.Decode(s.Config); err != nil {
 			require.True(t, harness.IsUsage(err), "%v", err)
 		}
 	})

@@ -37,7 +37,7 @@ func TestHabits(t *testing.T) {
 		require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
 		unknown := 0
 		cold := 0
-		for _, op := range r.handle.History().Ops {
+		for _, op := range r.Handle.History().Ops {
 			if op.Outcome == checker.Unknown {
 				unknown++
 			} else if strings.Contains(op.Err, "cold") {

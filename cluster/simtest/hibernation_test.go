@@ -32,18 +32,18 @@ func TestHibernatingRegionReachesPD(t *testing.T) {
 	defer r.Close()
 	require.NoError(t, r.Prepare())
 	require.NoError(t, r.start())
-	pdNode := r.cluster.PDs()[0]
-	r.observer.stores.Proposed.On(func(event.Proposed) { // the split has obtained its IDs
-		r.w.RunAfterStep(func() {
-			for _, n := range r.cluster.Stores() {
-				r.cluster.Cut(n, pdNode)
+	pdNode := r.Cluster.PDs()[0]
+	r.Observer.Stores.Proposed.On(func(event.Proposed) { // the split has obtained its IDs
+		r.World.RunAfterStep(func() {
+			for _, n := range r.Cluster.Stores() {
+				r.Cluster.Cut(n, pdNode)
 			}
 		})
 	})
-	r.do("split", time.Minute, func(p world.Proc) { require.NoError(t, r.cluster.Split(p, []byte("k00/cut"))) })
-	r.awaitHibernation()
-	require.Len(t, r.cluster.PD().Regions(), 2)
-	r.cluster.HealNetwork()
-	r.advance(5 * time.Second)
-	require.Len(t, r.cluster.PD().Regions(), 3)
+	r.Do("split", time.Minute, func(p world.Proc) { require.NoError(t, r.Cluster.Split(p, []byte("k00/cut"))) })
+	r.AwaitHibernation()
+	require.Len(t, r.Cluster.PD().Regions(), 2)
+	r.Cluster.HealNetwork()
+	r.Advance(5 * time.Second)
+	require.Len(t, r.Cluster.PD().Regions(), 3)
 }

@@ -24,7 +24,7 @@ func (r *run) openLog(out string) (_ *journal.Journal, err error) {
 		path = filepath.Join(out, harness.EventsFile)
 	}
 	r.log, err = nodelog.Create(path, journalMax)
-	return journal.New(r.w.Now, r.log.Add), err
+	return journal.New(r.World.Now, r.log.Add), err
 }
 
 // RunLogged performs a run without a directory, and returns the lines that the nodes logged. They
@@ -37,7 +37,7 @@ func RunLogged(cfg Config) (lines []nodelog.Line, firstFault world.Time, err err
 		return nil, 0, err
 	}
 	defer prepared.Close()
-	journal.New(r.w.Now, r.log.Add).ListenToHeartbeats(r.observer.pds, cluster.PDName)
+	journal.New(r.World.Now, r.log.Add).ListenToHeartbeats(r.Observer.PDs, cluster.PDName)
 	prepared.Play()
 	if faults := prepared.Summary().Faults; len(faults) > 0 {
 		firstFault = world.Time(math.Round(faults[0].AtS * float64(time.Second)))

@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/cluster/simtest/internal/checks"
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/internal/event"
 	"ordeal/internal/testutil"
 	"ordeal/workloads"
@@ -45,7 +47,7 @@ func TestTenThousandRegions(t *testing.T) {
 // runMany performs a run with all faults and checks that the regions hibernate when idle and wake
 // up again.
 func runMany(t *testing.T, load string, regions int, d time.Duration) {
-	cfg := Config{
+	cfg := state.Config{
 		Workload: load,
 		Seed:     1,
 		Nemesis:  nemesisNames(),
@@ -59,7 +61,7 @@ func runMany(t *testing.T, load string, regions int, d time.Duration) {
 	require.NoError(t, r.Prepare())
 	defer r.Close()
 	hibernations := 0
-	r.observer.stores.Reached.On(func(e event.Reached) {
+	r.Observer.Stores.Reached.On(func(e event.Reached) {
 		if e.State == "hibernating" {
 			hibernations++
 		}
@@ -69,20 +71,20 @@ func runMany(t *testing.T, load string, regions int, d time.Duration) {
 	require.NoError(t, err)
 	t.Logf("%d ok, %d failed, %d unknown, %d faults, %.1f virtual s in %.2f s, hibernating: %+v", s.Ops.OK,
 		s.Ops.Failed, s.Ops.Unknown,
-		len(s.Faults), s.VirtualS, s.WallS, r.hibernation.samples)
+		len(s.Faults), s.VirtualS, s.WallS, r.Hibernation.Samples)
 	require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
 	require.Positive(t, s.Ops.OK)
-	require.Len(t, r.hibernation.samples, 3)
-	for _, rest := range r.hibernation.samples {
+	require.Len(t, r.Hibernation.Samples, 3)
+	for _, rest := range r.Hibernation.Samples {
 		require.InDelta(t, regions*cfg.Replicas, rest.Peers, float64(regions), "%s: faults add and remove some peers",
 			rest.When)
-		if rest.When != SampleChaos {
-			require.Greater(t, rest.Hibernating*100, rest.Peers*hibernatePct, rest.When)
+		if rest.When != checks.SampleChaos {
+			require.Greater(t, rest.Hibernating*100, rest.Peers*checks.HibernatePct, rest.When)
 		}
 	}
 	// The probe wrote to every region, so each leader must have woken up and then hibernated again. Only
 	// leaders report that state, whereas a sample counts all peers.
-	require.Greater(t, hibernations, r.hibernation.samples[0].Hibernating/cfg.Replicas+regions)
+	require.Greater(t, hibernations, r.Hibernation.Samples[0].Hibernating/cfg.Replicas+regions)
 }
 
 // peakMemory returns the peak resident size of this process, if the system reports it.

@@ -9,6 +9,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/harness/driver"
@@ -25,9 +26,9 @@ func TestHarnessPanicIsNotBlamedOnStore(t *testing.T) {
 	for name, plant := range map[string]func(r *testRun){
 		"in a phase":     func(r *testRun) { r.onProgress = func() { panic("boom") } },
 		"in an accessor": func(r *testRun) { r.onProgress = func() { down.Counters() } },
-		"in a proc":      func(r *testRun) { r.w.Go(cluster.NemesisNode, "bug", func(world.Proc) { down.Counters() }) },
+		"in a proc":      func(r *testRun) { r.World.Go(cluster.NemesisNode, "bug", func(world.Proc) { down.Counters() }) },
 		"in an event handler": func(r *testRun) {
-			r.observer.stores.WriteReplied.On(func(event.WriteReplied) { panic("boom") })
+			r.Observer.Stores.WriteReplied.On(func(event.WriteReplied) { panic("boom") })
 		},
 	} {
 		r := shortRun(t, 3)
@@ -66,9 +67,9 @@ func TestOnlyPDMemberDoesNotRestart(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	require.NoError(t, r.Prepare())
 	require.NoError(t, r.start())
-	require.NoError(t, r.cluster.InjectDiskFault(r.cluster.PDs()[0], nemesis.DiskFault{Unreadable: true}))
-	r.step = &currentStep{StepRun: new(harness.StepRun)}
-	require.NotPanics(t, r.pd.rotatePDLeader)
+	require.NoError(t, r.Cluster.InjectDiskFault(r.Cluster.PDs()[0], nemesis.DiskFault{Unreadable: true}))
+	r.Step = &state.CurrentStep{StepRun: new(harness.StepRun)}
+	require.NotPanics(t, r.PD.RotatePDLeader)
 	require.Equal(t, checker.FAIL, r.Verdict())
 	require.Contains(t, strings.Join(r.Summary().Reasons, "\n"), "restart node")
 }

@@ -10,6 +10,7 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster"
 	clustersim "ordeal/cluster/sim"
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -22,7 +23,7 @@ type parityRun struct {
 	row     parityScenario
 	w       *sim.World
 	c       *clustersim.Sim
-	watch   *observer
+	watch   *state.Observer
 	clients []*parityClient
 	// stop ends the clients and faults of a round. busy counts the procs that are still running.
 	stop bool
@@ -81,7 +82,7 @@ func (r *parityRun) round() {
 	}
 	r.await("the final read")
 	r.checkLogs()
-	require.Zero(r.t, r.watch.inv.Count(), "%v", r.watch.inv.Violations())
+	require.Zero(r.t, r.watch.Invariants.Count(), "%v", r.watch.Invariants.Violations())
 }
 
 // partition repeatedly splits the stores into two random groups. Clients and PD reach both.
@@ -162,8 +163,8 @@ func (r *parityRun) verify() {
 	}
 	require.True(r.t, r.w.RunWhile(func() bool { return !r.isQuiescent() }, r.w.Now().Add(parityTimeout)),
 		"replicas have different applied indexes %v after the last round: %+v", parityTimeout, r.c.Replicas())
-	r.watch.inv.CheckHashes(r.c.Replicas())
-	require.Zero(r.t, r.watch.inv.Count(), "%v", r.watch.inv.Violations())
+	r.watch.Invariants.CheckHashes(r.c.Replicas())
+	require.Zero(r.t, r.watch.Invariants.Count(), "%v", r.watch.Invariants.Violations())
 	var recs []*checker.Recorder
 	for _, c := range r.clients {
 		recs = append(recs, c.rec)

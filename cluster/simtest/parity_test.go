@@ -10,6 +10,7 @@ import (
 
 	"ordeal/cluster"
 	clustersim "ordeal/cluster/sim"
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/internal/event"
 	"ordeal/internal/testutil"
@@ -157,15 +158,15 @@ func (row parityScenario) config() cluster.Config {
 func runParity(t *testing.T, row parityScenario, seed uint64) {
 	w := sim.New(sim.Config{Seed: seed, Net: knobs.QuietNet()})
 	defer func() { require.NoError(t, w.Close()) }()
-	watch := newObserver(w, 1)
+	watch := state.NewObserver(w, 1)
 	cfg := row.config()
-	cfg.Store.Events = watch.stores
+	cfg.Store.Events = watch.Stores
 	// clients retry writes, so values repeat
-	watch.stores.Wrote = event.Topic[event.Wrote]{}
+	watch.Stores.Wrote = event.Topic[event.Wrote]{}
 	// without Wrote events, the expected data is unknown
-	watch.stores.SnapshotBuilt = event.Topic[event.Data]{}
-	watch.stores.SnapshotDataApplied = event.Topic[event.Data]{}
-	watch.stores.Recovered = event.Topic[event.Data]{}
+	watch.Stores.SnapshotBuilt = event.Topic[event.Data]{}
+	watch.Stores.SnapshotDataApplied = event.Topic[event.Data]{}
+	watch.Stores.Recovered = event.Topic[event.Data]{}
 	c, err := clustersim.New(w, cfg)
 	require.NoError(t, err)
 	r := &parityRun{t: t, row: row, w: w, c: c, watch: watch}

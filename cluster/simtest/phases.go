@@ -3,11 +3,12 @@ package simtest
 import (
 	"slices"
 
+	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/system/store"
 )
 
-// To add a phase, declare its check with phaseCheck in the file of a component, write a method of
+// To add a phase, declare its check with state.PhaseCheck in the file of a component, write a method of
 // that component from the primitives in script.go, and add a row to one of the tables below.
 
 // A phase is a check of the healed, quiescent cluster. It may read and write keys as a client does,
@@ -17,7 +18,7 @@ type phase struct {
 	name string
 	// selected reports whether the run includes the phase. It depends only on the configuration and
 	// the knobs. A selected phase is a due check; it calls skip if the cluster has no suitable region
-	// or store, and cutShort if it cannot reach a result.
+	// or store, and CutShort if it cannot reach a result.
 	selected bool
 	// run performs the phase, and reports its violations to the run.
 	run func()
@@ -28,42 +29,38 @@ func (r *run) phases() []phase { return slices.Concat(r.idlePhases(), r.closingP
 
 // idlePhases returns the phases that precede the steps on the healed cluster.
 func (r *run) idlePhases() []phase {
-	bounded := r.cfg.bounded()
-	hibernates := r.knobs.Store.HibernateTicks > 0
+	bounded := r.Config.Bounded()
+	hibernates := r.Knobs.Store.HibernateTicks > 0
 	// A store that allows few unsynced steps rejects requests while it waits, and clients retry
 	// them.
-	stalls := r.knobs.Store.BarriersMax < store.DefaultConfig().BarriersMax
-	oneCallPerOp := !r.workload.Transactions && !stalls
+	stalls := r.Knobs.Store.BarriersMax < store.DefaultConfig().BarriersMax
+	oneCallPerOp := !r.Workload.Transactions && !stalls
 	return []phase{
-		{name: "balance", selected: r.cfg.Join > 0, run: r.joining.checkPlacement},
-		{name: "time-to-hibernate", selected: bounded && hibernates, run: r.hibernation.awaitAllHibernate},
-		{name: "idle-costs", selected: bounded, run: r.costs.measureIdle},
-		{name: "idle-memory", selected: true, run: r.costs.measureMemory},
-		{name: "idle-heartbeats", selected: bounded && r.cfg.isEveryThirdSeed(), run: r.hibernation.awaitIdleReports},
-		{name: "small-operations", selected: bounded && oneCallPerOp, run: r.costs.measureSmallOps},
-		{name: "timestamp-costs", selected: bounded, run: r.costs.measureTimestamps},
-		{name: "hibernation", selected: true, run: func() { r.hibernation.awaitMostHibernate(SampleEnd) }},
-		{name: "pd-removed-members", selected: true, run: r.pd.checkRetired},
+		{name: "balance", selected: r.Config.Join > 0, run: r.Joining.CheckPlacement},
+		{name: "time-to-hibernate", selected: bounded && hibernates, run: r.Hibernation.AwaitAllHibernate},
+		{name: "idle-costs", selected: bounded, run: r.Costs.MeasureIdle},
+		{name: "idle-memory", selected: true, run: r.Costs.MeasureMemory},
+		{name: "idle-heartbeats", selected: bounded && r.Config.IsEveryThirdSeed(), run: r.Hibernation.AwaitIdleReports},
+		{name: "small-operations", selected: bounded && oneCallPerOp, run: r.Costs.MeasureSmallOps},
+		{name: "timestamp-costs", selected: bounded, run: r.Costs.MeasureTimestamps},
+		{name: "hibernation", selected: true, run: func() { r.Hibernation.AwaitMostHibernate(checks.SampleEnd) }},
+		{name: "pd-removed-members", selected: true, run: r.PD.CheckRetired},
 	}
 }
 
 // closingPhases returns the phases that follow the steps, except for the steps that must come last.
 // The last two write values that are too large for the slow snapshots of some runs.
 func (r *run) closingPhases() []phase {
-	bounded := r.cfg.bounded()
+	bounded := r.Config.Bounded()
 	// The phase waits for several periods of reclaiming, so it is slow unless those are short.
-	reclaimsSoon := r.knobs.Store.ReclaimTicks < store.DefaultConfig().ReclaimTicks
-	testsIdleDisks := bounded && (reclaimsSoon || r.cfg.isEveryThirdSeed())
+	reclaimsSoon := r.Knobs.Store.ReclaimTicks < store.DefaultConfig().ReclaimTicks
+	testsIdleDisks := bounded && (reclaimsSoon || r.Config.IsEveryThirdSeed())
 	return []phase{
-		{name: "pd-compare", selected: true, run: func() { r.observer.comparePDMembers(r.cluster) }},
+		{name: "pd-compare", selected: true, run: func() { r.Observer.ComparePDMembers(r.Cluster) }},
 		// It loads a copy of each node from its disk, and leaves the node running.
-		{name: "restart", selected: r.cfg.Regions <= knobs.ManyRegions, run: func() { r.cluster.CompareMemory(true) }},
-		{name: "compare", selected: true, run: func() { r.observer.inv.CheckHashes(r.cluster.Replicas()) }},
-		{name: "write-costs", selected: bounded, run: r.costs.measureWrites},
-		{name: "idle-disks", selected: testsIdleDisks, run: r.outage(r.costs.measureIdleDisks)},
+		{name: "restart", selected: r.Config.Regions <= knobs.ManyRegions, run: func() { r.Cluster.CompareMemory(true) }},
+		{name: "compare", selected: true, run: func() { r.Observer.Invariants.CheckHashes(r.Cluster.Replicas()) }},
+		{name: "write-costs", selected: bounded, run: r.Costs.MeasureWrites},
+		{name: "idle-disks", selected: testsIdleDisks, run: r.Outage(r.Costs.MeasureIdleDisks)},
 	}
 }
-
-// isEveryThirdSeed reports whether the run is among the third of all runs that have some slow
-// phases.
-func (c Config) isEveryThirdSeed() bool { return c.randSeed()%3 == 0 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/cluster/simtest/internal/checks"
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/world"
@@ -18,12 +20,12 @@ func TestEveryPhaseIsSelected(t *testing.T) {
 	t.Parallel()
 	selected := map[string]bool{}
 	for seed := range uint64(200) {
-		cfg := Config{Clients: 8, Regions: 4, Nemesis: []string{"kill", "split"}, Defaults: []string{randomValue}}
+		cfg := state.Config{Clients: 8, Regions: 4, Nemesis: []string{"kill", "split"}, Defaults: []string{state.RandomValue}}
 		if seed == 0 {
 			cfg.Join = 1
 		}
-		r := newRun(cfg.For([]string{"register", "register", "txn"}[seed%7%3], seed))
-		r.knobs = knobs.Generate(r.cfg.knobParams())
+		r := newRun(configFor(cfg, []string{"register", "register", "txn"}[seed%7%3], seed))
+		r.Knobs = knobs.Generate(r.Config.KnobParams())
 		for _, p := range r.phases() {
 			selected[p.name] = selected[p.name] || p.selected
 		}
@@ -40,22 +42,22 @@ func TestOutagesAvoidCorruptDisks(t *testing.T) {
 	r := shortRun(t, 3)
 	require.NoError(t, r.start())
 	outages := 0
-	outage := r.outage(func() { outages++ })
+	outage := r.Outage(func() { outages++ })
 	outage()
 	require.Equal(t, 1, outages)
 
-	r.do("fill", time.Minute, func(p world.Proc) {
-		cl := r.cluster.Client(p)
+	r.Do("fill", time.Minute, func(p world.Proc) {
+		cl := r.Cluster.Client(p)
 		for i := range 32 {
 			_, err := cl.Put(fmt.Appendf(nil, "a%d", i), make([]byte, 1<<10))
 			require.NoError(t, err)
 		}
 	})
 	var regions []uint64
-	for _, g := range r.cluster.Regions() {
+	for _, g := range r.Cluster.Regions() {
 		regions = append(regions, g.ID)
 	}
-	block, err := r.cluster.CorruptBlock(1, regions, 0)
+	block, err := r.Cluster.CorruptBlock(1, regions, 0)
 	require.NoError(t, err)
 	require.NotEmpty(t, block)
 	outage()
@@ -66,33 +68,33 @@ func TestOutagesAvoidCorruptDisks(t *testing.T) {
 func TestPrimitivesReportProblems(t *testing.T) {
 	r := shortRun(t, 3)
 	require.NoError(t, r.start())
-	g := r.cluster.Regions()[0]
-	r.step = &currentStep{StepRun: new(harness.StepRun)}
-	r.partition(1, 2, 3)
-	restart := r.crash(2)
-	require.Contains(t, r.write(1, time.Second, g).String(), "does not accept writes")
-	r.healNetwork()
+	g := r.Cluster.Regions()[0]
+	r.Step = &state.CurrentStep{StepRun: new(harness.StepRun)}
+	r.Partition(1, 2, 3)
+	restart := r.Crash(2)
+	require.Contains(t, r.Write(1, time.Second, g).String(), "does not accept writes")
+	r.HealNetwork()
 	restart()
-	require.Empty(t, r.write(1, time.Minute, g).String())
-	r.settle(checkSettles, "after a restart")
+	require.Empty(t, r.Write(1, time.Minute, g).String())
+	r.Settle(checks.Settles, "after a restart")
 	require.Empty(t, r.Failures())
 
-	began := r.w.Now()
-	require.False(t, r.poll(time.Second, progressStep, func() bool { return false }))
-	require.Equal(t, time.Second, r.w.Now().Sub(began))
+	began := r.World.Now()
+	require.False(t, r.Poll(time.Second, state.ProgressStep, func() bool { return false }))
+	require.Equal(t, time.Second, r.World.Now().Sub(began))
 
-	r.verify(checkStarts, "a problem", "store %d", 1)
-	r.verify(nil, "a problem", "store %d", 2)
+	r.Verify(checks.Starts, "a problem", "store %d", 1)
+	r.Verify(nil, "a problem", "store %d", 2)
 	require.Len(t, r.Failures(), 2)
 	require.Contains(t, r.Summary().Reasons, "s2: a problem")
-	require.Equal(t, checkStarts.Title, r.Failures()[0].Check)
+	require.Equal(t, checks.Starts.Title, r.Failures()[0].Check)
 }
 
 // TestPhaseThatTimesOutIsUnfinished verifies that a step cannot give up silently.
 func TestPhaseThatTimesOutIsUnfinished(t *testing.T) {
 	r := shortRun(t, 3)
 	require.NoError(t, r.start())
-	slow := r.perform(func() { r.do("sleeper", ms, func(p world.Proc) { p.Sleep(time.Second) }) })
+	slow := r.Perform(func() { r.Do("sleeper", time.Millisecond, func(p world.Proc) { p.Sleep(time.Second) }) })
 	require.EqualError(t, slow, "the proc sleeper did not return within 1ms")
-	require.NoError(t, r.perform(func() { r.do("sleeper", ms, func(world.Proc) {}) }))
+	require.NoError(t, r.Perform(func() { r.Do("sleeper", time.Millisecond, func(world.Proc) {}) }))
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -30,7 +31,7 @@ import (
 //	  +0.411s merge region(0) left
 //	  then contention seed(4711)
 func Explain(h harness.Config, w io.Writer) error {
-	cfg, err := Decode(h)
+	cfg, err := state.Decode(h)
 	if err != nil {
 		return err
 	}
@@ -49,12 +50,12 @@ func Explain(h harness.Config, w io.Writer) error {
 	r.explainFaults(w, prepared.Summary().Unavailable)
 	fmt.Fprintln(w, "\nsettings:")
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	for name, value := range r.knobs.All() {
+	for name, value := range r.Knobs.All() {
 		fmt.Fprintf(table, "  %s\t%+v\n", name, value)
 	}
 	table.Flush()
 	r.explainPhases(w)
-	plan := r.plan
+	plan := r.Plan
 	fmt.Fprintf(w, "\nplan, %s and %s:\n",
 		nemesis.Plural(uint64(len(plan.Entries())), "fault"), nemesis.Plural(uint64(len(plan.Steps)), "step"))
 	for line := range strings.Lines(plan.String()) {
@@ -88,10 +89,10 @@ func (r *run) explainFaults(w io.Writer, unavailable []string) {
 	}
 	table.Flush()
 	in := map[string]bool{}
-	for _, e := range r.plan.Schedule {
+	for _, e := range r.Plan.Schedule {
 		in[nemesis.FamilyOf(e.Fault)] = true
 	}
-	out := xslices.Filter(r.cfg.Nemesis, func(name string) bool { return !in[name] })
+	out := xslices.Filter(r.Config.Nemesis, func(name string) bool { return !in[name] })
 	if len(out) > 0 {
 		fmt.Fprintf(w, "not in this schedule: %s\n", strings.Join(out, ", "))
 	}

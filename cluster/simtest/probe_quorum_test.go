@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 )
@@ -16,7 +17,7 @@ func TestQuorumNeedsSnapshot(t *testing.T) {
 		for id := range uint64(voters) {
 			r.Peers = append(r.Peers, &metapb.Peer{Id: id + 1})
 		}
-		return quorumNeedsSnapshot(append(others, event.Peer{
+		return checks.QuorumNeedsSnapshot(append(others, event.Peer{
 			Region:      r,
 			Peer:        1,
 			Leader:      true,

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	clustersim "ordeal/cluster/sim"
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 )
 
@@ -16,7 +17,7 @@ import (
 // The run splits, merges and moves regions, and corrupts nothing.
 func TestRunsCountStates(t *testing.T) {
 	t.Parallel()
-	cfg := Config{
+	cfg := state.Config{
 		Workload: "churn",
 		Seed:     1,
 		Nemesis:  []string{"split"},

@@ -6,7 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
+	"ordeal/cluster/simtest/steps"
 	"ordeal/harness"
 )
 
@@ -26,18 +28,18 @@ func runRealSizePhase(t *testing.T, tune func(*knobs.Knobs)) *testRun {
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	require.NoError(t, r.Prepare())
 	require.NoError(t, r.start())
-	r.w.SetNet(knobs.QuietNet())
-	r.step = &currentStep{StepRun: new(harness.StepRun)}
-	r.realSize.runUnderLoad(r.step.Rand(0), r.outage)
+	r.World.SetNet(knobs.QuietNet())
+	r.Step = &state.CurrentStep{StepRun: new(harness.StepRun)}
+	r.RealSize.RunUnderLoad(r.Step.Rand(0), r.Outage)
 	return r
 }
 
 func TestDefaultsMeetRealSizeBounds(t *testing.T) {
 	t.Parallel()
 	r := runRealSizePhase(t, nil)
-	require.False(t, r.hasViolation(), "%v", r.observer.inv.Violations())
-	for _, c := range []*check{checkRegionSize, checkCatchesUp, checkFillsStore, checkMoveBytes} {
-		require.Positive(t, r.checkCounts[c], c.Title)
+	require.False(t, r.HasViolation(), "%v", r.Observer.Invariants.Violations())
+	for _, c := range []*state.Check{steps.CheckRegionSize, steps.CheckCatchesUp, steps.CheckFillsStore, steps.CheckMoveBytes} {
+		require.Positive(t, r.CheckCounts[c], c.Title)
 	}
 }
 
@@ -46,12 +48,12 @@ func TestDefaultsMeetRealSizeBounds(t *testing.T) {
 func TestRealSizeRejectsBadDefaults(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		want *check
+		want *state.Check
 		tune func(*knobs.Knobs)
 	}{
-		{checkSustainsLoad, func(k *knobs.Knobs) { k.RealSize.DiskBandwidth = k.RealSize.FillRate / 2 }},
-		{checkRestartSnapshot, func(k *knobs.Knobs) { k.Store.LogEntriesMax = 64 }},
-		{checkFillsStore, func(k *knobs.Knobs) { k.PD.Schedulers = nil }},
+		{steps.CheckSustainsLoad, func(k *knobs.Knobs) { k.RealSize.DiskBandwidth = k.RealSize.FillRate / 2 }},
+		{steps.CheckRestartSnapshot, func(k *knobs.Knobs) { k.Store.LogEntriesMax = 64 }},
+		{steps.CheckFillsStore, func(k *knobs.Knobs) { k.PD.Schedulers = nil }},
 	} {
 		t.Run(tc.want.Title, func(t *testing.T) {
 			t.Parallel()
@@ -65,13 +67,13 @@ func TestRealSizeRejectsBadDefaults(t *testing.T) {
 func TestSizeFlag(t *testing.T) {
 	t.Parallel()
 	decode := func(options map[string]string) (Config, error) {
-		return Decode(harness.Config{Workload: "register", Nemesis: "all", Options: options})
+		return state.Decode(harness.Config{Workload: "register", Nemesis: "all", Options: options})
 	}
 	cfg, err := decode(map[string]string{"size": "real"})
 	require.NoError(t, err)
-	again, err := Decode(cfg.Encode())
+	again, err := state.Decode(cfg.Encode())
 	require.NoError(t, err)
-	require.True(t, again.knobParams().IsRealSize())
+	require.True(t, again.KnobParams().IsRealSize())
 
 	_, err = decode(map[string]string{"size": "huge"})
 	require.ErrorContains(t, err, "want real, small or random")

@@ -14,23 +14,23 @@ import (
 // AddToReport implements harness.Reporter.
 func (sys system) AddToReport(d *report.Data) {
 	r := sys.r
-	d.Settings = r.knobs.Changed(r.cfg.knobParams())
-	d.Ranges = xslices.Map(r.observer.timeline.ranges, func(g report.Range) report.Range {
-		keys := r.cluster.KeysBetween(g.Start, g.End)
+	d.Settings = r.Knobs.Changed(r.Config.KnobParams())
+	d.Ranges = xslices.Map(r.Observer.Timeline.Ranges, func(g report.Range) report.Range {
+		keys := r.Cluster.KeysBetween(g.Start, g.End)
 		g.Start = []byte(keys.Start)
 		g.End = []byte(keys.End)
 		return g
 	})
-	d.Operators = r.observer.timeline.operators
-	d.OperatorsLost = r.observer.timeline.dropped
+	d.Operators = r.Observer.Timeline.Operators
+	d.OperatorsLost = r.Observer.Timeline.Dropped
 	d.Logs = r.log.Since(0)
-	for _, n := range r.hibernation.samples {
+	for _, n := range r.Hibernation.Samples {
 		d.Hibernating = append(d.Hibernating, fmt.Sprintf("%d of %d peers (%s)", n.Hibernating, n.Peers, n.When))
 	}
 	d.Leaders = sys.PastLeaders()
 	// These are the regions at the end of the run. d.Ranges holds their history.
-	for _, g := range r.cluster.Regions() {
-		keys := r.cluster.KeysBetween(g.Start, g.End)
+	for _, g := range r.Cluster.Regions() {
+		keys := r.Cluster.KeysBetween(g.Start, g.End)
 		d.Regions = append(d.Regions, report.Region{
 			ID:      g.ID,
 			Start:   []byte(keys.Start),
@@ -47,7 +47,7 @@ func (sys system) AddToReport(d *report.Data) {
 // PastLeaders implements harness.LeaderHistory.
 func (sys system) PastLeaders() []report.Leader {
 	// The observer lists them by time, which a stable sort preserves.
-	leaders := slices.Clone(sys.r.observer.leaders)
+	leaders := slices.Clone(sys.r.Observer.Leaders)
 	slices.SortStableFunc(leaders, func(a, b report.Leader) int { return cmp.Compare(a.Region, b.Region) })
 	return leaders
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/internal/phrase"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -29,13 +30,13 @@ func TestUnreadableRangeIsNamed(t *testing.T) {
 	var lost nemesis.Region
 	var lostAt world.Time
 	r.onProgress = func() {
-		if !r.handle.Stopped() || lostAt != 0 {
+		if !r.Handle.Stopped() || lostAt != 0 {
 			return
 		}
-		lost = r.cluster.Regions()[0]
-		lostAt = r.w.Now()
+		lost = r.Cluster.Regions()[0]
+		lostAt = r.World.Now()
 		for _, p := range lost.Peers[1:] {
-			_, err := r.cluster.Crash(p.Store)
+			_, err := r.Cluster.Crash(p.Store)
 			require.NoError(t, err)
 		}
 	}
@@ -43,7 +44,7 @@ func TestUnreadableRangeIsNamed(t *testing.T) {
 	s, err := r.Finish()
 	require.NoError(t, err)
 
-	require.Equal(t, checkServes.Title, s.Kind, s.Reasons)
+	require.Equal(t, checks.Serves.Title, s.Kind, s.Reasons)
 	require.Contains(t, s.Headline, "unreadable: [start, ")
 	require.Contains(t, s.Headline, fmt.Sprint("(", phrase.Region(lost.ID)))
 	require.Regexp(t, `since [\d.]+ s \(last served at [\d.]+ s\)`, s.Headline)

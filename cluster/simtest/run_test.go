@@ -19,7 +19,7 @@ func newRun(cfg Config) *testRun { return &testRun{run: assembleRun(cfg)} }
 
 // Prepare creates the cluster and the plan.
 func (r *testRun) Prepare() (err error) {
-	h := r.cfg.Encode()
+	h := r.Config.Encode()
 	h.OnProgress = func(harness.Progress) {
 		if r.onProgress != nil {
 			r.onProgress()

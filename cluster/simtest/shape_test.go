@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 )
 
@@ -16,31 +17,31 @@ func TestRandomShape(t *testing.T) {
 	stores := map[int]int{}
 	replicas := map[int]int{}
 	for seed := range uint64(500) {
-		c := Config{Seed: seed}
-		c.generateShape()
+		c := state.Config{Seed: seed}
+		c.GenerateShape()
 		require.GreaterOrEqual(t, c.Stores, c.Replicas)
 		stores[c.Stores]++
 		replicas[c.Replicas]++
-		again := Config{Seed: seed}
-		again.generateShape()
+		again := state.Config{Seed: seed}
+		again.GenerateShape()
 		require.Equal(t, c, again)
-		given := Config{Seed: seed, Stores: 4}
-		given.generateShape()
+		given := state.Config{Seed: seed, Stores: 4}
+		given.GenerateShape()
 		require.Equal(t, 4, given.Stores)
 		require.Equal(t, 3, given.Replicas, "five replicas do not fit on four stores")
-		given = Config{Seed: seed, Replicas: 7}
-		given.generateShape()
+		given = state.Config{Seed: seed, Replicas: 7}
+		given.GenerateShape()
 		require.Equal(t, 7, given.Replicas)
 		require.GreaterOrEqual(t, given.Stores, 7)
-		many := Config{Seed: seed, Regions: 1000}
-		many.generateShape()
-		require.Equal(t, defaultStores, many.Stores)
-		require.Equal(t, defaultReplicas, many.Replicas)
+		many := state.Config{Seed: seed, Regions: 1000}
+		many.GenerateShape()
+		require.Equal(t, state.DefaultStores, many.Stores)
+		require.Equal(t, state.DefaultReplicas, many.Replicas)
 	}
-	for n := randomStoresMin; n <= randomStoresMax; n++ {
+	for n := state.RandomStoresMin; n <= state.RandomStoresMax; n++ {
 		require.Greater(t, stores[n], 25, n)
 	}
-	require.Len(t, stores, randomStoresMax-randomStoresMin+1)
+	require.Len(t, stores, state.RandomStoresMax-state.RandomStoresMin+1)
 	require.Greater(t, replicas[5], 50)
 	require.Greater(t, replicas[3], 250)
 	require.Len(t, replicas, 2)
@@ -53,7 +54,7 @@ func TestExplain(t *testing.T) {
 		require.NoError(t, Explain(cfg.Encode(), &out))
 		return out.String()
 	}
-	cfg := Config{
+	cfg := state.Config{
 		Workload: "churn",
 		Seed:     7,
 		Nemesis:  []string{"kill", "split", "snapshot-crash"},
@@ -89,7 +90,7 @@ func TestExplain(t *testing.T) {
 // rejected.
 func TestScheduleWithUnknownState(t *testing.T) {
 	t.Parallel()
-	cfg := Config{
+	cfg := state.Config{
 		Workload: "register",
 		Seed:     1,
 		Nemesis:  []string{"when"},
@@ -113,14 +114,14 @@ func TestDefaultsFlagRoundTrip(t *testing.T) {
 		"pd":        {"pd"},
 		"random,pd": {"random", "pd"},
 	} {
-		cfg, err := Decode(harness.Config{
+		cfg, err := state.Decode(harness.Config{
 			Workload: "register",
 			Nemesis:  "all",
 			Options:  map[string]string{"set": list},
 		})
 		require.NoError(t, err)
 		require.Equal(t, want, cfg.Defaults, list)
-		again, err := Decode(cfg.Encode())
+		again, err := state.Decode(cfg.Encode())
 		require.NoError(t, err)
 		require.Equal(t, cfg, again, list)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/internal/testutil"
 )
 
@@ -16,7 +17,7 @@ import (
 // mode it only replaces every store twice.
 func TestContinuousStoreReplacement(t *testing.T) {
 	t.Parallel()
-	cfg := Config{
+	cfg := state.Config{
 		Workload: "register",
 		Seed:     3,
 		Duration: testutil.Size(30*time.Second, 3*time.Minute),
@@ -28,14 +29,14 @@ func TestContinuousStoreReplacement(t *testing.T) {
 	}
 	most := 0
 	r := newRun(cfg)
-	r.onProgress = func() { most = max(most, len(r.cluster.Stores())) }
+	r.onProgress = func() { most = max(most, len(r.Cluster.Stores())) }
 	require.NoError(t, r.Prepare())
 	defer r.Close()
 	r.Play()
 	s, err := r.Finish()
 	require.NoError(t, err)
 	require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
-	require.Greater(t, len(r.cluster.Decommissioning()), testutil.Size(2*cfg.Stores, cluster.StoresMax))
+	require.Greater(t, len(r.Cluster.Decommissioning()), testutil.Size(2*cfg.Stores, cluster.StoresMax))
 	require.LessOrEqual(t, most, 2*cfg.Stores+4)
-	t.Logf("%d stores removed, at most %d at a time, %.1f s", len(r.cluster.Decommissioning()), most, s.WallS)
+	t.Logf("%d stores removed, at most %d at a time, %.1f s", len(r.Cluster.Decommissioning()), most, s.WallS)
 }

@@ -3,6 +3,7 @@ package simtest
 import (
 	"time"
 
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/internal/event"
 	"ordeal/world"
 )
@@ -19,30 +20,24 @@ const (
 
 // start bootstraps the cluster, on a lossy network if the knob is set.
 func (r *run) start() error {
-	if r.knobs.StartLoss == 0 {
-		return r.cluster.Start()
+	if r.Knobs.StartLoss == 0 {
+		return r.Cluster.Start()
 	}
 
 	// The loss ends after startLossMax or with the bootstrap, whichever comes first.
 	started := false
-	lossy := r.knobs.Net
-	lossy.Loss = max(lossy.Loss, r.knobs.StartLoss)
-	r.w.SetNet(lossy)
-	r.w.After(startLossMax, func() {
+	lossy := r.Knobs.Net
+	lossy.Loss = max(lossy.Loss, r.Knobs.StartLoss)
+	r.World.SetNet(lossy)
+	r.World.After(startLossMax, func() {
 		if !started {
-			r.w.SetNet(r.knobs.Net)
+			r.World.SetNet(r.Knobs.Net)
 		}
 	})
-	err := r.cluster.Start()
+	err := r.Cluster.Start()
 	started = true
-	r.w.SetNet(r.knobs.Net)
+	r.World.SetNet(r.Knobs.Net)
 	return err
-}
-
-// peerKey identifies a peer by its store and region.
-type peerKey struct {
-	store  world.NodeID
-	region uint64
 }
 
 // delaySnapshots makes stores generate snapshots in the middle of a step, if the knob is set.
@@ -52,18 +47,18 @@ type peerKey struct {
 // after the leader has applied entries whose writes have not reached the disk. This function forces
 // such a retry.
 func (r *run) delaySnapshots() error {
-	if !r.knobs.LateSnapshots {
+	if !r.Knobs.LateSnapshots {
 		return nil
 	}
-	applied := map[peerKey]world.Time{} // time of the last apply, which identifies the step
-	r.observer.stores.Applied.On(func(e event.Applied) {
-		applied[peerKey{store: e.Store, region: e.Region}] = r.w.Now()
+	applied := map[state.PeerKey]world.Time{} // time of the last apply, which identifies the step
+	r.Observer.Stores.Applied.On(func(e event.Applied) {
+		applied[state.PeerKey{Store: e.Store, Region: e.Region}] = r.World.Now()
 	})
 	// tries counts the consecutive refusals for each peer.
-	tries := map[peerKey]int{}
-	return r.cluster.RefuseSnapshots(func(on world.NodeID, region uint64) bool {
-		p := peerKey{store: on, region: region}
-		if applied[p] == r.w.Now() || tries[p] >= snapshotRefusalsMax {
+	tries := map[state.PeerKey]int{}
+	return r.Cluster.RefuseSnapshots(func(on world.NodeID, region uint64) bool {
+		p := state.PeerKey{Store: on, Region: region}
+		if applied[p] == r.World.Now() || tries[p] >= snapshotRefusalsMax {
 			tries[p] = 0
 			return false
 		}

@@ -4,12 +4,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/cluster/simtest/internal/state"
+	"ordeal/cluster/simtest/steps"
 	"ordeal/harness"
 	"ordeal/internal/testutil"
 	"ordeal/internal/xslices"
@@ -22,18 +23,18 @@ import (
 func TestEveryStepIsChosen(t *testing.T) {
 	t.Parallel()
 	missing := map[string]bool{}
-	for _, k := range stepKinds {
+	for _, k := range steps.StepKinds {
 		require.False(t, missing[k.Name], "duplicate kind %s", k.Name)
 		require.Subset(t, nemesisNames(), slices.Concat(k.Needs, k.Uses), k.Name)
 		missing[k.Name] = true
 	}
 	for seed := uint64(0); len(missing) > 0; seed++ {
 		require.Less(t, seed, uint64(300), "never chosen: %v", slices.Sorted(maps.Keys(missing)))
-		cfg := Config{Clients: 8, Regions: 4, Duration: time.Second, Nemesis: nemesisNames(), Defaults: []string{randomValue}}
+		cfg := state.Config{Clients: 8, Regions: 4, Duration: time.Second, Nemesis: nemesisNames(), Defaults: []string{state.RandomValue}}
 		if seed == 0 {
 			cfg.Join = 1
 		}
-		for _, step := range plannedRun(cfg.For([]string{"register", "txn"}[seed%2], seed)).plan.Steps {
+		for _, step := range plannedRun(configFor(cfg, []string{"register", "txn"}[seed%2], seed)).Plan.Steps {
 			delete(missing, step.Name)
 		}
 	}
@@ -54,7 +55,7 @@ func (t traced) Configure(p *harness.Parameters) {
 // executeTraced performs a run that must pass. It also returns the events in which the simulator
 // injected a fault, which do not depend on what the run has recorded.
 func executeTraced(t *testing.T, h harness.Config) (s *harness.Summary, faults []sim.TraceEvent) {
-	cfg, err := Decode(h)
+	cfg, err := state.Decode(h)
 	require.NoError(t, err)
 	kinds := []sim.Kind{sim.KindCrash, sim.KindCut, sim.KindPause, sim.KindDisk, sim.KindClock}
 	h.System = traced{system: system{assembleRun(cfg)}, onEvent: func(e sim.TraceEvent) {
@@ -74,7 +75,7 @@ func executeTraced(t *testing.T, h harness.Config) (s *harness.Summary, faults [
 // shortConfig returns the configuration of a run that consists mostly of its steps.
 func shortConfig(families string, seed uint64) harness.Config {
 	workload := []string{"register", "txn"}[seed%2]
-	return harness.Config{Workload: workload, Seed: seed, Nemesis: families, Duration: 300 * ms, Clients: 2}
+	return harness.Config{Workload: workload, Seed: seed, Nemesis: families, Duration: 300 * time.Millisecond, Clients: 2}
 }
 
 // TestNoneMeansNone checks that no node is stopped, wiped or cut off, and no disk is broken. A disk
@@ -123,7 +124,7 @@ func TestSplitMeansSplits(t *testing.T) {
 			require.Equal(t, "split", f.Kind)
 		}
 		for _, a := range s.Actions {
-			require.Contains(t, []string{noFamily, "split"}, a.Family, a.Text)
+			require.Contains(t, []string{state.NoFamily, "split"}, a.Family, a.Text)
 		}
 	}
 }
@@ -146,7 +147,7 @@ func TestFaultsOfStepsAreRecorded(t *testing.T) {
 				if a.Family == "merge" && e.Kind == sim.KindNet { // it replays messages while it retries
 					return a.At <= e.Time && e.Time <= a.Ended
 				}
-				return a.At == e.Time && (a.Family != noFamily || mayBeHealing)
+				return a.At == e.Time && (a.Family != state.NoFamily || mayBeHealing)
 			}
 			require.True(t, slices.ContainsFunc(s.Actions, isCause), "seed %d: %v", s.Seed, e)
 		}
@@ -159,7 +160,7 @@ func TestContentionPerformsOnlyTheListedActions(t *testing.T) {
 	t.Parallel()
 	numbered := func(only []int) []harness.Action {
 		h := shortConfig("all", 4)
-		h.Schedule = nemesis.Step{Stage: nemesis.After, Name: contentionName, Seed: 7, Only: only}.String()
+		h.Schedule = nemesis.Step{Stage: nemesis.After, Name: steps.ContentionName, Seed: 7, Only: only}.String()
 		s, _ := executeTraced(t, h)
 		return xslices.Filter(s.Actions, func(a harness.Action) bool { return a.Number != 0 })
 	}
@@ -170,7 +171,7 @@ func TestContentionPerformsOnlyTheListedActions(t *testing.T) {
 	all := numbered(nil)
 	require.Equal(t, all, numbered(numbersOf(all)))
 
-	writes := xslices.Filter(all, func(a harness.Action) bool { return a.Family == noFamily })
+	writes := xslices.Filter(all, func(a harness.Action) bool { return a.Family == state.NoFamily })
 	kept := []harness.Action{writes[len(writes)/2], writes[len(writes)-1]}
 	few := numbered(numbersOf(kept))
 	require.Equal(t, numbersOf(kept), numbersOf(few))
@@ -185,34 +186,6 @@ func TestDisasterWithoutCircumstances(t *testing.T) {
 	s, _ := executeTraced(t, h)
 	require.NotEmpty(t, s.FaultActions())
 	for _, a := range s.FaultActions() {
-		require.Equal(t, disasterFamily, a.Family, a.Text)
+		require.Equal(t, steps.DisasterFamily, a.Family, a.Text)
 	}
-}
-
-// TestStepsPage checks that docs/reference/steps.md matches stepKinds.
-func TestStepsPage(t *testing.T) {
-	t.Parallel()
-	quoted := func(names []string) string {
-		return xslices.Join(names, ", ", func(name string) string { return "`" + name + "`" })
-	}
-	var text strings.Builder
-	for _, k := range stepKinds {
-		fmt.Fprintf(&text, "### %s\n\n%s\n", k.Name, testutil.Wrap(testutil.Sentence(k.About), ""))
-		item := func(applies bool, format string, args ...any) {
-			if applies {
-				text.WriteString("-" + testutil.Wrap(fmt.Sprintf(format, args...), "  ")[1:])
-			}
-		}
-		item(true, "Line: `%s %s`. Mean number per run: %v.", k.Stage, k.Name, k.PerRun)
-		item(k.Last, "It is one of the steps that must come last.")
-		item(len(k.requires) > 0, "It needs %s.",
-			xslices.Join(k.requires, " and ", func(p precondition) string { return p.text }))
-		item(len(k.Needs) > 0, "It needs one of these families: %s.", quoted(k.Needs))
-		item(len(k.Uses) > 0, "It also uses %s, as far as they are allowed.", quoted(k.Uses))
-		item(k.faults != nil, "Its faults follow its line, and come from the run's families.")
-		item(k.Once, "A plan has at most one.")
-		item(k.Selective, "`only(...)` selects its actions.")
-		text.WriteString("\n")
-	}
-	testutil.CheckSection(t, "../../docs/reference/steps.md", "steps", text.String(), *rewrite)
 }

@@ -3,16 +3,22 @@ package simtest
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
+
+	gofail "go.etcd.io/gofail/runtime"
 
 	"ordeal/checker"
 	"ordeal/checker/txn"
 	"ordeal/cluster"
 	clustersim "ordeal/cluster/sim"
+	"ordeal/cluster/simtest/internal/checks"
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
+	"ordeal/internal/failpoint"
 	"ordeal/nemesis"
 	"ordeal/pd/schedule"
 	"ordeal/workloads"
@@ -26,7 +32,7 @@ import (
 // Runs in one process must not overlap if one of them has a planted bug, because failpoints are
 // global.
 func Execute(h harness.Config) (*harness.Summary, error) {
-	cfg, err := Decode(h)
+	cfg, err := state.Decode(h)
 	if err != nil {
 		return nil, err
 	}
@@ -59,18 +65,18 @@ func (system) Isolation() txn.Level { return txn.StrongSnapshotIsolation }
 // Configure implements harness.Configurer. It generates the knobs.
 func (sys system) Configure(p *harness.Parameters) {
 	r := sys.r
-	cfg := r.cfg
-	r.knobs = knobs.Generate(cfg.knobParams())
-	k := &r.knobs
+	cfg := r.Config
+	r.Knobs = knobs.Generate(cfg.KnobParams())
+	k := &r.Knobs
 	if r.tune != nil {
 		r.tune(k)
 	}
-	if r.workload.Transactions {
+	if r.Workload.Transactions {
 		// PD's timestamps follow the wall clock, which must be the same for all members
 		k.Store.ClockDrift = 0
 	}
 	p.World = sim.Config{
-		Seed:       harness.WorldSeed(cfg.randSeed(), cfg.SecondSeed),
+		Seed:       harness.WorldSeed(cfg.RandSeed(), cfg.SecondSeed),
 		Net:        k.Net,
 		Bandwidth:  k.Bandwidth,
 		Disk:       k.Disk,
@@ -103,51 +109,51 @@ func (sys system) Configure(p *harness.Parameters) {
 		States:          awaitedStates,
 		Light:           cfg.Join > 0,
 	}
-	if r.workload.Transactions {
-		opts.InterruptionGap = txnInterruptionGap
+	if r.Workload.Transactions {
+		opts.InterruptionGap = checks.TxnInterruptionGap
 	}
 	// The store's failpoints let faults strike at chosen lines of its code.
 	opts.CrashPoints, opts.ErrorPoints = nemesis.SplitPoints(clustersim.Failpoints())
 	if cfg.Regions > knobs.ManyRegions {
 		// A fault that picks one of thousands of regions at random would rarely hit one that
 		// clients use.
-		opts.BusyRegions = r.workload.Busy(k.Traffic)
+		opts.BusyRegions = r.Workload.Busy(k.Traffic)
 		opts.Regions = uint64(cfg.Regions)
 	}
-	r.faultOptions = opts
-	p.FaultOptions = &r.faultOptions
-	p.FaultRand = cfg.rand(scheduleStream)
+	r.FaultOptions = opts
+	p.FaultOptions = &r.FaultOptions
+	p.FaultRand = cfg.Rand(checks.ScheduleStream)
 }
 
 // Start implements harness.System. It creates the cluster, which boots in the phase Starting.
 func (sys system) Start(testbed *harness.Testbed) (err error) {
 	r := sys.r
-	r.w = testbed.World()
-	r.observer = newObserver(r.w, r.cfg.Regions)
-	r.observer.keepsMoments = r.cfg.Observe
-	r.observer.watchSituations(&r.knobs)
+	r.World = testbed.World()
+	r.Observer = state.NewObserver(r.World, r.Config.Regions)
+	r.Observer.KeepsMoments = r.Config.Observe
+	r.Observer.WatchSituations(&r.Knobs)
 	journal, err := r.openLog(testbed.Out)
 	if err := cmp.Or(r.enableBug(), err); err != nil {
 		return harness.Usagef("%w", err)
 	}
-	cc := r.knobs.ClusterConfig(r.cfg.knobParams())
-	cc.Store.Events = r.observer.stores
-	cc.PD.Events = r.observer.pds
+	cc := r.Knobs.ClusterConfig(r.Config.KnobParams())
+	cc.Store.Events = r.Observer.Stores
+	cc.PD.Events = r.Observer.PDs
 	cc.Journal = journal
-	if r.workload.Transactions {
+	if r.Workload.Transactions {
 		cc.EnableTransactions()
 	}
-	if r.cluster, err = clustersim.New(r.w, cc); err != nil {
+	if r.Cluster, err = clustersim.New(r.World, cc); err != nil {
 		return harness.Usagef("%w", err)
 	}
-	testbed.SetTarget(r.cluster)
-	r.cluster.OnOutdatedAddress = r.clients.checkOutdatedCalls
-	r.cluster.OnFailedRestart = func(node world.NodeID, crash string, err error) {
-		r.fail("node %d does not start after a crash (%s): %v", node, crash, err)
+	testbed.SetTarget(r.Cluster)
+	r.Cluster.OnOutdatedAddress = r.Clients.CheckOutdatedCalls
+	r.Cluster.OnFailedRestart = func(node world.NodeID, crash string, err error) {
+		r.Fail("node %d does not start after a crash (%s): %v", node, crash, err)
 	}
-	r.observer.inv.View = r.cluster
-	r.observer.members.View = r.cluster
-	r.observer.inv.Limits = r.knobs.LivenessLimits()
+	r.Observer.Invariants.View = r.Cluster
+	r.Observer.Members.View = r.Cluster
+	r.Observer.Invariants.Limits = r.Knobs.LivenessLimits()
 	return r.delaySnapshots()
 }
 
@@ -155,8 +161,8 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 // Client i reads from the replicas, and uses the protocol, that the knobs select for it.
 func (sys system) Client(p world.Proc, i int) workloads.KV {
 	r := sys.r
-	cs := r.clients
-	return r.cluster.WorkloadKV(p, cs.appOf(i), r.knobs.ReadFrom[i], cs.habitsOf(p), cs.checkAttemptCount)
+	cs := r.Clients
+	return r.Cluster.WorkloadKV(p, cs.AppOf(i), r.Knobs.ReadFrom[i], cs.HabitsOf(p), cs.CheckAttemptCount)
 }
 
 // Stop implements harness.Stopper. It resets the state that the runs of a process share.
@@ -172,33 +178,33 @@ type Details struct {
 	// Replicas is the number of replicas per region.
 	Replicas int `json:"replicas"`
 	// Hibernation is the number of hibernating peers at some points of the run.
-	Hibernation []HibernationSample `json:"hibernation,omitempty"`
+	Hibernation []checks.HibernationSample `json:"hibernation,omitempty"`
 	// Operators counts the operators that PD has started, by kind.
 	Operators map[schedule.Kind]int `json:"operators,omitempty"`
 	// Balance describes how peers were moved, if stores joined and the run reached its end.
-	Balance *Balance `json:"balance,omitempty"`
+	Balance *checks.Balance `json:"balance,omitempty"`
 }
 
 // AddToSummary implements harness.Reporter.
 func (sys system) AddToSummary(s *harness.Summary) {
 	r := sys.r
-	s.Reached = r.observer.reached
-	if r.cfg.Observe && s.Verdict == checker.FAIL {
-		s.SetMoments(slices.Clone(r.observer.moments))
+	s.Reached = r.Observer.Reached
+	if r.Config.Observe && s.Verdict == checker.FAIL {
+		s.SetMoments(slices.Clone(r.Observer.Moments))
 	}
-	addSituations(s, "client interruptions", r.cluster.InterruptedSteps())
-	addSituations(s, "catch-ups", r.observer.catchUps.Counts)
-	addSituations(s, "repeated failures", r.observer.retries.Counts)
-	addSituations(s, "crashes at file operations", r.cluster.FileCrashes())
-	addSituations(s, "errors of file operations", r.cluster.FileErrors())
-	s.Changes = r.observer.changes.counts
-	s.Costs = r.costs.highest
+	addSituations(s, "client interruptions", r.Cluster.InterruptedSteps())
+	addSituations(s, "catch-ups", r.Observer.CatchUps.Counts)
+	addSituations(s, "repeated failures", r.Observer.Retries.Counts)
+	addSituations(s, "crashes at file operations", r.Cluster.FileCrashes())
+	addSituations(s, "errors of file operations", r.Cluster.FileErrors())
+	s.Changes = r.Observer.Changes.Counts
+	s.Costs = r.Costs.Highest
 	details := Details{
-		Stores:      r.cfg.Stores,
-		Replicas:    r.cfg.Replicas,
-		Hibernation: r.hibernation.samples,
-		Operators:   r.observer.placement.operatorsByKind,
-		Balance:     r.joining.balance,
+		Stores:      r.Config.Stores,
+		Replicas:    r.Config.Replicas,
+		Hibernation: r.Hibernation.Samples,
+		Operators:   r.Observer.Placement.OperatorsByKind,
+		Balance:     r.Joining.Balance,
 	}
 	s.Details, _ = json.Marshal(details) // plain data cannot fail to encode
 }
@@ -207,5 +213,26 @@ func (sys system) AddToSummary(s *harness.Summary) {
 func addSituations(s *harness.Summary, group string, counts map[string]uint64) {
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
 		s.Reached[group+harness.SituationSeparator+name] = counts[name]
+	}
+}
+
+// enableBug enables the planted bug, if any, which must have been compiled in.
+func (r *run) enableBug() error {
+	points := failpoint.BugPoints(r.Config.Bug, gofail.List())
+	if r.Config.Bug != "" && len(points) == 0 {
+		return fmt.Errorf("bug %s is not compiled into this binary", r.Config.Bug)
+	}
+	for _, point := range points {
+		if err := gofail.Enable(point, "return"); err != nil {
+			return fmt.Errorf("enable bug %s: %s: %w", r.Config.Bug, point, err)
+		}
+	}
+	return nil
+}
+
+// disableBug disables the planted bug, so that it does not affect the next run in this process.
+func (r *run) disableBug() {
+	for _, point := range failpoint.BugPoints(r.Config.Bug, gofail.List()) {
+		_ = gofail.Disable(point) // fails only if it is already disabled
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 )
 
@@ -44,7 +45,7 @@ func TestTraceIsComplete(t *testing.T) {
 // trace, so that a failure before healing occurs in both.
 func TestUnhealedTraceIsPrefix(t *testing.T) {
 	t.Parallel()
-	cfg := Config{
+	cfg := state.Config{
 		Workload: "register",
 		Seed:     3,
 		Duration: time.Second,
@@ -65,7 +66,7 @@ func TestUnhealedTraceIsPrefix(t *testing.T) {
 // TestCutTraceIsPrefix checks the same for a run that is cut after the healing, in one of its checks.
 func TestCutTraceIsPrefix(t *testing.T) {
 	t.Parallel()
-	cfg := Config{
+	cfg := state.Config{
 		Workload: "register",
 		Seed:     3,
 		Duration: 100 * time.Millisecond,

@@ -3,6 +3,7 @@ package simtest
 import (
 	"reflect"
 
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/nemesis"
@@ -11,22 +12,22 @@ import (
 // Traits implements driver.Driver.Traits. It describes what Explain prints, and returns nil for an
 // invalid configuration, whose run reports the error.
 func Traits(h harness.Config) driver.Traits {
-	cfg, err := Decode(h)
+	cfg, err := state.Decode(h)
 	if err != nil {
 		return nil
 	}
 	r := plannedRun(cfg)
-	traits := driver.Traits{"stores": float64(r.cfg.Stores), "replicas": float64(r.cfg.Replicas)}
-	for name, value := range r.knobs.All() {
+	traits := driver.Traits{"stores": float64(r.Config.Stores), "replicas": float64(r.Config.Replicas)}
+	for name, value := range r.Knobs.All() {
 		traits["knob "+name] = magnitude(reflect.ValueOf(value))
 	}
-	if r.knobs.RealSize.Enabled {
+	if r.Knobs.RealSize.Enabled {
 		traits[driver.Reserved] = 1
 	}
 	for _, e := range r.episodes {
 		traits["pattern "+string(e.Pattern)]++
 	}
-	for _, e := range r.plan.Schedule {
+	for _, e := range r.Plan.Schedule {
 		traits["faults"]++
 		traits["family "+nemesis.FamilyOf(e.Fault)]++
 	}
@@ -35,7 +36,7 @@ func Traits(h harness.Config) driver.Traits {
 			traits["phase "+p.name] = 1
 		}
 	}
-	for _, step := range r.plan.Steps {
+	for _, step := range r.Plan.Steps {
 		traits["step "+step.Name]++
 	}
 	return traits
@@ -48,9 +49,9 @@ func plannedRun(cfg Config) *run {
 	var params harness.Parameters
 	system{r}.Configure(&params)
 	families, _ := nemesis.ParseFamilies(cfg.Encode().Nemesis) // Decode has checked them
-	r.plan.Schedule, r.episodes = nemesis.GenerateEpisodes(params.FaultRand, families, cfg.Duration, cfg.Stores,
-		r.faultOptions)
-	r.plan.Steps = harness.ChooseSteps(r.stepKinds(), families, cfg.randSeed())
+	r.Plan.Schedule, r.episodes = nemesis.GenerateEpisodes(params.FaultRand, families, cfg.Duration, cfg.Stores,
+		r.FaultOptions)
+	r.Plan.Steps = harness.ChooseSteps(r.StepKinds(), families, cfg.RandSeed())
 	return r
 }
 

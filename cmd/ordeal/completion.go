@@ -13,7 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/formats"
 	"ordeal/checker/txn"
-	"ordeal/cluster/simtest"
+	"ordeal/cluster/simtest/bugs"
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/internal/xslices"
@@ -150,7 +150,7 @@ func flagValues(name string) []string {
 		families := xslices.Map(nemesis.Families(), func(f nemesis.Family) string { return f.Name })
 		return append(families, "all", "none", driver.ListValue)
 	case "bug":
-		return append(xslices.Map(simtest.Bugs(), func(b simtest.Bug) string { return b.Name }), driver.ListValue)
+		return append(xslices.Map(bugs.All(), func(b bugs.Bug) string { return b.Name }), driver.ListValue)
 	case "model":
 		return xslices.Map(formats.Models, func(m *formats.Model) string { return m.Name })
 	case "consistency":

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/cluster/simtest"
+	"ordeal/cluster/simtest/bugs"
 	"ordeal/harness"
 	"ordeal/harness/driver"
 )
@@ -393,7 +393,7 @@ func TestHelp(t *testing.T) {
 	}
 	code, stdout, _ := ordeal(t, dir, "run", "-bug=list")
 	require.Equal(t, driver.ExitOK, code)
-	for _, b := range simtest.Bugs() {
+	for _, b := range bugs.All() {
 		require.Contains(t, stdout, b.Name)
 	}
 }

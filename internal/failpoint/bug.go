@@ -76,6 +76,9 @@ func readBugs(root string) (map[string][]*hunk, error) {
 	}
 	bySource := map[string][]*hunk{}
 	for _, e := range entries {
+		if path.Ext(e.Name()) == ".go" {
+			continue // the package that lists the bugs
+		}
 		file := path.Join(BugDir, e.Name())
 		name := bugFile.FindStringSubmatch(e.Name())
 		if name == nil {

@@ -104,7 +104,7 @@ type matcher func(ast.Node) (name, description ast.Expr)
 func (s stringSource) collect(match matcher, packages ...string) descriptions {
 	found := descriptions{}
 	for _, f := range s.files {
-		if !slices.Contains(packages, f.pkg()) {
+		if !matchesAny(packages, f.pkg()) {
 			continue
 		}
 		for n := range ast.Preorder(f.syntax) {
@@ -151,10 +151,12 @@ func callOf(n ast.Node, function string) *ast.CallExpr {
 }
 
 // calls matches the calls of a function whose first two arguments are a name and a description.
-func calls(function string) matcher {
+func calls(functions ...string) matcher {
 	return func(n ast.Node) (name, description ast.Expr) {
-		if call := callOf(n, function); call != nil && len(call.Args) >= 2 {
-			return call.Args[0], call.Args[1]
+		for _, function := range functions {
+			if call := callOf(n, function); call != nil && len(call.Args) >= 2 {
+				return call.Args[0], call.Args[1]
+			}
 		}
 		return nil, nil
 	}
@@ -209,8 +211,8 @@ func TestChecksPage(t *testing.T) {
 		{"nats", guarantee, s.collect(properties, "harness/adapters/nats")},
 		{"invariants", guarantee, s.collect(calls("newCheck"), "cluster/invariants")},
 		{"pd", guarantee, s.collect(properties, "cluster/internal/pdcheck")},
-		{"phases", guarantee, s.collect(calls("phaseCheck"), "cluster/simtest")},
-		{"costs", "what is measured", s.collect(fields("title", "unit"), "cluster/simtest")},
+		{"phases", guarantee, s.collect(calls("PhaseCheck", "LivenessCheck"), "cluster/simtest/...")},
+		{"costs", "what is measured", s.collect(fields("title", "unit"), "cluster/simtest/...")},
 	} {
 		require.NotEmpty(t, section.rows, section.name)
 		testutil.CheckSection(t, checksPage, section.name, section.rows.table("name", section.column), *rewrite)

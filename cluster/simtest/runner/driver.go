@@ -13,6 +13,7 @@ import (
 
 	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest"
+	"ordeal/cluster/simtest/bugs"
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/workloads"
@@ -130,7 +131,7 @@ func checkFlags(d *driver.Driver, bug string, cover bool) error {
 // printBugs prints each planted bug with the flags that find it quickly.
 func printBugs(w io.Writer) {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	for _, b := range simtest.Bugs() {
+	for _, b := range bugs.All() {
 		fmt.Fprintf(table, "%s\t-workload=%s -nemesis=%s  %s\n", b.Name, b.Workload, b.Nemesis, b.Defect)
 	}
 	table.Flush()

@@ -1,0 +1,94 @@
+package checks
+
+import (
+	"time"
+
+	"ordeal/cluster"
+	"ordeal/cluster/internal/simrpc"
+	clustersim "ordeal/cluster/sim"
+	"ordeal/cluster/simtest/internal/state"
+	"ordeal/harness"
+	"ordeal/internal/proto/region"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+const (
+	// deadlineMin is the shortest deadline of a call. It expires before the request arrives.
+	deadlineMin = 50 * time.Microsecond
+	// deadlineDoublings is the number of short deadlines, each of which is twice the previous one.
+	deadlineDoublings = 10
+	// coldRandStream is the random stream that selects the cold region and its moment.
+	coldRandStream = 0xc01d
+	// coldSlack is how long after the end of a fault a region may still become cold.
+	coldSlack = 20 * time.Millisecond
+)
+
+// Clients applies the knobs that shape the workload's clients: their protocol, their deadlines, and
+// the keys that they avoid. Patient clients that touch every key would repair or hide many mistakes
+// of a store.
+type Clients struct {
+	state.Script
+	// app is shared by all clients that use TiKV's protocol. It is nil until the first one starts.
+	app *simrpc.App
+	// Cold is the region whose key range the workload no longer uses, or nil.
+	Cold *nemesis.Region
+	// tooManyAttempts is true once a violation of checkAttempts has been reported.
+	tooManyAttempts bool
+	// keepsAddress is the same for checkAddresses.
+	keepsAddress bool
+}
+
+// AppOf returns the application that client i uses for TiKV's protocol, or nil if the client calls
+// stores directly.
+func (cs *Clients) AppOf(i int) *simrpc.App {
+	if i < cs.Config.Clients-cs.Knobs.RPCClients {
+		return nil
+	}
+	if cs.app == nil {
+		// The application runs on the node of the last client.
+		node := cluster.FirstClient + world.NodeID(cs.Config.Clients-1)
+		seed := harness.WorldSeed(cs.Config.RandSeed(), cs.Config.SecondSeed)
+		cs.app = cs.Cluster.NewApp(node, seed, cs.Knobs.RPCFaults, cs.Handle.Stopped)
+	}
+	return cs.app
+}
+
+// HabitsOf returns the habits of a client of the workload. They end with the faults.
+func (cs *Clients) HabitsOf(p world.Proc) clustersim.Habits {
+	// One in odds calls gets a short deadline. The odds differ between clients.
+	odds := 0
+	if cs.Knobs.Impatience > 0 {
+		odds = cs.Knobs.Impatience << p.Rand().IntN(4)
+	}
+	return clustersim.Habits{
+		Cold: func(key []byte) bool {
+			return cs.Cold != nil && !cs.Handle.Stopped() && region.InRange(key, cs.Cold.Start, cs.Cold.End)
+		},
+		Deadline: func(asked time.Duration) (time.Duration, bool) {
+			if odds == 0 || cs.Handle.Stopped() || p.Rand().IntN(odds) > 0 {
+				return asked, false
+			}
+			short := deadlineMin << p.Rand().IntN(deadlineDoublings)
+			abandon := p.Rand().IntN(2) == 0
+			return min(asked, short), abandon
+		},
+	}
+}
+
+// CoolRegion makes the key range of a random region cold during a random fault, if the knob is set.
+// The workload leaves the range in whatever state it is, until the final reads.
+func (cs *Clients) CoolRegion() {
+	if !cs.Knobs.Cold || len(cs.Plan.Schedule) == 0 {
+		return
+	}
+	rng := cs.Config.Rand(coldRandStream)
+	fault := cs.Plan.Schedule[rng.IntN(len(cs.Plan.Schedule))]
+	delay := time.Duration(rng.Int64N(int64(fault.For + coldSlack)))
+	cs.World.After(fault.At+delay, func() {
+		// At least two regions must stay in use.
+		if all := cs.Cluster.Regions(); len(all) > 2 {
+			cs.Cold = &all[rng.IntN(len(all))]
+		}
+	})
+}

@@ -1,0 +1,39 @@
+package checks
+
+import "ordeal/cluster/simtest/internal/state"
+
+// Suite holds the checks of one run that have a state. Each embeds a script, and reaches another one
+// only through an explicit field.
+type Suite struct {
+	state.Script
+
+	// Clients configures the workload's clients and checks their retries.
+	Clients *Clients
+	// Txns runs the background work of a transactional cluster.
+	Txns *Transactions
+	// Joining adds empty stores and checks how PD fills them.
+	Joining *joining
+	// Prober checks that the healed cluster serves requests.
+	Prober *Prober
+	// Quiescence waits for background work to end, and compares the replicas.
+	Quiescence *Quiescence
+	// Hibernation checks that idle regions hibernate.
+	Hibernation *hibernation
+	// Costs measures the use of disks, network and memory.
+	Costs *CostMeter
+}
+
+// NewSuite returns the checks of a run.
+func NewSuite(sc state.Script) *Suite {
+	c := &Suite{
+		Script:      sc,
+		Clients:     &Clients{Script: sc},
+		Joining:     &joining{Script: sc},
+		Prober:      &Prober{Script: sc},
+		Quiescence:  &Quiescence{Script: sc},
+		Hibernation: &hibernation{Script: sc},
+		Costs:       &CostMeter{Script: sc, Highest: map[string]float64{}},
+	}
+	c.Txns = &Transactions{Script: sc, clients: c.Clients}
+	return c
+}

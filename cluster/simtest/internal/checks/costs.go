@@ -1,0 +1,135 @@
+package checks
+
+import (
+	"fmt"
+	"math"
+
+	"ordeal/cluster/simtest/internal/state"
+)
+
+// A store can return correct results at a cost that no operator would accept, so runs also measure
+// some costs. Each bound follows from the design, as its comment explains.
+
+// Cost is a measure of resource use.
+type Cost struct {
+	// Name is the cost's key in a summary.
+	Name string
+	// unit describes the measurement, and completes the sentence "There are at most N ...".
+	unit string
+	// Bound is the highest value that passes.
+	Bound float64
+	// title names a violation.
+	title string
+	// Check is violated by a value above bound. declareCost sets it.
+	Check *state.Check
+}
+
+var (
+	// A disk holds the data once. The WAL holds the Raft log with as much garbage again, and up to
+	// three times the flush size; see internal/engine/release.go.
+	CostDisk = declareCost(Cost{
+		Name:  "disk",
+		unit:  "bytes on a store's disk, including the WAL, per byte of its data plus 512 KiB",
+		Bound: 1 + 2 + 3,
+		title: "store uses too much disk space",
+	})
+	// Once writes stop, leaders compact their logs to LogIdleBytes, the tables are merged, and the
+	// WAL shrinks to twice its live entries plus engine.SimIdleBytes; see
+	// internal/engine/reclaim.go. The tables get the same factor, for their indexes, filters and
+	// footers.
+	CostIdleDisk = declareCost(Cost{
+		Name:  "idle-disk",
+		unit:  "bytes in an idle store's files per byte of its data, idle Raft logs and 16 KiB",
+		Bound: 2,
+		title: "idle store does not free disk space",
+	})
+	// Nothing is persisted periodically, so the quietest window has no commit.
+	CostIdle = declareCost(Cost{
+		Name:  "idle-commits",
+		unit:  "disk commits in ten idle ticks",
+		Bound: 0,
+		title: "idle node keeps writing",
+	})
+	// An entry is sent once, and again if the leader probes the follower. The rest is for headers.
+	CostSent = declareCost(Cost{
+		Name:  "bytes-sent",
+		unit:  "bytes sent per acknowledged byte and follower",
+		Bound: 2.5,
+		title: "replication sends too many bytes",
+	})
+	// With a warm region cache, an operation is one request.
+	CostCalls = declareCost(Cost{
+		Name:  "calls",
+		unit:  "client requests per put or get",
+		Bound: 1,
+		title: "client sends unnecessary requests",
+	})
+	// PD reserves timestamps for seconds, so the measurement spans at most one reservation. That is
+	// one commit to append it and one to apply it.
+	CostTSO = declareCost(Cost{
+		Name:  "tso-commits",
+		unit:  "disk commits by a PD member per 20 timestamps",
+		Bound: 2,
+		title: "PD persists its timestamp limit too often",
+	})
+	// Each of the two clients may try the store once before and once after it has asked PD.
+	CostTimeouts = declareCost(Cost{
+		Name:  "silent-store",
+		unit:  "client requests that time out after the client has found the new leaders",
+		Bound: 2 * 2,
+		title: "client keeps calling an unresponsive store",
+	})
+	// A turn sends a store at most one packet at once and one after the sync. In each tick, a store
+	// has a turn for the tick, and one for each of the other store's messages and syncs that it
+	// responds to.
+	CostPackets = declareCost(Cost{
+		Name:  "packets",
+		unit:  "packets per tick from one store to another",
+		Bound: 2 * (1 + 4),
+		title: "stores exchange too many messages",
+	})
+	// Heartbeats and queries are sent by timers, at most one per tick and peer.
+	CostPDCalls = declareCost(Cost{
+		Name:  "pd-calls",
+		unit:  "messages per tick and peer from a store to PD",
+		Bound: 1,
+		title: "store calls PD too often",
+	})
+)
+
+// declareCost declares a cost and the check of its bound. Like state.PhaseCheck, it must be called only
+// to initialize a package variable.
+func declareCost(c Cost) *Cost {
+	text := fmt.Sprintf("There are at most %g %s.", c.Bound, c.unit)
+	c.Check = state.PhaseCheck(c.title, text)
+	return &c
+}
+
+// CostMeter measures the costs of a healed cluster. Background work can inflate any single
+// measurement, so most measurements are repeated, and the lowest or the median value counts.
+type CostMeter struct {
+	state.Script
+	// Highest holds the highest value of each cost by name, rounded to two decimals.
+	Highest map[string]float64
+}
+
+// RecordCost records a cost and fails the run if the cost exceeds its bound. subject describes what
+// was measured.
+//
+// If the configuration is not bounded, the cost appears in the summary but is not checked.
+func (cm *CostMeter) RecordCost(c *Cost, value float64, subject string) {
+	cm.RecordRatio(c.Name, value, 1)
+	if !cm.Config.Bounded() || cm.HasViolation() { // costs are meaningless after a violation
+		return
+	}
+	cm.CountChecks(c.Check, 1)
+	if value > c.Bound {
+		cm.Violate(c.Check, "%s: %.3g %s; the bound is %g", subject, value, c.unit, c.Bound)
+	}
+}
+
+// RecordRatio records a measurement for the summary, as a multiple of a reference value.
+func (cm *CostMeter) RecordRatio(name string, value, reference float64) {
+	rounded := math.Round(value/reference*100) / 100
+	cm.Highest[name] = max(cm.Highest[name], rounded)
+}

@@ -1,0 +1,149 @@
+package checks
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"ordeal/cluster"
+	"ordeal/cluster/simtest/internal/state"
+	"ordeal/harness"
+	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+var checkBalance = state.PhaseCheck("PD does not balance new stores",
+	"PD balances the stores with close to the minimum number of moves.").CountedAs(checkPDIdle)
+
+// In some runs, empty stores join a loaded cluster while clients are running. This tests PD's
+// balancing: the stores must become balanced with few moves, and no peer may move back and forth.
+
+// ScheduleStream is the random stream for a run's fault schedule.
+const ScheduleStream = 0x5c4ed01e
+
+const (
+	// Stores join within the first 1/joinShare of the fault period.
+	joinShare = 4
+	// balancePercent is how far a store's final peer and leader counts may differ from the mean.
+	balancePercent = 10
+	// balanceSlackMin is the difference that is allowed even if it exceeds balancePercent.
+	balanceSlackMin = 1
+	// movesPercent bounds the number of balancing moves, as a percentage of the necessary moves.
+	// Peers move one at a time to the emptiest store, so few peers move twice.
+	movesPercent = 110
+)
+
+// Balance summarizes the peer moves of a run in which stores joined.
+type Balance struct {
+	// Moves counts the peers moved for balance since the first store joined.
+	Moves int `json:"moves"`
+	// Allowed is the bound on Moves: 110% of Necessary, plus Unfinished, plus Others.
+	Allowed int `json:"allowed"`
+	// Necessary is the number of peers that the new stores end up with.
+	Necessary int `json:"necessary"`
+	// Unfinished is the number of balancing operators that did not finish.
+	Unfinished int `json:"unfinished"`
+	// Others is the number of membership or range changes that the balancer did not make. Each of
+	// these may have unbalanced the stores again.
+	Others int `json:"others"`
+	// Peers holds the final number of peers on each store, starting with store 1.
+	Peers []int `json:"peers"`
+	// Leaders holds the final number of leaders on each store, in the same order.
+	Leaders []int `json:"leaders"`
+}
+
+// joining adds the stores of Config.Join to the cluster, and checks how PD balances them.
+type joining struct {
+	state.Script
+	// Balance is the result for the summary. It is nil until CheckPlacement has run.
+	Balance *Balance
+}
+
+// JoinStores schedules each new store to join at a random time.
+func (j *joining) JoinStores(step *harness.StepRun) {
+	rng := step.Rand(0)
+	j.Observer.Placement.StartCounting()
+	for range j.Config.Join {
+		wait := time.Duration(rng.Int64N(int64(j.Config.Duration) / joinShare))
+		j.World.Go(cluster.SetupNode, "join", func(p world.Proc) {
+			p.Sleep(wait)
+			id, err := j.Cluster.AddEmptyStore()
+			step.Record(state.NewAction(state.NoFamily, 0 /* number */, phrase.Format("adds the empty %s", phrase.Store(id))))
+			if err != nil {
+				j.Fail("%s could not join: %v", phrase.Store(id), err)
+			}
+		})
+	}
+}
+
+// PdFaults returns PD-only faults for a light schedule, because PD is busy throughout such a run.
+func (j *joining) PdFaults(rng *rand.Rand, families []nemesis.Family) nemesis.Schedule {
+	own := slices.DeleteFunc(slices.Clone(families), func(f nemesis.Family) bool {
+		return f.Name != "pd-kill" && f.Name != "pd-leader-transfer"
+	})
+	opts := nemesis.Options{PDs: j.Knobs.PDs}
+	return nemesis.Generate(rng, own, j.Config.Duration, j.Config.Stores, opts)
+}
+
+// CheckPlacement checks how PD balanced a cluster in which stores joined. The cluster must be
+// quiescent.
+func (j *joining) CheckPlacement() {
+	p := j.Observer.Placement
+	if !p.IsCounting() {
+		j.Skip("the plan lacks the step join")
+		return
+	}
+	regions := j.Cluster.Regions()
+	stores := j.Cluster.Stores()
+	b := &Balance{Moves: p.Moves, Unfinished: p.Unfinished, Others: p.Others}
+	b.Peers, b.Leaders = countPeers(regions, int(slices.Max(stores)))
+	// The stores that joined have the highest IDs.
+	b.Necessary = total(b.Peers[j.Config.Stores-j.Config.Join:])
+	b.Allowed = b.Necessary*movesPercent/100 + b.Unfinished + b.Others
+	j.Balance = b
+	if b.Moves > b.Allowed {
+		j.Violate(checkBalance, "PD moved %d peers for balance, more than the %d allowed: %d were necessary, "+
+			"%d operators did not finish, and %d changes had other causes",
+			b.Moves, b.Allowed, b.Necessary, b.Unfinished, b.Others)
+	}
+	j.Verify(checkBalance, describeImbalance(b.Peers, j.Cluster.Decommissioning()), "peer counts are unbalanced")
+	j.Verify(checkBalance, describeImbalance(b.Leaders, j.Cluster.Decommissioning()), "leader counts are unbalanced")
+}
+
+// countPeers returns the number of peers and of leaders on each store.
+// Store n has index n-1, and stores is the highest store ID.
+func countPeers(regions []nemesis.Region, stores int) (peers, leaders []int) {
+	peers, leaders = make([]int, stores), make([]int, stores)
+	for _, g := range regions {
+		for _, m := range g.Peers {
+			peers[m.Store-1]++
+		}
+		if g.Leader != 0 {
+			leaders[g.Leader-1]++
+		}
+	}
+	return peers, leaders
+}
+
+// describeImbalance describes a store whose count is too far from the mean, or returns "". Stores
+// that have left the cluster are ignored. To avoid rounding, it multiplies each count by the number
+// of stores instead of dividing the sum.
+// n holds the count of each store, starting with store 1, and left lists the IDs of the stores to
+// ignore.
+func describeImbalance(n []int, left []world.NodeID) string {
+	sum := total(n)
+	stores := len(n) - len(left)
+	for i, x := range n {
+		far := x*stores - sum
+		allowed := max(sum*balancePercent/100, balanceSlackMin*stores)
+		if !slices.Contains(left, world.NodeID(i+1)) && max(far, -far) > allowed {
+			return fmt.Sprintf("store %d has %d of %d; counts of all %d stores: %v", i+1, x, sum, stores, n)
+		}
+	}
+	return ""
+}
+
+func total(counts []int) int { return xslices.Sum(counts, func(n int) int { return n }) }

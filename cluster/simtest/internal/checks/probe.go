@@ -1,0 +1,214 @@
+package checks
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/cluster"
+	"ordeal/cluster/simtest/internal/state"
+	"ordeal/cluster/simtest/knobs"
+	"ordeal/harness"
+	"ordeal/internal/event"
+	"ordeal/internal/phrase"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/system/kvclient"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+var Serves = state.LivenessCheck("region unavailable after healing",
+	"Every region serves reads and writes soon after all faults have ended.")
+
+const (
+	// probeShare is the minimum number of regions per prober.
+	probeShare = 256
+	// surveyReadersMax bounds the concurrent readers of a survey.
+	surveyReadersMax = 64
+	// surveyPatience is how long a survey retries the read of one region.
+	surveyPatience = 2 * time.Second
+	// surveyTimeout bounds a survey.
+	surveyTimeout = 20 * time.Second
+)
+
+// partitionRegions divides regions among concurrent probers. Each prober has one time limit for all
+// of its regions.
+// It returns at least one share, and each share is a run of adjacent regions.
+func partitionRegions(regions []nemesis.Region) [][]nemesis.Region {
+	n := min(max(len(regions)/probeShare, 1), knobs.ProbersMax)
+	shares := make([][]nemesis.Region, n)
+	for i := range shares {
+		shares[i] = regions[i*len(regions)/n : (i+1)*len(regions)/n]
+	}
+	return shares
+}
+
+// Prober checks liveness: once all faults have healed, every region must serve requests within a
+// time limit. The history cannot show this, because operations that fail are always consistent.
+type Prober struct{ state.Script }
+
+// Probe writes and reads in every region of the healed cluster, and reports whether all regions
+// responded correctly within the time limit.
+// The limit grows with the number of regions. The probers then send requests
+// that must be rejected.
+func (pr *Prober) Probe() bool {
+	var failed *checker.Violation
+	regions := pr.Cluster.Regions()
+	shares := partitionRegions(regions)
+	excused := time.Duration(0)
+	if QuorumNeedsSnapshot(pr.Cluster.Peers(nil)) {
+		excused = pr.SnapshotTime() // some runs send only a few kB per second
+	}
+	limit := harness.RecoveryTimeout + time.Duration(pr.Config.Regions)*state.RecoverTimePerRegion + excused
+	began := pr.World.Now()
+	deadline := began.Add(limit)
+
+	wait := pr.Spawn(cluster.ProbeNode, "probe", len(shares), func(p world.Proc, i int) {
+		share := shares[i]
+		kv := pr.Cluster.KV(p, kvclient.Leader)
+		pr.CountChecks(Serves, len(share))
+		for _, g := range share {
+			why := pr.probeRegion(p, kv, g, deadline)
+			if why.String() != "" {
+				failed = Serves.Violation("%s", why)
+				return
+			}
+		}
+		sendMisdirected(p, share, pr.Observer.Invariants)
+	})
+	finished := wait(limit + state.DrainTimeout)
+	if !finished {
+		failed = Serves.Violation("not every region served reads and writes")
+	}
+	if failed == nil {
+		return true
+	}
+	failed.At = pr.World.Now()
+	pr.Handle.NameOutages(failed, began, pr.survey())
+	pr.ReportViolation(failed, "%v"+harness.AfterHealing, limit)
+	return false
+}
+
+// survey reads the first key of each region, because a prober stops at the first region that fails.
+// The result lacks the regions that it has not reached within surveyTimeout.
+func (pr *Prober) survey() workloads.FinalProgress {
+	regions := pr.Cluster.Regions()
+	reads := workloads.FinalProgress{}
+	readers := min(len(regions), surveyReadersMax)
+	wait := pr.SpawnOverlapping(cluster.ProbeNode, "survey", readers, func(p world.Proc, first int) {
+		kv := pr.Cluster.KV(p, kvclient.Leader)
+		for i := first; i < len(regions); i += readers {
+			key := pr.Cluster.FirstKey(regions[i])
+			err := state.RetryUntil(p, p.Now().Add(surveyPatience), func() error {
+				_, err := kv.Get(context.Background(), key)
+				return err
+			})
+			reads[key] = err == nil
+		}
+	})
+	wait(surveyTimeout)
+	return reads
+}
+
+// QuorumNeedsSnapshot reports whether some leader cannot commit until a voter has received a
+// snapshot.
+func QuorumNeedsSnapshot(peers []event.Peer) bool {
+	byID := map[uint64]event.Peer{}
+	for _, p := range peers {
+		byID[p.Peer] = p
+	}
+	return slices.ContainsFunc(peers, func(leader event.Peer) bool {
+		if !leader.Leader {
+			return false
+		}
+		// A voter can catch up from the log if its own log reaches the leader's truncation point.
+		current := xslices.Count(leader.Region.GetPeers(), func(m *metapb.Peer) bool {
+			p := byID[m.GetId()]
+			return region.IsVoter(m) && p.Initialized && p.Last >= leader.Truncated
+		})
+		return 2*current <= region.CountVoters(leader.Region)
+	})
+}
+
+// ProbeStep is one operation that a region must serve.
+type ProbeStep struct {
+	// What names the operation in a violation, as in "region 7 does not serve reads".
+	What string
+	// Do makes one attempt.
+	Do func() error
+}
+
+// probeRegion writes and reads a key of a region, and uses the keys at both of its ends, retrying
+// until deadline. It returns a description of the step that failed, or "".
+func (pr *Prober) probeRegion(p world.Proc, kv workloads.KV, g nemesis.Region, deadline world.Time) phrase.Text {
+	key := pr.Cluster.FirstKey(g)
+	// Each attempt writes a new value, because an invariant treats a repeated value as a repeated
+	// write.
+	value := ""
+	tries := 0
+	steps := []ProbeStep{
+		{What: "writes", Do: func() error {
+			tries++
+			value = fmt.Sprintf("probe %d of region %d", tries, g.ID)
+			return kv.Put(context.Background(), key, value)
+		}},
+		{What: "reads", Do: func() error {
+			got, err := kv.Get(context.Background(), key)
+			return ExpectResult(err, got == workloads.Some(value), "wrote %q and read %q (found: %v)",
+				value, got.Value, got.Found)
+		}},
+	}
+	if ranges, ok := kv.(workloads.Ranges); ok {
+		steps = append(steps, probeRanges(ranges, key, string(g.End))...)
+	}
+	for _, step := range steps {
+		// The steps are idempotent, so they are also retried after an unknown outcome.
+		if err := state.RetryUntil(p, deadline, step.Do); err != nil {
+			return phrase.Format("%s does not serve %s: %v (%s)",
+				phrase.Region(g.ID), step.What, err, pr.Cluster.Describe(g.ID))
+		}
+	}
+	return phrase.Text{}
+}
+
+// probeRanges returns the steps that run range operations from a region's first key to its end.
+// They must run in order, after the key first has been written. An empty end means the end of the
+// key space.
+func probeRanges(kv workloads.Ranges, first, end string) []ProbeStep {
+	last := ""
+	return []ProbeStep{
+		{What: "scans from its first key", Do: func() error {
+			kvs, err := kv.Scan(context.Background(), first, end, 1, false /* reverse */)
+			return ExpectResult(err, len(kvs) == 1 && kvs[0].Key == first, "got %q", kvs)
+		}},
+		{What: "reverse scans from its end", Do: func() error {
+			kvs, err := kv.Scan(context.Background(), first, end, 1, true /* reverse */)
+			if err == nil && len(kvs) == 1 {
+				last = kvs[0].Key
+			}
+			return ExpectResult(err, last >= first, "got %q", kvs)
+		}},
+		{What: "deletions up to its end", Do: func() error {
+			after := last + "\x00" // the range from here on is empty
+			if after == end {
+				return nil
+			}
+			_, err := kv.DeleteRange(context.Background(), after, end)
+			return err
+		}},
+	}
+}
+
+// ExpectResult returns err if it is not nil. Otherwise it returns a state.WrongResult with the formatted
+// text, unless correct is true.
+func ExpectResult(err error, correct bool, format string, args ...any) error {
+	if err != nil || correct {
+		return err
+	}
+	return &state.WrongResult{Text: fmt.Sprintf(format, args...)}
+}

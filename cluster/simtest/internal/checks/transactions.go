@@ -1,0 +1,196 @@
+package checks
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"ordeal/cluster"
+	clustersim "ordeal/cluster/sim"
+	"ordeal/cluster/simtest/internal/state"
+	"ordeal/harness"
+	"ordeal/internal/phrase"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/xslices"
+	"ordeal/system/kvclient"
+	"ordeal/world"
+)
+
+// Transactions runs the background work that only a transactional cluster has: garbage collection,
+// the expiry of locks, and the commits of old transactions (late_commits.go).
+type Transactions struct {
+	state.Script
+	// clients supplies the deadlines of the garbage collector's calls.
+	clients *Clients
+	// LastRead is the highest timestamp of a transactional read. It stays 0 unless startLateCommits
+	// has been called.
+	LastRead uint64
+}
+
+var checkTimestampsAdvance = state.PhaseCheck("PD's timestamps stall",
+	"Timestamps track the clock, so that locks expire.").CountedAs(checkTimestamps)
+
+const (
+	// TxnInterruptionGap is the typical time between two interruptions of clients. It is short because
+	// transactions have many more steps than raw operations.
+	TxnInterruptionGap = 150 * time.Millisecond
+	// LockTTLMax exceeds the lock TTL of every client.
+	LockTTLMax = 5 * time.Second
+	// TimestampStallMax is how long PD's timestamps may stall. Each leader change can add several
+	// seconds.
+	TimestampStallMax = 120 * time.Second
+)
+
+// AwaitLocks waits for the locks of crashed clients to expire. Lock expiry is based on PD's
+// timestamps. Each new PD leader starts above all timestamps that its predecessor may have
+// allocated, so its timestamps stay ahead of the clock until the clock catches up.
+func (tx *Transactions) AwaitLocks() {
+	passed := time.Duration(0)
+	tx.Do("locks", TimestampStallMax, func(p world.Proc) {
+		cl := tx.Cluster.Client(p)
+		var first uint64
+		end := p.Now().Add(TimestampStallMax)
+		for passed <= LockTTLMax && p.Now() < end {
+			now, err := cl.Timestamp()
+			if err == nil {
+				first = cmp.Or(first, now)
+				passed = kvclient.Elapsed(first, now)
+			}
+			p.Sleep(state.ProbePause)
+		}
+	})
+	if passed <= LockTTLMax {
+		tx.Violate(checkTimestampsAdvance, "PD's timestamps advanced by only %v in %v", passed, TimestampStallMax)
+	}
+}
+
+const (
+	// garbageKeys is the number of keys that are written concurrently with garbage collection.
+	garbageKeys = 48
+	// Their writer crashes before a call with probability 1/garbageCrashEvery. No client reads
+	// these keys, so most of its locks remain until a collection resolves them.
+	garbageCrashEvery = 6
+	// garbageLockTTL is the TTL of that writer's locks.
+	garbageLockTTL = 200 * time.Millisecond
+	// garbageValueMax bounds the size of its values, in bytes.
+	garbageValueMax = 400
+)
+
+// collector returns a client for garbage collection, which has the habits of those of the workload.
+// It abandons its pass once stop returns true, since a pass in tiny parts may take minutes.
+func (tx *Transactions) collector(p world.Proc, opts kvclient.Options, stop func() bool) *kvclient.Client {
+	deadline := tx.clients.HabitsOf(p).Deadline
+	habits := clustersim.Habits{
+		Deadline: func(asked time.Duration) (time.Duration, bool) {
+			if stop() {
+				return deadlineMin, true
+			}
+			return deadline(asked)
+		},
+	}
+	return tx.Cluster.ClientWith(kvclient.ProcCaller(p), opts, habits)
+}
+
+// CollectGarbage runs garbage collection during the workload, as PD's leader does in a real
+// cluster. The workload only appends to hot keys, so a transaction races each pass to write and
+// delete keys that may have been idle since before the safe point. Faults may make either fail. The
+// transactions are the actions with odd numbers, and the passes those with even numbers.
+func (tx *Transactions) CollectGarbage(step *harness.StepRun) {
+	bucket := step.Rand(0).IntN(256)
+	tx.callBelowSafePoints(bucket)
+	tx.Handle.Go(cluster.ProbeNode, "garbage", func(p world.Proc) {
+		took := time.Millisecond // the duration of the last pass
+		for pass := 2; !tx.Handle.Stopped(); pass += 2 {
+			if step.Performs(pass - 1) {
+				tx.startGarbageWriter(step, pass-1, bucket, min(took, time.Second))
+			}
+			if step.Performs(pass) {
+				began := p.Now()
+				end := step.Record(state.NewAction(state.NoFamily, pass, phrase.Format("collects garbage in all regions")))
+				seeded := state.SeededProc{Proc: p, Rng: step.Rand(pass)}
+				collector := tx.collector(seeded, tx.Knobs.Client, tx.Handle.Stopped)
+				end(state.DescribeResult(collector.CollectGarbage(tx.Knobs.GCLifeTime)), false /* inert */)
+				took = p.Now().Sub(began)
+			}
+
+			// A slow pass is followed by a longer pause.
+			backoff := min(3*took, time.Second)
+			p.Sleep(max(tx.Knobs.GCInterval, backoff))
+		}
+	})
+}
+
+// startGarbageWriter starts the transaction with the given number at a random time within delayMax.
+func (tx *Transactions) startGarbageWriter(step *harness.StepRun, number, bucket int, delayMax time.Duration) {
+	rng := step.Rand(number)
+	writes := garbageWrites(rng, bucket)
+	mutations := xslices.Map(writes, func(m *kvrpcpb.Mutation) phrase.Text {
+		return phrase.Format("%v %q", m.GetOp(), phrase.Key(m.GetKey()))
+	})
+	what := phrase.Format("commits a transaction: %s", phrase.Join(mutations, ", "))
+	tx.Handle.Go(cluster.ProbeNode, "garbage writer", func(p world.Proc) {
+		p.Sleep(time.Duration(rng.Float64() * float64(delayMax)))
+		end := step.Record(state.NewAction(state.NoFamily, number, what))
+		// Any outcome leaves garbage or nothing.
+		end(state.DescribeResult(tx.commitGarbage(p, rng, writes)), false /* inert */)
+	})
+}
+
+// commitGarbage attempts to commit the writes with a random protocol, as a client that often
+// crashes.
+func (tx *Transactions) commitGarbage(p world.Proc, rng *rand.Rand, writes []*kvrpcpb.Mutation) error {
+	opts := kvclient.TxnOptions{
+		LockTTL:  garbageLockTTL,
+		Protocol: kvclient.Protocol(rng.IntN(int(kvclient.TwoPhase) + 1)),
+		Crash:    func() bool { return rng.IntN(garbageCrashEvery) == 0 },
+	}
+	t, err := tx.Cluster.InterruptibleClient(p).Begin(opts)
+	if err != nil {
+		return err
+	}
+	return t.Commit(writes)
+}
+
+// garbageWrites returns mutations for two or an eighth of the garbage keys. A third of them are
+// puts, and the others deletions. bucket, from 0 to 255, places the keys among those of the workload.
+func garbageWrites(rng *rand.Rand, bucket int) (writes []*kvrpcpb.Mutation) {
+	numbers := rng.Perm(garbageKeys)[:garbageKeys/8]
+	if rng.IntN(2) == 0 {
+		// Neighbors share a region even after many splits, so they can commit in one phase.
+		numbers = []int{numbers[0], (numbers[0] + 1) % garbageKeys}
+	}
+	for _, n := range numbers {
+		m := &kvrpcpb.Mutation{Op: kvrpcpb.Op_Del, Key: fmt.Appendf(nil, "k%02x/garbage/%d", bucket, n)}
+		if rng.IntN(3) == 0 {
+			m.Op = kvrpcpb.Op_Put
+			m.Value = make([]byte, 1+rng.IntN(garbageValueMax))
+		}
+		writes = append(writes, m)
+	}
+	return writes
+}
+
+// FinishGarbage collects all garbage before the final reads, and checks that none remains.
+// The first pass advances the safe point, the second resolves any lock that raced the
+// first, and the third removes the resulting records.
+func (tx *Transactions) FinishGarbage() {
+	tx.Do("garbage", harness.RecoveryTimeout+state.DrainTimeout, func(p world.Proc) {
+		end := p.Now().Add(harness.RecoveryTimeout)
+		// The workload's timeout may leave no time to repeat a call, and even healthy links lose
+		// some.
+		patient := tx.Knobs.Client
+		patient.OpTimeout = harness.RecoveryTimeout
+		cl := tx.collector(p, patient, func() bool { return p.Now() >= end })
+		firstErr := cl.CollectGarbage(time.Millisecond)
+		points, pointsErr := cl.SafePoints(nil, nil)
+		secondErr := cl.CollectGarbage(time.Millisecond)
+		thirdErr := cl.CollectGarbage(time.Millisecond)
+		// A pass that failed may leave garbage, so the check needs all of them to succeed.
+		if err := cmp.Or(firstErr, pointsErr, secondErr, thirdErr); err != nil {
+			tx.CutShort("a pass has failed: %v", err)
+			return
+		}
+		tx.Observer.Invariants.CheckCollected(points.GetGcSafePoint())
+	})
+}

@@ -1,0 +1,349 @@
+package state
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/cluster/simtest/bugs"
+	"ordeal/cluster/simtest/knobs"
+	"ordeal/harness"
+	"ordeal/harness/driver"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+)
+
+// Config is a harness.Config with the store's options parsed. Decode and Encode convert between
+// the two.
+type Config struct {
+	// Workload is one of workloads.ForStore.
+	Workload string
+	// Seed determines the shape, the knobs, the faults and the operations.
+	Seed uint64
+	// SecondSeed varies the simulator's own choices, such as message delays, while the shape, the
+	// knobs and the plan stay the same.
+	SecondSeed uint64
+	// Nemesis lists the fault families, in the order of nemesis.Families; it may be empty.
+	Nemesis []string
+	// Duration is the virtual time for which the workload runs under faults.
+	Duration time.Duration
+	// Clients is the number of the workload's clients, at most ClientsMax.
+	Clients int
+	// Unhealed ends the run after the faults, without healing or final reads.
+	Unhealed bool
+	// Schedule is the run's plan, in the format of nemesis.ParsePlan. If it is "", the plan is generated
+	// from the seed.
+	Schedule string
+	// Observe is harness.Config.Observe.
+	Observe bool
+
+	// Stores is the number of stores, including those that join. Decode replaces 0 with a number
+	// that it generates from the seed.
+	Stores int
+	// Replicas is the number of replicas per region. Decode replaces 0 as it does for Stores.
+	Replicas int
+	// Regions is the initial number of regions.
+	Regions int
+	// Join is the number of stores that join while clients are running.
+	Join int
+	// Bug is the planted bug to enable, "" for none.
+	Bug string
+	// Defaults lists the groups of knobs, from knobs.Groups, that get their simplest values. If it
+	// contains "random", the seed also gives some other knobs their production values.
+	Defaults []string
+	// Size is knobs.SizeReal or knobs.SizeSmall, or "" to let the seed choose.
+	Size string
+	// Checker selects the history checker. The empty value means checker.Auto.
+	Checker checker.Engine
+}
+
+// These are the upper bounds of the options. A simulated cluster runs in one process, which limits
+// its memory and speed.
+const (
+	StoresMax   = 25
+	ReplicasMax = 7
+	ClientsMax  = 256
+)
+
+// defaultRegions is the default of -regions.
+const defaultRegions = 4
+
+// CheckerUsage is the help text of the -checker flag.
+const CheckerUsage = "`name` of the linearizability checker: auto (fast, falling back to frontier), " +
+	"porcupine, frontier or fast"
+
+// Special values of options.
+const (
+	// noNames is the text of an empty list.
+	noNames = "none"
+	// RandomValue means that the value is generated from the seed.
+	RandomValue = knobs.Random
+)
+
+// DefineOptions adds the store's options to fs, as flags that set the fields of c.
+func (c *Config) DefineOptions(fs *flag.FlagSet) {
+	storesUsage := fmt.Sprintf("`number` of nodes that store data, 1 to %d; %s picks %d to %d based on the seed",
+		StoresMax, RandomValue, RandomStoresMin, RandomStoresMax)
+	driver.DefineFlag(fs, "nodes", RandomValue, storesUsage, numberOrRandom(&c.Stores, StoresMax))
+
+	replicasUsage := fmt.Sprintf("`number` of replicas per region, 1 to %d; %s picks %d or %d based on the seed",
+		ReplicasMax, RandomValue, DefaultReplicas, DefaultStores)
+	driver.DefineFlag(fs, "replicas", RandomValue, replicasUsage, numberOrRandom(&c.Replicas, ReplicasMax))
+
+	driver.DefineFlag(fs, "regions", defaultRegions, "initial `number` of regions",
+		driver.Number(&c.Regions, 1, workloads.RegionsMax))
+	driver.DefineFlag(fs, "joining-nodes", 0,
+		"`number` of empty nodes that join during the run; also enables strict checks of PD's load balancing",
+		driver.Number(&c.Join, 0, StoresMax))
+	driver.DefineFlag(fs, "bug", "",
+		"`name` of a planted bug to enable, or list to print the names; requires Go", c.setBug)
+
+	defaultsUsage := fmt.Sprintf("comma-separated `groups` of settings that get their simplest values: "+
+		"%s; or all, or none; with %s, each remaining setting keeps its production value in 1 of %d runs, "+
+		"and all settings do so for every %dth seed",
+		strings.Join(knobs.Groups(), ", "), RandomValue, knobs.ProductionOdds, knobs.ProductionEvery)
+	driver.DefineFlag(fs, "set", RandomValue, defaultsUsage, c.setDefaults)
+
+	sizeUsage := fmt.Sprintf("`size` of the store's limits: %s keeps the production ratios and ends each run under "+
+		"continuous load, %s never does; %s picks %[1]s for about 5%% of the runs with faults",
+		knobs.SizeReal, knobs.SizeSmall, RandomValue)
+	driver.DefineFlag(fs, "size", RandomValue, sizeUsage, c.setSize)
+
+	driver.DefineFlag(fs, "checker", checker.Auto, CheckerUsage, func(name string) (err error) {
+		c.Checker, err = checker.ParseEngine(name)
+		return err
+	})
+}
+
+// Decode parses and checks the options of a run, and generates the numbers of stores and replicas
+// if they are not given. Every error is a usage error.
+// An option that h omits has the default value of its flag.
+func Decode(h harness.Config) (Config, error) {
+	families, err := nemesis.ParseFamilies(h.Nemesis)
+	if err != nil {
+		return Config{}, harness.Usagef("%w", err)
+	}
+	c := Config{
+		Workload:   h.Workload,
+		Seed:       h.Seed,
+		SecondSeed: h.SecondSeed,
+		Duration:   h.Duration,
+		Clients:    h.Clients,
+		Unhealed:   h.Unhealed,
+		Schedule:   h.Schedule,
+		Observe:    h.Observe,
+		Nemesis:    xslices.Map(families, func(f nemesis.Family) string { return f.Name }),
+	}
+
+	// The options are parsed by the same code as the command line.
+	fs := flag.NewFlagSet("", flag.ContinueOnError)
+	c.DefineOptions(fs)
+	for _, name := range slices.Sorted(maps.Keys(h.Options)) {
+		if err := fs.Set(name, h.Options[name]); err != nil {
+			return c, harness.Usagef("-%s=%s: %w", name, h.Options[name], err)
+		}
+	}
+
+	// The stores that start the cluster must be able to hold all replicas.
+	stores := cmp.Or(c.Stores, DefaultStores)
+	replicas := cmp.Or(c.Replicas, DefaultReplicas)
+	joinMax := max(stores-replicas, 0)
+	switch {
+	case !slices.Contains(workloads.ForStore(), c.Workload):
+		return c, harness.Usagef("-workload=%s: want all, or a list of %s",
+			c.Workload, strings.Join(workloads.ForStore(), ","))
+	case c.Clients > ClientsMax:
+		return c, harness.Usagef("-clients=%d: want an integer from 1 to %d", c.Clients, ClientsMax)
+	case c.Stores > 0 && c.Replicas > c.Stores:
+		return c, harness.Usagef("-replicas=%d: want at most the number of nodes (%d)", c.Replicas, c.Stores)
+	case c.Join > joinMax:
+		return c, harness.Usagef("-joining-nodes=%d: want an integer from 0 to %d", c.Join, joinMax)
+	}
+	c.GenerateShape()
+	if c.Size == knobs.SizeReal && !c.KnobParams().IsRealSize() {
+		return c, harness.Usagef("-size=%s: want 3 to 5 replicas, at most 16 regions, and no joining nodes", c.Size)
+	}
+	return c, nil
+}
+
+// Encode returns c as the configuration of a driver.Driver.
+func (c Config) Encode() harness.Config {
+	h := harness.Config{
+		Workload:   c.Workload,
+		Seed:       c.Seed,
+		SecondSeed: c.SecondSeed,
+		Duration:   c.Duration,
+		Clients:    c.Clients,
+		Unhealed:   c.Unhealed,
+		Schedule:   c.Schedule,
+		Observe:    c.Observe,
+		Nemesis:    cmp.Or(strings.Join(c.Nemesis, ","), noNames),
+		Options: map[string]string{
+			"nodes":         fmt.Sprint(c.Stores),
+			"replicas":      fmt.Sprint(c.Replicas),
+			"regions":       fmt.Sprint(c.Regions),
+			"joining-nodes": fmt.Sprint(c.Join),
+			"bug":           c.Bug,
+			"size":          c.Size,
+			"checker":       string(c.Checker),
+			"set":           cmp.Or(strings.Join(c.Defaults, ","), noNames),
+		},
+	}
+	// Options with their default values are omitted, which keeps stored runs short.
+	maps.DeleteFunc(h.Options, func(_, value string) bool {
+		return value == "" || value == "0" || value == string(checker.Auto)
+	})
+	return h
+}
+
+// numberOrRandom returns a flag parser that accepts a number from 1 to hi. The parser also accepts
+// RandomValue, which it stores as 0.
+func numberOrRandom(to *int, hi uint64) func(string) error {
+	return func(text string) error {
+		*to = 0
+		if text == RandomValue {
+			return nil
+		}
+		if err := driver.Number(to, 1, hi)(text); err != nil {
+			return fmt.Errorf("%w, or %s", err, RandomValue)
+		}
+		return nil
+	}
+}
+
+// setDefaults parses the value of -set.
+func (c *Config) setDefaults(list string) error {
+	valid := append([]string{RandomValue}, knobs.Groups()...)
+	switch list {
+	case noNames:
+		c.Defaults = nil
+	case "all":
+		c.Defaults = valid
+	default:
+		c.Defaults = strings.Split(strings.ReplaceAll(list, " ", ""), ",")
+	}
+	for _, name := range c.Defaults {
+		if !slices.Contains(valid, name) {
+			return fmt.Errorf("unknown group %q: want all, none, or a list of %s", name, strings.Join(valid, ","))
+		}
+	}
+	return nil
+}
+
+// setSize parses the value of -size.
+func (c *Config) setSize(size string) error {
+	switch size {
+	case RandomValue:
+		c.Size = ""
+	case knobs.SizeReal, knobs.SizeSmall:
+		c.Size = size
+	default:
+		return fmt.Errorf("want %s, %s or %s", knobs.SizeReal, knobs.SizeSmall, RandomValue)
+	}
+	return nil
+}
+
+// setBug parses the value of -bug.
+func (c *Config) setBug(name string) error {
+	c.Bug = name
+	isKnown := func(b bugs.Bug) bool { return b.Name == name }
+	if name == "" || name == driver.ListValue || slices.ContainsFunc(bugs.All(), isKnown) {
+		return nil
+	}
+	return fmt.Errorf("unknown bug %q: -bug=list prints the names", name)
+}
+
+// Passes are the shrinking passes for the store's own options: random knobs, regions, and spare
+// stores.
+var Passes = []driver.ShrinkPass{
+	pass(func(c Config) int { return len(c.randomGroups()) }, withSimplerKnobs),
+	pass(func(c Config) int { return c.Regions - 1 }, withFewerRegions),
+	pass(func(c Config) int { return c.Stores - c.Replicas - c.Join }, withFewerStores),
+}
+
+// withSimplerKnobs divides the generated groups of knobs into chunks of n. For each chunk, it
+// returns c with those groups set to their simplest values.
+func withSimplerKnobs(c Config, n int) (all []Config) {
+	for groups := range slices.Chunk(c.randomGroups(), n) {
+		simpler := c
+		simpler.Defaults = slices.Concat(c.Defaults, groups)
+		all = append(all, simpler)
+	}
+	return all
+}
+
+// withFewerRegions returns the one candidate that has n fewer initial regions.
+func withFewerRegions(c Config, n int) []Config {
+	c.Regions -= n
+	return []Config{c}
+}
+
+// withFewerStores returns the one candidate that has n fewer stores. Passes bounds n, so that the
+// initial stores can still hold all replicas.
+func withFewerStores(c Config, n int) []Config {
+	c.Stores -= n
+	return []Config{c}
+}
+
+// pass adapts a shrinking pass over Config to harness.Config. It ignores Decode errors, because the
+// configuration has already been run.
+// parts returns the number of things that the pass could remove from a configuration, and smaller
+// returns the candidates that lack n of them.
+func pass(parts func(Config) int, smaller func(Config, int) []Config) driver.ShrinkPass {
+	return driver.ShrinkPass{
+		Parts: func(h harness.Config) int {
+			c, _ := Decode(h)
+			return parts(c)
+		},
+		Smaller: func(h harness.Config, n int) (steps []harness.Config) {
+			c, _ := Decode(h)
+			for _, less := range smaller(c, n) {
+				h.Options = less.Encode().Options
+				steps = append(steps, h)
+			}
+			return steps
+		},
+	}
+}
+
+// randomGroups returns the groups of knobs that are generated from the seed.
+func (c Config) randomGroups() []string {
+	return slices.DeleteFunc(knobs.Groups(), func(name string) bool { return slices.Contains(c.Defaults, name) })
+}
+
+// KnobParams returns the parts of c that the knobs depend on.
+func (c Config) KnobParams() knobs.Params {
+	return knobs.Params{
+		Workload: c.Workload,
+		Seed:     c.Seed,
+		Stores:   c.Stores,
+		Join:     c.Join,
+		Replicas: c.Replicas,
+		Regions:  c.Regions,
+		Clients:  c.Clients,
+		Faults:   len(c.Nemesis) > 0,
+		Defaults: c.Defaults,
+		Size:     c.Size,
+	}
+}
+
+// Bounded reports whether the cost bounds apply to a run with this configuration.
+func (c Config) Bounded() bool {
+	light := c.Regions <= boundedRegions && c.Clients <= BoundedClients && c.Duration <= boundedDuration
+	usualShape := c.Stores <= RandomStoresMax && c.Replicas >= DefaultReplicas && c.Replicas <= DefaultStores
+	return light && usualShape && c.Join == 0
+}
+
+// The bounds on costs assume a small cluster, whose Raft logs are short and whose regions stay in place
+// during a measurement.
+const (
+	boundedRegions  = 4
+	BoundedClients  = 8
+	boundedDuration = 10 * time.Second
+)

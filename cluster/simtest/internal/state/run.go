@@ -1,0 +1,151 @@
+package state
+
+import (
+	"slices"
+	"time"
+
+	clustersim "ordeal/cluster/sim"
+	"ordeal/cluster/simtest/knobs"
+	"ordeal/harness"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/pd/core"
+	"ordeal/workloads"
+	"ordeal/world"
+	"ordeal/world/sim"
+)
+
+// Run is the state that all components of a run share. Its methods record violations and
+// inspect the cluster, and never advance the simulation.
+//
+// The fields are set in stages: the knobs by system.Configure; the simulator, the cluster and the
+// observer by system.Start; the handle by system.Extend; and the plan by run.revise.
+type Run struct {
+	// Config is the run's configuration, with the numbers of stores and replicas filled in.
+	Config Config
+	// Workload is the one that cfg names.
+	Workload workloads.Workload
+	// Knobs holds the settings that the seed has selected.
+	Knobs knobs.Knobs
+	// FaultOptions tells the generator of faults what the cluster supports.
+	FaultOptions nemesis.Options
+	// Handle advances time, and receives the violations.
+	Handle *harness.Handle
+	// Plan holds the run's faults and steps.
+	Plan nemesis.Plan
+	// World is the simulator, whose clock is the run's virtual time.
+	World *sim.World
+	// Cluster is the cluster under test.
+	Cluster *clustersim.Sim
+	// Observer receives the cluster's events and checks the invariants.
+	Observer *Observer
+	// CheckCounts counts the evaluations of each phase check.
+	CheckCounts map[*Check]uint64
+	// Step is the step that is running on the healed cluster, or nil. Checks run without one, so they
+	// cannot disturb the cluster.
+	Step *CurrentStep
+	// outcome is the reason why the current due check is incomplete or does not apply, or nil.
+	outcome error
+	// reportedPlacement is set once a violation by PD's operators has been added to the verdict.
+	reportedPlacement bool
+}
+
+// NewRun returns the state of a run that has not been configured.
+func NewRun(cfg Config) *Run {
+	workload, _ := workloads.ByName(cfg.Workload) // the harness reports the error
+	return &Run{Config: cfg, Workload: workload, CheckCounts: map[*Check]uint64{}}
+}
+
+// HasViolation reports whether a violation has been found so far.
+// Unlike the harness, it knows at once of the violations of PD's operators; see ReportPlacement.
+func (rs *Run) HasViolation() bool {
+	return rs.Handle.Violated() || len(rs.Observer.Placement.violations) > 0
+}
+
+// SnapshotTime returns the time that one store needs to send all data once per replica, at its
+// maximum rate. This is the worst case, in which one store leads all regions and all other stores
+// are new.
+func (rs *Run) SnapshotTime() time.Duration {
+	bytes := xslices.Sum(rs.Cluster.PD().Regions(), func(x *core.RegionInfo) uint64 { return x.ApproximateSize })
+	return rs.SendTime(bytes)
+}
+
+// SendTime is like SnapshotTime for the given amount of data.
+func (rs *Run) SendTime(bytes uint64) time.Duration {
+	s := &rs.Knobs.Store
+	ticks := bytes * uint64(rs.Config.Replicas) / uint64(min(s.SnapshotBytesPerTick, s.SnapshotBusyBytesPerTick))
+	return time.Duration(ticks) * rs.Knobs.Store.TickInterval
+}
+
+// FindRegion returns the current state of a region and its index, or the zero region and -1.
+// The index is the position in key order, by which faults address regions.
+func (rs *Run) FindRegion(id uint64) (nemesis.Region, int) {
+	for i, g := range rs.Cluster.Regions() {
+		if g.ID == id {
+			return g, i
+		}
+	}
+	return nemesis.Region{}, -1
+}
+
+// BusiestStore returns the store that leads the most regions, or 0 if no region has a leader.
+func (rs *Run) BusiestStore() (most world.NodeID) {
+	leads := map[world.NodeID]int{}
+	for _, g := range rs.Cluster.Regions() {
+		leads[g.Leader]++
+		if g.Leader != 0 && (most == 0 || leads[g.Leader] > leads[most]) {
+			most = g.Leader
+		}
+	}
+	return most
+}
+
+// BusiestLeaderRegions returns up to three regions that the busiest store leads, and that would
+// still have a quorum without that store.
+func (rs *Run) BusiestLeaderRegions() []nemesis.Region {
+	const (
+		regionsMax = 3
+		// peersMin is the size of the smallest region that keeps its quorum without one peer.
+		peersMin = 3
+	)
+	busiest := rs.BusiestStore()
+	if busiest == 0 {
+		return nil
+	}
+	led := xslices.Filter(rs.Cluster.Regions(), func(g nemesis.Region) bool {
+		return g.Leader == busiest && len(g.Peers) >= peersMin
+	})
+	return led[:min(len(led), regionsMax)]
+}
+
+// PeerKey identifies a peer by its store and region.
+type PeerKey struct {
+	Store  world.NodeID
+	Region uint64
+}
+
+// RegionAt returns the region that now contains a key, given as a region boundary. Its ID is 0 if
+// there is none, as between the halves of a split.
+func (rs *Run) RegionAt(key []byte) nemesis.Region {
+	return xslices.Find(rs.Cluster.Regions(), func(g nemesis.Region) bool { return region.InRange(key, g.Start, g.End) })
+}
+
+// RegionsWithSpareReplica returns the regions that have a leader, and can continue without any one
+// of their peers.
+func (rs *Run) RegionsWithSpareReplica() []nemesis.Region {
+	return xslices.Filter(rs.Cluster.Regions(), func(g nemesis.Region) bool {
+		return g.Leader != 0 && !g.Joint && len(VoterStores(g)) >= QuorumPeersMin
+	})
+}
+
+// VoterStores returns the stores of a region's voters, in ascending order.
+func VoterStores(g nemesis.Region) []world.NodeID {
+	isVoter := func(m nemesis.Peer) bool { return !m.Learner }
+	stores := xslices.Select(g.Peers, isVoter, func(m nemesis.Peer) world.NodeID { return m.Store })
+	slices.Sort(stores)
+	return stores
+}
+
+// QuorumPeersMin is the size of the smallest region that keeps its quorum without one peer.
+const QuorumPeersMin = 3

@@ -1,0 +1,243 @@
+package state
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/cluster"
+	"ordeal/harness"
+	"ordeal/internal/phrase"
+	"ordeal/nemesis"
+	"ordeal/system/kvclient"
+	"ordeal/world"
+)
+
+// Script provides the primitives from which steps and checks are built. For example, this is a step
+// that checks that a region stays available while its leader's store is down:
+//
+//	restart := sc.crash(g.Leader)
+//	problem := sc.write(1, limit, g)
+//	sc.VerifyText(nil, problem, "%s is down", phrase.Store(g.Leader))
+//	restart()
+//	sc.settle(nil, "after %s restarted", phrase.Store(g.Leader))
+//
+// The primitives that disturb the cluster are in script_actions.go. A primitive that waits runs the
+// simulation, so it must not be called from a proc or an event handler. All limits are in virtual
+// time.
+//
+// Outside of steps, a proc's name seeds its random numbers, so renaming it changes the trace hash.
+type Script struct {
+	*Run
+	// Action is the number of the actions that the script records, or 0; see numbered.
+	Action int
+}
+
+// Must fails the run if a command that cannot fail in a healthy cluster has returned an error.
+// It reports whether err is nil.
+func (sc Script) Must(err error, format string, args ...any) bool {
+	if err != nil {
+		sc.Fail("%s: %v", phrase.Format(format, args...), err)
+	}
+	return err == nil
+}
+
+// Verify reports a violation of c unless the problem string is empty. The format and its arguments
+// describe the situation. If c is nil, the violation is a general failure to recover.
+func (sc Script) Verify(c *Check, problem, format string, args ...any) {
+	sc.VerifyText(c, phrase.Format("%s", problem), format, args...)
+}
+
+// VerifyText is like verify for a problem that may mention regions and stores.
+func (sc Script) VerifyText(c *Check, problem phrase.Text, format string, args ...any) {
+	if problem.String() == "" {
+		return
+	}
+	situation := phrase.Format(format, args...)
+	if c == nil {
+		sc.Fail("%s: %s", situation, problem)
+		return
+	}
+	sc.Violate(c, "%s: %s", situation, problem)
+}
+
+// ReportViolation fails the run with v unless that is nil. The format and its arguments describe the
+// situation.
+func (sc Script) ReportViolation(v *checker.Violation, format string, args ...any) {
+	if v != nil {
+		sc.Handle.Violate(v.Prefix("%s: ", phrase.Format(format, args...)))
+	}
+}
+
+// Settle waits until the cluster is quiescent, and reports a violation of c if that takes too long.
+// The format and its arguments describe when the cluster should have become quiescent. A run that
+// has already failed does not wait.
+func (sc Script) Settle(c *Check, format string, args ...any) {
+	if limit := SettleTimeout + sc.SnapshotTime(); !sc.HasViolation() && sc.Cluster.WaitQuiescent(limit) != "" {
+		sc.VerifyText(c, sc.Cluster.ExplainQuiescence(), "the cluster is not quiescent %v %s",
+			limit, phrase.Format(format, args...))
+	}
+}
+
+// OnState runs f in a proc when the region reaches the declared state.
+// Region 0 means any region.
+func (sc Script) OnState(state string, region uint64, f func(world.Proc, nemesis.Match)) (cancel func()) {
+	cancel, err := sc.Cluster.Await(nemesis.Condition{State: state}, region, f)
+	if !sc.Must(err, "wait for state %s of %s", state, phrase.Region(region)) {
+		return func() {}
+	}
+	return cancel
+}
+
+// Advance runs the simulation for the duration d.
+func (sc Script) Advance(d time.Duration) { sc.Handle.WaitWhile(func() bool { return true }, d) }
+
+// Poll evaluates a condition at the given interval until the condition is true or the limit has
+// passed. It returns the condition's last value.
+// It evaluates the condition first, so it does not wait if the condition already holds.
+func (sc Script) Poll(limit, step time.Duration, done func() bool) bool {
+	for end := sc.World.Now().Add(limit); !done(); sc.Advance(step) {
+		if sc.World.Now() >= end {
+			return false
+		}
+	}
+	return true
+}
+
+// Spawn runs f in n procs on a node. The returned function waits for the procs, and reports whether
+// all of them have returned within its limit. Otherwise it cuts the current check short.
+// Each proc receives its index, from 0 to n-1.
+func (sc Script) Spawn(
+	on world.NodeID, name string, n int, f func(world.Proc, int),
+) (wait func(limit time.Duration) bool) {
+	await := sc.SpawnOverlapping(on, name, n, f)
+	return func(limit time.Duration) bool {
+		returned := await(limit)
+		if !returned {
+			sc.CutShort("the proc %s did not return within %v", name, limit)
+		}
+		return returned
+	}
+}
+
+// SpawnOverlapping is like spawn for procs that check nothing, and may overlap with later work.
+func (sc Script) SpawnOverlapping(
+	on world.NodeID, name string, n int, f func(world.Proc, int),
+) (wait func(limit time.Duration) bool) {
+	running := n
+	step := sc.Step
+	for i := range n {
+		sc.World.Go(on, name, func(p world.Proc) {
+			if step != nil {
+				p = step.seed(p, sc.Action)
+			}
+			f(p, i)
+			running--
+		})
+	}
+	return func(limit time.Duration) bool { return sc.Handle.WaitWhile(func() bool { return running > 0 }, limit) }
+}
+
+// Do runs f in a proc, and waits until it returns or limit has passed, which cuts the check short.
+// The proc is not stopped at the limit, so f may still be running when do returns.
+func (sc Script) Do(name string, limit time.Duration, f func(world.Proc)) {
+	sc.Spawn(cluster.SetupNode, name, 1, func(p world.Proc, _ int) { f(p) })(limit)
+}
+
+// Retry repeats f in a proc until it succeeds or limit has passed, and returns its last error.
+// An attempt that starts in time gets up to DrainTimeout to finish.
+func (sc Script) Retry(name string, limit time.Duration, f func(world.Proc) error) error {
+	err := errors.New("no response")
+	sc.Do(name, limit+DrainTimeout, func(p world.Proc) {
+		for end := p.Now().Add(limit); err != nil && p.Now() < end; p.Sleep(ProbePause) {
+			err = f(p)
+		}
+	})
+	return err
+}
+
+// RetryUntil repeats an operation until it succeeds, returns a WrongResult, or the time is past
+// end.
+// It makes at least one attempt, and returns the last error. Unlike the primitives above, it must be
+// called from the proc p.
+func RetryUntil(p world.Proc, end world.Time, do func() error) error {
+	for ; ; p.Sleep(ProbePause) {
+		if err := do(); err == nil || errors.As(err, new(*WrongResult)) || p.Now() >= end {
+			return err
+		}
+	}
+}
+
+// startWrites starts n writes to each of the regions. The returned function waits for the writes.
+// It returns a description of a write that did not succeed within the limit, or "".
+// The regions are written concurrently, each at its first key.
+func (sc Script) startWrites(n int, limit time.Duration, regions ...nemesis.Region) (wait func() phrase.Text) {
+	end := sc.World.Now().Add(limit)
+	var problem phrase.Text
+	await := sc.Spawn(cluster.ProbeNode, "writer", len(regions), func(p world.Proc, i int) {
+		g := regions[i]
+		kv := sc.Cluster.KV(p, kvclient.Leader)
+		put := func() error { return kv.Put(context.Background(), sc.Cluster.FirstKey(g), UniqueValue(p)) }
+		for range n {
+			if err := RetryUntil(p, end, put); err != nil {
+				problem = phrase.Format("%s does not accept writes: %v (%s)",
+					phrase.Region(g.ID), err, sc.Cluster.Describe(g.ID))
+				return
+			}
+		}
+	})
+	return func() phrase.Text {
+		await(limit + DrainTimeout)
+		return problem
+	}
+}
+
+// Write is like startWrites, but waits for the result.
+func (sc Script) Write(n int, limit time.Duration, regions ...nemesis.Region) phrase.Text {
+	return sc.startWrites(n, limit, regions...)()
+}
+
+// UniqueValue returns a unique value. An invariant treats a repeated value as a repeated write.
+func UniqueValue(p world.Proc) string { return fmt.Sprintf("written at %d", p.Now()) }
+
+// UntilViolated calls functions in order until a violation is found. Later failures are mostly
+// consequences, and are slow to detect.
+func (sc Script) UntilViolated(parts ...func()) {
+	for _, part := range parts {
+		if sc.HasViolation() {
+			return
+		}
+		part()
+	}
+}
+
+// AwaitResolved calls the problem function once per IdlePollInterval until that function returns
+// "". If the limit passes first, AwaitResolved reports a violation of c. It returns whether the
+// problem was resolved. Unlike poll, it does not run the watchdog while it waits.
+// limit is a function because the time that a cluster needs may become known only while it works.
+func (sc Script) AwaitResolved(c *Check, limit func() time.Duration, problem func() string) bool {
+	for began := sc.World.Now(); ; sc.World.Run(sc.World.Now().Add(IdlePollInterval)) {
+		if why := problem(); why == "" || sc.World.Now().Sub(began) >= limit() {
+			sc.Verify(c, why, "%v"+harness.AfterHealing, limit())
+			return why == ""
+		}
+		sc.Handle.ReportProgress()
+	}
+}
+
+// AwaitHibernation waits until all regions hibernate. It gives up after a while, because PD may be
+// moving a region.
+func (sc Script) AwaitHibernation() {
+	sc.Poll(10*time.Second, ProgressStep, func() bool {
+		hibernating, peers := sc.Cluster.CountHibernating()
+		return hibernating == peers
+	})
+}
+
+// WrongResult is an incorrect result, which must not be retried.
+// A retry could return the right result and hide the violation.
+type WrongResult struct{ Text string }
+
+func (w *WrongResult) Error() string { return w.Text }

@@ -1,0 +1,77 @@
+package state
+
+import (
+	"cmp"
+	"math/rand/v2"
+
+	"ordeal/cluster/simtest/knobs"
+	"ordeal/harness"
+)
+
+// These constants define the cluster shape when the flags leave it to the seed.
+const (
+	// RandomStoresMin is the smallest generated number of stores.
+	RandomStoresMin = 3
+	// RandomStoresMax is the largest generated number of stores.
+	RandomStoresMax = 9
+	// A run with enough stores has five replicas per region with probability 1/fiveReplicasOdds.
+	// The other runs have three.
+	fiveReplicasOdds = 3
+	// DefaultStores is the number of stores in runs that do not benefit from a random shape.
+	DefaultStores = 5
+	// DefaultReplicas is the number of replicas per region in such runs.
+	DefaultReplicas = 3
+	// shapeRandStream is the random stream that generates the shape.
+	shapeRandStream = 0x5a9e
+)
+
+// RandSeed returns the seed for all random choices of a run.
+// It mixes in the workload's name, so that the workloads of one seed explore different knobs and
+// faults.
+func (c Config) RandSeed() uint64 { return harness.WorkloadSeed(c.Seed, c.Workload) }
+
+// Rand returns one of the independent random streams of a run; see knobs.Params.Rand.
+func (c Config) Rand(stream uint64) *rand.Rand { return c.KnobParams().Rand(stream) }
+
+// GenerateShape generates the numbers of stores and replicas if they are 0. If only one of the
+// numbers is given, it bounds the generated number.
+func (c *Config) GenerateShape() {
+	if c.Stores != 0 && c.Replicas != 0 {
+		return
+	}
+	rng := c.Rand(shapeRandStream)
+	// Favor small clusters: a fault affects more of their regions, they have no spare store, and
+	// they are cheaper.
+	const choices = RandomStoresMax - RandomStoresMin + 1
+	stores := RandomStoresMin + rng.IntN(choices)
+	if rng.IntN(2) == 0 {
+		stores = min(stores, RandomStoresMin+rng.IntN(choices))
+	}
+	replicas := DefaultReplicas
+	if rng.IntN(fiveReplicasOdds) == 0 {
+		replicas = DefaultStores
+	}
+	if c.Join > 0 || c.Regions > knobs.ManyRegions {
+		stores = DefaultStores
+		replicas = DefaultReplicas
+	}
+
+	if c.KnobParams().PrefersRealSize() {
+		// A new store then gets most regions, including the full ones, and the run stays cheap.
+		stores = DefaultReplicas + stores%2
+		replicas = DefaultReplicas
+	}
+
+	if c.Replicas == 0 {
+		most := cmp.Or(c.Stores, stores)
+		c.Replicas = replicas
+		if c.Replicas > most {
+			c.Replicas = min(DefaultReplicas, most)
+		}
+	}
+	c.Stores = cmp.Or(c.Stores, max(stores, c.Replicas))
+}
+
+// IsEveryThirdSeed reports whether the run is among the third of all runs that have some slow
+// phases.
+func (c Config) IsEveryThirdSeed() bool { return c.RandSeed()%3 == 0 }

@@ -1,0 +1,89 @@
+package steps
+
+import (
+	"math"
+	"time"
+
+	"ordeal/cluster"
+	"ordeal/cluster/internal/apimodel"
+	"ordeal/cluster/simtest/internal/checks"
+	"ordeal/cluster/simtest/internal/state"
+	"ordeal/harness"
+	"ordeal/internal/event"
+	"ordeal/internal/phrase"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/nemesis"
+	"ordeal/system/kvclient"
+	"ordeal/system/mvcc"
+	"ordeal/world"
+)
+
+// With a one-phase commit, the region's leader chooses the commit timestamp. It must choose one
+// above every timestamp at which the key has been read, or a reader would have missed a write that
+// precedes its snapshot. A leader that has just been elected, or whose region has just grown, has
+// not seen the reads that other leaders served. A late commit, which is the commit of a transaction
+// that started before those reads, shows whether the leader accounts for them.
+
+// lateCommitAge is the age of a late transaction, as a difference of timestamps: 150 ms.
+// A timestamp holds milliseconds above 18 bits of logical counter.
+const lateCommitAge = 150 << 18
+
+// lateCommitSlot is the length of the intervals whose late commits share the number of an action.
+// Unlike a count of the commits, such a number does not depend on earlier elections.
+const lateCommitSlot = 50 * time.Millisecond
+
+// startLateCommits sends a late commit to each leader whose term or range has just begun. The
+// workload's clients are then in backoff, and their first read would repair a maximum timestamp
+// that is too low.
+func startLateCommits(tx *checks.Transactions, step *harness.StepRun) {
+	// due queues the leaders that have not received their late commit yet.
+	var due []state.PeerKey
+	tx.Observer.Stores.TxnRead.On(func(e event.TxnRead) {
+		tx.LastRead = max(tx.LastRead, mvcc.ReadTimestamp(e.Request))
+	})
+	tx.Observer.Stores.Elected.On(func(e event.Elected) {
+		due = append(due, state.PeerKey{Store: e.Store, Region: e.Region})
+	})
+	tx.Observer.Stores.MergeCommitted.On(func(e event.MergeCommitted) {
+		due = append(due, state.PeerKey{Store: e.Store, Region: e.Region.GetId()})
+	})
+
+	tx.Handle.Go(cluster.ProbeNode, "late-commit", func(p world.Proc) {
+		began := p.Now()
+		for !tx.Handle.Stopped() {
+			// The queue may grow while a commit is being sent.
+			for len(due) > 0 {
+				leader := due[0]
+				due = due[1:]
+				number := 1 + int(p.Now().Sub(began)/lateCommitSlot)
+				if g, _ := tx.FindRegion(leader.Region); g.Leader == leader.Store && step.Performs(number) {
+					commitLate(tx, p, step, number, g)
+				}
+			}
+			p.Sleep(time.Millisecond)
+		}
+	})
+}
+
+// commitLate sends the one-phase commit of an old transaction to a region's leader. The transaction
+// writes nothing, and any response is allowed. An invariant checks the timestamp that the leader
+// chooses.
+func commitLate(tx *checks.Transactions, p world.Proc, step *harness.StepRun, number int, g nemesis.Region) {
+	ctx := checks.ContextOf(g, 0, 0)
+	if ctx.Peer.Id == 0 || tx.LastRead <= lateCommitAge {
+		return
+	}
+	key := []byte(tx.Cluster.FirstKey(g) + apimodel.Marker)
+	req := &kvrpcpb.PrewriteRequest{
+		Context:      ctx,
+		Mutations:    []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_CheckNotExists, Key: key}},
+		PrimaryLock:  key,
+		StartVersion: tx.LastRead - lateCommitAge,
+		TryOnePc:     true,
+		MaxCommitTs:  math.MaxUint64,
+	}
+	step.Record(state.NewAction(state.NoFamily, number, phrase.Format(
+		"sends %s, the new leader of %s, the one-phase commit of an old transaction that checks the key %q",
+		phrase.Store(g.Leader), phrase.Region(g.ID), phrase.Key(key))))
+	_, _ = kvclient.ProcCaller(p).CallStore(world.Addr{Node: g.Leader}, req, time.Millisecond)
+}

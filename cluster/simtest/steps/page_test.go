@@ -1,0 +1,41 @@
+package steps
+
+import (
+	"flag"
+	"fmt"
+	"strings"
+	"testing"
+
+	"ordeal/internal/testutil"
+	"ordeal/internal/xslices"
+)
+
+// TestStepsPage checks that docs/reference/steps.md matches stepKinds.
+func TestStepsPage(t *testing.T) {
+	t.Parallel()
+	quoted := func(names []string) string {
+		return xslices.Join(names, ", ", func(name string) string { return "`" + name + "`" })
+	}
+	var text strings.Builder
+	for _, k := range StepKinds {
+		fmt.Fprintf(&text, "### %s\n\n%s\n", k.Name, testutil.Wrap(testutil.Sentence(k.About), ""))
+		item := func(applies bool, format string, args ...any) {
+			if applies {
+				text.WriteString("-" + testutil.Wrap(fmt.Sprintf(format, args...), "  ")[1:])
+			}
+		}
+		item(true, "Line: `%s %s`. Mean number per run: %v.", k.Stage, k.Name, k.PerRun)
+		item(k.Last, "It is one of the steps that must come last.")
+		item(len(k.requires) > 0, "It needs %s.",
+			xslices.Join(k.requires, " and ", func(p precondition) string { return p.text }))
+		item(len(k.Needs) > 0, "It needs one of these families: %s.", quoted(k.Needs))
+		item(len(k.Uses) > 0, "It also uses %s, as far as they are allowed.", quoted(k.Uses))
+		item(k.faults != nil, "Its faults follow its line, and come from the run's families.")
+		item(k.Once, "A plan has at most one.")
+		item(k.Selective, "`only(...)` selects its actions.")
+		text.WriteString("\n")
+	}
+	testutil.CheckSection(t, "../../../docs/reference/steps.md", "steps", text.String(), *rewrite)
+}
+
+var rewrite = flag.Bool("rewrite", false, "regenerate the list in docs/reference/steps.md")

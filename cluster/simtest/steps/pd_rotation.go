@@ -1,0 +1,225 @@
+package steps
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"ordeal/cluster"
+	"ordeal/cluster/simtest/internal/state"
+	"ordeal/harness"
+	"ordeal/internal/phrase"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/xslices"
+	"ordeal/pd"
+	"ordeal/pd/core"
+	"ordeal/system/kvclient"
+	"ordeal/world"
+)
+
+// This file holds the steps that test PD's own Raft group on the healed cluster. Only the leader
+// serves requests, so a follower whose state is wrong goes unnoticed until it is elected. After
+// the faults, each member is therefore made the leader.
+
+var (
+	checkStoreKept = state.PhaseCheck("PD loses the cancellation of a store removal",
+		"A new PD leader retains the store states that were set under earlier leaders.")
+	checkPDServes = state.LivenessCheck("PD is unreachable",
+		"A client finds the PD leader.").CountedAs(checkStoreKept)
+	checkPDMembers = state.LivenessCheck("PD member does not recover",
+		"Every PD member can become leader and schedule, and a removed member learns of its removal.",
+	).CountedAs(checkStoreKept)
+	checkPolicyOutcome = state.PhaseCheck("rule change reported as not executed takes effect",
+		"A client reports a change as not executed only if none of its attempts can have taken effect.")
+)
+
+const (
+	// pdProc is the name of the procs that call PD.
+	pdProc = "office"
+	// pdLeaderTimeout is how long a member may take to become leader and to start scheduling.
+	pdLeaderTimeout = 20 * time.Second
+	// pdIsolationTicks is how long isolatePDMember waits for the others to elect a leader.
+	pdIsolationTicks = 100
+)
+
+// RotatePDLeader makes each PD member the leader once, because followers do not expose their state.
+// Each leader must schedule, and must have the store states that were set under earlier leaders.
+// Members that have lost their disks are skipped.
+func (pc *pdChecks) RotatePDLeader() {
+	pc.changePolicy() // the restart check verifies that it is kept
+	staying := pc.cancelStoreRemoval()
+	for _, n := range pc.Cluster.PDs() {
+		if pc.Cluster.IsFenced(n) {
+			continue
+		}
+		if len(pc.Cluster.PDs()) == 1 {
+			pc.PowerCycle(n) // it is already the leader, so force an election
+		}
+		if problem := pc.makePDLeader(n); problem != "" {
+			pc.Violate(checkPDMembers, "the PD member on node %d %s"+harness.AfterHealing, n, problem)
+			return
+		}
+		pc.checkStoreStays(n, staying)
+	}
+}
+
+// makePDLeader transfers leadership to a member and waits until it schedules. It returns a
+// description of the member's problem, or "".
+func (pc *pdChecks) makePDLeader(n world.NodeID) string {
+	member := pc.Cluster.PDMember(n)
+	if member == nil {
+		return "is down"
+	}
+	end := pc.World.Now().Add(pdLeaderTimeout)
+	ticks := member.Counters().ScheduleTicks
+	for pc.Cluster.PDLeader() != n || pc.Cluster.PD().Counters().ScheduleTicks <= ticks {
+		leads := pc.Cluster.PDLeader() == n
+		late := pc.World.Now() >= end
+		switch {
+		case late && leads:
+			return "is leader but does not schedule"
+		case late:
+			return "did not become leader within " + pdLeaderTimeout.String()
+		case !leads:
+			// If the transfer is refused, the next iteration repeats it.
+			what := phrase.Format("transfers PD's leadership to %s", pc.Mention(n))
+			pc.Do(pdProc, pdLeaderTimeout, func(p world.Proc) {
+				_ = pc.Request("pd-leader-transfer", what, func() error { return pc.Cluster.TransferPD(p, n) })
+			})
+		}
+		pc.Advance(500 * time.Millisecond)
+	}
+	return ""
+}
+
+// isolatePDMember partitions one member from the others: the member that clients try first. The
+// partition lasts until that member is not the leader and does not know the leader. A new client
+// must then try the next member.
+func (pc *pdChecks) isolatePDMember() {
+	all := pc.Cluster.PDs()
+	if len(all) == 1 || slices.ContainsFunc(all, pc.Cluster.IsFenced) {
+		pc.Skip("PD has no member to spare")
+		return
+	}
+	pc.Partition(all[0], all...)
+	pc.Advance(pdIsolationTicks * pc.Knobs.PD.Tick)
+	pc.withPolicy(func(*kvclient.Client, *ordealpb.PlacementPolicy) error { return nil })
+	pc.HealNetwork()
+}
+
+// CheckRetired checks that removed PD members learn of their removal. Otherwise they would query
+// the other members forever. A removed member is exempt only while it knows no running member that
+// could inform it.
+func (pc *pdChecks) CheckRetired() {
+	unaware := func(m *pd.Member) bool { return !m.Removed() && !pc.Cluster.IsStranded(m) }
+	if !pc.Handle.WaitWhile(func() bool { return slices.ContainsFunc(pc.Cluster.Retired(), unaware) }, pdLeaderTimeout) {
+		pc.Violate(checkPDMembers, "a removed PD member has not learned of its removal"+harness.AfterHealing)
+	}
+}
+
+// CompletePD finishes the PD membership changes that faults interrupted, and replaces removed
+// members.
+func (pc *pdChecks) CompletePD() {
+	why := "failed operation"
+	pc.Do(pdProc, pdLeaderTimeout+state.DrainTimeout, func(p world.Proc) {
+		why = pc.Cluster.RestorePDMembership(p, pdLeaderTimeout)
+	})
+	pc.Verify(checkPDMembers, why, "PD does not return to its full size"+harness.AfterHealing)
+}
+
+// changePolicyWithLostResponses changes PD's rules three times while the responses are lost. A
+// client with a short timeout must not report "not executed" for a change that took effect.
+func (pc *pdChecks) changePolicyWithLostResponses() {
+	for range 3 {
+		pc.CountChecks(checkPolicyOutcome, 1)
+		pc.withPolicy(func(cl *kvclient.Client, policy *ordealpb.PlacementPolicy) error {
+			// Only the direction from the leader to the client is cut, so the request still
+			// arrives.
+			if leader := pc.Cluster.PDLeader(); leader != 0 {
+				pc.CutOneWay(leader, cluster.SetupNode)
+			}
+			outcome := pc.raiseHotBytes(cl, policy, 1)
+			pc.HealNetwork()
+			now, err := cl.Policy(&ordealpb.PolicyRequest{})
+			applied := err == nil && now.GetRules().GetHotBytes() == policy.GetRules().GetHotBytes()
+			if applied && errors.Is(outcome, kvclient.ErrNotExecuted) {
+				pc.Violate(checkPolicyOutcome,
+					"a change to PD's rules took effect, but the client received the error: %v", outcome)
+			}
+			return err
+		})
+	}
+}
+
+// changePolicy raises the threshold of hot regions beyond any traffic.
+// This adds an entry to PD's log, and a change that PD must keep, without causing operators.
+func (pc *pdChecks) changePolicy() {
+	pc.withPolicy(func(cl *kvclient.Client, policy *ordealpb.PlacementPolicy) error {
+		return pc.raiseHotBytes(cl, policy, 1<<50)
+	})
+}
+
+// raiseHotBytes modifies policy, and sends its rules to PD.
+func (pc *pdChecks) raiseHotBytes(cl *kvclient.Client, policy *ordealpb.PlacementPolicy, by uint64) error {
+	policy.GetRules().HotBytes += by
+	what := phrase.Format("sets the threshold of hot regions in PD's rules to %d bytes", policy.GetRules().GetHotBytes())
+	return pc.Request(state.NoFamily, what, func() error {
+		_, err := cl.Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: policy.GetRules()}})
+		return err
+	})
+}
+
+// cancelStoreRemoval starts and then cancels the removal of the store that leads the most regions,
+// and returns that store. It returns 0 if no store can be spared, or the step may not remove one.
+func (pc *pdChecks) cancelStoreRemoval() world.NodeID {
+	store := pc.BusiestStore()
+	staying := xslices.Count(pc.Cluster.PD().Stores(), func(s core.StoreInfo) bool { return s.State < core.StoreDown })
+	if store == 0 || staying <= pc.Config.Replicas || !pc.Allows("decommission") {
+		return 0
+	}
+	what := phrase.Format("starts to remove %s, and cancels the removal", phrase.Store(store))
+	pc.retryPD(func(cl *kvclient.Client) error {
+		return pc.Request("decommission", what, func() error {
+			if err := cl.RemoveStore(uint64(store), false); err != nil {
+				return err
+			}
+			return cl.RemoveStore(uint64(store), true)
+		})
+	})
+	return store
+}
+
+// checkStoreStays checks that a new leader does not remove a store whose removal was canceled.
+func (pc *pdChecks) checkStoreStays(n, store world.NodeID) {
+	pc.CountChecks(checkStoreKept, 1)
+	for _, s := range pc.Cluster.PD().Stores() {
+		if world.NodeID(s.ID()) == store && s.State >= core.StoreOffline {
+			pc.Violate(checkStoreKept, "after the PD member on node %d became leader, %s is offline again, "+
+				"although its removal was canceled", n, phrase.Store(store))
+		}
+	}
+}
+
+// retryPD retries f, each time with a new client, until it succeeds. PD must respond within
+// pdLeaderTimeout.
+func (pc *pdChecks) retryPD(f func(*kvclient.Client) error) {
+	pc.verifyPDServes(func(p world.Proc) error { return f(pc.Cluster.Client(p)) })
+}
+
+// verifyPDServes retries f until it succeeds, and reports a violation after pdLeaderTimeout.
+func (pc *pdChecks) verifyPDServes(f func(world.Proc) error) {
+	if err := pc.Retry(pdProc, pdLeaderTimeout, f); err != nil {
+		pc.Violate(checkPDServes, "PD does not respond"+harness.AfterHealing+": %v", err)
+	}
+}
+
+// withPolicy is like retryPD, but reads PD's policy before each call of f.
+func (pc *pdChecks) withPolicy(f func(*kvclient.Client, *ordealpb.PlacementPolicy) error) {
+	pc.retryPD(func(cl *kvclient.Client) error {
+		policy, err := cl.Policy(&ordealpb.PolicyRequest{})
+		if err != nil {
+			return err
+		}
+		return f(cl, policy)
+	})
+}

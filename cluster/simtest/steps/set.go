@@ -1,0 +1,179 @@
+package steps
+
+import (
+	"slices"
+
+	"ordeal/cluster/simtest/internal/checks"
+	"ordeal/cluster/simtest/internal/state"
+	"ordeal/cluster/simtest/knobs"
+	"ordeal/harness"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+)
+
+// Set holds the steps of one run, and the checks on which they rely.
+type Set struct {
+	*checks.Suite
+
+	// PD checks PD's guarantees, during the faults and after them.
+	PD *pdChecks
+	// idleFaults runs the steps with races and long outages.
+	idleFaults *idleFaults
+	// shortages runs the step with a sustained fault.
+	shortages *shortages
+	// bulk runs the step with large regions.
+	bulk *bulk
+	// RealSize runs the step under continuous load.
+	RealSize *realSize
+}
+
+// NewSet returns the steps of a run.
+func NewSet(c *checks.Suite) *Set {
+	sc := c.Script
+	pd := &pdChecks{Script: sc}
+	return &Set{
+		Suite:      c,
+		PD:         pd,
+		idleFaults: &idleFaults{Script: sc, pd: pd},
+		shortages:  &shortages{Script: sc, costs: c.Costs, quiescence: c.Quiescence},
+		bulk:       &bulk{Script: sc, quiescence: c.Quiescence},
+		RealSize:   &realSize{Script: sc, costs: c.Costs, quiescence: c.Quiescence},
+	}
+}
+
+// stepKind is a row of stepKinds.
+type stepKind struct {
+	// StepKind lacks the fields that depend on the run: Unavailable, Schedule and Run.
+	harness.StepKind
+	// requires lists the properties without which a run cannot have the step.
+	requires []precondition
+	// always, unless it is nil, reports whether a generated plan must have at least one such step.
+	always func(*Set) bool
+	// never, unless it is nil, reports whether a generated plan has none. always takes precedence.
+	never func(*Set) bool
+	// takesReplica is set if the step expects regions to continue without one of their replicas.
+	takesReplica bool
+	// faults, unless it is nil, implements StepKind.Schedule.
+	faults func(*Set, nemesis.Step, []nemesis.Family) nemesis.Schedule
+	// run performs the step, and reports its violations to the run. In the stage After, it calls skip
+	// if the cluster has no suitable region or store, and CutShort if it cannot reach a result.
+	run func(*Set, *harness.StepRun)
+}
+
+// precondition is a property of a run's configuration and knobs.
+type precondition struct {
+	// text completes the sentence "It needs ...".
+	text string
+	// holds reports whether a run has the property.
+	holds func(*Set) bool
+}
+
+// The preconditions of steps.
+var (
+	hasTransactions = precondition{
+		text:  "a workload with transactions",
+		holds: func(r *Set) bool { return r.Workload.Transactions },
+	}
+	hasFewRegions = precondition{
+		text:  "at most " + nemesis.Plural(knobs.ManyRegions, "region"),
+		holds: func(r *Set) bool { return r.Config.Regions <= knobs.ManyRegions },
+	}
+	hasJoiningStores = precondition{
+		text:  "-joining-nodes",
+		holds: func(r *Set) bool { return r.Config.Join > 0 },
+	}
+	hasNoJoiningStores = precondition{
+		text:  "a run without -joining-nodes",
+		holds: func(r *Set) bool { return r.Config.Join == 0 },
+	}
+	hasSeveralPDMembers = precondition{
+		text:  "several PD members",
+		holds: func(r *Set) bool { return r.Knobs.PDs > 1 },
+	}
+	clientsGiveUp = precondition{
+		text:  "clients with a short timeout",
+		holds: func(r *Set) bool { return r.Knobs.Client.OpTimeout > 0 },
+	}
+	hasRealSize = precondition{
+		text:  "the settings of -size=real",
+		holds: func(r *Set) bool { return r.Knobs.RealSize.Enabled },
+	}
+	allowsLargeRegions = precondition{
+		text: "a small cluster with fast snapshots and a large split size",
+		holds: func(r *Set) bool {
+			s := &r.Knobs.Store
+			fastSnapshots := s.SnapshotBytesPerTick >= 1<<20 && s.SnapshotChunkBytes >= knobs.FastChunkBytes
+			return r.Config.Bounded() && fastSnapshots && !r.Knobs.SplitsSmall()
+		},
+	}
+)
+
+// hasNoFaults reports whether the run has -nemesis=none.
+func hasNoFaults(r *Set) bool { return len(r.Config.Nemesis) == 0 }
+
+// insistsOnDisaster reports whether the user has named the family of disasters, instead of merely
+// requesting all families. -size=real takes precedence, because a run cannot have both steps.
+func (r *Set) insistsOnDisaster() bool {
+	named := slices.Contains(r.Config.Nemesis, DisasterFamily) && len(r.Config.Nemesis) < len(nemesis.Families())
+	return named && r.Config.Size != knobs.SizeReal
+}
+
+// omitsRealSize reports whether a run with the settings of a real-size run lacks that step. Slow links
+// and a continuous load are no faults, but a user who has named other families does not expect them.
+func (r *Set) omitsRealSize() bool {
+	requested := slices.Contains(r.Config.Nemesis, "kill") || slices.Contains(r.Config.Nemesis, state.AddStoreFamily)
+	return r.insistsOnDisaster() || (!requested && r.Config.Size != knobs.SizeReal)
+}
+
+// StepKinds returns the kinds of steps of the run. It needs the run's knobs, but not its cluster.
+func (r *Set) StepKinds() []harness.StepKind { return xslices.Map(StepKinds, r.declare) }
+
+// declare completes a row of stepKinds for the run.
+func (r *Set) declare(row stepKind) harness.StepKind {
+	kind := row.StepKind
+	for _, p := range row.requires {
+		if !p.holds(r) {
+			kind.Unavailable = "it needs " + p.text
+		}
+	}
+	if row.always != nil && row.always(r) {
+		kind.PerRun = max(kind.PerRun, 1)
+	} else if row.never != nil && row.never(r) {
+		kind.PerRun = 0
+	}
+	if row.faults != nil {
+		kind.Schedule = func(step nemesis.Step, families []nemesis.Family) nemesis.Schedule {
+			return row.faults(r, step, families)
+		}
+	}
+	kind.Run = func(step *harness.StepRun) error { return r.runStep(row, step) }
+	return kind
+}
+
+// runStep implements harness.StepKind.Run.
+func (r *Set) runStep(row stepKind, step *harness.StepRun) error {
+	perform := func() { row.run(r, step) }
+	r.Step = &state.CurrentStep{StepRun: step}
+	defer func() { r.Step = nil }()
+	if step.Stage == nemesis.During {
+		perform()
+		return nil
+	}
+	if row.takesReplica {
+		perform = r.Outage(perform)
+	}
+	return r.Perform(perform)
+}
+
+// Outage wraps a function that takes a replica away and expects its region to continue. The result
+// does nothing while a disk is corrupt or a lost store still has replicas. Even a block that holds only
+// deleted data counts: a compaction may find it at any time and quarantine a second replica.
+func (r *Set) Outage(run func()) func() {
+	return func() {
+		if slices.ContainsFunc(r.Cluster.Damages(), func(d nemesis.Damage) bool { return !d.Repaired }) {
+			r.Skip("a damaged or lost store leaves no replica to spare")
+			return
+		}
+		run()
+	}
+}

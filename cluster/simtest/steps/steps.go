@@ -1,0 +1,290 @@
+package steps
+
+import (
+	"ordeal/cluster/simtest/internal/state"
+	"ordeal/harness"
+	"ordeal/nemesis"
+)
+
+// StepKinds lists everything that disturbs the cluster, apart from the schedule and the workload.
+// PerRun is the mean number of such steps in a run that can have them. The steps of the stage After
+// run in a random order, except for those that are marked as Last. The numbers follow the planted bugs
+// that each kind finds per processor second; docs/decisions/plans.md has the measurement.
+//
+// To add a kind, write a function from the primitives of script.go and script_actions.go, and add a
+// row. The function must heal its faults, because the next step assumes a healthy cluster.
+var StepKinds = []stepKind{
+	{
+		// The steps with a separate PD come first, because they are cheap and need no cluster.
+		StepKind: harness.StepKind{
+			Name:   "pd-mock-stores",
+			About:  "mock stores report rare states to a separate PD",
+			Stage:  nemesis.During,
+			PerRun: 1,
+		},
+		never: hasNoFaults,
+		run:   func(r *Set, step *harness.StepRun) { r.PD.exerciseWithMockStores(step.Rand(0)) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "pd-mock-members",
+			About:  "a separate PD receives membership changes that a real cluster would not survive",
+			Stage:  nemesis.During,
+			PerRun: 1,
+		},
+		never: hasNoFaults,
+		run:   func(r *Set, step *harness.StepRun) { r.PD.exerciseWithMockMembers(step.Rand(0)) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:      "pd-registry",
+			About:     "a separate PD receives the generated calls that would damage a real cluster",
+			Stage:     nemesis.During,
+			PerRun:    0.6,
+			Selective: true,
+		},
+		never: hasNoFaults,
+		run:   func(r *Set, step *harness.StepRun) { r.PD.checkRegistry(step) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:      "generated-calls",
+			About:     "a client makes generated calls of the key-value API, and compares the responses with a model",
+			Stage:     nemesis.During,
+			PerRun:    0.4, // raw workloads check the common calls themselves
+			Uses:      []string{"split"},
+			Selective: true,
+			Once:      true,
+		},
+		always: hasTransactions.holds,
+		run:    func(r *Set, step *harness.StepRun) { callAPIDuringFaults(r.Clients, step) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:      "pd-calls",
+			About:     "a client makes generated calls of PD's API, and compares the responses with a model",
+			Stage:     nemesis.During,
+			PerRun:    0.5,
+			Uses:      []string{"merge", "pd-leader-transfer", "pd-operator-burst", "evict-leader"},
+			Selective: true,
+			Once:      true,
+		},
+		requires: []precondition{hasFewRegions, hasNoJoiningStores},
+		never:    hasNoFaults,
+		run:      func(r *Set, step *harness.StepRun) { r.PD.callPD(step) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:      "garbage-collection",
+			About:     "old versions are collected, while a client that often crashes writes and deletes keys",
+			Stage:     nemesis.During,
+			PerRun:    1,
+			Selective: true,
+		},
+		requires: []precondition{hasTransactions},
+		run:      func(r *Set, step *harness.StepRun) { r.Txns.CollectGarbage(step) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:      "late-commits",
+			About:     "each new leader receives the commit of an old transaction before any read",
+			Stage:     nemesis.During,
+			PerRun:    1,
+			Selective: true,
+		},
+		requires: []precondition{hasTransactions, hasFewRegions},
+		run:      func(r *Set, step *harness.StepRun) { startLateCommits(r.Txns, step) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "join",
+			About:  "the empty stores of -joining-nodes join the cluster",
+			Stage:  nemesis.During,
+			PerRun: 1,
+		},
+		requires: []precondition{hasJoiningStores},
+		run:      func(r *Set, step *harness.StepRun) { r.Joining.JoinStores(step) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:      "healed-calls",
+			About:     "a client makes generated calls in three regions, and compares the responses with a model",
+			Stage:     nemesis.After,
+			PerRun:    0.7,
+			Selective: true,
+			Once:      true,
+		},
+		run: func(r *Set, _ *harness.StepRun) { callHealedAPI(r.Script) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:      ContentionName,
+			About:     "valid, invalid and stale admin requests compete for three regions, whose replicas lag",
+			Stage:     nemesis.After,
+			PerRun:    0.8,
+			Needs:     []string{"transfer-leader", "conf-change", "joint", "split", "merge"},
+			Uses:      []string{"partition", "kill", "crash-at", "restart", "net", "disk", "admin-command", "delay-messages"},
+			Selective: true,
+		},
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		run:          func(r *Set, _ *harness.StepRun) { runContention(r.Script) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "race",
+			About:  "one operation, such as a merge, starts and is interrupted by faults",
+			Stage:  nemesis.After,
+			PerRun: 3,
+		},
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		faults:       raceFaults,
+		run:          func(r *Set, _ *harness.StepRun) { r.idleFaults.runRace() },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:      "straggler",
+			About:     "a store misses several changes of a few regions, and is used while and after it catches up",
+			Stage:     nemesis.After,
+			PerRun:    0.5,
+			Needs:     []string{state.DropFamily, "partition", "kill"},
+			Uses:      []string{"split", "merge", "conf-change", "learner", "joint", "transfer-leader", "restart"},
+			Selective: true,
+		},
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		run:          func(r *Set, _ *harness.StepRun) { runStraggler(r.Script) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:      "repeated-failures",
+			About:     "in three regions, one stage of an operation fails for several timeouts, and must then succeed",
+			Stage:     nemesis.After,
+			PerRun:    0.15,
+			Needs:     []string{state.DropFamily, "disk", "crash-at"},
+			Uses:      []string{"split", "merge", "conf-change", "joint", "transfer-leader", "pd-operator-burst"},
+			Selective: true,
+		},
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		run:          func(r *Set, _ *harness.StepRun) { runRepeatedFailures(r.Script) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "outages",
+			About:  "one node is absent twice, the second time for longer than all limits of liveness",
+			Stage:  nemesis.After,
+			PerRun: 0.1,
+		},
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		faults:       outageFaults,
+		run:          func(r *Set, _ *harness.StepRun) { r.idleFaults.runOutages() },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "shortage",
+			About:  "for 1,200 ticks, a store is isolated, slow or full, or a quorum or PD is unreachable",
+			Stage:  nemesis.After,
+			PerRun: 0.12,
+			Needs:  []string{"partition", "pd-partition", "disk"},
+			Uses:   []string{state.AddStoreFamily},
+		},
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		run:          func(r *Set, _ *harness.StepRun) { r.shortages.runSustainedFault() },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "leader-removal",
+			About:  "the replica that leads a region is removed, which must succeed",
+			Stage:  nemesis.After,
+			PerRun: 0.33,
+			Needs:  []string{"conf-change"},
+		},
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		run:          func(r *Set, step *harness.StepRun) { removeLeader(r.Prober, step.Rand(0)) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "pd-rotation",
+			About:  "each PD member becomes the leader, and must have the state of its predecessors",
+			Stage:  nemesis.After,
+			PerRun: 0.6,
+			Needs:  []string{"pd-leader-transfer"},
+			Uses:   []string{"decommission", "pd-kill"},
+		},
+		run: func(r *Set, _ *harness.StepRun) { r.PD.RotatePDLeader() },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "pd-isolated-member",
+			About:  "the PD member that clients try first is cut off from the others",
+			Stage:  nemesis.After,
+			PerRun: 0.33,
+			Needs:  []string{"pd-partition"},
+		},
+		requires: []precondition{hasSeveralPDMembers},
+		run:      func(r *Set, _ *harness.StepRun) { r.PD.isolatePDMember() },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "pd-lost-responses",
+			About:  "PD's rules are changed while its responses are lost",
+			Stage:  nemesis.After,
+			PerRun: 0.6,
+			Needs:  []string{"pd-partition"},
+		},
+		requires: []precondition{clientsGiveUp},
+		run:      func(r *Set, _ *harness.StepRun) { r.PD.changePolicyWithLostResponses() },
+	},
+	{
+		// Its values are too large for the other steps to finish quickly.
+		StepKind: harness.StepKind{
+			Name:   "bulk",
+			About:  "9 MiB are written, scanned, moved, split and recovered",
+			Stage:  nemesis.After,
+			Last:   true,
+			PerRun: 0.06,
+		},
+		requires: []precondition{allowsLargeRegions},
+		faults:   bulkFaults,
+		run:      func(r *Set, _ *harness.StepRun) { r.bulk.fillRegions() },
+	},
+	{
+		// It leaves slow links behind.
+		StepKind: harness.StepKind{
+			Name:   "real-size",
+			About:  "under continuous load on slow links, a region fills, a store restarts and a new one joins",
+			Stage:  nemesis.After,
+			Last:   true,
+			PerRun: 1,
+			Uses:   []string{"kill", state.AddStoreFamily},
+		},
+		requires: []precondition{hasRealSize},
+		never:    (*Set).omitsRealSize,
+		run:      func(r *Set, step *harness.StepRun) { r.RealSize.RunUnderLoad(step.Rand(0), r.Outage) },
+	},
+	{
+		// It loses data.
+		StepKind: harness.StepKind{
+			Name:   DisasterFamily,
+			About:  "any number of stores, PD's data, or both are lost under load, and an operator recovers",
+			Stage:  nemesis.After,
+			Last:   true,
+			PerRun: 0.2,
+			Needs:  []string{DisasterFamily},
+			Uses: []string{
+				"partition", "conf-change", "replace", "split", "merge", "pd-kill", "pd-partition", "restart", "clock",
+			},
+			Selective: true,
+		},
+		requires:     []precondition{hasFewRegions},
+		always:       (*Set).insistsOnDisaster,
+		never:        hasRealSize.holds,
+		takesReplica: true,
+		run:          (*Set).runDisaster,
+	},
+}
