@@ -3,9 +3,10 @@ package workloads
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"ordeal/checker"
+	"ordeal/workloads/internal/groups"
+	"ordeal/workloads/internal/padding"
 )
 
 // batch writes and deletes groups of keys, each with a single call. An atomic read of a group must
@@ -16,7 +17,7 @@ import (
 // effects of batches and range deletions. Each key must also be linearizable.
 func batch(c *Ctx) {
 	b := &batchClient{hotSet: c.newHotSet("/b")}
-	b.members = func(key string) []string { return groupOf(key).all() }
+	b.members = func(key string) []string { return groups.Under(key).All() }
 	c.loop(b.step)
 }
 
@@ -27,38 +28,6 @@ type batchClient struct {
 	// torn is set once this client has reported a torn batch, to suppress further reports.
 	torn bool
 }
-
-// group is a set of keys that are written together, plus their companion. No other keys lie in its
-// range. The keys of the prefix "p/" are "p/0" to "p/3", and the companion is "p/n".
-type group struct{ prefix string }
-
-// groupKeys is the number of keys in a group.
-const groupKeys = 4
-
-// groupOf returns the group under a hot key. Most groups lie in one region. A group that a split
-// has divided is no longer written.
-func groupOf(key string) group { return group{key + "/"} }
-
-func (g group) key(i int) string  { return fmt.Sprint(g.prefix, i) }
-func (g group) companion() string { return g.prefix + "n" }
-
-// end returns the exclusive upper bound of the group's keys.
-func (g group) end() string { return g.prefix + "a" }
-
-// endOfAll is like end, but also covers the companion.
-func (g group) endOfAll() string { return g.prefix + "~" }
-
-// keys returns the group's keys in ascending order, without the companion.
-func (g group) keys() []string {
-	var keys []string
-	for i := range groupKeys {
-		keys = append(keys, g.key(i))
-	}
-	return keys
-}
-
-// all returns the group's keys and its companion.
-func (g group) all() []string { return append(g.keys(), g.companion()) }
 
 // The operation mix of batch, in percent. The remaining operations read one key.
 const (
@@ -71,13 +40,13 @@ const (
 	batchScanPct      = 16
 	batchReversePct   = 16
 	// batchLimitMax bounds the limits of scans, some of which are smaller than a group.
-	batchLimitMax = 2 * groupKeys
+	batchLimitMax = 2 * groups.Size
 )
 
 // step performs one operation on a random group.
 func (b *batchClient) step() {
 	key, last := b.useRandom()
-	g := groupOf(key)
+	g := groups.Under(key)
 	d := b.roll()
 	switch {
 	case d.selects(batchRetiredPct) && len(b.Keys.retired) > 0:
@@ -98,9 +67,9 @@ func (b *batchClient) step() {
 		limit := 1 + b.Rand.IntN(batchLimitMax)
 		b.scanGroup(g, limit, true /* reverse */)
 	case b.Rand.IntN(2) == 0:
-		*last = b.get(g.companion())
+		*last = b.get(g.Companion())
 	default:
-		b.get(g.key(b.Rand.IntN(groupKeys)))
+		b.get(g.Key(b.Rand.IntN(groups.Size)))
 	}
 }
 
@@ -111,25 +80,25 @@ var companionWrites = writeMix{cas: 55, compareAndDelete: 15, mismatchPct: 25}
 const companionRecreatePct = 10
 
 // writeCompanion writes a group's companion key, and stores the key's resulting state in *last.
-func (b *batchClient) writeCompanion(g group, last *keyState) {
+func (b *batchClient) writeCompanion(g groups.Group, last *keyState) {
 	d := b.roll()
-	if b.tryWrite(d, companionWrites, g.companion(), last) {
+	if b.tryWrite(d, companionWrites, g.Companion(), last) {
 		return
 	}
 	if d.selects(companionRecreatePct) {
 		*last = b.recreateCompanion(g)
 	} else {
-		*last = b.put(g.companion(), b.value())
+		*last = b.put(g.Companion(), b.value())
 	}
 }
 
 // recreateCompanion writes a group's companion, deletes a range that contains only that key, and
 // writes it again if it is absent. The result must be the same if a store applies all three in one
 // batch.
-func (b *batchClient) recreateCompanion(g group) keyState {
-	key := g.companion()
+func (b *batchClient) recreateCompanion(g groups.Group) keyState {
+	key := g.Companion()
 	b.put(key, b.value())
-	if !b.deleteKeys([]string{key}, g.endOfAll()) {
+	if !b.deleteKeys([]string{key}, g.EndOfAll()) {
 		return keyState{}
 	}
 	return b.cas(key, absent, b.value())
@@ -137,11 +106,11 @@ func (b *batchClient) recreateCompanion(g group) keyState {
 
 // putGroup writes the group and its companion in one batch. The values are a unique tag and the
 // key's index, such as c3-17.2, so that a reader can tell which batch wrote each of them.
-func (b *batchClient) putGroup(g group, tag string) {
-	defer b.endCall(b.beginCall(Call{Kind: callPutGroup, Key: g.prefix, Value: short(tag)}))
+func (b *batchClient) putGroup(g groups.Group, tag string) {
+	defer b.endCall(b.beginCall(Call{Kind: callPutGroup, Key: g.Prefix, Value: padding.Abbreviate(tag)}))
 	var pairs []checker.KV
 	var ops []*checker.Op
-	for i, k := range g.all() {
+	for i, k := range g.All() {
 		value := fmt.Sprintf("%s.%d", tag, i)
 		pairs = append(pairs, checker.KV{Key: k, Value: value})
 		op := b.begin(checker.Op{Kind: checker.Put, Key: k, Value: value})
@@ -152,68 +121,64 @@ func (b *batchClient) putGroup(g group, tag string) {
 }
 
 // deleteGroup deletes the range that contains exactly the group's keys and its companion.
-func (b *batchClient) deleteGroup(g group) {
-	defer b.endCall(b.beginCall(Call{Kind: callDeleteGroup, Key: g.prefix, End: g.endOfAll()}))
-	ops := b.beginAll(g.all(), checker.Op{Kind: checker.Delete})
+func (b *batchClient) deleteGroup(g groups.Group) {
+	defer b.endCall(b.beginCall(Call{Kind: callDeleteGroup, Key: g.Prefix, End: g.EndOfAll()}))
+	ops := b.beginAll(g.All(), checker.Op{Kind: checker.Delete})
 	tracker := b.Keys.atomicityOf(g)
-	tracker.deleting++
-	_, err := b.deleteRange(g.prefix, g.endOfAll())
+	tracker.BeginDeletion()
+	_, err := b.deleteRange(g.Prefix, g.EndOfAll())
 	b.endAll(ops, err)
-	violations := tracker.finishDeletion(b.wasAtomic(err))
+	violations := tracker.FinishDeletion(b.wasAtomic(err))
 	b.report(violations)
 }
 
 // getGroup reads the group without its companion in one BatchGet, and checks that it is not torn.
-func (b *batchClient) getGroup(g group) {
-	defer b.endCall(b.beginCall(Call{Kind: callGetGroup, Key: g.prefix}))
-	ops := b.beginAll(g.keys(), checker.Op{Kind: checker.Get})
+func (b *batchClient) getGroup(g groups.Group) {
+	defer b.endCall(b.beginCall(Call{Kind: callGetGroup, Key: g.Prefix}))
+	ops := b.beginAll(g.Keys(), checker.Op{Kind: checker.Get})
 	values, err := request(b.Ctx, reading, func(ctx context.Context, kv Batches) ([]Value, error) {
-		return kv.BatchGet(ctx, g.keys())
+		return kv.BatchGet(ctx, g.Keys())
 	})
 	var pairs []checker.KV
 	for i, v := range values {
 		ops[i].Found = v.Found
 		ops[i].Read = v.Value
 		if v.Found {
-			pairs = append(pairs, checker.KV{Key: g.key(i), Value: v.Value})
+			pairs = append(pairs, checker.KV{Key: g.Key(i), Value: v.Value})
 		}
 	}
 	b.endAll(ops, err)
 	b.checkSnapshot("batch get", err)
-	b.checkAtomic(g, "batch get", pairs, groupKeys, b.wasAtomic(err))
+	b.checkAtomic(g, "batch get", pairs, groups.Size, b.wasAtomic(err))
 }
 
 // scanGroup scans the group without its companion, and checks that it is not torn.
-func (b *batchClient) scanGroup(g group, limit int, reverse bool) {
-	defer b.endCall(b.beginCall(Call{Kind: callScanGroup, Key: g.prefix, End: g.end(), Count: limit, Reverse: reverse}))
+func (b *batchClient) scanGroup(g groups.Group, limit int, reverse bool) {
+	defer b.endCall(b.beginCall(Call{Kind: callScanGroup, Key: g.Prefix, End: g.End(), Count: limit, Reverse: reverse}))
 	label := "scan"
 	if reverse {
 		label = "reverse scan"
 	}
-	pairs, isAtomic := b.scan(g.prefix, g.end(), limit, reverse)
+	pairs, isAtomic := b.scan(g.Prefix, g.End(), limit, reverse)
 	b.checkAtomic(g, label, pairs, limit, isAtomic)
 }
 
 // checkAtomic reports a violation if an atomic read of a group observed parts of several batches,
 // or only part of one. pairs must be in ascending order.
-func (b *batchClient) checkAtomic(g group, label string, pairs []checker.KV, limit int, isAtomic bool) {
+func (b *batchClient) checkAtomic(g groups.Group, label string, pairs []checker.KV, limit int, isAtomic bool) {
 	if !isAtomic || len(pairs) == 0 || b.torn {
 		return // the read failed, was not atomic, or returned nothing
 	}
 	b.Keys.batches++
-	whole := len(pairs) == min(limit, groupKeys)
-	for _, p := range pairs {
-		whole = whole && batchOf(p) == batchOf(pairs[0])
-	}
-	if whole {
+	if groups.IsWhole(pairs, limit) {
 		return
 	}
 
 	b.torn = true
 	message := fmt.Sprintf("%s by client %d observed a torn batch at %s: "+
 		"the %d keys of %s are always written together, but it read %v",
-		label, b.ID, b.Proc.Now(), groupKeys, g.prefix, pairs)
-	violations := b.Keys.atomicityOf(g).recordTornRead(message)
+		label, b.ID, b.Proc.Now(), groups.Size, g.Prefix, pairs)
+	violations := b.Keys.atomicityOf(g).RecordTornRead(message)
 	b.report(violations)
 }
 
@@ -224,8 +189,14 @@ func (b *batchClient) report(tornReads []string) {
 	}
 }
 
-// batchOf returns the tag that the values of one batch share.
-func batchOf(p checker.KV) string {
-	tag, _, _ := strings.Cut(p.Value, ".")
-	return tag
+// atomicityOf returns the atomicity tracker of a group. Clients that do not share a KeySet cannot
+// see each other's deletions, so for them the batch workload is unsuitable if regions split and
+// merge again.
+func (s *KeySet) atomicityOf(g groups.Group) *groups.Tracker {
+	tracker := s.groups[g.Prefix]
+	if tracker == nil {
+		tracker = &groups.Tracker{}
+		s.groups[g.Prefix] = tracker
+	}
+	return tracker
 }

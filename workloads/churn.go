@@ -1,9 +1,8 @@
 package workloads
 
 import (
-	"fmt"
-
 	"ordeal/internal/xrand"
+	"ordeal/workloads/internal/keyspace"
 )
 
 // churn keeps creating keys, so that regions grow until they split. Most new keys go to a hot range
@@ -22,7 +21,7 @@ func churn(c *Ctx) {
 		c.Knobs.ValueMin = churnValueMin
 		c.Knobs.ValueMax = churnValueMax
 	}
-	ch := &churnClient{Ctx: c, grid: gridFor(c.Knobs.Regions)}
+	ch := &churnClient{Ctx: c, grid: keyspace.GridFor(c.Knobs.Regions)}
 	c.loop(ch.step)
 }
 
@@ -36,7 +35,7 @@ const (
 // all clients.
 type churnClient struct {
 	*Ctx
-	grid grid
+	grid keyspace.Grid
 	// ownKeys holds the keys that this client has created.
 	ownKeys []ownKey
 }
@@ -57,36 +56,16 @@ const (
 	churnRecentPct = 16 // read a recently created key of any client
 	// churnRecent is the number of keys that count as recent.
 	churnRecent = 32
-	// churnHotPct is the percentage of new keys that go to the hot range.
-	churnHotPct = 70
-	// churnHotBuckets is the width of the hot range.
-	churnHotBuckets = 16
-	// churnHotKeys is the number of keys of a client after which the hot range moves.
-	churnHotKeys = 128
 	// churnInitialHotRanges is the number of hot ranges that a run of a few seconds reaches.
 	churnInitialHotRanges = 4
 )
-
-// churnKey returns the n-th key of a client. Clients of similar speed share a hot range.
-func (g grid) churnKey(id, n int) string {
-	// The low bits of the hash select the bucket, and the others whether it is in the hot range.
-	h := splitMix64(uint64(id)<<32 | uint64(n))
-	bucket := int(h % uint64(g))
-	if (h>>16)%100 < churnHotPct {
-		bucket = g.hotRangeStart(n) + bucket%churnHotBuckets
-	}
-	return g.key(bucket, fmt.Sprintf("/c/%d/%d", id, n))
-}
-
-// hotRangeStart returns the first bucket of the hot range for a client's n-th key.
-func (g grid) hotRangeStart(n int) int { return int(splitMix64(uint64(n/churnHotKeys)) % uint64(g)) }
 
 // churnBuckets returns the buckets of the first hot ranges.
 func churnBuckets(k Knobs) []int {
 	var buckets []int
 	for part := range churnInitialHotRanges {
-		for i := range churnHotBuckets {
-			buckets = append(buckets, gridFor(k.Regions).hotRangeStart(part*churnHotKeys)+i)
+		for i := range keyspace.ChurnHotBuckets {
+			buckets = append(buckets, keyspace.GridFor(k.Regions).HotRangeStart(part*keyspace.ChurnHotKeys)+i)
 		}
 	}
 	return buckets
@@ -102,7 +81,7 @@ func (c *churnClient) step() {
 
 	insert := d.selects(churnInsertPct) && len(c.ownKeys) < c.Knobs.KeysMax
 	if insert || len(c.ownKeys) == 0 {
-		o := ownKey{key: c.grid.churnKey(c.ID, len(c.ownKeys))}
+		o := ownKey{key: c.grid.ChurnKey(c.ID, len(c.ownKeys))}
 		o.last = c.put(o.key, c.value())
 		c.ownKeys = append(c.ownKeys, o)
 		return

@@ -18,17 +18,14 @@ import (
 	"ordeal/world/sim"
 )
 
-// The internal tests cannot import package cluster, because it imports workloads.
-func init() { workloads.StartCluster = startCluster }
-
-// simCluster implements workloads.TestCluster.
+// simCluster is a simulated cluster.
 type simCluster struct {
 	sim           *clustersim.Sim
 	t             *testing.T
 	lostWriteRate float64
 }
 
-func startCluster(t *testing.T, w *sim.World, splitKeys [][]byte) workloads.TestCluster {
+func startCluster(t *testing.T, w *sim.World, splitKeys [][]byte) *simCluster {
 	cfg := cluster.DefaultConfig()
 	cfg.Stores, cfg.SplitKeys = 3, splitKeys
 	c, err := clustersim.New(w, cfg)
@@ -37,6 +34,7 @@ func startCluster(t *testing.T, w *sim.World, splitKeys [][]byte) workloads.Test
 	return &simCluster{sim: c, t: t}
 }
 
+// Go starts a proc with a new client.
 func (c *simCluster) Go(client int, f func(world.Proc, workloads.KV)) {
 	c.sim.World.Go(cluster.FirstClient+world.NodeID(client), "client", func(p world.Proc) {
 		caller := lossyCaller{kvclient.ProcCaller(p), c}
@@ -45,7 +43,8 @@ func (c *simCluster) Go(client int, f func(world.Proc, workloads.KV)) {
 	})
 }
 
-func (c *simCluster) InjectFaults(f workloads.TestFaults, d time.Duration) {
+// InjectFaults starts injecting faults. The nemesis stops after d.
+func (c *simCluster) InjectFaults(f clusterFaults, d time.Duration) {
 	c.lostWriteRate = f.LostWriteRate
 	if !f.Nemesis {
 		return
@@ -60,6 +59,7 @@ func (c *simCluster) InjectFaults(f workloads.TestFaults, d time.Duration) {
 	})
 }
 
+// Contents returns all keys and their values.
 func (c *simCluster) Contents(p world.Proc) map[string]string {
 	pairs, _, err := c.sim.Client(p).Scan(nil, nil, math.MaxInt)
 	require.NoError(c.t, err)
@@ -88,4 +88,12 @@ func (f lossyCaller) CallStore(to world.Addr, call wire.Call, timeout time.Durat
 		cas.Succeed = true
 	}
 	return resp, nil
+}
+
+// clusterFaults selects the faults of a run.
+type clusterFaults struct {
+	// Nemesis changes regions, crashes and pauses stores, and drops some of a client's messages.
+	Nemesis bool
+	// LostWriteRate is the probability that a write is acknowledged but not executed.
+	LostWriteRate float64
 }

@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/xrand"
+	"ordeal/workloads/internal/padding"
 	"ordeal/world"
 )
 
@@ -275,7 +276,7 @@ func shortChanges(changes []checker.Change) []checker.Change {
 
 // shortChange is shortChanges for one change. It leaves the original of c.Prev unchanged.
 func shortChange(c checker.Change) checker.Change {
-	c.Value = short(c.Value)
+	c.Value = padding.Abbreviate(c.Value)
 	if c.Prev != nil {
 		c.Prev = new(shortChange(*c.Prev))
 	}

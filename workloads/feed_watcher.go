@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/xrand"
+	"ordeal/workloads/internal/padding"
 )
 
 // This file is the watching half of a feedClient. A watcher records each response as an operation,
@@ -245,7 +246,7 @@ func (f *feedClient) record(w *feedWatch, n *checker.Notification) {
 			return kv.GetAt(ctx, lacksPrev.Key, lacksPrev.Revision-1)
 		})
 		read.Found = v.Found
-		read.Read = short(v.Value)
+		read.Read = padding.Abbreviate(v.Value)
 		f.end(read, err)
 	}
 	if n.Canceled {

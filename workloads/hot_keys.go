@@ -4,13 +4,14 @@ import (
 	"fmt"
 
 	"ordeal/internal/xrand"
+	"ordeal/workloads/internal/keyspace"
 )
 
 // hotSet is a client's view of the hot keys. Each slot holds one key at a time, which is retired
 // after rotateAfter operations by all clients and replaced by the slot's next generation.
 type hotSet struct {
 	*Ctx
-	grid grid
+	grid keyspace.Grid
 	// dir is the part of the keys that names the workload, such as "/r".
 	dir string
 	// slots has one element for each of Knobs.HotKeys.
@@ -37,7 +38,7 @@ func (c *Ctx) newHotSet(dir string) hotSet {
 	k := c.Knobs.withDefaults()
 	return hotSet{
 		Ctx:         c,
-		grid:        gridFor(k.Regions),
+		grid:        keyspace.GridFor(k.Regions),
 		dir:         dir,
 		slots:       make([]hotSlot, k.HotKeys),
 		rotateAfter: k.RotateAfter,
@@ -45,16 +46,9 @@ func (c *Ctx) newHotSet(dir string) hotSet {
 	}
 }
 
-// hotKey returns the key of a slot's generation. Each generation lies in a different part of the
-// key space, and the slots stay evenly spread. For example, generation 1 of slot 0 under "/r" is
-// "k25/r/0/1".
-func (g grid) hotKey(dir string, slot, slots, generation int) string {
-	return g.key(g.slotBucket(slot, slots, generation), fmt.Sprintf("%s/%d/%d", dir, slot, generation))
-}
-
 // key returns the key of a slot's generation, with its hash tag.
 func (h *hotSet) key(slot, generation int) string {
-	key := h.grid.hotKey(h.dir, slot, len(h.slots), generation)
+	key := h.grid.HotKey(h.dir, slot, len(h.slots), generation)
 	switch {
 	case !h.tagged:
 		return key

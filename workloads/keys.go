@@ -1,63 +1,16 @@
 package workloads
 
 import (
-	"fmt"
-
 	"ordeal/checker"
+	"ordeal/workloads/internal/groups"
+	"ordeal/workloads/internal/keyspace"
 )
-
-// grid is the number of buckets in the key space. Every key starts with its bucket number in
-// fixed-width hexadecimal, so keys sort by bucket. There are two digits (k00 to kff) for up to 256
-// regions and four beyond that, so that each region has buckets of its own.
-type grid int
-
-const (
-	coarseGrid grid = 1 << 8
-	fineGrid   grid = 1 << 16
-	// RegionsMax is the maximum number of regions that the keys can be split into. It is a quarter
-	// of the buckets in the fine grid, so that the bucket just below a boundary always belongs to
-	// the region just below that boundary.
-	RegionsMax = 1 << 14
-)
-
-// gridFor returns the grid for the given number of regions.
-func gridFor(regions int) grid {
-	if regions <= int(coarseGrid) {
-		return coarseGrid
-	}
-	return fineGrid
-}
-
-// key returns the prefix of a bucket followed by rest. Bucket numbers wrap around.
-func (g grid) key(bucket int, rest string) string {
-	digits := 2
-	if g == fineGrid {
-		digits = 4
-	}
-	return fmt.Sprintf("k%0*x", digits, bucket%int(g)) + rest
-}
-
-// stride returns the distance in buckets between two generations of a key. It is about a seventh of
-// the buckets and coprime to their number, so that generations visit every bucket.
-func (g grid) stride() int {
-	const coarseStride = 37
-	if g == coarseGrid {
-		return coarseStride
-	}
-	// The number of buckets is a power of two, so any odd stride is coprime to it.
-	return coarseStride*int(fineGrid/coarseGrid) + 1
-}
-
-// slotBucket returns the bucket of a slot's generation. The slots stay evenly spread.
-func (g grid) slotBucket(slot, slots, generation int) int {
-	return slot*int(g)/slots + generation*g.stride()
-}
 
 // hotBuckets returns the buckets of the first generation of every slot.
 func hotBuckets(k Knobs) []int {
 	var buckets []int
 	for slot := range k.HotKeys {
-		buckets = append(buckets, gridFor(k.Regions).slotBucket(slot, k.HotKeys, 0))
+		buckets = append(buckets, keyspace.GridFor(k.Regions).SlotBucket(slot, k.HotKeys, 0))
 	}
 	return buckets
 }
@@ -66,30 +19,10 @@ func hotBuckets(k Knobs) []int {
 // similar size. It panics unless n is between 1 and RegionsMax.
 func SplitKeys(n int) [][]byte {
 	var keys [][]byte
-	for _, bucket := range boundaries(n) {
-		keys = append(keys, []byte(gridFor(n).key(bucket, "")))
+	for _, bucket := range keyspace.Boundaries(n) {
+		keys = append(keys, []byte(keyspace.GridFor(n).Key(bucket, "")))
 	}
 	return keys
-}
-
-// boundaries returns the first bucket of each of n regions, except the first region.
-func boundaries(n int) []int {
-	if n < 1 || n > RegionsMax {
-		panic(fmt.Sprintf("workloads: cannot split keys into %d regions: want 1 to %d", n, RegionsMax))
-	}
-	var buckets []int
-	for i := 1; i < n; i++ {
-		buckets = append(buckets, i*int(gridFor(n))/n)
-	}
-	return buckets
-}
-
-// splitMix64 is a deterministic 64-bit hash, the output function of SplitMix64.
-func splitMix64(x uint64) uint64 {
-	x += 0x9e3779b97f4a7c15
-	x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9
-	x = (x ^ (x >> 27)) * 0x94d049bb133111eb
-	return x ^ (x >> 31)
 }
 
 // KeySet holds the key state that the clients of a run share: the hot keys, the retired keys and
@@ -108,7 +41,7 @@ type KeySet struct {
 	// Iterating over it would expose Go's random map order and make runs nondeterministic.
 	seen map[string]struct{}
 	// groups holds the tracker of each group of the batch workload, by prefix.
-	groups map[string]*atomicityTracker
+	groups map[string]*groups.Tracker
 	// acked has the highest acknowledged offset of each stream, or revision of each watched key.
 	acked map[string]int64
 	// feed is the shared state of the watch workload.
@@ -154,7 +87,7 @@ type slot struct {
 func NewKeySet() *KeySet {
 	return &KeySet{
 		seen:        map[string]struct{}{},
-		groups:      map[string]*atomicityTracker{},
+		groups:      map[string]*groups.Tracker{},
 		acked:       map[string]int64{},
 		outstanding: map[string]map[string]bool{},
 		precedes:    map[string]*checker.Op{},
@@ -192,3 +125,6 @@ func (s *KeySet) advance(i, slots, rotateAfter int) (generation int, rotated boo
 
 // retire makes keys available to Ctx.getRetired.
 func (s *KeySet) retire(keys ...string) { s.retired = append(s.retired, keys...) }
+
+// RegionsMax is the maximum number of regions that the keys can be split into.
+const RegionsMax = keyspace.RegionsMax

@@ -1,4 +1,4 @@
-package workloads
+package workloads_test
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/workloads"
 	"ordeal/world"
 )
 
@@ -20,9 +21,9 @@ type minimalKV struct {
 	err  error // returned by writes, which take effect regardless
 }
 
-func (s *minimalKV) Get(_ context.Context, key string) (Value, error) {
+func (s *minimalKV) Get(_ context.Context, key string) (workloads.Value, error) {
 	v, found := s.data[key]
-	return Value{found, v}, nil
+	return workloads.Value{found, v}, nil
 }
 
 func (s *minimalKV) Put(_ context.Context, key, value string) error {
@@ -35,15 +36,15 @@ func (s *minimalKV) Delete(_ context.Context, key string) error {
 	return s.err
 }
 
-func (s *minimalKV) CompareAndSwap(ctx context.Context, key string, old Value, value string) (Swap, error) {
+func (s *minimalKV) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
 	if now, _ := s.Get(ctx, key); now != old {
-		return Swap{}, nil
+		return workloads.Swap{}, nil
 	}
-	return Swap{Swapped: true}, s.Put(ctx, key, value)
+	return workloads.Swap{Swapped: true}, s.Put(ctx, key, value)
 }
 
-func newCtx(kv KV) *Ctx {
-	return &Ctx{Proc: noProc{}, Client: kv, Rec: checker.NewRecorder(0), Keys: NewKeySet(), Clients: 1}
+func newCtx(kv workloads.KV) *workloads.Ctx {
+	return &workloads.Ctx{Proc: &tickingProc{}, Client: kv, Rec: checker.NewRecorder(0), Keys: workloads.NewKeySet(), Clients: 1}
 }
 
 func TestOutcomes(t *testing.T) {
@@ -55,12 +56,12 @@ func TestOutcomes(t *testing.T) {
 		{nil, checker.Ok},
 		{errors.New("timed out"), checker.Unknown},
 		{world.ErrReset, checker.Unknown},
-		{NoEffect(world.ErrRefused), checker.Failed},
+		{workloads.NoEffect(world.ErrRefused), checker.Failed},
 	} {
 		ctx := newCtx(&minimalKV{data: map[string]string{}, err: c.err})
-		ctx.put("a", "1")
-		ctx.delete("a")
-		for _, op := range checker.Merge(ctx.Rec).Ops {
+		ops := play(ctx, workloads.Call{Kind: "put", Key: "a", Value: "1"}, workloads.Call{Kind: "delete", Key: "a"})
+		require.Len(t, ops, 2)
+		for _, op := range ops {
 			require.Equal(t, c.want, op.Outcome, "%v", op)
 		}
 	}
@@ -71,9 +72,7 @@ func TestOutcomes(t *testing.T) {
 func TestFailedSwapWithoutValue(t *testing.T) {
 	t.Parallel()
 	ctx := newCtx(&minimalKV{data: map[string]string{"a": "1"}})
-	require.Equal(t, keyState{}, ctx.cas("a", present("2"), "3"))
-	require.Equal(t, present("3"), ctx.cas("a", present("1"), "3"))
-	ops := checker.Merge(ctx.Rec).Ops
+	ops := play(ctx, swapCall("2", "3"), swapCall("1", "3"))
 	require.Equal(t, checker.Ok, ops[0].Outcome)
 	require.True(t, ops[0].ReadUnknown)
 	require.Equal(t, checker.Ok, ops[1].Outcome)
@@ -83,11 +82,11 @@ func TestFailedSwapWithoutValue(t *testing.T) {
 func TestNoEffect(t *testing.T) {
 	t.Parallel()
 	cause := errors.New("not the leader")
-	err := NoEffect(cause)
+	err := workloads.NoEffect(cause)
 	require.EqualError(t, err, "not the leader")
-	require.ErrorIs(t, err, ErrNoEffect)
+	require.ErrorIs(t, err, workloads.ErrNoEffect)
 	require.ErrorIs(t, err, cause)
-	require.NoError(t, NoEffect(nil))
+	require.NoError(t, workloads.NoEffect(nil))
 }
 
 // TestMinimalClient checks that the four methods of KV suffice for every workload that does not
@@ -106,7 +105,7 @@ func TestMinimalClient(t *testing.T) {
 		"pipeline":   true,
 		"concurrent": true,
 	}
-	for _, w := range allWorkloads() {
+	for _, w := range allWorkloads(t) {
 		kv := &minimalKV{data: map[string]string{}}
 		why := w.MissingFeature(kv)
 		require.Equal(t, lacking[w.Name], why != "", "%s: %s", w.Name, why)
@@ -114,7 +113,6 @@ func TestMinimalClient(t *testing.T) {
 			continue
 		}
 		ctx, steps := newCtx(kv), 0
-		ctx.Proc = &tickingProc{}
 		ctx.Rand = rand.New(rand.NewPCG(1, 1))
 		ctx.Model = w.Model
 		ctx.Stop = func() bool { steps++; return steps > 500 }
@@ -152,11 +150,11 @@ func (c *getPutKV) Supports(method string) bool {
 
 func (c *getPutKV) Delete(context.Context, string) error {
 	c.refused++
-	return NoEffect(errors.ErrUnsupported)
+	return workloads.NoEffect(errors.ErrUnsupported)
 }
 
-func (c *getPutKV) CompareAndSwap(ctx context.Context, key string, _ Value, _ string) (Swap, error) {
-	return Swap{}, c.Delete(ctx, key)
+func (c *getPutKV) CompareAndSwap(ctx context.Context, key string, _ workloads.Value, _ string) (workloads.Swap, error) {
+	return workloads.Swap{}, c.Delete(ctx, key)
 }
 
 // TestMissingCallsAreNotIssued allows one attempt at each kind of call that a client lacks without
@@ -164,12 +162,11 @@ func (c *getPutKV) CompareAndSwap(ctx context.Context, key string, _ Value, _ st
 func TestMissingCallsAreNotIssued(t *testing.T) {
 	t.Parallel()
 	for declares, refusedMax := range map[bool]int{true: 0, false: 3} {
-		for _, name := range Supported(&getPutKV{declares: declares}) {
-			w, err := ByName(name)
+		for _, name := range workloads.Supported(&getPutKV{declares: declares}) {
+			w, err := workloads.ByName(name)
 			require.NoError(t, err)
 			kv := &getPutKV{minimalKV: &minimalKV{data: map[string]string{}}, declares: declares}
 			ctx, steps := newCtx(kv), 0
-			ctx.Proc = &tickingProc{}
 			ctx.Rand = rand.New(rand.NewPCG(1, 1))
 			ctx.Model = w.Model
 			ctx.Stop = func() bool { steps++; return steps > 500 }
@@ -177,5 +174,37 @@ func TestMissingCallsAreNotIssued(t *testing.T) {
 			require.LessOrEqual(t, kv.refused, refusedMax, name)
 		}
 	}
-	require.Equal(t, []string{"register", "churn"}, Supported(&getPutKV{declares: true}))
+	require.Equal(t, []string{"register", "churn"}, workloads.Supported(&getPutKV{declares: true}))
 }
+
+// play makes the calls as the client of c, and returns their operations.
+func play(c *workloads.Ctx, calls ...workloads.Call) []checker.Op {
+	script := &workloads.Script{Version: workloads.ScriptVersion}
+	for _, call := range calls {
+		script.Lines = append(script.Lines, workloads.Line{Phase: workloads.SetupPhase, Call: call})
+	}
+	c.Transcript = workloads.NewTranscript("" /* workload */, script)
+	c.Transcript.Phase = workloads.SetupPhase
+	workloads.Play(c, nil /* until */, func() {})
+	return checker.Merge(c.Rec).Ops
+}
+
+// swapCall returns a compare-and-swap of the key "a".
+func swapCall(old, value string) workloads.Call {
+	return workloads.Call{Kind: "compare-and-swap", Key: "a", Expect: &old, Value: value}
+}
+
+// allWorkloads returns every workload.
+func allWorkloads(t *testing.T) (all []workloads.Workload) {
+	for _, name := range workloads.Names() {
+		w, err := workloads.ByName(name)
+		require.NoError(t, err)
+		all = append(all, w)
+	}
+	return all
+}
+
+// noProc is a proc that implements only Now.
+type noProc struct{ world.Proc }
+
+func (noProc) Now() world.Time { return 0 }

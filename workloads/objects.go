@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/workloads/internal/padding"
 )
 
 // These workloads build lists, sets and counters as an application would. An object is the value of
@@ -185,7 +186,7 @@ func (c *Ctx) recordRead(op *checker.Op, v Value) {
 	op.Found = v.Found
 	switch {
 	case c.Model != modelAppend && c.Model != modelSet:
-		op.Read = short(v.Value)
+		op.Read = padding.Abbreviate(v.Value)
 	case v.Found:
 		// A list that an Appender has created starts with a separator.
 		op.Items = strings.Split(strings.TrimPrefix(v.Value, objectSeparator), objectSeparator)

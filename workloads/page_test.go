@@ -1,4 +1,4 @@
-package workloads
+package workloads_test
 
 import (
 	"flag"
@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/testutil"
+	"ordeal/workloads"
 )
 
 var rewrite = flag.Bool("rewrite", false, "regenerate the list in docs/reference/workloads.md")
@@ -26,7 +27,7 @@ func TestWorkloadsPage(t *testing.T) {
 	t.Parallel()
 	comments := functionComments(t)
 	var text strings.Builder
-	for _, w := range allWorkloads() {
+	for _, w := range allWorkloads(t) {
 		qualified := runtime.FuncForPC(reflect.ValueOf(w.Client).Pointer()).Name()
 		function := strings.TrimPrefix(path.Ext(qualified), ".")
 		description, found := strings.CutPrefix(comments[function], function+" ")
@@ -42,17 +43,25 @@ func TestWorkloadsPage(t *testing.T) {
 }
 
 // availability states which systems can run a workload.
-func availability(w Workload) string {
+func availability(w workloads.Workload) string {
 	text := "The built-in store cannot run `" + w.Name + "`."
-	if slices.Contains(Defaults(), w.Name) {
+	if slices.Contains(workloads.Defaults(), w.Name) {
 		text = "`ordeal run` runs `" + w.Name + "` by default."
-	} else if slices.Contains(ForStore(), w.Name) {
+	} else if slices.Contains(workloads.ForStore(), w.Name) {
 		text = "`ordeal run` runs `" + w.Name + "` only on request."
 	}
-	var needs []string
-	for _, c := range w.needs {
-		needs = append(needs, c.description)
+	// A workload names the first capability that a client lacks, and only Ranges precedes another.
+	type scanningKV struct {
+		workloads.KV
+		workloads.Ranges
 	}
+	var needs []string
+	for _, kv := range []workloads.KV{&minimalKV{}, scanningKV{}} {
+		if _, need, lacks := strings.Cut(w.MissingFeature(kv), " needs a client "); lacks {
+			needs = append(needs, need)
+		}
+	}
+	needs = slices.Compact(needs)
 	if len(needs) == 0 {
 		return text + " Another server needs only a key-value client."
 	}

@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/xrand"
+	"ordeal/workloads/internal/groups"
 )
 
 // Command is one of several requests that a client has in flight at once.
@@ -64,29 +65,29 @@ const (
 // runCommandClient runs a client on a few hot groups of lists under dir.
 func (c *Ctx) runCommandClient(dir string, kind CallKind) {
 	h := c.newObjectSet(dir)
-	h.members = func(key string) []string { return groupOf(key).keys() }
+	h.members = func(key string) []string { return groups.Under(key).Keys() }
 	c.loop(func() {
 		if c.percent(objectRetiredPct) && len(c.Keys.retired) > 0 {
 			c.getRetired()
 			return
 		}
-		var groups []group
+		var chosen []groups.Group
 		for range 1 + c.Rand.IntN(commandGroupsMax) {
 			key, _ := h.useRandom()
-			groups = append(groups, groupOf(key))
+			chosen = append(chosen, groups.Under(key))
 		}
-		c.sendCommands(kind, c.generateCommands(groups))
+		c.sendCommands(kind, c.generateCommands(chosen))
 	})
 }
 
 // generateCommands returns at least two commands, each on one of the groups. No command writes a group's
 // companion, because a system may treat a read differently if one of its keys is absent.
-func (c *Ctx) generateCommands(groups []group) []Command {
+func (c *Ctx) generateCommands(chosen []groups.Group) []Command {
 	tag := c.unpaddedValue()
 	commands := make([]Command, 2+c.Rand.IntN(commandsMax-1))
 	for i := range commands {
-		keys := xrand.Pick(c.Rand, groups...).all()
-		first := c.Rand.IntN(groupKeys)
+		keys := xrand.Pick(c.Rand, chosen...).All()
+		first := c.Rand.IntN(groups.Size)
 		if c.percent(commandAppendPct) && !c.isReadOnly() {
 			commands[i] = Command{Keys: keys[first : first+1], Suffix: fmt.Sprintf("%s%s.%d", objectSeparator, tag, i)}
 		} else {

@@ -9,6 +9,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/xrand"
+	"ordeal/workloads/internal/padding"
 	"ordeal/world"
 )
 
@@ -196,7 +197,7 @@ func (c *Ctx) outstanding(queue string) map[string]bool {
 // enqueue adds a unique message. The message is outstanding before the request, because another
 // client may take and acknowledge it before the response arrives.
 func (c *Ctx) enqueue(queue, padded string) error {
-	value := short(padded)
+	value := padding.Abbreviate(padded)
 	defer c.endCall(c.beginCall(Call{Kind: callEnqueue, Key: queue, Value: value}))
 	c.outstanding(queue)[value] = true
 	op := c.begin(checker.Op{Kind: checker.Enqueue, Key: queue, Value: value})
@@ -219,7 +220,7 @@ func (c *Ctx) take(queue string) (_ Message, responded bool) {
 	if err != nil {
 		m = Message{}
 	}
-	m.Value = short(m.Value)
+	m.Value = padding.Abbreviate(m.Value)
 	op.Found = m.Found
 	op.Read = m.Value
 	// A take removes nothing, so one without a response has no effect on the model.
@@ -229,7 +230,7 @@ func (c *Ctx) take(queue string) (_ Message, responded bool) {
 
 // padded returns a result of take as the client has returned it.
 func (m Message) padded() Message {
-	m.Value = long(m.Value)
+	m.Value = padding.Expand(m.Value)
 	return m
 }
 

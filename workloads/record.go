@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ordeal/checker"
+	"ordeal/workloads/internal/padding"
 )
 
 // keyState is the last known state of a key.
@@ -147,8 +148,8 @@ func (c *Ctx) get(key string) keyState {
 }
 
 func (c *Ctx) put(key, value string) keyState {
-	defer c.endCall(c.beginCall(Call{Kind: callPut, Key: key, Value: short(value)}))
-	op := c.begin(checker.Op{Kind: checker.Put, Key: key, Value: short(value)})
+	defer c.endCall(c.beginCall(Call{Kind: callPut, Key: key, Value: padding.Abbreviate(value)}))
+	op := c.begin(checker.Op{Kind: checker.Put, Key: key, Value: padding.Abbreviate(value)})
 	err := write(c, func(ctx context.Context, kv KV) error { return kv.Put(ctx, key, value) })
 	return c.endIn(present(value), op, err)
 }
@@ -171,8 +172,8 @@ func (c *Ctx) cas(key string, expect keyState, value string) keyState {
 	if !CanSwap(c.Client, old) || c.lacks[swapCall(old)] {
 		return c.put(key, value)
 	}
-	defer c.endCall(c.beginCall(Call{Kind: callSwap, Key: key, Value: short(value), Expect: expectedValue(expect)}))
-	op := c.begin(checker.Op{Kind: checker.CAS, Key: key, Value: short(value), Expect: expectedValue(expect)})
+	defer c.endCall(c.beginCall(Call{Kind: callSwap, Key: key, Value: padding.Abbreviate(value), Expect: expectedValue(expect)}))
+	op := c.begin(checker.Op{Kind: checker.CAS, Key: key, Value: padding.Abbreviate(value), Expect: expectedValue(expect)})
 	swap, err := c.requestSwap(key, old, value)
 	c.noteUnsupported(swapCall(old), err)
 	return c.finishSwap(op, swap, err, present(value))
@@ -208,7 +209,7 @@ func (c *Ctx) canCompareAndDelete() bool {
 
 // compareAndDelete deletes the key if it holds expect.
 func (c *Ctx) compareAndDelete(key, expect string) keyState {
-	defer c.endCall(c.beginCall(Call{Kind: callCompareAndDelete, Key: key, Expect: new(short(expect))}))
+	defer c.endCall(c.beginCall(Call{Kind: callCompareAndDelete, Key: key, Expect: new(padding.Abbreviate(expect))}))
 	op := c.begin(checker.Op{Kind: checker.CAD, Key: key, Expect: expectedValue(present(expect))})
 	swap, err := request(c, writing, func(ctx context.Context, kv CompareAndDeleter) (Swap, error) {
 		return kv.CompareAndDelete(ctx, key, expect)
@@ -222,7 +223,7 @@ func expectedValue(s keyState) *string {
 	if !s.found {
 		return nil
 	}
-	return new(short(s.value))
+	return new(padding.Abbreviate(s.value))
 }
 
 // finishSwap records the outcome of a conditional write, and returns the key's state: after if the
@@ -237,7 +238,7 @@ func (c *Ctx) finishSwap(op *checker.Op, swap Swap, err error, after keyState) k
 		after = keyState{}
 	default:
 		op.Found = swap.Seen.Found
-		op.Read = short(swap.Seen.Value)
+		op.Read = padding.Abbreviate(swap.Seen.Value)
 		after = stateOf(*swap.Seen)
 	}
 	return c.endIn(after, op, err)
@@ -265,7 +266,7 @@ func (c *Ctx) scan(start, end string, limit int, reverse bool) (seen []checker.K
 		}
 	}
 	for _, p := range pairs {
-		op.Pairs = append(op.Pairs, checker.KV{Key: p.Key, Value: short(p.Value)})
+		op.Pairs = append(op.Pairs, checker.KV{Key: p.Key, Value: padding.Abbreviate(p.Value)})
 	}
 	c.end(op, err)
 	c.checkScanSnapshot(label, pairs, err)

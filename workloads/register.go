@@ -1,5 +1,7 @@
 package workloads
 
+import "ordeal/workloads/internal/keyspace"
+
 // register gets, puts, compares and swaps, and deletes a few hot keys in different regions. It
 // finds the most bugs, because many clients read keys that others are writing. Each key must be
 // linearizable. A client needs only get and put, and other calls are made only if it has them.
@@ -17,9 +19,6 @@ type registerClient struct {
 	readsLeft int
 }
 
-// coldKey returns a rarely used key in the given bucket.
-func (g grid) coldKey(bucket int) string { return g.key(bucket, "/v") }
-
 // registerWrites is the write mix of register. The other operations read the hot key.
 var registerWrites = writeMix{put: 30, cas: 13, compareAndDelete: 6, delete: 1, mismatchPct: 25}
 
@@ -36,10 +35,10 @@ const (
 
 // step performs one operation on a hot key or, with many regions, sometimes on a cold one.
 func (r *registerClient) step() {
-	if r.grid == fineGrid && r.percent(registerColdPct) {
+	if r.grid == keyspace.Fine && r.percent(registerColdPct) {
 		bucket := r.Rand.IntN(int(r.grid))
 		// The client does not track cold keys, and assumes that they are absent.
-		r.doOperation(r.grid.coldKey(bucket), new(absent))
+		r.doOperation(r.grid.ColdKey(bucket), new(absent))
 		return
 	}
 	slot := r.chooseSlot(len(r.slots))

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"ordeal/checker"
+	"ordeal/workloads/internal/padding"
 )
 
 // Requests is required by the revisions workload. It is the key-value API of a store that numbers
@@ -118,7 +119,7 @@ type requestRecord struct {
 // execute performs a request and records it. keys must include all existing keys that the request
 // can delete.
 func (c *Ctx) execute(r Request, keys []string) (Response, error) {
-	abbreviated := r.withSteps(func(s *Step) { s.Value = short(s.Value) })
+	abbreviated := r.withSteps(func(s *Step) { s.Value = padding.Abbreviate(s.Value) })
 	defer c.endCall(c.beginCall(Call{Kind: callExecute, Request: abbreviated, Keys: slices.Clone(keys)}))
 	rec := requestRecord{Ctx: c, base: checker.Op{Invoke: c.Proc.Now()}}
 	// The branch is unknown until the response, so the writes of both are invoked. steps and writes
@@ -219,7 +220,7 @@ func (r requestRecord) beginWrites(steps []Step, keys []string) [][]*checker.Op 
 	batch := r.Rec.Len() + 1
 	for i, s := range steps {
 		detail := &checker.Detail{Batch: batch, Lease: s.Lease}
-		op := checker.Op{Kind: s.Kind, Key: s.Key, Value: short(s.Value), Detail: detail}
+		op := checker.Op{Kind: s.Kind, Key: s.Key, Value: padding.Abbreviate(s.Value), Detail: detail}
 		switch s.Kind {
 		case checker.Put:
 			all[i] = append(all[i], r.begin(op))
@@ -293,7 +294,7 @@ func (r requestRecord) addRead(s Step, result Result, revision int64) {
 		}
 	}
 	for _, e := range entries {
-		op.Pairs = append(op.Pairs, checker.KV{Key: e.Key, Value: short(e.Value)})
+		op.Pairs = append(op.Pairs, checker.KV{Key: e.Key, Value: padding.Abbreviate(e.Value)})
 		d.Seen = append(d.Seen, e.Condition)
 	}
 

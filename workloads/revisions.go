@@ -7,6 +7,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/xrand"
+	"ordeal/workloads/internal/padding"
 	"ordeal/world"
 )
 
@@ -278,7 +279,7 @@ func (r *revisionClient) write(keys []string) (s Step) {
 		// A request may hold several puts, so the operation count alone is not unique.
 		r.puts++
 		s = r.target(checker.Put, keys)
-		s.Value = pad(fmt.Sprintf("c%d-%d", r.ID, r.puts), r.Knobs.ValueMin)
+		s.Value = padding.Pad(fmt.Sprintf("c%d-%d", r.ID, r.puts), r.Knobs.ValueMin)
 		if r.lease != 0 && r.percent(r.leasePct) {
 			s.Lease = r.lease
 			if !slices.Contains(r.leased, s.Key) {

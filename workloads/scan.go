@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"ordeal/internal/xrand"
+	"ordeal/workloads/internal/keyspace"
 )
 
 // scan writes the keys on both sides of region boundaries, and scans across those boundaries. All
@@ -18,63 +19,33 @@ func scan(c *Ctx) {
 // scanSetup writes the shared keys of all windows.
 func scanSetup(c *Ctx) {
 	for _, w := range c.windows() {
-		for side := range sides {
+		for side := range keyspace.Sides {
 			for n := range windowShared {
-				c.put(w.sharedKey(side, n), c.value())
+				c.put(w.SharedKey(side, n), c.value())
 			}
 		}
 	}
 }
 
-const (
-	// windowsMax is the maximum number of windows.
-	windowsMax = 16
-	// windowsMin is the number used for a single region, which may split later.
-	windowsMin = 8
-	// windowShared is the number of shared keys on each side of a window.
-	windowShared = 4
-	// sides is the number of sides of a boundary.
-	sides = 2
-	// generationsMax bounds the generations of a window. Higher numbers would not sort correctly.
-	generationsMax = 1_000_000
-)
+// windowShared is the number of shared keys on each side of a window.
+const windowShared = 4
 
-// window is a group of keys around a region boundary.
+// window is a client's view of the keys around a region boundary. Its generation is the latest that
+// the client has seen; see KeySet.advance.
 type window struct {
-	grid grid
-	// bucket is the first bucket after the boundary.
-	bucket int
-	// tag is the hash tag of the window's keys, or "".
-	tag string
-	// generation is the latest generation that this client has seen; see KeySet.advance.
-	generation int
+	keyspace.Window
 	// seen holds the last observed state of each key. It is used only for lookups, because
 	// iterating over it would make runs nondeterministic.
 	seen map[string]keyState
 }
 
-// newWindows returns windows at evenly spaced boundaries of the given number of regions, in key
-// order.
-func newWindows(regions int) []window {
-	n := regions - 1
-	if n < 1 {
-		n = windowsMin
-	}
-	buckets := boundaries(n + 1)
-	windows := make([]window, min(n, windowsMax))
-	for i := range windows {
-		windows[i] = window{grid: gridFor(n + 1), bucket: buckets[i*n/len(windows)], seen: map[string]keyState{}}
-	}
-	return windows
-}
-
 // windows returns the windows of the run. With hash tags, each lies in one shard.
-func (c *Ctx) windows() []window {
-	windows := newWindows(c.Knobs.withDefaults().Regions)
-	if hasHashTags(c.Client) {
-		for i := range windows {
-			windows[i].tag = hashTag(i)
+func (c *Ctx) windows() (windows []window) {
+	for i, w := range keyspace.Windows(c.Knobs.withDefaults().Regions) {
+		if hasHashTags(c.Client) {
+			w.Tag = hashTag(i)
 		}
+		windows = append(windows, window{Window: w, seen: map[string]keyState{}})
 	}
 	return windows
 }
@@ -82,47 +53,26 @@ func (c *Ctx) windows() []window {
 // windowBuckets returns the buckets on both sides of each window.
 func windowBuckets(k Knobs) []int {
 	var buckets []int
-	for _, w := range newWindows(k.Regions) {
-		buckets = append(buckets, max(w.bucket-1, 0), w.bucket)
+	for _, w := range keyspace.Windows(k.Regions) {
+		buckets = append(buckets, max(w.Bucket-1, 0), w.Bucket)
 	}
 	return buckets
 }
 
-// key returns a key of the window before (side 0) or after (side 1) its boundary. Generations are
-// ordered so that the newest lies next to the boundary on both sides, and a scan across the
-// boundary sees no retired key.
-func (w *window) key(side int, name string) string {
-	if side == 0 {
-		return w.tag + w.grid.key(w.bucket-1, fmt.Sprintf("/s/%06d/%s", w.generation, name))
-	}
-	return w.tag + w.grid.key(w.bucket, fmt.Sprintf("/s/%06d/%s", generationsMax-1-w.generation, name))
-}
-
-// sharedKey returns the n-th of the keys on one side that all clients write.
-func (w *window) sharedKey(side, n int) string { return w.key(side, fmt.Sprint(n)) }
-
-// privateKey returns the key that only one client writes.
-func (w *window) privateKey(id int) string { return w.key(id%sides, fmt.Sprintf("c%d", id)) }
-
-// boundaryKeys returns the key closest to the boundary on each side. They have no generations.
-func (w *window) boundaryKeys() []string {
-	return []string{w.tag + w.grid.key(w.bucket-1, "/t/0"), w.tag + w.grid.key(w.bucket, "/r/0")}
-}
-
 // rotate advances the window to a generation and returns the keys of the previous one.
 func (w *window) rotate(generation, clients int) (retired []string) {
-	if generation >= generationsMax {
+	if generation >= keyspace.GenerationsMax {
 		panic(fmt.Sprintf("workloads: window generation %d exceeds the maximum of %d", generation,
-			generationsMax))
+			keyspace.GenerationsMax))
 	}
-	w.generation = generation - 1
+	w.Generation = generation - 1
 	for n := range windowShared {
-		retired = append(retired, w.sharedKey(0, n), w.sharedKey(1, n))
+		retired = append(retired, w.SharedKey(0, n), w.SharedKey(1, n))
 	}
 	for id := range clients {
-		retired = append(retired, w.privateKey(id))
+		retired = append(retired, w.PrivateKey(id))
 	}
-	w.generation = generation
+	w.Generation = generation
 	w.seen = map[string]keyState{}
 	return retired
 }
@@ -167,7 +117,7 @@ func (s *scanClient) step() {
 	i := s.Rand.IntN(len(s.windows))
 	w := &s.windows[i]
 	generation, rotated := s.Keys.advance(i, len(s.windows), s.rotateAfter)
-	if w.generation != generation {
+	if w.Generation != generation {
 		retired := w.rotate(generation, s.Clients)
 		// Every client follows a rotation, but only the one that has caused it retires the keys.
 		if rotated {
@@ -186,10 +136,10 @@ func (s *scanClient) step() {
 	case !s.isReadOnly() && d.selects(scanBoundaryPct):
 		s.mutateBoundaryKeys(w)
 	default:
-		side := s.Rand.IntN(sides)
-		key := w.sharedKey(side, s.Rand.IntN(windowShared))
+		side := s.Rand.IntN(keyspace.Sides)
+		key := w.SharedKey(side, s.Rand.IntN(windowShared))
 		if s.percent(scanOwnPct) {
-			key = w.privateKey(s.ID)
+			key = w.PrivateKey(s.ID)
 		}
 		last := w.seen[key]
 		s.writeOrGet(d, scanWrites, key, &last)
@@ -200,15 +150,15 @@ func (s *scanClient) step() {
 // scanWide scans from the start of w to the start of next, but across at most scanWideBuckets. next
 // precedes w if w is the last window.
 func (s *scanClient) scanWide(w, next *window) {
-	far := w.bucket + scanWideBuckets
+	far := w.Bucket + scanWideBuckets
 	end := "" // the end of the key space
 	switch {
-	case w.bucket < next.bucket && next.bucket <= far:
-		end = next.key(0, "")
-	case far < int(w.grid):
-		end = w.tag + w.grid.key(far, "")
+	case w.Bucket < next.Bucket && next.Bucket <= far:
+		end = next.Key(0, "")
+	case far < int(w.Grid):
+		end = w.Tag + w.Grid.Key(far, "")
 	}
-	s.scan(w.key(0, ""), end, scanWideLimit, false /* reverse */)
+	s.scan(w.Key(0, ""), end, scanWideLimit, false /* reverse */)
 }
 
 // scanWindow scans part of a window, usually across its boundary.
@@ -220,13 +170,13 @@ func (s *scanClient) scanWindow(w *window) {
 		}
 		return edge
 	}
-	from := w.key(0, name(""))
-	to := w.key(1, name("~"))
+	from := w.Key(0, name(""))
+	to := w.Key(1, name("~"))
 	switch s.Rand.IntN(scanOneSideOdds) {
 	case 0:
-		to = w.key(0, "~")
+		to = w.Key(0, "~")
 	case 1:
-		from = w.key(1, "")
+		from = w.Key(1, "")
 	}
 	if from < to {
 		limit := 1 + s.Rand.IntN(scanLimitMax)
@@ -242,7 +192,7 @@ func (s *scanClient) scanWindow(w *window) {
 // mutateBoundaryKeys writes or deletes the keys next to the boundary. No other keys lie between
 // them, so they can be deleted as one range, which may succeed in one region and fail in the other.
 func (s *scanClient) mutateBoundaryKeys(w *window) {
-	keys := w.boundaryKeys()
+	keys := w.BoundaryKeys()
 	if !s.percent(boundaryDeletePct) || !Supports(s.Client, "DeleteRange") {
 		key := xrand.Pick(s.Rand, keys...)
 		s.put(key, s.value())

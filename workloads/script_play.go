@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/workloads/internal/groups"
+	"ordeal/workloads/internal/padding"
 )
 
 // idlePollInterval is the interval at which an idle client of a script checks Ctx.Stop.
@@ -63,7 +65,7 @@ func (p *player) sleep(timeLeft func() time.Duration) bool {
 func (p *player) perform(l Line) {
 	revisions := p.Transcript.timelineOf(l.Call)
 	call := l.withRevisions(func(revision int64) int64 {
-		translated := revisions.translate(revision, l.Latest)
+		translated := revisions.Translate(revision, l.Latest)
 		if l.Kind == callPoll {
 			return translated
 		}
@@ -79,30 +81,30 @@ func (p *player) perform(l Line) {
 		return
 	}
 	if actual := p.Transcript.calls[index].line.Produced; actual != 0 {
-		revisions.anchors = append(revisions.anchors, anchor{recorded: l.Produced, actual: actual})
+		revisions.Anchor(l.Produced, actual)
 	}
 }
 
 // performers has the function that makes each kind of call.
 var performers = map[CallKind]func(*player, Call){
 	callGet:              func(p *player, c Call) { p.get(c.Key) },
-	callPut:              func(p *player, c Call) { p.put(c.Key, long(c.Value)) },
+	callPut:              func(p *player, c Call) { p.put(c.Key, padding.Expand(c.Value)) },
 	callDelete:           func(p *player, c Call) { p.delete(c.Key) },
-	callSwap:             func(p *player, c Call) { p.cas(c.Key, c.expected(), long(c.Value)) },
+	callSwap:             func(p *player, c Call) { p.cas(c.Key, c.expected(), padding.Expand(c.Value)) },
 	callCompareAndDelete: func(p *player, c Call) { p.compareAndDelete(c.Key, c.expected().value) },
 	callScan:             func(p *player, c Call) { p.scan(c.Key, c.End, c.Count, c.Reverse) },
 	callDeleteRange:      func(p *player, c Call) { p.deleteKeys(c.Keys, c.End) },
-	callPutGroup:         func(p *player, c Call) { p.batches.putGroup(group{c.Key}, long(c.Value)) },
-	callGetGroup:         func(p *player, c Call) { p.batches.getGroup(group{c.Key}) },
-	callScanGroup:        func(p *player, c Call) { p.batches.scanGroup(group{c.Key}, c.Count, c.Reverse) },
-	callDeleteGroup:      func(p *player, c Call) { p.batches.deleteGroup(group{c.Key}) },
+	callPutGroup:         func(p *player, c Call) { p.batches.putGroup(groups.Group{Prefix: c.Key}, padding.Expand(c.Value)) },
+	callGetGroup:         func(p *player, c Call) { p.batches.getGroup(groups.Group{Prefix: c.Key}) },
+	callScanGroup:        func(p *player, c Call) { p.batches.scanGroup(groups.Group{Prefix: c.Key}, c.Count, c.Reverse) },
+	callDeleteGroup:      func(p *player, c Call) { p.batches.deleteGroup(groups.Group{Prefix: c.Key}) },
 	callUpdate:           func(p *player, c Call) { p.update(c.Key, c.Value) },
 	callTransact:         func(p *player, c Call) { p.transact(c.Keys, c.Count, c.Value) },
 	callPipeline:         func(p *player, c Call) { p.sendCommands(c.Kind, c.Commands) },
 	callConcurrently:     func(p *player, c Call) { p.sendCommands(c.Kind, c.Commands) },
 	callExecute:          (*player).executeRequest,
 	callLock:             func(p *player, c Call) { p.holdLock(c.Key, c.For, c.Abandon) },
-	callEnqueue:          func(p *player, c Call) { p.enqueue(c.Key, long(c.Value)) },
+	callEnqueue:          func(p *player, c Call) { p.enqueue(c.Key, padding.Expand(c.Value)) },
 	callTake:             (*player).takeMessage,
 	callAcknowledge:      (*player).finishMessage,
 	callRelease:          (*player).finishMessage,
@@ -123,14 +125,14 @@ func (c Call) expected() keyState {
 	if c.Expect == nil {
 		return absent
 	}
-	return present(long(*c.Expect))
+	return present(padding.Expand(*c.Expect))
 }
 
 // executeRequest performs a request of the revisions workload. It records no deletes of keys that
 // the script never writes.
 func (p *player) executeRequest(c Call) {
 	keys := slices.DeleteFunc(slices.Clone(c.Keys), func(key string) bool { return !p.Transcript.script.puts(key) })
-	request := c.Request.withSteps(func(s *Step) { s.Value = long(s.Value) })
+	request := c.Request.withSteps(func(s *Step) { s.Value = padding.Expand(s.Value) })
 	_, _ = p.execute(*request, keys) // the history has the outcome
 }
 
@@ -191,7 +193,7 @@ func (p *player) useStream(c Call) {
 // perform makes a call of a script.
 func (s *streamClient[A]) perform(c Call) {
 	if c.Kind == callSend {
-		s.produceValue(c.Key, long(c.Value))
+		s.produceValue(c.Key, padding.Expand(c.Value))
 		return
 	}
 	s.after = c.Revision
@@ -201,7 +203,7 @@ func (s *streamClient[A]) perform(c Call) {
 func (p *player) commitWrites(c Call) {
 	writes := slices.Clone(c.Writes)
 	for i := range writes {
-		writes[i].Value = long(writes[i].Value)
+		writes[i].Value = padding.Expand(writes[i].Value)
 	}
 	p.feeds.commit(writes)
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"ordeal/checker"
+	"ordeal/workloads/internal/timeline"
 	"ordeal/world"
 )
 
@@ -21,7 +22,7 @@ type Transcript struct {
 	// calls is in the order of invocation.
 	calls []*recordedCall
 	// timelines holds a timeline for each result of Call.scope. It is used only for lookups.
-	timelines map[string]*timeline
+	timelines map[string]*timeline.Timeline
 }
 
 // recordedCall is a call in a Transcript. Its texts are formatted only if the run fails.
@@ -48,7 +49,7 @@ type rewindable interface {
 
 // NewTranscript returns an empty transcript. script is nil if the clients generate their calls.
 func NewTranscript(workload string, script *Script) *Transcript {
-	return &Transcript{workload: workload, script: script, timelines: map[string]*timeline{}}
+	return &Transcript{workload: workload, script: script, timelines: map[string]*timeline.Timeline{}}
 }
 
 // beginCall records the start of a call. It returns nil within another call, which repeats its
@@ -65,7 +66,7 @@ func (c *Ctx) beginCall(call Call) *recordedCall {
 			Phase:    t.Phase,
 			Timeout:  c.timeout,
 			Call:     call,
-			Latest:   t.timelineOf(call).latest,
+			Latest:   t.timelineOf(call).Latest,
 			Result:   CallResult{Open: true, Node: world.NodeID(c.boundNode())},
 		},
 		sent:    c.Proc.Now(),
@@ -91,7 +92,7 @@ func (c *Ctx) endCall(r *recordedCall) {
 	revisions := c.Transcript.timelineOf(r.line.Call)
 	for _, op := range r.ops() {
 		revision := revisionOf(op)
-		revisions.latest = max(revisions.latest, revision)
+		revisions.Latest = max(revisions.Latest, revision)
 		if mayHaveChanged(op) && op.Kind != checker.Compact {
 			r.line.Produced = max(r.line.Produced, revision)
 		}

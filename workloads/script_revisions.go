@@ -1,22 +1,10 @@
 package workloads
 
-import "slices"
+import (
+	"slices"
 
-// A timeline translates the revisions of a recorded run into those of a run that makes only some of
-// its calls. If a put created revision 80 and now creates revision 2, then "compact at 80" becomes
-// "compact at 2", and "read at 75" becomes "read at 1".
-type timeline struct {
-	// latest is the highest revision that a client of this run has seen.
-	latest int64
-	// anchors has an element for each scripted call that has produced a revision in both runs.
-	anchors []anchor
-}
-
-// anchor holds the revisions that one call has produced in the two runs.
-type anchor struct {
-	recorded int64
-	actual   int64
-}
+	"ordeal/workloads/internal/timeline"
+)
 
 // scope names the sequence to which the revisions of a call belong: a stream, or "" for the store.
 func (c Call) scope() string {
@@ -27,29 +15,11 @@ func (c Call) scope() string {
 }
 
 // timelineOf returns the timeline of a call's revisions.
-func (t *Transcript) timelineOf(c Call) *timeline {
+func (t *Transcript) timelineOf(c Call) *timeline.Timeline {
 	if t.timelines[c.scope()] == nil {
-		t.timelines[c.scope()] = &timeline{}
+		t.timelines[c.scope()] = &timeline.Timeline{}
 	}
 	return t.timelines[c.scope()]
-}
-
-// translate returns the counterpart of a recorded revision, given the Line.Latest of its call. A
-// future revision stays as far in the future. Any other stays between the same changes.
-func (t *timeline) translate(revision, recordedLatest int64) int64 {
-	if revision > recordedLatest {
-		return t.latest + revision - recordedLatest
-	}
-	var below anchor
-	limit := t.latest
-	for _, a := range t.anchors {
-		if a.recorded > revision {
-			limit = min(limit, a.actual-1)
-		} else if a.recorded > below.recorded {
-			below = a
-		}
-	}
-	return max(below.actual, min(limit, below.actual+revision-below.recorded))
 }
 
 // withRevisions returns a copy of c in which change has replaced each revision other than 0.

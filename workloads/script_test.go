@@ -198,3 +198,28 @@ func TestSimplerTerminates(t *testing.T) {
 		}
 	})
 }
+
+func TestScriptIsValidated(t *testing.T) {
+	t.Parallel()
+	const clients = 2
+	validate := func(l workloads.Line) error {
+		return (&workloads.Script{Version: workloads.ScriptVersion, Lines: []workloads.Line{l}}).Validate(clients)
+	}
+	require.ErrorContains(t, new(workloads.Script).Validate(clients), "version 0")
+	require.NoError(t, validate(workloads.Line{Client: 1, Call: workloads.Call{Kind: "get"}}))
+	require.ErrorContains(t, validate(workloads.Line{Client: clients, Call: workloads.Call{Kind: "get"}}), "client 2")
+	require.ErrorContains(t, validate(workloads.Line{Phase: "late", Call: workloads.Call{Kind: "get"}}), "unknown phase")
+	for _, call := range []workloads.Call{
+		{Kind: "guess"},
+		{Kind: "cancel watch", Slot: -1},
+		{Kind: "start watch"},
+		{Kind: "execute"},
+		{Kind: "execute", Request: &workloads.Request{}},
+		{Kind: "transaction", Keys: []string{"x"}, Count: 2},
+		{Kind: "delete range"},
+		{Kind: "commit"},
+		{Kind: "compare-and-delete"},
+	} {
+		require.Error(t, validate(workloads.Line{Call: call}), "%+v", call)
+	}
+}

@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/xslices"
+	"ordeal/workloads/internal/padding"
 )
 
 // partsShown is the maximum number of results or entries in the description of a response.
@@ -165,7 +166,7 @@ func (s Step) String() string {
 	p := phrases{string(s.Kind)}
 	p.addIf(s.Key != "", "%s", checker.Span{Key: s.Key, End: s.End})
 	p.addIf(s.Kind == checker.Scan && s.End == "", "to the end")
-	p.addIf(s.Kind == checker.Put, "= %q", short(s.Value))
+	p.addIf(s.Kind == checker.Put, "= %q", padding.Abbreviate(s.Value))
 	p.addIf(s.Kind == checker.Put && s.Lease != 0, "with")
 	p.addIf(s.Lease != 0, "lease %d", s.Lease)
 	p.addIf(s.Revision != 0, "at revision %d", s.Revision)
@@ -182,7 +183,7 @@ func (s Step) String() string {
 // format describes the response, given the steps of the branch that was taken.
 func (r Response) format(steps []Step) string {
 	formatEntry := func(e Entry) string {
-		return fmt.Sprintf("%s = %q (revision %d, version %d)", e.Key, short(e.Value), e.Modified, e.Version)
+		return fmt.Sprintf("%s = %q (revision %d, version %d)", e.Key, padding.Abbreviate(e.Value), e.Modified, e.Version)
 	}
 	var p phrases
 	p.addIf(r.TookElse, "else branch")

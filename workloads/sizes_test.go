@@ -1,4 +1,4 @@
-package workloads
+package workloads_test
 
 import (
 	"math/rand/v2"
@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/workloads"
 )
 
 func TestSeedsChooseTheData(t *testing.T) {
@@ -16,7 +17,7 @@ func TestSeedsChooseTheData(t *testing.T) {
 	const limit = 20_000
 	seen := map[string]bool{}
 	for seed := range uint64(40) {
-		k := Knobs{}.WithRandomData(rand.New(rand.NewPCG(seed, 0)), limit)
+		k := workloads.Knobs{}.WithRandomData(rand.New(rand.NewPCG(seed, 0)), limit)
 		seen["small values"] = seen["small values"] || k.LargeValueMax == 0
 		seen["large values"] = seen["large values"] || k.LargeValueMax == limit
 		seen["many keys"] = seen["many keys"] || k.WaveKeys > 2000
@@ -29,11 +30,11 @@ func TestSeedsChooseTheData(t *testing.T) {
 
 func TestWavesOfLargeValues(t *testing.T) {
 	t.Parallel()
-	w, err := ByName(ManyKeys)
+	w, err := workloads.ByName(workloads.ManyKeys)
 	require.NoError(t, err)
 	const limit = 9000
-	knobs := Knobs{WaveKeys: 120, LargeValueMax: 4 * limit, ValueLimit: limit, ThinkMax: 10 * time.Millisecond}
-	o := run(t, 1 /* seed */, w, knobs, TestFaults{}, 2*time.Second)
+	knobs := workloads.Knobs{WaveKeys: 120, LargeValueMax: 4 * limit, ValueLimit: limit, ThinkMax: 10 * time.Millisecond}
+	o := run(t, 1 /* seed */, w, knobs, clusterFaults{}, 2*time.Second)
 	require.Equal(t, checker.OK, checkHistory(t, w, o.history).Verdict)
 	requireUniqueValues(t, o.history)
 	requireFinalReads(t, o)

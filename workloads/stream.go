@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/workloads/internal/padding"
 	"ordeal/world"
 )
 
@@ -155,8 +156,8 @@ func (s *streamClient[A]) produce(key string) bool {
 
 // produceValue is produce for a given record.
 func (s *streamClient[A]) produceValue(key, value string) bool {
-	defer s.endCall(s.beginCall(Call{Kind: callSend, Key: key, Value: short(value)}))
-	op := s.begin(checker.Op{Kind: checker.Send, Key: key, Value: short(value)})
+	defer s.endCall(s.beginCall(Call{Kind: callSend, Key: key, Value: padding.Abbreviate(value)}))
+	op := s.begin(checker.Op{Kind: checker.Send, Key: key, Value: padding.Abbreviate(value)})
 	offset, err := request(s.Ctx, writing, func(ctx context.Context, to A) (int64, error) {
 		return s.send(to, ctx, key, value)
 	})
@@ -179,7 +180,7 @@ func (s *streamClient[A]) consume(key string, limit int) bool {
 	switch {
 	case err == nil:
 		for _, r := range records {
-			op.Pairs = append(op.Pairs, checker.KV{Key: fmt.Sprint(r.Offset), Value: short(r.Value)})
+			op.Pairs = append(op.Pairs, checker.KV{Key: fmt.Sprint(r.Offset), Value: padding.Abbreviate(r.Value)})
 			s.after = r.Offset
 		}
 	case errors.Is(err, ErrCompacted):

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/workloads/internal/keyspace"
 )
 
 // This file is the churn workload of a run with Knobs.WaveKeys. The clients first fill their shares of the
@@ -24,9 +25,9 @@ const (
 
 // waveKeys returns the client's share of the keys.
 func (c *Ctx) waveKeys() (keys []string) {
-	g := gridFor(c.Knobs.Regions)
+	g := keyspace.GridFor(c.Knobs.Regions)
 	for n := 0; n*c.Clients < c.Knobs.WaveKeys; n++ {
-		keys = append(keys, g.churnKey(c.ID, n))
+		keys = append(keys, g.ChurnKey(c.ID, n))
 	}
 	return keys
 }

@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/workloads/internal/keyspace"
 	"ordeal/world"
 )
 
@@ -82,10 +83,10 @@ func (w Workload) Busy(k Knobs) []uint64 {
 	k = k.withDefaults()
 	var indexes []uint64
 	for _, bucket := range w.initialBuckets(k) {
-		bucket %= int(gridFor(k.Regions))
+		bucket %= int(keyspace.GridFor(k.Regions))
 		// Count the boundaries up to and including the bucket, because a boundary belongs to the
 		// region after it.
-		index, _ := slices.BinarySearch(boundaries(k.Regions), bucket+1)
+		index, _ := slices.BinarySearch(keyspace.Boundaries(k.Regions), bucket+1)
 		indexes = append(indexes, uint64(index))
 	}
 	return indexes
