@@ -21,8 +21,8 @@ import (
 	"ordeal/harness/simproc/toolchain"
 )
 
-// buildSetup is harness.Build.Setup: the fields of a command on which its runs depend, apart from their
-// configurations.
+// buildSetup holds the fields of a command on which its runs depend, apart from their
+// configurations. It is stored as JSON in harness.Build.Setup.
 type buildSetup struct {
 	Settings  process.Settings
 	Upgrade   *machines.Upgrade `json:",omitempty"`
@@ -35,7 +35,7 @@ type buildSetup struct {
 	Pauses    int
 }
 
-// describeBuild returns driver.Driver.Build.
+// describeBuild returns the files and settings that are needed to repeat a run of the command later.
 func (c *command) describeBuild() harness.Build {
 	var b harness.Build
 	add := func(path string, needed bool) {
@@ -74,7 +74,8 @@ func (c *command) describeBuild() harness.Build {
 	return b
 }
 
-// openBuild implements driver.Driver.OpenBuild.
+// openBuild returns an executor for a build that describeBuild has described. paths maps the
+// recorded path of each file to its kept copy.
 func (c *command) openBuild(box *sandbox.Sandbox, b harness.Build, paths map[string]string) (harness.Executor, error) {
 	var setup buildSetup
 	if err := json.Unmarshal(b.Setup, &setup); err != nil {
@@ -100,11 +101,19 @@ func (c *command) openBuild(box *sandbox.Sandbox, b harness.Build, paths map[str
 		return executor, nil
 	}
 
-	old.Settings.Bin = cmp.Or(paths[old.Settings.Bin], old.Settings.Bin)
-	for name, path := range old.Settings.Programs {
-		old.Settings.Programs[name] = cmp.Or(paths[path], path)
+	relocate(&old.Settings, paths)
+	if old.Upgrade != nil {
+		relocate(&old.Upgrade.Settings, paths)
 	}
 	return realExecutor{command: &old, box: box}, nil
+}
+
+// relocate replaces the path of each executable by that of its kept copy, if paths has one.
+func relocate(s *process.Settings, paths map[string]string) {
+	s.Bin = cmp.Or(paths[s.Bin], s.Bin)
+	for name, path := range s.Programs {
+		s.Programs[name] = cmp.Or(paths[path], path)
+	}
 }
 
 // newSimulator returns the executor of the command's runs in simulated time.
@@ -148,7 +157,7 @@ func (c *command) buildBase(revision string) error {
 	return nil
 }
 
-// baseExecutor returns driver.Driver.Base. The check of the setup must be over.
+// baseExecutor returns the executor for the revision of -base. The check of the setup must be over.
 func (c *command) baseExecutor(box *sandbox.Sandbox) harness.Executor {
 	base := *c
 	base.Settings = *c.base
