@@ -50,7 +50,9 @@ func (t template) isURL() bool { return strings.HasPrefix(t.text, "http://") }
 // refersTo reports whether one of the templates uses the given variable or function.
 func refersTo(name string, templates []template) bool {
 	use := regexp.MustCompile(`\$\{?` + regexp.QuoteMeta(name) + `\b`)
-	return slices.ContainsFunc(templates, func(t template) bool { return use.MatchString(t.text) })
+	return slices.ContainsFunc(templates, func(t template) bool {
+		return use.MatchString(strings.ReplaceAll(t.text, "$$", " ")) // $$ starts no variable
+	})
 }
 
 // scope holds what is needed to expand a template for one node.
@@ -174,7 +176,8 @@ func (s scope) expand(t template) string {
 func (s scope) fail(t template, reference string, err error) string {
 	offset := slices.IndexFunc(s.lines[t.line-1:], func(line string) bool { return strings.Contains(line, reference) })
 	err = errorAt(t.line+max(offset, 0), "%s: %v", reference, err)
-	if !strings.Contains(fmt.Sprint(*s.errs), err.Error()) {
+	recorded := *s.errs != nil && slices.Contains(strings.Split((*s.errs).Error(), "\n"), err.Error())
+	if !recorded {
 		*s.errs = errors.Join(*s.errs, err)
 	}
 	return ""
@@ -231,7 +234,7 @@ func (s scope) variable(name, port string) (string, error) {
 		return "", fmt.Errorf("unknown variable (valid: %s); write $$ for a dollar sign", valid)
 	}
 	if s.command {
-		value = special.ReplaceAllString(value, string(escape)+"$0")
+		value = specialPattern.ReplaceAllString(value, string(escapeByte)+"$0")
 	}
 	if port != "" {
 		value += ":" + port // after any other variable, the port is plain text
@@ -347,48 +350,3 @@ func (s scope) list(nodes []*process.Node, item template) string {
 
 // trailingSeparator matches the end of a list's item if it replaces the comma between the items.
 var trailingSeparator = regexp.MustCompile(`[,;|]$`)
-
-// escape precedes each special character in the value of a variable in a command.
-const escape = '\x00'
-
-var (
-	// special matches the characters that would split a word or start a quote.
-	special = regexp.MustCompile(`[\s'"]`)
-	// word matches a word of a command, or an unclosed quote.
-	word = regexp.MustCompile(`(?s)(?:\x00.|"(?:\x00.|[^"])*"|'(?:\x00.|[^'])*'|[^\s'"])+|['"]`)
-	// part matches a quoted or escaped part of a word.
-	part = regexp.MustCompile(`(?s)\x00.|"(?:\x00.|[^"])*"|'(?:\x00.|[^'])*'`)
-	// shellSyntax matches words that only a shell understands.
-	shellSyntax = regexp.MustCompile(`^(&&?|\|\|?|;|\d?>.*|<)$`)
-)
-
-// words expands a command and splits it at white space outside of quotes. No shell is involved,
-// because a shell cannot run in simulated time.
-//
-// It returns an error for a mistake in the template, an unclosed quote, an empty command, or a word
-// such as && or > that only a shell would interpret.
-func (s scope) words(t template) ([]string, error) {
-	s.command = true
-	words := word.FindAllString(s.expand(t), -1)
-	for i, w := range words {
-		if w == `"` || w == "'" {
-			return nil, errorAt(t.line, "unclosed quote in command")
-		}
-		if shellSyntax.MatchString(w) {
-			return nil, errorAt(t.line, "%s needs a shell: use a script, or sh -c '...'", w)
-		}
-		words[i] = part.ReplaceAllStringFunc(w, func(p string) string {
-			if p[0] != escape {
-				p = p[1 : len(p)-1] // drop the quotes
-			}
-			return strings.ReplaceAll(p, string(escape), "")
-		})
-	}
-	if *s.errs != nil {
-		return nil, *s.errs
-	}
-	if len(words) == 0 {
-		return nil, errorAt(t.line, "the command is empty")
-	}
-	return words, nil
-}
