@@ -110,15 +110,15 @@ func (c *Clock) start(now world.Time) time.Duration {
 }
 
 // stopClock performs the Await of a record. It blocks the event loop until the wait is over.
-func (r *runner) stopClock(at int, f Await) {
+func (r *runner) stopClock(record int, f Await) {
 	cond := Condition{State: f.State}
 	if why := cond.UnsupportedReason(r.t); why != "" {
-		r.skip(at, why)
+		r.skip(record, why)
 		return
 	}
-	w := &clockWait{runner: r, await: f, record: at}
+	w := &clockWait{runner: r, await: f, record: record}
 	if err := w.watch(); err != nil {
-		r.skip(at, err.Error())
+		r.skip(record, err.Error())
 		return
 	}
 
@@ -134,7 +134,7 @@ func (r *runner) stopClock(at int, f Await) {
 	if !w.over {
 		w.cancel()
 		w.end(r.p.Now())
-		r.skip(at, fmt.Sprintf("waited %s for %s, which did not occur", formatSeconds(f.Within), f.State))
+		r.skip(record, fmt.Sprintf("waited %s for %s, which did not occur", formatSeconds(f.Within), f.State))
 	}
 }
 

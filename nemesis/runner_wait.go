@@ -23,7 +23,7 @@ type pendingFault struct {
 }
 
 // await arranges for a fault to be injected, in its own proc, when its condition becomes true.
-func (r *runner) await(at int, f When) {
+func (r *runner) await(record int, f When) {
 	var only Region // ID 0 matches all regions
 	why := f.Cond.UnsupportedReason(r.t)
 	if why == "" && f.Cond.SingleRegion {
@@ -33,11 +33,11 @@ func (r *runner) await(at int, f When) {
 		}
 	}
 	if why != "" {
-		r.skip(at, why)
+		r.skip(record, why)
 		return
 	}
 	due := min(r.p.Now().Add(f.Within), r.start.Add(r.limit))
-	r.watch(pendingFault{record: at, due: due, began: r.p.Now(), region: only.ID}, f.Cond)
+	r.watch(pendingFault{record: record, due: due, began: r.p.Now(), region: only.ID}, f.Cond)
 }
 
 // watch makes a fault wait for the first state of c, which is the remainder of its condition.
@@ -53,9 +53,9 @@ func (r *runner) watch(w pendingFault, c Condition) {
 }
 
 // stopWaiting removes a fault from the waiting list. It returns false if the fault was not on it.
-func (r *runner) stopWaiting(at int) (w pendingFault, ok bool) {
+func (r *runner) stopWaiting(record int) (w pendingFault, ok bool) {
 	for i, w := range r.waiting {
-		if w.record == at {
+		if w.record == record {
 			r.waiting = append(r.waiting[:i:i], r.waiting[i+1:]...)
 			return w, true
 		}
@@ -74,10 +74,10 @@ func (r *runner) skipTimedOut(w pendingFault) {
 
 // onMatch runs in its own proc p when the first state of c is reached. It waits for the rest of c,
 // and injects and later heals the fault.
-func (r *runner) onMatch(p world.Proc, at int, c Condition, seen Match) {
+func (r *runner) onMatch(p world.Proc, record int, c Condition, seen Match) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	w, ok := r.stopWaiting(at)
+	w, ok := r.stopWaiting(record)
 	if !ok {
 		return // the wait timed out at this same instant
 	}
@@ -87,7 +87,7 @@ func (r *runner) onMatch(p world.Proc, at int, c Condition, seen Match) {
 	}
 	r.injecting++
 	defer func() { r.injecting-- }()
-	f := r.records[at].Fault.(When)
+	f := r.records[record].Fault.(When)
 	took := p.Now().Sub(w.began).Truncate(time.Millisecond)
 	f.Cond.SingleRegion = false                                   // the match names the region
 	f.Cond.After = 0                                              // the evidence has the time of the match instead
@@ -97,17 +97,17 @@ func (r *runner) onMatch(p world.Proc, at int, c Condition, seen Match) {
 		r.unlocked(func() { p.Sleep(min(c.After, r.deadline().Sub(p.Now()))) })
 	}
 
-	r.records[at].AppliedAt = p.Now()
+	r.records[record].AppliedAt = p.Now()
 	inject := func(p world.Proc) bool {
-		lasts := r.inject(p, matchTarget{r.t, seen}, at, f.Fault, known)
+		lasts := r.inject(p, matchTarget{r.t, seen}, record, f.Fault, known)
 		if seen.Call != nil {
 			seen.Call.Release(nil) // the client must not wait for the heal
 		}
 		return lasts
 	}
 	if has[Concurrent](r.t) {
-		r.enqueue(queuedFault{record: at, inject: inject})
+		r.enqueue(queuedFault{record: record, inject: inject})
 	} else if inject(p) {
-		r.healLater(p, at)
+		r.healLater(p, record)
 	}
 }

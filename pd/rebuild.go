@@ -30,14 +30,6 @@ import (
 // of a new member, it receives a snapshot like any follower that lags behind.
 
 const (
-	// keyRebuilding exists from the start of the new group until its state is rebuilt. Its value is
-	// the group's first index.
-	keyRebuilding = "rebuilding"
-	// keyRebuiltAt is the key of PDCheckpoint.rebuilt_at.
-	keyRebuiltAt = "rebuilt-at"
-)
-
-const (
 	// rebuildIDGap is the number of IDs that a rebuilt PD skips. It covers the IDs that clients
 	// obtained after the last checkpoint. Stores receive a checkpoint together with their IDs.
 	rebuildIDGap = 1_000_000_000

@@ -19,9 +19,6 @@ import (
 // attempt begins, or when the leader changes. A commit is one log entry, which records the attempt
 // and turns the failed stores into tombstones.
 
-// keyRecovery is the key of the RecoveryRecord.
-const keyRecovery = "recovery"
-
 // RecoveryTimeout bounds the time from the beginning of an attempt to its commit. If the caller is
 // interrupted, the stores stay suspended for that long.
 const RecoveryTimeout = 15 * time.Second

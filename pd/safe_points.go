@@ -12,13 +12,8 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-const (
-	// keySafePoints is the key of the safe points. In the stored value, a barrier's ttl_seconds
-	// holds its expiry time in seconds.
-	keySafePoints = "safe-points"
-	// gcBarriersMax is the maximum number of GC barriers.
-	gcBarriersMax = 1024
-)
+// gcBarriersMax is the maximum number of GC barriers.
+const gcBarriersMax = 1024
 
 // advanceSafePoints advances the safe points and returns their new values. The GC safe point never
 // exceeds the transaction safe point, since transactions may still read older versions, and neither

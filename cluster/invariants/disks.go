@@ -232,7 +232,7 @@ func (ob *Observer) disk(node world.NodeID) *diskModel {
 
 // durableCommits returns the number of durable commits on a node's disk, or 0 if it is unknown.
 func (ob *Observer) durableCommits(node world.NodeID) uint64 {
-	if ob.commits == nil {
+	if !ob.watchesDisks() {
 		return 0
 	}
 	_, durable := ob.commits(node)

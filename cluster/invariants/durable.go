@@ -89,7 +89,7 @@ func watchDurableLogs(ob *Observer) {
 		ob.recordLogWrite(e.Store, e.Region.GetId(), e.Index, latestCommit)
 	})
 	ob.Started.On(func(e event.Started) {
-		if ob.commits == nil {
+		if !ob.watchesDisks() {
 			return
 		}
 		// Only the commits that the disk still has have survived. All other entries are lost.
@@ -118,7 +118,7 @@ const (
 // latestCommit or nextCommit.
 func (ob *Observer) recordLogWrite(store world.NodeID, region, index, offset uint64) {
 	p := ob.peer(store, region)
-	if ob.commits == nil {
+	if !ob.watchesDisks() {
 		return
 	}
 	made, durable := ob.commits(store)
@@ -129,7 +129,7 @@ func (ob *Observer) recordLogWrite(store world.NodeID, region, index, offset uin
 // checkDurableOnMajority checks that an entry is durable on a majority when it is first applied.
 func (ob *Observer) checkDurableOnMajority(e entryCommitted) {
 	r := ob.region(e.region)
-	if ob.commits == nil || len(r.members.keys) == 0 {
+	if !ob.watchesDisks() || len(r.members.keys) == 0 {
 		return
 	}
 	ob.countCheck(checkMajorityDurable)

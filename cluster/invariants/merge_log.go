@@ -26,7 +26,7 @@ func watchMergeLogs(ob *Observer) {
 			source = c.GetSource()
 			required = c.GetCommitIndex() - uint64(len(c.GetEntries()))
 		}
-		if required > firstIndex && ob.commits != nil {
+		if required > firstIndex && ob.watchesDisks() {
 			ob.checkMergeLog(e.Store, source, required)
 		}
 	})

@@ -28,7 +28,7 @@ var checkSentEarly = newCheck("message sent before its state was durable",
 	"A store or a PD member sends a message only once the state on which it rests would survive a power loss.")
 
 // messageRule covers some fields of a message, or some types of Raft messages. Exactly one of
-// restsOn, exempt and holds is set.
+// restsOn, exempt and nested is set.
 type messageRule struct {
 	// kinds lists the names of the fields or types.
 	kinds []string
@@ -36,9 +36,9 @@ type messageRule struct {
 	restsOn string
 	// exempt explains why no state has to be durable.
 	exempt string
-	// holds has the rules for the content of a field that only wraps other messages.
-	holds *messageTable
-	// check verifies restsOn for a field. With holds, it is set if the content needs more than a
+	// nested has the rules for the content of a field that only wraps other messages.
+	nested *messageTable
+	// check verifies restsOn for a field. With nested, it is set if the content needs more than a
 	// call of checkFields.
 	check func(m *sentMessage, f codec.Field)
 }
@@ -160,7 +160,7 @@ func watchMessages(ob *Observer) {
 			m.call = calls[e.Call]
 			delete(calls, e.Call)
 		}
-		if ob.commits != nil {
+		if ob.watchesDisks() {
 			m.checkFields(tablesByFormat[e.Format], e.Payload)
 		}
 	})
@@ -181,10 +181,10 @@ func (m *sentMessage) checkFields(t *messageTable, data []byte) {
 func (m *sentMessage) applyRule(t *messageTable, number uint64, f codec.Field) {
 	rule := t.checked[number]
 	if rule.check == nil {
-		m.checkFields(rule.holds, f.Content)
+		m.checkFields(rule.nested, f.Content)
 		return
 	}
-	if rule.holds == nil {
+	if rule.nested == nil {
 		m.ob.countCheck(checkSentEarly)
 	}
 	m.table = t
@@ -213,7 +213,7 @@ func (m *sentMessage) node() *diskNode { return &m.ob.nodeOnDisk(m.Store).durabl
 // unknown after a disaster, which leaves groups without their majorities.
 func (m *sentMessage) regionWithMajority(id uint64) *regionModel {
 	r := m.ob.regions[id]
-	if r == nil || len(r.members.keys) == 0 || m.ob.enforced != nil {
+	if r == nil || len(r.members.keys) == 0 || m.ob.mayHaveLostHistory() {
 		return nil
 	}
 	return r

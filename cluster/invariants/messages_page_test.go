@@ -24,7 +24,7 @@ func allMessageTables() (all []*messageTable) {
 		}
 		all = append(all, t)
 		for _, rule := range t.rules {
-			add(rule.holds)
+			add(rule.nested)
 		}
 	}
 	for _, t := range tablesByFormat {
@@ -41,10 +41,10 @@ func TestEveryMessageHasARule(t *testing.T) {
 		var covered []string
 		for _, rule := range table.rules {
 			covered = append(covered, rule.kinds...)
-			given := xslices.Count([]bool{rule.restsOn != "", rule.exempt != "", rule.holds != nil},
+			given := xslices.Count([]bool{rule.restsOn != "", rule.exempt != "", rule.nested != nil},
 				func(isSet bool) bool { return isSet })
-			require.Equal(t, 1, given, "%s %v needs one of restsOn, exempt and holds", table.name, rule.kinds)
-			if rule.holds == nil {
+			require.Equal(t, 1, given, "%s %v needs one of restsOn, exempt and nested", table.name, rule.kinds)
+			if rule.nested == nil {
 				require.Equal(t, rule.restsOn != "", rule.check != nil,
 					"%s %v needs a check if and only if it rests on some state", table.name, rule.kinds)
 			}
@@ -71,8 +71,8 @@ func TestMessagesPage(t *testing.T) {
 // describeRule returns the second column of a rule's row.
 func describeRule(rule messageRule) string {
 	switch {
-	case rule.holds != nil:
-		return fmt.Sprintf("See [%s](#%s).", rule.holds.name, strings.ToLower(rule.holds.name))
+	case rule.nested != nil:
+		return fmt.Sprintf("See [%s](#%s).", rule.nested.name, strings.ToLower(rule.nested.name))
 	case rule.exempt != "":
 		return "Nothing: " + rule.exempt + "."
 	}

@@ -32,7 +32,7 @@ var (
 
 // pdRequestRules covers the one-way messages to PD, from stores and from other members.
 var pdRequestRules = newMessageTable(&ordealpb.PDRequest{}, []messageRule{
-	{kinds: []string{"pd_packet"}, holds: pdPacketRules},
+	{kinds: []string{"pd_packet"}, nested: pdPacketRules},
 	{
 		kinds:   []string{"put_store", "bootstrap", "store_heartbeat"},
 		restsOn: "the store's identity. PD would reject the new disk ID that the store chooses after losing it",
@@ -80,9 +80,9 @@ var pdRequestRules = newMessageTable(&ordealpb.PDRequest{}, []messageRule{
 // pdPacketRules covers the messages between PD's members.
 var pdPacketRules = newMessageTable(&ordealpb.PDPacket{}, []messageRule{
 	{
-		kinds: []string{"raft"},
-		holds: raftRules,
-		check: func(m *sentMessage, f codec.Field) { m.checkRaft(pdGroup, f.Content) },
+		kinds:  []string{"raft"},
+		nested: raftRules,
+		check:  func(m *sentMessage, f codec.Field) { m.checkRaft(pdGroup, f.Content) },
 	},
 	{
 		kinds:   []string{"answer"},

@@ -21,11 +21,11 @@ var (
 
 // storePacketRules covers the one-way messages to stores.
 var storePacketRules = newMessageTable(&ordealpb.StorePacket{}, []messageRule{
-	{kinds: []string{"raft"}, holds: raftMessageRules},
-	{kinds: []string{"pd"}, holds: pdResponseRules},
+	{kinds: []string{"raft"}, nested: raftMessageRules},
+	{kinds: []string{"pd"}, nested: pdResponseRules},
 	{
-		kinds: []string{"snapshot_chunks"},
-		holds: raftMessageRules,
+		kinds:  []string{"snapshot_chunks"},
+		nested: raftMessageRules,
 		check: func(m *sentMessage, f codec.Field) {
 			m.checkFields(raftMessageRules, codec.FindField(f.Content, chunkHeaderField).Content)
 		},
@@ -63,15 +63,15 @@ var storePacketRules = newMessageTable(&ordealpb.StorePacket{}, []messageRule{
 // raftMessageRules covers the messages between the peers of a region.
 var raftMessageRules = newMessageTable(&ordealpb.RaftMessage{}, []messageRule{
 	{
-		kinds: []string{"message"},
-		holds: raftRules,
+		kinds:  []string{"message"},
+		nested: raftRules,
 		check: func(m *sentMessage, f codec.Field) {
 			m.checkRaft(codec.FindField(m.enclosing, envelopeRegionField).Value, f.Content)
 		},
 	},
 	{
-		kinds: []string{"extra"},
-		holds: extraRules,
+		kinds:  []string{"extra"},
+		nested: extraRules,
 		check: func(m *sentMessage, f codec.Field) {
 			m.region = codec.FindField(m.enclosing, envelopeRegionField).Value
 			m.checkFields(extraRules, f.Content)
@@ -129,7 +129,7 @@ var responseRules = newMessageTable(&ordealpb.Response{}, []messageRule{
 			"durable, because it applies the entries again",
 		check: checkServed,
 	},
-	{kinds: []string{"admin"}, holds: adminRules, check: checkAdminResponse},
+	{kinds: []string{"admin"}, nested: adminRules, check: checkAdminResponse},
 	{
 		kinds:  []string{"served_at", "error", "more", "next_key"},
 		exempt: "it accompanies one of the fields above",

@@ -119,6 +119,12 @@ func (ob *Observer) WatchDisks(commits func(world.NodeID) (made, durable uint64)
 	ob.commits = commits
 }
 
+// watchesDisks reports whether WatchDisks was called. Otherwise, nothing is known to be durable.
+func (ob *Observer) watchesDisks() bool { return ob.commits != nil }
+
+// mayHaveLostHistory reports whether AllowLostHistory or AllowRestartedGroups was called.
+func (ob *Observer) mayHaveLostHistory() bool { return ob.enforced != nil }
+
 // AllowLostHistory prepares the observer for a disaster that erases committed entries, after which
 // regions are replaced without a split or merge. From then on, it enforces only the invariants that
 // concern the state of one node, or the Raft log of one group.

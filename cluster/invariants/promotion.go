@@ -20,7 +20,7 @@ func watchPromotions(ob *Observer) {
 	ob.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
 		for _, m := range e.After.GetPeers() {
 			previous := region.FindPeerByID(e.Before, m.GetId())
-			if ob.commits == nil || !region.IsVoter(m) || previous.GetRole() != metapb.PeerRole_Learner {
+			if !ob.watchesDisks() || !region.IsVoter(m) || previous.GetRole() != metapb.PeerRole_Learner {
 				continue
 			}
 			ob.countCheck(checkPromoted)

@@ -20,7 +20,7 @@ func watchSecondVoters(ob *Observer) { ob.PeerDestroyed.On(ob.checkSecondVoterRe
 func (ob *Observer) checkSecondVoterRemoval(e event.PeerDestroyed) {
 	r := ob.region(e.Region)
 	n := len(r.members.keys)
-	if ob.commits == nil || n < 2 || r.merge.target != 0 {
+	if !ob.watchesDisks() || n < 2 || r.merge.target != 0 {
 		return
 	}
 	ob.countCheck(checkSecondVoter)

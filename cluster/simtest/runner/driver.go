@@ -63,7 +63,12 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 	cover := fs.Bool("cover", false,
 		"measure the statement coverage of the store, and write "+harness.CoveragePage+" to -out")
 	d.ShortHelp = append(d.ShortHelp, "nodes", "bug")
-	d.Validate = func() error { return checkFlags(d, options.Bug, *cover) }
+	d.Validate = func() error {
+		if d.Workload == "all" {
+			d.Workload = strings.Join(workloads.ForStore(), ",")
+		}
+		return checkFlags(d, options.Bug, *cover)
+	}
 	d.Prepare = func(ctx context.Context) error {
 		if options.Bug == driver.ListValue {
 			printBugs(d.Stdout)
@@ -72,21 +77,32 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 		if d.Nemesis == driver.ListValue {
 			return nil // nothing will run, so no pool is needed
 		}
-		pool, err := NewPool(ctx, d.Console, options.Bug != "")
-		d.Executor = pool
-		if options.Bug != "" {
-			d.Suffix = "-" + options.Bug
-		}
-		if err == nil && *cover {
-			err = pool.MeasureCoverage(ctx, d.Console)
-		}
-		d.Build.Files = []harness.BuildFile{{Path: pool.path, Needed: true}}
-		if err == nil && d.BaseRevision != "" {
-			d.Base, err = newBasePool(ctx, d.Console, d.BaseRevision)
-		}
-		return err
+		return startWorkers(ctx, d, options.Bug, *cover)
 	}
 	return d
+}
+
+// startWorkers gives the driver its executor and, with -base, that of the base revision.
+func startWorkers(ctx context.Context, d *driver.Driver, bug string, cover bool) error {
+	pool, err := NewPool(ctx, d.Console, bug != "")
+	if err != nil {
+		return err
+	}
+	d.Executor = pool
+	if bug != "" {
+		d.Suffix = "-" + bug
+	}
+	if cover {
+		if err := pool.MeasureCoverage(ctx, d.Console); err != nil {
+			return err
+		}
+	}
+	d.Build.Files = []harness.BuildFile{{Path: pool.path, Needed: true}}
+	if d.BaseRevision == "" {
+		return nil
+	}
+	d.Base, err = newBasePool(ctx, d.Console, d.BaseRevision)
+	return err
 }
 
 // defaultWorkloads returns workloads.Defaults in the order of a search. Transactions come second,
@@ -99,7 +115,7 @@ func defaultWorkloads() []string {
 }
 
 // checkFlags rejects flags that have no effect and invalid options, before a worker is built or
-// started. It also resolves -workload=all.
+// started.
 func checkFlags(d *driver.Driver, bug string, cover bool) error {
 	fs := d.FlagSet
 	others := func(names ...string) []string {
@@ -116,9 +132,6 @@ func checkFlags(d *driver.Driver, bug string, cover bool) error {
 	}
 	if err := driver.RejectFlags(fs, cover, "with -cover", "bug"); err != nil {
 		return err
-	}
-	if d.Workload == "all" {
-		d.Workload = strings.Join(workloads.ForStore(), ",")
 	}
 	for _, name := range d.Workloads() {
 		if _, err := simtest.Decode(d.ConfigFor(name, d.Seed)); err != nil {

@@ -31,12 +31,15 @@ type Pool struct {
 
 // NewPool returns a pool whose workers start on demand. If bugs is true, it first builds a worker
 // with the planted bugs, and returns a usage error if Go or the source tree is missing.
-func NewPool(ctx context.Context, console *driver.Console, bugs bool) (p *Pool, err error) {
-	path := driver.OwnExecutable()
-	if bugs {
-		path, err = buildWithBugs(ctx, console)
+func NewPool(ctx context.Context, console *driver.Console, bugs bool) (*Pool, error) {
+	if !bugs {
+		return newPoolOf(driver.OwnExecutable()), nil
 	}
-	return newPoolOf(path), err
+	path, err := buildWithBugs(ctx, console)
+	if err != nil {
+		return nil, err
+	}
+	return newPoolOf(path), nil
 }
 
 // newPoolOf returns a pool whose workers run the given executable.

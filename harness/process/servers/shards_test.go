@@ -102,8 +102,8 @@ func (s *shardedSystem) create(nodes []*process.Node) {
 	}
 	if s.sharding.Slots > 0 {
 		s.shards = []process.Shard{
-			{ID: "a", Slots: []process.SlotRange{{0, 31}}, Replicas: nodes[0:2], Leader: nodes[0]},
-			{ID: "b", Slots: []process.SlotRange{{32, 63}}, Replicas: nodes[2:4], Leader: nodes[2]},
+			{ID: "a", Slots: []process.SlotRange{{First: 0, Last: 31}}, Replicas: nodes[0:2], Leader: nodes[0]},
+			{ID: "b", Slots: []process.SlotRange{{First: 32, Last: 63}}, Replicas: nodes[2:4], Leader: nodes[2]},
 		}
 	}
 	switch s.quirk {
@@ -145,8 +145,8 @@ func (s *shardedSystem) ListShards(_ context.Context, n *process.Node) ([]proces
 	case s.quirk == "loses a shard and a node":
 		return list[1:], nil
 	case s.quirk == "has two owners" && n.ID == 3:
-		list[0].Slots = []process.SlotRange{{0, 30}}
-		list[1].Slots = []process.SlotRange{{31, 63}}
+		list[0].Slots = []process.SlotRange{{First: 0, Last: 30}}
+		list[1].Slots = []process.SlotRange{{First: 31, Last: 63}}
 	case s.quirk == "omits fields for a while" && age < faultsTime:
 		return nil, fmt.Errorf("%w: {}", process.ErrMalformedShards)
 	case s.quirk == "responds with nonsense":
@@ -246,7 +246,7 @@ func (s *shardedSystem) giveSlot(moved int, id string) {
 		s.shards[i].Slots = nil
 		for slot := range testSlots {
 			if (slot != moved && hasSlot(shard, slot)) || (slot == moved && shard.ID == id) {
-				s.shards[i].Slots = append(s.shards[i].Slots, process.SlotRange{slot, slot})
+				s.shards[i].Slots = append(s.shards[i].Slots, process.SlotRange{First: slot, Last: slot})
 			}
 		}
 	}

@@ -122,25 +122,27 @@ func (e *experiment) awaitBalance(
 		}
 		last = v
 
-		sizes := e.ledger.sizes()
-		share := sizes.total() * replicas / float64(len(stores))
-		var held []int
-		for _, n := range stores {
-			held = append(held, int(v.heldBytes(sizes, n)/mib))
+		if err := v.checkBalanced(e.ledger.sizes(), stores); err != nil {
+			return fmt.Errorf("%d regions, %d operators: %w", len(v.Regions), len(v.Operators), err)
 		}
-		err = v.checkReplicated()
-		switch {
-		case float64(slices.Min(held)+1) < share/mib/2:
-			err = errors.New("a store has less than half of its share")
-		case err == nil && time.Since(changed) < settleTime:
-			err = errors.New("regions have just changed")
-		case err == nil:
-			return nil
+		if time.Since(changed) < settleTime {
+			return errors.New("regions have just changed")
 		}
-		return fmt.Errorf("%d regions, %d operators, stores hold %d MiB: %w",
-			len(v.Regions), len(v.Operators), held, err)
+		return nil
 	})
 	return last, changed, err
+}
+
+// checkBalanced returns an error unless all regions are replicated, and each store holds at least
+// half of its share of the data. A mebibyte is tolerated, which matters only with very little data.
+func (v view) checkBalanced(sizes *histogram, stores []*node) error {
+	share := sizes.total() * replicas / float64(len(stores))
+	for _, n := range stores {
+		if held := v.heldBytes(sizes, n); held+mib < share/2 {
+			return fmt.Errorf("a store holds %.0f MiB, less than half of its share of %.0f MiB", held/mib, share/mib)
+		}
+	}
+	return v.checkReplicated()
 }
 
 // awaitSplits waits until the regions have split after a load, and have then stayed unchanged.

@@ -116,7 +116,7 @@ func (q *quietChecks) visitAndCount() (map[resource]int, error) {
 		// A client that fails to connect leaves nothing behind, which only hides a leak.
 		return wait.WithTimeout(machines.CommandTimeout, func(ctx context.Context) error {
 			return process.WithClient(ctx, q.suite.params.Adapter, m.Node, func(c process.Client) error {
-				q.suite.visit(ctx, c, q.loads)
+				q.suite.visit(ctx, c, q.workloads)
 				return nil
 			})
 		})

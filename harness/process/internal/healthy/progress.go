@@ -319,7 +319,7 @@ func (q *quietChecks) checkAnswer(turn quietTurn, op process.Operation) (succeed
 			return false, harness.ErrViolated // the runner has recorded it
 		}
 		if result != nil && !errors.Is(result, workloads.ErrNoEffect) {
-			q.unknown = fmt.Errorf("%w: %s", errUnknownOutcome, op.Name)
+			q.unknownOutcomeErr = fmt.Errorf("%w: %s", errUnknownOutcome, op.Name)
 		}
 		if q.suite.isUnanswered(began, result) {
 			timeouts++

@@ -102,7 +102,7 @@ func TestEachKindIsSentThroughEachStore(t *testing.T) {
 	require.EqualValues(t, g.calls, countsOf(q.suite.findings)[answerProperty.Title])
 	require.Less(t, g.turns, everyCallTurns/2, "the generator is exhausted")
 	require.Less(t, g.restores, 5)
-	require.NoError(t, q.unknown)
+	require.NoError(t, q.unknownOutcomeErr)
 }
 
 func TestSearchForKindsContinuesWhileItFindsAny(t *testing.T) {
@@ -200,7 +200,7 @@ func TestAnswersToOneKind(t *testing.T) {
 		})
 		require.Equal(t, c.err, err, name)
 		require.Equal(t, c.succeeded, succeeded, name)
-		require.Equal(t, c.unknown, q.unknown != nil, name)
+		require.Equal(t, c.unknown, q.unknownOutcomeErr != nil, name)
 		require.Len(t, c.results, g.calls, name)
 		if c.turns > 0 {
 			require.Equal(t, c.turns, g.turns, name)

@@ -36,10 +36,6 @@ var (
 		Title: "upgrade changed a view",
 		Text:  "An upgrade of all nodes changes no field of a durable view. It may add fields.",
 	}
-	rejectionProperty = checker.Property{
-		Title: "rejected operation changed a view",
-		Text:  "An operation that was rejected changes no view.",
-	}
 	validityProperty = checker.Property{
 		Title: "valid operation failed",
 		Text:  "An operation that is declared valid succeeds while a quorum is healthy.",
@@ -51,36 +47,24 @@ var (
 )
 
 const (
-	// quietOperations is the number of operations between which the views are compared.
-	quietOperations = 6
-	// degradedOperations is the number of operations while a store is down. They are cheaper,
-	// because no view is read.
-	degradedOperations = 24
-	// A valid operation is retried for validElections election times, and at least for validMin.
-	// Servers may refuse a change until their peers have been connected for some seconds.
-	validElections = 5
-	validMin       = 15 * time.Second
 	// StableInterval is how long the views must stay the same for the system to count as quiet.
 	StableInterval = 500 * time.Millisecond
 	// stableAttempts is the number of such intervals that a check waits for.
 	stableAttempts = 10
 )
 
-// errUnknownOutcome is the result of an operation that may take effect at any time.
-var errUnknownOutcome = errors.New("an operation has an unknown outcome")
-
 // quietChecks performs the quiet checks of a run. Each check returns a *checker.Violation, or another error
 // if it could not be completed.
 type quietChecks struct {
 	*operations
-	// loads names the workloads of the run.
-	loads []string
+	// workloads has the names of the run's workloads.
+	workloads []string
 	// step is the step that the current check belongs to.
 	step *harness.StepRun
 	// rand makes the choices of that step.
 	rand *rand.Rand
-	// unknown is the error of the latest operation with an unknown outcome, or nil.
-	unknown error
+	// unknownOutcomeErr is the error of the latest operation with an unknown outcome, or nil.
+	unknownOutcomeErr error
 }
 
 // run performs a check as a part of a step, and records its violation.
@@ -126,7 +110,7 @@ func (q *quietChecks) awaitHealthy(event string) error {
 	if err := q.startAll(event); err != nil {
 		return err
 	}
-	_, err := q.views(agreementProperty, event)
+	_, err := q.awaitAgreedViews(agreementProperty, event)
 	return err
 }
 
@@ -188,14 +172,14 @@ func (q *quietChecks) checkNewMember() error {
 	if err := q.startAll(event); err != nil {
 		return err
 	}
-	views, err := q.views(violations.NewMember, event)
+	views, err := q.awaitAgreedViews(violations.NewMember, event)
 	q.suite.findings.Count(violations.NewMember, len(views))
 	return err
 }
 
-// views returns the views once the nodes agree on them. A lasting difference violates p. event
-// describes what has preceded it.
-func (q *quietChecks) views(p checker.Property, event string) (viewSet, error) {
+// awaitAgreedViews returns the views once the nodes agree on them. A lasting difference violates p.
+// event describes what has preceded it.
+func (q *quietChecks) awaitAgreedViews(p checker.Property, event string) (viewSet, error) {
 	views, err := q.suite.awaitAgreement()
 	v, diverged := errors.AsType[*checker.Violation](err)
 	switch {
@@ -222,17 +206,20 @@ func differenceAfter(event string, difference *checker.Violation, p checker.Prop
 // stableViews returns the views once they have stopped changing, because an acknowledged request
 // may complete in the background.
 func (q *quietChecks) stableViews(event string) (viewSet, error) {
-	before, err := q.views(agreementProperty, event)
+	before, err := q.awaitAgreedViews(agreementProperty, event)
 	if err != nil || !q.suite.hasViews() {
 		return nil, err
 	}
 	var change *checker.Violation
 	for range stableAttempts {
 		time.Sleep(StableInterval)
-		after, err := q.views(agreementProperty, event)
-		change = after.changeSince(before, process.Volatile)
-		if err != nil || change == nil {
+		after, err := q.awaitAgreedViews(agreementProperty, event)
+		if err != nil {
 			return after, err
+		}
+		change = after.changeSince(before, process.Volatile)
+		if change == nil {
+			return after, nil
 		}
 		before = after
 	}
@@ -246,7 +233,7 @@ func (q *quietChecks) expectUnchanged(
 ) error {
 	deadline := time.Now().Add(max(ConvergenceTimeout, 2*q.suite.params.Election))
 	for {
-		after, err := q.views(p, event)
+		after, err := q.awaitAgreedViews(p, event)
 		if err != nil {
 			return err
 		}

@@ -15,6 +15,22 @@ import (
 	"ordeal/workloads"
 )
 
+var rejectionProperty = checker.Property{
+	Title: "rejected operation changed a view",
+	Text:  "An operation that was rejected changes no view.",
+}
+
+const (
+	// quietOperations is the number of operations between which the views are compared.
+	quietOperations = 6
+	// degradedOperations is the number of operations while a store is down. They are cheaper,
+	// because no view is read.
+	degradedOperations = 24
+)
+
+// errUnknownOutcome is the result of an operation that may take effect at any time.
+var errUnknownOutcome = errors.New("an operation has an unknown outcome")
+
 // checkOperations performs operations one at a time, and compares the views after each.
 func (q *quietChecks) checkOperations() error {
 	before, err := q.stableViews("the faults")
@@ -67,11 +83,11 @@ func (q *quietChecks) checkOperation(turn quietTurn, op process.Operation, befor
 // passes still counts.
 func (q *quietChecks) unlessUnknown(err error) error {
 	v, ok := errors.AsType[*checker.Violation](err)
-	if !ok || q.unknown == nil {
+	if !ok || q.unknownOutcomeErr == nil {
 		return err
 	}
 	if v.Check == rejectionProperty.Title || v.Check == validityProperty.Title {
-		return fmt.Errorf("%w, which may explain that %s", q.unknown, v.Message)
+		return fmt.Errorf("%w, which may explain that %s", q.unknownOutcomeErr, v.Message)
 	}
 	return err
 }
@@ -149,8 +165,8 @@ func (q *quietChecks) attempt(turn quietTurn, op process.Operation, health strin
 			return harness.ErrViolated
 		case uncertain && (definite || !op.Valid):
 			// The earlier attempt may be the reason for a rejection.
-			q.unknown = fmt.Errorf("%w: %s", errUnknownOutcome, op.Name)
-			return q.unknown
+			q.unknownOutcomeErr = fmt.Errorf("%w: %s", errUnknownOutcome, op.Name)
+			return q.unknownOutcomeErr
 		case err == nil || !op.Valid:
 			return err
 		case time.Now().After(deadline):

@@ -71,7 +71,7 @@ func (s *Suite) Extend(run *harness.Handle) harness.Extension {
 	o := s.operations
 	o.prepare()
 	loads := append([]string{run.Config().Workload}, run.Config().Companions...)
-	s.quiet = &quietSteps{run: run, checks: &quietChecks{operations: o, loads: loads}}
+	s.quiet = &quietSteps{run: run, checks: &quietChecks{operations: o, workloads: loads}}
 	return harness.Extension{
 		Steps:  append([]harness.StepKind{o.stepKind()}, s.quiet.kinds()...),
 		Revise: s.quiet.revise,
@@ -111,6 +111,13 @@ func (s *Suite) Checks(run *harness.Handle) (all []harness.Check) {
 	}
 	return all
 }
+
+const (
+	// A valid operation is retried for validElections election times, and at least for validMin.
+	// Servers may refuse a change until their peers have been connected for some seconds.
+	validElections = 5
+	validMin       = 15 * time.Second
+)
 
 // ValidLimit returns the time within which a valid operation must succeed.
 func (s *Suite) ValidLimit() time.Duration { return max(validMin, validElections*s.params.Election) }

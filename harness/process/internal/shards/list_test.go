@@ -12,7 +12,7 @@ import (
 func TestOwnersOfKeys(t *testing.T) {
 	t.Parallel()
 	slots := func(id string, first, last int) process.Shard {
-		return process.Shard{ID: id, Slots: []process.SlotRange{{first, last}}}
+		return process.Shard{ID: id, Slots: []process.SlotRange{{First: first, Last: last}}}
 	}
 	for want, list := range map[string][]process.Shard{
 		"":                           {{ID: "2", Start: "m"}, {ID: "1", End: "m"}},
@@ -65,11 +65,11 @@ func TestKeysOfOtherShards(t *testing.T) {
 	const testSlots = 64
 	g := scheme{Slots: testSlots, SlotOf: func(key string) int { return int(crc32.ChecksumIEEE([]byte(key)) % testSlots) }}
 	for slot := range testSlots {
-		key, ok := g.inventKey(process.Shard{Slots: []process.SlotRange{{slot, slot}}})
+		key, ok := g.inventKey(process.Shard{Slots: []process.SlotRange{{First: slot, Last: slot}}})
 		require.True(t, ok)
 		require.Equal(t, slot, g.SlotOf(key))
 	}
-	_, ok := scheme{Slots: 1}.inventKey(process.Shard{Slots: []process.SlotRange{{0, 0}}})
+	_, ok := scheme{Slots: 1}.inventKey(process.Shard{Slots: []process.SlotRange{{First: 0, Last: 0}}})
 	require.False(t, ok, "the hash function is unknown")
 	g.SlotOf = func(string) int { panic("the search is futile") }
 	_, ok = g.inventKey(process.Shard{})
