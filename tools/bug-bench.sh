@@ -21,7 +21,7 @@ for bug in "${@:-${all[@]}}"; do
 	fi
 	code=0
 	"$work/ordeal" run -bug="$bug" "$workload" "$nemesis" -nodes=5 -replicas=3 -seed="${SEED:-1}" \
-		-seeds="${SEEDS:-2000}" -until-fail -keep=0 -out=out/bug-bench -json >"$work/runs" 2>"$work/progress" || code=$?
+		-seeds="${SEEDS:-2000}" -until-fail -cases= -keep=0 -out=out/bug-bench -json >"$work/runs" 2>"$work/progress" || code=$?
 	if ((code == 2)); then
 		cat "$work/progress" >&2
 		exit 2

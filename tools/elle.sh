@@ -22,7 +22,7 @@ fi
 if [[ $# -eq 0 ]]; then
 	"$work/ordeal" run -workload=register,append,txn -duration=1s -seeds=2 -nemesis=kill,partition -out="$work/fine" >"$work/output"
 	for load in register append; do
-		"$work/ordeal" run -workload=$load -duration=4s -seeds=30 -until-fail -shrink=0 -bug=stale-read -out="$work/bad" >"$work/output" || [[ $? -eq 1 ]]
+		"$work/ordeal" run -workload=$load -duration=4s -seeds=30 -until-fail -shrink=0 -cases= -bug=stale-read -out="$work/bad" >"$work/output" || [[ $? -eq 1 ]]
 	done
 	set -- "$work"/{fine,bad}/*/
 fi

@@ -14,7 +14,7 @@ shoot() { chromium --headless --no-sandbox --hide-scrollbars --screenshot="$1" -
 
 # In this small cluster, the run shrinks to one partition, one put and one get.
 ordeal run -bug=stale-read -workload=register -nemesis=partition -nodes=3 -regions=1 -clients=3 -duration=3s \
-	-until-fail -shrink=2m -out="$out" >/dev/null || (($? == 1))
+	-until-fail -cases= -shrink=2m -out="$out" >/dev/null || (($? == 1))
 reports=("$out"/*/shrunk/report.html)
 sed "s|$PWD/||g; s|$out/|out/|g" "${reports[0]}" >"$out/run.html" # hides this machine's paths
 shoot docs/run.png 1280,1060 --virtual-time-budget=5000 "file://$PWD/$out/run.html"

@@ -10,7 +10,7 @@ func (r *run) pollInvariants() {
 		// Compare each node's memory with what it would load after a restart.
 		r.Cluster.CompareMemory(false /* all */)
 		// Reading the data fills the caches, which affects disk faults. It would therefore change
-		// the runs of the regression tests, which allow no production values.
+		// the runs of tests with a fixed schedule, which allow no production values.
 		if r.Config.KnobParams().AllowsProductionValues() {
 			r.Cluster.InspectData()
 		}

@@ -626,6 +626,18 @@ func TestBusyStoreBackoffHint(t *testing.T) {
 	require.Equal(t, 120*time.Millisecond, s.waited)
 }
 
+// TestPDNamesARemovedPeer checks that the client tries the other peers if PD keeps naming a store
+// that has no peer of the region. A new PD leader does so until the region reports again.
+func TestPDNamesARemovedPeer(t *testing.T) {
+	t.Parallel()
+	notFound := errorHandler(region.RegionNotFound(1), "")
+	s := newScript(slices.Repeat([]handler{notFound}, notFoundMax+1)...)
+	_, err := New(s, []world.Addr{pdAddr}, Options{}).Put([]byte("k"), []byte("v"))
+	require.NoError(t, err)
+	require.Equal(t, slices.Repeat([]uint64{1}, notFoundMax+1), s.called[:notFoundMax+1])
+	require.NotEqual(t, uint64(1), s.called[notFoundMax+1])
+}
+
 // TestInvalidArguments checks that the client rejects invalid arguments without calling a store.
 func TestInvalidArguments(t *testing.T) {
 	t.Parallel()

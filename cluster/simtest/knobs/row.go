@@ -60,7 +60,7 @@ func (p Params) isProductionSeed() bool {
 }
 
 // AllowsProductionValues reports whether the seed may select production values. It is false in the
-// configurations of regression tests, whose runs must not change when a knob is added.
+// configurations of tests with a fixed schedule, whose runs must not change when a knob is added.
 func (p Params) AllowsProductionValues() bool { return slices.Contains(p.Defaults, Random) }
 
 // A knobStream is a part of the knob table whose rows consume one random stream in order. Adding a
