@@ -24,9 +24,12 @@ func TestContainerEngine(t *testing.T) {
 
 func TestContainersAreRefusedWithAlternative(t *testing.T) {
 	t.Parallel()
-	for _, text := range []string{"start: docker run db\nclient: {run: client}", "services: {db: {image: db}}"} {
+	for text, alternative := range map[string]string{
+		"start: docker run db\nclient: {run: client}": "Start the server itself",
+		"services: {db: {image: db}}":                 "`ordeal init`",
+	} {
 		err := new(Adapter).loader().parse(text, nil)
 		require.ErrorContains(t, err, "Ordeal does not run containers")
-		require.ErrorContains(t, err, "`ordeal init`")
+		require.ErrorContains(t, err, alternative)
 	}
 }
