@@ -6,10 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidwall/btree"
-
 	"ordeal/checker"
 	"ordeal/internal/event"
+	"ordeal/internal/ordered"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
@@ -78,13 +77,14 @@ type Observer struct {
 	// lastPoll is the latest poll. The next poll reuses its memory.
 	lastPoll pollState
 	// pairs holds every existing key-value pair, by key.
-	pairs btree.Map[string, pair]
+	pairs ordered.Map[string, pair]
 }
 
 // New returns an Observer that subscribes to the events of all stores. The now function timestamps
 // violations and may be nil.
 func New(now func() world.Time, stores *event.Bus) *Observer {
 	ob := &Observer{
+		pairs:          ordered.NewMap[string, pair](),
 		Bus:            stores,
 		now:            now,
 		checkCounts:    make([]uint64, numChecks),

@@ -80,17 +80,17 @@ func newBlobKeeper(dir string, o *pebble.Options, damages *damageTracker) *blobK
 	o.EventListener.BlobFileRewriteBegin = func(info pebble.BlobFileRewriteInfo) {
 		fs.rewriting.Store(uint64(info.Input.DiskFileNum))
 	}
-	o.EventListener.CompactionEnd = k.onCompactionEnd
+	o.EventListener.CompactionEnd = func(info pebble.CompactionInfo) { k.onCompactionEnd(info.Err) }
 	o.EventListener.BlobFileRewriteEnd = k.onRewriteEnd
 	return k
 }
 
 // onCompactionEnd records the corrupt table, or requests a repair of the corrupt blob file, that
 // has made a compaction fail.
-func (k *blobKeeper) onCompactionEnd(info pebble.CompactionInfo) {
-	k.damages.onCompactionEnd(info)
-	if errors.Is(info.Err, errCorruptBlob) {
-		k.requestRepair(stuckWork{err: info.Err})
+func (k *blobKeeper) onCompactionEnd(err error) {
+	k.damages.onCompactionEnd(err)
+	if errors.Is(err, errCorruptBlob) {
+		k.requestRepair(stuckWork{err: err})
 	}
 }
 

@@ -50,8 +50,8 @@ type damageTracker struct {
 }
 
 // onCompactionEnd records the corrupt table, if any, that made a compaction fail.
-func (ds *damageTracker) onCompactionEnd(info pebble.CompactionInfo) {
-	if d := damageFromError(info.Err); d.Known() {
+func (ds *damageTracker) onCompactionEnd(err error) {
+	if d := damageFromError(err); d.Known() {
 		ds.enqueue(d)
 	}
 }

@@ -129,7 +129,7 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 	d.log = log
 	fs.log.Store(log.log)
 
-	d.connect(o, fs, guard.space)
+	connect(d, o, fs, guard.space)
 	watchTables(o, found.files, d.OnFailure)
 	blobs := newBlobKeeper(d.path, o, tracker)
 	watchCompactions(o, d.OnFailure)
@@ -164,7 +164,7 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 
 // connect makes the database that is opened with o use fs and the disk's lock, and report its
 // flushes and its failures.
-func (d *DirDisk) connect(o *pebble.Options, fs vfs.FS, space *diskSpace) {
+func connect(d *DirDisk, o *pebble.Options, fs vfs.FS, space *diskSpace) {
 	d.compactions = newScheduler()
 	o.FS = unusedFilesFS{FS: &failStopFS{FS: fs, stop: d.stopInPebble}}
 	o.Logger = logger{onFailure: d.OnFailure}

@@ -76,7 +76,7 @@ func (e *Engine) checkExciseBounds(start, end []byte) (Damage, error) {
 	for _, t := range slices.Concat(levels...) {
 		d := Damage{table: tableName(t), start: t.Smallest.UserKey, last: t.Largest.UserKey}
 		if cutAt(t, start) {
-			err = e.checkSeek(t, func(it sstable.Iterator) { it.SeekLT(start, 0) })
+			err = checkSeek(e, t, func(it sstable.Iterator) { it.SeekLT(start, 0) })
 			// A previously excised table still shares the whole backing file, so the last key
 			// before start may be in a corrupt block that was already excised. In that case the
 			// table has no keys before start, and reading that range succeeds.
@@ -86,7 +86,7 @@ func (e *Engine) checkExciseBounds(start, end []byte) (Damage, error) {
 		}
 		// A table that ends before end is not split there, so its last block may be corrupt.
 		if err == nil && cutAt(t, end) {
-			err = e.checkSeek(t, func(it sstable.Iterator) { it.SeekGE(end, 0) })
+			err = checkSeek(e, t, func(it sstable.Iterator) { it.SeekGE(end, 0) })
 		}
 		if err != nil {
 			return d, err
@@ -106,7 +106,7 @@ func tableReaches(t pebble.SSTableInfo, key []byte) bool {
 func tableName(t pebble.SSTableInfo) string { return fmt.Sprintf("%v.sst", t.BackingSSTNum) }
 
 // checkSeek runs seek on a table and returns the iterator's error.
-func (e *Engine) checkSeek(t pebble.SSTableInfo, seek func(sstable.Iterator)) error {
+func checkSeek(e *Engine, t pebble.SSTableInfo, seek func(sstable.Iterator)) error {
 	path := e.fs.PathJoin(e.dir, tableName(t))
 	return withTable(e.fs, path, sstable.IterOptions{}, func(_ *sstable.Reader, it sstable.Iterator) error {
 		seek(it)

@@ -10,7 +10,9 @@ import (
 // This package holds Pebble's objects behind the interfaces below to reduce build time. The
 // compiler instantiates every generic type reachable from an imported type, even through unexported
 // fields and methods. For *pebble.DB that is about 800 functions in each package that uses an
-// Engine. Methods whose signatures refer back to the DB require a type assertion.
+// Engine. Methods whose signatures refer back to the DB require a type assertion. For the same
+// reason, code that takes Pebble's options or its descriptions of tables is a function and not a
+// method. TestGenericTypesStayHidden in internal/lint checks that.
 
 // database is a *pebble.DB.
 type database interface {

@@ -88,7 +88,7 @@ func setCommonOptions(o *pebble.Options, tracker *damageTracker) {
 	o.DisableWAL = true // see engine_log.go
 	o.EventListener = &pebble.EventListener{
 		DataCorruption: func(pebble.DataCorruptionInfo) {},
-		CompactionEnd:  tracker.onCompactionEnd,
+		CompactionEnd:  func(info pebble.CompactionInfo) { tracker.onCompactionEnd(info.Err) },
 	}
 	// Without its WAL, Pebble would lose the tables that it has only queued; see ingest.go.
 	o.Experimental.DisableIngestAsFlushable = func() bool { return true }

@@ -87,14 +87,14 @@ func (s *Staging) startTable() error {
 	}
 	f = vfs.NewSyncingFile(f, vfs.SyncingFileOptions{BytesPerSync: stagedSyncBytes})
 	s.names = append(s.names, name)
-	s.writer = sstable.NewWriter(objstorageprovider.NewFileWritable(f), e.writerOptions())
+	s.writer = sstable.NewWriter(objstorageprovider.NewFileWritable(f), writerOptions(e))
 	s.written = 0
 	e.views.setWriting(s, true)
 	return nil
 }
 
 // writerOptions returns the options with which Pebble writes the tables of its bottom level.
-func (e *Engine) writerOptions() sstable.WriterOptions {
+func writerOptions(e *Engine) sstable.WriterOptions {
 	var o *pebble.Options
 	if e.flusher != nil {
 		o = simOptions(e.fs, e.damages, e.flusher.flushesStarted)

@@ -3,8 +3,7 @@ package core
 import (
 	"bytes"
 
-	"github.com/tidwall/btree"
-
+	"ordeal/internal/ordered"
 	"ordeal/internal/proto/region"
 )
 
@@ -12,18 +11,23 @@ import (
 // changes only when a range does, so most heartbeats need no key comparison. Ranges without a
 // reported region are gaps.
 type regionTree struct {
-	byKey keyTree
-	byID  IDMap[*RegionInfo]
+	byKey ordered.Set[treeItem]
+	byID  ordered.Map[uint64, *RegionInfo]
 }
 
-// treeItem is an element of a keyTree. Only start takes part in comparisons.
+// treeItem is an element of a ordered.Set[treeItem]. Only start takes part in comparisons.
 type treeItem struct {
 	start []byte
 	id    uint64
 }
 
 func newRegionTree() regionTree {
-	return regionTree{byKey: newKeyTree(), byID: new(btree.Map[uint64, *RegionInfo])}
+	return regionTree{byKey: newKeyTree(), byID: ordered.NewMap[uint64, *RegionInfo]()}
+}
+
+// newKeyTree returns an empty set that is ordered by start key.
+func newKeyTree() ordered.Set[treeItem] {
+	return ordered.NewSet(func(a, b treeItem) bool { return bytes.Compare(a.start, b.start) < 0 })
 }
 
 // RegionCount returns the number of known regions.

@@ -3,8 +3,7 @@ package store
 import (
 	"fmt"
 
-	"github.com/tidwall/btree"
-
+	"ordeal/internal/ordered"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 )
@@ -14,7 +13,7 @@ import (
 type ranges struct {
 	// byStart orders the regions by start key. Because they are disjoint, that also orders their
 	// ends.
-	byStart *btree.BTreeG[*metapb.Region]
+	byStart ordered.Set[*metapb.Region]
 	// byRegion holds the same descriptors by region ID. They must not be modified while they are in
 	// the index.
 	byRegion map[uint64]*metapb.Region
@@ -22,9 +21,9 @@ type ranges struct {
 
 func newRanges() *ranges {
 	return &ranges{
-		byStart: btree.NewBTreeGOptions(func(a, b *metapb.Region) bool {
+		byStart: ordered.NewSet(func(a, b *metapb.Region) bool {
 			return string(a.GetStartKey()) < string(b.GetStartKey())
-		}, btree.Options{NoLocks: true}),
+		}),
 		byRegion: map[uint64]*metapb.Region{},
 	}
 }

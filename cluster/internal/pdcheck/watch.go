@@ -13,9 +13,8 @@ package pdcheck
 import (
 	"fmt"
 
-	"github.com/tidwall/btree"
-
 	"ordeal/checker"
+	"ordeal/internal/ordered"
 	"ordeal/pd"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
@@ -74,7 +73,7 @@ type leader struct {
 	// regions holds the last accepted state of each region, by ID.
 	regions map[uint64]*regionState
 	// byStart holds the same states by start key.
-	byStart btree.Map[string, *regionState]
+	byStart ordered.Map[string, *regionState]
 	// superseded holds the last version of each region that an overlapping region has replaced.
 	superseded map[uint64]uint64
 	// loadedVersion is the highest version among the regions that the leader loaded from disk.
@@ -101,6 +100,7 @@ func newLeader(e pd.TookOver, report func(*checker.Violation)) *leader {
 		cfg:        e.Config,
 		report:     report,
 		regions:    map[uint64]*regionState{},
+		byStart:    ordered.NewMap[string, *regionState](),
 		superseded: map[uint64]uint64{},
 		stores:     map[uint64]*storeState{},
 		electedAt:  e.Now,

@@ -8,11 +8,10 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/tidwall/btree"
-
 	"ordeal/cluster"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
+	"ordeal/internal/ordered"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -50,7 +49,7 @@ type steadyLoad struct {
 	stopped bool
 
 	// sizes holds the size of each acknowledged pair, by key.
-	sizes btree.Map[string, uint64]
+	sizes ordered.Map[string, uint64]
 	// acknowledged is the sum of these sizes.
 	acknowledged uint64
 	// lastKey is the key of the put that was acknowledged last.
@@ -59,7 +58,7 @@ type steadyLoad struct {
 
 // newSteadyLoad returns a load on the keys that follow firstKey. It needs a rate before it starts.
 func newSteadyLoad(sc state.Script, firstKey string) *steadyLoad {
-	return &steadyLoad{Script: sc, base: firstKey + "load/"}
+	return &steadyLoad{Script: sc, base: firstKey + "load/", sizes: ordered.NewMap[string, uint64]()}
 }
 
 // offerBytes makes the load write large values at a rate in production bytes per second.
