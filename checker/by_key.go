@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -99,8 +100,8 @@ func (k *keyHistory) loadSteps(h Operations) {
 	k.steps, k.values = l.load(k)
 }
 
-// splitter holds a history grouped by key.
-type splitter struct {
+// splitHistory holds a history grouped by key.
+type splitHistory struct {
 	// keys is sorted by key.
 	keys []*keyHistory
 	// scanViolations holds the violations of the ScanForm property, one for each malformed scan.
@@ -114,15 +115,15 @@ type splitter struct {
 	malformed error
 }
 
-// split groups the operations by key. If validate is nil, each key is treated as a register, and
-// operations that have neither an effect nor a response are omitted. Otherwise each key is treated
-// as a general object, and no operation is omitted.
-func split(h Operations, validate func(*Op) error) *splitter {
-	s := &splitter{}
-	registers := validate == nil
-	if registers {
-		validate = (*Op).validateRegisterOp
-	}
+// splitRegisters groups the operations of a history of registers by key.
+func splitRegisters(h Operations) *splitHistory {
+	return split(h, (*Op).validateRegisterOp, true /* registers */)
+}
+
+// split groups the operations by key. If registers is set, operations that have neither an effect
+// nor a response are omitted. Otherwise each key is a general object, and no operation is omitted.
+func split(h Operations, validate func(*Op) error, registers bool) *splitHistory {
+	s := &splitHistory{}
 	var names interner
 
 	// The interner numbers keys from 1 in order of appearance, so the number of a key is its
@@ -183,7 +184,7 @@ func pointStep(o *Op, index int32, intern func(string) value) (st step, ok bool)
 	if !st.Certain {
 		st.Ret = Never
 	}
-	if o.Kind == CAS || o.Kind == CAD {
+	if o.isConditional() {
 		st.Expect = absent
 		if o.Expect != nil {
 			st.Expect = intern(*o.Expect)
@@ -196,8 +197,8 @@ func pointStep(o *Op, index int32, intern func(string) value) (st step, ok bool)
 		st.Value = intern(o.Value)
 	case o.Kind == Delete:
 		st.Kind = register.Write
-		// A conditional write that did not swap is a read of the value that made it fail.
 	case o.Kind == Get, st.Certain && !o.Swapped:
+		// A conditional write that did not swap is a read of the value that made it fail.
 		st.Kind = register.Read
 		switch {
 		case o.ReadUnknown:
@@ -223,7 +224,7 @@ func pointStep(o *Op, index int32, intern func(string) value) (st step, ok bool)
 // addScan records a scan as a read of each known key in its range. This is sound whether or not the
 // system's scans are atomic across keys. A scan that reached its limit does not cover keys after
 // the last key it returned.
-func (s *splitter) addScan(o *Op, index int32) {
+func (s *splitHistory) addScan(o *Op, index int32) {
 	if o.Outcome != Ok {
 		return
 	}
@@ -245,4 +246,22 @@ func (s *splitter) addScan(o *Op, index int32) {
 		}
 		k.scans = append(k.scans, index)
 	}
+}
+
+// ScanFormViolation returns how the result of a scan violates ScanForm, or "".
+func ScanFormViolation(o *Op) string {
+	if o.Limit > 0 && len(o.Pairs) > o.Limit {
+		return fmt.Sprintf("returned %d pairs, more than its limit", len(o.Pairs))
+	}
+	for i, kv := range o.Pairs {
+		switch {
+		case kv.Key < o.Start || (o.End != "" && kv.Key >= o.End):
+			return fmt.Sprintf("returned %s, which is outside its range", KeyName(kv.Key))
+		case i > 0 && kv.Key == o.Pairs[i-1].Key:
+			return fmt.Sprintf("returned %s twice", KeyName(kv.Key))
+		case i > 0 && kv.Key < o.Pairs[i-1].Key:
+			return fmt.Sprintf("returned %s after %s", KeyName(kv.Key), KeyName(o.Pairs[i-1].Key))
+		}
+	}
+	return ""
 }

@@ -306,8 +306,8 @@ func (dg *diagnoser) diagnoseLostWrite(w, o *Op) diagnosis {
 	d := diagnosis{anomaly: anomaly.LostWrite, guarantee: durability, other: w, wrong: o}
 	present := dg.observedContent(o).found
 	// Refused connections are common, so only a log position is reason to suspect a failed delete.
-	failed := xslices.Find(dg.rejectedWrites, func(d *Op) bool {
-		return d.Kind == Delete && d.Invoke < o.Return && d.Return > w.Invoke
+	failed := xslices.Find(dg.rejectedWrites, func(del *Op) bool {
+		return del.Kind == Delete && del.Invoke < o.Return && del.Return > w.Invoke
 	})
 	if !present && failed != nil && o.Region != 0 {
 		return diagnosis{anomaly: anomaly.AbortedRead, guarantee: atMostOnce, other: failed, wrong: o}

@@ -97,7 +97,7 @@ func (dg *diagnoser) lastReadTime(v content) (last world.Time) {
 // diagnoseLostOrStale returns the diagnosis for the read o, which did not observe the effect of
 // earlier for a reason that the history does not show. misses holds the reads that lack it too.
 func diagnoseLostOrStale(earlier, o *Op, misses []*Op) diagnosis {
-	d := diagnosis{anomaly: anomaly.LostOrStale, guarantee: linearizable, other: earlier, wrong: o}
+	d := diagnosis{anomaly: anomaly.LostOrStale, guarantee: linearizability, other: earlier, wrong: o}
 	for _, r := range misses {
 		d.persists = max(d.persists, r.Return.Sub(o.Return))
 	}

@@ -163,13 +163,13 @@ func TestDiagnosis(t *testing.T) {
 		{
 			name:      "no log positions, newer value still observed",
 			headline:  `Stale read: c9 found x = "1" after a put had been acknowledged`,
-			guarantee: linearizable,
+			guarantee: linearizability,
 			ops:       []Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("2"))},
 		},
 		{
 			name:      "newer value observed concurrently, then overwritten",
 			headline:  `Stale read: c9 found x = "1" after a put had been acknowledged`,
-			guarantee: linearizable,
+			guarantee: linearizability,
 			ops: []Op{
 				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 4, getOp("2")),
 				opAt(2, 6, put("3")),
@@ -179,7 +179,7 @@ func TestDiagnosis(t *testing.T) {
 			name: "newer value overwritten before it is read",
 			headline: `Lost write or stale read: c9 found x = "1", after a put had been acknowledged; ` +
 				`no later read shows that it survived`,
-			guarantee: linearizable,
+			guarantee: linearizability,
 			ops: []Op{
 				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(2, 6, put("3")),
 				opAt(4, 8, getOp("3")),
@@ -189,7 +189,7 @@ func TestDiagnosis(t *testing.T) {
 			name: "older value persists until it is overwritten",
 			headline: `Lost write or stale read: c9 found x = "1", after a put had been acknowledged; ` +
 				`no later read shows that it survived`,
-			guarantee: linearizable,
+			guarantee: linearizability,
 			ops: []Op{
 				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("1")),
 				opAt(2, 8, put("3")), opAt(4, 10, getOp("3")),
@@ -198,7 +198,7 @@ func TestDiagnosis(t *testing.T) {
 		{
 			name:      "older value persists, then the newer one appears",
 			headline:  `Stale read: c9 found x = "1" after a put had been acknowledged`,
-			guarantee: linearizable,
+			guarantee: linearizability,
 			ops: []Op{
 				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("1")),
 				opAt(4, 8, getOp("2")),
@@ -208,7 +208,7 @@ func TestDiagnosis(t *testing.T) {
 			name: "a second delete explains the later absence",
 			headline: `Lost write or stale read: c9 found x = "1", after a delete had been acknowledged; ` +
 				`no later read shows that it survived`,
-			guarantee: linearizable,
+			guarantee: linearizability,
 			ops: []Op{
 				opAt(1, 0, put("1")), opAt(2, 2, deleteOp), opAt(9, 4, getOp("1")), opAt(2, 6, deleteOp),
 				opAt(4, 8, getOp("")),
@@ -217,7 +217,7 @@ func TestDiagnosis(t *testing.T) {
 		{
 			name:      "one of two concurrent writes still observed",
 			headline:  `Stale read: c9 found x = "1" after a put had been acknowledged`,
-			guarantee: linearizable,
+			guarantee: linearizability,
 			ops: []Op{
 				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(3, 2, put("3")), opAt(9, 4, getOp("1")),
 				opAt(4, 6, getOp("3")),
@@ -226,7 +226,7 @@ func TestDiagnosis(t *testing.T) {
 		{
 			name:      "a swap replaces the old value",
 			headline:  `Lost write: c9 found x = "1", after a put had been acknowledged`,
-			guarantee: linearizable,
+			guarantee: linearizability,
 			ops: []Op{
 				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, casOp("1", "3")),
 				opAt(4, 6, getOp("3")),
@@ -236,7 +236,7 @@ func TestDiagnosis(t *testing.T) {
 			name: "an indeterminate delete cannot explain the absence",
 			headline: `Lost write or stale read: c9 found x absent, after a put had been acknowledged; ` +
 				`no later read shows that it survived`,
-			guarantee: linearizable,
+			guarantee: linearizability,
 			ops: []Op{
 				opAt(2, 0, Op{Kind: CAD, Expect: new("0"), Outcome: Unknown}), opAt(1, 2, put("1")),
 				opAt(9, 4, getOp("")),
@@ -246,7 +246,7 @@ func TestDiagnosis(t *testing.T) {
 			name: "no log positions, value never observed again",
 			headline: `Lost write or stale read: c9 found x absent, after a put had been acknowledged; ` +
 				`no later read shows that it survived`,
-			guarantee: linearizable,
+			guarantee: linearizability,
 			ops:       []Op{opAt(1, 0, put("1")), opAt(9, 4, getOp("")), opAt(4, 6, getOp(""))},
 		},
 	} {

@@ -2,8 +2,17 @@ package checker
 
 import "ordeal/world"
 
+// isRead reports whether o is a get or a scan. Only these are subject to the read level.
+func isRead(o *Op) bool { return o.Kind == Get || o.Kind == Scan }
+
 // isConditional reports whether o is a compare-and-swap or a compare-and-delete.
 func (o *Op) isConditional() bool { return o.Kind == CAS || o.Kind == CAD }
+
+// Refused reports whether o is a completed cas or cad that did not swap. In a history file, the
+// value that such an operation observed is known only if the record has the field "found".
+func (o *Op) Refused() bool {
+	return o.isConditional() && o.Outcome == Ok && !o.Swapped
+}
 
 // observes reports whether the response of o depends on the state of a key.
 func (o *Op) observes() bool { return o.Outcome == Ok && (isRead(o) || o.isConditional()) }

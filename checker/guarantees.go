@@ -2,6 +2,28 @@ package checker
 
 import "ordeal/checker/anomaly"
 
+// The store's guarantees that a violation can be attributed to if the history has log positions.
+const (
+	leaderReads = "A leader serves reads only after a majority has confirmed its leadership, " +
+		"or while its lease is valid."
+	followerReads = "A follower serves a read only after it has applied all entries that its leader had committed " +
+		"when the read arrived."
+	appliedReads = "A store serves a read only after it has applied all entries that were committed when the " +
+		"read arrived."
+	regionHandover = "When a key moves to another region, the former region stops serving it, and no write is lost."
+	durability     = "An acknowledged write is stored on a majority of the replicas, " +
+		"and remains visible until it is overwritten."
+	completeScans = "A scan returns every key that was in its range when it took effect."
+	atomicCompare = "A conditional write is evaluated against the state after all earlier log entries, " +
+		"and is applied once."
+	atMostOnce = "A write that is reported as failed has no effect, and no write is applied twice."
+)
+
+// linearizability is the guarantee that a violation is attributed to if the history has no log
+// positions.
+const linearizability = "Every operation takes effect at one instant between its invocation and its response " +
+	"(linearizability)."
+
 // The guarantees of the weaker read levels.
 const (
 	ownWritesVisible  = "No client reads a value that is older than its own acknowledged writes."

@@ -99,7 +99,7 @@ func (r *Result) CheckKeys(names []string, opts Options, check KeyCheck) {
 func CheckObjects(
 	h Operations, opts Options, validate func(*Op) error, check func(ops []*Op, limits frontier.Limits) Result,
 ) (Result, error) {
-	s := split(h, validate)
+	s := split(h, validate, false /* registers */)
 	if s.malformed != nil {
 		return Result{Verdict: OK}, s.malformed
 	}
@@ -113,7 +113,7 @@ func CheckObjects(
 }
 
 // result merges the results of the keys of s.
-func (s *splitter) result(found []*Result, opts Options) Result {
+func (s *splitHistory) result(found []*Result, opts Options) Result {
 	r := Result{Verdict: OK, KeysChecked: len(s.keys), OpsChecked: s.opsChecked, Violations: s.scanViolations}
 	if !s.anySucceeded {
 		r.Lower(INCONCLUSIVE, "no operation succeeded: nothing to check")

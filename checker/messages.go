@@ -77,28 +77,6 @@ func (v *Violation) Named(name string) *Violation {
 	return v
 }
 
-// The store's guarantees that a violation can be attributed to if the history has log positions.
-const (
-	leaderReads = "A leader serves reads only after a majority has confirmed its leadership, " +
-		"or while its lease is valid."
-	followerReads = "A follower serves a read only after it has applied all entries that its leader had committed " +
-		"when the read arrived."
-	appliedReads = "A store serves a read only after it has applied all entries that were committed when the " +
-		"read arrived."
-	regionHandover = "When a key moves to another region, the former region stops serving it, and no write is lost."
-	durability     = "An acknowledged write is stored on a majority of the replicas, " +
-		"and remains visible until it is overwritten."
-	completeScans = "A scan returns every key that was in its range when it took effect."
-	atomicCompare = "A conditional write is evaluated against the state after all earlier log entries, " +
-		"and is applied once."
-	atMostOnce = "A write that is reported as failed has no effect, and no write is applied twice."
-)
-
-// linearizable is the guarantee that a violation is attributed to if the history has no log
-// positions.
-const linearizable = "Every operation takes effect at one instant between its invocation and its response " +
-	"(linearizability)."
-
 // Explain sets the anomaly, headline, events and guarantee of a violation in the history h, and
 // leaves its message unchanged. It does nothing if v has no operations or already has a headline,
 // as the violations from [Check] do.
@@ -120,7 +98,7 @@ func describeViolation(v *Violation, h Operations, level Reads) {
 	}
 	d := diagnose()
 	v.Message = dg.formatMessage(d, true /* detailed */)
-	if level == "" {
+	if level == linearizableReads {
 		dg.annotate(d)
 	}
 }
@@ -135,7 +113,7 @@ func (dg *diagnoser) annotate(d diagnosis) {
 	dg.Anomaly = d.anomaly
 	dg.Persists = d.persists
 	dg.Headline = Capitalize(d.anomaly) + ": " + dg.formatHeadline(d)
-	dg.Guarantee = linearizable
+	dg.Guarantee = linearizability
 	if dg.hasLogPositions {
 		dg.Guarantee = d.guarantee
 	}
@@ -359,24 +337,6 @@ func (k *keyHistory) note(st *step, o *Op) string {
 		return "its condition is irrelevant to the violation"
 	case st.Open && o.Outcome == Ok:
 		return "still in progress when the violation occurred"
-	}
-	return ""
-}
-
-// ScanFormViolation returns how the result of a scan violates ScanForm, or "".
-func ScanFormViolation(o *Op) string {
-	if o.Limit > 0 && len(o.Pairs) > o.Limit {
-		return fmt.Sprintf("returned %d pairs, more than its limit", len(o.Pairs))
-	}
-	for i, kv := range o.Pairs {
-		switch {
-		case kv.Key < o.Start || (o.End != "" && kv.Key >= o.End):
-			return fmt.Sprintf("returned %s, which is outside its range", KeyName(kv.Key))
-		case i > 0 && kv.Key == o.Pairs[i-1].Key:
-			return fmt.Sprintf("returned %s twice", KeyName(kv.Key))
-		case i > 0 && kv.Key < o.Pairs[i-1].Key:
-			return fmt.Sprintf("returned %s after %s", KeyName(kv.Key), KeyName(o.Pairs[i-1].Key))
-		}
 	}
 	return ""
 }

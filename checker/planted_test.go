@@ -30,8 +30,8 @@ var plantedBugs = []testutil.PlantedBug{
 	},
 	{
 		File:     "internal/linear/chain.go",
-		Original: "it.to = c.clampOutsideZones(z, it.to, -1)",
-		Planted:  "it.to = planted(N, c.clampOutsideZones(z, it.to, -1), it.to)",
+		Original: "it.to = c.clampOutsideZones(z, it.to, toZoneStart)",
+		Planted:  "it.to = planted(N, c.clampOutsideZones(z, it.to, toZoneStart), it.to)",
 	},
 	{
 		File:     "internal/linear/chain.go",

@@ -14,6 +14,9 @@ import (
 // level applies to one key at a time and implies the levels before it.
 type Reads string
 
+// linearizableReads is the default level, which is the strongest.
+const linearizableReads Reads = ""
+
 // The levels weaker than linearizability, named after the session guarantees (Terry et al., 1994).
 const (
 	// StaleReads requires that a read return a value that the key held at some time before the read
@@ -40,7 +43,7 @@ type readsLevel struct {
 
 // readsLevels holds the levels, the strongest first.
 var readsLevels = []readsLevel{
-	{name: "", property: checkLinear, guarantee: linearizable},
+	{name: linearizableReads, property: checkLinear, guarantee: linearizability},
 	{name: OwnWrites, level: reads.OwnWrites, property: "read your writes", guarantee: ownWritesVisible},
 	{name: MonotonicReads, level: reads.Monotonic, property: "monotonic reads", guarantee: readsAdvance},
 	{name: StaleReads, level: reads.Stale, property: "reads of written values", guarantee: onlyWrittenValues},
@@ -52,15 +55,15 @@ func ParseReads(name string) (Reads, error) {
 	r := Reads(name)
 	switch r {
 	case "linearizable":
-		return "", nil
-	case "", OwnWrites, MonotonicReads, StaleReads, EventualReads:
+		return linearizableReads, nil
+	case linearizableReads, OwnWrites, MonotonicReads, StaleReads, EventualReads:
 		return r, nil
 	}
 	return "", fmt.Errorf("unknown read level %q (valid: linearizable, own-writes, monotonic, stale, eventual)", name)
 }
 
-// level returns the entry of r in readsLevels. It panics if Check does not support r.
-func (r Reads) level() readsLevel {
+// lookup returns the entry of r in readsLevels. It panics if Check does not support r.
+func (r Reads) lookup() readsLevel {
 	i := slices.IndexFunc(readsLevels, func(l readsLevel) bool { return l.name == r })
 	if i < 0 {
 		panic(fmt.Sprintf("unsupported read level %q", string(r)))
@@ -73,9 +76,9 @@ func (r Reads) level() readsLevel {
 // violates linearizability.
 func WeakerReads(h Operations, opts Options) (holds Reads, known bool) {
 	opts.Engine = Auto
-	opts.Reads = ""
+	opts.Reads = linearizableReads
 	c := checkRun{h: h, opts: opts}
-	s := split(h, nil)
+	s := splitRegisters(h)
 	if s.malformed != nil || len(s.scanViolations) > 0 {
 		return "", false
 	}
@@ -91,22 +94,19 @@ func WeakerReads(h Operations, opts Options) (holds Reads, known bool) {
 			if r == nil {
 				continue
 			}
-			if !r.failed() && l.name == "" { // it is undecided whether the key is linearizable
+			if !r.failed() && l.name == linearizableReads { // it is undecided whether the key is linearizable
 				return "", false
 			}
 			left = append(left, keys[i])
 		}
 		if len(left) == 0 {
-			return l.name, l.name != ""
+			return l.name, l.name != linearizableReads
 		}
 		keys = left
 		known = slices.ContainsFunc(found, (*Result).failed)
 	}
 	return "", known
 }
-
-// isRead reports whether o is subject to the read level.
-func isRead(o *Op) bool { return o.Kind == Get || o.Kind == Scan }
 
 // checkLevel checks the steps of a key at the given read level.
 func (c *checkRun) checkLevel(steps []step, level Reads) keyResult {
@@ -123,7 +123,7 @@ func (c *checkRun) checkLevel(steps []step, level Reads) keyResult {
 	if level != StaleReads && reads.Overlap(all) {
 		return clientOverlap
 	}
-	consistent, decided := reads.Check(all, start, level.level().level)
+	consistent, decided := reads.Check(all, start, level.lookup().level)
 	if !decided {
 		return writersUnknown
 	}

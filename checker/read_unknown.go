@@ -18,7 +18,7 @@ import (
 
 // anyBlindRefusal reports whether any step is a failed CAS that did not return the current value.
 func anyBlindRefusal(steps []step) bool {
-	return slices.ContainsFunc(steps, func(s step) bool { return s.Value == anything })
+	return slices.ContainsFunc(steps, func(s step) bool { return s.ValueUnknown() })
 }
 
 // checkChains checks steps, which must be sorted by call, with package linear.
@@ -36,7 +36,7 @@ func (kc *keyChecker) checkChains(steps []step, values int) (linearizable bool, 
 	}
 
 	linearizable, err = kc.linear.Check(others, values)
-	if !linearizable {
+	if err != nil || !linearizable {
 		return false, err
 	}
 	order := kc.linear.Order()

@@ -47,8 +47,10 @@ func (cv *converter) subtractsPositive(name string) bool {
 func (cv *converter) parseAmount(c *call, v *value) (string, error) {
 	amount, err := parseInteger(v)
 	switch {
-	case err != nil || amount == "0" || !slices.Contains(decrementOps, c.f):
-		return amount, err
+	case err != nil:
+		return "", err
+	case amount == "0" || !slices.Contains(decrementOps, c.f):
+		return amount, nil
 	case strings.HasPrefix(amount, "-") && cv.subtractsPositive(c.f):
 		return amount[1:], nil
 	case strings.HasPrefix(amount, "-"):

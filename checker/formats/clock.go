@@ -21,24 +21,24 @@ func (r *reader) clock(order Order) func(eventPos) world.Time {
 	case order == ByTime && timesSuffice, order == ByIndex && timesFollowIndexes:
 		return r.nanoseconds
 	case order == ByIndex:
-		return func(m eventPos) world.Time { return checker.AtNumber(int(m.index)) }
+		return func(pos eventPos) world.Time { return checker.AtNumber(int(pos.index)) }
 	}
-	return func(m eventPos) world.Time { return checker.AtLine(int(m.line)) }
+	return func(pos eventPos) world.Time { return checker.AtLine(int(pos.line)) }
 }
 
 // nanoseconds returns the time of an event. Times with fractions are in seconds, and Unix times are
 // made relative to the first event.
-func (p *pairing) nanoseconds(m eventPos) world.Time {
-	at := m.time
+func (p *pairing) nanoseconds(pos eventPos) world.Time {
+	at := pos.time
 	unit := int64(1)
 	if p.fractions {
 		unit = nanosPerSecond
 	}
-	if p.first > unixTimeMin/unit {
-		at -= p.first
+	if p.earliest > unixTimeMin/unit {
+		at -= p.earliest
 	}
 	whole := min(at, timeMax/unit) * unit
-	fraction := int64(m.fraction) * (unit / nanosPerSecond)
+	fraction := int64(pos.fraction) * (unit / nanosPerSecond)
 	return world.Time(whole + fraction)
 }
 

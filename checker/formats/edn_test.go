@@ -253,7 +253,7 @@ func TestKVAgreesWithPorcupine(t *testing.T) {
 			})
 		}
 		want := porcupine.CheckOperations(model, ops)
-		strings, err := ParseModel(kv)
+		strings, err := ParseModel(kvModel)
 		require.NoError(t, err)
 		r, err := Check(&File{
 			Options: Options{Format: EDN},

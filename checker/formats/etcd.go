@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"ordeal/checker"
@@ -105,12 +104,6 @@ func (r *reader) dropPlaceholderVersions() {
 	}
 }
 
-// integer returns the value as a number, or 0.
-func (v *value) integer() int64 {
-	n, _ := strconv.ParseInt(v.text, 10, 64)
-	return n
-}
-
 // etcdValue returns the text of a value, or the hash that replaces a long value. If both are
 // missing, it returns the empty string.
 func etcdValue(v *value) *value {
@@ -127,7 +120,7 @@ func etcdValue(v *value) *value {
 // the request never returned, returned an error, or is marked as persisted instead of having a
 // response.
 func (r *etcdRecord) isIndeterminate() bool {
-	if r.call.returnPos.line == 0 {
+	if !r.call.returnPos.isSet() {
 		return true
 	}
 	return r.response.at("Error").text != "" || r.response.at("Persisted").text == "true"

@@ -254,7 +254,7 @@ func (r *reader) interpretFailures() {
 	})
 	for i, c := range r.calls {
 		hasResult := c.kind == checker.CAS && c.observed != nil
-		if c.failure == (failure{}) || c.returnPos.line == 0 || hasResult {
+		if c.failure == (failure{}) || !c.returnPos.isSet() || hasResult {
 			continue
 		}
 		means := r.interpretFailure(r.failedOperation(c), c.failure, i, int(c.returnPos.line))

@@ -227,17 +227,17 @@ func parseFields(text string) (map[string]field, error) {
 	fields := map[string]field{}
 	for _, pair := range strings.FieldsFunc(text, isComma) {
 		means, name, ok := strings.Cut(pair, "=")
-		at := slices.IndexFunc(fieldTable[:], func(row fieldRow) bool { return row.name == means && means != "" })
-		if !ok || name == "" || at < 0 {
+		index := slices.IndexFunc(fieldTable[:], func(row fieldRow) bool { return row.name == means && means != "" })
+		if !ok || name == "" || index < 0 {
 			return nil, fmt.Errorf(
 				"-fields: invalid pair %q: want MEANING=NAME, such as key=account (valid meanings: %s)",
 				pair, fieldNames())
 		}
 		name = strings.TrimPrefix(name, ":")
-		if earlier, repeated := fields[name]; repeated && earlier != field(at) {
+		if earlier, repeated := fields[name]; repeated && earlier != field(index) {
 			return nil, fmt.Errorf("-fields: %q is mapped to both %s and %s", name, fieldTable[earlier].name, means)
 		}
-		fields[name] = field(at)
+		fields[name] = field(index)
 	}
 	return fields, nil
 }

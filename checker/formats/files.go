@@ -70,8 +70,12 @@ func findHistoryFiles(name string) ([]string, error) {
 	if name == "-" {
 		return []string{name}, nil
 	}
-	if info, err := os.Stat(name); err != nil || !info.IsDir() {
-		return []string{name}, err
+	info, err := os.Stat(name)
+	if err != nil {
+		return nil, err
+	}
+	if !info.IsDir() {
+		return []string{name}, nil
 	}
 	for _, pattern := range historyNames {
 		for _, suffix := range []string{"", ".gz", ".zst"} {
@@ -147,7 +151,7 @@ func detect(head string) Format {
 		line = strings.TrimSpace(line)
 		format := matchSignature(line)
 		switch {
-		case callLine.MatchString(line):
+		case microOpLine.MatchString(line):
 			return Sessions
 		case format == Log && logLine.MatchString(line) && !strings.ContainsAny(line[:1], ":/"):
 			return Log
@@ -165,8 +169,11 @@ func detect(head string) Format {
 // time or a client and a type.
 func isOperationLine(line string, json bool) bool {
 	v, _, _ := newEDNFromString(strings.TrimLeft(line, "[("), json).next() // v is nil after an error
+	if v == nil || v.kind != kindMap {
+		return false
+	}
 	var has [fieldCount]bool
-	for i := 0; v != nil && v.kind == kindMap && i < len(v.items); i += 2 {
+	for i := 0; i < len(v.items); i += 2 {
 		if name := v.items[i].text; !slices.Contains(titleFields, name) {
 			has[fieldOf(name).field] = true
 		}

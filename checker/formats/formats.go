@@ -136,9 +136,9 @@ type File struct {
 	model *Model
 	// converted caches the latest result of history.
 	converted map[*Model]checker.Operations
-	// ops holds the operations of a JSONL file. It is nil for all other formats.
-	ops *checker.Packed
-	// lineRuns has the lines of the operations in ops.
+	// native holds the operations of a file in Ordeal's own format, JSONL. It is nil for all others.
+	native *checker.Packed
+	// lineRuns has the lines of the operations in native.
 	lineRuns []lineRun
 	// invoked is the latest invocation time.
 	invoked world.Time
@@ -292,7 +292,7 @@ func (r *reader) read(s Source, requested Format) error {
 	case format == Sessions && strings.HasPrefix(begin, "{"):
 		r.Broken = newEDN(buf, true /* json */).each(r.readSessions)
 	case format == Sessions:
-		r.Broken = r.readCalls(buf)
+		r.Broken = r.readMicroOpLines(buf)
 	case format != Log:
 		r.Broken = r.readMaps(newEDN(buf, format == JSON), r.parseRow)
 	default:
@@ -311,7 +311,7 @@ func (r *reader) read(s Source, requested Format) error {
 func (r *reader) finish() error {
 	r.reviewHeaders()
 	if r.Format == JSONL {
-		r.ops = r.packed.Packed()
+		r.native = r.packed.Packed()
 		r.rows = r.count
 		return nil
 	}

@@ -44,7 +44,7 @@ func (f *File) locate(r *checker.Result) {
 // position formats the line and the index of the last event of an operation. The ID of o must be
 // its 1-based index in f.calls, unless the file has Ordeal's own format.
 func (f *File) position(o *checker.Op) string {
-	if f.ops != nil {
+	if f.native != nil {
 		return f.nativePosition(o)
 	}
 	last := f.calls[o.ID-1].lastPos()
@@ -59,10 +59,10 @@ func (f *File) position(o *checker.Op) string {
 // match too.
 func (f *File) nativePosition(o *checker.Op) string {
 	var buf checker.OpBuffer
-	for i := range f.ops.Len() {
+	for i := range f.native.Len() {
 		// IDs usually number the lines, so the search starts there and wraps around.
-		at := (max(o.ID-1, 0) + i) % f.ops.Len()
-		got := f.ops.At(at, &buf)
+		at := (max(o.ID-1, 0) + i) % f.native.Len()
+		got := f.native.At(at, &buf)
 		if got.ID != o.ID || got.Client != o.Client || got.Invoke != o.Invoke || got.Key != o.Key {
 			continue
 		}

@@ -3,7 +3,6 @@ package formats
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -67,8 +66,8 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 		switch {
 		case val.kind == kindNil:
 			r.useField(name)
-			// These fields are nested and rare, so they are left to package json.
 		case name.text == "feed" || name.text == "detail":
+			// These fields are nested and rare, so they are left to package json.
 			var whole checker.Op
 			if err := json.Unmarshal([]byte(source), &whole); err != nil {
 				return err
@@ -91,8 +90,7 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 	}
 
 	// A refused swap without "found" did not report the value that it saw.
-	refusedSwap := slices.Contains(swapKinds, o.Kind) && o.Outcome == checker.Ok && !o.Swapped
-	o.ReadUnknown = refusedSwap && v.at("found").kind == kindNil
+	o.ReadUnknown = o.Refused() && v.at("found").kind == kindNil
 	if err := o.Validate(); err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ func TestNativeFormatAgreesWithEncodingJSON(t *testing.T) {
 		require.Empty(t, f.Unchecked())
 		want, err := checker.ReadJSONL(&text)
 		require.NoError(t, err)
-		require.Equal(t, want, f.ops)
+		require.Equal(t, want, f.native)
 	})
 }
 

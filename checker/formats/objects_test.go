@@ -121,7 +121,7 @@ func TestForeignObjectHistories(t *testing.T) {
 			want:  checker.FAIL,
 			words: "never written",
 		},
-		{name: "kv", text: kvOf("ab"), model: kv, want: checker.OK, words: ""},
+		{name: "kv", text: kvOf("ab"), model: kvModel, want: checker.OK, words: ""},
 		{name: "set", text: setOf("1"), model: "set", want: checker.OK, words: ""},
 		{name: "set, indeterminate add took effect", text: setOf("2 1"), model: "set", want: checker.OK, words: ""},
 		{name: "set, a lost element", text: setOf("2"), model: "set", want: checker.FAIL, words: `is missing "1"`},
@@ -184,7 +184,7 @@ func TestInvalidCollectionOperations(t *testing.T) {
 			want:  "operation 3: unsupported kind append (valid: add, remove, get) for model set",
 		},
 		{model: "register", text: ours, want: "it appears to need model append"},
-		{model: kv, text: ours, want: "it appears to need model append"},
+		{model: kvModel, text: ours, want: "it appears to need model append"},
 	} {
 		m, err := ParseModel(c.model)
 		require.NoError(t, err)

@@ -56,22 +56,23 @@ func (f *File) wrapCallError(c *call, err error) error {
 // The operations of a file in Ordeal's own format are returned unchanged. Otherwise, the result for
 // the most recent model is cached.
 func (f *File) history(m *Model) (checker.Operations, error) {
-	if f.ops != nil {
-		return f.ops, nil
+	if f.native != nil {
+		return f.native, nil
 	}
 	if h := f.converted[m]; h != nil {
 		return h, nil
 	}
 	cv := converter{f: f, model: m, values: Plain}
 	build := cv.convertOps
-	if m.Name == "stream" {
+	if m.Name == streamModel {
 		build = cv.convertStreams
 	}
 	h, err := build()
-	if err == nil {
-		f.converted = map[*Model]checker.Operations{m: h}
+	if err != nil {
+		return nil, err
 	}
-	return h, err
+	f.converted = map[*Model]checker.Operations{m: h}
+	return h, nil
 }
 
 // convertOps converts each call to one operation. The ID of an operation is the 1-based index of
@@ -79,7 +80,7 @@ func (f *File) history(m *Model) (checker.Operations, error) {
 func (cv *converter) convertOps() (h checker.Operations, err error) {
 	f := cv.f
 	// The values of a bank have a fixed form, so there is no shape to infer.
-	if cv.model.Name != "bank" {
+	if cv.model.Name != bankModel {
 		cv.values, err = f.shape()
 		if err != nil {
 			return nil, err
@@ -162,7 +163,7 @@ func (cv *converter) convertOp(c *call, op *checker.Op) error {
 		return errors.New("multi-operation transaction: unsupported by single-object models")
 	}
 	op.Kind = c.kind
-	if op.Kind == checker.Add && cv.model.Name == "counter" {
+	if op.Kind == checker.Add && cv.model.Name == counterModel {
 		op.Kind = checker.Increment
 	}
 	if !slices.Contains(cv.model.Kinds, op.Kind) {
@@ -243,7 +244,7 @@ func (cv *converter) parseValues(c *call, in, out *value, op *checker.Op) (err e
 		op.Value = text(in)
 	}
 
-	if cv.model.Name == kv && op.Kind != checker.Get && in.kind != kindString {
+	if cv.model.Name == kvModel && op.Kind != checker.Get && in.kind != kindString {
 		err = fmt.Errorf("invalid value %.60s: want a string", in)
 	}
 	return err
@@ -252,7 +253,7 @@ func (cv *converter) parseValues(c *call, in, out *value, op *checker.Op) (err e
 // parseRead parses the result of a read. It leaves op.Found unset if the result denotes an absent
 // key.
 func (cv *converter) parseRead(out *value, op *checker.Op) (err error) {
-	if cv.model.Name == "bank" {
+	if cv.model.Name == bankModel {
 		op.Pairs, err = cv.parseBalances(out)
 		return err
 	}
@@ -261,9 +262,9 @@ func (cv *converter) parseRead(out *value, op *checker.Op) (err error) {
 	}
 	op.Found = true
 	switch cv.model.Name {
-	case "append", "set":
+	case listModel, setModel:
 		op.Items, err = cv.parseElements(out)
-	case "counter":
+	case counterModel:
 		op.Read, err = parseInteger(out)
 	default:
 		op.Read = cv.f.names.text(out)
@@ -392,7 +393,7 @@ func (cv *converter) convertSingleOpTxn(c *call, op *checker.Op) error {
 		return errors.New("completion has no result: want the invoked micro-operation with its result")
 	}
 	op.Found = c.outcome == checker.Ok && len(step.Saw) > 0
-	if op.Found && cv.f.txns.lists.line != 0 {
+	if op.Found && cv.f.txns.lists.isSet() {
 		op.Items = step.Saw
 	} else if op.Found {
 		op.Read = step.Saw[0]

@@ -47,16 +47,16 @@ func (r *reader) parseOperation(w *row) error {
 	}
 
 	end.failure = r.failureOf(w)
-	var err error
-	end.typ, err = r.completionType(w, began.eventPos, &end)
+	var typeErr, beginErr error
+	end.typ, typeErr = r.completionType(w, began.eventPos, &end)
 	if end.typ == typeOK && !r.mapsFailures(w) {
 		end.failure = failure{} // already checked as a result
 	}
-	if err == nil && w.kind != checker.Get { // the value of a read is its result
-		err = r.parseBody(w, &began)
+	if typeErr == nil && w.kind != checker.Get { // the value of a read is its result
+		beginErr = r.parseBody(w, &began)
 	}
 	endErr := r.parseBody(w, &end)
-	if err := cmp.Or(err, endErr); err != nil {
+	if err := cmp.Or(typeErr, beginErr, endErr); err != nil {
 		return err
 	}
 
@@ -85,9 +85,10 @@ func (w *row) parseTimes(called, returned *eventPos) error {
 	switch {
 	case errors.Is(err, errNoTime):
 		return fmt.Errorf("invalid return time %.60s: %w", ret, err)
-	case err == nil && ended.compare(called) >= 0:
+	case err != nil: // a time that is out of range, such as the maximum, means never
+	case ended.compare(called) >= 0:
 		*returned = ended
-	case err == nil && ended.time > 0: // the maximum, zero or a negative time means never
+	case ended.time > 0: // zero or a negative time also means never
 		return fmt.Errorf("return time %s precedes call time %s", ret, w.values[fieldCall])
 	}
 	return nil
@@ -101,7 +102,7 @@ func (w *row) parseTimes(called, returned *eventPos) error {
 func (r *reader) completionType(w *row, called eventPos, end *event) (string, error) {
 	typ := typeOK
 	status := w.values[fieldOutcome]
-	returned := end.line != 0
+	returned := end.isSet()
 	if status != nil {
 		typ = r.wordOf(status).completionType()
 	}

@@ -205,6 +205,3 @@ func (w *row) reportsMismatch() bool {
 	hasOutcome := w.values[fieldOutput] != nil || outcomeWords[plainWord(orNilValue(w.values[fieldOutcome]))] == typeOK
 	return w.hasText(fieldOk, "false") && !w.hasError() && hasOutcome
 }
-
-// pairOf returns the list [a b]. The items are shallow copies.
-func pairOf(a, b *value) *value { return &value{kind: kindList, items: []value{*a, *b}} }

@@ -62,9 +62,6 @@ func (w *row) hasText(f field, text string) bool {
 	return w.values[f] != nil && w.values[f].text == text
 }
 
-// orNilValue returns v, or the nil value if v is a nil pointer, which stands for a missing field.
-func orNilValue(v *value) *value { return cmp.Or(v, nilValue) }
-
 // readRow reads a map through the table of fields. It flattens the maps in the input, value and
 // output fields into the row, and marks as unknown any field that its operation cannot have. The
 // result is valid until the next call.

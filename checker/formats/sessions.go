@@ -16,21 +16,21 @@ import (
 // r(key,value,session,transaction) and w(…), in which transaction -1 is aborted. dbcop uses a JSON
 // list of sessions.
 
-// callLine matches one micro-operation. Its groups are r or w, the key, the value, the session and
-// the transaction.
-var callLine = regexp.MustCompile(`^([rw])\((-?\d+),(-?\d+),(-?\d+),(-?\d+)\)$`)
+// microOpLine matches one micro-operation. Its groups are r or w, the key, the value, the session
+// and the transaction.
+var microOpLine = regexp.MustCompile(`^([rw])\((-?\d+),(-?\d+),(-?\d+),(-?\d+)\)$`)
 
-// readCalls reads lines of calls. Lines with the same session and transaction number form one
-// transaction, even if they are not adjacent. It returns the position of the first invalid line, or
-// nil.
-func (r *reader) readCalls(buf io.Reader) *Broken {
+// readMicroOpLines reads one micro-operation per line. Lines with the same session and transaction
+// number form one transaction, even if they are not adjacent. It returns the position of the first
+// invalid line, or nil.
+func (r *reader) readMicroOpLines(buf io.Reader) *Broken {
 	type txnID struct {
 		session string
 		number  string
 	}
 	txns := map[txnID]*call{}
 	return eachLine(buf, func(line string, n int) error {
-		m := callLine.FindStringSubmatch(strings.TrimSpace(line))
+		m := microOpLine.FindStringSubmatch(strings.TrimSpace(line))
 		if m == nil && r.skipText(line, n) {
 			return nil
 		}

@@ -27,12 +27,6 @@ const (
 func (v Values) isKeyed() bool     { return v == Keyed || v == KeyedVersioned }
 func (v Values) isVersioned() bool { return v == Versioned || v == KeyedVersioned }
 
-// isPair reports whether v is a list of two items.
-func (v *value) isPair() bool { return v.kind == kindList && len(v.items) == 2 }
-
-// isTriple reports whether v is a list of three items.
-func (v *value) isTriple() bool { return v.kind == kindList && len(v.items) == 3 }
-
 // shapeOf returns the shape of the argument with which a call is invoked. For an operation on x:
 //
 //	x                plain            (a read has nil for x, and a cas has [expected new])
@@ -103,12 +97,4 @@ func (c *call) hasShape() bool { return c.ops == nil && c.f != scanCall }
 func (f *File) shapeError(c *call, other Values, problem string) error {
 	return f.wrapCallError(c, notUnderstood("%s\nif values are %s: %s\nif values are opaque: %s",
 		problem, other, f.command("-values="+string(other)), f.command("-values=plain")))
-}
-
-// item returns item i of a list, or a nil value if there is none.
-func (v *value) item(i int) *value {
-	if v.kind != kindList || i >= len(v.items) {
-		return nilValue
-	}
-	return &v.items[i]
 }

@@ -17,7 +17,7 @@ func requireSuccesses(r *checker.Result, successes *checker.Successes) {
 
 // withOwnOutcomes returns h, in which the calls with a revision have the outcome that the file records.
 func (f *File) withOwnOutcomes(h checker.Operations) checker.Operations {
-	if f.ops != nil || !f.hasRevisions {
+	if f.native != nil || !f.hasRevisions {
 		return h
 	}
 	var all checker.Packer

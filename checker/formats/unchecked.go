@@ -179,7 +179,7 @@ func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 // hasIndependentViolation reports whether there is a violation on a key that no call with unchecked
 // fields accesses.
 func (f *File) hasIndependentViolation(r *checker.Result, h checker.Operations) bool {
-	if h == nil || f.ops != nil || r.Verdict != checker.FAIL || f.initialInferred {
+	if h == nil || f.native != nil || r.Verdict != checker.FAIL || f.initialInferred {
 		return false
 	}
 	doubtful := map[string]bool{}
@@ -192,16 +192,6 @@ func (f *File) hasIndependentViolation(r *checker.Result, h checker.Operations) 
 		return false
 	}
 	return slices.ContainsFunc(r.Violations, func(v checker.Violation) bool { return v.Key != "" && !doubtful[v.Key] })
-}
-
-// NotUnderstoodError reports an unknown field or operation. The message gives the first line on
-// which it occurs, and a command that maps it.
-type NotUnderstoodError struct{ error }
-
-// notUnderstood returns a NotUnderstoodError. The message should end with a command that resolves
-// the problem.
-func notUnderstood(format string, args ...any) error {
-	return &NotUnderstoodError{error: fmt.Errorf(format, args...)}
 }
 
 // unknownFieldError returns the error for an unknown field. The flags argument lists the
@@ -223,49 +213,6 @@ func (f *File) unknownFieldError(u *Unchecked, flags []string) error {
 	return notUnderstood("field %q is not understood and could change the verdict; first in line %d: %s\n"+
 		"if it is the %s: %s\nto ignore it: %s\nvalid meanings for -fields: %s",
 		u.unknown, u.Line, u.text, name, f.command(mapped...), f.command(flags...), fieldNames())
-}
-
-// command returns a command line that checks the same files with the given flags added. If
-// Options.Try finds that the command is refused, the result is the reason instead.
-func (f *File) command(flags ...string) string {
-	flags = slices.Concat(f.Flags, flags)
-	line := Command(flags, f.files)
-	if f.Try == nil {
-		return line
-	}
-	if f.suggestions[line] == "" {
-		completed, err := f.Try(flags)
-		f.suggestions[line] = Command(completed, f.files)
-		if err != nil {
-			reason, _, _ := strings.Cut(err.Error(), "\n")
-			f.suggestions[line] = fmt.Sprintf("the history is still refused (%.160s)", reason)
-		}
-	}
-	return f.suggestions[line]
-}
-
-// Command returns an `ordeal check` command line that can be pasted into a shell. Repeated -fields
-// and -ops flags are merged.
-func Command(flags, files []string) string {
-	words := []string{"ordeal", "check"}
-	for _, flag := range flags {
-		name, list, _ := strings.Cut(flag, "=")
-		at := slices.IndexFunc(words, func(w string) bool { return strings.HasPrefix(w, name+"=") })
-		if at >= 0 && (name == "-fields" || name == "-ops") {
-			words[at] += "," + list
-		} else {
-			words = append(words, flag)
-		}
-	}
-	words = append(words, files...)
-	for i, w := range words {
-		if w == stdinName {
-			words[i] = "-"
-		} else if strings.ContainsAny(w, " \t\n\"'\\$`!*?[](){}<>|&;#~") {
-			words[i] = "'" + strings.ReplaceAll(w, "'", `'\''`) + "'"
-		}
-	}
-	return strings.Join(words, " ")
 }
 
 // skipRest counts the part of a broken file that was not read. earlier is set if that part may hold

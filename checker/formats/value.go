@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -36,6 +37,12 @@ type value struct {
 	items []value
 }
 
+// nilValue is the shared nil value.
+var nilValue = &value{}
+
+// orNilValue returns v, or the nil value if v is a nil pointer, which stands for a missing field.
+func orNilValue(v *value) *value { return cmp.Or(v, nilValue) }
+
 // isAbsent reports whether v is nil or absentWord.
 func (v *value) isAbsent() bool {
 	return v.kind == kindNil || (v.kind == kindKeyword && v.text == absentWord)
@@ -45,6 +52,12 @@ func (v *value) isAbsent() bool {
 func (v *value) isBool() bool {
 	return v.kind == kindAtom && (v.text == "true" || v.text == "false")
 }
+
+// isPair reports whether v is a list of two items.
+func (v *value) isPair() bool { return v.kind == kindList && len(v.items) == 2 }
+
+// isTriple reports whether v is a list of three items.
+func (v *value) isTriple() bool { return v.kind == kindList && len(v.items) == 3 }
 
 // isEmptyMarker reports whether v is a keyword that denotes an empty queue or stack.
 func (v *value) isEmptyMarker() bool {
@@ -124,8 +137,19 @@ func (v *value) at(path ...string) *value {
 	return v
 }
 
+// item returns item i of a list, or a nil value if there is none.
+func (v *value) item(i int) *value {
+	if v.kind != kindList || i >= len(v.items) {
+		return nilValue
+	}
+	return &v.items[i]
+}
+
 // mapOf returns a map of alternating keys and values.
 func mapOf(items ...value) *value { return &value{kind: kindMap, items: items} }
+
+// pairOf returns the list [a b]. The items are shallow copies.
+func pairOf(a, b *value) *value { return &value{kind: kindList, items: []value{*a, *b}} }
 
 func stringOf(text string) value { return value{kind: kindString, text: text} }
 
@@ -145,6 +169,12 @@ func (v *value) number() (int64, bool) {
 	}
 	n, err := strconv.ParseInt(v.text, 10, 64)
 	return n, err == nil
+}
+
+// integer returns the value as a number, or 0.
+func (v *value) integer() int64 {
+	n, _ := strconv.ParseInt(v.text, 10, 64)
+	return n
 }
 
 // String formats v as EDN on one line. Equal values have equal strings.

@@ -219,7 +219,7 @@ func (c *call) mergeRevisions() map[field]int64 {
 // is the history of f, including any initial values. The result is nil if the file has no
 // revisions.
 func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
-	if f.ops != nil {
+	if f.native != nil {
 		return revision.FromHistory(h), revision.Store
 	}
 	scope := revision.Store

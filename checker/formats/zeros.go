@@ -286,7 +286,7 @@ func (f *File) checkConditions(ops []revision.Op, scope revision.Scope, opts che
 	r := revision.Check(ops, scope, opts)
 	var doubtful []*call
 	for i := range ops {
-		if f.ops != nil || ops[i].If == nil {
+		if f.native != nil || ops[i].If == nil {
 			continue
 		}
 		c := f.calls[ops[i].ID-1]

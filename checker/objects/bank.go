@@ -45,7 +45,7 @@ func validateTransfer(o *checker.Op) error {
 // for a linearization.
 //
 // A negative balance is not a violation, and only yields a remark.
-func checkBank(k *keyed) *violation {
+func checkBank(k *keyHistory) *violation {
 	var overdrawn *checker.Op
 	reads := xslices.Filter(k.ops, isGet)
 	total := int64(0)

@@ -23,7 +23,7 @@ import (
 // are sorted by invocation. The order respects real time if no operation returned before a
 // preceding one was invoked.
 type chain struct {
-	*keyed
+	*keyHistory
 	// model is used only to confirm violations.
 	model Model[string]
 	// isList reports that a read returns the elements in insertion order. In a set, only a read
@@ -36,8 +36,8 @@ type chain struct {
 }
 
 // newChain returns the chain of k, or nil if elements are repeated or removed.
-func newChain(k *keyed, m Model[string], isList bool) *chain {
-	c := &chain{keyed: k, model: m, isList: isList, writer: map[string]*checker.Op{}}
+func newChain(k *keyHistory, m Model[string], isList bool) *chain {
+	c := &chain{keyHistory: k, model: m, isList: isList, writer: map[string]*checker.Op{}}
 	for _, o := range k.ops {
 		switch {
 		case o.Kind == checker.Remove || (isPut(o) && c.writer[o.Value] != nil):
@@ -191,5 +191,5 @@ func (c *chain) confirm(v *violation, elements ...string) *violation {
 			projected = append(projected, &o)
 		}
 	}
-	return c.model.confirm(c.keyed, v, projected)
+	return c.model.confirm(c.keyHistory, v, projected)
 }

@@ -13,12 +13,12 @@ import (
 // Porcupine confirms its violations.
 
 // checkList checks a list, whose reads return all appended elements in order.
-func checkList(k *keyed) *violation { return k.checkElements(listModel(), true /* isList */) }
-func checkSet(k *keyed) *violation  { return k.checkElements(setModel(), false /* isList */) }
+func checkList(k *keyHistory) *violation { return k.checkElements(listModel(), true /* isList */) }
+func checkSet(k *keyHistory) *violation  { return k.checkElements(setModel(), false /* isList */) }
 
 // checkElements checks a list, whose reads return the elements in order, or a set. It uses the
 // specialized check of a chain if newChain accepts the history, and otherwise a search.
-func (k *keyed) checkElements(m Model[string], isList bool) *violation {
+func (k *keyHistory) checkElements(m Model[string], isList bool) *violation {
 	if c := newChain(k, m, isList); c != nil {
 		return c.check()
 	}
@@ -28,7 +28,7 @@ func (k *keyed) checkElements(m Model[string], isList bool) *violation {
 // searchCollection searches for a linearization. It omits each insertion of unknown outcome whose
 // element no read observed. Had such an insertion happened, a later read would have observed the
 // element unless the element was removed first, in which case the insertion makes no difference.
-func (k *keyed) searchCollection(m Model[string]) *violation {
+func (k *keyHistory) searchCollection(m Model[string]) *violation {
 	seen := elementSet(k.ops...)
 	ops := xslices.Filter(k.ops, func(o *checker.Op) bool {
 		return o.Outcome == checker.Ok || !isPut(o) || seen[o.Value]
@@ -51,17 +51,17 @@ func elementSet(reads ...*checker.Op) map[string]bool {
 	return present
 }
 
-// amountMax bounds the increments whose sums are compared, so that the sums do not overflow.
-const amountMax = 1 << 40
+// incrementMax bounds the increments whose sums are compared, so that the sums do not overflow.
+const incrementMax = 1 << 40
 
 // checkCounter checks a counter. If it only grows, a read must be at least the sum of the
 // increments acknowledged before its invocation, and at most the sum of those invoked before its
 // return. These bounds need no search and yield a simple message, but do not imply linearizability.
-func checkCounter(k *keyed) *violation {
+func checkCounter(k *keyHistory) *violation {
 	m := counterModel()
 	begun := xslices.Filter(k.ops, isIncrement)
 	// The conversion to uint64 makes a negative amount exceed the limit too.
-	if slices.ContainsFunc(begun, func(o *checker.Op) bool { return uint64(parseValidatedInt(o.Value)) > amountMax }) {
+	if slices.ContainsFunc(begun, func(o *checker.Op) bool { return uint64(parseValidatedInt(o.Value)) > incrementMax }) {
 		return k.searchCollection(m)
 	}
 	outOfBounds := func(o *checker.Op, increments []*checker.Op, format string, facts ...any) *violation {

@@ -163,7 +163,7 @@ func bagModel() Model[string] {
 //
 // These dequeues all have the interval of the drain, so the search may order them freely. A drain
 // of unknown outcome lowers the verdict to UNKNOWN.
-func (k *keyed) searchContainer(m Model[string]) *violation {
+func (k *keyHistory) searchContainer(m Model[string]) *violation {
 	var single []*checker.Op
 	for _, o := range k.ops {
 		if o.Kind != checker.Drain {

@@ -67,13 +67,13 @@ type content struct {
 	firstUnknownDrain world.Time
 }
 
-// matchElements matches insertions with removals. twice reports that a value was inserted more than
-// once, which makes the matching ambiguous.
-func (k *keyed) matchElements() (c *content, wrong *violation, twice bool) {
+// matchElements matches insertions with removals. repeated reports that a value was inserted more
+// than once, which makes the matching ambiguous.
+func (k *keyHistory) matchElements() (c *content, wrong *violation, repeated bool) {
 	c = &content{firstUnknownDrain: checker.Never}
-	at := map[string]*element{}
+	byValue := map[string]*element{}
 	for _, o := range xslices.Filter(k.ops, isPut) {
-		if at[o.Value] != nil {
+		if byValue[o.Value] != nil {
 			return nil, nil, true
 		}
 		e := &element{
@@ -86,7 +86,7 @@ func (k *keyed) matchElements() (c *content, wrong *violation, twice bool) {
 			e.in.to = checker.Never
 		}
 		c.elements = append(c.elements, e)
-		at[o.Value] = e
+		byValue[o.Value] = e
 	}
 
 	for _, o := range k.ops {
@@ -98,7 +98,7 @@ func (k *keyed) matchElements() (c *content, wrong *violation, twice bool) {
 			c.unknownRemovals = append(c.unknownRemovals, o.Invoke)
 		default:
 			for _, value := range removedValues(o) {
-				e := at[value]
+				e := byValue[value]
 				if e == nil || o.Return < e.put.Invoke {
 					return nil, k.unwritten(o, value), false
 				}

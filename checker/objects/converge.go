@@ -19,7 +19,7 @@ import (
 func Converged(
 	h checker.Operations, isFinal func(read *checker.Op) bool, marked bool, opts checker.Options,
 ) (checker.Result, error) {
-	return check(h, "", opts, (*checker.Op).Validate, func(k *keyed) *violation {
+	return check(h, "", opts, (*checker.Op).Validate, func(k *keyHistory) *violation {
 		// The reads of a counter have a number, even if all its increments have failed.
 		isCounter := slices.ContainsFunc(k.ops, func(o *checker.Op) bool { return isIncrement(o) || o.Read != "" })
 		checkOrigins, checkReads := k.checkElementOrigins, k.checkFinalSet
@@ -64,7 +64,7 @@ func isEarlier(a, b *violation) bool {
 }
 
 // checkElementOrigins returns the first read of a set with an element whose addition had not been invoked.
-func (k *keyed) checkElementOrigins() *violation {
+func (k *keyHistory) checkElementOrigins() *violation {
 	addedAt := map[string]world.Time{}
 	for _, o := range slices.Backward(k.ops) {
 		if o.Kind == checker.Add {
@@ -87,7 +87,7 @@ const partialSumsMax = 1 << 10
 
 // checkSumOrigins returns the first read of a counter that is not the sum of any subset of the increments
 // that were invoked before it returned.
-func (k *keyed) checkSumOrigins() *violation {
+func (k *keyHistory) checkSumOrigins() *violation {
 	pending := xslices.Filter(k.ops, isIncrement)
 	// The sums omit initial, which no read may miss. divisor is the greatest common divisor of the others.
 	sums := map[int64]bool{0: true}
@@ -145,7 +145,7 @@ const sumsMax = 1 << 20
 
 // checkFinalCounter returns the first final read of a counter that is not the sum of the acknowledged
 // increments and of some of the others, or nil.
-func (k *keyed) checkFinalCounter() *violation {
+func (k *keyHistory) checkFinalCounter() *violation {
 	// sure is the sum of the acknowledged increments.
 	var sure int64
 	// sums holds the sum of each subset of the increments of unknown outcome.
@@ -178,7 +178,7 @@ func (k *keyed) checkFinalCounter() *violation {
 // checkFinalSet returns the first final read of a set that lacks an acknowledged element, or nil. Removed
 // elements are not required to be present, since the order of an add and a remove is unknown. But all final
 // reads must agree on such an element, unless an update of it has an unknown outcome.
-func (k *keyed) checkFinalSet() *violation {
+func (k *keyHistory) checkFinalSet() *violation {
 	removed := map[string]bool{}
 	uncertain := map[string]bool{}
 	for _, o := range k.ops {

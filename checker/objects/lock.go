@@ -14,7 +14,7 @@ import (
 
 // checkMutex checks mutual exclusion, and then the fencing tokens. Lowering the verdict to OK only
 // adds a remark, such as a hint that another model would fit.
-func checkMutex(k *keyed) *violation {
+func checkMutex(k *keyHistory) *violation {
 	wrong, invoked := semaphoreModel(1).firstWrong(k, k.ops)
 	if wrong != nil {
 		if n := k.minPermits(); n > 1 && !wrong.Found { // a semaphore has no fencing tokens
@@ -42,7 +42,7 @@ func checkMutex(k *keyed) *violation {
 // checkFencingTokens checks the fencing tokens of a lock, if it returns any. They must increase
 // with each holder, so that a resource can reject a previous holder. Tokens are compared only
 // between acquisitions that did not overlap. If any token is not an integer, none is checked.
-func (k *keyed) checkFencingTokens() *violation {
+func (k *keyHistory) checkFencingTokens() *violation {
 	fenced := xslices.Filter(k.ops, func(o *checker.Op) bool {
 		return isAcquire(o) && o.Outcome == checker.Ok && o.Found
 	})
@@ -81,7 +81,7 @@ func firstNotIncreasing(ops []*checker.Op) (highest, o *checker.Op) {
 
 // foreignRelease returns the first release by a client that cannot have held the lock, or nil. The
 // model allows such a release, so it yields only a remark.
-func (k *keyed) foreignRelease() *checker.Op {
+func (k *keyHistory) foreignRelease() *checker.Op {
 	held := map[int]int{} // possible acquisitions that each client has not released
 	for _, o := range k.ops {
 		switch {
@@ -98,7 +98,7 @@ func (k *keyed) foreignRelease() *checker.Op {
 
 // checkSemaphore checks a semaphore with k.initial permits. If that number is not given, the
 // verdict is at best INCONCLUSIVE, and its reason states the number that the history needs.
-func checkSemaphore(k *keyed) *violation {
+func checkSemaphore(k *keyHistory) *violation {
 	n, err := strconv.Atoi(k.initial)
 	known := err == nil && n > 0
 	if !known {
@@ -118,7 +118,7 @@ func checkSemaphore(k *keyed) *violation {
 
 // minPermits returns the smallest number of permits for which the history is valid, or 0 if there
 // is none or the search is undecided.
-func (k *keyed) minPermits() int {
+func (k *keyHistory) minPermits() int {
 	// The searches run on a copy, so that one that gives up does not lower the verdict of k.
 	all := k.truncateAt(checker.Never)
 	allows := func(more int) bool { return semaphoreModel(1+more).search(all, all.ops) == nil }

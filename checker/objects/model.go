@@ -41,7 +41,7 @@ type Model[S comparable] struct {
 // grows with the number of overlapping operations. If too many overlap, or an operation is
 // malformed, the verdict is UNKNOWN.
 func (m Model[S]) Check(h checker.Operations, opts checker.Options) checker.Result {
-	r, err := check(h, "", opts, validateTimes, func(k *keyed) *violation { return m.search(k, k.ops) })
+	r, err := check(h, "", opts, validateTimes, func(k *keyHistory) *violation { return m.search(k, k.ops) })
 	if err != nil {
 		r.Lower(checker.UNKNOWN, "malformed history: %v", err)
 	}
@@ -58,7 +58,7 @@ func validateTimes(o *checker.Op) error {
 // firstWrong searches for a linearization of ops, which belong to k. If there is none, it returns
 // the first response that cannot be linearized and the operations invoked until then. If the search
 // reaches its limits, it lowers the verdict of k.
-func (m Model[S]) firstWrong(k *keyed, ops []*checker.Op) (wrong *checker.Op, invoked []*checker.Op) {
+func (m Model[S]) firstWrong(k *keyHistory, ops []*checker.Op) (wrong *checker.Op, invoked []*checker.Op) {
 	s := frontier.Search[S]{Start: m.Start, Step: func(state S, i int32) (S, bool) { return m.Step(state, ops[i]) }}
 	if m.hint != nil {
 		s.Hint = func(state S, i int32) bool { return m.hint(state, ops[i]) }
@@ -92,7 +92,7 @@ func (m Model[S]) firstWrong(k *keyed, ops []*checker.Op) (wrong *checker.Op, in
 }
 
 // search is like firstWrong, but returns a violation or nil.
-func (m Model[S]) search(k *keyed, ops []*checker.Op) *violation {
+func (m Model[S]) search(k *keyHistory, ops []*checker.Op) *violation {
 	wrong, invoked := m.firstWrong(k, ops)
 	return noLinearization(wrong, invoked)
 }
@@ -107,7 +107,7 @@ func noLinearization(wrong *checker.Op, invoked []*checker.Op) *violation {
 }
 
 // confirm returns v, a violation of k, unless porcupine finds a linearization of ops.
-func (m Model[S]) confirm(k *keyed, v *violation, ops []*checker.Op) *violation {
+func (m Model[S]) confirm(k *keyHistory, v *violation, ops []*checker.Op) *violation {
 	var all []porcupine.Operation
 	for _, o := range ops {
 		ret := o.Return

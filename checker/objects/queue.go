@@ -20,8 +20,8 @@ import (
 // never returned, provided that the dequeue was invoked before the value had to leave.
 
 // checkQueue checks a FIFO queue. If only the order is wrong, it suggests the model of a bag.
-func checkQueue(k *keyed) *violation {
-	v := k.firstViolation((*keyed).checkQueueRules)
+func checkQueue(k *keyHistory) *violation {
+	v := k.firstViolation((*keyHistory).checkQueueRules)
 	if v != nil && k.truncateAt(checker.Never).checkBagRules() == nil {
 		k.Lower(checker.OK,
 			"no value was lost or dequeued twice; if the queue does not guarantee FIFO order, use -model=bag")
@@ -30,26 +30,26 @@ func checkQueue(k *keyed) *violation {
 }
 
 // checkBag checks an unordered queue, and returns the violation of the shortest failing prefix.
-func checkBag(k *keyed) *violation { return k.firstViolation((*keyed).checkBagRules) }
+func checkBag(k *keyHistory) *violation { return k.firstViolation((*keyHistory).checkBagRules) }
 
 // checkQueueRules checks the order and the empty reads of a queue. Unlike checkQueue, it returns
 // any violation, not necessarily the earliest.
-func (k *keyed) checkQueueRules() *violation {
+func (k *keyHistory) checkQueueRules() *violation {
 	return k.checkContainer(queueModel(), func(c *content) *violation {
 		return cmp.Or(c.checkFIFO(), c.checkEmptyReads())
 	})
 }
 
 // checkBagRules is like checkQueueRules without the order.
-func (k *keyed) checkBagRules() *violation {
+func (k *keyHistory) checkBagRules() *violation {
 	return k.checkContainer(bagModel(), (*content).checkEmptyReads)
 }
 
 // checkContainer checks a queue, a bag or a stack. If all values are unique, it applies the rule
 // function to the container's content. Otherwise it searches for a linearization under the model m.
-func (k *keyed) checkContainer(m Model[string], rule func(*content) *violation) *violation {
-	c, wrong, twice := k.matchElements()
-	if twice {
+func (k *keyHistory) checkContainer(m Model[string], rule func(*content) *violation) *violation {
+	c, wrong, repeated := k.matchElements()
+	if repeated {
 		return k.searchContainer(m)
 	}
 	if wrong != nil {
@@ -78,10 +78,10 @@ func (c *content) checkFIFO() *violation {
 	// A value that was never returned must have left before any later value was dequeued, and each
 	// such value needs its own operation of unknown outcome.
 	unreturned := xslices.Filter(c.elements, func(e *element) bool { return !e.wasRemoved() })
-	left := sortedBy(unreturned, (*element).insertedBy)
+	unreturned = sortedBy(unreturned, (*element).insertedBy)
 	for _, e := range sortedBy(removed, func(e *element) world.Time { return e.out.to }) {
-		if n := c.maxUnknownRemovals(e.out.to); n < len(left) && left[n].in.to < e.in.from {
-			return overtakeViolation(left[n], e)
+		if n := c.maxUnknownRemovals(e.out.to); n < len(unreturned) && unreturned[n].in.to < e.in.from {
+			return overtakeViolation(unreturned[n], e)
 		}
 	}
 	return nil

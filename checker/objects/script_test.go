@@ -131,9 +131,9 @@ func referenceAcceptsCollection(model string, ops []checker.Op) bool {
 }
 
 // loadOnlyKey returns the only key of a history.
-func loadOnlyKey(t *testing.T, m *Object, h *checker.History) *keyed {
-	var k *keyed
-	_, err := check(h, "", checker.Options{}, m.validate, func(only *keyed) *violation {
+func loadOnlyKey(t *testing.T, m *Object, h *checker.History) *keyHistory {
+	var k *keyHistory
+	_, err := check(h, "", checker.Options{}, m.validate, func(only *keyHistory) *violation {
 		k = only
 		return nil
 	})

@@ -12,11 +12,11 @@ import (
 )
 
 // checkStack checks a LIFO stack, and returns the violation of the shortest failing prefix.
-func checkStack(k *keyed) *violation { return k.firstViolation((*keyed).checkStackRules) }
+func checkStack(k *keyHistory) *violation { return k.firstViolation((*keyHistory).checkStackRules) }
 
 // checkStackRules applies the rules of a bag, which scale to any size, and then checks the order.
 // That requires a search if pops have unknown outcomes.
-func (k *keyed) checkStackRules() *violation {
+func (k *keyHistory) checkStackRules() *violation {
 	return k.checkContainer(stackModel(k.ops, codes{}), func(c *content) *violation {
 		if v := cmp.Or(c.checkEmptyReads(), c.checkLIFO()); v != nil || len(c.unknownRemovals) == 0 {
 			return v
@@ -28,9 +28,9 @@ func (k *keyed) checkStackRules() *violation {
 			keep[e.take] = e.wasCertainlyPresent()
 		}
 		ops := xslices.Filter(k.ops, func(o *checker.Op) bool { return (!isPut(o) && !o.Found) || keep[o] })
-		codes := codes{}
-		m := stackModel(ops, codes)
-		m.hint = c.stackHint(codes)
+		poppedCodes := codes{}
+		m := stackModel(ops, poppedCodes)
+		m.hint = c.stackHint(poppedCodes)
 		return m.search(k, ops)
 	})
 }
@@ -85,7 +85,7 @@ func findLIFOViolation(elements []*element) []*element {
 //   - A value that no pop returned stays on the stack if possible, to conserve pops of unknown
 //     outcome.
 //   - A pop of unknown outcome does not remove a value that another pop returned.
-func (c *content) stackHint(codes codes) func(now string, o *checker.Op) bool {
+func (c *content) stackHint(poppedCodes codes) func(now string, o *checker.Op) bool {
 	popped := xslices.Filter(c.elements, func(e *element) bool { return e.wasRemoved() && e.wasCertainlyPresent() })
 	popped = sortedBy(popped, (*element).insertedBy)
 	// gone returns the earliest time, at or after t, at which none of the values pushed after the
@@ -105,7 +105,7 @@ func (c *content) stackHint(codes codes) func(now string, o *checker.Op) bool {
 	latest := map[string]world.Time{wildcard: checker.Never}
 	for i, e := range popped {
 		earliest[e.put] = gone(popped[i:], e.in.to, e.out.from)
-		latest[codes[e.value]] = e.out.to
+		latest[poppedCodes[e.value]] = e.out.to
 	}
 
 	emptied := checker.Beginning // the latest invocation that found the stack empty

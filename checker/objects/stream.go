@@ -7,19 +7,6 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// checkIDs checks that no ID is generated twice. It does not require IDs to increase. Of two
-// operations with the same ID, it blames the one that returned later.
-func checkIDs(k *keyed) *violation {
-	first := map[string]*checker.Op{}
-	for _, o := range xslices.Filter(completed(k.ops), func(o *checker.Op) bool { return o.Found }) {
-		if had := first[o.Read]; had != nil {
-			return checker.NewViolation(o, nil, ": %s had already received the same ID by %s", had, had.Return)
-		}
-		first[o.Read] = o
-	}
-	return nil
-}
-
 // A stream is an append-only log. Its history is valid if:
 //   - each offset holds one record, which was sent, and each record has one offset;
 //   - offsets increase with time: a record sent after another was acknowledged has a higher offset;
@@ -42,7 +29,7 @@ const firstOffsets = 10
 
 // checkStream checks a stream by the rules above. A restart of the offsets is reported first, since
 // it would otherwise appear as a conflict between two records.
-func checkStream(k *keyed) *violation {
+func checkStream(k *keyHistory) *violation {
 	numbered := xslices.Filter(k.ops, func(o *checker.Op) bool { return isPut(o) && o.Found })
 	highest, o := firstNotIncreasing(numbered)
 	if o != nil && parseValidatedInt(o.Read) <= firstOffsets && parseValidatedInt(highest.Read) > 2*firstOffsets {
@@ -64,7 +51,7 @@ func checkStream(k *keyed) *violation {
 
 // checkConsumers checks that each consumer receives the known records in order, without skipping
 // any. known is sorted by offset.
-func (k *keyed) checkConsumers(known []record) *violation {
+func (k *keyHistory) checkConsumers(known []record) *violation {
 	last := map[int]record{} // the last record of each client
 	for _, o := range k.ops {
 		if o.Kind != checker.Poll || o.Outcome != checker.Ok || len(o.Pairs) == 0 {
@@ -93,7 +80,7 @@ func (k *keyed) checkConsumers(known []record) *violation {
 //
 // A record conflicts if it was never sent, if its offset holds another value, or if its value was
 // sent exactly once, successfully, but has two offsets.
-func (k *keyed) collectRecords() (known []record, v *violation) {
+func (k *keyHistory) collectRecords() (known []record, v *violation) {
 	sends := map[string][]*checker.Op{}
 	atOffset := map[int64]record{} // the first record seen at each offset
 	ofValue := map[string]record{} // the latest new record of each value

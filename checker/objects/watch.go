@@ -50,7 +50,7 @@ type knownChange struct {
 
 // changeLog holds the known changes of a store.
 type changeLog struct {
-	*keyed
+	*keyHistory
 	// changes holds every change that a response has revealed or implied.
 	changes map[changeID]knownChange
 	// sorted holds the changes in the order of their revisions, once all are known.
@@ -74,13 +74,13 @@ type watchID struct {
 }
 
 // checkWatches adds its violations to k. It always returns nil, since there may be several.
-func checkWatches(k *keyed) *violation {
+func checkWatches(k *keyHistory) *violation {
 	l := &changeLog{
-		keyed:     k,
-		changes:   map[changeID]knownChange{},
-		writers:   map[checker.KV]*checker.Op{},
-		commits:   map[int64]*checker.Op{},
-		revisions: map[*checker.Op]int64{},
+		keyHistory: k,
+		changes:    map[changeID]knownChange{},
+		writers:    map[checker.KV]*checker.Op{},
+		commits:    map[int64]*checker.Op{},
+		revisions:  map[*checker.Op]int64{},
 	}
 
 	// watches holds the responses of each watch.
@@ -317,7 +317,7 @@ func (l *changeLog) checkWatch(ops []*checker.Op) {
 func (l *changeLog) checkGaps(ops []*checker.Op, delivered map[changeID]*checker.Op, from, to int64) {
 	var gap []knownChange
 	kind := "delete"
-	position := "at the start of a watch"
+	where := "at the start of a watch"
 	first := sort.Search(len(l.sorted), func(i int) bool { return l.sorted[i].Revision >= from })
 	for _, c := range l.sorted[first:] {
 		arrived := delivered[idOf(c.Change)] != nil
@@ -348,12 +348,12 @@ func (l *changeLog) checkGaps(ops []*checker.Op, delivered map[changeID]*checker
 		wrong = slices.IndexFunc(ops, func(o *checker.Op) bool {
 			return o.Feed.IsProgress() && o.Feed.Revision >= revision
 		})
-		position = "before a progress notification"
+		where = "before a progress notification"
 		guarantee = bookmarkable
 	} else if slices.ContainsFunc(ops, precedes) {
-		position = "in the middle of a watch"
+		where = "in the middle of a watch"
 		guarantee = reliable
 	}
-	l.report("missing "+kind+" "+position, guarantee, ops[wrong], gap[0].observer,
+	l.report("missing "+kind+" "+where, guarantee, ops[wrong], gap[0].observer,
 		"%s was skipped (consecutive missing events: %d)", gap[0].Change, len(gap))
 }

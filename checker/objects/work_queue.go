@@ -17,7 +17,7 @@ import (
 //
 // It returns the first violation that it finds, or nil. Without a successful drain, the verdict is
 // at best INCONCLUSIVE.
-func checkWorkQueue(k *keyed) *violation {
+func checkWorkQueue(k *keyHistory) *violation {
 	enqueued := map[string]*checker.Op{}
 	acked := map[string]*checker.Op{} // the successful ack that returned first
 	tried := map[string]*checker.Op{} // the first ack that may have taken effect

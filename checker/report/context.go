@@ -58,6 +58,9 @@ func span(v *checker.Violation) timeRange {
 	return spanOfOps(v.Ops)
 }
 
+// endOf returns the time at which a violation became observable, or Open if that is unknown.
+func endOf(v *checker.Violation) world.Time { return cmp.Or(span(v).to, Open) }
+
 // onset returns the time near which the cause of a violation is likeliest. For a lasting condition,
 // that is its beginning rather than its detection. If the time is unknown, it is the end of time.
 func onset(v *checker.Violation) timeRange {

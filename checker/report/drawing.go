@@ -134,7 +134,7 @@ func newDrawing(v *checker.Violation) *drawing {
 		} else {
 			b.Width = x[o.Return] - b.X
 		}
-		if o.ID != 0 && o.ID == v.Wrong {
+		if isWrong(v, o) {
 			b.Class += " subject"
 		}
 		g.Boxes = append(g.Boxes, b)

@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"slices"
 
 	"ordeal/checker"
@@ -57,7 +56,7 @@ func NewFocus(v *checker.Violation, history []Range) Focus {
 	if !isSharded(history) {
 		return f
 	}
-	at := cmp.Or(span(v).to, Open)
+	at := endOf(v)
 	earlier := xslices.Filter(history, func(r Range) bool { return r.From <= at })
 	latest := map[uint64]int{} // the index of each region's last range
 	for i, r := range earlier {

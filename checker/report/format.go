@@ -7,6 +7,9 @@ import (
 	"ordeal/world"
 )
 
+// textMax bounds any caller-supplied text, in bytes.
+const textMax = 600
+
 // formatBoundary formats a region boundary, or returns none if it is empty.
 func formatBoundary(key []byte, none string) string {
 	if len(key) == 0 {
@@ -17,21 +20,6 @@ func formatBoundary(key []byte, none string) string {
 
 // storeName returns the short name of a store, such as "s2". Its log lines have the same name.
 func storeName(n world.NodeID) string { return "s" + strconv.FormatUint(uint64(n), 10) }
-
-// head returns the first n items, or all of them if there are fewer.
-func head[T any](items []T, n int) []T { return items[:min(len(items), n)] }
-
-// distinct returns the different keys of items, in order of first occurrence.
-func distinct[T any, K comparable](items []T, key func(*T) K) (keys []K) {
-	seen := map[K]bool{}
-	for i := range items {
-		if k := key(&items[i]); !seen[k] {
-			keys = append(keys, k)
-			seen[k] = true
-		}
-	}
-	return keys
-}
 
 // clip truncates s to textMax bytes at a rune boundary.
 func clip(s string) string { return clipTo(s, textMax) }
@@ -56,17 +44,6 @@ func formatCount[N int | uint64](n N) string {
 // keyRange formats the key range of a region.
 func keyRange(start, end []byte) string {
 	return "[" + formatBoundary(start, "start") + ", " + formatBoundary(end, "end") + ")"
-}
-
-// tail returns the last n items, or all of them if there are fewer.
-func tail[T any](items []T, n int) []T { return items[max(0, len(items)-n):] }
-
-// itemAt returns items[i], or the zero value if items is shorter.
-func itemAt[T any](items []T, i int) (item T) {
-	if i < len(items) {
-		return items[i]
-	}
-	return item
 }
 
 // oneLine replaces each run of white space with one space.

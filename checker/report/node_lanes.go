@@ -56,7 +56,7 @@ func (p *timelineData) packLanes(d *Data, actionsMax int) {
 		p.addToLane(d.laneOf(s.node), s.timeRange, laneItem{Style: "leader", Text: s.Text})
 	}
 	for i, f := range head(d.Faults, faultsDrawnMax) {
-		item := laneItem{Style: "fault", Label: clip(kindOf(f.Fault)), Text: clip(f.Fault + "\n" + f.Evidence)}
+		item := laneItem{Style: "fault", Label: clip(faultKind(f.Fault)), Text: clip(f.Fault + "\n" + f.Evidence)}
 		if d.isRemoved(i) {
 			item.Style = "removed"
 			item.Text += "\nremoved by shrinking"

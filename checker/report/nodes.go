@@ -1,7 +1,6 @@
 package report
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -139,39 +138,4 @@ func (d *Data) rename(pattern *regexp.Regexp, text string) string {
 		}
 		return d.nodeName(world.NodeID(id))
 	})
-}
-
-// isRemoved reports whether shrinking has removed d.Faults[i].
-func (d *Data) isRemoved(i int) bool {
-	return d.Shrinking != nil && slices.Contains(d.Shrinking.RemovedFaults, i)
-}
-
-// isShrunk reports whether the run is as small as shrinking could make it.
-func (d *Data) isShrunk() bool { return d.Shrinking != nil && d.Shrunk == nil }
-
-// relevantLeaderships returns a step for each leadership in the regions of the first violation, or
-// in the only region.
-func relevantLeaderships(d *Data) (all []step) {
-	regions := distinct(d.Leaders, func(l *Leader) uint64 { return l.Region })
-	sharded := len(regions) > 1
-	if sharded && len(d.Violations) == 0 {
-		return nil
-	} else if sharded {
-		regions = d.Violations[0].Objects().Regions
-	}
-	for i, l := range d.Leaders {
-		if l.Store == 0 || !slices.Contains(regions, l.Region) {
-			continue
-		}
-		s := step{timeRange: timeRange{from: l.From, to: Open}, node: l.Store}
-		s.Text = d.nodeName(l.Store) + " is now the leader"
-		if sharded {
-			s.Text += fmt.Sprintf(" of region %d, in term %d", l.Region, l.Term)
-		}
-		if next := itemAt(d.Leaders, i+1); next.Region == l.Region {
-			s.to = next.From
-		}
-		all = append(all, s)
-	}
-	return all
 }

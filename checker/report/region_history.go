@@ -32,7 +32,7 @@ func describeRegions(d *Data, v *checker.Violation) []string {
 	}
 	slices.SortStableFunc(chosen, func(a, b checker.Event) int { return cmp.Compare(a.At, b.At) })
 	lines := xslices.Map(chosen, func(e checker.Event) string {
-		return clip(step{timeRange: instant(max(e.At, 1))}.When() + ": " + e.Text)
+		return clip(step{timeRange: instant(knownTime(e.At))}.When() + ": " + e.Text)
 	})
 	if omitted > 0 {
 		lines = append(lines, "and "+plural(omitted, "more event")+" further from the failure")
@@ -42,7 +42,8 @@ func describeRegions(d *Data, v *checker.Violation) []string {
 
 // hasSeveralRegions reports whether the system divides its keys among regions.
 func (d *Data) hasSeveralRegions() bool {
-	return isSharded(d.Ranges) || slices.ContainsFunc(d.Leaders, func(l Leader) bool { return l.Region != d.Leaders[0].Region })
+	inOtherRegion := func(l Leader) bool { return l.Region != d.Leaders[0].Region }
+	return isSharded(d.Ranges) || slices.ContainsFunc(d.Leaders, inOtherRegion)
 }
 
 // rangeChanges returns an event for each key range that a region of the lineage has taken on.

@@ -70,6 +70,9 @@ type step struct {
 	During string
 }
 
+// knownTime returns t as the time of a step, in which 0 would mean that it is unknown.
+func knownTime(t world.Time) world.Time { return max(t, 1) }
+
 // When formats the time or the interval of the step. It returns "" if the time is unknown.
 func (s step) When() string {
 	_, timeless := checker.FilePosition(s.from)
@@ -111,7 +114,7 @@ func listSteps(d *Data) (steps []step, omissions []string) {
 	l := &stepList{
 		d:     d,
 		v:     v,
-		end:   cmp.Or(span(v).to, Open),
+		end:   endOf(v),
 		onset: onset(v),
 		stage: d.stageOf(v),
 		focus: NewFocus(v, d.Ranges),
@@ -130,14 +133,14 @@ func listSteps(d *Data) (steps []step, omissions []string) {
 	}
 
 	// Events and steps of the plan without a time directly precede the failure.
-	position := func(s step) world.Time {
+	sortTime := func(s step) world.Time {
 		isUntimed := s.timeRange == timeRange{}
 		if s.Kind == stepFailure || (isUntimed && (s.Kind == stepEvent || s.Kind == stepPlan)) {
 			return Open
 		}
 		return s.from
 	}
-	slices.SortStableFunc(l.steps, func(a, b step) int { return cmp.Compare(position(a), position(b)) })
+	slices.SortStableFunc(l.steps, func(a, b step) int { return cmp.Compare(sortTime(a), sortTime(b)) })
 	for i := range l.steps {
 		l.steps[i].Number = i + 1
 		l.steps[i].During = overlaps(l.steps[i], l.steps[:i])
@@ -183,6 +186,34 @@ func (l *stepList) omit(n int, thing, qualifier string) {
 	}
 }
 
+// relevantLeaderships returns a step for each leadership in the regions of the first violation, or
+// in the only region.
+func relevantLeaderships(d *Data) (all []step) {
+	regions := distinct(d.Leaders, func(l *Leader) uint64 { return l.Region })
+	sharded := len(regions) > 1
+	if sharded && len(d.Violations) == 0 {
+		return nil
+	}
+	if sharded {
+		regions = d.Violations[0].Objects().Regions
+	}
+	for i, l := range d.Leaders {
+		if l.Store == 0 || !slices.Contains(regions, l.Region) {
+			continue
+		}
+		s := step{timeRange: timeRange{from: l.From, to: Open}, node: l.Store}
+		s.Text = d.nodeName(l.Store) + " is now the leader"
+		if sharded {
+			s.Text += fmt.Sprintf(" of region %d, in term %d", l.Region, l.Term)
+		}
+		if next := itemAt(d.Leaders, i+1); next.Region == l.Region {
+			s.to = next.From
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
 // addLeaders adds the elections that preceded the violation. Those of a system with several regions
 // appear in describeRegions instead.
 func (l *stepList) addLeaders() {
@@ -191,7 +222,7 @@ func (l *stepList) addLeaders() {
 	}
 	all := xslices.Filter(relevantLeaderships(l.d), func(s step) bool { return s.from <= l.end })
 	for _, s := range nearest(all, leaderStepsMax, l.onset, func(s step) timeRange { return s.timeRange }) {
-		l.steps = append(l.steps, eventStep(stepEvent, max(s.from, 1), s.Text))
+		l.steps = append(l.steps, eventStep(stepEvent, knownTime(s.from), s.Text))
 	}
 	l.omit(len(all)-leaderStepsMax, "leader change", "further from the failure")
 }

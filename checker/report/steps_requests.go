@@ -30,20 +30,20 @@ func (l *stepList) addRequests() {
 	steps := xslices.Map(requests, l.requestStep)
 	for i := range l.v.Ops {
 		o := &l.v.Ops[i]
-		wrong := o.ID != 0 && o.ID == l.v.Wrong
+		wrong := isWrong(l.v, o)
 		if i >= opsMax && !wrong {
 			continue
 		}
-		at := enclosingRequest(requests, o)
-		if at < 0 {
-			at = len(steps)
+		index := enclosingRequest(requests, o)
+		if index < 0 {
+			index = len(steps)
 			steps = append(steps, l.requestStep(requestOf(o)))
 			if whole := itemAt(l.v.Requests, i); whole != "" {
-				steps[at].addNote("part of " + whole)
+				steps[index].addNote("part of " + whole)
 			}
 		}
 
-		s := &steps[at]
+		s := &steps[index]
 		s.Wrong = s.Wrong || wrong
 		if !strings.HasPrefix(s.Code, clipTo(o.Call(), requestMax)) {
 			s.addNote("the part that matters: " + o.Call() + " → " + o.Response())

@@ -79,6 +79,19 @@ func newKindRow(kind string, ops []*checker.Op) kindRow {
 	}
 }
 
+// operatorRowsMax bounds the kinds in the table of operators.
+const operatorRowsMax = 30
+
+// operatorRow summarizes PD's operators of one kind.
+type operatorRow struct {
+	Kind     string
+	Total    string
+	Finished string
+	Other    string
+	Median   string
+	Example  string
+}
+
 // operatorRows counts operators by kind, most frequent first.
 func operatorRows(all []Operator) []operatorRow {
 	byKind := map[string][]*Operator{}

@@ -16,30 +16,16 @@ import (
 
 // Limits on the contents of a page. Each list reports how many entries it omits.
 const (
-	// violationsMax is the maximum number of violated properties that are shown.
-	violationsMax = 10
-	// opsMax is the maximum number of operations listed for one violation.
-	opsMax = 60
-	// picturesMax is the number of leading violations that can have porcupine's visualization.
-	picturesMax = 3
-	// pictureMax bounds one visualization, in bytes.
-	pictureMax = 384 << 10
 	// faultRowsMax bounds the table of faults.
 	faultRowsMax = 400
 	// regionRowsMax bounds the table of regions.
 	regionRowsMax = 400
 	// reasonsMax bounds the reasons below the headline.
 	reasonsMax = 20
-	// operatorRowsMax bounds the kinds in the table of operators.
-	operatorRowsMax = 30
 	// regionChoicesMax is the maximum number of regions in the filter.
 	regionChoicesMax = 500
 	// paletteSize is the number of colors that the style sheet defines for stores and fault kinds.
 	paletteSize = 9
-	// textMax bounds any caller-supplied text, in bytes.
-	textMax = 600
-	// stackMax bounds a stack trace, in bytes.
-	stackMax = 32 << 10
 )
 
 // view is the input of the template. Its lists are truncated, and hide those of the same name in
@@ -121,16 +107,6 @@ type faultRow struct {
 	Removed bool
 	// StepName names the step of the plan whose schedule has the fault, or is "".
 	StepName string
-}
-
-// operatorRow summarizes PD's operators of one kind.
-type operatorRow struct {
-	Kind     string
-	Total    string
-	Finished string
-	Other    string
-	Median   string
-	Example  string
 }
 
 // checkRow is a property, the number of times it was checked, and whether it was violated.
@@ -229,13 +205,13 @@ func (v *view) addTimeline(d *Data, size pageLimits) (err error) {
 // exercised, and finally those that held.
 func (v *view) addChecks(d *Data) {
 	var broken, idle, held []checkRow
-	for _, l := range d.Checked {
-		violates := func(v checker.Violation) bool { return v.Check == l.Title }
-		row := checkRow{CheckCount: l, Broken: slices.ContainsFunc(d.Violations, violates)}
+	for _, check := range d.Checked {
+		violates := func(found checker.Violation) bool { return found.Check == check.Title }
+		row := checkRow{CheckCount: check, Broken: slices.ContainsFunc(d.Violations, violates)}
 		switch {
 		case row.Broken:
 			broken = append(broken, row)
-		case l.Times == 0:
+		case check.Times == 0:
 			idle = append(idle, row)
 		default:
 			held = append(held, row)
@@ -247,9 +223,9 @@ func (v *view) addChecks(d *Data) {
 
 // faultRows gives each kind of fault a color, in order of first occurrence.
 func faultRows(faults []world.FaultRecord) []faultRow {
-	kinds := distinct(faults, func(f *world.FaultRecord) string { return kindOf(f.Fault) })
+	kinds := distinct(faults, func(f *world.FaultRecord) string { return faultKind(f.Fault) })
 	return xslices.Map(faults, func(f world.FaultRecord) faultRow {
-		return faultRow{FaultRecord: f, Color: slices.Index(kinds, kindOf(f.Fault)) % paletteSize}
+		return faultRow{FaultRecord: f, Color: slices.Index(kinds, faultKind(f.Fault)) % paletteSize}
 	})
 }
 

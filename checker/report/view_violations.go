@@ -9,6 +9,20 @@ import (
 	"ordeal/world"
 )
 
+// Limits on the violations of a page.
+const (
+	// violationsMax is the maximum number of violated properties that are shown.
+	violationsMax = 10
+	// opsMax is the maximum number of operations listed for one violation.
+	opsMax = 60
+	// picturesMax is the number of leading violations that can have porcupine's visualization.
+	picturesMax = 3
+	// pictureMax bounds one visualization, in bytes.
+	pictureMax = 384 << 10
+	// stackMax bounds a stack trace, in bytes.
+	stackMax = 32 << 10
+)
+
 // The height of porcupine's visualization, in pixels, is a base plus one lane for each client, up
 // to pictureLanesMax.
 const (
@@ -40,7 +54,7 @@ type violation struct {
 	Around []string
 	// Logs holds the log lines nearest to the violation.
 	Logs []logRow
-	// Mark is the index of the violation's timeline mark, or -1 if it has none.
+	// Mark is the index of the violation's timeline mark, or noMark.
 	Mark int
 	// Picture is porcupine's visualization as an HTML page, or "".
 	Picture string
@@ -49,6 +63,9 @@ type violation struct {
 	// Lost explains why an existing visualization was omitted.
 	Lost string
 }
+
+// noMark is the Mark of a violation whose time is unknown.
+const noMark = -1
 
 // opRow is an operation of a counterexample. Class is its CSS class.
 type opRow struct {
@@ -63,54 +80,65 @@ type opRow struct {
 
 // addViolations adds the first violation of each property, with the number of occurrences.
 func (v *view) addViolations(d *Data, size pageLimits) {
-	// mark counts the timed violations, as newTimeline does when it assigns their marks.
-	mark := -1
-	times := map[string]int{}
-	// counted holds the wrong responses so far. Several checkers may report the same one.
-	counted := map[string]bool{}
+	times := countViolations(d.Violations)
+	// marks counts the timed violations, as newTimeline does when it assigns their marks.
+	marks := 0
 	for i := range d.Violations {
 		from := &d.Violations[i]
+		mark := noMark
 		if isTimed(from) {
-			mark++
+			mark = marks
+			marks++
 		}
-		name := cmp.Or(from.Anomaly, from.Check)
-		if len(from.Ops) == 0 && from.Count > times[name] {
-			// The first violation of an invariant carries the total count.
-			times[name] = from.Count
-		} else if response := fmt.Sprint(name, from.Wrong); len(from.Ops) > 0 && from.Wrong != 0 {
-			if !counted[response] {
-				times[name]++
-			}
-			counted[response] = true
-		} else if len(from.Ops) > 0 || from.Count == 0 {
-			times[name]++
-		}
-		listed := slices.ContainsFunc(v.Violations, func(v violation) bool { return v.Check == name })
+		name := propertyName(from)
+		listed := slices.ContainsFunc(v.Violations, func(shown violation) bool { return shown.Check == name })
 		if listed || len(v.Violations) == violationsMax {
 			continue
 		}
 		shown := newViolation(d, from, i < size.pictures)
-		shown.Mark = -1
-		if isTimed(from) {
-			shown.Mark = mark
+		shown.Mark = mark
+		if times[name] > 1 {
+			shown.Times = formatCount(times[name])
 		}
 		v.Violations = append(v.Violations, shown)
 	}
-
 	v.MoreViolations = len(times) - len(v.Violations)
-	for i := range v.Violations {
-		if n := times[v.Violations[i].Check]; n > 1 {
-			v.Violations[i].Times = formatCount(n)
+	v.Further = v.Violations[min(1, len(v.Violations)):]
+}
+
+// propertyName returns the name under which the page lists and counts a violation.
+func propertyName(v *checker.Violation) string { return cmp.Or(v.Anomaly, v.Check) }
+
+// countViolations returns the number of occurrences for each propertyName.
+func countViolations(all []checker.Violation) map[string]int {
+	times := map[string]int{}
+	// counted holds the wrong responses so far. Several checkers may report the same one.
+	counted := map[string]bool{}
+	for i := range all {
+		v := &all[i]
+		name := propertyName(v)
+		switch {
+		case len(v.Ops) == 0 && v.Count > times[name]:
+			// The first violation of an invariant carries the total count.
+			times[name] = v.Count
+		case len(v.Ops) > 0 && v.Wrong != 0:
+			response := fmt.Sprint(name, v.Wrong)
+			if !counted[response] {
+				times[name]++
+			}
+			counted[response] = true
+		case len(v.Ops) > 0 || v.Count == 0:
+			times[name]++
 		}
 	}
-	v.Further = v.Violations[min(1, len(v.Violations)):]
+	return times
 }
 
 // newViolation returns the view of one violation. Unless picture is set, a note replaces
 // porcupine's visualization.
 func newViolation(d *Data, from *checker.Violation, picture bool) violation {
 	v := violation{
-		Check:     cmp.Or(from.Anomaly, from.Check),
+		Check:     propertyName(from),
 		Message:   clip(from.Message),
 		Drawing:   newDrawing(from),
 		Rows:      opRows(d, from),
@@ -142,6 +170,9 @@ func newViolation(d *Data, from *checker.Violation, picture bool) violation {
 	return v
 }
 
+// isWrong reports whether o is the operation of v that has the wrong response.
+func isWrong(v *checker.Violation, o *checker.Op) bool { return o.ID != 0 && o.ID == v.Wrong }
+
 // opRows returns the rows of the first opsMax operations of v, and marks the wrong one.
 func opRows(d *Data, v *checker.Violation) []opRow {
 	var rows []opRow
@@ -155,7 +186,7 @@ func opRows(d *Data, v *checker.Violation) []opRow {
 		if i < len(v.Notes) {
 			row.Note = clip(v.Notes[i])
 		}
-		if o.ID != 0 && o.ID == v.Wrong {
+		if isWrong(v, o) {
 			row.Class += " wrong"
 		}
 		rows = append(rows, row)

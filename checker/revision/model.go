@@ -36,6 +36,9 @@ type state struct {
 	unobserved bool
 }
 
+// unknownVersion is the state.version of a key whose puts have not all been counted.
+const unknownVersion = -1
+
 // constrainModified reports whether the key's last change can have happened at the given revision,
 // and records that revision as exact. It changes s even if it returns false, so the caller must
 // then discard the state.
@@ -156,7 +159,7 @@ func (k *key) write(s *state, o *Op) bool {
 	omitted := !k.tracksVersion &&
 		(!o.known || (!k.writes[len(k.writes)-1].known && k.nextUnusedRevision(s.modified+1) < o.at))
 	if put && (s.version < 0 || omitted || o.Client == checker.Start) {
-		next.version = -1
+		next.version = unknownVersion
 	}
 	*s = next
 	return true
@@ -190,7 +193,7 @@ func (k *key) stateAt(o *Op) (s state, certain bool) {
 				since = w.at
 			}
 		} else if !w.known && w.Invoke <= o.Return {
-			s.version = -1
+			s.version = unknownVersion
 			return s, o.known && k.nextUnusedRevision(max(since, w.floor)+1) > o.at
 		}
 	}
@@ -235,10 +238,10 @@ const insertedWritesMax = 3
 // wherever the next operation needs one. This avoids searching the many choices among writes of
 // equal values. If it returns false, another order may still exist.
 func (k *key) tryGreedyOrder() bool {
-	// open holds the indexes of the writes of unknown outcome. An entry is -1 once it has been
-	// used.
+	// open holds the indexes of the writes of unknown outcome, or used in place of one.
+	const used = -1
 	var open, puts []int
-	s := state{minRevision: -1}
+	s := state{minRevision: noBound}
 	// now is the earliest time at which the operations so far can all have taken effect.
 	now := checker.Beginning
 	for i, o := range k.ops {
@@ -265,17 +268,17 @@ func (k *key) tryGreedyOrder() bool {
 			}
 			return ok
 		}
-		for at, u := range open {
-			if u < 0 || k.ops[u].Invoke > deadline {
+		for slot, u := range open {
+			if u == used || k.ops[u].Invoke > deadline {
 				continue
 			}
 			next, ok := k.step(from, u)
-			open[at] = -1
+			open[slot] = used
 			if ok && reach(next, i, n-1, deadline) {
 				now = max(now, k.ops[u].Invoke)
 				return true
 			}
-			open[at] = u
+			open[slot] = u
 		}
 		return false
 	}
@@ -319,7 +322,7 @@ func (k *key) check(limits frontier.Limits) checker.Result {
 			call = o.Invoke
 		case o.Outcome == checker.Unknown && o.Kind == checker.Delete && o.If == nil && o.Lease == 0:
 			spans[i].Mode = frontier.Interchangeable
-			o.floor = -1
+			o.floor = noBound
 		case o.Outcome == checker.Unknown:
 			spans[i].Mode = frontier.Optional
 		}
@@ -329,7 +332,7 @@ func (k *key) check(limits frontier.Limits) checker.Result {
 	passed := make([]bool, len(k.ops))
 	search := frontier.Search[state]{
 		Spans: spans,
-		Start: state{minRevision: -1},
+		Start: state{minRevision: noBound},
 		Step: func(s state, i int32) (state, bool) {
 			next, ok := k.step(s, int(i))
 			passed[i] = passed[i] || ok
@@ -341,13 +344,16 @@ func (k *key) check(limits frontier.Limits) checker.Result {
 	if result == frontier.TooWide {
 		r.GiveUp("too many possible orders of the operations without a %s", k.scope)
 	}
-	if result != frontier.NotLinearizable {
-		return r
+	if result == frontier.NotLinearizable {
+		r.Add(k.explain(k.blame(passed)))
 	}
+	return r
+}
 
-	// Blame the first operation that has a revision and that the model never accepted. If an
-	// operation without a revision was never accepted either and returned earlier, blame that
-	// operation instead.
+// blame returns the index of the first operation that has a revision and that the model never
+// accepted. If an operation without a revision was never accepted either and returned earlier, it
+// returns that one instead. passed marks the operations that the model has accepted.
+func (k *key) blame(passed []bool) int {
 	wrong := len(k.ops) - 1
 	for i, o := range slices.Backward(k.ops) {
 		if o.Outcome != checker.Ok {
@@ -359,6 +365,5 @@ func (k *key) check(limits frontier.Limits) checker.Result {
 			wrong = i
 		}
 	}
-	r.Add(k.explain(wrong))
-	return r
+	return wrong
 }

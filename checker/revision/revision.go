@@ -73,14 +73,17 @@ type Op struct {
 	at int64
 	// known reports whether that revision is known.
 	known bool
-	// floor is the highest revision that any client had seen when the operation was invoked, or -1
-	// if there is no such bound.
+	// floor is the highest revision that any client had seen when the operation was invoked, or
+	// noBound.
 	floor int64
 	// base is the offset that separateIncarnations added to the operation's version numbers.
 	base int64
 	// inferred is set if resolveWrites has determined the outcome.
 	inferred bool
 }
+
+// noBound is a lower bound on revisions that excludes none. The versions of a key may begin at 0.
+const noBound = -1
 
 // Condition is a condition on the revision or version of a key.
 type Condition = checker.Condition
@@ -102,8 +105,7 @@ func (o *Op) writes() bool {
 	if o.Kind == checker.Delete && o.If != nil && *o.If == (Condition{}) {
 		return false // it requires the key to be absent
 	}
-	conditional := o.Kind == checker.CAS || o.Kind == checker.CAD
-	return o.Kind.Writes() && (!conditional || o.Swapped || o.Outcome != checker.Ok)
+	return o.Kind.Writes() && !o.Refused()
 }
 
 // createsRevision reports whether the operation certainly created its revision. A delete of an
@@ -260,7 +262,7 @@ func (c *clock) checkMonotonic(ops []*Op) {
 	slices.SortStableFunc(ops, func(a, b *Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
 	ended := slices.DeleteFunc(slices.Clone(ops), func(o *Op) bool { return !o.known })
 	slices.SortStableFunc(ended, func(a, b *Op) int { return cmp.Compare(a.Return, b.Return) })
-	highest := &Op{at: -1}
+	highest := &Op{at: noBound}
 	for _, o := range ops {
 		for ; len(ended) > 0 && ended[0].Return < o.Invoke; ended = ended[1:] {
 			if ended[0].reached() > highest.reached() {
@@ -276,7 +278,7 @@ func (c *clock) checkMonotonic(ops []*Op) {
 		case o.reached() < o.floor && (o.AsOf == 0 || (o.Detail != nil && o.HasRevision)):
 			c.fail(decreased, o, highest, " began after %s had returned, by %s", c.describe(highest), highest.Return)
 		case o.AsOf != 0:
-			o.floor = -1
+			o.floor = noBound
 			if o.HasRevision && o.AsOf > o.Revision && o.Kind != checker.Compact && c.scope == Store {
 				c.fail(inconsistent, o, nil, " succeeded, although the store was only at revision %d", o.Revision)
 			}
@@ -288,21 +290,23 @@ func (c *clock) checkMonotonic(ops []*Op) {
 
 // checkCompactions checks that exactly the compacted revisions are refused.
 func (c *clock) checkCompactions(ops []*Op) {
-	all := slices.DeleteFunc(slices.Clone(ops), func(o *Op) bool { return o.Kind != checker.Compact || o.Compacted })
+	compactions := xslices.Filter(ops, func(o *Op) bool { return o.Kind == checker.Compact && !o.Compacted })
 	for _, o := range ops {
 		if o.AsOf == 0 || (o.Kind == checker.Compact && !o.Compacted) || o.detail().Local {
 			continue
 		}
 		// A compaction is also refused if it repeats another.
-		possible := o.Compacted && slices.ContainsFunc(all, func(k *Op) bool {
-			return (k.AsOf > o.AsOf || (k.AsOf == o.AsOf && o.Kind == checker.Compact)) && k.Invoke <= o.Return
+		possible := o.Compacted && slices.ContainsFunc(compactions, func(by *Op) bool {
+			return (by.AsOf > o.AsOf || (by.AsOf == o.AsOf && o.Kind == checker.Compact)) && by.Invoke <= o.Return
 		})
-		certain := slices.IndexFunc(all, func(k *Op) bool { return k.AsOf > o.AsOf && k.known && k.Return < o.Invoke })
+		certain := slices.IndexFunc(compactions, func(by *Op) bool {
+			return by.AsOf > o.AsOf && by.known && by.Return < o.Invoke
+		})
 		if o.Compacted && !possible {
 			c.fail(wronglyDenied, o, nil, " was rejected as compacted, although no client had compacted that revision")
 		} else if !o.Compacted && certain >= 0 {
-			c.fail(notCompacted, o, all[certain], " succeeded after %s had compacted that revision",
-				c.describe(all[certain]))
+			c.fail(notCompacted, o, compactions[certain], " succeeded after %s had compacted that revision",
+				c.describe(compactions[certain]))
 		}
 	}
 }

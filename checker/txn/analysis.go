@@ -42,8 +42,8 @@ type list struct {
 	order []int32
 	// versions divides order by the transactions that appended.
 	versions []version
-	// at maps each index of order to its version.
-	at []int32
+	// versionAt maps each index of order to its version.
+	versionAt []int32
 }
 
 // analysis holds the state of one check.

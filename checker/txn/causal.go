@@ -254,7 +254,7 @@ func (an *analysis) writtenKeys(t int32) []int32 {
 func (an *analysis) versionOf(key, t int32) int32 {
 	for _, o := range an.txnOps(t) {
 		if o.key == key && o.write != none && an.writes[o.write].at > 0 {
-			return an.lists[key].at[an.writes[o.write].at-1]
+			return an.lists[key].versionAt[an.writes[o.write].at-1]
 		}
 	}
 	return none

@@ -136,12 +136,12 @@ func (an *analysis) explainCore(l Level, txns []int32) anomaly {
 		}
 	}
 	a := c.explain(l, c.proof)
-	a.Txns = toInts(c.from) // includes transactions that only witness a commit of unknown outcome
+	a.Txns = toInts(c.original) // includes transactions that only witness a commit of unknown outcome
 	// Translate the indexes of the sub-history to those of the whole history.
 	for i := range a.Cycle {
 		e := &a.Cycle[i]
-		e.From = int(c.from[e.From])
-		e.To = int(c.from[e.To])
+		e.From = int(c.original[e.From])
+		e.To = int(c.original[e.To])
 	}
 	return a
 }
@@ -163,40 +163,40 @@ func (an *analysis) edges(g *graph, arcs []arc) []edge {
 
 	var all []edge
 	from := arcs[0].from
-	moment := false // whether the path since from has passed a time node
+	viaTime := false // whether the path since from has passed a time node
 	for _, a := range arcs {
 		t := g.txnOf(a.to)
 		switch {
 		case t == none:
-			moment = moment || a.to >= g.firstTimeNode
+			viaTime = viaTime || a.to >= g.firstTimeNode
 			continue
 		case t == g.txnOf(from):
 		case a.key == none:
-			all = append(all, an.edge(g, from, a.to, moment))
+			all = append(all, an.edge(g, from, a.to, viaTime))
 		case a.rw:
 			all = append(all, edge{From: int(g.txnOf(from)), To: int(t), Kind: readWrite, Key: an.keys[a.key]})
 		default:
 			all = append(all, edge{From: int(g.txnOf(from)), To: int(t), Kind: writeWrite, Key: an.keys[a.key]})
 		}
 		from = a.to
-		moment = false
+		viaTime = false
 	}
 	return all
 }
 
-// edge determines the kind and key of the dependency between two nodes. The last argument is set if
-// the path between the nodes passes through a time node.
+// edge determines the kind and key of the dependency between two nodes. viaTime is set if the path
+// between the nodes passes through a time node.
 //
 // If several dependencies connect the transactions, edge prefers wr, then ww, then rw. If none
 // does, the edge is a real-time edge.
-func (an *analysis) edge(g *graph, from, to int32, moment bool) edge {
+func (an *analysis) edge(g *graph, from, to int32, viaTime bool) edge {
 	a, b := g.txnOf(from), g.txnOf(to)
 	// With snapshots, only anti-dependencies start at the begin of a transaction.
 	readsOnly := g.splitNodes && from == g.begin(a)
 	// The graph stores no labels, so the kind is derived again from the uses of both transactions.
 	kinds := []edge{{Kind: writeRead}, {Kind: writeWrite}, {Kind: readWrite, bothWrote: true}, {Kind: readWrite}}
 	for _, e := range kinds {
-		if (e.isPureAntiDependency() && moment) || (!e.isPureAntiDependency() && readsOnly) {
+		if (e.isPureAntiDependency() && viaTime) || (!e.isPureAntiDependency() && readsOnly) {
 			continue
 		}
 		for _, u := range an.usesBy(a) {

@@ -16,9 +16,10 @@ type write struct {
 	txn int32
 	// op is the index of the write among the operations of its transaction.
 	op int32
-	// at is the 1-based position in the list once a read has observed the write, and 0 before. For
-	// a register, it is 1 if the transaction overwrote the value.
+	// at is the 1-based position in the list once a read has observed the write, and 0 before.
 	at int32
+	// overwritten reports that the transaction wrote the register again.
+	overwritten bool
 	// duplicate reports that another transaction that did not fail wrote the same value to the same
 	// key, so that a read does not identify the writer.
 	duplicate bool

@@ -180,8 +180,8 @@ var plantedBugs = []testutil.PlantedBug{
 	},
 	{
 		File:     "uncommitted.go",
-		Original: "a == no && len(found) == 0 {",
-		Planted:  "planted(N, a == no, false) && len(found) == 0 {",
+		Original: "result == no && len(found) == 0 {",
+		Planted:  "planted(N, result == no, false) && len(found) == 0 {",
 	},
 	{
 		File:     "edges.go",

@@ -17,8 +17,8 @@ import (
 // repeated values. It updates decisions in place. A violation on the other keys stands, but a level
 // that held there is restored only if a serial order of the whole history implies it.
 func (an *analysis) checkRepeatedValues(decisions *decisions) {
-	for l, a := range decisions {
-		if a == yes {
+	for l, result := range decisions {
+		if result == yes {
 			decisions[l] = unknown // the level holds only for the checked keys
 		}
 	}
@@ -29,18 +29,18 @@ func (an *analysis) checkRepeatedValues(decisions *decisions) {
 		if decisions[l] != unknown || irrelevant || !an.h.allows(l) {
 			continue
 		}
-		a, at := an.searchSerialOrder(l.RealTime())
-		switch a {
+		result, wrong := an.searchSerialOrder(l.RealTime())
+		switch result {
 		case no:
-			keys := xslices.Map(an.h.Txns[at].Ops, func(o Op) string { return o.Key })
+			keys := xslices.Map(an.h.Txns[wrong].Ops, func(o Op) string { return o.Key })
 			decisions[l] = no
 			an.report(none, anomaly{
 				Name:   "no order",
 				Breaks: l,
-				Txns:   []int{at},
+				Txns:   []int{wrong},
 				Keys:   keys,
 				Message: fmt.Sprintf("no serial order of the transactions is consistent with the reads of %s",
-					an.txnLabel(at)),
+					an.txnLabel(wrong)),
 			})
 		case yes:
 			decisions.settle(l, yes)
@@ -54,10 +54,10 @@ func (an *analysis) checkRepeatedValues(decisions *decisions) {
 }
 
 // searchSerialOrder searches for a serial order, which must respect real time if inTime is set. If
-// there is none, at is the transaction at whose return the search failed.
+// there is none, wrong is the transaction at whose return the search failed.
 //
 // The result is unknown if the search exceeds frontier.DefaultLimits.
-func (an *analysis) searchSerialOrder(inTime bool) (a decision, at int) {
+func (an *analysis) searchSerialOrder(inTime bool) (_ decision, wrong int) {
 	p := serialModel{analysis: an, ids: map[content]uint32{}}
 	search := frontier.Search[string]{Start: string(make([]byte, contentIDSize*len(an.keys)))}
 	// txns maps the index of a span to its transaction. Failed transactions have no span.

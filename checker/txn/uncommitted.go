@@ -34,9 +34,9 @@ func (an *analysis) checkReadUncommitted() decision {
 
 	sub := analyze(p, h.Lists)
 	found := slices.DeleteFunc(sub.found, func(a anomaly) bool { return a.Breaks != ReadCommitted })
-	a, proof := sub.decide(ReadCommitted)
+	result, proof := sub.decide(ReadCommitted)
 	// Without reads, the only dependencies are between writes, so any cycle is a G0.
-	if a == no && len(found) == 0 {
+	if result == no && len(found) == 0 {
 		cycle := sub.explain(ReadCommitted, proof)
 		cycle.Name = "dirty write"
 		cycle.Elle = "G0"

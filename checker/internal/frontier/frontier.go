@@ -59,6 +59,19 @@ type Span struct {
 	Class int32
 }
 
+// group returns a number that op, which has no response, shares with the operations that can
+// substitute for it. The negative numbers cannot collide with a class.
+func (p Span) group(op int32) int32 {
+	const interchangeable = -1
+	switch {
+	case p.Mode == Interchangeable:
+		return interchangeable
+	case p.Class != 0:
+		return p.Class
+	}
+	return interchangeable - 1 - op // it is alone in its group
+}
+
 // Model is a sequential specification. It returns the state after the operation with index op, or
 // false if that operation cannot take effect in the given state.
 type Model[S comparable] func(state S, op int32) (next S, ok bool)
@@ -159,7 +172,7 @@ func newSchedule(spans []Span) *schedule {
 	// busy marks the slots of those operations.
 	var busy [OverlapMax + 1]bool
 
-	// groups maps a class to its index in s.unknown, plus 1.
+	// groups maps the result of Span.group to an index in s.unknown.
 	groups := map[int32]int{}
 	for _, ret := range returns {
 		for ; len(calls) > 0 && spans[calls[0]].Call <= ret; calls = calls[1:] {
@@ -169,17 +182,12 @@ func newSchedule(spans []Span) *schedule {
 			case Once:
 				s.once = append(s.once, op)
 			case Optional, Interchangeable:
-				// An operation without a class is alone in its group. The negative numbers cannot
-				// collide with a class.
-				class := cmp.Or(p.Class, -2-op)
-				if p.Mode == Interchangeable {
-					class = -1
-				}
-				if groups[class] == 0 {
+				group := p.group(op)
+				if _, known := groups[group]; !known {
+					groups[group] = len(s.unknown)
 					s.unknown = append(s.unknown, nil)
-					groups[class] = len(s.unknown)
 				}
-				s.unknown[groups[class]-1] = append(s.unknown[groups[class]-1], op)
+				s.unknown[groups[group]] = append(s.unknown[groups[group]], op)
 			default:
 				s.slots[op] = uint8(slices.Index(busy[:], false))
 				// Among equal return times, the new operation goes last.

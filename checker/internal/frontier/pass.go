@@ -87,16 +87,16 @@ func (s Search[S]) runPass(sched *schedule, limits Limits, depthFirst bool) (res
 
 	ps.add(config[S]{point: point[S]{state: s.Start}, used: make([]int32, len(sched.unknown))})
 
-	freed := 0   // the entries of seen below this index have been freed
-	reached := 0 // the progress at which workMax was last extended
+	freed := 0      // the entries of seen below this index have been freed
+	extendedAt := 0 // the progress at which workMax was last extended
 	workMax := limits.Work
 	for ps.reached < len(open) {
 		if len(ps.queue) == 0 {
 			return NotLinearizable, open[ps.reached][0]
 		}
 		c := ps.queue.Pop()
-		if depthFirst && ps.reached > reached {
-			reached = ps.reached
+		if depthFirst && ps.reached > extendedAt {
+			extendedAt = ps.reached
 			workMax = min(limits.Work, ps.work+limits.Work/stallShare)
 		}
 		// A breadth-first pass never returns to an earlier response, so it frees those entries.

@@ -194,7 +194,7 @@ func (c *Checker) sortAndClip() bool {
 		if c.zones[z].from < it.from {
 			it.from = c.zones[z].to
 		}
-		it.to = c.clampOutsideZones(z, it.to, -1)
+		it.to = c.clampOutsideZones(z, it.to, toZoneStart)
 		if it.from > it.to {
 			return false
 		}
@@ -245,14 +245,22 @@ func (c *Checker) mergeLate() {
 	c.late = c.late[:0]
 }
 
+// direction is the way in which a time leaves a zone.
+type direction bool
+
+const (
+	toZoneStart direction = false
+	toZoneEnd   direction = true
+)
+
 // clampOutsideZones returns t, unless t lies inside a zone at index z or later. In that case it
-// returns the end (direction +1) or the start (direction -1) of that zone.
-func (c *Checker) clampOutsideZones(z int, t world.Time, direction int) world.Time {
+// returns the start or the end of that zone.
+func (c *Checker) clampOutsideZones(z int, t world.Time, way direction) world.Time {
 	k := c.zoneAfter(z, t)
 	switch {
 	case k == len(c.zones) || c.zones[k].from >= t:
 		return t
-	case direction > 0:
+	case way == toZoneEnd:
 		return c.zones[k].to
 	default:
 		return c.zones[k].from

@@ -103,7 +103,7 @@ func (c *Checker) takeExits() {
 		if it.class != overwriter || it.exitValue == register.Absent {
 			return false
 		}
-		from := c.clampOutsideZones(0, max(it.from, c.exits[it.exitValue].from), +1)
+		from := c.clampOutsideZones(0, max(it.from, c.exits[it.exitValue].from), toZoneEnd)
 		if from > it.to {
 			return false
 		}

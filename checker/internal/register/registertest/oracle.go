@@ -10,7 +10,7 @@ import (
 
 // Porcupine checks the unmodified steps with porcupine and an independent model. The second result
 // is false if the check exceeded limit; 0 means no limit.
-func Porcupine(steps []register.Step, limit time.Duration) (explained, checked bool) {
+func Porcupine(steps []register.Step, limit time.Duration) (linearizable, checked bool) {
 	ops := make([]porcupine.Operation, len(steps))
 	for i := range steps {
 		ops[i] = porcupine.Operation{Input: &steps[i], Call: int64(steps[i].Call), Return: int64(steps[i].Ret)}
@@ -25,16 +25,16 @@ var oracleModel = porcupine.Model{
 	Init: func() any { return register.Value(0) },
 	Step: func(state, input, _ any) (bool, any) {
 		s := input.(*register.Step)
-		holds := state.(register.Value)
-		matches := s.Expect == holds
+		current := state.(register.Value)
+		matches := s.Expect == current
 		switch {
 		case s.Kind == register.Read:
-			return (holds == s.Value || s.Value == register.Anything) && !matches, holds
+			return (current == s.Value || s.Value == register.Anything) && !matches, current
 		case s.Kind == register.Write, matches:
 			return true, s.Value
 		default:
 			// A swap that does not match can only be one that never took effect.
-			return !s.Certain, holds
+			return !s.Certain, current
 		}
 	},
 }

@@ -5,6 +5,7 @@
 package registertest
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -42,7 +43,7 @@ const (
 )
 
 // defaultMix is the default Shape.Mix.
-var defaultMix = []int{3, 2, 1, 2, 1}
+var defaultMix = []int{mixGet: 3, mixPut: 2, mixDelete: 1, mixSwap: 2, mixCondDelete: 1}
 
 // Steps is a history of one key, sorted by call.
 type Steps struct {
@@ -70,6 +71,9 @@ func Small(r *rand.Rand, opsMax int) Shape {
 	return s
 }
 
+// discarded is the kind of a step that applyStep has found to constrain nothing.
+const discarded register.Kind = 0
+
 // effect is the time at which step i takes effect.
 type effect struct {
 	at world.Time
@@ -90,7 +94,7 @@ func Random(r *rand.Rand, s Shape) Steps {
 
 	// free holds the earliest time at which each client can invoke its next operation.
 	free := make([]world.Time, s.Clients)
-	var acts []effect
+	var effects []effect
 	for i := range steps {
 		st := &steps[i]
 		c := r.IntN(s.Clients)
@@ -118,18 +122,18 @@ func Random(r *rand.Rand, s Shape) Steps {
 				at = register.Never
 			}
 		}
-		acts = append(acts, effect{at: at, i: int32(i)})
+		effects = append(effects, effect{at: at, i: int32(i)})
 	}
 
-	slices.SortStableFunc(acts, func(a, b effect) int { return int(min(1, max(-1, a.at-b.at))) })
+	slices.SortStableFunc(effects, func(a, b effect) int { return cmp.Compare(a.at, b.at) })
 	state := register.Absent
 	last := register.Absent
-	for _, a := range acts {
+	for _, a := range effects {
 		applyStep(r, &steps[a.i], kinds[a.i], a, &state, &last)
 	}
 
 	// Drop conditional deletes of absent with an unknown outcome, which constrain nothing.
-	steps = slices.DeleteFunc(steps, func(s register.Step) bool { return s.Kind == 0 })
+	steps = slices.DeleteFunc(steps, func(s register.Step) bool { return s.Kind == discarded })
 	register.Sort(steps)
 	return Steps{Steps: steps, Values: s.Ops + 1}
 }
@@ -137,7 +141,7 @@ func Random(r *rand.Rand, s Shape) Steps {
 // applyStep applies a step to the register and fills in its arguments and result. kind is an index
 // into Shape.Mix. state is the value of the register, and last is the highest value written so far.
 func applyStep(r *rand.Rand, st *register.Step, kind int, a effect, state, last *register.Value) {
-	acts := a.at != register.Never
+	takesEffect := a.at != register.Never
 	expect := *state
 	if r.IntN(3) == 0 {
 		expect = register.Value(r.IntN(int(*last) + 1))
@@ -153,7 +157,7 @@ func applyStep(r *rand.Rand, st *register.Step, kind int, a effect, state, last 
 	case kind == mixDelete:
 		st.Value = register.Absent
 	case kind == mixCondDelete && expect == register.Absent && !st.Certain:
-		st.Kind = 0
+		st.Kind = discarded
 		return
 	case kind == mixCondDelete && expect == register.Absent && *state == register.Absent:
 		st.Kind = register.Read
@@ -167,13 +171,13 @@ func applyStep(r *rand.Rand, st *register.Step, kind int, a effect, state, last 
 	case kind >= mixSwap:
 		st.Kind = register.Swap
 		st.Expect = expect
-		acts = acts && expect == *state
+		takesEffect = takesEffect && expect == *state
 		if kind == mixCondDelete {
 			st.Value = register.Absent
 		}
 	}
 
-	if acts {
+	if takesEffect {
 		*state = st.Value
 		*last = max(*last, st.Value)
 	}

@@ -1,7 +1,6 @@
 package formats
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,94 +9,8 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/objects"
 	"ordeal/checker/revision"
-	"ordeal/internal/xslices"
 	"ordeal/world"
 )
-
-// A Model names a type of object and lists its operations.
-type Model = objects.Object
-
-// kv is the name of the model of strings with get, put and append, as in porcupine's key-value
-// example.
-const kv = "kv"
-
-// Models lists all models in the order in which messages name them.
-var Models = append([]*Model{
-	{
-		Name:  "register",
-		Kinds: []checker.OpKind{checker.Get, checker.Put, checker.Delete, checker.CAS, checker.CAD, checker.Scan},
-	},
-	{Name: kv, Kinds: []checker.OpKind{checker.Get, checker.Put, checker.Append}},
-}, objects.All...)
-
-// Registers is the default model.
-var Registers = Models[0]
-
-// modelNames lists the names of all models, for messages.
-func modelNames() string { return joinNames(Models, func(m *Model) string { return m.Name }) }
-
-// lookupModel returns the model with the given name, or nil.
-func lookupModel(name string) *Model {
-	return xslices.Find(Models, func(m *Model) bool { return m.Name == name })
-}
-
-// ParseModel returns the model with the given name. For "" it returns nil, which stands for the
-// result of ModelFor.
-func ParseModel(name string) (*Model, error) {
-	if m := lookupModel(name); m != nil || name == "" {
-		return m, nil
-	}
-	return nil, fmt.Errorf("unknown model %q: want one of %s", name, modelNames())
-}
-
-// modelOf returns the first model with the given operation, or nil for an operation of registers.
-func modelOf(kind checker.OpKind) *Model {
-	if m := xslices.Find(Models, func(m *Model) bool { return slices.Contains(m.Kinds, kind) }); m != Registers {
-		return m
-	}
-	return nil
-}
-
-// ModelFor returns the model to which the operations of f belong. The model is inferred from the
-// file, and is [Registers] if no operation is specific to another one.
-func ModelFor(f *File) *Model { return f.model }
-
-// findModel looks the operations up in Models. Two operations belong to two models each, which
-// differ in their types: "append" is for lists if reads return lists or the elements are not
-// strings, and for strings otherwise; "add" is for counters if reads return scalars, and for sets
-// otherwise. Check refuses any operation or result that does not fit the model.
-func (f *File) findModel() *Model {
-	if f.ops != nil {
-		return cmp.Or(objects.For(f.ops), Registers)
-	}
-	var m *Model
-	// lists and scalars record the types of the values seen so far.
-	var lists, scalars bool
-	for _, c := range f.calls {
-		saw := c.out
-		if c.key == nil && c.in.isPair() && saw.isPair() { // [key result]
-			saw = saw.item(1)
-		}
-		switch {
-		case c.kind == checker.Get && c.outcome == checker.Ok:
-			lists = lists || saw.kind == kindList
-			scalars = scalars || saw.isName()
-		case c.in.isStreamOps():
-			return lookupModel("stream")
-		case c.kind.OfObject():
-			m = cmp.Or(m, modelOf(c.kind))
-			lists = lists || c.in.kind == kindAtom
-		}
-	}
-
-	switch {
-	case f.txns.usesLists(), m == lookupModel(kv) && lists:
-		return lookupModel("append")
-	case m == lookupModel("set") && scalars:
-		return lookupModel("counter")
-	}
-	return cmp.Or(m, Registers)
-}
 
 // Check checks f against model m. It returns an error for an operation that the model does not
 // support, or for an unknown field that could explain an apparent violation. A broken file is
@@ -107,7 +20,7 @@ func Check(f *File, m *Model, opts checker.Options) (checker.Result, error) {
 	eventual := opts.Reads == checker.EventualReads
 	supported := m == Registers
 	if eventual {
-		supported = m.Name == "counter" || m.Name == "set"
+		supported = m.Name == counterModel || m.Name == setModel
 	}
 	if opts.Reads != "" && !supported {
 		applies := "registers"
@@ -149,7 +62,7 @@ func Check(f *File, m *Model, opts checker.Options) (checker.Result, error) {
 // caller must still locate the violations and adjust the verdict for unchecked input.
 func (f *File) check(m *Model, h checker.Operations, opts checker.Options) (checker.Result, error) {
 	isObject := objects.ByName(m.Name) != nil
-	if (isObject && m.IsCollection()) || m.Name == "semaphore" {
+	if (isObject && m.IsCollection()) || m.Name == semaphoreModel {
 		f.applied[mapping{flag: "initial"}] = true
 	}
 	switch {
@@ -157,10 +70,10 @@ func (f *File) check(m *Model, h checker.Operations, opts checker.Options) (chec
 		return f.checkCollections(m, h, opts)
 	case isObject:
 		return m.Check(h, f.initialText(), opts)
-	case f.ops != nil && f.model != Registers:
+	case f.native != nil && f.model != Registers:
 		return checker.Result{}, fmt.Errorf("history contains non-register operations: it appears to need model %s",
 			f.model.Name)
-	case m == Registers || f.ops != nil: // Ordeal's own format has no string appends
+	case m == Registers || f.native != nil: // Ordeal's own format has no string appends
 		return f.checkRegisters(h, opts), nil
 	}
 	return f.checkStrings(h, opts), nil
@@ -196,7 +109,7 @@ func (f *File) countUnconstrained(h checker.Operations) (hasResult bool) {
 // succeededWithRevision reports whether o was converted from a successful call with a revision. The
 // outcome of o itself is Unknown if the call does not report the current value of a register.
 func (f *File) succeededWithRevision(o *checker.Op) bool {
-	if f.ops != nil || !f.hasRevisions {
+	if f.native != nil || !f.hasRevisions {
 		return false
 	}
 	c := f.calls[o.ID-1]
@@ -221,7 +134,7 @@ func (f *File) checkRegisters(h checker.Operations, opts checker.Options) checke
 		return revision.Check(ops, scope, opts)
 	}
 	f.applied[mapping{flag: "initial"}] = true
-	if ops == nil && f.ops == nil && f.initialText() == "" {
+	if ops == nil && f.native == nil && f.initialText() == "" {
 		// Most histories pass without initial values, which are expensive to find.
 		if r := checker.Check(h, opts); r.Verdict != checker.FAIL {
 			return r
@@ -260,7 +173,7 @@ func (f *File) checkCollections(model *Model, h checker.Operations, opts checker
 	if opts.Reads == checker.EventualReads {
 		check = func() (checker.Result, error) { return f.checkConvergence(h, opts) }
 	}
-	if text := f.initialText(); text != "" && (model.Name != "counter" || !new(stringOf(text)).isNumber()) {
+	if text := f.initialText(); text != "" && (model.Name != counterModel || !new(stringOf(text)).isNumber()) {
 		return checker.Result{}, fmt.Errorf(
 			"invalid initial %s value %q: want -initial=any, -initial=nil, or an integer for a counter",
 			model.Name, text)
@@ -269,7 +182,7 @@ func (f *File) checkCollections(model *Model, h checker.Operations, opts checker
 	// The first check assumes that the objects start empty. Initial contents are added if a counter
 	// has -initial, or if they might explain a violation.
 	r, err := check()
-	if model.Name == "counter" && (f.Initial != "" || r.Verdict == checker.FAIL) {
+	if model.Name == counterModel && (f.Initial != "" || r.Verdict == checker.FAIL) {
 		start := f.initialWrites(h, checker.Increment)
 		h = f.prepend(start, h)
 	} else if r.Verdict == checker.FAIL && f.infersInitial() {
@@ -279,7 +192,7 @@ func (f *File) checkCollections(model *Model, h checker.Operations, opts checker
 	if f.initialOps > 0 {
 		r, err = check()
 	}
-	if r.Verdict == checker.FAIL && model.Name != "append" && opts.Reads == "" {
+	if r.Verdict == checker.FAIL && model.Name != listModel && opts.Reads == "" {
 		if weaker, _ := f.checkConvergence(h, opts); weaker.Verdict == checker.OK {
 			r.Reasons = append(r.Reasons,
 				"the history satisfies the weaker level -consistency=eventual: the final reads observed all updates")
@@ -385,7 +298,7 @@ func (f *File) Linearization(h checker.Operations) []checker.Op {
 // client's last read if it began after all writes had completed.
 func (f *File) checkConvergence(h checker.Operations, opts checker.Options) (checker.Result, error) {
 	final := func(o *checker.Op) bool {
-		return o.Kind == checker.Get && o.Outcome == checker.Ok && f.ops == nil && f.calls[o.ID-1].final
+		return o.Kind == checker.Get && o.Outcome == checker.Ok && f.native == nil && f.calls[o.ID-1].final
 	}
 	// last holds the invocation of each client's last successful read, and written is the latest
 	// return of any other successful operation.
@@ -415,7 +328,7 @@ func (f *File) checkConvergence(h checker.Operations, opts checker.Options) (che
 // operations, the unread ones may overlap any operation that had not returned at the last
 // invocation, so these are treated as open.
 func (f *File) intactPrefix(h checker.Operations) checker.Operations {
-	ofEvents := f.ops == nil && !f.wholeOps
+	ofEvents := f.native == nil && !f.wholeOps
 	if f.Broken == nil || f.unsorted || ofEvents {
 		return h
 	}

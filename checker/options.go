@@ -1,0 +1,50 @@
+package checker
+
+import "time"
+
+// Options configures [Check]. The zero value is valid.
+type Options struct {
+	// Engine selects the algorithm; "" means Auto.
+	Engine Engine
+	// KeyTimeout bounds each porcupine search of one key, in wall-clock time; 0 means
+	// DefaultKeyTimeout. A timeout makes the verdict UNKNOWN. The other engines have fixed step
+	// limits.
+	KeyTimeout time.Duration
+	// Repeats allows a value to be written to a key more than once, as is common in imported
+	// histories. Such keys require a search, which the engine Fast cannot do. If Repeats is false,
+	// a repeated value indicates a broken workload, and its key is UNKNOWN unless it fails.
+	Repeats bool
+	// Reads is the consistency level required of reads; "" means linearizable. Engine is ignored at
+	// weaker levels.
+	Reads Reads
+	// AllKeys lists and diagnoses up to a thousand failing keys instead of a few, and completes the
+	// search of each key even if another has failed.
+	AllKeys bool
+	// Parallel runs the tasks 0 to n-1, in any order and possibly concurrently. Each goroutine must
+	// call worker once and run its tasks with the returned function. If Parallel is nil, the tasks
+	// run sequentially.
+	Parallel func(n int, worker func() (do func(i int)))
+}
+
+// runTasks runs n tasks, using o.Parallel if it is set.
+func (o *Options) runTasks(n int, worker func() (do func(i int))) {
+	if o.Parallel != nil {
+		o.Parallel(n, worker)
+		return
+	}
+	do := worker()
+	for i := range n {
+		do(i)
+	}
+}
+
+// DefaultKeyTimeout is the default of Options.KeyTimeout.
+const DefaultKeyTimeout = 10 * time.Second
+
+// keyLimit returns the given limit on the failing keys, unless o.AllKeys lifts it.
+func (o *Options) keyLimit(usual int) int {
+	if o.AllKeys {
+		return allKeysMax
+	}
+	return usual
+}
