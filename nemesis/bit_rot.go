@@ -12,7 +12,7 @@ import (
 // A store notices corruption only when it reads the block, which may never happen under the
 // clients' load. The fault therefore has two halves. Injection corrupts one copy of data that has
 // enough other copies. Healing runs consistency checks, which read every replica, until the store
-// has quarantined the affected replicas. PD then replaces them.
+// has quarantined the affected replicas (bit_rot_repair.go). PD then replaces them.
 
 var bitRot = Family{
 	Name:      "bit-rot",
@@ -101,20 +101,11 @@ func (f bitRotFault) apply(p world.Proc, t Target) (Evidence, error) {
 	on := f.Nodes.narrow(t, f.Nodes.resolve(t)[0])
 	requireAllReplicas(t)
 	if f.Merged {
-		if r, err := (Merge{Region: f.Block}).prepare(p, t); !r.TookEffect {
-			return r, err
+		if prepared, err := (Merge{Region: f.Block}).prepare(p, t); !prepared.TookEffect {
+			return prepared, err
 		}
 	}
-	var regions []uint64
-	unhealthy := capability[Health](t).Unhealthy()
-	all := regionsOf(t)
-	for _, r := range all {
-		healthy := !r.Joint && len(r.voters()) >= corruptionVotersMin && unhealthy[r.ID] == ""
-		_, _, mergeable := colocatedNeighbor(all, r.ID)
-		if healthy && slices.Contains(r.stores(), on) && (mergeable || !f.Merged) {
-			regions = append(regions, r.ID)
-		}
-	}
+	regions := f.eligibleRegions(t, on)
 	if len(regions) == 0 {
 		skipf("s%d has no region with %d healthy voters", on, corruptionVotersMin)
 	}
@@ -123,26 +114,43 @@ func (f bitRotFault) apply(p world.Proc, t Target) (Evidence, error) {
 	if what == "" {
 		return withoutEffect("s%d has no block that holds only data of healthy regions", on), err
 	}
-	r := withEffect("s%d: %s", on, what)
-	if f.Sent && err == nil {
-		r = r.merge(forceSnapshotSend(p, t, on))
+	evidence := withEffect("s%d: %s", on, what)
+	if err != nil {
+		return evidence, err
 	}
-	if f.Merged && err == nil {
-		r = r.merge(mergeCorruptedRegion(p, t))
+	if f.Sent {
+		evidence = evidence.merge(forceSnapshotSend(p, t, on))
 	}
-	return r, err
+	if f.Merged {
+		evidence = evidence.merge(mergeCorruptedRegion(p, t))
+	}
+	return evidence, nil
 }
 
-// snapshotSendTimeout is the time allowed for a corrupted store to become the leader of the region
-// whose snapshot it should send.
-const snapshotSendTimeout = time.Second
+// eligibleRegions returns the IDs of the regions whose replicas on a store may be corrupted.
+func (f bitRotFault) eligibleRegions(t Target, on world.NodeID) (ids []uint64) {
+	unhealthy := capability[Health](t).Unhealthy()
+	all := regionsOf(t)
+	for _, r := range all {
+		healthy := !r.Joint && len(r.voters()) >= corruptionVotersMin && unhealthy[r.ID] == ""
+		_, _, mergeable := colocatedNeighbor(all, r.ID)
+		if healthy && slices.Contains(r.stores(), on) && (mergeable || !f.Merged) {
+			ids = append(ids, r.ID)
+		}
+	}
+	return ids
+}
+
+// rejoinTimeout is the time for which a corrupted store, which has just restarted, may keep the
+// snapshot or the merge of its region from starting.
+const rejoinTimeout = time.Second
 
 // forceSnapshotSend adds a learner that needs the corrupted data. The store may detect the
 // corruption first, or may never become leader.
 func forceSnapshotSend(p world.Proc, t Target, on world.NodeID) Evidence {
 	damages := damagesOf(t)
 	regions := damages[len(damages)-1].Undetected
-	for end := p.Now().Add(snapshotSendTimeout); len(regions) > 0 && p.Now() < end; p.Sleep(settleInterval) {
+	for end := p.Now().Add(rejoinTimeout); len(regions) > 0 && p.Now() < end; p.Sleep(settleInterval) {
 		r, ok := regionByID(t, regions[0])
 		free := spareStores(t, r)
 		if !ok || len(free) == 0 {
@@ -162,96 +170,7 @@ func forceSnapshotSend(p world.Proc, t Target, on world.NodeID) Evidence {
 	return Evidence{Text: "no other store needs a snapshot of the corrupted data"}
 }
 
-// repairAllTimeout replaces healAllTimeout for the consistency checks that make stores detect and
-// repair corruption.
-const repairAllTimeout = 20 * time.Second
-
-// healBitRot runs consistency checks on stores with undetected corruption and waits briefly for the
-// repair. It also reports lost stores to PD.
-func healBitRot(_ Fault, p world.Proc, t Target) (Evidence, error) {
-	reported, err := decommissionLost(p, t, healTimeout)
-	return repair(p, t, healTimeout).merge(reported), err
-}
-
-// unrepairedDamages returns the corruptions that have not been repaired.
-func unrepairedDamages(t Target) []Damage {
-	return slices.DeleteFunc(damagesOf(t), func(d Damage) bool { return d.Repaired })
-}
-
-// repair makes stores detect their corruption, and returns the status of the most recent
-// corruption. The store and PD do the actual repair. A block may hold the data of a hundred
-// regions, all of which may be unresponsive during faults, so no new check is started after the
-// timeout.
-func repair(p world.Proc, t Target, within time.Duration) Evidence {
-	for end := p.Now().Add(within); ; p.Sleep(healPause) {
-		// Hidden corruption cannot be read, and lost stores need no check.
-		left := slices.DeleteFunc(unrepairedDamages(t), func(d Damage) bool {
-			return d.Hidden || d.Lost && len(d.Undetected) == 0
-		})
-		if len(left) == 0 || p.Now() >= end {
-			break
-		}
-		for _, d := range left {
-			for _, region := range d.Undetected {
-				if p.Now() < end {
-					// failures are retried in the next round
-					_ = capability[Health](t).Check(p, region)
-				}
-			}
-		}
-	}
-	all := damagesOf(t)
-	if len(all) == 0 {
-		return Evidence{}
-	}
-	return Evidence{Text: all[len(all)-1].status()}
-}
-
-// status describes the current state of the corruption.
-func (d Damage) status() string {
-	switch {
-	case d.Lost && d.Repaired:
-		return fmt.Sprintf("s%d was lost, and all of its replicas have been replaced", d.Store)
-	case d.Lost && len(d.Undetected) == 0:
-		return fmt.Sprintf("s%d was lost, and some of its replicas have not been replaced yet", d.Store)
-	}
-	text := fmt.Sprintf("s%d quarantined %s", d.Store, Plural(uint64(d.Quarantined), "replica"))
-	switch {
-	case len(d.Undetected) > 0:
-		return text + fmt.Sprintf(", and has not detected the corruption of regions %d", d.Undetected)
-	case d.Hidden:
-		return text + ": the corrupted data was deleted, and the block has not been read yet"
-	case d.Repaired && d.Quarantined == 0:
-		return text + ": the corrupted data was removed before it was read"
-	case d.Repaired:
-		return text + ", and has been repaired"
-	default:
-		return text + ", and has not been repaired yet"
-	}
-}
-
-// Repair makes stores detect corruption that has become reachable by reads since HealAll. That
-// happens if the data that hid a corrupted block was removed, or if new keys were written next to
-// the block. A store detects corruption only by reading the block. Repair returns an error if any
-// corruption remains undetected.
-func Repair(p world.Proc, t Target) error {
-	repair(p, t, repairAllTimeout)
-	return undetectedCorruption(t)
-}
-
-// undetectedCorruption returns an error for each corruption that is still undetected after all
-// replicas were checked.
-func undetectedCorruption(t Target) (err error) {
-	for _, d := range unrepairedDamages(t) {
-		if len(d.Undetected) > 0 && !d.AwaitingSnapshot {
-			err = joinErrors(err, fmt.Errorf("s%d has not detected the corruption of regions %d (%s)", d.Store,
-				d.Undetected, d.Description))
-		}
-	}
-	return err
-}
-
-// logRecordOrdinalLimit is the upper bound for generated values of CorruptLog.Record. That value
+// logRecordOrdinalLimit is the upper bound for generated values of corruptLog.Record. That value
 // modulo the number of records selects the record, and the quotient selects the bit to flip.
 const logRecordOrdinalLimit = 1 << 20
 
@@ -310,7 +229,7 @@ type corruptLog struct {
 // apply cuts the power of the first selected store, corrupts its log, and tries to restart it.
 func (f corruptLog) apply(p world.Proc, t Target) (Evidence, error) {
 	on := selectStoreToLose(t, f.Nodes)
-	held := replicasOn(t, on)
+	replicas := replicasOn(t, on)
 	what, refused, err := capability[DiskDamage](t).CorruptLog(on, ordinalOrLast(f.Record, f.Last))
 	switch {
 	case err != nil:
@@ -321,8 +240,9 @@ func (f corruptLog) apply(p world.Proc, t Target) (Evidence, error) {
 		return withEffect("s%d: %s; the store did not detect the corruption at startup", on, what), nil
 	}
 	joined, err := addReplacementStores(p, t)
-	r := withEffect("s%d: %s; the store, which held %s, refused to start", on, what, Plural(held, "replica"))
-	return r.merge(joined), err
+	evidence := withEffect("s%d: %s; the store, which held %s, refused to start",
+		on, what, Plural(replicas, "replica"))
+	return evidence.merge(joined), err
 }
 
 // frozenSyncDelay is the extra fsync latency while a corrupted region is frozen, so that its store
@@ -360,7 +280,7 @@ func mergeCorruptedRegion(p world.Proc, t Target) Evidence {
 	}
 	defer capability[Disks](t).HealDisks()
 	defer cancel()
-	for end := p.Now().Add(snapshotSendTimeout); p.Now() < end; p.Sleep(settleInterval) {
+	for end := p.Now().Add(rejoinTimeout); p.Now() < end; p.Sleep(settleInterval) {
 		source, target, ok := colocatedNeighbor(regionsOf(t), hit[0])
 		if !ok {
 			break

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/internal/xrand"
 	"ordeal/world"
 )
 
@@ -83,29 +84,36 @@ func (f ConfChange) apply(p world.Proc, t Target) (Evidence, error) {
 		return shrink(p, t, before)
 	}
 	from := chooseNode(t, "From", before.stores(), f.From)
-	left := before.voters() // the voters after an addition, and before a removal
+	voters := before.voters() // after an addition, and before a removal
 	var to world.NodeID
 	if f.Kind != RemoveReplica {
 		to = selectSpareStore(t, "To", before, f.To)
-		left = append(left, to)
+		voters = append(voters, to)
 	}
 	// Adding a replica and removing a learner are always safe.
-	if f.Kind == ReplaceReplica || f.Kind == RemoveReplica && slices.Contains(left, from) {
-		skipFor(unsafeVotersReason(t, before, without(left, []world.NodeID{from})))
+	if f.Kind == ReplaceReplica || f.Kind == RemoveReplica && slices.Contains(voters, from) {
+		skipFor(unsafeVotersReason(t, before, without(voters, []world.NodeID{from})))
 	}
-	var steps uint64
-	var err error
+	steps, err := f.request(p, t, before.ID, from, to)
+	return membershipEvidence(p, t, before, steps, err == nil), err
+}
+
+// request adds the replica on to and removes the one on from, as far as f.Kind includes either. It
+// stops at the first failure, and returns the number of changes that it has requested.
+func (f ConfChange) request(p world.Proc, t Target, region uint64, from, to world.NodeID) (steps uint64, err error) {
 	if f.Kind != RemoveReplica {
 		steps++
-		err = capability[Members](t).AddPeer(p, before.ID, to)
-		err = wrapf(err, "add a peer of region %d on %s", before.ID, nameOf(t, to))
+		if err := capability[Members](t).AddPeer(p, region, to); err != nil {
+			return steps, wrapf(err, "add a peer of region %d on %s", region, nameOf(t, to))
+		}
 	}
-	if f.Kind != AddReplica && err == nil {
+	if f.Kind != AddReplica {
 		steps++
-		err = removePeer(p, t, before.ID, from)
-		err = wrapf(err, "remove the peer of region %d from %s", before.ID, nameOf(t, from))
+		if err := removePeer(p, t, region, from); err != nil {
+			return steps, wrapf(err, "remove the peer of region %d from %s", region, nameOf(t, from))
+		}
 	}
-	return membershipEvidence(p, t, before, steps, err == nil), err
+	return steps, nil
 }
 
 // removePeer removes a replica, unless the region needs it as a voter.
@@ -125,24 +133,28 @@ func shrink(p world.Proc, t Target, before Region) (Evidence, error) {
 		skipf("region %d has no known leader", before.ID)
 	}
 	skipFor(corruptedStoreReason(t, before.ID, before.stores()))
-	away := before.followers()
+	followers := before.followers()
 	var err error
-	for i := 0; i < len(away) && err == nil; i++ {
+	for _, from := range followers {
 		err = retryChange(p, func() error {
 			if why := corruptedStoreReason(t, before.ID, before.stores()); why != "" {
 				return errors.New(why)
 			}
-			return capability[Members](t).RemovePeer(p, before.ID, away[i])
+			return capability[Members](t).RemovePeer(p, before.ID, from)
 		})
-		err = wrapf(err, "remove the peer of region %d from %s", before.ID, nameOf(t, away[i]))
+		if err != nil {
+			err = wrapf(err, "remove the peer of region %d from %s", before.ID, nameOf(t, from))
+			break
+		}
 	}
-	return membershipEvidence(p, t, before, uint64(len(away)), err == nil), err
+	return membershipEvidence(p, t, before, uint64(len(followers)), err == nil), err
 }
 
 // randomConfChange sets only the indexes that the kind uses, because the text form omits the
 // others.
 func randomConfChange(g *generator) Fault {
-	f := ConfChange{Kind: AddReplica + ConfChangeKind(g.rng.IntN(4)), Region: g.region()}
+	kind := xrand.Pick(g.rng, AddReplica, RemoveReplica, ReplaceReplica, ShrinkRegion)
+	f := ConfChange{Kind: kind, Region: g.region()}
 	if f.Kind == RemoveReplica || f.Kind == ReplaceReplica {
 		f.From = g.ordinal()
 	}

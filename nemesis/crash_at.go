@@ -227,10 +227,10 @@ const (
 // chooseAct chooses a failpoint's action. Power loss is the most frequent, because it finds the
 // most bugs.
 func (g *generator) chooseAct(f *crashAt) {
-	switch g.weightedIndex([]float64{4, 1, 1}) {
-	case 1:
+	switch choose(g, weighted(4, ActCrash), weighted(1, ActDelay), weighted(1, ActError)) {
+	case ActDelay:
 		f.Act = Act{Kind: ActDelay, By: min(delayMax, g.logUniform(g.scaleRange(stallMin, stallMax)))}
-	case 2:
+	case ActError:
 		if n := len(g.opts.ErrorPoints); n > 0 {
 			f.Point = g.opts.ErrorPoints[g.rng.IntN(n)]
 			f.Act = Act{Kind: ActError}
@@ -242,9 +242,9 @@ func (g *generator) chooseAct(f *crashAt) {
 // reached only during a snapshot, a compaction or the like, so arming one at a time would waste
 // runs.
 func (g *generator) randomServerPoints() Fault {
-	all := len(failpointsOf(g.opts.target))
-	f := crashAt{Points: ^uint64(0) >> max(0, 64-all), Nodes: g.store()}
-	for range g.rng.IntN(3) {
+	allPoints := ^uint64(0) >> max(0, 64-len(failpointsOf(g.opts.target)))
+	f := crashAt{Points: allPoints, Nodes: g.store()}
+	for range g.rng.IntN(3) { // each round drops about half of the points, but never all
 		f.Points = cmp.Or(f.Points&g.rng.Uint64(), f.Points)
 	}
 	if g.rng.IntN(2) == 0 { // only some store will receive a snapshot, for example
@@ -275,7 +275,7 @@ func randomCrashAt(g *generator) Fault {
 		f.Nodes = g.leader()
 	case 1, 2:
 		// Many failpoints are rarely reached, so arming all stores is more likely to hit.
-		f.Nodes = Selector{Kind: SelectAll}
+		f.Nodes = everyStore
 	}
 	return f
 }

@@ -98,24 +98,21 @@ func endCrashOn(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 	return withEffect("crashed %s, most recently %s", Plural(crashes, "time"), last), nil
 }
 
-// crashEventWeights holds the relative frequency of each event in generated faults. It favors the
-// events that occur in every server and every run.
-var crashEventWeights = []float64{
-	OnSync:         4,
-	OnRename:       1,
-	OnSnapshot:     2,
-	OnNewLeader:    1,
-	OnFileOp:       4,
-	OnAdminCommand: 3,
-}
-
 // randomCrashOn kills only the process in half of the faults. Unless the event is an election, it
 // aims a third of them at a leader.
 func randomCrashOn(g *generator) Fault {
 	if g.hasSimulatedDisks() {
 		return g.randomFileCrashes()
 	}
-	event := OnSync + CrashEvent(g.weightedIndex(crashEventWeights[OnSync:]))
+	// The weights favor the events that occur in every server and every run.
+	event := choose(g,
+		weighted(4, OnSync),
+		weighted(1, OnRename),
+		weighted(2, OnSnapshot),
+		weighted(1, OnNewLeader),
+		weighted(4, OnFileOp),
+		weighted(3, OnAdminCommand),
+	)
 	f := CrashOn{Event: event, Process: g.rng.IntN(2) == 0}
 	f.Nodes = g.store()
 	if f.Event == OnNewLeader {

@@ -158,14 +158,11 @@ func reportRepairs(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 // choiceLimit is the exclusive upper bound on generated values of damageFile.Choice.
 const choiceLimit = 1 << 20
 
-// fileDamageWeights holds the relative frequency of each kind of damage in generated faults.
-var fileDamageWeights = []float64{FlipBit: 3, TruncateFile: 2, ZeroBlock: 1}
-
 // randomFileDamage aims half of the faults at a leader.
 func randomFileDamage(g *generator) Fault {
 	return damageFile{
 		Nodes:  g.leaderOrStore(2),
-		How:    FlipBit + DataFault(g.weightedIndex(fileDamageWeights[FlipBit:])),
+		How:    choose(g, weighted(3, FlipBit), weighted(2, TruncateFile), weighted(1, ZeroBlock)),
 		Choice: g.rng.Uint64N(choiceLimit),
 	}
 }

@@ -140,15 +140,17 @@ func (f delayMessages) removeReplica(p world.Proc, t Target, r Region, on world.
 		held.ReleaseMessages()
 		return withoutEffect("the replica of %s on s%d did not request votes", phrase.Region(r.ID), on), nil
 	}
-	release := func(world.Proc, Match) { held.ReleaseMessages() }
-	_, err := capability[StateWatch](t).Await(Condition{State: removalApplied}, r.ID, release)
-	if err == nil {
-		err = removePeer(p, t, r.ID, on)
-	}
-	removed := withoutEffect("removed the replica of %s from s%d; %s delayed",
+	evidence := withoutEffect("removed the replica of %s from s%d; %s delayed",
 		phrase.Region(r.ID), on, Plural(caught, "vote request"))
-	removed.TookEffect = err == nil
-	return removed, err
+	release := func(world.Proc, Match) { held.ReleaseMessages() }
+	if _, err := capability[StateWatch](t).Await(Condition{State: removalApplied}, r.ID, release); err != nil {
+		return evidence, err
+	}
+	if err := removePeer(p, t, r.ID, on); err != nil {
+		return evidence, err
+	}
+	evidence.TookEffect = true
+	return evidence, nil
 }
 
 // awaitHeld waits up to holdTimeout for a message to be held.
@@ -170,7 +172,8 @@ func releaseMessages(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 // randomDelayMessages delays one kind of message. A delayed log or snapshot gets a fault that
 // changes the region meanwhile, so that the messages are stale when they arrive.
 func randomDelayMessages(g *generator) Fault {
-	f := delayMessages{What: HeldKind(1 + g.weightedIndex([]float64{2, 3, 1})), Region: g.region(), On: g.ordinal()}
+	what := choose(g, weighted(2, HeldLog), weighted(3, HeldSnapshot), weighted(1, HeldVotes))
+	f := delayMessages{What: what, Region: g.region(), On: g.ordinal()}
 	switch f.What {
 	case HeldLog:
 		f.Fault = xrand.Pick[Fault](g.rng,

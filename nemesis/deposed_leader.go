@@ -198,8 +198,8 @@ func selectTwoFollowers(t Target, r Region) []world.NodeID {
 // region is frozen.
 func (f deposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 	m := Merge{Region: f.Region, Right: f.Right}
-	if r, err := m.prepare(p, t); !r.TookEffect {
-		return r, err
+	if prepared, err := m.prepare(p, t); !prepared.TookEffect {
+		return prepared, err
 	}
 	source, target, ok := m.colocatedPair(regionsOf(t))
 	if !ok || source.Leader == 0 || !t.Up(source.Leader) {
@@ -239,7 +239,7 @@ func (f deposedLeader) mergeWithIsolatedFollower(p world.Proc, t Target, source,
 	if err := retryChange(p, func() error { return requestMerge(p, t, source, target) }); err != nil {
 		return merging, err
 	}
-	if r, _ := (Merge{}).awaitOutcome(p, t, source, target, len(regionsOf(t)), nil); r.TookEffect && f.Long {
+	if merged, _ := awaitMerge(p, t, source, target, len(regionsOf(t)), nil); merged.TookEffect && f.Long {
 		growLog(p, t, target.ID)
 	}
 	return merging, nil
@@ -276,13 +276,13 @@ func (f deposedLeader) delayLeaderMessages(p world.Proc, t Target, r Region) (Ev
 		}
 		p.Sleep(f.After / delayRampSteps)
 	}
-	done := capability[LinkQuality](t).RestoreLinks(FamilyOf(f))
+	effects := capability[LinkQuality](t).RestoreLinks(FamilyOf(f))
 	forEachPair([]world.NodeID{r.Leader}, storesOf(t), capability[Links](t).Cut)
 	cutClients(t, f.Clients, r.Leader)
 	p.Sleep(f.Late) // responses can keep arriving for this long
 	return withoutEffect("messages of s%d, the leader of %s, were delayed, "+
 		"and its outgoing messages are now dropped (%d messages delayed)",
-		r.Leader, phrase.Region(r.ID), done.Delayed), nil
+		r.Leader, phrase.Region(r.ID), effects.Delayed), nil
 }
 
 // cutClients cuts a node off from the clients that are not in the mask.
@@ -308,78 +308,46 @@ const (
 // randomDeposedLeader chooses among the variants. The one that restarts the followers is the
 // default, and also replaces isolatedNewVoter if no store can take another replica.
 func randomDeposedLeader(g *generator) Fault {
-	switch g.rng.IntN(12) {
-	case 0:
-		return deposedLeader{Region: g.region(), Transfer: true}
-	case 1:
-		return deposedLeader{Region: g.region(), Merge: true, Right: g.rng.IntN(2) == 0}
-	case 2:
-		late := g.logUniform(g.scaleRange(deposedLateMin, deposedLateMax))
-		return deposedLeader{Region: g.region(), Late: late, After: late, Clients: 1 + g.rng.Uint64N(3)}
-	case 3, 4:
-		if !g.opts.FullyReplicated {
-			return isolatedNewVoter{Region: g.region()}
+	// In workloads with read-only clients, those are the first clients.
+	someOfFirstTwoClients := func() uint64 { return 1 + g.rng.Uint64N(0b11) }
+
+	restarting := func() Fault {
+		f := deposedLeader{Region: g.region()}
+		f.After = g.logUniform(g.scaleRange(deposedAfterMin, deposedAfterMax))
+		f.Clients = g.mask(g.opts.Clients)
+		if !xrand.OneIn(g.rng, 4) {
+			f.Clients = someOfFirstTwoClients()
 		}
-	case 5, 6:
+		return f
+	}
+	transfer := func() Fault { return deposedLeader{Region: g.region(), Transfer: true} }
+	merge := func() Fault { return deposedLeader{Region: g.region(), Merge: true, Right: g.rng.IntN(2) == 0} }
+	late := func() Fault {
+		delay := g.logUniform(g.scaleRange(deposedLateMin, deposedLateMax))
+		return deposedLeader{Region: g.region(), Late: delay, After: delay, Clients: someOfFirstTwoClients()}
+	}
+	newcomer := func() Fault {
+		if g.opts.FullyReplicated {
+			return restarting()
+		}
+		return isolatedNewVoter{Region: g.region()}
+	}
+	tail := func() Fault {
 		f := divergentLog{Region: g.region(), Clients: g.mask(g.opts.Clients), After: deposedTailMax}
 		f.Campaigns = g.opts.supports(needHeldMessages) && xrand.OneIn(g.rng, 2)
 		if !f.Campaigns {
 			f.After = g.logUniform(deposedTailMin, deposedTailMax)
 		}
 		return f
-	case 7, 8:
-		return deposedLeader{Region: g.region(), Merge: true, Right: g.rng.IntN(2) == 0,
-			After: g.logUniform(g.scaleRange(followerIsolationMin, followerIsolationMax)), Long: g.rng.IntN(2) == 0}
 	}
-	f := deposedLeader{Region: g.region(), After: g.logUniform(g.scaleRange(deposedAfterMin, deposedAfterMax)),
-		Clients: g.mask(g.opts.Clients)}
-	if g.rng.IntN(4) != 0 {
-		// In workloads with read-only clients, those are the first clients.
-		f.Clients = 1 + g.rng.Uint64N(3)
+	missedMerge := func() Fault {
+		f := deposedLeader{Region: g.region(), Merge: true, Right: g.rng.IntN(2) == 0}
+		f.After = g.logUniform(g.scaleRange(followerIsolationMin, followerIsolationMax))
+		f.Long = g.rng.IntN(2) == 0
+		return f
 	}
-	return f
-}
-
-// isolatedNewVoter makes a region depend on a voter that half of the other replicas do not know
-// about. Those replicas are cut off while the new voter joins, and are then placed on the same side
-// of a partition as the new voter. On that side only the new voter has all entries, so no other
-// replica can be elected. The others must therefore vote for a peer that is not in their
-// configuration.
-type isolatedNewVoter struct {
-	// Region is an index into the list of regions, modulo its length.
-	Region uint64
-}
-
-// apply injects the fault. The former leader's side of the partition is still cut off when apply
-// returns.
-func (f isolatedNewVoter) apply(p world.Proc, t Target) (Evidence, error) {
-	r := selectRegionWithLeader(t, f.Region)
-	free := spareStores(t, r)
-	others := upOnly(t, without(r.voters(), []world.NodeID{r.Leader}))
-	quorum := len(r.voters())/2 + 1
-	if len(free) == 0 || r.Joint || len(others) < quorum {
-		skipf("cannot add a voter to region %d (joint: %v): %s running besides the leader, %s available", r.ID, r.Joint,
-			Plural(uint64(len(others)), "voter"), Plural(uint64(len(free)), "store"))
-	}
-	// The voters that stay behind form a quorum once the new voter is added to them.
-	behind := others[:quorum-1]
-	leaving := others[quorum-1]
-	joining := free[0]
-	skipFor(unsafeVotersReason(t, r, append(without(r.voters(), []world.NodeID{leaving}), joining)))
-	cutAll(t, behind, storesOf(t))
-	swap := []PeerChange{{Kind: MakeVoter, Store: joining}, {Kind: MakeLearner, Store: leaving}}
-	if err := (jointFault{}).enterJoint(p, t, r.ID, swap); err != nil {
-		return Evidence{Text: formatNodes(t, behind) + " isolated"}, err
-	}
-	now, changed := awaitRegion(p, t, r.ID, true, func(r Region) bool { return !r.Joint && r.Leader != 0 })
-	if !changed {
-		return withoutEffect("%s isolated; %s has not left its joint configuration",
-			formatNodes(t, behind), phrase.Region(r.ID)), nil
-	}
-	p.Sleep(replicationWait) // until the new peer learns that it is a voter
-	left := append(behind, joining)
-	uncutAll(t, left, storesOf(t))
-	cutAll(t, left, without(now.stores(), left))
-	return withoutEffect("%s: partitioned %s from the other replicas; %s missed the addition of s%d",
-		phrase.Region(r.ID), formatNodes(t, left), formatNodes(t, behind), joining), nil
+	generate := xrand.Pick(g.rng,
+		transfer, merge, late, newcomer, newcomer, tail, tail, missedMerge, missedMerge,
+		restarting, restarting, restarting)
+	return generate()
 }

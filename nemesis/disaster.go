@@ -21,7 +21,3 @@ type disasterTarget interface {
 	// LosePD wipes the disks of all PD members except spared, which may be 0.
 	LosePD(spared world.NodeID) error
 }
-
-// hasEntries reports whether the family's faults are entries of schedules. The faults of other
-// families are only actions of steps.
-func (f Family) hasEntries() bool { return len(f.forms) > 0 }

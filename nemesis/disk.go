@@ -122,35 +122,32 @@ const (
 	fsyncMax = 500 * time.Millisecond
 )
 
+// One in diskPDOdds generated disk faults selects PD members instead of a store.
+const diskPDOdds = 4
+
 // randomDisk returns a random disk fault. It picks one that makes the node exit only if the cluster
 // has a store to spare, or has only one store.
 func randomDisk(g *generator) Fault {
-	f := diskFault{Nodes: g.randomNodeSelector(4)}
-	weights := []float64{3, 2, 2} // slow, stalls, low
+	nodes := g.randomNodeSelector(diskPDOdds)
+	options := []option[DiskFault]{
+		weighted(3, DiskFault{Slow: fsyncMin}),
+		weighted(2, DiskFault{Stalls: true}),
+		weighted(2, DiskFault{Low: true}),
+	}
 	if g.stoppedMax() != 0 {
-		weights = append(weights, 2, 1, 1, 1) // fails, full, unreadable, exhausted
+		options = append(options,
+			weighted(2, DiskFault{Fails: true}),
+			weighted(1, DiskFault{Full: true}),
+			weighted(1, DiskFault{Unreadable: true}),
+			weighted(1, DiskFault{NoDescriptors: true}),
+		)
+		if g.opts.supports(needProcesses) {
+			options = append(options, weighted(2, DiskFault{Fails: true, KeepsFailing: true}))
+		}
 	}
-	if g.stoppedMax() != 0 && g.opts.supports(needProcesses) {
-		weights = append(weights, 2) // keeps-failing
-	}
-	switch g.weightedIndex(weights) {
-	case 0:
+	f := diskFault{Nodes: nodes, DiskFault: choose(g, options...)}
+	if f.Slow > 0 {
 		f.Slow = g.logUniform(fsyncMin, g.pace.scale(fsyncMax))
-	case 1:
-		f.Stalls = true
-	case 2:
-		f.Low = true
-	case 3:
-		f.Fails = true
-	case 4:
-		f.Full = true
-	case 5:
-		f.Unreadable = true
-	case 6:
-		f.NoDescriptors = true
-	case 7:
-		f.Fails = true
-		f.KeepsFailing = true
 	}
 	return f
 }

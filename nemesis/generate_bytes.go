@@ -26,26 +26,27 @@ func FromBytes(data []byte, families []Family, duration time.Duration, stores in
 		// Families that simulated systems do not support must not use up byte values.
 		families = filter(families, func(f Family) bool { return opts.missingCapability(f.minCapabilities()) == "" })
 	}
-	d := newGenerator(nil, duration, stores, opts)
+	g := newGenerator(nil, duration, stores, opts)
 	var s Schedule
 	at := time.Duration(0)
 	for n := 0; n < min(len(data)/faultBytes, fromBytesMax) && len(families) > 0; n++ {
 		b := data[n*faultBytes:][:faultBytes]
-		at += (time.Duration(b[0]) * d.end / timeSteps).Truncate(time.Millisecond)
-		if at >= d.end {
+		gapByte, lengthByte, familyByte, choiceBytes := b[0], b[1], b[2], b[3:]
+		at += (time.Duration(gapByte) * g.end / timeSteps).Truncate(time.Millisecond)
+		if at >= g.end {
 			break
 		}
-		f := families[int(b[2])*len(families)>>8]
+		f := families[int(familyByte)*len(families)/(math.MaxUint8+1)]
 		if f.Unavailable(stores, opts) != "" {
 			continue
 		}
-		d.rng = RandFromBytes(b[3:])
-		// The second byte places the duration in its range, on a logarithmic scale.
+		g.rng = RandFromBytes(choiceBytes)
+		// lengthByte places the duration in its range, on a logarithmic scale.
 		length := func(low, high, room time.Duration) time.Duration {
-			long := float64(low) * math.Pow(float64(high)/float64(low), float64(b[1])/math.MaxUint8)
+			long := float64(low) * math.Pow(float64(high)/float64(low), float64(lengthByte)/math.MaxUint8)
 			return max(time.Millisecond, min(time.Duration(long), room).Truncate(time.Millisecond))
 		}
-		if e, ok := d.entry(f, at, length); ok {
+		if e, ok := g.entry(f, at, length); ok {
 			s = append(s, e)
 		}
 	}

@@ -47,12 +47,12 @@ func (g *generator) interruptions() (s Schedule) {
 func randomInterruption(g *generator) Fault {
 	calls := []callFault{holdRequest, holdResponse, loseResponse, loseResponse, lateRequest, lateRequest}
 	f := interruptFault{Call: calls[g.rng.IntN(len(calls))]}
-	events := []clientEvent{0, 0, eventDeadline, eventDeadline}
+	events := []clientEvent{noEvent, noEvent, eventDeadline, eventDeadline}
 	if !g.opts.Light {
 		events = append(events, eventTransfer, eventSplit, eventSplit, eventSplit, eventMerge, eventMerge, eventConfChange)
 	}
 	f.Event = events[g.rng.IntN(len(events))]
-	if f.Event == 0 || f.Call == lateRequest || xrand.OneIn(g.rng, interruptionWaitOdds) {
+	if f.Event == noEvent || f.Call == lateRequest || xrand.OneIn(g.rng, interruptionWaitOdds) {
 		f.Wait = g.logUniform(time.Millisecond, interruptionWaitMax)
 	}
 	step := AnyState

@@ -178,8 +178,8 @@ func (g *generator) chain(all []Family, at time.Duration) (s Schedule) {
 		at += lasts - g.logUniform(time.Millisecond, lasts/4)
 		crash := g.faultOn(all, ring[(i+2*absent)%g.stores], stopsStore)
 		if crash != nil && !xrand.OneIn(g.rng, chainCrashOdds) {
-			crashAt := at - g.logUniform(time.Millisecond, lasts/2)
-			s = append(s, Entry{At: crashAt, For: min(g.randomShortLength(crash), g.episodeEnd-crashAt), Fault: crash})
+			start := at - g.logUniform(time.Millisecond, lasts/2)
+			s = append(s, Entry{At: start, For: min(g.randomShortLength(crash), g.episodeEnd-start), Fault: crash})
 		}
 	}
 	g.timedEntries = append(g.timedEntries, s...)

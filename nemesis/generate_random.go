@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -76,6 +77,24 @@ func (g *generator) weightedIndex(rates []float64) int {
 	return len(rates) - 1 // reached only through rounding
 }
 
+// An option is one possible result of choose.
+type option[T any] struct {
+	weight float64
+	value  T
+}
+
+// weighted returns an option with the given relative frequency.
+func weighted[T any](weight float64, value T) option[T] {
+	return option[T]{weight: weight, value: value}
+}
+
+// choose returns the value of a random option. Seeds depend on the order of the options. If an option
+// needs further random choices, the values must be functions, so that only the chosen one makes them.
+func choose[T any](g *generator, options ...option[T]) T {
+	weights := xslices.Map(options, func(o option[T]) float64 { return o.weight })
+	return options[g.weightedIndex(weights)].value
+}
+
 // ordinal returns a random index for a list whose length is unknown until the fault is injected.
 func (g *generator) ordinal() uint64 { return g.rng.Uint64N(ordinalLimit) }
 
@@ -138,6 +157,46 @@ func (g *generator) leader() Selector {
 		return Selector{Kind: SelectAny, N: k}
 	}
 	return leaderSelector(k)
+}
+
+// randomNodeSelector selects PD members with a probability of one in pdOdds, and otherwise a
+// region's leader or any store.
+func (g *generator) randomNodeSelector(pdOdds int) Selector {
+	if g.rng.IntN(pdOdds) == 0 {
+		return g.randomPDSelector(pdWeights{leader: 3, one: 1})
+	}
+	return g.leaderOrStore(2)
+}
+
+// pdWeights holds the relative frequencies of selecting PD's leader, any one member, and all members.
+type pdWeights struct{ leader, one, all float64 }
+
+// randomPDSelector selects PD members. If PD has a single member, it always selects all.
+func (g *generator) randomPDSelector(w pdWeights) Selector {
+	if g.opts.PDs < 2 {
+		return everyPDMember
+	}
+	kind := choose(g, weighted(w.leader, SelectPDLeader), weighted(w.one, SelectPDMember), weighted(w.all, SelectAllPD))
+	if kind == SelectPDMember {
+		return pdMemberSelector(g.ordinal())
+	}
+	return Selector{Kind: kind}
+}
+
+// leaderOrStore selects a leader with a probability of one in odds, and otherwise any store.
+func (g *generator) leaderOrStore(odds int) Selector {
+	if g.rng.IntN(odds) == 0 {
+		return g.leader()
+	}
+	return g.store()
+}
+
+// maybeLeader selects a leader with a probability of one in odds, and otherwise returns other.
+func (g *generator) maybeLeader(odds int, other Selector) Selector {
+	if g.rng.IntN(odds) == 0 {
+		return g.leader()
+	}
+	return other
 }
 
 // mask returns a random non-empty subset of n nodes, which is a proper subset if n > 1. It often

@@ -45,7 +45,7 @@ func (g *generator) rollout(families []Family) (s Schedule) {
 		at := (slot*time.Duration(i) + slot/4 + jitter).Truncate(time.Millisecond)
 		crashes := includes(families, kills.Name)
 		if crashes && g.rng.IntN(hardEndingOdds) == 0 {
-			step.How = endProcess + ending(g.rng.IntN(2))
+			step.How = xrand.Pick(g.rng, endProcess, endPower)
 		}
 		s = append(s, Entry{At: at, Fault: step})
 		if crashes && !step.Nodes.selectsPD() && g.rng.IntN(firstStartCrashOdds) == 0 {

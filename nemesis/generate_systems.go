@@ -23,15 +23,15 @@ func (g *generator) blackout(families []Family, earlier Schedule) Schedule {
 	if many && xrand.OneIn(g.rng, 2) && !hidesLoss {
 		return nil
 	}
-	all := killFault{Nodes: Selector{Kind: SelectAll}}
-	last := Entry{At: g.end + g.quiet/2, For: min(blackoutDuration, g.quiet/2), Fault: all}
+	killAll := killFault{Nodes: everyStore}
+	last := Entry{At: g.end + g.quiet/2, For: min(blackoutDuration, g.quiet/2), Fault: killAll}
 	if many || g.end < earlyBlackoutsPhaseMin {
 		return Schedule{last}
 	}
 	var s Schedule
 	for i := range time.Duration(earlyBlackouts) {
 		at := (g.end * (i + 1) / (earlyBlackouts + 1)).Truncate(time.Millisecond)
-		s = append(s, Entry{At: at, For: blackoutDuration, Fault: all})
+		s = append(s, Entry{At: at, For: blackoutDuration, Fault: killAll})
 	}
 	return append(s, last)
 }
@@ -56,7 +56,7 @@ func (g *generator) withLeaseFaults(families []Family, generated Schedule) (s Sc
 	leader := g.leader()
 	faults := slices.DeleteFunc([]Fault{
 		diskFault{Nodes: leader, DiskFault: DiskFault{Stalls: true}},
-		Partition{First: leader, Second: Selector{Kind: SelectRest}, Clients: SideBoth},
+		Partition{First: leader, Second: rest, Clients: SideBoth},
 		pauseFault{Nodes: leader},
 	}, func(f Fault) bool {
 		return g.opts.unsupportedReason(f) != "" || !includes(families, FamilyOf(f))

@@ -100,10 +100,11 @@ var callFaultNames = []string{"hold-request", "hold-response", "lose-response", 
 // clientEvent is an event that happens while a client is held.
 type clientEvent uint8
 
-// The kinds of clientEvent. The zero value is no event.
+// The kinds of clientEvent.
 const (
+	noEvent clientEvent = iota
 	// eventTransfer moves the leadership of the call's region, or of PD for a call to PD.
-	eventTransfer clientEvent = iota + 1
+	eventTransfer
 	// eventSplit splits the region, between the call's keys if possible.
 	eventSplit
 	// eventMerge merges the region with a neighbor.
@@ -123,7 +124,7 @@ func InterruptionNames() []string { return slices.Concat(callFaultNames, clientE
 type interruptFault struct {
 	// Call is the fate of the call.
 	Call callFault
-	// Event, if not 0, completes before the client continues.
+	// Event, unless it is noEvent, completes before the client continues.
 	Event clientEvent
 	// Wait is the delay of a late request. Otherwise it is the time for which the client stays blocked
 	// after the event, during which others may overwrite its keys or resolve its locks.
@@ -189,7 +190,7 @@ func (f interruptFault) finishCall(p world.Proc, call HeldCall) Evidence {
 
 // eventAtCall is the event of an interruptFault. It is a fault so that it can be skipped by itself.
 type eventAtCall struct {
-	// event may be 0.
+	// event may be noEvent.
 	event clientEvent
 	// match holds the call.
 	match Match
@@ -199,7 +200,7 @@ type eventAtCall struct {
 func (f eventAtCall) apply(p world.Proc, t Target) (Evidence, error) {
 	call := f.match.Call
 	switch {
-	case f.event == 0:
+	case f.event == noEvent:
 		return Evidence{}, nil
 	case f.event == eventDeadline:
 		call.Expire()
@@ -270,5 +271,5 @@ func mergeWithNeighbor(p world.Proc, t Target, regions []Region, i int) (Evidenc
 		source, target = target, source
 	}
 	err := requestMerge(p, t, source, target)
-	return Merge{}.awaitOutcome(p, t, source, target, len(regions), err)
+	return awaitMerge(p, t, source, target, len(regions), err)
 }

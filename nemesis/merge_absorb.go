@@ -35,5 +35,5 @@ func (f absorbFault) apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	before := len(regionsOf(t))
 	err := retryChange(p, func() error { return requestMerge(p, t, source, target) })
-	return Merge{}.awaitOutcome(p, t, source, target, before, err)
+	return awaitMerge(p, t, source, target, before, err)
 }

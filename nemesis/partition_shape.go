@@ -129,11 +129,11 @@ func (f shapeFault) swizzle(p world.Proc, t Target) (Evidence, error) {
 
 // randomShape returns a random partition that is not a split into two groups.
 func randomShape(g *generator) Fault {
-	weights := []float64{shapeBridge - 1: 2, shapeRing - 1: 1, shapeFlap - 1: 2, shapeSwizzle - 1: 1}
+	ring := weighted(1, shapeRing)
 	if g.stores < ringMin {
-		weights[shapeRing-1] = 0
+		ring.weight = 0
 	}
-	f := shapeFault{Kind: shapeKind(1 + g.weightedIndex(weights))}
+	f := shapeFault{Kind: choose(g, weighted(2, shapeBridge), ring, weighted(2, shapeFlap), weighted(1, shapeSwizzle))}
 	switch f.Kind {
 	case shapeBridge:
 		f.Mask = g.mask(g.stores)

@@ -63,8 +63,8 @@ type transferPDFault struct {
 	DropRequest bool
 }
 
-// transferCutDuration is how long TransferPD.DropRequest drops the leader's messages. It is about
-// one election timeout.
+// transferCutDuration is how long transferPDFault.DropRequest drops the leader's messages. It is
+// about one election timeout.
 const transferCutDuration = 400 * time.Millisecond
 
 // apply requests the transfer and waits briefly for the new leader.
@@ -115,9 +115,10 @@ func randomTransferPD(g *generator) Fault {
 	if g.opts.PDs > 2 && g.opts.supports(needPDFaults) {
 		switch g.rng.IntN(6) {
 		case 0, 1:
-			return replacePDMember{g.randomPDSelector(1, 2, 0)}
+			return replacePDMember{g.randomPDSelector(pdWeights{leader: 1, one: 2})}
 		case 2:
-			return removePDMembers{Nodes: g.randomPDSelector(1, 4, 0), Twice: xrand.OneIn(g.rng, 4)}
+			members := g.randomPDSelector(pdWeights{leader: 1, one: 4})
+			return removePDMembers{Nodes: members, Twice: xrand.OneIn(g.rng, 4)}
 		}
 	}
 	return transferPDFault{To: g.ordinal(), DropRequest: xrand.OneIn(g.rng, 3)}
@@ -133,19 +134,19 @@ type replacePDMember struct {
 // consensus, it finishes after all faults are healed.
 func (f replacePDMember) apply(p world.Proc, t Target) (Evidence, error) {
 	nodes := f.Nodes.resolve(t)
-	left := pdNames(t, nodes[:1])
+	oldName := pdNames(t, nodes[:1])
 	added, why, err := capability[PDFaults](t).ReplacePDMember(p, f.Nodes.narrow(t, nodes[0]))
 	switch {
 	case err != nil:
-		return Evidence{}, fmt.Errorf("replace %s: %w", left, err)
+		return Evidence{}, fmt.Errorf("replace %s: %w", oldName, err)
 	case added == 0:
 		skipf("%s", why)
 	case why != "":
-		return withEffect("the replacement of %s has started but not finished: %s", left, why), nil
+		return withEffect("the replacement of %s has started but not finished: %s", oldName, why), nil
 	case slices.Contains(pdsOf(t), nodes[0]):
 		return withEffect("a new member joined the placement driver to replace a previously removed member"), nil
 	}
-	return withEffect("%s was replaced by a new member of the placement driver", left), nil
+	return withEffect("%s was replaced by a new member of the placement driver", oldName), nil
 }
 
 // removePDMembers simulates a careless administrator, who requests the permanent removal of a PD
@@ -166,10 +167,10 @@ func (f removePDMembers) apply(p world.Proc, t Target) (Evidence, error) {
 		nodes = []world.NodeID{nodes[0], all[(slices.Index(all, nodes[0])+1)%len(all)]}
 	}
 	who := pdNames(t, nodes)
-	left, why := capability[PDFaults](t).RemovePDMembers(p, nodes)
-	if left == 0 {
+	removed, why := capability[PDFaults](t).RemovePDMembers(p, nodes)
+	if removed == 0 {
 		return withoutEffect("removal of %s from the placement driver failed: %s", who, why), nil
 	}
 	return withEffect("requested the removal of %s from the placement driver; %s removed",
-		who, Plural(uint64(left), "member")), nil
+		who, Plural(uint64(removed), "member")), nil
 }

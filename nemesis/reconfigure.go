@@ -225,15 +225,19 @@ func randomReconfiguration(g *generator) Fault {
 		return f
 	}
 
-	const oneNode, inTurn, atOnce = 2, 1, 1 // weights
-	switch g.weightedIndex([]float64{oneNode, inTurn, atOnce}) {
-	case 0:
+	const (
+		oneNode = iota
+		inTurn
+		atOnce
+	)
+	switch choose(g, weighted(2, oneNode), weighted(1, inTurn), weighted(1, atOnce)) {
+	case oneNode:
 		if role == RolePD {
-			f.Nodes = g.randomPDSelector(1, 1, 0)
+			f.Nodes = g.randomPDSelector(pdWeights{leader: 1, one: 1})
 		} else {
 			f.Nodes = g.leaderOrStore(2)
 		}
-	case 1:
+	case inTurn:
 		f.Rolling = true
 		if role == RoleStore && count > restartMax { // see randomRestart
 			f.Nodes = Stores(g.mask(restartMax))

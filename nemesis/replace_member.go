@@ -54,7 +54,7 @@ func (f replaceMember) apply(p world.Proc, t Target) (e Evidence, err error) {
 	return e, err
 }
 
-// replacementAttempt is one attempt at a ReplaceMember. Each checks anew that it is safe.
+// replacementAttempt is one attempt at a replaceMember. Each checks anew that it is safe.
 type replacementAttempt replaceMember
 
 func (f replacementAttempt) apply(p world.Proc, t Target) (Evidence, error) {

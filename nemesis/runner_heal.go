@@ -22,7 +22,7 @@ const (
 // capability are skipped. HealAll is idempotent, and continues after a step fails.
 func HealAll(p world.Proc, t Target) (Evidence, error) {
 	// First end the faults of links, disks and processes, which needs no response from the cluster.
-	r := Evidence{hits: callOptional(t, FailpointControl.Disarm), Text: endTamper(t).Text}
+	evidence := Evidence{hits: callOptional(t, FailpointControl.Disarm), Text: endTamper(t).Text}
 	healNetwork(t)
 	if h, ok := As[HeldMessages](t); ok {
 		h.ReleaseMessages()
@@ -35,7 +35,7 @@ func HealAll(p world.Proc, t Target) (Evidence, error) {
 			q.RestoreLinks(f.Name)
 		}
 	}
-	r = r.merge(endDelays(t))
+	evidence = evidence.merge(endDelays(t))
 	if a, ok := As[TargetedCrashes](t); ok {
 		a.EndTargetedCrashes()
 	}
@@ -52,15 +52,17 @@ func HealAll(p world.Proc, t Target) (Evidence, error) {
 	callOptional(t, Disks.HealDisks)
 	// Start PD first, because stores contact it as soon as they are up.
 	up, pdErr := restart(t, pdsOf(t))
-	r = r.merge(withoutEffect("pd restarted").onlyIf(len(up) > 0))
-	stores, err := restartStores(t)
-	stores = stores.merge(awaitAllServing(p, t))
+	evidence = evidence.merge(withoutEffect("pd restarted").onlyIf(len(up) > 0))
+	restarted, restartErr := restartStores(t)
+	serving := awaitAllServing(p, t)
 	// The remaining steps send commands, which can succeed now that all nodes are connected.
-	blanks, blankErr := destroyWiped(t)
-	joined, joinErr := decommissionLost(p, t, healAllTimeout)
-	led, ledErr := allowLeaders(p, t, healAllTimeout)
-	left, leaveErr := leaveAllJoints(p, t)
+	destroyed, destroyErr := destroyWiped(t)
+	replaced, replaceErr := decommissionLost(p, t, healAllTimeout)
+	allowed, allowErr := allowLeaders(p, t, healAllTimeout)
+	leftJoints, leaveErr := leaveAllJoints(p, t)
 	repaired := repair(p, t, repairAllTimeout)
-	err = joinErrors(pdErr, err, blankErr, joinErr, ledErr, leaveErr, undetectedCorruption(t))
-	return r.merge(stores).merge(blanks).merge(joined).merge(led).merge(left).merge(repaired), err
+	for _, e := range []Evidence{restarted, serving, destroyed, replaced, allowed, leftJoints, repaired} {
+		evidence = evidence.merge(e)
+	}
+	return evidence, joinErrors(pdErr, restartErr, destroyErr, replaceErr, allowErr, leaveErr, undetectedCorruption(t))
 }

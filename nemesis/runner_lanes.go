@@ -78,7 +78,7 @@ func (r *runner) dispatch() {
 // isFree reports whether a fault of the lane may begin. A heal that is due comes first, because it
 // would end the new fault too.
 func (r *runner) isFree(lane string) bool {
-	isEnding := func(l activeFault) bool { return l.due <= r.p.Now() && laneOf(r.records[l.record].Fault) == lane }
+	isEnding := func(a activeFault) bool { return a.due <= r.p.Now() && laneOf(r.records[a.record].Fault) == lane }
 	return lane == noLane || !r.busyLanes[lane] && !slices.ContainsFunc(r.active, isEnding)
 }
 

@@ -111,8 +111,8 @@ func (s Schedule) MessageDelayMax() time.Duration {
 	stall, network := time.Duration(0), time.Duration(0)
 	for _, e := range s {
 		if f, ok := unwrapWhen(e.Fault).(latencyFault); ok {
-			a, b := f.maxDelays()
-			stall, network = max(stall, a), max(network, b)
+			ownStall, ownNetwork := f.maxDelays()
+			stall, network = max(stall, ownStall), max(network, ownNetwork)
 		}
 	}
 	return stall + network

@@ -212,36 +212,6 @@ func selectPDLeader(t Target) world.NodeID {
 	return leader
 }
 
-// selectRegion is like regionAt, but skips the fault if the region or its replicas are unknown.
-func selectRegion(t Target, k uint64) Region {
-	r := regionAt(t, k)
-	if len(r.Peers) == 0 {
-		skipf("no region is known")
-	}
-	noteRegion(t, r)
-	return r
-}
-
-// selectRegionWithLeader is like regionWithLeader, but skips the fault if there is no such region.
-func selectRegionWithLeader(t Target, k uint64) Region {
-	r, ok := regionWithLeader(t, k)
-	if !ok {
-		skipf("no region has a known leader")
-	}
-	noteRegion(t, r)
-	return r
-}
-
-// regionWithLeader returns the first of regionsFrom whose leader is known and up.
-func regionWithLeader(t Target, k uint64) (Region, bool) {
-	for _, r := range regionsFrom(t, k) {
-		if r.Leader != 0 && t.Up(r.Leader) {
-			return r, true
-		}
-	}
-	return Region{}, false
-}
-
 // splitByMask separates the nodes whose positions are set in a mask from the others. Nodes beyond
 // the 64th share bits.
 func splitByMask[T any](mask uint64, nodes []T) (in, out []T) {
@@ -254,45 +224,4 @@ func splitByMask[T any](mask uint64, nodes []T) (in, out []T) {
 		}
 	}
 	return in, out
-}
-
-// randomNodeSelector selects PD members with a probability of one in pdOdds, and otherwise a
-// region's leader or any store.
-func (g *generator) randomNodeSelector(pdOdds int) Selector {
-	if g.rng.IntN(pdOdds) == 0 {
-		return g.randomPDSelector(3, 1, 0)
-	}
-	return g.leaderOrStore(2)
-}
-
-// randomPDSelector selects PD's leader, one member or all members, with the given weights. If PD
-// has a single member, it always selects all.
-func (g *generator) randomPDSelector(leader, one, all float64) Selector {
-	if g.opts.PDs < 2 {
-		return everyPDMember
-	}
-	switch g.weightedIndex([]float64{leader, one, all}) {
-	case 0:
-		return Selector{Kind: SelectPDLeader}
-	case 1:
-		return pdMemberSelector(g.ordinal())
-	default:
-		return everyPDMember
-	}
-}
-
-// leaderOrStore selects a leader with a probability of one in odds, and otherwise any store.
-func (g *generator) leaderOrStore(odds int) Selector {
-	if g.rng.IntN(odds) == 0 {
-		return g.leader()
-	}
-	return g.store()
-}
-
-// maybeLeader selects a leader with a probability of one in odds, and otherwise returns other.
-func (g *generator) maybeLeader(odds int, other Selector) Selector {
-	if g.rng.IntN(odds) == 0 {
-		return g.leader()
-	}
-	return other
 }

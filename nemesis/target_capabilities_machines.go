@@ -130,5 +130,5 @@ type StateWatch interface {
 	// Await registers a callback that runs once, in its own proc, at the moment the condition
 	// becomes true. If the condition is restricted to one region, region is the ID of that region.
 	// Calling the returned function cancels the wait.
-	Await(c Condition, region uint64, then func(world.Proc, Match)) (forget func(), err error)
+	Await(c Condition, region uint64, then func(world.Proc, Match)) (cancel func(), err error)
 }

@@ -23,10 +23,10 @@ type PDFaults interface {
 	// ReplacePDMember adds a new member and then permanently removes the old member. It does
 	// neither if PD has too few members. It returns the new member, or 0 if the replacement could
 	// not start. If the replacement did not start or did not finish, it also returns the reason.
-	ReplacePDMember(p world.Proc, old world.NodeID) (came world.NodeID, why string, err error)
+	ReplacePDMember(p world.Proc, old world.NodeID) (added world.NodeID, why string, err error)
 	// RemovePDMembers requests the removal of all members concurrently. It returns the number
 	// removed and the reason why the others were not.
-	RemovePDMembers(p world.Proc, members []world.NodeID) (left int, why string)
+	RemovePDMembers(p world.Proc, members []world.NodeID) (removed int, why string)
 	// Tamper starts or changes a fault of the messages between stores and PD. Reordered, duplicated
 	// and replayed messages are delayed by up to f.Delay; all others arrive on time, and none is
 	// lost.
@@ -40,7 +40,7 @@ type PDFaults interface {
 type PDOperators interface {
 	// Order requests an operator for a region. It returns a description of the operator that PD
 	// started, or "".
-	Order(p world.Proc, o OperatorRequest) (begun string, err error)
+	Order(p world.Proc, o OperatorRequest) (started string, err error)
 	// EvictLeaders instructs PD to move all leaders off a store and to assign it no new ones.
 	EvictLeaders(p world.Proc, store world.NodeID) error
 	// AllowLeaders ends all evictions and returns the affected stores.

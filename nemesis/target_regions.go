@@ -34,6 +34,36 @@ func regionAt(t Target, k uint64) Region {
 	return Region{}
 }
 
+// selectRegion is like regionAt, but skips the fault if the region or its replicas are unknown.
+func selectRegion(t Target, k uint64) Region {
+	r := regionAt(t, k)
+	if len(r.Peers) == 0 {
+		skipf("no region is known")
+	}
+	noteRegion(t, r)
+	return r
+}
+
+// selectRegionWithLeader is like regionWithLeader, but skips the fault if there is no such region.
+func selectRegionWithLeader(t Target, k uint64) Region {
+	r, ok := regionWithLeader(t, k)
+	if !ok {
+		skipf("no region has a known leader")
+	}
+	noteRegion(t, r)
+	return r
+}
+
+// regionWithLeader returns the first of regionsFrom whose leader is known and up.
+func regionWithLeader(t Target, k uint64) (Region, bool) {
+	for _, r := range regionsFrom(t, k) {
+		if r.Leader != 0 && t.Up(r.Leader) {
+			return r, true
+		}
+	}
+	return Region{}, false
+}
+
 // regionByID returns the region with the given ID and whether it exists.
 func regionByID(t Target, id uint64) (Region, bool) {
 	for _, r := range regionsOf(t) {

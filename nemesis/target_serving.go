@@ -70,47 +70,25 @@ const restartPauseMax = 2 * time.Second
 // awaitAllServing waits until all stores are serving, and restarts any that exit meanwhile, because
 // a process may only now notice a disk fault. A store that never recovers is not an error here; the
 // clients and checkers detect that.
-func awaitAllServing(p world.Proc, t Target) (r Evidence) {
-	if _, ok := As[Serving](t); !ok {
-		return r
+func awaitAllServing(p world.Proc, t Target) (evidence Evidence) {
+	if !has[Serving](t) {
+		return evidence
 	}
 	pause := servingPoll
 	nextRestart := p.Now()
 	for end := p.Now().Add(servingTimeout); firstNotServing(p, t) != 0; p.Sleep(servingPoll) {
 		if p.Now() >= end {
 			name := nameOf(t, firstNotServing(p, t))
-			return r.merge(withoutEffect("%s is not serving after %v", name, servingTimeout))
+			return evidence.merge(withoutEffect("%s is not serving after %v", name, servingTimeout))
 		}
 		allUp := len(upOnly(t, storesOf(t))) == len(storesOf(t))
 		if allUp || p.Now() < nextRestart {
 			continue
 		}
 		again, _ := restartStores(t) // failures are retried
-		r = r.merge(again)
+		evidence = evidence.merge(again)
 		nextRestart = p.Now().Add(pause)
 		pause = min(2*pause, restartPauseMax)
 	}
-	return r
-}
-
-// exitsPoll is the interval at which the runner checks for nodes that exited on their own.
-const exitsPoll = 500 * time.Millisecond
-
-// sleep waits for up to d. Once per exitsPoll, it restarts the nodes that exited on their own, as a
-// supervisor would, unless an active fault may have caused the exit.
-func (r *runner) sleep(d time.Duration) {
-	e, supervised := As[Processes](r.t)
-	if supervised {
-		untilPoll := r.supervisedAt.Add(exitsPoll).Sub(r.p.Now())
-		d = min(d, max(0, untilPoll))
-	}
-	r.unlocked(func() { r.p.Sleep(d) })
-	if !supervised || r.p.Now().Sub(r.supervisedAt) < exitsPoll {
-		return
-	}
-	r.supervisedAt = r.p.Now()
-	diskFault := func(l activeFault) bool { return traitsOf(r.records[l.record].Fault)&takesDisk != 0 }
-	if !slices.ContainsFunc(r.active, diskFault) {
-		r.unlocked(func() { _, _ = restart(r.t, e.Exited()) }) // failures are retried
-	}
+	return evidence
 }

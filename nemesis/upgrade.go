@@ -97,13 +97,6 @@ type Upgrades interface {
 	Install(n world.NodeID, isNew bool) (version string)
 }
 
-// ConsistencyChecks is implemented by targets that can make the replicas of a region compare their
-// data. The target reports a difference by its own means.
-type ConsistencyChecks interface {
-	// Check starts a comparison, and does not wait for its result.
-	Check(p world.Proc, region uint64) error
-}
-
 var (
 	needUpgrades  = processOnly(requirementOf[Upgrades]("upgrades without -upgrade-to"))
 	needRollbacks = processOnly(requirement{

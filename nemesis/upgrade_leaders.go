@@ -7,6 +7,13 @@ import (
 	"ordeal/world"
 )
 
+// ConsistencyChecks is implemented by targets that can make the replicas of a region compare their
+// data. The target reports a difference by its own means.
+type ConsistencyChecks interface {
+	// Check starts a comparison, and does not wait for its result.
+	Check(p world.Proc, region uint64) error
+}
+
 // switchLeaders moves leaders to nodes that run the other version. Each version then has to apply
 // entries that the other one has proposed, and serves reads of the result before clients overwrite
 // it.
@@ -90,7 +97,7 @@ func switchLeader(p world.Proc, t Target, region Region, to world.NodeID) (Evide
 	}
 	_, err := capability[Upgrades](t).StopGracefully([]world.NodeID{region.Leader})
 	evidence := withoutEffect("%s was restarted, but no other leader was elected meanwhile", nameOf(t, region.Leader))
-	waitUntil(p, timeScaleOf(t).scale(simElectionTime), servingPoll, func() bool {
+	waitUntil(p, electionOf(t), servingPoll, func() bool {
 		now, _ := regionByID(t, region.ID) // a region that is gone has no leader
 		if now.Leader != 0 && now.Leader != region.Leader {
 			evidence = withEffect("%s was restarted, and %s took over", nameOf(t, region.Leader), nameOf(t, now.Leader))

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"ordeal/internal/xrand"
 	"ordeal/world"
 )
 
@@ -267,7 +268,7 @@ func randomWhen(g *generator) Fault {
 	}
 	f.Cond = Condition{State: g.randomState().State}
 	if strings.HasPrefix(f.Cond.State, pdStatePrefix) && g.rng.IntN(4) > 0 {
-		f.Fault = killFault{g.randomPDSelector(3, 1, 2)}
+		f.Fault = killFault{g.randomPDSelector(pdWeights{leader: 3, one: 1, all: 2})}
 	}
 	return f
 }
@@ -307,40 +308,42 @@ func causeOfState(g *generator, fault Fault) string {
 // involved in the match.
 func (g *generator) triggeredFault() Fault {
 	near := g.rng.Uint64N(2) // the matched region or the next one, which may be involved
-	switch g.weightedIndex([]float64{4, 3, 2, 2, 2, 1, 6, 1}) {
-	case 0:
+	kill := func() Fault {
 		if g.downMax() == 0 || g.rng.IntN(8) == 0 {
-			return killFault{Selector{Kind: SelectAll}}
+			return killFault{everyStore}
 		}
 		return killFault{g.relatedStore()}
-	case 1:
-		f := Partition{First: g.relatedStore(), Second: Selector{Kind: SelectRest}, Clients: SideBoth}
+	}
+	partition := func() Fault {
+		f := Partition{First: g.relatedStore(), Second: rest, Clients: SideBoth}
 		f.OneWay = g.rng.IntN(4) == 0
-		f.PD = []Side{SideOut, SideIn, SideBoth}[g.rng.IntN(3)]
+		f.PD = xrand.Pick(g.rng, SideOut, SideIn, SideBoth)
 		return f
-	case 2:
+	}
+	failpoint := func() Fault {
 		if len(g.opts.CrashPoints) == 0 {
 			return killFault{g.relatedStore()}
 		}
-		f := crashAt{Point: g.opts.CrashPoints[g.rng.IntN(len(g.opts.CrashPoints))], Nodes: g.relatedStore()}
+		f := crashAt{Point: xrand.Pick(g.rng, g.opts.CrashPoints...), Nodes: g.relatedStore()}
 		g.chooseAct(&f)
 		return f
-	case 3:
-		return transferLeaderFault{Region: near, To: g.ordinal()}
-	case 4:
-		return ConfChange{Kind: RemoveReplica, Region: near, From: g.ordinal()}
-	case 5:
-		return splitFault{Region: near}
-	case 6:
-		// Unlike after a kill, the store returns before the others have replaced it as leader.
-		return restartFault{Nodes: g.relatedStore(), Times: 1 + g.rng.Uint64N(2)}
-	default:
-		return Merge{Region: 0, Right: g.rng.IntN(2) == 0}
 	}
+	generate := choose(g,
+		weighted(4, kill),
+		weighted(3, partition),
+		weighted(2, failpoint),
+		weighted(2, func() Fault { return transferLeaderFault{Region: near, To: g.ordinal()} }),
+		weighted(2, func() Fault { return ConfChange{Kind: RemoveReplica, Region: near, From: g.ordinal()} }),
+		weighted(1, func() Fault { return splitFault{Region: near} }),
+		// Unlike after a kill, the store returns before the others have replaced it as leader.
+		weighted(6, func() Fault { return restartFault{Nodes: g.relatedStore(), Times: 1 + g.rng.Uint64N(2)} }),
+		weighted(1, func() Fault { return Merge{Region: 0, Right: g.rng.IntN(2) == 0} }),
+	)
+	return generate()
 }
 
 // relatedStore returns a random selector for a store involved in the match.
 func (g *generator) relatedStore() Selector {
-	kinds := []SelectorKind{SelectMatchedStore, SelectItsLeader, SelectOtherLeader}
-	return Selector{Kind: kinds[g.weightedIndex([]float64{3, 3, 1})]}
+	kind := choose(g, weighted(3, SelectMatchedStore), weighted(3, SelectItsLeader), weighted(1, SelectOtherLeader))
+	return Selector{Kind: kind}
 }

@@ -60,31 +60,33 @@ func (g *generator) randomState() TriggerState { return g.opts.States[g.rng.IntN
 // not support it.
 func (g *generator) serverInterruption() Fault {
 	matched := Selector{Kind: SelectMatchedStore}
-	switch g.weightedIndex([]float64{6, 2, 2, 1, 2, 1, 1, 3, 2}) {
-	case 0:
-		return killProcess{Nodes: matched} // more precise than a power loss, which waits for a write
-	case 1:
-		return killFault{Nodes: matched}
-	case 2:
-		return stopFault{Nodes: matched}
-	case 3:
-		return pauseFault{Nodes: matched}
-	case 4:
-		oneWay := xrand.OneIn(g.rng, 2)
-		return Partition{First: matched, Second: Selector{Kind: SelectRest}, Clients: SideBoth, OneWay: oneWay}
-	case 5:
-		return diskFault{Nodes: matched, DiskFault: DiskFault{Stalls: true}}
-	case 6:
-		return transferLeaderFault{To: g.ordinal()}
-	case 7:
+	partition := func() Fault {
+		return Partition{First: matched, Second: rest, Clients: SideBoth, OneWay: xrand.OneIn(g.rng, 2)}
+	}
+	diskFailure := func() Fault {
 		failure := xrand.Pick(g.rng, DiskFault{Fails: true}, DiskFault{Full: true}, DiskFault{NoDescriptors: true})
 		return diskFault{Nodes: matched, DiskFault: failure}
 	}
-	commands := callOptional(g.opts.target, AdminCommands.AdminCommands)
-	if len(commands) == 0 {
-		return pauseFault{Nodes: matched}
+	command := func() Fault {
+		commands := callOptional(g.opts.target, AdminCommands.AdminCommands)
+		if len(commands) == 0 {
+			return pauseFault{Nodes: matched}
+		}
+		return adminCommand{What: nth(commands, g.ordinal()), Nodes: matched}
 	}
-	return adminCommand{What: nth(commands, g.ordinal()), Nodes: matched}
+	generate := choose(g,
+		// This is more precise than a power loss, which waits for a write.
+		weighted(6, func() Fault { return killProcess{Nodes: matched} }),
+		weighted(2, func() Fault { return killFault{Nodes: matched} }),
+		weighted(2, func() Fault { return stopFault{Nodes: matched} }),
+		weighted(1, func() Fault { return pauseFault{Nodes: matched} }),
+		weighted(2, partition),
+		weighted(1, func() Fault { return diskFault{Nodes: matched, DiskFault: DiskFault{Stalls: true}} }),
+		weighted(1, func() Fault { return transferLeaderFault{To: g.ordinal()} }),
+		weighted(3, diskFailure),
+		weighted(2, command),
+	)
+	return generate()
 }
 
 // serverRaces generates one race after another. Each causes a state, and interrupts the server in
