@@ -71,9 +71,6 @@ func (s *valueSeparation) policy() pebble.ValueSeparationPolicy {
 	return p
 }
 
-// blobSuffix ends the name of every blob file.
-const blobSuffix = ".blob"
-
 // hasBlobs reports whether a table refers to blob files.
 func hasBlobs(t pebble.SSTableInfo) bool { return len(t.GetBlobReferenceFiles()) > 0 }
 

@@ -148,16 +148,12 @@ func (fs blobCheckFS) Open(path string, opts ...vfs.OpenOption) (vfs.File, error
 	// but alternates between more files than Pebble's own readahead can follow.
 	f, err := fs.FS.Open(path)
 	checked := &checkedBlob{File: f, name: fs.PathBase(path)}
-	if err == nil {
-		if err = checked.checkFooter(); err != nil {
-			_ = f.Close() // nothing was written
-		}
+	if err != nil {
+		return nil, checked.openError(err)
 	}
-	switch {
-	case errors.Is(err, os.ErrNotExist) || pebble.IsCorruptionError(err):
-		return nil, checked.corruption(err)
-	case err != nil:
-		return nil, err
+	if err := checked.checkFooter(); err != nil {
+		_ = f.Close() // nothing was written
+		return nil, checked.openError(err)
 	}
 	return checked, nil
 }
@@ -205,6 +201,14 @@ func (f *checkedBlob) ReadAt(p []byte, off int64) (int, error) {
 		return 0, f.corruption(err)
 	}
 	return n, nil
+}
+
+// openError returns the error of Open for the given cause. A missing file counts as corrupt.
+func (f *checkedBlob) openError(cause error) error {
+	if errors.Is(cause, os.ErrNotExist) || pebble.IsCorruptionError(cause) {
+		return f.corruption(cause)
+	}
+	return cause
 }
 
 // corruption returns an error with only the text of cause, so that Pebble does not recognize it.

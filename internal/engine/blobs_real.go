@@ -97,8 +97,8 @@ func (k *blobKeeper) onCompactionEnd(err error) {
 // onRewriteEnd requests a repair if a rewrite has failed to read or has freed nothing.
 func (k *blobKeeper) onRewriteEnd(info pebble.BlobFileRewriteInfo) {
 	futile := info.Err == nil && info.Output.ValueSize >= info.Input.ValueSize
-	passing := errors.Is(info.Err, pebble.ErrCancelledCompaction) || errors.Is(info.Err, errLowSpace)
-	if futile || (info.Err != nil && !passing) {
+	transient := errors.Is(info.Err, pebble.ErrCancelledCompaction) || errors.Is(info.Err, errLowSpace)
+	if futile || (info.Err != nil && !transient) {
 		k.requestRepair(stuckWork{err: info.Err, file: uint64(info.Input.BlobFileID)})
 	}
 }
@@ -202,11 +202,11 @@ func rewriteTables(ctx context.Context, db database, matches func(pebble.SSTable
 		return slices.Concat(levels...), err
 	}
 	tables, err := list()
+	if err != nil {
+		return err
+	}
 	live := tables
 	for _, t := range tables {
-		if err != nil {
-			return err
-		}
 		// An earlier compaction may have replaced the table.
 		isLive := slices.ContainsFunc(live, func(o pebble.SSTableInfo) bool { return o.FileNum == t.FileNum })
 		if !isLive || !matches(t) {
@@ -221,9 +221,11 @@ func rewriteTables(ctx context.Context, db database, matches func(pebble.SSTable
 		if err := db.Compact(ctx, s.start, s.end(), false); err != nil {
 			return fmt.Errorf("compact tables: %w", err)
 		}
-		live, err = list()
+		if live, err = list(); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // rewriteBlobs makes Pebble rewrite blob files until no more than the pass's share of them is
@@ -263,7 +265,7 @@ func (r *reclaimer) rewriteBlobs(p pass) error {
 	if err := r.db.Flush(); err != nil {
 		return err
 	}
-	defer r.db.TestOnlyWaitForCleaning() // see flushScheduler.waitAndReleaseLog
+	defer r.db.TestOnlyWaitForCleaning() // see deferringFS.removeObsolete
 	// Pebble is briefly idle between two compactions, so a single idle sample proves nothing.
 	progress := time.Now()
 	for idle := 0; excessive && idle < idlePollsMax && time.Since(progress) < rewriteWaitMax; idle++ {

@@ -38,17 +38,3 @@ func (d *SimDisk) CorruptLog(n uint64) (desc string, err error) {
 	d.fs.flipBit(r.File, at, uint(quotient%8))
 	return fmt.Sprintf("corrupted record %d of %d, in %s at offset %d", i+1, count, r.File, at), nil
 }
-
-// Wipe erases the disk, which must be closed. It does not reset the position.
-func (d *SimDisk) Wipe() error {
-	if d.db != nil {
-		return errors.New("wipe: simulated disk is open")
-	}
-	d.fs = newCrashFS()
-	d.lastSeq = 0
-	d.flushes = 0
-	d.tableBytes = 0
-	d.synced = d.committed.Load()
-	d.reportWipe()
-	return nil
-}

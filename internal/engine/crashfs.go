@@ -69,6 +69,15 @@ func (fs *crashFS) thaw() {
 	fs.locked = false
 }
 
+// unfreeze simulates a process exit without power loss: the file system keeps the state that it had
+// before freeze.
+func (fs *crashFS) unfreeze() {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	fs.frozen = false
+	fs.locked = false
+}
+
 // restore replaces all files. None of the old ones may be used afterward.
 func (fs *crashFS) restore(files directory) {
 	fs.mu.Lock()
@@ -159,21 +168,28 @@ func (fs *crashFS) createInode(op, p string) (vfs.File, error) {
 
 // Open implements vfs.FS.
 func (fs *crashFS) Open(p string, opts ...vfs.OpenOption) (vfs.File, error) {
-	fs.mu.Lock()
-	n, name, err := fs.lookup("open", p)
-	if err == nil {
-		err = fs.checkOpening(kindOfFile(name), p)
-	}
+	f, err := fs.openExisting(p)
 	if err != nil {
-		fs.mu.Unlock()
 		return nil, err
 	}
-	f := fs.openInode(name, n)
-	fs.mu.Unlock()
 	for _, o := range opts {
 		o.Apply(f)
 	}
 	return f, nil
+}
+
+// openExisting opens the file at path p.
+func (fs *crashFS) openExisting(p string) (*file, error) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	n, name, err := fs.lookup("open", p)
+	if err != nil {
+		return nil, err
+	}
+	if err := fs.checkOpening(kindOfFile(name), p); err != nil {
+		return nil, err
+	}
+	return fs.openInode(name, n), nil
 }
 
 // lookup returns the inode and the base name of path p. op names the operation in the error. The
@@ -311,10 +327,10 @@ func (fs *crashFS) Stat(p string) (vfs.FileInfo, error) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	n, name, err := fs.lookup("stat", p)
-	if err == nil {
-		err = fs.errorPicker.fail(opStatFile, kindOfFile(name), p)
-	}
 	if err != nil {
+		return nil, err
+	}
+	if err := fs.errorPicker.fail(opStatFile, kindOfFile(name), p); err != nil {
 		return nil, err
 	}
 	return fileInfo{name: name, size: int64(n.data.size())}, nil

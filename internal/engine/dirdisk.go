@@ -129,7 +129,7 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 	d.log = log
 	fs.log.Store(log.log)
 
-	connect(d, o, fs, guard.space)
+	attachOptions(d, o, fs, guard.space)
 	watchTables(o, found.files, d.OnFailure)
 	blobs := newBlobKeeper(d.path, o, tracker)
 	watchCompactions(o, d.OnFailure)
@@ -162,9 +162,9 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 	return err
 }
 
-// connect makes the database that is opened with o use fs and the disk's lock, and report its
-// flushes and its failures.
-func connect(d *DirDisk, o *pebble.Options, fs vfs.FS, space *diskSpace) {
+// attachOptions makes the database that is opened with o use fs and the disk's lock, and report
+// its flushes and its failures.
+func attachOptions(d *DirDisk, o *pebble.Options, fs vfs.FS, space *diskSpace) {
 	d.compactions = newScheduler()
 	o.FS = unusedFilesFS{FS: &failStopFS{FS: fs, stop: d.stopInPebble}}
 	o.Logger = logger{onFailure: d.OnFailure}

@@ -9,8 +9,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"ordeal/internal/engine/wal"
 )
 
 // When Pebble opens a directory, it deletes every file that its manifest does not list, and it
@@ -18,12 +16,8 @@ import (
 // without changing it. The check reads the manifest and the sizes of the files. Corruption inside
 // tables and blob files is found when they are read; see tables_check.go and blobs_check.go.
 
-const (
-	// tableSuffix ends the name of every table.
-	tableSuffix = ".sst"
-	// formatMarkerName stands for the empty file whose name tells Pebble its format.
-	formatMarkerName = "marker.format-version.*"
-)
+// formatMarkerName stands for the empty file whose name tells Pebble its format.
+const formatMarkerName = "marker.format-version.*"
 
 // checkedDir describes a directory that has passed checkDir. Its zero value describes a new one.
 type checkedDir struct {
@@ -74,8 +68,8 @@ func checkDir(fs vfs.FS, dir string, lock *pebble.Lock) (c checkedDir, err error
 
 // isDataFile reports whether a file holds keys or Raft entries.
 func isDataFile(name string) bool {
-	isSegment := strings.HasPrefix(name, wal.SlotPrefix) && name != wal.MarkName
-	return isSegment || strings.HasSuffix(name, tableSuffix) || strings.HasSuffix(name, blobSuffix)
+	kind := kindOfFile(name)
+	return kind == segmentFile || kind == tableFile || kind == blobFile
 }
 
 // corruptUnlessFailed blames a file for an error of its parser. It returns the error of a failed
@@ -152,7 +146,8 @@ func (fs unusedFilesFS) Unwrap() vfs.FS { return fs.FS }
 
 // Open implements vfs.FS.
 func (fs unusedFilesFS) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) {
-	if name := fs.PathBase(path); strings.HasPrefix(name, "OPTIONS-") || strings.HasSuffix(name, ".log") {
+	name := fs.PathBase(path)
+	if strings.HasPrefix(name, optionsPrefix) || strings.HasSuffix(name, pebbleLogSuffix) {
 		return vfs.NewMemFile(nil), nil
 	}
 	return fs.FS.Open(path, opts...)

@@ -234,7 +234,7 @@ func (fs *crashFS) bytesThatFit(f *file, off, n int) int {
 
 // checkReadable returns EIO if the file is unreadable. The caller must hold the mutex.
 func (fs *crashFS) checkReadable(name string) error {
-	if !strings.HasSuffix(name, ".sst") {
+	if !strings.HasSuffix(name, tableSuffix) {
 		return nil // the log stays readable during recovery; later reads are checked separately
 	}
 	return fs.readError(name)

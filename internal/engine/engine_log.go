@@ -228,11 +228,13 @@ type loggedBatch struct {
 func (l *engineLog) replay(db database, logged loggedBatch) error {
 	repr := make([]byte, logged.size)
 	err := l.log.Read(logged.at, repr)
-	if err == nil && logged.hasReferences {
-		repr, err = l.resolveReferences(repr, logged.seq)
-	}
 	if err != nil {
 		return err
+	}
+	if logged.hasReferences {
+		if repr, err = l.resolveReferences(repr, logged.seq); err != nil {
+			return err
+		}
 	}
 	l.writtenBytes.Add(int64(len(repr)))
 	b := db.(*pebble.DB).NewBatch()
@@ -273,13 +275,7 @@ func readMarker(db database) (marker uint64, err error) {
 // l.entries.readers.
 func (l *engineLog) read(region uint64, e entry, dst []byte) ([]byte, error) {
 	dst = slices.Grow(dst[:0], int(e.size))[:e.size]
-	var err error
-	if l.checkReadable != nil && e.at.Segment <= l.lastRecoveredSegment {
-		err = l.checkReadable()
-	}
-	if err == nil {
-		err = l.log.Read(e.at, dst)
-	}
+	err := l.readAt(e.at, dst)
 	if errors.Is(err, io.EOF) || (err == nil && crc32.Checksum(dst, castagnoli) != e.checksum) {
 		problem := fmt.Sprintf("is corrupt at byte %d", e.at.Offset)
 		err = &FileDamagedError{File: l.log.FileName(e.at.Segment), Problem: problem}
@@ -289,6 +285,16 @@ func (l *engineLog) read(region uint64, e entry, dst []byte) ([]byte, error) {
 		panic(&FailedError{Op: fmt.Sprintf("entry %d of region %d", e.index, region), Cause: err})
 	}
 	return dst, nil
+}
+
+// readAt fills dst from the log, unless checkReadable injects a fault.
+func (l *engineLog) readAt(at wal.Addr, dst []byte) error {
+	if l.checkReadable != nil && at.Segment <= l.lastRecoveredSegment {
+		if err := l.checkReadable(); err != nil {
+			return err
+		}
+	}
+	return l.log.Read(at, dst)
 }
 
 // get returns the entry at a position.

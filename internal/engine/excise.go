@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"slices"
 
@@ -76,20 +75,19 @@ func (e *Engine) checkExciseBounds(start, end []byte) (Damage, error) {
 	for _, t := range slices.Concat(levels...) {
 		d := Damage{table: tableName(t), start: t.Smallest.UserKey, last: t.Largest.UserKey}
 		if cutAt(t, start) {
-			err = checkSeek(e, t, func(it sstable.Iterator) { it.SeekLT(start, 0) })
+			err := checkSeek(e, t, func(it sstable.Iterator) { it.SeekLT(start, 0) })
 			// A previously excised table still shares the whole backing file, so the last key
 			// before start may be in a corrupt block that was already excised. In that case the
 			// table has no keys before start, and reading that range succeeds.
-			if err != nil && readTable(e.fs, e.fs.PathJoin(e.dir, d.table), d.start, start) == nil {
-				err = nil
+			if err != nil && readTable(e.fs, e.path(d.table), d.start, start) != nil {
+				return d, err
 			}
 		}
 		// A table that ends before end is not split there, so its last block may be corrupt.
-		if err == nil && cutAt(t, end) {
-			err = checkSeek(e, t, func(it sstable.Iterator) { it.SeekGE(end, 0) })
-		}
-		if err != nil {
-			return d, err
+		if cutAt(t, end) {
+			if err := checkSeek(e, t, func(it sstable.Iterator) { it.SeekGE(end, 0) }); err != nil {
+				return d, err
+			}
 		}
 	}
 	return Damage{}, nil
@@ -103,7 +101,7 @@ func tableReaches(t pebble.SSTableInfo, key []byte) bool {
 }
 
 // tableName returns the name of a table's backing file.
-func tableName(t pebble.SSTableInfo) string { return fmt.Sprintf("%v.sst", t.BackingSSTNum) }
+func tableName(t pebble.SSTableInfo) string { return t.BackingSSTNum.String() + tableSuffix }
 
 // checkSeek runs seek on a table and returns the iterator's error.
 func checkSeek(e *Engine, t pebble.SSTableInfo, seek func(sstable.Iterator)) error {

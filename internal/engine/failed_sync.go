@@ -15,15 +15,6 @@ func (fs *crashFS) failSyncs(fail bool) {
 	fs.syncsFail = fail
 }
 
-// unfreeze simulates a process exit without power loss: the file system keeps the state that it had
-// before freeze.
-func (fs *crashFS) unfreeze() {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	fs.frozen = false
-	fs.locked = false
-}
-
 // FailSync implements world.SyncFailer.
 func (d *SimDisk) FailSync(durable, upTo uint64) (surviving uint64) {
 	if d.db == nil {

@@ -77,26 +77,30 @@ func (e *Engine) ingest(names []string) error {
 	}
 	defer e.cache.clear()
 	stats, err := e.db.(*pebble.DB).IngestWithStats(context.Background(), paths)
-	if err == nil && e.flusher != nil {
+	if err != nil {
+		return err
+	}
+	if e.flusher != nil {
 		*e.flusher.tableBytes += int(stats.Bytes)
 		e.flusher.waitAndReleaseLog()
 	}
-	return err
+	return nil
 }
 
 // makeDurable makes all commits durable. A simulated disk flushes them, so that Pebble has no reason
 // to start a flush of its own.
 func (e *Engine) makeDurable() error {
-	if e.flusher != nil {
-		if err := e.flusher.fs.checkNewFiles(); err != nil {
-			return err
-		}
+	if e.flusher == nil {
+		return e.log.log.Sync()
 	}
-	err := e.log.log.Sync()
-	if err == nil && e.flusher != nil {
-		e.flusher.flush()
+	if err := e.flusher.fs.checkNewFiles(); err != nil {
+		return err
 	}
-	return err
+	if err := e.log.log.Sync(); err != nil {
+		return err
+	}
+	e.flusher.flush()
+	return nil
 }
 
 // copyTables commits the pairs of staged tables, which reads no other table, and removes the files.

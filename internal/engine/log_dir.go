@@ -52,9 +52,6 @@ func (f logFile) Size() (int64, error) {
 // Sync implements wal.File.
 func (f logFile) Sync() error { return f.SyncData() }
 
-// manifestPrefix starts the names of Pebble's manifests.
-const manifestPrefix = "MANIFEST-"
-
 // orderedFS syncs the engine's log before every write to Pebble's manifest, which is how Pebble
 // makes a flush durable. Otherwise tables could contain commits that the log has lost, such as an
 // apply state without the entries it refers to.

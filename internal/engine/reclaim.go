@@ -39,7 +39,7 @@ func (e *Engine) Reclaim(d Demand) {
 	e.writtenAtReclaim = written
 	switch {
 	case e.claimed != nil:
-	// An inert engine must not change the disk.
+		// An inert engine must not change the disk.
 	case !quiet && !d.LowSpace:
 		// Commits still drive flushes and compactions.
 	case e.flusher != nil:

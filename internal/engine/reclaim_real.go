@@ -160,7 +160,7 @@ func (r *reclaimer) hasSpace() bool {
 // compactTables compacts the spans that have enough garbage, in key order. Each compaction removes
 // its input before the next one starts, so a pass needs free space only for the live data of a few
 // tables. A span that does not fit is skipped.
-func (r *reclaimer) compactTables(p pass) (failures error) {
+func (r *reclaimer) compactTables(p pass) (firstErr error) {
 	if !p.all && !r.shouldCompact(p) {
 		return nil
 	}
@@ -177,15 +177,15 @@ func (r *reclaimer) compactTables(p pass) (failures error) {
 		}
 		after = spans[i].start
 		err = r.compact(spans[i])
-		if failures == nil {
-			failures = err
+		if firstErr == nil {
+			firstErr = err
 		}
 	}
 	r.failure = nil
-	if failures != nil {
+	if firstErr != nil {
 		r.failure = &failedPass{tableBytes: r.tableBytes(), freeBytes: r.fs.freeBytes()}
 	}
-	return errors.Join(failures, r.ctx.Err())
+	return errors.Join(firstErr, r.ctx.Err())
 }
 
 // compacts reports whether the pass compacts s.
@@ -229,7 +229,7 @@ func (r *reclaimer) compact(s span) error {
 	}
 	r.changed.Store(true)
 	err := r.db.Compact(r.ctx, s.start, s.end(), true)
-	r.db.TestOnlyWaitForCleaning() // see flushScheduler.waitAndReleaseLog
+	r.db.TestOnlyWaitForCleaning() // see deferringFS.removeObsolete
 	if err != nil {
 		return fmt.Errorf("compact tables: %w", err)
 	}
@@ -270,12 +270,14 @@ const memTableRenewals = 3
 // memtable from being recycled. Of those that become free, Pebble keeps the last.
 func (r *reclaimer) renewMemTables() (err error) {
 	var pins []io.Closer
-	for len(pins) < memTableRenewals && err == nil {
+	for range memTableRenewals {
 		var it *pebble.Iterator
-		it, err = r.db.(*pebble.DB).NewIter(nil)
-		if err == nil {
-			pins = append(pins, it)
-			err = r.db.Flush()
+		if it, err = r.db.(*pebble.DB).NewIter(nil); err != nil {
+			break
+		}
+		pins = append(pins, it)
+		if err = r.db.Flush(); err != nil {
+			break
 		}
 	}
 	for _, it := range pins {

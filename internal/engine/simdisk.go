@@ -118,12 +118,12 @@ func (d *SimDisk) open() (*Engine, error) {
 	defer o.Cache.Unref() // the database has its own reference
 	separation := newValueSeparation(o)
 	db, err := pebble.Open(simDir, o)
-	if err == nil {
-		separation.rewritesAll.Store(true)
-		flusher.db = db
-		err = d.recover(flusher, ordered)
-	}
 	if err != nil {
+		return nil, err
+	}
+	separation.rewritesAll.Store(true)
+	flusher.db = db
+	if err := d.recover(flusher, ordered); err != nil {
 		return nil, err
 	}
 	d.db = db
@@ -175,11 +175,11 @@ func (d *SimDisk) recover(flusher *flushScheduler, ordered *orderedFS) (err erro
 	if err != nil {
 		return err
 	}
-	if last := flusher.log.log.Next() - 1; last < d.lastSeq {
-		err := fmt.Errorf("log has lost synced records: got %d records, want %d", last, d.lastSeq)
+	recoveredSeq := flusher.log.log.Next() - 1
+	if recoveredSeq < d.lastSeq {
+		err := fmt.Errorf("log has lost synced records: got %d records, want %d", recoveredSeq, d.lastSeq)
 		return errors.Join(err, flusher.log.log.Close())
 	}
-	recoveredSeq := flusher.log.log.Next() - 1
 	ordered.log.Store(flusher.log.log)
 	flusher.start(replayed)
 	d.reportRecovery(recoveredSeq)
@@ -284,5 +284,19 @@ func (d *SimDisk) Close() error {
 		return fmt.Errorf("close simulated disk after %d commits: %w", d.committed.Load(), err)
 	}
 	d.synced = d.committed.Load()
+	return nil
+}
+
+// Wipe erases the disk, which must be closed. It does not reset the position.
+func (d *SimDisk) Wipe() error {
+	if d.db != nil {
+		return errors.New("wipe: simulated disk is open")
+	}
+	d.fs = newCrashFS()
+	d.lastSeq = 0
+	d.flushes = 0
+	d.tableBytes = 0
+	d.synced = d.committed.Load()
+	d.reportWipe()
 	return nil
 }

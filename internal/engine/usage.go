@@ -33,7 +33,7 @@ const pairOverheadBytes = 16
 // and log files, and pairs is the space that the key-value pairs need, except for Raft entries.
 func (d *SimDisk) Footprint() (files, pairs uint64) {
 	tables, err := fileBytes(d.fs, simDir, func(name string) bool {
-		return strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, blobSuffix)
+		return strings.HasSuffix(name, tableSuffix) || strings.HasSuffix(name, blobSuffix)
 	})
 	panicIfFailed(err, "list tables")
 	_ = scan(d.db, nil, nil, false /* reverse */, func(k, v []byte) bool { // stops at the first corrupt block

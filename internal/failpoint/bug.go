@@ -89,52 +89,52 @@ func readBugs(root string) (map[string][]*hunk, error) {
 		if err != nil {
 			return nil, err
 		}
-		changes, err := parseBug(name[1], file, string(text))
+		hunks, err := parseBug(name[1], file, string(text))
 		if err != nil {
 			return nil, err
 		}
-		for _, c := range changes {
-			bySource[c.sourcePath] = append(bySource[c.sourcePath], c)
+		for _, h := range hunks {
+			bySource[h.sourcePath] = append(bySource[h.sourcePath], h)
 		}
 	}
 	return bySource, nil
 }
 
 // parseBug parses one bug file.
-func parseBug(name, file, text string) (changes []*hunk, err error) {
-	c := &hunk{bugPath: file, line: 1}
+func parseBug(name, file, text string) (hunks []*hunk, err error) {
+	h := &hunk{bugPath: file, line: 1}
 	for i, line := range strings.Split(text, "\n") {
 		switch {
-		case len(changes) == 0 && bugField.MatchString(line):
+		case len(hunks) == 0 && bugField.MatchString(line):
 			// The description is for the simulation runner.
 		case line != "" && !strings.ContainsAny(line[:1], " \t+-"):
 			// A line without a diff prefix is a path, which starts a section.
-			c = &hunk{
-				point:      bugPoint(name, len(changes)+1),
+			h = &hunk{
+				point:      bugPoint(name, len(hunks)+1),
 				bugPath:    file,
 				sourcePath: strings.TrimSpace(line),
 				line:       i + 1,
 			}
-			changes = append(changes, c)
-		case len(changes) > 0:
-			err = c.addLine(line, i+1)
+			hunks = append(hunks, h)
+		case len(hunks) > 0:
+			err = h.addLine(line, i+1)
 		case strings.TrimSpace(line) != "":
-			err = c.errorf(i+1,
+			err = h.errorf(i+1,
 				"code outside a section: precede it with the path of a Go file, relative to the module root")
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	for _, c := range changes {
-		if err := c.validate(); err != nil {
+	for _, h := range hunks {
+		if err := h.validate(); err != nil {
 			return nil, err
 		}
 	}
-	if len(changes) == 0 {
-		return nil, c.errorf(1, "no sections: name the Go file that the bug changes, followed by the change")
+	if len(hunks) == 0 {
+		return nil, h.errorf(1, "no sections: name the Go file that the bug changes, followed by the change")
 	}
-	return changes, nil
+	return hunks, nil
 }
 
 // addLine appends a line to the section.

@@ -45,18 +45,19 @@ func Build(moduleRoot, cacheDir string) (overlayJSON string, points []string, er
 
 	o := overlay{Replace: map[string]string{}}
 	for _, source := range slices.Sorted(maps.Keys(bySource)) {
-		changes := bySource[source]
+		hunks := bySource[source]
 		file := filepath.Join(root, filepath.FromSlash(source))
 		text, err := os.ReadFile(file)
 		isSource := strings.HasSuffix(file, ".go") && !strings.HasSuffix(file, "_test.go")
 		if errors.Is(err, fs.ErrNotExist) || !isSource {
-			c := changes[0]
-			err = c.errorf(c.line, "%s is not a non-test Go file: use a path relative to the module root", source)
+			h := hunks[0]
+			return "", nil, h.errorf(h.line,
+				"%s is not a non-test Go file: use a path relative to the module root", source)
 		}
 		if err != nil {
 			return "", nil, err
 		}
-		text, err = plant(root, file, text, changes)
+		text, err = plant(root, file, text, hunks)
 		if err != nil {
 			return "", nil, err
 		}
@@ -64,8 +65,8 @@ func Build(moduleRoot, cacheDir string) (overlayJSON string, points []string, er
 		if err != nil {
 			return "", nil, err
 		}
-		for _, c := range changes {
-			points = append(points, c.point)
+		for _, h := range hunks {
+			points = append(points, h.point)
 		}
 	}
 	text, _ := json.MarshalIndent(o, "", "\t") // a map of strings always marshals

@@ -11,7 +11,7 @@ import (
 
 // plant inserts the changes into the text of a file, each guarded by a failpoint. Line directives
 // attribute the original lines to the file and the added lines to the bug file.
-func plant(root, file string, text []byte, changes []*hunk) ([]byte, error) {
+func plant(root, file string, text []byte, hunks []*hunk) ([]byte, error) {
 	lines := strings.SplitAfter(string(text), "\n")
 	// Both slices are indexed by the source line that the inserted text precedes.
 	inserts := make([]string, len(lines)+1)
@@ -19,16 +19,16 @@ func plant(root, file string, text []byte, changes []*hunk) ([]byte, error) {
 	clause := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, "package ") })
 	inserts[clause+1] = "import bug_gofail \"go.etcd.io/gofail/runtime\"\n"
 	var declarations string
-	for _, c := range changes {
-		from, to, err := c.find(lines)
+	for _, h := range hunks {
+		from, to, err := h.find(lines)
 		if err != nil {
 			return nil, err
 		}
-		inserts[from] += c.guardedCode(root)
-		if len(c.removed) > 0 {
-			labels[to] += c.label() + ":;\n"
+		inserts[from] += h.guardedCode(root)
+		if len(h.removed) > 0 {
+			labels[to] += h.label() + ":;\n"
 		}
-		declarations += fmt.Sprintf("\nvar %s = bug_gofail.NewFailpoint(%[1]q)\n", c.point)
+		declarations += fmt.Sprintf("\nvar %s = bug_gofail.NewFailpoint(%[1]q)\n", h.point)
 	}
 
 	var planted []byte

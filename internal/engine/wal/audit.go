@@ -18,10 +18,7 @@ func (l *Log) Audit(r *audit.Report) {
 	for _, c := range l.tail {
 		r.About(audit.Segment, c.seg.number)
 		audit.Equal(r, "the end of the buffered records", c.off+int64(len(c.data)), "the end of the segment", c.seg.end)
-		buffered += len(c.data)
-		if c.off == 0 {
-			buffered -= headerBytes
-		}
+		buffered += len(c.data) - c.recordsStart()
 	}
 	r.AboutNode()
 	audit.Equal(r, "the log's count of buffered bytes", l.bufferedBytes, "the size of its buffers", buffered)

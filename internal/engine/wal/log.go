@@ -55,6 +55,14 @@ type chunk struct {
 	data []byte
 }
 
+// recordsStart returns the offset of the first record in c.data.
+func (c chunk) recordsStart() int {
+	if c.off == 0 {
+		return headerBytes
+	}
+	return 0
+}
+
 // contains reports whether c holds the n bytes at offset off of its segment.
 func (c chunk) contains(off int64, n int) bool {
 	return c.off <= off && off+int64(n) <= c.off+int64(len(c.data))

@@ -162,7 +162,7 @@ func (l *Log) recover(persist func(*Log, *slot) error, fn func(Record) error) er
 
 	l.newest = newest.header.number
 	l.oldestNeeded = newest.header.oldest
-	if err := l.loadSegments(newest); err != nil {
+	if err := l.loadSegments(); err != nil {
 		return err
 	}
 	// Each segment is synced before the next one starts, so only the newest may not be durable.
@@ -205,7 +205,7 @@ func (l *Log) rewrite(s *slot) error {
 // loadSegments loads the segments that the newest header refers to. It returns a *DamagedError if
 // one is missing. It moves their files from l.free to l.segs, and sets l.next to the first record
 // of the oldest segment.
-func (l *Log) loadSegments(newest *slot) error {
+func (l *Log) loadSegments() error {
 	byNumber := map[uint64]*slot{}
 	for _, s := range l.free {
 		byNumber[s.header.number] = s

@@ -66,10 +66,7 @@ func (l *Log) SyncUpTo(upTo uint64) error {
 		}
 		if len(c.data) > 0 {
 			l.tail = append(l.tail, c)
-			l.bufferedBytes += len(c.data)
-			if c.off == 0 {
-				l.bufferedBytes -= headerBytes
-			}
+			l.bufferedBytes += len(c.data) - c.recordsStart()
 		}
 	}
 	if len(done) == 0 {
@@ -103,10 +100,7 @@ func (l *Log) truncateTail(keep uint64, torn bool) (remaining []chunk) {
 		panic(fmt.Sprintf("wal: crash cannot keep %d records: %d are synced and the next is %d", keep, seq, l.next))
 	}
 	for _, c := range l.tail {
-		begin := 0
-		if c.off == 0 {
-			begin = headerBytes
-		}
+		begin := c.recordsStart()
 		at := begin
 		for ; at < len(c.data) && seq < keep; seq++ {
 			at += recordBytes(c.data[at:])

@@ -1,23 +1,5 @@
 package region
 
-// DiskLabel is the store label that holds a hexadecimal ID of the store's disk. A store that
-// restarts with a different disk has lost its votes and acknowledged entries.
-const DiskLabel = "disk"
-
-// ClientsLabel is the store label that holds the host:port for clients. The store's main address is
-// for traffic between nodes.
-const ClientsLabel = "clients"
-
-// APILabel is the store label that is set to APITxn on stores that serve the transactional API, and
-// absent otherwise. It is the same on all stores of a cluster.
-const APILabel = "api"
-
-// The APIs that a cluster can serve.
-const (
-	APIRaw = "raw"
-	APITxn = "txn"
-)
-
 // Limits on the size of a request. Stores check them before proposing, so that nothing larger is
 // ever replicated.
 const (

@@ -104,8 +104,3 @@ func needsQuoting(c byte) bool {
 	isAlphanumeric := ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9')
 	return !isAlphanumeric && !strings.ContainsRune("_-./:", rune(c))
 }
-
-// Label returns the value of a store's label, or "".
-func Label(s *metapb.Store, key string) string {
-	return xslices.Find(s.GetLabels(), func(l *metapb.StoreLabel) bool { return l.GetKey() == key }).GetValue()
-}

@@ -1,0 +1,20 @@
+package testutil
+
+import "testing"
+
+// Size returns short by default and long if the tests were built with -tags=long, as they are in
+// the nightly workflow. Random searches and tests at scale use it to choose their size.
+func Size[T any](short, long T) T {
+	if Long {
+		return long
+	}
+	return short
+}
+
+// OnlyLong skips a test unless the tests were built with -tags=long.
+func OnlyLong(t *testing.T) {
+	t.Helper()
+	if !Long {
+		t.Skip("needs -tags=long")
+	}
+}
