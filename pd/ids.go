@@ -1,5 +1,7 @@
 package pd
 
+import "ordeal/internal/proto/pdpb"
+
 // firstID is the default for Config.FirstID. Lower IDs are reserved for manual use and tests.
 const firstID = 1001
 
@@ -37,4 +39,16 @@ func (a *idAllocator) extendBound(save func(bound uint64)) {
 		a.bound = a.next - 1 + a.batch
 		save(a.bound)
 	}
+}
+
+// allocID allocates consecutive IDs. As in TiKV's PD, the response holds the last of them, and a
+// count of 0 means 1.
+func (m *Member) allocID(req *pdpb.AllocIDRequest) (*pdpb.AllocIDResponse, error) {
+	n := max(req.GetCount(), 1)
+	if n > allocCountMax {
+		return nil, requestErrorf(pdpb.ErrorType_INVALID_VALUE, "requested %d IDs, but the maximum per request is %d",
+			n, allocCountMax)
+	}
+	first := m.ids.allocate(uint64(n), m.saveIDs)
+	return &pdpb.AllocIDResponse{Id: first + uint64(n) - 1, Count: n}, nil
 }

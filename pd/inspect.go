@@ -8,7 +8,9 @@ import (
 	"ordeal/pd/schedule"
 )
 
-// This file holds the methods with which observers inspect a member between its turns.
+// This file holds the methods with which observers inspect a member between its turns. They have no
+// side effects, and their results must not be modified. Unless noted otherwise, only the leader has
+// data to return.
 
 // Term returns the term in which this member is the leader, or 0.
 func (m *Member) Term() uint64 { return m.term }

@@ -156,10 +156,13 @@ func (m *Member) routeFromStore(req *ordealpb.PDRequest) (proto.Message, error) 
 	}
 
 	result, err := m.route(req)
-	if err == nil && v > m.leaderVersion() {
+	if err != nil {
+		return nil, err
+	}
+	if v > m.leaderVersion() {
 		m.saveVersion(v, m.version.GetHeld())
 	}
-	return result, err
+	return result, nil
 }
 
 // raiseVersion raises the cluster version to the highest one that all members and all stores other

@@ -24,7 +24,7 @@ type RegionInfo struct {
 	Term uint64 `restart:"volatile"`
 	// Down are the peers from which the leader has received no recent message.
 	Down []*pdpb.PeerStats `restart:"volatile"`
-	// Pending are the peers that lag so far behind that they need a snapshot.
+	// Pending are the peers that need a snapshot or are far behind in the log.
 	Pending []*metapb.Peer `restart:"volatile"`
 	// Progress describes how the pending peers and the learners catch up.
 	Progress []*Progress `restart:"volatile"`

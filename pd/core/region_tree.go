@@ -15,7 +15,7 @@ type regionTree struct {
 	byID  ordered.Map[uint64, *RegionInfo]
 }
 
-// treeItem is an element of a ordered.Set[treeItem]. Only start takes part in comparisons.
+// treeItem is an element of a key index; see newKeyTree. Only start is compared.
 type treeItem struct {
 	start []byte
 	id    uint64

@@ -124,21 +124,23 @@ func (entry File) read(dir string, f func(pair) error) error {
 	}
 	defer lines.Close()
 
+	corrupt := func(cause error) error {
+		return fmt.Errorf("%s is corrupt or belongs to another backup: %w; use another copy of the backup", path, cause)
+	}
 	got, err := readPairs(lines, f)
-	var corruption *corruptionError
-	if err != nil && !errors.As(err, &corruption) {
+	if _, malformed := errors.AsType[*corruptionError](err); malformed {
+		return corrupt(err)
+	}
+	if err != nil {
 		return err // from f
 	}
 	// Read to the end, so that the checksum covers any trailing bytes.
-	_, errRest := io.Copy(io.Discard, compressed)
-	if err == nil {
-		err = errRest
+	if _, err := io.Copy(io.Discard, compressed); err != nil {
+		return corrupt(err)
 	}
-	if err == nil && (got != entry.Total || hex.EncodeToString(sum.Sum(nil)) != entry.SHA256) {
-		err = fmt.Errorf("checksum or totals differ from the manifest (read %d of %d pairs)", got.Pairs, entry.Pairs)
-	}
-	if err != nil {
-		return fmt.Errorf("%s is corrupt or belongs to another backup: %w; use another copy of the backup", path, err)
+	if got != entry.Total || hex.EncodeToString(sum.Sum(nil)) != entry.SHA256 {
+		return corrupt(fmt.Errorf("checksum or totals differ from the manifest (read %d of %d pairs)",
+			got.Pairs, entry.Pairs))
 	}
 	return nil
 }

@@ -133,13 +133,13 @@ const batchBytesMax = region.BatchBytesMax / 4
 // write writes the backup's pairs to the cluster, skipping the given number of leading pairs. A
 // batch has at most region.BatchKeysMax pairs and batchBytesMax bytes, unless a single pair is
 // larger.
-func (j *Job) write(ctx context.Context, m Manifest, from int64) error {
+func (j *Job) write(ctx context.Context, m Manifest, skip int64) error {
 	j.beginPhase(PhaseWrite, m.Total)
 	var batch []*kvrpcpb.KvPair
 	var batchBytes int64
 	var seen Total // the pairs that were skipped, written or added to the batch
 	for _, f := range m.Files {
-		if seen.Pairs+f.Pairs <= from {
+		if seen.Pairs+f.Pairs <= skip {
 			seen.add(f.Total)
 			continue
 		}
@@ -153,7 +153,7 @@ func (j *Job) write(ctx context.Context, m Manifest, from int64) error {
 				batchBytes = 0
 			}
 			seen.add(Total{Pairs: 1, Bytes: p.bytes()})
-			if seen.Pairs > from {
+			if seen.Pairs > skip {
 				batch = append(batch, &kvrpcpb.KvPair{Key: p.Key, Value: p.Value})
 				batchBytes += p.bytes()
 			}
@@ -168,25 +168,29 @@ func (j *Job) write(ctx context.Context, m Manifest, from int64) error {
 
 // writeBatch writes pairs, and then reports the total as progress. Retries are safe because the
 // write is idempotent. The backup's range ends at the key to.
-func (j *Job) writeBatch(ctx context.Context, pairs []*kvrpcpb.KvPair, to []byte, total Total) (err error) {
-	for rest := pairs; len(rest) > 0 && err == nil; {
-		err = j.retry(ctx, rest[0].GetKey(), to, func() error {
+func (j *Job) writeBatch(ctx context.Context, pairs []*kvrpcpb.KvPair, to []byte, total Total) error {
+	if len(pairs) == 0 {
+		return nil
+	}
+	for rest := pairs; len(rest) > 0; {
+		err := j.retry(ctx, rest[0].GetKey(), to, func() error {
 			n, err := j.Client.BatchPutPart(rest)
 			rest = rest[n:]
 			return err
 		})
+		if err != nil {
+			return err
+		}
 	}
-	if err == nil && len(pairs) > 0 {
-		j.report(j.Progress, total, pairs[len(pairs)-1].GetKey())
-	}
-	return err
+	j.report(j.Progress, total, pairs[len(pairs)-1].GetKey())
+	return nil
 }
 
 // clearRange deletes all keys in the backup's range. Any progress resets the retry timeout.
-func (j *Job) clearRange(ctx context.Context, m Manifest) (err error) {
+func (j *Job) clearRange(ctx context.Context, m Manifest) error {
 	j.beginPhase(PhaseDelete, Total{})
-	for next, progressed := m.From, true; progressed && err == nil; {
-		err = j.retry(ctx, next, m.To, func() error {
+	for next, progressed := m.From, true; progressed; {
+		err := j.retry(ctx, next, m.To, func() error {
 			done, _, err := j.Client.DeleteRange(next, m.To)
 			// After a partial deletion, start a new retry loop for the rest of the range.
 			progressed = err != nil && bytes.Compare(done, next) > 0
@@ -196,8 +200,11 @@ func (j *Job) clearRange(ctx context.Context, m Manifest) (err error) {
 			}
 			return err
 		})
+		if err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // restoredPrefix returns how many of the backup's leading pairs the cluster already contains. It
@@ -214,10 +221,13 @@ func (j *Job) restoredPrefix(ctx context.Context, m Manifest) (prefix int64, err
 	gap := false
 	// fill leaves the page empty only if the cluster has no more keys.
 	fill := func() (err error) {
-		for len(page) == 0 && !last && err == nil {
+		for len(page) == 0 && !last {
 			page, next, last, err = j.readPage(ctx, next, m.To)
+			if err != nil {
+				return err
+			}
 		}
-		return err
+		return nil
 	}
 	for _, f := range m.Files {
 		err := f.read(j.Dir, func(p pair) error {

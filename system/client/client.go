@@ -91,8 +91,8 @@ type Client struct {
 type session struct {
 	kv     *kvclient.Client
 	caller *transport.Caller
-	// pdMembers is the version of the PD member list that kv uses.
-	pdMembers int
+	// membersVersion is the version of the PD member list that kv uses.
+	membersVersion int
 }
 
 // New returns a client for the cluster with the given PD member addresses (host:port). One
@@ -154,14 +154,14 @@ func (c *Client) withSession(ctx context.Context, f func(*kvclient.Client) error
 	select {
 	case s = <-c.idle:
 	default:
-		s = &session{caller: c.net.NewCaller(), pdMembers: version}
+		s = &session{caller: c.net.NewCaller(), membersVersion: version}
 		// A write waits for its response until the context ends, since giving up only makes its
 		// outcome unknown.
 		s.kv = kvclient.NewCaller(s.caller, pdMembers, kvclient.Options{WriteTimeout: transport.Forever})
 	}
-	if version != s.pdMembers {
+	if version != s.membersVersion {
 		s.kv.UsePD(pdMembers)
-		s.pdMembers = version
+		s.membersVersion = version
 	}
 
 	err := s.run(ctx, f)

@@ -109,10 +109,10 @@ func (c *Client) resolveAll(locks []*kvrpcpb.LockInfo) error {
 		}
 		t := &Txn{o: c.newOp(readOp, "resolve lock on", l.GetKey())}
 		status, err := t.checkTxnStatus(l, 0, latestTS)
-		if err == nil {
-			err = t.resolveLocks(start, status.GetCommitVersion(), keys[start])
-		}
 		if err != nil {
+			return err
+		}
+		if err := t.resolveLocks(start, status.GetCommitVersion(), keys[start]); err != nil {
 			return err
 		}
 		delete(keys, start)

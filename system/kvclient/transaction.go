@@ -86,6 +86,8 @@ type TxnOptions struct {
 var ErrClientCrashed = errors.New("client crashed")
 
 const (
+	// lockTTLDefault is the default for TxnOptions.LockTTL, as in TiKV's client.
+	lockTTLDefault = 3 * time.Second
 	// lockPollInterval is the interval at which a transaction polls another transaction's lock.
 	lockPollInterval = 10 * time.Millisecond
 	// lockTriesMax is the number of lock conflicts after which a transaction that holds locks
@@ -96,7 +98,7 @@ const (
 // Begin starts a transaction. It returns an error if it cannot get a start timestamp from PD.
 func (c *Client) Begin(opts TxnOptions) (*Txn, error) {
 	if opts.LockTTL <= 0 {
-		opts.LockTTL = lockTTL * time.Millisecond
+		opts.LockTTL = lockTTLDefault
 	}
 	t := &Txn{o: c.newOp(readOp, "transaction", nil), opts: opts}
 	start, err := t.timestamp()
@@ -170,11 +172,13 @@ func (t *Txn) send(keys [][]byte, command bool, build callBuilder) (p regionCall
 func (t *Txn) sendCommand(keys [][]byte, build callBuilder, onResponse func(proto.Message) error) error {
 	for len(keys) > 0 {
 		p, rest, err := t.send(keys, true /* command */, build)
-		if err == nil && onResponse != nil {
-			err = onResponse(wire.Inner(p.GetTxn()))
-		}
 		if err != nil {
 			return err
+		}
+		if onResponse != nil {
+			if err := onResponse(wire.Inner(p.GetTxn())); err != nil {
+				return err
+			}
 		}
 		keys = rest
 	}
@@ -378,12 +382,15 @@ func (t *Txn) checkTxnStatus(l *kvrpcpb.LockInfo, reader, now uint64) (*kvrpcpb.
 		})
 
 		status := p.GetTxn().GetCheckTxnStatus()
-		if e := status.GetError(); err == nil && e != nil && e.GetTxnNotFound() == nil {
-			err = txnError(e)
+		if err != nil {
+			return status, err
+		}
+		if e := status.GetError(); e != nil && e.GetTxnNotFound() == nil {
+			return status, txnError(e)
 		}
 		primary := status.GetLockInfo()
-		if err != nil || twoPhase || !primary.GetUseAsyncCommit() || !expired(primary) {
-			return status, err
+		if twoPhase || !primary.GetUseAsyncCommit() || !expired(primary) {
+			return status, nil
 		}
 		// An async commit has expired, and its secondary keys decide the outcome. If one of them
 		// fell back to two phases, the next iteration lets the primary decide.

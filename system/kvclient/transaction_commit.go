@@ -44,11 +44,14 @@ func (t *Txn) Lock(keys ...[]byte) error {
 		t.forUpdateTS, err = t.timestamp()
 		return err
 	}
-	_, err = t.write(keys, build, nil, onConflict)
-	if err == nil {
-		t.readTS, err = t.timestamp()
+	if _, err := t.write(keys, build, nil /* onLocked */, onConflict); err != nil {
+		return t.rollback(err, keys)
 	}
-	return t.rollback(err, keys)
+	t.readTS, err = t.timestamp()
+	if err != nil {
+		return t.rollback(err, keys)
+	}
+	return nil
 }
 
 // mutations returns a mutation of the given type, without a value, for each key.
@@ -280,8 +283,11 @@ func (t *Txn) prewrite(keys [][]byte, byKey map[string]*kvrpcpb.Mutation) (found
 	if t.opts.PrimaryFirst {
 		order = slices.Concat([][]byte{t.primary}, keys[:len(keys)-1])
 	}
-	rest, err := t.write(order, build, onLocked, nil)
-	if err == nil || !mayCommit || !t.unanswered || errors.Is(err, ErrConflict) {
+	rest, err := t.write(order, build, onLocked, nil /* onConflict */)
+	if err == nil {
+		return found, nil
+	}
+	if !mayCommit || !t.unanswered || errors.Is(err, ErrConflict) {
 		return found, t.rollback(err, keys)
 	}
 
@@ -344,7 +350,7 @@ func (t *Txn) commitAt(at uint64, keys [][]byte) error {
 // rollback rolls back a transaction that failed with err, so that others need not wait for its
 // locks.
 func (t *Txn) rollback(err error, keys [][]byte) error {
-	if err == nil || errors.Is(err, ErrClientCrashed) {
+	if errors.Is(err, ErrClientCrashed) {
 		return err
 	}
 	t.extendDeadline()

@@ -33,8 +33,6 @@ const (
 	logicalBits = 18
 	// latestTS is greater than all timestamps.
 	latestTS = math.MaxUint64
-	// lockTTL is the default lock TTL in milliseconds, as in TiKV's client.
-	lockTTL = 3000
 )
 
 // Elapsed returns the physical time between two timestamps.
@@ -104,9 +102,10 @@ func (t *TxnClient) retryOnConflict(do func(*Txn) error) error {
 	end := t.c.p.Now().Add(t.c.opts.OpTimeout)
 	for {
 		txn, err := t.c.Begin(TxnOptions{})
-		if err == nil {
-			err = do(txn)
+		if err != nil {
+			return err
 		}
+		err = do(txn)
 		if !errors.Is(err, ErrConflict) || t.c.p.Now() >= end {
 			return err
 		}
@@ -149,9 +148,10 @@ func (t *TxnClient) Scan(
 	start, end []byte, limit int,
 ) (pairs []*kvrpcpb.KvPair, positions []*ordealpb.ServedAt, err error) {
 	txn, err := t.beginScan(start)
-	if err == nil {
-		pairs, err = txn.Scan(start, end, limit)
+	if err != nil {
+		return nil, nil, err
 	}
+	pairs, err = txn.Scan(start, end, limit)
 	return pairs, nil, err
 }
 
@@ -160,13 +160,18 @@ func (t *TxnClient) ScanPart(
 	start, end []byte, limit int,
 ) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
 	txn, err := t.beginScan(start)
-	next = start
-	for err == nil && !last && len(pairs) == 0 && bytes.Equal(next, start) {
+	if err != nil {
+		return nil, start, false, err
+	}
+	for {
+		pairs, next, last, err = txn.scanPart(start, end, limit)
 		// Retry here if there is a lock at start, since only this transaction knows whether it may
 		// bypass the lock.
-		pairs, next, last, err = txn.scanPart(start, end, limit)
+		lockedAtStart := !last && len(pairs) == 0 && bytes.Equal(next, start)
+		if err != nil || !lockedAtStart {
+			return pairs, next, last, err
+		}
 	}
-	return pairs, next, last, err
 }
 
 // DeleteRange deletes all versions of the keys in [start, end), one region at a time. All keys in

@@ -59,8 +59,8 @@ func Read(r Region, req proto.Message) (resp proto.Message, next Next, err error
 		if q.GetVersion() < r.SafePoint {
 			return &kvrpcpb.GetResponse{Error: safePointError(q.GetVersion(), r.SafePoint)}, next, nil
 		}
-		at := &snapshotRead{Region: r, ts: q.GetVersion(), context: q.GetContext(), needCommitTS: q.GetNeedCommitTs()}
-		pair, err := at.get(q.GetKey())
+		s := &snapshotRead{Region: r, ts: q.GetVersion(), context: q.GetContext(), needCommitTS: q.GetNeedCommitTs()}
+		pair, err := s.get(q.GetKey())
 		if pair == nil {
 			return &kvrpcpb.GetResponse{NotFound: true}, next, err
 		}
@@ -75,8 +75,8 @@ func Read(r Region, req proto.Message) (resp proto.Message, next Next, err error
 				Pairs: []*kvrpcpb.KvPair{{Error: safePointError(q.GetVersion(), r.SafePoint)}},
 			}, next, nil
 		}
-		at := &snapshotRead{Region: r, ts: q.GetVersion(), context: q.GetContext(), needCommitTS: q.GetNeedCommitTs()}
-		pairs, next, err := at.batchGet(q.GetKeys())
+		s := &snapshotRead{Region: r, ts: q.GetVersion(), context: q.GetContext(), needCommitTS: q.GetNeedCommitTs()}
+		pairs, next, err := s.batchGet(q.GetKeys())
 		return &kvrpcpb.BatchGetResponse{Pairs: pairs}, next, err
 	case *kvrpcpb.ScanRequest:
 		if q.GetVersion() < r.SafePoint {
@@ -84,8 +84,8 @@ func Read(r Region, req proto.Message) (resp proto.Message, next Next, err error
 				Pairs: []*kvrpcpb.KvPair{{Error: safePointError(q.GetVersion(), r.SafePoint)}},
 			}, next, nil
 		}
-		at := &snapshotRead{Region: r, ts: q.GetVersion(), context: q.GetContext()}
-		pairs, next, err := at.scan(q)
+		s := &snapshotRead{Region: r, ts: q.GetVersion(), context: q.GetContext()}
+		pairs, next, err := s.scan(q)
 		return &kvrpcpb.ScanResponse{Pairs: pairs}, next, err
 	case *kvrpcpb.ScanLockRequest:
 		locks, next, err := scanLock(r, q)
@@ -136,11 +136,11 @@ func (s *snapshotRead) getLoaded(r record) (*kvrpcpb.KvPair, error) {
 			return nil, nil
 		}
 		b, ok, err := s.Read(timestampedKey(r.encoded, recordVersion, r.ValueTs))
-		if err == nil && !ok {
-			panic(fmt.Sprintf("mvcc: key %x: missing latest version %d", r.key, r.ValueTs))
-		}
 		if err != nil {
 			return nil, err
+		}
+		if !ok {
+			panic(fmt.Sprintf("mvcc: key %x: missing latest version %d", r.key, r.ValueTs))
 		}
 		return s.decodePair(r, r.ValueTs, b)
 	}

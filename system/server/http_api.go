@@ -35,7 +35,7 @@ func (svc *pdService) registerHTTP(mux *http.ServeMux) {
 		"GET /pd/api/v1/leader":                  svc.showLeader,
 		"GET /pd/api/v1/health":                  svc.showHealth,
 		"GET /pd/api/v1/stores":                  svc.showStores,
-		"GET /pd/api/v1/store/{id}":              withPathID(svc.store),
+		"GET /pd/api/v1/store/{id}":              withPathID(svc.showStore),
 		"DELETE /pd/api/v1/store/{id}":           withPathID(svc.removeStore),
 		"GET /pd/api/v1/regions":                 svc.showRegions,
 		"GET /pd/api/v1/region/id/{id}":          withPathID(svc.showRegion),
@@ -137,10 +137,13 @@ func (svc *pdService) showMembers(r *http.Request) (any, error) {
 // showLeader returns the leader that the local member knows. It does not confirm the leadership.
 func (svc *pdService) showLeader(r *http.Request) (any, error) {
 	got, err := svc.getMembers(r.Context(), &pdpb.GetMembersRequest{})
-	if err == nil && got.GetLeader() == nil {
-		err = errors.New("this member does not know the leader")
+	if err != nil {
+		return nil, err
 	}
-	return got.GetLeader(), err
+	if got.GetLeader() == nil {
+		return nil, errors.New("this member does not know the leader")
+	}
+	return got.GetLeader(), nil
 }
 
 // showHealth lists the members. A member is healthy if it responds to this one, whether or not
@@ -191,7 +194,7 @@ func (svc *pdService) showStores(r *http.Request) (any, error) {
 	}
 	all := []*storeJSON{}
 	for _, s := range got.GetStores() {
-		one, err := svc.store(r.Context(), s.GetId())
+		one, err := svc.showStore(r.Context(), s.GetId())
 		if err != nil {
 			return nil, err
 		}
@@ -200,9 +203,9 @@ func (svc *pdService) showStores(r *http.Request) (any, error) {
 	return map[string]any{"count": len(all), "stores": all}, nil
 }
 
-// store returns a store's descriptor and statistics. An error in PD's response header is returned
-// as an *httpError.
-func (svc *pdService) store(ctx context.Context, id uint64) (*storeJSON, error) {
+// showStore returns a store's descriptor and statistics. An error in PD's response header is
+// returned as an *httpError.
+func (svc *pdService) showStore(ctx context.Context, id uint64) (*storeJSON, error) {
 	got, err := svc.getStore(ctx, &pdpb.GetStoreRequest{StoreId: id})
 	if err := cmp.Or(err, headerError(got.GetHeader())); err != nil {
 		return nil, err

@@ -15,8 +15,6 @@ import (
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
-	"ordeal/system/kvclient"
-	"ordeal/system/tikvrpc"
 	"ordeal/world"
 )
 
@@ -77,27 +75,30 @@ func (svc *pdService) addOperator(r *http.Request) (any, error) {
 				"transfer-peer, add-peer, remove-peer, merge-region, scatter-region, split-region)", o.Name),
 		}
 	}
-	return svc.operator(r.Context(), req)
+	return svc.sendOperator(r.Context(), req)
 }
 
 // cancelOperator cancels the running operator of the region with the given ID, if any.
 func (svc *pdService) cancelOperator(ctx context.Context, id uint64) (any, error) {
 	req := &ordealpb.OperatorRequest{RegionId: id, What: &ordealpb.OperatorRequest_Cancel{Cancel: true}}
-	return svc.operator(ctx, req)
+	return svc.sendOperator(ctx, req)
 }
 
 // command sends a request to the PD leader. If PD rejects it, the error is an *httpError.
 func (svc *pdService) command(ctx context.Context, req proto.Message) (*ordealpb.PDResponse, error) {
 	resp, err := svc.pd.callLeader(ctx, wire.Wrap(&ordealpb.PDRequest{}, req))
-	if body, ok := wire.Inner(resp).(interface{ GetHeader() *pdpb.ResponseHeader }); ok && err == nil {
-		err = headerError(body.GetHeader())
+	if err != nil {
+		return nil, err
 	}
-	return resp, err
+	if body, ok := wire.Inner(resp).(interface{ GetHeader() *pdpb.ResponseHeader }); ok {
+		return resp, headerError(body.GetHeader())
+	}
+	return resp, nil
 }
 
-// operator sends an operator request and returns PD's description of the operator. It does not wait
-// for the operator to finish.
-func (svc *pdService) operator(ctx context.Context, req *ordealpb.OperatorRequest) (any, error) {
+// sendOperator sends an operator request and returns PD's description of the operator. It does not
+// wait for the operator to finish.
+func (svc *pdService) sendOperator(ctx context.Context, req *ordealpb.OperatorRequest) (any, error) {
 	resp, err := svc.command(ctx, req)
 	return resp.GetOperator().GetOperator(), err
 }
@@ -117,7 +118,7 @@ func (svc *pdService) splitAt(ctx context.Context, texts []string) (any, error) 
 		}
 	}
 	_, err := svc.pd.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
-		c := kvclient.New(p, svc.pd.addresses(), kvclient.Options{OpTimeout: tikvrpc.LeaderTimeout})
+		c := svc.pd.newKVClient(p)
 		_, err := c.BatchSplit(keys, false /* rightDerive */)
 		return nil, err
 	})
@@ -139,13 +140,13 @@ func (svc *pdService) changePeer(ctx context.Context, o operatorRequest, change 
 		}
 	}
 	if change == pdpb.ConfChangeType_AddNode {
-		if _, err := svc.store(ctx, o.Store); err != nil {
+		if _, err := svc.showStore(ctx, o.Store); err != nil {
 			return nil, err
 		}
 	}
 
 	_, err = svc.pd.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
-		c := kvclient.New(p, svc.pd.addresses(), kvclient.Options{OpTimeout: tikvrpc.LeaderTimeout})
+		c := svc.pd.newKVClient(p)
 		if change == pdpb.ConfChangeType_AddNode {
 			id, err := c.AllocID()
 			if err != nil {

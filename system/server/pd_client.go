@@ -9,6 +9,7 @@ import (
 
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/xslices"
+	"ordeal/system/kvclient"
 	"ordeal/system/tikvrpc"
 	"ordeal/world"
 )
@@ -52,11 +53,12 @@ func (c *pdClient) callMember(
 // callLeader sends a request to the PD leader, searching for it for up to tikvrpc.LeaderTimeout.
 func (c *pdClient) callLeader(ctx context.Context, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
 	return c.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
-		resp, at, err := tikvrpc.CallLeader(ctx, p, world.NodeID(c.lastLeader.Load()), c.addresses, req)
-		if err == nil {
-			c.lastLeader.Store(uint64(at))
+		resp, leader, err := tikvrpc.CallLeader(ctx, p, world.NodeID(c.lastLeader.Load()), c.addresses, req)
+		if err != nil {
+			return nil, err
 		}
-		return resp, err
+		c.lastLeader.Store(uint64(leader))
+		return resp, nil
 	})
 }
 
@@ -101,7 +103,12 @@ func (c *pdClient) run(
 	}
 }
 
-// addresses returns the internal addresses of the members, for use with kvclient.
+// addresses returns the internal addresses of the members.
 func (c *pdClient) addresses() []world.Addr {
 	return xslices.Map(c.members(), func(id world.NodeID) world.Addr { return world.Addr{Node: id} })
+}
+
+// newKVClient returns a client that runs on p, and whose operations time out like callLeader.
+func (c *pdClient) newKVClient(p world.Proc) *kvclient.Client {
+	return kvclient.New(p, c.addresses(), kvclient.Options{OpTimeout: tikvrpc.LeaderTimeout})
 }

@@ -74,22 +74,7 @@ func (m *protocolMux) run() error {
 // server. It closes a connection that fails the TLS handshake or does not identify its protocol
 // within protocolDetectTimeout.
 func (m *protocolMux) dispatch(c *conn) {
-	first := make([]byte, len(preface))
-	// The deadline covers the TLS handshake too, so that a silent client cannot hold its slot.
-	err := c.SetDeadline(time.Now().Add(protocolDetectTimeout))
-	if err == nil && m.tls != nil {
-		encrypted := tls.Server(c.Conn, m.tls)
-		err = encrypted.Handshake()
-		state := encrypted.ConnectionState()
-		c.Conn = encrypted
-		c.state = &state
-	}
-	if err == nil {
-		_, err = io.ReadFull(c.Conn, first)
-	}
-	if err == nil {
-		err = c.SetDeadline(time.Time{})
-	}
+	first, err := m.readFirstBytes(c)
 	if err != nil {
 		c.Close()
 		return
@@ -106,6 +91,28 @@ func (m *protocolMux) dispatch(c *conn) {
 	case <-to.closed:
 		c.Close()
 	}
+}
+
+// readFirstBytes performs the TLS handshake, if any, and returns the bytes that identify the
+// protocol.
+func (m *protocolMux) readFirstBytes(c *conn) ([]byte, error) {
+	// The deadline covers the TLS handshake too, so that a silent client cannot hold its slot.
+	if err := c.SetDeadline(time.Now().Add(protocolDetectTimeout)); err != nil {
+		return nil, err
+	}
+	if m.tls != nil {
+		encrypted := tls.Server(c.Conn, m.tls)
+		c.Conn = encrypted
+		if err := encrypted.Handshake(); err != nil {
+			return nil, err
+		}
+		c.state = new(encrypted.ConnectionState())
+	}
+	first := make([]byte, len(preface))
+	if _, err := io.ReadFull(c.Conn, first); err != nil {
+		return nil, err
+	}
+	return first, c.SetDeadline(time.Time{})
 }
 
 // conn is a connection whose first bytes have been read.

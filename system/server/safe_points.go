@@ -25,9 +25,15 @@ import (
 // decimal.
 const savedSafePoint = "/tidb/store/gcworker/saved_safe_point"
 
-// safePoints advances the safe points, which requires the write role, and returns them. If raise is
-// nil, it only reads them.
-func (svc *pdService) safePoints(
+// readSafePoints returns the safe points and the barriers.
+func (svc *pdService) readSafePoints(
+	ctx context.Context, header *pdpb.RequestHeader,
+) (*pdpb.GetGCStateResponse, error) {
+	return svc.updateSafePoints(ctx, &ordealpb.SafePointsRequest{Header: header})
+}
+
+// raiseSafePoints advances the safe points, which requires the write role, and returns them.
+func (svc *pdService) raiseSafePoints(
 	ctx context.Context, header *pdpb.RequestHeader, raise *pdpb.GCState,
 ) (*pdpb.GetGCStateResponse, error) {
 	return svc.updateSafePoints(ctx, &ordealpb.SafePointsRequest{Header: header, Raise: raise})
@@ -50,7 +56,7 @@ func (svc *pdService) updateSafePoints(
 
 // getGCState returns both safe points and the barriers. It needs only the read role.
 func (svc *pdService) getGCState(ctx context.Context, req *pdpb.GetGCStateRequest) (*pdpb.GetGCStateResponse, error) {
-	return svc.safePoints(ctx, req.GetHeader(), nil)
+	return svc.readSafePoints(ctx, req.GetHeader())
 }
 
 // advanceTxnSafePoint advances the transaction safe point as far toward the target as the barriers
@@ -59,11 +65,11 @@ func (svc *pdService) getGCState(ctx context.Context, req *pdpb.GetGCStateReques
 func (svc *pdService) advanceTxnSafePoint(
 	ctx context.Context, req *pdpb.AdvanceTxnSafePointRequest,
 ) (*pdpb.AdvanceTxnSafePointResponse, error) {
-	old, err := svc.safePoints(ctx, req.GetHeader(), nil)
+	old, err := svc.readSafePoints(ctx, req.GetHeader())
 	if err != nil {
 		return nil, err
 	}
-	state, err := svc.safePoints(ctx, req.GetHeader(), &pdpb.GCState{TxnSafePoint: req.GetTarget()})
+	state, err := svc.raiseSafePoints(ctx, req.GetHeader(), &pdpb.GCState{TxnSafePoint: req.GetTarget()})
 	return &pdpb.AdvanceTxnSafePointResponse{
 		Header:          state.GetHeader(),
 		OldTxnSafePoint: old.GetGcState().GetTxnSafePoint(),
@@ -77,7 +83,7 @@ func (svc *pdService) updateGCSafePoint(
 	ctx context.Context, req *pdpb.UpdateGCSafePointRequest,
 ) (*pdpb.UpdateGCSafePointResponse, error) {
 	ts := req.GetSafePoint()
-	state, err := svc.safePoints(ctx, req.GetHeader(), &pdpb.GCState{TxnSafePoint: ts, GcSafePoint: ts})
+	state, err := svc.raiseSafePoints(ctx, req.GetHeader(), &pdpb.GCState{TxnSafePoint: ts, GcSafePoint: ts})
 	return &pdpb.UpdateGCSafePointResponse{
 		Header:       state.GetHeader(),
 		NewSafePoint: state.GetGcState().GetGcSafePoint(),
@@ -102,7 +108,7 @@ func (svc *pdService) setGCBarrier(
 func (svc *pdService) deleteGCBarrier(
 	ctx context.Context, req *pdpb.DeleteGCBarrierRequest,
 ) (*pdpb.DeleteGCBarrierResponse, error) {
-	old, err := svc.safePoints(ctx, req.GetHeader(), nil)
+	old, err := svc.readSafePoints(ctx, req.GetHeader())
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +158,7 @@ func (svc *pdService) updateServiceGCSafePoint(
 // etcdRange serves the transaction safe point. No other key exists. The key is absent while the
 // safe point is 0, and only an exact match finds it.
 func (svc *pdService) etcdRange(ctx context.Context, req *pdpb.EtcdRangeRequest) (*pdpb.EtcdRangeResponse, error) {
-	state, err := svc.safePoints(ctx, nil, nil)
+	state, err := svc.readSafePoints(ctx, nil /* header */)
 	resp := &pdpb.EtcdRangeResponse{Header: svc.etcdHeader(state.GetHeader())}
 	if ts := state.GetGcState().GetTxnSafePoint(); ts != 0 && string(req.GetKey()) == savedSafePoint {
 		resp.Kvs = []*pdpb.EtcdKeyValue{{Key: req.GetKey(), Value: strconv.AppendUint(nil, ts, 10)}}
@@ -168,7 +174,7 @@ func (svc *pdService) etcdPut(ctx context.Context, req *pdpb.EtcdPutRequest) (*p
 		return nil, status.Errorf(codes.InvalidArgument,
 			"unsupported put: the key must be %s and the value a timestamp", savedSafePoint)
 	}
-	state, err := svc.safePoints(ctx, nil, &pdpb.GCState{TxnSafePoint: ts})
+	state, err := svc.raiseSafePoints(ctx, nil /* header */, &pdpb.GCState{TxnSafePoint: ts})
 	if refusal := state.GetHeader().GetError(); refusal != nil { // etcd's header cannot carry it
 		return nil, status.Error(codes.InvalidArgument, refusal.GetMessage())
 	}

@@ -38,7 +38,7 @@ func (svc *pdService) splitRegions(
 	done := 0
 	_, err := svc.pd.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
 		end := p.Now().Add(tikvrpc.LeaderTimeout)
-		c := kvclient.New(p, svc.pd.addresses(), kvclient.Options{OpTimeout: tikvrpc.LeaderTimeout})
+		c := svc.pd.newKVClient(p)
 		for _, key := range keys {
 			if p.Now() >= end || ctx.Err() != nil {
 				break
@@ -72,8 +72,8 @@ var errPDNotUpdated = errors.New("the placement driver does not know the new reg
 // was a boundary. It returns errPDNotUpdated if the split succeeded but PD has not learned of it by
 // the time end.
 func splitAtKey(p world.Proc, c *kvclient.Client, key []byte, end world.Time) (uint64, error) {
-	at, _, err := c.LocateRegion(key)
-	if err != nil || bytes.Equal(at.GetStartKey(), key) {
+	r, _, err := c.LocateRegion(key)
+	if err != nil || bytes.Equal(r.GetStartKey(), key) {
 		return 0, err
 	}
 	if _, err := c.Split(key); err != nil {
@@ -82,9 +82,9 @@ func splitAtKey(p world.Proc, c *kvclient.Client, key []byte, end world.Time) (u
 
 	// Wait until PD has received the new region's first heartbeat.
 	for p.Now() < end {
-		at, _, err := c.LocateRegion(key)
-		if err != nil || bytes.Equal(at.GetStartKey(), key) {
-			return at.GetId(), err
+		r, _, err := c.LocateRegion(key)
+		if err != nil || bytes.Equal(r.GetStartKey(), key) {
+			return r.GetId(), err
 		}
 		p.Sleep(tikvrpc.RetryDelay)
 	}

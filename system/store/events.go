@@ -274,7 +274,7 @@ func (s *Store) publishRequest(p *peer, req *request, ctx *kvrpcpb.Context) {
 			Context:    ctx,
 			Read:       isRead(req.body),
 			Pending:    uint64(p.load.requests),
-			PendingMax: uint64(max(1, s.cfg.WaitingMax/RegionShare)),
+			PendingMax: uint64(s.cfg.regionWaitingMax()),
 		})
 	}
 }

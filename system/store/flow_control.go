@@ -11,12 +11,12 @@ import (
 	"ordeal/world"
 )
 
-// MaxNonMembers is the maximum number of non-member peers that a local peer tracks.
-const MaxNonMembers = 64
-
 // RegionShare limits each region to 1/RegionShare of the store's capacity for pending requests, but
 // at least one request. This keeps an unavailable region from starving the others.
 const RegionShare = 8
+
+// regionWaitingMax returns the number of requests that may be pending in one region.
+func (c *Config) regionWaitingMax() int { return max(1, c.WaitingMax/RegionShare) }
 
 // load counts the pending requests of one region or of the whole store.
 type load struct {
@@ -107,7 +107,7 @@ func requestCost(body *ordealpb.Request, size int) uint64 {
 // checkOverload returns a ServerIsBusy error with a backoff hint if the request would exceed a
 // limit.
 func (s *operations) checkOverload(p *peer, cost uint64) *errorpb.Error {
-	regionFull := p.load.requests >= max(1, s.cfg.WaitingMax/RegionShare)
+	regionFull := p.load.requests >= s.cfg.regionWaitingMax()
 	// A region may always have one request, however large.
 	regionTooLarge := p.load.requests > 0 && p.load.bytes+cost > s.cfg.WaitingBytesMax/RegionShare
 	switch {

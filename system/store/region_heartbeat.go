@@ -22,7 +22,7 @@ func (s *pdClient) heartbeatRegion(p *peer) {
 		return
 	}
 	hb := &pdpb.RegionHeartbeatRequest{Header: s.header(), Region: p.region, Leader: p.meta, Term: p.group.Term()}
-	hb.ApproximateSize, hb.ApproximateKeys = p.size.reportedBytes(&s.cfg)
+	hb.ApproximateSize, hb.ApproximateKeys = p.size.reportedSize(&s.cfg)
 	s.reportTraffic(p, hb)
 	p.reportedPending = false
 	var progress []*ordealpb.PeerProgress

@@ -20,7 +20,7 @@ func (s *snapshots) progressOf(p *peer, to uint64) (acked uint64, open, queued b
 }
 
 // describeProgress returns the leader p's report to PD about a follower that is catching up.
-// isPending is true if the follower needs a snapshot.
+// isPending is true if the follower needs a snapshot or is far behind; see isPendingPeer.
 func (s *snapshots) describeProgress(p *peer, f raft.PeerProgress, isPending bool) *ordealpb.PeerProgress {
 	report := &ordealpb.PeerProgress{PeerId: f.Peer}
 	acked, open, queued := s.progressOf(p, f.Peer)

@@ -47,7 +47,7 @@ func TestSizeScansAreFair(t *testing.T) {
 // reportedKeys returns the number of keys that the first region reports to PD.
 func (s *script) reportedKeys() uint64 {
 	node := s.machine(1).node
-	_, keys := node.peers[1].size.reportedBytes(&node.cfg)
+	_, keys := node.peers[1].size.reportedSize(&node.cfg)
 	return keys
 }
 

@@ -187,15 +187,16 @@ func (s *sizeScan) splitKeys(boundBytes, boundKeys uint64) []splitCandidate {
 	// The last key is always a candidate, because its value may be larger than all others combined.
 	marks := append(slices.Clip(s.splitCandidates), s.last)
 	var cuts []splitCandidate
-	at := 0
+	nearest := 0
 	// For each ideal cut, take the nearest candidate. Several cuts may share one.
 	for i := uint64(1); i < parts; i++ {
 		want := total * i / parts
-		for at+1 < len(marks) && absDiff(offset(marks[at+1]), want) <= absDiff(offset(marks[at]), want) {
-			at++
+		distance := func(m splitCandidate) uint64 { return absDiff(offset(m), want) }
+		for nearest+1 < len(marks) && distance(marks[nearest+1]) <= distance(marks[nearest]) {
+			nearest++
 		}
-		if n := len(cuts); n == 0 || string(cuts[n-1].key) < string(marks[at].key) {
-			cuts = append(cuts, marks[at])
+		if n := len(cuts); n == 0 || string(cuts[n-1].key) < string(marks[nearest].key) {
+			cuts = append(cuts, marks[nearest])
 		}
 	}
 	return cuts

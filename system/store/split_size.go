@@ -142,12 +142,12 @@ func (s *sizeState) divide(c *Config, parts []*metapb.Region) []sizeState {
 	return sizes
 }
 
-// reportedBytes returns the size to report to PD. It is the estimate, but at least 1 byte, because
+// reportedSize returns the size to report to PD. It is the estimate, but at least 1 byte, because
 // 0 means that the size is unknown. It is 0 if the region must be scanned first.
 //
 // PD does not split a region that reports one key, so that count must be certain. It must also be
 // reported whenever it is known, or PD would keep requesting a split that cannot succeed.
-func (s *sizeState) reportedBytes(c *Config) (bytes, keys uint64) {
+func (s *sizeState) reportedSize(c *Config) (bytes, keys uint64) {
 	if s.partial && c.sizeTrackingEnabled() {
 		return 0, 0
 	}

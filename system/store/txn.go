@@ -170,19 +170,20 @@ func (s *operations) readTxn(p *peer, req *request) (*ordealpb.Response, error) 
 		SafePoint: p.garbage.safePoint,
 	}
 	resp, next, err := mvcc.Read(data, wire.Inner(call))
-	if err == nil {
-		s.cfg.Events.TxnRead.Publish(event.TxnRead{
-			Store:      s.id(),
-			Request:    wire.Inner(call),
-			Response:   resp,
-			Unverified: req.unverified,
-		})
+	if err != nil {
+		return nil, err
 	}
+	s.cfg.Events.TxnRead.Publish(event.TxnRead{
+		Store:      s.id(),
+		Request:    wire.Inner(call),
+		Response:   resp,
+		Unverified: req.unverified,
+	})
 	return &ordealpb.Response{
 		Body:    &ordealpb.Response_Txn{Txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, resp)},
 		More:    next.More,
 		NextKey: next.Key,
-	}, err
+	}, nil
 }
 
 // engineSnapshot adapts the engine to mvcc.Snapshot, translating between user keys and engine keys.

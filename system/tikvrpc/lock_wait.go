@@ -48,7 +48,7 @@ func (s *Store) pessimisticLock(
 			}
 		}
 
-		keyErr := s.awaitLock(ctx, end, req, lock, &kvrpcpb.WaitForEntry{
+		keyErr := s.waitOrDetectDeadlock(ctx, end, req, lock, &kvrpcpb.WaitForEntry{
 			Txn:              req.GetStartVersion(),
 			WaitForTxn:       lock.GetLockVersion(),
 			Key:              lock.GetKey(),
@@ -65,11 +65,11 @@ func (s *Store) pessimisticLock(
 	}
 }
 
-// awaitLock waits until a lock is released or the deadline passes. It returns a key error if the
-// caller should not retry, for one of two reasons: there is a deadlock, or the client must first
-// observe the other transaction's write. As in TiKV, the second reason does not apply if the client
-// accepts a lock on a key that has changed.
-func (s *Store) awaitLock(
+// waitOrDetectDeadlock registers the wait w with PD, and waits until the lock is released or the
+// deadline passes. It returns a key error if the caller should not retry, for one of two reasons:
+// there is a deadlock, or the client must first observe the other transaction's write. As in TiKV,
+// the second reason does not apply if the client accepts a lock on a key that has changed.
+func (s *Store) waitOrDetectDeadlock(
 	ctx context.Context, end time.Time,
 	req *kvrpcpb.PessimisticLockRequest, lock *kvrpcpb.LockInfo, w *kvrpcpb.WaitForEntry,
 ) *kvrpcpb.KeyError {

@@ -37,12 +37,12 @@ func (s *Store) splitRegion(ctx context.Context, req *kvrpcpb.SplitRegionRequest
 	keys = slices.CompactFunc(keys, bytes.Equal)
 
 	// The first part keeps the region's ID and its leader, so the splits proceed from the last key.
-	at := proto.CloneOf(req.GetContext())
+	reqCtx := proto.CloneOf(req.GetContext())
 	var later []*metapb.Region // the finished parts, in key order
 	for {
 		first := max(len(keys)-region.SplitKeysMax, 0)
 		resp := s.sendAndWait(ctx, &ordealpb.AdminRequest{
-			Context: at,
+			Context: reqCtx,
 			Body:    &ordealpb.AdminRequest_Split{Split: &ordealpb.SplitRequest{SplitKeys: keys[first:]}},
 		}).GetAdmin()
 		parts := resp.GetRegions()
@@ -56,7 +56,7 @@ func (s *Store) splitRegion(ctx context.Context, req *kvrpcpb.SplitRegionRequest
 		}
 		later = slices.Concat(parts[1:], later)
 		keys = keys[:first]
-		at = proto.CloneOf(at) // the store may still read the previous one
-		at.RegionEpoch = parts[0].GetRegionEpoch()
+		reqCtx = proto.CloneOf(reqCtx) // the store may still read the previous one
+		reqCtx.RegionEpoch = parts[0].GetRegionEpoch()
 	}
 }

@@ -57,8 +57,8 @@ func (n *Network) queryMembers() {
 	finder := n.members.finder
 	n.mu.Unlock()
 	for range finder.Members() {
-		at := finder.Leader()
-		conn, err := n.conn(at.Node)
+		member := finder.Leader()
+		conn, err := n.conn(member.Node)
 		if err != nil {
 			return // the client is closed
 		}
@@ -68,10 +68,10 @@ func (n *Network) queryMembers() {
 		err = conn.Invoke(ctx, "/pdpb.PD/GetMembers", req, got)
 		cancel()
 		if err == nil && got.GetHeader().GetError() == nil {
-			n.updateMembers(at, got)
+			n.updateMembers(member, got)
 			return
 		}
-		finder.Next(at)
+		finder.Next(member)
 	}
 }
 
@@ -84,8 +84,8 @@ func (n *Network) updateMembers(responder world.Addr, got *pdpb.GetMembersRespon
 	next := []world.Addr{responder}
 	for _, m := range got.GetMembers() {
 		for _, url := range m.GetClientUrls() {
-			_, at, _ := strings.Cut(url, "://")
-			next = append(next, n.pdMember(at))
+			_, hostPort, _ := strings.Cut(url, "://")
+			next = append(next, n.pdMember(hostPort))
 		}
 	}
 	next = append(next, n.members.configured...)
@@ -104,12 +104,12 @@ func (n *Network) updateMembers(responder world.Addr, got *pdpb.GetMembersRespon
 }
 
 // pdMember returns the node that represents a PD address. n.mu must be held.
-func (n *Network) pdMember(at string) world.Addr {
+func (n *Network) pdMember(hostPort string) world.Addr {
 	id := firstPDNode
-	for n.addrs[id] != "" && n.addrs[id] != at {
+	for n.addrs[id] != "" && n.addrs[id] != hostPort {
 		id++
 	}
-	n.addrs[id] = at
+	n.addrs[id] = hostPort
 	return world.Addr{Node: id}
 }
 
