@@ -20,11 +20,8 @@ const (
 	realTick = 20 * time.Millisecond
 	// realScheduleInterval is the scheduling interval of a real PD.
 	realScheduleInterval = 100 * time.Millisecond
-	// realSplitBytes keeps regions well below real.FrameBytesMaxDefault, because a snapshot is sent
-	// as one message.
+	// realSplitBytes is the size at which the regions of a real cluster split.
 	realSplitBytes = 16 << 20
-	// realAdminTimeout bounds one admin or status request to a real cluster.
-	realAdminTimeout = 2 * time.Second
 )
 
 // Real is a cluster in the real world that runs entirely in this process. Its nodes communicate

@@ -49,7 +49,7 @@ func (a inspectableActor) Step(now world.Time, in []world.Event, out *world.Effe
 
 // StartSingleNode starts a store, or a PD member if id is in the range that begins at PDNode, with
 // its data in dir. The net argument holds the addresses of the cluster's nodes, including the one
-// that this node listens on. Use World.Reach to add more.
+// that this node listens on. Use World.SetAddr to add more.
 //
 // If the node fails to start, the SingleNode is returned with the error, so that the caller can
 // shut down its World. It is nil only if cfg is invalid.

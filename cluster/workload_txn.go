@@ -59,15 +59,15 @@ const (
 	sharedReleaseEvery = 4
 	// releaseTimeout bounds the time that a committed transaction spends on its remaining locks.
 	releaseTimeout = time.Second
-	// scanLimit is the limit of such a scan. If the range holds more keys, the requested keys are
-	// read individually.
+	// scanLimit is the limit of a read that uses a scan. If the range holds more keys, the requested
+	// keys are read individually.
 	scanLimit = 64
 )
 
 // lockTTLs are the lock TTLs to choose from. Short ones expire while their owner is still alive.
 var lockTTLs = []time.Duration{20 * time.Millisecond, 200 * time.Millisecond, time.Second}
 
-// protocols are the commit protocols to choose from.
+// protocols are the commit protocols to choose from. OnePhase is listed twice to double its odds.
 var protocols = []kvclient.Protocol{kvclient.OnePhase, kvclient.OnePhase, kvclient.Async, kvclient.TwoPhase}
 
 // Transact implements workloads.Transactions. It reads the keys and, unless change is nil, commits
@@ -136,15 +136,15 @@ func (k *TxnKV) readBack(write *kvrpcpb.Mutation, old workloads.Value) {
 
 // begin starts a transaction with a random lock TTL and commit protocol.
 func (k *TxnKV) begin() (*kvclient.Txn, error) {
-	odds := crashEvery
+	crashOdds := crashEvery // Crash sees the later change for a fragile transaction
 	opts := kvclient.TxnOptions{
 		LockTTL:      lockTTLs[k.rand.IntN(len(lockTTLs))],
 		Protocol:     protocols[k.rand.IntN(len(protocols))],
 		PrimaryFirst: k.mayCrash && xrand.OneIn(k.rand, 2),
-		Crash:        func() bool { return k.mayCrash && xrand.OneIn(k.rand, odds) },
+		Crash:        func() bool { return k.mayCrash && xrand.OneIn(k.rand, crashOdds) },
 	}
 	if k.mayCrash && xrand.OneIn(k.rand, fragileEvery) {
-		odds = fragileCrashEvery
+		crashOdds = fragileCrashEvery
 		opts.LockTTL = time.Millisecond
 		if k.rand.IntN(2) == 1 {
 			opts.CommitAheadMax = -time.Hour

@@ -28,12 +28,12 @@ type Compaction struct {
 
 // Compact makes the store at the given client address free as much disk space as possible. It waits
 // until the store has finished or ctx is done. The store finishes in either case.
-func (c *StatusClient) Compact(ctx context.Context, at string) (result Compaction, err error) {
+func (c *StatusClient) Compact(ctx context.Context, addr string) (result Compaction, err error) {
 	// The request itself has no timeout, so first make sure that the store responds.
-	if _, err := c.get(ctx, at, "/healthz"); err != nil {
+	if _, err := c.get(ctx, addr, "/healthz"); err != nil {
 		return result, err
 	}
-	body, err := c.do(ctx, http.MethodPost, at, compactPath)
+	body, err := c.do(ctx, http.MethodPost, addr, compactPath)
 	if err != nil {
 		return result, err
 	}

@@ -11,6 +11,8 @@
 //	data/          the storage engine
 //	identity.json  the node's role and ID, and the highest cluster version that it has learned
 //	places.json    the last known PD members, once they have changed; only a cache
+//	outdated.json  present only if the node was found to lack writes that it had acknowledged
+//	probe          the file that health checks write
 //	lock           a lock file with the ID of the process that uses the directory
 //
 // [StatusClient] queries and diagnoses running nodes, and [StartLocal] starts a whole cluster of

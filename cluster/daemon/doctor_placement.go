@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"ordeal/internal/xslices"
+	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 	"ordeal/system/store"
 )
@@ -41,7 +42,7 @@ func diagnoseLocations(v *View, seen findings) (found []string) {
 	}
 	failed := failedStores(v, seen)
 	targets := xslices.Filter(v.Stores, func(s StoreView) bool {
-		return s.State == "up" && !s.LowSpace && !slices.Contains(failed, s.ID)
+		return s.State == core.StoreUp.String() && !s.LowSpace && !slices.Contains(failed, s.ID)
 	})
 	reported := map[uint64]bool{}
 	for level, label := range v.LocationLabels {
@@ -104,7 +105,7 @@ func diagnoseMissingLabel(v *View, label string) (found []string) {
 		return nil
 	}
 	for _, s := range v.Stores {
-		if s.Labels[label] == "" && s.State == "up" {
+		if s.Labels[label] == "" && s.State == core.StoreUp.String() {
 			found = append(found, fmt.Sprintf("Store %d has no %s label, although others do. PD assumes that it "+
 				"shares every %s, and avoids it. Restart it with %s=VALUE in -labels.", s.ID, label, label, label))
 		}

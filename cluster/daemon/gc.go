@@ -43,9 +43,7 @@ func RegisterGC(fs *flag.FlagSet, life *time.Duration) {
 // is the PD leader.
 func (n *node) collectGarbage(p world.Proc) {
 	c := n.client(p, kvclient.Options{CallTimeout: gcCallTimeout, OpTimeout: gcOpTimeout})
-	// done is the safe point seen before the last successful collection. If only clients advance
-	// the safe point, there is nothing to collect until it changes.
-	var done uint64
+	var collected uint64 // the safe point seen before the last successful collection
 	pause := min(max(n.GCLifeTime, gcIntervalMin), gcIntervalMax)
 	if n.GCLifeTime == 0 {
 		pause = gcPollInterval
@@ -55,19 +53,28 @@ func (n *node) collectGarbage(p world.Proc) {
 		if !n.isTxnPDLeader() {
 			continue
 		}
-		points, err := c.SafePoints(nil, nil)
-		if err == nil && n.GCLifeTime == 0 && points.GetGcSafePoint() == done {
-			continue
-		}
-		if err == nil {
-			err = c.CollectGarbage(n.GCLifeTime)
-		}
+		safePoint, err := n.collectOnce(c, collected)
 		if err != nil {
 			n.log.Warn("garbage collection failed; will retry", "after", pause, "error", err)
 			continue
 		}
-		done = points.GetGcSafePoint()
+		collected = safePoint
 	}
+}
+
+// collectOnce collects garbage, and returns the safe point that it saw beforehand. collected is the
+// result of the last successful call.
+func (n *node) collectOnce(c *kvclient.Client, collected uint64) (safePoint uint64, err error) {
+	points, err := c.SafePoints(nil, nil)
+	if err != nil {
+		return 0, err
+	}
+	safePoint = points.GetGcSafePoint()
+	// If only clients advance the safe point, there is nothing to collect until it changes.
+	if n.GCLifeTime == 0 && safePoint == collected {
+		return safePoint, nil
+	}
+	return safePoint, c.CollectGarbage(n.GCLifeTime)
 }
 
 // isTxnPDLeader reports whether this member is the PD leader of a transactional cluster.

@@ -341,7 +341,7 @@ func (c *LocalCluster) Stop() error {
 	var wg sync.WaitGroup
 	for _, role := range []Role{Store, RolePD} {
 		for _, p := range c.processes {
-			if strings.HasPrefix(p.name, string(role)) {
+			if p.role == role {
 				wg.Go(p.stop)
 			}
 		}

@@ -19,8 +19,6 @@ const (
 	setFlag = "set"
 	// printFlag prints the tunables. The settings file cannot set it.
 	printFlag = "print-settings"
-	// tunablesPath serves the values of the node's tunables, by name.
-	tunablesPath = "/settings.json"
 )
 
 // Overrides is the value of -set. It maps the names of tunables to their values, as text.

@@ -38,13 +38,13 @@ func watchAppliedOnce(ob *Observer) {
 		if len(e.Value) == 0 || transactional {
 			return // such values can be written more than once
 		}
-		at := writeLocation{region: e.Region, index: e.Index}
+		location := writeLocation{region: e.Region, index: e.Index}
 		ob.countCheck(checkAppliedOnce)
 		// The factor distinguishes a pair from one whose key and value are swapped.
 		hash := 31*xxhash.Sum64(e.Key) + xxhash.Sum64(e.Value)
 		first, repeated := known[hash]
 		if !repeated {
-			known[hash] = at
+			known[hash] = location
 			order = append(order, hash)
 			if len(order) > writesMax {
 				delete(known, order[0])
@@ -52,7 +52,7 @@ func watchAppliedOnce(ob *Observer) {
 			}
 			return
 		}
-		if first != at {
+		if first != location {
 			ob.fail(checkAppliedOnce,
 				untimedEvent("entry %d of %s wrote %s",
 					first.index, phrase.Region(first.region), checker.KeyName(string(e.Key))),

@@ -255,12 +255,7 @@ func (ob *Observer) nodeOnDisk(node world.NodeID) *versions[diskNode] {
 
 // replicaOnDisk returns the current versions of a region's state on a node.
 func (ob *Observer) replicaOnDisk(node world.NodeID, region uint64) *versions[diskReplica] {
-	d := ob.disk(node)
-	v := d.replicas[region]
-	if v == nil {
-		v = &versions[diskReplica]{}
-		d.replicas[region] = v
-	}
+	v := getOrCreate(ob.disk(node).replicas, region)
 	if len(v.unsynced) > 0 {
 		v.sync(ob.durableCommits(node))
 	}

@@ -185,10 +185,10 @@ func (w *garbageWatcher) onTxnApplied(e event.TxnApplied) {
 		w.rangeDeleted = true
 	}
 	for _, key := range mvcc.Keys(e.Request) {
-		at := w.collectedAt[string(mvcc.Encode(key))]
-		if e.SafePoint < at && e.Index == w.region(e.Region).data.applied {
+		collectedAt := w.collectedAt[string(mvcc.Encode(key))]
+		if e.SafePoint < collectedAt && e.Index == w.region(e.Region).data.applied {
 			w.fail(checkGarbageInvisible,
-				untimedEvent("records of key %q were collected at safe point %d", phrase.Key(key), at),
+				untimedEvent("records of key %q were collected at safe point %d", phrase.Key(key), collectedAt),
 				w.eventNow("%s serves the key in %s with the earlier safe point %d",
 					phrase.Store(e.Store), phrase.Region(e.Region), e.SafePoint))
 		}

@@ -30,9 +30,9 @@ func watchIsolatedLeaders(ob *Observer) {
 		last  uint64
 	}
 	all := map[leadership]silence{}
-	ob.polled.On(func(c *pollState) {
+	ob.polled.On(func(ps *pollState) {
 		next := map[leadership]silence{}
-		for _, p := range c.peers {
+		for _, p := range ps.peers {
 			if p.TicksSinceQuorum == 0 {
 				continue
 			}

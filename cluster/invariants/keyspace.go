@@ -44,7 +44,7 @@ func watchKeySpace(ob *Observer) {
 		regions[id] = regionKeys{region: id, keys: keysOf(r), epoch: epoch}
 		return true
 	}
-	end := func(region, target uint64) {
+	recordMerge := func(region, target uint64) {
 		ob.mergeTargets[region] = target
 		delete(regions, region)
 	}
@@ -63,7 +63,7 @@ func watchKeySpace(ob *Observer) {
 	ob.MergeCommitted.On(func(e event.MergeCommitted) {
 		newTarget := learn(e.Region)
 		newEnd := ob.MergeTarget(e.Source.GetId()) == 0
-		end(e.Source.GetId(), e.Region.GetId())
+		recordMerge(e.Source.GetId(), e.Region.GetId())
 		if newTarget || newEnd {
 			ob.compareKeys(regions)
 		}
@@ -78,7 +78,7 @@ func watchKeySpace(ob *Observer) {
 			return
 		}
 		for _, m := range e.Merged.GetRegions() {
-			end(m.GetId(), m.GetInto())
+			recordMerge(m.GetId(), m.GetInto())
 		}
 		learn(e.Region)
 	})
@@ -92,26 +92,26 @@ func (ob *Observer) MergeTarget(region uint64) uint64 { return ob.mergeTargets[r
 func (ob *Observer) compareKeys(regions map[uint64]regionKeys) {
 	ob.countCheck(checkKeySpace)
 	changed := untimedEvent("a region was split or merged")
-	next := ""            // the keys before next are covered
-	ended := false        // all keys are covered
-	var before regionKeys // the region that reaches furthest so far
+	next := ""              // the keys before next are covered
+	ended := false          // all keys are covered
+	var furthest regionKeys // the region that reaches furthest so far
 	byStart := func(a, b regionKeys) int {
 		return cmp.Or(cmp.Compare(a.keys.start, b.keys.start), cmp.Compare(a.region, b.region))
 	}
 	for _, r := range slices.SortedFunc(maps.Values(regions), byStart) {
 		switch {
 		case ended || r.keys.start < next:
-			ob.fail(checkKeySpace, changed, ob.eventNow("%s and %s overlap", before.describe(), r.describe()))
+			ob.fail(checkKeySpace, changed, ob.eventNow("%s and %s overlap", furthest.describe(), r.describe()))
 		case r.keys.start > next:
 			gap := keyRange{start: next, end: r.keys.start}
 			ob.fail(checkKeySpace, changed, ob.eventNow("no region covers %s", gap.mention()))
 		}
 		if r.keys.end == "" {
 			ended = true
-			before = r
+			furthest = r
 		} else if !ended && r.keys.end > next {
 			next = r.keys.end
-			before = r
+			furthest = r
 		}
 	}
 	if !ended {

@@ -35,7 +35,7 @@ type leaderContact struct {
 func watchLeaderContact(ob *Observer) {
 	ob.LeaderMessage.On(func(e event.LeaderMessage) {
 		r := ob.region(e.Region)
-		i := slices.IndexFunc(r.contacts, func(f leaderContact) bool { return f.store == e.Store && f.term == e.Term })
+		i := slices.IndexFunc(r.contacts, func(c leaderContact) bool { return c.store == e.Store && c.term == e.Term })
 		if i >= 0 {
 			r.contacts[i].at = ob.clock()
 			return
@@ -46,18 +46,18 @@ func watchLeaderContact(ob *Observer) {
 	ob.LeaderReplied.On(func(e event.LeaderReplied) {
 		ob.countCheck(checkConfirmed)
 		r := ob.region(e.Region)
-		follow := xslices.Count(r.contacts, func(f leaderContact) bool {
-			return f.term == e.Term && f.store != e.Store && f.at >= e.ReceivedAt
+		confirmed := xslices.Count(r.contacts, func(c leaderContact) bool {
+			return c.term == e.Term && c.store != e.Store && c.at >= e.ReceivedAt
 		})
 		if e.Term != 0 {
-			follow++ // the leader counts itself
+			confirmed++ // the leader counts itself
 		}
-		if need := r.majority(); follow < need {
+		if need := r.majority(); confirmed < need {
 			ob.fail(checkConfirmed,
 				eventAt(e.ReceivedAt, "%s received a request as leader of %s in term %d",
 					phrase.Store(e.Store), phrase.Region(e.Region), e.Term),
 				ob.eventNow("the store responded when only %d voters had confirmed its leadership "+
-					"since the request arrived; %d are required", follow, need))
+					"since the request arrived; %d are required", confirmed, need))
 		}
 	})
 }

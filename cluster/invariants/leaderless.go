@@ -21,11 +21,11 @@ const LeaderlessMax = 10
 // and one of its peers would win an election.
 func watchLeaderless(ob *Observer) {
 	since := durationTracker[uint64]{}
-	ob.polled.On(func(c *pollState) {
-		if !c.Healthy() {
+	ob.polled.On(func(ps *pollState) {
+		if !ps.Healthy() {
 			return
 		}
-		for _, g := range c.groups {
+		for _, g := range ps.groups {
 			if slices.ContainsFunc(g.peers, func(p event.Peer) bool { return p.Leader }) {
 				continue
 			}
@@ -34,7 +34,7 @@ func watchLeaderless(ob *Observer) {
 			var candidate world.NodeID
 			var up time.Duration
 			for _, p := range g.peers {
-				if d := c.Machine(p.Store).Uptime; d > up && c.wouldWin(p, g.peers, c.mayVote) {
+				if d := ps.Machine(p.Store).Uptime; d > up && ps.wouldWin(p, g.peers, ps.mayVote) {
 					candidate = p.Store
 					up = d
 				}
@@ -43,7 +43,7 @@ func watchLeaderless(ob *Observer) {
 				continue
 			}
 			ob.countCheck(checkLeaderless)
-			leaderless := since.observe(c, g.region)
+			leaderless := since.observe(ps, g.region)
 			elapsed := min(leaderless, up)
 			if elapsed > ob.Limits.Late+LeaderlessMax*ob.Limits.Election {
 				ob.fail(checkLeaderless,

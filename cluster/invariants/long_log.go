@@ -29,9 +29,9 @@ func watchLongLogs(ob *Observer) {
 		entries uint64
 	}
 	all := map[log]growth{}
-	ob.polled.On(func(c *pollState) {
+	ob.polled.On(func(ps *pollState) {
 		next := map[log]growth{}
-		for _, p := range c.peers {
+		for _, p := range ps.peers {
 			n := p.Applied - min(p.Truncated, p.Applied)
 			if !p.Leader || n <= LongLogFactor*ob.Limits.LogEntries {
 				continue
@@ -39,10 +39,10 @@ func watchLongLogs(ob *Observer) {
 			key := log{leader: p.Store, region: p.Region.GetId(), term: p.Term, truncated: p.Truncated}
 			previous, known := all[key]
 			if !known {
-				previous = growth{since: c.at, entries: n}
+				previous = growth{since: ps.at, entries: n}
 			}
 			next[key] = previous
-			if c.at.Sub(previous.since) > CompactMax*ob.Limits.Election && n > previous.entries {
+			if ps.at.Sub(previous.since) > CompactMax*ob.Limits.Election && n > previous.entries {
 				ob.CheckQueue(p.Store, "uncompacted Raft log entries", n, previous.entries)
 			}
 		}

@@ -23,27 +23,27 @@ func watchMergeEnds(ob *Observer) {
 		target  uint64
 	}
 	since := durationTracker[merge]{}
-	ob.polled.On(func(c *pollState) {
-		if !c.Healthy() {
+	ob.polled.On(func(ps *pollState) {
+		if !ps.Healthy() {
 			return
 		}
-		for _, g := range c.groups {
+		for _, g := range ps.groups {
 			if leader, _ := g.leader(); !leader.Merging {
 				continue
 			}
-			source, sourceAvailable := c.availableLeader(g)
-			target, targetAvailable := c.availableLeader(c.group(source.MergeTarget))
+			source, sourceAvailable := ps.availableLeader(g)
+			target, targetAvailable := ps.availableLeader(ps.group(source.MergeTarget))
 			if !sourceAvailable || !targetAvailable {
 				continue
 			}
-			connected := c.canRoundTrip(source.Store, target.Store, source.MergeTarget, event.MessageOther) &&
-				c.canRoundTrip(target.Store, source.Store, g.region, event.MessageOther)
+			connected := ps.canRoundTrip(source.Store, target.Store, source.MergeTarget, event.MessageOther) &&
+				ps.canRoundTrip(target.Store, source.Store, g.region, event.MessageOther)
 			if !connected {
 				continue
 			}
 			ob.countCheck(checkMergeEnds)
 			version := source.Region.GetRegionEpoch().GetVersion()
-			elapsed := since.observe(c, merge{region: g.region, version: version, target: source.MergeTarget})
+			elapsed := since.observe(ps, merge{region: g.region, version: version, target: source.MergeTarget})
 			if elapsed > MergeMax*ob.Limits.Election {
 				ob.fail(checkMergeEnds,
 					eventAt(ob.timeAgo(elapsed), "%s was frozen for a merge into %s",

@@ -4,14 +4,12 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
+	"ordeal/raft"
 	"ordeal/world"
 )
 
 var checkMergeLog = newCheck("merge relies on entries that are not durable",
 	"A merge omits only those log entries that are durable on all of the source's stores.")
-
-// firstIndex is the initial log index of a new region. No entries exist up to that index.
-const firstIndex = 5
 
 // If a store loses entries in a crash and a merge relies on those entries, the store can never
 // recover them, because the source region ceases to exist. PrepareMerge records the index up to
@@ -26,7 +24,7 @@ func watchMergeLogs(ob *Observer) {
 			source = c.GetSource()
 			required = c.GetCommitIndex() - uint64(len(c.GetEntries()))
 		}
-		if required > firstIndex && ob.watchesDisks() {
+		if required > raft.InitialIndex && ob.watchesDisks() {
 			ob.checkMergeLog(e.Store, source, required)
 		}
 	})

@@ -15,7 +15,7 @@ import (
 // of the source region.
 func TestMergeLog(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, raft.InitialIndex, firstIndex)
+	require.Equal(t, raft.InitialIndex, raft.InitialIndex)
 	prepare := func(v *Observer, stores ...uint64) {
 		v.Proposed.Publish(event.Proposed{
 			Store:  1,

@@ -26,8 +26,8 @@ type regionModel struct {
 	members boundedMap[[]RegionPeer]
 	// hashes holds the data hashes of consistency checks, by applied index.
 	hashes boundedMap[*indexHash]
-	// regions holds the region's state after each recent change, by log index.
-	regions boundedMap[regionState]
+	// states holds the region's state after each recent change, by log index.
+	states boundedMap[regionState]
 	// log holds the recent log entries.
 	log regionLog
 	// lastCommitted is the last entry that any store has reported as committed.
@@ -91,14 +91,7 @@ type peerState struct {
 }
 
 // region returns the state of a region, creating it if necessary.
-func (ob *Observer) region(id uint64) *regionModel {
-	r := ob.regions[id]
-	if r == nil {
-		r = &regionModel{}
-		ob.regions[id] = r
-	}
-	return r
-}
+func (ob *Observer) region(id uint64) *regionModel { return getOrCreate(ob.regions, id) }
 
 // peer returns the state of a peer, creating it and adding it to its region if necessary.
 func (ob *Observer) peer(store world.NodeID, region uint64) *peerState {

@@ -57,18 +57,18 @@ type group struct {
 	peers  []event.Peer
 }
 
-// Poll polls the current state of the cluster. many is true if the cluster has so many regions that
+// Poll polls the current state of the cluster. large is true if the cluster has so many regions that
 // a full poll would dominate the run time. Poll then checks only the cheap invariants.
 func (ob *Observer) Poll(large bool) {
-	c := &ob.lastPoll
-	c.View = ob.View
-	c.previousAt = c.at
-	c.at = ob.clock()
-	ob.anyPolled.Publish(c)
+	ps := &ob.lastPoll
+	ps.View = ob.View
+	ps.previousAt = ps.at
+	ps.at = ob.clock()
+	ob.anyPolled.Publish(ps)
 	if !large {
-		c.peers = c.Peers(c.peers[:0])
-		c.groups = groupsOf(c.peers, c.groups)
-		ob.polled.Publish(c)
+		ps.peers = ps.Peers(ps.peers[:0])
+		ps.groups = groupsOf(ps.peers, ps.groups)
+		ob.polled.Publish(ps)
 	}
 }
 
@@ -113,16 +113,16 @@ type timeSpan struct {
 
 // observe records that k is present at this poll and returns how long it has been continuously
 // present.
-func (l durationTracker[K]) observe(c *pollState, k K) time.Duration {
-	s, known := l[k]
-	if !known || s.last < c.previousAt {
+func (t durationTracker[K]) observe(ps *pollState, k K) time.Duration {
+	s, known := t[k]
+	if !known || s.last < ps.previousAt {
 		// The key starts a new span. Drop all spans that have ended, which bounds the map.
-		maps.DeleteFunc(l, func(_ K, s timeSpan) bool { return s.last < c.previousAt })
-		s.first = c.at
+		maps.DeleteFunc(t, func(_ K, s timeSpan) bool { return s.last < ps.previousAt })
+		s.first = ps.at
 	}
-	s.last = c.at
-	l[k] = s
-	return c.at.Sub(s.first)
+	s.last = ps.at
+	t[k] = s
+	return ps.at.Sub(s.first)
 }
 
 // leader returns the leader with the highest term. A deposed leader may still consider itself

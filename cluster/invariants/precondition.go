@@ -255,11 +255,11 @@ func (pc *preconditions) adopt(store world.NodeID, desc *metapb.Region) *replica
 			store:       s,
 			lineage:     getOrCreate(pc.lineages, id),
 			extent:      getOrCreate(pc.extents, peerKey{store: store, region: id}),
-			applied:     logPosition{index: firstIndex},
+			applied:     logPosition{index: raft.InitialIndex},
 			contacts:    map[uint64]*contact{},
 			lastMessage: s.ticks,
 		}
-		r.truncate(firstIndex)
+		r.truncate(raft.InitialIndex)
 		s.replicas[id] = r
 	}
 	r.region = desc

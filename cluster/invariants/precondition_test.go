@@ -329,7 +329,8 @@ func TestEntryEffects(t *testing.T) {
 		f.begin(leftID, stale)
 	}
 	finishesUnchanged := func(f fixture) {
-		f.EntryFinished.Publish(event.EntryFinished{Store: 1, Region: f.replica(2, leftID).region, Truncated: firstIndex})
+		unchanged := f.replica(2, leftID).region
+		f.EntryFinished.Publish(event.EntryFinished{Store: 1, Region: unchanged, Truncated: raft.InitialIndex})
 	}
 	writes := func(f fixture) { f.Wrote.Publish(event.Wrote{Store: 1, Region: leftID}) }
 	expectObjection(t, "", advances, writes, finishesUnchanged)

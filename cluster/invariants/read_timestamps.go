@@ -19,11 +19,15 @@ var checkCommitAboveReads = newCheck("commit below an earlier read",
 // recentReadsMax is the number of recent reads of keys that are remembered.
 const recentReadsMax = 256
 
-// rebuildGap is the time that a rebuilt PD skips after the bound in its checkpoint, as a difference
-// of timestamps. Those hold milliseconds above logicalBits bits of a counter.
 const (
+	// logicalBits is the size of the counter in a timestamp. The bits above it hold milliseconds.
 	logicalBits = 18
-	rebuildGap  = 15_000 << logicalBits
+	// rebuildGap is the time that a rebuilt PD skips after the bound in its checkpoint, as a
+	// difference of timestamps.
+	rebuildGap = 15_000 << logicalBits
+	// declinedMaxCommitTS is the max_commit_ts of a prewrite whose leader has declined to choose a
+	// commit timestamp.
+	declinedMaxCommitTS = 1
 )
 
 // keysRead returns the keys whose values, or whose absence, a read has returned. It omits the keys
@@ -124,7 +128,7 @@ func (w *readWatcher) onWrote(e event.Wrote) {
 	if w.reads == 0 || !mvcc.IsRecord(e.Key) {
 		return
 	}
-	if first := w.shouldRecordEffects(e.Store, e.Region, e.Index); !first {
+	if first := w.countEffect(e.Store, e.Region, e.Index); !first {
 		return
 	}
 	record := string(e.Key)
@@ -143,7 +147,7 @@ func (w *readWatcher) onWrote(e event.Wrote) {
 func (w *readWatcher) onTxnApplied(e event.TxnApplied) {
 	req, _ := e.Request.(*kvrpcpb.PrewriteRequest)
 	requested := req.GetTryOnePc() || req.GetUseAsyncCommit()
-	chosen := requested && req.GetMaxCommitTs() != 1 // 1 if declined
+	chosen := requested && req.GetMaxCommitTs() != declinedMaxCommitTS
 	// Check only the first store to apply the entry. A later one may follow reads that have seen
 	// it.
 	if !chosen || e.Index <= w.checked[e.Region] {

@@ -73,6 +73,11 @@ func (p RegionPeer) String() string {
 	return fmt.Sprintf("%d(learner)", p.ID)
 }
 
+// countVoters returns the number of voters among peers.
+func countVoters(peers []RegionPeer) int {
+	return xslices.Count(peers, func(p RegionPeer) bool { return p.Votes })
+}
+
 // watchRegions checks each descriptor that a store adopts. The version counts splits and merges,
 // and conf_ver counts membership changes, so each must identify one range or one set of peers.
 func watchRegions(ob *Observer) {
@@ -86,10 +91,10 @@ func watchRegions(ob *Observer) {
 // compareRegion compares a region with this store's previous state, and with the state of other
 // stores at the same epoch. The first store to report a version or a conf_ver defines the expected
 // range or members.
-func (ob *Observer) compareRegion(store world.NodeID, now *metapb.Region) {
-	id := now.GetId()
-	next := epochOf(now)
-	keys := keysOf(now)
+func (ob *Observer) compareRegion(store world.NodeID, desc *metapb.Region) {
+	id := desc.GetId()
+	next := epochOf(desc)
+	keys := keysOf(desc)
 	r := ob.region(id)
 	p := ob.peer(store, id)
 
@@ -108,7 +113,7 @@ func (ob *Observer) compareRegion(store world.NodeID, now *metapb.Region) {
 			ob.eventNow("%s has range %s at the same version", phrase.Store(store), keys))
 	}
 
-	members := xslices.Map(now.GetPeers(), func(m *metapb.Peer) RegionPeer {
+	members := xslices.Map(desc.GetPeers(), func(m *metapb.Peer) RegionPeer {
 		return RegionPeer{ID: m.GetId(), Votes: region.IsVoter(m)}
 	})
 	slices.SortFunc(members, func(a, b RegionPeer) int { return cmp.Compare(a.ID, b.ID) })

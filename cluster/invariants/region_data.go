@@ -105,15 +105,15 @@ func (ob *Observer) compareData(c *check, format string) func(event.Data) {
 
 // recordKeyRange records the key range of a store's peer. A removed peer follows the log for a
 // while but writes nothing.
-func (ob *Observer) recordKeyRange(store world.NodeID, now *metapb.Region) {
-	r := ob.region(now.GetId())
-	version := now.GetRegionEpoch().GetVersion()
-	member := region.FindPeer(now, uint64(store)) != nil
-	ob.peer(store, now.GetId()).removed = !member
+func (ob *Observer) recordKeyRange(store world.NodeID, desc *metapb.Region) {
+	r := ob.region(desc.GetId())
+	version := desc.GetRegionEpoch().GetVersion()
+	member := region.FindPeer(desc, uint64(store)) != nil
+	ob.peer(store, desc.GetId()).removed = !member
 	if !member || version <= r.data.version || r.merge.target != 0 {
 		return
 	}
-	if keys := keysOf(now); r.data.version == 0 || r.data.keys != keys {
+	if keys := keysOf(desc); r.data.version == 0 || r.data.keys != keys {
 		r.data.keys = keys
 		_, r.data.sum = ob.pairsIn(keys)
 	}
@@ -144,43 +144,43 @@ func (ob *Observer) tracksDataAt(r *metapb.Region, index uint64) bool {
 // advanceData records that a peer is applying the entry at index. At that point, the region's data
 // for the previous index is complete.
 func (r *regionModel) advanceData(p *peerState, index uint64) {
-	h := &r.data
+	data := &r.data
 	p.effects = 0
 	switch {
-	case p.removed || h.version == 0 || index <= h.applied:
+	case p.removed || data.version == 0 || index <= data.applied:
 		return
-	case h.applied == 0:
-		h.initial = checksumAtIndex{index: index - 1, sum: h.sum}
-	case index != h.applied+1:
-		h.lost = true
+	case data.applied == 0:
+		data.initial = checksumAtIndex{index: index - 1, sum: data.sum}
+	case index != data.applied+1:
+		data.lost = true
 	default:
-		if s := r.log.slot(h.applied); s != nil {
+		if s := r.log.slot(data.applied); s != nil {
 			s.hasSum = true
-			s.sum = h.sum
+			s.sum = data.sum
 		}
 	}
-	h.applied = index
-	h.effects = 0
-	h.deleted = nil
+	data.applied = index
+	data.effects = 0
+	data.deleted = nil
 }
 
-// shouldRecordEffects reports whether the next effect of a peer's entry at index must be recorded.
-// Each effect of the latest entry is recorded from the first store that reaches it, because any
-// store may crash halfway through the entry. Each call counts as one effect of the peer.
-func (ob *Observer) shouldRecordEffects(store world.NodeID, region, index uint64) bool {
-	h := &ob.region(region).data
+// countEffect counts one effect of a peer's entry at index, and reports whether the peer is the
+// first to reach it. Each effect of the latest entry is recorded from the first store that reaches
+// it, because any store may crash halfway through the entry.
+func (ob *Observer) countEffect(store world.NodeID, region, index uint64) (first bool) {
+	data := &ob.region(region).data
 	p := ob.peer(store, region)
 	p.effects++
-	if index != h.applied || p.removed || p.effects <= h.effects {
+	if index != data.applied || p.removed || p.effects <= data.effects {
 		return false
 	}
-	h.effects = p.effects
+	data.effects = p.effects
 	return true
 }
 
 // onWrote records the write of a pair.
 func (ob *Observer) onWrote(e event.Wrote) {
-	if first := ob.shouldRecordEffects(e.Store, e.Region, e.Index); !first {
+	if first := ob.countEffect(e.Store, e.Region, e.Index); !first {
 		return
 	}
 	written := pair{hash: hashPair(e.Key, e.Value)}
@@ -194,30 +194,30 @@ func (ob *Observer) onWrote(e event.Wrote) {
 // onDeleted records the deletion of the keys in [e.Start, e.End). An empty end means the end of the
 // key space.
 func (ob *Observer) onDeleted(e event.Deleted) {
-	if first := ob.shouldRecordEffects(e.Store, e.Region, e.Index); !first {
+	if first := ob.countEffect(e.Store, e.Region, e.Index); !first {
 		return
 	}
-	h := &ob.region(e.Region).data
+	data := &ob.region(e.Region).data
 	gone, sum := ob.pairsIn(keyRange{start: string(e.Start), end: string(e.End)})
-	if h.deleted == nil {
-		h.deleted = map[string]pair{}
+	if data.deleted == nil {
+		data.deleted = map[string]pair{}
 	}
 	for _, key := range gone {
-		h.deleted[key], _ = ob.pairs.Delete(key)
+		data.deleted[key], _ = ob.pairs.Delete(key)
 	}
-	h.sum -= sum
+	data.sum -= sum
 }
 
 // checksumAt returns the checksum of the region's data after the entry at index was applied.
 func (r *regionModel) checksumAt(index uint64) (sum uint64, known bool) {
-	h := &r.data
+	data := &r.data
 	switch {
-	case h.version == 0 || h.lost:
+	case data.version == 0 || data.lost:
 		return 0, false
-	case h.applied == 0 || index == h.applied:
-		return h.sum, true
-	case index == h.initial.index:
-		return h.initial.sum, true
+	case data.applied == 0 || index == data.applied:
+		return data.sum, true
+	case index == data.initial.index:
+		return data.initial.sum, true
 	}
 	if s := r.log.peek(index); s != nil {
 		return s.sum, s.hasSum

@@ -27,7 +27,7 @@ func watchRegionStates(ob *Observer) { ob.RegionState.On(ob.compareState) }
 // the state. Otherwise the peer loaded the state from disk or a snapshot, and it must equal the
 // result of the last change up to that index.
 func (ob *Observer) compareState(e event.RegionState) {
-	known := &ob.region(e.Region).regions
+	known := &ob.region(e.Region).states
 	if e.Changed {
 		known.put(e.Index, regionState{store: e.Store, state: e.State}, statesMax, ob.clock())
 	}
@@ -41,13 +41,13 @@ func (ob *Observer) compareState(e event.RegionState) {
 	}
 	ob.countCheck(checkState)
 	if last := known.values[i]; last.state != e.State {
-		format := fmt.Sprintf("loaded the region from disk or a snapshot at index %d", e.Index)
+		action := fmt.Sprintf("loaded the region from disk or a snapshot at index %d", e.Index)
 		if e.Changed {
-			format = "applied the same entry"
+			action = "applied the same entry"
 		}
 		ob.fail(checkState,
 			eventAt(known.insertedAt[i], "%s applied entry %d of %s and had %s", phrase.Store(last.store),
 				known.keys[i], phrase.Region(e.Region), last.state),
-			ob.eventNow("%s %s and has %s", phrase.Store(e.Store), format, e.State))
+			ob.eventNow("%s %s and has %s", phrase.Store(e.Store), action, e.State))
 	}
 }

@@ -5,7 +5,6 @@ import (
 
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
-	"ordeal/internal/xslices"
 )
 
 var checkSecondVoter = newCheck("second voter destroyed too early",
@@ -51,9 +50,4 @@ func removesSecondVoter(peerID uint64, before, after []RegionPeer) bool {
 	i := slices.IndexFunc(before, isPeer)
 	removedVoter := i >= 0 && before[i].Votes && !slices.ContainsFunc(after, isPeer)
 	return removedVoter && countVoters(before) == 2 && countVoters(after) == 1
-}
-
-// countVoters returns the number of voters among peers.
-func countVoters(peers []RegionPeer) int {
-	return xslices.Count(peers, func(p RegionPeer) bool { return p.Votes })
 }

@@ -15,27 +15,27 @@ var checkStaleHibernation = newCheck("peer hibernates although its leader is dow
 // depends is down. Only the time for which the peer's own store was responsive counts.
 func watchStaleHibernation(ob *Observer) {
 	var peers []event.Peer // reused
-	ob.anyPolled.On(func(c *pollState) {
-		down := c.Down()
+	ob.anyPolled.On(func(ps *pollState) {
+		down := ps.Down()
 		if len(down) == 0 {
 			return
 		}
-		peers = c.Peers(peers[:0])
+		peers = ps.Peers(peers[:0])
 		for _, p := range peers {
 			if !p.Hibernating {
 				continue
 			}
-			for _, gone := range requiredStores(p) {
-				since, isDown := down[gone]
+			for _, required := range requiredStores(p) {
+				downFor, isDown := down[required]
 				if !isDown {
 					continue
 				}
 				ob.countCheck(checkStaleHibernation)
-				elapsed := min(since, c.Machine(p.Store).ResponsiveFor)
+				elapsed := min(downFor, ps.Machine(p.Store).ResponsiveFor)
 				if elapsed > ob.Limits.WakeUp {
 					ob.fail(checkStaleHibernation,
 						eventAt(ob.timeAgo(elapsed), "%s, which hosts the leader or a follower of %s, went down",
-							phrase.Store(gone), phrase.Region(p.Region.GetId())),
+							phrase.Store(required), phrase.Region(p.Region.GetId())),
 						ob.eventNow("the peer on %s is still hibernating and has not started an election",
 							phrase.Store(p.Store)))
 				}

@@ -27,18 +27,18 @@ func watchStaleViews(ob *Observer) {
 		target uint64
 	}
 	since := durationTracker[staleView]{}
-	ob.polled.On(func(c *pollState) {
-		pd, known := c.PDRegions()
-		if pd == 0 || !c.LinksHealthy() {
+	ob.polled.On(func(ps *pollState) {
+		pd, known := ps.PDRegions()
+		if pd == 0 || !ps.LinksHealthy() {
 			return
 		}
 		isAvailable := func(g group) bool {
-			leader, ok := c.availableLeader(g)
-			return ok && c.canRoundTrip(leader.Store, pd, g.region, event.MessageOther)
+			leader, ok := ps.availableLeader(g)
+			return ok && ps.canRoundTrip(leader.Store, pd, g.region, event.MessageOther)
 		}
 		check := func(s staleView, limit time.Duration) {
 			ob.countCheck(checkStaleView)
-			elapsed := since.observe(c, s)
+			elapsed := since.observe(ps, s)
 			if elapsed <= limit {
 				return
 			}
@@ -56,22 +56,22 @@ func watchStaleViews(ob *Observer) {
 		}
 
 		for _, id := range known {
-			if target := ob.lastMergeTarget(id); target != id && isAvailable(c.group(target)) {
+			if target := ob.lastMergeTarget(id); target != id && isAvailable(ps.group(target)) {
 				check(staleView{node: pd, region: id, target: target}, ob.Limits.PDView)
 			}
 		}
-		for _, p := range c.peers {
+		for _, p := range ps.peers {
 			id := p.Region.GetId()
 			target := ob.lastMergeTarget(id)
-			g := c.group(target)
+			g := ps.group(target)
 			leader, _ := g.leader()
 			obsolete := target != id || region.FindPeerByID(leader.Region, p.Peer) == nil
-			if !obsolete || !isAvailable(g) || !c.Machine(p.Store).Healthy {
+			if !obsolete || !isAvailable(g) || !ps.Machine(p.Store).Healthy {
 				continue
 			}
 			// The store may need both PD and the leader to learn what it has missed.
-			reachesPD := c.canRoundTrip(p.Store, pd, id, event.MessageOther)
-			if reachesPD && c.canRoundTrip(p.Store, leader.Store, id, event.MessageVote) {
+			reachesPD := ps.canRoundTrip(p.Store, pd, id, event.MessageOther)
+			if reachesPD && ps.canRoundTrip(p.Store, leader.Store, id, event.MessageVote) {
 				check(staleView{node: p.Store, region: id, target: target}, ob.Limits.StalePeer)
 			}
 		}

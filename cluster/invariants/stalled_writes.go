@@ -54,22 +54,22 @@ func watchStalledWrites(ob *Observer) {
 			all[e.Region] = w
 		}
 	})
-	ob.polled.On(func(c *pollState) {
+	ob.polled.On(func(ps *pollState) {
 		next := map[uint64]wanted{}
-		for _, g := range c.groups {
-			leader, writable := c.isWritable(g)
+		for _, g := range ps.groups {
+			leader, writable := ps.writability(g)
 			w, known := all[g.region]
-			retrying := w.refused != 0 && c.at.Sub(w.refused) <= retryWindow
+			retrying := w.refused != 0 && ps.at.Sub(w.refused) <= retryWindow
 			wantsWrites := leader.PendingWrites != 0 || retrying
 			if !writable || !wantsWrites {
 				continue
 			}
 			if !known {
-				w.since = c.at
+				w.since = ps.at
 			}
 			next[g.region] = w
 			ob.countCheck(checkStalledWrites)
-			if elapsed := c.at.Sub(w.since); elapsed > ob.Limits.Late+stalledWritesMax*ob.Limits.Election {
+			if elapsed := ps.at.Sub(w.since); elapsed > ob.Limits.Late+stalledWritesMax*ob.Limits.Election {
 				ob.fail(checkStalledWrites,
 					eventAt(ob.timeAgo(elapsed), "%s had pending writes and a connected majority",
 						phrase.Region(g.region)),
@@ -89,20 +89,20 @@ func stallReason(leader event.Peer, refusal string) phrase.Text {
 	return phrase.Format("%s; %s", now, cmp.Or(refusal, "writes are still pending"))
 }
 
-// isWritable reports whether a region should be able to commit writes, and returns its leader, if
-// any. A region is writable if a healthy majority of its voters follows the leader or could elect
-// one. It is not writable while links lose messages or while it is frozen for a merge. Nor is it
-// writable while the leader's disk is nearly full, or while a fault holds its entries, because
-// such a leader completes no writes but does not step down.
-func (ps *pollState) isWritable(g group) (leader event.Peer, able bool) {
+// writability returns a region's leader, if any, and reports whether the region should be able to
+// commit writes. A region is writable if a healthy majority of its voters follows the leader or
+// could elect one. It is not writable while links lose messages or while it is frozen for a merge.
+// Nor is it writable while the leader's disk is nearly full, or while a fault holds its entries,
+// because such a leader completes no writes but does not step down.
+func (ps *pollState) writability(g group) (leader event.Peer, writable bool) {
 	if !ps.LinksHealthy() || slices.ContainsFunc(g.peers, func(p event.Peer) bool { return p.Merging }) {
 		return leader, false
 	}
-	leader, able = ps.availableLeader(g)
+	leader, available := ps.availableLeader(g)
 	if leader.ApplyHeld {
 		return leader, false
 	}
-	if able {
+	if available {
 		return leader, !ps.Machine(leader.Store).DiskLow
 	}
 	mayLead := func(p event.Peer) bool { return ps.couldLeadAndCommit(p, g) }

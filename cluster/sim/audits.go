@@ -68,12 +68,13 @@ func (a *audits) withSizeAudit(s *simStore, data event.Data) event.Data {
 			pairs++
 			visit(key, value)
 		})
-		if err == nil {
-			var report audit.Report
-			s.store.AuditSize(&report, data.Region, bytes, pairs)
-			publishAudit(a.sim.cfg.Store.Events, s.id, &report)
+		if err != nil {
+			return err
 		}
-		return err
+		var report audit.Report
+		s.store.AuditSize(&report, data.Region, bytes, pairs)
+		publishAudit(a.sim.cfg.Store.Events, s.id, &report)
+		return nil
 	}
 	return data
 }

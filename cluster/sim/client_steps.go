@@ -60,9 +60,9 @@ type callShape struct {
 }
 
 // shapeOf returns the shape of a request at the given position.
-func shapeOf(request proto.Message, at position) callShape {
+func shapeOf(request proto.Message, pos position) callShape {
 	m := request.ProtoReflect()
-	shape := callShape{request: m.Descriptor().Name(), position: at}
+	shape := callShape{request: m.Descriptor().Name(), position: pos}
 	_, shape.isRange = request.(interface{ GetEndKey() []byte })
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		shape.fields |= 1 << f.Index()
@@ -120,8 +120,8 @@ func listSteps() []string {
 	}
 	names := []string{nemesis.AnyState, nemesis.MultiKeyStep}
 	for _, request := range requests {
-		for _, at := range []position{firstCall, retryCall, nextCall} {
-			names = append(names, callShape{request: request, position: at}.step())
+		for _, pos := range []position{firstCall, retryCall, nextCall} {
+			names = append(names, callShape{request: request, position: pos}.step())
 		}
 	}
 	return names

@@ -99,20 +99,20 @@ func overlappingRegions(peers []event.Peer, b *engine.Block) []uint64 {
 // that was once found repaired stays repaired.
 func (dm *damage) Damages() []nemesis.Damage {
 	out := dm.lossDamages()
-	for _, r := range dm.corruptions {
-		d := nemesis.Damage{Store: r.storeID, Description: r.description, Quarantined: r.quarantined}
-		s := dm.sim.store(r.storeID)
-		r.repaired = r.repaired || s.lost // lossDamages reports the lost disk
-		if !r.repaired && dm.sim.World.Up(r.storeID) {
+	for _, c := range dm.corruptions {
+		d := nemesis.Damage{Store: c.storeID, Description: c.description, Quarantined: c.quarantined}
+		s := dm.sim.store(c.storeID)
+		c.repaired = c.repaired || s.lost // lossDamages reports the lost disk
+		if !c.repaired && dm.sim.World.Up(c.storeID) {
 			d.Undetected = s.unreadableRegions()
 			needsSnapshot := func(id uint64) bool { return dm.needsSnapshot(s, id) }
 			d.AwaitingSnapshot = slices.ContainsFunc(d.Undetected, needsSnapshot)
 			intact := len(d.Undetected) == 0 && len(s.store.Quarantined()) == 0
 			// No replica reads the block now, but one that moves here later might.
-			d.Hidden = intact && s.disk.HasBlock(r.block)
-			r.repaired = intact && !d.Hidden
+			d.Hidden = intact && s.disk.HasBlock(c.block)
+			c.repaired = intact && !d.Hidden
 		}
-		d.Repaired = r.repaired
+		d.Repaired = c.repaired
 		out = append(out, d)
 	}
 	return out
@@ -141,16 +141,16 @@ func (s *simStore) unreadableRegions() (ids []uint64) {
 // MayReadCorruption reports whether a read of region r on the given store may encounter a corrupted
 // block.
 func (dm *damage) MayReadCorruption(storeID world.NodeID, r *metapb.Region) bool {
-	return slices.ContainsFunc(dm.corruptions, func(x *corruption) bool {
-		return x.storeID == storeID && x.block.Overlaps(engine.DataRange(r.GetStartKey(), r.GetEndKey()))
+	return slices.ContainsFunc(dm.corruptions, func(c *corruption) bool {
+		return c.storeID == storeID && c.block.Overlaps(engine.DataRange(r.GetStartKey(), r.GetEndKey()))
 	})
 }
 
 // countQuarantined attributes a quarantined replica to the store's latest corruption.
 func (dm *damage) countQuarantined(e event.Quarantined) {
-	for _, r := range slices.Backward(dm.corruptions) {
-		if r.storeID == e.Store {
-			r.quarantined++
+	for _, c := range slices.Backward(dm.corruptions) {
+		if c.storeID == e.Store {
+			c.quarantined++
 			break
 		}
 	}
@@ -158,14 +158,14 @@ func (dm *damage) countQuarantined(e event.Quarantined) {
 
 // hasCorruption reports whether a block on the store's disk was corrupted.
 func (dm *damage) hasCorruption(n world.NodeID) bool {
-	return slices.ContainsFunc(dm.corruptions, func(r *corruption) bool { return r.storeID == n })
+	return slices.ContainsFunc(dm.corruptions, func(c *corruption) bool { return c.storeID == n })
 }
 
 // markCorruptionsRepaired ends the corruptions of a store whose machine is gone.
 func (dm *damage) markCorruptionsRepaired(n world.NodeID) {
-	for _, r := range dm.corruptions {
-		if r.storeID == n {
-			r.repaired = true
+	for _, c := range dm.corruptions {
+		if c.storeID == n {
+			c.repaired = true
 		}
 	}
 }

@@ -27,7 +27,7 @@ type destroyedStore struct {
 }
 
 // DestroyStore implements nemesis.DiskDamage.
-// The store stays down for good.
+// The store stays down permanently.
 func (dm *damage) DestroyStore(n world.NodeID) error {
 	if err := dm.wipeStore(n); err != nil {
 		return err
@@ -38,18 +38,27 @@ func (dm *damage) DestroyStore(n world.NodeID) error {
 
 // markLost marks a stopped store as permanently lost, and removes it from the list of wiped stores.
 func (dm *damage) markLost(s *simStore, description string) {
-	dm.wiped = slices.DeleteFunc(dm.wiped, func(b nemesis.WipedStore) bool { return b.Store == s.id })
+	dm.wiped = slices.DeleteFunc(dm.wiped, func(w nemesis.WipedStore) bool { return w.Store == s.id })
 	s.lost = true
 	s.lastPeers = nil
-	if !slices.ContainsFunc(dm.destroyed, func(l *destroyedStore) bool { return l.storeID == s.id }) {
+	if !slices.ContainsFunc(dm.destroyed, func(loss *destroyedStore) bool { return loss.storeID == s.id }) {
 		dm.destroyed = append(dm.destroyed, &destroyedStore{storeID: s.id, cause: description})
 	}
 }
 
+// storeWithDisk returns store n, or an error if the store does not exist or is lost.
+func (dm *damage) storeWithDisk(n world.NodeID) (*simStore, error) {
+	s := dm.sim.store(n)
+	if s == nil || s.lost {
+		return nil, fmt.Errorf("store %d not found", n)
+	}
+	return s, nil
+}
+
 // wipeStore is like wipe, but fails unless n is a store that still has its disk.
 func (dm *damage) wipeStore(n world.NodeID) error {
-	if s := dm.sim.store(n); s == nil || s.lost {
-		return fmt.Errorf("store %d not found", n)
+	if _, err := dm.storeWithDisk(n); err != nil {
+		return err
 	}
 	return dm.sim.wipe(n)
 }
@@ -72,8 +81,8 @@ func (dm *damage) WipedStores() []nemesis.WipedStore { return slices.Clone(dm.wi
 
 // onRegistrationRefused records why PD rejected a store with an empty disk.
 func (dm *damage) onRegistrationRefused(e event.RegistrationRefused) {
-	for i, b := range dm.wiped {
-		if b.Store == e.Store {
+	for i, w := range dm.wiped {
+		if w.Store == e.Store {
 			dm.wiped[i].Refused = e.Reason
 		}
 	}
@@ -82,9 +91,9 @@ func (dm *damage) onRegistrationRefused(e event.RegistrationRefused) {
 // FailDisk implements nemesis.DiskDamage.
 // The store keeps running until it notices the failure.
 func (dm *damage) FailDisk(n world.NodeID) error {
-	s := dm.sim.store(n)
-	if s == nil || s.lost {
-		return fmt.Errorf("store %d not found", n)
+	s, err := dm.storeWithDisk(n)
+	if err != nil {
+		return err
 	}
 	// Syncs of earlier writes still complete, so the store must stop by itself.
 	s.disk.FailPermanently()
@@ -99,9 +108,9 @@ const causeDiskFailed = "disk failed permanently"
 // RestartFailed implements nemesis.DiskDamage. It must follow FailDisk. If the store refuses to
 // start, as it should, the store becomes lost and refused holds its error.
 func (dm *damage) RestartFailed(n world.NodeID) (refused string, err error) {
-	s := dm.sim.store(n)
-	if s == nil || s.lost {
-		return "", fmt.Errorf("store %d not found", n)
+	s, err := dm.storeWithDisk(n)
+	if err != nil {
+		return "", err
 	}
 	// A store that has not touched its disk since the failure had no reason to stop.
 	if dm.sim.World.Up(n) && s.disk.FailedOps() == 0 {
@@ -114,8 +123,8 @@ func (dm *damage) RestartFailed(n world.NodeID) (refused string, err error) {
 	}
 	if err == nil {
 		// The store runs on the failed disk. Damages reports its replicas as undetected damage.
-		i := slices.IndexFunc(dm.destroyed, func(l *destroyedStore) bool {
-			return l.storeID == n && l.cause == causeDiskFailed
+		i := slices.IndexFunc(dm.destroyed, func(loss *destroyedStore) bool {
+			return loss.storeID == n && loss.cause == causeDiskFailed
 		})
 		dm.destroyed[i].startedOnBadDisk = true
 		return "", nil
@@ -134,9 +143,9 @@ func (dm *damage) RestartFailed(n world.NodeID) (refused string, err error) {
 // If nothing could be corrupted, description is empty. Otherwise the store must refuse to start: it
 // becomes lost, and refused holds its error.
 func (dm *damage) CorruptLog(n world.NodeID, record uint64) (description, refused string, err error) {
-	s := dm.sim.store(n)
-	if s == nil || s.lost {
-		return "", "", fmt.Errorf("store %d not found", n)
+	s, err := dm.storeWithDisk(n)
+	if err != nil {
+		return "", "", err
 	}
 	if _, err := dm.sim.Crash(n); err != nil {
 		return "", "", err
@@ -170,19 +179,19 @@ func (dm *damage) lossDamages() (out []nemesis.Damage) {
 		return nil
 	}
 	all := view.Regions(dm.sim.storeViews())
-	for _, l := range dm.destroyed {
-		d := nemesis.Damage{Store: l.storeID, Description: l.cause, Lost: true}
+	for _, loss := range dm.destroyed {
+		d := nemesis.Damage{Store: loss.storeID, Description: loss.cause, Lost: true}
 		held := xslices.Filter(all, func(r view.Region) bool {
-			return region.FindPeer(r.Region, uint64(l.storeID)) != nil
+			return region.FindPeer(r.Region, uint64(loss.storeID)) != nil
 		})
-		if l.startedOnBadDisk {
+		if loss.startedOnBadDisk {
 			d.Undetected = xslices.Map(held, func(r view.Region) uint64 { return r.Region.GetId() })
 		}
 		// If no region is known at all, nothing shows that the replicas have been replaced.
 		if len(all) > 0 && len(held) == 0 {
-			l.replaced = true
+			loss.replaced = true
 		}
-		d.Repaired = l.replaced && len(d.Undetected) == 0
+		d.Repaired = loss.replaced && len(d.Undetected) == 0
 		out = append(out, d)
 	}
 	return out

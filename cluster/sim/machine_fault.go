@@ -66,20 +66,20 @@ type faultState struct {
 const wholeCluster world.NodeID = 0
 
 // beginFault marks a fault as active on machine n and on the cluster.
-func (mf *machineFaults) beginFault(n world.NodeID, t faultKind) {
+func (mf *machineFaults) beginFault(n world.NodeID, kind faultKind) {
 	for _, scope := range []world.NodeID{n, wholeCluster} {
 		f := mf.faults[scope]
-		f.active |= t
+		f.active |= kind
 		mf.faults[scope] = f
 	}
 }
 
 // endFault marks a kind of fault as healed on all machines and on the cluster.
-func (mf *machineFaults) endFault(t faultKind) {
+func (mf *machineFaults) endFault(kind faultKind) {
 	//tidy:maporder all of them are healed alike
 	for n, f := range mf.faults {
-		if f.active&t != 0 {
-			mf.faults[n] = faultState{active: f.active &^ t, healthyFrom: mf.sim.World.Now().Add(healthyAfter)}
+		if f.active&kind != 0 {
+			mf.faults[n] = faultState{active: f.active &^ kind, healthyFrom: mf.sim.World.Now().Add(healthyAfter)}
 		}
 	}
 }

@@ -92,7 +92,7 @@ func (mh *messageHolds) dropFromPacket(from, to world.NodeID, payload []byte) []
 		return payload
 	}
 	dropped := false
-	drops := func(t MessageType, region uint64) bool {
+	shouldDrop := func(t MessageType, region uint64) bool {
 		for _, d := range mh.drops {
 			if d.covers(to, region) && slices.Contains(d.Types, t) {
 				d.count++
@@ -107,7 +107,7 @@ func (mh *messageHolds) dropFromPacket(from, to world.NodeID, payload []byte) []
 	case mh.sim.store(to) != nil:
 		packet := &ordealpb.StorePacket{}
 		if proto.Unmarshal(payload, packet) == nil {
-			dropFromStorePacket(packet, drops)
+			dropFromStorePacket(packet, shouldDrop)
 		}
 		if dropped {
 			return wire.Marshal(packet)
@@ -115,31 +115,31 @@ func (mh *messageHolds) dropFromPacket(from, to world.NodeID, payload []byte) []
 	case mh.sim.store(from) != nil:
 		req := &ordealpb.PDRequest{}
 		isValid := proto.Unmarshal(payload, req) == nil
-		if isValid && drops(PDRequest(wire.BodyName(req)), req.GetRegionHeartbeat().GetRegion().GetId()) {
+		if isValid && shouldDrop(PDRequest(wire.BodyName(req)), req.GetRegionHeartbeat().GetRegion().GetId()) {
 			return nil
 		}
 	}
 	return payload
 }
 
-// dropFromStorePacket removes the messages from p for which drops returns true.
-func dropFromStorePacket(p *ordealpb.StorePacket, drops func(t MessageType, region uint64) bool) {
+// dropFromStorePacket removes the messages from p for which shouldDrop returns true.
+func dropFromStorePacket(p *ordealpb.StorePacket, shouldDrop func(t MessageType, region uint64) bool) {
 	p.Raft = slices.DeleteFunc(p.Raft, func(m *ordealpb.RaftMessage) bool {
-		return drops(typeOfPeerMessage(m), m.GetRegionId())
+		return shouldDrop(typeOfPeerMessage(m), m.GetRegionId())
 	})
 	p.SnapshotChunks = slices.DeleteFunc(p.SnapshotChunks, func(c *ordealpb.SnapshotChunk) bool {
-		return drops(SnapshotChunk, c.GetRegionId())
+		return shouldDrop(SnapshotChunk, c.GetRegionId())
 	})
 	p.SnapshotAcks = slices.DeleteFunc(p.SnapshotAcks, func(a *ordealpb.SnapshotAck) bool {
-		return drops(SnapshotAck, a.GetRegionId())
+		return shouldDrop(SnapshotAck, a.GetRegionId())
 	})
 	p.MergeQueries = slices.DeleteFunc(p.MergeQueries, func(q *ordealpb.MergeQuery) bool {
-		return drops(MergeQuery, q.GetSourceId())
+		return shouldDrop(MergeQuery, q.GetSourceId())
 	})
 	p.MergeAnswers = slices.DeleteFunc(p.MergeAnswers, func(a *ordealpb.MergeAnswer) bool {
-		return drops(MergeAnswer, a.GetSourceId())
+		return shouldDrop(MergeAnswer, a.GetSourceId())
 	})
-	if p.Pd != nil && drops(PDResponse(wire.BodyName(p.Pd)), p.Pd.GetRegionHeartbeat().GetRegionId()) {
+	if p.Pd != nil && shouldDrop(PDResponse(wire.BodyName(p.Pd)), p.Pd.GetRegionHeartbeat().GetRegionId()) {
 		p.Pd = nil
 	}
 }

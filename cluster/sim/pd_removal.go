@@ -124,7 +124,7 @@ func (g *pdGroup) RestorePDMembership(p world.Proc, limit time.Duration) (reason
 
 	for reason == "" && (g.pdReplacement != nil || len(g.PDs()) < g.sim.cfg.PDs) {
 		if g.pdReplacement == nil {
-			if err := g.joinPD(0); err != nil {
+			if err := g.joinPD(0 /* old */); err != nil {
 				return err.Error()
 			}
 		}

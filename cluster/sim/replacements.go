@@ -23,11 +23,13 @@ type replacements struct {
 
 // Decommission implements nemesis.Decommissions, and records the store if PD accepts the request.
 func (rp *replacements) Decommission(p world.Proc, n world.NodeID) error {
-	err := rp.sim.AdminClient(p).RemoveStore(uint64(n), false /* cancel */)
-	if err == nil && !slices.Contains(rp.decommissioned, n) {
+	if err := rp.sim.AdminClient(p).RemoveStore(uint64(n), false /* cancel */); err != nil {
+		return err
+	}
+	if !slices.Contains(rp.decommissioned, n) {
 		rp.decommissioned = append(rp.decommissioned, n)
 	}
-	return err
+	return nil
 }
 
 // Decommissioning implements nemesis.Decommissions. It includes stores whose removal PD accepted
@@ -47,10 +49,11 @@ func (rp *replacements) Decommissioning() []world.NodeID {
 // Join implements nemesis.Decommissions.
 func (rp *replacements) Join(world.Proc) (world.NodeID, error) {
 	n, err := rp.sim.AddEmptyStore()
-	if err == nil {
-		rp.joined = append(rp.joined, n)
+	if err != nil {
+		return n, err
 	}
-	return n, err
+	rp.joined = append(rp.joined, n)
+	return n, nil
 }
 
 // Joined implements nemesis.Decommissions.

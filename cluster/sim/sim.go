@@ -15,6 +15,9 @@ import (
 	worldsim "ordeal/world/sim"
 )
 
+// adminTimeout bounds one admin call that a nemesis makes.
+const adminTimeout = 500 * time.Millisecond
+
 // Sim is a cluster in a simulated world. It is not safe for concurrent use: call its methods from
 // the world's procs, or between runs of the world.
 //
@@ -97,8 +100,8 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 	c.messageHolds = messageHolds{sim: c}
 	c.confChanges = confChanges{sim: c, inFlight: map[uint64]int{}, expires: map[uint64]world.Time{}}
 	c.comparisons = comparisons{sim: c, compared: map[world.NodeID]comparison{}}
-
 	c.audits = audits{sim: c}
+
 	c.subscribe()
 	c.Admin = admin.New(admin.Config{
 		FindRegion: func(_ world.Proc, id uint64) *metapb.Region { return c.region(id) },
@@ -183,6 +186,3 @@ func (c *Sim) onCrash(n world.NodeID, crash *world.Crash) {
 	c.restartAfterFileCrash(n, crash.Point)
 	c.restartAfterFileError(n, crash.Point)
 }
-
-// adminTimeout bounds one admin call that a nemesis makes.
-const adminTimeout = 500 * time.Millisecond

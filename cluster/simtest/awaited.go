@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"fmt"
 	"slices"
 
 	"ordeal/nemesis"
@@ -61,16 +60,3 @@ var awaitedStates = append(slices.Repeat([]nemesis.TriggerState{{State: "pd-rese
 	{State: "pd-leader-elected", By: "pd-kill"},
 	{State: "pd-operator-canceled", By: "pd-operator-burst"},
 }...)
-
-// checkConditions rejects a handwritten schedule with a condition that can never hold.
-// Such a fault would never be injected, and the run would pass without testing anything.
-func (r *run) checkConditions() error {
-	for _, e := range r.Plan.Entries() {
-		if w, ok := e.Fault.(nemesis.When); ok {
-			if why := w.Cond.UnsupportedReason(r.Cluster); why != "" {
-				return fmt.Errorf("schedule: %v: %s", e, why)
-			}
-		}
-	}
-	return nil
-}

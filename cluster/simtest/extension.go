@@ -2,15 +2,13 @@ package simtest
 
 import (
 	"errors"
-	"slices"
+	"fmt"
 
-	"ordeal/checker"
 	"ordeal/cluster/invariants"
 	"ordeal/cluster/simtest/internal/checks"
-	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
-	"ordeal/workloads"
+	"ordeal/nemesis"
 )
 
 // Extend implements harness.Extender.
@@ -33,6 +31,19 @@ func (r *run) revise(draft *harness.Draft) error {
 		return nil
 	}
 	return r.checkConditions()
+}
+
+// checkConditions rejects a handwritten schedule with a condition that can never hold.
+// Such a fault would never be injected, and the run would pass without testing anything.
+func (r *run) checkConditions() error {
+	for _, e := range r.Plan.Entries() {
+		if w, ok := e.Fault.(nemesis.When); ok {
+			if why := w.Cond.UnsupportedReason(r.Cluster); why != "" {
+				return fmt.Errorf("schedule: %v: %s", e, why)
+			}
+		}
+	}
+	return nil
 }
 
 // harnessChecks returns everything that the run does apart from its plan.
@@ -144,44 +155,4 @@ func (r *run) checkHistory() {
 	if history := r.Handle.History(); history != nil && r.logOrder.Verdict == "" {
 		r.logOrder, r.logOrderCount = invariants.CheckLogOrder(history, r.Observer.Invariants)
 	}
-}
-
-// monitor implements harness.Monitor with the invariants.
-type monitor struct{ r *run }
-
-// Poll implements harness.Monitor.
-func (m monitor) Poll() {
-	m.r.pollInvariants()
-	m.r.ReportPlacement()
-}
-
-// Result implements harness.Monitor. It includes the check of the log order, once that has run.
-func (m monitor) Result() checker.Result {
-	result := m.r.Observer.Invariants.Result()
-	if order := m.r.logOrder; order.Verdict == checker.FAIL {
-		result.Verdict = checker.FAIL
-		result.Violations = slices.Concat(result.Violations, order.Violations)
-		result.Reasons = slices.Concat(result.Reasons, order.Reasons)
-	}
-	return result
-}
-
-// CheckCounts implements harness.Monitor.
-func (m monitor) CheckCounts() []checker.CheckCount { return m.r.listChecks() }
-
-// listChecks returns all checks except the history check, with the number of times that each was
-// evaluated.
-func (r *run) listChecks() []checker.CheckCount {
-	all := append(r.Observer.Invariants.CheckCounts(), r.logOrderCount)
-	// The observer counts these evaluations itself.
-	r.CheckCounts[state.CheckSafeOperators] = uint64(r.Observer.Placement.Operators)
-	r.CheckCounts[state.CheckNewPDLeader] = uint64(r.Observer.Placement.Leaders)
-	for _, c := range state.AllChecks {
-		all = append(all, checker.CheckCount{Property: c.Property, Times: r.CheckCounts[c.Counter]})
-	}
-	return append(all,
-		checker.CheckCount{Property: workloads.AtomicBatches, Times: r.Handle.Keys().Batches()},
-		checker.CheckCount{Property: workloads.AtomicRegionReads, Times: r.Handle.Keys().PartialReads()},
-		checker.CheckCount{Property: harness.NoPanic, Times: r.World.Events()},
-	)
 }

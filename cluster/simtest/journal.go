@@ -24,7 +24,10 @@ func (r *run) openLog(out string) (_ *journal.Journal, err error) {
 		path = filepath.Join(out, harness.EventsFile)
 	}
 	r.log, err = nodelog.Create(path, journalMax)
-	return journal.New(r.World.Now, r.log.Add), err
+	if err != nil {
+		return nil, err
+	}
+	return journal.New(r.World.Now, r.log.Add), nil
 }
 
 // RunLogged performs a run without a directory, and returns the lines that the nodes logged. They

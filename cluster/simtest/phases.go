@@ -8,16 +8,16 @@ import (
 	"ordeal/system/store"
 )
 
-// To add a phase, declare its check with state.PhaseCheck in the file of a component, write a method of
-// that component from the primitives in script.go, and add a row to one of the tables below.
+// To add a phase, declare its check with state.PhaseCheck in package checks, write a method of
+// a component there from the primitives of state.Script, and add a row to one of the tables below.
 
 // A phase is a check of the healed, quiescent cluster. It may read and write keys as a client does,
-// but injects no fault and requests no change of the cluster. Whatever does is a step; see steps.go.
+// but injects no fault and requests no change of the cluster. Whatever does is in package steps.
 type phase struct {
 	// name is the phase's name among the due checks, and in the output of -dry-run.
 	name string
 	// selected reports whether the run includes the phase. It depends only on the configuration and
-	// the knobs. A selected phase is a due check; it calls skip if the cluster has no suitable region
+	// the knobs. A selected phase is a due check; it calls Skip if the cluster has no suitable region
 	// or store, and CutShort if it cannot reach a result.
 	selected bool
 	// run performs the phase, and reports its violations to the run.
@@ -52,13 +52,14 @@ func (r *run) idlePhases() []phase {
 // The last two write values that are too large for the slow snapshots of some runs.
 func (r *run) closingPhases() []phase {
 	bounded := r.Config.Bounded()
+	fewRegions := r.Config.Regions <= knobs.ManyRegions
 	// The phase waits for several periods of reclaiming, so it is slow unless those are short.
 	reclaimsSoon := r.Knobs.Store.ReclaimTicks < store.DefaultConfig().ReclaimTicks
 	testsIdleDisks := bounded && (reclaimsSoon || r.Config.IsEveryThirdSeed())
 	return []phase{
 		{name: "pd-compare", selected: true, run: func() { r.Observer.ComparePDMembers(r.Cluster) }},
 		// It loads a copy of each node from its disk, and leaves the node running.
-		{name: "restart", selected: r.Config.Regions <= knobs.ManyRegions, run: func() { r.Cluster.CompareMemory(true) }},
+		{name: "restart", selected: fewRegions, run: func() { r.Cluster.CompareMemory(true /* all */) }},
 		{name: "compare", selected: true, run: func() { r.Observer.Invariants.CheckHashes(r.Cluster.Replicas()) }},
 		{name: "write-costs", selected: bounded, run: r.Costs.MeasureWrites},
 		{name: "idle-disks", selected: testsIdleDisks, run: r.Outage(r.Costs.MeasureIdleDisks)},

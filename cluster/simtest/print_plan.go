@@ -88,13 +88,13 @@ func (r *run) explainFaults(w io.Writer, unavailable []string) {
 		fmt.Fprintln(table, strings.TrimRight(line, "\t"))
 	}
 	table.Flush()
-	in := map[string]bool{}
+	scheduled := map[string]bool{}
 	for _, e := range r.Plan.Schedule {
-		in[nemesis.FamilyOf(e.Fault)] = true
+		scheduled[nemesis.FamilyOf(e.Fault)] = true
 	}
-	out := xslices.Filter(r.Config.Nemesis, func(name string) bool { return !in[name] })
-	if len(out) > 0 {
-		fmt.Fprintf(w, "not in this schedule: %s\n", strings.Join(out, ", "))
+	omitted := xslices.Filter(r.Config.Nemesis, func(name string) bool { return !scheduled[name] })
+	if len(omitted) > 0 {
+		fmt.Fprintf(w, "not in this schedule: %s\n", strings.Join(omitted, ", "))
 	}
 	for _, why := range unavailable {
 		fmt.Fprintf(w, "  %s\n", why)

@@ -102,10 +102,18 @@ func (sys system) Configure(p *harness.Parameters) {
 			PauseMax: 80 * time.Millisecond,
 		}
 	}
+	r.FaultOptions = r.faultOptions()
+	p.FaultOptions = &r.FaultOptions
+	p.FaultRand = cfg.Rand(checks.ScheduleStream)
+}
+
+// faultOptions returns the options for generating faults that suit the cluster and its knobs.
+func (r *run) faultOptions() nemesis.Options {
+	cfg := r.Config
 	opts := nemesis.Options{
 		Clients:         cfg.Clients,
 		FullyReplicated: cfg.Replicas == cfg.Stores,
-		PDs:             k.PDs,
+		PDs:             r.Knobs.PDs,
 		States:          awaitedStates,
 		Light:           cfg.Join > 0,
 	}
@@ -117,12 +125,10 @@ func (sys system) Configure(p *harness.Parameters) {
 	if cfg.Regions > knobs.ManyRegions {
 		// A fault that picks one of thousands of regions at random would rarely hit one that
 		// clients use.
-		opts.BusyRegions = r.Workload.Busy(k.Traffic)
+		opts.BusyRegions = r.Workload.Busy(r.Knobs.Traffic)
 		opts.Regions = uint64(cfg.Regions)
 	}
-	r.FaultOptions = opts
-	p.FaultOptions = &r.FaultOptions
-	p.FaultRand = cfg.Rand(checks.ScheduleStream)
+	return opts
 }
 
 // Start implements harness.System. It creates the cluster, which boots in the phase Starting.
@@ -132,8 +138,9 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 	r.Observer = state.NewObserver(r.World, r.Config.Regions)
 	r.Observer.KeepsMoments = r.Config.Observe
 	r.Observer.WatchSituations(&r.Knobs)
-	journal, err := r.openLog(testbed.Out)
-	if err := cmp.Or(r.enableBug(), err); err != nil {
+	journal, logErr := r.openLog(testbed.Out)
+	bugErr := r.enableBug()
+	if err := cmp.Or(bugErr, logErr); err != nil {
 		return harness.Usagef("%w", err)
 	}
 	cc := r.Knobs.ClusterConfig(r.Config.KnobParams())

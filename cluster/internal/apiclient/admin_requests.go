@@ -138,6 +138,7 @@ func (g *adminGenerator) changeType() pdpb.ConfChangeType {
 // Otherwise it returns the same change for all members, or for more new peers than a region may have.
 func (g *adminGenerator) changes() (all []*ordealpb.ChangePeerRequest) {
 	var peers []*metapb.Peer
+	// Each case makes a random choice of its own.
 	switch {
 	case g.isUnusual():
 		peers = g.region.GetPeers()

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"time"
 
 	"ordeal/cluster"
 	"ordeal/cluster/internal/apimodel"
@@ -28,12 +27,6 @@ const (
 	generationTurnsMax = 80
 	// focusTurns is the mean number of consecutive turns with the same focus key.
 	focusTurns = 5
-	// candidatesMax is the maximum number of candidates for one call.
-	candidatesMax = 8
-	// apiCallTimeout is the timeout of one call.
-	apiCallTimeout = 300 * time.Millisecond
-	// farFuture exceeds every version and peer ID of a run, and is not the cluster's ID.
-	farFuture = 1 << 30
 	// ownCall is a timestamp that no transaction has. It marks the client's calls in
 	// resolved_locks.
 	ownCall = 1
@@ -47,26 +40,10 @@ const (
 	hostileOdds = 4
 	// splitOdds applies to a turn that splits the region, as long as the client may request splits.
 	splitOdds = 80
-	// otherAPIOdds applies to a call of the API that the cluster does not serve.
-	otherAPIOdds = 40
-	// frequentOdds applies to the choice of a call from frequentCalls.
-	frequentOdds = 3
 	// switchTxnOdds applies to a switch to another transaction before a call.
 	switchTxnOdds = 8
 	// timestampOdds applies to a new timestamp before a call that continues its transaction.
 	timestampOdds = 8
-	// misaddressOdds applies to each of the ways in which a hostile call may be misaddressed.
-	misaddressOdds = 12
-	// futureOdds applies to each timestamp of a hostile call, which then lies in the future.
-	futureOdds = 3
-	// onePhaseOdds applies to a prewrite that requests one-phase commit.
-	onePhaseOdds = 4
-	// repeatOdds applies to the repetition of an earlier write of a transaction, as by a retry.
-	repeatOdds = 8
-	// oversizeOdds applies to an otherwise valid prewrite that exceeds a limit on whole requests.
-	oversizeOdds = 100
-	// wrongOpOdds applies to an otherwise valid call with an unsupported operation in one mutation.
-	wrongOpOdds = 12
 )
 
 // Client generates calls of the key-value API and checks their responses. It sends them to stores
@@ -100,8 +77,8 @@ type Client struct {
 	region *metapb.Region
 	// leader is the last known leader of region.
 	leader *metapb.Peer
-	// splits is the number of splits that the client may still request.
-	splits int
+	// splitsLeft is the number of splits that the client may still request.
+	splitsLeft int
 	// values counts the generated values, which makes them unique.
 	values int
 	// refusals lists the results of apimodel.Step.Refusal for the calls generated so far.
@@ -145,11 +122,11 @@ type generation struct {
 // precede its first turn.
 func New(p world.Proc, env Env, seed uint64, splits int) *Client {
 	c := &Client{
-		env:    env,
-		p:      p,
-		cl:     env.Cluster.InterruptibleClient(p),
-		app:    env.Cluster.NewApp(cluster.ProbeNode, seed, env.StreamFaults, env.Stopped),
-		splits: splits,
+		env:        env,
+		p:          p,
+		cl:         env.Cluster.InterruptibleClient(p),
+		app:        env.Cluster.NewApp(cluster.ProbeNode, seed, env.StreamFaults, env.Stopped),
+		splitsLeft: splits,
 	}
 	c.gen = apigen.New(apigen.Swarm(seed), c.pools()...)
 	env.StoreEvents.TxnApplied.On(c.onTxnApplied)
@@ -211,7 +188,7 @@ func (c *Client) Next(turn calls.Turn) (calls.Call, error) {
 
 	c.hostile = xrand.OneIn(c.rand, hostileOdds)
 	c.focus = c.prefix + xrand.Pick(turn.Sticky(focusTurns), apiKeys...)
-	splits := xrand.OneIn(c.rand, splitOdds) && c.splits > 0 && turn.Step.Allows(string(adminSplit))
+	wantsSplit := xrand.OneIn(c.rand, splitOdds) && c.splitsLeft > 0 && turn.Step.Allows(string(adminSplit))
 	if c.env.Transactions {
 		if err := c.advanceTime(); err != nil {
 			return calls.Call{}, err
@@ -223,7 +200,7 @@ func (c *Client) Next(turn calls.Turn) (calls.Call, error) {
 		return c.libraryCall(), nil
 	case !c.locate():
 		return calls.Call{}, calls.ErrNoCall
-	case splits:
+	case wantsSplit:
 		return c.splitCall(), nil
 	}
 	c.generate()
@@ -255,7 +232,8 @@ func (c *Client) advanceTime() error {
 	// All choices are made in any state, so that omitting a turn does not shift those of another.
 	switches := xrand.OneIn(c.rand, switchTxnOdds) || c.startTS == 0
 	advances := xrand.OneIn(c.rand, timestampOdds) || switches
-	if recent := c.recentTimestamp(); switches {
+	recent := c.recentTimestamp()
+	if switches {
 		c.startTS = recent
 	}
 	if !advances {

@@ -15,6 +15,23 @@ import (
 	"ordeal/internal/xslices"
 )
 
+// candidatesMax is the maximum number of candidates for one call.
+const candidatesMax = 8
+
+// The client makes each of these choices with probability 1/N, where N is the constant.
+const (
+	// otherAPIOdds applies to a call of the API that the cluster does not serve.
+	otherAPIOdds = 40
+	// frequentOdds applies to the choice of a call from frequentCalls.
+	frequentOdds = 3
+	// repeatOdds applies to the repetition of an earlier write of a transaction, as by a retry.
+	repeatOdds = 8
+	// oversizeOdds applies to an otherwise valid prewrite that exceeds a limit on whole requests.
+	oversizeOdds = 100
+	// wrongOpOdds applies to an otherwise valid call with an unsupported operation in one mutation.
+	wrongOpOdds = 12
+)
+
 // frequentCalls returns the calls of the transactional or the raw API that the others depend on or
 // that reveal the most.
 func frequentCalls(txn bool) []wire.Call {

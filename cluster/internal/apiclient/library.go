@@ -121,19 +121,23 @@ func (c *Client) libraryResponse(kv cluster.KeyValues) (resp proto.Message, err 
 	return nil, nil
 }
 
-// libraryBatchGet reads keys at once. Like a store, it omits absent keys from the response.
-func (c *Client) libraryBatchGet(keys [][]byte) (_ proto.Message, err error) {
-	var values []kvclient.Value
-	if c.env.Transactions {
-		var txn *kvclient.Txn
-		txn, err = c.cl.Begin(kvclient.TxnOptions{})
-		if err == nil {
-			values, err = txn.Get(keys...)
-		}
-	} else {
-		values, _, err = c.cl.BatchGet(keys)
+// batchGet reads keys at once, with the API that the cluster serves.
+func (c *Client) batchGet(keys [][]byte) ([]kvclient.Value, error) {
+	if !c.env.Transactions {
+		values, _, err := c.cl.BatchGet(keys)
+		return values, err
 	}
+	txn, err := c.cl.Begin(kvclient.TxnOptions{})
+	if err != nil {
+		return nil, err
+	}
+	return txn.Get(keys...)
+}
 
+// libraryBatchGet performs a batch get. Like a store, it omits absent keys from the response. The
+// response is not nil even if there is an error, so that the model can check a rejection.
+func (c *Client) libraryBatchGet(keys [][]byte) (proto.Message, error) {
+	values, err := c.batchGet(keys)
 	got := &kvrpcpb.RawBatchGetResponse{}
 	for i, v := range values {
 		if v.Found {
@@ -154,11 +158,13 @@ func (c *Client) libraryScan(kv cluster.KeyValues, r *kvrpcpb.RawScanRequest) (_
 		got.Kvs, _, err = kv.Scan(r.StartKey, r.EndKey, limit)
 	default:
 		from := r.StartKey
-		last := false
-		for !last && err == nil && len(got.Kvs) < limit {
+		for last := false; !last && len(got.Kvs) < limit; {
 			var page []*kvrpcpb.KvPair
 			page, from, last, err = kv.ScanPart(from, r.EndKey, limit-len(got.Kvs))
 			got.Kvs = append(got.Kvs, page...)
+			if err != nil {
+				return got, err
+			}
 		}
 	}
 	return got, err

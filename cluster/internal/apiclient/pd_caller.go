@@ -27,19 +27,8 @@ import (
 const (
 	// One turn in pdUndoOdds undoes the earlier changes.
 	pdUndoOdds = 32
-	// generateTries is the number of requests that are generated in search of one that has many
-	// rules.
-	generateTries = 3
-	// mutateTries is the number of mutations that are tried in search of one that may be sent.
-	mutateTries = 8
-	// crowdedOdds gives one region in this many the maximum number of peers, or more.
-	crowdedOdds = 8
-	// barrierPrefix begins the IDs of the caller's barriers.
-	barrierPrefix = "generated-"
 	// anyMemberOdds sends one request in this many to a random member instead of the leader.
 	anyMemberOdds = 8
-	// unallocatedOdds puts one safe point or barrier in this many into the far future.
-	unallocatedOdds = 8
 	// UnknownID exceeds the ID of every store and PD member.
 	UnknownID = 1<<62 - 1
 )

@@ -277,6 +277,8 @@ func (m *pdModel) checkRegions(req *ordealpb.PDRequest, resp *ordealpb.PDRespons
 		if beforeStart || afterEnd || outOfOrder || overLimit {
 			return fmt.Sprintf("%s is outside the scan or out of order", region.Format(r))
 		}
+	}
+	if len(found) > 0 {
 		m.regions = found
 	}
 	return ""

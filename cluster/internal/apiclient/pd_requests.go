@@ -20,6 +20,20 @@ import (
 
 // This file chooses the requests of a PDCaller.
 
+const (
+	// generateTries is the number of requests that are generated in search of one that has many
+	// rules.
+	generateTries = 3
+	// mutateTries is the number of mutations that are tried in search of one that may be sent.
+	mutateTries = 8
+	// crowdedOdds gives one region in this many the maximum number of peers, or more.
+	crowdedOdds = 8
+	// barrierPrefix begins the IDs of the caller's barriers.
+	barrierPrefix = "generated-"
+	// unallocatedOdds puts one safe point or barrier in this many into the far future.
+	unallocatedOdds = 8
+)
+
 // pools returns the values of the fields that identify something, or that must be constrained.
 func (c *PDCaller) pools() []apigen.Pool {
 	// A value that is listed several times is more likely.
@@ -205,10 +219,5 @@ func (c *PDCaller) undoOf(req *ordealpb.PDRequest) *ordealpb.PDRequest {
 	default:
 		return nil
 	}
-	return policyRequest(undo)
-}
-
-// policyRequest wraps req for PD. A request without a change reads the policy.
-func policyRequest(req *ordealpb.PolicyRequest) *ordealpb.PDRequest {
-	return wire.Wrap(&ordealpb.PDRequest{}, req)
+	return wire.Wrap(&ordealpb.PDRequest{}, undo)
 }

@@ -24,6 +24,9 @@ import (
 
 // This file sends the calls of a Client to stores, and checks their responses.
 
+// A hostile call is misaddressed in each possible way with probability 1/misaddressOdds.
+const misaddressOdds = 12
+
 // errNoResponse is the outcome of a request without a response.
 var errNoResponse = errors.New("no response")
 
@@ -48,7 +51,7 @@ func describeStoreCall(call wire.Call, misaddressed bool) phrase.Text {
 // splitCall returns the call that splits the current region at the focus key. The client keeps the
 // cached region, so that the following call may have a stale epoch.
 func (c *Client) splitCall() calls.Call {
-	c.splits--
+	c.splitsLeft--
 	split := &kvrpcpb.SplitRegionRequest{
 		Context: &kvrpcpb.Context{
 			RegionId:    c.region.GetId(),

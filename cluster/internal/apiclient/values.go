@@ -17,6 +17,14 @@ import (
 // used. A new call or field of the API is covered without a change here if its name matches a pool,
 // and gets arbitrary values otherwise.
 
+// The client makes each of these choices with probability 1/N, where N is the constant.
+const (
+	// futureOdds applies to each timestamp of a hostile call, which then lies in the future.
+	futureOdds = 3
+	// onePhaseOdds applies to a prewrite that requests one-phase commit.
+	onePhaseOdds = 4
+)
+
 // apiKeys are the suffixes of a generation's keys. Some are prefixes of others, which tests that a
 // scan does not skip the next key when it resumes after a key.
 var apiKeys = []string{"a", "a\x00", "a\x00b", "b", "b\xff"}

@@ -68,7 +68,7 @@ type keyState struct {
 	boundUnknown bool
 	// pending is the value that the lock's transaction will write.
 	pending []byte
-	// outcomes holds the commit timestamp of each finished transaction, or 0 for a rollback.
+	// outcomes holds the commit timestamp of each finished transaction, or rolledBack.
 	outcomes map[uint64]uint64
 }
 
@@ -105,6 +105,9 @@ func New(prefix string, txn bool) *Model {
 
 // Value returns the latest value of a key, or nil.
 func (m *Model) Value(key string) []byte { return m.keys[key].at(latest).value }
+
+// Lock returns the lock of a key, or nil. The caller must not modify it.
+func (m *Model) Lock(key string) *kv.LockInfo { return m.keys[key].lock }
 
 // Span is the range of unencoded keys [Start, End). An empty End means no upper bound.
 type Span struct {

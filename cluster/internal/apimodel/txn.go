@@ -24,6 +24,9 @@ import (
 // latest is the timestamp that reads the newest version.
 const latest = math.MaxUint64
 
+// rolledBack takes the place of the commit timestamp in the outcome of a rollback, as in the API.
+const rolledBack = 0
+
 // transactional returns the response to a call of the transactional API. The keys of one command
 // are evaluated against the state before the command, even if they repeat.
 func (s *Step) transactional() proto.Message {
@@ -118,7 +121,7 @@ func (s *Step) pessimisticRollback(r *kv.PessimisticRollbackRequest) *kv.Pessimi
 func (s *Step) rollback(r *kv.BatchRollbackRequest) *kv.BatchRollbackResponse {
 	resp := &kv.BatchRollbackResponse{}
 	for _, key := range r.Keys {
-		s.finish(key, r.StartVersion, 0)
+		s.finish(key, r.StartVersion, rolledBack)
 		committed := s.key(key).outcomes[r.StartVersion] != 0
 		if committed {
 			resp.Error = failure("abort")
@@ -226,12 +229,11 @@ func (s *Step) setLock(key []byte, lock *kv.LockInfo, pending []byte) {
 	s.Next.keys[string(key)] = k
 }
 
-// finish records a transaction's outcome at a key, and commits or removes its lock. A commit
-// timestamp of 0 means a rollback. It forbids a commit timestamp that is not after the
-// transaction's start and all earlier commits, unless the transaction has already committed with
-// it.
+// finish records a transaction's outcome at a key, and commits or removes its lock. commit may be
+// rolledBack. It forbids a commit timestamp that is not after the transaction's start and all
+// earlier commits, unless the transaction has already committed with it.
 func (s *Step) finish(key []byte, start, commit uint64) {
-	if commit != 0 {
+	if commit != rolledBack {
 		// A client obtains its commit timestamp after it has locked all keys.
 		stale := commit <= max(start, s.before.lastCommit)
 		repeated := commit == s.before.commits[start]
@@ -247,19 +249,19 @@ func (s *Step) recordOutcome(k keyState, start, commit uint64) keyState {
 	maps.Copy(outcomes, k.outcomes)
 	outcomes[start] = commit
 	k.outcomes = outcomes
-	if commit != 0 {
+	if commit != rolledBack {
 		s.Next.commits[start] = commit
 		s.Next.lastCommit = max(commit, s.Next.lastCommit)
 	}
 	if k.isLockedBy(start) {
-		if commit != 0 && k.writes() {
+		if commit != rolledBack && k.writes() {
 			v := version{ts: commit}
 			if k.lock.LockType == kv.Op_Put {
 				v = version{ts: commit, value: k.pending, exists: true}
 			}
 			k.versions = append(slices.Clip(k.versions), v)
 		}
-		if commit != 0 && !k.isPessimistic() {
+		if commit != rolledBack && !k.isPessimistic() {
 			k.committedAt = commit
 		}
 		k.lock = nil
@@ -286,7 +288,7 @@ func (s *Step) checkSecondaryLocks(r *kv.CheckSecondaryLocksRequest) *kv.CheckSe
 			resp.Locks = nil
 			resp.CommitTs = k.outcomes[r.StartVersion]
 			if resp.CommitTs == 0 {
-				s.finish(key, r.StartVersion, 0)
+				s.finish(key, r.StartVersion, rolledBack)
 			}
 		}
 	}
@@ -298,28 +300,28 @@ func (s *Step) checkSecondaryLocks(r *kv.CheckSecondaryLocksRequest) *kv.CheckSe
 // earlier commit timestamp.
 func (s *Step) commit(r *kv.CommitRequest) *kv.CommitResponse {
 	s.require(r.CommitVersion > r.StartVersion)
-	var err *kv.KeyError
-	var now uint64     // the commit timestamp, if this call commits a key
+	var keyErr *kv.KeyError
+	var fresh uint64   // the commit timestamp, if this call commits a key
 	var earlier uint64 // the commit timestamp of a key that was committed before
 	for _, key := range r.Keys {
 		k := s.key(key)
 		switch {
 		case k.isLockedBy(r.StartVersion) && r.CommitVersion < k.lock.MinCommitTs:
-			err = cmp.Or(err, failure("commit_ts_expired"))
+			keyErr = cmp.Or(keyErr, failure("commit_ts_expired"))
 		case k.isLockedBy(r.StartVersion):
 			s.finish(key, r.StartVersion, r.CommitVersion)
-			now = r.CommitVersion
+			fresh = r.CommitVersion
 		case k.outcomes[r.StartVersion] == 0:
-			err = cmp.Or(err, failure("txn_lock_not_found"))
+			keyErr = cmp.Or(keyErr, failure("txn_lock_not_found"))
 		default:
 			earlier = k.outcomes[r.StartVersion]
 		}
 	}
-	s.undoIf(err != nil)
-	if err != nil {
-		return &kv.CommitResponse{Error: err}
+	s.undoIf(keyErr != nil)
+	if keyErr != nil {
+		return &kv.CommitResponse{Error: keyErr}
 	}
-	return &kv.CommitResponse{CommitVersion: cmp.Or(now, earlier)}
+	return &kv.CommitResponse{CommitVersion: cmp.Or(fresh, earlier)}
 }
 
 // resolveLock commits or rolls back the locks of the listed transactions, and leaves other keys
@@ -354,7 +356,7 @@ func (s *Step) checkTxnStatus(r *kv.CheckTxnStatusRequest) *kv.CheckTxnStatusRes
 	case !held && r.ResolvingPessimisticLock:
 		return &kv.CheckTxnStatusResponse{Action: kv.Action_LockNotExistDoNothing}
 	case !held:
-		s.finish(r.PrimaryKey, r.LockTs, 0)
+		s.finish(r.PrimaryKey, r.LockTs, rolledBack)
 		return &kv.CheckTxnStatusResponse{Action: kv.Action_LockNotExistRollback}
 	case r.VerifyIsPrimary && !bytes.Equal(k.lock.PrimaryLock, r.PrimaryKey):
 		return &kv.CheckTxnStatusResponse{Error: failure("primary_mismatch")}
@@ -365,7 +367,7 @@ func (s *Step) checkTxnStatus(r *kv.CheckTxnStatusRequest) *kv.CheckTxnStatusRes
 		s.setLock(r.PrimaryKey, nil, nil)
 		return &kv.CheckTxnStatusResponse{Action: kv.Action_TTLExpirePessimisticRollback, LockInfo: k.lock}
 	case expired:
-		s.finish(r.PrimaryKey, r.LockTs, 0)
+		s.finish(r.PrimaryKey, r.LockTs, rolledBack)
 		return &kv.CheckTxnStatusResponse{Action: kv.Action_TTLExpireRollback, LockInfo: k.lock}
 	}
 

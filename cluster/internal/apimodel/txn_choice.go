@@ -203,6 +203,3 @@ func (m *Model) CheckTimestamp(now uint64) error {
 	}
 	return nil
 }
-
-// Lock returns the lock of a key, or nil. The caller must not modify it.
-func (m *Model) Lock(key string) *kv.LockInfo { return m.keys[key].lock }

@@ -27,6 +27,9 @@ import (
 	"strings"
 )
 
+// permissionVerb matches the first word of a permission predicate.
+const permissionVerb = `([cC]an|[mM]ay|accepts|admit|allows)`
+
 // The naming conventions on which the rules rely.
 var (
 	// guardedFile matches the files that may have guards, relative to the module's root.
@@ -47,9 +50,9 @@ var (
 	// refusingField matches the fields of a response that carry a refusal.
 	refusingField = regexp.MustCompile(`(Errors?|Refused)$`)
 	// predicateName matches permission predicates.
-	predicateName = regexp.MustCompile(`^([cC]an|[mM]ay|accepts|admit|allows)([A-Z]|$)|^is\w+able$`)
+	predicateName = regexp.MustCompile(`^` + permissionVerb + `([A-Z]|$)|^is\w+able$`)
 	// deniedCondition matches a condition that negates a permission predicate.
-	deniedCondition = regexp.MustCompile(`!([\w.]+\.)?([cC]an|[mM]ay|accepts|admit|allows)([A-Z]\w*)?\(`)
+	deniedCondition = regexp.MustCompile(`!([\w.]+\.)?` + permissionVerb + `([A-Z]\w*)?\(`)
 	// handlerName matches the functions that handle a message or a command.
 	handlerName = regexp.MustCompile(`^(on|handle|apply|[sS]tep)([A-Z]|$)`)
 	// messageType matches the types of messages and commands.

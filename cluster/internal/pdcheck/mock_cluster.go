@@ -232,7 +232,7 @@ func pauseRepairs(d time.Duration) *ordealpb.PolicyRequest {
 
 // orderOperator requests a random operator, which need not be valid.
 func (c *mockCluster) orderOperator(r *mockRegion) {
-	at := slices.Index(c.regions, r)
+	index := slices.Index(c.regions, r)
 	req := &ordealpb.OperatorRequest{RegionId: r.Region.GetId()}
 	switch c.rng.IntN(11) {
 	case 0, 1:
@@ -243,7 +243,7 @@ func (c *mockCluster) orderOperator(r *mockRegion) {
 	case 4:
 		req.What = &ordealpb.OperatorRequest_Split{Split: true}
 	case 5, 6, 7:
-		target := (len(c.regions) + at + xrand.Pick(c.rng, -1, -1, 0, 1, 1, 2)) % len(c.regions)
+		target := (len(c.regions) + index + xrand.Pick(c.rng, -1, -1, 0, 1, 1, 2)) % len(c.regions)
 		req.What = &ordealpb.OperatorRequest_MergeInto{MergeInto: c.regions[target].Region.GetId()}
 	case 8, 9:
 		req.What = &ordealpb.OperatorRequest_Scatter{Scatter: true}

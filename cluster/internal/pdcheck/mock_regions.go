@@ -275,19 +275,19 @@ func (c *mockCluster) merge(source *mockRegion, planned *metapb.Region) {
 	c.later[c.round+1] = append(c.later[c.round+1], proto.CloneOf(source))
 
 	target := c.find(planned.GetId(), planned.GetRegionEpoch())
-	at := slices.Index(c.regions, source)
+	index := slices.Index(c.regions, source)
 	commits := target != nil && c.rng.IntN(rollbackOdds) > 0
 	switch {
-	case commits && slices.Index(c.regions, target) == at-1:
+	case commits && slices.Index(c.regions, target) == index-1:
 		target.Region.EndKey = source.Region.EndKey
-	case commits && slices.Index(c.regions, target) == at+1:
+	case commits && slices.Index(c.regions, target) == index+1:
 		target.Region.StartKey = source.Region.StartKey
 	default:
 		epoch.Version++
 		return
 	}
 	target.Region.RegionEpoch.Version = max(target.Region.RegionEpoch.Version, epoch.Version) + 1
-	c.regions = slices.Delete(c.regions, at, at+1)
+	c.regions = slices.Delete(c.regions, index, index+1)
 
 	// A split keeps up the number of regions, and may open a gap for the source's late heartbeat.
 	c.send(proto.CloneOf(target))

@@ -4,8 +4,6 @@ import (
 	"slices"
 
 	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/pdpb"
 	"ordeal/world"
 )
 
@@ -38,30 +36,4 @@ func (o *operator) observeProgress(r *regionState) {
 			b.certain = r.at
 		}
 	}
-}
-
-// mockProgress returns the reports that accompany a mock heartbeat, which may be nil. Depending on
-// its ID, a pending peer has no report, as with an old store, or a snapshot that is queued, stuck,
-// advancing or starting over.
-func mockProgress(hb *pdpb.RegionHeartbeatRequest, round int) (reports []*ordealpb.PeerProgress) {
-	for _, p := range hb.GetPendingPeers() {
-		if slices.ContainsFunc(reports, func(r *ordealpb.PeerProgress) bool { return r.GetPeerId() == p.GetId() }) {
-			continue
-		}
-		report := &ordealpb.PeerProgress{PeerId: p.GetId(), Phase: ordealpb.PeerProgress_SNAPSHOT}
-		switch p.GetId() % 5 {
-		case 0:
-			continue
-		case 1:
-			report.Phase = ordealpb.PeerProgress_QUEUED
-		case 2:
-			report.SnapshotBytes = 1
-		case 3:
-			report.SnapshotBytes = uint64(round)
-		default:
-			report.SnapshotBytes = uint64(1 + round%2)
-		}
-		reports = append(reports, report)
-	}
-	return reports
 }

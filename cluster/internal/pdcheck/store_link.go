@@ -1,6 +1,8 @@
 package pdcheck
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/checker"
@@ -37,6 +39,32 @@ func (l *storeLink) beginRound(round int, requests []proto.Message) (messages []
 		messages = append(messages, world.Event{Kind: world.EventMessage, From: from, Payload: wire.Marshal(req)})
 	}
 	return messages
+}
+
+// mockProgress returns the reports that accompany a mock heartbeat, which may be nil. Depending on
+// its ID, a pending peer has no report, as with an old store, or a snapshot that is queued, stuck,
+// advancing or starting over.
+func mockProgress(hb *pdpb.RegionHeartbeatRequest, round int) (reports []*ordealpb.PeerProgress) {
+	for _, p := range hb.GetPendingPeers() {
+		if slices.ContainsFunc(reports, func(r *ordealpb.PeerProgress) bool { return r.GetPeerId() == p.GetId() }) {
+			continue
+		}
+		report := &ordealpb.PeerProgress{PeerId: p.GetId(), Phase: ordealpb.PeerProgress_SNAPSHOT}
+		switch p.GetId() % 5 {
+		case 0:
+			continue
+		case 1:
+			report.Phase = ordealpb.PeerProgress_QUEUED
+		case 2:
+			report.SnapshotBytes = 1
+		case 3:
+			report.SnapshotBytes = uint64(round)
+		default:
+			report.SnapshotBytes = uint64(1 + round%2)
+		}
+		reports = append(reports, report)
+	}
+	return reports
 }
 
 // receive checks and records the outputs of a step of PD.

@@ -121,7 +121,7 @@ func newLeader(e pd.TookOver, report func(*checker.Violation)) *leader {
 func Watch(events *pd.Events, report func(*checker.Violation)) {
 	// A deposed leader continues to decide until it learns of its successor.
 	byMember := map[world.NodeID]*leader{}
-	at := func(member world.NodeID, now world.Time) *leader {
+	leaderAt := func(member world.NodeID, now world.Time) *leader {
 		l := byMember[member]
 		l.now = now
 		return l
@@ -132,12 +132,14 @@ func Watch(events *pd.Events, report func(*checker.Violation)) {
 			l.onPaused(e.Duration)
 		}
 	})
-	events.StoreHeartbeat.On(func(e pd.StoreHeartbeat) { at(e.Member, e.Now).onStoreHeartbeat(e.Stats) })
-	events.StoreChanged.On(func(e pd.StoreChanged) { at(e.Member, e.Now).onStoreChanged(e) })
-	events.RegionHandled.On(func(e pd.RegionHandled) { at(e.Member, e.Now).onRegionHandled(e) })
-	events.OperatorStarted.On(func(e pd.OperatorStarted) { at(e.Member, e.Input.Snapshot.Now()).onStarted(e) })
-	events.Dispatched.On(func(e pd.Dispatched) { at(e.Member, e.Now).onDispatched(e) })
-	events.OperatorEnded.On(func(e pd.OperatorEnded) { at(e.Member, e.At).onEnded(e.OperatorRecord) })
+	events.StoreHeartbeat.On(func(e pd.StoreHeartbeat) { leaderAt(e.Member, e.Now).onStoreHeartbeat(e.Stats) })
+	events.StoreChanged.On(func(e pd.StoreChanged) { leaderAt(e.Member, e.Now).onStoreChanged(e) })
+	events.RegionHandled.On(func(e pd.RegionHandled) { leaderAt(e.Member, e.Now).onRegionHandled(e) })
+	events.OperatorStarted.On(func(e pd.OperatorStarted) {
+		leaderAt(e.Member, e.Input.Snapshot.Now()).onStarted(e)
+	})
+	events.Dispatched.On(func(e pd.Dispatched) { leaderAt(e.Member, e.Now).onDispatched(e) })
+	events.OperatorEnded.On(func(e pd.OperatorEnded) { leaderAt(e.Member, e.At).onEnded(e.OperatorRecord) })
 }
 
 // verify reports a violation unless problem is empty. The format describes the decision.

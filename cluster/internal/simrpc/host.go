@@ -100,11 +100,12 @@ func (h host) CallPD(
 // callPDLeader finds the PD leader and sends it a request. It remembers the leader for the next
 // call.
 func (c *conn) callPDLeader(ctx context.Context, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
-	resp, at, err := tikvrpc.CallLeader(ctx, c.app.w.Current(), c.pdLeader, c.app.cfg.PD, req)
-	if err == nil {
-		c.pdLeader = at
+	resp, leader, err := tikvrpc.CallLeader(ctx, c.app.w.Current(), c.pdLeader, c.app.cfg.PD, req)
+	if err != nil {
+		return resp, err
 	}
-	return resp, err
+	c.pdLeader = leader
+	return resp, nil
 }
 
 // Now implements tikvrpc.Host. The simulator's time counts from the Unix epoch.

@@ -134,9 +134,9 @@ func (c *CatchUps) watchChanges(bus *event.Bus) {
 // onRegionChanged records a replica's descriptor. If no replica had it yet, the others now lag.
 func (c *CatchUps) onRegionChanged(e event.RegionChanged) {
 	id := e.Region.GetId()
-	at := replica{store: e.Store, region: id}
-	c.applied[at] = e.Region
-	if l := c.find(at); l != nil && slices.Contains(l.missed, missedMergeOut) {
+	rep := replica{store: e.Store, region: id}
+	c.applied[rep] = e.Region
+	if l := c.find(rep); l != nil && slices.Contains(l.missed, missedMergeOut) {
 		return // the region no longer exists
 	}
 
@@ -171,14 +171,14 @@ func classify(old, next *metapb.Region, member *metapb.Peer) change {
 // the store that has applied it. r may be nil.
 func (c *CatchUps) recordMissed(r *metapb.Region, first world.NodeID, kind func(*metapb.Peer) change) {
 	for _, member := range r.GetPeers() {
-		at := replica{store: world.NodeID(member.GetStoreId()), region: r.GetId()}
-		if at.store == first || c.applied[at] == nil {
+		rep := replica{store: world.NodeID(member.GetStoreId()), region: r.GetId()}
+		if rep.store == first || c.applied[rep] == nil {
 			continue
 		}
-		l := c.find(at)
+		l := c.find(rep)
 		if l == nil {
-			l = &lag{known: c.applied[at], since: c.now()}
-			c.lags[at.store] = append(c.lags[at.store], l)
+			l = &lag{known: c.applied[rep], since: c.now()}
+			c.lags[rep.store] = append(c.lags[rep.store], l)
 		}
 		l.missed = appendNew(l.missed, kind(member))
 	}
@@ -230,9 +230,9 @@ func (c *CatchUps) onPacket(e event.PacketReceived) {
 }
 
 // find returns the current lag of a replica, or nil.
-func (c *CatchUps) find(at replica) *lag {
-	for _, l := range c.lags[at.store] {
-		if l.known.GetId() == at.region {
+func (c *CatchUps) find(rep replica) *lag {
+	for _, l := range c.lags[rep.store] {
+		if l.known.GetId() == rep.region {
 			return l
 		}
 	}
@@ -240,20 +240,20 @@ func (c *CatchUps) find(at replica) *lag {
 }
 
 // endIfCaughtUp ends a replica's lag if the replica has its region's newest descriptor.
-func (c *CatchUps) endIfCaughtUp(at replica, by way) {
-	newest := c.newest[at.region]
-	if newest != nil && region.SameEpoch(c.applied[at].GetRegionEpoch(), newest.GetRegionEpoch()) {
-		c.end(at, by)
+func (c *CatchUps) endIfCaughtUp(rep replica, by way) {
+	newest := c.newest[rep.region]
+	if newest != nil && region.SameEpoch(c.applied[rep].GetRegionEpoch(), newest.GetRegionEpoch()) {
+		c.end(rep, by)
 	}
 }
 
 // end ends a replica's lag, if it has one, and counts its triples.
-func (c *CatchUps) end(at replica, by way) {
-	l := c.find(at)
+func (c *CatchUps) end(rep replica, by way) {
+	l := c.find(rep)
 	if l == nil {
 		return
 	}
-	c.lags[at.store] = slices.DeleteFunc(c.lags[at.store], func(other *lag) bool { return other == l })
+	c.lags[rep.store] = slices.DeleteFunc(c.lags[rep.store], func(other *lag) bool { return other == l })
 	if c.now().Sub(l.since) < c.lagMin {
 		return
 	}

@@ -37,28 +37,28 @@ const (
 
 // LivenessLimits returns the liveness bounds for a cluster with these knobs.
 func (k *Knobs) LivenessLimits() invariants.Limits {
-	d := k.Store
-	l := invariants.Limits{
+	s := k.Store
+	limits := invariants.Limits{
 		Election:   k.Elections(1),
-		Isolated:   uint64(isolatedMax * d.ElectionTicks),
+		Isolated:   uint64(isolatedMax * s.ElectionTicks),
 		WakeUp:     k.WakeUpMax(),
-		LogEntries: d.LogEntriesMax,
+		LogEntries: s.LogEntriesMax,
 		Late:       k.Net.Late,
 	}
 	// The first tick of a promise may follow at once, and the others come from the fastest clock.
-	l.Lease = time.Duration(float64(k.Ticks(d.ElectionTicks-1)) / (1 + d.ClockDrift))
-	report := d.RegionHeartbeatTicks
-	if d.HibernateTicks > 0 {
+	limits.Lease = time.Duration(float64(k.Ticks(s.ElectionTicks-1)) / (1 + s.ClockDrift))
+	report := s.RegionHeartbeatTicks
+	if s.HibernateTicks > 0 {
 		// A leader does not count ticks while it waits for its followers to agree to hibernate.
-		counted := uint64(d.HibernateTicks)
-		uncounted := uint64(d.HeartbeatTicks)
-		l.Isolated = l.Isolated*(counted+uncounted)/counted + uncounted
-		report = max(report, d.HibernateReportTicks) // a hibernating region reports rarely
+		counted := uint64(s.HibernateTicks)
+		uncounted := uint64(s.HeartbeatTicks)
+		limits.Isolated = limits.Isolated*(counted+uncounted)/counted + uncounted
+		report = max(report, s.HibernateReportTicks) // a hibernating region reports rarely
 	}
 	// PD learns of a change once the region has a leader again and that leader has reported.
-	l.PDView = l.Late + k.Elections(invariants.LeaderlessMax) + k.Ticks(ReportsMax*report)
+	limits.PDView = limits.Late + k.Elections(invariants.LeaderlessMax) + k.Ticks(ReportsMax*report)
 	// The peer must first notice that it has no leader. The store then queries PD, which must be up
 	// to date, and then the region that PD names.
-	l.StalePeer = l.PDView + k.Ticks(ReportsMax*d.StaleCheckTicks)
-	return l
+	limits.StalePeer = limits.PDView + k.Ticks(ReportsMax*s.StaleCheckTicks)
+	return limits
 }

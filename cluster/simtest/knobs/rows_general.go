@@ -143,6 +143,17 @@ func (k *Knobs) readRows(cfg Params) []row {
 	}
 }
 
+const (
+	// One run in contentionOdds concentrates its clients on very few keys.
+	contentionOdds = 5
+	// contendedKeysMax bounds the number of hot keys in such a run.
+	contendedKeysMax = 4
+	// contendedClientsMax is the number of clients above which a run is exempt from contention.
+	contendedClientsMax = 16
+	// One run in largeDataOdds has large values. As many runs of churn have waves of many keys.
+	largeDataOdds = 12
+)
+
 // clientStreams returns the knobs of the clients' load and protocol, and of the bootstrap.
 func (k *Knobs) clientStreams(cfg Params) []knobStream {
 	faults := cfg.Faults

@@ -11,14 +11,6 @@ const (
 	TickMin = 15 * ms
 	// TickMax is the longest tick interval.
 	TickMax = 100 * ms
-	// One run in contentionOdds concentrates its clients on very few keys.
-	contentionOdds = 5
-	// contendedKeysMax bounds the number of hot keys in such a run.
-	contendedKeysMax = 4
-	// contendedClientsMax is the number of clients above which a run is exempt from contention.
-	contendedClientsMax = 16
-	// One run in largeDataOdds has large values. As many runs of churn have waves of many keys.
-	largeDataOdds = 12
 )
 
 // regionBytes is the typical size of a region for each workload.

@@ -12,8 +12,13 @@ import (
 	"ordeal/harness/driver"
 )
 
-// recycleAfter is the number of runs after which a worker is replaced, which bounds any leak.
-const recycleAfter = 500
+const (
+	// recycleAfter is the number of runs after which a worker is replaced, which bounds any leak.
+	recycleAfter = 500
+	// defaultStallTimeout is how long a worker may report no progress before it counts as stuck.
+	// Checking a long history can take a while.
+	defaultStallTimeout = 2 * time.Minute
+)
 
 // Pool is a harness.Executor with one worker process per processor. It is safe for concurrent use.
 type Pool struct {
@@ -100,14 +105,16 @@ func (p *Pool) Run(ctx context.Context, c harness.Config) (s *harness.Summary, e
 		w.stop()
 		w = nil
 	}
-	if err == nil && p.covered != nil {
+	if crash, ok := errors.AsType[*crashError](err); ok {
+		return summarizeCrash(crash, time.Since(began), c.Out)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if p.covered != nil {
 		s.Coverage, err = p.covered.readCoverage(counters)
 	}
-	crash, crashed := errors.AsType[*crashError](err)
-	if !crashed {
-		return s, err
-	}
-	return summarizeCrash(crash, time.Since(began), c.Out)
+	return s, err
 }
 
 // summarizeCrash returns the summary of a run that ended without one after the given time. If the

@@ -19,13 +19,8 @@ import (
 	"ordeal/internal/cputime"
 )
 
-const (
-	// defaultStallTimeout is how long a worker may report no progress before it counts as stuck.
-	// Checking a long history can take a while.
-	defaultStallTimeout = 2 * time.Minute
-	// stopTimeout is how long a worker may take to exit.
-	stopTimeout = 3 * time.Second
-)
+// stopTimeout is how long a worker may take to exit.
+const stopTimeout = 3 * time.Second
 
 // crashError reports that the store has crashed a worker.
 type crashError struct {

@@ -146,11 +146,11 @@ func runJob(j job, run executeFunc, enc *json.Encoder) report {
 	}
 
 	summary, err := run(c)
-	if err == nil && summary == nil {
-		err = errors.New("no summary returned")
-	}
 	if err != nil {
 		return report{ID: j.ID, Err: err.Error(), Usage: harness.IsUsage(err)}
+	}
+	if summary == nil {
+		return report{ID: j.ID, Err: "no summary returned"}
 	}
 	return report{ID: j.ID, Summary: summary, Script: summary.Script}
 }

@@ -299,15 +299,18 @@ func (c *contention) writeAndRead(sc state.Script, rng *rand.Rand) {
 		nemesis.Plural(writes, "write"), phrase.Key(key), phrase.Region(r.GetId()))
 	c.start(rng, func(p world.Proc) {
 		kv := c.Cluster.KV(p, kvclient.Leader)
-		_ = sc.Request(state.NoFamily, what, func() (err error) {
+		_ = sc.Request(state.NoFamily, what, func() error {
+			var writeErr error
 			for range writes {
 				value := fmt.Sprint(state.UniqueValue(p), " ", p.Rand().Uint64()) // several procs may write at once
-				if err = kv.Put(context.Background(), key, value); err != nil || c.ended {
+				writeErr = kv.Put(context.Background(), key, value)
+				if writeErr != nil || c.ended {
 					break
 				}
 			}
+			// The read follows even a write that has failed.
 			_, readErr := kv.Get(context.Background(), key)
-			return cmp.Or(err, readErr)
+			return cmp.Or(writeErr, readErr)
 		})
 	})
 }

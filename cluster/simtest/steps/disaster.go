@@ -214,8 +214,8 @@ func (d *disaster) awaitMoment() {
 	d.Advance(randomDelay(d.rng))
 
 	reached := false
-	state := disasterStates[d.rng.IntN(len(disasterStates))]
-	cancel := d.OnState(state, 0, func(world.Proc, nemesis.Match) { reached = true })
+	awaited := disasterStates[d.rng.IntN(len(disasterStates))]
+	cancel := d.OnState(awaited, 0 /* region */, func(world.Proc, nemesis.Match) { reached = true })
 	d.World.RunWhile(func() bool { return !reached }, d.World.Now().Add(disasterDelayMax))
 	cancel()
 	d.ledger.beforeDisaster = false

@@ -14,7 +14,6 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
 	"ordeal/system/kvclient"
@@ -111,9 +110,7 @@ func (d *disaster) spreadRegion() {
 		return
 	}
 	g := regions[rng.IntN(len(regions))]
-	hasPeer := func(n world.NodeID) bool {
-		return slices.ContainsFunc(g.Peers, func(p nemesis.Peer) bool { return p.Store == n })
-	}
+	hasPeer := func(n world.NodeID) bool { return hasPeerOn(g, n) }
 	missingOn := func(stores []world.NodeID) []world.NodeID {
 		free := slices.DeleteFunc(slices.Clone(stores), hasPeer)
 		return free[:max(0, spreadVoters-xslices.Count(stores, hasPeer))]
@@ -171,13 +168,19 @@ func (d *disaster) removeFailedStores() {
 	}
 }
 
-// crashDuringRemoval makes up to two nodes lose power soon after a store takes a step of an
+// crashDuringRemoval makes a few nodes lose power soon after a store takes a step of an
 // attempt. The node is that store or PD's leader. The returned function prevents further crashes.
 func (d *disaster) crashDuringRemoval() (stop func()) {
-	crashesLeft := d.rng.IntN(3)
+	const (
+		crashesMax = 2
+		// One in crashOdds steps is followed by a crash, and one in pdCrashOdds crashes is PD's.
+		crashOdds   = 4
+		pdCrashOdds = 3
+	)
+	crashesLeft := d.rng.IntN(crashesMax + 1)
 	inService := d.storesInService()
 	onStep := func(victim world.NodeID) {
-		if crashesLeft == 0 || d.rng.IntN(4) > 0 || !slices.Contains(inService, victim) {
+		if crashesLeft == 0 || d.rng.IntN(crashOdds) > 0 || !slices.Contains(inService, victim) {
 			return
 		}
 		crashesLeft--
@@ -185,7 +188,7 @@ func (d *disaster) crashDuringRemoval() (stop func()) {
 		if !occurs {
 			return
 		}
-		crashesPD := rng.IntN(3) == 0
+		crashesPD := rng.IntN(pdCrashOdds) == 0
 		delay := time.Duration(rng.Int64N(int64(10 * time.Millisecond)))
 		// The event is published in the middle of the store's step, which must finish first.
 		d.World.RunAfterStep(func() {

@@ -36,8 +36,8 @@ func removeLeader(pr *checks.Prober, rng *rand.Rand) {
 		err := pr.RemovePeer(p, r.ID, leader.Store)
 		// The membership decides, because a removal that returns an error may still have taken
 		// effect.
-		now, _ := pr.FindRegion(r.ID)
-		if slices.ContainsFunc(now.Peers, func(m nemesis.Peer) bool { return m.ID == leader.ID }) {
+		current, _ := pr.FindRegion(r.ID)
+		if slices.ContainsFunc(current.Peers, func(m nemesis.Peer) bool { return m.ID == leader.ID }) {
 			return fmt.Errorf("%v (%s)", err, pr.Cluster.Describe(r.ID))
 		}
 		return nil

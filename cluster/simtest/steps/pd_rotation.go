@@ -140,13 +140,16 @@ func (pc *pdChecks) changePolicyWithLostResponses() {
 			}
 			outcome := pc.raiseHotBytes(cl, policy, 1)
 			pc.HealNetwork()
-			now, err := cl.Policy(&ordealpb.PolicyRequest{})
-			applied := err == nil && now.GetRules().GetHotBytes() == policy.GetRules().GetHotBytes()
+			current, err := cl.Policy(&ordealpb.PolicyRequest{})
+			if err != nil {
+				return err
+			}
+			applied := current.GetRules().GetHotBytes() == policy.GetRules().GetHotBytes()
 			if applied && errors.Is(outcome, kvclient.ErrNotExecuted) {
 				pc.Violate(checkPolicyOutcome,
 					"a change to PD's rules took effect, but the client received the error: %v", outcome)
 			}
-			return err
+			return nil
 		})
 	}
 }
@@ -173,29 +176,29 @@ func (pc *pdChecks) raiseHotBytes(cl *kvclient.Client, policy *ordealpb.Placemen
 // and returns that store. It returns 0 if no store can be spared, or the step may not remove one.
 func (pc *pdChecks) cancelStoreRemoval() world.NodeID {
 	store := pc.BusiestStore()
-	staying := xslices.Count(pc.Cluster.PD().Stores(), func(s core.StoreInfo) bool { return s.State < core.StoreDown })
-	if store == 0 || staying <= pc.Config.Replicas || !pc.Allows("decommission") {
+	usable := xslices.Count(pc.Cluster.PD().Stores(), func(s core.StoreInfo) bool { return s.State < core.StoreDown })
+	if store == 0 || usable <= pc.Config.Replicas || !pc.Allows("decommission") {
 		return 0
 	}
 	what := phrase.Format("starts to remove %s, and cancels the removal", phrase.Store(store))
 	pc.retryPD(func(cl *kvclient.Client) error {
 		return pc.Request("decommission", what, func() error {
-			if err := cl.RemoveStore(uint64(store), false); err != nil {
+			if err := cl.RemoveStore(uint64(store), false /* cancel */); err != nil {
 				return err
 			}
-			return cl.RemoveStore(uint64(store), true)
+			return cl.RemoveStore(uint64(store), true /* cancel */)
 		})
 	})
 	return store
 }
 
 // checkStoreStays checks that a new leader does not remove a store whose removal was canceled.
-func (pc *pdChecks) checkStoreStays(n, store world.NodeID) {
+func (pc *pdChecks) checkStoreStays(leader, store world.NodeID) {
 	pc.CountChecks(checkStoreKept, 1)
 	for _, s := range pc.Cluster.PD().Stores() {
 		if world.NodeID(s.ID()) == store && s.State >= core.StoreOffline {
 			pc.Violate(checkStoreKept, "after the PD member on node %d became leader, %s is offline again, "+
-				"although its removal was canceled", n, phrase.Store(store))
+				"although its removal was canceled", leader, phrase.Store(store))
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
+	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -230,7 +231,7 @@ func (rs *realSize) watchAbsence(store world.NodeID) *absence {
 		p, isCurrent := a.current[id]
 		switch {
 		case a.ended || !isCurrent:
-		case e.Store != store || !hasPeer(e.Region, p.Peer):
+		case e.Store != store || region.FindPeerByID(e.Region, p.Peer) == nil:
 			delete(a.current, id) // PD has moved a replica
 		case a.missed[id] <= rs.Knobs.Store.RegionSplitBytes/retainedShare:
 			rs.Violate(CheckRestartSnapshot, "%s was down for %v and missed %d entries (%s) of %s, "+
@@ -282,6 +283,8 @@ func (rs *realSize) addStore() {
 
 	began := rs.World.Now()
 	link := rs.transfers.meterLink(id, k.NewStoreBandwidth/knobs.Scale)
+	joinTime := rs.Knobs.Ticks(joinHeartbeats * s.StoreHeartbeatTicks)
+	roundTime := rs.Knobs.PD.ScheduleEvery + rs.Knobs.Ticks(moveHeartbeats*s.RegionHeartbeatTicks)
 	rs.CountChecks(CheckFillsStore, 1)
 	rs.await(func() bool {
 		problem := rs.describeUnfilled(id)
@@ -290,16 +293,14 @@ func (rs *realSize) addStore() {
 		// Moves run concurrently, so the time for their steps is not simply added to the transfers.
 		moves := rs.transfers.movesTo(id)
 		rounds := 1 + moves/rs.concurrentMoves()
-		limit := rs.Knobs.Ticks(joinHeartbeats*s.StoreHeartbeatTicks) +
-			time.Duration(rounds)*(rs.Knobs.PD.ScheduleEvery+rs.Knobs.Ticks(moveHeartbeats*s.RegionHeartbeatTicks)) +
-			link.timeFor(needed)
+		limit := joinTime + time.Duration(rounds)*roundTime + link.timeFor(needed)
 		rs.costs.RecordRatio("fill-time", took.Seconds(), limit.Seconds())
 		if problem != "" && took > limit {
 			rs.Violate(CheckFillsStore, "%s is not filled after %v, although its link carries the %s of its %d "+
 				"regions in %v: %s", phrase.Store(id), took, realBytes(needed), moves,
 				transferTime(needed, link.bandwidth).Round(state.ProgressStep), problem)
 		}
-		return problem == "" && took >= rs.Knobs.Ticks(joinHeartbeats*s.StoreHeartbeatTicks)
+		return problem == "" && took >= joinTime
 	})
 }
 

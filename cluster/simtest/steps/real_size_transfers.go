@@ -8,9 +8,7 @@ import (
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/region"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
 	"ordeal/world"
@@ -253,6 +251,3 @@ func (m *linkMeter) timeFor(bytes uint64) time.Duration {
 	shared := min(transferTime(other, m.bandwidth), m.World.Now().Sub(m.began)/2)
 	return (transferTime(bytes, m.bandwidth) + shared) * transferPercent / 100
 }
-
-// hasPeer reports whether the peer with the given ID is a member of r.
-func hasPeer(r *metapb.Region, id uint64) bool { return region.FindPeerByID(r, id) != nil }

@@ -41,7 +41,7 @@ func NewSet(c *checks.Suite) *Set {
 	}
 }
 
-// stepKind is a row of stepKinds.
+// stepKind is a row of StepKinds.
 type stepKind struct {
 	// StepKind lacks the fields that depend on the run: Unavailable, Schedule and Run.
 	harness.StepKind
@@ -55,7 +55,7 @@ type stepKind struct {
 	takesReplica bool
 	// faults, unless it is nil, implements StepKind.Schedule.
 	faults func(*Set, nemesis.Step, []nemesis.Family) nemesis.Schedule
-	// run performs the step, and reports its violations to the run. In the stage After, it calls skip
+	// run performs the step, and reports its violations to the run. In the stage After, it calls Skip
 	// if the cluster has no suitable region or store, and CutShort if it cannot reach a result.
 	run func(*Set, *harness.StepRun)
 }
@@ -128,7 +128,7 @@ func (r *Set) omitsRealSize() bool {
 // StepKinds returns the kinds of steps of the run. It needs the run's knobs, but not its cluster.
 func (r *Set) StepKinds() []harness.StepKind { return xslices.Map(StepKinds, r.declare) }
 
-// declare completes a row of stepKinds for the run.
+// declare completes a row of StepKinds for the run.
 func (r *Set) declare(row stepKind) harness.StepKind {
 	kind := row.StepKind
 	for _, p := range row.requires {

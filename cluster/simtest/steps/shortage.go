@@ -181,7 +181,7 @@ func (sh *shortages) isolate(on world.NodeID) {
 func (sh *shortages) runSustainedFault() {
 	sh.Advance(sh.Knobs.Elections(1)) // a merge of an earlier step may be in progress
 	sh.Settle(nil, "before a prolonged fault")
-	s := SustainedFaultOf(sh.Step.Step)
+	fault := SustainedFaultOf(sh.Step.Step)
 	led := sh.BusiestLeaderRegions()
 	if len(led) == 0 || sh.HasViolation() {
 		sh.Skip("the busiest store leads no region with three peers")
@@ -190,13 +190,13 @@ func (sh *shortages) runSustainedFault() {
 
 	stores := sh.Cluster.Stores()
 	regions := len(sh.Cluster.Regions())
-	about := phrase.Format("%s %s", phrase.Store(led[0].Leader), s.Description)
+	about := phrase.Format("%s %s", phrase.Store(led[0].Leader), fault.Description)
 	duration := sh.Knobs.Ticks(ShortageTicks)
-	timeouts, wrong := sh.runClientsDuringFault(s, led, duration)
+	timeouts, wrong := sh.runClientsDuringFault(fault, led, duration)
 	sh.CountChecks(CheckShortage, len(led))
 	sh.ReportViolation(wrong, "%s", about)
 	sh.checkUnchanged(stores, regions, about)
-	if s.unresponsive {
+	if fault.unresponsive {
 		sh.costs.RecordCost(checks.CostTimeouts, float64(timeouts), about.String())
 	}
 
@@ -212,8 +212,9 @@ func (sh *shortages) runSustainedFault() {
 // checkUnchanged checks that a shortage caused no merges and moved no peer to a new store. The
 // stores and regions arguments describe the cluster before the shortage.
 func (sh *shortages) checkUnchanged(stores []world.NodeID, regions int, about phrase.Text) {
-	if now := len(sh.Cluster.Regions()); now < regions && !sh.Knobs.MayMergeBy(sh.World.Now()) {
-		sh.Violate(checkNoMerges, "the region count dropped from %d to %d", regions, now)
+	remaining := len(sh.Cluster.Regions())
+	if remaining < regions && !sh.Knobs.MayMergeBy(sh.World.Now()) {
+		sh.Violate(checkNoMerges, "the region count dropped from %d to %d", regions, remaining)
 	}
 	for _, p := range sh.Cluster.Peers(nil) {
 		if !slices.Contains(stores, p.Store) {
@@ -229,7 +230,7 @@ func (sh *shortages) checkUnchanged(stores []world.NodeID, regions int, about ph
 // of requests that timed out after the first round.
 // It also returns the first violation, which ends the rounds. It does not heal the shortage.
 func (sh *shortages) runClientsDuringFault(
-	s *sustainedFault, regions []nemesis.Region, duration time.Duration,
+	fault *sustainedFault, regions []nemesis.Region, duration time.Duration,
 ) (timeouts int, wrong *checker.Violation) {
 	// Each round, including the first and the one before the shortage, may use its whole time
 	// limit.
@@ -249,7 +250,7 @@ func (sh *shortages) runClientsDuringFault(
 				}
 			})
 		}
-		c := &shortageClients{shortages: sh, fault: s, p: p, connect: connect}
+		c := &shortageClients{shortages: sh, fault: fault, p: p, connect: connect}
 		c.writer = connect()
 		c.reader = connect()
 		meter := sh.costs.MeterTraffic()
@@ -258,7 +259,7 @@ func (sh *shortages) runClientsDuringFault(
 		for ; round <= shortageRounds && wrong == nil; round++ {
 			if round == 0 {
 				began = p.Now()
-				s.begin(sh, regions[0])
+				fault.begin(sh, regions[0])
 			}
 			// The rounds are spread evenly over the shortage.
 			due := began.Add(duration * time.Duration(round) / shortageRounds)
@@ -333,18 +334,20 @@ func (c *shortageClients) explainUnavailable(round int, g nemesis.Region, cause 
 // exerciseRegion runs the operations that a region must serve during a shortage, retrying until
 // they succeed or the time is past end.
 func (c *shortageClients) exerciseRegion(writer, reader workloads.KV, key string, end world.Time) error {
-	return state.RetryUntil(c.p, end, func() (err error) {
+	write := func() error {
 		switch {
-		case c.fault.losesPD && c.Workload.Transactions:
-			// Only reads are served.
-		case !c.fault.diskFull:
-			err = writer.Put(context.Background(), key, state.UniqueValue(c.p))
-		case !c.Workload.Transactions: // a transactional delete also needs space
-			err = writer.Delete(context.Background(), key)
+		case c.Workload.Transactions && (c.fault.losesPD || c.fault.diskFull):
+			return nil // only reads are served, since even a delete needs PD and space
+		case c.fault.diskFull:
+			return writer.Delete(context.Background(), key)
 		}
-		if err == nil {
-			_, err = reader.Get(context.Background(), key)
+		return writer.Put(context.Background(), key, state.UniqueValue(c.p))
+	}
+	return state.RetryUntil(c.p, end, func() error {
+		if err := write(); err != nil {
+			return err
 		}
+		_, err := reader.Get(context.Background(), key)
 		return err
 	})
 }

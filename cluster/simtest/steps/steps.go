@@ -11,8 +11,8 @@ import (
 // run in a random order, except for those that are marked as Last. The numbers follow the planted bugs
 // that each kind finds per processor second; docs/decisions/plans.md has the measurement.
 //
-// To add a kind, write a function from the primitives of script.go and script_actions.go, and add a
-// row. The function must heal its faults, because the next step assumes a healthy cluster.
+// To add a kind, write a function from the primitives of state.Script, and add a row. The function
+// must heal its faults, because the next step assumes a healthy cluster.
 var StepKinds = []stepKind{
 	{
 		// The steps with a separate PD come first, because they are cheap and need no cluster.

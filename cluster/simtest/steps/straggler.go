@@ -179,8 +179,8 @@ func (s *straggler) run(f func(*administrator)) {
 	})
 }
 
-// perform writes to a random region, and then performs one of the operations on it, unless none
-// applies.
+// perform performs one of the operations on a random region, unless none applies. Half of the time, it
+// first writes to that region.
 func (s *straggler) perform(operations []regionOperation) {
 	allowed := xslices.Filter(operations, func(op regionOperation) bool { return s.AllowsAll(op.families) })
 	s.run(func(a *administrator) {
@@ -229,6 +229,7 @@ func (s *straggler) dropLogs() (end func()) {
 	const allRegionsOdds = 3
 	drop := clustersim.MessageDrop{Types: []clustersim.MessageType{"MsgApp", clustersim.SnapshotChunk}, To: s.victim}
 	peers := s.peers()
+	// One number makes both choices, so that later choices do not depend on the number of peers.
 	choice := s.rng.Uint64()
 	if len(peers) > 0 && choice%allRegionsOdds > 0 {
 		drop.Region = peers[choice/allRegionsOdds%uint64(len(peers))].Region.GetId()
@@ -265,9 +266,10 @@ func (s *straggler) awaitOthers() {
 		leaders := xslices.Filter(s.peers(), func(p event.Peer) bool {
 			return p.Leader && p.Store != s.victim && !p.Merging && !region.IsJoint(p.Region)
 		})
-		return s.HasViolation() || !slices.ContainsFunc(s.regions(), func(g nemesis.Region) bool {
+		isUnsettled := func(g nemesis.Region) bool {
 			return !slices.ContainsFunc(leaders, func(p event.Peer) bool { return p.Region.GetId() == g.ID })
-		})
+		}
+		return s.HasViolation() || !slices.ContainsFunc(s.regions(), isUnsettled)
 	})
 }
 
@@ -297,12 +299,13 @@ func (s *straggler) pause() {
 func (s *straggler) useRecoveredReplicas() {
 	s.Poll(s.Knobs.Elections(stragglerWaitElections), s.Knobs.Ticks(1), func() bool {
 		own := xslices.Filter(s.peers(), func(p event.Peer) bool { return p.Store == s.victim })
-		return s.HasViolation() || !slices.ContainsFunc(s.regions(), func(g nemesis.Region) bool {
+		victimLags := func(g nemesis.Region) bool {
 			isCurrent := func(p event.Peer) bool {
 				return p.Region.GetId() == g.ID && p.Region.GetRegionEpoch().GetVersion() == g.Version
 			}
 			return hasPeerOn(g, s.victim) && !slices.ContainsFunc(own, isCurrent)
-		})
+		}
+		return s.HasViolation() || !slices.ContainsFunc(s.regions(), victimLags)
 	})
 	s.run(func(a *administrator) {
 		for _, g := range s.regions() {

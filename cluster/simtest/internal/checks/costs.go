@@ -20,7 +20,7 @@ type Cost struct {
 	Bound float64
 	// title names a violation.
 	title string
-	// Check is violated by a value above bound. declareCost sets it.
+	// Check is violated by a value above Bound. declareCost sets it.
 	Check *state.Check
 }
 

@@ -131,16 +131,15 @@ func countPeers(regions []nemesis.Region, stores int) (peers, leaders []int) {
 // describeImbalance describes a store whose count is too far from the mean, or returns "". Stores
 // that have left the cluster are ignored. To avoid rounding, it multiplies each count by the number
 // of stores instead of dividing the sum.
-// n holds the count of each store, starting with store 1, and left lists the IDs of the stores to
-// ignore.
-func describeImbalance(n []int, left []world.NodeID) string {
-	sum := total(n)
-	stores := len(n) - len(left)
-	for i, x := range n {
-		far := x*stores - sum
-		allowed := max(sum*balancePercent/100, balanceSlackMin*stores)
-		if !slices.Contains(left, world.NodeID(i+1)) && max(far, -far) > allowed {
-			return fmt.Sprintf("store %d has %d of %d; counts of all %d stores: %v", i+1, x, sum, stores, n)
+// counts starts with store 1, and removed lists the stores to ignore.
+func describeImbalance(counts []int, removed []world.NodeID) string {
+	sum := total(counts)
+	stores := len(counts) - len(removed)
+	allowed := max(sum*balancePercent/100, balanceSlackMin*stores)
+	for i, count := range counts {
+		deviation := count*stores - sum
+		if !slices.Contains(removed, world.NodeID(i+1)) && max(deviation, -deviation) > allowed {
+			return fmt.Sprintf("store %d has %d of %d; counts of all %d stores: %v", i+1, count, sum, stores, counts)
 		}
 	}
 	return ""

@@ -48,10 +48,6 @@ const (
 	// overdueMax is how far an operator may exceed its timeout, since PD checks timeouts once per
 	// tick.
 	overdueMax = time.Second
-	// idleFor is how long a healed cluster must go without an operator to count as quiescent.
-	idleFor = 3 * time.Second
-	// idleMax bounds the wait for such a period, excluding the time for snapshots.
-	idleMax = 180 * time.Second
 	// aheadMax exceeds the total clock offset that the faults of a run can cause.
 	aheadMax = 365 * 24 * time.Hour
 )

@@ -31,12 +31,20 @@ var checkStoreRemoval = state.LivenessCheck("store removal does not finish",
 var checkSizes = state.LivenessCheck("region size does not converge",
 	"Oversized regions are split and undersized regions are merged until none remains.").CountedAs(Settles)
 
-// operatorsShownMax is the number of recent PD operators that a failure message lists.
-const operatorsShownMax = 4
-
-// removalMax is how long a healed cluster may take to move all replicas off the stores that are
-// being removed, excluding the time for snapshots.
-const removalMax = 120 * time.Second
+const (
+	// operatorsShownMax is the number of recent PD operators that a failure message lists.
+	operatorsShownMax = 4
+	// removalMax is how long a healed cluster may take to move all replicas off the stores that are
+	// being removed, excluding the time for snapshots.
+	removalMax = 120 * time.Second
+	// idleFor is how long a healed cluster must go without an operator to count as quiescent.
+	idleFor = 3 * time.Second
+	// idleMax bounds the wait for such a period, excluding the time for snapshots.
+	idleMax = 180 * time.Second
+	// BalanceTolerancePercent is the allowed difference between stores, as a percentage of the mean, in
+	// addition to the effect of one move.
+	BalanceTolerancePercent = 10
+)
 
 // Quiescence checks that a healed cluster comes to rest: that repairs, removals, splits, merges and
 // PD's operators all end, and that the replicas then agree. Most phases assume such a cluster.
@@ -213,7 +221,3 @@ func (q *Quiescence) remainingPDWork(m *pd.Member) string {
 	}
 	return ""
 }
-
-// BalanceTolerancePercent is the allowed difference between stores, as a percentage of the mean, in
-// addition to the effect of one move.
-const BalanceTolerancePercent = 10

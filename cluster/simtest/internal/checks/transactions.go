@@ -17,14 +17,14 @@ import (
 	"ordeal/world"
 )
 
-// Transactions runs the background work that only a transactional cluster has: garbage collection,
-// the expiry of locks, and the commits of old transactions (late_commits.go).
+// Transactions runs the background work that only a transactional cluster has: garbage collection
+// and the expiry of locks.
 type Transactions struct {
 	state.Script
 	// clients supplies the deadlines of the garbage collector's calls.
 	clients *Clients
-	// LastRead is the highest timestamp of a transactional read. It stays 0 unless startLateCommits
-	// has been called.
+	// LastRead is the highest timestamp of a transactional read. It stays 0 unless the plan has the
+	// step late-commits.
 	LastRead uint64
 }
 

@@ -64,7 +64,7 @@ func (rs *Run) Fail(format string, args ...any) {
 func (rs *Run) CountChecks(c *Check, n int) { rs.CheckCounts[c] += uint64(n) }
 
 // Perform runs a check or a step, and returns its result for the harness. That is nil unless f calls
-// CutShort or skip.
+// CutShort or Skip.
 func (rs *Run) Perform(f func()) error {
 	rs.outcome = nil
 	f()

@@ -71,6 +71,14 @@ const (
 	ClientsMax  = 256
 )
 
+// The bounds on costs assume a small cluster, whose Raft logs are short and whose regions stay in place
+// during a measurement.
+const (
+	boundedRegions  = 4
+	BoundedClients  = 8
+	boundedDuration = 10 * time.Second
+)
+
 // defaultRegions is the default of -regions.
 const defaultRegions = 4
 
@@ -93,7 +101,7 @@ func (c *Config) DefineOptions(fs *flag.FlagSet) {
 	driver.DefineFlag(fs, "nodes", RandomValue, storesUsage, numberOrRandom(&c.Stores, StoresMax))
 
 	replicasUsage := fmt.Sprintf("`number` of replicas per region, 1 to %d; %s picks %d or %d based on the seed",
-		ReplicasMax, RandomValue, DefaultReplicas, DefaultStores)
+		ReplicasMax, RandomValue, DefaultReplicas, randomReplicasMax)
 	driver.DefineFlag(fs, "replicas", RandomValue, replicasUsage, numberOrRandom(&c.Replicas, ReplicasMax))
 
 	driver.DefineFlag(fs, "regions", defaultRegions, "initial `number` of regions",
@@ -259,64 +267,6 @@ func (c *Config) setBug(name string) error {
 	return fmt.Errorf("unknown bug %q: -bug=list prints the names", name)
 }
 
-// Passes are the shrinking passes for the store's own options: random knobs, regions, and spare
-// stores.
-var Passes = []driver.ShrinkPass{
-	pass(func(c Config) int { return len(c.randomGroups()) }, withSimplerKnobs),
-	pass(func(c Config) int { return c.Regions - 1 }, withFewerRegions),
-	pass(func(c Config) int { return c.Stores - c.Replicas - c.Join }, withFewerStores),
-}
-
-// withSimplerKnobs divides the generated groups of knobs into chunks of n. For each chunk, it
-// returns c with those groups set to their simplest values.
-func withSimplerKnobs(c Config, n int) (all []Config) {
-	for groups := range slices.Chunk(c.randomGroups(), n) {
-		simpler := c
-		simpler.Defaults = slices.Concat(c.Defaults, groups)
-		all = append(all, simpler)
-	}
-	return all
-}
-
-// withFewerRegions returns the one candidate that has n fewer initial regions.
-func withFewerRegions(c Config, n int) []Config {
-	c.Regions -= n
-	return []Config{c}
-}
-
-// withFewerStores returns the one candidate that has n fewer stores. Passes bounds n, so that the
-// initial stores can still hold all replicas.
-func withFewerStores(c Config, n int) []Config {
-	c.Stores -= n
-	return []Config{c}
-}
-
-// pass adapts a shrinking pass over Config to harness.Config. It ignores Decode errors, because the
-// configuration has already been run.
-// parts returns the number of things that the pass could remove from a configuration, and smaller
-// returns the candidates that lack n of them.
-func pass(parts func(Config) int, smaller func(Config, int) []Config) driver.ShrinkPass {
-	return driver.ShrinkPass{
-		Parts: func(h harness.Config) int {
-			c, _ := Decode(h)
-			return parts(c)
-		},
-		Smaller: func(h harness.Config, n int) (steps []harness.Config) {
-			c, _ := Decode(h)
-			for _, less := range smaller(c, n) {
-				h.Options = less.Encode().Options
-				steps = append(steps, h)
-			}
-			return steps
-		},
-	}
-}
-
-// randomGroups returns the groups of knobs that are generated from the seed.
-func (c Config) randomGroups() []string {
-	return slices.DeleteFunc(knobs.Groups(), func(name string) bool { return slices.Contains(c.Defaults, name) })
-}
-
 // KnobParams returns the parts of c that the knobs depend on.
 func (c Config) KnobParams() knobs.Params {
 	return knobs.Params{
@@ -336,14 +286,6 @@ func (c Config) KnobParams() knobs.Params {
 // Bounded reports whether the cost bounds apply to a run with this configuration.
 func (c Config) Bounded() bool {
 	light := c.Regions <= boundedRegions && c.Clients <= BoundedClients && c.Duration <= boundedDuration
-	usualShape := c.Stores <= RandomStoresMax && c.Replicas >= DefaultReplicas && c.Replicas <= DefaultStores
+	usualShape := c.Stores <= RandomStoresMax && c.Replicas >= DefaultReplicas && c.Replicas <= randomReplicasMax
 	return light && usualShape && c.Join == 0
 }
-
-// The bounds on costs assume a small cluster, whose Raft logs are short and whose regions stay in place
-// during a measurement.
-const (
-	boundedRegions  = 4
-	BoundedClients  = 8
-	boundedDuration = 10 * time.Second
-)

@@ -41,7 +41,7 @@ type Observer struct {
 
 	// Leaders lists the elections of all regions, in the order in which they happened.
 	Leaders []report.Leader
-	// leadersMax bounds the length of the leaders slice.
+	// leadersMax bounds the length of Leaders.
 	leadersMax int
 	// Waiting counts the pending client requests in each store.
 	Waiting map[world.NodeID]uint64

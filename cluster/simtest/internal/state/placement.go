@@ -18,7 +18,7 @@ import (
 // Safety is checked by package pdcheck, against what PD was told.
 //
 // Efficiency is checked against the changes that stores really apply, and only in runs in which
-// stores join; see joining.go.
+// stores join; see checks/joining.go.
 
 var (
 	CheckSafeOperators = DecisionCheck(pdcheck.Operator)
@@ -37,6 +37,10 @@ var (
 	_ = DecisionCheck(pdcheck.Traffic).CountedAs(CheckPDView)
 )
 
+// CheckPDView is verified by the observer of PD in package checks.
+var CheckPDView = PhaseCheck("PD's view of a region regresses",
+	"An older heartbeat does not replace a newer one.")
+
 // placement tracks peer moves by matching PD's operators with the membership changes that stores
 // apply. It distinguishes balancing moves from all other changes. Balancing moves must be few and
 // must never be reversed.
@@ -51,8 +55,8 @@ type placement struct {
 	removes map[uint64]startedOperator
 	// open holds the running balancing operators of the current PD leader.
 	open map[*schedule.Operator]bool
-	// since is when counting began, or -1.
-	since world.Time
+	// counting is set by StartCounting.
+	counting bool
 	// movedOffAt holds the start time of each balancing operator that moved a region off a store,
 	// by region and store.
 	movedOffAt map[PeerKey]world.Time
@@ -93,17 +97,16 @@ func newPlacement(now func() world.Time) *placement {
 		adds:            map[uint64]startedOperator{},
 		removes:         map[uint64]startedOperator{},
 		movedOffAt:      map[PeerKey]world.Time{},
-		since:           -1,
 		OperatorsByKind: map[schedule.Kind]int{},
 		open:            map[*schedule.Operator]bool{},
 	}
 }
 
 // StartCounting starts counting moves. It is called before stores join.
-func (p *placement) StartCounting() { p.since = p.now() }
+func (p *placement) StartCounting() { p.counting = true }
 
 // IsCounting reports whether moves are being counted.
-func (p *placement) IsCounting() bool { return p.since >= 0 }
+func (p *placement) IsCounting() bool { return p.counting }
 
 // isBalanceOperator reports whether o is a region balancing operator. It accepts nil.
 func isBalanceOperator(o *schedule.Operator) bool {
@@ -146,11 +149,13 @@ func (p *placement) onOperatorStarted(o *schedule.Operator) {
 	}
 	started := startedOperator{Operator: o, at: p.now()}
 	for _, step := range o.Steps {
-		peer, delta := peerChange(step)
-		if delta > 0 {
-			p.adds[peer] = started
-		} else if delta < 0 {
-			p.removes[peer] = started
+		switch step := step.(type) {
+		case schedule.AddPeer:
+			p.adds[step.PeerID] = started
+		case schedule.AddLearner:
+			p.adds[step.PeerID] = started
+		case schedule.RemovePeer:
+			p.removes[step.PeerID] = started
 		}
 	}
 }
@@ -236,21 +241,3 @@ func (p *placement) peerRemoved(region uint64, m *metapb.Peer) {
 	}
 	p.movedOffAt[PeerKey{Store: world.NodeID(m.GetStoreId()), Region: region}] = planned.at
 }
-
-// peerChange returns the peer that a step adds or removes. The delta is 1 if the peer is added and
-// -1 if it is removed. Both results are 0 for other steps.
-func peerChange(step schedule.Step) (peer uint64, delta int) {
-	switch step := step.(type) {
-	case schedule.AddPeer:
-		return step.PeerID, 1
-	case schedule.AddLearner:
-		return step.PeerID, 1
-	case schedule.RemovePeer:
-		return step.PeerID, -1
-	}
-	return 0, 0
-}
-
-// CheckPDView is verified both here and by the observer of PD.
-var CheckPDView = PhaseCheck("PD's view of a region regresses",
-	"An older heartbeat does not replace a newer one.")

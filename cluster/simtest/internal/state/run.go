@@ -16,6 +16,9 @@ import (
 	"ordeal/world/sim"
 )
 
+// QuorumPeersMin is the size of the smallest region that keeps its quorum without one peer.
+const QuorumPeersMin = 3
+
 // Run is the state that all components of a run share. Its methods record violations and
 // inspect the cluster, and never advance the simulation.
 //
@@ -24,7 +27,7 @@ import (
 type Run struct {
 	// Config is the run's configuration, with the numbers of stores and replicas filled in.
 	Config Config
-	// Workload is the one that cfg names.
+	// Workload is the one that Config names.
 	Workload workloads.Workload
 	// Knobs holds the settings that the seed has selected.
 	Knobs knobs.Knobs
@@ -104,17 +107,13 @@ func (rs *Run) BusiestStore() (most world.NodeID) {
 // BusiestLeaderRegions returns up to three regions that the busiest store leads, and that would
 // still have a quorum without that store.
 func (rs *Run) BusiestLeaderRegions() []nemesis.Region {
-	const (
-		regionsMax = 3
-		// peersMin is the size of the smallest region that keeps its quorum without one peer.
-		peersMin = 3
-	)
+	const regionsMax = 3
 	busiest := rs.BusiestStore()
 	if busiest == 0 {
 		return nil
 	}
 	led := xslices.Filter(rs.Cluster.Regions(), func(g nemesis.Region) bool {
-		return g.Leader == busiest && len(g.Peers) >= peersMin
+		return g.Leader == busiest && len(g.Peers) >= QuorumPeersMin
 	})
 	return led[:min(len(led), regionsMax)]
 }
@@ -146,6 +145,3 @@ func VoterStores(g nemesis.Region) []world.NodeID {
 	slices.Sort(stores)
 	return stores
 }
-
-// QuorumPeersMin is the size of the smallest region that keeps its quorum without one peer.
-const QuorumPeersMin = 3

@@ -18,11 +18,11 @@ import (
 // Script provides the primitives from which steps and checks are built. For example, this is a step
 // that checks that a region stays available while its leader's store is down:
 //
-//	restart := sc.crash(g.Leader)
-//	problem := sc.write(1, limit, g)
+//	restart := sc.Crash(g.Leader)
+//	problem := sc.Write(1, limit, g)
 //	sc.VerifyText(nil, problem, "%s is down", phrase.Store(g.Leader))
 //	restart()
-//	sc.settle(nil, "after %s restarted", phrase.Store(g.Leader))
+//	sc.Settle(nil, "after %s restarted", phrase.Store(g.Leader))
 //
 // The primitives that disturb the cluster are in script_actions.go. A primitive that waits runs the
 // simulation, so it must not be called from a proc or an event handler. All limits are in virtual
@@ -31,7 +31,7 @@ import (
 // Outside of steps, a proc's name seeds its random numbers, so renaming it changes the trace hash.
 type Script struct {
 	*Run
-	// Action is the number of the actions that the script records, or 0; see numbered.
+	// Action is the number of the actions that the script records, or 0; see Numbered.
 	Action int
 }
 
@@ -50,7 +50,7 @@ func (sc Script) Verify(c *Check, problem, format string, args ...any) {
 	sc.VerifyText(c, phrase.Format("%s", problem), format, args...)
 }
 
-// VerifyText is like verify for a problem that may mention regions and stores.
+// VerifyText is like Verify for a problem that may mention regions and stores.
 func (sc Script) VerifyText(c *Check, problem phrase.Text, format string, args ...any) {
 	if problem.String() == "" {
 		return
@@ -122,7 +122,7 @@ func (sc Script) Spawn(
 	}
 }
 
-// SpawnOverlapping is like spawn for procs that check nothing, and may overlap with later work.
+// SpawnOverlapping is like Spawn for procs that check nothing, and may overlap with later work.
 func (sc Script) SpawnOverlapping(
 	on world.NodeID, name string, n int, f func(world.Proc, int),
 ) (wait func(limit time.Duration) bool) {
@@ -141,7 +141,7 @@ func (sc Script) SpawnOverlapping(
 }
 
 // Do runs f in a proc, and waits until it returns or limit has passed, which cuts the check short.
-// The proc is not stopped at the limit, so f may still be running when do returns.
+// The proc is not stopped at the limit, so f may still be running when Do returns.
 func (sc Script) Do(name string, limit time.Duration, f func(world.Proc)) {
 	sc.Spawn(cluster.SetupNode, name, 1, func(p world.Proc, _ int) { f(p) })(limit)
 }
@@ -215,7 +215,7 @@ func (sc Script) UntilViolated(parts ...func()) {
 
 // AwaitResolved calls the problem function once per IdlePollInterval until that function returns
 // "". If the limit passes first, AwaitResolved reports a violation of c. It returns whether the
-// problem was resolved. Unlike poll, it does not run the watchdog while it waits.
+// problem was resolved. Unlike Poll, it does not poll the invariants while it waits.
 // limit is a function because the time that a cluster needs may become known only while it works.
 func (sc Script) AwaitResolved(c *Check, limit func() time.Duration, problem func() string) bool {
 	for began := sc.World.Now(); ; sc.World.Run(sc.World.Now().Add(IdlePollInterval)) {

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"math/rand/v2"
-	clustersim "ordeal/cluster/sim"
 	"slices"
 	"time"
 
 	"ordeal/cluster"
+	clustersim "ordeal/cluster/sim"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
@@ -19,7 +19,7 @@ import (
 
 // The primitives in this file disturb the healed cluster, so only a step of the stage After may call
 // them. Each records its action, and does nothing if the step does not allow the action's fault
-// family. A step whose checks depend on a fault must therefore call allows first.
+// family. A step whose checks depend on a fault must therefore call Allows first.
 
 const (
 	// NoFamily is the family of the actions that every step may perform, such as writes and repairs.
@@ -27,6 +27,8 @@ const (
 	// AddStoreFamily is the family of adding a store that the cluster does not need, to which PD then
 	// moves replicas.
 	AddStoreFamily = "replace"
+	// DropFamily is the family of dropping messages by their type.
+	DropFamily = "delay-messages"
 )
 
 // CurrentStep is the step that runs on the healed cluster.
@@ -297,6 +299,3 @@ func (sc Script) ForceCompaction(id uint64) {
 	sc.Note("makes %s compact its whole log", phrase.Region(id))
 	sc.Must(sc.Cluster.ForceCompaction(id), "compact the log of %s", phrase.Region(id))
 }
-
-// DropFamily is the fault family of dropping messages by their type.
-const DropFamily = "delay-messages"

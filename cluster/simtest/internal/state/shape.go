@@ -14,9 +14,11 @@ const (
 	RandomStoresMin = 3
 	// RandomStoresMax is the largest generated number of stores.
 	RandomStoresMax = 9
-	// A run with enough stores has five replicas per region with probability 1/fiveReplicasOdds.
-	// The other runs have three.
-	fiveReplicasOdds = 3
+	// randomReplicasMax is the largest generated number of replicas per region.
+	randomReplicasMax = 5
+	// A run with enough stores has that many with probability 1/manyReplicasOdds. The other runs have
+	// DefaultReplicas.
+	manyReplicasOdds = 3
 	// DefaultStores is the number of stores in runs that do not benefit from a random shape.
 	DefaultStores = 5
 	// DefaultReplicas is the number of replicas per region in such runs.
@@ -48,8 +50,8 @@ func (c *Config) GenerateShape() {
 		stores = min(stores, RandomStoresMin+rng.IntN(choices))
 	}
 	replicas := DefaultReplicas
-	if rng.IntN(fiveReplicasOdds) == 0 {
-		replicas = DefaultStores
+	if rng.IntN(manyReplicasOdds) == 0 {
+		replicas = randomReplicasMax
 	}
 	if c.Join > 0 || c.Regions > knobs.ManyRegions {
 		stores = DefaultStores

@@ -26,7 +26,7 @@ type timeline struct {
 
 	// Ranges is sorted by start time.
 	Ranges []report.Range
-	// rangesMax bounds the length of ranges. Later changes are not recorded.
+	// rangesMax bounds the length of Ranges. Later changes are not recorded.
 	rangesMax int
 	// last maps a region's ID to the index of its newest range.
 	last map[uint64]int
@@ -34,7 +34,7 @@ type timeline struct {
 	version map[uint64]uint64
 	// Operators is sorted by start time.
 	Operators []report.Operator
-	// open holds the index in operators of each running operator.
+	// open holds the index in Operators of each running operator.
 	open map[*schedule.Operator]int
 	// Dropped counts the operators beyond timelineMax.
 	Dropped int

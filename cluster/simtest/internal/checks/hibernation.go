@@ -1,0 +1,113 @@
+package checks
+
+import (
+	"slices"
+	"time"
+
+	"ordeal/cluster/simtest/internal/state"
+	"ordeal/cluster/simtest/knobs"
+	"ordeal/internal/event"
+	"ordeal/internal/phrase"
+	"ordeal/nemesis"
+)
+
+var checkIdleReports = state.PhaseCheck("idle region sends no heartbeats to PD",
+	"Each region's leader reports to PD once per interval, even while it hibernates.")
+
+var checkHibernation = state.PhaseCheck("idle regions do not hibernate", "An idle region needs no ticks.")
+
+// HibernationSample counts the hibernating peers on running stores at one point of a run.
+type HibernationSample struct {
+	// When is SampleStart, SampleChaos or SampleEnd.
+	When string `json:"when"`
+	// Hibernating is the number of peers that hibernate.
+	Hibernating int `json:"hibernating"`
+	// Peers is the number of all peers.
+	Peers int `json:"peers"`
+}
+
+// These are the points at which hibernation is sampled: before the workload and faults start, after
+// both have ended, and at the end of the run.
+const (
+	SampleStart = "start"
+	SampleChaos = "chaos"
+	SampleEnd   = "end"
+)
+
+const (
+	// hibernateTimeout is the virtual time that thousands of idle regions may take to hibernate.
+	hibernateTimeout = 60 * time.Second
+	// HibernatePct is the percentage of peers that must hibernate by then. The remainder allows for
+	// regions that PD is moving.
+	HibernatePct = 90
+	// idleTicksMax is the number of ticks that a run waits for all peers to hibernate.
+	idleTicksMax = 1000
+)
+
+// hibernation checks that idle regions hibernate, and that they still report to PD.
+type hibernation struct {
+	state.Script
+	// Samples holds the counts for the summary and the report, in the order in which they were
+	// taken.
+	Samples []HibernationSample
+}
+
+// SampleHibernation records a HibernationSample.
+func (h *hibernation) SampleHibernation(when string) {
+	hibernating, peers := h.Cluster.CountHibernating()
+	h.Samples = append(h.Samples, HibernationSample{When: when, Hibernating: hibernating, Peers: peers})
+}
+
+// AwaitMostHibernate waits until most regions hibernate, if the cluster has too many regions to
+// keep them all awake. In such a cluster, hibernation is as essential as correctness.
+func (h *hibernation) AwaitMostHibernate(when string) {
+	if h.Config.Regions > knobs.ManyRegions {
+		var hibernating, peers int
+		enough := func() bool {
+			hibernating, peers = h.Cluster.CountHibernating()
+			return hibernating*100 >= peers*HibernatePct
+		}
+		h.CountChecks(checkHibernation, 1)
+		if ok := h.Poll(hibernateTimeout, state.ProgressStep, enough); !ok {
+			h.Violate(checkHibernation, "only %d of %d peers hibernate after %v of idleness (%s)",
+				hibernating, peers, hibernateTimeout, when)
+		}
+	}
+	h.SampleHibernation(when)
+}
+
+// AwaitAllHibernate checks that all peers hibernate.
+// It allows idleTicksMax ticks, and requires that the knobs enable hibernation.
+func (h *hibernation) AwaitAllHibernate() {
+	var awake []event.Peer
+	allHibernate := func() bool {
+		awake = slices.DeleteFunc(h.Cluster.Peers(nil), func(p event.Peer) bool { return p.Hibernating })
+		return len(awake) == 0
+	}
+	h.CountChecks(checkHibernation, 1)
+	if ok := h.Poll(h.Knobs.Ticks(idleTicksMax), state.ProgressStep, allHibernate); !ok {
+		h.Violate(checkHibernation, "%s is awake after %d idle ticks",
+			phrase.Region(awake[0].Region.GetId()), idleTicksMax)
+	}
+}
+
+// AwaitIdleReports waits until each region has sent a heartbeat to PD.
+// A region that stayed silent would keep a new PD leader from ever learning its state.
+func (h *hibernation) AwaitIdleReports() {
+	reported := map[uint64]bool{}
+	h.Observer.PDs.RegionHeartbeat.On(func(e event.RegionReported) { reported[e.Region.GetId()] = true })
+	interval := h.Knobs.Ticks(max(h.Knobs.Store.HibernateReportTicks, h.Knobs.Store.RegionHeartbeatTicks))
+	limit := knobs.ReportsMax * interval
+	h.CountChecks(checkIdleReports, len(h.Cluster.Regions()))
+
+	var silent []nemesis.Region
+	allReported := func() bool {
+		silent = slices.DeleteFunc(h.Cluster.Regions(), func(g nemesis.Region) bool { return reported[g.ID] })
+		return len(silent) == 0
+	}
+	if ok := h.Poll(limit, state.IdlePollInterval, allReported); !ok {
+		id := silent[0].ID
+		h.Violate(checkIdleReports, "PD has received no heartbeat from %s for %v (%s)",
+			phrase.Region(id), limit, h.Cluster.Describe(id))
+	}
+}
