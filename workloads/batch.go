@@ -47,23 +47,23 @@ const (
 func (b *batchClient) step() {
 	key, last := b.useRandom()
 	g := groups.Under(key)
-	d := b.roll()
+	roll := b.roll()
 	switch {
-	case d.selects(batchRetiredPct) && len(b.Keys.retired) > 0:
+	case roll.selects(batchRetiredPct) && len(b.Keys.retired) > 0:
 		b.getRetired()
-	case d.selects(batchPutPct) && !b.isReadOnly():
+	case roll.selects(batchPutPct) && !b.isReadOnly():
 		// The values of a group cannot be abbreviated, so large ones would inflate the history.
 		b.putGroup(g, b.newValue(b.Knobs.ValueMin, b.Knobs.ValueMax))
-	case d.selects(batchDeletePct) && !b.isReadOnly():
+	case roll.selects(batchDeletePct) && !b.isReadOnly():
 		b.deleteGroup(g)
-	case d.selects(batchCompanionPct) && !b.isReadOnly():
+	case roll.selects(batchCompanionPct) && !b.isReadOnly():
 		b.writeCompanion(g, last)
-	case d.selects(batchGetPct):
+	case roll.selects(batchGetPct):
 		b.getGroup(g)
-	case d.selects(batchScanPct):
+	case roll.selects(batchScanPct):
 		limit := 1 + b.Rand.IntN(batchLimitMax)
 		b.scanGroup(g, limit, false /* reverse */)
-	case d.selects(batchReversePct):
+	case roll.selects(batchReversePct):
 		limit := 1 + b.Rand.IntN(batchLimitMax)
 		b.scanGroup(g, limit, true /* reverse */)
 	case b.Rand.IntN(2) == 0:
@@ -81,11 +81,11 @@ const companionRecreatePct = 10
 
 // writeCompanion writes a group's companion key, and stores the key's resulting state in *last.
 func (b *batchClient) writeCompanion(g groups.Group, last *keyState) {
-	d := b.roll()
-	if b.tryWrite(d, companionWrites, g.Companion(), last) {
+	roll := b.roll()
+	if b.tryWrite(roll, companionWrites, g.Companion(), last) {
 		return
 	}
-	if d.selects(companionRecreatePct) {
+	if roll.selects(companionRecreatePct) {
 		*last = b.recreateCompanion(g)
 	} else {
 		*last = b.put(g.Companion(), b.value())
@@ -155,12 +155,8 @@ func (b *batchClient) getGroup(g groups.Group) {
 // scanGroup scans the group without its companion, and checks that it is not torn.
 func (b *batchClient) scanGroup(g groups.Group, limit int, reverse bool) {
 	defer b.endCall(b.beginCall(Call{Kind: callScanGroup, Key: g.Prefix, End: g.End(), Count: limit, Reverse: reverse}))
-	label := "scan"
-	if reverse {
-		label = "reverse scan"
-	}
 	pairs, isAtomic := b.scan(g.Prefix, g.End(), limit, reverse)
-	b.checkAtomic(g, label, pairs, limit, isAtomic)
+	b.checkAtomic(g, scanLabel(reverse), pairs, limit, isAtomic)
 }
 
 // checkAtomic reports a violation if an atomic read of a group observed parts of several batches,

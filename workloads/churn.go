@@ -73,13 +73,13 @@ func churnBuckets(k Knobs) []int {
 
 // step creates a key, writes one of the client's own keys, or reads a key of any client.
 func (c *churnClient) step() {
-	d := c.roll()
+	roll := c.roll()
 	if c.isReadOnly() && len(c.Keys.Used()) > 0 {
 		c.getRecent()
 		return
 	}
 
-	insert := d.selects(churnInsertPct) && len(c.ownKeys) < c.Knobs.KeysMax
+	insert := roll.selects(churnInsertPct) && len(c.ownKeys) < c.Knobs.KeysMax
 	if insert || len(c.ownKeys) == 0 {
 		o := ownKey{key: c.grid.ChurnKey(c.ID, len(c.ownKeys))}
 		o.last = c.put(o.key, c.value())
@@ -88,10 +88,10 @@ func (c *churnClient) step() {
 	}
 
 	o := &c.ownKeys[c.Rand.IntN(len(c.ownKeys))]
-	if c.tryWrite(d, churnWrites, o.key, &o.last) {
+	if c.tryWrite(roll, churnWrites, o.key, &o.last) {
 		return
 	}
-	if d.selects(churnRecentPct) {
+	if roll.selects(churnRecentPct) {
 		c.getRecent()
 		return
 	}

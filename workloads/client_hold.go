@@ -66,6 +66,7 @@ func (h *Hold) recordWrite(client int, op *checker.Op) {
 }
 
 // stepIfHeld reports whether the client is held, and if so performs one step of a held client.
+// It also sets the client's request timeout for the current state of the Hold.
 func (c *Ctx) stepIfHeld() bool {
 	if c.OtherHold.holds(c.ID) {
 		c.Proc.Sleep(otherHoldPollInterval)

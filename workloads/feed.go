@@ -185,8 +185,8 @@ func (f *feedClient) span(i, n int) checker.Span {
 	return s
 }
 
-// distance returns a random number that is usually small, and often 0.
-func (f *feedClient) distance() int {
+// randomDistance returns a random number that is usually small, and often 0.
+func (f *feedClient) randomDistance() int {
 	bits := f.Rand.IntN(feedDistanceLog + 1)
 	return f.Rand.IntN(1 << bits)
 }
@@ -201,8 +201,8 @@ func (f *feedClient) distanceToDelete() int {
 	return 0
 }
 
-// recent returns the revision of a recent change, or 1 if there is none.
-func (f *feedClient) recent(distance int) int64 {
+// recentRevision returns the revision of a recent change, or 1 if there is none.
+func (f *feedClient) recentRevision(distance int) int64 {
 	if len(f.acked) == 0 {
 		return 1
 	}
@@ -249,8 +249,8 @@ func (f *feedClient) maybeCompact() {
 	if f.randomDuration(f.compactEvery) > commitInterval {
 		return
 	}
-	distance := xrand.Pick(f.Rand, 0, f.distance(), f.distanceToDelete())
-	revision := f.recent(distance)
+	distance := xrand.Pick(f.Rand, 0, f.randomDistance(), f.distanceToDelete())
+	revision := f.recentRevision(distance)
 	if revision > f.compacted {
 		f.compact(revision)
 	}

@@ -53,16 +53,16 @@ func (f *feedClient) randomWatch() feedWatch {
 
 	switch {
 	case f.percent(f.futurePct):
-		soon := 1 + int64(f.distance())
+		soon := 1 + int64(f.randomDistance())
 		later := 1 + f.Rand.Int64N(1<<feedDistanceLog)
-		w.next = f.recent(0) + xrand.Pick(f.Rand, soon, later, farFuture)
+		w.next = f.recentRevision(0) + xrand.Pick(f.Rand, soon, later, farFuture)
 	case !f.percent(f.pastPct): // revision 0 watches from now on
 	case f.compacted > 1 && f.percent(watchAtCompactionPct):
 		// Start at or next to the compacted revision, where a watch is either just valid or just
 		// too old.
 		w.next = f.compacted + xrand.Pick[int64](f.Rand, -1, 0, 0, 0, 1)
 	default:
-		w.next = f.recent(f.distance())
+		w.next = f.recentRevision(f.randomDistance())
 	}
 	return w
 }
@@ -240,19 +240,24 @@ func (f *feedClient) record(w *feedWatch, n *checker.Notification) {
 		}
 	}
 	if lacksPrev != nil && implements[Revisions](f.Client) {
-		// Only a compaction excuses the omission, so find out whether there was one.
-		read := f.begin(checker.Op{Kind: checker.GetAt, Value: fmt.Sprint(lacksPrev.Revision - 1)})
-		v, err := request(f.Ctx, reading, func(ctx context.Context, kv Revisions) (Value, error) {
-			return kv.GetAt(ctx, lacksPrev.Key, lacksPrev.Revision-1)
-		})
-		read.Found = v.Found
-		read.Read = padding.Abbreviate(v.Value)
-		f.end(read, err)
+		f.readPrevious(*lacksPrev)
 	}
 	if n.Canceled {
 		w.next = max(w.next, n.Compacted)
 		f.cancel(w)
 	}
+}
+
+// readPrevious reads the value that an event has replaced, but has not included. Only a compaction
+// excuses that omission, and the read shows whether there was one.
+func (f *feedClient) readPrevious(e checker.Change) {
+	op := f.begin(checker.Op{Kind: checker.GetAt, Value: fmt.Sprint(e.Revision - 1)})
+	v, err := request(f.Ctx, reading, func(ctx context.Context, kv Revisions) (Value, error) {
+		return kv.GetAt(ctx, e.Key, e.Revision-1)
+	})
+	op.Found = v.Found
+	op.Read = padding.Abbreviate(v.Value)
+	f.end(op, err)
 }
 
 // catchUp adds a watch of all keys from a revision, and receives until every watch has delivered

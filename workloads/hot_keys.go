@@ -103,19 +103,19 @@ type writeMix struct {
 	mismatchPct int
 }
 
-// tryWrite performs the write that the random roll d selects from the mix m, and stores the key's
+// tryWrite performs the write that the roll selects from the mix m, and stores the key's
 // resulting state in *last. It returns false if the roll selects no write, or if the selected write
 // is not possible.
-func (c *Ctx) tryWrite(d *opMix, m writeMix, key string, last *keyState) bool {
+func (c *Ctx) tryWrite(roll *opRoll, m writeMix, key string, last *keyState) bool {
 	switch {
-	case d.selects(m.put):
+	case roll.selects(m.put):
 		*last = c.put(key, c.value())
-	case d.selects(m.cas):
+	case roll.selects(m.cas):
 		expect := c.chooseExpected(*last, m.mismatchPct)
 		*last = c.cas(key, expect, c.value())
-	case d.selects(m.compareAndDelete) && last.found && c.canCompareAndDelete():
+	case roll.selects(m.compareAndDelete) && last.found && c.canCompareAndDelete():
 		*last = c.compareAndDelete(key, last.value)
-	case d.selects(m.delete):
+	case roll.selects(m.delete):
 		*last = c.delete(key)
 	default:
 		return false
@@ -124,9 +124,26 @@ func (c *Ctx) tryWrite(d *opMix, m writeMix, key string, last *keyState) bool {
 }
 
 // writeOrGet is like tryWrite, but reads the key if the client is read-only or performs no write.
-func (c *Ctx) writeOrGet(d *opMix, m writeMix, key string, last *keyState) {
-	if !c.isReadOnly() && c.tryWrite(d, m, key, last) {
+func (c *Ctx) writeOrGet(roll *opRoll, m writeMix, key string, last *keyState) {
+	if !c.isReadOnly() && c.tryWrite(roll, m, key, last) {
 		return
 	}
 	*last = c.get(key)
+}
+
+// neverWritten is a value that no client writes.
+const neverWritten = "none"
+
+// chooseExpected returns the expected state for a conditional write: the last known state or, in
+// mismatchPct percent of the cases, a different one. An unknown key is expected to be absent, since
+// most unknown keys are new.
+func (c *Ctx) chooseExpected(last keyState, mismatchPct int) keyState {
+	switch {
+	case !c.percent(mismatchPct):
+		return last
+	case last.found && c.Rand.IntN(2) == 0:
+		return absent
+	default:
+		return present(neverWritten)
+	}
 }

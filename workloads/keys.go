@@ -15,6 +15,9 @@ func hotBuckets(k Knobs) []int {
 	return buckets
 }
 
+// RegionsMax is the maximum number of regions that the keys can be split into.
+const RegionsMax = keyspace.RegionsMax
+
 // SplitKeys returns the n-1 boundaries that split the keys of all workloads into n regions of
 // similar size. It panics unless n is between 1 and RegionsMax.
 func SplitKeys(n int) [][]byte {
@@ -23,6 +26,15 @@ func SplitKeys(n int) [][]byte {
 		keys = append(keys, []byte(keyspace.GridFor(n).Key(bucket, "")))
 	}
 	return keys
+}
+
+// Share returns the keys assigned to client id when keys are distributed round-robin among clients.
+func Share(keys []string, id, clients int) []string {
+	var owned []string
+	for i := id; i < len(keys); i += clients {
+		owned = append(owned, keys[i])
+	}
+	return owned
 }
 
 // KeySet holds the key state that the clients of a run share: the hot keys, the retired keys and
@@ -125,6 +137,3 @@ func (s *KeySet) advance(i, slots, rotateAfter int) (generation int, rotated boo
 
 // retire makes keys available to Ctx.getRetired.
 func (s *KeySet) retire(keys ...string) { s.retired = append(s.retired, keys...) }
-
-// RegionsMax is the maximum number of regions that the keys can be split into.
-const RegionsMax = keyspace.RegionsMax

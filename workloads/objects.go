@@ -110,11 +110,11 @@ func (c *Ctx) runObjectClient(dir string) {
 	h := c.newObjectSet(dir)
 	c.loop(func() {
 		key, _ := h.useRandom()
-		d := c.roll()
+		roll := c.roll()
 		switch {
-		case d.selects(objectRetiredPct) && len(c.Keys.retired) > 0:
+		case roll.selects(objectRetiredPct) && len(c.Keys.retired) > 0:
 			c.getRetired()
-		case d.selects(objectWritePct) && !c.isReadOnly():
+		case roll.selects(objectWritePct) && !c.isReadOnly():
 			element := c.unpaddedValue()
 			if c.Model == modelCounter {
 				element = "1"
@@ -159,26 +159,26 @@ func (c *Ctx) updateNatively(kind checker.OpKind, key, element string) error {
 // update twice.
 func (c *Ctx) swapUntilApplied(key, element string, apply func(old, element string) string) error {
 	old, err := c.requestGet(key)
-	for swaps := 0; err == nil; swaps++ {
-		if swaps == objectSwapsMax {
-			return errContended
-		}
-		if !CanSwap(c.Client, old) || c.lacks[swapCall(old)] {
+	if err != nil {
+		return NoEffect(err)
+	}
+	for range objectSwapsMax {
+		if !maySwap(c, old) {
 			return ErrNoUpdates
 		}
-		swap, swapErr := c.requestSwap(key, old, apply(old.Value, element))
-		c.noteUnsupported(swapCall(old), swapErr)
-		if swapErr != nil || swap.Swapped {
-			return swapErr
+		swap, err := c.requestSwap(key, old, apply(old.Value, element))
+		c.noteUnsupported(swapCall(old), err)
+		if err != nil || swap.Swapped {
+			return err
 		}
 		// Another update came first. Continue from its value.
 		if swap.Seen != nil {
 			old = *swap.Seen
-		} else {
-			old, err = c.requestGet(key)
+		} else if old, err = c.requestGet(key); err != nil {
+			return NoEffect(err)
 		}
 	}
-	return NoEffect(err) // a read has failed
+	return errContended
 }
 
 // recordRead records the result of a read in the form that the workload's model expects.

@@ -127,16 +127,16 @@ func (q *queueClient) step() {
 
 	m, responded := q.take(queue)
 	d := delivery{Message: m, queue: queue}
-	mix := q.roll()
+	roll := q.roll()
 	switch {
 	case !responded:
 	case !m.Found:
 		q.disconnectIfStuck()
-	case mix.selects(q.abandonPct):
+	case roll.selects(q.abandonPct):
 		q.abandon(d)
-	case mix.selects(q.releasePct) && offers[Releases]("Release")(q.Client):
+	case roll.selects(q.releasePct) && offers[Releases]("Release")(q.Client):
 		q.release(queue, m)
-	case mix.selects(q.holdPct):
+	case roll.selects(q.holdPct):
 		q.hold(d)
 	default:
 		q.finish(d)

@@ -74,34 +74,3 @@ func (c *Ctx) waitForRateLimit() {
 		}
 	}
 }
-
-// Each hot key is used about hotRate times per second and retired after retireSeconds, or earlier
-// once it reaches the operation limit. Clients therefore contend at any rate, and no key's history
-// is expensive to check.
-const (
-	hotRate       = 100
-	hotMin        = 2
-	hotMax        = 64
-	retireSeconds = 10
-	retireMin     = 20
-	// retireMax is the operation limit, and the default without a rate.
-	retireMax = 500
-	// hotDefault is the number of hot keys without a rate.
-	hotDefault = 16
-)
-
-// hotKeys returns the default of Knobs.HotKeys for a rate.
-func hotKeys(rate int) int {
-	if rate == 0 {
-		return hotDefault
-	}
-	return min(hotMax, max(hotMin, rate/hotRate))
-}
-
-// rotateAfter returns the default of Knobs.RotateAfter for a rate and a number of hot keys.
-func rotateAfter(rate, keys int) int {
-	if rate == 0 {
-		return retireMax
-	}
-	return min(retireMax, max(retireMin, rate/keys*retireSeconds))
-}

@@ -16,9 +16,9 @@ func (p LogPosition) sameRange(q LogPosition) bool {
 }
 
 // sameSnapshot reports whether all parts of a response come from one snapshot.
-func sameSnapshot(at []LogPosition) bool {
-	for i := 1; i < len(at); i++ {
-		if !at[i].sameRange(at[0]) || at[i].Index != at[0].Index {
+func sameSnapshot(parts []LogPosition) bool {
+	for i := 1; i < len(parts); i++ {
+		if !parts[i].sameRange(parts[0]) || parts[i].Index != parts[0].Index {
 			return false
 		}
 	}
@@ -28,13 +28,13 @@ func sameSnapshot(at []LogPosition) bool {
 // checkSnapshot reports a read that observed two states of one region. At most one violation is
 // reported for all clients.
 func (c *Ctx) checkSnapshot(label string, err error) {
-	at := c.positions()
-	if err != nil || len(at) < 2 {
+	parts := c.positions()
+	if err != nil || len(parts) < 2 {
 		return
 	}
 	c.Keys.partialReads++
-	for i, q := range at {
-		for _, p := range at[:i] {
+	for i, q := range parts {
+		for _, p := range parts[:i] {
 			if p.sameRange(q) && p.Index != q.Index && !c.Keys.reportedReadSkew {
 				c.Keys.reportedReadSkew = true
 				c.Fail(AtomicRegionReads,

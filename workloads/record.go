@@ -38,8 +38,8 @@ func (c *Ctx) positions() []LogPosition {
 
 // position returns the log position of the last response, or nil unless there is exactly one.
 func (c *Ctx) position() *LogPosition {
-	if at := c.positions(); len(at) == 1 {
-		return &at[0]
+	if all := c.positions(); len(all) == 1 {
+		return &all[0]
 	}
 	return nil
 }
@@ -67,13 +67,13 @@ func (c *Ctx) begin(op checker.Op) *checker.Op {
 // end records the completion of the client's last call with its log position, and reports whether
 // it succeeded.
 func (c *Ctx) end(op *checker.Op, err error) bool {
-	if at := c.position(); err == nil && at != nil {
-		op.Region = at.Region
-		op.Epoch = at.Epoch
-		op.Term = at.Term
-		op.ApplyIndex = at.Index
-		op.Store = at.Store
-		op.Revision = at.Revision
+	if pos := c.position(); err == nil && pos != nil {
+		op.Region = pos.Region
+		op.Epoch = pos.Epoch
+		op.Term = pos.Term
+		op.ApplyIndex = pos.Index
+		op.Store = pos.Store
+		op.Revision = pos.Revision
 	}
 	return c.endAs(op, err)
 }
@@ -169,11 +169,12 @@ func (c *Ctx) delete(key string) keyState {
 // cas writes value if the key is as expected, or unconditionally if the client cannot compare.
 func (c *Ctx) cas(key string, expect keyState, value string) keyState {
 	old := Value{Found: expect.found, Value: expect.value}
-	if !CanSwap(c.Client, old) || c.lacks[swapCall(old)] {
+	if !maySwap(c, old) {
 		return c.put(key, value)
 	}
-	defer c.endCall(c.beginCall(Call{Kind: callSwap, Key: key, Value: padding.Abbreviate(value), Expect: expectedValue(expect)}))
-	op := c.begin(checker.Op{Kind: checker.CAS, Key: key, Value: padding.Abbreviate(value), Expect: expectedValue(expect)})
+	short := padding.Abbreviate(value)
+	defer c.endCall(c.beginCall(Call{Kind: callSwap, Key: key, Value: short, Expect: expectedValue(expect)}))
+	op := c.begin(checker.Op{Kind: checker.CAS, Key: key, Value: short, Expect: expectedValue(expect)})
 	swap, err := c.requestSwap(key, old, value)
 	c.noteUnsupported(swapCall(old), err)
 	return c.finishSwap(op, swap, err, present(value))
@@ -189,6 +190,10 @@ func swapCall(old Value) CallKind {
 	}
 	return callCreate
 }
+
+// maySwap reports whether the client supports a compare-and-swap that expects old, and the system has
+// not refused one as unsupported.
+func maySwap(c *Ctx, old Value) bool { return CanSwap(c.Client, old) && !c.lacks[swapCall(old)] }
 
 // noteUnsupported keeps the client from repeating a kind of call if err shows that the system lacks
 // it, although the client has not declared so.
@@ -249,10 +254,8 @@ func (c *Ctx) finishSwap(op *checker.Op, swap Swap, err error, after keyState) k
 // recorded range starts at the lowest key returned.
 func (c *Ctx) scan(start, end string, limit int, reverse bool) (seen []checker.KV, isAtomic bool) {
 	defer c.endCall(c.beginCall(Call{Kind: callScan, Key: start, End: end, Count: limit, Reverse: reverse}))
-	label := "scan"
 	recordedLimit := limit
 	if reverse {
-		label = "reverse scan"
 		recordedLimit = 0
 	}
 	op := c.begin(checker.Op{Kind: checker.Scan, Start: start, End: end, Limit: recordedLimit})
@@ -269,6 +272,14 @@ func (c *Ctx) scan(start, end string, limit int, reverse bool) (seen []checker.K
 		op.Pairs = append(op.Pairs, checker.KV{Key: p.Key, Value: padding.Abbreviate(p.Value)})
 	}
 	c.end(op, err)
-	c.checkScanSnapshot(label, pairs, err)
+	c.checkScanSnapshot(scanLabel(reverse), pairs, err)
 	return pairs, c.wasAtomic(err)
+}
+
+// scanLabel names a scan in the message of a violation.
+func scanLabel(reverse bool) string {
+	if reverse {
+		return "reverse scan"
+	}
+	return "scan"
 }

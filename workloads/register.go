@@ -63,27 +63,10 @@ func (r *registerClient) chooseSlot(slots int) int {
 
 // doOperation performs one operation on key, and stores the key's resulting state in *last.
 func (r *registerClient) doOperation(key string, last *keyState) {
-	d := r.roll()
-	if d.selects(registerRetiredPct) && !r.isReadOnly() && len(r.Keys.retired) > 0 {
+	roll := r.roll()
+	if roll.selects(registerRetiredPct) && !r.isReadOnly() && len(r.Keys.retired) > 0 {
 		r.getRetired()
 		return
 	}
-	r.writeOrGet(d, registerWrites, key, last)
-}
-
-// neverWritten is a value that no client writes.
-const neverWritten = "none"
-
-// chooseExpected returns the expected state for a conditional write: the last known state or, in
-// wrongPct percent of the cases, a different one. An unknown key is expected to be absent, since
-// most unknown keys are new.
-func (c *Ctx) chooseExpected(last keyState, wrongPct int) keyState {
-	switch {
-	case !c.percent(wrongPct):
-		return last
-	case last.found && c.Rand.IntN(2) == 0:
-		return absent
-	default:
-		return present(neverWritten)
-	}
+	r.writeOrGet(roll, registerWrites, key, last)
 }

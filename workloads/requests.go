@@ -148,8 +148,8 @@ func (c *Ctx) execute(r Request, keys []string) (Response, error) {
 	}
 	c.describeResponse(func() string { return resp.format(steps) })
 
-	if at := c.position(); at != nil {
-		rec.base.Store = at.Store
+	if pos := c.position(); pos != nil {
+		rec.base.Store = pos.Store
 	}
 	for _, op := range slices.Concat(others...) {
 		c.endAs(op, NoEffect(errors.New("the transaction took the other branch")))

@@ -205,7 +205,7 @@ func (r *revisionClient) generate(mayWrite bool) Request {
 	var s Step
 	switch {
 	case !r.isReadOnly() && r.percent(r.compactPct):
-		s = Step{Kind: checker.Compact, Revision: r.revision(), Physical: r.percent(revisionPhysicalPct)}
+		s = Step{Kind: checker.Compact, Revision: r.randomRevision(), Physical: r.percent(revisionPhysicalPct)}
 	case mayWrite && r.leasePct > 0 && r.lease == 0:
 		// The high bits keep the leases of different clients apart, and the ID from being 0.
 		s = Step{Kind: Grant, Lease: int64(r.ID+1)<<32 + r.Rand.Int64N(1<<32)}
@@ -214,9 +214,9 @@ func (r *revisionClient) generate(mayWrite bool) Request {
 	case r.percent(r.txnPct):
 		return r.transaction(mayWrite)
 	case mayWrite && r.percent(revisionWritePct):
-		s = r.write(r.keys)
+		s = r.randomWrite(r.keys)
 	default:
-		s = r.read(r.pastPct)
+		s = r.randomRead(r.pastPct)
 		s.Local = r.percent(r.localPct)
 	}
 	return Request{Then: []Step{s}}
@@ -248,14 +248,14 @@ func (r *revisionClient) branch(mayWrite bool) (steps []Step) {
 		rest := r.keys
 		for mayWrite && len(rest) > 0 && r.percent(revisionWritePct) {
 			n := 1 + r.Rand.IntN(len(rest))
-			steps = append(steps, r.write(rest[:n]))
+			steps = append(steps, r.randomWrite(rest[:n]))
 			rest = rest[n:]
 		}
 		for r.percent(revisionBranchReadPct) {
 			// A read goes before or after all writes.
-			at := xrand.Pick(r.Rand, 0, len(steps))
-			read := r.read(r.txnPastPct)
-			steps = slices.Insert(steps, at, read)
+			index := xrand.Pick(r.Rand, 0, len(steps))
+			read := r.randomRead(r.txnPastPct)
+			steps = slices.Insert(steps, index, read)
 		}
 	}
 	return steps
@@ -271,8 +271,8 @@ func (r *revisionClient) target(kind checker.OpKind, keys []string) Step {
 	return s
 }
 
-// write returns a put or a delete that changes only the given keys.
-func (r *revisionClient) write(keys []string) (s Step) {
+// randomWrite returns a put or a delete that changes only the given keys.
+func (r *revisionClient) randomWrite(keys []string) (s Step) {
 	if r.percent(r.deletePct) {
 		s = r.target(checker.Delete, keys)
 	} else {
@@ -291,8 +291,8 @@ func (r *revisionClient) write(keys []string) (s Step) {
 	return s
 }
 
-// read returns a read, which requests a revision in pastPct percent of the cases.
-func (r *revisionClient) read(pastPct int) Step {
+// randomRead returns a read, which requests a revision in pastPct percent of the cases.
+func (r *revisionClient) randomRead(pastPct int) Step {
 	s := r.target(checker.Get, r.keys)
 	s.KeysOnly = r.percent(revisionKeysOnlyPct)
 	s.CountOnly = r.percent(revisionCountOnlyPct)
@@ -305,14 +305,14 @@ func (r *revisionClient) read(pastPct int) Step {
 		s.Descend = r.percent(revisionDescendPct)
 	}
 	if r.percent(pastPct) {
-		s.Revision = r.revision()
+		s.Revision = r.randomRevision()
 	}
 	return s
 }
 
-// revision returns a random revision: the latest, that of the last delete, or one near either. The
+// randomRevision returns the latest revision, that of the last delete, or one near either. The
 // result may be compacted or in the future.
-func (r *revisionClient) revision() int64 {
+func (r *revisionClient) randomRevision() int64 {
 	bits := r.Rand.IntN(revisionPastLog + 1)
 	distance := r.Rand.Int64N(1 << bits)
 	past := r.latest - distance

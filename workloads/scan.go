@@ -125,15 +125,15 @@ func (s *scanClient) step() {
 		}
 	}
 
-	d := s.roll()
+	roll := s.roll()
 	switch {
-	case d.selects(scanWindowPct):
+	case roll.selects(scanWindowPct):
 		s.scanWindow(w)
-	case d.selects(scanWidePct):
+	case roll.selects(scanWidePct):
 		s.scanWide(w, &s.windows[(i+1)%len(s.windows)])
-	case d.selects(scanRetiredPct) && len(s.Keys.retired) > 0:
+	case roll.selects(scanRetiredPct) && len(s.Keys.retired) > 0:
 		s.getRetired()
-	case !s.isReadOnly() && d.selects(scanBoundaryPct):
+	case !s.isReadOnly() && roll.selects(scanBoundaryPct):
 		s.mutateBoundaryKeys(w)
 	default:
 		side := s.Rand.IntN(keyspace.Sides)
@@ -142,7 +142,7 @@ func (s *scanClient) step() {
 			key = w.PrivateKey(s.ID)
 		}
 		last := w.seen[key]
-		s.writeOrGet(d, scanWrites, key, &last)
+		s.writeOrGet(roll, scanWrites, key, &last)
 		w.seen[key] = last
 	}
 }

@@ -94,10 +94,10 @@ var performers = map[CallKind]func(*player, Call){
 	callCompareAndDelete: func(p *player, c Call) { p.compareAndDelete(c.Key, c.expected().value) },
 	callScan:             func(p *player, c Call) { p.scan(c.Key, c.End, c.Count, c.Reverse) },
 	callDeleteRange:      func(p *player, c Call) { p.deleteKeys(c.Keys, c.End) },
-	callPutGroup:         func(p *player, c Call) { p.batches.putGroup(groups.Group{Prefix: c.Key}, padding.Expand(c.Value)) },
-	callGetGroup:         func(p *player, c Call) { p.batches.getGroup(groups.Group{Prefix: c.Key}) },
-	callScanGroup:        func(p *player, c Call) { p.batches.scanGroup(groups.Group{Prefix: c.Key}, c.Count, c.Reverse) },
-	callDeleteGroup:      func(p *player, c Call) { p.batches.deleteGroup(groups.Group{Prefix: c.Key}) },
+	callPutGroup:         func(p *player, c Call) { p.batches.putGroup(c.group(), padding.Expand(c.Value)) },
+	callGetGroup:         func(p *player, c Call) { p.batches.getGroup(c.group()) },
+	callScanGroup:        func(p *player, c Call) { p.batches.scanGroup(c.group(), c.Count, c.Reverse) },
+	callDeleteGroup:      func(p *player, c Call) { p.batches.deleteGroup(c.group()) },
 	callUpdate:           func(p *player, c Call) { p.update(c.Key, c.Value) },
 	callTransact:         func(p *player, c Call) { p.transact(c.Keys, c.Count, c.Value) },
 	callPipeline:         func(p *player, c Call) { p.sendCommands(c.Kind, c.Commands) },
@@ -119,6 +119,9 @@ var performers = map[CallKind]func(*player, Call){
 	callRequestProgress:  (*player).useWatchStream,
 	callReceive:          (*player).useWatchStream,
 }
+
+// group returns the group of a call of the batch workload.
+func (c Call) group() groups.Group { return groups.Group{Prefix: c.Key} }
 
 // expected returns the state that a conditional write expects.
 func (c Call) expected() keyState {
@@ -159,7 +162,8 @@ func (p *player) takeMessage(c Call) {
 func (p *player) finishMessage(c Call) {
 	chosen := -1
 	for i, d := range p.taken {
-		if d.queue == c.Key && (chosen < 0 || d.Value == c.Value || p.taken[chosen].Value != c.Value) {
+		hasRecorded := chosen >= 0 && p.taken[chosen].Value == c.Value
+		if d.queue == c.Key && (d.Value == c.Value || !hasRecorded) {
 			chosen = i
 		}
 	}

@@ -2,6 +2,7 @@ package workloads
 
 import (
 	"context"
+	"slices"
 
 	"ordeal/checker"
 )
@@ -38,8 +39,8 @@ func (a *accountClient) step() {
 	slots := len(a.slots)
 	first := a.Rand.IntN(slots)
 	n := 1 + a.Rand.IntN(min(accountsMax, slots))
-	d := a.roll()
-	if d.selects(accountRetiredPct) && len(a.Keys.retired) > 0 {
+	roll := a.roll()
+	if roll.selects(accountRetiredPct) && len(a.Keys.retired) > 0 {
 		a.getRetired()
 		return
 	}
@@ -51,7 +52,7 @@ func (a *accountClient) step() {
 		keys = append(keys, key)
 	}
 	appends := 1 + a.Rand.IntN(min(accountAppendsMax, len(keys)))
-	if a.isReadOnly() || d.selects(accountAuditPct) {
+	if a.isReadOnly() || roll.selects(accountAuditPct) {
 		appends = 0
 	}
 	a.transact(keys, appends, a.unpaddedValue())
@@ -79,16 +80,16 @@ func (c *Ctx) transact(keys []string, appends int, element string) {
 	seen, err := request(c, mode, func(ctx context.Context, kv Transactions) ([]Value, error) {
 		return kv.Transact(ctx, keys, change)
 	})
-	if err == nil && len(seen) != len(keys) {
+	if err != nil {
+		c.endAll(slices.Concat(readOps, appendOps), err)
+		return
+	}
+	if len(seen) != len(keys) {
 		c.Fail(completeResponses, "a transaction on %d keys returned %d values", len(keys), len(seen))
 		return
 	}
-
-	if err == nil {
-		for i, op := range readOps {
-			c.recordRead(op, seen[i])
-		}
+	for i, op := range readOps {
+		c.recordRead(op, seen[i])
 	}
-	c.endAll(readOps, err)
-	c.endAll(appendOps, err)
+	c.endAll(slices.Concat(readOps, appendOps), nil)
 }

@@ -79,30 +79,47 @@ type countedQueues interface {
 
 // checkRedelivery checks that a message is delivered again if it is not acknowledged.
 func checkRedelivery(ctx context.Context, t *testing.T, q countedQueues, name string) error {
-	err := q.Enqueue(ctx, name, "job")
-	var m workloads.Message
+	if err := q.Enqueue(ctx, name, "job"); err != nil {
+		return err
+	}
 	// Receive the message twice without acknowledging it.
-	for taken := 0; err == nil && taken < 2; time.Sleep(pollInterval) {
-		m, err = q.Take(ctx, name, workloads.RedeliverAfter)
+	for taken := 0; ; {
+		m, err := q.Take(ctx, name, workloads.RedeliverAfter)
+		time.Sleep(pollInterval)
+		if err != nil {
+			return err
+		}
 		if m.Found {
 			require.Equal(t, "job", m.Value)
 			taken++
 		}
+		if taken == 2 {
+			return drain(ctx, q, name, m)
+		}
 	}
+}
 
-	// Drain the queue, which shows that an acknowledgment removes a message.
-	for left := 1; err == nil && left > 0; time.Sleep(pollInterval) {
+// drain acknowledges m, and any message that a failed attempt has left, until the backlog is empty.
+// That shows that an acknowledgment removes a message.
+func drain(ctx context.Context, q countedQueues, name string, m workloads.Message) error {
+	step := func() (left int, err error) {
 		if m.Found {
-			err = q.Acknowledge(ctx, name, m)
+			if err := q.Acknowledge(ctx, name, m); err != nil {
+				return 0, err
+			}
 		}
-		if err == nil {
-			m, err = q.Take(ctx, name, workloads.RedeliverAfter) // a failed attempt may have left a message
+		if m, err = q.Take(ctx, name, workloads.RedeliverAfter); err != nil {
+			return 0, err
 		}
-		if err == nil {
-			left, err = q.Backlog(ctx, name)
+		return q.Backlog(ctx, name)
+	}
+	for {
+		left, err := step()
+		time.Sleep(pollInterval)
+		if err != nil || left <= 0 {
+			return err
 		}
 	}
-	return err
 }
 
 // checkDelivery sends records one at a time and checks that the reader receives each of them.
@@ -117,12 +134,14 @@ func checkDelivery(
 	after := int64(0)
 	for _, value := range process.TrickyValues() {
 		offset, err := send(ctx, name, value)
-		var got []workloads.Record
-		for err == nil && len(got) == 0 && ctx.Err() == nil {
-			got, err = poll(ctx, name, after, 2)
-		}
 		if err != nil {
 			return err
+		}
+		var got []workloads.Record
+		for len(got) == 0 && ctx.Err() == nil {
+			if got, err = poll(ctx, name, after, 2); err != nil {
+				return err
+			}
 		}
 		require.Equal(t, []workloads.Record{{Offset: offset, Value: value}}, got)
 		require.Greater(t, offset, after)
@@ -153,9 +172,12 @@ func checkMutualExclusion(ctx context.Context, t *testing.T, first, second workl
 	require.Error(t, first.Renew(ctx, name, ttl), "the lock was released")
 
 	next, err := second.Lock(ctx, name, ttl)
+	if err != nil {
+		return err
+	}
 	// A fence of 0 means that the system has no fencing tokens.
-	if err == nil && fence != 0 {
+	if fence != 0 {
 		require.Greater(t, next, fence)
 	}
-	return err
+	return nil
 }

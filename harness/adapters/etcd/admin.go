@@ -111,6 +111,9 @@ func (*adapter) Admit(ctx context.Context, n *process.Node) error {
 	c := dial(others[rand.IntN(len(others))])
 	defer c.Close()
 	members, err := c.admin().members(ctx, true /* linearizable */)
+	if err != nil {
+		return err
+	}
 	if m := memberAt(members, peerURL(n)); m.GetIsLearner() {
 		_, err = c.admin().cluster().MemberPromote(ctx, &pb.MemberPromoteRequest{ID: m.ID})
 	}

@@ -94,8 +94,9 @@ func withToken(ctx context.Context, conn *grpc.ClientConn, method string, f func
 	} else if userMethods.MatchString(method) {
 		name = user
 	}
+	tokenKey := conn.Target() + name
 	attempt := func() error {
-		if token, ok := tokens.Load(conn.Target() + name); ok {
+		if token, ok := tokens.Load(tokenKey); ok {
 			return f(metadata.AppendToOutgoingContext(ctx, "token", token.(string)))
 		}
 		return f(ctx)
@@ -108,13 +109,13 @@ func withToken(ctx context.Context, conn *grpc.ClientConn, method string, f func
 	credentials := &pb.AuthenticateRequest{Name: name, Password: password}
 	login, loginErr := pb.NewAuthClient(conn).Authenticate(ctx, credentials, direct{})
 	if status.Convert(loginErr).Message() == authDisabled {
-		tokens.Delete(conn.Target() + name) // older versions refuse any token in that state
+		tokens.Delete(tokenKey) // older versions refuse any token in that state
 		return attempt()
 	}
 	if loginErr != nil {
 		return status.Errorf(status.Code(loginErr), loginFailed+"%s", status.Convert(loginErr).Message())
 	}
-	tokens.Store(conn.Target()+name, login.Token)
+	tokens.Store(tokenKey, login.Token)
 	return attempt()
 }
 

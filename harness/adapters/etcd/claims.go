@@ -206,8 +206,8 @@ func (g *generator) checkObjects(c *call, e *process.LedgerEntry, response proto
 	} else {
 		observed = deniedBy(c, err)
 	}
-	if violation := g.objects.End(e, err, observed); violation != nil {
-		return violation
+	if contradiction := g.ledger.End(e, err, observed); contradiction != nil {
+		return contradiction
 	}
 	if err != nil {
 		return nil
@@ -223,7 +223,7 @@ func (g *generator) checkObjects(c *call, e *process.LedgerEntry, response proto
 func (g *generator) checkRenewal(c *call, e *process.LedgerEntry, r *pb.LeaseKeepAliveResponse) error {
 	seen := exists(leaseObject, r.ID)
 	seen.Exists = r.TTL > 0
-	witness := g.objects.Refute(e, seen)
+	witness := g.ledger.Refute(e, seen)
 	switch {
 	case witness == nil:
 		return nil
@@ -237,7 +237,7 @@ func (g *generator) checkRenewal(c *call, e *process.LedgerEntry, r *pb.LeaseKee
 
 // checkAccess checks that the user of a successful call may have had the permission for it.
 func (g *generator) checkAccess(c *call, e *process.LedgerEntry) error {
-	if c.account == root || g.objects.Refute(e, authEnabled.Not()) == nil {
+	if c.account == root || g.ledger.Refute(e, authEnabled.Not()) == nil {
 		return nil
 	}
 	if c.Parent().Name() == "Auth" && !c.isReadOnly() {
@@ -248,7 +248,7 @@ func (g *generator) checkAccess(c *call, e *process.LedgerEntry) error {
 	if len(keys) == 0 || isSerializable(op) || isComparisonOnly(op) {
 		return nil // a local read may use outdated permissions
 	}
-	mayHave := func(role string) bool { return g.objects.Refute(e, exists(grantObject, c.account, role)) == nil }
+	mayHave := func(role string) bool { return g.ledger.Refute(e, exists(grantObject, c.account, role)) == nil }
 	if slices.Contains(keys, reservedKey) || !slices.ContainsFunc(rolePool, mayHave) {
 		return violation(accessProperty, "%v succeeded, although no role of the user grants its keys", c)
 	}

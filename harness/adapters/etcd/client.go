@@ -79,8 +79,8 @@ type client struct {
 	watch *watchStream
 	// revision is the revision of the last response. It is 0 after a failed call.
 	revision int64
-	// alarmErrors counts the calls that have failed because of an alarm.
-	alarmErrors int
+	// alarmFailures counts the calls that have failed because of an alarm.
+	alarmFailures int
 	// lastRead is the last pair that a read returned, or nil.
 	lastRead *mvccpb.KeyValue
 }
@@ -135,14 +135,17 @@ func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 }
 
 // GetAt implements workloads.Revisions. Revision 0 is the current one. It remembers a pair that it
-// finds, for use by holds.
+// finds, for use by valueCondition.
 func (c *client) GetAt(ctx context.Context, key string, revision int64) (workloads.Value, error) {
 	r, err := kv(c).Range(ctx, &pb.RangeRequest{Key: []byte(key), Serializable: c.serializable, Revision: revision})
+	if err != nil {
+		return workloads.Value{}, err
+	}
 	v, _ := valueOf(r)
 	if v.Found {
 		c.lastRead = r.Kvs[0]
 	}
-	return v, err
+	return v, nil
 }
 
 // Put sets the value of the key. After an error, the outcome is unknown unless the error wraps
@@ -171,10 +174,10 @@ func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloa
 	return swap(ctx, c, key, workloads.Some(old), deleteOp(key))
 }
 
-// holds returns the condition that the key holds old. If the last read returned old, the condition
-// is on the revision of that value instead, as in Kubernetes. The two are equivalent for registers,
-// whose values are unique; the other workloads retry.
-func holds(c *client, key string, old workloads.Value) *pb.Compare {
+// valueCondition returns the condition that the key holds old. If the last read returned old, the
+// condition is on the revision of that value instead, as in Kubernetes. The two are equivalent for
+// registers, whose values are unique; the other workloads retry.
+func valueCondition(c *client, key string, old workloads.Value) *pb.Compare {
 	if !old.Found {
 		// Only an absent key has the create revision 0.
 		return &pb.Compare{
@@ -196,7 +199,7 @@ func holds(c *client, key string, old workloads.Value) *pb.Compare {
 
 // swap runs an operation if the key holds old. Otherwise, the same transaction reads the key.
 func swap(ctx context.Context, c *client, key string, old workloads.Value, do *pb.RequestOp) (workloads.Swap, error) {
-	cond := holds(c, key, old)
+	cond := valueCondition(c, key, old)
 	// Each read serves at most one swap, which may make its revision obsolete.
 	c.lastRead = nil
 	r, err := kv(c).Txn(ctx, &pb.TxnRequest{

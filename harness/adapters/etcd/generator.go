@@ -62,8 +62,8 @@ type generator struct {
 	changesMembers bool
 	// comparesOnly is set if some transactions have comparisons and no operations.
 	comparesOnly bool
-	// objects tracks which leases, users and roles exist.
-	objects *process.Ledger
+	// ledger tracks which leases, users and roles exist.
+	ledger *process.Ledger
 	// clients holds the connections of the calls.
 	clients process.ClientPool[*client]
 
@@ -130,9 +130,6 @@ func (c *call) String() string {
 	return fmt.Sprintf("%v on %s", process.Operation{Name: c.name(), Parameters: c.parameters()}, c.Node.Name)
 }
 
-// describe formats messages without the random spaces of package prototext.
-func describe(messages any) string { return strings.Join(strings.Fields(fmt.Sprint(messages)), " ") }
-
 // NewGenerator implements process.Generated. It chooses the methods and the fields of a run.
 func (c *client) NewGenerator(stores []*process.Node, r *rand.Rand) process.Generator {
 	g := &generator{
@@ -143,8 +140,8 @@ func (c *client) NewGenerator(stores []*process.Node, r *rand.Rand) process.Gene
 		removedMember: absentMember,
 	}
 	g.clients.Dial = func(ctx context.Context, n *process.Node) (process.Client, error) { return n.Dial(ctx) }
-	g.objects = process.NewLedger(initialClaims(g.auth))
-	g.objects.Begin("the expiry", []claim{absent(leaseObject, shortLease)}) // may happen at any time
+	g.ledger = process.NewLedger(initialClaims(g.auth))
+	g.ledger.Begin("the expiry", []claim{absent(leaseObject, shortLease)}) // may happen at any time
 	g.filler = apigen.New(apigen.Swarm(r.Uint64()), g.pools()...)
 	g.filler.DeclaredEnums = true
 
@@ -216,7 +213,7 @@ func (g *generator) Next(ctx context.Context, turn process.Turn) (process.Operat
 // choose returns a call of one of the methods. It prefers one that can succeed, because most random
 // requests name an object that does not exist.
 func (g *generator) choose(ctx context.Context, turn process.Turn, methods []method) (*call, error) {
-	isUnmet := func(required claim) bool { return g.objects.AreCertain(required.Not()) }
+	isUnmet := func(required claim) bool { return g.ledger.AreCertain(required.Not()) }
 	for range choiceAttemptsMax {
 		c := &call{method: xrand.Pick(turn.Rand, methods...), Turn: turn, account: root}
 		if err := g.inspect(ctx, c); err != nil {
@@ -235,10 +232,10 @@ func (g *generator) choose(ctx context.Context, turn process.Turn, methods []met
 // inspect reads the state from which the request of c is generated.
 func (g *generator) inspect(ctx context.Context, c *call) error {
 	return g.clients.With(ctx, c.Node, func(via *client) (err error) {
-		if c.name() == "Downgrade" {
+		switch {
+		case c.name() == "Downgrade":
 			c.status, err = via.admin().maintenance().Status(ctx, &pb.StatusRequest{})
-		}
-		if err == nil && (c.Parent().Name() == "Cluster" || c.name() == "MoveLeader") {
+		case c.Parent().Name() == "Cluster" || c.name() == "MoveLeader":
 			c.members, err = via.admin().members(ctx, c.Quiet)
 		}
 		return err
@@ -269,25 +266,31 @@ func (g *generator) generate(c *call) bool {
 // Close implements process.Generator. It closes the idle clients, and the generator remains usable.
 func (g *generator) Close() { g.clients.Close() }
 
-// noteRevision records the revision of a response, and returns the highest one so far.
-func (g *generator) noteRevision(revision int64) int64 {
+// noteRevision records the revision of a response.
+func (g *generator) noteRevision(revision int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.revision = max(g.revision, revision)
+}
+
+// highestRevision returns the highest revision in any response so far.
+func (g *generator) highestRevision() int64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	return g.revision
 }
 
 // perform makes a call, and checks its outcome.
 func (g *generator) perform(ctx context.Context, via *client, c *call) error {
-	floor := g.noteRevision(0)
-	entry := g.objects.Begin(c.String(), effectsOf(c.request()))
+	floor := g.highestRevision()
+	entry := g.ledger.Begin(c.String(), effectsOf(c.request()))
 	response, err := via.admin().invoke(withAccount(ctx, c.account), c.method, c.requests...)
 	c.response = response
 	if err != nil && (c.isReadOnly() || errors.Is(err, errors.ErrUnsupported)) {
 		err = workloads.NoEffect(err)
 	}
-	if violation := g.checkObjects(c, entry, response, err); violation != nil {
-		return violation
+	if checkErr := g.checkObjects(c, entry, response, err); checkErr != nil {
+		return checkErr
 	}
 	if err != nil {
 		return err
@@ -306,7 +309,7 @@ func (g *generator) perform(ctx context.Context, via *client, c *call) error {
 
 // isValid reports whether a call in a quiet turn must succeed.
 func (g *generator) isValid(c *call) bool {
-	if c.account != root || !g.objects.AreCertain(requirementsOf(c.request())...) {
+	if c.account != root || !g.ledger.AreCertain(requirementsOf(c.request())...) {
 		return false
 	}
 	hasSpace := isDefault(c.Node, "quota")

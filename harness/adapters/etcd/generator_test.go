@@ -180,7 +180,7 @@ func TestCheckObjects(t *testing.T) {
 				if s.account != "" {
 					c.account = s.account
 				}
-				e := g.objects.Begin(c.String(), effectsOf(c.request()))
+				e := g.ledger.Begin(c.String(), effectsOf(c.request()))
 				err = g.checkObjects(c, e, parse(t, c.Output(), s.response), s.err)
 			}
 			requireViolation(t, test.want, err)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -47,6 +48,9 @@ type keyState []*mvccpb.KeyValue
 func (s keyState) String() string {
 	return phrase.Clip(describe([]*mvccpb.KeyValue(s)), quotedPairsMax)
 }
+
+// describe formats messages without the random spaces of package prototext.
+func describe(messages any) string { return strings.Join(strings.Fields(fmt.Sprint(messages)), " ") }
 
 // readPool returns the member's own copy of the generated keys at a revision.
 func (c admin) readPool(ctx context.Context, revision int64) (keyState, error) {
@@ -99,19 +103,17 @@ func checkKeys(c *call, response proto.Message, floor int64, read func(revision 
 
 	result := outcomeOf(response)
 	after, err := read(revision)
-	before := after
-	if err == nil && hasWritten(result) {
-		before, err = read(revision - 1)
-	}
 	if err != nil {
 		return nil
 	}
-	e := &evaluation{before: before, current: before, revision: revision, read: read}
-	err = e.apply(op, result)
-	if err == nil {
-		err = expectPairs("the resulting pairs", e.current, after)
+	before := after
+	if hasWritten(result) {
+		if before, err = read(revision - 1); err != nil {
+			return nil
+		}
 	}
-	if err != nil {
+	e := &evaluation{before: before, current: before, revision: revision, read: read}
+	if err := e.check(op, result, after); err != nil {
 		return violation(resultProperty, "%v, at revision %d, for %v", err, revision, c)
 	}
 	return nil
@@ -127,6 +129,14 @@ type evaluation struct {
 	revision int64
 	// read returns the state at a past revision.
 	read func(revision int64) (keyState, error)
+}
+
+// check evaluates the request, and compares the resulting state with after.
+func (e *evaluation) check(op *pb.RequestOp, result *pb.ResponseOp, after keyState) error {
+	if err := e.apply(op, result); err != nil {
+		return err
+	}
+	return expectPairs("the resulting pairs", e.current, after)
 }
 
 // apply evaluates an operation of any kind.
@@ -255,7 +265,7 @@ func (e *evaluation) delete(r *pb.DeleteRangeRequest, result *pb.DeleteRangeResp
 	return expectPairs("the previous pairs", deleted, result.GetPrevKvs())
 }
 
-// get evaluates a read, unless it includes the keys of the workloads.
+// get evaluates a read, unless it includes the keys of the workloads, or its revision cannot be read.
 func (e *evaluation) get(r *pb.RangeRequest, result *pb.RangeResponse) (err error) {
 	state := e.current
 	if r.Revision > 0 {

@@ -27,10 +27,13 @@ func (c *client) Scan(ctx context.Context, start, end string, limit int, reverse
 		request.SortOrder = pb.RangeRequest_DESCEND
 	}
 	r, err := kv(c).Range(ctx, request)
-	for _, kv := range r.GetKvs() {
-		pairs = append(pairs, checker.KV{Key: string(kv.Key), Value: string(kv.Value)})
+	if err != nil {
+		return nil, err
 	}
-	return pairs, err
+	for _, found := range r.Kvs {
+		pairs = append(pairs, checker.KV{Key: string(found.Key), Value: string(found.Value)})
+	}
+	return pairs, nil
 }
 
 // DeleteRange implements workloads.Ranges. etcd deletes a range atomically, so there is never a

@@ -62,13 +62,16 @@ func executeTxn(ctx context.Context, c *client, r workloads.Request) (resp workl
 	}
 
 	done, err := kv(c).Txn(ctx, txn)
-	resp.TookElse = err == nil && !done.Succeeded
+	if err != nil {
+		return workloads.Response{}, err
+	}
+	resp.TookElse = !done.Succeeded
 	resp.Revision = c.revision
 	for _, step := range done.GetResponses() {
 		result := resultOf(step.GetResponseRange(), step.GetResponsePut(), step.GetResponseDeleteRange())
 		resp.Results = append(resp.Results, result)
 	}
-	return resp, err
+	return resp, nil
 }
 
 // requestOps converts gets, puts and deletes. It skips steps of other kinds, which cannot be part

@@ -3,13 +3,11 @@ package etcd
 import (
 	"context"
 	"errors"
-	"slices"
-	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"ordeal/checker"
 	"ordeal/harness/process"
+	"ordeal/internal/xslices"
 )
 
 // leftovers describes the effects of generated calls that may have to be undone.
@@ -33,18 +31,7 @@ func (g *generator) pendingLeftovers() leftovers {
 func (g *generator) Restore(ctx context.Context, n *process.Node) error {
 	g.Close() // faults may have broken the idle connections
 	left := g.pendingLeftovers()
-	err := g.clients.With(ctx, n, func(c *client) (err error) {
-		if left.alarms {
-			err = c.admin().clearAlarms(ctx)
-		}
-		if err == nil && left.phantoms {
-			err = c.admin().removePhantoms(ctx)
-		}
-		if err == nil && left.downgrade {
-			_, err = c.admin().maintenance().Downgrade(ctx, &pb.DowngradeRequest{Action: pb.DowngradeRequest_CANCEL})
-		}
-		return err
-	})
+	err := g.clients.With(ctx, n, func(c *client) error { return c.admin().undo(ctx, left) })
 	if err != nil && !errors.Is(err, errors.ErrUnsupported) && !errors.Is(err, errNoDowngrade) {
 		return err
 	}
@@ -57,80 +44,35 @@ func (g *generator) Restore(ctx context.Context, n *process.Node) error {
 // errNoDowngrade rejects the cancellation of a downgrade that is not enabled.
 const errNoDowngrade = rejection("no inflight downgrade job")
 
-// removePhantoms removes the members that generated calls have added.
-func (c admin) removePhantoms(ctx context.Context) error {
-	members, err := c.members(ctx, true /* linearizable */)
-	for _, m := range members {
-		if err == nil && isPhantom(m) {
-			_, err = c.cluster().MemberRemove(ctx, &pb.MemberRemoveRequest{ID: m.ID})
+// undo removes the leftovers. It stops at the first error.
+func (c admin) undo(ctx context.Context, left leftovers) error {
+	if left.alarms {
+		if err := c.clearAlarms(ctx); err != nil {
+			return err
 		}
 	}
+	if left.phantoms {
+		if err := c.removePhantoms(ctx); err != nil {
+			return err
+		}
+	}
+	if !left.downgrade {
+		return nil
+	}
+	_, err := c.maintenance().Downgrade(ctx, &pb.DowngradeRequest{Action: pb.DowngradeRequest_CANCEL})
 	return err
 }
 
-// corruptionProperty is violated if etcd's own comparison of its members fails.
-var corruptionProperty = checker.Property{
-	Title: "corruption alarm",
-	Text:  "The server's own checks find no corrupt member.",
-}
-
-// isCorruption reports whether etcd itself has raised an alarm for a corrupt member.
-func isCorruption(a *pb.AlarmMember) bool {
-	return a.Alarm == pb.AlarmType_CORRUPT && a.MemberID != absentMember
-}
-
-// checkAlarms returns a *checker.Violation if etcd has found a corrupt member.
-func checkAlarms(alarms []*pb.AlarmMember) error {
-	if i := slices.IndexFunc(alarms, isCorruption); i >= 0 {
-		return violation(corruptionProperty, "etcd reports member %x as corrupt", alarms[i].MemberID)
+// removePhantoms removes the members that generated calls have added.
+func (c admin) removePhantoms(ctx context.Context) error {
+	members, err := c.members(ctx, true /* linearizable */)
+	if err != nil {
+		return err
+	}
+	for _, m := range xslices.Filter(members, isPhantom) {
+		if _, err := c.cluster().MemberRemove(ctx, &pb.MemberRemoveRequest{ID: m.ID}); err != nil {
+			return err
+		}
 	}
 	return nil
-}
-
-// alarmErrors lists the errors of requests during an alarm.
-var alarmErrors = []string{"etcdserver: mvcc: database space exceeded", "etcdserver: corrupt cluster"}
-
-// alarmPatience is the number of such errors after which a client clears the alarms.
-const alarmPatience = 8
-
-// noteAlarm is called for each error in alarmErrors. An alarm stops all writes until an operator
-// clears it. Clients play that role, because a workload can exhaust the quota at any time.
-func (c admin) noteAlarm(ctx context.Context) {
-	c.alarmErrors++
-	if c.alarmErrors%alarmPatience == 0 {
-		operator := &client{addr: c.addr, auth: c.auth}
-		defer operator.Close()
-		_ = operator.admin().clearAlarms(withAccount(ctx, root)) // repeated after further errors
-	}
-}
-
-// clearAlarms deactivates all alarms, except for corruption that etcd has found. It first frees
-// space on the members that have exceeded their quota.
-func (c admin) clearAlarms(ctx context.Context) error {
-	active, err := c.maintenance().Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_GET})
-	failures := []error{err}
-	for _, a := range slices.DeleteFunc(active.GetAlarms(), isCorruption) {
-		if a.MemberID != absentMember {
-			_ = c.freeSpace(ctx, a.MemberID) // a member that still lacks space raises the alarm again
-		}
-		deactivate := &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, MemberID: a.MemberID, Alarm: a.Alarm}
-		_, err := c.maintenance().Alarm(ctx, deactivate)
-		failures = append(failures, err)
-	}
-	return errors.Join(failures...)
-}
-
-// freeSpace compacts the history and defragments a member, unless that has been removed.
-func (c admin) freeSpace(ctx context.Context, id uint64) error {
-	members, err := c.members(ctx, false /* linearizable */)
-	urls := memberWithID(members, id).GetClientURLs()
-	if len(urls) == 0 {
-		return err
-	}
-	full := &client{addr: strings.TrimPrefix(urls[0], "http://"), auth: c.auth}
-	defer full.Close()
-	if err := full.Do(ctx, nil, "compact"); err != nil {
-		return err
-	}
-	return full.Do(ctx, nil, "defragment")
 }

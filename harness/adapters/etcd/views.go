@@ -25,7 +25,7 @@ type viewReader struct {
 	lasting map[int64]bool
 }
 
-// Views implements process.Views. It omits the views whose calls the server does not implement.
+// Views implements process.Views. A view is missing or empty if the server does not implement its call.
 // Some calls pass through Raft, but all except LeaseTimeToLive return the member's own state.
 func (c *client) Views(ctx context.Context, n *process.Node) ([]process.View, error) {
 	ctx = withAccount(ctx, root) // the member may have lost the user's permissions
@@ -148,7 +148,10 @@ func (r *viewReader) readAuth(ctx context.Context) error {
 		fields["user "+name] = fmt.Sprint(account.Roles)
 	}
 	roles, err := auth.RoleList(ctx, &pb.AuthRoleListRequest{})
-	for _, name := range roles.GetRoles() {
+	if err != nil {
+		return err
+	}
+	for _, name := range roles.Roles {
 		if name == root {
 			continue // its permissions are implicit
 		}
@@ -158,7 +161,7 @@ func (r *viewReader) readAuth(ctx context.Context) error {
 		}
 		fields["role "+name] = describe(role.Perm)
 	}
-	return err
+	return nil
 }
 
 // readVersion adds the target of a downgrade, and the cluster version. The leader changes both by

@@ -137,11 +137,12 @@ func (c *client) StartWatch(ctx context.Context, w checker.Watch) error {
 	if w.NoDeletes {
 		create.Filters = append(create.Filters, pb.WatchCreateRequest_NODELETE)
 	}
-	err := sendOnStream(ctx, c, &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}})
-	if err == nil {
-		c.watch.pending = append(c.watch.pending, w.ID)
+	request := &pb.WatchRequest_CreateRequest{CreateRequest: create}
+	if err := sendOnStream(ctx, c, &pb.WatchRequest{RequestUnion: request}); err != nil {
+		return err
 	}
-	return err
+	c.watch.pending = append(c.watch.pending, w.ID)
+	return nil
 }
 
 // CancelWatch implements workloads.Feeds. If the server has not confirmed the watch yet, the

@@ -19,15 +19,12 @@ const metaTimeout = time.Second
 
 // Setup creates the bucket, and the stream and consumers of the workload. Nothing creates them
 // again, so a server that loses one cannot hide it.
-func (c *client) Setup(ctx context.Context, n *process.Node) (err error) {
-	// create skips its request after an error. Repeating a creation with the same configuration
-	// succeeds, so Setup can be retried.
-	create := func(to string, request map[string]any) {
+func (c *client) Setup(ctx context.Context, n *process.Node) error {
+	// Repeating a creation with the same configuration succeeds, so Setup can be retried.
+	create := func(to string, request map[string]any) error {
 		ctx, cancel := context.WithTimeout(ctx, metaTimeout)
 		defer cancel()
-		if err == nil {
-			err = c.callJSON(ctx, to, request, nil)
-		}
+		return c.callJSON(ctx, to, request, nil)
 	}
 	for _, s := range []store{bucket, logs, watched, queues} {
 		// Without a workload, clients may use any store.
@@ -35,7 +32,9 @@ func (c *client) Setup(ctx context.Context, n *process.Node) (err error) {
 		if !needed {
 			continue
 		}
-		create("STREAM.CREATE."+s.name, c.config(s))
+		if err := create("STREAM.CREATE."+s.name, c.config(s)); err != nil {
+			return err
+		}
 		for _, name := range consumersOf(s) {
 			config := map[string]any{
 				"durable_name":   name,
@@ -43,10 +42,13 @@ func (c *client) Setup(ctx context.Context, n *process.Node) (err error) {
 				"ack_policy":     "explicit",
 				"ack_wait":       workloads.RedeliverAfter,
 			}
-			create("CONSUMER.CREATE."+s.name+"."+name, map[string]any{"stream_name": s.name, "config": config})
+			request := map[string]any{"stream_name": s.name, "config": config}
+			if err := create("CONSUMER.CREATE."+s.name+"."+name, request); err != nil {
+				return err
+			}
 		}
 	}
-	return err
+	return nil
 }
 
 // config returns the configuration of a store's stream. The stream is stored in files and captures
@@ -85,7 +87,10 @@ func consumersOf(s store) []string {
 // Leads reports whether the client's server leads the stream of the workload.
 func (c *client) Leads(ctx context.Context, n *process.Node) (bool, error) {
 	s, err := c.info(ctx, "STREAM.INFO."+storeOf(n).name, nil)
-	return err == nil && s.Cluster.Leader == c.nc.ConnectedServerName(), err
+	if err != nil {
+		return false, err
+	}
+	return s.Cluster.Leader == c.nc.ConnectedServerName(), nil
 }
 
 // badRequest is the error code with which versions before 2.11 reject a preferred leader.
@@ -109,12 +114,6 @@ func (c *client) Transfer(ctx context.Context, _, to *process.Node) error {
 		return c.callJSON(ctx, "STREAM.LEADER.STEPDOWN."+name, nil, nil)
 	}
 	return err
-}
-
-// hasCode reports whether err wraps an error of the JetStream API with one of the codes.
-func hasCode(err error, codes ...nats.ErrorCode) bool {
-	r, ok := errors.AsType[*nats.APIError](err)
-	return ok && slices.Contains(codes, r.ErrorCode)
 }
 
 // AdminCommands returns the supported commands. None may change the results of clients.

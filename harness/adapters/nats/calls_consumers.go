@@ -248,12 +248,14 @@ func (d *draw) receive(ctx context.Context, inbox *nats.Subscription, responses 
 			return fmt.Errorf("nats delivered a message with the reply subject %q: %w", m.Reply, err)
 		}
 		d.locked(func() { d.consumer.pin = m.Header.Get("Nats-Pin-Id") })
-		err = d.observe(d.stream, sighting{sequence: meta.Sequence.Stream, id: identify(m.Header), by: "a delivery"})
-		if err == nil && responses[0] != "" {
-			err = m.Respond([]byte(responses[0]))
-		}
-		if err != nil {
+		seen := sighting{sequence: meta.Sequence.Stream, id: identify(m.Header), by: "a delivery"}
+		if err := d.observe(d.stream, seen); err != nil {
 			return err
+		}
+		if responses[0] != "" {
+			if err := m.Respond([]byte(responses[0])); err != nil {
+				return err
+			}
 		}
 		responses = responses[1:]
 	}

@@ -119,7 +119,7 @@ type pubAck struct {
 
 // publish sends messages without waiting between them.
 func publish(d *draw) call {
-	messages := d.messages(3)
+	messages := d.messages(3 /* odds */)
 	return call{
 		parameters: describeMessages(messages),
 		do:         func(ctx context.Context, c *client) error { return d.send(ctx, c, d.stream, messages) },
@@ -203,7 +203,7 @@ func (g *generator) acknowledged(s *streamRecord, header nats.Header, ack pubAck
 // atomicBatch sends messages that must be stored together or not at all. Some batches have a gap, and
 // some are abandoned.
 func atomicBatch(d *draw) call {
-	messages := d.messages(12)
+	messages := d.messages(12 /* odds */)
 	id := strconv.Itoa(d.nextNumber())
 	for i, m := range messages {
 		m.Header.Set("Nats-Batch-Id", id)
@@ -228,12 +228,17 @@ func atomicBatch(d *draw) call {
 			if ack.Error != nil {
 				return refusal([]error{ack.Error})
 			}
-			// The acknowledgment implies the sequences of all messages, even of an omitted one.
-			for i := 0; i < len(messages) && ack.Count > 0 && err == nil; i++ {
-				implied := pubAck{Sequence: ack.Sequence - uint64(len(messages)-1-i)}
-				err = d.acknowledged(d.stream, messages[i].Header, implied)
+			if err != nil || ack.Count <= 0 {
+				return err
 			}
-			return err
+			// The acknowledgment implies the sequences of all messages, even of an omitted one.
+			for i, m := range messages {
+				implied := pubAck{Sequence: ack.Sequence - uint64(len(messages)-1-i)}
+				if err := d.acknowledged(d.stream, m.Header, implied); err != nil {
+					return err
+				}
+			}
+			return nil
 		},
 	}
 }
@@ -266,7 +271,7 @@ const (
 
 // fastBatch sends messages that share acknowledgments, and may be stored in part.
 func fastBatch(d *draw) call {
-	messages := d.messages(6)
+	messages := d.messages(6 /* odds */)
 	prefix := fmt.Sprintf("batch.%d.", d.nextNumber())
 	mode := fmt.Sprintf("%d.%s", d.amount(burstBits), xrand.Pick(d.Rand, "ok", "fail")) // flow control and gaps
 	for i, m := range messages {
@@ -281,16 +286,24 @@ func fastBatch(d *draw) call {
 		parameters: mode + " " + describeMessages(messages),
 		do: func(ctx context.Context, c *client) error {
 			return inconclusive(c.listen(ctx, prefix+">", "", func(inbox *nats.Subscription) error {
-				err := c.publishAll(messages)
-				var ack pubAck
-				for err == nil && ack.Count == 0 && ack.Error == nil {
-					_, ack, err = nextAck(ctx, inbox)
+				if err := c.publishAll(messages); err != nil {
+					return err
 				}
-				if ack.Error != nil {
-					return ack.Error
-				}
-				return err
+				return awaitBatchEnd(ctx, inbox)
 			}))
 		},
+	}
+}
+
+// awaitBatchEnd skips the responses to a fast batch until the server commits or refuses it.
+func awaitBatchEnd(ctx context.Context, inbox *nats.Subscription) error {
+	for {
+		_, ack, err := nextAck(ctx, inbox)
+		if ack.Error != nil {
+			return ack.Error
+		}
+		if err != nil || ack.Count != 0 {
+			return err
+		}
 	}
 }

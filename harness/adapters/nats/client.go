@@ -18,16 +18,11 @@ import (
 	"ordeal/workloads"
 )
 
-// A bucket is a stream that keeps the last message of each subject, and a key is a subject.
 const (
-	// stream is the name of the bucket's stream.
-	stream = "KV_ordeal"
-	// subject is the prefix of the subjects of its keys.
-	subject = "$KV.ordeal."
 	// api is the prefix of the subjects of the JetStream API.
 	api = "$JS.API."
-	// replicas is the replication factor, capped by the number of nodes.
-	replicas = 3
+	// replicasMax is the replication factor, unless there are fewer nodes.
+	replicasMax = 3
 )
 
 // client sends requests to one server. It is not safe for concurrent use.
@@ -92,13 +87,13 @@ func newClient(addr string, o clientOptions) (*client, error) {
 	if o.Nodes < 0 {
 		return nil, fmt.Errorf("nats: nodes is %d (want the number of servers)", o.Nodes)
 	}
-	nodes := cmp.Or(o.Nodes, replicas)
+	nodes := cmp.Or(o.Nodes, replicasMax)
 	return &client{
 		conn:      conn{addr: addr},
 		system:    conn{addr: addr, login: o.System},
 		direct:    o.Read == direct,
 		nodes:     nodes,
-		replicas:  min(replicas, nodes),
+		replicas:  min(replicasMax, nodes),
 		retention: cmp.Or(o.Retention, "workqueue"),
 	}, nil
 }
@@ -151,6 +146,19 @@ func (c *conn) call(ctx context.Context, to string, header nats.Header, data str
 	return json.Unmarshal(m.Data, out)
 }
 
+// callJSON sends a JSON-encoded request to the JetStream API, or an empty one if in is nil. to is
+// the subject without the API's prefix. The response and the error are those of call.
+func (c *conn) callJSON(ctx context.Context, to string, in, out any) (err error) {
+	var data []byte
+	if in != nil {
+		data, err = json.Marshal(in)
+		if err != nil {
+			return workloads.NoEffect(err)
+		}
+	}
+	return c.call(ctx, api+to, nil, string(data), out)
+}
+
 // escapeKey encodes a key as a single subject token. Letters, digits, '/', '-' and '_' are kept.
 // All other bytes, including the token separator '.', are escaped in hexadecimal. For example,
 // "a.b" becomes "a=2eb".
@@ -189,8 +197,8 @@ func (c *client) read(ctx context.Context, key string) (v workloads.Value, seque
 			Data []byte
 		}
 	}
-	request := map[string]string{"last_by_subj": subject + escapeKey(key)}
-	err = c.callJSON(ctx, "STREAM.MSG.GET."+stream, request, &resp)
+	request := map[string]string{"last_by_subj": bucket.prefix + escapeKey(key)}
+	err = c.callJSON(ctx, "STREAM.MSG.GET."+bucket.name, request, &resp)
 	if hasCode(err, nats.JSErrCodeMessageNotFound) {
 		return v, 0, nil
 	}
@@ -205,7 +213,7 @@ func (c *client) read(ctx context.Context, key string) (v workloads.Value, seque
 
 // getDirect gets a key from whichever replica responds, which may be behind the leader.
 func (c *client) getDirect(ctx context.Context, key string) (workloads.Value, error) {
-	m, err := c.request(ctx, api+"DIRECT.GET."+stream+"."+subject+escapeKey(key), nil, "")
+	m, err := c.request(ctx, api+"DIRECT.GET."+bucket.name+"."+bucket.prefix+escapeKey(key), nil, "")
 	switch {
 	case err != nil:
 		return workloads.Value{}, err
@@ -219,12 +227,12 @@ func (c *client) getDirect(ctx context.Context, key string) (workloads.Value, er
 
 // Put publishes the value to the key's subject, and waits for the stream's acknowledgment.
 func (c *client) Put(ctx context.Context, key, value string) error {
-	return c.call(ctx, subject+escapeKey(key), nil, value, nil)
+	return c.call(ctx, bucket.prefix+escapeKey(key), nil, value, nil)
 }
 
 // Delete publishes a deletion marker, as the official clients do. The marker replaces the value.
 func (c *client) Delete(ctx context.Context, key string) error {
-	return c.call(ctx, subject+escapeKey(key), nats.Header{operationHeader: {deleted}}, "", nil)
+	return c.call(ctx, bucket.prefix+escapeKey(key), nats.Header{operationHeader: {deleted}}, "", nil)
 }
 
 // CompareAndSwap reads the key and then writes it, provided that no other write intervened. A
@@ -258,6 +266,6 @@ func (c *client) swap(
 		return workloads.Swap{}, errMismatch
 	}
 	header.Set(nats.ExpectedLastSubjSeqHdr, strconv.FormatUint(sequence, 10))
-	err = c.call(ctx, subject+escapeKey(key), header, data, nil)
+	err = c.call(ctx, bucket.prefix+escapeKey(key), header, data, nil)
 	return workloads.Swap{Swapped: err == nil}, err
 }

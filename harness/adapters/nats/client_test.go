@@ -43,7 +43,7 @@ func TestWriteIsSentOnce(t *testing.T) {
 		require.NotErrorIs(t, err, workloads.ErrNoEffect)
 	}
 	c.Close()
-	require.Equal(t, []string{subject + "a", subject + "b", subject + "c"}, server.Stop())
+	require.Equal(t, []string{bucket.prefix + "a", bucket.prefix + "b", bucket.prefix + "c"}, server.Stop())
 	require.ErrorIs(t, c.Put(t.Context(), "d", "v"), workloads.ErrNoEffect, "the connection is refused")
 }
 

@@ -3,22 +3,17 @@ package nats
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/nats-io/nats.go"
-
 	"ordeal/harness/calls"
 	"ordeal/harness/process"
 	"ordeal/internal/apigen"
 	"ordeal/internal/xrand"
-	"ordeal/workloads"
 )
 
 const (
@@ -80,7 +75,7 @@ func (a *adapter) NewGenerator(stores []*process.Node, r *rand.Rand) process.Gen
 func newGenerator(stores []*process.Node, swarm uint64) *generator {
 	return &generator{
 		stores:     stores,
-		replicas:   min(replicas, len(stores)),
+		replicas:   min(replicasMax, len(stores)),
 		storeBytes: storeLimit(stores[0]),
 		swarm:      apigen.Swarm(swarm),
 		strict:     swarm%strictOdds == 0,
@@ -158,8 +153,10 @@ func (g *generator) newDraw(turn process.Turn) *draw {
 	d := &draw{generator: g, Turn: turn}
 	streams := slices.DeleteFunc(g.live(), func(s *streamRecord) bool {
 		switch {
-		case !s.created || !turn.Quiet:
-			return !s.created
+		case !s.created:
+			return true
+		case !turn.Quiet:
+			return false
 		case d.degraded():
 			return !g.isUsable(s) || s.thin
 		default:
@@ -264,32 +261,4 @@ func encode(value any) string {
 		panic(fmt.Sprintf("nats: encode %v: %v", value, err))
 	}
 	return strings.TrimSpace(text.String())
-}
-
-// Error codes of requests that a server refuses, although their status is that of a server error.
-const (
-	invalidStreamConfig = 10052
-	messageNotDeleted   = 10057
-	streamNotPurged     = 10110
-)
-
-// classify marks an error as a rejection if the server blames the request.
-func classify(err error) error {
-	r, ok := errors.AsType[*nats.APIError](err)
-	if ok && (r.Code < http.StatusInternalServerError ||
-		hasCode(err, invalidStreamConfig, messageNotDeleted, streamNotPurged)) {
-		return workloads.NoEffect(r)
-	}
-	return err
-}
-
-// isRejection reports whether an error rules out any effect.
-func isRejection(err error) bool { return errors.Is(err, workloads.ErrNoEffect) }
-
-// inconclusive hides that an error is a rejection, for a call whose earlier steps had an effect.
-func inconclusive(err error) error {
-	if isRejection(err) {
-		return errors.New(err.Error())
-	}
-	return err
 }

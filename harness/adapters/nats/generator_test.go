@@ -127,7 +127,7 @@ func TestStrictRunsExcuseNothing(t *testing.T) {
 // newRecord returns the record of a stream with the given configuration.
 func newRecord(config object) *streamRecord {
 	s := &streamRecord{name: "S", config: config, had: map[string]bool{}, ledger: newLedger()}
-	s.noteConfig(config, replicas)
+	s.noteConfig(config, replicasMax)
 	return s
 }
 

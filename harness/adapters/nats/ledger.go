@@ -152,10 +152,11 @@ func (g *generator) observe(s *streamRecord, sightings ...sighting) error {
 func (g *generator) check(s *streamRecord, f func() error) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if err := f(); g.isIntact(s) {
-		return err
+	err := f()
+	if !g.isIntact(s) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // incrementsMax is the number of increments of a stream that are not zero.

@@ -42,11 +42,14 @@ func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
 		configured.Settings.Values[storeSetting] = process.Default
 	}
 	cmd, err := a.Adapter.Command(&configured)
-	if err == nil && n.Joins {
+	if err != nil {
+		return nil, err
+	}
+	if n.Joins {
 		_, name := a.names(n)
 		cmd.Args = append(cmd.Args, "--name", name)
 	}
-	return cmd, err
+	return cmd, nil
 }
 
 // Remove moves all leaderships off the server, retires its name and requests its removal. It does

@@ -63,6 +63,9 @@ func storeLimit(n *process.Node) int {
 	return limit
 }
 
+// acksUnsynced reports whether the servers acknowledge writes before they are durable.
+func acksUnsynced(s process.Settings) bool { return s.Values["sync_interval"] != "always" }
+
 // hadElection reports whether a stream got a new leader after the first fault, and at most window before the
 // operations of a failure. f must have a fault.
 func hadElection(f process.Occurrence, window time.Duration) bool {
@@ -78,7 +81,6 @@ func (*adapter) Documented(f process.Occurrence) *harness.Excuse {
 	families, fault := f.TransientStaleRead(deposedMax)
 	deposed := f.Nodes > 1 && fault != "" && hadElection(f, deposedMax)
 
-	unsynced := f.Settings.Values["sync_interval"] != "always"
 	isPower := func(l process.Loss) bool { return l.Power }
 	lost, majority := f.LostData(isPower)
 	// NATS documents the loss of writes, but no panic, divergence or outage. Its own assertions notice
@@ -98,7 +100,7 @@ func (*adapter) Documented(f process.Occurrence) *harness.Excuse {
 			Flag: "-read-mode=leader",
 		}
 	// A loss of data is the better evidence, unless a later read has shown that the write survived.
-	case unsynced && isLoss && lost != "" && !(f.Name == anomaly.StaleRead && deposed):
+	case acksUnsynced(f.Settings) && isLoss && lost != "" && !(f.Name == anomaly.StaleRead && deposed):
 		return &harness.Excuse{
 			Name: "unsynced writes lost in a power loss",
 			Note: "NATS acknowledges writes at once and syncs them every two minutes " +

@@ -112,9 +112,8 @@ func isVolatile(config object) bool {
 // None must survive damage, because those faults wait only for the replicas of the workloads.
 func survives(n *process.Node, volatile, thin bool) bool {
 	past := n.Past()
-	unsynced := n.Settings.Values["sync_interval"] != "always"
 	mayBeLost := past.Damage ||
-		(past.PowerLoss && unsynced) ||
+		(past.PowerLoss && acksUnsynced(n.Settings)) ||
 		(past.Restart && volatile) ||
 		(past.Replacement && thin)
 	return !mayBeLost

@@ -39,12 +39,15 @@ type info struct {
 func (c *client) info(ctx context.Context, to string, request any) (i info, err error) {
 	_, name, _ := strings.Cut(to, ".INFO.")
 	err = c.callJSON(ctx, to, request, &i)
-	if hasCode(err, nats.JSErrCodeStreamNotFound, nats.JSErrCodeConsumerNotFound) {
-		err = fmt.Errorf("%s %w: %w", name, harness.ErrVanished, err)
-	} else if err == nil && c.nodes > 1 && i.Cluster.Leader == "" {
-		err = fmt.Errorf("nats: %s has no leader", name)
+	switch {
+	case hasCode(err, nats.JSErrCodeStreamNotFound, nats.JSErrCodeConsumerNotFound):
+		return i, fmt.Errorf("%s %w: %w", name, harness.ErrVanished, err)
+	case err != nil:
+		return i, err
+	case c.nodes > 1 && i.Cluster.Leader == "":
+		return i, fmt.Errorf("nats: %s has no leader", name)
 	}
-	return i, err
+	return i, nil
 }
 
 // peers returns the servers that are full members of the Raft group, including the leader.
@@ -123,16 +126,19 @@ func checkReplica(ctx context.Context, c *client, n *process.Node) (assigned boo
 	}
 
 	problems, err := c.health(ctx)
-	if err := cmp.Or(err, problems[""]); err != nil {
+	if err := cmp.Or(err, problems[otherProblems]); err != nil {
 		return false, err
 	}
 	// The first group is that of the stream. A single server has no groups, and holds every stream.
 	return c.nodes == 1 || groups[0].member(n) != "", nil
 }
 
+// otherProblems is the key in the result of health for everything but the generated streams.
+const otherProblems = ""
+
 // health returns the failed health checks of the client's server: one for each generated stream, by
-// name, and one for everything else under "". They wrap harness.ErrCatchingUp, unless the server has
-// stopped a replica for lack of storage, which requires an operator.
+// name, and one under otherProblems. They wrap harness.ErrCatchingUp, unless the server has stopped
+// a replica for lack of storage, which requires an operator.
 func (c *client) health(ctx context.Context) (map[string]error, error) {
 	type problem struct {
 		Stream   string
@@ -156,7 +162,7 @@ func (c *client) health(ctx context.Context) (map[string]error, error) {
 			continue
 		}
 		if !isGenerated(p.Stream) {
-			p.Stream = ""
+			p.Stream = otherProblems
 		}
 		problems[p.Stream] = fmt.Errorf("%w: %s", harness.ErrCatchingUp, p.Error)
 		if strings.Contains(p.Error, "insufficient") {

@@ -94,10 +94,15 @@ func (g *generator) checkRecovered(ctx context.Context, c *client, n *process.No
 		return errors.New(err.Error()) // the checks of the workload report it
 	}
 	problems, err := c.health(ctx)
-	for _, s := range g.streams {
-		err = cmp.Or(err, problems[s.name])
+	if err != nil {
+		return err
 	}
-	return err
+	for _, s := range g.streams {
+		if err := problems[s.name]; err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // settle audits a stream, and removes the messages on which correct replicas may differ. It then

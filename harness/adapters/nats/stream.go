@@ -2,7 +2,6 @@ package nats
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -25,8 +24,8 @@ type store struct {
 }
 
 var (
-	// bucket holds the keys of the key-value workloads.
-	bucket = store{name: stream, prefix: subject}
+	// bucket holds the keys of the key-value workloads. It keeps only the last message of each subject.
+	bucket = store{name: "KV_ordeal", prefix: "$KV.ordeal."}
 	// logs holds the records of the stream workload.
 	logs = store{name: "LOGS", prefix: "logs."}
 	// queues holds the messages of the queue workload, with a durable consumer for each queue.
@@ -46,19 +45,6 @@ func storeOf(n *process.Node) store {
 		return watched
 	}
 	return bucket
-}
-
-// callJSON sends a JSON-encoded request to the JetStream API, or an empty one if in is nil. to is
-// the subject without the API's prefix. The response and the error are those of call.
-func (c *conn) callJSON(ctx context.Context, to string, in, out any) (err error) {
-	var data []byte
-	if in != nil {
-		data, err = json.Marshal(in)
-		if err != nil {
-			return workloads.NoEffect(err)
-		}
-	}
-	return c.call(ctx, api+to, nil, string(data), out)
 }
 
 // add publishes a message and returns its sequence. The sequence counts all messages of the store,
@@ -222,13 +208,16 @@ func (c *client) Release(ctx context.Context, _ string, m workloads.Message) err
 	return c.reply(ctx, m, "-NAK", fmt.Sprintf(`-NAK {"delay":%d}`, workloads.RedeliverAfter/2), "+WPI")
 }
 
-// Backlog implements workloads.Queues. It fails unless the stream has a leader. Only the retention
+// Backlog implements workloads.Backlogs. It fails unless the stream has a leader. Only the retention
 // policy "limits" keeps a message that was acknowledged, so then the consumer has to count.
 func (c *client) Backlog(ctx context.Context, queue string) (int, error) {
 	subject := queues.prefix + queue
 	stream, err := c.info(ctx, "STREAM.INFO."+queues.name, map[string]string{"subjects_filter": subject})
-	if err != nil || c.retention != "limits" {
-		return int(stream.State.Subjects[subject]), err
+	if err != nil {
+		return 0, err
+	}
+	if c.retention != "limits" {
+		return int(stream.State.Subjects[subject]), nil
 	}
 	consumer, err := c.info(ctx, "CONSUMER.INFO."+queues.name+"."+queue, nil)
 	return consumer.Undelivered + consumer.Unacknowledged, err

@@ -14,7 +14,7 @@ import (
 )
 
 // The methods below may dereference the results of a successful response, since parse has checked
-// that they are present.
+// that they are present. With an error, do returns the zero response, which converts to no results.
 
 var _ interface {
 	Caller
@@ -84,7 +84,10 @@ func (c *client) CompareAndSwap(
 		op.Expect = new(checker.Text(old.Value))
 	}
 	r, err := c.do(ctx, op)
-	return workloads.Swap{Swapped: err == nil && *r.Swapped, Seen: r.seen()}, err
+	if err != nil {
+		return workloads.Swap{}, err
+	}
+	return workloads.Swap{Swapped: *r.Swapped, Seen: r.seen()}, nil
 }
 
 // AppendValue implements workloads.Appender.

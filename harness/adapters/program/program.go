@@ -83,14 +83,7 @@ func (w *worker) deliver() error {
 		if first && parseDeclaration(lines.Bytes()) != nil {
 			continue // Declared has read it
 		}
-		var r response
-		var err error
-		if len(w.pending) == 0 {
-			err = errors.New("no operation is in progress; write logs to stderr")
-		} else {
-			op := <-w.pending
-			r, err = parse(lines.Bytes(), op)
-		}
+		r, err := w.parseNext(lines.Bytes())
 		if err != nil {
 			return fmt.Errorf("wrote an invalid line: %w\nthe line: %.1000s", err, lines.Bytes())
 		}
@@ -100,6 +93,14 @@ func (w *worker) deliver() error {
 		return fmt.Errorf("wrote a line of more than %d bytes", lineMax)
 	}
 	return nil
+}
+
+// parseNext parses a line as the response to the pending request, and removes that request.
+func (w *worker) parseNext(line []byte) (response, error) {
+	if len(w.pending) == 0 {
+		return response{}, errors.New("no operation is in progress; write logs to stderr")
+	}
+	return parse(line, <-w.pending)
 }
 
 // await returns the response to the operation in progress. If ctx ends first, the operation stays
@@ -229,11 +230,10 @@ func (c *client) do(ctx context.Context, op request) (response, error) {
 	if !c.declares(op.Kind) {
 		return response{}, workloads.NoEffect(fmt.Errorf("%s: %w", op.Kind, errors.ErrUnsupported))
 	}
-	err := c.prepare(ctx)
-	if err == nil {
-		err = ctx.Err()
+	if err := c.prepare(ctx); err != nil {
+		return response{}, workloads.NoEffect(err)
 	}
-	if err != nil {
+	if err := ctx.Err(); err != nil {
 		return response{}, workloads.NoEffect(err) // the operation was not sent
 	}
 
@@ -250,10 +250,10 @@ func (c *client) do(ctx context.Context, op request) (response, error) {
 
 	r, err := w.await(ctx)
 	c.redirected = r.Redirected
-	if err == nil {
-		err = r.outcome()
-	}
 	if err != nil {
+		return response{}, err
+	}
+	if err := r.outcome(); err != nil {
 		return response{}, err
 	}
 	return r, nil

@@ -107,14 +107,14 @@ type pair struct {
 func parse(line []byte, to request) (r response, err error) {
 	dec := json.NewDecoder(bytes.NewReader(line))
 	dec.DisallowUnknownFields()
-	err = dec.Decode(&r)
-	if err == nil && !json.Valid(line) {
-		err = errors.New("trailing data")
+	const malformed = "want one JSON object per line, and logs on stderr: %w"
+	if err := dec.Decode(&r); err != nil {
+		return r, fmt.Errorf(malformed, err)
 	}
-	switch {
-	case err != nil:
-		return r, fmt.Errorf("want one JSON object per line, and logs on stderr: %w", err)
-	case r.ID != to.ID:
+	if !json.Valid(line) {
+		return r, fmt.Errorf(malformed, errors.New("trailing data"))
+	}
+	if r.ID != to.ID {
 		return r, fmt.Errorf(`want "id":%d`, to.ID)
 	}
 	return r, r.checkResult(to)

@@ -65,6 +65,20 @@ type client struct {
 	token string
 }
 
+// newProtocolClient returns a templateClient if o has templates, and otherwise a client of Redis.
+func newProtocolClient(addr string, o clientOptions) (process.Client, error) {
+	c, err := newClient(addr, o)
+	switch {
+	case err != nil:
+		return nil, err
+	case o.Cluster:
+		return clusterClient{c}, nil
+	case o.commands == (commands{}):
+		return replicatedClient{c}, nil
+	}
+	return templateClient{c.commandClient}, o.commands.validate()
+}
+
 func newClient(addr string, o clientOptions) (*client, error) {
 	if (o.Sentinel == "") != (o.Master == "") {
 		return nil, errors.New(

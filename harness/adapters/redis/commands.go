@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/harness/process"
 	"ordeal/workloads"
 )
 
@@ -60,7 +59,30 @@ type commands struct {
 // variable matches a variable in a command template.
 var variable = regexp.MustCompile(`\$\w+`)
 
-// commandClient implements the key-value operations with Commands.
+// validate returns an error for each template that is missing or has the wrong variables.
+func (c commands) validate() (err error) {
+	// check adds an error unless the template uses exactly the variables want, which are sorted.
+	check := func(name, template string, want ...string) {
+		used := variable.FindAllString(template, -1)
+		slices.Sort(used)
+		used = slices.Compact(used)
+		omitted := template == "" && name != "get" && name != "put"
+		if !omitted && !slices.Equal(used, want) {
+			err = errors.Join(err,
+				fmt.Errorf("%s: want a command with %s and no other variable", name, strings.Join(want, ", ")))
+		}
+	}
+	check("get", c.Get, "$KEY")
+	check("put", c.Put, "$KEY", "$VALUE")
+	check("delete", c.Delete, "$KEY")
+	check("swap", c.Swap, "$KEY", "$OLD", "$VALUE")
+	check("create", c.Create, "$KEY", "$VALUE")
+	check("append", c.Append, "$KEY", "$VALUE")
+	check("increment", c.Increment, "$KEY")
+	return err
+}
+
+// commandClient implements the key-value operations with command templates.
 type commandClient struct {
 	// master is the router for writes.
 	master *router
@@ -69,7 +91,7 @@ type commandClient struct {
 	commands commands
 }
 
-// templateClient is the client of a user's Commands, which may omit operations.
+// templateClient is the client of a user's command templates, which may omit operations.
 type templateClient struct{ commandClient }
 
 // Supports implements workloads.Partial. A method is supported if it has a template.
@@ -95,38 +117,6 @@ func (c templateClient) SwapsFrom(old workloads.Value) bool {
 	return c.commands.Create != ""
 }
 
-// newProtocolClient returns a templateClient if o has templates, and otherwise a client of Redis.
-func newProtocolClient(addr string, o clientOptions) (process.Client, error) {
-	c, err := newClient(addr, o)
-	switch {
-	case err != nil:
-		return nil, err
-	case o.Cluster:
-		return clusterClient{c}, nil
-	case o.commands == (commands{}):
-		return replicatedClient{c}, nil
-	}
-	// check adds an error unless the template uses exactly the variables want, which are sorted.
-	check := func(name, template string, want ...string) {
-		used := variable.FindAllString(template, -1)
-		slices.Sort(used)
-		used = slices.Compact(used)
-		omitted := template == "" && name != "get" && name != "put"
-		if !omitted && !slices.Equal(used, want) {
-			err = errors.Join(err,
-				fmt.Errorf("%s: want a command with %s and no other variable", name, strings.Join(want, ", ")))
-		}
-	}
-	check("get", o.Get, "$KEY")
-	check("put", o.Put, "$KEY", "$VALUE")
-	check("delete", o.Delete, "$KEY")
-	check("swap", o.Swap, "$KEY", "$OLD", "$VALUE")
-	check("create", o.Create, "$KEY", "$VALUE")
-	check("append", o.Append, "$KEY", "$VALUE")
-	check("increment", o.Increment, "$KEY")
-	return templateClient{c.commandClient}, err
-}
-
 // do sends a command through r and returns the reply, which is nil for an absent key. Variables are
 // replaced after the split, so a key or value with white space stays one argument.
 func (c commandClient) do(ctx context.Context, r *router, template, key, value, old string) (any, error) {
@@ -148,10 +138,13 @@ func (c commandClient) Close() {
 
 func (c commandClient) Get(ctx context.Context, key string) (workloads.Value, error) {
 	reply, err := c.do(ctx, c.reads, c.commands.Get, key, "", "")
-	if _, ok := reply.(string); !ok && reply != nil {
-		err = fmt.Errorf("redis: get returned %v, want a string", reply)
+	if err != nil {
+		return workloads.Value{}, err
 	}
-	return decodeValue(reply), err
+	if _, ok := reply.(string); !ok && reply != nil {
+		return workloads.Value{}, fmt.Errorf("redis: get returned %v, want a string", reply)
+	}
+	return decodeValue(reply), nil
 }
 
 func (c commandClient) Put(ctx context.Context, key, value string) error {
@@ -174,12 +167,14 @@ func (c commandClient) write(ctx context.Context, name, template, key, value str
 	if errors.Is(err, workloads.ErrNoEffect) && hasErrorPrefix(err, "unknown command") {
 		return fmt.Errorf("%w: %w", errors.ErrUnsupported, err) // the server is only partly compatible
 	}
-	_, isCount := reply.(int64)
-	if err == nil && reply != "OK" && !isCount {
+	if err != nil {
+		return err
+	}
+	if _, isCount := reply.(int64); reply != "OK" && !isCount {
 		c.master.close()
 		return fmt.Errorf("redis: %s returned %v, want OK or an integer", name, reply)
 	}
-	return err
+	return nil
 }
 
 func (c commandClient) Delete(ctx context.Context, key string) error {
@@ -195,9 +190,14 @@ func (c commandClient) CompareAndSwap(
 		template = c.commands.Swap
 	}
 	reply, err := c.do(ctx, c.master, template, key, value, old.Value)
-	swapped := reply == "OK" || reply == int64(1)
-	if !swapped && reply != nil && reply != int64(0) {
-		err = fmt.Errorf("redis: %s returned %v, want OK, 1, nil or 0", template, reply)
+	if err != nil {
+		return workloads.Swap{}, err
 	}
-	return workloads.Swap{Swapped: swapped}, err
+	switch reply {
+	case "OK", int64(1):
+		return workloads.Swap{Swapped: true}, nil
+	case nil, int64(0):
+		return workloads.Swap{}, nil
+	}
+	return workloads.Swap{}, fmt.Errorf("redis: %s returned %v, want OK, 1, nil or 0", template, reply)
 }

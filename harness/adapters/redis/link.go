@@ -55,11 +55,11 @@ func (l *link) open(ctx context.Context) error {
 func (l *link) dial(ctx context.Context) (net.Conn, error) {
 	addr := l.addr
 	if l.master != "" {
-		at, err := callOnce(ctx, addr, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", l.master)
+		reply, err := callOnce(ctx, addr, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", l.master)
 		if err != nil {
 			return nil, fmt.Errorf("redis: resolve master %s: %w", l.master, err)
 		}
-		addr = net.JoinHostPort(stringElem(at, 0), stringElem(at, 1))
+		addr = net.JoinHostPort(stringElem(reply, 0), stringElem(reply, 1))
 		if addr == ":" {
 			return nil, fmt.Errorf("redis: the sentinel has no master named %s", l.master)
 		}
@@ -143,11 +143,14 @@ func withStrings(reply any) any {
 // expect sends a command and returns an error unless the reply is want.
 func (l *link) expect(ctx context.Context, want string, args ...any) error {
 	reply, err := l.do(ctx, args...)
-	if err == nil && reply != any(want) {
+	if err != nil {
+		return err
+	}
+	if reply != any(want) {
 		l.close()
 		return fmt.Errorf("redis: %s returned %v, want %s", args[0], reply, want)
 	}
-	return err
+	return nil
 }
 
 // callOnce sends a single command on a new connection.

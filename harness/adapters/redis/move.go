@@ -49,9 +49,10 @@ func (m move) advance(ctx context.Context, step int) error {
 	}
 	if step == stepMigrateHalf {
 		count, err := redis.Int(m.source.do(ctx, "CLUSTER", "COUNTKEYSINSLOT", m.slot))
-		if err == nil {
-			_, err = m.migrate(ctx, min((count+1)/2, migrateKeysMax))
+		if err != nil {
+			return err
 		}
+		_, err = m.migrate(ctx, min((count+1)/2, migrateKeysMax))
 		return err
 	}
 	// The source creates no keys in an open slot, so this loop ends.
@@ -103,8 +104,8 @@ func (m move) migrate(ctx context.Context, limit int) (int, error) {
 }
 
 // assign tells a node that the target owns the slot. The other nodes learn that from the target.
-func (m move) assign(ctx context.Context, at server) error {
-	return at.cluster(ctx, "SETSLOT", m.slot, "NODE", m.target.self.id)
+func (m move) assign(ctx context.Context, s server) error {
+	return s.cluster(ctx, "SETSLOT", m.slot, "NODE", m.target.self.id)
 }
 
 // errRepairing is the result of a repair that has found work, so that another one checks the result.

@@ -12,7 +12,7 @@ import (
 )
 
 // redirectsMax bounds the redirects that one request follows. Nodes that disagree about the owner of a
-// slot redirect in a circle.
+// slot redirect in a cycle.
 const redirectsMax = 5
 
 // slotCount is the number of hash slots in Redis Cluster.

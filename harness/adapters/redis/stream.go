@@ -49,6 +49,9 @@ func (c *client) Read(
 	// The parenthesis excludes the start of the range.
 	from := fmt.Sprintf("(%d-%d", after/sequenceMax, after%sequenceMax)
 	entries, err := redis.Values(c.reads.do(ctx, stream, "XRANGE", stream, from, "+", "COUNT", limit))
+	if err != nil {
+		return nil, err
+	}
 	for _, entry := range entries {
 		id, value := decodeEntry(entry)
 		offset, err := parseOffset(id)
@@ -57,7 +60,7 @@ func (c *client) Read(
 		}
 		records = append(records, workloads.Record{Offset: offset, Value: value})
 	}
-	return records, err
+	return records, nil
 }
 
 // firstMessage returns the first of the entries as a message, if there is one.
@@ -112,7 +115,7 @@ func (c *client) Acknowledge(ctx context.Context, queue string, m workloads.Mess
 	return err
 }
 
-// Backlog implements workloads.Queues.
+// Backlog implements workloads.Backlogs.
 func (c *client) Backlog(ctx context.Context, queue string) (int, error) {
 	return redis.Int(c.master.do(ctx, queue, "XLEN", queue))
 }

@@ -99,12 +99,15 @@ func parseMember(line string) (m member, err error) {
 	addresses, _, _ := strings.Cut(fields[fieldAddress], ",") // a host name may follow
 	m.addr, m.busPort, _ = strings.Cut(addresses, "@")
 	m.epoch, err = strconv.ParseUint(fields[fieldEpoch], 10, 64)
+	if err != nil {
+		return m, err
+	}
 	for _, field := range fields[fieldFirstSlot:] {
-		if err == nil {
-			err = m.addSlots(field)
+		if err := m.addSlots(field); err != nil {
+			return m, err
 		}
 	}
-	return m, err
+	return m, nil
 }
 
 // addSlots parses a field of the form "7", "7-9", "[7->-TARGET]" or "[7-<-SOURCE]".

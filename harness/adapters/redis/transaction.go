@@ -40,13 +40,13 @@ func transact(
 		return nil, workloads.NoEffect(err)
 	}
 	seen, err := getAll(ctx, l, keys)
-	if err == nil {
-		err = l.expect(ctx, "OK", "MULTI")
-	}
-	l.asking = false // the ASKING before MULTI lasts until EXEC
 	if err != nil {
 		return nil, workloads.NoEffect(err)
 	}
+	if err := l.expect(ctx, "OK", "MULTI"); err != nil {
+		return nil, workloads.NoEffect(err)
+	}
+	l.asking = false // the ASKING before MULTI lasts until EXEC
 	for _, w := range change(seen) {
 		if err := l.expect(ctx, "QUEUED", "SET", w.Key, w.Value); err != nil {
 			return nil, workloads.NoEffect(err)

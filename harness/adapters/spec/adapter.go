@@ -160,24 +160,8 @@ func (a *Adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
-
-	// A file need not name an executable, unless the user wants to replace it.
-	bin, err := a.newScope(n).bin()
-	if err != nil && n.Settings.Bin != "" {
-		return nil, fmt.Errorf("-bin replaces $BIN: %w", err)
-	}
-	if err == nil && !n.Settings.Simulated {
-		// A shell may start the executable, so cmd.Err is not enough.
-		if _, err := exec.LookPath(bin); err != nil {
-			return nil, fmt.Errorf("%w; install it, or give its path in the key bin or the flag -bin", err)
-		}
-	}
-	// A bundled adapter may replace the program, and the key files may provide it.
-	if !n.Settings.Simulated && !a.embedded && !strings.HasPrefix(cmd.Path, n.Dir) {
-		if _, err := exec.LookPath(cmd.Path); err != nil {
-			return nil, fmt.Errorf("%w; start must begin with a program in PATH, "+
-				"or with the path of an executable file relative to ordeal.yaml", err)
-		}
+	if err := a.newScope(n).checkExecutables(cmd); err != nil {
+		return nil, err
 	}
 	if a.serviceOf(n).Unprivileged {
 		if n.Settings.Simulated {
@@ -185,19 +169,53 @@ func (a *Adapter) Command(n *process.Node) (*exec.Cmd, error) {
 		}
 		cmd = withoutRoot(cmd)
 	}
+	if err := a.newScope(n).writeFiles(files); err != nil {
+		return nil, err
+	}
+	return cmd, nil
+}
 
+// checkExecutables returns an error if $BIN or the program of the node's command is not installed.
+func (s scope) checkExecutables(cmd *exec.Cmd) error {
+	// A file need not name an executable, unless the user wants to replace it.
+	bin, err := s.bin()
+	if err != nil && s.node.Settings.Bin != "" {
+		return fmt.Errorf("-bin replaces $BIN: %w", err)
+	}
+	if s.node.Settings.Simulated {
+		return nil
+	}
+	if hasBin := err == nil; hasBin {
+		// A shell may start the executable, so cmd.Err is not enough.
+		if _, err := exec.LookPath(bin); err != nil {
+			return fmt.Errorf("%w; install it, or give its path in the key bin or the flag -bin", err)
+		}
+	}
+	// A bundled adapter may replace the program, and the key files may provide it.
+	if s.embedded || strings.HasPrefix(cmd.Path, s.node.Dir) {
+		return nil
+	}
+	if _, err := exec.LookPath(cmd.Path); err != nil {
+		return fmt.Errorf("%w; start must begin with a program in PATH, "+
+			"or with the path of an executable file relative to ordeal.yaml", err)
+	}
+	return nil
+}
+
+// writeFiles writes those of the node's rendered files that are missing or use a changed setting.
+func (s scope) writeFiles(files map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		path := filepath.Join(n.Dir, name)
-		if _, err := os.Stat(path); err == nil && !a.usesChangedSetting(n, a.serviceOf(n).Files[name]) {
+		path := filepath.Join(s.node.Dir, name)
+		if _, err := os.Stat(path); err == nil && !s.usesChangedSetting(s.node, s.serviceOf(s.node).Files[name]) {
 			continue
 		}
 		dirErr := os.MkdirAll(filepath.Dir(path), 0o755)
 		writeErr := os.WriteFile(path, []byte(files[name]), 0o644)
 		if err := errors.Join(dirErr, writeErr); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return cmd, nil
+	return nil
 }
 
 // render returns a node's command and the content of its files. It has no side effects, so it also

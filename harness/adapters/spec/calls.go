@@ -134,13 +134,13 @@ func (c *call) parse(name string, node *yaml.Node, example scope, m *mistakes, r
 		"get": c.Get, "post": c.Post, "put": c.Put, "patch": c.Patch, "delete": c.Delete,
 		kindRun: c.Run, kindCall: c.Call,
 	}
-	valid := names(kinds)
+	validKinds := names(kinds)
 	maps.DeleteFunc(kinds, func(_ string, t template) bool { return t.text == "" })
 	if len(kinds) != 1 {
-		m.require(false, node, "%s: want exactly one of the keys %s", name, valid)
+		m.require(false, node, "%s: want exactly one of the keys %s", name, validKinds)
 		return
 	}
-	c.kind = names(kinds)
+	c.kind = slices.Collect(maps.Keys(kinds))[0]
 	c.text = kinds[c.kind]
 
 	at := child(node, c.kind)
@@ -152,8 +152,8 @@ func (c *call) parse(name string, node *yaml.Node, example scope, m *mistakes, r
 	m.require(c.kind != kindCall || example.clientProgram != nil, at,
 		"call needs a client program; use an HTTP request, or run with a command")
 	if c.On != "" && !slices.Contains(receivers, c.On) {
-		valid := slices.Compact(append([]string{onLeader}, receivers...))
-		m.require(c.On == onLeader, child(node, "on"), "on: want %s, or no such key", strings.Join(valid, ", "))
+		validOn := slices.Compact(append([]string{onLeader}, receivers...))
+		m.require(c.On == onLeader, child(node, "on"), "on: want %s, or no such key", strings.Join(validOn, ", "))
 		m.require(c.On != onLeader || example.loader().findsLeader(), child(node, "on"), needsLeader, "on: leader")
 	}
 	if c.kind == kindRun {
@@ -204,6 +204,18 @@ func (r response) String() string { return r.status + r.body }
 // asError returns the error for a response that is not a success.
 func (r response) asError() error {
 	return fmt.Errorf("%s: response %.200q", r.request, strings.TrimSpace(r.String()))
+}
+
+// decodeJSON decodes the body of a response, and reports whether it is valid JSON. Numbers become
+// json.Number, because a float64 would round 64-bit IDs.
+func decodeJSON(body string) (document any, ok bool) {
+	if !json.Valid([]byte(body)) {
+		return nil, false
+	}
+	decoder := json.NewDecoder(strings.NewReader(body))
+	decoder.UseNumber()
+	_ = decoder.Decode(&document) // the text is valid
+	return document, true
 }
 
 // send performs the call once, on the node of s or on the leader, and follows at most the given

@@ -114,3 +114,22 @@ func fieldsOf(t reflect.Type) map[string]reflect.Type {
 
 // names lists the keys of a map for an error message.
 func names[V any](m map[string]V) string { return strings.Join(slices.Sorted(maps.Keys(m)), ", ") }
+
+// list is a list of strings.
+type list []string
+
+// UnmarshalYAML implements yaml.Unmarshaler. A string is short for a list of one.
+func (l *list) UnmarshalYAML(node *yaml.Node) error {
+	if node.Kind == yaml.ScalarNode {
+		node = &yaml.Node{Kind: yaml.SequenceNode, Content: []*yaml.Node{node}}
+	}
+	return node.Decode((*[]string)(l))
+}
+
+// first returns the first item, or "" if there is none.
+func (l list) first() string {
+	if len(l) == 0 {
+		return ""
+	}
+	return l[0]
+}

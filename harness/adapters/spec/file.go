@@ -10,14 +10,17 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
 
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/nemesis"
 )
@@ -137,6 +140,17 @@ type file struct {
 	Client yaml.Node `yaml:"client" jsonschema:"required"`
 }
 
+// knownRules is the value of the key known.
+type knownRules []known.Rule
+
+// UnmarshalYAML implements yaml.Unmarshaler. A single rule is short for a list of one.
+func (k *knownRules) UnmarshalYAML(node *yaml.Node) error {
+	if node.Kind != yaml.SequenceNode {
+		node = &yaml.Node{Kind: yaml.SequenceNode, Content: []*yaml.Node{node}}
+	}
+	return node.Decode((*[]known.Rule)(k))
+}
+
 // Load reads the file at path. protocols holds the clients that the file can select.
 //
 // An error about the content has one line for each mistake, in the form PATH:LINE: MESSAGE.
@@ -204,6 +218,7 @@ func (a loader) parse(text string, protocols []Protocol) error {
 	a.file.checkTopLevel(root, &m)
 	a.parseServices(root, &m)
 	a.parseSettings(root, &m) // adds constants to the programs, so it must come second
+	a.parseReached(root, &m)
 	if err := errors.Join(m...); err != nil {
 		return err
 	}
@@ -250,5 +265,15 @@ func (f *file) checkTopLevel(root *yaml.Node, m *mistakes) {
 		hasVariable := strings.Contains(pattern, "$") // patterns are not expanded
 		m.require(err == nil && relative && !hasVariable, child(root, "tolerates"),
 			"tolerates: invalid pattern %q: want a name or a path relative to $DIR, such as *.wal", pattern)
+	}
+}
+
+// parseReached validates the key reached, and sets a.milestones.
+func (a loader) parseReached(root *yaml.Node, m *mistakes) {
+	a.milestones = map[string]*regexp.Regexp{}
+	for _, name := range slices.Sorted(maps.Keys(a.file.Reached)) {
+		pattern, err := regexp.Compile(a.file.Reached[name])
+		m.require(err == nil, child(child(root, "reached"), name), "%v", err)
+		a.milestones[name] = pattern
 	}
 }

@@ -75,12 +75,15 @@ func (s scope) printedVersion() (string, error) {
 	return cmp.Or(string(versionPattern.Find(out)), first), nil
 }
 
+// storesDefault is the number of stores if the file has no key nodes.
+const storesDefault = 3
+
 // Operations implements process.Inspector.
 func (a *Adapter) Operations(settings process.Settings) ([]string, error) {
 	if a.clientProgram == nil {
 		return nil, nil
 	}
-	cmd, err := a.clientCommand(process.ExampleNodes(a, cmp.Or(a.file.Server.Nodes, 3), settings)[0])
+	cmd, err := a.clientCommand(process.ExampleNodes(a, cmp.Or(a.file.Server.Nodes, storesDefault), settings)[0])
 	if err != nil {
 		return nil, err
 	}

@@ -31,7 +31,10 @@ func (s scope) joins() bool {
 }
 
 // memberID returns the value of $MEMBER: $ID at first, and an unused number after each removal.
-func (s scope) memberID() int { return s.number() + s.node.Removals()*len(s.node.All) }
+func (s scope) memberID() int { return s.memberIDAfter(s.node.Removals()) }
+
+// memberIDAfter returns the value that $MEMBER has after the given number of removals of the node.
+func (s scope) memberIDAfter(removals int) int { return s.number() + removals*len(s.node.All) }
 
 // peer returns the store of $PEER, through which the node can join: the leader if that is known and
 // is another store, or else the first other store. A single store is its own peer.

@@ -109,7 +109,7 @@ func (a loader) parseDeclared(root *yaml.Node) (m mistakes) {
 		stock, _ := process.As[process.Maintenance](a.Adapter)
 		parts = append(parts, declaredMaintenance{a: a.Adapter, stock: stock})
 	}
-	if len(a.generated(true /* quiet */)) > 0 {
+	if len(a.generatedOperations(true /* quiet */)) > 0 {
 		stock, _ := process.As[process.Generated](a.Adapter)
 		parts = append(parts, declaredGenerated{a: a.Adapter, stock: stock})
 	}
@@ -309,9 +309,9 @@ func (d declaredMaintenance) Do(ctx context.Context, n *process.Node, command st
 	return d.stock.Do(ctx, n, command)
 }
 
-// generated returns the operations that a generator chooses from. Faults send the admin commands,
+// generatedOperations returns the choices of a generator. Faults send the admin commands,
 // but only a quiet turn can check that one is valid, or that its rejection changes nothing.
-func (a *Adapter) generated(quiet bool) (all []*operation) {
+func (a *Adapter) generatedOperations(quiet bool) (all []*operation) {
 	for _, o := range a.operations {
 		makesClaim := o.Valid || o.Rejected.compiled != nil
 		if o.Role == roleNone || (quiet && o.Role == roleMaintenance && makesClaim) {
@@ -342,7 +342,7 @@ type generator struct{ a *Adapter }
 
 // Next implements process.Generator. All operations are equally likely.
 func (g generator) Next(_ context.Context, turn process.Turn) (process.Operation, error) {
-	choices := g.a.generated(turn.Quiet)
+	choices := g.a.generatedOperations(turn.Quiet)
 	if len(choices) == 0 {
 		return process.Operation{}, calls.ErrNoCall
 	}

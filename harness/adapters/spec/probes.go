@@ -81,7 +81,7 @@ func (a loader) addLeaderProbes() {
 	if a.file.Server.Leader != nil {
 		a.parts = append(a.parts, leaderProbe{a.Adapter})
 	}
-	for _, name := range a.serviceNames()[1:] {
+	for _, name := range a.file.helperNames() {
 		if a.service(name).Leader != nil {
 			a.parts = append(a.parts, coordinatorProbe{a.Adapter})
 		}

@@ -98,9 +98,12 @@ func (s service) templates() []template {
 	return slices.Concat([]template{s.Start}, slices.Collect(maps.Values(s.Env)), slices.Collect(maps.Values(s.Files)))
 }
 
+// helperNames returns the names of the services other than the server, in alphabetical order.
+func (f *file) helperNames() []string { return slices.Sorted(maps.Keys(f.Services)) }
+
 // serviceNames returns process.Server, followed by the names of the services in alphabetical order.
 func (a *Adapter) serviceNames() []string {
-	return append([]string{process.Server}, slices.Sorted(maps.Keys(a.file.Services))...)
+	return append([]string{process.Server}, a.file.helperNames()...)
 }
 
 // service returns the service with the given name, or the server for process.Server.
@@ -124,7 +127,7 @@ func (a loader) parseServices(root *yaml.Node, m *mistakes) {
 	a.programs = map[string]process.GoProgram{}
 	a.parseService(process.Server, a.file.Server, root, m)
 	coordinator := ""
-	for _, name := range slices.Sorted(maps.Keys(a.file.Services)) {
+	for _, name := range a.file.helperNames() {
 		s := a.file.Services[name]
 		node := mappingOf(name, root)
 		m.require(isValidName(name) && !slices.Contains(functions, name), node, "invalid service name %q: "+
@@ -133,7 +136,7 @@ func (a loader) parseServices(root *yaml.Node, m *mistakes) {
 			s.Faults = allFaults
 			a.file.Services[name] = s
 		}
-		_, known := roles[s.Faults]
+		_, known := faultRoles[s.Faults]
 		m.require(known, child(node, "faults"), "service %s needs faults: all, or faults: network", name)
 		if s.Leader != nil {
 			m.require(s.Faults == allFaults, child(node, "leader"), "leader needs faults: all")
@@ -184,8 +187,8 @@ func (a loader) parseService(name string, s service, node *yaml.Node, m *mistake
 }
 
 var (
-	// serviceName matches the form of the name of a service or a setting.
-	serviceName = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
+	// namePattern matches the form of the name of a service or a setting.
+	namePattern = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
 	// reservedName matches the names of nodes and of the address variables.
 	reservedName = regexp.MustCompile(`^(n\d+|clients?|host|addr|first|peer)$`)
 )
@@ -193,26 +196,26 @@ var (
 // isValidName reports whether a service or a setting may have the name. In upper case it becomes a
 // variable, so it must not hide a built-in one.
 func isValidName(name string) bool {
-	return serviceName.MatchString(name) && !reservedName.MatchString(name) && variables[strings.ToUpper(name)] == nil
+	return namePattern.MatchString(name) && !reservedName.MatchString(name) && variables[strings.ToUpper(name)] == nil
 }
 
 // allFaults is the value of the key faults for a service that may crash.
 const allFaults = "all"
 
-// roles maps the values of a service's faults key to the role that receives those faults.
-var roles = map[string]nemesis.Role{allFaults: nemesis.RolePD, "network": nemesis.RoleClient}
+// faultRoles maps the values of a service's faults key to the role that receives those faults.
+var faultRoles = map[string]nemesis.Role{allFaults: nemesis.RolePD, "network": nemesis.RoleClient}
 
 // binPattern matches a use of $BIN.
-var binPattern = regexp.MustCompile(`\$\{?BIN\b`)
+var binPattern = usePattern("BIN")
 
 // Helpers implements process.Helpers. The number of stores makes no difference. The helpers are sorted
 // by service. A single node has the name of its service, and several are numbered from 1.
 func (a *Adapter) Helpers(int) (all []process.Helper) {
-	for _, name := range slices.Sorted(maps.Keys(a.file.Services)) {
+	for _, name := range a.file.helperNames() {
 		s := a.file.Services[name]
 		runsServer := !s.hasExecutable() && binPattern.MatchString(s.Start.text)
 		for i := range max(s.Nodes, 1) {
-			h := process.Helper{Name: name, Service: name, Role: roles[s.Faults], RunsServer: runsServer}
+			h := process.Helper{Name: name, Service: name, Role: faultRoles[s.Faults], RunsServer: runsServer}
 			if s.Nodes > 1 {
 				h.Name = fmt.Sprintf("%s%d", name, i+1)
 			}

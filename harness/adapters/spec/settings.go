@@ -16,7 +16,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"ordeal/harness/known"
 	"ordeal/harness/process"
 )
 
@@ -86,38 +85,7 @@ func constantVariable(setting string) string {
 	return "ORDEAL_" + strings.ToUpper(setting) + "_SETTING"
 }
 
-// list is a list of strings.
-type list []string
-
-// UnmarshalYAML implements yaml.Unmarshaler. A string is short for a list of one.
-func (l *list) UnmarshalYAML(node *yaml.Node) error {
-	if node.Kind == yaml.ScalarNode {
-		node = &yaml.Node{Kind: yaml.SequenceNode, Content: []*yaml.Node{node}}
-	}
-	return node.Decode((*[]string)(l))
-}
-
-// first returns the first item, or "" if there is none.
-func (l list) first() string {
-	if len(l) == 0 {
-		return ""
-	}
-	return l[0]
-}
-
-// knownRules is the value of the key known.
-type knownRules []known.Rule
-
-// UnmarshalYAML implements yaml.Unmarshaler. A single rule is short for a list of one.
-func (k *knownRules) UnmarshalYAML(node *yaml.Node) error {
-	if node.Kind != yaml.SequenceNode {
-		node = &yaml.Node{Kind: yaml.SequenceNode, Content: []*yaml.Node{node}}
-	}
-	return node.Decode((*[]known.Rule)(k))
-}
-
-// parseSettings validates the keys settings and reached. It records each error in m and
-// continues, so that all of them are reported at once. It also compiles a.milestones.
+// parseSettings validates the key settings of the server and the services, and sets a.settings.
 func (a loader) parseSettings(root *yaml.Node, m *mistakes) {
 	a.settings = map[string]setting{}
 	for _, owner := range a.serviceNames() {
@@ -133,12 +101,6 @@ func (a loader) parseSettings(root *yaml.Node, m *mistakes) {
 			err := a.parseSetting(name, s)
 			m.require(err == nil, at, "setting %s: %v", name, err)
 		}
-	}
-	a.milestones = map[string]*regexp.Regexp{}
-	for _, name := range slices.Sorted(maps.Keys(a.file.Reached)) {
-		pattern, err := regexp.Compile(a.file.Reached[name])
-		m.require(err == nil, child(child(root, "reached"), name), "%v", err)
-		a.milestones[name] = pattern
 	}
 }
 
@@ -191,7 +153,7 @@ func (a loader) parseSetting(name string, s setting) error {
 // usesVariable reports whether the text of the file or of its protocol's defaults refers to a
 // variable, even if only in a comment.
 func (a loader) usesVariable(variable string) bool {
-	use := regexp.MustCompile(`\$\{?` + variable + `\b`)
+	use := usePattern(variable)
 	return slices.ContainsFunc(a.lines, use.MatchString) || use.MatchString(a.protocol.defaults)
 }
 

@@ -70,7 +70,7 @@ func (a loader) parseShards(root *yaml.Node, m *mistakes) {
 	example.expand(l.Node) // the call reports the mistakes of the scope
 	_, err := example.keyEncoding()
 	m.require(err == nil, child(node, "keys"), "%v", err)
-	l.Request.parse("shards", node, example, m, a.serviceNames()[1:]...)
+	l.Request.parse("shards", node, example, m, a.file.helperNames()...)
 
 	m.require(l.Replicas >= 0 && l.Replicas <= process.NodesMax, child(node, "replicas"),
 		"replicas: want 1 to %d", process.NodesMax)

@@ -72,7 +72,7 @@ func (a loader) parseShardOperation(o *operation, node *yaml.Node, example scope
 			"rename the parameter, setting or service %s: the role %s has the variable $%s", lower, o.Role, name)
 	}
 	example = example.withChange(change)
-	receivers := append([]string{onLeader}, a.serviceNames()[1:]...)
+	receivers := append([]string{onLeader}, a.file.helperNames()...)
 	if example.source != nil {
 		receivers = append(receivers, onSource)
 	}

@@ -66,14 +66,10 @@ type shardFields struct {
 // decode converts a response to shards. s is the scope of any node of the cluster. An error names the
 // field that is wrong.
 func (l *shardList) decode(body string, s scope) (all []process.Shard, err error) {
-	if !json.Valid([]byte(body)) {
+	document, isJSON := decodeJSON(body)
+	if !isJSON {
 		return nil, errors.New("want JSON")
 	}
-	var document any
-	decoder := json.NewDecoder(strings.NewReader(body))
-	decoder.UseNumber()           // a float64 would round 64-bit IDs
-	_ = decoder.Decode(&document) // the text is valid
-
 	value, found := lookUp(document, l.Fields.List)
 	items, isList := value.([]any)
 	if !found || (!isList && value != nil) {
@@ -176,7 +172,7 @@ func (l *shardList) storesByName(s scope) map[string]*process.Node {
 		}
 		add(n.Name, n)
 		for removals := range n.Removals() + 1 { // the list may still have a former member
-			add(strconv.Itoa(n.ID+removals*len(n.All)), n)
+			add(strconv.Itoa(s.memberIDAfter(removals)), n)
 		}
 		for _, address := range []string{n.Addr(anyPort), n.Listen(anyPort)} {
 			host, _ := process.HostPort(address)

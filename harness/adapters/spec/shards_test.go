@@ -127,7 +127,7 @@ operations:
 	require.Equal(t, 3, sharding.SlotOf("123456789"))
 	_, transfersCluster := process.As[process.Transfer](a)
 	require.False(t, transfersCluster)
-	require.Empty(t, a.generated(true /* quiet */))
+	require.Empty(t, a.generatedOperations(true /* quiet */))
 
 	nodes := a.exampleNodes()
 	n1, n2 := nodes[0], nodes[1]

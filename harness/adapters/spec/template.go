@@ -20,7 +20,7 @@ import (
 //
 //	$NAME or ${NAME}   a built-in variable or a setting
 //	$HOST:8080         an address variable with a port
-//	${each TEXT}       a function, which may contain templates; see scope.call
+//	${each TEXT}       a function, which may contain templates; see scope.evaluate
 //	$$                 a dollar sign
 type template struct {
 	// text is not yet expanded.
@@ -30,7 +30,7 @@ type template struct {
 }
 
 // UnmarshalYAML implements yaml.Unmarshaler. It accepts only a scalar, and does not check the
-// variables; see Adapter.checkTemplates.
+// variables; see loader.checkTemplates.
 func (t *template) UnmarshalYAML(node *yaml.Node) error {
 	if node.Kind != yaml.ScalarNode {
 		return errorAt(node.Line, "want a string")
@@ -47,9 +47,14 @@ func (t template) withText(text string) template { return template{text: text, l
 // scheme cannot come from a variable.
 func (t template) isURL() bool { return strings.HasPrefix(t.text, "http://") }
 
+// usePattern returns an expression that matches a use of the given variable or function.
+func usePattern(name string) *regexp.Regexp {
+	return regexp.MustCompile(`\$\{?` + regexp.QuoteMeta(name) + `\b`)
+}
+
 // refersTo reports whether one of the templates uses the given variable or function.
 func refersTo(name string, templates []template) bool {
-	use := regexp.MustCompile(`\$\{?` + regexp.QuoteMeta(name) + `\b`)
+	use := usePattern(name)
 	return slices.ContainsFunc(templates, func(t template) bool {
 		return use.MatchString(strings.ReplaceAll(t.text, "$$", " ")) // $$ starts no variable
 	})
@@ -165,7 +170,7 @@ func (s scope) expand(t template) string {
 		if end < 0 {
 			return s.fail(t, "${"+function, errors.New("missing }"))
 		}
-		value := s.call(function, t.withText(after[len(matched):end]))
+		value := s.evaluate(function, t.withText(after[len(matched):end]))
 		out.WriteString(value)
 		rest = after[end+1:]
 	}
@@ -252,10 +257,10 @@ func parsePort(text string) (int, error) {
 	return int(port), nil
 }
 
-// functions lists the functions of scope.call, other than those of services.
+// functions lists the functions of scope.evaluate, other than those of services.
 var functions = []string{"each", "first", "if", "others", "port", "source", "target", "unless"}
 
-// call evaluates ${function argument}. The functions are:
+// evaluate returns the value of ${function argument}. The functions are:
 //
 //	${port 8080}        the port that the node binds in place of 8080
 //	${if COND TEXT}     TEXT if COND is true, or is a setting that is neither default nor false
@@ -269,7 +274,7 @@ var functions = []string{"each", "first", "if", "others", "port", "source", "tar
 //
 // The items of a list are joined with commas, unless TEXT ends with white space or with a separator
 // of its own.
-func (s scope) call(function string, argument template) string {
+func (s scope) evaluate(function string, argument template) string {
 	fail := func(err error) string { return s.fail(argument, "${"+function, err) }
 	stores := s.node.Members()
 	switch function {
@@ -301,12 +306,12 @@ func (s scope) call(function string, argument template) string {
 	case "each":
 	default:
 		if _, isService := s.file.Services[function]; !isService {
-			valid := slices.Concat(functions, s.serviceNames()[1:])
+			valid := slices.Concat(functions, s.file.helperNames())
 			return fail(fmt.Errorf("unknown function (valid: %s)", strings.Join(valid, ", ")))
 		}
-		return s.list(nodesOf(function, s.node), argument)
+		return s.expandEach(nodesOf(function, s.node), argument)
 	}
-	return s.list(stores, argument)
+	return s.expandEach(stores, argument)
 }
 
 // conditional evaluates the function if or unless. The first word of its argument is the condition.
@@ -329,8 +334,8 @@ func (s scope) conditional(function string, argument template) string {
 	return text
 }
 
-// list expands item for each of the nodes, and joins the results as described for call.
-func (s scope) list(nodes []*process.Node, item template) string {
+// expandEach expands item for each of the nodes, and joins the results as described for evaluate.
+func (s scope) expandEach(nodes []*process.Node, item template) string {
 	s.listen = false // the addresses are those that peers dial
 	var texts []string
 	for _, n := range nodes {

@@ -3,7 +3,6 @@ package spec
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"regexp"
@@ -94,11 +93,7 @@ func (v *view) keeps(field string) bool {
 func (v *view) flatten(text string) map[string]string {
 	f := flattener{view: v, fields: map[string]string{}}
 	text = strings.TrimSpace(text)
-	if json.Valid([]byte(text)) {
-		var document any
-		decoder := json.NewDecoder(strings.NewReader(text))
-		decoder.UseNumber()           // a float64 would round 64-bit IDs
-		_ = decoder.Decode(&document) // the text is valid
+	if document, isJSON := decodeJSON(text); isJSON {
 		f.addValue("", document)
 	} else {
 		f.addLines(text)
@@ -229,11 +224,11 @@ func (d declared) DeclaredViews(ctx context.Context, n *process.Node) (all []pro
 	for _, name := range slices.Sorted(maps.Keys(d.a.file.Views)) {
 		v := d.a.file.Views[name]
 		r, err := v.Request.send(ctx, d.a.newScope(n), 0 /* redirects */)
-		if err == nil && !r.ok {
-			err = r.asError()
-		}
 		if err != nil {
 			return nil, fmt.Errorf("view %s: %w", name, err)
+		}
+		if !r.ok {
+			return nil, fmt.Errorf("view %s: %w", name, r.asError())
 		}
 		text := r.body
 		if ok := v.Request.OK.compiled; ok != nil && ok.NumSubexp() == 1 {

@@ -51,12 +51,13 @@ type clientOptions struct {
 }
 
 // Protocol is the client of a database whose address is a connection string. It connects on demand.
-var Protocol = spec.NewProtocol("sql", newClient, reads...)
+var Protocol = spec.NewProtocol("sql", newClient, readModes...)
 
 // standby is the read mode in which read-only transactions go to the client's own server.
 const standby = "standby"
 
-var reads = []process.Read{
+// readModes holds the values of the key read.
+var readModes = []process.Read{
 	{Name: "primary", About: "default; all transactions go to the primary"},
 	{Name: standby, About: "read-only transactions go to the client's node, which may be a standby"},
 }

@@ -26,7 +26,7 @@ func NewPostgres() process.Adapter {
 		c, err := newClient(dsn, o)
 		return postgresClient{c}, err
 	}
-	p.Adapter = spec.Embedded(file, spec.NewProtocol("sql", newPostgresClient, reads...))
+	p.Adapter = spec.Embedded(file, spec.NewProtocol("sql", newPostgresClient, readModes...))
 	return p
 }
 

@@ -100,6 +100,12 @@ func call[T any](ctx context.Context, s *session, f func(*sql.Conn) (T, error)) 
 	}
 }
 
+// execute runs a statement outside of a transaction.
+func (s *session) execute(ctx context.Context, statement string) error {
+	_, err := call(ctx, s, func(c *sql.Conn) (sql.Result, error) { return c.ExecContext(ctx, statement) })
+	return err
+}
+
 // transact runs f in a transaction and commits. A failure before the commit was sent has no effect.
 func transact[T any](ctx context.Context, s *session, f func(*sql.Tx) (T, error)) (T, error) {
 	// decided is set by either the committing goroutine or the caller that gives up, whichever is

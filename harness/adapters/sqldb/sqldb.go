@@ -69,12 +69,6 @@ func (c *client) Setup(ctx context.Context, _ *process.Node) error {
 	return c.writes.execute(ctx, cmp.Or(c.options.Create, createTable))
 }
 
-// execute runs a statement outside of a transaction.
-func (s *session) execute(ctx context.Context, statement string) error {
-	_, err := call(ctx, s, func(c *sql.Conn) (sql.Result, error) { return c.ExecContext(ctx, statement) })
-	return err
-}
-
 // Ready queries the table on the client's own server.
 func (c *client) Ready(ctx context.Context, _ *process.Node) error {
 	local := &client{reads: c.local}
@@ -83,9 +77,9 @@ func (c *client) Ready(ctx context.Context, _ *process.Node) error {
 }
 
 // Views implements process.Views.
-func (c *client) Views(ctx context.Context, n *process.Node) ([]process.View, error) {
-	digest, err := c.digest(ctx, n)
-	if err != nil || digest == "" {
+func (c *client) Views(ctx context.Context, _ *process.Node) ([]process.View, error) {
+	digest, err := c.digest(ctx)
+	if err != nil {
 		return nil, err
 	}
 	return []process.View{{Name: "data", Fields: map[string]string{"digest": digest}}}, nil
@@ -93,9 +87,9 @@ func (c *client) Views(ctx context.Context, n *process.Node) ([]process.View, er
 
 // digest returns the row count and a hash of the rows on the client's own server. The hash is a
 // sum, so it does not depend on the order in which the server returns the rows.
-func (c *client) digest(ctx context.Context, _ *process.Node) (string, error) {
-	return call(ctx, c.local, func(c *sql.Conn) (string, error) {
-		rows, err := c.QueryContext(ctx, "SELECT k, v FROM ordeal")
+func (c *client) digest(ctx context.Context) (string, error) {
+	return call(ctx, c.local, func(conn *sql.Conn) (string, error) {
+		rows, err := conn.QueryContext(ctx, "SELECT k, v FROM ordeal")
 		if err != nil {
 			return "", err
 		}

@@ -157,7 +157,10 @@ func (c *client) send(ctx context.Context, method, key, value string) (_ rawResp
 			err = workloads.NoEffect(err)
 		}
 		mayRetry := (f.noEffect || method == rawGet) && attempt < attemptsMax && ctx.Err() == nil
-		if !mayRetry || !redirected && !wait.Sleep(ctx, retryPause) {
+		if !mayRetry {
+			return rawResponse{}, err
+		}
+		if !redirected && !wait.Sleep(ctx, retryPause) {
 			return rawResponse{}, err
 		}
 		if !slices.Contains(earlier, text) {
@@ -200,12 +203,15 @@ func (c *client) routeOf(ctx context.Context, key string) (*route, error) {
 	}
 
 	status, err := c.lookUp(ctx, key)
-	// With the same epoch, the scheduler may still name a leader that has just failed the client.
-	if old != nil && (err != nil || status.Region.ID == old.ID && status.Region.Epoch == old.Epoch) {
-		return old, nil
-	}
 	if err != nil {
+		if old != nil {
+			return old, nil
+		}
 		return nil, err
+	}
+	// With the same epoch, the scheduler may still name a leader that has just failed the client.
+	if old != nil && status.Region.ID == old.ID && status.Region.Epoch == old.Epoch {
+		return old, nil
 	}
 	found := &route{region: status.Region}
 	found.aimAt(status.Leader.Store)

@@ -17,10 +17,6 @@ const (
 	replicas = 3
 	// fillerSize is the size in bytes of each value that is written to cause a split.
 	fillerSize = 4096
-	// splitSizeMin leaves room for a filler and its key.
-	splitSizeMin = fillerSize + 100
-	// regionSizeMax bounds the option region_size, and so the writes of a split.
-	regionSizeMax = 64 * fillerSize
 )
 
 var _ process.Shards = (*client)(nil)

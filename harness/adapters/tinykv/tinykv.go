@@ -29,6 +29,13 @@ const (
 	schedulerService = "scheduler"
 )
 
+const (
+	// splitSizeMin leaves room for a filler and its key.
+	splitSizeMin = fillerSize + 100
+	// regionSizeMax bounds the option region_size, and so the writes of a split.
+	regionSizeMax = 64 * fillerSize
+)
+
 // options holds the keys of the client.
 type options struct {
 	// Schedulers lists the addresses of the schedulers, with commas. The client looks up regions

@@ -85,22 +85,25 @@ func (s *session) begin(ctx context.Context) error {
 
 // call sends one request and returns the response body. It opens a session if necessary. An error
 // code that is not in noEffectCodes is returned as a bare errorCode, and leaves the session open.
-func (s *session) call(ctx context.Context, request int32, body frame) (resp *decoder, err error) {
+func (s *session) call(ctx context.Context, opcode int32, body frame) (*decoder, error) {
 	if s.conn == nil || time.Since(s.last) > s.idleMax {
-		err = workloads.NoEffect(s.connect(ctx))
+		if err := s.connect(ctx); err != nil {
+			s.close()
+			return nil, workloads.NoEffect(err)
+		}
 	}
-	if err == nil {
-		resp, err = s.exchange(ctx, request, body)
-	}
-	if err == nil && noEffectCodes[resp.status] {
-		err = workloads.NoEffect(resp.status)
-	}
-	if err != nil {
+	resp, err := s.exchange(ctx, opcode, body)
+	switch {
+	case err != nil:
 		s.close()
-	} else if resp.status != 0 {
-		err = resp.status
+		return nil, err
+	case noEffectCodes[resp.status]:
+		s.close()
+		return nil, workloads.NoEffect(resp.status)
+	case resp.status != 0:
+		return nil, resp.status
 	}
-	return resp, err
+	return resp, nil
 }
 
 // sessionTimeout is the default requested session timeout. A server grants between 2 and 20 ticks.
@@ -141,12 +144,12 @@ const notificationXID = -1
 
 // exchange sends a request on the open session and reads its response, whose error code is left in
 // the decoder's status. A notification that arrives first clears s.watch.
-func (s *session) exchange(ctx context.Context, request int32, body frame) (*decoder, error) {
+func (s *session) exchange(ctx context.Context, opcode int32, body frame) (*decoder, error) {
 	if err := s.begin(ctx); err != nil {
 		return nil, err
 	}
 	s.xid++
-	message := frame(nil).int32(s.xid).int32(request)
+	message := frame(nil).int32(s.xid).int32(opcode)
 	message = append(message, body...)
 	if err := message.send(s.conn); err != nil {
 		return nil, err

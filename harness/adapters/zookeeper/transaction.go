@@ -8,6 +8,9 @@ import (
 	"ordeal/workloads"
 )
 
+// errConflict is the error of a transaction that the server has not applied because a check failed.
+var errConflict = workloads.NoEffect(errors.New("zookeeper: transaction conflict"))
+
 // Transact implements workloads.Transactions. It reads the keys and then sends one multi that
 // checks each key's version and applies the writes. A read-only transaction also sends the checks,
 // because its reads are local and not atomic.
@@ -34,17 +37,15 @@ func (c *client) Transact(
 	body = body.multiHeader(none, true /* done */)
 
 	resp, err := c.call(ctx, opMulti, body)
-	conflict := err == badVersion
-	if err == nil {
-		// If any operation fails, every result has the error type, so the first one suffices.
-		firstType := resp.int32()
-		conflict = firstType == none
-	}
-	if conflict {
-		return nil, workloads.NoEffect(errors.New("zookeeper: transaction conflict"))
+	if err == badVersion {
+		return nil, errConflict
 	}
 	if err != nil {
 		return nil, err
+	}
+	// If any operation fails, every result has the error type, so the first one suffices.
+	if firstType := resp.int32(); firstType == none {
+		return nil, errConflict
 	}
 	return seen, resp.err
 }

@@ -60,14 +60,15 @@ func (c *client) Watch(ctx context.Context, key string, after int64, _ int) ([]w
 		return nil, err
 	}
 	v, version, err := c.read(ctx, key)
-	if err == nil && int64(version) <= after {
+	if err != nil {
+		c.watch = activeWatch{}
+		return nil, err
+	}
+	if int64(version) <= after {
 		return nil, nil
 	}
 	c.watch = activeWatch{}
-	switch {
-	case err != nil:
-		return nil, err
-	case int64(version) > after+1:
+	if int64(version) > after+1 {
 		return nil, workloads.ErrCompacted
 	}
 	return []workloads.Record{{Offset: int64(version), Value: v.Value}}, nil

@@ -1,0 +1,138 @@
+package workloads
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/world"
+)
+
+// Ctx holds the state of one client of a workload.
+type Ctx struct {
+	// Proc is the proc in which the client runs, and its source of time.
+	Proc world.Proc
+	// Client is the client of the system, or a Wrapper around it.
+	Client KV
+	// Rec records this client's operations. Each client ID must have exactly one recorder, because
+	// unique values are built from the ID and the recorder's operation count.
+	Rec *checker.Recorder
+	// ID is the client's zero-based index.
+	ID int
+	// Clients is the number of clients.
+	Clients int
+	// Rand is the client's only source of randomness, so that a seed determines its operations.
+	Rand *rand.Rand
+	// Stop reports whether the client should return after its current operation.
+	Stop func() bool
+	// Keys holds what the workload knows about its keys, such as those used and those retired.
+	Keys *KeySet
+	// Knobs may have zero fields, for which each workload applies the defaults.
+	Knobs Knobs
+	// Pace, if not nil, limits the rate of all clients together.
+	Pace *RateLimiter
+	// Burst, if not nil, concentrates the operations of all clients around the faults.
+	Burst *Burst
+	// Throttle, if not nil, returns the longest additional pause before the next operation.
+	Throttle func() time.Duration
+	// Hold, if not nil, lets a fault pause some of the clients.
+	Hold *Hold
+	// OtherHold, if not nil, is the Hold of another workload on the same cluster. A client that it
+	// holds only waits.
+	OtherHold *Hold
+	// Model is Workload.Model.
+	Model string
+	// Final is Workload.Final.
+	Final func(c *Ctx, key string) bool
+	// Fail reports a violation that the history cannot show.
+	Fail func(p checker.Property, format string, args ...any)
+	// ClockFault reports whether a fault has changed the clock of any node so far.
+	ClockFault func() bool
+	// Transcript, if not nil, records the calls.
+	Transcript *Transcript
+
+	// current is the call in progress, if it is recorded.
+	current *recordedCall
+	// lacks has the kinds of calls that have failed with errors.ErrUnsupported.
+	lacks map[CallKind]bool
+	// timeout limits each request of a Wrapper; 0 selects its default.
+	timeout time.Duration
+}
+
+// isReadOnly reports whether this client is read-only.
+func (c *Ctx) isReadOnly() bool { return c.ID < c.Knobs.Readers }
+
+// instantPause is the pause after a step that took no time, so that virtual time advances.
+const instantPause = time.Millisecond
+
+// loop repeats step until Stop returns true. It applies the shared pauses, bursts, holds and the
+// rate limit between steps, so workloads need not.
+func (c *Ctx) loop(step func()) {
+	for !c.Stop() {
+		c.sharedPause()
+		c.waitForBurst()
+		c.throttle()
+		if c.stepIfHeld() {
+			continue
+		}
+		c.waitForRateLimit()
+		if c.Pace != nil && c.Stop() {
+			return
+		}
+
+		began := c.Proc.Now()
+		step()
+		if c.Knobs.ThinkMax > 0 {
+			c.Proc.Sleep(c.randomDuration(c.Knobs.ThinkMax))
+		}
+		if c.Proc.Now() == began {
+			c.Proc.Sleep(instantPause)
+		}
+	}
+}
+
+// throttle pauses the client for a random part of the time that Throttle returns.
+func (c *Ctx) throttle() {
+	if c.Throttle == nil {
+		return
+	}
+	if limit := c.Throttle(); limit > 0 {
+		c.Proc.Sleep(c.randomDuration(limit))
+	}
+}
+
+// randomDuration returns a random duration in [0, limit].
+func (c *Ctx) randomDuration(limit time.Duration) time.Duration {
+	return time.Duration(c.Rand.Int64N(int64(limit) + 1))
+}
+
+// percent returns true in pct percent of its calls. It draws a number even if pct is 0 or 100.
+func (c *Ctx) percent(pct int) bool { return c.Rand.IntN(100) < pct }
+
+// sharedPause sleeps until the end of the current shared pause, if there is one.
+func (c *Ctx) sharedPause() {
+	if c.Knobs.PauseEvery <= 0 {
+		return
+	}
+	since := time.Duration(c.Proc.Now()) % c.Knobs.PauseEvery
+	if left := c.Knobs.PauseEvery - since; left <= c.Knobs.PauseFor {
+		c.Proc.Sleep(left)
+	}
+}
+
+// opRoll is a random roll that selects one of several operations by their percentages.
+type opRoll int
+
+// roll returns a new roll, on which selects has not been called.
+func (c *Ctx) roll() *opRoll {
+	return new(opRoll(c.Rand.IntN(100)))
+}
+
+// selects reports whether the roll falls into the next pct percent of the range. For one roll, at
+// most one call returns true. If the selected operation is not possible, the caller performs its
+// default operation instead.
+func (r *opRoll) selects(pct int) bool {
+	hit := *r >= 0 && *r < opRoll(pct)
+	*r -= opRoll(pct)
+	return hit
+}
