@@ -3,6 +3,7 @@ package harness
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime/debug"
 	"strings"
 )
@@ -28,4 +29,15 @@ func Absolute(path string) string {
 		return absolute
 	}
 	return path
+}
+
+// plainWord matches text that a shell takes literally.
+var plainWord = regexp.MustCompile(`^[\w/.+:@%,=-]+$`)
+
+// ShellQuote quotes text for a POSIX shell, if necessary.
+func ShellQuote(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

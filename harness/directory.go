@@ -14,6 +14,30 @@ import (
 	"ordeal/nemesis"
 )
 
+// Files in a run's directory.
+const (
+	// SummaryFile holds the Summary, and marks a directory as that of a run.
+	SummaryFile = "summary.json"
+	// ScheduleFile holds the plan as text. The user may edit it before a replay.
+	ScheduleFile = "schedule.txt"
+	// HistoryFile holds the operations of the clients, one per line.
+	HistoryFile = "history.jsonl"
+	// ReportFile is the self-contained report.
+	ReportFile = "report.html"
+	// IssueFile is the bug report of a failed run, in Markdown.
+	IssueFile = "issue.md"
+	// ReportDataFile holds the input of ReportFile; see UpdateReport.
+	ReportDataFile = "report.gob"
+	// CaseFile holds the case of a failed run, with which other builds can be tested for its failure.
+	CaseFile = "case.yaml"
+	// CrashFile holds panics with their stacks, failed assertions, and the last output of a process
+	// that crashed during the run.
+	CrashFile = "crash.txt"
+	// EventsFile holds the node and link events of a simulated run. For Ordeal's own store, it also
+	// holds the nodes' logs. Nodes that are processes have separate logs.
+	EventsFile = "events.log"
+)
+
 // Subdirectories of a run's directory.
 const (
 	// ShrunkDir holds the shrunk run.
@@ -80,13 +104,14 @@ func ReplaceFile(name string, write func(io.Writer) error) error {
 	writeErr := write(f)
 	chmodErr := f.Chmod(0o644) // a temporary file is readable only by its owner
 	closeErr := f.Close()
-	err = errors.Join(writeErr, chmodErr, closeErr)
-	if err == nil {
-		err = os.Rename(f.Name(), name)
+	discard := func(cause error) error {
+		return errors.Join(fmt.Errorf("write %s: %w", name, cause), os.Remove(f.Name()))
 	}
-	if err != nil {
-		removeErr := os.Remove(f.Name())
-		return errors.Join(fmt.Errorf("write %s: %w", name, err), removeErr)
+	if err := errors.Join(writeErr, chmodErr, closeErr); err != nil {
+		return discard(err)
+	}
+	if err := os.Rename(f.Name(), name); err != nil {
+		return discard(err)
 	}
 	return nil
 }
@@ -129,25 +154,31 @@ func ReadSummary(dir string) (*Summary, error) {
 	if err := s.Config.check(); err != nil {
 		return nil, Usagef("%s: %w", file, err)
 	}
-
-	// The schedule's own file takes precedence over its copy in the summary.
-	file = filepath.Join(dir, ScheduleFile)
-	text, err = os.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil // the run ended before it had a schedule
-	}
-	if err == nil {
-		_, err = nemesis.ParsePlan(string(text))
-	}
-	if err != nil {
-		return nil, Usagef("%s: %w", file, err)
-	}
-	if string(text) != s.Schedule {
-		s.Config = s.Config.WithSchedule(string(text))
-		s.Edited = s.Schedule != ""
-		s.Schedule = string(text)
+	scheduleFile := filepath.Join(dir, ScheduleFile)
+	if err := s.readSchedule(scheduleFile); err != nil {
+		return nil, Usagef("%s: %w", scheduleFile, err)
 	}
 	return s, nil
+}
+
+// readSchedule replaces the schedule of the summary with that in a file, which takes precedence.
+func (s *Summary) readSchedule(file string) error {
+	text, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil // the run ended before it had a schedule
+	} else if err != nil {
+		return err
+	}
+	schedule := string(text)
+	if _, err := nemesis.ParsePlan(schedule); err != nil {
+		return err
+	}
+	if schedule != s.Schedule {
+		s.Config = s.Config.WithSchedule(schedule)
+		s.Edited = s.Schedule != ""
+		s.Schedule = schedule
+	}
+	return nil
 }
 
 // writeFile writes a file of the run's directory, if there is one.

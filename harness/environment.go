@@ -60,7 +60,9 @@ type NodeIDs struct {
 }
 
 const (
-	// dataStream separates the choices of a run's data from others of the same seed.
+	// scheduleStream separates the random numbers of the schedule from others of the same seed.
+	scheduleStream = 1
+	// dataStream does so for the choices of a run's data.
 	dataStream = 0x64617461
 	// sharedDataStream decides whether a run with companions makes those choices. It has its own stream,
 	// so that such a run keeps its data when shrinking removes the companions.
@@ -171,11 +173,13 @@ func (e *environment) start(system System) error {
 	if err := system.Start(e.testbed); err != nil {
 		return err
 	}
-	if own, ok := system.(nemesis.Target); e.testbed.target != nil {
+	own, hasOwnNodes := system.(nemesis.Target)
+	switch {
+	case e.testbed.target != nil:
 		e.target = e.testbed.target
-	} else if ok {
+	case hasOwnNodes:
 		e.target = own
-	} else {
+	default:
 		e.target = nemesis.With(e.testbed.sim, system) // the system's capabilities take precedence
 	}
 	return nil

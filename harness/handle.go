@@ -63,7 +63,7 @@ func (h *Handle) ReportProgress() { h.player.reportProgress() }
 // InjectFaults executes the schedule of a step of the stage After, and returns when its faults have
 // ended or the run has a violation. It reports whether any were left. An entry that comes due after
 // length is skipped. It may be called once for each step.
-func (h *Handle) InjectFaults(step *StepRun, length time.Duration) (cut bool) {
+func (h *Handle) InjectFaults(step *StepRun, length time.Duration) (stoppedEarly bool) {
 	return h.player.injector.injectStepFaults(step, length)
 }
 

@@ -80,8 +80,8 @@ func (hc *historyChecker) explain(t *traffic, result *checker.Result) {
 		// Replace the checker's generic reason with the diagnosis.
 		generic := v.Message
 		checker.Explain(v, t.history)
-		if at := slices.Index(result.Reasons, generic); at >= 0 {
-			result.Reasons[at] = v.Title()
+		if j := slices.Index(result.Reasons, generic); j >= 0 {
+			result.Reasons[j] = v.Title()
 		}
 	}
 }

@@ -10,12 +10,8 @@ import (
 	"ordeal/workloads"
 )
 
-// These streams separate the random numbers of the schedule, and of the examples of faults, from
-// others of the same seed.
-const (
-	scheduleStream = 1
-	variantStream  = 2
-)
+// variantStream separates the random numbers of the examples of faults from others of the same seed.
+const variantStream = 2
 
 // plan is the plan of a run, with the fault families that were considered for it. It does not change
 // once the run has begun.

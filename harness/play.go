@@ -90,7 +90,7 @@ func (p *player) play() (err error) {
 	if p.ended || !p.awaitReady() {
 		return nil
 	}
-	if step := p.setupStep(); step != nil {
+	if step := p.record.setupStep(); step != nil {
 		p.checkSetup(step)
 		return nil
 	}

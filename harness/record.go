@@ -67,6 +67,14 @@ func (rec *record) setPlan(planned plan, kinds []StepKind) {
 	rec.steps = newStepRuns(planned.Steps, kinds, &rec.actions)
 }
 
+// setupStep returns the plan's only step if that checks the setup, and nil otherwise.
+func (rec *record) setupStep() *StepRun {
+	if len(rec.steps) > 0 && rec.steps[0].kind.ChecksSetup {
+		return rec.steps[0]
+	}
+	return nil
+}
+
 // progress describes the run so far.
 func (rec *record) progress() Progress {
 	progress := Progress{VirtualS: rec.env.Now().Seconds(), Faults: len(rec.injected)}
@@ -129,7 +137,7 @@ func (rec *record) hadClockFault() bool {
 // of actors, which may lose messages even without a fault, nor in a check of the setup, whose faults are
 // not recorded.
 func (rec *record) hadNoFaults() bool {
-	if len(rec.steps) > 0 && rec.steps[0].kind.ChecksSetup {
+	if rec.setupStep() != nil {
 		return false
 	}
 	return rec.cfg.Wall && len(rec.plan.Schedule) == 0 && len(rec.injected) == 0 && !rec.actions.hasFault(anyFamily)

@@ -30,13 +30,9 @@ type Diagnosis struct {
 	Events []checker.Event
 }
 
-const (
-	// superviseInterval is the interval for restarting exited nodes, from healing until the end of
-	// the run.
-	superviseInterval = 250 * time.Millisecond
-	// crashLoopWait is how long the final reads may continue once a node is in a crash loop.
-	crashLoopWait = 3 * time.Second
-)
+// superviseInterval is the interval for restarting exited nodes, from healing until the end of the
+// run.
+const superviseInterval = 250 * time.Millisecond
 
 // nodeNotStarted begins the message for a node that does not start, and precedes the system's diagnosis.
 const nodeNotStarted = "a node failed to start" + AfterHealing

@@ -29,11 +29,6 @@ type results struct {
 	supported []string
 }
 
-// Some facts about a run are known only after its report is written, often in another process: the
-// shrunk run, a replay that diverged, or a new name of its directory. A run that is not OK
-// therefore keeps the input of its report in ReportDataFile, from which UpdateReport renders it
-// again.
-
 // write writes the history, the notes and the report.
 func (res *results) write(sum *Summary) error {
 	var errs []error
@@ -54,7 +49,8 @@ func (res *results) write(sum *Summary) error {
 	return errors.Join(errs...)
 }
 
-// completePage returns page with the parameters of the run and the additions of a Reporter.
+// completePage returns the data of the report: the result of page, the parameters of the run, and
+// the additions of a Reporter.
 func (res *results) completePage(sum *Summary) report.Data {
 	page := res.page()
 	page.System = res.triage.cfg.Subject.String()
@@ -101,7 +97,7 @@ func (res *results) focusOf(v *checker.Violation) report.Focus {
 	return report.NewFocus(v, page.Ranges)
 }
 
-// page returns the system-independent report data. A Reporter fills in the rest.
+// page returns the part of the report that describes the verdict, the history and the faults.
 func (res *results) page() report.Data {
 	t := res.triage.reported()
 	d := report.Data{
@@ -124,6 +120,11 @@ func (res *results) page() report.Data {
 	d.SkippedFaults = len(res.record.injected) - len(d.Faults)
 	return d
 }
+
+// Some facts about a run are known only after its report is written, often in another process: the
+// shrunk run, a replay that diverged, or a new name of its directory. A run that is not OK
+// therefore keeps the input of its report in ReportDataFile, from which UpdateReport renders it
+// again.
 
 // writeReport renders the report and the issue in dir. It keeps the data only for a run that is not
 // OK.

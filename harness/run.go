@@ -115,7 +115,7 @@ func (r *Prepared) startAndPlan(params Parameters) error {
 // remaining steps. It does nothing if the system has not started. A panic ends it and is recorded.
 func (r *Prepared) Play() {
 	defer r.recoverPanic()
-	if r.player.setupStep() == nil {
+	if r.record.setupStep() == nil {
 		r.verdict.expect(historyCheck)
 	}
 	defer r.record.stages.end()

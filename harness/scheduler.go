@@ -1,8 +1,6 @@
 package harness
 
 import (
-	"time"
-
 	"ordeal/world"
 	"ordeal/world/sim"
 )
@@ -42,7 +40,3 @@ func Outside(p world.Proc, f func()) {
 	}
 	f()
 }
-
-// pollInterval is the interval at which RunWhile polls in real time. Among simulated processes,
-// each poll costs a turn.
-const pollInterval = 10 * time.Millisecond

@@ -34,13 +34,6 @@ func (cl *clients) clientPart(generate func(*workloads.Ctx)) func(*workloads.Ctx
 	}
 }
 
-// setPhase sets the phase of the clients' next calls.
-func (rec *record) setPhase(p workloads.Phase) {
-	for _, t := range rec.traffic {
-		t.transcript.Phase = p
-	}
-}
-
 // awaitScript waits until the clients have made all calls of the script, if there is one.
 func (cl *clients) awaitScript() {
 	if cl.activePlayers > 0 {

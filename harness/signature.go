@@ -53,18 +53,20 @@ func (s *Summary) cause() Failure {
 	if s.Verdict != checker.FAIL || len(s.Failures) == 0 {
 		return Failure{Signature: Signature{Verdict: s.Verdict, Name: s.Kind, Status: StatusNew}}
 	}
-	// class is 0 for the failures that are preferred whatever their time.
-	class := func(f Failure) (n int) {
-		if f.Status != StatusNew {
-			n += 2
+	// Whatever their times, new failures come first. Within both groups, liveness failures come last.
+	rank := func(f Failure) int {
+		switch isNew := f.Status == StatusNew; {
+		case isNew && !f.Follows:
+			return 0
+		case isNew:
+			return 1
+		case !f.Follows:
+			return 2
 		}
-		if f.Follows {
-			n++
-		}
-		return n
+		return 3
 	}
 	return slices.MinFunc(s.Failures, func(a, b Failure) int {
-		return cmp.Or(class(a)-class(b), cmp.Compare(a.AtS, b.AtS))
+		return cmp.Or(rank(a)-rank(b), cmp.Compare(a.AtS, b.AtS))
 	})
 }
 

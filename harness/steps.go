@@ -149,8 +149,8 @@ func (k StepKind) limit(requested []string) []string {
 	return append([]string{}, allowed...) // nil would allow all families
 }
 
-// kindOf returns the index of a step's kind, or -1.
-func kindOf(step nemesis.Step, kinds []StepKind) int {
+// kindIndex returns the index of a step's kind, or -1.
+func kindIndex(step nemesis.Step, kinds []StepKind) int {
 	return slices.IndexFunc(kinds, func(k StepKind) bool { return k.Name == step.Name })
 }
 
@@ -158,7 +158,7 @@ func kindOf(step nemesis.Step, kinds []StepKind) int {
 func checkPlan(p nemesis.Plan, kinds []StepKind) error {
 	previous := -1 // the kind of the latest step of the stage After
 	for position, step := range p.Steps {
-		i := kindOf(step, kinds)
+		i := kindIndex(step, kinds)
 		if i < 0 {
 			valid := xslices.Join(kinds, ", ", func(k StepKind) string { return k.Name })
 			return fmt.Errorf("schedule: unknown step %q (valid: %s)", step.Name, cmp.Or(valid, "none for this system"))

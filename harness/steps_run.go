@@ -26,7 +26,7 @@ func newStepRuns(steps []nemesis.Step, kinds []StepKind, log *actionLog) (runs [
 	seen := map[string]int{}
 	for i, step := range steps {
 		seen[step.Name]++
-		run := &StepRun{Step: step, position: i + 1, kind: kinds[kindOf(step, kinds)], label: step.Name, log: log}
+		run := &StepRun{Step: step, position: i + 1, kind: kinds[kindIndex(step, kinds)], label: step.Name, log: log}
 		if n := seen[step.Name]; n > 1 {
 			run.label = fmt.Sprintf("%s #%d", step.Name, n)
 		}

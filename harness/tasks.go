@@ -137,14 +137,6 @@ func (p *player) omitStep(step *StepRun, reason string) error {
 	return Inapplicable(reason)
 }
 
-// setupStep returns the plan's only step if that checks the setup, and nil otherwise.
-func (p *player) setupStep() *StepRun {
-	if len(p.record.steps) > 0 && p.record.steps[0].kind.ChecksSetup {
-		return p.record.steps[0]
-	}
-	return nil
-}
-
 // checkSetup performs a step that checks the setup. Its failure is no evidence against the system.
 func (p *player) checkSetup(step *StepRun) {
 	p.record.stages.begin(step.label, step.position)

@@ -60,6 +60,13 @@ func (rec *record) companions() []*traffic { return rec.traffic[1:] }
 // hadClients reports whether the clients have started.
 func (rec *record) hadClients() bool { return len(rec.main().recs) > 0 }
 
+// setPhase sets the phase of the clients' next calls.
+func (rec *record) setPhase(p workloads.Phase) {
+	for _, t := range rec.traffic {
+		t.transcript.Phase = p
+	}
+}
+
 // counts returns the number of operations by outcome. It is zero until the histories are checked.
 func (rec *record) counts() (all Ops) {
 	for _, t := range rec.traffic {

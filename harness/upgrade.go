@@ -43,7 +43,8 @@ func (in *injector) finishUpgrade(step, firstIndex int) error {
 	for range u.Versions() {
 		limit += 2*in.cfg.recoveryLimit() + drainTimeout
 	}
-	switch finished := in.env.waitWhile(func() bool { return !done }, limit); {
+	finished := in.env.waitWhile(func() bool { return !done }, limit)
+	switch {
 	case !finished:
 		in.supervisor.failRecovery("the upgrade did not finish within %v"+AfterHealing, limit)
 	case err != nil:

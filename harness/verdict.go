@@ -90,8 +90,8 @@ func (vd *verdict) violations() []checker.Violation {
 
 // violated reports whether a violation has been found so far, even if worst does not yet show it.
 func (vd *verdict) violated() bool {
-	isKnown := vd.worst == checker.FAIL || vd.announced
-	return isKnown || len(vd.histories.result.Violations) > 0 || len(vd.monitored()) > 0
+	hasFailed := vd.worst == checker.FAIL || vd.announced
+	return hasFailed || len(vd.histories.result.Violations) > 0 || len(vd.monitored()) > 0
 }
 
 // recordPanic records the panic that has ended the run, given its value and the stack of the recovering
@@ -143,10 +143,11 @@ func (vd *verdict) markInconclusive(kind string, cause error) {
 		vd.worst = checker.INCONCLUSIVE
 		vd.kind = kind
 	}
+	reason := kind
 	if cause != nil {
-		kind += ": " + cause.Error()
+		reason += ": " + cause.Error()
 	}
-	vd.reasons = append(vd.reasons, kind)
+	vd.reasons = append(vd.reasons, reason)
 }
 
 // conclude makes the run INCONCLUSIVE if almost no operation succeeded, no fault took effect or a

@@ -39,6 +39,19 @@ func (f DiskFault) CausesErrors() bool {
 // OutOfSpace reports whether the disk is full or nearly full.
 func (f DiskFault) OutOfSpace() bool { return f.Full || f.Low }
 
+// LastOrdinal is a flag bit for the index that is passed to [Pick]. It selects the last block or
+// record of a disk, however many there are.
+const LastOrdinal = 1 << 63
+
+// Pick returns the index that ordinal selects among count items: the last if it has the LastOrdinal
+// bit, and otherwise ordinal modulo count. count must be positive.
+func Pick(ordinal uint64, count int) int {
+	if ordinal&LastOrdinal != 0 {
+		return count - 1
+	}
+	return int(ordinal % uint64(count))
+}
+
 // LinkFault describes the faults of a link for messages or packets, in addition to the normal
 // behavior of the network. The zero value is a healthy link.
 type LinkFault struct {

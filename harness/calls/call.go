@@ -37,11 +37,9 @@ func (t Turn) Sticky(span int) *rand.Rand {
 	}
 }
 
-// These constants change a step's seed, to separate other random numbers from those of Turn.Rand.
-const (
-	stickyShift = 32
-	pauseMask   = 1 << 63
-)
+// stickyShift moves a span above the 32 bits of a generated seed, to separate the random numbers of
+// Sticky from those of Turn.Rand.
+const stickyShift = 32
 
 // Generator returns the call of a turn without performing it. It may read the system's state. After an
 // error the turn is skipped, and a *checker.Violation also fails the run.

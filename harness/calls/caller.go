@@ -13,6 +13,8 @@ const (
 	pauseShiftMax = 9
 	// A turn may begin late by Caller.PauseMax divided by latenessDivisor.
 	latenessDivisor = 4
+	// pauseMask changes a step's seed, to separate the random pauses from the numbers of Turn.Rand.
+	pauseMask = 1 << 63
 )
 
 // Caller is one of the concurrent sequences of calls of a step that runs during the workload.

@@ -214,10 +214,9 @@ func (d verifier) ask(ctx context.Context, c *cases.Case, out string) (Answer, e
 		return cannotTell("%s", unusable), nil
 	}
 	q := d.newInquiry(c)
-	take := func(_ int, s *harness.Summary) bool {
+	take := func(s *harness.Summary) {
 		d.Console.Status(fmt.Sprintf("attempt %d: %d of %d passes", q.attempts+1, q.passes, min(q.needed, q.attemptsMax)))
 		q.take(s)
-		return q.failed == nil // attempts that have begun must end, because a failure may take longer than a pass
 	}
 	started := uint64(0)
 	next := func() harness.Config {
@@ -234,17 +233,21 @@ func (d verifier) ask(ctx context.Context, c *cases.Case, out string) (Answer, e
 		if err != nil {
 			return Answer{}, err
 		}
-		take(0, s)
+		take(s)
 	}
 	rest := func(yield func(harness.Config) bool) {
 		for !q.isOver() && yield(next()) {
 		}
 	}
-	if err := cmp.Or(d.Each(ctx, rest, take), ctx.Err()); err != nil {
+	err := d.Each(ctx, rest, func(_ int, s *harness.Summary) bool {
+		take(s)
+		return q.failed == nil // attempts that have begun must end, because a failure may take longer than a pass
+	})
+	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return Answer{}, err
 	}
 	a := q.answer()
-	err := d.saveAttempt(ctx, &a, out)
+	err = d.saveAttempt(ctx, &a, out)
 	return a, err
 }
 
@@ -270,7 +273,7 @@ func (d verifier) newInquiry(c *cases.Case) *inquiry {
 }
 
 // saveAttempt makes the directory out hold a.Run, or nothing if that is nil.
-func (d verifier) saveAttempt(ctx context.Context, a *Answer, out string) (err error) {
+func (d verifier) saveAttempt(ctx context.Context, a *Answer, out string) error {
 	if out == "" {
 		return nil
 	}
@@ -314,7 +317,10 @@ func (d verifier) timelineFor(c *cases.Case) (_ cases.Timeline, unusable string)
 	t.Options = map[string]string{}
 	maps.Copy(t.Options, c.Options)
 	if c.Wall != d.Wall {
-		kind := map[bool]string{true: "real", false: "simulated"}[c.Wall]
+		kind := "simulated"
+		if c.Wall {
+			kind = "real"
+		}
 		return t, "the case needs " + kind + " time; run it with `ordeal replay`"
 	}
 	for name := range c.Options {

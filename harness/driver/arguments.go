@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"ordeal/checker"
 	"ordeal/checker/txn"
@@ -20,30 +21,43 @@ import (
 // It uses package flag, because the processes of simulated runs import this package, and everything
 // that they import is compiled again on each machine.
 func (d *Driver) Parse(args []string) error {
-	list := d.FlagList()
-	isReplay := len(args) > 0 && args[0] == "replay"
-	if isReplay {
-		list = d.ReplayFlagList()
-		args = args[1:]
-	}
+	list := d.commandLine().flagListFor(args)
 	d.FlagSet.SetOutput(io.Discard)
-	err := d.FlagSet.Parse(args)
-	if err == nil && isReplay {
+	parseFlags := func(args []string) error {
+		err := d.FlagSet.Parse(args)
+		if err != nil && !errors.Is(err, flag.ErrHelp) {
+			return list.UsageError(err)
+		}
+		return err
+	}
+	if isReplay(args) {
+		if err := parseFlags(args[1:]); err != nil {
+			return err
+		}
 		if d.FlagSet.NArg() == 0 {
 			return harness.Usagef("replay takes one argument, a run directory or a case; got 0")
 		}
 		d.ReplayPath = d.FlagSet.Arg(0)
-		err = d.FlagSet.Parse(d.FlagSet.Args()[1:]) // package flag stops at an argument
+		args = d.FlagSet.Args()[1:] // package flag stops at an argument
 	}
-	switch {
-	case errors.Is(err, flag.ErrHelp):
+	if err := parseFlags(args); err != nil {
 		return err
-	case err != nil:
-		return list.UsageError(err)
-	case d.FlagSet.NArg() > 0:
+	}
+	if d.FlagSet.NArg() > 0 {
 		return harness.Usagef("unexpected argument %q (only flags are accepted; see -h)", d.FlagSet.Arg(0))
 	}
 	return nil
+}
+
+// isReplay reports whether the arguments of a program request a replay.
+func isReplay(args []string) bool { return len(args) > 0 && args[0] == "replay" }
+
+// flagListFor returns the flags that a program with the given arguments accepts.
+func (d commandLine) flagListFor(args []string) FlagList {
+	if isReplay(args) {
+		return d.ReplayFlagList()
+	}
+	return d.FlagList()
 }
 
 // ParseConsistency parses a value of -consistency: a level of reads, an isolation level, or one of
@@ -99,6 +113,17 @@ func Number[T int | uint64](to *T, lo, hi uint64) func(string) error {
 			return fmt.Errorf("want an integer from %d to %d", lo, hi)
 		}
 		*to = T(n)
+		return nil
+	}
+}
+
+// timeFlag returns a set function for DefineFlag that parses a duration in [lo, hi] into *to.
+func timeFlag(to *time.Duration, lo, hi time.Duration) func(string) error {
+	return func(text string) (err error) {
+		*to, err = time.ParseDuration(text)
+		if err != nil || *to < lo || *to > hi {
+			return fmt.Errorf("want a duration from %v to %v, such as 30s or 2m", lo, hi)
+		}
 		return nil
 	}
 }

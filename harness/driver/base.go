@@ -26,14 +26,14 @@ const baseComparisonsMax = 3
 type baseComparison struct {
 	// runs counts the runs of the build under test.
 	runs int
-	// failures is keyed by Finding.Name.
+	// failures is keyed by harness.Failure.Name.
 	failures map[string]*baseRecord
 }
 
 // baseRecord is the history of one kind of failure.
 type baseRecord struct {
-	// traced counts the latest consecutive comparisons in which a run of the base had the failure.
-	traced int
+	// confirmations counts the latest consecutive comparisons in which a run of the base had the failure.
+	confirmations int
 	// causes lists the kinds of faults that have taken effect in all runs of the base that answered a
 	// comparison. It is nil until there is such a run.
 	causes []string
@@ -75,18 +75,18 @@ func (s *search) compareWithBase(ctx context.Context, sum *harness.Summary) {
 		return
 	}
 	q := &baseQuestion{search: s, sum: sum, twin: twin}
-	findings := slices.Clone(sum.Failures)
-	for i, f := range findings {
+	failures := slices.Clone(sum.Failures)
+	for i, f := range failures {
 		switch {
 		case f.Status != harness.StatusNew:
 		case q.isOnBase(ctx, f, i == 0):
-			findings[i].Status = harness.StatusOnBase
-			findings[i].Suggested = nil
+			failures[i].Status = harness.StatusOnBase
+			failures[i].Suggested = nil
 		case i == 0:
 			return // the run is new, whatever its other failures
 		}
 	}
-	sum.Failures = findings
+	sum.Failures = failures
 	if sum.RunDir == "" {
 		return
 	}
@@ -118,7 +118,7 @@ func (q *baseQuestion) isOnBase(ctx context.Context, f harness.Failure, isMain b
 	}
 	faults := faultKinds(q.sum)
 	isAbsent := func(kind string) bool { return !slices.Contains(faults, kind) }
-	if record.traced >= baseComparisonsMax && !slices.ContainsFunc(record.causes, isAbsent) {
+	if record.confirmations >= baseComparisonsMax && !slices.ContainsFunc(record.causes, isAbsent) {
 		return true
 	}
 
@@ -133,11 +133,11 @@ func (q *baseQuestion) isOnBase(ctx context.Context, f harness.Failure, isMain b
 		q.Console.Line("%s", Wrap(f.Name+": it counts as new, because "+a.Reason, lineWidth, 2))
 	default:
 		q.Console.Line("%s: it is not new: %s", f.Name, a.Reason)
-		record.traced++
+		record.confirmations++
 		record.addWitness(a.Run)
 		return true
 	}
-	record.traced = 0
+	record.confirmations = 0
 	return false
 }
 
@@ -185,7 +185,7 @@ func (q *baseQuestion) find(ctx context.Context, f harness.Failure, isMain bool)
 		return Answer{}, err
 	}
 	a, err := q.onBase().verifier().ask(ctx, c, "" /* out */)
-	if a.Outcome != StillFails {
+	if err != nil || a.Outcome != StillFails {
 		return a, err
 	}
 	q.witnesses = append(q.witnesses, a.Run)

@@ -179,16 +179,18 @@ func (d verifier) onRecordedBuild(recorded *harness.Summary) (*Driver, error) {
 	}
 	paths := map[string]string{}
 	for _, f := range b.Files {
-		kept, err := keptPath(f)
-		switch {
-		case !f.Needed:
-		case hashFile(f.Path) == f.Hash: // an installed program may need the files next to it
+		if !f.Needed {
+			continue
+		}
+		if hashFile(f.Path) == f.Hash { // an installed program may need the files next to it
 			paths[f.Path] = f.Path
-		case err == nil && hashFile(kept) == f.Hash:
-			paths[f.Path] = kept
-		default:
+			continue
+		}
+		kept, err := keptPath(f)
+		if err != nil || hashFile(kept) != f.Hash {
 			return nil, errors.New("the build that failed is not in this machine's cache")
 		}
+		paths[f.Path] = kept
 	}
 	executor, err := d.OpenBuild(b, paths)
 	if err != nil {

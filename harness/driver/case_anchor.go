@@ -33,14 +33,14 @@ const (
 	occurrenceGapMin = 100 * time.Millisecond
 )
 
-// suspects returns up to n moments that the failure may depend on, the likeliest first.
-func (w *witness) suspects(n int) (all []harness.Moment) {
-	s := w.summary
-	// marks holds the times at which the evidence, the faults and the failure took place.
-	type mark struct {
-		from, to world.Time
-		factor   float64
-	}
+// A mark is a period of a run that makes the moments near it more suspect, by a factor.
+type mark struct {
+	from, to world.Time
+	factor   float64
+}
+
+// marksOf returns the periods in which the evidence, the faults and the failure of a run took place.
+func marksOf(s *harness.Summary) []mark {
 	marks := []mark{{from: failureTime(s), to: failureTime(s), factor: nearFailure}}
 	for _, f := range s.Faults {
 		for _, at := range []world.Time{secondsToTime(f.AtS), secondsToTime(f.HealS)} {
@@ -57,13 +57,19 @@ func (w *witness) suspects(n int) (all []harness.Moment) {
 			}
 		}
 	}
+	return marks
+}
 
+// suspects returns up to n moments that the failure may depend on, the likeliest first.
+func (w *witness) suspects(n int) (all []harness.Moment) {
+	s := w.summary
+	marks := marksOf(s)
 	suspicion := map[harness.Moment]float64{}
 	for _, m := range s.Moments {
 		factor := 1.0
-		for _, k := range marks {
-			if k.from <= m.At.Add(m.Length+nearby) && m.At <= k.to {
-				factor = max(factor, k.factor)
+		for _, mark := range marks {
+			if mark.from <= m.At.Add(m.Length+nearby) && m.At <= mark.to {
+				factor = max(factor, mark.factor)
 			}
 		}
 		// A state matters only through what the timeline does next.
@@ -230,7 +236,7 @@ const (
 // All later ones keep their distance from the start of the moment or, if they have followed the moment,
 // from its end.
 func (a anchor) awaitedAfter(t cases.Timeline, earlier []time.Duration) cases.Timeline {
-	last := time.Duration(-1)
+	last := time.Duration(-1) // precedes all times
 	if len(earlier) > 0 {
 		last = earlier[len(earlier)-1]
 	}

@@ -35,6 +35,8 @@ const (
 	acceptRatio          = 10.0
 	rejectRatio          = 1.0 / 3
 	challengeAttemptsMax = 200
+	// acceptFailuresMin keeps a single failure, which may be luck, from winning a challenge.
+	acceptFailuresMin = 2
 	// attemptsPerBatch is the number of attempts that are performed at a time. It does not depend on the
 	// machine, so neither does the case.
 	attemptsPerBatch = 2
@@ -60,12 +62,12 @@ type contender struct {
 }
 
 // estimate returns the probable rate. It is neither 0 nor 1.
-func (s *contender) estimate() float64 {
-	return (float64(s.rate.Failures) + 0.5) / (float64(s.rate.Attempts) + 1)
+func (c *contender) estimate() float64 {
+	return (float64(c.rate.Failures) + 0.5) / (float64(c.rate.Attempts) + 1)
 }
 
 // cost returns the mean cost of an attempt, which is positive.
-func (s *contender) cost() float64 { return float64(s.events+1) / float64(max(1, s.rate.Attempts)) }
+func (c *contender) cost() float64 { return float64(c.events+1) / float64(max(1, c.rate.Attempts)) }
 
 // A caseMaker makes the case of one failure.
 type caseMaker struct {
@@ -191,8 +193,12 @@ func (m *caseMaker) observe(ctx context.Context, failed *harness.Summary) *witne
 
 // refine adds attempts to the best timeline, so that its rate can be compared with goal.
 func (m *caseMaker) refine(ctx context.Context, goal float64) {
-	const failuresWanted = 6
-	attemptsWanted := int(2.5 / goal)
+	const (
+		failuresWanted = 6
+		// failuresAtGoal is the mean number of failures in attemptsWanted attempts with the rate goal.
+		failuresAtGoal = 2.5
+	)
+	attemptsWanted := int(failuresAtGoal / goal)
 	for m.best.rate.Failures < failuresWanted && m.best.rate.Attempts < attemptsWanted {
 		if !m.maySearch(ctx) {
 			return
@@ -210,23 +216,24 @@ func (m *caseMaker) challenge(ctx context.Context, proposal cases.Timeline, goal
 	}
 	m.challenged[fingerprint] = true
 
-	s := &contender{Timeline: proposal}
-	for s.rate.Attempts < challengeAttemptsMax && m.maySearch(ctx) {
-		m.extend(ctx, s)
+	challenger := &contender{Timeline: proposal}
+	for challenger.rate.Attempts < challengeAttemptsMax && m.maySearch(ctx) {
+		m.extend(ctx, challenger)
 		// The proposal is as good as the best timeline at the rate even, and clearly better at the rate
 		// better. A start costs time but few events, so only a part of the difference in events counts.
-		even := min(m.best.estimate()*math.Sqrt(s.cost()/m.best.cost()), goodRate)
+		even := min(m.best.estimate()*math.Sqrt(challenger.cost()/m.best.cost()), goodRate)
 		if m.best.rate.Failures == 0 { // a timeline that never fails is not cheap
 			even = min(even, m.best.estimate())
 		}
 		better := min(max(2*even, goal), (1+even)/2)
-		passes := s.rate.Attempts - s.rate.Failures
-		ratio := math.Pow(better/even, float64(s.rate.Failures)) * math.Pow((1-better)/(1-even), float64(passes))
+		failures := challenger.rate.Failures
+		passes := challenger.rate.Attempts - failures
+		ratio := math.Pow(better/even, float64(failures)) * math.Pow((1-better)/(1-even), float64(passes))
 		switch {
 		case ratio < rejectRatio:
 			return false
-		case s.rate.Failures >= 2 && ratio > acceptRatio:
-			m.best = s
+		case failures >= acceptFailuresMin && ratio > acceptRatio:
+			m.best = challenger
 			return true
 		}
 	}
@@ -234,13 +241,13 @@ func (m *caseMaker) challenge(ctx context.Context, proposal cases.Timeline, goal
 }
 
 // extend adds a batch of attempts to a contender.
-func (m *caseMaker) extend(ctx context.Context, s *contender) {
-	m.attempt(ctx, s.Timeline, true /* observe */, func(performed cases.Timeline, result *harness.Summary) {
-		s.rate.Attempts++
-		s.events += result.Events
+func (m *caseMaker) extend(ctx context.Context, c *contender) {
+	m.attempt(ctx, c.Timeline, true /* observe */, func(performed cases.Timeline, result *harness.Summary) {
+		c.rate.Attempts++
+		c.events += result.Events
 		if m.failure.In(result) {
-			s.rate.Failures++
-			s.failed = &witness{timeline: s.Timeline, performed: performed, summary: result}
+			c.rate.Failures++
+			c.failed = &witness{timeline: c.Timeline, performed: performed, summary: result}
 		}
 	})
 }
@@ -281,27 +288,26 @@ func (m *caseMaker) measure(ctx context.Context, c *cases.Case) {
 	var missed [][]string // the happenings of each attempt without the failure
 	hasNeeds := false
 	take := func(_ cases.Timeline, result *harness.Summary) {
-		switch {
-		case c.Failure.In(result):
-			c.Rate.Failures++
-			if result.VirtualS == 0 { // a process that has died leaves no records
-				return
-			}
-			happened := cases.Happenings(result)
-			if !hasNeeds {
-				c.Needs = happened
-				hasNeeds = true
-			}
-			c.Needs = slices.DeleteFunc(c.Needs, func(need string) bool { return !slices.Contains(happened, need) })
-		default:
+		happened := cases.Happenings(result)
+		if !c.Failure.In(result) {
 			// An attempt without a verdict or with another failure lowers the rate too, because it might
 			// pass on a changed build.
-			missed = append(missed, cases.Happenings(result))
+			missed = append(missed, happened)
 			name := result.Signature().Name
 			if result.Verdict != checker.OK && !isNewFailure(result) && !slices.Contains(c.Also, name) {
 				c.Also = append(c.Also, name)
 			}
+			return
 		}
+		c.Rate.Failures++
+		if !hasRecords(result) {
+			return
+		}
+		if !hasNeeds {
+			c.Needs = happened
+			hasNeeds = true
+		}
+		c.Needs = slices.DeleteFunc(c.Needs, func(need string) bool { return !slices.Contains(happened, need) })
 	}
 	// The first batch is performed even if the budget is spent.
 	for first := m.attempts; m.attempts == first || m.mayContinue(ctx, 1 /* share */); {

@@ -18,6 +18,9 @@ const (
 	// caseTail is added to a run that ends without healing, since the failure may come later in another
 	// attempt or build.
 	caseTail = 300 * time.Millisecond
+	// caseLag is the time after a failure that its timeline includes, because a check may need later
+	// responses to name an anomaly.
+	caseLag = 500 * time.Millisecond
 )
 
 // withoutFiles returns the configuration of a run that writes nothing.
@@ -31,8 +34,7 @@ func withoutFiles(c harness.Config) harness.Config {
 
 // timelineOf returns a failed run without what follows its failure, and without its random numbers.
 func timelineOf(s *harness.Summary) (cases.Timeline, error) {
-	// A check may need later responses to name an anomaly.
-	r, err := newFailedRun(s, cutDelays[2])
+	r, err := newFailedRun(s, caseLag)
 	if err != nil {
 		return cases.Timeline{}, err
 	}
@@ -114,8 +116,12 @@ func (w *witness) proposeAnchors(round int) []cases.Timeline {
 	return interleave(anchored, w.withOtherSteps())
 }
 
-// pauseLengthMax bounds the pause of a goroutine.
-const pauseLengthMax = 4 * time.Second
+const (
+	// pauseGrowth is the factor by which a proposal prolongs the pause of a goroutine.
+	pauseGrowth = 4
+	// pauseLengthMax bounds that pause.
+	pauseLengthMax = 4 * time.Second
+)
 
 // withOtherPauses returns the timeline with one of its pauses made longer, rarer or more frequent. A rarer
 // pause falls on a later operation of its function.
@@ -125,8 +131,9 @@ func (w *witness) withOtherPauses() (all []cases.Timeline) {
 		if !ok {
 			continue
 		}
-		if longer := p; p.Length*4 <= pauseLengthMax {
-			longer.Length *= 4
+		longer := p
+		longer.Length *= pauseGrowth
+		if longer.Length <= pauseLengthMax {
 			t := w.timeline.WithFault(i, longer)
 			if isAwaited := e.For < p.Length; isAwaited {
 				t = delayedAfter(t, e.At+e.For+p.Length, longer.Length-p.Length)
@@ -134,7 +141,8 @@ func (w *witness) withOtherPauses() (all []cases.Timeline) {
 			all = append(all, t)
 		}
 		for _, odds := range []uint64{p.Odds / 2, p.Odds * 2} {
-			if other := p; odds > 0 {
+			if odds > 0 {
+				other := p
 				other.Odds = odds
 				all = append(all, w.timeline.WithFault(i, other))
 			}
@@ -158,10 +166,12 @@ const (
 	gapsMax = 12
 	// gapGrowthMin is the minimum time by which a gap is widened.
 	gapGrowthMin = 30 * time.Millisecond
+	// paceFactor is the factor by which a whole timeline is slowed down or sped up.
+	paceFactor = 3
 )
 
 // widened returns the timeline with more time for what it sets in motion: with healing and final reads,
-// with a longer end, at a slower pace, and with each gap wider. A gap may also have to be narrower, if a
+// with a longer end, at another pace, and with each gap wider. A gap may also have to be narrower, if a
 // fault must interrupt an activity.
 func (w *witness) widened() (all []cases.Timeline) {
 	t := w.timeline
@@ -169,13 +179,14 @@ func (w *witness) widened() (all []cases.Timeline) {
 	if len(times) == 0 {
 		return nil
 	}
-	if healed := t; t.Unhealed {
+	if t.Unhealed {
+		healed := t
 		healed.Unhealed = false
 		all = append(all, healed)
 	}
 	all = append(all,
-		t.Retimed(func(at time.Duration) time.Duration { return 3 * at }),
-		t.Retimed(func(at time.Duration) time.Duration { return at / 3 }))
+		t.Retimed(func(at time.Duration) time.Duration { return at * paceFactor }),
+		t.Retimed(func(at time.Duration) time.Duration { return at / paceFactor }))
 	if len(times) > gapsMax {
 		return all
 	}

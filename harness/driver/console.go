@@ -10,6 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/phrase"
+	"ordeal/nemesis"
 )
 
 const (
@@ -70,7 +71,7 @@ func Colored(w io.Writer, v checker.Verdict) string {
 	return ansiBoldRed + string(v) + ansiReset
 }
 
-// Line prints a permanent line. It first erases the status line. Unlike Status and Done, it must
+// Line prints a permanent line. It first erases the status line. Unlike Status and done, it must
 // not be called on a nil Console.
 func (c *Console) Line(format string, args ...any) {
 	c.mu.Lock()
@@ -137,3 +138,6 @@ func Wrap(text string, width, indent int) string {
 	}
 	return strings.Join(lines, "\n"+strings.Repeat(" ", indent))
 }
+
+// plural returns a count with its noun, such as "1 run" or "2 runs".
+func plural(n int, noun string) string { return nemesis.Plural(uint64(n), noun) }

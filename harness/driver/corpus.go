@@ -74,12 +74,15 @@ func caseFiles(path string) (files []string, err error) {
 		return []string{path}, nil
 	}
 	entries, err := os.ReadDir(path)
+	if err != nil {
+		return nil, err
+	}
 	for _, e := range entries {
 		if !strings.HasPrefix(e.Name(), ".") && !strings.HasPrefix(e.Name(), "README") {
 			files = append(files, filepath.Join(path, e.Name()))
 		}
 	}
-	return files, err
+	return files, nil
 }
 
 // runCorpus performs the attempts of each case, and reports whether the search should end with them.
@@ -113,19 +116,13 @@ func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err erro
 		s.caseNotes = append(s.caseNotes, fmt.Sprintf("case %s: passed %s", c.path, a.describePasses()))
 		return false, nil
 	}
-	s.caseNotes = append(s.caseNotes, fmt.Sprintf("case %s: %v", c.path, a))
+	note := fmt.Sprintf("case %s: %v", c.path, a)
+	s.caseNotes = append(s.caseNotes, note)
 
 	sum := a.Run
 	switch {
 	case a.Outcome == CannotTell && (sum == nil || !isNewFailure(sum)): // a test that has not run is not a pass
-		sum = harness.Unfinished(checker.INCONCLUSIVE, fmt.Sprintf("case %s: %v", c.path, a))
-		sum.Kind = "case " + caseName(c.path) + " has no answer"
-		run := s.replayer().withUnrecorded(c.Run())
-		run.Out = dir
-		if dir != "" {
-			err = errors.Join(harness.RemoveRun(dir), os.MkdirAll(dir, 0o755))
-		}
-		err = errors.Join(err, s.runner().Record(run, sum))
+		sum, err = s.recordUnanswered(c, dir, note)
 	case a.Outcome == StillFails && dir != "":
 		err = c.Write(filepath.Join(dir, harness.CaseFile))
 	}
@@ -139,4 +136,18 @@ func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err erro
 		s.planned = s.verdicts.Count() + 1
 	}
 	return ends, s.add(ctx, sum)
+}
+
+// recordUnanswered returns an INCONCLUSIVE run that stands for a case without an answer. The run
+// replaces the one in dir, unless that is "".
+func (s *search) recordUnanswered(c corpusCase, dir, reason string) (*harness.Summary, error) {
+	sum := harness.Unfinished(checker.INCONCLUSIVE, reason)
+	sum.Kind = "case " + caseName(c.path) + " has no answer"
+	run := s.replayer().withUnrecorded(c.Run())
+	run.Out = dir
+	var dirErr error
+	if dir != "" {
+		dirErr = errors.Join(harness.RemoveRun(dir), os.MkdirAll(dir, 0o755))
+	}
+	return sum, errors.Join(dirErr, s.runner().Record(run, sum))
 }

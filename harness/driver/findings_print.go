@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -145,6 +146,21 @@ func (f *Finding) print(w io.Writer, verbose bool) {
 		}
 	}
 	annotate(w, f)
+}
+
+// annotate prints a finding as a workflow command when the program runs in GitHub Actions.
+func annotate(w io.Writer, f *Finding) {
+	if os.Getenv("GITHUB_ACTIONS") != "true" {
+		return
+	}
+	level := "warning"
+	if f.Verdict == checker.FAIL {
+		level = "error"
+	}
+	// A workflow command is one line, in which ":" and "," delimit the properties.
+	escape := strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A").Replace
+	title := strings.NewReplacer(":", "%3A", ",", "%2C").Replace(escape(f.Name))
+	fmt.Fprintf(w, "::%s title=%s::%s\n", level, title, escape(f.Example.Reason+"\n"+f.Example.Replay))
 }
 
 // printReplay prints the command that repeats a run, after an empty line. With -v, it adds the path

@@ -39,6 +39,9 @@ const (
 // ListValue is the value of a flag that requests a list of the valid values.
 const ListValue = "list"
 
+// noFaults is the value of -nemesis for runs without faults.
+const noFaults = "none"
+
 // Flags holds the common flags that concern a series of runs. Config holds the others.
 type Flags struct {
 	// Seeds is the number of consecutive seeds.
@@ -124,19 +127,7 @@ func (d commandLine) defineSearchFlags(fs *flag.FlagSet) {
 	fs.Func("known",
 		"pass over failures whose name or description matches this `regexp`, or a rule such as "+
 			"'{check: stale read, fault: partition}', and exclude them from the exit code; may be repeated",
-		func(text string) error {
-			rule, err := known.ParseRule(text)
-			if err != nil {
-				return err
-			}
-			if !slices.ContainsFunc(d.Known, func(r known.Rule) bool { return r.String() == rule.String() }) {
-				d.Known = append(slices.Clip(d.Known), rule)
-			}
-			if !slices.Contains(d.knownFlags, rule.Label()) {
-				d.knownFlags = append(d.knownFlags, rule.Label())
-			}
-			return nil
-		})
+		d.addKnown)
 	fs.StringVar(&d.BaseRevision, "base", "",
 		"fail only for failures that this `revision` does not have, such as origin/main, and list the others")
 	fs.StringVar(&d.casesPath, "cases", CasesDir,
@@ -187,16 +178,34 @@ func (d commandLine) defineAdvancedFlags(fs *flag.FlagSet) {
 			". To set both, separate them with a comma")
 }
 
+// addKnown adds the rule in a value of -known, unless it is a duplicate.
+func (d commandLine) addKnown(text string) error {
+	rule, err := known.ParseRule(text)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(d.Known, func(r known.Rule) bool { return r.String() == rule.String() }) {
+		d.Known = append(slices.Clip(d.Known), rule)
+	}
+	if !slices.Contains(d.knownFlags, rule.Label()) {
+		d.knownFlags = append(d.knownFlags, rule.Label())
+	}
+	return nil
+}
+
 // setConsistency parses the value of -consistency. A level that it omits keeps its value.
 func (d commandLine) setConsistency(list string) error {
 	reads, isolation, err := ParseConsistency(list)
+	if err != nil {
+		return err
+	}
 	if checker.Reads(reads) == checker.EventualReads {
 		return errors.New("only `ordeal check` supports this level, for recorded histories")
 	}
 	d.Reads = cmp.Or(checker.Reads(reads), d.Reads)
 	d.Consistency = cmp.Or(isolation, d.Consistency)
 	d.choseIsolation = d.choseIsolation || isolation != ""
-	return err
+	return nil
 }
 
 // SetDefault changes the default of a flag. It has no effect on a flag that the user has set. The
@@ -264,18 +273,23 @@ func (d *Driver) Open(ctx context.Context) error {
 			return err
 		}
 	}
-	var err error
-	switch {
-	case d.repetitions > 1 && !d.Wall && d.ReplayPath == "":
-		err = harness.Usagef("-repeat does not apply to simulated runs, which are deterministic; use -seeds=%d",
-			d.repetitions)
-	case d.BaseRevision != "" && d.Base == nil:
-		err = harness.Usagef("-base does not apply to a system that Ordeal does not build; remove it")
-	default:
-		return nil
+	if err := d.commandLine().checkPrepared(); err != nil {
+		closeErr := d.Close()
+		return errors.Join(err, closeErr)
 	}
-	closeErr := d.Close()
-	return errors.Join(err, closeErr)
+	return nil
+}
+
+// checkPrepared returns a usage error for a flag that does not apply to the system as Prepare has left it.
+func (d commandLine) checkPrepared() error {
+	if d.repetitions > 1 && !d.Wall && d.ReplayPath == "" {
+		return harness.Usagef("-repeat does not apply to simulated runs, which are deterministic; use -seeds=%d",
+			d.repetitions)
+	}
+	if d.BaseRevision != "" && d.Base == nil {
+		return harness.Usagef("-base does not apply to a system that Ordeal does not build; remove it")
+	}
+	return nil
 }
 
 // checkOutDir returns a usage error if a file is in the way of the directory of -out.
@@ -352,32 +366,6 @@ func (d commandLine) checkFlags() error {
 		RejectFlags(fs, d.Out == "" && d.shrinkBudget > 0, "with an empty -out", "shrink"))
 }
 
-// CheckWorkloads validates the selected workloads, and the flags that depend on them.
-func (d *Driver) CheckWorkloads() error {
-	fs := d.FlagSet
-	// An isolation level needs a workload with transactions, and -readers one on keys and values.
-	transactions := d.Workload == "all" // includes txn if the system supports it
-	keyValue := false
-	for i, name := range d.Workloads() {
-		load, err := workloads.ByName(name)
-		if err == nil && slices.Contains(d.Workloads()[:i], name) {
-			err = fmt.Errorf("%s is listed twice", name)
-		}
-		if err != nil {
-			return fmt.Errorf("-workload=%s: %w", d.Workload, err)
-		}
-		if _, err := d.ConfigFor(name, d.Seed).Loads(); err != nil {
-			return fmt.Errorf("-with=%s: %w", strings.Join(d.Companions, ","), err)
-		}
-		transactions = transactions || load.Transactions
-		keyValue = keyValue || load.IsKeyValue()
-	}
-
-	return cmp.Or(
-		RejectFlags(fs, d.choseIsolation && !transactions, "without -workload=txn", "consistency"),
-		RejectFlags(fs, !keyValue, "to -workload="+d.Workload, "readers"))
-}
-
 // setNemesis parses the value of -nemesis. It only validates the list, and also accepts ListValue.
 func (d commandLine) setNemesis(list string) (err error) {
 	d.Nemesis = list
@@ -395,23 +383,13 @@ func (d commandLine) readSchedule(file string) error {
 		return nil
 	}
 	text, err := os.ReadFile(file)
-	d.Schedule = string(text)
-	if err == nil {
-		_, err = nemesis.ParsePlan(d.Schedule)
+	if err != nil {
+		return err
 	}
-	if err == nil && d.Schedule == "" {
+	d.Schedule = string(text)
+	if d.Schedule == "" {
 		return errors.New("the file is empty; use -nemesis=none for a run without faults")
 	}
+	_, err = nemesis.ParsePlan(d.Schedule)
 	return err
-}
-
-// timeFlag returns a set function for DefineFlag that parses a duration in [lo, hi] into *to.
-func timeFlag(to *time.Duration, lo, hi time.Duration) func(string) error {
-	return func(text string) (err error) {
-		*to, err = time.ParseDuration(text)
-		if err != nil || *to < lo || *to > hi {
-			return fmt.Errorf("want a duration from %v to %v, such as 30s or 2m", lo, hi)
-		}
-		return nil
-	}
 }

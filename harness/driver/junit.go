@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
@@ -61,13 +60,25 @@ type junitResult struct {
 
 // Add adds a test case. FAIL is a failure; UNKNOWN and INCONCLUSIVE are skipped, with the reason.
 func (j *JUnit) Add(class, name string, seconds float64, v checker.Verdict, reason, text string) {
-	c := junitCase{Class: class, Name: name, Time: fmt.Sprintf("%.3f", seconds)}
+	c := junitCase{Class: class, Name: name}
 	if v == checker.FAIL {
-		j.Failures++
 		c.Failure = &junitResult{Message: reason, Text: text}
 	} else if v != checker.OK {
-		j.Skipped++
 		c.Skipped = &junitResult{Message: string(v) + ": " + reason, Text: text}
+	}
+	j.addCase(c, seconds)
+}
+
+// addCase adds a test case with its duration, and counts it.
+func (j *JUnit) addCase(c junitCase, seconds float64) {
+	c.Time = fmt.Sprintf("%.3f", seconds)
+	switch {
+	case c.Failure != nil:
+		j.Failures++
+	case c.Error != nil:
+		j.Errors++
+	case c.Skipped != nil:
+		j.Skipped++
 	}
 	j.Tests++
 	j.seconds += seconds
@@ -97,17 +108,14 @@ func (j *JUnit) AddFindings(all Findings) {
 			j.Add("findings", name, 0, f.Verdict, reason, e.Replay)
 			continue
 		}
-		j.Add("findings."+string(f.Status), name, 0, checker.OK, "", "")
-		j.Skipped++
-		j.Cases[len(j.Cases)-1].Skipped = &junitResult{Message: reason, Text: e.Replay}
+		skipped := &junitResult{Message: reason, Text: e.Replay}
+		j.addCase(junitCase{Class: "findings." + string(f.Status), Name: name, Skipped: skipped}, 0 /* seconds */)
 	}
 }
 
 // AddError adds a test case for work that was not completed.
 func (j *JUnit) AddError(class, name, reason string) {
-	j.Add(class, name, 0, checker.OK, "", "")
-	j.Errors++
-	j.Cases[len(j.Cases)-1].Error = &junitResult{Message: reason}
+	j.addCase(junitCase{Class: class, Name: name, Error: &junitResult{Message: reason}}, 0 /* seconds */)
 }
 
 // Write replaces a file with the report.
@@ -121,19 +129,4 @@ func (j *JUnit) Write(file string) error {
 		_, err := fmt.Fprintf(w, "%s%s\n", xml.Header, text)
 		return err
 	})
-}
-
-// annotate prints a finding as a workflow command when the program runs in GitHub Actions.
-func annotate(w io.Writer, f *Finding) {
-	if os.Getenv("GITHUB_ACTIONS") != "true" {
-		return
-	}
-	level := "warning"
-	if f.Verdict == checker.FAIL {
-		level = "error"
-	}
-	// A workflow command is one line, in which ":" and "," delimit the properties.
-	escape := strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A").Replace
-	title := strings.NewReplacer(":", "%3A", ",", "%2C").Replace(escape(f.Name))
-	fmt.Fprintf(w, "::%s title=%s::%s\n", level, title, escape(f.Example.Reason+"\n"+f.Example.Replay))
 }

@@ -47,10 +47,13 @@ func (d printer) probeFaults(ctx context.Context) (*harness.Summary, error) {
 	c.ListVariants = d.JSON || d.Verbose
 	if d.Executor != nil {
 		s, err := d.Run(ctx, c)
-		if err == nil && (s.Kind == harness.KindInternal || s.Kind == harness.KindNotStarted) {
-			err = s.Err()
+		if err != nil {
+			return nil, err
 		}
-		return s, err
+		if s.Kind == harness.KindInternal || s.Kind == harness.KindNotStarted {
+			return s, s.Err()
+		}
+		return s, nil
 	}
 	if c.System == nil {
 		return new(harness.Summary), nil

@@ -84,19 +84,15 @@ func (d *Driver) Main(args []string) int {
 		d.commandLine().printHelp(d.FlagList(), true /* full */)
 		return ExitOK
 	}
-	list := d.FlagList()
-	if len(args) > 0 && args[0] == "replay" {
-		list = d.ReplayFlagList()
-	}
+	list := d.commandLine().flagListFor(args)
 	err := d.Parse(args)
 	if errors.Is(err, flag.ErrHelp) {
 		d.commandLine().printHelp(list, false /* full */)
 		return ExitOK
+	} else if err != nil {
+		return d.Console.Report(err)
 	}
-	if err == nil {
-		err = d.Execute()
-	}
-	return d.Console.Report(err)
+	return d.Console.Report(d.Execute())
 }
 
 // printHelp prints the usage, the flags and the exit codes.

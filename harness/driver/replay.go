@@ -133,11 +133,12 @@ func (d replayer) checkReplay(ctx context.Context, s *harness.Summary) (err erro
 	d.Console.Status("replaying " + s.Title())
 	again, err := d.Run(ctx, c)
 	switch {
-	case err != nil && ctx.Err() == nil:
+	case err != nil && ctx.Err() != nil: // an interrupted replay shows nothing
+	case err != nil:
 		s.Divergence = err.Error()
-	case err == nil && again.Kind == harness.KindInternal:
+	case again.Kind == harness.KindInternal:
 		s.Divergence = again.Reasons[0]
-	case err == nil && !again.Reproduces(s):
+	case !again.Reproduces(s):
 		s.Divergence = fmt.Sprintf("recorded trace %q (%s), replayed trace %q (%s)",
 			s.TraceHash, s.Verdict, again.TraceHash, again.Verdict)
 	}
@@ -183,9 +184,12 @@ func (d replayer) replay(ctx context.Context) (checker.Verdict, error) {
 	// In real time, the system may have changed in a script or a file that its build does not list.
 	if d.recordedCase != nil || (isFailure && (d.verifier().hasChanged(recorded) || (d.Wall && hasCase))) {
 		a, err := d.answerReplay(ctx)
+		if err != nil {
+			return "", err
+		}
 		// Another executable may have the same code, as those of `go test` and `go run` do.
-		if err != nil || !a.isExact || !a.Run.Reproduces(recorded) || len(d.overrides) > 0 {
-			return d.reportAnswer(ctx, a, err)
+		if !a.isExact || !a.Run.Reproduces(recorded) || len(d.overrides) > 0 {
+			return d.reportAnswer(ctx, a)
 		}
 	}
 	s, err := d.repeatRecorded(ctx)
@@ -194,14 +198,22 @@ func (d replayer) replay(ctx context.Context) (checker.Verdict, error) {
 	}
 	if isFailure && s.Verdict != checker.FAIL && d.Wall {
 		return d.reportAnswer(ctx, cannotTell("the failure did not recur, but the build is unchanged, and timing "+
-			"varies in real time; -repeat=20 allows more attempts"), nil)
+			"varies in real time; -repeat=20 allows more attempts"))
 	}
 	if isFailure && s.Verdict != checker.FAIL && hasCase {
 		d.Console.Line("the replay diverged although the build seems unchanged")
 		a, err := d.answerReplay(ctx)
-		return d.reportAnswer(ctx, a, err)
+		if err != nil {
+			return "", err
+		}
+		return d.reportAnswer(ctx, a)
 	}
+	return d.reportReplay(ctx, s)
+}
 
+// reportReplay prints how the run s compares with the recorded one, and shrinks s if -shrink is set.
+func (d replayer) reportReplay(ctx context.Context, s *harness.Summary) (checker.Verdict, error) {
+	recorded := d.recorded
 	result := Comparison{Recorded: recorded, Replayed: s}
 	result.Agree = recorded.TraceHash == s.TraceHash || s.Reproduces(recorded)
 	verdict := s.Verdict
@@ -238,12 +250,8 @@ func (d replayer) answerReplay(ctx context.Context) (Answer, error) {
 	return d.verifier().answerFor(ctx, d.ReplayPath, d.recorded)
 }
 
-// reportAnswer prints an answer and its run, and shrinks that run if -shrink is set. If err is not nil, it
-// only returns that.
-func (d replayer) reportAnswer(ctx context.Context, a Answer, err error) (checker.Verdict, error) {
-	if err != nil {
-		return "", err
-	}
+// reportAnswer prints an answer and its run, and shrinks that run if -shrink is set.
+func (d replayer) reportAnswer(ctx context.Context, a Answer) (checker.Verdict, error) {
 	verdict := a.Outcome.Verdict()
 	if d.JSON {
 		return verdict, harness.WriteJSON(d.Stdout, Comparison{Recorded: d.recorded, Replayed: a.Run, Answer: &a})
@@ -265,9 +273,9 @@ func (d replayer) reportAnswer(ctx context.Context, a Answer, err error) (checke
 	d.printer().printReplay(example)
 	d.printer().printPage(example)
 	if a.Outcome == StillFails && d.recordedCase == nil && d.shrinkBudget > 0 {
-		err = copyCase(a.Run.RunDir, d.ReplayPath) // the next replay removes the new run
+		return verdict, copyCase(a.Run.RunDir, d.ReplayPath) // the next replay removes the new run
 	}
-	return verdict, err
+	return verdict, nil
 }
 
 // printLogs prints the logs of a run's nodes if -v is set.

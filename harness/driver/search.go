@@ -203,7 +203,7 @@ func (s *search) runSeeds(ctx context.Context) error {
 // that does not work. In a run with faults, such a failure would be attributed to whichever fault was
 // active at the time.
 func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
-	if s.Baseline == 0 || s.Nemesis == "none" || s.Schedule != "" {
+	if s.Baseline == 0 || s.Nemesis == noFaults || s.Schedule != "" {
 		return false, nil
 	}
 	var configs []harness.Config
@@ -235,7 +235,7 @@ func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
 // directory is kept only if the run is not OK.
 func baselineFor(d *Driver, workload string) harness.Config {
 	c := d.ConfigFor(workload, d.Seed)
-	c.Nemesis = "none"
+	c.Nemesis = noFaults
 	c.Duration = min(c.Duration, d.Baseline)
 	c.FailedOnly = true
 	if c.Out != "" {
@@ -317,8 +317,8 @@ func preserveFailure(d *Driver, dir string) error {
 	if err != nil {
 		return nil // RemoveRun decides whether dir may be replaced
 	}
-	// A simulated run whose process died has no trace hash either, but it also has no duration.
-	realTime := s.TraceHash == "" && s.VirtualS != 0
+	// A simulated run whose process died has no trace hash either.
+	realTime := s.TraceHash == "" && hasRecords(s)
 	if s.Verdict != checker.FAIL || !realTime {
 		return nil
 	}

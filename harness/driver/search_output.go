@@ -63,17 +63,24 @@ func (s *search) runAndReport(ctx context.Context) (checker.Verdict, error) {
 		junitErr = junit.Write(s.JUnit)
 	}
 	err = cmp.Or(err, coverageErr, pageErr, junitErr)
-	if s.JSON {
-		return verdict, err
+	if !s.JSON {
+		s.printOutcome(ctx, verdict, elapsed, notes, page, err == nil /* mayShrink */)
 	}
+	return verdict, err
+}
 
+// printOutcome prints the results of a search, whose page may be "". With mayShrink, it shrinks the
+// most important finding.
+func (s *search) printOutcome(
+	ctx context.Context, verdict checker.Verdict, elapsed time.Duration, notes []string, page string, mayShrink bool,
+) {
 	if s.results.Tally.Coverage.Runs > 0 && s.Out != "" {
 		notes = append(notes, "coverage: "+filepath.Join(s.Out, harness.CoveragePage))
 	}
 	switch open := s.printer().printVerdict(s.results, elapsed, verdict, notes); {
 	case len(open) > 0:
 		example := open[0].Example
-		if err == nil {
+		if mayShrink {
 			example = exampleOf(s.ShrinkAndPrint(ctx, s.examples[open[0]]))
 		}
 		s.printer().printReplay(example)
@@ -83,7 +90,6 @@ func (s *search) runAndReport(ctx context.Context) (checker.Verdict, error) {
 	case len(s.kept) == 1:
 		s.printer().printPage(s.kept[0].Example)
 	}
-	return verdict, err
 }
 
 // notes returns lines about the cases and the unavailable faults, and one line for each -known flag.

@@ -56,10 +56,10 @@ func (s *shrinker) run(ctx context.Context, original *harness.Summary) (_ *harne
 		c.FailedOnly = true
 	}
 	small, err := s.confirm(ctx, c)
-	if err == nil && original.RunDir != "" {
-		err = s.updateReports(original, small)
+	if err != nil || original.RunDir == "" {
+		return small, err
 	}
-	return small, err
+	return small, s.updateReports(original, small)
 }
 
 // confirm repeats the smallest run to write its files. In real time the failure may not recur

@@ -165,7 +165,7 @@ func (r failedRun) entryParts(step int, schedule nemesis.Schedule) (parts []part
 			relevance: r.summary.Focus.RateFault(f),
 			distance:  max(0, r.failedAt.Sub(f.To())),
 			inert:     recorded && !f.TookEffect && f.To() < r.failedAt, // an active fault lacks its evidence
-			idle:      r.hasRecords() && (!recorded || f.Skipped != "" || f.From() > r.failedAt),
+			idle:      hasRecords(r.summary) && (!recorded || f.Skipped != "" || f.From() > r.failedAt),
 		})
 	}
 	return parts
@@ -182,7 +182,7 @@ func (r failedRun) actionParts(step int) (parts []part) {
 		return &parts[index[id]]
 	}
 	for _, number := range r.plan.Steps[step-1].Only {
-		partOf(partID{step: step, action: number}).idle = r.hasRecords()
+		partOf(partID{step: step, action: number}).idle = hasRecords(r.summary)
 	}
 
 	for _, a := range r.summary.Actions {

@@ -38,28 +38,28 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harnes
 		limit = d.shrinkBudget.String()
 	}
 	d.Console.Line("shrinking %s for at most %s (-shrink=0 skips this)", s.Title(), limit)
-	search := newShrinker(d, d.shrinkBudget)
-	small, err := search.run(ctx, s)
+	shrinker := newShrinker(d, d.shrinkBudget)
+	small, err := shrinker.run(ctx, s)
 	switch {
 	case errors.Is(err, harness.ErrInternal):
 		fmt.Fprintf(w, "shrinking failed: %v\n%s\n", err, harness.InternalAdvice)
 	case err != nil:
 		fmt.Fprintf(w, "shrinking failed: %v\n", err)
 	case small == s:
-		fmt.Fprintf(w, "found no smaller run with the same failure in %s\n", plural(search.attempts, "attempt"))
+		fmt.Fprintf(w, "found no smaller run with the same failure in %s\n", plural(shrinker.attempts, "attempt"))
 	default:
 		fmt.Fprintf(w, "shrunk to %s, from %s\n", sizeOf(small), sizeOf(s))
 		printSteps(w, small)
 	}
-	if search.internalError != "" {
-		fmt.Fprintf(w, "an attempt to shrink ended with an %s\n%s\n", search.internalError, harness.InternalAdvice)
+	if shrinker.internalError != "" {
+		fmt.Fprintf(w, "an attempt to shrink ended with an %s\n%s\n", shrinker.internalError, harness.InternalAdvice)
 	}
 	if err != nil {
 		return s
 	}
-	if search.timedOut && ctx.Err() == nil {
+	if shrinker.timedOut && ctx.Err() == nil {
 		fmt.Fprintf(w, "shrinking ran out of time after %s; add -shrink=%v to the replay command to continue\n",
-			plural(search.attempts, "attempt"), retryFactor*d.shrinkBudget)
+			plural(shrinker.attempts, "attempt"), retryFactor*d.shrinkBudget)
 	}
 	if s.RunDir == "" || ctx.Err() != nil {
 		return small
@@ -199,6 +199,3 @@ func clientsOf(c harness.Config) int {
 	}
 	return len(active)
 }
-
-// plural returns a count with its noun, such as "1 run" or "2 runs".
-func plural(n int, noun string) string { return nemesis.Plural(uint64(n), noun) }

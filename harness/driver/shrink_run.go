@@ -84,8 +84,8 @@ func failureTime(s *harness.Summary) world.Time {
 // secondsToTime converts a time in seconds, as summaries have it.
 func secondsToTime(seconds float64) world.Time { return world.Time(seconds * float64(time.Second)) }
 
-// hasRecords reports whether the summary shows what has happened. That of a process that died does not.
-func (r failedRun) hasRecords() bool { return r.summary.VirtualS > 0 }
+// hasRecords reports whether a summary shows what has happened. That of a process that died does not.
+func hasRecords(s *harness.Summary) bool { return s.VirtualS > 0 }
 
 // canScript reports whether the run's calls were recorded, and can be repeated at the same times.
 func (r failedRun) canScript() bool { return !r.Wall && r.summary.Script != nil }
@@ -154,7 +154,7 @@ func (r failedRun) stepsBegun() int {
 	for n := len(r.plan.Steps); n > 0; n-- {
 		stage, found := r.stageOf(n)
 		begun := found && stage.StartS <= r.failedAt.Seconds()
-		if begun || r.plan.Steps[n-1].Stage == nemesis.During || !r.hasRecords() {
+		if begun || r.plan.Steps[n-1].Stage == nemesis.During || !hasRecords(r.summary) {
 			return n
 		}
 	}

@@ -158,8 +158,7 @@ func (d printer) printStates(w io.Writer, t *Tally) {
 	}
 
 	if len(d.States) > 0 || len(states) > statesListedMax {
-		line := fmt.Sprintf("states: %d of %d reached", len(states)-len(unreached), len(states))
-		printWithNames(w, line, "never", unreached)
+		printReached(w, "states", len(states), unreached)
 	} else {
 		for _, state := range states {
 			fmt.Fprintf(w, "%s: %d of %s\n", state, t.Reached[state], plural(t.Count(), "run"))
@@ -186,15 +185,15 @@ func printSituations(w io.Writer, t *Tally) {
 		}
 	}
 	for _, group := range slices.Sorted(maps.Keys(total)) {
-		line := fmt.Sprintf("%s: %d of %d reached", group, total[group]-len(unreached[group]), total[group])
-		printWithNames(w, line, "never", unreached[group])
+		printReached(w, group, total[group], unreached[group])
 	}
 }
 
-// printWithNames prints a line, followed by the label and as many of the names as fit.
-func printWithNames(w io.Writer, line, label string, names []string) {
-	if len(names) > 0 {
-		line += "; " + label + ": " + strings.Join(names, ", ")
+// printReached prints how many members of a group were reached, and names as many others as fit.
+func printReached(w io.Writer, group string, total int, unreached []string) {
+	line := fmt.Sprintf("%s: %d of %d reached", group, total-len(unreached), total)
+	if len(unreached) > 0 {
+		line += "; never: " + strings.Join(unreached, ", ")
 	}
 	fmt.Fprintln(w, phrase.Clip(line, lineWidth))
 }

@@ -107,7 +107,7 @@ func (d verifier) answerFor(ctx context.Context, dir string, recorded *harness.S
 		return a, errors.Join(err, copyCase(dir, out))
 	}
 
-	c, missing, err := d.caseOf(ctx, dir, recorded)
+	c, whyMissing, err := d.caseOf(ctx, dir, recorded)
 	if err != nil {
 		return Answer{}, err
 	}
@@ -126,9 +126,9 @@ func (d verifier) answerFor(ctx context.Context, dir string, recorded *harness.S
 	switch {
 	case a.Outcome == StillFails:
 		err = copyCase(dir, out)
-	case missing != nil && a.Run == nil:
+	case whyMissing != nil && a.Run == nil:
 		a.Reason = fmt.Sprintf("%s did not fail, but the run has no case, and %v; "+
-			"on that build, `ordeal replay -shrink=1m DIR` makes one", plural(a.Attempts, "attempt"), missing)
+			"on that build, `ordeal replay -shrink=1m DIR` makes one", plural(a.Attempts, "attempt"), whyMissing)
 	case a.Outcome == Fixed && !d.Wall && !d.hasChanged(recorded):
 		a.Outcome = CannotTell
 		a.Reason = "the failure did not recur, but the build is unchanged"
@@ -220,11 +220,11 @@ func saveCase(c *cases.Case, dir string) (*cases.Case, error) {
 }
 
 // caseOf returns the case of the failed run in dir. If it has none or a weak one, caseOf makes it on the
-// recorded build, and saves it. If there is no case and none can be made, it returns the reason as missing,
+// recorded build, and saves it. If there is no case and none can be made, it returns the reason as whyMissing,
 // and a case without a rate, which can at least show that the failure remains.
 func (d verifier) caseOf(
 	ctx context.Context, dir string, recorded *harness.Summary,
-) (c *cases.Case, missing, err error) {
+) (c *cases.Case, whyMissing, err error) {
 	if path := filepath.Join(dir, harness.CaseFile); exists(path) {
 		if c, err = cases.Read(path); err != nil {
 			return nil, nil, err
@@ -238,20 +238,20 @@ func (d verifier) caseOf(
 		}
 	}
 
-	made, missing := d.makeCaseLate(ctx, dir, recorded, lateCaseBudget)
+	made, whyMissing := d.makeCaseLate(ctx, dir, recorded, lateCaseBudget)
 	switch {
 	case ctx.Err() != nil:
 		return nil, nil, ctx.Err()
-	case missing == nil:
+	case whyMissing == nil:
 		return made, nil, nil
 	case c != nil:
-		d.Console.Line("warning: the run's case seldom fails, and no better one can be made: %v", missing)
+		d.Console.Line("warning: the run's case seldom fails, and no better one can be made: %v", whyMissing)
 		return c, nil, nil
 	}
 	c = &cases.Case{Headline: recorded.Headline, Program: builtinSystem(d.Name), Failure: cases.IDOf(recorded)}
 	c.Timeline, err = timelineOf(recorded)
 	c.Wall = d.Wall
-	return c, missing, err
+	return c, whyMissing, err
 }
 
 // makeCaseLate shrinks the run in dir on its own build unless that has been done, and makes and saves its
@@ -292,14 +292,14 @@ func (d verifier) makeCaseLate(
 	small := original
 	shrunkDir := filepath.Join(dir, harness.ShrunkDir)
 	if shrunk, readErr := harness.ReadSummary(shrunkDir); readErr == nil && shrunk.Build.SameAs(recorded.Build) {
-		if small, err = repeat(shrunk); err == nil {
-			small.RunDir = shrunkDir
+		if small, err = repeat(shrunk); err != nil {
+			return nil, err
 		}
+		small.RunDir = shrunkDir
 	} else if !d.Wall { // in real time, the measurement needs all the time there is
-		small, err = old.Shrink(ctx, original, min(budget, lateShrinkBudget))
-	}
-	if err != nil {
-		return nil, err
+		if small, err = old.Shrink(ctx, original, min(budget, lateShrinkBudget)); err != nil {
+			return nil, err
+		}
 	}
 	return old.verifier().makeAndSaveCase(ctx, original, small, budget)
 }

@@ -34,24 +34,28 @@ func (l List) allows(matches func(item string) bool) bool {
 // ParseRule parses a value of the flag -known. That is a rule as a YAML mapping in braces, or else a
 // regular expression for Rule.Pattern.
 func ParseRule(text string) (Rule, error) {
-	r := Rule{Pattern: text}
-	var err error
-	switch {
-	case strings.HasPrefix(text, "{"):
-		var document yaml.Node
-		if err = yaml.Unmarshal([]byte(text), &document); err == nil {
-			r, err = decodeRule(document.Content[0])
-		}
-	case strings.Contains(text, " && "):
-		err = errors.New("&& no longer joins regular expressions")
-	default:
-		err = r.validate()
-	}
+	r, err := parseRule(text)
 	if err != nil {
 		return r, fmt.Errorf("invalid known failure: %w; want a regular expression such as 'stale read', "+
 			"or a rule such as '%s'", err, ruleExample)
 	}
 	return r, nil
+}
+
+// parseRule is ParseRule without the advice in its errors.
+func parseRule(text string) (Rule, error) {
+	r := Rule{Pattern: text}
+	switch {
+	case strings.HasPrefix(text, "{"):
+		var document yaml.Node
+		if err := yaml.Unmarshal([]byte(text), &document); err != nil {
+			return r, err
+		}
+		return decodeRule(document.Content[0])
+	case strings.Contains(text, " && "):
+		return r, errors.New("&& no longer joins regular expressions")
+	}
+	return r, r.validate()
 }
 
 // UnmarshalYAML implements yaml.Unmarshaler. It rejects unknown keys and invalid rules.

@@ -75,31 +75,34 @@ func (c *command) newState() *results.Shard {
 // error, and changes nothing, if its own state is unusable or any shard belongs to a series with
 // other flags.
 func (c *command) load(now time.Time) (*shard, error) {
+	unusable := func(err error) error {
+		return harness.Usagef("in %s: %v; nothing was changed; move it elsewhere, or choose another -out", c.root, err)
+	}
 	fresh := c.newState()
 	root := os.DirFS(c.root)
 	state, err := results.ReadShard(root, c.name)
-	if errors.Is(err, fs.ErrNotExist) {
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
 		state = fresh
-		err = nil
-	} else if err == nil && state.Index != c.index {
-		err = fmt.Errorf("%s holds the state of shard %d", c.name, state.Index)
+	case err != nil:
+		return nil, unusable(err)
+	case state.Index != c.index:
+		return nil, unusable(fmt.Errorf("%s holds the state of shard %d", c.name, state.Index))
 	}
 
 	// Check the other shards, and find the latest nightly run of any of them.
 	all, damaged := results.FindShards(root)
 	var latest results.NightlyRun
 	for _, s := range all {
-		err = cmp.Or(err, s.Compatible(fresh))
+		if err := s.Compatible(fresh); err != nil {
+			return nil, unusable(err)
+		}
+		if s.Index == c.index && s.Dir != c.name {
+			return nil, unusable(fmt.Errorf("%s already holds shard %d", s.Dir, c.index))
+		}
 		if s.Latest().Number > latest.Number {
 			latest = *s.Latest()
 		}
-		if s.Index == c.index && s.Dir != c.name {
-			err = cmp.Or(err, fmt.Errorf("%s already holds shard %d", s.Dir, c.index))
-		}
-	}
-	if err != nil {
-		return nil, harness.Usagef("in %s: %v; nothing was changed; move it elsewhere, or choose another -out",
-			c.root, err)
 	}
 
 	for _, err := range damaged { // errors in other shards must not stop this one
@@ -155,11 +158,10 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 	notes, err := s.search(ctx)
 
 	// The state is saved even after an error, so that the shard can resume.
-	s.Status = results.Finished
-	if cmp.Or(err, ctx.Err()) != nil {
+	if err != nil || ctx.Err() != nil {
 		s.Status = results.Interrupted
-	} else if err = s.save(false /* publish */); err == nil {
-		s.makeCases(ctx)
+	} else {
+		err = s.finish(ctx)
 	}
 	saveErr := s.save(true /* publish */)
 	if saveErr != nil || (err != nil && s.Latest().Runs == 0) {
@@ -176,6 +178,16 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 		c.print(r, verdict, append(notes, note)...)
 	}
 	return verdict, err
+}
+
+// finish saves the status Finished, and then makes the missing cases, which may take long.
+func (s *shard) finish(ctx context.Context) error {
+	s.Status = results.Finished
+	if err := s.save(false /* publish */); err != nil {
+		return err
+	}
+	s.makeCases(ctx)
+	return nil
 }
 
 // search continues the current nightly run. The limits of -runs and -for include what the shard did

@@ -136,6 +136,15 @@ type Members interface {
 	Add(ctx context.Context, gateway, n *Node) error
 }
 
+// Admitter is implemented by Members whose new member needs further requests once it runs, such as
+// its promotion to a voter. Ordeal completes each replacement of such a system in the background,
+// and regards the node as not serving until then.
+type Admitter interface {
+	// Admit makes the running node n a full member. It is retried after an error, and must be
+	// idempotent.
+	Admit(ctx context.Context, n *Node) error
+}
+
 // Maintenance is implemented by an adapter whose nodes accept administrative commands, such as
 // compact or snapshot.
 type Maintenance interface {
@@ -173,12 +182,3 @@ const Server = ""
 // Shards, Coordinator, CoordinatorTransfer, Generated, Views and harness.Isolated through a method
 // Unwrap() []any. Its own methods take precedence.
 func As[I any](a Adapter) (I, bool) { return nemesis.As[I](nemesis.With(nil, a)) }
-
-// Admitter is implemented by Members whose new member needs further requests once it runs, such as
-// its promotion to a voter. Ordeal completes each replacement of such a system in the background,
-// and regards the node as not serving until then.
-type Admitter interface {
-	// Admit makes the running node n a full member. It is retried after an error, and must be
-	// idempotent.
-	Admit(ctx context.Context, n *Node) error
-}

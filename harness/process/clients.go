@@ -87,11 +87,10 @@ func ProbeRead(ctx context.Context, c Client) error {
 	}
 	if l, ok := c.(workloads.Locks); ok && workloads.Supports(c, "Lock") {
 		name := fmt.Sprint(readyKey, "-", rand.Uint32()) // probes run concurrently
-		_, err := l.Lock(ctx, name, probeLease)
-		if err == nil {
-			err = l.Unlock(ctx, name)
+		if _, err := l.Lock(ctx, name, probeLease); err != nil {
+			return probeError("a new lock", err)
 		}
-		return probeError("a new lock", err)
+		return probeError("a new lock", l.Unlock(ctx, name))
 	}
 	return errors.New("the client has no operation that shows whether a node is ready")
 }

@@ -44,6 +44,3 @@ func PlanNodes(a Adapter, stores int, settings Settings, dir string, run *live.R
 	}
 	return all
 }
-
-// NodesMax is the maximum number of data nodes.
-const NodesMax = 15

@@ -77,6 +77,9 @@ type Traits struct {
 	NoSettings bool
 }
 
+// NodesMax is the maximum number of data nodes.
+const NodesMax = 15
+
 // Bounds on the size of values, in bytes.
 const (
 	// ValueBytesMin leaves room for the tag that makes a value unique.

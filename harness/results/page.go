@@ -102,9 +102,10 @@ func (p *Page) isInShard(r Run) bool {
 // there is one, else the crash file, else the summary.
 func (p *Page) Link(dir string) string {
 	link := url.URL{Path: dir + "/" + harness.SummaryFile}
-	for _, name := range []string{harness.CrashFile, harness.ReportFile} {
+	for _, name := range []string{harness.ReportFile, harness.CrashFile} {
 		if _, err := fs.Stat(p.fsys, dir+"/"+name); err == nil {
 			link.Path = dir + "/" + name
+			break
 		}
 	}
 	if p.Served {

@@ -79,11 +79,11 @@ func readRun(dir fs.FS, name string) (Run, error) {
 		return Run{}, fmt.Errorf("%s is too large (%d bytes)", harness.SummaryFile, info.Size())
 	}
 	b, err := fs.ReadFile(dir, file)
-	r := Run{Summary: &harness.Summary{}, Path: name, At: info.ModTime()}
-	if err == nil {
-		err = json.Unmarshal(b, r.Summary)
-	}
 	if err != nil {
+		return Run{}, fmt.Errorf("read %s: %w", harness.SummaryFile, err)
+	}
+	r := Run{Summary: &harness.Summary{}, Path: name, At: info.ModTime()}
+	if err := json.Unmarshal(b, r.Summary); err != nil {
 		return Run{}, fmt.Errorf("read %s: %w", harness.SummaryFile, err)
 	}
 	_, err = fs.Stat(dir, path.Join(name, harness.ReportFile))

@@ -214,8 +214,8 @@ func decodeShard(text []byte) (*Shard, error) {
 	return s, s.check()
 }
 
-// isValid reports whether a shard can use a finding of its saved state.
-func isValid(f *driver.Finding) bool {
+// isValidFinding reports whether a shard can use a finding of its saved state.
+func isValidFinding(f *driver.Finding) bool {
 	if f == nil {
 		return false
 	}
@@ -236,7 +236,7 @@ func (s *Shard) check() error {
 		return fmt.Errorf("invalid status %q", s.Status)
 	case len(s.NightlyRuns) == 0 || s.Seen == nil || s.Done == nil || !hasTally:
 		return errors.New("missing fields")
-	case slices.ContainsFunc(s.Findings, func(f *driver.Finding) bool { return !isValid(f) }):
+	case slices.ContainsFunc(s.Findings, func(f *driver.Finding) bool { return !isValidFinding(f) }):
 		return errors.New("invalid finding")
 	}
 	return nil

@@ -29,9 +29,6 @@ func (d Delay) Stack() []string {
 	return strings.FieldsFunc(d.stack, func(r rune) bool { return r == 0 })
 }
 
-// timerDelay is the timer value of a report that describes a delay instead of ending the turn.
-const timerDelay = 3
-
 // noteDelay passes the report of a delay to Command.OnDelay. Its data is:
 //
 //	[8] time [8] length in ns [8] point [8] chosen, stack

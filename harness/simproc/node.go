@@ -174,16 +174,10 @@ func (n *Node) Start(c Command) error {
 		return fmt.Errorf("start %s: already running", n.name)
 	}
 	c.Dir = cmp.Or(c.Dir, n.dir)
-	var err error
-	c.Path, err = filepath.Abs(c.Path)
-	if err == nil {
-		c.File = cmp.Or(c.File, c.Path)
-		err = toolchain.Check(c.File)
+	if err := resolveExecutable(&c); err != nil {
+		return fmt.Errorf("start %s: %w", n.name, err)
 	}
-	if err == nil {
-		err = prepareFiles(n)
-	}
-	if err != nil {
+	if err := prepareFiles(n); err != nil {
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
 
@@ -225,10 +219,23 @@ func (n *Node) Start(c Command) error {
 	return nil
 }
 
+// resolveExecutable makes c.Path absolute and sets c.File. It returns an error unless that file was
+// built for simulation.
+func resolveExecutable(c *Command) error {
+	path, err := filepath.Abs(c.Path)
+	if err != nil {
+		return err
+	}
+	c.Path = path
+	c.File = cmp.Or(c.File, path)
+	return toolchain.Check(c.File)
+}
+
 // environment returns the environment of a new process, and draws its seed. The command's variables
 // can override the defaults, but not the settings of the simulated runtime, which come last.
 func (n *Node) environment(c Command) []string {
 	seed := n.w.rng.Uint32()
+	const notes = 0 // a log of all draws and allocations, for debugging the runtime
 	observes := 0
 	if c.ReportsAllDelays {
 		observes = 1
@@ -239,7 +246,7 @@ func (n *Node) environment(c Command) []string {
 		"GOGC=off",
 		fmt.Sprintf("GOMEMLIMIT=%dMiB", memoryMax),
 		"PWD=" + c.Dir,
-		fmt.Sprint("SIM=", seed, " ", n.w.now, " ", c.GoroutinePauses, " 0 ", observes),
+		fmt.Sprint("SIM=", seed, " ", n.w.now, " ", c.GoroutinePauses, " ", notes, " ", observes),
 		"SIM_IP=" + n.IP(),
 		fmt.Sprint("SIM_LIFE=", n.incarnations),
 		fmt.Sprint("SIM_AHEAD=", int64(n.clockOffset)),
@@ -254,7 +261,7 @@ func (n *Node) environment(c Command) []string {
 
 // prepareFiles creates the node's directories and its output file, and rewrites the hosts file so
 // that it lists all nodes added so far.
-func prepareFiles(n *Node) error {
+func prepareFiles(n *Node) (err error) {
 	for _, dir := range []string{n.dir, tempDir(n)} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return err
@@ -265,11 +272,12 @@ func prepareFiles(n *Node) error {
 	for _, o := range n.w.nodes {
 		hosts = fmt.Appendln(hosts, o.IP(), o.name)
 	}
-	err := os.WriteFile(n.w.hostsPath(), hosts, 0o600)
-	if err != nil || n.out != nil {
+	if err := os.WriteFile(n.w.hostsPath(), hosts, 0o600); err != nil {
 		return err
 	}
-	n.out, err = os.OpenFile(n.dir+".out", os.O_CREATE|os.O_APPEND|os.O_RDWR|os.O_TRUNC, 0o600)
+	if n.out == nil {
+		n.out, err = os.OpenFile(n.dir+".out", os.O_CREATE|os.O_APPEND|os.O_RDWR|os.O_TRUNC, 0o600)
+	}
 	return err
 }
 

@@ -25,8 +25,9 @@ type process struct {
 	// to carries turns to the process, which reads them from descriptor 3.
 	to *os.File
 	// from carries the reports that the process writes to descriptor 4.
-	from  *bufio.Reader
-	files [2]*os.File // the files underlying to and from
+	from *bufio.Reader
+	// fromFile is the pipe that from reads.
+	fromFile *os.File
 	// hung is nil until the watchdog, on another goroutine, finds the process hung.
 	hung atomic.Pointer[dumpLocation]
 }
@@ -88,7 +89,7 @@ func startProcess(c Command, out *os.File, cpu *core) (*process, error) {
 	}
 	defer childOut.Close()
 
-	p := &process{cmd: exec.Command(c.File, c.Args...), files: [2]*os.File{toChild, fromChild}}
+	p := &process{cmd: exec.Command(c.File, c.Args...), to: toChild, fromFile: fromChild}
 	p.cmd.Args[0] = c.Path
 	p.cmd.Dir = c.Dir
 	p.cmd.Env = c.Env
@@ -108,16 +109,15 @@ func startProcess(c Command, out *os.File, cpu *core) (*process, error) {
 		fromChild.Close()
 		return nil, err
 	}
-	p.to = toChild
 	p.from = bufio.NewReaderSize(pipe(fromChild.Fd()), readerBytes)
 	return p, nil
 }
 
 // end kills the process if it is running, and returns its exit status.
 func (p *process) end() string {
-	for _, f := range p.files {
-		_ = f.Close() // no longer in use
-	}
+	// The pipes are no longer in use.
+	_ = p.to.Close()
+	_ = p.fromFile.Close()
 	_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
 	_ = p.cmd.Wait() // ProcessState has the details
 	if p.hung.Load() != nil {

@@ -91,13 +91,13 @@ func (n *Node) SetTrap(t Trap) {
 
 	// The packet follows only earlier traps. Its time is 0, so that no time passes before it
 	// arrives.
-	at := 0
+	position := 0
 	for i, b := range n.inbox {
 		if b[offsetKind] == kindTrap {
-			at = i + 1
+			position = i + 1
 		}
 	}
-	n.inbox = slices.Insert(n.inbox, at, newPacket(kindTrap, 0, n.ip, data...))
+	n.inbox = slices.Insert(n.inbox, position, newPacket(kindTrap, 0, n.ip, data...))
 }
 
 // noteHold handles the report of a trap that holds a goroutine.

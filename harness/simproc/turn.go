@@ -13,13 +13,17 @@ import (
 	"ordeal/harness"
 )
 
-// timerExiting is the timer value in a process's last report. Its exit is detected in its next
-// turn.
-const timerExiting = 1
-
-// timerCrashed is the timer value with which a process reports a crash in the overlay. The process
-// then prints the stack trace and exits.
-const timerCrashed = 2
+// The special values of the timer in a report.
+const (
+	// timerNone is reported by a process without a timer.
+	timerNone = 0
+	// timerExiting is the value in a process's last report. Its exit is detected in its next turn.
+	timerExiting = 1
+	// timerCrashed reports a crash in the overlay. The process then prints the stack trace and exits.
+	timerCrashed = 2
+	// timerDelay marks a report that describes a delay instead of ending the turn.
+	timerDelay = 3
+)
 
 // The sizes of the headers of a turn and of a report, in bytes. In both, the second word is the
 // size of the packets that follow.
@@ -71,7 +75,7 @@ func (n *Node) finishTurn() {
 		n.stopAfterOverlayCrash()
 		return
 	}
-	if n.timer == 0 {
+	if n.timer == timerNone {
 		n.timer = never
 	}
 	exiting := n.timer == timerExiting
@@ -105,8 +109,8 @@ func (n *Node) stopAfterOverlayCrash() {
 	_, _ = n.run.readReport(head[:]) // fails at the exit
 	// The output is empty if the program has redirected its standard error.
 	output, _ := io.ReadAll(io.NewSectionReader(n.out, n.outputOffset, crashOutputBytesMax))
-	if at := crashPattern.FindIndex(output); at != nil {
-		output = output[at[0]:]
+	if match := crashPattern.FindIndex(output); match != nil {
+		output = output[match[0]:]
 	}
 	lines := slices.Collect(strings.Lines(string(output)))
 	err := fmt.Errorf("%w: the simulated runtime of %s has crashed; this is a bug of Ordeal, "+

@@ -107,13 +107,13 @@ func (p *process) locateDump() *dumpLocation {
 // readDump returns the dump of a process that has exited with HungStatus, or "" if it is
 // unreadable.
 func (p *process) readDump() string {
-	at := p.hung.Load()
-	f, err := os.Open(at.path)
+	dump := p.hung.Load()
+	f, err := os.Open(dump.path)
 	if err != nil {
 		return ""
 	}
 	defer f.Close()
-	output, _ := io.ReadAll(io.NewSectionReader(f, at.offset, math.MaxInt64)) // a part is useful too
+	output, _ := io.ReadAll(io.NewSectionReader(f, dump.offset, math.MaxInt64)) // a part is useful too
 	return extractDump(string(output))
 }
 
@@ -139,7 +139,7 @@ func (p *process) readActivity() (a activity, ok bool) {
 
 // hasUnreadReport reports whether the process waits for the world to read its report.
 func (p *process) hasUnreadReport() bool {
-	conn, err := p.files[1].SyscallConn()
+	conn, err := p.fromFile.SyscallConn()
 	if err != nil {
 		return false
 	}

@@ -99,10 +99,10 @@ func New(cfg Config) (*World, error) {
 		return nil, err
 	}
 	dir, err := filepath.Abs(cfg.Dir) // processes have other working directories
-	if err == nil {
-		err = os.MkdirAll(dir, 0o700)
-	}
 	if err != nil {
+		return nil, fmt.Errorf("create node directory: %w", err)
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create node directory: %w", err)
 	}
 	cfg.Dir = dir

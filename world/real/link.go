@@ -119,6 +119,14 @@ type linkConn struct {
 	cluster uint64
 }
 
+// outgoing is a queued frame and the call that waits for its reply, if any.
+type outgoing struct {
+	frame frame
+	call  *call
+}
+
+func (o outgoing) size() int { return o.frame.size() }
+
 // call is an outstanding request and the destination of its result.
 type call struct {
 	// done has capacity 1, so that completing a call never blocks.

@@ -2,14 +2,6 @@ package real
 
 import "sync"
 
-// outgoing is a queued frame and the call that waits for its reply, if any.
-type outgoing struct {
-	frame frame
-	call  *call
-}
-
-func (o outgoing) size() int { return o.frame.size() }
-
 // sized is an item of a queue. size returns the number of bytes that count against the queue's
 // bound.
 type sized interface{ size() int }

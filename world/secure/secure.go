@@ -184,10 +184,11 @@ func (i *Identity) PeerConfigs() (accept *tls.Config, dial func() *tls.Config) {
 	configFor := accept.GetConfigForClient
 	accept.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		config, err := configFor(hello)
-		if err == nil {
-			config.VerifyConnection = requireRole(Administer)
+		if err != nil {
+			return nil, err
 		}
-		return config, err
+		config.VerifyConnection = requireRole(Administer)
+		return config, nil
 	}
 	dial = func() *tls.Config {
 		config := i.Client()

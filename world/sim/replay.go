@@ -54,8 +54,8 @@ func (b *replayBuffer) sample(kind uint64, ev *event) {
 	}
 	const latest = replaysPerKind - 1
 	between := k.seen - 2 // now includes the previous latest message
-	if at := 1 + b.rng.Uint64N(between); at < latest {
-		k.kept[at] = k.kept[latest]
+	if slot := 1 + b.rng.Uint64N(between); slot < latest {
+		k.kept[slot] = k.kept[latest]
 	}
 	k.kept[latest] = *ev
 }

@@ -21,13 +21,13 @@ var cgoStubs = []string{"github.com/mattn/go-sqlite3"}
 // It returns an error if there is then no C compiler. The source must have been fetched.
 func (p Program) chooseCgo(o toolchain.Options, status io.Writer) (toolchain.Options, error) {
 	reason := "its build asks for cgo"
-	needs := ""
+	cgoPackage := ""
 	if !p.Cgo {
-		needs = packageThatNeedsCgo(o)
-		if needs == "" {
+		cgoPackage = packageThatNeedsCgo(o)
+		if cgoPackage == "" {
 			return o, nil
 		}
-		reason = "package " + needs + " needs cgo"
+		reason = "package " + cgoPackage + " needs cgo"
 	}
 	o = withCgo(o)
 	var env struct{ CC string }
@@ -39,8 +39,8 @@ func (p Program) chooseCgo(o toolchain.Options, status io.Writer) (toolchain.Opt
 		return o, fmt.Errorf("%s, but the C compiler %q is not installed; "+
 			"install one (Debian: apt install gcc libc6-dev), or name it in the variable CC", reason, compiler)
 	}
-	if needs != "" {
-		fmt.Fprintf(status, "%s: enabling cgo, which %s needs\n", p.title(), needs)
+	if cgoPackage != "" {
+		fmt.Fprintf(status, "%s: enabling cgo, which %s needs\n", p.title(), cgoPackage)
 	}
 	return o, nil
 }

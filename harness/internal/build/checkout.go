@@ -38,13 +38,13 @@ func (p Program) inCheckout() (Program, error) {
 	// Try ever longer suffixes of p.Dir below the checkout, until one has the same import path.
 	want := importPath(p.Dir)
 	within := "."
-	for at := p.Dir; at != filepath.Dir(at); at = filepath.Dir(at) {
+	for ancestor := p.Dir; ancestor != filepath.Dir(ancestor); ancestor = filepath.Dir(ancestor) {
 		dir := filepath.Join(p.Version, within)
 		if _, err := os.Stat(dir); err == nil && importPath(dir) == want {
 			p.Dir = dir
 			return p, nil
 		}
-		within = filepath.Join(filepath.Base(at), within)
+		within = filepath.Join(filepath.Base(ancestor), within)
 	}
 	return p, fmt.Errorf("%s does not contain %s: want another checkout of the server's source", p.Version, want)
 }

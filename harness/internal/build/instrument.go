@@ -18,6 +18,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/simproc/toolchain"
+	"ordeal/internal/xslices"
 )
 
 // hookSource is added to each package that has failpoints.
@@ -89,9 +90,9 @@ func (p Program) instrument(o toolchain.Options) (*instrumentation, error) {
 		return nil, fmt.Errorf("too many blocks: %d (limit %d)", len(in.blocks), BlocksMax)
 	}
 	if len(in.replaces) > 0 {
-		err = addDirectives(o, in.files, strings.Join(sortedSet(in.replaces), ""))
+		err = addDirectives(o, in.files, strings.Join(xslices.SortedSet(in.replaces), ""))
 	}
-	in.failpoints = sortedSet(in.failpoints)
+	in.failpoints = xslices.SortedSet(in.failpoints)
 	return in, err
 }
 
@@ -167,9 +168,6 @@ func (in *instrumentation) addFiles(p toolchain.Package, files map[string][]byte
 	}
 	return nil
 }
-
-// sortedSet returns a sorted copy without duplicates.
-func sortedSet(all []string) []string { return slices.Compact(slices.Sorted(slices.Values(all))) }
 
 // insertHooks returns a source file with a call to the hook before each failpoint's comment, and
 // the failpoints' names. Line numbers do not change, and a failpoint's own code remains a comment.

@@ -23,12 +23,12 @@ import (
 // forks without exec. Monotonic clocks are not adjusted, because a program that computes a deadline
 // on one monotonic clock and waits on another would hang. It is safe for concurrent use.
 type Wall struct {
-	// mu guards memFile, at and offset.
+	// mu guards memFile, codeAddress and offset.
 	mu sync.Mutex
 	// memFile is the process's memory. It is nil while the process is a shell.
 	memFile *os.File
-	// at is the address of clockCode in the process.
-	at int64
+	// codeAddress is the address of clockCode in the process.
+	codeAddress int64
 	// offset is the latest argument of Set. A shell's server starts with it.
 	offset time.Duration
 	// untraced is closed when the process is no longer traced.
@@ -76,7 +76,7 @@ func (w *Wall) install(pid int) error {
 	if err != nil {
 		return err
 	}
-	w.at, err = installClockCode(pid, memory)
+	w.codeAddress, err = installClockCode(pid, memory)
 	if err != nil {
 		closeErr := memory.Close()
 		return errors.Join(err, closeErr)
@@ -143,10 +143,13 @@ func awaitStop(pid int) (syscall.WaitStatus, error) {
 		if err == syscall.EINTR {
 			continue
 		}
-		if err == nil && !status.Stopped() {
-			err = errors.New("process was killed before exec")
+		if err != nil {
+			return status, err
 		}
-		return status, err
+		if !status.Stopped() {
+			return status, errors.New("process was killed before exec")
+		}
+		return status, nil
 	}
 }
 
@@ -179,19 +182,19 @@ func (w *Wall) write(memory *os.File) error {
 	// The header varies, so only the instructions after it identify the code.
 	found := make([]byte, len(clockCode))
 	header := binary.Size(clockHeader{})
-	if _, err := memory.ReadAt(found, w.at); err != nil || !bytes.Equal(found[header:], clockCode[header:]) {
+	if _, err := memory.ReadAt(found, w.codeAddress); err != nil || !bytes.Equal(found[header:], clockCode[header:]) {
 		return nemesis.ErrClockUnreachable
 	}
 
 	// The process may read concurrently, so write the inactive slot first and then switch to it.
 	inactive := settingSize - int64(found[activeSlotOffset])
-	writes := []struct{ at, value int64 }{
-		{at: settingsOffset + inactive, value: int64(w.offset)},
-		{at: activeSlotOffset, value: inactive},
+	writes := []struct{ position, value int64 }{
+		{position: settingsOffset + inactive, value: int64(w.offset)},
+		{position: activeSlotOffset, value: inactive},
 	}
 	for _, word := range writes {
 		b := binary.LittleEndian.AppendUint64(nil, uint64(word.value))
-		if _, err := memory.WriteAt(b, w.at+word.at); err != nil {
+		if _, err := memory.WriteAt(b, w.codeAddress+word.position); err != nil {
 			return fmt.Errorf("%w: %w", nemesis.ErrClockUnreachable, err) // the process has just exited
 		}
 	}

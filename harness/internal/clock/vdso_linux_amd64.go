@@ -2,7 +2,6 @@ package clock
 
 import (
 	"bytes"
-	"cmp"
 	"debug/elf"
 	_ "embed"
 	"encoding/binary"
@@ -50,7 +49,7 @@ const (
 
 // installClockCode installs clockCode in the vDSO of a process that has not executed any
 // instruction yet. It returns the address of clockCode.
-func installClockCode(pid int, memory *os.File) (at int64, err error) {
+func installClockCode(pid int, memory *os.File) (address int64, err error) {
 	from, to, err := findVDSO(pid)
 	if err != nil {
 		return 0, err
@@ -74,13 +73,16 @@ func installClockCode(pid int, memory *os.File) (at int64, err error) {
 // findVDSO returns the address range of the vDSO.
 func findVDSO(pid int) (from, to int64, err error) {
 	maps, err := os.ReadFile(sandbox.ProcPath(pid, "maps"))
+	if err != nil {
+		return 0, 0, err
+	}
 	for line := range strings.Lines(string(maps)) {
 		if strings.HasSuffix(line, "[vdso]\n") {
 			_, err := fmt.Sscanf(line, "%x-%x", &from, &to)
 			return from, to, err
 		}
 	}
-	return 0, 0, cmp.Or(err, errors.New("the process has no vDSO"))
+	return 0, 0, errors.New("the process has no vDSO")
 }
 
 // patchVDSO modifies the image of a vDSO mapped at base. It writes clockCode at the given offset
@@ -101,21 +103,21 @@ func patchVDSO(image []byte, base, codeOffset int64) error {
 	}
 
 	for i, s := range symbols {
-		var to uint64
+		var replacement uint64
 		switch strings.TrimPrefix(s.Name, "__vdso_") {
 		case "clock_gettime":
 			h.Kernel = uint64(base) + s.Value
-			to = h.Gettime
+			replacement = h.Gettime
 		case "gettimeofday":
-			to = h.TimeOfDay
+			replacement = h.TimeOfDay
 		case "time":
-			to = h.Time
+			replacement = h.Time
 		default:
 			continue
 		}
 		// DynamicSymbols omits the null symbol.
-		at := int64(table.Offset) + int64(i+1)*elf.Sym64Size + symbolValueOffset
-		binary.LittleEndian.PutUint64(image[at:], uint64(codeOffset)+to)
+		valueOffset := int64(table.Offset) + int64(i+1)*elf.Sym64Size + symbolValueOffset
+		binary.LittleEndian.PutUint64(image[valueOffset:], uint64(codeOffset)+replacement)
 	}
 	if h.Kernel == 0 {
 		return errors.New("this kernel's vDSO has no clock_gettime")

@@ -139,7 +139,7 @@ func (d *Disk) saveExtent(f *file, st *unix.Stat_t, e extent) {
 		return
 	}
 	if err := d.undo.savePages(f, e.at, e.end); err != nil {
-		d.untrackFile(inodeOf(st), currentName(ownFDFile(int(f.f.Fd()))), "cannot be read ("+err.Error()+")")
+		d.untrackFile(inodeOf(st), currentName(ownFDFile(int(f.handle.Fd()))), "cannot be read ("+err.Error()+")")
 		return
 	}
 	if e.at > st.Size {

@@ -61,10 +61,11 @@ func (d *Disk) Wrap(c *exec.Cmd) (started func() error, err error) {
 		childEnd.Close()
 		defer unix.Close(pair[0])
 		l, data, err := receiveListener(pair[0])
-		if err == nil {
-			d.startSupervisor(l, data)
+		if err != nil {
+			return err
 		}
-		return err
+		d.startSupervisor(l, data)
+		return nil
 	}, nil
 }
 
@@ -125,14 +126,17 @@ func Child() {
 		panic("disk: child was not started by Wrap")
 	}
 	unix.CloseOnExec(socket)
-	err = install(socket)
-	if err == nil {
-		path := os.Args[2]
-		execErr := syscall.Exec(path, os.Args[3:], os.Environ()) // returns only if it fails
-		err = fmt.Errorf("start %s: %w", path, execErr)
-	}
+	err = execFiltered(socket, os.Args[2], os.Args[3:])
 	unix.Write(socket, []byte(err.Error()))
 	unix.Exit(exitCannotExecute)
+}
+
+// execFiltered installs the filter and executes a program. It returns only if that fails.
+func execFiltered(socket int, path string, argv []string) error {
+	if err := install(socket); err != nil {
+		return err
+	}
+	return fmt.Errorf("start %s: %w", path, syscall.Exec(path, argv, os.Environ()))
 }
 
 // install installs the filter on this thread, from which the program inherits it, and sends the

@@ -126,7 +126,7 @@ func (s *supervisor) handleSync(c *call, fd uint32) verdict {
 // mapsDataFile reports whether a range of a thread's memory overlaps a shared mapping of a data
 // file. It returns true if the mappings are unreadable, because a missed sync would lose durable
 // data.
-func (s *supervisor) mapsDataFile(tid uint32, at, size uint64) bool {
+func (s *supervisor) mapsDataFile(tid uint32, address, size uint64) bool {
 	text, err := os.ReadFile(sandbox.ProcPath(int(tid), "maps"))
 	if err != nil {
 		return true
@@ -136,7 +136,7 @@ func (s *supervisor) mapsDataFile(tid uint32, at, size uint64) bool {
 		var major, minor uint32
 		var mode string
 		_, err := fmt.Sscanf(line, "%x-%x %s %x %x:%x %d", &start, &end, &mode, &offset, &major, &minor, &ino)
-		if err != nil || end <= at || start >= at+size || !strings.HasSuffix(mode, "s") {
+		if err != nil || end <= address || start >= address+size || !strings.HasSuffix(mode, "s") {
 			continue
 		}
 		// The path is needed too, because some file systems report another device here than in stat.

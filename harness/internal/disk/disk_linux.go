@@ -36,8 +36,8 @@ type Disk struct {
 	trap *activeTrap
 	// heldUntil is the end of the latest Trap.Hold.
 	heldUntil time.Time
-	// tears is set from KeepPartOfAppends until Settle.
-	tears bool
+	// keepsPartOfAppends is set from KeepPartOfAppends until Settle.
+	keepsPartOfAppends bool
 	// poweredOff is set from a power cut until Settle.
 	poweredOff bool
 	// changed is broadcast when the power state or the fault changes, or processes exit.
@@ -55,8 +55,6 @@ type Disk struct {
 const (
 	// settleTimeout is how long Settle waits for killed processes to exit.
 	settleTimeout = 10 * time.Second
-	// notesMax bounds the warnings about individual files.
-	notesMax = 20
 	// lossFilesMax bounds Loss.Files.
 	lossFilesMax = 20
 )
@@ -146,7 +144,7 @@ func (d *Disk) cutPower() {
 func (d *Disk) KeepPartOfAppends() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.tears = true
+	d.keepsPartOfAppends = true
 }
 
 // Settle reverts the changes that were unsynced when the power was cut. All processes must have
@@ -161,8 +159,8 @@ func (d *Disk) Settle() (Loss, error) {
 	if err := d.awaitExit(); err != nil {
 		return Loss{}, err
 	}
-	if d.tears {
-		d.tears = false
+	if d.keepsPartOfAppends {
+		d.keepsPartOfAppends = false
 		d.undo.writeBackPart()
 	}
 	l, err := d.undo.revert()

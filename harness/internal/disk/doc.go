@@ -7,8 +7,8 @@
 // down.
 //
 // After a power loss, the files are as ext4 would leave them if it wrote nothing earlier than
-// required; see undoLog. [Disk.KeepPartOfAppends] selects another outcome. Syncs do not reach the real disk and are instantaneous unless a fault
-// delays them. Slow syncs expose more bugs.
+// required; see undoLog. [Disk.KeepPartOfAppends] selects another outcome. Syncs do not reach the
+// real disk and are instantaneous unless a fault delays them. Slow syncs expose more bugs.
 //
 // No system call is refused unless a fault requires it. If the package cannot follow a change, it
 // considers the change durable, so a power loss never reverts data that the program has synced.
@@ -49,6 +49,6 @@
 //	loss, err := d.Settle()
 //
 // Each intercepted call passes through the filter (filter_linux.go) to the process's supervisor
-// (watch_linux.go). The supervisor saves what the call is about to overwrite in the undo log
+// (supervisor_linux.go). The supervisor saves what the call is about to overwrite in the undo log
 // (undo_linux.go), and then lets the call continue or performs it itself (decide_linux.go).
 package disk

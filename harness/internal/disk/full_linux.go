@@ -16,7 +16,7 @@ func allocatedEnd(st *unix.Stat_t, f *file, at int64) int64 {
 	end := pageCount(st.Size) * pageSize
 	// Within its size, only a sparse file needs new blocks, where the write reaches a hole.
 	if st.Blocks*statBlockSize < st.Size && f != nil {
-		if hole, err := unix.Seek(int(f.f.Fd()), at, unix.SEEK_HOLE); err == nil && hole < st.Size {
+		if hole, err := unix.Seek(int(f.handle.Fd()), at, unix.SEEK_HOLE); err == nil && hole < st.Size {
 			end = hole
 		}
 	}

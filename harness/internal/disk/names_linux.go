@@ -16,7 +16,7 @@ func (s *supervisor) handleDirChange(c *call) verdict {
 	d := s.d
 	a := c.args
 	paths := s.changedPaths(c)
-	movesDataDir := c.nr != unix.SYS_MKDIRAT && slices.ContainsFunc(paths, d.isWithin)
+	movesDataDir := c.nr != unix.SYS_MKDIRAT && slices.ContainsFunc(paths, d.enclosesDataDir)
 	if !movesDataDir && !slices.ContainsFunc(paths, d.containsPath) {
 		return passThrough
 	}
@@ -50,15 +50,21 @@ func (s *supervisor) handleDirChange(c *call) verdict {
 	case unix.SYS_MKDIRAT:
 		return emulated(d.mkdir(paths[0], uint32(a[2]), c.tid))
 	case unix.SYS_LINKAT:
-		err := unix.Linkat(unix.AT_FDCWD, paths[0], unix.AT_FDCWD, paths[1], int(a[4]))
-		return emulated(d.undo.create(paths[1], err))
+		if err := unix.Linkat(unix.AT_FDCWD, paths[0], unix.AT_FDCWD, paths[1], int(a[4])); err != nil {
+			return emulated(err)
+		}
+		d.undo.recordCreation(paths[1])
+		return emulated(nil)
 	case unix.SYS_SYMLINKAT:
 		target, ok := readPath(c.tid, a[0])
 		if !ok {
 			return passThrough
 		}
-		err := unix.Symlink(target, paths[0])
-		return emulated(d.undo.create(paths[0], err))
+		if err := unix.Symlink(target, paths[0]); err != nil {
+			return emulated(err)
+		}
+		d.undo.recordCreation(paths[0])
+		return emulated(nil)
 	default: // SYS_TRUNCATE
 		return emulated(d.truncate(paths[0], int64(a[1])))
 	}
@@ -100,11 +106,12 @@ func (d *Disk) rename(from, to string, flags uint) verdict {
 
 // mkdir is mkdir(2), with the owner and mode derived from thread tid.
 func (d *Disk) mkdir(path string, mode, tid uint32) error {
-	err := unix.Mkdir(path, mode)
-	if err == nil {
-		setOwnerAndMode(path, mode, tid)
+	if err := unix.Mkdir(path, mode); err != nil {
+		return err
 	}
-	return d.undo.create(path, err)
+	setOwnerAndMode(path, mode, tid)
+	d.undo.recordCreation(path)
+	return nil
 }
 
 // setOwnerAndMode gives a new file the owner and permissions that it would have if thread tid had
@@ -147,12 +154,9 @@ func (u *undoLog) record(steps ...undoStep) {
 	}
 }
 
-// create records the creation of path, unless err is not nil.
-func (u *undoLog) create(path string, err error) error {
-	if err == nil {
-		u.record(undoStep{path: path, revert: func() error { return os.RemoveAll(path) }})
-	}
-	return err
+// recordCreation records that path has been created.
+func (u *undoLog) recordCreation(path string) {
+	u.record(undoStep{path: path, revert: func() error { return os.RemoveAll(path) }})
 }
 
 // remove removes a file or a directory, and records how to restore it. flags is that of unlinkat.

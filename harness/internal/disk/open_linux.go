@@ -133,8 +133,12 @@ func (d *Disk) open(path string, flags int, mode, tid uint32) (fd int, err error
 	if flags&unix.O_CREAT != 0 {
 		// With O_EXCL, success proves that this call has created the file.
 		fd, err = createFile(path, flags|unix.O_EXCL, mode, tid)
+		if err == nil {
+			d.undo.recordCreation(path)
+			return fd, nil
+		}
 		if err != unix.EEXIST || isExclusive(flags) {
-			return fd, d.undo.create(path, err)
+			return fd, err
 		}
 	}
 	fd, err = unix.Open(path, flags&^(unix.O_CREAT|unix.O_TRUNC)|unix.O_CLOEXEC, 0)
@@ -160,7 +164,8 @@ func createFile(path string, flags int, mode, tid uint32) (fd int, err error) {
 // installFD responds with a duplicate of fd in the intercepted range, and returns its number. If
 // the process cannot have such a descriptor, ok is false and the call still needs a response.
 func (s *supervisor) installFD(c *call, fd int, closeOnExec bool) (n uint32, ok bool) {
-	for range 2 {
+	const tries = 2 // the second begins at the start of the range
+	for range tries {
 		n, err := s.fds.allocFD(c.tid)
 		if err != nil {
 			break

@@ -20,8 +20,8 @@ const (
 )
 
 // pathArgument returns the path at an address of the calling thread, or "" if it is unreadable.
-func (s *supervisor) pathArgument(c *call, at uint64) string {
-	name, ok := readPath(c.tid, at)
+func (s *supervisor) pathArgument(c *call, address uint64) string {
+	name, ok := readPath(c.tid, address)
 	if !ok {
 		s.checkAccess(c)
 		return ""
@@ -112,8 +112,8 @@ func (d *Disk) containsPath(path string) bool {
 	return strings.HasPrefix(strings.TrimSuffix(path, "/"), d.realDir+"/")
 }
 
-// isWithin reports whether a resolved path is the data directory or one of its ancestors.
-func (d *Disk) isWithin(path string) bool {
+// enclosesDataDir reports whether a resolved path is the data directory or one of its ancestors.
+func (d *Disk) enclosesDataDir(path string) bool {
 	return path != "" && strings.HasPrefix(d.realDir+"/", strings.TrimSuffix(path, "/")+"/")
 }
 

@@ -22,7 +22,7 @@ func (u *undoLog) revert() (Loss, error) {
 		n, err := f.revert()
 		errs = append(errs, err)
 		if n > 0 {
-			l.Files = append(l.Files, currentName(ownFDFile(int(f.f.Fd()))))
+			l.Files = append(l.Files, currentName(ownFDFile(int(f.handle.Fd()))))
 			l.Pages += n
 		}
 	}
@@ -71,7 +71,7 @@ func (u *undoLog) writeBackPart() {
 // appendedBoundaries returns the numbers of the first and the last page that begin within the unsynced
 // appends. first exceeds last if there is none.
 func (f *file) appendedBoundaries() (first, last int64) {
-	st, err := f.f.Stat()
+	st, err := f.handle.Stat()
 	if err != nil {
 		return 1, 0 // revert reports the error
 	}
@@ -81,7 +81,7 @@ func (f *file) appendedBoundaries() (first, last int64) {
 // revert restores the durable size and content, and returns the number of pages that it has
 // discarded or overwritten.
 func (f *file) revert() (pages int, err error) {
-	st, err := f.f.Stat()
+	st, err := f.handle.Stat()
 	if err != nil {
 		return 0, err
 	}
@@ -112,19 +112,19 @@ func (f *file) revert() (pages int, err error) {
 // openForWriting opens the file again. The process may have a writable descriptor of a file whose
 // mode forbids writes, so the mode is changed briefly if necessary.
 func (f *file) openForWriting() (*os.File, error) {
-	link := ownFDFile(int(f.f.Fd()))
+	link := ownFDFile(int(f.handle.Fd()))
 	w, err := os.OpenFile(link, os.O_WRONLY, 0)
 	if !errors.Is(err, unix.EACCES) {
 		return w, err
 	}
-	info, err := f.f.Stat()
+	info, err := f.handle.Stat()
 	if err != nil {
 		return nil, err
 	}
-	if err := f.f.Chmod(info.Mode() | unix.S_IWUSR); err != nil {
+	if err := f.handle.Chmod(info.Mode() | unix.S_IWUSR); err != nil {
 		return nil, err
 	}
-	defer f.f.Chmod(info.Mode())
+	defer f.handle.Chmod(info.Mode())
 	return os.OpenFile(link, os.O_WRONLY, 0)
 }
 

@@ -36,8 +36,8 @@ const copiesMax = 256
 func (t *fdTable) allocFD(tid uint32) (n uint32, err error) {
 	// A full table is swept for stale copies, but not at every call.
 	if len(t.copies) >= copiesMax && t.next%copiesMax == 0 {
-		for n, h := range t.copies {
-			if !isOpen(h.tid, n) {
+		for n, kept := range t.copies {
+			if !isOpen(kept.tid, n) {
 				t.drop(n)
 			}
 		}
@@ -57,8 +57,8 @@ func (t *fdTable) allocFD(tid uint32) (n uint32, err error) {
 
 // drop closes the copy of descriptor n, if there is one.
 func (t *fdTable) drop(n uint32) {
-	if h, ok := t.copies[n]; ok {
-		unix.Close(h.fd)
+	if kept, ok := t.copies[n]; ok {
+		unix.Close(kept.fd)
 		delete(t.copies, n)
 	}
 }
@@ -76,8 +76,8 @@ func (t *fdTable) keep(tid, n uint32, fd int) {
 
 // dropFile closes the copies of all descriptors of a file.
 func (t *fdTable) dropFile(id inode) {
-	for n, h := range t.copies {
-		if h.id == id {
+	for n, kept := range t.copies {
+		if kept.id == id {
 			t.drop(n)
 		}
 	}
@@ -88,14 +88,15 @@ func (t *fdTable) intercepts(n uint32) bool { return n < firstNonStdFD || n >= t
 
 // position returns the offset and the flags of a thread's descriptor n, which refers to file id.
 // They come from the copy if there is one, and otherwise from /proc.
-func (t *fdTable) position(tid, n uint32, id inode) (at int64, flags int, err error) {
-	h := t.copies[n]
-	if h.id != id {
+func (t *fdTable) position(tid, n uint32, id inode) (offset int64, flags int, err error) {
+	kept := t.copies[n]
+	if kept.id != id {
 		return fdPosition(tid, n)
 	}
-	at, err = unix.Seek(h.fd, 0, unix.SEEK_CUR)
-	if err == nil {
-		flags, err = unix.FcntlInt(uintptr(h.fd), unix.F_GETFL, 0)
+	offset, err = unix.Seek(kept.fd, 0, unix.SEEK_CUR)
+	if err != nil {
+		return offset, 0, err
 	}
-	return at, flags, err
+	flags, err = unix.FcntlInt(uintptr(kept.fd), unix.F_GETFL, 0)
+	return offset, flags, err
 }

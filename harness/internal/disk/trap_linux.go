@@ -12,10 +12,11 @@ import (
 	"time"
 )
 
-// activeTrap is an active Trap. call receives a description of the call that triggers it.
+// activeTrap is the Trap for which Await is waiting.
 type activeTrap struct {
 	Trap
-	call chan string
+	// triggered receives a description of the call that triggers the trap.
+	triggered chan string
 	// warmUpEnd is the end of Trap.WarmUp, and busy holds the paths that were learned until then.
 	warmUpEnd time.Time
 	busy      map[string]bool
@@ -38,12 +39,17 @@ func (t *activeTrap) isRoutine(call trapCall, path string) bool {
 //
 // A disk has one trap, so a concurrent call replaces the earlier one, which then waits for its ctx.
 func (d *Disk) Await(ctx context.Context, t Trap) (call string) {
-	a := &activeTrap{Trap: t, call: make(chan string, 1), warmUpEnd: time.Now().Add(t.WarmUp), busy: map[string]bool{}}
+	a := &activeTrap{
+		Trap:      t,
+		triggered: make(chan string, 1),
+		warmUpEnd: time.Now().Add(t.WarmUp),
+		busy:      map[string]bool{},
+	}
 	d.mu.Lock()
 	d.trap = a
 	d.mu.Unlock()
 	select {
-	case call = <-a.call:
+	case call = <-a.triggered:
 		return call
 	case <-ctx.Done():
 	}
@@ -52,8 +58,8 @@ func (d *Disk) Await(ctx context.Context, t Trap) (call string) {
 	if d.trap == a {
 		d.trap = nil
 	}
-	close(a.call)
-	return <-a.call // the trap may have triggered meanwhile
+	close(a.triggered)
+	return <-a.triggered // the trap may have triggered meanwhile
 }
 
 // trapCall is a kind of call that can trigger a trap. Its text precedes the path in descriptions.
@@ -114,7 +120,7 @@ func (d *Disk) fireTrap(side trapSide, call trapCall, path string) bool {
 		return false
 	}
 	d.trap = nil
-	t.call <- location
+	t.triggered <- location
 	if t.Hold > 0 {
 		d.heldUntil = time.Now().Add(t.Hold)
 		return false

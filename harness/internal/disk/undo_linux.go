@@ -58,6 +58,11 @@ type undoLog struct {
 // inode identifies a file across renames and hard links.
 type inode struct{ dev, ino uint64 }
 
+func inodeOf(st *unix.Stat_t) inode { return inode{dev: uint64(st.Dev), ino: st.Ino} }
+
+// isRegular reports whether st describes a regular file.
+func isRegular(st *unix.Stat_t) bool { return st.Mode&unix.S_IFMT == unix.S_IFREG }
+
 // Sentinels for calls that sync all files, or all memory-mapped files, instead of one.
 var (
 	allFiles    = inode{}
@@ -66,9 +71,9 @@ var (
 
 // file is a file with changes that are not durable.
 type file struct {
-	// f is the log's own descriptor, which stays valid after a rename or a removal. It is
+	// handle is the log's own descriptor, which stays valid after a rename or a removal. It is
 	// read-only, because a file that is open for writing cannot be executed.
-	f *os.File
+	handle *os.File
 	// size is the durable size.
 	size int64
 	// old holds the durable content of each modified page, by page number. nil is a page of zeros.
@@ -98,8 +103,6 @@ type undoStep struct {
 	removedInode inode
 }
 
-func inodeOf(st *unix.Stat_t) inode { return inode{dev: uint64(st.Dev), ino: st.Ino} }
-
 // track returns the undo state of a file that is about to change, or nil if the file cannot be
 // tracked. The path may be that of a descriptor in /proc, because the file may be unlinked.
 func (u *undoLog) track(st *unix.Stat_t, path string) (*file, error) {
@@ -114,7 +117,7 @@ func (u *undoLog) track(st *unix.Stat_t, path string) (*file, error) {
 		return nil, err
 	}
 	f := &file{
-		f:        os.NewFile(uintptr(fd), path),
+		handle:   os.NewFile(uintptr(fd), path),
 		size:     st.Size,
 		minSize:  st.Size,
 		nextSize: st.Size,
@@ -164,7 +167,7 @@ var errTooManyPages = errors.New("too many pages to save")
 // saveData is like savePages for a range that is about to be removed or zeroed. It skips holes,
 // which that leaves as they are.
 func (u *undoLog) saveData(f *file, off, end int64) error {
-	return eachExtent(f.f, off, end, func(off, end int64) error {
+	return eachExtent(f.handle, off, end, func(off, end int64) error {
 		if u.pages >= pagesMax || !f.canSave(off, end) {
 			return errTooManyPages
 		}
@@ -176,7 +179,7 @@ func (u *undoLog) saveData(f *file, off, end int64) error {
 // may be short.
 func (f *file) read(p int64) ([]byte, error) {
 	var b [pageSize]byte
-	n, err := unix.Pread(int(f.f.Fd()), b[:], p*pageSize)
+	n, err := unix.Pread(int(f.handle.Fd()), b[:], p*pageSize)
 	if err != nil || b == [pageSize]byte{} {
 		return nil, err
 	}
@@ -186,7 +189,7 @@ func (f *file) read(p int64) ([]byte, error) {
 // resize changes the size of a file without writing content. If it fails, the size is unchanged.
 func (u *undoLog) resize(f *file, size int64) error {
 	var st unix.Stat_t
-	if err := unix.Fstat(int(f.f.Fd()), &st); err != nil {
+	if err := unix.Fstat(int(f.handle.Fd()), &st); err != nil {
 		return err
 	}
 	if err := u.saveData(f, size, st.Size); err != nil {
@@ -214,7 +217,7 @@ func (u *undoLog) recordResize(f *file, before, size int64) {
 // saveZeros adds a page of zeros to pages for each missing page of f that starts in [off, end) and
 // is not a hole. A page that it misses, beyond pagesMax or after an error, is durable.
 func (u *undoLog) saveZeros(f *file, pages map[int64][]byte, off, end int64) {
-	_ = eachExtent(f.f, pageCount(off)*pageSize, end, func(off, end int64) error {
+	_ = eachExtent(f.handle, pageCount(off)*pageSize, end, func(off, end int64) error {
 		for p := off / pageSize; p < pageCount(end) && u.pages < pagesMax; p++ {
 			if _, ok := pages[p]; !ok {
 				pages[p] = nil
@@ -256,7 +259,7 @@ func (u *undoLog) forget(id inode) {
 func (u *undoLog) drop(id inode, f *file) {
 	u.pages -= len(f.old) + len(f.lost)
 	delete(u.files, id)
-	f.f.Close()
+	f.handle.Close()
 }
 
 // recordSync records a successful sync.
@@ -281,7 +284,7 @@ func (u *undoLog) markDurable(id inode, f *file) {
 		u.drop(id, f)
 		return
 	}
-	if st, err := f.f.Stat(); err == nil {
+	if st, err := f.handle.Stat(); err == nil {
 		f.setDurableSize(st.Size())
 	}
 	f.ordered = false
@@ -362,7 +365,7 @@ func (u *undoLog) recordFailedSync(id inode) {
 			maps.Copy(f.lost, f.old)
 			clear(f.old)
 			// The file keeps its new size, and appended data reads as zeros.
-			if st, err := f.f.Stat(); err == nil {
+			if st, err := f.handle.Stat(); err == nil {
 				u.saveZeros(f, f.lost, f.size, st.Size())
 				f.setDurableSize(st.Size())
 			}

@@ -14,6 +14,9 @@ import (
 // A call that the undo log cannot follow is never refused. The log instead stops tracking all that
 // the call may affect, until the processes have exited. The functions in this file require d.mu.
 
+// notesMax bounds the warnings about individual files.
+const notesMax = 20
+
 // addNote adds a warning for Notes, unless it is a duplicate.
 func (d *Disk) addNote(text string) {
 	if !slices.Contains(d.notes, text) {
@@ -92,6 +95,3 @@ func (s *supervisor) checkAccess(c *call) {
 
 // isWritable reports whether open flags permit writes.
 func isWritable(flags int) bool { return flags&unix.O_ACCMODE != unix.O_RDONLY }
-
-// isRegular reports whether st describes a regular file.
-func isRegular(st *unix.Stat_t) bool { return st.Mode&unix.S_IFMT == unix.S_IFREG }

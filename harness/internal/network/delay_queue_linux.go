@@ -11,6 +11,13 @@ import (
 	"ordeal/internal/heap"
 )
 
+const (
+	// reorderDelay is the extra delay of a reordered packet.
+	reorderDelay = 3 * time.Millisecond
+	// inFlightMax bounds the number of queued packets. Further packets are dropped, as in a router.
+	inFlightMax = 1 << 14
+)
+
 // delayQueue holds packets until they are due.
 type delayQueue struct {
 	// send delivers a packet. It is called with mu held, which keeps packets in order.

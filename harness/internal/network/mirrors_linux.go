@@ -25,8 +25,8 @@ type mirrors struct {
 	pipes *pipes
 	// byNode holds each mirror by the node that connects to it.
 	byNode map[int]*netns
-	// ports holds the open listeners.
-	ports map[endpoint]net.Listener
+	// listeners holds the open listeners.
+	listeners map[endpoint]net.Listener
 }
 
 // endpoint is a port of the path's destination node, as seen from its source node.
@@ -56,10 +56,10 @@ func (m *mirrors) enable(p path) error {
 
 // disable resets the connections that pass through the link's mirrors.
 func (m *mirrors) disable(p path) {
-	for at, l := range m.ports {
-		if at.path == p || at.path == p.reverse() {
+	for e, l := range m.listeners {
+		if e.path == p || e.path == p.reverse() {
 			l.Close()
-			delete(m.ports, at)
+			delete(m.listeners, e)
 		}
 	}
 	m.pipes.reset(p)
@@ -87,28 +87,28 @@ func (m *mirrors) addAddress(p path) error {
 
 // listen accepts the connections to an endpoint in the mirror of its source, unless it already
 // does.
-func (m *mirrors) listen(at endpoint) error {
-	if m.ports[at] != nil {
+func (m *mirrors) listen(e endpoint) error {
+	if m.listeners[e] != nil {
 		return nil
 	}
-	peerMirror := m.byNode[at.to]
-	return m.byNode[at.from].runInside(func() error {
-		l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: address(at.to), Port: at.port})
+	peerMirror := m.byNode[e.to]
+	return m.byNode[e.from].runInside(func() error {
+		l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: address(e.to), Port: e.port})
 		if err != nil {
 			return err
 		}
-		m.ports[at] = l
-		go serve(l, func(near *net.TCPConn) { m.connect(at, near, peerMirror) })
+		m.listeners[e] = l
+		go serve(l, func(near *net.TCPConn) { m.connect(e, near, peerMirror) })
 		return nil
 	})
 }
 
 // connect forwards a connection to the real node.
-func (m *mirrors) connect(at endpoint, near *net.TCPConn, peerMirror *netns) {
+func (m *mirrors) connect(e endpoint, near *net.TCPConn, peerMirror *netns) {
 	var far *net.TCPConn
 	err := peerMirror.runInside(func() (err error) {
-		me := &net.TCPAddr{IP: address(at.from)}
-		to := &net.TCPAddr{IP: address(at.to), Port: at.port}
+		me := &net.TCPAddr{IP: address(e.from)}
+		to := &net.TCPAddr{IP: address(e.to), Port: e.port}
 		far, err = net.DialTCP("tcp4", me, to)
 		return err
 	})
@@ -116,13 +116,13 @@ func (m *mirrors) connect(at endpoint, near *net.TCPConn, peerMirror *netns) {
 		abort(near)
 		return
 	}
-	m.pipes.forward(at.path, near, far)
+	m.pipes.forward(e.path, near, far)
 }
 
 // close resets all connections, and releases the listeners and the namespaces.
 func (m *mirrors) close() {
 	m.pipes.close()
-	for _, l := range m.ports {
+	for _, l := range m.listeners {
 		l.Close()
 	}
 	for _, mirror := range m.byNode {

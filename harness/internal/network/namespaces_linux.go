@@ -41,8 +41,8 @@ type namespaces struct {
 
 	// mu guards the fields below, and serializes changes to the kernel's configuration.
 	mu sync.Mutex
-	// link configures the sandbox's namespace, where clients run.
-	link *netlink.Handle
+	// handle configures the sandbox's namespace, where clients run.
+	handle *netlink.Handle
 	// bridge is the index of the bridge, or 0 if the kernel supports none.
 	bridge int
 	// interfaces lists the interfaces to delete on Close.
@@ -66,10 +66,10 @@ func newNamespaces(bridge bool) (*namespaces, error) {
 	}
 	n := &namespaces{links: newLinks(), byNode: make(map[int]*netns), ports: make(map[int][]int)}
 	n.mirrors = &mirrors{
-		net:    n,
-		pipes:  newPipes(n.links, &n.effects, false /* emulateAll */),
-		byNode: map[int]*netns{},
-		ports:  map[endpoint]net.Listener{},
+		net:       n,
+		pipes:     newPipes(n.links, &n.effects, false /* emulateAll */),
+		byNode:    map[int]*netns{},
+		listeners: map[endpoint]net.Listener{},
 	}
 	n.sw = &faultySwitch{net: n, ports: map[[6]byte]*os.File{}}
 	n.sw.queue = newDelayQueue(n.sw.send)
@@ -96,22 +96,27 @@ func requireEmptyNetwork() error {
 
 // build connects the clients. The namespaces of nodes are created on first use.
 func (n *namespaces) build(bridge bool) error {
-	clients, err := newNetns(0)
+	clients, err := newNetns(currentNamespace)
 	if err != nil {
 		return err
 	}
-	n.link = clients.link
+	n.handle = clients.handle
 	n.byNode[Clients] = clients
-	if bridge {
-		err = n.makeBridge()
-	}
-	if !bridge || errors.Is(err, unix.EOPNOTSUPP) {
-		err = n.attach("n"+strconv.Itoa(Clients), clients, nodeMAC(Clients))
-	}
-	if err != nil {
+	if err := n.connectClients(bridge); err != nil {
 		return err
 	}
 	return clients.assignAddress(Clients)
+}
+
+// connectClients gives the clients their interface: a bridge if that is requested and the kernel
+// supports it, and otherwise a port of the switch.
+func (n *namespaces) connectClients(bridge bool) error {
+	if bridge {
+		if err := n.makeBridge(); !errors.Is(err, unix.EOPNOTSUPP) {
+			return err
+		}
+	}
+	return n.attach("n"+strconv.Itoa(Clients), n.byNode[Clients], nodeMAC(Clients))
 }
 
 // makeBridge creates the bridge, which is also the interface of the clients. The error wraps
@@ -121,7 +126,7 @@ func (n *namespaces) makeBridge() error {
 	bridge.Name = nodeInterface
 	bridge.HardwareAddr = nodeMAC(Clients)
 	bridge.MTU = mtu
-	if err := n.link.LinkAdd(bridge); err != nil {
+	if err := n.handle.LinkAdd(bridge); err != nil {
 		return fmt.Errorf("create bridge: %w", err)
 	}
 	n.interfaces = append(n.interfaces, bridge)
@@ -187,11 +192,11 @@ func (n *namespaces) addPort(name string, port *netlink.Veth) error {
 	port.Name = name
 	port.MTU = mtu
 	port.MasterIndex = n.bridge
-	if err := n.link.LinkAdd(port); err != nil {
+	if err := n.handle.LinkAdd(port); err != nil {
 		return fmt.Errorf("create interface %s: %w", name, err)
 	}
 	n.interfaces = append(n.interfaces, port)
-	return n.link.LinkSetUp(port)
+	return n.handle.LinkSetUp(port)
 }
 
 // awaitUp waits until an interface forwards packets. The kernel activates the first end of a veth
@@ -199,7 +204,7 @@ func (n *namespaces) addPort(name string, port *netlink.Veth) error {
 func (n *namespaces) awaitUp(name string) error {
 	end := time.Now().Add(upTimeout)
 	for {
-		port, err := n.link.LinkByName(name)
+		port, err := n.handle.LinkByName(name)
 		if err != nil || port.Attrs().OperState == netlink.OperUp {
 			return err
 		}
@@ -214,13 +219,13 @@ func (n *namespaces) awaitUp(name string) error {
 // packets. Only the switch's port is then flooded with those for unknown addresses, which include
 // all faulty links.
 func (n *namespaces) setStaticForwarding(port netlink.Link, mac net.HardwareAddr) error {
-	if err := n.link.LinkSetLearning(port, false); err != nil {
+	if err := n.handle.LinkSetLearning(port, false); err != nil {
 		return err
 	}
-	if err := n.link.LinkSetFlood(port, false); err != nil {
+	if err := n.handle.LinkSetFlood(port, false); err != nil {
 		return err
 	}
-	return n.link.NeighSet(&netlink.Neigh{
+	return n.handle.NeighSet(&netlink.Neigh{
 		LinkIndex:    port.Attrs().Index,
 		Family:       unix.AF_BRIDGE,
 		State:        unix.NUD_NOARP,
@@ -329,7 +334,7 @@ func (n *namespaces) Close() error {
 	// Delete the veth pairs first, because closing a mirror destroys its pair and LinkDel would
 	// fail.
 	for _, link := range n.interfaces {
-		errs = append(errs, n.link.LinkDel(link))
+		errs = append(errs, n.handle.LinkDel(link))
 	}
 	n.mirrors.close()
 	for _, ns := range n.byNode {

@@ -16,13 +16,16 @@ type netns struct {
 	fd int
 	// thread runs in the namespace, and starts its processes.
 	thread sandbox.Thread
-	// link configures the namespace from any thread.
-	link *netlink.Handle
+	// handle configures the namespace from any thread.
+	handle *netlink.Handle
 	// eth is the namespace's interface. It is nil before bringUp.
 	eth netlink.Link
 }
 
-// newNetns creates a namespace if flags is CLONE_NEWNET, and opens the current one if it is 0.
+// currentNamespace makes newNetns open the current namespace instead of creating one.
+const currentNamespace = 0
+
+// newNetns returns a namespace. flags is CLONE_NEWNET or currentNamespace.
 func newNetns(flags int) (*netns, error) {
 	ns := &netns{thread: sandbox.NewThread(), fd: -1}
 	err := ns.thread.Do(func() error { return ns.open(flags) })
@@ -42,7 +45,7 @@ func (ns *netns) open(flags int) (err error) {
 	if err != nil {
 		return err
 	}
-	ns.link, err = netlink.NewHandle(unix.NETLINK_ROUTE)
+	ns.handle, err = netlink.NewHandle(unix.NETLINK_ROUTE)
 	if err != nil {
 		return err
 	}
@@ -62,17 +65,17 @@ func (ns *netns) runInside(f func() error) error {
 
 // bringUp brings up the namespace's existing interface.
 func (ns *netns) bringUp() (err error) {
-	ns.eth, err = ns.link.LinkByName(nodeInterface)
+	ns.eth, err = ns.handle.LinkByName(nodeInterface)
 	if err != nil {
 		return err
 	}
-	return ns.link.LinkSetUp(ns.eth)
+	return ns.handle.LinkSetUp(ns.eth)
 }
 
 // assignAddress assigns a node's address to the namespace. It is idempotent.
 func (ns *netns) assignAddress(node int) error {
 	subnet := &net.IPNet{IP: address(node), Mask: net.CIDRMask(24, 32)} // contains all nodes
-	return ns.link.AddrReplace(ns.eth, &netlink.Addr{IPNet: subnet})
+	return ns.handle.AddrReplace(ns.eth, &netlink.Addr{IPNet: subnet})
 }
 
 // addDefaultRoute adds a route that leads nowhere. Servers need it to join a multicast group, and
@@ -91,20 +94,20 @@ func (ns *netns) addDefaultRoute() error {
 	dns.Type = unix.FR_ACT_UNREACHABLE
 	for i, rule := range []*netlink.Rule{nodes, tcp, dns} {
 		rule.Priority = i + 1 // after the rule for local addresses
-		if err := ns.link.RuleAdd(rule); err != nil {
+		if err := ns.handle.RuleAdd(rule); err != nil {
 			return err
 		}
 	}
 	const gateway = 254 // no node has this ID
-	return ns.link.RouteAdd(&netlink.Route{LinkIndex: ns.eth.Attrs().Index, Gw: address(gateway)})
+	return ns.handle.RouteAdd(&netlink.Route{LinkIndex: ns.eth.Attrs().Index, Gw: address(gateway)})
 }
 
 // close releases this process's references. The kernel destroys the namespace once its processes
 // and sockets are gone too.
 func (ns *netns) close() {
 	ns.thread.Stop()
-	if ns.link != nil {
-		ns.link.Close()
+	if ns.handle != nil {
+		ns.handle.Close()
 	}
 	unix.Close(ns.fd) // fails harmlessly if never opened
 }
@@ -112,7 +115,7 @@ func (ns *netns) close() {
 // setNeighbor routes a node's packets to a MAC address. It takes effect immediately, including for
 // open connections.
 func (ns *netns) setNeighbor(to int, mac net.HardwareAddr) error {
-	return ns.link.NeighSet(&netlink.Neigh{
+	return ns.handle.NeighSet(&netlink.Neigh{
 		LinkIndex:    ns.eth.Attrs().Index,
 		Family:       unix.AF_INET,
 		State:        unix.NUD_PERMANENT,

@@ -28,7 +28,7 @@ func TestDefaultRoute(t *testing.T) {
 	t.Parallel()
 	const node = 40
 	n := useNamespaces(t)
-	if rules, err := n.link.RuleList(unix.AF_INET); err != nil || len(rules) == 0 {
+	if rules, err := n.handle.RuleList(unix.AF_INET); err != nil || len(rules) == 0 {
 		t.Skip("no routing rules: ", err)
 	}
 	ip, err := n.sourceAddress(node, "udp", "192.0.2.1:80")

@@ -25,8 +25,8 @@ type NoFaults struct {
 	group byte
 	// guard holds guardPort, and thereby the range.
 	guard net.Listener
-	// start starts the processes, and outlives them; see sandbox.Thread.
-	start sandbox.Thread
+	// thread starts the processes, and outlives them; see sandbox.Thread.
+	thread sandbox.Thread
 }
 
 // NewPlain returns a NoFaults network.
@@ -38,7 +38,7 @@ func newNoFaults() (_ *NoFaults, err error) {
 		p := &NoFaults{group: byte(group + 1)}
 		p.guard, err = net.ListenTCP("tcp4", &net.TCPAddr{IP: p.ip(0, nodeIP), Port: guardPort})
 		if err == nil {
-			p.start = sandbox.NewThread()
+			p.thread = sandbox.NewThread()
 			return p, nil
 		}
 	}
@@ -63,7 +63,7 @@ func (p *NoFaults) Listen(node, port int) string {
 func (p *NoFaults) Addr(node, port int) string { return p.Listen(node, port) }
 
 // Start implements Network.
-func (p *NoFaults) Start(_ int, _ *exec.Cmd, start func() error) error { return p.start.Do(start) }
+func (p *NoFaults) Start(_ int, _ *exec.Cmd, start func() error) error { return p.thread.Do(start) }
 
 // Set implements Network.
 func (p *NoFaults) Set(int, int, world.Link) error { return nil }
@@ -73,6 +73,6 @@ func (p *NoFaults) Effects() world.LinkEffects { return world.LinkEffects{} }
 
 // Close implements Network.
 func (p *NoFaults) Close() error {
-	p.start.Stop()
+	p.thread.Stop()
 	return p.guard.Close()
 }

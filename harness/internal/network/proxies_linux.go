@@ -32,12 +32,12 @@ type proxies struct {
 	// NoFaults provides the range of addresses, and the thread that starts processes.
 	*NoFaults
 
-	// mu guards ports, open and err.
+	// mu guards ports, listeners and err.
 	mu sync.Mutex
 	// ports holds the actual port for each default port. They are usually equal.
 	ports map[endpoint]int
-	// open lists the listeners of the proxies.
-	open []net.Listener
+	// listeners holds the listeners of the proxies.
+	listeners []net.Listener
 	// err holds the errors of Listen and Addr, which Start returns.
 	err error
 
@@ -80,9 +80,9 @@ func (px *proxies) Addr(node, port int) string {
 func (px *proxies) port(node, port int) int {
 	px.mu.Lock()
 	defer px.mu.Unlock()
-	at := endpoint{path: path{to: node}, port: port} // one proxy serves all sources
+	e := endpoint{path: path{to: node}, port: port} // one proxy serves all sources
 	var errs []error
-	for i := 0; px.ports[at] == 0; i++ {
+	for i := 0; px.ports[e] == 0; i++ {
 		if i == portTries {
 			err := fmt.Errorf("no free port to proxy port %d of node %d: %w", port, node, errors.Join(errs...))
 			px.err = errors.Join(px.err, err)
@@ -94,11 +94,11 @@ func (px *proxies) port(node, port int) int {
 			errs = append(errs, err)
 			continue
 		}
-		px.ports[at] = l.Addr().(*net.TCPAddr).Port
-		px.open = append(px.open, l)
+		px.ports[e] = l.Addr().(*net.TCPAddr).Port
+		px.listeners = append(px.listeners, l)
 		go serve(l, func(near *net.TCPConn) { px.connect(near, node) })
 	}
-	return px.ports[at]
+	return px.ports[e]
 }
 
 // serve calls handle in a new goroutine for each connection, until the listener is closed.
@@ -173,7 +173,7 @@ func (px *proxies) Start(node int, c *exec.Cmd, start func() error) error {
 	if err != nil {
 		return err
 	}
-	return px.start.Do(func() error {
+	return px.thread.Do(func() error {
 		px.starting.Lock()
 		defer px.starting.Unlock()
 		// Forget the processes that have exited, because their PIDs may be reused.
@@ -201,7 +201,7 @@ func (px *proxies) Close() error {
 	px.mu.Lock()
 	defer px.mu.Unlock()
 	err := px.NoFaults.Close()
-	for _, l := range px.open {
+	for _, l := range px.listeners {
 		err = errors.Join(err, l.Close())
 	}
 	px.pipes.close()

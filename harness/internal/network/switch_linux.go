@@ -23,10 +23,6 @@ const (
 	ethernetHeader = 14
 	// packetMax exceeds the MTU, because the kernel passes on segments before it splits them.
 	packetMax = virtioHeader + ethernetHeader + 1<<16
-	// reorderDelay is the extra delay of a reordered packet.
-	reorderDelay = 3 * time.Millisecond
-	// inFlightMax bounds the number of queued packets. Further packets are dropped, as in a router.
-	inFlightMax = 1 << 14
 	// receiveBuffer is the requested buffer size of each packet socket, in bytes.
 	receiveBuffer = 8 << 20
 )
@@ -56,14 +52,14 @@ func (s *faultySwitch) joinBridge(n *namespaces) error {
 	if err := n.addPort("faulty", port); err != nil {
 		return err
 	}
-	inner, err := n.link.LinkByName(port.PeerName)
+	inner, err := n.handle.LinkByName(port.PeerName)
 	if err != nil {
 		return err
 	}
-	if err := n.link.LinkSetLearning(port, false); err != nil {
+	if err := n.handle.LinkSetLearning(port, false); err != nil {
 		return err
 	}
-	if err := n.link.LinkSetUp(inner); err != nil {
+	if err := n.handle.LinkSetUp(inner); err != nil {
 		return err
 	}
 	return s.attach(inner.Attrs().Index, nil)

@@ -20,11 +20,11 @@ const (
 
 // Descriptors that the sandbox's processes inherit.
 const (
-	// listFile is the list of paths to remove.
-	listFile = 3
-	// frontFile is the supervisor's socket to the front process. Each byte from it is an interrupt,
+	// listFD is the list of paths to remove.
+	listFD = 3
+	// frontFD is the supervisor's socket to the front process. Each byte from it is an interrupt,
 	// and its end means that the front process has exited.
-	frontFile = 4
+	frontFD = 4
 )
 
 // current is the sandbox in which this process is the worker, or nil.
@@ -40,9 +40,9 @@ func Child() {
 	if err := os.Unsetenv(roleVariable); err != nil {
 		panic(err)
 	}
-	l := &list{file: inheritFile(listFile)}
+	l := &cleanupList{file: inheritFile(listFD)}
 	if role == supervisorRole {
-		code := supervise(l, inheritFile(frontFile), refused)
+		code := supervise(l, inheritFile(frontFD), refused)
 		os.Exit(code)
 	}
 	current = &Sandbox{Features: probeFeatures(refused), list: l}

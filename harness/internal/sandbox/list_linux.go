@@ -16,20 +16,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// list is a file of the paths that a sandbox must remove. All of the sandbox's processes keep it
-// open and locked, so an unlocked list is stale: the machine lost power, or all processes were
+// cleanupList is a file of the paths that a sandbox must remove. All of the sandbox's processes keep
+// it open and locked, so an unlocked list is stale: the machine lost power, or all processes were
 // killed at once.
 //
 // Each line is an absolute path. It is written before the path is created, so that no crash can
 // leave an unlisted directory.
-type list struct {
+type cleanupList struct {
 	// mu serializes changes to the file.
 	mu   sync.Mutex
 	file *os.File
 }
 
 // newList cleans up after stale sandboxes and creates a new list.
-func newList() (*list, error) {
+func newList() (*cleanupList, error) {
 	var errs []error
 	for _, dir := range listDirs() {
 		l, err := newListIn(dir)
@@ -43,7 +43,7 @@ func newList() (*list, error) {
 }
 
 // newListIn is newList for one directory, which it creates if necessary.
-func newListIn(dir string) (*list, error) {
+func newListIn(dir string) (*cleanupList, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func newListIn(dir string) (*list, error) {
 		if err != nil {
 			return nil, err
 		}
-		l := &list{file: file}
+		l := &cleanupList{file: file}
 		if locked := l.lock(); locked && l.exists() {
 			return l, nil
 		}
@@ -81,7 +81,7 @@ func sweep(dir string) {
 		if err != nil {
 			continue
 		}
-		l := &list{file: file}
+		l := &cleanupList{file: file}
 		if stale := l.lock(); stale {
 			l.remove()
 		}
@@ -90,17 +90,19 @@ func sweep(dir string) {
 }
 
 // lock tries to lock the file without waiting. The lock lasts until all processes have closed it.
-func (l *list) lock() bool { return unix.Flock(int(l.file.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil }
+func (l *cleanupList) lock() bool {
+	return unix.Flock(int(l.file.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil
+}
 
 // exists reports whether the file's name still refers to the open file.
-func (l *list) exists() bool {
+func (l *cleanupList) exists() bool {
 	opened, openedErr := l.file.Stat()
 	current, currentErr := os.Stat(l.file.Name())
 	return openedErr == nil && currentErr == nil && os.SameFile(opened, current)
 }
 
-// temporary creates a temporary directory, recording its name first.
-func (l *list) temporary(parent string) (string, error) {
+// mkdirTemp creates a temporary directory, recording its name first.
+func (l *cleanupList) mkdirTemp(parent string) (string, error) {
 	parent, err := filepath.Abs(cmp.Or(parent, os.TempDir()))
 	if err != nil {
 		return "", err
@@ -119,7 +121,7 @@ func (l *list) temporary(parent string) (string, error) {
 }
 
 // add records a path for removal.
-func (l *list) add(path string) error {
+func (l *cleanupList) add(path string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, err := l.file.Seek(0, io.SeekEnd); err != nil {
@@ -136,12 +138,12 @@ const canceledMarker = "-"
 
 // read returns the whole list. It leaves the file's offset alone, which all processes of the
 // sandbox share.
-func (l *list) read() ([]byte, error) {
+func (l *cleanupList) read() ([]byte, error) {
 	return io.ReadAll(io.NewSectionReader(l.file, 0, math.MaxInt64))
 }
 
 // forget removes a path from the list.
-func (l *list) forget(path string) error {
+func (l *cleanupList) forget(path string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	text, err := l.read()
@@ -150,16 +152,16 @@ func (l *list) forget(path string) error {
 	}
 	// The added newline lets the first line match too. It also shifts the text by one byte, so the
 	// index of the match is the offset of the path in the file.
-	at := strings.Index("\n"+string(text), "\n"+path+"\n")
-	if at < 0 {
+	offset := strings.Index("\n"+string(text), "\n"+path+"\n")
+	if offset < 0 {
 		return nil
 	}
-	_, err = l.file.WriteAt([]byte(canceledMarker), int64(at))
+	_, err = l.file.WriteAt([]byte(canceledMarker), int64(offset))
 	return err
 }
 
 // remove deletes the listed paths and then the list itself. All writers must have exited.
-func (l *list) remove() error {
+func (l *cleanupList) remove() error {
 	text, err := l.read()
 	if err != nil {
 		return err

@@ -16,7 +16,7 @@ func TestListKeepsCanceledPaths(t *testing.T) {
 	file, err := os.CreateTemp(dir, "")
 	require.NoError(t, err)
 	defer file.Close()
-	l := &list{file: file}
+	l := &cleanupList{file: file}
 	given := filepath.Join(dir, "given")
 	own := filepath.Join(dir, "own")
 	for _, path := range []string{given, own, given} {

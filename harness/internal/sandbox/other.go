@@ -11,13 +11,13 @@ import (
 
 var errLinux = errors.New("testing real processes requires Linux: use a container or a virtual machine")
 
-type list struct{}
+type cleanupList struct{}
 
-func (*list) temporary(string) (string, error) { return "", errLinux }
+func (*cleanupList) mkdirTemp(string) (string, error) { return "", errLinux }
 
-func (*list) add(string) error { return errLinux }
+func (*cleanupList) add(string) error { return errLinux }
 
-func (*list) forget(string) error { return errLinux }
+func (*cleanupList) forget(string) error { return errLinux }
 
 // Child does nothing on this platform.
 func Child() {}

@@ -16,7 +16,7 @@ type Sandbox struct {
 	Features Features
 
 	// list holds the paths to remove when the sandbox exits.
-	list *list
+	list *cleanupList
 }
 
 // Features has a field for each kernel feature. A field is "" if the feature is available, and
@@ -32,7 +32,7 @@ type Features struct {
 
 // MkdirTemp creates a directory for scratch data in parent, or in the system's temporary directory
 // if parent is "". The directory and its contents are removed when the sandbox exits.
-func (s *Sandbox) MkdirTemp(parent string) (string, error) { return s.list.temporary(parent) }
+func (s *Sandbox) MkdirTemp(parent string) (string, error) { return s.list.mkdirTemp(parent) }
 
 // RemoveOnExit registers an absolute path for removal when the sandbox exits. Call it before
 // creating the path.

@@ -16,7 +16,7 @@ import (
 const readyMessage = "ready"
 
 // supervise is the supervisor's main function. It returns the worker's exit code.
-func supervise(l *list, front *os.File, refused string) int {
+func supervise(l *cleanupList, front *os.File, refused string) int {
 	runtime.LockOSThread() // Pdeathsig kills the worker when this thread exits
 	worker, err := startWorker(l, refused)
 	if err != nil {
@@ -24,7 +24,7 @@ func supervise(l *list, front *os.File, refused string) int {
 		return 1
 	}
 	fmt.Fprintln(front, readyMessage)
-	go followParent(front, worker)
+	go followFront(front, worker)
 	code := reapUntil(worker)
 	killAll(nil)
 	_ = l.remove() // the front process or the next sandbox removes files that are still in use
@@ -33,7 +33,7 @@ func supervise(l *list, front *os.File, refused string) int {
 
 // startWorker finishes the setup of the sandbox and starts the worker. It does not use package
 // exec, because reapUntil waits for all children.
-func startWorker(l *list, refused string) (pid int, err error) {
+func startWorker(l *cleanupList, refused string) (pid int, err error) {
 	if err := adoptOrphans(); err != nil {
 		return 0, err
 	}
@@ -72,9 +72,9 @@ func LoopbackUp() error {
 	return nil
 }
 
-// followParent forwards an interrupt to the worker, and kills the worker when the front process
+// followFront forwards an interrupt to the worker, and kills the worker when the front process
 // exits.
-func followParent(front *os.File, worker int) {
+func followFront(front *os.File, worker int) {
 	if _, err := front.Read(make([]byte, 1)); err == nil {
 		unix.Kill(worker, unix.SIGINT)
 		time.AfterFunc(Grace, func() { unix.Kill(worker, unix.SIGKILL) })

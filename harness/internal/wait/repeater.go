@@ -18,7 +18,7 @@ type Repeater struct {
 	last atomic.Value
 }
 
-// Repeat calls inject until end is called. inject describes its fault, or returns "" if there was
+// Repeat calls inject until End is called. inject describes its fault, or returns "" if there was
 // none. It must block for some time.
 func (r *Repeater) Repeat(inject func(context.Context) string) {
 	r.mu.Lock()

@@ -31,8 +31,7 @@ func Retry(limit, interval time.Duration, f func() error) error {
 	}
 }
 
-// Each calls f for all items at once, and returns the error of the first item that has
-// one.
+// Each calls f for all items at once, and returns the error of the first item that has one.
 //
 // It waits for all calls, even after an error.
 func Each[T any](items []T, f func(T) error) error {

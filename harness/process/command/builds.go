@@ -134,27 +134,36 @@ func (c *command) newSimulator(box *sandbox.Sandbox) *simrun.Executor {
 // A pull request may add the server or repair its build, so a base that exists but cannot be built yields
 // only a warning. All failures then count as new.
 func (c *command) buildBase(revision string) error {
-	from := source{version: revision, isWhole: true}
-	other := *c
-	other.source = from
-	other.Upgrade = nil
-	settings, err := other.fetchSource(&from, c.simulated)
-	if err == nil {
-		other.Settings = settings
-		err = other.inspect()
-	}
-	if err == nil {
-		err = tuning.Tune(other.Adapter, &other.Settings, other.pins, other.status)
-	}
+	settings, err := c.buildRevision(revision)
 	switch {
 	case errors.Is(err, process.ErrNoVersions) || errors.Is(err, toolchain.ErrUnknownRevision):
 		return fmt.Errorf("-base=%s: %w", revision, err)
 	case err != nil:
 		fmt.Fprintf(c.status, "warning: all failures count as new, because -base=%s is unusable: %v\n", revision, err)
 	default:
-		c.base = &other.Settings
+		c.base = settings
 	}
 	return nil
+}
+
+// buildRevision builds all programs as of a revision, and returns their settings.
+func (c *command) buildRevision(revision string) (*process.Settings, error) {
+	from := source{version: revision, allPrograms: true}
+	other := *c
+	other.source = from
+	other.Upgrade = nil
+	settings, err := other.fetchSource(&from, c.simulated)
+	if err != nil {
+		return nil, err
+	}
+	other.Settings = settings
+	if err := other.inspect(); err != nil {
+		return nil, err
+	}
+	if err := tuning.Tune(other.Adapter, &other.Settings, other.pins, other.status); err != nil {
+		return nil, err
+	}
+	return &other.Settings, nil
 }
 
 // baseExecutor returns the executor for the revision of -base. The check of the setup must be over.

@@ -21,8 +21,8 @@ type source struct {
 	version string
 	// bin is the path of an existing executable.
 	bin string
-	// isWhole applies version to all programs that are built from directories, not only to the server.
-	isWhole bool
+	// allPrograms applies version to all programs that are built from directories, not only to the server.
+	allPrograms bool
 	// built describes the version that was built, once the source has been fetched.
 	built string
 }
@@ -102,7 +102,7 @@ func (c *command) fetchSource(from *source, forSimulation bool) (s process.Setti
 			continue // -bin replaces the server, but not the other programs
 		}
 		p := programs[name]
-		if from.isWhole && p.Dir != "" {
+		if from.allPrograms && p.Dir != "" {
 			p.Version = version
 		}
 		p, err := build.Pin(p, c.status)

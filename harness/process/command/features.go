@@ -30,18 +30,18 @@ var networks = map[string]func() (network.Network, error){
 // one-line summary.
 //
 // A network type that the user has named is selected even if it is unavailable, so that the run
-// fails instead of silently testing less. Each field of a is the reason why a feature is
+// fails instead of silently testing less. Each field of obstacles is the reason why a feature is
 // unavailable, or "".
-func (c *command) selectFeatures(a sandbox.Features) string {
+func (c *command) selectFeatures(obstacles sandbox.Features) string {
 	var lacks []string
 	missing := func(feature, reason string) { lacks = append(lacks, feature+" ("+reason+")") }
 
 	kind := c.net
 	if kind == netAuto {
 		kind = netNamespaces
-		if a.Namespaces != "" {
+		if obstacles.Namespaces != "" {
 			kind = netProxies
-			missing("packet loss and reordering", a.Namespaces)
+			missing("packet loss and reordering", obstacles.Namespaces)
 		}
 	}
 	c.selectedNet = kind
@@ -52,18 +52,18 @@ func (c *command) selectFeatures(a sandbox.Features) string {
 	switch {
 	case c.noDisk:
 		missing("disks", "-no-disk")
-	case a.Seccomp != "":
-		missing("disks", a.Seccomp)
+	case obstacles.Seccomp != "":
+		missing("disks", obstacles.Seccomp)
 	default:
 		c.Disks = true
 		features = append(features, "disk faults")
 	}
 
-	c.Clocks = a.Ptrace == "" && !c.noClock
+	c.Clocks = obstacles.Ptrace == "" && !c.noClock
 	if c.Clocks {
 		features = append(features, "clock jumps")
 	} else {
-		missing("clocks", cmp.Or(a.Ptrace, "-no-clock"))
+		missing("clocks", cmp.Or(obstacles.Ptrace, "-no-clock"))
 	}
 
 	text := "available on this machine: " + strings.Join(features, ", ")

@@ -101,8 +101,8 @@ type checkFailure struct {
 	// crashed is set if a node has exited or could not be simulated. Otherwise all nodes ran, but
 	// none served.
 	crashed bool
-	// failed is the check's run if a panic or an assertion of a node has failed it, and otherwise nil.
-	failed *harness.Summary
+	// summary is that of the check if a panic or an assertion of a node has failed it, and otherwise nil.
+	summary *harness.Summary
 }
 
 // layerCheck performs the check with varying layers.
@@ -129,11 +129,14 @@ func (c layerCheck) run(ctx context.Context) error {
 	wasSimulated := c.simulated
 	err = c.removeLayers(ctx, failure)
 	last, ok := errors.AsType[*checkFailure](err)
-	if !ok || last.failed == nil || failure.failed == nil || failure.failed.Signature().Status != harness.StatusNew {
+	if !ok || last.summary == nil {
+		return err
+	}
+	if failure.summary == nil || failure.summary.Signature().Status != harness.StatusNew {
 		return err
 	}
 	c.set(simulationLayer, strconv.FormatBool(wasSimulated))
-	c.driver.Failed = failure.failed
+	c.driver.Failed = failure.summary
 	return nil
 }
 
@@ -158,7 +161,7 @@ func (c layerCheck) removeLayers(ctx context.Context, failure *checkFailure) err
 			return fmt.Errorf("in real time too, %w", err)
 		}
 		if !failure.crashed && !inRealTime.crashed {
-			return notOurFault(err, tried) // the two kinds of time have no layer in common
+			return withTriedLayers(err, tried) // the two kinds of time have no layer in common
 		}
 		failure = inRealTime
 	}
@@ -173,9 +176,9 @@ func (c layerCheck) removeLayers(ctx context.Context, failure *checkFailure) err
 		tried = append(tried, l.name)
 	}
 	if !failure.crashed && len(tried) > 0 {
-		return fmt.Errorf("%w (each within %v)", notOurFault(err, tried), c.driver.StartLimit()/retryShare)
+		return fmt.Errorf("%w (each within %v)", withTriedLayers(err, tried), c.driver.StartLimit()/retryShare)
 	}
-	return notOurFault(err, tried)
+	return withTriedLayers(err, tried)
 }
 
 // tryWithout repeats a failed check without a layer. If the layer matters, err is the result of the
@@ -186,15 +189,15 @@ func (c layerCheck) tryWithout(ctx context.Context, l layer, failure *checkFailu
 	if err == nil {
 		return true, c.continueWithout(l)
 	}
-	if _, alike := errors.AsType[*checkFailure](err); !alike {
+	if _, ok := errors.AsType[*checkFailure](err); !ok {
 		return true, fmt.Errorf("the nodes get further without %s (-%s=%s), but %w", l.name, l.flag, l.off, err)
 	}
 	c.set(l, before)
 	return false, nil
 }
 
-// notOurFault adds the layers whose removal did not help to the error of a check.
-func notOurFault(err error, tried []string) error {
+// withTriedLayers adds the layers whose removal did not help to the error of a check.
+func withTriedLayers(err error, tried []string) error {
 	if len(tried) == 0 {
 		return err
 	}
@@ -216,9 +219,9 @@ func (c layerCheck) requires(l layer) bool {
 }
 
 // attemptWithout removes a layer, and repeats a check that has failed.
-func (c layerCheck) attemptWithout(ctx context.Context, l layer, after *checkFailure) error {
+func (c layerCheck) attemptWithout(ctx context.Context, l layer, failure *checkFailure) error {
 	limit := c.driver.StartLimit()
-	if !after.crashed {
+	if !failure.crashed {
 		limit /= retryShare
 	}
 	fmt.Fprintf(c.status, "checking again without %s, in case Ordeal is the cause\n", l.name)
@@ -248,7 +251,7 @@ func (c layerCheck) continueWithout(l layer) error {
 	return nil
 }
 
-// attempt starts the system, calls CheckSetup and prints its warnings. dir is the directory, below
+// attempt starts the system, checks the setup and prints its warnings. dir is the directory, below
 // -out, for the logs of a failure. The error is a *checkFailure unless the client or the setup
 // is evidently at fault.
 func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Duration) (setup.Facts, error) {
@@ -281,14 +284,17 @@ func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Dur
 		return setup.Facts{}, err
 	}
 	facts := factsOf(s)
-	switch status := s.Signature().Status; {
-	case !isServerFailure(s, facts):
-	case status == harness.StatusNew:
-		d.Failed = s
-		return facts, nil
-	case !facts.Passed:
-		fmt.Fprintf(c.status, "warning: the check is incomplete, because of the %s failure %q\n", status, s.Signature().Name)
-		return facts, nil
+	if isServerFailure(s, facts) {
+		signature := s.Signature()
+		if signature.Status == harness.StatusNew {
+			d.Failed = s
+			return facts, nil
+		}
+		if !facts.Passed {
+			fmt.Fprintf(c.status, "warning: the check is incomplete, because of the %s failure %q\n",
+				signature.Status, signature.Name)
+			return facts, nil
+		}
 	}
 	for _, warning := range s.Warnings {
 		fmt.Fprintln(c.status, "warning:", warning)
@@ -340,7 +346,7 @@ func checkError(s *harness.Summary) error {
 	}
 	failure := &checkFailure{error: err, crashed: facts.Exited || s.Verdict == checker.FAIL}
 	if s.Verdict == checker.FAIL {
-		failure.failed = s
+		failure.summary = s
 	}
 	return failure
 }

@@ -79,18 +79,9 @@ const (
 	nodesDefault = 3
 	// durationDefault is the length of the fault phase in real time.
 	durationDefault = 60 * time.Second
-	// simulatedDuration replaces it in simulated time. It is short because many seeds find more
-	// bugs than one long run.
-	simulatedDuration = 10 * time.Second
 	// searchDefault is how long a command without flags searches. A single seed misses even a store
 	// that never syncs.
 	searchDefault = time.Minute
-	// searchDuration is the length of the fault phase in such a search in real time.
-	searchDuration = 15 * time.Second
-	// electionsMin is the minimum length in election times, which matters for a slow system.
-	electionsMin = 4
-	// baselineDuration is the length of the run without faults that follows the check.
-	baselineDuration = 3 * time.Second
 	// clientsDefault is the number of concurrent clients.
 	clientsDefault = 12
 	// timeoutDefault bounds each client request.
@@ -107,9 +98,9 @@ type command struct {
 	upgradeTo string
 	// base holds the settings of the revision of -base, or is nil.
 	base *process.Settings
-	// args is the value of -args, which check splits into Settings.Args.
+	// args is the value of -args, which checkFlags splits into Settings.Args.
 	args string
-	// pins is the value of -set, which tune applies.
+	// pins is the value of -set, which tuning.Tune applies.
 	pins string
 	// net is one of netKinds.
 	net string
@@ -253,8 +244,8 @@ func (c *command) inapplicableFlags() (names []string) {
 	return names
 }
 
-// check checks the flags. It returns a driver.Exit if they only request a list.
-func (c *command) check() error {
+// checkFlags validates the flags. It returns a driver.Exit if they only request a list.
+func (c *command) checkFlags() error {
 	c.Settings.Args = strings.Fields(c.args)
 	listsReads := c.Settings.Read == driver.ListValue
 	if err := cmp.Or(

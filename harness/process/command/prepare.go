@@ -23,6 +23,22 @@ import (
 	"ordeal/harness/process/servers"
 )
 
+// The lengths of runs.
+const (
+	// simulatedDuration is the default length of the fault phase in simulated time. It is short because
+	// many seeds find more bugs than one long run.
+	simulatedDuration = 10 * time.Second
+	// searchDuration is that length in the default search in real time.
+	searchDuration = 15 * time.Second
+	// electionsMin is the minimum length in election times, which matters for a slow system.
+	electionsMin = 4
+	// upgradeDurationFactor lengthens the default duration of a run with an upgrade, so that each
+	// combination of versions lasts for about an election or more.
+	upgradeDurationFactor = 2
+	// baselineDuration is the length of the run without faults that follows the check.
+	baselineDuration = 3 * time.Second
+)
+
 // validate checks the flags, and makes the choices that need no build.
 //
 // If the adapter requests a check and the user has not chosen the kind of time, validate selects
@@ -46,7 +62,7 @@ func (c *command) validate(d *driver.Driver) error {
 	if err := driver.RejectFlags(c.flags, c.upgradeTo != "", "with -"+upgradeFlag, "base"); err != nil {
 		return err
 	}
-	if err := c.check(); err != nil {
+	if err := c.checkFlags(); err != nil {
 		return harness.Usagef("%w", err)
 	}
 	c.namesWorkloads = driver.IsSet(c.flags, "workload") && d.Workload != "all"
@@ -70,7 +86,7 @@ func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 	c.DryRun = d.Nemesis == driver.ListValue
 	c.listsVariants = c.DryRun && (d.Verbose || d.JSON)
 	requested := "@" + c.version
-	if err := c.build(c.automatic, d.BaseRevision); err != nil {
+	if err := c.build(d.BaseRevision); err != nil {
 		return harness.Usagef("%w", err)
 	}
 	if err := c.chooseWorkloads(d); err != nil {
@@ -254,9 +270,9 @@ func (c *command) useRealTime(reason string, announce bool) error {
 // builtVariable passes the results of build into the sandbox.
 const builtVariable = "ORDEAL_BUILT"
 
-// build builds the system and, for simulated time, the guest. With fallBack, it selects real
-// time if they can be built only for that. baseRevision is the value of -base.
-func (c *command) build(fallBack bool, baseRevision string) error {
+// build builds all executables of the runs, and determines their settings. baseRevision is the value
+// of -base.
+func (c *command) build(baseRevision string) error {
 	// The sandbox may have no network, so it cannot repeat the build. These are the fields that a
 	// build changes.
 	results := []any{&c.Settings, &c.simulated, &c.guest, &c.version, &c.Upgrade, &c.upgradeTo, &c.subject, &c.base}
@@ -264,21 +280,9 @@ func (c *command) build(fallBack bool, baseRevision string) error {
 		return json.Unmarshal([]byte(os.Getenv(builtVariable)), &results)
 	}
 
-	err := c.fetch(c.simulated)
-	if err == nil && c.simulated && !c.DryRun {
-		c.guest, err = c.buildGuest()
-	}
-	if err != nil && c.simulated && fallBack && !errors.Is(err, build.ErrOldGo) {
-		reason := err
-		err = c.fetch(false /* forSimulation */)
-		if err == nil {
-			err = c.useRealTime(reason.Error(), true /* announce */)
-		}
-	}
-	if err != nil {
+	if err := c.buildOrFallBack(); err != nil {
 		return err
 	}
-
 	if !c.DryRun {
 		if err := c.inspect(); err != nil {
 			return err
@@ -302,6 +306,33 @@ func (c *command) build(fallBack bool, baseRevision string) error {
 		return err
 	}
 	return os.Setenv(builtVariable, string(text))
+}
+
+// buildOrFallBack builds for the selected kind of time. If the user has left that open, it selects
+// real time for a system that can be built only for that.
+func (c *command) buildOrFallBack() error {
+	if !c.simulated {
+		return c.fetch(false /* forSimulation */)
+	}
+	simulationErr := c.buildForSimulation()
+	if simulationErr == nil || !c.automatic || errors.Is(simulationErr, build.ErrOldGo) {
+		return simulationErr
+	}
+	if err := c.fetch(false /* forSimulation */); err != nil {
+		return err
+	}
+	return c.useRealTime(simulationErr.Error(), true /* announce */)
+}
+
+// buildForSimulation builds the system and, except in a dry run, the guest.
+func (c *command) buildForSimulation() (err error) {
+	if err := c.fetch(true /* forSimulation */); err != nil {
+		return err
+	}
+	if !c.DryRun {
+		c.guest, err = c.buildGuest()
+	}
+	return err
 }
 
 // buildGuest builds the guest and returns its path.

@@ -17,13 +17,8 @@ import (
 	"ordeal/internal/xslices"
 )
 
-const (
-	// upgradeFlag is the flag that names the new version.
-	upgradeFlag = "upgrade-to"
-	// upgradeDurationFactor lengthens the default duration of a simulated run with an upgrade, so
-	// that each combination of versions lasts for about an election or more.
-	upgradeDurationFactor = 2
-)
+// upgradeFlag is the flag that names the new version.
+const upgradeFlag = "upgrade-to"
 
 // upgradesToExecutable reports whether -upgrade-to is what -bin would be, rather than a version of
 // the source. That can be a directory for a system that is not built from source.
@@ -48,13 +43,14 @@ func (c *command) fetchUpgrade(forSimulation bool) error {
 		next = source{bin: c.upgradeTo}
 	}
 	settings, err := c.fetchSource(&next, forSimulation)
-	// An executable that Ordeal has not built may be unable to run in simulated time.
-	needsCheck := next.bin != "" && forSimulation && !c.DryRun
-	if err == nil && needsCheck {
-		err = toolchain.Check(settings.Bin)
-	}
 	if err != nil {
 		return fmt.Errorf("-%s=%s: %w", upgradeFlag, c.upgradeTo, err)
+	}
+	// An executable that Ordeal has not built may be unable to run in simulated time.
+	if next.bin != "" && forSimulation && !c.DryRun {
+		if err := toolchain.Check(settings.Bin); err != nil {
+			return fmt.Errorf("-%s=%s: %w", upgradeFlag, c.upgradeTo, err)
+		}
 	}
 	if settings.Bin == c.Settings.Bin && !c.DryRun {
 		fmt.Fprintf(c.status, "warning: -%s=%s is also the old version; select another with SYSTEM@OLD or -bin\n",

@@ -27,7 +27,7 @@ type Config = machines.Config
 // System is a harness.System whose nodes are processes. It can perform several runs, one after the
 // other. Each Start creates a new network and new machines.
 type System struct {
-	// System holds the machines of the current or last run, and provides their faults.
+	// Cluster holds the machines of the current or last run, and provides their faults.
 	*machines.Cluster
 	cfg machines.Config
 	// findings holds the results of the checks of the run.

@@ -68,13 +68,14 @@ func (g goInstallation) check() error {
 
 // CacheDir returns the named subdirectory of Ordeal's cache directory, creating it if necessary.
 func CacheDir(names ...string) (string, error) {
+	const failure = "create cache directory: set XDG_CACHE_HOME to a writable directory: %w"
 	cache, err := os.UserCacheDir()
-	dir := filepath.Join(cache, "ordeal", filepath.Join(names...))
-	if err == nil {
-		err = os.MkdirAll(dir, 0o755)
-	}
 	if err != nil {
-		return "", fmt.Errorf("create cache directory: set XDG_CACHE_HOME to a writable directory: %w", err)
+		return "", fmt.Errorf(failure, err)
+	}
+	dir := filepath.Join(cache, "ordeal", filepath.Join(names...))
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return "", fmt.Errorf(failure, err)
 	}
 	return dir, nil
 }
@@ -111,13 +112,13 @@ func (g goInstallation) patchedSources() (map[string][]byte, error) {
 	sources := make(map[string][]byte)
 	for file, edits := range byFile {
 		text, err := os.ReadFile(filepath.Join(g.GOROOT, "src", file))
-		if err == nil {
-			text, err = apply(text, edits)
-		}
 		if err != nil {
 			return nil, fmt.Errorf("patch the standard library of %s: %w", g.GOVERSION, err)
 		}
-		sources[file] = text
+		sources[file], err = apply(text, edits)
+		if err != nil {
+			return nil, fmt.Errorf("patch the standard library of %s: %w", g.GOVERSION, err)
+		}
 	}
 
 	err := fs.WalkDir(overlayFiles, addedRoot, func(name string, entry fs.DirEntry, err error) error {

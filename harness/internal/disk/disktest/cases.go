@@ -82,30 +82,33 @@ const directoryMode = 0o700
 func Describe(dir string) (string, error) {
 	var entries []string
 	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
-		switch {
-		case err != nil || name == ".":
+		if err != nil || name == "." {
 			return err
-		case e.IsDir():
-			var info fs.FileInfo
-			if info, err = e.Info(); err == nil && info.Mode().Perm() != directoryMode {
-				entries = append(entries, fmt.Sprintf("%s/(%o)", name, info.Mode().Perm()))
-			} else {
-				entries = append(entries, name+"/")
-			}
-		case e.Type() == fs.ModeNamedPipe:
-			entries = append(entries, name+"|")
-		case e.Type() == fs.ModeSymlink:
-			var target string
-			target, err = os.Readlink(filepath.Join(dir, name))
-			entries = append(entries, name+"->"+target)
-		default:
-			var content string
-			content, err = describeContent(filepath.Join(dir, name))
-			entries = append(entries, name+"="+content)
 		}
+		suffix, err := describeEntry(filepath.Join(dir, name), e)
+		entries = append(entries, name+suffix)
 		return err
 	})
 	return strings.Join(entries, " "), err
+}
+
+// describeEntry returns the text that follows the name of an entry in the result of Describe.
+func describeEntry(path string, e fs.DirEntry) (string, error) {
+	switch {
+	case e.IsDir():
+		info, err := e.Info()
+		if err != nil || info.Mode().Perm() == directoryMode {
+			return "/", err
+		}
+		return fmt.Sprintf("/(%o)", info.Mode().Perm()), nil
+	case e.Type() == fs.ModeNamedPipe:
+		return "|", nil
+	case e.Type() == fs.ModeSymlink:
+		target, err := os.Readlink(path)
+		return "->" + target, err
+	}
+	content, err := describeContent(path)
+	return "=" + content, err
 }
 
 const (
@@ -131,24 +134,24 @@ func describeContent(path string) (string, error) {
 
 	var text runs
 	chunk := make([]byte, 1<<16)
-	for at, read := int64(0), 0; at < size; {
+	for offset, read := int64(0), 0; offset < size; {
 		const seekData = 3 // on Linux
-		data, err := f.Seek(at, seekData)
+		dataOffset, err := f.Seek(offset, seekData)
 		if errors.Is(err, syscall.ENXIO) {
-			data = size
+			dataOffset = size
 		}
-		n, err := f.ReadAt(chunk, data)
+		n, err := f.ReadAt(chunk, dataOffset)
 		if err != nil && err != io.EOF {
 			return "", err
 		}
 		if read += n; read > dataMax {
 			return "", fmt.Errorf("the holes of %s were filled", path)
 		}
-		text.add('.', data-at)
+		text.add('.', dataOffset-offset)
 		for _, b := range chunk[:n] {
 			text.add(cmp.Or(b, '.'), 1)
 		}
-		at = data + int64(n)
+		offset = dataOffset + int64(n)
 	}
 	text.flush()
 	return text.String(), nil

@@ -96,14 +96,13 @@ func Generate(seed uint64, dir string) (*Sequence, error) {
 		if !g.isSafe(s) {
 			continue
 		}
-		if err := g.perform(words); err == nil {
-			if err := errors.Join(g.reference.observe(dir), g.recordEffects(s)); err != nil {
-				return nil, err
+		if stepErr := g.perform(words); stepErr != nil {
+			if stepErr == unix.EOPNOTSUPP || g.rand.IntN(failureOdds) != 0 { // support varies
+				continue
 			}
-		} else if err != unix.EOPNOTSUPP && g.rand.IntN(failureOdds) == 0 { // support varies
-			words = append([]string{"fails", errorName(err)}, words...)
-		} else {
-			continue
+			words = append([]string{"fails", errorName(stepErr)}, words...)
+		} else if err := errors.Join(g.reference.observe(dir), g.recordEffects(s)); err != nil {
+			return nil, err
 		}
 		steps = append(steps, strings.Join(words, " "))
 		left--

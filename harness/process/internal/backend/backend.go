@@ -13,7 +13,7 @@ import (
 
 // Backend is the environment of a node's process, either local or simulated.
 //
-// A power loss takes three steps: cutPower, a kill of the program, and settle. They are separate so
+// A power loss takes three steps: CutPower, a kill of the program, and Settle. They are separate so
 // that all nodes of a blackout can be frozen before the first one is killed.
 type Backend interface {
 	// Start starts a command.
@@ -25,12 +25,12 @@ type Backend interface {
 	// fault f. The program must have exited.
 	Settle(f world.DiskFault) (nemesis.LostWrites, error)
 	// AwaitTrap sets a trap and returns where it has stopped the program, or "" if ctx ends first.
-	// Unless the trap only holds the program, the caller must then kill it and call settle.
+	// Unless the trap only holds the program, the caller must then kill it and call Settle.
 	AwaitTrap(ctx context.Context, t simproc.Trap) (location string)
 	// InjectDiskFault sets the disk's fault, which outlives the program.
 	InjectDiskFault(f world.DiskFault)
 	// Heal clears the disk's fault, and returns the number of calls that faults have affected since
-	// the last heal.
+	// the last call of Heal.
 	Heal() (touched uint64)
 	// SetClock sets the clock's offset from the true time, for p and for later programs.
 	SetClock(p Program, ahead time.Duration) error

@@ -110,7 +110,7 @@ func PIDs(p Program) (pids []int, ok bool) {
 
 func (p *localProgram) Signal(s syscall.Signal) { p.family.Signal(s) }
 
-// Wait implements program. Once the first process has exited, it kills the rest of the family, and
+// Wait implements Program. Once the first process has exited, it kills the rest of the family, and
 // waits until their output is in the log.
 func (p *localProgram) Wait() string {
 	if p.clock != nil {
@@ -132,7 +132,7 @@ func (p *localProgram) Wait() string {
 // normalExitStatus is the status of a process for which exec.Cmd.Wait returns no error.
 const normalExitStatus = "exit code 0"
 
-// Start implements backend. It replaces the command's standard output and error.
+// Start implements Backend. It replaces the command's standard output and error.
 func (b *Local) Start(c *exec.Cmd) (Program, error) {
 	if err := ownTempDir(c, b.dir); err != nil {
 		return nil, err
@@ -208,7 +208,7 @@ func (b *Local) startWithClock(p *localProgram, wrappers int) (err error) {
 	return err
 }
 
-// CutPower implements backend. Without a disk, it only stops the program.
+// CutPower implements Backend. Without a disk, it only stops the program.
 func (b *Local) CutPower(p Program, acked func() time.Time) {
 	if b.disk != nil && p != nil {
 		b.disk.Inject(world.DiskFault{Slow: PowerCutSyncDelay})
@@ -235,7 +235,7 @@ func (b *Local) CutPower(p Program, acked func() time.Time) {
 // trapWarmUp is the time within which a server under load touches each of its busy files.
 const trapWarmUp = 100 * time.Millisecond
 
-// AwaitTrap implements backend. The disk keeps no history of calls, so a trap with an Interval only avoids
+// AwaitTrap implements Backend. The disk keeps no history of calls, so a trap with an Interval only avoids
 // the files that are busy when it is set.
 func (b *Local) AwaitTrap(ctx context.Context, t simproc.Trap) (location string) {
 	// A file's name cannot contain a slash, so it can separate the words while they are quoted.
@@ -259,7 +259,7 @@ func (b *Local) AwaitTrap(ctx context.Context, t simproc.Trap) (location string)
 	return b.disk.Await(ctx, trap)
 }
 
-// Settle implements backend. It counts each lost page and directory change as a write, and logs the
+// Settle implements Backend. It counts each lost page and directory change as a write, and logs the
 // writes that the disk could not intercept.
 func (b *Local) Settle(f world.DiskFault) (nemesis.LostWrites, error) {
 	if b.disk == nil {
@@ -274,13 +274,13 @@ func (b *Local) Settle(f world.DiskFault) (nemesis.LostWrites, error) {
 	return nemesis.LostWrites{Count: uint64(lost.Count()), Unit: "write"}, err
 }
 
-// InjectDiskFault implements backend. Like heal and awaitTrap, it requires LocalConfig.Disks.
+// InjectDiskFault implements Backend. Like Heal and AwaitTrap, it requires LocalConfig.Disks.
 func (b *Local) InjectDiskFault(f world.DiskFault) { b.disk.Inject(f) }
 
-// Heal implements backend.
+// Heal implements Backend.
 func (b *Local) Heal() uint64 { return b.disk.Heal() }
 
-// SetClock implements backend. It returns nemesis.ErrClockUnreachable if no running process
+// SetClock implements Backend. It returns nemesis.ErrClockUnreachable if no running process
 // observes the change.
 func (b *Local) SetClock(p Program, ahead time.Duration) error {
 	b.clockOffset = ahead
@@ -291,7 +291,7 @@ func (b *Local) SetClock(p Program, ahead time.Duration) error {
 	return nemesis.ErrClockUnreachable
 }
 
-// Close implements backend.
+// Close implements Backend.
 func (b *Local) Close() {
 	if b.disk != nil {
 		_ = b.disk.Close() // remaining processes are killed with the sandbox

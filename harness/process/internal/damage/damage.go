@@ -74,11 +74,14 @@ func eligibleFiles(t process.Tolerances, dir string, f nemesis.DataFault, rng *r
 		names = append(names, name)
 		rank[name] = kinds[kind] + rng.Float64()
 		info, err := e.Info()
-		if bySize && err == nil {
+		if err != nil {
+			return err
+		}
+		if bySize {
 			// The chance to have the lowest rank is then proportional to the size.
 			rank[name] = rng.ExpFloat64() / float64(info.Size()+1)
 		}
-		return err
+		return nil
 	})
 	slices.SortFunc(names, func(a, b string) int { return cmp.Compare(rank[a], rank[b]) })
 	return names, err
@@ -110,30 +113,32 @@ func readData(name string) (data []byte, err error) {
 	}
 	defer f.Close()
 	chunk := make([]byte, readChunkBytes)
-	for at := 0; err == nil && at < damagedBytesMax; {
-		var n int
-		n, err = f.Read(chunk)
+	for offset := 0; offset < damagedBytesMax; {
+		n, err := f.Read(chunk)
+		if err == io.EOF {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
 		zeros := bytes.Count(chunk[:n], []byte{0})
 		if zeros < n {
 			// Zeros are added only once data follows them.
-			data = append(data, make([]byte, at-len(data))...)
+			data = append(data, make([]byte, offset-len(data))...)
 			data = append(data, bytes.TrimRight(chunk[:n], "\x00")...)
 		}
-		at += n
+		offset += n
 	}
-	if err == io.EOF {
-		err = nil
-	}
-	return data, err
+	return data, nil
 }
 
 // writeAt overwrites a part of a file, which it creates if necessary.
-func writeAt(name string, data []byte, at int) error {
+func writeAt(name string, data []byte, offset int) error {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(data, int64(at))
+	_, err = f.WriteAt(data, int64(offset))
 	return errors.Join(err, f.Close())
 }
 

@@ -147,7 +147,7 @@ func (q *quietChecks) countResources() (map[resource]int, error) {
 
 // visit makes calls of the kinds that the named workloads use, and leaves whatever they open. Their results
 // do not matter. All visits use the same key, so that no server has a reason to keep more for them.
-func (s *Suite) visit(ctx context.Context, c process.Client, loads []string) {
+func (s *Suite) visit(ctx context.Context, c process.Client, workloadNames []string) {
 	// call gives each call its own timeout, so that one which hangs does not prevent the others.
 	call := func(method string, timeout time.Duration, f func(context.Context)) {
 		if workloads.Supports(c, method) {
@@ -163,14 +163,14 @@ func (s *Suite) visit(ctx context.Context, c process.Client, loads []string) {
 	if r, ok := c.(workloads.Ranges); ok {
 		call("Scan", timeout, func(ctx context.Context) { _, _ = r.Scan(ctx, visitKey, visitKey+"~", 1, false) })
 	}
-	if q, ok := c.(workloads.Queues); ok && slices.Contains(loads, "queue") {
+	if q, ok := c.(workloads.Queues); ok && slices.Contains(workloadNames, "queue") {
 		queue := workloads.QueueNames()[0]
 		call("Take", timeout, func(ctx context.Context) { _, _ = q.Take(ctx, queue, workloads.RedeliverAfter) })
 	}
-	if w, ok := c.(workloads.Watches); ok && slices.Contains(loads, "watch") {
+	if w, ok := c.(workloads.Watches); ok && slices.Contains(workloadNames, "watch") {
 		call("Watch", timeout, func(ctx context.Context) { _, _ = w.Watch(ctx, visitKey, 0, 1) })
 	}
-	if f, ok := c.(workloads.Feeds); ok && slices.Contains(loads, "watch") {
+	if f, ok := c.(workloads.Feeds); ok && slices.Contains(workloadNames, "watch") {
 		call("StartWatch", machines.CommandTimeout, func(ctx context.Context) { s.abandonWatches(ctx, f) })
 	}
 	call("Put", hastyTimeout, put)

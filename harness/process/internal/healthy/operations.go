@@ -17,7 +17,6 @@ import (
 	"ordeal/harness/internal/wait"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
-	"ordeal/harness/process/internal/violations"
 	"ordeal/internal/phrase"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -191,7 +190,7 @@ func (o *operations) restore() error {
 	attempts := 0
 	timeout := 2 * election
 	var violation *checker.Violation
-	err := wait.Retry(restoreElections*election, election/4, func() error {
+	err := wait.Retry(restoreElections*election, o.suite.retryInterval(), func() error {
 		n := stores[attempts%len(stores)]
 		attempts++
 		began := time.Now()
@@ -208,16 +207,13 @@ func (o *operations) restore() error {
 		return err
 	})
 	o.suite.cluster.NoteRestore(err)
-	switch {
-	case violation != nil:
-		o.suite.findings.Add(violation)
-	case errors.Is(err, harness.ErrVanished):
-		o.suite.findings.Add(violations.Existence.Violation("%v", err))
-	case errors.Is(err, harness.ErrCatchingUp) || errors.Is(err, harness.ErrNoResponse):
-		o.suite.findings.Add(recoveryProperty.Violation("%v", err))
-	default:
+	if p, ok := propertyViolatedBy(err); ok && violation == nil {
+		violation = p.Violation("%v", err)
+	}
+	if violation == nil {
 		return err
 	}
+	o.suite.findings.Add(violation)
 	return fmt.Errorf("%w: %w", harness.ErrViolated, err)
 }
 

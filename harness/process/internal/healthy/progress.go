@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 	"ordeal/harness/internal/wait"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
-	"ordeal/harness/process/internal/violations"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -35,24 +33,8 @@ var (
 	}
 )
 
-const (
-	// unansweredMin is the time after which an error is no answer. Many servers give up before a client does.
-	unansweredMin = machines.CommandTimeout / 2
-	// A node must leave timeoutsMax generated requests of one kind unanswered, among answerAttemptsMax of
-	// which none succeeds.
-	timeoutsMax       = 3
-	answerAttemptsMax = 6
-	// refusalsMax is the number of failures after which a kind counts as covered. One would not do, because
-	// a request is often refused before it reaches most of its code.
-	refusalsMax = 3
-
-	// everyCallTurns bounds the operations that are generated in search of new kinds.
-	everyCallTurns = 600
-	// After stuckTurns operations without a new kind, the generator may be waiting for a Restore. After
-	// exhaustedTurns, it probably has no other kinds.
-	stuckTurns     = 20
-	exhaustedTurns = 80
-)
+// unansweredMin is the time after which an error is no answer. Many servers give up before a client does.
+const unansweredMin = machines.CommandTimeout / 2
 
 // The values that the checks write.
 const (
@@ -76,9 +58,9 @@ type keyCall struct {
 	method string
 	// kind, if not "", is the kind of the operations whose success shows that the server accepts the call.
 	kind checker.OpKind
-	// stores is set if the call may store a value.
-	stores bool
-	do     func(ctx context.Context, c process.Client, key string) error
+	// storesValue is set if the call may store a value.
+	storesValue bool
+	do          func(ctx context.Context, c process.Client, key string) error
 }
 
 // optionalCall returns a call of an interface that a client need not implement.
@@ -91,9 +73,9 @@ func optionalCall[I any](method string, do func(ctx context.Context, c I, key st
 	}}
 }
 
-// storing returns the call with the field stores set, and with the given kind.
+// storing returns the call with the field storesValue set, and with the given kind.
 func (c keyCall) storing(kind checker.OpKind) keyCall {
-	c.stores = true
+	c.storesValue = true
 	c.kind = kind
 	return c
 }
@@ -104,10 +86,10 @@ func keyCalls() []keyCall { return slices.Concat(basicKeyCalls(), optionalKeyCal
 // basicKeyCalls returns the writes of workloads.KV.
 func basicKeyCalls() []keyCall {
 	return []keyCall{
-		{method: "Put", kind: checker.Put, stores: true, do: func(ctx context.Context, c process.Client, key string) error {
+		keyCall{method: "Put", do: func(ctx context.Context, c process.Client, key string) error {
 			return c.Put(ctx, key, firstValue)
-		}},
-		{method: "CompareAndSwap", stores: true, do: func(ctx context.Context, c process.Client, key string) error {
+		}}.storing(checker.Put),
+		{method: "CompareAndSwap", storesValue: true, do: func(ctx context.Context, c process.Client, key string) error {
 			if !workloads.CanSwap(c, workloads.Some(firstValue)) {
 				return errors.ErrUnsupported
 			}
@@ -128,14 +110,14 @@ func optionalKeyCalls() []keyCall {
 		}).storing(checker.Increment),
 		optionalCall("AppendValue", func(ctx context.Context, c workloads.Appender, key string) error {
 			return c.AppendValue(ctx, key, firstValue)
-		}).storing(""),
+		}).storing("" /* kind */),
 		optionalCall("CompareAndDelete", func(ctx context.Context, c workloads.CompareAndDeleter, key string) error {
 			_, err := c.CompareAndDelete(ctx, key, firstValue)
 			return err
 		}),
 		optionalCall("BatchPut", func(ctx context.Context, c workloads.Batches, key string) error {
 			return c.BatchPut(ctx, []checker.KV{{Key: key, Value: firstValue}})
-		}).storing(""),
+		}).storing("" /* kind */),
 		optionalCall("BatchGet", func(ctx context.Context, c workloads.Batches, key string) error {
 			_, err := c.BatchGet(ctx, []string{key})
 			return err
@@ -152,7 +134,7 @@ func optionalKeyCalls() []keyCall {
 			write := func([]workloads.Value) []checker.KV { return []checker.KV{{Key: key, Value: firstValue}} }
 			_, err := c.Transact(ctx, []string{key}, write)
 			return err
-		}).storing(""),
+		}).storing("" /* kind */),
 	}
 }
 
@@ -179,7 +161,7 @@ func acknowledgedWrites(h *checker.History) map[checker.OpKind]bool {
 func (s *Suite) checkProgress(acknowledged map[checker.OpKind]bool) error {
 	clients := process.ClientPool[process.Client]{Dial: s.params.Adapter.Dial}
 	defer clients.Close()
-	persist := func(f func() error) error { return wait.Retry(s.params.RecoveryLimit, s.params.Election/4, f) }
+	persist := func(f func() error) error { return wait.Retry(s.params.RecoveryLimit, s.retryInterval(), f) }
 	for _, call := range keyCalls() {
 		err := persist(func() error { return s.callAll(&clients, call, acknowledged[call.kind]) })
 		s.findings.Count(answerProperty, len(s.cluster.Stores()))
@@ -190,15 +172,15 @@ func (s *Suite) checkProgress(acknowledged map[checker.OpKind]bool) error {
 	if len(acknowledged) == 0 || acknowledged[checker.Put] {
 		return nil
 	}
-	return persist(func() error { return s.writeSomehow(&clients) })
+	return persist(func() error { return s.tryAnyWrite(&clients) })
 }
 
-// writeSomehow returns nil once any call that stores a value has succeeded through any store, or if the
+// tryAnyWrite returns nil once any call that stores a value has succeeded through any store, or if the
 // client has no such call.
-func (s *Suite) writeSomehow(clients *process.ClientPool[process.Client]) error {
+func (s *Suite) tryAnyWrite(clients *process.ClientPool[process.Client]) error {
 	var first error
 	for _, call := range keyCalls() {
-		if !call.stores {
+		if !call.storesValue {
 			continue
 		}
 		for _, m := range s.cluster.Stores() {
@@ -258,100 +240,4 @@ func unanswered(kind string, m *machines.Machine, err error) *checker.Violation 
 	v.Part = kind
 	v.Concerns.Nodes = []world.NodeID{world.NodeID(m.ID)}
 	return v
-}
-
-// checkEveryCall sends each kind of generated operation through each store.
-func (q *quietChecks) checkEveryCall() error {
-	if err := q.awaitHealthy("the faults"); err != nil {
-		return err
-	}
-	type kindOnStore struct {
-		name  string
-		store *machines.Machine
-	}
-	attempts := map[kindOnStore]int{}
-	idleTurns := 0
-	var skipped error
-	for _, turn := range q.turns(everyCallTurns) {
-		op, err := q.next(turn.Turn, turn.store, true /* quiet */)
-		skipped = cmp.Or(skipped, err)
-		kind := kindOnStore{name: op.Name, store: turn.store}
-		idleTurns++
-		switch {
-		case err == nil && attempts[kind] < refusalsMax:
-			idleTurns = 0
-			attempts[kind]++
-			var succeeded bool
-			if succeeded, err = q.checkAnswer(turn, op); succeeded {
-				attempts[kind] = refusalsMax
-			}
-		case idleTurns == stuckTurns:
-			err = q.restore()
-		default:
-			err = nil
-		}
-		if err != nil {
-			return err
-		}
-		if idleTurns == exhaustedTurns {
-			break
-		}
-	}
-	if len(attempts) == 0 && skipped != nil {
-		return fmt.Errorf("no operation could be generated: %v", skipped) // not wrapped: no violation
-	}
-	if err := q.restore(); err != nil {
-		return err
-	}
-	return q.awaitHealthy("an operation of each kind")
-}
-
-// checkAnswer performs an operation, and reports whether it has succeeded. If it gets no answer, others of
-// the same kind follow, because a correct server may keep a particular request waiting.
-func (q *quietChecks) checkAnswer(turn quietTurn, op process.Operation) (succeeded bool, err error) {
-	q.suite.findings.Count(answerProperty, 1)
-	timeouts := 0
-	for range answerAttemptsMax {
-		op.Timeout = max(op.Timeout, q.suite.answerTimeout())
-		began := time.Now()
-		result := turn.runner.Perform(turn.Turn, q.callOf(turn.store, op))
-		if violations.IsViolation(result) {
-			return false, harness.ErrViolated // the runner has recorded it
-		}
-		if result != nil && !errors.Is(result, workloads.ErrNoEffect) {
-			q.unknownOutcomeErr = fmt.Errorf("%w: %s", errUnknownOutcome, op.Name)
-		}
-		if q.suite.isUnanswered(began, result) {
-			timeouts++
-			// The operation may have harmed the cluster, which would explain the next timeout.
-			if err := cmp.Or(q.restore(), q.awaitHealthy(op.String())); err != nil {
-				return false, err
-			}
-		}
-		switch {
-		case timeouts == timeoutsMax:
-			return false, unanswered(op.Name, turn.store, result)
-		case timeouts == 0 || result == nil:
-			return result == nil, nil
-		}
-		var found bool
-		if op, found = q.nextNamed(turn, op.Name); !found {
-			break // the generator no longer considers such an operation possible
-		}
-	}
-	return false, nil
-}
-
-// nextNamed returns another operation of a kind for the store of a turn, unless the generator yields none.
-func (q *quietChecks) nextNamed(turn quietTurn, name string) (op process.Operation, found bool) {
-	for i := 1; i <= everyCallTurns; i++ {
-		op, err := q.next(turn.Turn, turn.store, true /* quiet */)
-		if err == nil && op.Name == name {
-			return op, true
-		}
-		if i%stuckTurns == 0 && q.restore() != nil {
-			break
-		}
-	}
-	return op, false
 }

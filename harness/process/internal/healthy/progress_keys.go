@@ -54,7 +54,7 @@ func (s *Suite) checkWritesEverywhere(written []string) error {
 	}
 	stores := s.cluster.Stores()
 	for _, key := range keys {
-		err := wait.Retry(s.params.RecoveryLimit, s.params.Election/4, func() error {
+		err := wait.Retry(s.params.RecoveryLimit, s.retryInterval(), func() error {
 			return s.putThroughAny(&clients, stores, key)
 		})
 		if errors.Is(err, errors.ErrUnsupported) {

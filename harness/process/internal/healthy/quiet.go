@@ -94,8 +94,8 @@ func (q *quietChecks) repairSuspects() error {
 			return err
 		}
 		q.note(noFamily, "repairs "+m.Name+", which has had damaged files", m)
-		err := wait.Retry(q.suite.params.RecoveryLimit, q.retryInterval(), func() error { return q.suite.cluster.Repair(m) })
-		if err != nil {
+		repair := func() error { return q.suite.cluster.Repair(m) }
+		if err := wait.Retry(q.suite.params.RecoveryLimit, q.suite.retryInterval(), repair); err != nil {
 			return fmt.Errorf("repair %s: %v", m.Name, err) // not wrapped, because it is no violation
 		}
 		if err := q.awaitHealthy("the repair of " + m.Name); err != nil {
@@ -116,7 +116,7 @@ func (q *quietChecks) awaitHealthy(event string) error {
 
 // checkRestart stops all stores and starts them again. They keep their unsynced writes.
 func (q *quietChecks) checkRestart() error {
-	before, err := q.stableViews("the faults")
+	before, err := q.awaitStableViews("the faults")
 	if err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func (q *quietChecks) viewsBeforeUpgrade() (viewSet, error) {
 	if err := q.startAll("the faults"); err != nil {
 		return nil, err
 	}
-	return q.stableViews("the faults")
+	return q.awaitStableViews("the faults")
 }
 
 // checkUpgraded compares the views after an upgrade of all nodes with those before it.
@@ -162,7 +162,8 @@ func (q *quietChecks) checkNewMember() error {
 	m := q.randomStore()
 	q.note(process.ReplaceFamily, "removes "+m.Name+", wipes its data, and adds it as a new member", m)
 	removals := m.Removals()
-	err := wait.Retry(q.suite.ValidLimit(), q.retryInterval(), func() error { return q.suite.cluster.ReplaceOnce(m, removals) })
+	replace := func() error { return q.suite.cluster.ReplaceOnce(m, removals) }
+	err := wait.Retry(q.suite.ValidLimit(), q.suite.retryInterval(), replace)
 	q.suite.findings.Count(validityProperty, 1)
 	if err != nil {
 		message := fmt.Sprintf("a member of a healthy cluster was not replaced within %v: %v", q.suite.ValidLimit(), err)
@@ -181,18 +182,24 @@ func (q *quietChecks) checkNewMember() error {
 // event describes what has preceded it.
 func (q *quietChecks) awaitAgreedViews(p checker.Property, event string) (viewSet, error) {
 	views, err := q.suite.awaitAgreement()
-	v, diverged := errors.AsType[*checker.Violation](err)
-	switch {
-	case diverged:
-		return nil, differenceAfter(event, v, p)
-	case errors.Is(err, harness.ErrVanished):
-		p = violations.Existence
-	case errors.Is(err, harness.ErrCatchingUp) || errors.Is(err, harness.ErrNoResponse):
-		p = recoveryProperty
-	default:
-		return views, err
+	if difference, ok := errors.AsType[*checker.Violation](err); ok {
+		return nil, differenceAfter(event, difference, p)
 	}
-	return nil, p.Violation("%v, after %s", err, event)
+	if violated, ok := propertyViolatedBy(err); ok {
+		return nil, violated.Violation("%v, after %s", err, event)
+	}
+	return views, err
+}
+
+// propertyViolatedBy returns the property that an error of the adapter violates if it persists.
+func propertyViolatedBy(err error) (p checker.Property, ok bool) {
+	switch {
+	case errors.Is(err, harness.ErrVanished):
+		return violations.Existence, true
+	case errors.Is(err, harness.ErrCatchingUp) || errors.Is(err, harness.ErrNoResponse):
+		return recoveryProperty, true
+	}
+	return p, false
 }
 
 // differenceAfter returns the violation of p for a difference between views that follows an event.
@@ -203,9 +210,9 @@ func differenceAfter(event string, difference *checker.Violation, p checker.Prop
 	return v
 }
 
-// stableViews returns the views once they have stopped changing, because an acknowledged request
+// awaitStableViews returns the views once they have stopped changing, because an acknowledged request
 // may complete in the background.
-func (q *quietChecks) stableViews(event string) (viewSet, error) {
+func (q *quietChecks) awaitStableViews(event string) (viewSet, error) {
 	before, err := q.awaitAgreedViews(agreementProperty, event)
 	if err != nil || !q.suite.hasViews() {
 		return nil, err
@@ -256,7 +263,7 @@ func (q *quietChecks) startAll(event string) error {
 		return err
 	}
 	err := wait.Each(stores, func(m *machines.Machine) error {
-		return wait.Retry(q.suite.params.RecoveryLimit, q.retryInterval(), func() error {
+		return wait.Retry(q.suite.params.RecoveryLimit, q.suite.retryInterval(), func() error {
 			err := m.CheckServing()
 			if m.Exits().InCrashLoop() && !m.IsSuspect() {
 				return harness.Permanent(err)
@@ -300,6 +307,3 @@ func (q *quietChecks) randomStore() *machines.Machine {
 	stores := q.suite.cluster.Stores()
 	return stores[q.rand.IntN(len(stores))]
 }
-
-// retryInterval returns the pause between two attempts.
-func (q *quietChecks) retryInterval() time.Duration { return q.suite.params.Election / 4 }

@@ -33,22 +33,22 @@ var errUnknownOutcome = errors.New("an operation has an unknown outcome")
 
 // checkOperations performs operations one at a time, and compares the views after each.
 func (q *quietChecks) checkOperations() error {
-	before, err := q.stableViews("the faults")
+	before, err := q.awaitStableViews("the faults")
+	if err != nil {
+		return err
+	}
 	var skipped []error
 	turns := q.turns(quietOperations)
 	for _, turn := range turns {
+		op, err := q.next(turn.Turn, turn.store, true /* quiet */)
 		if err != nil {
-			return err
-		}
-		op, nextErr := q.next(turn.Turn, turn.store, true /* quiet */)
-		if nextErr != nil {
-			skipped = append(skipped, nextErr)
+			skipped = append(skipped, err)
 			continue
 		}
 		before, err = q.checkOperation(turn, op, before)
-	}
-	if err != nil {
-		return err
+		if err != nil {
+			return err
+		}
 	}
 	if len(turns) > 0 && len(skipped) == len(turns) {
 		return fmt.Errorf("no operation could be generated: %v", skipped[0]) // not wrapped: no violation
@@ -75,7 +75,7 @@ func (q *quietChecks) checkOperation(turn quietTurn, op process.Operation, befor
 	case err != nil:
 		return nil, err
 	}
-	return q.stableViews(event)
+	return q.awaitStableViews(event)
 }
 
 // unlessUnknown returns err, but no violation that an earlier operation with an unknown outcome can
@@ -174,6 +174,6 @@ func (q *quietChecks) attempt(turn quietTurn, op process.Operation, health strin
 				op.Name, m.Name, q.suite.ValidLimit(), err, health, op)
 			return q.unlessUnknown(validityProperty.Violation("%s", message))
 		}
-		time.Sleep(q.retryInterval())
+		time.Sleep(q.suite.retryInterval())
 	}
 }

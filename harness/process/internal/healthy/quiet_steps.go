@@ -43,7 +43,8 @@ func (qs *quietSteps) kinds() []harness.StepKind {
 	_, hasMembers := process.As[process.Members](q.suite.params.Adapter)
 	views := lacking(q.suite.hasViews(), "views")
 	members := lacking(hasMembers, "commands that remove and add a member")
-	spare := lacking(len(q.suite.cluster.Stores()) >= machines.ReplaceMinNodes, fmt.Sprintf("at least %d nodes", machines.ReplaceMinNodes))
+	hasEnoughNodes := len(q.suite.cluster.Stores()) >= machines.ReplaceMinNodes
+	nodes := lacking(hasEnoughNodes, fmt.Sprintf("at least %d nodes", machines.ReplaceMinNodes))
 	operations := lacking(q.generator != nil, "generated operations")
 	stopping := []string{machines.KillFamily, machines.RestartFamily}
 
@@ -53,14 +54,14 @@ func (qs *quietSteps) kinds() []harness.StepKind {
 			About:       "all nodes are stopped and restarted, which must change no durable view",
 			Needs:       stopping,
 			Unavailable: views,
-			Run:         qs.runner(q.checkRestart),
+			Run:         qs.asStep(q.checkRestart),
 		},
 		{
 			Name:        "new-member",
 			About:       "an empty member replaces a node, and must arrive at the views of the others",
 			Needs:       []string{process.ReplaceFamily},
-			Unavailable: cmp.Or(views, members, spare),
-			Run:         qs.runner(q.checkNewMember),
+			Unavailable: cmp.Or(views, members, nodes),
+			Run:         qs.asStep(q.checkNewMember),
 		},
 		{
 			Name:        "quiet-calls",
@@ -68,7 +69,7 @@ func (qs *quietSteps) kinds() []harness.StepKind {
 			Uses:        operationFamilies,
 			Selective:   true,
 			Unavailable: operations,
-			Run:         qs.runner(q.checkOperations),
+			Run:         qs.asStep(q.checkOperations),
 		},
 		{
 			Name:        "degraded-calls",
@@ -76,8 +77,8 @@ func (qs *quietSteps) kinds() []harness.StepKind {
 			Needs:       stopping,
 			Uses:        operationFamilies,
 			Selective:   true,
-			Unavailable: cmp.Or(operations, spare),
-			Run:         qs.runner(q.checkDegraded),
+			Unavailable: cmp.Or(operations, nodes),
+			Run:         qs.asStep(q.checkDegraded),
 		},
 		{
 			Name:        "every-call",
@@ -154,12 +155,12 @@ func (qs *quietSteps) revise(draft *harness.Draft) error {
 	return nil
 }
 
-// runner returns the harness.StepKind.Run of a step that consists of one check.
-func (qs *quietSteps) runner(check func() error) func(*harness.StepRun) error {
+// asStep returns the harness.StepKind.Run of a step that consists of one check.
+func (qs *quietSteps) asStep(check func() error) func(*harness.StepRun) error {
 	return func(step *harness.StepRun) error { return qs.await(step, check) }
 }
 
-// unlessFailed is like runner, for a check that can take minutes of the run's time. It first checks the
+// unlessFailed is like asStep, for a check that can take minutes of the run's time. It first checks the
 // history, and omits the step if the run has failed anyway.
 func (qs *quietSteps) unlessFailed(check func() error) func(*harness.StepRun) error {
 	return func(step *harness.StepRun) error {

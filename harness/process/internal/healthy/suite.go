@@ -70,8 +70,8 @@ func NewSuite(cluster Cluster, params machines.Params, shards ShardKeys, log *vi
 func (s *Suite) Extend(run *harness.Handle) harness.Extension {
 	o := s.operations
 	o.prepare()
-	loads := append([]string{run.Config().Workload}, run.Config().Companions...)
-	s.quiet = &quietSteps{run: run, checks: &quietChecks{operations: o, workloads: loads}}
+	names := append([]string{run.Config().Workload}, run.Config().Companions...)
+	s.quiet = &quietSteps{run: run, checks: &quietChecks{operations: o, workloads: names}}
 	return harness.Extension{
 		Steps:  append([]harness.StepKind{o.stepKind()}, s.quiet.kinds()...),
 		Revise: s.quiet.revise,
@@ -121,6 +121,9 @@ const (
 
 // ValidLimit returns the time within which a valid operation must succeed.
 func (s *Suite) ValidLimit() time.Duration { return max(validMin, validElections*s.params.Election) }
+
+// retryInterval returns the pause between two attempts at a call.
+func (s *Suite) retryInterval() time.Duration { return s.params.Election / 4 }
 
 // QuietTurn returns a turn on a store, for an operation that belongs to no step.
 func (s *Suite) QuietTurn(m *machines.Machine) process.Turn {

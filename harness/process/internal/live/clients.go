@@ -63,7 +63,7 @@ type clientProcesses struct {
 	// aborted is the first error passed to Abort.
 	aborted atomic.Pointer[error]
 
-	// mu is held during a start, so that stop misses no process and no two starts select the same
+	// mu is held during a start, so that Stop misses no process and no two starts select the same
 	// simulated node.
 	mu sync.Mutex
 	// all includes the processes that have exited.

@@ -47,7 +47,7 @@ var _ workloads.Wrapper = (*client)(nil)
 func (c *client) Unwrap() workloads.KV { return c.Client }
 
 // Request implements workloads.Wrapper. It dials if necessary, and calls f with a deadline while
-// other procs run. A timeout of 0 selects Config.timeout. f reports whether a write was
+// other procs run. A timeout of 0 selects Config.Timeout. f reports whether a write was
 // acknowledged, which decides the moment of a power cut; see backend.PowerCutSyncDelay.
 func (c *client) Request(timeout time.Duration, f func(context.Context) (bool, error)) (err error) {
 	timeout = cmp.Or(timeout, c.cluster.cfg.Timeout)
@@ -124,12 +124,12 @@ func (c *client) Positions() []workloads.LogPosition {
 	if own, ok := c.Client.(workloads.LogPositions); ok {
 		return own.Positions()
 	}
-	at := workloads.LogPosition{Store: uint64(c.node.ID)}
+	position := workloads.LogPosition{Store: uint64(c.node.ID)}
 	if r, ok := c.Client.(process.Redirected); ok && r.Redirected() {
-		at.Store = 0
+		position.Store = 0
 	}
 	if r, ok := c.Client.(workloads.Revisions); ok {
-		at.Revision = r.Revision()
+		position.Revision = r.Revision()
 	}
-	return []workloads.LogPosition{at}
+	return []workloads.LogPosition{position}
 }

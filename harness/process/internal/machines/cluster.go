@@ -34,7 +34,7 @@ type Config struct {
 	Adapter process.Adapter
 	// Settings is passed to the adapter in each Node, with the choices of the run's seed.
 	Settings process.Settings
-	// upgrade, if not nil, enables the upgrade fault.
+	// Upgrade, if not nil, enables the upgrade fault.
 	Upgrade *Upgrade
 	// Nodes is the number of data nodes, from 1 to NodesMax.
 	Nodes int
@@ -112,11 +112,11 @@ type Cluster struct {
 	settings process.Settings
 	// links holds the current faults of the network.
 	links *links
-	// leaders is nil unless the adapter implements LeaderReporter.
+	// leaders is nil unless the adapter implements process.LeaderReporter.
 	leaders *leaderTracker
 	// shards is nil unless SetShards has been called.
 	shards ShardMap
-	// coordinator is nil unless the adapter implements Coordinator.
+	// coordinator is nil unless the adapter implements process.Coordinator.
 	coordinator *leaderTracker
 	// resizer is nil unless the system has spare nodes.
 	resizer *resizer
@@ -127,8 +127,8 @@ type Cluster struct {
 	lastAck atomic.Int64
 	// crashes repeats the crashes that wait for an event.
 	crashes *targetedCrashes
-	// points arms the failpoints that are compiled into the server.
-	points *failpoints
+	// failpoints arms the failpoints that are compiled into the server.
+	failpoints *failpoints
 	// states notifies the faults that wait for a state.
 	states *states
 	// pauses pauses single goroutines, in simulated time.
@@ -159,14 +159,14 @@ func New(cfg Config) *Cluster {
 	s.Members = &Members{cluster: s}
 	s.Reporter = &reporter{cluster: s}
 	s.crashes = &targetedCrashes{cluster: s}
-	s.points = newFailpoints(s)
+	s.failpoints = newFailpoints(s)
 	s.states = newStates(s)
 	s.pauses = newGoroutinePauses(s)
 	s.data = &dataFaults{cluster: s}
 	return s
 }
 
-// survivorsStream separates the choice of supervisor.keepsSurvivors from others of the same seed.
+// survivorsStream separates the choice of Supervisor.keepsSurvivors from others of the same seed.
 const survivorsStream = 0x737572
 
 // Prepare creates the network and the machines of a run. It starts no process.
@@ -212,7 +212,7 @@ func (s *Cluster) newMachine(n *process.Node) (*Machine, error) {
 	m := &Machine{Node: n, state: state, member: &state.Member, log: log, cluster: s, assertions: map[string]uint64{}}
 	state.Up = m.IsUp
 	state.Note = log.Note
-	log.OnHook = func(report string) { s.points.handleReport(m, report) }
+	log.OnHook = func(report string) { s.failpoints.handleReport(m, report) }
 	log.OnLine = func(line string) { s.states.observeLine(m, line) }
 
 	if s.cfg.Simulation != nil {
@@ -227,24 +227,27 @@ func (s *Cluster) newMachine(n *process.Node) (*Machine, error) {
 		Disks:  s.cfg.Disks,
 		Clocks: s.cfg.Clocks,
 	})
+	if err != nil {
+		return nil, err
+	}
 	if s.cfg.WrapBackend != nil {
 		m.backend = s.cfg.WrapBackend(m.backend, n, log)
 	}
-	return m, err
+	return m, nil
 }
 
 // SetShards makes the cluster that of a sharded system. It must be called before Start.
 func (s *Cluster) SetShards(shards ShardMap) { s.shards = shards }
 
 // Start starts all nodes for the first time, and observes Traits.JoinDelay. It does not wait until they
-// serve; see startup.Ready.
+// serve; see Startup.Ready.
 func (s *Cluster) Start() error {
 	var delay time.Duration
 	if !s.cfg.DryRun {
 		delay = process.TraitsOf(s.cfg.Adapter).JoinDelay
 	}
 	for _, m := range slices.Concat(s.services(), s.AllStores()) {
-		if m.Role == nemesis.RoleStore && m.ID == 2 {
+		if isSecondStore := m.Role == nemesis.RoleStore && m.ID == 2; isSecondStore {
 			time.Sleep(delay)
 		}
 		m.retired = s.cfg.DryRun // a retired machine starts no process
@@ -269,6 +272,9 @@ func (s *Cluster) Aborted() error { return s.state.Clients.Aborted() }
 
 // NoteRestore records the result of an attempt to undo the generated operations, for Past.Unrestored.
 func (s *Cluster) NoteRestore(err error) { s.state.Unrestored.Store(err != nil) }
+
+// NoteAction adds an action on a node to its log, and to the steps that a report lists.
+func (s *Cluster) NoteAction(n *process.Node, text string) { s.nodes[n.ID-1].log.NoteAction(text) }
 
 // Client implements harness.System. Clients are assigned to stores round-robin.
 func (s *Cluster) Client(p world.Proc, i int) workloads.KV {
@@ -310,7 +316,7 @@ func (s *Cluster) Stop() error {
 	s.crashes.End()
 	s.commands.End()
 	s.data.End()
-	s.points.Disarm()
+	s.failpoints.Disarm()
 	for _, m := range s.nodes {
 		if poller := m.state.TakePoller(); poller != nil {
 			poller.Close()

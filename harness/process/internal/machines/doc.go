@@ -7,5 +7,5 @@
 //   - [Startup] decides when the nodes are ready, and explains why they are not.
 //   - [Supervisor] restarts the nodes that exit, and decides whether an exit fails the run.
 //   - [Members] adds, removes and replaces members.
-//   - [Reporter] describes the run and the circumstances of its failures.
+//   - Reporter describes the run and the circumstances of its failures.
 package machines

@@ -2,9 +2,7 @@ package machines
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,6 +16,7 @@ import (
 	"ordeal/harness/process/internal/violations"
 	"ordeal/harness/simproc"
 	"ordeal/internal/phrase"
+	"ordeal/nemesis"
 	"ordeal/world"
 )
 
@@ -27,9 +26,9 @@ import (
 
 // exitCauses holds the injected faults that would explain an exit of a node's process. A cause is a
 // short noun phrase, such as "failpoint", or "" if it does not apply. Summaries group incidents by
-// this text. The methods may be called with or without machine.mu.
+// this text. The methods may be called with or without Machine.mu.
 type exitCauses struct {
-	// causesMu guards the fields of exitCauses, machine.incidents and machine.assertions.
+	// causesMu guards the fields of exitCauses, Machine.incidents and Machine.assertions.
 	causesMu sync.Mutex
 	// orderlyExit explains an exit of the current process, but not a crash.
 	orderlyExit string
@@ -66,7 +65,7 @@ func (c *exitCauses) setCause(field *string, reason string) {
 // fails the run. It suits a graceful stop. The next start resets it.
 func (c *exitCauses) expectOrderlyExit(reason string) { c.setCause(&c.orderlyExit, reason) }
 
-// expectExitsUntilWiped explains all exits and failed assertions until machine.wipe is called. It
+// expectExitsUntilWiped explains all exits and failed assertions until Machine.wipe is called. It
 // suits damaged files.
 func (c *exitCauses) expectExitsUntilWiped(reason string) { c.setCause(&c.untilWiped, reason) }
 
@@ -95,16 +94,27 @@ func (c *exitCauses) resetCauses() {
 	c.survived = false
 }
 
-// wipe deletes all data of the node. It must be called through whileStopped.
-func (m *Machine) wipe() error {
-	m.setCause(&m.untilWiped, "")
-	m.setCause(&m.removal, "")
-	m.setCause(&m.diskError, "")
-	m.setCause(&m.failedSync, "")
+// recordLoss records that the node has just lost data.
+func (m *Machine) recordLoss(l process.Loss) {
+	m.causesMu.Lock()
+	defer m.causesMu.Unlock()
+	l.At = m.log.Now()
+	l.Node = m.Node
+	m.losses = append(m.losses, l)
+}
 
-	removeErr := os.RemoveAll(m.Dir)
-	mkdirErr := os.Mkdir(m.Dir, 0o755)
-	return errors.Join(removeErr, mkdirErr)
+// recordPowerLoss records a power loss of the node, which also discards the data of its failed
+// syncs.
+func (m *Machine) recordPowerLoss(lost nemesis.LostWrites) {
+	if lost.Count > 0 {
+		description := "a power loss reverted " + nemesis.Plural(lost.Count, lost.Unit)
+		m.recordLoss(process.Loss{Power: true, Description: description})
+	}
+	m.causesMu.Lock()
+	defer m.causesMu.Unlock()
+	if m.untilWiped == "" {
+		m.untilWiped = m.failedSync
+	}
 }
 
 // diskCause returns the fault because of which the node cannot trust its disk, or "". c.causesMu
@@ -320,29 +330,4 @@ func (v *Supervisor) incidentsOfNodes(faults []harness.Fault) (all []incident) {
 // not explain an exit, because an old node may exit as soon as it hears from a new one.
 func isStoreRollout(f harness.Fault) bool {
 	return f.Kind == UpgradeFamily && !slices.Contains(strings.Fields(f.Fault), "pd")
-}
-
-// restartAfterDiskErrors restarts a process that has survived errors of its disk, as an operator
-// would. Such a server may have shut down a part of itself, which a readiness probe need not
-// notice. While supervisor.keepsSurvivors is set, the process keeps running instead, with whatever the errors
-// have left in its buffers. touched reports whether the disk's fault has affected any call. m.mu must be
-// held.
-func (m *Machine) restartAfterDiskErrors(touched bool) {
-	m.causesMu.Lock()
-	m.survived = m.diskFails && (touched || m.survived) && m.isRunningLocked()
-	restart := m.survived && !m.cluster.Supervisor.keepsSurvivors.Load()
-	if restart {
-		m.recordIncident(incident{Violation: checker.Violation{Check: "restart", At: m.log.Now()}, cause: m.diskError})
-	}
-	m.diskFails = m.survived
-	m.causesMu.Unlock()
-	if !restart {
-		return
-	}
-
-	killErr := m.killLocked()
-	startErr := m.startLocked()
-	if err := cmp.Or(killErr, startErr); err != nil {
-		m.log.Note(err.Error()) // healing restarts the node and reports any error
-	}
 }

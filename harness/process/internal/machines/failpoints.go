@@ -17,7 +17,7 @@ const (
 	failpointsVariable = "ORDEAL_FAILPOINTS"
 	// failpointsSuffix is appended to a node's directory to name that file.
 	failpointsSuffix = ".failpoints"
-	// hookReached is the event that follows hookPrefix at the first hit of a failpoint in a process.
+	// hookReached is the event that the hook reports at the first hit of a failpoint in a process.
 	hookReached = "reached"
 	// hookCrash is the event with which the hook requests a crash.
 	hookCrash = "crash"
@@ -111,13 +111,13 @@ func (f *failpoints) publish() error {
 	for _, m := range f.cluster.Stores() {
 		var text strings.Builder
 		for _, point := range f.Failpoints() {
-			at := nodePoint{node: m, point: point}
-			a := f.armed[at]
+			key := nodePoint{node: m, point: point}
+			a := f.armed[key]
 			if a == nil {
 				continue
 			}
 			nth := a.Skip + 1
-			if a.Rare > 0 && f.reached[at] > 0 {
+			if a.Rare > 0 && f.reached[key] > 0 {
 				nth = 0 // only the hook knows whether it is rare
 			}
 			fmt.Fprintf(&text, "%s %d %d %d %d\n", point, a.serial, nth, a.Rare, a.By)
@@ -141,7 +141,7 @@ func (f *failpoints) noteError(err error) {
 	f.cluster.nodes[0].log.Note("failpoints: " + err.Error())
 }
 
-// handleReport handles the text after hookPrefix in a node's output. It does not block, because a
+// handleReport handles a report of the hook in a node's output. It does not block, because a
 // crash waits for the end of that output.
 func (f *failpoints) handleReport(m *Machine, report string) {
 	point, event, _ := strings.Cut(report, " ")
@@ -151,15 +151,15 @@ func (f *failpoints) handleReport(m *Machine, report string) {
 	go f.handleEvent(nodePoint{node: m, point: point}, event, m.log.Incarnation())
 }
 
-// handleEvent records an event and performs a crash. started identifies the process that reported
-// it.
-func (f *failpoints) handleEvent(at nodePoint, event string, started int64) {
+// handleEvent records an event and performs a crash. incarnation identifies the process that
+// reported it.
+func (f *failpoints) handleEvent(key nodePoint, event string, incarnation int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	m := at.node
-	a := f.armed[at]
+	m := key.node
+	a := f.armed[key]
 	if event == hookReached {
-		f.reached[at]++
+		f.reached[key]++
 		return
 	}
 	if a == nil {
@@ -169,25 +169,25 @@ func (f *failpoints) handleEvent(at nodePoint, event string, started int64) {
 	crash := event == hookCrash
 	if crash {
 		replaced := a.Kind != nemesis.ActCrash
-		restarted := started != m.log.Incarnation()
+		restarted := incarnation != m.log.Incarnation()
 		if replaced || restarted || m.paused.Load() || !m.IsUp() {
 			return // another fault came first
 		}
 	}
-	f.fired = append(f.fired, at.point)
+	f.fired = append(f.fired, key.point)
 	if !crash && a.Rare > 0 {
 		return // such delays repeat
 	}
 
 	// The failpoint fires only once, even if the call has armed it on all nodes.
 	for _, other := range f.cluster.Stores() {
-		same := nodePoint{node: other, point: at.point}
+		same := nodePoint{node: other, point: key.point}
 		if f.armed[same] == a {
 			delete(f.armed, same)
 		}
 	}
 	if crash {
-		m.log.NoteAction("crash at failpoint " + at.point)
+		m.log.NoteAction("crash at failpoint " + key.point)
 		powerLoss := !a.Process
 		if err := m.crashAndRestart(powerLoss); err != nil {
 			f.noteError(err)

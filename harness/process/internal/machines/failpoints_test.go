@@ -145,15 +145,15 @@ func TestFailpointsOfBranch(t *testing.T) {
 			return len(rest) == 0
 		}, time.Minute, time.Millisecond, "%q", want)
 	}
-	require.NoError(t, s.points.Arm("step", 1, nemesis.Act{Kind: nemesis.ActDelay, By: time.Hour, Skip: 2}))
+	require.NoError(t, s.failpoints.Arm("step", 1, nemesis.Act{Kind: nemesis.ActDelay, By: time.Hour, Skip: 2}))
 	require.NoError(t, m.Start())
 	awaitLines("delay of 1h0m0s at failpoint step", "passed", "passed", "passed") // later goroutines overtake
-	require.NoError(t, s.points.Arm("atStart", nemesis.AnyNode, nemesis.Act{Process: true}))
-	require.NoError(t, s.points.ArmAll([]string{"step"}, 1, nemesis.Act{Process: true}))
+	require.NoError(t, s.failpoints.Arm("atStart", nemesis.AnyNode, nemesis.Act{Process: true}))
+	require.NoError(t, s.failpoints.ArmAll([]string{"step"}, 1, nemesis.Act{Process: true}))
 	awaitLines("crash at failpoint step", "started", "crash at failpoint atStart", "started")
-	require.Equal(t, []string{"atStart", "step"}, s.points.Disarm())
+	require.Equal(t, []string{"atStart", "step"}, s.failpoints.Disarm())
 	require.Empty(t, m.UnexpectedExit())
-	require.Positive(t, s.points.countReached()["failpoint step"])
+	require.Positive(t, s.failpoints.countReached()["failpoint step"])
 }
 
 // TestFailpointsOfDirectory checks that a directory is compiled with the failpoints of its

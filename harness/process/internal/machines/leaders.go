@@ -2,6 +2,8 @@ package machines
 
 import (
 	"context"
+	"errors"
+	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -42,6 +44,10 @@ const leaderTimeout = time.Second
 
 // leaderWaitInterval is the interval at which such a fault checks the result of the latest poll.
 const leaderWaitInterval = leaderPollInterval / 4
+
+// singleRegion is the region ID that reports use for the whole system, which is treated as one
+// group.
+const singleRegion = 1
 
 // watchLeaders starts polling for the leader of the system and that of its coordinator, if the adapter
 // can report them.
@@ -130,14 +136,32 @@ func (l *leaderTracker) Leader() world.NodeID {
 	}
 }
 
-// singleRegion is the region ID that reports use for the whole system, which is treated as one
-// group.
-const singleRegion = 1
-
 // AwaitLeader returns the ID of the leader, or 0 if the adapter reports none within leaderTimeout.
 func (s *Cluster) AwaitLeader() world.NodeID {
 	if s.leaders == nil {
 		return 0
 	}
 	return s.leaders.Leader()
+}
+
+// leaderTransferer provides leader transfers through an adapter. It requires a LeaderReporter too,
+// which identifies the source of the transfer.
+type leaderTransferer struct {
+	cluster *Cluster
+	adapter process.Transfer
+}
+
+// TransferLeader implements nemesis.Transfers.
+func (s leaderTransferer) TransferLeader(_ world.Proc, _ uint64, to world.NodeID) error {
+	from := s.cluster.leaders.current.Load()
+	if from == 0 {
+		return errors.New("no known leader")
+	}
+	// A fault may aim at either end of the transfer.
+	ends := []world.NodeID{world.NodeID(from), to}
+	s.cluster.states.observe(s.cluster.node(ends[rand.IntN(len(ends))]), StateTransfer, "" /* kind */)
+	timeout := s.cluster.params.Election // a transfer is an election
+	return wait.WithTimeout(timeout, func(ctx context.Context) error {
+		return s.adapter.Transfer(ctx, s.cluster.node(world.NodeID(from)).Node, s.cluster.node(to).Node)
+	})
 }

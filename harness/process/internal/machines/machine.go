@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/harness/internal/wait"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/backend"
@@ -94,6 +95,16 @@ type incarnation struct {
 // cannot be killed until the I/O completes.
 const killTimeout = 10 * time.Second
 
+// Title returns the node's name and, during an upgrade, its version. It marks a node that stores no
+// data as a service.
+func (m *Machine) Title() string {
+	name := m.Name + m.cluster.rollout.describe(m)
+	if m.Role != nemesis.RoleStore {
+		return "service " + name
+	}
+	return name
+}
+
 // Start starts the node's process, unless it is running or the node is being replaced.
 func (m *Machine) Start() error {
 	m.powerMu.Lock()
@@ -103,7 +114,7 @@ func (m *Machine) Start() error {
 	return m.startLocked()
 }
 
-// startLocked is start for a caller that holds m.mu. It returns once the process exists, which may
+// startLocked is Start for a caller that holds m.mu. It returns once the process exists, which may
 // be long before it serves.
 func (m *Machine) startLocked() error {
 	if m.retired || m.lost.Load() || m.removed.Load() || m.isRunningLocked() {
@@ -141,7 +152,7 @@ func (m *Machine) startLocked() error {
 }
 
 // awaitExit follows the assertions of a process until it exits, and then records the exit. It must
-// not acquire m.mu; see machine.
+// not acquire m.mu; see Machine.
 //
 // The exit is recorded before run.exited is closed, so a caller that sees it also sees its
 // incident.
@@ -161,14 +172,6 @@ func (m *Machine) awaitExit(run *incarnation, started world.Time, assertions *as
 	}
 	m.classifyExit(run.status, killed)
 	close(run.exited)
-}
-
-// Exits returns the history of the unexpected exits.
-func (m *Machine) Exits() exitHistory {
-	if e := m.lastExits.Load(); e != nil {
-		return *e
-	}
-	return exitHistory{}
 }
 
 // isRunningLocked reports whether the process is running. m.mu must be held.
@@ -226,7 +229,7 @@ func (m *Machine) Kill() error {
 	return m.killLocked()
 }
 
-// killLocked is kill for a caller that holds m.mu. It waits for the exit, for at most killTimeout.
+// killLocked is Kill for a caller that holds m.mu. It waits for the exit, for at most killTimeout.
 // It does nothing if the process has already been killed.
 func (m *Machine) killLocked() error {
 	run := m.run
@@ -271,6 +274,39 @@ func (m *Machine) settle() (nemesis.LostWrites, error) {
 	return m.backend.Settle(m.diskFault)
 }
 
+// crashAndRestart crashes and restarts the node, atomically with respect to other faults.
+//
+// With powerLoss, the node's unsynced writes are reverted. Unlike in Cluster.Crash, the power is cut
+// immediately, because the caller has already chosen the moment.
+func (m *Machine) crashAndRestart(powerLoss bool) error {
+	m.powerMu.Lock()
+	defer m.powerMu.Unlock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	ran := m.run != nil
+	if ran {
+		m.run.killed.Store(true) // a simulated process ends as soon as its power is cut
+	}
+	if powerLoss {
+		m.cluster.state.PowerLoss.Store(true)
+		m.backend.CutPower(nil, nil)
+	}
+	if err := m.killLocked(); err != nil {
+		return err
+	}
+	lost, err := m.backend.Settle(m.diskFault)
+	if err != nil {
+		return fmt.Errorf("%s: %w", m.Name, err)
+	}
+	if powerLoss {
+		m.recordPowerLoss(lost)
+	}
+	if !ran { // another fault has stopped the node
+		return nil
+	}
+	return m.startLocked()
+}
+
 // injectDiskFault sets the fault of the node's disk, which outlives the node's process.
 func (m *Machine) injectDiskFault(f world.DiskFault) {
 	m.powerMu.Lock()
@@ -295,6 +331,31 @@ func (m *Machine) healDisk() uint64 {
 	m.diskFault = world.DiskFault{}
 	m.restartAfterDiskErrors(touched > 0)
 	return touched
+}
+
+// restartAfterDiskErrors restarts a process that has survived errors of its disk, as an operator
+// would. Such a server may have shut down a part of itself, which a readiness probe need not
+// notice. While Supervisor.keepsSurvivors is set, the process keeps running instead, with whatever the errors
+// have left in its buffers. touched reports whether the disk's fault has affected any call. m.mu must be
+// held.
+func (m *Machine) restartAfterDiskErrors(touched bool) {
+	m.causesMu.Lock()
+	m.survived = m.diskFails && (touched || m.survived) && m.isRunningLocked()
+	restart := m.survived && !m.cluster.Supervisor.keepsSurvivors.Load()
+	if restart {
+		m.recordIncident(incident{Violation: checker.Violation{Check: "restart", At: m.log.Now()}, cause: m.diskError})
+	}
+	m.diskFails = m.survived
+	m.causesMu.Unlock()
+	if !restart {
+		return
+	}
+
+	killErr := m.killLocked()
+	startErr := m.startLocked()
+	if err := cmp.Or(killErr, startErr); err != nil {
+		m.log.Note(err.Error()) // healing restarts the node and reports any error
+	}
 }
 
 // rejoined records that the removed node has been added as a new member.

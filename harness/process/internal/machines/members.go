@@ -14,7 +14,7 @@ import (
 	"ordeal/world"
 )
 
-// Members changes the members of a cluster through an adapter that implements Members. It is safe
+// Members changes the members of a cluster through an adapter that implements process.Members. It is safe
 // for concurrent use.
 type Members struct {
 	cluster *Cluster
@@ -67,17 +67,18 @@ func (c *Members) ContinueReplacement(admitter process.Admitter, m *Machine) err
 		return fmt.Errorf("the new member %s is not running", m.Name)
 	}
 	err := wait.WithTimeout(memberChangeTimeout, func(ctx context.Context) error { return admitter.Admit(ctx, m.Node) })
-	if err == nil {
-		m.member.Joining.Store(false)
-		m.log.NoteAction("replacement: admitted as a full member")
+	if err != nil {
+		return err
 	}
-	return err
+	m.member.Joining.Store(false)
+	m.log.NoteAction("replacement: admitted as a full member")
+	return nil
 }
 
 // ReplaceMinNodes is the minimum cluster size for replacing a member.
 const ReplaceMinNodes = 3
 
-// memberReplacer replaces members through an adapter that implements Members.
+// memberReplacer replaces members through an adapter that implements process.Members.
 type memberReplacer struct{ cluster *Cluster }
 
 // ReplaceMember implements nemesis.MemberReplacements. After an error, the node's operator
@@ -101,7 +102,7 @@ func (s memberReplacer) ReplaceMember(_ world.Proc, id world.NodeID) error {
 	if errors.Is(err, workloads.ErrNoEffect) && !m.removed.Load() {
 		return err // the node is still an intact member
 	}
-	s.cluster.data.watch(m)
+	s.cluster.data.markSuspect(m)
 	if m.removed.Load() {
 		// Removing the leader leaves the cluster without one for a while, so the addition is
 		// expected to fail at first.
@@ -173,7 +174,7 @@ func (c *Members) changeMembers(change func(process.Members, context.Context, *p
 }
 
 // Remove makes one attempt to remove a node from the cluster, and leaves its process running. A later
-// Replace sends the request again.
+// ReplaceOnce sends the request again.
 func (c *Members) Remove(m *Machine) error {
 	m.setCause(&m.removal, "member removal")
 	return c.changeMembers(process.Members.Remove, m)

@@ -3,7 +3,9 @@ package machines
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -88,7 +90,7 @@ func (d *dataFaults) InjectDataFault(
 	switch f {
 	case nemesis.LoseDisk:
 		m.lost.Store(true)
-		d.watch(m)
+		d.markSuspect(m)
 		err = m.Kill()
 		return "lost its disk", err
 	case nemesis.WipeInPlace:
@@ -106,7 +108,7 @@ func (d *dataFaults) InjectDataFault(
 			m.recordLoss(process.Loss{Description: description})
 			m.expectExitsUntilWiped("damaged file")
 			d.cluster.state.Damage.Store(true)
-			d.watch(m)
+			d.markSuspect(m)
 		}
 		return err
 	})
@@ -122,6 +124,18 @@ func (d *dataFaults) wipeInPlace(m *Machine) error {
 	m.undo = nil
 	m.recordLoss(process.Loss{Description: "wiped"})
 	return m.whileStopped(m.wipe)
+}
+
+// wipe deletes all data of the node. It must be called through whileStopped.
+func (m *Machine) wipe() error {
+	m.setCause(&m.untilWiped, "")
+	m.setCause(&m.removal, "")
+	m.setCause(&m.diskError, "")
+	m.setCause(&m.failedSync, "")
+
+	removeErr := os.RemoveAll(m.Dir)
+	mkdirErr := os.Mkdir(m.Dir, 0o755)
+	return errors.Join(removeErr, mkdirErr)
 }
 
 // whileStopped kills the node's process, changes its files and starts it, atomically with respect
@@ -178,9 +192,9 @@ const (
 	repairElections = 3
 )
 
-// watch marks a node as impaired and suspect, and starts its operator. Repairs wait until all nodes
-// that are not impaired serve, and are retried until the end of the run.
-func (d *dataFaults) watch(m *Machine) {
+// markSuspect marks a node as impaired and suspect, and starts its operator. Repairs wait until all
+// nodes that are not impaired serve, and are retried until the end of the run.
+func (d *dataFaults) markSuspect(m *Machine) {
 	m.impaired.Store(true)
 	m.suspect.Store(true)
 	hasOperator := m.operated.Swap(true)
@@ -189,7 +203,7 @@ func (d *dataFaults) watch(m *Machine) {
 	}
 
 	s := d.cluster
-	healthy := time.Now() // when the node last gave no reason for a repair
+	healthyAt := time.Now() // when the node last gave no reason for a repair
 	// A repair could otherwise remove the last copy of some data.
 	intactButDown := func(o *Machine) bool { return !o.impaired.Load() && o.CheckServing() != nil }
 	d.Repeat(func(ctx context.Context) string {
@@ -199,9 +213,9 @@ func (d *dataFaults) watch(m *Machine) {
 		// The time that the node spends down because of another fault does not count.
 		killed := !m.IsUp() && m.UnexpectedExit() == ""
 		if !m.suspect.Load() || killed || m.CheckServing() == nil {
-			healthy = time.Now()
+			healthyAt = time.Now()
 		}
-		stalled := time.Since(healthy) > repairElections*s.params.Election
+		stalled := time.Since(healthyAt) > repairElections*s.params.Election
 		awaitsReplacement := m.lost.Load() || m.removed.Load()
 		broken := awaitsReplacement || stalled || m.Exits().recent >= repairExits
 		if !broken || !m.suspect.Load() || slices.ContainsFunc(s.Stores(), intactButDown) {

@@ -63,7 +63,7 @@ func (r *reporter) AddToSummary(sum *harness.Summary) {
 	if ids := describeOwnIDs(r.cluster.nodes); ids != "" && sum.Verdict == checker.FAIL {
 		sum.Reasons = append(sum.Reasons, ids)
 	}
-	sum.Reached = r.cluster.points.countReached()
+	sum.Reached = r.cluster.failpoints.countReached()
 	r.cluster.rollout.addReached(sum.Reached)
 	r.cluster.crashes.points.addReached(sum.Reached)
 	milestones := process.TraitsOf(r.cluster.cfg.Adapter).Milestones

@@ -35,10 +35,7 @@ func (u *Startup) Ready() error {
 	if err := u.cluster.Aborted(); err != nil {
 		return harness.Permanent(err)
 	}
-	err := u.checkAllServing()
-	if err == nil && u.cluster.shards != nil && !u.cluster.ready.Load() {
-		err = u.cluster.shards.CheckReady()
-	}
+	err := u.checkReady()
 	u.notReady.Store(&err)
 	if err == nil {
 		wasReady := u.cluster.ready.Swap(true)
@@ -54,6 +51,17 @@ func (u *Startup) Ready() error {
 		return u.examinePorts(err)
 	}
 	return err
+}
+
+// checkReady returns nil if all nodes serve and, at the first start, all shards do.
+func (u *Startup) checkReady() error {
+	if err := u.checkAllServing(); err != nil {
+		return err
+	}
+	if u.cluster.shards == nil || u.cluster.ready.Load() {
+		return nil
+	}
+	return u.cluster.shards.CheckReady()
 }
 
 // checkAllServing performs the adapter's setup, and returns the first reason why a node is not
@@ -94,8 +102,11 @@ func (u *Startup) probeAll() error {
 	}
 	began := time.Now()
 	err := wait.Each(u.cluster.nodes, probe)
+	if err == nil || u.cluster.ready.Load() {
+		return err
+	}
 	hasServed := func(m *Machine) bool { return m.served.Load() }
-	if err == nil || u.cluster.ready.Load() || time.Since(began) < queryTimeout || !slices.ContainsFunc(u.cluster.Stores(), hasServed) {
+	if time.Since(began) < queryTimeout || !slices.ContainsFunc(u.cluster.Stores(), hasServed) {
 		return err
 	}
 	for _, m := range u.cluster.nodes {
@@ -104,6 +115,15 @@ func (u *Startup) probeAll() error {
 		}
 	}
 	return nil
+}
+
+// explainNotServing describes a failed readiness probe. It quotes the log only if the node is down,
+// because a running node may have logged errors from which it has long recovered.
+func explainNotServing(m *Machine, err error) error {
+	if !m.IsUp() {
+		return fmt.Errorf("%s: %w%s", m.Title(), err, serverlog.Quote(m.LikelyCause()))
+	}
+	return fmt.Errorf("%s is running, but is not ready: %w", m.Title(), err)
 }
 
 // CheckServing returns nil if the node is ready.

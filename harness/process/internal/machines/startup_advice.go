@@ -39,7 +39,7 @@ func (u *Startup) startAdvice() (advice string, isMistake bool) {
 	if m := u.firstFailedStart(); m != nil {
 		e := m.Exits()
 		advice = serverlog.QuoteErrors(m.Name, e.errors) + fmt.Sprintf("\nthe command of %s was %q", m.Name, m.args)
-		if remedy := serverlog.RemedyFor(e.errors); remedy != "" && !e.crashed {
+		if remedy := serverlog.RemedyFor(e.errors); remedy != "" && !e.hadServed {
 			return advice + "\n" + remedy, true
 		}
 		return advice, false

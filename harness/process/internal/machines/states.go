@@ -19,7 +19,7 @@ import (
 // Faults can wait for these states of a store:
 //
 //   - The harness begins something there: a process, an operation or a command.
-//   - The store logs a line that matches a milestone; see Tuner.
+//   - The store logs a line that matches a milestone; see process.Traits.
 //   - The store logs a message that mentions a topic. A milestone usually marks the end of an
 //     activity, when it is too late to interrupt it. The first word of its name is therefore a topic:
 //     "compaction finished" yields the state mentions-compaction, which "compacting index" reaches.
@@ -116,17 +116,17 @@ func mentions(stems ...string) func(line string) bool {
 // Triggers implements nemesis.ServerStates.
 func (s *states) Triggers() []nemesis.TriggerState {
 	a := s.cluster.cfg.Adapter
-	all := []nemesis.TriggerState{{State: stateStart, By: "kill"}}
+	all := []nemesis.TriggerState{{State: stateStart, By: KillFamily}}
 	if _, ok := process.As[process.Generated](a); ok {
 		all = append(all, nemesis.TriggerState{State: StateOperation})
 	}
 	if s.cluster.shards != nil {
 		all = append(all, s.cluster.shards.Triggers()...)
 	} else if _, ok := process.As[process.Transfer](a); ok {
-		all = append(all, nemesis.TriggerState{State: StateTransfer, By: "transfer-leader"})
+		all = append(all, nemesis.TriggerState{State: StateTransfer, By: process.TransferFamily})
 	}
 	if _, ok := process.As[process.Members](a); ok {
-		all = append(all, nemesis.TriggerState{State: stateMemberChange, By: "replace-member"})
+		all = append(all, nemesis.TriggerState{State: stateMemberChange, By: process.ReplaceFamily})
 	}
 	var commands []string
 	if admin, ok := process.As[process.Maintenance](a); ok {

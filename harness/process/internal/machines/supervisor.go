@@ -15,23 +15,7 @@ import (
 	"ordeal/harness/process/internal/backend"
 	"ordeal/harness/process/internal/serverlog"
 	"ordeal/internal/phrase"
-	"ordeal/nemesis"
 	"ordeal/world"
-)
-
-// A node is in a crash loop if it has exited unexpectedly crashLoopExits times without serving in
-// between, most recently within crashLoopWindow. A node that has run for longer may be recovering.
-const (
-	crashLoopExits  = 10
-	crashLoopWindow = 15 * time.Second
-)
-
-// After backoffExits consecutive exits, each restart is delayed by crashLoopBackoff, because starts
-// are costly and a run may wait minutes for the node. The count lets a node restart promptly for as
-// long as the final reads tolerate a crash loop. The delay is well below crashLoopWindow.
-const (
-	backoffExits     = 3 * crashLoopExits
-	crashLoopBackoff = 5 * time.Second
 )
 
 // watchInterval is the interval at which a new process is probed until it serves. It is also the
@@ -136,11 +120,11 @@ func (v *Supervisor) Diagnose() harness.Diagnosis {
 		text := phrase.Format("%s %s", node, e.String())
 		exiting = append(exiting, text)
 		// The events show the earliest failed start of any node.
-		earliest := events == nil || e.failed < events[1].At
-		if earliest && !e.crashed {
+		earliest := events == nil || e.failedAt < events[1].At
+		if earliest && !e.hadServed {
 			events = []checker.Event{
-				{At: e.started, Text: m.Name + " started"},
-				{At: e.failed, Text: text.String()},
+				{At: e.startedAt, Text: m.Name + " started"},
+				{At: e.failedAt, Text: text.String()},
 			}
 		}
 	}
@@ -166,106 +150,6 @@ func (v *Supervisor) failingServices() string {
 		}
 	}
 	return strings.Join(all, "; ")
-}
-
-// Title returns the node's name and, during an upgrade, its version. It marks a node that stores no
-// data as a service.
-func (m *Machine) Title() string {
-	name := m.Name + m.cluster.rollout.describe(m)
-	if m.Role != nemesis.RoleStore {
-		return "service " + name
-	}
-	return name
-}
-
-// exitHistory describes the unexpected exits of a node's process. It has the details of the first
-// failed start, because later starts often fail only as a consequence.
-type exitHistory struct {
-	// consecutive counts the exits since the node last served.
-	consecutive int
-	// recent counts the exits since the last gap of crashLoopWindow, even if the node has served in
-	// between.
-	recent int
-	// last is the time of the latest exit.
-	last time.Time
-	// crashed is set if no start has failed yet. The details below are then those of the process
-	// that exited after serving.
-	crashed bool
-	// status is the process's exit status.
-	status string
-	// line is the line of its log that most likely explains the exit.
-	line string
-	// errors holds all lines of its log that report an error.
-	errors []string
-	// started is the time of the process's start.
-	started world.Time
-	// failed is the time of line, or that of the exit if line is from one of the server's own log
-	// files.
-	failed world.Time
-}
-
-// recordExit records an unexpected exit of the process that was started at the given time.
-func (m *Machine) recordExit(started world.Time, status string) {
-	e := m.Exits()
-	if !e.isRecent() {
-		e.recent = 0
-	}
-	// The details are replaced until they are those of a failed start. A panic replaces those of an
-	// orderly exit too, which may only have been a start before the peers were ready.
-	if e.consecutive == 0 || e.crashed || (status == goPanicStatus && e.status != goPanicStatus) {
-		output := m.recentOutput()
-		e = exitHistory{
-			recent:  e.recent,
-			crashed: m.served.Load(),
-			status:  status,
-			line:    serverlog.LikelyCause(output),
-			errors:  serverlog.ErrorLines(output),
-			started: started,
-			failed:  m.log.Now(),
-		}
-		for _, l := range m.log.LastLines() {
-			if l.Text == e.line {
-				e.failed = l.At
-			}
-		}
-	}
-	e.consecutive++
-	e.recent++
-	e.last = time.Now()
-	m.lastExits.Store(&e)
-}
-
-// isRecent reports whether the latest exit was within crashLoopWindow.
-func (e exitHistory) isRecent() bool { return time.Since(e.last) < crashLoopWindow }
-
-// InCrashLoop reports whether further restarts are unlikely to help; see crashLoopExits.
-func (e exitHistory) InCrashLoop() bool {
-	return e.consecutive >= crashLoopExits && e.isRecent()
-}
-
-// isBackingOff reports whether it is too early for another restart; see crashLoopBackoff.
-func (e exitHistory) isBackingOff() bool {
-	return e.consecutive >= backoffExits && time.Since(e.last) < crashLoopBackoff
-}
-
-// String returns a phrase to follow the node's name, such as
-//
-//	exited 3 times in a row, first with exit status 1, log: "bad magic number"
-func (e exitHistory) String() string {
-	times := ""
-	if e.consecutive > 1 {
-		times = fmt.Sprintf(" %d times in a row, first", e.consecutive)
-	}
-	return fmt.Sprintf("exited%s with %s%s", times, e.status, serverlog.Quote(e.line))
-}
-
-// explainNotServing describes a failed readiness probe. It quotes the log only if the node is down,
-// because a running node may have logged errors from which it has long recovered.
-func explainNotServing(m *Machine, err error) error {
-	if !m.IsUp() {
-		return fmt.Errorf("%s: %w%s", m.Title(), err, serverlog.Quote(m.LikelyCause()))
-	}
-	return fmt.Errorf("%s is running, but is not ready: %w", m.Title(), err)
 }
 
 // LikelyCause returns the node's log line that most likely explains a failure.

@@ -17,7 +17,7 @@ import (
 )
 
 // Package nemesis selects the faults of a run by the interfaces that its target implements. Which
-// faults are possible here depends on the machine and on the adapter, so System itself implements
+// faults are possible here depends on the machine and on the adapter, so Cluster itself implements
 // only nemesis.Target. Each group of capabilities is a separate small type, which Unwrap returns
 // only if it is available.
 
@@ -69,12 +69,37 @@ func (s *Cluster) Unwrap() []any {
 		parts = append(parts, clocks{s})
 	}
 	if len(s.cfg.Settings.Failpoints) > 0 {
-		parts = append(parts, s.points)
+		parts = append(parts, s.failpoints)
 	}
 	if s.rollout != nil {
 		parts = append(parts, s.rollout)
 	}
 	return append(parts, s.adapterCapabilities()...)
+}
+
+// adapterCapabilities returns the nemesis capabilities that the adapter's optional interfaces
+// provide.
+func (s *Cluster) adapterCapabilities() (parts []any) {
+	a := s.cfg.Adapter
+	parts = s.coordinatorCapabilities()
+	if s.shards != nil {
+		parts = append(parts, s.shards.Capabilities()...)
+	} else if s.leaders != nil {
+		parts = append(parts, s.leaders)
+		if t, ok := process.As[process.Transfer](a); ok {
+			parts = append(parts, leaderTransferer{cluster: s, adapter: t})
+		}
+	}
+	if s.resizer != nil {
+		parts = append(parts, s.resizer)
+	}
+	if m, ok := process.As[process.Maintenance](a); ok {
+		parts = append(parts, adminCommander{cluster: s, Maintenance: m})
+	}
+	if _, ok := process.As[process.Members](a); ok && len(s.Stores()) >= ReplaceMinNodes {
+		parts = append(parts, memberReplacer{cluster: s})
+	}
+	return parts
 }
 
 // manyRuns marks a system in simulated time, where a search performs many short runs rather than
@@ -137,6 +162,30 @@ func (s processes) StopGracefully(ids []world.NodeID) (killed []world.NodeID, er
 	return slices.DeleteFunc(slices.Clone(ids), func(id world.NodeID) bool { return !late[id] }), err
 }
 
+// terminate asks the node's processes to exit, and reports whether they have done so within the
+// limit.
+func terminate(m *Machine, limit time.Duration) (exited bool) {
+	m.mu.Lock()
+	run := m.run
+	if !m.isRunningLocked() {
+		m.mu.Unlock()
+		return true
+	}
+	m.expectOrderlyExit("graceful stop")
+	// Restore the history afterward, because this exit is not part of a crash loop.
+	history := m.lastExits.Load()
+	defer m.lastExits.Store(history)
+	m.log.Note("process stopped by a fault")
+	run.Signal(syscall.SIGTERM)
+	m.mu.Unlock()
+	select {
+	case <-run.exited:
+		return true
+	case <-time.After(limit):
+		return false
+	}
+}
+
 // Exited implements nemesis.Processes.
 func (s processes) Exited() (ids []world.NodeID) {
 	for _, m := range s.cluster.nodes {
@@ -180,7 +229,7 @@ func (s processes) Resume() (waiting uint64) {
 	return waiting
 }
 
-// disks provides the capabilities that require Config.disks.
+// disks provides the capabilities that require Config.Disks.
 type disks struct{ cluster *Cluster }
 
 // InjectDiskFault implements nemesis.Disks.
@@ -200,36 +249,12 @@ func (s disks) HealDisks() (touched uint64) {
 	return touched
 }
 
-// clocks provides the capability that requires Config.clocks.
+// clocks provides the capability that requires Config.Clocks.
 type clocks struct{ cluster *Cluster }
 
 // JumpWallClock implements nemesis.WallClocks.
 func (s clocks) JumpWallClock(id world.NodeID, delta time.Duration) error {
 	return jumpClock(s.cluster.node(id), delta)
-}
-
-// terminate asks the node's processes to exit, and reports whether they have done so within the
-// limit.
-func terminate(m *Machine, limit time.Duration) (exited bool) {
-	m.mu.Lock()
-	run := m.run
-	if !m.isRunningLocked() {
-		m.mu.Unlock()
-		return true
-	}
-	m.expectOrderlyExit("graceful stop")
-	// Restore the history afterward, because this exit is not part of a crash loop.
-	history := m.lastExits.Load()
-	defer m.lastExits.Store(history)
-	m.log.Note("process stopped by a fault")
-	run.Signal(syscall.SIGTERM)
-	m.mu.Unlock()
-	select {
-	case <-run.exited:
-		return true
-	case <-time.After(limit):
-		return false
-	}
 }
 
 // jumpClock moves the node's clock.
@@ -241,9 +266,6 @@ func jumpClock(m *Machine, delta time.Duration) error {
 	m.setCause(&m.clockJump, "clock jump")
 	return m.backend.SetClock(m.runningProgram(), m.clockOffset)
 }
-
-// NoteAction adds an action on a node to its log, and to the steps that a report lists.
-func (s *Cluster) NoteAction(n *process.Node, text string) { s.nodes[n.ID-1].log.NoteAction(text) }
 
 // Signals is the set of faults that every cluster supports.
 type Signals interface {

@@ -2,7 +2,6 @@ package machines
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"syscall"
@@ -39,6 +38,8 @@ const (
 	recoveryOdds = 4
 	// servingPollInterval is the polling interval while the other crashes wait for that.
 	servingPollInterval = 50 * time.Millisecond
+	// One crash in newPointOdds at a file operation prefers a point that the run has not reached.
+	newPointOdds = 2
 	// adminCommandInterval is the pause between admin commands while a crash waits for a rename or
 	// a snapshot.
 	adminCommandInterval = 200 * time.Millisecond
@@ -109,9 +110,9 @@ func (c *targetedCrashes) awaitEvent(
 	frequent := trigger == nemesis.OnSync || trigger == nemesis.OnFileOp
 	trap := traps[trigger]
 	trap.CutsPower = powerLoss
-	serving := trigger == nemesis.OnAdminCommand || rand.IntN(recoveryOdds) > 0
+	waitsUntilServing := trigger == nemesis.OnAdminCommand || rand.IntN(recoveryOdds) > 0
 	group := servingCrashes
-	if serving {
+	if waitsUntilServing {
 		c.awaitServing(ctx, m)
 	} else if !m.served.Load() {
 		group = recoveryCrashes
@@ -128,7 +129,7 @@ func (c *targetedCrashes) awaitEvent(
 		defer stop()
 	}
 
-	if trigger == nemesis.OnFileOp && rand.IntN(2) == 0 {
+	if trigger == nemesis.OnFileOp && rand.IntN(newPointOdds) == 0 {
 		trap.Odds = 2 // so that a short recovery is not always interrupted at its first operation
 		return awaitNewPoint(ctx, m, trap, group)
 	}
@@ -138,12 +139,12 @@ func (c *targetedCrashes) awaitEvent(
 		if frequent {
 			trap.Interval = logUniform(trapIntervalMin, trapIntervalMax)
 		}
-		if !serving {
+		if !waitsUntilServing {
 			wait.Sleep(ctx, logUniform(recoveryMin, recoveryMax))
 		}
 	case frequent:
 		// Skip some operations, and throttle a serving node. Rare events would then never occur.
-		if serving {
+		if waitsUntilServing {
 			stop := wait.Background(ctx, func(ctx context.Context) { throttle(ctx, m) })
 			defer stop()
 			wait.Sleep(ctx, initialThrottleStop)
@@ -196,14 +197,6 @@ func awaitTrapInCommand(ctx context.Context, m *Machine, admin process.Maintenan
 	return location
 }
 
-// runAdminCommand runs an admin command on the node, for at most adminCommandTimeout.
-func runAdminCommand(ctx context.Context, m *Machine, admin process.Maintenance, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, adminCommandTimeout)
-	defer cancel()
-	m.cluster.states.observe(m, commandPrefix+name, "" /* kind */)
-	return admin.Do(ctx, m.Node, name)
-}
-
 // throttle runs the node in short time slices, as on an overloaded machine. Its timers then fire in
 // the middle of other work, so a periodic commit or checkpoint observes partial updates. On a fast
 // machine, that happens only once in hundreds of times.
@@ -253,36 +246,3 @@ func (c *targetedCrashes) leads(m *Machine) bool {
 
 // EndTargetedCrashes implements nemesis.TargetedCrashes.
 func (c *targetedCrashes) EndTargetedCrashes() (crashes uint64, last string) { return c.End() }
-
-// crashAndRestart crashes and restarts the node, atomically with respect to other faults.
-//
-// With powerLoss, the node's unsynced writes are reverted. Unlike in System.Crash, the power is cut
-// immediately, because the caller has already chosen the moment.
-func (m *Machine) crashAndRestart(powerLoss bool) error {
-	m.powerMu.Lock()
-	defer m.powerMu.Unlock()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	ran := m.run != nil
-	if ran {
-		m.run.killed.Store(true) // a simulated process ends as soon as its power is cut
-	}
-	if powerLoss {
-		m.cluster.state.PowerLoss.Store(true)
-		m.backend.CutPower(nil, nil)
-	}
-	if err := m.killLocked(); err != nil {
-		return err
-	}
-	lost, err := m.backend.Settle(m.diskFault)
-	if err != nil {
-		return fmt.Errorf("%s: %w", m.Name, err)
-	}
-	if powerLoss {
-		m.recordPowerLoss(lost)
-	}
-	if !ran { // another fault has stopped the node
-		return nil
-	}
-	return m.startLocked()
-}

@@ -73,7 +73,7 @@ func (p *trapPoints) addReached(reached map[string]uint64) {
 // trapPollInterval is the interval at which a fault checks whether another one still uses a node's trap.
 const trapPollInterval = 20 * time.Millisecond
 
-// awaitTrap is backend.awaitTrap, and counts the location in a group. A node has one trap, so it first
+// awaitTrap calls Backend.AwaitTrap, and counts the location in a group. A node has one trap, so it first
 // waits for any other.
 func awaitTrap(ctx context.Context, m *Machine, t simproc.Trap, group string) (location string) {
 	for !m.hasTrap.CompareAndSwap(false, true) {

@@ -26,7 +26,7 @@ type Upgrade struct {
 }
 
 // rollout implements nemesis.Upgrades. It is nil in a run without an upgrade, and its unexported
-// methods then have no effect. They may be called with or without machine.mu.
+// methods then have no effect. They may be called with or without Machine.mu.
 //
 // Package nemesis decides which node changes its version, and when. Install only records that
 // decision, which takes effect when the node next starts a process.

@@ -19,6 +19,8 @@ const (
 	serverLogsMax = 16
 	// serverLogBytesMax is the number of trailing bytes kept of each.
 	serverLogBytesMax = 4 << 20
+	// TailBytes is the number of bytes searched at the end of each log file.
+	TailBytes = 4 << 10
 )
 
 // Files returns the last n bytes of each log file in a server's directory, by relative path.
@@ -71,6 +73,3 @@ func CopyFiles(dir, to string) error {
 	}
 	return nil
 }
-
-// TailBytes is the number of bytes searched at the end of each log file.
-const TailBytes = 4 << 10

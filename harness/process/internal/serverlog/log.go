@@ -99,7 +99,7 @@ const NotePrefix = "ordeal: "
 // Note logs a message from Ordeal itself.
 func (l *Log) Note(text string) { l.Print(NotePrefix + text) }
 
-// NoteAction is like note, for an action that a report lists among the steps of a failure.
+// NoteAction is like Note, for an action that a report lists among the steps of a failure.
 func (l *Log) NoteAction(text string) {
 	l.Note(text)
 	l.actions.add(l.Now(), text)

@@ -66,7 +66,7 @@ type callCheck struct {
 
 // checkCalls tests the methods of a client with a fixed sequence of calls, and returns the first
 // error. It uses keys that start with key, which must be new, and reads key without its last two
-// bytes. Its values are cut to machines.ValueBytesMax. It only warns of stale reads and of operations that the
+// bytes. Its values are cut to valueBytesMax. It only warns of stale reads and of operations that the
 // client does not support.
 func checkCalls(ctx context.Context, client process.Client, key string, valueBytesMax int, warn func(string, ...any)) error {
 	c := &callCheck{Client: client, ctx: ctx, key: key, warn: warn}

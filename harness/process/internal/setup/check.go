@@ -24,24 +24,12 @@ import (
 )
 
 const (
-	// shortDeadline is the timeout of the calls that are expected to fail.
-	shortDeadline = 300 * time.Millisecond
 	// deadlineGrace is how long after its deadline a call must have returned.
 	deadlineGrace = 2 * time.Second
 	// callsTimeout bounds one attempt of checkCalls.
 	callsTimeout = 30 * time.Second
-	// refusalTimeout bounds the writes to a killed store.
-	refusalTimeout = 5 * time.Second
 	// checkRetryInterval is the pause before a failed step of the check is repeated.
 	checkRetryInterval = 100 * time.Millisecond
-	// readyPollInterval is the interval at which restarted nodes are probed.
-	readyPollInterval = 250 * time.Millisecond
-	// checkWriters is the number of clients that write when a fault begins.
-	checkWriters = 8
-	// writeDuration is how long they write before the fault.
-	writeDuration = 100 * time.Millisecond
-	// writesMax bounds the writes of each client in that time.
-	writesMax = 1000
 	// patientStarts is the time after which the check repeats no failed call, as a multiple of the start limit.
 	// It leaves time to restart the nodes before setupCheckStarts ends the check.
 	patientStarts = 2
@@ -143,28 +131,8 @@ func (c *Check) run() error {
 	// The stores are checked one at a time, because concurrent transactions could conflict even on
 	// different keys.
 	for _, n := range c.stores() {
-		err := c.retry(callsTimeout, n, func(ctx context.Context) error {
-			// A key's value is unknown after an error, so each attempt has its own.
-			return process.WithClient(ctx, c.params.Adapter, n, func(client process.Client) error {
-				err := checkCalls(ctx, client, c.newKey()+"/2", machines.ValueBytesMax(c.params.Adapter), c.warn)
-				if err != nil || n.ID > 1 {
-					return err
-				}
-				if err := c.checkLargeValue(ctx, client); err != nil {
-					return err
-				}
-				if err := c.checkMultiKeyCalls(ctx, client); err != nil {
-					return err
-				}
-				return c.checkUpdates(ctx, client)
-			})
-		})
-		if err != nil {
-			if n.ID > 1 && !harness.IsPermanent(err) {
-				err = fmt.Errorf("%w (the client of n1 works; if followers reject requests, give the client all "+
-					"nodes, and mark that response with no_effect, Rejected or errRejected)", err)
-			}
-			return fmt.Errorf("%w%s", err, serverlog.Quote(c.cluster.Machines()[n.ID-1].LikelyCause()))
+		if err := c.checkStore(n); err != nil {
+			return err
 		}
 	}
 	if err := c.checkAdmin(); err != nil {
@@ -180,6 +148,38 @@ func (c *Check) run() error {
 		return nil
 	}
 	return c.checkFault("killed", c.killStores)
+}
+
+// checkStore tests the calls of a store's client without faults. Large values, calls on several keys and
+// updates are tested only on the first store.
+func (c *Check) checkStore(n *process.Node) error {
+	isFirst := n.ID == 1
+	err := c.retry(callsTimeout, n, func(ctx context.Context) error {
+		return process.WithClient(ctx, c.params.Adapter, n, func(client process.Client) error {
+			key := c.newKey() + "/2" // a key's value is unknown after an error, so each attempt has its own
+			if err := checkCalls(ctx, client, key, machines.ValueBytesMax(c.params.Adapter), c.warn); err != nil {
+				return err
+			}
+			if !isFirst {
+				return nil
+			}
+			if err := c.checkLargeValue(ctx, client); err != nil {
+				return err
+			}
+			if err := c.checkMultiKeyCalls(ctx, client); err != nil {
+				return err
+			}
+			return c.checkUpdates(ctx, client)
+		})
+	})
+	if err == nil {
+		return nil
+	}
+	if !isFirst && !harness.IsPermanent(err) {
+		err = fmt.Errorf("%w (the client of n1 works; if followers reject requests, give the client all "+
+			"nodes, and mark that response with no_effect, Rejected or errRejected)", err)
+	}
+	return fmt.Errorf("%w%s", err, serverlog.Quote(c.cluster.Machines()[n.ID-1].LikelyCause()))
 }
 
 // checkLargeValue tests the largest value that the runs will write. A refusal only makes them test less,
@@ -293,11 +293,11 @@ func callWithin(limit time.Duration, f func(context.Context) error) error {
 	done := make(chan error, 1)
 	go func() { done <- wait.WithTimeout(limit, f) }()
 	// With two timers, a stall of this whole process cannot use up the grace period.
-	for _, wait := range []time.Duration{limit, deadlineGrace} {
+	for _, period := range []time.Duration{limit, deadlineGrace} {
 		select {
 		case err := <-done:
 			return err
-		case <-time.After(wait):
+		case <-time.After(period):
 		}
 	}
 	return errIgnoresDeadline

@@ -187,12 +187,15 @@ func (d *declaredCheck) checkReplacement(admitter process.Admitter, m *machines.
 		return fmt.Errorf(repeated, err)
 	}
 
-	err = d.awaitReady()
-	if err == nil && d.hasKeys() {
-		err = d.persist(func(ctx context.Context) error { return d.checkSameCluster(ctx, m.Node) })
+	const notJoined = "%w; check that start makes an empty node join the cluster, with ${if $JOINS ...}"
+	if err := d.awaitReady(); err != nil {
+		return fmt.Errorf(notJoined, err)
 	}
-	if err != nil {
-		return fmt.Errorf("%w; check that start makes an empty node join the cluster, with ${if $JOINS ...}", err)
+	if !d.hasKeys() {
+		return nil
+	}
+	if err := d.persist(func(ctx context.Context) error { return d.checkSameCluster(ctx, m.Node) }); err != nil {
+		return fmt.Errorf(notJoined, err)
 	}
 	return nil
 }

@@ -16,6 +16,21 @@ import (
 	"ordeal/world"
 )
 
+const (
+	// shortDeadline is the timeout of the calls that are expected to fail.
+	shortDeadline = 300 * time.Millisecond
+	// refusalTimeout bounds the writes to a killed store.
+	refusalTimeout = 5 * time.Second
+	// readyPollInterval is the interval at which restarted nodes are probed.
+	readyPollInterval = 250 * time.Millisecond
+	// checkWriters is the number of clients that write when a fault begins.
+	checkWriters = 8
+	// writeDuration is how long they write before the fault.
+	writeDuration = 100 * time.Millisecond
+	// writesMax bounds the writes of each client in that time.
+	writesMax = 1000
+)
+
 // pauseAll pauses all nodes. Their connections stay open, so only its deadline can end a call.
 func (c *Check) pauseAll() error {
 	return wait.Each(c.cluster.Machines(), func(m *machines.Machine) error {
@@ -149,11 +164,10 @@ func (c *Check) checkFault(state string, inject func() error) error {
 		return fmt.Errorf("while the nodes were %s: %w", state, err)
 	}
 
-	err = c.awaitRecovery()
-	if err == nil {
-		err = wait.Each(writers, (*checkWriter).verify)
+	if err := c.awaitRecovery(); err != nil {
+		return fmt.Errorf("after the nodes were %s: %w", state, err)
 	}
-	if err != nil {
+	if err := wait.Each(writers, (*checkWriter).verify); err != nil {
 		return fmt.Errorf("after the nodes were %s: %w", state, err)
 	}
 	for _, w := range writers {
@@ -211,16 +225,16 @@ func (c *Check) awaitReady() error {
 // awaitRecovery restarts the nodes that are down, and waits until a new client can write to each
 // store. The error wraps errNoRecovery.
 func (c *Check) awaitRecovery() error {
-	err := c.awaitReady()
-	if err == nil {
-		err = wait.Each(c.stores(), func(n *process.Node) error {
-			return c.retry(machines.CommandTimeout, n, func(ctx context.Context) error {
-				return process.WithClient(ctx, c.params.Adapter, n, func(client process.Client) error {
-					return client.Put(ctx, c.newKey(), "x")
-				})
+	if err := c.awaitReady(); err != nil {
+		return fmt.Errorf("%w: %w", errNoRecovery, err)
+	}
+	err := wait.Each(c.stores(), func(n *process.Node) error {
+		return c.retry(machines.CommandTimeout, n, func(ctx context.Context) error {
+			return process.WithClient(ctx, c.params.Adapter, n, func(client process.Client) error {
+				return client.Put(ctx, c.newKey(), "x")
 			})
 		})
-	}
+	})
 	if err != nil {
 		return fmt.Errorf("%w: %w", errNoRecovery, err)
 	}

@@ -8,10 +8,10 @@ import (
 	"ordeal/world"
 )
 
-// setupStep is the name of the step that performs CheckSetup.
+// setupStep is the name of the step that performs Check.Run.
 const setupStep = "check-setup"
 
-// setupCheckStarts bounds CheckSetup, as a multiple of the start limit.
+// setupCheckStarts bounds Check.Run, as a multiple of the start limit.
 const setupCheckStarts = 5
 
 // Plan returns the text of the plan that only checks the setup for runs like c. Any fault can make

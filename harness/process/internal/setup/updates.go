@@ -69,8 +69,8 @@ func (u update) check(ctx context.Context, c process.Client, key string) error {
 func (c *Check) checkUpdates(ctx context.Context, client process.Client) error {
 	if workloads.Supports(client, "CompareAndSwap") {
 		_, err := client.CompareAndSwap(ctx, c.newKey(), absent, one.Value)
-		for _, workload := range workloads.Swapping(client) {
-			if errors.Is(err, errors.ErrUnsupported) {
+		if errors.Is(err, errors.ErrUnsupported) {
+			for _, workload := range workloads.Swapping(client) {
 				c.unusable.Store(workload, fmt.Sprintf("it needs compare-and-swap: %v", err))
 			}
 		}

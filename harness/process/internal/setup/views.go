@@ -54,8 +54,8 @@ var betweenNodes = viewEvent{change: "differs between nodes"}
 
 // checkQuietViews compares the views between stores, over time, and across rejected operations.
 func (d *declaredCheck) checkQuietViews() error {
-	before, err := d.baseline()
-	if len(before) == 0 {
+	before, err := d.awaitBaseline()
+	if err != nil || len(before) == 0 {
 		return err
 	}
 	var blank []string
@@ -73,11 +73,14 @@ func (d *declaredCheck) checkQuietViews() error {
 		before:   before,
 		lifetime: process.Volatile,
 	})
+	if err != nil {
+		return err
+	}
 
 	// One rejection of each kind shows fields that count requests, such as an applied index.
 	tried := map[string]bool{}
 	for _, op := range d.rejected {
-		if err != nil || tried[op.Name] {
+		if tried[op.Name] {
 			continue
 		}
 		tried[op.Name] = true
@@ -85,18 +88,21 @@ func (d *declaredCheck) checkQuietViews() error {
 			change := fmt.Sprintf("changes although %v is rejected", op)
 			before, err = d.compareViews(viewEvent{change: change, before: before, lifetime: process.Volatile})
 		} else {
-			before, err = d.baseline()
+			before, err = d.awaitBaseline()
+		}
+		if err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // checkRestartedViews compares the views across a change of the leader, and a restart of all
 // stores. The latter alone would miss a field that names the leader whenever the same store is
 // elected again.
 func (d *declaredCheck) checkRestartedViews() error {
-	before, err := d.baseline()
-	if len(before) == 0 {
+	before, err := d.awaitBaseline()
+	if err != nil || len(before) == 0 {
 		return err
 	}
 	event := viewEvent{
@@ -131,8 +137,8 @@ func (d *declaredCheck) checkRestartedViews() error {
 	return nil
 }
 
-// baseline returns the views once earlier requests have had time to complete in the background.
-func (d *declaredCheck) baseline() ([]process.View, error) {
+// awaitBaseline returns the views once earlier requests have had time to complete in the background.
+func (d *declaredCheck) awaitBaseline() ([]process.View, error) {
 	time.Sleep(healthy.StableInterval)
 	return d.compareViews(betweenNodes)
 }

@@ -107,7 +107,8 @@ func (t *changer) change(p world.Proc, region uint64, c process.ShardChange, isD
 	// A balancer may undo a change of the replicas between two polls. The epoch then counts both changes.
 	wasUndone := func(now process.Shard) bool {
 		changesOneReplica := c.Role == process.AddReplica || c.Role == process.RemoveReplica
-		return changesOneReplica && min(len(now.Epoch), len(c.Shard.Epoch)) >= 2 && now.Epoch[0] >= c.Shard.Epoch[0]+2
+		return changesOneReplica && hasChangeCounters(now) && hasChangeCounters(c.Shard) &&
+			now.Epoch[replicaCounter] >= c.Shard.Epoch[replicaCounter]+2
 	}
 	if !t.await(p, c.Shard.ID, func(now process.Shard) bool { return isDone(now) || wasUndone(now) }) {
 		return fmt.Errorf("the list of shards does not show the change after %v", changeElections*t.params.Election)
@@ -130,7 +131,7 @@ func (t *changer) reserve(p world.Proc, region uint64, c *process.ShardChange) (
 		}
 	}
 	if c.Key == "" {
-		t.aim(c, 0 /* pick */)
+		t.chooseKey(c, 0 /* pick */)
 	}
 	return nil
 }
@@ -157,9 +158,9 @@ func (t *changer) release(c process.ShardChange) {
 	delete(t.reserved, c.Other.ID)
 }
 
-// aim sets c.Key and c.Slot. pick selects among the used keys of c.Shard, modulo their number. A shard
+// chooseKey sets c.Key and c.Slot. pick selects among the used keys of c.Shard, modulo their number. A shard
 // without any gets its first key, or the first slot of one of its ranges.
-func (t *changer) aim(c *process.ShardChange, pick uint64) {
+func (t *changer) chooseKey(c *process.ShardChange, pick uint64) {
 	keys := t.usedKeys(c.Shard)
 	switch slots := c.Shard.Slots; {
 	case len(keys) > 0:

@@ -206,8 +206,8 @@ func (t inspector) inspect(history *placementHistory) shardResults {
 // same key for different shards that they lead. A store may be wrong about other stores forever, but not
 // about itself. t.mu must be held.
 func (t inspector) checkOwnership(best listing) error {
-	if best.owners != nil {
-		return ownershipProperty.Violation("%v"+harness.AfterHealing+", according to %s", best.owners, best.node.Name)
+	if best.ownersErr != nil {
+		return ownershipProperty.Violation("%v"+harness.AfterHealing+", according to %s", best.ownersErr, best.node.Name)
 	}
 	var claims []process.Shard
 	for _, l := range t.listings {
@@ -291,8 +291,8 @@ func (h *placementHistory) record(list []process.Shard, sound bool) {
 	states := map[string]string{}
 	for _, s := range list {
 		states[s.ID] = placementOf(s)
-		if len(s.Epoch) >= 2 { // it reveals a change that was undone between two polls
-			states[s.ID] += fmt.Sprint(s.Epoch[:2])
+		if hasChangeCounters(s) { // they reveal a change that was undone between two polls
+			states[s.ID] += fmt.Sprint(s.Epoch[:changeCounters])
 		}
 		if !sound || states[s.ID] == h.soundStates[s.ID] {
 			continue

@@ -4,12 +4,22 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"ordeal/harness"
 	"ordeal/harness/internal/network"
 	"ordeal/harness/process"
 	"ordeal/internal/xslices"
 	"ordeal/world"
+)
+
+const (
+	// keyPollInterval is the interval at which the tracker copies the keys that clients have used.
+	keyPollInterval = 50 * time.Millisecond
+	// usedKeysMax is the number of the newest keys that it keeps.
+	usedKeysMax = 256
+	// hotKeysMax is the number of those that count as in use. Workloads retire their older keys.
+	hotKeysMax = 8
 )
 
 // DescribeOwner returns a phrase such as " in shard 7", or "" if the shard of the key is unknown.

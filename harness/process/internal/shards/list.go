@@ -251,6 +251,16 @@ func fingerprint(list []process.Shard) string {
 	return text.String()
 }
 
+// The leading counters of Shard.Epoch, if it has at least changeCounters.
+const (
+	replicaCounter = iota
+	keyCounter
+	changeCounters
+)
+
+// hasChangeCounters reports whether the epoch of a shard counts the changes of its replicas and its keys.
+func hasChangeCounters(s process.Shard) bool { return len(s.Epoch) >= changeCounters }
+
 // isBelow reports whether any counter of an epoch is smaller than that of another.
 func isBelow(epoch, other []uint64) bool {
 	for i := range min(len(epoch), len(other)) {

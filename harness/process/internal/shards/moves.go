@@ -54,7 +54,7 @@ func (s shardMoves) BeginMove(p world.Proc, m nemesis.Move, pick uint64) (_ neme
 		t.release(c)
 		return m, fmt.Errorf("region %d has no slots", m.Region)
 	}
-	t.aim(&c, pick)
+	t.chooseKey(&c, pick)
 
 	switch {
 	case !s.MovesSlots():

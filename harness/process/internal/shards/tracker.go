@@ -29,13 +29,6 @@ const (
 	shardPollMax          = time.Second
 	// listTimeout is the timeout for one list of shards.
 	listTimeout = 2 * time.Second
-
-	// keyPollInterval is the interval at which the tracker copies the keys that clients have used.
-	keyPollInterval = 50 * time.Millisecond
-	// usedKeysMax is the number of the newest keys that it keeps.
-	usedKeysMax = 256
-	// hotKeysMax is the number of those that count as in use. Workloads retire their older keys.
-	hotKeysMax = 8
 )
 
 // errNotPolled is the state of a store that has not returned a list yet.
@@ -48,9 +41,10 @@ type listing struct {
 	shards []process.Shard
 	// fingerprint is that of shards.
 	fingerprint string
-	// owners is the result of Sharding.checkOwners.
-	owners error
-	err    error
+	// ownersErr is nil if each key belongs to exactly one of the shards.
+	ownersErr error
+	// err is the reason why the poll has failed, or nil.
+	err error
 }
 
 // shardRecord holds the knowledge about one shard that outlasts a list.
@@ -203,7 +197,7 @@ func (t *Tracker) update(l listing) {
 		l.shards = nil
 	}
 	l.fingerprint = fingerprint(l.shards)
-	l.owners = t.sharding.checkOwners(l.shards)
+	l.ownersErr = t.sharding.checkOwners(l.shards)
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -266,7 +260,7 @@ func (t *Tracker) bestListing() (best listing, ok bool) {
 				stale++
 			}
 		}
-		if l.owners != nil {
+		if l.ownersErr != nil {
 			incomplete = 1
 		}
 		for _, other := range t.listings {
@@ -283,7 +277,7 @@ func (t *Tracker) bestListing() (best listing, ok bool) {
 
 // isSound reports whether a list covers each key once, and has no stale shard. t.mu must be held.
 func (t *Tracker) isSound(l listing) bool {
-	return l.owners == nil && !slices.ContainsFunc(l.shards, t.isStale)
+	return l.ownersErr == nil && !slices.ContainsFunc(l.shards, t.isStale)
 }
 
 // adopt makes a sound list the current one. Any other list only updates the shards that have kept their
@@ -331,8 +325,8 @@ func (t *Tracker) regionsLocked() (regions []nemesis.Region) {
 			Leader:  idOf(s.Leader),
 			Idle:    len(t.keysIn(s, hotKeysMax)) == 0,
 		}
-		if len(s.Epoch) >= 2 {
-			r.ConfVer, r.Version = s.Epoch[0], s.Epoch[1]
+		if hasChangeCounters(s) {
+			r.ConfVer, r.Version = s.Epoch[replicaCounter], s.Epoch[keyCounter]
 		}
 		if t.sharding.Slots > 0 {
 			r.Start, r.End = slotBoundary(r.ID), slotBoundary(r.ID+1)
@@ -382,8 +376,8 @@ func (t *Tracker) CheckReady() error {
 	if !ok {
 		return t.firstListError()
 	}
-	if best.owners != nil {
-		return fmt.Errorf("in the list of shards from %s, %w", best.node.Name, best.owners)
+	if best.ownersErr != nil {
+		return fmt.Errorf("in the list of shards from %s, %w", best.node.Name, best.ownersErr)
 	}
 	for _, s := range best.shards {
 		if wanted := t.replicasWanted(); len(s.Replicas) < wanted {

@@ -36,7 +36,7 @@ type Executor struct {
 	Program string
 	// Args holds the arguments that make that program select the same system.
 	Args []string
-	// FileText is Invocation.FileText.
+	// FileText is the content of the file that describes the system, or "".
 	FileText string
 	// Sandbox removes the directory of a run that is killed.
 	Sandbox *sandbox.Sandbox
@@ -325,32 +325,4 @@ func (s *Executor) copyResults(dir string, t harness.Config, r *harness.Summary)
 		return err
 	}
 	return os.CopyFS(t.Out, os.DirFS(dir))
-}
-
-// One in steadyOdds seeds has a steady load. The others concentrate it around the faults, which is
-// cheaper and also leaves the system idle at times.
-const steadyOdds = 3
-
-// plan returns the guest's configuration for a run.
-func (s *Executor) plan(t harness.Config) runPlan {
-	settings := s.settingsOf(t)
-	nodes := s.nodesOf(t)
-	timeout := s.timeoutOf(t)
-	pauses := s.pausesOf(t)
-	t.Settings = nil
-	t.Options = nil   // the other fields hold the parsed values
-	t.CutAt = 0       // see simulated.Variable
-	t.Observe = false // only the host observes
-	knownFailures{}.applyTo(&t)
-	steadySeed := harness.WorkloadSeed(t.Seed, t.Workload)%steadyOdds == 0
-	fixedRate := t.Knobs.Rate != 0
-	t.Bursts = !steadySeed && !fixedRate && t.Nemesis != "none"
-	return runPlan{
-		Config:   t,
-		Settings: settings,
-		Upgrade:  s.Upgrade,
-		Nodes:    nodes,
-		Timeout:  timeout,
-		Pauses:   pauses,
-	}
 }

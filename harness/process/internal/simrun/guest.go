@@ -16,6 +16,7 @@ import (
 	"ordeal/harness/process/internal/simulated"
 	"ordeal/harness/process/servers"
 	"ordeal/harness/simproc"
+	"ordeal/workloads"
 	"ordeal/world"
 )
 
@@ -37,6 +38,22 @@ func Guest(a process.Adapter) {
 	}
 	os.Exit(driver.ExitOK)
 }
+
+// guestResults holds what the guest passes to the host in addition to its summary.
+type guestResults struct {
+	// Script is Summary.Script.
+	Script *workloads.Script
+	// Origin is the start of the run's clock on that of the world.
+	Origin time.Duration
+}
+
+// The guest reports its outcome on its standard output. Any other output is the text of an error.
+const (
+	// doneLine is the last line if the guest has written a summary.
+	doneLine = "done\n"
+	// usagePrefix precedes a usage error.
+	usagePrefix = "usage: "
+)
 
 // runSimulated performs the run that this process was started for, in simulated time.
 func runSimulated(a process.Adapter) error {

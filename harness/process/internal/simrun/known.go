@@ -2,17 +2,12 @@ package simrun
 
 import (
 	"encoding/json"
-	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-	"strconv"
-	"strings"
 
 	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/harness/process/internal/simulated"
-	"ordeal/harness/process/internal/tuning"
 )
 
 // knownFile holds the knownFailures of a simulated run. Unlike the plan, the guest reads it only
@@ -55,27 +50,4 @@ func loadKnown(host *simulated.Conn, c *harness.Config) error {
 	}
 	k.applyTo(c)
 	return nil
-}
-
-// applyPrevention applies the flag of a control run, which overrides the user's flags. It returns an
-// error for an invalid flag, or one other than -set, -read-mode, -args and -nodes.
-func (p *runPlan) applyPrevention() (err error) {
-	switch name, value, _ := strings.Cut(p.Prevention, "="); name {
-	case "":
-	case "-" + tuning.Option:
-		var names []string
-		for _, t := range p.Settings.Tunables {
-			names = append(names, t.Name)
-		}
-		err = tuning.ApplyPins(p.Settings.Tunables, names, tuning.SplitPins(value))
-	case "-" + ReadModeOption:
-		p.Settings.Read = value
-	case "-args":
-		p.Settings.Args = slices.Concat(p.Settings.Args, strings.Fields(value))
-	case "-" + NodesOption:
-		p.Nodes, err = strconv.Atoi(value)
-	default:
-		err = fmt.Errorf("unsupported flag %s in a control run", name)
-	}
-	return err
 }

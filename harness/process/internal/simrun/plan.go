@@ -2,13 +2,16 @@ package simrun
 
 import (
 	"fmt"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"ordeal/harness"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/simulated"
-	"ordeal/workloads"
+	"ordeal/harness/process/internal/tuning"
 	"ordeal/world"
 )
 
@@ -36,18 +39,99 @@ func (p runPlan) worldSeed() uint64 { return harness.WorldSeed(p.seed(), p.Secon
 // seed returns the seed for the run's faults, load and network latency.
 func (p runPlan) seed() uint64 { return harness.WorkloadSeed(p.Seed, p.Workload) }
 
-// guestResults holds what the guest passes to the host in addition to its summary.
-type guestResults struct {
-	// Script is Summary.Script.
-	Script *workloads.Script
-	// Origin is the start of the run's clock on that of the world.
-	Origin time.Duration
+// One in steadyOdds seeds has a steady load. The others concentrate it around the faults, which is
+// cheaper and also leaves the system idle at times.
+const steadyOdds = 3
+
+// plan returns the guest's configuration for a run.
+func (s *Executor) plan(t harness.Config) runPlan {
+	settings := s.settingsOf(t)
+	nodes := s.nodesOf(t)
+	timeout := s.timeoutOf(t)
+	pauses := s.pausesOf(t)
+	t.Settings = nil
+	t.Options = nil   // the other fields hold the parsed values
+	t.CutAt = 0       // see simulated.Variable
+	t.Observe = false // only the host observes
+	knownFailures{}.applyTo(&t)
+	steadySeed := harness.WorkloadSeed(t.Seed, t.Workload)%steadyOdds == 0
+	fixedRate := t.Knobs.Rate != 0
+	t.Bursts = !steadySeed && !fixedRate && t.Nemesis != "none"
+	return runPlan{
+		Config:   t,
+		Settings: settings,
+		Upgrade:  s.Upgrade,
+		Nodes:    nodes,
+		Timeout:  timeout,
+		Pauses:   pauses,
+	}
 }
 
-// The guest reports its outcome on its standard output. Any other output is the text of an error.
+// applyPrevention applies the flag of a control run, which overrides the user's flags. It returns an
+// error for an invalid flag, or one other than -set, -read-mode, -args and -nodes.
+func (p *runPlan) applyPrevention() (err error) {
+	switch name, value, _ := strings.Cut(p.Prevention, "="); name {
+	case "":
+	case "-" + tuning.Option:
+		var names []string
+		for _, t := range p.Settings.Tunables {
+			names = append(names, t.Name)
+		}
+		err = tuning.ApplyPins(p.Settings.Tunables, names, tuning.SplitPins(value))
+	case "-" + ReadModeOption:
+		p.Settings.Read = value
+	case "-args":
+		p.Settings.Args = slices.Concat(p.Settings.Args, strings.Fields(value))
+	case "-" + NodesOption:
+		p.Nodes, err = strconv.Atoi(value)
+	default:
+		err = fmt.Errorf("unsupported flag %s in a control run", name)
+	}
+	return err
+}
+
+// The runs of a simulator may differ in these options, and in tuning.Option. Shrinking changes the nodes and
+// the settings, and each case has its own options. A replay sets the flags from them, which must lead to
+// the same plan.
 const (
-	// doneLine is the last line if the guest has written a summary.
-	doneLine = "done\n"
-	// usagePrefix precedes a usage error.
-	usagePrefix = "usage: "
+	NodesOption    = "nodes"
+	TimeoutOption  = "timeout"
+	PausesOption   = "pauses"
+	ReadModeOption = "read-mode"
 )
+
+// RunOptions lists the options in which the runs of one Executor may differ.
+var RunOptions = []string{NodesOption, tuning.Option, TimeoutOption, PausesOption, ReadModeOption}
+
+// nodesOf returns the number of data nodes in a run.
+func (s *Executor) nodesOf(c harness.Config) int {
+	if n, err := strconv.Atoi(c.Options[NodesOption]); err == nil {
+		return n
+	}
+	return s.Nodes
+}
+
+// settingsOf returns the settings from which the seed of a run chooses.
+func (s *Executor) settingsOf(c harness.Config) process.Settings {
+	settings := tuning.PinnedFor(s.Settings, c)
+	if mode, ok := c.Options[ReadModeOption]; ok {
+		settings.Read = mode
+	}
+	return settings
+}
+
+// timeoutOf returns the time limit of the requests in a run.
+func (s *Executor) timeoutOf(c harness.Config) time.Duration {
+	if timeout, err := time.ParseDuration(c.Options[TimeoutOption]); err == nil {
+		return timeout
+	}
+	return s.Timeout
+}
+
+// pausesOf returns the odds of the random pauses in a run.
+func (s *Executor) pausesOf(c harness.Config) int {
+	if odds, err := strconv.Atoi(c.Options[PausesOption]); err == nil {
+		return odds
+	}
+	return s.Pauses
+}

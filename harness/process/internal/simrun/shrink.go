@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"ordeal/harness"
 	"ordeal/harness/driver"
@@ -13,35 +12,6 @@ import (
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/tuning"
 )
-
-// The runs of a simulator may differ in these options, and in tuning.Option. Shrinking changes the nodes and
-// the settings, and each case has its own options. A replay sets the flags from them, which must lead to
-// the same plan.
-const (
-	NodesOption    = "nodes"
-	TimeoutOption  = "timeout"
-	PausesOption   = "pauses"
-	ReadModeOption = "read-mode"
-)
-
-// RunOptions is driver.Driver.RunOptions in simulated time.
-var RunOptions = []string{NodesOption, tuning.Option, TimeoutOption, PausesOption, ReadModeOption}
-
-// timeoutOf returns the time limit of the requests in a run.
-func (s *Executor) timeoutOf(c harness.Config) time.Duration {
-	if timeout, err := time.ParseDuration(c.Options[TimeoutOption]); err == nil {
-		return timeout
-	}
-	return s.Timeout
-}
-
-// pausesOf returns the odds of the random pauses in a run.
-func (s *Executor) pausesOf(c harness.Config) int {
-	if odds, err := strconv.Atoi(c.Options[PausesOption]); err == nil {
-		return odds
-	}
-	return s.Pauses
-}
 
 // withOption returns c with an option changed.
 func withOption(c harness.Config, name, value string) harness.Config {
@@ -56,23 +26,6 @@ func withOption(c harness.Config, name, value string) harness.Config {
 func withSetting(c harness.Config, name, value string) harness.Config {
 	pins := append(tuning.SplitPins(c.Options[tuning.Option]), name+"="+value)
 	return withOption(c, tuning.Option, strings.Join(pins, ","))
-}
-
-// nodesOf returns the number of data nodes in a run.
-func (s *Executor) nodesOf(c harness.Config) int {
-	if n, err := strconv.Atoi(c.Options[NodesOption]); err == nil {
-		return n
-	}
-	return s.Nodes
-}
-
-// settingsOf returns the settings from which the seed of a run chooses.
-func (s *Executor) settingsOf(c harness.Config) process.Settings {
-	settings := tuning.PinnedFor(s.Settings, c)
-	if mode, ok := c.Options[ReadModeOption]; ok {
-		settings.Read = mode
-	}
-	return settings
 }
 
 // ShrinkPasses returns the passes that restore the first choices of settings, and remove nodes.

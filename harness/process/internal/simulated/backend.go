@@ -11,7 +11,6 @@ import (
 	"syscall"
 	"time"
 
-	"ordeal/harness/internal/network"
 	"ordeal/harness/process/internal/backend"
 	"ordeal/harness/process/internal/serverlog"
 	"ordeal/harness/simproc"
@@ -49,7 +48,7 @@ type simulatedProgram struct {
 	logged sync.WaitGroup
 }
 
-// Start implements backend. The output passes through a pipe, so that the log splits it into lines
+// Start implements backend.Backend. The output passes through a pipe, so that the log splits it into lines
 // as it does in real time.
 func (b *simulatedBackend) Start(cmd *exec.Cmd) (backend.Program, error) {
 	r, w := io.Pipe()
@@ -97,9 +96,9 @@ func (p *simulatedProgram) Signal(s syscall.Signal) {
 func (b *simulatedBackend) CutPower(p backend.Program, acked func() time.Time) {
 	if p != nil {
 		b.InjectDiskFault(world.DiskFault{Slow: backend.PowerCutSyncDelay})
-		slow := time.Now()
-		end := slow.Add(backend.PowerCutTimeout)
-		for time.Now().Before(end) && !acked().After(slow) {
+		slowedAt := time.Now()
+		end := slowedAt.Add(backend.PowerCutTimeout)
+		for time.Now().Before(end) && !acked().After(slowedAt) {
 			time.Sleep(backend.PowerCutPollInterval)
 		}
 	}
@@ -111,12 +110,12 @@ func (b *simulatedBackend) CutPower(p backend.Program, acked func() time.Time) {
 	b.log.NoteLostFiles(resp.LostFiles)
 }
 
-// AwaitTrap implements backend. The path in its result is relative to the node's directory.
+// AwaitTrap implements backend.Backend. The path in its result is relative to the node's directory.
 func (b *simulatedBackend) AwaitTrap(ctx context.Context, t simproc.Trap) (location string) {
 	fired := make(chan string, 2) // the trap that this one replaces may trigger too
 	b.mu.Lock()
 	if t.Hold > 0 {
-		b.holds[b.id] = fired
+		b.holdingTraps[b.id] = fired
 	} else {
 		b.traps[b.id] = fired
 	}
@@ -133,23 +132,7 @@ func (b *simulatedBackend) AwaitTrap(ctx context.Context, t simproc.Trap) (locat
 	return strings.Replace(location, b.dir+"/", "", 1)
 }
 
-// Usage returns the resources that the process of a node uses. ok is false if ctx ends first, as it
-// does if the node is not running.
-func (s *Conn) Usage(ctx context.Context, node int) (u simproc.Usage, ok bool) {
-	reported := make(chan simproc.Usage, 1)
-	s.mu.Lock()
-	s.usages[node] = reported
-	s.mu.Unlock()
-	_, _ = s.call(request{Do: doUsage, Node: node}) // cannot fail
-	select {
-	case u := <-reported:
-		return u, true
-	case <-ctx.Done():
-		return simproc.Usage{}, false
-	}
-}
-
-// Settle implements backend. The host has already reverted the writes in cutPower.
+// Settle implements backend.Backend. The host has already reverted the writes in CutPower.
 func (b *simulatedBackend) Settle(f world.DiskFault) (nemesis.LostWrites, error) {
 	b.InjectDiskFault(f)
 	return nemesis.LostWrites{Count: uint64(b.lost), Unit: "write"}, nil
@@ -159,13 +142,13 @@ func (b *simulatedBackend) InjectDiskFault(f world.DiskFault) {
 	_, _ = b.call(request{Do: doDisk, Node: b.id, Disk: f}) // cannot fail
 }
 
-// Heal implements backend.
+// Heal implements backend.Backend.
 func (b *simulatedBackend) Heal() (touched uint64) {
 	resp, _ := b.call(request{Do: doHealDisk, Node: b.id}) // cannot fail
 	return resp.AffectedCalls
 }
 
-// SetClock implements backend. The clock belongs to the simulated node, so a jump succeeds even if
+// SetClock implements backend.Backend. The clock belongs to the simulated node, so a jump succeeds even if
 // no process is running.
 func (b *simulatedBackend) SetClock(_ backend.Program, ahead time.Duration) error {
 	_, err := b.call(request{Do: doClock, Node: b.id, Ahead: ahead})
@@ -173,35 +156,6 @@ func (b *simulatedBackend) SetClock(_ backend.Program, ahead time.Duration) erro
 }
 
 func (*simulatedBackend) Close() {}
-
-// simulatedNetwork implements network.Network in the simulation.
-//
-// Each node has its own address, so it listens on the address that it advertises. The world
-// outlives the network, so there is nothing to close.
-type simulatedNetwork struct{ *Conn }
-
-// Network returns the network of the simulation.
-func (s *Conn) Network() network.Network { return simulatedNetwork{s} }
-
-func (simulatedNetwork) Listen(node, port int) string {
-	return net.JoinHostPort(simproc.IP(node), fmt.Sprint(port))
-}
-
-func (n simulatedNetwork) Addr(node, port int) string { return n.Listen(node, port) }
-
-func (simulatedNetwork) Start(_ int, _ *exec.Cmd, start func() error) error { return start() }
-
-func (n simulatedNetwork) Set(from, to int, l world.Link) error {
-	_, err := n.call(request{Do: doLink, Node: from, To: to, Link: l})
-	return err
-}
-
-func (n simulatedNetwork) Effects() world.LinkEffects {
-	resp, _ := n.call(request{Do: doCount}) // cannot fail
-	return resp.Counts
-}
-
-func (simulatedNetwork) Close() error { return nil }
 
 // simulatedClientsMax bounds the client processes that run at once in simulated time, where each
 // occupies one of the world's addresses.

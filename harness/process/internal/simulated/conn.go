@@ -1,6 +1,7 @@
 package simulated
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,8 +25,8 @@ type Conn struct {
 	// mu guards the fields below. It must not be held during a call, because receive needs it to
 	// deliver the response.
 	mu sync.Mutex
-	// last is the ID of the latest request.
-	last uint64
+	// lastID is the ID of the latest request.
+	lastID uint64
 	// waiting holds, by ID, the channel of each request that awaits its response.
 	waiting map[uint64]chan response
 	// running holds, by node, the process whose exit has not been reported yet.
@@ -33,8 +34,8 @@ type Conn struct {
 	// traps holds, by node, the channel that receives the location at which its trap triggers. A
 	// trap triggers at most once.
 	traps map[int]chan string
-	// holds is like traps, for the traps that only hold a goroutine.
-	holds map[int]chan string
+	// holdingTraps is like traps, for the traps that only hold a goroutine.
+	holdingTraps map[int]chan string
 	// usages holds, by node, the channel that awaits the next report of its usage.
 	usages map[int]chan simproc.Usage
 	// onPause receives the notifications of pauses. It must not block.
@@ -51,12 +52,12 @@ func Join() (*Conn, error) {
 		return nil, fmt.Errorf("connect to simulation: %w", err)
 	}
 	s := &Conn{
-		conn:    conn,
-		waiting: map[uint64]chan response{},
-		running: map[int]*simulatedProgram{},
-		traps:   map[int]chan string{},
-		holds:   map[int]chan string{},
-		usages:  map[int]chan simproc.Usage{},
+		conn:         conn,
+		waiting:      map[uint64]chan response{},
+		running:      map[int]*simulatedProgram{},
+		traps:        map[int]chan string{},
+		holdingTraps: map[int]chan string{},
+		usages:       map[int]chan simproc.Usage{},
 	}
 	go s.receive()
 	return s, nil
@@ -86,9 +87,9 @@ func (s *Conn) receive() {
 		if location, ok := strings.CutPrefix(r.Ended, simproc.TrapStatus); ok {
 			s.traps[r.Node] <- location
 		}
-		if r.Held != "" && s.holds[r.Node] != nil {
-			s.holds[r.Node] <- r.Held
-			delete(s.holds, r.Node)
+		if r.Held != "" && s.holdingTraps[r.Node] != nil {
+			s.holdingTraps[r.Node] <- r.Held
+			delete(s.holdingTraps, r.Node)
 		}
 		if r.Usage != nil && s.usages[r.Node] != nil {
 			s.usages[r.Node] <- *r.Usage
@@ -119,8 +120,8 @@ func (s *Conn) call(r request) (response, error) {
 	}
 	done := make(chan response, 1)
 	s.mu.Lock()
-	s.last++
-	r.ID = s.last
+	s.lastID++
+	r.ID = s.lastID
 	s.waiting[r.ID] = done
 	s.mu.Unlock()
 
@@ -195,4 +196,20 @@ func (s *Conn) AddPause(node int, p nemesis.GoroutinePause) {
 // RemovePause removes a pause from all nodes.
 func (s *Conn) RemovePause(p nemesis.GoroutinePause) {
 	_, _ = s.call(request{Do: doRemovePause, Pause: p}) // cannot fail
+}
+
+// Usage returns the resources that the process of a node uses. ok is false if ctx ends first, as it
+// does if the node is not running.
+func (s *Conn) Usage(ctx context.Context, node int) (u simproc.Usage, ok bool) {
+	reported := make(chan simproc.Usage, 1)
+	s.mu.Lock()
+	s.usages[node] = reported
+	s.mu.Unlock()
+	_, _ = s.call(request{Do: doUsage, Node: node}) // cannot fail
+	select {
+	case u := <-reported:
+		return u, true
+	case <-ctx.Done():
+		return simproc.Usage{}, false
+	}
 }

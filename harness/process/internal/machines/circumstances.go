@@ -16,7 +16,6 @@ import (
 	"ordeal/harness/process/internal/serverlog"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
 	"ordeal/world"
 )
 
@@ -31,28 +30,6 @@ func logFrom(log []nodelog.Line, from world.Time) (lines []string) {
 		}
 	}
 	return lines
-}
-
-// recordLoss records that the node has just lost data.
-func (m *Machine) recordLoss(l process.Loss) {
-	m.causesMu.Lock()
-	defer m.causesMu.Unlock()
-	l.At = m.log.Now()
-	l.Node = m.Node
-	m.losses = append(m.losses, l)
-}
-
-// recordPowerLoss records a power loss of the node, which also discards the data of its failed
-// syncs.
-func (m *Machine) recordPowerLoss(lost nemesis.LostWrites) {
-	if lost.Count > 0 {
-		m.recordLoss(process.Loss{Power: true, Description: "a power loss reverted " + nemesis.Plural(lost.Count, lost.Unit)})
-	}
-	m.causesMu.Lock()
-	defer m.causesMu.Unlock()
-	if m.untilWiped == "" {
-		m.untilWiped = m.failedSync
-	}
 }
 
 // lossesBetween returns the losses of all nodes during [from, to], by node and then by time.
@@ -200,7 +177,8 @@ func (r *reporter) occurrence(o harness.Observation) process.Occurrence {
 	}
 	f.Logged = func(text string, from world.Time) bool {
 		matches := func(l nodelog.Line) bool { return l.At >= from && l.At <= o.Seen && strings.Contains(l.Text, text) }
-		return slices.ContainsFunc(r.cluster.nodes, func(m *Machine) bool { return slices.ContainsFunc(m.log.Since(0), matches) })
+		hasLogged := func(m *Machine) bool { return slices.ContainsFunc(m.log.Since(0), matches) }
+		return slices.ContainsFunc(r.cluster.nodes, hasLogged)
 	}
 	if r.cluster.shards != nil {
 		f.Leaders = r.cluster.shards.PastLeaders()

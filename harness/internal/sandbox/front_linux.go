@@ -74,7 +74,7 @@ func forwardSignals(signals chan os.Signal, supervisor io.Writer) {
 
 // startSupervisor starts the supervisor with as many namespaces as the machine permits. env is added
 // to its environment.
-func startSupervisor(l *list, env []string) (*exec.Cmd, *os.File, error) {
+func startSupervisor(l *cleanupList, env []string) (*exec.Cmd, *os.File, error) {
 	const spaces = unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWIPC
 	tries := []uintptr{
 		spaces | unix.CLONE_NEWPID | unix.CLONE_NEWUSER,
@@ -88,14 +88,14 @@ func startSupervisor(l *list, env []string) (*exec.Cmd, *os.File, error) {
 	if current != nil && current.Features.Namespaces == "" { // a worker already has the capabilities
 		tries = []uintptr{spaces | unix.CLONE_NEWPID, spaces}
 	}
-	var refused namespaceError
+	var namespaceErr namespaceError
 	for _, flags := range tries {
 		supervisor, conn, err := startSupervisorIn(l, env, flags, "")
-		if !errors.As(err, &refused) {
+		if !errors.As(err, &namespaceErr) {
 			return supervisor, conn, err
 		}
 	}
-	return startSupervisorIn(l, env, 0, namespaceErrorReason(refused))
+	return startSupervisorIn(l, env, 0, namespaceErrorReason(namespaceErr))
 }
 
 // namespaceError is the error for a supervisor that could not get the requested namespaces.
@@ -104,7 +104,7 @@ type namespaceError struct{ error }
 // startSupervisorIn starts the supervisor in the namespaces that the clone flags select, and waits
 // until it has started the worker. It returns the socket to the supervisor. refused is passed on as
 // Features.Namespaces.
-func startSupervisorIn(l *list, env []string, flags uintptr, refused string) (*exec.Cmd, *os.File, error) {
+func startSupervisorIn(l *cleanupList, env []string, flags uintptr, refused string) (*exec.Cmd, *os.File, error) {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, nil, err
@@ -119,7 +119,7 @@ func startSupervisorIn(l *list, env []string, flags uintptr, refused string) (*e
 	supervisor.Stdin = os.Stdin
 	supervisor.Stdout = os.Stdout
 	supervisor.Stderr = os.Stderr
-	supervisor.ExtraFiles = []*os.File{l.file, childEnd} // listFile and frontFile
+	supervisor.ExtraFiles = []*os.File{l.file, childEnd} // listFD and frontFD
 	supervisor.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: flags}
 	if flags&unix.CLONE_NEWUSER != 0 {
 		uid := os.Getuid()
