@@ -66,30 +66,24 @@ type pipeCache map[string][]byte
 
 // open implements formats.Options.Open. It keeps standard input and pipes in memory, so that
 // suggested commands can be tried on them.
-func (p pipeCache) open(name string) (_ io.ReadCloser, err error) {
+func (p pipeCache) open(name string) (io.ReadCloser, error) {
 	if data, cached := p[name]; cached {
 		return io.NopCloser(bytes.NewReader(data)), nil
 	}
-	if name == "-" {
+	var err error
+	switch {
+	case name == "-":
 		p[name], err = io.ReadAll(os.Stdin)
-	} else if info, statErr := os.Stat(name); statErr != nil || info.Mode().IsRegular() {
-		return os.Open(name)
-	} else {
+	case isSpecialFile(name):
 		p[name], err = os.ReadFile(name)
+	default:
+		return os.Open(name)
 	}
 	return io.NopCloser(bytes.NewReader(p[name])), err
 }
 
-// pairsFlag is a flag whose value is a list of pairs. A repeated flag adds to the list.
-type pairsFlag string
-
-func (p *pairsFlag) String() string { return string(*p) }
-
-// Set appends the pairs in text.
-func (p *pairsFlag) Set(text string) error {
-	if *p != "" {
-		*p += ","
-	}
-	*p += pairsFlag(text)
-	return nil
+// isSpecialFile reports whether a file exists and is not a regular file.
+func isSpecialFile(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && !info.Mode().IsRegular()
 }

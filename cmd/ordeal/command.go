@@ -211,5 +211,5 @@ func escape(arg string) string {
 // unescape reverses escape.
 func unescape(arg string) string { return strings.TrimPrefix(arg, escapePrefix) }
 
-// noFlags returns command.flags for a command without flags.
+// noFlags returns subcommand.flags for a command without flags.
 func noFlags(run action) func(*flag.FlagSet) action { return func(*flag.FlagSet) action { return run } }

@@ -43,26 +43,9 @@ var initCommand = subcommand{
 // existing ordeal.yaml, and writes nothing if a file of the client exists. It always replaces the
 // schema, which belongs to this version of Ordeal.
 func writeTemplates(ctx context.Context, language string) error {
-	files := map[string]string{} // contents by path
-	client := scaffold.StockClient
-	switch language {
-	case "":
-	case "python":
-		files["client.py"] = clientTemplate("client.py")
-		files["ordeal_client.py"] = clientTemplate("ordeal_client.py")
-		client = scaffold.PythonClient
-	case "go":
-		files["testclient/main.go"] = clientTemplate("main.go")
-		files["testclient/ordeal.go"] = clientTemplate("ordeal.go")
-		files["testclient/ordeal_serve.go"] = clientTemplate("ordeal_serve.go")
-		client = scaffold.GoClient
-		// Outside of a module, or without Go, the client needs a module of its own.
-		module, _ := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
-		if !strings.Contains(string(module), "go.mod") {
-			files["testclient/go.mod"] = "module testclient\n\ngo 1.26\n"
-		}
-	default:
-		return fmt.Errorf("unknown client language %q (valid: go, python)", language)
+	files, client, err := clientFiles(ctx, language)
+	if err != nil {
+		return err
 	}
 	result, err := scaffold.Generate(".", client)
 	if err != nil {
@@ -102,6 +85,33 @@ func writeTemplates(ctx context.Context, language string) error {
 	}
 	fmt.Printf("wrote %s, %s: edit start and client, then run `ordeal test`\n", scaffold.SchemaFile, names)
 	return nil
+}
+
+// clientFiles returns the contents of the client program in a language, by path, and the value of
+// the key client that runs it. The language "" selects a stock client, which has no files.
+func clientFiles(ctx context.Context, language string) (files map[string]string, client scaffold.Client, err error) {
+	files = map[string]string{}
+	switch language {
+	case "":
+		client = scaffold.StockClient
+	case "python":
+		files["client.py"] = clientTemplate("client.py")
+		files["ordeal_client.py"] = clientTemplate("ordeal_client.py")
+		client = scaffold.PythonClient
+	case "go":
+		files["testclient/main.go"] = clientTemplate("main.go")
+		files["testclient/ordeal.go"] = clientTemplate("ordeal.go")
+		files["testclient/ordeal_serve.go"] = clientTemplate("ordeal_serve.go")
+		client = scaffold.GoClient
+		// Outside of a module, or without Go, the client needs a module of its own.
+		module, _ := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
+		if !strings.Contains(string(module), "go.mod") {
+			files["testclient/go.mod"] = "module testclient\n\ngo 1.26\n"
+		}
+	default:
+		return nil, "", fmt.Errorf("unknown client language %q (valid: go, python)", language)
+	}
+	return files, client, nil
 }
 
 // printSchemaRefresh reports that only the schema was written, and how an editor can find it.

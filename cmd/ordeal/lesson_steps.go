@@ -134,15 +134,26 @@ var steps = map[string]step{
 	},
 }
 
+// transferCampaignStep explains the campaign that a leader transfer causes.
+var transferCampaignStep = step{
+	file:     "raft/transfer.go",
+	function: "TransferLeader",
+	explanation: "The follower campaigns at once, without waiting for an election timeout. Its vote " +
+		"requests are marked as part of a transfer, so the others grant them although they " +
+		"have just heard from a leader.",
+}
+
+// confChangeAppliedStep explains the new descriptor after a membership change.
+var confChangeAppliedStep = step{
+	file:     "system/store/confchange_apply.go",
+	function: "applyConfChange",
+	explanation: "The change takes effect on each replica when that replica applies the committed " +
+		"entry. It increases conf_ver, so commands for the earlier membership are rejected.",
+}
+
 // transferSteps is for the lesson leader-transfer.
 var transferSteps = map[string]step{
-	journal.Campaigned: {
-		file:     "raft/transfer.go",
-		function: "TransferLeader",
-		explanation: "The follower campaigns at once, without waiting for an election timeout. Its vote " +
-			"requests are marked as part of a transfer, so the others grant them although they " +
-			"have just heard from a leader.",
-	},
+	journal.Campaigned: transferCampaignStep,
 	journal.Heartbeat: {
 		file:     "system/store/region_heartbeat.go",
 		function: "heartbeatRegion",
@@ -161,12 +172,7 @@ var confChangeSteps = map[string]step{
 			"the count with two more: it adds a learner, which does not vote, and promotes the learner " +
 			"once it has caught up.",
 	},
-	journal.RegionChanged: {
-		file:     "system/store/confchange_apply.go",
-		function: "applyConfChange",
-		explanation: "The change takes effect on each replica when that replica applies the committed " +
-			"entry. It increases conf_ver, so commands for the earlier membership are rejected.",
-	},
+	journal.RegionChanged: confChangeAppliedStep,
 	journal.PeerCreated: {
 		file:     "system/store/store.go",
 		function: "addPeer",
@@ -191,13 +197,7 @@ var heartbeatSteps = map[string]step{
 			"driver starts an operator: a short sequence of steps for one region. It requests a " +
 			"heartbeat, because it sends commands only in responses.",
 	},
-	journal.Campaigned: {
-		file:     "raft/transfer.go",
-		function: "TransferLeader",
-		explanation: "The follower campaigns at once, without waiting for an election timeout. Its vote " +
-			"requests are marked as part of a transfer, so the others grant them although they " +
-			"have just heard from a leader.",
-	},
+	journal.Campaigned: transferCampaignStep,
 }
 
 // balanceSteps is for the lesson balance-region.
@@ -210,17 +210,6 @@ var balanceSteps = map[string]step{
 			"one, but only if the two differ by at least twice the region's weight. Otherwise the " +
 			"replica could move back again. Only this region's events are shown.",
 	},
-	journal.RegionChanged: {
-		file:     "system/store/confchange_apply.go",
-		function: "applyConfChange",
-		explanation: "The change takes effect on each replica when that replica applies the committed " +
-			"entry. It increases conf_ver, so commands for the earlier membership are rejected.",
-	},
-	journal.Campaigned: {
-		file:     "raft/transfer.go",
-		function: "TransferLeader",
-		explanation: "The follower campaigns at once, without waiting for an election timeout. Its vote " +
-			"requests are marked as part of a transfer, so the others grant them although they " +
-			"have just heard from a leader.",
-	},
+	journal.RegionChanged: confChangeAppliedStep,
+	journal.Campaigned:    transferCampaignStep,
 }

@@ -67,22 +67,20 @@ var replayUsage = map[string]string{
 func replayFlags() driver.FlagList {
 	store := storeReplayFlags(storeReplayDriver())
 	file := anyFileDriver().ReplayFlagList()
-	groups := []driver.FlagGroup{
-		{Title: "Flags"},
-		{Title: "For runs of ordeal run"},
-		{Title: "For runs of ordeal test"},
-	}
+	common := driver.FlagGroup{Title: "Flags"}
+	storeOnly := driver.FlagGroup{Title: "For runs of ordeal run"}
+	fileOnly := driver.FlagGroup{Title: "For runs of ordeal test"}
 	fs := flag.NewFlagSet("replay", flag.ContinueOnError)
 	for _, name := range slices.Concat(store.Names(), file.Names()) {
 		if fs.Lookup(name) != nil {
 			continue
 		}
-		group := &groups[0]
+		group := &common
 		original := store.FlagSet.Lookup(name)
 		if !slices.Contains(file.Names(), name) {
-			group = &groups[1]
+			group = &storeOnly
 		} else if !slices.Contains(store.Names(), name) {
-			group = &groups[2]
+			group = &fileOnly
 			original = file.FlagSet.Lookup(name)
 		}
 		group.Names = append(group.Names, name)
@@ -98,7 +96,7 @@ func replayFlags() driver.FlagList {
 		}
 	}
 	short := []string{"shrink", "v", "json", "bug", "trace", "repeat", "bin", "upgrade-to"}
-	return driver.FlagList{FlagSet: fs, Groups: groups, Short: short}
+	return driver.FlagList{FlagSet: fs, Groups: []driver.FlagGroup{common, storeOnly, fileOnly}, Short: short}
 }
 
 // storeReplayDriver returns the driver that replays a run of the simulated store.
@@ -139,10 +137,11 @@ func replayRun(args []string, fs *flag.FlagSet) error {
 	case isAdapter(name):
 		return execAdapter(name, version, passed)
 	default:
-		if d, err = newTestDriver(name, version); err == nil {
-			others := driver.FlagsExcept(fs, driver.FlagsExcept(d.FlagSet)...)
-			err = driver.RejectFlags(fs, true, "to runs recorded by ordeal test", others...)
+		if d, err = newTestDriver(name, version); err != nil {
+			return err
 		}
+		others := driver.FlagsExcept(fs, driver.FlagsExcept(d.FlagSet)...)
+		err = driver.RejectFlags(fs, true, "to runs recorded by ordeal test", others...)
 	}
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ import (
 // of a driver.Driver and execute it. They differ in the system and in how they configure the driver.
 type search struct {
 	subcommand
-	// defaultSystem is tested unless the first argument names a system, which requires command.args.
+	// defaultSystem is tested unless the first argument names a system, which requires args.
 	defaultSystem string
 	// adapterArgs precede the user's arguments if the system is an adapter in Go.
 	adapterArgs []string
@@ -40,8 +40,8 @@ func (s search) build() *cli.Command {
 	return c.build()
 }
 
-// load implements command.load. The system must be the first argument, because it determines which
-// flags exist.
+// load implements subcommand.load. The system must be the first argument, because it determines
+// which flags exist.
 func (s search) load(args []string, forHelp bool) (cmd *cli.Command, rest []string, err error) {
 	system := s.defaultSystem
 	isNamed := s.args != "" && len(args) > 0 && args[0] != "" && !strings.HasPrefix(args[0], "-")
@@ -65,10 +65,12 @@ func (s search) load(args []string, forHelp bool) (cmd *cli.Command, rest []stri
 	default:
 		d, err = newTestDriver(name, version)
 	}
-	if err != nil && forHelp && (!isNamed || systems.File(name) != "") {
+	if err != nil {
+		selectsFile := !isNamed || systems.File(name) != ""
+		if !forHelp || !selectsFile {
+			return nil, nil, err
+		}
 		d = anyFileDriver() // the help must not depend on a finished file
-	} else if err != nil {
-		return nil, nil, err
 	}
 	return s.bindDriver(d, system), args, nil
 }

@@ -1,14 +1,9 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"runtime"
-	"runtime/pprof"
 	"slices"
 	"sync"
 	"time"
@@ -110,11 +105,11 @@ func (r *result) set(name string, v float64) {
 // runChild runs one scenario for one side in this process. It starts the side in o.dir and closes
 // it afterward, even if the measurement fails.
 func runChild(o options) (*result, error) {
-	at := slices.IndexFunc(scenarios, func(s scenario) bool { return s.Name == o.child })
-	if at < 0 {
+	i := slices.IndexFunc(scenarios, func(s scenario) bool { return s.Name == o.child })
+	if i < 0 {
 		return nil, fmt.Errorf("unknown scenario %q", o.child)
 	}
-	sc := scenarios[at]
+	sc := scenarios[i]
 	r := &result{Scenario: sc.Name, Side: o.side}
 	// The baseline is taken before the side exists, so that measureIdle can subtract it.
 	before, err := residentMiB()
@@ -278,38 +273,4 @@ func timeFirstWrites(s side, r *result, regions []int, disrupt func() error) ([]
 	})
 	slices.Sort(latencies)
 	return latencies, used, err
-}
-
-// blockProfileRate is the time spent blocked per sample of the block profile.
-const blockProfileRate = 10 * time.Microsecond
-
-// withProfile calls f, and profiles the call if -profile is set. It writes the files
-// SCENARIO-SIDE.cpu, .allocs and .block. The last two cover the process's whole life up to the end
-// of the call.
-func withProfile(o options, f func()) error {
-	if o.profile == "" {
-		f()
-		return nil
-	}
-	if err := os.MkdirAll(o.profile, 0o755); err != nil {
-		return err
-	}
-
-	runtime.SetBlockProfileRate(int(blockProfileRate))
-	var cpu bytes.Buffer
-	if err := pprof.StartCPUProfile(&cpu); err != nil {
-		return err
-	}
-	f()
-	pprof.StopCPUProfile()
-
-	prefix := filepath.Join(o.profile, o.child+"-"+o.side)
-	err := os.WriteFile(prefix+".cpu", cpu.Bytes(), 0o644)
-	for _, kind := range []string{"allocs", "block"} {
-		var b bytes.Buffer
-		encodeErr := pprof.Lookup(kind).WriteTo(&b, 0)
-		writeErr := os.WriteFile(prefix+"."+kind, b.Bytes(), 0o644)
-		err = errors.Join(err, encodeErr, writeErr)
-	}
-	return err
 }

@@ -16,22 +16,6 @@ import (
 	"github.com/lni/dragonboat/v4/statemachine"
 )
 
-// Timing that both sides share.
-const (
-	// tick is the interval of Raft's ticks, and of heartbeats.
-	tick = 100 * time.Millisecond
-	// electionTicks makes a follower start an election after 10 to 20 ticks without a heartbeat.
-	electionTicks = 10
-	// opTimeout bounds one operation, except in scenarios that stop stores; see retryTimeout.
-	opTimeout = 5 * time.Second
-	// retryTimeout bounds one attempt in scenarios that stop stores.
-	retryTimeout = 500 * time.Millisecond
-	// balanceMax bounds the time to spread the leaders.
-	balanceMax = 120 * time.Second
-	// balanceStep is the polling interval meanwhile.
-	balanceStep = 100 * time.Millisecond
-)
-
 // dragonboat runs three NodeHosts of Dragonboat v4 in this process.
 type dragonboat struct {
 	// dir has a subdirectory for each host.
@@ -130,25 +114,6 @@ func (d *dragonboat) Restart(id uint64) error {
 
 // shardID returns the ID of the shard that holds a region. IDs start at 1.
 func shardID(region int) uint64 { return uint64(region) + 1 }
-
-// wantedLeader returns the store that should lead a region, so that leaders are spread evenly.
-func wantedLeader(region int) uint64 { return uint64(region%stores) + 1 }
-
-// balance calls transfer until every region is led by its wantedLeader. That function starts a
-// transfer for each misplaced leader, and returns their number.
-//
-// Errors from transfer are retried too. balance fails after balanceMax.
-func balance(transfer func() (missing int, err error)) error {
-	for begin := time.Now(); ; time.Sleep(balanceStep) {
-		missing, err := transfer()
-		if err == nil && missing == 0 {
-			return nil
-		}
-		if time.Since(begin) > balanceMax {
-			return errors.Join(fmt.Errorf("%d regions have the wrong leader after %v", missing, balanceMax), err)
-		}
-	}
-}
 
 // transferLeaders starts a transfer for each misplaced leader. It returns the number of regions
 // whose leader is misplaced or unknown.
@@ -256,10 +221,11 @@ func (d *dragonboat) Put(region int, key, value []byte) error {
 func (d *dragonboat) Get(region int, key []byte) (value []byte, err error) {
 	err = d.withLeader(region, func(ctx context.Context, h *dragonHost) error {
 		v, err := h.host.SyncRead(ctx, shardID(region), key)
-		if err == nil {
-			value, _ = v.([]byte)
+		if err != nil {
+			return err
 		}
-		return err
+		value, _ = v.([]byte)
+		return nil
 	})
 	return value, err
 }

@@ -12,9 +12,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 
-	"ordeal/cluster/daemon"
 	"ordeal/harness/adapters/etcd"
 	"ordeal/harness/process"
 	"ordeal/internal/xslices"
@@ -22,9 +20,6 @@ import (
 
 // etcdVersion is the release of etcd to compare with.
 const etcdVersion = "v3.7.5"
-
-// connsMax is the number of connections that the clients of one side share.
-const connsMax = 9
 
 // etcdSide is a cluster of three etcd processes. All calls go to the leader, which saves a hop.
 type etcdSide struct {
@@ -186,37 +181,4 @@ func (c etcdConn) Transact(keys [][]byte, value []byte) error {
 	}
 	_, err := c.kv.Txn(ctx, req)
 	return err
-}
-
-// dial returns n connections to addr. Each connects at its first call.
-func dial(addr string, n int) ([]*grpc.ClientConn, error) {
-	var conns []*grpc.ClientConn
-	for range n {
-		c, err := grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
-		if err != nil {
-			return nil, err
-		}
-		conns = append(conns, c)
-	}
-	return conns, nil
-}
-
-// closeConns closes all connections.
-func closeConns(conns []*grpc.ClientConn) {
-	for _, c := range conns {
-		_ = c.Close() // fails only if already closed
-	}
-}
-
-// freeAddrs returns n unused local addresses.
-func freeAddrs(n int) ([]string, error) {
-	var addrs []string
-	for range n {
-		addr, err := daemon.ReservePort(0)
-		if err != nil {
-			return nil, err
-		}
-		addrs = append(addrs, addr)
-	}
-	return addrs, nil
 }

@@ -130,10 +130,13 @@ func (l *load) txnKeys(rnd *rand.Rand, client int) (keys [][]byte) {
 // get reads a key and checks the value's size, so that a side cannot be fast by returning nothing.
 func (l *load) get(c conn, region int, key []byte) error {
 	v, err := c.Get(region, key)
-	if err == nil && len(v) != l.sc.valueSize() {
-		err = fmt.Errorf("read %d bytes, want %d", len(v), l.sc.valueSize())
+	if err != nil {
+		return err
 	}
-	return err
+	if len(v) != l.sc.valueSize() {
+		return fmt.Errorf("read %d bytes, want %d", len(v), l.sc.valueSize())
+	}
+	return nil
 }
 
 // runLoad runs a scenario's clients through the warm-up and the measurement, and stores the figures

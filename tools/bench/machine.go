@@ -116,7 +116,7 @@ func memoryMiB(pids ...int) (rss, pss float64, err error) {
 
 // measureWindow is like measure, but also profiles the call if -profile is set.
 func (r *result) measureWindow(o options, servers []int, f func()) (used usage, err error) {
-	profileErr := withProfile(o, func() {
+	profileErr := withProfile(o.profile, o.child+"-"+o.side, func() {
 		used, err = r.measure(servers, func() error {
 			f()
 			return nil

@@ -179,9 +179,8 @@ func serve(role daemon.Role, args []string) error {
 
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	// The profiles of a server are named ROLE-ID.
-	o := options{profile: os.Getenv(profileDirEnv), child: string(role), side: fmt.Sprint(s.ID)}
+	name := fmt.Sprintf("%s-%d", role, s.ID)
 	var runErr error
-	err := withProfile(o, func() { runErr = daemon.Run(ctx, s) })
+	err := withProfile(os.Getenv(profileDirEnv), name, func() { runErr = daemon.Run(ctx, s) })
 	return errors.Join(runErr, err)
 }

@@ -37,6 +37,18 @@ const (
 	stores = 3
 )
 
+// Timing that both sides share.
+const (
+	// tick is the interval of Raft's ticks, and of heartbeats.
+	tick = 100 * time.Millisecond
+	// electionTicks makes a follower start an election after 10 to 20 ticks without a heartbeat.
+	electionTicks = 10
+	// opTimeout bounds one operation, except in scenarios that stop stores; see retryTimeout.
+	opTimeout = 5 * time.Second
+	// retryTimeout bounds one attempt in scenarios that stop stores.
+	retryTimeout = 500 * time.Millisecond
+)
+
 // scenario is one row of the comparison.
 type scenario struct {
 	// Name selects the scenario in -scenarios.

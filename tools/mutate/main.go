@@ -104,8 +104,11 @@ func selectMutants(all []mutant) ([]mutant, error) {
 		return all, nil
 	}
 	earlier, err := os.ReadFile(*survivorsFile)
-	isKilled := func(m mutant) bool { return !strings.Contains(string(earlier), m.description()+"\n") }
-	return slices.DeleteFunc(slices.Clone(all), isKilled), err
+	if err != nil {
+		return nil, err
+	}
+	wasKilled := func(m mutant) bool { return !strings.Contains(string(earlier), m.description()+"\n") }
+	return slices.DeleteFunc(slices.Clone(all), wasKilled), nil
 }
 
 // inParallel calls f with 0 to n-1, on all processors.

@@ -57,12 +57,12 @@ func (inv *invocation) newJob(dir string, report *progress) (*backup.Job, error)
 		phaseTotal = total
 		report.note(string(phase))
 	}
-	j.Progress = func(done backup.Total, at []byte) {
+	j.Progress = func(done backup.Total, key []byte) {
 		percent := ""
 		if phaseTotal.Bytes > 0 {
 			percent = fmt.Sprintf("%d%%, ", 100*done.Bytes/phaseTotal.Bytes)
 		}
-		report.update(fmt.Sprintf("%s%s, at %s", percent, formatTotal(done), formatBytes(at)))
+		report.update(fmt.Sprintf("%s%s, at %s", percent, formatTotal(done), formatBytes(key)))
 	}
 	j.CheckProgress = j.Progress
 	j.OnRetry = func(stall backup.Stall) error {
@@ -117,8 +117,8 @@ func (inv *invocation) pinSnapshot(j *backup.Job) (release func(), err error) {
 	// The barrier is renewed only while the backup makes progress.
 	reportProgress := j.Progress
 	renewed := time.Now()
-	j.Progress = func(t backup.Total, at []byte) {
-		reportProgress(t, at)
+	j.Progress = func(t backup.Total, key []byte) {
+		reportProgress(t, key)
 		if time.Since(renewed) > barrierRenewInterval {
 			renewed = time.Now()
 			// A failure is retried at the next renewal. If the barrier expires and versions are

@@ -167,6 +167,14 @@ func (inv *invocation) print(v any, plain func()) error {
 	return json.NewEncoder(inv.Out).Encode(v)
 }
 
+// confirm prints that the command succeeded if err is nil, and otherwise returns err.
+func (inv *invocation) confirm(err error) error {
+	if err != nil {
+		return err
+	}
+	return inv.print(map[string]bool{"ok": true}, func() { fmt.Fprintln(inv.Out, "OK") })
+}
+
 // printTable prints views as JSON, or as a table with the given header and one row for each view.
 // views should not be nil, which JSON shows as null.
 func printTable[V any](inv *invocation, views []V, header []any, row func(V) []any) error {

@@ -41,10 +41,13 @@ func (inv *invocation) isTransactional() (bool, error) {
 // transactional cluster.
 func (inv *invocation) regionKey(key string) ([]byte, error) {
 	txn, err := inv.isTransactional()
-	if txn {
-		return mvcc.Encode([]byte(key)), err
+	if err != nil {
+		return nil, err
 	}
-	return []byte(key), err
+	if txn {
+		return mvcc.Encode([]byte(key)), nil
+	}
+	return []byte(key), nil
 }
 
 // withKVClient adapts run to use the raw or the transactional client, whichever the cluster serves.
@@ -84,14 +87,6 @@ func put(inv *invocation, c cluster.KeyValues, args []string) error {
 func remove(inv *invocation, c cluster.KeyValues, args []string) error {
 	_, err := c.Delete([]byte(args[0]))
 	return inv.confirm(err)
-}
-
-// confirm prints that the command succeeded if err is nil, and otherwise returns err.
-func (inv *invocation) confirm(err error) error {
-	if err != nil {
-		return err
-	}
-	return inv.print(map[string]bool{"ok": true}, func() { fmt.Fprintln(inv.Out, "OK") })
 }
 
 // keyRange returns the range that the optional arguments FROM and TO select. A missing bound is
@@ -135,10 +130,12 @@ func cas(inv *invocation, c cluster.KeyValues, args []string) error {
 	newValue := []byte(args[2])
 	wantAbsent := args[1] == "-"
 	swapped, seen, found, _, err := c.CompareAndSwap(key, oldValue, wantAbsent, newValue)
-	if err != nil || swapped {
-		return inv.confirm(err)
-	}
-	if !found {
+	switch {
+	case err != nil:
+		return err
+	case swapped:
+		return inv.confirm(nil)
+	case !found:
 		return fmt.Errorf("%w: key %s not found", ErrNegative, formatBytes(key))
 	}
 	return fmt.Errorf("%w: current value is %s", ErrNegative, formatBytes(seen))

@@ -14,25 +14,6 @@ import (
 	"ordeal/world"
 )
 
-// operators prints PD's running operators, and then those that have recently ended.
-func operators(inv *invocation, _ []string) error {
-	v, err := inv.status.View(inv.ctx, inv.Topology.PD, "")
-	if err != nil {
-		return err
-	}
-	return inv.print(map[string][]daemon.OperatorView{"running": v.Operators, "ended": v.Ended}, func() {
-		if len(v.Operators) == 0 {
-			fmt.Fprintln(inv.Out, "no running operators")
-		}
-		for _, o := range v.Operators {
-			fmt.Fprintln(inv.Out, "running:", o)
-		}
-		for _, o := range v.Ended {
-			fmt.Fprintln(inv.Out, "ended:  ", o)
-		}
-	})
-}
-
 // doctorCommand is the name of the subcommand doctor.
 const doctorCommand = "doctor"
 
@@ -41,11 +22,11 @@ func doctor(inv *invocation, _ []string) error {
 	found, v := inv.status.Diagnose(inv.ctx, inv.Topology, inv.probe)
 	// Without a view, the diagnosis blames PD. If PD answers at its peer addresses, either an election
 	// has just ended, or only its client addresses are wrong.
-	answers := v == nil && inv.hasPDLeader()
-	if answers {
+	hasLeader := v == nil && inv.hasPDLeader()
+	if hasLeader {
 		found, v = inv.status.Diagnose(inv.ctx, inv.Topology, inv.probe)
 	}
-	if answers && v == nil {
+	if hasLeader && v == nil {
 		found = []string{fmt.Sprintf("PD has a leader, but it does not respond at the members' client addresses (%s), "+
 			"so the cluster was not checked. Start each node with the right addresses in -pd-clients.",
 			xslices.Join(inv.Topology.PD, ", ", func(at daemon.NodeAddrs) string { return at.Clients }))}

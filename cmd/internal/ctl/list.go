@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"ordeal/cluster/daemon"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
@@ -67,15 +68,8 @@ func (inv *invocation) showRegions(all []regionView) error {
 // row returns the cells of the region in the table of showRegions. The epoch has the form
 // ConfVer.Version.
 func (v regionView) row() []any {
-	from := formatBytes(v.Start)
-	to := formatBytes(v.End)
+	from, to := formatBounds(v.Start, v.End)
 	replicas := formatStoreIDs(v.Voters)
-	if len(v.Start) == 0 {
-		from = "the beginning"
-	}
-	if len(v.End) == 0 {
-		to = "the end"
-	}
 	if len(v.Learners) > 0 {
 		replicas += ", learner " + formatStoreIDs(v.Learners)
 	}
@@ -162,4 +156,23 @@ func stores(inv *invocation, _ []string) error {
 	}
 	return printTable(inv, views, []any{"store", "state", "leaders", "replicas", "versions"},
 		func(v storeView) []any { return []any{v.ID, v.State, v.Leaders, v.Replicas, v.Versions} })
+}
+
+// operators prints PD's running operators, and then those that have recently ended.
+func operators(inv *invocation, _ []string) error {
+	v, err := inv.status.View(inv.ctx, inv.Topology.PD, "")
+	if err != nil {
+		return err
+	}
+	return inv.print(map[string][]daemon.OperatorView{"running": v.Operators, "ended": v.Ended}, func() {
+		if len(v.Operators) == 0 {
+			fmt.Fprintln(inv.Out, "no running operators")
+		}
+		for _, o := range v.Operators {
+			fmt.Fprintln(inv.Out, "running:", o)
+		}
+		for _, o := range v.Ended {
+			fmt.Fprintln(inv.Out, "ended:  ", o)
+		}
+	})
 }

@@ -70,15 +70,21 @@ func formatRegion(r daemon.RegionView) string {
 
 // formatRange formats the bounds of a region for messages.
 func formatRange(start, end []byte) string {
-	from := "the beginning"
+	from, to := formatBounds(start, end)
+	return fmt.Sprintf("from %s to %s", from, to)
+}
+
+// formatBounds formats the start and end keys of a region. An empty key means no bound.
+func formatBounds(start, end []byte) (from, to string) {
+	from = "the beginning"
 	if len(start) > 0 {
 		from = formatBytes(start)
 	}
-	to := "the end"
+	to = "the end"
 	if len(end) > 0 {
 		to = formatBytes(end)
 	}
-	return fmt.Sprintf("from %s to %s", from, to)
+	return from, to
 }
 
 // formatStoreList formats store IDs for use in a sentence.

@@ -11,13 +11,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/prometheus/procfs"
-	"golang.org/x/sys/unix"
 
 	"ordeal/system/client"
 )
@@ -260,19 +256,24 @@ func (n *node) get(ctx context.Context, path string) ([]byte, error) {
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s of %s: %s", path, n.name, strings.TrimSpace(string(body)))
+	if err != nil {
+		return nil, err
 	}
-	return body, err
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%s of %s: %s", path, n.name, strings.TrimSpace(string(body)))
+	}
+	return body, nil
 }
 
 // view returns the PD leader's view of the cluster.
 func (c *cluster) view(ctx context.Context) (v view, err error) {
 	for _, n := range c.pds {
 		var body []byte
-		if body, err = n.get(ctx, "/cluster.json"); err == nil {
-			return v, json.Unmarshal(body, &v)
+		if body, err = n.get(ctx, "/cluster.json"); err != nil {
+			continue
 		}
+		err = json.Unmarshal(body, &v)
+		return v, err
 	}
 	return v, err
 }
@@ -285,86 +286,4 @@ func (c *cluster) ctl(ctx context.Context, args ...string) error {
 		return fmt.Errorf("ordeal %s: %w: %s", strings.Join(args, " "), err, lines[len(lines)-1])
 	}
 	return nil
-}
-
-// usage holds the resources that processes have used since they started.
-type usage struct {
-	// cpuSeconds is the total user and system time.
-	cpuSeconds float64
-	// writtenBytes is the total that the kernel has accounted as written to storage.
-	writtenBytes float64
-	// peakBytes is the highest resident memory that any of the processes has had.
-	peakBytes float64
-}
-
-// usageOf returns the usage of running nodes.
-func usageOf(nodes []*node) (u usage, err error) {
-	for _, n := range nodes {
-		p, err := procfs.NewProc(n.process.Pid)
-		if err != nil {
-			return u, err
-		}
-		stat, statErr := p.Stat()
-		counts, countsErr := p.IO()
-		status, statusErr := p.NewStatus()
-		if err := errors.Join(statErr, countsErr, statusErr); err != nil {
-			return u, fmt.Errorf("measure %s: %w", n.name, err)
-		}
-		u.cpuSeconds += stat.CPUTime()
-		u.writtenBytes += float64(counts.WriteBytes)
-		u.peakBytes = max(u.peakBytes, float64(status.VmHWM))
-	}
-	return u, nil
-}
-
-// deviceWrittenBytes returns the total that all programs have written to the block device of a
-// directory. It returns false if the directory has no such device.
-func deviceWrittenBytes(dir string) (float64, bool) {
-	const sectorsField, sectorBytes = 6, 512 // see the kernel's Documentation/block/stat.rst
-	var info unix.Stat_t
-	if unix.Stat(dir, &info) != nil {
-		return 0, false
-	}
-	stat, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(info.Dev), unix.Minor(info.Dev)))
-	fields := strings.Fields(string(stat))
-	if err != nil || len(fields) <= sectorsField {
-		return 0, false
-	}
-	sectors, err := strconv.ParseFloat(fields[sectorsField], 64)
-	return sectors * sectorBytes, err == nil
-}
-
-// errNotFinished is wrapped by the error of a step that has missed its deadline.
-var errNotFinished = errors.New("not finished")
-
-// poll calls check until it returns nil. After the timeout, it returns an error that wraps
-// errNotFinished and includes the last error of check.
-func poll(ctx context.Context, timeout time.Duration, step string, check func() error) error {
-	begin := time.Now()
-	reported := begin
-	for {
-		err := check()
-		switch {
-		case ctx.Err() != nil:
-			return context.Cause(ctx)
-		case err == nil:
-			return nil
-		case time.Since(begin) > timeout:
-			return fmt.Errorf("%s: %w after %v: %v", step, errNotFinished, timeout.Round(time.Second), err)
-		case time.Since(reported) > progressInterval:
-			reported = time.Now()
-			progress("%s: %v", step, err)
-		}
-		time.Sleep(pollInterval)
-	}
-}
-
-// sleep waits for d, or returns the cause if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
-	}
 }

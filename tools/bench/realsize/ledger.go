@@ -45,9 +45,8 @@ type ledger struct {
 	sequential bool
 
 	mu sync.Mutex
-	// acknowledged holds the value size of each write that has begun, or 0 until it is
-	// acknowledged.
-	acknowledged []uint32
+	// valueSizes holds the value size of each write that has begun, or 0 until it is acknowledged.
+	valueSizes []uint32
 	// bytes holds the sizes of the acknowledged pairs.
 	bytes histogram
 }
@@ -87,8 +86,8 @@ func valueOf(key []byte) []byte {
 func (l *ledger) begin(valueBytes int) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.acknowledged = append(l.acknowledged, 0)
-	return l.key(uint32(len(l.acknowledged)-1), uint32(valueBytes))
+	l.valueSizes = append(l.valueSizes, 0)
+	return l.key(uint32(len(l.valueSizes)-1), uint32(valueBytes))
 }
 
 // acknowledge records that the write of key has succeeded.
@@ -96,7 +95,7 @@ func (l *ledger) acknowledge(key []byte) {
 	n, valueBytes := parseKey(key)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.acknowledged[n] = valueBytes
+	l.valueSizes[n] = valueBytes
 	l.bytes[bucketOf(key)] += float64(keyBytes + valueBytes)
 }
 
@@ -107,11 +106,11 @@ func (l *ledger) sizes() *histogram {
 	return new(l.bytes)
 }
 
-// snapshot returns a copy of l.acknowledged.
-func (l *ledger) snapshot() []uint32 {
+// copyValueSizes returns a copy of l.valueSizes.
+func (l *ledger) copyValueSizes() []uint32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return append([]uint32(nil), l.acknowledged...)
+	return append([]uint32(nil), l.valueSizes...)
 }
 
 func bucketOf(key []byte) int {
@@ -141,7 +140,7 @@ type scanFunc func(ctx context.Context, start, end []byte, limit int) ([]client.
 // verify reads all pairs. It returns an error if one has a wrong value, or if a write is missing
 // that was acknowledged before the call. Otherwise it returns the number of those writes.
 func (l *ledger) verify(ctx context.Context, scan scanFunc, valueBytes int) (int, error) {
-	missing := l.snapshot()
+	missing := l.copyValueSizes()
 	acknowledged, _ := countNonzero(missing)
 	// Each reader scans the keys with some first bytes, so they clear different elements of
 	// missing.
@@ -171,11 +170,14 @@ func (l *ledger) verify(ctx context.Context, scan scanFunc, valueBytes int) (int
 			start = append(bytes.Clone(pairs[len(pairs)-1].Key), 0)
 		}
 	})
-	if lost, first := countNonzero(missing); err == nil && lost > 0 {
-		err = fmt.Errorf("%d of %d acknowledged writes are lost, such as key %x",
+	if err != nil {
+		return 0, err
+	}
+	if lost, first := countNonzero(missing); lost > 0 {
+		return 0, fmt.Errorf("%d of %d acknowledged writes are lost, such as key %x",
 			lost, acknowledged, l.key(uint32(first), missing[first]))
 	}
-	return acknowledged, err
+	return acknowledged, nil
 }
 
 // checkPair returns an error unless the ledger could have made the pair.
@@ -205,7 +207,7 @@ func countNonzero(sizes []uint32) (count, first int) {
 
 // verifySample reads the latest count writes and as many random ones, if they were acknowledged.
 func (l *ledger) verifySample(ctx context.Context, c *client.Client, count int) error {
-	sizes := l.snapshot()
+	sizes := l.copyValueSizes()
 	for i := range min(count, len(sizes)) {
 		for _, n := range []int{len(sizes) - 1 - i, rand.IntN(len(sizes))} {
 			if sizes[n] == 0 {

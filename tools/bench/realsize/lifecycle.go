@@ -75,10 +75,11 @@ func (e *experiment) lifecycle(ctx context.Context) error {
 	writer.stop()
 	progress("step: verify %.0f MiB", e.ledger.sizes().total()/mib)
 	writes, err := e.ledger.verify(ctx, e.client.Scan, int(e.valueBytes))
-	if err == nil {
-		e.note("acknowledged writes verified", float64(writes))
+	if err != nil {
+		return err
 	}
-	return err
+	e.note("acknowledged writes verified", float64(writes))
+	return nil
 }
 
 // watchRegionSizes fails the scenario if a region exceeds twice its limit, and records the largest
@@ -112,10 +113,15 @@ func (e *experiment) upgrade(ctx context.Context, build string) error {
 	if err := e.ctl(ctx, "version", "hold"); err != nil {
 		return err
 	}
-	for _, round := range []struct {
+	rounds := []struct {
 		program string
 		nodes   []*node
-	}{{build, slices.Concat(e.pds, e.stores)}, {e.baseline, e.stores[:1]}, {build, e.stores[:1]}} {
+	}{
+		{program: build, nodes: slices.Concat(e.pds, e.stores)},
+		{program: e.baseline, nodes: e.stores[:1]},
+		{program: build, nodes: e.stores[:1]},
+	}
+	for _, round := range rounds {
 		e.program = round.program
 		if err := e.restartEach(ctx, round.nodes); err != nil {
 			return err
@@ -202,6 +208,9 @@ func (e *experiment) restartWithoutSnapshots(ctx context.Context) error {
 // snapshotsIn returns the region of each snapshot in a store's log.
 func snapshotsIn(path string) (regions []uint64, err error) {
 	log, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
 	for line := range bytes.Lines(log) {
 		var entry struct {
 			Message string `json:"msg"`
@@ -212,7 +221,7 @@ func snapshotsIn(path string) (regions []uint64, err error) {
 			regions = append(regions, entry.Region)
 		}
 	}
-	return regions, err
+	return regions, nil
 }
 
 // loseZone kills the stores and the PD member of one zone, checks that the cluster still serves,

@@ -72,15 +72,15 @@ func (e *experiment) fill(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	v, end, err := e.awaitBalance(ctx, e.stores, deadline)
+	v, end, balanceErr := e.awaitBalance(ctx, e.stores, deadline)
 	held := v.heldBytes(sizes, added...)
-	if err == nil {
+	if balanceErr == nil {
 		e.record(fillTime, end.Sub(begin).Seconds()/(held/bytesPerSecond))
 		e.note("time, s", end.Sub(begin).Seconds())
 	}
 	e.note("data on the new store, MiB", held/mib)
 	e.note("bytes through the link, MiB", relayedBytes(added)/mib)
-	return err
+	return balanceErr
 }
 
 // grow measures the disk writes of a load, and then the cost of adding two stores.
@@ -114,7 +114,9 @@ func (e *experiment) grow(ctx context.Context) error {
 	if err := sleep(ctx, e.window); err != nil {
 		return err
 	}
-	begin, before, relayed := time.Now(), e.ledger.sizes(), relayedBytes(e.stores)
+	begin := time.Now()
+	before := e.ledger.sizes()
+	relayedBefore := relayedBytes(e.stores)
 	added, err := e.addStores(2, storeOptions{relayed: true})
 	if err != nil {
 		return err
@@ -131,7 +133,7 @@ func (e *experiment) grow(ctx context.Context) error {
 		end = time.Now()
 	}
 	replicated := (e.ledger.sizes().total() - before.total()) * (replicas - 1)
-	e.record(bytesSent, (relayedBytes(e.stores)-relayed)/(moved+replicated))
+	e.record(bytesSent, (relayedBytes(e.stores)-relayedBefore)/(moved+replicated))
 	e.note("data on the new stores, MiB", v.heldBytes(before, added...)/mib)
 
 	receivers, usageErr := usageOf(added)
@@ -162,7 +164,13 @@ func (e *experiment) measurePuts(ctx context.Context, valueBytes int) error {
 	putFor := func(d time.Duration) error {
 		puts.Store(0)
 		end := time.Now().Add(d)
-		return e.putWhile(ctx, valueBytes, func() bool { return time.Now().Before(end) && puts.Add(1) > 0 })
+		return e.putWhile(ctx, valueBytes, func() bool {
+			more := time.Now().Before(end)
+			if more {
+				puts.Add(1)
+			}
+			return more
+		})
 	}
 	if err := putFor(warmUp); err != nil {
 		return err

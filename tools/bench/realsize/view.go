@@ -22,9 +22,6 @@ type view struct {
 	Operators []struct {
 		Region uint64 `json:"region"`
 	} `json:"operators"`
-	Versions struct {
-		Cluster int `json:"cluster"`
-	} `json:"versions"`
 }
 
 // regionView describes a region. Replicas are identified by their store IDs.
@@ -158,8 +155,9 @@ func (e *experiment) awaitSplits(ctx context.Context) error {
 		}
 		return nil
 	})
-	if err == nil {
-		_, _, err = e.awaitBalance(ctx, e.stores, e.deadline)
+	if err != nil {
+		return err
 	}
+	_, _, err = e.awaitBalance(ctx, e.stores, e.deadline)
 	return err
 }
