@@ -32,17 +32,21 @@ func RegisterMerging(fs *flag.FlagSet, m *pd.Merging) {
 		"time after a split, or after the election of a PD leader, during which regions are not merged")
 }
 
-// CheckMerging returns an error if the flags of [RegisterMerging] have invalid values. A threshold
+// checkMerging returns an error if the flags of [RegisterMerging] have invalid values. A threshold
 // must be below half of the split threshold, which is the size of a region that was just split.
-// The split thresholds are the defaults, unless those in m are higher.
-func CheckMerging(m pd.Merging) error {
+// The split thresholds are the defaults, unless -set has raised them.
+func (s *Settings) checkMerging() error {
+	m := s.Merging
+	stores := s.ClusterConfig().Store
 	var errs []error
-	split := store.DefaultConfig()
-	if limit := schedule.MergedSizeMax(max(split.RegionSplitBytes, m.SplitBytes)); m.RegionBytesMax >= limit {
+	defaults := store.DefaultConfig()
+	splitBytes := max(defaults.RegionSplitBytes, stores.RegionSplitBytes)
+	if limit := schedule.MergedSizeMax(splitBytes); m.RegionBytesMax >= limit {
 		errs = append(errs, fmt.Errorf("%s = %s: want less than %s, half the size at which regions split",
 			mergeSizeFlag, humanize.IBytes(m.RegionBytesMax), humanize.IBytes(limit)))
 	}
-	if limit := schedule.MergedSizeMax(max(split.RegionSplitKeys, m.SplitKeys)); m.RegionKeysMax >= limit {
+	splitKeys := max(defaults.RegionSplitKeys, stores.RegionSplitKeys)
+	if limit := schedule.MergedSizeMax(splitKeys); m.RegionKeysMax >= limit {
 		errs = append(errs, fmt.Errorf("%s = %d: want less than %d, half the number at which regions split",
 			mergeKeysFlag, m.RegionKeysMax, limit))
 	}
@@ -50,15 +54,6 @@ func CheckMerging(m pd.Merging) error {
 		errs = append(errs, fmt.Errorf("%s = %v: want 0 or more", mergeIntervalFlag, m.SplitInterval))
 	}
 	return errors.Join(errs...)
-}
-
-// checkMerging calls CheckMerging with the split thresholds that -set may have changed.
-func (s *Settings) checkMerging() error {
-	m := s.Merging
-	stores := s.ClusterConfig().Store
-	m.SplitBytes = stores.RegionSplitBytes
-	m.SplitKeys = stores.RegionSplitKeys
-	return CheckMerging(m)
 }
 
 // addMergeSettings adds the values of the flags of [RegisterMerging] to a settings file's values.

@@ -12,6 +12,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/internal/xslices"
+	"ordeal/pd"
 )
 
 const (
@@ -108,8 +109,8 @@ func (o Overrides) checkNames(roles ...Role) error {
 }
 
 // CheckLocal returns an error unless the overrides are valid for the nodes of a local cluster, each
-// of which gets those that apply to its role.
-func (o Overrides) CheckLocal() error {
+// of which gets those that apply to its role. merging must suit the resulting split thresholds.
+func (o Overrides) CheckLocal(merging pd.Merging) error {
 	if err := o.checkNames(Store, RolePD); err != nil {
 		return err
 	}
@@ -118,6 +119,9 @@ func (o Overrides) CheckLocal() error {
 		s.Register(flag.NewFlagSet(string(role), flag.ContinueOnError), role)
 		s.Tick = localTick
 		s.Overrides = o.forRole(role)
+		if role == RolePD {
+			s.Merging = merging
+		}
 		if err := s.Complete(); err != nil {
 			return err
 		}

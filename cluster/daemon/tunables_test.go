@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
+	"ordeal/pd"
 )
 
 // TestEveryTunableCanBeChanged parses two different values for each field of the configurations,
@@ -95,6 +96,13 @@ func TestInvalidTunables(t *testing.T) {
 		_, err := parseSettings(t, c.role, "", nil, "-set", c.set)
 		require.ErrorContains(t, err, c.want)
 	}
-	require.NoError(t, Overrides{"store.election-ticks": "15", "pd.id-batch": "5"}.CheckLocal())
-	require.ErrorContains(t, Overrides{"pd.id-batch": "0"}.CheckLocal(), "pd.id-batch must be positive")
+	require.NoError(t, Overrides{"store.election-ticks": "15", "pd.id-batch": "5"}.CheckLocal(pd.Merging{}))
+	require.ErrorContains(t, Overrides{"pd.id-batch": "0"}.CheckLocal(pd.Merging{}), "pd.id-batch must be positive")
+
+	large := pd.Merging{RegionBytesMax: 100 << 20}
+	require.ErrorContains(t, Overrides{}.CheckLocal(large), "half the size at which regions split")
+	require.NoError(t, Overrides{"store.region-split-bytes": "256MiB"}.CheckLocal(large))
+
+	_, err := parseSettings(t, Store, "", nil, "-advertise-clients", "no-port")
+	require.ErrorContains(t, err, `advertise-clients: "no-port"`)
 }
