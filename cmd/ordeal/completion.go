@@ -156,6 +156,7 @@ func flagValues(name string) []string {
 	case "consistency":
 		reads := []string{
 			"linearizable", string(checker.OwnWrites), string(checker.MonotonicReads), string(checker.StaleReads),
+			string(checker.EventualReads),
 		}
 		return append(reads, strings.Split(strings.Replace(txn.LevelNames(), " or ", ", ", 1), ", ")...)
 	}
