@@ -55,8 +55,9 @@ type realJob struct {
 	// ReportsProgress requests progressFile.
 	ReportsProgress bool
 
-	// The remaining fields are those of the command that the check of the setup may change.
+	// The remaining fields are those of the command that the run, or the check of the setup, may change.
 	Settings        process.Settings
+	Upgrade         *machines.Upgrade
 	Net             string
 	NoDisk, NoClock bool
 }
@@ -85,6 +86,11 @@ func (e realExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summa
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
+	var upgrade *machines.Upgrade
+	if e.Upgrade != nil {
+		upgrade = new(*e.Upgrade)
+		upgrade.Settings = tuning.PinnedFor(upgrade.Settings, c)
+	}
 	err = writeJobFile(dir, jobFile, realJob{
 		Config:          c,
 		Out:             c.Out,
@@ -94,6 +100,7 @@ func (e realExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summa
 		FailedOnly:      c.FailedOnly,
 		ReportsProgress: c.OnProgress != nil,
 		Settings:        tuning.PinnedFor(e.Settings, c),
+		Upgrade:         upgrade,
 		Net:             e.net,
 		NoDisk:          e.noDisk,
 		NoClock:         e.noClock,
@@ -157,6 +164,7 @@ func (c *command) performJob(ctx context.Context, dir string, box *sandbox.Sandb
 	}
 
 	c.Settings = job.Settings
+	c.Upgrade = job.Upgrade
 	c.net = job.Net
 	c.noDisk = job.NoDisk
 	c.noClock = job.NoClock

@@ -291,17 +291,23 @@ func (s *Executor) createRunDir(ctx context.Context, plan []byte) (dir string, e
 		}
 		_ = s.Sandbox.CancelRemoval(dir) // so that another sandbox can reuse the path
 	}
+	if err := s.fillRunDir(dir, plan); err != nil {
+		end() // or the next run with this plan would wait forever
+		return "", nil, err
+	}
+	return dir, end, nil
+}
+
+// fillRunDir writes the files that the guest needs.
+func (s *Executor) fillRunDir(dir string, plan []byte) error {
 	if err := s.Sandbox.RemoveOnExit(dir); err != nil {
-		return dir, end, err
+		return err
 	}
-	if err := os.WriteFile(filepath.Join(dir, planFile), plan, 0o644); err != nil {
-		return dir, end, err
-	}
-	if err := os.WriteFile(filepath.Join(dir, simulated.SystemFile), []byte(s.FileText), 0o644); err != nil {
-		return dir, end, err
-	}
-	err = os.Mkdir(filepath.Join(dir, dataDir), 0o755)
-	return dir, end, err
+	return errors.Join(
+		os.WriteFile(filepath.Join(dir, planFile), plan, 0o644),
+		os.WriteFile(filepath.Join(dir, simulated.SystemFile), []byte(s.FileText), 0o644),
+		os.Mkdir(filepath.Join(dir, dataDir), 0o755),
+	)
 }
 
 // runDirPollInterval is the polling interval while an identical run is in progress.

@@ -45,7 +45,8 @@ const steadyOdds = 3
 
 // plan returns the guest's configuration for a run.
 func (s *Executor) plan(t harness.Config) runPlan {
-	settings := s.settingsOf(t)
+	settings := settingsFor(s.Settings, t)
+	upgrade := s.upgradeOf(t)
 	nodes := s.nodesOf(t)
 	timeout := s.timeoutOf(t)
 	pauses := s.pausesOf(t)
@@ -60,7 +61,7 @@ func (s *Executor) plan(t harness.Config) runPlan {
 	return runPlan{
 		Config:   t,
 		Settings: settings,
-		Upgrade:  s.Upgrade,
+		Upgrade:  upgrade,
 		Nodes:    nodes,
 		Timeout:  timeout,
 		Pauses:   pauses,
@@ -70,24 +71,37 @@ func (s *Executor) plan(t harness.Config) runPlan {
 // applyPrevention applies the flag of a control run, which overrides the user's flags. It returns an
 // error for an invalid flag, or one other than -set, -read-mode, -args and -nodes.
 func (p *runPlan) applyPrevention() (err error) {
-	switch name, value, _ := strings.Cut(p.Prevention, "="); name {
+	name, value, _ := strings.Cut(p.Prevention, "=")
+	switch name {
 	case "":
-	case "-" + tuning.Option:
-		var names []string
-		for _, t := range p.Settings.Tunables {
-			names = append(names, t.Name)
-		}
-		err = tuning.ApplyPins(p.Settings.Tunables, names, tuning.SplitPins(value))
-	case "-" + ReadModeOption:
-		p.Settings.Read = value
-	case "-args":
-		p.Settings.Args = slices.Concat(p.Settings.Args, strings.Fields(value))
+		return nil
 	case "-" + NodesOption:
 		p.Nodes, err = strconv.Atoi(value)
-	default:
-		err = fmt.Errorf("unsupported flag %s in a control run", name)
+		return err
 	}
-	return err
+	if err := applyFlag(&p.Settings, name, value); err != nil || p.Upgrade == nil {
+		return err
+	}
+	return applyFlag(&p.Upgrade.Settings, name, value)
+}
+
+// applyFlag changes the settings of one version as the flag of a control run demands.
+func applyFlag(s *process.Settings, name, value string) error {
+	switch name {
+	case "-" + tuning.Option:
+		var names []string
+		for _, t := range s.Tunables {
+			names = append(names, t.Name)
+		}
+		return tuning.ApplyPins(s.Tunables, names, tuning.SplitPins(value))
+	case "-" + ReadModeOption:
+		s.Read = value
+	case "-args":
+		s.Args = slices.Concat(s.Args, strings.Fields(value))
+	default:
+		return fmt.Errorf("unsupported flag %s in a control run", name)
+	}
+	return nil
 }
 
 // The runs of a simulator may differ in these options, and in tuning.Option. Shrinking changes the nodes and
@@ -111,13 +125,23 @@ func (s *Executor) nodesOf(c harness.Config) int {
 	return s.Nodes
 }
 
-// settingsOf returns the settings from which the seed of a run chooses.
-func (s *Executor) settingsOf(c harness.Config) process.Settings {
-	settings := tuning.PinnedFor(s.Settings, c)
+// settingsFor returns the settings of a version from which the seed of a run chooses.
+func settingsFor(version process.Settings, c harness.Config) process.Settings {
+	settings := tuning.PinnedFor(version, c)
 	if mode, ok := c.Options[ReadModeOption]; ok {
 		settings.Read = mode
 	}
 	return settings
+}
+
+// upgradeOf returns the upgrade of a run, or nil. The run's options hold for both versions.
+func (s *Executor) upgradeOf(c harness.Config) *machines.Upgrade {
+	if s.Upgrade == nil {
+		return nil
+	}
+	upgrade := *s.Upgrade
+	upgrade.Settings = settingsFor(upgrade.Settings, c)
+	return &upgrade
 }
 
 // timeoutOf returns the time limit of the requests in a run.

@@ -39,7 +39,7 @@ func (s *Executor) ShrinkPasses() []driver.ShrinkPass {
 // variedSettings returns the settings for which the seed has not taken the first choice, and those
 // that the run's faults may change.
 func (s *Executor) variedSettings(c harness.Config) []process.Tunable {
-	settings := s.settingsOf(c)
+	settings := settingsFor(s.Settings, c)
 	values := tuning.Choose(settings, c.Seed, c.Workload).Values
 	reconfigures := strings.Contains(c.Schedule, machines.ReconfigureFamily)
 	return slices.DeleteFunc(settings.Tunables, func(t process.Tunable) bool {
