@@ -58,3 +58,15 @@ func TestShrinkRepeatedValues(t *testing.T) {
 	require.False(t, legal)
 	require.Less(t, len(core), 50)
 }
+
+// TestShrinkKeepsDeleteOfInitialValue checks that a counterexample blames no legal read. Initial
+// values are written at a negative time.
+func TestShrinkKeepsDeleteOfInitialValue(t *testing.T) {
+	t.Parallel()
+	steps := []step{
+		{Kind: register.Write, Value: 1, Expect: anything, Certain: true, Call: Beginning, Ret: Beginning},
+		{Kind: register.Swap, Value: absent, Expect: 1, Call: 1, Ret: Never},
+		{Kind: register.Read, Value: absent, Expect: anything, Certain: true, Call: 2, Ret: 3},
+	}
+	require.False(t, canRemoveDelete(steps, 1))
+}

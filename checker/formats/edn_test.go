@@ -147,6 +147,24 @@ func TestEDNRoundTrip(t *testing.T) {
 	require.Positive(t, verdicts[checker.FAIL])
 }
 
+// TestEDNExportLosesNoResult checks that generated IDs are exported, and that streams are refused.
+func TestEDNExportLosesNoResult(t *testing.T) {
+	t.Parallel()
+	h := &checker.History{Ops: []checker.Op{
+		{ID: 1, Kind: checker.Generate, Found: true, Read: "a", Invoke: 1, Return: 2, Outcome: checker.Ok},
+		{ID: 2, Kind: checker.Generate, Found: true, Read: "b", Invoke: 3, Return: 4, Outcome: checker.Ok},
+	}}
+	var b bytes.Buffer
+	require.NoError(t, WriteEDN(&b, h))
+	f := read(t, b.String())
+	r, err := Check(f, ModelFor(f), checker.Options{})
+	require.NoError(t, err)
+	require.Equal(t, checker.OK, r.Verdict, b.String())
+
+	h.Ops[0].Kind = checker.Send
+	require.ErrorContains(t, WriteEDN(&b, h), "no streams")
+}
+
 // TestEDNRoundTripOfObjects checks the EDN round trip for lists, sets and counters.
 func TestEDNRoundTripOfObjects(t *testing.T) {
 	t.Parallel()

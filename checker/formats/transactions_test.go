@@ -68,6 +68,17 @@ func TestNativeTransactions(t *testing.T) {
 	}
 }
 
+// TestNativeTransactionsOfRegistersAreRefused checks that no write or read is dropped, which would
+// let a read of an invented value pass.
+func TestNativeTransactionsOfRegistersAreRefused(t *testing.T) {
+	t.Parallel()
+	for _, op := range []string{`"kind":"put","value":"1"`, `"kind":"get","found":true,"read":"999"`} {
+		f := read(t, `{"client":0,"txn":1,"key":"x","invoke_ns":10,"return_ns":20,"outcome":"ok",`+op+`}`)
+		_, err := CheckTransactions(f, txn.Options{Level: txn.ReadAtomic})
+		require.ErrorContains(t, err, "Elle's format", op)
+	}
+}
+
 // TestTransactionsOfRegisters checks register transactions, with alternative names for their
 // operations.
 func TestTransactionsOfRegisters(t *testing.T) {
