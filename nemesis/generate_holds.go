@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"time"
 
@@ -142,7 +143,7 @@ func (g *generator) aimedFault(all []Family, w window, remaining time.Duration) 
 		defer func() { g.pinned = Selector{} }()
 		return g.matchingFault(families, func(f Fault) bool { return isRepeatable(f) && targets(f, w.node) })
 	}
-	region := fmt.Sprintf("region(%d)", w.region)
+	region := fmt.Sprintf("region(%s)", fieldText(reflect.ValueOf(w.region), ordinalRange))
 	return g.matchingFault(families, func(f Fault) bool {
 		return isRepeatable(f) && (strings.Contains(Text(f), region) || targets(f, leaderSelector(w.region)))
 	})

@@ -87,6 +87,18 @@ func TestWindowsAimAtTheHold(t *testing.T) {
 	}
 }
 
+// TestWindowsAimAtTheLastRegion covers the one region whose index is not written as a number.
+func TestWindowsAimAtTheLastRegion(t *testing.T) {
+	t.Parallel()
+	var all strings.Builder
+	for seed := range uint64(100) {
+		g := newGenerator(rand.New(rand.NewPCG(seed, 1)), 5*time.Second, 5, storeOptions)
+		enabled := filter(Families(), func(f Family) bool { return g.isEpisodic(f) && f.Unavailable(5, g.opts) == "" })
+		all.WriteString(g.window(enabled, window{region: lastOrdinal, to: 2 * time.Second}).String())
+	}
+	require.Contains(t, all.String(), "split region(last)")
+}
+
 // TestRareVariantsAreGenerated checks the variants of faults that once occurred only in handwritten
 // scenarios.
 func TestRareVariantsAreGenerated(t *testing.T) {

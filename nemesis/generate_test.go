@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -272,7 +273,8 @@ func TestGenerateForLongRuns(t *testing.T) {
 		for seed := range uint64(2) {
 			s := Generate(rand.New(rand.NewPCG(seed, 0)), Families(), d, 5, Options{})
 			require.LessOrEqual(t, len(s), generatedMax)
-			require.Greater(t, s[len(s)-1].At, d*98/100)
+			latest := slices.MaxFunc(s, func(a, b Entry) int { return cmp.Compare(a.At, b.At) }) // s is not sorted
+			require.Greater(t, latest.At, d*99/100)
 		}
 	}
 }

@@ -65,7 +65,7 @@ func (f switchLeaders) apply(p world.Proc, t Target) (evidence Evidence, err err
 		}
 	}
 
-	if leader := pdLeader(t); leader != 0 {
+	if leader := pdLeader(t); leader != 0 && has[PDMembers](t) {
 		if candidates := successors(leader, pdsOf(t)); len(candidates) > 0 {
 			to := nth(candidates, f.To)
 			if err := capability[PDMembers](t).TransferPD(p, to); err != nil {
