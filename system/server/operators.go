@@ -182,7 +182,7 @@ func (svc *pdService) addScheduler(r *http.Request) (any, error) {
 	if err := decode(r, &s); err != nil {
 		return nil, err
 	}
-	s.Name = strings.TrimSuffix(s.Name, "-scheduler")
+	s.Name = schedulerName(s.Name)
 	if s.Store > 0 {
 		s.Name = fmt.Sprintf("%s-%d", s.Name, s.Store)
 	}
@@ -190,9 +190,19 @@ func (svc *pdService) addScheduler(r *http.Request) (any, error) {
 	return "added", err
 }
 
-// removeScheduler disables a scheduler. The suffix "-scheduler" of TiKV's names is optional.
+// schedulerName converts a name of TiKV's PD, such as evict-leader-scheduler-3, to ours. It leaves
+// our own names unchanged.
+func schedulerName(name string) string { return strings.Replace(name, "-scheduler", "", 1) }
+
+// removeScheduler disables a scheduler. One that belongs to a store needs the store in its name.
 func (svc *pdService) removeScheduler(r *http.Request) (any, error) {
-	name := strings.TrimSuffix(r.PathValue("name"), "-scheduler")
+	name := schedulerName(r.PathValue("name"))
+	if name == "evict-leader" || name == "grant-leader" {
+		return nil, &httpError{
+			status: http.StatusBadRequest,
+			text:   fmt.Sprintf("add the store to the name, as in %s-3", r.PathValue("name")),
+		}
+	}
 	_, err := svc.command(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Remove{Remove: name}})
 	return "removed", err
 }
@@ -206,7 +216,7 @@ func (svc *pdService) pauseScheduler(r *http.Request) (any, error) {
 		return nil, err
 	}
 	pause := &ordealpb.SchedulerPause{
-		Name:         strings.TrimSuffix(r.PathValue("name"), "-scheduler"),
+		Name:         schedulerName(r.PathValue("name")),
 		Milliseconds: 1000 * s.Delay,
 	}
 	_, err := svc.command(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}})
