@@ -24,6 +24,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -179,7 +180,7 @@ func (s *session) run(ctx context.Context, f func(*kvclient.Client) error) error
 	end, _ := ctx.Deadline()
 	left := time.Until(end)
 	if ctx.Err() != nil || left <= 0 {
-		return fmt.Errorf("%w: %w", ErrNotDone, context.DeadlineExceeded)
+		return fmt.Errorf("%w: %w", ErrNotDone, cmp.Or(ctx.Err(), context.DeadlineExceeded))
 	}
 	s.caller.Begin(ctx)
 	s.kv.SetOpTimeout(left)

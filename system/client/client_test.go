@@ -208,3 +208,14 @@ func TestOtherCluster(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "1", string(value))
 }
+
+// TestCanceledCallIsNoTimeout repeats the call, because it may or may not get a session first.
+func TestCanceledCallIsNoTimeout(t *testing.T) {
+	t.Parallel()
+	c := connect(t, servertest.Start(t, nil).PDs, client.Options{})
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	for range 30 {
+		require.ErrorIs(t, c.Put(ctx, []byte("a"), nil), context.Canceled)
+	}
+}
