@@ -127,6 +127,9 @@ func TestInvalidPolicyChanges(t *testing.T) {
 		addSchedulerRequest("shuffle"), removeSchedulerRequest("replica"), pauseSchedulerRequest("scatter",
 			time.Second), pauseSchedulerRequest("replica", 2*time.Hour),
 		policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: &ordealpb.PlacementRules{TolerancePercent: 101}}}),
+		policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{
+			Rules: &ordealpb.PlacementRules{LocationLabels: make([]string, 9)},
+		}}),
 	} {
 		requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, req)
 	}

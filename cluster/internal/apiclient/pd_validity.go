@@ -25,6 +25,8 @@ const (
 	pauseMillisMax = uint64(time.Hour / time.Millisecond)
 	// tolerancePercentMax is the highest tolerance for imbalance.
 	tolerancePercentMax = 100
+	// locationLabelsMax is the maximum number of location labels.
+	locationLabelsMax = 8
 	// schedulersMax is the maximum number of enabled checkers and schedulers.
 	schedulersMax = 256
 )
@@ -247,7 +249,9 @@ func (m *pdModel) classifyPolicy(req *ordealpb.PolicyRequest) validity {
 		}
 		return invalidIf(tooLong || !slices.Contains(m.policy.GetSchedulers(), change.Pause.GetName()), valid)
 	}
-	return invalidIf(req.GetRules().GetTolerancePercent() > tolerancePercentMax, valid)
+	rules := req.GetRules()
+	hasTooManyLabels := len(rules.GetLocationLabels()) > locationLabelsMax
+	return invalidIf(rules.GetTolerancePercent() > tolerancePercentMax || hasTooManyLabels, valid)
 }
 
 // classifyRecovery returns the validity of a step of the removal of failed stores.
