@@ -131,10 +131,12 @@ func withTable(
 	}
 	readable, err := sstable.NewSimpleReadable(f)
 	if err != nil {
+		_ = f.Close() // it was only read
 		return err
 	}
 	r, err := sstable.NewReader(context.Background(), readable, tableReaderOptions())
 	if err != nil {
+		_ = readable.Close() // Pebble leaves that to the caller
 		return err
 	}
 	defer r.Close()
