@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"ordeal/harness/driver"
+	"ordeal/internal/testutil"
 )
 
 const (
@@ -59,6 +60,9 @@ func requireValidArgs(t *testing.T, args []string) {
 		require.Equal(t, driver.ExitUsage, code)
 		require.Contains(t, stderr, "no nightly.json found under night")
 	} else if args[0] == "nightly" {
+		if !testutil.Long { // -cover compiles the store again
+			args = slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg == "-cover" })
+		}
 		code, stdout, stderr = ordeal(t, t.TempDir(), append(slices.Clone(args), "-for=1ns", "-out=night")...)
 		require.Equal(t, driver.ExitUnknown, code, "%q: %s", args, stderr)
 		require.Contains(t, stdout, "verdict: INCONCLUSIVE")

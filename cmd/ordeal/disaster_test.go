@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/driver"
+	"ordeal/internal/testutil"
 )
 
 // mustCtl runs `ordeal ctl` in dir, requires the given exit code, and returns the standard output.
@@ -24,6 +25,7 @@ func mustCtl(t *testing.T, dir string, wantCode int, args ...string) string {
 // refuse live stores, change nothing without -yes, and be safe to repeat. A removed store must not
 // start again.
 func TestRemoveFailedStores(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	c := startCluster(t, dir)

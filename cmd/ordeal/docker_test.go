@@ -39,22 +39,10 @@ func buildImage(t *testing.T) (name string) {
 	}
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, os.DirFS(deploy)))
-	build := func(env []string, flags ...string) error {
-		args := []string{"build", "-buildvcs=false", "-o", filepath.Join(dir, "ordeal")}
-		args = append(args, flags...)
-		args = append(args, ".")
-		cmd := exec.Command("go", args...)
-		cmd.Env = append(os.Environ(), env...)
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("%w: %s", err, out)
-		}
-		return nil
-	}
-	// The documented build compiles nearly everything again. Linking the compiled packages
-	// statically is much faster, where the C library allows it.
-	if testutil.Long || build(nil, "-ldflags=-s -w -linkmode=external -extldflags=-static") != nil {
-		require.NoError(t, build([]string{"CGO_ENABLED=0"}, "-trimpath"))
-	}
+	build := exec.Command("go", "build", "-buildvcs=false", "-trimpath", "-o", filepath.Join(dir, "ordeal"), ".")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	output, err := build.CombinedOutput()
+	require.NoError(t, err, "%s", output)
 	name = "ordeal-test-" + strings.ToLower(rand.Text())
 	code, out := docker(t, "build", "-f", filepath.Join(dir, "Containerfile"), "-t", name, dir)
 	require.Zero(t, code, out)
@@ -110,6 +98,7 @@ func (d deployment) read(container, file string) string {
 // TestImage checks that the container image is self-contained, and that nightly shards in separate
 // containers can be killed, resumed and merged.
 func TestImage(t *testing.T) {
+	testutil.OnlyLong(t)
 	t.Parallel()
 	image := buildImage(t)
 	t.Run("runs and replays without Go or sources", func(t *testing.T) {

@@ -83,6 +83,7 @@ func validateRunFlags(args []string) error {
 
 // TestDocumentedCommandsExist checks that every command and flag in the documents exists.
 func TestDocumentedCommandsExist(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	var all []string
 	for _, text := range documents(t) {

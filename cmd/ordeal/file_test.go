@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/driver"
+	"ordeal/internal/testutil"
 )
 
 // tinyServer is a workspace with a durable key-value server of one node. It compiles only if go.work,
@@ -91,6 +92,7 @@ func writeTinyServer(t *testing.T, replacements ...string) (dir string) {
 
 // TestFile tests a server from its ordeal.yaml in real time, directly and in a nightly run.
 func TestFile(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := writeTinyServer(t)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "faults.txt"), []byte("+0.100s for 0.100s kill all\n"), 0o644))
@@ -109,6 +111,7 @@ func TestFile(t *testing.T) {
 // TestRepeatedWriteFails checks that an append or an increment in the file is used by default, and
 // reveals a server that applies it twice.
 func TestRepeatedWriteFails(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	const updates = `
 		if r.Method == "POST" {

@@ -16,6 +16,7 @@ import (
 	"ordeal/harness/driver"
 	"ordeal/harness/ordealtest"
 	"ordeal/internal/failpoint"
+	"ordeal/internal/testutil"
 )
 
 // TestPlainTestFindsMissingSync also replays the simulated run from another directory.
@@ -90,6 +91,7 @@ func TestErrorOfClientKeepsSimulatedTime(t *testing.T) {
 // TestLayerThatMattersIsNamed uses a server that refuses to start both in the simulation and with
 // the high descriptors of the disk layer.
 func TestLayerThatMattersIsNamed(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	const refusal = `if f, _ := os.Create("f"); f.Fd() > 100 || os.Getenv("SIM_IP") != "" { log.Fatal("refused") }`
 	dir := writeTinyServer(t, "var mu", refusal+"; var mu")
@@ -147,6 +149,7 @@ func TestHelpOfTestListsFlags(t *testing.T) {
 
 // TestFromGoTest tests a server from a module of its own, as its author would.
 func TestFromGoTest(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := writeTinyServer(t, "./used\n", "./used\n"+harness.Absolute(root)+"\n", "go 1.26\nuse", "go 1.26.0\nuse")
 	const source = `package used
@@ -173,6 +176,7 @@ func TestTwoNodes(t *testing.T) { ordealtest.Run(t, "../ordeal.yaml", 1, "-nodes
 
 // TestCrashDuringTheCheckFails uses a server that starts and answers reads, but ends at each write.
 func TestCrashDuringTheCheckFails(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	const crash = `if r.Method != "GET" && os.Args[2] == "panic" { go func() { panic("out of ink") }() }
 		if r.Method != "GET" && os.Args[2] == "exit" { log.Fatal("out of ink") }

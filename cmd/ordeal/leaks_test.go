@@ -8,10 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/driver"
+	"ordeal/internal/testutil"
 )
 
 // TestLeaksAreReported checks that leaks are reported, and that pools and sessions with a timeout are not.
 func TestLeaksAreReported(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "leaky")
 	require.NoError(t, os.CopyFS(dir, os.DirFS("testdata/leaky")))

@@ -9,6 +9,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/internal/testutil"
 )
 
 // noisyHandler begins the handler of a tinyServer that reads a value that the simulation does not fix,
@@ -25,6 +26,7 @@ if mode := os.Args[3]; mode == "wait" {
 value, err := io.ReadAll(r.Body)`
 
 func TestSimulatedServerWithQuirks(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := writeTinyServer(t, "value, err := io.ReadAll(r.Body)", noisyHandler, `"sync";`, `"os/exec"; "sync"; "time";`)
 	noise := filepath.Join(t.TempDir(), "noise")

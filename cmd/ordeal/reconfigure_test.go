@@ -14,6 +14,7 @@ import (
 
 	"ordeal/cluster/daemon"
 	"ordeal/harness/driver"
+	"ordeal/internal/testutil"
 	"ordeal/system/client"
 )
 
@@ -48,6 +49,7 @@ settings: {cipher: {values: none, changeable: true, change_to: aes}}`
 // TestStoresMove restarts each store with other addresses and a zone. In the end, a write succeeds only if
 // the stores, and a client that was running all the time, have learned the new addresses.
 func TestStoresMove(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	o := daemon.LocalOptions{Dir: t.ArtifactDir(), Program: binary, Out: io.Discard}
 	c, err := daemon.StartLocal(o)

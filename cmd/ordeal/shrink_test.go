@@ -11,12 +11,14 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/internal/testutil"
 )
 
 // TestShrunkRunLeavesNoGoFile runs the README's failing command. It checks that the printed
 // commands reproduce the failure, and that the output contains no Go file, which `go test ./...`
 // would pick up.
 func TestShrunkRunLeavesNoGoFile(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	code, out, stderr := ordeal(t, dir,

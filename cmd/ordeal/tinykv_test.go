@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/driver"
+	"ordeal/internal/testutil"
 )
 
 // writeFakeTinyKV returns the directory of a module with the programs of testdata/tinykv. It requires the
@@ -40,6 +41,7 @@ func writeFakeTinyKV(t *testing.T) string {
 // TestDefaultsOfTinyKV checks that a correct TinyKV passes with the defaults of its protocol, which must
 // suit the values that runs write, and that its regions change as the faults request.
 func TestDefaultsOfTinyKV(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := writeFakeTinyKV(t)
 	code, stdout, stderr := ordeal(t, dir, "test", "-seeds=1", "-workload=register", "-shrink=0")

@@ -98,6 +98,7 @@ func TestUpWithOneReplica(t *testing.T) {
 // TestUp checks that a cluster started by `ordeal up` keeps its data when nodes are killed and when
 // it is restarted.
 func TestUp(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	ctl := func(args ...string) string {

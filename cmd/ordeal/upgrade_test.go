@@ -11,6 +11,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/internal/testutil"
 )
 
 // newTinyRepository returns a Git repository whose tag v1 has tinyServer, and the hash of that commit.
@@ -64,6 +65,7 @@ func upgradeTiny(t *testing.T, dir, schedule string) (code int, output string, s
 
 // TestUpgradeFromRevision upgrades to a version that cannot find the old version's keys.
 func TestUpgradeFromRevision(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	dir, commit := newTinyRepository(t, `"key-"`, `"renamed-"`)
 

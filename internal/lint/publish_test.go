@@ -24,6 +24,7 @@ var published = gomodule.Version{Path: "example.com/published/ordeal", Version: 
 // and uses it as a stranger would. The short form lets `go install` load all packages, but leaves
 // their compilation, which takes minutes, to the long form.
 func TestPublishedModule(t *testing.T) {
+	testutil.OnlyLong(t)
 	t.Parallel()
 	clone := testutil.CopyRepository(t, ".")
 	runIn(t, clone, nil, "bash", "tools/rename-module.sh", published.Path)
@@ -40,15 +41,11 @@ func TestPublishedModule(t *testing.T) {
 	runIn(t, user, env, "go", "test", "-vet=off", ".")
 
 	command := published.Path + "/cmd/ordeal@" + published.Version
-	runIn(t, bin, env, "go", "install", "-n", command)
-	t.Run("installed", func(t *testing.T) {
-		testutil.OnlyLong(t)
-		runIn(t, bin, env, "go", "install", command)
-		require.Contains(t, runIn(t, bin, env, "./ordeal", "-version"), "ordeal "+published.Version)
-		// The bug is planted in the source that the executable contains.
-		out := runIn(t, bin, env, "./ordeal", "run", "-bug=stale-read", "-workload=register", "-seeds=10", "-known=.")
-		require.Contains(t, out, "known failure: .: first in")
-	})
+	runIn(t, bin, env, "go", "install", command)
+	require.Contains(t, runIn(t, bin, env, "./ordeal", "-version"), "ordeal "+published.Version)
+	// The bug is planted in the source that the executable contains.
+	out := runIn(t, bin, env, "./ordeal", "run", "-bug=stale-read", "-workload=register", "-seeds=10", "-known=.")
+	require.Contains(t, out, "known failure: .: first in")
 }
 
 // serveModule writes the module in dir to a proxy in a temporary directory. It returns an

@@ -11,6 +11,15 @@ func Size[T any](short, long T) T {
 	return short
 }
 
+// OnlySlow skips a test unless Slow is set. It is for tests that build programs or wait for real
+// servers, and so take more than about five seconds.
+func OnlySlow(t *testing.T) {
+	t.Helper()
+	if !Slow {
+		t.Skip("needs -tags=slow")
+	}
+}
+
 // OnlyLong skips a test unless the tests were built with -tags=long.
 func OnlyLong(t *testing.T) {
 	t.Helper()

@@ -13,6 +13,7 @@ import (
 	"ordeal/harness/adapters/sqldb"
 	"ordeal/harness/adapters/zookeeper"
 	"ordeal/harness/process"
+	"ordeal/internal/testutil"
 )
 
 // bundledAdapters returns the adapters for other people's servers, by name.
@@ -30,6 +31,7 @@ func bundledAdapters() map[string]process.Adapter {
 // TestAdapters tests each system whose executable is in PATH or is named by a variable such as
 // ORDEAL_ETCD.
 func TestAdapters(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	for name, a := range bundledAdapters() {
 		t.Run(name, func(t *testing.T) {

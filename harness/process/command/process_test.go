@@ -22,6 +22,7 @@ import (
 	"ordeal/harness/driver"
 	"ordeal/harness/process"
 	"ordeal/harness/process/command"
+	"ordeal/internal/testutil"
 	"ordeal/workloads"
 )
 
@@ -292,6 +293,7 @@ func runCommand(t *testing.T, mode string, arguments ...string) (code int, outpu
 // TestPowerLossDetectsMissingSync checks that a store that syncs before responding survives power
 // losses, and that one that does not sync fails.
 func TestPowerLossDetectsMissingSync(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	faults := filepath.Join(t.TempDir(), "faults")
 	var lines []string

@@ -13,6 +13,7 @@ import (
 
 	"ordeal/harness/driver"
 	"ordeal/harness/process"
+	"ordeal/internal/testutil"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 )
@@ -98,6 +99,7 @@ func (c *flawedClient) CompareAndSwap(
 // TestSetupCheck checks that each flaw of a setup is an error or a warning, and that a correct
 // setup has neither.
 func TestSetupCheck(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	// The check has faults only if the runs do.
 	faults := filepath.Join(t.TempDir(), "faults")
