@@ -22,6 +22,7 @@ import (
 // Some runs therefore end by filling regions beyond these limits. They then make
 // the cluster move, split and recover the large regions.
 
+// CheckBulk is the check of the step bulk.
 var CheckBulk = state.PhaseCheck("large region loses data or is unavailable",
 	"A region of several MiB returns the written data, even after a move, a split and a recovery.")
 

@@ -29,6 +29,7 @@ import (
 //   - In all other ranges, acknowledged writes remain and rejected writes never appear.
 
 var (
+	// CheckSurvivorWrites bounds the writes that a disaster may lose.
 	CheckSurvivorWrites = state.PhaseCheck("recovery loses a write that a survivor had applied",
 		"When failed stores are removed, every write that a surviving replica has applied remains.")
 	checkOtherRanges = state.PhaseCheck("recovery changes a range outside its plan",

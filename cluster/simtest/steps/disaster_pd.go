@@ -19,6 +19,7 @@ import (
 	"ordeal/world"
 )
 
+// CheckRebuiltPD compares a rebuilt PD with the one that a disaster has destroyed.
 var CheckRebuiltPD = state.PhaseCheck("rebuilt PD contradicts the lost one",
 	"A rebuilt PD allocates IDs and timestamps above all earlier ones, and retains the stores and the policy.")
 

@@ -27,6 +27,7 @@ import (
 // no store.
 
 var (
+	// CheckLiveStoreKept is violated if a recovery removes a store that has not failed.
 	CheckLiveStoreKept = state.PhaseCheck("store is removed as failed although it is alive",
 		"A store that either PD or the administrator can reach is not removed as failed.")
 	CheckStaysRemoved = state.PhaseCheck("removed store rejoins the cluster",

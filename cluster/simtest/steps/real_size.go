@@ -26,6 +26,7 @@ import (
 // Messages state amounts of data as they would be in production.
 
 var (
+	// CheckRegionSize bounds the size of each region in a real-size run.
 	CheckRegionSize = state.PhaseCheck("region grows beyond twice its limit",
 		"Under continuous writes at real size, a region is split before it holds twice its limit.")
 	CheckSustainsLoad = state.PhaseCheck("cluster does not sustain its load",

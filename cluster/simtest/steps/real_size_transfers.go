@@ -18,6 +18,7 @@ import (
 // byte has to be sent twice.
 
 var (
+	// CheckMoveBytes bounds the traffic of each move in a real-size run.
 	CheckMoveBytes = state.PhaseCheck("move sends too many bytes",
 		"On a reliable network, copying a replica sends at most 1.25 times the size of its region.")
 	checkMoveAbandoned = state.PhaseCheck("PD abandons a move that makes progress",

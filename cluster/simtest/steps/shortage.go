@@ -26,6 +26,7 @@ import (
 // calls such a fault a "shortage".
 
 var (
+	// CheckShortage is the main check of the step shortage.
 	CheckShortage = state.PhaseCheck("region unavailable during a prolonged fault",
 		"Regions stay available while one store is partitioned or slow, or PD is unreachable. "+
 			"While a disk is full, they serve reads and deletes. Transactions need PD to write.")

@@ -25,70 +25,76 @@ type Cost struct {
 }
 
 var (
-	// A disk holds the data once. The WAL holds the Raft log with as much garbage again, and up to
-	// three times the flush size; see internal/engine/release.go.
+	// CostDisk is the disk space under load. A disk holds the data once. The WAL holds the Raft log
+	// with as much garbage again, and up to three times the flush size; see
+	// internal/engine/release.go.
 	CostDisk = declareCost(Cost{
 		Name:  "disk",
 		unit:  "bytes on a store's disk, including the WAL, per byte of its data plus 512 KiB",
 		Bound: 1 + 2 + 3,
 		title: "store uses too much disk space",
 	})
-	// Once writes stop, leaders compact their logs to LogIdleBytes, the tables are merged, and the
-	// WAL shrinks to twice its live entries plus engine.SimIdleBytes; see
-	// internal/engine/reclaim.go. The tables get the same factor, for their indexes, filters and
-	// footers.
+	// CostIdleDisk is the disk space at rest. Once writes stop, leaders compact their logs to
+	// LogIdleBytes, the tables are merged, and the WAL shrinks to twice its live entries plus
+	// engine.SimIdleBytes; see internal/engine/reclaim.go. The tables get the same factor, for their
+	// indexes, filters and footers.
 	CostIdleDisk = declareCost(Cost{
 		Name:  "idle-disk",
 		unit:  "bytes in an idle store's files per byte of its data, idle Raft logs and 16 KiB",
 		Bound: 2,
 		title: "idle store does not free disk space",
 	})
-	// Nothing is persisted periodically, so the quietest window has no commit.
+	// CostIdle is the disk commits at rest. Nothing is persisted periodically, so the quietest window
+	// has no commit.
 	CostIdle = declareCost(Cost{
 		Name:  "idle-commits",
 		unit:  "disk commits in ten idle ticks",
 		Bound: 0,
 		title: "idle node keeps writing",
 	})
-	// An entry is sent once, and again if the leader probes the follower. The rest is for headers.
+	// CostSent is the bytes sent for a write. An entry is sent once, and again if the leader probes
+	// the follower. The rest is for headers.
 	CostSent = declareCost(Cost{
 		Name:  "bytes-sent",
 		unit:  "bytes sent per acknowledged byte and follower",
 		Bound: 2.5,
 		title: "replication sends too many bytes",
 	})
-	// With a warm region cache, an operation is one request.
+	// CostCalls is the requests of an operation. With a warm region cache, an operation is one
+	// request.
 	CostCalls = declareCost(Cost{
 		Name:  "calls",
 		unit:  "client requests per put or get",
 		Bound: 1,
 		title: "client sends unnecessary requests",
 	})
-	// PD reserves timestamps for seconds, so the measurement spans at most one reservation. That is
-	// one commit to append it and one to apply it.
+	// CostTSO is PD's commits for timestamps. PD reserves timestamps for seconds, so the measurement
+	// spans at most one reservation. That is one commit to append it and one to apply it.
 	CostTSO = declareCost(Cost{
 		Name:  "tso-commits",
 		unit:  "disk commits by a PD member per 20 timestamps",
 		Bound: 2,
 		title: "PD persists its timestamp limit too often",
 	})
-	// Each of the two clients may try the store once before and once after it has asked PD.
+	// CostTimeouts is the calls to a store that does not answer. Each of the two clients may try the
+	// store once before and once after it has asked PD.
 	CostTimeouts = declareCost(Cost{
 		Name:  "silent-store",
 		unit:  "client requests that time out after the client has found the new leaders",
 		Bound: 2 * 2,
 		title: "client keeps calling an unresponsive store",
 	})
-	// A turn sends a store at most one packet at once and one after the sync. In each tick, a store
-	// has a turn for the tick, and one for each of the other store's messages and syncs that it
-	// responds to.
+	// CostPackets is the packets between stores. A turn sends a store at most one packet at once and
+	// one after the sync. In each tick, a store has a turn for the tick, and one for each of the
+	// other store's messages and syncs that it responds to.
 	CostPackets = declareCost(Cost{
 		Name:  "packets",
 		unit:  "packets per tick from one store to another",
 		Bound: 2 * (1 + 4),
 		title: "stores exchange too many messages",
 	})
-	// Heartbeats and queries are sent by timers, at most one per tick and peer.
+	// CostPDCalls is the calls to PD. Heartbeats and queries are sent by timers, at most one per tick
+	// and peer.
 	CostPDCalls = declareCost(Cost{
 		Name:  "pd-calls",
 		unit:  "messages per tick and peer from a store to PD",

@@ -22,6 +22,7 @@ import (
 	"ordeal/world"
 )
 
+// Serves is violated by a region that does not serve after the faults.
 var Serves = state.LivenessCheck("region unavailable after healing",
 	"Every region serves reads and writes soon after all faults have ended.")
 

@@ -16,6 +16,7 @@ import (
 )
 
 var (
+	// Settles is violated by a cluster that keeps changing, or stays incomplete, after the faults.
 	Settles = state.LivenessCheck("cluster does not become quiescent",
 		"After all faults have healed, every region has a leader and all of its replicas, and the replicas catch up.")
 	Starts = state.PhaseCheck("cluster does not start",

@@ -21,6 +21,7 @@ import (
 // stores join; see checks/joining.go.
 
 var (
+	// CheckSafeOperators covers each operator that PD starts. The related checks below share its count.
 	CheckSafeOperators = DecisionCheck(pdcheck.Operator)
 	checkMovesBack     = PhaseCheck("PD moves a region back and forth",
 		"PD does not reverse its own balancing moves.").CountedAs(CheckSafeOperators)
