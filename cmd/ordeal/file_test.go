@@ -111,7 +111,7 @@ func TestFile(t *testing.T) {
 // TestRepeatedWriteFails checks that an append or an increment in the file is used by default, and
 // reveals a server that applies it twice.
 func TestRepeatedWriteFails(t *testing.T) {
-	testutil.OnlySlow(t)
+	testutil.OnlyLong(t)
 	t.Parallel()
 	const updates = `
 		if r.Method == "POST" {

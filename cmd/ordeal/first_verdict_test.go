@@ -91,7 +91,7 @@ func TestErrorOfClientKeepsSimulatedTime(t *testing.T) {
 // TestLayerThatMattersIsNamed uses a server that refuses to start both in the simulation and with
 // the high descriptors of the disk layer.
 func TestLayerThatMattersIsNamed(t *testing.T) {
-	testutil.OnlySlow(t)
+	testutil.OnlyLong(t)
 	t.Parallel()
 	const refusal = `if f, _ := os.Create("f"); f.Fd() > 100 || os.Getenv("SIM_IP") != "" { log.Fatal("refused") }`
 	dir := writeTinyServer(t, "var mu", refusal+"; var mu")
@@ -149,7 +149,7 @@ func TestHelpOfTestListsFlags(t *testing.T) {
 
 // TestFromGoTest tests a server from a module of its own, as its author would.
 func TestFromGoTest(t *testing.T) {
-	testutil.OnlySlow(t)
+	testutil.OnlyLong(t)
 	t.Parallel()
 	dir := writeTinyServer(t, "./used\n", "./used\n"+harness.Absolute(root)+"\n", "go 1.26\nuse", "go 1.26.0\nuse")
 	const source = `package used

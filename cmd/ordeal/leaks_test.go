@@ -13,7 +13,7 @@ import (
 
 // TestLeaksAreReported checks that leaks are reported, and that pools and sessions with a timeout are not.
 func TestLeaksAreReported(t *testing.T) {
-	testutil.OnlySlow(t)
+	testutil.OnlyLong(t)
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "leaky")
 	require.NoError(t, os.CopyFS(dir, os.DirFS("testdata/leaky")))

@@ -65,7 +65,7 @@ func upgradeTiny(t *testing.T, dir, schedule string) (code int, output string, s
 
 // TestUpgradeFromRevision upgrades to a version that cannot find the old version's keys.
 func TestUpgradeFromRevision(t *testing.T) {
-	testutil.OnlySlow(t)
+	testutil.OnlyLong(t)
 	t.Parallel()
 	dir, commit := newTinyRepository(t, `"key-"`, `"renamed-"`)
 
