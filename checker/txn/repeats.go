@@ -29,18 +29,18 @@ func (an *analysis) checkRepeatedValues(decisions *decisions) {
 		if decisions[l] != unknown || irrelevant || !an.h.allows(l) {
 			continue
 		}
-		result, wrong := an.searchSerialOrder(l.RealTime())
+		result, stuck := an.searchSerialOrder(l.RealTime())
 		switch result {
 		case no:
-			keys := xslices.Map(an.h.Txns[wrong].Ops, func(o Op) string { return o.Key })
+			keys := xslices.Map(an.h.Txns[stuck].Ops, func(o Op) string { return o.Key })
 			decisions[l] = no
 			an.report(none, anomaly{
 				Name:   "no order",
 				Breaks: l,
-				Txns:   []int{wrong},
+				Txns:   []int{stuck},
 				Keys:   keys,
 				Message: fmt.Sprintf("no serial order of the transactions is consistent with the reads of %s",
-					an.txnLabel(wrong)),
+					an.txnLabel(stuck)),
 			})
 		case yes:
 			decisions.settle(l, yes)
@@ -53,11 +53,11 @@ func (an *analysis) checkRepeatedValues(decisions *decisions) {
 	}
 }
 
-// searchSerialOrder searches for a serial order, which must respect real time if inTime is set. If
-// there is none, wrong is the transaction at whose return the search failed.
+// searchSerialOrder searches for a serial order, which must respect real time if realTime is set. If
+// there is none, stuck is the transaction at whose return the search failed.
 //
 // The result is unknown if the search exceeds frontier.DefaultLimits.
-func (an *analysis) searchSerialOrder(inTime bool) (_ decision, wrong int) {
+func (an *analysis) searchSerialOrder(realTime bool) (_ decision, stuck int) {
 	p := serialModel{analysis: an, ids: map[content]uint32{}}
 	search := frontier.Search[string]{Start: string(make([]byte, contentIDSize*len(an.keys)))}
 	// txns maps the index of a span to its transaction. Failed transactions have no span.
@@ -65,7 +65,7 @@ func (an *analysis) searchSerialOrder(inTime bool) (_ decision, wrong int) {
 	for t, txn := range an.h.Txns {
 		span := frontier.Span{Call: txn.Invoke, Ret: txn.Return}
 		// Without real time, every transaction may begin at the start of the history.
-		if !inTime {
+		if !realTime {
 			span.Call = checker.Beginning
 		}
 		if txn.Outcome != checker.Ok {
@@ -105,12 +105,12 @@ type content struct {
 	value  string
 }
 
-// applyWrite returns the ID of a key's content after a write or append of value. held is the ID
+// applyWrite returns the ID of a key's content after a write or append of value. previous is the ID
 // before the write. A write to a register ignores it.
-func (p *serialModel) applyWrite(held uint32, value string) uint32 {
+func (p *serialModel) applyWrite(previous uint32, value string) uint32 {
 	c := content{value: value}
 	if p.h.Lists {
-		c.before = held
+		c.before = previous
 	}
 	if p.ids[c] == 0 {
 		p.ids[c] = uint32(len(p.ids) + 1)
@@ -122,15 +122,15 @@ func (p *serialModel) applyWrite(held uint32, value string) uint32 {
 //
 // A state is a string so that the search can compare and hash it.
 func (p *serialModel) step(state string, t int32) (string, bool) {
-	now := []byte(state)
-	for i, o := range p.txnOps(t) {
+	next := []byte(state)
+	for i, indexed := range p.txnOps(t) {
 		op := &p.h.Txns[t].Ops[i]
-		held := now[contentIDSize*o.key:]
-		previous := binary.LittleEndian.Uint32(held)
+		slot := next[contentIDSize*indexed.key:]
+		previous := binary.LittleEndian.Uint32(slot)
 		switch {
 		case op.Kind != Read:
 			written := p.applyWrite(previous, op.Value)
-			binary.LittleEndian.PutUint32(held, written)
+			binary.LittleEndian.PutUint32(slot, written)
 		case op.Known:
 			// Build the result from an absent key, so that comparing two IDs compares two lists.
 			saw := uint32(0)
@@ -142,5 +142,5 @@ func (p *serialModel) step(state string, t int32) (string, bool) {
 			}
 		}
 	}
-	return string(now), true
+	return string(next), true
 }

@@ -113,8 +113,9 @@ type diskReplica struct {
 // lastIndex returns the index up to which the replica has the log, or a snapshot of it.
 func (r *diskReplica) lastIndex() uint64 { return max(r.lastEntry, r.applied) }
 
-// hasVoted reports whether the replica can never vote for another peer than candidate in a term.
-func (r *diskReplica) hasVoted(term, candidate uint64) bool {
+// cannotVoteForOther reports whether the replica can never vote for another peer than
+// candidate in a term.
+func (r *diskReplica) cannotVoteForOther(term, candidate uint64) bool {
 	return r.term > term || (r.term == term && r.vote == candidate)
 }
 
@@ -157,7 +158,7 @@ func trackDisks(ob *Observer) {
 	})
 }
 
-// onKeyWritten updates the model of a disk. A malformed value counts as empty.
+// onKeyWritten updates the model of a disk. Of a malformed value, it uses what can be decoded.
 func (ob *Observer) onKeyWritten(e event.KeyWritten) {
 	region, isRaftKey := engine.DecodeRaftKey(e.Key)
 	switch {
@@ -243,7 +244,8 @@ func (ob *Observer) durableCommits(node world.NodeID) uint64 {
 // have had any state.
 func (ob *Observer) hasLostDisk(node world.NodeID) bool {
 	made, _ := ob.commits(node)
-	return made == 0 || ob.disk(node).wiped
+	isDestroyed := made == 0 // a destroyed machine has no disk that counts commits
+	return isDestroyed || ob.disk(node).wiped
 }
 
 // nodeOnDisk returns the current versions of a node's own state.

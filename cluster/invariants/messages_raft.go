@@ -98,7 +98,7 @@ func (m *sentMessage) requireTerm() {
 // message. It reports whether that is so.
 func (m *sentMessage) requireVote(candidate uint64) bool {
 	r := &m.replica(m.region).durable
-	if r.hasVoted(m.raft.Term, candidate) || r.endedPeer >= m.raft.From {
+	if r.cannotVoteForOther(m.raft.Term, candidate) || r.endedPeer >= m.raft.From {
 		return true
 	}
 	m.fail(m.describeHardState(r), phrase.Format("term %d with %s", m.raft.Term, describeVote(candidate)))
@@ -167,7 +167,7 @@ func (m *sentMessage) requireElection() {
 	r.majorityTerm = m.raft.Term
 	have := xslices.Count(r.peers, func(p storePeer) bool {
 		voter := &m.ob.replicaOnDisk(p.store, m.region).durable
-		return voter.hasVoted(m.raft.Term, m.raft.From) || voter.endedTerm >= m.raft.Term || m.ob.hasLostDisk(p.store)
+		return voter.cannotVoteForOther(m.raft.Term, m.raft.From) || voter.endedTerm >= m.raft.Term || m.ob.hasLostDisk(p.store)
 	})
 	if need := r.majority(); have < need {
 		m.fail(

@@ -77,6 +77,7 @@ func (s *stepCaller) CallPD(
 
 // step makes a call with send, under the control of a fault if one is waiting for it.
 func (s *stepCaller) step(to world.Addr, request proto.Message, match nemesis.Match, send func() error) error {
+	// During an operation, Took is the time since its start.
 	if start := s.Now().Add(-s.client.LastOpStats().Took); start != s.opStart {
 		s.opStart = start
 		clear(s.positions)
@@ -101,7 +102,15 @@ func (s *stepCaller) step(to world.Addr, request proto.Message, match nemesis.Ma
 }
 
 // heldCall implements nemesis.HeldCall. The client's proc runs block, and the fault's proc calls the
-// other methods.
+// other methods. The two take turns:
+//
+//  1. The client parks before its request. If the fault releases it now, or clientHoldMax passes, it
+//     makes the call undisturbed, or returns the fault's error.
+//  2. Send wakes the client and parks the fault. The client sends the request, and wakes the fault.
+//  3. If there was a response, the client parks again, until Release or for clientHoldMax.
+//
+// If Send gets no response in time, the client counts as released, so that nobody wakes it inside
+// its transport.
 type heldCall struct {
 	caller *stepCaller
 	// proc is the client's proc.

@@ -19,6 +19,7 @@ var (
 	// Settles is violated by a cluster that keeps changing, or stays incomplete, after the faults.
 	Settles = state.LivenessCheck("cluster does not become quiescent",
 		"After all faults have healed, every region has a leader and all of its replicas, and the replicas catch up.")
+	// Starts is violated by a new cluster that does not become ready.
 	Starts = state.PhaseCheck("cluster does not start",
 		"A cluster bootstraps even if responses are lost.").CountedAs(Settles)
 )

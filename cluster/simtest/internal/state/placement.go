@@ -25,6 +25,7 @@ var (
 	CheckSafeOperators = DecisionCheck(pdcheck.Operator)
 	checkMovesBack     = PhaseCheck("PD moves a region back and forth",
 		"PD does not reverse its own balancing moves.").CountedAs(CheckSafeOperators)
+	// CheckNewPDLeader covers the decisions of a PD leader that was just elected.
 	CheckNewPDLeader = PhaseCheck("new PD leader considers a store down too early",
 		"PD counts a store's missed heartbeats only from the time when the current member became leader.")
 )

@@ -78,9 +78,9 @@ func (q *quietChecks) checkOperation(turn quietTurn, op process.Operation, befor
 	return q.awaitStableViews(event)
 }
 
-// unlessUnknown returns err, but no violation that an earlier operation with an unknown outcome can
-// explain by taking effect late. The checks continue after such an operation, because whatever
-// passes still counts.
+// unlessUnknown turns a violation into an ordinary error if an earlier operation with an unknown
+// outcome can explain it by taking effect late. It returns any other err unchanged. The checks
+// continue after such an operation, because whatever passes still counts.
 func (q *quietChecks) unlessUnknown(err error) error {
 	v, ok := errors.AsType[*checker.Violation](err)
 	if !ok || q.unknownOutcomeErr == nil {
@@ -106,7 +106,7 @@ func (q *quietChecks) checkDegraded() error {
 		}
 		op, err := q.next(turn.Turn, turn.store, true /* quiet */)
 		if err != nil {
-			continue
+			continue // a degraded system may allow no operation, and the store must still recover
 		}
 		err = q.attempt(turn, op, "only "+down.Name+" was down")
 		if errors.Is(err, errUnknownOutcome) {
@@ -129,13 +129,13 @@ func (q *quietChecks) checkDegraded() error {
 // quietTurn is a turn of a quiet step.
 type quietTurn struct {
 	calls.Turn
-	// runner is that of the step.
+	// runner performs and records the operations of the step.
 	runner *calls.Runner
 	// store receives the operation.
 	store *machines.Machine
 }
 
-// turns returns those of n turns that the current step performs.
+// turns plans n turns for the current step, and returns those that shrinking has not omitted.
 func (q *quietChecks) turns(n int) []quietTurn {
 	runner := q.newRunner(q.step)
 	return xslices.Map(runner.Turns(n), func(turn calls.Turn) quietTurn {
@@ -153,18 +153,18 @@ func (q *quietChecks) attempt(turn quietTurn, op process.Operation, health strin
 	if op.Valid {
 		q.suite.findings.Count(validityProperty, 1)
 	}
-	uncertain := false // set once any attempt may have taken effect, or may yet do so
+	anyUnknown := false // set once any attempt may have taken effect, or may yet do so
 	for {
 		err := turn.runner.Perform(turn.Turn, q.callOf(m, op))
 		rejected := errors.Is(err, workloads.ErrNoEffect)
 		_, violated := errors.AsType[*checker.Violation](err) // the runner has recorded it
-		definite := err == nil || rejected
-		uncertain = uncertain || !definite
+		lastKnown := err == nil || rejected
+		anyUnknown = anyUnknown || !lastKnown
 		switch {
 		case violated:
 			return harness.ErrViolated
-		case uncertain && (definite || !op.Valid):
-			// The earlier attempt may be the reason for a rejection.
+		case anyUnknown && (lastKnown || !op.Valid):
+			// No further attempt follows, and an earlier one may be the reason for a rejection.
 			q.unknownOutcomeErr = fmt.Errorf("%w: %s", errUnknownOutcome, op.Name)
 			return q.unknownOutcomeErr
 		case err == nil || !op.Valid:

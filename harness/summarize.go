@@ -1,0 +1,83 @@
+package harness
+
+import (
+	"fmt"
+	"slices"
+
+	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/internal/cputime"
+)
+
+// summary returns the outcome of the run so far.
+func (res *results) summary() *Summary {
+	times := Times{
+		FaultsStart: res.record.faultsStart,
+		FaultsEnd:   res.record.faultsEnd,
+		Failure:     res.triage.failureTime(),
+	}
+	sum := &Summary{
+		Workload:    res.record.main().Load.Name,
+		Seed:        res.cfg.Seed,
+		Config:      res.cfg,
+		Verdict:     res.verdict.worst,
+		Reasons:     res.triage.reasons(),
+		Due:         slices.Clone(res.verdict.due),
+		Checks:      res.verdict.checkCounts(),
+		Kind:        res.triage.mainKind(),
+		Failures:    res.triage.failures(),
+		Times:       times,
+		Ops:         res.record.counts(),
+		Faults:      res.record.faults(),
+		Actions:     res.record.actions.list(res.verdict.worst != checker.OK),
+		Stages:      res.record.stages.list(),
+		Changes:     res.record.changesByFaults(),
+		VirtualS:    res.env.Now().Seconds(),
+		WallS:       sinceWall(res.record.stages.began).Seconds(),
+		ProcessorS:  (cputime.Self() - res.record.startUsage).Seconds(),
+		RunDir:      res.cfg.Out,
+		Schedule:    res.record.plan.String(),
+		Unavailable: res.record.plan.unavailable,
+		Supported:   res.supported,
+		Variants:    res.record.plan.variants,
+		Ineffective: res.record.ineffectiveFamilies(),
+		Warnings:    slices.Concat(res.verdict.warnings, res.record.actions.warnings()),
+		Explained:   res.verdict.explained,
+		Reads:       res.verdict.histories.reads,
+	}
+	sum.FailedIn = sum.failedStage()
+	if res.triage.reported().Load.Transactions {
+		sum.Consistency = res.verdict.histories.level.String()
+	}
+	if res.env.sim != nil {
+		sum.Events = res.env.sim.Events()
+		sum.TraceHash = fmt.Sprintf("%016x", res.env.sim.TraceHash())
+	}
+	if failures := res.triage.violations(); len(failures) > 0 {
+		sum.Headline = failures[0].Title()
+		sum.Stack = failures[0].Stack
+		sum.Focus = res.focusOf(&failures[0])
+	}
+	if script := res.recordedScript(); script != nil && len(script.Lines) <= scriptLinesMax {
+		sum.Script = script
+	}
+	sum.nameNodes(res.env.serverNodes())
+	if res.cfg.Wall {
+		sum.HistoryHash = res.record.historyHash() // the clock may be that of a simulated process
+	}
+	if own, ok := res.cfg.System.(Reporter); ok {
+		own.AddToSummary(sum)
+	}
+	return sum
+}
+
+// nameNodes makes the headline, the reasons and the faults call each server by its name, as its report does.
+func (s *Summary) nameNodes(nodes []report.Node) {
+	s.Headline = report.NameNodes(s.Headline, nodes)
+	for i, reason := range s.Reasons {
+		s.Reasons[i] = report.NameNodes(reason, nodes)
+	}
+	for i, f := range s.Faults {
+		s.Faults[i] = report.NameNodesOfFault(f, nodes)
+	}
+}

@@ -1,0 +1,105 @@
+package harness
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"ordeal/checker"
+	"ordeal/nemesis"
+)
+
+// reasonsMax bounds the reasons that Reason includes.
+const reasonsMax = 3
+
+// Title names the run, such as "register seed 7", or "register+lock seed 7" with a companion.
+func (s *Summary) Title() string {
+	name := strings.Join(append([]string{s.Workload}, s.Config.Companions...), "+")
+	if s.Config.SecondSeed != 0 {
+		return fmt.Sprintf("%s seed %d, second seed %d", name, s.Seed, s.Config.SecondSeed)
+	}
+	return fmt.Sprintf("%s seed %d", name, s.Seed)
+}
+
+// Reason returns the first reasons for the verdict on one line.
+func (s *Summary) Reason() string {
+	line := strings.Join(s.Reasons[:min(len(s.Reasons), reasonsMax)], "; ")
+	if more := len(s.Reasons) - reasonsMax; more > 0 {
+		line += fmt.Sprintf("; and %d more", more)
+	}
+	return strings.Join(strings.Fields(line), " ")
+}
+
+// String describes the run in one line.
+func (s *Summary) String() string {
+	text := fmt.Sprintf("%s: %s, %d operations (%d unknown), %s, %.1f s of test time in %.2f s",
+		s.Title(), s.Verdict, s.Ops.All(), s.Ops.Unknown, s.describeFaults(), s.VirtualS, s.WallS)
+	if s.TraceHash != "" {
+		text += ", trace " + s.TraceHash
+	}
+	return text
+}
+
+// describeFaults counts the faults of the schedules and, separately, those that steps have injected.
+func (s *Summary) describeFaults() string {
+	scheduled := fmt.Sprintf("%d of %d faults took effect", s.TookEffect(), s.Attempted())
+	inSteps := len(s.FaultActions())
+	switch {
+	case inSteps == 0:
+		return scheduled
+	case s.Attempted() == 0:
+		return nemesis.Plural(uint64(inSteps), "fault") + " in steps"
+	}
+	return fmt.Sprintf("%s, %d more in steps", scheduled, inSteps)
+}
+
+// Err returns nil if the verdict is OK, and otherwise an error with the reasons, the path of the
+// report and the replay command.
+func (s *Summary) Err() error {
+	if s.Verdict == checker.OK {
+		return nil
+	}
+	text := fmt.Sprintf("%s %s: %s", s.Verdict, s.Title(), strings.Join(s.Reasons, "; "))
+	if s.Divergence != "" {
+		text += "\n" + DivergenceWarning(s.Divergence)
+	}
+	if s.RunDir != "" {
+		text += "\nreport: " + filepath.Join(s.RunDir, ReportFile)
+	}
+	return errors.New(text + "\nreplay: " + s.Replay)
+}
+
+// DivergenceWarning explains to the user that the replay of a run has diverged, given its
+// Summary.Divergence.
+func DivergenceWarning(divergence string) string {
+	return "replay diverged: " + divergence + ". The result stands, but the seed may not reproduce it."
+}
+
+// Context returns lines about the circumstances of the main failure: the faults that were active at
+// the time, the IDs of the nodes in the system's logs, the first check that was cut short, and why a
+// similar known or documented failure does not explain it.
+func (s *Summary) Context() (lines []string) {
+	for _, reason := range s.Reasons {
+		aboutFaults := reason == withoutFaults || strings.HasPrefix(reason, activePrefix)
+		if aboutFaults || strings.HasPrefix(reason, refutedPrefix) || strings.HasPrefix(reason, OwnIDsPrefix) {
+			lines = append(lines, reason)
+		}
+	}
+	isCutShort := func(c checker.DueCheck) bool { return c.State == checker.Unfinished && c.Reason != notReached }
+	if i := slices.IndexFunc(s.Due, isCutShort); i >= 0 && s.Verdict == checker.FAIL {
+		lines = append(lines, fmt.Sprintf("%s: %s: %s", KindUnchecked, s.Due[i].Name, s.Due[i].Reason))
+	}
+	return append(lines, s.describeResemblances()...)
+}
+
+// Related returns lines about the documented and the known failures of the run.
+func (s *Summary) Related() (lines []string) {
+	for _, reason := range s.Reasons {
+		if strings.HasPrefix(reason, documentedPrefix) {
+			lines = append(lines, reason)
+		}
+	}
+	return append(lines, s.describeKnown()...)
+}
