@@ -90,6 +90,10 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 	}
 
 	// A refused swap without "found" did not report the value that it saw.
+	hasResult := o.Read != "" || len(o.Items) > 0
+	if hasResult && o.Kind == checker.Get && v.at("found").kind == kindNil {
+		o.Found = true // or the result would be ignored
+	}
 	o.ReadUnknown = o.Refused() && v.at("found").kind == kindNil
 	if err := o.Validate(); err != nil {
 		return err

@@ -79,6 +79,36 @@ func TestNativeTransactionsOfRegistersAreRefused(t *testing.T) {
 	}
 }
 
+// TestNativeTransactionsSpanAllOperations checks operations that have times and outcomes of their own.
+func TestNativeTransactionsSpanAllOperations(t *testing.T) {
+	t.Parallel()
+	history := lines(
+		`{"client":0,"kind":"append","txn":1,"key":"x","value":"1","invoke_ns":10,"return_ns":20,"outcome":"ok"}`,
+		`{"client":1,"kind":"append","txn":2,"key":"y","value":"2","invoke_ns":30,"return_ns":40,"outcome":"ok"}`,
+		`{"client":0,"kind":"get","txn":1,"key":"y","invoke_ns":50,"return_ns":60,"outcome":"ok","items":["2"]}`,
+	)
+	r, err := CheckTransactions(read(t, history), txn.Options{Level: txn.StrictSerializable})
+	require.NoError(t, err)
+	require.Equal(t, checker.OK, r.Verdict, r.Reasons)
+
+	_, err = CheckTransactions(read(t, strings.Replace(history, `"ok"`, `"failed"`, 1)), txn.Options{})
+	require.ErrorContains(t, err, "both succeeded and failed")
+}
+
+// TestNativeReadImpliesFound checks that a result without the field found is not taken for absence.
+func TestNativeReadImpliesFound(t *testing.T) {
+	t.Parallel()
+	for value, want := range map[string]checker.Verdict{"a": checker.OK, "invented": checker.FAIL} {
+		f := read(t, lines(
+			`{"client":0,"kind":"put","key":"x","value":"a","invoke_ns":1,"return_ns":5,"outcome":"ok"}`,
+			`{"client":1,"kind":"get","key":"x","read":"`+value+`","invoke_ns":3,"return_ns":4,"outcome":"ok"}`,
+		))
+		r, err := Check(f, ModelFor(f), checker.Options{})
+		require.NoError(t, err)
+		require.Equal(t, want, r.Verdict, value)
+	}
+}
+
 // TestTransactionsOfRegisters checks register transactions, with alternative names for their
 // operations.
 func TestTransactionsOfRegisters(t *testing.T) {

@@ -10,7 +10,8 @@ import (
 // whose Txn is 0 forms its own transaction.
 //
 // The history is always one of lists, so every operation other than an append counts as a read. A
-// transaction takes its times, outcome and error from its first operation.
+// transaction lasts from its earliest invocation to its latest return. Its outcome is unknown unless
+// all its operations have the same one, and its error is that of the first.
 func FromOperations(h checker.Operations) *History {
 	all := &History{Lists: true}
 	type txnID struct {
@@ -36,10 +37,10 @@ func FromOperations(h checker.Operations) *History {
 			})
 		}
 		t := &all.Txns[index]
-		if o.Outcome == checker.Unknown {
-			// Any unknown operation makes the whole transaction unknown.
+		t.Invoke = min(t.Invoke, o.Invoke)
+		t.Return = max(t.Return, o.Return)
+		if o.Outcome != t.Outcome {
 			t.Outcome = checker.Unknown
-			t.Return = o.Return
 		}
 		op := Op{Kind: Read, Key: o.Key, Known: o.Outcome == checker.Ok, Saw: o.Items}
 		if o.Kind == checker.Append {
