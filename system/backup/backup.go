@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -213,6 +214,8 @@ func (j *Job) begin(from, to []byte) (Manifest, error) {
 		if err != nil {
 			return fresh, err
 		}
+		// A crash may have interrupted the first write of the manifest.
+		found = slices.DeleteFunc(found, func(e os.DirEntry) bool { return e.Name() == manifestFile+tempSuffix })
 		if len(found) > 0 {
 			return fresh, fmt.Errorf("%s is not empty (it contains %s); use an empty or new directory",
 				j.Dir, found[0].Name())
@@ -236,13 +239,16 @@ func (j *Job) begin(from, to []byte) (Manifest, error) {
 // isOtherCluster reports whether m describes a backup of a cluster other than the job's.
 func (j *Job) isOtherCluster(m Manifest) bool { return m.Cluster != 0 && m.Cluster != j.Cluster }
 
+// tempSuffix ends the name of a file until it is complete.
+const tempSuffix = ".new"
+
 // removeTempFiles removes the temporary files of an interrupted backup.
 func removeTempFiles(dir string) error {
-	// The directory's name must not be taken for a pattern.
-	escaped := strings.NewReplacer("*", `\*`, "?", `\?`, "[", `\[`).Replace(dir)
-	left, err := filepath.Glob(filepath.Join(escaped, "*.new"))
-	for _, path := range left {
-		err = errors.Join(err, os.Remove(path))
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), tempSuffix) {
+			err = errors.Join(err, os.Remove(filepath.Join(dir, e.Name())))
+		}
 	}
 	return err
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -197,6 +199,17 @@ func TestInterrupted(t *testing.T) {
 		require.NoError(t, err)
 		maps.DeleteFunc(want, func(k, _ string) bool { return k < string(key(10)) || k >= string(key(2400)) })
 		require.Equal(t, want, contents(t, j))
+	})
+}
+
+// TestCrashBeforeFirstManifest checks that the half-written manifest does not block the next attempt.
+func TestCrashBeforeFirstManifest(t *testing.T) {
+	t.Parallel()
+	runJob(t, newCluster(t, 1, 3), func(j *backup.Job) {
+		j.Dir = t.TempDir()
+		require.NoError(t, os.WriteFile(filepath.Join(j.Dir, "manifest.json.new"), []byte("{"), 0o644))
+		_, err := j.Backup(t.Context(), nil, nil)
+		require.NoError(t, err)
 	})
 }
 

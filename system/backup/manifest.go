@@ -95,7 +95,7 @@ func (m Manifest) sum() string {
 // write atomically replaces the manifest in dir.
 func (m Manifest) write(dir string) error {
 	m.Sum = m.sum()
-	f, err := os.Create(filepath.Join(dir, manifestFile+".new"))
+	f, err := os.Create(filepath.Join(dir, manifestFile+tempSuffix))
 	if err != nil {
 		return err
 	}
