@@ -69,7 +69,9 @@ func setMark(mark uint64) (previous unix.Rlimit, ok bool) {
 //
 // It repeats its search until it finds no new member.
 func (f Family) Signal(s syscall.Signal) {
-	unix.Kill(-f.leader, s)
+	if f.leader != 0 { // after a failed start, 0 would select the group of this process
+		unix.Kill(-f.leader, s)
+	}
 	sent := map[int]bool{}
 	for more := true; more; {
 		more = false
@@ -83,7 +85,8 @@ func (f Family) Signal(s syscall.Signal) {
 	}
 }
 
-// End kills the family and returns once its ports and files are released.
+// End kills the family and returns once its ports and files are released. It cannot wait for that
+// on a machine where the members cannot be marked.
 func (f Family) End() {
 	for {
 		f.Signal(unix.SIGKILL)

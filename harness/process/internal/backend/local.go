@@ -205,6 +205,11 @@ func (b *Local) startWithClock(p *localProgram, wrappers int) (err error) {
 	if errors.Is(err, nemesis.ErrClockUnreachable) {
 		return nil // a shell's server gets the offset when it starts
 	}
+	if err != nil { // the caller takes the process for one that has not started
+		_ = p.Process.Kill()
+		_ = p.Cmd.Wait()
+		p.clock.Close()
+	}
 	return err
 }
 
