@@ -6,14 +6,12 @@ import "ordeal/world"
 // needs a snapshot can delay compaction until the log has four times the configured length.
 const LongLogFactor = 8
 
-// CompactMax is the number of election timeouts that a leader may take to compact a log that
-// exceeds this limit. The leader needs some slack because, for example, it cannot compact during a
-// leader transfer.
-const CompactMax = 6
+// compactElectionsMax is the number of election timeouts that a leader may take to compact a log
+// that exceeds this limit. The leader needs some slack because, for example, it cannot compact during
+// a leader transfer.
+const compactElectionsMax = 6
 
-// A log that keeps growing beyond these limits without being compacted is considered unbounded.
-
-// watchLongLogs checks the logs of leaders. It accuses only a log that is still growing.
+// watchLongLogs reports a leader's log that keeps growing beyond these limits without being compacted.
 func watchLongLogs(ob *Observer) {
 	// A compaction changes the truncated index, and so starts a new observation.
 	type log struct {
@@ -42,8 +40,8 @@ func watchLongLogs(ob *Observer) {
 				previous = growth{since: ps.at, entries: n}
 			}
 			next[key] = previous
-			if ps.at.Sub(previous.since) > CompactMax*ob.Limits.Election && n > previous.entries {
-				ob.CheckQueue(p.Store, "uncompacted Raft log entries", n, previous.entries)
+			if ps.at.Sub(previous.since) > compactElectionsMax*ob.Limits.Election && n > previous.entries {
+				ob.CheckQueue(p.Store, "uncompacted Raft log entries", n, LongLogFactor*ob.Limits.LogEntries)
 			}
 		}
 		all = next

@@ -16,7 +16,7 @@ import (
 )
 
 // A finding is new in the nightly run in which it first occurs, and seen before in later ones. It
-// becomes fixed if the case of its example shows that (verifyExamples), or if it has not occurred for long
+// is marked fixed when its case no longer fails (verifyExamples), or when it has not occurred for long
 // enough (expireFindings). One replay that passes shows nothing, because any change of the code can make a
 // seed miss its bug. A fixed failure that occurs again is a regression.
 
@@ -80,7 +80,7 @@ func (s *shard) expireFindings() {
 		if f.IsFixed() || h.Confirmed >= s.Latest().Number || since < gapsUntilGone*h.Gap {
 			continue
 		}
-		// The seeds are the attempts of a case whose rate is at least one in Gap.
+		// Assume one failure per Gap runs. A bug needs enough passing runs to rule out that rate.
 		rate := cases.Rate{Failures: f.Runs, Attempts: f.Runs * h.Gap}
 		if !isBug(f) || since >= rate.PassesNeeded() {
 			h.Fixed = fmt.Sprintf("not seen in the last %d runs (it took %d runs to find)", since, h.Gap)
