@@ -11,7 +11,7 @@
 // changelog:
 //
 //   - checker, with formats, lincheck, objects and txn
-//   - harness, with driver, process, ordealtest, simproc and the adapters
+//   - harness, with driver, process, process/command, ordealtest, simproc and the adapters
 //   - nemesis and workloads
 //   - world, with raftjitter
 //   - system/client

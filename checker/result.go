@@ -3,6 +3,7 @@ package checker
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -125,6 +126,11 @@ type Result struct {
 	OpsChecked int
 	// gaveUp reports that a search reached its limits, and might finish within larger ones.
 	gaveUp bool
+}
+
+// String returns the verdict, and each reason on a line of its own.
+func (r Result) String() string {
+	return strings.Join(append([]string{string(r.Verdict)}, r.Reasons...), "\n")
 }
 
 // Lower sets the verdict to v if v is worse, and appends a formatted reason.

@@ -67,7 +67,7 @@ const (
 func TestEveryVariantTakesEffect(t *testing.T) {
 	t.Parallel()
 	if !*testsSystems {
-		t.Skip("takes an hour, and needs other servers; run it with -systems, as the nightly workflow does")
+		t.Skip("takes over an hour, and needs other servers; run it with -systems, as the nightly workflow does")
 	}
 	for name, system := range map[string][]string{
 		"ordeal-real":      {"ordeal"},

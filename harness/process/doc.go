@@ -1,7 +1,8 @@
 // Package process defines the adapter through which Ordeal tests a server whose nodes are Linux
-// processes. An [Adapter] supplies the command that starts a [Node], and a [Client]. command.Main
-// turns an adapter into a test program, which injects faults into each node's network, disk and
-// clock.
+// processes. An [Adapter] supplies the command that starts a [Node], and a [Client]. The function
+// Main of package harness/process/command turns an adapter into a test program, which injects faults
+// into each node's network, disk and clock. examples/adapter is a complete one, and
+// docs/guides/go-adapters.md explains it.
 //
 // # Optional interfaces
 //

@@ -274,7 +274,9 @@ func (w *checkWriter) verify() error {
 		}
 		_, err := awaitValue(ctx, w, acked, workloads.Some("x"))
 		if harness.IsPermanent(err) {
-			w.warn("an acknowledged write was lost when the check paused or killed the server: %v", err)
+			w.warn("an acknowledged write was lost when the check paused or killed the server: %v; "+
+				"-nemesis=kill turns that into a failed run, whereas a short search may miss it; "+
+				"if the server keeps its data only in memory, use -nemesis=pause,net", err)
 			return nil
 		}
 		return err
