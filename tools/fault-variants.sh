@@ -7,7 +7,9 @@ cd "$(dirname "$0")/.."
 
 packages=(postgresql redis-server redis-sentinel zookeeper)
 if ! dpkg -s "${packages[@]}" >/dev/null 2>&1; then
-	sudo apt-get update
-	sudo apt-get install -y "${packages[@]}"
+	as_root=(sudo)
+	((EUID != 0)) || as_root=() # a container often has no sudo
+	"${as_root[@]}" apt-get update
+	"${as_root[@]}" apt-get install -y "${packages[@]}"
 fi
 go test ./cmd/ordeal -run=TestEveryVariant -systems -v -timeout=230m "$@"
