@@ -1,52 +1,143 @@
 package harness
 
 import (
+	"cmp"
 	"slices"
+	"sort"
+	"sync"
+	"time"
 
+	"ordeal/checker"
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // Kinds of changes to a cluster, which are the keys of Summary.Changes.
 const (
-	LeaderTransfer = "leader transfer"
-	ConfChange     = "conf change"
-	Split          = "split"
-	Merge          = "merge"
-	Move           = "move"
+	LeaderTransfer = string(nemesis.LeaderTransfer)
+	ConfChange     = string(nemesis.MembershipChange)
+	Split          = string(nemesis.RegionSplit)
+	Merge          = string(nemesis.RegionMerge)
+	Move           = string(nemesis.KeyMove)
 )
 
 // changeByFamily maps the fault families that request a change to the kind of that change.
-var changeByFamily = map[string]string{
-	"transfer-leader": LeaderTransfer,
-	"conf-change":     ConfChange,
-	"joint":           ConfChange,
-	"learner":         ConfChange,
-	"replace":         ConfChange,
-	"replace-member":  ConfChange,
-	"resize":          ConfChange,
-	"split":           Split,
-	"batch-split":     Split,
-	"merge":           Merge,
-	"move":            Move,
+var changeByFamily = map[string]nemesis.ChangeKind{
+	"transfer-leader": nemesis.LeaderTransfer,
+	"conf-change":     nemesis.MembershipChange,
+	"joint":           nemesis.MembershipChange,
+	"learner":         nemesis.MembershipChange,
+	"replace":         nemesis.MembershipChange,
+	"replace-member":  nemesis.MembershipChange,
+	"resize":          nemesis.MembershipChange,
+	"split":           nemesis.RegionSplit,
+	"batch-split":     nemesis.RegionSplit,
+	"merge":           nemesis.RegionMerge,
+	"move":            nemesis.KeyMove,
 }
 
-// changesByFaults counts the changes that faults have requested and then observed. A kind has an
-// entry, possibly 0, if the run could have had such a fault.
-func (rec *record) changesByFaults() map[string]int {
-	changes := map[string]int{}
-	for _, family := range slices.Concat(rec.plan.available, rec.ineffectiveFamilies()) {
-		if kind, ok := changeByFamily[family]; ok {
-			changes[kind] = 0
-		}
+// countedKinds lists the kinds of changes that a summary counts.
+var countedKinds = []nemesis.ChangeKind{
+	nemesis.LeaderTransfer, nemesis.MembershipChange, nemesis.RegionSplit, nemesis.RegionMerge, nemesis.KeyMove,
+}
+
+// datedChange is a change that has taken effect between two times.
+type datedChange struct {
+	nemesis.Change
+	from, to world.Time
+}
+
+// changesMax bounds the changes that a run records. It counts no later ones.
+const changesMax = 100_000
+
+// changeLog holds the changes that a nemesis.ChangeFeed has reported since the clients started. It is safe
+// for concurrent use.
+type changeLog struct {
+	mu      sync.Mutex
+	changes []datedChange
+}
+
+// add records a change if it has just taken effect, and is of a counted kind.
+func (l *changeLog) add(now world.Time, c nemesis.Change) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if c.Done && slices.Contains(countedKinds, c.Kind) && len(l.changes) < changesMax {
+		l.changes = append(l.changes, datedChange{Change: c, from: now, to: now})
 	}
+}
+
+// changes returns the changes that have taken effect since the clients started. Those of a system without
+// a nemesis.ChangeFeed are the ones that faults have requested and then observed.
+func (rec *record) changes() []datedChange {
+	rec.changeLog.mu.Lock()
+	all := slices.Clone(rec.changeLog.changes)
+	rec.changeLog.mu.Unlock()
+	_, hasFeed := nemesis.As[nemesis.ChangeFeed](rec.env.target)
 	for _, r := range rec.injected {
 		f := r.Fault
 		if conditional, ok := f.(nemesis.When); ok {
 			f = conditional.Fault
 		}
-		if kind, ok := changeByFamily[nemesis.FamilyOf(f)]; ok && r.TookEffect {
-			changes[kind]++
+		if kind, ok := changeByFamily[nemesis.FamilyOf(f)]; ok && r.TookEffect && !hasFeed {
+			all = append(all, datedChange{Change: nemesis.Change{Kind: kind}, from: r.AppliedAt, to: max(r.AppliedAt, r.HealedAt)})
 		}
 	}
-	return changes
+	return all
+}
+
+// countChanges returns Summary.Changes and Summary.Unobserved.
+func (rec *record) countChanges() (observed, unobserved map[string]int) {
+	observed, unobserved = map[string]int{}, map[string]int{}
+	for _, family := range slices.Concat(rec.plan.available, rec.ineffectiveFamilies()) {
+		if kind, ok := changeByFamily[family]; ok {
+			observed[string(kind)] = 0
+		}
+	}
+	if rec.env.target == nil {
+		return observed, unobserved
+	}
+	successes := rec.successfulOps()
+	span := spanOf(rec.env.target)
+	for _, c := range rec.changes() {
+		if c.isObserved(successes, span) {
+			observed[string(c.Kind)]++
+		} else {
+			observed[string(c.Kind)] += 0
+			unobserved[string(c.Kind)]++
+		}
+	}
+	return observed, unobserved
+}
+
+// successfulOps returns the successful operations of all workloads in the order of their invocation.
+func (rec *record) successfulOps() (ops []*checker.Op) {
+	for _, t := range rec.traffic {
+		for _, recorder := range t.recs {
+			for _, op := range recorder.Since(0) {
+				if op.Outcome == checker.Ok {
+					ops = append(ops, op)
+				}
+			}
+		}
+	}
+	slices.SortFunc(ops, func(a, b *checker.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
+	return ops
+}
+
+// isObserved reports whether some of the operations, which are sorted by their invocation, were invoked on
+// the keys of the change within span before it, and others within span after it.
+func (c datedChange) isObserved(ops []*checker.Op, span time.Duration) bool {
+	anyBetween := func(from, to world.Time) bool {
+		first := sort.Search(len(ops), func(i int) bool { return ops[i].Invoke >= from })
+		for _, op := range ops[first:] {
+			if op.Invoke >= to {
+				break
+			}
+			if c.Affects(cmp.Or(op.Key, op.Start)) {
+				return true
+			}
+		}
+		return false
+	}
+	return anyBetween(c.from.Add(-span), c.to) && anyBetween(c.to, c.to.Add(span))
 }

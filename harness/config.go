@@ -53,6 +53,8 @@ type Config struct {
 	// Consistency is the isolation level that is checked for transactions, as txn.ParseLevel
 	// accepts it; "" selects the level that the system declares, or else strict serializability.
 	Consistency string `json:"consistency,omitempty"`
+	// Checks is HistoryChecks, or "" for all checks.
+	Checks string `json:"checks,omitempty"`
 	// Schedule is the text of the run's nemesis.Plan; "" generates the plan from the seed and Nemesis.
 	// A given plan is complete: the run has no other faults and steps.
 	Schedule string `json:"schedule,omitempty"`
@@ -145,6 +147,13 @@ const (
 // DurationMax bounds Config.Duration.
 const DurationMax = 24 * time.Hour
 
+// HistoryChecks is the value of Config.Checks that mutes everything but the checks of histories and of
+// panics. The run then finds only what it would find in a system without invariants.
+const HistoryChecks = "history"
+
+// mutedWarning is the warning of such a run.
+const mutedWarning = "only histories and panics were checked: the run has -checks=" + HistoryChecks
+
 // noFaults is the value of Config.Nemesis for a run without faults.
 const noFaults = "none"
 
@@ -189,6 +198,7 @@ func (c Config) Args() (args []string) {
 	add("clients", c.Clients, nil)
 	add("second-seed", c.SecondSeed, uint64(0))
 	add("no-heal", c.Unhealed, false)
+	add("checks", c.Checks, "")
 	add("rate", c.Knobs.Rate, 0)
 	add("readers", c.Knobs.Readers, 0)
 	add("consistency", strings.Trim(string(c.Reads)+","+c.Consistency, ","), "")
@@ -206,6 +216,8 @@ func (c Config) check() error {
 	switch {
 	case c.Duration < 0 || c.Duration > DurationMax:
 		return fmt.Errorf("invalid duration %v: want 0 to %v", c.Duration, DurationMax)
+	case c.Checks != "" && c.Checks != HistoryChecks:
+		return fmt.Errorf("unknown checks %q: want %s, or none for all", c.Checks, HistoryChecks)
 	case c.Clients < 0 || c.Clients > ClientsMax:
 		return fmt.Errorf("invalid number of clients %d: want 1 to %d", c.Clients, ClientsMax)
 	}

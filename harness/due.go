@@ -17,6 +17,7 @@ import (
 const (
 	historyCheck    = "history"
 	incidentsCheck  = "crashes and assertions"
+	recoveryCheck   = "healing before the steps"
 	healingCheck    = "healing"
 	upgradeCheck    = "completion of the upgrade"
 	finalReadsCheck = "final reads"

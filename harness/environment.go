@@ -37,6 +37,8 @@ type Parameters struct {
 	Knobs workloads.Knobs
 	// Burst, if not nil, slows clients down between faults.
 	Burst *workloads.Burst
+	// Undirected keeps the clients from following the changes of regions.
+	Undirected bool
 	// Engine checks the history; "" is checker.Auto.
 	Engine checker.Engine
 	// FaultRand generates the schedule.

@@ -64,11 +64,12 @@ type Phase int
 const (
 	Starting       Phase = iota // the plan exists, and no time has passed
 	ClientsStarted              // the steps of the stage During and the faults are about to begin
-	FaultsEnded                 // healing is about to begin
+	FaultsEnded                 // the schedule has ended, and healing is about to begin
+	Recovered                   // steps under load are about to begin; skipped if the plan has none
 	Healed                      // the clients are still running
 	Drained                     // the clients have stopped, and the final reads are about to begin
 	KeysRead                    // the final reads are done
-	Quiescent                   // the steps of the stage After are about to begin
+	Quiescent                   // the steps without clients are about to begin
 	Stepped                     // the only steps that remain are those that must come last
 	Checked                     // the system is stopped and the history is checked; always reached
 )

@@ -40,6 +40,10 @@ func (h *Handle) Go(node world.NodeID, name string, f func(world.Proc)) {
 // Stopped reports whether the clients should stop.
 func (h *Handle) Stopped() bool { return h.player.clients.stopping }
 
+// FaultsEnded reports whether the clients should stop, or have turned to the steps under load. The steps of
+// the stage During should end then, because later steps assume a system that is otherwise left alone.
+func (h *Handle) FaultsEnded() bool { return h.player.clients.stopping || h.player.clients.calmed }
+
 // WaitWhile advances time while cond holds, for at most limit. It reports whether cond stopped
 // holding.
 func (h *Handle) WaitWhile(cond func() bool, limit time.Duration) bool {

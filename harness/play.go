@@ -70,8 +70,12 @@ func newPlayer(c Config, params Parameters, env *environment, rec *record, vd *v
 		supervisor: p.supervisor,
 		knobs:      params.Knobs,
 		burst:      params.Burst,
+		undirected: params.Undirected,
 	}
 	p.injector = &injector{cfg: c, env: env, record: rec, verdict: vd, clients: p.clients, supervisor: p.supervisor}
+	if params.FaultOptions != nil {
+		p.injector.election = params.FaultOptions.Election
+	}
 	env.onPoll = p.poll
 	return p
 }
@@ -79,6 +83,9 @@ func newPlayer(c Config, params Parameters, env *environment, rec *record, vd *v
 // extend adds the steps and checks of a system that has started.
 func (p *player) extend(system Extender) {
 	p.extension = system.Extend(&Handle{player: p})
+	if p.cfg.Checks == HistoryChecks {
+		p.extension.Monitor = nil
+	}
 	p.verdict.monitor = p.extension.Monitor
 	p.injector.holdCalls = p.extension.Hold
 }
@@ -130,6 +137,7 @@ func (p *player) afterFaults() []task {
 	}
 	return slices.Concat(
 		p.checksAt(FaultsEnded),
+		p.underLoad(),
 		[]task{{name: healingCheck, run: p.heal}},
 		p.checksAt(Healed),
 		upgrade,
@@ -143,6 +151,19 @@ func (p *player) afterFaults() []task {
 		p.checksAt(Stepped),
 		p.stepTasks(orderLast),
 	)
+}
+
+// underLoad returns the steps through which the clients keep running, and what must precede them.
+func (p *player) underLoad() []task {
+	steps := p.stepTasks(orderUnderLoad)
+	if len(steps) == 0 {
+		return nil
+	}
+	recoverFromFaults := func() error {
+		p.clients.calm(p.injector.election)
+		return p.injector.healAll(recoveryCheck)
+	}
+	return slices.Concat([]task{{name: recoveryCheck, run: recoverFromFaults}}, p.checksAt(Recovered), steps)
 }
 
 // awaitReady waits for a system that implements Ready, and reports whether the system serves.
@@ -160,7 +181,8 @@ func (p *player) awaitReady() bool {
 
 // heal ends all faults, and keeps the nodes of a Supervised system running from then on.
 func (p *player) heal() error {
-	err := p.injector.healAll()
+	p.clients.healedAt = p.env.Now()
+	err := p.injector.healAll(healingCheck)
 	if system, ok := p.cfg.System.(Supervised); ok {
 		p.supervisor.start(system)
 	}

@@ -32,6 +32,8 @@ type record struct {
 	injected []nemesis.Record
 	// actions holds what the steps have done.
 	actions actionLog
+	// changeLog holds the changes that the system has reported.
+	changeLog changeLog
 	// stages divides the run into periods.
 	stages stageLog
 	// faultsStart is the start of the fault phase, or 0 before it.
@@ -89,7 +91,9 @@ func (rec *record) progress() Progress {
 
 // addFault stores the record of a fault, and replaces an earlier one of the same entry.
 func (rec *record) addFault(r nemesis.Record) {
-	isSame := func(old nemesis.Record) bool { return old.Step == r.Step && old.Index == r.Index }
+	isSame := func(old nemesis.Record) bool {
+		return old.Step == r.Step && old.Index == r.Index && old.Sequence == r.Sequence
+	}
 	if i := slices.IndexFunc(rec.injected, isSame); i >= 0 {
 		rec.injected[i] = r
 	} else {
@@ -105,6 +109,9 @@ func (rec *record) addFault(r nemesis.Record) {
 func (rec *record) faults() []Fault {
 	all := make([]Fault, len(rec.injected))
 	for i, r := range rec.injected {
+		if r.Title == "" { // the injection has not returned
+			r.Title, r.Description = nemesis.Describe(r.Fault)
+		}
 		all[i] = r.Outcome(rec.env.Now())
 	}
 	return all
@@ -144,7 +151,7 @@ func (rec *record) hadNoFaults() bool {
 }
 
 // lacksFaults reports whether the run was meant to have faults, but none has taken effect. The faults
-// of steps count only if the workload was to have none, because no client of it has seen them.
+// of steps count only if the schedule has none.
 func (rec *record) lacksFaults() bool {
 	if len(rec.plan.Schedule) > 0 {
 		return !slices.ContainsFunc(rec.injected, func(r nemesis.Record) bool {

@@ -74,6 +74,9 @@ func Prepare(c Config) (*Prepared, error) {
 	histories.record = rec
 	histories.engine = params.Engine
 	vd := newVerdict(env, histories)
+	if vd.muted = c.Checks == HistoryChecks; vd.muted {
+		vd.warn(mutedWarning)
+	}
 	run := &Prepared{cfg: c, env: env, record: rec, verdict: vd, player: newPlayer(c, params, env, rec, vd)}
 	if err := run.startAndPlan(params); err != nil {
 		return nil, errors.Join(err, run.Close())
@@ -119,7 +122,7 @@ func (r *Prepared) Play() {
 		r.verdict.expect(historyCheck)
 	}
 	defer r.record.stages.end()
-	defer r.player.clients.stop()
+	defer func() { r.player.clients.stopping = true }() // after a panic, the world cannot wake them
 	if r.planned {
 		r.playErr = r.player.play()
 	}

@@ -19,9 +19,12 @@ type scheduler interface {
 	// such as starting a process. The proc must access shared state only inside functions that it
 	// passes to the locked callback.
 	GoBlocking(node world.NodeID, name string, f func(p world.Proc, locked func(func())))
+	// Locked runs f with access to shared state. Only a proc of GoBlocking may call it in real time.
+	Locked(f func())
 }
 
-// simScheduler is the scheduler of a simulated world, which provides all methods but GoBlocking.
+// simScheduler is the scheduler of a simulated world, which provides all methods but
+// GoBlocking and Locked.
 type simScheduler struct{ *sim.World }
 
 // GoBlocking implements scheduler. Nothing blocks in a simulated world.
@@ -29,6 +32,9 @@ func (s simScheduler) GoBlocking(node world.NodeID, name string, f func(world.Pr
 	locked := func(do func()) { do() } // only one proc runs at a time, so no lock is needed
 	s.Go(node, name, func(p world.Proc) { f(p, locked) })
 }
+
+// Locked implements scheduler.
+func (simScheduler) Locked(f func()) { f() }
 
 // Outside runs f, which blocks on an external resource such as a socket, on behalf of a proc. In
 // real time, other procs run meanwhile. Package process wraps client requests in it. In a simulated

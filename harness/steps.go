@@ -21,8 +21,12 @@ type StepKind struct {
 	About string
 	// Stage is the stage of all steps of the kind.
 	Stage nemesis.Stage
+	// UnderLoad marks a kind of the stage After that runs while the recorded clients still do. They go to the
+	// regions that change, and are otherwise calm. Its steps precede all others of that stage. A kind lacks
+	// this mark only if it may lose data by design, or needs a silent system.
+	UnderLoad bool
 	// First marks a kind of the stage After whose effect the final reads must test, such as an upgrade.
-	// Its steps precede the final reads, and all other steps of that stage.
+	// Its steps follow those under load, and precede the final reads.
 	First bool
 	// Last marks a kind of the stage After that leaves the system unfit for other steps. A plan has
 	// at most one step of such a kind. These steps end the plan, in the order of their declaration,
@@ -61,7 +65,8 @@ type StepKind struct {
 type stepOrder int
 
 const (
-	orderFirst stepOrder = iota
+	orderUnderLoad stepOrder = iota
+	orderFirst
 	orderFree
 	orderLast
 )
@@ -69,6 +74,8 @@ const (
 // order returns the group of the kind's steps.
 func (k StepKind) order() stepOrder {
 	switch {
+	case k.UnderLoad:
+		return orderUnderLoad
 	case k.First:
 		return orderFirst
 	case k.Last:
@@ -94,12 +101,14 @@ func (k StepKind) IsPossible(families []nemesis.Family) bool {
 // random stream of its own, so adding a kind, or changing its frequency, leaves the other steps of a
 // seed unchanged.
 func ChooseSteps(kinds []StepKind, families []nemesis.Family, seed uint64) []nemesis.Step {
-	var during, first, free, last []nemesis.Step
+	var during, loaded, first, free, last []nemesis.Step
 	for _, k := range kinds {
 		steps := k.generate(rand.New(rand.NewPCG(seed, xxhash.Sum64String(k.Name))), families)
 		switch {
 		case k.Stage == nemesis.During:
 			during = append(during, steps...)
+		case k.UnderLoad:
+			loaded = append(loaded, steps...)
 		case k.First:
 			first = append(first, steps...)
 		case k.Last:
@@ -109,8 +118,10 @@ func ChooseSteps(kinds []StepKind, families []nemesis.Family, seed uint64) []nem
 		}
 	}
 	// The seeds are random, and so is their order.
-	slices.SortStableFunc(free, func(a, b nemesis.Step) int { return cmp.Compare(a.Seed, b.Seed) })
-	return slices.Concat(during, first, free, last)
+	bySeed := func(a, b nemesis.Step) int { return cmp.Compare(a.Seed, b.Seed) }
+	slices.SortStableFunc(loaded, bySeed)
+	slices.SortStableFunc(free, bySeed)
+	return slices.Concat(during, loaded, first, free, last)
 }
 
 // generate returns a random number of steps of the kind.

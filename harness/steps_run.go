@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // StepRun is a step that is being performed. The zero value allows all actions, and records none.
@@ -19,6 +20,40 @@ type StepRun struct {
 	label string
 	// log receives the actions.
 	log *actionLog
+	// injector injects the faults. It is nil until the step begins.
+	injector *injector
+	// own is the result of Injector, or nil.
+	own *nemesis.Injector
+}
+
+// Injector returns the injector of the faults that the step chooses while it runs. They are recorded like
+// those of a schedule. The step must be of the stage After, and must heal its faults.
+func (r *StepRun) Injector() *nemesis.Injector {
+	if r.own == nil {
+		r.own = r.injector.newStepInjector(r)
+	}
+	return r.own
+}
+
+// stepElectionsMax bounds the duration of a function of Perform, in election times.
+const stepElectionsMax = 600
+
+// Perform runs f in a proc that may block, heals the faults of the step's injector, and returns the result of
+// the step. f returns the reason why the system is unfit for the step, or "".
+func (r *StepRun) Perform(f func(world.Proc) (unfit string)) error {
+	limit := stepElectionsMax * r.Injector().Election
+	result := noResultWithin(limit)
+	r.injector.env.await(r.Name, limit, func(p world.Proc) func() {
+		unfit := f(p)
+		r.Injector().HealAll(p)
+		return func() {
+			result = nil
+			if unfit != "" {
+				result = Inapplicable(unfit)
+			}
+		}
+	})
+	return result
 }
 
 // newStepRuns returns the runs of steps that fit the kinds.

@@ -31,7 +31,6 @@ func (res *results) summary() *Summary {
 		Faults:      res.record.faults(),
 		Actions:     res.record.actions.list(res.verdict.worst != checker.OK),
 		Stages:      res.record.stages.list(),
-		Changes:     res.record.changesByFaults(),
 		VirtualS:    res.env.Now().Seconds(),
 		WallS:       sinceWall(res.record.stages.began).Seconds(),
 		ProcessorS:  (cputime.Self() - res.record.startUsage).Seconds(),
@@ -45,6 +44,7 @@ func (res *results) summary() *Summary {
 		Explained:   res.verdict.explained,
 		Reads:       res.verdict.histories.reads,
 	}
+	sum.Changes, sum.Unobserved = res.record.countChanges()
 	sum.FailedIn = sum.failedStage()
 	if res.triage.reported().Load.Transactions {
 		sum.Consistency = res.verdict.histories.level.String()

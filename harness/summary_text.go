@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"ordeal/checker"
-	"ordeal/nemesis"
 )
 
 // reasonsMax bounds the reasons that Reason includes.
@@ -42,17 +41,10 @@ func (s *Summary) String() string {
 	return text
 }
 
-// describeFaults counts the faults of the schedules and, separately, those that steps have injected.
+// describeFaults counts the faults, including the requests of steps that have changed the system.
 func (s *Summary) describeFaults() string {
-	scheduled := fmt.Sprintf("%d of %d faults took effect", s.TookEffect(), s.Attempted())
-	inSteps := len(s.FaultActions())
-	switch {
-	case inSteps == 0:
-		return scheduled
-	case s.Attempted() == 0:
-		return nemesis.Plural(uint64(inSteps), "fault") + " in steps"
-	}
-	return fmt.Sprintf("%s, %d more in steps", scheduled, inSteps)
+	requests := len(s.FaultActions())
+	return fmt.Sprintf("%d of %d faults took effect", s.TookEffect()+requests, s.Attempted()+requests)
 }
 
 // Err returns nil if the verdict is OK, and otherwise an error with the reasons, the path of the

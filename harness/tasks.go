@@ -28,8 +28,8 @@ const unnamedCheck = "a check of the system"
 // checksAt returns the system's checks of a phase.
 func (p *player) checksAt(phase Phase) (tasks []task) {
 	for _, c := range p.extension.Checks {
-		if c.At == phase {
-			skips := phase == Quiescent || phase == Stepped
+		skips := phase == Quiescent || phase == Stepped
+		if isMuted := skips && p.verdict.muted; c.At == phase && !isMuted {
 			tasks = append(tasks, task{name: c.Name, skipsAfterViolation: skips, run: c.Run})
 		}
 	}
@@ -84,7 +84,7 @@ func (p *player) recordViolation(result error) error {
 	v, isViolation := errors.AsType[*checker.Violation](result)
 	switch {
 	case errors.Is(result, ErrViolated):
-		p.verdict.announced = true
+		p.verdict.announced = !p.verdict.muted
 	case isViolation:
 		p.verdict.add(v)
 	case errors.Is(result, ErrVanished):
@@ -128,6 +128,7 @@ func (p *player) runStep(step *StepRun) error {
 	if reason := step.kind.obstacle(step.Step); reason != "" {
 		return p.omitStep(step, reason)
 	}
+	step.injector = p.injector
 	return step.kind.Run(step)
 }
 

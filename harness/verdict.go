@@ -21,6 +21,8 @@ type verdict struct {
 	// monitor is nil unless the system has one.
 	monitor Monitor
 
+	// muted is set if only histories and panics count; see HistoryChecks.
+	muted bool
 	// worst is the verdict so far. It never improves.
 	worst checker.Verdict
 	// reasons explains worst, in the order of discovery.
@@ -57,9 +59,16 @@ func newVerdict(env *environment, histories *historyChecker) *verdict {
 	return &verdict{env: env, histories: histories, worst: checker.OK}
 }
 
-// add records a violation and sets the verdict to FAIL. If v.At is 0, the violation occurs at the
-// current time.
+// add calls addUnmuted, unless only histories and panics count.
 func (vd *verdict) add(v *checker.Violation) {
+	if !vd.muted {
+		vd.addUnmuted(v)
+	}
+}
+
+// addUnmuted records a violation and sets the verdict to FAIL. If v.At is 0, the violation occurs at the
+// current time.
+func (vd *verdict) addUnmuted(v *checker.Violation) {
 	dated := *v
 	dated.At = cmp.Or(v.At, vd.env.Now())
 	vd.worst = checker.FAIL
@@ -111,7 +120,7 @@ func (vd *verdict) recordPanic(recovered any, stack string) {
 	if systemPanicked(stack) {
 		v := NoPanic.Violation("%s", panicText(message, vd.env.sim))
 		v.Stack = stack
-		vd.add(v)
+		vd.addUnmuted(v)
 	} else {
 		vd.markInternal(fmt.Sprintf("panic: %s (see %s for the stack trace)", message, CrashFile))
 	}

@@ -35,7 +35,7 @@ type batchSplit struct {
 	Right bool
 }
 
-// batchSplitMin is the minimum number of keys in a batch split.
+// batchSplitMin is the minimum number of keys in a batch split, unless the fault asks for only one.
 const batchSplitMin = 2
 
 // apply requests the split and waits briefly for the region's version to increase.
@@ -44,9 +44,10 @@ func (f batchSplit) apply(p world.Proc, t Target) (Evidence, error) {
 	for i := range min(splitTries, len(regions)) {
 		before := nth(regions, f.Region+uint64(i))
 		keys := capability[BatchSplits](t).SplitKeys(p, before.ID, int(f.Keys))
-		if len(keys) < batchSplitMin {
+		if len(keys) < min(batchSplitMin, max(1, int(f.Keys))) {
 			continue
 		}
+		attractClients(t, before)
 		err := capability[BatchSplits](t).BatchSplit(p, keys, f.Right)
 		return splitOutcome(p, t, before, fmt.Sprintf("%d keys", len(keys)), len(regions), err)
 	}

@@ -63,7 +63,9 @@ func withNestedChoices(t Target) Target {
 const regionField = "Region"
 
 // noteRegion notes the region of a fault, unless it is the implicit one of a target without regions.
+// It also sends the clients there.
 func noteRegion(t Target, r Region) {
+	attractClients(t, r)
 	if has[RegionMap](t) {
 		note(t, regionField, fmt.Sprintf("region %d", r.ID))
 	}

@@ -45,6 +45,8 @@ var delayedMessages = Family{
 				"has applied the removal",
 			step: "isolates and removes the replica of {Region} on {On}, and delays its vote requests",
 		},
+		heldMessagesForm,
+		messageDropForm,
 	},
 }
 
@@ -161,8 +163,12 @@ func awaitHeld(p world.Proc, t Target) {
 	})
 }
 
-// releaseMessages delivers all held messages.
-func releaseMessages(_ Fault, _ world.Proc, t Target) (Evidence, error) {
+// releaseMessages delivers all held messages. For a MessageDrop, it only ends that drop.
+func releaseMessages(f Fault, _ world.Proc, t Target) (Evidence, error) {
+	if drop, ok := f.(MessageDrop); ok {
+		dropped := capability[DroppedMessages](t).EndDrop(drop)
+		return Evidence{TookEffect: dropped > 0, Text: Plural(dropped, "message") + " dropped"}, nil
+	}
 	held := capability[HeldMessages](t)
 	caught, _ := held.HeldCount()
 	held.ReleaseMessages()

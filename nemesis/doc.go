@@ -23,14 +23,16 @@
 // # Plans
 //
 // A [Plan] combines a schedule with steps, such as a disaster, which the system under test defines.
-// This package only prints and parses steps. Package harness chooses and runs them.
+// Package harness chooses and runs them. A step injects its faults through an [Injector]. The steps that
+// need only regions and nodes, such as [RunContention], are in this package, so that every sharded system
+// has them.
 //
 // # Files
 //
 // Each fault has a file, such as pause.go, and families.go lists them. The other files are named
 // after their role: generate*.go turns a seed into a schedule, schedule*.go and plan*.go print and
-// parse schedules and plans, runner*.go executes schedules, and target*.go describes and queries the
-// system under test.
+// parse schedules and plans, runner*.go executes schedules, injector*.go and step*.go perform
+// steps, and target*.go describes and queries the system under test.
 //
 // docs/reference/faults.md describes the schedule syntax and all faults.
 package nemesis

@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -11,13 +12,22 @@ import (
 // generate a single pattern for a healed system with little load, where simulated time is cheap.
 // Their common arguments are those of Generate.
 
+// StepElections bounds the schedule of a race or a handover, in election times.
+const StepElections = 16
+
+// newStepGenerator returns a generator for the schedule of a race or a handover.
+func newStepGenerator(rng *rand.Rand, stores int, opts Options) *generator {
+	election := cmp.Or(opts.Election, electionOf(opts.target))
+	g := newGenerator(rng, StepElections*election, stores, opts)
+	g.pace = timeScale(election) / timeScale(simElectionTime)
+	return g
+}
+
 // GenerateRace generates one operation, such as a split, on the region with the given index, and
 // faults that interrupt it. It returns nil if the families have no operation that leads to one of
-// opts.States. Faults that would outlast the duration are omitted.
-func GenerateRace(
-	rng *rand.Rand, families []Family, region uint64, duration time.Duration, stores int, opts Options,
-) Schedule {
-	g := newGenerator(rng, duration, stores, opts)
+// opts.States.
+func GenerateRace(rng *rand.Rand, families []Family, region uint64, stores int, opts Options) Schedule {
+	g := newStepGenerator(rng, stores, opts)
 	race := g.race(g.idleFamilies(families), region, 0 /* at */)
 	return append(g.snapshotCrashesDuring(race, families), race...)
 }

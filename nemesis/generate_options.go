@@ -24,6 +24,9 @@ type Options struct {
 	BusyRegions []uint64
 	// Regions is the total number of regions. It must be positive if BusyRegions is not empty.
 	Regions uint64
+	// Election is the time that the cluster needs to elect a leader. Only the faults of steps follow it.
+	// Zero selects the target's Pace.
+	Election time.Duration
 	// Lease is the duration of the leases that clients hold, or 0 if they hold none. Some faults
 	// then outlast it.
 	Lease time.Duration

@@ -75,7 +75,11 @@ func (g *generator) race(all []Family, region uint64, at time.Duration) (s Sched
 	add(g.raceBackground(all), at, length-time.Millisecond) // the next race must not overlap it
 	if !xrand.OneIn(g.rng, raceUninterruptedOdds) {
 		interruption := When{Cond: Condition{State: state.State}, Within: length, Fault: g.triggeredFault()}
-		add(interruption, at, g.logUniform(length, raceInterruptionMax*g.election()))
+		longest := raceInterruptionMax * g.election()
+		if isPaced(g.opts.target) {
+			longest = length // a server's time is not cheap
+		}
+		add(interruption, at, g.logUniform(length, longest))
 	}
 	start := at + g.pace.scale(raceLead)
 	accompanying := len(s)

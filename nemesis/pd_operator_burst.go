@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"ordeal/internal/phrase"
 	"ordeal/world"
 )
 
@@ -23,6 +24,13 @@ var pdOperatorBursts = Family{
 		about: "requests the given number of operators from PD at once; PICK is the seed that selects " +
 			"the operators",
 		step: "requests {Orders} operators from PD at once",
+	}, {
+		text:      "pd-operator-burst move region({Region}) {From}->{To}",
+		prototype: pdMove{},
+		written:   true,
+		about: "requests one operator, which moves the replica at index FROM to a spare store. Without such a " +
+			"store, it makes that replica the leader",
+		step: "orders PD to move the replica of {Region} on {From}[ to {To}]",
 	}},
 }
 
@@ -142,6 +150,40 @@ func (f pdOperatorBurst) requestAt(t Target, i uint64) OperatorRequest {
 		req.Into = regions[(at+1)%len(regions)].ID
 	}
 	return req
+}
+
+// pdMove requests one operator from PD.
+type pdMove struct {
+	// Region is an index into the list of regions, modulo its length.
+	Region uint64
+	// From is an index into the stores that hold the region, modulo their number.
+	From uint64
+	// To is an index into the running stores that do not, modulo their number.
+	To uint64
+}
+
+// apply sends the request. PD may refuse it for good reasons, such as a store that it considers slow, so a
+// refusal is no error.
+func (f pdMove) apply(p world.Proc, t Target) (Evidence, error) {
+	r := selectRegion(t, f.Region)
+	from := chooseNode(t, "From", r.stores(), f.From)
+	req := OperatorRequest{Kind: OperatorTransferLeader, Region: r.ID, To: from}
+	if spare := spareStores(t, r); len(spare) > 0 {
+		req = OperatorRequest{Kind: OperatorMovePeer, Region: r.ID, From: from, To: chooseNode(t, "To", spare, f.To)}
+	}
+	what, err := capability[PDOperators](t).Order(p, req)
+	if err != nil {
+		return withoutEffect("no operator was started for %s: %v", phrase.Region(r.ID), err), nil
+	}
+	return withEffect("started for %s: %s", phrase.Region(r.ID), what), nil
+}
+
+// OrderMove is the Operation.Request that has PD move the victim's replica or, without a spare store, make
+// it the leader.
+func OrderMove(a *Administrator, r Region) Injection {
+	return a.Do(aimAtStore(a.Target, r, a.Victim, r.stores(), func(region, store uint64) Fault {
+		return pdMove{Region: region, From: store, To: a.Rand.Uint64N(ordinalLimit)}
+	}))
 }
 
 // splitMix64 is the SplitMix64 generator of Steele, Lea and Flood. It yields well-mixed numbers

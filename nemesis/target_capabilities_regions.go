@@ -45,6 +45,8 @@ type Region struct {
 	Joint bool
 	// ExplicitLeave is true if the region stays in that configuration until LeaveJoint is called.
 	ExplicitLeave bool
+	// Merging is true if the region is known to be frozen for a merge.
+	Merging bool
 	// Idle is true if clients are known not to use the region's keys at present. Faults prefer other
 	// regions.
 	Idle bool

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"ordeal/checker"
+	"ordeal/internal/xrand"
 	"ordeal/workloads/internal/groups"
 	"ordeal/workloads/internal/padding"
 )
@@ -18,7 +19,37 @@ import (
 func batch(c *Ctx) {
 	b := &batchClient{hotSet: c.newHotSet("/b")}
 	b.members = func(key string) []string { return groups.Under(key).All() }
+	c.spotCalls = spotCalls{
+		dir:   b.dir,
+		write: b.writeAtSpot,
+		read:  b.readAtSpot,
+		// A key next to a region's start key may lie within a group.
+		accepts: func(string) bool { return false },
+	}
 	c.loop(b.step)
+}
+
+// writeAtSpot writes the group of a key, or only its companion.
+func (b *batchClient) writeAtSpot(key string) {
+	g := groups.Of(key)
+	if b.percent(batchPutPct * 100 / (batchPutPct + batchCompanionPct)) {
+		b.putGroup(g, b.newValue(b.Knobs.ValueMin, b.Knobs.ValueMax))
+		return
+	}
+	last := b.Keys.spotStates[g.Companion()]
+	b.writeCompanion(g, &last)
+	b.Keys.spotStates[g.Companion()] = last
+}
+
+// readAtSpot reads a key, its group, or the group's companion.
+func (b *batchClient) readAtSpot(key string) {
+	g := groups.Of(key)
+	xrand.Pick(b.Rand,
+		func() { b.get(key) },
+		func() { b.getGroup(g) },
+		func() { b.scanGroup(g, batchLimitMax, xrand.OneIn(b.Rand, 2)) },
+		func() { b.Keys.spotStates[g.Companion()] = b.get(g.Companion()) },
+	)()
 }
 
 // batchClient is a client of the batch workload. Each of its hot slots holds a group of keys, and

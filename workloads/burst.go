@@ -52,14 +52,15 @@ func (b *Burst) untilNext(now world.Time, limit time.Duration) time.Duration {
 	return limit
 }
 
-// waitForBurst pauses a client between two bursts.
-func (c *Ctx) waitForBurst() {
+// pauseBetweenBursts returns how long a client pauses before its next ordinary operation. It is 0 during a
+// burst.
+func (c *Ctx) pauseBetweenBursts() time.Duration {
+	if calm := c.Attention.calmPause(); calm > 0 {
+		return c.randomDuration(calm)
+	}
 	if c.Burst == nil {
-		return
+		return 0
 	}
 	limit := c.randomDuration(c.Burst.PauseMax)
-	pause := c.Burst.untilNext(c.Proc.Now(), limit)
-	if pause > 0 {
-		c.Proc.Sleep(pause)
-	}
+	return c.Burst.untilNext(c.Proc.Now(), limit)
 }

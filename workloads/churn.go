@@ -13,6 +13,7 @@ import (
 // and read them back in waves.
 func churn(c *Ctx) {
 	c.Knobs = c.Knobs.withDefaults()
+	c.useRegistersAtSpots("/c")
 	if c.Knobs.WaveKeys > 0 {
 		waves(c)
 		return

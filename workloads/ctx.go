@@ -33,6 +33,8 @@ type Ctx struct {
 	Pace *RateLimiter
 	// Burst, if not nil, concentrates the operations of all clients around the faults.
 	Burst *Burst
+	// Attention, if not nil, sends the client to the keys of the regions that change.
+	Attention *Attention
 	// Throttle, if not nil, returns the longest additional pause before the next operation.
 	Throttle func() time.Duration
 	// Hold, if not nil, lets a fault pause some of the clients.
@@ -53,6 +55,10 @@ type Ctx struct {
 
 	// current is the call in progress, if it is recorded.
 	current *recordedCall
+	// spotCalls is set by the workloads that follow Attention.
+	spotCalls spotCalls
+	// currentRoute is the argument of the latest call of Routable.Route.
+	currentRoute Route
 	// lacks has the kinds of calls that have failed with errors.ErrUnsupported.
 	lacks map[CallKind]bool
 	// timeout limits each request of a Wrapper; 0 selects its default.
@@ -70,20 +76,20 @@ const instantPause = time.Millisecond
 func (c *Ctx) loop(step func()) {
 	for !c.Stop() {
 		c.sharedPause()
-		c.waitForBurst()
+		c.attend(c.pauseBetweenBursts())
 		c.throttle()
 		if c.stepIfHeld() {
 			continue
 		}
 		c.waitForRateLimit()
-		if c.Pace != nil && c.Stop() {
+		if (c.Pace != nil || c.Attention != nil) && c.Stop() {
 			return
 		}
 
 		began := c.Proc.Now()
 		step()
 		if c.Knobs.ThinkMax > 0 {
-			c.Proc.Sleep(c.randomDuration(c.Knobs.ThinkMax))
+			c.attend(c.randomDuration(c.Knobs.ThinkMax))
 		}
 		if c.Proc.Now() == began {
 			c.Proc.Sleep(instantPause)
@@ -116,7 +122,7 @@ func (c *Ctx) sharedPause() {
 	}
 	since := time.Duration(c.Proc.Now()) % c.Knobs.PauseEvery
 	if left := c.Knobs.PauseEvery - since; left <= c.Knobs.PauseFor {
-		c.Proc.Sleep(left)
+		c.attend(left)
 	}
 }
 

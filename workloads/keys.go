@@ -52,6 +52,12 @@ type KeySet struct {
 	// seen holds the same keys as a set. Like all maps below, it is used only for lookups.
 	// Iterating over it would expose Go's random map order and make runs nondeterministic.
 	seen map[string]struct{}
+	// sorted holds a prefix of used, in ascending order.
+	sorted []string
+	// spotWrites counts the writes of each key at the spots of an Attention.
+	spotWrites map[string]int
+	// spotStates holds the last state in which any client has seen a register at such a spot.
+	spotStates map[string]keyState
 	// groups holds the tracker of each group of the batch workload, by prefix.
 	groups map[string]*groups.Tracker
 	// acked has the highest acknowledged offset of each stream, or revision of each watched key.
@@ -99,6 +105,8 @@ type slot struct {
 func NewKeySet() *KeySet {
 	return &KeySet{
 		seen:        map[string]struct{}{},
+		spotWrites:  map[string]int{},
+		spotStates:  map[string]keyState{},
 		groups:      map[string]*groups.Tracker{},
 		acked:       map[string]int64{},
 		outstanding: map[string]map[string]bool{},

@@ -108,6 +108,14 @@ func (c *Ctx) newObjectSet(dir string) hotSet {
 // runObjectClient runs a client on a few hot objects under dir.
 func (c *Ctx) runObjectClient(dir string) {
 	h := c.newObjectSet(dir)
+	update := func(key string) {
+		element := c.unpaddedValue()
+		if c.Model == modelCounter {
+			element = "1"
+		}
+		c.update(key, element)
+	}
+	c.spotCalls = spotCalls{dir: dir, write: update, read: func(key string) { c.get(key) }}
 	c.loop(func() {
 		key, _ := h.useRandom()
 		roll := c.roll()
@@ -115,11 +123,7 @@ func (c *Ctx) runObjectClient(dir string) {
 		case roll.selects(objectRetiredPct) && len(c.Keys.retired) > 0:
 			c.getRetired()
 		case roll.selects(objectWritePct) && !c.isReadOnly():
-			element := c.unpaddedValue()
-			if c.Model == modelCounter {
-				element = "1"
-			}
-			c.update(key, element)
+			update(key)
 		default:
 			c.get(key)
 		}

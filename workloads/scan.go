@@ -2,6 +2,7 @@ package workloads
 
 import (
 	"fmt"
+	"slices"
 
 	"ordeal/internal/xrand"
 	"ordeal/workloads/internal/keyspace"
@@ -13,7 +14,34 @@ import (
 func scan(c *Ctx) {
 	k := c.Knobs.withDefaults()
 	s := &scanClient{Ctx: c, windows: c.windows(), rotateAfter: k.RotateAfter}
+	s.scanAtSpots()
 	c.loop(s.step)
+}
+
+// scanAtSpots makes the client treat the keys at spots as registers, and read half of them with scans.
+func (s *scanClient) scanAtSpots() {
+	s.useRegistersAtSpots("/s")
+	get := s.spotCalls.read
+	s.spotCalls.read = func(key string) {
+		if hasHashTags(s.Client) || !s.percent(scanAtSpotPct) {
+			get(key)
+			return
+		}
+		from := min(key, s.Keys.neighborOf(key, -s.Rand.IntN(scanNeighborsMax)))
+		to := s.Keys.neighborOf(key, 1+s.Rand.IntN(scanNeighborsMax))
+		if from >= to {
+			get(key)
+			return
+		}
+		s.scan(from, to, 1+s.Rand.IntN(scanLimitMax), s.percent(scanReversePct))
+	}
+	// A range deletion removes all keys between the two that are next to a boundary.
+	s.spotCalls.accepts = func(key string) bool {
+		return !slices.ContainsFunc(s.windows, func(w window) bool {
+			keys := w.BoundaryKeys()
+			return keys[0] <= key && key <= keys[len(keys)-1]
+		})
+	}
 }
 
 // scanSetup writes the shared keys of all windows.
@@ -106,6 +134,10 @@ const (
 	scanOwnPct = 40
 	// scanLimitMax bounds the limits of window scans.
 	scanLimitMax = 24
+	// scanAtSpotPct is the percentage of the reads at spots that are scans.
+	scanAtSpotPct = 50
+	// scanNeighborsMax bounds the keys on each side of a spot's key that such a scan covers.
+	scanNeighborsMax = 8
 	// scanWideLimit is the limit of wide scans.
 	scanWideLimit = 30
 	// scanWideBuckets bounds the width of wide scans, which would take seconds across many regions.

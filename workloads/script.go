@@ -48,6 +48,8 @@ type Line struct {
 	At time.Duration `json:"at_ns"`
 	// Timeout limits each request; 0 selects the default.
 	Timeout time.Duration `json:"timeout_ns,omitempty"`
+	// Route is the route of the call, if the client can follow one.
+	Route Route `json:"route,omitzero"`
 	Call
 	// Random is the state of a simulated client's random numbers, from rand.PCG.MarshalBinary, or nil.
 	// It repeats the choices of the client library, such as a replica or a commit protocol.

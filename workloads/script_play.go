@@ -72,6 +72,8 @@ func (p *player) perform(l Line) {
 		return max(1, translated) // 0 would select the current revision
 	})
 	p.timeout = l.Timeout
+	p.route(l.Route)
+	defer p.route(Route{})
 	if proc, ok := p.Proc.(rewindable); ok && l.Random != nil {
 		_ = proc.RandSource().UnmarshalBinary(l.Random) // Validate has checked it
 	}

@@ -65,6 +65,7 @@ func (c *Ctx) beginCall(call Call) *recordedCall {
 			Client:   c.ID,
 			Phase:    t.Phase,
 			Timeout:  c.timeout,
+			Route:    c.currentRoute,
 			Call:     call,
 			Latest:   t.timelineOf(call).Latest,
 			Result:   CallResult{Open: true, Node: world.NodeID(c.boundNode())},

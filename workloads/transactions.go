@@ -16,7 +16,25 @@ import (
 func accounts(c *Ctx) {
 	a := &accountClient{hotSet: c.newObjectSet("/b")}
 	a.oneTag = true // a transaction may use any of the accounts
+	c.spotCalls = spotCalls{
+		dir:   a.dir,
+		write: func(key string) { a.transactAround(key, 1+c.Rand.IntN(accountAppendsMax)) },
+		read:  func(key string) { a.transactAround(key, 0 /* appends */) },
+	}
 	c.loop(a.step)
+}
+
+// transactAround runs a transaction on an account and perhaps some of its neighbors, which may lie in
+// other regions. It appends to at most the given number of them.
+func (a *accountClient) transactAround(key string, appends int) {
+	keys := []string{key}
+	for range a.Rand.IntN(accountsMax) {
+		neighbor := a.Keys.neighborOf(key, a.Rand.IntN(2*accountsMax)-accountsMax)
+		if !slices.Contains(keys, neighbor) {
+			keys = append(keys, neighbor)
+		}
+	}
+	a.transact(keys, min(appends, len(keys)), a.unpaddedValue())
 }
 
 const (

@@ -129,8 +129,10 @@ type FaultRecord struct {
 	// 1. It is 0 for the faults during the workload.
 	Step int `json:"step,omitempty"`
 	// Entry is the index of the fault in that schedule. The faults that complete an upgrade follow
-	// the last entry.
+	// the last entry. It is -1 for a fault that the step has chosen while it ran.
 	Entry int `json:"entry,omitempty"`
+	// Action is the number of the step's action that has injected such a fault, or 0.
+	Action int `json:"action,omitempty"`
 	// Fault is the fault's source text, as in the schedule.
 	Fault string `json:"fault"`
 	// Named is Fault with the names of the nodes and the region that it has chosen, or "" if they are

@@ -43,12 +43,25 @@ func (c *Sim) WorkloadKV(
 		caller = app.Caller(p)
 	}
 	cl := c.ClientWith(caller, opts, habits)
+	routes := &router{sim: c, p: p, client: cl}
 	if c.cfg.Store.Txn {
-		return cluster.NewTxnKV(cl, p.Rand(), true /* mayCrash */, onStats)
+		return routedTxnKV{TxnKV: cluster.NewTxnKV(cl, p.Rand(), true /* mayCrash */, onStats), router: routes}
 	}
 	kv := cluster.NewKV(cl, onStats)
 	kv.PageBytes = c.cfg.Store.ScanBytesMax
-	return kv
+	return routedKV{KV: kv, router: routes}
+}
+
+// routedKV is a client of raw keys that implements workloads.Routable.
+type routedKV struct {
+	*cluster.KV
+	*router
+}
+
+// routedTxnKV is a client of transactions that implements workloads.Routable.
+type routedTxnKV struct {
+	*cluster.TxnKV
+	*router
 }
 
 // NewApp returns an application whose clients use TiKV's protocol. Its connections suffer faults

@@ -20,6 +20,8 @@ type machineFaults struct {
 	resumedAt world.Time
 	// linksHealthyFrom is when the effects of past link faults end.
 	linksHealthyFrom world.Time
+	// linkDelayMax is the longest argument of Delay since EndDelays.
+	linkDelayMax time.Duration
 }
 
 // machines returns all nodes that have their own power and disk: stores and PD members. It includes
@@ -50,6 +52,8 @@ const (
 	faultDisk
 	// faultDrops is active while messages of chosen types are dropped.
 	faultDrops
+	// faultDelays is active while links have a constant delay.
+	faultDelays
 	// faultHold is active while a store's entries or tasks are held.
 	faultHold
 )
@@ -79,7 +83,7 @@ func (mf *machineFaults) endFault(kind faultKind) {
 	//tidy:maporder all of them are healed alike
 	for n, f := range mf.faults {
 		if f.active&kind != 0 {
-			mf.faults[n] = faultState{active: f.active &^ kind, healthyFrom: mf.sim.World.Now().Add(healthyAfter)}
+			mf.faults[n] = faultState{active: f.active &^ kind, healthyFrom: max(f.healthyFrom, mf.sim.World.Now().Add(healthyAfter))}
 		}
 	}
 }
@@ -163,9 +167,31 @@ func (mf *machineFaults) RestoreLinks(family string) nemesis.LinkEffects {
 	done := mf.sim.World.RestoreLinks(family)
 	if !mf.sim.World.LinksDegraded() {
 		mf.endFault(faultLinks)
-		mf.linksHealthyFrom = mf.faults[wholeCluster].healthyFrom
+		mf.linksHealthyFrom = max(mf.linksHealthyFrom, mf.faults[wholeCluster].healthyFrom)
 	}
 	return done
+}
+
+// Delay implements nemesis.Latencies.
+func (mf *machineFaults) Delay(from, to world.NodeID, late time.Duration) {
+	mf.beginFault(wholeCluster, faultDelays)
+	mf.linkDelayMax = max(mf.linkDelayMax, late)
+	mf.sim.World.SetLinkDelay(from, to, late)
+}
+
+// EndDelays implements nemesis.Latencies. The links count as degraded until the last late message has
+// arrived.
+func (mf *machineFaults) EndDelays() (late uint64) {
+	if mf.faults[wholeCluster].active&faultDelays == 0 {
+		return 0
+	}
+	mf.endFault(faultDelays)
+	f := mf.faults[wholeCluster]
+	f.healthyFrom = f.healthyFrom.Add(mf.linkDelayMax)
+	mf.faults[wholeCluster] = f
+	mf.linksHealthyFrom = f.healthyFrom
+	mf.linkDelayMax = 0
+	return mf.sim.World.EndLinkDelays()
 }
 
 // setDropping records whether messages of chosen types are being dropped.
@@ -175,7 +201,7 @@ func (mf *machineFaults) setDropping(active bool) {
 		mf.beginFault(wholeCluster, faultDrops)
 	case mf.faults[wholeCluster].active&faultDrops != 0:
 		mf.endFault(faultDrops)
-		mf.linksHealthyFrom = mf.faults[wholeCluster].healthyFrom
+		mf.linksHealthyFrom = max(mf.linksHealthyFrom, mf.faults[wholeCluster].healthyFrom)
 	}
 }
 
@@ -197,5 +223,5 @@ func (mf *machineFaults) EndTamper() (done nemesis.LinkEffects) {
 
 // LinksHealthy implements event.View.
 func (mf *machineFaults) LinksHealthy() bool {
-	return mf.faults[wholeCluster].active&(faultLinks|faultDrops) == 0 && mf.sim.World.Now() >= mf.linksHealthyFrom
+	return mf.faults[wholeCluster].active&(faultLinks|faultDrops|faultDelays) == 0 && mf.sim.World.Now() >= mf.linksHealthyFrom
 }

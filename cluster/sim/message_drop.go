@@ -2,12 +2,14 @@ package sim
 
 import (
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
+	"ordeal/nemesis"
 	"ordeal/raft"
 	"ordeal/world"
 )
@@ -33,34 +35,34 @@ func PDRequest(field string) MessageType { return MessageType(field + " request"
 // PDResponse returns the type of PD's response or command, given its field in ordealpb.PDResponse.
 func PDResponse(field string) MessageType { return MessageType(field + " response") }
 
-// MessageDrop selects messages to drop.
-type MessageDrop struct {
-	// Types lists the types of the messages.
-	Types []MessageType
-	// Region restricts the drop to the messages of one region, unless it is 0. A merge query and its
-	// answer belong to the source. Messages to and from PD that name no region are always dropped.
-	Region uint64
-	// To restricts the drop to one receiver, unless it is 0.
-	To world.NodeID
-}
+// Name returns the type as nemesis.MessageDrop names it, such as "snapshot-chunk".
+func (t MessageType) Name() string { return typeNames.Replace(string(t)) }
 
-// activeDrop is a MessageDrop that is in effect.
+// typeNames implements MessageType.Name.
+var typeNames = strings.NewReplacer(" ", "-", "_", "-")
+
+// activeDrop is a drop that is in effect.
 type activeDrop struct {
-	MessageDrop
+	nemesis.MessageDrop
 	// count is the number of messages that it has dropped.
-	count int
+	count uint64
 }
 
-// DropMessages drops the selected messages until the returned function or ReleaseMessages is called.
-// That function returns the number of dropped messages. The links count as degraded meanwhile, so
-// that no invariant expects progress.
-func (mh *messageHolds) DropMessages(selector MessageDrop) (end func() (dropped int)) {
-	drop := &activeDrop{MessageDrop: selector}
-	mh.setDrops(append(mh.drops, drop))
-	return func() int {
-		mh.setDrops(slices.DeleteFunc(mh.drops, func(d *activeDrop) bool { return d == drop }))
-		return drop.count
-	}
+// DropMessages implements nemesis.DroppedMessages. A merge query and its answer belong to the source. The
+// links count as degraded meanwhile, so that no invariant expects progress.
+func (mh *messageHolds) DropMessages(selector nemesis.MessageDrop) {
+	mh.setDrops(append(mh.drops, &activeDrop{MessageDrop: selector}))
+}
+
+// EndDrop implements nemesis.DroppedMessages.
+func (mh *messageHolds) EndDrop(selector nemesis.MessageDrop) (dropped uint64) {
+	mh.setDrops(slices.DeleteFunc(mh.drops, func(d *activeDrop) bool {
+		if d.MessageDrop == selector {
+			dropped += d.count
+		}
+		return d.MessageDrop == selector
+	}))
+	return dropped
 }
 
 // setDrops replaces the list of the active drops.
@@ -82,7 +84,7 @@ func (mh *messageHolds) mayDrop(to world.NodeID, m event.Message) bool {
 // covers reports whether the drop applies to some messages of a region for the given receiver. A
 // region of 0 stands for any.
 func (d *activeDrop) covers(to world.NodeID, region uint64) bool {
-	return (d.To == 0 || d.To == to) && (d.Region == 0 || region == 0 || d.Region == region)
+	return (d.To == 0 || d.To == uint64(to)) && (d.Region == 0 || region == 0 || d.Region == region)
 }
 
 // dropFromPacket returns a packet without the messages that the drops select, or nil if the whole
@@ -94,7 +96,7 @@ func (mh *messageHolds) dropFromPacket(from, to world.NodeID, payload []byte) []
 	dropped := false
 	shouldDrop := func(t MessageType, region uint64) bool {
 		for _, d := range mh.drops {
-			if d.covers(to, region) && slices.Contains(d.Types, t) {
+			if d.covers(to, region) && d.Type == t.Name() {
 				d.count++
 				dropped = true
 				return true

@@ -14,11 +14,14 @@ import (
 // garbleOdds is the number of packets of which one is garbled, on average.
 const garbleOdds = 4
 
-// GarbleMessages damages some packets between stores, in ways that their receivers must detect,
-// until ReleaseMessages is called.
-func (mh *messageHolds) GarbleMessages(rng *rand.Rand) {
+// GarbleMessages implements nemesis.GarbledMessages. ReleaseMessages also ends the damage.
+func (mh *messageHolds) GarbleMessages(rng *rand.Rand) (garbled uint64) {
 	mh.garbleRand = rng
-	mh.sim.World.SetMessageFilter(mh.filterPacket)
+	if rng != nil {
+		mh.sim.World.SetMessageFilter(mh.filterPacket)
+	}
+	garbled, mh.garbled = mh.garbled, 0
+	return garbled
 }
 
 // garble returns the payload to send. For some packets it corrupts the snapshot chunks, and sends a
@@ -28,6 +31,7 @@ func (mh *messageHolds) garble(from, to world.Addr, payload []byte) []byte {
 	if rng == nil || !mh.isFilteredLink(from.Node, to.Node) || rng.IntN(garbleOdds) > 0 {
 		return payload
 	}
+	mh.garbled++
 	packet := wire.MustDecode[ordealpb.StorePacket](payload)
 	stores := mh.sim.Stores()
 	if wrong := stores[rng.IntN(len(stores))]; wrong != to.Node {

@@ -20,6 +20,8 @@ type messageHolds struct {
 	drops []*activeDrop
 	// garbleRand chooses the packets to garble. It is nil unless GarbleMessages is in effect.
 	garbleRand *rand.Rand
+	// garbled counts the packets that were garbled since the latest call of GarbleMessages.
+	garbled uint64
 }
 
 // messageHold is an active message hold and the packets that it has caught.

@@ -56,6 +56,8 @@ type Sim struct {
 	clientSteps
 	// messageHolds holds back selected messages between stores.
 	messageHolds
+	// changeFeed reports the changes of regions.
+	changeFeed
 	// heldWork holds back the application of entries, and background tasks.
 	heldWork
 	// confChanges tracks the membership changes that may still take effect.
@@ -102,6 +104,7 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 	c.comparisons = comparisons{sim: c, compared: map[world.NodeID]comparison{}}
 	c.audits = audits{sim: c}
 
+	c.changeFeed = changeFeed{sim: c, regions: map[uint64]*regionChanges{}}
 	c.subscribe()
 	c.Admin = admin.New(admin.Config{
 		FindRegion: func(_ world.Proc, id uint64) *metapb.Region { return c.region(id) },
@@ -153,6 +156,7 @@ func (c *Sim) subscribe() {
 
 	stores.Load.On(c.recordDiskStall)
 	c.subscribeAudits(stores)
+	c.subscribeChanges(stores, pds)
 	stores.RegistrationRefused.On(c.onRegistrationRefused)
 	stores.Reached.On(func(e event.Reached) {
 		match := nemesis.Match{Store: e.Store, Region: e.Region, Other: e.Other}

@@ -73,6 +73,8 @@ func (r *run) harnessChecks() (all []harness.Check) {
 	unnamed(harness.ClientsStarted, func() { checks.ObservePD(r.Run) })
 	unnamed(harness.ClientsStarted, r.Clients.CoolRegion)
 	unnamed(harness.FaultsEnded, r.endChaos)
+	unnamed(harness.Recovered, r.restorePD)
+	unnamed(harness.Recovered, r.PD.UndoPDCalls)
 	unnamed(harness.Healed, r.restorePD)
 	unnamed(harness.Drained, r.PD.UndoPDCalls)
 	if r.Workload.Transactions {

@@ -89,6 +89,8 @@ func (sys system) Configure(p *harness.Parameters) {
 	k.Traffic.Readers = cmp.Or(p.Knobs.Readers, k.Traffic.Readers)
 	p.Knobs = k.Traffic
 	p.Engine = cfg.Checker
+	// Among thousands of regions, some always change.
+	p.Undirected = cfg.Regions > knobs.ManyRegions
 	p.Stores = cfg.Stores
 	p.NodeIDs = harness.NodeIDs{
 		FirstClient: cluster.FirstClient,
@@ -114,6 +116,7 @@ func (r *run) faultOptions() nemesis.Options {
 		Clients:         cfg.Clients,
 		FullyReplicated: cfg.Replicas == cfg.Stores,
 		PDs:             r.Knobs.PDs,
+		Election:        r.Knobs.Elections(1),
 		States:          awaitedStates,
 		Light:           cfg.Join > 0,
 	}
@@ -204,7 +207,6 @@ func (sys system) AddToSummary(s *harness.Summary) {
 	addSituations(s, "repeated failures", r.Observer.Retries.Counts)
 	addSituations(s, "crashes at file operations", r.Cluster.FileCrashes())
 	addSituations(s, "errors of file operations", r.Cluster.FileErrors())
-	s.Changes = r.Observer.Changes.Counts
 	s.Costs = r.Costs.Highest
 	details := Details{
 		Stores:      r.Config.Stores,

@@ -167,6 +167,8 @@ func (d commandLine) defineAdvancedFlags(fs *flag.FlagSet) {
 		Number(&d.SecondSeed, 0, math.MaxUint64))
 	fs.BoolVar(&d.Unhealed, "no-heal", d.Unhealed,
 		"end each run after the fault phase, without checking that the system recovers")
+	DefineFlag(fs, "checks", cmp.Or(d.Checks, allChecks),
+		"`set` of checks: all, or history, which mutes all but those of histories and panics", d.setChecks)
 	fs.IntVar(&d.Knobs.Rate, "rate", d.Knobs.Rate,
 		fmt.Sprintf("total `operations` per second across all clients, %d to %d (0 uses the system's default)",
 			workloads.RateMin, workloads.RateMax))
@@ -392,4 +394,20 @@ func (d commandLine) readSchedule(file string) error {
 	}
 	_, err = nemesis.ParsePlan(d.Schedule)
 	return err
+}
+
+// allChecks is the value of -checks that mutes nothing.
+const allChecks = "all"
+
+// setChecks parses the value of -checks.
+func (d *Driver) setChecks(value string) error {
+	switch value {
+	case allChecks:
+		d.Checks = ""
+	case harness.HistoryChecks:
+		d.Checks = value
+	default:
+		return fmt.Errorf("want %s or %s", allChecks, harness.HistoryChecks)
+	}
+	return nil
 }

@@ -163,7 +163,7 @@ var commonFlags = []FlagGroup{
 	},
 	{
 		Title: "Advanced",
-		Names: []string{"with", "schedule", "second-seed", "no-heal", "rate", "readers", "consistency"},
+		Names: []string{"with", "schedule", "second-seed", "no-heal", "checks", "rate", "readers", "consistency"},
 	},
 }
 

@@ -348,7 +348,7 @@ func (d replayer) printComparison(c Comparison) error {
 	var tally Tally
 	tally.Add(s)
 	// No single run is expected to have all families.
-	maps.DeleteFunc(tally.Faults, func(_ string, n FaultCount) bool { return n.Applied+n.InSteps == 0 })
+	maps.DeleteFunc(tally.Faults, func(_ string, n FaultCount) bool { return n.Applied == 0 })
 	for _, line := range d.printer().describeTally(&tally) {
 		fmt.Fprintln(w, Wrap(line, lineWidth, 2))
 	}

@@ -185,7 +185,7 @@ func (r failedRun) actionParts(step int) (parts []part) {
 		partOf(partID{step: step, action: number}).idle = hasRecords(r.summary)
 	}
 
-	for _, a := range r.summary.Actions {
+	for _, a := range slices.Concat(r.summary.Actions, chosenFaults(r.summary)) {
 		id := partID{step: step, action: a.Number}
 		if a.Number == 0 {
 			id.family = a.Family
@@ -203,6 +203,25 @@ func (r failedRun) actionParts(step int) (parts []part) {
 		p.essential = p.essential || r.revealsFailure(a)
 	}
 	return parts
+}
+
+// chosenFaults returns the faults that the steps of a run have chosen while they ran, as actions.
+func chosenFaults(s *harness.Summary) (actions []harness.Action) {
+	for _, f := range s.Faults {
+		if f.Entry == nemesis.NoEntry {
+			actions = append(actions, harness.Action{
+				Step:    f.Step,
+				Number:  f.Action,
+				Family:  f.Kind,
+				At:      f.From(),
+				Ended:   f.To(),
+				Text:    f.Fault,
+				Objects: world.Objects{Regions: f.Regions, Nodes: f.Nodes},
+				Inert:   !f.TookEffect,
+			})
+		}
+	}
+	return actions
 }
 
 // classOf returns the class of an action: its step, and the first two words of its text, such as

@@ -20,8 +20,6 @@ type FaultCount struct {
 	Applied int `json:"applied"`
 	// Skipped counts the faults that could not be injected.
 	Skipped int `json:"skipped"`
-	// InSteps counts the actions of steps that belong to the family. The other counts omit them.
-	InSteps int `json:"in_steps,omitempty"`
 	// Example is the evidence of a fault that took effect.
 	Example string `json:"example,omitempty"`
 }
@@ -40,6 +38,8 @@ type Tally struct {
 	Faults map[string]FaultCount `json:"faults"`
 	// Changes is the sum of Summary.Changes.
 	Changes map[string]int `json:"changes,omitempty"`
+	// Unobserved is the sum of Summary.Unobserved.
+	Unobserved map[string]int `json:"unobserved_changes,omitempty"`
 	// Reached is the number of runs that reached each declared state.
 	Reached map[string]int `json:"reached"`
 	// Coverage is the sum of Summary.Coverage.
@@ -67,14 +67,15 @@ func (t *Tally) Add(s *harness.Summary) {
 		warnings[topic] = WarningCount{Runs: 1, Example: text}
 	}
 	t.Merge(Tally{
-		System:    s.System,
-		Changes:   s.Changes,
-		Runs:      map[string]map[checker.Verdict]int{s.Workload: {s.Verdict: 1}},
-		Ops:       s.Ops,
-		VirtualS:  s.VirtualS,
-		Explained: s.Explained,
-		Warnings:  warnings,
-		Coverage:  s.Coverage,
+		System:     s.System,
+		Changes:    s.Changes,
+		Unobserved: s.Unobserved,
+		Runs:       map[string]map[checker.Verdict]int{s.Workload: {s.Verdict: 1}},
+		Ops:        s.Ops,
+		VirtualS:   s.VirtualS,
+		Explained:  s.Explained,
+		Warnings:   warnings,
+		Coverage:   s.Coverage,
 	})
 	for _, f := range s.Faults {
 		switch {
@@ -87,7 +88,7 @@ func (t *Tally) Add(s *harness.Summary) {
 		}
 	}
 	for _, a := range s.FaultActions() {
-		t.addFaults(a.Family, FaultCount{InSteps: 1})
+		t.addFaults(a.Family, FaultCount{Applied: 1, TookEffect: 1})
 	}
 	for _, family := range s.Ineffective {
 		t.addFaults(family, FaultCount{}) // lists it even if no schedule had it
@@ -117,6 +118,7 @@ func (t *Tally) Merge(o Tally) {
 	}
 	t.System = cmp.Or(o.System, t.System)
 	t.Changes = addCounts(t.Changes, o.Changes)
+	t.Unobserved = addCounts(t.Unobserved, o.Unobserved)
 	t.Explained = addCounts(t.Explained, o.Explained)
 	t.Ops.OK += o.Ops.OK
 	t.Ops.Failed += o.Ops.Failed
@@ -155,7 +157,6 @@ func (t *Tally) addFaults(family string, n FaultCount) {
 	c.TookEffect += n.TookEffect
 	c.Applied += n.Applied
 	c.Skipped += n.Skipped
-	c.InSteps += n.InSteps
 	c.Example = cmp.Or(c.Example, n.Example)
 	t.Faults[family] = c
 }

@@ -42,11 +42,15 @@ func (d printer) describeTally(t *Tally) (lines []string) {
 	var changes []string
 	for _, kind := range changeKinds {
 		if n, possible := t.Changes[kind]; possible {
-			changes = append(changes, plural(n, kind))
+			text := plural(n+t.Unobserved[kind], kind)
+			if t.Unobserved[kind] > 0 {
+				text = fmt.Sprintf("%d of %s", n, text)
+			}
+			changes = append(changes, text)
 		}
 	}
 	if len(changes) > 0 {
-		lines = append(lines, "cluster changes: "+strings.Join(changes, ", "))
+		lines = append(lines, "observed by clients: "+strings.Join(changes, ", "))
 	}
 
 	for _, p := range t.Coverage.Packages() {
@@ -71,8 +75,7 @@ func (d printer) describeFaults(t *Tally) string {
 		n := t.Faults[family]
 		total.TookEffect += n.TookEffect
 		total.Applied += n.Applied
-		total.InSteps += n.InSteps
-		if n.TookEffect+n.InSteps == 0 {
+		if n.TookEffect == 0 {
 			ineffective = append(ineffective, family)
 		}
 	}
@@ -81,11 +84,6 @@ func (d printer) describeFaults(t *Tally) string {
 	}
 
 	line := fmt.Sprintf("faults: %d of %d took effect", total.TookEffect, total.Applied)
-	if total.InSteps > 0 && total.Applied == 0 {
-		line = fmt.Sprintf("faults: %d in steps", total.InSteps)
-	} else if total.InSteps > 0 {
-		line += fmt.Sprintf(", %d more in steps", total.InSteps)
-	}
 	if len(ineffective) == 0 {
 		return line
 	}
@@ -116,12 +114,12 @@ func (d printer) printDetails(w io.Writer, t *Tally) {
 func (d printer) printTables(w io.Writer, t *Tally) {
 	tables := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	if len(t.Faults) > 0 {
-		fmt.Fprintln(tables, "\nfault\ttook effect\tapplied\tskipped\tin steps\tevidence")
+		fmt.Fprintln(tables, "\nfault\ttook effect\tapplied\tskipped\tevidence")
 	}
 	for _, family := range slices.Sorted(maps.Keys(t.Faults)) {
 		n := t.Faults[family]
-		fmt.Fprintf(tables, "%s\t%d\t%d\t%d\t%d\t%s\n",
-			family, n.TookEffect, n.Applied, n.Skipped, n.InSteps, phrase.Clip(n.Example, evidenceMax))
+		fmt.Fprintf(tables, "%s\t%d\t%d\t%d\t%s\n",
+			family, n.TookEffect, n.Applied, n.Skipped, phrase.Clip(n.Example, evidenceMax))
 	}
 
 	if len(t.Reached) > 0 {

@@ -22,9 +22,11 @@ package kvclient
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
@@ -135,6 +137,10 @@ type Client struct {
 	stores map[uint64]storeAddr
 	// servedBy is the store that sent the last successful response.
 	servedBy uint64
+	// hurry is the argument of Hurry.
+	hurry time.Duration
+	// follower is the argument of ReadFromFollower.
+	follower uint64
 	// last is the most recently started operation.
 	last *op
 }
@@ -162,6 +168,23 @@ func (c *Client) SetOpTimeout(d time.Duration) {
 	c.opts.OpTimeout = d
 	c.opts.AttemptMin = min(c.opts.CallTimeout, d) / attemptMinDivisor
 }
+
+// Hurry shortens the timeout of subsequent operations to d, but not below twice Options.AttemptMin. A d of
+// 0 restores the timeout.
+func (c *Client) Hurry(d time.Duration) { c.hurry = d }
+
+// Assume replaces what the client knows about the keys of r, even if that is newer. The next request for
+// them goes to the peer on the given store. A wrong assumption is corrected like any outdated route.
+func (c *Client) Assume(r *metapb.Region, store uint64) {
+	c.cache.entries = slices.DeleteFunc(c.cache.entries, func(e *entry) bool {
+		return region.Overlaps(e.region.GetStartKey(), e.region.GetEndKey(), r.GetStartKey(), r.GetEndKey())
+	})
+	c.cache.insert(newEntry(r, region.FindPeer(r, store)))
+}
+
+// ReadFromFollower lets the given store serve the reads that are sent to it, even if it does not lead. A
+// store of 0 ends that.
+func (c *Client) ReadFromFollower(store uint64) { c.follower = store }
 
 // Abandon makes the operation in progress time out now. It may be called only by the client's
 // Caller, during a call.

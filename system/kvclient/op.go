@@ -75,13 +75,17 @@ const notFoundMax = 3
 // newOp starts an operation, whose timeout runs from now. label and key appear in its errors.
 func (c *Client) newOp(cl opClass, label string, key []byte) *op {
 	now := c.p.Now()
+	timeout := c.opts.OpTimeout
+	if c.hurry > 0 {
+		timeout = min(timeout, max(c.hurry, 2*c.opts.AttemptMin))
+	}
 	c.last = &op{
 		c:        c,
 		class:    cl,
 		label:    label,
 		key:      key,
 		start:    now,
-		deadline: now.Add(c.opts.OpTimeout),
+		deadline: now.Add(timeout),
 		backoff:  c.opts.BackoffMin,
 	}
 	return c.last
@@ -245,6 +249,10 @@ func (o *op) context(e *entry) *kvrpcpb.Context {
 	ctx := e.context()
 	peers := e.region.GetPeers()
 	o.replica = nil
+	if o.class == readOp && o.c.follower == e.leader.GetStoreId() {
+		ctx.ReplicaRead = true
+		return ctx
+	}
 	anyReplica := o.class == readOp && o.c.opts.ReadFrom == AnyReplica
 	if !anyReplica || o.replicas >= replicaTriesMax || len(peers) == 0 {
 		return ctx

@@ -101,6 +101,7 @@ func ForNemesis(all []Region, staysJoint func(id uint64) bool) []nemesis.Region 
 			Term:          r.Term,
 			Joint:         region.IsJoint(r.Region),
 			ExplicitLeave: staysJoint(r.Region.GetId()),
+			Merging:       r.Frozen,
 		}
 		for _, m := range r.Region.GetPeers() {
 			n.Peers = append(n.Peers, nemesis.Peer{

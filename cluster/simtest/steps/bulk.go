@@ -29,6 +29,9 @@ var CheckBulk = state.PhaseCheck("large region loses data or is unavailable",
 // bulkValueBytes is the size of each value.
 const bulkValueBytes = 192 << 10
 
+// bulkRegionsMax bounds the index of the largest region. Indexes wrap around.
+const bulkRegionsMax = 64
+
 // bulkValues is the number of values written to each region: over 4 MiB to the first, and over 2
 // MiB to the others.
 var bulkValues = []int{24, 12, 12}
@@ -48,7 +51,7 @@ type bulk struct {
 }
 
 // BulkRegion returns the index of a step's largest region, modulo the number of regions.
-func BulkRegion(step nemesis.Step) int { return step.Rand(0).IntN(raceRegionsMax) }
+func BulkRegion(step nemesis.Step) int { return step.Rand(0).IntN(bulkRegionsMax) }
 
 // bulkFaults returns the entries of BulkSchedule that belong to the families.
 func bulkFaults(_ *Set, step nemesis.Step, families []nemesis.Family) nemesis.Schedule {

@@ -162,10 +162,12 @@ func (d *disaster) reshape(sc state.Script, p world.Proc) {
 	if len(regions) == 0 {
 		return
 	}
+	in := sc.Step.Injector()
 	index := rng.IntN(len(regions))
 	g := regions[index]
 	member := g.Peers[rng.IntN(len(g.Peers))].Store
 	store := stores[rng.IntN(len(stores))]
+	inject := func(f nemesis.Fault) { in.Inject(p, sc.Action, f) }
 
 	// Merges and splits are the most likely changes.
 	switch rng.IntN(8) {
@@ -181,7 +183,7 @@ func (d *disaster) reshape(sc state.Script, p world.Proc) {
 			Right:  rng.IntN(2) == 0,
 			Race:   races[rng.IntN(len(races))],
 		}
-		sc.Merge(p, g, merge)
+		inject(merge)
 	case 5:
 		move := nemesis.OperatorRequest{Kind: nemesis.OperatorMovePeer, Region: g.ID, From: member, To: store}
 		what := phrase.Format("has PD move %s from %s to %s", phrase.Region(g.ID), phrase.Store(member), phrase.Store(store))
@@ -190,9 +192,9 @@ func (d *disaster) reshape(sc state.Script, p world.Proc) {
 			return err
 		})
 	case 6:
-		_ = sc.AddPeer(p, g.ID, store)
+		inject(nemesis.AddOn(d.Cluster, g, store))
 	case 7:
-		_ = sc.RemovePeer(p, g.ID, member)
+		inject(nemesis.RemoveFrom(d.Cluster, g, member))
 	}
 }
 
@@ -207,7 +209,7 @@ func (d *disaster) awaitMoment() {
 		}
 		d.World.After(randomDelay(rng), func() {
 			if d.ledger.beforeDisaster {
-				sc.Partition(n, d.Cluster.Stores()...)
+				sc.Inject(nemesis.Isolation(d.Cluster, n))
 			}
 		})
 	}
@@ -234,12 +236,12 @@ func (d *disaster) failStores() {
 		d.Must(err, "fail %s", phrase.Store(n))
 	}
 	for i, n := range d.storesInService() {
-		if sc, _, occurs := d.Choose(powerLossActions+i, powerLossOdds); occurs && sc.Allows("restart") {
+		if sc, _, occurs := d.Choose(powerLossActions+i, powerLossOdds); occurs && sc.Allows("kill") {
 			d.ledger.recordBeforePowerLoss(n)
 			sc.PowerCycle(n)
 		}
 	}
-	d.HealNetwork()
+	d.Heal()
 }
 
 // settleLimit returns the time within which the recovered cluster must become quiescent.

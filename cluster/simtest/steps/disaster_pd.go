@@ -15,6 +15,7 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )
@@ -76,9 +77,7 @@ func (l *pdLoss) prepare() {
 	// ledger checks that.
 	sc, _, hides := l.Choose(hidePDAction, hidePDOdds)
 	if hides && l.Workload.Transactions && len(l.failed) == 0 && sc.Allows("pd-partition") {
-		for _, n := range l.Cluster.PDs() {
-			sc.Partition(n, l.Cluster.Stores()...)
-		}
+		sc.Inject(nemesis.SeparationFromPD(l.Cluster, l.Cluster.Stores()...))
 		l.jumpClocks(sc)
 		return
 	}

@@ -13,7 +13,9 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
 	"ordeal/system/kvclient"
@@ -84,9 +86,9 @@ func (d *disaster) checkRefusesLiveStores() {
 	hiddenFromPD := rng.IntN(2) == 0
 	for _, n := range d.failed {
 		if hiddenFromPD {
-			sc.Partition(n, d.Cluster.PDs()...)
+			sc.Inject(nemesis.SeparationFromPD(d.Cluster, n))
 		} else {
-			sc.Partition(n, cluster.SetupNode)
+			sc.Inject(nemesis.SeparationFrom(d.Cluster, n, cluster.SetupNode, false /* oneWay */))
 		}
 	}
 	d.CountChecks(CheckLiveStoreKept, 1)
@@ -95,7 +97,7 @@ func (d *disaster) checkRefusesLiveStores() {
 			d.Violate(CheckLiveStoreKept, "the stores %v were removed (cut off from PD: %t)", d.failed, hiddenFromPD)
 		}
 	})
-	d.HealNetwork()
+	d.Heal()
 }
 
 // spreadRegion gives the recovery a choice between replicas. A region with three voters that loses
@@ -112,7 +114,9 @@ func (d *disaster) spreadRegion() {
 		return
 	}
 	g := regions[rng.IntN(len(regions))]
-	hasPeer := func(n world.NodeID) bool { return hasPeerOn(g, n) }
+	hasPeer := func(n world.NodeID) bool {
+		return slices.ContainsFunc(g.Peers, func(m nemesis.Peer) bool { return m.Store == n })
+	}
 	missingOn := func(stores []world.NodeID) []world.NodeID {
 		free := slices.DeleteFunc(slices.Clone(stores), hasPeer)
 		return free[:max(0, spreadVoters-xslices.Count(stores, hasPeer))]
@@ -122,12 +126,13 @@ func (d *disaster) spreadRegion() {
 		pause := &ordealpb.SchedulerPause{Name: string(schedule.KindReplica), Milliseconds: uint64(2 * spreadTime / time.Millisecond)}
 		_, _ = d.Cluster.Client(p).Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}})
 		for _, n := range slices.Concat(missingOn(survivors), missingOn(d.failed)) {
-			_ = sc.AddPeer(p, g.ID, n)
+			current, _ := d.FindRegion(g.ID)
+			sc.Step.Injector().Inject(p, sc.Action, nemesis.AddOn(d.Cluster, current, n))
 		}
 	})
 	wait(spreadTime)
 	holders := append(xslices.Filter(survivors, hasPeer), missingOn(survivors)...)
-	sc.Partition(holders[rng.IntN(len(holders))], d.Cluster.Stores()...)
+	sc.Inject(nemesis.Isolation(d.Cluster, xrand.Pick(rng, holders...)))
 }
 
 // interruptedProc is a proc whose process is killed after a number of calls.
@@ -219,10 +224,13 @@ func (d *disaster) reviveFailedStores() {
 	}
 	d.CountChecks(CheckStaysRemoved, len(d.failed))
 	for _, n := range d.failed {
-		sc.Partition(n, d.Cluster.PDs()...)
 		sc.Act(DisasterFamily, "starts the removed %s again, with its old disk", phrase.Store(n))
 		err := d.Cluster.ReviveStore(n)
 		d.Must(err, "start %s again", phrase.Store(n))
+		// The target does not list a removed store.
+		for _, member := range d.Cluster.PDs() {
+			sc.Inject(nemesis.SeparationFrom(d.Cluster, member, n, false /* oneWay */))
+		}
 	}
 
 	// A removed replica that follows a surviving leader has been let back into its region.
@@ -238,7 +246,7 @@ func (d *disaster) reviveFailedStores() {
 			phrase.Store(p.Store), phrase.Region(p.Region.GetId()), phrase.Store(p.LeaderStore))
 	}
 
-	d.HealNetwork()
+	d.Heal()
 	for _, n := range d.failed {
 		learned := d.Poll(harness.RecoveryTimeout, state.ProgressStep, func() bool { return d.Cluster.KnowsRemoval(n) })
 		if !learned {

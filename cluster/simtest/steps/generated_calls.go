@@ -42,7 +42,7 @@ func newRunner(rs *state.Run, step *harness.StepRun) *calls.Runner {
 
 // runCaller takes the turns of a step in p, until the clients are stopped or the run has failed.
 func runCaller(rs *state.Run, p world.Proc, step *harness.StepRun, pauseMax time.Duration, generate calls.Generator) {
-	stopped := func() bool { return rs.Handle.Stopped() || rs.HasViolation() }
+	stopped := func() bool { return rs.Handle.FaultsEnded() || rs.HasViolation() }
 	caller := calls.Caller{Count: 1, PauseMax: pauseMax, Sleep: p.Sleep, Stopped: stopped, Generate: generate}
 	newRunner(rs, step).Run(caller)
 }
@@ -56,7 +56,7 @@ func apiEnv(rs *state.Run, c *state.Check) apiclient.Env {
 		Transactions: rs.Workload.Transactions,
 		Merging:      rs.Knobs.PD.Merging.Enabled(),
 		StreamFaults: rs.Knobs.RPCFaults,
-		Stopped:      rs.Handle.Stopped,
+		Stopped:      rs.Handle.FaultsEnded,
 		Property:     c.Property,
 		OnCheck:      func() { rs.CountChecks(c, 1) },
 	}

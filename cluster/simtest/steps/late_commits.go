@@ -50,7 +50,7 @@ func startLateCommits(tx *checks.Transactions, step *harness.StepRun) {
 
 	tx.Handle.Go(cluster.ProbeNode, "late-commit", func(p world.Proc) {
 		began := p.Now()
-		for !tx.Handle.Stopped() {
+		for !tx.Handle.FaultsEnded() {
 			// The queue may grow while a commit is being sent.
 			for len(due) > 0 {
 				leader := due[0]

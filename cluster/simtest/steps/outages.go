@@ -1,8 +1,11 @@
 package steps
 
 import (
+	"time"
+
 	"ordeal/cluster/invariants"
-	"ordeal/internal/phrase"
+	"ordeal/harness"
+	"ordeal/internal/xrand"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -11,8 +14,11 @@ const (
 	// outageElections is the length of the step outages in election timeouts. Its longest outage
 	// then exceeds the limits of all liveness invariants.
 	outageElections = 3*invariants.LeaderlessMax + 6
-	// outageBursts is the number of regions whose logs are made to exceed their limit.
-	outageBursts = 2
+	// shortLogEntries is the largest limit of a Raft log that the step exceeds on purpose. A higher
+	// one would take too many writes.
+	shortLogEntries = 32
+	// outageBurstElections is the time in which the clients make one log exceed that limit.
+	outageBurstElections = 2
 )
 
 // outageFaults returns two outages of one node, or none if the families cannot make a node absent.
@@ -21,43 +27,30 @@ func outageFaults(r *Set, step nemesis.Step, families []nemesis.Family) nemesis.
 	return nemesis.GenerateOutages(step.Rand(0), families, length, r.Config.Stores, r.FaultOptions)
 }
 
-// runOutages makes a node absent twice, and writes to some regions during the second outage.
-func (f *idleFaults) runOutages() {
-	if !f.hasEntries() {
-		return
+// runOutages makes a node absent twice. The clients use all regions during the second outage.
+func (r *Set) runOutages(step *harness.StepRun) error {
+	if len(step.Schedule) == 0 {
+		return harness.Inapplicable("the plan lists no faults below the step's line")
 	}
-	if f.Knobs.Store.HibernateTicks > 0 {
-		f.AwaitHibernation()
-	}
-
-	length := f.Knobs.Elections(outageElections)
-	logEntries := int(f.Knobs.Store.LogEntriesMax)
-	var writers []idleClient
-	for i, region := range f.oneRegionPerLeader() {
-		burst := 0
-		if i < outageBursts && logEntries <= shortLogEntries {
-			burst = invariants.LongLogFactor * logEntries
+	length := r.Knobs.Elections(outageElections)
+	in := step.Injector()
+	// Most regions must still hibernate when the long outage begins, after a third of the step.
+	visitFrom := r.World.Now().Add(length/3 + r.Knobs.WakeUpMax())
+	end := r.World.Now().Add(length)
+	in.Go(func(p world.Proc) {
+		p.Sleep(visitFrom.Sub(p.Now()))
+		regions := in.Regions()
+		defer in.Visit(nemesis.Visit{Pause: in.Election}, regions...)()
+		if entries := r.Knobs.Store.LogEntriesMax; entries <= shortLogEntries && len(regions) > 0 {
+			burst := outageBurstElections * in.Election
+			// Only some of the clients' turns write.
+			pause := burst / time.Duration(2*invariants.LongLogFactor*entries)
+			leave := in.Visit(nemesis.Visit{Pause: pause}, xrand.Pick(step.Rand(1), regions...))
+			p.Sleep(burst)
+			leave()
 		}
-		key := f.Cluster.FirstKey(region)
-		writers = append(writers, func(p world.Proc, stopped func() bool) {
-			// The regions must still hibernate when the long outage begins, after a third of the step.
-			p.Sleep(length/3 + f.Knobs.WakeUpMax())
-			f.Note("makes %s of the key %q in %s, and then one per election timeout",
-				nemesis.Plural(uint64(burst+1), "write"), phrase.Key(key), phrase.Region(region.ID))
-			f.writeUntil(p, stopped, key, burst, f.Knobs.Elections(1))
-		})
-	}
-	f.inject(length, writers)
-}
-
-// oneRegionPerLeader returns the first region that each store leads, in key order.
-func (f *idleFaults) oneRegionPerLeader() (regions []nemesis.Region) {
-	seen := map[world.NodeID]bool{}
-	for _, r := range f.Cluster.Regions() {
-		if !seen[r.Leader] {
-			seen[r.Leader] = true
-			regions = append(regions, r)
-		}
-	}
-	return regions
+		p.Sleep(max(0, end.Sub(p.Now())))
+	})
+	r.Handle.InjectFaults(step, length)
+	return nil
 }

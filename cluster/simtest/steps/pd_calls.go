@@ -25,16 +25,20 @@ type pdChecks struct {
 	state.Script
 	// caller sends the generated requests. It is nil unless the plan has the step pd-calls.
 	caller *apiclient.PDCaller
+	// isCalling is set while the caller may have a request in progress.
+	isCalling bool
 }
 
 // pdCallPauseMax is calls.Caller.PauseMax for the requests to PD.
 const pdCallPauseMax = 30 * time.Millisecond
 
-// callPD sends generated requests to PD until the clients are stopped.
+// callPD sends generated requests to PD until the faults have ended.
 func (pc *pdChecks) callPD(step *harness.StepRun) {
 	pc.Handle.Go(cluster.ProbeNode, "pd calls", func(p world.Proc) {
 		pc.caller = apiclient.NewPDCaller(p, apiEnv(pc.Run, checkPDCalls), step.Seed)
+		pc.isCalling = true
 		runCaller(pc.Run, p, step, pdCallPauseMax, pc.caller.Next)
+		pc.isCalling = false
 	})
 }
 
@@ -49,6 +53,8 @@ func (pc *pdChecks) UndoPDCalls() {
 	if pc.caller == nil {
 		return
 	}
+	defer func() { pc.caller = nil }()
+	pc.Handle.WaitWhile(func() bool { return pc.isCalling }, state.DrainTimeout)
 	pc.verifyPDServes(func(p world.Proc) error {
 		err := pc.caller.Undo(p)
 		if v, ok := errors.AsType[*checker.Violation](err); ok {

@@ -11,6 +11,7 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis"
 	"ordeal/pd"
 	"ordeal/pd/core"
 	"ordeal/system/kvclient"
@@ -101,10 +102,10 @@ func (pc *pdChecks) isolatePDMember() {
 		pc.Skip("PD has no member to spare")
 		return
 	}
-	pc.Partition(all[0], all...)
+	pc.Inject(nemesis.Isolation(pc.Cluster, all[0]))
 	pc.Advance(pdIsolationTicks * pc.Knobs.PD.Tick)
 	pc.withPolicy(func(*kvclient.Client, *ordealpb.PlacementPolicy) error { return nil })
-	pc.HealNetwork()
+	pc.Heal()
 }
 
 // CheckRetired checks that removed PD members learn of their removal. Otherwise they would query
@@ -136,10 +137,10 @@ func (pc *pdChecks) changePolicyWithLostResponses() {
 			// Only the direction from the leader to the client is cut, so the request still
 			// arrives.
 			if leader := pc.Cluster.PDLeader(); leader != 0 {
-				pc.CutOneWay(leader, cluster.SetupNode)
+				pc.Inject(nemesis.SeparationFrom(pc.Cluster, leader, cluster.SetupNode, true /* oneWay */))
 			}
 			outcome := pc.raiseHotBytes(cl, policy, 1)
-			pc.HealNetwork()
+			pc.Heal()
 			current, err := cl.Policy(&ordealpb.PolicyRequest{})
 			if err != nil {
 				return err

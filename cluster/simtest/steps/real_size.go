@@ -179,10 +179,10 @@ func (rs *realSize) restartStore(rng *rand.Rand) {
 	peers := rs.load.hotRegion().Peers
 	a := rs.watchAbsence(peers[rng.IntN(len(peers))].Store)
 	defer func() { a.ended = true }()
-	restart := rs.Crash(a.store)
+	rs.Inject(nemesis.PowerLoss(rs.Cluster, a.store))
 	rs.transfers.outages++
 	ok := rs.awaitTime(k.Downtime)
-	restart()
+	rs.Heal()
 	rs.transfers.outages++
 	if !ok {
 		return

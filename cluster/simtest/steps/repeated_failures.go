@@ -1,13 +1,11 @@
 package steps
 
 import (
-	"errors"
-	"math/rand/v2"
 	"slices"
+	"time"
 
 	"ordeal/cluster"
 	clustersim "ordeal/cluster/sim"
-	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
@@ -39,7 +37,7 @@ const (
 
 // A repeatedFailure makes one stage of an operation fail.
 type repeatedFailure struct {
-	operation regionOperation
+	operation nemesis.Operation
 	obstacle  obstacle
 	// once is set if the cluster itself retries the stage, once it has accepted the request.
 	once bool
@@ -51,213 +49,201 @@ type repeatedFailure struct {
 	txn bool
 }
 
-// An obstacle is a fault that affects one stage of an operation.
-type obstacle struct {
-	family string
-	// begin injects the fault for a region, and returns the function that heals it.
-	begin func(a *administrator, g nemesis.Region) (heal func())
-}
+// An obstacle returns the faults that affect one stage of an operation on a region. victim is the store of
+// one of its followers.
+type obstacle func(g nemesis.Region, victim world.NodeID) []nemesis.Fault
+
+// The operations that only this step has.
+var (
+	// clientRequests leaves the demand to the recorded clients.
+	clientRequests = nemesis.Operation{
+		Name:    "request",
+		Request: func(*nemesis.Administrator, nemesis.Region) nemesis.Injection { return nemesis.Injection{} },
+	}
+	snapshotOperation = nemesis.Operation{Name: "snapshot", Request: outrunVictim}
+	operatorOperation = nemesis.Operation{Name: "operator", Request: nemesis.OrderMove}
+)
 
 // repeatedFailures lists each operation with the stages on which it depends.
 var repeatedFailures = []repeatedFailure{
-	{operation: opWrite, obstacle: dropped("MsgApp")},
-	{operation: opWrite, obstacle: dropped("MsgAppResp")},
-	{operation: opWrite, obstacle: obstacle{family: "disk", begin: stallLeaderDisk}},
-	{operation: opRead, obstacle: dropped("MsgReadIndexResp")},
-	{operation: opRead, obstacle: dropped("MsgHeartbeatResp")},
-	{operation: opRead, obstacle: dropped(clustersim.PDResponse("tso")), txn: true},
-
-	{operation: opTransfer, obstacle: dropped("MsgTimeoutNow")},
-	{operation: opTransfer, obstacle: dropped("MsgVoteResp")},
-	{operation: opTransfer, obstacle: dropped(clustersim.PDRequest("tso")), txn: true},
-
-	{operation: opSnapshot, obstacle: dropped(clustersim.SnapshotChunk)},
-	{operation: opSnapshot, obstacle: dropped(clustersim.SnapshotChunk), once: true},
-	{operation: opSnapshot, obstacle: dropped(clustersim.SnapshotAck), once: true},
-	{operation: opSnapshot, obstacle: failing("errorBuildSnapshot"), once: true},
-	{operation: opSnapshot, obstacle: obstacle{family: "disk", begin: fillVictimDisk}},
-
-	{operation: opSplit, obstacle: dropped(clustersim.PDRequest("ask_batch_split"))},
-	{operation: opSplit, obstacle: dropped(clustersim.PDResponse("ask_batch_split"))},
-	{operation: opSplit, obstacle: dropped("MsgAppResp")},
-
-	{operation: opMergeIn, obstacle: dropped("MsgApp"), once: true, merges: true},
-	{operation: opMergeOut, obstacle: dropped(clustersim.MergeQuery), once: true, merges: true},
-	{operation: opRollback, obstacle: dropped("MsgAppResp"), once: true, late: true, merges: true},
-
-	{operation: opDemote, obstacle: dropped("MsgAppResp"), once: true},
-	{operation: opRemove, obstacle: hiddenRemoval, once: true},
-
-	{operation: opOperator, obstacle: dropped(clustersim.PDResponse("region_heartbeat"))},
-	{operation: opOperator, obstacle: dropped(clustersim.PDRequest("region_heartbeat"))},
-	{operation: opOperator, obstacle: dropped(clustersim.PDResponse("store_heartbeat"))},
-	{operation: opOperator, obstacle: dropped(clustersim.SnapshotChunk)},
-	{operation: opOperator, obstacle: failing("errorConfChange")},
+	{operation: clientRequests, obstacle: dropped("MsgApp")},
+	{operation: clientRequests, obstacle: dropped("MsgAppResp")},
+	{operation: clientRequests, obstacle: stallLeaderDisk},
+	{operation: clientRequests, obstacle: dropped("MsgReadIndexResp")},
+	{operation: clientRequests, obstacle: dropped("MsgHeartbeatResp")},
+	{operation: clientRequests, obstacle: dropped(clustersim.PDResponse("tso")), txn: true},
+	{operation: nemesis.TransferOperation, obstacle: dropped("MsgTimeoutNow")},
+	{operation: nemesis.TransferOperation, obstacle: dropped("MsgVoteResp")},
+	{operation: nemesis.TransferOperation, obstacle: dropped(clustersim.PDRequest("tso")), txn: true},
+	{operation: snapshotOperation, obstacle: dropped(clustersim.SnapshotChunk)},
+	{operation: snapshotOperation, obstacle: dropped(clustersim.SnapshotChunk), once: true},
+	{operation: snapshotOperation, obstacle: dropped(clustersim.SnapshotAck), once: true},
+	{operation: snapshotOperation, obstacle: failing("errorBuildSnapshot"), once: true},
+	{operation: snapshotOperation, obstacle: fillVictimDisk},
+	{operation: nemesis.SplitOperation, obstacle: dropped(clustersim.PDRequest("ask_batch_split"))},
+	{operation: nemesis.SplitOperation, obstacle: dropped(clustersim.PDResponse("ask_batch_split"))},
+	{operation: nemesis.SplitOperation, obstacle: dropped("MsgAppResp")},
+	{operation: nemesis.MergeInOperation, obstacle: dropped("MsgApp"), once: true, merges: true},
+	{operation: nemesis.MergeOutOperation, obstacle: dropped(clustersim.MergeQuery), once: true, merges: true},
+	{operation: nemesis.RollbackOperation, obstacle: dropped("MsgAppResp"), once: true, late: true, merges: true},
+	{operation: nemesis.DemoteOperation, obstacle: dropped("MsgAppResp"), once: true},
+	{operation: nemesis.RemoveOperation, obstacle: hideRemoval, once: true},
+	{operation: operatorOperation, obstacle: dropped(clustersim.PDResponse("region_heartbeat"))},
+	{operation: operatorOperation, obstacle: dropped(clustersim.PDRequest("region_heartbeat"))},
+	{operation: operatorOperation, obstacle: dropped(clustersim.PDResponse("store_heartbeat"))},
+	{operation: operatorOperation, obstacle: dropped(clustersim.SnapshotChunk)},
+	{operation: operatorOperation, obstacle: failing("errorConfChange")},
 }
 
 // dropped returns the obstacle that drops a region's messages of one type.
 func dropped(t clustersim.MessageType) obstacle {
-	return obstacle{family: state.DropFamily, begin: func(a *administrator, g nemesis.Region) func() {
-		return a.DropMessages(clustersim.MessageDrop{Types: []clustersim.MessageType{t}, Region: g.ID})
-	}}
+	return func(g nemesis.Region, _ world.NodeID) []nemesis.Fault {
+		return []nemesis.Fault{nemesis.MessageDrop{Type: t.Name(), Region: g.ID}}
+	}
 }
 
-// hiddenRemoval drops all messages from which the victim could learn that its peer was removed.
-var hiddenRemoval = obstacle{family: state.DropFamily, begin: func(a *administrator, g nemesis.Region) func() {
+// hideRemoval drops all messages from which the victim could learn that its peer was removed.
+func hideRemoval(g nemesis.Region, victim world.NodeID) []nemesis.Fault {
 	types := []clustersim.MessageType{"MsgApp", clustersim.RemovalNotice, clustersim.PDResponse("get_region_by_id")}
-	return a.DropMessages(clustersim.MessageDrop{Types: types, Region: g.ID, To: a.victim})
-}}
+	return xslices.Map(types, func(t clustersim.MessageType) nemesis.Fault {
+		return nemesis.MessageDrop{Type: t.Name(), Region: g.ID, To: uint64(victim)}
+	})
+}
 
 // failing returns the obstacle that makes a failpoint return errors on the store of a region's leader.
 func failing(point string) obstacle {
-	return obstacle{family: "crash-at", begin: func(a *administrator, g nemesis.Region) func() {
-		a.Act("crash-at", "makes %s fail at %s", phrase.Store(g.Leader), point)
-		a.Must(a.Cluster.Arm(point, g.Leader, nemesis.Act{Kind: nemesis.ActError}), "arm %s", point)
-		return func() {
-			a.Note("disarms all failpoints")
-			a.Cluster.Disarm()
-		}
-	}}
+	return func(g nemesis.Region, _ world.NodeID) []nemesis.Fault {
+		return []nemesis.Fault{nemesis.ErrorsAt(point, g.Leader)}
+	}
 }
 
 // stallLeaderDisk blocks the syncs on the store of a region's leader.
-func stallLeaderDisk(a *administrator, g nemesis.Region) (heal func()) {
-	a.Act("disk", "blocks each sync of %s", phrase.Store(g.Leader))
-	a.BreakDisk(g.Leader, nemesis.DiskFault{Stalls: true})
-	return a.HealDisks
+func stallLeaderDisk(g nemesis.Region, _ world.NodeID) []nemesis.Fault {
+	return []nemesis.Fault{nemesis.DiskFaultOn(g.Leader, nemesis.DiskFault{Stalls: true})}
 }
 
 // fillVictimDisk leaves the victim with only its reserve.
-func fillVictimDisk(a *administrator, _ nemesis.Region) (heal func()) {
-	a.FillDisk(a.victim)
-	return a.HealDisks
+func fillVictimDisk(_ nemesis.Region, victim world.NodeID) []nemesis.Fault {
+	return []nemesis.Fault{nemesis.DiskFaultOn(victim, nemesis.DiskFault{Low: true})}
+}
+
+// outrunVictim makes the victim need a snapshot: the leader drops entries that the victim lacks.
+func outrunVictim(a *nemesis.Administrator, g nemesis.Region) nemesis.Injection {
+	drop := a.Do(nemesis.MessageDrop{Type: nemesis.LogMessages, Region: g.ID, To: uint64(a.Victim)})
+	if drop.Accepted() {
+		a.CompactLogs(g)
+		drop.Heal(a.Proc)
+	}
+	return drop
 }
 
 // failingRegion is one region of the step, with its failure.
 type failingRegion struct {
-	administrator
+	nemesis.Administrator
 	repeatedFailure
 	// key is a key of the region, as a region boundary.
 	key []byte
 	// accepted is set once a request has succeeded.
 	accepted bool
-	// heal ends the failure. It is nil until the failure has begun.
-	heal func()
 }
 
 // runRepeatedFailures performs the step repeated-failures.
-func runRepeatedFailures(sc state.Script) {
-	regions := chooseFailingRegions(sc)
+func (r *Set) runRepeatedFailures(step *harness.StepRun) error {
+	regions := r.chooseFailingRegions(step.Injector())
 	if len(regions) == 0 {
-		sc.Skip("no region can continue without one of its replicas, or the requested faults fit no operation")
-		return
+		return harness.Inapplicable("no region can continue without one of its replicas, or no obstacle is allowed")
 	}
+	limit := harness.RecoveryTimeout + r.SnapshotTime()
 	inParallel := func(name string, f func(*failingRegion)) {
-		sc.Spawn(cluster.SetupNode, name, len(regions), func(p world.Proc, i int) {
-			regions[i].p = p
+		r.Spawn(cluster.SetupNode, name, len(regions), func(p world.Proc, i int) {
+			regions[i].Proc = p
 			f(regions[i])
-		})(sc.Knobs.Elections(failingElections) + 3*(harness.RecoveryTimeout+sc.SnapshotTime()+state.DrainTimeout))
+		})(r.Knobs.Elections(failingElections) + limit + state.DrainTimeout)
 	}
-
 	// No obstacle may disturb the preparation of another region.
 	inParallel("prepare", (*failingRegion).prepare)
-	end := sc.World.Now().Add(sc.Knobs.Elections(failingElections))
+	end := r.World.Now().Add(r.Knobs.Elections(failingElections))
 	inParallel("demand", func(f *failingRegion) { f.demandUntil(end) })
-	for _, f := range regions {
-		if f.heal != nil {
-			f.heal()
-		}
+	heal := func() error { return step.Perform(func(world.Proc) string { return "" }) }
+	if err := heal(); err != nil {
+		return err
 	}
-	sc.UntilViolated(func() { inParallel("retry", (*failingRegion).requireProgress) })
-	sc.Cluster.Disarm() // a region without a leader has not compacted its log
-	sc.Settle(checks.Settles, "after operations have failed repeatedly")
+	inParallel("retry", func(f *failingRegion) { r.requireProgress(f, limit) })
+	return heal()
 }
 
 // chooseFailingRegions returns the regions of the step. The number of a region's actions is its
 // position among them.
-func chooseFailingRegions(sc state.Script) (chosen []*failingRegion) {
-	failures := xslices.Filter(repeatedFailures, func(f repeatedFailure) bool {
-		return sc.Allows(f.obstacle.family) && sc.AllowsAll(f.operation.families) && (!f.txn || sc.Workload.Transactions)
-	})
-	if len(failures) == 0 {
-		return nil
-	}
-	regions := sc.RegionsWithSpareReplica()
-	order := sc.Step.Rand(0).Perm(len(regions))
+func (r *Set) chooseFailingRegions(in *nemesis.Injector) (chosen []*failingRegion) {
+	regions := in.RegionsWithSpareReplica()
+	order := in.Step.Rand(0).Perm(len(regions))
 	for i, index := range order[:min(len(order), failingRegions)] {
-		if number := i + 1; sc.Step.Performs(number) {
-			chosen = append(chosen, newFailingRegion(sc.Numbered(number), sc.Step.Rand(number), regions[index], failures))
+		number, g := i+1, regions[index]
+		rng := in.Step.Rand(number)
+		victim := xrand.Pick(rng, slices.DeleteFunc(state.VoterStores(g), func(n world.NodeID) bool { return n == g.Leader })...)
+		failures := xslices.Filter(repeatedFailures, func(f repeatedFailure) bool {
+			return in.CanInject(f.obstacle(g, victim)[0]) && (!f.txn || r.Workload.Transactions)
+		})
+		if len(failures) > 0 && in.Step.Performs(number) {
+			chosen = append(chosen, &failingRegion{
+				Administrator:   nemesis.Administrator{Injector: in, Action: number, Rand: rng, Victim: victim},
+				repeatedFailure: xrand.Pick(rng, failures...),
+				key:             g.Start,
+			})
 		}
 	}
 	return chosen
 }
 
-// newFailingRegion chooses one of the failures for g, and one of its followers as the victim.
-func newFailingRegion(sc state.Script, rng *rand.Rand, g nemesis.Region, failures []repeatedFailure) *failingRegion {
-	followers := slices.DeleteFunc(state.VoterStores(g), func(n world.NodeID) bool { return n == g.Leader })
-	return &failingRegion{
-		repeatedFailure: xrand.Pick(rng, failures...),
-		administrator:   administrator{Script: sc, rng: rng, victim: xrand.Pick(rng, followers...)},
-		key:             g.Start,
-	}
-}
-
 // prepare gives a region that will merge a neighbor, and a leader on another store than the neighbor's.
 func (f *failingRegion) prepare() {
-	if f.merges {
-		for _, op := range []regionOperation{opSplit, opWrite, opTransfer, opWrite} {
-			_ = f.perform(op, f.key)
-		}
+	if !f.merges {
+		return
+	}
+	for _, op := range []nemesis.Operation{nemesis.SplitOperation, nemesis.TransferOperation} {
+		f.Perform(op, f.key)
+		f.Proc.Sleep(f.Election) // the new leader applies an entry of its own term
 	}
 }
 
-// demandUntil begins the failure, and requests the operation until the given time.
+// demandUntil begins the failure, and requests the operation until the given time. The clients use the region
+// meanwhile.
 func (f *failingRegion) demandUntil(end world.Time) {
 	if f.late {
-		f.accepted = f.perform(f.operation, f.key) == nil
+		f.accepted = f.Perform(f.operation, f.key).Accepted()
 	}
 	g := f.RegionAt(f.key)
 	if g.Leader == 0 {
 		return
 	}
-	f.heal = f.obstacle.begin(&f.administrator, g)
-	for f.p.Now() < end && !f.HasViolation() {
+	defer f.Visit(nemesis.Visit{Pause: f.Election}, g)()
+	for _, fault := range f.obstacle(g, f.Victim) {
+		f.Do(fault)
+	}
+	for f.Proc.Now() < end && !f.Failed() {
 		if !f.once || !f.accepted {
-			f.accepted = f.perform(f.operation, f.key) == nil
+			f.accepted = f.Perform(f.operation, f.key).Accepted()
 		}
-		f.p.Sleep(max(0, min(f.Knobs.Elections(demandElections), end.Sub(f.p.Now()))))
+		f.Proc.Sleep(max(0, min(demandElections*f.Election, end.Sub(f.Proc.Now()))))
 	}
 }
 
-// requireProgress checks that the operation succeeds, unless the cluster has accepted it before, and
-// that the region then serves writes and reads. The step later checks that accepted work ends.
-func (f *failingRegion) requireProgress() {
-	operations := []regionOperation{f.operation, opWrite, opRead}
+// requireProgress checks that the operation succeeds within limit or does not apply, unless the cluster has
+// accepted it before. Later checks verify that accepted work ends, and that the region serves.
+func (r *Set) requireProgress(f *failingRegion, limit time.Duration) {
 	if f.once && f.accepted {
-		operations = operations[1:]
+		return
 	}
-	limit := harness.RecoveryTimeout + f.SnapshotTime()
-	for _, op := range operations {
-		f.CountChecks(checkAfterRepeatedFailures, 1)
-		if err := f.retryOperation(op, f.p.Now().Add(limit)); err != nil {
-			id := f.RegionAt(f.key).ID
-			f.Violate(checkAfterRepeatedFailures, "a %s of %s still fails %v after the repeated failures of a %s: %v (%s)",
-				op.name, phrase.Region(id), limit, f.operation.name, err, f.Cluster.Describe(id))
+	r.CountChecks(checkAfterRepeatedFailures, 1)
+	for end := f.Proc.Now().Add(limit); !r.HasViolation(); f.Proc.Sleep(r.Knobs.Ticks(r.Knobs.Store.HeartbeatTicks)) {
+		err := f.Perform(f.operation, f.key).Err
+		if err == nil {
 			return
 		}
-	}
-}
-
-// retryOperation requests an operation until it succeeds, does not apply, or the time is past end. It
-// returns the last error in the last case.
-func (f *failingRegion) retryOperation(op regionOperation, end world.Time) error {
-	for ; ; f.p.Sleep(f.Knobs.Ticks(f.Knobs.Store.HeartbeatTicks)) {
-		err := f.perform(op, f.key)
-		if err == nil || errors.Is(err, errInapplicable) || f.HasViolation() {
-			return nil
-		}
-		if f.p.Now() >= end {
-			return err
+		if id := f.RegionAt(f.key).ID; f.Proc.Now() >= end {
+			r.Violate(checkAfterRepeatedFailures, "a %s of %s still fails %v after its repeated failures: %v (%s)",
+				f.operation.Name, phrase.Region(id), limit, err, r.Cluster.Describe(id))
+			return
 		}
 	}
 }

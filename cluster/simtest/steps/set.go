@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"cmp"
 	"slices"
 
 	"ordeal/cluster/simtest/internal/checks"
@@ -17,14 +18,14 @@ type Set struct {
 
 	// PD checks PD's guarantees, during the faults and after them.
 	PD *pdChecks
-	// idleFaults runs the steps with races and long outages.
-	idleFaults *idleFaults
 	// shortages runs the step with a sustained fault.
 	shortages *shortages
 	// bulk runs the step with large regions.
 	bulk *bulk
 	// RealSize runs the step under continuous load.
 	RealSize *realSize
+	// isRestless is set once the cluster has not become quiescent in time for a step under load.
+	isRestless bool
 }
 
 // NewSet returns the steps of a run.
@@ -32,18 +33,17 @@ func NewSet(c *checks.Suite) *Set {
 	sc := c.Script
 	pd := &pdChecks{Script: sc}
 	return &Set{
-		Suite:      c,
-		PD:         pd,
-		idleFaults: &idleFaults{Script: sc, pd: pd},
-		shortages:  &shortages{Script: sc, costs: c.Costs, quiescence: c.Quiescence},
-		bulk:       &bulk{Script: sc, quiescence: c.Quiescence},
-		RealSize:   &realSize{Script: sc, costs: c.Costs, quiescence: c.Quiescence},
+		Suite:     c,
+		PD:        pd,
+		shortages: &shortages{Script: sc, costs: c.Costs, quiescence: c.Quiescence},
+		bulk:      &bulk{Script: sc, quiescence: c.Quiescence},
+		RealSize:  &realSize{Script: sc, costs: c.Costs, quiescence: c.Quiescence},
 	}
 }
 
 // stepKind is a row of StepKinds.
 type stepKind struct {
-	// StepKind lacks the fields that depend on the run: Unavailable, Schedule and Run.
+	// StepKind lacks the fields that depend on the run: Unavailable and Schedule.
 	harness.StepKind
 	// requires lists the properties without which a run cannot have the step.
 	requires []precondition
@@ -55,7 +55,9 @@ type stepKind struct {
 	takesReplica bool
 	// faults, unless it is nil, implements StepKind.Schedule.
 	faults func(*Set, nemesis.Step, []nemesis.Family) nemesis.Schedule
-	// run performs the step, and reports its violations to the run. In the stage After, it calls Skip
+	// perform, unless it is nil, replaces StepKind.Run.
+	perform func(*Set, *harness.StepRun) error
+	// run, unless it is nil, does so too. It performs the step, and reports its violations to the run. In the stage After, it calls Skip
 	// if the cluster has no suitable region or store, and CutShort if it cannot reach a result.
 	run func(*Set, *harness.StepRun)
 }
@@ -152,17 +154,78 @@ func (r *Set) declare(row stepKind) harness.StepKind {
 
 // runStep implements harness.StepKind.Run.
 func (r *Set) runStep(row stepKind, step *harness.StepRun) error {
-	perform := func() { row.run(r, step) }
+	var result error
+	perform := func() {
+		switch {
+		case row.run != nil:
+			row.run(r, step)
+		case row.perform != nil:
+			result = row.perform(r, step)
+		default:
+			result = row.Run(step)
+		}
+	}
 	r.Step = &state.CurrentStep{StepRun: step}
 	defer func() { r.Step = nil }()
 	if step.Stage == nemesis.During {
 		perform()
 		return nil
 	}
+	if row.UnderLoad {
+		perform = r.underLoad(perform)
+	}
 	if row.takesReplica {
 		perform = r.Outage(perform)
 	}
-	return r.Perform(perform)
+	outcome := r.Perform(perform)
+	return cmp.Or(result, outcome)
+}
+
+// restElections bounds the wait for a quiescent cluster around a step under load, in election timeouts.
+const restElections = 30
+
+// underLoad wraps a step that runs while the clients do. It begins on a quiescent cluster, so that it cannot
+// repair what an earlier one has broken. If the cluster stays restless, the remaining such steps are left
+// out, and it is for the checks without load to decide whether that is a violation.
+func (r *Set) underLoad(run func()) func() {
+	return func() {
+		// A delayed message can keep a follower from noticing that its leader is gone.
+		limits := &r.Observer.Invariants.Limits
+		limits.WakeUp = max(limits.WakeUp, r.Knobs.WakeUpMax()+r.Step.Schedule.MessageDelayMax())
+		if !r.awaitRest() {
+			r.Skip("the cluster is still busy with earlier faults")
+			return
+		}
+		run()
+		r.Cluster.Disarm() // a region that was merged away, or has no leader, has not compacted its log
+		if r.Cluster.NeedsPDRepair() && !r.HasViolation() {
+			r.PD.CompletePD()
+		}
+	}
+}
+
+// awaitRest waits until the cluster is quiescent, and reports whether it is. It waits in vain only once.
+func (r *Set) awaitRest() bool {
+	isQuiescent := func() bool { return r.Cluster.QuiescenceBlocker() == "" }
+	if !r.isRestless {
+		r.isRestless = !r.Poll(r.Knobs.Elections(restElections), state.ProgressStep, isQuiescent)
+	}
+	return isQuiescent()
+}
+
+// shared returns a kind of step that other systems have too, with its frequency for this one.
+func shared(kind harness.StepKind, perRun float64) harness.StepKind {
+	kind.PerRun = perRun
+	return kind
+}
+
+// generatedBy adapts the generator of a shared kind to stepKind.faults.
+func generatedBy(
+	generate func(nemesis.Step, []nemesis.Family, int, nemesis.Options) nemesis.Schedule,
+) func(*Set, nemesis.Step, []nemesis.Family) nemesis.Schedule {
+	return func(r *Set, step nemesis.Step, families []nemesis.Family) nemesis.Schedule {
+		return generate(step, families, r.Config.Stores, r.FaultOptions)
+	}
 }
 
 // Outage wraps a function that takes a replica away and expects its region to continue. The result

@@ -137,7 +137,12 @@ type shortages struct {
 func (sh *shortages) isolateLeader(g nemesis.Region) { sh.isolate(g.Leader) }
 
 // fillLeaderDisk leaves the store of g's leader with only its reserve.
-func (sh *shortages) fillLeaderDisk(g nemesis.Region) { sh.FillDisk(g.Leader) }
+func (sh *shortages) fillLeaderDisk(g nemesis.Region) { sh.fillDisk(g.Leader) }
+
+// fillDisk leaves a store with only its reserve.
+func (sh *shortages) fillDisk(n world.NodeID) {
+	sh.Inject(nemesis.DiskFaultOn(n, nemesis.DiskFault{Low: true}))
+}
 
 // slowLeaderDisk delays the syncs on the store of g's leader.
 func (sh *shortages) slowLeaderDisk(g nemesis.Region) {
@@ -145,13 +150,13 @@ func (sh *shortages) slowLeaderDisk(g nemesis.Region) {
 	c := sh.Knobs.Client
 	opTimeout := cmp.Or(c.OpTimeout, c.CallTimeout)
 	timeout := min(sh.Knobs.Elections(1), c.CallTimeout, opTimeout)
-	sh.SlowDisk(g.Leader, timeout/8)
+	sh.Inject(nemesis.SlowDiskOn(g.Leader, timeout/8))
 }
 
 // addFullStore adds a store without replicas, which attracts the balancer, and fills its disk.
 func (sh *shortages) addFullStore(nemesis.Region) {
 	if n := sh.AddEmptyStore(state.AddStoreFamily); n != 0 {
-		sh.FillDisk(n)
+		sh.fillDisk(n)
 	}
 }
 
@@ -166,15 +171,16 @@ func (sh *shortages) isolateFollowers(g nemesis.Region) {
 
 // isolatePD partitions all PD members from all stores.
 func (sh *shortages) isolatePD(nemesis.Region) {
-	for _, n := range sh.Cluster.PDs() {
-		sh.Partition(n, sh.Cluster.Stores()...)
-	}
+	sh.Inject(nemesis.SeparationFromPD(sh.Cluster, sh.Cluster.Stores()...))
 }
 
 // isolate partitions a store from all nodes and from the clients of a shortage.
 func (sh *shortages) isolate(on world.NodeID) {
-	nodes := xslices.Map(sh.Cluster.Nodes(), func(n nemesis.Node) world.NodeID { return n.ID })
-	sh.Partition(on, append(nodes, cluster.SetupNode)...)
+	isolation := nemesis.Isolation(sh.Cluster, on)
+	isolation.PD = nemesis.SideOut
+	isolation.Clients = nemesis.SideOut
+	sh.Inject(isolation)
+	sh.Inject(nemesis.SeparationFrom(sh.Cluster, on, cluster.SetupNode, false /* oneWay */))
 }
 
 // runSustainedFault injects a random shortage into the store that leads the most regions. If there
@@ -201,8 +207,7 @@ func (sh *shortages) runSustainedFault() {
 		sh.costs.RecordCost(checks.CostTimeouts, float64(timeouts), about.String())
 	}
 
-	sh.HealNetwork()
-	sh.HealDisks()
+	sh.Heal()
 	checkWrites := func() {
 		problem := sh.Write(1, harness.RecoveryTimeout+sh.SnapshotTime(), led...)
 		sh.VerifyText(checkAfterShortage, problem, "after %v in which %s", duration, about)

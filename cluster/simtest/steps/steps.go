@@ -8,7 +8,8 @@ import (
 
 // StepKinds lists everything that disturbs the cluster, apart from the schedule and the workload.
 // PerRun is the mean number of such steps in a run that can have them. The steps of the stage After
-// run in a random order, except for those that are marked as Last. The numbers follow the planted bugs
+// run in a random order, those under load first, and those that are marked as Last at the end.
+// The numbers follow the planted bugs
 // that each kind finds per processor second; docs/decisions/plans.md has the measurement.
 //
 // To add a kind, write a function from the primitives of state.Script, and add a row. The function
@@ -106,6 +107,94 @@ var StepKinds = []stepKind{
 		run:      func(r *Set, step *harness.StepRun) { r.Joining.JoinStores(step) },
 	},
 	{
+		StepKind:     shared(harness.ContentionStep, 0.8),
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		perform:      (*Set).runContention,
+	},
+	{
+		StepKind:     shared(harness.RaceStep, 3),
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		faults:       generatedBy(harness.GenerateRace),
+	},
+	{
+		StepKind:     shared(harness.HandoverStep, 4),
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		faults:       generatedBy(harness.GenerateHandover),
+	},
+	{
+		StepKind:     shared(harness.StragglerStep, 0.5),
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:      "repeated-failures",
+			About:     "in three regions, one stage of an operation fails for several timeouts, and must then succeed",
+			Stage:     nemesis.After,
+			UnderLoad: true,
+			PerRun:    0.15,
+			Needs:     []string{"delay-messages", "disk", "crash-at"},
+			Uses:      []string{"split", "batch-split", "merge", "conf-change", "joint", "transfer-leader", "pd-operator-burst"},
+			Selective: true,
+		},
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		perform:      (*Set).runRepeatedFailures,
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:      "outages",
+			About:     "one node is absent twice, the second time for longer than all limits of liveness",
+			Stage:     nemesis.After,
+			UnderLoad: true,
+			PerRun:    0.1,
+		},
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		faults:       outageFaults,
+		perform:      (*Set).runOutages,
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:      "pd-rotation",
+			About:     "each PD member becomes the leader, and must have the state of its predecessors",
+			Stage:     nemesis.After,
+			UnderLoad: true,
+			PerRun:    0.6,
+			Needs:     []string{"pd-leader-transfer"},
+			Uses:      []string{"decommission", "pd-kill"},
+		},
+		run: func(r *Set, _ *harness.StepRun) { r.PD.RotatePDLeader() },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:      "pd-isolated-member",
+			About:     "the PD member that clients try first is cut off from the others",
+			Stage:     nemesis.After,
+			UnderLoad: true,
+			PerRun:    0.33,
+			Needs:     []string{"pd-partition"},
+		},
+		requires: []precondition{hasSeveralPDMembers},
+		run:      func(r *Set, _ *harness.StepRun) { r.PD.isolatePDMember() },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:      "pd-lost-responses",
+			About:     "PD's rules are changed while its responses are lost",
+			Stage:     nemesis.After,
+			UnderLoad: true,
+			PerRun:    0.6,
+			Needs:     []string{"pd-partition"},
+		},
+		requires: []precondition{clientsGiveUp},
+		run:      func(r *Set, _ *harness.StepRun) { r.PD.changePolicyWithLostResponses() },
+	},
+	{
+		// Its model assumes that no other client writes.
 		StepKind: harness.StepKind{
 			Name:      "healed-calls",
 			About:     "a client makes generated calls in three regions, and compares the responses with a model",
@@ -117,72 +206,7 @@ var StepKinds = []stepKind{
 		run: func(r *Set, _ *harness.StepRun) { callHealedAPI(r.Script) },
 	},
 	{
-		StepKind: harness.StepKind{
-			Name:      ContentionName,
-			About:     "valid, invalid and stale admin requests compete for three regions, whose replicas lag",
-			Stage:     nemesis.After,
-			PerRun:    0.8,
-			Needs:     []string{"transfer-leader", "conf-change", "joint", "split", "merge"},
-			Uses:      []string{"partition", "kill", "crash-at", "restart", "net", "disk", "admin-command", "delay-messages"},
-			Selective: true,
-		},
-		requires:     []precondition{hasFewRegions},
-		takesReplica: true,
-		run:          func(r *Set, _ *harness.StepRun) { runContention(r.Script) },
-	},
-	{
-		StepKind: harness.StepKind{
-			Name:   "race",
-			About:  "one operation, such as a merge, starts and is interrupted by faults",
-			Stage:  nemesis.After,
-			PerRun: 3,
-		},
-		requires:     []precondition{hasFewRegions},
-		takesReplica: true,
-		faults:       raceFaults,
-		run:          func(r *Set, _ *harness.StepRun) { r.idleFaults.runRace() },
-	},
-	{
-		StepKind: harness.StepKind{
-			Name:      "straggler",
-			About:     "a store misses several changes of a few regions, and is used while and after it catches up",
-			Stage:     nemesis.After,
-			PerRun:    0.5,
-			Needs:     []string{state.DropFamily, "partition", "kill"},
-			Uses:      []string{"split", "merge", "conf-change", "learner", "joint", "transfer-leader", "restart"},
-			Selective: true,
-		},
-		requires:     []precondition{hasFewRegions},
-		takesReplica: true,
-		run:          func(r *Set, _ *harness.StepRun) { runStraggler(r.Script) },
-	},
-	{
-		StepKind: harness.StepKind{
-			Name:      "repeated-failures",
-			About:     "in three regions, one stage of an operation fails for several timeouts, and must then succeed",
-			Stage:     nemesis.After,
-			PerRun:    0.15,
-			Needs:     []string{state.DropFamily, "disk", "crash-at"},
-			Uses:      []string{"split", "merge", "conf-change", "joint", "transfer-leader", "pd-operator-burst"},
-			Selective: true,
-		},
-		requires:     []precondition{hasFewRegions},
-		takesReplica: true,
-		run:          func(r *Set, _ *harness.StepRun) { runRepeatedFailures(r.Script) },
-	},
-	{
-		StepKind: harness.StepKind{
-			Name:   "outages",
-			About:  "one node is absent twice, the second time for longer than all limits of liveness",
-			Stage:  nemesis.After,
-			PerRun: 0.1,
-		},
-		requires:     []precondition{hasFewRegions},
-		takesReplica: true,
-		faults:       outageFaults,
-		run:          func(r *Set, _ *harness.StepRun) { r.idleFaults.runOutages() },
-	},
-	{
+		// It measures the traffic of a cluster without other clients.
 		StepKind: harness.StepKind{
 			Name:   "shortage",
 			About:  "for 1,200 ticks, a store is isolated, slow or full, or a quorum or PD is unreachable",
@@ -194,51 +218,6 @@ var StepKinds = []stepKind{
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
 		run:          func(r *Set, _ *harness.StepRun) { r.shortages.runSustainedFault() },
-	},
-	{
-		StepKind: harness.StepKind{
-			Name:   "leader-removal",
-			About:  "the replica that leads a region is removed, which must succeed",
-			Stage:  nemesis.After,
-			PerRun: 0.33,
-			Needs:  []string{"conf-change"},
-		},
-		requires:     []precondition{hasFewRegions},
-		takesReplica: true,
-		run:          func(r *Set, step *harness.StepRun) { removeLeader(r.Prober, step.Rand(0)) },
-	},
-	{
-		StepKind: harness.StepKind{
-			Name:   "pd-rotation",
-			About:  "each PD member becomes the leader, and must have the state of its predecessors",
-			Stage:  nemesis.After,
-			PerRun: 0.6,
-			Needs:  []string{"pd-leader-transfer"},
-			Uses:   []string{"decommission", "pd-kill"},
-		},
-		run: func(r *Set, _ *harness.StepRun) { r.PD.RotatePDLeader() },
-	},
-	{
-		StepKind: harness.StepKind{
-			Name:   "pd-isolated-member",
-			About:  "the PD member that clients try first is cut off from the others",
-			Stage:  nemesis.After,
-			PerRun: 0.33,
-			Needs:  []string{"pd-partition"},
-		},
-		requires: []precondition{hasSeveralPDMembers},
-		run:      func(r *Set, _ *harness.StepRun) { r.PD.isolatePDMember() },
-	},
-	{
-		StepKind: harness.StepKind{
-			Name:   "pd-lost-responses",
-			About:  "PD's rules are changed while its responses are lost",
-			Stage:  nemesis.After,
-			PerRun: 0.6,
-			Needs:  []string{"pd-partition"},
-		},
-		requires: []precondition{clientsGiveUp},
-		run:      func(r *Set, _ *harness.StepRun) { r.PD.changePolicyWithLostResponses() },
 	},
 	{
 		// Its values are too large for the other steps to finish quickly.
@@ -277,7 +256,7 @@ var StepKinds = []stepKind{
 			PerRun: 0.2,
 			Needs:  []string{DisasterFamily},
 			Uses: []string{
-				"partition", "conf-change", "replace", "split", "merge", "pd-kill", "pd-partition", "restart", "clock",
+				"partition", "conf-change", "replace", "split", "merge", "pd-kill", "pd-partition", "kill", "clock",
 			},
 			Selective: true,
 		},

@@ -24,6 +24,9 @@ const Size = 4
 // has divided is no longer written.
 func Under(key string) Group { return Group{key + "/"} }
 
+// Of returns the group of which key is a member or the companion.
+func Of(key string) Group { return Group{key[:strings.LastIndex(key, "/")+1]} }
+
 // Key returns the i-th key of the group.
 func (g Group) Key(i int) string { return fmt.Sprint(g.Prefix, i) }
 

@@ -2,7 +2,13 @@
 // regions. It also chooses the keys that are in use at each time of a run.
 package keyspace
 
-import "fmt"
+import (
+	"fmt"
+	"sort"
+	"strings"
+
+	"ordeal/world"
+)
 
 // Grid is the number of buckets in the key space. Every key starts with its bucket number in
 // fixed-width hexadecimal, so keys sort by bucket. There are two digits (k00 to kff) for up to 256
@@ -74,3 +80,14 @@ func (g Grid) HotKey(dir string, slot, slots, generation int) string {
 
 // ColdKey returns a rarely used key in the given bucket.
 func (g Grid) ColdKey(bucket int) string { return g.Key(bucket, "/v") }
+
+// KeyIn returns the first key of the form of Key, with the given rest, that lies in a range. ok is false if
+// there is none.
+func (g Grid) KeyIn(r world.KeyRange, rest string) (key string, ok bool) {
+	bucket := sort.Search(int(g), func(bucket int) bool { return g.Key(bucket, rest) >= r.Start })
+	key = g.Key(bucket, rest)
+	return key, bucket < int(g) && r.Contains(key)
+}
+
+// HasPrefix reports whether a key begins as those of the workloads do.
+func HasPrefix(key string) bool { return strings.HasPrefix(key, "k") }

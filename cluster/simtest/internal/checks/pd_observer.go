@@ -84,7 +84,7 @@ type pdRegion struct {
 func ObservePD(rs *state.Run) {
 	rs.Handle.Go(cluster.ProbeNode, "witness", func(p world.Proc) {
 		po := &pdObserver{Run: rs}
-		for !rs.Handle.Stopped() {
+		for !rs.Handle.FaultsEnded() {
 			if bad := po.observe(p); bad != nil {
 				rs.Handle.Violate(bad)
 				return

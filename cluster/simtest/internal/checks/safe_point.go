@@ -73,7 +73,7 @@ func (tx *Transactions) callBelowSafePoints(bucket int) {
 	hasKey := func(r nemesis.Region) bool { return region.Overlaps(r.Start, r.End, encoded, Successor(encoded)) }
 
 	tx.Handle.Go(cluster.ProbeNode, "expired transaction", func(p world.Proc) {
-		for n := 0; !tx.Handle.Stopped(); p.Sleep(expiredCallPause) {
+		for n := 0; !tx.Handle.FaultsEnded(); p.Sleep(expiredCallPause) {
 			point := safePoint()
 			if point == 0 {
 				continue

@@ -101,7 +101,7 @@ func (tx *Transactions) CollectGarbage(step *harness.StepRun) {
 	tx.callBelowSafePoints(bucket)
 	tx.Handle.Go(cluster.ProbeNode, "garbage", func(p world.Proc) {
 		took := time.Millisecond // the duration of the last pass
-		for pass := 2; !tx.Handle.Stopped(); pass += 2 {
+		for pass := 2; !tx.Handle.FaultsEnded(); pass += 2 {
 			if step.Performs(pass - 1) {
 				tx.startGarbageWriter(step, pass-1, bucket, min(took, time.Second))
 			}
@@ -109,7 +109,7 @@ func (tx *Transactions) CollectGarbage(step *harness.StepRun) {
 				began := p.Now()
 				end := step.Record(state.NewAction(state.NoFamily, pass, phrase.Format("collects garbage in all regions")))
 				seeded := state.SeededProc{Proc: p, Rng: step.Rand(pass)}
-				collector := tx.collector(seeded, tx.Knobs.Client, tx.Handle.Stopped)
+				collector := tx.collector(seeded, tx.Knobs.Client, tx.Handle.FaultsEnded)
 				end(state.DescribeResult(collector.CollectGarbage(tx.Knobs.GCLifeTime)), false /* inert */)
 				took = p.Now().Sub(began)
 			}

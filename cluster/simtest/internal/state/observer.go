@@ -49,8 +49,6 @@ type Observer struct {
 	Placement *placement
 	// Timeline records key ranges and operators for the report.
 	Timeline *timeline
-	// Changes counts the changes to regions for the summary.
-	Changes *changeCounter
 	// Reached counts how often the run reached each coverage state.
 	Reached map[string]uint64
 	// KeepsMoments is Config.Observe.
@@ -86,7 +84,6 @@ func NewObserver(w *sim.World, regions int) *Observer {
 	ob.Invariants = invariants.New(w.Now, ob.Stores)
 	ob.Invariants.WatchDisks(w.Commits)
 	ob.Members = ob.Invariants.NewChild(pdNames, &ob.PDs.Bus)
-	ob.Changes = newChangeCounter(ob.Stores)
 	ob.subscribe()
 	return ob
 }

@@ -7,7 +7,6 @@ import (
 	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
-	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/pd/core"
@@ -63,7 +62,8 @@ func NewRun(cfg Config) *Run {
 // HasViolation reports whether a violation has been found so far.
 // Unlike the harness, it knows at once of the violations of PD's operators; see ReportPlacement.
 func (rs *Run) HasViolation() bool {
-	return rs.Handle.Violated() || len(rs.Observer.Placement.violations) > 0
+	isMuted := rs.Handle.Config().Checks == harness.HistoryChecks
+	return rs.Handle.Violated() || (len(rs.Observer.Placement.violations) > 0 && !isMuted)
 }
 
 // SnapshotTime returns the time that one store needs to send all data once per replica, at its
@@ -122,20 +122,6 @@ func (rs *Run) BusiestLeaderRegions() []nemesis.Region {
 type PeerKey struct {
 	Store  world.NodeID
 	Region uint64
-}
-
-// RegionAt returns the region that now contains a key, given as a region boundary. Its ID is 0 if
-// there is none, as between the halves of a split.
-func (rs *Run) RegionAt(key []byte) nemesis.Region {
-	return xslices.Find(rs.Cluster.Regions(), func(g nemesis.Region) bool { return region.InRange(key, g.Start, g.End) })
-}
-
-// RegionsWithSpareReplica returns the regions that have a leader, and can continue without any one
-// of their peers.
-func (rs *Run) RegionsWithSpareReplica() []nemesis.Region {
-	return xslices.Filter(rs.Cluster.Regions(), func(g nemesis.Region) bool {
-		return g.Leader != 0 && !g.Joint && len(VoterStores(g)) >= QuorumPeersMin
-	})
 }
 
 // VoterStores returns the stores of a region's voters, in ascending order.

@@ -18,13 +18,13 @@ import (
 // Script provides the primitives from which steps and checks are built. For example, this is a step
 // that checks that a region stays available while its leader's store is down:
 //
-//	restart := sc.Crash(g.Leader)
+//	sc.Inject(nemesis.PowerLoss(sc.Cluster, g.Leader))
 //	problem := sc.Write(1, limit, g)
 //	sc.VerifyText(nil, problem, "%s is down", phrase.Store(g.Leader))
-//	restart()
+//	sc.Heal()
 //	sc.Settle(nil, "after %s restarted", phrase.Store(g.Leader))
 //
-// The primitives that disturb the cluster are in script_actions.go. A primitive that waits runs the
+// The primitives that disturb the cluster are in step.go. A primitive that waits runs the
 // simulation, so it must not be called from a proc or an event handler. All limits are in virtual
 // time.
 //

@@ -1,0 +1,76 @@
+package harness
+
+import (
+	"slices"
+	"time"
+
+	"ordeal/nemesis"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+const (
+	// attentionSpan is how long a change attracts clients, unless an election of a real server takes longer.
+	attentionSpan = 250 * time.Millisecond
+	// calmPauseElections bounds the pause of a client between its ordinary operations during the steps, in
+	// election times. A simulated region then has time to hibernate.
+	calmPauseElections = 30
+)
+
+// visitors sends the clients of the key-value workload to the regions that change. It implements
+// nemesis.Visitors.
+type visitors struct {
+	env       *environment
+	attention *workloads.Attention
+	// parked holds the clients of a simulated world that sleep until there is something to do.
+	parked []world.Proc
+}
+
+// newVisitors returns visitors without any spot. The system must have started.
+func newVisitors(env *environment) *visitors {
+	v := &visitors{env: env, attention: &workloads.Attention{Span: spanOf(env.target)}}
+	if env.sim != nil {
+		v.attention.Sleep = v.park
+		v.attention.Wake = v.wake
+	}
+	return v
+}
+
+// spanOf returns how long before and after a change of the target a request counts as close to it.
+func spanOf(t nemesis.Target) time.Duration {
+	if pace, ok := nemesis.As[nemesis.Pace](t); ok {
+		return max(attentionSpan, pace.ElectionMax()/2)
+	}
+	return attentionSpan
+}
+
+// park implements workloads.Attention.Sleep.
+func (v *visitors) park(p world.Proc, d time.Duration) {
+	v.parked = append(v.parked, p)
+	v.env.sim.Park(d)
+	v.parked = slices.DeleteFunc(v.parked, func(other world.Proc) bool { return other == p })
+}
+
+// wake implements workloads.Attention.Wake.
+func (v *visitors) wake() {
+	for _, p := range v.parked {
+		v.env.sim.Wake(p)
+	}
+}
+
+// spotOf returns the spot of a change.
+func spotOf(c nemesis.Change) workloads.Spot {
+	return workloads.Spot{Keys: c.Keys, Holds: c.Holds, Nodes: c.Nodes}
+}
+
+// Attract implements nemesis.Visitors.
+func (v *visitors) Attract(c nemesis.Change) {
+	if c.Kind != nemesis.Activity {
+		v.attention.Attract(v.env.Now(), spotOf(c), c.Done)
+	}
+}
+
+// Visit implements nemesis.Visitors.
+func (v *visitors) Visit(visit nemesis.Visit) (leave func()) {
+	return v.attention.Visit(v.env.Now(), spotOf(visit.Change), visit.Pause, visit.ReadOnly)
+}

@@ -1,0 +1,129 @@
+package harness
+
+import (
+	"cmp"
+	"time"
+
+	"ordeal/internal/xrand"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// The kinds of steps in this file need only regions and nodes, so every sharded system has them. Package
+// nemesis has their faults.
+
+// RaceStep interrupts one operation. Its Schedule must come from GenerateRace.
+var RaceStep = StepKind{
+	Name:      "race",
+	About:     "one operation, such as a merge, starts and is interrupted by faults",
+	Stage:     nemesis.After,
+	UnderLoad: true,
+	Run:       func(step *StepRun) error { return step.runOnRegion(raceTraffic) },
+}
+
+// HandoverStep takes a region from its leader. Its Schedule must come from GenerateHandover.
+var HandoverStep = StepKind{
+	Name:      "handover",
+	About:     "a region gets a new owner, and the news reaches its old leader late",
+	Stage:     nemesis.After,
+	UnderLoad: true,
+	Run:       func(step *StepRun) error { return step.runOnRegion(handoverTraffic) },
+}
+
+// ContentionStep makes admin requests compete.
+var ContentionStep = StepKind{
+	Name:      "contention",
+	About:     "admin requests compete for three regions, whose replicas lag",
+	Stage:     nemesis.After,
+	UnderLoad: true,
+	Needs:     []string{"transfer-leader", "conf-change", "joint", "split", "merge"},
+	Uses: []string{
+		"batch-split", "learner", "partition", "kill", "crash-at", "net", "disk", "admin-command", "delay-messages",
+	},
+	Selective: true,
+	Run: func(step *StepRun) error {
+		return step.Perform(func(p world.Proc) string { return nemesis.RunContention(p, step.Injector(), nil) })
+	},
+}
+
+// StragglerStep makes a store miss changes.
+var StragglerStep = StepKind{
+	Name:      "straggler",
+	About:     "a store misses several changes of a few regions, and is used while and after it catches up",
+	Stage:     nemesis.After,
+	UnderLoad: true,
+	Needs:     []string{"delay-messages", "partition", "kill"},
+	Uses:      []string{"split", "batch-split", "merge", "conf-change", "learner", "joint", "transfer-leader"},
+	Selective: true,
+	Run: func(step *StepRun) error {
+		return step.Perform(func(p world.Proc) string { return nemesis.RunStraggler(p, step.Injector()) })
+	},
+}
+
+// regionIndexMax bounds the index of the region of a race or a handover. Indexes wrap around.
+const regionIndexMax = 64
+
+// regionOf returns the index of the region of a race or a handover.
+func regionOf(step nemesis.Step) uint64 { return step.Rand(0).Uint64N(regionIndexMax) }
+
+// GenerateRace returns the schedule of a RaceStep. It is empty if the families have no operations.
+func GenerateRace(step nemesis.Step, families []nemesis.Family, stores int, opts nemesis.Options) nemesis.Schedule {
+	return nemesis.GenerateRace(step.Rand(1), families, regionOf(step), stores, opts)
+}
+
+// GenerateHandover returns the schedule of a HandoverStep. It is empty if the families cannot change an owner.
+func GenerateHandover(step nemesis.Step, families []nemesis.Family, stores int, opts nemesis.Options) nemesis.Schedule {
+	return nemesis.GenerateHandover(step.Rand(1), families, regionOf(step), stores, opts)
+}
+
+// stepTraffic describes how the clients use the region of a step between its changes.
+type stepTraffic struct {
+	// visits is the number of their turns per election time. With 0, the region can hibernate at any point.
+	visits   int
+	readOnly bool
+}
+
+// The traffic of a step is one of these. Frequent writes fill a short log, so that a store that is absent
+// meanwhile needs a snapshot. Reads alone keep a lease alive, and leave every follower eligible.
+var (
+	raceTraffic     = []stepTraffic{{visits: 0}, {visits: 0}, {visits: 8}, {visits: 24}}
+	handoverTraffic = []stepTraffic{{visits: 8, readOnly: true}, {visits: 8, readOnly: true}, {visits: 8}}
+)
+
+// runOnRegion executes the step's schedule while the clients use its region in one of the given ways.
+func (r *StepRun) runOnRegion(ways []stepTraffic) error {
+	if len(r.Schedule) == 0 {
+		return Inapplicable("the plan lists no faults below the step's line")
+	}
+	in := r.Injector()
+	traffic := xrand.Pick(r.Rand(2), ways...)
+	if regions := in.Regions(); traffic.visits > 0 && len(regions) > 0 {
+		visit := nemesis.Visit{Pause: in.Election / time.Duration(traffic.visits), ReadOnly: traffic.readOnly}
+		defer in.Visit(visit, regions[regionOf(r.Step)%uint64(len(regions))])()
+	}
+	r.injector.injectStepFaults(r, nemesis.StepElections*in.Election)
+	return nil
+}
+
+// RegionSteps returns the kinds of steps for a system of processes that lists its regions. Each takes several
+// election times, so a run has few.
+func (h *Handle) RegionSteps() []StepKind {
+	type generator func(nemesis.Step, []nemesis.Family, int, nemesis.Options) nemesis.Schedule
+	kind := func(k StepKind, perRun float64, generate generator) StepKind {
+		k.PerRun = perRun
+		if generate != nil {
+			k.Schedule = func(step nemesis.Step, families []nemesis.Family) nemesis.Schedule {
+				t := h.player.env.target
+				stores := cmp.Or(len(nemesis.NodesOf(t, nemesis.RoleStore)), 1)
+				return generate(step, families, stores, nemesis.OptionsFor(t))
+			}
+		}
+		return k
+	}
+	return []StepKind{
+		kind(RaceStep, 1, GenerateRace),
+		kind(HandoverStep, 0.5, GenerateHandover),
+		kind(ContentionStep, 0.5, nil),
+		kind(StragglerStep, 0.25, nil),
+	}
+}

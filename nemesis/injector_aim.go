@@ -1,0 +1,135 @@
+package nemesis
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"ordeal/world"
+)
+
+// A schedule is written before the run, so its faults select regions and stores by indexes. A step
+// knows which ones it means. The functions in this file return the fault that selects them now, or nil if
+// the region's state rules the fault out. The result must be injected before any time passes.
+
+// indexOf returns the index by which a fault selects a region.
+func indexOf(t Target, r Region) (index uint64, exists bool) {
+	i := slices.IndexFunc(regionsOf(t), func(other Region) bool { return other.ID == r.ID })
+	return uint64(i), i >= 0
+}
+
+// aimAt returns the fault that build makes from the index of r.
+func aimAt(t Target, r Region, build func(region uint64) Fault) Fault {
+	if region, exists := indexOf(t, r); exists {
+		return build(region)
+	}
+	return nil
+}
+
+// aimAtStore returns the fault that build makes from the index of r and that of n among the stores.
+func aimAtStore(t Target, r Region, n world.NodeID, stores []world.NodeID, build func(region, store uint64) Fault) Fault {
+	store := slices.Index(stores, n)
+	if store < 0 {
+		return nil
+	}
+	return aimAt(t, r, func(region uint64) Fault { return build(region, uint64(store)) })
+}
+
+// TransferTo returns the fault that makes a follower the leader of its region.
+func TransferTo(t Target, r Region, n world.NodeID) Fault {
+	if r.Leader == 0 || !slices.Contains(r.voters(), n) {
+		return nil
+	}
+	return aimAtStore(t, r, n, upOnly(t, r.followers()), func(region, store uint64) Fault {
+		return transferLeaderFault{Region: region, To: store}
+	})
+}
+
+// AddOn returns the fault that adds a voter of a region on a store.
+func AddOn(t Target, r Region, n world.NodeID) Fault {
+	return aimAtStore(t, r, n, spareStores(t, r), func(region, store uint64) Fault {
+		return ConfChange{Kind: AddReplica, Region: region, To: store}
+	})
+}
+
+// RemoveFrom returns the fault that removes the replica of a region from a store.
+func RemoveFrom(t Target, r Region, n world.NodeID) Fault {
+	return aimAtStore(t, r, n, r.stores(), func(region, store uint64) Fault {
+		return ConfChange{Kind: RemoveReplica, Region: region, From: store}
+	})
+}
+
+// addLearnerOn returns the fault that adds a learner of a region on a store.
+func addLearnerOn(t Target, r Region, n world.NodeID) Fault {
+	return aimAtStore(t, r, n, spareStores(t, r), func(region, store uint64) Fault {
+		return learnerFault{Region: region, On: store, End: learnerStays}
+	})
+}
+
+// demoteOn returns the fault that makes a voter a learner. If there is a spare store, a joint change also
+// adds a voter there.
+func demoteOn(t Target, r Region, n world.NodeID) Fault {
+	return aimAtStore(t, r, n, r.voters(), func(region, store uint64) Fault {
+		return jointFault{Region: region, From: store, Swaps: 1}
+	})
+}
+
+// mergeInto returns the fault that merges a region into its neighbor.
+func mergeInto(t Target, source, target Region) Fault {
+	return aimAt(t, source, func(region uint64) Fault {
+		return Merge{Region: region, Right: len(source.End) > 0 && bytes.Equal(source.End, target.Start)}
+	})
+}
+
+// PowerLoss returns the fault that keeps a store or a member of PD down.
+func PowerLoss(t Target, n world.NodeID) Fault { return killFault{Nodes: selectorOf(t, n)} }
+
+// DiskFaultOn returns the fault that makes the disk of a store misbehave.
+func DiskFaultOn(n world.NodeID, f DiskFault) Fault { return diskFault{Nodes: Store(n), DiskFault: f} }
+
+// SlowDiskOn returns the fault that delays each sync of a store.
+func SlowDiskOn(n world.NodeID, delay time.Duration) Fault {
+	return DiskFaultOn(n, DiskFault{Slow: delay})
+}
+
+// ErrorsAt returns the fault that makes the operation at a failpoint fail on a store.
+func ErrorsAt(point string, n world.NodeID) Fault {
+	return crashAt{Point: point, Nodes: Store(n), Act: Act{Kind: ActError}}
+}
+
+// Isolation returns the fault that cuts a store off from the other stores, or a member of PD from the
+// other members.
+func Isolation(t Target, n world.NodeID) Partition {
+	if sel := selectorOf(t, n); sel.selectsPD() {
+		return pdPartition(sel, true /* fromOthers */, 0 /* stores */)
+	}
+	return Partition{First: Store(n), Second: rest, PD: SideBoth, Clients: SideBoth}
+}
+
+// SeparationFromPD returns the fault that cuts some stores off from all members of PD.
+func SeparationFromPD(t Target, stores ...world.NodeID) Fault {
+	var mask uint64
+	for i, n := range storesOf(t) {
+		if slices.Contains(stores, n) {
+			mask |= 1 << (i % 64)
+		}
+	}
+	if mask == 0 {
+		return nil
+	}
+	return pdPartition(everyPDMember, false /* fromOthers */, mask)
+}
+
+// SeparationFrom returns the fault that cuts a store or a member of PD off from a node that the target
+// does not list, such as an administrator's. If oneWay is set, only the messages to that node are lost.
+func SeparationFrom(t Target, n, outsider world.NodeID, oneWay bool) Fault {
+	return outsiderCut{Nodes: selectorOf(t, n), Node: uint64(outsider), OneWay: oneWay}
+}
+
+// selectorOf returns the selector of a store or a member of PD.
+func selectorOf(t Target, n world.NodeID) Selector {
+	if i := slices.Index(pdsOf(t), n); i >= 0 {
+		return pdMemberSelector(uint64(i))
+	}
+	return Store(n)
+}

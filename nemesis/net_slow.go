@@ -1,0 +1,79 @@
+package nemesis
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"ordeal/world"
+)
+
+// needLinkDelays is the capability that slowLinks needs.
+var needLinkDelays = requirementOf[Latencies]("slow links")
+
+// slowLinksForm is the form of slowLinks. Only races generate it.
+var slowLinksForm = form{
+	text:      "net slow to {Nodes} by {By:1ns..1h}",
+	prototype: slowLinks{},
+	needs:     []requirement{needLinkDelays},
+	about:     "delays all messages from other stores to STORES by TIME, and keeps their order",
+	step:      "delays the messages from other stores to {Nodes} by {By}",
+}
+
+// slowLinks makes stores learn of everything late, while the others hear from them at once. Unlike a
+// store that is cut off, such a store keeps receiving responses, and so believes that it is up to date.
+type slowLinks struct {
+	Nodes Selector
+	// By is the delay of each message.
+	By time.Duration
+}
+
+// maxDelays implements latencyFault.
+func (f slowLinks) maxDelays() (stall, network time.Duration) { return 0, f.By }
+
+// apply slows the links until the fault is healed.
+func (f slowLinks) apply(_ world.Proc, t Target) (Evidence, error) {
+	nodes := f.Nodes.resolveUp(t)
+	forEachPair(storesOf(t), nodes, func(from, to world.NodeID) { capability[Latencies](t).Delay(from, to, f.By) })
+	return Evidence{Text: "slowed the links to " + f.Nodes.names(t, nodes)}, nil
+}
+
+// GarbledMessages is implemented by targets that can damage messages in ways that their receivers must
+// detect.
+type GarbledMessages interface {
+	// GarbleMessages damages some of the messages between stores, which rng chooses. A nil rng ends that.
+	// It returns the number of messages that were damaged since the previous call.
+	GarbleMessages(rng *rand.Rand) (garbled uint64)
+}
+
+// needGarbledMessages is the capability that garbleFault needs.
+var needGarbledMessages = requirementOf[GarbledMessages]("damaged messages")
+
+// garbleForm is the form of garbleFault. Only steps generate it.
+var garbleForm = form{
+	text:      "net garble pick({Pick})",
+	prototype: garbleFault{},
+	needs:     []requirement{needGarbledMessages},
+	about: "corrupts snapshot chunks, and sends copies of messages to wrong stores; PICK is the seed " +
+		"that selects them",
+	step: "corrupts snapshot chunks, and sends copies of messages to wrong stores",
+}
+
+// garbleFault damages and misdirects some messages between all stores.
+type garbleFault struct {
+	// Pick seeds the choice of the messages.
+	Pick uint64
+}
+
+// apply damages messages until the fault is healed.
+func (f garbleFault) apply(_ world.Proc, t Target) (Evidence, error) {
+	capability[GarbledMessages](t).GarbleMessages(rand.New(rand.NewPCG(f.Pick, 0)))
+	return Evidence{}, nil
+}
+
+// endLinkChanges ends every slowLinks and garbleFault.
+func endLinkChanges(t Target) Evidence {
+	late := callOptional(t, Latencies.EndDelays)
+	garbled := callOptional(t, func(g GarbledMessages) uint64 { return g.GarbleMessages(nil) })
+	slowed := withEffect("%s slowed", Plural(late, "message")).onlyIf(late > 0)
+	return slowed.merge(withEffect("%s garbled", Plural(garbled, "packet")).onlyIf(garbled > 0))
+}

@@ -1,0 +1,293 @@
+package nemesis
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"ordeal/internal/xrand"
+	"ordeal/world"
+)
+
+// A balancer and a schedule request one sensible change at a time, so a store rarely has to refuse one.
+// In the step contention, admin requests compete for a few adjacent regions, while some of their replicas
+// lag and old messages arrive again.
+//
+// Each action has a number and its own random stream, so a plan can omit any of them without changing
+// the choices of the others. The actions that are planned for a time count from 1, in the order of
+// their times. The others react to an event, from which they derive their numbers; see reactionNumber.
+
+const (
+	// contentionElections is the length of the step, in election times.
+	contentionElections = 5
+	// contentionRegions is the number of adjacent regions with which the step starts.
+	contentionRegions = 3
+	// contentionVolleys is the number of times that requests are sent without a cause.
+	contentionVolleys = 40
+	// volleyMax bounds the number of requests that are sent at once.
+	volleyMax = 3
+	// reactionsMax bounds the number of requests that react to an event of a region.
+	reactionsMax = 100
+	// One in reactionOdds events is followed by a request.
+	reactionOdds = 2
+	// reactionSlots is the number of intervals of the step in which events are counted separately.
+	reactionSlots = 40
+	// slotNumbers is the number of action numbers for each of them. It exceeds the number of planned
+	// actions.
+	slotNumbers = 1000
+	// contentionVisitsPerElection is the rate of the clients' requests between the changes.
+	contentionVisitsPerElection = 8
+	// One step in laggardOdds has one lagging follower instead of changing faults.
+	laggardOdds = 3
+	// laggardElections is how long that follower lags after the last volley, in election times.
+	// Replicas that have lost their leaders time out meanwhile.
+	laggardElections = 2
+	// One in lagOdds changes that are under way makes a replica lag.
+	lagOdds = 3
+	// contentionDrainElections bounds the wait for the last requests, in election times.
+	contentionDrainElections = 100
+	// interruptionElections bounds the time for which the leader of an unfinished change stays down. It
+	// exceeds the time in which any system must complete that change without it.
+	interruptionElections = 40
+)
+
+// A Contender sends the admin requests of the step contention.
+type Contender interface {
+	// Request sends one request as the administrator's action, preferably for a region with one of the
+	// given IDs. Several procs may call it at once.
+	Request(a *Administrator, preferred ...uint64)
+	// Finish makes one attempt to end what the requests have left unfinished, and reports whether nothing
+	// is left.
+	Finish(p world.Proc) (done bool)
+}
+
+// NewContender returns the contender for a range of boundaries. rng makes the choices that hold for the
+// whole step.
+type NewContender func(rng *rand.Rand, start, end []byte) Contender
+
+// contention is the state of one such step.
+type contention struct {
+	*Injector
+	contender Contender
+	// start and end bound the range of the regions. An empty end is the end of the key space.
+	start, end []byte
+	// began is the start of the step.
+	began world.Time
+	// length is the time over which its actions are spread.
+	length time.Duration
+	// hasLaggard is set if the step has a single fault: one follower receives no log. It thus misses
+	// several changes in a row, while its neighbors on the same store take part in them.
+	hasLaggard bool
+
+	// mu guards the fields below.
+	mu sync.Mutex
+	// reactionsLeft is the number of events to which a request may still react.
+	reactionsLeft int
+	// events counts the events so far, by their slot and kind.
+	events map[slotEvent]int
+	// ended is set once the step starts no more requests or faults.
+	ended bool
+	// pending counts the actions that have not ended.
+	pending int
+}
+
+// plannedAction is an action that is due at a time from the start of the step.
+type plannedAction struct {
+	at      time.Duration
+	perform func(*Administrator)
+	// beginsPeriod marks the entry that only heals the faults so far. It is no action, and has no number.
+	beginsPeriod bool
+}
+
+// RunContention performs the step contention, and leaves it to the caller to heal its last faults. If
+// newContender is nil, the requests are the faults that change a region. It returns the reason why the
+// cluster is unfit for the step, or "".
+func RunContention(p world.Proc, in *Injector, newContender NewContender) (unfit string) {
+	regions := in.Regions()
+	if len(regions) == 0 {
+		return "no region is known"
+	}
+	rng := in.Step.Rand(0)
+	count := min(contentionRegions, len(regions))
+	regions = regions[rng.IntN(len(regions)-count+1):][:count]
+	c := &contention{
+		Injector:      in,
+		start:         regions[0].Start,
+		end:           regions[count-1].End,
+		began:         p.Now(),
+		length:        contentionElections * in.Election,
+		hasLaggard:    xrand.OneIn(rng, laggardOdds),
+		reactionsLeft: reactionsMax,
+		events:        map[slotEvent]int{},
+	}
+	plan := c.planActions(rng)
+	c.contender = &faultContender{start: c.start, end: c.end}
+	if newContender != nil {
+		c.contender = newContender(rng, c.start, c.end)
+	}
+	defer in.Visit(Visit{Pause: in.Election / contentionVisitsPerElection}, regions...)()
+	if feed, ok := As[ChangeFeed](in.Target); ok {
+		defer feed.WatchChanges(func(change Change) { c.react(p.Now(), change) })()
+	}
+	c.finish(p, c.follow(p, plan)+1)
+	return ""
+}
+
+// planActions returns the actions that do not depend on events, in the order of their times.
+func (c *contention) planActions(rng *rand.Rand) (plan []plannedAction) {
+	if c.hasLaggard {
+		plan = []plannedAction{{at: 0, perform: c.delayFollower}}
+	} else {
+		plan = c.planPeriods(rng)
+	}
+	for range contentionVolleys {
+		at := c.randomTime(rng)
+		for range 1 + rng.IntN(volleyMax) {
+			plan = append(plan, plannedAction{at: at, perform: func(a *Administrator) { c.contender.Request(a) }})
+		}
+	}
+	slices.SortStableFunc(plan, func(a, b plannedAction) int { return cmp.Compare(a.at, b.at) })
+	return plan
+}
+
+// randomTime returns a time from the start of the step.
+func (c *contention) randomTime(rng *rand.Rand) time.Duration {
+	return time.Duration(rng.Float64() * float64(c.length))
+}
+
+// follow starts each planned action at its time, and returns the number of the last one.
+func (c *contention) follow(p world.Proc, plan []plannedAction) (number int) {
+	sleepUntil := func(at time.Duration) {
+		if left := c.began.Add(at).Sub(p.Now()); left > 0 && !c.Failed() {
+			p.Sleep(left)
+		}
+	}
+	for _, planned := range plan {
+		sleepUntil(planned.at)
+		if planned.beginsPeriod {
+			c.HealAll(p)
+			continue
+		}
+		number++
+		if c.Step.Performs(number) && !c.Failed() {
+			c.startAction(number, c.Step.Rand(number), planned.perform)
+		}
+	}
+	sleepUntil(c.length)
+	if c.hasLaggard {
+		sleepUntil(c.length + laggardElections*c.Election)
+	}
+	return number
+}
+
+// startAction performs an action in a proc of its own, unless the step has ended.
+func (c *contention) startAction(number int, rng *rand.Rand, perform func(*Administrator)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ended {
+		return
+	}
+	c.pending++
+	c.Go(func(p world.Proc) {
+		perform(&Administrator{Injector: c.Injector, Proc: p, Action: number, Rand: rng})
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.pending--
+	})
+}
+
+// finish heals the faults, and waits for the requests. interruption is the number of the last action.
+func (c *contention) finish(p world.Proc, interruption int) {
+	c.mu.Lock()
+	c.ended = true
+	c.mu.Unlock()
+	c.HealAll(p)
+	if c.Step.Performs(interruption) {
+		c.interruptChange(p, interruption)
+	}
+	c.await(p, contentionDrainElections, func() bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.pending == 0
+	})
+	c.HealAll(p)
+	p.Sleep(c.Election / pollsPerElection) // a request that has timed out may still take effect
+	c.await(p, contentionDrainElections, func() bool { return c.contender.Finish(p) })
+}
+
+// interruptChange crashes the leader of a region that is in the middle of a change, if there is one.
+// The store stays down until the others have completed the change.
+func (c *contention) interruptChange(p world.Proc, action int) {
+	changing := func() []Region {
+		return filter(c.regionsIn(c.start, c.end), func(r Region) bool { return r.Merging || r.Joint })
+	}
+	led := filter(changing(), func(r Region) bool { return r.Leader != 0 })
+	if len(led) == 0 {
+		return
+	}
+	if loss := c.Inject(p, action, PowerLoss(c.Target, led[0].Leader)); loss.Accepted() {
+		c.await(p, interruptionElections, func() bool {
+			c.contender.Finish(p)
+			return len(changing()) == 0
+		})
+		loss.Heal(p)
+	}
+}
+
+// slotEvent is a kind of event within one interval of the step.
+type slotEvent struct {
+	slot int
+	kind string
+}
+
+// reactionNumber returns the number of the action that may follow an event of the given kind, which
+// has just occurred. The number stands for a description such as "the second election in the seventh
+// interval". Omitting an action therefore affects only the reactions to the same kind of event at
+// nearly the same time. Two reactions that get the same number can be omitted only together.
+func (c *contention) reactionNumber(now world.Time, kind string) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := slotEvent{slot: int(now.Sub(c.began) * reactionSlots / c.length), kind: kind}
+	c.events[e]++
+	offset := (xxhash.Sum64String(kind)%slotNumbers + uint64(c.events[e])) % slotNumbers
+	return (e.slot+1)*slotNumbers + int(offset)
+}
+
+// react may follow an event with an admin request for one of the regions involved. If a change is under
+// way, it may also make one of their replicas miss the rest of it.
+func (c *contention) react(now world.Time, change Change) {
+	isReaction := change.Kind == Activity || change.Done
+	if !isReaction {
+		return
+	}
+	regions := []uint64{change.Region, change.Other}
+	number := c.reactionNumber(now, string(change.Kind)+change.Detail)
+	if rng := c.Step.Rand(number); xrand.OneIn(rng, reactionOdds) && c.Step.Performs(number) && c.takeReaction() {
+		c.startAction(number, rng, func(a *Administrator) { c.contender.Request(a, regions...) })
+	}
+	if change.Detail != Proposal || c.hasLaggard {
+		return
+	}
+	number = c.reactionNumber(now, "lag")
+	if rng := c.Step.Rand(number); xrand.OneIn(rng, lagOdds) && c.Step.Performs(number) {
+		c.startAction(number, rng, func(a *Administrator) {
+			isInvolved := func(r Region) bool { return slices.Contains(regions, r.ID) }
+			delayLog(a, filter(c.regionsIn(c.start, c.end), isInvolved))
+		})
+	}
+}
+
+// Proposal is the Change.Detail of an Activity with which a leader begins to replicate a change.
+const Proposal = "proposal"
+
+// takeReaction counts a reaction, and reports whether it is within reactionsMax.
+func (c *contention) takeReaction() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.reactionsLeft--
+	return c.reactionsLeft >= 0
+}

@@ -1,0 +1,165 @@
+package nemesis
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+
+	"ordeal/internal/xrand"
+	"ordeal/world"
+)
+
+// An Operation is a valid request that makes a region do a certain kind of work. Steps combine
+// operations with their faults.
+type Operation struct {
+	// Name is a noun, such as "split".
+	Name string
+	// Request makes one attempt. The system may still be working on a request that it has accepted. The
+	// result is skipped if the region's state or the step rules the operation out.
+	Request func(*Administrator, Region) Injection
+}
+
+// The operations. Those that concern a follower choose the administrator's victim.
+var (
+	SplitOperation      = Operation{Name: "split", Request: (*Administrator).split}
+	MergeOutOperation   = Operation{Name: "merge", Request: (*Administrator).mergeOut}
+	MergeInOperation    = Operation{Name: "merge", Request: (*Administrator).mergeIn}
+	RollbackOperation   = Operation{Name: "doomed merge", Request: (*Administrator).mergeIntoChangingTarget}
+	DemoteOperation     = Operation{Name: "demotion", Request: (*Administrator).demote}
+	RemoveOperation     = Operation{Name: "removal", Request: (*Administrator).remove}
+	TransferOperation   = Operation{Name: "leader transfer", Request: (*Administrator).transfer}
+	addLearnerOperation = Operation{Name: "conf change", Request: (*Administrator).addLearner}
+	replaceOperation    = Operation{Name: "replacement", Request: (*Administrator).replace}
+)
+
+// An Administrator performs one numbered action of a step, in one proc.
+type Administrator struct {
+	*Injector
+	Proc world.Proc
+	// Action is the number of the action.
+	Action int
+	// Rand makes the action's choices.
+	Rand *rand.Rand
+	// Victim is the store whose replicas the step makes lag.
+	Victim world.NodeID
+}
+
+// Do injects a fault, which may be nil, as a part of the action.
+func (a *Administrator) Do(f Fault) Injection { return a.Inject(a.Proc, a.Action, f) }
+
+// Perform makes one attempt at an operation on the region that now contains a boundary.
+func (a *Administrator) Perform(op Operation, key []byte) Injection {
+	r := a.RegionAt(key)
+	if r.ID == 0 {
+		return a.Do(nil)
+	}
+	return op.Request(a, r)
+}
+
+// split splits a region in two.
+func (a *Administrator) split(r Region) Injection {
+	if has[BatchSplits](a.Target) {
+		return a.splitInto(r, 2)
+	}
+	return a.Do(aimAt(a.Target, r, func(region uint64) Fault { return splitFault{Region: region} }))
+}
+
+// splitInto splits a region into up to n parts. Either the first or the last keeps its ID.
+func (a *Administrator) splitInto(r Region, n int) Injection {
+	right := xrand.OneIn(a.Rand, 2)
+	return a.Do(aimAt(a.Target, r, func(region uint64) Fault {
+		batch := batchSplit{Region: region, Keys: uint64(n - 1), Right: right}
+		if a.CanInject(batch) {
+			return batch
+		}
+		return splitFault{Region: region}
+	}))
+}
+
+// neighbor returns a random neighbor with which r can merge, if there is one.
+func (a *Administrator) neighbor(r Region) (neighbor Region, ok bool) {
+	precedes := func(x, y Region) bool { return len(x.End) > 0 && bytes.Equal(x.End, y.Start) }
+	hasOnlyVoters := func(x Region) bool { return !x.Joint && len(x.voters()) == len(x.Peers) }
+	candidates := filter(a.Regions(), func(n Region) bool {
+		return (precedes(r, n) || precedes(n, r)) && hasOnlyVoters(n) && slices.Equal(r.voters(), n.voters())
+	})
+	if len(candidates) == 0 || !hasOnlyVoters(r) {
+		return Region{}, false
+	}
+	return xrand.Pick(a.Rand, candidates...), true
+}
+
+// mergeOut merges a region into a neighbor.
+func (a *Administrator) mergeOut(r Region) Injection {
+	target, ok := a.neighbor(r)
+	if !ok {
+		return a.Do(nil)
+	}
+	return a.Do(mergeInto(a.Target, r, target))
+}
+
+// mergeIn merges a neighbor into a region.
+func (a *Administrator) mergeIn(r Region) Injection {
+	source, ok := a.neighbor(r)
+	if !ok {
+		return a.Do(nil)
+	}
+	return a.Do(mergeInto(a.Target, source, r))
+}
+
+// mergeIntoChangingTarget merges a region into a neighbor whose log holds an uncommitted split, so
+// that the merge must be rolled back.
+func (a *Administrator) mergeIntoChangingTarget(r Region) Injection {
+	target, ok := a.neighbor(r)
+	if !ok || !a.CanInject(Merge{}) {
+		return a.Do(nil)
+	}
+	drop := a.Do(MessageDrop{Type: LogMessages, Region: target.ID})
+	if !drop.Accepted() {
+		return drop
+	}
+	defer drop.Heal(a.Proc)
+	a.split(target) // it times out
+	return a.Do(mergeInto(a.Target, r, target))
+}
+
+// addLearner adds a learner on a random spare store. The system later promotes or removes it.
+func (a *Administrator) addLearner(r Region) Injection {
+	spare := spareStores(a.Target, r)
+	if len(spare) == 0 {
+		return a.Do(nil)
+	}
+	return a.addReplica(r, xrand.Pick(a.Rand, spare...))
+}
+
+// addReplica adds a learner on a store, or a voter if the target or the step has no learners.
+func (a *Administrator) addReplica(r Region, n world.NodeID) Injection {
+	if learner := addLearnerOn(a.Target, r, n); a.CanInject(learner) {
+		return a.Do(learner)
+	}
+	return a.Do(AddOn(a.Target, r, n))
+}
+
+// demote makes the victim a learner.
+func (a *Administrator) demote(r Region) Injection { return a.Do(demoteOn(a.Target, r, a.Victim)) }
+
+// remove removes the victim's replica.
+func (a *Administrator) remove(r Region) Injection { return a.Do(RemoveFrom(a.Target, r, a.Victim)) }
+
+// replace removes the victim's replica, and adds a new one on the same store.
+func (a *Administrator) replace(r Region) Injection {
+	removal := a.remove(r)
+	if now, exists := regionByID(a.Target, r.ID); exists && removal.Accepted() {
+		a.addReplica(now, a.Victim)
+	}
+	return removal
+}
+
+// transfer transfers the leadership to a random follower other than the victim.
+func (a *Administrator) transfer(r Region) Injection {
+	candidates := without(r.voters(), []world.NodeID{r.Leader, a.Victim})
+	if len(candidates) == 0 {
+		return a.Do(nil)
+	}
+	return a.Do(TransferTo(a.Target, r, xrand.Pick(a.Rand, candidates...)))
+}

@@ -1,0 +1,150 @@
+package workloads
+
+import (
+	"time"
+
+	"ordeal/internal/xrand"
+	"ordeal/world"
+)
+
+// Route tells a client where to send its next call first.
+type Route struct {
+	// Key is a key of the call.
+	Key string `json:"key,omitempty"`
+	// Node, unless it is 0, receives the first request. The client addresses the region in which that node
+	// believes the key to be, however outdated that is.
+	Node world.NodeID `json:"node,omitempty"`
+	// AnyReplica replaces a Node of 0 with a random node that believes that it has the key.
+	AnyReplica bool `json:"any_replica,omitempty"`
+	// FollowerRead lets that node serve a read although it does not lead.
+	FollowerRead bool `json:"follower_read,omitempty"`
+	// Patience, unless it is 0, bounds the time for the whole call.
+	Patience time.Duration `json:"patience_ns,omitempty"`
+}
+
+// Routable is implemented by a client that can choose the node for a call. Other clients meet old and new
+// owners through their caches, or because each is bound to another node.
+type Routable interface {
+	// Route applies to the calls that follow. The zero Route restores the client's own choices, but the
+	// client keeps what it has learned meanwhile. No route may change the meaning of a result.
+	Route(Route)
+}
+
+// spotCalls holds the calls with which a workload uses a key at a spot. It is zero for a workload that
+// ignores spots.
+type spotCalls struct {
+	// write and read make one call that involves the key.
+	write, read func(key string)
+	// dir is the part of the workload's keys that names it, such as "/r".
+	dir string
+	// accepts, if not nil, reports whether the workload can use a new key next to a region's start key.
+	accepts func(key string) bool
+}
+
+// The choices of a turn, in percent.
+const (
+	// spotWritePct applies to a turn that may write.
+	spotWritePct = 60
+	// spotColdPct is the share of the further reads that go to any key of the spot. They see the data that
+	// a snapshot or a recovery has brought.
+	spotColdPct = 50
+	// cachedWritePct is the share of the writes that follow the client's own cache.
+	cachedWritePct = 50
+	// Of the reads, involvedReadPct go to a node that loses or gains the keys, replicaReadPct go to any
+	// replica, and the others follow the client's own cache.
+	involvedReadPct = 55
+	replicaReadPct  = 20
+	// followerReadPct is the share of the reads at an involved node that it may serve as a follower.
+	followerReadPct = 50
+)
+
+const (
+	// spotReadsMax bounds the reads of a turn.
+	spotReadsMax = 4
+	// One client in patientOdds waits as long as usual for its writes. The others give up after
+	// Attention.Span, and so stay available while some nodes do not respond.
+	patientOdds = 2
+)
+
+// takeTurn usually writes a key of the spot, and then reads it. The read has to see the write, whichever
+// node serves it.
+func (c *Ctx) takeTurn(s *spot) {
+	began := c.Proc.Now()
+	defer c.route(Route{})
+	c.waitForRateLimit()
+	key := c.hotKeyOf(s)
+	if key == "" {
+		return
+	}
+	if !s.readOnly && !c.isReadOnly() && c.percent(spotWritePct) {
+		c.Keys.spotWrites[key]++
+		c.route(c.writeRoute(s, key))
+		c.spotCalls.write(key)
+	}
+	for range 1 + c.Rand.IntN(spotReadsMax) {
+		c.route(c.readRoute(s, key))
+		c.spotCalls.read(key)
+		if all := c.Keys.within(s.Spot); len(all) > 0 && c.percent(spotColdPct) {
+			key = xrand.Pick(c.Rand, all...)
+		}
+		if c.Proc.Now().Sub(began) > c.Attention.Span || c.Pace != nil {
+			break
+		}
+	}
+	if c.Proc.Now() == began {
+		c.Proc.Sleep(instantPause)
+	}
+}
+
+// writeRoute returns the route of a write at a spot.
+func (c *Ctx) writeRoute(s *spot, key string) Route {
+	r := Route{Key: key}
+	if len(s.Nodes) > 0 && !c.percent(cachedWritePct) {
+		r.Node = xrand.Pick(c.Rand, s.Nodes...)
+	}
+	if c.ID%patientOdds != 0 {
+		r.Patience = c.Attention.Span
+	}
+	return r
+}
+
+// readRoute returns the route of a read at a spot.
+func (c *Ctx) readRoute(s *spot, key string) Route {
+	r := Route{Key: key, Patience: c.Attention.Span}
+	switch roll := c.roll(); {
+	case roll.selects(involvedReadPct) && len(s.Nodes) > 0:
+		r.Node = xrand.Pick(c.Rand, s.Nodes...)
+		r.FollowerRead = c.percent(followerReadPct)
+	case roll.selects(replicaReadPct):
+		r.AnyReplica = true
+		r.FollowerRead = true
+	}
+	return r
+}
+
+// route passes a route to the client, if that can follow it.
+func (c *Ctx) route(r Route) {
+	if routable, ok := c.Client.(Routable); ok && r != c.currentRoute {
+		c.currentRoute = r
+		routable.Route(r)
+	}
+}
+
+// useRegistersAtSpots makes the client treat the keys at spots as registers under dir.
+func (c *Ctx) useRegistersAtSpots(dir string) {
+	c.spotCalls = spotCalls{
+		dir:  dir,
+		read: func(key string) { c.Keys.spotStates[key] = c.get(key) },
+		write: func(key string) {
+			last := c.Keys.spotStates[key]
+			if !c.tryWrite(c.roll(), spotWrites, key, &last) {
+				last = c.put(key, c.value())
+			}
+			c.Keys.spotStates[key] = last
+		},
+	}
+}
+
+// spotWrites is the mix of the writes at a spot, apart from puts. The conditional ones have a different
+// effect if they are applied twice, or to another state.
+var spotWrites = writeMix{cas: 25, compareAndDelete: 15, mismatchPct: 40}
