@@ -10,18 +10,19 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/world"
 )
 
+// operatorNames lists the operators of the HTTP API.
+const operatorNames = "transfer-leader, transfer-peer, add-peer, add-learner, remove-peer, change-voters, " +
+	"leave-joint, merge-region, scatter-region, split-region"
+
 // operatorRequest is the body of a request to add an operator. Name determines which fields apply.
 type operatorRequest struct {
-	// Name is transfer-leader, transfer-peer, add-peer, remove-peer, merge-region, scatter-region or
-	// split-region.
+	// Name is one of operatorNames.
 	Name string `json:"name"`
 	// Region is the region to change, for all operators except merge-region.
 	Region uint64 `json:"region_id"`
@@ -29,8 +30,14 @@ type operatorRequest struct {
 	From uint64 `json:"from_store_id"`
 	// To is the destination of transfer-leader and transfer-peer.
 	To uint64 `json:"to_store_id"`
-	// Store gains a peer in add-peer, and loses its peer in remove-peer.
+	// Store gains a peer in add-peer and add-learner, and loses its peer in remove-peer.
 	Store uint64 `json:"store_id"`
+	// Promote lists the stores whose learners change-voters turns into voters.
+	Promote []uint64 `json:"promote_store_ids"`
+	// Demote lists the stores whose voters change-voters turns into learners.
+	Demote []uint64 `json:"demote_store_ids"`
+	// ExplicitLeave keeps the leader from ending the joint configuration of change-voters by itself.
+	ExplicitLeave bool `json:"explicit_leave"`
 	// Source is the region that merge-region merges into Target.
 	Source uint64 `json:"source_region_id"`
 	// Target is the neighbor that absorbs Source and keeps its ID.
@@ -40,6 +47,8 @@ type operatorRequest struct {
 	// SplitKey holds the hexadecimal keys of split-region. Without keys, the region is split in
 	// half.
 	SplitKey []string `json:"keys"`
+	// RightDerive gives the region's ID to the last part of a split at keys, instead of the first.
+	RightDerive bool `json:"right_derive"`
 }
 
 // addOperator handles a request to add an operator.
@@ -56,6 +65,12 @@ func (svc *pdService) addOperator(r *http.Request) (any, error) {
 		req.What = &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: o.From, ToStore: o.To}}
 	case "add-peer":
 		return svc.changePeer(r.Context(), o, pdpb.ConfChangeType_AddNode)
+	case "add-learner":
+		return svc.changePeer(r.Context(), o, pdpb.ConfChangeType_AddLearnerNode)
+	case "change-voters":
+		return svc.changeVoters(r.Context(), o)
+	case "leave-joint":
+		return svc.leaveJoint(r.Context(), o.Region)
 	case "remove-peer":
 		return svc.changePeer(r.Context(), o, pdpb.ConfChangeType_RemoveNode)
 	case "merge-region":
@@ -65,14 +80,13 @@ func (svc *pdService) addOperator(r *http.Request) (any, error) {
 		req.What = &ordealpb.OperatorRequest_Scatter{Scatter: true}
 	case "split-region":
 		if len(o.SplitKey) > 0 {
-			return svc.splitAt(r.Context(), o.SplitKey)
+			return svc.splitAt(r.Context(), o.SplitKey, o.RightDerive)
 		}
 		req.What = &ordealpb.OperatorRequest_Split{Split: true}
 	default:
 		return nil, &httpError{
 			status: http.StatusBadRequest,
-			text: fmt.Sprintf("unknown operator %q (valid: transfer-leader, "+
-				"transfer-peer, add-peer, remove-peer, merge-region, scatter-region, split-region)", o.Name),
+			text:   fmt.Sprintf("unknown operator %q (valid: %s)", o.Name, operatorNames),
 		}
 	}
 	return svc.sendOperator(r.Context(), req)
@@ -105,7 +119,7 @@ func (svc *pdService) sendOperator(ctx context.Context, req *ordealpb.OperatorRe
 
 // splitAt splits a region at the given hexadecimal keys. It sends the split to the region directly,
 // without an operator, and returns once it is applied.
-func (svc *pdService) splitAt(ctx context.Context, texts []string) (any, error) {
+func (svc *pdService) splitAt(ctx context.Context, texts []string, rightDerive bool) (any, error) {
 	keys := make([][]byte, len(texts))
 	for i, text := range texts {
 		var err error
@@ -119,45 +133,10 @@ func (svc *pdService) splitAt(ctx context.Context, texts []string) (any, error) 
 	}
 	_, err := svc.pd.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
 		c := svc.pd.newKVClient(p)
-		_, err := c.BatchSplit(keys, false /* rightDerive */)
+		_, err := c.BatchSplit(keys, rightDerive)
 		return nil, err
 	})
 	return "split", err
-}
-
-// changePeer adds a voter on a store, or removes the store's peer. Like splitAt, it sends the change to
-// the region directly. PD later restores the configured number of replicas.
-func (svc *pdService) changePeer(ctx context.Context, o operatorRequest, change pdpb.ConfChangeType) (any, error) {
-	got, err := svc.getRegionByID(ctx, &pdpb.GetRegionByIDRequest{RegionId: o.Region})
-	if _, err := regionResult(got, err); err != nil {
-		return nil, err
-	}
-	peer := region.FindPeer(got.GetRegion(), o.Store)
-	if change == pdpb.ConfChangeType_RemoveNode && peer == nil {
-		return nil, &httpError{
-			status: http.StatusBadRequest,
-			text:   fmt.Sprintf("region %d has no peer on store %d", o.Region, o.Store),
-		}
-	}
-	if change == pdpb.ConfChangeType_AddNode {
-		if _, err := svc.showStore(ctx, o.Store); err != nil {
-			return nil, err
-		}
-	}
-
-	_, err = svc.pd.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
-		c := svc.pd.newKVClient(p)
-		if change == pdpb.ConfChangeType_AddNode {
-			id, err := c.AllocID()
-			if err != nil {
-				return nil, err
-			}
-			peer = &metapb.Peer{Id: id, StoreId: o.Store}
-		}
-		_, err := c.ChangePeer(got.GetRegion(), change, peer)
-		return nil, err
-	})
-	return "changed", err
 }
 
 // removeStore takes a store offline. It returns before the store's peers have moved.

@@ -19,9 +19,13 @@ func TestInvalidPeerChangesAreRejected(t *testing.T) {
 	_, leader := dialLeader(t, c)
 	id := leader.GetRegionId()
 	for body, want := range map[string]string{
-		fmt.Sprintf(`{"name": "add-peer", "region_id": %d, "store_id": 9}`, id):    "404",
-		fmt.Sprintf(`{"name": "remove-peer", "region_id": %d, "store_id": 9}`, id): "has no peer on store 9",
-		`{"name": "remove-peer", "region_id": 999, "store_id": 1}`:                 "404",
+		fmt.Sprintf(`{"name": "add-peer", "region_id": %d, "store_id": 9}`, id):                "404",
+		fmt.Sprintf(`{"name": "remove-peer", "region_id": %d, "store_id": 9}`, id):             "has no peer on store 9",
+		fmt.Sprintf(`{"name": "add-learner", "region_id": %d, "store_id": 9}`, id):             "404",
+		fmt.Sprintf(`{"name": "change-voters", "region_id": %d}`, id):                          "missing promote_store_ids",
+		fmt.Sprintf(`{"name": "change-voters", "region_id": %d, "demote_store_ids": [9]}`, id): "has no peer on store 9",
+		`{"name": "leave-joint", "region_id": 999}`:                                            "404",
+		`{"name": "remove-peer", "region_id": 999, "store_id": 1}`:                             "404",
 	} {
 		require.Contains(t, callAPI(t, c.Stores[1], http.MethodPost, "operators", body), want, body)
 	}
