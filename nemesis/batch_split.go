@@ -40,9 +40,8 @@ const batchSplitMin = 2
 
 // apply requests the split and waits briefly for the region's version to increase.
 func (f batchSplit) apply(p world.Proc, t Target) (Evidence, error) {
-	regions := regionsOf(t)
-	for i := range min(splitTries, len(regions)) {
-		before := nth(regions, f.Region+uint64(i))
+	regions := regionsFrom(t, f.Region)
+	for _, before := range regions[:min(splitTries, len(regions))] {
 		keys := capability[BatchSplits](t).SplitKeys(p, before.ID, int(f.Keys))
 		if len(keys) < min(batchSplitMin, max(1, int(f.Keys))) {
 			continue

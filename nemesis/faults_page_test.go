@@ -53,6 +53,8 @@ func serverNeeds() map[string]string {
 		needMembers.String():            replicaChanges,
 		needReplicaMoves.String():       replicaChanges + ", or a `move` of one call",
 		needSplits.String():             "a `split` operation",
+		needJointMembers.String():       "the operations `add-learner`, `change-voters` and `leave-joint`",
+		needBatchSplits.String():        "a `batch-split` operation",
 		needMerges.String():             "a `merge` operation",
 		needMoves.String():              "a `move` operation",
 		needResizes.String():            "the key `spares`",
@@ -74,7 +76,7 @@ func serverNeeds() map[string]string {
 		needs[c.String()] = always
 	}
 	for _, c := range []requirement{
-		needClocks, needHeldMessages, needJointMembers, needBatchSplits, needDecommissions, needHealth,
+		needClocks, needHeldMessages, needDecommissions, needHealth,
 		needDiskDamage, needPDFaults, needPDOperators, needOtherClusters, needClientCalls, needDisasters,
 		needFileErrors,
 		needHeldWork,

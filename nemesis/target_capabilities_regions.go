@@ -87,7 +87,7 @@ type JointMembers interface {
 	LeaveJoint(p world.Proc, region uint64) error
 }
 
-// ReplicaMoves is implemented by targets that can move a replica, but have no [JointMembers].
+// ReplicaMoves is implemented by targets that move a replica in a way of their own.
 type ReplicaMoves interface {
 	// MoveReplica moves the region's replica from one store to another that has none.
 	MoveReplica(p world.Proc, region uint64, from, to world.NodeID) error

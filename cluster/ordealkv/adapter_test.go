@@ -22,6 +22,7 @@ func TestFileWorksByItself(t *testing.T) {
 	require.ElementsMatch(t, []process.ShardRole{
 		process.TransferShard, process.AddReplica, process.RemoveReplica,
 		process.SplitShard, process.MergeShard, process.MoveShard,
+		process.AddLearner, process.ChangeVoters, process.LeaveJoint, process.BatchSplitShard,
 	}, shards.Sharding().Roles)
 }
 

@@ -51,6 +51,10 @@ shards:
     start: start_key
     end: end_key
     replicas: peers.store_id
+    # The roles are the values of metapb.PeerRole.
+    learners: peers[role=1].store_id
+    promoting: peers[role=2].store_id
+    demoting: peers[role=3].store_id
     leader: leader.store_id
     epoch: [epoch.conf_ver, epoch.version]
 
@@ -65,6 +69,24 @@ operations:
   remove-replica:
     post: *operators
     body: '{"name": "remove-peer", "region_id": $SHARD, "store_id": ${target $ID}}'
+  # PD's replica checker would remove the learner within milliseconds, so it is paused for a second.
+  add-learner:
+    steps:
+      - name: pause
+        on: pd
+        post: http://$HOST:7401/pd/api/v1/schedulers/replica
+        body: '{"delay": 1}'
+      - name: add
+        post: *operators
+        body: '{"name": "add-learner", "region_id": $SHARD, "store_id": ${target $ID}}'
+  change-voters:
+    post: *operators
+    body: >
+      {"name": "change-voters", "region_id": $SHARD, "explicit_leave": $EXPLICIT_LEAVE,
+      "promote_store_ids": [${promoted $ID}], "demote_store_ids": [${demoted $ID}]}
+  leave-joint:
+    post: *operators
+    body: '{"name": "leave-joint", "region_id": $SHARD}'
   move:
     post: *operators
     body: >
@@ -73,6 +95,11 @@ operations:
   split:
     post: *operators
     body: '{"name": "split-region", "region_id": $SHARD, "keys": ["$KEY"]}'
+  batch-split:
+    post: *operators
+    body: >
+      {"name": "split-region", "region_id": $SHARD,
+      "keys": [${keys "$KEY"}], "right_derive": $KEEPS_RIGHT}
   merge:
     post: *operators
     body: '{"name": "merge-region", "source_region_id": $SHARD, "target_region_id": $OTHER}'

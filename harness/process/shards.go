@@ -15,8 +15,13 @@ type Shard struct {
 	Start, End string
 	// Slots lists the hash slots of the shard, if its system divides keys by their hashes.
 	Slots []SlotRange
-	// Replicas lists the nodes that hold the shard, including its leader.
+	// Replicas lists the nodes that hold the shard, including its leader and its learners.
 	Replicas []*Node
+	// Learners lists the replicas that have no vote.
+	Learners []*Node
+	// Promoting and Demoting list the replicas that vote only in the new and only in the old half of a
+	// joint configuration. Both are empty unless the shard is in such a configuration.
+	Promoting, Demoting []*Node
 	// Leader is the replica that accepts writes, or nil if that is unknown.
 	Leader *Node
 	// Epoch holds counters that never decrease, in a fixed order. It may be empty. With two or more, the
@@ -35,6 +40,7 @@ type Sharding struct {
 	SlotOf func(key string) int
 	// Replicas is the number of replicas that each shard of a healthy cluster has, or 0 if that varies.
 	// Any other value is a claim that the system, or RepairShards, restores this number after the faults.
+	// Learners do not count.
 	Replicas int
 	// Roles lists the changes that ChangeShard can make.
 	Roles []ShardRole
@@ -55,8 +61,20 @@ const (
 	AddReplica ShardRole = "add-replica"
 	// RemoveReplica removes the replica on From.
 	RemoveReplica ShardRole = "remove-replica"
+	// AddLearner adds a replica without a vote on To.
+	AddLearner ShardRole = "add-learner"
+	// ChangeVoters atomically turns the learners on Promote into voters, and the voters on Demote into
+	// learners. If that takes a joint configuration, the system must leave it by itself, unless
+	// ExplicitLeave is set.
+	ChangeVoters ShardRole = "change-voters"
+	// LeaveJoint takes the shard out of its joint configuration. It is repeated for as long as the list shows
+	// that configuration, even if another change of the shard is in progress.
+	LeaveJoint ShardRole = "leave-joint"
 	// SplitShard divides the shard at Key.
 	SplitShard ShardRole = "split"
+	// BatchSplitShard divides a range at all Keys at once. If the system offers the choice, KeepsRight
+	// selects the part that keeps the ID.
+	BatchSplitShard ShardRole = "batch-split"
 	// MergeShard merges the shard into its neighbor Other.
 	MergeShard ShardRole = "merge"
 	// MoveShard performs step number Step of a move from From to To. With slots, it moves Slot, which is
@@ -80,6 +98,14 @@ type ShardChange struct {
 	From, To *Node
 	// Step is an index in Sharding.MoveSteps, or 0.
 	Step int
+	// Promote and Demote list the replicas that gain and lose their votes. One of them may be empty.
+	Promote, Demote []*Node
+	// ExplicitLeave lets the shard stay in its joint configuration until the role LeaveJoint ends it.
+	ExplicitLeave bool
+	// Keys lists one or more split keys in ascending order. Key is the first of them.
+	Keys []string
+	// KeepsRight gives the shard's ID to the last part of a split, instead of the first.
+	KeepsRight bool
 }
 
 // Shards is implemented by the adapter of a system that divides its keys among several groups of replicas.

@@ -28,10 +28,10 @@ type operation struct {
 	// Default: the operation's name if that is a role, `maintenance` for the name snapshot,
 	// otherwise `none`
 	// Example: transfer
-	Role string `yaml:"role" jsonschema:"enum=init,enum=transfer,enum=remove,enum=add,enum=promote,enum=add-replica,enum=remove-replica,enum=split,enum=merge,enum=move,enum=repair,enum=maintenance,enum=none"`
-	// Steps divides an operation with the role `move` into several calls, which replace its own. Ordeal
-	// sends them in order, with requests and other faults between them. It repeats a step after an
-	// error, so each must be idempotent.
+	Role string `yaml:"role" jsonschema:"enum=init,enum=transfer,enum=remove,enum=add,enum=promote,enum=add-replica,enum=remove-replica,enum=add-learner,enum=change-voters,enum=leave-joint,enum=split,enum=batch-split,enum=merge,enum=move,enum=repair,enum=maintenance,enum=none"`
+	// Steps divides an operation on shards into several calls, which replace its own. Ordeal sends them in
+	// order, until one fails. With the role `move`, it lets requests and other faults come between them,
+	// and repeats a step after an error, so each must be idempotent.
 	//
 	// Example: [{name: copy, run: mydbctl copy $SLOT}, {name: assign, run: mydbctl assign $SLOT}]
 	Steps []*step `yaml:"steps"`
@@ -133,7 +133,7 @@ func (a loader) parseOperation(o *operation, node *yaml.Node, m *mistakes) {
 	for name := range o.Parameters {
 		example.parameters[strings.ToUpper(name)] = "1"
 	}
-	m.require(o.Steps == nil || o.Role == string(process.MoveShard), child(node, "steps"), "steps needs the role move")
+	m.require(o.Steps == nil || a.changesShard(o), child(node, "steps"), "steps needs a role that changes a shard")
 	if a.changesShard(o) {
 		a.parseShardOperation(o, node, example, m)
 	} else {

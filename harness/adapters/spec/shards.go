@@ -33,7 +33,7 @@ type shardList struct {
 	Keys template `yaml:"keys"`
 	// Replicas declares how many replicas each shard has, if there are that many nodes. The workload
 	// starts once all shards have that number. After the faults, the server or the operation `repair`
-	// must restore it.
+	// must restore it. Learners do not count.
 	//
 	// Default: any number is accepted
 	// Example: 3

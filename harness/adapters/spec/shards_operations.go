@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"reflect"
@@ -19,7 +20,9 @@ import (
 
 // shardRoles lists the roles that only a sharded system has. The role transfer has both meanings.
 var shardRoles = []string{
-	string(process.AddReplica), string(process.RemoveReplica), string(process.SplitShard),
+	string(process.AddReplica), string(process.RemoveReplica),
+	string(process.AddLearner), string(process.ChangeVoters), string(process.LeaveJoint),
+	string(process.SplitShard), string(process.BatchSplitShard),
 	string(process.MergeShard), string(process.MoveShard), string(process.RepairShards),
 }
 
@@ -101,7 +104,12 @@ func exampleChange(role process.ShardRole, nodes []*process.Node) process.ShardC
 	case process.TransferShard, process.MoveShard:
 		c.From = nodes[0]
 		c.To = nodes[1]
-	case process.AddReplica:
+	case process.ChangeVoters:
+		c.Demote = nodes[:1]
+		c.Promote = nodes[1:2]
+	case process.BatchSplitShard:
+		c.Keys = []string{c.Key}
+	case process.AddReplica, process.AddLearner:
 		c.To = nodes[1]
 	case process.RemoveReplica:
 		c.From = nodes[0]
@@ -126,12 +134,43 @@ func (s scope) changeVariables(c process.ShardChange) map[string]string {
 	if c.Role == process.MergeShard || (c.Role == process.MoveShard && hasSlots) {
 		all["OTHER"] = c.Other.ID
 	}
+	switch c.Role {
+	case process.ChangeVoters:
+		all["EXPLICIT_LEAVE"] = strconv.FormatBool(c.ExplicitLeave)
+	case process.BatchSplitShard:
+		all["KEEPS_RIGHT"] = strconv.FormatBool(c.KeepsRight)
+	}
 	return all
+}
+
+// expandChangeList evaluates the function promoted, demoted or keys, which repeats item for each element
+// of a list of the change.
+func (s scope) expandChangeList(function string, item template) string {
+	role := process.ChangeVoters
+	if function == "keys" {
+		role = process.BatchSplitShard
+	}
+	switch {
+	case s.change.Role != role:
+		return s.fail(item, "${"+function, fmt.Errorf("only the role %s has this function", role))
+	case function == "promoted":
+		return s.expandEach(s.change.Promote, item)
+	case function == "demoted":
+		return s.expandEach(s.change.Demote, item)
+	}
+	var texts []string
+	for _, key := range s.change.Keys {
+		c := s.change
+		c.Key = key
+		texts = append(texts, s.withChange(c).expand(item))
+	}
+	return joinItems(texts, item)
 }
 
 // withChange returns a scope that also has the variables and the nodes of a change. The target of a
 // removal is the node that loses its replica, as in the role remove.
 func (s scope) withChange(c process.ShardChange) scope {
+	s.change = c
 	s.parameters = maps.Clone(s.parameters)
 	maps.Copy(s.parameters, s.changeVariables(c))
 	if c.Role != process.RepairShards {
@@ -154,7 +193,7 @@ func receiverOf(c process.ShardChange) *process.Node {
 	return cmp.Or(candidates...)
 }
 
-// changeShard sends the call of o for a change, or that of its step c.Step.
+// changeShard sends the calls of o for a change, until one fails. Of a move, it sends only step c.Step.
 func (a *Adapter) changeShard(ctx context.Context, o *operation, c process.ShardChange) error {
 	n := receiverOf(c)
 	if n == nil {
@@ -162,21 +201,33 @@ func (a *Adapter) changeShard(ctx context.Context, o *operation, c process.Shard
 	}
 	s := a.newScope(n)
 	random := faultRand()
-	if len(o.calls()) > 1 { // all steps of a move get the same parameters
+	requests := o.calls()
+	if c.Role == process.MoveShard && len(requests) > 1 {
+		requests = requests[c.Step : c.Step+1]
+		// All steps of a move get the same parameters.
 		random = rand.New(rand.NewPCG(xxhash.Sum64String(c.Shard.ID+c.Key), uint64(c.Slot)))
 	}
 	s.parameters, _ = o.chooseParameters(random)
 	s = s.withChange(c)
 
-	request := o.calls()[c.Step]
-	switch request.On {
+	for _, request := range requests {
+		if err := o.outcome(request.sendForChange(ctx, s)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sendForChange sends a call of a change of a shard to the receiver that its key on names.
+func (c *call) sendForChange(ctx context.Context, s scope) (response, error) {
+	switch c.On {
 	case "", onLeader:
 	case onSource:
 		s.node = s.source
 	case onTarget:
 		s.node = s.target
 	default:
-		return o.outcome(request.sendToService(ctx, s))
+		return c.sendToService(ctx, s)
 	}
-	return o.outcome(request.sendToNode(ctx, s, redirectsMax))
+	return c.sendToNode(ctx, s, redirectsMax)
 }

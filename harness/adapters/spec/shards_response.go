@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"ordeal/harness/process"
+	"ordeal/internal/xslices"
 )
 
 // shardFields is the value of the key fields. Each path consists of names that are separated by dots.
@@ -49,6 +51,22 @@ type shardFields struct {
 	// Default: replicas
 	// Example: peers.store_id
 	Replicas string `yaml:"replicas"`
+	// Learners is the path of the replicas that have no vote. They need not be among `replicas`.
+	//
+	// Default: learners, if the shard has that field
+	// Example: peers[role=1].store_id
+	Learners string `yaml:"learners"`
+	// Promoting is the path of the replicas that vote only in the new half of a joint configuration.
+	//
+	// Default: promoting, if the shard has that field
+	// Example: peers[role=2].store_id
+	Promoting string `yaml:"promoting"`
+	// Demoting is the path of the replicas that vote only in the old half of a joint configuration. A
+	// shard counts as joint while it has promoting or demoting replicas.
+	//
+	// Default: demoting, if the shard has that field
+	// Example: peers[role=3].store_id
+	Demoting string `yaml:"demoting"`
 	// Leader is the path of the node that accepts the shard's writes. It is absent, null, "" or 0 while
 	// there is none.
 	//
@@ -111,6 +129,7 @@ func (l *shardList) checkBounds(items []any) error {
 
 // lookUp returns the JSON value at a path. Where the path meets a list, it continues in each element, and
 // the result is the list of their values. found is false if any name is absent. Below null, all is null.
+// A name of the form NAME[FIELD=TEXT] selects the elements of a list whose field has that text.
 func lookUp(value any, path string) (result any, found bool) {
 	if path == "" || value == nil {
 		return value, true
@@ -118,6 +137,11 @@ func lookUp(value any, path string) (result any, found bool) {
 	switch value := value.(type) {
 	case map[string]any:
 		name, rest, _ := strings.Cut(path, ".")
+		if m := selection.FindStringSubmatch(name); m != nil {
+			member, ok := value[m[1]]
+			result, found := lookUp(selectElements(member, m[2], m[3]), rest)
+			return result, ok && found
+		}
 		if member, ok := value[name]; ok {
 			return lookUp(member, rest)
 		}
@@ -133,6 +157,17 @@ func lookUp(value any, path string) (result any, found bool) {
 		return results, true
 	}
 	return nil, false
+}
+
+// selection matches a name of a path that selects elements. The groups are the name, the field and the text.
+var selection = regexp.MustCompile(`^(.+)\[(.+)=(.+)\]$`)
+
+// selectElements returns the elements of a JSON list that have a field with the given text.
+func selectElements(list any, field, text string) []any {
+	return xslices.Filter(elementsOf(list), func(element any) bool {
+		value, found := lookUp(element, field)
+		return found && fmt.Sprint(value) == text
+	})
 }
 
 // elementsOf returns the elements of a JSON list, none for null, or else the value itself.
@@ -217,7 +252,16 @@ func (d shardDecoder) shard(item any) (shard process.Shard, err error) {
 		read("start", f.Start, false /* required */, func(value any) error { return d.setKey(&shard.Start, value) })
 		read("end", f.End, false /* required */, func(value any) error { return d.setKey(&shard.End, value) })
 	}
-	read("replicas", f.Replicas, true /* required */, func(value any) error { return d.addReplicas(&shard, value) })
+	read("replicas", f.Replicas, true /* required */, func(value any) error { return d.addNodes(&shard.Replicas, value) })
+	// A server may omit an empty list, but not the list from which a path selects.
+	readSubset := func(name, path string, subset *[]*process.Node) {
+		read(name, path, strings.Contains(path, "[") /* required */, func(value any) error {
+			return cmp.Or(d.addNodes(subset, value), d.addNodes(&shard.Replicas, value))
+		})
+	}
+	readSubset("learners", f.Learners, &shard.Learners)
+	readSubset("promoting", f.Promoting, &shard.Promoting)
+	readSubset("demoting", f.Demoting, &shard.Demoting)
 	read("leader", f.Leader, false /* required */, func(value any) error { return d.setLeader(&shard, value) })
 	epochs := f.Epoch
 	if epochs == nil {
@@ -280,15 +324,15 @@ func (d shardDecoder) store(value any) (*process.Node, error) {
 		"as in node: $ADDR:7000", text, names(d.stores))
 }
 
-// addReplicas adds a list of nodes, except for those that the shard has already.
-func (d shardDecoder) addReplicas(shard *process.Shard, value any) error {
+// addNodes adds a list of nodes to nodes, except for those that are there already.
+func (d shardDecoder) addNodes(nodes *[]*process.Node, value any) error {
 	for _, item := range elementsOf(value) {
 		n, err := d.store(item)
 		if err != nil {
 			return err
 		}
-		if !slices.Contains(shard.Replicas, n) {
-			shard.Replicas = append(shard.Replicas, n)
+		if !slices.Contains(*nodes, n) {
+			*nodes = append(*nodes, n)
 		}
 	}
 	return nil
@@ -298,7 +342,7 @@ func (d shardDecoder) addReplicas(shard *process.Shard, value any) error {
 func (d shardDecoder) setLeader(shard *process.Shard, value any) (err error) {
 	shard.Leader, err = d.store(value)
 	if err == nil {
-		return d.addReplicas(shard, value)
+		return d.addNodes(&shard.Replicas, value)
 	}
 	if value == nil || value == "" || value == json.Number("0") {
 		return nil

@@ -217,9 +217,10 @@ func TestMistakesInShards(t *testing.T) {
 
 		operation + "split: {run: x $SLOT}":                      ":5: $SLOT: unknown variable",
 		operation + "split: {run: 'x ${target $ID}'}":            ":5: ${target: only operations that apply",
+		operation + "split: {run: 'x ${keys $KEY}'}":             ":5: ${keys: only the role batch-split",
 		operation + "split: {run: x, on: source}":                ":5: on: want leader",
 		operation + "split: {run: x $KEY, parameters: {key: 1}}": ":5: rename the parameter",
-		operation + "split: {steps: [{name: a, run: x}]}":        ":5: steps needs the role move",
+		operation + "a: {steps: [{name: a, run: x}]}":            ":5: steps needs a role that changes a shard",
 		operation + "move: {run: x, steps: [{name: a, run: x}]}": ":5: move run into the steps",
 		operation + "move: {steps: [{name: a, rn: x}]}":          `:5: unknown key "rn"`,
 		operation + "move: {steps: [{run: x}]}":                  `:5: invalid name ""`,
@@ -228,4 +229,66 @@ func TestMistakesInShards(t *testing.T) {
 		_, err := load(t, minimalFile+text)
 		require.ErrorContains(t, err, "ordeal.yaml"+want, text)
 	}
+}
+
+func TestLearnersAndJointConfigurationsInTheList(t *testing.T) {
+	t.Parallel()
+	const selecting = "fields: {replicas: peers.store, learners: 'peers[role=1].store', " +
+		"promoting: 'peers[role=in].store', demoting: 'peers[old=true].store'}"
+	for keys, response := range map[string]string{
+		"": `[{"id": 1, "replicas": [1], "learners": [2]},
+			{"id": 2, "start": "m", "end": "", "replicas": [1, 2], "promoting": [1], "demoting": [2]}]`,
+		selecting: `[{"id": 1, "peers": [{"store": 1}, {"store": 2, "role": 1}]},
+			{"id": 2, "start": "m", "end": "", "peers": [{"store": 1, "role": "in"}, {"store": 2, "old": true}]}]`,
+	} {
+		all, nodes, err := listShards(t, keys, response)
+		require.NoError(t, err)
+		require.Equal(t, []process.Shard{
+			{ID: "1", Replicas: nodes, Learners: nodes[1:]},
+			{ID: "2", Start: "m", Replicas: nodes, Promoting: nodes[:1], Demoting: nodes[1:]},
+		}, all)
+	}
+
+	_, _, err := listShards(t, "fields: {learners: 'peer[role=1].store'}", `[{"id": 1, "replicas": []}]`)
+	require.ErrorContains(t, err, "set its path in fields.learners")
+}
+
+func TestOperationsWithLists(t *testing.T) {
+	t.Parallel()
+	a, requests := loadWithServer(t, `
+shards: {get: URL, keys: hex}
+operations:
+  add-learner: {post: URL/learner, body: '${target $ID}'}
+  change-voters: {post: URL/voters, body: '[${promoted $ID}] [${demoted $ID}] $EXPLICIT_LEAVE'}
+  leave-joint: {post: URL/leave, body: $SHARD}
+  batch-split: {post: URL/split, body: '[${keys "$KEY"}] $KEY${if $KEEPS_RIGHT !}'}`)
+	shards, _ := process.As[process.Shards](a)
+	nodes := a.exampleNodes()[:2]
+	for want, c := range map[string]process.ShardChange{
+		"/learner 2":             {Role: process.AddLearner, To: nodes[1]},
+		"/voters [2] [1] true":   {Role: process.ChangeVoters, Promote: nodes[1:], Demote: nodes[:1], ExplicitLeave: true},
+		"/voters [1,2] [] false": {Role: process.ChangeVoters, Promote: nodes},
+		"/leave a":               {Role: process.LeaveJoint},
+		`/split ["6b","6c"] 6b!`: {Role: process.BatchSplitShard, Key: "k", Keys: []string{"k", "l"}, KeepsRight: true},
+	} {
+		c.Shard = process.Shard{ID: "a", Replicas: nodes}
+		require.NoError(t, shards.ChangeShard(t.Context(), c))
+		require.Equal(t, "POST "+want, <-requests)
+	}
+}
+
+func TestStepsOfOtherRolesAreSentTogether(t *testing.T) {
+	t.Parallel()
+	a, requests := loadWithServer(t, `
+shards: {get: URL}
+operations:
+  split:
+    steps:
+      - {name: pause, post: URL/pause}
+      - {name: split, post: 'URL/split?503'}
+      - {name: resume, post: URL/resume}`)
+	c := process.ShardChange{Role: process.SplitShard, Shard: process.Shard{Leader: a.exampleNodes()[0]}}
+	require.ErrorContains(t, declaredShards{a}.ChangeShard(t.Context(), c), "503")
+	require.Len(t, requests, 2)
+	require.Contains(t, <-requests, "/pause")
 }

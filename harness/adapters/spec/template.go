@@ -69,6 +69,8 @@ type scope struct {
 	target *process.Node
 	// source is the node that loses something in a change of a shard. It is nil otherwise.
 	source *process.Node
+	// change is the change of a shard that an operation requests. It is zero otherwise.
+	change process.ShardChange
 	// parameters holds the values of an operation's parameters, by the names of their variables. For a
 	// change of a shard, it also holds those of changeVariables.
 	parameters map[string]string
@@ -258,7 +260,9 @@ func parsePort(text string) (int, error) {
 }
 
 // functions lists the functions of scope.evaluate, other than those of services.
-var functions = []string{"each", "first", "if", "others", "port", "source", "target", "unless"}
+var functions = []string{
+	"demoted", "each", "first", "if", "keys", "others", "port", "promoted", "source", "target", "unless",
+}
 
 // evaluate returns the value of ${function argument}. The functions are:
 //
@@ -270,6 +274,9 @@ var functions = []string{"each", "first", "if", "others", "port", "source", "tar
 //	${first TEXT}       TEXT for the first store
 //	${target TEXT}      TEXT for the target of an operation
 //	${source TEXT}      TEXT for the node that loses a leader, a replica or a slot
+//	${promoted TEXT}    TEXT for every replica that gains its vote
+//	${demoted TEXT}     TEXT for every replica that loses its vote
+//	${keys TEXT}        TEXT for every key of a batch split, which is $KEY
 //	${SERVICE TEXT}     TEXT for every node of a service
 //
 // The items of a list are joined with commas, unless TEXT ends with white space or with a separator
@@ -301,6 +308,8 @@ func (s scope) evaluate(function string, argument template) string {
 		}
 		s.node = s.source
 		return s.expand(argument)
+	case "promoted", "demoted", "keys":
+		return s.expandChangeList(function, argument)
 	case "others":
 		stores = slices.DeleteFunc(stores, func(n *process.Node) bool { return n.ID == s.node.ID })
 	case "each":
@@ -342,7 +351,11 @@ func (s scope) expandEach(nodes []*process.Node, item template) string {
 		s.node = n
 		texts = append(texts, s.expand(item))
 	}
+	return joinItems(texts, item)
+}
 
+// joinItems joins the expansions of item as described for evaluate.
+func joinItems(texts []string, item template) string {
 	endsWithSpace := strings.TrimRightFunc(item.text, unicode.IsSpace) != item.text
 	if endsWithSpace {
 		return strings.Join(texts, "")

@@ -12,6 +12,7 @@ import (
 	"ordeal/harness/internal/wait"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -32,12 +33,20 @@ const (
 // shardStates maps each role to the state that a store reaches when such a change is requested, and to
 // the fault family that causes the state.
 var shardStates = map[process.ShardRole]nemesis.TriggerState{
-	process.TransferShard: {State: machines.StateTransfer, By: process.TransferFamily},
-	process.AddReplica:    {State: "adding-replica", By: "conf-change add"},
-	process.RemoveReplica: {State: "removing-replica", By: "conf-change remove"},
-	process.SplitShard:    {State: "splitting", By: "split"},
-	process.MergeShard:    {State: "merging", By: "merge"},
-	process.MoveShard:     {State: "moving", By: "move"},
+	process.TransferShard:   {State: machines.StateTransfer, By: process.TransferFamily},
+	process.AddReplica:      {State: "adding-replica", By: "conf-change add"},
+	process.RemoveReplica:   {State: "removing-replica", By: "conf-change remove"},
+	process.AddLearner:      {State: "adding-learner", By: "learner"},
+	process.ChangeVoters:    {State: "changing-voters", By: "joint"},
+	process.BatchSplitShard: {State: "batch-splitting", By: "batch-split"},
+	process.SplitShard:      {State: "splitting", By: "split"},
+	process.MergeShard:      {State: "merging", By: "merge"},
+	process.MoveShard:       {State: "moving", By: "move"},
+}
+
+// replicaRoles lists the roles that change the replicas of a shard in one step.
+var replicaRoles = []process.ShardRole{
+	process.AddReplica, process.RemoveReplica, process.AddLearner, process.ChangeVoters,
 }
 
 // Triggers returns the states of the system's roles.
@@ -65,6 +74,12 @@ func (t *Tracker) Capabilities() []any {
 	if g.can(process.AddReplica) {
 		parts = append(parts, shardMembers{t.changer})
 	}
+	if g.can(process.ChangeVoters) {
+		parts = append(parts, jointMembers{shardMembers{t.changer}})
+	}
+	if g.can(process.BatchSplitShard) {
+		parts = append(parts, batchSplits{t.changer})
+	}
 	if g.can(process.SplitShard) {
 		parts = append(parts, shardSplits{t.changer})
 	}
@@ -75,7 +90,7 @@ func (t *Tracker) Capabilities() []any {
 		parts = append(parts, shardMoves{t.changer})
 	} else if g.can(process.MoveShard) {
 		parts = append(parts, replicaMoves{t.changer})
-	} else if g.can(process.AddReplica) {
+	} else if g.can(process.AddReplica) && !g.can(process.AddLearner) {
 		parts = append(parts, replicaSwaps{shardMembers{t.changer}})
 	}
 	return parts
@@ -106,14 +121,18 @@ func (t *changer) change(p world.Proc, region uint64, c process.ShardChange, isD
 	}
 	// A balancer may undo a change of the replicas between two polls. The epoch then counts both changes.
 	wasUndone := func(now process.Shard) bool {
-		changesOneReplica := c.Role == process.AddReplica || c.Role == process.RemoveReplica
-		return changesOneReplica && hasChangeCounters(now) && hasChangeCounters(c.Shard) &&
+		return slices.Contains(replicaRoles, c.Role) && hasChangeCounters(now) && hasChangeCounters(c.Shard) &&
 			now.Epoch[replicaCounter] >= c.Shard.Epoch[replicaCounter]+2
 	}
 	if !t.await(p, c.Shard.ID, func(now process.Shard) bool { return isDone(now) || wasUndone(now) }) {
-		return fmt.Errorf("the list of shards does not show the change after %v", changeElections*t.params.Election)
+		return t.errNotListed()
 	}
 	return nil
+}
+
+// errNotListed returns the error for a change whose result await has not seen.
+func (t *changer) errNotListed() error {
+	return fmt.Errorf("the list of shards does not show the change after %v", changeElections*t.params.Election)
 }
 
 // reserve waits up to an election time until no other change of the region or of c.Other is in
@@ -190,8 +209,8 @@ func (t *changer) request(c process.ShardChange) error {
 		}
 	}
 	involved := slices.DeleteFunc([]*process.Node{c.Shard.Leader, c.From, c.To}, func(n *process.Node) bool { return n == nil })
-	if len(involved) > 0 {
-		t.cluster.Observe(involved[rand.IntN(len(involved))], shardStates[c.Role].State, "" /* kind */)
+	if trigger, ok := shardStates[c.Role]; ok && len(involved) > 0 {
+		t.cluster.Observe(involved[rand.IntN(len(involved))], trigger.State, "" /* kind */)
 	}
 	timeout := min(max(t.params.Election, changeTimeoutMin), changeTimeoutMax)
 	return wait.WithTimeout(timeout, func(ctx context.Context) error { return t.adapter.ChangeShard(ctx, c) })
@@ -244,7 +263,7 @@ func (s shardMembers) RemovePeer(p world.Proc, region uint64, from world.NodeID)
 	return s.changer.change(p, region, c, func(now process.Shard) bool { return !hasReplica(now, c.From) })
 }
 
-// replicaSwaps moves replicas in a system without the role MoveShard.
+// replicaSwaps moves replicas in a system that has neither the role MoveShard nor learners.
 type replicaSwaps struct{ members shardMembers }
 
 // MoveReplica implements nemesis.ReplicaMoves.
@@ -291,18 +310,40 @@ func (s shardSplits) SplitKey(_ world.Proc, region uint64) []byte {
 
 // Split implements nemesis.Splits.
 func (s shardSplits) Split(p world.Proc, key []byte) error {
-	t := s.changer
+	return s.changer.split(p, string(key), process.ShardChange{Role: process.SplitShard})
+}
+
+// split performs a split of the shard that holds key, which becomes c.Key.
+func (t *changer) split(p world.Proc, key string, c process.ShardChange) error {
 	var region uint64
 	before, ok := t.currentShard(func(shard process.Shard) bool {
 		region = t.records[shard.ID].region
-		return t.sharding.holds(shard, string(key))
+		return t.sharding.holds(shard, key)
 	})
 	if !ok {
 		return errors.New("no shard has the key")
 	}
-	c := process.ShardChange{Role: process.SplitShard}
-	t.setKey(&c, string(key))
+	t.setKey(&c, key)
 	return t.change(p, region, c, func(now process.Shard) bool { return !sameKeys(now, before) })
+}
+
+// batchSplits provides the role BatchSplitShard.
+type batchSplits struct{ changer *changer }
+
+// SplitKeys implements nemesis.BatchSplits.
+func (s batchSplits) SplitKeys(_ world.Proc, region uint64, n int) [][]byte {
+	shard, err := s.changer.shardOf(region)
+	if err != nil {
+		return nil
+	}
+	return xslices.Map(s.changer.splitKeys(shard, n), func(key string) []byte { return []byte(key) })
+}
+
+// BatchSplit implements nemesis.BatchSplits.
+func (s batchSplits) BatchSplit(p world.Proc, keys [][]byte, right bool) error {
+	c := process.ShardChange{Role: process.BatchSplitShard, KeepsRight: right}
+	c.Keys = xslices.Map(keys, func(key []byte) string { return string(key) })
+	return s.changer.split(p, c.Keys[0], c)
 }
 
 // shardMerges provides the role MergeShard.

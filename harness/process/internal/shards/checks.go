@@ -140,6 +140,7 @@ func (t inspector) settle() shardResults {
 		still = max(still, stillMinSimulated)
 	}
 	for ; ; time.Sleep(t.pollInterval()) {
+		t.changer.leaveLateJoints()
 		results := t.inspect(&history)
 		unchanged := time.Since(history.changedAt)
 		hasDefect := results.ownership != nil || violations.IsViolation(results.epochs) || results.replicas != nil
@@ -248,18 +249,25 @@ func (t inspector) checkEpochs(best listing) error {
 	return nil
 }
 
-// checkReplicas checks the number of replicas of each shard in the best list. One on a node that has left
-// the cluster does not count. t.mu must be held.
-func (t inspector) checkReplicas(best listing) error {
+// checkReplicas checks the number of voters of each shard in the best list. One on a node that has left
+// the cluster does not count. A correct system may leave the learners of a fault alone, and so may lack
+// voters if learners occupy all other stores. t.mu must be held.
+func (t inspector) checkReplicas(best listing) (unchecked error) {
 	wanted := t.replicasWanted()
 	for _, s := range best.shards {
 		s.Replicas = slices.DeleteFunc(slices.Clone(s.Replicas), (*process.Node).IsAbsent)
-		if wanted > 0 && len(s.Replicas) != wanted {
+		voters := len(votersOf(s))
+		switch {
+		case t.awaitsLeave(s):
+			unchecked = fmt.Errorf("the role %s has not ended the joint configuration of shard %s, which is on %s",
+				process.LeaveJoint, s.ID, replicaNames(s))
+		case wanted == 0 || voters == wanted:
+		case voters > wanted || len(s.Replicas) < len(t.members()):
 			return t.violationLocked(replicationProperty, s, "shard %s is on %s"+harness.AfterHealing+", but needs %s",
 				s.ID, replicaNames(s), nemesis.Plural(uint64(wanted), "replica"))
 		}
 	}
-	return nil
+	return unchecked
 }
 
 // placementHistory records how the keys and the replicas of the shards change. It ignores their leaders,

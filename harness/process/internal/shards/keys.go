@@ -107,3 +107,32 @@ func (t *Tracker) usedKeys(s process.Shard) []string {
 	}
 	return slices.DeleteFunc(t.keysIn(s, usedKeysMax), isFirst)
 }
+
+// splitKeys returns up to n keys at which a range can be split, in ascending order. They are spread over
+// the keys in use or, if those are too few, over all that were used. Unused keys after the last one make up
+// for the rest, and yield empty shards. A range that clients have not used has no split keys.
+func (t *Tracker) splitKeys(s process.Shard, n int) (keys []string) {
+	t.mu.Lock()
+	used := t.keysIn(s, hotKeysMax)
+	if len(used) <= n {
+		used = t.keysIn(s, usedKeysMax)
+	}
+	t.mu.Unlock()
+	if len(used) == 0 {
+		return nil
+	}
+	slices.Sort(used)
+	last := used[len(used)-1]
+	used = slices.DeleteFunc(slices.Compact(used), func(key string) bool { return key == s.Start })
+
+	parts := min(n, len(used))
+	for i := range parts {
+		keys = append(keys, used[(2*i+1)*len(used)/(2*parts)]) // the middle of the i-th part
+	}
+	for i := parts; i < n; i++ {
+		if key := fmt.Sprintf("%s~cut%03d", last, i); t.sharding.holds(s, key) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}

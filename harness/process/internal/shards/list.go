@@ -36,6 +36,13 @@ func (g scheme) check() error {
 		return fmt.Errorf("shards: the role %s requires the role %s: declare both", process.MergeShard, process.SplitShard)
 	case g.can(process.SplitShard) && g.Slots > 0 && g.SlotOf == nil:
 		return fmt.Errorf("shards: the role %s requires the function that maps keys to slots", process.SplitShard)
+	case g.can(process.AddLearner) != g.can(process.ChangeVoters), g.can(process.AddLearner) != g.can(process.LeaveJoint):
+		return fmt.Errorf("shards: the roles %s, %s and %s require each other: declare all three",
+			process.AddLearner, process.ChangeVoters, process.LeaveJoint)
+	case g.can(process.AddLearner) && !g.can(process.RemoveReplica):
+		return fmt.Errorf("shards: the role %s requires the role %s: declare both", process.AddLearner, process.RemoveReplica)
+	case g.can(process.BatchSplitShard) && g.Slots > 0:
+		return fmt.Errorf("shards: the role %s requires ranges of keys, but the system has slots", process.BatchSplitShard)
 	case len(g.MoveSteps) > 0 && !g.can(process.MoveShard):
 		return fmt.Errorf("shards: the steps of a move require the role %s", process.MoveShard)
 	}
@@ -74,7 +81,9 @@ func (g scheme) normalize(list []process.Shard) ([]process.Shard, error) {
 			return nil, fmt.Errorf("%w: item %d, with the ID %q: %w", process.ErrMalformedShards, i+1, s.ID, err)
 		}
 		s.Slots = slices.SortedFunc(slices.Values(s.Slots), compareSlots)
-		s.Replicas = slices.SortedFunc(slices.Values(s.Replicas), func(a, b *process.Node) int { return a.ID - b.ID })
+		for _, nodes := range []*[]*process.Node{&s.Replicas, &s.Learners, &s.Promoting, &s.Demoting} {
+			*nodes = slices.SortedFunc(slices.Values(*nodes), func(a, b *process.Node) int { return a.ID - b.ID })
+		}
 		if s.Leader != nil && !hasReplica(*s, s.Leader) {
 			s.Leader = nil
 		}
@@ -97,6 +106,11 @@ func (g scheme) checkForm(s process.Shard) error {
 		return errors.New("a replica is no node of the cluster")
 	case g.Slots == 0 && len(s.Slots) > 0:
 		return errors.New("it has slots, but the number of slots is not declared")
+	}
+	for _, n := range slices.Concat(s.Learners, s.Promoting, s.Demoting) {
+		if n == nil || !hasReplica(s, n) {
+			return errors.New("a learner, or a voter of a joint configuration, is not among the replicas")
+		}
 	}
 	for _, r := range s.Slots {
 		if r.First < 0 || r.First > r.Last || r.Last >= g.Slots {
@@ -212,17 +226,25 @@ func hasSlot(s process.Shard, slot int) bool {
 }
 
 // hasReplica reports whether the node holds the shard.
-func hasReplica(s process.Shard, n *process.Node) bool {
-	return slices.ContainsFunc(s.Replicas, func(r *process.Node) bool { return r.ID == n.ID })
+func hasReplica(s process.Shard, n *process.Node) bool { return hasNode(s.Replicas, n) }
+
+// hasNode reports whether n is one of the nodes.
+func hasNode(nodes []*process.Node, n *process.Node) bool {
+	return slices.ContainsFunc(nodes, func(other *process.Node) bool { return other.ID == n.ID })
 }
+
+// votersOf returns the replicas that are not learners.
+func votersOf(s process.Shard) []*process.Node {
+	return xslices.Filter(s.Replicas, func(n *process.Node) bool { return !hasNode(s.Learners, n) })
+}
+
+// isJoint reports whether the shard is in a joint configuration.
+func isJoint(s process.Shard) bool { return len(s.Promoting)+len(s.Demoting) > 0 }
 
 // sameKeys reports whether two normalized shards have the same range and the same slots.
 func sameKeys(s process.Shard, other process.Shard) bool {
 	return rangeOf(s) == rangeOf(other) && slices.Equal(s.Slots, other.Slots)
 }
-
-// storesOf returns the IDs of the replicas' nodes.
-func storesOf(s process.Shard) []world.NodeID { return xslices.Map(s.Replicas, idOf) }
 
 // idOf returns the ID of a node, or 0 if n is nil.
 func idOf(n *process.Node) world.NodeID {
@@ -232,14 +254,25 @@ func idOf(n *process.Node) world.NodeID {
 	return world.NodeID(n.ID)
 }
 
-// replicaNames returns the names of the replicas' nodes, such as "n1, n2".
+// replicaNames returns the names of the replicas' nodes, such as "n1, n2, n3 (learner)".
 func replicaNames(s process.Shard) string {
-	return cmp.Or(xslices.Join(s.Replicas, ", ", func(n *process.Node) string { return n.Name }), "no node")
+	describe := func(n *process.Node) string {
+		switch {
+		case hasNode(s.Learners, n):
+			return n.Name + " (learner)"
+		case hasNode(s.Promoting, n):
+			return n.Name + " (promoting)"
+		case hasNode(s.Demoting, n):
+			return n.Name + " (demoting)"
+		}
+		return n.Name
+	}
+	return cmp.Or(xslices.Join(s.Replicas, ", ", describe), "no node")
 }
 
 // placementOf returns a text that is equal for normalized shards with the same ID, keys and replicas.
 func placementOf(s process.Shard) string {
-	return fmt.Sprintf("%q %q %q %v %v", s.ID, s.Start, s.End, s.Slots, storesOf(s))
+	return fmt.Sprintf("%q %q %q %v %v", s.ID, s.Start, s.End, s.Slots, replicaNames(s))
 }
 
 // fingerprint returns a text that is equal for equal normalized lists.

@@ -56,6 +56,9 @@ type shardRecord struct {
 	// replicaChanges and keyChanges count the changes that the tracker has seen. They replace the epoch
 	// of a shard with fewer than two counters.
 	replicaChanges, keyChanges uint64
+	// mayStayJoint is set once a joint configuration with an explicit end has been requested. It is never
+	// cleared, because a delayed request may still take effect.
+	mayStayJoint bool
 }
 
 // Cluster is what the shards need from the nodes of their system.
@@ -294,7 +297,7 @@ func (t *Tracker) adopt(l listing) {
 	}
 	for _, s := range next {
 		old, existed := findShard(t.current, s.ID)
-		if existed && !slices.Equal(storesOf(s), storesOf(old)) {
+		if existed && replicaNames(s) != replicaNames(old) {
 			t.records[s.ID].replicaChanges++
 		}
 		if existed && !sameKeys(s, old) {
@@ -323,16 +326,23 @@ func (t *Tracker) regionsLocked() (regions []nemesis.Region) {
 			ConfVer: record.replicaChanges,
 			Version: record.keyChanges,
 			Leader:  idOf(s.Leader),
+			Joint:   isJoint(s),
 			Idle:    len(t.keysIn(s, hotKeysMax)) == 0,
 		}
+		r.ExplicitLeave = t.awaitsLeave(s)
 		if hasChangeCounters(s) {
 			r.ConfVer, r.Version = s.Epoch[replicaCounter], s.Epoch[keyCounter]
 		}
 		if t.sharding.Slots > 0 {
 			r.Start, r.End = slotBoundary(r.ID), slotBoundary(r.ID+1)
 		}
-		for _, store := range storesOf(s) {
-			r.Peers = append(r.Peers, nemesis.Peer{ID: uint64(store), Store: store})
+		for _, n := range s.Replicas {
+			r.Peers = append(r.Peers, nemesis.Peer{
+				ID:       uint64(n.ID),
+				Store:    idOf(n),
+				Learner:  hasNode(s.Learners, n),
+				Demoting: hasNode(s.Demoting, n),
+			})
 		}
 		regions = append(regions, r)
 	}
@@ -380,7 +390,7 @@ func (t *Tracker) CheckReady() error {
 		return fmt.Errorf("in the list of shards from %s, %w", best.node.Name, best.ownersErr)
 	}
 	for _, s := range best.shards {
-		if wanted := t.replicasWanted(); len(s.Replicas) < wanted {
+		if wanted := t.replicasWanted(); len(votersOf(s)) < wanted {
 			return fmt.Errorf("shard %s has replicas on %s, but needs %d", s.ID, replicaNames(s), wanted)
 		}
 		if t.listsLeaders && s.Leader == nil && t.sharding.hasKeys(s) {
