@@ -230,7 +230,9 @@ func TestBrowserShowsPorcupineVisualization(t *testing.T) {
 func TestBrowserZooms(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
-	b := openReport(t, render(t, sampleRun(checker.FAIL)))
+	d := sampleRun(checker.FAIL)
+	d.History.Ops[len(d.History.Ops)-1].Return = 20 * second // the workload fills the run
+	b := openReport(t, render(t, d))
 	b.waitDrawn()
 	requireRange := func(from, to float64) {
 		t.Helper()
@@ -238,8 +240,11 @@ func TestBrowserZooms(t *testing.T) {
 			const [a, b] = document.querySelector('#stretch').textContent.split(' to ').map(parseFloat);
 			return Math.abs(a - %g) < .1 && Math.abs(b - %g) < .1 })()`, from, to))
 	}
+	requireRange(0, 20)
+	b.do(chromedp.Click(chromedp.CSS(".first .show")))
+	b.await(`!document.querySelector('#stretch').textContent.startsWith('0')`)
 	from, to := b.visibleRange()
-	require.Less(t, to-from, 1., "the page opens at the violation")
+	require.Less(t, to-from, 1., "the button zooms in on the violation")
 	b.do(chromedp.Click(chromedp.CSS("#fit")))
 	requireRange(0, 20)
 	before := b.screenshot("", "#panel-clients")
@@ -272,6 +277,24 @@ func TestBrowserZooms(t *testing.T) {
 	requireRange(10, 15)
 	b.do(chromedp.Click(chromedp.CSS("#fit")))
 	requireRange(0, 20)
+	require.Empty(t, b.consoleErrors())
+}
+
+// TestBrowserOpensOnTheWorkload checks a run that continues long after its 19 seconds of operations.
+func TestBrowserOpensOnTheWorkload(t *testing.T) {
+	t.Parallel()
+	d := sampleRun(checker.OK)
+	d.Virtual = 60 * time.Second
+	b := openReport(t, render(t, d))
+	b.waitDrawn()
+	opening := b.text("#stretch")
+	_, to := b.visibleRange()
+	require.InDelta(t, 19, to, .5)
+
+	b.do(chromedp.Click(chromedp.CSS("#out")), chromedp.Click(chromedp.CSS("#out")))
+	b.await(`/^0\.0+ s to 60\.0+ s$/.test(document.querySelector('#stretch').textContent)`)
+	b.do(chromedp.Click(chromedp.CSS("#fit")))
+	b.await(fmt.Sprintf("document.querySelector('#stretch').textContent === %q", opening))
 	require.Empty(t, b.consoleErrors())
 }
 

@@ -218,3 +218,28 @@ func TestViolationContext(t *testing.T) {
 	get.ApplyIndex = 9
 	require.NotContains(t, describe(), "Stale read")
 }
+
+func TestTimelineOpensOnTheWorkload(t *testing.T) {
+	t.Parallel()
+	workload := &checker.History{Ops: []checker.Op{
+		{ID: 1, Kind: checker.Get, Invoke: 10 * second, Return: 11 * second},
+		{ID: 2, Kind: checker.Get, Invoke: 12 * second, Return: checker.Never},
+		{ID: 3, Kind: checker.Get, Invoke: 19 * second, Return: 20 * second},
+	}}
+	for name, c := range map[string]struct {
+		history    *checker.History
+		violations []checker.Violation
+		want       [2]int64
+	}{
+		"no failure":           {history: workload, want: [2]int64{9.9e6, 20.1e6}},
+		"failure within":       {history: workload, violations: []checker.Violation{{At: 15 * second}}, want: [2]int64{9.9e6, 20.1e6}},
+		"failure without time": {history: workload, violations: []checker.Violation{{}}, want: [2]int64{9.9e6, 20.1e6}},
+		"earlier failure":      {history: workload, violations: []checker.Violation{{At: 5 * second}}, want: [2]int64{4.85e6, 20.15e6}},
+		"failure at the end":   {history: workload, violations: []checker.Violation{{At: 100 * second}}, want: [2]int64{9.1e6, 100e6}},
+		"no operations":        {violations: []checker.Violation{{At: 5 * second}}, want: [2]int64{0, 100e6}},
+	} {
+		p := packAndDecode(t, Data{Virtual: 100e9, History: c.history, Violations: c.violations}, opsDrawnMax)
+		require.Equal(t, c.want, p.Opening, name)
+		require.EqualValues(t, 100e6, p.End, name)
+	}
+}

@@ -131,7 +131,7 @@ class Panel {
     canvas.addEventListener('pointerup', drop);
     canvas.addEventListener('pointercancel', drop);
     canvas.addEventListener('pointerleave', () => { view.hover(null); tip.hide(); });
-    canvas.addEventListener('dblclick', () => view.all());
+    canvas.addEventListener('dblclick', () => view.reset());
     canvas.addEventListener('wheel', (e) => {
       if (!e.ctrlKey && !e.metaKey) return;
       e.preventDefault();
@@ -159,7 +159,7 @@ function keys(view, event) {
     case 'ArrowRight': view.pan(step); break;
     case '+': case '=': view.by(.5); break;
     case '-': view.by(2); break;
-    case '0': case 'Home': view.all(); break;
+    case '0': case 'Home': view.reset(); break;
     case 'Escape': tip.hide(); view.hover(null); return;
     default: return;
   }

@@ -45,7 +45,7 @@ function chart(view, box, {height, series, y, under, splits, words}) {
     view.hover(plot.posToVal(e.clientX - plot.over.getBoundingClientRect().left, 'x'));
   });
   plot.over.addEventListener('pointerleave', () => view.hover(null));
-  plot.over.addEventListener('dblclick', () => view.all());
+  plot.over.addEventListener('dblclick', () => view.reset());
   view.hoverers.push((t) => plot.setCursor(t === null ? {left: -10, top: -10} : {left: plot.valToPos(t, 'x'), top: 0}, false));
   return plot;
 }

@@ -75,7 +75,7 @@ function overview(view) {
     began = null;
   });
   canvas.addEventListener('pointercancel', () => { began = null; });
-  canvas.addEventListener('dblclick', () => view.all());
+  canvas.addEventListener('dblclick', () => view.reset());
   canvas.addEventListener('keydown', (e) => keys(view, e));
 }
 
@@ -97,7 +97,7 @@ function tools(view) {
   $('out').addEventListener('click', () => view.by(2));
   $('fit').addEventListener('click', () => {
     for (const name of inputs) { $(name).value = ''; view.set(name, ''); }
-    view.all();
+    view.reset();
   });
   for (const button of document.querySelectorAll('.show')) {
     button.hidden = false;
@@ -105,13 +105,6 @@ function tools(view) {
       show(run.marks[+button.dataset.mark]);
       $('bar').scrollIntoView({behavior: 'smooth', block: 'start'});
     });
-  }
-  if (run.marks.length > 0) show(run.marks[0]);
-  if (run.marks.length > 0 && run.wide) {
-    const items = run.lanes.flatMap((lane) => lane.items).filter((item) => item.style !== 'leader');
-    const from = items.reduce((first, item) => Math.min(first, item.from), view.from);
-    const margin = (view.to - from) * .05;
-    view.zoom(Math.max(from - margin, 0), view.to + margin);
   }
   const grouped = (n) => n.toString().replace(/\B(?=(\d{3})+$)/g, '\u202f');
   view.listeners.unshift(() => {

@@ -3,8 +3,6 @@
 class View {
   constructor(run) {
     this.run = run;
-    this.from = 0;
-    this.to = run.end;
     this.filter = {key: '', client: '', region: '', kind: '', outcome: ''};
     // mark is the selected violation. Its operations are highlighted, and its key must match exactly.
     this.mark = null;
@@ -12,6 +10,7 @@ class View {
     this.hoverers = [];
     this.waiting = false;
     this.select();
+    this.reset();
   }
 
   // changed schedules one redraw before the next frame.
@@ -44,7 +43,8 @@ class View {
     this.zoom(this.from + Math.max(-this.from, d), this.to + Math.max(-this.from, d));
   }
 
-  all() { this.zoom(0, this.run.end); }
+  // reset shows the workload and the violations. Zooming out shows the rest of the run.
+  reset() { this.zoom(...this.run.opening); }
 
   set(name, value) {
     this.filter[name] = value;
