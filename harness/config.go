@@ -76,6 +76,8 @@ type Config struct {
 	ListVariants bool `json:"list_variants,omitempty"`
 	// Observe fills Summary.Moments if a simulated run fails. It does not affect the trace.
 	Observe bool `json:"observe,omitempty"`
+	// ListMessages fills Summary.Messages in a simulated world of actors. It does not affect the trace.
+	ListMessages bool `json:"list_messages,omitempty"`
 	// StartTimeout is how long the system may take to become ready; 0 selects DefaultStartTimeout.
 	// If it exceeds RecoveryTimeout, it also replaces that, because a recovery restarts nodes.
 	StartTimeout time.Duration `json:"start_timeout_ns,omitempty"`
@@ -85,7 +87,8 @@ type Config struct {
 	// Wall selects real time, which is not deterministic. System must then provide its own nodes,
 	// such as processes, and implement nemesis.Target.
 	Wall bool `json:"-"`
-	// Net configures the simulated network; the zero value selects its defaults.
+	// Net sets the latencies of the simulated network; the zero value selects sim.ReliableNet. Only the
+	// faults of the plan may lose, duplicate or reorder messages.
 	Net sim.NetConfig `json:"-"`
 	// Disk configures the simulated disks; the zero value selects their defaults.
 	Disk sim.DiskConfig `json:"-"`

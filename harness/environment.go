@@ -2,6 +2,7 @@ package harness
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -89,6 +90,7 @@ func (c Config) parameters() Parameters {
 	if system, ok := c.System.(Configurer); ok && !c.Wall {
 		system.Configure(&p)
 	}
+	p.World.Net = cmp.Or(p.World.Net, sim.ReliableNet())
 	if system, ok := c.System.(Sized); ok {
 		seed := WorkloadSeed(c.Seed, c.Workload)
 		p.Knobs.ValueLimit = system.ValueBytesMax()

@@ -16,7 +16,10 @@ const variantStream = 2
 // plan is the plan of a run, with the fault families that were considered for it. It does not change
 // once the run has begun.
 type plan struct {
+	// Plan lacks the message faults.
 	nemesis.Plan
+	// whole is the plan with them.
+	whole nemesis.Plan
 	// given is set if the plan comes from the configuration.
 	given bool
 	// available names the families from which the schedule was generated.
@@ -26,6 +29,9 @@ type plan struct {
 	// variants is set if Config.ListVariants is.
 	variants []nemesis.Variant
 }
+
+// String returns the text of the whole plan.
+func (p plan) String() string { return p.whole.String() }
 
 // hasGivenPlan reports whether the run has exactly the faults and steps of Schedule.
 func (c Config) hasGivenPlan() bool { return c.Schedule != "" || c.Script != nil }
@@ -58,7 +64,8 @@ func (pl planner) makePlan() (plan, error) {
 			return plan{}, err
 		}
 	}
-	result.Plan = draft.Plan
+	result.whole = draft.Plan
+	result.Plan = withoutMessageFaults(draft.Plan)
 	return result, checkPlan(draft.Plan, pl.extension.Steps)
 }
 
@@ -92,7 +99,9 @@ func (pl planner) generate(draft *Draft, result *plan) error {
 	}
 
 	draft.Schedule, draft.Episodes = nemesis.GenerateEpisodes(draft.Rand, draft.Families, c.Duration, stores, *opts)
-	draft.Steps = ChooseSteps(pl.extension.Steps, draft.Families, WorkloadSeed(c.Seed, c.Workload))
+	seed := WorkloadSeed(c.Seed, c.Workload)
+	draft.Plan = draft.WithUnreliableNetwork(seed, draft.Families, c.Duration, *opts)
+	draft.Steps = ChooseSteps(pl.extension.Steps, draft.Families, seed)
 	if c.Unhealed {
 		draft.Steps = slices.DeleteFunc(draft.Steps, func(step nemesis.Step) bool { return step.Stage == nemesis.After })
 	}

@@ -28,8 +28,10 @@ type record struct {
 
 	// traffic holds the main workload, followed by the companions.
 	traffic []*traffic
-	// injected holds the faults that have started or been skipped so far.
+	// injected holds the faults that have started or been skipped so far, apart from message faults.
 	injected []nemesis.Record
+	// messages performs and records those. It is nil until the plan is known.
+	messages *nemesis.MessageInjector
 	// actions holds what the steps have done.
 	actions actionLog
 	// changeLog holds the changes that the system has reported.
@@ -107,8 +109,9 @@ func (rec *record) addFault(r nemesis.Record) {
 
 // faults returns the faults of the run so far. Active faults are reported as ending now.
 func (rec *record) faults() []Fault {
-	all := make([]Fault, len(rec.injected))
-	for i, r := range rec.injected {
+	records := rec.faultRecords()
+	all := make([]Fault, len(records))
+	for i, r := range records {
 		if r.Title == "" { // the injection has not returned
 			r.Title, r.Description = nemesis.Describe(r.Fault)
 		}
@@ -120,13 +123,14 @@ func (rec *record) faults() []Fault {
 // ineffectiveFamilies returns the requested families that the system supports, but of which no fault
 // has taken effect. A given plan requests the families that it contains.
 func (rec *record) ineffectiveFamilies() (names []string) {
-	entries := rec.plan.Entries()
+	entries := rec.plan.whole.Entries()
+	records := rec.faultRecords()
 	for _, family := range nemesis.Families() {
 		belongs := func(e nemesis.Entry) bool { return nemesis.FamilyOf(e.Fault) == family.Name }
 		tookEffect := func(r nemesis.Record) bool { return r.TookEffect && belongs(r.Entry) }
 		requested := slices.Contains(rec.plan.available, family.Name) || slices.ContainsFunc(entries, belongs)
 		inAction := rec.actions.hasFault(func(name string) bool { return name == family.Name })
-		if requested && !inAction && !slices.ContainsFunc(rec.injected, tookEffect) {
+		if requested && !inAction && !slices.ContainsFunc(records, tookEffect) {
 			names = append(names, family.Name)
 		}
 	}
@@ -141,8 +145,8 @@ func (rec *record) hadClockFault() bool {
 }
 
 // hadNoFaults reports whether the system has run undisturbed. That is never so in a simulated world
-// of actors, which may lose messages even without a fault, nor in a check of the setup, whose faults are
-// not recorded.
+// of actors, whose latencies and disks are erratic even without a fault, nor in a check of the setup, whose
+// faults are not recorded.
 func (rec *record) hadNoFaults() bool {
 	if rec.setupStep() != nil {
 		return false
@@ -153,12 +157,16 @@ func (rec *record) hadNoFaults() bool {
 // lacksFaults reports whether the run was meant to have faults, but none has taken effect. The faults
 // of steps count only if the schedule has none.
 func (rec *record) lacksFaults() bool {
+	records := rec.faultRecords()
 	if len(rec.plan.Schedule) > 0 {
-		return !slices.ContainsFunc(rec.injected, func(r nemesis.Record) bool {
-			return r.TookEffect && r.Step == 0 && r.Index < len(rec.plan.Schedule)
+		// Most plans have an unreliable network, which does not make up for their other faults.
+		return !slices.ContainsFunc(records, func(r nemesis.Record) bool {
+			isUnreliableNetwork := nemesis.IsMessageFault(r.Fault) && !nemesis.IsSingleMessage(r.Fault)
+			isScheduled := r.Step == 0 && r.Index < len(rec.plan.whole.Schedule)
+			return r.TookEffect && (isScheduled || r.Step == nemesis.StartStep) && !isUnreliableNetwork
 		})
 	}
-	wantsFaults := len(rec.plan.Entries()) > 0 || (!rec.plan.given && rec.cfg.Nemesis != noFaults)
-	tookEffect := slices.ContainsFunc(rec.injected, func(r nemesis.Record) bool { return r.TookEffect })
+	wantsFaults := len(rec.plan.whole.Entries()) > 0 || (!rec.plan.given && rec.cfg.Nemesis != noFaults)
+	tookEffect := slices.ContainsFunc(records, func(r nemesis.Record) bool { return r.TookEffect })
 	return wantsFaults && !tookEffect && !rec.actions.hasFault(anyFamily)
 }

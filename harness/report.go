@@ -61,6 +61,7 @@ func (res *results) completePage(sum *Summary) report.Data {
 		page.Warnings = append(slices.Clone(page.Warnings), warning)
 	}
 	page.NeedsNoFault = sum.needsNoFault()
+	page.Conditions = sum.Conditions
 	page.Requests = requestsOf(res.recordedScript())
 	page.Actions = res.record.actions.list(true /* all */)
 	page.Stages = reportStages(sum, res.record.steps)
@@ -71,7 +72,7 @@ func (res *results) completePage(sum *Summary) report.Data {
 	page.Replay = res.cfg.Replay
 	page.Reproduction = sum.Config.Reproduction()
 	page.Nodes = res.env.serverNodes()
-	for _, r := range res.record.injected {
+	for _, r := range res.record.faultRecords() {
 		if r.Skipped == "" {
 			page.FaultDescriptions = append(page.FaultDescriptions, r.Description)
 		}
@@ -117,7 +118,7 @@ func (res *results) page() report.Data {
 		d.DetectedBy = res.triage.detectedBy(&d.Violations[0])
 	}
 	d.Faults = slices.DeleteFunc(res.record.faults(), func(f Fault) bool { return f.Skipped != "" })
-	d.SkippedFaults = len(res.record.injected) - len(d.Faults)
+	d.SkippedFaults = len(res.record.faultRecords()) - len(d.Faults)
 	return d
 }
 

@@ -65,6 +65,9 @@ func Prepare(c Config) (*Prepared, error) {
 		return nil, Usagef("%w", err)
 	}
 	params := c.parameters()
+	if err := checkReliable(params.World.Net); err != nil {
+		return nil, Usagef("%w", err)
+	}
 	env, err := openEnvironment(c, params, loads[0])
 	if err != nil {
 		return nil, err
@@ -109,6 +112,7 @@ func (r *Prepared) startAndPlan(params Parameters) error {
 		return Usagef("%w", err)
 	}
 	r.record.setPlan(planned, r.player.extension.Steps)
+	r.record.armMessageFaults(&r.player.clients.clock)
 	r.planned = true
 	// The plan is written first, so that a run that kills its process can be repeated.
 	return r.cfg.writeFile(ScheduleFile, planned.String())

@@ -23,6 +23,9 @@ type Stage struct {
 	WallS float64 `json:"wall_s"`
 }
 
+// IsStart reports whether the stage is the one in which the system starts.
+func (s Stage) IsStart() bool { return s.Name == startStage }
+
 // Names of the harness's own stages, other than those that are named after a check.
 const (
 	startStage  = "start"

@@ -30,6 +30,7 @@ func (res *results) summary() *Summary {
 		Ops:         res.record.counts(),
 		Faults:      res.record.faults(),
 		Actions:     res.record.actions.list(res.verdict.worst != checker.OK),
+		Messages:    res.record.affectedMessages(),
 		Stages:      res.record.stages.list(),
 		VirtualS:    res.env.Now().Seconds(),
 		WallS:       sinceWall(res.record.stages.began).Seconds(),

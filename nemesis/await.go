@@ -58,6 +58,9 @@ const (
 type Clock struct {
 	// mu guards the fields below.
 	mu sync.Mutex
+	// begun is set once the first schedule has begun, at began.
+	begun bool
+	began world.Time
 	// lag is the total length of the waits that have ended.
 	lag time.Duration
 	// stopped is set during a wait, which began at stoppedAt.
@@ -65,6 +68,22 @@ type Clock struct {
 	stoppedAt world.Time
 	// poll is the shortest result of Until during a wait.
 	poll time.Duration
+}
+
+// begin records the start of a schedule, unless an earlier one has used the clock.
+func (c *Clock) begin(now world.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.begun {
+		c.begun, c.began = true, now
+	}
+}
+
+// origin returns the start of the first schedule, and reports whether that has begun.
+func (c *Clock) origin() (began world.Time, begun bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.began, c.begun
 }
 
 // lagAt returns the time for which the clock has been stopped until now.

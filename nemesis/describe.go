@@ -78,6 +78,8 @@ func (d *describer) valueOf(p formToken) fieldValue {
 	switch x := v.Interface().(type) {
 	case Selector:
 		return d.selectorValue(x, selectorScope(p.valid))
+	case endpoint:
+		return fieldValue{short: x.name(), long: x.name()}
 	case Condition:
 		x.SingleRegion = false // the evidence names the region of the match
 		return fieldValue{short: x.String(), long: x.String()}

@@ -80,6 +80,7 @@ func serverNeeds() map[string]string {
 		needDiskDamage, needPDFaults, needPDOperators, needOtherClusters, needClientCalls, needDisasters,
 		needFileErrors,
 		needHeldWork,
+		needInterception,
 	} {
 		needs[c.String()] = storeOnly
 	}

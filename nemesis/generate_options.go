@@ -36,6 +36,8 @@ type Options struct {
 	// Light selects only independent faults, four times less frequent than usual, for behavior that
 	// takes time to develop.
 	Light bool
+	// LossyStart lets a plan disturb the messages of the system's start, at times heavily.
+	LossyStart bool
 	// FullyReplicated is true if every store holds every region, so that no replica can be added.
 	FullyReplicated bool
 	// PDs is the number of PD members. Zero means one, unless Target has no PD.

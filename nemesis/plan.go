@@ -8,15 +8,18 @@ import (
 	"strings"
 )
 
-// Plan lists everything that disturbs a system during one run. Its text has the faults of the
-// workload first, and then one line for each step, which that step's own faults follow:
+// Plan lists everything that disturbs a system during one run. Its text has the faults of the start
+// and of the workload first, and then one line for each step, which that step's own faults follow:
 //
+//	start +0.000s net lose bootstrap-request store(1)->pd(1)
 //	+1.250s for 0.800s partition isolate(leader(3))
 //	during generated-calls seed(17)
 //	then contention seed(4711) nemesis(split,merge) only(3,7-9)
 //	then race seed(12)
 //	  +0.000s merge region(3) left
 type Plan struct {
+	// Start holds the message faults of the system's start, with times from the beginning of the run.
+	Start Schedule
 	// Schedule holds the faults that are injected while the workload runs.
 	Schedule Schedule
 	// Steps lists the steps in the order in which they start, so those of the stage During come
@@ -106,6 +109,9 @@ const emptyPlan = "# no faults and no steps\n"
 // callers can use "" for a plan that has yet to be generated.
 func (p Plan) String() string {
 	var b strings.Builder
+	for _, e := range p.Start {
+		fmt.Fprintln(&b, startWord, e)
+	}
 	b.WriteString(p.Schedule.String())
 	for _, step := range p.Steps {
 		fmt.Fprintln(&b, step)
@@ -116,9 +122,9 @@ func (p Plan) String() string {
 	return cmp.Or(b.String(), emptyPlan)
 }
 
-// Entries returns the entries of the plan's schedule, followed by those of its steps.
+// Entries returns the entries of the plan's start and schedule, followed by those of its steps.
 func (p Plan) Entries() Schedule {
-	all := slices.Clone(p.Schedule)
+	all := slices.Concat(p.Start, p.Schedule)
 	for _, step := range p.Steps {
 		all = append(all, step.Schedule...)
 	}
@@ -128,7 +134,7 @@ func (p Plan) Entries() Schedule {
 // Without returns a copy of the plan that has no faults of the named families. It keeps all steps.
 func (p Plan) Without(families []string) Plan {
 	isKept := func(e Entry) bool { return !slices.Contains(families, FamilyOf(e.Fault)) }
-	less := Plan{Schedule: filter(p.Schedule, isKept)}
+	less := Plan{Start: filter(p.Start, isKept), Schedule: filter(p.Schedule, isKept)}
 	for _, step := range p.Steps {
 		allowed := []string{}
 		for _, f := range allFamilies {

@@ -18,6 +18,8 @@ const (
 	seedRange = "0..18446744073709551615"
 	// noneWord stands for an empty list of families.
 	noneWord = "none"
+	// startWord precedes each entry of Plan.Start.
+	startWord = "start"
 )
 
 // listPattern matches the items between the parentheses of a list.
@@ -61,6 +63,12 @@ func (p *planParser) parseLine(s *scanner) error {
 
 	stage := Stage(s.word())
 	switch {
+	case stage == startWord:
+		s.skipSpace()
+		if !strings.HasPrefix(s.text[s.pos:], "+") {
+			return s.errorAt(s.pos, "want a time such as +1.250s, found %q", s.text[s.pos:])
+		}
+		return p.addEntryTo(&p.plan.Start, StartStep, s)
 	case stage != During && stage != After:
 		return s.errorAt(start, "want a time such as +1.250s, %s or %s, found %q", During, After, s.text[start:])
 	case stage == During && p.hasAfterStep():
@@ -81,14 +89,25 @@ func (p *planParser) hasAfterStep() bool {
 
 // addEntry adds an entry to the latest step of the stage After, or else to the plan's own schedule.
 func (p *planParser) addEntry(s *scanner) error {
-	schedule := &p.plan.Schedule
 	if p.hasAfterStep() {
-		schedule = &p.plan.Steps[len(p.plan.Steps)-1].Schedule
+		return p.addEntryTo(&p.plan.Steps[len(p.plan.Steps)-1].Schedule, len(p.plan.Steps), s)
 	}
+	return p.addEntryTo(&p.plan.Schedule, 0 /* step */, s)
+}
+
+// addEntryTo adds an entry to a schedule. step is the entry's Record.Step.
+func (p *planParser) addEntryTo(schedule *Schedule, step int, s *scanner) error {
+	start := s.pos
 	e, err := s.entry()
+	if err != nil {
+		return err
+	}
+	if why := e.misplaced(step); why != "" {
+		return s.errorAt(start, "%s", why)
+	}
 	*schedule = append(*schedule, e)
 	p.entries++
-	return err
+	return nil
 }
 
 // step parses the line of a step from its name on.

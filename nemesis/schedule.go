@@ -65,6 +65,9 @@ func ParseSchedule(text string) (Schedule, error) {
 	if len(plan.Steps) > 0 {
 		return nil, fmt.Errorf("schedule: unexpected step %q", plan.Steps[0])
 	}
+	if len(plan.Start) > 0 {
+		return nil, fmt.Errorf("schedule: unexpected fault of the start %q", plan.Start[0])
+	}
 	return plan.Schedule, err
 }
 

@@ -31,8 +31,8 @@ type form struct {
 	storesMin int
 	// traits is added to the family's traits.
 	traits faultTraits
-	// written marks a form that is never generated, because it needs knowledge of a failure. It has no
-	// variants.
+	// written marks a form that its family's generate never returns, usually because it needs knowledge of
+	// a failure. It has no variants.
 	written bool
 	// about describes the form for docs/reference/faults.md.
 	about string
@@ -333,6 +333,8 @@ func (s *scanner) nestedFault(to *Fault, valid string) (ok bool) {
 		s.nestedErr = s.errorAt(start, "\"when\" faults cannot be nested")
 	} else if _, isAwait := (*to).(Await); isAwait {
 		s.nestedErr = s.errorAt(start, "\"await\" cannot be nested")
+	} else if IsMessageFault(*to) {
+		s.nestedErr = s.errorAt(start, "this form of \"net\" cannot be nested")
 	} else if valid != "" && hasDuration(*to) {
 		s.nestedErr = s.errorAt(start, "%s has a duration: want an instantaneous fault", FamilyOf(*to))
 	}

@@ -171,6 +171,8 @@ func (g *generator) plainValues(of reflect.Type, p formToken) (values []any) {
 		return []any{Condition{State: AnyState}}
 	case of == reflect.TypeFor[Site]():
 		return []any{Site{Function: "main.main"}}
+	case of == reflect.TypeFor[endpoint]():
+		return []any{endpoint{Word: "store", N: 1}}
 	case of == reflect.TypeFor[Fault]():
 		return []any{splitFault{}}
 	case of.Kind() == reflect.String:

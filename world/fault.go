@@ -126,7 +126,7 @@ type FaultRecord struct {
 	// Kind is the fault's family.
 	Kind string `json:"kind"`
 	// Step is the position in the run's plan of the step whose schedule has the fault, counting from
-	// 1. It is 0 for the faults during the workload.
+	// 1. It is 0 for the faults during the workload, and -1 for those during the system's start.
 	Step int `json:"step,omitempty"`
 	// Entry is the index of the fault in that schedule. The faults that complete an upgrade follow
 	// the last entry. It is -1 for a fault that the step has chosen while it ran.

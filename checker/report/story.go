@@ -48,6 +48,10 @@ func newStory(d *Data) *story {
 		s.Race = strings.Join(c.Pauses, "; and ")
 		s.Scope = append(s.Scope, fmt.Sprintf("Its case, %s, has failed in %s with other timings.", c.File, c.Rate))
 	}
+	if len(d.Conditions) > 0 {
+		s.Scope = append(s.Scope, "Settings that are not listed as faults, but may matter: "+
+			strings.Join(d.Conditions, ", ")+".")
+	}
 	if d.NeedsNoFault {
 		s.Scope = append(s.Scope, "This failure needs no fault: none was injected.")
 	}

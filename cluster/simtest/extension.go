@@ -6,7 +6,6 @@ import (
 
 	"ordeal/cluster/invariants"
 	"ordeal/cluster/simtest/internal/checks"
-	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/nemesis"
 )
@@ -25,6 +24,8 @@ func (r *run) revise(draft *harness.Draft) error {
 	}
 	r.Plan = draft.Plan
 	r.episodes = draft.Episodes
+	r.Knobs.Late = r.Plan.LateMessageMax()
+	r.Observer.Invariants.Limits = r.Knobs.LivenessLimits()
 	// A delayed message can keep a follower from noticing that its leader is gone.
 	r.Observer.Invariants.Limits.WakeUp += r.Plan.Schedule.MessageDelayMax()
 	if !draft.Given {
@@ -109,8 +110,6 @@ func (r *run) bootstrap() {
 // endChaos follows the faults of the workload.
 func (r *run) endChaos() {
 	r.Hibernation.SampleHibernation(checks.SampleChaos)
-	// The time limits of the remaining checks assume a reliable network.
-	r.World.SetNet(knobs.QuietNet())
 }
 
 // restorePD adds the members that faults have removed from PD. Healing restores only nodes, links and

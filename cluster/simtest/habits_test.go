@@ -28,7 +28,7 @@ func TestHabits(t *testing.T) {
 		})
 		defer r.Close()
 		r.tune = func(k *knobs.Knobs) {
-			k.Impatience, k.Cold, k.RPCClients, k.Net, k.Traffic.HotKeys = 4, true, 2, knobs.QuietNet(), 16
+			k.Impatience, k.Cold, k.RPCClients, k.Traffic.HotKeys = 4, true, 2, 16
 		}
 		require.NoError(t, r.Prepare())
 		r.Play()

@@ -11,7 +11,6 @@ import (
 	"ordeal/cluster"
 	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/cluster/simtest/knobs"
 	"ordeal/nemesis"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -56,7 +55,7 @@ func (r *parityRun) do(name string, f func(world.Proc)) {
 func (r *parityRun) round() {
 	r.stop = false
 	if r.row.unreliable {
-		net := knobs.QuietNet()
+		net := sim.ReliableNet()
 		net.Loss = parityLoss
 		r.w.SetNet(net)
 	}
@@ -71,7 +70,7 @@ func (r *parityRun) round() {
 	}
 	r.w.Run(r.w.Now().Add(parityRound))
 	r.stop = true
-	r.w.SetNet(knobs.QuietNet())
+	r.w.SetNet(sim.ReliableNet())
 	r.await("the round")
 	if r.row.crash {
 		r.crashAll()

@@ -11,7 +11,6 @@ import (
 	"ordeal/cluster"
 	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/cluster/simtest/knobs"
 	"ordeal/internal/event"
 	"ordeal/internal/testutil"
 	"ordeal/world"
@@ -156,7 +155,7 @@ func (row parityScenario) config() cluster.Config {
 
 // runParity runs a scenario with a seed.
 func runParity(t *testing.T, row parityScenario, seed uint64) {
-	w := sim.New(sim.Config{Seed: seed, Net: knobs.QuietNet()})
+	w := sim.New(sim.Config{Seed: seed, Net: sim.ReliableNet()})
 	defer func() { require.NoError(t, w.Close()) }()
 	watch := state.NewObserver(w, 1)
 	cfg := row.config()

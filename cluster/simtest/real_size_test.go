@@ -28,7 +28,6 @@ func runRealSizePhase(t *testing.T, tune func(*knobs.Knobs)) *testRun {
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	require.NoError(t, r.Prepare())
 	require.NoError(t, r.start())
-	r.World.SetNet(knobs.QuietNet())
 	r.Step = &state.CurrentStep{StepRun: new(harness.StepRun)}
 	r.RealSize.RunUnderLoad(r.Step.Rand(0), r.Outage)
 	return r

@@ -1,8 +1,6 @@
 package simtest
 
 import (
-	"time"
-
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/internal/event"
 	"ordeal/world"
@@ -10,34 +8,30 @@ import (
 
 // This file implements the knobs that take effect when the cluster starts.
 
-const (
-	// startLossMax is how long the network may be lossy during the bootstrap.
-	startLossMax = 2 * time.Second
-	// snapshotRefusalsMax is the number of consecutive snapshot attempts that may fail for a
-	// region. An idle region makes one attempt per heartbeat.
-	snapshotRefusalsMax = 12
-)
+// snapshotRefusalsMax is the number of consecutive snapshot attempts that may fail for a region. An idle
+// region makes one attempt per heartbeat.
+const snapshotRefusalsMax = 12
 
-// start bootstraps the cluster, on a lossy network if the knob is set.
+// start bootstraps the cluster, under the faults of the plan's start.
 func (r *run) start() error {
-	if r.Knobs.StartLoss == 0 {
-		return r.Cluster.Start()
-	}
+	defer r.Handle.EndStartFaults()
+	return r.Cluster.Start()
+}
 
-	// The loss ends after startLossMax or with the bootstrap, whichever comes first.
-	started := false
-	lossy := r.Knobs.Net
-	lossy.Loss = max(lossy.Loss, r.Knobs.StartLoss)
-	r.World.SetNet(lossy)
-	r.World.After(startLossMax, func() {
-		if !started {
-			r.World.SetNet(r.Knobs.Net)
+// conditions returns harness.Summary.Conditions.
+func (r *run) conditions() (all []string) {
+	k := &r.Knobs
+	add := func(applies bool, condition string) {
+		if applies {
+			all = append(all, condition)
 		}
-	})
-	err := r.Cluster.Start()
-	started = true
-	r.World.SetNet(r.Knobs.Net)
-	return err
+	}
+	add(k.Disk.Stall > 0, "syncs that stall at times")
+	add(k.Store.ClockDrift > 0, "drifting clocks")
+	add(k.RPCFaults.BreakEvery > 0, "streams of clients that break or stall")
+	add(k.Impatience > 0, "calls with short deadlines")
+	add(k.LateSnapshots, "snapshots that fail at first")
+	return all
 }
 
 // delaySnapshots makes stores generate snapshots in the middle of a step, if the knob is set.

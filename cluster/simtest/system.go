@@ -77,7 +77,6 @@ func (sys system) Configure(p *harness.Parameters) {
 	}
 	p.World = sim.Config{
 		Seed:       harness.WorldSeed(cfg.RandSeed(), cfg.SecondSeed),
-		Net:        k.Net,
 		Bandwidth:  k.Bandwidth,
 		Disk:       k.Disk,
 		TurnDelay:  k.TurnDelay,
@@ -119,6 +118,7 @@ func (r *run) faultOptions() nemesis.Options {
 		Election:        r.Knobs.Elections(1),
 		States:          awaitedStates,
 		Light:           cfg.Join > 0,
+		LossyStart:      cfg.Regions <= knobs.ManyRegions,
 	}
 	if r.Workload.Transactions {
 		opts.InterruptionGap = checks.TxnInterruptionGap
@@ -163,7 +163,6 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 	}
 	r.Observer.Invariants.View = r.Cluster
 	r.Observer.Members.View = r.Cluster
-	r.Observer.Invariants.Limits = r.Knobs.LivenessLimits()
 	return r.delaySnapshots()
 }
 
@@ -207,6 +206,7 @@ func (sys system) AddToSummary(s *harness.Summary) {
 	addSituations(s, "repeated failures", r.Observer.Retries.Counts)
 	addSituations(s, "crashes at file operations", r.Cluster.FileCrashes())
 	addSituations(s, "errors of file operations", r.Cluster.FileErrors())
+	s.Conditions = r.conditions()
 	s.Costs = r.Costs.Highest
 	details := Details{
 		Stores:      r.Config.Stores,

@@ -27,7 +27,13 @@ func Traits(h harness.Config) driver.Traits {
 	for _, e := range r.episodes {
 		traits["pattern "+string(e.Pattern)]++
 	}
+	for _, e := range r.Plan.Start {
+		traits["loss at the start"] += magnitude(reflect.ValueOf(e.Fault).FieldByName("Loss"))
+	}
 	for _, e := range r.Plan.Schedule {
+		if nemesis.IsMessageFault(e.Fault) {
+			traits["unreliable network"] += magnitude(reflect.ValueOf(e.Fault))
+		}
 		traits["faults"]++
 		traits["family "+nemesis.FamilyOf(e.Fault)]++
 	}
@@ -51,6 +57,7 @@ func plannedRun(cfg Config) *run {
 	families, _ := nemesis.ParseFamilies(cfg.Encode().Nemesis) // Decode has checked them
 	r.Plan.Schedule, r.episodes = nemesis.GenerateEpisodes(params.FaultRand, families, cfg.Duration, cfg.Stores,
 		r.FaultOptions)
+	r.Plan = r.Plan.WithUnreliableNetwork(cfg.RandSeed(), families, cfg.Duration, r.FaultOptions)
 	r.Plan.Steps = harness.ChooseSteps(r.StepKinds(), families, cfg.RandSeed())
 	return r
 }

@@ -30,7 +30,7 @@ func (d *Driver) Shrink(ctx context.Context, s *harness.Summary, budget time.Dur
 
 // newShrinker returns a shrinker for one call of run.
 func newShrinker(d *Driver, budget time.Duration) *shrinker {
-	return &shrinker{driver: d, budget: budget, repetitions: map[uint64]uint64{}}
+	return &shrinker{driver: d, budget: budget, repetitions: map[uint64]uint64{}, irreplaceable: map[randomFault]int{}}
 }
 
 // run implements Driver.Shrink.

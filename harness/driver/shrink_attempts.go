@@ -144,7 +144,7 @@ func (s *shrinker) take(result *harness.Summary) (adopted bool) {
 	if failsAlike(result, s.best.summary) {
 		run, err := newFailedRun(result, s.lag)
 		// While clients generate their calls, the number of those varies from run to run.
-		adopted = err == nil && (s.best.Script == nil || run.steps <= s.best.steps)
+		adopted = err == nil && (s.best.Script == nil || run.steps <= s.best.steps+s.growthAllowed)
 		if adopted {
 			s.best = run
 		}

@@ -21,7 +21,7 @@ type partKind int
 const (
 	// stepPart is a whole step of the plan.
 	stepPart partKind = iota
-	// faultPart is an entry of the schedule during the workload.
+	// faultPart is an entry of the schedule during the workload, or of the start.
 	faultPart
 	// actionPart is a piece of a step: an entry of its own schedule, a numbered action, or all actions
 	// of one fault family that have no number.
@@ -35,7 +35,7 @@ const (
 // partID identifies a part within its run. Positions and numbers count from 1, and the fields that do
 // not apply are zero.
 type partID struct {
-	// step is the position of the step in the plan.
+	// step is the position of the step in the plan, or nemesis.StartStep.
 	step int
 	// entry is the position of an entry in the schedule of the step or, without a step, of the plan.
 	entry int
@@ -128,7 +128,7 @@ func (p part) factor() float64 {
 // listParts returns the parts of each kind, the least suspicious first. It omits those that trimmed
 // removes anyway.
 func (r failedRun) listParts() (parts [partKinds][]part) {
-	parts[faultPart] = r.entryParts(0, r.plan.Schedule)
+	parts[faultPart] = slices.Concat(r.entryParts(nemesis.StartStep, r.plan.Start), r.entryParts(0, r.plan.Schedule))
 	for i, step := range r.plan.Steps[:r.stepsBegun()] {
 		pieces := slices.Concat(r.entryParts(i+1, step.Schedule), r.actionParts(i+1))
 		parts[actionPart] = append(parts[actionPart], pieces...)

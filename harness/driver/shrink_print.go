@@ -50,6 +50,10 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harnes
 	default:
 		fmt.Fprintf(w, "shrunk to %s, from %s\n", sizeOf(small), sizeOf(s))
 		printSteps(w, small)
+		if len(small.Conditions) > 0 {
+			note := "settings that are not counted as faults, but may matter: " + strings.Join(small.Conditions, ", ")
+			fmt.Fprintln(w, Wrap(note, lineWidth, 2 /* indent */))
+		}
 	}
 	if shrinker.internalError != "" {
 		fmt.Fprintf(w, "an attempt to shrink ended with an %s\n%s\n", shrinker.internalError, harness.InternalAdvice)

@@ -105,8 +105,18 @@ func (r failedRun) failsDuringFaults() bool {
 	return t.Failure > 0 && (t.FaultsEnd == 0 || r.failedAt <= t.FaultsEnd)
 }
 
+// endsAtStart reports whether a simulated run has ended while its system was starting, so that neither its
+// schedule nor its steps have begun.
+func (r failedRun) endsAtStart() bool {
+	stages := r.summary.Stages
+	return !r.Wall && len(stages) == 1 && stages[0].IsStart()
+}
+
 // failedAfter returns the time from the start of the fault phase to the failure, which is not negative.
 func (r failedRun) failedAfter() time.Duration {
+	if r.endsAtStart() {
+		return 0
+	}
 	return max(0, r.failedAt.Sub(r.summary.Times.FaultsStart))
 }
 
@@ -151,7 +161,7 @@ func (r failedRun) revealsFailure(a harness.Action) bool {
 
 // stepsBegun returns the number of the plan's steps up to the last that began before the failure.
 func (r failedRun) stepsBegun() int {
-	for n := len(r.plan.Steps); n > 0; n-- {
+	for n := len(r.plan.Steps); n > 0 && !r.endsAtStart(); n-- {
 		stage, found := r.stageOf(n)
 		begun := found && stage.StartS <= r.failedAt.Seconds()
 		if begun || r.plan.Steps[n-1].Stage == nemesis.During || !hasRecords(r.summary) {
@@ -174,6 +184,7 @@ func (r failedRun) without(parts []part) candidate {
 	}
 	c := candidate{Config: r.Config}
 	c.CutAt = 0
+	c.plan.Start = withoutEntries(r.plan.Start, nemesis.StartStep, removed)
 	c.plan.Schedule = withoutEntries(r.plan.Schedule, 0, removed)
 	for i := range r.stepsBegun() {
 		if !removed[partID{step: i + 1}] {

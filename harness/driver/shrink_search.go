@@ -17,7 +17,8 @@ import (
 //  2. It removes steps, in rounds. A round begins with guesses whose runs are cheap, such as the
 //     failing step alone. It then applies delta debugging (Zeller and Hildebrandt, "Simplifying and
 //     Isolating Failure-Inducing Input", 2002) to each kind of part. The failing keys, regions and
-//     nodes decide which parts are removed first.
+//     nodes decide which parts are removed first. Faults that affect a percentage of the messages
+//     give way to single messages; see shrink_messages.go.
 //  3. It simplifies the remaining calls and faults, and the system's settings.
 //
 // Any removal changes the timing of all that follows, so a candidate may pass although it has all
@@ -56,6 +57,11 @@ type shrinker struct {
 	round int
 	// fruitlessRounds counts the latest rounds that have gained nothing.
 	fruitlessRounds int
+
+	// growthAllowed is the number of steps that a candidate may have beyond those of the best run.
+	growthAllowed int
+	// irreplaceable holds the number of messages of each fault that single messages could not replace.
+	irreplaceable map[randomFault]int
 
 	// budget is the total cost of the attempts after which no more are made; see costOf.
 	budget time.Duration
@@ -135,6 +141,7 @@ func (s *shrinker) removeSteps(ctx context.Context) {
 
 	s.removeParts(ctx, stepPart)
 	s.removeParts(ctx, faultPart)
+	s.replaceRandomFaults(ctx)
 	s.removeParts(ctx, actionPart)
 	s.adoptWhilePossible(ctx, failedRun.withFewerClients)
 	s.removeParts(ctx, callPart)

@@ -21,8 +21,13 @@ import (
 func TestShrink(t *testing.T) {
 	t.Parallel()
 	for name, large := range map[string]harness.Config{
-		"stale reads": {System: toy{AnyReads: true}, Nemesis: "partition", Duration: 3 * time.Second},
-		"data loss":   {System: toy{}, Nemesis: "kill", Duration: 3 * time.Second},
+		// An early partition might cause the first stale read, whose few calls would then need it.
+		"stale reads": {
+			System:   toy{AnyReads: true},
+			Schedule: "+2.5s for 0.01s partition isolate(store(2))",
+			Duration: 3 * time.Second,
+		},
+		"data loss": {System: toy{}, Nemesis: "kill", Duration: 3 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

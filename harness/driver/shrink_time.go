@@ -158,7 +158,11 @@ func (c candidate) withPausesUpTo(limit time.Duration) candidate {
 	for i, to := range moments[1:] {
 		from := moments[i]
 		excess := max(0, to-from-limit).Truncate(time.Millisecond)
-		if slices.ContainsFunc(faults, func(e nemesis.Entry) bool { return e.At <= from && to <= e.At+e.For }) {
+		// An unreliable network lasts for the whole run, and shrinks with it.
+		isActive := func(e nemesis.Entry) bool {
+			return e.At <= from && to <= e.At+e.For && !nemesis.IsMessageFault(e.Fault)
+		}
+		if slices.ContainsFunc(faults, isActive) {
 			excess = 0
 		}
 		saved[to] = saved[from] + excess
@@ -166,6 +170,7 @@ func (c candidate) withPausesUpTo(limit time.Duration) candidate {
 
 	for i, e := range faults {
 		faults[i].At -= saved[e.At]
+		faults[i].For -= saved[e.At+e.For] - saved[e.At]
 	}
 	c.plan.Schedule = faults
 	c.Duration = max(DurationMin, c.Duration-saved[c.Duration])

@@ -345,7 +345,7 @@ func TestCaseIsMadeOnTheBuildThatFailed(t *testing.T) {
 	} {
 		b := failsWhen("old", anyRun, "loss")
 		d := c.dir.driver(b, nil /* old */)
-		d.Net.Loss = 0.25
+		d.Net.LatencyMax = 25 * time.Millisecond
 		require.NoError(t, d.EnsureCase(t.Context(), c.dir.path), name)
 		require.Equal(t, c.effort, c.dir.readCase("").Effort, name)
 		require.Equal(t, d.Net, b.runs[0].Net, "no file has this field")

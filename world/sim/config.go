@@ -81,17 +81,25 @@ type DiskConfig struct {
 
 const defaultTurnDelay = 50 * time.Microsecond
 
-// DefaultNet returns a healthy data center network with occasional losses and latency spikes.
-func DefaultNet() NetConfig {
+// ReliableNet returns a data center network with occasional latency spikes, which delivers every message
+// once and in order.
+func ReliableNet() NetConfig {
 	return NetConfig{
 		LatencyMin:  200 * time.Microsecond,
 		LatencyMax:  time.Millisecond,
 		Tail:        0.01,
 		LatencyTail: 20 * time.Millisecond,
-		Loss:        0.001,
-		Duplicate:   0.001,
-		Reorder:     0.01,
 	}
+}
+
+// DefaultNet returns ReliableNet with occasional losses, duplicates and reorderings. It is for tests
+// without a plan, whose faults would otherwise provide those.
+func DefaultNet() NetConfig {
+	n := ReliableNet()
+	n.Loss = 0.001
+	n.Duplicate = 0.001
+	n.Reorder = 0.01
+	return n
 }
 
 // DefaultDisk returns a solid-state disk that rarely stalls.

@@ -18,9 +18,6 @@ import (
 // randomBurst enables bursts in seven of eight runs.
 func randomBurst(rng *rand.Rand, _ bool) bool { return rng.IntN(8) > 0 }
 
-// randomStartLoss returns a loss rate of up to one half.
-func randomStartLoss(rng *rand.Rand, _ float64) float64 { return xrand.Fraction(rng) / 2 }
-
 // randomMerging returns merge settings that the regions of a churn run reach.
 func randomMerging(rng *rand.Rand, _ pd.Merging) pd.Merging {
 	return pd.Merging{
@@ -29,19 +26,6 @@ func randomMerging(rng *rand.Rand, _ pd.Merging) pd.Merging {
 		SplitInterval:  250 * ms << rng.IntN(4),
 		LoadMax:        64 << rng.IntN(6),
 	}
-}
-
-// randomNet returns an unreliable network in one run in three.
-func randomNet(rng *rand.Rand, _ sim.NetConfig) sim.NetConfig {
-	n := sim.DefaultNet()
-	if rng.IntN(3) == 0 {
-		n.Loss = xrand.Fraction(rng) * 0.05
-		n.Duplicate = xrand.Fraction(rng) * 0.05
-		n.Reorder = xrand.Fraction(rng) * 0.2
-		// A duplicate can arrive after an election or a snapshot.
-		n.Late = 4 * time.Second >> xrand.Between(rng, 0, 8)
-	}
-	return n
 }
 
 // randomSlowDisk returns a disk whose syncs take up to 1 to 20 ms, and occasionally stall.

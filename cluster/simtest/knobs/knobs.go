@@ -7,7 +7,7 @@
 //   - A generated value, which the row's generator samples.
 //   - Its production value, which the daemon uses by default. The seed selects production values
 //     for whole sets of knobs, so that the configuration that ships is tested too.
-//   - Its simplest value, such as a reliable network. Params.Defaults selects these values for
+//   - Its simplest value, such as an exact clock. Params.Defaults selects these values for
 //     whole groups of knobs, which is how shrinking removes irrelevant conditions from a failure.
 //
 // Equal Params yield equal knobs. `ordeal run -dry-run` prints the knobs of a seed.
@@ -70,8 +70,9 @@ func (p Params) Rand(stream uint64) *rand.Rand {
 type Knobs struct {
 	// Config lacks the split keys, the labels and the changes; ClusterConfig adds them.
 	cluster.Config
-	// Net is the network's behavior until the faults end.
-	Net sim.NetConfig
+	// Late is the longest time by which the plan's message faults can make a message late. The seed does not
+	// select it, but the liveness limits depend on it.
+	Late time.Duration
 	// Bandwidth is the simulator's sim.Config.Bandwidth.
 	Bandwidth uint64
 	// Disk is the behavior of every disk that has no injected fault.
@@ -89,9 +90,6 @@ type Knobs struct {
 	RPCClients int
 	// RPCFaults configures the faults of those clients' streams.
 	RPCFaults simrpc.Faults
-	// StartLoss is the message loss rate while the cluster bootstraps. If it is 0, the rate in Net
-	// applies.
-	StartLoss float64
 	// LateSnapshots makes stores generate snapshots in the middle of a step.
 	LateSnapshots bool
 	// Impatience bounds the share of calls that get a short deadline: at most one in Impatience of
@@ -158,7 +156,6 @@ const (
 func productionKnobs(cfg Params) Knobs {
 	k := Knobs{
 		Config:     cluster.DefaultConfig(),
-		Net:        sim.DefaultNet(),
 		Disk:       sim.DefaultDisk(),
 		Traffic:    workloads.Knobs{Regions: cfg.Regions},
 		ReadFrom:   make([]kvclient.ReadFrom, cfg.Clients),
@@ -250,7 +247,6 @@ func (k *Knobs) resolve(cfg Params, production []string) {
 		k.PD.ClockOrigin = productionClockOrigin
 	}
 	if !cfg.Faults {
-		k.Net = QuietNet()
 		k.Disk.Stall = 0
 	}
 	if k.contendedKeys > 0 {
@@ -396,14 +392,4 @@ func (k Knobs) labelsOf(id world.NodeID) (labels []store.Label) {
 		labels = append(labels, store.Label{Key: rackLabel, Value: fmt.Sprint(index / k.zones % k.racks)})
 	}
 	return labels
-}
-
-// QuietNet returns a network that neither loses nor reorders messages.
-func QuietNet() sim.NetConfig {
-	n := sim.DefaultNet()
-	n.Loss = 0
-	n.Duplicate = 0
-	n.Reorder = 0
-	n.Late = 0
-	return n
 }

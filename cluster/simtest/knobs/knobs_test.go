@@ -116,21 +116,19 @@ func (p Params) with(workload string, seed uint64) Params {
 	return p
 }
 
-func TestRunWithoutFaultsLosesNoMessages(t *testing.T) {
+func TestRunWithoutFaultsHasNoStallsOrBrokenStreams(t *testing.T) {
 	t.Parallel()
-	lossy := 0
+	stalling := 0
 	for seed := range uint64(100) {
 		cfg := Params{Seed: seed, Clients: 8, Regions: 4, Defaults: []string{Random}}
 		k := Generate(cfg)
-		require.Equal(t, QuietNet(), k.Net)
 		require.Zero(t, k.Disk.Stall)
-		require.Zero(t, k.StartLoss)
 		require.Zero(t, k.RPCFaults)
 
 		cfg.Faults = true
-		if Generate(cfg).Net.Loss > 0 {
-			lossy++
+		if Generate(cfg).Disk.Stall > 0 {
+			stalling++
 		}
 	}
-	require.Positive(t, lossy)
+	require.Positive(t, stalling)
 }

@@ -20,7 +20,7 @@ func (k *Knobs) Elections(n int) time.Duration { return k.Ticks(n * k.Store.Elec
 // can extend this time: for example, a duplicate heartbeat wakes the follower, and a duplicate
 // hibernate message then puts it back to sleep.
 func (k *Knobs) WakeUpMax() time.Duration {
-	return k.Elections(1) + max(k.Elections(1), k.Net.Late) + wakeUpSlack
+	return k.Elections(1) + max(k.Elections(1), k.Late) + wakeUpSlack
 }
 
 const (
@@ -43,7 +43,7 @@ func (k *Knobs) LivenessLimits() invariants.Limits {
 		Isolated:   uint64(isolatedMax * s.ElectionTicks),
 		WakeUp:     k.WakeUpMax(),
 		LogEntries: s.LogEntriesMax,
-		Late:       k.Net.Late,
+		Late:       k.Late,
 	}
 	// The first tick of a promise may follow at once, and the others come from the fastest clock.
 	limits.Lease = time.Duration(float64(k.Ticks(s.ElectionTicks-1)) / (1 + s.ClockDrift))

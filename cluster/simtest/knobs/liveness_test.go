@@ -16,8 +16,8 @@ func TestWakeUpMax(t *testing.T) {
 	k := productionKnobs(Params{})
 	election := time.Duration(store.DefaultConfig().ElectionTicks) * k.Store.TickInterval
 	require.Equal(t, 2*election+wakeUpSlack, k.WakeUpMax())
-	k.Net.Late = election / 2
+	k.Late = election / 2
 	require.Equal(t, 2*election+wakeUpSlack, k.WakeUpMax())
-	k.Net.Late = 4 * time.Second
+	k.Late = 4 * time.Second
 	require.Equal(t, election+4*time.Second+wakeUpSlack, k.WakeUpMax())
 }

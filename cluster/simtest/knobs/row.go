@@ -9,8 +9,8 @@ import (
 )
 
 // Groups returns, in order, the knob groups that Params.Defaults can set to their simplest
-// values. A failure is easier to understand once irrelevant conditions, such as an unreliable
-// network, are removed.
+// values. A failure is easier to understand once irrelevant conditions, such as a slow
+// disk, are removed.
 func Groups() []string {
 	return []string{"net", "disk", "clocks", "hibernate", "reads", "rpc", "buffers", "sizes", "pd"}
 }

@@ -48,16 +48,11 @@ func (k *Knobs) generalStreams(cfg Params) []knobStream {
 	}
 }
 
-// environmentRows returns the knobs of the network, the disks and the pace of a run.
+// environmentRows returns the knobs of the disks and the pace of a run.
 func (k *Knobs) environmentRows(cfg Params) []row {
 	s := &k.Store
 	churn := cfg.Workload == "churn"
 	return []row{
-		{
-			name:  "net",
-			group: "net",
-			knob:  newKnob(&k.Net, randomNet).withSimplest(QuietNet()),
-		},
 		{
 			name:  "disk",
 			group: "disk",
@@ -154,7 +149,7 @@ const (
 	largeDataOdds = 12
 )
 
-// clientStreams returns the knobs of the clients' load and protocol, and of the bootstrap.
+// clientStreams returns the knobs of the clients' load and protocol.
 func (k *Knobs) clientStreams(cfg Params) []knobStream {
 	faults := cfg.Faults
 	small := cfg.Regions <= ManyRegions
@@ -199,14 +194,6 @@ func (k *Knobs) clientStreams(cfg Params) []knobStream {
 			{
 				name: "traffic.wave-keys",
 				knob: newKnob(&k.Traffic.WaveKeys, when(mayBurst, maybe(largeDataOdds, oneOf(400, 2000)))),
-			},
-		}},
-		// Faults start after the bootstrap, so without this knob the bootstrap would always have a
-		// reliable network.
-		{id: 0x20c6, rows: []row{
-			{
-				name: "start-loss",
-				knob: newKnob(&k.StartLoss, when(faults && small, maybe(4, randomStartLoss))),
 			},
 		}},
 	}

@@ -79,11 +79,12 @@ func (cs *Clients) HabitsOf(p world.Proc) clustersim.Habits {
 // CoolRegion makes the key range of a random region cold during a random fault, if the knob is set.
 // The workload leaves the range in whatever state it is, until the final reads.
 func (cs *Clients) CoolRegion() {
-	if !cs.Knobs.Cold || len(cs.Plan.Schedule) == 0 {
+	faults := cs.Plan.Schedule.WithoutMessageFaults()
+	if !cs.Knobs.Cold || len(faults) == 0 {
 		return
 	}
 	rng := cs.Config.Rand(coldRandStream)
-	fault := cs.Plan.Schedule[rng.IntN(len(cs.Plan.Schedule))]
+	fault := faults[rng.IntN(len(faults))]
 	delay := time.Duration(rng.Int64N(int64(fault.For + coldSlack)))
 	cs.World.After(fault.At+delay, func() {
 		// At least two regions must stay in use.

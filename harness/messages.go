@@ -1,0 +1,81 @@
+package harness
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"ordeal/nemesis"
+	"ordeal/world"
+	"ordeal/world/sim"
+)
+
+// A simulated network loses, duplicates and reorders messages only as the plan says. The message faults of
+// a plan have their own injector, and the rest of the harness sees the plan without them. Thus they neither
+// change the pace of the clients nor wait for other faults.
+
+// checkReliable returns an error if a network would disturb messages outside of the plan.
+func checkReliable(net sim.NetConfig) error {
+	if net.Loss > 0 || net.Duplicate > 0 || net.Reorder > 0 {
+		return errors.New("invalid config: Net may only set latencies; use the faults of the family net instead")
+	}
+	return nil
+}
+
+// withoutMessageFaults returns the part of a plan that nemesis.Run and the steps perform.
+func withoutMessageFaults(whole nemesis.Plan) nemesis.Plan {
+	return nemesis.Plan{Schedule: whole.Schedule.WithoutMessageFaults(), Steps: whole.Steps}
+}
+
+// armMessageFaults starts the injector of the plan's message faults. They follow the given clock, and
+// end with the fault phase, because the time limits of all that follows assume a reliable network.
+func (rec *record) armMessageFaults(clock *nemesis.Clock) {
+	ended := func() world.Time { return rec.faultsEnd }
+	rec.messages = nemesis.NewMessageInjector(rec.env.target, rec.plan.whole, clock, ended)
+	if rec.cfg.ListMessages {
+		rec.messages.ListAffected()
+	}
+}
+
+// EndStartFaults ends the faults of the plan's start, for a system that has started in the phase Starting
+// but has more to do in it. They otherwise end when the fault phase begins.
+func (h *Handle) EndStartFaults() { h.player.record.messages.EndStart(h.player.env.Now()) }
+
+// faultRecords returns the records of all faults so far, in the order of their starts. Their indexes refer
+// to the whole plan.
+func (rec *record) faultRecords() []nemesis.Record {
+	if rec.messages == nil {
+		return rec.injected
+	}
+	var indexes []int // of the runner's entries
+	for i, e := range rec.plan.whole.Schedule {
+		if !nemesis.IsMessageFault(e.Fault) {
+			indexes = append(indexes, i)
+		}
+	}
+	messages := rec.messages.Records(rec.env.Now())
+	slices.SortStableFunc(messages, func(a, b nemesis.Record) int { return cmp.Compare(a.AppliedAt, b.AppliedAt) })
+
+	all := make([]nemesis.Record, 0, len(rec.injected)+len(messages))
+	for _, r := range rec.injected {
+		for len(messages) > 0 && messages[0].AppliedAt <= r.AppliedAt {
+			all = append(all, messages[0])
+			messages = messages[1:]
+		}
+		if r.Step == 0 && r.Index < len(indexes) {
+			r.Index = indexes[r.Index]
+		} else if r.Step == 0 { // it completes an upgrade
+			r.Index += len(rec.plan.whole.Schedule) - len(indexes)
+		}
+		all = append(all, r)
+	}
+	return append(all, messages...)
+}
+
+// affectedMessages returns Summary.Messages.
+func (rec *record) affectedMessages() []nemesis.AffectedMessage {
+	if rec.messages == nil {
+		return nil
+	}
+	return rec.messages.Affected()
+}

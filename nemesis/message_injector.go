@@ -1,0 +1,275 @@
+package nemesis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/internal/xrand"
+	"ordeal/world"
+)
+
+// StartStep is the Record.Step of the entries of Plan.Start.
+const StartStep = -1
+
+// A MessageInjector performs the message faults of a plan; see [IsMessageFault]. It has neither procs nor
+// timers, and compares the time of each packet with those of its entries. A plan that lists the packets
+// that an unreliable network has affected therefore yields the same run as that network.
+//
+// The entries of Plan.Start count from time 0, and end with EndStart or when the clock begins. Those of
+// Plan.Schedule follow the clock until the chaos phase ends.
+type MessageInjector struct {
+	t Target
+	// clock is the one that the runner of Plan.Schedule uses.
+	clock *Clock
+	// ended returns the end of the chaos phase, or 0 until then.
+	ended func() world.Time
+	// start and chaos hold the faults of Plan.Start and Plan.Schedule.
+	start, chaos messagePhase
+	// endpoints caches endpointOf.
+	endpoints map[world.NodeID]endpoint
+	// packet is the argument of Intercept, which is kept here to save an allocation.
+	packet namedPacket
+	// log is nil unless ListAffected has been called.
+	log *messageLog
+}
+
+// messagePhase holds the message faults of one schedule.
+type messagePhase struct {
+	// upcoming holds the faults that are not due yet, earliest first.
+	upcoming []*messageFault
+	// armed holds those that may affect the next packet.
+	armed []*messageFault
+	// due holds all that have come due.
+	due []*messageFault
+	// ended is set once no fault of the phase can affect a packet.
+	ended bool
+}
+
+// messageFault is the state of one entry.
+type messageFault struct {
+	// Record lacks its texts. HealedAt is Open while the fault is armed.
+	Record
+	// effects counts the affected packets.
+	effects LinkEffects
+	// others lists the other types in the packet that a single message has affected.
+	others []string
+}
+
+// NewMessageInjector returns the injector for a plan, and installs it if the plan has message faults and
+// t has [Interception]. Without that capability, the faults are recorded as skipped. clock is that of the
+// runner of Plan.Schedule, and ended returns the end of the chaos phase, or 0 until then.
+func NewMessageInjector(t Target, plan Plan, clock *Clock, ended func() world.Time) *MessageInjector {
+	in := &MessageInjector{t: t, clock: clock, ended: ended, endpoints: map[world.NodeID]endpoint{}}
+	in.start.add(StartStep, plan.Start)
+	in.chaos.add(0 /* step */, plan.Schedule)
+	if len(in.start.upcoming)+len(in.chaos.upcoming) > 0 {
+		in.install()
+	}
+	return in
+}
+
+// install makes the injector the target's interceptor, if it can have one.
+func (in *MessageInjector) install() {
+	if network, ok := As[Interception](in.t); ok {
+		network.SetInterceptor(in)
+	}
+}
+
+// add adds the message faults of a schedule.
+func (ph *messagePhase) add(step int, s Schedule) {
+	for i, e := range s {
+		if IsMessageFault(e.Fault) {
+			record := Record{Entry: e, Index: i, Step: step, HealedAt: Open}
+			ph.upcoming = append(ph.upcoming, &messageFault{Record: record})
+		}
+	}
+	slices.SortStableFunc(ph.upcoming, func(a, b *messageFault) int { return cmp.Compare(a.At, b.At) })
+}
+
+// advance arms and ends the faults that are due at now, which is elapsed after the start of the phase.
+func (ph *messagePhase) advance(now world.Time, elapsed time.Duration) {
+	if ph.ended {
+		return
+	}
+	for len(ph.upcoming) > 0 && ph.upcoming[0].At <= elapsed {
+		f := ph.upcoming[0]
+		f.AppliedAt = now.Add(f.At - elapsed)
+		ph.upcoming = ph.upcoming[1:]
+		ph.armed = append(ph.armed, f)
+		ph.due = append(ph.due, f)
+	}
+	ph.armed = slices.DeleteFunc(ph.armed, func(f *messageFault) bool {
+		if f.For > 0 && f.At+f.For <= elapsed {
+			f.HealedAt = now.Add(f.At + f.For - elapsed)
+		}
+		return f.HealedAt != Open
+	})
+}
+
+// end ends all faults of the phase at now.
+func (ph *messagePhase) end(now world.Time, elapsed time.Duration) {
+	ph.advance(now, elapsed)
+	for _, f := range ph.armed {
+		f.HealedAt = now
+	}
+	ph.armed = nil
+	ph.ended = true
+}
+
+// advance brings the faults up to date, and returns the current phase with the time since its start.
+func (in *MessageInjector) advance(now world.Time) (*messagePhase, time.Duration) {
+	origin, begun := in.clock.origin()
+	if !begun {
+		in.start.advance(now, time.Duration(now))
+		return &in.start, time.Duration(now)
+	}
+	in.EndStart(origin)
+	if end := in.ended(); end > 0 {
+		in.chaos.end(end, end.Sub(origin)-in.clock.lagAt(end))
+	}
+	elapsed := now.Sub(origin) - in.clock.lagAt(now)
+	in.chaos.advance(now, elapsed)
+	return &in.chaos, elapsed
+}
+
+// EndStart ends the faults of Plan.Start, unless they have ended.
+func (in *MessageInjector) EndStart(now world.Time) { in.start.end(now, time.Duration(now)) }
+
+// Intercept implements world.Interceptor.
+func (in *MessageInjector) Intercept(p world.Packet) (fate world.Fate) {
+	phase, elapsed := in.advance(p.At)
+	if len(phase.armed) == 0 && in.log == nil {
+		return fate
+	}
+	in.packet = namedPacket{Packet: p, in: in}
+	packet := &in.packet
+	in.log.see(packet, phase, elapsed)
+
+	// A lost packet must not use up the faults that can only affect a delivered one.
+	for _, losing := range []bool{true, false} {
+		for _, f := range phase.armed {
+			switch fault := f.Fault.(type) {
+			case unreliableNet:
+				in.log.add(f.Step, f.Index, f.sample(fault, p, losing, &fate))
+			case singleMessage:
+				if losing == (fault.Action == loseMessage) {
+					f.match(fault, packet, &fate)
+				}
+			}
+			if fate.Lost {
+				return fate
+			}
+		}
+	}
+	return fate
+}
+
+// sample lets an unreliable network decide whether it loses a packet, or else what else it does. It adds
+// the effects to fate, and returns them.
+func (f *messageFault) sample(n unreliableNet, p world.Packet, losing bool, fate *world.Fate) (own world.Fate) {
+	hits := func(share percentage) bool { return percentage(p.Rand.Uint64N(uint64(allPackets))) < share }
+	if losing {
+		if hits(n.Loss) {
+			f.effects.Lost++
+			own.Lost, fate.Lost = true, true
+		}
+		return own
+	}
+	if hits(n.Reorder) && !fate.Reordered {
+		f.effects.Reordered++
+		own.Reordered, fate.Reordered = true, true
+	}
+	if hits(n.Duplicate) && p.Kind == world.PacketMessage && !fate.Duplicated {
+		f.effects.Duplicated++
+		own.Duplicated, fate.Duplicated = true, true
+		own.CopyDelay = xrand.Between(p.Rand, 0, n.Late).Truncate(time.Microsecond)
+		fate.CopyDelay = own.CopyDelay
+	}
+	return own
+}
+
+// match applies a single message to fate if it selects the packet. A packet takes at most one fault of
+// each action, so equal entries affect consecutive packets.
+func (f *messageFault) match(m singleMessage, p *namedPacket, fate *world.Fate) {
+	isOnLink := m.Sender == p.in.endpointOf(p.From) && m.Receiver == p.in.endpointOf(p.To)
+	if !isOnLink || !slices.Contains(p.types(), m.Type) {
+		return
+	}
+	switch {
+	case m.Action == loseMessage:
+		fate.Lost = true
+	case m.Action == duplicateMessage && !fate.Duplicated && p.Kind == world.PacketMessage:
+		fate.Duplicated, fate.CopyDelay = true, m.Delay
+	case m.Action == reorderMessage && !fate.Reordered:
+		fate.Reordered, fate.Delay = true, m.Delay
+	default:
+		return
+	}
+	f.TookEffect = true
+	f.AppliedAt, f.HealedAt = p.At, p.At
+	f.others = filter(p.types(), func(t string) bool { return t != m.Type && t != string(p.Kind) })
+}
+
+// endpointOf returns the name that a node had when it first mattered.
+func (in *MessageInjector) endpointOf(id world.NodeID) endpoint {
+	e, known := in.endpoints[id]
+	if !known {
+		e = endpointOf(in.t, id)
+		in.endpoints[id] = e
+	}
+	return e
+}
+
+// namedPacket is a packet that is decoded only on demand.
+type namedPacket struct {
+	world.Packet
+	in *MessageInjector
+	// names caches types.
+	names []string
+}
+
+// types returns the different types of the packet's messages, followed by its kind.
+func (p *namedPacket) types() []string {
+	if p.names != nil {
+		return p.names
+	}
+	if t, ok := As[MessageTypes](p.in.t); ok {
+		p.names = slices.Compact(slices.Sorted(slices.Values(t.MessageTypesOf(p.Packet))))
+	}
+	p.names = append(p.names, string(p.Kind))
+	return p.names
+}
+
+// Records returns a record for each message fault that has come due.
+func (in *MessageInjector) Records(now world.Time) (all []Record) {
+	in.advance(now)
+	for _, f := range slices.Concat(in.start.due, in.chaos.due) {
+		if f.Title == "" {
+			f.Title, f.Description = Describe(f.Fault)
+		}
+		r := f.Record
+		r.Evidence = f.evidence(in.t)
+		all = append(all, r)
+	}
+	return all
+}
+
+// evidence returns the effect of the fault so far.
+func (f *messageFault) evidence(t Target) Evidence {
+	switch {
+	case !has[Interception](t):
+		return Evidence{Skipped: Missing(f.Fault, t)}
+	case !IsSingleMessage(f.Fault):
+		text := fmt.Sprintf("%d messages lost, %d duplicated, %d reordered",
+			f.effects.Lost, f.effects.Duplicated, f.effects.Reordered)
+		return Evidence{Text: text, TookEffect: f.effects != LinkEffects{}}
+	case !f.TookEffect:
+		return Evidence{Skipped: "no message that it can affect was sent in time"}
+	case len(f.others) > 0:
+		return Evidence{Text: "its packet also held " + strings.Join(f.others, ", "), TookEffect: true}
+	}
+	return Evidence{TookEffect: true}
+}
