@@ -15,7 +15,7 @@ import (
 //	+0.050s for 0.900s net slow to leader(3) by 0.080s
 //	+0.200s transfer-leader region(3) to(3)
 //
-// Independently, the successor may get its own messages so late that the leader has given up on it.
+// Independently, the successor may get the leader's messages so late that the leader has given up on it.
 
 const (
 	// handoverElections is how long the links stay slow after the last message could have arrived, in
@@ -24,8 +24,8 @@ const (
 	// The leader's messages are late by at least an election time divided by leaderLagDivisor, and by at
 	// most half of one, so that it keeps its quorum.
 	leaderLagDivisor = 16
-	// successorLagElectionsMax bounds the delay of the successor's messages, in election times. The
-	// delay is at least one.
+	// successorLagElectionsMax bounds the delay of the leader's messages to its successor, in
+	// election times. The delay is long enough for the leader to give up a transfer, and to serve again.
 	successorLagElectionsMax = 2
 	// In one of lateSuccessorOdds transfers, the successor's messages are late.
 	lateSuccessorOdds = 2
@@ -33,6 +33,9 @@ const (
 	handoverLeadDivisor = 8
 	// deposedElections is the duration of a fault that deposes the leader by itself, in election times.
 	deposedElections = 2
+	// deafElectionsMax bounds the time for which a leader hears no news at all. It lets the requests time out
+	// that this leader has replicated, and that the others have committed.
+	deafElectionsMax = 10
 )
 
 // GenerateHandover generates faults that take the keys of the region with the given index from its leader,
@@ -50,19 +53,25 @@ func GenerateHandover(rng *rand.Rand, families []Family, region uint64, stores i
 		return nil
 	}
 	if hasDuration(cause) {
-		return g.plannedEntry(families, cause, at, deposedElections*election)
+		length := deposedElections * election
+		if _, isDeaf := cause.(Partition); isDeaf {
+			length = g.logUniform(length, deafElectionsMax*election)
+		}
+		return g.plannedEntry(families, cause, at, length)
 	}
 
 	lag := g.logUniform(election/leaderLagDivisor, election/2)
-	start := at + 2*lag // responses then arrive at their usual rate again
+	// Responses then arrive at their usual rate again, and a heartbeat has been sent.
+	start := at + max(2*lag, (election/2).Truncate(time.Millisecond))
 	end := start + lag + handoverElections*election
 	var successor Schedule
 	if _, isTransfer := cause.(transferLeaderFault); isTransfer && xrand.OneIn(g.rng, lateSuccessorOdds) {
-		late := slowLinks{Nodes: Selector{Kind: SelectFollower, N: region}, By: g.logUniform(election, successorLagElectionsMax*election)}
+		late := slowLinks{From: leaderSelector(region), Nodes: Selector{Kind: SelectFollower, N: region}}
+		late.By = g.logUniform(election+2*lag, successorLagElectionsMax*election+lag)
 		end += late.By
-		successor = g.overlappingEntry(families, late, start, end)
+		successor = g.overlappingEntry(families, late, at, end)
 	}
-	s := g.overlappingEntry(families, slowLinks{Nodes: leaderSelector(region), By: lag}, at, end)
+	s := g.overlappingEntry(families, slowLinks{From: everyStore, Nodes: leaderSelector(region), By: lag}, at, end)
 	return append(append(s, successor...), Entry{At: start, Fault: cause})
 }
 
@@ -80,11 +89,14 @@ func (g *generator) handoverCause(families []Family, region uint64) Fault {
 	// The index of the successor is that which the selector of a follower uses.
 	transfer := transferLeaderFault{Region: region, To: region}
 	forgetful := deposedLeader{Region: region, Clients: ^uint64(0), After: g.logUniform(g.election(), 2*g.election())}
+	deafness := Partition{First: rest, Second: leaderSelector(region), OneWay: true, PD: SideBoth, Clients: SideBoth}
 	options := filter([]option[Fault]{
 		weighted[Fault](6, transfer),
-		weighted[Fault](2, Merge{Region: region, Right: xrand.OneIn(g.rng, 2)}),
+		weighted[Fault](1, Merge{Region: region, Right: xrand.OneIn(g.rng, 2)}),
 		weighted[Fault](1, splitFault{Region: region}),
-		weighted[Fault](3, forgetful),
+		weighted[Fault](2, deposedLeader{Region: region, Merge: true, Right: xrand.OneIn(g.rng, 2)}),
+		weighted[Fault](4, forgetful),
+		weighted[Fault](2, deafness),
 		weighted(1, g.cause(deposedLeaders.Name)),
 	}, func(o option[Fault]) bool {
 		return o.value != nil && includes(families, FamilyOf(o.value)) && g.allows(o.value)

@@ -12,17 +12,18 @@ var needLinkDelays = requirementOf[Latencies]("slow links")
 
 // slowLinksForm is the form of slowLinks. Only races generate it.
 var slowLinksForm = form{
-	text:      "net slow to {Nodes} by {By:1ns..1h}",
-	prototype: slowLinks{},
+	text:      "net slow [from {From}] to {Nodes} by {By:1ns..1h}",
+	prototype: slowLinks{From: everyStore},
 	needs:     []requirement{needLinkDelays},
-	about:     "delays all messages from other stores to STORES by TIME, and keeps their order",
-	step:      "delays the messages from other stores to {Nodes} by {By}",
+	about:     "delays the messages from the first STORES, or from all, to the second by TIME, and keeps their order",
+	step:      "delays the messages from {From} to {Nodes} by {By}",
 }
 
 // slowLinks makes stores learn of everything late, while the others hear from them at once. Unlike a
 // store that is cut off, such a store keeps receiving responses, and so believes that it is up to date.
 type slowLinks struct {
-	Nodes Selector
+	// From selects the senders, and Nodes the receivers.
+	From, Nodes Selector
 	// By is the delay of each message.
 	By time.Duration
 }
@@ -33,7 +34,7 @@ func (f slowLinks) maxDelays() (stall, network time.Duration) { return 0, f.By }
 // apply slows the links until the fault is healed.
 func (f slowLinks) apply(_ world.Proc, t Target) (Evidence, error) {
 	nodes := f.Nodes.resolveUp(t)
-	forEachPair(storesOf(t), nodes, func(from, to world.NodeID) { capability[Latencies](t).Delay(from, to, f.By) })
+	forEachPair(f.From.resolve(t), nodes, func(from, to world.NodeID) { capability[Latencies](t).Delay(from, to, f.By) })
 	return Evidence{Text: "slowed the links to " + f.Nodes.names(t, nodes)}, nil
 }
 

@@ -59,8 +59,9 @@ func (c Change) Affects(key string) bool {
 // ChangeFeed is implemented by targets that report the changes of their regions, whoever has requested
 // them.
 type ChangeFeed interface {
-	// WatchChanges calls notify for each change until cancel is called. notify must not block. A simulated
-	// target calls it between two steps of its nodes, and any other target from any goroutine.
+	// WatchChanges calls notify for each change until cancel is called. notify must neither block nor call
+	// the target. A simulated target calls it between two steps of its nodes, and any other target from any
+	// goroutine.
 	WatchChanges(notify func(Change)) (cancel func())
 	// KeysOf returns a Change in which only the fields Region, Keys and Holds are set.
 	KeysOf(r Region) Change

@@ -134,23 +134,27 @@ func (a *Attention) calmPause() time.Duration {
 	return a.calm
 }
 
-// take returns the spot whose turn is due, the latest event first, and schedules its next turn. If there
-// is none, it returns the time until the next turn, or limit if that is shorter. random returns a number
-// in [0, 1).
+// take returns a spot whose turn is due, and schedules its next turn. It prefers the event that has had the
+// fewest. If none is due, it returns the time until the next turn, or limit if that is shorter. random
+// returns a number in [0, 1).
 func (a *Attention) take(now world.Time, limit time.Duration, random func() float64) (_ *spot, wait time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.events = slices.DeleteFunc(a.events, func(s *spot) bool { return max(now, s.due).Sub(s.since) > a.Span })
+	var next *spot
 	for _, s := range slices.Backward(a.events) {
 		if s.due > now {
 			limit = min(limit, s.due.Sub(now))
-			continue
+		} else if next == nil || s.turns < next.turns {
+			next = s
 		}
-		if s.turns++; s.turns >= firstTurns {
-			age := max(now.Sub(s.since), a.Span/spanDivisor)
-			s.due = now.Add(time.Duration(2 * random() * (spotGrowth - 1) * float64(age)))
+	}
+	if next != nil {
+		if next.turns++; next.turns >= firstTurns {
+			age := max(now.Sub(next.since), a.Span/spanDivisor)
+			next.due = now.Add(time.Duration(2 * random() * (spotGrowth - 1) * float64(age)))
 		}
-		return s, 0
+		return next, 0
 	}
 	for _, s := range a.visits {
 		if s.due > now {

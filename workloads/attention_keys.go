@@ -57,7 +57,7 @@ func (c *Ctx) newKeysIn(s Spot) []string {
 		return []string{key}
 	}
 	// The range is narrower than a bucket. Other keys than the workloads' may be reserved.
-	key := s.Keys.Start + "+" + name
+	key := s.Keys.Start + "+" + name + "/0"
 	isUnprintable := func(r rune) bool { return r < ' ' || r > '~' }
 	isOrdinary := keyspace.HasPrefix(key) && !strings.ContainsFunc(key, isUnprintable)
 	if isOrdinary && s.Keys.Contains(key) && (c.spotCalls.accepts == nil || c.spotCalls.accepts(key)) {

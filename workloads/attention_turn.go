@@ -18,7 +18,7 @@ type Route struct {
 	AnyReplica bool `json:"any_replica,omitempty"`
 	// FollowerRead lets that node serve a read although it does not lead.
 	FollowerRead bool `json:"follower_read,omitempty"`
-	// Patience, unless it is 0, bounds the time for the whole call.
+	// Patience, unless it is 0, replaces the time for which the client waits for the whole call.
 	Patience time.Duration `json:"patience_ns,omitempty"`
 }
 
@@ -61,9 +61,11 @@ const (
 const (
 	// spotReadsMax bounds the reads of a turn.
 	spotReadsMax = 4
-	// One client in patientOdds waits as long as usual for its writes. The others give up after
-	// Attention.Span, and so stay available while some nodes do not respond.
-	patientOdds = 2
+	// One client in patientOdds waits for its writes for patientSpans times Attention.Span, so that it
+	// receives even a node's latest verdict on them. The others give up after one Span, and so stay
+	// available while some nodes do not respond.
+	patientOdds  = 3
+	patientSpans = 40
 )
 
 // takeTurn usually writes a key of the spot, and then reads it. The read has to see the write, whichever
@@ -98,12 +100,12 @@ func (c *Ctx) takeTurn(s *spot) {
 
 // writeRoute returns the route of a write at a spot.
 func (c *Ctx) writeRoute(s *spot, key string) Route {
-	r := Route{Key: key}
+	r := Route{Key: key, Patience: c.Attention.Span}
 	if len(s.Nodes) > 0 && !c.percent(cachedWritePct) {
 		r.Node = xrand.Pick(c.Rand, s.Nodes...)
 	}
-	if c.ID%patientOdds != 0 {
-		r.Patience = c.Attention.Span
+	if c.ID%patientOdds == 0 {
+		r.Patience *= patientSpans
 	}
 	return r
 }

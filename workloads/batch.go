@@ -3,6 +3,7 @@ package workloads
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"ordeal/checker"
 	"ordeal/internal/xrand"
@@ -23,8 +24,8 @@ func batch(c *Ctx) {
 		dir:   b.dir,
 		write: b.writeAtSpot,
 		read:  b.readAtSpot,
-		// A key next to a region's start key may lie within a group.
-		accepts: func(string) bool { return false },
+		// A key with further slashes may lie within another group.
+		accepts: func(key string) bool { return strings.Count(key, "/") == 1 },
 	}
 	c.loop(b.step)
 }

@@ -21,7 +21,7 @@ type router struct {
 
 // Route implements workloads.Routable.
 func (r *router) Route(route workloads.Route) {
-	r.client.Hurry(route.Patience)
+	r.client.SetPatience(route.Patience)
 	r.client.ReadFromFollower(0)
 	if route.Node == 0 && !route.AnyReplica {
 		return

@@ -137,8 +137,8 @@ type Client struct {
 	stores map[uint64]storeAddr
 	// servedBy is the store that sent the last successful response.
 	servedBy uint64
-	// hurry is the argument of Hurry.
-	hurry time.Duration
+	// patience is set by SetPatience.
+	patience time.Duration
 	// follower is the argument of ReadFromFollower.
 	follower uint64
 	// last is the most recently started operation.
@@ -169,9 +169,14 @@ func (c *Client) SetOpTimeout(d time.Duration) {
 	c.opts.AttemptMin = min(c.opts.CallTimeout, d) / attemptMinDivisor
 }
 
-// Hurry shortens the timeout of subsequent operations to d, but not below twice Options.AttemptMin. A d of
-// 0 restores the timeout.
-func (c *Client) Hurry(d time.Duration) { c.hurry = d }
+// SetPatience replaces both the timeout of subsequent operations and Options.WriteTimeout with d, which is
+// raised to twice Options.AttemptMin if it is shorter. A d of 0 restores them.
+func (c *Client) SetPatience(d time.Duration) {
+	c.patience = d
+	if d > 0 {
+		c.patience = max(d, 2*c.opts.AttemptMin)
+	}
+}
 
 // Assume replaces what the client knows about the keys of r, even if that is newer. The next request for
 // them goes to the peer on the given store. A wrong assumption is corrected like any outdated route.

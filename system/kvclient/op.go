@@ -1,6 +1,7 @@
 package kvclient
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -75,17 +76,13 @@ const notFoundMax = 3
 // newOp starts an operation, whose timeout runs from now. label and key appear in its errors.
 func (c *Client) newOp(cl opClass, label string, key []byte) *op {
 	now := c.p.Now()
-	timeout := c.opts.OpTimeout
-	if c.hurry > 0 {
-		timeout = min(timeout, max(c.hurry, 2*c.opts.AttemptMin))
-	}
 	c.last = &op{
 		c:        c,
 		class:    cl,
 		label:    label,
 		key:      key,
 		start:    now,
-		deadline: now.Add(timeout),
+		deadline: now.Add(cmp.Or(c.patience, c.opts.OpTimeout)),
 		backoff:  c.opts.BackoffMin,
 	}
 	return c.last
@@ -286,7 +283,7 @@ func (o *op) send(e *entry, call wire.Call) (*ordealpb.Response, *failure) {
 	}
 	if o.class != readOp {
 		// A write is not retried after a timeout, so it may wait longer for its response.
-		timeout = max(timeout, min(o.c.opts.WriteTimeout, o.remaining()))
+		timeout = max(timeout, min(cmp.Or(o.c.patience, o.c.opts.WriteTimeout), o.remaining()))
 	}
 
 	resp, err := o.c.p.CallStore(addr, call, timeout)

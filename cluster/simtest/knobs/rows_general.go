@@ -114,7 +114,7 @@ func (k *Knobs) readRows(cfg Params) []row {
 			name:  "reads.leases",
 			group: "reads",
 			set:   "leases",
-			knob:  newKnob(&s.LeaseReads, coin).withSimplest(false),
+			knob:  newKnob(&s.LeaseReads, oneOf(false, true, true)).withSimplest(false),
 		},
 		// Real clocks drift much less, but a large drift exposes an incorrect lease sooner.
 		{

@@ -40,6 +40,8 @@ type System struct {
 	check *setup.Check
 	// setupCheckedAt is the time at which the check of the setup began, or 0.
 	setupCheckedAt world.Time
+	// isMuted is set if the results of the checks do not count; see harness.HistoryChecks.
+	isMuted bool
 }
 
 var _ interface {
@@ -111,8 +113,12 @@ func (s *System) Extend(run *harness.Handle) harness.Extension {
 	if setup.IsPlanned(run.Config()) {
 		return harness.Extension{Steps: []harness.StepKind{s.setupStep(run)}}
 	}
+	s.isMuted = run.Config().Checks == harness.HistoryChecks
 	extension := s.suite.Extend(run)
 	extension.Checks = s.checks(run)
+	if s.shards != nil {
+		extension.Steps = append(extension.Steps, run.RegionSteps()...)
+	}
 	return extension
 }
 
@@ -183,6 +189,9 @@ func (s *System) Diagnose() harness.Diagnosis { return s.Supervisor.Diagnose() }
 func (s *System) Incidents(faults []harness.Fault) harness.Incidents {
 	result := s.Supervisor.Incidents(faults)
 	found, checks := s.findings.Results()
+	if s.isMuted {
+		found, checks = nil, nil
+	}
 	if s.setupCheckedAt > 0 {
 		// The check of the setup takes a wrong response for a mistake in the client, and reports it itself.
 		found = slices.DeleteFunc(found, func(v checker.Violation) bool { return v.At > s.setupCheckedAt })

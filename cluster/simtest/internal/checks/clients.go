@@ -63,7 +63,7 @@ func (cs *Clients) HabitsOf(p world.Proc) clustersim.Habits {
 	}
 	return clustersim.Habits{
 		Cold: func(key []byte) bool {
-			return cs.Cold != nil && !cs.Handle.Stopped() && region.InRange(key, cs.Cold.Start, cs.Cold.End)
+			return cs.Cold != nil && !cs.Handle.FaultsEnded() && region.InRange(key, cs.Cold.Start, cs.Cold.End)
 		},
 		Deadline: func(asked time.Duration) (time.Duration, bool) {
 			if odds == 0 || cs.Handle.Stopped() || p.Rand().IntN(odds) > 0 {
@@ -77,7 +77,7 @@ func (cs *Clients) HabitsOf(p world.Proc) clustersim.Habits {
 }
 
 // CoolRegion makes the key range of a random region cold during a random fault, if the knob is set.
-// The workload leaves the range in whatever state it is, until the final reads.
+// The workload leaves the range in whatever state it is, until the faults have ended.
 func (cs *Clients) CoolRegion() {
 	faults := cs.Plan.Schedule.WithoutMessageFaults()
 	if !cs.Knobs.Cold || len(faults) == 0 {

@@ -149,8 +149,11 @@ func (qs *quietSteps) revise(draft *harness.Draft) error {
 		isUpgrade := func(e nemesis.Entry) bool { return nemesis.Schedule{e}.HasUpgrade() }
 		draft.Schedule = slices.DeleteFunc(draft.Schedule, isUpgrade)
 	} else if !draft.Schedule.HasUpgrade() {
-		during := xslices.Filter(draft.Steps, func(step nemesis.Step) bool { return step.Stage == nemesis.During })
-		draft.Steps = slices.Insert(draft.Steps, len(during), nemesis.Step{Stage: nemesis.After, Name: upgradeStep})
+		isQuiet := func(step nemesis.Step) bool {
+			return slices.ContainsFunc(qs.kinds(), func(k harness.StepKind) bool { return k.Name == step.Name })
+		}
+		earlier := xslices.Count(draft.Steps, func(step nemesis.Step) bool { return !isQuiet(step) })
+		draft.Steps = slices.Insert(draft.Steps, earlier, nemesis.Step{Stage: nemesis.After, Name: upgradeStep})
 	}
 	return nil
 }

@@ -212,6 +212,7 @@ func (t *changer) request(c process.ShardChange) error {
 	if trigger, ok := shardStates[c.Role]; ok && len(involved) > 0 {
 		t.cluster.Observe(involved[rand.IntN(len(involved))], trigger.State, "" /* kind */)
 	}
+	t.announce(c)
 	timeout := min(max(t.params.Election, changeTimeoutMin), changeTimeoutMax)
 	return wait.WithTimeout(timeout, func(ctx context.Context) error { return t.adapter.ChangeShard(ctx, c) })
 }

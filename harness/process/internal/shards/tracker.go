@@ -56,6 +56,8 @@ type shardRecord struct {
 	// replicaChanges and keyChanges count the changes that the tracker has seen. They replace the epoch
 	// of a shard with fewer than two counters.
 	replicaChanges, keyChanges uint64
+	// transferee is the target of the latest requested transfer that no new leader has followed, or 0.
+	transferee world.NodeID
 	// mayStayJoint is set once a joint configuration with an explicit end has been requested. It is never
 	// cleared, because a delayed request may still take effect.
 	mayStayJoint bool
@@ -103,6 +105,8 @@ type Tracker struct {
 	// keys holds the keys that clients have used, the newest last.
 	keys     []string
 	timeline shardTimeline
+	// watchers holds the arguments of WatchChanges.
+	watchers []*func(nemesis.Change)
 	// listsLeaders is set if the system transfers leaders, or once any list has named one.
 	listsLeaders bool
 }
@@ -304,6 +308,7 @@ func (t *Tracker) adopt(l listing) {
 			t.records[s.ID].keyChanges++
 		}
 	}
+	t.reportDifferences(next)
 	t.current = next
 	t.timeline.record(t.findings.Now(), t.regionsLocked())
 }

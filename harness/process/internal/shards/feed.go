@@ -1,0 +1,126 @@
+package shards
+
+import (
+	"cmp"
+	"slices"
+
+	"ordeal/harness/process"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// This file implements nemesis.ChangeFeed. A change is announced when Ordeal requests it, and is done when
+// the list of shards shows it. One that the system starts by itself is only seen in that list, so up to one
+// interval of the polling late.
+
+// requestedKinds maps the roles to the kinds of the changes that they request.
+var requestedKinds = map[process.ShardRole]nemesis.ChangeKind{
+	process.TransferShard:   nemesis.LeaderTransfer,
+	process.SplitShard:      nemesis.RegionSplit,
+	process.BatchSplitShard: nemesis.RegionSplit,
+	process.MergeShard:      nemesis.RegionMerge,
+	process.MoveShard:       nemesis.KeyMove,
+}
+
+// WatchChanges implements nemesis.ChangeFeed.
+func (t *Tracker) WatchChanges(notify func(nemesis.Change)) (cancel func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.watchers = append(t.watchers, &notify)
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.watchers = slices.DeleteFunc(t.watchers, func(w *func(nemesis.Change)) bool { return w == &notify })
+	}
+}
+
+// KeysOf implements nemesis.ChangeFeed. A region that no longer exists has no keys.
+func (t *Tracker) KeysOf(r nemesis.Region) nemesis.Change {
+	s, err := t.shardOf(r.ID)
+	if err != nil {
+		return nemesis.Change{Region: r.ID, Holds: func(string) bool { return false }}
+	}
+	return t.changeOf(r.ID, s)
+}
+
+// changeOf returns a change of the keys of a shard, which has the given ID as a region.
+func (t *Tracker) changeOf(region uint64, s process.Shard) nemesis.Change {
+	if t.sharding.Slots > 0 {
+		return nemesis.Change{Region: region, Holds: func(key string) bool { return t.sharding.holds(s, key) }}
+	}
+	return nemesis.Change{Region: region, Keys: world.KeyRange{Start: s.Start, End: s.End}}
+}
+
+// report notifies the watchers of a change of a listed shard. The nodes may be nil. t.mu must be held.
+func (t *Tracker) report(kind nemesis.ChangeKind, done bool, s process.Shard, nodes ...*process.Node) {
+	c := t.changeOf(t.records[s.ID].region, s)
+	c.Kind = kind
+	c.Done = done
+	c.Nodes = xslices.Select(nodes, func(n *process.Node) bool { return n != nil }, idOf)
+	for _, notify := range t.watchers {
+		(*notify)(c)
+	}
+}
+
+// announce reports a change that is about to be requested.
+func (t *Tracker) announce(c process.ShardChange) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	record := t.records[c.Shard.ID]
+	if record == nil {
+		return // a repair concerns no shard
+	}
+	if c.Role == process.TransferShard {
+		record.transferee = c.To.ID
+	}
+	t.report(cmp.Or(requestedKinds[c.Role], nemesis.MembershipChange), false /* done */, c.Shard, c.From, c.To)
+}
+
+// reportDifferences reports how the next list of shards differs from the current one. t.mu must be held.
+func (t *Tracker) reportDifferences(next []process.Shard) {
+	for _, old := range t.current {
+		now, exists := findShard(next, old.ID)
+		if !exists {
+			if t.sharding.Slots == 0 {
+				t.report(nemesis.RegionMerge, true /* done */, old, old.Leader)
+			}
+			continue
+		}
+		if lostKeys(old, now) {
+			kind := nemesis.RegionSplit
+			if t.sharding.Slots > 0 {
+				kind = nemesis.KeyMove
+			}
+			t.report(kind, true /* done */, old, old.Leader)
+		}
+		if replicaNames(old) != replicaNames(now) {
+			t.report(nemesis.MembershipChange, true /* done */, now, now.Leader)
+		}
+		t.reportLeader(now, old.Leader)
+	}
+}
+
+// reportLeader reports the leader of a shard if it is new. previous is that of the previous list, or nil.
+// t.mu must be held.
+func (t *Tracker) reportLeader(s process.Shard, previous *process.Node) {
+	record := t.records[s.ID]
+	if s.Leader == nil || s.Leader.ID == idOf(previous) {
+		return
+	}
+	kind := nemesis.Election
+	if s.Leader.ID == record.transferee {
+		kind = nemesis.LeaderTransfer
+	}
+	record.transferee = 0
+	t.report(kind, true /* done */, s, previous, s.Leader)
+}
+
+// lostKeys reports whether a shard has fewer slots than before, or a narrower range.
+func lostKeys(old, now process.Shard) bool {
+	slots := func(s process.Shard) int {
+		return xslices.Sum(s.Slots, func(r process.SlotRange) int { return r.Last - r.First + 1 })
+	}
+	endsEarlier := now.End != "" && (old.End == "" || now.End < old.End)
+	return slots(now) < slots(old) || now.Start > old.Start || endsEarlier
+}
