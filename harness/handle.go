@@ -44,6 +44,11 @@ func (h *Handle) Stopped() bool { return h.player.clients.stopping }
 // the stage During should end then, because later steps assume a system that is otherwise left alone.
 func (h *Handle) FaultsEnded() bool { return h.player.clients.stopping || h.player.clients.calmed }
 
+// ResumeClients is for a step of a simulated system that has lost data by design, and has recovered. The
+// recorded clients follow the changes of regions again, with new keys, until stop is called. Their operations
+// are checked with the rest of the history. It may be called once.
+func (h *Handle) ResumeClients() (stop func()) { return h.player.clients.resume() }
+
 // WaitWhile advances time while cond holds, for at most limit. It reports whether cond stopped
 // holding.
 func (h *Handle) WaitWhile(cond func() bool, limit time.Duration) bool {

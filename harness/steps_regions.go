@@ -97,9 +97,9 @@ func (r *StepRun) runOnRegion(ways []stepTraffic) error {
 	}
 	in := r.Injector()
 	traffic := xrand.Pick(r.Rand(2), ways...)
-	if regions := in.Regions(); traffic.visits > 0 && len(regions) > 0 {
+	if region := in.RegionByIndex(regionOf(r.Step)); traffic.visits > 0 && region.ID != 0 {
 		visit := nemesis.Visit{Pause: in.Election / time.Duration(traffic.visits), ReadOnly: traffic.readOnly}
-		defer in.Visit(visit, regions[regionOf(r.Step)%uint64(len(regions))])()
+		defer in.Visit(visit, region)()
 	}
 	r.injector.injectStepFaults(r, nemesis.StepElections*in.Election)
 	return nil

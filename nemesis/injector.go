@@ -129,6 +129,10 @@ func (in *Injector) Visit(v Visit, regions ...Region) (leave func()) {
 // Regions returns the target's current regions, sorted by start key.
 func (in *Injector) Regions() []Region { return regionsOf(in.Target) }
 
+// RegionByIndex returns the region that a fault selects with the given index, or the zero Region if there
+// is none.
+func (in *Injector) RegionByIndex(index uint64) Region { return regionAt(in.Target, index) }
+
 // RegionAt returns the region that now contains a boundary. Its ID is 0 if there is none, as between the
 // halves of a split.
 func (in *Injector) RegionAt(key []byte) Region {
@@ -141,9 +145,13 @@ func (in *Injector) RegionAt(key []byte) Region {
 }
 
 // RegionsWithSpareReplica returns the regions that have a leader, and can continue without any one of
-// their replicas.
+// their replicas. It omits the idle ones if there are others.
 func (in *Injector) RegionsWithSpareReplica() []Region {
-	return filter(in.Regions(), func(r Region) bool { return r.Leader != 0 && !r.Joint && len(r.voters()) > replicasMin })
+	regions := filter(in.Regions(), func(r Region) bool { return r.Leader != 0 && !r.Joint && len(r.voters()) > replicasMin })
+	if busy := filter(regions, func(r Region) bool { return !r.Idle }); len(busy) > 0 {
+		return busy
+	}
+	return regions
 }
 
 // regionsIn returns the current regions that overlap a range of boundaries. An empty end is the end of

@@ -12,15 +12,16 @@ import (
 // knows which ones it means. The functions in this file return the fault that selects them now, or nil if
 // the region's state rules the fault out. The result must be injected before any time passes.
 
-// indexOf returns the index by which a fault selects a region.
-func indexOf(t Target, r Region) (index uint64, exists bool) {
+// indexOf returns the index by which a fault selects a region. ok is false if the region is gone, or is idle
+// and would be passed over.
+func indexOf(t Target, r Region) (index uint64, ok bool) {
 	i := slices.IndexFunc(regionsOf(t), func(other Region) bool { return other.ID == r.ID })
-	return uint64(i), i >= 0
+	return uint64(i), i >= 0 && regionAt(t, uint64(i)).ID == r.ID
 }
 
 // aimAt returns the fault that build makes from the index of r.
 func aimAt(t Target, r Region, build func(region uint64) Fault) Fault {
-	if region, exists := indexOf(t, r); exists {
+	if region, ok := indexOf(t, r); ok {
 		return build(region)
 	}
 	return nil

@@ -113,7 +113,9 @@ func RunContention(p world.Proc, in *Injector, newContender NewContender) (unfit
 	}
 	rng := in.Step.Rand(0)
 	count := min(contentionRegions, len(regions))
-	regions = regions[rng.IntN(len(regions)-count+1):][:count]
+	busy := regionAt(in.Target, rng.Uint64N(uint64(len(regions))))
+	first := slices.IndexFunc(regions, func(r Region) bool { return r.ID == busy.ID }) - rng.IntN(count)
+	regions = regions[max(0, min(first, len(regions)-count)):][:count]
 	c := &contention{
 		Injector:      in,
 		start:         regions[0].Start,

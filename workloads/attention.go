@@ -26,12 +26,15 @@ type Spot struct {
 
 const (
 	// spotsMax bounds the spots that Attract keeps. The oldest are dropped first.
-	spotsMax = 8
+	spotsMax = 16
 	// spotGrowth is the factor by which the time since an event grows between two turns at its spot, on
 	// average. Each order of magnitude of that time thus gets the same number of requests.
 	spotGrowth = 1.6
 	// firstTurns is the number of clients that take a spot at the moment of its event.
 	firstTurns = 2
+	// busyTurnsMax bounds the turns at one spot that are in progress. A region that does not respond must
+	// leave clients for the others.
+	busyTurnsMax = 3
 	// The second turn at a spot follows after Attention.Span divided by spanDivisor.
 	spanDivisor = 500
 )
@@ -50,6 +53,8 @@ type spot struct {
 	since world.Time
 	// turns counts the turns since the event.
 	turns int
+	// busy counts the turns in progress.
+	busy int
 	// keys holds the keys on which the turns concentrate. It is empty until the first turn.
 	keys []string
 }
@@ -134,6 +139,13 @@ func (a *Attention) calmPause() time.Duration {
 	return a.calm
 }
 
+// hasUntended reports whether an event has had no turn yet.
+func (a *Attention) hasUntended() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.ContainsFunc(a.events, func(s *spot) bool { return s.turns == 0 })
+}
+
 // take returns a spot whose turn is due, and schedules its next turn. It prefers the event that has had the
 // fewest. If none is due, it returns the time until the next turn, or limit if that is shorter. random
 // returns a number in [0, 1).
@@ -143,13 +155,14 @@ func (a *Attention) take(now world.Time, limit time.Duration, random func() floa
 	a.events = slices.DeleteFunc(a.events, func(s *spot) bool { return max(now, s.due).Sub(s.since) > a.Span })
 	var next *spot
 	for _, s := range slices.Backward(a.events) {
-		if s.due > now {
-			limit = min(limit, s.due.Sub(now))
+		if wait := s.untilDue(now, a.Span); wait > 0 {
+			limit = min(limit, wait)
 		} else if next == nil || s.turns < next.turns {
 			next = s
 		}
 	}
 	if next != nil {
+		next.busy++
 		if next.turns++; next.turns >= firstTurns {
 			age := max(now.Sub(next.since), a.Span/spanDivisor)
 			next.due = now.Add(time.Duration(2 * random() * (spotGrowth - 1) * float64(age)))
@@ -157,14 +170,31 @@ func (a *Attention) take(now world.Time, limit time.Duration, random func() floa
 		return next, 0
 	}
 	for _, s := range a.visits {
-		if s.due > now {
-			limit = min(limit, s.due.Sub(now))
+		if wait := s.untilDue(now, a.Span); wait > 0 {
+			limit = min(limit, wait)
 			continue
 		}
+		s.busy++
 		s.due = now.Add(time.Duration(2 * random() * float64(s.pause)))
 		return s, 0
 	}
 	return nil, limit
+}
+
+// untilDue returns the time until the spot may have a turn, or busyWait if it has too many in progress. The
+// client that ends one of those looks again.
+func (s *spot) untilDue(now world.Time, busyWait time.Duration) time.Duration {
+	if s.busy >= busyTurnsMax {
+		return busyWait
+	}
+	return s.due.Sub(now)
+}
+
+// release ends a turn that take has begun.
+func (a *Attention) release(s *spot) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	s.busy--
 }
 
 // attend lets the time d pass, and meanwhile takes the turns that are due at any spot. With a d of 0, it
@@ -183,6 +213,7 @@ func (c *Ctx) attend(d time.Duration) {
 		switch {
 		case s != nil:
 			c.takeTurn(s)
+			a.release(s)
 		case wait > 0 && a.Sleep != nil:
 			a.Sleep(c.Proc, wait)
 		case wait > 0:

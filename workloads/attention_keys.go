@@ -52,14 +52,14 @@ func (c *Ctx) newKeysIn(s Spot) []string {
 	if s.Holds != nil || hasHashTags(c.Client) {
 		return nil
 	}
-	name := fmt.Sprint("f", len(c.Keys.used))
+	name := fmt.Sprint("f", c.Keys.firstNumber+len(c.Keys.used))
 	if key, ok := keyspace.GridFor(c.Knobs.Regions).KeyIn(s.Keys, c.spotCalls.dir+"/"+name+"/0"); ok {
 		return []string{key}
 	}
 	// The range is narrower than a bucket. Other keys than the workloads' may be reserved.
 	key := s.Keys.Start + "+" + name + "/0"
 	isUnprintable := func(r rune) bool { return r < ' ' || r > '~' }
-	isOrdinary := keyspace.HasPrefix(key) && !strings.ContainsFunc(key, isUnprintable)
+	isOrdinary := keyspace.All().Contains(key) && !strings.ContainsFunc(key, isUnprintable)
 	if isOrdinary && s.Keys.Contains(key) && (c.spotCalls.accepts == nil || c.spotCalls.accepts(key)) {
 		return []string{key}
 	}

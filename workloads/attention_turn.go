@@ -61,10 +61,11 @@ const (
 const (
 	// spotReadsMax bounds the reads of a turn.
 	spotReadsMax = 4
+	// A turn ends after a read that takes longer than Attention.Span divided by slowReadDivisor.
+	slowReadDivisor = 16
 	// One client in patientOdds waits for its writes for patientSpans times Attention.Span, so that it
-	// receives even a node's latest verdict on them. The others give up after one Span, and so stay
-	// available while some nodes do not respond.
-	patientOdds  = 3
+	// receives even a node's latest verdict on them.
+	patientOdds  = 4
 	patientSpans = 40
 )
 
@@ -85,11 +86,13 @@ func (c *Ctx) takeTurn(s *spot) {
 	}
 	for range 1 + c.Rand.IntN(spotReadsMax) {
 		c.route(c.readRoute(s, key))
+		sent := c.Proc.Now()
 		c.spotCalls.read(key)
 		if all := c.Keys.within(s.Spot); len(all) > 0 && c.percent(spotColdPct) {
 			key = xrand.Pick(c.Rand, all...)
 		}
-		if c.Proc.Now().Sub(began) > c.Attention.Span || c.Pace != nil {
+		isSlow := c.Proc.Now().Sub(sent) > c.Attention.Span/slowReadDivisor
+		if isSlow || c.Pace != nil || c.Attention.hasUntended() {
 			break
 		}
 	}
@@ -98,21 +101,30 @@ func (c *Ctx) takeTurn(s *spot) {
 	}
 }
 
+// patienceDivisors divide Attention.Span to give the time for which a call at a spot waits. Most give up
+// soon, so that clients stay available while some regions do not respond. Later turns try again.
+var patienceDivisors = []time.Duration{1, 4, 12, 12, 12}
+
+// patience returns a random Route.Patience.
+func (c *Ctx) patience() time.Duration {
+	return c.Attention.Span / xrand.Pick(c.Rand, patienceDivisors...)
+}
+
 // writeRoute returns the route of a write at a spot.
 func (c *Ctx) writeRoute(s *spot, key string) Route {
-	r := Route{Key: key, Patience: c.Attention.Span}
+	r := Route{Key: key, Patience: c.patience()}
 	if len(s.Nodes) > 0 && !c.percent(cachedWritePct) {
 		r.Node = xrand.Pick(c.Rand, s.Nodes...)
 	}
-	if c.ID%patientOdds == 0 {
-		r.Patience *= patientSpans
+	if (c.ID+1)%patientOdds == 0 {
+		r.Patience = patientSpans * c.Attention.Span
 	}
 	return r
 }
 
 // readRoute returns the route of a read at a spot.
 func (c *Ctx) readRoute(s *spot, key string) Route {
-	r := Route{Key: key, Patience: c.Attention.Span}
+	r := Route{Key: key, Patience: c.patience()}
 	switch roll := c.roll(); {
 	case roll.selects(involvedReadPct) && len(s.Nodes) > 0:
 		r.Node = xrand.Pick(c.Rand, s.Nodes...)

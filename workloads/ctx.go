@@ -71,10 +71,17 @@ func (c *Ctx) isReadOnly() bool { return c.ID < c.Knobs.Readers }
 // instantPause is the pause after a step that took no time, so that virtual time advances.
 const instantPause = time.Millisecond
 
+// sequelPause is the interval at which a client of a sequel checks Stop.
+const sequelPause = time.Second
+
 // loop repeats step until Stop returns true. It applies the shared pauses, bursts, holds and the
 // rate limit between steps, so workloads need not.
 func (c *Ctx) loop(step func()) {
 	for !c.Stop() {
+		if c.Keys.isSequel {
+			c.attend(sequelPause)
+			continue
+		}
 		c.sharedPause()
 		c.attend(c.pauseBetweenBursts())
 		c.throttle()

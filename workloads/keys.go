@@ -4,6 +4,7 @@ import (
 	"ordeal/checker"
 	"ordeal/workloads/internal/groups"
 	"ordeal/workloads/internal/keyspace"
+	"ordeal/world"
 )
 
 // hotBuckets returns the buckets of the first generation of every slot.
@@ -27,6 +28,9 @@ func SplitKeys(n int) [][]byte {
 	}
 	return keys
 }
+
+// KeyRange returns the range that holds all keys of the key-value workloads, unless they have hash tags.
+func KeyRange() world.KeyRange { return keyspace.All() }
 
 // Share returns the keys assigned to client id when keys are distributed round-robin among clients.
 func Share(keys []string, id, clients int) []string {
@@ -52,6 +56,10 @@ type KeySet struct {
 	// seen holds the same keys as a set. Like all maps below, it is used only for lookups.
 	// Iterating over it would expose Go's random map order and make runs nondeterministic.
 	seen map[string]struct{}
+	// isSequel is set in the result of Sequel.
+	isSequel bool
+	// firstNumber is the number of the first key that the clients invent for a spot.
+	firstNumber int
 	// sorted holds a prefix of used, in ascending order.
 	sorted []string
 	// spotWrites counts the writes of each key at the spots of an Attention.
@@ -112,6 +120,15 @@ func NewKeySet() *KeySet {
 		outstanding: map[string]map[string]bool{},
 		precedes:    map[string]*checker.Op{},
 	}
+}
+
+// Sequel returns the keys for clients that continue a history although its data may have been lost. They
+// only follow their Attention, and use no key that s has.
+func (s *KeySet) Sequel() *KeySet {
+	sequel := NewKeySet()
+	sequel.isSequel = true
+	sequel.firstNumber = s.firstNumber + len(s.used)
+	return sequel
 }
 
 // Used returns all keys that were ever used, in order of first use. The caller must not modify the

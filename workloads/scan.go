@@ -23,7 +23,8 @@ func (s *scanClient) scanAtSpots() {
 	s.useRegistersAtSpots("/s")
 	get := s.spotCalls.read
 	s.spotCalls.read = func(key string) {
-		if hasHashTags(s.Client) || !s.percent(scanAtSpotPct) {
+		// A scan of a sequel would return earlier keys.
+		if hasHashTags(s.Client) || s.Keys.isSequel || !s.percent(scanAtSpotPct) {
 			get(key)
 			return
 		}

@@ -5,6 +5,7 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
+	"ordeal/raft"
 	"ordeal/world"
 )
 
@@ -17,6 +18,13 @@ var checkPromoted = newCheck("lagging learner promoted",
 // watchPromotions compares the end of a learner's log with the leader's applied index when the
 // promotion is proposed. It needs [Observer.WatchDisks].
 func watchPromotions(ob *Observer) {
+	// A replica that a split creates has the initial log, without having written an entry.
+	createdBySplit := map[peerKey]bool{}
+	ob.Split.On(func(e event.Split) {
+		for _, part := range e.Parts {
+			createdBySplit[peerKey{store: e.Store, region: part.GetId()}] = true
+		}
+	})
 	ob.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
 		for _, m := range e.After.GetPeers() {
 			previous := region.FindPeerByID(e.Before, m.GetId())
@@ -27,6 +35,9 @@ func watchPromotions(ob *Observer) {
 			id := e.Before.GetId()
 			storeID := world.NodeID(m.GetStoreId())
 			end := ob.peer(storeID, id).log.lastIndex()
+			if createdBySplit[peerKey{store: storeID, region: id}] {
+				end = max(end, raft.InitialIndex)
+			}
 			if end < e.Applied && e.Applied-end > e.PromoteLagMax {
 				ob.fail(checkPromoted,
 					untimedEvent("the learner of %s on %s had the log up to index %d",

@@ -5,6 +5,7 @@ import (
 
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
+	"ordeal/raft"
 	"ordeal/world"
 )
 
@@ -34,6 +35,15 @@ func TestPromotions(t *testing.T) {
 				v.SnapshotApplied.Publish(event.SnapshotApplied{Store: 2, Region: regionOf(7), Index: 36, Term: 5})
 				promote(v, 100)
 				promote(v, 20)
+			},
+		},
+		{
+			name:  "promoted learner has only the log with which a split has created it",
+			check: nil,
+			do: func(v *Observer) {
+				v.WatchDisks(disks)
+				v.Split.Publish(event.Split{Store: 2, Region: regionOf(7), Parts: []*metapb.Region{regionOf(7)}})
+				promote(v, 64+raft.InitialIndex)
 			},
 		},
 		{

@@ -58,6 +58,9 @@ func (cf *changeFeed) subscribeChanges(stores *event.Bus, pds *pd.Events) {
 		cf.report(nemesis.Change{Kind: nemesis.Disturbance}, cf.changesOf(e.Operator.Region).newest)
 	})
 	stores.Proposed.On(cf.onProposed)
+	stores.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
+		cf.report(nemesis.Change{Kind: nemesis.MembershipChange, Nodes: []world.NodeID{e.Store}}, e.Before)
+	})
 	stores.LeaderTransferStarted.On(cf.onTransferStarted)
 	stores.Elected.On(cf.onElected)
 	stores.RegionChanged.On(func(e event.RegionChanged) { cf.onRegion(e.Store, e.Region) })
@@ -113,7 +116,7 @@ func (cf *changeFeed) onStarted(e event.Started) {
 	}
 }
 
-// onProposed announces the change that a leader has proposed.
+// onProposed announces the split or the merge that a leader has proposed.
 func (cf *changeFeed) onProposed(e event.Proposed) {
 	target := e.Command.GetPrepareMerge().GetTarget().GetId()
 	cf.reportActivity(nemesis.Proposal, e.Region.GetId(), target)
@@ -121,8 +124,6 @@ func (cf *changeFeed) onProposed(e event.Proposed) {
 	switch e.Command.GetBody().(type) {
 	case *ordealpb.AdminCommand_Split:
 		c.Kind = nemesis.RegionSplit
-	case *ordealpb.AdminCommand_ChangePeerV2:
-		c.Kind = nemesis.MembershipChange
 	case *ordealpb.AdminCommand_PrepareMerge, *ordealpb.AdminCommand_CommitMerge, *ordealpb.AdminCommand_RollbackMerge:
 		c.Kind = nemesis.RegionMerge
 	default:

@@ -29,7 +29,8 @@ func (r *router) Route(route workloads.Route) {
 	key := r.sim.Boundary([]byte(route.Key))
 	var owners []event.Peer
 	for _, s := range r.sim.runningStores() {
-		if route.Node != 0 && s.id != route.Node {
+		// A store that was removed as failed may serve its old data, but no client learns of it.
+		if s.lost || (route.Node != 0 && s.id != route.Node) {
 			continue
 		}
 		r.peers = s.store.AppendPeers(r.peers[:0])

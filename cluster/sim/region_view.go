@@ -33,7 +33,11 @@ func (c *Sim) storeViews() []view.Store {
 // Regions implements nemesis.RegionMap. It reads the stores directly, so the result may be ahead of
 // PD's. It is sorted by start key. A region whose stores are all down is listed without a leader.
 func (c *Sim) Regions() []nemesis.Region {
-	return view.ForNemesis(view.Regions(c.storeViews()), c.StaysJoint)
+	regions := view.ForNemesis(view.Regions(c.storeViews()), c.StaysJoint)
+	for i, r := range regions {
+		regions[i].Idle = c.UsedKeys != nil && !c.UsedKeys.Overlaps(c.KeysBetween(r.Start, r.End))
+	}
+	return regions
 }
 
 // region returns the current descriptor of a region, or nil.

@@ -29,6 +29,8 @@ type Sim struct {
 	base
 	// cfg describes the cluster. Its PDNodes follow PD's membership.
 	cfg cluster.Config
+	// UsedKeys, if not nil, bounds the keys of the workload. Faults prefer the regions that have any.
+	UsedKeys *world.KeyRange
 	// OnOutdatedAddress, if not nil, is called whenever a client calls a store at a former address. calls
 	// counts such calls since that client last tried to look the store up.
 	OnOutdatedAddress func(store world.NodeID, calls int)

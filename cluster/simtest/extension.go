@@ -77,6 +77,7 @@ func (r *run) harnessChecks() (all []harness.Check) {
 	unnamed(harness.Recovered, r.restorePD)
 	unnamed(harness.Recovered, r.PD.UndoPDCalls)
 	unnamed(harness.Healed, r.restorePD)
+	unnamed(harness.Healed, r.AwaitRepairs)
 	unnamed(harness.Drained, r.PD.UndoPDCalls)
 	if r.Workload.Transactions {
 		due(harness.Drained, "expiry of locks", r.Txns.AwaitLocks)

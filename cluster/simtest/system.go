@@ -157,6 +157,9 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 		return harness.Usagef("%w", err)
 	}
 	testbed.SetTarget(r.Cluster)
+	if r.Config.Regions <= knobs.ManyRegions {
+		r.Cluster.UsedKeys = new(workloads.KeyRange())
+	}
 	r.Cluster.OnOutdatedAddress = r.Clients.CheckOutdatedCalls
 	r.Cluster.OnFailedRestart = func(node world.NodeID, crash string, err error) {
 		r.Fail("node %d does not start after a crash (%s): %v", node, crash, err)

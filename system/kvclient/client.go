@@ -169,13 +169,16 @@ func (c *Client) SetOpTimeout(d time.Duration) {
 	c.opts.AttemptMin = min(c.opts.CallTimeout, d) / attemptMinDivisor
 }
 
-// SetPatience replaces both the timeout of subsequent operations and Options.WriteTimeout with d, which is
-// raised to twice Options.AttemptMin if it is shorter. A d of 0 restores them.
-func (c *Client) SetPatience(d time.Duration) {
-	c.patience = d
-	if d > 0 {
-		c.patience = max(d, 2*c.opts.AttemptMin)
+// SetPatience replaces both the timeout of subsequent operations and Options.WriteTimeout with d. A d of 0
+// restores them.
+func (c *Client) SetPatience(d time.Duration) { c.patience = d }
+
+// attemptMin returns Options.AttemptMin, or less for a client with little patience.
+func (c *Client) attemptMin() time.Duration {
+	if c.patience > 0 {
+		return min(c.opts.AttemptMin, c.patience/attemptMinDivisor)
 	}
+	return c.opts.AttemptMin
 }
 
 // Assume replaces what the client knows about the keys of r, even if that is newer. The next request for

@@ -109,7 +109,7 @@ func (o *op) run(attempt func() *failure) error {
 	var last *failure
 	o.parts++
 	for {
-		if left := o.remaining(); left < o.c.opts.AttemptMin {
+		if left := o.remaining(); left < o.c.attemptMin() {
 			if last == nil && o.attempts > 0 {
 				last = outOfTimeFailure(left) // an earlier part of the operation used up the time
 			}
@@ -208,7 +208,7 @@ func (o *op) sleepBackoff(minDelay time.Duration) {
 // attempt have left too little time.
 func (o *op) callTimeout() (time.Duration, *failure) {
 	d := min(o.c.opts.CallTimeout, o.remaining())
-	if d < o.c.opts.AttemptMin {
+	if d < o.c.attemptMin() {
 		return 0, outOfTimeFailure(d)
 	}
 	return d, nil

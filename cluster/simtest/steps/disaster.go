@@ -85,6 +85,8 @@ func (r *Set) runDisaster(step *harness.StepRun) {
 	sc.CountChecks(checkRecovers, 1)
 	loss := &pdLoss{disaster: d}
 	var awaitLoad func()
+	stopClients := func() {}
+	defer func() { stopClients() }()
 	sc.UntilViolated(
 		func() { sc.Settle(nil, "before a disaster") },
 		d.checkRefusesLiveStores,
@@ -99,9 +101,13 @@ func (r *Set) runDisaster(step *harness.StepRun) {
 		loss.restartMembers,
 		d.removeFailedStores,
 		loss.checkRebuild,
+		// The recorded clients accompany the repairs.
+		func() { stopClients = sc.Handle.ResumeClients() },
 		func() { awaitLoad() },
 		d.reviveFailedStores,
 		// The remaining parts check the result.
+		d.awaitRepairs,
+		func() { stopClients() },
 		d.settleAfterDisaster,
 		d.ledger.readAll,
 	)
@@ -251,14 +257,18 @@ func (d *disaster) settleLimit() time.Duration {
 	return state.SettleTimeout + 2*copyTime // regions may have moved since, and streams may restart
 }
 
-// settleAfterDisaster adds stores in place of the lost ones, waits until the cluster is quiescent,
-// and checks its regions.
-func (d *disaster) settleAfterDisaster() {
+// awaitRepairs adds stores in place of the lost ones, and gives the regions time to regain their replicas.
+func (d *disaster) awaitRepairs() {
 	missing := max(d.Config.Replicas-len(d.storesInService()), 0)
 	for range missing {
 		d.AddEmptyStore(state.NoFamily)
 	}
 
+	d.Poll(harness.RecoveryTimeout, state.IdlePollInterval, func() bool { return d.Cluster.QuiescenceBlocker() == "" })
+}
+
+// settleAfterDisaster waits until the cluster is quiescent, and checks its regions.
+func (d *disaster) settleAfterDisaster() {
 	limit := d.settleLimit()
 	blocker := ""
 	d.Poll(limit, state.IdlePollInterval, func() bool {

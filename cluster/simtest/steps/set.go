@@ -204,6 +204,20 @@ func (r *Set) underLoad(run func()) func() {
 	}
 }
 
+// AwaitRepairs keeps the calm clients running while PD repairs and balances what the last step under
+// load has left behind.
+func (r *Set) AwaitRepairs() {
+	if !r.Handle.FaultsEnded() || r.HasViolation() || r.isRestless {
+		return
+	}
+	operators := -1
+	r.Poll(r.Knobs.Elections(restElections), state.IdlePollInterval, func() bool {
+		before := operators
+		operators = r.Observer.Placement.Operators
+		return operators == before && r.Cluster.QuiescenceBlocker() == ""
+	})
+}
+
 // awaitRest waits until the cluster is quiescent, and reports whether it is. It waits in vain only once.
 func (r *Set) awaitRest() bool {
 	isQuiescent := func() bool { return r.Cluster.QuiescenceBlocker() == "" }

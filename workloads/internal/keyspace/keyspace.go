@@ -5,7 +5,6 @@ package keyspace
 import (
 	"fmt"
 	"sort"
-	"strings"
 
 	"ordeal/world"
 )
@@ -89,5 +88,5 @@ func (g Grid) KeyIn(r world.KeyRange, rest string) (key string, ok bool) {
 	return key, bucket < int(g) && r.Contains(key)
 }
 
-// HasPrefix reports whether a key begins as those of the workloads do.
-func HasPrefix(key string) bool { return strings.HasPrefix(key, "k") }
+// All returns the range of all keys without hash tags.
+func All() world.KeyRange { return world.KeyRange{Start: "k", End: "l"} }
