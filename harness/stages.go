@@ -96,13 +96,15 @@ func (l *stageLog) list() (all []Stage) {
 
 // failedStage returns the stage in which the first violation became observable, or nil if the run has
 // not failed. No step begins after a violation, so the later of two adjacent stages gets their common
-// instant.
+// instant. The exception is the healing, which begins as soon as a violation has ended a step under load.
 func (s *Summary) failedStage() *Stage {
 	if len(s.Failures) == 0 {
 		return nil
 	}
-	for _, stage := range slices.Backward(s.Stages) {
-		if stage.StartS <= s.cause().AtS {
+	at := s.cause().AtS
+	for i, stage := range slices.Backward(s.Stages) {
+		followsStep := stage.Name == healingCheck && i > 0 && s.Stages[i-1].Step != 0
+		if stage.StartS < at || (stage.StartS == at && !followsStep) {
 			return &stage
 		}
 	}

@@ -86,8 +86,8 @@ type stepTraffic struct {
 // The traffic of a step is one of these. Frequent writes fill a short log, so that a store that is absent
 // meanwhile needs a snapshot. Reads alone keep a lease alive, and leave every follower eligible.
 var (
-	raceTraffic     = []stepTraffic{{visits: 0}, {visits: 0}, {visits: 8}, {visits: 24}}
-	handoverTraffic = []stepTraffic{{visits: 8, readOnly: true}, {visits: 8, readOnly: true}, {visits: 8}}
+	raceTraffic     = []stepTraffic{{visits: 0}, {visits: 0}, {visits: 4}, {visits: 16}}
+	handoverTraffic = []stepTraffic{{visits: 6, readOnly: true}, {visits: 6, readOnly: true}, {visits: 6}}
 )
 
 // runOnRegion executes the step's schedule while the clients use its region in one of the given ways.

@@ -29,7 +29,7 @@ const (
 	spotsMax = 16
 	// spotGrowth is the factor by which the time since an event grows between two turns at its spot, on
 	// average. Each order of magnitude of that time thus gets the same number of requests.
-	spotGrowth = 1.6
+	spotGrowth = 3.0
 	// firstTurns is the number of clients that take a spot at the moment of its event.
 	firstTurns = 2
 	// busyTurnsMax bounds the turns at one spot that are in progress. A region that does not respond must

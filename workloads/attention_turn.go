@@ -44,7 +44,7 @@ type spotCalls struct {
 // The choices of a turn, in percent.
 const (
 	// spotWritePct applies to a turn that may write.
-	spotWritePct = 60
+	spotWritePct = 55
 	// spotColdPct is the share of the further reads that go to any key of the spot. They see the data that
 	// a snapshot or a recovery has brought.
 	spotColdPct = 50
@@ -60,7 +60,7 @@ const (
 
 const (
 	// spotReadsMax bounds the reads of a turn.
-	spotReadsMax = 4
+	spotReadsMax = 10
 	// A turn ends after a read that takes longer than Attention.Span divided by slowReadDivisor.
 	slowReadDivisor = 16
 	// One client in patientOdds waits for its writes for patientSpans times Attention.Span, so that it
@@ -73,7 +73,7 @@ const (
 // node serves it.
 func (c *Ctx) takeTurn(s *spot) {
 	began := c.Proc.Now()
-	defer c.route(Route{})
+	defer c.route(c.usualRoute())
 	c.waitForRateLimit()
 	key := c.hotKeyOf(s)
 	if key == "" {
@@ -108,6 +108,15 @@ var patienceDivisors = []time.Duration{1, 4, 12, 12, 12}
 // patience returns a random Route.Patience.
 func (c *Ctx) patience() time.Duration {
 	return c.Attention.Span / xrand.Pick(c.Rand, patienceDivisors...)
+}
+
+// usualRoute returns the route of the client's ordinary operations. Every other client gives those up after
+// Attention.Span. All clients would otherwise soon wait for the one region that a fault has stopped.
+func (c *Ctx) usualRoute() Route {
+	if c.Attention == nil || c.ID%2 != 0 {
+		return Route{}
+	}
+	return Route{Patience: c.Attention.Span}
 }
 
 // writeRoute returns the route of a write at a spot.

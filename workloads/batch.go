@@ -21,13 +21,24 @@ func batch(c *Ctx) {
 	b := &batchClient{hotSet: c.newHotSet("/b")}
 	b.members = func(key string) []string { return groups.Under(key).All() }
 	c.spotCalls = spotCalls{
-		dir:   b.dir,
-		write: b.writeAtSpot,
-		read:  b.readAtSpot,
-		// A key with further slashes may lie within another group.
-		accepts: func(key string) bool { return strings.Count(key, "/") == 1 },
+		dir:     b.dir,
+		write:   b.writeAtSpot,
+		read:    b.readAtSpot,
+		accepts: b.isOutsideGroups,
 	}
 	c.loop(b.step)
+}
+
+// isOutsideGroups reports whether a new key lies outside the ranges of all groups, which clients scan and
+// delete as a whole.
+func (b *batchClient) isOutsideGroups(key string) bool {
+	for _, distance := range []int{-1, 0} {
+		neighbor := b.Keys.neighborOf(key, distance)
+		if neighbor != key && strings.HasPrefix(key, groups.Of(neighbor).Prefix) {
+			return false
+		}
+	}
+	return true
 }
 
 // writeAtSpot writes the group of a key, or only its companion.

@@ -77,6 +77,7 @@ const sequelPause = time.Second
 // loop repeats step until Stop returns true. It applies the shared pauses, bursts, holds and the
 // rate limit between steps, so workloads need not.
 func (c *Ctx) loop(step func()) {
+	c.route(c.usualRoute())
 	for !c.Stop() {
 		if c.Keys.isSequel {
 			c.attend(sequelPause)

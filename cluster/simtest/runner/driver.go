@@ -26,9 +26,9 @@ const Program = "ordeal run"
 const (
 	defaultSeeds   = 5
 	defaultClients = 8
-	// defaultDuration is shorter than for other systems. The store's elections are fast, and its steps
-	// find more bugs per second than a longer workload does.
-	defaultDuration = 3 * time.Second
+	// defaultDuration is the part of the workload that has a schedule. The clients then continue through the
+	// steps, which take about three times as long.
+	defaultDuration = 4 * time.Second
 )
 
 // NewDriver returns the driver for Ordeal's store and adds its flags to fs.

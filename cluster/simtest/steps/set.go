@@ -204,6 +204,9 @@ func (r *Set) underLoad(run func()) func() {
 	}
 }
 
+// repairElections bounds the wait of AwaitRepairs, in election timeouts.
+const repairElections = 10
+
 // AwaitRepairs keeps the calm clients running while PD repairs and balances what the last step under
 // load has left behind.
 func (r *Set) AwaitRepairs() {
@@ -211,7 +214,7 @@ func (r *Set) AwaitRepairs() {
 		return
 	}
 	operators := -1
-	r.Poll(r.Knobs.Elections(restElections), state.IdlePollInterval, func() bool {
+	r.Poll(r.Knobs.Elections(repairElections), state.IdlePollInterval, func() bool {
 		before := operators
 		operators = r.Observer.Placement.Operators
 		return operators == before && r.Cluster.QuiescenceBlocker() == ""
