@@ -18,7 +18,7 @@ var RaceStep = StepKind{
 	About:     "one operation, such as a merge, starts and is interrupted by faults",
 	Stage:     nemesis.After,
 	UnderLoad: true,
-	Run:       func(step *StepRun) error { return step.runOnRegion(raceTraffic) },
+	Run:       func(step *StepRun) error { return step.runOnRegion(xrand.Pick(step.Rand(2), raceVisits...)) },
 }
 
 // HandoverStep takes a region from its leader. Its Schedule must come from GenerateHandover.
@@ -27,7 +27,7 @@ var HandoverStep = StepKind{
 	About:     "a region gets a new owner, and the news reaches its old leader late",
 	Stage:     nemesis.After,
 	UnderLoad: true,
-	Run:       func(step *StepRun) error { return step.runOnRegion(handoverTraffic) },
+	Run:       func(step *StepRun) error { return step.runOnRegion(handoverVisits) },
 }
 
 // ContentionStep makes admin requests compete.
@@ -76,29 +76,23 @@ func GenerateHandover(step nemesis.Step, families []nemesis.Family, stores int, 
 	return nemesis.GenerateHandover(step.Rand(1), families, regionOf(step), stores, opts)
 }
 
-// stepTraffic describes how the clients use the region of a step between its changes.
-type stepTraffic struct {
-	// visits is the number of their turns per election time. With 0, the region can hibernate at any point.
-	visits   int
-	readOnly bool
-}
+// raceVisits lists the numbers of the clients' turns per election time at the region of a race, apart from
+// those that its changes attract. Without any, the region can hibernate at any point. Frequent ones fill a
+// short log, so that a store that is absent meanwhile needs a snapshot.
+var raceVisits = []int{0, 0, 4, 16}
 
-// The traffic of a step is one of these. Frequent writes fill a short log, so that a store that is absent
-// meanwhile needs a snapshot. Reads alone keep a lease alive, and leave every follower eligible.
-var (
-	raceTraffic     = []stepTraffic{{visits: 0}, {visits: 0}, {visits: 4}, {visits: 16}}
-	handoverTraffic = []stepTraffic{{visits: 6, readOnly: true}, {visits: 6, readOnly: true}, {visits: 6}}
-)
+// handoverVisits is that number for a handover. It keeps the leader's lease alive.
+const handoverVisits = 6
 
-// runOnRegion executes the step's schedule while the clients use its region in one of the given ways.
-func (r *StepRun) runOnRegion(ways []stepTraffic) error {
+// runOnRegion executes the step's schedule while the clients visit its region the given number of times per
+// election time.
+func (r *StepRun) runOnRegion(visits int) error {
 	if len(r.Schedule) == 0 {
 		return Inapplicable("the plan lists no faults below the step's line")
 	}
 	in := r.Injector()
-	traffic := xrand.Pick(r.Rand(2), ways...)
-	if region := in.RegionByIndex(regionOf(r.Step)); traffic.visits > 0 && region.ID != 0 {
-		visit := nemesis.Visit{Pause: in.Election / time.Duration(traffic.visits), ReadOnly: traffic.readOnly}
+	if region := in.RegionByIndex(regionOf(r.Step)); visits > 0 && region.ID != 0 {
+		visit := nemesis.Visit{Pause: in.Election / time.Duration(visits), ReadOnly: r.Schedule.FavorsStraggler()}
 		defer in.Visit(visit, region)()
 	}
 	r.injector.injectStepFaults(r, nemesis.StepElections*in.Election)

@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"ordeal/internal/xrand"
@@ -94,9 +95,9 @@ func (g *generator) handoverCause(families []Family, region uint64) Fault {
 		weighted[Fault](6, transfer),
 		weighted[Fault](1, Merge{Region: region, Right: xrand.OneIn(g.rng, 2)}),
 		weighted[Fault](1, splitFault{Region: region}),
-		weighted[Fault](2, deposedLeader{Region: region, Merge: true, Right: xrand.OneIn(g.rng, 2)}),
+		weighted[Fault](3, deposedLeader{Region: region, Merge: true, Right: xrand.OneIn(g.rng, 2)}),
 		weighted[Fault](4, forgetful),
-		weighted[Fault](2, deafness),
+		weighted[Fault](3, deafness),
 		weighted(1, g.cause(deposedLeaders.Name)),
 	}, func(o option[Fault]) bool {
 		return o.value != nil && includes(families, FamilyOf(o.value)) && g.allows(o.value)
@@ -105,4 +106,18 @@ func (g *generator) handoverCause(families []Family, region uint64) Fault {
 		return nil
 	}
 	return choose(g, options...)
+}
+
+// FavorsStraggler reports whether the schedule keeps the log from a follower that should then be elected.
+// Any write meanwhile would make that follower ineligible.
+func (s Schedule) FavorsStraggler() bool {
+	return slices.ContainsFunc(s, func(e Entry) bool {
+		switch f := e.Fault.(type) {
+		case slowLinks:
+			return f.From != everyStore
+		case deposedLeader:
+			return f.After > 0 && !f.Merge
+		}
+		return false
+	})
 }

@@ -47,7 +47,8 @@ type Change struct {
 	// Holds, if not nil, selects those of Keys that are affected, in a system that divides its keys by
 	// their hashes. It must be safe for concurrent use.
 	Holds func(key string) bool
-	// Nodes lists the stores that lose or gain the keys or the leadership, as far as they are known.
+	// Nodes lists the stores that lose or gain the keys or the leadership, as far as they are known. The
+	// new owner comes last.
 	Nodes []world.NodeID
 }
 

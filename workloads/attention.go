@@ -20,7 +20,7 @@ type Spot struct {
 	Keys world.KeyRange
 	// Holds, if not nil, selects some of those keys.
 	Holds func(key string) bool
-	// Nodes lists the nodes that are losing or gaining the keys. It may be empty.
+	// Nodes lists the nodes that are losing or gaining the keys, the new owner last. It may be empty.
 	Nodes []world.NodeID
 }
 
@@ -39,8 +39,8 @@ const (
 	spanDivisor = 500
 )
 
-// spot is a Spot with the state of its requests. Attention.mu guards the fields other than keys, which only
-// clients use.
+// spot is a Spot with the state of its requests. Attention.mu guards the fields other than keys and
+// needsWrite, which only clients use.
 type spot struct {
 	Spot
 	// due is the time of the next turn.
@@ -49,6 +49,8 @@ type spot struct {
 	pause time.Duration
 	// readOnly is set if the turns must not write.
 	readOnly bool
+	// needsWrite is set from a change of the owner until a client has written a key.
+	needsWrite bool
 	// since is the time of the event.
 	since world.Time
 	// turns counts the turns since the event.
@@ -84,13 +86,13 @@ type Attention struct {
 // visit.
 func (a *Attention) Attract(now world.Time, s Spot, done bool) {
 	a.mu.Lock()
-	next := &spot{Spot: s, due: now, since: now}
+	next := &spot{Spot: s, due: now, since: now, needsWrite: done}
 	next.readOnly = !done && slices.ContainsFunc(a.visits, func(v *spot) bool { return v.readOnly && v.Keys.Overlaps(s.Keys) })
 	// The next stage of a change replaces the previous one, and inherits its nodes.
 	isSame := func(old *spot) bool { return old.Keys == s.Keys && s.Holds == nil }
 	if i := slices.IndexFunc(a.events, isSame); i >= 0 {
 		if len(s.Nodes) < 2 {
-			next.Nodes = slices.Concat(s.Nodes, a.events[i].Nodes[:min(len(a.events[i].Nodes), 2)])
+			next.Nodes = slices.Concat(a.events[i].Nodes[:min(len(a.events[i].Nodes), 2)], s.Nodes)
 		}
 		a.events = slices.Delete(a.events, i, i+1)
 	}

@@ -1,8 +1,10 @@
 package workloads
 
 import (
+	"slices"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/internal/xrand"
 	"ordeal/world"
 )
@@ -48,7 +50,10 @@ const (
 	// spotColdPct is the share of the further reads that go to any key of the spot. They see the data that
 	// a snapshot or a recovery has brought.
 	spotColdPct = 50
-	// cachedWritePct is the share of the writes that follow the client's own cache.
+	// newOwnerWritePct is the share of the first writes after a change that go straight to the new owner.
+	// Only once it has acknowledged one can the old owner be wrong.
+	newOwnerWritePct = 75
+	// cachedWritePct is the share of the other writes that follow the client's own cache.
 	cachedWritePct = 50
 	// Of the reads, involvedReadPct go to a node that loses or gains the keys, replicaReadPct go to any
 	// replica, and the others follow the client's own cache.
@@ -65,7 +70,7 @@ const (
 	slowReadDivisor = 16
 	// One client in patientOdds waits for its writes for patientSpans times Attention.Span, so that it
 	// receives even a node's latest verdict on them.
-	patientOdds  = 4
+	patientOdds  = 3
 	patientSpans = 40
 )
 
@@ -79,10 +84,12 @@ func (c *Ctx) takeTurn(s *spot) {
 	if key == "" {
 		return
 	}
-	if !s.readOnly && !c.isReadOnly() && c.percent(spotWritePct) {
+	if !s.readOnly && !c.isReadOnly() && (s.needsWrite || c.percent(spotWritePct)) {
 		c.Keys.spotWrites[key]++
 		c.route(c.writeRoute(s, key))
+		first := c.Rec.Len()
 		c.spotCalls.write(key)
+		s.needsWrite = s.needsWrite && !slices.ContainsFunc(c.Rec.Since(first), hasChanged)
 	}
 	for range 1 + c.Rand.IntN(spotReadsMax) {
 		c.route(c.readRoute(s, key))
@@ -100,6 +107,9 @@ func (c *Ctx) takeTurn(s *spot) {
 		c.Proc.Sleep(instantPause)
 	}
 }
+
+// hasChanged reports whether an operation has certainly changed its key.
+func hasChanged(op *checker.Op) bool { return op.Outcome == checker.Ok && mayHaveChanged(op) }
 
 // patienceDivisors divide Attention.Span to give the time for which a call at a spot waits. Most give up
 // soon, so that clients stay available while some regions do not respond. Later turns try again.
@@ -122,7 +132,11 @@ func (c *Ctx) usualRoute() Route {
 // writeRoute returns the route of a write at a spot.
 func (c *Ctx) writeRoute(s *spot, key string) Route {
 	r := Route{Key: key, Patience: c.patience()}
-	if len(s.Nodes) > 0 && !c.percent(cachedWritePct) {
+	switch roll := c.roll(); {
+	case len(s.Nodes) == 0:
+	case s.needsWrite && roll.selects(newOwnerWritePct):
+		r.Node = s.Nodes[len(s.Nodes)-1]
+	case !c.percent(cachedWritePct):
 		r.Node = xrand.Pick(c.Rand, s.Nodes...)
 	}
 	if (c.ID+1)%patientOdds == 0 {

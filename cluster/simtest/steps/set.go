@@ -205,7 +205,7 @@ func (r *Set) underLoad(run func()) func() {
 }
 
 // repairElections bounds the wait of AwaitRepairs, in election timeouts.
-const repairElections = 10
+const repairElections = 15
 
 // AwaitRepairs keeps the calm clients running while PD repairs and balances what the last step under
 // load has left behind.

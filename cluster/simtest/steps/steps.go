@@ -119,7 +119,7 @@ var StepKinds = []stepKind{
 		faults:       generatedBy(harness.GenerateRace),
 	},
 	{
-		StepKind:     shared(harness.HandoverStep, 3.5),
+		StepKind:     shared(harness.HandoverStep, 4),
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
 		faults:       generatedBy(harness.GenerateHandover),
