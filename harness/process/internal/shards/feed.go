@@ -72,7 +72,7 @@ func (t *Tracker) announce(c process.ShardChange) {
 		return // a repair concerns no shard
 	}
 	if c.Role == process.TransferShard {
-		record.transferee = c.To.ID
+		record.transferee = idOf(c.To)
 	}
 	t.report(cmp.Or(requestedKinds[c.Role], nemesis.MembershipChange), false /* done */, c.Shard, c.From, c.To)
 }
@@ -105,11 +105,11 @@ func (t *Tracker) reportDifferences(next []process.Shard) {
 // t.mu must be held.
 func (t *Tracker) reportLeader(s process.Shard, previous *process.Node) {
 	record := t.records[s.ID]
-	if s.Leader == nil || s.Leader.ID == idOf(previous) {
+	if s.Leader == nil || idOf(s.Leader) == idOf(previous) {
 		return
 	}
 	kind := nemesis.Election
-	if s.Leader.ID == record.transferee {
+	if idOf(s.Leader) == record.transferee {
 		kind = nemesis.LeaderTransfer
 	}
 	record.transferee = 0
