@@ -39,11 +39,13 @@ func (r *StepRun) Injector() *nemesis.Injector {
 const stepElectionsMax = 600
 
 // Perform runs f in a proc that may block, heals the faults of the step's injector, and returns the result of
-// the step. f returns the reason why the system is unfit for the step, or "".
+// the step. f returns the reason why the system is unfit for the step, or "". Nodes that exit meanwhile are
+// restarted.
 func (r *StepRun) Perform(f func(world.Proc) (unfit string)) error {
 	limit := stepElectionsMax * r.Injector().Election
 	result := noResultWithin(limit)
 	r.injector.env.await(r.Name, limit, func(p world.Proc) func() {
+		defer r.Injector().Supervise()()
 		unfit := f(p)
 		r.Injector().HealAll(p)
 		return func() {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -112,6 +113,29 @@ func (in *Injector) HealAll(p world.Proc) {
 	}
 }
 
+// Supervise restarts the nodes that exit on their own until stop is called, as [Run] does during a schedule.
+// It does nothing unless the nodes are processes.
+func (in *Injector) Supervise() (stop func()) {
+	if !has[Processes](in.Target) {
+		return func() {}
+	}
+	r := in.runner
+	stopped := false
+	in.Go(func(p world.Proc) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		for !stopped {
+			r.restartExited()
+			r.unlocked(func() { p.Sleep(exitsPoll) })
+		}
+	})
+	return func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		stopped = true
+	}
+}
+
 // Visit makes the recorded clients use the keys of some adjacent regions until leave is called. It sets
 // the keys of v. It does nothing if the step runs without clients.
 func (in *Injector) Visit(v Visit, regions ...Region) (leave func()) {
@@ -122,7 +146,12 @@ func (in *Injector) Visit(v Visit, regions ...Region) (leave func()) {
 	}
 	first, last := feed.KeysOf(regions[0]), feed.KeysOf(regions[len(regions)-1])
 	v.Keys = world.KeyRange{Start: first.Keys.Start, End: last.Keys.End}
-	v.Holds = first.Holds
+	if first.Holds != nil {
+		parts := xslices.Map(regions, feed.KeysOf)
+		v.Holds = func(key string) bool {
+			return slices.ContainsFunc(parts, func(part Change) bool { return part.Affects(key) })
+		}
+	}
 	return visitors.Visit(v)
 }
 

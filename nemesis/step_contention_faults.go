@@ -108,7 +108,7 @@ const lagDivisor = 3
 func delayLogTo(a *Administrator, r Region, n world.NodeID) {
 	switch {
 	case !has[HeldMessages](a.Target):
-		a.Do(slowLinks{From: everyStore, Nodes: Store(n), By: a.Election / lagDivisor})
+		a.Do(slowLinks{From: everyStore, Nodes: Store(n), By: (a.Election / lagDivisor).Truncate(time.Millisecond)})
 	case n == r.Leader:
 		a.Do(heldMessages{What: HeldLog, Region: r.ID})
 	default:
