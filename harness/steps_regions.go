@@ -2,6 +2,8 @@ package harness
 
 import (
 	"cmp"
+	"slices"
+	"strings"
 	"time"
 
 	"ordeal/internal/xrand"
@@ -100,24 +102,32 @@ func (r *StepRun) runOnRegion(visits int) error {
 }
 
 // RegionSteps returns the kinds of steps for a system of processes that lists its regions. Each takes several
-// election times, so a run has few.
+// election times, so a run has few. A search may have time for only one run, which must therefore have a race
+// and a contention.
 func (h *Handle) RegionSteps() []StepKind {
+	t := h.player.env.target
+	stores := cmp.Or(len(nemesis.NodesOf(t, nemesis.RoleStore)), 1)
+	opts := nemesis.OptionsFor(t)
 	type generator func(nemesis.Step, []nemesis.Family, int, nemesis.Options) nemesis.Schedule
 	kind := func(k StepKind, perRun float64, generate generator) StepKind {
 		k.PerRun = perRun
 		if generate != nil {
 			k.Schedule = func(step nemesis.Step, families []nemesis.Family) nemesis.Schedule {
-				t := h.player.env.target
-				stores := cmp.Or(len(nemesis.NodesOf(t, nemesis.RoleStore)), 1)
-				return generate(step, families, stores, nemesis.OptionsFor(t))
+				return generate(step, families, stores, opts)
 			}
+		}
+		isUsable := func(f nemesis.Family) bool {
+			return slices.Contains(k.Needs, f.Name) && f.Unavailable(stores, opts) == ""
+		}
+		if len(k.Needs) > 0 && !slices.ContainsFunc(nemesis.Families(), isUsable) {
+			k.Unavailable = "it needs one of the faults " + strings.Join(k.Needs, ", ")
 		}
 		return k
 	}
 	return []StepKind{
 		kind(RaceStep, 1, GenerateRace),
 		kind(HandoverStep, 0.5, GenerateHandover),
-		kind(ContentionStep, 0.5, nil),
+		kind(ContentionStep, 1, nil),
 		kind(StragglerStep, 0.25, nil),
 	}
 }

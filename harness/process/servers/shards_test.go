@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -184,10 +185,21 @@ func (s *shardedSystem) ChangeShard(_ context.Context, c process.ShardChange) er
 	if (c.Step == 1 && failsCopy) || (c.Role == process.RepairShards && s.quirk == "cannot be repaired") {
 		return errors.New("timeout")
 	}
+	if s.isOutdated(c.Shard) || s.isOutdated(c.Other) {
+		return errors.New("stale epoch")
+	}
 	if i := slices.IndexFunc(s.shards, func(shard process.Shard) bool { return shard.ID == c.Shard.ID }); i >= 0 {
 		s.apply(i, c)
 	}
 	return nil
+}
+
+// isOutdated reports whether the keys of a shard differ from those in a list. Ordeal does not wait for the
+// result of a merge, so its next request may rest on a list from before it.
+func (s *shardedSystem) isOutdated(listed process.Shard) bool {
+	return listed.ID != "" && !slices.ContainsFunc(s.shards, func(now process.Shard) bool {
+		return now.ID == listed.ID && now.Start == listed.Start && now.End == listed.End
+	})
 }
 
 // apply changes the i-th shard. It modifies no slice that a caller may hold.
@@ -285,6 +297,15 @@ func execute(t *testing.T, cfg harness.Config) *harness.Summary {
 	return s
 }
 
+// allChanges counts the changes of a run, whether or not its client has observed them.
+func allChanges(s *harness.Summary) map[string]int {
+	all := maps.Clone(s.Changes)
+	for kind, n := range s.Unobserved {
+		all[kind] += n
+	}
+	return all
+}
+
 func TestFaultsChangeShards(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -301,8 +322,9 @@ func TestFaultsChangeShards(t *testing.T) {
 		require.Equal(t, 6, s.TookEffect(), s.Faults)
 		require.Equal(t, "leadership of region 10 moved from n1 to n2", s.Faults[0].Evidence)
 		require.Greater(t, s.Faults[0].AtS, quirkTime.Seconds(), "readiness needs all replicas")
-		want := map[string]int{harness.LeaderTransfer: 1, harness.ConfChange: 2, harness.Split: 1, harness.Merge: 1}
-		require.Equal(t, want, s.Changes)
+		// The balancer undoes the addition, and the replacement consists of two changes.
+		want := map[string]int{harness.LeaderTransfer: 1, harness.ConfChange: 4, harness.Split: 1, harness.Merge: 1}
+		require.Equal(t, want, allChanges(s))
 		require.Contains(t, cfg.System.(inMemorySystem).data, a.requests[1].Key, "the split is at a key in use")
 
 		var page report.Data
@@ -508,7 +530,8 @@ func TestOpeningChangesTheShards(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := rangeSystem("none")
 		s := execute(t, shardedConfig(a, shards.OpeningPlan(a.sharding, 2*time.Second)))
-		require.Equal(t, map[string]int{harness.LeaderTransfer: 1, harness.ConfChange: 2, harness.Split: 1}, s.Changes)
+		// The balancer undoes each conf change.
+		require.Equal(t, map[string]int{harness.LeaderTransfer: 1, harness.ConfChange: 4, harness.Split: 1}, s.Changes)
 	})
 }
 

@@ -116,6 +116,9 @@ func (t *changer) change(p world.Proc, region uint64, c process.ShardChange, isD
 		return err
 	}
 	defer t.release(c)
+	if err := t.checkBounds(c); err != nil {
+		return err
+	}
 	if err := t.request(c); err != nil || isDone == nil {
 		return err
 	}
@@ -126,6 +129,27 @@ func (t *changer) change(p world.Proc, region uint64, c process.ShardChange, isD
 	}
 	if !t.await(p, c.Shard.ID, func(now process.Shard) bool { return isDone(now) || wasUndone(now) }) {
 		return t.errNotListed()
+	}
+	return nil
+}
+
+// checkBounds returns an error if a split or a merge no longer fits the keys of its shards, because another
+// change has ended while it waited for them.
+func (t *changer) checkBounds(c process.ShardChange) error {
+	switch c.Role {
+	case process.SplitShard, process.BatchSplitShard:
+		for _, key := range append([]string{c.Key}, c.Keys...) {
+			if key == c.Shard.Start || !t.sharding.holds(c.Shard, key) {
+				return fmt.Errorf("%q is no longer inside shard %s", key, c.Shard.ID)
+			}
+		}
+	case process.MergeShard:
+		other, exists := t.currentShard(func(s process.Shard) bool { return s.ID == c.Other.ID })
+		precedes := func(a, b process.Shard) bool { return a.End != "" && a.End == b.Start }
+		isAdjacent := t.sharding.Slots > 0 || precedes(c.Shard, other) || precedes(other, c.Shard)
+		if !exists || !isAdjacent {
+			return fmt.Errorf("shard %s is no longer next to shard %s", c.Other.ID, c.Shard.ID)
+		}
 	}
 	return nil
 }

@@ -73,6 +73,7 @@ func (t *Tracker) announce(c process.ShardChange) {
 	}
 	if c.Role == process.TransferShard {
 		record.transferee = idOf(c.To)
+		record.transferDeadline = t.findings.Now().Add(changeTimeoutMax + changeElections*t.params.Election)
 	}
 	t.report(cmp.Or(requestedKinds[c.Role], nemesis.MembershipChange), false /* done */, c.Shard, c.From, c.To)
 }
@@ -82,9 +83,7 @@ func (t *Tracker) reportDifferences(next []process.Shard) {
 	for _, old := range t.current {
 		now, exists := findShard(next, old.ID)
 		if !exists {
-			if t.sharding.Slots == 0 {
-				t.report(nemesis.RegionMerge, true /* done */, old, old.Leader)
-			}
+			t.reportVanished(old, next)
 			continue
 		}
 		if lostKeys(old, now) {
@@ -101,6 +100,19 @@ func (t *Tracker) reportDifferences(next []process.Shard) {
 	}
 }
 
+// reportVanished reports a range that the next list lacks. It was merged if one shard has all of its keys, and
+// otherwise split by a system that gives each part a new ID. t.mu must be held.
+func (t *Tracker) reportVanished(old process.Shard, next []process.Shard) {
+	if t.sharding.Slots > 0 {
+		return // a shard disappears only after its slots have moved
+	}
+	kind := nemesis.RegionSplit
+	if slices.ContainsFunc(next, func(s process.Shard) bool { return !lostKeys(old, s) }) {
+		kind = nemesis.RegionMerge
+	}
+	t.report(kind, true /* done */, old, old.Leader)
+}
+
 // reportLeader reports the leader of a shard if it is new. previous is that of the previous list, or nil.
 // t.mu must be held.
 func (t *Tracker) reportLeader(s process.Shard, previous *process.Node) {
@@ -109,7 +121,7 @@ func (t *Tracker) reportLeader(s process.Shard, previous *process.Node) {
 		return
 	}
 	kind := nemesis.Election
-	if idOf(s.Leader) == record.transferee {
+	if idOf(s.Leader) == record.transferee && t.findings.Now() <= record.transferDeadline {
 		kind = nemesis.LeaderTransfer
 	}
 	record.transferee = 0

@@ -58,6 +58,8 @@ type shardRecord struct {
 	replicaChanges, keyChanges uint64
 	// transferee is the target of the latest requested transfer that no new leader has followed, or 0.
 	transferee world.NodeID
+	// transferDeadline is the time after which that transfer has failed, so that its target can only be elected.
+	transferDeadline world.Time
 	// mayStayJoint is set once a joint configuration with an explicit end has been requested. It is never
 	// cleared, because a delayed request may still take effect.
 	mayStayJoint bool

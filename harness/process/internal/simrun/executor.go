@@ -73,6 +73,9 @@ const slownessMax = 3
 // overheadMax is the simulated time that a run may take in addition to its fault phase.
 const overheadMax = 10 * time.Minute
 
+// stepsElectionsMax is the number of election times by which the steps under load extend overheadMax.
+const stepsElectionsMax = 200
+
 // startsMax is the number of start limits by which a slow system extends overheadMax.
 const startsMax = 6
 
@@ -231,7 +234,8 @@ func (s *Executor) simulate(
 	}
 
 	running := func() bool { return host.Guest().Up() && ctx.Err() == nil && host.Hung() == nil }
-	ended, err := w.RunWhile(running, p.Duration+overheadMax+startsMax*p.StartTimeout)
+	steps := stepsElectionsMax * machines.ElectionMax(s.Adapter)
+	ended, err := w.RunWhile(running, p.Duration+steps+overheadMax+startsMax*p.StartTimeout)
 	if ctx.Err() != nil {
 		return "", ctx.Err()
 	}

@@ -1,0 +1,121 @@
+package shards
+
+import (
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness/process"
+	"ordeal/harness/process/internal/live"
+	"ordeal/harness/process/internal/machines"
+	"ordeal/harness/process/internal/violations"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// watchedTracker is a tracker that does not poll, and whose changes are collected.
+type watchedTracker struct {
+	*Tracker
+	now     world.Time
+	changes []nemesis.Change
+	// cancel ends the collection.
+	cancel func()
+}
+
+// watchTracker returns a tracker of three stores that has no list yet.
+func watchTracker(t *testing.T, g scheme) *watchedTracker {
+	w := new(watchedTracker)
+	stores := process.PlanNodes(nil /* adapter */, 3, process.Settings{}, "/", new(live.Run))
+	log := &violations.Log{Now: func() world.Time { return w.now }}
+	var err error
+	w.Tracker, err = NewTracker(readyCluster{}, machines.Params{Election: time.Second}, new(scriptedSystem), stores, log)
+	require.NoError(t, err)
+	w.sharding = g
+	w.cancel = w.WatchChanges(func(c nemesis.Change) { w.changes = append(w.changes, c) })
+	return w
+}
+
+// shard returns a range with replicas on the given stores, the first of which leads.
+func (w *watchedTracker) shard(id, start, end string, stores ...world.NodeID) process.Shard {
+	s := process.Shard{ID: id, Start: start, End: end, Leader: w.node(stores[0])}
+	for _, store := range slices.Sorted(slices.Values(stores)) {
+		s.Replicas = append(s.Replicas, w.node(store))
+	}
+	return s
+}
+
+// list makes the first store return a list, and returns the changes since the previous call.
+func (w *watchedTracker) list(shards ...process.Shard) (changes []nemesis.Change) {
+	w.update(listing{node: w.node(1), shards: shards})
+	changes, w.changes = w.changes, nil
+	return changes
+}
+
+// doneChange returns the report of a change that has taken effect.
+func doneChange(kind nemesis.ChangeKind, region uint64, start, end string, nodes ...world.NodeID) nemesis.Change {
+	keys := world.KeyRange{Start: start, End: end}
+	return nemesis.Change{Kind: kind, Done: true, Region: region, Keys: keys, Nodes: nodes}
+}
+
+func TestFeedReportsChangesOfRanges(t *testing.T) {
+	t.Parallel()
+	w := watchTracker(t, scheme{})
+	require.Empty(t, w.list(w.shard("1", "", "", 1, 2)), "the first list changes nothing")
+
+	require.Equal(t, []nemesis.Change{doneChange(nemesis.RegionSplit, 1, "", "", 1)},
+		w.list(w.shard("1", "", "m", 1, 2), w.shard("2", "m", "", 1, 2)))
+	require.Equal(t, []nemesis.Change{doneChange(nemesis.MembershipChange, 2, "m", "", 1)},
+		w.list(w.shard("1", "", "m", 1, 2), w.shard("2", "m", "", 1, 2, 3)))
+	require.Empty(t, w.list(w.shard("1", "", "m", 1, 2)), "an incomplete list shows no merge")
+	require.Equal(t, []nemesis.Change{doneChange(nemesis.RegionMerge, 2, "m", "", 1)},
+		w.list(w.shard("1", "", "", 1, 2)))
+	require.Equal(t, []nemesis.Change{doneChange(nemesis.RegionSplit, 1, "", "", 1)},
+		w.list(w.shard("3", "", "m", 1, 2), w.shard("4", "m", "", 1, 2)), "both parts have new IDs")
+
+	w.cancel()
+	require.Empty(t, w.list(w.shard("3", "", "", 1, 2)))
+}
+
+func TestFeedTellsTransfersFromElections(t *testing.T) {
+	t.Parallel()
+	w := watchTracker(t, scheme{})
+	ledByFirst, ledBySecond := w.shard("1", "", "", 1, 2), w.shard("1", "", "", 2, 1)
+	transfer := process.ShardChange{Role: process.TransferShard, Shard: ledByFirst, From: w.node(1), To: w.node(2)}
+	announced := nemesis.Change{Kind: nemesis.LeaderTransfer, Region: 1, Nodes: []world.NodeID{1, 2}}
+	w.list(ledByFirst)
+
+	w.announce(transfer)
+	require.Equal(t, []nemesis.Change{announced, doneChange(nemesis.LeaderTransfer, 1, "", "", 1, 2)}, w.list(ledBySecond))
+	require.Equal(t, []nemesis.Change{doneChange(nemesis.Election, 1, "", "", 2, 1)}, w.list(ledByFirst))
+
+	w.announce(transfer)
+	w.now = w.now.Add(time.Minute)
+	require.Equal(t, []nemesis.Change{announced, doneChange(nemesis.Election, 1, "", "", 1, 2)}, w.list(ledBySecond),
+		"the transfer failed long ago")
+}
+
+func TestFeedSelectsTheKeysOfSlots(t *testing.T) {
+	t.Parallel()
+	w := watchTracker(t, scheme{Slots: 10, SlotOf: func(key string) int {
+		slot, _ := strconv.Atoi(key)
+		return slot
+	}})
+	dividedAt := func(slot int) []process.Shard {
+		low, high := w.shard("1", "", "", 1), w.shard("2", "", "", 2)
+		low.Slots = []process.SlotRange{{First: 0, Last: slot - 1}}
+		high.Slots = []process.SlotRange{{First: slot, Last: 9}}
+		return []process.Shard{low, high}
+	}
+	w.list(dividedAt(5)...)
+
+	changes := w.list(dividedAt(4)...)
+	require.Len(t, changes, 1)
+	require.Equal(t, nemesis.KeyMove, changes[0].Kind)
+	require.True(t, changes[0].Affects("4"))
+	require.False(t, changes[0].Affects("5"))
+	require.True(t, w.KeysOf(nemesis.Region{ID: 2}).Affects("4"))
+	require.False(t, w.KeysOf(nemesis.Region{ID: 3}).Affects("4"), "the region does not exist")
+}
