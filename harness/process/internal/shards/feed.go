@@ -93,7 +93,9 @@ func (t *Tracker) reportDifferences(next []process.Shard) {
 			}
 			t.report(kind, true /* done */, old, old.Leader)
 		}
-		if replicaNames(old) != replicaNames(now) {
+		// During a failover, a system with slots may list the old leader as a shard of its own.
+		hasMembers := t.sharding.Slots == 0 || t.sharding.can(process.AddReplica)
+		if hasMembers && replicaNames(old) != replicaNames(now) {
 			t.report(nemesis.MembershipChange, true /* done */, now, now.Leader)
 		}
 		t.reportLeader(now, old.Leader)

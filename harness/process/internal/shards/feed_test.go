@@ -118,4 +118,8 @@ func TestFeedSelectsTheKeysOfSlots(t *testing.T) {
 	require.False(t, changes[0].Affects("5"))
 	require.True(t, w.KeysOf(nemesis.Region{ID: 2}).Affects("4"))
 	require.False(t, w.KeysOf(nemesis.Region{ID: 3}).Affects("4"), "the region does not exist")
+
+	flickering := dividedAt(4)
+	flickering[0].Replicas = append(flickering[0].Replicas, w.node(3))
+	require.Empty(t, w.list(flickering...), "the system has no conf changes")
 }
