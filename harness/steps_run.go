@@ -7,7 +7,8 @@ import (
 	"ordeal/world"
 )
 
-// StepRun is a step that is being performed. The zero value allows all actions, and records none.
+// StepRun is a step that is being performed. The zero value allows all actions, records none, and
+// has no Injector.
 type StepRun struct {
 	nemesis.Step
 	// position is the step's position in the plan, counting from 1.

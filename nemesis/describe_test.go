@@ -73,7 +73,7 @@ func TestStepsOfAllFamilies(t *testing.T) {
 			if i >= len(v.Examples) {
 				target.regions = newFake(3).regions // all on the same stores, so that they can merge
 			}
-			r := run(t, target, example)[0]
+			r := runOn(t, target, example, With(target, &fakeMessages{}))[0]
 			require.NotRegexp(t, scheduleSyntax, r.Title, example)
 			require.NotRegexp(t, scheduleSyntax, r.Description, example)
 			if r.Skipped == "" {

@@ -70,7 +70,7 @@ func serverNeeds() map[string]string {
 		nodeWipes.needs[0].String():     "`wipe` under `tolerates`, or " + replacement,
 	}
 	for _, c := range []requirement{
-		needLinks, needLinkQuality, needLatencies, needPauses, needDisks, needStorage, needStates,
+		needLinks, needLinkQuality, needLatencies, needLinkDelays, needPauses, needDisks, needStorage, needStates,
 		needProcesses, needTargetedCrashes, needWallClock, needClockJumps,
 	} {
 		needs[c.String()] = always
@@ -80,7 +80,7 @@ func serverNeeds() map[string]string {
 		needDiskDamage, needPDFaults, needPDOperators, needOtherClusters, needClientCalls, needDisasters,
 		needFileErrors,
 		needHeldWork,
-		needInterception,
+		needInterception, needDroppedMessages, needGarbledMessages,
 	} {
 		needs[c.String()] = storeOnly
 	}

@@ -206,7 +206,7 @@ func TestRacesAimAtOneRegion(t *testing.T) {
 	const region = 7
 	generate := func(seed uint64, list string) Schedule {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		return GenerateRace(rng, mustParseFamilies(t, list), region, 3*time.Second, 5 /* stores */, storeOptions)
+		return GenerateRace(rng, mustParseFamilies(t, list), region, 5 /* stores */, storeOptions)
 	}
 	operation := Entry{At: raceLead, Fault: ConfChange{Kind: ShrinkRegion, Region: region}}
 	seen := map[string]bool{}

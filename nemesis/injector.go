@@ -1,11 +1,10 @@
 package nemesis
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -23,23 +22,26 @@ const injectorLimit = 24 * time.Hour
 type Injector struct {
 	// Step limits the families of the faults.
 	Step Step
-	// Target receives the faults.
-	Target Target
 	// Election is the time that the target needs to elect a leader. Steps measure their length in it.
 	Election time.Duration
 	// Go starts a proc, and returns without waiting for it.
 	Go func(func(world.Proc))
 	// Failed reports whether the run has a violation, after which a step should return soon.
 	Failed func() bool
+	// Note records what an action does apart from its faults. Shrinking keeps only the actions that have
+	// left a record. The text begins with a verb.
+	Note func(action int, what phrase.Text)
 
+	// target receives the faults.
+	target Target
 	runner *runner
 }
 
-// NewInjector returns an injector whose caller must set Go and Failed. now is the current time. log is
-// called with the record of each fault before it is injected, and then as by [Run].
+// NewInjector returns an injector whose caller must set Go, Failed and Note. now is the current time. log
+// is called with the record of each fault before it is injected, and then as by [Run].
 func NewInjector(t Target, step Step, now world.Time, log func(Record)) *Injector {
 	r := &runner{t: t, start: now, limit: injectorLimit, log: log, clock: new(Clock), busyLanes: map[string]bool{}}
-	return &Injector{Step: step, Target: t, Election: electionOf(t), runner: r}
+	return &Injector{Step: step, Election: electionOf(t), target: t, runner: r}
 }
 
 // Injection is a fault that an Injector has attempted.
@@ -57,19 +59,20 @@ type Injection struct {
 func (i Injection) Accepted() bool { return i.Skipped == "" && i.Err == nil }
 
 // Heal ends the fault, and with it all active faults of its family. It does nothing if the fault has
-// no duration, was skipped, or has ended.
-func (i Injection) Heal(p world.Proc) {
+// no duration, was skipped, or has ended. The error, such as that of a restart, is also recorded. A step
+// may ignore it if the run heals the system later.
+func (i Injection) Heal(p world.Proc) error {
 	if i.runner == nil {
-		return
+		return nil
 	}
 	i.runner.mu.Lock()
 	defer i.runner.mu.Unlock()
-	i.runner.heal(p, i.record)
+	return i.runner.heal(p, i.record)
 }
 
 // CanInject reports whether the step allows the family of f, and the target supports f. f may be nil.
 func (in *Injector) CanInject(f Fault) bool {
-	return f != nil && in.Step.Allows(FamilyOf(f)) && Missing(f, in.Target) == ""
+	return f != nil && in.Step.Allows(FamilyOf(f)) && Missing(f, in.target) == ""
 }
 
 // Inject injects a fault as the step's action with the given number, which may be 0. A fault with a
@@ -103,20 +106,21 @@ func (in *Injector) Inject(p world.Proc, action int, f Fault) Injection {
 	return Injection{Evidence: r.records[record].Evidence, Err: r.records[record].err, runner: r, record: record}
 }
 
-// HealAll ends the active faults of the injector, the oldest first.
-func (in *Injector) HealAll(p world.Proc) {
+// HealAll ends the active faults of the injector, the oldest first. Its error is like that of Heal.
+func (in *Injector) HealAll(p world.Proc) (err error) {
 	r := in.runner
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, a := range slices.Clone(r.active) {
-		r.heal(p, a.record)
+		err = joinErrors(err, r.heal(p, a.record))
 	}
+	return err
 }
 
 // Supervise restarts the nodes that exit on their own until stop is called, as [Run] does during a schedule.
 // It does nothing unless the nodes are processes.
 func (in *Injector) Supervise() (stop func()) {
-	if !has[Processes](in.Target) {
+	if !has[Processes](in.target) {
 		return func() {}
 	}
 	r := in.runner
@@ -139,8 +143,8 @@ func (in *Injector) Supervise() (stop func()) {
 // Visit makes the recorded clients use the keys of some adjacent regions until leave is called. It sets
 // the keys of v. It does nothing if the step runs without clients.
 func (in *Injector) Visit(v Visit, regions ...Region) (leave func()) {
-	visitors, hasVisitors := As[Visitors](in.Target)
-	feed, hasFeed := As[ChangeFeed](in.Target)
+	visitors, hasVisitors := As[Visitors](in.target)
+	feed, hasFeed := As[ChangeFeed](in.target)
 	if !hasVisitors || !hasFeed || len(regions) == 0 {
 		return func() {}
 	}
@@ -156,11 +160,11 @@ func (in *Injector) Visit(v Visit, regions ...Region) (leave func()) {
 }
 
 // Regions returns the target's current regions, sorted by start key.
-func (in *Injector) Regions() []Region { return regionsOf(in.Target) }
+func (in *Injector) Regions() []Region { return regionsOf(in.target) }
 
 // RegionByIndex returns the region that a fault selects with the given index, or the zero Region if there
 // is none.
-func (in *Injector) RegionByIndex(index uint64) Region { return regionAt(in.Target, index) }
+func (in *Injector) RegionByIndex(index uint64) Region { return regionAt(in.target, index) }
 
 // RegionAt returns the region that now contains a boundary. Its ID is 0 if there is none, as between the
 // halves of a split.
@@ -176,7 +180,8 @@ func (in *Injector) RegionAt(key []byte) Region {
 // RegionsWithSpareReplica returns the regions that have a leader, and can continue without any one of
 // their replicas. It omits the idle ones if there are others.
 func (in *Injector) RegionsWithSpareReplica() []Region {
-	regions := filter(in.Regions(), func(r Region) bool { return r.Leader != 0 && !r.Joint && len(r.voters()) > replicasMin })
+	hasSpare := func(r Region) bool { return r.Leader != 0 && !r.Joint && len(r.voters()) > replicasMin }
+	regions := filter(in.Regions(), hasSpare)
 	if busy := filter(regions, func(r Region) bool { return !r.Idle }); len(busy) > 0 {
 		return busy
 	}
@@ -200,12 +205,4 @@ func (in *Injector) await(p world.Proc, elections int, done func() bool) {
 	waitUntil(p, time.Duration(elections)*in.Election, in.Election/pollsPerElection, func() bool {
 		return done() || in.Failed()
 	})
-}
-
-// String describes the outcome of the injection.
-func (i Injection) String() string {
-	if i.Err != nil {
-		return fmt.Sprint(i.Err)
-	}
-	return cmp.Or(i.Skipped, i.Text)
 }

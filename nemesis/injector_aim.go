@@ -28,7 +28,9 @@ func aimAt(t Target, r Region, build func(region uint64) Fault) Fault {
 }
 
 // aimAtStore returns the fault that build makes from the index of r and that of n among the stores.
-func aimAtStore(t Target, r Region, n world.NodeID, stores []world.NodeID, build func(region, store uint64) Fault) Fault {
+func aimAtStore(
+	t Target, r Region, n world.NodeID, stores []world.NodeID, build func(region, store uint64) Fault,
+) Fault {
 	store := slices.Index(stores, n)
 	if store < 0 {
 		return nil
@@ -36,8 +38,8 @@ func aimAtStore(t Target, r Region, n world.NodeID, stores []world.NodeID, build
 	return aimAt(t, r, func(region uint64) Fault { return build(region, uint64(store)) })
 }
 
-// TransferTo returns the fault that makes a follower the leader of its region.
-func TransferTo(t Target, r Region, n world.NodeID) Fault {
+// transferTo returns the fault that makes a follower the leader of its region.
+func transferTo(t Target, r Region, n world.NodeID) Fault {
 	if r.Leader == 0 || !slices.Contains(r.voters(), n) {
 		return nil
 	}

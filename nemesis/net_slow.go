@@ -10,7 +10,7 @@ import (
 // needLinkDelays is the capability that slowLinks needs.
 var needLinkDelays = requirementOf[Latencies]("slow links")
 
-// slowLinksForm is the form of slowLinks. Only races generate it.
+// slowLinksForm is the form of slowLinks. Only steps generate it.
 var slowLinksForm = form{
 	text:      "net slow [from {From}] to {Nodes} by {By:1ns..1h}",
 	prototype: slowLinks{From: everyStore},
@@ -34,7 +34,8 @@ func (f slowLinks) maxDelays() (stall, network time.Duration) { return 0, f.By }
 // apply slows the links until the fault is healed.
 func (f slowLinks) apply(_ world.Proc, t Target) (Evidence, error) {
 	nodes := f.Nodes.resolveUp(t)
-	forEachPair(f.From.resolve(t), nodes, func(from, to world.NodeID) { capability[Latencies](t).Delay(from, to, f.By) })
+	latencies := capability[Latencies](t)
+	forEachPair(f.From.resolve(t), nodes, func(from, to world.NodeID) { latencies.Delay(from, to, f.By) })
 	return Evidence{Text: "slowed the links to " + f.Nodes.names(t, nodes)}, nil
 }
 

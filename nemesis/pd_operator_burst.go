@@ -172,8 +172,11 @@ func (f pdMove) apply(p world.Proc, t Target) (Evidence, error) {
 		req = OperatorRequest{Kind: OperatorMovePeer, Region: r.ID, From: from, To: chooseNode(t, "To", spare, f.To)}
 	}
 	what, err := capability[PDOperators](t).Order(p, req)
-	if err != nil {
+	switch {
+	case err != nil:
 		return withoutEffect("no operator was started for %s: %v", phrase.Region(r.ID), err), nil
+	case what == "":
+		return withoutEffect("no operator was started for %s", phrase.Region(r.ID)), nil
 	}
 	return withEffect("started for %s: %s", phrase.Region(r.ID), what), nil
 }
@@ -181,7 +184,7 @@ func (f pdMove) apply(p world.Proc, t Target) (Evidence, error) {
 // OrderMove is the Operation.Request that has PD move the victim's replica or, without a spare store, make
 // it the leader.
 func OrderMove(a *Administrator, r Region) Injection {
-	return a.Do(aimAtStore(a.Target, r, a.Victim, r.stores(), func(region, store uint64) Fault {
+	return a.Do(aimAtStore(a.target, r, a.Victim, r.stores(), func(region, store uint64) Fault {
 		return pdMove{Region: region, From: store, To: a.Rand.Uint64N(ordinalLimit)}
 	}))
 }

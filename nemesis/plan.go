@@ -33,7 +33,7 @@ type Stage string
 const (
 	// During is the stage in which the workload runs. Its steps run concurrently.
 	During Stage = "during"
-	// After is the stage that follows the healing and the final reads. Its steps run one at a time.
+	// After is the stage that follows the healing of the schedule's faults. Its steps run one at a time.
 	After Stage = "then"
 )
 

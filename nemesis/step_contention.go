@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"math/rand/v2"
 	"slices"
-	"sync"
+	"sync" //tidy:sync the actions of a real system run in parallel
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -113,7 +113,7 @@ func RunContention(p world.Proc, in *Injector, newContender NewContender) (unfit
 	}
 	rng := in.Step.Rand(0)
 	count := min(contentionRegions, len(regions))
-	busy := regionAt(in.Target, rng.Uint64N(uint64(len(regions))))
+	busy := regionAt(in.target, rng.Uint64N(uint64(len(regions))))
 	first := slices.IndexFunc(regions, func(r Region) bool { return r.ID == busy.ID }) - rng.IntN(count)
 	regions = regions[max(0, min(first, len(regions)-count)):][:count]
 	c := &contention{
@@ -132,7 +132,7 @@ func RunContention(p world.Proc, in *Injector, newContender NewContender) (unfit
 		c.contender = newContender(rng, c.start, c.end)
 	}
 	defer in.Visit(Visit{Pause: in.Election / contentionVisitsPerElection}, regions...)()
-	if feed, ok := As[ChangeFeed](in.Target); ok {
+	if feed, ok := As[ChangeFeed](in.target); ok {
 		defer feed.WatchChanges(func(change Change) { c.react(p.Now(), change) })()
 	}
 	c.finish(p, c.follow(p, plan)+1)
@@ -231,7 +231,7 @@ func (c *contention) interruptChange(p world.Proc, action int) {
 	if len(led) == 0 {
 		return
 	}
-	if loss := c.Inject(p, action, PowerLoss(c.Target, led[0].Leader)); loss.Accepted() {
+	if loss := c.Inject(p, action, PowerLoss(c.target, led[0].Leader)); loss.Accepted() {
 		c.await(p, interruptionElections, func() bool {
 			c.contender.Finish(p)
 			return len(changing()) == 0
@@ -262,8 +262,7 @@ func (c *contention) reactionNumber(now world.Time, kind string) int {
 // react may follow an event with an admin request for one of the regions involved. If a change is under
 // way, it may also make one of their replicas miss the rest of it.
 func (c *contention) react(now world.Time, change Change) {
-	isReaction := change.Kind == Activity || change.Done
-	if !isReaction {
+	if change.Kind != Activity && !change.Done {
 		return
 	}
 	regions := []uint64{change.Region, change.Other}

@@ -3,7 +3,7 @@ package nemesis
 import (
 	"math/rand/v2"
 	"slices"
-	"sync/atomic"
+	"sync/atomic" //tidy:sync the actions of a real system run in parallel
 	"time"
 
 	"ordeal/internal/xrand"
@@ -30,7 +30,7 @@ var periodFaults = []struct {
 }{
 	{odds: 1, inject: delayLogTo},
 	{odds: 1, inject: func(a *Administrator, _ Region, n world.NodeID) {
-		if has[HeldMessages](a.Target) { // only a simulated network knows its old messages
+		if has[HeldMessages](a.target) { // only a simulated network knows its old messages
 			a.Do(netFault{Nodes: Store(n), LinkFault: LinkFault{Replay: contentionReplayPercent}})
 		}
 	}},
@@ -41,14 +41,14 @@ var periodFaults = []struct {
 		a.Do(heldMessages{What: HeldSnapshot, Region: r.ID})
 	}},
 	{odds: rareFaultOdds, inject: func(a *Administrator, _ Region, n world.NodeID) {
-		if _, points := SplitPoints(failpointsOf(a.Target)); len(points) > 0 {
+		if _, points := SplitPoints(failpointsOf(a.target)); len(points) > 0 {
 			a.Do(ErrorsAt(xrand.Pick(a.Rand, points...), n))
 		}
 	}},
 	{odds: rareFaultOdds, inject: func(a *Administrator, _ Region, n world.NodeID) {
-		a.Do(PowerLoss(a.Target, n)).Heal(a.Proc)
+		a.Do(PowerLoss(a.target, n)).Heal(a.Proc)
 	}},
-	{odds: rareFaultOdds, inject: func(a *Administrator, _ Region, n world.NodeID) { a.Do(Isolation(a.Target, n)) }},
+	{odds: rareFaultOdds, inject: func(a *Administrator, _ Region, n world.NodeID) { a.Do(Isolation(a.target, n)) }},
 	{odds: rareFaultOdds, inject: func(a *Administrator, _ Region, n world.NodeID) {
 		a.Do(SlowDiskOn(n, contentionSyncDelay))
 	}},
@@ -107,7 +107,7 @@ const lagDivisor = 3
 // the store arrive late instead.
 func delayLogTo(a *Administrator, r Region, n world.NodeID) {
 	switch {
-	case !has[HeldMessages](a.Target):
+	case !has[HeldMessages](a.target):
 		a.Do(slowLinks{From: everyStore, Nodes: Store(n), By: (a.Election / lagDivisor).Truncate(time.Millisecond)})
 	case n == r.Leader:
 		a.Do(heldMessages{What: HeldLog, Region: r.ID})

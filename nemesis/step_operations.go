@@ -58,16 +58,16 @@ func (a *Administrator) Perform(op Operation, key []byte) Injection {
 
 // split splits a region in two.
 func (a *Administrator) split(r Region) Injection {
-	if has[BatchSplits](a.Target) {
+	if has[BatchSplits](a.target) {
 		return a.splitInto(r, 2)
 	}
-	return a.Do(aimAt(a.Target, r, func(region uint64) Fault { return splitFault{Region: region} }))
+	return a.Do(aimAt(a.target, r, func(region uint64) Fault { return splitFault{Region: region} }))
 }
 
 // splitInto splits a region into up to n parts. Either the first or the last keeps its ID.
 func (a *Administrator) splitInto(r Region, n int) Injection {
 	right := xrand.OneIn(a.Rand, 2)
-	return a.Do(aimAt(a.Target, r, func(region uint64) Fault {
+	return a.Do(aimAt(a.target, r, func(region uint64) Fault {
 		batch := batchSplit{Region: region, Keys: uint64(n - 1), Right: right}
 		if a.CanInject(batch) {
 			return batch
@@ -95,7 +95,7 @@ func (a *Administrator) mergeOut(r Region) Injection {
 	if !ok {
 		return a.Do(nil)
 	}
-	return a.Do(mergeInto(a.Target, r, target))
+	return a.Do(mergeInto(a.target, r, target))
 }
 
 // mergeIn merges a neighbor into a region.
@@ -104,7 +104,7 @@ func (a *Administrator) mergeIn(r Region) Injection {
 	if !ok {
 		return a.Do(nil)
 	}
-	return a.Do(mergeInto(a.Target, source, r))
+	return a.Do(mergeInto(a.target, source, r))
 }
 
 // mergeIntoChangingTarget merges a region into a neighbor whose log holds an uncommitted split, so
@@ -120,12 +120,12 @@ func (a *Administrator) mergeIntoChangingTarget(r Region) Injection {
 	}
 	defer drop.Heal(a.Proc)
 	a.split(target) // it times out
-	return a.Do(mergeInto(a.Target, r, target))
+	return a.Do(mergeInto(a.target, r, target))
 }
 
 // addLearner adds a learner on a random spare store. The system later promotes or removes it.
 func (a *Administrator) addLearner(r Region) Injection {
-	spare := spareStores(a.Target, r)
+	spare := spareStores(a.target, r)
 	if len(spare) == 0 {
 		return a.Do(nil)
 	}
@@ -134,22 +134,22 @@ func (a *Administrator) addLearner(r Region) Injection {
 
 // addReplica adds a learner on a store, or a voter if the target or the step has no learners.
 func (a *Administrator) addReplica(r Region, n world.NodeID) Injection {
-	if learner := addLearnerOn(a.Target, r, n); a.CanInject(learner) {
+	if learner := addLearnerOn(a.target, r, n); a.CanInject(learner) {
 		return a.Do(learner)
 	}
-	return a.Do(AddOn(a.Target, r, n))
+	return a.Do(AddOn(a.target, r, n))
 }
 
 // demote makes the victim a learner.
-func (a *Administrator) demote(r Region) Injection { return a.Do(demoteOn(a.Target, r, a.Victim)) }
+func (a *Administrator) demote(r Region) Injection { return a.Do(demoteOn(a.target, r, a.Victim)) }
 
 // remove removes the victim's replica.
-func (a *Administrator) remove(r Region) Injection { return a.Do(RemoveFrom(a.Target, r, a.Victim)) }
+func (a *Administrator) remove(r Region) Injection { return a.Do(RemoveFrom(a.target, r, a.Victim)) }
 
 // replace removes the victim's replica, and adds a new one on the same store.
 func (a *Administrator) replace(r Region) Injection {
 	removal := a.remove(r)
-	if now, exists := regionByID(a.Target, r.ID); exists && removal.Accepted() {
+	if now, exists := regionByID(a.target, r.ID); exists && removal.Accepted() {
 		a.addReplica(now, a.Victim)
 	}
 	return removal
@@ -161,5 +161,5 @@ func (a *Administrator) transfer(r Region) Injection {
 	if len(candidates) == 0 {
 		return a.Do(nil)
 	}
-	return a.Do(TransferTo(a.Target, r, xrand.Pick(a.Rand, candidates...)))
+	return a.Do(transferTo(a.target, r, xrand.Pick(a.Rand, candidates...)))
 }

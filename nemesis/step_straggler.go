@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/world"
 )
@@ -140,8 +141,8 @@ func (s *straggler) chooseAbsence() (begin func() (end func()), leads bool) {
 	ways := filter([]way{
 		drop,
 		drop,
-		{fault: Isolation(s.Target, s.victim)},
-		{fault: PowerLoss(s.Target, s.victim)},
+		{fault: Isolation(s.target, s.victim)},
+		{fault: PowerLoss(s.target, s.victim)},
 		{fault: deafness, leads: true},
 	}, func(w way) bool { return s.CanInject(w.fault) })
 	if len(ways) == 0 {
@@ -182,7 +183,8 @@ func (s *straggler) regions() []Region {
 func (s *straggler) run(f func(*Administrator)) {
 	s.actions++
 	if s.Step.Performs(s.actions) && !s.Failed() {
-		f(&Administrator{Injector: s.Injector, Proc: s.p, Action: s.actions, Rand: s.Step.Rand(s.actions), Victim: s.victim})
+		rng := s.Step.Rand(s.actions)
+		f(&Administrator{Injector: s.Injector, Proc: s.p, Action: s.actions, Rand: rng, Victim: s.victim})
 	}
 }
 
@@ -266,7 +268,7 @@ const (
 // CompactLogs makes the lagging replicas of some regions need snapshots, if the target can do that. The
 // clients wake the regions, and write the entries that those replicas miss.
 func (a *Administrator) CompactLogs(regions ...Region) {
-	logs, ok := As[LogCompactions](a.Target)
+	logs, ok := As[LogCompactions](a.target)
 	if !ok || len(regions) == 0 {
 		return
 	}
@@ -277,8 +279,10 @@ func (a *Administrator) CompactLogs(regions ...Region) {
 	a.Proc.Sleep(period)
 	for _, r := range regions {
 		if err := logs.ForceCompaction(r.ID); err != nil {
+			a.Note(a.Action, phrase.Format("fails to make %s compact its log: %v", phrase.Region(r.ID), err))
 			return // the replicas then catch up from the log
 		}
+		a.Note(a.Action, phrase.Format("makes %s compact its log", phrase.Region(r.ID)))
 	}
 	a.Proc.Sleep(period)
 }
@@ -304,18 +308,20 @@ func (s *straggler) useRecoveredReplicas() {
 
 // makeVictimLead transfers the leadership of a region to the victim.
 func (a *Administrator) makeVictimLead(r Region) Injection {
-	return a.Do(TransferTo(a.Target, r, a.Victim))
+	return a.Do(transferTo(a.target, r, a.Victim))
 }
 
 // restartVictim briefly cuts the victim's power.
 func (a *Administrator) restartVictim(Region) Injection {
-	loss := a.Do(PowerLoss(a.Target, a.Victim))
+	loss := a.Do(PowerLoss(a.target, a.Victim))
 	loss.Heal(a.Proc)
 	return loss
 }
 
 // neglectVictim only waits.
 func (a *Administrator) neglectVictim(Region) Injection {
-	a.Proc.Sleep(time.Duration(1+a.Rand.IntN(staleElectionsMax)) * a.Election)
+	wait := time.Duration(1+a.Rand.IntN(staleElectionsMax)) * a.Election
+	a.Note(a.Action, phrase.Format("waits for %v", wait))
+	a.Proc.Sleep(wait)
 	return Injection{}
 }

@@ -143,12 +143,15 @@ func (sc Script) Inject(f nemesis.Fault) {
 }
 
 // Heal ends all faults that the step has injected. None of them may take time to heal.
-func (sc Script) Heal() { sc.Step.Injector().HealAll(instant{world: sc.World}) }
+func (sc Script) Heal() { sc.Must(sc.Step.Injector().HealAll(instant{world: sc.World}), "healing") }
 
 // PowerCycle cuts the power of a node, and restarts it immediately.
 func (sc Script) PowerCycle(n world.NodeID) {
 	p := instant{world: sc.World}
-	sc.Step.Injector().Inject(p, sc.Action, nemesis.PowerLoss(sc.Cluster, n)).Heal(p)
+	err := sc.Step.Injector().Inject(p, sc.Action, nemesis.PowerLoss(sc.Cluster, n)).Heal(p)
+	if !sc.Cluster.Up(n) { // otherwise the error concerns another node that was down
+		sc.Must(err, "restart node %d", n)
+	}
 }
 
 // instant is the proc of a fault that takes no time. Its other methods panic.

@@ -1,0 +1,298 @@
+package nemesis
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/phrase"
+	"ordeal/world"
+	"ordeal/world/sim"
+)
+
+// fakeMessages has the capabilities that drop, delay and damage messages. Each fault affects one message.
+type fakeMessages struct {
+	drops   []MessageDrop
+	delays  map[[2]world.NodeID]time.Duration
+	garbles bool
+}
+
+func (m *fakeMessages) DropMessages(d MessageDrop) { m.drops = append(m.drops, d) }
+
+func (m *fakeMessages) EndDrop(d MessageDrop) uint64 {
+	before := len(m.drops)
+	m.drops = slices.DeleteFunc(m.drops, func(other MessageDrop) bool { return other == d })
+	return uint64(before - len(m.drops))
+}
+
+func (m *fakeMessages) Delay(from, to world.NodeID, late time.Duration) {
+	if m.delays == nil {
+		m.delays = map[[2]world.NodeID]time.Duration{}
+	}
+	m.delays[[2]world.NodeID{from, to}] = late
+}
+
+func (m *fakeMessages) EndDelays() uint64 {
+	defer clear(m.delays)
+	return uint64(len(m.delays))
+}
+
+func (m *fakeMessages) GarbleMessages(rng *rand.Rand) (garbled uint64) {
+	if m.garbles {
+		garbled = 1
+	}
+	m.garbles = rng != nil
+	return garbled
+}
+
+// stepBed is a target for steps, in a simulated world of its own. Its three regions are on the first three
+// of its five stores.
+type stepBed struct {
+	*fakeTarget
+	*fakeMessages
+	w  *sim.World
+	in *Injector
+	// log holds all versions of all records, and records the latest version of each.
+	log, records []Record
+	// noted holds the numbers of the actions that have called Injector.Note.
+	noted []int
+	// notify is the watcher of the changes, or nil.
+	notify func(Change)
+	// visits holds all visits so far, and visiting counts those that have not ended.
+	visits   []Visit
+	visiting int
+}
+
+// newStepBed returns the bed of a step. parts adds capabilities.
+func newStepBed(t *testing.T, step Step, parts ...any) *stepBed {
+	b := &stepBed{fakeTarget: newFake(5), fakeMessages: &fakeMessages{}, w: sim.New(sim.Config{})}
+	t.Cleanup(func() { require.NoError(t, b.w.Close()) })
+	b.regions = newFake(3).regions
+	b.in = NewInjector(With(b, parts...), step, b.w.Now(), func(r Record) {
+		b.log = append(b.log, r)
+		if r.Sequence == len(b.records) {
+			b.records = append(b.records, r)
+		}
+		b.records[r.Sequence] = r
+	})
+	b.in.Go = func(f func(world.Proc)) { b.w.Go(1, "action", f) }
+	b.in.Failed = func() bool { return false }
+	b.in.Note = func(action int, _ phrase.Text) { b.noted = append(b.noted, action) }
+	return b
+}
+
+// perform runs f in a proc, and waits for it.
+func (b *stepBed) perform(t *testing.T, f func(world.Proc)) {
+	running := true
+	b.in.Go(func(p world.Proc) {
+		f(p)
+		running = false
+	})
+	require.True(t, b.w.RunWhile(func() bool { return running }, b.w.Now().Add(time.Hour)))
+}
+
+func (b *stepBed) WatchChanges(notify func(Change)) (cancel func()) {
+	b.notify = notify
+	return func() { b.notify = nil }
+}
+
+func (*stepBed) KeysOf(r Region) Change {
+	return Change{Region: r.ID, Keys: world.KeyRange{Start: string(r.Start), End: string(r.End)}}
+}
+
+func (*stepBed) Attract(Change) {}
+
+func (b *stepBed) Visit(v Visit) (leave func()) {
+	b.visits = append(b.visits, v)
+	b.visiting++
+	return func() { b.visiting-- }
+}
+
+func (b *stepBed) ForceCompaction(region uint64) error {
+	b.recordCall("compact %d", region)
+	return nil
+}
+
+func TestInjectorRefusesOtherFamilies(t *testing.T) {
+	t.Parallel()
+	b := newStepBed(t, Step{Families: []string{"kill", "admin-command"}})
+	unsupported, err := ParseFault("admin-command compact store(1)")
+	require.NoError(t, err)
+	for _, f := range []Fault{Isolation(b, 1), unsupported, nil} {
+		refused := b.in.Inject(b.p, 1, f)
+		require.False(t, refused.Accepted())
+		refused.Heal(b.p)
+	}
+	require.Empty(t, b.log)
+	require.Empty(t, b.calls)
+	require.Empty(t, b.cuts)
+	require.True(t, b.in.Inject(b.p, 1, PowerLoss(b, 1)).Accepted())
+}
+
+// fatalTarget panics when a node crashes.
+type fatalTarget struct{ Target }
+
+func (fatalTarget) Crash(world.NodeID) (LostWrites, error) { panic("the system is broken") }
+
+func TestInjectorRecordsBeforeItInjects(t *testing.T) {
+	t.Parallel()
+	f := newFake(3)
+	var log []Record
+	in := NewInjector(fatalTarget{f}, Step{}, f.p.Now(), func(r Record) { log = append(log, r) })
+	require.PanicsWithValue(t, "the system is broken", func() { in.Inject(f.p, 7, PowerLoss(f, 2)) })
+	require.Len(t, log, 1)
+	outcome := log[0].Outcome(f.p.Now())
+	require.Equal(t, "kill store(2)", outcome.Fault)
+	require.Equal(t, NoEntry, outcome.Entry)
+	require.Equal(t, 7, outcome.Action)
+}
+
+func TestInjectorHeals(t *testing.T) {
+	t.Parallel()
+	b := newStepBed(t, Step{})
+	loss := b.in.Inject(b.p, 1, PowerLoss(b, 2))
+	b.in.Inject(b.p, 2, Isolation(b, 3))
+	b.in.Inject(b.p, 3, SlowDiskOn(1, time.Millisecond))
+	require.False(t, b.Up(2))
+
+	b.p.Sleep(time.Second)
+	loss.Heal(b.p)
+	loss.Heal(b.p)
+	require.Equal(t, []string{"crash 2", "disk fault 1", "restart 2"}, b.calls)
+	require.Equal(t, at(time.Second), b.records[0].HealedAt)
+	require.True(t, b.isCut(3, 1), "the other families continue")
+	require.Equal(t, Open, b.records[1].HealedAt)
+
+	b.p.Sleep(time.Second)
+	b.in.HealAll(b.p)
+	require.Empty(t, b.cuts)
+	for _, r := range b.records[1:] {
+		require.Equal(t, at(2*time.Second), r.HealedAt)
+		require.True(t, r.TookEffect, "%v", r)
+	}
+}
+
+// slowMembers makes a target Concurrent, and each removal of a replica take a second.
+type slowMembers struct {
+	Members
+	Concurrent
+}
+
+func (m *slowMembers) RemovePeer(p world.Proc, region uint64, from world.NodeID) error {
+	p.Sleep(time.Second)
+	return m.Members.RemovePeer(p, region, from)
+}
+
+func TestInjectorChangesReplicasOneAtATime(t *testing.T) {
+	t.Parallel()
+	members := &slowMembers{}
+	b := newStepBed(t, Step{}, members)
+	members.Members = b
+	r := b.regions[0]
+	var removal, early, transfer, late Injection
+	b.in.Go(func(p world.Proc) { removal = b.in.Inject(p, 1, RemoveFrom(b, r, 3)) })
+	b.perform(t, func(p world.Proc) {
+		p.Sleep(time.Second / 2)
+		early = b.in.Inject(p, 2, AddOn(b, r, 4))
+		transfer = b.in.Inject(p, 3, transferTo(b, r, 2))
+		p.Sleep(time.Second)
+		late = b.in.Inject(p, 4, AddOn(b, b.regions[0], 4))
+	})
+	require.Equal(t, "another change of replicas is in progress", early.Skipped)
+	require.True(t, removal.Accepted() && transfer.Accepted() && late.Accepted())
+	require.Equal(t, []string{"transfer 1001 to 2", "remove 1001 from 3", "add 1001 on 4"}, b.calls)
+}
+
+// TestFormsOfSteps checks the text, the effect and the evidence of the faults that only steps choose.
+func TestFormsOfSteps(t *testing.T) {
+	t.Parallel()
+	type links = map[[2]world.NodeID]time.Duration
+	type cuts = map[[2]world.NodeID]bool
+	cutsOf := func(b *stepBed) any { return b.cuts }
+	for _, c := range []struct {
+		text     string
+		effect   func(*stepBed) any
+		want     any
+		evidence string
+	}{
+		{
+			text:     "net slow from store(1) to store(2) by 0.080s",
+			effect:   func(b *stepBed) any { return b.delays },
+			want:     links{{1, 2}: 80 * time.Millisecond},
+			evidence: "1 message slowed",
+		},
+		{
+			text:     "net garble pick(3)",
+			effect:   func(b *stepBed) any { return b.garbles },
+			want:     true,
+			evidence: "1 packet garbled",
+		},
+		{
+			text:     "drop-messages MsgApp of(1002) to(3)",
+			effect:   func(b *stepBed) any { return b.drops },
+			want:     []MessageDrop{{Type: LogMessages, Region: 1002, To: 3}},
+			evidence: "1 message dropped",
+		},
+		{
+			text:     "hold-messages log of(1002) to(3)",
+			effect:   func(b *stepBed) any { return b.held },
+			want:     []MessageSelector{{Kind: HeldLog, Region: 1002, Store: 3}},
+			evidence: "1 packet delayed",
+		},
+		{
+			text:     "partition store(2) from node(77)",
+			effect:   cutsOf,
+			want:     cuts{{2, 77}: true, {77, 2}: true},
+			evidence: "s2 | node 77",
+		},
+		{
+			text:     "pd-partition leader from node(77) oneway",
+			effect:   cutsOf,
+			want:     cuts{{100, 77}: true},
+			evidence: "pd | node 77",
+		},
+	} {
+		f, err := ParseFault(c.text)
+		require.NoError(t, err)
+		require.Equal(t, c.text, Text(f))
+		b := newStepBed(t, Step{})
+		injection := b.in.Inject(b.p, 1, f)
+		require.Equal(t, c.want, c.effect(b), c.text)
+
+		b.p.Sleep(time.Second)
+		injection.Heal(b.p)
+		require.Empty(t, c.effect(b), c.text)
+		require.True(t, b.records[0].TookEffect, c.text)
+		require.Contains(t, b.records[0].Text, c.evidence)
+	}
+}
+
+func TestEachDropEndsSeparately(t *testing.T) {
+	t.Parallel()
+	b := newStepBed(t, Step{})
+	snapshots := MessageDrop{Type: SnapshotMessages}
+	log := b.in.Inject(b.p, 1, MessageDrop{Type: LogMessages})
+	b.in.Inject(b.p, 2, snapshots)
+	log.Heal(b.p)
+	require.Equal(t, []MessageDrop{snapshots}, b.drops)
+	require.Equal(t, Open, b.records[1].HealedAt)
+}
+
+// TestOrderedMove relies on the fake, which starts only every other operator.
+func TestOrderedMove(t *testing.T) {
+	t.Parallel()
+	f := newFake(4)
+	records := run(t, f, "+1s pd-operator-burst move region(0) 1->0\n+2s pd-operator-burst move region(0) 1->0")
+	require.True(t, records[0].TookEffect)
+	require.False(t, records[1].TookEffect, "PD has started nothing")
+
+	withoutSpare := newFake(3)
+	run(t, withoutSpare, "+1s pd-operator-burst move region(0) 1->0")
+	order := func(r OperatorRequest) string { return fmt.Sprintf("order %+v", r) }
+	require.Equal(t, order(OperatorRequest{Kind: OperatorMovePeer, Region: 1001, From: 2, To: 4}), f.calls[0])
+	require.Equal(t, order(OperatorRequest{Kind: OperatorTransferLeader, Region: 1001, To: 2}), withoutSpare.calls[0])
+}

@@ -1,0 +1,183 @@
+package nemesis
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/xslices"
+	"ordeal/world"
+)
+
+// stepSeeds is the number of seeds with which each step is tested.
+const stepSeeds = 20
+
+// portableSteps holds the functions that perform steps, by the steps' names.
+var portableSteps = map[string]func(world.Proc, *Injector) (unfit string){
+	"contention": func(p world.Proc, in *Injector) string { return RunContention(p, in, nil) },
+	"straggler":  RunStraggler,
+}
+
+// performStep performs one of the portableSteps on a new bed, and heals its faults.
+func performStep(t *testing.T, step Step) *stepBed {
+	b := newStepBed(t, step)
+	unfit := ""
+	b.perform(t, func(p world.Proc) {
+		unfit = portableSteps[step.Name](p, b.in)
+		b.in.HealAll(p)
+	})
+	require.Empty(t, unfit)
+	return b
+}
+
+// actions returns the numbers of the actions that have left a record, in ascending order.
+func (b *stepBed) actions() []int {
+	numbers := slices.Concat(b.noted, xslices.Map(b.records, func(r Record) int { return r.Action }))
+	slices.Sort(numbers)
+	return append([]int{}, slices.DeleteFunc(slices.Compact(numbers), func(n int) bool { return n == 0 })...)
+}
+
+func TestStepsChangeRegionsAndLeaveNothingBehind(t *testing.T) {
+	t.Parallel()
+	for name := range portableSteps {
+		tookEffect := map[string]bool{}
+		for seed := range uint64(stepSeeds) {
+			b := performStep(t, Step{Name: name, Seed: seed})
+			for _, r := range b.records {
+				require.NotEqual(t, Open, r.HealedAt, "%s: %v", name, r)
+				tookEffect[FamilyOf(r.Fault)] = tookEffect[FamilyOf(r.Fault)] || r.TookEffect
+			}
+			require.Zero(t, len(b.down)+len(b.cuts)+len(b.held)+len(b.drops), name)
+			require.NotEmpty(t, b.visits, name)
+			require.Zero(t, b.visiting, name)
+			require.Nil(t, b.notify, name)
+		}
+		for _, family := range []string{"transfer-leader", "conf-change", "merge", "delay-messages", "kill"} {
+			require.True(t, tookEffect[family], "%s: %s", name, family)
+		}
+	}
+}
+
+func TestStepsKeepToTheirFamilies(t *testing.T) {
+	t.Parallel()
+	families := []string{"split", "partition"}
+	for name := range portableSteps {
+		seen := map[string]bool{}
+		for seed := range uint64(stepSeeds) {
+			for _, r := range performStep(t, Step{Name: name, Seed: seed, Families: families}).records {
+				seen[FamilyOf(r.Fault)] = true
+			}
+		}
+		require.Equal(t, map[string]bool{"split": true, "partition": true}, seen, name)
+	}
+}
+
+// TestStepsRecordAllTheirActions checks what shrinking relies on: a step that is limited to its recorded
+// actions does the same, and one that is limited further does no others.
+func TestStepsRecordAllTheirActions(t *testing.T) {
+	t.Parallel()
+	for name := range portableSteps {
+		for seed := range uint64(stepSeeds) {
+			step := Step{Name: name, Seed: seed}
+			whole := performStep(t, step)
+			step.Only = whole.actions()
+			listed := performStep(t, step)
+			require.Equal(t, whole.calls, listed.calls, "%v", step)
+			require.Equal(t, whole.w.Now(), listed.w.Now(), "%v", step)
+
+			step.Only = step.Only[len(step.Only)/2:]
+			require.Subset(t, step.Only, performStep(t, step).actions(), "%v", step)
+		}
+	}
+}
+
+func TestStepsNeedRegions(t *testing.T) {
+	t.Parallel()
+	for name, run := range portableSteps {
+		b := newStepBed(t, Step{})
+		b.regions = nil
+		require.NotEmpty(t, run(b.p, b.in), name)
+	}
+}
+
+func TestStragglerIsVisitedWhileItIsAbsent(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(stepSeeds) {
+		b := performStep(t, Step{Name: "straggler", Seed: seed, Families: []string{"kill"}, Only: []int{}})
+		victim := b.visits[0].Nodes[0]
+		require.Equal(t, []string{fmt.Sprint("crash ", victim), fmt.Sprint("restart ", victim)}, b.calls)
+	}
+}
+
+// listeningContender records the preferred regions of its requests, and needs two attempts to finish.
+type listeningContender struct {
+	preferred [][]uint64
+	finishes  int
+}
+
+func (c *listeningContender) Request(_ *Administrator, preferred ...uint64) {
+	if len(preferred) > 0 {
+		c.preferred = append(c.preferred, preferred)
+	}
+}
+
+func (c *listeningContender) Finish(world.Proc) bool {
+	c.finishes++
+	return c.finishes >= 2
+}
+
+func TestContentionReactsToEvents(t *testing.T) {
+	t.Parallel()
+	b := newStepBed(t, Step{Families: []string{}})
+	contender := &listeningContender{}
+	b.in.Go(func(p world.Proc) {
+		for range 10 * reactionsMax {
+			p.Sleep(time.Microsecond)
+			b.notify(Change{Kind: RegionSplit, Region: 1001}) // it has not taken effect
+			b.notify(Change{Kind: RegionMerge, Done: true, Region: 1002, Other: 1003})
+		}
+	})
+	b.perform(t, func(p world.Proc) {
+		RunContention(p, b.in, func(*rand.Rand, []byte, []byte) Contender { return contender })
+	})
+	require.Equal(t, slices.Repeat([][]uint64{{1002, 1003}}, reactionsMax), contender.preferred)
+	require.Equal(t, 2, contender.finishes)
+	require.Equal(t, world.KeyRange{Start: "a", End: "d"}, b.visits[0].Keys)
+}
+
+func TestHandoverSlowsTheLeaderFirst(t *testing.T) {
+	t.Parallel()
+	const region = 7
+	generate := func(seed uint64, list string) Schedule {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		return GenerateHandover(rng, mustParseFamilies(t, list), region, 5 /* stores */, storeOptions)
+	}
+	transfer := transferLeaderFault{Region: region, To: region}
+	lengths := map[int]bool{}
+	for seed := range uint64(50) {
+		require.Empty(t, generate(seed, "net,kill"), "these families take no keys from a leader")
+		require.Len(t, generate(seed, "transfer-leader"), 1, "the links stay fast")
+
+		s := generate(seed, "transfer-leader,net")
+		cause := s[len(s)-1]
+		require.Equal(t, transfer, cause.Fault)
+		require.Equal(t, leaderSelector(region), s[0].Fault.(slowLinks).Nodes)
+		for _, e := range s[:len(s)-1] {
+			require.Less(t, e.At, cause.At)
+			require.Greater(t, e.At+e.For, cause.At+e.Fault.(slowLinks).By)
+		}
+		require.Equal(t, len(s) == 3, s.FavorsStraggler(), "only a late successor needs silence")
+		lengths[len(s)] = true
+
+		all := generate(seed, "all")
+		require.NotEmpty(t, all)
+		parsed, err := ParseSchedule(all.String())
+		require.NoError(t, err)
+		require.Equal(t, all, parsed)
+	}
+	require.Equal(t, map[int]bool{2: true, 3: true}, lengths)
+}
