@@ -22,13 +22,15 @@ const (
 type visitors struct {
 	env       *environment
 	attention *workloads.Attention
+	// undirected is Parameters.Undirected. The attention then gets no spots, and only calms the clients.
+	undirected bool
 	// parked holds the clients of a simulated world that sleep until there is something to do.
 	parked []world.Proc
 }
 
 // newVisitors returns visitors without any spot. The system must have started.
-func newVisitors(env *environment) *visitors {
-	v := &visitors{env: env, attention: &workloads.Attention{Span: spanOf(env.target)}}
+func newVisitors(env *environment, undirected bool) *visitors {
+	v := &visitors{env: env, attention: &workloads.Attention{Span: spanOf(env.target)}, undirected: undirected}
 	if env.sim != nil {
 		v.attention.Sleep = v.park
 		v.attention.Wake = v.wake
@@ -65,12 +67,15 @@ func spotOf(c nemesis.Change) workloads.Spot {
 
 // Attract implements nemesis.Visitors.
 func (v *visitors) Attract(c nemesis.Change) {
-	if c.Kind != nemesis.Activity {
+	if c.Kind != nemesis.Activity && !v.undirected {
 		v.attention.Attract(v.env.Now(), spotOf(c), c.Done)
 	}
 }
 
 // Visit implements nemesis.Visitors.
 func (v *visitors) Visit(visit nemesis.Visit) (leave func()) {
+	if v.undirected {
+		return func() {}
+	}
 	return v.attention.Visit(v.env.Now(), spotOf(visit.Change), visit.Pause, visit.ReadOnly)
 }

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sort"
-	"sync"
+	"sync" //tidy:sync a real system reports its changes from any goroutine
 	"time"
 
 	"ordeal/checker"
@@ -66,20 +66,28 @@ func (l *changeLog) add(now world.Time, c nemesis.Change) {
 	}
 }
 
+// list returns the changes so far.
+func (l *changeLog) list() []datedChange {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.changes)
+}
+
 // changes returns the changes that have taken effect since the clients started. Those of a system without
 // a nemesis.ChangeFeed are the ones that faults have requested and then observed.
 func (rec *record) changes() []datedChange {
-	rec.changeLog.mu.Lock()
-	all := slices.Clone(rec.changeLog.changes)
-	rec.changeLog.mu.Unlock()
-	_, hasFeed := nemesis.As[nemesis.ChangeFeed](rec.env.target)
+	if _, hasFeed := nemesis.As[nemesis.ChangeFeed](rec.env.target); hasFeed {
+		return rec.changeLog.list()
+	}
+	var all []datedChange
 	for _, r := range rec.injected {
 		f := r.Fault
 		if conditional, ok := f.(nemesis.When); ok {
 			f = conditional.Fault
 		}
-		if kind, ok := changeByFamily[nemesis.FamilyOf(f)]; ok && r.TookEffect && !hasFeed {
-			all = append(all, datedChange{Change: nemesis.Change{Kind: kind}, from: r.AppliedAt, to: max(r.AppliedAt, r.HealedAt)})
+		if kind, ok := changeByFamily[nemesis.FamilyOf(f)]; ok && r.TookEffect {
+			end := max(r.AppliedAt, r.HealedAt)
+			all = append(all, datedChange{Change: nemesis.Change{Kind: kind}, from: r.AppliedAt, to: end})
 		}
 	}
 	return all

@@ -38,7 +38,8 @@ type Parameters struct {
 	Knobs workloads.Knobs
 	// Burst, if not nil, slows clients down between faults.
 	Burst *workloads.Burst
-	// Undirected keeps the clients from following the changes of regions.
+	// Undirected keeps the clients from following the changes of regions. They are still calm during
+	// the steps under load.
 	Undirected bool
 	// Engine checks the history; "" is checker.Auto.
 	Engine checker.Engine

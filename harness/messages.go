@@ -62,6 +62,9 @@ func (rec *record) faultRecords() []nemesis.Record {
 			all = append(all, messages[0])
 			messages = messages[1:]
 		}
+		if r.Title == "" { // a step's injection has not returned
+			r.Title, r.Description = nemesis.Describe(r.Fault)
+		}
 		if r.Step == 0 && r.Index < len(indexes) {
 			r.Index = indexes[r.Index]
 		} else if r.Step == 0 { // it completes an upgrade

@@ -112,9 +112,6 @@ func (rec *record) faults() []Fault {
 	records := rec.faultRecords()
 	all := make([]Fault, len(records))
 	for i, r := range records {
-		if r.Title == "" { // the injection has not returned
-			r.Title, r.Description = nemesis.Describe(r.Fault)
-		}
 		all[i] = r.Outcome(rec.env.Now())
 	}
 	return all

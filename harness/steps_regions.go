@@ -73,7 +73,8 @@ func GenerateRace(step nemesis.Step, families []nemesis.Family, stores int, opts
 	return nemesis.GenerateRace(step.Rand(1), families, regionOf(step), stores, opts)
 }
 
-// GenerateHandover returns the schedule of a HandoverStep. It is empty if the families cannot change an owner.
+// GenerateHandover returns the schedule of a HandoverStep. It is empty if the families cannot change an
+// owner.
 func GenerateHandover(step nemesis.Step, families []nemesis.Family, stores int, opts nemesis.Options) nemesis.Schedule {
 	return nemesis.GenerateHandover(step.Rand(1), families, regionOf(step), stores, opts)
 }

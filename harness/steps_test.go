@@ -68,7 +68,7 @@ func TestGeneratedPlanFollowsTheFamilies(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, s.Err())
 	require.Regexp(t, `\nduring calls .*\n(then pauses seed\(\d+\)\n){2}then finale .* nemesis\(pause\)\n$`, s.Schedule)
-	require.Contains(t, s.String(), ", 6 more in steps")
+	require.Contains(t, s.String(), ", 7 of 7 faults took effect", "one of the schedule, and six of the steps")
 
 	given, err := runSteps("none", s.Schedule)
 	require.NoError(t, err)
@@ -90,7 +90,7 @@ func TestGivenPlanIsTheWholePlan(t *testing.T) {
 	require.Equal(t, []int{3, 2}, []int{s.Actions[0].Step, s.Actions[0].Number})
 	require.Len(t, s.Warnings, 2)
 	require.Contains(t, s.DescribeChecks(), "inapplicable: exotic (it needs a PD)")
-	require.Contains(t, s.String(), ", 1 fault in steps")
+	require.Contains(t, s.String(), ", 1 of 1 faults took effect")
 }
 
 func TestStepsAreDueChecks(t *testing.T) {

@@ -191,6 +191,19 @@ func TestOnlyWhatPrecedesAFailureHasHappened(t *testing.T) {
 	require.Equal(t, []string{"partition", "split in step storm"}, Happenings(s))
 }
 
+func TestChosenFaultsHappenByFamily(t *testing.T) {
+	t.Parallel()
+	s := &harness.Summary{
+		Faults: []harness.Fault{
+			{Kind: "split", Fault: "split region(3)", Step: 1, Entry: 0, TookEffect: true},
+			{Kind: "kill", Fault: "kill store(1)", Step: 2, Entry: nemesis.NoEntry, TookEffect: true},
+			{Kind: "kill", Fault: "kill store(2)", Step: 2, Entry: nemesis.NoEntry, TookEffect: true},
+		},
+		Stages: []harness.Stage{{Name: "faults"}, {Name: "race", Step: 1}, {Name: "straggler #2", Step: 2}},
+	}
+	require.Equal(t, []string{"kill in step straggler", "split region(3)"}, Happenings(s))
+}
+
 func TestAttemptsVaryOnlyWhatIsFree(t *testing.T) {
 	t.Parallel()
 	var timeline Timeline

@@ -102,7 +102,7 @@ func TestOutputOfPassingRuns(t *testing.T) {
 workloads: register
 operations: 1400 ok, 400 failed, 200 unknown
 faults: 200 of 400 took effect; no effect from split
-cluster changes: 600 leader transfers, 0 splits
+observed by clients: 600 leader transfers, 0 splits
 verdict: OK
 report: out/runs.html
 `, text)
@@ -117,7 +117,7 @@ report: out/runs.html
 	_, text, _ = passingExecutor.main(t, "-seeds=2", "-v")
 	require.Contains(t, text, "states: 1 of 2 reached; never: merging\n")
 	require.Contains(t, text, "register seed 2: OK, 10 operations (1 unknown), 1 of 2 faults took effect")
-	require.Regexp(t, `\nkill +2 +4 +0 +0 +cut cut .*…\nsplit +0 +0 +2 +0 *\n`, text)
+	require.Regexp(t, `\nkill +2 +4 +0 +cut cut .*…\nsplit +0 +0 +2 *\n`, text)
 	require.Regexp(t, `\nmerging +0 +a region is frozen\nsplit +2 *\n`, text, "the rarest state comes first")
 }
 

@@ -21,7 +21,7 @@ func TestUsageExitCodes(t *testing.T) {
 		"-schedule=/none": "open /none",
 		"-duration=soon":  "-duration=soon: want a duration",
 		"-repeat=2":       "use -seeds=2",
-		"-again=2":        "unknown flag -again (valid: -base, -cases, -clients, ",
+		"-again=2":        "unknown flag -again (valid: -base, -cases, -checks, -clients, ",
 		"more":            `unexpected argument "more"`,
 	} {
 		code, text := runMain(harness.Config{System: toy{}}, "-out=", argument)

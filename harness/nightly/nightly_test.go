@@ -505,6 +505,7 @@ func TestBrowserPageLinksToViolation(t *testing.T) {
 	_, err = chromedp.RunResponse(ctx, chromedp.Click(chromedp.CSS(".grid a")))
 	require.NoError(t, err)
 	browsertest.Await(t, ctx, `document.querySelector('#lines li') !== null`)
+	browsertest.Eval[bool](t, ctx, `(document.querySelector('.first .show').click(), true)`)
 	browsertest.OnScreens(t, ctx, "report-invariant", func(browsertest.Screen) {
 		require.Equal(t, "FAIL Two leaders in one term", text("h1"))
 		require.Equal(t, "7", browsertest.Eval[string](t, ctx, "document.querySelector('#region').value"))

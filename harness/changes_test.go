@@ -1,0 +1,128 @@
+package harness_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/internal/phrase"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// changing is a toy that reports changes. Its only kind of step runs under load.
+type changing struct {
+	toy
+	// step performs the step.
+	step   func(s *changing, p world.Proc, in *nemesis.Injector)
+	notify func(nemesis.Change)
+	handle *harness.Handle
+}
+
+func (s *changing) WatchChanges(notify func(nemesis.Change)) (cancel func()) {
+	s.notify = notify
+	return func() {}
+}
+
+func (*changing) KeysOf(nemesis.Region) nemesis.Change { return nemesis.Change{} }
+
+func (s *changing) Extend(h *harness.Handle) harness.Extension {
+	s.handle = h
+	run := func(step *harness.StepRun) error {
+		return step.Perform(func(p world.Proc) string {
+			s.step(s, p, step.Injector())
+			return ""
+		})
+	}
+	kind := harness.StepKind{Name: "change", Stage: nemesis.After, UnderLoad: true, Run: run}
+	return harness.Extension{Steps: []harness.StepKind{kind}}
+}
+
+// runChanging performs a short run with the given plan, whose steps call step.
+func runChanging(t *testing.T, plan string, step func(*changing, world.Proc, *nemesis.Injector)) *harness.Summary {
+	s, err := harness.Run(harness.Config{System: &changing{step: step}, Schedule: plan, Duration: time.Second / 2})
+	require.NoError(t, err)
+	return s
+}
+
+func TestOnlyChangesBetweenOperationsAreObserved(t *testing.T) {
+	t.Parallel()
+	s := runChanging(t, "then change", func(s *changing, p world.Proc, _ *nemesis.Injector) {
+		// No ordinary key lies in such a range, so only a change brings clients there.
+		emptyRange := func(start string) world.KeyRange { return world.KeyRange{Start: start, End: start + "z"} }
+		for _, c := range []nemesis.Change{
+			{Kind: nemesis.LeaderTransfer, Done: true},
+			{Kind: nemesis.Election, Done: true},
+			{Kind: nemesis.RegionSplit, Keys: emptyRange("k10a")},
+			{Kind: nemesis.RegionSplit, Keys: emptyRange("k10a"), Done: true},
+			{Kind: nemesis.RegionSplit, Keys: emptyRange("k20a"), Done: true}, // unannounced
+			{Kind: nemesis.RegionMerge, Keys: emptyRange("x")},
+			{Kind: nemesis.RegionMerge, Keys: emptyRange("x"), Done: true}, // not of the workload's keys
+		} {
+			s.notify(c)
+			p.Sleep(100 * time.Millisecond)
+		}
+	})
+	require.NoError(t, s.Err())
+	require.Equal(t, map[string]int{harness.LeaderTransfer: 1, harness.Split: 1, harness.Merge: 0}, s.Changes)
+	require.Equal(t, map[string]int{harness.Split: 1, harness.Merge: 1}, s.Unobserved)
+}
+
+func TestChosenFaultsAreRecordedAndHealed(t *testing.T) {
+	t.Parallel()
+	const plan = "then change nemesis(none)\nthen change"
+	isolation, err := nemesis.ParseSchedule("+0s for 1s partition isolate(store(2))")
+	require.NoError(t, err)
+	s := runChanging(t, plan, func(_ *changing, p world.Proc, in *nemesis.Injector) {
+		in.Inject(p, 4, isolation[0].Fault)
+		in.Note(5, phrase.Format("waits"))
+		p.Sleep(100 * time.Millisecond)
+	})
+	require.NoError(t, s.Err())
+	require.Len(t, s.Faults, 1)
+	f := s.Faults[0]
+	require.Equal(t, []int{2, nemesis.NoEntry, 4}, []int{f.Step, f.Entry, f.Action})
+	require.InDelta(t, 0.1, f.HealS-f.AtS, 1e-6)
+	require.Len(t, s.Actions, 2)
+	require.Equal(t, []int{2, 5}, []int{s.Actions[1].Step, s.Actions[1].Number})
+	require.Contains(t, s.String(), "1 of 1 faults took effect")
+}
+
+func TestViolationThatEndsAStepUnderLoadBelongsToIt(t *testing.T) {
+	t.Parallel()
+	s := runChanging(t, "then change\nthen change", func(s *changing, p world.Proc, _ *nemesis.Injector) {
+		p.Sleep(time.Millisecond)
+		s.handle.Violate(checker.Property{Title: "loss"}.Violation("n1 is empty"))
+	})
+	require.Equal(t, checker.FAIL, s.Verdict)
+	require.Equal(t, 1, s.FailedIn.Step)
+}
+
+// undirected is a changing toy whose clients do not follow its changes.
+type undirected struct{ *changing }
+
+func (undirected) Configure(p *harness.Parameters) {
+	p.Undirected = true
+	p.FaultOptions = &nemesis.Options{Election: time.Hour}
+}
+
+func TestUndirectedClientsAreCalmToo(t *testing.T) {
+	t.Parallel()
+	var began, ended world.Time
+	system := undirected{&changing{step: func(s *changing, p world.Proc, _ *nemesis.Injector) {
+		p.Sleep(time.Second)
+		began = p.Now()
+		s.notify(nemesis.Change{Kind: nemesis.LeaderTransfer, Done: true})
+		p.Sleep(time.Second)
+		ended = p.Now()
+	}}}
+	s, err := harness.Run(harness.Config{System: system, Schedule: "then change", Duration: time.Second / 2})
+	require.NoError(t, err)
+	require.NoError(t, s.Err())
+	for _, op := range system.handle.History().Ops {
+		require.False(t, began <= op.Invoke && op.Invoke < ended, "%v", op)
+	}
+}
