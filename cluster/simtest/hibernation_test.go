@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/internal/event"
 	"ordeal/world"
@@ -41,7 +42,10 @@ func TestHibernatingRegionReachesPD(t *testing.T) {
 		})
 	})
 	r.Do("split", time.Minute, func(p world.Proc) { require.NoError(t, r.Cluster.Split(p, []byte("k00/cut"))) })
-	r.AwaitHibernation()
+	r.Poll(10*time.Second, state.ProgressStep, func() bool {
+		hibernating, peers := r.Cluster.CountHibernating()
+		return hibernating == peers
+	})
 	require.Len(t, r.Cluster.PD().Regions(), 2)
 	r.Cluster.HealNetwork()
 	r.Advance(5 * time.Second)

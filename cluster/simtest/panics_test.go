@@ -9,7 +9,6 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
-	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/harness/driver"
@@ -64,12 +63,10 @@ func TestOnlyPDMemberDoesNotRestart(t *testing.T) {
 		Clients:  1,
 	})
 	r.tune = func(k *knobs.Knobs) { k.PDs = 1 }
-	t.Cleanup(func() { require.NoError(t, r.Close()) })
-	require.NoError(t, r.Prepare())
-	require.NoError(t, r.start())
-	require.NoError(t, r.Cluster.InjectDiskFault(r.Cluster.PDs()[0], nemesis.DiskFault{Unreadable: true}))
-	r.Step = &state.CurrentStep{StepRun: new(harness.StepRun)}
-	require.NotPanics(t, r.PD.RotatePDLeader)
+	r.playStep(t, func() {
+		require.NoError(t, r.Cluster.InjectDiskFault(r.Cluster.PDs()[0], nemesis.DiskFault{Unreadable: true}))
+		require.NotPanics(t, r.PD.RotatePDLeader)
+	})
 	require.Equal(t, checker.FAIL, r.Verdict())
 	require.Contains(t, strings.Join(r.Summary().Reasons, "\n"), "restart node")
 }

@@ -10,7 +10,6 @@ import (
 	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
-	"ordeal/harness"
 	"ordeal/world"
 )
 
@@ -69,12 +68,13 @@ func TestPrimitivesReportProblems(t *testing.T) {
 	r := shortRun(t, 3)
 	require.NoError(t, r.start())
 	g := r.Cluster.Regions()[0]
-	r.Step = &state.CurrentStep{StepRun: new(harness.StepRun)}
-	r.Partition(1, 2, 3)
-	restart := r.Crash(2)
+	r.Cluster.Cut(1, 3)
+	r.Cluster.Cut(3, 1)
+	_, err := r.Cluster.Crash(2)
+	require.NoError(t, err)
 	require.Contains(t, r.Write(1, time.Second, g).String(), "does not accept writes")
-	r.HealNetwork()
-	restart()
+	r.Cluster.HealNetwork()
+	require.NoError(t, r.Cluster.Restart(2))
 	require.Empty(t, r.Write(1, time.Minute, g).String())
 	r.Settle(checks.Settles, "after a restart")
 	require.Empty(t, r.Failures())

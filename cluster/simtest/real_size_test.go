@@ -25,11 +25,7 @@ func runRealSizePhase(t *testing.T, tune func(*knobs.Knobs)) *testRun {
 		Size:     knobs.SizeReal,
 	})
 	r.tune = tune
-	t.Cleanup(func() { require.NoError(t, r.Close()) })
-	require.NoError(t, r.Prepare())
-	require.NoError(t, r.start())
-	r.Step = &state.CurrentStep{StepRun: new(harness.StepRun)}
-	r.RealSize.RunUnderLoad(r.Step.Rand(0), r.Outage)
+	r.playStep(t, func() { r.RealSize.RunUnderLoad(r.Step.Rand(0), r.Outage) })
 	return r
 }
 

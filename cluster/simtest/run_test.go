@@ -1,8 +1,15 @@
 package simtest
 
 import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
 	"ordeal/checker"
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
+	"ordeal/nemesis"
 )
 
 // testRun is a run that a test drives itself, in order to reach its components. It writes no files.
@@ -42,3 +49,34 @@ func (r *testRun) Verdict() checker.Verdict { return r.Summary().Verdict }
 
 // Failures returns the findings so far, the most informative first.
 func (r *testRun) Failures() []harness.Failure { return r.Summary().Failures }
+
+// singleStep is the store without its checks, and with one kind of step that ends the run.
+type singleStep struct {
+	system
+	perform func()
+}
+
+// Extend implements harness.Extender.
+func (s singleStep) Extend(handle *harness.Handle) harness.Extension {
+	extension := s.system.Extend(handle)
+	extension.Checks = []harness.Check{{At: harness.Starting, Run: s.r.start}}
+	run := func(step *harness.StepRun) error {
+		defer handle.End()
+		s.r.Step = &state.CurrentStep{StepRun: step}
+		return s.r.Perform(s.perform)
+	}
+	extension.Steps = []harness.StepKind{{Name: "test", Stage: nemesis.After, First: true, Run: run}}
+	return extension
+}
+
+// playStep starts the cluster, and calls perform as a step that follows the shortest of workloads.
+func (r *testRun) playStep(t *testing.T, perform func()) {
+	t.Cleanup(func() { require.NoError(t, r.Close()) })
+	h := r.Config.Encode().WithSchedule("then test")
+	h.Duration = time.Millisecond
+	h.System = singleStep{system: system{r.run}, perform: perform}
+	var err error
+	r.Prepared, err = harness.Prepare(h)
+	require.NoError(t, err)
+	r.Play()
+}

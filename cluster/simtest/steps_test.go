@@ -9,12 +9,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/checker"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/steps"
 	"ordeal/harness"
 	"ordeal/internal/testutil"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/world"
 	"ordeal/world/sim"
 )
 
@@ -85,6 +87,7 @@ func TestNoneMeansNone(t *testing.T) {
 	for seed := range testutil.Size[uint64](4, 100) {
 		s, faults := executeTraced(t, shortConfig("none", seed+1))
 		require.Empty(t, faults, "seed %d", s.Seed)
+		require.Empty(t, s.Faults, "seed %d", s.Seed)
 		require.Empty(t, s.FaultActions(), "seed %d", s.Seed)
 	}
 }
@@ -95,6 +98,7 @@ func TestChecksInjectNoFaults(t *testing.T) {
 	for seed := range testutil.Size[uint64](2, 20) {
 		s, faults := executeTraced(t, shortConfig("all", seed+1).WithSchedule(""))
 		require.Empty(t, faults, "seed %d", s.Seed)
+		require.Empty(t, s.Faults, "seed %d", s.Seed)
 		require.Empty(t, s.Actions, "seed %d", s.Seed)
 	}
 }
@@ -130,12 +134,12 @@ func TestSplitMeansSplits(t *testing.T) {
 }
 
 // TestFaultsOfStepsAreRecorded checks that each crash, cut and disk fault that the simulator has
-// injected during a step coincides with an action of a fault family.
+// injected during a step coincides with a recorded fault, or with an action of a fault family.
 func TestFaultsOfStepsAreRecorded(t *testing.T) {
 	t.Parallel()
 	for seed := range testutil.Size[uint64](1, 20) {
 		h := shortConfig("all", seed+1)
-		for _, name := range []string{"pd-rotation", "pd-isolated-member", "shortage", "contention", "disaster"} {
+		for _, name := range []string{"pd-rotation", "pd-isolated-member", "contention", "shortage", "disaster"} {
 			h.Schedule += fmt.Sprintf("then %s seed(%d)\n", name, seed)
 		}
 		s, faults := executeTraced(t, h)
@@ -149,7 +153,15 @@ func TestFaultsOfStepsAreRecorded(t *testing.T) {
 				}
 				return a.At == e.Time && (a.Family != state.NoFamily || mayBeHealing)
 			}
-			require.True(t, slices.ContainsFunc(s.Actions, isCause), "seed %d: %v", s.Seed, e)
+			isFault := func(f harness.Fault) bool {
+				if f.Kind == "merge" && e.Kind == sim.KindNet {
+					return f.From() <= e.Time && e.Time <= f.To()+1
+				}
+				isAt := func(at world.Time) bool { return at.Sub(e.Time).Abs() <= time.Nanosecond } // f has seconds
+				return f.Skipped == "" && (isAt(f.From()) || (mayBeHealing && isAt(f.To())))
+			}
+			isRecorded := slices.ContainsFunc(s.Faults, isFault) || slices.ContainsFunc(s.Actions, isCause)
+			require.True(t, isRecorded, "seed %d: %v", s.Seed, e)
 		}
 	}
 }
@@ -160,9 +172,13 @@ func TestContentionPerformsOnlyTheListedActions(t *testing.T) {
 	t.Parallel()
 	numbered := func(only []int) []harness.Action {
 		h := shortConfig("all", 4)
-		h.Schedule = nemesis.Step{Stage: nemesis.After, Name: steps.ContentionName, Seed: 7, Only: only}.String()
+		h.Schedule = nemesis.Step{Stage: nemesis.After, Name: harness.ContentionStep.Name, Seed: 7, Only: only}.String()
 		s, _ := executeTraced(t, h)
-		return xslices.Filter(s.Actions, func(a harness.Action) bool { return a.Number != 0 })
+		actions := s.Actions
+		for _, f := range s.Faults {
+			actions = append(actions, harness.Action{Number: f.Action, At: f.From(), Text: f.Fault, Result: f.Evidence})
+		}
+		return xslices.Filter(actions, func(a harness.Action) bool { return a.Number != 0 })
 	}
 	numbersOf := func(actions []harness.Action) []int {
 		numbers := xslices.Map(actions, func(a harness.Action) int { return a.Number })
@@ -171,8 +187,10 @@ func TestContentionPerformsOnlyTheListedActions(t *testing.T) {
 	all := numbered(nil)
 	require.Equal(t, all, numbered(numbersOf(all)))
 
-	writes := xslices.Filter(all, func(a harness.Action) bool { return a.Family == state.NoFamily })
-	kept := []harness.Action{writes[len(writes)/2], writes[len(writes)-1]}
+	// Reactions have higher numbers, and would lack their causes.
+	const plannedMax = 1000
+	requests := xslices.Filter(all, func(a harness.Action) bool { return a.Family != "" && a.Number < plannedMax })
+	kept := []harness.Action{requests[len(requests)/2], requests[len(requests)-1]}
 	few := numbered(numbersOf(kept))
 	require.Equal(t, numbersOf(kept), numbersOf(few))
 	require.Equal(t, kept[1].At, few[1].At)
@@ -184,8 +202,29 @@ func TestDisasterWithoutCircumstances(t *testing.T) {
 	h := shortConfig("all", 4)
 	h.Schedule = "then disaster seed(3) only()"
 	s, _ := executeTraced(t, h)
+	require.Empty(t, s.Faults)
 	require.NotEmpty(t, s.FaultActions())
 	for _, a := range s.FaultActions() {
 		require.Equal(t, steps.DisasterFamily, a.Family, a.Text)
 	}
+}
+
+// TestClientsRunDuringStepsUnderLoad checks that each such step has successful operations in the history, and
+// that they observe its changes.
+func TestClientsRunDuringStepsUnderLoad(t *testing.T) {
+	t.Parallel()
+	r := shortRunWith(t, 4, "then race seed(1)\n+0.1s transfer-leader region(0) to(0)\n"+
+		"then straggler seed(1)\nthen contention seed(1)")
+	r.Play()
+	s := r.Summary()
+	require.NoError(t, s.Err())
+	stages := xslices.Filter(s.Stages, func(stage harness.Stage) bool { return stage.Step != 0 })
+	require.Len(t, stages, 3)
+	for _, stage := range stages {
+		succeeded := xslices.Count(r.Handle.History().Ops, func(op checker.Op) bool {
+			return op.Outcome == checker.Ok && stage.StartS < op.Invoke.Seconds() && op.Return.Seconds() < stage.EndS
+		})
+		require.Positive(t, succeeded, stage.Name)
+	}
+	require.Greater(t, s.Changes[harness.LeaderTransfer], s.Unobserved[harness.LeaderTransfer])
 }

@@ -34,7 +34,8 @@ func (r *Set) runContention(step *harness.StepRun) error {
 	newContender := func(rng *rand.Rand, start, end []byte) nemesis.Contender {
 		admin := &apiclient.AdminCaller{Env: apiEnv(r.Run, checkStaleAdmin), Start: start, End: end}
 		// Each step has its own mix. With frequent membership changes, for example, few merges are valid.
-		allowed := xslices.Filter(apiclient.AdminKinds(), func(k apiclient.AdminKind) bool { return step.Allows(string(k)) })
+		isAllowed := func(k apiclient.AdminKind) bool { return step.Allows(string(k)) }
+		allowed := xslices.Filter(apiclient.AdminKinds(), isAllowed)
 		for range allowed {
 			admin.Kinds = append(admin.Kinds, xrand.Pick(rng, allowed...))
 		}

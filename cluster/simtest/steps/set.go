@@ -57,8 +57,9 @@ type stepKind struct {
 	faults func(*Set, nemesis.Step, []nemesis.Family) nemesis.Schedule
 	// perform, unless it is nil, replaces StepKind.Run.
 	perform func(*Set, *harness.StepRun) error
-	// run, unless it is nil, does so too. It performs the step, and reports its violations to the run. In the stage After, it calls Skip
-	// if the cluster has no suitable region or store, and CutShort if it cannot reach a result.
+	// run, unless it is nil, does so too. It performs the step, and reports its violations to the run.
+	// In the stage After, it calls Skip if the cluster has no suitable region or store, and CutShort if it
+	// cannot reach a result.
 	run func(*Set, *harness.StepRun)
 }
 

@@ -8,9 +8,9 @@ import (
 
 // StepKinds lists everything that disturbs the cluster, apart from the schedule and the workload.
 // PerRun is the mean number of such steps in a run that can have them. The steps of the stage After
-// run in a random order, those under load first, and those that are marked as Last at the end.
-// The numbers follow the planted bugs
-// that each kind finds per processor second; docs/decisions/plans.md has the measurement.
+// run in a random order, those under load first, and those that are marked as Last at the end. The
+// numbers follow the planted bugs that each kind finds per processor second; docs/decisions/plans.md
+// has the measurement.
 //
 // To add a kind, write a function from the primitives of state.Script, and add a row. The function
 // must heal its faults, because the next step assumes a healthy cluster.
@@ -137,7 +137,9 @@ var StepKinds = []stepKind{
 			UnderLoad: true,
 			PerRun:    0.1,
 			Needs:     []string{"delay-messages", "disk", "crash-at"},
-			Uses:      []string{"split", "batch-split", "merge", "conf-change", "joint", "transfer-leader", "pd-operator-burst"},
+			Uses: []string{
+				"split", "batch-split", "merge", "conf-change", "joint", "transfer-leader", "pd-operator-burst",
+			},
 			Selective: true,
 		},
 		requires:     []precondition{hasFewRegions},

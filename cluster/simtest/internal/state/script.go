@@ -227,15 +227,6 @@ func (sc Script) AwaitResolved(c *Check, limit func() time.Duration, problem fun
 	}
 }
 
-// AwaitHibernation waits until all regions hibernate. It gives up after a while, because PD may be
-// moving a region.
-func (sc Script) AwaitHibernation() {
-	sc.Poll(10*time.Second, ProgressStep, func() bool {
-		hibernating, peers := sc.Cluster.CountHibernating()
-		return hibernating == peers
-	})
-}
-
 // WrongResult is an incorrect result, which must not be retried.
 // A retry could return the right result and hide the violation.
 type WrongResult struct{ Text string }
