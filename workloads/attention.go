@@ -2,7 +2,7 @@ package workloads
 
 import (
 	"slices"
-	"sync"
+	"sync" //tidy:sync a real system reports its changes from any goroutine
 	"time"
 
 	"ordeal/world"
@@ -62,9 +62,9 @@ type spot struct {
 }
 
 // Attention directs the clients of one workload to the spots where a system changes. It is safe for
-// concurrent use, and the zero value has no spots.
+// concurrent use.
 type Attention struct {
-	// Span is how long an event attracts clients.
+	// Span is how long an event attracts clients. It must be positive.
 	Span time.Duration
 	// Sleep, if not nil, replaces Proc.Sleep for a client that has nothing to do. It may return early.
 	Sleep func(p world.Proc, d time.Duration)
@@ -87,7 +87,8 @@ type Attention struct {
 func (a *Attention) Attract(now world.Time, s Spot, done bool) {
 	a.mu.Lock()
 	next := &spot{Spot: s, due: now, since: now, needsWrite: done}
-	next.readOnly = !done && slices.ContainsFunc(a.visits, func(v *spot) bool { return v.readOnly && v.Keys.Overlaps(s.Keys) })
+	forbidsWrites := func(visit *spot) bool { return visit.readOnly && visit.Keys.Overlaps(s.Keys) }
+	next.readOnly = !done && slices.ContainsFunc(a.visits, forbidsWrites)
 	// The next stage of a change replaces the previous one, and inherits its nodes.
 	isSame := func(old *spot) bool { return old.Keys == s.Keys && s.Holds == nil }
 	if i := slices.IndexFunc(a.events, isSame); i >= 0 {

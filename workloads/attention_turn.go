@@ -16,8 +16,10 @@ type Route struct {
 	// Node, unless it is 0, receives the first request. The client addresses the region in which that node
 	// believes the key to be, however outdated that is.
 	Node world.NodeID `json:"node,omitempty"`
-	// AnyReplica replaces a Node of 0 with a random node that believes that it has the key.
+	// AnyReplica replaces a Node of 0 with one of the nodes that believe that they have the key.
 	AnyReplica bool `json:"any_replica,omitempty"`
+	// Pick is the index of that node, modulo their number. A script thus repeats the choice.
+	Pick uint32 `json:"pick,omitempty"`
 	// FollowerRead lets that node serve a read although it does not lead.
 	FollowerRead bool `json:"follower_read,omitempty"`
 	// Patience, unless it is 0, replaces the time for which the client waits for the whole call.
@@ -154,14 +156,16 @@ func (c *Ctx) readRoute(s *spot, key string) Route {
 		r.FollowerRead = c.percent(followerReadPct)
 	case roll.selects(replicaReadPct):
 		r.AnyReplica = true
+		r.Pick = c.Rand.Uint32()
 		r.FollowerRead = true
 	}
 	return r
 }
 
-// route passes a route to the client, if that can follow it.
+// route passes a route to the client, if that can follow it. A route to a node is passed even if it is the
+// current one, because the previous call may have led the client elsewhere.
 func (c *Ctx) route(r Route) {
-	if routable, ok := c.Client.(Routable); ok && r != c.currentRoute {
+	if routable, ok := c.Client.(Routable); ok && (r != c.currentRoute || r.Node != 0) {
 		c.currentRoute = r
 		routable.Route(r)
 	}

@@ -123,9 +123,10 @@ func (c *Ctx) randomDuration(limit time.Duration) time.Duration {
 // percent returns true in pct percent of its calls. It draws a number even if pct is 0 or 100.
 func (c *Ctx) percent(pct int) bool { return c.Rand.IntN(100) < pct }
 
-// sharedPause sleeps until the end of the current shared pause, if there is one.
+// sharedPause sleeps until the end of the current shared pause, if there is one. A client makes its first
+// operation without it, because one pause may outlast a short run.
 func (c *Ctx) sharedPause() {
-	if c.Knobs.PauseEvery <= 0 {
+	if c.Knobs.PauseEvery <= 0 || c.Rec.Len() == 0 {
 		return
 	}
 	since := time.Duration(c.Proc.Now()) % c.Knobs.PauseEvery

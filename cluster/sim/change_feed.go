@@ -29,7 +29,7 @@ type changeFeed struct {
 type regionChanges struct {
 	// newest is the descriptor with the highest epoch, or nil.
 	newest *metapb.Region
-	// leader is the store that has won the highest term, or 0.
+	// leader is the store that has won the latest election, or 0.
 	leader world.NodeID
 	// transfer is the latest transfer that no election has followed, or zero.
 	transfer event.LeaderTransferStarted
@@ -42,9 +42,8 @@ type regionChanges struct {
 // WatchChanges implements nemesis.ChangeFeed.
 func (cf *changeFeed) WatchChanges(notify func(nemesis.Change)) (cancel func()) {
 	cf.watchers = append(cf.watchers, &notify)
-	return func() {
-		cf.watchers = slices.DeleteFunc(slices.Clone(cf.watchers), func(w *func(nemesis.Change)) bool { return w == &notify })
-	}
+	isOwn := func(w *func(nemesis.Change)) bool { return w == &notify }
+	return func() { cf.watchers = slices.DeleteFunc(slices.Clone(cf.watchers), isOwn) }
 }
 
 // KeysOf implements nemesis.ChangeFeed.
@@ -110,7 +109,8 @@ func (cf *changeFeed) notify(c nemesis.Change) {
 // onStarted reports the restart of a store once, for all keys.
 func (cf *changeFeed) onStarted(e event.Started) {
 	cf.onRegion(e.Store, e.Region)
-	if now := cf.sim.World.Now(); now == cf.sim.store(e.Store).upSince && (e.Store != cf.started || now != cf.startedAt) {
+	now := cf.sim.World.Now()
+	if now == cf.sim.store(e.Store).upSince && (e.Store != cf.started || now != cf.startedAt) {
 		cf.started, cf.startedAt = e.Store, now
 		cf.report(nemesis.Change{Kind: nemesis.Recovery, Nodes: []world.NodeID{e.Store}}, &metapb.Region{})
 	}
@@ -197,7 +197,8 @@ func (cf *changeFeed) onSplit(e event.Split) {
 		StartKey: e.Parts[0].GetStartKey(),
 		EndKey:   e.Parts[len(e.Parts)-1].GetEndKey(),
 	}
-	cf.report(nemesis.Change{Kind: nemesis.RegionSplit, Done: true, Nodes: []world.NodeID{known.leader, e.Store}}, whole)
+	nodes := []world.NodeID{known.leader, e.Store}
+	cf.report(nemesis.Change{Kind: nemesis.RegionSplit, Done: true, Nodes: nodes}, whole)
 }
 
 // onMerge reports a merge as a change of the source, whose keys have a new owner.

@@ -3,17 +3,14 @@ package sim
 import (
 	"ordeal/internal/event"
 	"ordeal/internal/proto/region"
-	"ordeal/internal/xrand"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
-	"ordeal/world"
 )
 
 // router implements workloads.Routable for one client. It only puts descriptors into the client's cache that
 // some store has, and that the client could therefore have learned from that store.
 type router struct {
 	sim    *Sim
-	p      world.Proc
 	client *kvclient.Client
 	// peers is a buffer.
 	peers []event.Peer
@@ -43,7 +40,7 @@ func (r *router) Route(route workloads.Route) {
 	if len(owners) == 0 {
 		return
 	}
-	owner := xrand.Pick(r.p.Rand(), owners...)
+	owner := owners[route.Pick%uint32(len(owners))]
 	r.client.Assume(owner.Region, uint64(owner.Store))
 	if route.FollowerRead {
 		r.client.ReadFromFollower(uint64(owner.Store))

@@ -43,7 +43,7 @@ func (c *Sim) WorkloadKV(
 		caller = app.Caller(p)
 	}
 	cl := c.ClientWith(caller, opts, habits)
-	routes := &router{sim: c, p: p, client: cl}
+	routes := &router{sim: c, client: cl}
 	if c.cfg.Store.Txn {
 		return routedTxnKV{TxnKV: cluster.NewTxnKV(cl, p.Rand(), true /* mayCrash */, onStats), router: routes}
 	}

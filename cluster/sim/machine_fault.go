@@ -83,7 +83,8 @@ func (mf *machineFaults) endFault(kind faultKind) {
 	//tidy:maporder all of them are healed alike
 	for n, f := range mf.faults {
 		if f.active&kind != 0 {
-			mf.faults[n] = faultState{active: f.active &^ kind, healthyFrom: max(f.healthyFrom, mf.sim.World.Now().Add(healthyAfter))}
+			healthyFrom := max(f.healthyFrom, mf.sim.World.Now().Add(healthyAfter))
+			mf.faults[n] = faultState{active: f.active &^ kind, healthyFrom: healthyFrom}
 		}
 	}
 }
@@ -223,5 +224,6 @@ func (mf *machineFaults) EndTamper() (done nemesis.LinkEffects) {
 
 // LinksHealthy implements event.View.
 func (mf *machineFaults) LinksHealthy() bool {
-	return mf.faults[wholeCluster].active&(faultLinks|faultDrops|faultDelays) == 0 && mf.sim.World.Now() >= mf.linksHealthyFrom
+	const linkFaults = faultLinks | faultDrops | faultDelays
+	return mf.faults[wholeCluster].active&linkFaults == 0 && mf.sim.World.Now() >= mf.linksHealthyFrom
 }
