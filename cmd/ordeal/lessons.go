@@ -36,6 +36,8 @@ type lesson struct {
 	from string
 	// lead is how long before that fault the event may occur.
 	lead time.Duration
+	// delay bounds the time from the fault to the excerpt, if that may exceed lessonMargin.
+	delay time.Duration
 	// fromText, unless it is "", must also occur in the text of that event. The excerpt is then
 	// restricted to the event's region.
 	fromText string
@@ -99,9 +101,9 @@ var lessons = []lesson{
 		Name:     "region-heartbeats",
 		About:    "a leader reports its region, and receives a command in response",
 		regions:  1,
-		schedule: "+0.600s for 1.000s evict-leader leader(0)\n",
+		schedule: "+1.500s for 1.000s evict-leader leader(0)\n",
 		from:     journal.Heartbeat,
-		lead:     500 * time.Millisecond,
+		lead:     time.Second,
 		to:       journal.OperatorEnded,
 		toFirst:  true,
 		duration: 2 * time.Second,
@@ -147,10 +149,11 @@ var lessons = []lesson{
 		Name:     "replace",
 		About:    "a machine stays down, and the placement driver replaces its replica",
 		regions:  1,
-		schedule: "+0.300s for 5.000s kill store(1)\n",
+		schedule: "+0.300s for 30.000s kill store(1)\n",
+		delay:    24 * time.Second, // the seed chooses when PD considers a store down
 		from:     journal.OperatorStarted,
 		to:       journal.OperatorEnded,
-		duration: 4 * time.Second,
+		duration: 6 * time.Second,
 		omit:     heartbeatEvents,
 	},
 }
@@ -170,7 +173,7 @@ func (l *lesson) config() simtest.Config {
 	return simtest.Config{
 		Workload: "register",
 		Seed:     1,
-		Duration: l.duration + lessonMargin,
+		Duration: l.delay + l.duration + lessonMargin,
 		Stores:   4,
 		Replicas: 3,
 		Regions:  l.regions,

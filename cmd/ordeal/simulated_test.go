@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
@@ -23,7 +24,10 @@ func TestSimulatedProcessesReplay(t *testing.T) {
 		return string(out)
 	}
 	dir := t.TempDir()
-	first := run("test", "ordeal", "-simulated", "-duration=1s", "-out="+dir)
+	plan := filepath.Join(t.TempDir(), "plan")
+	const faults = "+0.1s split region(0)\n+0.3s for 0.3s kill leader(0)\nthen race seed(1)\n+0s transfer-leader region(0) to(0)\n"
+	require.NoError(t, os.WriteFile(plan, []byte(faults), 0o644))
+	first := run("test", "ordeal", "-simulated", "-duration=1s", "-schedule="+plan, "-out="+dir)
 	require.Contains(t, first, "verdict: OK")
 	again := run("replay", "-v", filepath.Join(dir, "register-1"))
 	require.Contains(t, again, "the replay is identical to the recorded run")
