@@ -1,11 +1,13 @@
 package steps
 
 import (
+	"slices"
 	"time"
 
 	"ordeal/cluster/invariants"
 	"ordeal/harness"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -18,7 +20,9 @@ const (
 	// one would take too many writes.
 	shortLogEntries = 32
 	// outageBurstElections is the time in which the clients make one log exceed that limit.
-	outageBurstElections = 2
+	outageBurstElections = 6
+	// turnsPerEntry allows for the turns of the clients that do not write, or that come late.
+	turnsPerEntry = 3
 )
 
 // outageFaults returns two outages of one node, or none if the families cannot make a node absent.
@@ -41,10 +45,15 @@ func (r *Set) runOutages(step *harness.StepRun) error {
 		p.Sleep(visitFrom.Sub(p.Now()))
 		regions := in.Regions()
 		defer in.Visit(nemesis.Visit{Pause: in.Election}, regions...)()
+		lacksReplica := func(g nemesis.Region) bool {
+			return slices.ContainsFunc(g.Peers, func(m nemesis.Peer) bool { return !r.Cluster.Up(m.Store) })
+		}
+		if degraded := xslices.Filter(regions, lacksReplica); len(degraded) > 0 {
+			regions = degraded
+		}
 		if entries := r.Knobs.Store.LogEntriesMax; entries <= shortLogEntries && len(regions) > 0 {
 			burst := outageBurstElections * in.Election
-			// Only some of the clients' turns write.
-			pause := burst / time.Duration(2*invariants.LongLogFactor*entries)
+			pause := burst / time.Duration(turnsPerEntry*invariants.LongLogFactor*entries)
 			leave := in.Visit(nemesis.Visit{Pause: pause}, xrand.Pick(step.Rand(1), regions...))
 			p.Sleep(burst)
 			leave()
