@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -58,27 +57,6 @@ func TestCostsBeyondTheirBoundsFail(t *testing.T) {
 		r.Costs.RecordCost(c, bound+1, "it")
 		require.Equal(t, c.Check.Title, r.Failures()[0].Check)
 	}
-}
-
-func TestRegionsOfSeveralMiB(t *testing.T) {
-	r := newRun(Config{
-		Workload: "register",
-		Seed:     9,
-		Duration: 200 * time.Millisecond,
-		Stores:   4,
-		Replicas: 3,
-		Regions:  3,
-		// seed 9 has all production values
-		Clients:  2,
-		Nemesis:  []string{"split"},
-		Defaults: []string{state.RandomValue},
-		Schedule: "then bulk" + fmt.Sprintf(steps.BulkSchedule, steps.BulkRegion(nemesis.Step{})),
-	})
-	t.Cleanup(func() { require.NoError(t, r.Close()) })
-	require.NoError(t, r.Prepare())
-	r.Play()
-	require.Empty(t, r.Failures())
-	require.Positive(t, r.CheckCounts[steps.CheckBulk])
 }
 
 func TestRunsEndSoonAfterAViolation(t *testing.T) {

@@ -43,8 +43,8 @@ const (
 	unlabeledOdds = 8
 	// A store that moves gets one of movedPorts ports, starting at firstMovedPort.
 	firstMovedPort, movedPorts = 7500, 500
-	// FastChunkBytes is the smallest snapshot chunk with which large regions move in time.
-	FastChunkBytes = 4 << 10
+	// fastChunkBytes is the smallest snapshot chunk with which large regions move in time.
+	fastChunkBytes = 4 << 10
 )
 
 // changes implements cluster.Config.Changes for the run that cfg describes. All nodes of a role get the
@@ -54,7 +54,7 @@ func (k *Knobs) changes(cfg Params, id world.NodeID, role nemesis.Role, pick uin
 		rng := rand.New(rand.NewPCG(pick, changeStream))
 		other := generate(cfg, rng)
 		// A run whose chunks are large enough may have steps that rely on it.
-		chunkMin := min(k.Store.SnapshotChunkBytes, FastChunkBytes)
+		chunkMin := min(k.Store.SnapshotChunkBytes, fastChunkBytes)
 		other.Store.SnapshotChunkBytes = max(other.Store.SnapshotChunkBytes, chunkMin)
 		for name, value := range other.All() {
 			if slices.Contains(changeableKnobs[role], name) && xrand.OneIn(rng, changeOdds) {

@@ -330,7 +330,7 @@ func (k *Knobs) resolvePD(cfg Params) {
 		// A split in half scans the whole region.
 		s.SplitCheckBytesPerTick = max(s.SplitCheckBytesPerTick, 64<<10)
 	}
-	if cfg.Workload == "churn" && !k.SplitsSmall() {
+	if cfg.Workload == "churn" && !k.splitsSmall() {
 		// A snapshot of several MB must finish within the longest operator timeout (1,280 ticks).
 		s.SnapshotBytesPerTick = max(s.SnapshotBytesPerTick, 16<<10)
 		s.SnapshotChunkBytes = max(s.SnapshotChunkBytes, 4<<10)
@@ -365,8 +365,8 @@ func (k *Knobs) MayMergeBy(now world.Time) bool {
 	return k.PD.Merging.Enabled() && now.Sub(0) >= k.PD.Merging.SplitInterval
 }
 
-// SplitsSmall reports whether the stores or PD split regions well below 1 MiB.
-func (k *Knobs) SplitsSmall() bool {
+// splitsSmall reports whether the stores or PD split regions well below 1 MiB.
+func (k *Knobs) splitsSmall() bool {
 	bound := max(k.Store.RegionSplitBytes, k.PD.Rules.SplitBytes)
 	return bound > 0 && bound < 1<<20
 }

@@ -20,8 +20,6 @@ type Set struct {
 	PD *pdChecks
 	// shortages runs the step with a sustained fault.
 	shortages *shortages
-	// bulk runs the step with large regions.
-	bulk *bulk
 	// RealSize runs the step under continuous load.
 	RealSize *realSize
 	// isRestless is set once the cluster has not become quiescent in time for a step under load.
@@ -36,7 +34,6 @@ func NewSet(c *checks.Suite) *Set {
 		Suite:     c,
 		PD:        pd,
 		shortages: &shortages{Script: sc, costs: c.Costs, quiescence: c.Quiescence},
-		bulk:      &bulk{Script: sc, quiescence: c.Quiescence},
 		RealSize:  &realSize{Script: sc, costs: c.Costs, quiescence: c.Quiescence},
 	}
 }
@@ -100,14 +97,6 @@ var (
 	hasRealSize = precondition{
 		text:  "the settings of -size=real",
 		holds: func(r *Set) bool { return r.Knobs.RealSize.Enabled },
-	}
-	allowsLargeRegions = precondition{
-		text: "a small cluster with fast snapshots and a large split size",
-		holds: func(r *Set) bool {
-			s := &r.Knobs.Store
-			fastSnapshots := s.SnapshotBytesPerTick >= 1<<20 && s.SnapshotChunkBytes >= knobs.FastChunkBytes
-			return r.Config.Bounded() && fastSnapshots && !r.Knobs.SplitsSmall()
-		},
 	}
 )
 

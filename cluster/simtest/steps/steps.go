@@ -222,19 +222,6 @@ var StepKinds = []stepKind{
 		run:          func(r *Set, _ *harness.StepRun) { r.shortages.runSustainedFault() },
 	},
 	{
-		// Its values are too large for the other steps to finish quickly.
-		StepKind: harness.StepKind{
-			Name:   "bulk",
-			About:  "9 MiB are written, scanned, moved, split and recovered",
-			Stage:  nemesis.After,
-			Last:   true,
-			PerRun: 0.06,
-		},
-		requires: []precondition{allowsLargeRegions},
-		faults:   bulkFaults,
-		run:      func(r *Set, _ *harness.StepRun) { r.bulk.fillRegions() },
-	},
-	{
 		// It leaves slow links behind.
 		StepKind: harness.StepKind{
 			Name:   "real-size",

@@ -160,7 +160,7 @@ func (pr *Prober) probeRegion(p world.Proc, kv workloads.KV, g nemesis.Region, d
 		}},
 		{What: "reads", Do: func() error {
 			got, err := kv.Get(context.Background(), key)
-			return ExpectResult(err, got == workloads.Some(value), "wrote %q and read %q (found: %v)",
+			return expectResult(err, got == workloads.Some(value), "wrote %q and read %q (found: %v)",
 				value, got.Value, got.Found)
 		}},
 	}
@@ -185,14 +185,14 @@ func probeRanges(kv workloads.Ranges, first, end string) []ProbeStep {
 	return []ProbeStep{
 		{What: "scans from its first key", Do: func() error {
 			kvs, err := kv.Scan(context.Background(), first, end, 1, false /* reverse */)
-			return ExpectResult(err, len(kvs) == 1 && kvs[0].Key == first, "got %q", kvs)
+			return expectResult(err, len(kvs) == 1 && kvs[0].Key == first, "got %q", kvs)
 		}},
 		{What: "reverse scans from its end", Do: func() error {
 			kvs, err := kv.Scan(context.Background(), first, end, 1, true /* reverse */)
 			if err == nil && len(kvs) == 1 {
 				last = kvs[0].Key
 			}
-			return ExpectResult(err, last >= first, "got %q", kvs)
+			return expectResult(err, last >= first, "got %q", kvs)
 		}},
 		{What: "deletions up to its end", Do: func() error {
 			after := last + "\x00" // the range from here on is empty
@@ -205,9 +205,9 @@ func probeRanges(kv workloads.Ranges, first, end string) []ProbeStep {
 	}
 }
 
-// ExpectResult returns err if it is not nil. Otherwise it returns a state.WrongResult with the formatted
+// expectResult returns err if it is not nil. Otherwise it returns a state.WrongResult with the formatted
 // text, unless correct is true.
-func ExpectResult(err error, correct bool, format string, args ...any) error {
+func expectResult(err error, correct bool, format string, args ...any) error {
 	if err != nil || correct {
 		return err
 	}
