@@ -119,7 +119,7 @@ func TestGenerateForSmallClusters(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(50) {
 		for _, e := range generateSeed(seed, 1, "crashA") {
-			ofOne := []string{"kill", "split", "batch-split", "merge", "pd-kill", "pd-partition", "pd-leader-transfer", "pd-replay", "pause", "net", "disk", "clock", "other-cluster", "interrupt", "crash-on", "reconfigure", "file-error", "hold"}
+			ofOne := []string{"kill", "split", "batch-split", "merge", "pd-kill", "pd-partition", "pd-leader-transfer", "pause", "net", "disk", "clock", "other-cluster", "interrupt", "crash-on", "reconfigure", "file-error", "hold"}
 			require.Contains(t, ofOne, FamilyOf(e.Fault))
 		}
 		for _, e := range generateSeed(seed, 2, "crashA") {

@@ -22,7 +22,7 @@ const (
 // capability are skipped. HealAll is idempotent, and continues after a step fails.
 func HealAll(p world.Proc, t Target) (Evidence, error) {
 	// First end the faults of links, disks and processes, which needs no response from the cluster.
-	evidence := Evidence{hits: callOptional(t, FailpointControl.Disarm), Text: endTamper(t).Text}
+	evidence := Evidence{hits: callOptional(t, FailpointControl.Disarm)}
 	healNetwork(t)
 	if h, ok := As[HeldMessages](t); ok {
 		h.ReleaseMessages()

@@ -50,7 +50,7 @@ func anyFault(t *rapid.T) Fault {
 	late := func(label string) time.Duration {
 		return time.Duration(rapid.IntRange(0, 5000).Draw(t, label)) * time.Millisecond
 	}
-	switch rapid.IntRange(0, 33).Draw(t, "fault") {
+	switch rapid.IntRange(0, 32).Draw(t, "fault") {
 	case 0:
 		f := Partition{First: anySelector(t, "first"), Second: Selector{Kind: SelectRest}, PD: anySide(t, "pd"), Clients: anySide(t, "clients")}
 		if f.OneWay = rapid.Bool().Draw(t, "oneway"); f.OneWay && rapid.Bool().Draw(t, "second") {
@@ -111,10 +111,6 @@ func anyFault(t *rapid.T) Fault {
 			f.Mask = rapid.Uint64().Draw(t, "mask")
 		}
 		return f
-	case 17:
-		percent := func(label string) uint64 { return rapid.Uint64Range(0, 100).Draw(t, label) }
-		within := time.Duration(rapid.IntRange(1, 5000).Draw(t, "within")) * time.Millisecond
-		return pdReplay{LinkFault{Reorder: percent("late"), Duplicate: percent("duplicate"), Replay: percent("replay"), Delay: within}}
 	case 15:
 		return pdOperatorBurst{Orders: rapid.Uint64Range(0, burstMax).Draw(t, "orders"), Pick: n("pick")}
 	case 16:
@@ -180,7 +176,7 @@ func anyFault(t *rapid.T) Fault {
 		return adminCommand{What: rapid.StringMatching(`[a-z]+(-[a-z]+)?`).Draw(t, "what"), Nodes: anySelector(t, "nodes")}
 	case 32:
 		return damageFile{anySelector(t, "nodes"), DataFault(rapid.IntRange(int(FlipBit), int(ZeroBlock)).Draw(t, "how")), n("choice")}
-	case 33:
+	case 17:
 		nodes := anySelector(t, "nodes")
 		return rapid.SampledFrom([]Fault{wipeNode{nodes, WipeInPlace}, wipeNode{nodes, LoseDisk}, stopFault{nodes},
 			adminCommandAt{"compact", nodes, AtElection}, CrashOn{OnAdminCommand, nodes, true}}).Draw(t, "of processes")
@@ -245,7 +241,6 @@ func TestFaultText(t *testing.T) {
 		"conf-change remove region(1) from(2)":                        ConfChange{Kind: RemoveReplica, Region: 1, From: 2},
 		"conf-change shrink region(1)":                                ConfChange{Kind: ShrinkRegion, Region: 1},
 		"conf-change replace region(1) 2->3":                          ConfChange{Kind: ReplaceReplica, Region: 1, From: 2, To: 3},
-		"pd-replay late(5) duplicate(10) replay(100) within 1.200s":   pdReplay{LinkFault{Reorder: 5, Duplicate: 10, Replay: 100, Delay: 1200 * time.Millisecond}},
 		"pd-operator-burst orders(9) pick(4294967295)":                pdOperatorBurst{9, 4294967295},
 		"wipe store(2)":                                               Wipe{Nodes: Store(2)},
 		"wipe pd any(2)":                                              wipePD{pdMemberSelector(2)},
@@ -458,7 +453,7 @@ func TestParseFamilies(t *testing.T) {
 	require.Equal(t, "kill", some[0].Name)
 	require.Equal(t, "split", some[1].Name)
 	_, err = ParseFamilies("kill,fire")
-	require.EqualError(t, err, `unknown nemesis "fire": want all, none, or a list of partition,kill,transfer-leader,conf-change,joint,learner,replace,split,batch-split,merge,deposed-leader,snapshot-crash,crash-at,bit-rot,wipe,decommission,pd-kill,pd-partition,pd-leader-transfer,pd-replay,pd-operator-burst,evict-leader,pause,restart,net,disk,clock,delayed-leader,admin-command,replace-member,when,delay-messages,clock-strobe,crash-on,other-cluster,upgrade,interrupt,disaster,move,resize,reconfigure,file-error,hold`)
+	require.EqualError(t, err, `unknown nemesis "fire": want all, none, or a list of partition,kill,transfer-leader,conf-change,joint,learner,replace,split,batch-split,merge,deposed-leader,snapshot-crash,crash-at,bit-rot,wipe,decommission,pd-kill,pd-partition,pd-leader-transfer,pd-operator-burst,evict-leader,pause,restart,net,disk,clock,delayed-leader,admin-command,replace-member,when,delay-messages,clock-strobe,crash-on,other-cluster,upgrade,interrupt,disaster,move,resize,reconfigure,file-error,hold`)
 	_, err = ParseFamilies("")
 	require.ErrorContains(t, err, `unknown nemesis "": want all`)
 	_, err = ParseFamilies("kill,all")

@@ -52,7 +52,7 @@ var (
 	needDiskDamage    = requirementOf[DiskDamage]("disk corruption and loss")
 	needPDLeader      = requirementOf[PDLeaders]("PD leader detection")
 	needPDMembers     = requirementOf[PDMembers]("PD leader transfers")
-	needPDFaults      = requirementOf[PDFaults]("faults of PD's disks, members and messages")
+	needPDFaults      = requirementOf[PDFaults]("faults of PD's disks and members")
 	needPDOperators   = requirementOf[PDOperators]("PD operators and leader eviction")
 	needOtherClusters = requirementOf[OtherClusters]("messages from another cluster")
 	needManyRuns      = requirementOf[ManyRuns]("simulated time")

@@ -15,7 +15,7 @@ type PDMembers interface {
 	TransferPD(p world.Proc, to world.NodeID) error
 }
 
-// PDFaults is implemented by targets that control the machines and the network of PD's members.
+// PDFaults is implemented by targets that control the machines of PD's members.
 type PDFaults interface {
 	// WipePD cuts a member's power and restarts it with an empty disk, after which it must not
 	// participate. If too few members would remain, it does nothing and returns the reason.
@@ -27,12 +27,6 @@ type PDFaults interface {
 	// RemovePDMembers requests the removal of all members concurrently. It returns the number
 	// removed and the reason why the others were not.
 	RemovePDMembers(p world.Proc, members []world.NodeID) (removed int, why string)
-	// Tamper starts or changes a fault of the messages between stores and PD. Reordered, duplicated
-	// and replayed messages are delayed by up to f.Delay; all others arrive on time, and none is
-	// lost.
-	Tamper(f LinkFault)
-	// EndTamper clears that fault and returns the counts of messages affected since the last call.
-	EndTamper() LinkEffects
 }
 
 // PDOperators is implemented by targets whose PD accepts requests for operators and can keep

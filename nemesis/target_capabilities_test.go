@@ -189,7 +189,7 @@ func TestTargetsWithFewCapabilities(t *testing.T) {
 				Target
 				PDFaults
 			}{b, f}
-		}, []string{"pd-replay"}},
+		}, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

@@ -206,22 +206,6 @@ func (mf *machineFaults) setDropping(active bool) {
 	}
 }
 
-// Tamper implements nemesis.PDFaults.
-func (mf *machineFaults) Tamper(f nemesis.LinkFault) {
-	for _, n := range mf.sim.PDs() {
-		mf.sim.World.Tamper(n, f)
-	}
-}
-
-// EndTamper implements nemesis.PDFaults.
-func (mf *machineFaults) EndTamper() (done nemesis.LinkEffects) {
-	for _, n := range mf.sim.PDs() {
-		effects := mf.sim.World.EndTamper(n)
-		done.Add(effects)
-	}
-	return done
-}
-
 // LinksHealthy implements event.View.
 func (mf *machineFaults) LinksHealthy() bool {
 	const linkFaults = faultLinks | faultDrops | faultDelays

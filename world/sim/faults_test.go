@@ -172,6 +172,29 @@ func TestDegradeLinks(t *testing.T) {
 	require.False(t, isIncreasing(got))
 }
 
+// TestDegradeLinksReplay checks that replayed messages can predate the start of the fault.
+func TestDegradeLinksReplay(t *testing.T) {
+	t.Parallel()
+	var done world.LinkEffects
+	replay := world.LinkFault{Replay: 20, Delay: 100 * time.Millisecond}
+	_, got := sendNumbered(t, fixedLatency(), 3000, time.Millisecond, func(w *World) {
+		// One message in a thousand is of a separate kind.
+		w.cfg.KindOf = func(payload []byte) uint64 { return min(decodeNumber(payload)%1000, 1) }
+		w.After(time.Second, func() { require.NoError(t, w.DegradeLinks("test", 2, replay)) })
+		w.After(2*time.Second, func() { done = w.RestoreLinks("test") })
+	})
+	require.Len(t, got, 3000+int(done.Replayed))
+	require.InDelta(t, 200, done.Replayed, 50)
+	oldest, high := uint64(0), uint64(0)
+	for _, n := range got {
+		if n < high {
+			oldest = max(oldest, high-n)
+		}
+		high = max(high, n)
+	}
+	require.Greater(t, oldest, uint64(900))
+}
+
 func TestDegradeLinksRejectsInvalidFaults(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -87,29 +86,6 @@ func (w *World) endLinkFault(owner string, n *node) (effects world.LinkEffects) 
 	return effects
 }
 
-// Tamper injects a fault into the one-way messages from and to a node, or changes that fault. It
-// differs from DegradeLinks in three ways: requests and replies are exempt, Loss is ignored, and
-// only reordered, duplicated and replayed messages are delayed.
-func (w *World) Tamper(id world.NodeID, f world.LinkFault) {
-	w.mustNotStep("Tamper")
-	n := w.node(id)
-	if n.tampered == nil {
-		n.tampered = &linkFault{node: n, rng: newStream(w.cfg.Seed, "tamper", uint64(id))}
-	}
-	n.tampered.LinkFault = f
-	w.traceNet(n)
-}
-
-// EndTamper ends the fault of Tamper and returns its effects since the last call.
-func (w *World) EndTamper(id world.NodeID) (effects world.LinkEffects) {
-	if f := w.node(id).tampered; f != nil {
-		w.Tamper(id, world.LinkFault{})
-		effects = f.effects
-		f.effects = world.LinkEffects{}
-	}
-	return effects
-}
-
 // traceNet records that the faults on the links of a node have changed.
 func (w *World) traceNet(n *node) { w.tracer.add(TraceEvent{Time: w.now, Kind: KindNet, Node: n.id}) }
 
@@ -144,28 +120,6 @@ func (f *linkFault) pickReplay(l *link, ev *event) *event {
 		f.effects.Replayed++
 	}
 	return old
-}
-
-// tamperWith applies the fault of Tamper to ev and returns ev's delay. If both ends of the link
-// have a fault, the sender's applies.
-func (w *World) tamperWith(l *link, ev *event) (late time.Duration) {
-	f := cmp.Or(ev.src.tampered, ev.to.tampered)
-	if f == nil || ev.kind != KindMessage {
-		return 0
-	}
-	if old := f.pickReplay(l, ev); old != nil {
-		delay := xrand.Between(f.rng, 0, f.Delay)
-		w.queue.push(w.timeAfter(delay), old)
-	}
-	if f.sampleAndCount(f.Duplicate, &f.effects.Duplicated) {
-		delay := xrand.Between(f.rng, 0, f.Delay)
-		w.queue.push(w.timeAfter(delay), ev)
-	}
-	if f.sampleAndCount(f.Reorder, &f.effects.Reordered) {
-		// At least 1 ns, because a result of 0 would leave the message in order.
-		return xrand.Between(f.rng, 1, f.Delay)
-	}
-	return 0
 }
 
 // percentToFraction converts a percentage to a fraction.

@@ -21,8 +21,6 @@ type node struct {
 	index int // index in World.nodes
 	// degraded is the active fault from DegradeLinks, or nil.
 	degraded *linkFault
-	// tampered is the fault from Tamper, or nil if there has never been one.
-	tampered *linkFault
 	// linkRand is the random source that all of the node's DegradeLinks faults share.
 	linkRand *rand.Rand
 	links    []*link // by index of the destination; nil if never used
@@ -161,7 +159,6 @@ func (w *World) RemoveNode(id world.NodeID) error {
 	n.syncs = syncQueue{}
 	n.links = nil
 	n.degraded = nil
-	n.tampered = nil
 	n.linkRand = nil
 	for _, o := range w.nodes {
 		if n.index < len(o.links) {
