@@ -39,8 +39,8 @@ const (
 	spanDivisor = 500
 )
 
-// spot is a Spot with the state of its requests. Attention.mu guards the fields other than keys and
-// needsWrite, which only clients use.
+// spot is a Spot with the state of its requests. Attention.mu guards the fields other than keys,
+// needsWrite and needsRead, which only clients use.
 type spot struct {
 	Spot
 	// due is the time of the next turn.
@@ -51,6 +51,9 @@ type spot struct {
 	readOnly bool
 	// needsWrite is set from a change of the owner until a client has written a key.
 	needsWrite bool
+	// needsRead is set from the announcement of a change until its first turn. That turn only reads, because
+	// a write may well have to wait until the change is over.
+	needsRead bool
 	// since is the time of the event.
 	since world.Time
 	// turns counts the turns since the event.
@@ -86,7 +89,7 @@ type Attention struct {
 // visit.
 func (a *Attention) Attract(now world.Time, s Spot, done bool) {
 	a.mu.Lock()
-	next := &spot{Spot: s, due: now, since: now, needsWrite: done}
+	next := &spot{Spot: s, due: now, since: now, needsWrite: done, needsRead: !done}
 	forbidsWrites := func(visit *spot) bool { return visit.readOnly && visit.Keys.Overlaps(s.Keys) }
 	next.readOnly = !done && slices.ContainsFunc(a.visits, forbidsWrites)
 	// The next stage of a change replaces the previous one, and inherits its nodes.

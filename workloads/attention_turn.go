@@ -86,7 +86,9 @@ func (c *Ctx) takeTurn(s *spot) {
 	if key == "" {
 		return
 	}
-	if !s.readOnly && !c.isReadOnly() && (s.needsWrite || c.percent(spotWritePct)) {
+	mayWrite := !s.readOnly && !s.needsRead && !c.isReadOnly()
+	s.needsRead = false
+	if mayWrite && (s.needsWrite || c.percent(spotWritePct)) {
 		c.Keys.spotWrites[key]++
 		c.route(c.writeRoute(s, key))
 		first := c.Rec.Len()

@@ -28,8 +28,9 @@ const (
 	healedRegions = 3
 	// healedCallsTimeout bounds the total time for these calls.
 	healedCallsTimeout = 30 * time.Second
-	// apiSplitsMax is the number of splits that the client may request during the faults.
-	apiSplitsMax = 2
+	// apiSplitsMax is the number of splits that the client may request during the faults. A second
+	// one would leave a region that lies wholly outside of the workload's keys.
+	apiSplitsMax = 1
 	// These are the values of calls.Caller.PauseMax for the raw and the transactional API.
 	rawCallPauseMax = 80 * time.Millisecond
 	txnCallPauseMax = 30 * time.Millisecond

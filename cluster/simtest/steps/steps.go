@@ -119,7 +119,7 @@ var StepKinds = []stepKind{
 		faults:       generatedBy(harness.GenerateRace),
 	},
 	{
-		StepKind:     shared(harness.HandoverStep, 4),
+		StepKind:     shared(harness.HandoverStep, 4.5),
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
 		faults:       generatedBy(harness.GenerateHandover),
@@ -213,7 +213,7 @@ var StepKinds = []stepKind{
 			Name:   "shortage",
 			About:  "for 1,200 ticks, a store is isolated, slow or full, or a quorum or PD is unreachable",
 			Stage:  nemesis.After,
-			PerRun: 0.1,
+			PerRun: 0.08,
 			Needs:  []string{"partition", "pd-partition", "disk"},
 			Uses:   []string{state.AddStoreFamily},
 		},
@@ -242,7 +242,7 @@ var StepKinds = []stepKind{
 			About:  "any number of stores, PD's data, or both are lost under load, and an operator recovers",
 			Stage:  nemesis.After,
 			Last:   true,
-			PerRun: 0.12,
+			PerRun: 0.08,
 			Needs:  []string{DisasterFamily},
 			Uses: []string{
 				"partition", "conf-change", "replace", "split", "merge", "pd-kill", "pd-partition", "kill", "clock",
