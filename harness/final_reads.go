@@ -2,6 +2,7 @@ package harness
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
@@ -41,6 +42,10 @@ func (cl *clients) finalReads() error {
 		return nil
 	}
 
+	if cl.cfg.Checks == HistoryChecks {
+		// The violation would be muted, and a lost write of these keys would pass unnoticed.
+		return errors.New("some keys cannot be read, so their last writes were not checked")
+	}
 	outages := findOutages(readers, keyRegionsOf(cl.env.target))
 	var unreadable phrase.Text
 	if len(outages) > 0 {

@@ -46,7 +46,8 @@ func (h *Handle) FaultsEnded() bool { return h.player.clients.stopping || h.play
 
 // ResumeClients is for a step of a simulated system that has lost data by design, and has recovered. The
 // recorded clients follow the changes of regions again, with new keys, until stop is called. Their operations
-// are checked with the rest of the history. It may be called once.
+// are checked against the workload's model with the rest of the history. A system's own check of the history
+// covers them only if it runs afterwards. It may be called once.
 func (h *Handle) ResumeClients() (stop func()) { return h.player.clients.resume() }
 
 // WaitWhile advances time while cond holds, for at most limit. It reports whether cond stopped

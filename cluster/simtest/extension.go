@@ -131,13 +131,19 @@ var errProbePostponed = errors.New("the run ended before it")
 //
 // It postpones the probe if its writes could repair a cold region before that is read. It cannot do so
 // if a region waits for a snapshot, because only the probe allows for slow ones.
+//
+// With -checks=history, the probe only waits for the regions, and the final reads follow in any case.
 func (r *run) probeEarly() error {
+	isMuted := r.Handle.Config().Checks == harness.HistoryChecks
 	r.probeResult = errProbePostponed
 	if r.Clients.Cold != nil && !checks.QuorumNeedsSnapshot(r.Cluster.Peers(nil)) {
+		if isMuted {
+			return harness.Inapplicable("only histories are checked")
+		}
 		return r.probeResult
 	}
 	r.probeResult = r.Perform(func() {
-		if serves := r.Prober.Probe(); !serves {
+		if serves := r.Prober.Probe(); !serves && !isMuted {
 			r.Handle.End()
 		}
 	})

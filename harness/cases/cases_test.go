@@ -239,3 +239,15 @@ func TestAbsurdRateNeedsTheMostPasses(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, passesMax, Rate{Failures: 1, Attempts: math.MaxInt}.PassesNeeded())
 }
+
+func TestFileKeepsTheSelectedChecks(t *testing.T) {
+	t.Parallel()
+	c, err := Read(golden)
+	require.NoError(t, err)
+	c.Checks = harness.HistoryChecks
+	path := filepath.Join(t.TempDir(), "case.yaml")
+	require.NoError(t, c.Write(path))
+	c, err = Read(path)
+	require.NoError(t, err)
+	require.Equal(t, harness.HistoryChecks, c.Attempt(0).Checks)
+}

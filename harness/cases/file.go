@@ -54,6 +54,7 @@ type run struct {
 	Bursts       bool              `json:"bursts,omitempty"`
 	Reads        checker.Reads     `json:"reads,omitempty"`
 	Consistency  string            `json:"consistency,omitempty"`
+	Checks       string            `json:"checks,omitempty"`
 	Unhealed     bool              `json:"no_heal,omitempty"`
 	StartTimeout duration          `json:"start_timeout,omitempty"`
 	Options      map[string]string `json:"options,omitempty"`
@@ -210,6 +211,7 @@ func (c *Case) toFile() file {
 			Bursts:       c.Bursts,
 			Reads:        c.Reads,
 			Consistency:  c.Consistency,
+			Checks:       c.Checks,
 			Unhealed:     c.Unhealed,
 			StartTimeout: duration(c.StartTimeout),
 			Options:      c.Options,
@@ -243,6 +245,7 @@ func (f file) toCase() (c *Case, err error) {
 		Bursts:       f.Run.Bursts,
 		Reads:        f.Run.Reads,
 		Consistency:  f.Run.Consistency,
+		Checks:       f.Run.Checks,
 		Unhealed:     f.Run.Unhealed,
 		StartTimeout: time.Duration(f.Run.StartTimeout),
 		Options:      f.Run.Options,
