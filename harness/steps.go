@@ -188,7 +188,8 @@ func checkPlan(p nemesis.Plan, kinds []StepKind) error {
 			continue
 		}
 		if previous >= 0 && !canFollow(kinds, i, previous) {
-			return fmt.Errorf("schedule: %v: it cannot follow %s; move it up or remove it", step, kinds[previous].Name)
+			return fmt.Errorf("schedule: %v: it cannot follow %s, which belongs to a later part of the run; "+
+				"move it up or remove it", step, kinds[previous].Name)
 		}
 		previous = i
 	}
@@ -220,6 +221,9 @@ func (k StepKind) check(step nemesis.Step) error {
 func (k StepKind) obstacle(step nemesis.Step) string {
 	if k.Schedule == nil && !k.isAllowed(step.Allows) {
 		return "its nemesis(...) needs one of " + strings.Join(k.Needs, ", ")
+	}
+	if k.Unavailable == "" && k.Schedule != nil && len(step.Schedule) == 0 {
+		return "its faults must follow its line; copy the whole step from a run's schedule.txt"
 	}
 	return k.Unavailable
 }

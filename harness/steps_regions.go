@@ -90,9 +90,6 @@ const handoverVisits = 6
 // runOnRegion executes the step's schedule while the clients visit its region the given number of times per
 // election time.
 func (r *StepRun) runOnRegion(visits int) error {
-	if len(r.Schedule) == 0 {
-		return Inapplicable("the plan lists no faults below the step's line")
-	}
 	in := r.Injector()
 	if region := in.RegionByIndex(regionOf(r.Step)); visits > 0 && region.ID != 0 {
 		visit := nemesis.Visit{Pause: in.Election / time.Duration(visits), ReadOnly: r.Schedule.FavorsStraggler()}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -227,4 +228,21 @@ func TestClientsRunDuringStepsUnderLoad(t *testing.T) {
 		require.Positive(t, succeeded, stage.Name)
 	}
 	require.Greater(t, s.Changes[harness.LeaderTransfer], s.Unobserved[harness.LeaderTransfer])
+}
+
+// TestHistoryChecksLeaveNoCheckUnfinished has enough seeds for some to postpone the probe, whose second half
+// is muted.
+func TestHistoryChecksLeaveNoCheckUnfinished(t *testing.T) {
+	t.Parallel()
+	for seed := range testutil.Size[uint64](6, 40) {
+		cfg := shortConfig("none", seed+1).WithSchedule("")
+		cfg.Checks = harness.HistoryChecks
+		executeTraced(t, cfg)
+	}
+}
+
+func TestStepWithoutItsFaultsIsOmittedWithAWarning(t *testing.T) {
+	t.Parallel()
+	s, _ := executeTraced(t, shortConfig("all", 1).WithSchedule("then handover"))
+	require.Contains(t, strings.Join(s.Warnings, "\n"), "its faults must follow its line")
 }

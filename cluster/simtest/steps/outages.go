@@ -33,9 +33,6 @@ func outageFaults(r *Set, step nemesis.Step, families []nemesis.Family) nemesis.
 
 // runOutages makes a node absent twice. The clients use all regions during the second outage.
 func (r *Set) runOutages(step *harness.StepRun) error {
-	if len(step.Schedule) == 0 {
-		return harness.Inapplicable("the plan lists no faults below the step's line")
-	}
 	length := r.Knobs.Elections(outageElections)
 	in := step.Injector()
 	// Most regions must still hibernate when the long outage begins, after a third of the step.

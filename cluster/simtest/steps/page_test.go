@@ -25,6 +25,7 @@ func TestStepsPage(t *testing.T) {
 			}
 		}
 		item(true, "Line: `%s %s`. Mean number per run: %v.", k.Stage, k.Name, k.PerRun)
+		item(k.UnderLoad, "It runs under load.")
 		item(k.Last, "It is one of the steps that must come last.")
 		item(len(k.requires) > 0, "It needs %s.",
 			xslices.Join(k.requires, " and ", func(p precondition) string { return p.text }))
