@@ -39,6 +39,8 @@ type Routable interface {
 type spotCalls struct {
 	// write and read make one call that involves the key.
 	write, read func(key string)
+	// requests is the typical number of consecutive requests in one of those calls. 0 means 1.
+	requests int
 	// dir is the part of the workload's keys that names it, such as "/r".
 	dir string
 	// accepts, if not nil, reports whether the workload can use a new key next to a region's start key.
@@ -121,7 +123,8 @@ var patienceDivisors = []time.Duration{1, 4, 12, 12, 12}
 
 // patience returns a random Route.Patience.
 func (c *Ctx) patience() time.Duration {
-	return c.Attention.Span / xrand.Pick(c.Rand, patienceDivisors...)
+	perRequest := c.Attention.Span / xrand.Pick(c.Rand, patienceDivisors...)
+	return perRequest * time.Duration(max(c.spotCalls.requests, 1))
 }
 
 // usualRoute returns the route of the client's ordinary operations. Every other client gives those up after

@@ -17,9 +17,10 @@ func accounts(c *Ctx) {
 	a := &accountClient{hotSet: c.newObjectSet("/b")}
 	a.oneTag = true // a transaction may use any of the accounts
 	c.spotCalls = spotCalls{
-		dir:   a.dir,
-		write: func(key string) { a.transactAround(key, 1+c.Rand.IntN(accountAppendsMax)) },
-		read:  func(key string) { a.transactAround(key, 0 /* appends */) },
+		dir:      a.dir,
+		requests: transactionRequests,
+		write:    func(key string) { a.transactAround(key, 1+c.Rand.IntN(accountAppendsMax)) },
+		read:     func(key string) { a.transactAround(key, 0 /* appends */) },
 	}
 	c.loop(a.step)
 }
@@ -38,6 +39,9 @@ func (a *accountClient) transactAround(key string, appends int) {
 }
 
 const (
+	// transactionRequests is the typical number of consecutive requests of a transaction: for timestamps,
+	// reads, locks and the commit.
+	transactionRequests = 6
 	// accountsMax is the maximum number of accounts that a transaction reads. The transaction
 	// appends to the first few accounts that it reads.
 	accountsMax = 4
