@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/internal/xslices"
 )
 
 // reasonsMax bounds the reasons that Reason includes.
@@ -41,10 +42,11 @@ func (s *Summary) String() string {
 	return text
 }
 
-// describeFaults counts the faults, including the requests of steps that have changed the system.
+// describeFaults counts the faults, including the requests of steps that may have changed the system.
 func (s *Summary) describeFaults() string {
-	requests := len(s.FaultActions())
-	return fmt.Sprintf("%d of %d faults took effect", s.TookEffect()+requests, s.Attempted()+requests)
+	requests := s.FaultActions()
+	executed := xslices.Filter(requests, Action.TookEffect)
+	return fmt.Sprintf("%d of %d faults took effect", s.TookEffect()+len(executed), s.Attempted()+len(requests))
 }
 
 // Err returns nil if the verdict is OK, and otherwise an error with the reasons, the path of the

@@ -48,6 +48,12 @@ type Action struct {
 	Inert bool `json:"inert,omitempty"`
 }
 
+// UnknownOutcome begins the Result of a request that may or may not have been executed.
+const UnknownOutcome = "unknown outcome: "
+
+// TookEffect reports whether the action has certainly been executed.
+func (a Action) TookEffect() bool { return !a.Inert && !strings.HasPrefix(a.Result, UnknownOutcome) }
+
 // nodeName returns the name of a node. The default is that of a store, such as "s2".
 func (d *Data) nodeName(id world.NodeID) string {
 	if i := slices.IndexFunc(d.Nodes, func(n Node) bool { return n.ID == id }); i >= 0 {

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 
 	"ordeal/checker"
+	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/nemesis"
@@ -77,7 +78,7 @@ func Outcome(response fmt.Stringer, err error) string {
 	case errors.Is(err, workloads.ErrNoEffect):
 		text = "rejected: " + err.Error()
 	case err != nil:
-		text = "unknown outcome: " + err.Error()
+		text = report.UnknownOutcome + err.Error()
 	case response != nil:
 		text = "ok: " + response.String()
 	default:

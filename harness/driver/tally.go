@@ -88,7 +88,11 @@ func (t *Tally) Add(s *harness.Summary) {
 		}
 	}
 	for _, a := range s.FaultActions() {
-		t.addFaults(a.Family, FaultCount{Applied: 1, TookEffect: 1})
+		count := FaultCount{Applied: 1}
+		if a.TookEffect() {
+			count.TookEffect = 1
+		}
+		t.addFaults(a.Family, count)
 	}
 	for _, family := range s.Ineffective {
 		t.addFaults(family, FaultCount{}) // lists it even if no schedule had it
