@@ -34,8 +34,11 @@ func BalanceHot(in Input) *Operator {
 // isHot reports whether a region's load, in the unit of core.Load.Total, makes it hot.
 func (in Input) isHot(load uint64) bool { return reachesThreshold(load, in.Rules.HotBytes) }
 
-// relieves reports whether moving a load between stores with the given loads is worthwhile.
-func relieves(from, to int64, moved uint64) bool { return to+int64(moved) <= from-from/reliefDivisor }
+// relieves reports whether moving a load between stores with the given loads is worthwhile. It does
+// not divide, because rounding would let a tiny load move back and forth without any gain.
+func relieves(from, to int64, moved uint64) bool {
+	return (to+int64(moved))*reliefDivisor <= from*(reliefDivisor-1)
+}
 
 // leaderLoad returns the load of a store's leaders once the running operators finish.
 func (in Input) leaderLoad(s *core.StoreInfo) int64 {
