@@ -135,7 +135,8 @@ func (s *snapshots) discardStaged(in *incomingSnapshot) {
 	var err error
 	s.tasks.start(world.Task{Run: func() { err = in.tables.Discard() }}, func() {
 		if err != nil {
-			s.publishStagingError(in, err) // the next start deletes the tables
+			s.discardFailed = true
+			s.publishStagingError(in, err)
 		}
 	})
 }
@@ -145,9 +146,10 @@ func (s *snapshots) publishStagingError(in *incomingSnapshot, err error) {
 	s.cfg.Events.SnapshotFailed.Publish(event.SnapshotFailed{Store: s.id(), Region: in.region, Err: err})
 }
 
-// checkStaged returns an error if the disk has a staged table that no stream or task owns.
+// checkStaged returns an error if the disk has a staged table that no stream or task owns, unless
+// the disk has refused to delete one.
 func (s *snapshots) checkStaged() error {
-	if len(s.receiving) > 0 || !s.tasks.isIdle() {
+	if len(s.receiving) > 0 || !s.tasks.isIdle() || s.discardFailed {
 		return nil
 	}
 	names, err := s.eng.StagedTables()
