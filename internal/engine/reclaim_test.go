@@ -270,3 +270,16 @@ func churn(b *Batch, i int) {
 	b.Put(reclaimKey(0), fmt.Appendf(nil, "%1000d", i))
 	b.Put(RaftLogKey(1, 1), fmt.Appendf(nil, "%1000d", i))
 }
+
+func TestShrinkEndsIfLiveBytesAreMiscounted(t *testing.T) {
+	t.Parallel()
+	d := NewDirDisk(t.TempDir())
+	e := open(t, d)
+	t.Cleanup(func() { require.NoError(t, d.Close()) })
+	commitEach(e, func(b *Batch, _ int) { b.Put(RaftLogKey(1, 1), make([]byte, 3*reclaimValueBytes)) })
+	require.NoError(t, d.Sync())
+	d.log.mu.Lock()
+	d.log.entries.liveBytes[d.log.log.Segments()[0].Number]++
+	d.log.mu.Unlock()
+	require.ErrorContains(t, runPass(d, pass{}), "1 of its bytes count as live")
+}

@@ -128,7 +128,8 @@ func (l *engineLog) enforceLimits(db database) error {
 }
 
 // relocateEntries copies a segment's live entries to the end of the log. It stops after the region
-// at which it has copied MoveBytes bytes. The caller must hold the lock.
+// at which it has copied MoveBytes bytes. It returns an error if the segment has no live entry, so
+// each call makes progress, and the loops around it end. The caller must hold the lock.
 func (l *engineLog) relocateEntries(segment uint32) error {
 	var ops, buf []byte
 	for _, region := range l.entries.regions {
@@ -146,6 +147,10 @@ func (l *engineLog) relocateEntries(segment uint32) error {
 		if int64(len(ops)) >= l.sizes.MoveBytes {
 			break
 		}
+	}
+	if len(ops) == 0 {
+		return fmt.Errorf("move log entries: segment %d has none, but %d of its bytes count as live",
+			segment, l.entries.liveBytes[segment])
 	}
 	l.append(ops, nil)
 	return nil
