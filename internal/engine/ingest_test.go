@@ -2,8 +2,11 @@ package engine
 
 import (
 	"fmt"
+	"slices"
+	"syscall"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 )
 
@@ -176,4 +179,27 @@ func TestStagingRejectsUnorderedKeys(t *testing.T) {
 		require.NoError(t, s.Discard())
 		requireNothingStaged(t, e)
 	})
+}
+
+// undeletableFS is a file system that refuses to remove files.
+type undeletableFS struct{ vfs.FS }
+
+func (undeletableFS) Remove(string) error { return syscall.EIO }
+
+func TestStagingOwnsTheTablesThatItCannotDelete(t *testing.T) {
+	t.Parallel()
+	e := open(t, NewSimDisk())
+	refused := stagePairs(t, e, "refused")
+	refusedNames, err := e.StagedTables()
+	require.NoError(t, err)
+	stagePairs(t, e, "forgotten")
+
+	e.fs = undeletableFS{e.fs}
+	require.ErrorIs(t, refused.Discard(), syscall.EIO)
+	names, err := e.StagedTables()
+	require.NoError(t, err)
+	require.Greater(t, len(names), len(refusedNames))
+	for _, name := range names {
+		require.Equal(t, slices.Contains(refusedNames, name), refused.Owns(name), name)
+	}
 }

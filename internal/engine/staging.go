@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
@@ -130,13 +131,19 @@ func (s *Staging) Finish() error {
 	return logDir{fs: s.eng.fs, path: s.eng.dir}.Sync()
 }
 
-// Discard deletes the tables. It must not be called once a batch ingests them.
+// Owns reports whether the file of that name is one of the staging's tables.
+func (s *Staging) Owns(name string) bool { return slices.Contains(s.names, name) }
+
+// Discard deletes the tables. It must not be called once a batch ingests them. After an error, the
+// staging still owns its tables, some of which remain until the disk is next opened.
 func (s *Staging) Discard() error {
 	defer s.eng.sim.beginActivity(stagingActivity)()
 	_ = s.endTable() // the table is deleted anyway
-	err := s.eng.removeFiles(s.names)
+	if err := s.eng.removeFiles(s.names); err != nil {
+		return err
+	}
 	s.names = nil
-	return err
+	return nil
 }
 
 // path returns the path of a file in the engine's directory.

@@ -135,7 +135,7 @@ func (s *snapshots) discardStaged(in *incomingSnapshot) {
 	var err error
 	s.tasks.start(world.Task{Run: func() { err = in.tables.Discard() }}, func() {
 		if err != nil {
-			s.discardFailed = true
+			s.undeleted = append(s.undeleted, in.tables)
 			s.publishStagingError(in, err)
 		}
 	})
@@ -147,14 +147,17 @@ func (s *snapshots) publishStagingError(in *incomingSnapshot, err error) {
 }
 
 // checkStaged returns an error if the disk has a staged table that no stream or task owns, unless
-// the disk has refused to delete one.
+// the disk has refused to delete that table.
 func (s *snapshots) checkStaged() error {
-	if len(s.receiving) > 0 || !s.tasks.isIdle() || s.discardFailed {
+	if len(s.receiving) > 0 || !s.tasks.isIdle() {
 		return nil
 	}
 	names, err := s.eng.StagedTables()
-	if len(names) > 0 {
-		return fmt.Errorf("table %s of a snapshot was never deleted", names[0])
+	for _, name := range names {
+		ownsTable := func(staging *engine.Staging) bool { return staging.Owns(name) }
+		if !slices.ContainsFunc(s.undeleted, ownsTable) {
+			return fmt.Errorf("table %s of a snapshot was never deleted", name)
+		}
 	}
 	return err
 }
