@@ -32,12 +32,21 @@ type actionLog struct {
 	deferred []func() []Action
 }
 
+// ActionResult is the result of an action that has ended.
+type ActionResult struct {
+	// Text describes the response to a request.
+	Text string
+	// Inert is set if the action has certainly changed nothing.
+	Inert bool
+	// Unknown is set if the action is a request that may or may not have been executed.
+	Unknown bool
+}
+
 // Record records an action that begins now. It sets the fields At, Step and StepName. The caller
-// may call end once the action has a result. inert is true if the action has certainly changed
-// nothing. Both functions are safe for concurrent use.
-func (r *StepRun) Record(a Action) (end func(result string, inert bool)) {
+// may call end once the action has a result. Both functions are safe for concurrent use.
+func (r *StepRun) Record(a Action) (end func(ActionResult)) {
 	if r.log == nil {
-		return func(string, bool) {}
+		return func(ActionResult) {}
 	}
 	return r.log.add(r.attribute(a))
 }
@@ -62,22 +71,23 @@ func (r *StepRun) attribute(a Action) Action {
 }
 
 // add implements StepRun.Record.
-func (l *actionLog) add(a Action) (end func(result string, inert bool)) {
+func (l *actionLog) add(a Action) (end func(ActionResult)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.actions) == actionsMax {
 		l.dropped++
-		return func(string, bool) {}
+		return func(ActionResult) {}
 	}
 	a.At = l.now()
 	i := len(l.actions)
 	l.actions = append(l.actions, a)
-	return func(result string, inert bool) {
+	return func(result ActionResult) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.actions[i].Ended = l.now()
-		l.actions[i].Result = result
-		l.actions[i].Inert = inert
+		l.actions[i].Result = result.Text
+		l.actions[i].Inert = result.Inert
+		l.actions[i].Unknown = result.Unknown
 	}
 }
 

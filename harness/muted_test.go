@@ -1,6 +1,8 @@
 package harness_test
 
 import (
+	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -72,4 +74,28 @@ func TestHistoryChecksMuteAllButHistoriesAndPanics(t *testing.T) {
 
 	_, err := harness.Run(harness.Config{System: toy{}, Checks: "invariants"})
 	require.ErrorContains(t, err, `unknown checks "invariants"`)
+}
+
+// writeOnly is a toy whose clients cannot read.
+type writeOnly struct{ toy }
+
+// writeOnlyClient is a client of writeOnly.
+type writeOnlyClient struct{ workloads.KV }
+
+func (s writeOnly) Client(p world.Proc, i int) workloads.KV {
+	return writeOnlyClient{s.toy.Client(p, i)}
+}
+
+func (c writeOnlyClient) Get(ctx context.Context, key string) (workloads.Value, error) {
+	_, _ = c.KV.Get(ctx, key) // takes the usual time
+	return workloads.Value{}, workloads.NoEffect(errors.New("unreadable"))
+}
+
+func TestHistoryChecksDoNotPassUnreadableKeys(t *testing.T) {
+	t.Parallel()
+	c := harness.Config{System: writeOnly{}, Nemesis: "none", Duration: time.Second, Checks: harness.HistoryChecks}
+	s, err := harness.Run(c)
+	require.NoError(t, err)
+	require.Equal(t, checker.INCONCLUSIVE, s.Verdict)
+	require.ErrorContains(t, s.Err(), "their last writes were not checked")
 }

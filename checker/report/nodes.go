@@ -46,13 +46,12 @@ type Action struct {
 	Result string `json:"result,omitempty"`
 	// Inert is set if the action has certainly changed nothing, like a request that was rejected.
 	Inert bool `json:"inert,omitempty"`
+	// Unknown is set if the action is a request that may or may not have been executed.
+	Unknown bool `json:"unknown,omitempty"`
 }
 
-// UnknownOutcome begins the Result of a request that may or may not have been executed.
-const UnknownOutcome = "unknown outcome: "
-
 // TookEffect reports whether the action has certainly been executed.
-func (a Action) TookEffect() bool { return !a.Inert && !strings.HasPrefix(a.Result, UnknownOutcome) }
+func (a Action) TookEffect() bool { return !a.Inert && !a.Unknown }
 
 // nodeName returns the name of a node. The default is that of a store, such as "s2".
 func (d *Data) nodeName(id world.NodeID) string {

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 
 	"ordeal/checker"
-	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/nemesis"
@@ -78,7 +77,7 @@ func Outcome(response fmt.Stringer, err error) string {
 	case errors.Is(err, workloads.ErrNoEffect):
 		text = "rejected: " + err.Error()
 	case err != nil:
-		text = report.UnknownOutcome + err.Error()
+		text = "unknown outcome: " + err.Error()
 	case response != nil:
 		text = "ok: " + response.String()
 	default:
@@ -102,11 +101,16 @@ type record struct {
 	err      error
 }
 
-// isInert reports whether the call has certainly changed nothing. A call that has failed the run
-// matters in any case.
-func (r *record) isInert() bool {
+// result returns the result of a call that has ended. A call that has failed the run matters in any
+// case, so it is never inert.
+func (r *record) result() harness.ActionResult {
 	_, violated := errors.AsType[*checker.Violation](r.err)
-	return !violated && (r.ReadOnly || errors.Is(r.err, workloads.ErrNoEffect))
+	rejected := errors.Is(r.err, workloads.ErrNoEffect)
+	return harness.ActionResult{
+		Text:    Outcome(r.response, r.err),
+		Inert:   !violated && (r.ReadOnly || rejected),
+		Unknown: r.err != nil && !violated && !rejected,
+	}
 }
 
 // action returns the record as an action.
@@ -121,8 +125,10 @@ func (r *record) action() harness.Action {
 	}
 	if r.hasEnded {
 		a.Ended = r.ended
-		a.Result = Outcome(r.response, r.err)
-		a.Inert = r.isInert()
+		result := r.result()
+		a.Result = result.Text
+		a.Inert = result.Inert
+		a.Unknown = result.Unknown
 	}
 	return a
 }

@@ -95,8 +95,9 @@ func (r *Runner) begin(rec *record) (end func(response fmt.Stringer, err error))
 	if rec.Family != "" {
 		endAction := r.step.Record(rec.action())
 		return func(response fmt.Stringer, err error) {
+			rec.response = response
 			rec.err = err
-			endAction(Outcome(response, err), rec.isInert())
+			endAction(rec.result())
 		}
 	}
 

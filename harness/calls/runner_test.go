@@ -123,6 +123,7 @@ func TestOutcomes(t *testing.T) {
 	for i, want := range []string{"^ok$", "^rejected: .*no", "^unknown outcome: timeout$", "got 2$"} {
 		require.Regexp(t, want, actions[i].Result)
 		require.Equal(t, i == 1, actions[i].Inert, want)
+		require.Equal(t, i == 0 || i == 3, actions[i].TookEffect(), want)
 		require.Equal(t, []string{"k"}, actions[i].Objects.Keys)
 	}
 	require.Equal(t, []*checker.Violation{wrong}, run.violations)

@@ -104,7 +104,7 @@ func (sc Script) Request(family string, what phrase.Text, send func() error) err
 	end := sc.Step.Record(NewAction(family, sc.Action, what))
 	err := send()
 	// A request that has returned an error may still take effect.
-	end(DescribeResult(err), false /* inert */)
+	end(harness.ActionResult{Text: DescribeResult(err), Unknown: err != nil})
 	return err
 }
 
