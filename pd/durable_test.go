@@ -283,3 +283,19 @@ func TestUnreadableDisk(t *testing.T) {
 		require.ErrorContains(t, err, c.want)
 	}
 }
+
+func TestRestoreRemovesKeysThatTheSnapshotLacks(t *testing.T) {
+	t.Parallel()
+	h := newMemberHarness(t)
+	h.call(putStore(1))
+	h.sync()
+	rep := h.m.rep
+	snapshot := rep.snapshot()
+	want := readAllKeys(rep.eng)
+
+	rep.batch.Put(numberedKey(prefixRegion, 7), marshal(&metapb.Region{Id: 7}))
+	rep.eng.Commit(rep.batch)
+	rep.restore(snapshot, rep.applied)
+	rep.eng.Commit(rep.batch)
+	require.True(t, proto.Equal(want, readAllKeys(rep.eng)))
+}
