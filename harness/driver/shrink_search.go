@@ -131,6 +131,7 @@ func (s *shrinker) patience() int {
 // removeSteps performs one round. The clients' calls account for most of the cost of a run, so it
 // begins with the candidates that have few calls.
 func (s *shrinker) removeSteps(ctx context.Context) {
+	s.removeLoad(ctx)
 	s.adoptFirst(ctx, s.best.failingStepAlone(s.round))
 	s.adoptFirst(ctx, s.best.withoutUnrelatedParts())
 	if s.best.Script == nil {
