@@ -23,6 +23,9 @@ type Property struct {
 	// that prevents recovery. For example, if a store fails to start, calls to that store never
 	// return.
 	Follows bool `json:"-"`
+	// Stalls is set if a violation means that the system has stopped serving, or releasing what it holds.
+	// Its blocked goroutines are then likely to show why. Follows implies it.
+	Stalls bool `json:"-"`
 }
 
 // Violation returns a violation of p with a formatted message. The violation concerns the objects
@@ -101,6 +104,7 @@ func (v *Violation) SetProperty(p Property) {
 	v.Guarantee = p.Text
 	v.Anomaly = p.Anomaly
 	v.Follows = p.Follows
+	v.Stalls = p.Stalls
 }
 
 // SetEvents sets v.Events, sorted by time. If the time of any event is unknown, the given order is
@@ -138,3 +142,6 @@ func (v *Violation) Detail() string {
 	}
 	return text
 }
+
+// ConcernsProgress reports whether v is a failure of progress; see Property.Stalls.
+func (v *Violation) ConcernsProgress() bool { return v.Follows || v.Stalls }

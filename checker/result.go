@@ -56,8 +56,9 @@ type Violation struct {
 	Anomaly string `json:"anomaly,omitempty"`
 	// Guarantee is the text of the violated Property, or "" if the property is unknown.
 	Guarantee string `json:"guarantee,omitempty"`
-	// Follows is copied from the violated Property.
+	// Follows and Stalls are copied from the violated Property.
 	Follows bool `json:"-"`
+	Stalls  bool `json:"-"`
 	// Events lists the few events that constitute the violation, in order.
 	Events []Event `json:"events,omitempty"`
 	// Workload names the workload whose clients observed the violation, or is "". The harness sets it.

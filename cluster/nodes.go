@@ -98,3 +98,19 @@ func (c Config) TargetNodes(stores []world.NodeID) []nemesis.Node {
 	slices.SortFunc(all, func(a, b nemesis.Node) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }
+
+// NodeName returns the name of any node of a simulated run. isServer is set for a store or a member of PD.
+func NodeName(id world.NodeID) (name string, isServer bool) {
+	switch {
+	case IsPD(id):
+		return PDName(id), true
+	case id > 0 && (id < PDNode || id >= FirstOverflowStore):
+		return view.StoreName(id), true
+	case FirstClient <= id && id < NemesisNode:
+		return fmt.Sprintf("c%d", id-FirstClient), false
+	}
+	return "harness", false
+}
+
+// IsPD reports whether a node's ID is one of those that members of PD have.
+func IsPD(id world.NodeID) bool { return PDNode <= id && id < FirstClient }

@@ -112,6 +112,11 @@ type Config struct {
 	DeferReport bool `json:"-"`
 	// Trace names a file that receives a line for every event of the simulated world; "" for none.
 	Trace string `json:"-"`
+	// Inspection, if not nil, makes a simulated run collect more evidence.
+	Inspection *Inspection `json:"-"`
+	// DataDir, if not "", is the Testbed.Dir of a run in real time. The run creates it, but leaves it to the
+	// caller to keep or remove the files.
+	DataDir string `json:"-"`
 	// Replay is the command that repeats the run, for its report. A Driver sets it.
 	Replay string `json:"-"`
 	// Program is the command without flags, for the run's issue. A Runner sets it.

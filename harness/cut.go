@@ -1,6 +1,10 @@
 package harness
 
-import "ordeal/world"
+import (
+	"time"
+
+	"ordeal/world"
+)
 
 // A shorter run is in general not a prefix of a longer one, because a run looks ahead. Clients speed
 // up before a fault that is due, faults wait for a condition only until the end of the fault phase,
@@ -19,6 +23,8 @@ type Times struct {
 	FaultsEnd world.Time `json:"faults_end_ns,omitempty"`
 	// Failure is when the main failure became observable. It is also 0 if that is unknown.
 	Failure world.Time `json:"failure_ns,omitempty"`
+	// Origin is the start of the run's clock on that of a world of simulated processes, and otherwise 0.
+	Origin time.Duration `json:"origin_ns,omitempty"`
 }
 
 // cutReached is the value of the panic with which runUntilCut ends Play.

@@ -36,6 +36,10 @@ const (
 	// EventsFile holds the node and link events of a simulated run. For Ordeal's own store, it also
 	// holds the nodes' logs. Nodes that are processes have separate logs.
 	EventsFile = "events.log"
+	// MessagesFile holds the messages of an inspected run; see Inspection.
+	MessagesFile = "messages.txt"
+	// GoroutinesFile holds the goroutines that the nodes of such a run had at its failure.
+	GoroutinesFile = "goroutines.txt"
 )
 
 // Subdirectories of a run's directory.
@@ -44,6 +48,8 @@ const (
 	ShrunkDir = "shrunk"
 	// ReplayDir holds the latest replay.
 	ReplayDir = "replay"
+	// NodesDir holds the files that the nodes had at the end of a failed run; see KeepNodeFiles.
+	NodesDir = "nodes"
 	// LogsSuffix follows the name of a node in the directory that holds the node's own log files.
 	LogsSuffix = "-logs"
 )
@@ -54,6 +60,7 @@ const partSuffix = ".part"
 // runFiles are the names that a run writes, in addition to logs.
 var runFiles = []string{
 	SummaryFile, ScheduleFile, HistoryFile, ReportFile, ReportDataFile, IssueFile, CaseFile, CrashFile,
+	MessagesFile, GoroutinesFile, NodesDir,
 }
 
 // IsNestedRun reports whether name is that of a subdirectory in which a run keeps its shrunk run or

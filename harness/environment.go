@@ -114,6 +114,8 @@ type environment struct {
 	testbed *Testbed
 	// target receives the faults. It is nil until the system has started.
 	target nemesis.Target
+	// inspector is nil unless a simulated world performs Config.Inspection.
+	inspector *actorInspector
 	// cutAt is Config.CutAt.
 	cutAt world.Time
 	// onPoll is called at each step of waitWhile.
@@ -127,7 +129,7 @@ func openEnvironment(c Config, params Parameters, load workloads.Workload) (*env
 	e := &environment{nodes: params.NodeIDs, cutAt: c.CutAt, onPoll: func() {}}
 	var err error
 	if c.Wall {
-		err = e.openWall(c.Seed)
+		err = e.openWall(c.Seed, c.DataDir)
 	} else {
 		err = e.openSimulation(c, params.World)
 	}
@@ -156,6 +158,9 @@ func (e *environment) openSimulation(c Config, cfg sim.Config) error {
 	}
 	e.sim = sim.New(cfg)
 	e.scheduler = simScheduler{e.sim}
+	if c.Inspection != nil {
+		e.inspect(c.Inspection, c.System)
+	}
 	// Clients are nodes of the target, so that partitions can separate them from the servers.
 	e.testbed = &Testbed{now: e.sim.Now, sim: &simTarget{World: e.sim}}
 	for i := range c.Clients {

@@ -257,7 +257,7 @@ func TestResultsOfControlRuns(t *testing.T) {
 		require.Len(t, s.Due, 1, name)
 		require.Equal(t, c.state, s.Due[0].State, name)
 		require.Equal(t, c.state == checker.Unfinished, len(s.Warnings) > 0, name)
-		page, err := readReportData(s.RunDir)
+		page, err := ReadReportData(s.RunDir)
 		require.NoError(t, err)
 		require.Equal(t, s.Due, page.Due)
 		require.Equal(t, s.Warnings, page.Warnings)

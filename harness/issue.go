@@ -53,7 +53,7 @@ func issueOf(dir string, d report.Data) (string, error) {
 	if d.Shrunk == nil {
 		return report.Issue(d), nil
 	}
-	small, err := readReportData(filepath.Join(dir, ShrunkDir))
+	small, err := ReadReportData(filepath.Join(dir, ShrunkDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return report.Issue(d), nil // the user has removed the shrunk run
 	} else if err != nil {

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ordeal/checker/report"
 	"ordeal/internal/phrase"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -50,12 +51,12 @@ func panicText(message string, w *sim.World) phrase.Text {
 	return phrase.Mention(message, objects)
 }
 
-// framePattern matches the two lines of a stack frame and captures its package, function and file.
+// framePattern matches the two lines of a stack frame and captures its package, function, file and line.
 var framePattern = regexp.MustCompile(`(?m)^([\w./-]+?)\.` + // package
 	`(?:\(\*[^/\n)]+\)\.|\w+\.)??` + // receiver
 	`(\w+)(?:\[\.\.\.])?` + // function and type arguments
 	`(?:[.-](?:func|range|deferwrap|gowrap|fm)[\d.]*)*` + // suffixes of closures and method values
-	`\(.*\)\n\t(\S+\.go):\d+`) // arguments, file and line
+	`\(.*\)\n\t(\S+\.go):(\d+)`) // arguments, file and line
 
 // unblamedPackages lists the packages that, with their subpackages, are never blamed for a panic:
 // they only propagate it, or call the code that panics.
@@ -79,16 +80,24 @@ type stackFrame struct {
 	// function is the name of the function or method, without its receiver. A closure has the name
 	// of the function that contains it.
 	function string
-	// file is the path of the source file.
-	file string
+	// Frame has the full name of the function, and the position.
+	report.Frame
 }
 
 // panicFrames returns the frames below the last panic on a stack, innermost first. The frames above
 // it belong to deferred calls, such as the one that recovers.
 func panicFrames(stack string) (frames []stackFrame) {
 	start := max(0, strings.LastIndex(stack, "\npanic("))
-	for _, m := range framePattern.FindAllStringSubmatch(stack[start:], -1) {
-		frames = append(frames, stackFrame{pkg: m[1], function: m[2], file: m[3]})
+	return parseFrames(stack[start:])
+}
+
+// parseFrames returns the frames in the text of a stack.
+func parseFrames(stack string) (frames []stackFrame) {
+	for _, m := range framePattern.FindAllStringSubmatch(stack, -1) {
+		call, _, _ := strings.Cut(m[0], "\n")
+		frame := report.Frame{Function: call[:strings.LastIndex(call, "(")], File: m[3]}
+		frame.Line, _ = strconv.Atoi(m[4]) // the pattern accepts only digits
+		frames = append(frames, stackFrame{pkg: m[1], function: m[2], Frame: frame})
 	}
 	return frames
 }
@@ -102,16 +111,29 @@ func inPackages(pkg string, parents ...string) bool {
 // "system/store/apply.go:apply", or "" if the stack shows none. It skips packages that only
 // propagate panics, and loggers and assertions, which report the panics of their callers.
 func PanicSite(stack string) string {
-	for _, f := range panicFrames(stack) {
-		file := path.Base(f.file)
-		isHelper := file == "logger.go" || helperPattern.MatchString(f.function)
-		if isHelper || inPackages(f.pkg, unblamedPackages...) {
-			continue
-		}
-		dir := strings.TrimPrefix(f.pkg, modulePrefix)
-		return panicCheck + " in " + path.Join(dir, file) + ":" + f.function
+	f, found := blamedFrame(stack)
+	if !found {
+		return ""
 	}
-	return ""
+	dir := strings.TrimPrefix(f.pkg, modulePrefix)
+	return panicCheck + " in " + path.Join(dir, path.Base(f.File)) + ":" + f.function
+}
+
+// panickedFrame returns the frame that PanicSite names, and reports whether there is one.
+func panickedFrame(stack string) (_ report.Frame, found bool) {
+	f, found := blamedFrame(stack)
+	return f.Frame, found
+}
+
+// blamedFrame implements PanicSite and panicFrame.
+func blamedFrame(stack string) (_ stackFrame, found bool) {
+	for _, f := range panicFrames(stack) {
+		isHelper := path.Base(f.File) == "logger.go" || helperPattern.MatchString(f.function)
+		if !isHelper && !inPackages(f.pkg, unblamedPackages...) {
+			return f, true
+		}
+	}
+	return stackFrame{}, false
 }
 
 // crashedGoroutine matches the first stack in the output of a Go program that has crashed.

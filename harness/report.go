@@ -38,9 +38,16 @@ func (res *results) write(sum *Summary) error {
 	err := ReplaceFile(filepath.Join(res.cfg.Out, HistoryFile), func(w io.Writer) error {
 		return checker.WriteJSONL(w, res.triage.reported().history)
 	})
-	errs = append(errs, err)
+	errs = append(errs, err, res.keepNodeFiles(sum))
 
 	page := res.completePage(sum)
+	if in := res.env.inspector; in != nil {
+		if sum.Times.Failure != in.FailedAt {
+			page.Inspected = nil // the stacks were chosen for another failure
+		}
+		errs = append(errs, AddMessages(res.cfg.Out, &page, in.messages()))
+		sum.Locations = page.Locations()
+	}
 	if res.cfg.DeferReport {
 		errs = append(errs, writeReportData(res.cfg.Out, page))
 	} else {
@@ -153,7 +160,7 @@ func writeReportData(dir string, d report.Data) error {
 // Earlier updates are kept. It does nothing if dir has no ReportDataFile, because the run was OK
 // or unfinished.
 func UpdateReport(dir string, update func(*report.Data)) error {
-	d, err := readReportData(dir)
+	d, err := ReadReportData(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
@@ -163,8 +170,9 @@ func UpdateReport(dir string, update func(*report.Data)) error {
 	return writeReport(dir, d)
 }
 
-// readReportData reads the ReportDataFile in dir.
-func readReportData(dir string) (report.Data, error) {
+// ReadReportData reads the ReportDataFile in dir. The error wraps fs.ErrNotExist if the run was OK or
+// unfinished.
+func ReadReportData(dir string) (report.Data, error) {
 	f, err := os.Open(filepath.Join(dir, ReportDataFile))
 	if err != nil {
 		return report.Data{}, err

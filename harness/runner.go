@@ -129,6 +129,7 @@ func (r Runner) execute(ctx context.Context, c Config) (*Summary, error) {
 // c.Out unless that is "". Run calls it for every run.
 func (r Runner) Record(c Config, s *Summary) error {
 	s.Config = c
+	s.Config.Inspection = nil // runs that are derived from this one must not repeat it
 	s.System = c.Subject
 	s.Workload = c.Workload
 	s.Seed = c.Seed

@@ -75,6 +75,10 @@ func DivergenceWarning(divergence string) string {
 // the time, the IDs of the nodes in the system's logs, the first check that was cut short, and why a
 // similar known or documented failure does not explain it.
 func (s *Summary) Context() (lines []string) {
+	if frame, found := panickedFrame(s.Stack); found && s.Verdict == checker.FAIL {
+		lines = append(lines, "at "+frame.String())
+	}
+	lines = append(lines, s.Locations...)
 	for _, reason := range s.Reasons {
 		aboutFaults := reason == withoutFaults || strings.HasPrefix(reason, activePrefix)
 		if aboutFaults || strings.HasPrefix(reason, refutedPrefix) || strings.HasPrefix(reason, OwnIDsPrefix) {

@@ -195,7 +195,7 @@ func TestBrowserShowsAFailure(t *testing.T) {
 	b := openReport(t, render(t, d))
 	b.waitDrawn()
 	require.Equal(t,
-		[]string{"header", "violations", "timeline", "latency", "moves", "faults", "regions", "checks", "run"},
+		[]string{"header", "violations", "story", "timeline", "latency", "moves", "faults", "regions", "checks", "run"},
 		b.visibleSections())
 	require.Equal(t, "FAIL", b.text(".badge"))
 	require.Equal(t, len(d.Violations[0].Ops), evaluate[int](b, "document.querySelectorAll('.first .drawn g').length"))

@@ -65,7 +65,7 @@ func TestHeadlines(t *testing.T) {
 		r := checker.Check(h, checker.Options{})
 		require.Equal(t, checker.FAIL, r.Verdict)
 		d := &Data{Verdict: checker.FAIL, Violations: r.Violations}
-		require.Equal(t, c.want, headline(d)+": "+newStory(d).Observed, "%q", r.Reasons)
+		require.Equal(t, c.want, headline(d)+": "+newExplanation(d).Observed, "%q", r.Reasons)
 	}
 	require.Equal(t, "One leader a term",
 		headline(&Data{

@@ -43,7 +43,7 @@ func Issue(d Data) string {
 	if len(d.Violations) == 0 {
 		d.Violations = []checker.Violation{{Check: "failure", Message: strings.Join(d.Reasons, "; ")}}
 	}
-	w := &issueWriter{d: &d, v: &d.Violations[0], story: newStory(&d)}
+	w := &issueWriter{d: &d, v: &d.Violations[0], explanation: newExplanation(&d)}
 	w.hideCommandPaths()
 	w.writeSummary()
 	w.writeSetup()
@@ -56,9 +56,9 @@ func Issue(d Data) string {
 
 // issueWriter builds the issue for the violation v in d.
 type issueWriter struct {
-	d     *Data
-	v     *checker.Violation
-	story *story
+	d           *Data
+	v           *checker.Violation
+	explanation *explanation
 	// blocks holds the headings, paragraphs and lists so far.
 	blocks []string
 	paths  pathHider
@@ -109,13 +109,13 @@ func (w *issueWriter) writeSummary() {
 		text += ". In detail: " + clip(w.v.Detail())
 	}
 	w.add("**Observed:** %s", prose(text))
-	if s := w.story; s.Expected != "" {
+	if s := w.explanation; s.Expected != "" {
 		w.add("**Expected:** %s", prose(s.Expected))
 	}
-	if s := w.story; s.Guarantee != "" {
+	if s := w.explanation; s.Guarantee != "" {
 		w.add("**%s:** %s", s.GuaranteeLabel(), prose(s.Guarantee))
 	}
-	if s := w.story; s.Failed != "" {
+	if s := w.explanation; s.Failed != "" {
 		w.add("**Concerns:** %s", prose(s.Failed))
 	}
 	for _, k := range w.d.Known {
@@ -154,12 +154,12 @@ func (w *issueWriter) writeSetup() {
 // writeSteps writes the numbered steps.
 func (w *issueWriter) writeSteps() {
 	w.add("## Steps")
-	w.add("%s", strings.Join(xslices.Map(w.story.Steps, formatStep), "\n"))
-	if w.story.Race != "" {
-		w.add("The failure depends on %s.", prose(w.story.Race))
+	w.add("%s", strings.Join(xslices.Map(w.explanation.Steps, formatStep), "\n"))
+	if w.explanation.Race != "" {
+		w.add("The failure depends on %s.", prose(w.explanation.Race))
 	}
-	if len(w.story.Scope) > 0 {
-		w.add("%s", strings.Join(w.story.Scope, " "))
+	if len(w.explanation.Scope) > 0 {
+		w.add("%s", strings.Join(w.explanation.Scope, " "))
 	}
 	for _, warning := range w.d.Warnings {
 		w.add("Note: %s", prose(clip(warning)))
@@ -231,6 +231,10 @@ func (w *issueWriter) writeOutput() {
 		}
 		w.add("## Last output")
 		w.addCode(xslices.Map(lines, shorten)...)
+	}
+	if lines := w.d.Locations(); len(lines) > 0 {
+		w.add("## Where the code was")
+		w.addCode(lines...)
 	}
 	if rows := logsAround(w.d, w.v); len(rows) > 0 {
 		w.add("## Selected log lines")

@@ -11,9 +11,9 @@ func head[T any](items []T, n int) []T { return items[:min(len(items), n)] }
 // tail returns the last n items, or all of them if there are fewer.
 func tail[T any](items []T, n int) []T { return items[max(0, len(items)-n):] }
 
-// itemAt returns items[i], or the zero value if items is shorter.
+// itemAt returns items[i], or the zero value if there is no such item.
 func itemAt[T any](items []T, i int) (item T) {
-	if i < len(items) {
+	if 0 <= i && i < len(items) {
 		return items[i]
 	}
 	return item

@@ -68,6 +68,8 @@ type step struct {
 	Wrong bool
 	// During names the earlier steps that were still in progress, or is "".
 	During string
+	// Diagram shows the messages around the step in a page, or is nil.
+	Diagram *diagram
 }
 
 // knownTime returns t as the time of a step, in which 0 would mean that it is unknown.

@@ -1,131 +1,228 @@
 package report
 
 import (
+	"bufio"
 	"cmp"
+	"errors"
 	"fmt"
-	"regexp"
+	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"ordeal/checker"
+	"ordeal/internal/xslices"
+	"ordeal/world"
 )
 
-// story explains the first violation of a run. The page and the issue both show it.
-type story struct {
-	// Observed describes what went wrong. It is "" if the last steps already do.
-	Observed string
-	// Expected states the correct result, or is "" if Guarantee suffices.
-	Expected string
-	// Guarantee states the violated property.
-	Guarantee string
-	// Failed names the keys, regions and nodes by which the steps were chosen, or is "".
-	Failed string
-	// Steps lists what led to the violation, in order.
-	Steps []step
-	// Race describes the pauses on which the failure depends, or is "".
-	Race string
-	// Scope has sentences about shrinking, and about what Steps omits.
-	Scope []string
+// The story of an object is everything that is known to concern it, in the order of time. The steps of a
+// report are the few things that the failure is likely to need. The story also has what the nodes made of
+// them.
+
+// PrintEvent is the nodelog.Line.Event of the values that a replay has printed.
+const PrintEvent = "print"
+
+// Further kinds of entries, in addition to those of steps.
+const (
+	entryMessage = "message"
+	entryLog     = "log"
+)
+
+// storyEntry is one line of a story.
+type storyEntry struct {
+	at world.Time
+	// Kind is the kind of a step, or one of the further kinds.
+	Kind string
+	// Actor is a node or a client, or both ends of a message.
+	Actor string
+	Text  string
+	// Level is that of a log line, or levelError for a loss or a failure.
+	Level string
 }
 
-// newStory returns the story of d, which must have a violation.
+// When formats the time of the entry.
+func (e storyEntry) When() string { return exactTime(e.at) }
+
+// story is the story of the failed objects, as far as a page has room for it.
+type story struct {
+	// Subject names the objects, or is "".
+	Subject string
+	Entries []storyEntry
+	// Omitted is the number of the earlier entries that Entries lacks.
+	Omitted int
+}
+
+// epilogue is the time for which a story continues after the failure. A log line may take that long to be read.
+const epilogue = 15 * time.Millisecond
+
+// storyEntriesPerKind bounds the entries of each kind in a page.
+const storyEntriesPerKind = 120
+
+// newStory returns the end of the story of the first violation, which d must have.
 func newStory(d *Data) *story {
-	v := &d.Violations[0]
-	s := &story{Expected: v.Expected(), Guarantee: guaranteeOf(d, v)}
-	if !isToldByEvents(v) {
-		s.Observed = observed(v)
+	subject := d.failedSubject()
+	var messages []Message
+	if d.Inspected != nil {
+		messages = d.Inspected.Messages
+		// Those around earlier steps have gaps between them.
+		messages = tail(messages[:firstSentFrom(messages, subject.end)], messagesPerStep)
 	}
-	steps, omissions := listSteps(d)
-	s.Steps = steps
-	if d.Source == "" {
-		s.Failed = describeFocus(d, NewFocus(v, d.Ranges))
-		s.Scope = append(s.Scope, describeShrinking(d))
+	s := &story{Subject: describeFocus(d, subject.focus)}
+	counts := map[string]int{}
+	for _, e := range slices.Backward(subject.entries(messages)) {
+		counts[e.Kind]++
+		if counts[e.Kind] > storyEntriesPerKind {
+			s.Omitted++
+			continue
+		}
+		e.Text = clipTo(e.Text, logLineMax)
+		s.Entries = append(s.Entries, e)
 	}
-	if len(omissions) > 0 {
-		s.Scope = append(s.Scope, "Not listed: "+strings.Join(omissions, "; ")+".")
-	}
-	if c := d.Case; c != nil {
-		s.Race = strings.Join(c.Pauses, "; and ")
-		s.Scope = append(s.Scope, fmt.Sprintf("Its case, %s, has failed in %s with other timings.", c.File, c.Rate))
-	}
-	if len(d.Conditions) > 0 {
-		s.Scope = append(s.Scope, "Settings that are not listed as faults, but may matter: "+
-			strings.Join(d.Conditions, ", ")+".")
-	}
-	if d.NeedsNoFault {
-		s.Scope = append(s.Scope, "This failure needs no fault: none was injected.")
-	}
+	slices.Reverse(s.Entries)
 	return s
 }
 
-// GuaranteeLabel introduces the guarantee, which may also have to state the expected result.
-func (s *story) GuaranteeLabel() string {
-	if s.Expected == "" {
-		return "Expected (the guarantee)"
+// WriteStory writes the requests, faults, actions, messages and log lines that concern an object, one per
+// line and in the order of time, until shortly after the first violation. messages holds all that are known,
+// sorted by the time of sending.
+//
+// object is "region=7", "node=s2", a key or a stream. If it is "", the objects are those of the first
+// violation. WriteStory returns an error that names the nearest choice if the run has no such object.
+func WriteStory(w io.Writer, d Data, messages []Message, object string) (err error) {
+	d = d.withNodeNames()
+	var s *subject
+	switch {
+	case object != "":
+		if s, err = d.parseSubject(object); err != nil {
+			return err
+		}
+	case len(d.Violations) > 0:
+		s = d.failedSubject()
+	default:
+		return errors.New("the run has no violation, so name a key, a stream, region=ID or node=NAME")
 	}
-	return "Guarantee"
+	out := bufio.NewWriter(w)
+	fmt.Fprintln(out, "the story of", cmp.Or(describeFocus(&d, s.focus), "the whole run"))
+	for _, e := range s.entries(messages) {
+		fmt.Fprintf(out, "%13s  %-7s  %-13s  %s\n", e.When(), e.Kind, e.Actor, e.Text)
+	}
+	return out.Flush()
 }
 
-// intervalPattern matches the times of an operation in a message, which the steps already show.
-var intervalPattern = regexp.MustCompile(` at \[[\d.]+ s, [\d.]+ s\]`)
-
-// observed describes a violation without the words of its headline.
-func observed(v *checker.Violation) string {
-	name, detail := splitTitle(v)
-	// The title of a long message is abbreviated, and the message then has both forms.
-	if _, full, ok := strings.Cut(v.Message, checker.InFull); ok {
-		detail = full
-	} else if len(v.Ops) == 0 && v.Message != "" {
-		detail = strings.TrimPrefix(v.Detail(), name+": ")
-	}
-	if len(v.Ops) > 0 {
-		detail = intervalPattern.ReplaceAllString(detail, "")
-	}
-	return clipTo(cmp.Or(detail, v.Detail()), requestMax)
-}
-
-// isToldByEvents reports whether the message of v merely joins several events.
-func isToldByEvents(v *checker.Violation) bool {
-	addsDetail := func(e checker.Event) bool { return !strings.Contains(v.Message, e.Text) }
-	return len(v.Ops) == 0 && len(v.Events) > 1 && !slices.ContainsFunc(v.Events, addsDetail)
-}
-
-// guaranteeOf returns the guarantee of v, or else the text of the check that found it, or "".
-func guaranteeOf(d *Data, v *checker.Violation) string {
-	for _, c := range d.Checked {
-		if c.Title == v.Check {
-			return cmp.Or(v.Guarantee, c.Text)
+// entries returns the whole story of the subject.
+func (s *subject) entries(messages []Message) []storyEntry {
+	all := slices.Concat(s.faultEntries(), s.requestEntries(), s.logEntries(), s.messageEntries(messages))
+	if len(s.d.Violations) > 0 {
+		v := &s.d.Violations[0]
+		for _, e := range v.Events {
+			if e.At != 0 && e.At != s.end {
+				all = append(all, storyEntry{at: e.At, Kind: stepEvent, Text: oneLine(e.Text), Level: levelWarn})
+			}
+		}
+		if isTimed(v) {
+			all = append(all, storyEntry{at: s.end, Kind: stepFailure, Text: oneLine(v.Title()), Level: levelError})
 		}
 	}
-	return v.Guarantee
+	all = slices.DeleteFunc(all, func(e storyEntry) bool { return e.at.Sub(s.end) > epilogue })
+	slices.SortStableFunc(all, func(a, b storyEntry) int { return cmp.Compare(a.at, b.at) })
+	return all
 }
 
-// describeShrinking states how far a reader can trust that the steps are necessary.
-func describeShrinking(d *Data) string {
-	switch s := d.Shrinking; {
-	case d.Shrunk != nil:
-		return "These steps are from the original run; the shrunk run is shorter."
-	case s == nil:
-		return "The run was not shrunk, so some steps may be irrelevant."
-	case s.TimedOut:
-		return fmt.Sprintf("Shrinking ran out of time after %s, so some steps may be unnecessary.",
-			plural(s.Attempts, "attempt"))
-	default:
-		return fmt.Sprintf("Shrinking removed all that it could, in %s.", plural(s.Attempts, "attempt"))
+// faultEntries returns the starts and the ends of the faults, and the actions, that may concern the subject.
+func (s *subject) faultEntries() (all []storyEntry) {
+	for _, f := range s.d.Faults {
+		if s.focus.RateFault(f) == Unrelated {
+			continue
+		}
+		text := oneLine(strings.TrimSuffix(f.Fault+": "+f.Evidence, ": "))
+		all = append(all, storyEntry{at: f.From(), Kind: stepFault, Text: text, Level: levelWarn})
+		if f.To() > f.From() {
+			all = append(all, storyEntry{at: f.To(), Kind: stepFault, Text: "end of " + f.Fault, Level: levelWarn})
+		}
 	}
+	for _, a := range s.d.Actions {
+		objects := a.Objects
+		if objects.HasKeys() {
+			objects.Nodes = nil // they have only received the request
+		}
+		if s.focus.Rate(objects, a.At, max(a.At, a.Ended)) == Unrelated {
+			continue
+		}
+		e := storyEntry{at: a.At, Kind: stepAction, Actor: a.StepName}
+		e.Text = oneLine(strings.TrimSuffix(a.Text+" → "+a.Result, " → "))
+		if a.Node != 0 {
+			e.Actor = s.d.nodeName(a.Node)
+		}
+		all = append(all, e)
+	}
+	return all
 }
 
-// totalPattern matches a reason that counts the violations of one checker.
-var totalPattern = regexp.MustCompile(`^\d+ [a-z ]+ in total$`)
-
-// isRedundantReason reports whether a reason repeats one of the violations, or counts them. Several
-// checkers may see one failure and count it in their own units, such as keys or responses.
-func isRedundantReason(d *Data, reason string) bool {
-	if len(d.Violations) > 0 && totalPattern.MatchString(reason) {
-		return true
+// allRequests returns the requests or, if they were not recorded, one for each operation.
+func (d *Data) allRequests() []Request {
+	if len(d.Requests) > 0 {
+		return d.Requests
 	}
-	return slices.ContainsFunc(d.Violations, func(v checker.Violation) bool {
-		return (v.Message != "" && strings.Contains(reason, v.Detail())) ||
-			(v.Headline != "" && strings.Contains(reason, v.Headline))
+	return xslices.Map(d.ops(), func(o checker.Op) Request {
+		r := requestOf(&o)
+		r.Keys = []string{o.Key}
+		r.Involved = false
+		return r
+	})
+}
+
+// requestEntries returns the requests that concern the subject, each with its response.
+func (s *subject) requestEntries() (all []storyEntry) {
+	for _, r := range s.d.allRequests() {
+		if !s.hasRequest(&r) {
+			continue
+		}
+		e := storyEntry{at: r.Sent, Kind: stepRequest, Actor: r.Client}
+		e.Text = clipTo(oneLine(r.Text), logLineMax) + " → " + clipTo(oneLine(cmp.Or(r.Response, "no response")), logLineMax)
+		if r.Returned != Open {
+			e.Text += " (at " + exactTime(r.Returned) + ")"
+		}
+		if r.Node != 0 {
+			e.Actor += " → " + s.d.nodeName(r.Node)
+		}
+		if r.Involved {
+			e.Text += " [in the counterexample]"
+			e.Level = levelWarn
+		}
+		all = append(all, e)
+	}
+	return all
+}
+
+// logEntries returns the log lines that concern the subject.
+func (s *subject) logEntries() (all []storyEntry) {
+	for i := range s.d.Logs {
+		l := &s.d.Logs[i]
+		if l.At.Sub(s.end) > epilogue || !s.hasLogLine(l) {
+			continue
+		}
+		entry := parseLogLine(l)
+		text := oneLine(entry.Level + " " + entry.Text + " " + entry.Fields)
+		if l.Region != 0 {
+			text = fmt.Sprintf("region %d: %s", l.Region, text)
+		}
+		all = append(all, storyEntry{at: l.At, Kind: entryLog, Actor: l.Node, Text: text, Level: entry.Level})
+	}
+	return all
+}
+
+// messageEntries returns those of the messages that concern the subject.
+func (s *subject) messageEntries(messages []Message) []storyEntry {
+	related := xslices.Filter(messages, func(m Message) bool { return s.hasMessage(&m) })
+	withRegion := s.d.hasSeveralRegions()
+	return xslices.Map(foldRepeats(related), func(m repeatedMessage) storyEntry {
+		e := storyEntry{at: m.Sent, Kind: entryMessage, Actor: m.From + " → " + m.To, Text: m.label(withRegion)}
+		if m.Loss != "" {
+			e.Text += " [LOST: " + m.Loss + "]"
+			e.Level = levelError
+		} else {
+			e.Text += " (arrived at " + exactTime(m.Arrived) + ")"
+		}
+		return e
 	})
 }

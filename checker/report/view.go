@@ -43,8 +43,15 @@ type view struct {
 	Class string
 	// Headline summarizes the outcome in one line.
 	Headline string
-	// Story explains the first violation, or is nil.
+	// Explanation explains the first violation, or is nil.
+	Explanation *explanation
+	// Story is nil unless a run has failed.
 	Story *story
+	// Stacks and Waiting show where the code was at the first violation.
+	Stacks  []CallStack
+	Waiting []WaitingGroup
+	// DebugCommand and StoryCommand are the commands for this run, or "" if it has none.
+	DebugCommand, StoryCommand string
 	// DetectedBy names the check that found the failure. It is "" if the headline does.
 	DetectedBy string
 	// Reasons holds the reasons that the headline and the violations do not already state.
@@ -143,6 +150,7 @@ func newView(d *Data, size pageLimits) (*view, error) {
 		v.Faults[i].StepName = d.stageOfStep(v.Faults[i].Step).Name
 	}
 	v.addFailure(d)
+	v.addDiagnosis(d, size)
 	for _, full := range head(d.Reasons, reasonsMax) {
 		if r := clip(full); r != v.Headline && !isRedundantReason(d, full) {
 			v.Reasons = append(v.Reasons, r)
@@ -156,15 +164,35 @@ func newView(d *Data, size pageLimits) (*view, error) {
 	return v, err
 }
 
-// addFailure fills in the top of the page: the story of the first violation, and the check that
+// addFailure fills in the top of the page: the explanation of the first violation, and the check that
 // detected it.
 func (v *view) addFailure(d *Data) {
 	if len(d.Violations) == 0 {
 		return
 	}
-	v.Story = newStory(d)
+	v.Explanation = newExplanation(d)
 	if check := cmp.Or(d.DetectedBy, d.Violations[0].Check); !strings.EqualFold(check, v.Headline) {
 		v.DetectedBy = check
+	}
+}
+
+// addDiagnosis adds what leads from the failure of a run to its cause.
+func (v *view) addDiagnosis(d *Data, size pageLimits) {
+	if len(d.Violations) == 0 || d.Source != "" {
+		return
+	}
+	v.Story = newStory(d)
+	v.Stacks = d.stacks()
+	v.Waiting = d.waiting(waitingShownMax)
+	steps := tail(v.Explanation.Steps, size.diagrams)
+	for i := range steps {
+		steps[i].Diagram = newDiagram(d, steps[i])
+	}
+	if program, dir, ok := strings.Cut(v.Replay, " replay "); ok {
+		v.StoryCommand = program + " story " + dir
+		if d.Events > 0 {
+			v.DebugCommand = program + " debug " + dir
+		}
 	}
 }
 

@@ -16,6 +16,9 @@ import (
 // sizeMax is the maximum size of a report, in bytes.
 const sizeMax = 10 << 20
 
+// diagramsMax bounds the diagrams of messages in a report.
+const diagramsMax = 100
+
 //go:embed page uplot
 var files embed.FS
 
@@ -42,7 +45,7 @@ func parseTemplate() *template.Template {
 // one scope.
 var (
 	styles = readAssets("uplot/uPlot.min.css") + webstyle.CSS +
-		readAssets("page/report.css", "page/plots.css", "page/logs.css")
+		readAssets("page/report.css", "page/plots.css", "page/logs.css", "page/diagnosis.css")
 	library = readAssets("uplot/uPlot.iife.min.js")
 	scripts = "(() => {\n'use strict';\n" +
 		readAssets("page/data.js", "page/view.js", "page/canvas.js", "page/lanes.js", "page/river.js",
@@ -91,9 +94,9 @@ func Write(w io.Writer, d Data) error {
 	d.Issue = Issue(d)
 	d = d.withNodeNames()
 	sizes := []pageLimits{
-		{pictures: picturesMax, operations: opsDrawnMax, logs: logLinesMax, actions: actionRowsMax},
-		{pictures: 0, operations: opsDrawnMax, logs: logLinesMax / 4, actions: actionRowsMax / 4},
-		{pictures: 0, operations: opsDrawnMax / 10, logs: logLinesMax / 40, actions: actionRowsMax / 40},
+		{pictures: picturesMax, operations: opsDrawnMax, logs: logLinesMax, actions: actionRowsMax, diagrams: diagramsMax},
+		{pictures: 0, operations: opsDrawnMax, logs: logLinesMax / 4, actions: actionRowsMax / 4, diagrams: diagramsMax / 4},
+		{pictures: 0, operations: opsDrawnMax / 10, logs: logLinesMax / 40, actions: actionRowsMax / 40, diagrams: 1},
 	}
 
 	for _, size := range sizes {
@@ -127,4 +130,6 @@ type pageLimits struct {
 	logs int
 	// actions is the maximum number of actions.
 	actions int
+	// diagrams is the maximum number of steps with a diagram. They are the last ones.
+	diagrams int
 }

@@ -1,7 +1,10 @@
 package sim
 
 import (
+	"bytes"
 	"cmp"
+	"io"
+	"path"
 	"time"
 
 	"ordeal/cluster"
@@ -183,6 +186,21 @@ func (c *Sim) disk(id world.NodeID) *engine.SimDisk {
 		return s.disk
 	}
 	return c.pdDisk(id)
+}
+
+// NodeFiles yields the files on the disks of the stores and of PD, as harness.NodeFiles specifies.
+func (c *Sim) NodeFiles(yield func(path string, content io.Reader) bool) {
+	for _, n := range c.Nodes() {
+		disk := c.disk(n.ID)
+		if disk == nil {
+			continue
+		}
+		for name, content := range disk.Files {
+			if !yield(path.Join(n.Name, name), bytes.NewReader(content)) {
+				return
+			}
+		}
+	}
 }
 
 // onCrash is called when a failpoint or a disk failure has brought a node down.

@@ -6,6 +6,9 @@ import (
 	"slices"
 
 	"ordeal/checker/report"
+	"ordeal/cluster"
+	clustersim "ordeal/cluster/sim"
+	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -24,6 +27,9 @@ func (sys system) AddToReport(d *report.Data) {
 	d.Operators = r.Observer.Timeline.Operators
 	d.OperatorsLost = r.Observer.Timeline.Dropped
 	d.Logs = r.log.Since(0)
+	if r.stacks != nil {
+		d.Inspected = &report.Inspected{Stacks: r.stacks.stacks()}
+	}
 	for _, n := range r.Hibernation.Samples {
 		d.Hibernating = append(d.Hibernating, fmt.Sprintf("%d of %d peers (%s)", n.Hibernating, n.Peers, n.When))
 	}
@@ -56,3 +62,14 @@ func (sys system) PastLeaders() []report.Leader {
 func storesOf(g nemesis.Region) []world.NodeID {
 	return xslices.Map(g.Peers, func(p nemesis.Peer) world.NodeID { return p.Store })
 }
+
+// NodeName implements harness.MessageDescriber.
+func (system) NodeName(id world.NodeID) (name string, isServer bool) { return cluster.NodeName(id) }
+
+// DescribeMessages implements harness.MessageDescriber.
+func (system) DescribeMessages(p world.Packet) []report.Message {
+	return clustersim.DescribeMessages(p)
+}
+
+// NodeFiles implements harness.FileOwner.
+func (sys system) NodeFiles() harness.NodeFiles { return sys.r.Cluster.NodeFiles }

@@ -36,7 +36,11 @@ func Execute(h harness.Config) (*harness.Summary, error) {
 	if err != nil {
 		return nil, err
 	}
-	h.System = system{assembleRun(cfg)}
+	r := assembleRun(cfg)
+	if h.Inspection != nil {
+		r.citations = h.Inspection.Citations
+	}
+	h.System = system{r}
 	return harness.Execute(h)
 }
 
@@ -54,7 +58,9 @@ type system struct{ r *run }
 var _ interface {
 	harness.Configurer
 	harness.Extender
+	harness.FileOwner
 	harness.LeaderHistory
+	harness.MessageDescriber
 	harness.Reporter
 	harness.Stopper
 } = system{}
@@ -166,6 +172,9 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 	}
 	r.Observer.Invariants.View = r.Cluster
 	r.Observer.Members.View = r.Cluster
+	if r.citations != nil {
+		r.stacks = r.recordStacks(r.citations)
+	}
 	return r.delaySnapshots()
 }
 

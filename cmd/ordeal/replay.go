@@ -31,9 +31,14 @@ failure's case, DIR/case.yaml, which it first makes if necessary. Its answer is 
 code 1), "fixed" (0) or "cannot tell" (3). CASE is a copy of such a file.
 
 SYSTEM replaces the system of a run of ` + "`ordeal test`" + `: with another version, or with your copy of its
-ordeal.yaml. Likewise, a flag of the system replaces the recorded value.`,
+ordeal.yaml. Likewise, a flag of the system replaces the recorded value.
+
+-print and -capture observe the recorded run itself, on the build that has performed it. The printed
+values also appear in the logs and the report in DIR/replay. They end with the failure, unless -at is
+later. Each execution of the line takes about 3 ms, so use -at for a line that runs often.`,
 	examples: `  ordeal replay out/register-7
   ordeal replay out/register-7 -shrink=5m
+  ordeal replay out/register-7 -print='kv.go:120 req.Key, s.term if req.Key == "k3"'
   ordeal replay out/register-7 etcd@v3.7.4
   ordeal replay testdata/cases/lost-write.yaml`,
 }
@@ -43,7 +48,7 @@ func buildReplay() *cli.Command {
 	c := replayCommand
 	c.load = func(args []string, _ bool) (*cli.Command, []string, error) {
 		list := replayFlags()
-		run := func(_ context.Context, args []string) error { return replayRun(args, list.FlagSet) }
+		run := func(_ context.Context, args []string) error { return replayRun(c.name, args, list.FlagSet) }
 		return replayCommand.bind(list, run), args, nil
 	}
 	return c.build()
@@ -60,6 +65,7 @@ var replayUsage = map[string]string{
 	"nodes":  "`number` of nodes that store data",
 	"set":    "`settings`, as for the command that has recorded the run",
 	"bug":    "`name` of a planted bug; -bug= replays the run without its bug",
+	"at":     "with -print, the `moment` at which to begin: the number of a step of the report, or a time such as 11.3s",
 	"trace":  "write one line per simulation event to this `file`",
 }
 
@@ -89,14 +95,41 @@ func replayFlags() driver.FlagList {
 		if !isReworded {
 			usage = original.Usage
 		}
-		if isBoolFlag(original) {
+		switch {
+		case isBoolFlag(original):
 			fs.Bool(name, false, usage)
-		} else {
+		case name == "print":
+			fs.Var(new(repeatedFlag), name, usage)
+		default:
 			fs.String(name, "", usage)
 		}
 	}
-	short := []string{"shrink", "v", "json", "bug", "trace", "repeat", "bin", "upgrade-to"}
+	short := []string{"shrink", "print", "at", "capture", "v", "json", "bug", "trace", "repeat", "bin", "upgrade-to"}
 	return driver.FlagList{FlagSet: fs, Groups: []driver.FlagGroup{common, storeOnly, fileOnly}, Short: short}
+}
+
+// repeatedFlag is a flag.Value that keeps the text of each of its occurrences.
+type repeatedFlag []string
+
+func (f *repeatedFlag) String() string { return strings.Join(*f, " ") }
+
+func (f *repeatedFlag) Set(text string) error {
+	*f = append(*f, text)
+	return nil
+}
+
+// setFlags returns the flags that are set in fs, as arguments.
+func setFlags(fs *flag.FlagSet) (args []string) {
+	fs.Visit(func(f *flag.Flag) {
+		values := []string{f.Value.String()}
+		if repeated, ok := f.Value.(*repeatedFlag); ok {
+			values = *repeated
+		}
+		for _, value := range values {
+			args = append(args, "-"+f.Name+"="+value)
+		}
+	})
+	return args
 }
 
 // storeReplayDriver returns the driver that replays a run of the simulated store.
@@ -113,35 +146,35 @@ func storeReplayFlags(d *driver.Driver) driver.FlagList {
 	return list
 }
 
-// replayRun replays the run in args[0], and passes on the flags that are set in fs. It returns a usage
-// error for a flag that does not apply to the run's system, and for a run that another program has
-// recorded. Otherwise the result carries the exit code of the replay.
-func replayRun(args []string, fs *flag.FlagSet) error {
+// replayRun performs the command replay or debug for the run in args[0], and passes on the flags that are
+// set in fs. It returns a usage error for a flag that does not apply to the run's system, and for a run that
+// another program has recorded. Otherwise the result carries the exit code of the replay.
+func replayRun(command string, args []string, fs *flag.FlagSet) error {
 	if len(args) == 0 || len(args) > 2 {
-		return harness.Usagef("replay takes a run directory or a case, and optionally a system; got %d arguments", len(args))
+		return harness.Usagef("%s takes a run directory or a case, and optionally a system; got %d arguments",
+			command, len(args))
 	}
 	dir := args[0]
 	system, err := systemToReplay(dir, args[1:])
 	if err != nil {
 		return err
 	}
-	passed := []string{"replay", dir}
-	fs.Visit(func(f *flag.Flag) { passed = append(passed, "-"+f.Name+"="+f.Value.String()) })
+	passed := append([]string{command, dir}, setFlags(fs)...)
 
 	var d *driver.Driver
 	switch name, version := systems.SplitVersion(system); {
 	case system == simulatedStore:
 		d = storeReplayDriver()
 		others := driver.FlagsExcept(fs, storeReplayFlags(d).Names()...)
-		err = driver.RejectFlags(fs, true, "to runs recorded by ordeal run", others...)
+		err = driver.RejectFlags(fs, command == replayCommand.name, "to runs recorded by ordeal run", others...)
 	case isAdapter(name):
 		return execAdapter(name, version, passed)
 	default:
 		if d, err = newTestDriver(name, version); err != nil {
 			return err
 		}
-		others := driver.FlagsExcept(fs, driver.FlagsExcept(d.FlagSet)...)
-		err = driver.RejectFlags(fs, true, "to runs recorded by ordeal test", others...)
+		others := driver.FlagsExcept(fs, driver.FlagsExcept(d.ReplayFlagList().FlagSet)...)
+		err = driver.RejectFlags(fs, command == replayCommand.name, "to runs recorded by ordeal test", others...)
 	}
 	if err != nil {
 		return err

@@ -35,8 +35,9 @@ func (d *Driver) Parse(args []string) error {
 			return err
 		}
 		if d.FlagSet.NArg() == 0 {
-			return harness.Usagef("replay takes one argument, a run directory or a case; got 0")
+			return harness.Usagef("%s takes one argument, a run directory or a case; got 0", args[0])
 		}
+		d.inspect.debugs = args[0] == debugCommand
 		d.ReplayPath = d.FlagSet.Arg(0)
 		args = d.FlagSet.Args()[1:] // package flag stops at an argument
 	}
@@ -49,15 +50,20 @@ func (d *Driver) Parse(args []string) error {
 	return nil
 }
 
-// isReplay reports whether the arguments of a program request a replay.
-func isReplay(args []string) bool { return len(args) > 0 && args[0] == "replay" }
+// isReplay reports whether the arguments of a program request a replay, with or without a debugger.
+func isReplay(args []string) bool {
+	return len(args) > 0 && (args[0] == replayCommand || args[0] == debugCommand)
+}
 
 // flagListFor returns the flags that a program with the given arguments accepts.
 func (d commandLine) flagListFor(args []string) FlagList {
-	if isReplay(args) {
-		return d.ReplayFlagList()
+	switch {
+	case !isReplay(args):
+		return d.FlagList()
+	case args[0] == debugCommand:
+		return d.DebugFlagList()
 	}
-	return d.FlagList()
+	return d.ReplayFlagList()
 }
 
 // ParseConsistency parses a value of -consistency: a level of reads, an isolation level, or one of

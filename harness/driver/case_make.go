@@ -48,6 +48,9 @@ const (
 	// failed, a measurement would be wasted, so the search may use blindSearchShare.
 	searchShare      = 0.6
 	blindSearchShare = 0.85
+	// overtimeShare bounds the cost of a case whose measurement has had no failure yet, as a multiple of the
+	// budget.
+	overtimeShare = 2
 )
 
 // A contender is a timeline with the results of some of its attempts.
@@ -310,7 +313,14 @@ func (m *caseMaker) measure(ctx context.Context, c *cases.Case) {
 		c.Needs = slices.DeleteFunc(c.Needs, func(need string) bool { return !slices.Contains(happened, need) })
 	}
 	// The first batch is performed even if the budget is spent.
-	for first := m.attempts; m.attempts == first || m.mayContinue(ctx, 1 /* share */); {
+	// A timeline that has failed during the search gets more time to do so again, since it would be lost.
+	share := func() float64 {
+		if c.Rate.Failures == 0 && m.best != nil && m.best.rate.Failures > 0 {
+			return overtimeShare
+		}
+		return 1
+	}
+	for first := m.attempts; m.attempts == first || m.mayContinue(ctx, share()); {
 		m.attempt(ctx, c.Timeline, false /* observe */, take)
 		if c.Rate.Failures >= measuredFailures || m.attempts-first >= measuredAttemptsMax {
 			break

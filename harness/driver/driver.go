@@ -91,6 +91,11 @@ type Driver struct {
 	// OpenBuild, if not nil, returns an Executor for the Build of an earlier run. paths maps the path of
 	// each needed file to where that file is now. The Executor is closed if it is an io.Closer.
 	OpenBuild func(b harness.Build, paths map[string]string) (harness.Executor, error)
+	// OpenDebugBuild, if not nil, returns the Executor for runs with a debugger, whose processes must have
+	// debug information. It is closed if it is an io.Closer. Otherwise those runs use Executor.
+	OpenDebugBuild func(context.Context) (harness.Executor, error)
+	// Captures is set if Executor supports harness.Inspection.Capture.
+	Captures bool
 	// BuildOptions names the system's options that select a build, and so do not belong to a case.
 	BuildOptions []string
 	// RunOptions names the system's options that the Executor takes from each run's Config.Options. The
@@ -116,6 +121,8 @@ type Driver struct {
 	recorded *harness.Summary
 	// recordedCase is the case in ReplayPath if that is a file. recorded then describes its timeline.
 	recordedCase *cases.Case
+	// inspect holds the flags with which a replay observes more.
+	inspect inspectFlags
 	// overrides names the options to which the user has given other values than those of recorded.
 	overrides []string
 	// corpus holds the cases of -cases.

@@ -232,6 +232,9 @@ func (d *Driver) CheckFlags() error {
 		if err := d.replayer().loadRecorded(); err != nil {
 			return err
 		}
+		if err := d.replayer().checkInspectFlags(); err != nil {
+			return err
+		}
 	}
 
 	if err := d.verifier().loadCorpus(); err != nil {

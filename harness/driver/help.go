@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 )
 
 // helpIndent is the column at which the description of each flag or command starts.
@@ -113,38 +114,13 @@ const lettersPerTypo = 5
 // has the valid names that begin with it or differ from it by a typing error, or else all of them.
 func Suggest(name string, valid []string) string {
 	similar := slices.DeleteFunc(slices.Clone(valid), func(candidate string) bool {
-		isTypo := editDistance(name, candidate) <= max(1, len(name)/lettersPerTypo)
+		isTypo := phrase.EditDistance(name, candidate) <= max(1, len(name)/lettersPerTypo)
 		return !isTypo && !strings.HasPrefix(candidate, name)
 	})
 	if len(similar) == 0 {
 		return "(valid: " + strings.Join(valid, ", ") + ")"
 	}
 	return "(did you mean " + strings.Join(similar, " or ") + "?)"
-}
-
-// editDistance returns the number of edits that turn a into b. An edit inserts, deletes or replaces
-// a byte, or swaps two neighbors.
-func editDistance(a, b string) int {
-	// distance[i][j] is the result for a[:i] and b[:j].
-	distance := make([][]int, len(a)+1)
-	for i := range distance {
-		distance[i] = make([]int, len(b)+1)
-		for j := range distance[i] {
-			if i == 0 || j == 0 {
-				distance[i][j] = i + j
-				continue
-			}
-			best := 1 + min(distance[i-1][j], distance[i][j-1], distance[i-1][j-1])
-			if a[i-1] == b[j-1] {
-				best = min(best, distance[i-1][j-1])
-			}
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
-				best = min(best, 1+distance[i-2][j-2])
-			}
-			distance[i][j] = best
-		}
-	}
-	return distance[len(a)][len(b)]
 }
 
 // commonFlags lists the flags of every Driver.
@@ -191,7 +167,11 @@ func (d *Driver) FlagList() FlagList {
 
 // ReplayFlagList returns the flags that a replay accepts. The system's flags replace recorded values.
 func (d *Driver) ReplayFlagList() FlagList {
-	groups := []FlagGroup{{Title: "Flags", Names: replayFlags}, {Title: "Changes to the system", Names: d.options}}
+	d.commandLine().defineInspectFlags(observingFlags)
+	groups := []FlagGroup{
+		{Title: "Flags", Names: slices.Concat(replayFlags, observingFlags)},
+		{Title: "Changes to the system", Names: d.options},
+	}
 	return FlagList{FlagSet: d.FlagSet, Groups: d.commandLine().accepted(groups)}
 }
 

@@ -77,12 +77,15 @@ func Main(c harness.Config) {
 
 // Main parses the arguments, performs the runs, prints the results and returns the exit code.
 //
-// args excludes the name of the program. It consists of flags, of "replay DIR" with flags, or of
-// "help", which prints the full help.
+// args excludes the name of the program. It consists of flags, of "replay DIR" or "debug DIR" with flags,
+// of "story DIR [OBJECT]", or of "help", which prints the full help.
 func (d *Driver) Main(args []string) int {
 	if slices.Equal(args, []string{"help"}) {
 		d.commandLine().printHelp(d.FlagList(), true /* full */)
 		return ExitOK
+	}
+	if len(args) > 0 && args[0] == storyCommand {
+		return d.Console.Report(PrintStory(d.Stdout, d.Console, args[1:]))
 	}
 	list := d.commandLine().flagListFor(args)
 	err := d.Parse(args)
@@ -119,6 +122,8 @@ func (d *Driver) Execute() (err error) {
 	switch {
 	case d.Nemesis == ListValue:
 		job = d.printer().listFamilies
+	case d.inspect.isRequested():
+		job = d.replayer().replayObserved
 	case d.recorded != nil:
 		job = d.replayer().replay
 	case d.Job != nil:

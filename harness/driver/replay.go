@@ -114,10 +114,12 @@ func builtinSystem(program string) string {
 	return name
 }
 
-// checkReplay repeats the simulated run s, which Run must have returned. Unless the replay
-// reproduces s, it sets s.Divergence, adds that to the run's summary and report, and keeps the
-// files of the replay in the subdirectory ReplayDir. It does nothing for a run in real time or if
-// ctx ends first. It returns an error only if it cannot update the files.
+// checkReplay repeats the simulated run s, which Run must have returned, and inspects it. If the replay
+// reproduces s, checkReplay adds what it has observed to s and its files. Otherwise it sets s.Divergence, adds
+// that to the run's summary and report, and keeps the files of the replay in the subdirectory ReplayDir.
+//
+// It does nothing for a run in real time or if ctx ends first. It returns an error only if it cannot update the
+// files.
 func (d replayer) checkReplay(ctx context.Context, s *harness.Summary) (err error) {
 	defer harness.RecoverInternal(&err)
 	c := s.Config
@@ -127,6 +129,9 @@ func (d replayer) checkReplay(ctx context.Context, s *harness.Summary) (err erro
 	c.Trace = ""
 	c.OnProgress = nil
 	if c.Out != "" {
+		if c.Inspection, err = harness.NewInspection(c.Out, s); err != nil {
+			return err
+		}
 		c.Out = filepath.Join(c.Out, harness.ReplayDir)
 	}
 
@@ -147,7 +152,8 @@ func (d replayer) checkReplay(ctx context.Context, s *harness.Summary) (err erro
 		return nil
 	}
 	if s.Divergence == "" {
-		return harness.RemoveRun(c.Out)
+		adoptErr := harness.AdoptInspection(s, s.RunDir, c.Out)
+		return errors.Join(adoptErr, harness.WriteSummary(s.RunDir, s), harness.RemoveRun(c.Out))
 	}
 	summaryErr := harness.WriteSummary(s.RunDir, s)
 	reportErr := harness.UpdateReport(s.RunDir, func(page *report.Data) {
@@ -213,14 +219,11 @@ func (d replayer) replay(ctx context.Context) (checker.Verdict, error) {
 
 // reportReplay prints how the run s compares with the recorded one, and shrinks s if -shrink is set.
 func (d replayer) reportReplay(ctx context.Context, s *harness.Summary) (checker.Verdict, error) {
-	recorded := d.recorded
-	result := Comparison{Recorded: recorded, Replayed: s}
-	result.Agree = recorded.TraceHash == s.TraceHash || s.Reproduces(recorded)
-	verdict := s.Verdict
-	if recorded.TraceHash == "" {
-		result.Agree = recorded.Verdict == s.Verdict
-	} else if !result.Agree {
-		verdict = checker.UNKNOWN
+	result, verdict := d.compare(s)
+	if result.Agree && !d.Wall && !exists(filepath.Join(d.ReplayPath, harness.MessagesFile)) {
+		if err := harness.AdoptInspection(s, d.ReplayPath, s.RunDir); err != nil {
+			return "", err
+		}
 	}
 	if d.JSON {
 		return verdict, harness.WriteJSON(d.Stdout, result)
@@ -240,6 +243,19 @@ func (d replayer) reportReplay(ctx context.Context, s *harness.Summary) (checker
 	}
 	d.printer().printPage(example)
 	return verdict, nil
+}
+
+// compare compares the run s with the recorded one. The verdict is that of s, or UNKNOWN if it has diverged.
+func (d replayer) compare(s *harness.Summary) (Comparison, checker.Verdict) {
+	recorded := d.recorded
+	result := Comparison{Recorded: recorded, Replayed: s}
+	result.Agree = recorded.TraceHash == s.TraceHash || s.Reproduces(recorded)
+	if recorded.TraceHash == "" {
+		result.Agree = recorded.Verdict == s.Verdict
+	} else if !result.Agree {
+		return result, checker.UNKNOWN
+	}
+	return result, s.Verdict
 }
 
 // answerReplay tells whether the build under test still has the recorded failure.
@@ -304,6 +320,11 @@ func (d replayer) repeatRecorded(ctx context.Context) (s *harness.Summary, err e
 	case recorded.Verdict == checker.FAIL && !IsSet(d.FlagSet, "repeat"):
 		tries = replayTries
 	}
+	if !c.Wall {
+		if c.Inspection, err = harness.NewInspection(d.ReplayPath, recorded); err != nil {
+			return nil, err
+		}
+	}
 
 	for try := 1; try <= tries; try++ {
 		c.OnProgress = func(p harness.Progress) {
@@ -340,7 +361,6 @@ func (d replayer) repeatRecorded(ctx context.Context) (s *harness.Summary, err e
 // -v, the logs of the nodes come first.
 func (d replayer) printComparison(c Comparison) error {
 	w := d.Stdout
-	recorded := c.Recorded
 	s := c.Replayed
 	if err := d.printLogs(s); err != nil {
 		return err
@@ -352,6 +372,19 @@ func (d replayer) printComparison(c Comparison) error {
 	for _, line := range d.printer().describeTally(&tally) {
 		fmt.Fprintln(w, Wrap(line, lineWidth, 2))
 	}
+	d.printAgreement(c)
+	fmt.Fprintf(w, "verdict: %s\n", Colored(w, s.Verdict))
+	var findings Findings
+	findings.Add(s)
+	findings.Print(w, d.Verbose)
+	return nil
+}
+
+// printAgreement prints whether a replay agrees with the recorded run, and otherwise their first difference.
+func (d replayer) printAgreement(c Comparison) {
+	w := d.Stdout
+	recorded := c.Recorded
+	s := c.Replayed
 	switch {
 	case recorded.TraceHash == "":
 		fmt.Fprintf(w,
@@ -370,9 +403,4 @@ func (d replayer) printComparison(c Comparison) error {
 			fmt.Fprintf(w, "cannot find the first difference: %v\n", err)
 		}
 	}
-	fmt.Fprintf(w, "verdict: %s\n", Colored(w, s.Verdict))
-	var findings Findings
-	findings.Add(s)
-	findings.Print(w, d.Verbose)
-	return nil
 }

@@ -59,6 +59,9 @@ func (s *shrinker) run(ctx context.Context, original *harness.Summary) (_ *harne
 	if err != nil || original.RunDir == "" {
 		return small, err
 	}
+	if err := s.driver.replayer().checkReplay(ctx, small); err != nil { // adds the messages and the stacks
+		return small, err
+	}
 	return small, s.updateReports(original, small)
 }
 

@@ -33,6 +33,7 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harnes
 	}
 	w := d.Stdout
 	fmt.Fprintln(w)
+	d.printer().printPage(exampleOf(s)) // the user can read it meanwhile
 	limit := fmt.Sprintf("%v of processor time", d.shrinkBudget)
 	if s.Config.Wall {
 		limit = d.shrinkBudget.String()
@@ -68,9 +69,12 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harnes
 	if s.RunDir == "" || ctx.Err() != nil {
 		return small
 	}
-	if _, err := d.verifier().makeAndSaveCase(ctx, s, small, d.shrinkBudget); err == nil {
+	switch _, err := d.verifier().makeAndSaveCase(ctx, s, small, d.shrinkBudget); {
+	case err == nil:
 		fmt.Fprintln(w, "case:", filepath.Join(s.RunDir, harness.CaseFile))
-	} else if ctx.Err() == nil {
+	case errors.Is(err, errNoCase):
+		fmt.Fprintf(w, "%v; add -shrink=%v to the replay command to search longer\n", err, retryFactor*d.shrinkBudget)
+	case ctx.Err() == nil:
 		fmt.Fprintf(w, "making a case failed: %v\n", err)
 	}
 	return small

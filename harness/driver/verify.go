@@ -63,7 +63,8 @@ func (d *Driver) Verify(ctx context.Context, dir string) (Answer, error) {
 }
 
 // EnsureCase makes the case of the failed run in dir on that run's build, unless it has one. It allows more
-// time than a search does, because that build may not be available later.
+// time than a search does, because that build may not be available later. It is no error if no attempt fails,
+// and the run remains without a case.
 func (d *Driver) EnsureCase(ctx context.Context, dir string) error {
 	if exists(filepath.Join(dir, harness.CaseFile)) {
 		return nil
@@ -76,7 +77,9 @@ func (d *Driver) EnsureCase(ctx context.Context, dir string) error {
 	if d.Wall {
 		budget = max(budget, lateCaseBudget)
 	}
-	_, err = d.verifier().makeCaseLate(ctx, dir, recorded, budget)
+	if _, err = d.verifier().makeCaseLate(ctx, dir, recorded, budget); errors.Is(err, errNoCase) {
+		return nil
+	}
 	return err
 }
 
@@ -128,7 +131,7 @@ func (d verifier) answerFor(ctx context.Context, dir string, recorded *harness.S
 		err = copyCase(dir, out)
 	case whyMissing != nil && a.Run == nil:
 		a.Reason = fmt.Sprintf("%s did not fail, but the run has no case, and %v; "+
-			"on that build, `ordeal replay -shrink=1m DIR` makes one", plural(a.Attempts, "attempt"), whyMissing)
+			"on that build, `ordeal replay -shrink=10m DIR` searches for one", plural(a.Attempts, "attempt"), whyMissing)
 	case a.Outcome == Fixed && !d.Wall && !d.hasChanged(recorded):
 		a.Outcome = CannotTell
 		a.Reason = "the failure did not recur, but the build is unchanged"
@@ -259,6 +262,9 @@ func (d verifier) caseOf(
 func (d verifier) makeCaseLate(
 	ctx context.Context, dir string, recorded *harness.Summary, budget time.Duration,
 ) (_ *cases.Case, err error) {
+	if recorded.FruitlessEffort >= budget {
+		return nil, fmt.Errorf("%w in an earlier search of %v", errNoCase, recorded.FruitlessEffort)
+	}
 	old := d.Driver
 	if d.hasChanged(recorded) {
 		if old, err = d.onRecordedBuild(recorded); err != nil {
@@ -304,14 +310,37 @@ func (d verifier) makeCaseLate(
 	return old.verifier().makeAndSaveCase(ctx, original, small, budget)
 }
 
+// errNoCase means that a search has found no timeline whose attempts fail. Such a timeline could never show a
+// fix, so it is not kept.
+var errNoCase = errors.New("no case was made")
+
+// noteFruitlessEffort records the budget of a search that has ended with errNoCase in the summary of the run in
+// dir, unless that is "". No search with at most that budget is then started without being requested.
+func noteFruitlessEffort(dir string, budget time.Duration) error {
+	if dir == "" {
+		return nil
+	}
+	s, err := harness.ReadSummary(dir)
+	if err != nil || s.Edited {
+		return err
+	}
+	s.FruitlessEffort = max(s.FruitlessEffort, budget)
+	return harness.WriteSummary(dir, s)
+}
+
 // makeAndSaveCase makes the case of a failure, and adds it to the directories and reports of both runs.
-// It prints a description to the console.
+// It prints a description to the console. If no attempt has the failure, the error wraps errNoCase.
 func (d verifier) makeAndSaveCase(
 	ctx context.Context, original, small *harness.Summary, budget time.Duration,
 ) (*cases.Case, error) {
 	c, spent, err := d.makeCase(ctx, original, small, budget)
 	if err != nil {
 		return nil, err
+	}
+	if c.Rate.Failures == 0 {
+		err := fmt.Errorf("%w, because the failure did not recur in %s with other timings",
+			errNoCase, plural(c.Rate.Attempts, "attempt"))
+		return nil, errors.Join(err, noteFruitlessEffort(original.RunDir, budget))
 	}
 	c.Effort = budget
 	// The issue of the original run is built from the other, and either may have a better case.

@@ -130,6 +130,9 @@ func (w *World) send(from *Node, b []byte) {
 		// The receiver sees the source address in place of the destination.
 		copy(b[offsetIP:], from.ip[:])
 	}
+	if w.cfg.Tap != nil {
+		w.tapSent(p, at)
+	}
 	w.scheduleArrival(w.link(from, p.to), p, at)
 }
 
@@ -195,6 +198,9 @@ func (w *World) deliver(p packet) {
 	case to.run != nil:
 		binary.LittleEndian.PutUint64(p.b[offsetTime:], uint64(p.at))
 		to.inbox = append(to.inbox, p.b)
+		if w.cfg.Tap != nil {
+			w.cfg.Tap.Arrived(p.seq, time.Duration(p.at-epoch))
+		}
 	case to.poweredOff:
 		if p.kind() == kindConnect { // the dialer retries until the node has power
 			to.pendingConnects = append(to.pendingConnects, p)

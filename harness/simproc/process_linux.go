@@ -126,6 +126,9 @@ func (p *process) end() string {
 	return p.cmd.ProcessState.String()
 }
 
+// pid returns the ID of the process.
+func (p *process) pid() int { return p.cmd.Process.Pid }
+
 // processorTime returns the processor time of a process that has ended.
 func (p *process) processorTime() time.Duration { return cputime.Of(p.cmd.ProcessState) }
 

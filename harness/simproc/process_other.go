@@ -33,6 +33,8 @@ func startProcess(Command, *os.File, *core) (*process, error) { return nil, errL
 
 func (*process) end() string { return "" }
 
+func (*process) pid() int { return 0 }
+
 func (*process) processorTime() time.Duration { return 0 }
 
 func (*process) watch(time.Duration) {}

@@ -44,6 +44,8 @@ type Config struct {
 	// CutsReset resets the connections of a link when its cut ends, as if they had timed out.
 	// Otherwise they deliver all data that was sent in the meantime.
 	CutsReset bool
+	// Tap, if not nil, observes the packets.
+	Tap Tap
 }
 
 // turnMaxDefault is a generous limit for one turn on a slow machine.
@@ -70,6 +72,8 @@ type World struct {
 	counts world.LinkEffects
 	// serve is the handler that Serve has registered, or nil.
 	serve func(from *Node, port int, request []byte)
+	// appointments holds the pending calls of Before.
+	appointments []appointment
 	// trace hashes the reports of all processes.
 	trace *xxhash.Digest
 	// turns counts the turns of all processes.
@@ -195,6 +199,10 @@ func (w *World) step(limit int64) {
 	// A packet that is sent in this turn arrives after until, so the processes are independent.
 	// Their reports are read in the order of the nodes, whichever finishes first.
 	until := w.now + int64(w.cfg.Latency) - 1
+	w.keepAppointments(until)
+	if w.err != nil {
+		return // a process may still be held
+	}
 	for len(w.queue) > 0 && w.queue[0].Key <= until {
 		w.deliver(w.queue.Pop())
 	}

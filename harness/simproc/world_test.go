@@ -56,6 +56,7 @@ func TestSeedDeterminesRun(t *testing.T) {
 	require.Equal(t, trace, traceAgain)
 	other, _ := runGreet(t, program, 2)
 	require.NotEqual(t, out, other)
+	t.Run("inspection", func(t *testing.T) { checkInspection(t, program) })
 	t.Run("stdio", func(t *testing.T) { checkStdio(t, program) })
 	t.Run("reset after a cut", func(t *testing.T) { checkCutsReset(t, program) })
 	t.Run("long pauses", func(t *testing.T) { checkLongPauses(t, program) })

@@ -11,6 +11,8 @@
 //   - Term is a Raft term of that region.
 package event
 
+import "reflect"
+
 // Topic delivers events of one type to its subscribers. The zero value has no subscribers, and
 // publishing to it is nearly free.
 type Topic[E any] struct{ subscribers []func(E) }
@@ -40,4 +42,32 @@ type Bus struct {
 	RegionTopics
 	DecisionTopics
 	MachineTopics
+}
+
+// anyTopic is implemented by a pointer to any Topic.
+type anyTopic interface {
+	onAny(wanted func() bool, f func(event any))
+}
+
+func (t *Topic[E]) onAny(wanted func() bool, f func(event any)) {
+	t.On(func(e E) {
+		if wanted() {
+			f(e)
+		}
+	})
+}
+
+// OnAll subscribes to all topics in the struct that topics points to, including those of its nested
+// structs. For each event, it calls wanted and then, if that returns true, f.
+func OnAll(topics any, wanted func() bool, f func(event any)) {
+	if topic, ok := topics.(anyTopic); ok {
+		topic.onAny(wanted, f)
+		return
+	}
+	v := reflect.ValueOf(topics).Elem()
+	for i := range v.NumField() {
+		if field := v.Field(i); field.Kind() == reflect.Struct && field.CanInterface() {
+			OnAll(field.Addr().Interface(), wanted, f)
+		}
+	}
 }

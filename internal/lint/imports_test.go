@@ -76,7 +76,7 @@ var sharedPackages = []sharedPackage{
 	{pkg: "internal/cputime", why: "it extends the standard library, and must not tie one layer to another"},
 	{
 		pkg:       "internal/phrase",
-		importers: []string{"nemesis", "checker", "workloads", "harness", "cluster", "cmd"},
+		importers: []string{"nemesis", "checker", "workloads", "harness", "cluster", "cmd", "internal/delve"},
 		imports:   []string{"world"},
 		why:       "it formats the messages of checks and faults",
 	},
@@ -85,6 +85,12 @@ var sharedPackages = []sharedPackage{
 		importers: []string{"checker", "harness", "cluster", "cmd"},
 		imports:   []string{"world"},
 		why:       "it holds the log lines that reports show",
+	},
+	{
+		pkg:       "internal/delve",
+		importers: []string{"harness"},
+		imports:   []string{"internal/phrase"},
+		why:       "it drives a debugger, for any system",
 	},
 	{
 		pkg:       "internal/apigen",

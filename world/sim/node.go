@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -203,6 +204,9 @@ func (w *World) boot(n *node) error {
 	}
 	w.tracer.add(TraceEvent{Time: w.now, Kind: KindBoot, Node: n.id, Ref: n.incarnation})
 
+	if w.inspector != nil {
+		w.inspector.Running(n.id)
+	}
 	w.stepping = n
 	w.steppingActor = 0
 	// If Boot panics, w.stepping stays set for DumpState; see World.unwinding.
@@ -390,7 +394,11 @@ func (w *World) send(n *node, actorID uint16, s world.Send, sum uint64) {
 	w.notifyDeparture(Departure{From: n.id, To: s.To.Node, Payload: s.Payload})
 	from := world.Addr{Node: n.id, Actor: actorID}
 	if w.filter != nil && n.id != s.To.Node {
-		s.Payload = w.filter(from, s.To, s.Payload)
+		whole := s.Payload
+		s.Payload = w.filter(from, s.To, whole)
+		if w.inspector != nil && !bytes.Equal(s.Payload, whole) {
+			w.inspectFiltered(n.id, s.To.Node, whole, s.Payload)
+		}
 		if s.Payload == nil {
 			return
 		}

@@ -25,6 +25,8 @@ type event struct {
 	payload []byte
 	// sum is the hash of payload at the time of sending. It is set only with Config.CheckPayloads.
 	sum uint64
+	// sentAt is the time at which an event that crosses a link was sent.
+	sentAt world.Time
 	// fn is the function of a KindCallback or kindSegment event.
 	fn func()
 }

@@ -132,10 +132,19 @@ const workerName = "ordeal-worker"
 // build builds a worker with a feature that the flags enable, and returns its path. The source
 // tree is not modified.
 func (t *tree) build(ctx context.Context, console *driver.Console, feature string, flags ...string) (string, error) {
+	worker := filepath.Join(t.cache, workerName)
+	if slices.Contains(flags, "-cover") {
+		worker += "-cover"
+	}
+	return worker, t.buildAs(ctx, console, worker, feature, append([]string{"-ldflags=-w"}, flags...)...)
+}
+
+// buildAs is like build, but writes the given file, and keeps the debug information unless a flag removes it.
+func (t *tree) buildAs(ctx context.Context, console *driver.Console, worker, feature string, flags ...string) error {
 	// If several processes start at once, one builds the worker and the others find it up to date.
 	lock, err := os.Open(t.cache)
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer lock.Close()
 	// Closing the file releases the lock. If locking is not supported, the build proceeds without.
@@ -149,11 +158,7 @@ func (t *tree) build(ctx context.Context, console *driver.Console, feature strin
 	notice := time.AfterFunc(buildNoticeDelay, func() { console.Line("building a worker with %s", feature) })
 	defer notice.Stop()
 
-	worker := filepath.Join(t.cache, workerName)
-	if slices.Contains(flags, "-cover") {
-		worker += "-cover"
-	}
-	args := []string{"build", "-buildvcs=false", "-ldflags=-w", "-o", worker}
+	args := []string{"build", "-buildvcs=false", "-o", worker}
 	args = append(args, flags...)
 	args = append(args, workerPackage)
 	cmd := exec.CommandContext(ctx, t.goCommand, args...)
@@ -161,7 +166,7 @@ func (t *tree) build(ctx context.Context, console *driver.Console, feature strin
 	cmd.Env = append(cmd.Environ(), ownModule...)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		return "", fmt.Errorf("build the worker (%s): %w\n%s", cmd, err, strings.TrimSpace(string(out)))
+		return fmt.Errorf("build the worker (%s): %w\n%s", cmd, err, strings.TrimSpace(string(out)))
 	}
-	return worker, nil
+	return nil
 }

@@ -55,6 +55,9 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 	d.OpenBuild = func(b harness.Build, paths map[string]string) (harness.Executor, error) {
 		return newPoolOf(paths[b.Files[0].Path]), nil
 	}
+	d.OpenDebugBuild = func(ctx context.Context) (harness.Executor, error) {
+		return newDebugPool(ctx, d.Console, options.Bug != "")
+	}
 	d.Traits = simtest.Traits
 	d.States = map[string]string{}
 	for _, s := range clustersim.States() {

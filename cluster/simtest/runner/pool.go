@@ -101,7 +101,9 @@ func (p *Pool) Run(ctx context.Context, c harness.Config) (s *harness.Summary, e
 
 	began := time.Now()
 	s, err = w.run(ctx, c, p.stallTimeout)
-	if err != nil || w.jobs >= p.jobsPerWorker {
+	// A debugger waits for its next breakpoint until the process ends.
+	wasHeld := c.Inspection != nil && c.Inspection.Hold != nil
+	if err != nil || w.jobs >= p.jobsPerWorker || wasHeld {
 		w.stop()
 		w = nil
 	}

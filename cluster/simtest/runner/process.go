@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/exec"
 	"slices"
@@ -107,6 +108,7 @@ func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.D
 		Program:    c.Program,
 		Subject:    c.Subject,
 		FailedOnly: c.FailedOnly,
+		Inspection: c.Inspection,
 	}
 	if err := json.NewEncoder(p.stdin).Encode(j); err != nil {
 		return nil, p.waitForCrash("before accepting the job")
@@ -126,6 +128,13 @@ func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.D
 				return nil, p.waitForCrash("during the run")
 			case r.ID != p.jobs:
 				return nil, p.internalError(r.Err)
+			case r.Held:
+				stallTimeout = math.MaxInt64 // the user may stay at a breakpoint for any time
+				stuck.Stop()
+				held := harness.HeldProcess{PID: p.cmd.Process.Pid, Entries: stepFunctions}
+				if err := c.Inspection.Attach(held); err != nil {
+					return nil, err
+				}
 			case r.Progress != nil:
 				stuck.Reset(stallTimeout)
 				if c.OnProgress != nil {

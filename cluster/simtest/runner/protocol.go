@@ -47,6 +47,7 @@ type job struct {
 	Program    string
 	Subject    harness.Subject
 	FailedOnly bool
+	Inspection *harness.Inspection
 }
 
 // report is a worker's message about a job. A job yields any number of progress reports, followed
@@ -56,6 +57,8 @@ type report struct {
 	ID int `json:"id"`
 	// Progress is set while the run continues. It also shows that the worker is not stuck.
 	Progress *harness.Progress `json:"progress,omitempty"`
+	// Held is set if the worker waits for a debugger; see harness.Hold.
+	Held bool `json:"held,omitempty"`
 	// Summary is set if the run has ended with a verdict.
 	Summary *harness.Summary `json:"summary,omitempty"`
 	// Script is Summary.Script, which the JSON of a summary omits.
@@ -136,6 +139,12 @@ func runJob(j job, run executeFunc, enc *json.Encoder) report {
 	c.Program = j.Program
 	c.Subject = j.Subject
 	c.FailedOnly = j.FailedOnly
+	c.Inspection = j.Inspection
+	if c.Inspection != nil {
+		c.Inspection.Attach = func(harness.HeldProcess) error {
+			return awaitDebugger(func() error { return enc.Encode(report{ID: j.ID, Held: true}) })
+		}
+	}
 	var last time.Time // the time of the last progress report
 	c.OnProgress = func(p harness.Progress) {
 		if now := time.Now(); now.Sub(last) >= progressEvery {

@@ -17,10 +17,10 @@ const stuckStepMessage = "infinite loop in a node"
 
 // watchSteps crashes this process if a node's step does not finish, because nothing in the
 // simulation can interrupt an infinite loop. The run then fails, and the stack traces show the
-// loop.
+// loop. It returns once a debugger may prolong a step.
 func watchSteps() {
 	var detector stuckStep
-	for {
+	for !debugged.Load() {
 		stuck := detector.observe(sim.Turns())
 		if stuck {
 			debug.SetTraceback("all")

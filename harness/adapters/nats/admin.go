@@ -87,6 +87,7 @@ func consumersOf(s store) []string {
 // Leads reports whether the client's server leads the stream of the workload.
 func (c *client) Leads(ctx context.Context, n *process.Node) (bool, error) {
 	s, err := c.info(ctx, "STREAM.INFO."+storeOf(n).name, nil)
+	n.NoteGroup(storeOf(n).name, s.Cluster.RaftGroup)
 	if err != nil {
 		return false, err
 	}

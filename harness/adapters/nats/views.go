@@ -84,6 +84,9 @@ func (c *client) Views(ctx context.Context, n *process.Node) (all []process.View
 	v := viewer{node: n, server: c.system.nc.ConnectedServerName(), minor: c.system.minorVersion()}
 	for _, name := range slices.Sorted(maps.Keys(own)) {
 		s := own[name]
+		for _, consumer := range s.Consumers {
+			n.NoteGroup(name, consumer.Cluster.RaftGroup)
+		}
 		thin := s.Config["num_replicas"] != float64(c.replicas)
 		if isGenerated(name) && (n.Past().Unrestored || !survives(n, isVolatile(s.Config), thin)) {
 			continue
@@ -98,6 +101,7 @@ func (c *client) Views(ctx context.Context, n *process.Node) (all []process.View
 		} else if err != nil {
 			return nil, fmt.Errorf("%w: %s does not serve: %w", harness.ErrCatchingUp, name, err)
 		}
+		n.NoteGroup(name, group.Cluster.RaftGroup)
 		if c.nodes == 1 || group.member(n) != "" {
 			all = append(all, v.ofStream(s)...)
 		}

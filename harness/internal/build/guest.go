@@ -26,7 +26,7 @@ func Guest(dir string, env []string, status io.Writer) (string, error) {
 		return "", err
 	}
 	path := filepath.Join(programs, guestName(dir, id))
-	o := toolchain.Options{Dir: dir, Package: ".", Out: path, Env: env}
+	o := toolchain.Options{Dir: dir, Package: ".", Out: path, Env: env, Stripped: true}
 	err := toolchain.IfChanged(o, id, func() error {
 		fmt.Fprintln(status, "building the harness for simulated time (takes a minute the first time)")
 		return toolchain.Build(context.Background(), o)

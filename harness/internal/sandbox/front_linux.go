@@ -75,7 +75,10 @@ func forwardSignals(signals chan os.Signal, supervisor io.Writer) {
 // startSupervisor starts the supervisor with as many namespaces as the machine permits. env is added
 // to its environment.
 func startSupervisor(l *cleanupList, env []string) (*exec.Cmd, *os.File, error) {
-	const spaces = unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWIPC
+	var spaces uintptr = unix.CLONE_NEWNS | unix.CLONE_NEWIPC
+	if !sharesNetwork() {
+		spaces |= unix.CLONE_NEWNET
+	}
 	tries := []uintptr{
 		spaces | unix.CLONE_NEWPID | unix.CLONE_NEWUSER,
 		// A PID namespace needs a new /proc, which cannot be mounted where a container engine masks

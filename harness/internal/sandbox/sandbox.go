@@ -1,6 +1,9 @@
 package sandbox
 
-import "time"
+import (
+	"os"
+	"time"
+)
 
 const (
 	// Grace is the time that the worker has to shut down and write its report after the first
@@ -41,3 +44,15 @@ func (s *Sandbox) RemoveOnExit(path string) error { return s.list.add(path) }
 // CancelRemoval records that path was deleted, so that it is not removed again after others have
 // reused it.
 func (s *Sandbox) CancelRemoval(path string) error { return s.list.forget(path) }
+
+// sharedNetworkVariable is set in the processes of a sandbox that has the network of the front process.
+const sharedNetworkVariable = "ORDEAL_SHARED_NETWORK"
+
+// ShareNetwork makes Enter keep the network of this process, so that other programs can connect to the
+// worker. The worker must then not change the network, whatever Features.Namespaces reports.
+func ShareNetwork() {
+	_ = os.Setenv(sharedNetworkVariable, "1") // the name and the value are valid
+}
+
+// sharesNetwork reports whether ShareNetwork was called.
+func sharesNetwork() bool { return os.Getenv(sharedNetworkVariable) != "" }

@@ -61,6 +61,9 @@ func setUpNamespaces() error {
 		}
 	}
 	_ = resolveHostName() // most servers work without it
+	if sharesNetwork() {
+		return nil
+	}
 	return LoopbackUp()
 }
 

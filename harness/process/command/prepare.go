@@ -98,6 +98,9 @@ func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 	c.recordVersion(d, requested)
 	c.enableUpgrades(d)
 
+	if d.AcceptsEditor() {
+		sandbox.ShareNetwork() // a simulated run has a network of its own
+	}
 	box, code, err := sandbox.Enter()
 	if box == nil {
 		// This is the first call. The runs are over, or the sandbox could not be started.
@@ -149,6 +152,7 @@ func (c *command) offerBuilds(d *driver.Driver, box *sandbox.Sandbox) {
 	d.BuildOptions = []string{"bin"}
 	if c.simulated {
 		d.RunOptions = simrun.RunOptions
+		d.Captures = true
 	}
 	if c.base != nil {
 		d.Base = c.baseExecutor(box)

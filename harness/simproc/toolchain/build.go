@@ -41,6 +41,8 @@ type Options struct {
 	// Env is added to the environment of `go build`. For example, "CGO_ENABLED=0" makes the program
 	// start faster.
 	Env []string
+	// Stripped omits the debug information, which saves time in linking. The program behaves the same.
+	Stripped bool
 }
 
 // Build writes an executable that runs as a simulated process if the environment variable SIM is
@@ -187,8 +189,13 @@ func (b builder) linkerFlags() (string, error) {
 	// A module for Go 1.22 or older has asynchronous timer channels, with which a synctest bubble
 	// cannot start.
 	godebug := strings.Replace(p.DefaultGODEBUG, "asynctimerchan=1", "asynctimerchan=0", 1)
+	// Compression would slow down both the linker and the start of a debugger.
+	debugInformation := "-compressdwarf=false"
+	if b.Stripped {
+		debugInformation = "-w"
+	}
 	// The overlay uses linknames that the linker rejects by default.
-	return "-w -checklinkname=0 -X=runtime.godebugDefault=" + godebug, nil
+	return debugInformation + " -checklinkname=0 -X=runtime.godebugDefault=" + godebug, nil
 }
 
 // Check returns nil if a program was built for simulation, and otherwise an error with the reason.

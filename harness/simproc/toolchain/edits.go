@@ -100,6 +100,10 @@ var edits = []edit{
 		effect: "allocation-pauses",
 	},
 
+	// A dump shows how long each goroutine has waited, and a debugger sees the simulated time.
+	{file: "runtime/runtime2.go", decl: "g", at: field, code: "simRanAt int64", effect: "run-times"},
+	{file: "runtime/proc.go", decl: "execute", at: entry, code: "if simOn { simNoteRun(gp) }", effect: "run-times"},
+
 	// The runtime's own clocks, which many programs use too.
 	{
 		file: "runtime/time_nofake.go", decl: "nanotime", at: entry, code: "if simOn { return simNow() }",

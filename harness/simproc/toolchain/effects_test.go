@@ -55,6 +55,7 @@ var effects = map[string]effect{
 	"preemption":        {output: "preempted: false\n$"},
 	"processors":        {output: "processors: 1\n$"},
 	"randomness":        {output: `random: \d+ \w+\n$`, random: true},
+	"run-times":         {output: "seconds: 90\n$"},
 	"scavenger":         {output: "released: false\n$"},
 	"select":            {output: "choices: [ab]{64}\n$", random: true},
 	"shuffle":           {output: "orders: 2\n$"},

@@ -24,8 +24,9 @@ import (
 // high for minutes, is therefore a leak.
 
 var leakProperty = checker.Property{
-	Title: "resource leak",
-	Text:  "The goroutines and descriptors of a server do not grow with the number of clients that have left.",
+	Title:  "resource leak",
+	Stalls: true,
+	Text:   "The goroutines and descriptors of a server do not grow with the number of clients that have left.",
 }
 
 const (
@@ -100,6 +101,10 @@ func (q *quietChecks) checkLeaks() error {
 		}
 	}
 	r := slices.MinFunc(growing, func(a, b resource) int {
+		// Goroutines often hold the descriptors, and only their count names a function.
+		if isDescriptors := a.name == descriptorsName; isDescriptors != (b.name == descriptorsName) {
+			return strings.Compare(b.name, a.name)
+		}
 		return strings.Compare(a.name+a.store.Name, b.name+b.store.Name)
 	})
 	v := leakProperty.Violation("the %s of %s grew with each of %d rounds of clients, from %d to %d, "+

@@ -24,12 +24,14 @@ import (
 // The properties of progress.
 var (
 	answerProperty = checker.Property{
-		Title: "call not answered",
-		Text:  "In a healthy cluster, each kind of call is answered through each node.",
+		Title:  "call not answered",
+		Stalls: true,
+		Text:   "In a healthy cluster, each kind of call is answered through each node.",
 	}
 	successProperty = checker.Property{
-		Title: harness.KindNoRecovery,
-		Text:  "Once all faults are healed, a system that has accepted writes accepts them again.",
+		Title:  harness.KindNoRecovery,
+		Stalls: true,
+		Text:   "Once all faults are healed, a system that has accepted writes accepts them again.",
 	}
 )
 

@@ -37,12 +37,14 @@ var (
 		Text:  "An upgrade of all nodes changes no field of a durable view. It may add fields.",
 	}
 	validityProperty = checker.Property{
-		Title: "valid operation failed",
-		Text:  "An operation that is declared valid succeeds while a quorum is healthy.",
+		Title:  "valid operation failed",
+		Stalls: true,
+		Text:   "An operation that is declared valid succeeds while a quorum is healthy.",
 	}
 	recoveryProperty = checker.Property{
-		Title: harness.KindNoRecovery,
-		Text:  "Without faults, all nodes serve again after a restart.",
+		Title:  harness.KindNoRecovery,
+		Stalls: true,
+		Text:   "Without faults, all nodes serve again after a restart.",
 	}
 )
 

@@ -18,6 +18,8 @@ type Run struct {
 	Nodes []*Node
 	// Clients holds the processes that the adapter has started for its clients.
 	Clients clientProcesses
+	// Groups holds the names of the Raft groups that the adapter has seen.
+	Groups groups
 	// Resources is nil unless the run is in progress.
 	Resources *Resources
 

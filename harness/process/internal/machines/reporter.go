@@ -99,6 +99,7 @@ func (r *reporter) AddToReport(page *report.Data) {
 		page.Ranges = []report.Range{{Region: singleRegion, To: report.Open}}
 		page.Leaders = r.cluster.leaders.history
 	}
+	page.Groups = r.cluster.state.Groups.All()
 	page.Nodes = nil // the harness lists only those that are still members
 	for _, m := range r.cluster.nodes {
 		if m.Role != nemesis.RoleClient {

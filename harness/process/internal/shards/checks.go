@@ -33,8 +33,9 @@ var (
 		Text:  "After the faults, no shard has a lower epoch than it had earlier.",
 	}
 	replicationProperty = checker.Property{
-		Title: "replicas not restored",
-		Text:  "After the faults, each shard has the declared number of replicas.",
+		Title:  "replicas not restored",
+		Stalls: true,
+		Text:   "After the faults, each shard has the declared number of replicas.",
 	}
 	balancingProperty = checker.Property{
 		Title: "balancing does not stop",

@@ -2,7 +2,6 @@ package simrun
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -56,8 +55,10 @@ const (
 	resultsFile = "results.json"
 	// reportDir is the guest's output directory.
 	reportDir = "report"
-	// dataDir is the guest's TMPDIR, and so holds the directories of the nodes.
+	// dataDir is the guest's TMPDIR.
 	dataDir = "data"
+	// nodesDir, in dataDir, holds the directories of the nodes.
+	nodesDir = "ordeal-nodes"
 )
 
 // latencies are the network latencies of consecutive seeds. Slow networks are cheaper to simulate
@@ -107,13 +108,14 @@ func (s *Executor) Run(ctx context.Context, t harness.Config) (*harness.Summary,
 		return nil, err
 	}
 	defer events.Close()
-	w, err := s.newWorld(p, dir, events)
+	in := newInspector(t.Inspection)
+	w, err := s.newWorld(p, dir, events, in.tap())
 	if err != nil {
 		return nil, err
 	}
 	defer w.Close()
 
-	host, err := s.newHost(w, p, dir, t.Observe)
+	host, err := s.newHost(w, p, dir, t)
 	if err != nil {
 		return nil, err
 	}
@@ -144,16 +146,20 @@ func (s *Executor) Run(ctx context.Context, t harness.Config) (*harness.Summary,
 	}
 	r.WallS = time.Since(began).Seconds()
 	r.ProcessorS = w.ProcessorTime().Seconds()
+	if err := in.writeCapture(r); err != nil {
+		return nil, err
+	}
 	if t.Out == "" || (t.FailedOnly && r.Verdict == checker.OK) {
 		return r, nil
 	}
 	renameErr := os.Rename(filepath.Join(dir, harness.EventsFile), filepath.Join(results, harness.EventsFile))
-	copyErr := s.copyResults(results, t, r)
-	return r, errors.Join(renameErr, copyErr)
+	copyErr := copyResults(results, t, r, func(page *report.Data) error { return in.addTo(page, host, results, r) })
+	keepErr := harness.KeepNodeFiles(t.Out, r, harness.FilesBelow(filepath.Join(dir, dataDir, nodesDir)))
+	return r, errors.Join(renameErr, copyErr, keepErr)
 }
 
 // newWorld returns the empty world of a plan. dir is the working directory of the run.
-func (s *Executor) newWorld(p runPlan, dir string, events *nodelog.Writer) (*simproc.World, error) {
+func (s *Executor) newWorld(p runPlan, dir string, events *nodelog.Writer, tap simproc.Tap) (*simproc.World, error) {
 	logEvent := func(at time.Duration, text string) { events.Add(nodelog.Line{At: world.Time(at), Text: text}) }
 	slowness := min(max(1, machines.ElectionMax(s.Adapter)/machines.DefaultElectionMax), slownessMax)
 	latency := latencies[p.seed()%uint64(len(latencies))]
@@ -163,6 +169,7 @@ func (s *Executor) newWorld(p runPlan, dir string, events *nodelog.Writer) (*sim
 		Events:    logEvent,
 		Latency:   latency * slowness,
 		CutsReset: p.seed()%2 == 1,
+		Tap:       tap,
 	})
 }
 
@@ -179,7 +186,7 @@ func keepPartialResults(dir, out string) error {
 	return os.CopyFS(out, os.DirFS(results))
 }
 
-// addResults sets r.Script and, for an observed run, r.Moments. dir is the working directory of the run.
+// addResults sets r.Script, r.Times.Origin and, for an observed run, r.Moments. dir is the working directory of the run.
 func addResults(host *simulated.Host, dir string, observed bool, r *harness.Summary) error {
 	text, err := os.ReadFile(filepath.Join(dir, resultsFile))
 	if err != nil {
@@ -190,6 +197,7 @@ func addResults(host *simulated.Host, dir string, observed bool, r *harness.Summ
 		return err
 	}
 	r.Script = results.Script
+	r.Times.Origin = results.Origin
 	if observed && r.Verdict == checker.FAIL {
 		r.SetMoments(host.Moments(results.Origin))
 	}
@@ -197,7 +205,7 @@ func addResults(host *simulated.Host, dir string, observed bool, r *harness.Summ
 }
 
 // newHost adds the nodes of a plan to w, and returns their host. dir is the working directory of the run.
-func (s *Executor) newHost(w *simproc.World, p runPlan, dir string, observe bool) (*simulated.Host, error) {
+func (s *Executor) newHost(w *simproc.World, p runPlan, dir string, t harness.Config) (*simulated.Host, error) {
 	blocksPath, err := createBlocksFile(dir)
 	if err != nil {
 		return nil, err
@@ -207,7 +215,8 @@ func (s *Executor) newHost(w *simproc.World, p runPlan, dir string, observe bool
 		Nodes:      xslices.Map(nodes, func(n *process.Node) string { return n.Name }),
 		Seed:       p.worldSeed(),
 		Pauses:     p.Pauses,
-		Observe:    observe,
+		Observe:    t.Observe,
+		Inspection: t.Inspection,
 		Locations:  s.Locations,
 		Server:     s.Settings.Bin,
 		BlocksPath: blocksPath,
@@ -247,8 +256,10 @@ func (s *Executor) simulate(
 		err = fmt.Errorf("simulated run did not finish within %v: %s", w.Now(), &out)
 	}
 	if console, ok := strings.CutSuffix(out.String(), doneLine); !ok {
-		exit := "simulated run exited without a result: " + host.Guest().ExitStatus()
-		return cmp.Or(strings.TrimSpace(console), exit), err
+		if console = strings.TrimSpace(console); console == "" && err == nil {
+			console = "simulated run exited without a result: " + host.Guest().ExitStatus()
+		}
+		return console, err
 	}
 	return "", err
 }
@@ -318,16 +329,18 @@ func (s *Executor) fillRunDir(dir string, plan []byte) error {
 const runDirPollInterval = 100 * time.Millisecond
 
 // copyResults renders the report, whose replay command and trace hash the run could not know, and
-// copies the run's files to the output directory.
-func (s *Executor) copyResults(dir string, t harness.Config, r *harness.Summary) error {
+// copies the run's files to the output directory. complete adds to the report.
+func copyResults(dir string, t harness.Config, r *harness.Summary, complete func(*report.Data) error) error {
+	var completeErr error
 	err := harness.UpdateReport(dir, func(page *report.Data) {
+		completeErr = complete(page)
 		page.System = t.Subject.String()
 		page.Replay = t.Replay
 		page.Reproduction = t.Reproduction()
 		page.Events = r.Events
 		page.TraceHash = r.TraceHash
 	})
-	if err != nil {
+	if err := errors.Join(err, completeErr); err != nil {
 		return err
 	}
 	// The driver writes the summary, with the values that the guest could not know.

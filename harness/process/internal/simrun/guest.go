@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"time"
 
@@ -86,6 +87,7 @@ func runSimulated(a process.Adapter) error {
 	t.System = servers.New(cfg)
 	t.Wall = true // the clock of this process is the simulated one
 	t.Out = reportDir
+	t.DataDir = filepath.Join(os.TempDir(), nodesDir) // the host keeps or removes it
 	t.LoadKnown = func(c *harness.Config) error { return loadKnown(host, c) }
 	t.DeferReport = true // the replay command names the output directory, which must not affect the guest
 	sum, err := harness.Runner{Executor: guestExecutor{}}.Run(context.Background(), t)

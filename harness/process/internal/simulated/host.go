@@ -30,6 +30,8 @@ type HostConfig struct {
 	Pauses int
 	// Observe is the run's harness.Config.Observe.
 	Observe bool
+	// Inspection is the run's harness.Config.Inspection.
+	Inspection *harness.Inspection
 	// Locations maps the paths of an earlier build's executables to where they are now.
 	Locations map[string]string
 	// Server is the path of the executable whose processes record the blocks that they enter, and
@@ -61,6 +63,10 @@ type Host struct {
 	hung error
 	// dump holds the goroutines of the first process that hung.
 	dump string
+	// holding is set while the processes that harness.Hold selects must wait for a debugger.
+	holding bool
+	// goroutines holds the result of Goroutines.
+	goroutines []harness.GoroutineDump
 	// traceHash and turns are those of the world at the request doEndTrace.
 	traceHash, turns uint64
 }
@@ -82,6 +88,9 @@ func NewHost(w *simproc.World, cfg HostConfig) *Host {
 		h.nodes = append(h.nodes, w.AddNode(name))
 	}
 	h.harnessNode = w.AddNode("trial")
+	if cfg.Inspection != nil {
+		h.inspect(cfg.Inspection)
+	}
 	w.Serve(func(from *simproc.Node, port int, b []byte) {
 		if from != h.harnessNode {
 			return
@@ -191,6 +200,7 @@ func (h *Host) doOnNode(r request, resp *response) error {
 			OnDelay:          func(d simproc.Delay) { h.noteDelay(r.Node, d) },
 			OnHold:           func(location string) { h.send(response{Node: r.Node, Held: location}) },
 			OnUsage:          func(u simproc.Usage) { h.send(response{Node: r.Node, Usage: &u}) },
+			Attach:           h.nextAttacher(n),
 			OnExit: func(status string) {
 				h.dump = cmp.Or(h.dump, n.HangDump())
 				h.noteExit(r.Path, status)

@@ -26,7 +26,8 @@ var simArgs struct {
 	pause uint64
 	// notes, if not 0, logs each random draw and allocation to file descriptor 5.
 	notes uint64
-	// observes, if not 0, reports each delay to the scheduler; see simReportDelay.
+	// observes is a sum of simObservesDelays, which reports each delay to the scheduler, and
+	// simObservesStart. It has one digit, so that the environment has the same size with any value.
 	observes uint64
 }
 
@@ -365,6 +366,9 @@ func simRoot() {
 	simBubble.total++
 	simBubble.running++
 	unlock(&simBubble.mu)
+	if simArgs.observes&simObservesStart != 0 {
+		simInspect(simInspectHold)
+	}
 	simMainGoroutine.bubble = simBubble
 	goready(simMainGoroutine, 0)
 	gopark(nil, nil, waitReasonSelectNoCases, traceBlockForever, 1)

@@ -184,7 +184,7 @@ var simDelayReport struct {
 //
 //go:nosplit
 func simReportDelay(point int, length int64, chosen bool) {
-	if !chosen && simArgs.observes == 0 {
+	if !chosen && simArgs.observes&simObservesDelays == 0 {
 		return
 	}
 	frame := simFrame{pc: sys.GetCallerPC(), sp: sys.GetCallerSP(), top: getg().stack.hi}

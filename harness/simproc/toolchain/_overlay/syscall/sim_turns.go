@@ -31,6 +31,12 @@ func simSetAhead(ns int64)
 //go:linkname simSetSeed runtime.simSetSeed
 func simSetSeed(state uint64)
 
+//go:linkname simInspect runtime.simInspect
+func simInspect(kind int64)
+
+// simInspectionsMax is the greatest end of a turn that stands for an inspection instead of a time.
+const simInspectionsMax = 2
+
 // Packet kinds.
 const (
 	simSyn       = 'S' // port: destination, port2: source
@@ -229,6 +235,11 @@ func simDrive() {
 		simReport(simNext())
 		in = simReceive(in)
 		until := int64(simGet64(in))
+		for until <= simInspectionsMax {
+			simInspect(until)
+			in = simReceive(in)
+			until = int64(simGet64(in))
+		}
 		for b := in[simTurnHeader:]; len(b) > 0; {
 			// Each packet starts with its length.
 			p := simPacket(b[:*(*uint32)(unsafe.Pointer(&b[0]))])

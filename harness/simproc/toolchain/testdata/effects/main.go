@@ -33,6 +33,7 @@ var probes = map[string]func(){
 	"preemption":        preemption,
 	"processors":        processors,
 	"randomness":        randomness,
+	"run-times":         runTimes,
 	"scavenger":         scavenger,
 	"select":            selects,
 	"shuffle":           shuffle,

@@ -1,0 +1,131 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"ordeal/checker"
+)
+
+// explanation explains the first violation of a run. The page and the issue both show it.
+type explanation struct {
+	// Observed describes what went wrong. It is "" if the last steps already do.
+	Observed string
+	// Expected states the correct result, or is "" if Guarantee suffices.
+	Expected string
+	// Guarantee states the violated property.
+	Guarantee string
+	// Failed names the keys, regions and nodes by which the steps were chosen, or is "".
+	Failed string
+	// Steps lists what led to the violation, in order.
+	Steps []step
+	// Race describes the pauses on which the failure depends, or is "".
+	Race string
+	// Scope has sentences about shrinking, and about what Steps omits.
+	Scope []string
+}
+
+// newExplanation returns the explanation of d, which must have a violation.
+func newExplanation(d *Data) *explanation {
+	v := &d.Violations[0]
+	s := &explanation{Expected: v.Expected(), Guarantee: guaranteeOf(d, v)}
+	if !isToldByEvents(v) {
+		s.Observed = observed(v)
+	}
+	steps, omissions := listSteps(d)
+	s.Steps = steps
+	if d.Source == "" {
+		s.Failed = describeFocus(d, NewFocus(v, d.Ranges))
+		s.Scope = append(s.Scope, describeShrinking(d))
+	}
+	if len(omissions) > 0 {
+		s.Scope = append(s.Scope, "Not listed: "+strings.Join(omissions, "; ")+".")
+	}
+	if c := d.Case; c != nil {
+		s.Race = strings.Join(c.Pauses, "; and ")
+		s.Scope = append(s.Scope, fmt.Sprintf("Its case, %s, has failed in %s with other timings.", c.File, c.Rate))
+	}
+	if len(d.Conditions) > 0 {
+		s.Scope = append(s.Scope, "Settings that are not listed as faults, but may matter: "+
+			strings.Join(d.Conditions, ", ")+".")
+	}
+	if d.NeedsNoFault {
+		s.Scope = append(s.Scope, "This failure needs no fault: none was injected.")
+	}
+	return s
+}
+
+// GuaranteeLabel introduces the guarantee, which may also have to state the expected result.
+func (s *explanation) GuaranteeLabel() string {
+	if s.Expected == "" {
+		return "Expected (the guarantee)"
+	}
+	return "Guarantee"
+}
+
+// intervalPattern matches the times of an operation in a message, which the steps already show.
+var intervalPattern = regexp.MustCompile(` at \[[\d.]+ s, [\d.]+ s\]`)
+
+// observed describes a violation without the words of its headline.
+func observed(v *checker.Violation) string {
+	name, detail := splitTitle(v)
+	// The title of a long message is abbreviated, and the message then has both forms.
+	if _, full, ok := strings.Cut(v.Message, checker.InFull); ok {
+		detail = full
+	} else if len(v.Ops) == 0 && v.Message != "" {
+		detail = strings.TrimPrefix(v.Detail(), name+": ")
+	}
+	if len(v.Ops) > 0 {
+		detail = intervalPattern.ReplaceAllString(detail, "")
+	}
+	return clipTo(cmp.Or(detail, v.Detail()), requestMax)
+}
+
+// isToldByEvents reports whether the message of v merely joins several events.
+func isToldByEvents(v *checker.Violation) bool {
+	addsDetail := func(e checker.Event) bool { return !strings.Contains(v.Message, e.Text) }
+	return len(v.Ops) == 0 && len(v.Events) > 1 && !slices.ContainsFunc(v.Events, addsDetail)
+}
+
+// guaranteeOf returns the guarantee of v, or else the text of the check that found it, or "".
+func guaranteeOf(d *Data, v *checker.Violation) string {
+	for _, c := range d.Checked {
+		if c.Title == v.Check {
+			return cmp.Or(v.Guarantee, c.Text)
+		}
+	}
+	return v.Guarantee
+}
+
+// describeShrinking states how far a reader can trust that the steps are necessary.
+func describeShrinking(d *Data) string {
+	switch s := d.Shrinking; {
+	case d.Shrunk != nil:
+		return "These steps are from the original run; the shrunk run is shorter."
+	case s == nil:
+		return "The run was not shrunk, so some steps may be irrelevant."
+	case s.TimedOut:
+		return fmt.Sprintf("Shrinking ran out of time after %s, so some steps may be unnecessary.",
+			plural(s.Attempts, "attempt"))
+	default:
+		return fmt.Sprintf("Shrinking removed all that it could, in %s.", plural(s.Attempts, "attempt"))
+	}
+}
+
+// totalPattern matches a reason that counts the violations of one checker.
+var totalPattern = regexp.MustCompile(`^\d+ [a-z ]+ in total$`)
+
+// isRedundantReason reports whether a reason repeats one of the violations, or counts them. Several
+// checkers may see one failure and count it in their own units, such as keys or responses.
+func isRedundantReason(d *Data, reason string) bool {
+	if len(d.Violations) > 0 && totalPattern.MatchString(reason) {
+		return true
+	}
+	return slices.ContainsFunc(d.Violations, func(v checker.Violation) bool {
+		return (v.Message != "" && strings.Contains(reason, v.Detail())) ||
+			(v.Headline != "" && strings.Contains(reason, v.Headline))
+	})
+}

@@ -1,0 +1,261 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/internal/xslices"
+	"ordeal/world"
+)
+
+// Inspected holds the evidence that is too costly to collect in every run. An exact replay of a failed
+// run adds it.
+type Inspected struct {
+	// Messages holds the result of SelectMessages.
+	Messages []Message
+	// Stacks shows the code behind the events and operations that the first violation cites, in their order.
+	Stacks []CallStack
+	// Waiting lists the goroutines that were blocked at the time of the first violation, the most
+	// suspicious first.
+	Waiting []WaitingGroup
+}
+
+// Frame is a call on a stack.
+type Frame struct {
+	// Function is the full name, such as "net/http.(*Server).Serve".
+	Function string
+	// File is the path of the source file.
+	File string
+	Line int
+}
+
+// Name returns the name of the function without the directory of its package.
+func (f Frame) Name() string {
+	outsideTypes, _, _ := strings.Cut(f.Function, "[")
+	return f.Function[strings.LastIndex(outsideTypes, "/")+1:]
+}
+
+// Position returns the line with the last two elements of its file's path, such as "store/read.go:41".
+func (f Frame) Position() string {
+	return fmt.Sprintf("%s:%d", path.Join(path.Base(path.Dir(f.File)), path.Base(f.File)), f.Line)
+}
+
+// String returns the position and the name.
+func (f Frame) String() string { return f.Position() + " in " + f.Name() }
+
+// CallStack is the stack with which a node has done something that a violation cites.
+type CallStack struct {
+	// Cited is the text of the event or the operation.
+	Cited string
+	// At is the time of the call.
+	At world.Time
+	// Node is the name of the node.
+	Node string
+	// Event names what the node has reported with this stack, such as "Elected".
+	Event string
+	// Frames begins with the innermost call, and is not empty.
+	Frames []Frame
+}
+
+// WaitingGroup is a set of blocked goroutines with the same innermost line of the server.
+type WaitingGroup struct {
+	// Nodes names the nodes that have such goroutines.
+	Nodes []string
+	// Count is the number of goroutines on all those nodes.
+	Count int
+	// Reason is the runtime's reason for the wait, such as "sync.Mutex.Lock" or "chan send".
+	Reason string
+	// Longest is the simulated time for which the oldest of them has waited.
+	Longest time.Duration
+	// Stuck is set if such a wait should have been brief, as one for a lock.
+	Stuck bool
+	// Frames is the stack of that goroutine, from the server's innermost line. It is not empty.
+	Frames []Frame
+}
+
+// String describes the group in one line.
+func (g WaitingGroup) String() string {
+	return fmt.Sprintf("%s on %s waited up to %v in %s at %v", plural(g.Count, "goroutine"),
+		strings.Join(g.Nodes, ", "), g.Longest.Round(time.Millisecond), g.Reason, g.Frames[0])
+}
+
+const (
+	// waitingShownMax and waitingPrintedMax bound the groups of goroutines in a report and in a terminal.
+	waitingShownMax   = 12
+	waitingPrintedMax = 3
+	// stacksPrintedMax bounds the stacks in a terminal, and callersPrinted the callers of each.
+	stacksPrintedMax = 3
+	callersPrinted   = 2
+)
+
+// stacks returns Inspected.Stacks, if the run was inspected.
+func (d *Data) stacks() []CallStack {
+	if d.Inspected == nil {
+		return nil
+	}
+	return d.Inspected.Stacks
+}
+
+// waiting returns the first groups of Inspected.Waiting if the first violation is a failure of progress.
+// Any server has goroutines that wait for work, so they would only distract from other failures.
+func (d *Data) waiting(limit int) []WaitingGroup {
+	if d.Inspected == nil || len(d.Violations) == 0 || !d.Violations[0].ConcernsProgress() {
+		return nil
+	}
+	return head(d.Inspected.Waiting, limit)
+}
+
+// Locations returns a few lines that tell where the code was at the first violation. It returns nil
+// unless the run was inspected.
+func (d *Data) Locations() (lines []string) {
+	for _, s := range tail(d.stacks(), stacksPrintedMax) {
+		line := fmt.Sprintf("%s on %s at %s: %v", s.Event, s.Node, checker.Clock(s.At), s.Frames[0])
+		if callers := head(s.Frames[1:], callersPrinted); len(callers) > 0 {
+			line += ", called by " + xslices.Join(callers, ", ", Frame.Name)
+		}
+		lines = append(lines, line)
+	}
+	waiting := d.waiting(waitingPrintedMax)
+	if len(waiting) > 0 && waiting[0].Stuck {
+		waiting = xslices.Filter(waiting, func(g WaitingGroup) bool { return g.Stuck })
+	}
+	return append(lines, xslices.Map(waiting, WaitingGroup.String)...)
+}
+
+// Citation is an event or an operation that a violation cites.
+type Citation struct {
+	// Text describes it.
+	Text string
+	// From and To are the invocation and the response of an operation. For an event, both are its time. If
+	// that is unknown, From is 0 and To is the time of the violation.
+	From, To world.Time
+	// Node has served the operation. It is 0 for an event, and if it is unknown.
+	Node world.NodeID
+	// Key is the key of an operation, or "".
+	Key string
+}
+
+// citationsMax bounds the result of Citations.
+const citationsMax = 12
+
+// Citations returns the last events and operations of the first violation. Unless it has a stack already, a
+// violation that cites nothing at the time of its detection counts as an event itself.
+func (d *Data) Citations() (all []Citation) {
+	if len(d.Violations) == 0 {
+		return nil
+	}
+	v := &d.Violations[0]
+	for _, o := range v.Ops {
+		if o.Return != checker.Never && o.Key != "" {
+			text := o.ClientName() + ": " + o.Call() + " → " + o.Response()
+			all = append(all, Citation{Text: text, From: o.Invoke, To: o.Return, Node: world.NodeID(o.Store), Key: o.Key})
+		}
+	}
+	for _, e := range v.Events {
+		all = append(all, Citation{Text: e.Text, From: e.At, To: cmp.Or(e.At, v.At)})
+	}
+	citesDetection := slices.ContainsFunc(all, func(c Citation) bool { return c.From == v.At })
+	if v.At != 0 && !citesDetection && v.Stack == "" {
+		all = append(all, Citation{Text: v.Detail(), From: v.At, To: v.At})
+	}
+	return tail(all, citationsMax)
+}
+
+// A Moment is a point of a run at which a debugger can stop.
+type Moment struct {
+	// At is the time on the run's clock.
+	At world.Time
+	// Node is the name of the node that is most concerned, or "" if the run has no nodes.
+	Node string
+	// Line is a position such as "/src/read.go:41" that the node executes at that time, or "".
+	Line string
+	// Crash is set if the node is about to panic.
+	Crash bool
+}
+
+// StepMoment returns the start of the step with the given number in the report. The error completes a
+// sentence about the number.
+func (d *Data) StepMoment(number int) (Moment, error) {
+	if len(d.Violations) == 0 {
+		return Moment{}, fmt.Errorf("is no step, because the verdict was %s", d.Verdict)
+	}
+	steps, _ := listSteps(d)
+	if number < 1 || number > len(steps) {
+		return Moment{}, fmt.Errorf("is no step of the report, which has steps 1 to %d", len(steps))
+	}
+	s := steps[number-1]
+	if s.from == 0 {
+		return Moment{}, fmt.Errorf("is a step without a time")
+	}
+	isOfStep := func(stack CallStack) bool { return stack.At == s.from }
+	if i := slices.IndexFunc(d.stacks(), isOfStep); i >= 0 {
+		return momentOf(d.stacks()[i]), nil
+	}
+	return Moment{At: s.from, Node: d.serverName(cmp.Or(s.node, d.failedNode()))}, nil
+}
+
+// momentOf returns the moment of the innermost call of a stack.
+func momentOf(s CallStack) Moment {
+	return Moment{At: s.At, Node: s.Node, Line: fmt.Sprintf("%s:%d", s.Frames[0].File, s.Frames[0].Line)}
+}
+
+// FailureMoment returns the moment just before the first violation: that of its last stack, the invocation
+// of its wrong operation, or its detection. Its time is 0 if the run has none of these.
+func (d *Data) FailureMoment() Moment {
+	m := Moment{Node: d.serverName(d.failedNode())}
+	if len(d.Violations) == 0 {
+		return m
+	}
+	if stacks := d.stacks(); len(stacks) > 0 {
+		return momentOf(slices.MaxFunc(stacks, func(a, b CallStack) int { return cmp.Compare(a.At, b.At) }))
+	}
+	v := &d.Violations[0]
+	m.At = v.At
+	m.Crash = strings.Contains(v.Stack, "goroutine ")
+	if len(v.Ops) > 0 {
+		m.At = wrongOp(v).Invoke
+	}
+	if waiting := d.waiting(1); len(waiting) > 0 && !slices.Contains(waiting[0].Nodes, m.Node) {
+		m.Node = waiting[0].Nodes[0]
+	}
+	return m
+}
+
+// wrongOp returns the operation of v that has the wrong response, or else its last one.
+func wrongOp(v *checker.Violation) *checker.Op {
+	for i := range v.Ops {
+		if isWrong(v, &v.Ops[i]) {
+			return &v.Ops[i]
+		}
+	}
+	return &v.Ops[len(v.Ops)-1]
+}
+
+// failedNode returns the node that has given the wrong response, or else one that the first violation
+// concerns, or 0.
+func (d *Data) failedNode() world.NodeID {
+	if len(d.Violations) == 0 {
+		return 0
+	}
+	v := &d.Violations[0]
+	concerned := itemAt(v.Objects().Nodes, 0)
+	if len(v.Ops) == 0 {
+		return concerned
+	}
+	wrong := wrongOp(v)
+	request := itemAt(d.Requests, enclosingRequest(d.Requests, wrong))
+	return cmp.Or(world.NodeID(wrong.Store), request.Node, concerned)
+}
+
+// serverName returns the name of a node or, for 0, that of the first one.
+func (d *Data) serverName(id world.NodeID) string {
+	if id == 0 {
+		return itemAt(d.Nodes, 0).Name
+	}
+	return d.nodeName(id)
+}

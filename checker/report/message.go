@@ -1,0 +1,192 @@
+package report
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ordeal/world"
+)
+
+// Clients is the name that stands for all clients in a Message.
+const Clients = "clients"
+
+// Message is a message between two nodes, or between a client and a node.
+type Message struct {
+	// Sent is the time at which it left its sender.
+	Sent world.Time
+	// Arrived is the time at which it reached its receiver, or 0 if it never has.
+	Arrived world.Time
+	// From and To are names of nodes, or Clients.
+	From, To string
+	// Region is the region that it concerns, or 0.
+	Region uint64
+	// Text begins with its type, as in "MsgVote term 6 index 30 logterm 5". It has one line.
+	Text string
+	// About has the keys and names that it concerns, separated by spaces. It is "" if the message may
+	// concern any, as one of Raft does.
+	About string
+	// Loss is the reason why it has not arrived, or "".
+	Loss string
+}
+
+// RaftMessage holds the fields of a Raft message, with the names that etcd's library gives them.
+type RaftMessage struct {
+	// Type is a name such as "MsgApp".
+	Type                         string
+	Term, Index, LogTerm, Commit uint64
+	// Entries is the number of entries, which follow Index.
+	Entries int
+	// Snapshot is the index of the snapshot, or 0.
+	Snapshot uint64
+	Reject   bool
+	// Hint is the last index that the sender of a rejection may have in common with the receiver.
+	Hint uint64
+}
+
+// String returns the type and the fields that are set, for Message.Text.
+func (m RaftMessage) String() string {
+	b := []byte(m.Type)
+	add := func(name string, value uint64) {
+		if value != 0 {
+			b = strconv.AppendUint(append(b, " "+name+" "...), value, 10)
+		}
+	}
+	if m.Reject {
+		b = append(b, " REJECT"...)
+	}
+	add("term", m.Term)
+	add("index", m.Index)
+	add("logterm", m.LogTerm)
+	add("entries", uint64(m.Entries))
+	add("commit", m.Commit)
+	add("snapshot", m.Snapshot)
+	add("hint", m.Hint)
+	return string(b)
+}
+
+// messagesHeader is the first line of a file of messages. Its version changes with the columns.
+const messagesHeader = "# v1: sent\tarrived\tfrom\tto\tregion\tmessage\tabout\tloss"
+
+// WriteMessages writes one line for each message, with tabs between the fields and times in seconds.
+func WriteMessages(w io.Writer, all []Message) error {
+	out := bufio.NewWriter(w)
+	fmt.Fprintln(out, messagesHeader)
+	for _, m := range all {
+		fmt.Fprintf(out, "%.9f\t%.9f\t%s\t%s\t%d\t%s\t%s\t%s\n",
+			m.Sent.Seconds(), m.Arrived.Seconds(), m.From, m.To, m.Region, m.Text, m.About, m.Loss)
+	}
+	return out.Flush()
+}
+
+// ReadMessages reads the output of WriteMessages. It returns an error for any other text.
+func ReadMessages(r io.Reader) (all []Message, err error) {
+	lines := bufio.NewScanner(r)
+	if !lines.Scan() || lines.Text() != messagesHeader {
+		return nil, fmt.Errorf("read messages: unsupported first line %.40q", lines.Text())
+	}
+	for lines.Scan() {
+		f := strings.Split(lines.Text(), "\t")
+		invalid := len(f) != strings.Count(messagesHeader, "\t")+1
+		number := func(i int) uint64 {
+			n, err := strconv.ParseUint(strings.Replace(itemAt(f, i), ".", "", 1), 10, 64)
+			invalid = invalid || err != nil
+			return n
+		}
+		m := Message{Sent: world.Time(number(0)), Arrived: world.Time(number(1)), Region: number(4)}
+		if invalid {
+			return nil, fmt.Errorf("read messages: line %d is invalid", len(all)+2)
+		}
+		m.From, m.To, m.Text, m.About, m.Loss = f[2], f[3], f[5], f[6], f[7]
+		all = append(all, m)
+	}
+	return all, lines.Err()
+}
+
+// messagesPerStep is the number of messages that a report keeps on each side of a step.
+const messagesPerStep = 300
+
+// SelectMessages returns the messages that the report of d needs: those that concern its first violation,
+// and are near one of its steps. all must be sorted by the time of sending.
+func SelectMessages(d *Data, all []Message) (kept []Message) {
+	if len(d.Violations) == 0 {
+		return nil
+	}
+	subject := d.failedSubject()
+	related := slices.DeleteFunc(slices.Clone(all), func(m Message) bool { return !subject.hasMessage(&m) })
+	needed := make([]bool, len(related))
+	keepAround := func(at world.Time) {
+		middle := firstSentFrom(related, at)
+		for i := max(0, middle-messagesPerStep); i < min(len(related), middle+messagesPerStep); i++ {
+			needed[i] = true
+		}
+	}
+	steps, _ := listSteps(d)
+	for _, s := range steps {
+		keepAround(s.from)
+	}
+	keepAround(subject.end)
+	for i, m := range related {
+		if needed[i] {
+			kept = append(kept, m)
+		}
+	}
+	return kept
+}
+
+// firstSentFrom returns the index of the first of the sorted messages that was not sent before t.
+func firstSentFrom(all []Message, t world.Time) int {
+	i, _ := slices.BinarySearchFunc(all, t, func(m Message, t world.Time) int {
+		if m.Sent < t {
+			return -1
+		}
+		return 1
+	})
+	return i
+}
+
+// repeatedMessage stands for a message and its repetitions, such as heartbeats that report no change.
+type repeatedMessage struct {
+	Message
+	// count is the number of all of them.
+	count int
+	// last is the time at which the last one was sent.
+	last world.Time
+}
+
+// label returns the text of the message, with its region if asked, and with its repetitions.
+func (m repeatedMessage) label(withRegion bool) string {
+	text := m.Text
+	if withRegion && m.Region != 0 {
+		text = fmt.Sprintf("region %d: %s", m.Region, text)
+	}
+	if m.count > 1 {
+		text += fmt.Sprintf(" (%d times, until %.3f s)", m.count, m.last.Seconds())
+	}
+	return text
+}
+
+// foldRepeats merges each message into the previous one of its link and its region, if they are equal.
+// Messages of clients are never merged, because equal requests are different operations.
+func foldRepeats(all []Message) (folded []repeatedMessage) {
+	type channel struct {
+		from, to string
+		region   uint64
+	}
+	latest := map[channel]int{} // an index in folded
+	for _, m := range all {
+		c := channel{from: m.From, to: m.To, region: m.Region}
+		i, found := latest[c]
+		if found && folded[i].Text == m.Text && folded[i].Loss == m.Loss && m.From != Clients && m.To != Clients {
+			folded[i].count++
+			folded[i].last = m.Sent
+			continue
+		}
+		latest[c] = len(folded)
+		folded = append(folded, repeatedMessage{Message: m, count: 1, last: m.Sent})
+	}
+	return folded
+}

@@ -1,0 +1,232 @@
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"ordeal/checker/report"
+	"ordeal/cluster"
+	"ordeal/internal/phrase"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/raft"
+	"ordeal/world"
+)
+
+// DescribeMessages returns the messages in a packet of a cluster, as harness.MessageDescriber specifies. The
+// roles of the nodes follow from their IDs, so they may have left the cluster.
+func DescribeMessages(p world.Packet) []report.Message {
+	_, fromServer := cluster.NodeName(p.From)
+	_, toServer := cluster.NodeName(p.To)
+	switch isReply := p.Kind == world.PacketReply; {
+	case p.Kind == world.PacketReset:
+		return []report.Message{{Text: "connection reset"}}
+	case isReply && cluster.IsPD(p.From):
+		return []report.Message{describeEnvelope(decodeOrEmpty(p.Payload, &ordealpb.PDResponse{}), " response")}
+	case isReply && fromServer:
+		return []report.Message{describeEnvelope(decodeOrEmpty(p.Payload, &ordealpb.Response{}), " response")}
+	case cluster.IsPD(p.To):
+		return describePDRequest(decodeOrEmpty(p.Payload, &ordealpb.PDRequest{}))
+	case p.Kind == world.PacketRequest && toServer:
+		return []report.Message{describeEnvelope(decodeOrEmpty(p.Payload, &ordealpb.Request{}), "")}
+	case toServer:
+		return describeStorePacket(decodeOrEmpty(p.Payload, &ordealpb.StorePacket{}))
+	}
+	return nil
+}
+
+// describePDRequest returns a request to PD, or the Raft messages between two of its members.
+func describePDRequest(req *ordealpb.PDRequest) (all []report.Message) {
+	if req.GetPdPacket() == nil {
+		return []report.Message{describeEnvelope(req, "")}
+	}
+	for _, encoded := range req.GetPdPacket().GetRaft() {
+		all = append(all, report.Message{Text: describeRaft(encoded)})
+	}
+	return all
+}
+
+// describeStorePacket returns the messages in a packet to a store, apart from its signs of life.
+func describeStorePacket(p *ordealpb.StorePacket) (all []report.Message) {
+	for _, m := range p.GetRaft() {
+		described := report.Message{Region: m.GetRegionId(), Text: describeRaft(m.GetMessage())}
+		if m.GetIsTombstone() {
+			described.Text = string(RemovalNotice)
+		} else if m.GetExtra() != nil {
+			described.Text = describeEnvelope(m.GetExtra(), "").Text
+		}
+		described.Text += fmt.Sprintf(", peer %d to %d, epoch v%d c%d", m.GetFromPeer().GetId(), m.GetToPeer().GetId(),
+			m.GetRegionEpoch().GetVersion(), m.GetRegionEpoch().GetConfVer())
+		all = append(all, described)
+	}
+	add := func(t MessageType, region uint64, m proto.Message) {
+		all = append(all, report.Message{Region: region, Text: describeBody(string(t), m).Text})
+	}
+	for _, c := range p.GetSnapshotChunks() {
+		add(SnapshotChunk, c.GetRegionId(), c)
+	}
+	for _, a := range p.GetSnapshotAcks() {
+		add(SnapshotAck, a.GetRegionId(), a)
+	}
+	for _, q := range p.GetMergeQueries() {
+		add(MergeQuery, q.GetSourceId(), q)
+	}
+	for _, a := range p.GetMergeAnswers() {
+		add(MergeAnswer, a.GetSourceId(), a)
+	}
+	if p.GetPd() != nil {
+		all = append(all, describeEnvelope(p.GetPd(), " response"))
+	}
+	return all
+}
+
+// describeRaft returns the text of an encoded Raft message.
+func describeRaft(encoded []byte) string {
+	m := decodeOrEmpty(encoded, &raft.Message{})
+	return report.RaftMessage{
+		Type:     m.GetType().String(),
+		Term:     m.GetTerm(),
+		Index:    m.GetIndex(),
+		LogTerm:  m.GetLogTerm(),
+		Commit:   m.GetCommit(),
+		Entries:  len(m.GetEntries()),
+		Snapshot: m.GetSnapshot().GetMetadata().GetIndex(),
+		Reject:   m.GetReject(),
+		Hint:     m.GetRejectHint(),
+	}.String()
+}
+
+// describeEnvelope returns the message in an envelope, named after its field and a suffix.
+func describeEnvelope(envelope proto.Message, suffix string) report.Message {
+	name, body := wire.BodyName(envelope), wire.Inner(envelope)
+	switch e := envelope.(type) {
+	case *ordealpb.Request:
+		name = callName(e, e.GetTxn())
+	case *ordealpb.Response:
+		name = callName(e, e.GetTxn())
+	}
+	if body == nil {
+		body = envelope
+	}
+	m := describeBody(cmp.Or(name, "empty")+suffix, body)
+	if _, isCall := body.(wire.Call); !isCall {
+		m.About = "" // only the keys of a call tell which operation a message belongs to
+	}
+	return m
+}
+
+const (
+	// messageTextMax bounds the text of a message, and fieldTextMax that of one of its byte strings.
+	messageTextMax = 240
+	fieldTextMax   = 24
+	// keysAboutMax bounds the keys in report.Message.About.
+	keysAboutMax = 16
+)
+
+// describeBody returns a message with its fields, the first region among them, and its keys.
+func describeBody(name string, body proto.Message) report.Message {
+	d := &bodyDescriber{}
+	d.text.WriteString(name)
+	d.addFields(body.ProtoReflect())
+	if d.context != nil { // it is long, and much the same in all requests
+		d.addFields(d.context)
+	}
+	return report.Message{
+		Region: d.region,
+		Text:   phrase.Clip(d.text.String(), messageTextMax),
+		About:  strings.Join(d.keys, " "),
+	}
+}
+
+// bodyDescriber collects the results of describeBody.
+type bodyDescriber struct {
+	text   strings.Builder
+	region uint64
+	keys   []string
+	// context is the context of a call, or nil.
+	context protoreflect.Message
+}
+
+// addFields adds the fields of m that are set, in the order of their declaration. It omits the header,
+// which is the same in all messages of PD.
+func (d *bodyDescriber) addFields(m protoreflect.Message) {
+	fields := m.Descriptor().Fields()
+	for i := range fields.Len() {
+		f := fields.Get(i)
+		if !m.Has(f) || f.IsMap() || (f.Name() == "header" && !hasError(m.Get(f))) {
+			continue
+		}
+		if !f.IsList() {
+			d.addValue(f, m.Get(f))
+			continue
+		}
+		for list, j := m.Get(f).List(), 0; j < min(list.Len(), keysAboutMax); j++ {
+			d.addValue(f, list.Get(j))
+		}
+	}
+}
+
+// hasError reports whether a value is a message with a field named error.
+func hasError(v protoreflect.Value) bool {
+	m, ok := v.Interface().(protoreflect.Message)
+	if !ok {
+		return false
+	}
+	f := m.Descriptor().Fields().ByName("error")
+	return f != nil && m.Has(f)
+}
+
+// addValue adds one value of a field.
+func (d *bodyDescriber) addValue(f protoreflect.FieldDescriptor, v protoreflect.Value) {
+	name := string(f.Name())
+	if name == "context" && f.Kind() == protoreflect.MessageKind {
+		d.context = v.Message()
+		return
+	}
+	d.text.WriteString(" " + name + "=")
+	switch f.Kind() {
+	case protoreflect.MessageKind:
+		d.addMessage(v.Message())
+	case protoreflect.BytesKind:
+		b := v.Bytes()
+		d.text.WriteString(strconv.QuoteToASCII(string(b[:min(len(b), fieldTextMax)])))
+		if (name == "key" || name == "keys") && len(d.keys) < keysAboutMax {
+			d.keys = append(d.keys, strings.Join(strings.FieldsFunc(string(b), func(r rune) bool { return r <= ' ' }), " "))
+		}
+	case protoreflect.StringKind:
+		d.text.WriteString(strconv.QuoteToASCII(v.String()))
+	case protoreflect.EnumKind:
+		if value := f.Enum().Values().ByNumber(v.Enum()); value != nil {
+			d.text.WriteString(string(value.Name()))
+		}
+	default:
+		d.text.WriteString(v.String())
+		if name == "region_id" && d.region == 0 {
+			d.region = v.Uint()
+		}
+	}
+}
+
+// addMessage adds a nested message. The most frequent ones have a short form.
+func (d *bodyDescriber) addMessage(m protoreflect.Message) {
+	switch nested := m.Interface().(type) {
+	case *metapb.Region:
+		d.region = cmp.Or(d.region, nested.GetId())
+		d.text.WriteString(strings.Trim(strconv.QuoteToASCII(region.Format(nested)), `"`))
+	case *metapb.RegionEpoch:
+		fmt.Fprintf(&d.text, "v%d,c%d", nested.GetVersion(), nested.GetConfVer())
+	case *metapb.Peer:
+		fmt.Fprintf(&d.text, "s%d:%d", nested.GetStoreId(), nested.GetId())
+	default:
+		d.text.WriteString("{")
+		d.addFields(m)
+		d.text.WriteString(" }")
+	}
+}

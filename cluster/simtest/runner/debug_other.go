@@ -1,0 +1,6 @@
+//go:build !linux
+
+package runner
+
+// allowTracing does nothing on this system.
+func allowTracing() {}

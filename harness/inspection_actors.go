@@ -1,0 +1,152 @@
+package harness
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+
+	"ordeal/checker/report"
+	"ordeal/nemesis"
+	"ordeal/world"
+	"ordeal/world/sim"
+)
+
+// MessageDescriber is implemented by a System of actors that can explain its packets. Without it, the
+// diagrams of a report show only their kinds and sizes.
+type MessageDescriber interface {
+	// NodeName returns the name of any node, even of one that has left the cluster. isServer is false for a
+	// client, and for a node of the harness.
+	NodeName(id world.NodeID) (name string, isServer bool)
+	// DescribeMessages returns the messages in a packet, with the fields Text, Region and About. A reply
+	// inherits the last two from its request unless it has them.
+	DescribeMessages(p world.Packet) []report.Message
+}
+
+// actorInspector performs an Inspection in a simulated world of actors.
+type actorInspector struct {
+	*Inspection
+	world     *sim.World
+	describer MessageDescriber
+	// journeys holds the latest packets, up to twice MessagesMax.
+	journeys []sim.Journey
+	// held is set once the process has waited for a debugger.
+	held bool
+}
+
+// inspect makes the environment's world perform an inspection of the system.
+func (e *environment) inspect(in *Inspection, system System) {
+	e.inspector = &actorInspector{Inspection: in, world: e.sim, describer: plainDescriber{e}}
+	if describer, ok := system.(MessageDescriber); ok {
+		e.inspector.describer = describer
+	}
+	e.sim.SetInspector(e.inspector)
+}
+
+// Running implements sim.Inspector.
+func (in *actorInspector) Running(node world.NodeID) {
+	if in.Hold == nil || in.world.Now() < in.Hold.At {
+		return
+	}
+	sim.Seconds = in.world.Now().Seconds()
+	sim.Node, _ = in.describer.NodeName(node)
+	if in.held {
+		return
+	}
+	in.held = true
+	if err := in.Attach(HeldProcess{PID: os.Getpid()}); err != nil {
+		panic(fmt.Sprintf("wait for a debugger: %v", err))
+	}
+}
+
+// Ended implements sim.Inspector.
+func (in *actorInspector) Ended(j sim.Journey) {
+	if !in.KeepsMessagesAt(j.At) {
+		return
+	}
+	if len(in.journeys) == 2*MessagesMax {
+		in.journeys = slices.Delete(in.journeys, 0, MessagesMax)
+	}
+	in.journeys = append(in.journeys, j)
+}
+
+// messages returns the messages of the packets that have arrived or were lost, in that order.
+func (in *actorInspector) messages() (all []report.Message) {
+	requests := map[world.CallID]report.Message{}
+	for _, j := range in.journeys[max(0, len(in.journeys)-MessagesMax):] {
+		for _, m := range in.describe(j) {
+			if j.Kind == world.PacketRequest {
+				requests[j.Call] = m
+			} else if j.Call != 0 {
+				m.Region = cmp.Or(m.Region, requests[j.Call].Region)
+				m.About = cmp.Or(m.About, requests[j.Call].About)
+			}
+			all = append(all, in.withJourney(m, j))
+		}
+	}
+	return all
+}
+
+// describe returns the messages of a journey. Those in its rest have another journey.
+func (in *actorInspector) describe(j sim.Journey) []report.Message {
+	messages := in.describer.DescribeMessages(j.Packet)
+	if j.Rest == nil {
+		return messages
+	}
+	j.Payload = j.Rest
+	for _, passed := range in.describer.DescribeMessages(j.Packet) {
+		if i := slices.Index(messages, passed); i >= 0 {
+			messages = slices.Delete(messages, i, i+1)
+		}
+	}
+	return messages
+}
+
+// withJourney returns a message with its times and its parties.
+func (in *actorInspector) withJourney(m report.Message, j sim.Journey) report.Message {
+	party := func(id world.NodeID) string {
+		name, isServer := in.describer.NodeName(id)
+		if isServer {
+			return name
+		}
+		m.Text += " (" + name + ")"
+		return report.Clients
+	}
+	m.From = party(j.From)
+	m.To = party(j.To)
+	// A node calls itself for a client whose connection it terminates, as one of gRPC.
+	if j.From == j.To && j.Kind == world.PacketRequest {
+		m.From = report.Clients
+	} else if j.From == j.To && j.Call != 0 {
+		m.To = report.Clients
+	}
+	m.Sent = j.At
+	m.Loss = j.Loss
+	if j.Loss == "" {
+		m.Arrived = j.At.Add(j.Took)
+	}
+	return m
+}
+
+// plainDescriber is the MessageDescriber of a system that has none of its own.
+type plainDescriber struct{ env *environment }
+
+func (d plainDescriber) NodeName(id world.NodeID) (name string, isServer bool) {
+	var nodes []nemesis.Node
+	if d.env.target != nil {
+		nodes = d.env.target.Nodes()
+	}
+	for _, n := range nodes {
+		if n.ID == id && n.Name != "" {
+			return n.Name, n.Role != nemesis.RoleClient
+		}
+	}
+	if id > nodesMax {
+		return "harness", false
+	}
+	return fmt.Sprintf("s%d", id), true
+}
+
+func (plainDescriber) DescribeMessages(p world.Packet) []report.Message {
+	return []report.Message{{Text: fmt.Sprintf("%v of %d bytes", p.Kind, len(p.Payload))}}
+}

@@ -1,0 +1,137 @@
+package harness
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"iter"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"ordeal/checker"
+)
+
+const (
+	// nodeFilesBytesMax bounds the data in the NodesDir of a run. Blocks of zeros take no space, and do not
+	// count.
+	nodeFilesBytesMax = 64 << 20
+	// nodeFileBytesMax bounds the size of a file that is read at all, including its zeros.
+	nodeFileBytesMax = 256 << 20
+	// nodeFileBlockBytes is the unit in which zeros are skipped.
+	nodeFileBlockBytes = 64 << 10
+	// omittedFile, in NodesDir, lists the files that were not kept.
+	omittedFile = "omitted.txt"
+)
+
+// NodeFiles yields the files of all nodes. A path begins with the name of its node, as in "n1/wal/0.log".
+// The reader is valid until the next file, and is nil for a file that cannot be kept.
+type NodeFiles = iter.Seq2[string, io.Reader]
+
+// FileOwner is implemented by a System whose nodes have their files elsewhere than in Testbed.Dir.
+type FileOwner interface {
+	// NodeFiles is called after a run has failed, and after Stop.
+	NodeFiles() NodeFiles
+}
+
+// FilesBelow returns the regular files below a directory that has a subdirectory for each node.
+func FilesBelow(dir string) NodeFiles {
+	return func(yield func(string, io.Reader) bool) {
+		// An entry that cannot be read is reported as one that cannot be kept.
+		_ = fs.WalkDir(os.DirFS(dir), ".", func(path string, entry fs.DirEntry, err error) error {
+			if err == nil && !entry.Type().IsRegular() {
+				return nil
+			}
+			var content io.Reader
+			if f, err := os.Open(filepath.Join(dir, path)); err == nil {
+				defer f.Close()
+				if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && info.Size() <= nodeFileBytesMax {
+					content = f
+				}
+			}
+			if !yield(path, content) {
+				return fs.SkipAll
+			}
+			return nil
+		})
+	}
+}
+
+// KeepNodeFiles copies the files of the nodes to the NodesDir of the run in dir, if that run has a failure
+// that is neither known nor documented. A file that would exceed nodeFilesBytesMax is only listed.
+func KeepNodeFiles(dir string, s *Summary, files NodeFiles) error {
+	if s.Verdict != checker.FAIL || s.Signature().Status != StatusNew {
+		return nil
+	}
+	left := nodeFilesBytesMax
+	var omitted []string
+	for name, content := range files {
+		used, err := 0, errNoRoom
+		path := filepath.Join(dir, NodesDir, name)
+		if content != nil {
+			used, err = copySparsely(path, content, left)
+		}
+		if errors.Is(err, errNoRoom) {
+			omitted = append(omitted, name)
+			err = os.RemoveAll(path)
+		}
+		if err != nil {
+			return fmt.Errorf("keep the file %s: %w", name, err)
+		}
+		left -= used
+	}
+	if omitted == nil {
+		return nil
+	}
+	text := fmt.Sprintf("A run keeps at most %d MiB of its nodes' files. It has omitted:\n%s\n",
+		nodeFilesBytesMax>>20, strings.Join(omitted, "\n"))
+	_, err := copySparsely(filepath.Join(dir, NodesDir, omittedFile), strings.NewReader(text), len(text))
+	return err
+}
+
+// errNoRoom means that a file has more data than may be kept.
+var errNoRoom = errors.New("no room for the file")
+
+// copySparsely writes a file with holes in the place of blocks of zeros, and returns the size of its other
+// blocks. If that would exceed limit, it returns 0 and errNoRoom.
+func copySparsely(path string, content io.Reader, limit int) (used int, err error) {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return 0, err
+	}
+	f, err := os.Create(path)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	block := make([]byte, nodeFileBlockBytes)
+	for size := int64(0); ; {
+		n, err := io.ReadFull(content, block)
+		if errors.Is(err, io.EOF) {
+			return used, f.Truncate(size)
+		} else if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
+			return 0, err
+		}
+		if bytes.Count(block[:n], []byte{0}) < n {
+			if used += n; used > limit {
+				return 0, errNoRoom
+			}
+			if _, err := f.WriteAt(block[:n], size); err != nil {
+				return 0, err
+			}
+		}
+		size += int64(n)
+	}
+}
+
+// keepNodeFiles calls KeepNodeFiles with the files of the run's system, unless the caller of the run owns them.
+func (res *results) keepNodeFiles(sum *Summary) error {
+	if owner, ok := res.cfg.System.(FileOwner); ok {
+		return KeepNodeFiles(res.cfg.Out, sum, owner.NodeFiles())
+	}
+	if dir := res.env.testbed.Dir; dir != "" && res.cfg.DataDir == "" {
+		return KeepNodeFiles(res.cfg.Out, sum, FilesBelow(dir))
+	}
+	return nil
+}

@@ -1,0 +1,86 @@
+package simrun
+
+import (
+	"bufio"
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"ordeal/checker/report"
+	"ordeal/harness"
+	"ordeal/harness/process/internal/simulated"
+	"ordeal/harness/process/internal/traffic"
+	"ordeal/harness/simproc"
+)
+
+// inspector collects the results of a harness.Inspection. Its methods do nothing if it is nil.
+type inspector struct {
+	*harness.Inspection
+	packets traffic.Recorder
+}
+
+// newInspector returns the inspector of a run, or nil if the run has no inspection.
+func newInspector(in *harness.Inspection) *inspector {
+	if in == nil {
+		return nil
+	}
+	return &inspector{Inspection: in}
+}
+
+// tap returns the simproc.Config.Tap of the run.
+func (in *inspector) tap() simproc.Tap {
+	if in == nil {
+		return nil
+	}
+	return &in.packets
+}
+
+// writeCapture writes the capture of the run r, if one is wanted. It adds a warning to r if packets are missing.
+func (in *inspector) writeCapture(r *harness.Summary) error {
+	if in == nil {
+		return nil
+	}
+	if full := in.packets.FullAt(); full != 0 {
+		warning := fmt.Sprintf("the packets after %v were too many to record", full-r.Times.Origin)
+		r.Warnings = append(r.Warnings, warning)
+	}
+	if in.Capture == "" {
+		return nil
+	}
+	err := harness.ReplaceFile(in.Capture, func(w io.Writer) error {
+		out := bufio.NewWriter(w)
+		return cmp.Or(in.packets.WriteCapture(out, r.Times.Origin), out.Flush())
+	})
+	if err != nil {
+		return harness.Usagef("capture: %w", err)
+	}
+	return nil
+}
+
+// addTo adds the messages and the goroutines of the run r to its report, and to its directory dir.
+func (in *inspector) addTo(page *report.Data, host *simulated.Host, dir string, r *harness.Summary) error {
+	if in == nil {
+		return nil
+	}
+	messages := slices.DeleteFunc(in.packets.Messages(r.Times.Origin, host.Party), func(m report.Message) bool {
+		return !in.KeepsMessagesAt(m.Sent)
+	})
+	if err := harness.AddMessages(dir, page, messages); err != nil {
+		return err
+	}
+	dumps := host.Goroutines()
+	if r.Times.Failure != in.FailedAt || len(dumps) == 0 {
+		return nil // they would be those of an arbitrary time
+	}
+	page.Inspected.Waiting = harness.GroupWaiting(dumps)
+	r.Locations = page.Locations()
+	var text strings.Builder
+	for _, dump := range dumps {
+		fmt.Fprintf(&text, "# %s at %.3f s\n\n%s", dump.Node, in.FailedAt.Seconds(), dump.Text)
+	}
+	return os.WriteFile(filepath.Join(dir, harness.GoroutinesFile), []byte(text.String()), 0o644)
+}

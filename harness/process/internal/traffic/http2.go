@@ -1,0 +1,143 @@
+package traffic
+
+import (
+	"bytes"
+	"encoding/binary"
+	"path"
+	"strings"
+
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
+
+	"ordeal/checker/report"
+)
+
+const (
+	// headerTableBytes is the initial size of the table that compresses headers (RFC 9113, section 6.5.2).
+	headerTableBytes = 4096
+	// grpcPrefixBytes is the size of the flag and the length that precede each message of gRPC.
+	grpcPrefixBytes = 5
+)
+
+// isHTTP2 reports whether a dialer's data begins a connection of HTTP/2.
+func isHTTP2(data []byte) bool { return bytes.HasPrefix(data, []byte(http2.ClientPreface)) }
+
+// call is one stream of a connection of HTTP/2.
+type call struct {
+	// path is the method of gRPC, such as "/etcdserverpb.KV/Put".
+	path   string
+	isGRPC bool
+	// about is that field of the first request.
+	about string
+	// pending holds the data of an incomplete message, in the direction that is being decoded.
+	pending []byte
+}
+
+// decodeHTTP2 emits each message of gRPC and each error. Other calls show as requests and pieces of data.
+func (c *connection) decodeHTTP2(emit emitter) {
+	calls := map[uint32]*call{}
+	eachFrame(&c.requests, len(http2.ClientPreface), func(p *packet, frame http2.Frame) {
+		id := frame.Header().StreamID
+		if headers, ok := frame.(*http2.MetaHeadersFrame); ok && calls[id] == nil {
+			isGRPC := strings.HasPrefix(headerValue(headers, "content-type"), "application/grpc")
+			calls[id] = &call{path: headers.PseudoValue("path"), isGRPC: isGRPC}
+			if !isGRPC {
+				emit(p, newMessage(headers.PseudoValue("method"), []string{calls[id].path}))
+			}
+		} else if data, ok := frame.(*http2.DataFrame); ok && calls[id] != nil {
+			calls[id].addRequestData(p, data.Data(), emit)
+		}
+	})
+	//tidy:maporder each call is reset by itself
+	for _, c := range calls {
+		c.pending = nil
+	}
+	eachFrame(&c.responses, 0, func(p *packet, frame http2.Frame) {
+		if c := calls[frame.Header().StreamID]; c != nil {
+			c.addResponseFrame(p, frame, emit)
+		}
+	})
+}
+
+// eachFrame calls visit for each frame after an offset, with the packet that has its end.
+func eachFrame(s *stream, offset int, visit func(*packet, http2.Frame)) {
+	rest := bytes.NewReader(s.data[offset:])
+	framer := http2.NewFramer(nil, rest)
+	framer.ReadMetaHeaders = hpack.NewDecoder(headerTableBytes, nil)
+	for {
+		frame, err := framer.ReadFrame()
+		if err != nil {
+			return
+		}
+		visit(s.packetBefore(len(s.data)-rest.Len()), frame)
+	}
+}
+
+// headerValue returns the value of a header, or "".
+func headerValue(headers *http2.MetaHeadersFrame, name string) string {
+	for _, field := range headers.RegularFields() {
+		if field.Name == name {
+			return field.Value
+		}
+	}
+	return ""
+}
+
+// addRequestData emits the requests that some data completes.
+func (c *call) addRequestData(p *packet, data []byte, emit emitter) {
+	for _, body := range c.split(data) {
+		m, isRaft := describeTinyKVRequest(c.path, body)
+		if !isRaft {
+			m = c.describe("", body)
+		}
+		if c.about == "" {
+			c.about = m.About
+		}
+		if m.Text != "" {
+			emit(p, m)
+		}
+	}
+}
+
+// addResponseFrame emits the responses that a frame completes, or the error that ends the call.
+func (c *call) addResponseFrame(p *packet, frame http2.Frame, emit emitter) {
+	switch frame := frame.(type) {
+	case *http2.DataFrame:
+		for _, body := range c.split(frame.Data()) {
+			m := c.describe(" response", body)
+			m.About = strings.TrimSpace(c.about + " " + m.About)
+			emit(p, m)
+		}
+	case *http2.MetaHeadersFrame:
+		if status := headerValue(frame, "grpc-status"); status != "" && status != "0" {
+			m := newMessage(path.Base(c.path)+" error "+status+":", []string{headerValue(frame, "grpc-message")})
+			m.About = c.about
+			emit(p, m)
+		}
+	}
+}
+
+// split adds data to the current direction, and returns the messages that are now complete.
+func (c *call) split(data []byte) (messages [][]byte) {
+	if !c.isGRPC {
+		return [][]byte{data}
+	}
+	c.pending = append(c.pending, data...)
+	for len(c.pending) >= grpcPrefixBytes {
+		end := grpcPrefixBytes + int(binary.BigEndian.Uint32(c.pending[1:]))
+		if end > len(c.pending) {
+			break
+		}
+		messages = append(messages, c.pending[grpcPrefixBytes:end])
+		c.pending = c.pending[end:]
+	}
+	return messages
+}
+
+// describe returns a message of the call, which is named after the method and a suffix.
+func (c *call) describe(suffix string, body []byte) report.Message {
+	if !c.isGRPC {
+		return newMessage(c.path+suffix, readableParts(body))
+	}
+	return newMessage(path.Base(c.path)+suffix, protoStrings(body, 0 /* depth */))
+}

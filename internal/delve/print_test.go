@@ -1,0 +1,40 @@
+package delve
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestParsePrint(t *testing.T) {
+	t.Parallel()
+	p, err := ParsePrint(`kv.go:7 s.term, len(m["a,b"]) if key == "k3"`)
+	require.NoError(t, err)
+	require.Equal(t, Print{Location: "kv.go:7", Expressions: []string{"s.term", `len(m["a,b"])`}, Condition: `key == "k3"`}, p)
+	for text, want := range map[string]string{
+		"kv.go:7":           "want FILE:LINE and expressions",
+		"kv.go:7 a +":       "invalid expression",
+		"kv.go:7 a if b ==": "invalid expression",
+		"kv.go:7 a) + (b":   "want FILE:LINE and expressions",
+	} {
+		_, err := ParsePrint(text)
+		require.ErrorContains(t, err, want, text)
+	}
+}
+
+func TestValuesTakeOneLine(t *testing.T) {
+	t.Parallel()
+	letter := variable{Kind: reflect.Uint, RealType: "uint8", Value: "107"}
+	one := variable{Kind: reflect.Int, Value: "1"}
+	request := variable{Kind: reflect.Struct, Addr: 1, Len: 6, Children: []variable{
+		{Name: "sizeCache", Kind: reflect.Int, Value: "0"},
+		{Name: "Key", Kind: reflect.Slice, Len: 3, Children: []variable{letter, letter}},
+		{Name: "Note", Kind: reflect.String, Len: 2, Value: "a\n"},
+		{Name: "Next", Kind: reflect.Pointer, Children: []variable{{Kind: reflect.Struct}}},
+		{Name: "Votes", Kind: reflect.Map, Len: 1, Children: []variable{one, one}},
+		{Name: "Term", Unreadable: "optimized away"},
+	}}
+	pointer := variable{Kind: reflect.Pointer, Children: []variable{request}}
+	require.Equal(t, `{Key:"kk"… Note:"a\n" Next:nil Votes:map[1:1] Term:(unreadable: optimized away)}`, pointer.String())
+}

@@ -1,0 +1,188 @@
+package delve
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"syscall"
+)
+
+// Session specifies where a user's session with one process begins, and how the user takes part.
+type Session struct {
+	// Delve is the result of Find.
+	Delve string
+	// Node is the node in whose code the process stops, if it runs all nodes.
+	Node string
+	// Break is the location at which the process stops, or "" for one of its entries.
+	Break string
+	// Listen is the TCP address for editors, or "" for a terminal.
+	Listen string
+	// Stdin and Stdout are those of the terminal.
+	Stdin  io.Reader
+	Stdout io.Writer
+	// Stopped is called when the process has stopped, before the user takes over. address is where the server
+	// listens for editors, or "".
+	Stopped func(seconds float64, address string)
+}
+
+// ErrNotReached is the result of a session whose process has ended before it stopped.
+var ErrNotReached = errors.New("the process ended before it got there")
+
+// Start releases a process, and performs the session in the background. It ends when the user quits or ctx
+// ends. With Listen, it also ends when runEnded is closed. wait returns its result.
+func (c Session) Start(ctx context.Context, process Process, runEnded <-chan struct{}) (wait func() error, err error) {
+	s, err := attach(c.Delve, process.PID, c.Listen)
+	if err != nil {
+		return nil, err
+	}
+	breakpoints, err := c.setBreakpoints(s, process)
+	if err == nil {
+		err = s.release(process)
+	}
+	if err != nil {
+		s.close()
+		return nil, err
+	}
+	done := make(chan error, 1)
+	go func() {
+		stop := context.AfterFunc(ctx, func() { _ = s.cmd.Process.Kill() }) // a stopped process could not exit
+		defer stop()
+		err := c.perform(ctx, s, breakpoints, runEnded)
+		s.close()
+		done <- err
+	}()
+	return func() error { return <-done }, nil
+}
+
+// setBreakpoints sets the breakpoints at one of which the session begins, and returns their IDs.
+func (c Session) setBreakpoints(s *server, process Process) (ids []int, err error) {
+	condition := ""
+	if process.Node == "" {
+		condition = "sim.Node == " + strconv.Quote(c.Node)
+	}
+	locations := process.Entries
+	if c.Break != "" {
+		locations = []string{c.Break}
+	}
+	for _, text := range locations {
+		l, err := s.locate(text)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", text, err)
+		}
+		id, err := s.breakAt(l, condition)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", text, err)
+		}
+		ids = append(ids, id)
+	}
+	return ids, nil
+}
+
+// perform runs the process to its first stop, removes the breakpoints, and hands it to the user.
+func (c Session) perform(ctx context.Context, s *server, breakpoints []int, runEnded <-chan struct{}) error {
+	if _, err := s.resume(); errors.Is(err, errExited) {
+		return ErrNotReached
+	} else if err != nil {
+		return err
+	}
+	for _, id := range breakpoints {
+		if err := s.clearBreakpoint(id); err != nil {
+			return err
+		}
+	}
+	seconds, err := s.seconds()
+	if err != nil {
+		return err
+	}
+	if c.Listen == "" {
+		c.Stopped(seconds, "")
+		return c.runTerminal(ctx, s)
+	}
+	c.Stopped(seconds, s.address)
+	select {
+	case <-s.exited:
+	case <-runEnded:
+	}
+	return nil
+}
+
+// runTerminal runs Delve's terminal client on the connection to the server, until the user quits.
+func (c Session) runTerminal(ctx context.Context, s *server) error {
+	socket := filepath.Join(s.dir, "client")
+	listener, err := net.Listen("unix", socket)
+	if err != nil {
+		return err
+	}
+	defer listener.Close()
+	go func() {
+		if client, err := listener.Accept(); err == nil {
+			defer client.Close()
+			go forwardRequests(client, s.conn)
+			_, _ = io.Copy(client, s.conn) // the client reports a lost connection
+		}
+	}()
+
+	args := []string{"connect", "unix:" + socket}
+	if showsSource := c.Break != "" || c.Node != ""; showsSource {
+		script := filepath.Join(s.dir, "init")
+		if err := os.WriteFile(script, []byte("list\n"), 0o600); err != nil {
+			return err
+		}
+		args = append(args, "--init="+script)
+	}
+	client := exec.CommandContext(ctx, c.Delve, args...)
+	client.Cancel = func() error { return client.Process.Signal(syscall.SIGTERM) }
+	client.WaitDelay = exitTimeout
+	if !isTerminal(c.Stdout) {
+		client.Env = append(os.Environ(), "TERM=dumb") // turns off the colors
+	}
+	client.Stdin = c.Stdin
+	client.Stdout = c.Stdout
+	client.Stderr = c.Stdout
+	if err := client.Run(); !errors.As(err, new(*exec.ExitError)) { // the client prints its own errors
+		return err
+	}
+	return nil
+}
+
+// isTerminal reports whether w writes to a character device.
+func isTerminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := f.Stat()
+	return err == nil && info.Mode()&os.ModeCharDevice != 0
+}
+
+// forwardRequests copies the requests of a terminal client to the server. When its user quits, that client asks
+// whether to kill the process, by default with yes. Here it always detaches instead, so that the run can end.
+func forwardRequests(client io.Reader, server io.Writer) {
+	in, out := json.NewDecoder(client), json.NewEncoder(server)
+	for {
+		var request struct {
+			Method string          `json:"method"`
+			Params json.RawMessage `json:"params"`
+			ID     json.RawMessage `json:"id"`
+		}
+		if in.Decode(&request) != nil {
+			return
+		}
+		switch request.Method {
+		case "RPCServer.AttachedToExistingProcess":
+			request.Method = "RPCServer.IsMulticlient" // its result lacks the answer, which then is no
+		case "RPCServer.Detach":
+			request.Params = json.RawMessage(`[{"Kill": false}]`)
+		}
+		if out.Encode(request) != nil {
+			return
+		}
+	}
+}
