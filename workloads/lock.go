@@ -82,6 +82,9 @@ func (c *Ctx) holdLock(name string, hold time.Duration, abandon bool) bool {
 	// The system starts a lease at some time during the request, so count from the request's start.
 	trusted := op.Invoke.Add(lockValidity)
 	renewals := 0
+	// The release is recorded in advance, for the moment at which the lease may run out. If the run ends
+	// during the hold, the history must not claim that the client has relied on its lock forever.
+	release := c.Rec.Begin(checker.Op{Kind: checker.Release, Key: name}, trusted)
 	c.describeResponse(func() string {
 		return fmt.Sprintf("acquired; %d renewals were acknowledged, so the lease was valid until at least %s",
 			renewals, checker.Clock(trusted))
@@ -95,6 +98,7 @@ func (c *Ctx) holdLock(name string, hold time.Duration, abandon bool) bool {
 		}
 		if err := write(c, renew); err == nil {
 			trusted = began.Add(lockValidity)
+			release.Invoke = trusted
 			renewals++
 		}
 	}
@@ -104,7 +108,7 @@ func (c *Ctx) holdLock(name string, hold time.Duration, abandon bool) bool {
 
 	// The release is backdated if the lease ran out before it, since the lock may have had another
 	// holder since then.
-	release := c.Rec.Begin(checker.Op{Kind: checker.Release, Key: name}, min(trusted, c.Proc.Now()))
+	release.Invoke = min(trusted, c.Proc.Now())
 	if !abandon {
 		// If this fails, the lease frees the lock.
 		_ = write(c, func(ctx context.Context, l Locks) error { return l.Unlock(ctx, name) })

@@ -372,3 +372,33 @@ func TestFinalDrainEmptiesALongQueue(t *testing.T) {
 		require.Empty(t, left, name)
 	}
 }
+
+// silentService is a service whose renewals of locks never arrive, so that its leases expire.
+type silentService struct{ service }
+
+func (s *silentService) Client(p world.Proc, i int) workloads.KV {
+	return silentClient{serviceClient{service: &s.service, p: p, id: i}}
+}
+
+// silentClient is a client of a silentService.
+type silentClient struct{ serviceClient }
+
+func (silentClient) Renew(context.Context, string, time.Duration) error { return errTimeout }
+
+// TestRunThatEndsDuringAHold checks that the history releases an expired lock, although the run ends before
+// its holder has stopped trying to renew it.
+func TestRunThatEndsDuringAHold(t *testing.T) {
+	t.Parallel()
+	for seed := uint64(1); seed <= 3; seed++ {
+		r, err := harness.Run(harness.Config{
+			System:   &silentService{},
+			Workload: "lock",
+			Nemesis:  "none",
+			Seed:     seed,
+			Duration: 40 * time.Second,
+			CutAt:    world.Time(10 * time.Second),
+		})
+		require.NoError(t, err)
+		require.NotEqual(t, checker.FAIL, r.Verdict, "seed %d: %v", seed, r.Reasons)
+	}
+}
