@@ -40,9 +40,19 @@ func (f Frame) Name() string {
 	return f.Function[strings.LastIndex(outsideTypes, "/")+1:]
 }
 
-// Position returns the line with the last two elements of its file's path, such as "store/read.go:41".
+// Position returns the line with the end of its file's path, such as "system/store/read.go:41". That end has
+// the directories that are also in the import path, and at least one. It is usually relative to the module.
 func (f Frame) Position() string {
-	return fmt.Sprintf("%s:%d", path.Join(path.Base(path.Dir(f.File)), path.Base(f.File)), f.Line)
+	parents := strings.TrimSuffix(f.Function, f.Name()) // of the package, each followed by a slash
+	dir := path.Dir(f.File)
+	shown := path.Join(path.Base(dir), path.Base(f.File))
+	for parents = path.Clean(parents); strings.Contains(parents, "/"); parents = path.Dir(parents) {
+		if dir = path.Dir(dir); path.Base(dir) != path.Base(parents) {
+			break
+		}
+		shown = path.Join(path.Base(dir), shown)
+	}
+	return fmt.Sprintf("%s:%d", shown, f.Line)
 }
 
 // String returns the position and the name.

@@ -137,10 +137,19 @@ func logCandidates(d *Data, v *checker.Violation) (all []logCandidate) {
 		// A lagging replica may still be in a state that its region has left.
 		return focus.Rate(world.Objects{Regions: []uint64{l.Region}}, l.At.Add(-logAround), l.At) == Unrelated
 	}
-	clues := cluesOf(v)
+	// An object may have been damaged long before a check has looked at it.
+	keys := head(d.subjectOf(v).focus.Failed.Keys, opsMax)
+	isEarlyWarning := func(l *nodelog.Line) bool {
+		if l.At >= window.from || l.Event != "" || !namesAny(l.Text, keys) {
+			return false
+		}
+		level := parseLogLine(l).Level
+		return level == levelWarn || level == levelError
+	}
+	clues := append(cluesOf(v), xslices.Filter(keys, func(key string) bool { return len(key) >= clueMin })...)
 	for i := range d.Logs {
 		l := &d.Logs[i]
-		if window.distance(instant(l.At)) > 0 || isUnrelated(l) || strings.Contains(v.Stack, l.Message()) {
+		if (window.distance(instant(l.At)) > 0 && !isEarlyWarning(l)) || isUnrelated(l) || strings.Contains(v.Stack, l.Message()) {
 			continue
 		}
 		c := logCandidate{line: l, entry: parseLogLine(l), distance: target.distance(instant(l.At))}
@@ -162,6 +171,11 @@ func logCandidates(d *Data, v *checker.Violation) (all []logCandidate) {
 		all = append(all, c)
 	}
 	return all
+}
+
+// namesAny reports whether text has one of the names as a whole word.
+func namesAny(text string, names []string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return mentions(text, name) })
 }
 
 // cluesOf returns the keys of a violation, and the innermost causes of its operations' errors.

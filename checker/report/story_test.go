@@ -189,3 +189,15 @@ func TestBrowserDrawsTheMessages(t *testing.T) {
 	}
 	require.Empty(t, b.consoleErrors())
 }
+
+func TestPositionIsRelativeToTheModule(t *testing.T) {
+	t.Parallel()
+	for want, frame := range map[string]Frame{
+		"system/store/read.go:4": {Function: "db/system/store.(*Store).read", File: "/src/db/system/store/read.go"},
+		"etcdserver/raft.go:4":   {Function: "example.com/server/v3/etcdserver.run", File: "/v3@v3.5.4/etcdserver/raft.go"},
+		"stuck/main.go:4":        {Function: "main.main", File: "/src/stuck/main.go"},
+	} {
+		frame.Line = 4
+		require.Equal(t, want, frame.Position())
+	}
+}

@@ -78,6 +78,11 @@ func (j *Journal) write(node string, region uint64, event, format string, args .
 	})
 }
 
+// NoteCrash logs that a simulated node has crashed at the named point.
+func (j *Journal) NoteCrash(node, point string) {
+	j.write(node, 0 /* region */, Crashed, "at %s", point)
+}
+
 // mapSizeMax bounds the size of each map, because a long-running cluster sees an unbounded number
 // of regions.
 const mapSizeMax = 1 << 16

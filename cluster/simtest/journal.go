@@ -27,7 +27,13 @@ func (r *run) openLog(out string) (_ *journal.Journal, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return journal.New(r.World.Now, r.log.Add), nil
+	j := journal.New(r.World.Now, r.log.Add)
+	// A fault that crashes nodes at failpoints or file operations records only its own start and end.
+	r.World.OnCrash(func(id world.NodeID, crash *world.Crash) {
+		node, _ := cluster.NodeName(id)
+		j.NoteCrash(node, crash.Point)
+	})
+	return j, nil
 }
 
 // RunLogged performs a run without a directory, and returns the lines that the nodes logged. They

@@ -91,7 +91,8 @@ func (d replayer) observedBuild(ctx context.Context) (*Driver, error) {
 		d.Console.Line("warning: the run may differ from the recorded one, because %v", err)
 		return d.Driver, nil
 	}
-	d.Console.Line("the build has changed, so the recorded one is used; lines are those of its source")
+	d.Console.Line("Ordeal or the server has changed since the run, so its recorded executables are used; " +
+		"line numbers are those of that time")
 	return old, nil
 }
 

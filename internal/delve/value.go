@@ -35,7 +35,7 @@ type variable struct {
 
 // loadLimits bounds the part of a value that is read.
 var loadLimits = object{
-	"FollowPointers": true, "MaxVariableRecurse": 2, "MaxStringLen": 100, "MaxArrayValues": 32, "MaxStructFields": 40,
+	"FollowPointers": true, "MaxVariableRecurse": 2, "MaxStringLen": 256, "MaxArrayValues": 32, "MaxStructFields": 40,
 }
 
 // evaluate returns the value of an expression in the innermost frame of a goroutine.
@@ -58,6 +58,8 @@ func (s *server) seconds() (float64, error) {
 func (v variable) String() string {
 	omitted := ""
 	switch loaded := len(v.Children); {
+	case strings.Contains(v.Unreadable, "loclist"): // the debug information has no location for this line
+		return "(optimized away at this line)"
 	case v.Unreadable != "":
 		return "(unreadable: " + v.Unreadable + ")"
 	case v.Kind == reflect.String:

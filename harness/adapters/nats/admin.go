@@ -84,10 +84,19 @@ func consumersOf(s store) []string {
 	return nil
 }
 
+// metaGroup is the name of the Raft group that decides which streams exist.
+const metaGroup = "_meta_"
+
+// noteGroups records the Raft groups on which a stream depends, given its own.
+func noteGroups(n *process.Node, stream, own string) {
+	n.NoteGroup(stream, own)
+	n.NoteGroup(stream, metaGroup)
+}
+
 // Leads reports whether the client's server leads the stream of the workload.
 func (c *client) Leads(ctx context.Context, n *process.Node) (bool, error) {
 	s, err := c.info(ctx, "STREAM.INFO."+storeOf(n).name, nil)
-	n.NoteGroup(storeOf(n).name, s.Cluster.RaftGroup)
+	noteGroups(n, storeOf(n).name, s.Cluster.RaftGroup)
 	if err != nil {
 		return false, err
 	}

@@ -116,7 +116,7 @@ func (g *generator) settle(ctx context.Context, c *client, n *process.Node, s *s
 	} else if err != nil {
 		return err
 	}
-	n.NoteGroup(s.name, state.Cluster.RaftGroup)
+	noteGroups(n, s.name, state.Cluster.RaftGroup)
 	if err := g.audit(ctx, c, s, state.State.LastSeq); err != nil {
 		return err
 	}

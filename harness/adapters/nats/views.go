@@ -101,7 +101,7 @@ func (c *client) Views(ctx context.Context, n *process.Node) (all []process.View
 		} else if err != nil {
 			return nil, fmt.Errorf("%w: %s does not serve: %w", harness.ErrCatchingUp, name, err)
 		}
-		n.NoteGroup(name, group.Cluster.RaftGroup)
+		noteGroups(n, name, group.Cluster.RaftGroup)
 		if c.nodes == 1 || group.member(n) != "" {
 			all = append(all, v.ofStream(s)...)
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"time"
@@ -86,7 +87,7 @@ func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 	c.DryRun = d.Nemesis == driver.ListValue
 	c.listsVariants = c.DryRun && (d.Verbose || d.JSON)
 	requested := "@" + c.version
-	if err := c.build(d.BaseRevision); err != nil {
+	if err := c.build(d); err != nil {
 		return harness.Usagef("%w", err)
 	}
 	if err := c.chooseWorkloads(d); err != nil {
@@ -274,9 +275,8 @@ func (c *command) useRealTime(reason string, announce bool) error {
 // builtVariable passes the results of build into the sandbox.
 const builtVariable = "ORDEAL_BUILT"
 
-// build builds all executables of the runs, and determines their settings. baseRevision is the value
-// of -base.
-func (c *command) build(baseRevision string) error {
+// build builds all executables of the runs, and determines their settings.
+func (c *command) build(d *driver.Driver) error {
 	// The sandbox may have no network, so it cannot repeat the build. These are the fields that a
 	// build changes.
 	results := []any{&c.Settings, &c.simulated, &c.guest, &c.version, &c.Upgrade, &c.upgradeTo, &c.subject, &c.base}
@@ -291,17 +291,21 @@ func (c *command) build(baseRevision string) error {
 		if err := c.inspect(); err != nil {
 			return err
 		}
-		if err := tuning.Tune(c.Adapter, &c.Settings, c.pins, c.status); err != nil {
+		warnings := c.status
+		if d.ReplayPath != "" {
+			warnings = io.Discard // a replay varies no settings
+		}
+		if err := tuning.Tune(c.Adapter, &c.Settings, c.pins, warnings); err != nil {
 			return err
 		}
 		if c.Upgrade != nil {
-			if err := tuning.Tune(c.Adapter, &c.Upgrade.Settings, c.pins, c.status); err != nil {
+			if err := tuning.Tune(c.Adapter, &c.Upgrade.Settings, c.pins, warnings); err != nil {
 				return err
 			}
 		}
 	}
-	if baseRevision != "" {
-		if err := c.buildBase(baseRevision); err != nil {
+	if d.BaseRevision != "" {
+		if err := c.buildBase(d.BaseRevision); err != nil {
 			return err
 		}
 	}
