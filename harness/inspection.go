@@ -110,7 +110,8 @@ func ReadMessages(dir string) ([]report.Message, error) {
 }
 
 // AdoptInspection adds what an exact replay has observed to the recorded run s and to its directory dir.
-// replayDir is the directory of the replay.
+// replayDir is the directory of the replay. A directory that has only a summary, as one from a bug report does,
+// also gets the data of the report. Existing files of the same names are kept.
 func AdoptInspection(s *Summary, dir, replayDir string) error {
 	replayed, err := ReadReportData(replayDir)
 	if errors.Is(err, fs.ErrNotExist) || (err == nil && replayed.Inspected == nil) {
@@ -118,7 +119,14 @@ func AdoptInspection(s *Summary, dir, replayDir string) error {
 	} else if err != nil {
 		return err
 	}
-	for _, name := range []string{MessagesFile, GoroutinesFile} {
+	s.Locations = replayed.Locations()
+	if err := UpdateReport(dir, func(page *report.Data) { page.Inspected = replayed.Inspected }); err != nil {
+		return err
+	}
+	for _, name := range []string{MessagesFile, GoroutinesFile, ReportDataFile} {
+		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
+			continue
+		}
 		text, err := os.ReadFile(filepath.Join(replayDir, name))
 		if err == nil {
 			err = os.WriteFile(filepath.Join(dir, name), text, 0o644)
@@ -127,8 +135,7 @@ func AdoptInspection(s *Summary, dir, replayDir string) error {
 			return err
 		}
 	}
-	s.Locations = replayed.Locations()
-	return UpdateReport(dir, func(page *report.Data) { page.Inspected = replayed.Inspected })
+	return nil
 }
 
 // AddLogLines inserts lines into the logs in the directory of a run, and into its report. They must be

@@ -57,7 +57,10 @@ func (j *journal) flush(env *environment, recs []*checker.Recorder) {
 	var ops []checker.Op
 	for i, r := range recs {
 		for _, o := range r.Since(j.written[i]) {
-			ops = append(ops, *o)
+			op := *o
+			// The release of a lock is recorded in advance, and may then happen at any time from now on.
+			op.Invoke = min(op.Invoke, now)
+			ops = append(ops, op)
 		}
 		j.written[i] = r.Len()
 	}

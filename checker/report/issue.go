@@ -51,7 +51,8 @@ func Issue(d Data) string {
 	w.writeRegions()
 	w.writeOutput()
 	w.writeReproduction()
-	return strings.ToValidUTF8(w.paths.hide(strings.Join(w.blocks, "\n\n")), "�") + "\n"
+	text := strings.ToValidUTF8(w.paths.hide(strings.Join(w.blocks, "\n\n")), "�")
+	return strings.ReplaceAll(text, "\x00", `\x00`) + "\n" // tools would take the file for a binary one
 }
 
 // issueWriter builds the issue for the violation v in d.

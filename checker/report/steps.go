@@ -43,7 +43,8 @@ const (
 type step struct {
 	// timeRange starts at 0 if the time is unknown, and ends at Open if no response arrived.
 	timeRange
-	// node received the request. It is 0 if it is unknown, and in other kinds of steps.
+	// node has received the request, or is the first target of the fault. It is 0 if it is unknown, and in
+	// other kinds of steps.
 	node world.NodeID
 	// position is that of the plan's step to which a fault or an action belongs, or 0.
 	position int

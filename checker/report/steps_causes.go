@@ -65,6 +65,7 @@ func (l *stepList) addFaults() {
 		c.onData = l.focus.Rate(world.Objects{Regions: f.Regions}, f.From(), f.To()) == Direct
 		c.step = step{
 			timeRange: timeRange{from: f.From(), to: f.To()},
+			node:      itemAt(f.Nodes, 0),
 			position:  f.Step,
 			Kind:      stepFault,
 			Actor:     l.d.stageOfStep(f.Step).Name,

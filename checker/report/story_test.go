@@ -201,3 +201,11 @@ func TestPositionIsRelativeToTheModule(t *testing.T) {
 		require.Equal(t, want, frame.Position())
 	}
 }
+
+func TestEscapedKeysAreRecognized(t *testing.T) {
+	t.Parallel()
+	s := &subject{names: []string{"k0/r/1"}}
+	require.True(t, s.isNamedIn("PUT /keys/k0_2fr_2f1"))
+	require.True(t, s.isNamedIn("GET /v1/k0%2Fr%2F1?stale"))
+	require.False(t, s.isNamedIn("PUT /keys/k0_2fr_2f10"))
+}

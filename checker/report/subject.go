@@ -1,6 +1,7 @@
 package report
 
 import (
+	"encoding/hex"
 	"fmt"
 	"maps"
 	"regexp"
@@ -121,7 +122,18 @@ func (s *subject) hasNode(name string) bool {
 
 // isNamedIn reports whether a text mentions one of the subject's keys or groups.
 func (s *subject) isNamedIn(text string) bool {
-	return slices.ContainsFunc(s.names, func(name string) bool { return mentions(text, name) })
+	return namesAny(text, s.names) || (strings.ContainsAny(text, "%_") && namesAny(unescape(text), s.names))
+}
+
+// escapedByte matches a byte of a key as a URL has it, or as the bundled client for HTTP sends it.
+var escapedByte = regexp.MustCompile(`[%_][0-9a-fA-F]{2}`)
+
+// unescape replaces each escapedByte of a text with that byte.
+func unescape(text string) string {
+	return escapedByte.ReplaceAllStringFunc(text, func(escape string) string {
+		b, _ := hex.DecodeString(escape[1:]) // the pattern has validated the digits
+		return string(b)
+	})
 }
 
 // mentions reports whether text has name as a whole word.

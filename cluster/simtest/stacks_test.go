@@ -16,7 +16,7 @@ import (
 func TestInspectionFindsStacksAndKeepsTheTrace(t *testing.T) {
 	t.Parallel()
 	h := harness.Config{Duration: 200 * time.Millisecond, Clients: 2, Unhealed: true}.WithDefaults()
-	h = h.WithSchedule("+0.05s for 0.1s partition isolate(s1)")
+	h = h.WithSchedule("+0.05s for 0.1s partition isolate(store(1))")
 	execute := func(in *harness.Inspection) (*run, *harness.Summary) {
 		cfg, err := Decode(h)
 		require.NoError(t, err)

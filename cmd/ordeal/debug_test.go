@@ -76,21 +76,24 @@ func TestDelveOnASimulatedServer(t *testing.T) {
 	put := lineOf(t, filepath.Join(source, "main.go"), "check(json.NewEncoder(journal)")
 	load := lineOf(t, filepath.Join(source, "main.go"), "journal = f")
 
-	out := debugWith(t, "print key\nbreak "+put+" if sim.Seconds > 0.4\ncontinue\nprint sim.Seconds > 0.4\nquit\n",
-		dir, "-at=0.2s", "-node=n1", "-break="+put)
-	require.Regexp(t, `(?s)stopped n1 at 0\.[23].*\(dlv\) "k.*\(dlv\) true`, out)
+	out := debugWith(t, "print key\nbreak "+put+" if sim.Seconds > 0.8\ncontinue\nprint sim.Seconds > 0.8\nquit\n",
+		dir, "-at=0.6s", "-node=n1", "-break="+put)
+	// A process is held before the turn that reaches the time.
+	require.Regexp(t, `(?s)stopped n1 at 0\.(59|[67]).*\(dlv\) "k.*\(dlv\) true`, out)
 
 	// The second statement runs before each process has blocked for the first time.
-	_, stdout, stderr = ordeal(t, source, "replay", dir, "-print="+put+" key, len(values)", "-print="+load+" name")
+	_, stdout, stderr = ordeal(t, source, "replay", dir, "-print="+put+" key, len(values)", "-print="+load+" f.file.name")
 	require.Regexp(t, `n1 .* key="k.*" len\(values\)=\d+`, stdout, stderr)
 	log, err := os.ReadFile(filepath.Join(dir, harness.ReplayDir, "n1.log"))
 	require.NoError(t, err)
-	require.GreaterOrEqual(t, strings.Count(string(log), `name="snapshot"`), 2, "one for each start")
+	require.GreaterOrEqual(t, strings.Count(string(log), `name="snapshot"`), 2, "one for each start: %s", stdout)
 	requireSameTrace(t, dir)
 
 	for statement, want := range map[string]string{
 		put + " kye":            "no variable kye is visible there (the nearest is key)",
 		put + " journal.fiel":   "journal has no field fiel (the nearest is file)",
+		put + " key if key":     "the condition key is not a boolean",
+		put + " key if key > 1": "invalid condition key > 1",
 		"racy/mian.go:1 key":    "the nearest is racy/main.go",
 		"racy/main.go:2 values": "line 2 has no code (the nearest line with code is",
 	} {
@@ -103,7 +106,7 @@ func TestDelveOnASimulatedServer(t *testing.T) {
 
 // checkEditor attaches to a node as an editor does, and reads its stack through the Debug Adapter Protocol.
 func checkEditor(t *testing.T, dir, line string) {
-	cmd := exec.Command(binary, "debug", dir, "-at=0.2s", "-node=n1", "-break="+line, "-listen=127.0.0.1:0")
+	cmd := exec.Command(binary, "debug", dir, "-at=0.6s", "-node=n1", "-break="+line, "-listen=127.0.0.1:0")
 	pipe, err := cmd.StdoutPipe()
 	require.NoError(t, err)
 	require.NoError(t, cmd.Start())

@@ -152,7 +152,7 @@ func asUsage(about string, err error) error {
 }
 
 const (
-	// crashLocation is where a node stops that is about to panic.
+	// crashLocation is where an actor stops that is about to panic. The simulator recovers from that panic.
 	crashLocation = "runtime.gopanic"
 	// noticeDelayMax bounds the time in which the harness of simulated processes notices what a node has done.
 	noticeDelayMax = 50 * time.Millisecond
@@ -164,7 +164,8 @@ func (d replayer) runWithDebugger(ctx context.Context, on *Driver, c harness.Con
 	session := delve.Session{Delve: d.inspect.dlv, Break: moment.Line, Listen: d.inspect.listen}
 	session.Stdin = os.Stdin
 	session.Stdout = d.Stdout
-	if moment.Crash {
+	session.AtCrash = moment.Crash
+	if moment.Crash && !d.Captures {
 		session.Break = cmp.Or(session.Break, crashLocation)
 	}
 	if d.inspect.at == "" && d.Captures {
@@ -179,7 +180,7 @@ func (d replayer) runWithDebugger(ctx context.Context, on *Driver, c harness.Con
 			session.Node = moment.Node
 		}
 		session.Stopped = func(seconds float64, address string) {
-			d.printWelcome(describeMoment(moment.Node, seconds), p, address)
+			d.printWelcome(describeMoment(moment.Node, seconds), session, p, address)
 		}
 		waitForUser, err := session.Start(ctx, delve.Process(p), runEnded)
 		if err == nil {
@@ -197,16 +198,24 @@ func (d replayer) runWithDebugger(ctx context.Context, on *Driver, c harness.Con
 }
 
 // printWelcome tells the user where the process p has stopped, and what a simulation adds to Delve.
-func (d replayer) printWelcome(moment string, p harness.HeldProcess, address string) {
+func (d replayer) printWelcome(moment string, session delve.Session, p harness.HeldProcess, address string) {
 	w := d.Stdout
 	fmt.Fprintf(w, "stopped %s; the whole cluster stands still until you continue\n", moment)
+	switch {
+	case session.AtCrash && d.inspect.breakAt == "":
+		fmt.Fprintln(w, "the node is crashing; `bt` lists the frames, and `frame N` selects one")
+	case session.Break == "" && p.Node != "":
+		fmt.Fprintln(w, "all its goroutines are waiting; list them with `goroutines`, or set a breakpoint and `continue`")
+	}
 	if p.Node == "" {
 		fmt.Fprintln(w, `all nodes share this process; conditions can use sim.Node == "s1" and sim.Seconds > 11.3`)
 	} else {
 		fmt.Fprintln(w, "conditions can use the simulated time: break FILE:LINE if sim.Seconds > 11.3")
+		fmt.Fprintln(w, "the session ends if a fault kills the process; for the next one, add a later -at")
 	}
 	fmt.Fprintln(w, "to go back, quit and add -at=TIME, and perhaps -break=FILE:LINE")
 	if address != "" {
 		fmt.Fprintf(w, "Delve listens at %s; attach your editor there, or run: dlv connect %[1]s\n", address)
+		fmt.Fprintln(w, "to finish, remove your breakpoints and continue, or press Ctrl-C here")
 	}
 }

@@ -6,11 +6,14 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/internal/delve"
@@ -75,6 +78,9 @@ func (d *Driver) DebugFlagList() FlagList {
 	return FlagList{FlagSet: d.FlagSet, Groups: []FlagGroup{{Title: "Flags", Names: debugFlags}}}
 }
 
+// Debugs reports whether the command is debug.
+func (d *Driver) Debugs() bool { return d.inspect.debugs }
+
 // AcceptsEditor reports whether a debugger must be reachable from this machine's network.
 func (d *Driver) AcceptsEditor() bool { return d.inspect.listen != "" }
 
@@ -99,6 +105,8 @@ func (d replayer) checkInspectFlags() (err error) {
 	case d.recorded.TraceHash == "" && d.recorded.HistoryHash != "":
 		return harness.Usagef("%s ran in real time, so it cannot be repeated exactly; for a server in Go, find the "+
 			"failure again with -simulated", d.ReplayPath)
+	case wouldLoseData(f.capture):
+		return harness.Usagef("-capture would overwrite %s; remove that file, or use a name that ends in .pcap", f.capture)
 	case len(d.overrides) > 0:
 		return harness.Usagef("-%s would change the run that is to be observed; remove it", d.overrides[0])
 	}
@@ -117,6 +125,12 @@ func (d replayer) checkInspectFlags() (err error) {
 	return nil
 }
 
+// wouldLoseData reports whether path is a regular file with contents that is not named like a capture.
+func wouldLoseData(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular() && info.Size() > 0 && filepath.Ext(path) != ".pcap"
+}
+
 // chosenMoment returns the moment that the flags select. Without -at, print statements begin with the run, and
 // a debugger stops just before the failure.
 func (d replayer) chosenMoment() (m report.Moment, err error) {
@@ -124,6 +138,9 @@ func (d replayer) chosenMoment() (m report.Moment, err error) {
 	page, err := harness.ReadReportData(d.ReplayPath)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return m, harness.Usagef("%w", err)
+	}
+	if err != nil && f.debugs && d.recorded.Verdict == checker.FAIL && f.node == "" {
+		return m, errNoDetails(d.ReplayPath)
 	}
 	page.Verdict = d.recorded.Verdict
 	failure := page.FailureMoment()

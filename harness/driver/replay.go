@@ -396,6 +396,9 @@ func (d replayer) printAgreement(c Comparison) {
 	case c.Agree:
 		fmt.Fprintln(w, "the traces agree: the replay is identical to the recorded run")
 	default:
+		if d.inspect.debugs {
+			fmt.Fprintln(w, "a session that kills the process or changes a variable makes the replay diverge")
+		}
 		fmt.Fprintf(w, "replay diverged: the recorded run had verdict %s and trace %s\n"+
 			"The code, Go version or schedule has changed, or the simulation is not deterministic.\n",
 			recorded.Verdict, recorded.TraceHash)

@@ -84,10 +84,12 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harnes
 type timedLine struct {
 	at   world.Time
 	text string
+	// involved is set for a request of the counterexample.
+	involved bool
 }
 
 // printSteps prints the steps of a shrunk run, and then its failure. Of a large run, it prints the
-// lines of the plan's steps, and the last faults and actions.
+// lines of the plan's steps, and the last faults, actions and requests of the counterexample.
 func printSteps(w io.Writer, s *harness.Summary) {
 	const (
 		stepsMax = 20
@@ -95,9 +97,11 @@ func printSteps(w io.Writer, s *harness.Summary) {
 		indent = len("  10.000 s  ")
 	)
 	lines := disturbancesOf(s)
-	if requests := requestsOf(s); len(lines)+len(requests) <= stepsMax {
-		lines = append(lines, requests...)
+	requests := requestsOf(s)
+	if len(lines)+len(requests) > stepsMax {
+		requests = xslices.Filter(requests, func(l timedLine) bool { return l.involved })
 	}
+	lines = append(lines, requests...)
 	byTime := func(a, b timedLine) int { return cmp.Compare(a.at, b.at) }
 	slices.SortStableFunc(lines, byTime)
 	lines = lines[max(0, len(lines)-stepsMax):]
@@ -157,7 +161,8 @@ func requestsOf(s *harness.Summary) (lines []timedLine) {
 		at := s.Script.Origin.Add(l.At)
 		if l.Result.Involved || (l.Phase != workloads.FinalPhase && at <= failureTime(s)) {
 			request := fmt.Sprintf("c%d %s", l.Client, l.Result.Request)
-			lines = append(lines, timedLine{at: at, text: withResult(request, l.Result.Response)})
+			text := withResult(request, l.Result.Response)
+			lines = append(lines, timedLine{at: at, text: text, involved: l.Result.Involved})
 		}
 	}
 	return lines

@@ -5,6 +5,7 @@ import (
 	"io"
 	"io/fs"
 
+	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
 )
@@ -24,7 +25,9 @@ func PrintStory(w io.Writer, console *Console, args []string) error {
 		return err
 	}
 	page, err := harness.ReadReportData(dir)
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) && s.Verdict == checker.FAIL {
+		return errNoDetails(dir)
+	} else if errors.Is(err, fs.ErrNotExist) {
 		return harness.Usagef("the run in %s keeps no story, because its verdict was %s", dir, s.Verdict)
 	} else if err != nil {
 		return harness.Usagef("%w", err)
@@ -42,4 +45,9 @@ func PrintStory(w io.Writer, console *Console, args []string) error {
 		return harness.Usagef("%w", err)
 	}
 	return nil
+}
+
+// errNoDetails returns the usage error for the directory of a failed run that has only its summary.
+func errNoDetails(dir string) error {
+	return harness.Usagef("%s has only the summary of its run; replay it once to add the details", dir)
 }

@@ -272,7 +272,8 @@ func (d verifier) makeCaseLate(
 		}
 		defer func() { err = errors.Join(err, old.Close()) }()
 	}
-	d.Console.Line("making a case of %s on the build that failed; this is done once", recorded.Title())
+	d.Console.Line("making a case of %s on the build that failed; this is done once, and may take minutes",
+		recorded.Title())
 
 	// repeat returns a recorded run with what its summary omits, and shows that the old build still works.
 	repeat := func(s *harness.Summary) (*harness.Summary, error) {

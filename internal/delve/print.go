@@ -208,10 +208,14 @@ func (p *Printer) perform(s *server, process Process, goroutine int64, st *state
 	}
 	text := st.Location
 	if st.Condition != "" {
-		switch result := evaluate(st.Condition); result {
-		case "false":
-			return nil
-		case "true":
+		switch result := evaluate(st.Condition); {
+		case err != nil || result == "false":
+			return err
+		case result == "true":
+		case !strings.HasPrefix(result, "("):
+			return fmt.Errorf("the condition %s is not a boolean, but %s", st.Condition, result)
+		case isInvalidCondition(result):
+			return fmt.Errorf("invalid condition %s %s", st.Condition, result)
 		default:
 			text += " (if " + st.Condition + ")=" + result
 		}
@@ -226,6 +230,13 @@ func (p *Printer) perform(s *server, process Process, goroutine int64, st *state
 	st.printed++
 	p.lines = append(p.lines, line)
 	return err
+}
+
+// isInvalidCondition reports whether the error of a condition lies in its names or types, and not in the
+// current values. An earlier evaluation may have skipped the wrong operand.
+func isInvalidCondition(message string) bool {
+	markers := []string{"could not find symbol", "can not convert", "mismatched types", "can not be applied"}
+	return slices.ContainsFunc(markers, func(marker string) bool { return strings.Contains(message, marker) })
 }
 
 // Wait waits until all processes have exited. It returns the lines in the order of time, and remarks about

@@ -1,7 +1,9 @@
 package delve
 
 import (
+	"io"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -37,4 +39,17 @@ func TestValuesTakeOneLine(t *testing.T) {
 	}}
 	pointer := variable{Kind: reflect.Pointer, Children: []variable{request}}
 	require.Equal(t, `{Key:"kk"… Note:"a\n" Next:nil Votes:map[1:1] Term:(unreadable: optimized away)}`, pointer.String())
+}
+
+func TestOnlyARunningProcessIsHalted(t *testing.T) {
+	t.Parallel()
+	command := func(id, name string) request {
+		return request{Method: "RPCServer.Command", ID: []byte(id), Params: []byte(`[{"name": "` + name + `"}]`)}
+	}
+	var p proxy
+	require.Equal(t, "RPCServer.State", p.replace(command("1", "halt")).Method)
+	p.replace(command("2", "continue"))
+	require.Equal(t, command("3", "halt"), p.replace(command("3", "halt")))
+	p.forwardResponses(strings.NewReader(`{"id": 2}`), io.Discard)
+	require.Equal(t, "RPCServer.State", p.replace(command("4", "halt")).Method)
 }

@@ -2,13 +2,13 @@ package delve
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strconv"
 	"syscall"
@@ -22,6 +22,8 @@ type Session struct {
 	Node string
 	// Break is the location at which the process stops, or "" for one of its entries.
 	Break string
+	// AtCrash makes a process without Break stop only at an unrecovered panic or a fatal error.
+	AtCrash bool
 	// Listen is the TCP address for editors, or "" for a terminal.
 	Listen string
 	// Stdin and Stdout are those of the terminal.
@@ -33,7 +35,8 @@ type Session struct {
 }
 
 // ErrNotReached is the result of a session whose process has ended before it stopped.
-var ErrNotReached = errors.New("the process ended before it got there")
+var ErrNotReached = errors.New("its process never got there; choose another node with -node, " +
+	"or a time after a restart with -at")
 
 // Start releases a process, and performs the session in the background. It ends when the user quits or ctx
 // ends. With Listen, it also ends when runEnded is closed. wait returns its result.
@@ -70,6 +73,8 @@ func (c Session) setBreakpoints(s *server, process Process) (ids []int, err erro
 	locations := process.Entries
 	if c.Break != "" {
 		locations = []string{c.Break}
+	} else if c.AtCrash {
+		locations = nil // Delve has breakpoints of its own for that
 	}
 	for _, text := range locations {
 		l, err := s.locate(text)
@@ -124,8 +129,9 @@ func (c Session) runTerminal(ctx context.Context, s *server) error {
 	go func() {
 		if client, err := listener.Accept(); err == nil {
 			defer client.Close()
-			go forwardRequests(client, s.conn)
-			_, _ = io.Copy(client, s.conn) // the client reports a lost connection
+			var p proxy
+			go p.forwardRequests(client, s.conn)
+			p.forwardResponses(s.conn, client)
 		}
 	}()
 
@@ -146,10 +152,31 @@ func (c Session) runTerminal(ctx context.Context, s *server) error {
 	client.Stdin = c.Stdin
 	client.Stdout = c.Stdout
 	client.Stderr = c.Stdout
-	if err := client.Run(); !errors.As(err, new(*exec.ExitError)) { // the client prints its own errors
+	if err := client.Start(); err != nil {
+		return err
+	}
+	defer relayInterrupts(client.Process)()
+	if err := client.Wait(); !errors.As(err, new(*exec.ExitError)) { // the client prints its own errors
 		return err
 	}
 	return nil
+}
+
+// relayInterrupts takes Ctrl-C away from the rest of this program, and passes it to Delve's terminal, in which it
+// halts the debugged process. After stop, Ctrl-C ends this program.
+func relayInterrupts(terminal *os.Process) (stop func()) {
+	interrupts := make(chan os.Signal, 1)
+	signal.Reset(os.Interrupt)
+	signal.Notify(interrupts, os.Interrupt)
+	go func() {
+		for range interrupts {
+			_ = terminal.Signal(os.Interrupt) // fails if the terminal has exited
+		}
+	}()
+	return func() {
+		signal.Stop(interrupts)
+		close(interrupts)
+	}
 }
 
 // isTerminal reports whether w writes to a character device.
@@ -160,29 +187,4 @@ func isTerminal(w io.Writer) bool {
 	}
 	info, err := f.Stat()
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
-}
-
-// forwardRequests copies the requests of a terminal client to the server. When its user quits, that client asks
-// whether to kill the process, by default with yes. Here it always detaches instead, so that the run can end.
-func forwardRequests(client io.Reader, server io.Writer) {
-	in, out := json.NewDecoder(client), json.NewEncoder(server)
-	for {
-		var request struct {
-			Method string          `json:"method"`
-			Params json.RawMessage `json:"params"`
-			ID     json.RawMessage `json:"id"`
-		}
-		if in.Decode(&request) != nil {
-			return
-		}
-		switch request.Method {
-		case "RPCServer.AttachedToExistingProcess":
-			request.Method = "RPCServer.IsMulticlient" // its result lacks the answer, which then is no
-		case "RPCServer.Detach":
-			request.Params = json.RawMessage(`[{"Kill": false}]`)
-		}
-		if out.Encode(request) != nil {
-			return
-		}
-	}
 }

@@ -27,6 +27,8 @@ type variable struct {
 	// Children holds the elements, the fields, the keys and values in turn, or what is pointed to.
 	Children []variable
 	Addr     uint64
+	// Base is the address of a channel, or of the code of a function.
+	Base uint64
 	// OnlyAddr is set if the value lies too deep to be loaded.
 	OnlyAddr bool
 	// Unreadable is the reason why the value is unknown, or "".
@@ -58,7 +60,8 @@ func (s *server) seconds() (float64, error) {
 func (v variable) String() string {
 	omitted := ""
 	switch loaded := len(v.Children); {
-	case strings.Contains(v.Unreadable, "loclist"): // the debug information has no location for this line
+	case strings.Contains(v.Unreadable, "loclist"), strings.Contains(v.Unreadable, "read out of bounds"):
+		// The debug information has no location for this line, or only for a part of the value.
 		return "(optimized away at this line)"
 	case v.Unreadable != "":
 		return "(unreadable: " + v.Unreadable + ")"
@@ -79,8 +82,11 @@ func (v variable) String() string {
 	return v.formatParts(omitted)
 }
 
-// isNil reports whether the value is a nil pointer or interface.
+// isNil reports whether the value is a nil pointer, interface, channel or function.
 func (v variable) isNil() bool {
+	if v.Kind == reflect.Chan || v.Kind == reflect.Func {
+		return v.Base == 0
+	}
 	if len(v.Children) == 0 {
 		return false
 	}

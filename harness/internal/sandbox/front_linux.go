@@ -62,11 +62,16 @@ func Enter() (box *Sandbox, code int, err error) {
 	return nil, exitCode(supervisor.ProcessState.Sys().(syscall.WaitStatus)), err
 }
 
+// relayedCtrlC is the byte for a Ctrl-C that does not ask the sandbox to end; see RelayCtrlC.
+const relayedCtrlC = 1
+
 // forwardSignals forwards the first two signals to the supervisor. A third terminates the front
 // process, in case the supervisor hangs.
 func forwardSignals(signals chan os.Signal, supervisor io.Writer) {
 	for range 2 {
-		<-signals
+		for <-signals == os.Interrupt && relaysCtrlC() {
+			supervisor.Write([]byte{relayedCtrlC})
+		}
 		supervisor.Write([]byte{0}) // fails only if the supervisor has exited
 	}
 	signal.Reset(os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)

@@ -54,5 +54,17 @@ func ShareNetwork() {
 	_ = os.Setenv(sharedNetworkVariable, "1") // the name and the value are valid
 }
 
+// relaysVariable is set in the processes of a sandbox for which RelayCtrlC was called.
+const relaysVariable = "ORDEAL_RELAYS_CTRL_C"
+
+// RelayCtrlC makes Enter pass each Ctrl-C to the worker as SIGINT, without ever killing it for that. Other
+// signals then reach the worker as SIGTERM.
+func RelayCtrlC() {
+	_ = os.Setenv(relaysVariable, "1") // the name and the value are valid
+}
+
+// relaysCtrlC reports whether RelayCtrlC was called.
+func relaysCtrlC() bool { return os.Getenv(relaysVariable) != "" }
+
 // sharesNetwork reports whether ShareNetwork was called.
 func sharesNetwork() bool { return os.Getenv(sharedNetworkVariable) != "" }

@@ -78,8 +78,17 @@ func LoopbackUp() error {
 // followFront forwards an interrupt to the worker, and kills the worker when the front process
 // exits.
 func followFront(front *os.File, worker int) {
-	if _, err := front.Read(make([]byte, 1)); err == nil {
+	request := make([]byte, 1)
+	_, err := front.Read(request)
+	for ; err == nil && request[0] == relayedCtrlC; _, err = front.Read(request) {
 		unix.Kill(worker, unix.SIGINT)
+	}
+	if err == nil {
+		stop := unix.SIGINT
+		if relaysCtrlC() {
+			stop = unix.SIGTERM
+		}
+		unix.Kill(worker, stop)
 		time.AfterFunc(Grace, func() { unix.Kill(worker, unix.SIGKILL) })
 		front.Read(make([]byte, 1)) // a second interrupt or the front process's exit
 	}

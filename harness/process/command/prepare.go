@@ -99,6 +99,9 @@ func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 	c.recordVersion(d, requested)
 	c.enableUpgrades(d)
 
+	if d.Debugs() {
+		sandbox.RelayCtrlC() // it halts the process in Delve
+	}
 	if d.AcceptsEditor() {
 		sandbox.ShareNetwork() // a simulated run has a network of its own
 	}

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"cmp"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -51,10 +50,11 @@ func (in *inspector) writeCapture(r *harness.Summary) error {
 	if in.Capture == "" {
 		return nil
 	}
-	err := harness.ReplaceFile(in.Capture, func(w io.Writer) error {
-		out := bufio.NewWriter(w)
-		return cmp.Or(in.packets.WriteCapture(out, r.Times.Origin), out.Flush())
-	})
+	f, err := os.Create(in.Capture) // it may be a pipe to Wireshark
+	if err == nil {
+		out := bufio.NewWriter(f)
+		err = cmp.Or(in.packets.WriteCapture(out, r.Times.Origin), out.Flush(), f.Close())
+	}
 	if err != nil {
 		return harness.Usagef("capture: %w", err)
 	}
