@@ -107,7 +107,7 @@ func IfChanged(o Options, key string, build func() error) error {
 		return build() // which explains the problem
 	}
 	cgo := slices.DeleteFunc(os.Environ(), func(v string) bool { return !strings.HasPrefix(v, "CGO_") })
-	settings := fmt.Sprintf("%q %q %q %q", o, key, env, cgo)
+	settings := fmt.Sprintf("%#v %q %q %q", o, key, env, cgo)
 	path := o.Out + ".stamp"
 	if isUpToDate(o.Out, path, settings) {
 		return nil
