@@ -21,6 +21,7 @@ import (
 	"ordeal/cmd/internal/systems"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/internal/delve"
 )
 
 // printed executes a command line in this process, and returns the help or the completions that it
@@ -62,6 +63,7 @@ func testedSystems() []string { return pageOf(testCommand.build()).choices }
 // sampleValues holds valid values for the flags whose default is empty or is no valid argument.
 var sampleValues = map[string]string{
 	"consistency": "stale",
+	"print":       "main.go:1 key",
 	"for":         "1m",
 	"known":       "stale read",
 	"labels":      "zone=a",
@@ -77,7 +79,7 @@ func sampleFlag(f *flag.Flag, dir string) string {
 	switch {
 	case isBoolFlag(f):
 		value = "true"
-	case slices.Contains([]string{"out", "junit", "trace", "schedule", "data"}, f.Name):
+	case slices.Contains([]string{"out", "junit", "trace", "schedule", "data", "capture"}, f.Name):
 		value = filepath.Join(dir, f.Name)
 	}
 	return "-" + f.Name + "=" + value
@@ -86,6 +88,8 @@ func sampleFlag(f *flag.Flag, dir string) string {
 // prerequisites returns the other flags that a flag of a search needs, as its description says.
 func prerequisites(name, system string, listed []string) []string {
 	switch {
+	case name == "at" && listed == nil: // of a replay
+		return []string{"-print=" + sampleValues["print"]}
 	case name == "trace":
 		return []string{"-workload=register", "-seeds=1"}
 	case system == simulatedStore:
@@ -213,15 +217,26 @@ func TestListedFlagsOfReplayAreAccepted(t *testing.T) {
 				d, err = newTestDriver(system, "")
 				require.NoError(t, err)
 			}
-			arg := sampleFlag(d.FlagSet.Lookup(name), dir)
+			arg := sampleFlag(d.ReplayFlagList().FlagSet.Lookup(name), dir)
 			if name == "set" && system == simulatedStore {
 				arg = "-set=all"
+			}
+			if name == "at" {
+				arg = "-at=0s" // the same flag of ctl takes an address
 			}
 			args := append([]string{"replay", dir, arg}, prerequisites(name, system, nil)...)
 			if name == "trace" {
 				args = args[:3] // a replay is always a single run
 			}
 			require.NoError(t, d.Parse(args), "%q", args)
+			var missing error
+			if name == "print" || name == "at" {
+				_, missing = delve.Find()
+			}
+			if missing != nil {
+				require.ErrorContains(t, d.CheckFlags(), missing.Error(), "%q", args) // it is checked last
+				continue
+			}
 			require.NoError(t, d.CheckFlags(), "%q", args)
 		}
 	}
