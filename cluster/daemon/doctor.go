@@ -210,7 +210,12 @@ func diagnose(v *View, seen findings) (found []string) {
 	for _, s := range v.Stores {
 		if !s.Alive && !slices.Contains(seen.downStores, s.ID) {
 			found = append(found, fmt.Sprintf("Store %d is up, but PD has received no recent heartbeat from it. "+
-				"If this persists, check its log and its connection to PD.", s.ID))
+				"If this persists, it hands its leaders to stores that reach PD; check its log and its connection to PD.",
+				s.ID))
+		}
+		if s.SlowDisk {
+			found = append(found, fmt.Sprintf("Store %d has a slow disk: its syncs take much longer than those of its "+
+				"peers, so it hands its leaders to them. Check the disk, and what else uses it.", s.ID))
 		}
 		switch {
 		case s.Capacity > 0 && s.Available == 0:

@@ -94,6 +94,11 @@ func TestDiagnose(t *testing.T) {
 			want: []string{"PD knows no region for the keys from m."},
 		},
 		{
+			name: "a slow disk",
+			view: View{Stores: []StoreView{{ID: 1, Alive: true, SlowDisk: true}}},
+			want: []string{"PD has no regions", "Store 1 has a slow disk"},
+		},
+		{
 			name: "a full store",
 			view: View{Stores: []StoreView{{ID: 1, Alive: true, LowSpace: true}}},
 			want: []string{"PD has no regions", "Store 1 is low on space"},

@@ -112,6 +112,8 @@ type StoreView struct {
 	Available uint64 `json:"available"`
 	// LowSpace is true if the store is too full to receive new replicas.
 	LowSpace bool `json:"low_space"`
+	// SlowDisk is true if the store reports that its syncs take much longer than those of its peers.
+	SlowDisk bool `json:"slow_disk,omitempty"`
 }
 
 // RegionView describes one region. Replicas are identified by their store IDs.
@@ -185,6 +187,7 @@ func (n *node) viewOf(m *pd.Member) *View {
 			Capacity:  s.Stats.GetCapacity(),
 			Available: s.Stats.GetAvailable(),
 			LowSpace:  s.IsLowSpace(),
+			SlowDisk:  s.Alive && s.Stats.GetSlowScore() >= core.SlowScoreThreshold,
 		})
 	}
 

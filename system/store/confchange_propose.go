@@ -15,7 +15,11 @@ import (
 )
 
 // membership handles membership changes and leader transfers.
-type membership struct{ *Store }
+type membership struct {
+	*Store
+	// handOvers counts the transfers that handOver has started.
+	handOvers int `restart:"volatile"`
+}
 
 // proposeConfChange validates and proposes a membership change. It returns a permanent error for an
 // invalid change, and a retryable regionError for a change that cannot be made yet. req is nil if

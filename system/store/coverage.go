@@ -65,6 +65,10 @@ var (
 		"an append response waited for a disk sync (recorded once per tick)")
 	stateLogTruncatedEarly = states.Declare("log-truncated-early",
 		"a log was compacted although a follower still needed it")
+	stateHandedOverForSlowDisk = states.Declare("handed-over-for-slow-disk",
+		"a leader began to hand over to a follower whose disk is much faster")
+	stateHandedOverWithoutPD = states.Declare("handed-over-without-pd",
+		"a leader that cannot reach PD began to hand over to a healthier follower")
 	stateHibernating = states.Declare("hibernating",
 		"a leader hibernated after all of its followers had hibernated")
 	stateWokenByStoreTimeout = states.Declare("woken-by-store-timeout",

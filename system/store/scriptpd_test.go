@@ -93,6 +93,9 @@ func (s *script) handlePDRequest(from world.NodeID, payload []byte) {
 	case *ordealpb.PDRequest_PutStore:
 		kind = "register"
 		resp.Body = &ordealpb.PDResponse_PutStore{PutStore: &pdpb.PutStoreResponse{}}
+	case *ordealpb.PDRequest_StoreHeartbeat:
+		kind = "store"
+		resp.Body = &ordealpb.PDResponse_StoreHeartbeat{StoreHeartbeat: &pdpb.StoreHeartbeatResponse{}}
 	case *ordealpb.PDRequest_Bootstrap:
 		kind = "bootstrap"
 		h := &pdpb.ResponseHeader{}
@@ -164,7 +167,7 @@ func (s *script) handlePDRequest(from world.NodeID, payload []byte) {
 //	knows          print the regions known to PD
 //	sizes          print the region sizes reported to PD
 //
-// KIND is register, bootstrap, region (a lookup by ID or key), split or timestamp.
+// KIND is register, store (a heartbeat), bootstrap, region (a lookup by ID or key), split or timestamp.
 func (s *script) pdCommand(d *datadriven.TestData) {
 	for _, a := range d.CmdArgs {
 		switch a.Key {

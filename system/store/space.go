@@ -249,7 +249,7 @@ func (s *space) rejectsData(p *peer) bool { return s.isLow() || s.lacksQuorum(p)
 // condition before the client retries.
 func (s *space) reject(p *peer) *errorpb.Error {
 	if !s.lacksQuorum(p) {
-		s.handOver(p)
+		s.membership.handOver(p, func(*metapb.Peer) bool { return true })
 		return region.BusyWithBackoff("disk is nearly full", regionBackoff)
 	}
 	// A hibernating leader would not learn that its followers have space again.
@@ -259,22 +259,6 @@ func (s *space) reject(p *peer) *errorpb.Error {
 		return region.BusyWithBackoff("disk is nearly full", regionBackoff)
 	}
 	return region.BusyWithBackoff("a follower's disk is nearly full, and the others are no majority", regionBackoff)
-}
-
-// handOver transfers p's leadership to a voter that has space and has caught up, if there is one.
-func (s *space) handOver(p *peer) {
-	if p.group.Transferring() {
-		return
-	}
-	for _, f := range p.group.Followers() {
-		m := region.FindPeerByID(p.region, f.Peer)
-		if m == nil || !region.IsVoter(m) || f.Match < p.applied.Index || !s.canAppend(p, m) {
-			continue
-		}
-		if err := s.membership.transferLeader(p, m); err == nil {
-			return
-		}
-	}
 }
 
 // isNeeded reports whether the leader p asks a follower to accept an append although it is full.

@@ -12,8 +12,9 @@ import (
 )
 
 // A leader transfers its leadership when PD or a client requests it, when a conf change is about to
-// take its vote, and when its disk is almost full. All of these call transferLeader, which refuses
-// a transfer that would only block writes. See docs/store/leader-transfer.md.
+// take its vote, when its disk is almost full, and when a follower is healthier (see health.go). All
+// of these call transferLeader, which refuses a transfer that would only block writes. See
+// docs/store/leader-transfer.md.
 
 // transferLeader starts a leader transfer. The request is not replicated, and success means only
 // that the attempt has started.
@@ -123,4 +124,24 @@ func (s *membership) transferFromRemoved(p *peer) {
 			_ = s.transferLeader(p, m) // on failure, the next tick retries
 		}
 	}
+}
+
+// handOver starts to transfer p's leadership to an eligible voter that has space and has caught up. It
+// reports whether there was one.
+func (s *membership) handOver(p *peer, isEligible func(*metapb.Peer) bool) (started bool) {
+	if p.group.Transferring() {
+		return false
+	}
+	followers := p.group.Followers()
+	// Each call begins with another follower, so that one store does not get all leaders.
+	first := s.handOvers % max(1, len(followers))
+	started = slices.ContainsFunc(slices.Concat(followers[first:], followers[:first]), func(f raft.PeerProgress) bool {
+		m := region.FindPeerByID(p.region, f.Peer)
+		isReady := m != nil && region.IsVoter(m) && f.Match >= p.applied.Index && s.space.canAppend(p, m)
+		return isReady && isEligible(m) && s.transferLeader(p, m) == nil
+	})
+	if started {
+		s.handOvers++
+	}
+	return started
 }

@@ -10,16 +10,18 @@
 package ordealpb
 
 import (
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
+
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+
 	errorpb "ordeal/internal/proto/errorpb"
 	kvrpcpb "ordeal/internal/proto/kvrpcpb"
 	metapb "ordeal/internal/proto/metapb"
 	pdpb "ordeal/internal/proto/pdpb"
 	tikvpb "ordeal/internal/proto/tikvpb"
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
 )
 
 const (
@@ -336,7 +338,12 @@ type RaftMessage struct {
 	Disk DiskState `protobuf:"varint,30,opt,name=disk,proto3,enum=ordeal.ordealpb.DiskState" json:"disk,omitempty"`
 	// In an append: the leader accepts no further data, and asks a full follower for its help in
 	// committing the rest of the log.
-	Needed        bool `protobuf:"varint,31,opt,name=needed,proto3" json:"needed,omitempty"`
+	Needed bool `protobuf:"varint,31,opt,name=needed,proto3" json:"needed,omitempty"`
+	// The longest mean wait for a sync in the recent periods of the sender's store, rounded up to
+	// milliseconds, in a message that has a raftpb.Message. It is 0 if unknown, and from older builds.
+	SyncMillis uint32 `protobuf:"varint,32,opt,name=sync_millis,json=syncMillis,proto3" json:"sync_millis,omitempty"`
+	// PD acknowledges the heartbeats of the sender's store, in the same messages. Older builds never set it.
+	ReachesPd     bool `protobuf:"varint,33,opt,name=reaches_pd,json=reachesPd,proto3" json:"reaches_pd,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -458,6 +465,20 @@ func (x *RaftMessage) GetDisk() DiskState {
 func (x *RaftMessage) GetNeeded() bool {
 	if x != nil {
 		return x.Needed
+	}
+	return false
+}
+
+func (x *RaftMessage) GetSyncMillis() uint32 {
+	if x != nil {
+		return x.SyncMillis
+	}
+	return 0
+}
+
+func (x *RaftMessage) GetReachesPd() bool {
+	if x != nil {
+		return x.ReachesPd
 	}
 	return false
 }
@@ -8335,7 +8356,7 @@ var File_ordeal_ordealpb_ordealpb_proto protoreflect.FileDescriptor
 
 const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\n" +
-	"\x1eordeal/ordealpb/ordealpb.proto\x12\x0fordeal.ordealpb\x1a\x1cordeal/errorpb/errorpb.proto\x1a\x1cordeal/kvrpcpb/kvrpcpb.proto\x1a\x1aordeal/metapb/metapb.proto\x1a\x16ordeal/pdpb/pdpb.proto\x1a\x1aordeal/tikvpb/tikvpb.proto\"\xf5\x03\n" +
+	"\x1eordeal/ordealpb/ordealpb.proto\x12\x0fordeal.ordealpb\x1a\x1cordeal/errorpb/errorpb.proto\x1a\x1cordeal/kvrpcpb/kvrpcpb.proto\x1a\x1aordeal/metapb/metapb.proto\x1a\x16ordeal/pdpb/pdpb.proto\x1a\x1aordeal/tikvpb/tikvpb.proto\"\xb5\x04\n" +
 	"\vRaftMessage\x12\x1b\n" +
 	"\tregion_id\x18\x01 \x01(\x04R\bregionId\x120\n" +
 	"\tfrom_peer\x18\x02 \x01(\v2\x13.ordeal.metapb.PeerR\bfromPeer\x12,\n" +
@@ -8350,7 +8371,11 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	" \x01(\x04R\x05maxTs\x12#\n" +
 	"\rleader_commit\x18\x14 \x01(\x04R\fleaderCommit\x12.\n" +
 	"\x04disk\x18\x1e \x01(\x0e2\x1a.ordeal.ordealpb.DiskStateR\x04disk\x12\x16\n" +
-	"\x06needed\x18\x1f \x01(\bR\x06needed\"\x81\x02\n" +
+	"\x06needed\x18\x1f \x01(\bR\x06needed\x12\x1f\n" +
+	"\vsync_millis\x18  \x01(\rR\n" +
+	"syncMillis\x12\x1d\n" +
+	"\n" +
+	"reaches_pd\x18! \x01(\bR\treachesPd\"\x81\x02\n" +
 	"\fExtraMessage\x12:\n" +
 	"\thibernate\x18\x01 \x01(\v2\x1a.ordeal.ordealpb.HibernateH\x00R\thibernate\x12+\n" +
 	"\x04wake\x18\x02 \x01(\v2\x15.ordeal.ordealpb.WakeH\x00R\x04wake\x12@\n" +

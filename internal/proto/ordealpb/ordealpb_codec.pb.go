@@ -18,6 +18,12 @@ func (m *RaftMessage) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	if m.ReachesPd {
+		n += codec.SizeNumber(33<<3|codec.Varint, codec.Bool(m.ReachesPd))
+	}
+	if m.SyncMillis != 0 {
+		n += codec.SizeNumber(32<<3|codec.Varint, uint64(m.SyncMillis))
+	}
 	if m.Needed {
 		n += codec.SizeNumber(31<<3|codec.Varint, codec.Bool(m.Needed))
 	}
@@ -67,6 +73,12 @@ func (m *RaftMessage) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.ReachesPd {
+		b = codec.PrependNumber(b, 33<<3|codec.Varint, codec.Bool(m.ReachesPd))
+	}
+	if m.SyncMillis != 0 {
+		b = codec.PrependNumber(b, 32<<3|codec.Varint, uint64(m.SyncMillis))
 	}
 	if m.Needed {
 		b = codec.PrependNumber(b, 31<<3|codec.Varint, codec.Bool(m.Needed))
@@ -150,6 +162,10 @@ func (m *RaftMessage) DecodeKnown(data []byte) bool {
 			m.Disk = DiskState(d.Enum(0b111))
 		case 31<<3 | codec.Varint:
 			m.Needed = d.Number() != 0
+		case 32<<3 | codec.Varint:
+			m.SyncMillis = uint32(d.Number())
+		case 33<<3 | codec.Varint:
+			m.ReachesPd = d.Number() != 0
 		default:
 			return false
 		}

@@ -11,12 +11,14 @@
 package pdpb
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-	metapb "ordeal/internal/proto/metapb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+
+	metapb "ordeal/internal/proto/metapb"
 )
 
 const (
@@ -1398,8 +1400,10 @@ type StoreStats struct {
 	ReceivingSnapCount uint32                 `protobuf:"varint,6,opt,name=receiving_snap_count,json=receivingSnapCount,proto3" json:"receiving_snap_count,omitempty"`
 	IsBusy             bool                   `protobuf:"varint,9,opt,name=is_busy,json=isBusy,proto3" json:"is_busy,omitempty"`
 	UsedSize           uint64                 `protobuf:"varint,10,opt,name=used_size,json=usedSize,proto3" json:"used_size,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// 100 if the store's disk is much slower than those of its peers, and otherwise 0.
+	SlowScore     uint64 `protobuf:"varint,22,opt,name=slow_score,json=slowScore,proto3" json:"slow_score,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StoreStats) Reset() {
@@ -1477,6 +1481,13 @@ func (x *StoreStats) GetIsBusy() bool {
 func (x *StoreStats) GetUsedSize() uint64 {
 	if x != nil {
 		return x.UsedSize
+	}
+	return 0
+}
+
+func (x *StoreStats) GetSlowScore() uint64 {
+	if x != nil {
+		return x.SlowScore
 	}
 	return 0
 }
@@ -3940,7 +3951,7 @@ const file_ordeal_pdpb_pdpb_proto_rawDesc = "" +
 	"\x06stores\x18\x02 \x03(\v2\x14.ordeal.metapb.StoreR\x06stores\"\\\n" +
 	"\fTimeInterval\x12'\n" +
 	"\x0fstart_timestamp\x18\x01 \x01(\x04R\x0estartTimestamp\x12#\n" +
-	"\rend_timestamp\x18\x02 \x01(\x04R\fendTimestamp\"\x84\x02\n" +
+	"\rend_timestamp\x18\x02 \x01(\x04R\fendTimestamp\"\xa9\x02\n" +
 	"\n" +
 	"StoreStats\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\x04R\astoreId\x12\x1a\n" +
@@ -3950,7 +3961,9 @@ const file_ordeal_pdpb_pdpb_proto_rawDesc = "" +
 	"\x14receiving_snap_count\x18\x06 \x01(\rR\x12receivingSnapCount\x12\x17\n" +
 	"\ais_busy\x18\t \x01(\bR\x06isBusy\x12\x1b\n" +
 	"\tused_size\x18\n" +
-	" \x01(\x04R\busedSizeJ\x04\b\x05\x10\x06J\x04\b\a\x10\bJ\x04\b\b\x10\tJ\x04\b\v\x10!\"\xa8\x01\n" +
+	" \x01(\x04R\busedSize\x12\x1d\n" +
+	"\n" +
+	"slow_score\x18\x16 \x01(\x04R\tslowScoreJ\x04\b\x05\x10\x06J\x04\b\a\x10\bJ\x04\b\b\x10\tJ\x04\b\v\x10\x16J\x04\b\x17\x10!\"\xa8\x01\n" +
 	"\x15StoreHeartbeatRequest\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.ordeal.pdpb.RequestHeaderR\x06header\x12-\n" +
 	"\x05stats\x18\x02 \x01(\v2\x17.ordeal.pdpb.StoreStatsR\x05statsJ\x04\b\x03\x10\x04J\x04\b\x04\x10\x05R\fstore_reportR\x12dr_autosync_status\"\xb4\x01\n" +

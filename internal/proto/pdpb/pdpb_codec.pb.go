@@ -1434,6 +1434,9 @@ func (m *StoreStats) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	if m.SlowScore != 0 {
+		n += codec.SizeNumber(22<<3|codec.Varint, m.SlowScore)
+	}
 	if m.UsedSize != 0 {
 		n += codec.SizeNumber(10<<3|codec.Varint, m.UsedSize)
 	}
@@ -1465,6 +1468,9 @@ func (m *StoreStats) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.SlowScore != 0 {
+		b = codec.PrependNumber(b, 22<<3|codec.Varint, m.SlowScore)
 	}
 	if m.UsedSize != 0 {
 		b = codec.PrependNumber(b, 10<<3|codec.Varint, m.UsedSize)
@@ -1510,6 +1516,8 @@ func (m *StoreStats) DecodeKnown(data []byte) bool {
 			m.IsBusy = d.Number() != 0
 		case 10<<3 | codec.Varint:
 			m.UsedSize = d.Number()
+		case 22<<3 | codec.Varint:
+			m.SlowScore = d.Number()
 		default:
 			return false
 		}

@@ -119,7 +119,7 @@ var tikvMessages = map[string]string{
 	"pdpb.GetAllStoresResponse":   "1 header pdpb.ResponseHeader, 2 stores []metapb.Store",
 	"pdpb.TimeInterval":           "1 start_timestamp uint64, 2 end_timestamp uint64",
 	"pdpb.StoreStats": "1 store_id uint64, 2 capacity uint64, 3 available uint64, 4 region_count uint32, " +
-		"6 receiving_snap_count uint32, 9 is_busy bool, 10 used_size uint64",
+		"6 receiving_snap_count uint32, 9 is_busy bool, 10 used_size uint64, 22 slow_score uint64",
 	"pdpb.SplitRegionsRequest":    "1 header pdpb.RequestHeader, 2 split_keys []bytes",
 	"pdpb.SplitRegionsResponse":   "1 header pdpb.ResponseHeader, 2 finished_percentage uint64, 3 regions_id []uint64",
 	"pdpb.StoreHeartbeatRequest":  "1 header pdpb.RequestHeader, 2 stats pdpb.StoreStats",
