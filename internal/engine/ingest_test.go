@@ -188,7 +188,9 @@ func (undeletableFS) Remove(string) error { return syscall.EIO }
 
 func TestStagingOwnsTheTablesThatItCannotDelete(t *testing.T) {
 	t.Parallel()
-	e := open(t, NewSimDisk())
+	d := NewSimDisk()
+	e := open(t, d)
+	t.Cleanup(func() { require.NoError(t, d.Close()) })
 	refused := stagePairs(t, e, "refused")
 	refusedNames, err := e.StagedTables()
 	require.NoError(t, err)
