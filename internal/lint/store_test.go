@@ -17,9 +17,10 @@ import (
 var storeComponents = map[string][]string{
 	"applier":     {"apply.go", "overlay.go"},
 	"hashes":      {"integrity.go"},
+	"health":      {"health.go"},
 	"hibernator":  {"liveness.go"},
 	"logs":        {"compact*.go"},
-	"membership":  {"confchange*.go"},
+	"membership":  {"confchange*.go", "transfer.go"},
 	"merges":      {"merge*.go"},
 	"operations":  {"request.go", "read.go", "flow_control.go"},
 	"pdClient":    {"pd_*.go", "region_heartbeat.go"},

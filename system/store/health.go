@@ -94,7 +94,7 @@ func (s *health) report(m *ordealpb.RaftMessage) {
 	if len(s.waits) > 0 {
 		m.SyncMillis = uint32(slices.Max(s.waits).Milliseconds()) + 1
 	}
-	m.ReachesPd = s.pd.registered && s.pd.unacknowledged <= 1 // the latest heartbeat may be under way
+	m.ReachesPd = s.pd.isInContact()
 }
 
 // onReport records the health in a message of another store.
@@ -123,7 +123,7 @@ func (s *health) reportOf(store uint64) *reportedHealth {
 }
 
 // lacksPD reports whether PD has not acknowledged this store's heartbeats for a long time.
-func (s *health) lacksPD() bool { return s.pd.unacknowledged > pdContactHeartbeats }
+func (s *health) lacksPD() bool { return s.pd.unacknowledgedHeartbeats() > pdContactHeartbeats }
 
 // sustainedWait returns the wait that this store's syncs have reached in each of the last periods, or 0 if
 // that is unknown or less than a tick.
