@@ -10,18 +10,16 @@
 package ordealpb
 
 import (
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
-
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-
 	errorpb "ordeal/internal/proto/errorpb"
 	kvrpcpb "ordeal/internal/proto/kvrpcpb"
 	metapb "ordeal/internal/proto/metapb"
 	pdpb "ordeal/internal/proto/pdpb"
 	tikvpb "ordeal/internal/proto/tikvpb"
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
 )
 
 const (
