@@ -113,7 +113,7 @@ func (p *Printer) Attach(process Process) error {
 	}
 	p.following.Go(func() {
 		defer s.close()
-		if err := p.follow(s, process, byBreakpoint); err != nil && !errors.Is(err, errExited) {
+		if err := p.follow(s, process, byBreakpoint); !errors.Is(err, errExited) {
 			p.mu.Lock()
 			p.err = cmp.Or(p.err, err)
 			p.mu.Unlock()
@@ -148,7 +148,8 @@ func (p *Printer) setBreakpoints(s *server) (map[int][]*statement, error) {
 	return byBreakpoint, nil
 }
 
-// follow continues a process, and performs the statements at which it stops, until it exits.
+// follow continues a process, and performs the statements at which it stops. It returns
+// errExited once the process has exited, and never nil.
 func (p *Printer) follow(s *server, process Process, byBreakpoint map[int][]*statement) error {
 	for {
 		threads, err := s.resume()
