@@ -77,5 +77,7 @@ func (v *visitors) Visit(visit nemesis.Visit) (leave func()) {
 	if v.undirected {
 		return func() {}
 	}
-	return v.attention.Visit(v.env.Now(), spotOf(visit.Change), visit.Pause, visit.ReadOnly)
+	spot := spotOf(visit.Change)
+	spot.Patient = visit.Patient
+	return v.attention.Visit(v.env.Now(), spot, visit.Pause, visit.ReadOnly)
 }

@@ -121,6 +121,7 @@ func (p *player) play() (err error) {
 	if !p.stoppedEarly {
 		p.performAll(remaining)
 	}
+	p.record.measureOutages(p.injector.electionTime())
 	return nil
 }
 

@@ -36,6 +36,8 @@ type record struct {
 	actions actionLog
 	// changeLog holds the changes that the system has reported.
 	changeLog changeLog
+	// outages holds the periods without service. It is complete once the plan has been played.
+	outages []Outage
 	// stages divides the run into periods.
 	stages stageLog
 	// faultsStart is the start of the fault phase, or 0 before it.

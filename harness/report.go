@@ -71,6 +71,7 @@ func (res *results) completePage(sum *Summary) report.Data {
 	page.Conditions = sum.Conditions
 	page.Requests = requestsOf(res.recordedScript())
 	page.Actions = res.record.actions.list(true /* all */)
+	page.Outages = res.record.outages
 	page.Stages = reportStages(sum, res.record.steps)
 	page.Known = sum.knownForReport()
 	page.Advice = sum.Advice()

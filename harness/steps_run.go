@@ -2,6 +2,7 @@ package harness
 
 import (
 	"fmt"
+	"time"
 
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -43,18 +44,22 @@ const stepElectionsMax = 600
 // the step. f returns the reason why the system is unfit for the step, or "". Nodes that exit meanwhile are
 // restarted.
 func (r *StepRun) Perform(f func(world.Proc) (unfit string)) error {
-	limit := stepElectionsMax * r.Injector().Election
+	return r.performWithin(stepElectionsMax*r.Injector().Election, func(p world.Proc) error {
+		if unfit := f(p); unfit != "" {
+			return Inapplicable(unfit)
+		}
+		return nil
+	})
+}
+
+// performWithin is like Perform, for a function that returns the result of the step within limit.
+func (r *StepRun) performWithin(limit time.Duration, f func(world.Proc) error) error {
 	result := noResultWithin(limit)
 	r.injector.env.await(r.Name, limit, func(p world.Proc) func() {
 		defer r.Injector().Supervise()()
-		unfit := f(p)
+		err := f(p)
 		r.Injector().HealAll(p)
-		return func() {
-			result = nil
-			if unfit != "" {
-				result = Inapplicable(unfit)
-			}
-		}
+		return func() { result = err }
 	})
 	return result
 }

@@ -46,6 +46,7 @@ func (res *results) summary() *Summary {
 		Reads:       res.verdict.histories.reads,
 	}
 	sum.Changes, sum.Unobserved = res.record.countChanges()
+	sum.Outage, sum.MajorityOutage = res.record.longestOutages()
 	sum.FailedIn = sum.failedStage()
 	if res.triage.reported().Load.Transactions {
 		sum.Consistency = res.verdict.histories.level.String()

@@ -45,6 +45,8 @@ type verdict struct {
 	explained map[string]int
 	// assertions lists the assertions of the nodes.
 	assertions []checker.CheckCount
+	// counted lists the properties that steps of the harness have checked.
+	counted []checker.CheckCount
 
 	// panicked is set if a panic ended the run. The world may then be inconsistent.
 	panicked bool

@@ -121,7 +121,7 @@ func flushDelayed(p world.Proc, t Target, r Region) {
 // region. After a timeout, it also accepts stores that are up but not serving. If the system
 // is still not healthy by then, it returns the reason.
 func awaitHealthy(p world.Proc, t Target) (r Region, why string) {
-	for end := p.Now().Add(reconnectTime + recoveryElections*electionOf(t)); ; p.Sleep(servingPoll) {
+	for end := p.Now().Add(reconnectTime + recoveryElections*ElectionOf(t)); ; p.Sleep(servingPoll) {
 		r, led := regionWithLeader(t, 0)
 		down := firstNotServing(p, t)
 		hasTwoFollowers := len(r.Peers) > 2

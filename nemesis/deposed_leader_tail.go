@@ -66,7 +66,7 @@ func (f divergentLog) apply(p world.Proc, t Target) (Evidence, error) {
 		}
 	}
 	next := world.NodeID(0)
-	timeout := max(newLeaderTimeout, newLeaderElections*electionOf(t))
+	timeout := max(newLeaderTimeout, newLeaderElections*ElectionOf(t))
 	for end := p.Now().Add(timeout); next == 0 && p.Now() < end; p.Sleep(newLeaderPoll) {
 		if now, ok := regionByID(t, r.ID); ok && now.Leader != old {
 			next = now.Leader

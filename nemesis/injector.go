@@ -41,7 +41,7 @@ type Injector struct {
 // is called with the record of each fault before it is injected, and then as by [Run].
 func NewInjector(t Target, step Step, now world.Time, log func(Record)) *Injector {
 	r := &runner{t: t, start: now, limit: injectorLimit, log: log, clock: new(Clock), busyLanes: map[string]bool{}}
-	return &Injector{Step: step, Election: electionOf(t), target: t, runner: r}
+	return &Injector{Step: step, Election: ElectionOf(t), target: t, runner: r}
 }
 
 // Injection is a fault that an Injector has attempted.

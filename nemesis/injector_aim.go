@@ -111,16 +111,29 @@ func Isolation(t Target, n world.NodeID) Partition {
 
 // SeparationFromPD returns the fault that cuts some stores off from all members of PD.
 func SeparationFromPD(t Target, stores ...world.NodeID) Fault {
-	var mask uint64
+	mask := maskOf(t, stores)
+	if mask == 0 {
+		return nil
+	}
+	return pdPartition(everyPDMember, false /* fromOthers */, mask)
+}
+
+// maskOf returns the mask that selects some stores.
+func maskOf(t Target, stores []world.NodeID) (mask uint64) {
 	for i, n := range storesOf(t) {
 		if slices.Contains(stores, n) {
 			mask |= 1 << (i % 64)
 		}
 	}
-	if mask == 0 {
-		return nil
+	return mask
+}
+
+// selectorOfStores returns the selector of one or more stores.
+func selectorOfStores(t Target, stores []world.NodeID) Selector {
+	if len(stores) == 1 {
+		return Store(stores[0])
 	}
-	return pdPartition(everyPDMember, false /* fromOthers */, mask)
+	return Stores(maskOf(t, stores))
 }
 
 // SeparationFrom returns the fault that cuts a store or a member of PD off from a node that the target

@@ -43,7 +43,7 @@ const (
 
 // apply replaces the member and waits until it is serving.
 func (f replaceMember) apply(p world.Proc, t Target) (e Evidence, err error) {
-	waitUntil(p, patience(p, t, replaceElections), electionOf(t)/replaceTriesPerElection, func() bool {
+	waitUntil(p, patience(p, t, replaceElections), ElectionOf(t)/replaceTriesPerElection, func() bool {
 		latest, latestErr := Apply(p, t, replacementAttempt(f))
 		// A request that has failed may yet take effect, so the fault no longer counts as skipped.
 		if err == nil || latest.Skipped == "" {

@@ -75,7 +75,7 @@ func (growFault) apply(p world.Proc, t Target) (Evidence, error) {
 // retryResize calls change until it succeeds, for as long as a replacement of a member is attempted. It
 // returns the last result.
 func retryResize(p world.Proc, t Target, change func() error) (err error) {
-	waitUntil(p, patience(p, t, replaceElections), electionOf(t)/replaceTriesPerElection, func() bool {
+	waitUntil(p, patience(p, t, replaceElections), ElectionOf(t)/replaceTriesPerElection, func() bool {
 		err = change()
 		return err == nil
 	})

@@ -75,5 +75,5 @@ func patience(p world.Proc, t Target, elections time.Duration) time.Duration {
 		return 0
 	}
 	untilEnd := f.deadline.Sub(p.Now()) - overrunMax
-	return min(elections*electionOf(t), untilEnd)
+	return min(elections*ElectionOf(t), untilEnd)
 }

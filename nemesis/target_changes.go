@@ -77,6 +77,8 @@ type Visit struct {
 	// ReadOnly keeps the clients from writing the keys, except after a change has taken effect. A replica
 	// that is cut off then still has the whole log, and can be elected.
 	ReadOnly bool
+	// Patient makes the clients choose their nodes and timeouts themselves, as an application would.
+	Patient bool
 }
 
 // Visitors directs the recorded clients. It is provided by the harness rather than by the system under

@@ -22,8 +22,8 @@ func timeScaleOf(t Target) timeScale {
 	return max(1, timeScale(callOptional(t, Pace.ElectionMax))/timeScale(simElectionTime))
 }
 
-// electionOf returns the time that t needs to elect a leader, which is at least simElectionTime.
-func electionOf(t Target) time.Duration { return timeScaleOf(t).scale(simElectionTime) }
+// ElectionOf returns the time that t needs to elect a leader, which is at least 300 ms.
+func ElectionOf(t Target) time.Duration { return timeScaleOf(t).scale(simElectionTime) }
 
 // isPaced reports whether t implements Pace, as every system of real processes does. The runner then
 // allows for slow injections and restarts. It returns false for a nil Target.

@@ -97,7 +97,7 @@ func switchLeader(p world.Proc, t Target, region Region, to world.NodeID) (Evide
 	}
 	_, err := capability[Upgrades](t).StopGracefully([]world.NodeID{region.Leader})
 	evidence := withoutEffect("%s was restarted, but no other leader was elected meanwhile", nameOf(t, region.Leader))
-	waitUntil(p, electionOf(t), servingPoll, func() bool {
+	waitUntil(p, ElectionOf(t), servingPoll, func() bool {
 		now, _ := regionByID(t, region.ID) // a region that is gone has no leader
 		if now.Leader != 0 && now.Leader != region.Leader {
 			evidence = withEffect("%s was restarted, and %s took over", nameOf(t, region.Leader), nameOf(t, now.Leader))

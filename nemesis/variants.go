@@ -37,7 +37,7 @@ const (
 // Variants returns all variants of all families for a cluster with the given number of stores. rng
 // determines the examples.
 func Variants(rng *rand.Rand, stores int, opts Options) (all []Variant) {
-	election := electionOf(opts.target)
+	election := ElectionOf(opts.target)
 	g := newGenerator(rng, exampleElections*election, stores, opts)
 	for _, family := range filter(allFamilies, Family.hasEntries) {
 		unavailable := family.Unavailable(stores, opts)

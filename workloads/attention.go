@@ -22,6 +22,8 @@ type Spot struct {
 	Holds func(key string) bool
 	// Nodes lists the nodes that are losing or gaining the keys, the new owner last. It may be empty.
 	Nodes []world.NodeID
+	// Patient leaves the choice of nodes and timeouts to the clients, so that a failure is the system's.
+	Patient bool
 }
 
 const (

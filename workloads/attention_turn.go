@@ -138,6 +138,9 @@ func (c *Ctx) usualRoute() Route {
 
 // writeRoute returns the route of a write at a spot.
 func (c *Ctx) writeRoute(s *spot, key string) Route {
+	if s.Patient {
+		return Route{}
+	}
 	r := Route{Key: key, Patience: c.patience()}
 	switch roll := c.roll(); {
 	case len(s.Nodes) == 0:
@@ -154,6 +157,9 @@ func (c *Ctx) writeRoute(s *spot, key string) Route {
 
 // readRoute returns the route of a read at a spot.
 func (c *Ctx) readRoute(s *spot, key string) Route {
+	if s.Patient {
+		return Route{}
+	}
 	r := Route{Key: key, Patience: c.patience()}
 	switch roll := c.roll(); {
 	case roll.selects(involvedReadPct) && len(s.Nodes) > 0:

@@ -37,6 +37,8 @@ type Ctx struct {
 	Attention *Attention
 	// Throttle, if not nil, returns the longest additional pause before the next operation.
 	Throttle func() time.Duration
+	// Suspended, if not nil, reports whether the client must wait before it begins another operation.
+	Suspended func() bool
 	// Hold, if not nil, lets a fault pause some of the clients.
 	Hold *Hold
 	// OtherHold, if not nil, is the Hold of another workload on the same cluster. A client that it
@@ -74,6 +76,9 @@ const instantPause = time.Millisecond
 // sequelPause is the interval at which a client of a sequel checks Stop.
 const sequelPause = time.Second
 
+// suspendedPause is the interval at which a client checks Suspended.
+const suspendedPause = 250 * time.Millisecond
+
 // loop repeats step until Stop returns true. It applies the shared pauses, bursts, holds and the
 // rate limit between steps, so workloads need not.
 func (c *Ctx) loop(step func()) {
@@ -86,6 +91,10 @@ func (c *Ctx) loop(step func()) {
 		c.sharedPause()
 		c.attend(c.pauseBetweenBursts())
 		c.throttle()
+		if c.Suspended != nil && c.Suspended() {
+			c.Proc.Sleep(suspendedPause)
+			continue
+		}
 		if c.stepIfHeld() {
 			continue
 		}

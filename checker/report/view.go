@@ -87,6 +87,8 @@ type view struct {
 	Steps      []stepRow
 	Faults     []faultRow
 	MoreFaults int
+	// Outages lists the periods without service.
+	Outages []outageRow
 	// FinalRegions lists the regions at the end of the run.
 	FinalRegions     []Region
 	MoreFinalRegions int
@@ -141,6 +143,7 @@ func newView(d *Data, size pageLimits) (*view, error) {
 		Faults:           faultRows(head(d.Faults, faultRowsMax)),
 		Steps:            stepRows(d, size.actions),
 		MoreFaults:       len(d.Faults) - faultRowsMax,
+		Outages:          outageRows(d),
 		FinalRegions:     head(d.Regions, regionRowsMax),
 		MoreFinalRegions: len(d.Regions) - regionRowsMax,
 	}

@@ -4,6 +4,7 @@ start: >
   $BIN -name $MEMBER -dir $DIR -listen $HOST:8080 -raft $HOST:8081
   -peers ${each $MEMBER=$HOST:8081=$HOST:8080}
   ${if $JOINS -join}
+election: 2s
 client:
   protocol: http
   port: 8080

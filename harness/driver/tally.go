@@ -40,6 +40,9 @@ type Tally struct {
 	Changes map[string]int `json:"changes,omitempty"`
 	// Unobserved is the sum of Summary.Unobserved.
 	Unobserved map[string]int `json:"unobserved_changes,omitempty"`
+	// Outage is the longest of Summary.Outage, and MajorityOutage that of Summary.MajorityOutage.
+	Outage         LongestOutage `json:"outage,omitzero"`
+	MajorityOutage LongestOutage `json:"majority_outage,omitzero"`
 	// Reached is the number of runs that reached each declared state.
 	Reached map[string]int `json:"reached"`
 	// Coverage is the sum of Summary.Coverage.
@@ -49,6 +52,23 @@ type Tally struct {
 	// Warnings counts the runs with warnings by their topic, which is the text before the first
 	// colon.
 	Warnings map[string]WarningCount `json:"warnings,omitempty"`
+}
+
+// LongestOutage is the longest outage of some runs.
+type LongestOutage struct {
+	// Length is 0 if they have had none.
+	Length time.Duration `json:"length_ns"`
+	// Run is the title of its run.
+	Run string `json:"run"`
+}
+
+// longer returns the longer of two outages. Of equal ones, it chooses by the title, so that the order of
+// the runs does not matter.
+func (o LongestOutage) longer(other LongestOutage) LongestOutage {
+	if other.Length > 0 && cmp.Or(cmp.Compare(other.Length, o.Length), cmp.Compare(o.Run, other.Run)) > 0 {
+		return other
+	}
+	return o
 }
 
 // WarningCount counts the runs with a kind of warning.
@@ -76,6 +96,9 @@ func (t *Tally) Add(s *harness.Summary) {
 		Explained:  s.Explained,
 		Warnings:   warnings,
 		Coverage:   s.Coverage,
+
+		Outage:         LongestOutage{Length: s.Outage.Length(), Run: s.Title()},
+		MajorityOutage: LongestOutage{Length: s.MajorityOutage.Length(), Run: s.Title()},
 	})
 	for _, f := range s.Faults {
 		switch {
@@ -124,6 +147,8 @@ func (t *Tally) Merge(o Tally) {
 	t.Changes = addCounts(t.Changes, o.Changes)
 	t.Unobserved = addCounts(t.Unobserved, o.Unobserved)
 	t.Explained = addCounts(t.Explained, o.Explained)
+	t.Outage = t.Outage.longer(o.Outage)
+	t.MajorityOutage = t.MajorityOutage.longer(o.MajorityOutage)
 	t.Ops.OK += o.Ops.OK
 	t.Ops.Failed += o.Ops.Failed
 	t.Ops.Unknown += o.Ops.Unknown

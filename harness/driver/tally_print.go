@@ -52,6 +52,13 @@ func (d printer) describeTally(t *Tally) (lines []string) {
 	if len(changes) > 0 {
 		lines = append(lines, "observed by clients: "+strings.Join(changes, ", "))
 	}
+	if t.Outage.Length > 0 {
+		line := fmt.Sprintf("longest outage: %.1f s (%s)", t.Outage.Length.Seconds(), t.Outage.Run)
+		if o := t.MajorityOutage; o.Length > 0 {
+			line += fmt.Sprintf("; with a healthy majority: %.1f s (%s)", o.Length.Seconds(), o.Run)
+		}
+		lines = append(lines, line)
+	}
 
 	for _, p := range t.Coverage.Packages() {
 		lines = append(lines, fmt.Sprintf("coverage: %s of %d statements in %s", p.Percent(), p.Statements, p.Path))

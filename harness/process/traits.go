@@ -35,8 +35,11 @@ type Traits struct {
 	// and the helpers run before the other stores start for the first time.
 	JoinDelay time.Duration
 	// ElectionMax is the usual maximum time that the system needs to recover from the loss of its
-	// leader. Fault durations and intervals are scaled to match. 0 selects 2 s.
+	// leader. Fault durations and intervals are scaled to match, and a healthy majority must serve within a few
+	// such times. 0 selects 2 s, and makes a miss of that limit only a warning.
 	ElectionMax time.Duration
+	// NoFailover is set if the system does not promise to serve while a minority of its nodes is faulty.
+	NoFailover bool
 
 	// ValueBytesMax is the size of the largest value that the system accepts, from ValueBytesMin to
 	// ValueBytesLimit. 0 selects DefaultValueBytesMax.

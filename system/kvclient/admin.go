@@ -112,7 +112,9 @@ func (c *Client) changePeers(
 func (c *Client) TransferLeader(r *metapb.Region, to *metapb.Peer) error {
 	body := &ordealpb.AdminRequest_TransferLeader{TransferLeader: &ordealpb.TransferLeaderRequest{Peer: to}}
 	label := fmt.Sprintf("transfer leader of %s to %s", region.Format(r), region.FormatPeer(to))
-	_, err := c.changeRegion(r, label, &ordealpb.AdminRequest{Body: body})
+	// Without a cached leader, the request goes to the target, which names the leader. Any other peer
+	// may be the unresponsive one that the caller wants to avoid.
+	_, err := c.changeRegionVia(r, to, label, &ordealpb.AdminRequest{Body: body})
 	return err
 }
 
@@ -151,10 +153,18 @@ func firstRegion(resp *ordealpb.Response) *metapb.Region {
 // changeRegion sends an admin request for exactly r, trying its peers until it finds the leader. It
 // returns the changed region if the response includes it. The label argument prefixes errors.
 func (c *Client) changeRegion(r *metapb.Region, label string, req *ordealpb.AdminRequest) (*metapb.Region, error) {
+	return c.changeRegionVia(r, nil /* first */, label, req)
+}
+
+// changeRegionVia is like changeRegion. Unless the leader is cached, it begins with the peer first, if that
+// is one of r's.
+func (c *Client) changeRegionVia(
+	r *metapb.Region, first *metapb.Peer, label string, req *ordealpb.AdminRequest,
+) (*metapb.Region, error) {
 	if len(r.GetPeers()) == 0 {
 		return nil, fmt.Errorf("%s: %w: the region has no peers", label, ErrInvalid)
 	}
-	var leader *metapb.Peer
+	leader := region.FindPeerByID(r, first.GetId())
 	if known := c.cache.find(r.GetStartKey()); known != nil && known.region.GetId() == r.GetId() {
 		leader = known.leader
 	}

@@ -18,8 +18,6 @@ type Set struct {
 
 	// PD checks PD's guarantees, during the faults and after them.
 	PD *pdChecks
-	// shortages runs the step with a sustained fault.
-	shortages *shortages
 	// RealSize runs the step under continuous load.
 	RealSize *realSize
 	// isRestless is set once the cluster has not become quiescent in time for a step under load.
@@ -31,10 +29,9 @@ func NewSet(c *checks.Suite) *Set {
 	sc := c.Script
 	pd := &pdChecks{Script: sc}
 	return &Set{
-		Suite:     c,
-		PD:        pd,
-		shortages: &shortages{Script: sc, costs: c.Costs, quiescence: c.Quiescence},
-		RealSize:  &realSize{Script: sc, costs: c.Costs, quiescence: c.Quiescence},
+		Suite:    c,
+		PD:       pd,
+		RealSize: &realSize{Script: sc, costs: c.Costs, quiescence: c.Quiescence},
 	}
 }
 

@@ -147,17 +147,10 @@ var StepKinds = []stepKind{
 		perform:      (*Set).runRepeatedFailures,
 	},
 	{
-		StepKind: harness.StepKind{
-			Name:      "outages",
-			About:     "one node is absent twice, the second time for longer than all limits of liveness",
-			Stage:     nemesis.After,
-			UnderLoad: true,
-			PerRun:    0.06,
-		},
+		StepKind:     shared(harness.PartialHealingStep, 0.6),
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
-		faults:       outageFaults,
-		perform:      (*Set).runOutages,
+		perform:      (*Set).healPartially,
 	},
 	{
 		StepKind: harness.StepKind{
@@ -206,20 +199,6 @@ var StepKinds = []stepKind{
 			Once:      true,
 		},
 		run: func(r *Set, _ *harness.StepRun) { callHealedAPI(r.Script) },
-	},
-	{
-		// It measures the traffic of a cluster without other clients.
-		StepKind: harness.StepKind{
-			Name:   "shortage",
-			About:  "for 1,200 ticks, a store is isolated, slow or full, or a quorum or PD is unreachable",
-			Stage:  nemesis.After,
-			PerRun: 0.08,
-			Needs:  []string{"partition", "pd-partition", "disk"},
-			Uses:   []string{state.AddStoreFamily},
-		},
-		requires:     []precondition{hasFewRegions},
-		takesReplica: true,
-		run:          func(r *Set, _ *harness.StepRun) { r.shortages.runSustainedFault() },
 	},
 	{
 		// It leaves slow links behind.

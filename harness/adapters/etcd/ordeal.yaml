@@ -2,6 +2,7 @@
 build: {module: go.etcd.io/etcd/server/v3@v3.7.4}
 bin: etcd
 shared: true
+election: 2s
 # A compare-and-swap must fit into the smallest request_bytes.
 value_bytes: 12000
 start: >

@@ -75,6 +75,7 @@ func (a loader) findTraits() process.Traits {
 		SharesCluster: a.file.Shared,
 		JoinDelay:     a.joinDelay(),
 		ElectionMax:   a.file.Election,
+		NoFailover:    a.file.Failover != nil && !*a.file.Failover,
 		ValueBytesMax: a.file.ValueBytes,
 		Reads:         a.readModes(),
 		Tolerances:    a.tolerances(),

@@ -76,11 +76,19 @@ type file struct {
 	// Example: {get: "http://$HOST:8080/shards", replicas: 3}
 	Shards *shardList `yaml:"shards"`
 	// Election is the longest time that the server needs to replace a failed leader. Ordeal paces
-	// its faults by it, so that a slow server has time to elect a leader between them.
+	// its faults by it, so that a slow server has time to elect a leader between them. If you declare it, a
+	// run fails unless a healthy majority serves within four such times and two timeouts of a request.
+	// Otherwise that is only a warning.
 	//
 	// Default: 2s
 	// Example: 5s
 	Election time.Duration `yaml:"election"`
+	// Failover is false for a server that does not promise to serve while a minority of its nodes is faulty,
+	// such as a primary whose standbys never take over. Runs then omit the step `partial-healing`.
+	//
+	// Default: true
+	// Example: false
+	Failover *bool `yaml:"failover"`
 	// ValueBytes is the size of the largest value that the server and its client accept, from 16 to
 	// 1048576. Each seed chooses how large its values are, up to this limit. A request may carry two such
 	// values.

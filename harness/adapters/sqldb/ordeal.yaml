@@ -2,6 +2,7 @@
 bin: [postgres, /usr/lib/postgresql/*/bin/postgres] # Debian does not put it in PATH
 unprivileged: true
 version: $BIN --version
+failover: false # nothing promotes a standby
 start: /bin/sh -e node.sh $BIN
 files:
   # The first start creates the primary's data directory, or copies it from the primary.

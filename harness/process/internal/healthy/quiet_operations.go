@@ -20,13 +20,8 @@ var rejectionProperty = checker.Property{
 	Text:  "An operation that was rejected changes no view.",
 }
 
-const (
-	// quietOperations is the number of operations between which the views are compared.
-	quietOperations = 6
-	// degradedOperations is the number of operations while a store is down. They are cheaper,
-	// because no view is read.
-	degradedOperations = 24
-)
+// quietOperations is the number of operations between which the views are compared.
+const quietOperations = 6
 
 // errUnknownOutcome is the result of an operation that may take effect at any time.
 var errUnknownOutcome = errors.New("an operation has an unknown outcome")
@@ -90,40 +85,6 @@ func (q *quietChecks) unlessUnknown(err error) error {
 		return fmt.Errorf("%w, which may explain that %s", q.unknownOutcomeErr, v.Message)
 	}
 	return err
-}
-
-// checkDegraded performs operations while one store is down, which must then catch up.
-func (q *quietChecks) checkDegraded() error {
-	down := q.randomStore()
-	q.note(q.stopFamily(), "kills "+down.Name+" with SIGKILL", down)
-	if err := down.Kill(); err != nil {
-		return err
-	}
-	time.Sleep(q.suite.params.Election)
-	for _, turn := range q.turns(degradedOperations) {
-		if turn.store == down {
-			continue
-		}
-		op, err := q.next(turn.Turn, turn.store, true /* quiet */)
-		if err != nil {
-			continue // a degraded system may allow no operation, and the store must still recover
-		}
-		err = q.attempt(turn, op, "only "+down.Name+" was down")
-		if errors.Is(err, errUnknownOutcome) {
-			break // the generator cannot tell anymore which operations are valid
-		}
-		if err != nil && !errors.Is(err, workloads.ErrNoEffect) {
-			return err
-		}
-	}
-	q.note(noFamily, "restarts "+down.Name, down)
-	if err := down.Start(); err != nil {
-		return err
-	}
-	if err := q.restore(); err != nil {
-		return err
-	}
-	return q.awaitHealthy("operations while " + down.Name + " was down")
 }
 
 // quietTurn is a turn of a quiet step.

@@ -72,15 +72,6 @@ func (qs *quietSteps) kinds() []harness.StepKind {
 			Run:         qs.asStep(q.checkOperations),
 		},
 		{
-			Name:        "degraded-calls",
-			About:       "generated operations run while one node is down, which must then catch up",
-			Needs:       stopping,
-			Uses:        operationFamilies,
-			Selective:   true,
-			Unavailable: cmp.Or(operations, nodes),
-			Run:         qs.asStep(q.checkDegraded),
-		},
-		{
 			Name:        "every-call",
 			About:       "each kind of generated operation is sent through each node, and must be answered",
 			Uses:        operationFamilies,

@@ -73,7 +73,7 @@ func (s *Suite) Extend(run *harness.Handle) harness.Extension {
 	names := append([]string{run.Config().Workload}, run.Config().Companions...)
 	s.quiet = &quietSteps{run: run, checks: &quietChecks{operations: o, workloads: names}}
 	return harness.Extension{
-		Steps:  append([]harness.StepKind{o.stepKind()}, s.quiet.kinds()...),
+		Steps:  append([]harness.StepKind{o.stepKind(), s.quiet.partialHealingKind()}, s.quiet.kinds()...),
 		Revise: s.quiet.revise,
 		Hold:   o.hold,
 	}

@@ -1,0 +1,379 @@
+package harness
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/internal/phrase"
+	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// The step partial-healing checks that a healthy majority serves; see docs/decisions/partial-healing.md.
+//
+//  1. The clients show which requests succeed without any fault.
+//  2. A minority gets a fault, which it keeps until the end of the step.
+//  3. In some steps, another node has a fault for a while, so that no quorum is left.
+//  4. Those requests must succeed again within a limit, and keep doing so.
+//  5. The leader must be able to hand over to another healthy node.
+//
+// If the requests fail, the step heals the minority too, and accuses the system only if they then
+// succeed. A system that rejects them for another reason, such as a full quota, is left to other checks.
+
+// Availability describes what a system promises while a minority of its nodes is faulty.
+type Availability struct {
+	// Limit is the time within which a healthy majority must serve again, and complete a leader transfer.
+	Limit time.Duration
+	// Undeclared, unless it is "", turns a missed limit into a warning that ends with this advice. It is for
+	// a limit that rests on a guess.
+	Undeclared string
+	// SyncDelay is the delay of each sync of a slow disk. It must be positive.
+	SyncDelay time.Duration
+	// Prolonged lets some steps last for over a hundred election times, to outlast all timeouts. It is for a
+	// system whose idle time is cheap.
+	Prolonged bool
+	// Meanwhile, unless it is nil, makes further checks once the majority has served. The minority still has
+	// its fault, and the clients visit the regions. suspend makes them wait until the step ends. Its result
+	// is that of a check.
+	Meanwhile func(p world.Proc, m *nemesis.Minority, regions []nemesis.Region, suspend func()) error
+}
+
+// PartialHealingStep keeps the faults of a minority. Its Run must call StepRun.HealPartially.
+var PartialHealingStep = StepKind{
+	Name:      "partial-healing",
+	About:     "a minority keeps a fault, while the others must serve the clients and transfer their leadership",
+	Stage:     nemesis.After,
+	UnderLoad: true,
+	Needs:     []string{"kill", "pause", "partition", "restart", "disk", "pd-partition", "transfer-leader"},
+	Uses:      []string{"pd-kill"},
+	Selective: true,
+}
+
+// The properties that the step checks.
+var (
+	availabilityProperty = checker.Property{
+		Title:  "healthy majority does not serve",
+		Text:   "A majority of healthy, connected nodes serves reads and writes within a time limit.",
+		Stalls: true,
+	}
+	transferProperty = checker.Property{
+		Title: "leader transfers keep failing",
+		Text:  "A leader transfer between healthy nodes succeeds within a few attempts, also under writes.",
+	}
+)
+
+// The numbers of the actions that shrinking may omit. Those of Availability.Meanwhile follow.
+const (
+	disturbAction = 1001 + iota
+	slowDisksAction
+	transferAction
+)
+
+const (
+	// observedRegionsMax bounds the regions that the clients visit.
+	observedRegionsMax = 3
+	// They visit each region visitsPerElection times per election time, and transferVisitsPerElection times
+	// during a transfer.
+	visitsPerElection         = 4
+	transferVisitsPerElection = 50
+	// clientPausesPerElection slows the clients of a real server down, which would otherwise make the step
+	// cost as much as the faults.
+	clientPausesPerElection = 8
+	// The quorum is disturbed for between an election time divided by disturbanceDivisor, and
+	// disturbanceElectionsMax election times.
+	disturbanceDivisor      = 8
+	disturbanceElectionsMax = 2
+	// One in prolongedOdds steps of a system that allows it makes that disturbance, or else the time after
+	// it, last between prolongedElectionsMin and prolongedElectionsMax election times.
+	prolongedOdds         = 5
+	prolongedElectionsMin = 30
+	prolongedElectionsMax = 120
+	// failuresMin is the number of requests that must have failed in a gap before the system is accused.
+	failuresMin = 3
+	// transferSyncDelayMax bounds the delay of the syncs during a transfer. It is that of a hard disk.
+	transferSyncDelayMax = 20 * time.Millisecond
+	// partialHealingLimits bounds the waits of a step, in multiples of Availability.Limit.
+	partialHealingLimits = 12
+)
+
+// partialHealing is the state of the step.
+type partialHealing struct {
+	*injector
+	promise Availability
+	step    *StepRun
+	in      *nemesis.Injector
+	p       world.Proc
+	rng     *rand.Rand
+	// began is the start of the step.
+	began    world.Time
+	minority *nemesis.Minority
+	// demands lists the services that have worked before the faults.
+	demands []demand
+}
+
+// demand is a service in a scope.
+type demand struct {
+	service
+	scope
+}
+
+// requests returns those of ops that need the demand.
+func (d demand) requests(ops []*checker.Op) []*checker.Op {
+	return xslices.Filter(ops, func(op *checker.Op) bool { return serviceOf(op) == d.service && d.covers(op) })
+}
+
+// isServedSince reports whether a request that was invoked at or after a time has succeeded.
+func (d demand) isServedSince(ops []*checker.Op, from world.Time) bool {
+	return slices.ContainsFunc(ops, func(op *checker.Op) bool {
+		return op.Outcome == checker.Ok && op.Invoke >= from && serviceOf(op) == d.service && d.covers(op)
+	})
+}
+
+// HealPartially performs a step of the kind PartialHealingStep, and returns its result.
+func (r *StepRun) HealPartially(promise Availability) error {
+	in := r.Injector()
+	limit := stepElectionsMax*in.Election + partialHealingLimits*(promise.Limit+r.injector.cfg.recoveryLimit())
+	return r.performWithin(limit, func(p world.Proc) error {
+		s := &partialHealing{injector: r.injector, promise: promise, step: r, in: in, p: p, rng: r.Rand(0), began: p.Now()}
+		defer s.env.Locked(func() { s.clients.pauseMax, s.clients.suspended = 0, false })
+		return s.run()
+	})
+}
+
+// run performs the parts of the step in order.
+func (s *partialHealing) run() error {
+	var unfit string
+	if s.minority, unfit = nemesis.ChooseMinority(s.p, s.in, s.rng, s.promise.SyncDelay); unfit != "" {
+		return Inapplicable(unfit)
+	}
+	regions := s.minority.Regions(observedRegionsMax)
+	for _, r := range regions {
+		defer s.in.Visit(nemesis.Visit{Pause: s.in.Election / visitsPerElection, Patient: true}, r)()
+	}
+	s.setClientPause(s.in.Election / clientPausesPerElection)
+	if s.findDemands(regions); len(s.demands) == 0 {
+		return Inapplicable("no read or write has succeeded before the faults of the step")
+	}
+
+	s.minority.Begin(s.p)
+	limit, hold := s.disturbQuorum()
+	if err := s.checkService(limit, hold); err != nil || s.in.Failed() {
+		return err
+	}
+	if err := s.checkTransfer(regions); err != nil || s.promise.Meanwhile == nil || s.in.Failed() {
+		return err
+	}
+	suspend := func() { s.env.Locked(func() { s.clients.suspended = true }) }
+	return s.promise.Meanwhile(s.p, s.minority, regions, suspend)
+}
+
+// setClientPause sets clients.pauseMax in a run of real servers.
+func (s *partialHealing) setClientPause(d time.Duration) {
+	if s.cfg.Wall {
+		s.env.Locked(func() { s.clients.pauseMax = d })
+	}
+}
+
+// withRequests calls f with the requests of the step so far. f must not block.
+func (s *partialHealing) withRequests(f func(ops []*checker.Op)) {
+	s.env.Locked(func() { f(s.record.requestsSince(s.began)) })
+}
+
+// findDemands waits until the clients have been served, and sets s.demands.
+func (s *partialHealing) findDemands(regions []nemesis.Region) {
+	scopes := []scope{wholeSystem}
+	if feed, ok := nemesis.As[nemesis.ChangeFeed](s.env.target); ok {
+		scopes = xslices.Map(regions, func(r nemesis.Region) scope { return regionScope(feed, r) })
+	}
+	nodes := s.nodeScopes()
+	// A workload may lack reads or writes, so it is only for a short time that the step waits for all.
+	for patience := s.began.Add(idleElections * s.in.Election); s.p.Now().Sub(s.began) < s.promise.Limit; {
+		s.p.Sleep(s.in.Election / visitsPerElection)
+		s.demands = nil
+		s.withRequests(func(ops []*checker.Op) {
+			for _, kind := range services {
+				isServed := func(sc scope) bool { return demand{kind, sc}.isServedSince(ops, s.began) }
+				served := xslices.Filter(scopes, isServed)
+				// If only some nodes serve, they may well be those that lead.
+				if len(nodes) > 0 && xslices.Count(nodes, func(n nodeScope) bool { return isServed(n.scope) }) == len(nodes) {
+					isHealthy := func(n nodeScope) bool { return !slices.Contains(s.minority.Nodes, n.node) }
+					served = append(served, xslices.Select(nodes, isHealthy, func(n nodeScope) scope { return n.scope })...)
+				}
+				s.demands = append(s.demands, xslices.Map(served, func(sc scope) demand { return demand{kind, sc} })...)
+			}
+		})
+		if len(s.demands) >= len(services)*len(scopes) || (len(s.demands) > 0 && s.p.Now() >= patience) {
+			return
+		}
+	}
+}
+
+// nodeScope is the scope of the clients that are bound to a node.
+type nodeScope struct {
+	scope
+	node world.NodeID
+}
+
+// nodeScopes returns a scope for each store, if clients are bound to stores and each of the healthy ones
+// can be expected to serve its own.
+func (s *partialHealing) nodeScopes() (scopes []nodeScope) {
+	_, isSharded := nemesis.As[nemesis.RegionMap](s.env.target)
+	stores := xslices.Filter(s.env.target.Nodes(), func(n nemesis.Node) bool { return n.Role == nemesis.RoleStore })
+	if isSharded || !s.minority.IsUnreachable() || len(stores) != s.clients.readFrom {
+		return nil
+	}
+	for i, n := range stores {
+		covers := func(op *checker.Op) bool {
+			if op.Outcome == checker.Ok {
+				return nodeOfClient(op.Client, len(stores)) == i // another node may have responded
+			}
+			return world.NodeID(op.Store) == n.ID
+		}
+		suffix := phrase.Format(" through %s", phrase.Node(n.ID, n.Name))
+		scopes = append(scopes, nodeScope{scope: scope{suffix: suffix, covers: covers}, node: n.ID})
+	}
+	return scopes
+}
+
+// disturbQuorum may inject and heal a fault of the quorum. It returns the time within which the quorum must
+// then serve, and the time for which it must keep doing so.
+func (s *partialHealing) disturbQuorum() (limit, hold time.Duration) {
+	election := s.in.Election
+	disturbs := xrand.OneIn(s.rng, 2)
+	length := xrand.LogBetween(s.rng, election/disturbanceDivisor, disturbanceElectionsMax*election)
+	hold = xrand.Between(s.rng, election/2, disturbanceElectionsMax*election)
+	if s.promise.Prolonged && xrand.OneIn(s.rng, prolongedOdds) {
+		prolonged := xrand.LogBetween(s.rng, prolongedElectionsMin*election, prolongedElectionsMax*election)
+		if disturbs {
+			length = prolonged
+		} else {
+			hold = prolonged
+		}
+	}
+	if !disturbs || !s.step.Performs(disturbAction) {
+		return s.promise.Limit, hold
+	}
+	// With exponential backoff, in TCP or above it, a retry can follow as late as the fault has lasted.
+	limit = s.promise.Limit + length
+	if restarted := s.minority.DisturbQuorum(s.p, disturbAction, length); restarted {
+		limit += s.cfg.recoveryLimit()
+	}
+	return limit, hold
+}
+
+// checkService waits until all demands are served and hold has passed. It returns a violation if one of them
+// has a gap that exceeds limit.
+func (s *partialHealing) checkService(limit, hold time.Duration) error {
+	healedAt := s.p.Now()
+	election := s.in.Election
+	var longest Outage
+	defer func() {
+		if longest.Length() > 0 && s.minority.LeavesQuorums() {
+			longest.HealthyMajority = true
+			s.env.Locked(func() { s.record.outages = append(s.record.outages, longest) })
+		}
+	}()
+	// Clients that rarely make a kind of request may never settle the question.
+	for end := healedAt.Add(hold + 2*limit); s.p.Now() < end && !s.in.Failed(); {
+		s.minority.Sustain(s.p)
+		now := s.p.Now()
+		var missed *demand
+		var worst gap
+		allServed := true
+		s.withRequests(func(ops []*checker.Op) {
+			for _, d := range s.demands {
+				allServed = allServed && d.isServedSince(ops, max(healedAt, now.Add(-idleElections*election)))
+				for _, g := range findGaps(d.requests(ops), healedAt, now, election/pollsPerGap, idleElections*election) {
+					if g.length() > longest.Length() {
+						longest = Outage{From: g.from, To: g.to, What: string(d.service) + d.suffix.String()}
+					}
+					if missed == nil && g.failures >= failuresMin && g.lastFailure.Invoke.Sub(g.from) > limit {
+						missed, worst = &d, g
+					}
+				}
+			}
+		})
+		if missed != nil {
+			return s.accuse(*missed, worst, limit)
+		}
+		if allServed && now.Sub(healedAt) >= hold {
+			s.env.Locked(func() { s.verdict.count(availabilityProperty, len(s.demands)) })
+			return nil
+		}
+	}
+	return Inapplicable("the clients have made too few requests to show whether the majority serves")
+}
+
+// pollsPerGap divides an election time to give the shortest gap of a healthy majority that is recorded.
+const pollsPerGap = 4
+
+// accuse returns the violation for a gap, provided that the demand is served once the minority is healed.
+func (s *partialHealing) accuse(d demand, g gap, limit time.Duration) error {
+	if !s.minority.LeavesQuorums() {
+		return Inapplicable("the system has moved replicas, and the healthy nodes are no quorum anymore")
+	}
+	v := availabilityProperty.Violation("no %s%s succeeded for %v, although only %s and the limit is %v; "+
+		"%d requests failed, the last one with: %s", d.service, d.suffix, g.length().Round(time.Millisecond),
+		s.minority.Describe(), limit.Round(time.Millisecond), g.failures, g.lastFailure.Err)
+	v.At, v.Since = s.p.Now(), g.from
+	v.Events = []checker.Event{
+		{At: g.from, Text: fmt.Sprintf("from now on, no %s%s succeed, although a majority is healthy", d.service, d.suffix)},
+		{At: v.At, Text: fmt.Sprintf("they have failed for longer than %v", limit.Round(time.Millisecond))},
+	}
+
+	_ = s.in.HealAll(s.p) // the fault's record has the error
+	healedAt := s.p.Now()
+	for isServed := false; !isServed; s.p.Sleep(s.in.Election / visitsPerElection) {
+		if s.p.Now().Sub(healedAt) > s.cfg.recoveryLimit() {
+			return Inapplicable(fmt.Sprintf("%s%s fail even without any fault", d.service, d.suffix))
+		}
+		s.withRequests(func(ops []*checker.Op) { isServed = d.isServedSince(ops, healedAt) })
+	}
+	return s.unlessUndeclared(availabilityProperty, v)
+}
+
+// unlessUndeclared returns a violation of p, or turns it into a warning if the limit is only a guess.
+func (s *partialHealing) unlessUndeclared(p checker.Property, v *checker.Violation) error {
+	if s.promise.Undeclared == "" {
+		s.env.Locked(func() { s.verdict.count(p, 1) })
+		return v
+	}
+	s.env.Locked(func() { s.verdict.warn(fmt.Sprintf("%s: %s. %s", p.Title, v.Message, s.promise.Undeclared)) })
+	return Inapplicable("the system has missed a limit that it does not declare")
+}
+
+// checkTransfer moves the leadership of one of the regions while the clients write at full speed.
+func (s *partialHealing) checkTransfer(regions []nemesis.Region) error {
+	region := xrand.Pick(s.rng, regions...)
+	slowsDisks := xrand.OneIn(s.rng, 2)
+	syncDelay := xrand.Between(s.rng, time.Millisecond, min(transferSyncDelayMax, s.promise.SyncDelay/visitsPerElection))
+	// A minority that some nodes reach may take part in the election, and so disturb it.
+	if !s.step.Performs(transferAction) || (s.minority.Fault != "" && !s.minority.IsUnreachable()) {
+		return nil
+	}
+	if slowsDisks && s.cfg.Wall && s.step.Performs(slowDisksAction) {
+		s.minority.SlowQuorumDisks(s.p, slowDisksAction, syncDelay)
+	}
+	s.setClientPause(0)
+	defer s.in.Visit(nemesis.Visit{Pause: s.in.Election / transferVisitsPerElection}, region)()
+	began := s.p.Now()
+	failure, tried := s.minority.Transfer(s.p, transferAction, region.Start, s.promise.Limit, func() {
+		lead := s.in.Election / visitsPerElection // the longest pause of a client between two bursts
+		s.env.Locked(func() { s.clients.burst.Expect([]world.Time{s.p.Now().Add(lead)}) })
+		s.p.Sleep(lead)
+	})
+	if failure.String() != "" {
+		v := transferProperty.Violation("%s; meanwhile, %s", failure, s.minority.Describe())
+		v.Since = began
+		return s.unlessUndeclared(transferProperty, v)
+	}
+	if tried {
+		s.env.Locked(func() { s.verdict.count(transferProperty, 1) })
+	}
+	return nil
+}

@@ -1,0 +1,114 @@
+package healthy
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/process"
+	"ordeal/harness/process/internal/machines"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+const (
+	// A healthy majority must serve within failoverElections election times, which allows for split votes,
+	// and failoverRequests timeouts of the requests that wait for the old leader.
+	failoverElections = 4
+	failoverRequests  = 2
+	// syncsPerRequest divides the timeout of a request to give the delay of a slow disk. A leader may keep
+	// its role with such a disk, so requests must still have time to succeed.
+	syncsPerRequest = 16
+	// simulatedPartialHealings is the mean number of steps in a simulated run. A run in real time has one.
+	simulatedPartialHealings = 0.25
+	// degradedOperations is the number of generated operations while a store is down.
+	degradedOperations = 24
+)
+
+// undeclaredElection ends the warning for a system that has missed the limit, which derives from a default.
+const undeclaredElection = "To make this a failure, declare the server's `election` in its file; " +
+	"if the server does not promise a failover, add `failover: false`"
+
+// partialHealingKind declares the step partial-healing.
+func (qs *quietSteps) partialHealingKind() harness.StepKind {
+	s := qs.checks.suite
+	kind := harness.PartialHealingStep
+	kind.Uses = slices.Concat(kind.Uses, []string{process.ReplaceFamily})
+	kind.Run = qs.healPartially
+	kind.PerRun = 1
+	if s.params.Simulated {
+		kind.PerRun = simulatedPartialHealings
+	}
+	loads, _ := qs.run.Config().Loads() // the harness has reported the error
+	switch {
+	case process.TraitsOf(s.params.Adapter).NoFailover:
+		kind.Unavailable = "the system promises no failover"
+	case len(s.cluster.Stores()) < machines.ReplaceMinNodes:
+		kind.Unavailable = fmt.Sprintf("it needs at least %d nodes", machines.ReplaceMinNodes)
+	case !slices.ContainsFunc(loads, func(w workloads.Workload) bool { return w.Lease == 0 }):
+		kind.Unavailable = "it needs a workload with reads or writes"
+	}
+	return kind
+}
+
+// healPartially performs the step partial-healing.
+func (qs *quietSteps) healPartially(step *harness.StepRun) error {
+	s := qs.checks.suite
+	if slices.ContainsFunc(s.cluster.Stores(), (*machines.Machine).IsSuspect) {
+		return harness.Inapplicable("a node with damaged files leaves none to spare")
+	}
+	// Generated operations may keep the system from serving, until they are undone.
+	err := qs.run.Await("audit", machines.StepTimeout, func(world.Proc) error { return s.operations.end() })
+	if errors.Is(err, harness.ErrViolated) {
+		return err
+	} else if err != nil {
+		return harness.Inapplicable(errUnrestored.Error()) // the audit after the healing reports that
+	}
+
+	promise := harness.Availability{
+		Limit:     failoverElections*s.params.Election + failoverRequests*s.params.RequestTimeout,
+		SyncDelay: max(min(s.params.RequestTimeout, s.params.Election)/syncsPerRequest, time.Millisecond),
+	}
+	if process.TraitsOf(s.params.Adapter).ElectionMax == 0 {
+		promise.Undeclared = undeclaredElection
+	}
+	if s.operations.generator != nil {
+		promise.Meanwhile = func(_ world.Proc, m *nemesis.Minority, _ []nemesis.Region, suspend func()) error {
+			if m.Fault != nemesis.MinorityDown || len(m.Nodes) != 1 {
+				return nil
+			}
+			suspend()
+			time.Sleep(s.params.RequestTimeout) // the requests in progress end
+			return qs.checks.checkDegraded(step, m.Describe().String())
+		}
+	}
+	return step.HealPartially(promise)
+}
+
+// checkDegraded performs operations while one store is down, as health describes. The audit and the comparison
+// of replicas then show whether that store catches up.
+func (q *quietChecks) checkDegraded(step *harness.StepRun, health string) error {
+	q.step = step
+	for _, turn := range q.turns(degradedOperations) {
+		op, err := q.next(turn.Turn, turn.store, true /* quiet */)
+		if err != nil {
+			continue // the store may be down, and a degraded system may allow no operation
+		}
+		err = q.attempt(turn, op, "only "+health)
+		if errors.Is(err, errUnknownOutcome) {
+			break // the generator cannot tell anymore which operations are valid
+		}
+		if v, ok := errors.AsType[*checker.Violation](err); ok {
+			q.suite.findings.Add(v)
+			return harness.ErrViolated
+		}
+		if err != nil && !errors.Is(err, workloads.ErrNoEffect) {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,314 @@
+package nemesis
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"ordeal/internal/phrase"
+	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
+	"ordeal/world"
+)
+
+// A system that recovers once all faults are healed may still be down for as long as one node is. The
+// step partial-healing therefore heals only a quorum, as the liveness mode of TigerBeetle's simulator
+// does (https://tigerbeetle.com/blog/2023-07-06-simulation-testing-for-liveness). This file has its
+// faults, and package harness checks that the clients are served meanwhile.
+
+// MinorityFault is a kind of fault that a minority keeps. Its value completes a sentence about the nodes.
+type MinorityFault string
+
+// The faults of a minority. A majority can serve during each of them.
+const (
+	MinorityDown       MinorityFault = "down"
+	MinorityPaused     MinorityFault = "paused"
+	MinorityIsolated   MinorityFault = "isolated"
+	MinorityMute       MinorityFault = "unable to send"
+	MinorityDeaf       MinorityFault = "unable to receive"
+	MinorityBridged    MinorityFault = "connected to only one other node"
+	MinorityRestarting MinorityFault = "restarting again and again"
+	MinoritySlowDisk   MinorityFault = "slowed by its disk"
+	MinorityFullDisk   MinorityFault = "short of disk space"
+	MinorityWithoutPD  MinorityFault = "cut off from PD"
+)
+
+const (
+	// In one of followersOdds cases, the minority is chosen without regard to the leader.
+	followersOdds = 4
+	// In one of pdMinorityOdds cases, it is a member of PD, if PD can spare one.
+	pdMinorityOdds = 10
+	// minorityPollsPerElection is how often Minority.Sustain returns.
+	minorityPollsPerElection = 4
+	// transferAttemptsMin is the number of consecutive transfers that must fail before a system is
+	// accused. A single one may lose a race even in a correct system.
+	transferAttemptsMin = 4
+)
+
+// Minority is a set of nodes without which every region has a quorum, together with their fault.
+type Minority struct {
+	// Nodes is empty if the system cannot spare a node, or the step allows none of the faults.
+	Nodes []world.NodeID
+	// Fault is "" if Nodes is empty.
+	Fault MinorityFault
+
+	in  *Injector
+	rng *rand.Rand
+	// fault implements Fault.
+	fault Fault
+}
+
+// ChooseMinority chooses a minority and its fault, but injects nothing. syncDelay is the delay of a slow
+// disk. unfit is the reason why the system does not have all its nodes, or "".
+func ChooseMinority(p world.Proc, in *Injector, rng *rand.Rand, syncDelay time.Duration) (_ *Minority, unfit string) {
+	t := in.target
+	if n := firstNotServing(p, t); n != 0 && !slices.Contains(lostStores(t), n) {
+		return nil, nameOf(t, n) + " is not serving"
+	}
+	m := &Minority{in: in, rng: rng}
+	options := m.storeFaults(m.chooseStores(), syncDelay)
+	if pds := pdsOf(t); len(pds) > 2 && xrand.OneIn(rng, pdMinorityOdds) {
+		options = m.pdFaults(xrand.Pick(rng, pds...))
+	}
+	var choices []minorityOption
+	for _, o := range options {
+		if in.CanInject(o.fault) {
+			choices = append(choices, slices.Repeat([]minorityOption{o}, o.weight)...)
+		}
+	}
+	if len(choices) > 0 {
+		chosen := xrand.Pick(rng, choices...)
+		m.Nodes, m.Fault, m.fault = chosen.nodes, chosen.kind, chosen.fault
+	}
+	return m, ""
+}
+
+// chooseStores returns some stores that all regions can spare together. It usually begins with a leader.
+func (m *Minority) chooseStores() (chosen []world.NodeID) {
+	t := m.in.target
+	regions := regionsOf(t)
+	stores := storesOf(t)
+	candidates := xslices.Map(m.rng.Perm(len(stores)), func(i int) world.NodeID { return stores[i] })
+	if r, ok := regionWithLeader(t, m.rng.Uint64N(ordinalLimit)); ok && !xrand.OneIn(m.rng, followersOdds) {
+		candidates = slices.Insert(without(candidates, []world.NodeID{r.Leader}), 0, r.Leader)
+	}
+	size := xrand.Between(m.rng, 1, max(1, (len(stores)-1)/2))
+	for _, n := range candidates {
+		more := append(slices.Clone(chosen), n)
+		lacksQuorum := func(r Region) bool { return !r.hasQuorumWithout(more) }
+		if len(chosen) < size && len(regions) > 0 && !slices.ContainsFunc(regions, lacksQuorum) {
+			chosen = more
+		}
+	}
+	slices.Sort(chosen)
+	return chosen
+}
+
+// hasQuorumWithout reports whether the region can certainly commit entries without some stores.
+func (r Region) hasQuorumWithout(stores []world.NodeID) bool {
+	return !r.Joint && 2*len(without(r.voters(), stores)) > len(r.voters())
+}
+
+// minorityOption is a possible minority, with its relative frequency.
+type minorityOption struct {
+	weight int
+	kind   MinorityFault
+	nodes  []world.NodeID
+	fault  Fault
+}
+
+// storeFaults returns the faults that some stores can keep.
+func (m *Minority) storeFaults(stores []world.NodeID, syncDelay time.Duration) (options []minorityOption) {
+	if len(stores) == 0 {
+		return nil
+	}
+	t := m.in.target
+	add := func(weight int, kind MinorityFault, f Fault) {
+		options = append(options, minorityOption{weight: weight, kind: kind, nodes: stores, fault: f})
+	}
+	all := storesOf(t)
+	nodes := selectorOfStores(t, stores)
+	isolation := Partition{First: nodes, Second: rest, PD: SideBoth, Clients: xrand.Pick(m.rng, SideBoth, SideOut)}
+	if len(pdsOf(t)) > 0 {
+		isolation.PD = SideOut
+	}
+	bridge := slices.Index(all, xrand.Pick(m.rng, without(all, stores)...))
+	add(3, MinorityDown, stoppage(t, nodes))
+	add(1, MinorityPaused, pauseFault{Nodes: nodes})
+	add(2, MinorityIsolated, isolation)
+	add(1, MinorityMute, Partition{First: nodes, Second: rest, OneWay: true, PD: SideBoth, Clients: SideBoth})
+	add(1, MinorityDeaf, Partition{First: rest, Second: nodes, OneWay: true, PD: SideBoth, Clients: SideBoth})
+	add(1, MinorityBridged, shapeFault{Kind: shapeBridge, Mask: maskOf(t, stores), Over: uint64(bridge)})
+	add(1, MinorityRestarting, restartFault{Nodes: nodes, Times: 1})
+	if has[Processes](t) {
+		// A server with a full disk may well keep its leadership, and one without its coordinator its shards.
+		add(1, MinoritySlowDisk, diskFault{Nodes: nodes, DiskFault: DiskFault{Slow: syncDelay}})
+		return options
+	}
+	add(3, MinoritySlowDisk, diskFault{Nodes: nodes, DiskFault: DiskFault{Slow: syncDelay}})
+	add(1, MinorityFullDisk, diskFault{Nodes: nodes, DiskFault: DiskFault{Low: true}})
+	add(3, MinorityWithoutPD, SeparationFromPD(t, stores...))
+	return options
+}
+
+// pdFaults returns the faults that a member of PD can keep.
+func (m *Minority) pdFaults(member world.NodeID) []minorityOption {
+	nodes := []world.NodeID{member}
+	return []minorityOption{
+		{weight: 1, kind: MinorityDown, nodes: nodes, fault: PowerLoss(m.in.target, member)},
+		{weight: 1, kind: MinorityIsolated, nodes: nodes, fault: Isolation(m.in.target, member)},
+	}
+}
+
+// stoppage returns the fault that keeps stores down. It spares the unsynced writes of a process, whose
+// loss is a test of durability and not of availability.
+func stoppage(t Target, stores Selector) Fault {
+	if has[Processes](t) {
+		return killProcess{Nodes: stores}
+	}
+	return killFault{Nodes: stores}
+}
+
+// Describe returns a clause such as "n2 was paused".
+func (m *Minority) Describe() phrase.Text {
+	if len(m.Nodes) == 0 {
+		return phrase.Format("all nodes were healthy")
+	}
+	names := xslices.Map(m.Nodes, func(n world.NodeID) phrase.Text { return phrase.Node(n, nameOf(m.in.target, n)) })
+	if len(names) > 1 {
+		return phrase.Format("each of %s was %s", phrase.Join(names, " and "), m.Fault)
+	}
+	return phrase.Format("%s was %s", names[0], m.Fault)
+}
+
+// IsUnreachable reports whether the fault keeps the minority from leading. Each of the other nodes can then
+// reach whichever leads.
+func (m *Minority) IsUnreachable() bool {
+	return slices.Contains([]MinorityFault{MinorityDown, MinorityPaused, MinorityIsolated, MinorityMute}, m.Fault)
+}
+
+// LeavesQuorums reports whether all regions still have a quorum without the minority. The system may have
+// moved replicas since the minority was chosen.
+func (m *Minority) LeavesQuorums() bool {
+	return !slices.ContainsFunc(m.in.Regions(), func(r Region) bool { return !r.hasQuorumWithout(m.Nodes) })
+}
+
+// Regions returns up to n regions to observe: first those that the minority leads, and then those of which
+// it has replicas.
+func (m *Minority) Regions(n int) []Region {
+	rank := func(r Region) int {
+		switch {
+		case slices.Contains(m.Nodes, r.Leader):
+			return 0
+		case len(without(r.stores(), m.Nodes)) < len(r.Peers):
+			return 1
+		}
+		return 2
+	}
+	regions := regionsFrom(m.in.target, m.rng.Uint64N(ordinalLimit))
+	slices.SortStableFunc(regions, func(a, b Region) int { return rank(a) - rank(b) })
+	return regions[:min(len(regions), n)]
+}
+
+// Begin injects the fault of the minority. It lasts until the injector heals it.
+func (m *Minority) Begin(p world.Proc) {
+	m.in.Inject(p, 0 /* action */, m.fault)
+}
+
+// Sustain waits for a fraction of an election time, and restarts the minority if that is its fault.
+func (m *Minority) Sustain(p world.Proc) {
+	if m.Fault == MinorityRestarting {
+		m.in.Inject(p, 0 /* action */, m.fault)
+	}
+	p.Sleep(m.in.Election / minorityPollsPerElection)
+}
+
+// DisturbQuorum injects a fault into one of the other stores or into PD, and heals it after d. That usually
+// leaves no quorum for a while. It reports whether a node had to restart.
+func (m *Minority) DisturbQuorum(p world.Proc, action int, d time.Duration) (restarted bool) {
+	t := m.in.target
+	victim := Store(xrand.Pick(m.rng, without(storesOf(t), m.Nodes)...))
+	faults := []Fault{
+		stoppage(t, victim),
+		pauseFault{Nodes: victim},
+		Partition{First: victim, Second: rest, PD: SideBoth, Clients: SideBoth},
+	}
+	if !has[Processes](t) {
+		faults = append(faults, SeparationFromPD(t, storesOf(t)...))
+	}
+	// A healing ends all faults of its kind, and must not end that of the minority.
+	faults = filter(faults, func(f Fault) bool {
+		if m.fault == nil || !m.in.CanInject(f) {
+			return m.in.CanInject(f)
+		}
+		bothCut := traitsOf(f)&traitsOf(m.fault)&takesLinks != 0
+		return !bothCut && healingFamily(f) != healingFamily(m.fault)
+	})
+	if len(faults) == 0 {
+		return false
+	}
+	f := xrand.Pick(m.rng, faults...)
+	injection := m.in.Inject(p, action, f)
+	p.Sleep(d)
+	injection.Heal(p)
+	return endsProcess(f)
+}
+
+// SlowQuorumDisks delays each sync of the other stores, which stay healthy if the delay is short. That
+// widens the races of what follows.
+func (m *Minority) SlowQuorumDisks(p world.Proc, action int, delay time.Duration) {
+	others := selectorOfStores(m.in.target, without(storesOf(m.in.target), m.Nodes))
+	m.in.Inject(p, action, diskFault{Nodes: others, DiskFault: DiskFault{Slow: delay}})
+}
+
+// Transfer asks the leader of the region at a key to hand over to a voter outside the minority. It repeats
+// that until another node leads, for at least limit. before precedes each request. The result describes the
+// failure if the same healthy node has led throughout, and is empty otherwise. tried reports whether there
+// was a request.
+func (m *Minority) Transfer(
+	p world.Proc, action int, key []byte, limit time.Duration, before func(),
+) (failure phrase.Text, tried bool) {
+	in := m.in
+	first := in.RegionAt(key)
+	if first.Leader == 0 || slices.Contains(m.Nodes, first.Leader) || !in.CanInject(transferLeaderFault{}) {
+		return failure, false
+	}
+	hasChanged := func() bool {
+		r := in.RegionAt(key)
+		return r.ID != first.ID || (r.Leader != 0 && r.Leader != first.Leader)
+	}
+	var last Injection
+	attempts := 0
+	began := p.Now()
+	for attempts < transferAttemptsMin || p.Now().Sub(began) < limit {
+		before()
+		r := in.RegionAt(key)
+		targets := upOnly(in.target, without(r.voters(), append([]world.NodeID{first.Leader}, m.Nodes...)))
+		if hasChanged() || len(targets) == 0 || in.Failed() || p.Now().Sub(began) > transferAttemptsMin*limit {
+			return failure, attempts > 0
+		}
+		attempt := in.Inject(p, action, transferTo(in.target, r, xrand.Pick(m.rng, targets...)))
+		if attempt.Skipped == "" {
+			last = attempt
+			attempts++
+		}
+		moved := attempt.TookEffect
+		in.await(p, 1 /* election */, func() bool {
+			moved = moved || hasChanged()
+			return moved
+		})
+		if moved {
+			return failure, true
+		}
+	}
+	result := "was accepted"
+	if last.Err != nil {
+		result = "failed: " + last.Err.Error()
+	}
+	leader := phrase.Node(first.Leader, nameOf(in.target, first.Leader))
+	if has[RegionMap](in.target) {
+		leader = phrase.Format("%s, the leader of %s,", leader, phrase.Region(first.ID))
+	}
+	return phrase.Format("%s has kept its leadership through %d consecutive transfers to healthy nodes in %v; "+
+		"the last one %s", leader, attempts, p.Now().Sub(began).Round(time.Millisecond), result), true
+}
