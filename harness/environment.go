@@ -114,6 +114,8 @@ type environment struct {
 	testbed *Testbed
 	// target receives the faults. It is nil until the system has started.
 	target nemesis.Target
+	// procClients injects the faults of single clients in a simulated world of actors, and is otherwise nil.
+	procClients *procClients
 	// inspector is nil unless a simulated world performs Config.Inspection.
 	inspector *actorInspector
 	// cutAt is Config.CutAt.
@@ -192,7 +194,19 @@ func (e *environment) start(system System) error {
 	default:
 		e.target = nemesis.With(e.testbed.sim, system) // the system's capabilities take precedence
 	}
+	if e.sim != nil {
+		e.procClients = new(procClients)
+		e.target = nemesis.With(e.target, e.procClients)
+	}
 	return nil
+}
+
+// clientProc returns the proc through which a client makes its calls.
+func (e *environment) clientProc(p world.Proc, client int) world.Proc {
+	if e.procClients == nil {
+		return p
+	}
+	return faultyProc{Proc: p, all: e.procClients, client: client}
 }
 
 // awaitReady polls a system until it is ready, and then returns nil. Otherwise it returns the last

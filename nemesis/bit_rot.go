@@ -24,7 +24,7 @@ var bitRot = Family{
 	heal:      healBitRot,
 	needs:     []requirement{needDiskDamage, needHealth},
 	generate:  randomBitRot,
-	variant:   &fileDamage,
+	variants:  []*Family{&fileDamage},
 	forms: []form{
 		{
 			text:      "bit-rot {Nodes} block({Block})",

@@ -109,6 +109,9 @@ func (c *choices) allNodes() []world.NodeID {
 // of t.Nodes. There are none if the fault was only a command to some regions. If the fault has noted no
 // server, it may have disturbed any.
 func disturbedNodes(t Target, f Fault, e Evidence, chosen *choices) []world.NodeID {
+	if _, ok := unwrapWhen(f).(clientFault); ok {
+		return clientsOf(t)
+	}
 	const disturbs = takesLinks | takesStore | takesStores | takesPoint | takesDisk | takesAll | losesReplicas
 	if len(e.Regions) > 0 && traitsOf(f)&disturbs == 0 && !hasDuration(f) {
 		return nil

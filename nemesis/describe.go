@@ -103,6 +103,8 @@ func (d *describer) valueOf(p formToken) fieldValue {
 		return choiceValue(cmp.Or(d.chosen.get(name), d.chosen.get(Stores(v.Uint()).String())), "some stores")
 	case name == regionField:
 		return choiceValue(d.chosen.get(name), "a region")
+	case name == "Client":
+		return choiceValue(d.chosen.get(name), "a client")
 	case slices.Contains(indexFields, name):
 		return choiceValue(d.chosen.get(name), "a store")
 	}
@@ -122,6 +124,7 @@ var titleRules = []struct {
 	replacement string
 }{
 	{pattern: regexp.MustCompile(` (?:region|to|on|from|over|pick|points)\(‹›\)| \w+=‹›| ‹›->‹›|->‹›`)},
+	{pattern: regexp.MustCompile(`(client|holder)\(‹›\)`), replacement: "$1"},
 	{pattern: regexp.MustCompile(`region\(‹(.*?)›\)`), replacement: "$1"},
 	{pattern: regexp.MustCompile(`\(‹(.*?)›\)`), replacement: " $1"},
 	{pattern: regexp.MustCompile(`[‹›]| within [\d.]+s\b(:)`), replacement: "$1"},

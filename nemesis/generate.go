@@ -17,7 +17,8 @@ import (
 //  3. Power losses of all stores, and faults that outlast leases, are added (generate_systems.go).
 //  4. A rolling upgrade (generate_rollout.go) and interruptions of clients
 //     (generate_interruptions.go) are added, and so are the crashes of a simulated store at its file
-//     operations (generate_file_crashes.go), and restarts with other settings (reconfigure.go).
+//     operations (generate_file_crashes.go), restarts with other settings (reconfigure.go), and faults of
+//     single clients (client_fault.go).
 //
 // The target's capabilities decide which faults are generated. Its election time only stretches
 // durations.
@@ -87,7 +88,7 @@ func GenerateEpisodes(
 	if g.end < time.Millisecond {
 		return nil, nil
 	}
-	enabled := filter(families, func(f Family) bool { return f.hasEntries() && f.Unavailable(stores, opts) == "" })
+	enabled := filter(families, func(f Family) bool { return f.hasEntries() && f.unavailableOnNodes(stores, opts) == "" })
 	s, episodes := g.schedule(filter(enabled, g.isEpisodic))
 	// These families come last, so that the other faults are the same as without them.
 	if includes(enabled, upgrades.Name) {
@@ -105,7 +106,9 @@ func GenerateEpisodes(
 	if includes(enabled, fileErrors.Name) {
 		s = append(g.fileErrors(enabled), s...)
 	}
-	return s, episodes
+	// A user who names few families expects all their faults, and so does one who has no others.
+	isCertain := len(s) == 0 || (g.opts.supports(needProcesses) && len(families) <= fewFamilies)
+	return append(s, g.clientFaults(families, isCertain)...), episodes
 }
 
 // isEpisodic reports whether a family's faults take part in episodes and patterns.

@@ -205,7 +205,7 @@ func (g *generator) withCause(e Entry) Schedule {
 func (g *generator) cause(description string) Fault {
 	name := causeFamily(description)
 	families := filter(allFamilies, func(f Family) bool {
-		return f.Name == name && f.Unavailable(g.stores, g.opts) == ""
+		return f.Name == name && f.unavailableOnNodes(g.stores, g.opts) == ""
 	})
 	anyForm := description == name
 	return g.matchingFault(families, func(f Fault) bool { return anyForm || strings.HasPrefix(Text(f), description) })

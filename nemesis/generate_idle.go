@@ -33,6 +33,6 @@ func GenerateRace(rng *rand.Rand, families []Family, region uint64, stores int, 
 // idleFamilies returns the available families that leave every store with its data and its build.
 func (g *generator) idleFamilies(all []Family) []Family {
 	return filter(all, func(f Family) bool {
-		return f.Unavailable(g.stores, g.opts) == "" && f.traits&losesReplicas == 0 && g.isEpisodic(f)
+		return f.unavailableOnNodes(g.stores, g.opts) == "" && f.traits&losesReplicas == 0 && g.isEpisodic(f)
 	})
 }

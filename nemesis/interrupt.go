@@ -20,13 +20,14 @@ import (
 
 var interruptions = Family{
 	Name:      "interrupt",
-	About:     "a client is held mid-operation while its call fails or its region changes",
+	About:     "a client's request is late, its response is lost, or its region changes mid-operation",
 	weight:    1,
 	storesMin: 1,
 	needs: []requirement{
 		needClientCalls, needStates, needRegions, needTransfers, needSplits, needBatchSplits, needMerges, needMembers,
 	},
 	generate: randomInterruption,
+	variants: []*Family{&clientInterruptions},
 	forms: []form{
 		{
 			text:      interruptForm + " [wait {Wait}]",

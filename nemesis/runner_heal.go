@@ -45,6 +45,11 @@ func HealAll(p world.Proc, t Target) (Evidence, error) {
 	if a, ok := As[TargetedCommands](t); ok {
 		a.EndTargetedCommands()
 	}
+	if c, ok := As[ClientFaults](t); ok {
+		for _, kind := range clientFaultKinds {
+			c.HealClients(p, kind)
+		}
+	}
 	callOptional(t, Pauses.Resume)
 	if g, ok := As[GoroutinePauses](t); ok {
 		g.EndGoroutinePauses()

@@ -40,7 +40,7 @@ func Variants(rng *rand.Rand, stores int, opts Options) (all []Variant) {
 	election := ElectionOf(opts.target)
 	g := newGenerator(rng, exampleElections*election, stores, opts)
 	for _, family := range filter(allFamilies, Family.hasEntries) {
-		unavailable := family.Unavailable(stores, opts)
+		unavailable := family.unavailableOnNodes(stores, opts)
 		var generated map[string][]string
 		if unavailable == "" {
 			generated = g.examplesByVariant(family)
@@ -52,6 +52,9 @@ func Variants(rng *rand.Rand, stores int, opts Options) (all []Variant) {
 			}
 			for _, f := range g.plainFaults(m, m.newFault(), m.parts) {
 				v := Variant{Family: family.Name, Name: m.variantName(f, m.parts), Unavailable: unavailable}
+				if m.isOfClient() {
+					v.Unavailable = ""
+				}
 				if v.Unavailable == "" && stores < m.storesMin {
 					v.Unavailable = fmt.Sprintf("not available here: it needs %d stores", m.storesMin)
 				}

@@ -52,6 +52,10 @@ var (
 		description: "with locks (Locks)",
 		supportedBy: offers[Locks]("Lock"),
 	}
+	electionsCapability = capability{
+		description: "with leader elections (Elections)",
+		supportedBy: offers[Elections]("Campaign"),
+	}
 	pipelinesCapability = capability{
 		description: "with pipelines (Pipelines)",
 		supportedBy: offers[Pipelines]("Pipeline"),
@@ -288,4 +292,15 @@ type Locks interface {
 	Renew(ctx context.Context, name string, ttl time.Duration) error
 	// Unlock releases the lock. After an error, the lock is freed when its lease expires.
 	Unlock(ctx context.Context, name string) error
+}
+
+// Elections is required by the election workload. It is for a library that acquires and renews a lease by
+// itself, and tells its application when the leadership starts and ends.
+type Elections interface {
+	// Campaign starts a campaign in the background unless one is running, and returns at once. period is ""
+	// unless the client leads now. It is the same in two results only if the client has led in between too.
+	// ttl is the lease that the library should use.
+	Campaign(ctx context.Context, name string, ttl time.Duration) (period string, err error)
+	// Resign ends the campaign and the leadership, if there are any. It need not wait for that.
+	Resign(ctx context.Context, name string) error
 }

@@ -63,6 +63,8 @@ type Ctx struct {
 	currentRoute Route
 	// lacks has the kinds of calls that have failed with errors.ErrUnsupported.
 	lacks map[CallKind]bool
+	// stalledAt is when a candidate of an election was last found to have been paused, or 0.
+	stalledAt world.Time
 	// timeout limits each request of a Wrapper; 0 selects its default.
 	timeout time.Duration
 }

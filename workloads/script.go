@@ -110,6 +110,7 @@ const (
 	callConcurrently     CallKind = "concurrent calls"
 	callExecute          CallKind = "execute"
 	callLock             CallKind = "lock"
+	callLead             CallKind = "lead"
 	callEnqueue          CallKind = "enqueue"
 	callTake             CallKind = "take"
 	callAcknowledge      CallKind = "acknowledge"
@@ -147,7 +148,7 @@ type Call struct {
 	Reverse bool `json:"reverse,omitempty"`
 	// Abandon lets the lease of a lock expire.
 	Abandon bool `json:"abandon,omitempty"`
-	// For is how long to hold a lock, or to receive notifications.
+	// For is how long to hold a lock or a leadership, or to receive notifications.
 	For time.Duration `json:"for_ns,omitempty"`
 	// Revision is the revision to compact, or the offset after which to poll.
 	Revision int64 `json:"revision,omitempty"`

@@ -106,6 +106,7 @@ var performers = map[CallKind]func(*player, Call){
 	callConcurrently:     func(p *player, c Call) { p.sendCommands(c.Kind, c.Commands) },
 	callExecute:          (*player).executeRequest,
 	callLock:             func(p *player, c Call) { p.holdLock(c.Key, c.For, c.Abandon) },
+	callLead:             func(p *player, c Call) { p.lead(c.Key, c.For, false /* isFinal */) },
 	callEnqueue:          func(p *player, c Call) { p.enqueue(c.Key, padding.Expand(c.Value)) },
 	callTake:             (*player).takeMessage,
 	callAcknowledge:      (*player).finishMessage,

@@ -34,6 +34,9 @@ func (r *recordedCall) formatRequest() string {
 	case callLock:
 		return fmt.Sprintf("acquire %s with a lease of %v, and renew the lease every %v for up to %v",
 			c.Key, lockTTL, lockRenewEvery, c.For.Round(time.Millisecond))
+	case callLead:
+		return fmt.Sprintf("campaign for %s with a lease of %v, and lead for up to %v",
+			c.Key, lockTTL, c.For.Round(time.Millisecond))
 	case callRelease:
 		return fmt.Sprintf("release %q in %s", c.Value, c.Key)
 	case callStartWatch:

@@ -13,6 +13,7 @@ const (
 	queueDomain
 	streamDomain
 	lockDomain
+	electionDomain
 	// allDomains is for a workload that reads up to the end of the key space.
 	allDomains
 )

@@ -91,7 +91,7 @@ func (w Workload) Busy(k Knobs) []uint64 {
 // allWorkloads returns all workloads. docs/reference/workloads.md describes them. New ones go to the
 // end, because the faults of a seed depend on the workload's index.
 func allWorkloads() []Workload {
-	return slices.Concat(keyValueWorkloads(), serviceWorkloads(), libraryWorkloads())
+	return slices.Concat(keyValueWorkloads(), serviceWorkloads(), libraryWorkloads(), []Workload{electionWorkload()})
 }
 
 // keyValueWorkloads returns the workloads that the built-in store can run.

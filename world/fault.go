@@ -89,6 +89,44 @@ type Link struct {
 	// Latency delays a stream's bytes by a fixed time. They keep their order, and the sender's TCP
 	// does not notice. Connections may be reset when Latency changes from or to zero.
 	Latency time.Duration
+	// Interruption disturbs one connection of the link.
+	Interruption Interruption
+}
+
+// Interruption disturbs the connection that carries a certain segment of data. A link counts its segments from
+// the moment at which it gets the interruption. The zero value disturbs none.
+type Interruption struct {
+	// Segment is the number of that segment, counting from 1. For a small message, a segment is one write.
+	Segment uint64
+	// Reset loses the segment, and resets its connection. Otherwise the segment, and all that follows it on its
+	// connection, is held back until the link loses the interruption, even if the sender has closed the
+	// connection by then.
+	Reset bool
+}
+
+// ClientFaultKind is a way in which one client fails.
+type ClientFaultKind uint8
+
+// The kinds of faults of a client.
+const (
+	// ClientCut separates the client from all nodes.
+	ClientCut ClientFaultKind = iota + 1
+	// ClientPause stops the client, while its clock continues.
+	ClientPause
+	// ClientKill ends the client's process and its connections, and prevents a new one.
+	ClientKill
+	// ClientLateRequest holds one request to each node back until the fault ends.
+	ClientLateRequest
+	// ClientLostResponse loses one response of each node, and resets its connection.
+	ClientLostResponse
+)
+
+// ClientFault is a fault of one client.
+type ClientFault struct {
+	Kind ClientFaultKind
+	// Nth selects the request or response of the last two kinds. It counts from 1, and from the start of the
+	// fault.
+	Nth uint64
 }
 
 // LinkEffects counts the messages, packets or stream segments that faults have affected. It is
@@ -108,6 +146,8 @@ type LinkEffects struct {
 	Cut uint64
 	// Late counts the effects of Link.Latency.
 	Late uint64
+	// Interrupted counts the effects of Link.Interruption.
+	Interrupted uint64
 }
 
 // Add adds the counts of o to e.
@@ -119,6 +159,7 @@ func (e *LinkEffects) Add(o LinkEffects) {
 	e.Delayed += o.Delayed
 	e.Cut += o.Cut
 	e.Late += o.Late
+	e.Interrupted += o.Interrupted
 }
 
 // FaultRecord is the outcome of one fault of a run. Summaries, reports and shrinking share it.

@@ -70,7 +70,7 @@ func (adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) 
 	}
 	return client{
 		url:  "http://" + n.Addr(clientPort),
-		http: &http.Client{Transport: &http.Transport{}},
+		http: &http.Client{Transport: &http.Transport{DialContext: process.Dial}},
 		read: read,
 	}, nil
 }

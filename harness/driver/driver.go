@@ -65,6 +65,9 @@ type Driver struct {
 	// Baseline, if not 0, is the duration of a run without faults that precedes a search, for each
 	// workload. If that run fails, the search ends with it.
 	Baseline time.Duration
+	// Optional lists workloads that the user has not asked for, and whose calls the server may lack. The
+	// search leaves such a workload out, and says so, if its calls fail in its run of Baseline.
+	Optional []string
 	// Opening, if not "", is the plan of a run that follows those of Baseline, and counts like the others.
 	// It is for faults that a search must try even if its first seed fails.
 	Opening string

@@ -13,6 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 )
 
 // internalErrorsMax is the number of consecutive internal errors that ends a search, because the
@@ -61,6 +62,8 @@ type search struct {
 	aroundCase func(name string, perform func())
 	// caseNotes has a line for each case.
 	caseNotes []string
+	// omissions has a line for each of Driver.Optional that the search has left out.
+	omissions []string
 	// casesPassed counts the cases whose failures are fixed.
 	casesPassed int
 	// comparison holds what is known about the revision of -base.
@@ -219,6 +222,10 @@ func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
 	}
 	var addErr error
 	err = s.Each(ctx, slices.Values(configs), func(_ int, sum *harness.Summary) bool {
+		if slices.Contains(s.Optional, sum.Workload) && isUnimplemented(sum) {
+			s.omitWorkload(sum)
+			return true
+		}
 		s.compareWithBase(ctx, sum)
 		failed = isNewFailure(sum) || sum.Kind == harness.KindInvalidSetup
 		addErr = s.addBaseline(ctx, sum, failed)
@@ -229,6 +236,18 @@ func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
 		s.Console.Line("the search ends, because a run without faults was not OK")
 	}
 	return failed, cmp.Or(err, addErr)
+}
+
+// isUnimplemented reports whether a run without faults suggests that the server lacks the calls of its workload.
+func isUnimplemented(sum *harness.Summary) bool {
+	return sum.Kind == harness.KindInvalidSetup || (sum.Verdict != checker.OK && sum.Ops.OK == 0 && sum.Stack == "")
+}
+
+// omitWorkload removes the workload of a run from the search, and notes that in the results.
+func (s *search) omitWorkload(sum *harness.Summary) {
+	s.Workload = strings.Join(slices.DeleteFunc(s.Workloads(), func(name string) bool { return name == sum.Workload }), ",")
+	s.omissions = append(s.omissions, fmt.Sprintf("the workload %s was left out, because its calls fail without faults: %s",
+		sum.Workload, phrase.Clip(sum.Reason(), headlineMax)))
 }
 
 // baselineFor returns a run of the first seed without faults that lasts at most Baseline. Its

@@ -67,7 +67,7 @@ func ProbeClient(ctx context.Context, a Adapter, n *Node) error {
 }
 
 // ProbeRead checks that a client can read the key "ordeal-ready". A client without keys uses the
-// queue, stream, watch or lock of that name instead.
+// queue, stream, watch, lock or election of that name instead.
 func ProbeRead(ctx context.Context, c Client) error {
 	if workloads.Supports(c, "Get") {
 		_, err := c.Get(ctx, readyKey)
@@ -91,6 +91,10 @@ func ProbeRead(ctx context.Context, c Client) error {
 			return probeError("a new lock", err)
 		}
 		return probeError("a new lock", l.Unlock(ctx, name))
+	}
+	if e, ok := c.(workloads.Elections); ok && workloads.Supports(c, "Campaign") {
+		// A campaign may take longer than any probe, so this only shows that the node is reachable.
+		return probeError("the end of a campaign", e.Resign(ctx, readyKey))
 	}
 	return errors.New("the client has no operation that shows whether a node is ready")
 }

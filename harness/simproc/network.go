@@ -23,6 +23,12 @@ type link struct {
 	world.Link
 	// held buffers stream packets while the link is cut.
 	held []packet
+	// segments counts the packets with data since the link got its Interruption.
+	segments uint64
+	// interrupted is the stream that the Interruption has chosen, or zero.
+	interrupted streamID
+	// late buffers that stream's packets.
+	late []packet
 	// last holds the arrival time of the newest packet of each stream, which keeps the stream in
 	// order. It is cleared whenever no packet is in flight.
 	last map[streamID]int64
@@ -68,7 +74,15 @@ func (w *World) SetLink(from, to *Node, state world.Link) {
 		return
 	}
 	w.logEvent("link from %s to %s: %+v", from.name, to.name, state)
+	var late []packet
+	if state.Interruption != l.Interruption {
+		late = l.late
+		l.segments, l.interrupted, l.late = 0, streamID{}, nil
+	}
 	l.Link = state
+	for _, p := range late {
+		w.scheduleArrival(l, p, w.now)
+	}
 	// When a cut ends, TCP retransmits what the link has held back.
 	if !state.Cut && len(l.held) > 0 {
 		held := l.held
@@ -133,7 +147,44 @@ func (w *World) send(from *Node, b []byte) {
 	if w.cfg.Tap != nil {
 		w.tapSent(p, at)
 	}
-	w.scheduleArrival(w.link(from, p.to), p, at)
+	if l := w.link(from, p.to); l.Interruption.Segment == 0 || !w.interrupt(l, p) {
+		w.scheduleArrival(l, p, at)
+	}
+}
+
+// interrupt applies a link's Interruption to a packet, and reports whether it has consumed the packet.
+func (w *World) interrupt(l *link, p packet) (consumed bool) {
+	if p.kind() == kindData {
+		if l.segments++; l.segments == l.Interruption.Segment {
+			l.interrupted = p.stream()
+			w.counts.Interrupted++
+		}
+	}
+	if p.kind() == kindDatagram || p.kind() == kindGone || l.interrupted == (streamID{}) || p.stream() != l.interrupted {
+		return false
+	}
+	if !l.Interruption.Reset {
+		l.late = append(l.late, p)
+		return true
+	}
+	// Both ends see a reset in place of the data.
+	reset := newPacket(kindReset, w.now, p.from.ip)
+	reset[offsetSide] = p.b[offsetSide]
+	copy(reset[offsetConn:], p.b[offsetConn:offsetIP])
+	w.scheduleArrival(l, packet{seq: p.seq, from: p.from, to: p.to, b: reset}, w.now)
+	if p.kind() == kindData {
+		w.refuse(p)
+	}
+	return true
+}
+
+// refuse resets the connection of a packet at its sender.
+func (w *World) refuse(p packet) {
+	// The reset names the same connection, and is addressed to its other side.
+	refusal := newPacket(kindReset, w.now, p.from.ip)
+	refusal[offsetSide] = p.b[offsetSide] ^ 1
+	copy(refusal[offsetConn:], p.b[offsetConn:offsetIP])
+	w.send(p.to, refusal)
 }
 
 // scheduleArrival schedules the arrival of a packet that is sent at the given time, applying the
@@ -206,12 +257,7 @@ func (w *World) deliver(p packet) {
 			to.pendingConnects = append(to.pendingConnects, p)
 		}
 	case p.from.run != nil && p.provokesReset():
-		// The machine is up without a process, so its kernel resets the connection. The reset names
-		// the same connection, and is addressed to its other side.
-		refusal := newPacket(kindReset, w.now, p.from.ip)
-		refusal[offsetSide] = p.b[offsetSide] ^ 1
-		copy(refusal[offsetConn:], p.b[offsetConn:offsetIP])
-		w.send(to, refusal)
+		w.refuse(p) // the machine is up without a process, so its kernel does that
 	}
 }
 

@@ -99,6 +99,14 @@ func (w *World) AddNode(name string) *Node {
 	return n
 }
 
+// NewSite returns a node that only has links, for ShareLinks and SetLink. It has no address, and cannot run a
+// process.
+func (w *World) NewSite(name string) *Node {
+	n := &Node{w: w, name: name}
+	n.site = n
+	return n
+}
+
 // ShareLinks makes n use the links of other, so that the same link faults affect both nodes.
 func (n *Node) ShareLinks(other *Node) { n.site = other.site }
 

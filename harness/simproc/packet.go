@@ -19,10 +19,11 @@ const (
 	headerSize       = 30
 )
 
-// Packet kinds. The world forwards the other kinds, for stream data and shutdown, without
+// Packet kinds. The world forwards the other kinds, for flow control and shutdown, without
 // inspecting them.
 const (
 	kindConnect  = 'S'
+	kindData     = 'D'
 	kindReset    = 'R'
 	kindGone     = 'Z' // all connections with the address are reset
 	kindDatagram = 'U'

@@ -1,6 +1,7 @@
 // This program is a client for `ordeal test`. Fill in the functions, and remove those that your
 // server lacks. ordeal.go lists those for compare-and-swap, appends, increments, scans, pipelines,
-// concurrent calls, queues, streams, watches, locks, transactions, and the calls of ordeal.yaml.
+// concurrent calls, queues, streams, watches, locks, elections, transactions, and the calls of
+// ordeal.yaml.
 //
 // Return errRejected, or an error that wraps it, if a request had no effect and never will, as when
 // a node is not the leader: the next node is then tried. redirect("host:port") also names that node.

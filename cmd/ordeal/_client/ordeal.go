@@ -86,6 +86,12 @@ type client struct {
 	renew  func(ctx context.Context, c conn, name string, ttl time.Duration) error
 	unlock func(ctx context.Context, c conn, name string) error
 
+	// lead is for a library that renews a lock or a leadership by itself. It campaigns with a lease of ttl,
+	// calls started once it leads, and calls ended as soon as an application would have to stop acting
+	// as the leader. It should return then, or give up its leadership and return once ctx is done. It runs in the
+	// background, and is called again afterward.
+	lead func(ctx context.Context, c conn, name string, ttl time.Duration, started, ended func()) error
+
 	// begin starts a transaction, which must outlive ctx. It returns the values of the keys, with
 	// nil for an absent key. Transactions also need get.
 	begin func(ctx context.Context, c conn, keys []string) ([]*string, error)
@@ -143,6 +149,7 @@ type operation struct {
 	Keys      []string
 	Args      []string
 	Writes    map[string]string
+	Resign    bool
 	Probe     bool
 	TTLMS     int64 `json:"ttl_ms"`
 	TimeoutMS int64 `json:"timeout_ms"`
@@ -156,6 +163,8 @@ type session struct {
 	conn conn
 	// receipts holds the client's receipts, by those that Ordeal was given.
 	receipts map[string]receipt
+	// campaigns holds the latest campaign for each leadership.
+	campaigns map[string]*campaign
 	// inTransaction is set from a begin until its commit has succeeded.
 	inTransaction bool
 	// broken is set after an error that is no rejection.
@@ -295,6 +304,8 @@ func (c client) dispatch(ctx context.Context, s *session, op operation) (r field
 		err = c.renew(ctx, s.conn, op.Key, ttl)
 	case "unlock":
 		err = c.unlock(ctx, s.conn, op.Key)
+	case "lead":
+		r["period"] = c.pollCampaign(s, op)
 	case "begin":
 		r["values"], err = c.begin(ctx, s.conn, op.Keys)
 		s.inTransaction = err == nil

@@ -44,6 +44,13 @@ lock(conn, name, ttl)           returns a fencing token or 0, and raises an exce
 renew(conn, name, ttl)          raises an exception unless this client has held the lock throughout
 unlock(conn, name)
 
+lead(conn, name, ttl, resigned, started, ended)
+                                for a library that renews a lock or a leadership by itself; runs in
+                                a thread. Campaigns with a lease of ttl, calls started() once it
+                                leads, and ended() as soon as an application would have to stop
+                                acting as the leader. Returns then, or gives up its leadership and
+                                returns once the threading.Event resigned is set
+
 begin(conn, keys)               starts a transaction, and returns the values of the keys; needs get
 commit(conn, writes)            writes a dict, which may be empty; raises Rejected for a conflict
 
@@ -55,10 +62,12 @@ close(conn)                     optional; the default is conn.close()
 """
 
 import contextlib
+import itertools
 import json
 import signal
 import socket
 import sys
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -106,6 +115,7 @@ ARGUMENTS = {
     "lock": ["key", "ttl"],
     "renew": ["key", "ttl"],
     "unlock": ["key"],
+    "lead": ["key", "ttl"],
     "begin": ["keys"],
     "commit": ["writes"],
     "call": ["key", "args"],
@@ -189,6 +199,7 @@ def encode(op, result):
         "append": "offset",
         "change": "offset",
         "lock": "fence",
+        "lead": "period",
         "begin": "values",
         "call": "result",
     }.get(kind)
@@ -201,6 +212,25 @@ def split_address(address):
     return host, int(port)
 
 
+class Campaign:
+    """One call of the function lead, in a thread."""
+
+    periods = itertools.count(1)
+
+    def __init__(self, lead, *arguments):
+        self.period = 0
+        self.resigned = threading.Event()
+        arguments += (self.resigned, self.start_period, self.end_period)
+        self.thread = threading.Thread(target=lead, args=arguments, daemon=True)
+        self.thread.start()
+
+    def start_period(self):
+        self.period = next(self.periods)
+
+    def end_period(self):
+        self.period = 0
+
+
 class Node:
     """The connection to one node or to the cluster, and the state that ends with it."""
 
@@ -211,6 +241,18 @@ class Node:
         self.conn = None
         self.receipts = {}  # the client's receipts, by those that Ordeal was given
         self.in_transaction = False
+        self.campaigns = {}  # the latest campaign for each leadership
+
+    def poll_campaign(self, name, ttl, resign):
+        """Starts a campaign unless one is running, or ends it. Returns the current period."""
+        running = self.campaigns.get(name)
+        if running and running.thread.is_alive():
+            if resign:
+                running.resigned.set()
+            return 0 if running.resigned.is_set() else running.period
+        if not resign:
+            self.campaigns[name] = Campaign(self.functions["lead"], self.conn, name, ttl)
+        return 0
 
     def connect(self):
         if not self.connected:
@@ -242,6 +284,8 @@ class Node:
         fields["receipt"] = self.receipts.pop(op.get("receipt"), None)
         if kind == "concurrent":
             result = call_concurrently(self.functions[kind], self.conn, fields["commands"])
+        elif kind == "lead":
+            result = self.poll_campaign(op["key"], fields["ttl"], op.get("resign"))
         else:
             result = self.functions[kind](self.conn, *map(fields.get, ARGUMENTS[kind]))
         self.in_transaction = kind == "begin"

@@ -6,10 +6,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"log"
 	"net"
 	"os"
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -172,6 +174,57 @@ func (p *program) perform(op operation) fields {
 		return p.performInCluster(ctx, op)
 	}
 	return p.performOnNodes(ctx, op)
+}
+
+// campaign is one call of client.lead.
+type campaign struct {
+	// ctx is canceled when the client resigns. It then no longer counts as the leader.
+	ctx    context.Context
+	cancel context.CancelFunc
+	// done is closed once the call has returned.
+	done chan struct{}
+	// period is the number of the current period of leadership, or 0. It is accessed atomically.
+	period *int64
+}
+
+// periods counts the periods of leadership of this process. It is accessed atomically.
+var periods int64
+
+// pollCampaign starts a campaign unless one is running, or ends it if op says so. It returns the current period.
+func (c client) pollCampaign(s *session, op operation) int64 {
+	if running := s.campaigns[op.Key]; running != nil {
+		if op.Resign {
+			running.cancel()
+		}
+		select {
+		case <-running.done:
+		default:
+			if running.ctx.Err() != nil {
+				return 0
+			}
+			return atomic.LoadInt64(running.period)
+		}
+	}
+	if op.Resign {
+		return 0
+	}
+
+	ctx, cancel := context.WithCancel(context.Background())
+	next := &campaign{ctx: ctx, cancel: cancel, done: make(chan struct{}), period: new(int64)}
+	if s.campaigns == nil {
+		s.campaigns = map[string]*campaign{}
+	}
+	s.campaigns[op.Key] = next
+	started := func() { atomic.StoreInt64(next.period, atomic.AddInt64(&periods, 1)) }
+	ended := func() { atomic.StoreInt64(next.period, 0) }
+	go func() {
+		defer close(next.done)
+		defer cancel()
+		if err := c.lead(ctx, s.conn, op.Key, time.Duration(op.TTLMS)*time.Millisecond, started, ended); err != nil {
+			log.Printf("campaign for %s: %v", op.Key, err)
+		}
+	}()
+	return 0
 }
 
 // operations returns the names of the functions that are set, apart from those that connect.

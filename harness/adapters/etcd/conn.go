@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"ordeal/harness/adapters/internal/grpcdial"
 	"ordeal/workloads"
 )
 
@@ -32,7 +33,7 @@ func newConn(addr string, options ...grpc.DialOption) *grpc.ClientConn {
 		grpc.WithDisableRetry(),
 		grpc.WithDefaultCallOptions(grpc.MaxRetryRPCBufferSize(0), grpc.MaxCallRecvMsgSize(math.MaxInt32)),
 	)
-	conn, err := grpc.NewClient(target.String(), options...)
+	conn, err := grpc.NewClient(target.String(), append(options, grpcdial.Options()...)...)
 	if err != nil {
 		panic(err) // the target is escaped, and the options are constant
 	}

@@ -148,7 +148,7 @@ func (c *client) StartWatch(ctx context.Context, w checker.Watch) error {
 // CancelWatch implements workloads.Feeds. If the server has not confirmed the watch yet, the
 // client's own ID is sent.
 func (c *client) CancelWatch(ctx context.Context, id int64) error {
-	id = cmp.Or(streamOf(c).serverIDs[id], id)
+	id = cmp.Or(streamOf(ctx, c).serverIDs[id], id)
 	request := &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}}
 	return sendOnStream(ctx, c, &pb.WatchRequest{RequestUnion: request})
 }
@@ -163,7 +163,7 @@ func (c *client) RequestProgress(ctx context.Context) error {
 // the stream.
 func sendOnStream(ctx context.Context, c *client, r *pb.WatchRequest) error {
 	select {
-	case streamOf(c).requests <- r:
+	case streamOf(ctx, c).requests <- r:
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("etcd: %w", ctx.Err())
@@ -172,10 +172,10 @@ func sendOnStream(ctx context.Context, c *client, r *pb.WatchRequest) error {
 
 // NextNotification implements workloads.Feeds. etcd's ID for all watches equals
 // workloads.AllWatches. The notification is nil if none arrives within process.ShortWait.
-func (c *client) NextNotification(context.Context) (int64, *checker.Notification, error) {
+func (c *client) NextNotification(ctx context.Context) (int64, *checker.Notification, error) {
 	var r *pb.WatchResponse
 	select {
-	case r = <-streamOf(c).responses:
+	case r = <-streamOf(ctx, c).responses:
 	case <-time.After(process.ShortWait):
 		return 0, nil, nil
 	}
@@ -223,9 +223,9 @@ func (c *client) CloseWatches() {
 
 // streamOf returns the client's stream, and opens one if there is none. The stream connects in
 // the background and outlives the call that opened it, so it has its own context.
-func streamOf(c *client) *watchStream {
+func streamOf(ctx context.Context, c *client) *watchStream {
 	if c.watch == nil {
-		ctx, cancel := context.WithCancel(context.Background())
+		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		s := &watchStream{
 			requests:  make(chan *pb.WatchRequest, watchRequestsMax),
 			responses: make(chan *pb.WatchResponse),

@@ -260,7 +260,7 @@ func (c *client) send(ctx context.Context, method, target, body string) (*http.R
 	host := net.JoinHostPort(request.URL.Hostname(), cmp.Or(request.URL.Port(), "80"))
 	conn := c.conns[host]
 	if conn == nil || conn.Err() != nil {
-		conn, err = new(http.Transport).NewClientConn(ctx, request.URL.Scheme, host)
+		conn, err = (&http.Transport{DialContext: process.DialerOf(ctx)}).NewClientConn(ctx, request.URL.Scheme, host)
 		if err != nil {
 			return nil, "", workloads.NoEffect(err)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"ordeal/harness/internal/wait"
+	"ordeal/harness/process"
 	"ordeal/workloads"
 )
 
@@ -60,7 +61,7 @@ func (c *conn) Close() {
 func (c *conn) do(ctx context.Context, exchange func() error) (err error) {
 	if c.nc == nil || c.nc.IsClosed() {
 		c.Close()
-		c.socket, err = new(net.Dialer).DialContext(ctx, "tcp", c.addr)
+		c.socket, err = process.Dial(ctx, "tcp", c.addr)
 		if err != nil {
 			return workloads.NoEffect(err)
 		}

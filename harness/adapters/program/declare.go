@@ -45,6 +45,7 @@ var kinds = []kind{
 	{name: "lock", method: "Lock", needs: []string{"renew", "unlock"}},
 	{name: "renew", method: "Renew", needs: []string{"lock"}},
 	{name: "unlock", method: "Unlock", needs: []string{"lock"}},
+	{name: "lead", method: "Campaign"},
 	{name: "begin", method: "Transact", needs: []string{"commit", "get"}},
 	{name: "commit", method: "Transact", needs: []string{"begin"}},
 	{name: "call", method: "Call"},

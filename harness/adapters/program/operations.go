@@ -33,6 +33,7 @@ var _ interface {
 	workloads.Streams
 	workloads.Watches
 	workloads.Locks
+	workloads.Elections
 	workloads.Transactions
 } = (*client)(nil)
 
@@ -239,6 +240,21 @@ func (c *client) Renew(ctx context.Context, name string, ttl time.Duration) erro
 // Unlock implements workloads.Locks.
 func (c *client) Unlock(ctx context.Context, name string) error {
 	_, err := c.do(ctx, request{Kind: "unlock", Key: checker.Text(name)})
+	return err
+}
+
+// Campaign implements workloads.Elections.
+func (c *client) Campaign(ctx context.Context, name string, ttl time.Duration) (period string, err error) {
+	r, err := c.do(ctx, request{Kind: "lead", Key: checker.Text(name), TTLMS: ttl.Milliseconds()})
+	if err != nil || *r.Period == 0 {
+		return "", err
+	}
+	return fmt.Sprint(receiptPrefix(c), *r.Period), nil
+}
+
+// Resign implements workloads.Elections.
+func (c *client) Resign(ctx context.Context, name string) error {
+	_, err := c.do(ctx, request{Kind: "lead", Key: checker.Text(name), Resign: true})
 	return err
 }
 

@@ -50,8 +50,8 @@ type worker struct {
 	ended atomic.Bool
 	// lastID is the ID of the last request, or 0.
 	lastID int
-	// mayHold is set once the process may have taken a message, which its server keeps from other
-	// clients for as long as the process is connected.
+	// mayHold is set once the process may have taken a message or a leadership, which other clients cannot
+	// get for as long as the process runs.
 	mayHold bool
 	// due is the deadline of the operation whose response has not been received, or zero.
 	due time.Time
@@ -64,7 +64,10 @@ func (w *worker) read(name string) {
 	defer w.ended.Store(true)
 	err := w.deliver()
 	status, stderr := w.Stop()
-	if w.replaced.Load() {
+	if w.WasKilled() {
+		w.err = errors.New("a fault has killed the client program")
+	}
+	if w.replaced.Load() || w.WasKilled() {
 		return
 	}
 	if err == nil {
@@ -131,16 +134,22 @@ type Pool struct {
 // Client returns a client of n that runs the given command, and starts it on first use. All calls
 // for the same node must pass equivalent commands.
 func (p *Pool) Client(n *process.Node, command func() *exec.Cmd) process.Client {
-	c := &client{pool: p, node: n, command: command}
+	return &client{pool: p, node: n, command: command}
+}
+
+// take removes and returns an idle worker of n that can serve the client of a call, or nil.
+func (p *Pool) take(ctx context.Context, n *process.Node) *worker {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	// The end of a run stops its processes, which would otherwise keep the run in memory.
 	p.idle = slices.DeleteFunc(p.idle, func(w *worker) bool { return w.ended.Load() })
-	if i := slices.IndexFunc(p.idle, func(w *worker) bool { return w.node == n }); i >= 0 {
-		c.worker = p.idle[i]
-		p.idle = slices.Delete(p.idle, i, i+1)
+	i := slices.IndexFunc(p.idle, func(w *worker) bool { return w.node == n && w.CanServe(ctx) })
+	if i < 0 {
+		return nil
 	}
-	return c
+	w := p.idle[i]
+	p.idle = slices.Delete(p.idle, i, i+1)
+	return w
 }
 
 // client implements process.Client with a worker. It is not safe for concurrent use.
@@ -162,7 +171,7 @@ type client struct {
 }
 
 // Close returns the worker to the pool and leaves its process running, unless the process may hold
-// messages. Only its exit is certain to close its connections.
+// messages or a leadership. Only its exit is certain to close its connections.
 func (c *client) Close() {
 	if w := c.worker; w != nil && w.mayHold {
 		w.replaced.Store(true)
@@ -180,7 +189,10 @@ func (c *client) Close() {
 // prepare makes c.worker a process with no operation in progress. It discards the late response to
 // an earlier operation. If that response is more than lateMax overdue, it replaces the process.
 func (c *client) prepare(ctx context.Context) error {
-	if w := c.worker; w != nil {
+	if c.worker == nil {
+		c.worker = c.pool.take(ctx, c.node)
+	}
+	if w := c.worker; w != nil && !w.WasKilled() {
 		if w.due.IsZero() {
 			return nil
 		}
@@ -202,13 +214,13 @@ func (c *client) prepare(ctx context.Context) error {
 			return err
 		}
 	}
-	return c.startWorker()
+	return c.startWorker(ctx)
 }
 
 // startWorker starts a process of the program and sets c.worker. An error aborts the run.
-func (c *client) startWorker() error {
+func (c *client) startWorker(ctx context.Context) error {
 	cmd := c.command()
-	p, err := c.node.StartClient(cmd)
+	p, err := c.node.StartClient(ctx, cmd)
 	if err != nil {
 		err = fmt.Errorf("start client program: %w", err)
 		c.node.Abort(err)
@@ -240,7 +252,7 @@ func (c *client) do(ctx context.Context, op request) (response, error) {
 	w := c.worker
 	w.lastID++
 	w.due, _ = ctx.Deadline()
-	w.mayHold = w.mayHold || (op.Kind == "take" && !c.probing)
+	w.mayHold = w.mayHold || ((op.Kind == "take" || op.Kind == "lead") && !c.probing)
 	op.ID = w.lastID
 	op.Probe = c.probing || c.pinned
 	op.TimeoutMS = max(1, time.Until(w.due).Milliseconds())

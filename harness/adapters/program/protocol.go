@@ -36,8 +36,10 @@ type request struct {
 	Limit int `json:"limit,omitempty"`
 	// Commands holds the commands of a pipeline, or of concurrent calls.
 	Commands []workloads.Command `json:"commands,omitempty"`
-	// TTLMS is the lease of a lock or the redelivery timeout of a message, in milliseconds.
+	// TTLMS is the lease of a lock or a leadership, or the redelivery timeout of a message, in milliseconds.
 	TTLMS int64 `json:"ttl_ms,omitempty"`
+	// Resign ends the campaign for a leadership.
+	Resign bool `json:"resign,omitempty"`
 	// Keys lists the keys that a transaction reads.
 	Keys []string `json:"keys,omitempty"`
 	// Writes holds the values that a transaction writes, by key.
@@ -79,6 +81,8 @@ type response struct {
 	Compacted bool `json:"compacted"`
 	// Fence is the fencing token of a lock, or 0.
 	Fence int64 `json:"fence"`
+	// Period is the number of the current period of leadership, or 0 if the client does not lead.
+	Period *int64 `json:"period"`
 	// Values holds the values of Keys, with nil for an absent key.
 	Values []*checker.Text `json:"values"`
 	// Result is the optional result of a call, which may be any JSON value.
@@ -145,6 +149,8 @@ func (r response) checkResult(to request) error {
 		return errors.New(`"read" requires "found":true`)
 	case is("take") && found && r.Receipt == "":
 		return errors.New(`missing "receipt"`)
+	case is("lead") && !to.Resign && r.Period == nil:
+		return errors.New(`missing "period"`)
 	case is("backlog") && r.Count == nil:
 		return errors.New(`missing "count"`)
 	case is("append", "change") && r.Offset < 1:

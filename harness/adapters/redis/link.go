@@ -10,6 +10,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"ordeal/harness/process"
 	"ordeal/workloads"
 )
 
@@ -64,7 +65,7 @@ func (l *link) dial(ctx context.Context) (net.Conn, error) {
 			return nil, fmt.Errorf("redis: the sentinel has no master named %s", l.master)
 		}
 	}
-	return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	return process.Dial(ctx, "tcp", addr)
 }
 
 // close closes the connection, if there is one.

@@ -4,11 +4,17 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"net"
+	"time"
+
 	"errors"
 	"sync/atomic"
 
+	"github.com/lib/pq"
+
 	"github.com/go-sql-driver/mysql"
 
+	"ordeal/harness/process"
 	"ordeal/workloads"
 )
 
@@ -38,12 +44,54 @@ func (l *link) connect(ctx context.Context, driver, dsn string) (err error) {
 	if l.db != nil {
 		return nil
 	}
-	l.db, err = sql.Open(driver, dsn)
+	l.db, err = open(driver, dsn, process.DialerOf(ctx))
 	if err != nil {
 		return err
 	}
 	l.conn, err = l.db.Conn(ctx)
 	return err
+}
+
+// open is like sql.Open, but makes the bundled drivers connect with dial.
+func open(driver, dsn string, dial process.Dialer) (*sql.DB, error) {
+	switch driver {
+	case "postgres":
+		connector, err := pq.NewConnector(dsn)
+		if err != nil {
+			return nil, err
+		}
+		connector.Dialer(postgresDialer(dial))
+		return sql.OpenDB(connector), nil
+	case "mysql":
+		config, err := mysql.ParseDSN(dsn)
+		if err != nil {
+			return nil, err
+		}
+		config.DialFunc = dial
+		connector, err := mysql.NewConnector(config)
+		if err != nil {
+			return nil, err
+		}
+		return sql.OpenDB(connector), nil
+	}
+	return sql.Open(driver, dsn)
+}
+
+// postgresDialer implements pq.Dialer and pq.DialerContext.
+type postgresDialer process.Dialer
+
+func (d postgresDialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	return d(ctx, network, address)
+}
+
+func (d postgresDialer) Dial(network, address string) (net.Conn, error) {
+	return d(context.Background(), network, address)
+}
+
+func (d postgresDialer) DialTimeout(network, address string, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	return d(ctx, network, address)
 }
 
 // close closes the link. It may block on an unresponsive server.

@@ -18,7 +18,6 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/go-sql-driver/mysql"
-	_ "github.com/lib/pq" // the driver postgres
 
 	"ordeal/checker/txn"
 	"ordeal/harness/process"

@@ -13,6 +13,7 @@ import (
 	grpcpeer "google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"ordeal/harness/adapters/internal/grpcdial"
 	"ordeal/workloads"
 )
 
@@ -26,7 +27,7 @@ func newConn(address string, options ...grpc.DialOption) *grpc.ClientConn {
 		grpc.WithDisableRetry(),
 		grpc.WithDefaultCallOptions(grpc.MaxRetryRPCBufferSize(0), grpc.ForceCodec(codec{})),
 	)
-	conn, err := grpc.NewClient(target.String(), options...)
+	conn, err := grpc.NewClient(target.String(), append(options, grpcdial.Options()...)...)
 	if err != nil {
 		panic(err) // the target is escaped, and the options are constant
 	}

@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"ordeal/harness/process"
 	"ordeal/workloads"
 )
 
@@ -69,7 +70,7 @@ func (s *session) close() {
 
 // dial opens the connection, with the deadline of ctx.
 func (s *session) dial(ctx context.Context) (err error) {
-	s.conn, err = new(net.Dialer).DialContext(ctx, "tcp", s.addr)
+	s.conn, err = process.Dial(ctx, "tcp", s.addr)
 	if err != nil {
 		return err
 	}

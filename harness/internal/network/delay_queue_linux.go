@@ -49,14 +49,10 @@ type flow struct {
 // portsOf returns the source and destination ports of a frame with TCP over IPv4, as one number. It
 // returns 0 for other protocols, which have no connections.
 func portsOf(frame []byte) uint64 {
-	const (
-		protocol = virtioHeader + ethernetHeader + 9
-		ports    = virtioHeader + ethernetHeader + 20 // after an IP header without options
-	)
-	if len(frame) < ports+4 || frame[protocol] != syscall.IPPROTO_TCP {
+	if len(frame) < tcpOffset+4 || frame[ipOffset+ipProtocol] != syscall.IPPROTO_TCP {
 		return 0
 	}
-	return uint64(binary.BigEndian.Uint32(frame[ports:]))
+	return uint64(binary.BigEndian.Uint32(frame[tcpOffset:]))
 }
 
 // packet is a queued frame. It owns data.

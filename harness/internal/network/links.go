@@ -13,7 +13,7 @@ func (p path) reverse() path { return path{from: p.to, to: p.from} }
 
 // affectsPackets reports whether the link has a packet-level fault.
 func affectsPackets(l world.Link) bool {
-	return l.Cut || l.Loss > 0 || l.Duplicate > 0 || l.Reorder > 0 || l.Delay > 0
+	return l.Cut || l.Loss > 0 || l.Duplicate > 0 || l.Reorder > 0 || l.Delay > 0 || l.Interruption.Segment > 0
 }
 
 // links holds the state of all faulty links. To wait for a change, receive from the channel that
@@ -22,12 +22,14 @@ type links struct {
 	mu sync.RWMutex
 	// faulty lacks the links that have never been set, which are healthy.
 	faulty map[path]world.Link
+	// interruptions holds the progress of the links that have one.
+	interruptions map[path]*interruption
 	// changed is closed and replaced at each change.
 	changed chan struct{}
 }
 
 func newLinks() *links {
-	return &links{faulty: make(map[path]world.Link), changed: make(chan struct{})}
+	return &links{faulty: make(map[path]world.Link), interruptions: map[path]*interruption{}, changed: make(chan struct{})}
 }
 
 // get returns the link, and a channel that is closed when any link changes.
@@ -41,6 +43,9 @@ func (s *links) get(p path) (world.Link, <-chan struct{}) {
 func (s *links) set(p path, l world.Link) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if l.Interruption != s.faulty[p].Interruption {
+		delete(s.interruptions, p)
+	}
 	s.faulty[p] = l
 	s.wake()
 }
@@ -56,4 +61,36 @@ func (s *links) hasLatency(p path) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.faulty[p].Latency > 0 || s.faulty[p.reverse()].Latency > 0
+}
+
+// interruption is the progress of a world.Interruption.
+type interruption struct {
+	// segments counts the segments so far.
+	segments uint64
+	// connection identifies the connection that has carried the chosen one, or is 0.
+	connection uint64
+}
+
+// countSegment counts a segment of data on a connection, whose ID must not be 0. It reports whether the link's
+// interruption has chosen this segment.
+func (s *links) countSegment(p path, connection uint64) (chosen bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.interruptions[p] == nil {
+		s.interruptions[p] = new(interruption)
+	}
+	progress := s.interruptions[p]
+	if progress.segments++; progress.segments != s.faulty[p].Interruption.Segment {
+		return false
+	}
+	progress.connection = connection
+	return true
+}
+
+// isInterrupted reports whether the link's interruption has chosen a segment of a connection.
+func (s *links) isInterrupted(p path, connection uint64) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	progress := s.interruptions[p]
+	return progress != nil && connection != 0 && progress.connection == connection
 }

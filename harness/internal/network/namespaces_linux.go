@@ -142,7 +142,7 @@ func (n *namespaces) netnsOf(node int) (*netns, error) {
 	if ns := n.byNode[node]; ns != nil {
 		return ns, nil
 	}
-	if node < 1 || node >= Clients {
+	if node < 1 || node > Clients+ClientsMax {
 		panic("invalid node ID " + strconv.Itoa(node))
 	}
 	ns, err := newNetns(unix.CLONE_NEWNET)

@@ -9,6 +9,18 @@ import (
 // Clients is the node ID from which all clients dial. It stands for the harness process.
 const Clients = 100
 
+// ClientsMax bounds the clients whose processes have an ID, and thereby links, of their own.
+const ClientsMax = 128
+
+// Client returns the ID of the processes of a client, which counts from 0. It is Clients for those from
+// ClientsMax on.
+func Client(i int) int {
+	if i >= ClientsMax {
+		return Clients
+	}
+	return Clients + 1 + i
+}
+
 // Network connects clients and nodes, whose IDs range from 1 to 99. It is safe for concurrent use.
 type Network interface {
 	// Listen returns the host:port that a node binds for one of its ports. Ports are identified by

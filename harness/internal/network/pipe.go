@@ -174,7 +174,9 @@ func (s *stream) run() {
 	buffer := make([]byte, chunkSize)
 	for {
 		n, err := s.from.Read(buffer)
-		if n > 0 {
+		if n > 0 && s.losesSegment() {
+			s.abort()
+		} else if n > 0 {
 			if forwarded := s.tryForward(buffer[:n]); !forwarded {
 				s.add(chunk{data: bytes.Clone(buffer[:n])})
 			}
@@ -185,6 +187,16 @@ func (s *stream) run() {
 			return
 		}
 	}
+}
+
+// losesSegment counts a chunk of data for the link's interruption, and reports whether that loses the chunk.
+func (s *stream) losesSegment() bool {
+	l, _ := s.pipes.links.get(s.path)
+	if !s.pipes.emulateAll || l.Interruption.Segment == 0 || !s.pipes.links.countSegment(s.path, s.id) {
+		return false
+	}
+	s.pipes.effects.interrupted.Add(1)
+	return l.Interruption.Reset
 }
 
 // tryForward forwards data immediately if the link is healthy and the queue is empty.
@@ -288,6 +300,10 @@ func (s *stream) await(c chunk) {
 	resetAt := time.Now().Add(s.pipes.cutTimeout)
 	for {
 		l, changed := s.pipes.links.get(s.path)
+		if s.pipes.links.isInterrupted(s.path, s.id) && !l.Interruption.Reset && !s.pipes.closed.Load() {
+			<-changed
+			continue
+		}
 		until := c.due
 		if l.Cut {
 			until = resetAt

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"ordeal/world"
+
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 )
@@ -143,6 +145,9 @@ func (s *faultySwitch) applyFaults(p path, packet []byte) {
 
 	// Replace the address of the faulty link with the real one.
 	copy(packet[virtioHeader:], s.net.destinationMAC(p))
+	if l.Interruption.Segment > 0 && s.interrupt(p, l.Interruption, packet) {
+		return
+	}
 	var delay time.Duration
 	if l.Delay > 0 {
 		effects.delayed.Add(1)
@@ -166,6 +171,27 @@ func (s *faultySwitch) applyFaults(p path, packet []byte) {
 			effects.duplicated.Add(1)
 		}
 	}
+}
+
+// heldDelay is the delay of a packet that an interruption holds back. The end of the interruption flushes the
+// queue much earlier.
+const heldDelay = 24 * time.Hour
+
+// interrupt applies a link's interruption to a packet, and reports whether it has consumed the packet.
+func (s *faultySwitch) interrupt(p path, i world.Interruption, packet []byte) (consumed bool) {
+	connection := portsOf(packet)
+	if connection != 0 && hasPayload(packet) && s.net.links.countSegment(p, connection) {
+		s.net.effects.interrupted.Add(1)
+	}
+	switch {
+	case !s.net.links.isInterrupted(p, connection):
+		return false
+	case i.Reset:
+		s.send(resetOf(packet))
+	default:
+		s.queue.add(p, packet, heldDelay, false /* reorder */) // if the queue is full, TCP retransmits
+	}
+	return true
 }
 
 // send sends a packet toward its destination MAC address. It drops a packet for an unknown one.

@@ -188,6 +188,39 @@ func (c *command) setDefaults(d *driver.Driver) {
 		fmt.Fprintf(c.status, "testing %s in %s time for %v, or until a run fails (-for=10m searches longer)\n",
 			c.subject, clock, d.For)
 	}
+	if undeclared := c.undeclaredFaults(); d.IsOpenEnded() && d.Nemesis == harness.DefaultNemesis && len(undeclared) > 0 {
+		line := "faults that need a declaration in the file: " + strings.Join(undeclared, ", ")
+		fmt.Fprintln(c.status, driver.Wrap(line, declarationsWidth, 2 /* indent */))
+	}
+}
+
+// declarationsWidth is the width at which the list of undeclaredFaults is wrapped.
+const declarationsWidth = 100
+
+// undeclaredFaults names the fault families that the runs of a user's file omit, each with the key that would
+// enable it.
+func (c *command) undeclaredFaults() (faults []string) {
+	if !c.traits.Check || c.DryRun || c.Nodes < machines.ReplaceMinNodes {
+		return nil
+	}
+	_, transfers := process.As[process.Transfer](c.Adapter)
+	_, isSharded := process.As[process.Shards](c.Adapter)
+	_, replaces := process.As[process.Members](c.Adapter)
+	tolerates := c.traits.Tolerances
+	for _, f := range []struct {
+		isDeclared bool
+		text       string
+	}{
+		{isDeclared: tolerates.Wipe, text: "wipe (tolerates.wipe)"},
+		{isDeclared: len(tolerates.Corruption)+len(tolerates.Truncation) > 0, text: "bit-rot (tolerates.corruption)"},
+		{isDeclared: transfers || isSharded, text: "transfer-leader (operations.transfer)"},
+		{isDeclared: replaces, text: "replace-member (operations.add and remove)"},
+	} {
+		if !f.isDeclared {
+			faults = append(faults, f.text)
+		}
+	}
+	return faults
 }
 
 // scaleDuration extends the length of a fault phase for a slow system, and for an upgrade.

@@ -2,6 +2,7 @@ package command
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -31,13 +32,17 @@ func (c *command) chooseWorkloads(d *driver.Driver) error {
 	supported := workloads.Supported(conn)
 	if len(supported) == 0 {
 		return errors.New("the client's operations suffice for no workload: it needs get and put, " +
-			"or the operations of queues, streams, watches or locks")
+			"or the operations of queues, streams, watches, locks or elections")
 	}
 	if err := requireSupport(conn, "with", d.Companions); err != nil {
 		return err
 	}
-	if c.searchesAllWorkloads(d) {
+	if searchesAllWorkloads(d, c.flags) {
 		d.Workload = "all"
+		d.Optional = slices.DeleteFunc(slices.Clone(supported), func(name string) bool {
+			_, declares := conn.(workloads.Partial)
+			return declares || slices.Contains(workloads.Select("all"), name)
+		})
 	}
 	if !driver.IsSet(c.flags, "workload") && d.Workload == harness.DefaultWorkload {
 		names := workloads.Select(d.Workload)
@@ -74,13 +79,12 @@ func requireSupport(conn process.Client, flag string, names []string) error {
 	return nil
 }
 
-// searchesAllWorkloads reports whether the default of -workload is "all". That holds for an
-// open-ended search in simulated time, unless a flag concerns only registers. It does not hold for a
-// user's file, whose server may implement only a part of its client's protocol.
-func (c *command) searchesAllWorkloads(d *driver.Driver) bool {
-	isSet := func(name string) bool { return driver.IsSet(c.flags, name) }
+// searchesAllWorkloads reports whether the default of -workload is "all". That holds for an open-ended
+// search, unless a flag concerns only registers.
+func searchesAllWorkloads(d *driver.Driver, flags *flag.FlagSet) bool {
+	isSet := func(name string) bool { return driver.IsSet(flags, name) }
 	restricted := slices.ContainsFunc([]string{"workload", "with", simrun.ReadModeOption}, isSet) || d.Reads != ""
-	return c.simulated && d.IsOpenEnded() && !c.traits.Check && !restricted
+	return d.IsOpenEnded() && !restricted
 }
 
 // onePerInterface removes all but two of the workloads that need only workloads.KV: the first, which has

@@ -91,11 +91,11 @@ type localProgram struct {
 // pipe open.
 const drainTimeout = time.Second
 
-// StartPlain starts a command in the network of this process, and without any faults. It leaves the
+// StartPlain starts a command by calling start, without faults of its disk or its clock. It leaves the
 // command's input and output as they are.
-func StartPlain(c *exec.Cmd) (Program, error) {
+func StartPlain(c *exec.Cmd, start func() error) (Program, error) {
 	c.WaitDelay = drainTimeout
-	family, err := sandbox.StartFamily(c, c.Start)
+	family, err := sandbox.StartFamily(c, start)
 	return &localProgram{Cmd: c, family: family}, err
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"ordeal/harness/internal/network"
 	"ordeal/harness/process/internal/backend"
 	"ordeal/harness/process/internal/simulated"
 )
@@ -23,6 +24,8 @@ type Process struct {
 	program backend.Program
 	// stderr may be read only after the process has exited.
 	stderr tailBuffer
+	// killed is set before a fault of its client kills the process.
+	killed atomic.Bool
 	// once guards the kill, which sets status.
 	once sync.Once
 	// status is the exit status.
@@ -38,6 +41,16 @@ func (p *Process) Stop() (status, stderr string) {
 		_ = p.Stdin.Close() // the process has exited
 	})
 	return p.status, string(p.stderr)
+}
+
+// WasKilled reports whether a fault of its client has killed the process.
+func (p *Process) WasKilled() bool { return p.killed.Load() }
+
+// signal sends a signal to the process, unless a fault has killed it.
+func (p *Process) signal(s syscall.Signal) {
+	if !p.WasKilled() {
+		p.program.Signal(s)
+	}
 }
 
 // stderrMax is the number of bytes that are kept of a client process's standard error.
@@ -72,9 +85,15 @@ type clientProcesses struct {
 	stopped bool
 }
 
-// Start starts a process for a client of a system with the given number of nodes.
-func (c *clientProcesses) Start(cmd *exec.Cmd, nodes int) (*Process, error) {
+// Start starts a process in a network with the given number of nodes. owner is the recorded client to which
+// it belongs, or nil.
+func (c *clientProcesses) Start(cmd *exec.Cmd, in network.Network, nodes int, owner *Client) (*Process, error) {
 	p := new(Process)
+	site := network.Clients
+	if owner != nil {
+		site = network.Client(owner.Index)
+		owner.Attach()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var err error
@@ -83,16 +102,19 @@ func (c *clientProcesses) Start(cmd *exec.Cmd, nodes int) (*Process, error) {
 		err = errors.New("the run has ended")
 	case c.Simulation != nil:
 		var conn net.Conn
-		p.program, conn, err = c.Simulation.StartClient(cmd, nodes, &p.stderr)
+		p.program, conn, err = c.Simulation.StartClient(cmd, nodes, site, &p.stderr)
 		p.Stdin = conn
 		p.Stdout = conn
 	default:
-		err = p.startLocal(cmd)
+		err = p.startLocal(cmd, in, site)
 	}
 	if err != nil {
 		return nil, err
 	}
 	c.all = append(c.all, p)
+	if owner != nil {
+		owner.adopt(p)
+	}
 	return p, nil
 }
 
@@ -120,9 +142,8 @@ func (c *clientProcesses) Stop() {
 	}
 }
 
-// startLocal starts the process on this machine. It shares the network of the harness, so its
-// connections count as those of the clients.
-func (p *Process) startLocal(cmd *exec.Cmd) (err error) {
+// startLocal starts the process on this machine, with the links of site.
+func (p *Process) startLocal(cmd *exec.Cmd, in network.Network, site int) (err error) {
 	p.Stdin, err = cmd.StdinPipe()
 	if err != nil {
 		return err
@@ -132,6 +153,10 @@ func (p *Process) startLocal(cmd *exec.Cmd) (err error) {
 		return err
 	}
 	cmd.Stderr = &p.stderr
-	p.program, err = backend.StartPlain(cmd)
+	start := cmd.Start
+	if site != network.Clients {
+		start = func() error { return in.Start(site, cmd, cmd.Start) }
+	}
+	p.program, err = backend.StartPlain(cmd, start)
 	return err
 }

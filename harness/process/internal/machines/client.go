@@ -9,6 +9,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/internal/wait"
 	"ordeal/harness/process"
+	"ordeal/harness/process/internal/live"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -35,6 +36,8 @@ type client struct {
 	cluster *Cluster
 	// proc is the proc of the workload that makes the requests.
 	proc world.Proc
+	// faults holds the faults of this client.
+	faults *live.Client
 	// node is the store that the client dials. It changes only if that store is no member.
 	node *process.Node
 	// failingSince is the time of the first of the current series of errors, or 0.
@@ -57,7 +60,13 @@ func (c *client) Request(timeout time.Duration, f func(context.Context) (bool, e
 		c.node = members[c.node.ID%len(members)]
 	}
 	harness.Outside(c.proc, func() {
+		c.faults.AwaitResume()
+		defer c.faults.AwaitResume()
 		err = wait.WithTimeout(timeout, func(ctx context.Context) error {
+			ctx = live.WithClient(ctx, c.faults)
+			if c.faults.Has(world.ClientKill) && c.Client != nil {
+				return workloads.NoEffect(live.ErrKilled)
+			}
 			if !c.connected {
 				conn, err := c.cluster.cfg.Adapter.Dial(ctx, c.node)
 				if err != nil {

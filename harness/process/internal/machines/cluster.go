@@ -125,6 +125,8 @@ type Cluster struct {
 	// lastAck is the time at which a client last received an acknowledgment of a write, in Unix
 	// nanoseconds.
 	lastAck atomic.Int64
+	// clientFaults holds the state of the recorded clients.
+	clientFaults *clientFaults
 	// crashes repeats the crashes that wait for an event.
 	crashes *targetedCrashes
 	// failpoints arms the failpoints that are compiled into the server.
@@ -158,6 +160,7 @@ func New(cfg Config) *Cluster {
 	s.Supervisor = &Supervisor{cluster: s}
 	s.Members = &Members{cluster: s}
 	s.Reporter = &reporter{cluster: s}
+	s.clientFaults = &clientFaults{cluster: s}
 	s.crashes = &targetedCrashes{cluster: s}
 	s.failpoints = newFailpoints(s)
 	s.states = newStates(s)
@@ -278,7 +281,7 @@ func (s *Cluster) NoteAction(n *process.Node, text string) { s.nodes[n.ID-1].log
 
 // Client implements harness.System. Clients are assigned to stores round-robin.
 func (s *Cluster) Client(p world.Proc, i int) workloads.KV {
-	c := &client{cluster: s, proc: p, node: s.AllStores()[i%s.cfg.Nodes].Node}
+	c := &client{cluster: s, proc: p, faults: s.clientFaults.client(i), node: s.AllStores()[i%s.cfg.Nodes].Node}
 	// An empty request dials. If that fails, the next request tries again and reports the error.
 	_ = c.Request(0, func(context.Context) (bool, error) { return false, nil })
 	return c
@@ -313,6 +316,7 @@ func (s *Cluster) Stop() error {
 	s.coordinator.stop()
 	// Background faults end first, so that they do not act on nodes that are being retired.
 	s.state.Clients.Stop()
+	s.clientFaults.end()
 	s.crashes.End()
 	s.commands.End()
 	s.data.End()

@@ -32,6 +32,11 @@ type links struct {
 	lateSince uint64
 	// degraded is ordered oldest first. The newest fault on either end of a link applies.
 	degraded []degradation
+	// sites lists the clients whose processes have links of their own. They also have the faults of the node
+	// that stands for all clients.
+	sites []world.NodeID
+	// clientFaults holds the faults of single clients, oldest first.
+	clientFaults []siteFault
 	// applied is the state that the network has.
 	applied map[directedLink]world.Link
 }
@@ -45,6 +50,14 @@ type degradation struct {
 	family string
 	node   world.NodeID
 	fault  world.LinkFault
+	// since holds the network's counts when the fault began.
+	since world.LinkEffects
+}
+
+// siteFault is the fault of one client.
+type siteFault struct {
+	world.ClientFault
+	site world.NodeID
 	// since holds the network's counts when the fault began.
 	since world.LinkEffects
 }
@@ -64,20 +77,85 @@ func (s *links) change(edit func()) (errs error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	edit()
+	apply := func(l directedLink, link world.Link) {
+		if l.from == l.to || link == s.applied[l] {
+			return
+		}
+		s.applied[l] = link
+		if err := s.net.Set(int(l.from), int(l.to), link); err != nil {
+			errs = errors.Join(errs, fmt.Errorf("set link from node %d to %d: %w", l.from, l.to, err))
+		}
+	}
 	for _, from := range s.nodes {
 		for _, to := range s.nodes {
 			l := directedLink{from: from.ID, to: to.ID}
-			link := s.combined(l)
-			if l.from == l.to || link == s.applied[l] {
-				continue
-			}
-			s.applied[l] = link
-			if err := s.net.Set(int(l.from), int(l.to), link); err != nil {
-				errs = errors.Join(errs, fmt.Errorf("set link from node %d to %d: %w", l.from, l.to, err))
+			apply(l, s.combined(l))
+		}
+	}
+	for _, site := range s.sites {
+		for _, n := range s.nodes {
+			if n.ID != clientsNode {
+				requests, responses := s.linksOf(site, n.ID)
+				apply(directedLink{from: site, to: n.ID}, requests)
+				apply(directedLink{from: n.ID, to: site}, responses)
 			}
 		}
 	}
 	return errs
+}
+
+// linksOf returns both links between a client's processes and a node. s.mu must be held.
+func (s *links) linksOf(site, n world.NodeID) (requests, responses world.Link) {
+	requests = s.combined(directedLink{from: clientsNode, to: n})
+	responses = s.combined(directedLink{from: n, to: clientsNode})
+	for _, f := range s.clientFaults {
+		switch {
+		case f.site != site:
+		case f.Kind == world.ClientCut:
+			requests.Cut, responses.Cut = true, true
+		case f.Kind == world.ClientLateRequest:
+			requests.Interruption = world.Interruption{Segment: f.Nth}
+		case f.Kind == world.ClientLostResponse:
+			responses.Interruption = world.Interruption{Segment: f.Nth, Reset: true}
+		}
+	}
+	return requests, responses
+}
+
+// attach gives the links of a client's processes their faults, from now on.
+func (s *links) attach(site world.NodeID) {
+	_ = s.change(func() {
+		if site != clientsNode && !slices.Contains(s.sites, site) {
+			s.sites = append(s.sites, site)
+		}
+	})
+}
+
+// disturbClient applies a fault to the links of a client's processes.
+func (s *links) disturbClient(site world.NodeID, f world.ClientFault) error {
+	return s.change(func() {
+		if slices.Contains(s.sites, site) {
+			s.clientFaults = append(s.clientFaults, siteFault{ClientFault: f, site: site, since: s.net.Effects()})
+		}
+	})
+}
+
+// healClients ends the faults of a kind on these links, and returns their effects since the oldest began. They
+// may include those of other faults, because the network counts all together.
+func (s *links) healClients(kind world.ClientFaultKind) (affected uint64) {
+	ends := func(f siteFault) bool { return f.Kind == kind }
+	_ = s.change(func() {
+		i := slices.IndexFunc(s.clientFaults, ends)
+		switch {
+		case i < 0:
+		case kind == world.ClientCut:
+			affected = s.net.Effects().Cut - s.clientFaults[i].since.Cut
+		case kind == world.ClientLateRequest, kind == world.ClientLostResponse:
+			affected = s.net.Effects().Interrupted - s.clientFaults[i].since.Interrupted
+		}
+		s.clientFaults = slices.DeleteFunc(s.clientFaults, ends)
+	})
+	return affected
 }
 
 // combined returns the effect of all faults on a link. s.mu must be held.

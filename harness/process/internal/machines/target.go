@@ -55,7 +55,7 @@ func (s *Cluster) Restart(id world.NodeID) error { return s.node(id).Start() }
 // Unwrap returns the values in which nemesis.As searches for capabilities: those that this machine
 // supports, and those of the adapter.
 func (s *Cluster) Unwrap() []any {
-	parts := []any{processes{s}, reconfigurations{s}, s.data, s.states}
+	parts := []any{processes{s}, reconfigurations{s}, s.data, s.states, s.clientFaults}
 	if _, plain := s.state.Net.(*network.NoFaults); !plain {
 		parts = append(parts, s.links)
 	}

@@ -54,12 +54,12 @@ func (b *simulatedBackend) Start(cmd *exec.Cmd) (backend.Program, error) {
 	r, w := io.Pipe()
 	p := &simulatedProgram{Conn: b.Conn, node: b.id, output: w}
 	p.logged.Go(func() { b.log.Read(r) })
-	err := p.launch(cmd, "")
+	err := p.launch(cmd, "" /* stdio */, 0 /* site */)
 	return p, err
 }
 
-// launch starts a command on the program's node. stdio is simproc.Command.Stdio.
-func (p *simulatedProgram) launch(cmd *exec.Cmd, stdio string) error {
+// launch starts a command on the program's node. stdio and site are those of request.
+func (p *simulatedProgram) launch(cmd *exec.Cmd, stdio string, site int) error {
 	p.mu.Lock()
 	// Register first, because output may arrive before the response.
 	p.running[p.node] = p
@@ -73,6 +73,7 @@ func (p *simulatedProgram) launch(cmd *exec.Cmd, stdio string) error {
 		Env:   cmd.Env,
 		Dir:   cmd.Dir,
 		Stdio: stdio,
+		Site:  site,
 	})
 	return err
 }
@@ -162,9 +163,10 @@ func (*simulatedBackend) Close() {}
 const simulatedClientsMax = 200
 
 // StartClient starts the process of a client on an idle node after the given number of the system's
-// nodes. Processes cannot share pipes in a simulation, so its standard input and output are the
-// returned connection. Calls must not overlap, because they could select the same node.
-func (s *Conn) StartClient(cmd *exec.Cmd, nodes int, stderr io.WriteCloser) (backend.Program, net.Conn, error) {
+// nodes. It has the links of site, which is network.Clients or a result of network.Client. Processes cannot
+// share pipes in a simulation, so its standard input and output are the returned connection. Calls must not
+// overlap, because they could select the same node.
+func (s *Conn) StartClient(cmd *exec.Cmd, nodes, site int, stderr io.WriteCloser) (backend.Program, net.Conn, error) {
 	harnessIP := simproc.IP(nodes + 1)
 	listener, err := net.Listen("tcp", harnessIP+":0")
 	if err != nil {
@@ -184,7 +186,7 @@ func (s *Conn) StartClient(cmd *exec.Cmd, nodes int, stderr io.WriteCloser) (bac
 	}
 
 	p := &simulatedProgram{Conn: s, node: id, output: stderr}
-	if err := p.launch(cmd, listener.Addr().String()); err != nil {
+	if err := p.launch(cmd, listener.Addr().String(), site); err != nil {
 		return nil, nil, err
 	}
 	conn, err := listener.Accept()

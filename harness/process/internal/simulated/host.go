@@ -49,6 +49,8 @@ type Host struct {
 	nodes []*simproc.Node
 	// harnessNode runs the harness process, and thereby the clients.
 	harnessNode *simproc.Node
+	// sites holds the links of single clients, by their IDs in package network.
+	sites map[int]*simproc.Node
 	// port is the harness process's port for responses and notifications.
 	port int
 	// delays holds the latest delays of the system's nodes if cfg.Observe is set.
@@ -83,7 +85,7 @@ func (h *Host) noteExit(path, status string) {
 // NewHost adds the system's nodes to w in ID order, followed by the node of the harness.
 // simproc.IP then gives each node's address by its ID.
 func NewHost(w *simproc.World, cfg HostConfig) *Host {
-	h := &Host{cfg: cfg, world: w, chosenPauses: map[int][]nemesis.GoroutinePause{}}
+	h := &Host{cfg: cfg, world: w, sites: map[int]*simproc.Node{}, chosenPauses: map[int][]nemesis.GoroutinePause{}}
 	for _, name := range cfg.Nodes {
 		h.nodes = append(h.nodes, w.AddNode(name))
 	}
@@ -141,11 +143,20 @@ func (h *Host) node(id int) *simproc.Node {
 		return h.harnessNode
 	}
 	for len(h.nodes) < id {
-		n := h.world.AddNode(fmt.Sprint("client-", len(h.nodes)+1))
-		n.ShareLinks(h.harnessNode)
-		h.nodes = append(h.nodes, n)
+		h.nodes = append(h.nodes, h.world.AddNode(fmt.Sprint("client-", len(h.nodes)+1)))
 	}
 	return h.nodes[id-1]
+}
+
+// site returns the end of a link, given its ID in package network.
+func (h *Host) site(id int) *simproc.Node {
+	if id <= network.Clients {
+		return h.node(id)
+	}
+	if h.sites[id] == nil {
+		h.sites[id] = h.world.NewSite(fmt.Sprint("c", id-network.Client(0)))
+	}
+	return h.sites[id]
 }
 
 // do performs a request, and stores its results in resp.
@@ -153,6 +164,9 @@ func (h *Host) do(r request, resp *response) error {
 	switch r.Do {
 	case doCount:
 		resp.Counts = h.world.PacketCounts()
+		return nil
+	case doLink:
+		h.world.SetLink(h.site(r.Node), h.site(r.To), r.Link)
 		return nil
 	case doReplaceFile:
 		return os.WriteFile(r.Path, []byte(r.Args[0]), 0o644)
@@ -184,6 +198,9 @@ func (h *Host) doOnNode(r request, resp *response) error {
 			return fmt.Errorf("%w: test it in real time, with -simulated=false", err)
 		}
 		h.started = true
+		if r.Site != 0 {
+			n.ShareLinks(h.site(r.Site))
+		}
 		if r.Path == h.cfg.Server { // another version numbers its blocks differently
 			r.Env = append(r.Env, build.BlocksVariable+"="+h.cfg.BlocksPath)
 		}
@@ -223,8 +240,6 @@ func (h *Host) doOnNode(r request, resp *response) error {
 		resp.AffectedCalls = n.TakeAffectedCalls()
 	case doClock:
 		n.SetClock(r.Ahead)
-	case doLink:
-		h.world.SetLink(n, h.node(r.To), r.Link)
 	case doSignal:
 		switch s := syscall.Signal(r.Signal); s {
 		case syscall.SIGKILL:

@@ -28,6 +28,8 @@ type request struct {
 	Dir string
 	// Stdio is simproc.Command.Stdio. It is set for the process of a client.
 	Stdio string `json:",omitempty"`
+	// Site is the ID whose links the process of a client uses; see network.Client.
+	Site int `json:",omitempty"`
 	// Signal is the number of a syscall.Signal.
 	Signal int
 	// To is the destination of the link from Node.

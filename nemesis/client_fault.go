@@ -1,0 +1,211 @@
+package nemesis
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"ordeal/world"
+)
+
+// For a library of locks, elections or queues, the clients are the distributed system, and one server is
+// enough to break it. The families partition, pause, kill and interrupt therefore each have a variant that
+// affects a single client.
+
+// ClientFaults is implemented by targets that can disturb single clients.
+type ClientFaults interface {
+	// DisturbClient injects a fault into a client, which lasts until its kind is healed. Clients count from 0.
+	DisturbClient(client int, f world.ClientFault) error
+	// HealClients ends all faults of a kind, and returns the number of requests, messages and processes that
+	// they have affected.
+	HealClients(p world.Proc, kind world.ClientFaultKind) (affected uint64)
+}
+
+// ClientRoster describes the recorded clients. It is provided by the harness rather than by the system under
+// test.
+type ClientRoster interface {
+	// ClientCount returns the number of clients.
+	ClientCount() int
+	// Holders returns the clients that hold a lock or a leadership now, in ascending order.
+	Holders() []int
+}
+
+var needClientFaults = requirementOf[ClientFaults]("faults of single clients")
+
+// clientSelector is the part of a form that selects a client.
+const clientSelector = "{Holder:client|holder}({Client})"
+
+// clientVariant returns the variant of a family whose forms affect one client.
+func clientVariant(name string, forms ...form) Family {
+	return Family{Name: name, heal: healClients, needs: []requirement{needClientFaults}, forms: forms}
+}
+
+// The variants for clients.
+var (
+	clientPartitions = clientVariant("partition", form{
+		text:      "partition " + clientSelector,
+		prototype: clientFault{Kind: world.ClientCut},
+		about: "cuts one client off from all nodes. CLIENT is an index into the clients or, with `holder`, " +
+			"into those that hold a lock or a leadership, if any do",
+		step: "cuts {Client} off from all nodes",
+	})
+	clientPauses = clientVariant("pause", form{
+		text:      "pause " + clientSelector,
+		prototype: clientFault{Kind: world.ClientPause},
+		about:     "pauses one client while its clock keeps running",
+		step:      "pauses {Client}, while time continues",
+	})
+	clientKills = clientVariant("kill", form{
+		text:      "kill " + clientSelector,
+		prototype: clientFault{Kind: world.ClientKill},
+		about: "kills the process of a client program, and restarts it when the fault ends. Any other client " +
+			"loses its connections, and cannot make a request until then",
+		step: "kills {Client}, and restarts it when the fault ends",
+	})
+	clientInterruptions = clientVariant("interrupt",
+		form{
+			text:      fmt.Sprintf("interrupt %s late-request({Nth:1..%d})", clientSelector, nthMax),
+			prototype: clientFault{Kind: world.ClientLateRequest},
+			about: "holds back the client's next request to each node, or a later one, until the fault ends. " +
+				"The client may give up meanwhile, and continue on another connection",
+			step: "delays request {Nth} from {Client} to each node until the fault ends",
+		},
+		form{
+			text:      fmt.Sprintf("interrupt %s lose-response({Nth:1..%d})", clientSelector, nthMax),
+			prototype: clientFault{Kind: world.ClientLostResponse},
+			about:     "loses the next response of each node to the client, or a later one, and resets its connection",
+			step:      "loses response {Nth} of each node to {Client}, and resets its connection",
+		},
+	)
+)
+
+// nthMax bounds clientFault.Nth.
+const nthMax = 100
+
+// clientFault disturbs one client.
+type clientFault struct {
+	Kind world.ClientFaultKind
+	// Client is an index into the clients, modulo their number.
+	Client uint64
+	// Holder restricts these to the clients that hold a lock, unless there is none.
+	Holder bool
+	// Nth is that of world.ClientFault.
+	Nth uint64
+}
+
+// apply injects the fault. Its heal has the evidence.
+func (f clientFault) apply(_ world.Proc, t Target) (Evidence, error) {
+	roster, ok := As[ClientRoster](t)
+	if !ok || roster.ClientCount() == 0 {
+		skipf("no recorded client is running")
+	}
+	client := int(f.Client % uint64(roster.ClientCount()))
+	var evidence Evidence
+	if holders := roster.Holders(); f.Holder && len(holders) > 0 {
+		client = nth(holders, f.Client)
+		evidence = withoutEffect("c%d held a lock", client)
+	}
+	note(t, "Client", fmt.Sprintf("c%d", client))
+	return evidence, capability[ClientFaults](t).DisturbClient(client, world.ClientFault{Kind: f.Kind, Nth: f.Nth})
+}
+
+// healClients ends the faults of all clients that have the kind of f.
+func healClients(f Fault, p world.Proc, t Target) (Evidence, error) {
+	kind := f.(clientFault).Kind
+	affected := capability[ClientFaults](t).HealClients(p, kind)
+	texts := map[world.ClientFaultKind]string{
+		world.ClientCut:          Plural(affected, "message") + " dropped or held back",
+		world.ClientPause:        Plural(affected, "client") + " resumed",
+		world.ClientKill:         Plural(affected, "client") + " restarted",
+		world.ClientLateRequest:  Plural(affected, "request") + " delivered late",
+		world.ClientLostResponse: Plural(affected, "response") + " lost",
+	}
+	return Evidence{TookEffect: affected > 0, Text: texts[kind]}, nil
+}
+
+// clientFaultKinds lists all kinds.
+var clientFaultKinds = []world.ClientFaultKind{
+	world.ClientCut, world.ClientPause, world.ClientKill, world.ClientLateRequest, world.ClientLostResponse,
+}
+
+const (
+	// Without leases, one in clientFaultOdds runs of servers has faults of clients, and one in
+	// simulatedClientFaultOdds of any other system, whose clients are part of the harness.
+	clientFaultOdds          = 2
+	simulatedClientFaultOdds = 8
+	// A run with such faults has each kind in one of clientKindOdds cases.
+	clientKindOdds = 2
+	// clientFaultsMax bounds the faults of one kind.
+	clientFaultsMax = 40
+	// A client is absent for between a lease divided by belowLease, and a lease multiplied by aboveLease.
+	// Half of the absences outlast the lease.
+	belowLease = 8
+	aboveLease = 3
+	// One in bystanderOdds absences ignores who holds a lock, and one in bystanderOdds interruptions prefers a holder.
+	bystanderOdds = 4
+	// A request is late by between latenessMin and latenessMax. Clients rarely wait for less or for more.
+	latenessMin = 100 * time.Millisecond
+	latenessMax = 3 * time.Second
+	// interruptedClientsMax bounds the clients that are interrupted at once.
+	interruptedClientsMax = 4
+	// generatedNthMax bounds the generated clientFault.Nth. An operation seldom has more requests.
+	generatedNthMax = 4
+)
+
+// clientFaults generates the faults of single clients for the whole run. They belong to no episode, because they
+// leave the nodes alone. If isCertain is false, most runs without leases have none.
+func (g *generator) clientFaults(families []Family, isCertain bool) (s Schedule) {
+	odds := simulatedClientFaultOdds
+	if g.opts.supports(needProcesses) {
+		odds = clientFaultOdds
+	}
+	kinds := filter(clientFaultKinds, func(kind world.ClientFaultKind) bool {
+		f := clientFault{Kind: kind}
+		// A target that can hold its clients at chosen steps has more precise interruptions.
+		isRedundant := FamilyOf(f) == interruptions.Name && g.opts.supports(needClientCalls)
+		return includes(families, FamilyOf(f)) && g.allows(f) && !isRedundant
+	})
+	if len(kinds) == 0 || (!isCertain && g.opts.Lease == 0 && g.rng.IntN(odds) > 0) {
+		return nil
+	}
+	certain := g.rng.IntN(len(kinds))
+	for i, kind := range kinds {
+		if i == certain || g.rng.IntN(clientKindOdds) == 0 {
+			s = append(s, g.clientFaultsOf(kind)...)
+		}
+	}
+	return s
+}
+
+// clientFaultsOf generates faults of one kind. They begin and end together or not at all, because a healing ends
+// all of them.
+func (g *generator) clientFaultsOf(kind world.ClientFaultKind) (s Schedule) {
+	isInterruption := FamilyOf(clientFault{Kind: kind}) == interruptions.Name
+	lease := cmp.Or(g.opts.Lease, g.election()) // a server may give its sessions a lease
+	gap := max(lease, g.end/clientFaultsMax)
+	if isInterruption {
+		gap = max(latenessMin, g.end/clientFaultsMax)
+	}
+	for at := min(g.gap(gap), g.end/2).Truncate(time.Millisecond); at < g.end && len(s) < clientFaultsMax; {
+		clients := uint64(1)
+		length := g.logUniform(lease/belowLease, lease)
+		switch {
+		case isInterruption:
+			clients = g.between(1, interruptedClientsMax)
+			length = g.logUniform(latenessMin, latenessMax)
+		case g.rng.IntN(2) == 0:
+			length = g.logUniform(lease, aboveLease*lease)
+		}
+		length = min(length, g.end-at)
+		for range clients {
+			f := clientFault{Kind: kind, Client: g.ordinal()}
+			f.Holder = g.opts.Lease > 0 && isInterruption == (g.rng.IntN(bystanderOdds) == 0)
+			if isInterruption {
+				f.Nth = 1 + g.rng.Uint64N(generatedNthMax)
+			}
+			s = append(s, Entry{At: at, For: length, Fault: f})
+		}
+		at += length + g.gap(gap)
+	}
+	return s
+}

@@ -1,0 +1,146 @@
+package workloads
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/internal/xrand"
+	"ordeal/world"
+)
+
+// A candidate is polled for its current period of leadership. If two polls return the same period, it has
+// led from the end of the first until the start of the second. The history has these intervals, as those in
+// which a lock is held. They need no clock of the candidate, and no report of one that is killed.
+
+const (
+	// candidatesPerElection is the number of clients that compete for one leadership.
+	candidatesPerElection = 3
+	// campaignPollInterval is the pause between two polls. A shorter overlap of two periods may be missed.
+	campaignPollInterval = 40 * time.Millisecond
+	// campaignMax is the time after which a call gives up waiting for its election.
+	campaignMax = 10 * lockTTL
+	// A leader resigns after between leadMin and leadMax. Short periods make the leadership change often, and
+	// long ones let a fault outlast the lease.
+	leadMin = 200 * time.Millisecond
+	leadMax = 8 * lockTTL
+	// stallMin is the delay of a poll from which on the candidate counts as having been paused.
+	stallMin = 100 * time.Millisecond
+)
+
+// electionWorkload returns the workload of elections.
+func electionWorkload() Workload {
+	return Workload{
+		Name:   "election",
+		Client: elections,
+		Final:  finalElection,
+		Model:  "mutex",
+		Lease:  lockTTL,
+		Paced:  true,
+		domain: electionDomain,
+		needs:  []capability{electionsCapability},
+	}
+}
+
+// elections lets three clients campaign for each leadership, with a library that renews its lease of 2 s by
+// itself. A leader resigns after a while. No two periods of leadership may overlap.
+//
+// A client that is paused cannot notice that its lease has expired. The rest of its period is therefore not
+// checked, and neither is a period that it reports within a lease after the pause.
+func elections(c *Ctx) {
+	name := fmt.Sprint("election-", c.ID%max(1, c.Clients/candidatesPerElection))
+	c.loop(func() { c.lead(name, xrand.LogBetween(c.Rand, leadMin, leadMax), false /* isFinal */) })
+}
+
+// finalElection checks that a leader can be elected after all faults.
+func finalElection(c *Ctx, name string) bool { return c.lead(name, 0, true /* isFinal */) }
+
+// candidate is the view of a client that its polls give.
+type candidate struct {
+	*Ctx
+	name string
+	// period is the result of the latest poll, or "" if that has failed.
+	period string
+	// sent and returned are the times of that poll.
+	sent, returned world.Time
+}
+
+// poll updates the view. It notes a pause in Ctx.stalledAt, whether a fault or the machine has caused it.
+func (v *candidate) poll() {
+	v.sent = v.Proc.Now()
+	period, err := request(v.Ctx, reading, func(ctx context.Context, e Elections) (string, error) {
+		return e.Campaign(ctx, v.name, lockTTL)
+	})
+	due := v.sent
+	if v.returned != 0 {
+		due = v.returned.Add(campaignPollInterval)
+	}
+	v.period, v.returned = period, v.Proc.Now()
+	if err != nil || v.returned.Sub(due) > stallMin {
+		v.stalledAt = v.returned
+	}
+}
+
+// pollAgain polls after the usual pause.
+func (v *candidate) pollAgain() {
+	v.Proc.Sleep(campaignPollInterval)
+	v.poll()
+}
+
+// isExcused reports whether a recent pause may have kept the client from noticing the end of its lease.
+func (v *candidate) isExcused() bool {
+	return v.stalledAt != 0 && v.returned.Sub(v.stalledAt) < lockTTL
+}
+
+// lead campaigns, leads for some time, and resigns. It reports whether the client was elected. Unless isFinal is
+// set, it returns soon after Stop, and leaves a campaign without success running.
+func (c *Ctx) lead(name string, hold time.Duration, isFinal bool) (elected bool) {
+	defer c.endCall(c.beginCall(Call{Kind: callLead, Key: name, For: hold}))
+	c.Keys.use(name)
+	v := &candidate{Ctx: c, name: name}
+	isStopped := func() bool { return !isFinal && c.Stop() }
+	giveUp := c.Proc.Now().Add(campaignMax)
+	for v.poll(); v.period == "" && c.Proc.Now() < giveUp && !isStopped(); {
+		v.pollAgain()
+	}
+	elected = v.period != ""
+	if elected {
+		v.follow(hold, isStopped)
+	}
+	if elected || isFinal {
+		// If this fails, the next call finds the campaign running.
+		_ = write(c, func(ctx context.Context, e Elections) error { return e.Resign(ctx, name) })
+	}
+	return elected
+}
+
+// follow records the period that the latest poll has returned, until it ends or has lasted for hold.
+func (v *candidate) follow(hold time.Duration, isStopped func() bool) {
+	first := *v
+	isChecked := !v.isExcused()
+	var release *checker.Op
+	for {
+		v.pollAgain()
+		isChecked = isChecked && !v.isExcused()
+		if v.period != first.period {
+			break
+		}
+		if isChecked && release == nil {
+			v.Rec.End(v.Rec.Begin(checker.Op{Kind: checker.Acquire, Key: v.name}, first.sent), checker.Ok, first.returned)
+			release = v.Rec.Begin(checker.Op{Kind: checker.Release, Key: v.name}, v.sent)
+		}
+		if isChecked {
+			release.Invoke = v.sent // the run may end at any time
+		}
+		if v.returned.Sub(first.returned) >= hold || isStopped() {
+			break
+		}
+	}
+	if release != nil {
+		v.describeResponse(func() string {
+			return fmt.Sprintf("elected; led from %s until at least %s", checker.Clock(first.returned), checker.Clock(release.Invoke))
+		})
+		v.Rec.End(release, checker.Ok, v.Proc.Now())
+	}
+}
