@@ -351,7 +351,7 @@ func (s *partialHealing) unlessUndeclared(p checker.Property, v *checker.Violati
 func (s *partialHealing) checkTransfer(regions []nemesis.Region) error {
 	region := xrand.Pick(s.rng, regions...)
 	slowsDisks := xrand.OneIn(s.rng, 2)
-	syncDelay := xrand.Between(s.rng, time.Millisecond, min(transferSyncDelayMax, s.promise.SyncDelay/visitsPerElection))
+	syncDelay := min(xrand.Between(s.rng, time.Millisecond, transferSyncDelayMax), s.promise.SyncDelay)
 	// A minority that some nodes reach may take part in the election, and so disturb it.
 	if !s.step.Performs(transferAction) || (s.minority.Fault != "" && !s.minority.IsUnreachable()) {
 		return nil

@@ -71,7 +71,7 @@ func serverNeeds() map[string]string {
 	}
 	for _, c := range []requirement{
 		needLinks, needLinkQuality, needLatencies, needLinkDelays, needPauses, needDisks, needStorage, needStates,
-		needProcesses, needTargetedCrashes, needWallClock, needClockJumps,
+		needProcesses, needTargetedCrashes, needWallClock, needClockJumps, needClientFaults,
 	} {
 		needs[c.String()] = always
 	}

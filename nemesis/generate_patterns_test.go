@@ -124,7 +124,6 @@ func TestPatternsUseOnlyEnabledFamilies(t *testing.T) {
 		for seed := range uint64(20) {
 			rng := rand.New(rand.NewPCG(seed, 6))
 			s := Generate(rng, families, 10*time.Second, 5, storeOptions)
-			s = append(s, GenerateOutages(rng, families, 10*time.Second, 5, storeOptions)...)
 			for _, e := range s {
 				require.Contains(t, strings.Split(list, ","), FamilyOf(e.Fault))
 			}
@@ -155,30 +154,6 @@ func TestRaceCausesItsConditions(t *testing.T) {
 	}
 	require.Greater(t, conditions, 5)
 	require.Positive(t, slowdowns)
-}
-
-func TestGenerateOutages(t *testing.T) {
-	t.Parallel()
-	const length = 30 * time.Second
-	absences := map[string]bool{}
-	for seed := range uint64(200) {
-		s := GenerateOutages(rand.New(rand.NewPCG(seed, 1)), Families(), length, 5, storeOptions)
-		short, long := s[0], s[1]
-		require.Equal(t, short.Fault, long.Fault)
-		require.Less(t, short.end(), long.At)
-		require.Equal(t, length, long.end())
-		require.Greater(t, long.For, length/2)
-		for _, e := range s[2:] {
-			require.Greater(t, e.At, long.At)
-			require.Less(t, e.end(), long.end())
-			require.Zero(t, traitsOf(e.Fault)&losesReplicas, "%v", e)
-			require.Zero(t, e.For, "healing %v could end the absence", e)
-		}
-		absences[FamilyOf(long.Fault)] = true
-	}
-	for _, family := range []string{"kill", "partition", "pause", "disk", "pd-kill", "pd-partition"} {
-		require.True(t, absences[family], family)
-	}
 }
 
 func TestDropLate(t *testing.T) {

@@ -115,10 +115,33 @@ func TestIndependentFaultsKeepAMajorityUp(t *testing.T) {
 	}
 }
 
+// ofNodes returns a schedule without its faults of single clients.
+func ofNodes(s Schedule) Schedule {
+	return filter(s, func(e Entry) bool { return !formOf(e.Fault).isOfClient() })
+}
+
+// TestClientFaultsOutlastLeases checks the schedules of a single server whose clients hold leases.
+func TestClientFaultsOutlastLeases(t *testing.T) {
+	t.Parallel()
+	const lease = 2 * time.Second
+	outlasting := map[string]bool{}
+	for seed := range uint64(20) {
+		families := mustParseFamilies(t, "partition,pause,kill")
+		s := Generate(rand.New(rand.NewPCG(seed, 1)), families, 30*time.Second, 1, Options{Lease: lease})
+		require.Less(t, len(ofNodes(s)), len(s))
+		for _, e := range s {
+			if f, ok := e.Fault.(clientFault); ok && f.Holder && e.For > lease {
+				outlasting[FamilyOf(f)] = true
+			}
+		}
+	}
+	require.Len(t, outlasting, 3)
+}
+
 func TestGenerateForSmallClusters(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(50) {
-		for _, e := range generateSeed(seed, 1, "crashA") {
+		for _, e := range ofNodes(generateSeed(seed, 1, "crashA")) {
 			ofOne := []string{"kill", "split", "batch-split", "merge", "pd-kill", "pd-partition", "pd-leader-transfer", "pause", "net", "disk", "clock", "other-cluster", "interrupt", "crash-on", "reconfigure", "file-error", "hold"}
 			require.Contains(t, ofOne, FamilyOf(e.Fault))
 		}
@@ -220,7 +243,7 @@ func TestGenerateWithoutSpareStores(t *testing.T) {
 	for seed := range uint64(300) {
 		generate := func(full bool) Schedule {
 			opts := Options{FullyReplicated: full, CrashPoints: []string{"crashA"}}
-			return Generate(rand.New(rand.NewPCG(seed, 1)), families, 5*time.Second, 3, opts)
+			return ofNodes(Generate(rand.New(rand.NewPCG(seed, 1)), families, 5*time.Second, 3, opts))
 		}
 		room := slices.ContainsFunc(generate(false), func(e Entry) bool { return traitsOf(e.Fault)&needsSpareStore == 0 })
 		s := generate(true)
@@ -243,7 +266,7 @@ func TestShortSchedulesTakeEffect(t *testing.T) {
 	t.Parallel()
 	few := 0
 	for seed := range uint64(300) {
-		s := Generate(rand.New(rand.NewPCG(seed, 3)), Families(), 5*time.Second, 5, Options{})
+		s := ofNodes(Generate(rand.New(rand.NewPCG(seed, 3)), Families(), 5*time.Second, 5, Options{}))
 		if len(s) > fewFaults {
 			continue
 		}

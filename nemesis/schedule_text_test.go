@@ -356,7 +356,7 @@ func TestMalformedSchedules(t *testing.T) {
 		"+1s for 1s kill store(4294967296)":           `want a number in 0..4294967295, found "4294967296)"`,
 		"+1s for 1s kill store(1":                     `line 1, column 24: want ")", found the end of the line`,
 		"+1s for 1s kill store(1) now":                `column 26: want the end of the line, process or graceful, found "now"`,
-		"+1s for 1s partition":                        `column 21: want halves, isolate, oneway, bridge, ring, flap, swizzle, store(ID), any(K), leader(K), follower(K), majority(K), stores(MASK), held-store or all, found the end of the line`,
+		"+1s for 1s partition":                        `column 21: want halves, isolate, oneway, bridge, ring, flap, swizzle, store(ID), any(K), leader(K), follower(K), majority(K), stores(MASK), held-store, all, client or holder, found the end of the line`,
 		"+1s for 1s partition flap(any(1)) times(11)": `column 41: want a number in 1..10, found "11)"`,
 		"+1s for 1s partition bridge(0x3)":            `column 33: want over, found the end of the line`,
 		"+1s for 1s pause":                            `column 17: want pd, store(ID)`,

@@ -104,6 +104,7 @@ func TestMinimalClient(t *testing.T) {
 		"revisions":  true,
 		"pipeline":   true,
 		"concurrent": true,
+		"election":   true,
 	}
 	for _, w := range allWorkloads(t) {
 		kv := &minimalKV{data: map[string]string{}}

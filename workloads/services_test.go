@@ -3,6 +3,7 @@ package workloads_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -31,6 +32,8 @@ type service struct {
 	records map[string][]workloads.Record
 	queues  map[string][]*queuedMessage
 	locks   map[string]lease
+	// periods holds the latest period of leadership of each client.
+	periods map[int]string
 }
 
 // queuedMessage is an unacknowledged message, which can be delivered once it is due.
@@ -49,6 +52,7 @@ func (s *service) Start(*harness.Testbed) error {
 	s.records = map[string][]workloads.Record{}
 	s.queues = map[string][]*queuedMessage{}
 	s.locks = map[string]lease{}
+	s.periods = map[int]string{}
 	return nil
 }
 
@@ -211,6 +215,20 @@ func (c serviceClient) Lock(_ context.Context, name string, ttl time.Duration) (
 	})
 	return fence, err
 }
+
+// Campaign is like Lock or Renew. The fencing token identifies the period.
+func (c serviceClient) Campaign(ctx context.Context, name string, ttl time.Duration) (period string, err error) {
+	if c.Renew(ctx, name, ttl) != nil {
+		fence, err := c.Lock(ctx, name, ttl)
+		if err != nil {
+			return "", nil
+		}
+		c.periods[c.id] = fmt.Sprint(fence)
+	}
+	return c.periods[c.id], nil
+}
+
+func (c serviceClient) Resign(ctx context.Context, name string) error { return c.Unlock(ctx, name) }
 
 func (c serviceClient) Renew(_ context.Context, name string, ttl time.Duration) error {
 	return c.do(func() error {

@@ -330,7 +330,7 @@ func TestByName(t *testing.T) {
 	}
 	_, err := workloads.ByName("banking")
 	require.EqualError(t, err, `unknown workload "banking" (valid: register, scan, churn, batch, `+
-		`append, set, counter, txn, queue, stream, watch, lock, revisions, pipeline, concurrent)`)
+		`append, set, counter, txn, queue, stream, watch, lock, revisions, pipeline, concurrent, election)`)
 }
 
 // readsOfRetiredKeys counts the gets of a key that began long after its last write, but before the

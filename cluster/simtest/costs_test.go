@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -10,8 +11,6 @@ import (
 	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
-	"ordeal/cluster/simtest/steps"
-	"ordeal/nemesis"
 )
 
 // shortRun returns a prepared run without faults.
@@ -79,21 +78,15 @@ func TestRunsEndSoonAfterAViolation(t *testing.T) {
 	require.Equal(t, s.Times.FaultsEnd, r.World.Now())
 }
 
-// TestSustainedFaults runs each shortage with as many stores as replicas, so that PD has no spare
-// store.
-func TestSustainedFaults(t *testing.T) {
-	for i, s := range steps.SustainedFaults {
-		step := nemesis.Step{Stage: nemesis.After, Name: "shortage"}
-		for steps.SustainedFaultOf(step) != &steps.SustainedFaults[i] {
-			step.Seed++
-		}
-		r := shortRunWith(t, 3, step.String())
+// TestPartialHealing runs the step with as many stores as replicas, so that PD has no spare store.
+func TestPartialHealing(t *testing.T) {
+	for _, family := range []string{"kill", "partition", "pause", "restart", "disk", "pd-partition"} {
+		r := shortRunWith(t, 3, "then partial-healing seed(2) nemesis(transfer-leader,"+family+")")
 		r.Play()
 		sum, err := r.Finish()
 		require.NoError(t, err)
-		require.Equal(t, checker.OK, sum.Verdict, "%s: %v", s.Description, sum.Reasons)
-		require.Positive(t, r.CheckCounts[steps.CheckShortage], s.Description)
-		require.Contains(t, sum.Costs, checks.CostPackets.Name, s.Description)
-		require.Greater(t, sum.VirtualS, (steps.ShortageTicks * knobs.TickMin).Seconds(), s.Description)
+		require.Equal(t, checker.OK, sum.Verdict, "%s: %v", family, sum.Reasons)
+		isServed := func(c checker.CheckCount) bool { return c.Title == "healthy majority does not serve" && c.Times > 0 }
+		require.True(t, slices.ContainsFunc(sum.Checks, isServed), family)
 	}
 }

@@ -140,7 +140,7 @@ func TestFaultsOfStepsAreRecorded(t *testing.T) {
 	t.Parallel()
 	for seed := range testutil.Size[uint64](1, 20) {
 		h := shortConfig("all", seed+1)
-		for _, name := range []string{"pd-rotation", "pd-isolated-member", "contention", "shortage", "disaster"} {
+		for _, name := range []string{"pd-rotation", "pd-isolated-member", "contention", "partial-healing", "disaster"} {
 			h.Schedule += fmt.Sprintf("then %s seed(%d)\n", name, seed)
 		}
 		s, faults := executeTraced(t, h)

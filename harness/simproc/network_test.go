@@ -1,6 +1,7 @@
 package simproc
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -45,4 +46,32 @@ func TestConnectionsAreIndependent(t *testing.T) {
 		}
 		require.NoError(t, w.Close())
 	}
+}
+
+func TestInterruptions(t *testing.T) {
+	t.Parallel()
+	w, err := New(Config{Dir: t.TempDir()})
+	require.NoError(t, err)
+	defer w.Close()
+	from, to := w.AddNode("from"), w.AddNode("to")
+	// send sends a packet with data on each connection, and returns the kinds and connections of all arrivals.
+	send := func(connections ...byte) (arrived []string) {
+		for _, connection := range connections {
+			b := newPacket(kindData, w.now, to.ip)
+			b[offsetConn] = connection
+			w.send(from, b)
+		}
+		for len(w.queue) > 0 {
+			p := w.queue.Pop()
+			arrived = append(arrived, fmt.Sprintf("%c%d at %s", p.kind(), p.b[offsetConn], p.to.name))
+		}
+		return arrived
+	}
+
+	w.SetLink(from, to, world.Link{Interruption: world.Interruption{Segment: 2}})
+	require.ElementsMatch(t, []string{"D1 at to", "D2 at to"}, send(1, 1, 1, 2))
+	w.SetLink(from, to, world.Link{Interruption: world.Interruption{Segment: 1, Reset: true}})
+	require.Equal(t, []string{"D1 at to", "D1 at to"}, send())
+	require.ElementsMatch(t, []string{"R3 at to", "R3 at from", "D4 at to"}, send(3, 4))
+	require.EqualValues(t, 2, w.PacketCounts().Interrupted)
 }

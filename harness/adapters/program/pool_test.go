@@ -15,8 +15,8 @@ func TestPoolForgetsEndedRuns(t *testing.T) {
 	for range 3 {
 		n := process.NodeFor(process.Node{}, nil)
 		c := pool.Client(n, func() *exec.Cmd { return exec.Command("cat") }).(*client)
-		require.Empty(t, pool.idle)
 		require.NoError(t, c.prepare(t.Context()))
+		require.Empty(t, pool.idle)
 		w := c.worker
 		c.Close()
 		w.Stop() // as the end of a run does

@@ -83,7 +83,7 @@ func TestRequestedFaultsSelectQuietSteps(t *testing.T) {
 	t.Parallel()
 	for families, want := range map[string][]string{
 		"none":           {"generated-calls", "quiet-calls", "every-call"},
-		"restart":        {"generated-calls", "quiet-calls", "every-call", "restart-all", "degraded-calls"},
+		"restart":        {"generated-calls", "quiet-calls", "every-call", "restart-all", "partial-healing"},
 		"replace-member": {"generated-calls", "quiet-calls", "every-call", "new-member"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -124,7 +124,7 @@ func TestQuietStepsReportTheirActions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := inMemoryConfig("sends empty snapshots", "none")
 		cfg.Schedule = "during generated-calls seed(1)\n" +
-			"then restart-all seed(1)\nthen new-member seed(1)\nthen degraded-calls seed(1)\n"
+			"then restart-all seed(1)\nthen new-member seed(1)\nthen quiet-calls seed(1)\n"
 		cfg.Out = t.TempDir()
 		s, err := harness.Execute(cfg)
 		require.NoError(t, err)

@@ -1,6 +1,7 @@
 package healthy
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -71,7 +72,7 @@ func (qs *quietSteps) healPartially(step *harness.StepRun) error {
 
 	promise := harness.Availability{
 		Limit:     failoverElections*s.params.Election + failoverRequests*s.params.RequestTimeout,
-		SyncDelay: max(min(s.params.RequestTimeout, s.params.Election)/syncsPerRequest, time.Millisecond),
+		SyncDelay: min(cmp.Or(s.params.RequestTimeout, s.params.Election), s.params.Election) / syncsPerRequest,
 	}
 	if process.TraitsOf(s.params.Adapter).ElectionMax == 0 {
 		promise.Undeclared = undeclaredElection

@@ -1,6 +1,7 @@
 package healthy
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -63,7 +64,23 @@ var allQuietChecks = []func(*quietChecks) error{
 	(*quietChecks).checkRestart,
 	(*quietChecks).checkNewMember,
 	(*quietChecks).checkOperations,
-	(*quietChecks).checkDegraded,
+	checkWithStoreDown,
+}
+
+// checkWithStoreDown does what a step partial-healing and the checks after it do with the generated operations.
+func checkWithStoreDown(q *quietChecks) error {
+	down := q.randomStore()
+	if err := down.Kill(); err != nil {
+		return err
+	}
+	time.Sleep(q.suite.params.Election)
+	if err := q.checkDegraded(q.step, down.Name+" was down"); err != nil {
+		return err
+	}
+	if err := errors.Join(down.Start(), q.restore()); err != nil {
+		return err
+	}
+	return q.awaitHealthy("the step")
 }
 
 func TestQuietChecks(t *testing.T) {

@@ -1,0 +1,188 @@
+package harness_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/workloads"
+	"ordeal/world"
+	"ordeal/world/sim"
+)
+
+// quirk is a flaw of a replicated system.
+type quirk string
+
+const (
+	noQuirk           quirk = "none"
+	writesNeedAll     quirk = "writes need all nodes"
+	ignoresTransfers  quirk = "ignores transfers"
+	fillsUpForever    quirk = "rejects writes from the first crash on"
+	failsOverSlowly   quirk = "needs a second after each crash"
+	replicatedServers       = 3
+)
+
+// replicated is a system whose servers share their data in memory. Any of them serves while it is up.
+type replicated struct {
+	quirk quirk
+	// undeclared is Availability.Undeclared.
+	undeclared string
+
+	world *sim.World
+	data  map[string]string
+	// leader only matters to transfers.
+	leader world.NodeID
+	// crashedAt is when a request has first found a server down, or 0.
+	crashedAt world.Time
+}
+
+// echoServer responds to every request.
+type echoServer struct{}
+
+func (echoServer) Step(_ world.Time, in []world.Event, out *world.Effects) {
+	for _, ev := range in {
+		if ev.Kind == world.EventRequest {
+			out.Reply(ev.From, ev.Call, nil)
+		}
+	}
+}
+
+// addEchoServers adds n nodes to a testbed.
+func addEchoServers(testbed *harness.Testbed, n world.NodeID) (err error) {
+	boot := func([]world.Env) ([]world.Actor, error) { return []world.Actor{echoServer{}}, nil }
+	for id := world.NodeID(1); id <= n && err == nil; id++ {
+		err = testbed.AddNode(world.Node{ID: id, Name: fmt.Sprint("n", id), Actors: 1, Boot: boot})
+	}
+	return err
+}
+
+func (s *replicated) Start(testbed *harness.Testbed) error {
+	s.world, s.data, s.leader = testbed.World(), map[string]string{}, 1
+	return addEchoServers(testbed, replicatedServers)
+}
+
+func (s *replicated) Extend(*harness.Handle) harness.Extension {
+	kind := harness.PartialHealingStep
+	kind.Run = func(step *harness.StepRun) error {
+		promise := harness.Availability{Limit: 2 * time.Second, SyncDelay: 40 * time.Millisecond, Undeclared: s.undeclared}
+		return step.HealPartially(promise)
+	}
+	return harness.Extension{Steps: []harness.StepKind{kind}}
+}
+
+func (s *replicated) Leader() world.NodeID {
+	for !s.world.Up(s.leader) {
+		s.leader = s.leader%replicatedServers + 1
+	}
+	return s.leader
+}
+
+func (s *replicated) TransferLeader(_ world.Proc, _ uint64, to world.NodeID) error {
+	if s.quirk != ignoresTransfers {
+		s.leader = to
+	}
+	return nil
+}
+
+func (s *replicated) Client(p world.Proc, _ int) workloads.KV {
+	return &replicatedClient{system: s, p: p}
+}
+
+type replicatedClient struct {
+	workloads.NoKV
+	system *replicated
+	p      world.Proc
+}
+
+func (*replicatedClient) Supports(method string) bool { return method == "Get" || method == "Put" }
+
+// reach calls a random server, and returns an error unless the system serves the request.
+func (c *replicatedClient) reach(writes bool) error {
+	s := c.system
+	c.p.Sleep(20 * time.Millisecond)
+	if _, err := c.p.Call(world.Addr{Node: 1 + world.NodeID(c.p.Rand().IntN(replicatedServers))}, nil, time.Second); err != nil {
+		return workloads.NoEffect(err)
+	}
+	isDegraded := slices.ContainsFunc([]world.NodeID{1, 2, 3}, func(n world.NodeID) bool { return !s.world.Up(n) })
+	if isDegraded && s.crashedAt == 0 {
+		s.crashedAt = c.p.Now()
+	}
+	rejects := map[quirk]bool{
+		writesNeedAll:   writes && isDegraded,
+		fillsUpForever:  writes && s.crashedAt != 0,
+		failsOverSlowly: s.crashedAt != 0 && c.p.Now().Sub(s.crashedAt) < time.Second,
+	}
+	if rejects[s.quirk] {
+		return workloads.NoEffect(errors.New("not now"))
+	}
+	return nil
+}
+
+func (c *replicatedClient) Get(_ context.Context, key string) (workloads.Value, error) {
+	err := c.reach(false /* writes */)
+	value, found := c.system.data[key]
+	return workloads.Value{Found: found, Value: value}, err
+}
+
+func (c *replicatedClient) Put(_ context.Context, key, value string) error {
+	err := c.reach(true /* writes */)
+	if err == nil {
+		c.system.data[key] = value
+	}
+	return err
+}
+
+// healPartially performs a step in which one server is down.
+func healPartially(t *testing.T, system *replicated, out string) *harness.Summary {
+	t.Helper()
+	s, err := harness.Run(harness.Config{
+		System:   system,
+		Clients:  3,
+		Duration: 100 * time.Millisecond,
+		Schedule: "then partial-healing seed(1) nemesis(kill,transfer-leader)",
+		Out:      out,
+	})
+	require.NoError(t, err)
+	return s
+}
+
+func TestPartialHealing(t *testing.T) {
+	t.Parallel()
+	for q, want := range map[quirk]string{
+		noQuirk:          "",
+		failsOverSlowly:  "",
+		writesNeedAll:    "healthy majority does not serve",
+		ignoresTransfers: "leader transfers keep failing",
+		fillsUpForever:   "", // the minority is not the cause
+	} {
+		s := healPartially(t, &replicated{quirk: q}, "" /* out */)
+		require.Equal(t, want, s.Kind, "%s: %v", q, s.Reasons)
+	}
+}
+
+func TestMissedLimitOnlyWarnsUnlessDeclared(t *testing.T) {
+	t.Parallel()
+	s := healPartially(t, &replicated{quirk: writesNeedAll, undeclared: "Declare election."}, "" /* out */)
+	require.Equal(t, checker.OK, s.Verdict)
+	require.Regexp(t, `^healthy majority does not serve: no writes succeeded .* n\d was down.* Declare election\.$`, s.Warnings[0])
+}
+
+func TestOutagesAreReportedWithTheirFaults(t *testing.T) {
+	t.Parallel()
+	out := t.TempDir()
+	s := healPartially(t, &replicated{quirk: failsOverSlowly}, out)
+	require.InDelta(t, 1, s.MajorityOutage.Length().Seconds(), 0.2)
+	require.GreaterOrEqual(t, s.Outage.Length(), s.MajorityOutage.Length())
+	page, err := os.ReadFile(filepath.Join(out, harness.ReportFile))
+	require.NoError(t, err)
+	require.Regexp(t, `\(with a healthy majority\)</td>.*<code>kill n\d</code>`, string(page))
+}
