@@ -162,7 +162,7 @@ func TestPartialHealing(t *testing.T) {
 		failsOverSlowly:  "",
 		writesNeedAll:    "healthy majority does not serve",
 		ignoresTransfers: "leader transfers keep failing",
-		fillsUpForever:   "", // the minority is not the cause
+		fillsUpForever:   "almost no operation succeeded", // the minority is not the cause
 	} {
 		s := healPartially(t, &replicated{quirk: q}, "" /* out */)
 		require.Equal(t, want, s.Kind, "%s: %v", q, s.Reasons)

@@ -140,8 +140,8 @@ const outagesKeptMax = 50
 func (rec *record) measureOutages(election time.Duration) {
 	ops := rec.requestsSince(0)
 	scopes := []scope{wholeSystem}
-	if feed, ok := nemesis.As[nemesis.ChangeFeed](rec.env.target); ok {
-		regions, _ := nemesis.As[nemesis.RegionMap](rec.env.target)
+	feed, hasFeed := nemesis.As[nemesis.ChangeFeed](rec.env.target)
+	if regions, isSharded := nemesis.As[nemesis.RegionMap](rec.env.target); hasFeed && isSharded {
 		scopes = xslices.Map(regions.Regions(), func(r nemesis.Region) scope { return regionScope(feed, r) })
 	}
 	requests := make([][]*checker.Op, len(scopes))

@@ -68,7 +68,7 @@ func TestGeneratedPlanFollowsTheFamilies(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, s.Err())
 	require.Regexp(t, `\nduring calls .*\n(then pauses seed\(\d+\)\n){2}then finale .* nemesis\(pause\)\n$`, s.Schedule)
-	require.Contains(t, s.String(), ", 7 of 7 faults took effect", "one of the schedule, and six of the steps")
+	require.Contains(t, s.String(), ", 8 of 8 faults took effect", "two of the schedule, and six of the steps")
 
 	given, err := runSteps("none", s.Schedule)
 	require.NoError(t, err)

@@ -108,8 +108,17 @@ func GenerateEpisodes(
 	}
 	// A user who names few families expects all their faults, and so does one who has no others.
 	isCertain := len(s) == 0 || (g.opts.supports(needProcesses) && len(families) <= fewFamilies)
-	return append(s, g.clientFaults(families, isCertain)...), episodes
+	ofClients := g.clientFaults(families, isCertain)
+	maySpareNodes := opts.Lease > 0 && len(ofClients) > 0 && !includes(enabled, upgrades.Name)
+	if maySpareNodes && xrand.OneIn(g.rng, sparedNodesOdds) {
+		return ofClients, nil
+	}
+	return append(s, ofClients...), episodes
 }
+
+// One in sparedNodesOdds runs with leases has only faults of clients. While the nodes are unavailable, no
+// other client can take over a lease that has expired.
+const sparedNodesOdds = 3
 
 // isEpisodic reports whether a family's faults take part in episodes and patterns.
 func (g *generator) isEpisodic(f Family) bool {

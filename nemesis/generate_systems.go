@@ -48,9 +48,9 @@ const (
 // withLeaseFaults devotes the first half of a schedule to leader faults that last longer than a
 // lease plus an election. The kinds of fault alternate. Each fault starts while the system is
 // healthy, so that clients hold leases at that time. Random faults are rarely long enough or timed
-// so well.
+// so well. A single store gets none, because it has no successor.
 func (g *generator) withLeaseFaults(families []Family, generated Schedule) (s Schedule) {
-	if g.opts.Lease == 0 {
+	if g.opts.Lease == 0 || g.stores == 1 {
 		return generated
 	}
 	leader := g.leader()

@@ -42,7 +42,6 @@ func TestCostsBeyondTheirBoundsFail(t *testing.T) {
 		checks.CostSent,
 		checks.CostCalls,
 		checks.CostTSO,
-		checks.CostTimeouts,
 		checks.CostPackets,
 		checks.CostPDCalls,
 	} {

@@ -357,14 +357,6 @@ func (k *Knobs) resolvePD(cfg Params) {
 	}
 }
 
-// MayMergeBy reports whether the stores or PD may have decided to merge regions by the given time.
-func (k *Knobs) MayMergeBy(now world.Time) bool {
-	if k.Store.RegionMergeBytes > 0 || k.PD.Rules.MergeBytes > 0 {
-		return true
-	}
-	return k.PD.Merging.Enabled() && now.Sub(0) >= k.PD.Merging.SplitInterval
-}
-
 // splitsSmall reports whether the stores or PD split regions well below 1 MiB.
 func (k *Knobs) splitsSmall() bool {
 	bound := max(k.Store.RegionSplitBytes, k.PD.Rules.SplitBytes)

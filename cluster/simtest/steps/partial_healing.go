@@ -40,14 +40,21 @@ func (r *Set) healPartially(step *harness.StepRun) error {
 		Limit:     k.Late + k.WakeUpMax() + k.Elections(failoverElections) + clientDelayMax + r.SnapshotTime(),
 		SyncDelay: max(k.Ticks(slowDiskTicks), slowDiskFactor*k.Disk.SyncMax),
 		Prolonged: true,
-		Meanwhile: r.checkHandover,
+		Meanwhile: func(p world.Proc, m *nemesis.Minority, regions []nemesis.Region, suspend func()) error {
+			r.checkHandover(p, m, regions)
+			if m.Fault != "" && !r.HasViolation() {
+				suspend()
+				r.Costs.MeasureIdleTraffic("while "+m.Describe().String(), p.Sleep)
+			}
+			return nil
+		},
 	})
 }
 
 // checkHandover checks that a minority that would be a bad leader gives up the regions that the clients use.
-func (r *Set) checkHandover(p world.Proc, m *nemesis.Minority, regions []nemesis.Region, _ func()) error {
+func (r *Set) checkHandover(p world.Proc, m *nemesis.Minority, regions []nemesis.Region) {
 	if m.Fault != nemesis.MinoritySlowDisk && m.Fault != nemesis.MinorityWithoutPD {
-		return nil
+		return
 	}
 	k := r.Knobs
 	limit := k.Late + k.Elections(failoverElections) + k.Ticks(handoverHeartbeats*k.Store.StoreHeartbeatTicks) +
@@ -72,7 +79,6 @@ func (r *Set) checkHandover(p world.Proc, m *nemesis.Minority, regions []nemesis
 			}
 		}
 	}
-	return nil
 }
 
 // appliedIndex returns the highest index that a peer of a region has applied.

@@ -76,14 +76,6 @@ var (
 		Bound: 2,
 		title: "PD persists its timestamp limit too often",
 	})
-	// CostTimeouts is the calls to a store that does not answer. Each of the two clients may try the
-	// store once before and once after it has asked PD.
-	CostTimeouts = declareCost(Cost{
-		Name:  "silent-store",
-		unit:  "client requests that time out after the client has found the new leaders",
-		Bound: 2 * 2,
-		title: "client keeps calling an unresponsive store",
-	})
 	// CostPackets is the packets between stores. A turn sends a store at most one packet at once and
 	// one after the sync. In each tick, a store has a turn for the tick, and one for each of the
 	// other store's messages and syncs that it responds to.

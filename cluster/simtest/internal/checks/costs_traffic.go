@@ -15,7 +15,7 @@ import (
 )
 
 // Some bugs change no result, such as retrying without backoff or responding to a response. They
-// are visible only in the traffic of a cluster that is idle or waiting for a shortage to end.
+// are visible only in the traffic of a cluster without clients, which may have a faulty minority.
 
 // trafficMeter measures traffic in several time windows. For the traffic to stores and to PD, it
 // finds the busiest link in the quietest window. Traffic caused by a bug persists in all windows.
@@ -46,8 +46,8 @@ type link struct {
 	to   world.NodeID
 }
 
-// MeterTraffic returns a meter whose first window starts now.
-func (cm *CostMeter) MeterTraffic() *trafficMeter {
+// meterTraffic returns a meter whose first window starts now.
+func (cm *CostMeter) meterTraffic() *trafficMeter {
 	m := &trafficMeter{
 		costs:    cm,
 		began:    cm.World.Now(),

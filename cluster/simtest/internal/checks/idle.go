@@ -23,27 +23,30 @@ const (
 
 // MeasureIdle measures the traffic and the disk writes of a cluster without clients.
 func (cm *CostMeter) MeasureIdle() {
-	cm.measureIdleTraffic()
+	cm.MeasureIdleTraffic("without clients", cm.Advance)
 	cm.measureIdleCommits("the stores", cm.Cluster.Stores())
 	cm.measureIdleCommits("PD", cm.Cluster.PDs())
 }
 
-// measureIdleTraffic measures idle traffic. It keeps measuring while PD has operators, because PD
-// may move a region long after the load has ended, and a snapshot is not idle traffic. If PD never
-// stops scheduling, the windows with operators count anyway.
-func (cm *CostMeter) measureIdleTraffic() {
-	meter := cm.MeterTraffic()
+// MeasureIdleTraffic measures the traffic of a cluster without clients, and calls wait to let time
+// pass. situation describes the state of the cluster, as in "without clients".
+//
+// It keeps measuring while PD has operators, because PD may move a region long after the load has
+// ended, and a snapshot is not idle traffic. If PD never stops scheduling, the windows with operators
+// count anyway.
+func (cm *CostMeter) MeasureIdleTraffic(situation string, wait func(time.Duration)) {
+	meter := cm.meterTraffic()
 	quiet := 0 // the windows without operators
 	for i := 0; i < idleWindows && quiet < idleTrafficWindows; i++ {
 		started := cm.Observer.Placement.Operators
 		running := len(cm.Cluster.PD().Operators())
-		cm.Advance(cm.Knobs.Ticks(idleWindowTicks))
+		wait(cm.Knobs.Ticks(idleWindowTicks))
 		meter.EndWindow()
 		if running == 0 && started == cm.Observer.Placement.Operators {
 			quiet++
 		}
 	}
-	meter.Record("without clients")
+	meter.Record(situation)
 }
 
 // measureIdleCommits records the disk commits of the nodes in their quietest window. name describes

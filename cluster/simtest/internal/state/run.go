@@ -15,9 +15,6 @@ import (
 	"ordeal/world/sim"
 )
 
-// QuorumPeersMin is the size of the smallest region that keeps its quorum without one peer.
-const QuorumPeersMin = 3
-
 // Run is the state that all components of a run share. Its methods record violations and
 // inspect the cluster, and never advance the simulation.
 //
@@ -102,20 +99,6 @@ func (rs *Run) BusiestStore() (most world.NodeID) {
 		}
 	}
 	return most
-}
-
-// BusiestLeaderRegions returns up to three regions that the busiest store leads, and that would
-// still have a quorum without that store.
-func (rs *Run) BusiestLeaderRegions() []nemesis.Region {
-	const regionsMax = 3
-	busiest := rs.BusiestStore()
-	if busiest == 0 {
-		return nil
-	}
-	led := xslices.Filter(rs.Cluster.Regions(), func(g nemesis.Region) bool {
-		return g.Leader == busiest && len(g.Peers) >= QuorumPeersMin
-	})
-	return led[:min(len(led), regionsMax)]
 }
 
 // PeerKey identifies a peer by its store and region.
