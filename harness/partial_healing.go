@@ -17,7 +17,7 @@ import (
 // The step partial-healing checks that a healthy majority serves; see docs/decisions/partial-healing.md.
 //
 //  1. The clients show which requests succeed without any fault.
-//  2. A minority gets a fault, which it keeps until the end of the step.
+//  2. A minority gets a fault, which it keeps until the end of the step. It may have had that fault before.
 //  3. In some steps, another node has a fault for a while, so that no quorum is left.
 //  4. Those requests must succeed again within a limit, and keep doing so.
 //  5. The leader must be able to hand over to another healthy node.
@@ -34,8 +34,8 @@ type Availability struct {
 	Undeclared string
 	// SyncDelay is the delay of each sync of a slow disk. It must be positive.
 	SyncDelay time.Duration
-	// Prolonged lets some steps last for over a hundred election times, to outlast all timeouts. It is for a
-	// system whose idle time is cheap.
+	// Prolonged lets some steps last for over a hundred election times, to outlast all timeouts, and lets the
+	// minority recover and fail again. It is for a system whose idle time is cheap.
 	Prolonged bool
 	// Meanwhile, unless it is nil, makes further checks once the majority has served. The minority still has
 	// its fault, and the clients visit the regions. suspend makes them wait until the step ends. Its result
@@ -72,6 +72,7 @@ const (
 	disturbAction = 1001 + iota
 	slowDisksAction
 	transferAction
+	rehearseAction
 )
 
 const (
@@ -93,6 +94,11 @@ const (
 	prolongedOdds         = 5
 	prolongedElectionsMin = 30
 	prolongedElectionsMax = 120
+	// One in relapseOdds of its steps gives the minority its fault twice. The first fault, and the recovery from it,
+	// each last between relapseElectionsMin and relapseElectionsMax election times.
+	relapseOdds         = 2
+	relapseElectionsMin = 2
+	relapseElectionsMax = 10
 	// failuresMin is the number of requests that must have failed in a gap before the system is accused.
 	failuresMin = 3
 	// transferSyncDelayMax bounds the delay of the syncs during a transfer. It is that of a hard disk.
@@ -151,6 +157,9 @@ func (s *partialHealing) run() error {
 	if s.minority, unfit = nemesis.ChooseMinority(s.p, s.in, s.rng, s.promise.SyncDelay); unfit != "" {
 		return Inapplicable(unfit)
 	}
+	if s.promise.Prolonged {
+		s.rehearse()
+	}
 	regions := s.minority.Regions(observedRegionsMax)
 	for _, r := range regions {
 		defer s.in.Visit(nemesis.Visit{Pause: s.in.Election / visitsPerElection, Patient: true}, r)()
@@ -170,6 +179,17 @@ func (s *partialHealing) run() error {
 	}
 	suspend := func() { s.env.Locked(func() { s.clients.suspended = true }) }
 	return s.promise.Meanwhile(s.p, s.minority, regions, suspend)
+}
+
+// rehearse may let the minority have its fault and recover. The step then counts its time from the recovery.
+func (s *partialHealing) rehearse() {
+	relapses := xrand.OneIn(s.rng, relapseOdds)
+	length := xrand.Between(s.rng, relapseElectionsMin*s.in.Election, relapseElectionsMax*s.in.Election)
+	if relapses && s.minority.Fault != "" && s.step.Performs(rehearseAction) {
+		s.minority.Rehearse(s.p, rehearseAction, length)
+		s.p.Sleep(length)
+		s.began = s.p.Now()
+	}
 }
 
 // setClientPause sets clients.pauseMax in a run of real servers.

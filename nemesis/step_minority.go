@@ -215,6 +215,13 @@ func (m *Minority) Begin(p world.Proc) {
 	m.in.Inject(p, 0 /* action */, m.fault)
 }
 
+// Rehearse injects the fault of the minority, and heals it after d. The fault that follows is then a relapse.
+func (m *Minority) Rehearse(p world.Proc, action int, d time.Duration) {
+	injection := m.in.Inject(p, action, m.fault)
+	p.Sleep(d)
+	injection.Heal(p)
+}
+
 // Sustain waits for a fraction of an election time, and restarts the minority if that is its fault.
 func (m *Minority) Sustain(p world.Proc) {
 	if m.Fault == MinorityRestarting {

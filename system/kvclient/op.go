@@ -46,8 +46,6 @@ type op struct {
 	attempts int
 	// parts counts the calls of run, such as one for each page of a scan.
 	parts int
-	// timeouts counts the attempts to which a store did not respond in time.
-	timeouts int
 	// immediateRetries counts the current part's retries without backoff.
 	immediateRetries int
 	// notFound counts the current part's RegionNotFound errors.
@@ -128,10 +126,6 @@ func (o *op) run(attempt func() *failure) error {
 		}
 
 		last = f
-		if f.cause == timedOut {
-			o.timeouts++
-		}
-
 		act := f.cause.actions[o.class]
 		if f.cause == regionNotFound {
 			o.notFound++

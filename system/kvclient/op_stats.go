@@ -8,9 +8,7 @@ type OpStats struct {
 	Attempts int
 	// Parts is the number of sub-operations, such as the regions of a scan.
 	Parts int
-	// Timeouts is the number of attempts to which a store did not respond in time.
-	Timeouts int
-	Took     time.Duration
+	Took  time.Duration
 }
 
 // LastOpStats returns the statistics of the most recent operation. Took is measured up to now, so
@@ -20,7 +18,7 @@ func (c *Client) LastOpStats() OpStats {
 	if o == nil {
 		return OpStats{}
 	}
-	return OpStats{Attempts: o.attempts, Parts: o.parts, Timeouts: o.timeouts, Took: c.p.Now().Sub(o.start)}
+	return OpStats{Attempts: o.attempts, Parts: o.parts, Took: c.p.Now().Sub(o.start)}
 }
 
 // TriesMax returns an upper bound on the number of attempts that an operation with the given number

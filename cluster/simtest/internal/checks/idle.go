@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"ordeal/cluster/simtest/internal/state"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
 	"ordeal/world"
 )
 
@@ -33,20 +35,30 @@ func (cm *CostMeter) MeasureIdle() {
 //
 // It keeps measuring while PD has operators, because PD may move a region long after the load has
 // ended, and a snapshot is not idle traffic. If PD never stops scheduling, the windows with operators
-// count anyway.
+// count anyway. Windows in which a client is still finishing its operation do not.
 func (cm *CostMeter) MeasureIdleTraffic(situation string, wait func(time.Duration)) {
 	meter := cm.meterTraffic()
-	quiet := 0 // the windows without operators
+	isClient := func(n nemesis.Node) bool { return n.Role == nemesis.RoleClient }
+	clients := xslices.Select(cm.Cluster.Nodes(), isClient, func(n nemesis.Node) world.NodeID { return n.ID })
+	quiet := 0 // the windows without operators and requests
+	wasIdle := false
 	for i := 0; i < idleWindows && quiet < idleTrafficWindows; i++ {
 		started := cm.Observer.Placement.Operators
 		running := len(cm.Cluster.PD().Operators())
+		before, _ := cm.trafficFrom(clients...)
 		wait(cm.Knobs.Ticks(idleWindowTicks))
 		meter.EndWindow()
+		if after, _ := cm.trafficFrom(clients...); after > before {
+			continue
+		}
+		wasIdle = true
 		if running == 0 && started == cm.Observer.Placement.Operators {
 			quiet++
 		}
 	}
-	meter.Record(situation)
+	if wasIdle {
+		meter.Record(situation)
+	}
 }
 
 // measureIdleCommits records the disk commits of the nodes in their quietest window. name describes
