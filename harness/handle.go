@@ -11,7 +11,7 @@ import (
 // Handle is the access of a system's steps and checks to their run.
 //
 // It is not safe for concurrent use. Procs that Go has started may use it, because they take turns,
-// but must not call the methods that advance time: WaitWhile, Await, InjectFaults and Upgrade. The
+// but must not call the methods that advance time: WaitWhile, Await and Upgrade. The
 // function that Await runs must not use it at all.
 type Handle struct{ player *player }
 
@@ -69,13 +69,6 @@ func (h *Handle) Await(name string, limit time.Duration, f func(world.Proc) erro
 
 // ReportProgress calls Config.OnProgress. It is for a check that advances a simulated world itself.
 func (h *Handle) ReportProgress() { h.player.reportProgress() }
-
-// InjectFaults executes the schedule of a step of the stage After, and returns when its faults have
-// ended or the run has a violation. It reports whether any were left. An entry that comes due after
-// length is skipped. It may be called once for each step.
-func (h *Handle) InjectFaults(step *StepRun, length time.Duration) (stoppedEarly bool) {
-	return h.player.injector.injectStepFaults(step, length)
-}
 
 // Upgrade upgrades the nodes that have the old version one at a time, and records that as faults of
 // the step. The system must implement nemesis.Upgrades. If it does not serve meanwhile, Upgrade fails

@@ -90,7 +90,8 @@ const (
 	disturbanceDivisor      = 8
 	disturbanceElectionsMax = 2
 	// One in prolongedOdds steps of a system that allows it makes that disturbance, or else the time after
-	// it, last between prolongedElectionsMin and prolongedElectionsMax election times.
+	// it, last between prolongedElectionsMin and prolongedElectionsMax election times. The clients then pause
+	// for up to an election time between their operations.
 	prolongedOdds         = 5
 	prolongedElectionsMin = 30
 	prolongedElectionsMax = 120
@@ -164,7 +165,9 @@ func (s *partialHealing) run() error {
 	for _, r := range regions {
 		defer s.in.Visit(nemesis.Visit{Pause: s.in.Election / visitsPerElection, Patient: true}, r)()
 	}
-	s.setClientPause(s.in.Election / clientPausesPerElection)
+	if s.cfg.Wall {
+		s.env.Locked(func() { s.clients.pauseMax = s.in.Election / clientPausesPerElection })
+	}
 	if s.findDemands(regions); len(s.demands) == 0 {
 		return Inapplicable("no read or write has succeeded before the faults of the step")
 	}
@@ -189,13 +192,6 @@ func (s *partialHealing) rehearse() {
 		s.minority.Rehearse(s.p, rehearseAction, length)
 		s.p.Sleep(length)
 		s.began = s.p.Now()
-	}
-}
-
-// setClientPause sets clients.pauseMax in a run of real servers.
-func (s *partialHealing) setClientPause(d time.Duration) {
-	if s.cfg.Wall {
-		s.env.Locked(func() { s.clients.pauseMax = d })
 	}
 }
 
@@ -269,6 +265,7 @@ func (s *partialHealing) disturbQuorum() (limit, hold time.Duration) {
 	hold = xrand.Between(s.rng, election/2, disturbanceElectionsMax*election)
 	if s.promise.Prolonged && xrand.OneIn(s.rng, prolongedOdds) {
 		prolonged := xrand.LogBetween(s.rng, prolongedElectionsMin*election, prolongedElectionsMax*election)
+		s.env.Locked(func() { s.clients.pauseMax = election })
 		if disturbs {
 			length = prolonged
 		} else {
@@ -379,7 +376,7 @@ func (s *partialHealing) checkTransfer(regions []nemesis.Region) error {
 	if slowsDisks && s.cfg.Wall && s.step.Performs(slowDisksAction) {
 		s.minority.SlowQuorumDisks(s.p, slowDisksAction, syncDelay)
 	}
-	s.setClientPause(0)
+	s.env.Locked(func() { s.clients.pauseMax = 0 })
 	defer s.in.Visit(nemesis.Visit{Pause: s.in.Election / transferVisitsPerElection}, region)()
 	began := s.p.Now()
 	failure, tried := s.minority.Transfer(s.p, transferAction, region.Start, s.promise.Limit, func() {

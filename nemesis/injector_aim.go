@@ -3,7 +3,6 @@ package nemesis
 import (
 	"bytes"
 	"slices"
-	"time"
 
 	"ordeal/world"
 )
@@ -89,11 +88,6 @@ func PowerLoss(t Target, n world.NodeID) Fault { return killFault{Nodes: selecto
 
 // DiskFaultOn returns the fault that makes the disk of a store misbehave.
 func DiskFaultOn(n world.NodeID, f DiskFault) Fault { return diskFault{Nodes: Store(n), DiskFault: f} }
-
-// SlowDiskOn returns the fault that delays each sync of a store.
-func SlowDiskOn(n world.NodeID, delay time.Duration) Fault {
-	return DiskFaultOn(n, DiskFault{Slow: delay})
-}
 
 // ErrorsAt returns the fault that makes the operation at a failpoint fail on a store.
 func ErrorsAt(point string, n world.NodeID) Fault {

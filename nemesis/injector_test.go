@@ -156,7 +156,7 @@ func TestInjectorHeals(t *testing.T) {
 	b := newStepBed(t, Step{})
 	loss := b.in.Inject(b.p, 1, PowerLoss(b, 2))
 	b.in.Inject(b.p, 2, Isolation(b, 3))
-	b.in.Inject(b.p, 3, SlowDiskOn(1, time.Millisecond))
+	b.in.Inject(b.p, 3, DiskFaultOn(1, DiskFault{Slow: time.Millisecond}))
 	require.False(t, b.Up(2))
 
 	b.p.Sleep(time.Second)

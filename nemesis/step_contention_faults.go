@@ -50,7 +50,7 @@ var periodFaults = []struct {
 	}},
 	{odds: rareFaultOdds, inject: func(a *Administrator, _ Region, n world.NodeID) { a.Do(Isolation(a.target, n)) }},
 	{odds: rareFaultOdds, inject: func(a *Administrator, _ Region, n world.NodeID) {
-		a.Do(SlowDiskOn(n, contentionSyncDelay))
+		a.Do(DiskFaultOn(n, DiskFault{Slow: contentionSyncDelay}))
 	}},
 }
 

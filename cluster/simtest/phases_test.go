@@ -67,15 +67,14 @@ func TestOutagesAvoidCorruptDisks(t *testing.T) {
 func TestPrimitivesReportProblems(t *testing.T) {
 	r := shortRun(t, 3)
 	require.NoError(t, r.start())
-	g := r.Cluster.Regions()[0]
 	r.Cluster.Cut(1, 3)
 	r.Cluster.Cut(3, 1)
 	_, err := r.Cluster.Crash(2)
 	require.NoError(t, err)
-	require.Contains(t, r.Write(1, time.Second, g).String(), "does not accept writes")
+	r.Advance(time.Second)
+	require.NotEmpty(t, r.Cluster.ExplainQuiescence().String())
 	r.Cluster.HealNetwork()
 	require.NoError(t, r.Cluster.Restart(2))
-	require.Empty(t, r.Write(1, time.Minute, g).String())
 	r.Settle(checks.Settles, "after a restart")
 	require.Empty(t, r.Failures())
 

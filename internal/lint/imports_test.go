@@ -135,8 +135,11 @@ var restrictedLibraries = []struct {
 	},
 	{
 		library: "google.golang.org/grpc",
-		only:    []string{"system/server", "system/client/...", "harness/adapters/etcd", "harness/adapters/tinykv"},
-		why:     "nodes use their own framing; gRPC is only for clients",
+		only: []string{
+			"system/server", "system/client/...",
+			"harness/adapters/etcd", "harness/adapters/tinykv", "harness/adapters/internal/grpcdial",
+		},
+		why: "nodes use their own framing; gRPC is only for clients",
 	},
 	{
 		library: "go.etcd.io/gofail",

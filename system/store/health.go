@@ -125,6 +125,23 @@ func (s *health) reportOf(store uint64) *reportedHealth {
 // lacksPD reports whether PD has not acknowledged this store's heartbeats for a long time.
 func (s *health) lacksPD() bool { return s.pd.unacknowledgedHeartbeats() > pdContactHeartbeats }
 
+// awakeTicks returns the time for which an idle leader must stay awake. Without PD, it needs the messages of
+// its followers to learn whether they have PD.
+func (s *health) awakeTicks() uint64 {
+	if !s.lacksPD() {
+		return 0
+	}
+	return uint64((pdContactHeartbeats+1)*s.cfg.StoreHeartbeatTicks + s.cfg.ElectionTicks)
+}
+
+// onHeld wakes a peer whose request waits for PD in vain. Such a request never reaches the Raft group, so
+// a hibernating leader would reject all of them and never hand over.
+func (s *health) onHeld(p *peer) {
+	if s.lacksPD() {
+		s.markReady(p)
+	}
+}
+
 // sustainedWait returns the wait that this store's syncs have reached in each of the last periods, or 0 if
 // that is unknown or less than a tick.
 func (s *health) sustainedWait() time.Duration {

@@ -204,6 +204,17 @@ func TestRecentWritesNeedNoRequestToPD(t *testing.T) {
 	require.Len(t, writes, *applied)
 }
 
+// TestRejectedWriteMovesAHibernatingLeader checks that a leader without PD hands over although no request
+// reaches its Raft group.
+func TestRejectedWriteMovesAHibernatingLeader(t *testing.T) {
+	t.Parallel()
+	s := &script{t: t}
+	s.do("cluster stores=3 txn hibernate=5 check=0 report=200", "tick n=20", "cut s1 pd")
+	require.NotContains(t, s.do("tick n=100"), "leads")
+	s.write(s.writesAt(atMillis(1))[0])
+	require.Contains(t, s.do("tick n=100"), "s2 leads region 1")
+}
+
 func TestOnlyOldWritesContinueWithoutPD(t *testing.T) {
 	t.Parallel()
 	s := &script{t: t}

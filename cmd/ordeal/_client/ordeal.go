@@ -274,14 +274,7 @@ func (c client) dispatch(ctx context.Context, s *session, op operation) (r field
 	case "enqueue":
 		err = c.enqueue(ctx, s.conn, op.Key, op.Value)
 	case "take":
-		var taken receipt
-		r["read"], taken, err = c.take(ctx, s.conn, op.Key, ttl)
-		found := r["read"] != "" // no workload enqueues an empty value
-		r["found"] = found
-		if found {
-			r["receipt"] = fmt.Sprint(op.ID)
-			s.receipts[fmt.Sprint(op.ID)] = taken
-		}
+		err = c.takeMessage(ctx, s, op, r)
 	case "ack":
 		r["confirmed"], err = c.ack(ctx, s.conn, op.Key, s.receipts[op.Receipt])
 	case "release":
@@ -320,4 +313,16 @@ func (c client) dispatch(ctx context.Context, s *session, op operation) (r field
 	}
 	delete(s.receipts, op.Receipt)
 	return r, err
+}
+
+// takeMessage performs a take, adds the fields of its response to r, and keeps the receipt.
+func (c client) takeMessage(ctx context.Context, s *session, op operation, r fields) error {
+	value, taken, err := c.take(ctx, s.conn, op.Key, time.Duration(op.TTLMS)*time.Millisecond)
+	found := value != "" // no workload enqueues an empty value
+	r["read"], r["found"] = value, found
+	if found {
+		r["receipt"] = fmt.Sprint(op.ID)
+		s.receipts[fmt.Sprint(op.ID)] = taken
+	}
+	return err
 }

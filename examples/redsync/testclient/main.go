@@ -1,4 +1,4 @@
-// This program is a client for `ordeal test` that holds a lock of redsync as an application would: it
+// This program is a client for `ordeal test` that holds a lock of redsync as an application would. It
 // extends the lock regularly, and relies on it until the time that redsync has promised.
 package main
 

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -11,16 +10,14 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/nemesis"
-	"ordeal/system/kvclient"
 	"ordeal/world"
 )
 
 // Script provides the primitives from which steps and checks are built. For example, this is a step
-// that checks that a region stays available while its leader's store is down:
+// that checks that the cluster recovers from the loss of a leader's store:
 //
 //	sc.Inject(nemesis.PowerLoss(sc.Cluster, g.Leader))
-//	problem := sc.Write(1, limit, g)
-//	sc.VerifyText(nil, problem, "%s is down", phrase.Store(g.Leader))
+//	sc.Advance(limit)
 //	sc.Heal()
 //	sc.Settle(nil, "after %s restarted", phrase.Store(g.Leader))
 //
@@ -168,35 +165,6 @@ func RetryUntil(p world.Proc, end world.Time, do func() error) error {
 			return err
 		}
 	}
-}
-
-// startWrites starts n writes to each of the regions. The returned function waits for the writes.
-// It returns a description of a write that did not succeed within the limit, or "".
-// The regions are written concurrently, each at its first key.
-func (sc Script) startWrites(n int, limit time.Duration, regions ...nemesis.Region) (wait func() phrase.Text) {
-	end := sc.World.Now().Add(limit)
-	var problem phrase.Text
-	await := sc.Spawn(cluster.ProbeNode, "writer", len(regions), func(p world.Proc, i int) {
-		g := regions[i]
-		kv := sc.Cluster.KV(p, kvclient.Leader)
-		put := func() error { return kv.Put(context.Background(), sc.Cluster.FirstKey(g), UniqueValue(p)) }
-		for range n {
-			if err := RetryUntil(p, end, put); err != nil {
-				problem = phrase.Format("%s does not accept writes: %v (%s)",
-					phrase.Region(g.ID), err, sc.Cluster.Describe(g.ID))
-				return
-			}
-		}
-	})
-	return func() phrase.Text {
-		await(limit + DrainTimeout)
-		return problem
-	}
-}
-
-// Write is like startWrites, but waits for the result.
-func (sc Script) Write(n int, limit time.Duration, regions ...nemesis.Region) phrase.Text {
-	return sc.startWrites(n, limit, regions...)()
 }
 
 // UniqueValue returns a unique value. An invariant treats a repeated value as a repeated write.

@@ -1,4 +1,5 @@
-// Package grpcdial makes the faults of single clients reach their gRPC connections.
+// Package grpcdial makes the faults of single clients reach their gRPC connections. The
+// adapters that speak gRPC share it.
 package grpcdial
 
 import (
