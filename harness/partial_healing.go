@@ -89,6 +89,9 @@ const (
 	// disturbanceElectionsMax election times.
 	disturbanceDivisor      = 8
 	disturbanceElectionsMax = 2
+	// Requests must still succeed after between one and holdElectionsMax election times. A system needs about
+	// one to notice the fault, and may stop serving only then.
+	holdElectionsMax = 2
 	// One in prolongedOdds steps of a system that allows it makes that disturbance, or else the time after
 	// it, last between prolongedElectionsMin and prolongedElectionsMax election times. The clients then pause
 	// for up to an election time between their operations.
@@ -195,9 +198,13 @@ func (s *partialHealing) rehearse() {
 	}
 }
 
-// withRequests calls f with the requests of the step so far. f must not block.
+// withRequests calls f with the requests of the step so far. It omits those that have failed for a client
+// that is bound to the minority. f must not block.
 func (s *partialHealing) withRequests(f func(ops []*checker.Op)) {
-	s.env.Locked(func() { f(s.record.requestsSince(s.began)) })
+	counts := func(op *checker.Op) bool {
+		return op.Outcome == checker.Ok || !s.cfg.Wall || !slices.Contains(s.minority.Nodes, world.NodeID(op.Store))
+	}
+	s.env.Locked(func() { f(xslices.Filter(s.record.requestsSince(s.began), counts)) })
 }
 
 // findDemands waits until the clients have been served, and sets s.demands.
@@ -211,19 +218,24 @@ func (s *partialHealing) findDemands(regions []nemesis.Region) {
 	for patience := s.began.Add(idleElections * s.in.Election); s.p.Now().Sub(s.began) < s.promise.Limit; {
 		s.p.Sleep(s.in.Election / visitsPerElection)
 		s.demands = nil
+		missing := len(services) * len(scopes)
 		s.withRequests(func(ops []*checker.Op) {
 			for _, kind := range services {
 				isServed := func(sc scope) bool { return demand{kind, sc}.isServedSince(ops, s.began) }
 				served := xslices.Filter(scopes, isServed)
-				// If only some nodes serve, they may well be those that lead.
-				if len(nodes) > 0 && xslices.Count(nodes, func(n nodeScope) bool { return isServed(n.scope) }) == len(nodes) {
+				missing -= len(served)
+				// If only some nodes serve requests themselves, they may well be those that lead.
+				servesItself := func(n nodeScope) bool {
+					return isServed(scope{covers: func(op *checker.Op) bool { return world.NodeID(op.Store) == n.node }})
+				}
+				if len(nodes) > 0 && xslices.Count(nodes, servesItself) == len(nodes) {
 					isHealthy := func(n nodeScope) bool { return !slices.Contains(s.minority.Nodes, n.node) }
 					served = append(served, xslices.Select(nodes, isHealthy, func(n nodeScope) scope { return n.scope })...)
 				}
 				s.demands = append(s.demands, xslices.Map(served, func(sc scope) demand { return demand{kind, sc} })...)
 			}
 		})
-		if len(s.demands) >= len(services)*len(scopes) || (len(s.demands) > 0 && s.p.Now() >= patience) {
+		if missing == 0 || (len(s.demands) > 0 && s.p.Now() >= patience) {
 			return
 		}
 	}
@@ -262,7 +274,7 @@ func (s *partialHealing) disturbQuorum() (limit, hold time.Duration) {
 	election := s.in.Election
 	disturbs := xrand.OneIn(s.rng, 2)
 	length := xrand.LogBetween(s.rng, election/disturbanceDivisor, disturbanceElectionsMax*election)
-	hold = xrand.Between(s.rng, election/2, disturbanceElectionsMax*election)
+	hold = xrand.Between(s.rng, election, holdElectionsMax*election)
 	if s.promise.Prolonged && xrand.OneIn(s.rng, prolongedOdds) {
 		prolonged := xrand.LogBetween(s.rng, prolongedElectionsMin*election, prolongedElectionsMax*election)
 		s.env.Locked(func() { s.clients.pauseMax = election })
@@ -283,7 +295,7 @@ func (s *partialHealing) disturbQuorum() (limit, hold time.Duration) {
 	return limit, hold
 }
 
-// checkService waits until all demands are served and hold has passed. It returns a violation if one of them
+// checkService waits until all demands are served after hold has passed. It returns a violation if one of them
 // has a gap that exceeds limit.
 func (s *partialHealing) checkService(limit, hold time.Duration) error {
 	healedAt := s.p.Now()
@@ -304,7 +316,7 @@ func (s *partialHealing) checkService(limit, hold time.Duration) error {
 		allServed := true
 		s.withRequests(func(ops []*checker.Op) {
 			for _, d := range s.demands {
-				allServed = allServed && d.isServedSince(ops, max(healedAt, now.Add(-idleElections*election)))
+				allServed = allServed && d.isServedSince(ops, healedAt.Add(hold))
 				for _, g := range findGaps(d.requests(ops), healedAt, now, election/pollsPerGap, idleElections*election) {
 					if g.length() > longest.Length() {
 						longest = Outage{From: g.from, To: g.to, What: string(d.service) + d.suffix.String()}
@@ -318,7 +330,7 @@ func (s *partialHealing) checkService(limit, hold time.Duration) error {
 		if missed != nil {
 			return s.accuse(*missed, worst, limit)
 		}
-		if allServed && now.Sub(healedAt) >= hold {
+		if allServed {
 			s.env.Locked(func() { s.verdict.count(availabilityProperty, len(s.demands)) })
 			return nil
 		}

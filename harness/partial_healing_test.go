@@ -25,6 +25,7 @@ type quirk string
 const (
 	noQuirk           quirk = "none"
 	writesNeedAll     quirk = "writes need all nodes"
+	noticesLate       quirk = "rejects writes once it has noticed that a node is down"
 	ignoresTransfers  quirk = "ignores transfers"
 	fillsUpForever    quirk = "rejects writes from the first crash on"
 	failsOverSlowly   quirk = "needs a second after each crash"
@@ -109,7 +110,8 @@ func (*replicatedClient) Supports(method string) bool { return method == "Get" |
 func (c *replicatedClient) reach(writes bool) error {
 	s := c.system
 	c.p.Sleep(20 * time.Millisecond)
-	if _, err := c.p.Call(world.Addr{Node: 1 + world.NodeID(c.p.Rand().IntN(replicatedServers))}, nil, time.Second); err != nil {
+	server := world.Addr{Node: 1 + world.NodeID(c.p.Rand().IntN(replicatedServers))}
+	if _, err := c.p.Call(server, nil, time.Second); err != nil {
 		return workloads.NoEffect(err)
 	}
 	isDegraded := slices.ContainsFunc([]world.NodeID{1, 2, 3}, func(n world.NodeID) bool { return !s.world.Up(n) })
@@ -118,6 +120,7 @@ func (c *replicatedClient) reach(writes bool) error {
 	}
 	rejects := map[quirk]bool{
 		writesNeedAll:   writes && isDegraded,
+		noticesLate:     writes && isDegraded && c.p.Now().Sub(s.crashedAt) > 200*time.Millisecond,
 		fillsUpForever:  writes && s.crashedAt != 0,
 		failsOverSlowly: s.crashedAt != 0 && c.p.Now().Sub(s.crashedAt) < time.Second,
 	}
@@ -161,6 +164,7 @@ func TestPartialHealing(t *testing.T) {
 		noQuirk:          "",
 		failsOverSlowly:  "",
 		writesNeedAll:    "healthy majority does not serve",
+		noticesLate:      "healthy majority does not serve",
 		ignoresTransfers: "leader transfers keep failing",
 		fillsUpForever:   "almost no operation succeeded", // the minority is not the cause
 	} {

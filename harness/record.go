@@ -136,10 +136,11 @@ func (rec *record) ineffectiveFamilies() (names []string) {
 	return names
 }
 
-// hadClockFault reports whether a fault of a family such as clock or clock-strobe was attempted.
-func (rec *record) hadClockFault() bool {
-	return slices.ContainsFunc(rec.faults(), func(f Fault) bool {
-		return f.Skipped == "" && strings.HasPrefix(f.Kind, "clock")
+// hadClockFault reports whether a fault of a family such as clock or clock-strobe has been active since a time.
+func (rec *record) hadClockFault(since world.Time) bool {
+	return slices.ContainsFunc(rec.injected, func(r nemesis.Record) bool {
+		isRecent := r.HealedAt == nemesis.Open || r.HealedAt >= since
+		return isRecent && r.Skipped == "" && strings.HasPrefix(nemesis.FamilyOf(r.Fault), "clock")
 	})
 }
 

@@ -38,7 +38,12 @@ func serviceOf(op *checker.Op) service {
 	switch op.Kind {
 	case checker.Get, checker.Scan, checker.Poll:
 		return reads
-	case checker.Put, checker.Delete, checker.CAS, checker.CAD, checker.Append, checker.Add, checker.Remove,
+	case checker.CAS, checker.CAD:
+		if op.Outcome == checker.Ok && !op.Swapped {
+			return noService // a server can reject it without writing
+		}
+		return writes
+	case checker.Put, checker.Delete, checker.Append, checker.Add, checker.Remove,
 		checker.Increment, checker.Enqueue, checker.Send, checker.Commit:
 		return writes
 	}

@@ -50,8 +50,8 @@ type Ctx struct {
 	Final func(c *Ctx, key string) bool
 	// Fail reports a violation that the history cannot show.
 	Fail func(p checker.Property, format string, args ...any)
-	// ClockFault reports whether a fault has changed the clock of any node so far.
-	ClockFault func() bool
+	// ClockFault reports whether a fault has changed the clock of any node since a time.
+	ClockFault func(since world.Time) bool
 	// Transcript, if not nil, records the calls.
 	Transcript *Transcript
 
@@ -65,6 +65,8 @@ type Ctx struct {
 	lacks map[CallKind]bool
 	// stalledAt is when a candidate of an election was last found to have been paused, or 0.
 	stalledAt world.Time
+	// hasCampaigned is set once such a candidate has begun its first campaign.
+	hasCampaigned bool
 	// timeout limits each request of a Wrapper; 0 selects its default.
 	timeout time.Duration
 }

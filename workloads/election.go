@@ -46,8 +46,8 @@ func electionWorkload() Workload {
 // elections lets three clients campaign for each leadership, with a library that renews its lease of 2 s by
 // itself. A leader resigns after a while. No two periods of leadership may overlap.
 //
-// A client that is paused cannot notice that its lease has expired. The rest of its period is therefore not
-// checked, and neither is a period that it reports within a lease after the pause.
+// A client cannot notice that its lease has expired while it is paused, or if a server's clock has jumped. Its
+// leadership is therefore not checked during such a fault, nor for one lease afterward.
 func elections(c *Ctx) {
 	name := fmt.Sprint("election-", c.ID%max(1, c.Clients/candidatesPerElection))
 	c.loop(func() { c.lead(name, xrand.LogBetween(c.Rand, leadMin, leadMax), false /* isFinal */) })
@@ -88,9 +88,11 @@ func (v *candidate) pollAgain() {
 	v.poll()
 }
 
-// isExcused reports whether a recent pause may have kept the client from noticing the end of its lease.
+// isExcused reports whether a recent pause or clock fault may have kept the client from noticing the end of its
+// lease.
 func (v *candidate) isExcused() bool {
-	return v.stalledAt != 0 && v.returned.Sub(v.stalledAt) < lockTTL
+	since := v.sent.Add(-lockTTL)
+	return (v.stalledAt != 0 && v.stalledAt > since) || v.ClockFault(since)
 }
 
 // lead campaigns, leads for some time, and resigns. It reports whether the client was elected. Unless isFinal is
@@ -98,6 +100,12 @@ func (v *candidate) isExcused() bool {
 func (c *Ctx) lead(name string, hold time.Duration, isFinal bool) (elected bool) {
 	defer c.endCall(c.beginCall(Call{Kind: callLead, Key: name, For: hold}))
 	c.Keys.use(name)
+	resign := func(ctx context.Context, e Elections) error { return e.Resign(ctx, name) }
+	if !c.hasCampaigned {
+		// The first request starts the client and connects it, which must not be taken for a pause.
+		c.hasCampaigned = true
+		_ = write(c, resign) // there is no campaign yet
+	}
 	v := &candidate{Ctx: c, name: name}
 	isStopped := func() bool { return !isFinal && c.Stop() }
 	giveUp := c.Proc.Now().Add(campaignMax)
@@ -110,7 +118,7 @@ func (c *Ctx) lead(name string, hold time.Duration, isFinal bool) (elected bool)
 	}
 	if elected || isFinal {
 		// If this fails, the next call finds the campaign running.
-		_ = write(c, func(ctx context.Context, e Elections) error { return e.Resign(ctx, name) })
+		_ = write(c, resign)
 	}
 	return elected
 }
@@ -118,28 +126,41 @@ func (c *Ctx) lead(name string, hold time.Duration, isFinal bool) (elected bool)
 // follow records the period that the latest poll has returned, until it ends or has lasted for hold.
 func (v *candidate) follow(hold time.Duration, isStopped func() bool) {
 	first := *v
-	isChecked := !v.isExcused()
-	var release *checker.Op
+	continues := func() bool {
+		return v.period == first.period && v.returned.Sub(first.returned) < hold && !isStopped()
+	}
 	for {
-		v.pollAgain()
-		isChecked = isChecked && !v.isExcused()
-		if v.period != first.period {
+		if v.isExcused() {
+			v.pollAgain()
+		} else {
+			v.recordUntilExcused(continues)
+		}
+		if !continues() {
+			return
+		}
+	}
+}
+
+// recordUntilExcused records the current period from the latest poll on, as long as it needs no excuse and
+// continues returns true.
+func (v *candidate) recordUntilExcused(continues func() bool) {
+	first := *v
+	var release *checker.Op
+	for more := true; more; more = continues() {
+		if v.pollAgain(); v.period != first.period || v.isExcused() {
 			break
 		}
-		if isChecked && release == nil {
-			v.Rec.End(v.Rec.Begin(checker.Op{Kind: checker.Acquire, Key: v.name}, first.sent), checker.Ok, first.returned)
+		if release == nil {
+			acquire := v.Rec.Begin(checker.Op{Kind: checker.Acquire, Key: v.name}, first.sent)
+			v.Rec.End(acquire, checker.Ok, first.returned)
 			release = v.Rec.Begin(checker.Op{Kind: checker.Release, Key: v.name}, v.sent)
 		}
-		if isChecked {
-			release.Invoke = v.sent // the run may end at any time
-		}
-		if v.returned.Sub(first.returned) >= hold || isStopped() {
-			break
-		}
+		release.Invoke = v.sent // the run may end at any time
 	}
 	if release != nil {
 		v.describeResponse(func() string {
-			return fmt.Sprintf("elected; led from %s until at least %s", checker.Clock(first.returned), checker.Clock(release.Invoke))
+			return fmt.Sprintf("elected; led from %s until at least %s",
+				checker.Clock(first.returned), checker.Clock(release.Invoke))
 		})
 		v.Rec.End(release, checker.Ok, v.Proc.Now())
 	}

@@ -216,13 +216,20 @@ class Campaign:
     """One call of the function lead, in a thread."""
 
     periods = itertools.count(1)
+    latest = {}  # the latest campaign for each leadership, through whichever node it has started
 
     def __init__(self, lead, *arguments):
         self.period = 0
         self.resigned = threading.Event()
-        arguments += (self.resigned, self.start_period, self.end_period)
-        self.thread = threading.Thread(target=lead, args=arguments, daemon=True)
+        self.mistake = None
+        self.thread = threading.Thread(target=self.run, args=(lead, arguments), daemon=True)
         self.thread.start()
+
+    def run(self, lead, arguments):
+        try:
+            lead(*arguments, self.resigned, self.start_period, self.end_period)
+        except MISTAKES as err:
+            self.mistake = err
 
     def start_period(self):
         self.period = next(self.periods)
@@ -241,17 +248,18 @@ class Node:
         self.conn = None
         self.receipts = {}  # the client's receipts, by those that Ordeal was given
         self.in_transaction = False
-        self.campaigns = {}  # the latest campaign for each leadership
 
     def poll_campaign(self, name, ttl, resign):
         """Starts a campaign unless one is running, or ends it. Returns the current period."""
-        running = self.campaigns.get(name)
+        running = Campaign.latest.get(name)
+        if running and running.mistake:
+            raise running.mistake
         if running and running.thread.is_alive():
             if resign:
                 running.resigned.set()
             return 0 if running.resigned.is_set() else running.period
         if not resign:
-            self.campaigns[name] = Campaign(self.functions["lead"], self.conn, name, ttl)
+            Campaign.latest[name] = Campaign(self.functions["lead"], self.conn, name, ttl)
         return 0
 
     def connect(self):
@@ -362,6 +370,10 @@ def perform_on_nodes(nodes, op):
     except (Exception, Timeout) as err:
         response = failure(err)
         errors.append(repr(err))
+        if node is not own:
+            # Later operations try it last, or it would use up the time of each of them.
+            address = next(a for a, n in nodes.items() if n is node)
+            nodes[address] = nodes.pop(address)
     if not busy:
         return {"outcome": "failed", "err": "; ".join(errors) or "its connection has been closed"}
     if any(r["outcome"] == "unknown" for r in [response, *response.get("results", [])]):

@@ -163,8 +163,6 @@ type session struct {
 	conn conn
 	// receipts holds the client's receipts, by those that Ordeal was given.
 	receipts map[string]receipt
-	// campaigns holds the latest campaign for each leadership.
-	campaigns map[string]*campaign
 	// inTransaction is set from a begin until its commit has succeeded.
 	inTransaction bool
 	// broken is set after an error that is no rejection.

@@ -114,6 +114,21 @@ func (p *program) follow(addr string, left []string) []string {
 	return append([]string{addr}, left...)
 }
 
+// postpone makes later operations try a node last, unless it is the client's own. Otherwise a node that does
+// not respond would use up the time of each of them.
+func (p *program) postpone(addr string) {
+	if addr == p.addrs[0] {
+		return
+	}
+	var others []string
+	for _, a := range p.addrs {
+		if a != addr {
+			others = append(others, a)
+		}
+	}
+	p.addrs = append(others, addr)
+}
+
 // performOnNodes tries the nodes until one does not reject the operation, and returns the response.
 func (p *program) performOnNodes(ctx context.Context, op operation) fields {
 	for _, addr := range p.addrs {
@@ -140,6 +155,7 @@ func (p *program) performOnNodes(ctx context.Context, op operation) fields {
 		tried[addr] = true
 		if err := p.open(ctx, addr); err != nil {
 			reasons = append(reasons, err.Error())
+			p.postpone(addr)
 			if op.Probe && addr == p.addrs[0] {
 				break
 			}
@@ -151,6 +167,7 @@ func (p *program) performOnNodes(ctx context.Context, op operation) fields {
 			response["redirected"] = addr != p.addrs[0]
 			return response
 		} else if !errors.Is(err, errRejected) {
+			p.postpone(addr)
 			return failure(err)
 		}
 		reasons = append(reasons, addr+": "+err.Error())
@@ -190,9 +207,12 @@ type campaign struct {
 // periods counts the periods of leadership of this process. It is accessed atomically.
 var periods int64
 
+// campaigns holds the latest campaign for each leadership, through whichever node it has started.
+var campaigns = map[string]*campaign{}
+
 // pollCampaign starts a campaign unless one is running, or ends it if op says so. It returns the current period.
 func (c client) pollCampaign(s *session, op operation) int64 {
-	if running := s.campaigns[op.Key]; running != nil {
+	if running := campaigns[op.Key]; running != nil {
 		if op.Resign {
 			running.cancel()
 		}
@@ -211,10 +231,7 @@ func (c client) pollCampaign(s *session, op operation) int64 {
 
 	ctx, cancel := context.WithCancel(context.Background())
 	next := &campaign{ctx: ctx, cancel: cancel, done: make(chan struct{}), period: new(int64)}
-	if s.campaigns == nil {
-		s.campaigns = map[string]*campaign{}
-	}
-	s.campaigns[op.Key] = next
+	campaigns[op.Key] = next
 	started := func() { atomic.StoreInt64(next.period, atomic.AddInt64(&periods, 1)) }
 	ended := func() { atomic.StoreInt64(next.period, 0) }
 	go func() {

@@ -175,8 +175,9 @@ func garbageWrites(rng *rand.Rand, bucket int) (writes []*kvrpcpb.Mutation) {
 // The first pass advances the safe point, the second resolves any lock that raced the
 // first, and the third removes the resulting records.
 func (tx *Transactions) FinishGarbage() {
-	tx.Do("garbage", harness.RecoveryTimeout+state.DrainTimeout, func(p world.Proc) {
-		end := p.Now().Add(harness.RecoveryTimeout)
+	const limit = 3 * harness.RecoveryTimeout // for three passes
+	tx.Do("garbage", limit+state.DrainTimeout, func(p world.Proc) {
+		end := p.Now().Add(limit)
 		// The workload's timeout may leave no time to repeat a call, and even healthy links lose
 		// some.
 		patient := tx.Knobs.Client

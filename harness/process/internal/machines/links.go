@@ -131,12 +131,10 @@ func (s *links) attach(site world.NodeID) {
 	})
 }
 
-// disturbClient applies a fault to the links of a client's processes.
+// disturbClient applies a fault to the links of a client's processes, including those that start later.
 func (s *links) disturbClient(site world.NodeID, f world.ClientFault) error {
 	return s.change(func() {
-		if slices.Contains(s.sites, site) {
-			s.clientFaults = append(s.clientFaults, siteFault{ClientFault: f, site: site, since: s.net.Effects()})
-		}
+		s.clientFaults = append(s.clientFaults, siteFault{ClientFault: f, site: site, since: s.net.Effects()})
 	})
 }
 
@@ -145,7 +143,7 @@ func (s *links) disturbClient(site world.NodeID, f world.ClientFault) error {
 func (s *links) healClients(kind world.ClientFaultKind) (affected uint64) {
 	ends := func(f siteFault) bool { return f.Kind == kind }
 	_ = s.change(func() {
-		i := slices.IndexFunc(s.clientFaults, ends)
+		i := slices.IndexFunc(s.clientFaults, func(f siteFault) bool { return ends(f) && slices.Contains(s.sites, f.site) })
 		switch {
 		case i < 0:
 		case kind == world.ClientCut:
