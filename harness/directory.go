@@ -36,6 +36,8 @@ const (
 	// EventsFile holds the node and link events of a simulated run. For Ordeal's own store, it also
 	// holds the nodes' logs. Nodes that are processes have separate logs.
 	EventsFile = "events.log"
+	// ClientsFile has the end of the standard error of each process of a client program.
+	ClientsFile = "clients.txt"
 	// MessagesFile holds the messages of an inspected run; see Inspection.
 	MessagesFile = "messages.txt"
 	// GoroutinesFile holds the goroutines that the nodes of such a run had at its failure.
@@ -60,7 +62,7 @@ const partSuffix = ".part"
 // runFiles are the names that a run writes, in addition to logs.
 var runFiles = []string{
 	SummaryFile, ScheduleFile, HistoryFile, ReportFile, ReportDataFile, IssueFile, CaseFile, CrashFile,
-	MessagesFile, GoroutinesFile, NodesDir,
+	MessagesFile, GoroutinesFile, ClientsFile, NodesDir,
 }
 
 // IsNestedRun reports whether name is that of a subdirectory in which a run keeps its shrunk run or

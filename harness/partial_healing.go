@@ -122,6 +122,8 @@ type partialHealing struct {
 	// began is the start of the step.
 	began    world.Time
 	minority *nemesis.Minority
+	// isMinorityFaulty is set while the minority has its lasting fault.
+	isMinorityFaulty bool
 	// demands lists the services that have worked before the faults.
 	demands []demand
 }
@@ -176,6 +178,7 @@ func (s *partialHealing) run() error {
 	}
 
 	s.minority.Begin(s.p)
+	s.isMinorityFaulty = true
 	limit, hold := s.disturbQuorum()
 	if err := s.checkService(limit, hold); err != nil || s.in.Failed() {
 		return err
@@ -198,11 +201,13 @@ func (s *partialHealing) rehearse() {
 	}
 }
 
-// withRequests calls f with the requests of the step so far. It omits those that have failed for a client
-// that is bound to the minority. f must not block.
+// withRequests calls f with the requests of the step so far. It omits those of clients that are bound to the
+// minority, if they have failed or if the minority cannot have used the others. f must not block.
 func (s *partialHealing) withRequests(f func(ops []*checker.Op)) {
+	isAlone := s.isMinorityFaulty && (s.minority.IsUnreachable() || s.minority.Fault == nemesis.MinorityDeaf)
 	counts := func(op *checker.Op) bool {
-		return op.Outcome == checker.Ok || !s.cfg.Wall || !slices.Contains(s.minority.Nodes, world.NodeID(op.Store))
+		isOfMinority := s.cfg.Wall && slices.Contains(s.minority.Nodes, world.NodeID(op.Store))
+		return !isOfMinority || (op.Outcome == checker.Ok && !isAlone)
 	}
 	s.env.Locked(func() { f(xslices.Filter(s.record.requestsSince(s.began), counts)) })
 }
@@ -356,6 +361,7 @@ func (s *partialHealing) accuse(d demand, g gap, limit time.Duration) error {
 	}
 
 	_ = s.in.HealAll(s.p) // the fault's record has the error
+	s.isMinorityFaulty = false
 	healedAt := s.p.Now()
 	for isServed := false; !isServed; s.p.Sleep(s.in.Election / visitsPerElection) {
 		if s.p.Now().Sub(healedAt) > s.cfg.recoveryLimit() {

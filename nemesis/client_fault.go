@@ -46,7 +46,7 @@ var (
 		text:      "partition " + clientSelector,
 		prototype: clientFault{Kind: world.ClientCut},
 		about: "cuts one client off from all nodes. CLIENT is an index into the clients or, with `holder`, " +
-			"into those that hold a lock or a leadership, if any do",
+			"into those that hold a lock or a leadership",
 		step: "cuts {Client} off from all nodes",
 	})
 	clientPauses = clientVariant("pause", form{
@@ -87,7 +87,7 @@ type clientFault struct {
 	Kind world.ClientFaultKind
 	// Client is an index into the clients, modulo their number.
 	Client uint64
-	// Holder restricts these to the clients that hold a lock, unless there is none.
+	// Holder restricts these to the clients that hold a lock. The fault is skipped if there is none.
 	Holder bool
 	// Nth is that of world.ClientFault.
 	Nth uint64
@@ -101,7 +101,11 @@ func (f clientFault) apply(_ world.Proc, t Target) (Evidence, error) {
 	}
 	client := int(f.Client % uint64(roster.ClientCount()))
 	var evidence Evidence
-	if holders := roster.Holders(); f.Holder && len(holders) > 0 {
+	if f.Holder {
+		holders := roster.Holders()
+		if len(holders) == 0 {
+			skipf("no client holds a lock")
+		}
 		client = nth(holders, f.Client)
 		evidence = withoutEffect("c%d held a lock", client)
 	}
@@ -133,7 +137,7 @@ const (
 	// simulatedClientFaultOdds of any other system, whose clients are part of the harness.
 	clientFaultOdds          = 2
 	simulatedClientFaultOdds = 8
-	// A run with such faults has each kind in one of clientKindOdds cases.
+	// A run with such faults has each kind in one of clientKindOdds cases. A run with leases always has cuts.
 	clientKindOdds = 2
 	// clientFaultsMax bounds the faults of one kind.
 	clientFaultsMax = 40
@@ -146,8 +150,8 @@ const (
 	// A request is late by between latenessMin and latenessMax. Clients rarely wait for less or for more.
 	latenessMin = 100 * time.Millisecond
 	latenessMax = 3 * time.Second
-	// interruptedClientsMax bounds the clients that are interrupted at once.
-	interruptedClientsMax = 4
+	// disturbedClientsMax bounds the clients that have a kind of fault at once. Without leases, only one is absent.
+	disturbedClientsMax = 4
 	// generatedNthMax bounds the generated clientFault.Nth. An operation seldom has more requests.
 	generatedNthMax = 4
 )
@@ -170,7 +174,8 @@ func (g *generator) clientFaults(families []Family, isCertain bool) (s Schedule)
 	}
 	certain := g.rng.IntN(len(kinds))
 	for i, kind := range kinds {
-		if i == certain || g.rng.IntN(clientKindOdds) == 0 {
+		testsLeases := kind == world.ClientCut && g.opts.Lease > 0
+		if i == certain || testsLeases || g.rng.IntN(clientKindOdds) == 0 {
 			s = append(s, g.clientFaultsOf(kind)...)
 		}
 	}
@@ -188,10 +193,13 @@ func (g *generator) clientFaultsOf(kind world.ClientFaultKind) (s Schedule) {
 	}
 	for at := min(g.gap(gap), g.end/2).Truncate(time.Millisecond); at < g.end && len(s) < clientFaultsMax; {
 		clients := uint64(1)
+		if g.opts.Lease > 0 {
+			clients = g.between(1, disturbedClientsMax)
+		}
 		length := g.logUniform(lease/belowLease, lease)
 		switch {
 		case isInterruption:
-			clients = g.between(1, interruptedClientsMax)
+			clients = g.between(1, disturbedClientsMax)
 			length = g.logUniform(latenessMin, latenessMax)
 		case g.rng.IntN(2) == 0:
 			length = g.logUniform(lease, aboveLease*lease)

@@ -160,6 +160,9 @@ func familySection(t *testing.T, f Family) string {
 	}
 	if f.storesMin > 1 && f.anyStores.supportedBy == nil {
 		intro += fmt.Sprintf(" It needs at least %d nodes.", f.storesMin)
+		if len(f.variants) > 0 {
+			intro += " The forms for clients need only one."
+		}
 	}
 
 	if !f.hasEntries() {

@@ -118,7 +118,7 @@ func GenerateEpisodes(
 
 // One in sparedNodesOdds runs with leases has only faults of clients. While the nodes are unavailable, no
 // other client can take over a lease that has expired.
-const sparedNodesOdds = 3
+const sparedNodesOdds = 2
 
 // isEpisodic reports whether a family's faults take part in episodes and patterns.
 func (g *generator) isEpisodic(f Family) bool {

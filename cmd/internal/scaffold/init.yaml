@@ -43,7 +43,8 @@ client: {{.Client}}
 # start_timeout: 60s # how long the nodes may take to become ready
 # join_delay: 3s # how long n1 runs before the other nodes first start
 
-# Faults can target the leader if Ordeal can find it. election is the longest time that a failover takes.
+# Faults can target the leader if Ordeal can find it. election is the longest time that a failover takes;
+# with it, a healthy majority must keep serving. A server without failover needs `failover: false`.
 # leader: {get: "http://$HOST:8080/status", contains: '"role":"leader"'}
 # election: 2s
 

@@ -8,8 +8,8 @@ or bytes.
 
 If your library routes requests and reconnects by itself, replace connect with connect_cluster.
 ordeal_client.py describes it, and lists the functions for compare-and-swap, appends, increments,
-scans, pipelines, concurrent calls, queues, streams, watches, locks, transactions, and the calls of
-ordeal.yaml.
+scans, pipelines, concurrent calls, queues, streams, watches, locks, elections, transactions, and the
+calls of ordeal.yaml.
 """
 
 from ordeal_client import Rejected, serve

@@ -213,8 +213,8 @@ func (c *command) undeclaredFaults() (faults []string) {
 	}{
 		{isDeclared: tolerates.Wipe, text: "wipe (tolerates.wipe)"},
 		{isDeclared: len(tolerates.Corruption)+len(tolerates.Truncation) > 0, text: "bit-rot (tolerates.corruption)"},
-		{isDeclared: transfers || isSharded, text: "transfer-leader (operations.transfer)"},
-		{isDeclared: replaces, text: "replace-member (operations.add and remove)"},
+		{isDeclared: transfers || isSharded, text: "transfer-leader (leader and operations.transfer)"},
+		{isDeclared: replaces, text: "replace-member (operations.remove)"},
 	} {
 		if !f.isDeclared {
 			faults = append(faults, f.text)

@@ -2,6 +2,7 @@ package live
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os/exec"
@@ -22,6 +23,8 @@ type Process struct {
 	Stdout io.Reader
 
 	program backend.Program
+	// owner is the recorded client to which the process belongs, or nil.
+	owner *Client
 	// stderr may be read only after the process has exited.
 	stderr tailBuffer
 	// killed is set before a fault of its client kills the process.
@@ -88,7 +91,7 @@ type clientProcesses struct {
 // Start starts a process in a network with the given number of nodes. owner is the recorded client to which
 // it belongs, or nil.
 func (c *clientProcesses) Start(cmd *exec.Cmd, in network.Network, nodes int, owner *Client) (*Process, error) {
-	p := new(Process)
+	p := &Process{owner: owner}
 	site := network.Clients
 	if owner != nil {
 		site = network.Client(owner.Index)
@@ -140,6 +143,20 @@ func (c *clientProcesses) Stop() {
 	for _, p := range c.all {
 		p.Stop()
 	}
+}
+
+// Stderr returns the end of the standard error of each process that belonged to a recorded client, in the
+// order of their starts. Each has a heading, and empty ones are omitted. It must follow Stop.
+func (c *clientProcesses) Stderr() []byte {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var all []byte
+	for _, p := range c.all {
+		if p.owner != nil && len(p.stderr) > 0 {
+			all = fmt.Appendf(all, "=== a process of c%d ===\n%s\n", p.owner.Index, p.stderr)
+		}
+	}
+	return all
 }
 
 // startLocal starts the process on this machine, with the links of site.

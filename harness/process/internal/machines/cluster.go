@@ -317,6 +317,9 @@ func (s *Cluster) Stop() error {
 	// Background faults end first, so that they do not act on nodes that are being retired.
 	s.state.Clients.Stop()
 	s.clientFaults.end()
+	if stderr := s.state.Clients.Stderr(); s.run.Out != "" && len(stderr) > 0 {
+		errs = append(errs, os.WriteFile(filepath.Join(s.run.Out, harness.ClientsFile), stderr, 0o644))
+	}
 	s.crashes.End()
 	s.commands.End()
 	s.data.End()
