@@ -41,6 +41,7 @@ import (
 //go:embed cluster/ordealkv/ordeal.yaml cluster/simtest/internal/*/*.go
 //go:embed cmd/*/*.go cmd/internal/*/*.* cmd/ordeal/_client/*.*
 //go:embed harness/*.* harness/*/*.go harness/driver/*.tmpl harness/adapters/*/*.* harness/internal/*/*.*
+//go:embed harness/adapters/internal/*/*.go
 //go:embed harness/internal/build/_hook harness/simproc/toolchain/*.go harness/simproc/toolchain/_overlay
 //go:embed harness/process/*/*.go harness/process/internal/*/*.go harness/results/*.*
 //go:embed internal/*/*.go internal/*/*/*.go internal/webstyle/*.css

@@ -111,7 +111,7 @@ func TestFaultsAffectOnlyTheirClient(t *testing.T) {
 	for fault, title := range map[string]string{
 		"partition client(1)":                  "partition client c1",
 		"pause client(4)":                      "pause client c1",
-		"kill holder(1)":                       "kill holder c1",
+		"kill client(1)":                       "kill client c1",
 		"interrupt client(1) late-request(2)":  "interrupt client c1 late-request(2)",
 		"interrupt client(1) lose-response(1)": "interrupt client c1 lose-response(1)",
 	} {

@@ -93,8 +93,8 @@ const (
 	// one to notice the fault, and may stop serving only then.
 	holdElectionsMax = 2
 	// One in prolongedOdds steps of a system that allows it makes that disturbance, or else the time after
-	// it, last between prolongedElectionsMin and prolongedElectionsMax election times. The clients then pause
-	// for up to an election time between their operations.
+	// it, last between prolongedElectionsMin and prolongedElectionsMax election times. The clients then visit
+	// each region only once per election time.
 	prolongedOdds         = 5
 	prolongedElectionsMin = 30
 	prolongedElectionsMax = 120
@@ -126,6 +126,8 @@ type partialHealing struct {
 	isMinorityFaulty bool
 	// demands lists the services that have worked before the faults.
 	demands []demand
+	// leaves end the current visits of the clients.
+	leaves []func()
 }
 
 // demand is a service in a scope.
@@ -167,9 +169,8 @@ func (s *partialHealing) run() error {
 		s.rehearse()
 	}
 	regions := s.minority.Regions(observedRegionsMax)
-	for _, r := range regions {
-		defer s.in.Visit(nemesis.Visit{Pause: s.in.Election / visitsPerElection, Patient: true}, r)()
-	}
+	s.visit(regions, s.in.Election/visitsPerElection)
+	defer s.visit(nil, 0)
 	if s.cfg.Wall {
 		s.env.Locked(func() { s.clients.pauseMax = s.in.Election / clientPausesPerElection })
 	}
@@ -179,7 +180,7 @@ func (s *partialHealing) run() error {
 
 	s.minority.Begin(s.p)
 	s.isMinorityFaulty = true
-	limit, hold := s.disturbQuorum()
+	limit, hold := s.disturbQuorum(regions)
 	if err := s.checkService(limit, hold); err != nil || s.in.Failed() {
 		return err
 	}
@@ -188,6 +189,16 @@ func (s *partialHealing) run() error {
 	}
 	suspend := func() { s.env.Locked(func() { s.clients.suspended = true }) }
 	return s.promise.Meanwhile(s.p, s.minority, regions, suspend)
+}
+
+// visit makes the clients use each of the regions at a mean interval, in place of their previous visits.
+func (s *partialHealing) visit(regions []nemesis.Region, pause time.Duration) {
+	for _, leave := range s.leaves {
+		leave()
+	}
+	s.leaves = xslices.Map(regions, func(r nemesis.Region) func() {
+		return s.in.Visit(nemesis.Visit{Pause: pause, Patient: true}, r)
+	})
 }
 
 // rehearse may let the minority have its fault and recover. The step then counts its time from the recovery.
@@ -275,14 +286,14 @@ func (s *partialHealing) nodeScopes() (scopes []nodeScope) {
 
 // disturbQuorum may inject and heal a fault of the quorum. It returns the time within which the quorum must
 // then serve, and the time for which it must keep doing so.
-func (s *partialHealing) disturbQuorum() (limit, hold time.Duration) {
+func (s *partialHealing) disturbQuorum(regions []nemesis.Region) (limit, hold time.Duration) {
 	election := s.in.Election
 	disturbs := xrand.OneIn(s.rng, 2)
 	length := xrand.LogBetween(s.rng, election/disturbanceDivisor, disturbanceElectionsMax*election)
 	hold = xrand.Between(s.rng, election, holdElectionsMax*election)
 	if s.promise.Prolonged && xrand.OneIn(s.rng, prolongedOdds) {
 		prolonged := xrand.LogBetween(s.rng, prolongedElectionsMin*election, prolongedElectionsMax*election)
-		s.env.Locked(func() { s.clients.pauseMax = election })
+		s.visit(regions, election)
 		if disturbs {
 			length = prolonged
 		} else {

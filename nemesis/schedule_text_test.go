@@ -375,7 +375,7 @@ func TestMalformedSchedules(t *testing.T) {
 		"+1s for 1s delayed-leader first(1s) others(1s) heard(1s)":             `column 57: want times, found the end of the line`,
 		"+1s for 1s delayed-leader first(1s) others(1s) heard(1s) times(21)":   `column 64: want a number in 1..20, found "21)"`,
 		"+1s clock any(1) jump(0s)":                                            `column 23: want a time in 1ns.., found "0s)"`,
-		"+1s for 1s partition thirds(0x1)":                                     `column 22: want halves, isolate, oneway, bridge, ring, flap, swizzle, store(ID), any(K), leader(K), follower(K), majority(K), stores(MASK), held-store or all, found "thirds(0x1)"`,
+		"+1s for 1s partition thirds(0x1)":                                     `column 22: want halves, isolate, oneway, bridge, ring, flap, swizzle, store(ID), any(K), leader(K), follower(K), majority(K), stores(MASK), held-store, all, client or holder, found "thirds(0x1)"`,
 		"+1s for 1s partition halves(15)":                                      `line 1, column 29: want a mask of up to 64 nodes such as 0x15, found "15)"`,
 		"+1s for 1s partition halves(0x1ffffffffffffffff)":                     `want a mask of up to 64 nodes`,
 		"+1s for 1s partition isolate(rest)":                                   `line 1, column 30: want store(ID)`,

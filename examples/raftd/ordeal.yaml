@@ -4,7 +4,6 @@ start: >
   $BIN -name $MEMBER -dir $DIR -listen $HOST:8080 -raft $HOST:8081
   -peers ${each $MEMBER=$HOST:8081=$HOST:8080}
   ${if $JOINS -join}
-election: 2s
 client:
   protocol: http
   port: 8080
@@ -16,6 +15,7 @@ client:
   append: {path: /keys/$KEY, body: $VALUE}
   no_effect: 503
 leader: {get: "http://$HOST:8080/status", contains: '"role":"Leader"'}
+election: 2s
 operations:
   transfer: {post: "http://$HOST:8080/members/${target $MEMBER/lead?addr=$HOST:8081}"}
   remove: {delete: "http://$HOST:8080/members/${target $MEMBER}"}

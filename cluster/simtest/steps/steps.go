@@ -147,7 +147,7 @@ var StepKinds = []stepKind{
 		perform:      (*Set).runRepeatedFailures,
 	},
 	{
-		StepKind:     shared(harness.PartialHealingStep, 0.6),
+		StepKind:     shared(harness.PartialHealingStep, 0.4),
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
 		perform:      (*Set).healPartially,
