@@ -349,7 +349,7 @@ func TestMalformedSchedules(t *testing.T) {
 		"+1s partitoin halves":                        `column 5: want for, partition, kill, transfer-leader, conf-change, joint`,
 		"+1s kill all":                                `line 1, column 5: kill needs a duration, such as for 0.800s`,
 		"+1s for 1s split region(1)":                  `line 1, column 5: split is instantaneous and takes no duration`,
-		"+1s for 1s kill":                             `line 1, column 16: want all, store(ID), any(K), leader(K), follower(K), majority(K), stores(MASK), held-store or pd, found the end of the line`,
+		"+1s for 1s kill":                             `line 1, column 16: want all, store(ID), any(K), leader(K), follower(K), majority(K), stores(MASK), held-store, client, holder or pd, found the end of the line`,
 		"+1s for 1s kill rest":                        `column 17: want all, store(ID), any(K), leader(K), follower(K), majority(K), stores(MASK), held-store, client, holder or pd, found "rest"`,
 		"+1s for 1s kill store":                       `line 1, column 22: want "(", found the end of the line`,
 		"+1s for 1s kill store(x)":                    `line 1, column 23: want a number in 0..4294967295, found "x)"`,
