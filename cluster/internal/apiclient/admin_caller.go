@@ -116,6 +116,17 @@ func (c *AdminCaller) StuckJoints() (ids []uint64) {
 	return ids
 }
 
+// MayEnterJoint reports whether a region that was asked to stay in a joint configuration has no leader.
+// Its next leader may commit such a change, even if the request has long timed out.
+func (c *AdminCaller) MayEnterJoint() bool {
+	for _, r := range c.Env.Cluster.Regions() {
+		if r.Leader == 0 && slices.Contains(c.explicit, r.ID) {
+			return true
+		}
+	}
+	return false
+}
+
 // newGenerator returns a generator that lacks only its regions.
 func (c *AdminCaller) newGenerator(p world.Proc, rng *rand.Rand) *adminGenerator {
 	cluster := c.Env.Cluster

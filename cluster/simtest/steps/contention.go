@@ -27,6 +27,8 @@ type contender struct {
 	admin *apiclient.AdminCaller
 	// runner performs them.
 	runner *calls.Runner
+	// awaitedLeader is set if the previous call of Finish has found a region that may still become joint.
+	awaitedLeader bool
 }
 
 // runContention performs the step, which must allow some kind of admin request.
@@ -59,5 +61,8 @@ func (c *contender) Finish(p world.Proc) (done bool) {
 		// After an error, the region may stay joint until the next attempt.
 		_ = c.Script.Request(state.NoFamily, what, func() error { return c.Cluster.LeaveJoint(p, id) })
 	}
-	return len(stuck) == 0
+	// A leader that has just been elected has yet to apply the entries of its predecessor.
+	justElected := c.awaitedLeader
+	c.awaitedLeader = c.admin.MayEnterJoint()
+	return len(stuck) == 0 && !c.awaitedLeader && !justElected
 }
