@@ -137,7 +137,8 @@ const (
 	// simulatedClientFaultOdds of any other system, whose clients are part of the harness.
 	clientFaultOdds          = 2
 	simulatedClientFaultOdds = 8
-	// A run with such faults has each kind in one of clientKindOdds cases. A run with leases always has cuts.
+	// A run with such faults has each kind in one of clientKindOdds cases. A run with leases always has the
+	// kinds that disturb a live client: cuts and late requests.
 	clientKindOdds = 2
 	// clientFaultsMax bounds the faults of one kind.
 	clientFaultsMax = 40
@@ -174,7 +175,7 @@ func (g *generator) clientFaults(families []Family, isCertain bool) (s Schedule)
 	}
 	certain := g.rng.IntN(len(kinds))
 	for i, kind := range kinds {
-		testsLeases := kind == world.ClientCut && g.opts.Lease > 0
+		testsLeases := g.opts.Lease > 0 && (kind == world.ClientCut || kind == world.ClientLateRequest)
 		if i == certain || testsLeases || g.rng.IntN(clientKindOdds) == 0 {
 			s = append(s, g.clientFaultsOf(kind)...)
 		}
