@@ -56,7 +56,8 @@ type Config struct {
 	// Checks is HistoryChecks, or "" for all checks.
 	Checks string `json:"checks,omitempty"`
 	// Schedule is the text of the run's nemesis.Plan; "" generates the plan from the seed and Nemesis.
-	// A given plan is complete: the run has no other faults and steps.
+	// A given plan is complete: the run has no other faults and steps. A text that has only branches
+	// adds them to the generated plan.
 	Schedule string `json:"schedule,omitempty"`
 	// Script, if not nil, holds the calls that the clients make instead of generated ones. The plan
 	// is then that of Schedule, even if that is "".
@@ -114,6 +115,9 @@ type Config struct {
 	Trace string `json:"-"`
 	// Inspection, if not nil, makes a simulated run collect more evidence.
 	Inspection *Inspection `json:"-"`
+	// Branches, if not nil, replaces the branches of Schedule. It is for a run in a simulated process, which
+	// must not see their text before their time.
+	Branches BranchSource `json:"-"`
 	// DataDir, if not "", is the Testbed.Dir of a run in real time. The run creates it, but leaves it to the
 	// caller to keep or remove the files.
 	DataDir string `json:"-"`

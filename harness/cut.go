@@ -23,6 +23,8 @@ type Times struct {
 	FaultsEnd world.Time `json:"faults_end_ns,omitempty"`
 	// Failure is when the main failure became observable. It is also 0 if that is unknown.
 	Failure world.Time `json:"failure_ns,omitempty"`
+	// Branches holds the time at which each branch of the plan has begun.
+	Branches []world.Time `json:"branches_ns,omitempty"`
 	// Origin is the start of the run's clock on that of a world of simulated processes, and otherwise 0.
 	Origin time.Duration `json:"origin_ns,omitempty"`
 }
@@ -31,14 +33,20 @@ type Times struct {
 type cutReached struct{}
 
 // runUntilCut is RunWhile, but does not return once the clock has reached the cut. It then unwinds the
-// stack to Prepared.recoverPanic, so that no check mistakes the cut for a timeout.
+// stack to Prepared.recoverPanic, so that no check mistakes the cut for a timeout. It also begins the
+// branches that come due.
 func (e *environment) runUntilCut(cond func() bool, limit world.Time) bool {
-	// An earlier limit would set another timer, which simulated processes can observe.
-	done := e.RunWhile(func() bool { return !e.isCut() && cond() }, limit)
-	if e.isCut() {
-		panic(cutReached{})
+	for {
+		// An earlier limit would set another timer, which simulated processes can observe.
+		done := e.RunWhile(func() bool { return !e.isCut() && !e.brancher.isDue() && cond() }, limit)
+		if e.isCut() {
+			panic(cutReached{})
+		}
+		if !e.brancher.isDue() {
+			return done
+		}
+		e.brancher.begin()
 	}
-	return done
 }
 
 // isCut reports whether the clock has reached Config.CutAt.

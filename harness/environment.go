@@ -120,6 +120,8 @@ type environment struct {
 	inspector *actorInspector
 	// cutAt is Config.CutAt.
 	cutAt world.Time
+	// brancher interrupts each wait when a branch is due.
+	brancher *brancher
 	// onPoll is called at each step of waitWhile.
 	onPoll func()
 	// close releases the world.
@@ -129,6 +131,7 @@ type environment struct {
 // openEnvironment creates the environment of a run, without any nodes of the system.
 func openEnvironment(c Config, params Parameters, load workloads.Workload) (*environment, error) {
 	e := &environment{nodes: params.NodeIDs, cutAt: c.CutAt, onPoll: func() {}}
+	e.brancher = &brancher{env: e, source: c.branchSource()}
 	var err error
 	if c.Wall {
 		err = e.openWall(c.Seed, c.DataDir)

@@ -37,6 +37,13 @@ func reportStages(sum *Summary, steps []*StepRun) (all []report.Stage) {
 			all = append(all, stage)
 		}
 	}
+	branches := xslices.Filter(steps, func(step *StepRun) bool { return step.Stage == nemesis.Branching })
+	for i, branch := range branches {
+		stage := stageOfStep(branch)
+		stage.From = sum.Times.Branches[i]
+		stage.To = toTime(sum.VirtualS)
+		all = append(all, stage)
+	}
 	return all
 }
 
@@ -75,7 +82,7 @@ func stageOfStep(step *StepRun) report.Stage {
 		Line:  step.Step.String(),
 		About: step.kind.About,
 	}
-	if step.Stage == nemesis.During {
+	if step.Stage != nemesis.After {
 		stage.Kind = report.DuringStage
 	}
 	return stage

@@ -62,6 +62,10 @@ func (p *player) performAll(tasks []task) {
 		if p.ended || (t.skipsAfterViolation && p.verdict.violated()) {
 			continue
 		}
+		if t.step != nil && p.env.brancher.hasBranched() {
+			p.verdict.endCheck(t.name, Inapplicable("a branch has replaced it"))
+			continue
+		}
 		if t.step != nil {
 			p.record.stages.begin(t.name, t.step.position)
 		} else if t.name != "" {
@@ -129,7 +133,14 @@ func (p *player) runStep(step *StepRun) error {
 		return p.omitStep(step, reason)
 	}
 	step.injector = p.injector
-	return step.kind.Run(step)
+	step.Step = step.Until(p.env.brancher.hasBranched)
+	if step.Stage == nemesis.During {
+		return step.kind.Run(step)
+	}
+	p.env.brancher.beginPart(step)
+	err := step.kind.Run(step)
+	p.env.brancher.endPart()
+	return err
 }
 
 // omitStep warns of a step of a given plan that this run cannot have, and returns its result.

@@ -129,10 +129,10 @@ func (p part) factor() float64 {
 // removes anyway.
 func (r failedRun) listParts() (parts [partKinds][]part) {
 	parts[faultPart] = slices.Concat(r.entryParts(nemesis.StartStep, r.plan.Start), r.entryParts(0, r.plan.Schedule))
-	for i, step := range r.plan.Steps[:r.stepsBegun()] {
-		pieces := slices.Concat(r.entryParts(i+1, step.Schedule), r.actionParts(i+1))
+	for _, step := range r.stepsBegun() {
+		pieces := slices.Concat(r.entryParts(step, r.plan.Steps[step-1].Schedule), r.actionParts(step))
 		parts[actionPart] = append(parts[actionPart], pieces...)
-		parts[stepPart] = append(parts[stepPart], r.wholeStep(i+1, pieces))
+		parts[stepPart] = append(parts[stepPart], r.wholeStep(step, pieces))
 	}
 	for _, list := range parts {
 		estimateSuspicion(list)

@@ -159,16 +159,20 @@ func (r failedRun) revealsFailure(a harness.Action) bool {
 	return a.Ended > 0 && a.Ended == r.summary.Times.Failure
 }
 
-// stepsBegun returns the number of the plan's steps up to the last that began before the failure.
-func (r failedRun) stepsBegun() int {
-	for n := len(r.plan.Steps); n > 0 && !r.endsAtStart(); n-- {
-		stage, found := r.stageOf(n)
-		begun := found && stage.StartS <= r.failedAt.Seconds()
-		if begun || r.plan.Steps[n-1].Stage == nemesis.During || !hasRecords(r.summary) {
-			return n
+// stepsBegun returns the positions of the plan's steps and branches that began before the failure.
+func (r failedRun) stepsBegun() (positions []int) {
+	if r.endsAtStart() {
+		return nil
+	}
+	for i, step := range r.plan.Steps {
+		stage, hasStage := r.stageOf(i + 1)
+		branched, isBranch := r.branchTime(i + 1)
+		begun := (hasStage && stage.StartS <= r.failedAt.Seconds()) || (isBranch && branched <= r.failedAt)
+		if begun || step.Stage == nemesis.During || !hasRecords(r.summary) {
+			positions = append(positions, i+1)
 		}
 	}
-	return 0
+	return positions
 }
 
 // trimmed returns the run without what follows its failure. All candidates other than cuts start from
@@ -186,9 +190,13 @@ func (r failedRun) without(parts []part) candidate {
 	c.CutAt = 0
 	c.plan.Start = withoutEntries(r.plan.Start, nemesis.StartStep, removed)
 	c.plan.Schedule = withoutEntries(r.plan.Schedule, 0, removed)
-	for i := range r.stepsBegun() {
-		if !removed[partID{step: i + 1}] {
-			c.plan.Steps = append(c.plan.Steps, r.stepWithout(i+1, removed))
+	for _, position := range r.stepsBegun() {
+		switch began, isBranch := r.branchTime(position); {
+		case removed[partID{step: position}]:
+		case isBranch:
+			c = r.withBranch(c, r.stepWithout(position, removed), began)
+		default:
+			c.plan.Steps = append(c.plan.Steps, r.stepWithout(position, removed))
 		}
 	}
 	if slices.ContainsFunc(parts, func(p part) bool { return p.call > 0 }) {

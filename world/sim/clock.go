@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"ordeal/world"
@@ -64,7 +65,7 @@ type nodeClock struct {
 // are at one of the extremes, since a slow clock among fast ones is most likely to break code that
 // trusts clocks.
 func newNodeClock(seed uint64, id world.NodeID, drift float64) nodeClock {
-	rng := newStream(seed, "clock", uint64(id))
+	rng := rand.New(newSource(seed, "clock", uint64(id)))
 	c := nodeClock{offset: time.Duration(rng.Int64N(int64(clockOffsetMax) + 1))}
 	if maxPPM := int64(drift * million); maxPPM > 0 {
 		// Of eight clocks, three have no drift, four have the maximum, and one is in between.

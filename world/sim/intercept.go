@@ -22,7 +22,7 @@ func (w *World) intercept(l *link, ev *event) world.Fate {
 		return world.Fate{}
 	}
 	if l.interceptorRand == nil {
-		l.interceptorRand = newStream(w.cfg.Seed, "interceptor", uint64(ev.src.id), uint64(ev.to.id))
+		l.interceptorRand = w.newStream("interceptor", uint64(ev.src.id), uint64(ev.to.id))
 	}
 	fate := w.interceptor.Intercept(world.Packet{
 		At:      w.now,

@@ -58,7 +58,7 @@ func (w *World) LinksDegraded() bool { return len(w.linkFaults) > 0 }
 func (w *World) activate(f *linkFault) {
 	n := f.node
 	if n.linkRand == nil {
-		n.linkRand = newStream(w.cfg.Seed, "weather", uint64(n.id))
+		n.linkRand = w.newStream("weather", uint64(n.id))
 	}
 	n.degraded = f
 	f.rng = n.linkRand

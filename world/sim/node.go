@@ -120,9 +120,9 @@ func (w *World) AddNode(spec world.Node) error {
 	n.spec = spec
 	n.disk = spec.Disk
 	n.clock = newNodeClock(w.cfg.Seed, n.id, w.cfg.ClockDrift)
-	n.crashRand = newStream(w.cfg.Seed, "crash", uint64(n.id))
-	n.syncs.rng = newStream(w.cfg.Seed, "disk", uint64(n.id))
-	n.taskRand = newStream(w.cfg.Seed, "task", uint64(n.id))
+	n.crashRand = w.newStream("crash", uint64(n.id))
+	n.syncs.rng = w.newStream("disk", uint64(n.id))
+	n.taskRand = w.newStream("task", uint64(n.id))
 	n.syncs.durable = n.position() // data that predates the world is durable
 	n.syncs.bandwidth = w.cfg.Disk.Bandwidth
 	n.syncs.charged = n.writtenBytes()
@@ -198,7 +198,7 @@ func (w *World) boot(n *node) error {
 		ids := []uint64{uint64(n.id), uint64(i), n.incarnation}
 		envs[i] = world.Env{
 			Addr:  world.Addr{Node: n.id, Actor: uint16(i)},
-			Rand:  newStream(w.cfg.Seed, "actor", ids...),
+			Rand:  w.newStream("actor", ids...),
 			Nonce: max(1, deriveSeed(w.cfg.Seed, "nonce", ids...)),
 		}
 	}

@@ -119,7 +119,7 @@ func (s *Executor) Run(ctx context.Context, t harness.Config) (*harness.Summary,
 	if err != nil {
 		return nil, err
 	}
-	console, err := s.simulate(ctx, w, host, p, dir, t.CutAt)
+	console, err := s.simulate(ctx, w, host, p, dir, simulatedSetting(t))
 	if usage, ok := strings.CutPrefix(console, usagePrefix); ok && err == nil {
 		return nil, harness.Usagef("%s", usage)
 	}
@@ -211,9 +211,11 @@ func (s *Executor) newHost(w *simproc.World, p runPlan, dir string, t harness.Co
 		return nil, err
 	}
 	nodes := process.ExampleNodes(s.Adapter, p.Nodes, s.Settings)
+	_, branches := t.CutBranches()
 	return simulated.NewHost(w, simulated.HostConfig{
 		Nodes:      xslices.Map(nodes, func(n *process.Node) string { return n.Name }),
 		Seed:       p.worldSeed(),
+		Branches:   branches,
 		Pauses:     p.Pauses,
 		Observe:    t.Observe,
 		Inspection: t.Inspection,
@@ -224,9 +226,9 @@ func (s *Executor) newHost(w *simproc.World, p runPlan, dir string, t harness.Co
 }
 
 // simulate runs the simulation to completion. If the run has no summary, simulate returns the
-// reason.
+// reason. setting is the result of simulatedSetting.
 func (s *Executor) simulate(
-	ctx context.Context, w *simproc.World, host *simulated.Host, p runPlan, dir string, cutAt world.Time,
+	ctx context.Context, w *simproc.World, host *simulated.Host, p runPlan, dir string, setting string,
 ) (console string, err error) {
 	var out bytes.Buffer
 	err = host.Guest().Start(simproc.Command{
@@ -236,7 +238,7 @@ func (s *Executor) simulate(
 		Dir:     dir,
 		Output:  &out,
 		TurnMax: checkTimeout,
-		Env:     []string{simulatedSetting(cutAt), "TMPDIR=" + filepath.Join(dir, dataDir)},
+		Env:     []string{setting, "TMPDIR=" + filepath.Join(dir, dataDir)},
 	})
 	if err != nil {
 		return "", err

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"time"
 
 	"ordeal/harness"
@@ -18,7 +17,6 @@ import (
 	"ordeal/harness/process/servers"
 	"ordeal/harness/simproc"
 	"ordeal/workloads"
-	"ordeal/world"
 )
 
 // Guest performs one run and exits, if a simulation has started this process. Otherwise it returns
@@ -90,7 +88,7 @@ func runSimulated(a process.Adapter) error {
 	t.DataDir = filepath.Join(os.TempDir(), nodesDir) // the host keeps or removes it
 	t.LoadKnown = func(c *harness.Config) error { return loadKnown(host, c) }
 	t.DeferReport = true // the replay command names the output directory, which must not affect the guest
-	sum, err := harness.Runner{Executor: guestExecutor{}}.Run(context.Background(), t)
+	sum, err := harness.Runner{Executor: guestExecutor{host}}.Run(context.Background(), t)
 	if err != nil {
 		return err
 	}
@@ -100,16 +98,17 @@ func runSimulated(a process.Adapter) error {
 	return os.WriteFile(resultsFile, results, 0o644)
 }
 
-// guestExecutor performs the run of a guest. It adds the cut only after the Runner has recorded the
-// configuration, so that the cut causes no allocation.
-type guestExecutor struct{}
+// guestExecutor performs the run of a guest. It adds the cut and the branches only after the Runner has
+// recorded the configuration, so that they cause no allocation of their own.
+type guestExecutor struct{ host *simulated.Conn }
 
 // Run implements harness.Executor.
-func (guestExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
-	cutAt, err := strconv.ParseInt(os.Getenv(simulated.Variable), 10, 64)
+func (e guestExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+	timing, err := simulated.ParseTiming(os.Getenv(simulated.Variable))
 	if err != nil {
-		return nil, fmt.Errorf("parse %s: %w", simulated.Variable, err)
+		return nil, err
 	}
-	c.CutAt = world.Time(cutAt)
+	c.CutAt = timing.CutAt
+	c.Branches = e.host.Branches(timing)
 	return harness.Execute(c)
 }

@@ -12,13 +12,12 @@ import (
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/simulated"
 	"ordeal/harness/process/internal/tuning"
-	"ordeal/world"
 )
 
-// simulatedSetting returns the guest's setting of simulated.Variable. It has the same length for each
-// cut, so that the guest's memory has the same layout.
-func simulatedSetting(cutAt world.Time) string {
-	return fmt.Sprintf("%s=%019d", simulated.Variable, int64(cutAt))
+// simulatedSetting returns the guest's setting of simulated.Variable.
+func simulatedSetting(t harness.Config) string {
+	_, branches := t.CutBranches()
+	return fmt.Sprintf("%s=%v", simulated.Variable, simulated.TimingOf(t.CutAt, branches))
 }
 
 // runPlan is the configuration passed to a simulated run. Equal plans produce identical runs.
@@ -50,6 +49,7 @@ func (s *Executor) plan(t harness.Config) runPlan {
 	nodes := s.nodesOf(t)
 	timeout := s.timeoutOf(t)
 	pauses := s.pausesOf(t)
+	t, _ = t.CutBranches() // see simulated.Timing
 	t.Settings = nil
 	t.Options = nil   // the other fields hold the parsed values
 	t.CutAt = 0       // see simulated.Variable

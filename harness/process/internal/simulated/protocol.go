@@ -74,6 +74,9 @@ const (
 	doClock = "clock"
 	// doReseed resets the randomness of the harness process.
 	doReseed = "draw-anew"
+	// doBranch reseeds the world for the next branch. It returns a line with the Timing of the branch
+	// after that one, followed by the text of the branch.
+	doBranch = "branch"
 	// doEndTrace excludes the rest of the run from its trace hash.
 	doEndTrace = "end-trace"
 	// doCount returns the effects of link faults.
@@ -103,7 +106,7 @@ type response struct {
 	AffectedCalls uint64 `json:",omitempty"`
 	// Node is the subject of a notification.
 	Node int `json:",omitempty"`
-	// Output is a part of the node's output, or the result of doReadFile.
+	// Output is a part of the node's output, or the result of doReadFile or doBranch.
 	Output []byte `json:",omitempty"`
 	// Paused is set in the notification that a goroutine has begun a pause.
 	Paused *nemesis.GoroutinePause `json:",omitempty"`
@@ -115,9 +118,8 @@ type response struct {
 	Ended string `json:",omitempty"`
 }
 
-// Variable is set if this program runs as the harness process of a simulation. Its value is
-// harness.Config.CutAt, in nanoseconds. The cut is not a part of the plan, whose text determines the
-// name of the directory and the guest's allocations, and thereby the whole run.
+// Variable is set if this program runs as the harness process of a simulation. Its value is a
+// Timing.
 const Variable = "ORDEAL_SIMULATED"
 
 // SystemFile is the file in the guest's working directory that describes its system. The host writes it.
