@@ -27,7 +27,7 @@ const (
 // with each other. The tables are deleted when the disk is next opened, unless a committed batch
 // ingests them.
 type Staging struct {
-	eng *Engine
+	eng *Engine `restart:"external"`
 	// number distinguishes the tables from those of the engine's other stagings.
 	number uint64
 	// tableBytes is the size of keys and values after which a new table starts.
@@ -35,7 +35,7 @@ type Staging struct {
 	// names holds the file names of the tables, in key order.
 	names []string
 	// writer writes the last table. It is nil between two tables.
-	writer tableWriter
+	writer tableWriter `restart:"external"`
 	// written is the size of the keys and values in the last table.
 	written int
 	// key is a buffer for the engine key of a pair.

@@ -149,3 +149,13 @@ func TestLeak(t *testing.T) {
 	live.view = nil
 	require.Contains(t, twin.Leak(1), "1 engine views are open, but only 0 are in use")
 }
+
+// TestStagingIsNotTheEngine has a node that holds staged tables, as it does after it has failed to delete them.
+// The engine behind them is not the node's memory, and Pebble has pointers that must not be followed.
+func TestStagingIsNotTheEngine(t *testing.T) {
+	t.Parallel()
+	holder := struct{ staging *engine.Staging }{staging: openDisk(t).NewStaging(1 << 10)}
+	for field := range measure(&holder, nil /* limits */).byField {
+		require.NotContains(t, field, "Engine.")
+	}
+}
