@@ -157,7 +157,7 @@ func (g *generator) openingFault(all []Family, from time.Duration) (e Entry, ok 
 // needsHealth reports whether a fault is injected only while all stores are serving.
 func needsHealth(f Fault) bool {
 	switch f.(type) {
-	case damageFile, Wipe, wipeNode, replaceMember, delayedLeader:
+	case bitRotFault, damageFile, Wipe, wipeNode, replaceMember, delayedLeader:
 		return true
 	}
 	return false

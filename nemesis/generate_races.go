@@ -27,7 +27,9 @@ const (
 	// raceSyncMin and raceSyncMax bound the delay of each sync during a race.
 	raceSyncMin = 15 * time.Millisecond
 	raceSyncMax = 100 * time.Millisecond
-	// In one of raceAbsenceOdds races, a store is absent and misses the operation.
+	// One in raceNeglectedOdds races of a simulated store takes place under a neglectedFault.
+	raceNeglectedOdds = 3
+	// In one of raceAbsenceOdds of the others, a store is absent and misses the operation.
 	raceAbsenceOdds = 3
 	// In one of raceSlowOdds of the others, all disks are slow. The interruption then falls between a
 	// write and its sync.
@@ -100,6 +102,8 @@ func (g *generator) race(all []Family, region uint64, at time.Duration) (s Sched
 // raceBackground returns the fault under which a race takes place, or nil.
 func (g *generator) raceBackground(all []Family) Fault {
 	switch {
+	case g.hasSimulatedDisks() && xrand.OneIn(g.rng, raceNeglectedOdds):
+		return g.neglectedFault()
 	case xrand.OneIn(g.rng, raceAbsenceOdds):
 		return g.faultOn(all, g.rng.IntN(g.stores), isAbsence)
 	case xrand.OneIn(g.rng, raceSlowOdds):
@@ -109,4 +113,21 @@ func (g *generator) raceBackground(all []Family) Fault {
 		return g.fault(holds)
 	}
 	return nil
+}
+
+// neglectedFault returns one of the faults that seldom reach their goal among the many of a schedule, because
+// they need a cluster that is otherwise healthy. It may return nil.
+func (g *generator) neglectedFault() Fault {
+	lagging := func(during Fault) Fault {
+		return delayMessages{What: HeldLog, Region: g.region(), On: g.ordinal(), Fault: during}
+	}
+	return xrand.Pick(g.rng,
+		func() Fault { return g.fault(evictions) },
+		func() Fault { return pauseFault{Nodes: g.randomPDSelector(pdWeights{leader: 3, all: 1})} },
+		func() Fault { return lagging(batchSplit{Keys: 2}) },
+		func() Fault { return lagging(Merge{Right: xrand.OneIn(g.rng, 2)}) },
+		func() Fault {
+			return divergentLog{Region: g.region(), Clients: g.mask(g.opts.Clients), After: deposedTailMax, Campaigns: true}
+		},
+	)()
 }

@@ -51,7 +51,6 @@ func (k *Knobs) generalStreams(cfg Params) []knobStream {
 // environmentRows returns the knobs of the disks and the pace of a run.
 func (k *Knobs) environmentRows(cfg Params) []row {
 	s := &k.Store
-	churn := cfg.Workload == "churn"
 	return []row{
 		{
 			name:  "disk",
@@ -75,11 +74,11 @@ func (k *Knobs) environmentRows(cfg Params) []row {
 			name: "turn",
 			knob: newKnob(&k.TurnDelay, doubled(50*time.Microsecond, 4)),
 		},
-		// Regions split at 16 to 64 KiB, a size that only the workload "churn" is meant to reach.
+		// Regions split at 16 to 64 KiB, a size that only the workload "churn" is likely to reach.
 		{
 			name: "split-bytes",
 			set:  "sizes",
-			knob: newKnob(&s.RegionSplitBytes, when(churn, doubled[uint64](16<<10, 3))).withSimplest(0),
+			knob: newKnob(&s.RegionSplitBytes, when(cfg.hasSmallRegions(), doubled[uint64](16<<10, 3))).withSimplest(0),
 		},
 		// Fault durations do not scale with the tick, so one fault can span ten elections or
 		// none.

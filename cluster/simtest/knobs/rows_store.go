@@ -140,10 +140,10 @@ func (k *Knobs) peerSizeRows() []row {
 }
 
 // regionSizeRows returns the knobs with which stores measure, split, merge and scan regions. Only
-// the workload "churn" gets thresholds for splits and merges.
+// some workloads get thresholds for splits and merges.
 func (k *Knobs) regionSizeRows(cfg Params) []row {
 	s := &k.Store
-	churn := cfg.Workload == "churn"
+	isSmall := cfg.hasSmallRegions()
 	return []row{
 		// With a small budget, a size scan spans several ticks, between which the region may
 		// change.
@@ -157,13 +157,13 @@ func (k *Knobs) regionSizeRows(cfg Params) []row {
 			name:  "sizes.split-keys",
 			group: "sizes",
 			set:   "sizes",
-			knob:  newKnob(&s.RegionSplitKeys, when(churn, maybe(2, doubled[uint64](32, 3)))).withSimplest(0),
+			knob:  newKnob(&s.RegionSplitKeys, when(isSmall, maybe(2, doubled[uint64](32, 3)))).withSimplest(0),
 		},
 		{
 			name:  "sizes.merge-bytes",
 			group: "sizes",
 			set:   "sizes",
-			knob:  newKnob(&s.RegionMergeBytes, when(churn, maybe(2, doubled[uint64](1<<10, 3)))),
+			knob:  newKnob(&s.RegionMergeBytes, when(isSmall, maybe(2, doubled[uint64](1<<10, 3)))),
 		},
 		// The pause after a split is short enough that the parts can merge again within the run.
 		{
@@ -224,7 +224,7 @@ func (k *Knobs) loadSplitRows() []row {
 			name:  "sizes.load-requests",
 			group: "sizes",
 			set:   "sizes",
-			knob:  newKnob(&s.LoadSplitRequests, maybe(4, doubled[uint64](5, 4))).withSimplest(0),
+			knob:  newKnob(&s.LoadSplitRequests, doubled[uint64](5, 4)).withSimplest(0),
 		},
 		{
 			name:  "sizes.load-bytes",

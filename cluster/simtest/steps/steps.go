@@ -221,7 +221,7 @@ var StepKinds = []stepKind{
 			About:  "any number of stores, PD's data, or both are lost under load, and an operator recovers",
 			Stage:  nemesis.After,
 			Last:   true,
-			PerRun: 0.08,
+			PerRun: 0.2,
 			Needs:  []string{DisasterFamily},
 			Uses: []string{
 				"partition", "conf-change", "replace", "split", "merge", "pd-kill", "pd-partition", "kill", "clock",
