@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -21,6 +20,10 @@ import (
 // It randomizes how each transaction runs: whether it locks its keys first, and how it reads them.
 // After a simulated crash, it continues as a new client.
 type TxnKV struct {
+	// OnReadBack, if not nil, makes the client read back some of its writes. It is called after each
+	// such read; missed is set if the read has returned the value that the write had replaced.
+	OnReadBack func(key []byte, missed bool)
+
 	// c performs the transactions.
 	c *kvclient.Client
 	// rand makes all random choices, so its seed determines them.
@@ -52,7 +55,7 @@ const (
 	pessimisticEvery = 3
 	// A read uses a scan with probability 1/scansEvery.
 	scansEvery = 4
-	// A client that may crash reads back a write with probability 1/readBackEvery.
+	// A client with OnReadBack reads back a write with probability 1/readBackEvery.
 	readBackEvery = 32
 	// A transaction releases its locks together with earlier ones with probability
 	// 1/sharedReleaseEvery.
@@ -98,7 +101,7 @@ func (k *TxnKV) Transact(
 	})
 	err = t.Decide(writes)
 	wrote := err == nil && len(writes) > 0
-	if wrote && k.mayCrash && xrand.OneIn(k.rand, readBackEvery) {
+	if wrote && k.OnReadBack != nil && xrand.OneIn(k.rand, readBackEvery) {
 		old := seen[slices.Index(keys, string(writes[0].Key))]
 		k.readBack(writes[0], old)
 	}
@@ -121,7 +124,7 @@ func (k *TxnKV) release(t *kvclient.Txn) {
 }
 
 // readBack reads a key at the maximum timestamp while a committed write may still be locked, and
-// panics if it gets the value that the write has replaced. The history cannot hold such a read,
+// passes the result to OnReadBack. The history cannot hold such a read,
 // because it is ordered only with the writes of its own key.
 func (k *TxnKV) readBack(write *kvrpcpb.Mutation, old workloads.Value) {
 	got, err := k.c.Latest().Get(write.Key)
@@ -129,9 +132,7 @@ func (k *TxnKV) readBack(write *kvrpcpb.Mutation, old workloads.Value) {
 		return
 	}
 	replaced := old.Found && old.Value != string(write.Value)
-	if replaced && string(got[0].Value) == old.Value {
-		panic(fmt.Sprintf("a read of %q at the maximum timestamp misses a committed write", write.Key))
-	}
+	k.OnReadBack(write.Key, replaced && string(got[0].Value) == old.Value)
 }
 
 // begin starts a transaction with a random lock TTL and commit protocol.

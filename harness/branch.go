@@ -90,6 +90,19 @@ func (s *Summary) BranchAt(at world.Time, seed uint64) Config {
 	return c
 }
 
+// withEditedPlan returns the configuration of s with another plan, which must be valid. If only the branches
+// differ, a generated plan stays a generated one, so that the run is the same up to the first branch.
+func (s *Summary) withEditedPlan(edited string) Config {
+	trunk, branches := nemesis.CutBranches(edited)
+	if recorded, _ := nemesis.CutBranches(s.Schedule); trunk != recorded || recorded == "" {
+		return s.Config.WithSchedule(edited)
+	}
+	c, _ := s.Config.CutBranches()
+	c.Schedule += branches
+	c.CutAt = 0
+	return c
+}
+
 // branchKind describes a branch among the steps of a run.
 var branchKind = StepKind{
 	Name:  string(nemesis.Branching),
@@ -110,8 +123,9 @@ type brancher struct {
 
 	// taken counts the branches that have begun.
 	taken atomic.Int32
-	// anchor is the time from which relative times count, or 0 until then.
-	anchor world.Time
+	// anchor is the time from which relative times count, once isAnchored is set.
+	anchor     world.Time
+	isAnchored bool
 	// isOpen is set during the fault phase and the steps with StepKind.Open. The other parts of a run
 	// have deadlines, which a foreign fault would make a correct system miss.
 	isOpen bool
@@ -129,7 +143,7 @@ func (b *brancher) hasBranched() bool { return b.taken.Load() > 0 }
 func (b *brancher) nextTime() (_ world.Time, ok bool) {
 	next, ok := b.source.Next()
 	if next.Relative {
-		return b.anchor.Add(next.At), ok && b.anchor != 0
+		return b.anchor.Add(next.At), ok && b.isAnchored
 	}
 	return world.Time(next.At), ok
 }
@@ -171,6 +185,7 @@ func (b *brancher) beginPart(step *StepRun) {
 	}
 	if !slices.ContainsFunc(b.record.steps, isLater) {
 		b.anchor = b.env.Now()
+		b.isAnchored = true
 	}
 }
 

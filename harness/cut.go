@@ -49,5 +49,28 @@ func (e *environment) runUntilCut(cond func() bool, limit world.Time) bool {
 	}
 }
 
-// isCut reports whether the clock has reached Config.CutAt.
-func (e *environment) isCut() bool { return e.cutAt > 0 && e.Now() >= e.cutAt }
+// isCut reports whether the clock has reached Config.CutAt, or the run has used up its aftermath.
+func (e *environment) isCut() bool {
+	if limit := e.aftermath; limit.events > 0 && (e.sim.Events() > limit.events || e.sim.BytesSent() > limit.bytes) {
+		return true
+	}
+	return e.cutAt > 0 && e.Now() >= e.cutAt
+}
+
+// A run continues after a violation, to show its effect on clients. A broken system may then exchange ever more
+// messages, until the process runs out of memory and the violation is lost. A simulated world of actors is
+// therefore cut after this many further events or bytes. Few whole runs have as many.
+const (
+	aftermathEventsMax = 1_000_000
+	aftermathBytesMax  = 256 << 20
+)
+
+// workLimit holds the totals of a simulated world's events and bytes at which its run is cut.
+type workLimit struct{ events, bytes uint64 }
+
+// beginAftermath bounds the work that follows a violation.
+func (e *environment) beginAftermath() {
+	if e.sim != nil {
+		e.aftermath = workLimit{events: e.sim.Events() + aftermathEventsMax, bytes: e.sim.BytesSent() + aftermathBytesMax}
+	}
+}

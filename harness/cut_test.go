@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/world"
 )
 
 // runWithTrace performs a run, and returns its summary and its trace.
@@ -41,4 +42,25 @@ func TestCutRunIsPrefix(t *testing.T) {
 	c.CutAt = whole.Times.FaultsStart.Add(10 * time.Millisecond)
 	early, _ := runWithTrace(t, c)
 	require.Equal(t, checker.INCONCLUSIVE, early.Verdict, "the checks after the cut have not passed")
+}
+
+// flooding is a toy that sends large messages without end once its monitor has failed the run.
+type flooding struct{ alarmed }
+
+func (s flooding) Extend(h *harness.Handle) harness.Extension {
+	flood := func(p world.Proc) error {
+		for payload := make([]byte, 1<<20); ; {
+			_, _ = p.Call(world.Addr{Node: 99}, payload, time.Millisecond)
+		}
+	}
+	check := func() error { return h.Await("flood", harness.DurationMax, flood) }
+	return harness.Extension{Monitor: s, Checks: []harness.Check{{At: harness.ClientsStarted, Run: check}}}
+}
+
+func TestWorkAfterViolationIsBounded(t *testing.T) {
+	t.Parallel()
+	s, err := harness.Run(harness.Config{System: flooding{alarmed{failure: "monitor"}}, Nemesis: "none"})
+	require.NoError(t, err)
+	require.Equal(t, checker.FAIL, s.Verdict)
+	require.Less(t, s.VirtualS, 1.0)
 }

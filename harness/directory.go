@@ -183,7 +183,7 @@ func (s *Summary) readSchedule(file string) error {
 		return err
 	}
 	if schedule != s.Schedule {
-		s.Config = s.Config.WithSchedule(schedule)
+		s.Config = s.withEditedPlan(schedule)
 		s.Edited = s.Schedule != ""
 		s.Schedule = schedule
 	}

@@ -120,6 +120,8 @@ type environment struct {
 	inspector *actorInspector
 	// cutAt is Config.CutAt.
 	cutAt world.Time
+	// aftermath is zero until a Monitor has reported a violation.
+	aftermath workLimit
 	// brancher interrupts each wait when a branch is due.
 	brancher *brancher
 	// onPoll is called at each step of waitWhile.

@@ -105,7 +105,7 @@ func (pl planner) generate(draft *Draft, result *plan) error {
 	draft.Schedule, draft.Episodes = nemesis.GenerateEpisodes(draft.Rand, draft.Families, c.Duration, stores, *opts)
 	seed := WorkloadSeed(c.Seed, c.Workload)
 	draft.Plan = draft.WithUnreliableNetwork(seed, draft.Families, c.Duration, *opts)
-	draft.Steps = ChooseSteps(pl.extension.Steps, draft.Families, seed)
+	draft.Steps = chooseSteps(pl.extension.Steps, draft.Families, seed)
 	if c.Unhealed {
 		draft.Steps = slices.DeleteFunc(draft.Steps, func(step nemesis.Step) bool { return step.Stage == nemesis.After })
 	}

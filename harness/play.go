@@ -230,6 +230,7 @@ func (p *player) poll() {
 	}
 	if p.violatedAt == 0 && p.verdict.violated() {
 		p.violatedAt = p.env.Now()
+		p.env.beginAftermath()
 	}
 	p.extension.Monitor.Poll()
 }

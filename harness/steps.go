@@ -100,10 +100,10 @@ func (k StepKind) IsPossible(families []nemesis.Family) bool {
 	return k.Unavailable == "" && k.isAllowed(isRequested)
 }
 
-// ChooseSteps returns the steps of a generated plan. seed is the run's WorkloadSeed. Each kind has a
+// chooseSteps returns the steps of a generated plan. seed is the run's WorkloadSeed. Each kind has a
 // random stream of its own, so adding a kind, or changing its frequency, leaves the other steps of a
 // seed unchanged.
-func ChooseSteps(kinds []StepKind, families []nemesis.Family, seed uint64) []nemesis.Step {
+func chooseSteps(kinds []StepKind, families []nemesis.Family, seed uint64) []nemesis.Step {
 	var during, loaded, first, free, last []nemesis.Step
 	for _, k := range kinds {
 		steps := k.generate(rand.New(rand.NewPCG(seed, xxhash.Sum64String(k.Name))), families)

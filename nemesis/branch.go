@@ -125,3 +125,6 @@ func (s Step) Until(superseded Superseded) Step {
 	s.superseded = superseded
 	return s
 }
+
+// IsSuperseded reports whether a branch has replaced the rest of the step.
+func (s Step) IsSuperseded() bool { return s.superseded != nil && s.superseded() }

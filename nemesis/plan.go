@@ -74,7 +74,7 @@ func (s Step) Allows(family string) bool {
 
 // Performs reports whether the step performs the action with the given number, counting from 1.
 func (s Step) Performs(action int) bool {
-	if s.superseded != nil && s.superseded() {
+	if s.IsSuperseded() {
 		return false
 	}
 	_, listed := slices.BinarySearch(s.Only, action)

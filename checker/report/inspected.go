@@ -236,6 +236,19 @@ func (d *Data) FailureMoment() Moment {
 	return m
 }
 
+// NoReturnMoment returns the moment just before the point of no return, on the node of FailureMoment. It
+// returns FailureMoment itself if that point is unknown, or is not known to be earlier.
+func (d *Data) NoReturnMoment() Moment {
+	failure := d.FailureMoment()
+	if d.Futures == nil {
+		return failure
+	}
+	if from, to := d.Futures.NoReturn(); from != 0 && to < failure.At {
+		return Moment{At: from, Node: failure.Node}
+	}
+	return failure
+}
+
 // wrongOp returns the operation of v that has the wrong response, or else its last one.
 func wrongOp(v *checker.Violation) *checker.Op {
 	for i := range v.Ops {

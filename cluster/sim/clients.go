@@ -45,7 +45,9 @@ func (c *Sim) WorkloadKV(
 	cl := c.ClientWith(caller, opts, habits)
 	routes := &router{sim: c, client: cl}
 	if c.cfg.Store.Txn {
-		return routedTxnKV{TxnKV: cluster.NewTxnKV(cl, p.Rand(), true /* mayCrash */, onStats), router: routes}
+		kv := cluster.NewTxnKV(cl, p.Rand(), true /* mayCrash */, onStats)
+		kv.OnReadBack = c.OnReadBack
+		return routedTxnKV{TxnKV: kv, router: routes}
 	}
 	kv := cluster.NewKV(cl, onStats)
 	kv.PageBytes = c.cfg.Store.ScanBytesMax

@@ -167,6 +167,7 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 		r.Cluster.UsedKeys = new(workloads.KeyRange())
 	}
 	r.Cluster.OnOutdatedAddress = r.Clients.CheckOutdatedCalls
+	r.Cluster.OnReadBack = r.Txns.CheckReadBack
 	r.Cluster.OnFailedRestart = func(node world.NodeID, crash string, err error) {
 		r.Fail("node %d does not start after a crash (%s): %v", node, crash, err)
 	}
@@ -210,6 +211,7 @@ type Details struct {
 func (sys system) AddToSummary(s *harness.Summary) {
 	r := sys.r
 	s.Reached = r.Observer.Reached
+	s.Counts = r.Observer.Counts()
 	if r.Config.Observe && s.Verdict == checker.FAIL {
 		s.SetMoments(slices.Clone(r.Observer.Moments))
 	}

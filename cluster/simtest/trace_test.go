@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
+	"ordeal/internal/xslices"
 )
 
 // traceOf performs a run that must pass, and returns its summary and trace.
@@ -86,4 +88,38 @@ func TestCutTraceIsPrefix(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, bytes.HasPrefix(wholeTrace, trace))
 	require.Less(t, len(trace), len(wholeTrace))
+}
+
+// TestBranchInStepKeepsPrefix checks the same for a branch in a step. The store must pass, although the
+// branch replaces the rest of that step with a fault of its own, and omits the next.
+func TestBranchInStepKeepsPrefix(t *testing.T) {
+	t.Parallel()
+	cfg := state.Config{
+		Workload: "register",
+		Seed:     3,
+		Duration: 100 * time.Millisecond,
+		Stores:   3,
+		Replicas: 3,
+		Regions:  3,
+		Clients:  2,
+		Schedule: "then contention seed(1)\nthen straggler seed(1)\n",
+	}
+	whole, wholeTrace := traceOf(t, cfg)
+	isStep := func(s harness.Stage) bool { return s.Step > 0 }
+	at := xslices.Find(whole.Stages, isStep).StartS + 1
+	cfg.Schedule += fmt.Sprintf("branch at %.3fs seed(9)\n+0s for 0.5s kill store(2)\n", at)
+	branch, trace := traceOf(t, cfg)
+	require.Equal(t, checker.OK, branch.Verdict, "%v", branch.Reasons)
+	require.Len(t, xslices.Filter(branch.Stages, isStep), 1)
+	require.Equal(t, "kill store(2)", branch.Faults[len(branch.Faults)-1].Fault)
+
+	h := cfg.Encode()
+	h.CutAt = branch.Times.Branches[0]
+	h.Trace = filepath.Join(t.TempDir(), "trace")
+	_, err := Execute(h)
+	require.NoError(t, err)
+	common, err := os.ReadFile(h.Trace)
+	require.NoError(t, err)
+	require.True(t, bytes.HasPrefix(wholeTrace, common))
+	require.True(t, bytes.HasPrefix(trace, common))
 }

@@ -12,11 +12,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/harness/ordealtest"
 	"ordeal/internal/failpoint"
 	"ordeal/internal/testutil"
+	"ordeal/world"
 )
 
 // TestPlainTestFindsMissingSync also replays the simulated run from another directory.
@@ -39,7 +41,51 @@ func TestPlainTestFindsMissingSync(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(replay[2], harness.ReportFile))
 	require.NoError(t, err)
 	require.Contains(t, string(page), "tiny v1.2.3")
+	requireBranchKeepsHistory(t, dir, replay[2])
 	requireCutKeepsHistory(t, dir, replay[2])
+}
+
+// requireBranchKeepsHistory replays a simulated server's run with a branch in the middle of its faults.
+// The operations before the branch must be those of the original run, to the nanosecond.
+func requireBranchKeepsHistory(t *testing.T, dir, runDir string) {
+	t.Helper()
+	summary, err := harness.ReadSummary(runDir)
+	require.NoError(t, err)
+	at := (summary.Times.FaultsStart + summary.Times.FaultsEnd) / 2
+	branchDir := t.TempDir()
+	require.NoError(t, harness.WriteSummary(branchDir, summary))
+	plan := fmt.Sprintf("%sbranch at %v seed(1)\n+0.1s for 0.1s pause all\n", summary.Schedule, time.Duration(at))
+	require.NoError(t, os.WriteFile(filepath.Join(branchDir, harness.ScheduleFile), []byte(plan), 0o644))
+	_, stdout, stderr := ordeal(t, dir, "replay", branchDir)
+
+	branchDir = filepath.Join(branchDir, harness.ReplayDir)
+	branch, err := harness.ReadSummary(branchDir)
+	require.NoError(t, err, stdout+stderr)
+	require.False(t, branch.Edited)
+	require.True(t, slices.ContainsFunc(branch.Faults, func(f harness.Fault) bool { return f.Fault == "pause all" }))
+	beforeWhole, afterWhole := returnsAround(t, runDir, at)
+	before, after := returnsAround(t, branchDir, at)
+	require.NotEmpty(t, before)
+	require.Equal(t, beforeWhole, before)
+	require.NotEqual(t, afterWhole, after)
+}
+
+// returnsAround returns the times at which the operations of a run have returned, before and after a time.
+func returnsAround(t *testing.T, runDir string, at world.Time) (before, after []world.Time) {
+	f, err := os.Open(filepath.Join(runDir, harness.HistoryFile))
+	require.NoError(t, err)
+	defer f.Close()
+	history, err := checker.ReadJSONL(f)
+	require.NoError(t, err)
+	var buffer checker.OpBuffer
+	for i := range history.Len() {
+		if op := history.At(i, &buffer); op.Return < at {
+			before = append(before, op.Return)
+		} else {
+			after = append(after, op.Return)
+		}
+	}
+	return before, after
 }
 
 // requireCutKeepsHistory replays a simulated server's run with a cut in the middle of its faults. Each

@@ -46,7 +46,7 @@ type Caller struct {
 func (r *Runner) Run(c Caller) {
 	only := r.step.Only
 	due := r.now()
-	for number := c.Index + 1; !c.Stopped(); number += c.Count {
+	for number := c.Index + 1; !c.Stopped() && !r.step.IsSuperseded(); number += c.Count {
 		if only != nil && (len(only) == 0 || number > only[len(only)-1]) {
 			return
 		}

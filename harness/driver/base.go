@@ -28,6 +28,10 @@ type baseComparison struct {
 	runs int
 	// failures is keyed by harness.Failure.Name.
 	failures map[string]*baseRecord
+	// samples holds the runs whose rates of events are compared.
+	samples []rateSample
+	// notes describes the result of that.
+	notes []string
 }
 
 // baseRecord is the history of one kind of failure.

@@ -188,6 +188,7 @@ func (m *caseMaker) observe(ctx context.Context, failed *harness.Summary) *witne
 	if err == nil && m.failure.In(again) {
 		m.spent += costOf(again)
 		again.Schedule = failed.Schedule // a process that has died leaves none
+		again.Futures = failed.Futures
 		failed = again
 	}
 	timeline, _ := timelineOf(failed) // startingTimelines has parsed the plan

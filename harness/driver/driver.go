@@ -81,9 +81,6 @@ type Driver struct {
 	Workers int
 	// Passes shrink the system's own options.
 	Passes []ShrinkPass
-	// Traits, if not nil, describes the plan of a simulated run without performing it, so that a
-	// search can prefer the runs that reach rare states.
-	Traits func(harness.Config) Traits
 	// States describes the states that Summary.Reached counts, by name.
 	States map[string]string
 	// Suffix is appended to the names of the runs' directories.

@@ -129,7 +129,8 @@ func (d commandLine) defineSearchFlags(fs *flag.FlagSet) {
 			"'{check: stale read, fault: partition}', and exclude them from the exit code; may be repeated",
 		d.addKnown)
 	fs.StringVar(&d.BaseRevision, "base", "",
-		"fail only for failures that this `revision` does not have, such as origin/main, and list the others")
+		"fail only for failures that this `revision` does not have, such as origin/main, and list the others; "+
+			"also list the kinds of events whose rates differ")
 	fs.StringVar(&d.casesPath, "cases", CasesDir,
 		"`directory` or file of the cases that run first, as regression tests; an empty value skips them")
 	DefineFlag(fs, "for", time.Duration(0),

@@ -31,6 +31,11 @@ func (d replayer) replayObserved(ctx context.Context) (_ checker.Verdict, err er
 		return "", harness.Usagef("the nodes of this run are not in simulated processes of their own, so no debugger " +
 			"can hold them; start this program's replay under `dlv exec` instead")
 	}
+	if f.debugs && f.at == "" {
+		if err := d.locateNoReturn(ctx); err != nil {
+			return "", err
+		}
+	}
 	observed, err := d.observedBuild(ctx)
 	if err != nil {
 		return "", err
@@ -67,6 +72,23 @@ func (d replayer) replayObserved(ctx context.Context) (_ checker.Verdict, err er
 	result, verdict := d.compare(s)
 	d.printAgreement(result)
 	return verdict, nil
+}
+
+// locateNoReturn prints the point of no return of the recorded run, and first searches it if necessary.
+func (d replayer) locateNoReturn(ctx context.Context) error {
+	s := d.recorded
+	if s.Futures == nil && hasFutures(s) && !s.Edited && !d.verifier().hasChanged(s) {
+		d.Console.Line("searching the point of no return in up to %d runs (-at=%s skips this)", futuresMax, atFailure)
+		s.Config = d.withUnrecorded(s.Config)
+		s.RunDir = d.ReplayPath
+		if err := d.findNoReturn(ctx, s); err != nil {
+			return err
+		}
+	}
+	if s.Futures != nil {
+		d.Console.Line("%s", Wrap("point of no return: "+s.Futures.String(), lineWidth, 2 /* indent */))
+	}
+	return nil
 }
 
 // observedBuild returns the driver for an observed run. A seed belongs to one build, so that is the recorded
@@ -168,7 +190,7 @@ func (d replayer) runWithDebugger(ctx context.Context, on *Driver, c harness.Con
 	if moment.Crash && !d.Captures {
 		session.Break = cmp.Or(session.Break, crashLocation)
 	}
-	if d.inspect.at == "" && d.Captures {
+	if (d.inspect.at == "" || d.inspect.at == atFailure) && d.Captures {
 		moment.At = max(0, moment.At.Add(-noticeDelayMax))
 	}
 

@@ -27,11 +27,14 @@ const (
 	debugCommand  = "debug"
 )
 
+// atFailure is the value of -at for the moment just before the failure.
+const atFailure = "failure"
+
 // inspectFlags holds the flags with which a replay observes more, and those of the command debug.
 type inspectFlags struct {
 	// debugs is set for the command debug.
 	debugs bool
-	// at is the number of a step or a time, or "".
+	// at is the number of a step, a time, atFailure or "".
 	at string
 	// node, breakAt and listen select the node, the location and the address of a debugger; each may be "".
 	node, breakAt, listen string
@@ -58,7 +61,8 @@ func (d commandLine) defineInspectFlags(names []string) {
 			f.prints = append(f.prints, print)
 			return err
 		})
-	all.StringVar(&f.at, "at", "", "`moment` at which to begin: the number of a step of the report, or a time such as 11.3s")
+	all.StringVar(&f.at, "at", "", "`moment` at which to begin: the number of a step of the report, a time such as 11.3s, or "+
+		atFailure)
 	all.StringVar(&f.capture, "capture", "", "write the packets between simulated servers to this `file`, for Wireshark")
 	all.StringVar(&f.node, "node", "", "`name` of the node to debug; the default is the one that the step concerns")
 	all.StringVar(&f.breakAt, "break", "", "continue from that moment until the node reaches this `location`, "+
@@ -132,7 +136,7 @@ func wouldLoseData(path string) bool {
 }
 
 // chosenMoment returns the moment that the flags select. Without -at, print statements begin with the run, and
-// a debugger stops just before the failure.
+// a debugger stops at the point of no return, or else just before the failure.
 func (d replayer) chosenMoment() (m report.Moment, err error) {
 	f := &d.inspect
 	page, err := harness.ReadReportData(d.ReplayPath)
@@ -148,16 +152,19 @@ func (d replayer) chosenMoment() (m report.Moment, err error) {
 	at, notTime := time.ParseDuration(f.at)
 	switch {
 	case f.at == "" && !f.debugs:
-	case f.at == "" && failure.At == 0:
+	case (f.at == "" || f.at == atFailure) && failure.At == 0:
 		return m, harness.Usagef("the run in %s has no failure with a known time; choose a time with -at", d.ReplayPath)
 	case f.at == "":
+		m = page.NoReturnMoment()
+	case f.at == atFailure:
 		m = failure
 	case notStep == nil && step != 0:
 		if m, err = page.StepMoment(step); err != nil {
 			return m, harness.Usagef("-at=%d %w; for a time, add its unit: -at=%[1]ds", step, err)
 		}
 	case notTime != nil || at < 0 || (hasRecords(d.recorded) && at.Seconds() > d.recorded.VirtualS):
-		return m, harness.Usagef("-at=%s: want the number of a step, or a time from 0s to %.3fs", f.at, d.recorded.VirtualS)
+		return m, harness.Usagef("-at=%s: want the number of a step, a time from 0s to %.3fs, or %s",
+			f.at, d.recorded.VirtualS, atFailure)
 	default:
 		m = report.Moment{At: world.Time(at), Node: failure.Node}
 	}

@@ -92,9 +92,7 @@ func TestPanicsAroundRunsKeepVerdict(t *testing.T) {
 		}
 		return nil
 	})
-	d.Traits = func(harness.Config) driver.Traits { panic("planted in the traits") }
 	d.Passes = []driver.ShrinkPass{{Parts: func(harness.Config) int { panic("planted in a pass") }}}
 	require.Equal(t, driver.ExitFail, d.Main([]string{"-until-fail"}), out)
-	require.Contains(t, out.String(), "planted in the traits")
 	require.Contains(t, out.String(), "shrinking failed: internal error in the harness: panic: planted in a pass")
 }

@@ -31,10 +31,8 @@ type Results struct {
 // A Series follows the runs of a search, and can thereby continue it in a later process. Its methods
 // are never called concurrently. A run is identified by its workload and its seed.
 type Series interface {
-	// IsDone reports whether an earlier search has performed or passed over a run.
+	// IsDone reports whether an earlier search has performed a run.
 	IsDone(c harness.Config) bool
-	// PassOver records that the search will not perform a run, because others promise more.
-	PassOver(c harness.Config)
 	// Record is called once a run has been added to the Results. f is its finding, or nil if the run
 	// is OK. If Record removes the directory of the run, it must clear s.RunDir. An error ends the
 	// search.
@@ -45,8 +43,6 @@ type Series interface {
 type noSeries struct{}
 
 func (noSeries) IsDone(harness.Config) bool { return false }
-
-func (noSeries) PassOver(harness.Config) {}
 
 func (noSeries) Record(context.Context, *harness.Summary, *Finding) error { return nil }
 
@@ -137,7 +133,11 @@ func (s *search) run(ctx context.Context) error {
 	if ends, err := s.runOpening(ctx); err != nil || ends {
 		return err
 	}
-	return s.runSeeds(ctx)
+	if err := s.runSeeds(ctx); err != nil {
+		return err
+	}
+	s.comparison.notes = s.compareRates(ctx)
+	return nil
 }
 
 // runOpening performs the run of Opening, and reports whether the search ends with it.
@@ -192,7 +192,7 @@ func (s *search) runSeeds(ctx context.Context) error {
 			last = sum // the other runs are canceled first, since they would delay the replay
 			return false
 		}
-		selector.learn(sum)
+		s.sampleRates(sum)
 		addErr = s.add(ctx, sum)
 		return addErr == nil && !ends
 	})

@@ -94,7 +94,7 @@ func (s *search) printOutcome(
 
 // notes returns lines about the cases and the unavailable faults, and one line for each -known flag.
 func (s *search) notes() []string {
-	lines := slices.Concat(s.caseNotes, s.omissions, s.printer().describeUnavailable(s.unavailable))
+	lines := slices.Concat(s.caseNotes, s.omissions, s.printer().describeUnavailable(s.unavailable), s.comparison.notes)
 	for _, name := range s.knownFlags {
 		if s.matches[name] == 0 {
 			lines = append(lines, "known failure: "+name+": never matched")

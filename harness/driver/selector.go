@@ -2,7 +2,6 @@ package driver
 
 import (
 	"cmp"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -21,37 +20,23 @@ import (
 //  1. The group of workloads that has had the fewest runs. The key-value workloads form one group,
 //     because they run nearly the same code of a server. Every other workload has an interface of
 //     its own, and is a group of its own.
-//  2. The most promising of the group's next few candidates. A candidate is a workload with a seed,
-//     and its plan costs far less to compute than its run; see rewardModel.
+//  2. The workload of that group that has had the fewest runs, with its next seed.
 //  3. The companions, if the system can run several workloads on one cluster.
 //
-// Only the second choice depends on the results of runs, and thus on the order in which they finish.
-// A search of a system without Driver.Traits therefore always selects the same runs.
-const (
-	// candidatesPerRun is the number of candidates that compete for a run.
-	candidatesPerRun = 8
-	// One run in exploreOdds is the next candidate whatever its score, since a bug may need no rare
-	// state.
-	exploreOdds = 4
-	// One run in soloOdds has no companions, because some bugs need a system that is idle at times.
-	soloOdds = 5
-	// selectorStream separates the selector's random numbers from others of the first seed.
-	selectorStream = 0x73656c
-)
+// No choice depends on the result of a run, so a search performs the same runs on any number of cores.
+
+// One run in soloOdds has no companions, because some bugs need a system that is idle at times.
+const soloOdds = 5
 
 // selector is the state of that selection. It is not safe for concurrent use.
 type selector struct {
 	*Driver
-	// series has the runs of earlier searches, and learns of the candidates that are passed over.
+	// series has the runs of earlier searches.
 	series Series
 	// sources has an element for each of Driver.Workloads, in the same order.
 	sources []*seedSource
 	// groups partitions the sources.
 	groups []*workloadGroup
-	// model is nil if candidates are not scored.
-	model *rewardModel
-	// rng decides which runs explore, and which objective each other run pursues.
-	rng *rand.Rand
 }
 
 // seedSource offers the seeds of one workload in ascending order.
@@ -60,7 +45,7 @@ type seedSource struct {
 	workload string
 	// group is the group that the workload belongs to.
 	group *workloadGroup
-	// offered counts the seeds that have been candidates, up to Flags.Seeds.
+	// offered counts the seeds that have been run or skipped, up to Flags.Seeds.
 	offered int
 	// selected is set once the workload has had a run.
 	selected bool
@@ -85,7 +70,7 @@ func (d *Driver) Configs(yield func(harness.Config) bool) { newSelector(d, noSer
 
 // newSelector returns a selector that omits the runs that series has done.
 func newSelector(d *Driver, series Series) *selector {
-	s := &selector{Driver: d, series: series, rng: rand.New(rand.NewPCG(d.Seed, selectorStream))}
+	s := &selector{Driver: d, series: series}
 	keyValue := new(workloadGroup)
 	for _, name := range d.Workloads() {
 		group := new(workloadGroup)
@@ -98,10 +83,6 @@ func newSelector(d *Driver, series Series) *selector {
 		source := &seedSource{workload: name, group: group}
 		group.members = append(group.members, source)
 		s.sources = append(s.sources, source)
-	}
-	// A user who gives a schedule or repeats each seed has asked for certain runs.
-	if d.Traits != nil && d.IsOpenEnded() && d.Schedule == "" && d.repetitions == 1 {
-		s.model = newRewardModel()
 	}
 	return s
 }
@@ -121,14 +102,14 @@ func (s *selector) configs(yield func(harness.Config) bool) {
 		return s.For > 0 && time.Since(began) >= s.For && !incomplete
 	}
 	for sources := s.nextSources(); sources != nil; sources = s.nextSources() {
-		best, found := s.bestCandidate(sources)
+		next, found := s.nextCandidate(sources)
 		if !found {
 			continue // an earlier search has done the remaining seeds of these sources
 		}
-		best.source.selected = true
-		best.source.group.runs++
+		next.source.selected = true
+		next.source.group.runs++
 		for n := range s.repetitions {
-			if !yield(repetition(best.config, n)) || expired() {
+			if !yield(repetition(next.config, n)) || expired() {
 				return
 			}
 		}
@@ -170,40 +151,6 @@ func (s *selector) hasSeeds(source *seedSource) bool { return source.offered < s
 type offer struct {
 	config harness.Config
 	source *seedSource
-}
-
-// bestCandidate returns the most promising of the next candidates of the sources, and passes over the
-// others. It returns false if the sources have no candidate left.
-//
-// A plan with the trait Reserved is selected if and only if it is the first candidate. Such plans
-// thus have the same share of the runs as of the seeds.
-func (s *selector) bestCandidate(sources []*seedSource) (best offer, found bool) {
-	best, found = s.nextCandidate(sources)
-	if !found || s.model == nil || !s.model.isTrained() || xrand.OneIn(s.rng, exploreOdds) {
-		return best, found
-	}
-	traits := s.traitsOf(best.config)
-	if traits[Reserved] > 0 {
-		return best, true
-	}
-
-	weights := s.model.chooseWeights(s.rng)
-	bestScore := weights.score(traits)
-	for range candidatesPerRun - 1 {
-		other, found := s.nextCandidate(sources)
-		if !found {
-			break
-		}
-		loser := other
-		traits := s.traitsOf(other.config)
-		if score := weights.score(traits); score > bestScore && traits[Reserved] == 0 {
-			loser = best
-			best = other
-			bestScore = score
-		}
-		s.series.PassOver(loser.config)
-	}
-	return best, true
 }
 
 // nextCandidate returns the next run that the series has not done. The sources take turns. It returns
@@ -259,28 +206,4 @@ func (s *selector) companions(main *seedSource, seed uint64) (names []string) {
 		taken = left[0]
 		names = append(names, taken.Name)
 	}
-}
-
-// learn adds the outcome of a selected run.
-func (s *selector) learn(sum *harness.Summary) {
-	if s.model != nil {
-		s.model.add(s.traitsOf(sum.Config), goalsOf(sum))
-	}
-}
-
-// traitsOf returns the traits of a run's plan, with its workload as one of them. If Driver.Traits
-// panics, it prints the error and returns only the workload.
-func (s *selector) traitsOf(c harness.Config) Traits {
-	traits := Traits{"workload " + c.Workload: 1}
-	if err := s.addPlanTraits(traits, c); err != nil {
-		s.Console.Line("ordeal: plan %s seed %d: %v", c.Workload, c.Seed, err)
-	}
-	return traits
-}
-
-// addPlanTraits adds the result of Driver.Traits to traits, or returns its panic.
-func (s *selector) addPlanTraits(traits Traits, c harness.Config) (err error) {
-	defer harness.RecoverInternal(&err)
-	maps.Copy(traits, s.Traits(c))
-	return nil
 }

@@ -24,8 +24,10 @@ import (
 const retryFactor = 4
 
 // ShrinkAndPrint shrinks a failed run with the budget of -shrink, and prints the size and the steps of
-// the result. With the same budget again, it makes the case of the failure. It returns the smaller run, or
-// else s. It does nothing if that budget is 0 or the run has not failed. Errors are printed instead of
+// the result. It searches the point of no return, and makes the case of the failure with the same budget
+// again. It returns the smaller run, or else s.
+//
+// It does nothing if that budget is 0 or the run has not failed. Errors are printed instead of
 // returned, so that they do not hide the verdict.
 func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harness.Summary {
 	if d.shrinkBudget == 0 || s.Verdict != checker.FAIL || ctx.Err() != nil {
@@ -69,6 +71,7 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harnes
 	if s.RunDir == "" || ctx.Err() != nil {
 		return small
 	}
+	d.printNoReturn(ctx, small)
 	switch _, err := d.verifier().makeAndSaveCase(ctx, s, small, d.shrinkBudget); {
 	case err == nil:
 		fmt.Fprintln(w, "case:", filepath.Join(s.RunDir, harness.CaseFile))

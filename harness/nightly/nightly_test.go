@@ -363,7 +363,7 @@ func TestStateIsBounded(t *testing.T) {
 	}
 	require.Len(t, s.NightlyRuns, results.NightlyRunsMax)
 	for i := range uint64(512) {
-		s.PassOver(harness.Config{Workload: "register", Seed: i ^ 7})
+		s.markDone(harness.Config{Workload: "register", Seed: i ^ 7})
 	}
 	require.Empty(t, s.Done["register"].Ahead)
 	require.Equal(t, uint64(512), s.Done["register"].Next)

@@ -236,10 +236,7 @@ func (s *shard) step(c harness.Config) uint64 { return (c.Seed - s.First) / uint
 // IsDone implements driver.Series.
 func (s *shard) IsDone(c harness.Config) bool { return s.Done[c.Workload].Contains(s.step(c)) }
 
-// PassOver implements driver.Series.
-func (s *shard) PassOver(c harness.Config) { s.markDone(c) }
-
-// markDone records that a run has finished, or was passed over.
+// markDone records that a run has finished.
 func (s *shard) markDone(c harness.Config) { s.Done[c.Workload] = s.Done[c.Workload].With(s.step(c)) }
 
 // Record implements driver.Series. It saves the state when that is due, and then removes the directory

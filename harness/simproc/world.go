@@ -143,6 +143,9 @@ func (w *World) TraceHash() uint64 { return w.trace.Sum64() }
 // Turns returns the total number of turns executed.
 func (w *World) Turns() uint64 { return w.turns }
 
+// Packets returns the total number of packets sent.
+func (w *World) Packets() uint64 { return w.sent }
+
 // ProcessorTime returns the processor time of the processes that have ended, and of the world's own
 // work between their turns.
 func (w *World) ProcessorTime() time.Duration { return w.processorTime }

@@ -47,7 +47,10 @@ type Bus struct {
 // anyTopic is implemented by a pointer to any Topic.
 type anyTopic interface {
 	onAny(wanted func() bool, f func(event any))
+	count(n *uint64)
 }
+
+func (t *Topic[E]) count(n *uint64) { t.On(func(E) { *n++ }) }
 
 func (t *Topic[E]) onAny(wanted func() bool, f func(event any)) {
 	t.On(func(e E) {
@@ -68,6 +71,24 @@ func OnAll(topics any, wanted func() bool, f func(event any)) {
 	for i := range v.NumField() {
 		if field := v.Field(i); field.Kind() == reflect.Struct && field.CanInterface() {
 			OnAll(field.Addr().Interface(), wanted, f)
+		}
+	}
+}
+
+// CountAll counts the events of all topics in the struct that topics points to, including those of its nested
+// structs. For each topic, it calls counter with the name of its field, and increments the result for each
+// event.
+func CountAll(topics any, counter func(name string) *uint64) {
+	v := reflect.ValueOf(topics).Elem()
+	for i := range v.NumField() {
+		field := v.Field(i)
+		if field.Kind() != reflect.Struct || !field.CanInterface() {
+			continue
+		}
+		if topic, ok := field.Addr().Interface().(anyTopic); ok {
+			topic.count(counter(v.Type().Field(i).Name))
+		} else {
+			CountAll(field.Addr().Interface(), counter)
 		}
 	}
 }

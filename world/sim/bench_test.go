@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -122,7 +123,7 @@ func (c *counter) Position() uint64 { return c.n }
 func BenchmarkQueue(b *testing.B) {
 	var q queue
 	var ev event
-	rng := newStream(1, "bench")
+	rng := rand.New(newSource(1, "bench"))
 	for range 1000 {
 		q.push(at(xrand.Between(rng, 0, time.Second)), &ev)
 	}

@@ -58,7 +58,6 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 	d.OpenDebugBuild = func(ctx context.Context) (harness.Executor, error) {
 		return newDebugPool(ctx, d.Console, options.Bug != "")
 	}
-	d.Traits = simtest.Traits
 	d.States = map[string]string{}
 	for _, s := range clustersim.States() {
 		d.States[s.Name] = s.About

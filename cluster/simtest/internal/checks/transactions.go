@@ -195,3 +195,14 @@ func (tx *Transactions) FinishGarbage() {
 		tx.Observer.Invariants.CheckCollected(points.GetGcSafePoint())
 	})
 }
+
+var checkReadBack = state.PhaseCheck("latest read misses a committed write",
+	"A read at the maximum timestamp sees a committed write, even if its key is still locked.")
+
+// CheckReadBack implements cluster.TxnKV.OnReadBack.
+func (tx *Transactions) CheckReadBack(key []byte, missed bool) {
+	tx.CountChecks(checkReadBack, 1)
+	if missed {
+		tx.Violate(checkReadBack, "a read of %q at the maximum timestamp has missed a committed write", key)
+	}
+}

@@ -51,6 +51,8 @@ type Observer struct {
 	Timeline *timeline
 	// Reached counts how often the run reached each coverage state.
 	Reached map[string]uint64
+	// counts holds the result of Counts.
+	counts *eventCounts
 	// KeepsMoments is Config.Observe.
 	KeepsMoments bool
 	// Moments holds the latest times at which states were reached, if KeepsMoments is set.
@@ -85,6 +87,7 @@ func NewObserver(w *sim.World, regions int) *Observer {
 	ob.Invariants.WatchDisks(w.Commits)
 	ob.Members = ob.Invariants.NewChild(pdNames, &ob.PDs.Bus)
 	ob.subscribe()
+	ob.counts = countEvents(ob.Stores, ob.PDs)
 	return ob
 }
 

@@ -141,6 +141,7 @@ func (s *Executor) Run(ctx context.Context, t harness.Config) (*harness.Summary,
 	// The guest cannot know these values.
 	traceHash, turns := host.Trace()
 	r.Events = turns
+	r.Counts = map[string]uint64{"packets": w.Packets()}
 	if turns > 0 { // an internal error may end the run before its trace
 		r.TraceHash = fmt.Sprintf("%016x", traceHash)
 	}

@@ -1,0 +1,96 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness"
+	"ordeal/harness/driver"
+	"ordeal/internal/testutil"
+)
+
+// A bug in code that few runs reach is found late or never. Each kind of event of the store and PD must
+// therefore occur in reachPercentMin of the runs of each API. If a kind fails the test, give it a setting, a
+// fault or a step that creates its demand.
+
+const (
+	reachPercentMin = 5
+	// reachRuns is the number of runs of each API. With fewer, chance would decide about many kinds.
+	reachRuns = 400
+)
+
+// reachAPIs lists the workloads of each API, and the kinds that belong to the other one.
+var reachAPIs = []struct {
+	name      string
+	workloads []string
+	foreign   []string
+}{
+	{name: "transactions", workloads: []string{"txn"}},
+	{
+		name:      "raw",
+		workloads: []string{"register", "scan", "churn", "batch"},
+		foreign: []string{
+			"request to PD tso", "store event GarbageRemoved", "store event GarbageScanned", "store event TxnApplied",
+			"store event TxnRead",
+		},
+	},
+}
+
+// impossibleKinds lists the topics on which a correct store never publishes. The last three belong to PD.
+var impossibleKinds = []string{
+	"store event Inconsistent", "store event Fenced", "store event LeaderMessage", "store event LeaderReplied",
+}
+
+// rareKinds lists the kinds that are known to miss the goal, or to be too close to it. Add none.
+var rareKinds = []string{
+	"state leader-removed",
+}
+
+// shortfalls describes each kind that too few of the runs have. reached counts the runs by their kinds.
+func shortfalls(reached map[string]int, runs int, exempt []string) (lines []string) {
+	for _, kind := range slices.Sorted(maps.Keys(reached)) {
+		// PD's members have the topics of a store too, and use only some of them.
+		isUnusedTopic := strings.HasPrefix(kind, "PD event ") && reached[kind] == 0
+		if 100*reached[kind] < reachPercentMin*runs && !isUnusedTopic && !slices.Contains(exempt, kind) {
+			lines = append(lines, fmt.Sprintf("%s: %d of %d runs", kind, reached[kind], runs))
+		}
+	}
+	return lines
+}
+
+func TestShortfalls(t *testing.T) {
+	t.Parallel()
+	reached := map[string]int{"state a": 5, "state b": 4, "state c": 0, "state d": 0, "PD event E": 0, "PD event F": 1}
+	require.Equal(t, []string{"PD event F: 1 of 100 runs", "state b: 4 of 100 runs", "state c: 0 of 100 runs"},
+		shortfalls(reached, 100, []string{"state d"}))
+}
+
+func TestRunsReachEveryKindOfEvent(t *testing.T) {
+	testutil.OnlyLong(t)
+	for _, api := range reachAPIs {
+		code, stdout, stderr := ordeal(t, t.TempDir(), "run", "-nemesis=all", "-json", "-keep=0", "-shrink=0",
+			"-workload="+strings.Join(api.workloads, ","), fmt.Sprint("-seeds=", reachRuns/len(api.workloads)))
+		require.Equal(t, driver.ExitOK, code, stderr)
+
+		reached := map[string]int{}
+		for line := range strings.Lines(stdout) {
+			var s harness.Summary
+			require.NoError(t, json.Unmarshal([]byte(line), &s))
+			for kind, n := range s.EventCounts() {
+				reached[kind] += int(min(n, 1))
+			}
+		}
+		for _, kind := range rareKinds {
+			t.Logf("%s: %s: %d of %d runs", api.name, kind, reached[kind], reachRuns)
+		}
+		if lines := shortfalls(reached, reachRuns, slices.Concat(api.foreign, impossibleKinds, rareKinds)); len(lines) > 0 {
+			t.Errorf("%s: fewer than %d%% of the runs have:\n%s", api.name, reachPercentMin, strings.Join(lines, "\n"))
+		}
+	}
+}

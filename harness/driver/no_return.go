@@ -1,0 +1,173 @@
+package driver
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/harness"
+	"ordeal/harness/cases"
+	"ordeal/internal/xslices"
+	"ordeal/world"
+)
+
+// A failure is often detected long after its cause. The cause lies at the point of no return: the time from
+// which on every future of the run fails. A future is a branch without faults; see harness.Summary.BranchAt.
+//
+// One future that escapes proves that the point is later, whereas one that fails may have been unlucky. The
+// search therefore keeps the latest escape, and the earliest time after it at which futures have failed:
+//
+//  1. It goes back from the failure by growing distances, until a future escapes.
+//  2. It narrows the period between the two times, and repeats the later one as it does so.
+//  3. It confirms the result. An escape moves the period forward, and the search resumes.
+//  4. It tries a few earlier times, which show whether the failure was likely before.
+
+const (
+	// futuresMax bounds the runs of one search.
+	futuresMax = 30
+	// futuresPerBatch is the number of futures that are performed at a time. It does not depend on the
+	// machine, so neither does the result.
+	futuresPerBatch = 2
+	// noReturnPrecision is the length to which the period is narrowed, and the first distance from the failure.
+	noReturnPrecision = 10 * time.Millisecond
+	// distanceGrowth is the factor between two distances from the failure.
+	distanceGrowth = 10
+	// earliestFuture is the earliest time of a future.
+	earliestFuture = world.Time(time.Millisecond)
+	// A time must have had trustedFailures before the period is narrowed further, and confirmedFailures in the
+	// end.
+	trustedFailures   = 2
+	confirmedFailures = 4
+)
+
+// nextFutures returns the times of the next futures, the most urgent first, or nil if the point of no return
+// has been found.
+func nextFutures(f *report.Futures) (times []world.Time) {
+	from, to := f.NoReturn()
+	// The failure itself needs no confirmation.
+	failures := confirmedFailures
+	if to < f.FailedAt {
+		failures = xslices.Count(f.Tried, func(future report.Future) bool {
+			return to <= future.At && future.At <= to.Add(noReturnPrecision)
+		})
+	}
+	switch isNarrow := to.Sub(from) <= noReturnPrecision; {
+	case isNarrow:
+		return slices.Repeat([]world.Time{to}, max(0, confirmedFailures-failures))
+	case from == 0:
+		distance := max(noReturnPrecision, distanceGrowth*f.FailedAt.Sub(to))
+		return slices.Compact([]world.Time{before(f, distance), before(f, distanceGrowth*distance)})
+	case failures < trustedFailures:
+		return []world.Time{to, divide(f, from, to, 1.0/2)}
+	}
+	return []world.Time{divide(f, from, to, 1.0/3), divide(f, from, to, 2.0/3)}
+}
+
+// before returns the time of a future that precedes the failure by a distance, or else the earliest one.
+func before(f *report.Futures, distance time.Duration) world.Time {
+	return max(earliestFuture, f.FailedAt.Add(-distance))
+}
+
+// divide returns the time at a fraction of a period. A cause is more likely to be close to the failure, so the
+// scale is logarithmic in the distance from it.
+func divide(f *report.Futures, from, to world.Time, fraction float64) world.Time {
+	far := float64(f.FailedAt.Sub(from))
+	near := max(float64(f.FailedAt.Sub(to)), float64(noReturnPrecision)/2)
+	return before(f, time.Duration(far*math.Pow(near/far, fraction)).Round(time.Microsecond))
+}
+
+// earlierFutures returns the times of the futures that complete the chart.
+func earlierFutures(f *report.Futures) (times []world.Time) {
+	from, _ := f.NoReturn()
+	if from == 0 {
+		return nil
+	}
+	for _, lead := range []time.Duration{0, 10 * noReturnPrecision, 100 * noReturnPrecision} {
+		if at := from.Add(-lead); at >= earliestFuture {
+			times = append(times, at, at)
+		}
+	}
+	return times
+}
+
+// hasFutures reports whether the point of no return of a run can be searched: it has failed at a known time,
+// and can be repeated exactly.
+func hasFutures(s *harness.Summary) bool {
+	isExact := !s.Config.Wall && s.TraceHash != "" && s.Divergence == ""
+	return s.Verdict == checker.FAIL && isExact && s.Times.Failure > earliestFuture
+}
+
+// searchFutures returns futures of a run that show its point of no return. hasFutures must hold for the run.
+func (d *Driver) searchFutures(ctx context.Context, s *harness.Summary) (_ *report.Futures, err error) {
+	defer harness.RecoverInternal(&err)
+	defer d.Console.done()
+	f := &report.Futures{FailedAt: s.Times.Failure}
+	try := func(times []world.Time) {
+		times = times[:min(len(times), futuresMax-len(f.Tried))]
+		var results []report.Future
+		results, err = d.tryFutures(ctx, s, times, uint64(len(f.Tried)+1))
+		f.Tried = append(f.Tried, results...)
+		d.Console.Status("searching the point of no return: " + plural(len(f.Tried), "run"))
+	}
+	for times := nextFutures(f); len(times) > 0 && len(f.Tried) < futuresMax && err == nil; times = nextFutures(f) {
+		try(times[:min(len(times), futuresPerBatch)])
+	}
+	if err == nil {
+		try(earlierFutures(f))
+	}
+	return f, err
+}
+
+// tryFutures performs a future of a run at each of the times, with consecutive seeds. It returns them in
+// that order.
+func (d *Driver) tryFutures(
+	ctx context.Context, s *harness.Summary, times []world.Time, firstSeed uint64,
+) ([]report.Future, error) {
+	futures := make([]report.Future, len(times))
+	configs := make([]harness.Config, len(times))
+	for i, at := range times {
+		futures[i].At = at
+		configs[i] = withoutFiles(s.BranchAt(at, firstSeed+uint64(i)))
+	}
+	var internal error
+	err := d.Each(ctx, slices.Values(configs), func(i int, result *harness.Summary) bool {
+		futures[i].Fails = cases.IDOf(s).In(result)
+		if result.Kind == harness.KindInternal { // such a run has not escaped
+			internal = fmt.Errorf("%w in the branch at %v: %s", harness.ErrInternal, times[i], result.Reasons[0])
+		}
+		return internal == nil
+	})
+	return futures, cmp.Or(err, internal, ctx.Err())
+}
+
+// findNoReturn searches the point of no return of a run for which hasFutures holds, and adds it to the run's
+// summary and files.
+func (d *Driver) findNoReturn(ctx context.Context, s *harness.Summary) error {
+	futures, err := d.searchFutures(ctx, s)
+	if err != nil {
+		return fmt.Errorf("search the point of no return: %w", err)
+	}
+	s.Futures = futures
+	if s.RunDir == "" {
+		return nil
+	}
+	reportErr := harness.UpdateReport(s.RunDir, func(page *report.Data) { page.Futures = futures })
+	return cmp.Or(harness.WriteSummary(s.RunDir, s), reportErr)
+}
+
+// printNoReturn calls findNoReturn if the run allows that, and prints the result or the error.
+func (d *Driver) printNoReturn(ctx context.Context, s *harness.Summary) {
+	if !hasFutures(s) {
+		return
+	}
+	if err := d.findNoReturn(ctx, s); err == nil {
+		fmt.Fprintln(d.Stdout, Wrap("point of no return: "+s.Futures.String(), lineWidth, 2 /* indent */))
+	} else if ctx.Err() == nil {
+		fmt.Fprintln(d.Stdout, err)
+	}
+}
