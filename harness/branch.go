@@ -42,14 +42,17 @@ func (l *BranchList) Take() nemesis.Step {
 	return branch
 }
 
-// CutBranches returns c without the branches of its Schedule, and those branches. It returns none of a
-// Schedule that is invalid.
+// CutBranches returns c without the branches of its Schedule, and those branches. What remains of a
+// given plan has its canonical text, to which branches can be appended. It returns c itself if the Schedule
+// is invalid.
 func (c Config) CutBranches() (Config, BranchList) {
 	plan, err := nemesis.ParsePlan(c.Schedule)
 	if err != nil {
 		return c, nil
 	}
-	c.Schedule, _ = nemesis.CutBranches(c.Schedule)
+	if c.Schedule, _ = nemesis.CutBranches(c.Schedule); c.Schedule != "" {
+		c.Schedule = plan.Trunk().String()
+	}
 	return c, plan.Branches()
 }
 
@@ -92,15 +95,15 @@ func (s *Summary) BranchAt(at world.Time, seed uint64) Config {
 
 // withEditedPlan returns the configuration of s with another plan, which must be valid. If only the branches
 // differ, a generated plan stays a generated one, so that the run is the same up to the first branch.
-func (s *Summary) withEditedPlan(edited string) Config {
+func (s *Summary) withEditedPlan(edited string) (_ Config, onlyBranches bool) {
 	trunk, branches := nemesis.CutBranches(edited)
 	if recorded, _ := nemesis.CutBranches(s.Schedule); trunk != recorded || recorded == "" {
-		return s.Config.WithSchedule(edited)
+		return s.Config.WithSchedule(edited), false
 	}
 	c, _ := s.Config.CutBranches()
 	c.Schedule += branches
 	c.CutAt = 0
-	return c
+	return c, true
 }
 
 // branchKind describes a branch among the steps of a run.
@@ -168,11 +171,12 @@ func (b *brancher) begin() {
 	case len(branch.Schedule) == 0 || b.err != nil:
 	case !b.isOpen:
 		b.err = fmt.Errorf("schedule: %v: the run is in the stage %q then, whose checks allow no further faults; "+
-			"choose a time in the fault phase, or in a step such as race or contention", branch, b.record.stages.current())
+			"choose a time in the stage %q or in a step that changes regions, as summary.json lists them under stages",
+			branch, b.record.stages.current(), faultsStage)
 	default:
 		superseded := nemesis.Superseded(func() bool { return b.taken.Load() > number })
-		last := slices.MaxFunc(branch.Schedule, func(x, y nemesis.Entry) int { return cmp.Compare(x.At, y.At) })
-		length := last.At + nemesis.StepElections*b.injector.electionTime()
+		last := slices.MaxFunc(branch.Schedule, func(x, y nemesis.Entry) int { return cmp.Compare(x.At+x.For, y.At+y.For) })
+		length := last.At + last.For + nemesis.StepElections*b.injector.electionTime()
 		b.injections = append(b.injections, b.injector.startSchedule(run, length, superseded))
 	}
 }
@@ -207,8 +211,13 @@ func (b *brancher) endPart() {
 	b.isOpen = false
 }
 
-// finish warns if the run has ended before one of its branches.
+// finish warns of the faults of branches that could not be injected, and if the run has ended before a branch.
 func (b *brancher) finish() {
+	for _, r := range b.record.injected {
+		if r.Step > 0 && b.record.steps[r.Step-1].Stage == nemesis.Branching && r.Skipped != "" {
+			b.verdict.warn(fmt.Sprintf("a fault of a branch was skipped: %s: %s", nemesis.Text(r.Fault), r.Skipped))
+		}
+	}
 	if next, ok := b.source.Next(); ok && !b.verdict.violated() {
 		b.verdict.warn(fmt.Sprintf("the run ended at %v, before its branch %v", b.env.Now(), next))
 	}

@@ -79,3 +79,28 @@ func TestBranchIsNeverIgnored(t *testing.T) {
 	_, err = harness.Run(c)
 	require.ErrorContains(t, err, "whose checks allow no further faults")
 }
+
+// TestBranchOfHandwrittenPlan has plans whose texts a branch cannot simply follow.
+func TestBranchOfHandwrittenPlan(t *testing.T) {
+	t.Parallel()
+	for _, plan := range []string{"+0.1s for 0.1s pause store(1) # no newline", "# no faults\n"} {
+		parent, err := harness.Run(harness.Config{System: toy{}, Duration: 2 * time.Second, Schedule: plan})
+		require.NoError(t, err)
+		at := world.Time(time.Second)
+		requireTracesPartAt(t, at, parent.Config, parent.BranchAt(at, 1))
+	}
+}
+
+func TestBranchReplacesMessageFaults(t *testing.T) {
+	t.Parallel()
+	const plan = `+0.5s for 1s net unreliable loss(5) duplicate(0) reorder(0) late(0s)
+branch at 0.3s
+  +0s for 60s pause store(2)
+  +0s for 1s pause store(9)
+`
+	s, err := harness.Run(harness.Config{System: toy{}, Duration: 2 * time.Second, Schedule: plan})
+	require.NoError(t, err)
+	require.Equal(t, 1, s.Attempted(), "%v", s.Faults)
+	require.Greater(t, s.Times.FaultsEnd, world.Time(time.Minute), "the pause lasts for its whole duration")
+	require.Contains(t, strings.Join(s.Warnings, "\n"), "a fault of a branch was skipped: pause store(9)")
+}

@@ -29,23 +29,42 @@ type Times struct {
 	Origin time.Duration `json:"origin_ns,omitempty"`
 }
 
-// cutReached is the value of the panic with which runUntilCut ends Play.
+// cutReached is the value of the panic with which interrupt ends Play.
 type cutReached struct{}
 
-// runUntilCut is RunWhile, but does not return once the clock has reached the cut. It then unwinds the
-// stack to Prepared.recoverPanic, so that no check mistakes the cut for a timeout. It also begins the
-// branches that come due.
+// interrupt begins the branches that are due, and does not return once the clock has reached the cut. It then
+// unwinds the stack to Prepared.recoverPanic, so that no check mistakes the cut for a timeout.
+func (e *environment) interrupt() {
+	if e.isCut() {
+		panic(cutReached{})
+	}
+	for e.brancher.isDue() {
+		e.brancher.begin()
+	}
+}
+
+// armInterruptions makes a simulated world of actors call interrupt between its events until disarm is called.
+// That includes the times at which a system runs the world by itself, as it may while it starts.
+func (e *environment) armInterruptions() (disarm func()) {
+	if e.sim == nil {
+		return func() {}
+	}
+	e.sim.BetweenEvents(e.interrupt)
+	return func() { e.sim.BetweenEvents(nil) }
+}
+
+// runUntilCut is RunWhile, with the calls of interrupt.
 func (e *environment) runUntilCut(cond func() bool, limit world.Time) bool {
+	if e.sim != nil {
+		return e.RunWhile(cond, limit) // see armInterruptions
+	}
 	for {
 		// An earlier limit would set another timer, which simulated processes can observe.
 		done := e.RunWhile(func() bool { return !e.isCut() && !e.brancher.isDue() && cond() }, limit)
-		if e.isCut() {
-			panic(cutReached{})
-		}
-		if !e.brancher.isDue() {
+		if !e.isCut() && !e.brancher.isDue() {
 			return done
 		}
-		e.brancher.begin()
+		e.interrupt()
 	}
 }
 

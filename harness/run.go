@@ -126,6 +126,7 @@ func (r *Prepared) Play() {
 		r.verdict.expect(historyCheck)
 	}
 	defer r.record.stages.end()
+	defer r.env.armInterruptions()()
 	defer func() { r.player.clients.stopping = true }() // after a panic, the world cannot wake them
 	if r.planned {
 		r.playErr = r.player.play()

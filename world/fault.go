@@ -1,6 +1,7 @@
 package world
 
 import (
+	"fmt"
 	"math"
 	"time"
 )
@@ -181,6 +182,9 @@ type FaultRecord struct {
 	Named string `json:"named,omitempty"`
 	// AtS is when the fault began, in seconds on the clock of the world.
 	AtS float64 `json:"at_s"`
+	// WaitedS is the time before AtS for which the fault has waited for its opportunity, as a power loss does
+	// for a write that it can undo. Nothing cancels it meanwhile.
+	WaitedS float64 `json:"waited_s,omitempty"`
 	// HealS is when the fault ended, on the same clock.
 	HealS float64 `json:"heal_s"`
 	// Evidence describes the fault's effect, followed by the error that it encountered, if any.
@@ -202,6 +206,19 @@ func (r FaultRecord) Title() string {
 		return r.Named
 	}
 	return r.Fault
+}
+
+// DelayedTitle is like Title, and adds the times of a fault that has waited for its opportunity.
+func (r FaultRecord) DelayedTitle() string {
+	if r.WaitedS == 0 {
+		return r.Title()
+	}
+	return fmt.Sprintf("%s (armed at %.3f s, struck at %.3f s)", r.Title(), r.AtS-r.WaitedS, r.AtS)
+}
+
+// Armed returns the time from which the fault was certain to strike.
+func (r FaultRecord) Armed() Time {
+	return Time(math.Round((r.AtS - r.WaitedS) * float64(time.Second)))
 }
 
 // From returns AtS as a Time.

@@ -17,7 +17,7 @@ import (
 type Future struct {
 	// At is that time.
 	At world.Time `json:"at_ns"`
-	// Fails is set if the run has had the same failure nevertheless.
+	// Fails is set if the run has had the same failure nevertheless, or another new one.
 	Fails bool `json:"fails"`
 }
 
@@ -205,19 +205,24 @@ func (c *futuresChart) addJump(d *Data, before, after plateau) {
 	}
 	j.X = c.x(j.From)
 	j.Width = max(2, c.x(j.To)-j.X)
-	isWithin := func(t world.Time) bool { return j.From <= t && t <= j.To }
-	for _, f := range d.Faults {
-		if isWithin(f.From()) {
-			j.Causes = append(j.Causes, f.Title())
-		}
-	}
-	for _, a := range d.Actions {
-		if isWithin(a.At) {
-			j.Causes = append(j.Causes, a.StepName+" "+a.Text)
-		}
-	}
-	j.Causes = j.Causes[max(0, len(j.Causes)-jumpCausesMax):]
+	j.Causes = Causes(d.Faults, d.Actions, j.From, j.To)
 	c.Jumps = append(c.Jumps, j)
+}
+
+// Causes describes the faults and actions that became certain in a period. Of many, it returns the last few.
+func Causes(faults []world.FaultRecord, actions []Action, from, to world.Time) (all []string) {
+	isWithin := func(t world.Time) bool { return from <= t && t <= to }
+	for _, f := range faults {
+		if f.Skipped == "" && (isWithin(f.From()) || isWithin(f.Armed())) {
+			all = append(all, f.DelayedTitle())
+		}
+	}
+	for _, a := range actions {
+		if isWithin(a.At) {
+			all = append(all, a.StepName+" "+a.Text)
+		}
+	}
+	return all[max(0, len(all)-jumpCausesMax):]
 }
 
 // x returns the position of a time. The axis is logarithmic in the distance from the failure.

@@ -105,6 +105,10 @@ func TestBranchInStepKeepsPrefix(t *testing.T) {
 		Schedule: "then contention seed(1)\nthen straggler seed(1)\n",
 	}
 	whole, wholeTrace := traceOf(t, cfg)
+	early, err := Execute(whole.BranchAt(whole.Times.FaultsStart/2, 1 /* seed */))
+	require.NoError(t, err)
+	require.Less(t, early.Times.Branches[0], early.Times.FaultsStart, "the store runs the world itself while it starts")
+
 	isStep := func(s harness.Stage) bool { return s.Step > 0 }
 	at := xslices.Find(whole.Stages, isStep).StartS + 1
 	cfg.Schedule += fmt.Sprintf("branch at %.3fs seed(9)\n+0s for 0.5s kill store(2)\n", at)
@@ -116,7 +120,7 @@ func TestBranchInStepKeepsPrefix(t *testing.T) {
 	h := cfg.Encode()
 	h.CutAt = branch.Times.Branches[0]
 	h.Trace = filepath.Join(t.TempDir(), "trace")
-	_, err := Execute(h)
+	_, err = Execute(h)
 	require.NoError(t, err)
 	common, err := os.ReadFile(h.Trace)
 	require.NoError(t, err)

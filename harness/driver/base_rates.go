@@ -26,7 +26,8 @@ const (
 	// Further runs are compared until there are ratePairsMax, or until they have cost rateBudget.
 	ratePairsMax = 50
 	rateBudget   = time.Minute
-	// chanceMax bounds the probability that an unchanged kind differs as consistently as a reported one.
+	// chanceMax bounds the probability that an unchanged kind rises as consistently as a reported one, and
+	// that it falls so.
 	chanceMax = 0.001
 	// rateFactorMin is the smallest factor that is reported. It is below 2, so that noise does not hide a rate
 	// that has doubled or halved.

@@ -86,7 +86,7 @@ func (d replayer) locateNoReturn(ctx context.Context) error {
 		}
 	}
 	if s.Futures != nil {
-		d.Console.Line("%s", Wrap("point of no return: "+s.Futures.String(), lineWidth, 2 /* indent */))
+		d.Console.Line("%s", describeNoReturn(s))
 	}
 	return nil
 }

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -107,42 +109,56 @@ func (d *Driver) searchFutures(ctx context.Context, s *harness.Summary) (_ *repo
 	defer harness.RecoverInternal(&err)
 	defer d.Console.done()
 	f := &report.Futures{FailedAt: s.Times.Failure}
+	runs := 0 // including those without a verdict
 	try := func(times []world.Time) {
-		times = times[:min(len(times), futuresMax-len(f.Tried))]
+		times = times[:min(len(times), futuresMax-runs)]
 		var results []report.Future
-		results, err = d.tryFutures(ctx, s, times, uint64(len(f.Tried)+1))
+		results, err = d.tryFutures(ctx, s, times, uint64(runs+1))
+		runs += len(times)
 		f.Tried = append(f.Tried, results...)
-		d.Console.Status("searching the point of no return: " + plural(len(f.Tried), "run"))
+		d.Console.Status("searching the point of no return: " + plural(runs, "run"))
 	}
-	for times := nextFutures(f); len(times) > 0 && len(f.Tried) < futuresMax && err == nil; times = nextFutures(f) {
+	for times := nextFutures(f); len(times) > 0 && runs < futuresMax && err == nil; times = nextFutures(f) {
 		try(times[:min(len(times), futuresPerBatch)])
 	}
 	if err == nil {
 		try(earlierFutures(f))
 	}
+	if err == nil && len(f.Tried) == 0 {
+		err = fmt.Errorf("none of %d branches had a verdict", runs)
+	}
 	return f, err
 }
 
 // tryFutures performs a future of a run at each of the times, with consecutive seeds. It returns them in
-// that order.
+// that order, but omits those whose checks have not finished.
 func (d *Driver) tryFutures(
 	ctx context.Context, s *harness.Summary, times []world.Time, firstSeed uint64,
-) ([]report.Future, error) {
-	futures := make([]report.Future, len(times))
+) (futures []report.Future, err error) {
 	configs := make([]harness.Config, len(times))
 	for i, at := range times {
-		futures[i].At = at
 		configs[i] = withoutFiles(s.BranchAt(at, firstSeed+uint64(i)))
 	}
-	var internal error
-	err := d.Each(ctx, slices.Values(configs), func(i int, result *harness.Summary) bool {
-		futures[i].Fails = cases.IDOf(s).In(result)
-		if result.Kind == harness.KindInternal { // such a run has not escaped
-			internal = fmt.Errorf("%w in the branch at %v: %s", harness.ErrInternal, times[i], result.Reasons[0])
-		}
-		return internal == nil
+	results := make([]*harness.Summary, len(times))
+	err = d.Each(ctx, slices.Values(configs), func(i int, result *harness.Summary) bool {
+		results[i] = result
+		return true
 	})
-	return futures, cmp.Or(err, internal, ctx.Err())
+	if err := cmp.Or(err, ctx.Err()); err != nil {
+		return nil, err
+	}
+	isUnfinished := func(c checker.DueCheck) bool { return c.State == checker.Unfinished }
+	for i, result := range results {
+		// One cause can have several symptoms, of which the first ends the run.
+		fails := cases.IDOf(s).In(result) || isNewFailure(result)
+		switch {
+		case result.Kind == harness.KindInternal:
+			return nil, fmt.Errorf("%w in the branch at %v: %s", harness.ErrInternal, times[i], result.Reasons[0])
+		case fails || (result.Verdict != checker.UNKNOWN && !slices.ContainsFunc(result.Due, isUnfinished)):
+			futures = append(futures, report.Future{At: times[i], Fails: fails})
+		}
+	}
+	return futures, nil
 }
 
 // findNoReturn searches the point of no return of a run for which hasFutures holds, and adds it to the run's
@@ -166,8 +182,19 @@ func (d *Driver) printNoReturn(ctx context.Context, s *harness.Summary) {
 		return
 	}
 	if err := d.findNoReturn(ctx, s); err == nil {
-		fmt.Fprintln(d.Stdout, Wrap("point of no return: "+s.Futures.String(), lineWidth, 2 /* indent */))
+		fmt.Fprintln(d.Stdout, describeNoReturn(s))
 	} else if ctx.Err() == nil {
 		fmt.Fprintln(d.Stdout, err)
 	}
+}
+
+// describeNoReturn returns some lines about the point of no return of a run that has Futures.
+func describeNoReturn(s *harness.Summary) string {
+	lines := []string{Wrap("point of no return: "+s.Futures.String(), lineWidth, 2 /* indent */)}
+	if from, to := s.Futures.NoReturn(); from != 0 {
+		for _, cause := range report.Causes(s.Faults, s.Actions, from, to) {
+			lines = append(lines, phrase.Clip("  at that point: "+cause, lineWidth))
+		}
+	}
+	return strings.Join(lines, "\n")
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/internal/phrase"
 )
 
 // replayTries is the default number of attempts to reproduce a failure in real time, where the
@@ -245,14 +247,15 @@ func (d replayer) reportReplay(ctx context.Context, s *harness.Summary) (checker
 	return verdict, nil
 }
 
-// compare compares the run s with the recorded one. The verdict is that of s, or UNKNOWN if it has diverged.
+// compare compares the run s with the recorded one. The verdict is that of s, or UNKNOWN if it has diverged
+// without a branch that the user has added.
 func (d replayer) compare(s *harness.Summary) (Comparison, checker.Verdict) {
 	recorded := d.recorded
 	result := Comparison{Recorded: recorded, Replayed: s}
 	result.Agree = recorded.TraceHash == s.TraceHash || s.Reproduces(recorded)
 	if recorded.TraceHash == "" {
 		result.Agree = recorded.Verdict == s.Verdict
-	} else if !result.Agree {
+	} else if !result.Agree && !recorded.Branched {
 		return result, checker.UNKNOWN
 	}
 	return result, s.Verdict
@@ -386,6 +389,9 @@ func (d replayer) printAgreement(c Comparison) {
 	recorded := c.Recorded
 	s := c.Replayed
 	switch {
+	case recorded.Branched && !c.Agree && len(s.Times.Branches) > 0:
+		printBranches(w, s)
+		fmt.Fprintf(w, "the recorded run, with its own future, had the verdict %s\n", recorded.Verdict)
 	case recorded.TraceHash == "":
 		fmt.Fprintf(w,
 			"the recorded verdict was %s; there is no trace to compare, because the run used real time or "+
@@ -404,6 +410,19 @@ func (d replayer) printAgreement(c Comparison) {
 			recorded.Verdict, recorded.TraceHash)
 		if err := printDifference(w, os.DirFS(d.ReplayPath), os.DirFS(s.RunDir)); err != nil {
 			fmt.Fprintf(w, "cannot find the first difference: %v\n", err)
+		}
+	}
+}
+
+// printBranches prints when the branches of a run have begun, and the faults that have struck since then.
+func printBranches(w io.Writer, s *harness.Summary) {
+	for _, began := range s.Times.Branches {
+		fmt.Fprintf(w, "a branch began at %s\n", checker.Clock(began))
+	}
+	for _, f := range s.Faults {
+		if f.Skipped == "" && f.From() >= s.Times.Branches[0] {
+			line := fmt.Sprintf("  %6.3f s  %s", f.AtS, withResult(f.DelayedTitle(), f.Evidence))
+			fmt.Fprintln(w, phrase.Clip(line, lineWidth))
 		}
 	}
 }
