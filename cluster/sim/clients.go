@@ -78,7 +78,7 @@ func (c *Sim) NewApp(node world.NodeID, seed uint64, faults simrpc.Faults, heale
 }
 
 // FirstKey returns the smallest key after the region's start key, or the start key if the region
-// has no other. No workload uses it.
+// has no other. Only in that case may a workload use it.
 func (c *Sim) FirstKey(r nemesis.Region) string {
 	start := string(c.UserKey(r.Start))
 	next := start + "\x00"

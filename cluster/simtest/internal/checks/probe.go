@@ -167,6 +167,13 @@ func (pr *Prober) probeRegion(p world.Proc, kv workloads.KV, g nemesis.Region, d
 	if ranges, ok := kv.(workloads.Ranges); ok {
 		steps = append(steps, probeRanges(ranges, key, string(g.End))...)
 	}
+	// The only key of such a region may belong to the workload, whose final reads are still to come.
+	if hasOneKey := key == string(pr.Cluster.UserKey(g.Start)); hasOneKey {
+		steps = []ProbeStep{{What: "reads", Do: func() error {
+			_, err := kv.Get(context.Background(), key)
+			return err
+		}}}
+	}
 	for _, step := range steps {
 		// The steps are idempotent, so they are also retried after an unknown outcome.
 		if err := state.RetryUntil(p, deadline, step.Do); err != nil {
