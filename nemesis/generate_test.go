@@ -266,13 +266,14 @@ func TestShortSchedulesTakeEffect(t *testing.T) {
 	t.Parallel()
 	few := 0
 	for seed := range uint64(300) {
-		s := ofNodes(Generate(rand.New(rand.NewPCG(seed, 3)), Families(), 5*time.Second, 5, Options{}))
+		duration := time.Duration(1+seed%5) * time.Second
+		s := ofNodes(Generate(rand.New(rand.NewPCG(seed, 3)), Families(), duration, 5, Options{}))
 		if len(s) > fewFaults {
 			continue
 		}
 		few++
 		require.True(t, len(s) == fewFaults || slices.ContainsFunc(s, func(e Entry) bool { return traitsOf(e.Fault)&alwaysEffective != 0 }), "seed %d: %v", seed, s)
-		require.LessOrEqual(t, s.Duration(), 5*time.Second)
+		require.LessOrEqual(t, s.Duration(), duration)
 	}
 	require.Positive(t, few)
 	some := []Family{}

@@ -37,7 +37,11 @@ func TestEveryStepIsChosen(t *testing.T) {
 		if seed == 0 {
 			cfg.Join = 1
 		}
-		for _, step := range plannedRun(configFor(cfg, []string{"register", "txn"}[seed%2], seed)).Plan.Steps {
+		r := assembleRun(configFor(cfg, []string{"register", "txn"}[seed%2], seed))
+		prepared, err := r.prepare(r.Config.Encode())
+		require.NoError(t, err)
+		require.NoError(t, prepared.Close())
+		for _, step := range r.Plan.Steps {
 			delete(missing, step.Name)
 		}
 	}
