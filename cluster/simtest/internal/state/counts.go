@@ -25,12 +25,21 @@ func countEvents(stores *event.Bus, pds *pd.Events) *eventCounts {
 
 	stores.MessageSent.On(func(e event.PeerMessage) {
 		if m, ok := e.Raft.(*raft.Message); ok && m != nil {
-			*c.counter("store message", m.GetType().String())++
+			*c.counter(groupOf(m), m.GetType().String())++
 		}
 	})
 	stores.PDRequestSent.On(func(e event.PDRequestSent) { *c.counter("request to PD", wire.BodyName(e.Request))++ })
 	pds.OperatorStarted.On(func(e pd.OperatorStarted) { *c.counter("PD operator", string(e.Operator.Kind))++ })
 	return c
+}
+
+// groupOf returns the group of a Raft message. The heartbeats that confirm reads have a context, and would
+// otherwise hide the periodic ones.
+func groupOf(m *raft.Message) string {
+	if len(m.GetContext()) > 0 {
+		return "store message with a context"
+	}
+	return "store message"
 }
 
 // counter returns the counter of a kind of event.
