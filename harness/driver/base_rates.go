@@ -139,15 +139,24 @@ func describeDrift(pairs []countPair, kind string) string {
 	isLarge := func(factor float64) bool { return factor >= rateFactorMin || factor <= 1/rateFactorMin }
 	switch {
 	case after == 0:
-		return fmt.Sprintf("dropped to zero, from %.4g per run", before)
+		return fmt.Sprintf("dropped to zero, from %s per run", formatMean(before))
 	case before == 0:
-		return fmt.Sprintf("rose from zero to %.4g per run", after)
+		return fmt.Sprintf("rose from zero to %s per run", formatMean(after))
 	case isLarge(after / before):
-		return fmt.Sprintf("%.2gx, from %.4g to %.4g per run", after/before, before, after)
+		return fmt.Sprintf("%.2gx, from %s to %s per run", after/before, formatMean(before), formatMean(after))
 	case isLarge(typical) && typical > 0 && !math.IsInf(typical, 0):
-		return fmt.Sprintf("%.2gx in a typical run; the mean went from %.4g to %.4g", typical, before, after)
+		return fmt.Sprintf("%.2gx in a typical run; the mean went from %s to %s",
+			typical, formatMean(before), formatMean(after))
 	}
 	return ""
+}
+
+// formatMean formats a mean count, with one decimal if it is small.
+func formatMean(mean float64) string {
+	if mean < 100 {
+		return fmt.Sprintf("%.1f", mean)
+	}
+	return fmt.Sprintf("%.0f", mean)
 }
 
 // tailOfCoinTosses returns the probability that n tosses of a fair coin have at least k heads.
