@@ -134,6 +134,9 @@ func (p *placement) onNewLeader(s *core.Snapshot) {
 	p.Leaders++
 	p.Unfinished += len(p.open)
 	clear(p.open)
+	// PD persists regions lazily, and its history of moves not at all. A new leader may thus overlook the last
+	// moves of its predecessor, overshoot, and correct that with any region. The bound on all moves still holds.
+	p.lastOtherChange = p.now()
 	for _, store := range s.Stores() {
 		if store.State == core.StoreDown {
 			p.fail(CheckNewPDLeader.Violation("a new leader considers %s down before it could receive a heartbeat",
