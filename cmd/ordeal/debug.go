@@ -17,7 +17,7 @@ var debugCommand = subcommand{
 	ownSignals: true,
 	short:      "Replay a simulated run until its point of no return, and open a node in the debugger Delve",
 	details: `The point of no return is the time from which on the run fails whatever happens next. Unless
-shrinking has found it already, that takes up to 30 replays; -at=failure stops at the failure instead.
+shrinking has found it, that takes up to 30 replays. -at=failure stops at the failure instead.
 
 The whole cluster stands still while the node is stopped, and no watchdog fires. When you quit, the
 run continues to its end, and is compared with the recorded one.
