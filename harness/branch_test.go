@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
+	"ordeal/workloads"
 	"ordeal/world"
 )
 
@@ -103,4 +104,15 @@ branch at 0.3s
 	require.Equal(t, 1, s.Attempted(), "%v", s.Faults)
 	require.Greater(t, s.Times.FaultsEnd, world.Time(time.Minute), "the pause lasts for its whole duration")
 	require.Contains(t, strings.Join(s.Warnings, "\n"), "a fault of a branch was skipped: pause store(9)")
+}
+
+// TestBranchInIdleWorld has no event between the branch and the fault that it must prevent.
+func TestBranchInIdleWorld(t *testing.T) {
+	t.Parallel()
+	c := harness.Config{System: toy{}, Duration: time.Second, Script: &workloads.Script{Version: workloads.ScriptVersion}}
+	c.Schedule = "+0.050s for 0.1s pause store(1)\nbranch at 0.010s\n"
+	s, err := harness.Run(c)
+	require.NoError(t, err)
+	require.Equal(t, []world.Time{world.Time(10 * time.Millisecond)}, s.Times.Branches)
+	require.Zero(t, s.Attempted())
 }

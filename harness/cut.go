@@ -49,7 +49,13 @@ func (e *environment) armInterruptions() (disarm func()) {
 	if e.sim == nil {
 		return func() {}
 	}
-	e.sim.BetweenEvents(e.interrupt)
+	e.sim.BetweenEvents(func() world.Time {
+		e.interrupt()
+		if at, ok := e.brancher.nextTime(); ok {
+			return at // an idle world would otherwise skip to its next event
+		}
+		return 0
+	})
 	return func() { e.sim.BetweenEvents(nil) }
 }
 
