@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"ordeal/checker"
 	"ordeal/internal/xslices"
@@ -19,7 +20,12 @@ type Future struct {
 	At world.Time `json:"at_ns"`
 	// Fails is set if the run has had the same failure nevertheless, or another new one.
 	Fails bool `json:"fails"`
+	// AtOtherTime is set if that failure is more than SameFailureWithin away from the original one.
+	AtOtherTime bool `json:"at_other_time,omitempty"`
 }
+
+// SameFailureWithin is the distance in time up to which two failures count as one occurrence of a bug.
+const SameFailureWithin = 50 * time.Millisecond
 
 // Futures shows when a failure became inevitable.
 type Futures struct {
@@ -27,6 +33,17 @@ type Futures struct {
 	FailedAt world.Time `json:"failed_at_ns"`
 	// Tried lists the futures, in any order.
 	Tried []Future `json:"tried"`
+	// Recurs is set if the bug needs no particular event, so that every future fails sooner or later. Only
+	// the futures that have the same occurrence then count as failed.
+	Recurs bool `json:"recurs,omitempty"`
+}
+
+// CountSameOccurrence sets Recurs, and lets the futures that have failed at another time count as escapes.
+func (f *Futures) CountSameOccurrence() {
+	f.Recurs = true
+	for i, future := range f.Tried {
+		f.Tried[i] = Future{At: future.At, Fails: future.Fails && !future.AtOtherTime}
+	}
 }
 
 // NoReturn returns the times between which the point of no return lies. from is that of the latest future that
@@ -48,6 +65,14 @@ func (f *Futures) NoReturn() (from, to world.Time) {
 
 // String returns a sentence about the point of no return, without a capital and a period.
 func (f *Futures) String() string {
+	if from, _ := f.NoReturn(); f.Recurs && from != 0 {
+		return f.describePoint() + "; the bug needs no fault, but earlier futures have it at other times"
+	}
+	return f.describePoint()
+}
+
+// describePoint is like String, but ignores Recurs.
+func (f *Futures) describePoint() string {
 	from, to := f.NoReturn()
 	later := xslices.Count(f.Tried, func(future Future) bool { return future.At >= to })
 	switch {
@@ -171,6 +196,7 @@ func newFuturesChart(d *Data) *futuresChart {
 
 	stacked := map[Future]int{}
 	for _, future := range f.Tried {
+		future.AtOtherTime = false // it has no place of its own
 		dot := futureDot{Future: future, X: c.x(future.At), Y: chartBottom - dotSpacing*stacked[future]}
 		if future.Fails {
 			dot.Y = chartTop + dotSpacing*stacked[future]

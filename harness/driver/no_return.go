@@ -28,6 +28,9 @@ import (
 //  2. It narrows the period between the two times, and repeats the later one as it does so.
 //  3. It confirms the result. An escape moves the period forward, and the search resumes.
 //  4. It tries a few earlier times, which show whether the failure was likely before.
+//
+// Some bugs need only their settings, so that even the earliest futures fail. The search then continues with
+// a narrower question: from when on do the futures fail at the same time as the run?
 
 const (
 	// futuresMax bounds the runs of one search.
@@ -116,6 +119,9 @@ func (d *Driver) searchFutures(ctx context.Context, s *harness.Summary) (_ *repo
 		results, err = d.tryFutures(ctx, s, times, uint64(runs+1))
 		runs += len(times)
 		f.Tried = append(f.Tried, results...)
+		if from, _ := f.NoReturn(); f.Recurs || (from == 0 && len(nextFutures(f)) == 0) {
+			f.CountSameOccurrence()
+		}
 		d.Console.Status("searching the point of no return: " + plural(runs, "run"))
 	}
 	for times := nextFutures(f); len(times) > 0 && runs < futuresMax && err == nil; times = nextFutures(f) {
@@ -153,9 +159,11 @@ func (d *Driver) tryFutures(
 		fails := cases.IDOf(s).In(result) || isNewFailure(result)
 		switch {
 		case result.Kind == harness.KindInternal:
-			return nil, fmt.Errorf("%w in the branch at %v: %s", harness.ErrInternal, times[i], result.Reasons[0])
+			// A system that is already broken can also break its observers. The other futures still count.
+			d.Console.Line("the branch at %v has no verdict: %s", times[i], result.Reasons[0])
 		case fails || (result.Verdict != checker.UNKNOWN && !slices.ContainsFunc(result.Due, isUnfinished)):
-			futures = append(futures, report.Future{At: times[i], Fails: fails})
+			isDistant := result.Times.Failure.Sub(s.Times.Failure).Abs() > report.SameFailureWithin
+			futures = append(futures, report.Future{At: times[i], Fails: fails, AtOtherTime: fails && isDistant})
 		}
 	}
 	return futures, nil

@@ -24,7 +24,14 @@ func (f fate) Run(_ context.Context, c harness.Config) (*harness.Summary, error)
 	if rand.New(rand.NewPCG(c.Seed, branches[0].Seed)).Float64() >= f(branches[0].Time.At) {
 		return &harness.Summary{Verdict: checker.OK}, nil
 	}
-	return &harness.Summary{Verdict: checker.FAIL, Failures: findingsOf("lost write")}, nil
+	return failureAt(fatalAt), nil
+}
+
+// failureAt returns the summary of a run that fails at the given time.
+func failureAt(at time.Duration) *harness.Summary {
+	s := &harness.Summary{Verdict: checker.FAIL, Failures: findingsOf("lost write")}
+	s.Times.Failure = world.Time(at)
+	return s
 }
 
 // fatalAt is the time of the failure of a fate.
@@ -32,10 +39,14 @@ const fatalAt = 40 * time.Second
 
 // search returns the futures of a run with the given seed.
 func (f fate) search(t *testing.T, seed uint64, workers int) *report.Futures {
-	d := &Driver{Executor: f, Workers: workers, Console: NewConsole(io.Discard)}
-	failed := &harness.Summary{Verdict: checker.FAIL, Failures: findingsOf("lost write")}
+	return searchFuturesOf(t, f, seed, workers)
+}
+
+// searchFuturesOf is like fate.search, for any system.
+func searchFuturesOf(t *testing.T, system harness.Executor, seed uint64, workers int) *report.Futures {
+	d := &Driver{Executor: system, Workers: workers, Console: NewConsole(io.Discard)}
+	failed := failureAt(fatalAt)
 	failed.Config = harness.Config{Seed: seed}.WithDefaults()
-	failed.Times.Failure = world.Time(fatalAt)
 	futures, err := d.searchFutures(t.Context(), failed)
 	require.NoError(t, err)
 	require.LessOrEqual(t, len(futures.Tried), futuresMax)
@@ -81,4 +92,24 @@ func TestPointOfNoReturnDespiteBadLuck(t *testing.T) {
 func TestFailureThatIsAlwaysInevitable(t *testing.T) {
 	t.Parallel()
 	require.Contains(t, doomedFrom(0, 0).search(t, 1 /* seed */, 1 /* workers */).String(), "none; all ")
+}
+
+// recurringBug is a system that always fails. From the time of its cause on, it does so at fatalAt.
+type recurringBug struct{ cause time.Duration }
+
+// Run implements harness.Executor.
+func (b recurringBug) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+	if _, branches := c.CutBranches(); branches[0].Time.At < b.cause {
+		return failureAt(fatalAt + time.Second), nil
+	}
+	return failureAt(fatalAt), nil
+}
+
+func TestPointOfNoReturnOfRecurringBug(t *testing.T) {
+	t.Parallel()
+	const cause = 38 * time.Second
+	futures := searchFuturesOf(t, recurringBug{cause: cause}, 1 /* seed */, 1 /* workers */)
+	_, to := futures.NoReturn()
+	require.InDelta(t, cause.Seconds(), to.Seconds(), 0.1)
+	require.Contains(t, futures.String(), "earlier futures have it at other times")
 }
