@@ -67,7 +67,7 @@ func ChooseMinority(p world.Proc, in *Injector, rng *rand.Rand, syncDelay time.D
 	}
 	m := &Minority{in: in, rng: rng}
 	options := m.storeFaults(m.chooseStores(), syncDelay)
-	if pds := pdsOf(t); len(pds) > 2 && xrand.OneIn(rng, pdMinorityOdds) {
+	if pds := participatingPDs(t); len(pds)-1 > len(pdsOf(t))/2 && xrand.OneIn(rng, pdMinorityOdds) {
 		options = m.pdFaults(xrand.Pick(rng, pds...))
 	}
 	var choices []minorityOption
@@ -81,6 +81,12 @@ func ChooseMinority(p world.Proc, in *Injector, rng *rand.Rand, syncDelay time.D
 		m.Nodes, m.Fault, m.fault = chosen.nodes, chosen.kind, chosen.fault
 	}
 	return m, ""
+}
+
+// participatingPDs returns the members of PD that can vote.
+func participatingPDs(t Target) []world.NodeID {
+	faults, ok := As[PDFaults](t)
+	return filter(pdsOf(t), func(n world.NodeID) bool { return !ok || !faults.IsFenced(n) })
 }
 
 // chooseStores returns some stores that all regions can spare together. It usually begins with a leader.

@@ -20,6 +20,8 @@ type PDFaults interface {
 	// WipePD cuts a member's power and restarts it with an empty disk, after which it must not
 	// participate. If too few members would remain, it does nothing and returns the reason.
 	WipePD(n world.NodeID) (why string, err error)
+	// IsFenced reports whether a member no longer participates, because WipePD has emptied its disk.
+	IsFenced(n world.NodeID) bool
 	// ReplacePDMember adds a new member and then permanently removes the old member. It does
 	// neither if PD has too few members. It returns the new member, or 0 if the replacement could
 	// not start. If the replacement did not start or did not finish, it also returns the reason.
