@@ -83,6 +83,16 @@ var deposedLeaders = Family{
 				"them and the new voter from the rest",
 		},
 		{
+			text:      "deposed-leader removal region({Region}) on({On})",
+			prototype: inheritedRemoval{},
+			needs:     []requirement{needRegions, needMembers},
+			traits:    outlastsTimeouts | changesReplicas,
+			about: "lets the leader send the removal of a follower only to that follower, and then isolates " +
+				"the leader",
+			step: "lets the leader of {Region} send the removal of {On} only to that store, and then isolates " +
+				"the leader",
+		},
+		{
 			text:      "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After}",
 			prototype: divergentLog{},
 			about: "isolates the leader together with the clients in MASK until a new leader is elected, " +
@@ -346,8 +356,9 @@ func randomDeposedLeader(g *generator) Fault {
 		f.Long = g.rng.IntN(2) == 0
 		return f
 	}
+	removal := func() Fault { return inheritedRemoval{Region: g.region(), On: g.ordinal()} }
 	generate := xrand.Pick(g.rng,
-		transfer, merge, late, newcomer, newcomer, tail, tail, missedMerge, missedMerge,
+		transfer, merge, removal, late, newcomer, newcomer, tail, tail, missedMerge, missedMerge,
 		restarting, restarting, restarting)
 	return generate()
 }

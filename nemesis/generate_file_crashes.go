@@ -36,18 +36,28 @@ func (g *generator) fileCrashes(enabled []Family) Schedule {
 	return Schedule{{At: 0, For: g.end, Fault: f}}
 }
 
-// snapshotCrashesDuring generates crashes at the work on snapshots, if a race adds a replica to a
+// In one of snapshotErrorOdds races that add a replica, file operations fail instead of crashing the store.
+const snapshotErrorOdds = 2
+
+// snapshotFaultsDuring generates crashes or errors at the work on snapshots, if a race adds a replica to a
 // region.
-func (g *generator) snapshotCrashesDuring(race Schedule, families []Family) Schedule {
-	available := includes(families, targetedCrashes.Name) && targetedCrashes.Unavailable(g.stores, g.opts) == ""
+func (g *generator) snapshotFaultsDuring(race Schedule, families []Family) Schedule {
 	const addsReplica = changesReplicas | needsSpareStore
 	movesData := slices.ContainsFunc(race, func(e Entry) bool { return traitsOf(e.Fault)&addsReplica == addsReplica })
-	if !available || !g.hasSimulatedDisks() || !movesData {
+	if !g.hasSimulatedDisks() || !movesData {
 		return nil
 	}
-	f := g.randomFileCrashes()
-	f.Event = OnSnapshot
-	return Schedule{{At: 0, For: min(raceElections*g.election(), g.end), Fault: f}}
+	isAvailable := func(f Family) bool { return includes(families, f.Name) && f.Unavailable(g.stores, g.opts) == "" }
+	length := min(raceElections*g.election(), g.end)
+	switch {
+	case isAvailable(fileErrors) && xrand.OneIn(g.rng, snapshotErrorOdds):
+		return Schedule{{At: 0, For: length, Fault: fileErrorFault{Nodes: everyStore}}}
+	case isAvailable(targetedCrashes):
+		f := g.randomFileCrashes()
+		f.Event = OnSnapshot
+		return Schedule{{At: 0, For: length, Fault: f}}
+	}
+	return nil
 }
 
 // randomFileCrashes returns a fault that crashes all stores of a simulated system.

@@ -98,6 +98,7 @@ func (g *generator) handoverCause(families []Family, region uint64) Fault {
 		weighted[Fault](3, deposedLeader{Region: region, Merge: true, Right: xrand.OneIn(g.rng, 2)}),
 		weighted[Fault](4, forgetful),
 		weighted[Fault](3, deafness),
+		weighted[Fault](1, inheritedRemoval{Region: region, On: region}),
 		weighted(1, g.cause(deposedLeaders.Name)),
 	}, func(o option[Fault]) bool {
 		return o.value != nil && includes(families, FamilyOf(o.value)) && g.allows(o.value)

@@ -27,7 +27,7 @@ func newStepGenerator(rng *rand.Rand, stores int, opts Options) *generator {
 func GenerateRace(rng *rand.Rand, families []Family, region uint64, stores int, opts Options) Schedule {
 	g := newStepGenerator(rng, stores, opts)
 	race := g.race(g.idleFamilies(families), region, 0 /* at */)
-	return append(g.snapshotCrashesDuring(race, families), race...)
+	return append(g.snapshotFaultsDuring(race, families), race...)
 }
 
 // idleFamilies returns the available families that leave every store with its data and its build.

@@ -124,6 +124,7 @@ func (g *generator) neglectedFault() Fault {
 	return xrand.Pick(g.rng,
 		func() Fault { return g.fault(evictions) },
 		func() Fault { return pauseFault{Nodes: g.randomPDSelector(pdWeights{leader: 3, all: 1})} },
+		func() Fault { return wipePD{Nodes: g.randomPDSelector(pdWeights{leader: 1, one: 1})} },
 		func() Fault { return lagging(batchSplit{Keys: 2}) },
 		func() Fault { return lagging(Merge{Right: xrand.OneIn(g.rng, 2)}) },
 		func() Fault {

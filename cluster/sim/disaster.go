@@ -28,6 +28,14 @@ func (c *Sim) FailStore(n world.NodeID) error {
 // store still counts as lost. It returns the store's error if the store refuses to start.
 func (c *Sim) ReviveStore(n world.NodeID) error { return c.World.Restart(n) }
 
+// ReviveBlank is like ReviveStore, but gives the store an empty disk.
+func (c *Sim) ReviveBlank(n world.NodeID) error {
+	if err := c.wipe(n); err != nil {
+		return err
+	}
+	return c.ReviveStore(n)
+}
+
 // KnowsRemoval reports whether a running store has learned that it was removed as failed.
 func (c *Sim) KnowsRemoval(n world.NodeID) bool { return c.store(n).store.Removed() }
 

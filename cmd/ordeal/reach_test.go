@@ -49,11 +49,6 @@ var impossibleKinds = []string{
 	"store event Inconsistent", "store event Fenced", "store event LeaderMessage", "store event LeaderReplied",
 }
 
-// rareKinds lists the kinds that are known to miss the goal; 1 to 3 runs of 100 have them. Add none.
-var rareKinds = []string{
-	"PD event Fenced", "state leader-removed", "store event RegistrationRefused", "store event SnapshotFailed",
-}
-
 // shortfalls describes each kind that too few of the runs have. reached counts the runs by their kinds.
 func shortfalls(reached map[string]int, runs int, exempt []string) (lines []string) {
 	for _, kind := range slices.Sorted(maps.Keys(reached)) {
@@ -98,10 +93,7 @@ func TestRunsReachEveryKindOfEvent(t *testing.T) {
 		for runs == 0 || (len(short) > 0 && runs < reachRunsMax) {
 			addReach(t, reached, api.workloads, runs)
 			runs += reachBatch
-			short = shortfalls(reached, runs, slices.Concat(api.foreign, impossibleKinds, rareKinds))
-		}
-		for _, kind := range rareKinds {
-			t.Logf("%s: %s: %d of %d runs", api.name, kind, reached[kind], runs)
+			short = shortfalls(reached, runs, slices.Concat(api.foreign, impossibleKinds))
 		}
 		if len(short) > 0 {
 			t.Errorf("%s: fewer than %d%% of the runs have:\n%s", api.name, reachPercentMin, strings.Join(short, "\n"))

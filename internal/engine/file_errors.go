@@ -24,7 +24,7 @@ import (
 var errorOdds = map[activity]int{
 	flushActivity:     8,
 	reclaimActivity:   8,
-	stagingActivity:   16,
+	stagingActivity:   1,
 	ingestionActivity: 1,
 	excisionActivity:  1,
 	formatActivity:    2,

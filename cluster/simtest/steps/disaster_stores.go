@@ -267,4 +267,19 @@ func (d *disaster) reviveFailedStores() {
 			d.Violate(CheckStaysRemoved, "%s knew of its removal, but its next start returned %v", phrase.Store(n), err)
 		}
 	}
+	d.reviveBlank(sc, d.failed[0])
+}
+
+// reviveBlank starts a removed store with an empty disk, as an operator might after repairing its machine.
+// Only PD still knows of the removal, and must refuse the store.
+func (d *disaster) reviveBlank(sc state.Script, n world.NodeID) {
+	refused := false
+	d.Observer.Stores.RegistrationRefused.On(func(e event.RegistrationRefused) { refused = refused || e.Store == n })
+	sc.Act(DisasterFamily, "starts the removed %s with an empty disk", phrase.Store(n))
+	d.Must(d.Cluster.ReviveBlank(n), "start %s with an empty disk", phrase.Store(n))
+	if !d.Poll(harness.RecoveryTimeout, state.ProgressStep, func() bool { return refused }) {
+		d.Violate(CheckStaysRemoved, "PD has not refused the removed %s in %v", phrase.Store(n), harness.RecoveryTimeout)
+	}
+	_, err := d.Cluster.Crash(n)
+	d.Must(err, "power off %s", phrase.Store(n))
 }
