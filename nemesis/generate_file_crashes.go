@@ -36,12 +36,9 @@ func (g *generator) fileCrashes(enabled []Family) Schedule {
 	return Schedule{{At: 0, For: g.end, Fault: f}}
 }
 
-// In one of snapshotErrorOdds races that add a replica, file operations fail instead of crashing the store.
-const snapshotErrorOdds = 2
-
-// snapshotFaultsDuring generates crashes or errors at the work on snapshots, if a race adds a replica to a
+// snapshotFaultsDuring generates crashes and errors at the work on snapshots, if a race adds a replica to a
 // region.
-func (g *generator) snapshotFaultsDuring(race Schedule, families []Family) Schedule {
+func (g *generator) snapshotFaultsDuring(race Schedule, families []Family) (s Schedule) {
 	const addsReplica = changesReplicas | needsSpareStore
 	movesData := slices.ContainsFunc(race, func(e Entry) bool { return traitsOf(e.Fault)&addsReplica == addsReplica })
 	if !g.hasSimulatedDisks() || !movesData {
@@ -49,15 +46,15 @@ func (g *generator) snapshotFaultsDuring(race Schedule, families []Family) Sched
 	}
 	isAvailable := func(f Family) bool { return includes(families, f.Name) && f.Unavailable(g.stores, g.opts) == "" }
 	length := min(raceElections*g.election(), g.end)
-	switch {
-	case isAvailable(fileErrors) && xrand.OneIn(g.rng, snapshotErrorOdds):
-		return Schedule{{At: 0, For: length, Fault: fileErrorFault{Nodes: everyStore}}}
-	case isAvailable(targetedCrashes):
+	if isAvailable(targetedCrashes) {
 		f := g.randomFileCrashes()
 		f.Event = OnSnapshot
-		return Schedule{{At: 0, For: length, Fault: f}}
+		s = append(s, Entry{At: 0, For: length, Fault: f})
 	}
-	return nil
+	if isAvailable(fileErrors) {
+		s = append(s, Entry{At: 0, For: length, Fault: fileErrorFault{Nodes: everyStore}})
+	}
+	return s
 }
 
 // randomFileCrashes returns a fault that crashes all stores of a simulated system.

@@ -24,7 +24,7 @@ import (
 var errorOdds = map[activity]int{
 	flushActivity:     8,
 	reclaimActivity:   8,
-	stagingActivity:   1,
+	stagingActivity:   16,
 	ingestionActivity: 1,
 	excisionActivity:  1,
 	formatActivity:    2,
@@ -81,6 +81,9 @@ type errorState struct {
 	requested bool
 	// failedRecoveries counts the recoveries that have failed since the last one that completed.
 	failedRecoveries int
+	// hasFailedStaging is set once the staging of a snapshot has failed. Few runs have many of those, so
+	// each may fail until then.
+	hasFailedStaging bool
 	// awaitsPowerLoss is set if the power must fail at the next sync.
 	awaitsPowerLoss bool
 	// survived is set if an operation has failed since the last start and the last call of
@@ -181,6 +184,9 @@ func (d *SimDisk) mayFail(a activity) bool {
 	if state == nil {
 		return false
 	}
+	if a == stagingActivity && !state.hasFailedStaging {
+		return true
+	}
 	if state.failedRecoveries >= recoveryErrorsMax || !xrand.OneIn(d.Rand, errorOdds[a]) {
 		state.failedRecoveries = 0
 		return false
@@ -199,6 +205,9 @@ func (d *SimDisk) beginErrors(a activity) (end func()) {
 		d.fs.setErrorPicker(nil)
 		if !picker.done || picker.stopped != nil {
 			picker.state.lengths[a] = picker.length // no error has cut the activity short
+		}
+		if a == stagingActivity && picker.done {
+			picker.state.hasFailedStaging = true
 		}
 		failure := recover()
 		failed, isFailedError := failure.(*FailedError)
