@@ -81,6 +81,10 @@ func (m *Member) checkNotInFuture(req *ordealpb.SafePointsRequest) error {
 	}
 	// Clients may derive a past timestamp from a clock, and an idle oracle lags behind the clock.
 	m.oracle.allocate(1, m.now.Add(m.cfg.ClockOrigin), m.saveTSO)
+	// They may also add a little to the logical part of a timestamp. Allocate that one too.
+	if last := m.oracle.last(); ts > last && ts-last <= tsoCountMax {
+		m.oracle.allocate(int64(ts-last), m.now.Add(m.cfg.ClockOrigin), m.saveTSO)
+	}
 	if last := m.oracle.last(); ts > last {
 		return requestErrorf(pdpb.ErrorType_INVALID_VALUE,
 			"invalid safe point or GC barrier %d: PD has not allocated that timestamp, its latest is %d", ts, last)

@@ -111,3 +111,18 @@ func TestFutureSafePointsAreRejected(t *testing.T) {
 	require.Equal(t, now, state.GetTxnSafePoint())
 	require.Equal(t, now, state.GetGcSafePoint())
 }
+
+// TestSafePointJustAhead follows client-go's TestSafepoint, which adds 10 to a timestamp.
+func TestSafePointJustAhead(t *testing.T) {
+	t.Parallel()
+	h := newMemberHarness(t, startedAnHourAgo)
+	timestamp := func() uint64 {
+		got := h.call(&ordealpb.PDRequest{Body: &ordealpb.PDRequest_Tso{Tso: &pdpb.TsoRequest{}}}).GetTso().GetTimestamp()
+		return uint64(got.GetPhysical()<<logicalBits + got.GetLogical())
+	}
+	ahead := timestamp() + 10
+	raise := &ordealpb.SafePointsRequest{Raise: &pdpb.GCState{TxnSafePoint: ahead}}
+	got := h.call(&ordealpb.PDRequest{Body: &ordealpb.PDRequest_SafePoints{SafePoints: raise}})
+	require.Equal(t, ahead, got.GetSafePoints().GetGcState().GetTxnSafePoint())
+	require.Greater(t, timestamp(), ahead, "new transactions must start after the safe point")
+}
