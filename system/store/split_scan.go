@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"math"
+	"math/bits"
 	"slices"
 
 	"ordeal/internal/engine"
@@ -25,6 +26,8 @@ type sizeScan struct {
 	bytes uint64
 	// keys counts the keys read so far. All records of a transactional key count as one.
 	keys uint64
+	// classes counts the pairs read so far by their sizes.
+	classes sizeClasses
 	// splitCandidates holds possible split keys, in ascending order.
 	splitCandidates []splitCandidate
 	// candidatesMax limits splitCandidates. Beyond it, every other one is dropped and the spacing
@@ -38,6 +41,27 @@ type sizeScan struct {
 	last splitCandidate
 	// mayMissKeys is set once a key other than the last one read has been written during the scan.
 	mayMissKeys bool
+}
+
+// sizeClasses counts pairs by the number of bits in their sizes.
+type sizeClasses [33]uint64
+
+// largestPairs describes the fewest pairs that hold some amount of data.
+type largestPairs struct {
+	count uint64
+	// bytesMin is a lower bound on the size of each.
+	bytesMin uint64
+}
+
+// largest returns the fewest pairs that hold the given number of bytes. They may hold up to twice as many.
+func (c *sizeClasses) largest(bytes uint64) (l largestPairs) {
+	for class := len(c) - 1; class > 0 && bytes > 0; class-- {
+		l.bytesMin = 1 << (class - 1)
+		taken := min(c[class], (bytes+l.bytesMin-1)/l.bytesMin)
+		l.count += taken
+		bytes -= min(bytes, taken*l.bytesMin)
+	}
+	return l
 }
 
 // splitCandidate is a possible split key, with the size and the number of the region's keys before
@@ -62,8 +86,10 @@ func (s *splits) scanSize(p *peer) bool {
 	scan := p.size.scan
 	if scan == nil || scan.version != version {
 		scan = &sizeScan{
-			version:       version,
-			before:        sizeState{bytes: p.size.bytes, keys: p.size.keys, deleted: p.size.deleted},
+			version: version,
+			before: sizeState{
+				bytes: p.size.bytes, keys: p.size.keys, deleted: p.size.deleted, shrinks: p.size.shrinks,
+			},
 			next:          p.region.GetStartKey(),
 			candidatesMax: s.cfg.SplitCandidatesMax,
 			spacingBytes:  candidateSpacing(s.cfg.RegionSplitBytes),
@@ -96,11 +122,15 @@ func (s *splits) scanSize(p *peer) bool {
 		s.quarantines.handleReadError(p, err)
 		return false
 	}
-	if !done {
-		return false
+	if done {
+		s.finishScan(&p.size)
 	}
+	return done
+}
 
-	size := &p.size
+// finishScan replaces an estimate by the result of its scan.
+func (s *splits) finishScan(size *sizeState) {
+	scan := size.scan
 	size.scan = nil
 	size.known = true
 	size.partial = false
@@ -115,6 +145,8 @@ func (s *splits) scanSize(p *peer) bool {
 	size.bytes = size.scannedBytes + size.bytes - scan.before.bytes
 	size.keys = size.scannedKeys + size.keys - scan.before.keys
 	size.deleted -= scan.before.deleted
+	size.shrinks -= scan.before.shrinks
+	size.largest = scan.classes.largest(scan.bytes / deletedDivisor)
 	if len(size.cuts) == 0 {
 		size.cutsTick = s.ticks
 	}
@@ -124,7 +156,6 @@ func (s *splits) scanSize(p *peer) bool {
 		size.cuts = scan.splitKeys(scan.bytes, 0)
 	}
 	size.splitRequested = false
-	return true
 }
 
 // candidateSpacing returns the distance between split candidates for a split limit. If the limit is
@@ -138,6 +169,7 @@ func candidateSpacing(bound uint64) uint64 {
 
 // add adds a pair to the scan. Records of the same key are never separated by a split candidate.
 func (s *sizeScan) add(key []byte, size int) {
+	s.classes[bits.Len32(uint32(size))]++
 	if s.keys > 0 && bytes.Equal(key, s.last.key) {
 		s.bytes += uint64(size)
 		return

@@ -31,6 +31,10 @@ type sizeState struct {
 	soleKey []byte
 	// deleted counts the deletions since that scan.
 	deleted uint64
+	// largest describes the largest pairs of that scan, and shrinks counts the later writes that may have
+	// removed one of them.
+	largest largestPairs
+	shrinks uint64
 	// expired is set if the estimate is due for a scan because of its age; see expire.
 	expired bool
 	// scan is a scan in progress.
@@ -72,7 +76,12 @@ func (s *sizeState) recordOp(op *ordealpb.Op) {
 	default:
 		s.keys++
 	}
-	s.bytes += uint64(opSize(op) - len(op.GetExpect()))
+	written := uint64(opSize(op) - len(op.GetExpect()))
+	s.bytes += written
+	// A larger write brings the next scan closer by its own size. Before a scan has ended, any write counts.
+	if pairs := uint64(max(len(op.GetPairs()), 1)); written < pairs*s.largest.bytesMin/4 || s.scan != nil {
+		s.shrinks += pairs
+	}
 }
 
 // recordKeys notes whether an operation may have added a second key to the region.
@@ -99,8 +108,8 @@ func (c *Config) addsOtherKey(op *ordealpb.Op, key []byte) bool {
 }
 
 // expire makes a scan due if the region has been written since the last one. It is called at every
-// consistency check, which reads the whole region anyway. The other triggers count deleted keys and
-// written bytes, so they miss a region that shrinks by the loss of a few large values.
+// consistency check, which reads the whole region anyway. The other triggers tolerate an estimate that
+// is off by a constant factor.
 func (s *sizeState) expire() { s.expired = s.bytes != s.scannedBytes }
 
 // onElected discards an estimate that may consist mostly of overwrites. Followers do not scan, so
@@ -135,6 +144,8 @@ func (s *sizeState) divide(c *Config, parts []*metapb.Region) []sizeState {
 			scannedBytes: partBytes,
 			scannedKeys:  partKeys,
 			deleted:      s.deleted,
+			largest:      largestPairs{count: s.largest.count / n, bytesMin: s.largest.bytesMin},
+			shrinks:      s.shrinks,
 			// A part that is still too large needs a scan to find its split keys.
 			known: !reachesLimit(partBytes, c.RegionSplitBytes) && !reachesLimit(partKeys, c.RegionSplitKeys),
 		}
@@ -194,6 +205,10 @@ func (s *sizeState) isScanDue(c *Config) bool {
 	manyDeleted := s.deleted > 0 && s.deleted >= s.scannedKeys/deletedDivisor
 	if len(s.cuts) > 0 {
 		return manyDeleted // the split comes first, however much has been written since the scan
+	}
+	// A few deletions or short values suffice if most of the data is in a few pairs.
+	if s.shrinks > 0 && s.shrinks >= s.largest.count && s.scannedBytes > rescanBytes {
+		manyDeleted = true
 	}
 	if c.MeasureSizes && (written > max(s.scannedBytes, rescanBytes) || manyDeleted) {
 		return true // the estimate may be off by half

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 )
 
@@ -129,4 +130,21 @@ func TestRepeatedPDSplitCommand(t *testing.T) {
 	p.size.cuts = []splitCandidate{{key: []byte("m")}}
 	s.splits.splitByPDCommand(p, nil)
 	require.False(t, p.size.splitRequested)
+}
+
+// TestLossOfLargeValuesTriggersScan compares a region whose data is in a few values with an even one.
+func TestLossOfLargeValuesTriggersScan(t *testing.T) {
+	t.Parallel()
+	s := &splits{Store: &Store{cfg: DefaultConfig()}}
+	s.cfg.MeasureSizes = true
+	for _, kind := range []ordealpb.Op_Kind{ordealpb.Op_DELETE, ordealpb.Op_PUT} {
+		for _, largest := range []int{100, 1 << 20} {
+			size := &sizeState{scan: scanSizes(0, 0, append(repeat(10_000, 100), repeat(20, largest)...)...)}
+			s.finishScan(size)
+			for range 10 {
+				size.recordOp(&ordealpb.Op{Kind: kind, Key: []byte("k")})
+			}
+			require.Equal(t, largest > 100, size.isScanDue(&s.cfg), "%v among values of up to %d B", kind, largest)
+		}
+	}
 }
