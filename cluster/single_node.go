@@ -68,7 +68,6 @@ func StartSingleNode(cfg Config, dir string, id world.NodeID, net real.Config) (
 	if id >= PDNode && id < FirstClient {
 		node = NewPDNode(cfg, id, disk, inspectable(sn, &sn.pd, pd.New))
 	} else {
-		disk.ReadsBeforeWrites = cfg.Store.Txn
 		disk.ReserveFileBytes = engine.ReserveFileBytes(cfg.Store.ReserveBytes)
 		node = NewStoreNode(cfg, id, disk, inspectable(sn, &sn.store, store.New))
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode"
 
 	"ordeal/cluster/internal/apimodel"
 	"ordeal/internal/event"
@@ -32,7 +33,7 @@ var checkGarbageComplete = newCheck("garbage collection misses a record",
 const (
 	// stateSuffix marks the state of a key, which includes its lock.
 	stateSuffix = "\x00"
-	// versionSuffix marks a committed version. The commit timestamp follows.
+	// versionSuffix marks a committed version. One of its two timestamps follows.
 	versionSuffix = "\x01"
 	// outcomeSuffix marks the outcome of a transaction. The start timestamp follows.
 	outcomeSuffix = "\x02"
@@ -42,7 +43,7 @@ const (
 	endSuffix = "\x04"
 )
 
-// The value of a version record holds its start timestamp, followed by one byte for its kind.
+// The value of a version record holds its other timestamp, followed by a letter for its kind.
 const (
 	// timestampBytes is the size of an encoded timestamp.
 	timestampBytes = 8
@@ -71,6 +72,24 @@ func decodeState(value string) *ordealpb.TxnKey {
 	state := &ordealpb.TxnKey{}
 	_ = wire.Unmarshal([]byte(value), state) // the store panics on an invalid state
 	return state
+}
+
+// versionRecord is the record of a committed write.
+type versionRecord struct {
+	startTS, commitTS uint64
+	// kind is in lower case.
+	kind rune
+	// isOutcome is set if the record also is the outcome of its transaction.
+	isOutcome bool
+}
+
+// decodeVersion decodes the record of a version. A capital letter means that its key has the start timestamp.
+func decodeVersion(record, value string) versionRecord {
+	inKey, kind := ^timestampOf(record[len(record)-timestampBytes:]), rune(value[timestampBytes])
+	if unicode.IsUpper(kind) {
+		return versionRecord{startTS: inKey, commitTS: timestampOf(value), kind: unicode.ToLower(kind), isOutcome: true}
+	}
+	return versionRecord{startTS: timestampOf(value), commitTS: inKey, kind: kind}
 }
 
 // dueRecord is a record that a garbage scan must report.
@@ -127,15 +146,14 @@ func (ob *Observer) divide(key string, safePoint uint64, deleted map[string]pair
 				owned = append(owned, key+valueSuffix+timestampSuffix(s.GetLock().GetLockVersion()))
 			}
 		case versionSuffix:
-			commitTS := ^timestampOf(suffix[1:])
-			kind := value[timestampBytes]
+			v := decodeVersion(record, value)
 			needed = !hidden
-			hidden = commitTS <= safePoint
-			if needed && hidden && kind == deletionKind {
+			hidden = v.commitTS <= safePoint
+			if needed && hidden && v.kind == deletionKind {
 				continue
 			}
-			if kind == referenceKind {
-				owned = append(owned, key+valueSuffix+timestampSuffix(timestampOf(value)))
+			if v.kind == referenceKind {
+				owned = append(owned, key+valueSuffix+timestampSuffix(v.startTS))
 			}
 		case outcomeSuffix:
 			startTS := ^timestampOf(suffix[1:])
@@ -248,6 +266,9 @@ func (ob *Observer) orphanedLock(deleted map[string]pair) (key string) {
 	for _, record := range slices.Sorted(maps.Keys(deleted)) {
 		suffix := record[len(encodedKey(record)):]
 		isCommit := suffix[:1] == outcomeSuffix && timestampOf(deleted[record].value) != 0
+		if suffix[:1] == versionSuffix {
+			isCommit = decodeVersion(record, deleted[record].value).isOutcome
+		}
 		if isCommit && !isGenerated(record) {
 			committed[^timestampOf(suffix[1:])] = true
 		}

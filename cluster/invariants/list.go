@@ -61,6 +61,7 @@ var registry = []struct {
 	{watch: watchPDPolling, checks: []*check{checkPDPolling}},
 	{watch: watchStaleWaiters, checks: []*check{checkStaleWaiters}},
 	{watch: watchResponses, checks: []*check{checkResponse}},
+	{watch: watchTurnWork, checks: []*check{checkTurnWork}},
 	{watch: watchPreconditions, checks: []*check{
 		checkProposal, checkEntryEffect, checkMergeMessage, checkTransfer, checkDestruction, checkHibernation,
 		checkReadable, checkRequest, checkRetryable, checkMessage, checkGarbageScan, checkRecoveryStep,

@@ -133,11 +133,12 @@ func (w *readWatcher) onWrote(e event.Wrote) {
 	}
 	record := string(e.Key)
 	key := encodedKey(record)
-	suffix, isVersion := strings.CutPrefix(record[len(key):], versionSuffix)
+	isVersion := strings.HasPrefix(record[len(key):], versionSuffix)
 	_, repeated := w.pairs.Get(record)
 	if isVersion && !repeated {
 		keys := keyRange{start: key, end: key + endSuffix}
-		w.checkAboveReads(e.Region, e.Index, keys, ^timestampOf(suffix), "committed a write of that key")
+		commit := decodeVersion(record, string(e.Value)).commitTS
+		w.checkAboveReads(e.Region, e.Index, keys, commit, "committed a write of that key")
 	}
 }
 

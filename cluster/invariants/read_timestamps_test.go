@@ -22,6 +22,7 @@ func TestCommitAboveReads(t *testing.T) {
 	}
 	commit := func(v *Observer, ts uint64) {
 		v.Wrote.Publish(event.Wrote{
+			Value:  append(make([]byte, timestampBytes), deletionKind),
 			Store:  1,
 			Region: 7,
 			Key:    append(mvcc.Encode(key), versionSuffix+timestampSuffix(ts)...),

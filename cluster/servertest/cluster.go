@@ -41,6 +41,7 @@ func StartTxn(t testing.TB) *Cluster {
 	t.Helper()
 	cfg := cluster.DefaultRealConfig()
 	cfg.Store.Txn = true
+	cfg.Store.LoadSplitRequests = 0 // the regions must not depend on the speed of the machine
 	return start(t, cfg, nil, net.Listen)
 }
 

@@ -35,9 +35,22 @@ type Habits struct {
 func (c *Sim) ClientWith(caller kvclient.Caller, opts kvclient.Options, habits Habits) *kvclient.Client {
 	steps := &stepCaller{Caller: caller, sim: c, positions: map[protoreflect.FullName]position{}}
 	h := &habitCaller{Caller: steps, Habits: habits, admin: c.Admin}
-	h.client = kvclient.NewCaller(newAddressCaller(c, h), c.cfg.PDAddrs(), opts)
+	h.client = kvclient.NewCaller(parallelCaller{Caller: newAddressCaller(c, h), sim: c}, c.cfg.PDAddrs(), opts)
 	steps.client = h.client
 	return h.client
+}
+
+// parallelCaller makes concurrent calls in procs of their own, so that each meets its own faults.
+type parallelCaller struct {
+	kvclient.Caller
+	sim *Sim
+}
+
+// CallStores implements kvclient.ConcurrentCaller.
+func (p parallelCaller) CallStores(calls []kvclient.StoreCall, timeout time.Duration) {
+	p.sim.World.Parallel(len(calls), func(i int) {
+		calls[i].Response, calls[i].Err = p.CallStore(calls[i].To, calls[i].Call, timeout)
+	})
 }
 
 // habitCaller applies Habits to the calls of a client.

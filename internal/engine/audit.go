@@ -75,20 +75,18 @@ func (es *entries) sumBySegment(r *audit.Report, segments []wal.Segment) []int64
 	return sums
 }
 
-// audit compares the cache's size with its contents.
+// audit compares the cache's tags with its keys.
 func (c *readCache) audit(r *audit.Report) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.values == nil {
-		return
-	}
-
-	bytes := 0
-	r.Visit(len(c.values))
-	//tidy:maporder a sum does not depend on the order
-	for key, value := range c.values {
-		bytes += len(key) + len(value) + cacheEntryBytes
-	}
 	r.AboutNode()
-	audit.Equal(r, "the size of the read cache", c.bytes, "the size of its contents", bytes)
+	for n := range c.buckets {
+		b := &c.buckets[n]
+		r.Visit(int(b.count))
+		for i := range int(b.count) {
+			key, _ := b.pair(i)
+			home, tag := c.locate(key)
+			audit.Equal(r, "the position of a key in the read cache", i, "the result of its lookup", home.find(tag, key))
+		}
+	}
 }

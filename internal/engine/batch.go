@@ -19,6 +19,8 @@ type Batch struct {
 	entries []byte
 	// sources holds the entries that the batch applies, in order; see log_references.go.
 	sources []source
+	// computed holds the offsets in the Pebble batch at which the values of PutComputed end.
+	computed []int
 	// count is the total number of operations.
 	count int
 	// dataOps is the number of puts and point deletions of user data.
@@ -119,6 +121,7 @@ func (b *Batch) Reset() {
 	b.batch.Reset()
 	b.entries = b.entries[:0]
 	b.sources = b.sources[:0]
+	b.computed = b.computed[:0]
 	b.count = 0
 	b.payloadBytes = 0
 	b.pebbleBytes = 0

@@ -18,9 +18,6 @@ import (
 // DirDisk is a Disk in a directory of the real file system. Only one process can open it at a time.
 // Sync and Position may be called concurrently with reads and commits; Close must not be.
 type DirDisk struct {
-	// ReadsBeforeWrites tunes the disk for a node that reads most keys before it writes them, at
-	// the cost of memory. It must be set before Open.
-	ReadsBeforeWrites bool
 	// ReserveFileBytes is the size of the reserve file, or 0 for none; see space.go. It must be set
 	// before Open.
 	ReserveFileBytes uint64
@@ -84,6 +81,7 @@ func (d *DirDisk) Open() (*Engine, error) {
 		views:     d.views,
 		damages:   tracker,
 		cache:     d.reclaimer.reads,
+		gaps:      &gapSet{stepsMin: dirGapSteps, countMax: dirGapsMax},
 		reclaimer: d.reclaimer,
 		space:     d.reclaimer.fs.space,
 	}
@@ -111,11 +109,6 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 
 	osmem.MapLargeAllocations()
 	o := dirOptions(tracker)
-	if d.ReadsBeforeWrites {
-		// Fewer and larger memtables, so that their total size stays the same.
-		o.MemTableSize = dirMemTableBytes * readMemTableFactor
-		o.MemTableStopWritesThreshold = dirMemTables / readMemTableFactor
-	}
 	// Pebble charges its memtables to the cache: the current one, and one that it keeps for reuse.
 	o.Cache = pebble.NewCache(dirCacheBytes + 2*int64(o.MemTableSize))
 	defer o.Cache.Unref() // the database has its own reference
@@ -282,14 +275,15 @@ const (
 	dirBlockBytes = 16 << 10
 	// dirReadCacheBytes is the size of the cache of ReadCached, enough for the state of about
 	// 100,000 transactional keys.
-	dirReadCacheBytes = 16 << 20
+	dirReadCacheBytes = 8 << 20
+	// dirGapSteps is the work from which on a range without useful pairs is remembered, and dirGapsMax
+	// bounds the number of such ranges; see gaps.go.
+	dirGapSteps = 128
+	dirGapsMax  = 1024
 	// dirMemTableBytes is the maximum memtable size. Pebble starts with a smaller memtable and
 	// doubles it as needed. Every write searches the memtable, which gets slower once it exceeds
 	// the CPU caches; see BenchmarkBusyDisk.
 	dirMemTableBytes = 8 << 20
-	// readMemTableFactor enlarges the memtables for ReadsBeforeWrites. Each flush adds an L0 table
-	// that reads must search.
-	readMemTableFactor = 2
 	// dirMemTables is the number of memtables that may await a flush before commits stall.
 	dirMemTables = 8
 	// dirCompactions is the maximum number of concurrent compactions.

@@ -79,6 +79,8 @@ type Engine struct {
 	damages *damageTracker
 	// cache serves ReadCached. Commit keeps it up to date.
 	cache *readCache
+	// gaps serves sparse cursors. Commit keeps it up to date.
+	gaps *gapSet
 	// lastStaging is the number of the last Staging that was created.
 	lastStaging uint64
 	// writers records the function that last wrote each key. It is nil on a real disk.
@@ -145,6 +147,7 @@ func (e *Engine) Commit(b *Batch) {
 		})
 	}
 	e.cache.update(written)
+	e.gaps.update(written)
 	if e.space != nil {
 		e.space.appliedBytes.Add(uint64(len(written)))
 	}

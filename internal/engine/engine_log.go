@@ -45,6 +45,8 @@ type engineLog struct {
 	flushRequested atomic.Bool
 	// writtenBytes is the total size of the batches that were committed or replayed.
 	writtenBytes atomic.Int64
+	// dataOps counts the puts and point deletions of user data.
+	dataOps atomic.Int64
 	// unflushedDataOps is the approximate number of writes of user data that Pebble has not
 	// flushed. Only real disks reset it.
 	unflushedDataOps atomic.Int64
@@ -104,6 +106,7 @@ func (l *engineLog) commit(db database, b *Batch) error {
 	}
 	l.mu.Unlock()
 	l.writtenBytes.Add(int64(b.Size()))
+	l.dataOps.Add(int64(b.dataOps))
 	l.unflushedDataOps.Add(int64(b.dataOps))
 
 	// Apply without the lock, so that concurrent commits overlap in Pebble.
@@ -312,7 +315,7 @@ func (l *engineLog) get(at position) (value []byte, ok bool, err error) {
 // iterate returns an iterator over a snapshot of the entries in [from, to). The returned next
 // function yields a nil key after the last entry. The caller must call the returned done function
 // when it has finished.
-func (l *engineLog) iterate(from, to position, reverse bool) (next func() (key, value []byte, err error), done func()) {
+func (l *engineLog) iterate(from, to position) (next func() (key, value []byte, err error), done func()) {
 	l.mu.Lock()
 	runs := l.entries.runsInRange(from, to)
 	l.entries.readers++
@@ -327,15 +330,12 @@ func (l *engineLog) iterate(from, to position, reverse bool) (next func() (key, 
 		if len(runs) == 0 {
 			return nil, nil, nil
 		}
-		i := 0
-		if reverse {
-			i = len(runs) - 1
-		}
-		run := &runs[i]
+		run := &runs[0]
 		region := run.region
-		e := run.pop(reverse)
+		e := run.entries[0]
+		run.entries = run.entries[1:]
 		if len(run.entries) == 0 {
-			runs = slices.Delete(runs, i, i+1)
+			runs = runs[1:]
 		}
 		buf, err = l.read(region, e, buf)
 		return RaftLogKey(region, e.index), buf, err

@@ -291,7 +291,7 @@ func TestReadMany(t *testing.T) {
 
 // ReverseScan is like Scan, but in descending order, starting with the last key before end.
 func (e *Engine) ReverseScan(start, end []byte, fn func(key, value []byte) bool) {
-	if err := e.scan(start, end, true, fn); err != nil {
+	if err := e.ReverseReadRange(start, end, fn); err != nil {
 		panic(err)
 	}
 }

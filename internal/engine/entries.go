@@ -144,20 +144,6 @@ type entryRun struct {
 	entries []entry
 }
 
-// pop removes and returns the first entry of the run, or the last one if reverse is set. The run
-// must not be empty.
-func (r *entryRun) pop(reverse bool) entry {
-	if reverse {
-		last := len(r.entries) - 1
-		e := r.entries[last]
-		r.entries = r.entries[:last]
-		return e
-	}
-	e := r.entries[0]
-	r.entries = r.entries[1:]
-	return e
-}
-
 // runsInRange returns the entries in [from, to), without empty runs.
 func (es *entries) runsInRange(from, to position) (found []entryRun) {
 	i, _ := slices.BinarySearch(es.regions, from.region)

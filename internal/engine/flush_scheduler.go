@@ -216,7 +216,7 @@ func (s *flushScheduler) afterFlush() {
 			panic(&FailedError{Op: fmt.Sprintf("compact after commit %d", s.committed.Load()), Cause: err})
 		}
 		*s.tableBytes = 0
-		_ = scan(s.db, nil, nil, false /* reverse */, func(k, v []byte) bool { // stops at the first corrupt block
+		_ = scan(s.db, nil, nil, func(k, v []byte) bool { // stops at the first corrupt block
 			*s.tableBytes += len(k) + len(v)
 			return true
 		})

@@ -29,6 +29,19 @@ type reader interface {
 	Close() error
 }
 
+// iterator is a *pebble.Iterator.
+type iterator interface {
+	SeekGEWithLimit(key, limit []byte) pebble.IterValidityState
+	SeekLTWithLimit(key, limit []byte) pebble.IterValidityState
+	NextWithLimit(limit []byte) pebble.IterValidityState
+	PrevWithLimit(limit []byte) pebble.IterValidityState
+	Last() bool
+	Key() []byte
+	ValueAndErr() ([]byte, error)
+	Error() error
+	Close() error
+}
+
 // writeBatch is a *pebble.Batch.
 type writeBatch interface {
 	Set(key, value []byte, _ *pebble.WriteOptions) error

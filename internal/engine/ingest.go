@@ -76,6 +76,7 @@ func (e *Engine) ingest(names []string) error {
 		paths = append(paths, e.path(name))
 	}
 	defer e.cache.clear()
+	e.gaps.clear()
 	stats, err := e.db.(*pebble.DB).IngestWithStats(context.Background(), paths)
 	if err != nil {
 		return err

@@ -33,7 +33,7 @@ type DiskReader struct{ db database }
 
 // Scan is like [View.Scan].
 func (r *DiskReader) Scan(start, end []byte, fn func(key, value []byte) bool) error {
-	return scan(r.db, start, end, false /* reverse */, fn)
+	return scan(r.db, start, end, fn)
 }
 
 // readOnlyFS lets a reader open a disk that an engine has locked.

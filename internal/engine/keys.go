@@ -111,10 +111,11 @@ func SpoolKey(region, seq uint64) []byte {
 func AllSpoolsRange() (start, end []byte) { return []byte{spaceSpool}, []byte{spaceSpool + 1} }
 
 // DataKey returns the engine key for a user key. Any user key is valid, including the empty one.
-func DataKey(user []byte) []byte {
-	key := make([]byte, 0, 1+len(user))
-	key = append(key, spaceData)
-	return append(key, user...)
+func DataKey(user []byte) []byte { return AppendDataKey(make([]byte, 0, 1+len(user)), user) }
+
+// AppendDataKey appends DataKey(user) to dst.
+func AppendDataKey(dst, user []byte) []byte {
+	return append(append(dst, spaceData), user...)
 }
 
 // DataRange returns the key range of the user keys [startUser, endUser). An empty endUser means no

@@ -50,6 +50,13 @@ func (b *Batch) BeginEntry(region, index uint64) {
 	b.sources = append(b.sources, source{at: position{region: region, index: index}, offset: b.batch.Len()})
 }
 
+// PutComputed is like Put, for a value that does not occur in the entry of BeginEntry. It saves the search,
+// and does not count toward missesMax.
+func (b *Batch) PutComputed(key, value []byte) {
+	b.Put(key, value)
+	b.computed = append(b.computed, b.batch.Len())
+}
+
 // references is the state of a log's references. It is guarded by engineLog.mu.
 type references struct {
 	// enabled is set if the disk's format allows references.
@@ -75,12 +82,12 @@ func (l *engineLog) encodeReferences(b *Batch, seq uint64) []byte {
 		if i+1 < len(b.sources) {
 			end = b.sources[i+1].offset
 		}
-		l.findValues(s.at, repr[s.offset:end], func(offset, size int, at wal.Addr) {
-			pieces = appendLiteral(pieces, repr[encoded:s.offset+offset])
+		l.findValues(b, s, end, func(offset, size int, at wal.Addr) {
+			pieces = appendLiteral(pieces, repr[encoded:offset])
 			for _, n := range [...]uint64{uint64(size), uint64(at.Segment), uint64(at.Offset)} {
 				pieces = binary.AppendUvarint(pieces, n)
 			}
-			encoded = s.offset + offset + size
+			encoded = offset + size
 			l.refs.lastReferrer[at.Segment] = seq
 		})
 	}
@@ -95,11 +102,12 @@ func appendLiteral(pieces, literal []byte) []byte {
 	return append(binary.AppendUvarint(pieces, uint64(len(literal))), literal...)
 }
 
-// findValues calls found, in order, for the values in ops that also occur in an entry. ops is a
-// part of a Pebble batch. found receives the value's offset in ops, its size, and its address in
-// the log. The caller must hold the lock.
-func (l *engineLog) findValues(at position, ops []byte, found func(offset, size int, at wal.Addr)) {
-	e, exists := l.entries.find(at)
+// findValues calls found, in order, for the values in a part of b's Pebble batch that also occur in the
+// entry of s. The part ends at the offset end. found receives the value's offset in the batch, its size,
+// and its address in the log. The caller must hold the lock.
+func (l *engineLog) findValues(b *Batch, s source, end int, found func(offset, size int, at wal.Addr)) {
+	ops := b.batch.Repr()[s.offset:end]
+	e, exists := l.entries.find(s.at)
 	if !exists || int(e.size) < sourceFactor*l.sizes.ReferenceBytes {
 		return
 	}
@@ -111,6 +119,9 @@ func (l *engineLog) findValues(at position, ops []byte, found func(offset, size 
 			panic(fmt.Sprintf("engine: read batch: %v", err))
 		}
 		if kind != pebble.InternalKeyKindSet || len(value) < l.sizes.ReferenceBytes {
+			continue
+		}
+		if _, isComputed := slices.BinarySearch(b.computed, end-len(reader)); isComputed {
 			continue
 		}
 		if content == nil {
@@ -126,7 +137,7 @@ func (l *engineLog) findValues(at position, ops []byte, found func(offset, size 
 			continue
 		}
 		// A value is the last field of its operation.
-		offset := len(ops) - len(reader) - len(value)
+		offset := end - len(reader) - len(value)
 		found(offset, len(value), wal.Addr{Segment: e.at.Segment, Offset: e.at.Offset + uint32(searched+i)})
 		searched += i + len(value)
 	}

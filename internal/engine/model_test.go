@@ -214,6 +214,12 @@ func (m *modelRun) check() {
 		return true
 	})
 	require.Equal(m.t, len(keys), i)
+	// Cursors do not find Raft entries.
+	keys = slices.DeleteFunc(keys, func(key string) bool {
+		_, _, isEntry := DecodeRaftLogKey([]byte(key))
+		return isEntry
+	})
+	i = len(keys)
 	m.e.ReverseScan(nil, nil, func(k, _ []byte) bool {
 		i--
 		require.Equal(m.t, keys[i], string(k))

@@ -28,6 +28,9 @@ const (
 	simCacheBytes = 8 << 20
 	// simReadCacheBytes is small, so that runs often fill the cache of ReadCached.
 	simReadCacheBytes = 2 << 10
+	// simGapSteps and simGapsMax are small, so that runs often remember and forget gaps.
+	simGapSteps = 2
+	simGapsMax  = 32
 	// bloomBitsPerKey gives a false positive rate of 1%.
 	bloomBitsPerKey = 10
 	// simBlockBytes is small, so that even a simulation's small data set spans many blocks.

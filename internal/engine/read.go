@@ -76,7 +76,7 @@ func (e *Engine) Scan(start, end []byte, fn func(key, value []byte) bool) {
 		more = fn(k, v)
 		return more
 	}
-	if err := e.scan(start, end, false /* reverse */, visit); err != nil {
+	if err := e.ReadRange(start, end, visit); err != nil {
 		panic(err)
 	}
 	if more && e.claimed != nil {
@@ -87,57 +87,7 @@ func (e *Engine) Scan(start, end []byte, fn func(key, value []byte) bool) {
 // ReadRange is like Scan, but stops and returns a *CorruptError if it reads a corrupt block. It
 // panics on any other disk error.
 func (e *Engine) ReadRange(start, end []byte, fn func(key, value []byte) bool) error {
-	return e.scan(start, end, false /* reverse */, fn)
-}
-
-// ReverseReadRange is like ReadRange, but in descending order.
-//
-// At the end of a reverse scan Pebble reads the block before start, even if that block is corrupt
-// and was excised. In that case the remaining pairs are read in ascending order and reversed in
-// memory: usually a few pairs, and at most one region.
-func (e *Engine) ReverseReadRange(start, end []byte, fn func(key, value []byte) bool) error {
-	var last []byte
-	more := true
-	err := e.scan(start, end, true /* reverse */, func(key, value []byte) bool {
-		last = append(last[:0], key...)
-		more = fn(key, value)
-		return more
-	})
-	var bad *CorruptError
-	if !more || !errors.As(err, &bad) {
-		return err
-	}
-	if !bad.Damage.Known() || e.Affects(bad.Damage, start, end) {
-		return err
-	}
-
-	// The corrupt block is outside the range. Read the keys that fn has not seen in ascending
-	// order.
-	if last == nil {
-		last = end
-	}
-	type pair struct {
-		key   []byte
-		value []byte
-	}
-	var rest []pair
-	err = e.scan(start, last, false /* reverse */, func(key, value []byte) bool {
-		rest = append(rest, pair{key: bytes.Clone(key), value: bytes.Clone(value)})
-		return true
-	})
-	if err != nil {
-		return err
-	}
-	for _, p := range slices.Backward(rest) {
-		if !fn(p.key, p.value) {
-			break
-		}
-	}
-	return nil
-}
-
-// scan iterates over [start, end), merging Pebble's pairs with the Raft entries.
-func (e *Engine) scan(start, end []byte, reverse bool, fn func(key, value []byte) bool) error {
+	// Pebble's pairs are merged with the Raft entries.
 	from := positionAtOrAfter(start)
 	to := positionsEnd
 	if end := effectiveEnd(start, end); end != nil {
@@ -145,17 +95,17 @@ func (e *Engine) scan(start, end []byte, reverse bool, fn func(key, value []byte
 	}
 	if !from.less(to) {
 		// The range has no Raft entries.
-		return scan(e.db, start, end, reverse, fn)
+		return scan(e.db, start, end, fn)
 	}
 
-	next, done := e.log.iterate(from, to, reverse)
+	next, done := e.log.iterate(from, to)
 	defer done()
 	key, value, err := next()
 	more := true
 	// entriesUpTo visits the entries that precede limit, or all of them if limit is nil.
 	entriesUpTo := func(limit []byte) bool {
 		for more && err == nil && key != nil {
-			precedes := limit == nil || (bytes.Compare(key, limit) < 0) != reverse
+			precedes := limit == nil || bytes.Compare(key, limit) < 0
 			if !precedes {
 				break
 			}
@@ -167,7 +117,7 @@ func (e *Engine) scan(start, end []byte, reverse bool, fn func(key, value []byte
 		return more && err == nil
 	}
 	if !isRaftLogRange(start, end) {
-		bad := scan(e.db, start, end, reverse, func(k, v []byte) bool {
+		bad := scan(e.db, start, end, func(k, v []byte) bool {
 			more = entriesUpTo(k) && fn(k, v)
 			return more
 		})
@@ -180,7 +130,7 @@ func (e *Engine) scan(start, end []byte, reverse bool, fn func(key, value []byte
 }
 
 // scan iterates over [start, end) of a database or snapshot.
-func scan(from reader, start, end []byte, reverse bool, fn func(key, value []byte) bool) (err error) {
+func scan(from reader, start, end []byte, fn func(key, value []byte) bool) (err error) {
 	start, end = iterBounds(start, end)
 	it, err := from.(pebble.Reader).NewIter(&pebble.IterOptions{LowerBound: start, UpperBound: end})
 	if err != nil {
@@ -194,13 +144,7 @@ func scan(from reader, start, end []byte, reverse bool, fn func(key, value []byt
 			err = corruptionOrPanic(bad, "scan from %x", start)
 		}
 	}()
-	first := it.First
-	next := it.Next
-	if reverse {
-		first = it.Last
-		next = it.Prev
-	}
-	for ok := first(); ok; ok = next() {
+	for ok := it.First(); ok; ok = it.Next() {
 		v, bad := it.ValueAndErr()
 		if bad != nil {
 			return corruptionOrPanic(bad, "value of %x", it.Key())

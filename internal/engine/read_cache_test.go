@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"reflect"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -21,7 +22,8 @@ func TestReadCachedEqualsRead(t *testing.T) {
 		key := func(t *rapid.T) []byte { return DataKey([]byte{rapid.ByteRange(0, 5).Draw(t, "key")}) }
 		t.Repeat(map[string]func(*rapid.T){
 			"put": func(t *rapid.T) {
-				size := rapid.SampledFrom([]int{0, 1, 2, simReadCacheBytes / 2, memTableSize / 2}).Draw(t, "size")
+				size := rapid.SampledFrom([]int{0, 1, 2, simReadCacheBytes / 4, simReadCacheBytes / 2, memTableSize / 2}).
+					Draw(t, "size")
 				b.Put(key(t), bytes.Repeat([]byte{rapid.Byte().Draw(t, "byte")}, size))
 			},
 			"delete":       func(t *rapid.T) { b.Delete(key(t)) },
@@ -37,10 +39,7 @@ func TestReadCachedEqualsRead(t *testing.T) {
 				require.NoError(t, err)
 				require.Equal(t, exists, ok)
 				require.Equal(t, want, got)
-				size := 0
-				for k, v := range e.cache.values {
-					size += len(k) + len(v) + cacheEntryBytes
-				}
+				size := len(e.cache.buckets) * int(reflect.TypeFor[bucket]().Size())
 				require.LessOrEqual(t, size, simReadCacheBytes)
 			},
 		})

@@ -9,8 +9,8 @@ import "ordeal/internal/engine/wal"
 //  1. The log's free files are removed, which needs no space.
 //  2. The memtable is flushed, and the log is cut down to at most twice its live Raft entries plus
 //     logSizes.IdleBytes.
-//  3. Tables are compacted where that frees enough to justify the rewrite (reclaim_tables.go),
-//     and then blob files (blobs_real.go).
+//  3. Tables are compacted where that frees enough to justify the rewrite (reclaim_tables.go,
+//     reclaim_survey.go), and then blob files (blobs_real.go).
 //  4. Caches and free memory are returned to the operating system (reclaim_real.go).
 //
 // Each step decides from the state on the disk, so it resumes after a restart, and does nothing
@@ -29,8 +29,10 @@ type Demand struct {
 	FewReads bool
 }
 
-// Reclaim starts a pass that frees space and memory, unless the engine has been busy since the last
-// call and has enough space. One goroutine should call it periodically. On a real disk, the pass
+// Reclaim starts a pass that frees space and memory. If the engine has been busy since the last call and
+// has enough space, the pass only compacts what is certainly garbage.
+//
+// One goroutine should call it periodically. On a real disk, the pass
 // runs in the background. On a simulated disk, it is complete when Reclaim returns, and may have
 // made all commits durable.
 func (e *Engine) Reclaim(d Demand) {
@@ -41,7 +43,10 @@ func (e *Engine) Reclaim(d Demand) {
 	case e.claimed != nil:
 		// An inert engine must not change the disk.
 	case !quiet && !d.LowSpace:
-		// Commits still drive flushes and compactions.
+		// Commits still drive flushes and compactions. Those of a simulated disk remove all garbage.
+		if e.reclaimer != nil {
+			e.reclaimer.request(pass{busy: true})
+		}
 	case e.flusher != nil:
 		e.flusher.reclaim(e.OpenViews() > 0)
 	default:

@@ -32,6 +32,8 @@ const (
 type pass struct {
 	// lowSpace lowers the share of garbage at which tables are compacted.
 	lowSpace bool
+	// busy leaves the log alone, and ignores garbage that is only possible.
+	busy bool
 	// memory also releases memory.
 	memory bool
 	// all flushes and compacts regardless of the cost.
@@ -60,6 +62,7 @@ type reclaimer struct {
 
 	// running is held during a pass, and guards the fields below.
 	running sync.Mutex
+	survey  survey
 	// failure is the state of the disk after the last pass, if that pass could not compact a span.
 	failure *failedPass
 	// writtenAtRenewal is the value of engineLog.writtenBytes when the memtables were last renewed.
@@ -112,10 +115,13 @@ func (r *reclaimer) run(p pass) error {
 	if err := r.ctx.Err(); err != nil {
 		return err
 	}
+	if p.busy {
+		return errors.Join(r.compactTables(p), r.continueSurvey(p))
+	}
 	r.shrinking.Lock()
 	err := r.shrinkLog(p)
 	r.shrinking.Unlock()
-	err = errors.Join(err, r.compactTables(p), r.rewriteBlobs(p))
+	err = errors.Join(err, r.compactTables(p), r.continueSurvey(p), r.rewriteBlobs(p))
 	if p.memory {
 		err = errors.Join(err, r.releaseMemory())
 	}
@@ -195,6 +201,8 @@ func (p pass) compacts(s span) bool {
 		return false
 	case p.all:
 		return true
+	case p.busy:
+		return s.rangeDeleted >= max(float64(dirLogSizes.IdleBytes), s.bytes/surveyDivisor)
 	case s.garbage < float64(dirLogSizes.IdleBytes)/idleDivisor:
 		return false // a compaction also flushes, so tiny spans would be compacted on every pass
 	case p.lowSpace:

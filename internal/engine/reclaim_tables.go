@@ -34,6 +34,8 @@ type span struct {
 	// garbage is the number of bytes that the upper levels may supersede, or 0 if they do not
 	// overlap the span.
 	garbage float64
+	// rangeDeleted is the part of it that range deletions cover.
+	rangeDeleted float64
 }
 
 // findSpans returns the spans of the tables in levels, in key order. If the bottom level is empty,
@@ -84,10 +86,12 @@ func addGarbage(spans []span, t table) {
 		garbage = max(garbage, float64(t.TableStats.NumEntries)*size/entries)
 	}
 	// Pebble's estimate for range deletions omits the values in blob files.
-	garbage += float64(t.TableStats.RangeDeletionsBytesEstimate) * max(1, size/max(tableBytes, 1))
+	rangeDeleted := float64(t.TableStats.RangeDeletionsBytesEstimate) * max(1, size/max(tableBytes, 1))
 	// Each span gets a share in proportion to its size, plus one byte so that an empty span counts.
 	for i := range spans {
-		spans[i].garbage += garbage * (spans[i].bytes + 1) / (size + float64(len(spans)))
+		share := (spans[i].bytes + 1) / (size + float64(len(spans)))
+		spans[i].garbage += float64(share * (garbage + rangeDeleted))
+		spans[i].rangeDeleted += float64(share * rangeDeleted)
 	}
 }
 

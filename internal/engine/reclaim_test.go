@@ -12,6 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/version"
 )
 
 const (
@@ -282,4 +284,33 @@ func TestShrinkEndsIfLiveBytesAreMiscounted(t *testing.T) {
 	d.log.entries.liveBytes[d.log.log.Segments()[0].Number]++
 	d.log.mu.Unlock()
 	require.ErrorContains(t, runPass(d, pass{}), "1 of its bytes count as live")
+}
+
+// TestBusyEngineFreesFewLargeValues deletes values whose size no average reveals.
+func TestBusyEngineFreesFewLargeValues(t *testing.T) {
+	t.Parallel()
+	const smallKeys, largeEvery = 6000, 100
+	d := NewDirDisk(t.TempDir())
+	e := open(t, d)
+	t.Cleanup(func() { require.NoError(t, d.Close()) })
+	e.UseVersion(version.Current)
+	large := make([]byte, 320<<10)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(large) // never fails
+	puts, deletions := e.NewBatch(), e.NewBatch()
+	for i := range smallKeys {
+		puts.Put(reclaimKey(i), []byte("small"))
+		if i%largeEvery == 0 {
+			puts.Put(reclaimKey(i), large)
+			deletions.Delete(reclaimKey(i))
+		}
+	}
+	e.Commit(puts)
+	require.NoError(t, d.Compact())
+	before := d.db.(*pebble.DB).Metrics().Compact.Count
+	require.NoError(t, runPass(d, pass{busy: true}))
+	require.Equal(t, before, d.db.(*pebble.DB).Metrics().Compact.Count, "live data must not be rewritten")
+
+	e.Commit(deletions)
+	require.NoError(t, runPass(d, pass{busy: true}))
+	require.Less(t, int(d.reclaimer.tableBytes()), emptyDiskBytes)
 }

@@ -142,6 +142,7 @@ func (d *SimDisk) open() (*Engine, error) {
 		damages:   tracker,
 		writers:   writers{},
 		cache:     &readCache{bytesMax: simReadCacheBytes},
+		gaps:      &gapSet{stepsMin: simGapSteps, countMax: simGapsMax},
 	}
 	return d.engine, d.engine.recoverIngestion()
 }

@@ -15,7 +15,7 @@ func (d *SimDisk) Usage() (used, live uint64) {
 	for _, s := range d.flusher.log.log.Segments() {
 		used += uint64(s.Bytes)
 	}
-	_ = scan(d.db, nil, nil, false /* reverse */, func(k, v []byte) bool {
+	_ = scan(d.db, nil, nil, func(k, v []byte) bool {
 		used += uint64(len(k) + len(v))
 		if k[0] == spaceData {
 			live += uint64(len(k) + len(v))
@@ -36,7 +36,7 @@ func (d *SimDisk) Footprint() (files, pairs uint64) {
 		return strings.HasSuffix(name, tableSuffix) || strings.HasSuffix(name, blobSuffix)
 	})
 	panicIfFailed(err, "list tables")
-	_ = scan(d.db, nil, nil, false /* reverse */, func(k, v []byte) bool { // stops at the first corrupt block
+	_ = scan(d.db, nil, nil, func(k, v []byte) bool { // stops at the first corrupt block
 		pairs += uint64(len(k) + len(v) + pairOverheadBytes)
 		return true
 	})

@@ -111,7 +111,7 @@ func (vs *viewSet) excise(start, end []byte) {
 // Scan is like [Engine.Scan], but reads the view. If it returns an error, fn may not have seen all
 // pairs.
 func (v *View) Scan(start, end []byte, fn func(key, value []byte) bool) error {
-	if err := scan(v.snap, start, end, false /* reverse */, fn); err != nil {
+	if err := scan(v.snap, start, end, fn); err != nil {
 		return err
 	}
 	// An excision does not affect a scan that has already started.

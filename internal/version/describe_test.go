@@ -188,7 +188,13 @@ func (r records) Read(key []byte) ([]byte, bool, error) {
 const sampleBytesMax = 32
 
 // describeTransactionRecords returns the writes of a committed and of a rolled back transaction.
-func describeTransactionRecords(t *testing.T) (lines []string) {
+func describeTransactionRecords(t *testing.T) []string {
+	// Logs still hold commands of the original layout.
+	return append(describeLayout(t, mvcc.Layout{}), describeLayout(t, mvcc.Layout{InlineBytes: 16})...)
+}
+
+// describeLayout is like describeTransactionRecords, for one layout.
+func describeLayout(t *testing.T, layout mvcc.Layout) (lines []string) {
 	keys := [][]byte{[]byte("a"), []byte("b"), []byte("c")}
 	calls := []proto.Message{
 		&kvrpcpb.PrewriteRequest{StartVersion: 5, PrimaryLock: keys[0], LockTtl: 3, Mutations: []*kvrpcpb.Mutation{
@@ -201,7 +207,7 @@ func describeTransactionRecords(t *testing.T) (lines []string) {
 	}
 	data := records{}
 	for _, call := range calls {
-		_, writes, err := mvcc.Execute(data, call)
+		_, writes, err := mvcc.Execute(data, layout, call)
 		require.NoError(t, err)
 		for _, w := range writes {
 			data[string(w.GetKey())] = w.GetValue()

@@ -34,13 +34,15 @@ const (
 	//   - Stores keep large values in Pebble's blob files, and a WAL record may refer to a value in
 	//     an earlier record.
 	V2 Version = 2
+	// V3 lets a transactional command select a layout with fewer records; see mvcc.Layout.
+	V3 Version = 3
 )
 
 const (
 	// Oldest is the lowest cluster version at which this build can run.
 	Oldest = V1
 	// Current is the highest cluster version at which this build can run.
-	Current = V2
+	Current = V3
 )
 
 // ErrIncompatible is wrapped by the errors of a node that must stop, because its cluster or its

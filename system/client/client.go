@@ -162,6 +162,7 @@ func (c *Client) withSession(ctx context.Context, f func(*kvclient.Client) error
 	}
 	if version != s.membersVersion {
 		s.kv.UsePD(pdMembers)
+		s.kv.PreferPD(pdMembers[0])
 		s.membersVersion = version
 	}
 

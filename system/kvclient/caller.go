@@ -26,6 +26,22 @@ type Caller interface {
 	CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error)
 }
 
+// ConcurrentCaller is a Caller that can have several calls in flight. With any other, a transaction
+// prewrites its regions one after another.
+type ConcurrentCaller interface {
+	Caller
+	// CallStores is like CallStore for all calls at once, and sets their results. They must be transactional.
+	CallStores(calls []StoreCall, timeout time.Duration)
+}
+
+// StoreCall holds the arguments and the results of a call of Caller.CallStore.
+type StoreCall struct {
+	To       world.Addr
+	Call     wire.Call
+	Response *ordealpb.Response
+	Err      error
+}
+
 // ProcCaller returns a Caller that sends encoded messages through p.
 func ProcCaller(p world.Proc) Caller { return procCaller{Proc: p} }
 

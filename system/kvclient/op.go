@@ -266,10 +266,6 @@ func (o *op) send(e *entry, call wire.Call) (*ordealpb.Response, *failure) {
 		f.entry = e
 		return nil, f
 	}
-	fail := func(c *failureCause, err error) (*ordealpb.Response, *failure) {
-		err = fmt.Errorf("store %d at %s, region %d: %w", storeID, addr, e.region.GetId(), err)
-		return nil, &failure{cause: c, err: err, entry: e}
-	}
 
 	timeout, f := o.callTimeout()
 	if f != nil {
@@ -281,6 +277,16 @@ func (o *op) send(e *entry, call wire.Call) (*ordealpb.Response, *failure) {
 	}
 
 	resp, err := o.c.p.CallStore(addr, call, timeout)
+	return o.receive(e, storeID, StoreCall{To: addr, Call: call, Response: resp, Err: err})
+}
+
+// receive classifies the result of a call to a store about e, and updates the caches.
+func (o *op) receive(e *entry, storeID uint64, done StoreCall) (*ordealpb.Response, *failure) {
+	call, resp, err := done.Call, done.Response, done.Err
+	fail := func(c *failureCause, err error) (*ordealpb.Response, *failure) {
+		err = fmt.Errorf("store %d at %s, region %d: %w", storeID, done.To, e.region.GetId(), err)
+		return nil, &failure{cause: c, err: err, entry: e}
+	}
 	o.c.recordResponse(storeID, err == nil)
 	if err != nil {
 		return fail(transportCause(err), err)

@@ -121,6 +121,12 @@ func (c *Client) LatestPDMembers() *ordealpb.PDMembers { return c.pd.LatestMembe
 // UsePD replaces the PD members that the client calls. pd must not be empty.
 func (c *Client) UsePD(pd []world.Addr) { c.pd.SetMembers(pd) }
 
+// PreferPD makes one of the PD members the next to be called.
+func (c *Client) PreferPD(member world.Addr) {
+	c.pd.Follow(member.String())
+	c.pd.ResetSearch()
+}
+
 // locate returns the entry of the region that contains key, from the cache or else from PD.
 func (o *op) locate(key []byte) (*entry, *failure) {
 	if e := o.c.cache.find(key); e != nil {

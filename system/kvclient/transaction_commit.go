@@ -68,7 +68,6 @@ func (t *Txn) ttl() uint64 { return uint64(t.opts.LockTTL / time.Millisecond) }
 func (t *Txn) write(
 	keys [][]byte, build callBuilder, onLocked func(regionCall), onConflict func() error,
 ) ([][]byte, error) {
-	holdsLocks := t.forUpdateTS != 0
 	for tries := 0; len(keys) > 0; {
 		p, rest, err := t.send(keys, true /* command */, build)
 		if err != nil {
@@ -80,15 +79,18 @@ func (t *Txn) write(
 		}
 		if len(keyErrs) == 0 {
 			keys = rest
-			holdsLocks = true
+			t.holdsLocks = true
 			if onLocked != nil {
 				onLocked(p)
 			}
 			continue
 		}
 		// A transaction without locks cannot be part of a deadlock, so it waits until its deadline.
-		if holdsLocks {
+		if t.holdsLocks || t.forUpdateTS != 0 {
 			tries++
+		}
+		if t.yieldsTo(keyErrs[0].GetLocked(), tries) {
+			return keys, fmt.Errorf("%w: %w", txnError(keyErrs[0]), ErrConflict)
 		}
 		if tries == lockTriesMax {
 			return keys, txnError(keyErrs[0])
@@ -111,6 +113,17 @@ func (t *Txn) write(
 		}
 	}
 	return nil, nil
+}
+
+// yieldsTo reports whether the transaction fails with a conflict instead of waiting for a lock, which may be
+// nil. Two transactions that prewrite the same regions at once can each lock one of them. The older one then
+// yields at once, as in TiKV's client.
+func (t *Txn) yieldsTo(l *kvrpcpb.LockInfo, tries int) bool {
+	// A prewrite without a response may still arrive, and complete the transaction.
+	if l == nil || t.unanswered || t.forUpdateTS != 0 {
+		return false
+	}
+	return tries == lockTriesMax || (t.holdsLocks && l.GetLockVersion() > t.startTS)
 }
 
 // Commit atomically applies writes. ErrOutcomeUnknown means that the transaction may have
@@ -283,7 +296,10 @@ func (t *Txn) prewrite(keys [][]byte, byKey map[string]*kvrpcpb.Mutation) (found
 	if t.opts.PrimaryFirst {
 		order = slices.Concat([][]byte{t.primary}, keys[:len(keys)-1])
 	}
-	rest, err := t.write(order, build, onLocked, nil /* onConflict */)
+	rest, err := t.prewriteConcurrently(order, build, onLocked)
+	if err == nil {
+		rest, err = t.write(rest, build, onLocked, nil /* onConflict */)
+	}
 	if err == nil {
 		return found, nil
 	}

@@ -17,10 +17,15 @@
 // encoded key:
 //
 //	E(k) 0          key state (TxnKey): the lock and the last commit
-//	E(k) 1 ^commit  committed version: start_ts (8 bytes), then "p" and the value,
-//	            "r" if the value is stored separately, or "d" for a deletion
+//	E(k) 1 ^start   committed version: commit_ts (8 bytes), then "P" and the value,
+//	                "R" if the value is stored separately, or "D" for a deletion
+//	E(k) 1 ^commit  the same with start_ts, and with "p", "r" or "d"
 //	E(k) 2 ^start   transaction outcome: commit timestamp (8 bytes), 0 if rolled back
 //	E(k) 3 ^start   long value, written at prewrite so that commit need not copy it
+//
+// A usual commit leaves two records: the state, and a version of the first form, which also records the
+// outcome. The second form needs a separate outcome. It is used if the key was committed after the
+// transaction's start, and always before cluster version 3; see [Layout].
 //
 // Timestamps are inverted and big-endian, so the newest record sorts first. Region boundaries are
 // encoded keys with no suffix.

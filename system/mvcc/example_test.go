@@ -23,7 +23,7 @@ func (r records) Read(key []byte) ([]byte, bool, error) {
 func Example() {
 	data := records{}
 	execute := func(request proto.Message) proto.Message {
-		response, writes, err := mvcc.Execute(data, request)
+		response, writes, err := mvcc.Execute(data, mvcc.Layout{InlineBytes: 512}, request)
 		if err != nil {
 			log.Fatal(err)
 		}

@@ -19,10 +19,32 @@ type Reader interface {
 	Read(key []byte) (value []byte, ok bool, err error)
 }
 
+// Layout selects the records that a command writes. All replicas must use the same one for a command, but
+// the commands of one transaction may differ. Reads understand every layout.
+type Layout struct {
+	// InlineBytes is the size of the largest value that its lock and its version hold themselves. 0 selects
+	// the original layout of cluster versions 1 and 2, in which every commit has a record of its outcome.
+	InlineBytes int
+	// SafePoint is the region's safe point. Versions up to it may outlive the state that names them.
+	SafePoint uint64
+}
+
+// isOriginal reports whether l is the original layout.
+func (l Layout) isOriginal() bool { return l.InlineBytes == 0 }
+
+// storesApart reports whether a value gets a record of its own.
+func (l Layout) storesApart(value []byte, onePhase bool) bool {
+	if l.isOriginal() {
+		return !onePhase && len(value) > shortValueMax
+	}
+	// The engine's log can then refer to the value in the Raft entry, and garbage collection need not read it.
+	return len(value) > l.InlineBytes
+}
+
 // Execute evaluates a write command and returns its response and the writes to apply. If a read
 // fails, it returns only the error. It panics if req is not a write command.
-func Execute(data Reader, req proto.Message) (proto.Message, []*ordealpb.Op, error) {
-	c := &command{data: data}
+func Execute(data Reader, layout Layout, req proto.Message) (proto.Message, []*ordealpb.Op, error) {
+	c := &command{data: data, layout: layout}
 	var resp proto.Message
 	switch r := req.(type) {
 	case *kvrpcpb.PrewriteRequest:
@@ -58,6 +80,8 @@ func Execute(data Reader, req proto.Message) (proto.Message, []*ordealpb.Op, err
 type command struct {
 	// data is the region's state before the command.
 	data Reader
+	// layout selects the records of the writes.
+	layout Layout
 	// writes holds the command's writes, in order. Reads do not see them. A command that fails
 	// discards them, which makes it atomic.
 	writes []*ordealpb.Op
@@ -70,6 +94,13 @@ func (c *command) read(key []byte) ([]byte, bool) {
 	v, ok, err := c.data.Read(key)
 	c.err = cmp.Or(c.err, err)
 	return v, ok && err == nil
+}
+
+// readVersion is like read, for the version of r whose record has the timestamp ts in its key.
+func (c *command) readVersion(r record, ts uint64) (version, bool) {
+	v, ok, err := readVersion(c.data, r.encoded, ts)
+	c.err = cmp.Or(c.err, err)
+	return v, ok
 }
 
 func (c *command) put(key, value []byte) {
@@ -94,7 +125,7 @@ type record struct {
 func (c *command) load(key []byte) record {
 	r := record{key: key, encoded: Encode(key), TxnKey: &ordealpb.TxnKey{}}
 	if b, ok := c.read(stateKey(r.encoded)); ok {
-		r.TxnKey = decodeState(b)
+		wire.MustDecodeInto(b, r.TxnKey)
 	}
 	return r
 }
@@ -111,6 +142,9 @@ func (c *command) save(r record) {
 	}
 	c.put(stateKey(r.encoded), wire.Marshal(r.TxnKey))
 }
+
+// valueRecordTS returns the timestamp in the key of the version that holds the current value.
+func (r record) valueRecordTS() uint64 { return cmp.Or(r.ValueStartTs, r.ValueTs) }
 
 // isLockedBy reports whether the transaction with the given start timestamp holds the lock.
 func (r record) isLockedBy(start uint64) bool {
@@ -130,11 +164,14 @@ func (r record) lockInfo() *kvrpcpb.LockInfo {
 // loadOutcome returns a transaction's commit timestamp at a key, or 0 if it was rolled back. ok is
 // false if no outcome is recorded.
 func (c *command) loadOutcome(r record, start uint64) (commit uint64, ok bool) {
-	b, ok := c.read(timestampedKey(r.encoded, recordOutcome, start))
-	if !ok {
-		return 0, false
+	if b, ok := c.read(timestampedKey(r.encoded, recordOutcome, start)); ok {
+		return binary.BigEndian.Uint64(b), true
 	}
-	return binary.BigEndian.Uint64(b), true
+	// A version under its commit timestamp belongs to another transaction.
+	if v, ok := c.readVersion(r, start); ok && v.underStart {
+		return v.commitTS, true
+	}
+	return 0, false
 }
 
 // loadRecentOutcome is like loadOutcome for a transaction that started at or after the safe point.
@@ -149,16 +186,17 @@ func (c *command) loadRecentOutcome(r record, start uint64) (commit uint64, ok b
 }
 
 // finishTxn records a transaction's outcome at a key and releases its lock, if it holds one. commit
-// is 0 for a rollback. The outcome record outlives the lock, so that a duplicate or delayed request
+// is 0 for a rollback. The outcome outlives the lock, so that a duplicate or delayed request
 // of the transaction finds the decision. Only garbage collection and range deletions remove it.
 func (c *command) finishTxn(r record, start, commit uint64) {
 	// EndedTs tells loadRecentOutcome about outcomes that CommitTs does not reveal.
 	if commit == 0 || !r.isPrewrittenBy(start) {
 		r.EndedTs = max(r.EndedTs, start)
 	}
+	isRecorded := false
 	if r.isLockedBy(start) {
 		if commit != 0 {
-			c.commitValue(r, commit)
+			isRecorded = c.commitValue(r, commit)
 		} else if r.ValueApart {
 			c.delete(timestampedKey(r.encoded, recordValue, start))
 		}
@@ -166,19 +204,25 @@ func (c *command) finishTxn(r record, start, commit uint64) {
 	} else {
 		c.save(r)
 	}
-	c.put(timestampedKey(r.encoded, recordOutcome, start), binary.BigEndian.AppendUint64(nil, commit))
+	if !isRecorded {
+		c.put(timestampedKey(r.encoded, recordOutcome, start), binary.BigEndian.AppendUint64(nil, commit))
+	}
 }
 
 // commitValue turns the value stored in the lock into a committed version. It updates r's state,
 // which the caller must save. A lock of type Lock creates no version, but still advances CommitTs
-// and so conflicts with concurrent writers.
-func (c *command) commitValue(r record, commit uint64) {
+// and so conflicts with concurrent writers. commitValue reports whether the version also records the
+// transaction's outcome.
+func (c *command) commitValue(r record, commit uint64) (recordsOutcome bool) {
 	if r.Lock.GetLockType() == kvrpcpb.Op_PessimisticLock {
 		// The key is not part of the commit. A delayed request may have locked it after later
 		// commits, which must stay the latest.
-		return
+		return false
 	}
-	v := version{startTS: r.Lock.GetLockVersion()}
+	v := version{startTS: r.Lock.GetLockVersion(), commitTS: commit}
+	// Others may commit the key between the start of a pessimistic transaction and its lock.
+	isInOrder := max(r.CommitTs, c.layout.SafePoint) < v.startTS && v.startTS < commit
+	v.underStart = isInOrder && !c.layout.isOriginal()
 	r.CommitTs = commit
 	r.StartTs = v.startTS
 	switch r.Lock.GetLockType() {
@@ -193,9 +237,14 @@ func (c *command) commitValue(r record, commit uint64) {
 		r.ValueTs = 0
 		v.kind = versionDelete
 	default:
-		return // a lock without a write creates no version
+		return false // a lock without a write creates no version
 	}
-	c.put(timestampedKey(r.encoded, recordVersion, commit), v.marshal())
+	r.ValueStartTs = 0
+	if v.underStart && v.kind != versionDelete {
+		r.ValueStartTs = v.startTS
+	}
+	c.put(v.marshal(r.encoded))
+	return v.underStart
 }
 
 // commit atomically commits the given keys. If all of them are already committed, the response

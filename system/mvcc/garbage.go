@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 
@@ -34,16 +35,25 @@ func FindGarbage(r Region, from []byte, safePoint, locksUntil uint64) (g Garbage
 	if err := s.resume(r, from); err != nil {
 		return g, nil, err
 	}
-	size := 0
-	err = r.Scan(from, r.End, false /* reverse */, func(k, v []byte) bool {
+	records := r.Cursor(CursorOptions{Start: from, End: r.End})
+	defer func() { err = cmp.Or(err, records.Close()) }()
+	for size := 0; records.Next(); {
+		k := records.Key()
 		if size > r.BytesMax {
 			next = bytes.Clone(k)
-			return false
+			break
 		}
-		size += len(k) + len(v) + recordCost
+		size += len(k) + recordCost
+		if IsLongValue(k) {
+			continue // it shares the fate of its lock or version, so it need not be read
+		}
+		v, err := records.Value()
+		if err != nil {
+			return g, nil, err
+		}
+		size += len(v)
 		s.visit(k, v)
-		return true
-	})
+	}
 	if next == nil {
 		s.flushDeletion()
 	} else if s.deletion != nil {
@@ -81,10 +91,9 @@ func (s *sweep) resume(r Region, from []byte) error {
 	if kind != recordVersion || ts >= s.safePoint {
 		return nil
 	}
-	return r.Scan(timestampedKey(encoded, recordVersion, s.safePoint), from, false, func(_, _ []byte) bool {
-		s.foundVisible = true
-		return false
-	})
+	_, found, err := r.findVersion(encoded, s.safePoint, from)
+	s.foundVisible = found
+	return err
 }
 
 // visit examines one record. Records must be visited in key order, which yields a key's state, then
@@ -100,17 +109,17 @@ func (s *sweep) visit(k, v []byte) {
 	case recordState:
 		s.visitState(k, v)
 	case recordVersion:
-		switch {
-		case ts > s.safePoint:
+		switch old := decodeVersion(k, v); {
+		case old.commitTS > s.safePoint:
 			s.MoreLater = true
 		case s.foundVisible:
 			s.remove(k)
-			if old := decodeVersion(v); old.kind == versionLongValue {
+			if old.kind == versionLongValue {
 				s.remove(timestampedKey(encoded, recordValue, old.startTS))
 			}
 		default:
 			s.foundVisible = true
-			if decodeVersion(v).kind == versionDelete {
+			if old.kind == versionDelete {
 				s.deletion = bytes.Clone(k)
 			}
 		}

@@ -95,23 +95,36 @@ const timestampLen = 8
 const (
 	// recordState holds a key's lock and last commit. It has no timestamp, and sorts first.
 	recordState = 0
-	// recordVersion holds a committed write, under its commit timestamp.
+	// recordVersion holds a committed write, under its start or its commit timestamp; see version.
 	recordVersion = 1
 	// recordOutcome holds a transaction's commit timestamp, or 0 for a rollback, under its start
-	// timestamp.
+	// timestamp. It is omitted if a version is stored under that timestamp.
 	recordOutcome = 2
-	// recordValue holds a prewritten value longer than shortValueMax, under the writer's start
-	// timestamp. It must remain the highest kind, because eachKey skips a key by seeking past it.
+	// recordValue holds a value that is too long for its lock and its version, under the writer's start
+	// timestamp. It must remain the highest kind, because nextKey skips a key by seeking past it.
 	recordValue = 3
 )
 
-// stateKey returns the key of the state record. It never modifies the array of encoded.
-func stateKey(encoded []byte) []byte { return append(slices.Clip(encoded), recordState) }
+// kindStart returns the lower bound of a key's records of one kind. It never modifies the array of encoded.
+func kindStart(encoded []byte, kind byte) []byte { return append(slices.Clip(encoded), kind) }
+
+// stateKey returns the key of the state record.
+func stateKey(encoded []byte) []byte { return kindStart(encoded, recordState) }
+
+// IsState reports whether a valid record key is that of a state. The suffix of any other record is as long
+// as a group of the encoding.
+func IsState(record []byte) bool { return len(record)%(groupSize+1) == 1 }
+
+// IsLongValue reports whether a valid record key is that of a value that is stored separately.
+func IsLongValue(record []byte) bool {
+	return !IsState(record) && record[len(record)-timestampLen-1] == recordValue
+}
 
 // timestampedKey returns the key of a version, an outcome or a long value. The timestamp is
 // inverted, so that a scan from ts finds the newest record at or before ts.
 func timestampedKey(encoded []byte, kind byte, ts uint64) []byte {
-	key := append(slices.Clip(encoded), kind)
+	key := make([]byte, 0, len(encoded)+1+timestampLen)
+	key = append(append(key, encoded...), kind)
 	return binary.BigEndian.AppendUint64(key, ^ts)
 }
 
@@ -146,17 +159,24 @@ func IsRecord(b []byte) bool {
 	return len(suffix) == timestampLen
 }
 
-// version is a committed write to a key.
+// version is a committed write to a key. Its record has one of the two timestamps in its key, and the other
+// in its value.
 type version struct {
 	// startTS is the start timestamp of the writer. A long value is stored under it.
 	startTS uint64
+	// commitTS is the timestamp from which on reads see the version.
+	commitTS uint64
+	// underStart is set if the record's key has startTS. A point read then finds the transaction's outcome,
+	// which needs no record of its own. All earlier commits of the key must precede startTS, so that the
+	// versions stay in the order of their commits.
+	underStart bool
 	// kind is the version type. Only versionPut stores its value inline.
 	kind byte
-	// value is empty unless kind is versionPut. A one-phase commit stores even a long value here.
+	// value is empty unless kind is versionPut.
 	value []byte
 }
 
-// Version kinds, stored in the byte after the start timestamp.
+// Version kinds, stored in the byte after the timestamp.
 const (
 	// versionPut is followed by the value.
 	versionPut = 'p'
@@ -164,31 +184,57 @@ const (
 	versionLongValue = 'r'
 	// versionDelete hides the older versions from reads at or after its commit timestamp.
 	versionDelete = 'd'
+	// lowerCaseBit is cleared in the stored kind of a version under its start timestamp.
+	lowerCaseBit = 'a' - 'A'
 )
 
-// versionHeaderLen is the size of a version's start timestamp and kind, in bytes.
+// versionHeaderLen is the size of a version's timestamp and kind, in bytes.
 const versionHeaderLen = timestampLen + 1
 
-// shortValueMax is the size in bytes of the largest value that is stored inline, as in TiKV.
+// shortValueMax is the size in bytes of the largest value that a lock holds in the original layout.
 const shortValueMax = 255
 
-// marshal encodes v as its start timestamp (8 bytes, big-endian), its kind and its inline value.
-func (v version) marshal() []byte {
-	b := make([]byte, 0, versionHeaderLen+len(v.value))
-	b = binary.BigEndian.AppendUint64(b, v.startTS)
-	b = append(b, v.kind)
-	return append(b, v.value...)
+// marshal returns the record of v. Its value is a timestamp (8 bytes, big-endian), the kind and the inline
+// value.
+func (v version) marshal(encoded []byte) (key, value []byte) {
+	inKey, inValue, kind := v.commitTS, v.startTS, v.kind
+	if v.underStart {
+		inKey, inValue, kind = v.startTS, v.commitTS, v.kind&^lowerCaseBit
+	}
+	value = make([]byte, 0, versionHeaderLen+len(v.value))
+	value = append(binary.BigEndian.AppendUint64(value, inValue), kind)
+	return timestampedKey(encoded, recordVersion, inKey), append(value, v.value...)
 }
 
-// decodeVersion decodes a version. The returned value aliases b. It panics if b is malformed.
-func decodeVersion(b []byte) version {
-	if len(b) >= versionHeaderLen {
-		switch kind := b[timestampLen]; kind {
-		case versionPut, versionLongValue, versionDelete:
-			return version{startTS: binary.BigEndian.Uint64(b), kind: kind, value: b[versionHeaderLen:]}
-		}
+// decodeVersion decodes the record of a version. The returned value aliases b. It panics if b is malformed.
+func decodeVersion(key, b []byte) version {
+	if len(b) < versionHeaderLen {
+		panic(fmt.Sprintf("mvcc: invalid version record %x", b))
 	}
-	panic(fmt.Sprintf("mvcc: invalid version record %x", b[:min(len(b), versionHeaderLen)]))
+	v := version{
+		startTS:    binary.BigEndian.Uint64(b),
+		commitTS:   ^binary.BigEndian.Uint64(key[len(key)-timestampLen:]),
+		underStart: b[timestampLen]&lowerCaseBit == 0,
+		kind:       b[timestampLen] | lowerCaseBit,
+		value:      b[versionHeaderLen:],
+	}
+	if v.kind != versionPut && v.kind != versionLongValue && v.kind != versionDelete {
+		panic(fmt.Sprintf("mvcc: invalid version record %x", b[:versionHeaderLen]))
+	}
+	if v.underStart {
+		v.startTS, v.commitTS = v.commitTS, v.startTS
+	}
+	return v
+}
+
+// readVersion returns the version whose record has the timestamp ts in its key, if there is one.
+func readVersion(data Reader, encoded []byte, ts uint64) (v version, ok bool, err error) {
+	key := timestampedKey(encoded, recordVersion, ts)
+	b, ok, err := data.Read(key)
+	if !ok || err != nil {
+		return v, false, err
+	}
+	return decodeVersion(key, b), true, nil
 }
 
 // readValue returns the value of a version, or nil for a deletion.

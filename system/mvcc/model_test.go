@@ -16,30 +16,10 @@ import (
 	"ordeal/internal/proto/ordealpb"
 )
 
-// memSnapshot is an in-memory implementation of Snapshot.
-type memSnapshot map[string][]byte
-
-func (m memSnapshot) Read(key []byte) ([]byte, bool, error) {
-	v, ok := m[string(key)]
-	return v, ok, nil
-}
-
-func (m memSnapshot) Scan(start, end []byte, reverse bool, fn func(key, value []byte) bool) error {
-	keys := slices.Sorted(maps.Keys(m))
-	if reverse {
-		slices.Reverse(keys)
-	}
-	for _, k := range keys {
-		if k >= string(start) && (len(end) == 0 || k < string(end)) && !fn([]byte(k), m[k]) {
-			break
-		}
-	}
-	return nil
-}
-
-// execute evaluates a command and applies its writes.
+// execute evaluates a command and applies its writes. The layout varies between commands, as in an upgrade.
 func execute[R proto.Message](t *testing.T, m memSnapshot, call proto.Message) R {
-	result, writes, err := Execute(m, call)
+	layout := Layout{InlineBytes: []int{512, 16, 0}[(len(m)+proto.Size(call))%3]}
+	result, writes, err := Execute(m, layout, call)
 	require.NoError(t, err)
 	m.apply(writes)
 	return result.(R)
@@ -295,7 +275,7 @@ func (m *model) resolve(l *kvrpcpb.LockInfo, caller uint64) (out bool) {
 
 // read scans all keys at ts and compares the result with the model.
 func (m *model) read(ts uint64) {
-	region := Region{Snapshot: m.data, BytesMax: m.rng.IntN(200)}
+	region := Region{BytesMax: m.rng.IntN(200), StepsMax: m.rng.IntN(40)}
 	scan := &kvrpcpb.ScanRequest{
 		Version: ts,
 		Limit:   uint32(1 + m.rng.IntN(4)),
@@ -304,6 +284,7 @@ func (m *model) read(ts uint64) {
 	}
 	got := map[string]string{}
 	for range 1000 {
+		region.Snapshot = m.data.reader()
 		result, next, err := Read(region, scan)
 		require.NoError(m.t, err)
 		blocked := false
@@ -336,7 +317,7 @@ func (m *model) read(ts uint64) {
 func (m *model) compare(ts uint64, got map[string]string) {
 	for _, key := range []string{"a", "b", "c", "longer-than-eight", "longer-than-eight2"} {
 		require.Equal(m.t, m.expectedValue(key, ts), got[key], "%s at %d", key, ts)
-		result, _, err := Read(Region{Snapshot: m.data}, &kvrpcpb.GetRequest{
+		result, _, err := Read(Region{Snapshot: m.data.reader()}, &kvrpcpb.GetRequest{
 			Key:          []byte(key),
 			Version:      ts,
 			NeedCommitTs: true,
@@ -351,12 +332,13 @@ func (m *model) compare(ts uint64, got map[string]string) {
 // collectGarbage resolves all locks up to safePoint and then collects garbage in small batches.
 func (m *model) collectGarbage(safePoint uint64) {
 	m.last += modelTTL << 19 // all locks expire
-	result, _, err := Read(Region{Snapshot: m.data, BytesMax: 1 << 20}, &kvrpcpb.ScanLockRequest{MaxVersion: safePoint})
+	whole := Region{Snapshot: m.data.reader(), BytesMax: 1 << 20, StepsMax: 1 << 20}
+	result, _, err := Read(whole, &kvrpcpb.ScanLockRequest{MaxVersion: safePoint})
 	require.NoError(m.t, err)
 	for _, l := range result.(*kvrpcpb.ScanLockResponse).GetLocks() {
 		m.resolve(l, 0)
 	}
-	region := Region{Snapshot: m.data, BytesMax: m.rng.IntN(400)}
+	region := Region{Snapshot: m.data.reader(), BytesMax: m.rng.IntN(400)}
 	m.safePoint = safePoint
 	m.open = slices.DeleteFunc(m.open, func(x *transaction) bool { return x.start < safePoint })
 	for from := []byte(nil); ; {

@@ -30,9 +30,8 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 		conflict := r.CommitTs > req.GetForUpdateTs()
 		forUpdate := max(r.CommitTs, req.GetForUpdateTs())
 		var value []byte
-		b, ok := c.read(timestampedKey(r.encoded, recordVersion, r.ValueTs))
-		if ok && (conflict || req.GetReturnValues()) {
-			value = c.versionValue(r, decodeVersion(b))
+		if conflict || req.GetReturnValues() {
+			value = c.currentValue(r)
 		}
 		size += len(value)
 		if size > region.BatchBytesMax {
@@ -85,8 +84,12 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 	return resp
 }
 
-// versionValue returns the value of a version of r's key. It saves a failure in c.err.
-func (c *command) versionValue(r record, v version) []byte {
+// currentValue returns the latest committed value of r's key, or nil. It saves a failure in c.err.
+func (c *command) currentValue(r record) []byte {
+	v, ok := c.readVersion(r, r.valueRecordTS())
+	if !ok {
+		return nil
+	}
 	value, err := readValue(c.data, r.encoded, v)
 	if c.err == nil {
 		c.err = err

@@ -137,7 +137,7 @@ func TestResolvingDelayedLockKeepsLatestCommit(t *testing.T) {
 		CommitVersion: 10,
 		Keys:          [][]byte{key},
 	})
-	got, _, err := Read(Region{Snapshot: data}, &kvrpcpb.GetRequest{Key: key, Version: 15})
+	got, _, err := Read(Region{Snapshot: data.reader()}, &kvrpcpb.GetRequest{Key: key, Version: 15})
 	require.NoError(t, err)
 	require.True(t, got.(*kvrpcpb.GetResponse).GetNotFound())
 }

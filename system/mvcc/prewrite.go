@@ -3,7 +3,6 @@ package mvcc
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"ordeal/internal/proto/kvrpcpb"
 )
@@ -73,15 +72,26 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 // keys at the timestamp commit. For an async commit, that timestamp becomes the locks' lower bound.
 func (c *command) writeLocks(req *kvrpcpb.PrewriteRequest, fresh []record, onePhase, async bool, commit uint64) {
 	start := req.GetStartVersion()
-	written := map[string]bool{} // of two mutations of a key, the last counts
-	for _, r := range slices.Backward(fresh) {
-		if written[string(r.key)] {
+	last := map[string]int{} // of two mutations of a key, the last counts
+	for i, r := range fresh {
+		last[string(r.key)] = i
+	}
+	// The engine's log finds the values in the Raft entry only if they keep their order.
+	for i, r := range fresh {
+		if last[string(r.key)] != i {
 			continue
 		}
-		written[string(r.key)] = true
+		if r.Lock.GetLockType() != kvrpcpb.Op_Put && !c.layout.isOriginal() {
+			r.Value = nil // no version would refer to it, so it would never be collected
+		}
+		r.ValueApart = c.layout.storesApart(r.Value, onePhase)
+		if r.ValueApart {
+			c.put(timestampedKey(r.encoded, recordValue, start), r.Value)
+			r.Value = nil
+		}
 
 		if onePhase {
-			c.finishTxn(r, start, commit) // a long value stays in the version, since nothing copies it
+			c.finishTxn(r, start, commit)
 			continue
 		}
 		if async {
@@ -91,11 +101,6 @@ func (c *command) writeLocks(req *kvrpcpb.PrewriteRequest, fresh []record, onePh
 				// A client that resolves the transaction finds its other locks through the primary.
 				r.Lock.Secondaries = req.GetSecondaries()
 			}
-		}
-		r.ValueApart = len(r.Value) > shortValueMax
-		if r.ValueApart {
-			c.put(timestampedKey(r.encoded, recordValue, start), r.Value)
-			r.Value = nil
 		}
 		c.save(r)
 	}
@@ -256,8 +261,8 @@ func (c *command) assertionFailed(r record, start uint64, m *kvrpcpb.Mutation) *
 		Assertion:        m.GetAssertion(),
 		ExistingCommitTs: r.ValueTs,
 	}
-	if b, ok := c.read(timestampedKey(r.encoded, recordVersion, r.ValueTs)); ok {
-		failed.ExistingStartTs = decodeVersion(b).startTS
+	if v, ok := c.readVersion(r, r.valueRecordTS()); ok {
+		failed.ExistingStartTs = v.startTS
 	}
 	return &kvrpcpb.KeyError{AssertionFailed: failed}
 }

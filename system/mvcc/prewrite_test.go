@@ -101,7 +101,7 @@ func TestDeclinedLockKeepsTheClientsBound(t *testing.T) {
 
 func TestOnePhaseCommitWritesARepeatedKeyOnce(t *testing.T) {
 	t.Parallel()
-	_, writes, err := Execute(memSnapshot{}, &kvrpcpb.PrewriteRequest{
+	_, writes, err := Execute(memSnapshot{}, Layout{}, &kvrpcpb.PrewriteRequest{
 		PrimaryLock:  []byte("a"),
 		StartVersion: 5,
 		TryOnePc:     true,

@@ -2,7 +2,6 @@ package mvcc
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -19,9 +18,41 @@ const latestTS = math.MaxUint64
 // Snapshot is a consistent point-in-time view of a region's records.
 type Snapshot interface {
 	Reader
-	// Scan calls fn for each record in [start, end) until fn returns false. The key and value are
-	// valid only during the call.
-	Scan(start, end []byte, reverse bool, fn func(key, value []byte) bool) error
+	// First returns copies of the first record in [start, end), or nils if there is none.
+	First(start, end []byte) (key, value []byte, err error)
+	// Cursor returns a cursor that is before its first record. The caller must close it.
+	Cursor(CursorOptions) Cursor
+	// Steps returns the work of all reads so far. Passing one record is one step.
+	Steps() int
+}
+
+// CursorOptions selects the records of a Cursor.
+type CursorOptions struct {
+	// Start (inclusive) and End (exclusive) are the bounds. An empty End denotes the end of the key space.
+	Start, End []byte
+	// Reverse selects descending order.
+	Reverse bool
+	// Sparse lets the cursor omit the records that an earlier sparse cursor has passed without Keep, unless
+	// they were written again.
+	Sparse bool
+	// AsOf is the timestamp of a sparse cursor.
+	AsOf uint64
+}
+
+// Cursor moves over records in one direction. Keys and values are valid until it moves.
+type Cursor interface {
+	// Next moves to the next record, and reports whether there is one.
+	Next() bool
+	// Seek is like Next, for the first record at or after key, or in reverse for the last one before key.
+	Seek(key []byte) bool
+	Key() []byte
+	Value() ([]byte, error)
+	// Keep declares that no later cursor may omit the current record.
+	Keep()
+	// UselessSince is like Keep, for the cursors whose timestamps are less than ts.
+	UselessSince(ts uint64)
+	// Close returns the error that has ended the cursor early, if any. The current record counts as kept.
+	Close() error
 }
 
 // Region holds the data and parameters for reading a region.
@@ -33,6 +64,8 @@ type Region struct {
 	End []byte
 	// BytesMax is the approximate number of bytes that one call may read.
 	BytesMax int
+	// StepsMax is the value of Steps at which a scan or a batch get stops.
+	StepsMax int
 	// SafePoint is the timestamp before which versions may be missing.
 	SafePoint uint64
 }
@@ -103,6 +136,8 @@ type snapshotRead struct {
 	context *kvrpcpb.Context
 	// needCommitTS is set if the client requested commit timestamps.
 	needCommitTS bool
+	// keyOnly is set if the client needs no values.
+	keyOnly bool
 }
 
 // get returns the key with its value or with the lock that blocks the read, or nil if the key does
@@ -135,44 +170,52 @@ func (s *snapshotRead) getLoaded(r record) (*kvrpcpb.KvPair, error) {
 		if r.ValueTs == 0 {
 			return nil, nil
 		}
-		b, ok, err := s.Read(timestampedKey(r.encoded, recordVersion, r.ValueTs))
+		v, ok, err := readVersion(s, r.encoded, r.valueRecordTS())
 		if err != nil {
 			return nil, err
 		}
 		if !ok {
 			panic(fmt.Sprintf("mvcc: key %x: missing latest version %d", r.key, r.ValueTs))
 		}
-		return s.decodePair(r, r.ValueTs, b)
+		return s.newPair(r, v)
 	}
-
-	var commit uint64
-	var stored []byte
-	// Seek to the newest version at or before the read's timestamp.
-	lo := timestampedKey(r.encoded, recordVersion, s.ts)
-	hi := timestampedKey(r.encoded, recordOutcome, latestTS)
-	err := s.Scan(lo, hi, false /* reverse */, func(k, v []byte) bool {
-		_, _, commit = splitRecord(k)
-		stored = bytes.Clone(v)
-		return false
-	})
-	if stored == nil || err != nil {
+	v, ok, err := s.findVersion(r.encoded, s.ts, kindStart(r.encoded, recordVersion+1))
+	if !ok || err != nil {
 		return nil, err
 	}
-	return s.decodePair(r, commit, stored)
+	return s.newPair(r, v)
 }
 
-// decodePair converts a stored version to a response pair, or to nil for a deletion.
-func (s *snapshotRead) decodePair(r record, commit uint64, stored []byte) (*kvrpcpb.KvPair, error) {
-	v := decodeVersion(stored)
-	value, err := readValue(s, r.encoded, v)
-	if err != nil || v.kind == versionDelete {
-		return nil, err
+// findVersion returns the newest version of a key that was committed at or before ts, if its record precedes
+// end.
+func (r Region) findVersion(encoded []byte, ts uint64, end []byte) (v version, ok bool, err error) {
+	// The first record may be that of a transaction that started before ts, but committed after it.
+	for from := timestampedKey(encoded, recordVersion, ts); ; {
+		key, stored, err := r.First(from, end)
+		if key == nil || err != nil {
+			return v, false, err
+		}
+		v = decodeVersion(key, stored)
+		if v.commitTS <= ts {
+			return v, true, nil
+		}
+		from = successor(key)
 	}
-	pair := &kvrpcpb.KvPair{Key: r.key, Value: value}
+}
+
+// newPair converts a version to a response pair, or to nil for a deletion.
+func (s *snapshotRead) newPair(r record, v version) (pair *kvrpcpb.KvPair, err error) {
+	if v.kind == versionDelete {
+		return nil, nil
+	}
+	pair = &kvrpcpb.KvPair{Key: r.key, Value: v.value}
 	if s.needCommitTS {
-		pair.CommitTs = commit
+		pair.CommitTs = v.commitTS
 	}
-	return pair, nil
+	if !s.keyOnly {
+		pair.Value, err = readValue(s, r.encoded, v)
+	}
+	return pair, err
 }
 
 // checkLock sets done to true if the key's lock determines the result of the read. That is the case
@@ -207,12 +250,12 @@ func (s *snapshotRead) checkLock(r record) (pair *kvrpcpb.KvPair, done bool, err
 	return &kvrpcpb.KvPair{Key: r.key, Value: value}, true, err
 }
 
-// batchGet returns the keys that exist or are locked, in the order of the request. Beyond BytesMax,
-// it stops and returns the first key that it has not read.
+// batchGet returns the keys that exist or are locked, in the order of the request. Beyond BytesMax
+// or StepsMax, it stops and returns the first key that it has not read.
 func (s *snapshotRead) batchGet(keys [][]byte) (pairs []*kvrpcpb.KvPair, next Next, err error) {
 	size := 0
-	for _, key := range keys {
-		if size > s.BytesMax {
+	for i, key := range keys {
+		if size > s.BytesMax || (i > 0 && s.Steps() >= s.StepsMax) {
 			return pairs, Next{More: true, Key: key}, nil
 		}
 		pair, err := s.get(key)
@@ -239,95 +282,4 @@ func (r Region) clip(start, end []byte) (lo, hi []byte) {
 		hi = e
 	}
 	return lo, hi
-}
-
-// scan returns the keys in q's range that exist or are locked, clipped to the region. In a reverse
-// scan, start_key is the exclusive upper bound. A locked key counts toward the limit, and a limit
-// of 0 returns nothing.
-func (s *snapshotRead) scan(q *kvrpcpb.ScanRequest) (pairs []*kvrpcpb.KvPair, next Next, err error) {
-	lo, hi := s.clip(q.GetStartKey(), q.GetEndKey())
-	if q.GetReverse() {
-		lo, hi = s.clip(q.GetEndKey(), q.GetStartKey())
-	}
-	limit := int(q.GetLimit())
-	next, err = s.eachKey(lo, hi, q.GetReverse(), limit, func(r record) (size int, accepted bool, err error) {
-		pair, err := s.getLoaded(r)
-		if pair == nil || err != nil {
-			return 0, false, err
-		}
-		size = len(pair.GetValue())
-		if q.GetKeyOnly() {
-			pair.Value = nil
-		}
-		pairs = append(pairs, pair)
-		return size, true, nil
-	})
-	return pairs, next, err
-}
-
-// seekCost is the per-key seek overhead, in bytes, charged to a scan.
-const seekCost = 256
-
-// eachKey calls fn for each key in [lo, hi) until fn has accepted limit keys or BytesMax is
-// reached. A key may have any number of versions, so eachKey seeks to the next key rather than
-// iterating over them.
-func (r Region) eachKey(lo, hi []byte, reverse bool, limit int,
-	fn func(record) (size int, accepted bool, err error)) (next Next, err error) {
-	if limit == 0 {
-		return next, nil
-	}
-	var last []byte // the last key visited
-	var accepted, size int
-	for {
-		var encoded []byte
-		err := r.Scan(lo, hi, reverse, func(k, _ []byte) bool {
-			encoded = bytes.Clone(EncodedPrefix(k))
-			return false
-		})
-		if err != nil || encoded == nil {
-			return next, err
-		}
-		// The limits are checked only after the seek, so that More is set only if a key remains.
-		if accepted >= limit || size > r.BytesMax {
-			if !reverse {
-				last = Decode(encoded)
-			}
-			return Next{More: true, Key: last}, nil
-		}
-
-		key, err := r.load(encoded)
-		if err != nil {
-			return next, err
-		}
-		n, ok, err := fn(key)
-		if err != nil {
-			return next, err
-		}
-		size += n + len(encoded) + seekCost
-		if ok {
-			accepted++
-		}
-		// Narrow the range to exclude all records of this key.
-		last = key.key
-		if reverse {
-			hi = encoded
-		} else {
-			lo = append(encoded, recordValue+1)
-		}
-	}
-}
-
-// scanLock returns the locks with a start timestamp of at most MaxVersion. Unlike in a scan, a
-// limit of 0 means no limit.
-func scanLock(r Region, q *kvrpcpb.ScanLockRequest) (locks []*kvrpcpb.LockInfo, next Next, err error) {
-	lo, hi := r.clip(q.GetStartKey(), q.GetEndKey())
-	limit := cmp.Or(int(q.GetLimit()), math.MaxInt)
-	next, err = r.eachKey(lo, hi, false /* reverse */, limit, func(key record) (size int, accepted bool, err error) {
-		found := key.Lock != nil && key.Lock.GetLockVersion() <= q.GetMaxVersion()
-		if found {
-			locks = append(locks, key.lockInfo())
-		}
-		return len(key.Value), found, nil
-	})
-	return locks, next, err
 }

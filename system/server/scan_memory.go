@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/system/tikvrpc"
@@ -18,8 +20,11 @@ import (
 // are unread.
 
 const (
-	// scansMax is the maximum number of concurrent scans. Each may add 32 MiB of unread responses.
+	// scansMax is the maximum number of concurrent scans.
 	scansMax = 4
+	// largeScanBytes is the size beyond which only one response at a time may grow. A response cannot be cut
+	// short, because TiKV's clients would then skip the rest of the region.
+	largeScanBytes = 32 << 20
 	// unreadMax limits the total size of unread responses, in bytes.
 	unreadMax = 96 << 20
 	// connUnreadMax is the same limit for a single connection.
@@ -39,11 +44,15 @@ const (
 type scanLimiter struct {
 	// running is a semaphore with one element per admitted scan.
 	running chan struct{}
+	// large is a semaphore for the one response that exceeds largeScanBytes. It is held until that is read.
+	large chan struct{}
 	// unread is the total size of the held responses of all connections, in bytes.
 	unread atomic.Int64
 }
 
-func newScanLimiter() *scanLimiter { return &scanLimiter{running: make(chan struct{}, scansMax)} }
+func newScanLimiter() *scanLimiter {
+	return &scanLimiter{running: make(chan struct{}, scansMax), large: make(chan struct{}, 1)}
+}
 
 // Scan runs scan once it is admitted. It responds with ServerIsBusy if that takes longer than
 // tikvrpc.CallTimeout.
@@ -51,9 +60,9 @@ func newScanLimiter() *scanLimiter { return &scanLimiter{running: make(chan stru
 // A small batch get needs no admission. For any other read, ctx must belong to a gRPC call on a
 // connection of protocolMux. A response of at least heldBytesMin is returned as a
 // *tikvrpc.HeldResponse.
-func (s *scanLimiter) Scan(ctx context.Context, req wire.Call, scan func() proto.Message) proto.Message {
+func (s *scanLimiter) Scan(ctx context.Context, req wire.Call, scan func(tikvrpc.Reserve) proto.Message) proto.Message {
 	if batch, ok := req.(interface{ GetKeys() [][]byte }); ok && len(batch.GetKeys()) <= smallBatchKeysMax {
-		return scan()
+		return scan(tikvrpc.ReserveNothing)
 	}
 
 	remote, _ := peer.FromContext(ctx)
@@ -63,9 +72,12 @@ func (s *scanLimiter) Scan(ctx context.Context, req wire.Call, scan func() proto
 	}
 	defer func() { <-s.running }()
 
-	resp := scan()
-	size := int64(wire.Size(resp))
+	memory := &reservation{ctx: ctx, region: req.GetContext().GetRegionId(), large: s.large}
+	resp := scan(memory.reserve)
+	// The excess of the one large response does not count, so that it does not hold up all other scans.
+	size := int64(min(wire.Size(resp), largeScanBytes))
 	if size < heldBytesMin {
+		memory.release()
 		return resp
 	}
 
@@ -76,6 +88,7 @@ func (s *scanLimiter) Scan(ctx context.Context, req wire.Call, scan func() proto
 	closeTimer := time.AfterFunc(responseReadTimeout, func() { c.Close() })
 	free := sync.OnceFunc(func() {
 		closeTimer.Stop()
+		memory.release()
 		s.unread.Add(-size)
 		c.unread.Add(-size)
 	})
@@ -87,6 +100,42 @@ func (s *scanLimiter) Scan(ctx context.Context, req wire.Call, scan func() proto
 	return &tikvrpc.HeldResponse{
 		Message: resp,
 		Hold:    &tikvrpc.Hold{Release: release, Keep: context.AfterFunc(ctx, release)},
+	}
+}
+
+// reservation is one scan's claim to memory beyond largeScanBytes.
+type reservation struct {
+	ctx    context.Context
+	region uint64
+	// large is scanLimiter.large, and isLarge is set while the scan holds it.
+	large   chan struct{}
+	isLarge bool
+}
+
+// reserve implements tikvrpc.Reserve.
+func (r *reservation) reserve(bytes int) *errorpb.Error {
+	if bytes > region.ScanResponseBytesMax {
+		return region.Invalid(r.region,
+			fmt.Sprintf("response exceeds %d MiB; request fewer keys", region.ScanResponseBytesMax>>20))
+	}
+	if bytes <= largeScanBytes || r.isLarge {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, tikvrpc.CallTimeout)
+	defer cancel()
+	select {
+	case r.large <- struct{}{}:
+		r.isLarge = true
+		return nil
+	case <-ctx.Done():
+		return region.ServerIsBusy("another large scan is running, or its response is unread")
+	}
+}
+
+// release ends the reservation. It must be called once.
+func (r *reservation) release() {
+	if r.isLarge {
+		<-r.large
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 
+	"ordeal/internal/proto/region"
 	"ordeal/world"
 	"ordeal/world/real"
 	"ordeal/world/secure"
@@ -35,7 +36,7 @@ const (
 	// callWorkers is the number of goroutines that are reused across calls to keep their grown
 	// stacks. Further calls each get a new goroutine.
 	callWorkers = 128
-	// messageBytesMax is the maximum size of a message. TiKV's client batches up to 128 calls into
+	// messageBytesMax is the maximum size of a request. TiKV's client batches up to 128 calls into
 	// one.
 	messageBytesMax = 64 << 20
 	// headerBytesMax is the maximum size of the headers of a call or HTTP request.
@@ -136,7 +137,7 @@ func New(cfg Config) (*Server, error) {
 		grpc.NumStreamWorkers(callWorkers),
 		grpc.MaxConcurrentStreams(streamsMax),
 		grpc.MaxRecvMsgSize(messageBytesMax),
-		grpc.MaxSendMsgSize(messageBytesMax),
+		grpc.MaxSendMsgSize(region.ResponseMessageBytesMax),
 		grpc.MaxHeaderListSize(headerBytesMax),
 		grpc.ConnectionTimeout(protocolDetectTimeout),
 		grpc.ReadBufferSize(readBufferSize),

@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"sync"
@@ -217,22 +218,8 @@ func TestDeadlock(t *testing.T) {
 func TestTxnSplitKeysAreEncoded(t *testing.T) {
 	t.Parallel()
 	c := connectToLeader(t, servertest.StartTxn(t))
-	split := func(raw bool, key []byte) *kvrpcpb.SplitRegionResponse {
-		for {
-			got := &kvrpcpb.SplitRegionResponse{}
-			require.NoError(t, c.conn.Invoke(t.Context(), "/tikvpb.Tikv/SplitRegion", &kvrpcpb.SplitRegionRequest{
-				Context:   c.reqContext,
-				SplitKeys: [][]byte{key},
-				IsRawKv:   raw,
-			}, got))
-			if e := got.GetRegionError(); e == nil || e.GetRaftEntryTooLarge() != nil {
-				return got
-			}
-			c.conn, c.reqContext = dialLeader(t, c.cluster)
-		}
-	}
-	require.Contains(t, split(true, key(1)).GetRegionError().GetMessage(), "must be encoded")
-	parts := split(false, key(1)).GetRegions()
+	require.Contains(t, c.split(true, key(1)).GetRegionError().GetMessage(), "must be encoded")
+	parts := c.split(false, key(1)).GetRegions()
 	require.Len(t, parts, 2)
 	require.Equal(t, mvcc.Encode(key(1)), parts[0].GetEndKey())
 	require.Equal(t, parts[0].GetEndKey(), parts[1].GetStartKey())
@@ -282,4 +269,73 @@ func TestClientReleasesLocks(t *testing.T) {
 	}, time.Minute, 10*time.Millisecond)
 	all := &kvrpcpb.ScanRequest{Version: math.MaxUint64, Limit: 2 * txns * keys}
 	require.Len(t, call(c, all, (*tikvpb.BatchCommandsResponse_Response).GetScan).GetPairs(), txns*keys)
+}
+
+// TestLargeScansTakeTurns performs concurrent scans whose responses exceed 32 MiB, as those of client-go do
+// for values of 128 KiB.
+func TestLargeScansTakeTurns(t *testing.T) {
+	t.Parallel()
+	cluster := servertest.StartTxn(t)
+	const keys = 34
+	connectToLeader(t, cluster).commit(10, 20, keys, region.MaxValueSize-1)
+	for i := range 2 {
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			t.Parallel()
+			scan := &kvrpcpb.ScanRequest{Version: 30, Limit: 256}
+			got := call(connectToLeader(t, cluster), scan, (*tikvpb.BatchCommandsResponse_Response).GetScan)
+			require.Nil(t, got.GetRegionError())
+			require.Equal(t, keys, len(got.GetPairs()))
+		})
+	}
+}
+
+// split splits the first region.
+func (c *caller) split(raw bool, key []byte) *kvrpcpb.SplitRegionResponse {
+	for {
+		got := &kvrpcpb.SplitRegionResponse{}
+		require.NoError(c.T, c.conn.Invoke(c.Context(), "/tikvpb.Tikv/SplitRegion", &kvrpcpb.SplitRegionRequest{
+			Context:   c.reqContext,
+			SplitKeys: [][]byte{key},
+			IsRawKv:   raw,
+		}, got))
+		if e := got.GetRegionError(); e == nil || e.GetRaftEntryTooLarge() != nil {
+			return got
+		}
+		c.conn, c.reqContext = dialLeader(c.T, c.cluster)
+	}
+}
+
+// TestContendedTransactionsAcrossRegions lets clients prewrite the same two regions concurrently.
+func TestContendedTransactionsAcrossRegions(t *testing.T) {
+	t.Parallel()
+	const clients, appends = 4, 5
+	cluster := servertest.StartTxn(t)
+	require.Len(t, connectToLeader(t, cluster).split(false, key(1)).GetRegions(), 2)
+	kv := connect(t, cluster, nil)
+	keys := [][]byte{key(0), key(1)}
+	appendToBoth := func(values []client.Value) (writes []client.Write) {
+		for i, v := range values {
+			writes = append(writes, client.Write{Key: keys[i], Value: append(v.Value, 'x')})
+		}
+		return writes
+	}
+	var work sync.WaitGroup
+	for range clients {
+		work.Go(func() {
+			for done := 0; done < appends; {
+				if err := kv.Transact(t.Context(), keys, appendToBoth); err == nil {
+					done++
+				} else if !errors.Is(err, client.ErrNotDone) {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	work.Wait()
+	require.NoError(t, kv.Transact(t.Context(), keys, func(values []client.Value) []client.Write {
+		require.Len(t, values[0].Value, clients*appends)
+		require.Equal(t, values[0], values[1])
+		return nil
+	}))
 }

@@ -103,8 +103,10 @@ func (s *operations) findGarbage(
 		g.next = from
 	}
 
+	reader := s.newReader(p)
+	defer reader.close()
 	data := mvcc.Region{
-		Snapshot: engineSnapshot{Engine: s.eng},
+		Snapshot: reader,
 		Start:    p.region.GetStartKey(),
 		End:      p.region.GetEndKey(),
 		BytesMax: s.cfg.GarbageBytesMax,

@@ -5,6 +5,7 @@ import (
 
 	"ordeal/internal/engine"
 	"ordeal/internal/proto/region"
+	"ordeal/system/mvcc"
 )
 
 // overlay holds the data that the turn's batch will write, so that commands see the effects of
@@ -14,6 +15,8 @@ type overlay struct {
 	values map[string]overlayValue
 	// deleted holds the deleted ranges.
 	deleted []keyRange
+	// key is a buffer for an engine key.
+	key []byte
 }
 
 // overlayValue is the result of a point write. The zero value is a deletion.
@@ -26,6 +29,12 @@ type overlayValue struct {
 
 // keyRange is the range [start, end) of user keys. An empty end denotes the end of the key space.
 type keyRange struct{ start, end []byte }
+
+// dataKey is like engine.DataKey, but its result is valid only until the next call.
+func (o *overlay) dataKey(user []byte) []byte {
+	o.key = engine.AppendDataKey(o.key[:0], user)
+	return o.key
+}
 
 // resetOverlay empties the overlay and keeps its memory.
 func (s *applier) resetOverlay() {
@@ -41,19 +50,23 @@ func (s *applier) read(key []byte) ([]byte, bool, error) {
 	if slices.ContainsFunc(s.overlay.deleted, func(r keyRange) bool { return region.InRange(key, r.start, r.end) }) {
 		return nil, false, nil
 	}
-	return s.eng.ReadCached(engine.DataKey(key))
+	return s.eng.ReadCached(s.overlay.dataKey(key))
 }
 
 // put writes a user key to the batch and the overlay. value must not change before the next commit.
 func (s *applier) put(key, value []byte) {
 	s.overlay.values[string(key)] = overlayValue{value: value, exists: true}
-	s.batch.Put(engine.DataKey(key), value)
+	if s.cfg.Txn && !mvcc.IsLongValue(key) {
+		s.batch.PutComputed(s.overlay.dataKey(key), value)
+		return
+	}
+	s.batch.Put(s.overlay.dataKey(key), value)
 }
 
 // del deletes a user key in the batch, and hides its committed value from read.
 func (s *applier) del(key []byte) {
 	s.overlay.values[string(key)] = overlayValue{}
-	s.batch.Delete(engine.DataKey(key))
+	s.batch.Delete(s.overlay.dataKey(key))
 }
 
 // delRange deletes [start, end), where an empty end denotes the end of the key space. It drops

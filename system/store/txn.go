@@ -5,7 +5,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/engine"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/metapb"
@@ -92,13 +91,14 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 	call := wire.MustDecode[tikvpb.BatchCommandsRequest_Request](op.GetValue())
 	inner := wire.Inner(call)
 	if rejection := mvcc.CheckSafePoint(inner, p.garbage.safePoint); rejection != nil {
-		return opResult{txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, rejection)}, nil
+		return opResult{txn: rejection}, nil
 	}
 
 	if storeChoosesTimestamp(call) {
 		mvcc.ChooseAbove(call.GetPrewrite(), op.GetMaxTs())
 	}
-	resp, writes, err := mvcc.Execute(overlayReader{applier: s}, inner)
+	layout := mvcc.Layout{InlineBytes: int(op.GetInlineBytes()), SafePoint: p.garbage.safePoint}
+	resp, writes, err := mvcc.Execute(overlayReader{applier: s}, layout, inner)
 	if err != nil {
 		return opResult{}, err
 	}
@@ -138,7 +138,7 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 		}
 		s.recordWrite(p, w)
 	}
-	return opResult{txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, resp)}, nil
+	return opResult{txn: resp}, nil
 }
 
 // outcomeMayBeCollected reports whether a commit may have failed only because it is a duplicate
@@ -160,13 +160,14 @@ func (c overlayReader) Read(key []byte) ([]byte, bool, error) {
 }
 
 // readTxn serves a transactional read.
-func (s *operations) readTxn(p *peer, req *request) (*ordealpb.Response, error) {
+func (s *operations) readTxn(p *peer, req *request, reader *regionReader) (*ordealpb.Response, error) {
 	call := req.body.GetTxn()
 	data := mvcc.Region{
-		Snapshot:  engineSnapshot{Engine: s.eng},
+		Snapshot:  reader,
 		Start:     p.region.GetStartKey(),
 		End:       p.region.GetEndKey(),
 		BytesMax:  s.cfg.ScanBytesMax,
+		StepsMax:  s.cfg.ScanKeysPerTurn,
 		SafePoint: p.garbage.safePoint,
 	}
 	resp, next, err := mvcc.Read(data, wire.Inner(call))
@@ -184,25 +185,6 @@ func (s *operations) readTxn(p *peer, req *request) (*ordealpb.Response, error) 
 		More:    next.More,
 		NextKey: next.Key,
 	}, nil
-}
-
-// engineSnapshot adapts the engine to mvcc.Snapshot, translating between user keys and engine keys.
-type engineSnapshot struct{ *engine.Engine }
-
-// Read implements mvcc.Reader. It does not see the writes in the batch.
-func (e engineSnapshot) Read(key []byte) ([]byte, bool, error) {
-	return e.Engine.Read(engine.DataKey(key))
-}
-
-// Scan implements mvcc.Snapshot. The bounds, and the keys that fn receives, lack the engine's
-// prefix for data keys.
-func (e engineSnapshot) Scan(start, end []byte, reverse bool, fn func(key, value []byte) bool) error {
-	lo, hi := engine.DataRange(start, end)
-	walk := e.ReadRange
-	if reverse {
-		walk = e.ReverseReadRange
-	}
-	return walk(lo, hi, func(k, v []byte) bool { return fn(engine.UserKey(k), v) })
 }
 
 // splitKeyFor returns the split key for a record, so that the records of one key stay in one

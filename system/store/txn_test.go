@@ -102,7 +102,8 @@ func TestDuplicateCommitAfterGC(t *testing.T) {
 		Context:      ctx,
 		StartVersion: 10,
 		PrimaryLock:  key,
-		Mutations:    []*kvrpcpb.Mutation{{Key: key}},
+		// The version of a put would stay, and still show the outcome.
+		Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Del, Key: key}},
 	}))
 	s.settle()
 	require.Contains(t, commit(), "ok")

@@ -19,7 +19,7 @@ import (
 // scan returns fewer pairs than requested only if the region has no more, as TiKV does. After a
 // short response clients continue with the next region, so they would miss any pairs that were cut
 // off.
-func (s *Store) scan(ctx context.Context, req *kvrpcpb.RawScanRequest) *kvrpcpb.RawScanResponse {
+func (s *Store) scan(ctx context.Context, req *kvrpcpb.RawScanRequest, reserve Reserve) *kvrpcpb.RawScanResponse {
 	all := &kvrpcpb.RawScanResponse{}
 	if start, end := scanBounds(req); len(end) > 0 && bytes.Compare(start, end) >= 0 {
 		return all // the range is empty
@@ -45,9 +45,8 @@ func (s *Store) scan(ctx context.Context, req *kvrpcpb.RawScanRequest) *kvrpcpb.
 			break
 		}
 		size += wire.Size(got)
-		if size > scanBytesMax {
-			return &kvrpcpb.RawScanResponse{RegionError: region.Invalid(req.GetContext().GetRegionId(),
-				"scan result exceeds 32 MiB; use a lower limit")}
+		if err := reserve(size); err != nil {
+			return &kvrpcpb.RawScanResponse{RegionError: err}
 		}
 
 		last := kvs[len(kvs)-1].GetKey()
@@ -61,9 +60,6 @@ func (s *Store) scan(ctx context.Context, req *kvrpcpb.RawScanRequest) *kvrpcpb.
 	}
 	return all
 }
-
-// scanBytesMax is the approximate maximum size of a scan response, in bytes.
-const scanBytesMax = 32 << 20
 
 // scanBounds returns the range of a scan in ascending order.
 func scanBounds(req *kvrpcpb.RawScanRequest) (start, end []byte) {

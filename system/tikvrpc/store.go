@@ -43,8 +43,12 @@ type Host interface {
 	CallPD(ctx context.Context, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error)
 	// Scan runs a read whose response may be large, once enough memory is available. It may return
 	// a *HeldResponse.
-	Scan(ctx context.Context, req wire.Call, scan func() proto.Message) proto.Message
+	Scan(ctx context.Context, req wire.Call, scan func(Reserve) proto.Message) proto.Message
 }
+
+// Reserve is called with the size in bytes that a response has reached, before it grows further. It may wait
+// for memory. If it returns an error, the read must fail with it.
+type Reserve func(bytes int) *errorpb.Error
 
 // Store executes TiKV's calls by sending requests to the actor of one store.
 type Store struct {
@@ -71,11 +75,11 @@ func (s *Store) Start(ctx context.Context, req wire.Call, callback func(proto.Me
 	// passed on directly.
 	switch r := req.(type) {
 	case *kvrpcpb.RawScanRequest:
-		s.startScan(ctx, r, callback, func() proto.Message { return s.scan(ctx, r) })
+		s.startScan(ctx, r, callback, func(reserve Reserve) proto.Message { return s.scan(ctx, r, reserve) })
 	case *kvrpcpb.RawBatchGetRequest:
-		s.startScan(ctx, r, callback, func() proto.Message { return s.batchGet(ctx, r) })
+		s.startScan(ctx, r, callback, func(Reserve) proto.Message { return s.batchGet(ctx, r) })
 	case *kvrpcpb.ScanRequest, *kvrpcpb.BatchGetRequest, *kvrpcpb.ScanLockRequest:
-		s.startScan(ctx, req, callback, func() proto.Message { return s.executeInParts(ctx, req) })
+		s.startScan(ctx, req, callback, func(reserve Reserve) proto.Message { return s.readInParts(ctx, req, reserve) })
 	case *kvrpcpb.RawBatchDeleteRequest:
 		s.Host.Go(func() { callback(s.batchDelete(ctx, r)) })
 	case *kvrpcpb.RawChecksumRequest:
@@ -105,7 +109,9 @@ func (s *Store) Start(ctx context.Context, req wire.Call, callback func(proto.Me
 
 // startScan runs a read whose response may be large in the background, subject to the host's memory
 // limits, and passes the response to callback.
-func (s *Store) startScan(ctx context.Context, req wire.Call, callback func(proto.Message), scan func() proto.Message) {
+func (s *Store) startScan(
+	ctx context.Context, req wire.Call, callback func(proto.Message), scan func(Reserve) proto.Message,
+) {
 	s.Host.Go(func() {
 		resp := s.Host.Scan(ctx, req, scan)
 		callback(resp)

@@ -22,39 +22,66 @@ import (
 // requests run at different times, but reads at a fixed timestamp always see the same data. Reads
 // of the latest version (MaxUint64) do not: their parts may straddle a commit.
 
-// executeInParts executes a transactional call that needs several requests. A scan or batch read
-// that fails midway returns the results so far along with the region error. It panics for an
-// unsupported call type.
-func (s *Store) executeInParts(ctx context.Context, req wire.Call) proto.Message {
+// readInParts executes a transactional read of several keys. It panics for an unsupported call type.
+func (s *Store) readInParts(ctx context.Context, req wire.Call, reserve Reserve) proto.Message {
+	var resp proto.Message
+	var err *errorpb.Error
 	switch r := req.(type) {
 	case *kvrpcpb.ScanRequest:
 		all := &kvrpcpb.ScanResponse{}
 		next := proto.CloneOf(r)
-		all.RegionError = s.eachPart(ctx, next, func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool {
+		err = s.eachPart(ctx, next, reserve, func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool {
 			all.Pairs = append(all.Pairs, part.GetScan().GetPairs()...)
 			next.StartKey = from
 			next.Limit = r.GetLimit() - uint32(len(all.GetPairs()))
 			return next.GetLimit() > 0
 		})
-		return all
+		resp = all
 	case *kvrpcpb.BatchGetRequest:
 		all := &kvrpcpb.BatchGetResponse{}
 		next := proto.CloneOf(r)
-		all.RegionError = s.eachPart(ctx, next, func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool {
+		next.Keys = withoutRepetitions(next.Keys) // a part names the key at which to resume
+		err = s.eachPart(ctx, next, reserve, func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool {
 			all.Pairs = append(all.Pairs, part.GetBatchGet().GetPairs()...)
 			// Skip to the resume key. done is 0 for the last part, which has no such key.
 			done := 1 + slices.IndexFunc(next.Keys[1:], func(k []byte) bool { return bytes.Equal(k, from) })
 			next.Keys = next.Keys[done:]
 			return done > 0
 		})
-		return all
+		resp = all
 	case *kvrpcpb.ScanLockRequest:
 		all := &kvrpcpb.ScanLockResponse{}
-		all.RegionError = s.eachLock(ctx, proto.CloneOf(r), func(locks []*kvrpcpb.LockInfo) *errorpb.Error {
+		err = s.eachLock(ctx, proto.CloneOf(r), reserve, func(locks []*kvrpcpb.LockInfo) *errorpb.Error {
 			all.Locks = append(all.Locks, locks...)
 			return nil
 		})
-		return all
+		resp = all
+	default:
+		panic(fmt.Sprintf("tikvrpc: unexpected multi-part read %T", req))
+	}
+	if err != nil {
+		return wire.Reject(req, err, "")
+	}
+	return resp
+}
+
+// withoutRepetitions removes all but the first occurrence of each key, in place.
+func withoutRepetitions(keys [][]byte) [][]byte {
+	seen := make(map[string]bool, len(keys))
+	return slices.DeleteFunc(keys, func(key []byte) bool {
+		repeated := seen[string(key)]
+		seen[string(key)] = true
+		return repeated
+	})
+}
+
+// ReserveNothing is the Reserve of a read that needs no limit on its memory.
+func ReserveNothing(int) *errorpb.Error { return nil }
+
+// executeInParts executes any other transactional call that needs several requests. It panics for an
+// unsupported call type.
+func (s *Store) executeInParts(ctx context.Context, req wire.Call) proto.Message {
+	switch r := req.(type) {
 	case *kvrpcpb.ResolveLockRequest:
 		return s.resolveLock(ctx, r)
 	case *kvrpcpb.SplitRegionRequest:
@@ -69,9 +96,8 @@ func (s *Store) executeInParts(ctx context.Context, req wire.Call) proto.Message
 
 // eachPart requests the parts of a call in sequence. It passes each part and the continuation key
 // to fn, which updates req for the next part, or returns false to stop. The key is nil for the last
-// part. eachPart returns the first region error, and fails once the responses total more than
-// scanBytesMax bytes.
-func (s *Store) eachPart(ctx context.Context, req wire.Call,
+// part. eachPart returns the first region error, which may be that of reserve.
+func (s *Store) eachPart(ctx context.Context, req wire.Call, reserve Reserve,
 	fn func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool) *errorpb.Error {
 	size := 0
 	for {
@@ -80,8 +106,8 @@ func (s *Store) eachPart(ctx context.Context, req wire.Call,
 			return err
 		}
 		size += wire.Size(resp)
-		if size > scanBytesMax {
-			return region.Invalid(req.GetContext().GetRegionId(), "response exceeds 32 MiB; request fewer keys")
+		if err := reserve(size); err != nil {
+			return err
 		}
 		if !resp.GetMore() {
 			fn(resp.GetTxn(), nil)
@@ -95,11 +121,11 @@ func (s *Store) eachPart(ctx context.Context, req wire.Call,
 
 // eachLock calls fn with each batch of the locks that req finds. A limit of 0 means no limit. It
 // overwrites the start key and limit of req, and stops at the first error from the scan or from fn.
-func (s *Store) eachLock(ctx context.Context, req *kvrpcpb.ScanLockRequest,
+func (s *Store) eachLock(ctx context.Context, req *kvrpcpb.ScanLockRequest, reserve Reserve,
 	fn func([]*kvrpcpb.LockInfo) *errorpb.Error) *errorpb.Error {
 	left := cmp.Or(req.GetLimit(), math.MaxUint32)
 	var fnErr *errorpb.Error
-	err := s.eachPart(ctx, req, func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool {
+	err := s.eachPart(ctx, req, reserve, func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool {
 		locks := part.GetScanLock().GetLocks()
 		fnErr = fn(locks)
 		left -= uint32(len(locks))
@@ -122,7 +148,7 @@ func (s *Store) resolveLock(ctx context.Context, req *kvrpcpb.ResolveLockRequest
 	}
 	outcomes := append(req.GetTxnInfos(), &kvrpcpb.TxnInfo{Txn: req.GetStartVersion(), Status: req.GetCommitVersion()})
 	all := &kvrpcpb.ScanLockRequest{Context: req.GetContext(), MaxVersion: math.MaxUint64}
-	regionErr := s.eachLock(ctx, all, func(locks []*kvrpcpb.LockInfo) *errorpb.Error {
+	regionErr := s.eachLock(ctx, all, ReserveNothing, func(locks []*kvrpcpb.LockInfo) *errorpb.Error {
 		for _, outcome := range outcomes {
 			err := s.forEachKeyBatch(locks, outcome.GetTxn(), func(keys [][]byte) *errorpb.Error {
 				return s.sendAndWait(ctx, &kvrpcpb.ResolveLockRequest{
@@ -150,7 +176,7 @@ func (s *Store) pessimisticRollback(
 		return s.sendAndWait(ctx, req).GetTxn().GetPessimisticRollback()
 	}
 	all := &kvrpcpb.ScanLockRequest{Context: req.GetContext(), MaxVersion: req.GetStartVersion()}
-	regionErr := s.eachLock(ctx, all, func(locks []*kvrpcpb.LockInfo) *errorpb.Error {
+	regionErr := s.eachLock(ctx, all, ReserveNothing, func(locks []*kvrpcpb.LockInfo) *errorpb.Error {
 		return s.forEachKeyBatch(locks, req.GetStartVersion(), func(keys [][]byte) *errorpb.Error {
 			return s.sendAndWait(ctx, &kvrpcpb.PessimisticRollbackRequest{
 				Context:      req.GetContext(),

@@ -34,3 +34,23 @@ func (w *World) Wake(parked world.Proc) {
 		w.queue.push(w.now, &event{kind: KindWake, to: p.node, actor: procActor, ref: p.id})
 	}
 }
+
+// Parallel calls f with each number below n, in new procs on the node of the running proc, and blocks until
+// all calls have returned. They may use that proc as if it were their own.
+func (w *World) Parallel(n int, f func(i int)) {
+	parent := w.Current().(*proc)
+	running := n
+	for i := range n {
+		w.Go(parent.node.id, parent.name+" part", func(p world.Proc) {
+			p.(*proc).parent = parent
+			f(i)
+			running--
+			if running == 0 {
+				w.queue.push(w.now, &event{kind: KindWake, to: parent.node, actor: procActor, ref: parent.id})
+			}
+		})
+	}
+	if n > 0 {
+		parent.park()
+	}
+}

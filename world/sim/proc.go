@@ -23,6 +23,8 @@ type proc struct {
 	// source is the generator behind rng.
 	source *rand.PCG
 	body   func(world.Proc)
+	// parent is the proc that has started this one with Parallel, or nil.
+	parent *proc
 
 	next  func() (struct{}, bool) // runs the proc until it parks; nil before it starts
 	stop  func()                  // terminates the parked proc
@@ -123,6 +125,14 @@ func (p *proc) mustBeRunning(op string) {
 	}
 }
 
+// acting returns the running proc if p has started it with Parallel, and otherwise p.
+func (p *proc) acting() *proc {
+	if current := p.w.current; current != nil && current.parent == p {
+		return current
+	}
+	return p
+}
+
 func (p *proc) addr() world.Addr { return world.Addr{Node: p.node.id, Actor: procActor} }
 
 // String returns the proc's name and node.
@@ -139,6 +149,7 @@ func (p *proc) RandSource() *rand.PCG { return p.source }
 
 // Sleep implements world.Proc.
 func (p *proc) Sleep(d time.Duration) {
+	p = p.acting()
 	p.mustBeRunning("Sleep")
 	p.w.queue.push(p.w.timeAfter(d), &event{kind: KindWake, to: p.node, actor: procActor, ref: p.id})
 	p.park()
@@ -146,6 +157,7 @@ func (p *proc) Sleep(d time.Duration) {
 
 // Call implements world.Proc.
 func (p *proc) Call(to world.Addr, request []byte, timeout time.Duration) ([]byte, error) {
+	p = p.acting()
 	p.mustBeRunning("Call")
 	w := p.w
 	id := p.nextCallID()

@@ -121,6 +121,6 @@ func (h host) ClusterID() uint64 { return h.app.cfg.ClusterID }
 func (h host) IsOtherCluster(id uint64) bool { return id != 0 && id != h.ClusterID() }
 
 // Scan implements tikvrpc.Host. It runs the scan at once.
-func (h host) Scan(_ context.Context, _ wire.Call, scan func() proto.Message) proto.Message {
-	return scan()
+func (h host) Scan(_ context.Context, _ wire.Call, scan func(tikvrpc.Reserve) proto.Message) proto.Message {
+	return scan(tikvrpc.ReserveNothing)
 }

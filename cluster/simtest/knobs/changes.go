@@ -25,7 +25,7 @@ var changeableKnobs = map[nemesis.Role][]string{
 		"buffers.compact-bytes", "buffers.log-grace", "buffers.log-budget", "buffers.ops", "buffers.ops-bytes",
 		"buffers.message-bytes", "buffers.apply-bytes", "buffers.inflight", "buffers.entries",
 		"buffers.garbage-bytes", "buffers.hash-bytes", "buffers.split-candidates", "buffers.messages",
-		"buffers.votes", "buffers.uncommitted", "buffers.reads",
+		"buffers.votes", "buffers.uncommitted", "buffers.reads", "sizes.scan-keys", "sizes.inline-bytes",
 	},
 	nemesis.RolePD: {
 		"buffers.ids", "buffers.regions-per-tick", "pd.log-entries", "pd.log-bytes", "pd.cache-bytes",

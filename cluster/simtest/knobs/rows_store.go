@@ -196,6 +196,10 @@ func (k *Knobs) bufferStreams() []knobStream {
 	s := &k.Store
 	return []knobStream{
 		{id: 0xb0ffe25, rows: k.bufferRows()},
+		{id: 0x5ca9b0d, rows: []row{
+			{name: "sizes.scan-keys", set: "sizes", knob: newKnob(&s.ScanKeysPerTurn, maybe(2, doubled(8, 6)))},
+			{name: "sizes.inline-bytes", set: "sizes", knob: newKnob(&s.TxnInlineBytes, oneOf(0, 1, 16, 255))},
+		}},
 		{id: 0x10ad5917, rows: k.loadSplitRows()},
 		{id: 0x106e7a1, rows: k.logRetentionRows()},
 		// With short periods, stores reclaim space between the faults of a run.

@@ -87,6 +87,16 @@ var StepKinds = []stepKind{
 	},
 	{
 		StepKind: harness.StepKind{
+			Name:   "old-snapshots",
+			About:  "a client writes and deletes keys, and repeats its earlier scans of them",
+			Stage:  nemesis.During,
+			PerRun: 0.5,
+		},
+		requires: []precondition{hasTransactions},
+		run:      func(r *Set, step *harness.StepRun) { r.Txns.RepeatOldScans(step) },
+	},
+	{
+		StepKind: harness.StepKind{
 			Name:      "late-commits",
 			About:     "each new leader receives the commit of an old transaction before any read",
 			Stage:     nemesis.During,

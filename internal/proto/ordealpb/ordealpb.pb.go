@@ -5919,7 +5919,9 @@ type Op struct {
 	Pairs        []*KeyValue `protobuf:"bytes,6,rep,name=pairs,proto3" json:"pairs,omitempty"`
 	// For a prewrite that requests one-phase or async commit: a timestamp at or above all reads that
 	// preceded the proposal. If it is 0, the leader knew none, and the request is declined.
-	MaxTs         uint64 `protobuf:"varint,7,opt,name=max_ts,json=maxTs,proto3" json:"max_ts,omitempty"`
+	MaxTs uint64 `protobuf:"varint,7,opt,name=max_ts,json=maxTs,proto3" json:"max_ts,omitempty"`
+	// For a transactional call: mvcc.Layout.InlineBytes. It is 0 before cluster version 3.
+	InlineBytes   uint32 `protobuf:"varint,8,opt,name=inline_bytes,json=inlineBytes,proto3" json:"inline_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5999,6 +6001,13 @@ func (x *Op) GetPairs() []*KeyValue {
 func (x *Op) GetMaxTs() uint64 {
 	if x != nil {
 		return x.MaxTs
+	}
+	return 0
+}
+
+func (x *Op) GetInlineBytes() uint32 {
+	if x != nil {
+		return x.InlineBytes
 	}
 	return 0
 }
@@ -6751,6 +6760,8 @@ type TxnKey struct {
 	StartTs  uint64 `protobuf:"varint,4,opt,name=start_ts,json=startTs,proto3" json:"start_ts,omitempty"`
 	// The commit_ts of the key's current value, or 0 if the key does not exist.
 	ValueTs uint64 `protobuf:"varint,5,opt,name=value_ts,json=valueTs,proto3" json:"value_ts,omitempty"`
+	// The start_ts of that value if its version is stored under it, and otherwise 0.
+	ValueStartTs uint64 `protobuf:"varint,8,opt,name=value_start_ts,json=valueStartTs,proto3" json:"value_start_ts,omitempty"`
 	// The highest start_ts of a transaction that ended on the key without changing commit_ts. A later
 	// transaction that also started after commit_ts has no outcome record, which saves it a read.
 	EndedTs       uint64 `protobuf:"varint,7,opt,name=ended_ts,json=endedTs,proto3" json:"ended_ts,omitempty"`
@@ -6826,6 +6837,13 @@ func (x *TxnKey) GetStartTs() uint64 {
 func (x *TxnKey) GetValueTs() uint64 {
 	if x != nil {
 		return x.ValueTs
+	}
+	return 0
+}
+
+func (x *TxnKey) GetValueStartTs() uint64 {
+	if x != nil {
+		return x.ValueStartTs
 	}
 	return 0
 }
@@ -8778,7 +8796,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\aCommand\x120\n" +
 	"\x05epoch\x18\x01 \x01(\v2\x1a.ordeal.metapb.RegionEpochR\x05epoch\x12%\n" +
 	"\x03ops\x18\x02 \x03(\v2\x13.ordeal.ordealpb.OpR\x03ops\x123\n" +
-	"\x05admin\x18\x03 \x01(\v2\x1d.ordeal.ordealpb.AdminCommandR\x05admin\"\xd4\x02\n" +
+	"\x05admin\x18\x03 \x01(\v2\x1d.ordeal.ordealpb.AdminCommandR\x05admin\"\xf7\x02\n" +
 	"\x02Op\x12,\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x18.ordeal.ordealpb.Op.KindR\x04kind\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x14\n" +
@@ -8786,7 +8804,8 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\rexpect_absent\x18\x04 \x01(\bR\fexpectAbsent\x12\x16\n" +
 	"\x06expect\x18\x05 \x01(\fR\x06expect\x12/\n" +
 	"\x05pairs\x18\x06 \x03(\v2\x19.ordeal.ordealpb.KeyValueR\x05pairs\x12\x15\n" +
-	"\x06max_ts\x18\a \x01(\x04R\x05maxTs\"s\n" +
+	"\x06max_ts\x18\a \x01(\x04R\x05maxTs\x12!\n" +
+	"\finline_bytes\x18\b \x01(\rR\vinlineBytes\"s\n" +
 	"\x04Kind\x12\a\n" +
 	"\x03PUT\x10\x00\x12\n" +
 	"\n" +
@@ -8840,7 +8859,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\x04R\x04hash\"8\n" +
 	"\x11CompactLogCommand\x12#\n" +
-	"\rcompact_index\x18\x01 \x01(\x04R\fcompactIndex\"\xdb\x01\n" +
+	"\rcompact_index\x18\x01 \x01(\x04R\fcompactIndex\"\x81\x02\n" +
 	"\x06TxnKey\x12,\n" +
 	"\x04lock\x18\x01 \x01(\v2\x18.ordeal.kvrpcpb.LockInfoR\x04lock\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x1f\n" +
@@ -8848,7 +8867,8 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"valueApart\x12\x1b\n" +
 	"\tcommit_ts\x18\x03 \x01(\x04R\bcommitTs\x12\x19\n" +
 	"\bstart_ts\x18\x04 \x01(\x04R\astartTs\x12\x19\n" +
-	"\bvalue_ts\x18\x05 \x01(\x04R\avalueTs\x12\x19\n" +
+	"\bvalue_ts\x18\x05 \x01(\x04R\avalueTs\x12$\n" +
+	"\x0evalue_start_ts\x18\b \x01(\x04R\fvalueStartTs\x12\x19\n" +
 	"\bended_ts\x18\a \x01(\x04R\aendedTs\"\xba\x01\n" +
 	"\n" +
 	"StoreIdent\x12\x1d\n" +

@@ -5756,6 +5756,9 @@ func (m *Op) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	if m.InlineBytes != 0 {
+		n += codec.SizeNumber(8<<3|codec.Varint, uint64(m.InlineBytes))
+	}
 	if m.MaxTs != 0 {
 		n += codec.SizeNumber(7<<3|codec.Varint, m.MaxTs)
 	}
@@ -5787,6 +5790,9 @@ func (m *Op) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.InlineBytes != 0 {
+		b = codec.PrependNumber(b, 8<<3|codec.Varint, uint64(m.InlineBytes))
 	}
 	if m.MaxTs != 0 {
 		b = codec.PrependNumber(b, 7<<3|codec.Varint, m.MaxTs)
@@ -5834,6 +5840,8 @@ func (m *Op) DecodeKnown(data []byte) bool {
 			m.Pairs = append(m.Pairs, v)
 		case 7<<3 | codec.Varint:
 			m.MaxTs = d.Number()
+		case 8<<3 | codec.Varint:
+			m.InlineBytes = uint32(d.Number())
 		default:
 			return false
 		}
@@ -6618,6 +6626,9 @@ func (m *TxnKey) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	if m.ValueStartTs != 0 {
+		n += codec.SizeNumber(8<<3|codec.Varint, m.ValueStartTs)
+	}
 	if m.EndedTs != 0 {
 		n += codec.SizeNumber(7<<3|codec.Varint, m.EndedTs)
 	}
@@ -6649,6 +6660,9 @@ func (m *TxnKey) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.ValueStartTs != 0 {
+		b = codec.PrependNumber(b, 8<<3|codec.Varint, m.ValueStartTs)
 	}
 	if m.EndedTs != 0 {
 		b = codec.PrependNumber(b, 7<<3|codec.Varint, m.EndedTs)
@@ -6694,6 +6708,8 @@ func (m *TxnKey) DecodeKnown(data []byte) bool {
 			m.StartTs = d.Number()
 		case 5<<3 | codec.Varint:
 			m.ValueTs = d.Number()
+		case 8<<3 | codec.Varint:
+			m.ValueStartTs = d.Number()
 		case 7<<3 | codec.Varint:
 			m.EndedTs = d.Number()
 		default:

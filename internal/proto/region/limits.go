@@ -19,6 +19,11 @@ const (
 	// ScanBytesMax is a soft limit on the total size of the keys and values in a scan response. The
 	// pair that exceeds it is the last one returned.
 	ScanBytesMax = 4 << 20
+	// ScanResponseBytesMax is a soft limit on the parts that a server joins into one response of TiKV's
+	// protocol. It exceeds any region of the default size.
+	ScanResponseBytesMax = 384 << 20
+	// ResponseMessageBytesMax is the size of the largest gRPC message from a server.
+	ResponseMessageBytesMax = 512 << 20
 	// PeersMax is the maximum number of peers in a region.
 	PeersMax = 9
 	// SplitKeysMax is the maximum number of split keys in one split.

@@ -33,13 +33,19 @@ func MustDecode[T any, M interface {
 	proto.Message
 }](data []byte) M {
 	m := M(new(T))
+	MustDecodeInto(data, m)
+	return m
+}
+
+// MustDecodeInto is like [MustDecode], but replaces m, which saves an allocation. The schema test does not
+// follow its calls, so the type of m must also be passed to MustDecode.
+func MustDecodeInto(data []byte, m proto.Message) {
 	if decodeKnown(data, m) {
-		return m
+		return
 	}
 	err := proto.Unmarshal(data, m)
 	Must(err, "decode %T", m)
 	MustKnow(CheckKnown(m.ProtoReflect().Descriptor(), data))
-	return m
 }
 
 // MustKnow is like [Must], for an error that describes a part of a node's own state that this build

@@ -38,19 +38,18 @@ type Caller struct {
 	skipped time.Duration
 	// timer is reused by successive stream calls.
 	timer *time.Timer
-	// response receives the response to a stream call, and is reused by the next one.
-	response responseChan
+	// pending describes the current stream calls, and is reused by the next ones.
+	pending []streamCall
 }
 
-var _ kvclient.Caller = (*Caller)(nil)
+var _ kvclient.ConcurrentCaller = (*Caller)(nil)
 
 // NewCaller returns a Caller that uses the connections of n.
 func (n *Network) NewCaller() *Caller {
 	return &Caller{
-		net:      n,
-		rand:     rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
-		timer:    time.NewTimer(Forever),
-		response: make(responseChan, 1),
+		net:   n,
+		rand:  rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
+		timer: time.NewTimer(Forever),
 	}
 }
 
@@ -131,11 +130,12 @@ func isRejection(err error) bool {
 
 // CallStore implements kvclient.Caller.
 func (c *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
-	call.GetContext().ClusterId = c.net.clusterID.Load()
 	if !multiplex.IsUnary(call) {
-		body, err := c.callBatched(to, call, timeout)
-		return multiplex.Result(call, body), err
+		calls := []kvclient.StoreCall{{To: to, Call: call}}
+		c.CallStores(calls, timeout)
+		return calls[0].Response, calls[0].Err
 	}
+	call.GetContext().ClusterId = c.net.clusterID.Load()
 	if _, scan := call.(*kvrpcpb.RawScanRequest); scan {
 		// Scans queue at a store. If all of them timed out early and were retried, none would
 		// finish.

@@ -50,7 +50,8 @@ func (n *Network) RefreshMembers() {
 	}
 }
 
-// queryMembers queries the members in order until one responds.
+// queryMembers queries the members in order until one responds. If the leader responds too, it becomes
+// the first member to call, which saves the hop through a follower.
 func (n *Network) queryMembers() {
 	n.mu.Lock()
 	// Work on a copy, so that the lock is not held during the requests.
@@ -58,21 +59,49 @@ func (n *Network) queryMembers() {
 	n.mu.Unlock()
 	for range finder.Members() {
 		member := finder.Leader()
-		conn, err := n.conn(member.Node)
-		if err != nil {
-			return // the client is closed
+		got := n.getMembers(member)
+		if got == nil {
+			finder.Next(member)
+			continue
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), pdRequestTimeout)
-		got := &pdpb.GetMembersResponse{}
-		req := &pdpb.GetMembersRequest{Header: &pdpb.RequestHeader{ClusterId: n.clusterID.Load()}}
-		err = conn.Invoke(ctx, "/pdpb.PD/GetMembers", req, got)
-		cancel()
-		if err == nil && got.GetHeader().GetError() == nil {
-			n.updateMembers(member, got)
-			return
+		if leader, known := n.leaderIn(got); known && leader != member {
+			// Another cluster may be listening at an address that is not meant for this client.
+			confirmed := n.getMembers(leader)
+			if confirmed != nil && confirmed.GetHeader().GetClusterId() == got.GetHeader().GetClusterId() {
+				member = leader
+			}
 		}
-		finder.Next(member)
+		n.updateMembers(member, got)
+		return
 	}
+}
+
+// getMembers returns a member's list of members, or nil after any error.
+func (n *Network) getMembers(member world.Addr) *pdpb.GetMembersResponse {
+	conn, err := n.conn(member.Node)
+	if err != nil {
+		return nil // the client is closed
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), pdRequestTimeout)
+	defer cancel()
+	got := &pdpb.GetMembersResponse{}
+	req := &pdpb.GetMembersRequest{Header: &pdpb.RequestHeader{ClusterId: n.clusterID.Load()}}
+	if err := conn.Invoke(ctx, "/pdpb.PD/GetMembers", req, got); err != nil || got.GetHeader().GetError() != nil {
+		return nil
+	}
+	return got
+}
+
+// leaderIn returns the leader that a list of members names.
+func (n *Network) leaderIn(got *pdpb.GetMembersResponse) (leader world.Addr, known bool) {
+	urls := got.GetLeader().GetClientUrls()
+	if len(urls) == 0 {
+		return leader, false
+	}
+	_, hostPort, _ := strings.Cut(urls[0], "://")
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.pdMember(hostPort), true
 }
 
 // updateMembers updates the member list. The member that responded comes first, followed by the

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/system/internal/pdleader"
 	"ordeal/world"
@@ -26,14 +27,14 @@ const (
 	keepaliveInterval = 10 * time.Second
 	// keepaliveTimeout is how long it waits for the response before it closes the connection.
 	keepaliveTimeout = 3 * time.Second
-	// messageBytesMax is the maximum size of a response.
-	messageBytesMax = 64 << 20
 	// firstPDNode is the first node ID assigned to PD addresses. Store IDs start at 1.
 	firstPDNode world.NodeID = 1 << 62
 )
 
 // Network holds the connections of a client, one for each node. It is safe for concurrent use.
 type Network struct {
+	// storeLatency is the time that the calls on streams take.
+	storeLatency movingLatency
 	// startTime is the origin of the clock that Caller.Now reports.
 	startTime time.Time
 	options   []grpc.DialOption
@@ -74,7 +75,7 @@ func New(pdMembers []string, clusterID uint64, secure *tls.Config) *Network {
 			grpc.WithDisableRetry(),
 			grpc.WithTransportCredentials(creds),
 			grpc.WithStatsHandler(sentHandler{}),
-			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(messageBytesMax)),
+			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(region.ResponseMessageBytesMax)),
 			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveInterval, Timeout: keepaliveTimeout}),
 		},
 	}
@@ -130,7 +131,7 @@ func (n *Network) timestampBatcherFor(id world.NodeID) *timestampBatcher {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.timestamps[id] == nil {
-		n.timestamps[id] = &timestampBatcher{}
+		n.timestamps[id] = &timestampBatcher{storeLatency: &n.storeLatency}
 	}
 	return n.timestamps[id]
 }

@@ -14,6 +14,7 @@ import (
 
 	"ordeal/internal/proto/tikvpb"
 	"ordeal/internal/proto/wire"
+	"ordeal/system/kvclient"
 	"ordeal/system/kvclient/multiplex"
 	"ordeal/world"
 )
@@ -48,50 +49,79 @@ func newStream() *stream {
 	return &stream{opened: make(chan struct{}), notify: make(chan struct{}, 1)}
 }
 
-// callBatched sends a call on the stream to a store and waits for the response. The timeout covers
-// both opening the stream and waiting. If it expires before the stream opens, the call was not
-// sent, and the error wraps world.ErrRefused. Calls on one Caller must not overlap, since they
-// share its timer and response channel.
-func (c *Caller) callBatched(to world.Addr, call wire.Call, timeout time.Duration) (proto.Message, error) {
-	s, err := c.net.stream(to.Node)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", world.ErrRefused, err)
-	}
+// streamCall is a call that was added to a stream.
+type streamCall struct {
+	stream *stream
+	id     uint64
+	// response is reused by later calls.
+	response responseChan
+}
 
+// CallStores implements kvclient.ConcurrentCaller. It sends each call on the stream to its store, and waits
+// for the responses. The timeout covers both opening the streams and waiting. A call whose stream has not
+// opened by then was not sent, and its error wraps world.ErrRefused.
+func (c *Caller) CallStores(calls []kvclient.StoreCall, timeout time.Duration) {
 	c.timer.Reset(timeout)
 	defer c.timer.Stop()
-	// Check for an open stream first, since a select chooses at random among the ready cases.
-	select {
-	case <-s.opened:
-	default:
-		select {
-		case <-s.opened:
-		case <-c.timer.C:
-			return nil, fmt.Errorf("%w: no connection after %v", world.ErrRefused, timeout)
-		case <-c.ctx.Done():
-			c.expired = true
-			return nil, fmt.Errorf("%w: no connection", world.ErrRefused)
+	defer c.net.storeLatency.addSince(time.Now())
+	for len(c.pending) < len(calls) {
+		c.pending = append(c.pending, streamCall{response: make(responseChan, 1)})
+	}
+	for i := range calls {
+		calls[i].Err = c.start(&calls[i], &c.pending[i], timeout)
+	}
+	for i := range calls {
+		got := batchResponse{err: calls[i].Err}
+		if got.err == nil {
+			got = c.await(c.pending[i])
 		}
+		calls[i].Response, calls[i].Err = multiplex.Result(calls[i].Call, got.resp), got.err
 	}
+}
 
-	id, err := s.add(call, c.response)
-	if err != nil {
-		return nil, err
+// start adds a call to the stream to its store, and describes it in p.
+func (c *Caller) start(call *kvclient.StoreCall, p *streamCall, timeout time.Duration) (err error) {
+	if p.stream, err = c.net.stream(call.To.Node); err != nil {
+		return fmt.Errorf("%w: %w", world.ErrRefused, err)
+	}
+	if _, opened := receive(c, p.stream.opened); !opened {
+		return fmt.Errorf("%w: no connection within %v", world.ErrRefused, timeout)
+	}
+	call.Call.GetContext().ClusterId = c.net.clusterID.Load()
+	p.id, err = p.stream.add(call.Call, p.response)
+	return err
+}
+
+// await returns the result of a call.
+func (c *Caller) await(p streamCall) batchResponse {
+	if got, ok := receive(c, p.response); ok {
+		return got
+	}
+	// Abandon completes the call unless its response has just arrived. Either way, the channel gets
+	// exactly one result, which must be consumed before the channel is reused.
+	p.stream.mu.Lock()
+	p.stream.calls.Abandon(p.id)
+	p.stream.mu.Unlock()
+	return <-p.response
+}
+
+// receive receives from ch, or returns false once the caller's timer or context has expired.
+func receive[T any](c *Caller, ch <-chan T) (got T, ok bool) {
+	// Check the channel first, since a select chooses at random among the ready cases.
+	select {
+	case got = <-ch:
+		return got, true
+	default:
 	}
 	select {
-	case got := <-c.response:
-		return got.resp, got.err
+	case got = <-ch:
+		return got, true
 	case <-c.timer.C:
+		c.timer.Reset(0) // the other calls have timed out too
 	case <-c.ctx.Done():
 	}
 	c.expired = c.ctx.Err() != nil
-	// Abandon completes the call unless its response has just arrived. Either way, the channel gets
-	// exactly one result, which must be consumed before the channel is reused.
-	s.mu.Lock()
-	s.calls.Abandon(id)
-	s.mu.Unlock()
-	got := <-c.response
-	return got.resp, got.err
+	return got, false
 }
 
 // add queues a call. It also wakes the sender, without blocking. The ID lets the caller abandon the

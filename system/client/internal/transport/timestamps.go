@@ -3,6 +3,8 @@ package transport
 import (
 	"context"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -10,9 +12,34 @@ import (
 	"ordeal/system/kvclient/multiplex"
 )
 
+// Each request costs PD a round of its quorum, however many timestamps it has. After a batch of at least
+// busyBatch callers, the next one therefore waits for more. The interval is a fraction of the time that stores
+// take to respond, so it adds little to the latency of a transaction.
+const (
+	busyBatch = 4
+	// latencyDivisor gives that fraction, and batchIntervalMax bounds the interval.
+	latencyDivisor   = 4
+	batchIntervalMax = 10 * time.Millisecond
+	// latencySamples is the approximate number of calls in the moving average of their latency.
+	latencySamples = 16
+)
+
+// movingLatency is an exponential moving average. Of concurrent samples, some may be lost.
+type movingLatency struct{ nanoseconds atomic.Int64 }
+
+func (m *movingLatency) get() time.Duration { return time.Duration(m.nanoseconds.Load()) }
+
+// addSince adds the latency of a call that ends now. A single timeout must not dominate the average.
+func (m *movingLatency) addSince(began time.Time) {
+	sample, average := min(time.Since(began), latencyDivisor*batchIntervalMax), m.get()
+	m.nanoseconds.Store(int64(average + (sample-average)/latencySamples))
+}
+
 // timestampBatcher requests timestamps from one PD member, one batch at a time.
 type timestampBatcher struct {
-	// requestMu is held during a request.
+	// storeLatency is that of the Network.
+	storeLatency *movingLatency
+	// requestMu is held during a request, and until the next one may start.
 	requestMu sync.Mutex
 
 	// mu guards rounds.
@@ -50,6 +77,10 @@ func (t *timestampBatcher) request(conn *grpc.ClientConn, header *pdpb.RequestHe
 	t.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), pdRequestTimeout)
 	defer cancel()
+	next := time.Now().Add(t.storeLatency.get() / latencyDivisor)
 	r.Err = conn.Invoke(ctx, "/pdpb.PD/Tso", req, &r.Resp)
 	close(r.Waiting)
+	if req.GetCount() >= busyBatch {
+		time.Sleep(time.Until(next))
+	}
 }

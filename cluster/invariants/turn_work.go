@@ -1,0 +1,31 @@
+package invariants
+
+import (
+	"ordeal/internal/event"
+	"ordeal/internal/phrase"
+	"ordeal/world"
+)
+
+var checkTurnWork = newCheck("reads hold up a turn",
+	"The scans and batch gets of a turn stop at its budget of work, however little they return.")
+
+// readsPerKeyMax bounds the records that a read needs to finish a key and to find the next one.
+const readsPerKeyMax = 32
+
+// watchTurnWork checks the work of each turn's reads. Simulated computation takes no time, so clients would
+// never notice a long turn.
+func watchTurnWork(ob *Observer) {
+	reads := map[world.NodeID]int{} // of each store's current turn
+	ob.Loaded.On(func(e event.Loaded) { delete(reads, e.Store) })
+	ob.TurnEnded.On(func(e event.TurnEnded) { delete(reads, e.Store) })
+	ob.Scanned.On(func(e event.Scanned) {
+		ob.countCheck(checkTurnWork)
+		earlier := reads[e.Store]
+		reads[e.Store] += e.Reads
+		if earlier >= e.Budget || (e.Resumable && e.Reads > e.Budget+readsPerKeyMax) {
+			ob.fail(checkTurnWork,
+				untimedEvent("%s may read %d records per turn, and had read %d", phrase.Store(e.Store), e.Budget, earlier),
+				ob.eventNow("one request then read %d records of %s", e.Reads, phrase.Region(e.Region)))
+		}
+	})
+}
