@@ -46,6 +46,10 @@ const (
 type cluster struct {
 	// program is the executable with which nodes are started.
 	program string
+	// txn selects the transactional API.
+	txn bool
+	// gcLifeTime is the time for which old versions are kept, or 0 for the default.
+	gcLifeTime time.Duration
 	// dir holds the data directory and the log of each node.
 	dir string
 	// host is a loopback address that only this cluster uses.
@@ -114,6 +118,9 @@ func (c *cluster) newNode(role string, id uint64, clientPorts, peerPorts int) *n
 func (c *cluster) bootstrap(ctx context.Context, o storeOptions) (err error) {
 	for id := uint64(1); id <= pdMembers; id++ {
 		n := c.newNode("pd", id, pdClientPorts, pdPeerPorts)
+		if c.gcLifeTime > 0 {
+			n.args = append(n.args, fmt.Sprint("-gc-life-time=", c.gcLifeTime))
+		}
 		c.pds = append(c.pds, n)
 		if err := c.start(n); err != nil {
 			return err
@@ -142,6 +149,9 @@ func (c *cluster) addStores(count int, o storeOptions) (added []*node, err error
 		n := c.newNode("store", id, storeClientPorts, storePeerPorts)
 		c.stores = append(c.stores, n)
 		added = append(added, n)
+		if c.txn {
+			n.args = append(n.args, "-api=txn")
+		}
 		if o.zoned {
 			n.zone = string(rune('a' + (id-1)%replicas))
 			n.args = append(n.args, "-labels=zone="+n.zone)
@@ -286,4 +296,17 @@ func (c *cluster) ctl(ctx context.Context, args ...string) error {
 		return fmt.Errorf("ordeal %s: %w: %s", strings.Join(args, " "), err, lines[len(lines)-1])
 	}
 	return nil
+}
+
+// storedVersion returns the cluster version that a node's directory records.
+func (c *cluster) storedVersion(n *node) (int, error) {
+	text, err := os.ReadFile(filepath.Join(c.dir, n.name, "identity.json"))
+	if err != nil {
+		return 0, err
+	}
+	var identity struct {
+		Version int `json:"version"`
+	}
+	err = json.Unmarshal(text, &identity)
+	return identity.Version, err
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"ordeal/system/client"
 )
 
 const (
@@ -40,14 +42,28 @@ func parallel(ctx context.Context, n int, f func(ctx context.Context, i int) err
 	return context.Cause(ctx)
 }
 
-// put writes a new key, and repeats the write until it is acknowledged.
+// keysPerPut returns the number of keys that put writes.
+func (e *experiment) keysPerPut() int {
+	if e.txn {
+		return txnKeys
+	}
+	return 1
+}
+
+// put writes a new key, or a transaction of new keys, and repeats that until it is acknowledged.
 func (e *experiment) put(ctx context.Context, valueBytes int) error {
-	key := e.ledger.begin(valueBytes)
+	var writes []client.Write
+	for range e.keysPerPut() {
+		key := e.ledger.begin(valueBytes)
+		writes = append(writes, client.Write{Key: key, Value: valueOf(key)})
+	}
 	for begin := time.Now(); ; time.Sleep(pollInterval) {
-		err := e.client.Put(ctx, key, valueOf(key))
+		err := e.write(ctx, writes)
 		switch {
 		case err == nil:
-			e.ledger.acknowledge(key)
+			for _, w := range writes {
+				e.ledger.acknowledge(w.Key)
+			}
 			return nil
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
@@ -88,8 +104,8 @@ func (e *experiment) load(ctx context.Context, size byteSize) error {
 		}
 	}()
 	defer report()
-	pairBytes := int64(keyBytes + e.valueBytes)
-	return e.putWhile(ctx, int(e.valueBytes), func() bool { return begun.Add(pairBytes)-pairBytes < int64(size) })
+	putBytes := int64(keyBytes+e.valueBytes) * int64(e.keysPerPut())
+	return e.putWhile(ctx, int(e.valueBytes), func() bool { return begun.Add(putBytes)-putBytes < int64(size) })
 }
 
 // steadyWriter writes at a constant rate. A put's latency counts from the time at which it was due,

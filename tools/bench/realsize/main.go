@@ -80,7 +80,7 @@ func (s *byteSize) Set(text string) error {
 func parseOptions() options {
 	o := options{fillBytes: 280 * mib, growBytes: 1536 * mib, lifecycleBytes: 10 << 30, valueBytes: 4 << 10}
 	flag.StringVar(&o.scenarios, "scenarios", "",
-		"comma-separated `names` of the scenarios (default all but lifecycle)")
+		"comma-separated `names` of the scenarios (default all but lifecycle and txn-upgrade)")
 	flag.BoolVar(&o.list, "list", false, "list the scenarios and exit")
 	flag.StringVar(&o.build, "build", "", "executable or git `revision` to measure (default the working copy)")
 	flag.StringVar(&o.baseline, "baseline", "",
@@ -221,7 +221,7 @@ func runExperiment(ctx context.Context, o options, s scenario, program string) *
 	}
 	ctx, fail := context.WithCancelCause(ctx)
 	host := fmt.Sprintf("127.%d.%d.1", 1+rand.IntN(250), rand.IntN(250))
-	c := &cluster{program: program, dir: dir, host: host, fail: fail}
+	c := &cluster{program: program, txn: s.txn, dir: dir, host: host, fail: fail}
 	e := &experiment{options: o, cluster: c, ledger: &ledger{sequential: o.sequential}}
 	e.err = s.run(e, ctx)
 	if e.err == nil {

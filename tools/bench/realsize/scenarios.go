@@ -14,6 +14,8 @@ type scenario struct {
 	// run records figures in the experiment. It records those that it can even if it does not
 	// finish.
 	run func(*experiment, context.Context) error
+	// txn gives the cluster the transactional API.
+	txn bool
 	// optional excludes the scenario unless -scenarios names it. The baseline does not run it.
 	optional bool
 }
@@ -23,6 +25,17 @@ var scenarios = []scenario{
 	{name: "grow", description: "load data, then grow from 3 to 5 stores under light writes", run: (*experiment).grow},
 	{name: "puts", description: "write new keys as fast as possible", run: (*experiment).largePuts},
 	{name: "small-puts", description: "the same with values of 128 B", run: (*experiment).smallPuts},
+	{name: "space", description: "delete a few large values under continuing writes", run: (*experiment).space},
+	{name: "txn-space", description: "the same with transactions", run: (*experiment).space, txn: true},
+	{name: "txn-load", description: "load transactions of large values", run: (*experiment).txnLoad, txn: true},
+	{name: "txn-queue", description: "scan over 50,000 deleted keys", run: (*experiment).queue, txn: true},
+	{
+		name:        "txn-upgrade",
+		description: "upgrade from the baseline and kill all nodes under transactions, and verify all writes",
+		run:         (*experiment).txnUpgrade,
+		txn:         true,
+		optional:    true,
+	},
 	{
 		name:        "lifecycle",
 		description: "load, grow, restart, lose a zone and shrink, and verify all writes",

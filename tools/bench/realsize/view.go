@@ -29,6 +29,7 @@ type regionView struct {
 	ID       uint64   `json:"id"`
 	Start    []byte   `json:"start"`
 	End      []byte   `json:"end"`
+	Bytes    float64  `json:"size"`
 	Leader   uint64   `json:"leader"`
 	Voters   []uint64 `json:"voters"`
 	Learners []uint64 `json:"learners"`
