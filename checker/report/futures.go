@@ -66,7 +66,7 @@ func (f *Futures) NoReturn() (from, to world.Time) {
 // String returns a sentence about the point of no return, without a capital and a period.
 func (f *Futures) String() string {
 	if from, _ := f.NoReturn(); f.Recurs && from != 0 {
-		return f.describePoint() + "; the bug needs no fault, but earlier futures have it at other times"
+		return f.describePoint() + "; earlier futures failed too, but at other times"
 	}
 	return f.describePoint()
 }

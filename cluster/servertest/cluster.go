@@ -41,7 +41,9 @@ func StartTxn(t testing.TB) *Cluster {
 	t.Helper()
 	cfg := cluster.DefaultRealConfig()
 	cfg.Store.Txn = true
-	cfg.Store.LoadSplitRequests = 0 // the regions must not depend on the speed of the machine
+	// Tests of large scans need large regions, whatever the speed of the machine.
+	cfg.Store.RegionSplitBytes = store.DefaultConfig().RegionSplitBytes
+	cfg.Store.LoadSplitRequests = 0
 	return start(t, cfg, nil, net.Listen)
 }
 

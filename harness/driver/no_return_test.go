@@ -111,5 +111,5 @@ func TestPointOfNoReturnOfRecurringBug(t *testing.T) {
 	futures := searchFuturesOf(t, recurringBug{cause: cause}, 1 /* seed */, 1 /* workers */)
 	_, to := futures.NoReturn()
 	require.InDelta(t, cause.Seconds(), to.Seconds(), 0.1)
-	require.Contains(t, futures.String(), "earlier futures have it at other times")
+	require.Contains(t, futures.String(), "earlier futures failed too, but at other times")
 }

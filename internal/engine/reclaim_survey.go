@@ -28,8 +28,8 @@ const (
 type survey struct {
 	// next is the start of the next stretch, or nil between two rounds.
 	next []byte
-	// hasEnded is set once a round has ended.
-	hasEnded bool
+	// isThorough is set if the last round has had neither an error nor the tolerance of a busy engine.
+	isThorough bool
 	// opsAtRound and opsAtPass are engineLog.dataOps at the start of the last round and of the last pass.
 	opsAtRound, opsAtPass int64
 	// credit is the number of pairs that may be read. A stretch is always finished, so it can be negative.
@@ -52,9 +52,10 @@ func (r *reclaimer) continueSurvey(p pass) error {
 	s.credit = min(s.credit, 0) + surveyPairsPerPass + surveyPairsPerWrite*(ops-s.opsAtPass)
 	s.opsAtPass = ops
 	first, end := DataRange(nil, nil)
-	if s.next == nil && (!s.hasEnded || ops != s.opsAtRound) {
+	if s.next == nil && (!s.isThorough || ops != s.opsAtRound) {
 		s.next = first
 		s.opsAtRound = ops
+		s.isThorough = true
 	}
 
 	// The memtables of a busy engine lose their garbage without help.
@@ -66,18 +67,18 @@ func (r *reclaimer) continueSurvey(p pass) error {
 		surveyed := span{start: s.next, last: end}
 		found, err := measureStretch(r.db, s.next, end)
 		s.next = found.end
-		s.hasEnded = s.hasEnded || s.next == nil
 		s.credit -= int64(found.pairs)
-		if err != nil {
-			return err
-		}
 		if found.end != nil {
 			surveyed.last = found.end
 		}
-		if found.storedBytes >= found.liveBytes+max(garbageMin, found.storedBytes/surveyDivisor) {
-			if err := r.compact(surveyed); err != nil {
-				return err
-			}
+		if err == nil && found.storedBytes >= found.liveBytes+max(garbageMin, found.storedBytes/surveyDivisor) {
+			err = r.compact(surveyed)
+		}
+		s.isThorough = s.isThorough && !p.busy && err == nil
+		if err != nil {
+			// As after a span that has failed, shouldCompact waits for a change.
+			r.failure = &failedPass{tableBytes: r.tableBytes(), freeBytes: r.fs.freeBytes()}
+			return err
 		}
 	}
 	return nil

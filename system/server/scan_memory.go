@@ -25,6 +25,9 @@ const (
 	// largeScanBytes is the size beyond which only one response at a time may grow. A response cannot be cut
 	// short, because TiKV's clients would then skip the rest of the region.
 	largeScanBytes = 32 << 20
+	// largeReadPatience is how long other large scans wait for its client to read that response. They occupy
+	// the places of small scans meanwhile.
+	largeReadPatience = 2 * time.Second
 	// unreadMax limits the total size of unread responses, in bytes.
 	unreadMax = 96 << 20
 	// connUnreadMax is the same limit for a single connection.
@@ -46,6 +49,8 @@ type scanLimiter struct {
 	running chan struct{}
 	// large is a semaphore for the one response that exceeds largeScanBytes. It is held until that is read.
 	large chan struct{}
+	// largeReadyAt is the time since which that response is unread, or nil.
+	largeReadyAt atomic.Pointer[time.Time]
 	// unread is the total size of the held responses of all connections, in bytes.
 	unread atomic.Int64
 }
@@ -72,7 +77,7 @@ func (s *scanLimiter) Scan(ctx context.Context, req wire.Call, scan func(tikvrpc
 	}
 	defer func() { <-s.running }()
 
-	memory := &reservation{ctx: ctx, region: req.GetContext().GetRegionId(), large: s.large}
+	memory := &reservation{ctx: ctx, region: req.GetContext().GetRegionId(), scanLimiter: s}
 	resp := scan(memory.reserve)
 	// The excess of the one large response does not count, so that it does not hold up all other scans.
 	size := int64(min(wire.Size(resp), largeScanBytes))
@@ -81,6 +86,9 @@ func (s *scanLimiter) Scan(ctx context.Context, req wire.Call, scan func(tikvrpc
 		return resp
 	}
 
+	if memory.isLarge {
+		s.largeReadyAt.Store(new(time.Now()))
+	}
 	s.unread.Add(size)
 	c.unread.Add(size)
 	// The bytes are freed once, by whichever comes first: gRPC has sent the response, the
@@ -105,10 +113,10 @@ func (s *scanLimiter) Scan(ctx context.Context, req wire.Call, scan func(tikvrpc
 
 // reservation is one scan's claim to memory beyond largeScanBytes.
 type reservation struct {
+	*scanLimiter
 	ctx    context.Context
 	region uint64
-	// large is scanLimiter.large, and isLarge is set while the scan holds it.
-	large   chan struct{}
+	// isLarge is set while the scan holds the semaphore large.
 	isLarge bool
 }
 
@@ -123,18 +131,27 @@ func (r *reservation) reserve(bytes int) *errorpb.Error {
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, tikvrpc.CallTimeout)
 	defer cancel()
-	select {
-	case r.large <- struct{}{}:
-		r.isLarge = true
-		return nil
-	case <-ctx.Done():
-		return region.ServerIsBusy("another large scan is running, or its response is unread")
+	for ctx.Err() == nil && !r.isLargeOverdue() {
+		select {
+		case r.large <- struct{}{}:
+			r.isLarge = true
+			return nil
+		case <-time.After(admissionPollInterval):
+		}
 	}
+	return region.ServerIsBusy("another large scan is running, or its response is unread")
+}
+
+// isLargeOverdue reports whether the large response has been unread for largeReadPatience.
+func (s *scanLimiter) isLargeOverdue() bool {
+	ready := s.largeReadyAt.Load()
+	return ready != nil && time.Since(*ready) > largeReadPatience
 }
 
 // release ends the reservation. It must be called once.
 func (r *reservation) release() {
 	if r.isLarge {
+		r.largeReadyAt.Store(nil)
 		<-r.large
 	}
 }
@@ -160,7 +177,7 @@ func (s *scanLimiter) admit(ctx context.Context, c *conn) bool {
 				return false
 			}
 			// Check again, since other scans may have added responses in the meantime.
-			if s.unread.Load() < unreadMax {
+			if c.unread.Load() < connUnreadMax && s.unread.Load() < unreadMax {
 				return true
 			}
 			<-s.running

@@ -146,6 +146,7 @@ func (s *splits) finishScan(size *sizeState) {
 	size.keys = size.scannedKeys + size.keys - scan.before.keys
 	size.deleted -= scan.before.deleted
 	size.shrinks -= scan.before.shrinks
+	size.restUntil = s.ticks + scan.keys/keysPerRestTick
 	size.largest = scan.classes.largest(scan.bytes / deletedDivisor)
 	if len(size.cuts) == 0 {
 		size.cutsTick = s.ticks

@@ -35,6 +35,8 @@ type sizeState struct {
 	// removed one of them.
 	largest largestPairs
 	shrinks uint64
+	// restUntil is the tick before which those writes start no scan.
+	restUntil uint64
 	// expired is set if the estimate is due for a scan because of its age; see expire.
 	expired bool
 	// scan is a scan in progress.
@@ -206,10 +208,6 @@ func (s *sizeState) isScanDue(c *Config) bool {
 	if len(s.cuts) > 0 {
 		return manyDeleted // the split comes first, however much has been written since the scan
 	}
-	// A few deletions or short values suffice if most of the data is in a few pairs.
-	if s.shrinks > 0 && s.shrinks >= s.largest.count && s.scannedBytes > rescanBytes {
-		manyDeleted = true
-	}
 	if c.MeasureSizes && (written > max(s.scannedBytes, rescanBytes) || manyDeleted) {
 		return true // the estimate may be off by half
 	}
@@ -224,6 +222,17 @@ func (s *sizeState) isScanDue(c *Config) bool {
 	return manyDeleted || (nearlySmall && written > c.RegionMergeBytes)
 }
 
+// keysPerRestTick makes a region rest for one tick per that many keys before mayHaveShrunk starts a scan. Most
+// such scans find no change, so they must take only a small share of the store's budget.
+const keysPerRestTick = 1000
+
+// mayHaveShrunk reports whether the deletions and short values since the last scan may have removed a quarter
+// of the data. A few suffice if most of the data is in a few pairs.
+func (s *sizeState) mayHaveShrunk(c *Config) bool {
+	matters := (c.MeasureSizes || c.mergeEnabled()) && len(s.cuts) == 0 && s.scannedBytes > rescanBytes
+	return matters && s.shrinks >= max(s.largest.count, 1)
+}
+
 // mayExceedLimit reports whether the estimate has reached a split limit, and has grown enough since
 // the last scan to justify another.
 func (s *sizeState) mayExceedLimit(c *Config) bool {
@@ -235,7 +244,7 @@ func (s *sizeState) mayExceedLimit(c *Config) bool {
 
 // hasPendingWork reports whether size-related work is pending even without further writes.
 func (s *sizeState) hasPendingWork(c *Config) bool {
-	return s.scan != nil || len(s.cuts) > 0 || s.isScanDue(c) ||
+	return s.scan != nil || len(s.cuts) > 0 || s.isScanDue(c) || s.mayHaveShrunk(c) ||
 		(c.mergeEnabled() && s.isSmall(c) && !s.mergeChecked)
 }
 
@@ -255,7 +264,8 @@ func (c *Config) sizeTrackingEnabled() bool {
 // progress and a split that awaits its IDs continue on every tick.
 func (s *splits) checkSize(p *peer, due bool) {
 	size := &p.size
-	if size.scan != nil || (due && size.isScanDue(&s.cfg)) {
+	isSuspect := s.ticks >= size.restUntil && size.mayHaveShrunk(&s.cfg)
+	if size.scan != nil || (due && (isSuspect || size.isScanDue(&s.cfg))) {
 		s.scanSize(p)
 	}
 	switch {

@@ -144,7 +144,7 @@ func TestLossOfLargeValuesTriggersScan(t *testing.T) {
 			for range 10 {
 				size.recordOp(&ordealpb.Op{Kind: kind, Key: []byte("k")})
 			}
-			require.Equal(t, largest > 100, size.isScanDue(&s.cfg), "%v among values of up to %d B", kind, largest)
+			require.Equal(t, largest > 100, size.mayHaveShrunk(&s.cfg), "%v among values of up to %d B", kind, largest)
 		}
 	}
 }

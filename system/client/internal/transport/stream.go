@@ -67,9 +67,32 @@ func (c *Caller) CallStores(calls []kvclient.StoreCall, timeout time.Duration) {
 	for len(c.pending) < len(calls) {
 		c.pending = append(c.pending, streamCall{response: make(responseChan, 1)})
 	}
+	// A store that is slow to connect must not delay the calls on open streams.
+	var connecting []int
 	for i := range calls {
-		calls[i].Err = c.start(&calls[i], &c.pending[i], timeout)
+		p := &c.pending[i]
+		var err error
+		switch p.stream, err = c.net.stream(calls[i].To.Node); {
+		case err != nil:
+			calls[i].Err = fmt.Errorf("%w: %w", world.ErrRefused, err)
+		case p.stream.isOpen():
+			calls[i].Err = c.start(calls[i].Call, p)
+		default:
+			connecting = append(connecting, i)
+		}
 	}
+	inTime := true
+	for _, i := range connecting {
+		if inTime {
+			_, inTime = receive(c, c.pending[i].stream.opened)
+		}
+		if inTime {
+			calls[i].Err = c.start(calls[i].Call, &c.pending[i])
+		} else {
+			calls[i].Err = fmt.Errorf("%w: no connection within %v", world.ErrRefused, timeout)
+		}
+	}
+
 	for i := range calls {
 		got := batchResponse{err: calls[i].Err}
 		if got.err == nil {
@@ -79,16 +102,10 @@ func (c *Caller) CallStores(calls []kvclient.StoreCall, timeout time.Duration) {
 	}
 }
 
-// start adds a call to the stream to its store, and describes it in p.
-func (c *Caller) start(call *kvclient.StoreCall, p *streamCall, timeout time.Duration) (err error) {
-	if p.stream, err = c.net.stream(call.To.Node); err != nil {
-		return fmt.Errorf("%w: %w", world.ErrRefused, err)
-	}
-	if _, opened := receive(c, p.stream.opened); !opened {
-		return fmt.Errorf("%w: no connection within %v", world.ErrRefused, timeout)
-	}
-	call.Call.GetContext().ClusterId = c.net.clusterID.Load()
-	p.id, err = p.stream.add(call.Call, p.response)
+// start adds a call to the stream of p.
+func (c *Caller) start(call wire.Call, p *streamCall) (err error) {
+	call.GetContext().ClusterId = c.net.clusterID.Load()
+	p.id, err = p.stream.add(call, p.response)
 	return err
 }
 
@@ -135,6 +152,16 @@ func (s *stream) add(call wire.Call, respCh responseChan) (id uint64, err error)
 	default:
 	}
 	return id, err
+}
+
+// isOpen reports whether the stream has opened or failed.
+func (s *stream) isOpen() bool {
+	select {
+	case <-s.opened:
+		return true
+	default:
+		return false
+	}
 }
 
 func (s *stream) isEnded() bool {
