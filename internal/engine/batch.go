@@ -21,6 +21,8 @@ type Batch struct {
 	sources []source
 	// computed holds the offsets in the Pebble batch at which the values of PutComputed end.
 	computed []int
+	// scratch is the buffer of Scratch.
+	scratch []byte
 	// count is the total number of operations.
 	count int
 	// dataOps is the number of puts and point deletions of user data.
@@ -32,6 +34,19 @@ type Batch struct {
 	pebbleBytes int
 	// writers records the callers of Put, for reports. It is nil on a real disk.
 	writers writers
+}
+
+// scratchBytesMax bounds the buffer that a batch keeps for Scratch.
+const scratchBytesMax = 512 << 10
+
+// Scratch returns an empty buffer with the given capacity, in which to encode a value for Put. It is valid
+// until the next call.
+func (b *Batch) Scratch(capacity int) []byte {
+	if capacity > scratchBytesMax {
+		return make([]byte, 0, capacity)
+	}
+	b.scratch = slices.Grow(b.scratch, capacity)
+	return b.scratch
 }
 
 // Put sets key to value.

@@ -210,13 +210,13 @@ func describeLayout(t *testing.T, layout mvcc.Layout) (lines []string) {
 		_, writes, err := mvcc.Execute(data, layout, call)
 		require.NoError(t, err)
 		for _, w := range writes {
-			data[string(w.GetKey())] = w.GetValue()
-			if w.GetKind() == ordealpb.Op_DELETE {
-				delete(data, string(w.GetKey()))
+			data[string(w.Key)] = w.Value
+			if w.Kind == ordealpb.Op_DELETE {
+				delete(data, string(w.Key))
 			}
-			sample := w.GetValue()[:min(len(w.GetValue()), sampleBytesMax)]
+			sample := w.Value[:min(len(w.Value), sampleBytesMax)]
 			name := call.ProtoReflect().Descriptor().Name()
-			lines = append(lines, fmt.Sprintf("write of %s: %s %x [%x]", name, w.GetKind(), w.GetKey(), sample))
+			lines = append(lines, fmt.Sprintf("write of %s: %s %x [%x]", name, w.Kind, w.Key, sample))
 		}
 	}
 	return lines

@@ -28,7 +28,7 @@ func Example() {
 			log.Fatal(err)
 		}
 		for _, w := range writes { // these commands produce only puts
-			data[string(w.GetKey())] = w.GetValue()
+			data[string(w.Key)] = w.Value
 		}
 		return response
 	}

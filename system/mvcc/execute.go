@@ -41,9 +41,19 @@ func (l Layout) storesApart(value []byte, onePhase bool) bool {
 	return len(value) > l.InlineBytes
 }
 
+// Write is a put, a deletion or a range deletion. Its fields are those of an ordealpb.Op, which is three times
+// as large.
+type Write struct {
+	Kind       ordealpb.Op_Kind
+	Key, Value []byte
+}
+
+// typicalWrites is the number of writes of a key that is committed.
+const typicalWrites = 2
+
 // Execute evaluates a write command and returns its response and the writes to apply. If a read
 // fails, it returns only the error. It panics if req is not a write command.
-func Execute(data Reader, layout Layout, req proto.Message) (proto.Message, []*ordealpb.Op, error) {
+func Execute(data Reader, layout Layout, req proto.Message) (proto.Message, []Write, error) {
 	c := &command{data: data, layout: layout}
 	var resp proto.Message
 	switch r := req.(type) {
@@ -84,7 +94,7 @@ type command struct {
 	layout Layout
 	// writes holds the command's writes, in order. Reads do not see them. A command that fails
 	// discards them, which makes it atomic.
-	writes []*ordealpb.Op
+	writes []Write
 	// err is the first read error. Evaluation continues as if the record were absent.
 	err error
 }
@@ -104,11 +114,11 @@ func (c *command) readVersion(r record, ts uint64) (version, bool) {
 }
 
 func (c *command) put(key, value []byte) {
-	c.writes = append(c.writes, &ordealpb.Op{Kind: ordealpb.Op_PUT, Key: key, Value: value})
+	c.writes = append(c.writes, Write{Kind: ordealpb.Op_PUT, Key: key, Value: value})
 }
 
 func (c *command) delete(key []byte) {
-	c.writes = append(c.writes, &ordealpb.Op{Kind: ordealpb.Op_DELETE, Key: key})
+	c.writes = append(c.writes, Write{Kind: ordealpb.Op_DELETE, Key: key})
 }
 
 // record is a key with its state.
@@ -327,6 +337,7 @@ func (c *command) heartbeat(req *kvrpcpb.TxnHeartBeatRequest) *kvrpcpb.TxnHeartB
 // resolveLock commits or rolls back the locks of one or more transactions according to their known
 // outcomes. If a request lists a transaction twice, the first outcome in txn_infos counts.
 func (c *command) resolveLock(req *kvrpcpb.ResolveLockRequest) *kvrpcpb.ResolveLockResponse {
+	c.writes = slices.Grow(c.writes, typicalWrites*len(req.GetKeys()))
 	commits := map[uint64]uint64{req.GetStartVersion(): req.GetCommitVersion()}
 	for _, txn := range slices.Backward(req.GetTxnInfos()) {
 		commits[txn.GetTxn()] = txn.GetStatus()
@@ -344,7 +355,7 @@ func (c *command) resolveLock(req *kvrpcpb.ResolveLockRequest) *kvrpcpb.ResolveL
 // transactional: reads at earlier timestamps lose the data too.
 func (c *command) deleteRange(req *kvrpcpb.DeleteRangeRequest) *kvrpcpb.DeleteRangeResponse {
 	if !req.GetNotifyOnly() {
-		c.writes = append(c.writes, &ordealpb.Op{
+		c.writes = append(c.writes, Write{
 			// A range deletion carries its end key in Value.
 			Kind:  ordealpb.Op_DELETE_RANGE,
 			Key:   Encode(req.GetStartKey()),

@@ -106,7 +106,7 @@ const (
 )
 
 // kindStart returns the lower bound of a key's records of one kind. It never modifies the array of encoded.
-func kindStart(encoded []byte, kind byte) []byte { return append(slices.Clip(encoded), kind) }
+func kindStart(encoded []byte, kind byte) []byte { return slices.Concat(encoded, []byte{kind}) }
 
 // stateKey returns the key of the state record.
 func stateKey(encoded []byte) []byte { return kindStart(encoded, recordState) }

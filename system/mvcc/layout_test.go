@@ -6,11 +6,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/ordealpb"
 )
 
 // commitAtOnce returns the writes of a one-phase commit of the key "a" at start+1.
-func commitAtOnce(t *testing.T, data memSnapshot, layout Layout, start uint64, valueBytes int) []*ordealpb.Op {
+func commitAtOnce(t *testing.T, data memSnapshot, layout Layout, start uint64, valueBytes int) []Write {
 	resp, writes, err := Execute(data, layout, &kvrpcpb.PrewriteRequest{
 		Mutations:    []*kvrpcpb.Mutation{{Key: []byte("a"), Value: make([]byte, valueBytes)}},
 		PrimaryLock:  []byte("a"),
@@ -19,7 +18,7 @@ func commitAtOnce(t *testing.T, data memSnapshot, layout Layout, start uint64, v
 	})
 	require.NoError(t, err)
 	require.Equal(t, start+1, resp.(*kvrpcpb.PrewriteResponse).GetOnePcCommitTs())
-	data.apply(writes)
+	data.write(writes)
 	return writes
 }
 

@@ -21,8 +21,14 @@ func execute[R proto.Message](t *testing.T, m memSnapshot, call proto.Message) R
 	layout := Layout{InlineBytes: []int{512, 16, 0}[(len(m)+proto.Size(call))%3]}
 	result, writes, err := Execute(m, layout, call)
 	require.NoError(t, err)
-	m.apply(writes)
+	m.write(writes)
 	return result.(R)
+}
+
+func (m memSnapshot) write(writes []Write) {
+	for _, w := range writes {
+		m.apply([]*ordealpb.Op{{Kind: w.Kind, Key: w.Key, Value: w.Value}})
+	}
 }
 
 func (m memSnapshot) apply(writes []*ordealpb.Op) {

@@ -72,6 +72,7 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 // keys at the timestamp commit. For an async commit, that timestamp becomes the locks' lower bound.
 func (c *command) writeLocks(req *kvrpcpb.PrewriteRequest, fresh []record, onePhase, async bool, commit uint64) {
 	start := req.GetStartVersion()
+	c.writes = make([]Write, 0, typicalWrites*len(fresh))
 	last := map[string]int{} // of two mutations of a key, the last counts
 	for i, r := range fresh {
 		last[string(r.key)] = i

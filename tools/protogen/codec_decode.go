@@ -65,12 +65,19 @@ func (w codecWriter) writeDecodeScalar(f *protogen.Field) {
 	}
 }
 
+// sharedFields lists the fields that alias the input of their decoder. They are large and short-lived, and come
+// from packets and log entries, which are never modified.
+var sharedFields = map[protoreflect.FullName]bool{"ordealpb.RaftMessage.message": true, "ordealpb.Op.value": true}
+
 // readScalar returns the expression that reads one value of a field from the decoder d.
 func (w codecWriter) readScalar(f *protogen.Field) string {
 	switch kind := f.Desc.Kind(); kind {
 	case protoreflect.BytesKind:
 		if f.Oneof != nil || f.Desc.IsList() {
 			return "d.PresentBytes()"
+		}
+		if sharedFields[f.Desc.FullName()] {
+			return "d.SharedBytes()"
 		}
 		return "d.Bytes()"
 	case protoreflect.StringKind:

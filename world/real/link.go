@@ -323,7 +323,7 @@ func (l *link) openConn(addr string) (*linkConn, error) {
 		config.ServerName, _, _ = net.SplitHostPort(addr) // cannot fail, since the dial succeeded
 		c = tls.Client(c, config)
 	}
-	return &linkConn{c: c, r: bufio.NewReaderSize(c, socketBuffer), w: bufio.NewWriterSize(c, socketBuffer)}, nil
+	return &linkConn{c: c, r: bufio.NewReaderSize(c, replyBuffer), w: bufio.NewWriterSize(c, socketBuffer)}, nil
 }
 
 // handshake sends a hello, of the old protocol if old is set, and waits for the welcome.

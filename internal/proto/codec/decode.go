@@ -127,6 +127,14 @@ func (d *Decoder) Bytes() []byte {
 	return nil
 }
 
+// SharedBytes is like Bytes, but its result aliases the input.
+func (d *Decoder) SharedBytes() []byte {
+	if content := d.Delimited(); len(content) > 0 {
+		return content[:len(content):len(content)]
+	}
+	return nil
+}
+
 // Text reads a string field. Invalid UTF-8 is an error.
 func (d *Decoder) Text() string {
 	content := d.Delimited()

@@ -15,6 +15,8 @@ import (
 const (
 	// messageBytesTarget is the size at which a batch message accepts no more calls.
 	messageBytesTarget = 256 << 10
+	// callOverheadBytes bounds the size of the tags, the lengths and the ID around a call.
+	callOverheadBytes = 32
 	// unsentMax is the maximum number of full messages waiting to be sent. Further calls are
 	// rejected.
 	unsentMax = 256
@@ -72,6 +74,9 @@ func (c *Calls) Add(call wire.Call, from Caller) (id uint64, err error) {
 	// adds that call to the last message.
 	c.lastID++
 	last := &c.unsent[len(c.unsent)-1]
+	if needed := wire.Size(call) + callOverheadBytes; cap(*last)-len(*last) < needed {
+		*last = slices.Grow(*last, max(needed, 2*len(*last))) // append grows large slices by only 25%
+	}
 	*last = wire.Append(*last, &tikvpb.BatchCommandsRequest{
 		Requests:   []*tikvpb.BatchCommandsRequest_Request{wire.Wrap(&tikvpb.BatchCommandsRequest_Request{}, call)},
 		RequestIds: []uint64{c.lastID},
