@@ -358,9 +358,9 @@ func (k *Knobs) resolvePD(cfg Params) {
 }
 
 // hasSmallRegions reports whether the run's regions may split and merge at sizes that a short run reaches.
-// That holds for one workload of each API that writes many keys.
+// That holds for one workload of each API that writes many keys, and for the one that scans across them.
 func (p Params) hasSmallRegions() bool {
-	return slices.Contains([]string{"churn", "txn"}, p.Workload)
+	return slices.Contains([]string{"churn", "txn", "scan"}, p.Workload)
 }
 
 // splitsSmall reports whether the stores or PD split regions well below 1 MiB.
