@@ -131,16 +131,7 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 	if len(writes) > 0 {
 		p.garbage.lastWriteTurn = s.turns
 	}
-	w := &s.txnWrite
-	defer func() { w.Key, w.Value = nil, nil }()
-	for _, write := range writes {
-		w.Kind, w.Key, w.Value = write.Kind, write.Key, write.Value
-		// Only conditional operations can fail, and mvcc.Execute returns none.
-		if _, err := s.applyOp(p, w); err != nil {
-			panic("store: apply transactional write: " + err.Error())
-		}
-		s.recordWrite(p, w)
-	}
+	s.applyTxnWrites(p, writes)
 	return opResult{txn: resp}, nil
 }
 
