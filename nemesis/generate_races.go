@@ -28,7 +28,7 @@ const (
 	raceSyncMin = 15 * time.Millisecond
 	raceSyncMax = 100 * time.Millisecond
 	// One in raceNeglectedOdds races of a simulated store takes place under a neglectedFault.
-	raceNeglectedOdds = 3
+	raceNeglectedOdds = 2
 	// In one of raceAbsenceOdds of the others, a store is absent and misses the operation.
 	raceAbsenceOdds = 3
 	// In one of raceSlowOdds of the others, all disks are slow. The interruption then falls between a
