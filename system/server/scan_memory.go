@@ -131,15 +131,20 @@ func (r *reservation) reserve(bytes int) *errorpb.Error {
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, tikvrpc.CallTimeout)
 	defer cancel()
-	for ctx.Err() == nil && !r.isLargeOverdue() {
-		select {
-		case r.large <- struct{}{}:
-			r.isLarge = true
-			return nil
-		case <-time.After(admissionPollInterval):
+	// A channel serves its blocked senders in order. This one must therefore not wake up to poll.
+	go func() {
+		for ctx.Err() == nil && !r.isLargeOverdue() {
+			time.Sleep(admissionPollInterval)
 		}
+		cancel()
+	}()
+	select {
+	case r.large <- struct{}{}:
+		r.isLarge = true
+		return nil
+	case <-ctx.Done():
+		return region.ServerIsBusy("another large scan is running, or its response is unread")
 	}
-	return region.ServerIsBusy("another large scan is running, or its response is unread")
 }
 
 // isLargeOverdue reports whether the large response has been unread for largeReadPatience.
