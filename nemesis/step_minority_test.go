@@ -1,0 +1,36 @@
+package nemesis
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/world"
+)
+
+// TestMinorityLeavesPDAQuorum checks that a wiped member of PD counts toward the minority. Otherwise the step
+// would take PD's quorum, and then accuse PD.
+func TestMinorityLeavesPDAQuorum(t *testing.T) {
+	t.Parallel()
+	chosenMembers := func(pds, wiped []world.NodeID) (chosen []world.NodeID) {
+		target := newFake(5)
+		target.pds, target.fenced = pds, wiped
+		in := NewInjector(target, Step{}, target.p.Now(), func(Record) {})
+		for seed := range uint64(50 * pdMinorityOdds) {
+			m, unfit := ChooseMinority(target.p, in, rand.New(rand.NewPCG(seed, 0)), time.Second)
+			require.Empty(t, unfit)
+			chosen = append(chosen, without(m.Nodes, target.stores)...)
+		}
+		slices.Sort(chosen)
+		return slices.Compact(chosen)
+	}
+	three := []world.NodeID{100, 101, 102}
+	five := []world.NodeID{100, 101, 102, 103, 104}
+	require.Equal(t, three, chosenMembers(three, nil))
+	require.Empty(t, chosenMembers(three, three[2:]))
+	require.Equal(t, five[:4], chosenMembers(five, five[4:]))
+	require.Empty(t, chosenMembers(five, five[3:]))
+}
