@@ -104,13 +104,16 @@ func NodeName(id world.NodeID) (name string, isServer bool) {
 	switch {
 	case IsPD(id):
 		return PDName(id), true
-	case id > 0 && (id < PDNode || id >= FirstOverflowStore):
+	case IsServer(id):
 		return view.StoreName(id), true
 	case FirstClient <= id && id < NemesisNode:
 		return fmt.Sprintf("c%d", id-FirstClient), false
 	}
 	return "harness", false
 }
+
+// IsServer reports whether a node's ID is one of those that stores and members of PD have.
+func IsServer(id world.NodeID) bool { return id > 0 && (id < FirstClient || id >= FirstOverflowStore) }
 
 // IsPD reports whether a node's ID is one of those that members of PD have.
 func IsPD(id world.NodeID) bool { return PDNode <= id && id < FirstClient }

@@ -73,7 +73,9 @@ func (in *actorInspector) Ended(j sim.Journey) {
 // messages returns the messages of the packets that have arrived or were lost, in that order.
 func (in *actorInspector) messages() (all []report.Message) {
 	requests := map[world.CallID]report.Message{}
-	for _, j := range in.journeys[max(0, len(in.journeys)-MessagesMax):] {
+	journeys := in.journeys[max(0, len(in.journeys)-MessagesMax):]
+	all = make([]report.Message, 0, 2*len(journeys)) // few packets have more than one message
+	for _, j := range journeys {
 		for _, m := range in.describe(j) {
 			if j.Kind == world.PacketRequest {
 				requests[j.Call] = m

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"ordeal/world"
 )
@@ -76,10 +77,24 @@ func WriteMessages(w io.Writer, all []Message) error {
 	out := bufio.NewWriter(w)
 	fmt.Fprintln(out, messagesHeader)
 	for _, m := range all {
-		fmt.Fprintf(out, "%.9f\t%.9f\t%s\t%s\t%d\t%s\t%s\t%s\n",
-			m.Sent.Seconds(), m.Arrived.Seconds(), m.From, m.To, m.Region, m.Text, m.About, m.Loss)
+		line := append(appendSeconds(out.AvailableBuffer(), m.Sent), '\t')
+		line = appendSeconds(line, m.Arrived)
+		for _, field := range []string{m.From, m.To, strconv.FormatUint(m.Region, 10), m.Text, m.About, m.Loss} {
+			line = append(append(line, '\t'), field...)
+		}
+		_, _ = out.Write(append(line, '\n')) // Flush returns the error
 	}
 	return out.Flush()
+}
+
+// appendSeconds appends a time in seconds, with nine decimal places. It is much faster than fmt's %.9f.
+func appendSeconds(b []byte, t world.Time) []byte {
+	const second = int64(time.Second)
+	b = strconv.AppendInt(b, int64(t)/second, 10)
+	point := len(b)
+	b = strconv.AppendInt(b, second+int64(t)%second, 10) // the leading 1 preserves the zeros after it
+	b[point] = '.'
+	return b
 }
 
 // ReadMessages reads the output of WriteMessages. It returns an error for any other text.

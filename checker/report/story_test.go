@@ -132,6 +132,15 @@ func TestMessagesSurviveTheirFile(t *testing.T) {
 	require.ErrorContains(t, err, "unsupported first line")
 }
 
+func TestAppendSeconds(t *testing.T) {
+	t.Parallel()
+	for at, want := range map[world.Time]string{
+		0: "0.000000000", 1: "0.000000001", 999_999_999: "0.999999999", 120_050_000_000: "120.050000000",
+	} {
+		require.Equal(t, "at "+want, string(appendSeconds([]byte("at "), at)))
+	}
+}
+
 func TestMoments(t *testing.T) {
 	t.Parallel()
 	d, _ := twoLeaders()

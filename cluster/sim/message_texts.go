@@ -23,8 +23,7 @@ import (
 // DescribeMessages returns the messages in a packet of a cluster, as harness.MessageDescriber specifies. The
 // roles of the nodes follow from their IDs, so they may have left the cluster.
 func DescribeMessages(p world.Packet) []report.Message {
-	_, fromServer := cluster.NodeName(p.From)
-	_, toServer := cluster.NodeName(p.To)
+	fromServer, toServer := cluster.IsServer(p.From), cluster.IsServer(p.To)
 	switch isReply := p.Kind == world.PacketReply; {
 	case p.Kind == world.PacketReset:
 		return []report.Message{{Text: "connection reset"}}
@@ -89,7 +88,10 @@ func describeStorePacket(p *ordealpb.StorePacket) (all []report.Message) {
 
 // describeRaft returns the text of an encoded Raft message.
 func describeRaft(encoded []byte) string {
-	m := decodeOrEmpty(encoded, &raft.Message{})
+	m, err := raft.DecodeMessage(encoded)
+	if err != nil {
+		m = &raft.Message{}
+	}
 	return report.RaftMessage{
 		Type:     m.GetType().String(),
 		Term:     m.GetTerm(),

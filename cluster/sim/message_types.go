@@ -73,7 +73,7 @@ func callName(envelope, txn proto.Message) string {
 // decodeOrEmpty decodes a payload into m, and returns m. It is empty if the payload is malformed, as some
 // that checks send are.
 func decodeOrEmpty[M proto.Message](payload []byte, m M) M {
-	if proto.Unmarshal(payload, m) != nil {
+	if wire.Unmarshal(payload, m) != nil {
 		proto.Reset(m)
 	}
 	return m

@@ -5,8 +5,8 @@ package view
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"slices"
+	"strconv"
 
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
@@ -192,4 +192,4 @@ func mention(r *metapb.Region) phrase.Text {
 }
 
 // StoreName returns the name of a store's node and data directory.
-func StoreName(id world.NodeID) string { return fmt.Sprintf("s%d", id) }
+func StoreName(id world.NodeID) string { return "s" + strconv.FormatUint(uint64(id), 10) }
