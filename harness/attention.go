@@ -2,6 +2,7 @@ package harness
 
 import (
 	"slices"
+	"sync/atomic" //tidy:sync a real system reports its changes from any goroutine
 	"time"
 
 	"ordeal/nemesis"
@@ -15,6 +16,11 @@ const (
 	// calmPauseElections bounds the pause of a client between its ordinary operations during the steps, in
 	// election times. A simulated region then has time to hibernate.
 	calmPauseElections = 30
+	// The clients follow the first reportsFollowed reports of changes in the fault phase and in each step, and
+	// then one in stormDivisor. Their requests are a load, to which a balancer may react with further changes.
+	// Without a bound, the two can keep each other busy, and make a run ten times as expensive.
+	reportsFollowed = 128
+	stormDivisor    = 8
 )
 
 // visitors sends the clients of the key-value workload to the regions that change. It implements
@@ -26,6 +32,8 @@ type visitors struct {
 	undirected bool
 	// parked holds the clients of a simulated world that sleep until there is something to do.
 	parked []world.Proc
+	// reports counts the reports of changes since the latest step began.
+	reports atomic.Int64
 }
 
 // newVisitors returns visitors without any spot. The system must have started.
@@ -69,6 +77,23 @@ func spotOf(c nemesis.Change) workloads.Spot {
 func (v *visitors) Attract(c nemesis.Change) {
 	if c.Kind != nemesis.Activity && !v.undirected {
 		v.attention.Attract(v.env.Now(), spotOf(c), c.Done)
+	}
+}
+
+// follow is like Attract for a change that the system has reported. In a storm of changes, it omits most.
+func (v *visitors) follow(c nemesis.Change) {
+	if c.Kind == nemesis.Activity {
+		return
+	}
+	if n := v.reports.Add(1); n <= reportsFollowed || n%stormDivisor == 0 {
+		v.Attract(c)
+	}
+}
+
+// beginStep makes the clients follow all changes again. v may be nil.
+func (v *visitors) beginStep() {
+	if v != nil {
+		v.reports.Store(0)
 	}
 }
 

@@ -137,6 +137,7 @@ func (p *player) runStep(step *StepRun) error {
 	if step.Stage == nemesis.During {
 		return step.kind.Run(step)
 	}
+	p.clients.visitors.beginStep()
 	p.env.brancher.beginPart(step)
 	err := step.kind.Run(step)
 	p.env.brancher.endPart()
