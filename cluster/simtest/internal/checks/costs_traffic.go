@@ -104,6 +104,11 @@ func (m *trafficMeter) busiestLink(targets []world.NodeID, ticks float64, peers 
 	return busiest
 }
 
+// isWithinBounds reports whether Record would find no violation. Further windows cannot change that.
+func (m *trafficMeter) isWithinBounds() bool {
+	return m.toStores.rate <= CostPackets.Bound && m.toPD.rate <= CostPDCalls.Bound
+}
+
 // Record records the costs, if at least one window was measured. situation describes the state of
 // the cluster, as in "without clients".
 func (m *trafficMeter) Record(situation string) {

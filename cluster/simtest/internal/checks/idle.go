@@ -19,7 +19,7 @@ const (
 	idleWindows = 50
 	// idleWindowTicks is the length of each window.
 	idleWindowTicks = 10
-	// idleTrafficWindows is the number of operator-free windows that are measured.
+	// idleTrafficWindows is the least number of windows in which traffic is measured.
 	idleTrafficWindows = 2
 )
 
@@ -33,16 +33,20 @@ func (cm *CostMeter) MeasureIdle() {
 // MeasureIdleTraffic measures the traffic of a cluster without clients, and calls wait to let time
 // pass. situation describes the state of the cluster, as in "without clients".
 //
-// It keeps measuring while PD has operators, because PD may move a region long after the load has
-// ended, and a snapshot is not idle traffic. If PD never stops scheduling, the windows with operators
-// count anyway. Windows in which a client is still finishing its operation do not.
+// The quietest window counts. While that exceeds a bound and PD has operators, the measurement continues,
+// because PD may move a region long after the load has ended, and a snapshot is not idle traffic. If PD
+// never stops scheduling, the windows with operators count anyway. Windows in which a client is still
+// finishing its operation do not.
 func (cm *CostMeter) MeasureIdleTraffic(situation string, wait func(time.Duration)) {
 	meter := cm.meterTraffic()
 	isClient := func(n nemesis.Node) bool { return n.Role == nemesis.RoleClient }
 	clients := xslices.Select(cm.Cluster.Nodes(), isClient, func(n nemesis.Node) world.NodeID { return n.ID })
-	quiet := 0 // the windows without operators and requests
-	wasIdle := false
-	for i := 0; i < idleWindows && quiet < idleTrafficWindows; i++ {
+	idle := 0  // the windows without requests
+	quiet := 0 // those of them without operators
+	isDecided := func() bool {
+		return quiet >= idleTrafficWindows || (idle >= idleTrafficWindows && meter.isWithinBounds())
+	}
+	for i := 0; i < idleWindows && !isDecided(); i++ {
 		started := cm.Observer.Placement.Operators
 		running := len(cm.Cluster.PD().Operators())
 		before, _ := cm.trafficFrom(clients...)
@@ -51,12 +55,12 @@ func (cm *CostMeter) MeasureIdleTraffic(situation string, wait func(time.Duratio
 		if after, _ := cm.trafficFrom(clients...); after > before {
 			continue
 		}
-		wasIdle = true
+		idle++
 		if running == 0 && started == cm.Observer.Placement.Operators {
 			quiet++
 		}
 	}
-	if wasIdle {
+	if idle > 0 {
 		meter.Record(situation)
 	}
 }
