@@ -118,15 +118,16 @@ func (g *generator) raceBackground(all []Family) Fault {
 // neglectedFault returns one of the faults that seldom reach their goal among the many of a schedule, because
 // they need a cluster that is otherwise healthy. It may return nil.
 func (g *generator) neglectedFault() Fault {
-	lagging := func(during Fault) Fault {
-		return delayMessages{What: HeldLog, Region: g.region(), On: g.ordinal(), Fault: during}
+	lagging := func(held HeldKind, during Fault) Fault {
+		return delayMessages{What: held, Region: g.region(), On: g.ordinal(), Fault: during}
 	}
 	return xrand.Pick(g.rng,
 		func() Fault { return g.fault(evictions) },
 		func() Fault { return pauseFault{Nodes: g.randomPDSelector(pdWeights{leader: 3, all: 1})} },
 		func() Fault { return wipePD{Nodes: g.randomPDSelector(pdWeights{leader: 1, one: 1})} },
-		func() Fault { return lagging(batchSplit{Keys: 2}) },
-		func() Fault { return lagging(Merge{Right: xrand.OneIn(g.rng, 2)}) },
+		func() Fault { return lagging(HeldVotes, nil) },
+		func() Fault { return lagging(HeldSnapshot, batchSplit{Keys: 2}) },
+		func() Fault { return lagging(HeldLog, Merge{Right: xrand.OneIn(g.rng, 2)}) },
 		func() Fault {
 			return divergentLog{Region: g.region(), Clients: g.mask(g.opts.Clients), After: deposedTailMax, Campaigns: true}
 		},

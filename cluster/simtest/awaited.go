@@ -31,7 +31,7 @@ var awaitedStates = append(slices.Repeat([]nemesis.TriggerState{{State: "pd-rese
 	{State: "snapshot-of-old-range", By: "replace"},
 	{State: "peer-by-message", By: "conf-change"},
 	{State: "split", By: "split"},
-	{State: "child-before-split", By: "batch-split"},
+	{State: "child-before-split", By: "delay-messages snapshot"},
 	{State: "vote-before-split", By: "split"},
 	{State: "joint", By: "joint"},
 	{State: "joint", By: "replace"},

@@ -123,7 +123,7 @@ var StepKinds = []stepKind{
 		perform:      (*Set).runContention,
 	},
 	{
-		StepKind:     shared(harness.RaceStep, 1.5),
+		StepKind:     shared(harness.RaceStep, 2.5),
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
 		faults:       generatedBy(harness.GenerateRace),
