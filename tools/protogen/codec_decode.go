@@ -67,7 +67,12 @@ func (w codecWriter) writeDecodeScalar(f *protogen.Field) {
 
 // sharedFields lists the fields that alias the input of their decoder. They are large and short-lived, and come
 // from packets and log entries, which are never modified.
-var sharedFields = map[protoreflect.FullName]bool{"ordealpb.RaftMessage.message": true, "ordealpb.Op.value": true}
+// Code that keeps such a field for long must copy it. TestLargeFieldsAliasTheirInput of package wire checks
+// that the names match.
+var sharedFields = map[protoreflect.FullName]bool{
+	"ordeal.ordealpb.RaftMessage.message": true,
+	"ordeal.ordealpb.Op.value":            true,
+}
 
 // readScalar returns the expression that reads one value of a field from the decoder d.
 func (w codecWriter) readScalar(f *protogen.Field) string {

@@ -149,7 +149,7 @@ func (m *RaftMessage) DecodeKnown(data []byte) bool {
 		case 7<<3 | codec.Varint:
 			m.IsTombstone = d.Number() != 0
 		case 8<<3 | codec.Delimited:
-			m.Message = d.Bytes()
+			m.Message = d.SharedBytes()
 		case 9<<3 | codec.Delimited:
 			v := &ExtraMessage{}
 			d.Require(m.Extra == nil && v.DecodeKnown(d.Delimited()))
@@ -5829,7 +5829,7 @@ func (m *Op) DecodeKnown(data []byte) bool {
 		case 2<<3 | codec.Delimited:
 			m.Key = d.Bytes()
 		case 3<<3 | codec.Delimited:
-			m.Value = d.Bytes()
+			m.Value = d.SharedBytes()
 		case 4<<3 | codec.Varint:
 			m.ExpectAbsent = d.Number() != 0
 		case 5<<3 | codec.Delimited:

@@ -15,6 +15,7 @@ import (
 	"ordeal/internal/apigen"
 	"ordeal/internal/proto/codec"
 	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
 )
 
@@ -107,4 +108,24 @@ func TestUnmarshalCopies(t *testing.T) {
 func TestMarshalRejectsInvalidText(t *testing.T) {
 	t.Parallel()
 	require.Panics(t, func() { wire.Marshal(&metapb.Store{Address: "\xff"}) })
+}
+
+// TestLargeFieldsAliasTheirInput checks the exceptions that Unmarshal documents. Other fields must be copies,
+// because gRPC reuses its buffers.
+func TestLargeFieldsAliasTheirInput(t *testing.T) {
+	t.Parallel()
+	decodeAndErase := func(m proto.Message) {
+		data := wire.Marshal(m)
+		require.NoError(t, wire.Unmarshal(data, m))
+		clear(data)
+	}
+	erased := []byte{0}
+
+	op := &ordealpb.Op{Key: []byte("k"), Value: []byte("v")}
+	decodeAndErase(op)
+	require.Equal(t, [][]byte{[]byte("k"), erased}, [][]byte{op.GetKey(), op.GetValue()})
+
+	message := &ordealpb.RaftMessage{StartKey: []byte("k"), Message: []byte("m")}
+	decodeAndErase(message)
+	require.Equal(t, [][]byte{[]byte("k"), erased}, [][]byte{message.GetStartKey(), message.GetMessage()})
 }
