@@ -33,14 +33,23 @@ type slot struct {
 	fileSize int64
 }
 
-// zeros is used to preallocate files, one page at a time. Linux may cache a larger write as one unit
-// (a folio), and then counts all of it as dirty and written whenever a later sync changes a byte.
-var zeros [4 << 10]byte
+// Files are preallocated in units that are small compared with the current syncs. Linux may cache each write
+// as one unit (a folio), and then counts all of it as dirty and written whenever a later sync changes a byte.
+// Each write is a system call, however, for which a busy log must wait.
+const (
+	pageBytes = 4 << 10
+	// A unit is at most 1/preallocDivisor of a sync, unless it is a single page.
+	preallocDivisor = 2
+)
 
-// preallocate extends the file with zeros up to offset upTo.
-func (s *slot) preallocate(upTo int64) error {
+// zeros is the largest unit of a preallocation.
+var zeros [16 * pageBytes]byte
+
+// preallocate extends the file with zeros up to offset upTo, for a sync of the given size.
+func (s *slot) preallocate(upTo int64, syncBytes int) error {
+	unit := min(max(syncBytes/preallocDivisor/pageBytes, 1)*pageBytes, len(zeros))
 	for s.fileSize < upTo {
-		n := min(upTo-s.fileSize, int64(len(zeros)))
+		n := min(upTo-s.fileSize, int64(unit))
 		if _, err := s.WriteAt(zeros[:n], s.fileSize); err != nil {
 			return err
 		}

@@ -108,7 +108,7 @@ func (l *Log) writeChunk(s *slot, c chunk) error {
 	end := c.off + int64(len(c.data))
 	if fill := int64(l.opts.PreallocBytes); fill > 0 && end > s.fileSize {
 		rounded := (end + fill - 1) / fill * fill
-		if err := s.preallocate(min(rounded, c.seg.size)); err != nil {
+		if err := s.preallocate(min(rounded, c.seg.size), len(c.data)); err != nil {
 			return err
 		}
 	}
