@@ -80,8 +80,8 @@ func (c *readCache) audit(r *audit.Report) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r.AboutNode()
-	for n := range c.buckets {
-		b := &c.buckets[n]
+	for n := range c.indexes {
+		b := c.bucket(n)
 		r.Visit(int(b.count))
 		for i := range int(b.count) {
 			key, _ := b.pair(i)

@@ -14,8 +14,10 @@ import (
 // the garbage collector would have to follow its pointers.
 type readCache struct {
 	mu sync.Mutex
-	// buckets is nil until the first read.
-	buckets []bucket
+	// indexes and contents hold the two parts of each bucket. They are nil until the first read. Most lookups
+	// miss, and need only the index. Together, the indexes are small enough for the processor's caches.
+	indexes  []bucketIndex
+	contents []bucketContent
 	// bytesMax is the size of all buckets. It must be at least bucketBytes.
 	bytesMax int
 }
@@ -30,9 +32,19 @@ const (
 
 // bucket holds some pairs, oldest first.
 type bucket struct {
+	*bucketIndex
+	*bucketContent
+}
+
+// bucketIndex shows which keys a bucket may hold.
+type bucketIndex struct {
 	count uint8
-	// tags holds a byte of the hash of each key, so that most misses read only one cache line.
-	tags  [bucketPairsMax]byte
+	// tags holds a byte of the hash of each key.
+	tags [bucketPairsMax]byte
+}
+
+// bucketContent holds the pairs of a bucket.
+type bucketContent struct {
 	pairs [bucketPairsMax]cachedPair
 	// data holds the key and then the value of each pair, without holes.
 	data [bucketDataBytes]byte
@@ -52,8 +64,9 @@ func (e *Engine) ReadCached(key []byte) (value []byte, ok bool, err error) {
 	c := e.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.buckets == nil {
-		c.buckets = make([]bucket, c.bytesMax/bucketBytes)
+	if c.indexes == nil {
+		c.indexes = make([]bucketIndex, c.bytesMax/bucketBytes)
+		c.contents = make([]bucketContent, len(c.indexes))
 	}
 	b, tag := c.locate(key)
 	if i := b.find(tag, key); i >= 0 {
@@ -72,22 +85,23 @@ func (e *Engine) ReadCached(key []byte) (value []byte, ok bool, err error) {
 }
 
 // locate returns the bucket and the tag of a key. The caller must hold the lock.
-func (c *readCache) locate(key []byte) (b *bucket, tag byte) {
+func (c *readCache) locate(key []byte) (b bucket, tag byte) {
 	hash := xxhash.Sum64(key)
-	return &c.buckets[(hash>>8)%uint64(len(c.buckets))], byte(hash)
+	return c.bucket(int((hash >> 8) % uint64(len(c.indexes)))), byte(hash)
 }
+
+// bucket returns bucket i. The caller must hold the lock.
+func (c *readCache) bucket(i int) bucket { return bucket{&c.indexes[i], &c.contents[i]} }
 
 // update applies a committed batch to the cached keys.
 func (c *readCache) update(batch []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for r := batchrepr.Read(batch); len(r) > 0 && c.buckets != nil; {
+	for r := batchrepr.Read(batch); len(r) > 0 && c.indexes != nil; {
 		kind, key, value, _, _ := r.Next() // Pebble has just applied the batch, so it is valid
 		if kind == pebble.InternalKeyKindRangeDelete {
 			// A range deletion is rare, so empty the cache instead of searching it.
-			for i := range c.buckets {
-				c.buckets[i].count = 0
-			}
+			clear(c.indexes)
 			return
 		}
 		b, tag := c.locate(key)
@@ -102,11 +116,12 @@ func (c *readCache) update(batch []byte) {
 func (c *readCache) clear() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.buckets = nil
+	c.indexes = nil
+	c.contents = nil
 }
 
 // start returns the offset of pair i in the data. For i == count, that is the size of all pairs.
-func (b *bucket) start(i int) int {
+func (b bucket) start(i int) int {
 	if i == 0 {
 		return 0
 	}
@@ -114,14 +129,14 @@ func (b *bucket) start(i int) int {
 }
 
 // pair returns pair i, which aliases the bucket.
-func (b *bucket) pair(i int) (key, value []byte) {
+func (b bucket) pair(i int) (key, value []byte) {
 	p := b.pairs[i]
 	data := b.data[b.start(i):p.end]
 	return data[:p.keyBytes], data[p.keyBytes:]
 }
 
 // find returns the index of a key's pair, or -1.
-func (b *bucket) find(tag byte, key []byte) int {
+func (b bucket) find(tag byte, key []byte) int {
 	for i, t := range b.tags[:b.count] {
 		if t != tag {
 			continue
@@ -134,7 +149,7 @@ func (b *bucket) find(tag byte, key []byte) int {
 }
 
 // remove removes the pairs with indexes in [from, to).
-func (b *bucket) remove(from, to int) {
+func (b bucket) remove(from, to int) {
 	freed := b.start(to) - b.start(from)
 	copy(b.data[b.start(from):], b.data[b.start(to):b.start(int(b.count))])
 	copy(b.tags[from:], b.tags[to:b.count])
@@ -146,7 +161,7 @@ func (b *bucket) remove(from, to int) {
 }
 
 // add adds the pair of a key that the bucket lacks, unless it is larger than the bucket.
-func (b *bucket) add(tag byte, key, value []byte, exists bool) {
+func (b bucket) add(tag byte, key, value []byte, exists bool) {
 	size := len(key) + len(value)
 	if size > bucketDataBytes {
 		return

@@ -39,7 +39,7 @@ func TestReadCachedEqualsRead(t *testing.T) {
 				require.NoError(t, err)
 				require.Equal(t, exists, ok)
 				require.Equal(t, want, got)
-				size := len(e.cache.buckets) * int(reflect.TypeFor[bucket]().Size())
+				size := len(e.cache.indexes) * int(reflect.TypeFor[bucketIndex]().Size()+reflect.TypeFor[bucketContent]().Size())
 				require.LessOrEqual(t, size, simReadCacheBytes)
 			},
 		})
