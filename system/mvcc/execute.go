@@ -127,14 +127,17 @@ type record struct {
 	key []byte
 	// encoded is Encode(key), the prefix of all of the key's records.
 	encoded []byte
+	// stateKey is the key of the state. Only load sets it.
+	stateKey []byte
 	*ordealpb.TxnKey
 }
 
 // load returns a user key with its state, which is zero if the key has none. Changes to the state
 // take effect only with save.
 func (c *command) load(key []byte) record {
-	r := record{key: key, encoded: Encode(key), TxnKey: &ordealpb.TxnKey{}}
-	if b, ok := c.read(stateKey(r.encoded)); ok {
+	state := StateKey(key)
+	r := record{key: key, encoded: slices.Clip(state[:len(state)-1]), stateKey: state, TxnKey: &ordealpb.TxnKey{}}
+	if b, ok := c.read(r.stateKey); ok {
 		wire.MustDecodeInto(b, r.TxnKey)
 	}
 	return r
@@ -147,10 +150,10 @@ func decodeState(b []byte) *ordealpb.TxnKey { return wire.MustDecode[ordealpb.Tx
 // locked leaves nothing behind.
 func (c *command) save(r record) {
 	if r.Lock == nil && r.CommitTs == 0 && r.EndedTs == 0 {
-		c.delete(stateKey(r.encoded))
+		c.delete(r.stateKey)
 		return
 	}
-	c.put(stateKey(r.encoded), wire.Marshal(r.TxnKey))
+	c.put(r.stateKey, wire.Marshal(r.TxnKey))
 }
 
 // valueRecordTS returns the timestamp in the key of the version that holds the current value.

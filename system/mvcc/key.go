@@ -27,8 +27,13 @@ const KeySizeMax = region.MaxKeySize/(groupSize+1)*groupSize - groupSize
 // example, "abc" becomes:
 //
 //	61 62 63 00 00 00 00 00 fa
-func Encode(key []byte) []byte {
-	b := make([]byte, 0, (len(key)/groupSize+1)*(groupSize+1))
+func Encode(key []byte) []byte { return appendEncoded(make([]byte, 0, encodedSize(key)), key) }
+
+// encodedSize returns the length of Encode(key).
+func encodedSize(key []byte) int { return (len(key)/groupSize + 1) * (groupSize + 1) }
+
+// appendEncoded appends Encode(key) to b.
+func appendEncoded(b, key []byte) []byte {
 	for {
 		n := min(len(key), groupSize)
 		b = append(b, key[:n]...)
@@ -144,7 +149,9 @@ func splitRecord(b []byte) (encoded []byte, kind byte, ts uint64) {
 }
 
 // StateKey returns the key of the record that holds the state of a user key.
-func StateKey(key []byte) []byte { return stateKey(Encode(key)) }
+func StateKey(key []byte) []byte {
+	return append(appendEncoded(make([]byte, 0, encodedSize(key)+1), key), recordState)
+}
 
 // IsRecord reports whether b is a valid record key.
 func IsRecord(b []byte) bool {

@@ -15,7 +15,7 @@ import (
 func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteResponse {
 	start := req.GetStartVersion()
 	var errs, assertions []*kvrpcpb.KeyError
-	var fresh []record // the keys that this request locks
+	fresh := make([]record, 0, len(req.GetMutations())) // the keys that this request locks
 	// commit is the timestamp for the fresh locks.
 	commit := max(req.GetMinCommitTs(), start+1, req.GetForUpdateTs()+1)
 	// minCommitTS is the bound that earlier locks have set.
