@@ -13,10 +13,13 @@ import (
 // A quiescent cluster without clients must use almost no resources.
 
 const (
-	// idleWindows is the maximum number of time windows in which commits are counted. Only the
+	// idleWindows is the maximum number of time windows in which traffic is measured. Only the
 	// quietest window counts, because the others may contain a final compaction or consistency
 	// check.
 	idleWindows = 50
+	// idleCommitWindows is that number for commits. Their bound is 0, so they must also outlast the
+	// operators that were still running when the traffic had passed.
+	idleCommitWindows = 2 * idleWindows
 	// idleWindowTicks is the length of each window.
 	idleWindowTicks = 10
 	// idleTrafficWindows is the least number of windows in which traffic is measured.
@@ -69,7 +72,7 @@ func (cm *CostMeter) MeasureIdleTraffic(situation string, wait func(time.Duratio
 // the nodes in a violation.
 func (cm *CostMeter) measureIdleCommits(name string, nodes []world.NodeID) {
 	least := uint64(math.MaxUint64)
-	for i := 0; i < idleWindows && least > 0; i++ {
+	for i := 0; i < idleCommitWindows && least > 0; i++ {
 		before := cm.commits(nodes)
 		cm.Advance(idleWindowTicks * max(cm.Knobs.Store.TickInterval, cm.Knobs.PD.Tick))
 		least = min(least, cm.commits(nodes)-before)
