@@ -3,6 +3,7 @@ package report
 import (
 	"strconv"
 	"strings"
+	"unicode"
 
 	"ordeal/world"
 )
@@ -48,6 +49,20 @@ func keyRange(start, end []byte) string {
 
 // oneLine replaces each run of white space with one space.
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+// escapeControls replaces control characters by their escape sequences. A server may put any bytes into an
+// error, and tools such as grep would take the output for a binary file.
+func escapeControls(text string) string {
+	var escaped strings.Builder
+	for _, r := range text {
+		if unicode.IsControl(r) && r != '\t' {
+			escaped.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		} else {
+			escaped.WriteRune(r)
+		}
+	}
+	return escaped.String()
+}
 
 // plural formats a count with a regular noun.
 func plural(n int, thing string) string {

@@ -104,7 +104,7 @@ func WriteStory(w io.Writer, d Data, messages []Message, object string) (err err
 	out := bufio.NewWriter(w)
 	fmt.Fprintln(out, "the story of", cmp.Or(describeFocus(&d, s.focus), "the whole run"))
 	for _, e := range s.entries(messages) {
-		fmt.Fprintf(out, "%13s  %-7s  %-13s  %s\n", e.When(), e.Kind, e.Actor, e.Text)
+		fmt.Fprintf(out, "%13s  %-7s  %-13s  %s\n", e.When(), e.Kind, e.Actor, escapeControls(e.Text))
 	}
 	return out.Flush()
 }

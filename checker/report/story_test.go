@@ -81,6 +81,15 @@ func TestStoryHasOnlyTheFailedRegion(t *testing.T) {
 	}, storyOf(t, d, messages, ""))
 }
 
+func TestStoryEscapesControlCharacters(t *testing.T) {
+	t.Parallel()
+	d, _ := twoLeaders()
+	d.Logs = append(d.Logs, nodelog.Line{At: at(850), Node: "s2", Text: "region 7: unknown address \x00"})
+	story := strings.Join(storyOf(t, d, nil, ""), "\n")
+	require.Contains(t, story, `unknown address \x00`)
+	require.NotContains(t, story, "\x00")
+}
+
 func TestStoryOfAnotherObject(t *testing.T) {
 	t.Parallel()
 	d, messages := twoLeaders()

@@ -199,6 +199,9 @@ func (d *bodyDescriber) addValue(f protoreflect.FieldDescriptor, v protoreflect.
 	case protoreflect.BytesKind:
 		b := v.Bytes()
 		d.text.WriteString(strconv.QuoteToASCII(string(b[:min(len(b), fieldTextMax)])))
+		if len(b) > fieldTextMax {
+			d.text.WriteString("…")
+		}
 		if (name == "key" || name == "keys") && len(d.keys) < keysAboutMax {
 			d.keys = append(d.keys, strings.Join(strings.FieldsFunc(string(b), func(r rune) bool { return r <= ' ' }), " "))
 		}
