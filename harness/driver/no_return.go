@@ -199,6 +199,9 @@ func (d *Driver) printNoReturn(ctx context.Context, s *harness.Summary) {
 // describeNoReturn returns some lines about the point of no return of a run that has Futures.
 func describeNoReturn(s *harness.Summary) string {
 	lines := []string{Wrap("point of no return: "+s.Futures.String(), lineWidth, 2 /* indent */)}
+	if len(nextFutures(s.Futures)) > 0 {
+		lines = append(lines, fmt.Sprintf("  %d runs were too few to confirm this; the point may be later", futuresMax))
+	}
 	if from, to := s.Futures.NoReturn(); from != 0 {
 		for _, cause := range report.Causes(s.Faults, s.Actions, from, to) {
 			lines = append(lines, phrase.Clip("  at that point: "+cause, lineWidth))

@@ -89,6 +89,21 @@ func TestPointOfNoReturnDespiteBadLuck(t *testing.T) {
 	require.GreaterOrEqual(t, near, 40)
 }
 
+// TestUnconfirmedPointIsMarked uses futures that mostly fail anyway, so that few escapes lead the search.
+func TestUnconfirmedPointIsMarked(t *testing.T) {
+	t.Parallel()
+	describe := func(f fate, seed uint64) string {
+		return describeNoReturn(&harness.Summary{Futures: f.search(t, seed, 1 /* workers */)})
+	}
+	const mark = "too few to confirm"
+	require.NotContains(t, describe(doomedFrom(37*time.Second, 0), 1), mark)
+	var all string
+	for seed := range uint64(10) {
+		all += describe(doomedFrom(37*time.Second, 0.6), seed+1)
+	}
+	require.Contains(t, all, mark)
+}
+
 func TestFailureThatIsAlwaysInevitable(t *testing.T) {
 	t.Parallel()
 	require.Contains(t, doomedFrom(0, 0).search(t, 1 /* seed */, 1 /* workers */).String(), "none; all ")

@@ -39,6 +39,10 @@ func (d replayer) printAgreement(c Comparison) {
 	w := d.Stdout
 	recorded := c.Recorded
 	s := c.Replayed
+	// A run without a violation has its own warning.
+	if _, branches := recorded.Config.CutBranches(); len(branches) > len(s.Times.Branches) && s.Verdict == checker.FAIL {
+		fmt.Fprintln(w, "the run failed before a branch began; give that branch an earlier time")
+	}
 	switch {
 	case recorded.Branched && !c.Agree && len(s.Times.Branches) > 0:
 		printBranches(w, s)
