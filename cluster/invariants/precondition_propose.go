@@ -104,12 +104,14 @@ func (pc *preconditions) objectToCompaction(r *replica, index uint64) string {
 	for _, m := range r.region.GetPeers() {
 		last := pc.extentOf(r.region.GetId(), m).last
 		c := getOrCreate(r.contacts, m.GetId())
-		abandoned := c.abandoned.term == pc.term(r) && c.abandoned.index > c.stream.index
+		// A stream may outlast the term in which it was opened, but a leader knows only those of its term.
+		isStreaming := c.stream.term == pc.term(r)
+		abandoned := c.abandoned.term == pc.term(r) && (!isStreaming || c.abandoned.index > c.stream.index)
 		// A follower that is full may need a snapshot to learn of deletes.
 		if abandoned || pc.wasFull[world.NodeID(m.GetStoreId())] {
 			continue
 		}
-		receiving := c.stream.term == pc.term(r) && last < c.streamNeeded
+		receiving := isStreaming && last < c.streamNeeded
 		if receiving && index > c.stream.index && !pc.retainsEnough(r, index, snapshotRetention) {
 			return fmt.Sprintf("peer %d needs entry %d after its snapshot at index %d", m.GetId(), index, c.stream.index)
 		}

@@ -317,6 +317,13 @@ func TestSplitAndCompactionPreconditions(t *testing.T) {
 	compactAll := proposes(leftID, compactTo(10))
 	expectObjection(t, "", abandons, compactAll)
 	expectObjection(t, "which is recent", abandons, isReelected, compactAll)
+
+	// A later snapshot ends the abandonment, unless it is left over from an earlier term.
+	sendsLater := func(f fixture) {
+		f.StreamOpened.Publish(event.SnapshotStream{Store: 1, Region: leftID, Index: 9, To: 12})
+	}
+	expectObjection(t, "peer 12", abandons, sendsLater, compactAll)
+	expectObjection(t, "", sendsLater, isReelected, abandons, compactAll)
 }
 
 func TestEntryEffects(t *testing.T) {
