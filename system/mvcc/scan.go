@@ -91,8 +91,7 @@ func (r Region) eachKey(
 	var last []byte // the encoded key up to which the scan has come
 	var accepted, size int
 	state := &ordealpb.TxnKey{}
-	for nextKey(states, keys.Reverse) {
-		first := states.Key()
+	for first := nextKey(states, keys.Reverse); first != nil; first = nextKey(states, keys.Reverse) {
 		if !IsState(first) {
 			last = Encode(successor(Decode(first))) // a reverse scan has yet to reach the key's state
 		}
@@ -136,16 +135,23 @@ func (r Region) eachKey(
 	return next, nil
 }
 
-// nextKey moves a cursor to the next state, and returns false at the end. Keys that are being collected
-// have no state, so after a few of those it may instead stop at another record of a further key.
-func nextKey(c Cursor, reverse bool) bool {
+// nextKey moves a cursor to the next state and returns its key, or nil at the end. Keys that are being
+// collected have no state, so after a few of those it may instead stop at another record of a further key.
+func nextKey(c Cursor, reverse bool) (key []byte) {
 	for range recordsBeforeSeek {
-		if ok := c.Next(); !ok || IsState(c.Key()) {
-			return ok
+		if !c.Next() {
+			return nil
+		}
+		if key = c.Key(); IsState(key) {
+			return key
 		}
 	}
+	beyond := byte(recordValue + 1)
 	if reverse {
-		return c.Seek(kindStart(EncodedPrefix(c.Key()), recordState+1))
+		beyond = recordState + 1
 	}
-	return c.Seek(kindStart(EncodedPrefix(c.Key()), recordValue+1))
+	if !c.Seek(kindStart(EncodedPrefix(key), beyond)) {
+		return nil
+	}
+	return c.Key()
 }

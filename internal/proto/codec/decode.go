@@ -1,8 +1,9 @@
 package codec
 
 import (
-	"encoding/binary"
 	"unicode/utf8"
+
+	"google.golang.org/protobuf/encoding/protowire"
 )
 
 // Decoder reads the fields of one message. After the first error it reads only zero values, and
@@ -39,7 +40,7 @@ func (d *Decoder) Number() uint64 {
 		d.Require(false)
 		return 0
 	}
-	v, size := binary.Uvarint(d.data[d.next:])
+	v, size := protowire.ConsumeVarint(d.data[d.next:]) // faster than binary.Uvarint for timestamps
 	d.next += size
 	d.Require(size > 0)
 	return v
