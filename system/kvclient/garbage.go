@@ -10,6 +10,7 @@ import (
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xslices"
 )
 
 // SafePoints advances PD's safe points toward the given values, as far as the GC barriers allow,
@@ -95,27 +96,47 @@ func (c *Client) collectPart(from []byte, points *pdpb.GCState, resolve bool) (n
 	return next, len(next) > 0, nil
 }
 
-// resolveAll ends the transactions that own the given locks, and resolves the locks.
+// lockGroup identifies the locks that can be resolved together.
+type lockGroup struct {
+	start       uint64
+	primary     string
+	pessimistic bool
+}
+
+func groupOf(l *kvrpcpb.LockInfo) lockGroup {
+	return lockGroup{start: l.GetLockVersion(), primary: string(l.GetPrimaryLock()), pessimistic: isPessimistic(l)}
+}
+
+// resolveAll resolves locks whether or not they have expired. It ends the transactions of
+// prewritten locks, and only removes pessimistic ones.
 func (c *Client) resolveAll(locks []*kvrpcpb.LockInfo) error {
-	// Group the keys by the start timestamp of their transaction.
-	keys := map[uint64][][]byte{}
+	groups := map[lockGroup][]*kvrpcpb.LockInfo{}
 	for _, l := range locks {
-		keys[l.GetLockVersion()] = append(keys[l.GetLockVersion()], l.GetKey())
+		groups[groupOf(l)] = append(groups[groupOf(l)], l)
 	}
 	for _, l := range locks {
-		start := l.GetLockVersion()
-		if keys[start] == nil {
-			continue // already resolved with the transaction's first lock
+		group := groups[groupOf(l)]
+		if l != group[0] {
+			continue
 		}
-		t := &Txn{o: c.newOp(readOp, "resolve lock on", l.GetKey())}
-		status, err := t.checkTxnStatus(l, 0, latestTS)
-		if err != nil {
+		if err := c.resolveGroup(group); err != nil {
 			return err
 		}
-		if err := t.resolveLocks(start, status.GetCommitVersion(), keys[start]); err != nil {
-			return err
-		}
-		delete(keys, start)
 	}
 	return nil
+}
+
+// resolveGroup is like resolveAll for the locks of one lockGroup.
+func (c *Client) resolveGroup(locks []*kvrpcpb.LockInfo) error {
+	first := locks[0]
+	keys := xslices.Map(locks, (*kvrpcpb.LockInfo).GetKey)
+	t := &Txn{o: c.newOp(readOp, "resolve lock on", first.GetKey())}
+	if isPessimistic(first) {
+		return t.removePessimisticLocks(first.GetLockVersion(), latestTS, keys)
+	}
+	status, err := t.checkTxnStatus(first, 0, latestTS)
+	if err != nil {
+		return err
+	}
+	return t.resolveLocks(first.GetLockVersion(), status.GetCommitVersion(), keys)
 }

@@ -1,6 +1,8 @@
 package kvclient
 
 import (
+	"slices"
+
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/wire"
 )
@@ -36,56 +38,50 @@ func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (resolved, later bool,
 		return false, status.GetAction() == kvrpcpb.Action_MinCommitTSPushed, err
 	}
 
-	if l.GetLockType() != kvrpcpb.Op_PessimisticLock {
+	if !isPessimistic(l) {
 		err = t.resolveLocks(l.GetLockVersion(), status.GetCommitVersion(), [][]byte{l.GetKey()})
 		return true, false, err
 	}
-	// A pessimistic lock holds no value, so there is nothing to commit.
-	err = t.sendCommand([][]byte{l.GetKey()}, func(p regionCall) wire.Call {
+	return true, false, t.removePessimisticLocks(l.GetLockVersion(), l.GetLockForUpdateTs(), [][]byte{l.GetKey()})
+}
+
+// isPessimistic reports whether l is a pessimistic lock. Such a lock may name a former primary key:
+// a transaction whose first attempt to lock has failed chooses another, and the cleanup of that
+// attempt can be lost. So a pessimistic lock must never decide the outcome of other locks
+// (tidb#42937, tidb#43243).
+func isPessimistic(l *kvrpcpb.LockInfo) bool { return l.GetLockType() == kvrpcpb.Op_PessimisticLock }
+
+// hasExpired reports whether the TTL of l has passed at the given timestamp.
+func hasExpired(l *kvrpcpb.LockInfo, now uint64) bool {
+	return l.GetLockVersion()>>logicalBits+l.GetLockTtl() < now>>logicalBits
+}
+
+// removePessimisticLocks removes a transaction's pessimistic locks on keys, up to forUpdateTS. That
+// is safe in any state of the transaction, whose prewrite detects a harmful loss. ResolveLock would
+// not be safe, since it also ends a lock that has been prewritten in the meantime.
+func (t *Txn) removePessimisticLocks(start, forUpdateTS uint64, keys [][]byte) error {
+	return t.sendCommand(keys, func(p regionCall) wire.Call {
 		return &kvrpcpb.PessimisticRollbackRequest{
 			Context:      p.ctx,
-			StartVersion: l.GetLockVersion(),
-			ForUpdateTs:  l.GetLockForUpdateTs(),
+			StartVersion: start,
+			ForUpdateTs:  forUpdateTS,
 			Keys:         p.keys,
 		}
 	}, nil)
-	return true, false, err
 }
 
 // checkTxnStatus checks the transaction's status at the lock's primary key, and rolls the
 // transaction back if it has expired as of the timestamp in the now argument. An error in the
-// response means that the primary is not locked yet. If that timestamp is latestTS, the transaction
-// is rolled back permanently even if it holds only pessimistic locks. Otherwise the transaction may
-// acquire its pessimistic locks again.
+// response means that the primary is not prewritten yet. For a pessimistic lock, the response shows
+// only whether that lock may be removed, and is not the outcome of the transaction.
 func (t *Txn) checkTxnStatus(l *kvrpcpb.LockInfo, reader, now uint64) (*kvrpcpb.CheckTxnStatusResponse, error) {
-	expired := func(l *kvrpcpb.LockInfo) bool {
-		startMillis := l.GetLockVersion() >> logicalBits
-		nowMillis := now >> logicalBits
-		return startMillis+l.GetLockTtl() < nowMillis
-	}
 	for twoPhase := false; ; twoPhase = true {
-		p, _, err := t.send([][]byte{l.GetPrimaryLock()}, true /* command */, func(p regionCall) wire.Call {
-			return &kvrpcpb.CheckTxnStatusRequest{
-				Context:                  p.ctx,
-				PrimaryKey:               l.GetPrimaryLock(),
-				LockTs:                   l.GetLockVersion(),
-				CallerStartTs:            reader,
-				CurrentTs:                now,
-				RollbackIfNotExist:       expired(l),
-				ForceSyncCommit:          twoPhase,
-				ResolvingPessimisticLock: l.GetLockType() == kvrpcpb.Op_PessimisticLock && now != latestTS,
-			}
-		})
-
-		status := p.GetTxn().GetCheckTxnStatus()
+		status, err := t.checkPrimary(l, reader, now, twoPhase)
 		if err != nil {
-			return status, err
-		}
-		if e := status.GetError(); e != nil && e.GetTxnNotFound() == nil {
-			return status, txnError(e)
+			return nil, err
 		}
 		primary := status.GetLockInfo()
-		if twoPhase || !primary.GetUseAsyncCommit() || !expired(primary) {
+		if twoPhase || !primary.GetUseAsyncCommit() || !hasExpired(primary, now) {
 			return status, nil
 		}
 		// An async commit has expired, and its secondary keys decide the outcome. If one of them
@@ -97,6 +93,59 @@ func (t *Txn) checkTxnStatus(l *kvrpcpb.LockInfo, reader, now uint64) (*kvrpcpb.
 		if !found.twoPhase {
 			err := t.resolveLocks(l.GetLockVersion(), found.commit, [][]byte{primary.GetKey()})
 			return &kvrpcpb.CheckTxnStatusResponse{CommitVersion: found.commit}, err
+		}
+	}
+}
+
+// checkPrimary is like checkTxnStatus, but leaves an async commit undecided unless twoPhase is set.
+// It handles a supposed primary whose own lock names another key. The transaction's deadline bounds
+// the number of its calls.
+func (t *Txn) checkPrimary(
+	l *kvrpcpb.LockInfo, reader, now uint64, twoPhase bool,
+) (*kvrpcpb.CheckTxnStatusResponse, error) {
+	start := l.GetLockVersion()
+	primary := l.GetPrimaryLock()
+	var visited []string
+	for {
+		p, _, err := t.send([][]byte{primary}, true /* command */, func(p regionCall) wire.Call {
+			return &kvrpcpb.CheckTxnStatusRequest{
+				Context:                  p.ctx,
+				PrimaryKey:               primary,
+				LockTs:                   start,
+				CallerStartTs:            reader,
+				CurrentTs:                now,
+				RollbackIfNotExist:       hasExpired(l, now),
+				ForceSyncCommit:          twoPhase,
+				ResolvingPessimisticLock: isPessimistic(l),
+				VerifyIsPrimary:          true,
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+		status := p.GetTxn().GetCheckTxnStatus()
+		other := status.GetError().GetPrimaryMismatch().GetLockInfo()
+		switch {
+		case status.GetError() == nil || status.GetError().GetTxnNotFound() != nil:
+			return status, nil
+		case other == nil:
+			return nil, txnError(status.GetError())
+		case isPessimistic(l): // l names a former primary
+			return &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_LockNotExistDoNothing}, nil
+		case !hasExpired(l, now):
+			return status, nil
+		case isPessimistic(other): // a late request has locked the primary, which is not prewritten
+			err = t.removePessimisticLocks(start, other.GetLockForUpdateTs(), p.keys)
+		case !slices.Contains(visited, string(primary)):
+			// Only a faulty client prewrites with several primaries, but its locks must not block
+			// garbage collection. l shares the outcome of the key that it names.
+			visited = append(visited, string(primary))
+			primary = other.GetPrimaryLock()
+		default: // the locks form a cycle, so there is no primary that could commit
+			err = t.resolveLocks(start, 0, p.keys)
+		}
+		if err != nil {
+			return nil, err
 		}
 	}
 }

@@ -1,0 +1,153 @@
+package sim
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/tikvpb"
+	"ordeal/internal/proto/wire"
+	"ordeal/system/kvclient"
+	"ordeal/system/mvcc"
+	"ordeal/world"
+)
+
+// scriptedTxn sends single calls of one transaction, whose locks expire at once.
+type scriptedTxn struct {
+	t     *testing.T
+	p     world.Proc
+	c     *kvclient.Client
+	start uint64
+}
+
+func (s *scriptedTxn) timestamp() uint64 {
+	ts, err := s.c.Timestamp()
+	require.NoError(s.t, err)
+	return ts
+}
+
+// route returns the context of a call for key.
+func (s *scriptedTxn) route(key string) *kvrpcpb.Context {
+	r, leader, err := s.c.LocateRegion(mvcc.Encode([]byte(key)))
+	require.NoError(s.t, err)
+	return &kvrpcpb.Context{RegionId: r.GetId(), RegionEpoch: r.GetRegionEpoch(), Peer: leader}
+}
+
+func (s *scriptedTxn) send(call wire.Call) *tikvpb.BatchCommandsResponse_Response {
+	to := world.Addr{Node: world.NodeID(call.GetContext().GetPeer().GetStoreId())}
+	resp, err := kvclient.ProcCaller(s.p).CallStore(to, call, time.Second)
+	require.NoError(s.t, err)
+	regionErr, _, _ := wire.Errors(call, resp)
+	require.Nil(s.t, regionErr)
+	return resp.GetTxn()
+}
+
+func (s *scriptedTxn) lock(key, primary string) {
+	require.Empty(s.t, s.send(&kvrpcpb.PessimisticLockRequest{
+		Context:      s.route(key),
+		Mutations:    []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: []byte(key)}},
+		PrimaryLock:  []byte(primary),
+		StartVersion: s.start,
+		ForUpdateTs:  s.start,
+		LockTtl:      1,
+	}).GetPessimisticLock().GetErrors())
+}
+
+func (s *scriptedTxn) prewrite(key, primary string, async bool) {
+	require.Empty(s.t, s.send(&kvrpcpb.PrewriteRequest{
+		Context:        s.route(key),
+		Mutations:      putMutations("new", key),
+		PrimaryLock:    []byte(primary),
+		StartVersion:   s.start,
+		LockTtl:        1,
+		UseAsyncCommit: async,
+	}).GetPrewrite().GetErrors())
+}
+
+// commitPrimary prewrites y and b, and commits only the primary y.
+func (s *scriptedTxn) commitPrimary() {
+	s.prewrite("y", "y", false /* async */)
+	s.prewrite("b", "y", false /* async */)
+	require.Nil(s.t, s.send(&kvrpcpb.CommitRequest{
+		Context:       s.route("y"),
+		Keys:          [][]byte{[]byte("y")},
+		StartVersion:  s.start,
+		CommitVersion: s.timestamp(),
+	}).GetCommit().GetError())
+}
+
+// stalePrimaries lists transactions whose lock on a names a key that is not, or does not seem to
+// be, their primary. want is the correct value of both b and y.
+var stalePrimaries = []struct {
+	name, want string
+	run        func(*scriptedTxn)
+}{
+	{"pessimistic lock names itself", "new", func(s *scriptedTxn) { // tidb#43243
+		s.lock("a", "a")
+		s.commitPrimary()
+	}},
+	{"pessimistic lock names an unused key", "new", func(s *scriptedTxn) {
+		s.lock("a", "c")
+		s.commitPrimary()
+	}},
+	{"pessimistic lock names a secondary", "new", func(s *scriptedTxn) { // tidb#42937
+		s.lock("a", "b")
+		s.commitPrimary()
+	}},
+	{"pessimistic lock names a secondary of an incomplete async commit", "old", func(s *scriptedTxn) {
+		s.lock("a", "b")
+		s.prewrite("b", "y", true /* async */)
+	}},
+	{"primary has a stale pessimistic lock", "old", func(s *scriptedTxn) {
+		s.lock("y", "c")
+		s.prewrite("a", "y", false /* async */)
+		s.prewrite("b", "y", false /* async */)
+	}},
+	{"prewrite names a secondary", "new", func(s *scriptedTxn) {
+		s.prewrite("a", "b", false /* async */)
+		s.commitPrimary()
+	}},
+	{"prewrites name each other", "old", func(s *scriptedTxn) {
+		s.prewrite("a", "b", false /* async */)
+		s.prewrite("b", "y", false /* async */)
+		s.prewrite("y", "b", false /* async */)
+	}},
+}
+
+// TestStalePrimary checks that a transaction stays atomic if garbage collection or a writer first
+// meets a lock with a wrong primary key.
+func TestStalePrimary(t *testing.T) {
+	t.Parallel()
+	resolvers := map[string]func(*kvclient.Client) error{
+		"collector": func(c *kvclient.Client) error { return c.CollectGarbage(time.Millisecond) },
+		"writer": func(c *kvclient.Client) error {
+			_, err := c.Txn().Put([]byte("a"), []byte("other"))
+			return err
+		},
+	}
+	for _, test := range stalePrimaries {
+		for name, resolve := range resolvers {
+			t.Run(test.name+"/"+name, func(t *testing.T) {
+				t.Parallel()
+				var got []string
+				withTxnCluster(t, func(p world.Proc, c *kvclient.Client) {
+					first, err := c.Begin(kvclient.TxnOptions{})
+					require.NoError(t, err)
+					require.NoError(t, first.Commit(putMutations("old", "b", "y")))
+					s := &scriptedTxn{t: t, p: p, c: c}
+					s.start = s.timestamp()
+					test.run(s)
+					p.Sleep(5 * time.Second)
+
+					require.NoError(t, resolve(c))
+					scan := &kvrpcpb.ScanLockRequest{Context: s.route("a"), MaxVersion: s.start, EndKey: []byte("b")}
+					require.Empty(t, s.send(scan).GetScanLock().GetLocks())
+					got = readKeys(t, c, "b", "y")
+				})
+				require.Equal(t, []string{test.want, test.want}, got)
+			})
+		}
+	}
+}
