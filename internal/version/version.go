@@ -36,13 +36,16 @@ const (
 	V2 Version = 2
 	// V3 lets a transactional command select a layout with fewer records; see mvcc.Layout.
 	V3 Version = 3
+	// V4 refuses the transactional commands that would commit a key out of order, or let a secondary
+	// key decide its transaction; see mvcc.Layout.Lenient.
+	V4 Version = 4
 )
 
 const (
 	// Oldest is the lowest cluster version at which this build can run.
 	Oldest = V1
 	// Current is the highest cluster version at which this build can run.
-	Current = V3
+	Current = V4
 )
 
 // ErrIncompatible is wrapped by the errors of a node that must stop, because its cluster or its

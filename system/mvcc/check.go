@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -35,6 +36,8 @@ func ReadTimestamp(req proto.Message) (ts uint64) {
 		if ts == latestTS {
 			ts = r.GetCallerStartTs()
 		}
+	case *kvrpcpb.PessimisticLockRequest: // it may reveal a key without locking it, or lose the lock
+		ts = r.GetForUpdateTs()
 	case *kvrpcpb.PrewriteRequest:
 		// An existence check takes no lock, so it is a read at the start timestamp.
 		isCheck := func(m *kvrpcpb.Mutation) bool { return m.GetOp() == kvrpcpb.Op_CheckNotExists }
@@ -132,9 +135,12 @@ var prewriteOps = []kvrpcpb.Op{
 
 // Check validates a request independently of its region. It returns an error if the request type or
 // a mutation is unsupported, or if a size limit is exceeded. It also rejects an empty key, a
-// missing primary key, a lock that would never expire, and a commit timestamp that is not after the
-// start timestamp. Every request except a scan or a range deletion needs at least one key.
+// missing primary key, a lock that would never expire, and all that [CheckTimestamps] rejects. Every
+// request except a scan or a range deletion needs at least one key.
 func Check(req proto.Message) error {
+	if err := cmp.Or(CheckTimestamps(req), checkIsolationLevel(req)); err != nil {
+		return err
+	}
 	keys := Keys(req)
 	if n := wire.Size(req); len(keys) > keysMax || n > requestSizeMax {
 		return fmt.Errorf("request too large: %d keys and %d B (limit: %d keys and %d B)",
@@ -198,11 +204,59 @@ func Check(req proto.Message) error {
 	if r, ok := req.(interface{ GetPrimaryLock() []byte }); ok && len(r.GetPrimaryLock()) == 0 {
 		return errors.New("missing primary key")
 	}
-	if r, ok := req.(*kvrpcpb.CommitRequest); ok && r.GetCommitVersion() <= r.GetStartVersion() {
-		return fmt.Errorf("commit: timestamp %d is not after the start timestamp %d",
-			r.GetCommitVersion(), r.GetStartVersion())
-	}
 	return checkLockTTL(req)
+}
+
+// CheckTimestamps returns an error if req would lock keys without a start timestamp, or has a commit
+// timestamp that is not after the start of its transaction.
+func CheckTimestamps(req proto.Message) (err error) {
+	switch r := req.(type) {
+	case *kvrpcpb.PrewriteRequest:
+		return checkStart(r.GetStartVersion())
+	case *kvrpcpb.PessimisticLockRequest:
+		return checkStart(r.GetStartVersion())
+	case *kvrpcpb.CommitRequest:
+		return checkCommit(r.GetStartVersion(), r.GetCommitVersion())
+	case *kvrpcpb.ResolveLockRequest:
+		// Here, a commit timestamp of 0 requests a rollback.
+		if r.GetCommitVersion() != 0 {
+			err = checkCommit(r.GetStartVersion(), r.GetCommitVersion())
+		}
+		for _, txn := range r.GetTxnInfos() {
+			if err == nil && txn.GetStatus() != 0 {
+				err = checkCommit(txn.GetTxn(), txn.GetStatus())
+			}
+		}
+	}
+	return err
+}
+
+// checkStart returns an error if start is 0, which other requests use for "no transaction".
+func checkStart(start uint64) error {
+	if start == 0 {
+		return errors.New("missing start timestamp: obtain one from PD")
+	}
+	return nil
+}
+
+// checkCommit returns an error unless commit is after start.
+func checkCommit(start, commit uint64) error {
+	if commit <= start {
+		return fmt.Errorf("commit: timestamp %d is not after the start timestamp %d", commit, start)
+	}
+	return nil
+}
+
+// checkIsolationLevel returns an error if req is a read at an unsupported level.
+func checkIsolationLevel(req proto.Message) error {
+	if !IsRead(req) {
+		return nil
+	}
+	level := req.(wire.Call).GetContext().GetIsolationLevel()
+	if level != kvrpcpb.IsolationLevel_SI && level != kvrpcpb.IsolationLevel_RC {
+		return fmt.Errorf("unsupported isolation level %d: use SI or RC (RCCheckTS is not implemented)", level)
+	}
+	return nil
 }
 
 // checkLockTTL returns an error if req would give locks a TTL above lockTTLMax.

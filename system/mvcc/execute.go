@@ -1,8 +1,8 @@
 package mvcc
 
 import (
+	"bytes"
 	"cmp"
-	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -27,6 +27,9 @@ type Layout struct {
 	InlineBytes int
 	// SafePoint is the region's safe point. Versions up to it may outlive the state that names them.
 	SafePoint uint64
+	// Lenient selects the rules of cluster versions 1 to 3, which logs may still require. They trust a
+	// client to commit each key in order, and to ask only a primary key for an outcome.
+	Lenient bool
 }
 
 // isOriginal reports whether l is the original layout.
@@ -164,6 +167,9 @@ func (r record) isLockedBy(start uint64) bool {
 	return r.Lock != nil && r.Lock.GetLockVersion() == start
 }
 
+// isPrimary reports whether the key has a lock that names the key itself as its primary.
+func (r record) isPrimary() bool { return bytes.Equal(r.Lock.GetPrimaryLock(), r.key) }
+
 // lockedError returns the error for a request that is blocked by the lock.
 func (r record) lockedError() *kvrpcpb.KeyError { return &kvrpcpb.KeyError{Locked: r.lockInfo()} }
 
@@ -172,152 +178,6 @@ func (r record) lockInfo() *kvrpcpb.LockInfo {
 	lock := proto.CloneOf(r.Lock)
 	lock.Key = r.key
 	return lock
-}
-
-// loadOutcome returns a transaction's commit timestamp at a key, or 0 if it was rolled back. ok is
-// false if no outcome is recorded.
-func (c *command) loadOutcome(r record, start uint64) (commit uint64, ok bool) {
-	if b, ok := c.read(timestampedKey(r.encoded, recordOutcome, start)); ok {
-		return binary.BigEndian.Uint64(b), true
-	}
-	// A version under its commit timestamp belongs to another transaction.
-	if v, ok := c.readVersion(r, start); ok && v.underStart {
-		return v.commitTS, true
-	}
-	return 0, false
-}
-
-// loadRecentOutcome is like loadOutcome for a transaction that started at or after the safe point.
-// It usually needs no read.
-func (c *command) loadRecentOutcome(r record, start uint64) (commit uint64, ok bool) {
-	// A commit of this transaction would have raised CommitTs above start, and any other outcome
-	// would have raised EndedTs to at least start.
-	if start >= r.CommitTs && start > r.EndedTs {
-		return 0, false
-	}
-	return c.loadOutcome(r, start)
-}
-
-// finishTxn records a transaction's outcome at a key and releases its lock, if it holds one. commit
-// is 0 for a rollback. The outcome outlives the lock, so that a duplicate or delayed request
-// of the transaction finds the decision. Only garbage collection and range deletions remove it.
-func (c *command) finishTxn(r record, start, commit uint64) {
-	// EndedTs tells loadRecentOutcome about outcomes that CommitTs does not reveal.
-	if commit == 0 || !r.isPrewrittenBy(start) {
-		r.EndedTs = max(r.EndedTs, start)
-	}
-	isRecorded := false
-	if r.isLockedBy(start) {
-		if commit != 0 {
-			isRecorded = c.commitValue(r, commit)
-		} else if r.ValueApart {
-			c.delete(timestampedKey(r.encoded, recordValue, start))
-		}
-		c.unlock(r)
-	} else {
-		c.save(r)
-	}
-	if !isRecorded {
-		c.put(timestampedKey(r.encoded, recordOutcome, start), binary.BigEndian.AppendUint64(nil, commit))
-	}
-}
-
-// commitValue turns the value stored in the lock into a committed version. It updates r's state,
-// which the caller must save. A lock of type Lock creates no version, but still advances CommitTs
-// and so conflicts with concurrent writers. commitValue reports whether the version also records the
-// transaction's outcome.
-func (c *command) commitValue(r record, commit uint64) (recordsOutcome bool) {
-	if r.Lock.GetLockType() == kvrpcpb.Op_PessimisticLock {
-		// The key is not part of the commit. A delayed request may have locked it after later
-		// commits, which must stay the latest.
-		return false
-	}
-	v := version{startTS: r.Lock.GetLockVersion(), commitTS: commit}
-	// Others may commit the key between the start of a pessimistic transaction and its lock.
-	isInOrder := max(r.CommitTs, c.layout.SafePoint) < v.startTS && v.startTS < commit
-	v.underStart = isInOrder && !c.layout.isOriginal()
-	r.CommitTs = commit
-	r.StartTs = v.startTS
-	switch r.Lock.GetLockType() {
-	case kvrpcpb.Op_Put:
-		r.ValueTs = commit
-		v.kind = versionPut
-		v.value = r.Value
-		if r.ValueApart {
-			v.kind = versionLongValue
-		}
-	case kvrpcpb.Op_Del:
-		r.ValueTs = 0
-		v.kind = versionDelete
-	default:
-		return false // a lock without a write creates no version
-	}
-	r.ValueStartTs = 0
-	if v.underStart && v.kind != versionDelete {
-		r.ValueStartTs = v.startTS
-	}
-	c.put(v.marshal(r.encoded))
-	return v.underStart
-}
-
-// commit atomically commits the given keys. If all of them are already committed, the response
-// carries the timestamp of that earlier commit. That timestamp can differ from the one in the
-// request, because a client retries with a later timestamp after CommitTsExpired, and a duplicate
-// of its first request may still arrive.
-func (c *command) commit(req *kvrpcpb.CommitRequest) *kvrpcpb.CommitResponse {
-	start := req.GetStartVersion()
-	at := req.GetCommitVersion()
-	// earlier is the commit timestamp of the keys that are already committed.
-	var earlier uint64
-	for _, key := range req.GetKeys() {
-		r := c.load(key)
-		if !r.isLockedBy(start) {
-			if commit, ok := c.loadOutcome(r, start); ok && commit != 0 {
-				earlier = commit
-				continue // duplicate request, or another client resolved the lock
-			}
-			return c.failCommit(&kvrpcpb.KeyError{
-				Retryable:       fmt.Sprintf("transaction %d has no lock on the key", start),
-				TxnLockNotFound: &kvrpcpb.TxnLockNotFound{Key: key},
-			})
-		}
-		if minCommitTS := r.Lock.GetMinCommitTs(); at < minCommitTS {
-			return c.failCommit(&kvrpcpb.KeyError{CommitTsExpired: &kvrpcpb.CommitTsExpired{
-				StartTs: start, AttemptedCommitTs: at, Key: key, MinCommitTs: minCommitTS,
-			}})
-		}
-		c.finishTxn(r, start, at)
-	}
-	if len(c.writes) == 0 {
-		at = earlier
-	}
-	return &kvrpcpb.CommitResponse{CommitVersion: at}
-}
-
-// failCommit discards the command's writes and returns an error response.
-func (c *command) failCommit(keyErr *kvrpcpb.KeyError) *kvrpcpb.CommitResponse {
-	c.writes = nil
-	return &kvrpcpb.CommitResponse{Error: keyErr}
-}
-
-// batchRollback rolls back the given keys. It records the rollback even if the transaction holds no
-// lock, so that a delayed prewrite fails.
-func (c *command) batchRollback(req *kvrpcpb.BatchRollbackRequest) *kvrpcpb.BatchRollbackResponse {
-	start := req.GetStartVersion()
-	for _, key := range req.GetKeys() {
-		r := c.load(key)
-		commit, ok := c.loadOutcome(r, start)
-		if commit != 0 {
-			c.writes = nil
-			return &kvrpcpb.BatchRollbackResponse{Error: &kvrpcpb.KeyError{
-				Abort: fmt.Sprintf("transaction %d was committed at %d", start, commit),
-			}}
-		}
-		if !ok {
-			c.finishTxn(r, start, 0)
-		}
-	}
-	return &kvrpcpb.BatchRollbackResponse{}
 }
 
 // heartbeat extends the TTL of a transaction's primary lock, so that other clients do not roll back
@@ -335,23 +195,6 @@ func (c *command) heartbeat(req *kvrpcpb.TxnHeartBeatRequest) *kvrpcpb.TxnHeartB
 		c.save(r)
 	}
 	return &kvrpcpb.TxnHeartBeatResponse{LockTtl: r.Lock.GetLockTtl()}
-}
-
-// resolveLock commits or rolls back the locks of one or more transactions according to their known
-// outcomes. If a request lists a transaction twice, the first outcome in txn_infos counts.
-func (c *command) resolveLock(req *kvrpcpb.ResolveLockRequest) *kvrpcpb.ResolveLockResponse {
-	c.writes = slices.Grow(c.writes, typicalWrites*len(req.GetKeys()))
-	commits := map[uint64]uint64{req.GetStartVersion(): req.GetCommitVersion()}
-	for _, txn := range slices.Backward(req.GetTxnInfos()) {
-		commits[txn.GetTxn()] = txn.GetStatus()
-	}
-	for _, key := range req.GetKeys() {
-		r := c.load(key)
-		if commit, known := commits[r.Lock.GetLockVersion()]; known && r.Lock != nil {
-			c.finishTxn(r, r.Lock.GetLockVersion(), commit)
-		}
-	}
-	return &kvrpcpb.ResolveLockResponse{}
 }
 
 // deleteRange removes all records in a range, including locks and old versions. It is not

@@ -221,6 +221,12 @@ func (c *command) checkPrewrite(
 		if action == kvrpcpb.PrewriteRequest_DO_CONSTRAINT_CHECK && r.CommitTs > start {
 			return r.writeConflictError(start, req.GetPrimaryLock(), kvrpcpb.WriteConflict_Optimistic)
 		}
+		// The client's commit timestamp is only certain to exceed those in its request. If it did not
+		// exceed the key's last commit, the primary key could commit while this key cannot.
+		isUnchecked := action == kvrpcpb.PrewriteRequest_SKIP_PESSIMISTIC_CHECK
+		if isUnchecked && r.CommitTs > max(start, req.GetForUpdateTs()) && !c.layout.Lenient {
+			return r.writeConflictError(start, req.GetPrimaryLock(), kvrpcpb.WriteConflict_Optimistic)
+		}
 		if rolledBack {
 			return r.writeConflictError(start, req.GetPrimaryLock(), kvrpcpb.WriteConflict_SelfRolledBack)
 		}
@@ -283,7 +289,14 @@ func (c *command) checkTxnStatus(req *kvrpcpb.CheckTxnStatusRequest) *kvrpcpb.Ch
 	if !r.isLockedBy(start) {
 		return c.checkUnlockedPrimary(r, req)
 	}
-	if req.GetVerifyIsPrimary() && string(r.Lock.GetPrimaryLock()) != string(req.GetPrimaryKey()) {
+	// A secondary key may belong to a committed transaction. Older clients do not request the check,
+	// although they too follow stale pessimistic locks to such a key (pingcap/tidb#42937).
+	mustBePrimary := req.GetVerifyIsPrimary() || (r.isPrewrittenBy(start) && !c.layout.Lenient)
+	if mustBePrimary && !r.isPrimary() {
+		if !r.isPrewrittenBy(start) && !req.GetResolvingPessimisticLock() && !c.layout.Lenient {
+			// The caller's lock is prewritten, and so names the final primary. This lock is the stale one.
+			return c.checkUnlockedPrimary(r, req)
+		}
 		return &kvrpcpb.CheckTxnStatusResponse{Error: &kvrpcpb.KeyError{
 			PrimaryMismatch: &kvrpcpb.PrimaryMismatch{LockInfo: r.lockInfo()},
 		}}
@@ -320,7 +333,7 @@ func (c *command) checkTxnStatus(req *kvrpcpb.CheckTxnStatusRequest) *kvrpcpb.Ch
 	return resp
 }
 
-// checkUnlockedPrimary returns the status of a transaction that holds no lock on its primary.
+// checkUnlockedPrimary returns the status of a transaction that holds no valid lock on its primary.
 func (c *command) checkUnlockedPrimary(r record, req *kvrpcpb.CheckTxnStatusRequest) *kvrpcpb.CheckTxnStatusResponse {
 	commit, ok := c.loadOutcome(r, req.GetLockTs())
 	switch {

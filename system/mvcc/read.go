@@ -232,7 +232,7 @@ func (s *snapshotRead) checkLock(r record) (pair *kvrpcpb.KvPair, done bool, err
 		return nil, false, nil
 	case s.context.GetIsolationLevel() == kvrpcpb.IsolationLevel_RC:
 		return nil, false, nil
-	case s.ts == latestTS && bytes.Equal(l.GetPrimaryLock(), r.key) && !l.GetUseAsyncCommit():
+	case s.ts == latestTS && r.isPrimary() && !l.GetUseAsyncCommit():
 		// The primary is still locked, so the transaction commits after this read.
 		return nil, false, nil
 	case slices.Contains(s.context.GetResolvedLocks(), start):

@@ -97,7 +97,11 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 	if storeChoosesTimestamp(call) {
 		mvcc.ChooseAbove(call.GetPrewrite(), op.GetMaxTs())
 	}
-	layout := mvcc.Layout{InlineBytes: int(op.GetInlineBytes()), SafePoint: p.garbage.safePoint}
+	layout := mvcc.Layout{
+		InlineBytes: int(op.GetInlineBytes()),
+		SafePoint:   p.garbage.safePoint,
+		Lenient:     !op.GetStrict(),
+	}
 	resp, writes, err := mvcc.Execute(overlayReader{applier: s}, layout, inner)
 	if err != nil {
 		return opResult{}, err

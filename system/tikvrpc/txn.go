@@ -16,6 +16,7 @@ import (
 	"ordeal/internal/proto/tikvpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
+	"ordeal/system/mvcc"
 )
 
 // This file implements the transactional calls that need several requests to the store. The
@@ -140,23 +141,29 @@ func (s *Store) eachLock(ctx context.Context, req *kvrpcpb.ScanLockRequest, rese
 }
 
 // resolveLock resolves the locks of the given transactions, either on the request's keys or in the
-// whole region. Resolving a whole region is not atomic: after an error, earlier batches remain
+// whole region. Resolving a whole region is not atomic: after an error, other batches may be
 // resolved.
 func (s *Store) resolveLock(ctx context.Context, req *kvrpcpb.ResolveLockRequest) *kvrpcpb.ResolveLockResponse {
 	if len(req.GetKeys()) > 0 {
 		return s.sendAndWait(ctx, req).GetTxn().GetResolveLock()
 	}
+	if err := mvcc.CheckTimestamps(req); err != nil {
+		return wire.Reject(req, nil, err.Error()).(*kvrpcpb.ResolveLockResponse)
+	}
+	var keyErr *kvrpcpb.KeyError
 	outcomes := append(req.GetTxnInfos(), &kvrpcpb.TxnInfo{Txn: req.GetStartVersion(), Status: req.GetCommitVersion()})
 	all := &kvrpcpb.ScanLockRequest{Context: req.GetContext(), MaxVersion: math.MaxUint64}
 	regionErr := s.eachLock(ctx, all, ReserveNothing, func(locks []*kvrpcpb.LockInfo) *errorpb.Error {
 		for _, outcome := range outcomes {
 			err := s.forEachKeyBatch(locks, outcome.GetTxn(), func(keys [][]byte) *errorpb.Error {
-				return s.sendAndWait(ctx, &kvrpcpb.ResolveLockRequest{
+				resp := s.sendAndWait(ctx, &kvrpcpb.ResolveLockRequest{
 					Context:       req.GetContext(),
 					StartVersion:  outcome.GetTxn(),
 					CommitVersion: outcome.GetStatus(),
 					Keys:          keys,
-				}).GetTxn().GetResolveLock().GetRegionError()
+				}).GetTxn().GetResolveLock()
+				keyErr = cmp.Or(keyErr, resp.GetError())
+				return resp.GetRegionError()
 			})
 			if err != nil {
 				return err
@@ -164,7 +171,7 @@ func (s *Store) resolveLock(ctx context.Context, req *kvrpcpb.ResolveLockRequest
 		}
 		return nil
 	})
-	return &kvrpcpb.ResolveLockResponse{RegionError: regionErr}
+	return &kvrpcpb.ResolveLockResponse{RegionError: regionErr, Error: keyErr}
 }
 
 // pessimisticRollback releases a transaction's pessimistic locks, either on the request's keys or

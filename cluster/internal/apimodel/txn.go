@@ -31,6 +31,8 @@ const rolledBack = 0
 // are evaluated against the state before the command, even if they repeat.
 func (s *Step) transactional() proto.Message {
 	s.require(!s.hasFutureTimestamp(s.call.ProtoReflect()))
+	_, isKnownLevel := kv.IsolationLevel_name[int32(s.call.GetContext().GetIsolationLevel())]
+	s.require(isKnownLevel || !IsRead(s.call))
 	switch r := s.call.(type) {
 	case *kv.GetRequest:
 		return s.get(r)
@@ -163,6 +165,15 @@ func (k keyState) isLockedBy(start uint64) bool { return k.lock != nil && k.lock
 
 // isPessimistic reports whether the key has a lock that no prewrite has replaced yet.
 func (k keyState) isPessimistic() bool { return k.lock.GetLockType() == kv.Op_PessimisticLock }
+
+// isPrimary reports whether the key's lock names the key itself as its primary.
+func (k keyState) isPrimary() bool { return bytes.Equal(k.lock.GetPrimaryLock(), k.lock.GetKey()) }
+
+// refuses reports whether a commit timestamp is too low for the key's lock, whichever call brings it.
+func (k keyState) refuses(commit uint64) bool {
+	belowBound := k.isPrimary() && commit < k.lock.MinCommitTs
+	return !k.isPessimistic() && (commit <= k.committedAt || belowBound)
+}
 
 // writes reports whether committing the key's lock creates a version.
 func (k keyState) writes() bool {
@@ -306,7 +317,7 @@ func (s *Step) commit(r *kv.CommitRequest) *kv.CommitResponse {
 	for _, key := range r.Keys {
 		k := s.key(key)
 		switch {
-		case k.isLockedBy(r.StartVersion) && r.CommitVersion < k.lock.MinCommitTs:
+		case k.isLockedBy(r.StartVersion) && (r.CommitVersion < k.lock.MinCommitTs || k.refuses(r.CommitVersion)):
 			keyErr = cmp.Or(keyErr, failure("commit_ts_expired"))
 		case k.isLockedBy(r.StartVersion):
 			s.finish(key, r.StartVersion, r.CommitVersion)
@@ -316,6 +327,9 @@ func (s *Step) commit(r *kv.CommitRequest) *kv.CommitResponse {
 		default:
 			earlier = k.outcomes[r.StartVersion]
 		}
+	}
+	if fresh != 0 && earlier != 0 && fresh != earlier {
+		keyErr = cmp.Or(keyErr, failure("abort"))
 	}
 	s.undoIf(keyErr != nil)
 	if keyErr != nil {
@@ -328,14 +342,24 @@ func (s *Step) commit(r *kv.CommitRequest) *kv.CommitResponse {
 // unchanged. A status is a commit timestamp, or 0 for a rollback.
 func (s *Step) resolveLock(r *kv.ResolveLockRequest) *kv.ResolveLockResponse {
 	ends := append(slices.Clone(r.TxnInfos), &kv.TxnInfo{Txn: r.StartVersion, Status: r.CommitVersion})
+	for _, end := range ends {
+		s.require(end.Status == rolledBack || end.Status > end.Txn)
+	}
+	resp := &kv.ResolveLockResponse{}
 	for _, key := range s.keysOrRegion(r.Keys) {
 		k := s.key(key)
 		i := slices.IndexFunc(ends, func(e *kv.TxnInfo) bool { return k.isLockedBy(e.Txn) })
-		if i >= 0 {
+		switch {
+		case i < 0:
+		case ends[i].Status != rolledBack && k.refuses(ends[i].Status):
+			resp.Error = failure("commit_ts_expired")
+			s.forbidIf(s.InParts) // the effect would depend on the division into parts
+		default:
 			s.finish(key, ends[i].Txn, ends[i].Status)
 		}
 	}
-	return &kv.ResolveLockResponse{}
+	s.undoIf(resp.Error != nil)
+	return resp
 }
 
 // checkTxnStatus returns the state of a transaction according to its primary key. It rolls back a
@@ -346,7 +370,9 @@ func (s *Step) checkTxnStatus(r *kv.CheckTxnStatusRequest) *kv.CheckTxnStatusRes
 	const logicalBits = 18
 	k := s.key(r.PrimaryKey)
 	commit, finished := k.outcomes[r.LockTs]
-	held := k.isLockedBy(r.LockTs)
+	// A caller that has met a prewritten lock knows the primary better than a pessimistic lock does.
+	stale := r.VerifyIsPrimary && !r.ResolvingPessimisticLock && k.isPessimistic() && !k.isPrimary()
+	held := k.isLockedBy(r.LockTs) && !stale
 	expired := r.LockTs>>logicalBits+k.lock.GetLockTtl() < r.CurrentTs>>logicalBits
 	switch {
 	case !held && finished:
@@ -358,7 +384,7 @@ func (s *Step) checkTxnStatus(r *kv.CheckTxnStatusRequest) *kv.CheckTxnStatusRes
 	case !held:
 		s.finish(r.PrimaryKey, r.LockTs, rolledBack)
 		return &kv.CheckTxnStatusResponse{Action: kv.Action_LockNotExistRollback}
-	case r.VerifyIsPrimary && !bytes.Equal(k.lock.PrimaryLock, r.PrimaryKey):
+	case !k.isPrimary() && (r.VerifyIsPrimary || !k.isPessimistic()):
 		return &kv.CheckTxnStatusResponse{Error: failure("primary_mismatch")}
 	case k.lock.UseAsyncCommit && !r.ForceSyncCommit:
 		// The transaction may have committed, so it can be neither rolled back nor pushed.

@@ -132,6 +132,8 @@ func (s *Step) recordRead() {
 		ts = r.MaxVersion
 	case *kv.CheckTxnStatusRequest:
 		ts = r.CurrentTs
+	case *kv.PessimisticLockRequest:
+		ts = r.ForUpdateTs
 	case *kv.PrewriteRequest:
 		if slices.ContainsFunc(r.Mutations, func(m *kv.Mutation) bool { return m.Op == kv.Op_CheckNotExists }) {
 			ts = r.StartVersion

@@ -77,7 +77,7 @@ func (s *Step) prewrite(r *kv.PrewriteRequest) *kv.PrewriteResponse {
 
 // validatePrewrite validates the parts of a prewrite that do not depend on the state.
 func (s *Step) validatePrewrite(r *kv.PrewriteRequest) {
-	s.require(s.isValidKey(r.PrimaryLock))
+	s.require(s.isValidKey(r.PrimaryLock) && r.StartVersion != 0)
 	// A pessimistic transaction has an action for each mutation.
 	s.require(r.ForUpdateTs == 0 || len(r.PessimisticActions) == len(r.Mutations))
 	for _, key := range r.Secondaries {
@@ -135,6 +135,8 @@ func checkPrewrite(r *kv.PrewriteRequest, mutation int, k keyState) *kv.KeyError
 		return &kv.KeyError{Locked: lock}
 	case action == kv.PrewriteRequest_DO_CONSTRAINT_CHECK && changed, finished:
 		return failure("conflict")
+	case changed && k.committedAt > r.ForUpdateTs:
+		return failure("conflict")
 	}
 	return nil
 }
@@ -142,7 +144,7 @@ func checkPrewrite(r *kv.PrewriteRequest, mutation int, k keyState) *kv.KeyError
 // pessimisticLock locks all keys of the request or none. A commit after r.ForUpdateTs is a
 // conflict, unless the request forces the lock, in which case the result reports that commit.
 func (s *Step) pessimisticLock(r *kv.PessimisticLockRequest) *kv.PessimisticLockResponse {
-	s.require(s.isValidKey(r.PrimaryLock))
+	s.require(s.isValidKey(r.PrimaryLock) && r.StartVersion != 0)
 	// Both responses are built, because any later key may still fail the call.
 	resp := &kv.PessimisticLockResponse{}
 	failed := &kv.PessimisticLockResponse{}

@@ -5058,8 +5058,10 @@ func (x *ResolveLockRequest) GetKeys() [][]byte {
 }
 
 type ResolveLockResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	RegionError   *errorpb.Error         `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	RegionError *errorpb.Error         `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
+	// Set if a commit timestamp is too low for one of the locks.
+	Error         *KeyError `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5097,6 +5099,13 @@ func (*ResolveLockResponse) Descriptor() ([]byte, []int) {
 func (x *ResolveLockResponse) GetRegionError() *errorpb.Error {
 	if x != nil {
 		return x.RegionError
+	}
+	return nil
+}
+
+func (x *ResolveLockResponse) GetError() *KeyError {
+	if x != nil {
+		return x.Error
 	}
 	return nil
 }
@@ -5913,9 +5922,10 @@ const file_ordeal_kvrpcpb_kvrpcpb_proto_rawDesc = "" +
 	"\rstart_version\x18\x02 \x01(\x04R\fstartVersion\x12%\n" +
 	"\x0ecommit_version\x18\x03 \x01(\x04R\rcommitVersion\x124\n" +
 	"\ttxn_infos\x18\x04 \x03(\v2\x17.ordeal.kvrpcpb.TxnInfoR\btxnInfos\x12\x12\n" +
-	"\x04keys\x18\x05 \x03(\fR\x04keysJ\x04\b\x06\x10\aJ\x04\bd\x10e\"[\n" +
+	"\x04keys\x18\x05 \x03(\fR\x04keysJ\x04\b\x06\x10\aJ\x04\bd\x10e\"\x85\x01\n" +
 	"\x13ResolveLockResponse\x128\n" +
-	"\fregion_error\x18\x01 \x01(\v2\x15.ordeal.errorpb.ErrorR\vregionErrorJ\x04\b\x02\x10\x03J\x04\b\x03\x10\x04\"\x9e\x01\n" +
+	"\fregion_error\x18\x01 \x01(\v2\x15.ordeal.errorpb.ErrorR\vregionError\x12.\n" +
+	"\x05error\x18\x02 \x01(\v2\x18.ordeal.kvrpcpb.KeyErrorR\x05errorJ\x04\b\x03\x10\x04\"\x9e\x01\n" +
 	"\x12DeleteRangeRequest\x121\n" +
 	"\acontext\x18\x01 \x01(\v2\x17.ordeal.kvrpcpb.ContextR\acontext\x12\x1b\n" +
 	"\tstart_key\x18\x02 \x01(\fR\bstartKey\x12\x17\n" +
@@ -6174,19 +6184,20 @@ var file_ordeal_kvrpcpb_kvrpcpb_proto_depIdxs = []int32{
 	9,   // 92: ordeal.kvrpcpb.ResolveLockRequest.context:type_name -> ordeal.kvrpcpb.Context
 	71,  // 93: ordeal.kvrpcpb.ResolveLockRequest.txn_infos:type_name -> ordeal.kvrpcpb.TxnInfo
 	84,  // 94: ordeal.kvrpcpb.ResolveLockResponse.region_error:type_name -> ordeal.errorpb.Error
-	9,   // 95: ordeal.kvrpcpb.DeleteRangeRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 96: ordeal.kvrpcpb.DeleteRangeResponse.region_error:type_name -> ordeal.errorpb.Error
-	9,   // 97: ordeal.kvrpcpb.SplitRegionRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 98: ordeal.kvrpcpb.SplitRegionResponse.region_error:type_name -> ordeal.errorpb.Error
-	85,  // 99: ordeal.kvrpcpb.SplitRegionResponse.regions:type_name -> ordeal.metapb.Region
-	9,   // 100: ordeal.kvrpcpb.GetHealthFeedbackRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 101: ordeal.kvrpcpb.GetHealthFeedbackResponse.region_error:type_name -> ordeal.errorpb.Error
-	80,  // 102: ordeal.kvrpcpb.GetHealthFeedbackResponse.health_feedback:type_name -> ordeal.kvrpcpb.HealthFeedback
-	103, // [103:103] is the sub-list for method output_type
-	103, // [103:103] is the sub-list for method input_type
-	103, // [103:103] is the sub-list for extension type_name
-	103, // [103:103] is the sub-list for extension extendee
-	0,   // [0:103] is the sub-list for field type_name
+	38,  // 95: ordeal.kvrpcpb.ResolveLockResponse.error:type_name -> ordeal.kvrpcpb.KeyError
+	9,   // 96: ordeal.kvrpcpb.DeleteRangeRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 97: ordeal.kvrpcpb.DeleteRangeResponse.region_error:type_name -> ordeal.errorpb.Error
+	9,   // 98: ordeal.kvrpcpb.SplitRegionRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 99: ordeal.kvrpcpb.SplitRegionResponse.region_error:type_name -> ordeal.errorpb.Error
+	85,  // 100: ordeal.kvrpcpb.SplitRegionResponse.regions:type_name -> ordeal.metapb.Region
+	9,   // 101: ordeal.kvrpcpb.GetHealthFeedbackRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 102: ordeal.kvrpcpb.GetHealthFeedbackResponse.region_error:type_name -> ordeal.errorpb.Error
+	80,  // 103: ordeal.kvrpcpb.GetHealthFeedbackResponse.health_feedback:type_name -> ordeal.kvrpcpb.HealthFeedback
+	104, // [104:104] is the sub-list for method output_type
+	104, // [104:104] is the sub-list for method input_type
+	104, // [104:104] is the sub-list for extension type_name
+	104, // [104:104] is the sub-list for extension extendee
+	0,   // [0:104] is the sub-list for field type_name
 }
 
 func init() { file_ordeal_kvrpcpb_kvrpcpb_proto_init() }

@@ -5362,6 +5362,9 @@ func (m *ResolveLockResponse) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	if m.Error != nil {
+		n += codec.SizeDelimited(2<<3|codec.Delimited, m.Error.EncodedSize())
+	}
 	if m.RegionError != nil {
 		n += codec.SizeDelimited(1<<3|codec.Delimited, m.RegionError.EncodedSize())
 	}
@@ -5375,6 +5378,9 @@ func (m *ResolveLockResponse) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.Error != nil {
+		b = codec.PrependHeader(m.Error.PrependTo(b), b, 2<<3|codec.Delimited)
 	}
 	if m.RegionError != nil {
 		b = codec.PrependHeader(m.RegionError.PrependTo(b), b, 1<<3|codec.Delimited)
@@ -5392,6 +5398,10 @@ func (m *ResolveLockResponse) DecodeKnown(data []byte) bool {
 			v := &errorpb.Error{}
 			d.Require(m.RegionError == nil && v.DecodeKnown(d.Delimited()))
 			m.RegionError = v
+		case 2<<3 | codec.Delimited:
+			v := &KeyError{}
+			d.Require(m.Error == nil && v.DecodeKnown(d.Delimited()))
+			m.Error = v
 		default:
 			return false
 		}
@@ -5405,6 +5415,9 @@ func (m *ResolveLockResponse) IsKnown() bool {
 		return true
 	}
 	if !m.RegionError.IsKnown() {
+		return false
+	}
+	if !m.Error.IsKnown() {
 		return false
 	}
 	return len(m.unknownFields) == 0

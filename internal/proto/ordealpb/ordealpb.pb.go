@@ -5921,7 +5921,9 @@ type Op struct {
 	// preceded the proposal. If it is 0, the leader knew none, and the request is declined.
 	MaxTs uint64 `protobuf:"varint,7,opt,name=max_ts,json=maxTs,proto3" json:"max_ts,omitempty"`
 	// For a transactional call: mvcc.Layout.InlineBytes. It is 0 before cluster version 3.
-	InlineBytes   uint32 `protobuf:"varint,8,opt,name=inline_bytes,json=inlineBytes,proto3" json:"inline_bytes,omitempty"`
+	InlineBytes uint32 `protobuf:"varint,8,opt,name=inline_bytes,json=inlineBytes,proto3" json:"inline_bytes,omitempty"`
+	// For a transactional call: the opposite of mvcc.Layout.Lenient. It is set from cluster version 4 on.
+	Strict        bool `protobuf:"varint,9,opt,name=strict,proto3" json:"strict,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6010,6 +6012,13 @@ func (x *Op) GetInlineBytes() uint32 {
 		return x.InlineBytes
 	}
 	return 0
+}
+
+func (x *Op) GetStrict() bool {
+	if x != nil {
+		return x.Strict
+	}
+	return false
 }
 
 type AdminCommand struct {
@@ -8796,7 +8805,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\aCommand\x120\n" +
 	"\x05epoch\x18\x01 \x01(\v2\x1a.ordeal.metapb.RegionEpochR\x05epoch\x12%\n" +
 	"\x03ops\x18\x02 \x03(\v2\x13.ordeal.ordealpb.OpR\x03ops\x123\n" +
-	"\x05admin\x18\x03 \x01(\v2\x1d.ordeal.ordealpb.AdminCommandR\x05admin\"\xf7\x02\n" +
+	"\x05admin\x18\x03 \x01(\v2\x1d.ordeal.ordealpb.AdminCommandR\x05admin\"\x8f\x03\n" +
 	"\x02Op\x12,\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x18.ordeal.ordealpb.Op.KindR\x04kind\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x14\n" +
@@ -8805,7 +8814,8 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x06expect\x18\x05 \x01(\fR\x06expect\x12/\n" +
 	"\x05pairs\x18\x06 \x03(\v2\x19.ordeal.ordealpb.KeyValueR\x05pairs\x12\x15\n" +
 	"\x06max_ts\x18\a \x01(\x04R\x05maxTs\x12!\n" +
-	"\finline_bytes\x18\b \x01(\rR\vinlineBytes\"s\n" +
+	"\finline_bytes\x18\b \x01(\rR\vinlineBytes\x12\x16\n" +
+	"\x06strict\x18\t \x01(\bR\x06strict\"s\n" +
 	"\x04Kind\x12\a\n" +
 	"\x03PUT\x10\x00\x12\n" +
 	"\n" +

@@ -5756,6 +5756,9 @@ func (m *Op) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	if m.Strict {
+		n += codec.SizeNumber(9<<3|codec.Varint, codec.Bool(m.Strict))
+	}
 	if m.InlineBytes != 0 {
 		n += codec.SizeNumber(8<<3|codec.Varint, uint64(m.InlineBytes))
 	}
@@ -5790,6 +5793,9 @@ func (m *Op) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.Strict {
+		b = codec.PrependNumber(b, 9<<3|codec.Varint, codec.Bool(m.Strict))
 	}
 	if m.InlineBytes != 0 {
 		b = codec.PrependNumber(b, 8<<3|codec.Varint, uint64(m.InlineBytes))
@@ -5842,6 +5848,8 @@ func (m *Op) DecodeKnown(data []byte) bool {
 			m.MaxTs = d.Number()
 		case 8<<3 | codec.Varint:
 			m.InlineBytes = uint32(d.Number())
+		case 9<<3 | codec.Varint:
+			m.Strict = d.Number() != 0
 		default:
 			return false
 		}

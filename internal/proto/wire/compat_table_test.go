@@ -208,7 +208,7 @@ var tikvMessages = map[string]string{
 	"kvrpcpb.TxnInfo":          "1 txn uint64, 2 status uint64",
 	"kvrpcpb.ResolveLockRequest": "1 context kvrpcpb.Context, 2 start_version uint64, 3 commit_version uint64, 4 " +
 		"txn_infos []kvrpcpb.TxnInfo, 5 keys []bytes",
-	"kvrpcpb.ResolveLockResponse":          "1 region_error errorpb.Error",
+	"kvrpcpb.ResolveLockResponse":          "1 region_error errorpb.Error, 2 error kvrpcpb.KeyError",
 	"kvrpcpb.DeleteRangeRequest":           "1 context kvrpcpb.Context, 2 start_key bytes, 3 end_key bytes, 4 notify_only bool",
 	"kvrpcpb.DeleteRangeResponse":          "1 region_error errorpb.Error",
 	"kvrpcpb.SplitRegionRequest":           "1 context kvrpcpb.Context, 3 split_keys []bytes, 4 is_raw_kv bool",
