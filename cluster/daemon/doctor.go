@@ -40,11 +40,13 @@ func (c *StatusClient) Diagnose(
 	nodes.Stores = xslices.Map(v.Stores, func(s StoreView) NodeAddrs { return NodeAddrs{ID: s.ID, Clients: s.Clients} })
 	seen := c.checkNodes(ctx, nodes)
 	isDown := func(at NodeAddrs) bool { return slices.Contains(seen.downStores, at.ID) }
-	seen.splitBytes = c.splitSizes(ctx, slices.DeleteFunc(nodes.Stores, isDown))
+	reachable := slices.DeleteFunc(nodes.Stores, isDown)
+	seen.splitBytes = c.splitSizes(ctx, reachable)
 	seen.now = time.Now()
 	if probe != nil {
 		seen.readErrors = probe(v.Regions)
 	}
+	seen.brokenKeys = c.brokenKeys(ctx, reachable)
 	return diagnose(v, seen), v
 }
 
@@ -58,6 +60,8 @@ type findings struct {
 	readErrors map[uint64]error
 	// splitBytes holds the size at which each reachable store splits regions, or 0, by store ID.
 	splitBytes map[uint64]uint64
+	// brokenKeys holds the broken keys that the reachable stores have found.
+	brokenKeys []brokenKey
 	// now is the time of the checks.
 	now time.Time
 }
@@ -196,6 +200,7 @@ func diagnose(v *View, seen findings) (found []string) {
 			"directory. If PD was started without their cluster's data, stop all writes, "+
 			"because a rebuild of PD discards them, and %s", v.OtherCluster, v.Cluster, adviseRebuild(pd.Rebuild{})))
 	}
+	found = append(found, xslices.Map(seen.brokenKeys, brokenKey.problem)...)
 	found = append(found, seen.down...)
 	found = append(found, v.Versions.problems()...)
 

@@ -186,6 +186,7 @@ func (n *node) httpHandler() http.Handler {
 	})
 	if n.Role == Store {
 		mux.HandleFunc("POST "+compactPath, n.serveCompact)
+		mux.HandleFunc("GET "+brokenKeysPath, n.serveBrokenKeys)
 	}
 	mux.HandleFunc("GET /{$}", servePage)
 	return mux

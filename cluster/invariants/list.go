@@ -34,6 +34,7 @@ var registry = []struct {
 	// This row must precede watchRegionData, which records the write.
 	{watch: watchReadTimestamps, checks: []*check{checkCommitAboveReads}},
 	{watch: watchPessimisticLocks, checks: []*check{checkLockConflict}},
+	{watch: watchBrokenKeys, checks: []*check{checkKeyIntact}},
 	{watch: watchNotExecuted, checks: []*check{checkNotExecuted}},
 	{watch: watchNothing, checks: []*check{checkMisdirected}},
 	{watch: watchHashes, checks: []*check{checkHashes, checkMajority}},

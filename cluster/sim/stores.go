@@ -9,6 +9,7 @@ import (
 	"ordeal/internal/engine"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
+	"ordeal/internal/version"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/system/store"
@@ -184,4 +185,14 @@ func (ss *storeSet) recordDiskStall(e event.Load) {
 		s.diskStalled = false
 		s.responsiveSince = ss.sim.World.Now()
 	}
+}
+
+// StoreVersion returns the cluster version that a store's latest incarnation has learned, or 0.
+func (ss *storeSet) StoreVersion(id world.NodeID) version.Version {
+	for _, s := range ss.stores {
+		if s.id == id && s.store != nil {
+			return s.store.ClusterVersion()
+		}
+	}
+	return 0
 }

@@ -16,6 +16,7 @@ type StoreTopics struct {
 	PeerDestroyed       Topic[PeerDestroyed]
 	PeerRemoved         Topic[PeerRemoved]
 	Quarantined         Topic[Quarantined]
+	KeyBroken           Topic[KeyBroken]
 	RegistrationRefused Topic[RegistrationRefused]
 	VersionAdopted      Topic[VersionAdopted]
 	StoreRemoved        Topic[StoreRemoved]
@@ -80,6 +81,14 @@ type Quarantined struct {
 	Store  world.NodeID
 	Region *metapb.Region
 	Peer   uint64
+	Reason string
+}
+
+// KeyBroken reports that the records of a transactional key are malformed or contradict each other.
+type KeyBroken struct {
+	Store  world.NodeID
+	Region uint64
+	Key    []byte
 	Reason string
 }
 

@@ -27,7 +27,7 @@ var constantLimits = map[string]string{
 	"bounds a message for the real transport": `packetMax scanRegionsMax scanBytesMax`,
 	"protects memory by dropping work, so a tiny value breaks liveness by design": `
 		MaxPDCalls confirmationsMax MaxNonMembers batchedSnapshotBytesMax maxHashing readiesMax
-		heldMax changesMax waitEdgesMax EvictionsMax snapshotBytesMax versionReportsMax`,
+		brokenKeysMax heldMax changesMax waitEdgesMax EvictionsMax snapshotBytesMax versionReportsMax`,
 	"an estimate, threshold or retry count that divides no work into parts": `
 		envelopeBytes scanCost rescanBytes missedRenewalsMax promoteLagMax tsoBatchMS HistoryMax
 		weightUnit newStoreBytes receivingSnapshotsMax TimeoutFactorMax`,

@@ -42,8 +42,9 @@ func describeSchema(t *testing.T) []string {
 	)
 }
 
-// mustDecodeCall matches a call of wire.MustDecode, and captures its type's package and name.
-var mustDecodeCall = regexp.MustCompile(`MustDecode\[(\w+)\.(\w+)\]`)
+// mustDecodeCall matches a call of wire.MustDecode or wire.DecodeStored, and captures its
+// type's package and name.
+var mustDecodeCall = regexp.MustCompile(`(?:MustDecode|DecodeStored)\[(\w+)\.(\w+)\]`)
 
 // storedMessages returns the roots of the protobuf schema: the values of PD's records, and each
 // message that the source code decodes from a disk or a log. The latter are found by searching for

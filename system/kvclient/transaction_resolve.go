@@ -190,8 +190,27 @@ func (t *Txn) checkLocks(start uint64, keys [][]byte, minCommitTS uint64) (found
 
 // resolveLocks commits a transaction's locks on keys at the given commit timestamp, or rolls them
 // back if that timestamp is 0.
+//
+// A faulty client may have committed its primary key at a timestamp that another of its keys cannot
+// accept. That key is rolled back, or its lock would block readers and garbage collection forever.
 func (t *Txn) resolveLocks(start, commit uint64, keys [][]byte) error {
-	return t.sendCommand(keys, func(p regionCall) wire.Call {
+	if commit <= start {
+		commit = 0
+	}
+	build := func(p regionCall) wire.Call {
 		return &kvrpcpb.ResolveLockRequest{Context: p.ctx, StartVersion: start, CommitVersion: commit, Keys: p.keys}
-	}, nil)
+	}
+	for len(keys) > 0 {
+		p, rest, err := t.send(keys, true /* command */, build)
+		if err != nil {
+			return err
+		}
+		refusal := p.GetTxn().GetResolveLock().GetError().GetCommitTsExpired()
+		if refusal == nil {
+			keys = rest
+		} else if err := t.resolveLocks(start, 0, [][]byte{refusal.GetKey()}); err != nil {
+			return err
+		}
+	}
+	return nil
 }

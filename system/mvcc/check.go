@@ -138,9 +138,11 @@ var prewriteOps = []kvrpcpb.Op{
 // missing primary key, a lock that would never expire, and all that [CheckTimestamps] rejects. Every
 // request except a scan or a range deletion needs at least one key.
 func Check(req proto.Message) error {
-	if err := cmp.Or(CheckTimestamps(req), checkIsolationLevel(req)); err != nil {
-		return err
-	}
+	return cmp.Or(checkContents(req), checkLockTTL(req), CheckTimestamps(req), checkIsolationLevel(req))
+}
+
+// checkContents validates the type of a request, and its keys and mutations.
+func checkContents(req proto.Message) error {
 	keys := Keys(req)
 	if n := wire.Size(req); len(keys) > keysMax || n > requestSizeMax {
 		return fmt.Errorf("request too large: %d keys and %d B (limit: %d keys and %d B)",
@@ -204,7 +206,7 @@ func Check(req proto.Message) error {
 	if r, ok := req.(interface{ GetPrimaryLock() []byte }); ok && len(r.GetPrimaryLock()) == 0 {
 		return errors.New("missing primary key")
 	}
-	return checkLockTTL(req)
+	return nil
 }
 
 // CheckTimestamps returns an error if req would lock keys without a start timestamp, or has a commit

@@ -55,7 +55,8 @@ type Write struct {
 const typicalWrites = 2
 
 // Execute evaluates a write command and returns its response and the writes to apply. If a read
-// fails, it returns only the error. It panics if req is not a write command.
+// fails or a key is broken (see [BrokenError]), it returns only the error.
+// It panics if req is not a write command.
 func Execute(data Reader, layout Layout, req proto.Message) (proto.Message, []Write, error) {
 	c := &command{data: data, layout: layout}
 	var resp proto.Message
@@ -141,13 +142,19 @@ func (c *command) load(key []byte) record {
 	state := StateKey(key)
 	r := record{key: key, encoded: slices.Clip(state[:len(state)-1]), stateKey: state, TxnKey: &ordealpb.TxnKey{}}
 	if b, ok := c.read(r.stateKey); ok {
-		wire.MustDecodeInto(b, r.TxnKey)
+		c.err = cmp.Or(c.err, decodeState(r.encoded, b, r.TxnKey))
 	}
 	return r
 }
 
-// decodeState decodes the value of a state record. It panics if b is malformed.
-func decodeState(b []byte) *ordealpb.TxnKey { return wire.MustDecode[ordealpb.TxnKey](b) }
+// decodeState decodes the value of a key's state record into state. It returns a [BrokenError] if b is
+// malformed.
+func decodeState(encoded, b []byte, state *ordealpb.TxnKey) error {
+	if wire.DecodeStored[ordealpb.TxnKey](b, state) != nil {
+		return brokenf(encoded, "its state is malformed")
+	}
+	return nil
+}
 
 // save writes the state of a key. An empty state is deleted instead, so that a key that was only
 // locked leaves nothing behind.

@@ -3,7 +3,7 @@ package mvcc
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
+	"errors"
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
@@ -22,6 +22,8 @@ type Garbage struct {
 	Locks []*kvrpcpb.LockInfo
 	// MoreLater is set if a later safe point may yield more garbage, even without further writes.
 	MoreLater bool
+	// Broken describes the keys whose records are broken.
+	Broken []*BrokenError
 }
 
 // FindGarbage scans a region's records starting at from. It stops after about r.BytesMax bytes and
@@ -39,13 +41,18 @@ func FindGarbage(r Region, from []byte, safePoint, locksUntil uint64) (g Garbage
 	defer func() { err = cmp.Or(err, records.Close()) }()
 	for size := 0; records.Next(); {
 		k := records.Key()
+		if !IsRecord(k) {
+			s.report(brokenf(k, "the key of a record is malformed"))
+			continue
+		}
 		if size > r.BytesMax {
 			next = bytes.Clone(k)
 			break
 		}
 		size += len(k) + recordCost
 		if IsLongValue(k) {
-			continue // it shares the fate of its lock or version, so it need not be read
+			s.visit(k, nil) // it shares the fate of its lock or version, so it need not be read
+			continue
 		}
 		v, err := records.Value()
 		if err != nil {
@@ -59,6 +66,8 @@ func FindGarbage(r Region, from []byte, safePoint, locksUntil uint64) (g Garbage
 	} else if s.deletion != nil {
 		s.MoreLater = true
 	}
+	s.audit.isPartial = s.audit.isPartial || bytes.Equal(EncodedPrefix(next), s.encoded)
+	s.report(s.audit.result(s.encoded))
 	return s.Garbage, next, err
 }
 
@@ -79,20 +88,36 @@ type sweep struct {
 	foundVisible bool
 	// deletion is the record key of that version if it is a deletion marker, and nil otherwise.
 	deletion []byte
+	// audit checks the records of the current key.
+	audit keyAudit
+}
+
+// report adds err to the result if it is a [BrokenError], and reports whether it is one.
+func (s *sweep) report(err error) bool {
+	broken, ok := errors.AsType[*BrokenError](err)
+	if ok {
+		s.Broken = append(s.Broken, broken)
+		s.MoreLater = true
+	}
+	return ok
 }
 
 // resume restores the state that the sweep would have if it had started at the key's first record.
 func (s *sweep) resume(r Region, from []byte) error {
-	if len(from) == 0 || IsEncodedKey(from) {
+	if !IsRecord(from) {
 		return nil
 	}
 	encoded, kind, ts := splitRecord(from)
 	s.encoded = bytes.Clone(encoded)
+	s.audit.isPartial = kind != recordState
 	if kind != recordVersion || ts >= s.safePoint {
 		return nil
 	}
 	_, found, err := r.findVersion(encoded, s.safePoint, from)
 	s.foundVisible = found
+	if s.report(err) {
+		return nil
+	}
 	return err
 }
 
@@ -102,6 +127,8 @@ func (s *sweep) visit(k, v []byte) {
 	encoded, kind, ts := splitRecord(k)
 	if !bytes.Equal(encoded, s.encoded) {
 		s.flushDeletion()
+		s.report(s.audit.result(s.encoded))
+		s.audit = keyAudit{}
 		s.encoded = bytes.Clone(encoded)
 		s.foundVisible = false
 	}
@@ -109,23 +136,14 @@ func (s *sweep) visit(k, v []byte) {
 	case recordState:
 		s.visitState(k, v)
 	case recordVersion:
-		switch old := decodeVersion(k, v); {
-		case old.commitTS > s.safePoint:
-			s.MoreLater = true
-		case s.foundVisible:
-			s.remove(k)
-			if old.kind == versionLongValue {
-				s.remove(timestampedKey(encoded, recordValue, old.startTS))
-			}
-		default:
-			s.foundVisible = true
-			if old.kind == versionDelete {
-				s.deletion = bytes.Clone(k)
-			}
-		}
+		s.visitVersion(k, v, encoded, ts)
+	case recordValue:
+		s.audit.addValue(ts)
 	case recordOutcome:
 		s.flushDeletion()
-		if ts < s.safePoint && binary.BigEndian.Uint64(v) <= s.safePoint {
+		commit, err := decodeOutcome(encoded, v)
+		s.audit.fail(err)
+		if ts < s.safePoint && commit <= s.safePoint {
 			s.remove(k)
 		} else {
 			s.MoreLater = true
@@ -133,10 +151,41 @@ func (s *sweep) visit(k, v []byte) {
 	}
 }
 
+// visitVersion removes a version that a newer one hides at the safe point. ts is the timestamp in k.
+func (s *sweep) visitVersion(k, v, encoded []byte, ts uint64) {
+	old, err := decodeVersion(k, v)
+	if err != nil {
+		s.audit.fail(err)
+		return
+	}
+	s.audit.addVersion(encoded, ts, old)
+	switch {
+	case old.commitTS > s.safePoint:
+		s.MoreLater = true
+	case s.foundVisible && ts == s.audit.named:
+		// The key is broken, and reads still return this version.
+	case s.foundVisible:
+		s.remove(k)
+		if old.kind == versionLongValue {
+			s.remove(timestampedKey(encoded, recordValue, old.startTS))
+		}
+	default:
+		s.foundVisible = true
+		if old.kind == versionDelete {
+			s.deletion = bytes.Clone(k)
+		}
+	}
+}
+
 // visitState reports an old lock, and removes the state of a key that has no value and no activity
 // after the safe point.
 func (s *sweep) visitState(k, v []byte) {
-	r := record{key: Decode(s.encoded), encoded: s.encoded, TxnKey: decodeState(v)}
+	r := record{key: Decode(s.encoded), encoded: s.encoded, TxnKey: &ordealpb.TxnKey{}}
+	if err := decodeState(s.encoded, v, r.TxnKey); err != nil {
+		s.audit.fail(err)
+		return
+	}
+	s.audit.addState(r.TxnKey)
 	switch {
 	case r.Lock != nil:
 		s.MoreLater = true

@@ -213,10 +213,11 @@ func (v version) marshal(encoded []byte) (key, value []byte) {
 	return timestampedKey(encoded, recordVersion, inKey), append(value, v.value...)
 }
 
-// decodeVersion decodes the record of a version. The returned value aliases b. It panics if b is malformed.
-func decodeVersion(key, b []byte) version {
+// decodeVersion decodes the record of a version. The returned value aliases b. It returns a
+// [BrokenError] if b is malformed.
+func decodeVersion(key, b []byte) (version, error) {
 	if len(b) < versionHeaderLen {
-		panic(fmt.Sprintf("mvcc: invalid version record %x", b))
+		return version{}, brokenf(key, "a version is truncated")
 	}
 	v := version{
 		startTS:    binary.BigEndian.Uint64(b),
@@ -226,12 +227,12 @@ func decodeVersion(key, b []byte) version {
 		value:      b[versionHeaderLen:],
 	}
 	if v.kind != versionPut && v.kind != versionLongValue && v.kind != versionDelete {
-		panic(fmt.Sprintf("mvcc: invalid version record %x", b[:versionHeaderLen]))
+		return version{}, brokenf(key, "a version has the unknown kind %#x", b[timestampLen])
 	}
 	if v.underStart {
 		v.startTS, v.commitTS = v.commitTS, v.startTS
 	}
-	return v
+	return v, nil
 }
 
 // readVersion returns the version whose record has the timestamp ts in its key, if there is one.
@@ -241,7 +242,17 @@ func readVersion(data Reader, encoded []byte, ts uint64) (v version, ok bool, er
 	if !ok || err != nil {
 		return v, false, err
 	}
-	return decodeVersion(key, b), true, nil
+	v, err = decodeVersion(key, b)
+	return v, err == nil, err
+}
+
+// readCurrentVersion returns the version that holds the value of r, whose key must exist.
+func readCurrentVersion(data Reader, r record) (version, error) {
+	v, ok, err := readVersion(data, r.encoded, r.valueRecordTS())
+	if err == nil && !ok {
+		return v, brokenf(r.encoded, "its newest version, %d, is missing", r.ValueTs)
+	}
+	return v, err
 }
 
 // readValue returns the value of a version, or nil for a deletion.
@@ -255,12 +266,12 @@ func readValue(data Reader, encoded []byte, v version) ([]byte, error) {
 	return v.value, nil
 }
 
-// readLongValue returns the value that a transaction stored separately. It panics if the value is
-// missing, because a value is only deleted together with its lock or version.
+// readLongValue returns the value that a transaction stored separately. A missing value is a
+// [BrokenError], because a value is only deleted together with its lock or version.
 func readLongValue(data Reader, encoded []byte, start uint64) ([]byte, error) {
 	value, ok, err := data.Read(timestampedKey(encoded, recordValue, start))
 	if err == nil && !ok {
-		panic(fmt.Sprintf("mvcc: missing value of transaction %d for key %x", start, encoded))
+		return nil, missingValueError(encoded, start)
 	}
 	return value, err
 }

@@ -36,6 +36,10 @@ func (m memSnapshot) apply(writes []*ordealpb.Op) {
 		switch w.GetKind() {
 		case ordealpb.Op_DELETE:
 			delete(m, string(w.GetKey()))
+		case ordealpb.Op_DELETE_RANGE:
+			for _, key := range m.keysIn(w.GetKey(), w.GetValue()) {
+				delete(m, key)
+			}
 		case ordealpb.Op_COMPARE_AND_DELETE:
 			if bytes.Equal(m[string(w.GetKey())], w.GetExpect()) {
 				delete(m, string(w.GetKey()))

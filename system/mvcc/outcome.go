@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -8,11 +9,21 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 )
 
+// decodeOutcome returns the commit timestamp in one of a key's outcome records, or a [BrokenError].
+func decodeOutcome(encoded, b []byte) (commit uint64, err error) {
+	if len(b) != timestampLen {
+		return 0, brokenf(encoded, "an outcome is malformed")
+	}
+	return binary.BigEndian.Uint64(b), nil
+}
+
 // loadOutcome returns a transaction's commit timestamp at a key, or 0 if it was rolled back. ok is
 // false if no outcome is recorded.
 func (c *command) loadOutcome(r record, start uint64) (commit uint64, ok bool) {
 	if b, ok := c.read(timestampedKey(r.encoded, recordOutcome, start)); ok {
-		return binary.BigEndian.Uint64(b), true
+		commit, err := decodeOutcome(r.encoded, b)
+		c.err = cmp.Or(c.err, err)
+		return commit, true
 	}
 	// A version under its commit timestamp belongs to another transaction.
 	if v, ok := c.readVersion(r, start); ok && v.underStart {
@@ -133,14 +144,14 @@ func (c *command) commit(req *kvrpcpb.CommitRequest) *kvrpcpb.CommitResponse {
 // lowestCommit returns the lowest timestamp at which any command may commit the lock of r. The
 // versions of a key must stay in the order of their commits.
 //
-// The lock's own minimum counts only at the primary key. Once that key has committed, the others must
-// be able to follow.
+// The lock's own bounds count only at the primary key. Once that key has committed, the others must be
+// able to follow, and their last commits may be as late as the transaction's for_update_ts.
 func (c *command) lowestCommit(r record) uint64 {
 	if c.layout.Lenient || !r.isPrewrittenBy(r.Lock.GetLockVersion()) {
 		return 0 // a pessimistic lock leaves no version
 	}
 	if r.isPrimary() {
-		return max(r.CommitTs+1, r.Lock.GetMinCommitTs())
+		return max(r.CommitTs+1, r.Lock.GetLockForUpdateTs()+1, r.Lock.GetMinCommitTs())
 	}
 	return r.CommitTs + 1
 }

@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"cmp"
 	"fmt"
 
 	"ordeal/internal/proto/kvrpcpb"
@@ -86,14 +87,12 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 
 // currentValue returns the latest committed value of r's key, or nil. It saves a failure in c.err.
 func (c *command) currentValue(r record) []byte {
-	v, ok := c.readVersion(r, r.valueRecordTS())
-	if !ok {
+	if r.ValueTs == 0 {
 		return nil
 	}
-	value, err := readValue(c.data, r.encoded, v)
-	if c.err == nil {
-		c.err = err
-	}
+	v, versionErr := readCurrentVersion(c.data, r)
+	value, valueErr := readValue(c.data, r.encoded, v)
+	c.err = cmp.Or(c.err, versionErr, valueErr)
 	return value
 }
 

@@ -81,8 +81,8 @@ type Next struct {
 }
 
 // Read serves a read-only request. If it reaches a limit, it returns a partial response and the
-// resume position. It returns an error if reading the snapshot fails, and panics if IsRead(req) is
-// false.
+// resume position. It returns an error if reading the snapshot fails or a key is broken (see
+// [BrokenError]), and panics if IsRead(req) is false.
 //
 // A get, batch get or scan at a timestamp before r.SafePoint gets a key error in its response. So
 // does a key whose lock blocks the read; the client resolves the lock and retries.
@@ -155,7 +155,7 @@ func (r Region) load(encoded []byte) (record, error) {
 	found := record{key: Decode(encoded), encoded: encoded, TxnKey: &ordealpb.TxnKey{}}
 	b, ok, err := r.Read(stateKey(encoded))
 	if ok && err == nil {
-		found.TxnKey = decodeState(b)
+		err = decodeState(encoded, b, found.TxnKey)
 	}
 	return found, err
 }
@@ -170,12 +170,9 @@ func (s *snapshotRead) getLoaded(r record) (*kvrpcpb.KvPair, error) {
 		if r.ValueTs == 0 {
 			return nil, nil
 		}
-		v, ok, err := readVersion(s, r.encoded, r.valueRecordTS())
+		v, err := readCurrentVersion(s, r)
 		if err != nil {
 			return nil, err
-		}
-		if !ok {
-			panic(fmt.Sprintf("mvcc: key %x: missing latest version %d", r.key, r.ValueTs))
 		}
 		return s.newPair(r, v)
 	}
@@ -195,7 +192,9 @@ func (r Region) findVersion(encoded []byte, ts uint64, end []byte) (v version, o
 		if key == nil || err != nil {
 			return v, false, err
 		}
-		v = decodeVersion(key, stored)
+		if v, err = decodeVersion(key, stored); err != nil {
+			return v, false, err
+		}
 		if v.commitTS <= ts {
 			return v, true, nil
 		}

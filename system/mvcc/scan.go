@@ -92,6 +92,9 @@ func (r Region) eachKey(
 	var accepted, size int
 	state := &ordealpb.TxnKey{}
 	for first := nextKey(states, keys.Reverse); first != nil; first = nextKey(states, keys.Reverse) {
+		if !IsRecord(first) {
+			continue // it belongs to no key, and FindGarbage reports it
+		}
 		if !IsState(first) {
 			last = Encode(successor(Decode(first))) // a reverse scan has yet to reach the key's state
 		}
@@ -113,7 +116,9 @@ func (r Region) eachKey(
 		if err != nil {
 			return next, err
 		}
-		wire.MustDecodeInto(stored, state)
+		if err := decodeState(last, stored, state); err != nil {
+			return next, err
+		}
 		isAbsent := state.Lock == nil && state.ValueTs == 0 && state.CommitTs <= keys.AsOf
 		if isAbsent && physicalMillis(keys.AsOf-state.CommitTs) >= gapDelayMillis {
 			states.UselessSince(state.CommitTs)
@@ -145,6 +150,9 @@ func nextKey(c Cursor, reverse bool) (key []byte) {
 		if key = c.Key(); IsState(key) {
 			return key
 		}
+	}
+	if !IsRecord(key) {
+		return key
 	}
 	beyond := byte(recordValue + 1)
 	if reverse {

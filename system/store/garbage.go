@@ -133,6 +133,10 @@ func (s *operations) findGarbage(
 		return found, next, err
 	}
 
+	for _, broken := range found.Broken {
+		s.recordBrokenKey(p, broken)
+	}
+
 	// A request that does not resume where the last one ended may skip records, so the scan cannot
 	// prove that the region is clean.
 	maySkip := !bytes.Equal(from, g.next)

@@ -104,7 +104,8 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 	}
 	resp, writes, err := mvcc.Execute(overlayReader{applier: s}, layout, inner)
 	if err != nil {
-		return opResult{}, err
+		rejection, err := s.rejectIfBroken(p, inner, err)
+		return opResult{txn: rejection}, err
 	}
 	if len(writes) > 0 {
 		s.recovery.observeTimestamp(mvcc.WriteTimestamp(inner))
@@ -170,7 +171,11 @@ func (s *operations) readTxn(p *peer, req *request, reader *regionReader) (*orde
 	}
 	resp, next, err := mvcc.Read(data, wire.Inner(call))
 	if err != nil {
-		return nil, err
+		rejection, err := s.rejectIfBroken(p, wire.Inner(call), err)
+		if err != nil {
+			return nil, err
+		}
+		return wire.Wrap(&ordealpb.Response{}, rejection), nil
 	}
 	s.cfg.Events.TxnRead.Publish(event.TxnRead{
 		Store:      s.id(),

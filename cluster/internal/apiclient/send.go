@@ -16,6 +16,7 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/version"
 	"ordeal/internal/xrand"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
@@ -117,7 +118,9 @@ func (c *Client) storeCall() (calls.Call, error) {
 	}
 	misaddressed := c.address(rpc)
 	step := c.model.Step(c.call, c.span(), misaddressed)
-	if step.Forbidden {
+	// A new cluster starts at the oldest version, whose commands follow other rules than the model.
+	isLenient := c.env.Transactions && c.env.Cluster.StoreVersion(world.NodeID(c.leader.GetStoreId())) < version.V4
+	if step.Forbidden || (isLenient && !apimodel.IsRead(c.call)) {
 		return calls.Call{}, calls.ErrNoCall
 	}
 	call := c.call

@@ -171,7 +171,7 @@ func (k keyState) isPrimary() bool { return bytes.Equal(k.lock.GetPrimaryLock(),
 
 // refuses reports whether a commit timestamp is too low for the key's lock, whichever call brings it.
 func (k keyState) refuses(commit uint64) bool {
-	belowBound := k.isPrimary() && commit < k.lock.MinCommitTs
+	belowBound := k.isPrimary() && (commit < k.lock.MinCommitTs || commit <= k.lock.LockForUpdateTs)
 	return !k.isPessimistic() && (commit <= k.committedAt || belowBound)
 }
 

@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"bytes"
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"unicode"
@@ -86,6 +87,17 @@ func put(inv *invocation, c cluster.KeyValues, args []string) error {
 // remove deletes the key args[0].
 func remove(inv *invocation, c cluster.KeyValues, args []string) error {
 	_, err := c.Delete([]byte(args[0]))
+	return inv.confirm(err)
+}
+
+// purge removes all records of a transactional key. args[0] is the key in hexadecimal, because an
+// argument cannot hold every byte.
+func purge(inv *invocation, args []string) error {
+	key, err := hex.DecodeString(args[0])
+	if err != nil || len(key) == 0 {
+		return fmt.Errorf("invalid key %q: pass it in hexadecimal, as `ordeal ctl doctor` prints it", args[0])
+	}
+	_, _, err = inv.c.Txn().DeleteRange(key, append(slices.Clip(key), 0))
 	return inv.confirm(err)
 }
 

@@ -52,6 +52,14 @@ var subcommands = []subcommand{
 		run:     withKVClient(remove),
 	},
 	{
+		name:    "purge",
+		args:    "HEX",
+		help:    "erase all versions and the lock of a transactional key that doctor reports as broken",
+		minArgs: 1,
+		maxArgs: 1,
+		run:     purge,
+	},
+	{
 		name:    "scan",
 		args:    "[FROM [TO]]",
 		help:    "print the pairs in [FROM, TO), at most " + fmt.Sprint(scanMax),

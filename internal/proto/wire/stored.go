@@ -33,19 +33,24 @@ func MustDecode[T any, M interface {
 	proto.Message
 }](data []byte) M {
 	m := M(new(T))
-	MustDecodeInto(data, m)
+	Must(DecodeStored[T](data, m), "decode %T", m)
 	return m
 }
 
-// MustDecodeInto is like [MustDecode], but replaces m, which saves an allocation. The schema test does not
-// follow its calls, so the type of m must also be passed to MustDecode.
-func MustDecodeInto(data []byte, m proto.Message) {
+// DecodeStored is like [MustDecode], but replaces m, and returns an error if data is malformed. A call
+// must name T, so that the schema test finds it.
+func DecodeStored[T any, M interface {
+	*T
+	proto.Message
+}](data []byte, m M) error {
 	if decodeKnown(data, m) {
-		return
+		return nil
 	}
-	err := proto.Unmarshal(data, m)
-	Must(err, "decode %T", m)
+	if err := proto.Unmarshal(data, m); err != nil {
+		return err
+	}
 	MustKnow(CheckKnown(m.ProtoReflect().Descriptor(), data))
+	return nil
 }
 
 // MustKnow is like [Must], for an error that describes a part of a node's own state that this build
