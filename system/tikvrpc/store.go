@@ -94,6 +94,8 @@ func (s *Store) Start(ctx context.Context, req wire.Call, callback func(proto.Me
 				NotFound:    got.GetNotFound(),
 			})
 		})
+	case *kvrpcpb.CleanupRequest:
+		s.startCleanup(ctx, r, callback)
 	case *kvrpcpb.RawBatchPutRequest:
 		if !slices.ContainsFunc(r.GetTtls(), func(ttl uint64) bool { return ttl != 0 }) {
 			r.Ttls = nil // TiKV's client sends a 0 for each pair that does not expire

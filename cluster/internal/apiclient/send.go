@@ -113,7 +113,8 @@ func (c *Client) address(rpc bool) (wrong bool) {
 func (c *Client) storeCall() (calls.Call, error) {
 	rpc := xrand.OneIn(c.rand, 2)
 	switch c.call.(type) {
-	case *kvrpcpb.RawBatchDeleteRequest, *kvrpcpb.RawGetKeyTTLRequest, *kvrpcpb.RawChecksumRequest:
+	case *kvrpcpb.RawBatchDeleteRequest, *kvrpcpb.RawGetKeyTTLRequest, *kvrpcpb.RawChecksumRequest,
+		*kvrpcpb.CleanupRequest:
 		rpc = true // only TiKV's protocol has these calls
 	}
 	misaddressed := c.address(rpc)

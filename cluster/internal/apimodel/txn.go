@@ -63,6 +63,8 @@ func (s *Step) transactional() proto.Message {
 		return s.resolveLock(r)
 	case *kv.CheckTxnStatusRequest:
 		return s.checkTxnStatus(r)
+	case *kv.CleanupRequest:
+		return s.cleanup(r)
 	case *kv.CheckSecondaryLocksRequest:
 		return s.checkSecondaryLocks(r)
 	case *kv.TxnHeartBeatRequest:
@@ -359,54 +361,5 @@ func (s *Step) resolveLock(r *kv.ResolveLockRequest) *kv.ResolveLockResponse {
 		}
 	}
 	s.undoIf(resp.Error != nil)
-	return resp
-}
-
-// checkTxnStatus returns the state of a transaction according to its primary key. It rolls back a
-// transaction whose lock has expired or, if the request allows it, is missing. A live transaction
-// is made to commit after the caller's start, so that the caller can read past its locks.
-func (s *Step) checkTxnStatus(r *kv.CheckTxnStatusRequest) *kv.CheckTxnStatusResponse {
-	// A timestamp without its logical bits is in milliseconds, like a TTL.
-	const logicalBits = 18
-	k := s.key(r.PrimaryKey)
-	commit, finished := k.outcomes[r.LockTs]
-	// A caller that has met a prewritten lock knows the primary better than a pessimistic lock does.
-	stale := r.VerifyIsPrimary && !r.ResolvingPessimisticLock && k.isPessimistic() && !k.isPrimary()
-	held := k.isLockedBy(r.LockTs) && !stale
-	expired := r.LockTs>>logicalBits+k.lock.GetLockTtl() < r.CurrentTs>>logicalBits
-	switch {
-	case !held && finished:
-		return &kv.CheckTxnStatusResponse{CommitVersion: commit}
-	case !held && !r.RollbackIfNotExist:
-		return &kv.CheckTxnStatusResponse{Error: failure("txn_not_found")}
-	case !held && r.ResolvingPessimisticLock:
-		return &kv.CheckTxnStatusResponse{Action: kv.Action_LockNotExistDoNothing}
-	case !held:
-		s.finish(r.PrimaryKey, r.LockTs, rolledBack)
-		return &kv.CheckTxnStatusResponse{Action: kv.Action_LockNotExistRollback}
-	case !k.isPrimary() && (r.VerifyIsPrimary || !k.isPessimistic()):
-		return &kv.CheckTxnStatusResponse{Error: failure("primary_mismatch")}
-	case k.lock.UseAsyncCommit && !r.ForceSyncCommit:
-		// The transaction may have committed, so it can be neither rolled back nor pushed.
-		return &kv.CheckTxnStatusResponse{LockTtl: k.lock.LockTtl, LockInfo: k.lock}
-	case expired && r.ResolvingPessimisticLock && k.isPessimistic():
-		s.setLock(r.PrimaryKey, nil, nil)
-		return &kv.CheckTxnStatusResponse{Action: kv.Action_TTLExpirePessimisticRollback, LockInfo: k.lock}
-	case expired:
-		s.finish(r.PrimaryKey, r.LockTs, rolledBack)
-		return &kv.CheckTxnStatusResponse{Action: kv.Action_TTLExpireRollback, LockInfo: k.lock}
-	}
-
-	// The transaction is alive.
-	resp := &kv.CheckTxnStatusResponse{LockTtl: k.lock.LockTtl, LockInfo: proto.CloneOf(k.lock)}
-	// A lock without a minimum commit timestamp belongs to a client that cannot be pushed.
-	pushable := r.CallerStartTs != 0 && k.lock.MinCommitTs != 0
-	if r.CallerStartTs == latest || pushable {
-		resp.Action = kv.Action_MinCommitTSPushed
-		if r.CallerStartTs != latest && r.CallerStartTs >= k.lock.MinCommitTs {
-			resp.LockInfo.MinCommitTs = max(r.CallerStartTs+1, r.CurrentTs)
-			s.setLock(r.PrimaryKey, resp.LockInfo, k.pending)
-		}
-	}
 	return resp
 }

@@ -4668,6 +4668,138 @@ func (x *CheckTxnStatusResponse) GetLockInfo() *LockInfo {
 	return nil
 }
 
+// CleanupRequest is the predecessor of CheckTxnStatusRequest. It rolls a transaction back at its primary
+// key, unless the transaction has committed or its lock is still valid.
+type CleanupRequest struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Context      *Context               `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
+	Key          []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	StartVersion uint64                 `protobuf:"varint,3,opt,name=start_version,json=startVersion,proto3" json:"start_version,omitempty"`
+	// The time at which the lock must have expired, or 0 to ignore its TTL.
+	CurrentTs     uint64 `protobuf:"varint,4,opt,name=current_ts,json=currentTs,proto3" json:"current_ts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CleanupRequest) Reset() {
+	*x = CleanupRequest{}
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CleanupRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CleanupRequest) ProtoMessage() {}
+
+func (x *CleanupRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CleanupRequest.ProtoReflect.Descriptor instead.
+func (*CleanupRequest) Descriptor() ([]byte, []int) {
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *CleanupRequest) GetContext() *Context {
+	if x != nil {
+		return x.Context
+	}
+	return nil
+}
+
+func (x *CleanupRequest) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *CleanupRequest) GetStartVersion() uint64 {
+	if x != nil {
+		return x.StartVersion
+	}
+	return 0
+}
+
+func (x *CleanupRequest) GetCurrentTs() uint64 {
+	if x != nil {
+		return x.CurrentTs
+	}
+	return 0
+}
+
+type CleanupResponse struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	RegionError *errorpb.Error         `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
+	Error       *KeyError              `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	// The transaction's commit_ts, or 0 if it is rolled back.
+	CommitVersion uint64 `protobuf:"varint,3,opt,name=commit_version,json=commitVersion,proto3" json:"commit_version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CleanupResponse) Reset() {
+	*x = CleanupResponse{}
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[59]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CleanupResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CleanupResponse) ProtoMessage() {}
+
+func (x *CleanupResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[59]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CleanupResponse.ProtoReflect.Descriptor instead.
+func (*CleanupResponse) Descriptor() ([]byte, []int) {
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{59}
+}
+
+func (x *CleanupResponse) GetRegionError() *errorpb.Error {
+	if x != nil {
+		return x.RegionError
+	}
+	return nil
+}
+
+func (x *CleanupResponse) GetError() *KeyError {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+func (x *CleanupResponse) GetCommitVersion() uint64 {
+	if x != nil {
+		return x.CommitVersion
+	}
+	return 0
+}
+
 type TxnHeartBeatRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Context       *Context               `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
@@ -4680,7 +4812,7 @@ type TxnHeartBeatRequest struct {
 
 func (x *TxnHeartBeatRequest) Reset() {
 	*x = TxnHeartBeatRequest{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[58]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4692,7 +4824,7 @@ func (x *TxnHeartBeatRequest) String() string {
 func (*TxnHeartBeatRequest) ProtoMessage() {}
 
 func (x *TxnHeartBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[58]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4705,7 +4837,7 @@ func (x *TxnHeartBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnHeartBeatRequest.ProtoReflect.Descriptor instead.
 func (*TxnHeartBeatRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{58}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *TxnHeartBeatRequest) GetContext() *Context {
@@ -4747,7 +4879,7 @@ type TxnHeartBeatResponse struct {
 
 func (x *TxnHeartBeatResponse) Reset() {
 	*x = TxnHeartBeatResponse{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[59]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4759,7 +4891,7 @@ func (x *TxnHeartBeatResponse) String() string {
 func (*TxnHeartBeatResponse) ProtoMessage() {}
 
 func (x *TxnHeartBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[59]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4772,7 +4904,7 @@ func (x *TxnHeartBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnHeartBeatResponse.ProtoReflect.Descriptor instead.
 func (*TxnHeartBeatResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{59}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *TxnHeartBeatResponse) GetRegionError() *errorpb.Error {
@@ -4810,7 +4942,7 @@ type ScanLockRequest struct {
 
 func (x *ScanLockRequest) Reset() {
 	*x = ScanLockRequest{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[60]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4822,7 +4954,7 @@ func (x *ScanLockRequest) String() string {
 func (*ScanLockRequest) ProtoMessage() {}
 
 func (x *ScanLockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[60]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4835,7 +4967,7 @@ func (x *ScanLockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanLockRequest.ProtoReflect.Descriptor instead.
 func (*ScanLockRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{60}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ScanLockRequest) GetContext() *Context {
@@ -4883,7 +5015,7 @@ type ScanLockResponse struct {
 
 func (x *ScanLockResponse) Reset() {
 	*x = ScanLockResponse{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[61]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4895,7 +5027,7 @@ func (x *ScanLockResponse) String() string {
 func (*ScanLockResponse) ProtoMessage() {}
 
 func (x *ScanLockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[61]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4908,7 +5040,7 @@ func (x *ScanLockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanLockResponse.ProtoReflect.Descriptor instead.
 func (*ScanLockResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{61}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ScanLockResponse) GetRegionError() *errorpb.Error {
@@ -4936,7 +5068,7 @@ type TxnInfo struct {
 
 func (x *TxnInfo) Reset() {
 	*x = TxnInfo{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[62]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4948,7 +5080,7 @@ func (x *TxnInfo) String() string {
 func (*TxnInfo) ProtoMessage() {}
 
 func (x *TxnInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[62]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4961,7 +5093,7 @@ func (x *TxnInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnInfo.ProtoReflect.Descriptor instead.
 func (*TxnInfo) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{62}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *TxnInfo) GetTxn() uint64 {
@@ -4994,7 +5126,7 @@ type ResolveLockRequest struct {
 
 func (x *ResolveLockRequest) Reset() {
 	*x = ResolveLockRequest{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[63]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5006,7 +5138,7 @@ func (x *ResolveLockRequest) String() string {
 func (*ResolveLockRequest) ProtoMessage() {}
 
 func (x *ResolveLockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[63]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5019,7 +5151,7 @@ func (x *ResolveLockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveLockRequest.ProtoReflect.Descriptor instead.
 func (*ResolveLockRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{63}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ResolveLockRequest) GetContext() *Context {
@@ -5068,7 +5200,7 @@ type ResolveLockResponse struct {
 
 func (x *ResolveLockResponse) Reset() {
 	*x = ResolveLockResponse{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[64]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5080,7 +5212,7 @@ func (x *ResolveLockResponse) String() string {
 func (*ResolveLockResponse) ProtoMessage() {}
 
 func (x *ResolveLockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[64]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5093,7 +5225,7 @@ func (x *ResolveLockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveLockResponse.ProtoReflect.Descriptor instead.
 func (*ResolveLockResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{64}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ResolveLockResponse) GetRegionError() *errorpb.Error {
@@ -5124,7 +5256,7 @@ type DeleteRangeRequest struct {
 
 func (x *DeleteRangeRequest) Reset() {
 	*x = DeleteRangeRequest{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[65]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5136,7 +5268,7 @@ func (x *DeleteRangeRequest) String() string {
 func (*DeleteRangeRequest) ProtoMessage() {}
 
 func (x *DeleteRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[65]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5149,7 +5281,7 @@ func (x *DeleteRangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRangeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRangeRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{65}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *DeleteRangeRequest) GetContext() *Context {
@@ -5189,7 +5321,7 @@ type DeleteRangeResponse struct {
 
 func (x *DeleteRangeResponse) Reset() {
 	*x = DeleteRangeResponse{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[66]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5201,7 +5333,7 @@ func (x *DeleteRangeResponse) String() string {
 func (*DeleteRangeResponse) ProtoMessage() {}
 
 func (x *DeleteRangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[66]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5214,7 +5346,7 @@ func (x *DeleteRangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRangeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRangeResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{66}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *DeleteRangeResponse) GetRegionError() *errorpb.Error {
@@ -5235,7 +5367,7 @@ type SplitRegionRequest struct {
 
 func (x *SplitRegionRequest) Reset() {
 	*x = SplitRegionRequest{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[67]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5247,7 +5379,7 @@ func (x *SplitRegionRequest) String() string {
 func (*SplitRegionRequest) ProtoMessage() {}
 
 func (x *SplitRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[67]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5260,7 +5392,7 @@ func (x *SplitRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitRegionRequest.ProtoReflect.Descriptor instead.
 func (*SplitRegionRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{67}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SplitRegionRequest) GetContext() *Context {
@@ -5295,7 +5427,7 @@ type SplitRegionResponse struct {
 
 func (x *SplitRegionResponse) Reset() {
 	*x = SplitRegionResponse{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[68]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5307,7 +5439,7 @@ func (x *SplitRegionResponse) String() string {
 func (*SplitRegionResponse) ProtoMessage() {}
 
 func (x *SplitRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[68]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5320,7 +5452,7 @@ func (x *SplitRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitRegionResponse.ProtoReflect.Descriptor instead.
 func (*SplitRegionResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{68}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SplitRegionResponse) GetRegionError() *errorpb.Error {
@@ -5346,7 +5478,7 @@ type GetHealthFeedbackRequest struct {
 
 func (x *GetHealthFeedbackRequest) Reset() {
 	*x = GetHealthFeedbackRequest{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[69]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5358,7 +5490,7 @@ func (x *GetHealthFeedbackRequest) String() string {
 func (*GetHealthFeedbackRequest) ProtoMessage() {}
 
 func (x *GetHealthFeedbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[69]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5371,7 +5503,7 @@ func (x *GetHealthFeedbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHealthFeedbackRequest.ProtoReflect.Descriptor instead.
 func (*GetHealthFeedbackRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{69}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *GetHealthFeedbackRequest) GetContext() *Context {
@@ -5391,7 +5523,7 @@ type GetHealthFeedbackResponse struct {
 
 func (x *GetHealthFeedbackResponse) Reset() {
 	*x = GetHealthFeedbackResponse{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[70]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5403,7 +5535,7 @@ func (x *GetHealthFeedbackResponse) String() string {
 func (*GetHealthFeedbackResponse) ProtoMessage() {}
 
 func (x *GetHealthFeedbackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[70]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5416,7 +5548,7 @@ func (x *GetHealthFeedbackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHealthFeedbackResponse.ProtoReflect.Descriptor instead.
 func (*GetHealthFeedbackResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{70}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *GetHealthFeedbackResponse) GetRegionError() *errorpb.Error {
@@ -5447,7 +5579,7 @@ type HealthFeedback struct {
 
 func (x *HealthFeedback) Reset() {
 	*x = HealthFeedback{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[71]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5459,7 +5591,7 @@ func (x *HealthFeedback) String() string {
 func (*HealthFeedback) ProtoMessage() {}
 
 func (x *HealthFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[71]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5472,7 +5604,7 @@ func (x *HealthFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthFeedback.ProtoReflect.Descriptor instead.
 func (*HealthFeedback) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{71}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *HealthFeedback) GetStoreId() uint64 {
@@ -5507,7 +5639,7 @@ type PrewriteRequest_ForUpdateTSConstraint struct {
 
 func (x *PrewriteRequest_ForUpdateTSConstraint) Reset() {
 	*x = PrewriteRequest_ForUpdateTSConstraint{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[72]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5519,7 +5651,7 @@ func (x *PrewriteRequest_ForUpdateTSConstraint) String() string {
 func (*PrewriteRequest_ForUpdateTSConstraint) ProtoMessage() {}
 
 func (x *PrewriteRequest_ForUpdateTSConstraint) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[72]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5894,7 +6026,17 @@ const file_ordeal_kvrpcpb_kvrpcpb_proto_rawDesc = "" +
 	"\block_ttl\x18\x03 \x01(\x04R\alockTtl\x12%\n" +
 	"\x0ecommit_version\x18\x04 \x01(\x04R\rcommitVersion\x12.\n" +
 	"\x06action\x18\x05 \x01(\x0e2\x16.ordeal.kvrpcpb.ActionR\x06action\x125\n" +
-	"\tlock_info\x18\x06 \x01(\v2\x18.ordeal.kvrpcpb.LockInfoR\blockInfoJ\x04\b\a\x10\b\"\xc4\x01\n" +
+	"\tlock_info\x18\x06 \x01(\v2\x18.ordeal.kvrpcpb.LockInfoR\blockInfoJ\x04\b\a\x10\b\"\x99\x01\n" +
+	"\x0eCleanupRequest\x121\n" +
+	"\acontext\x18\x01 \x01(\v2\x17.ordeal.kvrpcpb.ContextR\acontext\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\fR\x03key\x12#\n" +
+	"\rstart_version\x18\x03 \x01(\x04R\fstartVersion\x12\x1d\n" +
+	"\n" +
+	"current_ts\x18\x04 \x01(\x04R\tcurrentTs\"\xa2\x01\n" +
+	"\x0fCleanupResponse\x128\n" +
+	"\fregion_error\x18\x01 \x01(\v2\x15.ordeal.errorpb.ErrorR\vregionError\x12.\n" +
+	"\x05error\x18\x02 \x01(\v2\x18.ordeal.kvrpcpb.KeyErrorR\x05error\x12%\n" +
+	"\x0ecommit_version\x18\x03 \x01(\x04R\rcommitVersion\"\xc4\x01\n" +
 	"\x13TxnHeartBeatRequest\x121\n" +
 	"\acontext\x18\x01 \x01(\v2\x17.ordeal.kvrpcpb.ContextR\acontext\x12!\n" +
 	"\fprimary_lock\x18\x02 \x01(\fR\vprimaryLock\x12#\n" +
@@ -5999,7 +6141,7 @@ func file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP() []byte {
 }
 
 var file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
+var file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes = make([]protoimpl.MessageInfo, 75)
 var file_ordeal_kvrpcpb_kvrpcpb_proto_goTypes = []any{
 	(IsolationLevel)(0),                           // 0: ordeal.kvrpcpb.IsolationLevel
 	(Op)(0),                                       // 1: ordeal.kvrpcpb.Op
@@ -6068,57 +6210,59 @@ var file_ordeal_kvrpcpb_kvrpcpb_proto_goTypes = []any{
 	(*BatchRollbackResponse)(nil),                 // 64: ordeal.kvrpcpb.BatchRollbackResponse
 	(*CheckTxnStatusRequest)(nil),                 // 65: ordeal.kvrpcpb.CheckTxnStatusRequest
 	(*CheckTxnStatusResponse)(nil),                // 66: ordeal.kvrpcpb.CheckTxnStatusResponse
-	(*TxnHeartBeatRequest)(nil),                   // 67: ordeal.kvrpcpb.TxnHeartBeatRequest
-	(*TxnHeartBeatResponse)(nil),                  // 68: ordeal.kvrpcpb.TxnHeartBeatResponse
-	(*ScanLockRequest)(nil),                       // 69: ordeal.kvrpcpb.ScanLockRequest
-	(*ScanLockResponse)(nil),                      // 70: ordeal.kvrpcpb.ScanLockResponse
-	(*TxnInfo)(nil),                               // 71: ordeal.kvrpcpb.TxnInfo
-	(*ResolveLockRequest)(nil),                    // 72: ordeal.kvrpcpb.ResolveLockRequest
-	(*ResolveLockResponse)(nil),                   // 73: ordeal.kvrpcpb.ResolveLockResponse
-	(*DeleteRangeRequest)(nil),                    // 74: ordeal.kvrpcpb.DeleteRangeRequest
-	(*DeleteRangeResponse)(nil),                   // 75: ordeal.kvrpcpb.DeleteRangeResponse
-	(*SplitRegionRequest)(nil),                    // 76: ordeal.kvrpcpb.SplitRegionRequest
-	(*SplitRegionResponse)(nil),                   // 77: ordeal.kvrpcpb.SplitRegionResponse
-	(*GetHealthFeedbackRequest)(nil),              // 78: ordeal.kvrpcpb.GetHealthFeedbackRequest
-	(*GetHealthFeedbackResponse)(nil),             // 79: ordeal.kvrpcpb.GetHealthFeedbackResponse
-	(*HealthFeedback)(nil),                        // 80: ordeal.kvrpcpb.HealthFeedback
-	(*PrewriteRequest_ForUpdateTSConstraint)(nil), // 81: ordeal.kvrpcpb.PrewriteRequest.ForUpdateTSConstraint
-	(*metapb.RegionEpoch)(nil),                    // 82: ordeal.metapb.RegionEpoch
-	(*metapb.Peer)(nil),                           // 83: ordeal.metapb.Peer
-	(*errorpb.Error)(nil),                         // 84: ordeal.errorpb.Error
-	(*metapb.Region)(nil),                         // 85: ordeal.metapb.Region
+	(*CleanupRequest)(nil),                        // 67: ordeal.kvrpcpb.CleanupRequest
+	(*CleanupResponse)(nil),                       // 68: ordeal.kvrpcpb.CleanupResponse
+	(*TxnHeartBeatRequest)(nil),                   // 69: ordeal.kvrpcpb.TxnHeartBeatRequest
+	(*TxnHeartBeatResponse)(nil),                  // 70: ordeal.kvrpcpb.TxnHeartBeatResponse
+	(*ScanLockRequest)(nil),                       // 71: ordeal.kvrpcpb.ScanLockRequest
+	(*ScanLockResponse)(nil),                      // 72: ordeal.kvrpcpb.ScanLockResponse
+	(*TxnInfo)(nil),                               // 73: ordeal.kvrpcpb.TxnInfo
+	(*ResolveLockRequest)(nil),                    // 74: ordeal.kvrpcpb.ResolveLockRequest
+	(*ResolveLockResponse)(nil),                   // 75: ordeal.kvrpcpb.ResolveLockResponse
+	(*DeleteRangeRequest)(nil),                    // 76: ordeal.kvrpcpb.DeleteRangeRequest
+	(*DeleteRangeResponse)(nil),                   // 77: ordeal.kvrpcpb.DeleteRangeResponse
+	(*SplitRegionRequest)(nil),                    // 78: ordeal.kvrpcpb.SplitRegionRequest
+	(*SplitRegionResponse)(nil),                   // 79: ordeal.kvrpcpb.SplitRegionResponse
+	(*GetHealthFeedbackRequest)(nil),              // 80: ordeal.kvrpcpb.GetHealthFeedbackRequest
+	(*GetHealthFeedbackResponse)(nil),             // 81: ordeal.kvrpcpb.GetHealthFeedbackResponse
+	(*HealthFeedback)(nil),                        // 82: ordeal.kvrpcpb.HealthFeedback
+	(*PrewriteRequest_ForUpdateTSConstraint)(nil), // 83: ordeal.kvrpcpb.PrewriteRequest.ForUpdateTSConstraint
+	(*metapb.RegionEpoch)(nil),                    // 84: ordeal.metapb.RegionEpoch
+	(*metapb.Peer)(nil),                           // 85: ordeal.metapb.Peer
+	(*errorpb.Error)(nil),                         // 86: ordeal.errorpb.Error
+	(*metapb.Region)(nil),                         // 87: ordeal.metapb.Region
 }
 var file_ordeal_kvrpcpb_kvrpcpb_proto_depIdxs = []int32{
-	82,  // 0: ordeal.kvrpcpb.Context.region_epoch:type_name -> ordeal.metapb.RegionEpoch
-	83,  // 1: ordeal.kvrpcpb.Context.peer:type_name -> ordeal.metapb.Peer
+	84,  // 0: ordeal.kvrpcpb.Context.region_epoch:type_name -> ordeal.metapb.RegionEpoch
+	85,  // 1: ordeal.kvrpcpb.Context.peer:type_name -> ordeal.metapb.Peer
 	0,   // 2: ordeal.kvrpcpb.Context.isolation_level:type_name -> ordeal.kvrpcpb.IsolationLevel
 	38,  // 3: ordeal.kvrpcpb.KvPair.error:type_name -> ordeal.kvrpcpb.KeyError
 	9,   // 4: ordeal.kvrpcpb.RawGetRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 5: ordeal.kvrpcpb.RawGetResponse.region_error:type_name -> ordeal.errorpb.Error
+	86,  // 5: ordeal.kvrpcpb.RawGetResponse.region_error:type_name -> ordeal.errorpb.Error
 	9,   // 6: ordeal.kvrpcpb.RawBatchGetRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 7: ordeal.kvrpcpb.RawBatchGetResponse.region_error:type_name -> ordeal.errorpb.Error
+	86,  // 7: ordeal.kvrpcpb.RawBatchGetResponse.region_error:type_name -> ordeal.errorpb.Error
 	10,  // 8: ordeal.kvrpcpb.RawBatchGetResponse.pairs:type_name -> ordeal.kvrpcpb.KvPair
 	9,   // 9: ordeal.kvrpcpb.RawPutRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 10: ordeal.kvrpcpb.RawPutResponse.region_error:type_name -> ordeal.errorpb.Error
+	86,  // 10: ordeal.kvrpcpb.RawPutResponse.region_error:type_name -> ordeal.errorpb.Error
 	9,   // 11: ordeal.kvrpcpb.RawBatchPutRequest.context:type_name -> ordeal.kvrpcpb.Context
 	10,  // 12: ordeal.kvrpcpb.RawBatchPutRequest.pairs:type_name -> ordeal.kvrpcpb.KvPair
-	84,  // 13: ordeal.kvrpcpb.RawBatchPutResponse.region_error:type_name -> ordeal.errorpb.Error
+	86,  // 13: ordeal.kvrpcpb.RawBatchPutResponse.region_error:type_name -> ordeal.errorpb.Error
 	9,   // 14: ordeal.kvrpcpb.RawDeleteRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 15: ordeal.kvrpcpb.RawDeleteResponse.region_error:type_name -> ordeal.errorpb.Error
+	86,  // 15: ordeal.kvrpcpb.RawDeleteResponse.region_error:type_name -> ordeal.errorpb.Error
 	9,   // 16: ordeal.kvrpcpb.RawBatchDeleteRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 17: ordeal.kvrpcpb.RawBatchDeleteResponse.region_error:type_name -> ordeal.errorpb.Error
+	86,  // 17: ordeal.kvrpcpb.RawBatchDeleteResponse.region_error:type_name -> ordeal.errorpb.Error
 	9,   // 18: ordeal.kvrpcpb.RawDeleteRangeRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 19: ordeal.kvrpcpb.RawDeleteRangeResponse.region_error:type_name -> ordeal.errorpb.Error
+	86,  // 19: ordeal.kvrpcpb.RawDeleteRangeResponse.region_error:type_name -> ordeal.errorpb.Error
 	9,   // 20: ordeal.kvrpcpb.RawScanRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 21: ordeal.kvrpcpb.RawScanResponse.region_error:type_name -> ordeal.errorpb.Error
+	86,  // 21: ordeal.kvrpcpb.RawScanResponse.region_error:type_name -> ordeal.errorpb.Error
 	10,  // 22: ordeal.kvrpcpb.RawScanResponse.kvs:type_name -> ordeal.kvrpcpb.KvPair
 	9,   // 23: ordeal.kvrpcpb.RawCASRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 24: ordeal.kvrpcpb.RawCASResponse.region_error:type_name -> ordeal.errorpb.Error
+	86,  // 24: ordeal.kvrpcpb.RawCASResponse.region_error:type_name -> ordeal.errorpb.Error
 	9,   // 25: ordeal.kvrpcpb.RawGetKeyTTLRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 26: ordeal.kvrpcpb.RawGetKeyTTLResponse.region_error:type_name -> ordeal.errorpb.Error
+	86,  // 26: ordeal.kvrpcpb.RawGetKeyTTLResponse.region_error:type_name -> ordeal.errorpb.Error
 	9,   // 27: ordeal.kvrpcpb.RawChecksumRequest.context:type_name -> ordeal.kvrpcpb.Context
 	31,  // 28: ordeal.kvrpcpb.RawChecksumRequest.ranges:type_name -> ordeal.kvrpcpb.KeyRange
-	84,  // 29: ordeal.kvrpcpb.RawChecksumResponse.region_error:type_name -> ordeal.errorpb.Error
+	86,  // 29: ordeal.kvrpcpb.RawChecksumResponse.region_error:type_name -> ordeal.errorpb.Error
 	1,   // 30: ordeal.kvrpcpb.Mutation.op:type_name -> ordeal.kvrpcpb.Op
 	2,   // 31: ordeal.kvrpcpb.Mutation.assertion:type_name -> ordeal.kvrpcpb.Assertion
 	1,   // 32: ordeal.kvrpcpb.LockInfo.lock_type:type_name -> ordeal.kvrpcpb.Op
@@ -6136,68 +6280,71 @@ var file_ordeal_kvrpcpb_kvrpcpb_proto_depIdxs = []int32{
 	2,   // 44: ordeal.kvrpcpb.AssertionFailed.assertion:type_name -> ordeal.kvrpcpb.Assertion
 	35,  // 45: ordeal.kvrpcpb.PrimaryMismatch.lock_info:type_name -> ordeal.kvrpcpb.LockInfo
 	9,   // 46: ordeal.kvrpcpb.GetRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 47: ordeal.kvrpcpb.GetResponse.region_error:type_name -> ordeal.errorpb.Error
+	86,  // 47: ordeal.kvrpcpb.GetResponse.region_error:type_name -> ordeal.errorpb.Error
 	38,  // 48: ordeal.kvrpcpb.GetResponse.error:type_name -> ordeal.kvrpcpb.KeyError
 	9,   // 49: ordeal.kvrpcpb.BatchGetRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 50: ordeal.kvrpcpb.BatchGetResponse.region_error:type_name -> ordeal.errorpb.Error
+	86,  // 50: ordeal.kvrpcpb.BatchGetResponse.region_error:type_name -> ordeal.errorpb.Error
 	10,  // 51: ordeal.kvrpcpb.BatchGetResponse.pairs:type_name -> ordeal.kvrpcpb.KvPair
 	9,   // 52: ordeal.kvrpcpb.ScanRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 53: ordeal.kvrpcpb.ScanResponse.region_error:type_name -> ordeal.errorpb.Error
+	86,  // 53: ordeal.kvrpcpb.ScanResponse.region_error:type_name -> ordeal.errorpb.Error
 	10,  // 54: ordeal.kvrpcpb.ScanResponse.pairs:type_name -> ordeal.kvrpcpb.KvPair
 	9,   // 55: ordeal.kvrpcpb.PrewriteRequest.context:type_name -> ordeal.kvrpcpb.Context
 	34,  // 56: ordeal.kvrpcpb.PrewriteRequest.mutations:type_name -> ordeal.kvrpcpb.Mutation
 	8,   // 57: ordeal.kvrpcpb.PrewriteRequest.pessimistic_actions:type_name -> ordeal.kvrpcpb.PrewriteRequest.PessimisticAction
 	3,   // 58: ordeal.kvrpcpb.PrewriteRequest.assertion_level:type_name -> ordeal.kvrpcpb.AssertionLevel
-	81,  // 59: ordeal.kvrpcpb.PrewriteRequest.for_update_ts_constraints:type_name -> ordeal.kvrpcpb.PrewriteRequest.ForUpdateTSConstraint
-	84,  // 60: ordeal.kvrpcpb.PrewriteResponse.region_error:type_name -> ordeal.errorpb.Error
+	83,  // 59: ordeal.kvrpcpb.PrewriteRequest.for_update_ts_constraints:type_name -> ordeal.kvrpcpb.PrewriteRequest.ForUpdateTSConstraint
+	86,  // 60: ordeal.kvrpcpb.PrewriteResponse.region_error:type_name -> ordeal.errorpb.Error
 	38,  // 61: ordeal.kvrpcpb.PrewriteResponse.errors:type_name -> ordeal.kvrpcpb.KeyError
 	9,   // 62: ordeal.kvrpcpb.CheckSecondaryLocksRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 63: ordeal.kvrpcpb.CheckSecondaryLocksResponse.region_error:type_name -> ordeal.errorpb.Error
+	86,  // 63: ordeal.kvrpcpb.CheckSecondaryLocksResponse.region_error:type_name -> ordeal.errorpb.Error
 	38,  // 64: ordeal.kvrpcpb.CheckSecondaryLocksResponse.error:type_name -> ordeal.kvrpcpb.KeyError
 	35,  // 65: ordeal.kvrpcpb.CheckSecondaryLocksResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
 	9,   // 66: ordeal.kvrpcpb.PessimisticLockRequest.context:type_name -> ordeal.kvrpcpb.Context
 	34,  // 67: ordeal.kvrpcpb.PessimisticLockRequest.mutations:type_name -> ordeal.kvrpcpb.Mutation
 	4,   // 68: ordeal.kvrpcpb.PessimisticLockRequest.wake_up_mode:type_name -> ordeal.kvrpcpb.PessimisticLockWakeUpMode
-	84,  // 69: ordeal.kvrpcpb.PessimisticLockResponse.region_error:type_name -> ordeal.errorpb.Error
+	86,  // 69: ordeal.kvrpcpb.PessimisticLockResponse.region_error:type_name -> ordeal.errorpb.Error
 	38,  // 70: ordeal.kvrpcpb.PessimisticLockResponse.errors:type_name -> ordeal.kvrpcpb.KeyError
 	58,  // 71: ordeal.kvrpcpb.PessimisticLockResponse.results:type_name -> ordeal.kvrpcpb.PessimisticLockKeyResult
 	5,   // 72: ordeal.kvrpcpb.PessimisticLockKeyResult.type:type_name -> ordeal.kvrpcpb.PessimisticLockKeyResultType
 	9,   // 73: ordeal.kvrpcpb.PessimisticRollbackRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 74: ordeal.kvrpcpb.PessimisticRollbackResponse.region_error:type_name -> ordeal.errorpb.Error
+	86,  // 74: ordeal.kvrpcpb.PessimisticRollbackResponse.region_error:type_name -> ordeal.errorpb.Error
 	9,   // 75: ordeal.kvrpcpb.CommitRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 76: ordeal.kvrpcpb.CommitResponse.region_error:type_name -> ordeal.errorpb.Error
+	86,  // 76: ordeal.kvrpcpb.CommitResponse.region_error:type_name -> ordeal.errorpb.Error
 	38,  // 77: ordeal.kvrpcpb.CommitResponse.error:type_name -> ordeal.kvrpcpb.KeyError
 	9,   // 78: ordeal.kvrpcpb.BatchRollbackRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 79: ordeal.kvrpcpb.BatchRollbackResponse.region_error:type_name -> ordeal.errorpb.Error
+	86,  // 79: ordeal.kvrpcpb.BatchRollbackResponse.region_error:type_name -> ordeal.errorpb.Error
 	38,  // 80: ordeal.kvrpcpb.BatchRollbackResponse.error:type_name -> ordeal.kvrpcpb.KeyError
 	9,   // 81: ordeal.kvrpcpb.CheckTxnStatusRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 82: ordeal.kvrpcpb.CheckTxnStatusResponse.region_error:type_name -> ordeal.errorpb.Error
+	86,  // 82: ordeal.kvrpcpb.CheckTxnStatusResponse.region_error:type_name -> ordeal.errorpb.Error
 	38,  // 83: ordeal.kvrpcpb.CheckTxnStatusResponse.error:type_name -> ordeal.kvrpcpb.KeyError
 	6,   // 84: ordeal.kvrpcpb.CheckTxnStatusResponse.action:type_name -> ordeal.kvrpcpb.Action
 	35,  // 85: ordeal.kvrpcpb.CheckTxnStatusResponse.lock_info:type_name -> ordeal.kvrpcpb.LockInfo
-	9,   // 86: ordeal.kvrpcpb.TxnHeartBeatRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 87: ordeal.kvrpcpb.TxnHeartBeatResponse.region_error:type_name -> ordeal.errorpb.Error
-	38,  // 88: ordeal.kvrpcpb.TxnHeartBeatResponse.error:type_name -> ordeal.kvrpcpb.KeyError
-	9,   // 89: ordeal.kvrpcpb.ScanLockRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 90: ordeal.kvrpcpb.ScanLockResponse.region_error:type_name -> ordeal.errorpb.Error
-	35,  // 91: ordeal.kvrpcpb.ScanLockResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
-	9,   // 92: ordeal.kvrpcpb.ResolveLockRequest.context:type_name -> ordeal.kvrpcpb.Context
-	71,  // 93: ordeal.kvrpcpb.ResolveLockRequest.txn_infos:type_name -> ordeal.kvrpcpb.TxnInfo
-	84,  // 94: ordeal.kvrpcpb.ResolveLockResponse.region_error:type_name -> ordeal.errorpb.Error
-	38,  // 95: ordeal.kvrpcpb.ResolveLockResponse.error:type_name -> ordeal.kvrpcpb.KeyError
-	9,   // 96: ordeal.kvrpcpb.DeleteRangeRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 97: ordeal.kvrpcpb.DeleteRangeResponse.region_error:type_name -> ordeal.errorpb.Error
-	9,   // 98: ordeal.kvrpcpb.SplitRegionRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 99: ordeal.kvrpcpb.SplitRegionResponse.region_error:type_name -> ordeal.errorpb.Error
-	85,  // 100: ordeal.kvrpcpb.SplitRegionResponse.regions:type_name -> ordeal.metapb.Region
-	9,   // 101: ordeal.kvrpcpb.GetHealthFeedbackRequest.context:type_name -> ordeal.kvrpcpb.Context
-	84,  // 102: ordeal.kvrpcpb.GetHealthFeedbackResponse.region_error:type_name -> ordeal.errorpb.Error
-	80,  // 103: ordeal.kvrpcpb.GetHealthFeedbackResponse.health_feedback:type_name -> ordeal.kvrpcpb.HealthFeedback
-	104, // [104:104] is the sub-list for method output_type
-	104, // [104:104] is the sub-list for method input_type
-	104, // [104:104] is the sub-list for extension type_name
-	104, // [104:104] is the sub-list for extension extendee
-	0,   // [0:104] is the sub-list for field type_name
+	9,   // 86: ordeal.kvrpcpb.CleanupRequest.context:type_name -> ordeal.kvrpcpb.Context
+	86,  // 87: ordeal.kvrpcpb.CleanupResponse.region_error:type_name -> ordeal.errorpb.Error
+	38,  // 88: ordeal.kvrpcpb.CleanupResponse.error:type_name -> ordeal.kvrpcpb.KeyError
+	9,   // 89: ordeal.kvrpcpb.TxnHeartBeatRequest.context:type_name -> ordeal.kvrpcpb.Context
+	86,  // 90: ordeal.kvrpcpb.TxnHeartBeatResponse.region_error:type_name -> ordeal.errorpb.Error
+	38,  // 91: ordeal.kvrpcpb.TxnHeartBeatResponse.error:type_name -> ordeal.kvrpcpb.KeyError
+	9,   // 92: ordeal.kvrpcpb.ScanLockRequest.context:type_name -> ordeal.kvrpcpb.Context
+	86,  // 93: ordeal.kvrpcpb.ScanLockResponse.region_error:type_name -> ordeal.errorpb.Error
+	35,  // 94: ordeal.kvrpcpb.ScanLockResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
+	9,   // 95: ordeal.kvrpcpb.ResolveLockRequest.context:type_name -> ordeal.kvrpcpb.Context
+	73,  // 96: ordeal.kvrpcpb.ResolveLockRequest.txn_infos:type_name -> ordeal.kvrpcpb.TxnInfo
+	86,  // 97: ordeal.kvrpcpb.ResolveLockResponse.region_error:type_name -> ordeal.errorpb.Error
+	38,  // 98: ordeal.kvrpcpb.ResolveLockResponse.error:type_name -> ordeal.kvrpcpb.KeyError
+	9,   // 99: ordeal.kvrpcpb.DeleteRangeRequest.context:type_name -> ordeal.kvrpcpb.Context
+	86,  // 100: ordeal.kvrpcpb.DeleteRangeResponse.region_error:type_name -> ordeal.errorpb.Error
+	9,   // 101: ordeal.kvrpcpb.SplitRegionRequest.context:type_name -> ordeal.kvrpcpb.Context
+	86,  // 102: ordeal.kvrpcpb.SplitRegionResponse.region_error:type_name -> ordeal.errorpb.Error
+	87,  // 103: ordeal.kvrpcpb.SplitRegionResponse.regions:type_name -> ordeal.metapb.Region
+	9,   // 104: ordeal.kvrpcpb.GetHealthFeedbackRequest.context:type_name -> ordeal.kvrpcpb.Context
+	86,  // 105: ordeal.kvrpcpb.GetHealthFeedbackResponse.region_error:type_name -> ordeal.errorpb.Error
+	82,  // 106: ordeal.kvrpcpb.GetHealthFeedbackResponse.health_feedback:type_name -> ordeal.kvrpcpb.HealthFeedback
+	107, // [107:107] is the sub-list for method output_type
+	107, // [107:107] is the sub-list for method input_type
+	107, // [107:107] is the sub-list for extension type_name
+	107, // [107:107] is the sub-list for extension extendee
+	0,   // [0:107] is the sub-list for field type_name
 }
 
 func init() { file_ordeal_kvrpcpb_kvrpcpb_proto_init() }
@@ -6211,7 +6358,7 @@ func file_ordeal_kvrpcpb_kvrpcpb_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_kvrpcpb_kvrpcpb_proto_rawDesc), len(file_ordeal_kvrpcpb_kvrpcpb_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   73,
+			NumMessages:   75,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -4899,6 +4899,159 @@ func (m *CheckTxnStatusResponse) IsKnown() bool {
 }
 
 // EncodedSize implements codec.Message.
+func (m *CleanupRequest) EncodedSize() int {
+	if m == nil {
+		return 0
+	}
+	n := len(m.unknownFields)
+	if m.CurrentTs != 0 {
+		n += codec.SizeNumber(4<<3|codec.Varint, m.CurrentTs)
+	}
+	if m.StartVersion != 0 {
+		n += codec.SizeNumber(3<<3|codec.Varint, m.StartVersion)
+	}
+	if len(m.Key) > 0 {
+		n += codec.SizeDelimited(2<<3|codec.Delimited, len(m.Key))
+	}
+	if m.Context != nil {
+		n += codec.SizeDelimited(1<<3|codec.Delimited, m.Context.EncodedSize())
+	}
+	return n
+}
+
+// PrependTo implements codec.Message.
+func (m *CleanupRequest) PrependTo(b []byte) []byte {
+	if m == nil {
+		return b
+	}
+	if len(m.unknownFields) > 0 {
+		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.CurrentTs != 0 {
+		b = codec.PrependNumber(b, 4<<3|codec.Varint, m.CurrentTs)
+	}
+	if m.StartVersion != 0 {
+		b = codec.PrependNumber(b, 3<<3|codec.Varint, m.StartVersion)
+	}
+	if len(m.Key) > 0 {
+		b = codec.PrependBytes(b, 2<<3|codec.Delimited, m.Key)
+	}
+	if m.Context != nil {
+		b = codec.PrependHeader(m.Context.PrependTo(b), b, 1<<3|codec.Delimited)
+	}
+	return b
+}
+
+// DecodeKnown implements codec.Message.
+func (m *CleanupRequest) DecodeKnown(data []byte) bool {
+	*m = CleanupRequest{}
+	d := codec.NewDecoder(data)
+	for d.More() {
+		switch d.Number() {
+		case 1<<3 | codec.Delimited:
+			v := &Context{}
+			d.Require(m.Context == nil && v.DecodeKnown(d.Delimited()))
+			m.Context = v
+		case 2<<3 | codec.Delimited:
+			m.Key = d.Bytes()
+		case 3<<3 | codec.Varint:
+			m.StartVersion = d.Number()
+		case 4<<3 | codec.Varint:
+			m.CurrentTs = d.Number()
+		default:
+			return false
+		}
+	}
+	return d.OK()
+}
+
+// IsKnown implements codec.Message.
+func (m *CleanupRequest) IsKnown() bool {
+	if m == nil {
+		return true
+	}
+	if !m.Context.IsKnown() {
+		return false
+	}
+	return len(m.unknownFields) == 0
+}
+
+// EncodedSize implements codec.Message.
+func (m *CleanupResponse) EncodedSize() int {
+	if m == nil {
+		return 0
+	}
+	n := len(m.unknownFields)
+	if m.CommitVersion != 0 {
+		n += codec.SizeNumber(3<<3|codec.Varint, m.CommitVersion)
+	}
+	if m.Error != nil {
+		n += codec.SizeDelimited(2<<3|codec.Delimited, m.Error.EncodedSize())
+	}
+	if m.RegionError != nil {
+		n += codec.SizeDelimited(1<<3|codec.Delimited, m.RegionError.EncodedSize())
+	}
+	return n
+}
+
+// PrependTo implements codec.Message.
+func (m *CleanupResponse) PrependTo(b []byte) []byte {
+	if m == nil {
+		return b
+	}
+	if len(m.unknownFields) > 0 {
+		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.CommitVersion != 0 {
+		b = codec.PrependNumber(b, 3<<3|codec.Varint, m.CommitVersion)
+	}
+	if m.Error != nil {
+		b = codec.PrependHeader(m.Error.PrependTo(b), b, 2<<3|codec.Delimited)
+	}
+	if m.RegionError != nil {
+		b = codec.PrependHeader(m.RegionError.PrependTo(b), b, 1<<3|codec.Delimited)
+	}
+	return b
+}
+
+// DecodeKnown implements codec.Message.
+func (m *CleanupResponse) DecodeKnown(data []byte) bool {
+	*m = CleanupResponse{}
+	d := codec.NewDecoder(data)
+	for d.More() {
+		switch d.Number() {
+		case 1<<3 | codec.Delimited:
+			v := &errorpb.Error{}
+			d.Require(m.RegionError == nil && v.DecodeKnown(d.Delimited()))
+			m.RegionError = v
+		case 2<<3 | codec.Delimited:
+			v := &KeyError{}
+			d.Require(m.Error == nil && v.DecodeKnown(d.Delimited()))
+			m.Error = v
+		case 3<<3 | codec.Varint:
+			m.CommitVersion = d.Number()
+		default:
+			return false
+		}
+	}
+	return d.OK()
+}
+
+// IsKnown implements codec.Message.
+func (m *CleanupResponse) IsKnown() bool {
+	if m == nil {
+		return true
+	}
+	if !m.RegionError.IsKnown() {
+		return false
+	}
+	if !m.Error.IsKnown() {
+		return false
+	}
+	return len(m.unknownFields) == 0
+}
+
+// EncodedSize implements codec.Message.
 func (m *TxnHeartBeatRequest) EncodedSize() int {
 	if m == nil {
 		return 0

@@ -240,6 +240,7 @@ type BatchCommandsRequest_Request struct {
 	//	*BatchCommandsRequest_Request_Scan
 	//	*BatchCommandsRequest_Request_Prewrite
 	//	*BatchCommandsRequest_Request_Commit
+	//	*BatchCommandsRequest_Request_Cleanup
 	//	*BatchCommandsRequest_Request_BatchGet
 	//	*BatchCommandsRequest_Request_BatchRollback
 	//	*BatchCommandsRequest_Request_ScanLock
@@ -333,6 +334,15 @@ func (x *BatchCommandsRequest_Request) GetCommit() *kvrpcpb.CommitRequest {
 	if x != nil {
 		if x, ok := x.Cmd.(*BatchCommandsRequest_Request_Commit); ok {
 			return x.Commit
+		}
+	}
+	return nil
+}
+
+func (x *BatchCommandsRequest_Request) GetCleanup() *kvrpcpb.CleanupRequest {
+	if x != nil {
+		if x, ok := x.Cmd.(*BatchCommandsRequest_Request_Cleanup); ok {
+			return x.Cleanup
 		}
 	}
 	return nil
@@ -538,6 +548,10 @@ type BatchCommandsRequest_Request_Commit struct {
 	Commit *kvrpcpb.CommitRequest `protobuf:"bytes,4,opt,name=Commit,proto3,oneof"`
 }
 
+type BatchCommandsRequest_Request_Cleanup struct {
+	Cleanup *kvrpcpb.CleanupRequest `protobuf:"bytes,6,opt,name=Cleanup,proto3,oneof"`
+}
+
 type BatchCommandsRequest_Request_BatchGet struct {
 	BatchGet *kvrpcpb.BatchGetRequest `protobuf:"bytes,7,opt,name=BatchGet,proto3,oneof"`
 }
@@ -626,6 +640,8 @@ func (*BatchCommandsRequest_Request_Prewrite) isBatchCommandsRequest_Request_Cmd
 
 func (*BatchCommandsRequest_Request_Commit) isBatchCommandsRequest_Request_Cmd() {}
 
+func (*BatchCommandsRequest_Request_Cleanup) isBatchCommandsRequest_Request_Cmd() {}
+
 func (*BatchCommandsRequest_Request_BatchGet) isBatchCommandsRequest_Request_Cmd() {}
 
 func (*BatchCommandsRequest_Request_BatchRollback) isBatchCommandsRequest_Request_Cmd() {}
@@ -674,6 +690,7 @@ type BatchCommandsResponse_Response struct {
 	//	*BatchCommandsResponse_Response_Scan
 	//	*BatchCommandsResponse_Response_Prewrite
 	//	*BatchCommandsResponse_Response_Commit
+	//	*BatchCommandsResponse_Response_Cleanup
 	//	*BatchCommandsResponse_Response_BatchGet
 	//	*BatchCommandsResponse_Response_BatchRollback
 	//	*BatchCommandsResponse_Response_ScanLock
@@ -767,6 +784,15 @@ func (x *BatchCommandsResponse_Response) GetCommit() *kvrpcpb.CommitResponse {
 	if x != nil {
 		if x, ok := x.Cmd.(*BatchCommandsResponse_Response_Commit); ok {
 			return x.Commit
+		}
+	}
+	return nil
+}
+
+func (x *BatchCommandsResponse_Response) GetCleanup() *kvrpcpb.CleanupResponse {
+	if x != nil {
+		if x, ok := x.Cmd.(*BatchCommandsResponse_Response_Cleanup); ok {
+			return x.Cleanup
 		}
 	}
 	return nil
@@ -972,6 +998,10 @@ type BatchCommandsResponse_Response_Commit struct {
 	Commit *kvrpcpb.CommitResponse `protobuf:"bytes,4,opt,name=Commit,proto3,oneof"`
 }
 
+type BatchCommandsResponse_Response_Cleanup struct {
+	Cleanup *kvrpcpb.CleanupResponse `protobuf:"bytes,6,opt,name=Cleanup,proto3,oneof"`
+}
+
 type BatchCommandsResponse_Response_BatchGet struct {
 	BatchGet *kvrpcpb.BatchGetResponse `protobuf:"bytes,7,opt,name=BatchGet,proto3,oneof"`
 }
@@ -1060,6 +1090,8 @@ func (*BatchCommandsResponse_Response_Prewrite) isBatchCommandsResponse_Response
 
 func (*BatchCommandsResponse_Response_Commit) isBatchCommandsResponse_Response_Cmd() {}
 
+func (*BatchCommandsResponse_Response_Cleanup) isBatchCommandsResponse_Response_Cmd() {}
+
 func (*BatchCommandsResponse_Response_BatchGet) isBatchCommandsResponse_Response_Cmd() {}
 
 func (*BatchCommandsResponse_Response_BatchRollback) isBatchCommandsResponse_Response_Cmd() {}
@@ -1104,16 +1136,17 @@ var File_ordeal_tikvpb_tikvpb_proto protoreflect.FileDescriptor
 
 const file_ordeal_tikvpb_tikvpb_proto_rawDesc = "" +
 	"\n" +
-	"\x1aordeal/tikvpb/tikvpb.proto\x12\rordeal.tikvpb\x1a\x1cordeal/kvrpcpb/kvrpcpb.proto\"\xb9\x0e\n" +
+	"\x1aordeal/tikvpb/tikvpb.proto\x12\rordeal.tikvpb\x1a\x1cordeal/kvrpcpb/kvrpcpb.proto\"\xf5\x0e\n" +
 	"\x14BatchCommandsRequest\x12G\n" +
 	"\brequests\x18\x01 \x03(\v2+.ordeal.tikvpb.BatchCommandsRequest.RequestR\brequests\x12\x1f\n" +
 	"\vrequest_ids\x18\x02 \x03(\x04R\n" +
-	"requestIds\x1a\xb6\r\n" +
+	"requestIds\x1a\xf2\r\n" +
 	"\aRequest\x12.\n" +
 	"\x03Get\x18\x01 \x01(\v2\x1a.ordeal.kvrpcpb.GetRequestH\x00R\x03Get\x121\n" +
 	"\x04Scan\x18\x02 \x01(\v2\x1b.ordeal.kvrpcpb.ScanRequestH\x00R\x04Scan\x12=\n" +
 	"\bPrewrite\x18\x03 \x01(\v2\x1f.ordeal.kvrpcpb.PrewriteRequestH\x00R\bPrewrite\x127\n" +
-	"\x06Commit\x18\x04 \x01(\v2\x1d.ordeal.kvrpcpb.CommitRequestH\x00R\x06Commit\x12=\n" +
+	"\x06Commit\x18\x04 \x01(\v2\x1d.ordeal.kvrpcpb.CommitRequestH\x00R\x06Commit\x12:\n" +
+	"\aCleanup\x18\x06 \x01(\v2\x1e.ordeal.kvrpcpb.CleanupRequestH\x00R\aCleanup\x12=\n" +
 	"\bBatchGet\x18\a \x01(\v2\x1f.ordeal.kvrpcpb.BatchGetRequestH\x00R\bBatchGet\x12L\n" +
 	"\rBatchRollback\x18\b \x01(\v2$.ordeal.kvrpcpb.BatchRollbackRequestH\x00R\rBatchRollback\x12=\n" +
 	"\bScanLock\x18\t \x01(\v2\x1f.ordeal.kvrpcpb.ScanLockRequestH\x00R\bScanLock\x12F\n" +
@@ -1135,17 +1168,18 @@ const file_ordeal_tikvpb_tikvpb_proto_rawDesc = "" +
 	"\x13CheckSecondaryLocks\x18! \x01(\v2*.ordeal.kvrpcpb.CheckSecondaryLocksRequestH\x00R\x13CheckSecondaryLocks\x12X\n" +
 	"\x11GetHealthFeedback\x18' \x01(\v2(.ordeal.kvrpcpb.GetHealthFeedbackRequestH\x00R\x11GetHealthFeedback\x12A\n" +
 	"\x05Empty\x18\xff\x01 \x01(\v2(.ordeal.tikvpb.BatchCommandsEmptyRequestH\x00R\x05EmptyB\x05\n" +
-	"\x03cmd\"\xa6\x0f\n" +
+	"\x03cmd\"\xe3\x0f\n" +
 	"\x15BatchCommandsResponse\x12K\n" +
 	"\tresponses\x18\x01 \x03(\v2-.ordeal.tikvpb.BatchCommandsResponse.ResponseR\tresponses\x12\x1f\n" +
 	"\vrequest_ids\x18\x02 \x03(\x04R\n" +
 	"requestIds\x12G\n" +
-	"\x0fhealth_feedback\x18\x04 \x01(\v2\x1e.ordeal.kvrpcpb.HealthFeedbackR\x0ehealthFeedback\x1a\xcf\r\n" +
+	"\x0fhealth_feedback\x18\x04 \x01(\v2\x1e.ordeal.kvrpcpb.HealthFeedbackR\x0ehealthFeedback\x1a\x8c\x0e\n" +
 	"\bResponse\x12/\n" +
 	"\x03Get\x18\x01 \x01(\v2\x1b.ordeal.kvrpcpb.GetResponseH\x00R\x03Get\x122\n" +
 	"\x04Scan\x18\x02 \x01(\v2\x1c.ordeal.kvrpcpb.ScanResponseH\x00R\x04Scan\x12>\n" +
 	"\bPrewrite\x18\x03 \x01(\v2 .ordeal.kvrpcpb.PrewriteResponseH\x00R\bPrewrite\x128\n" +
-	"\x06Commit\x18\x04 \x01(\v2\x1e.ordeal.kvrpcpb.CommitResponseH\x00R\x06Commit\x12>\n" +
+	"\x06Commit\x18\x04 \x01(\v2\x1e.ordeal.kvrpcpb.CommitResponseH\x00R\x06Commit\x12;\n" +
+	"\aCleanup\x18\x06 \x01(\v2\x1f.ordeal.kvrpcpb.CleanupResponseH\x00R\aCleanup\x12>\n" +
 	"\bBatchGet\x18\a \x01(\v2 .ordeal.kvrpcpb.BatchGetResponseH\x00R\bBatchGet\x12M\n" +
 	"\rBatchRollback\x18\b \x01(\v2%.ordeal.kvrpcpb.BatchRollbackResponseH\x00R\rBatchRollback\x12>\n" +
 	"\bScanLock\x18\t \x01(\v2 .ordeal.kvrpcpb.ScanLockResponseH\x00R\bScanLock\x12G\n" +
@@ -1171,7 +1205,7 @@ const file_ordeal_tikvpb_tikvpb_proto_rawDesc = "" +
 	"\x19BatchCommandsEmptyRequest\x12\x17\n" +
 	"\atest_id\x18\x01 \x01(\x04R\x06testIdJ\x04\b\x02\x10\x03\"5\n" +
 	"\x1aBatchCommandsEmptyResponse\x12\x17\n" +
-	"\atest_id\x18\x01 \x01(\x04R\x06testId2\x80\x13\n" +
+	"\atest_id\x18\x01 \x01(\x04R\x06testId2\xd0\x13\n" +
 	"\x04Tikv\x12B\n" +
 	"\x05KvGet\x12\x1a.ordeal.kvrpcpb.GetRequest\x1a\x1b.ordeal.kvrpcpb.GetResponse\"\x00\x12E\n" +
 	"\x06KvScan\x12\x1b.ordeal.kvrpcpb.ScanRequest\x1a\x1c.ordeal.kvrpcpb.ScanResponse\"\x00\x12Q\n" +
@@ -1182,7 +1216,8 @@ const file_ordeal_tikvpb_tikvpb_proto_rawDesc = "" +
 	"\x0eKvTxnHeartBeat\x12#.ordeal.kvrpcpb.TxnHeartBeatRequest\x1a$.ordeal.kvrpcpb.TxnHeartBeatResponse\"\x00\x12r\n" +
 	"\x15KvCheckSecondaryLocks\x12*.ordeal.kvrpcpb.CheckSecondaryLocksRequest\x1a+.ordeal.kvrpcpb.CheckSecondaryLocksResponse\"\x00\x12c\n" +
 	"\x10KvCheckTxnStatus\x12%.ordeal.kvrpcpb.CheckTxnStatusRequest\x1a&.ordeal.kvrpcpb.CheckTxnStatusResponse\"\x00\x12K\n" +
-	"\bKvCommit\x12\x1d.ordeal.kvrpcpb.CommitRequest\x1a\x1e.ordeal.kvrpcpb.CommitResponse\"\x00\x12Q\n" +
+	"\bKvCommit\x12\x1d.ordeal.kvrpcpb.CommitRequest\x1a\x1e.ordeal.kvrpcpb.CommitResponse\"\x00\x12N\n" +
+	"\tKvCleanup\x12\x1e.ordeal.kvrpcpb.CleanupRequest\x1a\x1f.ordeal.kvrpcpb.CleanupResponse\"\x00\x12Q\n" +
 	"\n" +
 	"KvBatchGet\x12\x1f.ordeal.kvrpcpb.BatchGetRequest\x1a .ordeal.kvrpcpb.BatchGetResponse\"\x00\x12`\n" +
 	"\x0fKvBatchRollback\x12$.ordeal.kvrpcpb.BatchRollbackRequest\x1a%.ordeal.kvrpcpb.BatchRollbackResponse\"\x00\x12Q\n" +
@@ -1229,56 +1264,58 @@ var file_ordeal_tikvpb_tikvpb_proto_goTypes = []any{
 	(*kvrpcpb.ScanRequest)(nil),                 // 8: ordeal.kvrpcpb.ScanRequest
 	(*kvrpcpb.PrewriteRequest)(nil),             // 9: ordeal.kvrpcpb.PrewriteRequest
 	(*kvrpcpb.CommitRequest)(nil),               // 10: ordeal.kvrpcpb.CommitRequest
-	(*kvrpcpb.BatchGetRequest)(nil),             // 11: ordeal.kvrpcpb.BatchGetRequest
-	(*kvrpcpb.BatchRollbackRequest)(nil),        // 12: ordeal.kvrpcpb.BatchRollbackRequest
-	(*kvrpcpb.ScanLockRequest)(nil),             // 13: ordeal.kvrpcpb.ScanLockRequest
-	(*kvrpcpb.ResolveLockRequest)(nil),          // 14: ordeal.kvrpcpb.ResolveLockRequest
-	(*kvrpcpb.DeleteRangeRequest)(nil),          // 15: ordeal.kvrpcpb.DeleteRangeRequest
-	(*kvrpcpb.RawGetRequest)(nil),               // 16: ordeal.kvrpcpb.RawGetRequest
-	(*kvrpcpb.RawBatchGetRequest)(nil),          // 17: ordeal.kvrpcpb.RawBatchGetRequest
-	(*kvrpcpb.RawPutRequest)(nil),               // 18: ordeal.kvrpcpb.RawPutRequest
-	(*kvrpcpb.RawBatchPutRequest)(nil),          // 19: ordeal.kvrpcpb.RawBatchPutRequest
-	(*kvrpcpb.RawDeleteRequest)(nil),            // 20: ordeal.kvrpcpb.RawDeleteRequest
-	(*kvrpcpb.RawBatchDeleteRequest)(nil),       // 21: ordeal.kvrpcpb.RawBatchDeleteRequest
-	(*kvrpcpb.RawScanRequest)(nil),              // 22: ordeal.kvrpcpb.RawScanRequest
-	(*kvrpcpb.RawDeleteRangeRequest)(nil),       // 23: ordeal.kvrpcpb.RawDeleteRangeRequest
-	(*kvrpcpb.PessimisticLockRequest)(nil),      // 24: ordeal.kvrpcpb.PessimisticLockRequest
-	(*kvrpcpb.PessimisticRollbackRequest)(nil),  // 25: ordeal.kvrpcpb.PessimisticRollbackRequest
-	(*kvrpcpb.CheckTxnStatusRequest)(nil),       // 26: ordeal.kvrpcpb.CheckTxnStatusRequest
-	(*kvrpcpb.TxnHeartBeatRequest)(nil),         // 27: ordeal.kvrpcpb.TxnHeartBeatRequest
-	(*kvrpcpb.CheckSecondaryLocksRequest)(nil),  // 28: ordeal.kvrpcpb.CheckSecondaryLocksRequest
-	(*kvrpcpb.GetHealthFeedbackRequest)(nil),    // 29: ordeal.kvrpcpb.GetHealthFeedbackRequest
-	(*kvrpcpb.GetResponse)(nil),                 // 30: ordeal.kvrpcpb.GetResponse
-	(*kvrpcpb.ScanResponse)(nil),                // 31: ordeal.kvrpcpb.ScanResponse
-	(*kvrpcpb.PrewriteResponse)(nil),            // 32: ordeal.kvrpcpb.PrewriteResponse
-	(*kvrpcpb.CommitResponse)(nil),              // 33: ordeal.kvrpcpb.CommitResponse
-	(*kvrpcpb.BatchGetResponse)(nil),            // 34: ordeal.kvrpcpb.BatchGetResponse
-	(*kvrpcpb.BatchRollbackResponse)(nil),       // 35: ordeal.kvrpcpb.BatchRollbackResponse
-	(*kvrpcpb.ScanLockResponse)(nil),            // 36: ordeal.kvrpcpb.ScanLockResponse
-	(*kvrpcpb.ResolveLockResponse)(nil),         // 37: ordeal.kvrpcpb.ResolveLockResponse
-	(*kvrpcpb.DeleteRangeResponse)(nil),         // 38: ordeal.kvrpcpb.DeleteRangeResponse
-	(*kvrpcpb.RawGetResponse)(nil),              // 39: ordeal.kvrpcpb.RawGetResponse
-	(*kvrpcpb.RawBatchGetResponse)(nil),         // 40: ordeal.kvrpcpb.RawBatchGetResponse
-	(*kvrpcpb.RawPutResponse)(nil),              // 41: ordeal.kvrpcpb.RawPutResponse
-	(*kvrpcpb.RawBatchPutResponse)(nil),         // 42: ordeal.kvrpcpb.RawBatchPutResponse
-	(*kvrpcpb.RawDeleteResponse)(nil),           // 43: ordeal.kvrpcpb.RawDeleteResponse
-	(*kvrpcpb.RawBatchDeleteResponse)(nil),      // 44: ordeal.kvrpcpb.RawBatchDeleteResponse
-	(*kvrpcpb.RawScanResponse)(nil),             // 45: ordeal.kvrpcpb.RawScanResponse
-	(*kvrpcpb.RawDeleteRangeResponse)(nil),      // 46: ordeal.kvrpcpb.RawDeleteRangeResponse
-	(*kvrpcpb.PessimisticLockResponse)(nil),     // 47: ordeal.kvrpcpb.PessimisticLockResponse
-	(*kvrpcpb.PessimisticRollbackResponse)(nil), // 48: ordeal.kvrpcpb.PessimisticRollbackResponse
-	(*kvrpcpb.CheckTxnStatusResponse)(nil),      // 49: ordeal.kvrpcpb.CheckTxnStatusResponse
-	(*kvrpcpb.TxnHeartBeatResponse)(nil),        // 50: ordeal.kvrpcpb.TxnHeartBeatResponse
-	(*kvrpcpb.CheckSecondaryLocksResponse)(nil), // 51: ordeal.kvrpcpb.CheckSecondaryLocksResponse
-	(*kvrpcpb.GetHealthFeedbackResponse)(nil),   // 52: ordeal.kvrpcpb.GetHealthFeedbackResponse
-	(*kvrpcpb.SplitRegionRequest)(nil),          // 53: ordeal.kvrpcpb.SplitRegionRequest
-	(*kvrpcpb.RawGetKeyTTLRequest)(nil),         // 54: ordeal.kvrpcpb.RawGetKeyTTLRequest
-	(*kvrpcpb.RawChecksumRequest)(nil),          // 55: ordeal.kvrpcpb.RawChecksumRequest
-	(*kvrpcpb.RawCASRequest)(nil),               // 56: ordeal.kvrpcpb.RawCASRequest
-	(*kvrpcpb.SplitRegionResponse)(nil),         // 57: ordeal.kvrpcpb.SplitRegionResponse
-	(*kvrpcpb.RawGetKeyTTLResponse)(nil),        // 58: ordeal.kvrpcpb.RawGetKeyTTLResponse
-	(*kvrpcpb.RawChecksumResponse)(nil),         // 59: ordeal.kvrpcpb.RawChecksumResponse
-	(*kvrpcpb.RawCASResponse)(nil),              // 60: ordeal.kvrpcpb.RawCASResponse
+	(*kvrpcpb.CleanupRequest)(nil),              // 11: ordeal.kvrpcpb.CleanupRequest
+	(*kvrpcpb.BatchGetRequest)(nil),             // 12: ordeal.kvrpcpb.BatchGetRequest
+	(*kvrpcpb.BatchRollbackRequest)(nil),        // 13: ordeal.kvrpcpb.BatchRollbackRequest
+	(*kvrpcpb.ScanLockRequest)(nil),             // 14: ordeal.kvrpcpb.ScanLockRequest
+	(*kvrpcpb.ResolveLockRequest)(nil),          // 15: ordeal.kvrpcpb.ResolveLockRequest
+	(*kvrpcpb.DeleteRangeRequest)(nil),          // 16: ordeal.kvrpcpb.DeleteRangeRequest
+	(*kvrpcpb.RawGetRequest)(nil),               // 17: ordeal.kvrpcpb.RawGetRequest
+	(*kvrpcpb.RawBatchGetRequest)(nil),          // 18: ordeal.kvrpcpb.RawBatchGetRequest
+	(*kvrpcpb.RawPutRequest)(nil),               // 19: ordeal.kvrpcpb.RawPutRequest
+	(*kvrpcpb.RawBatchPutRequest)(nil),          // 20: ordeal.kvrpcpb.RawBatchPutRequest
+	(*kvrpcpb.RawDeleteRequest)(nil),            // 21: ordeal.kvrpcpb.RawDeleteRequest
+	(*kvrpcpb.RawBatchDeleteRequest)(nil),       // 22: ordeal.kvrpcpb.RawBatchDeleteRequest
+	(*kvrpcpb.RawScanRequest)(nil),              // 23: ordeal.kvrpcpb.RawScanRequest
+	(*kvrpcpb.RawDeleteRangeRequest)(nil),       // 24: ordeal.kvrpcpb.RawDeleteRangeRequest
+	(*kvrpcpb.PessimisticLockRequest)(nil),      // 25: ordeal.kvrpcpb.PessimisticLockRequest
+	(*kvrpcpb.PessimisticRollbackRequest)(nil),  // 26: ordeal.kvrpcpb.PessimisticRollbackRequest
+	(*kvrpcpb.CheckTxnStatusRequest)(nil),       // 27: ordeal.kvrpcpb.CheckTxnStatusRequest
+	(*kvrpcpb.TxnHeartBeatRequest)(nil),         // 28: ordeal.kvrpcpb.TxnHeartBeatRequest
+	(*kvrpcpb.CheckSecondaryLocksRequest)(nil),  // 29: ordeal.kvrpcpb.CheckSecondaryLocksRequest
+	(*kvrpcpb.GetHealthFeedbackRequest)(nil),    // 30: ordeal.kvrpcpb.GetHealthFeedbackRequest
+	(*kvrpcpb.GetResponse)(nil),                 // 31: ordeal.kvrpcpb.GetResponse
+	(*kvrpcpb.ScanResponse)(nil),                // 32: ordeal.kvrpcpb.ScanResponse
+	(*kvrpcpb.PrewriteResponse)(nil),            // 33: ordeal.kvrpcpb.PrewriteResponse
+	(*kvrpcpb.CommitResponse)(nil),              // 34: ordeal.kvrpcpb.CommitResponse
+	(*kvrpcpb.CleanupResponse)(nil),             // 35: ordeal.kvrpcpb.CleanupResponse
+	(*kvrpcpb.BatchGetResponse)(nil),            // 36: ordeal.kvrpcpb.BatchGetResponse
+	(*kvrpcpb.BatchRollbackResponse)(nil),       // 37: ordeal.kvrpcpb.BatchRollbackResponse
+	(*kvrpcpb.ScanLockResponse)(nil),            // 38: ordeal.kvrpcpb.ScanLockResponse
+	(*kvrpcpb.ResolveLockResponse)(nil),         // 39: ordeal.kvrpcpb.ResolveLockResponse
+	(*kvrpcpb.DeleteRangeResponse)(nil),         // 40: ordeal.kvrpcpb.DeleteRangeResponse
+	(*kvrpcpb.RawGetResponse)(nil),              // 41: ordeal.kvrpcpb.RawGetResponse
+	(*kvrpcpb.RawBatchGetResponse)(nil),         // 42: ordeal.kvrpcpb.RawBatchGetResponse
+	(*kvrpcpb.RawPutResponse)(nil),              // 43: ordeal.kvrpcpb.RawPutResponse
+	(*kvrpcpb.RawBatchPutResponse)(nil),         // 44: ordeal.kvrpcpb.RawBatchPutResponse
+	(*kvrpcpb.RawDeleteResponse)(nil),           // 45: ordeal.kvrpcpb.RawDeleteResponse
+	(*kvrpcpb.RawBatchDeleteResponse)(nil),      // 46: ordeal.kvrpcpb.RawBatchDeleteResponse
+	(*kvrpcpb.RawScanResponse)(nil),             // 47: ordeal.kvrpcpb.RawScanResponse
+	(*kvrpcpb.RawDeleteRangeResponse)(nil),      // 48: ordeal.kvrpcpb.RawDeleteRangeResponse
+	(*kvrpcpb.PessimisticLockResponse)(nil),     // 49: ordeal.kvrpcpb.PessimisticLockResponse
+	(*kvrpcpb.PessimisticRollbackResponse)(nil), // 50: ordeal.kvrpcpb.PessimisticRollbackResponse
+	(*kvrpcpb.CheckTxnStatusResponse)(nil),      // 51: ordeal.kvrpcpb.CheckTxnStatusResponse
+	(*kvrpcpb.TxnHeartBeatResponse)(nil),        // 52: ordeal.kvrpcpb.TxnHeartBeatResponse
+	(*kvrpcpb.CheckSecondaryLocksResponse)(nil), // 53: ordeal.kvrpcpb.CheckSecondaryLocksResponse
+	(*kvrpcpb.GetHealthFeedbackResponse)(nil),   // 54: ordeal.kvrpcpb.GetHealthFeedbackResponse
+	(*kvrpcpb.SplitRegionRequest)(nil),          // 55: ordeal.kvrpcpb.SplitRegionRequest
+	(*kvrpcpb.RawGetKeyTTLRequest)(nil),         // 56: ordeal.kvrpcpb.RawGetKeyTTLRequest
+	(*kvrpcpb.RawChecksumRequest)(nil),          // 57: ordeal.kvrpcpb.RawChecksumRequest
+	(*kvrpcpb.RawCASRequest)(nil),               // 58: ordeal.kvrpcpb.RawCASRequest
+	(*kvrpcpb.SplitRegionResponse)(nil),         // 59: ordeal.kvrpcpb.SplitRegionResponse
+	(*kvrpcpb.RawGetKeyTTLResponse)(nil),        // 60: ordeal.kvrpcpb.RawGetKeyTTLResponse
+	(*kvrpcpb.RawChecksumResponse)(nil),         // 61: ordeal.kvrpcpb.RawChecksumResponse
+	(*kvrpcpb.RawCASResponse)(nil),              // 62: ordeal.kvrpcpb.RawCASResponse
 }
 var file_ordeal_tikvpb_tikvpb_proto_depIdxs = []int32{
 	4,  // 0: ordeal.tikvpb.BatchCommandsRequest.requests:type_name -> ordeal.tikvpb.BatchCommandsRequest.Request
@@ -1288,109 +1325,113 @@ var file_ordeal_tikvpb_tikvpb_proto_depIdxs = []int32{
 	8,  // 4: ordeal.tikvpb.BatchCommandsRequest.Request.Scan:type_name -> ordeal.kvrpcpb.ScanRequest
 	9,  // 5: ordeal.tikvpb.BatchCommandsRequest.Request.Prewrite:type_name -> ordeal.kvrpcpb.PrewriteRequest
 	10, // 6: ordeal.tikvpb.BatchCommandsRequest.Request.Commit:type_name -> ordeal.kvrpcpb.CommitRequest
-	11, // 7: ordeal.tikvpb.BatchCommandsRequest.Request.BatchGet:type_name -> ordeal.kvrpcpb.BatchGetRequest
-	12, // 8: ordeal.tikvpb.BatchCommandsRequest.Request.BatchRollback:type_name -> ordeal.kvrpcpb.BatchRollbackRequest
-	13, // 9: ordeal.tikvpb.BatchCommandsRequest.Request.ScanLock:type_name -> ordeal.kvrpcpb.ScanLockRequest
-	14, // 10: ordeal.tikvpb.BatchCommandsRequest.Request.ResolveLock:type_name -> ordeal.kvrpcpb.ResolveLockRequest
-	15, // 11: ordeal.tikvpb.BatchCommandsRequest.Request.DeleteRange:type_name -> ordeal.kvrpcpb.DeleteRangeRequest
-	16, // 12: ordeal.tikvpb.BatchCommandsRequest.Request.RawGet:type_name -> ordeal.kvrpcpb.RawGetRequest
-	17, // 13: ordeal.tikvpb.BatchCommandsRequest.Request.RawBatchGet:type_name -> ordeal.kvrpcpb.RawBatchGetRequest
-	18, // 14: ordeal.tikvpb.BatchCommandsRequest.Request.RawPut:type_name -> ordeal.kvrpcpb.RawPutRequest
-	19, // 15: ordeal.tikvpb.BatchCommandsRequest.Request.RawBatchPut:type_name -> ordeal.kvrpcpb.RawBatchPutRequest
-	20, // 16: ordeal.tikvpb.BatchCommandsRequest.Request.RawDelete:type_name -> ordeal.kvrpcpb.RawDeleteRequest
-	21, // 17: ordeal.tikvpb.BatchCommandsRequest.Request.RawBatchDelete:type_name -> ordeal.kvrpcpb.RawBatchDeleteRequest
-	22, // 18: ordeal.tikvpb.BatchCommandsRequest.Request.RawScan:type_name -> ordeal.kvrpcpb.RawScanRequest
-	23, // 19: ordeal.tikvpb.BatchCommandsRequest.Request.RawDeleteRange:type_name -> ordeal.kvrpcpb.RawDeleteRangeRequest
-	24, // 20: ordeal.tikvpb.BatchCommandsRequest.Request.PessimisticLock:type_name -> ordeal.kvrpcpb.PessimisticLockRequest
-	25, // 21: ordeal.tikvpb.BatchCommandsRequest.Request.PessimisticRollback:type_name -> ordeal.kvrpcpb.PessimisticRollbackRequest
-	26, // 22: ordeal.tikvpb.BatchCommandsRequest.Request.CheckTxnStatus:type_name -> ordeal.kvrpcpb.CheckTxnStatusRequest
-	27, // 23: ordeal.tikvpb.BatchCommandsRequest.Request.TxnHeartBeat:type_name -> ordeal.kvrpcpb.TxnHeartBeatRequest
-	28, // 24: ordeal.tikvpb.BatchCommandsRequest.Request.CheckSecondaryLocks:type_name -> ordeal.kvrpcpb.CheckSecondaryLocksRequest
-	29, // 25: ordeal.tikvpb.BatchCommandsRequest.Request.GetHealthFeedback:type_name -> ordeal.kvrpcpb.GetHealthFeedbackRequest
-	2,  // 26: ordeal.tikvpb.BatchCommandsRequest.Request.Empty:type_name -> ordeal.tikvpb.BatchCommandsEmptyRequest
-	30, // 27: ordeal.tikvpb.BatchCommandsResponse.Response.Get:type_name -> ordeal.kvrpcpb.GetResponse
-	31, // 28: ordeal.tikvpb.BatchCommandsResponse.Response.Scan:type_name -> ordeal.kvrpcpb.ScanResponse
-	32, // 29: ordeal.tikvpb.BatchCommandsResponse.Response.Prewrite:type_name -> ordeal.kvrpcpb.PrewriteResponse
-	33, // 30: ordeal.tikvpb.BatchCommandsResponse.Response.Commit:type_name -> ordeal.kvrpcpb.CommitResponse
-	34, // 31: ordeal.tikvpb.BatchCommandsResponse.Response.BatchGet:type_name -> ordeal.kvrpcpb.BatchGetResponse
-	35, // 32: ordeal.tikvpb.BatchCommandsResponse.Response.BatchRollback:type_name -> ordeal.kvrpcpb.BatchRollbackResponse
-	36, // 33: ordeal.tikvpb.BatchCommandsResponse.Response.ScanLock:type_name -> ordeal.kvrpcpb.ScanLockResponse
-	37, // 34: ordeal.tikvpb.BatchCommandsResponse.Response.ResolveLock:type_name -> ordeal.kvrpcpb.ResolveLockResponse
-	38, // 35: ordeal.tikvpb.BatchCommandsResponse.Response.DeleteRange:type_name -> ordeal.kvrpcpb.DeleteRangeResponse
-	39, // 36: ordeal.tikvpb.BatchCommandsResponse.Response.RawGet:type_name -> ordeal.kvrpcpb.RawGetResponse
-	40, // 37: ordeal.tikvpb.BatchCommandsResponse.Response.RawBatchGet:type_name -> ordeal.kvrpcpb.RawBatchGetResponse
-	41, // 38: ordeal.tikvpb.BatchCommandsResponse.Response.RawPut:type_name -> ordeal.kvrpcpb.RawPutResponse
-	42, // 39: ordeal.tikvpb.BatchCommandsResponse.Response.RawBatchPut:type_name -> ordeal.kvrpcpb.RawBatchPutResponse
-	43, // 40: ordeal.tikvpb.BatchCommandsResponse.Response.RawDelete:type_name -> ordeal.kvrpcpb.RawDeleteResponse
-	44, // 41: ordeal.tikvpb.BatchCommandsResponse.Response.RawBatchDelete:type_name -> ordeal.kvrpcpb.RawBatchDeleteResponse
-	45, // 42: ordeal.tikvpb.BatchCommandsResponse.Response.RawScan:type_name -> ordeal.kvrpcpb.RawScanResponse
-	46, // 43: ordeal.tikvpb.BatchCommandsResponse.Response.RawDeleteRange:type_name -> ordeal.kvrpcpb.RawDeleteRangeResponse
-	47, // 44: ordeal.tikvpb.BatchCommandsResponse.Response.PessimisticLock:type_name -> ordeal.kvrpcpb.PessimisticLockResponse
-	48, // 45: ordeal.tikvpb.BatchCommandsResponse.Response.PessimisticRollback:type_name -> ordeal.kvrpcpb.PessimisticRollbackResponse
-	49, // 46: ordeal.tikvpb.BatchCommandsResponse.Response.CheckTxnStatus:type_name -> ordeal.kvrpcpb.CheckTxnStatusResponse
-	50, // 47: ordeal.tikvpb.BatchCommandsResponse.Response.TxnHeartBeat:type_name -> ordeal.kvrpcpb.TxnHeartBeatResponse
-	51, // 48: ordeal.tikvpb.BatchCommandsResponse.Response.CheckSecondaryLocks:type_name -> ordeal.kvrpcpb.CheckSecondaryLocksResponse
-	52, // 49: ordeal.tikvpb.BatchCommandsResponse.Response.GetHealthFeedback:type_name -> ordeal.kvrpcpb.GetHealthFeedbackResponse
-	3,  // 50: ordeal.tikvpb.BatchCommandsResponse.Response.Empty:type_name -> ordeal.tikvpb.BatchCommandsEmptyResponse
-	7,  // 51: ordeal.tikvpb.Tikv.KvGet:input_type -> ordeal.kvrpcpb.GetRequest
-	8,  // 52: ordeal.tikvpb.Tikv.KvScan:input_type -> ordeal.kvrpcpb.ScanRequest
-	9,  // 53: ordeal.tikvpb.Tikv.KvPrewrite:input_type -> ordeal.kvrpcpb.PrewriteRequest
-	24, // 54: ordeal.tikvpb.Tikv.KvPessimisticLock:input_type -> ordeal.kvrpcpb.PessimisticLockRequest
-	25, // 55: ordeal.tikvpb.Tikv.KVPessimisticRollback:input_type -> ordeal.kvrpcpb.PessimisticRollbackRequest
-	27, // 56: ordeal.tikvpb.Tikv.KvTxnHeartBeat:input_type -> ordeal.kvrpcpb.TxnHeartBeatRequest
-	28, // 57: ordeal.tikvpb.Tikv.KvCheckSecondaryLocks:input_type -> ordeal.kvrpcpb.CheckSecondaryLocksRequest
-	26, // 58: ordeal.tikvpb.Tikv.KvCheckTxnStatus:input_type -> ordeal.kvrpcpb.CheckTxnStatusRequest
-	10, // 59: ordeal.tikvpb.Tikv.KvCommit:input_type -> ordeal.kvrpcpb.CommitRequest
-	11, // 60: ordeal.tikvpb.Tikv.KvBatchGet:input_type -> ordeal.kvrpcpb.BatchGetRequest
-	12, // 61: ordeal.tikvpb.Tikv.KvBatchRollback:input_type -> ordeal.kvrpcpb.BatchRollbackRequest
-	13, // 62: ordeal.tikvpb.Tikv.KvScanLock:input_type -> ordeal.kvrpcpb.ScanLockRequest
-	14, // 63: ordeal.tikvpb.Tikv.KvResolveLock:input_type -> ordeal.kvrpcpb.ResolveLockRequest
-	15, // 64: ordeal.tikvpb.Tikv.KvDeleteRange:input_type -> ordeal.kvrpcpb.DeleteRangeRequest
-	53, // 65: ordeal.tikvpb.Tikv.SplitRegion:input_type -> ordeal.kvrpcpb.SplitRegionRequest
-	16, // 66: ordeal.tikvpb.Tikv.RawGet:input_type -> ordeal.kvrpcpb.RawGetRequest
-	17, // 67: ordeal.tikvpb.Tikv.RawBatchGet:input_type -> ordeal.kvrpcpb.RawBatchGetRequest
-	18, // 68: ordeal.tikvpb.Tikv.RawPut:input_type -> ordeal.kvrpcpb.RawPutRequest
-	19, // 69: ordeal.tikvpb.Tikv.RawBatchPut:input_type -> ordeal.kvrpcpb.RawBatchPutRequest
-	20, // 70: ordeal.tikvpb.Tikv.RawDelete:input_type -> ordeal.kvrpcpb.RawDeleteRequest
-	21, // 71: ordeal.tikvpb.Tikv.RawBatchDelete:input_type -> ordeal.kvrpcpb.RawBatchDeleteRequest
-	22, // 72: ordeal.tikvpb.Tikv.RawScan:input_type -> ordeal.kvrpcpb.RawScanRequest
-	23, // 73: ordeal.tikvpb.Tikv.RawDeleteRange:input_type -> ordeal.kvrpcpb.RawDeleteRangeRequest
-	54, // 74: ordeal.tikvpb.Tikv.RawGetKeyTTL:input_type -> ordeal.kvrpcpb.RawGetKeyTTLRequest
-	55, // 75: ordeal.tikvpb.Tikv.RawChecksum:input_type -> ordeal.kvrpcpb.RawChecksumRequest
-	56, // 76: ordeal.tikvpb.Tikv.RawCompareAndSwap:input_type -> ordeal.kvrpcpb.RawCASRequest
-	0,  // 77: ordeal.tikvpb.Tikv.BatchCommands:input_type -> ordeal.tikvpb.BatchCommandsRequest
-	30, // 78: ordeal.tikvpb.Tikv.KvGet:output_type -> ordeal.kvrpcpb.GetResponse
-	31, // 79: ordeal.tikvpb.Tikv.KvScan:output_type -> ordeal.kvrpcpb.ScanResponse
-	32, // 80: ordeal.tikvpb.Tikv.KvPrewrite:output_type -> ordeal.kvrpcpb.PrewriteResponse
-	47, // 81: ordeal.tikvpb.Tikv.KvPessimisticLock:output_type -> ordeal.kvrpcpb.PessimisticLockResponse
-	48, // 82: ordeal.tikvpb.Tikv.KVPessimisticRollback:output_type -> ordeal.kvrpcpb.PessimisticRollbackResponse
-	50, // 83: ordeal.tikvpb.Tikv.KvTxnHeartBeat:output_type -> ordeal.kvrpcpb.TxnHeartBeatResponse
-	51, // 84: ordeal.tikvpb.Tikv.KvCheckSecondaryLocks:output_type -> ordeal.kvrpcpb.CheckSecondaryLocksResponse
-	49, // 85: ordeal.tikvpb.Tikv.KvCheckTxnStatus:output_type -> ordeal.kvrpcpb.CheckTxnStatusResponse
-	33, // 86: ordeal.tikvpb.Tikv.KvCommit:output_type -> ordeal.kvrpcpb.CommitResponse
-	34, // 87: ordeal.tikvpb.Tikv.KvBatchGet:output_type -> ordeal.kvrpcpb.BatchGetResponse
-	35, // 88: ordeal.tikvpb.Tikv.KvBatchRollback:output_type -> ordeal.kvrpcpb.BatchRollbackResponse
-	36, // 89: ordeal.tikvpb.Tikv.KvScanLock:output_type -> ordeal.kvrpcpb.ScanLockResponse
-	37, // 90: ordeal.tikvpb.Tikv.KvResolveLock:output_type -> ordeal.kvrpcpb.ResolveLockResponse
-	38, // 91: ordeal.tikvpb.Tikv.KvDeleteRange:output_type -> ordeal.kvrpcpb.DeleteRangeResponse
-	57, // 92: ordeal.tikvpb.Tikv.SplitRegion:output_type -> ordeal.kvrpcpb.SplitRegionResponse
-	39, // 93: ordeal.tikvpb.Tikv.RawGet:output_type -> ordeal.kvrpcpb.RawGetResponse
-	40, // 94: ordeal.tikvpb.Tikv.RawBatchGet:output_type -> ordeal.kvrpcpb.RawBatchGetResponse
-	41, // 95: ordeal.tikvpb.Tikv.RawPut:output_type -> ordeal.kvrpcpb.RawPutResponse
-	42, // 96: ordeal.tikvpb.Tikv.RawBatchPut:output_type -> ordeal.kvrpcpb.RawBatchPutResponse
-	43, // 97: ordeal.tikvpb.Tikv.RawDelete:output_type -> ordeal.kvrpcpb.RawDeleteResponse
-	44, // 98: ordeal.tikvpb.Tikv.RawBatchDelete:output_type -> ordeal.kvrpcpb.RawBatchDeleteResponse
-	45, // 99: ordeal.tikvpb.Tikv.RawScan:output_type -> ordeal.kvrpcpb.RawScanResponse
-	46, // 100: ordeal.tikvpb.Tikv.RawDeleteRange:output_type -> ordeal.kvrpcpb.RawDeleteRangeResponse
-	58, // 101: ordeal.tikvpb.Tikv.RawGetKeyTTL:output_type -> ordeal.kvrpcpb.RawGetKeyTTLResponse
-	59, // 102: ordeal.tikvpb.Tikv.RawChecksum:output_type -> ordeal.kvrpcpb.RawChecksumResponse
-	60, // 103: ordeal.tikvpb.Tikv.RawCompareAndSwap:output_type -> ordeal.kvrpcpb.RawCASResponse
-	1,  // 104: ordeal.tikvpb.Tikv.BatchCommands:output_type -> ordeal.tikvpb.BatchCommandsResponse
-	78, // [78:105] is the sub-list for method output_type
-	51, // [51:78] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	11, // 7: ordeal.tikvpb.BatchCommandsRequest.Request.Cleanup:type_name -> ordeal.kvrpcpb.CleanupRequest
+	12, // 8: ordeal.tikvpb.BatchCommandsRequest.Request.BatchGet:type_name -> ordeal.kvrpcpb.BatchGetRequest
+	13, // 9: ordeal.tikvpb.BatchCommandsRequest.Request.BatchRollback:type_name -> ordeal.kvrpcpb.BatchRollbackRequest
+	14, // 10: ordeal.tikvpb.BatchCommandsRequest.Request.ScanLock:type_name -> ordeal.kvrpcpb.ScanLockRequest
+	15, // 11: ordeal.tikvpb.BatchCommandsRequest.Request.ResolveLock:type_name -> ordeal.kvrpcpb.ResolveLockRequest
+	16, // 12: ordeal.tikvpb.BatchCommandsRequest.Request.DeleteRange:type_name -> ordeal.kvrpcpb.DeleteRangeRequest
+	17, // 13: ordeal.tikvpb.BatchCommandsRequest.Request.RawGet:type_name -> ordeal.kvrpcpb.RawGetRequest
+	18, // 14: ordeal.tikvpb.BatchCommandsRequest.Request.RawBatchGet:type_name -> ordeal.kvrpcpb.RawBatchGetRequest
+	19, // 15: ordeal.tikvpb.BatchCommandsRequest.Request.RawPut:type_name -> ordeal.kvrpcpb.RawPutRequest
+	20, // 16: ordeal.tikvpb.BatchCommandsRequest.Request.RawBatchPut:type_name -> ordeal.kvrpcpb.RawBatchPutRequest
+	21, // 17: ordeal.tikvpb.BatchCommandsRequest.Request.RawDelete:type_name -> ordeal.kvrpcpb.RawDeleteRequest
+	22, // 18: ordeal.tikvpb.BatchCommandsRequest.Request.RawBatchDelete:type_name -> ordeal.kvrpcpb.RawBatchDeleteRequest
+	23, // 19: ordeal.tikvpb.BatchCommandsRequest.Request.RawScan:type_name -> ordeal.kvrpcpb.RawScanRequest
+	24, // 20: ordeal.tikvpb.BatchCommandsRequest.Request.RawDeleteRange:type_name -> ordeal.kvrpcpb.RawDeleteRangeRequest
+	25, // 21: ordeal.tikvpb.BatchCommandsRequest.Request.PessimisticLock:type_name -> ordeal.kvrpcpb.PessimisticLockRequest
+	26, // 22: ordeal.tikvpb.BatchCommandsRequest.Request.PessimisticRollback:type_name -> ordeal.kvrpcpb.PessimisticRollbackRequest
+	27, // 23: ordeal.tikvpb.BatchCommandsRequest.Request.CheckTxnStatus:type_name -> ordeal.kvrpcpb.CheckTxnStatusRequest
+	28, // 24: ordeal.tikvpb.BatchCommandsRequest.Request.TxnHeartBeat:type_name -> ordeal.kvrpcpb.TxnHeartBeatRequest
+	29, // 25: ordeal.tikvpb.BatchCommandsRequest.Request.CheckSecondaryLocks:type_name -> ordeal.kvrpcpb.CheckSecondaryLocksRequest
+	30, // 26: ordeal.tikvpb.BatchCommandsRequest.Request.GetHealthFeedback:type_name -> ordeal.kvrpcpb.GetHealthFeedbackRequest
+	2,  // 27: ordeal.tikvpb.BatchCommandsRequest.Request.Empty:type_name -> ordeal.tikvpb.BatchCommandsEmptyRequest
+	31, // 28: ordeal.tikvpb.BatchCommandsResponse.Response.Get:type_name -> ordeal.kvrpcpb.GetResponse
+	32, // 29: ordeal.tikvpb.BatchCommandsResponse.Response.Scan:type_name -> ordeal.kvrpcpb.ScanResponse
+	33, // 30: ordeal.tikvpb.BatchCommandsResponse.Response.Prewrite:type_name -> ordeal.kvrpcpb.PrewriteResponse
+	34, // 31: ordeal.tikvpb.BatchCommandsResponse.Response.Commit:type_name -> ordeal.kvrpcpb.CommitResponse
+	35, // 32: ordeal.tikvpb.BatchCommandsResponse.Response.Cleanup:type_name -> ordeal.kvrpcpb.CleanupResponse
+	36, // 33: ordeal.tikvpb.BatchCommandsResponse.Response.BatchGet:type_name -> ordeal.kvrpcpb.BatchGetResponse
+	37, // 34: ordeal.tikvpb.BatchCommandsResponse.Response.BatchRollback:type_name -> ordeal.kvrpcpb.BatchRollbackResponse
+	38, // 35: ordeal.tikvpb.BatchCommandsResponse.Response.ScanLock:type_name -> ordeal.kvrpcpb.ScanLockResponse
+	39, // 36: ordeal.tikvpb.BatchCommandsResponse.Response.ResolveLock:type_name -> ordeal.kvrpcpb.ResolveLockResponse
+	40, // 37: ordeal.tikvpb.BatchCommandsResponse.Response.DeleteRange:type_name -> ordeal.kvrpcpb.DeleteRangeResponse
+	41, // 38: ordeal.tikvpb.BatchCommandsResponse.Response.RawGet:type_name -> ordeal.kvrpcpb.RawGetResponse
+	42, // 39: ordeal.tikvpb.BatchCommandsResponse.Response.RawBatchGet:type_name -> ordeal.kvrpcpb.RawBatchGetResponse
+	43, // 40: ordeal.tikvpb.BatchCommandsResponse.Response.RawPut:type_name -> ordeal.kvrpcpb.RawPutResponse
+	44, // 41: ordeal.tikvpb.BatchCommandsResponse.Response.RawBatchPut:type_name -> ordeal.kvrpcpb.RawBatchPutResponse
+	45, // 42: ordeal.tikvpb.BatchCommandsResponse.Response.RawDelete:type_name -> ordeal.kvrpcpb.RawDeleteResponse
+	46, // 43: ordeal.tikvpb.BatchCommandsResponse.Response.RawBatchDelete:type_name -> ordeal.kvrpcpb.RawBatchDeleteResponse
+	47, // 44: ordeal.tikvpb.BatchCommandsResponse.Response.RawScan:type_name -> ordeal.kvrpcpb.RawScanResponse
+	48, // 45: ordeal.tikvpb.BatchCommandsResponse.Response.RawDeleteRange:type_name -> ordeal.kvrpcpb.RawDeleteRangeResponse
+	49, // 46: ordeal.tikvpb.BatchCommandsResponse.Response.PessimisticLock:type_name -> ordeal.kvrpcpb.PessimisticLockResponse
+	50, // 47: ordeal.tikvpb.BatchCommandsResponse.Response.PessimisticRollback:type_name -> ordeal.kvrpcpb.PessimisticRollbackResponse
+	51, // 48: ordeal.tikvpb.BatchCommandsResponse.Response.CheckTxnStatus:type_name -> ordeal.kvrpcpb.CheckTxnStatusResponse
+	52, // 49: ordeal.tikvpb.BatchCommandsResponse.Response.TxnHeartBeat:type_name -> ordeal.kvrpcpb.TxnHeartBeatResponse
+	53, // 50: ordeal.tikvpb.BatchCommandsResponse.Response.CheckSecondaryLocks:type_name -> ordeal.kvrpcpb.CheckSecondaryLocksResponse
+	54, // 51: ordeal.tikvpb.BatchCommandsResponse.Response.GetHealthFeedback:type_name -> ordeal.kvrpcpb.GetHealthFeedbackResponse
+	3,  // 52: ordeal.tikvpb.BatchCommandsResponse.Response.Empty:type_name -> ordeal.tikvpb.BatchCommandsEmptyResponse
+	7,  // 53: ordeal.tikvpb.Tikv.KvGet:input_type -> ordeal.kvrpcpb.GetRequest
+	8,  // 54: ordeal.tikvpb.Tikv.KvScan:input_type -> ordeal.kvrpcpb.ScanRequest
+	9,  // 55: ordeal.tikvpb.Tikv.KvPrewrite:input_type -> ordeal.kvrpcpb.PrewriteRequest
+	25, // 56: ordeal.tikvpb.Tikv.KvPessimisticLock:input_type -> ordeal.kvrpcpb.PessimisticLockRequest
+	26, // 57: ordeal.tikvpb.Tikv.KVPessimisticRollback:input_type -> ordeal.kvrpcpb.PessimisticRollbackRequest
+	28, // 58: ordeal.tikvpb.Tikv.KvTxnHeartBeat:input_type -> ordeal.kvrpcpb.TxnHeartBeatRequest
+	29, // 59: ordeal.tikvpb.Tikv.KvCheckSecondaryLocks:input_type -> ordeal.kvrpcpb.CheckSecondaryLocksRequest
+	27, // 60: ordeal.tikvpb.Tikv.KvCheckTxnStatus:input_type -> ordeal.kvrpcpb.CheckTxnStatusRequest
+	10, // 61: ordeal.tikvpb.Tikv.KvCommit:input_type -> ordeal.kvrpcpb.CommitRequest
+	11, // 62: ordeal.tikvpb.Tikv.KvCleanup:input_type -> ordeal.kvrpcpb.CleanupRequest
+	12, // 63: ordeal.tikvpb.Tikv.KvBatchGet:input_type -> ordeal.kvrpcpb.BatchGetRequest
+	13, // 64: ordeal.tikvpb.Tikv.KvBatchRollback:input_type -> ordeal.kvrpcpb.BatchRollbackRequest
+	14, // 65: ordeal.tikvpb.Tikv.KvScanLock:input_type -> ordeal.kvrpcpb.ScanLockRequest
+	15, // 66: ordeal.tikvpb.Tikv.KvResolveLock:input_type -> ordeal.kvrpcpb.ResolveLockRequest
+	16, // 67: ordeal.tikvpb.Tikv.KvDeleteRange:input_type -> ordeal.kvrpcpb.DeleteRangeRequest
+	55, // 68: ordeal.tikvpb.Tikv.SplitRegion:input_type -> ordeal.kvrpcpb.SplitRegionRequest
+	17, // 69: ordeal.tikvpb.Tikv.RawGet:input_type -> ordeal.kvrpcpb.RawGetRequest
+	18, // 70: ordeal.tikvpb.Tikv.RawBatchGet:input_type -> ordeal.kvrpcpb.RawBatchGetRequest
+	19, // 71: ordeal.tikvpb.Tikv.RawPut:input_type -> ordeal.kvrpcpb.RawPutRequest
+	20, // 72: ordeal.tikvpb.Tikv.RawBatchPut:input_type -> ordeal.kvrpcpb.RawBatchPutRequest
+	21, // 73: ordeal.tikvpb.Tikv.RawDelete:input_type -> ordeal.kvrpcpb.RawDeleteRequest
+	22, // 74: ordeal.tikvpb.Tikv.RawBatchDelete:input_type -> ordeal.kvrpcpb.RawBatchDeleteRequest
+	23, // 75: ordeal.tikvpb.Tikv.RawScan:input_type -> ordeal.kvrpcpb.RawScanRequest
+	24, // 76: ordeal.tikvpb.Tikv.RawDeleteRange:input_type -> ordeal.kvrpcpb.RawDeleteRangeRequest
+	56, // 77: ordeal.tikvpb.Tikv.RawGetKeyTTL:input_type -> ordeal.kvrpcpb.RawGetKeyTTLRequest
+	57, // 78: ordeal.tikvpb.Tikv.RawChecksum:input_type -> ordeal.kvrpcpb.RawChecksumRequest
+	58, // 79: ordeal.tikvpb.Tikv.RawCompareAndSwap:input_type -> ordeal.kvrpcpb.RawCASRequest
+	0,  // 80: ordeal.tikvpb.Tikv.BatchCommands:input_type -> ordeal.tikvpb.BatchCommandsRequest
+	31, // 81: ordeal.tikvpb.Tikv.KvGet:output_type -> ordeal.kvrpcpb.GetResponse
+	32, // 82: ordeal.tikvpb.Tikv.KvScan:output_type -> ordeal.kvrpcpb.ScanResponse
+	33, // 83: ordeal.tikvpb.Tikv.KvPrewrite:output_type -> ordeal.kvrpcpb.PrewriteResponse
+	49, // 84: ordeal.tikvpb.Tikv.KvPessimisticLock:output_type -> ordeal.kvrpcpb.PessimisticLockResponse
+	50, // 85: ordeal.tikvpb.Tikv.KVPessimisticRollback:output_type -> ordeal.kvrpcpb.PessimisticRollbackResponse
+	52, // 86: ordeal.tikvpb.Tikv.KvTxnHeartBeat:output_type -> ordeal.kvrpcpb.TxnHeartBeatResponse
+	53, // 87: ordeal.tikvpb.Tikv.KvCheckSecondaryLocks:output_type -> ordeal.kvrpcpb.CheckSecondaryLocksResponse
+	51, // 88: ordeal.tikvpb.Tikv.KvCheckTxnStatus:output_type -> ordeal.kvrpcpb.CheckTxnStatusResponse
+	34, // 89: ordeal.tikvpb.Tikv.KvCommit:output_type -> ordeal.kvrpcpb.CommitResponse
+	35, // 90: ordeal.tikvpb.Tikv.KvCleanup:output_type -> ordeal.kvrpcpb.CleanupResponse
+	36, // 91: ordeal.tikvpb.Tikv.KvBatchGet:output_type -> ordeal.kvrpcpb.BatchGetResponse
+	37, // 92: ordeal.tikvpb.Tikv.KvBatchRollback:output_type -> ordeal.kvrpcpb.BatchRollbackResponse
+	38, // 93: ordeal.tikvpb.Tikv.KvScanLock:output_type -> ordeal.kvrpcpb.ScanLockResponse
+	39, // 94: ordeal.tikvpb.Tikv.KvResolveLock:output_type -> ordeal.kvrpcpb.ResolveLockResponse
+	40, // 95: ordeal.tikvpb.Tikv.KvDeleteRange:output_type -> ordeal.kvrpcpb.DeleteRangeResponse
+	59, // 96: ordeal.tikvpb.Tikv.SplitRegion:output_type -> ordeal.kvrpcpb.SplitRegionResponse
+	41, // 97: ordeal.tikvpb.Tikv.RawGet:output_type -> ordeal.kvrpcpb.RawGetResponse
+	42, // 98: ordeal.tikvpb.Tikv.RawBatchGet:output_type -> ordeal.kvrpcpb.RawBatchGetResponse
+	43, // 99: ordeal.tikvpb.Tikv.RawPut:output_type -> ordeal.kvrpcpb.RawPutResponse
+	44, // 100: ordeal.tikvpb.Tikv.RawBatchPut:output_type -> ordeal.kvrpcpb.RawBatchPutResponse
+	45, // 101: ordeal.tikvpb.Tikv.RawDelete:output_type -> ordeal.kvrpcpb.RawDeleteResponse
+	46, // 102: ordeal.tikvpb.Tikv.RawBatchDelete:output_type -> ordeal.kvrpcpb.RawBatchDeleteResponse
+	47, // 103: ordeal.tikvpb.Tikv.RawScan:output_type -> ordeal.kvrpcpb.RawScanResponse
+	48, // 104: ordeal.tikvpb.Tikv.RawDeleteRange:output_type -> ordeal.kvrpcpb.RawDeleteRangeResponse
+	60, // 105: ordeal.tikvpb.Tikv.RawGetKeyTTL:output_type -> ordeal.kvrpcpb.RawGetKeyTTLResponse
+	61, // 106: ordeal.tikvpb.Tikv.RawChecksum:output_type -> ordeal.kvrpcpb.RawChecksumResponse
+	62, // 107: ordeal.tikvpb.Tikv.RawCompareAndSwap:output_type -> ordeal.kvrpcpb.RawCASResponse
+	1,  // 108: ordeal.tikvpb.Tikv.BatchCommands:output_type -> ordeal.tikvpb.BatchCommandsResponse
+	81, // [81:109] is the sub-list for method output_type
+	53, // [53:81] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_ordeal_tikvpb_tikvpb_proto_init() }
@@ -1403,6 +1444,7 @@ func file_ordeal_tikvpb_tikvpb_proto_init() {
 		(*BatchCommandsRequest_Request_Scan)(nil),
 		(*BatchCommandsRequest_Request_Prewrite)(nil),
 		(*BatchCommandsRequest_Request_Commit)(nil),
+		(*BatchCommandsRequest_Request_Cleanup)(nil),
 		(*BatchCommandsRequest_Request_BatchGet)(nil),
 		(*BatchCommandsRequest_Request_BatchRollback)(nil),
 		(*BatchCommandsRequest_Request_ScanLock)(nil),
@@ -1429,6 +1471,7 @@ func file_ordeal_tikvpb_tikvpb_proto_init() {
 		(*BatchCommandsResponse_Response_Scan)(nil),
 		(*BatchCommandsResponse_Response_Prewrite)(nil),
 		(*BatchCommandsResponse_Response_Commit)(nil),
+		(*BatchCommandsResponse_Response_Cleanup)(nil),
 		(*BatchCommandsResponse_Response_BatchGet)(nil),
 		(*BatchCommandsResponse_Response_BatchRollback)(nil),
 		(*BatchCommandsResponse_Response_ScanLock)(nil),

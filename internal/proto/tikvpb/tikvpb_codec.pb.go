@@ -87,6 +87,8 @@ func (m *BatchCommandsRequest_Request) EncodedSize() int {
 		n += codec.SizeDelimited(3<<3|codec.Delimited, v.Prewrite.EncodedSize())
 	case *BatchCommandsRequest_Request_Commit:
 		n += codec.SizeDelimited(4<<3|codec.Delimited, v.Commit.EncodedSize())
+	case *BatchCommandsRequest_Request_Cleanup:
+		n += codec.SizeDelimited(6<<3|codec.Delimited, v.Cleanup.EncodedSize())
 	case *BatchCommandsRequest_Request_BatchGet:
 		n += codec.SizeDelimited(7<<3|codec.Delimited, v.BatchGet.EncodedSize())
 	case *BatchCommandsRequest_Request_BatchRollback:
@@ -148,6 +150,8 @@ func (m *BatchCommandsRequest_Request) PrependTo(b []byte) []byte {
 		b = codec.PrependHeader(v.Prewrite.PrependTo(b), b, 3<<3|codec.Delimited)
 	case *BatchCommandsRequest_Request_Commit:
 		b = codec.PrependHeader(v.Commit.PrependTo(b), b, 4<<3|codec.Delimited)
+	case *BatchCommandsRequest_Request_Cleanup:
+		b = codec.PrependHeader(v.Cleanup.PrependTo(b), b, 6<<3|codec.Delimited)
 	case *BatchCommandsRequest_Request_BatchGet:
 		b = codec.PrependHeader(v.BatchGet.PrependTo(b), b, 7<<3|codec.Delimited)
 	case *BatchCommandsRequest_Request_BatchRollback:
@@ -214,6 +218,10 @@ func (m *BatchCommandsRequest_Request) DecodeKnown(data []byte) bool {
 			v := &kvrpcpb.CommitRequest{}
 			d.Require(m.Cmd == nil && v.DecodeKnown(d.Delimited()))
 			m.Cmd = &BatchCommandsRequest_Request_Commit{v}
+		case 6<<3 | codec.Delimited:
+			v := &kvrpcpb.CleanupRequest{}
+			d.Require(m.Cmd == nil && v.DecodeKnown(d.Delimited()))
+			m.Cmd = &BatchCommandsRequest_Request_Cleanup{v}
 		case 7<<3 | codec.Delimited:
 			v := &kvrpcpb.BatchGetRequest{}
 			d.Require(m.Cmd == nil && v.DecodeKnown(d.Delimited()))
@@ -323,6 +331,8 @@ func (m *BatchCommandsRequest_Request) Content() any {
 		return v.Prewrite
 	case *BatchCommandsRequest_Request_Commit:
 		return v.Commit
+	case *BatchCommandsRequest_Request_Cleanup:
+		return v.Cleanup
 	case *BatchCommandsRequest_Request_BatchGet:
 		return v.BatchGet
 	case *BatchCommandsRequest_Request_BatchRollback:
@@ -378,6 +388,8 @@ func (m *BatchCommandsRequest_Request) SetContent(content any) bool {
 		m.Cmd = &BatchCommandsRequest_Request_Prewrite{v}
 	case *kvrpcpb.CommitRequest:
 		m.Cmd = &BatchCommandsRequest_Request_Commit{v}
+	case *kvrpcpb.CleanupRequest:
+		m.Cmd = &BatchCommandsRequest_Request_Cleanup{v}
 	case *kvrpcpb.BatchGetRequest:
 		m.Cmd = &BatchCommandsRequest_Request_BatchGet{v}
 	case *kvrpcpb.BatchRollbackRequest:
@@ -516,6 +528,8 @@ func (m *BatchCommandsResponse_Response) EncodedSize() int {
 		n += codec.SizeDelimited(3<<3|codec.Delimited, v.Prewrite.EncodedSize())
 	case *BatchCommandsResponse_Response_Commit:
 		n += codec.SizeDelimited(4<<3|codec.Delimited, v.Commit.EncodedSize())
+	case *BatchCommandsResponse_Response_Cleanup:
+		n += codec.SizeDelimited(6<<3|codec.Delimited, v.Cleanup.EncodedSize())
 	case *BatchCommandsResponse_Response_BatchGet:
 		n += codec.SizeDelimited(7<<3|codec.Delimited, v.BatchGet.EncodedSize())
 	case *BatchCommandsResponse_Response_BatchRollback:
@@ -577,6 +591,8 @@ func (m *BatchCommandsResponse_Response) PrependTo(b []byte) []byte {
 		b = codec.PrependHeader(v.Prewrite.PrependTo(b), b, 3<<3|codec.Delimited)
 	case *BatchCommandsResponse_Response_Commit:
 		b = codec.PrependHeader(v.Commit.PrependTo(b), b, 4<<3|codec.Delimited)
+	case *BatchCommandsResponse_Response_Cleanup:
+		b = codec.PrependHeader(v.Cleanup.PrependTo(b), b, 6<<3|codec.Delimited)
 	case *BatchCommandsResponse_Response_BatchGet:
 		b = codec.PrependHeader(v.BatchGet.PrependTo(b), b, 7<<3|codec.Delimited)
 	case *BatchCommandsResponse_Response_BatchRollback:
@@ -643,6 +659,10 @@ func (m *BatchCommandsResponse_Response) DecodeKnown(data []byte) bool {
 			v := &kvrpcpb.CommitResponse{}
 			d.Require(m.Cmd == nil && v.DecodeKnown(d.Delimited()))
 			m.Cmd = &BatchCommandsResponse_Response_Commit{v}
+		case 6<<3 | codec.Delimited:
+			v := &kvrpcpb.CleanupResponse{}
+			d.Require(m.Cmd == nil && v.DecodeKnown(d.Delimited()))
+			m.Cmd = &BatchCommandsResponse_Response_Cleanup{v}
 		case 7<<3 | codec.Delimited:
 			v := &kvrpcpb.BatchGetResponse{}
 			d.Require(m.Cmd == nil && v.DecodeKnown(d.Delimited()))
@@ -752,6 +772,8 @@ func (m *BatchCommandsResponse_Response) Content() any {
 		return v.Prewrite
 	case *BatchCommandsResponse_Response_Commit:
 		return v.Commit
+	case *BatchCommandsResponse_Response_Cleanup:
+		return v.Cleanup
 	case *BatchCommandsResponse_Response_BatchGet:
 		return v.BatchGet
 	case *BatchCommandsResponse_Response_BatchRollback:
@@ -807,6 +829,8 @@ func (m *BatchCommandsResponse_Response) SetContent(content any) bool {
 		m.Cmd = &BatchCommandsResponse_Response_Prewrite{v}
 	case *kvrpcpb.CommitResponse:
 		m.Cmd = &BatchCommandsResponse_Response_Commit{v}
+	case *kvrpcpb.CleanupResponse:
+		m.Cmd = &BatchCommandsResponse_Response_Cleanup{v}
 	case *kvrpcpb.BatchGetResponse:
 		m.Cmd = &BatchCommandsResponse_Response_BatchGet{v}
 	case *kvrpcpb.BatchRollbackResponse:

@@ -30,7 +30,6 @@ var unimplemented = map[protowire.Number]struct {
 	keyError bool
 }{
 	5:  {name: "Import", errorField: 2},
-	6:  {name: "Cleanup", errorField: 2, keyError: true},
 	11: {name: "GC", errorField: 2, keyError: true},
 	22: {name: "Coprocessor", errorField: 4},
 	34: {name: "RawCoprocessor", errorField: 2},

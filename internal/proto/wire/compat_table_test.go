@@ -6,7 +6,7 @@ package wire_test
 // eraftpb.
 var tikvMessages = map[string]string{
 	"tikvpb.BatchCommandsRequest": "1 requests []tikvpb.BatchCommandsRequest.Request, 2 request_ids []uint64",
-	"tikvpb.BatchCommandsRequest.Request": "1 Get kvrpcpb.GetRequest, 2 Scan kvrpcpb.ScanRequest, 3 Prewrite kvrpcpb.PrewriteRequest, 4 Commit kvrpcpb.CommitRequest, 7 BatchGet kvrpcpb.BatchGetRequest, 8 BatchRollback kvrpcpb.BatchRollbackRequest, 9 ScanLock kvrpcpb.ScanLockRequest, 10 ResolveLock kvrpcpb.ResolveLockRequest, 12 DeleteRange kvrpcpb.DeleteRangeRequest, " +
+	"tikvpb.BatchCommandsRequest.Request": "1 Get kvrpcpb.GetRequest, 2 Scan kvrpcpb.ScanRequest, 3 Prewrite kvrpcpb.PrewriteRequest, 4 Commit kvrpcpb.CommitRequest, 6 Cleanup kvrpcpb.CleanupRequest, 7 BatchGet kvrpcpb.BatchGetRequest, 8 BatchRollback kvrpcpb.BatchRollbackRequest, 9 ScanLock kvrpcpb.ScanLockRequest, 10 ResolveLock kvrpcpb.ResolveLockRequest, 12 DeleteRange kvrpcpb.DeleteRangeRequest, " +
 		"13 RawGet kvrpcpb.RawGetRequest, 14 RawBatchGet kvrpcpb.RawBatchGetRequest, " +
 		"15 RawPut kvrpcpb.RawPutRequest, 16 RawBatchPut kvrpcpb.RawBatchPutRequest, " +
 		"17 RawDelete kvrpcpb.RawDeleteRequest, 18 RawBatchDelete kvrpcpb.RawBatchDeleteRequest, " +
@@ -15,7 +15,7 @@ var tikvMessages = map[string]string{
 		"25 CheckTxnStatus kvrpcpb.CheckTxnStatusRequest, 26 TxnHeartBeat kvrpcpb.TxnHeartBeatRequest, 33 CheckSecondaryLocks kvrpcpb.CheckSecondaryLocksRequest, " +
 		"39 GetHealthFeedback kvrpcpb.GetHealthFeedbackRequest, 255 Empty tikvpb.BatchCommandsEmptyRequest",
 	"tikvpb.BatchCommandsResponse": "1 responses []tikvpb.BatchCommandsResponse.Response, 2 request_ids []uint64, 4 health_feedback kvrpcpb.HealthFeedback",
-	"tikvpb.BatchCommandsResponse.Response": "1 Get kvrpcpb.GetResponse, 2 Scan kvrpcpb.ScanResponse, 3 Prewrite kvrpcpb.PrewriteResponse, 4 Commit kvrpcpb.CommitResponse, 7 BatchGet kvrpcpb.BatchGetResponse, 8 BatchRollback kvrpcpb.BatchRollbackResponse, 9 ScanLock kvrpcpb.ScanLockResponse, 10 ResolveLock kvrpcpb.ResolveLockResponse, 12 DeleteRange kvrpcpb.DeleteRangeResponse, " +
+	"tikvpb.BatchCommandsResponse.Response": "1 Get kvrpcpb.GetResponse, 2 Scan kvrpcpb.ScanResponse, 3 Prewrite kvrpcpb.PrewriteResponse, 4 Commit kvrpcpb.CommitResponse, 6 Cleanup kvrpcpb.CleanupResponse, 7 BatchGet kvrpcpb.BatchGetResponse, 8 BatchRollback kvrpcpb.BatchRollbackResponse, 9 ScanLock kvrpcpb.ScanLockResponse, 10 ResolveLock kvrpcpb.ResolveLockResponse, 12 DeleteRange kvrpcpb.DeleteRangeResponse, " +
 		"13 RawGet kvrpcpb.RawGetResponse, 14 RawBatchGet kvrpcpb.RawBatchGetResponse, " +
 		"15 RawPut kvrpcpb.RawPutResponse, 16 RawBatchPut kvrpcpb.RawBatchPutResponse, " +
 		"17 RawDelete kvrpcpb.RawDeleteResponse, 18 RawBatchDelete kvrpcpb.RawBatchDeleteResponse, " +
@@ -208,6 +208,8 @@ var tikvMessages = map[string]string{
 	"kvrpcpb.TxnInfo":          "1 txn uint64, 2 status uint64",
 	"kvrpcpb.ResolveLockRequest": "1 context kvrpcpb.Context, 2 start_version uint64, 3 commit_version uint64, 4 " +
 		"txn_infos []kvrpcpb.TxnInfo, 5 keys []bytes",
+	"kvrpcpb.CleanupRequest":               "1 context kvrpcpb.Context, 2 key bytes, 3 start_version uint64, 4 current_ts uint64",
+	"kvrpcpb.CleanupResponse":              "1 region_error errorpb.Error, 2 error kvrpcpb.KeyError, 3 commit_version uint64",
 	"kvrpcpb.ResolveLockResponse":          "1 region_error errorpb.Error, 2 error kvrpcpb.KeyError",
 	"kvrpcpb.DeleteRangeRequest":           "1 context kvrpcpb.Context, 2 start_key bytes, 3 end_key bytes, 4 notify_only bool",
 	"kvrpcpb.DeleteRangeResponse":          "1 region_error errorpb.Error",
@@ -302,6 +304,7 @@ var tikvServices = map[string]string{
 	"/tikvpb.Tikv/KvBatchGet":            "kvrpcpb.BatchGetRequest -> kvrpcpb.BatchGetResponse",
 	"/tikvpb.Tikv/KvBatchRollback":       "kvrpcpb.BatchRollbackRequest -> kvrpcpb.BatchRollbackResponse",
 	"/tikvpb.Tikv/KvScanLock":            "kvrpcpb.ScanLockRequest -> kvrpcpb.ScanLockResponse",
+	"/tikvpb.Tikv/KvCleanup":             "kvrpcpb.CleanupRequest -> kvrpcpb.CleanupResponse",
 	"/tikvpb.Tikv/KvResolveLock":         "kvrpcpb.ResolveLockRequest -> kvrpcpb.ResolveLockResponse",
 	"/tikvpb.Tikv/KvDeleteRange":         "kvrpcpb.DeleteRangeRequest -> kvrpcpb.DeleteRangeResponse",
 	"/tikvpb.Tikv/SplitRegion":           "kvrpcpb.SplitRegionRequest -> kvrpcpb.SplitRegionResponse",
