@@ -3,6 +3,8 @@ package mvcc
 import (
 	"bytes"
 	"encoding/hex"
+	"fmt"
+	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -36,4 +38,12 @@ func FuzzEncode(f *testing.F) {
 			require.Equal(t, b, Encode(Decode(b)))
 		}
 	})
+}
+
+func TestManualStatesTheKeyLimit(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/store/protocol.md")
+	require.NoError(t, err)
+	row := fmt.Sprintf("| transactional key | 1 to %d,%03d B", KeySizeMax/1000, KeySizeMax%1000)
+	require.True(t, bytes.Contains(page, []byte(row)), "the table of limits lacks %q", row)
 }
