@@ -13,6 +13,8 @@ func (s *script) printState(m *machine, what string) {
 	switch what {
 	case "data":
 		s.printData(m)
+	case "records":
+		s.printRecords(m)
 	case "log":
 		s.printLog(m)
 	case "sizes":
@@ -31,12 +33,17 @@ func (s *script) printState(m *machine, what string) {
 // printData prints all data on a store's disk, regardless of region.
 func (s *script) printData(m *machine) {
 	var pairs []string
+	m.scanData(func(k, v []byte) { pairs = append(pairs, string(k)+"="+string(v)) })
+	s.printf("s%d: %s", m.id, strings.Join(pairs, " "))
+}
+
+// scanData calls fn for each pair of data on the store's disk, in order.
+func (m *machine) scanData(fn func(key, value []byte)) {
 	lo, hi := engine.DataRange(nil, nil)
 	m.eng.Scan(lo, hi, func(k, v []byte) bool {
-		pairs = append(pairs, string(engine.UserKey(k))+"="+string(v))
+		fn(engine.UserKey(k), v)
 		return true
 	})
-	s.printf("s%d: %s", m.id, strings.Join(pairs, " "))
 }
 
 // region returns the store's descriptor of a region, or nil.

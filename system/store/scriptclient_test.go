@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -17,6 +18,7 @@ import (
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/system/mvcc"
 	"ordeal/world"
 )
 
@@ -58,6 +60,9 @@ func (s *script) onReply(r world.Reply) {
 		s.must(proto.Unmarshal(r.Payload, resp))
 		if s.clients != nil {
 			s.clients.recordResponse(c.ops, resp)
+		}
+		if next := resp.GetAdmin().GetNextKey(); len(next) > 0 {
+			s.resumeKey = next
 		}
 		s.printf("%s: %s", c.label, formatResponse(resp))
 		return
@@ -144,13 +149,22 @@ func formatResponse(resp *ordealpb.Response) string {
 		}
 		return errorOr(b.Scan.GetRegionError(), pairs)
 	case *ordealpb.Response_Txn:
-		return errorOr(wire.Inner(b.Txn).(interface{ GetRegionError() *errorpb.Error }).GetRegionError(), "ok")
+		inner := wire.Inner(b.Txn)
+		result := cmp.Or(formatFields(inner), "ok")
+		return errorOr(inner.(interface{ GetRegionError() *errorpb.Error }).GetRegionError(), result)
 	case *ordealpb.Response_Admin:
 		var regions []string
 		for _, r := range b.Admin.GetRegions() {
 			regions = append(regions, region.Format(r))
 		}
-		return errorOr(b.Admin.GetRegionError(), "ok, "+strings.Join(regions, " and "))
+		result := "ok, " + strings.Join(regions, " and ")
+		for _, lock := range b.Admin.GetLocks() {
+			result += ", lock on " + string(lock.GetKey())
+		}
+		if len(b.Admin.GetNextKey()) > 0 {
+			result += ", truncated"
+		}
+		return errorOr(b.Admin.GetRegionError(), result)
 	}
 	return "response has no body"
 }
@@ -267,7 +281,7 @@ func (s *script) admin(d *datadriven.TestData) {
 		for _, arg := range d.CmdArgs {
 			if arg.Key == "key" {
 				for _, key := range arg.Vals {
-					c.SplitKeys = append(c.SplitKeys, []byte(key))
+					c.SplitKeys = append(c.SplitKeys, s.boundary(key))
 				}
 				label = "split at " + strings.Join(arg.Vals, " ")
 			}
@@ -313,6 +327,14 @@ func (s *script) admin(d *datadriven.TestData) {
 		}
 	}
 	s.send(m, label, &ordealpb.Request{Body: &ordealpb.Request_Admin{Admin: a}})
+}
+
+// boundary returns the region boundary just before a key.
+func (s *script) boundary(key string) []byte {
+	if s.cfg.Txn {
+		return mvcc.Encode([]byte(key))
+	}
+	return []byte(key)
 }
 
 // parseConfChange parses any of add=sN, add-learner=sN (which also demotes) and remove=sN. peer=ID overrides

@@ -106,7 +106,7 @@ func TestDuplicateCommitAfterGC(t *testing.T) {
 		Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Del, Key: key}},
 	}))
 	s.settle()
-	require.Contains(t, commit(), "ok")
+	require.Contains(t, commit(), "commit_version=15")
 	s.collectGarbage(20)
 	require.Contains(t, commit(), "undetermined_result")
 }

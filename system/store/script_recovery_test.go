@@ -1,0 +1,48 @@
+package store
+
+import (
+	"bytes"
+	"slices"
+
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+)
+
+// recoveredVersion is the version of the regions that "recover" creates.
+const recoveredVersion = 100
+
+// recoverOnto implements "recover sN", which removes all other stores as failed. It takes the store
+// through the steps of a removal, with a plan that replaces each of its replicas by a new region.
+func (s *script) recoverOnto(m *machine) {
+	s.inv.AllowLostHistory()
+	plan := &ordealpb.RecoveryPlan{Attempt: s.pd.allocID()}
+	for _, v := range m.node.Peers() {
+		r := region.Clone(v.Region)
+		r.Id = s.pd.allocID()
+		r.RegionEpoch = &metapb.RegionEpoch{ConfVer: 1, Version: recoveredVersion}
+		r.Peers = []*metapb.Peer{{Id: s.pd.allocID(), StoreId: uint64(m.id)}}
+		plan.Regions = append(plan.Regions, &ordealpb.RecoveredRegion{Region: r, SourceRegionId: v.Region.GetId()})
+		plan.EndedRegions = append(plan.EndedRegions, v.Region.GetId())
+	}
+	slices.SortFunc(plan.Regions, func(a, b *ordealpb.RecoveredRegion) int {
+		return bytes.Compare(a.GetRegion().GetStartKey(), b.GetRegion().GetStartKey())
+	})
+
+	ctx := s.context(m, 0, nil)
+	for _, step := range []*ordealpb.AdminRequest{
+		wire.Wrap(&ordealpb.AdminRequest{Context: ctx}, &ordealpb.ReportReplicasRequest{Attempt: plan.GetAttempt()}),
+		wire.Wrap(&ordealpb.AdminRequest{Context: ctx}, plan),
+	} {
+		s.send(m, "recover", wire.Wrap(&ordealpb.Request{}, step))
+		s.settle()
+	}
+	s.out.Reset() // both responses only ask the caller to wait for the sync
+
+	commit := &ordealpb.PDCheckpoint{
+		Index:    plan.GetAttempt(),
+		Recovery: &ordealpb.RecoveryRecord{Generation: plan.GetAttempt()},
+	}
+	s.deliver(pdNode, m.id, &ordealpb.StorePacket{Pd: &ordealpb.PDResponse{Checkpoint: commit}})
+}
