@@ -83,11 +83,12 @@ func covers(outer, inner *metapb.Region) bool {
 func (s *recovery) execute(plan *ordealpb.RecoveryPlan) {
 	// A new region inherits from its source like the child of a split. An empty one has no source.
 	sources := map[uint64]*peer{0: {}}
+	carried := s.carriedEntries(plan.GetEndedRegions())
 	for _, recovered := range plan.GetRegions() {
 		id := recovered.GetSourceRegionId()
 		if sources[id] == nil && s.isLocal(recovered.GetRegion()) {
 			sources[id] = s.peers[id]
-			s.applyRemainingWrites(sources[id])
+			s.applyRemainingWrites(sources[id], carried[id])
 		}
 	}
 	for _, id := range plan.GetEndedRegions() {
@@ -142,18 +143,60 @@ func (s *Store) openSoleVoter(r *metapb.Region) *peer {
 	return p
 }
 
+// carriedEntries returns the entries that the unapplied CommitMerges of the given regions carry, by
+// the ID of the merge's source. The source has committed them, even if the merge never takes effect.
+func (s *recovery) carriedEntries(regions []uint64) map[uint64][]*raft.Entry {
+	carried := map[uint64][]*raft.Entry{}
+	for _, id := range regions {
+		p := s.peers[id]
+		if p == nil || !p.initialized() {
+			continue
+		}
+		for _, e := range p.unappliedEntries() {
+			if raft.IsConfChange(e) {
+				continue
+			}
+			merge := wire.MustDecode[ordealpb.Command](e.GetData()).GetAdmin().GetCommitMerge()
+			source := merge.GetSource().GetId()
+			for _, encoded := range merge.GetEntries() {
+				carried[source] = append(carried[source], wire.MustDecode[raft.Entry](encoded))
+			}
+		}
+	}
+	return carried
+}
+
+// extendLog adds committed entries to log, which holds the entries after the index applied. As in
+// Raft, an entry with another term replaces the rest of the log. Entries that would leave a gap are
+// omitted. The argument is not modified.
+func extendLog(applied uint64, log, committed []*raft.Entry) []*raft.Entry {
+	log = slices.Clone(log)
+	for _, e := range committed {
+		next := applied + uint64(len(log)) + 1
+		if e.GetIndex() <= applied || e.GetIndex() > next {
+			continue
+		}
+		i := e.GetIndex() - applied - 1
+		if e.GetIndex() == next || log[i].GetTerm() != e.GetTerm() {
+			log = append(log[:i], e)
+		}
+	}
+	return log
+}
+
 // applyRemainingWrites applies the writes in p's log that are not known to be committed. The
 // lost majority may have acknowledged them. The survivor itself may even have applied them, and
-// lost that work in a power failure.
+// lost that work in a power failure. carried holds further entries of p's region, which have reached
+// this store in the log of a merge's target.
 //
 // The writes have the effect that they would have had in the region. They stop at a corrupt block,
 // and at a CommitMerge, because later writes depend on the data of another region.
-func (s *recovery) applyRemainingWrites(p *peer) {
+func (s *recovery) applyRemainingWrites(p *peer, carried []*raft.Entry) {
 	if !p.isMember() {
 		return // the peer has skipped the writes since its removal
 	}
 	future := s.project(p)
-	for _, e := range p.unappliedEntries() {
+	for _, e := range extendLog(p.applied.Index, p.unappliedEntries(), carried) {
 		cmd := future.advance(e)
 		if cmd.GetAdmin().GetCommitMerge() != nil {
 			return

@@ -7,6 +7,8 @@ import (
 
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/xslices"
+	"ordeal/raft"
 )
 
 // A store executes a committed plan again at each start, so it must not vote for one that it cannot
@@ -41,4 +43,22 @@ func TestMalformedPlanIsRefused(t *testing.T) {
 	require.Error(t, validate(func(r *metapb.Region) { r.EndKey = []byte("c") }), "reversed range")
 	require.Error(t, validate(func(r *metapb.Region) { r.Peers[0].Id = 0 }), "no peer ID")
 	require.Error(t, validate(func(r *metapb.Region) { r.Peers[0].Role = metapb.PeerRole_Learner }), "no voter")
+}
+
+func TestExtendLog(t *testing.T) {
+	t.Parallel()
+	entries := func(first uint64, terms ...uint64) (log []*raft.Entry) {
+		for i, term := range terms {
+			log = append(log, &raft.Entry{Index: new(first + uint64(i)), Term: new(term)})
+		}
+		return log
+	}
+	log := entries(11, 1, 1, 1)
+	termsWith := func(committed []*raft.Entry) []uint64 {
+		return xslices.Map(extendLog(10, log, committed), (*raft.Entry).GetTerm)
+	}
+	require.Equal(t, []uint64{1, 2}, termsWith(entries(12, 2)), "a conflict replaces the rest")
+	require.Equal(t, []uint64{1, 1, 1, 2}, termsWith(entries(13, 1, 2)), "an overlap is added once")
+	require.Equal(t, []uint64{1, 1, 1}, termsWith(entries(10, 1, 1)), "a match keeps the rest")
+	require.Equal(t, []uint64{1, 1, 1}, termsWith(entries(15, 2)), "a gap ends the log")
 }
