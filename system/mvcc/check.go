@@ -39,13 +39,19 @@ func ReadTimestamp(req proto.Message) (ts uint64) {
 	case *kvrpcpb.PessimisticLockRequest: // it may reveal a key without locking it, or lose the lock
 		ts = r.GetForUpdateTs()
 	case *kvrpcpb.PrewriteRequest:
-		// An existence check takes no lock, so it is a read at the start timestamp.
-		isCheck := func(m *kvrpcpb.Mutation) bool { return m.GetOp() == kvrpcpb.Op_CheckNotExists }
-		if slices.ContainsFunc(r.GetMutations(), isCheck) {
+		if slices.ContainsFunc(r.GetMutations(), revealsExistence) {
 			ts = r.GetStartVersion()
 		}
 	}
 	return unlessLatest(ts)
+}
+
+// revealsExistence reports whether a mutation can show that its key exists, or does not, without
+// locking it. An existence check never takes a lock, and an insert or an assertion takes none if it
+// fails.
+func revealsExistence(m *kvrpcpb.Mutation) bool {
+	isCheck := m.GetOp() == kvrpcpb.Op_CheckNotExists || m.GetOp() == kvrpcpb.Op_Insert
+	return isCheck || m.GetAssertion() != kvrpcpb.Assertion_None
 }
 
 // WriteTimestamp returns the highest timestamp in req that names its transaction or can enter a
