@@ -15,6 +15,7 @@ import (
 
 	"ordeal/cluster/servertest"
 	"ordeal/system/client"
+	"ordeal/system/kvclient"
 	"ordeal/world"
 )
 
@@ -184,6 +185,37 @@ func TestTransactions(t *testing.T) {
 		return nil
 	}))
 	require.ErrorContains(t, c.Put(t.Context(), keys[0], nil), "started with -api=txn")
+}
+
+// TestScanInPages checks that a full page does not end the scan of a region.
+func TestScanInPages(t *testing.T) {
+	t.Parallel()
+	c := connect(t, servertest.StartTxn(t).PDs, client.Options{Timeout: time.Minute})
+	var want []client.Write
+	for i := range 30 {
+		want = append(want, client.Write{Key: fmt.Appendf(nil, "k%02d", i), Value: []byte("v")})
+	}
+	require.NoError(t, c.Transact(t.Context(), nil, func([]client.Value) []client.Write { return want }))
+	require.NoError(t, c.Do(t.Context(), func(kv *kvclient.Client) error {
+		for _, end := range []string{"", "k29\x00"} {
+			for _, limit := range []int{10, 1, 7, 30, 31} {
+				var got []client.Write
+				var start []byte
+				for done := false; !done; {
+					pairs, next, last, err := kv.Txn().ScanPart(start, []byte(end), limit)
+					require.NoError(t, err)
+					for _, p := range pairs {
+						got = append(got, client.Write{Key: p.GetKey(), Value: p.GetValue()})
+					}
+					start, done = next, last
+				}
+				require.Equal(t, want, got, "pages of %d up to %q", limit, end)
+			}
+		}
+		_, _, _, err := kv.Txn().ScanPart(nil, nil, 0)
+		require.ErrorIs(t, err, kvclient.ErrInvalid, "an empty page would skip the region")
+		return nil
+	}))
 }
 
 // TestOtherCluster checks that PD and the stores permanently reject a client of another cluster.

@@ -304,7 +304,8 @@ func (t *Txn) scanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, n
 		return pairs[:i], keyErr.GetLocked().GetKey(), false, err
 	}
 	if p.GetMore() {
-		return pairs, slices.Clone(p.GetNextKey()), false, nil
+		next = slices.Clone(p.GetNextKey())
+		return pairs, next, len(end) > 0 && bytes.Compare(next, end) >= 0, nil
 	}
 	// The region has no more pairs. Its boundaries are encoded keys.
 	next = p.region.GetEndKey()

@@ -3,6 +3,7 @@ package kvclient
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"math"
 	"time"
 
@@ -24,6 +25,9 @@ type TxnClient struct {
 
 // Txn returns a TxnClient that uses c.
 func (c *Client) Txn() *TxnClient { return &TxnClient{c: c} }
+
+// Client returns the Client that t uses.
+func (t *TxnClient) Client() *Client { return t.c }
 
 // At returns a client whose scans read the snapshot at timestamp ts.
 func (t *TxnClient) At(ts uint64) *TxnClient { return &TxnClient{c: t.c, readTS: ts} }
@@ -159,6 +163,9 @@ func (t *TxnClient) Scan(
 func (t *TxnClient) ScanPart(
 	start, end []byte, limit int,
 ) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
+	if err := checkScan(start, end, limit); err != nil {
+		return nil, start, false, fmt.Errorf("scan: %w", err)
+	}
 	txn, err := t.beginScan(start)
 	if err != nil {
 		return nil, start, false, err

@@ -7,6 +7,8 @@
 package multiplex
 
 import (
+	"bytes"
+
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/kvrpcpb"
@@ -32,9 +34,28 @@ func Result(call wire.Call, body proto.Message) *ordealpb.Response {
 		return &ordealpb.Response{}
 	}
 	resp := wire.Wrap(&ordealpb.Response{}, body)
-	if scan, ok := call.(*kvrpcpb.RawScanRequest); ok {
-		// The server returns fewer pairs than the limit only if the region has no more.
+	// The server returns fewer results than the limit only if the region has no more.
+	switch scan := call.(type) {
+	case *kvrpcpb.RawScanRequest:
 		resp.More = len(resp.GetScan().GetKvs()) >= int(scan.GetLimit())
+	case *kvrpcpb.ScanRequest:
+		resp.NextKey, resp.More = resumeKey(resp.GetTxn().GetScan().GetPairs(), scan.GetLimit(), scan.GetReverse())
+	case *kvrpcpb.ScanLockRequest:
+		locks := resp.GetTxn().GetScanLock().GetLocks()
+		resp.NextKey, resp.More = resumeKey(locks, scan.GetLimit(), false /* reverse */)
 	}
 	return resp
+}
+
+// resumeKey returns the start key of the page that follows a full page of a transactional scan.
+// more is false if the page is not full.
+func resumeKey[T interface{ GetKey() []byte }](page []T, limit uint32, reverse bool) (key []byte, more bool) {
+	if limit == 0 || len(page) < int(limit) {
+		return nil, false
+	}
+	key = bytes.Clone(page[len(page)-1].GetKey())
+	if reverse {
+		return key, true // the start of a reverse scan is exclusive
+	}
+	return append(key, 0), true
 }
