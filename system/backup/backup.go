@@ -167,6 +167,9 @@ func (j *Job) readPage(
 
 // Backup writes the key-value pairs in [from, to) to j.Dir, which must be empty or missing. If
 // j.Dir holds an interrupted backup of the same range and cluster, Backup resumes it.
+//
+// If j.Client is a *kvclient.TxnClient, the backup is one snapshot. Backup resumes at the manifest's
+// timestamp, and fails if there is none or garbage collection has passed it.
 func (j *Job) Backup(ctx context.Context, from, to []byte) (Manifest, error) {
 	if err := region.CheckRange(from, to); err != nil {
 		return Manifest{}, err
@@ -176,6 +179,26 @@ func (j *Job) Backup(ctx context.Context, from, to []byte) (Manifest, error) {
 		return m, err
 	}
 
+	txn, isTxn := j.Client.(*kvclient.TxnClient)
+	if !isTxn {
+		return j.writeFiles(ctx, m)
+	}
+	snapshot, err := j.openSnapshot(txn, m)
+	if err != nil {
+		return m, err
+	}
+	pinned := *j
+	pinned.Client = snapshot
+	m, err = pinned.writeFiles(ctx, m)
+	if err != nil {
+		return m, err // the barrier remains, so that the backup can be resumed
+	}
+	_ = snapshot.setBarrier(0) // if this fails, the barrier expires
+	return m, nil
+}
+
+// writeFiles writes the files that m lacks, and returns the updated manifest.
+func (j *Job) writeFiles(ctx context.Context, m Manifest) (Manifest, error) {
 	j.beginPhase(PhaseBackUp, Total{})
 	for m.Unfinished {
 		// The manifest lists a file only once that file is durable, so a crash loses at most one
@@ -195,7 +218,7 @@ func (j *Job) begin(from, to []byte) (Manifest, error) {
 	fresh := Manifest{
 		Kind:        kind,
 		Version:     version,
-		Consistency: consistency,
+		Consistency: rawConsistency,
 		From:        from,
 		To:          to,
 		Began:       j.Now().UTC(),
@@ -219,6 +242,13 @@ func (j *Job) begin(from, to []byte) (Manifest, error) {
 		if len(found) > 0 {
 			return fresh, fmt.Errorf("%s is not empty (it contains %s); use an empty or new directory",
 				j.Dir, found[0].Name())
+		}
+		if txn, ok := j.Client.(*kvclient.TxnClient); ok {
+			fresh.Consistency = txnConsistency
+			fresh.Timestamp, err = txn.Client().Timestamp()
+			if err != nil {
+				return fresh, err
+			}
 		}
 		return fresh, fresh.write(j.Dir)
 	case err != nil:

@@ -99,8 +99,8 @@ func TestCorruptBackupIsRejected(t *testing.T) {
 			want:    "is not a backup manifest",
 		},
 		"newer version": {
-			corrupt: change(manifestFile, replace(`"version": 2`, `"version": 3`)),
-			want:    "unsupported version 3",
+			corrupt: change(manifestFile, replace(`"version": 3`, `"version": 4`)),
+			want:    "unsupported version 4",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

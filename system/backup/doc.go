@@ -11,6 +11,9 @@
 // pages. A backup is therefore exact if there are no concurrent writes; otherwise, each pair
 // existed at some time between the start and the end of the backup.
 //
+// The backup of a transactional cluster is one snapshot, even if it was interrupted: all pages are
+// read at the timestamp in the manifest.
+//
 // # Restore guarantees
 //
 // All files are verified before anything is written. Running an interrupted restore again resumes

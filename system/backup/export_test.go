@@ -25,3 +25,12 @@ func ValueIn(t *testing.T, dir string, key []byte) (value []byte) {
 
 // Empty runs the deletion phase of a restore with replace.
 func (j *Job) Empty(ctx context.Context) error { return j.clearRange(ctx, Manifest{}) }
+
+// DowngradeManifest rewrites the manifest in dir in version 2, which has no timestamp.
+func DowngradeManifest(t *testing.T, dir string) {
+	m, err := Read(dir)
+	require.NoError(t, err)
+	m.Version = 2
+	m.Timestamp = 0
+	require.NoError(t, m.write(dir))
+}

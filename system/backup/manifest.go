@@ -16,14 +16,18 @@ const (
 	// kind identifies a file as a manifest.
 	kind = "ordeal backup"
 	// version increases whenever older programs can no longer read a backup.
-	version = 2
+	version = 3
+	// timestampVersion is the first version in which a transactional backup has a timestamp.
+	timestampVersion = 3
 	// manifestFile is the name of the manifest in a backup's directory.
 	manifestFile = "manifest.json"
 	// manifestBytesMax is the maximum size of a manifest. 4 MiB describe about 10,000 files of 256
 	// MiB each.
 	manifestBytesMax = 4 << 20
-	// consistency is the description of the backup's consistency that is stored in the manifest.
-	consistency = "Each page of up to 4 MiB is a snapshot of one region, taken between began and ended. " +
+	// txnConsistency describes the backup of a transactional cluster in its manifest.
+	txnConsistency = "All pairs are from one snapshot, at the timestamp."
+	// rawConsistency describes the backup of a raw cluster.
+	rawConsistency = "Each page of up to 4 MiB is a snapshot of one region, taken between began and ended. " +
 		"Writes may occur between two pages."
 )
 
@@ -37,6 +41,9 @@ type Manifest struct {
 	Consistency string `json:"consistency"`
 	// Cluster is the ID of the source cluster. It is 0 in version 1.
 	Cluster uint64 `json:"cluster_id,omitempty,string"`
+	// Timestamp is the timestamp at which all pairs were read. It is 0 for a raw cluster, and before
+	// version 3.
+	Timestamp uint64 `json:"timestamp,omitempty,string"`
 	// From is the inclusive start of the key range.
 	From []byte `json:"from"`
 	// To is the exclusive end of the key range. It is empty if there is no upper bound.
@@ -55,6 +62,13 @@ type Manifest struct {
 	Files []File `json:"files"`
 	// Sum is the SHA-256 of the manifest without this field.
 	Sum string `json:"sum,omitempty"`
+}
+
+// MayBreakTransactions reports whether the backup may hold a part of a transaction. Older programs
+// resumed at a new timestamp, and recorded neither that nor the cluster's API. They never resumed
+// within a file.
+func (m Manifest) MayBreakTransactions() bool {
+	return m.Version < timestampVersion && len(m.Files) > 1
 }
 
 // Total counts key-value pairs and the bytes of their keys and values.

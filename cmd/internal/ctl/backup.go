@@ -10,7 +10,6 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"ordeal/harness"
-	"ordeal/internal/proto/pdpb"
 	"ordeal/system/backup"
 	"ordeal/system/kvclient"
 	"ordeal/system/mvcc"
@@ -22,14 +21,6 @@ const (
 	// pageTries is the timeout of a whole operation, in units of pageTimeout. The job retries the
 	// operation after that.
 	pageTries = 2
-)
-
-const (
-	// barrierTTL is the TTL of a backup's GC barrier, which bounds how long a killed backup holds
-	// up GC.
-	barrierTTL = 10 * time.Minute
-	// barrierRenewInterval is the interval at which the backup renews the barrier.
-	barrierRenewInterval = time.Minute
 )
 
 // newJob returns a backup or restore job that reports its progress, and that fails once it has
@@ -92,46 +83,20 @@ func (inv *invocation) explainStall(stall backup.Stall, txn bool) string {
 	return explainLostQuorum(v, boundary(stall.From), boundary(stall.To))
 }
 
-// pinSnapshot makes a backup of a transactional cluster read at the current timestamp. Calling
-// release removes the GC barrier that protects the old versions. It does nothing in a raw cluster.
-// Each invocation pins a new timestamp, so a resumed backup is not a single snapshot.
-func (inv *invocation) pinSnapshot(j *backup.Job) (release func(), err error) {
-	c, txn := j.Client.(*kvclient.TxnClient)
-	if !txn {
-		return func() {}, nil
+// warnOfBrokenTransactions prints a warning if a backup cannot be shown to hold whole transactions.
+func (inv *invocation) warnOfBrokenTransactions(m backup.Manifest) {
+	if m.MayBreakTransactions() {
+		fmt.Fprintln(inv.Progress, "warning: an older program wrote this backup, without a timestamp. If it is "+
+			"from a transactional cluster and was resumed, it may hold parts of transactions; take a new backup")
 	}
-	now, err := inv.c.Timestamp()
-	if err != nil {
-		return nil, err
-	}
-	barrier := &pdpb.GCBarrierInfo{
-		BarrierId:  fmt.Sprintf("backup %d", now),
-		BarrierTs:  now,
-		TtlSeconds: int64(barrierTTL.Seconds()),
-	}
-	if _, err := inv.c.SafePoints(nil, barrier); err != nil {
-		return nil, err
-	}
-	j.Client = c.At(now)
+}
 
-	// The barrier is renewed only while the backup makes progress.
-	reportProgress := j.Progress
-	renewed := time.Now()
-	j.Progress = func(t backup.Total, key []byte) {
-		reportProgress(t, key)
-		if time.Since(renewed) > barrierRenewInterval {
-			renewed = time.Now()
-			// A failure is retried at the next renewal. If the barrier expires and versions are
-			// collected meanwhile, the reads of the backup fail.
-			_, _ = inv.c.SafePoints(nil, barrier)
-		}
+// formatTime returns the time of a backup's data, and whether the data is one snapshot.
+func formatTime(m backup.Manifest) string {
+	if m.Timestamp != 0 {
+		return fmt.Sprintf("one snapshot of %s (timestamp %d)", m.Began.Format(time.DateTime), m.Timestamp)
 	}
-
-	release = func() {
-		// If this fails, the barrier expires.
-		_, _ = inv.c.SafePoints(nil, &pdpb.GCBarrierInfo{BarrierId: barrier.GetBarrierId()})
-	}
-	return release, nil
+	return fmt.Sprintf("taken between %s and %s", m.Began.Format(time.DateTime), m.Ended.Format(time.TimeOnly))
 }
 
 // formatTotal returns a text such as "keys: 1,200, size: 3.4 MiB".
@@ -159,12 +124,6 @@ func backUp(inv *invocation, args []string) error {
 	if err != nil {
 		return err
 	}
-	release, err := inv.pinSnapshot(j)
-	if err != nil {
-		return err
-	}
-	defer release()
-
 	from, to := keyRange(args[1:])
 	m, err := j.Backup(inv.ctx, from, to)
 	report.erase()
@@ -186,6 +145,10 @@ func restore(inv *invocation, args []string) error {
 	if err != nil {
 		return err
 	}
+	// Warn before anything is changed. Restore reports an unreadable manifest.
+	if m, err := backup.Read(args[0]); err == nil {
+		inv.warnOfBrokenTransactions(m)
+	}
 	m, err := j.Restore(inv.ctx, replace)
 	report.erase()
 	if err != nil {
@@ -200,8 +163,10 @@ func verify(inv *invocation, args []string) error {
 	if err != nil {
 		return err
 	}
-	return inv.print(m, func() {
-		fmt.Fprintf(inv.Out, "backup is intact: %s, taken between %s and %s\n",
-			formatTotal(m.Total), m.Began.Format(time.DateTime), m.Ended.Format(time.TimeOnly))
-	})
+	inv.warnOfBrokenTransactions(m)
+	verdict := "backup is intact"
+	if m.MayBreakTransactions() {
+		verdict = "checksums match, but consistency is unknown"
+	}
+	return inv.print(m, func() { fmt.Fprintf(inv.Out, "%s: %s, %s\n", verdict, formatTotal(m.Total), formatTime(m)) })
 }
