@@ -1,6 +1,13 @@
 package store
 
-import gofail "go.etcd.io/gofail/runtime"
+import (
+	gofail "go.etcd.io/gofail/runtime"
+
+	"ordeal/internal/gofailenv"
+)
+
+// By now, gofail has been initialized without its environment variables.
+func init() { gofailenv.Restore() }
 
 // The store's failpoints. The nemesis finds them in gofail's registry by their prefixes, so a new
 // one becomes a fault without further registration. Adding one changes the generated schedules.
@@ -50,8 +57,7 @@ func newFailpoint(name string) failpoint {
 // must fail. It panics if the hook crashes the store, so the caller must hold no lock and must not
 // be inside a call from a library.
 //
-// A store without Config.Failpoint never evaluates gofail's terms. Neither GOFAIL_FAILPOINTS nor
-// GOFAIL_HTTP can therefore make a production store panic or sleep.
+// A store without Config.Failpoint never evaluates gofail's terms.
 func (s *Store) evalFailpoint(point failpoint, region uint64) (fail bool) {
 	if s.cfg.Failpoint == nil {
 		return false
