@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -32,7 +33,11 @@ var program string
 // running is the cluster shared by all raw API tests. Each test uses its own keys.
 var running *cluster
 
-func TestMain(m *testing.M) { os.Exit(runAll(m)) }
+func TestMain(m *testing.M) {
+	flag.StringVar(&program, "ordeal", "", "path of the executable to test (default: a build of this checkout)")
+	flag.Parse()
+	os.Exit(runAll(m))
+}
 
 func runAll(m *testing.M) int {
 	conf := &log.Config{Level: "fatal"} // the clients log every error that they retry
@@ -45,12 +50,14 @@ func runAll(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
-	program = filepath.Join(dir, "ordeal")
-	build := exec.Command("go", "build", "-o", program, "./cmd/ordeal")
-	build.Dir = "../.."
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "%v: %s", err, out)
-		return 1
+	if program == "" {
+		program = filepath.Join(dir, "ordeal")
+		build := exec.Command("go", "build", "-o", program, "./cmd/ordeal")
+		build.Dir = "../.."
+		if out, err := build.CombinedOutput(); err != nil {
+			fmt.Fprintf(os.Stderr, "%v: %s", err, out)
+			return 1
+		}
 	}
 	running, err = start(filepath.Join(dir, "data"))
 	if err != nil {

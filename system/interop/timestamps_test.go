@@ -13,7 +13,7 @@ import (
 )
 
 // startTxnCluster starts a transactional cluster for one test, and returns a client of it.
-func startTxnCluster(t *testing.T) *txnkv.Client {
+func startTxnCluster(t testing.TB) *txnkv.Client {
 	c, err := start(filepath.Join(t.TempDir(), "data"), "-api=txn")
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.stop()) })

@@ -4,106 +4,225 @@ import (
 	"bytes"
 	"context"
 	"hash/fnv"
+	"math"
 	"time"
 
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
 )
 
 const (
-	// lockWaitMax is how long a call waits for another transaction's lock, as in TiKV. The client
-	// then checks whether that transaction is still alive, and retries.
-	lockWaitMax = time.Second
-	// lockPollInterval is the interval at which the lock is polled.
-	lockPollInterval = 10 * time.Millisecond
-	// lockGrace is how long a call waits for a lock before it registers the wait with PD's deadlock
-	// detector.
-	lockGrace = 50 * time.Millisecond
+	// holderWaitMax is how long a call waits for one transaction, as in TiKV. The client then checks
+	// whether that transaction is still alive, and retries. It is also the default wait_timeout.
+	holderWaitMax = time.Second
+	// queueWaitMax is how long a call waits in a queue that advances, if its wait_timeout allows.
+	queueWaitMax = 5 * time.Second
+	// detectDelayMin is how long a call waits for one transaction before it registers the wait with
+	// PD's deadlock detector. The delay doubles with each registration, so that a long queue does
+	// not flood PD whenever it advances.
+	detectDelayMin = 50 * time.Millisecond
+	// detectDelayMax bounds that delay.
+	detectDelayMax = 400 * time.Millisecond
 )
 
-// pessimisticLock locks keys, waiting for other transactions' locks. The store does not track
-// waiters, so nothing has to be transferred when the leader changes, and waiters acquire the lock
-// in arbitrary order. PD tracks them to detect deadlocks.
+// lockCall is a pessimistic lock request in progress.
+type lockCall struct {
+	*Store
+	req *kvrpcpb.PessimisticLockRequest
+	// tag is the request's resource group tag, which the first attempt strips from its context.
+	tag []byte
+	// deadline is the time after which the call no longer waits.
+	deadline time.Time
+	// detectDelay is the current delay; see detectDelayMin.
+	detectDelay time.Duration
+	// edge is the wait that is registered with PD, or nil.
+	edge *kvrpcpb.WaitForEntry
+}
+
+// pessimisticLock locks keys. If another transaction holds one of them, the call waits in that
+// key's queue. As in TiKV, its turn comes as a write conflict, because the client must observe the
+// other transaction's write. A client that accepts a lock on a changed key gets the lock instead.
 func (s *Store) pessimisticLock(
 	ctx context.Context, req *kvrpcpb.PessimisticLockRequest,
 ) *kvrpcpb.PessimisticLockResponse {
-	tag := req.GetContext().GetResourceGroupTag() // the first attempt strips it from the context
-	wait := lockWaitMax
-	if ms := req.GetWaitTimeout(); ms != 0 {
-		wait = min(wait, time.Duration(ms)*time.Millisecond)
-	}
-	end := s.Host.Now().Add(wait)
+	c := s.newLockCall(req)
 	for {
-		got := s.sendAndWait(ctx, req).GetTxn().GetPessimisticLock()
-		if len(got.GetErrors()) == 0 || got.GetErrors()[0].GetLocked() == nil {
-			return got
+		resp, w := c.attempt(ctx)
+		if w == nil {
+			return resp
 		}
-		lock := got.GetErrors()[0].GetLocked()
-
-		// Poll briefly before involving PD's deadlock detector.
-		grace := s.Host.Now().Add(lockGrace)
-		if grace.Before(end) {
-			if unlocked := s.waitForUnlock(ctx, grace, req, lock); unlocked {
-				continue
-			}
-		}
-
-		keyErr := s.waitOrDetectDeadlock(ctx, end, req, lock, &kvrpcpb.WaitForEntry{
-			Txn:              req.GetStartVersion(),
-			WaitForTxn:       lock.GetLockVersion(),
-			Key:              lock.GetKey(),
-			KeyHash:          keyHash(lock.GetKey()),
-			ResourceGroupTag: tag,
-		})
-		if keyErr != nil {
-			got.Errors = []*kvrpcpb.KeyError{keyErr}
-			return got
-		}
-		if !s.Host.Now().Before(end) || ctx.Err() != nil {
-			return got
+		lock := resp.GetErrors()[0].GetLocked()
+		status, deadlock := c.wait(ctx, w)
+		s.locks.leave(w)
+		c.unregister(ctx)
+		switch {
+		case deadlock != nil:
+			resp.Errors = []*kvrpcpb.KeyError{{Deadlock: deadlock}}
+			return resp
+		case status.state == woken && !isForceLock(req):
+			resp.Errors = []*kvrpcpb.KeyError{{Conflict: &kvrpcpb.WriteConflict{
+				StartTs:    req.GetStartVersion(),
+				ConflictTs: lock.GetLockVersion(),
+				Key:        lock.GetKey(),
+				Primary:    req.GetPrimaryLock(),
+				Reason:     kvrpcpb.WriteConflict_PessimisticRetry,
+			}}}
+			return resp
+		case status.state == waiting && status.holder == lock.GetLockVersion():
+			return resp
+		case status.state == waiting:
+			c.deadline = s.Host.Now() // a last attempt reports the current lock
 		}
 	}
 }
 
-// waitOrDetectDeadlock registers the wait w with PD, and waits until the lock is released or the
-// deadline passes. It returns a key error if the caller should not retry, for one of two reasons:
-// there is a deadlock, or the client must first observe the other transaction's write. As in TiKV,
-// the second reason does not apply if the client accepts a lock on a key that has changed.
-func (s *Store) waitOrDetectDeadlock(
-	ctx context.Context, end time.Time,
-	req *kvrpcpb.PessimisticLockRequest, lock *kvrpcpb.LockInfo, w *kvrpcpb.WaitForEntry,
-) *kvrpcpb.KeyError {
-	resp, err := s.Host.CallPD(ctx, newWaitForRequest(w, false /* ended */), end.Sub(s.Host.Now()))
-	if cycle := resp.GetWaitFor().GetChain(); len(cycle) > 0 {
-		// The chain ends with this wait. The edge before it names a key that this transaction
-		// holds.
-		held := cycle[max(len(cycle)-2, 0)]
-		return &kvrpcpb.KeyError{Deadlock: &kvrpcpb.Deadlock{
-			LockTs:          w.GetWaitForTxn(),
-			LockKey:         w.GetKey(),
-			WaitChain:       cycle,
-			DeadlockKey:     held.GetKey(),
-			DeadlockKeyHash: held.GetKeyHash(),
-		}}
+// newLockCall returns the state of a call that begins now.
+func (s *Store) newLockCall(req *kvrpcpb.PessimisticLockRequest) *lockCall {
+	timeout := holderWaitMax
+	if ms := req.GetWaitTimeout(); ms != 0 {
+		timeout = time.Duration(min(max(ms, 0), queueWaitMax.Milliseconds())) * time.Millisecond
 	}
-	if err == nil {
-		// Remove the edge in the background, even if the client has disconnected.
-		defer s.Host.Go(func() {
-			_, _ = s.Host.CallPD(context.WithoutCancel(ctx), newWaitForRequest(w, true /* ended */), CallTimeout)
-		})
+	// A transaction that locks only its primary key rarely holds another lock.
+	delay := detectDelayMin
+	if all := req.GetMutations(); len(all) == 1 && bytes.Equal(all[0].GetKey(), req.GetPrimaryLock()) {
+		delay = detectDelayMax
 	}
+	return &lockCall{
+		Store:       s,
+		req:         req,
+		tag:         req.GetContext().GetResourceGroupTag(),
+		deadline:    s.Host.Now().Add(timeout),
+		detectDelay: min(delay, timeout/2),
+	}
+}
 
-	unlocked := s.waitForUnlock(ctx, end, req, lock)
-	if !unlocked || isForceLock(req) {
+// attempt sends the request to the store. If the call must wait for the lock in the response's
+// first error, attempt also returns its waiter.
+func (c *lockCall) attempt(ctx context.Context) (resp *kvrpcpb.PessimisticLockResponse, w *waiter) {
+	if err := ctx.Err(); err != nil {
+		return &kvrpcpb.PessimisticLockResponse{RegionError: region.ServerIsBusy(err.Error())}, nil
+	}
+	sent := c.Host.Now()
+	c.locks.claim(c.req, sent)
+	c.Host.Wait(1, func(done func()) {
+		// The callback joins the queue, so that the store's next response cannot overtake it.
+		c.send(ctx, c.req, func(got *ordealpb.Response) {
+			defer done()
+			resp = got.GetTxn().GetPessimisticLock()
+			now := c.Host.Now()
+			if len(resp.GetErrors()) == 0 || resp.GetErrors()[0].GetLocked() == nil || !now.Before(c.deadline) {
+				return
+			}
+			w = c.locks.join(c.req.GetStartVersion(), resp.GetErrors()[0].GetLocked(), c.Host.NewSignal(), sent, now)
+			if w == nil {
+				resp = &kvrpcpb.PessimisticLockResponse{RegionError: region.ServerIsBusy("too many lock waiters")}
+			}
+		})
+	})
+	return resp, w
+}
+
+// wait blocks until w's wait ends, and returns its last status. The state is still waiting if the
+// call has timed out, is canceled, or would close the returned deadlock.
+func (c *lockCall) wait(ctx context.Context, w *waiter) (waitStatus, *kvrpcpb.Deadlock) {
+	joined := c.Host.Now()
+	for {
+		now := c.Host.Now()
+		status := c.locks.poll(w, c.edge != nil /* followsHolder */, now)
+		if status.holder != c.edge.GetWaitForTxn() {
+			c.unregister(ctx)
+		}
+		waited := min(now.Sub(joined), now.Sub(status.changed)) // for the current holder
+		remaining := min(c.deadline.Sub(now), holderWaitMax-waited)
+		switch {
+		// The holder is the waiter's own transaction if the client has repeated the request.
+		case status.state != waiting || status.holder == w.txn || remaining <= 0 || ctx.Err() != nil:
+			return status, nil
+		case status.mustProbe:
+			c.probe(ctx, w.queue, status.holder)
+		case c.edge == nil && status.holder != 0 && waited >= c.detectDelay:
+			if deadlock := c.register(ctx, []byte(w.queue.key), status.holder, remaining); deadlock != nil {
+				return status, deadlock
+			}
+		default:
+			pause := remaining
+			if status.holder == 0 {
+				pause = min(pause, c.detectDelay)
+			} else if c.edge == nil {
+				pause = min(pause, c.detectDelay-waited)
+			}
+			if !status.due.IsZero() {
+				pause = min(pause, status.due.Sub(now))
+			}
+			w.signal.Wait(ctx, pause)
+		}
+	}
+}
+
+// probe starts a read of the lock that the given transaction is believed to hold. The response
+// updates the queue, or ends all its waits if the region or its leader has changed.
+func (c *lockCall) probe(ctx context.Context, q *lockQueue, holder uint64) {
+	scan := &kvrpcpb.ScanLockRequest{
+		Context:    c.req.GetContext(),
+		StartKey:   []byte(q.key),
+		EndKey:     []byte(q.key + "\x00"),
+		MaxVersion: math.MaxUint64,
+		Limit:      1,
+	}
+	c.send(ctx, scan, func(resp *ordealpb.Response) {
+		got := resp.GetTxn().GetScanLock()
+		switch err := got.GetRegionError(); {
+		case err.GetServerIsBusy() != nil || err.GetUndeterminedResult() != nil:
+			// New attempts of all waiters would only add to the load.
+		case err != nil:
+			c.locks.dismiss(q)
+		case len(got.GetLocks()) == 0:
+			c.locks.correct(q, holder, 0, c.Host.Now())
+		default:
+			c.locks.correct(q, holder, got.GetLocks()[0].GetLockVersion(), c.Host.Now())
+		}
+	})
+}
+
+// register adds the call's wait to PD's wait-for graph, or returns the deadlock that it would close.
+func (c *lockCall) register(ctx context.Context, key []byte, holder uint64, timeout time.Duration) *kvrpcpb.Deadlock {
+	c.detectDelay = min(2*c.detectDelay, detectDelayMax)
+	edge := &kvrpcpb.WaitForEntry{
+		Txn:              c.req.GetStartVersion(),
+		WaitForTxn:       holder,
+		Key:              key,
+		KeyHash:          keyHash(key),
+		ResourceGroupTag: c.tag,
+	}
+	// If PD does not respond, a deadlock is detected when the client retries.
+	resp, _ := c.Host.CallPD(ctx, newWaitForRequest(edge, false /* ended */), timeout)
+	cycle := resp.GetWaitFor().GetChain()
+	if len(cycle) == 0 {
+		c.edge = edge
 		return nil
 	}
-	return &kvrpcpb.KeyError{Conflict: &kvrpcpb.WriteConflict{
-		StartTs:    req.GetStartVersion(),
-		ConflictTs: w.GetWaitForTxn(),
-		Key:        w.GetKey(),
-		Primary:    req.GetPrimaryLock(),
-		Reason:     kvrpcpb.WriteConflict_PessimisticRetry,
-	}}
+	// The chain ends with this wait. The edge before it names a key that this transaction holds.
+	held := cycle[max(len(cycle)-2, 0)]
+	return &kvrpcpb.Deadlock{
+		LockTs:          holder,
+		LockKey:         key,
+		WaitChain:       cycle,
+		DeadlockKey:     held.GetKey(),
+		DeadlockKeyHash: held.GetKeyHash(),
+	}
+}
+
+// unregister removes the call's edge, if any, in the background, even if the client has disconnected.
+func (c *lockCall) unregister(ctx context.Context) {
+	if c.edge == nil {
+		return
+	}
+	req := newWaitForRequest(c.edge, true /* ended */)
+	c.edge = nil
+	c.Host.Go(func() {
+		_, _ = c.Host.CallPD(context.WithoutCancel(ctx), req, holderWaitMax) // otherwise the edge expires
+	})
 }
 
 // isForceLock reports whether the client accepts locks on keys that have changed since
@@ -118,28 +237,6 @@ func newWaitForRequest(w *kvrpcpb.WaitForEntry, ended bool) *ordealpb.PDRequest 
 	return &ordealpb.PDRequest{
 		Body: &ordealpb.PDRequest_WaitFor{WaitFor: &ordealpb.WaitForRequest{Entry: w, Ended: ended}},
 	}
-}
-
-// waitForUnlock waits until a lock is released, and reports whether that happened before the
-// deadline.
-func (s *Store) waitForUnlock(
-	ctx context.Context, end time.Time, req *kvrpcpb.PessimisticLockRequest, lock *kvrpcpb.LockInfo,
-) bool {
-	for s.Host.Now().Before(end) && ctx.Err() == nil {
-		s.Host.Sleep(lockPollInterval)
-		// Scan the range that holds only the locked key.
-		resp := s.sendAndWait(ctx, &kvrpcpb.ScanLockRequest{
-			Context:    req.GetContext(),
-			StartKey:   lock.GetKey(),
-			MaxVersion: lock.GetLockVersion(),
-			Limit:      1,
-			EndKey:     append(bytes.Clone(lock.GetKey()), 0),
-		})
-		if len(resp.GetTxn().GetScanLock().GetLocks()) == 0 {
-			return true // or the region has changed, which the next attempt detects
-		}
-	}
-	return false
 }
 
 // keyHash returns the hash that identifies a key in deadlock reports.

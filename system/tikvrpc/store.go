@@ -20,7 +20,7 @@ import (
 // CallTimeout is the timeout for one request to a store, unless the client sets a shorter one.
 const CallTimeout = 10 * time.Second
 
-// Host is the environment in which a Store runs. Sleep, Wait, CallPD and Scan block, and may be
+// Host is the environment in which a Store runs. Wait, CallPD and Scan block, and may be
 // called only from functions started with Go.
 type Host interface {
 	// Now returns the current time, on the clock that the deadlines of contexts refer to.
@@ -34,8 +34,8 @@ type Host interface {
 	Start(to world.Addr, request any, timeout time.Duration, onReply func(reply any, err error))
 	// Go runs a function concurrently with the caller.
 	Go(func())
-	// Sleep blocks for the given duration on the clock of Now.
-	Sleep(time.Duration)
+	// NewSignal returns a Signal that has not been notified.
+	NewSignal() Signal
 	// Wait calls the start function, and returns once the callback that it passed to that function
 	// has been called n times.
 	Wait(n int, start func(done func()))
@@ -44,6 +44,14 @@ type Host interface {
 	// Scan runs a read whose response may be large, once enough memory is available. It may return
 	// a *HeldResponse.
 	Scan(ctx context.Context, req wire.Call, scan func(Reserve) proto.Message) proto.Message
+}
+
+// Signal wakes one function that was started with Host.Go.
+type Signal interface {
+	// Notify ends the current Wait, or else the next one. It never blocks.
+	Notify()
+	// Wait blocks until Notify is called or the timeout elapses. It may return earlier if ctx ends.
+	Wait(ctx context.Context, timeout time.Duration)
 }
 
 // Reserve is called with the size in bytes that a response has reached, before it grows further. It may wait
@@ -58,6 +66,9 @@ type Store struct {
 	Node world.NodeID
 	// Observe, if not nil, is called when a call starts. Its result is called with the response.
 	Observe func(wire.Call) func(proto.Message)
+
+	// locks holds the calls that wait for locks.
+	locks lockQueues
 }
 
 // Start begins executing a call. The callback is called once with the response, which may be a
@@ -148,7 +159,11 @@ func (s *Store) send(ctx context.Context, call wire.Call, callback func(*ordealp
 		if err != nil {
 			reply = wire.RejectRequest(req, noResponseError(err), "")
 		}
-		callback(reply.(*ordealpb.Response))
+		resp := reply.(*ordealpb.Response)
+		if !s.locks.isEmpty() {
+			s.locks.observe(call, resp, s.Host.Now())
+		}
+		callback(resp)
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"ordeal/internal/proto/wire"
 	"ordeal/system/tikvrpc"
 	"ordeal/world"
+	"ordeal/world/sim"
 )
 
 // host implements tikvrpc.Host for the server side of a connection.
@@ -111,8 +112,34 @@ func (c *conn) callPDLeader(ctx context.Context, req *ordealpb.PDRequest) (*orde
 // Now implements tikvrpc.Host. The simulator's time counts from the Unix epoch.
 func (h host) Now() time.Time { return time.Unix(0, int64(h.app.w.Now())) }
 
-// Sleep implements tikvrpc.Host.
-func (h host) Sleep(d time.Duration) { h.app.w.Current().Sleep(d) }
+// NewSignal implements tikvrpc.Host.
+func (h host) NewSignal() tikvrpc.Signal { return &signal{w: h.app.w} }
+
+// signal implements tikvrpc.Signal.
+type signal struct {
+	w *sim.World
+	// parked is the proc that is in Wait, or nil.
+	parked   world.Proc
+	notified bool
+}
+
+// Notify implements tikvrpc.Signal.
+func (s *signal) Notify() {
+	s.notified = true
+	if s.parked != nil {
+		s.w.Wake(s.parked)
+	}
+}
+
+// Wait implements tikvrpc.Signal.
+func (s *signal) Wait(_ context.Context, timeout time.Duration) {
+	if !s.notified {
+		s.parked = s.w.Current()
+		s.w.Park(timeout)
+		s.parked = nil
+	}
+	s.notified = false
+}
 
 // ClusterID implements tikvrpc.Host.
 func (h host) ClusterID() uint64 { return h.app.cfg.ClusterID }
