@@ -62,7 +62,7 @@ func TestInvalidArguments(t *testing.T) {
 	long := make([]byte, region.MaxKeySize+1)
 	large := make([]byte, region.MaxValueSize+1)
 	c.run(kvclient.Options{}, func(_ world.Proc, cl *kvclient.Client) {
-		many := make([]*kvrpcpb.KvPair, region.BatchKeysMax+1)
+		many := make([]*kvrpcpb.KvPair, region.BatchPairsMax+1)
 		var heavy []*kvrpcpb.KvPair
 		for i := range region.BatchBytesMax / region.MaxValueSize {
 			heavy = append(heavy, &kvrpcpb.KvPair{Key: key(i), Value: make([]byte, region.MaxValueSize)})

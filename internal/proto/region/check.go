@@ -43,11 +43,11 @@ func CheckBatchGet(keys [][]byte) error {
 	return nil
 }
 
-// CheckBatchPut returns an error unless pairs holds 1 to BatchKeysMax valid pairs of at most
+// CheckBatchPut returns an error unless pairs holds 1 to BatchPairsMax valid pairs of at most
 // BatchBytesMax bytes in total.
 func CheckBatchPut[P Pair](pairs []P) error {
-	if len(pairs) == 0 || len(pairs) > BatchKeysMax {
-		return fmt.Errorf("batch has %d pairs, want 1 to %d", len(pairs), BatchKeysMax)
+	if len(pairs) == 0 || len(pairs) > BatchPairsMax {
+		return fmt.Errorf("batch has %d pairs, want 1 to %d", len(pairs), BatchPairsMax)
 	}
 	size := 0
 	for _, p := range pairs {

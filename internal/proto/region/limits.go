@@ -7,8 +7,11 @@ const (
 	MaxKeySize = 4 << 10
 	// MaxValueSize is the maximum value length in bytes.
 	MaxValueSize = 1 << 20
-	// BatchKeysMax is the maximum number of keys in a read or write batch.
+	// BatchKeysMax is the maximum number of keys in a batch get or a batch delete.
 	BatchKeysMax = 1024
+	// BatchPairsMax is the maximum number of pairs in a batch put. TiKV's client fills those up to
+	// 16 KiB, however small the pairs are.
+	BatchPairsMax = 16 << 10
 	// BatchBytesMax is the maximum total size of the keys and values in a read or write batch.
 	BatchBytesMax = 4 << 20
 	// RaftEntrySizeMax is the maximum size of a log entry in bytes. It comfortably fits the largest
@@ -34,7 +37,7 @@ const (
 const keyOverheadBytes = 32
 
 // Compile-time check that the largest batch fits in an entry.
-const _ = uint(RaftEntrySizeMax - (BatchBytesMax + BatchKeysMax*keyOverheadBytes))
+const _ = uint(RaftEntrySizeMax - (BatchBytesMax + BatchPairsMax*keyOverheadBytes))
 
 // Compile-time check that the largest operation (key, value and expected value) fits in an entry.
 const _ = uint(RaftEntrySizeMax - (MaxKeySize + 2*MaxValueSize))
