@@ -15,6 +15,10 @@ import (
 // gcBarriersMax is the maximum number of GC barriers.
 const gcBarriersMax = 1024
 
+// SafePoints returns the leader's safe points, or nil if there are none. The caller must not modify
+// the result.
+func (m *Member) SafePoints() *pdpb.GCState { return m.safePoints }
+
 // advanceSafePoints advances the safe points and returns their new values. The GC safe point never
 // exceeds the transaction safe point, since transactions may still read older versions, and neither
 // advances past a barrier. A barrier in the request replaces the one with the same ID, or deletes
