@@ -17,11 +17,16 @@ func ScatterAny(in Input) *Operator {
 	return Scatter(in, in.Snapshot.At(i))
 }
 
+// CanScatter reports whether r is healthy and has no operator.
+func CanScatter(in Input, r *core.RegionInfo) bool {
+	return !in.Running.Has(r.ID()) && in.hasLiveLeader(r) && in.isFullyReplicated(r)
+}
+
 // Scatter returns an operator that moves the peers of r to random stores without reducing their
 // isolation, and transfers leadership to a random peer that stays. It returns nil if r cannot move
 // or nothing would change. It is meant for freshly split regions, which all share the same stores.
 func Scatter(in Input, r *core.RegionInfo) *Operator {
-	if in.Running.Has(r.ID()) || !in.hasLiveLeader(r) || !in.isFullyReplicated(r) {
+	if !CanScatter(in, r) {
 		return nil
 	}
 	var from, to, stay []uint64

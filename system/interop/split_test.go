@@ -2,6 +2,7 @@ package interop
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -56,4 +57,28 @@ func TestClientSplitsAtManyKeys(t *testing.T) {
 			return err == nil && r != nil && bytes.Equal(r.Meta.GetStartKey(), key)
 		}, time.Minute, 10*time.Millisecond, "no region starts at %s", key)
 	}
+}
+
+// TestClientScattersRegions checks the calls with which a bulk loader prepares its regions.
+func TestClientScattersRegions(t *testing.T) {
+	t.Parallel()
+	client := startTxnCluster(t)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	ids, err := client.SplitRegions(ctx, smallKeys("k", 4), true /* scatter */, nil)
+	require.NoError(t, err)
+	require.Len(t, ids, 4)
+	for _, id := range ids {
+		require.NoError(t, client.WaitScatterRegionFinish(ctx, id, 0))
+	}
+
+	// A random placement may equal the current one, and then needs no operator.
+	for started := false; !started; {
+		_, err := client.GetPDClient().ScatterRegions(ctx, ids[:1])
+		require.NoError(t, err)
+		operator, err := client.GetPDClient().GetOperator(ctx, ids[0])
+		require.NoError(t, err)
+		started = string(operator.GetDesc()) == "scatter-region"
+	}
+	require.NoError(t, client.WaitScatterRegionFinish(ctx, ids[0], 0))
 }

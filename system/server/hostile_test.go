@@ -89,7 +89,10 @@ func TestUnsupportedMethods(t *testing.T) {
 	conn, err := grpc.NewClient(c.Stores[1], grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
-	for _, method := range []string{"/tikvpb.Tikv/Coprocessor", "/pdpb.PD/GetRegion", "/other.Service/Call"} {
+	refusal := &kvrpcpb.RawGetResponse{} // its error has the same field number
+	require.NoError(t, conn.Invoke(t.Context(), "/tikvpb.Tikv/UnsafeDestroyRange", &kvrpcpb.RawGetRequest{}, refusal))
+	require.Contains(t, refusal.GetError(), "does not implement UnsafeDestroyRange")
+	for _, method := range []string{"/tikvpb.Tikv/CheckLeader", "/pdpb.PD/GetRegion", "/other.Service/Call"} {
 		err = conn.Invoke(t.Context(), method, &kvrpcpb.RawGetRequest{}, &kvrpcpb.RawGetResponse{})
 		require.Equal(t, codes.Unimplemented, status.Code(err))
 		require.ErrorContains(t, err, "unsupported method "+method+": ")

@@ -47,6 +47,8 @@ func (svc *pdService) register(r grpc.ServiceRegistrar) {
 		unary("GetRegionByID", requireReadRole(svc.getRegionByID)),
 		unary("ScanRegions", requireReadRole(svc.scanRegions)),
 		unary("SplitRegions", svc.splitRegions),
+		unary("ScatterRegion", svc.scatterRegion),
+		unary("GetOperator", requireReadRole(svc.getOperator)),
 		unary("GetGCState", svc.getGCState),
 		unary("AdvanceTxnSafePoint", svc.advanceTxnSafePoint),
 		unary("UpdateGCSafePoint", svc.updateGCSafePoint),

@@ -18,8 +18,10 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
 	"ordeal/world"
 	"ordeal/world/real"
 	"ordeal/world/secure"
@@ -223,10 +225,14 @@ func (s *Server) Stop() {
 	_ = s.web.Close()
 }
 
-// handleUnknownMethod handles calls to unknown methods.
+// handleUnknownMethod refuses a call, if possible in its response, since clients retry a status.
 func handleUnknownMethod(_ any, stream grpc.ServerStream) error {
 	name, _ := grpc.MethodFromServerStream(stream)
+	if refusal := wire.RejectMethod(name); refusal != nil {
+		resp := &emptypb.Empty{}
+		resp.ProtoReflect().SetUnknown(refusal)
+		return stream.SendMsg(resp)
+	}
 	return status.Errorf(codes.Unimplemented,
-		"unsupported method %s: stores support the raw API without TTLs and the transactional API, and the "+
-			"placement driver supports the methods that those APIs need", name)
+		"unsupported method %s: docs/store/protocol.md lists the calls of stores and of the placement driver", name)
 }

@@ -5584,6 +5584,7 @@ type OperatorRequest struct {
 	//	*OperatorRequest_MergeInto
 	//	*OperatorRequest_Scatter
 	//	*OperatorRequest_Cancel
+	//	*OperatorRequest_Show
 	What          isOperatorRequest_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5694,6 +5695,15 @@ func (x *OperatorRequest) GetCancel() bool {
 	return false
 }
 
+func (x *OperatorRequest) GetShow() bool {
+	if x != nil {
+		if x, ok := x.What.(*OperatorRequest_Show); ok {
+			return x.Show
+		}
+	}
+	return false
+}
+
 type isOperatorRequest_What interface {
 	isOperatorRequest_What()
 }
@@ -5727,6 +5737,11 @@ type OperatorRequest_Cancel struct {
 	Cancel bool `protobuf:"varint,8,opt,name=cancel,proto3,oneof"`
 }
 
+type OperatorRequest_Show struct {
+	// Only describe the running operator, or else the latest one.
+	Show bool `protobuf:"varint,9,opt,name=show,proto3,oneof"`
+}
+
 func (*OperatorRequest_LeadFrom) isOperatorRequest_What() {}
 
 func (*OperatorRequest_Move) isOperatorRequest_What() {}
@@ -5739,11 +5754,16 @@ func (*OperatorRequest_Scatter) isOperatorRequest_What() {}
 
 func (*OperatorRequest_Cancel) isOperatorRequest_What() {}
 
+func (*OperatorRequest_Show) isOperatorRequest_What() {}
+
 type OperatorResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *pdpb.ResponseHeader   `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// A description of the operator that was started or canceled.
-	Operator      string `protobuf:"bytes,2,opt,name=operator,proto3" json:"operator,omitempty"`
+	Operator string `protobuf:"bytes,2,opt,name=operator,proto3" json:"operator,omitempty"`
+	// The kind and the status of the operator. Only the response to show has them.
+	Kind          string              `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
+	Status        pdpb.OperatorStatus `protobuf:"varint,4,opt,name=status,proto3,enum=ordeal.pdpb.OperatorStatus" json:"status,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5790,6 +5810,20 @@ func (x *OperatorResponse) GetOperator() string {
 		return x.Operator
 	}
 	return ""
+}
+
+func (x *OperatorResponse) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *OperatorResponse) GetStatus() pdpb.OperatorStatus {
+	if x != nil {
+		return x.Status
+	}
+	return pdpb.OperatorStatus(0)
 }
 
 // PeerMove moves a region's peer from one store to another.
@@ -8783,7 +8817,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"mergeBytes\x12\x1d\n" +
 	"\n" +
 	"merge_keys\x18\x06 \x01(\x04R\tmergeKeys\x12\x1b\n" +
-	"\thot_bytes\x18\a \x01(\x04R\bhotBytes\"\xa9\x02\n" +
+	"\thot_bytes\x18\a \x01(\x04R\bhotBytes\"\xbf\x02\n" +
 	"\x0fOperatorRequest\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.ordeal.pdpb.RequestHeaderR\x06header\x12\x1b\n" +
 	"\tregion_id\x18\x02 \x01(\x04R\bregionId\x12\x1d\n" +
@@ -8793,11 +8827,14 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\n" +
 	"merge_into\x18\x06 \x01(\x04H\x00R\tmergeInto\x12\x1a\n" +
 	"\ascatter\x18\a \x01(\bH\x00R\ascatter\x12\x18\n" +
-	"\x06cancel\x18\b \x01(\bH\x00R\x06cancelB\x06\n" +
-	"\x04what\"c\n" +
+	"\x06cancel\x18\b \x01(\bH\x00R\x06cancel\x12\x14\n" +
+	"\x04show\x18\t \x01(\bH\x00R\x04showB\x06\n" +
+	"\x04what\"\xac\x01\n" +
 	"\x10OperatorResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.ordeal.pdpb.ResponseHeaderR\x06header\x12\x1a\n" +
-	"\boperator\x18\x02 \x01(\tR\boperator\"D\n" +
+	"\boperator\x18\x02 \x01(\tR\boperator\x12\x12\n" +
+	"\x04kind\x18\x03 \x01(\tR\x04kind\x123\n" +
+	"\x06status\x18\x04 \x01(\x0e2\x1b.ordeal.pdpb.OperatorStatusR\x06status\"D\n" +
 	"\bPeerMove\x12\x1d\n" +
 	"\n" +
 	"from_store\x18\x01 \x01(\x04R\tfromStore\x12\x19\n" +
@@ -9185,6 +9222,7 @@ var file_ordeal_ordealpb_ordealpb_proto_goTypes = []any{
 	(*pdpb.GCState)(nil),                          // 154: ordeal.pdpb.GCState
 	(*pdpb.GCBarrierInfo)(nil),                    // 155: ordeal.pdpb.GCBarrierInfo
 	(*kvrpcpb.WaitForEntry)(nil),                  // 156: ordeal.kvrpcpb.WaitForEntry
+	(pdpb.OperatorStatus)(0),                      // 157: ordeal.pdpb.OperatorStatus
 }
 var file_ordeal_ordealpb_ordealpb_proto_depIdxs = []int32{
 	99,  // 0: ordeal.ordealpb.RaftMessage.from_peer:type_name -> ordeal.metapb.Peer
@@ -9347,58 +9385,59 @@ var file_ordeal_ordealpb_ordealpb_proto_depIdxs = []int32{
 	138, // 157: ordeal.ordealpb.OperatorRequest.header:type_name -> ordeal.pdpb.RequestHeader
 	63,  // 158: ordeal.ordealpb.OperatorRequest.move:type_name -> ordeal.ordealpb.PeerMove
 	139, // 159: ordeal.ordealpb.OperatorResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	100, // 160: ordeal.ordealpb.Command.epoch:type_name -> ordeal.metapb.RegionEpoch
-	65,  // 161: ordeal.ordealpb.Command.ops:type_name -> ordeal.ordealpb.Op
-	66,  // 162: ordeal.ordealpb.Command.admin:type_name -> ordeal.ordealpb.AdminCommand
-	4,   // 163: ordeal.ordealpb.Op.kind:type_name -> ordeal.ordealpb.Op.Kind
-	84,  // 164: ordeal.ordealpb.Op.pairs:type_name -> ordeal.ordealpb.KeyValue
-	68,  // 165: ordeal.ordealpb.AdminCommand.split:type_name -> ordeal.ordealpb.SplitCommand
-	76,  // 166: ordeal.ordealpb.AdminCommand.compact_log:type_name -> ordeal.ordealpb.CompactLogCommand
-	23,  // 167: ordeal.ordealpb.AdminCommand.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
-	70,  // 168: ordeal.ordealpb.AdminCommand.prepare_merge:type_name -> ordeal.ordealpb.PrepareMergeCommand
-	71,  // 169: ordeal.ordealpb.AdminCommand.commit_merge:type_name -> ordeal.ordealpb.CommitMergeCommand
-	72,  // 170: ordeal.ordealpb.AdminCommand.rollback_merge:type_name -> ordeal.ordealpb.RollbackMergeCommand
-	74,  // 171: ordeal.ordealpb.AdminCommand.compute_hash:type_name -> ordeal.ordealpb.ComputeHashCommand
-	75,  // 172: ordeal.ordealpb.AdminCommand.verify_hash:type_name -> ordeal.ordealpb.VerifyHashCommand
-	73,  // 173: ordeal.ordealpb.AdminCommand.refuse_merge:type_name -> ordeal.ordealpb.RefuseMergeCommand
-	67,  // 174: ordeal.ordealpb.AdminCommand.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageCommand
-	65,  // 175: ordeal.ordealpb.CollectGarbageCommand.ops:type_name -> ordeal.ordealpb.Op
-	69,  // 176: ordeal.ordealpb.SplitCommand.regions:type_name -> ordeal.ordealpb.NewRegion
-	101, // 177: ordeal.ordealpb.PrepareMergeCommand.target:type_name -> ordeal.metapb.Region
-	101, // 178: ordeal.ordealpb.CommitMergeCommand.source:type_name -> ordeal.metapb.Region
-	123, // 179: ordeal.ordealpb.TxnKey.lock:type_name -> ordeal.kvrpcpb.LockInfo
-	101, // 180: ordeal.ordealpb.MergeState.target:type_name -> ordeal.metapb.Region
-	81,  // 181: ordeal.ordealpb.Merged.regions:type_name -> ordeal.ordealpb.MergedRegion
-	1,   // 182: ordeal.ordealpb.RegionLocalState.state:type_name -> ordeal.ordealpb.PeerState
-	101, // 183: ordeal.ordealpb.RegionLocalState.region:type_name -> ordeal.metapb.Region
-	99,  // 184: ordeal.ordealpb.RegionLocalState.peer:type_name -> ordeal.metapb.Peer
-	79,  // 185: ordeal.ordealpb.RegionLocalState.merge:type_name -> ordeal.ordealpb.MergeState
-	80,  // 186: ordeal.ordealpb.RegionLocalState.merged:type_name -> ordeal.ordealpb.Merged
-	101, // 187: ordeal.ordealpb.SnapshotData.region:type_name -> ordeal.metapb.Region
-	79,  // 188: ordeal.ordealpb.SnapshotData.merge:type_name -> ordeal.ordealpb.MergeState
-	80,  // 189: ordeal.ordealpb.SnapshotData.merged:type_name -> ordeal.ordealpb.Merged
-	138, // 190: ordeal.ordealpb.RecoveryRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	87,  // 191: ordeal.ordealpb.RecoveryRequest.check:type_name -> ordeal.ordealpb.StoreIDs
-	87,  // 192: ordeal.ordealpb.RecoveryRequest.begin:type_name -> ordeal.ordealpb.StoreIDs
-	88,  // 193: ordeal.ordealpb.RecoveryRequest.commit:type_name -> ordeal.ordealpb.RecoveryCommit
-	139, // 194: ordeal.ordealpb.RecoveryResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	90,  // 195: ordeal.ordealpb.RecoveryResponse.record:type_name -> ordeal.ordealpb.RecoveryRecord
-	93,  // 196: ordeal.ordealpb.ReplicaReports.replicas:type_name -> ordeal.ordealpb.ReplicaReport
-	101, // 197: ordeal.ordealpb.ReplicaReport.region:type_name -> ordeal.metapb.Region
-	94,  // 198: ordeal.ordealpb.ReplicaReport.applied:type_name -> ordeal.ordealpb.LogPosition
-	94,  // 199: ordeal.ordealpb.ReplicaReport.unapplied:type_name -> ordeal.ordealpb.LogPosition
-	101, // 200: ordeal.ordealpb.ReplicaReport.pending_configurations:type_name -> ordeal.metapb.Region
-	96,  // 201: ordeal.ordealpb.RecoveryPlan.regions:type_name -> ordeal.ordealpb.RecoveredRegion
-	101, // 202: ordeal.ordealpb.RecoveredRegion.region:type_name -> ordeal.metapb.Region
-	50,  // 203: ordeal.ordealpb.PDCheckpoint.state:type_name -> ordeal.ordealpb.PDWrites
-	90,  // 204: ordeal.ordealpb.PDCheckpoint.recovery:type_name -> ordeal.ordealpb.RecoveryRecord
-	97,  // 205: ordeal.ordealpb.StoreRecoveryState.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	95,  // 206: ordeal.ordealpb.StoreRecoveryState.plan:type_name -> ordeal.ordealpb.RecoveryPlan
-	207, // [207:207] is the sub-list for method output_type
-	207, // [207:207] is the sub-list for method input_type
-	207, // [207:207] is the sub-list for extension type_name
-	207, // [207:207] is the sub-list for extension extendee
-	0,   // [0:207] is the sub-list for field type_name
+	157, // 160: ordeal.ordealpb.OperatorResponse.status:type_name -> ordeal.pdpb.OperatorStatus
+	100, // 161: ordeal.ordealpb.Command.epoch:type_name -> ordeal.metapb.RegionEpoch
+	65,  // 162: ordeal.ordealpb.Command.ops:type_name -> ordeal.ordealpb.Op
+	66,  // 163: ordeal.ordealpb.Command.admin:type_name -> ordeal.ordealpb.AdminCommand
+	4,   // 164: ordeal.ordealpb.Op.kind:type_name -> ordeal.ordealpb.Op.Kind
+	84,  // 165: ordeal.ordealpb.Op.pairs:type_name -> ordeal.ordealpb.KeyValue
+	68,  // 166: ordeal.ordealpb.AdminCommand.split:type_name -> ordeal.ordealpb.SplitCommand
+	76,  // 167: ordeal.ordealpb.AdminCommand.compact_log:type_name -> ordeal.ordealpb.CompactLogCommand
+	23,  // 168: ordeal.ordealpb.AdminCommand.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
+	70,  // 169: ordeal.ordealpb.AdminCommand.prepare_merge:type_name -> ordeal.ordealpb.PrepareMergeCommand
+	71,  // 170: ordeal.ordealpb.AdminCommand.commit_merge:type_name -> ordeal.ordealpb.CommitMergeCommand
+	72,  // 171: ordeal.ordealpb.AdminCommand.rollback_merge:type_name -> ordeal.ordealpb.RollbackMergeCommand
+	74,  // 172: ordeal.ordealpb.AdminCommand.compute_hash:type_name -> ordeal.ordealpb.ComputeHashCommand
+	75,  // 173: ordeal.ordealpb.AdminCommand.verify_hash:type_name -> ordeal.ordealpb.VerifyHashCommand
+	73,  // 174: ordeal.ordealpb.AdminCommand.refuse_merge:type_name -> ordeal.ordealpb.RefuseMergeCommand
+	67,  // 175: ordeal.ordealpb.AdminCommand.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageCommand
+	65,  // 176: ordeal.ordealpb.CollectGarbageCommand.ops:type_name -> ordeal.ordealpb.Op
+	69,  // 177: ordeal.ordealpb.SplitCommand.regions:type_name -> ordeal.ordealpb.NewRegion
+	101, // 178: ordeal.ordealpb.PrepareMergeCommand.target:type_name -> ordeal.metapb.Region
+	101, // 179: ordeal.ordealpb.CommitMergeCommand.source:type_name -> ordeal.metapb.Region
+	123, // 180: ordeal.ordealpb.TxnKey.lock:type_name -> ordeal.kvrpcpb.LockInfo
+	101, // 181: ordeal.ordealpb.MergeState.target:type_name -> ordeal.metapb.Region
+	81,  // 182: ordeal.ordealpb.Merged.regions:type_name -> ordeal.ordealpb.MergedRegion
+	1,   // 183: ordeal.ordealpb.RegionLocalState.state:type_name -> ordeal.ordealpb.PeerState
+	101, // 184: ordeal.ordealpb.RegionLocalState.region:type_name -> ordeal.metapb.Region
+	99,  // 185: ordeal.ordealpb.RegionLocalState.peer:type_name -> ordeal.metapb.Peer
+	79,  // 186: ordeal.ordealpb.RegionLocalState.merge:type_name -> ordeal.ordealpb.MergeState
+	80,  // 187: ordeal.ordealpb.RegionLocalState.merged:type_name -> ordeal.ordealpb.Merged
+	101, // 188: ordeal.ordealpb.SnapshotData.region:type_name -> ordeal.metapb.Region
+	79,  // 189: ordeal.ordealpb.SnapshotData.merge:type_name -> ordeal.ordealpb.MergeState
+	80,  // 190: ordeal.ordealpb.SnapshotData.merged:type_name -> ordeal.ordealpb.Merged
+	138, // 191: ordeal.ordealpb.RecoveryRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	87,  // 192: ordeal.ordealpb.RecoveryRequest.check:type_name -> ordeal.ordealpb.StoreIDs
+	87,  // 193: ordeal.ordealpb.RecoveryRequest.begin:type_name -> ordeal.ordealpb.StoreIDs
+	88,  // 194: ordeal.ordealpb.RecoveryRequest.commit:type_name -> ordeal.ordealpb.RecoveryCommit
+	139, // 195: ordeal.ordealpb.RecoveryResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	90,  // 196: ordeal.ordealpb.RecoveryResponse.record:type_name -> ordeal.ordealpb.RecoveryRecord
+	93,  // 197: ordeal.ordealpb.ReplicaReports.replicas:type_name -> ordeal.ordealpb.ReplicaReport
+	101, // 198: ordeal.ordealpb.ReplicaReport.region:type_name -> ordeal.metapb.Region
+	94,  // 199: ordeal.ordealpb.ReplicaReport.applied:type_name -> ordeal.ordealpb.LogPosition
+	94,  // 200: ordeal.ordealpb.ReplicaReport.unapplied:type_name -> ordeal.ordealpb.LogPosition
+	101, // 201: ordeal.ordealpb.ReplicaReport.pending_configurations:type_name -> ordeal.metapb.Region
+	96,  // 202: ordeal.ordealpb.RecoveryPlan.regions:type_name -> ordeal.ordealpb.RecoveredRegion
+	101, // 203: ordeal.ordealpb.RecoveredRegion.region:type_name -> ordeal.metapb.Region
+	50,  // 204: ordeal.ordealpb.PDCheckpoint.state:type_name -> ordeal.ordealpb.PDWrites
+	90,  // 205: ordeal.ordealpb.PDCheckpoint.recovery:type_name -> ordeal.ordealpb.RecoveryRecord
+	97,  // 206: ordeal.ordealpb.StoreRecoveryState.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	95,  // 207: ordeal.ordealpb.StoreRecoveryState.plan:type_name -> ordeal.ordealpb.RecoveryPlan
+	208, // [208:208] is the sub-list for method output_type
+	208, // [208:208] is the sub-list for method input_type
+	208, // [208:208] is the sub-list for extension type_name
+	208, // [208:208] is the sub-list for extension extendee
+	0,   // [0:208] is the sub-list for field type_name
 }
 
 func init() { file_ordeal_ordealpb_ordealpb_proto_init() }
@@ -9518,6 +9557,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*OperatorRequest_MergeInto)(nil),
 		(*OperatorRequest_Scatter)(nil),
 		(*OperatorRequest_Cancel)(nil),
+		(*OperatorRequest_Show)(nil),
 	}
 	file_ordeal_ordealpb_ordealpb_proto_msgTypes[61].OneofWrappers = []any{
 		(*AdminCommand_Split)(nil),

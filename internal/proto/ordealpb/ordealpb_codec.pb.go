@@ -5441,6 +5441,8 @@ func (m *OperatorRequest) EncodedSize() int {
 		n += codec.SizeNumber(7<<3|codec.Varint, codec.Bool(v.Scatter))
 	case *OperatorRequest_Cancel:
 		n += codec.SizeNumber(8<<3|codec.Varint, codec.Bool(v.Cancel))
+	case *OperatorRequest_Show:
+		n += codec.SizeNumber(9<<3|codec.Varint, codec.Bool(v.Show))
 	}
 	if m.RegionId != 0 {
 		n += codec.SizeNumber(2<<3|codec.Varint, m.RegionId)
@@ -5472,6 +5474,8 @@ func (m *OperatorRequest) PrependTo(b []byte) []byte {
 		b = codec.PrependNumber(b, 7<<3|codec.Varint, codec.Bool(v.Scatter))
 	case *OperatorRequest_Cancel:
 		b = codec.PrependNumber(b, 8<<3|codec.Varint, codec.Bool(v.Cancel))
+	case *OperatorRequest_Show:
+		b = codec.PrependNumber(b, 9<<3|codec.Varint, codec.Bool(v.Show))
 	}
 	if m.RegionId != 0 {
 		b = codec.PrependNumber(b, 2<<3|codec.Varint, m.RegionId)
@@ -5508,6 +5512,8 @@ func (m *OperatorRequest) DecodeKnown(data []byte) bool {
 			m.What = &OperatorRequest_Scatter{d.Number() != 0}
 		case 8<<3 | codec.Varint:
 			m.What = &OperatorRequest_Cancel{d.Number() != 0}
+		case 9<<3 | codec.Varint:
+			m.What = &OperatorRequest_Show{d.Number() != 0}
 		default:
 			return false
 		}
@@ -5555,6 +5561,12 @@ func (m *OperatorResponse) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	if m.Status != 0 {
+		n += codec.SizeNumber(4<<3|codec.Varint, uint64(m.Status))
+	}
+	if len(m.Kind) > 0 {
+		n += codec.SizeDelimited(3<<3|codec.Delimited, len(m.Kind))
+	}
 	if len(m.Operator) > 0 {
 		n += codec.SizeDelimited(2<<3|codec.Delimited, len(m.Operator))
 	}
@@ -5571,6 +5583,12 @@ func (m *OperatorResponse) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.Status != 0 {
+		b = codec.PrependNumber(b, 4<<3|codec.Varint, uint64(m.Status))
+	}
+	if len(m.Kind) > 0 {
+		b = codec.PrependString(b, 3<<3|codec.Delimited, m.Kind)
 	}
 	if len(m.Operator) > 0 {
 		b = codec.PrependString(b, 2<<3|codec.Delimited, m.Operator)
@@ -5593,6 +5611,10 @@ func (m *OperatorResponse) DecodeKnown(data []byte) bool {
 			m.Header = v
 		case 2<<3 | codec.Delimited:
 			m.Operator = d.Text()
+		case 3<<3 | codec.Delimited:
+			m.Kind = d.Text()
+		case 4<<3 | codec.Varint:
+			m.Status = pdpb.OperatorStatus(d.Enum(0b11111))
 		default:
 			return false
 		}
@@ -5606,6 +5628,9 @@ func (m *OperatorResponse) IsKnown() bool {
 		return true
 	}
 	if !m.Header.IsKnown() {
+		return false
+	}
+	if !codec.IsDeclared(0b11111, uint64(m.GetStatus())) {
 		return false
 	}
 	return len(m.unknownFields) == 0

@@ -96,6 +96,61 @@ func (ErrorType) EnumDescriptor() ([]byte, []int) {
 	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{0}
 }
 
+type OperatorStatus int32
+
+const (
+	OperatorStatus_SUCCESS OperatorStatus = 0
+	OperatorStatus_TIMEOUT OperatorStatus = 1
+	OperatorStatus_CANCEL  OperatorStatus = 2
+	OperatorStatus_REPLACE OperatorStatus = 3
+	OperatorStatus_RUNNING OperatorStatus = 4
+)
+
+// Enum value maps for OperatorStatus.
+var (
+	OperatorStatus_name = map[int32]string{
+		0: "SUCCESS",
+		1: "TIMEOUT",
+		2: "CANCEL",
+		3: "REPLACE",
+		4: "RUNNING",
+	}
+	OperatorStatus_value = map[string]int32{
+		"SUCCESS": 0,
+		"TIMEOUT": 1,
+		"CANCEL":  2,
+		"REPLACE": 3,
+		"RUNNING": 4,
+	}
+)
+
+func (x OperatorStatus) Enum() *OperatorStatus {
+	p := new(OperatorStatus)
+	*p = x
+	return p
+}
+
+func (x OperatorStatus) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (OperatorStatus) Descriptor() protoreflect.EnumDescriptor {
+	return file_ordeal_pdpb_pdpb_proto_enumTypes[1].Descriptor()
+}
+
+func (OperatorStatus) Type() protoreflect.EnumType {
+	return &file_ordeal_pdpb_pdpb_proto_enumTypes[1]
+}
+
+func (x OperatorStatus) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use OperatorStatus.Descriptor instead.
+func (OperatorStatus) EnumDescriptor() ([]byte, []int) {
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{1}
+}
+
 // ConfChangeType is a kind of membership change. TiKV defines it in eraftpb, its Raft library's
 // internal package, which this subset does not otherwise need. An enum's package does not affect
 // the wire format, so it is defined here.
@@ -137,11 +192,11 @@ func (x ConfChangeType) String() string {
 }
 
 func (ConfChangeType) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_pdpb_pdpb_proto_enumTypes[1].Descriptor()
+	return file_ordeal_pdpb_pdpb_proto_enumTypes[2].Descriptor()
 }
 
 func (ConfChangeType) Type() protoreflect.EnumType {
-	return &file_ordeal_pdpb_pdpb_proto_enumTypes[1]
+	return &file_ordeal_pdpb_pdpb_proto_enumTypes[2]
 }
 
 func (x ConfChangeType) Number() protoreflect.EnumNumber {
@@ -150,7 +205,7 @@ func (x ConfChangeType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ConfChangeType.Descriptor instead.
 func (ConfChangeType) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{1}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{2}
 }
 
 // CheckPolicy selects how a store finds split keys.
@@ -190,11 +245,11 @@ func (x CheckPolicy) String() string {
 }
 
 func (CheckPolicy) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_pdpb_pdpb_proto_enumTypes[2].Descriptor()
+	return file_ordeal_pdpb_pdpb_proto_enumTypes[3].Descriptor()
 }
 
 func (CheckPolicy) Type() protoreflect.EnumType {
-	return &file_ordeal_pdpb_pdpb_proto_enumTypes[2]
+	return &file_ordeal_pdpb_pdpb_proto_enumTypes[3]
 }
 
 func (x CheckPolicy) Number() protoreflect.EnumNumber {
@@ -203,7 +258,7 @@ func (x CheckPolicy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CheckPolicy.Descriptor instead.
 func (CheckPolicy) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{2}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{3}
 }
 
 type RequestHeader struct {
@@ -2184,6 +2239,251 @@ func (x *ScanRegionsResponse) GetRegions() []*Region {
 	return nil
 }
 
+// ScatterRegionRequest requests that regions move to random stores.
+type ScatterRegionRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *RequestHeader         `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// The only region, if regions_id is empty.
+	RegionId      uint64   `protobuf:"varint,2,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
+	RegionsId     []uint64 `protobuf:"varint,6,rep,packed,name=regions_id,json=regionsId,proto3" json:"regions_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScatterRegionRequest) Reset() {
+	*x = ScatterRegionRequest{}
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScatterRegionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScatterRegionRequest) ProtoMessage() {}
+
+func (x *ScatterRegionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScatterRegionRequest.ProtoReflect.Descriptor instead.
+func (*ScatterRegionRequest) Descriptor() ([]byte, []int) {
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *ScatterRegionRequest) GetHeader() *RequestHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ScatterRegionRequest) GetRegionId() uint64 {
+	if x != nil {
+		return x.RegionId
+	}
+	return 0
+}
+
+func (x *ScatterRegionRequest) GetRegionsId() []uint64 {
+	if x != nil {
+		return x.RegionsId
+	}
+	return nil
+}
+
+type ScatterRegionResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// The percentage of the regions that have not failed.
+	FinishedPercentage uint64   `protobuf:"varint,2,opt,name=finished_percentage,json=finishedPercentage,proto3" json:"finished_percentage,omitempty"`
+	FailedRegionsId    []uint64 `protobuf:"varint,3,rep,packed,name=failed_regions_id,json=failedRegionsId,proto3" json:"failed_regions_id,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
+}
+
+func (x *ScatterRegionResponse) Reset() {
+	*x = ScatterRegionResponse{}
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScatterRegionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScatterRegionResponse) ProtoMessage() {}
+
+func (x *ScatterRegionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScatterRegionResponse.ProtoReflect.Descriptor instead.
+func (*ScatterRegionResponse) Descriptor() ([]byte, []int) {
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *ScatterRegionResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ScatterRegionResponse) GetFinishedPercentage() uint64 {
+	if x != nil {
+		return x.FinishedPercentage
+	}
+	return 0
+}
+
+func (x *ScatterRegionResponse) GetFailedRegionsId() []uint64 {
+	if x != nil {
+		return x.FailedRegionsId
+	}
+	return nil
+}
+
+// GetOperatorRequest requests the status of a region's running or latest operator.
+type GetOperatorRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *RequestHeader         `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	RegionId      uint64                 `protobuf:"varint,2,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetOperatorRequest) Reset() {
+	*x = GetOperatorRequest{}
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetOperatorRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetOperatorRequest) ProtoMessage() {}
+
+func (x *GetOperatorRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetOperatorRequest.ProtoReflect.Descriptor instead.
+func (*GetOperatorRequest) Descriptor() ([]byte, []int) {
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *GetOperatorRequest) GetHeader() *RequestHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *GetOperatorRequest) GetRegionId() uint64 {
+	if x != nil {
+		return x.RegionId
+	}
+	return 0
+}
+
+type GetOperatorResponse struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Header   *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	RegionId uint64                 `protobuf:"varint,2,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
+	// The operator's name, such as scatter-region.
+	Desc          []byte         `protobuf:"bytes,3,opt,name=desc,proto3" json:"desc,omitempty"`
+	Status        OperatorStatus `protobuf:"varint,4,opt,name=status,proto3,enum=ordeal.pdpb.OperatorStatus" json:"status,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetOperatorResponse) Reset() {
+	*x = GetOperatorResponse{}
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetOperatorResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetOperatorResponse) ProtoMessage() {}
+
+func (x *GetOperatorResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetOperatorResponse.ProtoReflect.Descriptor instead.
+func (*GetOperatorResponse) Descriptor() ([]byte, []int) {
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *GetOperatorResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *GetOperatorResponse) GetRegionId() uint64 {
+	if x != nil {
+		return x.RegionId
+	}
+	return 0
+}
+
+func (x *GetOperatorResponse) GetDesc() []byte {
+	if x != nil {
+		return x.Desc
+	}
+	return nil
+}
+
+func (x *GetOperatorResponse) GetStatus() OperatorStatus {
+	if x != nil {
+		return x.Status
+	}
+	return OperatorStatus_SUCCESS
+}
+
 // SplitRegionsRequest requests splits at the given keys.
 type SplitRegionsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2195,7 +2495,7 @@ type SplitRegionsRequest struct {
 
 func (x *SplitRegionsRequest) Reset() {
 	*x = SplitRegionsRequest{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[34]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2207,7 +2507,7 @@ func (x *SplitRegionsRequest) String() string {
 func (*SplitRegionsRequest) ProtoMessage() {}
 
 func (x *SplitRegionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[34]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2220,7 +2520,7 @@ func (x *SplitRegionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitRegionsRequest.ProtoReflect.Descriptor instead.
 func (*SplitRegionsRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{34}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SplitRegionsRequest) GetHeader() *RequestHeader {
@@ -2250,7 +2550,7 @@ type SplitRegionsResponse struct {
 
 func (x *SplitRegionsResponse) Reset() {
 	*x = SplitRegionsResponse{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[35]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2262,7 +2562,7 @@ func (x *SplitRegionsResponse) String() string {
 func (*SplitRegionsResponse) ProtoMessage() {}
 
 func (x *SplitRegionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[35]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2275,7 +2575,7 @@ func (x *SplitRegionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitRegionsResponse.ProtoReflect.Descriptor instead.
 func (*SplitRegionsResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{35}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SplitRegionsResponse) GetHeader() *ResponseHeader {
@@ -2310,7 +2610,7 @@ type PeerStats struct {
 
 func (x *PeerStats) Reset() {
 	*x = PeerStats{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[36]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2322,7 +2622,7 @@ func (x *PeerStats) String() string {
 func (*PeerStats) ProtoMessage() {}
 
 func (x *PeerStats) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[36]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2335,7 +2635,7 @@ func (x *PeerStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerStats.ProtoReflect.Descriptor instead.
 func (*PeerStats) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{36}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PeerStats) GetPeer() *metapb.Peer {
@@ -2379,7 +2679,7 @@ type RegionHeartbeatRequest struct {
 
 func (x *RegionHeartbeatRequest) Reset() {
 	*x = RegionHeartbeatRequest{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[37]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2391,7 +2691,7 @@ func (x *RegionHeartbeatRequest) String() string {
 func (*RegionHeartbeatRequest) ProtoMessage() {}
 
 func (x *RegionHeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[37]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2404,7 +2704,7 @@ func (x *RegionHeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionHeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*RegionHeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{37}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RegionHeartbeatRequest) GetHeader() *RequestHeader {
@@ -2519,7 +2819,7 @@ type RegionHeartbeatResponse struct {
 
 func (x *RegionHeartbeatResponse) Reset() {
 	*x = RegionHeartbeatResponse{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[38]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2531,7 +2831,7 @@ func (x *RegionHeartbeatResponse) String() string {
 func (*RegionHeartbeatResponse) ProtoMessage() {}
 
 func (x *RegionHeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[38]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2544,7 +2844,7 @@ func (x *RegionHeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionHeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*RegionHeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{38}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RegionHeartbeatResponse) GetHeader() *ResponseHeader {
@@ -2620,7 +2920,7 @@ type ChangePeer struct {
 
 func (x *ChangePeer) Reset() {
 	*x = ChangePeer{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[39]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2632,7 +2932,7 @@ func (x *ChangePeer) String() string {
 func (*ChangePeer) ProtoMessage() {}
 
 func (x *ChangePeer) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[39]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2645,7 +2945,7 @@ func (x *ChangePeer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePeer.ProtoReflect.Descriptor instead.
 func (*ChangePeer) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{39}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ChangePeer) GetPeer() *metapb.Peer {
@@ -2673,7 +2973,7 @@ type ChangePeerV2 struct {
 
 func (x *ChangePeerV2) Reset() {
 	*x = ChangePeerV2{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[40]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2685,7 +2985,7 @@ func (x *ChangePeerV2) String() string {
 func (*ChangePeerV2) ProtoMessage() {}
 
 func (x *ChangePeerV2) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[40]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2698,7 +2998,7 @@ func (x *ChangePeerV2) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePeerV2.ProtoReflect.Descriptor instead.
 func (*ChangePeerV2) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{40}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ChangePeerV2) GetChanges() []*ChangePeer {
@@ -2718,7 +3018,7 @@ type TransferLeader struct {
 
 func (x *TransferLeader) Reset() {
 	*x = TransferLeader{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[41]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2730,7 +3030,7 @@ func (x *TransferLeader) String() string {
 func (*TransferLeader) ProtoMessage() {}
 
 func (x *TransferLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[41]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2743,7 +3043,7 @@ func (x *TransferLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeader.ProtoReflect.Descriptor instead.
 func (*TransferLeader) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{41}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TransferLeader) GetPeer() *metapb.Peer {
@@ -2763,7 +3063,7 @@ type Merge struct {
 
 func (x *Merge) Reset() {
 	*x = Merge{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[42]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2775,7 +3075,7 @@ func (x *Merge) String() string {
 func (*Merge) ProtoMessage() {}
 
 func (x *Merge) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[42]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2788,7 +3088,7 @@ func (x *Merge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Merge.ProtoReflect.Descriptor instead.
 func (*Merge) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{42}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Merge) GetTarget() *metapb.Region {
@@ -2809,7 +3109,7 @@ type SplitRegion struct {
 
 func (x *SplitRegion) Reset() {
 	*x = SplitRegion{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[43]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2821,7 +3121,7 @@ func (x *SplitRegion) String() string {
 func (*SplitRegion) ProtoMessage() {}
 
 func (x *SplitRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[43]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2834,7 +3134,7 @@ func (x *SplitRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitRegion.ProtoReflect.Descriptor instead.
 func (*SplitRegion) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{43}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SplitRegion) GetPolicy() CheckPolicy {
@@ -2863,7 +3163,7 @@ type AskBatchSplitRequest struct {
 
 func (x *AskBatchSplitRequest) Reset() {
 	*x = AskBatchSplitRequest{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[44]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2875,7 +3175,7 @@ func (x *AskBatchSplitRequest) String() string {
 func (*AskBatchSplitRequest) ProtoMessage() {}
 
 func (x *AskBatchSplitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[44]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2888,7 +3188,7 @@ func (x *AskBatchSplitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskBatchSplitRequest.ProtoReflect.Descriptor instead.
 func (*AskBatchSplitRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{44}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *AskBatchSplitRequest) GetHeader() *RequestHeader {
@@ -2924,7 +3224,7 @@ type SplitID struct {
 
 func (x *SplitID) Reset() {
 	*x = SplitID{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[45]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2936,7 +3236,7 @@ func (x *SplitID) String() string {
 func (*SplitID) ProtoMessage() {}
 
 func (x *SplitID) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[45]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2949,7 +3249,7 @@ func (x *SplitID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitID.ProtoReflect.Descriptor instead.
 func (*SplitID) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{45}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SplitID) GetNewRegionId() uint64 {
@@ -2976,7 +3276,7 @@ type AskBatchSplitResponse struct {
 
 func (x *AskBatchSplitResponse) Reset() {
 	*x = AskBatchSplitResponse{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[46]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2988,7 +3288,7 @@ func (x *AskBatchSplitResponse) String() string {
 func (*AskBatchSplitResponse) ProtoMessage() {}
 
 func (x *AskBatchSplitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[46]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3001,7 +3301,7 @@ func (x *AskBatchSplitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskBatchSplitResponse.ProtoReflect.Descriptor instead.
 func (*AskBatchSplitResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{46}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *AskBatchSplitResponse) GetHeader() *ResponseHeader {
@@ -3032,7 +3332,7 @@ type GCState struct {
 
 func (x *GCState) Reset() {
 	*x = GCState{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[47]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3044,7 +3344,7 @@ func (x *GCState) String() string {
 func (*GCState) ProtoMessage() {}
 
 func (x *GCState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[47]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3057,7 +3357,7 @@ func (x *GCState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GCState.ProtoReflect.Descriptor instead.
 func (*GCState) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{47}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *GCState) GetTxnSafePoint() uint64 {
@@ -3093,7 +3393,7 @@ type GCBarrierInfo struct {
 
 func (x *GCBarrierInfo) Reset() {
 	*x = GCBarrierInfo{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[48]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3105,7 +3405,7 @@ func (x *GCBarrierInfo) String() string {
 func (*GCBarrierInfo) ProtoMessage() {}
 
 func (x *GCBarrierInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[48]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3118,7 +3418,7 @@ func (x *GCBarrierInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GCBarrierInfo.ProtoReflect.Descriptor instead.
 func (*GCBarrierInfo) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{48}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *GCBarrierInfo) GetBarrierId() string {
@@ -3154,7 +3454,7 @@ type SetGCBarrierRequest struct {
 
 func (x *SetGCBarrierRequest) Reset() {
 	*x = SetGCBarrierRequest{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[49]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3166,7 +3466,7 @@ func (x *SetGCBarrierRequest) String() string {
 func (*SetGCBarrierRequest) ProtoMessage() {}
 
 func (x *SetGCBarrierRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[49]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3179,7 +3479,7 @@ func (x *SetGCBarrierRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGCBarrierRequest.ProtoReflect.Descriptor instead.
 func (*SetGCBarrierRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{49}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SetGCBarrierRequest) GetHeader() *RequestHeader {
@@ -3220,7 +3520,7 @@ type SetGCBarrierResponse struct {
 
 func (x *SetGCBarrierResponse) Reset() {
 	*x = SetGCBarrierResponse{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[50]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3232,7 +3532,7 @@ func (x *SetGCBarrierResponse) String() string {
 func (*SetGCBarrierResponse) ProtoMessage() {}
 
 func (x *SetGCBarrierResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[50]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3245,7 +3545,7 @@ func (x *SetGCBarrierResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGCBarrierResponse.ProtoReflect.Descriptor instead.
 func (*SetGCBarrierResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{50}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SetGCBarrierResponse) GetHeader() *ResponseHeader {
@@ -3272,7 +3572,7 @@ type DeleteGCBarrierRequest struct {
 
 func (x *DeleteGCBarrierRequest) Reset() {
 	*x = DeleteGCBarrierRequest{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[51]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3284,7 +3584,7 @@ func (x *DeleteGCBarrierRequest) String() string {
 func (*DeleteGCBarrierRequest) ProtoMessage() {}
 
 func (x *DeleteGCBarrierRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[51]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3297,7 +3597,7 @@ func (x *DeleteGCBarrierRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGCBarrierRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGCBarrierRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{51}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DeleteGCBarrierRequest) GetHeader() *RequestHeader {
@@ -3324,7 +3624,7 @@ type DeleteGCBarrierResponse struct {
 
 func (x *DeleteGCBarrierResponse) Reset() {
 	*x = DeleteGCBarrierResponse{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[52]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3336,7 +3636,7 @@ func (x *DeleteGCBarrierResponse) String() string {
 func (*DeleteGCBarrierResponse) ProtoMessage() {}
 
 func (x *DeleteGCBarrierResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[52]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3349,7 +3649,7 @@ func (x *DeleteGCBarrierResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGCBarrierResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGCBarrierResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{52}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *DeleteGCBarrierResponse) GetHeader() *ResponseHeader {
@@ -3380,7 +3680,7 @@ type UpdateServiceGCSafePointRequest struct {
 
 func (x *UpdateServiceGCSafePointRequest) Reset() {
 	*x = UpdateServiceGCSafePointRequest{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[53]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3392,7 +3692,7 @@ func (x *UpdateServiceGCSafePointRequest) String() string {
 func (*UpdateServiceGCSafePointRequest) ProtoMessage() {}
 
 func (x *UpdateServiceGCSafePointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[53]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3405,7 +3705,7 @@ func (x *UpdateServiceGCSafePointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceGCSafePointRequest.ProtoReflect.Descriptor instead.
 func (*UpdateServiceGCSafePointRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{53}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *UpdateServiceGCSafePointRequest) GetHeader() *RequestHeader {
@@ -3450,7 +3750,7 @@ type UpdateServiceGCSafePointResponse struct {
 
 func (x *UpdateServiceGCSafePointResponse) Reset() {
 	*x = UpdateServiceGCSafePointResponse{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[54]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3462,7 +3762,7 @@ func (x *UpdateServiceGCSafePointResponse) String() string {
 func (*UpdateServiceGCSafePointResponse) ProtoMessage() {}
 
 func (x *UpdateServiceGCSafePointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[54]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3475,7 +3775,7 @@ func (x *UpdateServiceGCSafePointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceGCSafePointResponse.ProtoReflect.Descriptor instead.
 func (*UpdateServiceGCSafePointResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{54}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *UpdateServiceGCSafePointResponse) GetHeader() *ResponseHeader {
@@ -3515,7 +3815,7 @@ type GetGCStateRequest struct {
 
 func (x *GetGCStateRequest) Reset() {
 	*x = GetGCStateRequest{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[55]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3527,7 +3827,7 @@ func (x *GetGCStateRequest) String() string {
 func (*GetGCStateRequest) ProtoMessage() {}
 
 func (x *GetGCStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[55]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3540,7 +3840,7 @@ func (x *GetGCStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGCStateRequest.ProtoReflect.Descriptor instead.
 func (*GetGCStateRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{55}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *GetGCStateRequest) GetHeader() *RequestHeader {
@@ -3560,7 +3860,7 @@ type GetGCStateResponse struct {
 
 func (x *GetGCStateResponse) Reset() {
 	*x = GetGCStateResponse{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[56]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3572,7 +3872,7 @@ func (x *GetGCStateResponse) String() string {
 func (*GetGCStateResponse) ProtoMessage() {}
 
 func (x *GetGCStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[56]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3585,7 +3885,7 @@ func (x *GetGCStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGCStateResponse.ProtoReflect.Descriptor instead.
 func (*GetGCStateResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{56}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *GetGCStateResponse) GetHeader() *ResponseHeader {
@@ -3612,7 +3912,7 @@ type AdvanceTxnSafePointRequest struct {
 
 func (x *AdvanceTxnSafePointRequest) Reset() {
 	*x = AdvanceTxnSafePointRequest{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[57]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3624,7 +3924,7 @@ func (x *AdvanceTxnSafePointRequest) String() string {
 func (*AdvanceTxnSafePointRequest) ProtoMessage() {}
 
 func (x *AdvanceTxnSafePointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[57]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3637,7 +3937,7 @@ func (x *AdvanceTxnSafePointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceTxnSafePointRequest.ProtoReflect.Descriptor instead.
 func (*AdvanceTxnSafePointRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{57}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *AdvanceTxnSafePointRequest) GetHeader() *RequestHeader {
@@ -3665,7 +3965,7 @@ type AdvanceTxnSafePointResponse struct {
 
 func (x *AdvanceTxnSafePointResponse) Reset() {
 	*x = AdvanceTxnSafePointResponse{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[58]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3677,7 +3977,7 @@ func (x *AdvanceTxnSafePointResponse) String() string {
 func (*AdvanceTxnSafePointResponse) ProtoMessage() {}
 
 func (x *AdvanceTxnSafePointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[58]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3690,7 +3990,7 @@ func (x *AdvanceTxnSafePointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceTxnSafePointResponse.ProtoReflect.Descriptor instead.
 func (*AdvanceTxnSafePointResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{58}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *AdvanceTxnSafePointResponse) GetHeader() *ResponseHeader {
@@ -3724,7 +4024,7 @@ type UpdateGCSafePointRequest struct {
 
 func (x *UpdateGCSafePointRequest) Reset() {
 	*x = UpdateGCSafePointRequest{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[59]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3736,7 +4036,7 @@ func (x *UpdateGCSafePointRequest) String() string {
 func (*UpdateGCSafePointRequest) ProtoMessage() {}
 
 func (x *UpdateGCSafePointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[59]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3749,7 +4049,7 @@ func (x *UpdateGCSafePointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateGCSafePointRequest.ProtoReflect.Descriptor instead.
 func (*UpdateGCSafePointRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{59}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *UpdateGCSafePointRequest) GetHeader() *RequestHeader {
@@ -3776,7 +4076,7 @@ type UpdateGCSafePointResponse struct {
 
 func (x *UpdateGCSafePointResponse) Reset() {
 	*x = UpdateGCSafePointResponse{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[60]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3788,7 +4088,7 @@ func (x *UpdateGCSafePointResponse) String() string {
 func (*UpdateGCSafePointResponse) ProtoMessage() {}
 
 func (x *UpdateGCSafePointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[60]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3801,7 +4101,7 @@ func (x *UpdateGCSafePointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateGCSafePointResponse.ProtoReflect.Descriptor instead.
 func (*UpdateGCSafePointResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{60}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *UpdateGCSafePointResponse) GetHeader() *ResponseHeader {
@@ -3828,7 +4128,7 @@ type QueryRegionResponse_RegionsByIdEntry struct {
 
 func (x *QueryRegionResponse_RegionsByIdEntry) Reset() {
 	*x = QueryRegionResponse_RegionsByIdEntry{}
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[61]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3840,7 +4140,7 @@ func (x *QueryRegionResponse_RegionsByIdEntry) String() string {
 func (*QueryRegionResponse_RegionsByIdEntry) ProtoMessage() {}
 
 func (x *QueryRegionResponse_RegionsByIdEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[61]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4016,7 +4316,24 @@ const file_ordeal_pdpb_pdpb_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x1b.ordeal.pdpb.ResponseHeaderR\x06header\x128\n" +
 	"\fregion_metas\x18\x02 \x03(\v2\x15.ordeal.metapb.RegionR\vregionMetas\x12-\n" +
 	"\aleaders\x18\x03 \x03(\v2\x13.ordeal.metapb.PeerR\aleaders\x12-\n" +
-	"\aregions\x18\x04 \x03(\v2\x13.ordeal.pdpb.RegionR\aregions\"n\n" +
+	"\aregions\x18\x04 \x03(\v2\x13.ordeal.pdpb.RegionR\aregions\"\xa4\x01\n" +
+	"\x14ScatterRegionRequest\x122\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.ordeal.pdpb.RequestHeaderR\x06header\x12\x1b\n" +
+	"\tregion_id\x18\x02 \x01(\x04R\bregionId\x12\x1d\n" +
+	"\n" +
+	"regions_id\x18\x06 \x03(\x04R\tregionsIdJ\x04\b\x03\x10\x04J\x04\b\x04\x10\x05J\x04\b\x05\x10\x06J\x04\b\a\x10\bJ\x04\b\b\x10\t\"\xa9\x01\n" +
+	"\x15ScatterRegionResponse\x123\n" +
+	"\x06header\x18\x01 \x01(\v2\x1b.ordeal.pdpb.ResponseHeaderR\x06header\x12/\n" +
+	"\x13finished_percentage\x18\x02 \x01(\x04R\x12finishedPercentage\x12*\n" +
+	"\x11failed_regions_id\x18\x03 \x03(\x04R\x0ffailedRegionsId\"e\n" +
+	"\x12GetOperatorRequest\x122\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.ordeal.pdpb.RequestHeaderR\x06header\x12\x1b\n" +
+	"\tregion_id\x18\x02 \x01(\x04R\bregionId\"\xb6\x01\n" +
+	"\x13GetOperatorResponse\x123\n" +
+	"\x06header\x18\x01 \x01(\v2\x1b.ordeal.pdpb.ResponseHeaderR\x06header\x12\x1b\n" +
+	"\tregion_id\x18\x02 \x01(\x04R\bregionId\x12\x12\n" +
+	"\x04desc\x18\x03 \x01(\fR\x04desc\x123\n" +
+	"\x06status\x18\x04 \x01(\x0e2\x1b.ordeal.pdpb.OperatorStatusR\x06statusJ\x04\b\x05\x10\x06\"n\n" +
 	"\x13SplitRegionsRequest\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.ordeal.pdpb.RequestHeaderR\x06header\x12\x1d\n" +
 	"\n" +
@@ -4158,7 +4475,14 @@ const file_ordeal_pdpb_pdpb_proto_rawDesc = "" +
 	"\x10DUPLICATED_ENTRY\x10\b\x12\x13\n" +
 	"\x0fENTRY_NOT_FOUND\x10\t\x12\x11\n" +
 	"\rINVALID_VALUE\x10\n" +
-	"*A\n" +
+	"*P\n" +
+	"\x0eOperatorStatus\x12\v\n" +
+	"\aSUCCESS\x10\x00\x12\v\n" +
+	"\aTIMEOUT\x10\x01\x12\n" +
+	"\n" +
+	"\x06CANCEL\x10\x02\x12\v\n" +
+	"\aREPLACE\x10\x03\x12\v\n" +
+	"\aRUNNING\x10\x04*A\n" +
 	"\x0eConfChangeType\x12\v\n" +
 	"\aAddNode\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -4168,7 +4492,7 @@ const file_ordeal_pdpb_pdpb_proto_rawDesc = "" +
 	"\x04SCAN\x10\x00\x12\x0f\n" +
 	"\vAPPROXIMATE\x10\x01\x12\n" +
 	"\n" +
-	"\x06USEKEY\x10\x022\xdc\x0f\n" +
+	"\x06USEKEY\x10\x022\x8a\x11\n" +
 	"\x02PD\x12O\n" +
 	"\n" +
 	"GetMembers\x12\x1e.ordeal.pdpb.GetMembersRequest\x1a\x1f.ordeal.pdpb.GetMembersResponse\"\x00\x12>\n" +
@@ -4186,7 +4510,9 @@ const file_ordeal_pdpb_pdpb_proto_rawDesc = "" +
 	"\rGetRegionByID\x12!.ordeal.pdpb.GetRegionByIDRequest\x1a\x1e.ordeal.pdpb.GetRegionResponse\"\x00\x12V\n" +
 	"\vQueryRegion\x12\x1f.ordeal.pdpb.QueryRegionRequest\x1a .ordeal.pdpb.QueryRegionResponse\"\x00(\x010\x01\x12R\n" +
 	"\vScanRegions\x12\x1f.ordeal.pdpb.ScanRegionsRequest\x1a .ordeal.pdpb.ScanRegionsResponse\"\x00\x12S\n" +
-	"\fSplitRegions\x12 .ordeal.pdpb.SplitRegionsRequest\x1a!.ordeal.pdpb.SplitRegionsResponse\x12O\n" +
+	"\fSplitRegions\x12 .ordeal.pdpb.SplitRegionsRequest\x1a!.ordeal.pdpb.SplitRegionsResponse\x12X\n" +
+	"\rScatterRegion\x12!.ordeal.pdpb.ScatterRegionRequest\x1a\".ordeal.pdpb.ScatterRegionResponse\"\x00\x12R\n" +
+	"\vGetOperator\x12\x1f.ordeal.pdpb.GetOperatorRequest\x1a .ordeal.pdpb.GetOperatorResponse\"\x00\x12O\n" +
 	"\n" +
 	"GetGCState\x12\x1e.ordeal.pdpb.GetGCStateRequest\x1a\x1f.ordeal.pdpb.GetGCStateResponse\"\x00\x12j\n" +
 	"\x13AdvanceTxnSafePoint\x12'.ordeal.pdpb.AdvanceTxnSafePointRequest\x1a(.ordeal.pdpb.AdvanceTxnSafePointResponse\"\x00\x12d\n" +
@@ -4208,229 +4534,243 @@ func file_ordeal_pdpb_pdpb_proto_rawDescGZIP() []byte {
 	return file_ordeal_pdpb_pdpb_proto_rawDescData
 }
 
-var file_ordeal_pdpb_pdpb_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_ordeal_pdpb_pdpb_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_ordeal_pdpb_pdpb_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_ordeal_pdpb_pdpb_proto_msgTypes = make([]protoimpl.MessageInfo, 66)
 var file_ordeal_pdpb_pdpb_proto_goTypes = []any{
 	(ErrorType)(0),                               // 0: ordeal.pdpb.ErrorType
-	(ConfChangeType)(0),                          // 1: ordeal.pdpb.ConfChangeType
-	(CheckPolicy)(0),                             // 2: ordeal.pdpb.CheckPolicy
-	(*RequestHeader)(nil),                        // 3: ordeal.pdpb.RequestHeader
-	(*ResponseHeader)(nil),                       // 4: ordeal.pdpb.ResponseHeader
-	(*Error)(nil),                                // 5: ordeal.pdpb.Error
-	(*Member)(nil),                               // 6: ordeal.pdpb.Member
-	(*GetMembersRequest)(nil),                    // 7: ordeal.pdpb.GetMembersRequest
-	(*GetMembersResponse)(nil),                   // 8: ordeal.pdpb.GetMembersResponse
-	(*AllocIDRequest)(nil),                       // 9: ordeal.pdpb.AllocIDRequest
-	(*AllocIDResponse)(nil),                      // 10: ordeal.pdpb.AllocIDResponse
-	(*Timestamp)(nil),                            // 11: ordeal.pdpb.Timestamp
-	(*TsoRequest)(nil),                           // 12: ordeal.pdpb.TsoRequest
-	(*TsoResponse)(nil),                          // 13: ordeal.pdpb.TsoResponse
-	(*BootstrapRequest)(nil),                     // 14: ordeal.pdpb.BootstrapRequest
-	(*BootstrapResponse)(nil),                    // 15: ordeal.pdpb.BootstrapResponse
-	(*IsBootstrappedRequest)(nil),                // 16: ordeal.pdpb.IsBootstrappedRequest
-	(*IsBootstrappedResponse)(nil),               // 17: ordeal.pdpb.IsBootstrappedResponse
-	(*PutStoreRequest)(nil),                      // 18: ordeal.pdpb.PutStoreRequest
-	(*PutStoreResponse)(nil),                     // 19: ordeal.pdpb.PutStoreResponse
-	(*GetStoreRequest)(nil),                      // 20: ordeal.pdpb.GetStoreRequest
-	(*GetStoreResponse)(nil),                     // 21: ordeal.pdpb.GetStoreResponse
-	(*GetAllStoresRequest)(nil),                  // 22: ordeal.pdpb.GetAllStoresRequest
-	(*GetAllStoresResponse)(nil),                 // 23: ordeal.pdpb.GetAllStoresResponse
-	(*TimeInterval)(nil),                         // 24: ordeal.pdpb.TimeInterval
-	(*StoreStats)(nil),                           // 25: ordeal.pdpb.StoreStats
-	(*StoreHeartbeatRequest)(nil),                // 26: ordeal.pdpb.StoreHeartbeatRequest
-	(*StoreHeartbeatResponse)(nil),               // 27: ordeal.pdpb.StoreHeartbeatResponse
-	(*GetRegionRequest)(nil),                     // 28: ordeal.pdpb.GetRegionRequest
-	(*GetRegionByIDRequest)(nil),                 // 29: ordeal.pdpb.GetRegionByIDRequest
-	(*GetRegionResponse)(nil),                    // 30: ordeal.pdpb.GetRegionResponse
-	(*QueryRegionRequest)(nil),                   // 31: ordeal.pdpb.QueryRegionRequest
-	(*QueryRegionResponse)(nil),                  // 32: ordeal.pdpb.QueryRegionResponse
-	(*RegionResponse)(nil),                       // 33: ordeal.pdpb.RegionResponse
-	(*ScanRegionsRequest)(nil),                   // 34: ordeal.pdpb.ScanRegionsRequest
-	(*Region)(nil),                               // 35: ordeal.pdpb.Region
-	(*ScanRegionsResponse)(nil),                  // 36: ordeal.pdpb.ScanRegionsResponse
-	(*SplitRegionsRequest)(nil),                  // 37: ordeal.pdpb.SplitRegionsRequest
-	(*SplitRegionsResponse)(nil),                 // 38: ordeal.pdpb.SplitRegionsResponse
-	(*PeerStats)(nil),                            // 39: ordeal.pdpb.PeerStats
-	(*RegionHeartbeatRequest)(nil),               // 40: ordeal.pdpb.RegionHeartbeatRequest
-	(*RegionHeartbeatResponse)(nil),              // 41: ordeal.pdpb.RegionHeartbeatResponse
-	(*ChangePeer)(nil),                           // 42: ordeal.pdpb.ChangePeer
-	(*ChangePeerV2)(nil),                         // 43: ordeal.pdpb.ChangePeerV2
-	(*TransferLeader)(nil),                       // 44: ordeal.pdpb.TransferLeader
-	(*Merge)(nil),                                // 45: ordeal.pdpb.Merge
-	(*SplitRegion)(nil),                          // 46: ordeal.pdpb.SplitRegion
-	(*AskBatchSplitRequest)(nil),                 // 47: ordeal.pdpb.AskBatchSplitRequest
-	(*SplitID)(nil),                              // 48: ordeal.pdpb.SplitID
-	(*AskBatchSplitResponse)(nil),                // 49: ordeal.pdpb.AskBatchSplitResponse
-	(*GCState)(nil),                              // 50: ordeal.pdpb.GCState
-	(*GCBarrierInfo)(nil),                        // 51: ordeal.pdpb.GCBarrierInfo
-	(*SetGCBarrierRequest)(nil),                  // 52: ordeal.pdpb.SetGCBarrierRequest
-	(*SetGCBarrierResponse)(nil),                 // 53: ordeal.pdpb.SetGCBarrierResponse
-	(*DeleteGCBarrierRequest)(nil),               // 54: ordeal.pdpb.DeleteGCBarrierRequest
-	(*DeleteGCBarrierResponse)(nil),              // 55: ordeal.pdpb.DeleteGCBarrierResponse
-	(*UpdateServiceGCSafePointRequest)(nil),      // 56: ordeal.pdpb.UpdateServiceGCSafePointRequest
-	(*UpdateServiceGCSafePointResponse)(nil),     // 57: ordeal.pdpb.UpdateServiceGCSafePointResponse
-	(*GetGCStateRequest)(nil),                    // 58: ordeal.pdpb.GetGCStateRequest
-	(*GetGCStateResponse)(nil),                   // 59: ordeal.pdpb.GetGCStateResponse
-	(*AdvanceTxnSafePointRequest)(nil),           // 60: ordeal.pdpb.AdvanceTxnSafePointRequest
-	(*AdvanceTxnSafePointResponse)(nil),          // 61: ordeal.pdpb.AdvanceTxnSafePointResponse
-	(*UpdateGCSafePointRequest)(nil),             // 62: ordeal.pdpb.UpdateGCSafePointRequest
-	(*UpdateGCSafePointResponse)(nil),            // 63: ordeal.pdpb.UpdateGCSafePointResponse
-	(*QueryRegionResponse_RegionsByIdEntry)(nil), // 64: ordeal.pdpb.QueryRegionResponse.RegionsByIdEntry
-	(*metapb.Store)(nil),                         // 65: ordeal.metapb.Store
-	(*metapb.Region)(nil),                        // 66: ordeal.metapb.Region
-	(*metapb.Peer)(nil),                          // 67: ordeal.metapb.Peer
-	(*metapb.RegionEpoch)(nil),                   // 68: ordeal.metapb.RegionEpoch
+	(OperatorStatus)(0),                          // 1: ordeal.pdpb.OperatorStatus
+	(ConfChangeType)(0),                          // 2: ordeal.pdpb.ConfChangeType
+	(CheckPolicy)(0),                             // 3: ordeal.pdpb.CheckPolicy
+	(*RequestHeader)(nil),                        // 4: ordeal.pdpb.RequestHeader
+	(*ResponseHeader)(nil),                       // 5: ordeal.pdpb.ResponseHeader
+	(*Error)(nil),                                // 6: ordeal.pdpb.Error
+	(*Member)(nil),                               // 7: ordeal.pdpb.Member
+	(*GetMembersRequest)(nil),                    // 8: ordeal.pdpb.GetMembersRequest
+	(*GetMembersResponse)(nil),                   // 9: ordeal.pdpb.GetMembersResponse
+	(*AllocIDRequest)(nil),                       // 10: ordeal.pdpb.AllocIDRequest
+	(*AllocIDResponse)(nil),                      // 11: ordeal.pdpb.AllocIDResponse
+	(*Timestamp)(nil),                            // 12: ordeal.pdpb.Timestamp
+	(*TsoRequest)(nil),                           // 13: ordeal.pdpb.TsoRequest
+	(*TsoResponse)(nil),                          // 14: ordeal.pdpb.TsoResponse
+	(*BootstrapRequest)(nil),                     // 15: ordeal.pdpb.BootstrapRequest
+	(*BootstrapResponse)(nil),                    // 16: ordeal.pdpb.BootstrapResponse
+	(*IsBootstrappedRequest)(nil),                // 17: ordeal.pdpb.IsBootstrappedRequest
+	(*IsBootstrappedResponse)(nil),               // 18: ordeal.pdpb.IsBootstrappedResponse
+	(*PutStoreRequest)(nil),                      // 19: ordeal.pdpb.PutStoreRequest
+	(*PutStoreResponse)(nil),                     // 20: ordeal.pdpb.PutStoreResponse
+	(*GetStoreRequest)(nil),                      // 21: ordeal.pdpb.GetStoreRequest
+	(*GetStoreResponse)(nil),                     // 22: ordeal.pdpb.GetStoreResponse
+	(*GetAllStoresRequest)(nil),                  // 23: ordeal.pdpb.GetAllStoresRequest
+	(*GetAllStoresResponse)(nil),                 // 24: ordeal.pdpb.GetAllStoresResponse
+	(*TimeInterval)(nil),                         // 25: ordeal.pdpb.TimeInterval
+	(*StoreStats)(nil),                           // 26: ordeal.pdpb.StoreStats
+	(*StoreHeartbeatRequest)(nil),                // 27: ordeal.pdpb.StoreHeartbeatRequest
+	(*StoreHeartbeatResponse)(nil),               // 28: ordeal.pdpb.StoreHeartbeatResponse
+	(*GetRegionRequest)(nil),                     // 29: ordeal.pdpb.GetRegionRequest
+	(*GetRegionByIDRequest)(nil),                 // 30: ordeal.pdpb.GetRegionByIDRequest
+	(*GetRegionResponse)(nil),                    // 31: ordeal.pdpb.GetRegionResponse
+	(*QueryRegionRequest)(nil),                   // 32: ordeal.pdpb.QueryRegionRequest
+	(*QueryRegionResponse)(nil),                  // 33: ordeal.pdpb.QueryRegionResponse
+	(*RegionResponse)(nil),                       // 34: ordeal.pdpb.RegionResponse
+	(*ScanRegionsRequest)(nil),                   // 35: ordeal.pdpb.ScanRegionsRequest
+	(*Region)(nil),                               // 36: ordeal.pdpb.Region
+	(*ScanRegionsResponse)(nil),                  // 37: ordeal.pdpb.ScanRegionsResponse
+	(*ScatterRegionRequest)(nil),                 // 38: ordeal.pdpb.ScatterRegionRequest
+	(*ScatterRegionResponse)(nil),                // 39: ordeal.pdpb.ScatterRegionResponse
+	(*GetOperatorRequest)(nil),                   // 40: ordeal.pdpb.GetOperatorRequest
+	(*GetOperatorResponse)(nil),                  // 41: ordeal.pdpb.GetOperatorResponse
+	(*SplitRegionsRequest)(nil),                  // 42: ordeal.pdpb.SplitRegionsRequest
+	(*SplitRegionsResponse)(nil),                 // 43: ordeal.pdpb.SplitRegionsResponse
+	(*PeerStats)(nil),                            // 44: ordeal.pdpb.PeerStats
+	(*RegionHeartbeatRequest)(nil),               // 45: ordeal.pdpb.RegionHeartbeatRequest
+	(*RegionHeartbeatResponse)(nil),              // 46: ordeal.pdpb.RegionHeartbeatResponse
+	(*ChangePeer)(nil),                           // 47: ordeal.pdpb.ChangePeer
+	(*ChangePeerV2)(nil),                         // 48: ordeal.pdpb.ChangePeerV2
+	(*TransferLeader)(nil),                       // 49: ordeal.pdpb.TransferLeader
+	(*Merge)(nil),                                // 50: ordeal.pdpb.Merge
+	(*SplitRegion)(nil),                          // 51: ordeal.pdpb.SplitRegion
+	(*AskBatchSplitRequest)(nil),                 // 52: ordeal.pdpb.AskBatchSplitRequest
+	(*SplitID)(nil),                              // 53: ordeal.pdpb.SplitID
+	(*AskBatchSplitResponse)(nil),                // 54: ordeal.pdpb.AskBatchSplitResponse
+	(*GCState)(nil),                              // 55: ordeal.pdpb.GCState
+	(*GCBarrierInfo)(nil),                        // 56: ordeal.pdpb.GCBarrierInfo
+	(*SetGCBarrierRequest)(nil),                  // 57: ordeal.pdpb.SetGCBarrierRequest
+	(*SetGCBarrierResponse)(nil),                 // 58: ordeal.pdpb.SetGCBarrierResponse
+	(*DeleteGCBarrierRequest)(nil),               // 59: ordeal.pdpb.DeleteGCBarrierRequest
+	(*DeleteGCBarrierResponse)(nil),              // 60: ordeal.pdpb.DeleteGCBarrierResponse
+	(*UpdateServiceGCSafePointRequest)(nil),      // 61: ordeal.pdpb.UpdateServiceGCSafePointRequest
+	(*UpdateServiceGCSafePointResponse)(nil),     // 62: ordeal.pdpb.UpdateServiceGCSafePointResponse
+	(*GetGCStateRequest)(nil),                    // 63: ordeal.pdpb.GetGCStateRequest
+	(*GetGCStateResponse)(nil),                   // 64: ordeal.pdpb.GetGCStateResponse
+	(*AdvanceTxnSafePointRequest)(nil),           // 65: ordeal.pdpb.AdvanceTxnSafePointRequest
+	(*AdvanceTxnSafePointResponse)(nil),          // 66: ordeal.pdpb.AdvanceTxnSafePointResponse
+	(*UpdateGCSafePointRequest)(nil),             // 67: ordeal.pdpb.UpdateGCSafePointRequest
+	(*UpdateGCSafePointResponse)(nil),            // 68: ordeal.pdpb.UpdateGCSafePointResponse
+	(*QueryRegionResponse_RegionsByIdEntry)(nil), // 69: ordeal.pdpb.QueryRegionResponse.RegionsByIdEntry
+	(*metapb.Store)(nil),                         // 70: ordeal.metapb.Store
+	(*metapb.Region)(nil),                        // 71: ordeal.metapb.Region
+	(*metapb.Peer)(nil),                          // 72: ordeal.metapb.Peer
+	(*metapb.RegionEpoch)(nil),                   // 73: ordeal.metapb.RegionEpoch
 }
 var file_ordeal_pdpb_pdpb_proto_depIdxs = []int32{
-	5,   // 0: ordeal.pdpb.ResponseHeader.error:type_name -> ordeal.pdpb.Error
+	6,   // 0: ordeal.pdpb.ResponseHeader.error:type_name -> ordeal.pdpb.Error
 	0,   // 1: ordeal.pdpb.Error.type:type_name -> ordeal.pdpb.ErrorType
-	3,   // 2: ordeal.pdpb.GetMembersRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	4,   // 3: ordeal.pdpb.GetMembersResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	6,   // 4: ordeal.pdpb.GetMembersResponse.members:type_name -> ordeal.pdpb.Member
-	6,   // 5: ordeal.pdpb.GetMembersResponse.leader:type_name -> ordeal.pdpb.Member
-	6,   // 6: ordeal.pdpb.GetMembersResponse.etcd_leader:type_name -> ordeal.pdpb.Member
-	3,   // 7: ordeal.pdpb.AllocIDRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	4,   // 8: ordeal.pdpb.AllocIDResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	3,   // 9: ordeal.pdpb.TsoRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	4,   // 10: ordeal.pdpb.TsoResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	11,  // 11: ordeal.pdpb.TsoResponse.timestamp:type_name -> ordeal.pdpb.Timestamp
-	3,   // 12: ordeal.pdpb.BootstrapRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	65,  // 13: ordeal.pdpb.BootstrapRequest.store:type_name -> ordeal.metapb.Store
-	66,  // 14: ordeal.pdpb.BootstrapRequest.region:type_name -> ordeal.metapb.Region
-	4,   // 15: ordeal.pdpb.BootstrapResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	3,   // 16: ordeal.pdpb.IsBootstrappedRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	4,   // 17: ordeal.pdpb.IsBootstrappedResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	3,   // 18: ordeal.pdpb.PutStoreRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	65,  // 19: ordeal.pdpb.PutStoreRequest.store:type_name -> ordeal.metapb.Store
-	4,   // 20: ordeal.pdpb.PutStoreResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	3,   // 21: ordeal.pdpb.GetStoreRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	4,   // 22: ordeal.pdpb.GetStoreResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	65,  // 23: ordeal.pdpb.GetStoreResponse.store:type_name -> ordeal.metapb.Store
-	25,  // 24: ordeal.pdpb.GetStoreResponse.stats:type_name -> ordeal.pdpb.StoreStats
-	3,   // 25: ordeal.pdpb.GetAllStoresRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	4,   // 26: ordeal.pdpb.GetAllStoresResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	65,  // 27: ordeal.pdpb.GetAllStoresResponse.stores:type_name -> ordeal.metapb.Store
-	3,   // 28: ordeal.pdpb.StoreHeartbeatRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	25,  // 29: ordeal.pdpb.StoreHeartbeatRequest.stats:type_name -> ordeal.pdpb.StoreStats
-	4,   // 30: ordeal.pdpb.StoreHeartbeatResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	3,   // 31: ordeal.pdpb.GetRegionRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	3,   // 32: ordeal.pdpb.GetRegionByIDRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	4,   // 33: ordeal.pdpb.GetRegionResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	66,  // 34: ordeal.pdpb.GetRegionResponse.region:type_name -> ordeal.metapb.Region
-	67,  // 35: ordeal.pdpb.GetRegionResponse.leader:type_name -> ordeal.metapb.Peer
-	39,  // 36: ordeal.pdpb.GetRegionResponse.down_peers:type_name -> ordeal.pdpb.PeerStats
-	67,  // 37: ordeal.pdpb.GetRegionResponse.pending_peers:type_name -> ordeal.metapb.Peer
-	3,   // 38: ordeal.pdpb.QueryRegionRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	4,   // 39: ordeal.pdpb.QueryRegionResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	64,  // 40: ordeal.pdpb.QueryRegionResponse.regions_by_id:type_name -> ordeal.pdpb.QueryRegionResponse.RegionsByIdEntry
-	66,  // 41: ordeal.pdpb.RegionResponse.region:type_name -> ordeal.metapb.Region
-	67,  // 42: ordeal.pdpb.RegionResponse.leader:type_name -> ordeal.metapb.Peer
-	39,  // 43: ordeal.pdpb.RegionResponse.down_peers:type_name -> ordeal.pdpb.PeerStats
-	67,  // 44: ordeal.pdpb.RegionResponse.pending_peers:type_name -> ordeal.metapb.Peer
-	3,   // 45: ordeal.pdpb.ScanRegionsRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	66,  // 46: ordeal.pdpb.Region.region:type_name -> ordeal.metapb.Region
-	67,  // 47: ordeal.pdpb.Region.leader:type_name -> ordeal.metapb.Peer
-	39,  // 48: ordeal.pdpb.Region.down_peers:type_name -> ordeal.pdpb.PeerStats
-	67,  // 49: ordeal.pdpb.Region.pending_peers:type_name -> ordeal.metapb.Peer
-	4,   // 50: ordeal.pdpb.ScanRegionsResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	66,  // 51: ordeal.pdpb.ScanRegionsResponse.region_metas:type_name -> ordeal.metapb.Region
-	67,  // 52: ordeal.pdpb.ScanRegionsResponse.leaders:type_name -> ordeal.metapb.Peer
-	35,  // 53: ordeal.pdpb.ScanRegionsResponse.regions:type_name -> ordeal.pdpb.Region
-	3,   // 54: ordeal.pdpb.SplitRegionsRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	4,   // 55: ordeal.pdpb.SplitRegionsResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	67,  // 56: ordeal.pdpb.PeerStats.peer:type_name -> ordeal.metapb.Peer
-	3,   // 57: ordeal.pdpb.RegionHeartbeatRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	66,  // 58: ordeal.pdpb.RegionHeartbeatRequest.region:type_name -> ordeal.metapb.Region
-	67,  // 59: ordeal.pdpb.RegionHeartbeatRequest.leader:type_name -> ordeal.metapb.Peer
-	39,  // 60: ordeal.pdpb.RegionHeartbeatRequest.down_peers:type_name -> ordeal.pdpb.PeerStats
-	67,  // 61: ordeal.pdpb.RegionHeartbeatRequest.pending_peers:type_name -> ordeal.metapb.Peer
-	24,  // 62: ordeal.pdpb.RegionHeartbeatRequest.interval:type_name -> ordeal.pdpb.TimeInterval
-	4,   // 63: ordeal.pdpb.RegionHeartbeatResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	42,  // 64: ordeal.pdpb.RegionHeartbeatResponse.change_peer:type_name -> ordeal.pdpb.ChangePeer
-	44,  // 65: ordeal.pdpb.RegionHeartbeatResponse.transfer_leader:type_name -> ordeal.pdpb.TransferLeader
-	68,  // 66: ordeal.pdpb.RegionHeartbeatResponse.region_epoch:type_name -> ordeal.metapb.RegionEpoch
-	67,  // 67: ordeal.pdpb.RegionHeartbeatResponse.target_peer:type_name -> ordeal.metapb.Peer
-	45,  // 68: ordeal.pdpb.RegionHeartbeatResponse.merge:type_name -> ordeal.pdpb.Merge
-	46,  // 69: ordeal.pdpb.RegionHeartbeatResponse.split_region:type_name -> ordeal.pdpb.SplitRegion
-	43,  // 70: ordeal.pdpb.RegionHeartbeatResponse.change_peer_v2:type_name -> ordeal.pdpb.ChangePeerV2
-	67,  // 71: ordeal.pdpb.ChangePeer.peer:type_name -> ordeal.metapb.Peer
-	1,   // 72: ordeal.pdpb.ChangePeer.change_type:type_name -> ordeal.pdpb.ConfChangeType
-	42,  // 73: ordeal.pdpb.ChangePeerV2.changes:type_name -> ordeal.pdpb.ChangePeer
-	67,  // 74: ordeal.pdpb.TransferLeader.peer:type_name -> ordeal.metapb.Peer
-	66,  // 75: ordeal.pdpb.Merge.target:type_name -> ordeal.metapb.Region
-	2,   // 76: ordeal.pdpb.SplitRegion.policy:type_name -> ordeal.pdpb.CheckPolicy
-	3,   // 77: ordeal.pdpb.AskBatchSplitRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	66,  // 78: ordeal.pdpb.AskBatchSplitRequest.region:type_name -> ordeal.metapb.Region
-	4,   // 79: ordeal.pdpb.AskBatchSplitResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	48,  // 80: ordeal.pdpb.AskBatchSplitResponse.ids:type_name -> ordeal.pdpb.SplitID
-	51,  // 81: ordeal.pdpb.GCState.gc_barriers:type_name -> ordeal.pdpb.GCBarrierInfo
-	3,   // 82: ordeal.pdpb.SetGCBarrierRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	4,   // 83: ordeal.pdpb.SetGCBarrierResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	51,  // 84: ordeal.pdpb.SetGCBarrierResponse.new_barrier_info:type_name -> ordeal.pdpb.GCBarrierInfo
-	3,   // 85: ordeal.pdpb.DeleteGCBarrierRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	4,   // 86: ordeal.pdpb.DeleteGCBarrierResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	51,  // 87: ordeal.pdpb.DeleteGCBarrierResponse.deleted_barrier_info:type_name -> ordeal.pdpb.GCBarrierInfo
-	3,   // 88: ordeal.pdpb.UpdateServiceGCSafePointRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	4,   // 89: ordeal.pdpb.UpdateServiceGCSafePointResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	3,   // 90: ordeal.pdpb.GetGCStateRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	4,   // 91: ordeal.pdpb.GetGCStateResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	50,  // 92: ordeal.pdpb.GetGCStateResponse.gc_state:type_name -> ordeal.pdpb.GCState
-	3,   // 93: ordeal.pdpb.AdvanceTxnSafePointRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	4,   // 94: ordeal.pdpb.AdvanceTxnSafePointResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	3,   // 95: ordeal.pdpb.UpdateGCSafePointRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	4,   // 96: ordeal.pdpb.UpdateGCSafePointResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	33,  // 97: ordeal.pdpb.QueryRegionResponse.RegionsByIdEntry.value:type_name -> ordeal.pdpb.RegionResponse
-	7,   // 98: ordeal.pdpb.PD.GetMembers:input_type -> ordeal.pdpb.GetMembersRequest
-	12,  // 99: ordeal.pdpb.PD.Tso:input_type -> ordeal.pdpb.TsoRequest
-	14,  // 100: ordeal.pdpb.PD.Bootstrap:input_type -> ordeal.pdpb.BootstrapRequest
-	16,  // 101: ordeal.pdpb.PD.IsBootstrapped:input_type -> ordeal.pdpb.IsBootstrappedRequest
-	9,   // 102: ordeal.pdpb.PD.AllocID:input_type -> ordeal.pdpb.AllocIDRequest
-	20,  // 103: ordeal.pdpb.PD.GetStore:input_type -> ordeal.pdpb.GetStoreRequest
-	18,  // 104: ordeal.pdpb.PD.PutStore:input_type -> ordeal.pdpb.PutStoreRequest
-	22,  // 105: ordeal.pdpb.PD.GetAllStores:input_type -> ordeal.pdpb.GetAllStoresRequest
-	26,  // 106: ordeal.pdpb.PD.StoreHeartbeat:input_type -> ordeal.pdpb.StoreHeartbeatRequest
-	40,  // 107: ordeal.pdpb.PD.RegionHeartbeat:input_type -> ordeal.pdpb.RegionHeartbeatRequest
-	28,  // 108: ordeal.pdpb.PD.GetRegion:input_type -> ordeal.pdpb.GetRegionRequest
-	28,  // 109: ordeal.pdpb.PD.GetPrevRegion:input_type -> ordeal.pdpb.GetRegionRequest
-	29,  // 110: ordeal.pdpb.PD.GetRegionByID:input_type -> ordeal.pdpb.GetRegionByIDRequest
-	31,  // 111: ordeal.pdpb.PD.QueryRegion:input_type -> ordeal.pdpb.QueryRegionRequest
-	34,  // 112: ordeal.pdpb.PD.ScanRegions:input_type -> ordeal.pdpb.ScanRegionsRequest
-	37,  // 113: ordeal.pdpb.PD.SplitRegions:input_type -> ordeal.pdpb.SplitRegionsRequest
-	58,  // 114: ordeal.pdpb.PD.GetGCState:input_type -> ordeal.pdpb.GetGCStateRequest
-	60,  // 115: ordeal.pdpb.PD.AdvanceTxnSafePoint:input_type -> ordeal.pdpb.AdvanceTxnSafePointRequest
-	62,  // 116: ordeal.pdpb.PD.UpdateGCSafePoint:input_type -> ordeal.pdpb.UpdateGCSafePointRequest
-	56,  // 117: ordeal.pdpb.PD.UpdateServiceGCSafePoint:input_type -> ordeal.pdpb.UpdateServiceGCSafePointRequest
-	52,  // 118: ordeal.pdpb.PD.SetGCBarrier:input_type -> ordeal.pdpb.SetGCBarrierRequest
-	54,  // 119: ordeal.pdpb.PD.DeleteGCBarrier:input_type -> ordeal.pdpb.DeleteGCBarrierRequest
-	47,  // 120: ordeal.pdpb.PD.AskBatchSplit:input_type -> ordeal.pdpb.AskBatchSplitRequest
-	8,   // 121: ordeal.pdpb.PD.GetMembers:output_type -> ordeal.pdpb.GetMembersResponse
-	13,  // 122: ordeal.pdpb.PD.Tso:output_type -> ordeal.pdpb.TsoResponse
-	15,  // 123: ordeal.pdpb.PD.Bootstrap:output_type -> ordeal.pdpb.BootstrapResponse
-	17,  // 124: ordeal.pdpb.PD.IsBootstrapped:output_type -> ordeal.pdpb.IsBootstrappedResponse
-	10,  // 125: ordeal.pdpb.PD.AllocID:output_type -> ordeal.pdpb.AllocIDResponse
-	21,  // 126: ordeal.pdpb.PD.GetStore:output_type -> ordeal.pdpb.GetStoreResponse
-	19,  // 127: ordeal.pdpb.PD.PutStore:output_type -> ordeal.pdpb.PutStoreResponse
-	23,  // 128: ordeal.pdpb.PD.GetAllStores:output_type -> ordeal.pdpb.GetAllStoresResponse
-	27,  // 129: ordeal.pdpb.PD.StoreHeartbeat:output_type -> ordeal.pdpb.StoreHeartbeatResponse
-	41,  // 130: ordeal.pdpb.PD.RegionHeartbeat:output_type -> ordeal.pdpb.RegionHeartbeatResponse
-	30,  // 131: ordeal.pdpb.PD.GetRegion:output_type -> ordeal.pdpb.GetRegionResponse
-	30,  // 132: ordeal.pdpb.PD.GetPrevRegion:output_type -> ordeal.pdpb.GetRegionResponse
-	30,  // 133: ordeal.pdpb.PD.GetRegionByID:output_type -> ordeal.pdpb.GetRegionResponse
-	32,  // 134: ordeal.pdpb.PD.QueryRegion:output_type -> ordeal.pdpb.QueryRegionResponse
-	36,  // 135: ordeal.pdpb.PD.ScanRegions:output_type -> ordeal.pdpb.ScanRegionsResponse
-	38,  // 136: ordeal.pdpb.PD.SplitRegions:output_type -> ordeal.pdpb.SplitRegionsResponse
-	59,  // 137: ordeal.pdpb.PD.GetGCState:output_type -> ordeal.pdpb.GetGCStateResponse
-	61,  // 138: ordeal.pdpb.PD.AdvanceTxnSafePoint:output_type -> ordeal.pdpb.AdvanceTxnSafePointResponse
-	63,  // 139: ordeal.pdpb.PD.UpdateGCSafePoint:output_type -> ordeal.pdpb.UpdateGCSafePointResponse
-	57,  // 140: ordeal.pdpb.PD.UpdateServiceGCSafePoint:output_type -> ordeal.pdpb.UpdateServiceGCSafePointResponse
-	53,  // 141: ordeal.pdpb.PD.SetGCBarrier:output_type -> ordeal.pdpb.SetGCBarrierResponse
-	55,  // 142: ordeal.pdpb.PD.DeleteGCBarrier:output_type -> ordeal.pdpb.DeleteGCBarrierResponse
-	49,  // 143: ordeal.pdpb.PD.AskBatchSplit:output_type -> ordeal.pdpb.AskBatchSplitResponse
-	121, // [121:144] is the sub-list for method output_type
-	98,  // [98:121] is the sub-list for method input_type
-	98,  // [98:98] is the sub-list for extension type_name
-	98,  // [98:98] is the sub-list for extension extendee
-	0,   // [0:98] is the sub-list for field type_name
+	4,   // 2: ordeal.pdpb.GetMembersRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	5,   // 3: ordeal.pdpb.GetMembersResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	7,   // 4: ordeal.pdpb.GetMembersResponse.members:type_name -> ordeal.pdpb.Member
+	7,   // 5: ordeal.pdpb.GetMembersResponse.leader:type_name -> ordeal.pdpb.Member
+	7,   // 6: ordeal.pdpb.GetMembersResponse.etcd_leader:type_name -> ordeal.pdpb.Member
+	4,   // 7: ordeal.pdpb.AllocIDRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	5,   // 8: ordeal.pdpb.AllocIDResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	4,   // 9: ordeal.pdpb.TsoRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	5,   // 10: ordeal.pdpb.TsoResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	12,  // 11: ordeal.pdpb.TsoResponse.timestamp:type_name -> ordeal.pdpb.Timestamp
+	4,   // 12: ordeal.pdpb.BootstrapRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	70,  // 13: ordeal.pdpb.BootstrapRequest.store:type_name -> ordeal.metapb.Store
+	71,  // 14: ordeal.pdpb.BootstrapRequest.region:type_name -> ordeal.metapb.Region
+	5,   // 15: ordeal.pdpb.BootstrapResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	4,   // 16: ordeal.pdpb.IsBootstrappedRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	5,   // 17: ordeal.pdpb.IsBootstrappedResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	4,   // 18: ordeal.pdpb.PutStoreRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	70,  // 19: ordeal.pdpb.PutStoreRequest.store:type_name -> ordeal.metapb.Store
+	5,   // 20: ordeal.pdpb.PutStoreResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	4,   // 21: ordeal.pdpb.GetStoreRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	5,   // 22: ordeal.pdpb.GetStoreResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	70,  // 23: ordeal.pdpb.GetStoreResponse.store:type_name -> ordeal.metapb.Store
+	26,  // 24: ordeal.pdpb.GetStoreResponse.stats:type_name -> ordeal.pdpb.StoreStats
+	4,   // 25: ordeal.pdpb.GetAllStoresRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	5,   // 26: ordeal.pdpb.GetAllStoresResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	70,  // 27: ordeal.pdpb.GetAllStoresResponse.stores:type_name -> ordeal.metapb.Store
+	4,   // 28: ordeal.pdpb.StoreHeartbeatRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	26,  // 29: ordeal.pdpb.StoreHeartbeatRequest.stats:type_name -> ordeal.pdpb.StoreStats
+	5,   // 30: ordeal.pdpb.StoreHeartbeatResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	4,   // 31: ordeal.pdpb.GetRegionRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	4,   // 32: ordeal.pdpb.GetRegionByIDRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	5,   // 33: ordeal.pdpb.GetRegionResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	71,  // 34: ordeal.pdpb.GetRegionResponse.region:type_name -> ordeal.metapb.Region
+	72,  // 35: ordeal.pdpb.GetRegionResponse.leader:type_name -> ordeal.metapb.Peer
+	44,  // 36: ordeal.pdpb.GetRegionResponse.down_peers:type_name -> ordeal.pdpb.PeerStats
+	72,  // 37: ordeal.pdpb.GetRegionResponse.pending_peers:type_name -> ordeal.metapb.Peer
+	4,   // 38: ordeal.pdpb.QueryRegionRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	5,   // 39: ordeal.pdpb.QueryRegionResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	69,  // 40: ordeal.pdpb.QueryRegionResponse.regions_by_id:type_name -> ordeal.pdpb.QueryRegionResponse.RegionsByIdEntry
+	71,  // 41: ordeal.pdpb.RegionResponse.region:type_name -> ordeal.metapb.Region
+	72,  // 42: ordeal.pdpb.RegionResponse.leader:type_name -> ordeal.metapb.Peer
+	44,  // 43: ordeal.pdpb.RegionResponse.down_peers:type_name -> ordeal.pdpb.PeerStats
+	72,  // 44: ordeal.pdpb.RegionResponse.pending_peers:type_name -> ordeal.metapb.Peer
+	4,   // 45: ordeal.pdpb.ScanRegionsRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	71,  // 46: ordeal.pdpb.Region.region:type_name -> ordeal.metapb.Region
+	72,  // 47: ordeal.pdpb.Region.leader:type_name -> ordeal.metapb.Peer
+	44,  // 48: ordeal.pdpb.Region.down_peers:type_name -> ordeal.pdpb.PeerStats
+	72,  // 49: ordeal.pdpb.Region.pending_peers:type_name -> ordeal.metapb.Peer
+	5,   // 50: ordeal.pdpb.ScanRegionsResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	71,  // 51: ordeal.pdpb.ScanRegionsResponse.region_metas:type_name -> ordeal.metapb.Region
+	72,  // 52: ordeal.pdpb.ScanRegionsResponse.leaders:type_name -> ordeal.metapb.Peer
+	36,  // 53: ordeal.pdpb.ScanRegionsResponse.regions:type_name -> ordeal.pdpb.Region
+	4,   // 54: ordeal.pdpb.ScatterRegionRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	5,   // 55: ordeal.pdpb.ScatterRegionResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	4,   // 56: ordeal.pdpb.GetOperatorRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	5,   // 57: ordeal.pdpb.GetOperatorResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	1,   // 58: ordeal.pdpb.GetOperatorResponse.status:type_name -> ordeal.pdpb.OperatorStatus
+	4,   // 59: ordeal.pdpb.SplitRegionsRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	5,   // 60: ordeal.pdpb.SplitRegionsResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	72,  // 61: ordeal.pdpb.PeerStats.peer:type_name -> ordeal.metapb.Peer
+	4,   // 62: ordeal.pdpb.RegionHeartbeatRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	71,  // 63: ordeal.pdpb.RegionHeartbeatRequest.region:type_name -> ordeal.metapb.Region
+	72,  // 64: ordeal.pdpb.RegionHeartbeatRequest.leader:type_name -> ordeal.metapb.Peer
+	44,  // 65: ordeal.pdpb.RegionHeartbeatRequest.down_peers:type_name -> ordeal.pdpb.PeerStats
+	72,  // 66: ordeal.pdpb.RegionHeartbeatRequest.pending_peers:type_name -> ordeal.metapb.Peer
+	25,  // 67: ordeal.pdpb.RegionHeartbeatRequest.interval:type_name -> ordeal.pdpb.TimeInterval
+	5,   // 68: ordeal.pdpb.RegionHeartbeatResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	47,  // 69: ordeal.pdpb.RegionHeartbeatResponse.change_peer:type_name -> ordeal.pdpb.ChangePeer
+	49,  // 70: ordeal.pdpb.RegionHeartbeatResponse.transfer_leader:type_name -> ordeal.pdpb.TransferLeader
+	73,  // 71: ordeal.pdpb.RegionHeartbeatResponse.region_epoch:type_name -> ordeal.metapb.RegionEpoch
+	72,  // 72: ordeal.pdpb.RegionHeartbeatResponse.target_peer:type_name -> ordeal.metapb.Peer
+	50,  // 73: ordeal.pdpb.RegionHeartbeatResponse.merge:type_name -> ordeal.pdpb.Merge
+	51,  // 74: ordeal.pdpb.RegionHeartbeatResponse.split_region:type_name -> ordeal.pdpb.SplitRegion
+	48,  // 75: ordeal.pdpb.RegionHeartbeatResponse.change_peer_v2:type_name -> ordeal.pdpb.ChangePeerV2
+	72,  // 76: ordeal.pdpb.ChangePeer.peer:type_name -> ordeal.metapb.Peer
+	2,   // 77: ordeal.pdpb.ChangePeer.change_type:type_name -> ordeal.pdpb.ConfChangeType
+	47,  // 78: ordeal.pdpb.ChangePeerV2.changes:type_name -> ordeal.pdpb.ChangePeer
+	72,  // 79: ordeal.pdpb.TransferLeader.peer:type_name -> ordeal.metapb.Peer
+	71,  // 80: ordeal.pdpb.Merge.target:type_name -> ordeal.metapb.Region
+	3,   // 81: ordeal.pdpb.SplitRegion.policy:type_name -> ordeal.pdpb.CheckPolicy
+	4,   // 82: ordeal.pdpb.AskBatchSplitRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	71,  // 83: ordeal.pdpb.AskBatchSplitRequest.region:type_name -> ordeal.metapb.Region
+	5,   // 84: ordeal.pdpb.AskBatchSplitResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	53,  // 85: ordeal.pdpb.AskBatchSplitResponse.ids:type_name -> ordeal.pdpb.SplitID
+	56,  // 86: ordeal.pdpb.GCState.gc_barriers:type_name -> ordeal.pdpb.GCBarrierInfo
+	4,   // 87: ordeal.pdpb.SetGCBarrierRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	5,   // 88: ordeal.pdpb.SetGCBarrierResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	56,  // 89: ordeal.pdpb.SetGCBarrierResponse.new_barrier_info:type_name -> ordeal.pdpb.GCBarrierInfo
+	4,   // 90: ordeal.pdpb.DeleteGCBarrierRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	5,   // 91: ordeal.pdpb.DeleteGCBarrierResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	56,  // 92: ordeal.pdpb.DeleteGCBarrierResponse.deleted_barrier_info:type_name -> ordeal.pdpb.GCBarrierInfo
+	4,   // 93: ordeal.pdpb.UpdateServiceGCSafePointRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	5,   // 94: ordeal.pdpb.UpdateServiceGCSafePointResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	4,   // 95: ordeal.pdpb.GetGCStateRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	5,   // 96: ordeal.pdpb.GetGCStateResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	55,  // 97: ordeal.pdpb.GetGCStateResponse.gc_state:type_name -> ordeal.pdpb.GCState
+	4,   // 98: ordeal.pdpb.AdvanceTxnSafePointRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	5,   // 99: ordeal.pdpb.AdvanceTxnSafePointResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	4,   // 100: ordeal.pdpb.UpdateGCSafePointRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	5,   // 101: ordeal.pdpb.UpdateGCSafePointResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	34,  // 102: ordeal.pdpb.QueryRegionResponse.RegionsByIdEntry.value:type_name -> ordeal.pdpb.RegionResponse
+	8,   // 103: ordeal.pdpb.PD.GetMembers:input_type -> ordeal.pdpb.GetMembersRequest
+	13,  // 104: ordeal.pdpb.PD.Tso:input_type -> ordeal.pdpb.TsoRequest
+	15,  // 105: ordeal.pdpb.PD.Bootstrap:input_type -> ordeal.pdpb.BootstrapRequest
+	17,  // 106: ordeal.pdpb.PD.IsBootstrapped:input_type -> ordeal.pdpb.IsBootstrappedRequest
+	10,  // 107: ordeal.pdpb.PD.AllocID:input_type -> ordeal.pdpb.AllocIDRequest
+	21,  // 108: ordeal.pdpb.PD.GetStore:input_type -> ordeal.pdpb.GetStoreRequest
+	19,  // 109: ordeal.pdpb.PD.PutStore:input_type -> ordeal.pdpb.PutStoreRequest
+	23,  // 110: ordeal.pdpb.PD.GetAllStores:input_type -> ordeal.pdpb.GetAllStoresRequest
+	27,  // 111: ordeal.pdpb.PD.StoreHeartbeat:input_type -> ordeal.pdpb.StoreHeartbeatRequest
+	45,  // 112: ordeal.pdpb.PD.RegionHeartbeat:input_type -> ordeal.pdpb.RegionHeartbeatRequest
+	29,  // 113: ordeal.pdpb.PD.GetRegion:input_type -> ordeal.pdpb.GetRegionRequest
+	29,  // 114: ordeal.pdpb.PD.GetPrevRegion:input_type -> ordeal.pdpb.GetRegionRequest
+	30,  // 115: ordeal.pdpb.PD.GetRegionByID:input_type -> ordeal.pdpb.GetRegionByIDRequest
+	32,  // 116: ordeal.pdpb.PD.QueryRegion:input_type -> ordeal.pdpb.QueryRegionRequest
+	35,  // 117: ordeal.pdpb.PD.ScanRegions:input_type -> ordeal.pdpb.ScanRegionsRequest
+	42,  // 118: ordeal.pdpb.PD.SplitRegions:input_type -> ordeal.pdpb.SplitRegionsRequest
+	38,  // 119: ordeal.pdpb.PD.ScatterRegion:input_type -> ordeal.pdpb.ScatterRegionRequest
+	40,  // 120: ordeal.pdpb.PD.GetOperator:input_type -> ordeal.pdpb.GetOperatorRequest
+	63,  // 121: ordeal.pdpb.PD.GetGCState:input_type -> ordeal.pdpb.GetGCStateRequest
+	65,  // 122: ordeal.pdpb.PD.AdvanceTxnSafePoint:input_type -> ordeal.pdpb.AdvanceTxnSafePointRequest
+	67,  // 123: ordeal.pdpb.PD.UpdateGCSafePoint:input_type -> ordeal.pdpb.UpdateGCSafePointRequest
+	61,  // 124: ordeal.pdpb.PD.UpdateServiceGCSafePoint:input_type -> ordeal.pdpb.UpdateServiceGCSafePointRequest
+	57,  // 125: ordeal.pdpb.PD.SetGCBarrier:input_type -> ordeal.pdpb.SetGCBarrierRequest
+	59,  // 126: ordeal.pdpb.PD.DeleteGCBarrier:input_type -> ordeal.pdpb.DeleteGCBarrierRequest
+	52,  // 127: ordeal.pdpb.PD.AskBatchSplit:input_type -> ordeal.pdpb.AskBatchSplitRequest
+	9,   // 128: ordeal.pdpb.PD.GetMembers:output_type -> ordeal.pdpb.GetMembersResponse
+	14,  // 129: ordeal.pdpb.PD.Tso:output_type -> ordeal.pdpb.TsoResponse
+	16,  // 130: ordeal.pdpb.PD.Bootstrap:output_type -> ordeal.pdpb.BootstrapResponse
+	18,  // 131: ordeal.pdpb.PD.IsBootstrapped:output_type -> ordeal.pdpb.IsBootstrappedResponse
+	11,  // 132: ordeal.pdpb.PD.AllocID:output_type -> ordeal.pdpb.AllocIDResponse
+	22,  // 133: ordeal.pdpb.PD.GetStore:output_type -> ordeal.pdpb.GetStoreResponse
+	20,  // 134: ordeal.pdpb.PD.PutStore:output_type -> ordeal.pdpb.PutStoreResponse
+	24,  // 135: ordeal.pdpb.PD.GetAllStores:output_type -> ordeal.pdpb.GetAllStoresResponse
+	28,  // 136: ordeal.pdpb.PD.StoreHeartbeat:output_type -> ordeal.pdpb.StoreHeartbeatResponse
+	46,  // 137: ordeal.pdpb.PD.RegionHeartbeat:output_type -> ordeal.pdpb.RegionHeartbeatResponse
+	31,  // 138: ordeal.pdpb.PD.GetRegion:output_type -> ordeal.pdpb.GetRegionResponse
+	31,  // 139: ordeal.pdpb.PD.GetPrevRegion:output_type -> ordeal.pdpb.GetRegionResponse
+	31,  // 140: ordeal.pdpb.PD.GetRegionByID:output_type -> ordeal.pdpb.GetRegionResponse
+	33,  // 141: ordeal.pdpb.PD.QueryRegion:output_type -> ordeal.pdpb.QueryRegionResponse
+	37,  // 142: ordeal.pdpb.PD.ScanRegions:output_type -> ordeal.pdpb.ScanRegionsResponse
+	43,  // 143: ordeal.pdpb.PD.SplitRegions:output_type -> ordeal.pdpb.SplitRegionsResponse
+	39,  // 144: ordeal.pdpb.PD.ScatterRegion:output_type -> ordeal.pdpb.ScatterRegionResponse
+	41,  // 145: ordeal.pdpb.PD.GetOperator:output_type -> ordeal.pdpb.GetOperatorResponse
+	64,  // 146: ordeal.pdpb.PD.GetGCState:output_type -> ordeal.pdpb.GetGCStateResponse
+	66,  // 147: ordeal.pdpb.PD.AdvanceTxnSafePoint:output_type -> ordeal.pdpb.AdvanceTxnSafePointResponse
+	68,  // 148: ordeal.pdpb.PD.UpdateGCSafePoint:output_type -> ordeal.pdpb.UpdateGCSafePointResponse
+	62,  // 149: ordeal.pdpb.PD.UpdateServiceGCSafePoint:output_type -> ordeal.pdpb.UpdateServiceGCSafePointResponse
+	58,  // 150: ordeal.pdpb.PD.SetGCBarrier:output_type -> ordeal.pdpb.SetGCBarrierResponse
+	60,  // 151: ordeal.pdpb.PD.DeleteGCBarrier:output_type -> ordeal.pdpb.DeleteGCBarrierResponse
+	54,  // 152: ordeal.pdpb.PD.AskBatchSplit:output_type -> ordeal.pdpb.AskBatchSplitResponse
+	128, // [128:153] is the sub-list for method output_type
+	103, // [103:128] is the sub-list for method input_type
+	103, // [103:103] is the sub-list for extension type_name
+	103, // [103:103] is the sub-list for extension extendee
+	0,   // [0:103] is the sub-list for field type_name
 }
 
 func init() { file_ordeal_pdpb_pdpb_proto_init() }
@@ -4443,8 +4783,8 @@ func file_ordeal_pdpb_pdpb_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_pdpb_pdpb_proto_rawDesc), len(file_ordeal_pdpb_pdpb_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   62,
+			NumEnums:      4,
+			NumMessages:   66,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

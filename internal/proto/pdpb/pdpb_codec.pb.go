@@ -2485,6 +2485,289 @@ func (m *ScanRegionsResponse) IsKnown() bool {
 }
 
 // EncodedSize implements codec.Message.
+func (m *ScatterRegionRequest) EncodedSize() int {
+	if m == nil {
+		return 0
+	}
+	n := len(m.unknownFields)
+	if len(m.RegionsId) > 0 {
+		n += codec.SizePacked(6<<3|codec.Delimited, m.RegionsId)
+	}
+	if m.RegionId != 0 {
+		n += codec.SizeNumber(2<<3|codec.Varint, m.RegionId)
+	}
+	if m.Header != nil {
+		n += codec.SizeDelimited(1<<3|codec.Delimited, m.Header.EncodedSize())
+	}
+	return n
+}
+
+// PrependTo implements codec.Message.
+func (m *ScatterRegionRequest) PrependTo(b []byte) []byte {
+	if m == nil {
+		return b
+	}
+	if len(m.unknownFields) > 0 {
+		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if len(m.RegionsId) > 0 {
+		b = codec.PrependPacked(b, 6<<3|codec.Delimited, m.RegionsId)
+	}
+	if m.RegionId != 0 {
+		b = codec.PrependNumber(b, 2<<3|codec.Varint, m.RegionId)
+	}
+	if m.Header != nil {
+		b = codec.PrependHeader(m.Header.PrependTo(b), b, 1<<3|codec.Delimited)
+	}
+	return b
+}
+
+// DecodeKnown implements codec.Message.
+func (m *ScatterRegionRequest) DecodeKnown(data []byte) bool {
+	*m = ScatterRegionRequest{}
+	d := codec.NewDecoder(data)
+	for d.More() {
+		switch d.Number() {
+		case 1<<3 | codec.Delimited:
+			v := &RequestHeader{}
+			d.Require(m.Header == nil && v.DecodeKnown(d.Delimited()))
+			m.Header = v
+		case 2<<3 | codec.Varint:
+			m.RegionId = d.Number()
+		case 6<<3 | codec.Delimited:
+			m.RegionsId = d.AppendPacked(m.RegionsId)
+		default:
+			return false
+		}
+	}
+	return d.OK()
+}
+
+// IsKnown implements codec.Message.
+func (m *ScatterRegionRequest) IsKnown() bool {
+	if m == nil {
+		return true
+	}
+	if !m.Header.IsKnown() {
+		return false
+	}
+	return len(m.unknownFields) == 0
+}
+
+// EncodedSize implements codec.Message.
+func (m *ScatterRegionResponse) EncodedSize() int {
+	if m == nil {
+		return 0
+	}
+	n := len(m.unknownFields)
+	if len(m.FailedRegionsId) > 0 {
+		n += codec.SizePacked(3<<3|codec.Delimited, m.FailedRegionsId)
+	}
+	if m.FinishedPercentage != 0 {
+		n += codec.SizeNumber(2<<3|codec.Varint, m.FinishedPercentage)
+	}
+	if m.Header != nil {
+		n += codec.SizeDelimited(1<<3|codec.Delimited, m.Header.EncodedSize())
+	}
+	return n
+}
+
+// PrependTo implements codec.Message.
+func (m *ScatterRegionResponse) PrependTo(b []byte) []byte {
+	if m == nil {
+		return b
+	}
+	if len(m.unknownFields) > 0 {
+		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if len(m.FailedRegionsId) > 0 {
+		b = codec.PrependPacked(b, 3<<3|codec.Delimited, m.FailedRegionsId)
+	}
+	if m.FinishedPercentage != 0 {
+		b = codec.PrependNumber(b, 2<<3|codec.Varint, m.FinishedPercentage)
+	}
+	if m.Header != nil {
+		b = codec.PrependHeader(m.Header.PrependTo(b), b, 1<<3|codec.Delimited)
+	}
+	return b
+}
+
+// DecodeKnown implements codec.Message.
+func (m *ScatterRegionResponse) DecodeKnown(data []byte) bool {
+	*m = ScatterRegionResponse{}
+	d := codec.NewDecoder(data)
+	for d.More() {
+		switch d.Number() {
+		case 1<<3 | codec.Delimited:
+			v := &ResponseHeader{}
+			d.Require(m.Header == nil && v.DecodeKnown(d.Delimited()))
+			m.Header = v
+		case 2<<3 | codec.Varint:
+			m.FinishedPercentage = d.Number()
+		case 3<<3 | codec.Delimited:
+			m.FailedRegionsId = d.AppendPacked(m.FailedRegionsId)
+		default:
+			return false
+		}
+	}
+	return d.OK()
+}
+
+// IsKnown implements codec.Message.
+func (m *ScatterRegionResponse) IsKnown() bool {
+	if m == nil {
+		return true
+	}
+	if !m.Header.IsKnown() {
+		return false
+	}
+	return len(m.unknownFields) == 0
+}
+
+// EncodedSize implements codec.Message.
+func (m *GetOperatorRequest) EncodedSize() int {
+	if m == nil {
+		return 0
+	}
+	n := len(m.unknownFields)
+	if m.RegionId != 0 {
+		n += codec.SizeNumber(2<<3|codec.Varint, m.RegionId)
+	}
+	if m.Header != nil {
+		n += codec.SizeDelimited(1<<3|codec.Delimited, m.Header.EncodedSize())
+	}
+	return n
+}
+
+// PrependTo implements codec.Message.
+func (m *GetOperatorRequest) PrependTo(b []byte) []byte {
+	if m == nil {
+		return b
+	}
+	if len(m.unknownFields) > 0 {
+		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.RegionId != 0 {
+		b = codec.PrependNumber(b, 2<<3|codec.Varint, m.RegionId)
+	}
+	if m.Header != nil {
+		b = codec.PrependHeader(m.Header.PrependTo(b), b, 1<<3|codec.Delimited)
+	}
+	return b
+}
+
+// DecodeKnown implements codec.Message.
+func (m *GetOperatorRequest) DecodeKnown(data []byte) bool {
+	*m = GetOperatorRequest{}
+	d := codec.NewDecoder(data)
+	for d.More() {
+		switch d.Number() {
+		case 1<<3 | codec.Delimited:
+			v := &RequestHeader{}
+			d.Require(m.Header == nil && v.DecodeKnown(d.Delimited()))
+			m.Header = v
+		case 2<<3 | codec.Varint:
+			m.RegionId = d.Number()
+		default:
+			return false
+		}
+	}
+	return d.OK()
+}
+
+// IsKnown implements codec.Message.
+func (m *GetOperatorRequest) IsKnown() bool {
+	if m == nil {
+		return true
+	}
+	if !m.Header.IsKnown() {
+		return false
+	}
+	return len(m.unknownFields) == 0
+}
+
+// EncodedSize implements codec.Message.
+func (m *GetOperatorResponse) EncodedSize() int {
+	if m == nil {
+		return 0
+	}
+	n := len(m.unknownFields)
+	if m.Status != 0 {
+		n += codec.SizeNumber(4<<3|codec.Varint, uint64(m.Status))
+	}
+	if len(m.Desc) > 0 {
+		n += codec.SizeDelimited(3<<3|codec.Delimited, len(m.Desc))
+	}
+	if m.RegionId != 0 {
+		n += codec.SizeNumber(2<<3|codec.Varint, m.RegionId)
+	}
+	if m.Header != nil {
+		n += codec.SizeDelimited(1<<3|codec.Delimited, m.Header.EncodedSize())
+	}
+	return n
+}
+
+// PrependTo implements codec.Message.
+func (m *GetOperatorResponse) PrependTo(b []byte) []byte {
+	if m == nil {
+		return b
+	}
+	if len(m.unknownFields) > 0 {
+		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.Status != 0 {
+		b = codec.PrependNumber(b, 4<<3|codec.Varint, uint64(m.Status))
+	}
+	if len(m.Desc) > 0 {
+		b = codec.PrependBytes(b, 3<<3|codec.Delimited, m.Desc)
+	}
+	if m.RegionId != 0 {
+		b = codec.PrependNumber(b, 2<<3|codec.Varint, m.RegionId)
+	}
+	if m.Header != nil {
+		b = codec.PrependHeader(m.Header.PrependTo(b), b, 1<<3|codec.Delimited)
+	}
+	return b
+}
+
+// DecodeKnown implements codec.Message.
+func (m *GetOperatorResponse) DecodeKnown(data []byte) bool {
+	*m = GetOperatorResponse{}
+	d := codec.NewDecoder(data)
+	for d.More() {
+		switch d.Number() {
+		case 1<<3 | codec.Delimited:
+			v := &ResponseHeader{}
+			d.Require(m.Header == nil && v.DecodeKnown(d.Delimited()))
+			m.Header = v
+		case 2<<3 | codec.Varint:
+			m.RegionId = d.Number()
+		case 3<<3 | codec.Delimited:
+			m.Desc = d.Bytes()
+		case 4<<3 | codec.Varint:
+			m.Status = OperatorStatus(d.Enum(0b11111))
+		default:
+			return false
+		}
+	}
+	return d.OK()
+}
+
+// IsKnown implements codec.Message.
+func (m *GetOperatorResponse) IsKnown() bool {
+	if m == nil {
+		return true
+	}
+	if !m.Header.IsKnown() {
+		return false
+	}
+	if !codec.IsDeclared(0b11111, uint64(m.GetStatus())) {
+		return false
+	}
+	return len(m.unknownFields) == 0
+}
+
+// EncodedSize implements codec.Message.
 func (m *SplitRegionsRequest) EncodedSize() int {
 	if m == nil {
 		return 0

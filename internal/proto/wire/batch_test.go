@@ -18,7 +18,7 @@ func TestUnimplementedCallsFailInTheirOwnErrorField(t *testing.T) {
 	const flush = 37
 	call := &tikvpb.BatchCommandsRequest_Request{}
 	call.ProtoReflect().SetUnknown(field(flush, nil))
-	want := &kvrpcpb.KeyError{Abort: "Ordeal does not implement Flush (pipelined writes); see docs/store/protocol.md"}
+	want := &kvrpcpb.KeyError{Abort: "Ordeal does not implement KvFlush; see docs/store/protocol.md"}
 	require.Equal(t, field(flush, field(2, Marshal(want))), Marshal(RejectUnimplemented(call)))
 
 	prewrite := Reject(&kvrpcpb.PrewriteRequest{}, nil, "shared lock").(*kvrpcpb.PrewriteResponse)

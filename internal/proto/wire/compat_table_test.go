@@ -120,6 +120,12 @@ var tikvMessages = map[string]string{
 	"pdpb.TimeInterval":           "1 start_timestamp uint64, 2 end_timestamp uint64",
 	"pdpb.StoreStats": "1 store_id uint64, 2 capacity uint64, 3 available uint64, 4 region_count uint32, " +
 		"6 receiving_snap_count uint32, 9 is_busy bool, 10 used_size uint64, 22 slow_score uint64",
+	"pdpb.ScatterRegionRequest": "1 header pdpb.RequestHeader, 2 region_id uint64, 6 regions_id []uint64",
+	"pdpb.ScatterRegionResponse": "1 header pdpb.ResponseHeader, 2 finished_percentage uint64, " +
+		"3 failed_regions_id []uint64",
+	"pdpb.GetOperatorRequest": "1 header pdpb.RequestHeader, 2 region_id uint64",
+	"pdpb.GetOperatorResponse": "1 header pdpb.ResponseHeader, 2 region_id uint64, 3 desc bytes, " +
+		"4 status pdpb.OperatorStatus",
 	"pdpb.SplitRegionsRequest":    "1 header pdpb.RequestHeader, 2 split_keys []bytes",
 	"pdpb.SplitRegionsResponse":   "1 header pdpb.ResponseHeader, 2 finished_percentage uint64, 3 regions_id []uint64",
 	"pdpb.StoreHeartbeatRequest":  "1 header pdpb.RequestHeader, 2 stats pdpb.StoreStats",
@@ -250,6 +256,7 @@ var tikvEnums = map[string]string{
 	"metapb.PeerRole":   "Voter=0 Learner=1 IncomingVoter=2 DemotingVoter=3",
 	"pdpb.ErrorType": "OK=0 UNKNOWN=1 NOT_BOOTSTRAPPED=2 STORE_TOMBSTONE=3 ALREADY_BOOTSTRAPPED=4 " +
 		"INCOMPATIBLE_VERSION=5 REGION_NOT_FOUND=6 DUPLICATED_ENTRY=8 ENTRY_NOT_FOUND=9 INVALID_VALUE=10",
+	"pdpb.OperatorStatus":    "SUCCESS=0 TIMEOUT=1 CANCEL=2 REPLACE=3 RUNNING=4",
 	"pdpb.ConfChangeType":    "AddNode=0 RemoveNode=1 AddLearnerNode=2",
 	"pdpb.CheckPolicy":       "SCAN=0 APPROXIMATE=1 USEKEY=2",
 	"kvrpcpb.IsolationLevel": "SI=0 RC=1",
@@ -278,6 +285,8 @@ var tikvServices = map[string]string{
 	"/pdpb.PD/GetPrevRegion":   "pdpb.GetRegionRequest -> pdpb.GetRegionResponse",
 	"/pdpb.PD/GetRegionByID":   "pdpb.GetRegionByIDRequest -> pdpb.GetRegionResponse",
 	"/pdpb.PD/SplitRegions":    "pdpb.SplitRegionsRequest -> pdpb.SplitRegionsResponse",
+	"/pdpb.PD/ScatterRegion":   "pdpb.ScatterRegionRequest -> pdpb.ScatterRegionResponse",
+	"/pdpb.PD/GetOperator":     "pdpb.GetOperatorRequest -> pdpb.GetOperatorResponse",
 	"/pdpb.PD/QueryRegion":     "stream pdpb.QueryRegionRequest -> stream pdpb.QueryRegionResponse",
 	"/pdpb.PD/ScanRegions":     "pdpb.ScanRegionsRequest -> pdpb.ScanRegionsResponse",
 	"/pdpb.PD/AskBatchSplit":   "pdpb.AskBatchSplitRequest -> pdpb.AskBatchSplitResponse",
