@@ -9,8 +9,8 @@ import (
 // ConnLimiter bounds the connections of a port, so that a client that opens many cannot lock out
 // others.
 //
-// At the limit, a new connection evicts the oldest connection that has not sent anything yet, since
-// legitimate clients send a request immediately. No single host can use all slots.
+// At the limit, a new connection evicts an old silent one: one that has not shown itself to be a
+// client's, as legitimate clients do immediately. No single host can use all slots.
 type ConnLimiter struct {
 	// limit is the number of slots.
 	limit int
@@ -23,7 +23,7 @@ type ConnLimiter struct {
 	open int
 	// perHost counts them by host. It has no zero entries.
 	perHost map[string]int
-	// silent holds the connections that have not sent anything yet, oldest first.
+	// silent holds the connections that have not been marked active, oldest first.
 	silent list.List
 }
 
@@ -55,7 +55,7 @@ func (cl *ConnLimiter) Acquire(c net.Conn) *LimitedConn {
 	defer cl.mu.Unlock()
 	hostFull := cl.perHost[lc.host] >= cl.hostLimit
 	if hostFull || cl.open >= cl.limit {
-		victim := cl.oldestSilent(lc.host, hostFull)
+		victim := cl.chooseVictim(lc.host, hostFull)
 		if victim == nil {
 			return nil
 		}
@@ -68,18 +68,27 @@ func (cl *ConnLimiter) Acquire(c net.Conn) *LimitedConn {
 	return lc
 }
 
-// oldestSilent returns the oldest connection that has not sent anything, or nil. If sameHost is
-// set, it considers only connections from host.
-func (cl *ConnLimiter) oldestSilent(host string, sameHost bool) *LimitedConn {
+// chooseVictim returns the silent connection to evict, or nil. If sameHost is set, that is the oldest
+// one from host. Otherwise it is the oldest one from a host with at least the average number of
+// connections, if any, so that a flood from some hosts does not hit the requests of others.
+func (cl *ConnLimiter) chooseVictim(host string, sameHost bool) *LimitedConn {
 	for e := cl.silent.Front(); e != nil; e = e.Next() {
-		if lc := e.Value.(*LimitedConn); !sameHost || lc.host == host {
+		lc := e.Value.(*LimitedConn)
+		if sameHost && lc.host == host {
+			return lc
+		}
+		if !sameHost && cl.perHost[lc.host]*len(cl.perHost) >= cl.open {
 			return lc
 		}
 	}
-	return nil
+	if sameHost || cl.silent.Len() == 0 {
+		return nil
+	}
+	return cl.silent.Front().Value.(*LimitedConn)
 }
 
-// MarkActive records that the connection has sent data, which protects it from eviction.
+// MarkActive protects the connection from eviction. If the port requires credentials, they must
+// have been verified.
 func (lc *LimitedConn) MarkActive() {
 	lc.limiter.mu.Lock()
 	defer lc.limiter.mu.Unlock()

@@ -3,7 +3,8 @@ package real
 import "net"
 
 // LimitListener returns a listener whose connections are bounded by a ConnLimiter with the given
-// number of slots.
+// number of slots. It suits short requests without credentials: anyone could send those, so no
+// connection is protected from eviction, and a new one always gets a slot.
 func LimitListener(l net.Listener, slots int) net.Listener {
 	return &limitedListener{Listener: l, limiter: NewConnLimiter(slots)}
 }
@@ -32,15 +33,6 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 type slotConn struct {
 	net.Conn
 	slot *LimitedConn
-}
-
-// Read implements net.Conn. The first byte protects the connection from eviction.
-func (c *slotConn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
-	if n > 0 {
-		c.slot.MarkActive()
-	}
-	return n, err
 }
 
 // Close implements net.Conn.

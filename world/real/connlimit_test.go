@@ -1,10 +1,13 @@
 package real
 
 import (
+	"fmt"
 	"net"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/xslices"
 )
 
 // fakeConn is a connection from a given host that records whether it was closed.
@@ -16,6 +19,8 @@ type fakeConn struct {
 
 func (f *fakeConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(f.host), Port: 1} }
 func (f *fakeConn) Close() error         { f.closed = true; return nil }
+
+func (f *fakeConn) Read(b []byte) (int, error) { return len(b), nil }
 
 // TestSilentConnsAreEvicted checks that a full limiter evicts its oldest silent connection but
 // never an active one, and that no host can take all slots.
@@ -51,32 +56,41 @@ func TestSilentConnsAreEvicted(t *testing.T) {
 	require.Equal(t, map[string]int{"10.0.0.1": 6, "10.0.0.4": 1, "10.0.0.5": 1}, limiter.perHost)
 }
 
-// TestLimitListener checks that a connection can be evicted only until data has been read from it.
+// fakeListener accepts the connections in a channel, and fails if there is none.
+type fakeListener struct {
+	net.Listener
+	conns chan net.Conn
+}
+
+func (l fakeListener) Accept() (net.Conn, error) {
+	if len(l.conns) == 0 {
+		return nil, net.ErrClosed
+	}
+	return <-l.conns, nil
+}
+
+// TestLimitListener checks that connections that fall idle after a request lock out no others, from
+// however many hosts they come.
 func TestLimitListener(t *testing.T) {
 	t.Parallel()
-	plain, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	l := LimitListener(plain, 1)
-	defer l.Close()
-	dial := func() (client, server net.Conn) {
-		client, err := net.Dial("tcp", l.Addr().String())
-		require.NoError(t, err)
-		server, err = l.Accept()
-		require.NoError(t, err)
-		return client, server
+	const slots, flood = 16, 100
+	for _, hosts := range []int{1, 2, 5, flood} {
+		port := fakeListener{conns: make(chan net.Conn, 1)}
+		l := LimitListener(port, slots)
+		request := func(host string) *fakeConn {
+			c := &fakeConn{host: host}
+			port.conns <- c
+			accepted, err := l.Accept()
+			require.NoError(t, err, "%d hosts", hosts)
+			_, err = accepted.Read(make([]byte, 1))
+			require.NoError(t, err)
+			return c
+		}
+		all := []*fakeConn{request("10.0.1.1")}
+		for i := range flood {
+			all = append(all, request(fmt.Sprint("10.0.0.", i%hosts)))
+		}
+		require.LessOrEqual(t, xslices.Count(all, func(c *fakeConn) bool { return !c.closed }), slots)
+		require.Equal(t, hosts >= slots, all[0].closed, "hosts with more connections lose theirs first")
 	}
-	silent, _ := dial()
-	client, server := dial()
-	_, err = silent.Read(make([]byte, 1))
-	require.Error(t, err, "the silent connection must be evicted")
-	_, err = client.Write([]byte("a"))
-	require.NoError(t, err)
-	_, err = server.Read(make([]byte, 1))
-	require.NoError(t, err)
-	late, err := net.Dial("tcp", l.Addr().String())
-	require.NoError(t, err)
-	go func() { _, _ = l.Accept() }()
-	_, err = late.Read(make([]byte, 1))
-	require.Error(t, err, "no slot is available")
-	require.NoError(t, server.Close())
 }
