@@ -174,14 +174,17 @@ func TestFullInboxRefusesRequestsAndDropsMessages(t *testing.T) {
 		require.EqualValues(t, 3, server.Stats().Refused)
 		addNode(t, server, 2, nil, bootWith(stepFunc(func(_ world.Time, in []world.Event, out *world.Effects) {
 			if len(in) == 0 {
-				out.Send(addr(1), nil)
+				for range 3 {
+					out.Send(addr(1), nil)
+				}
 			}
 		})))
-		require.Eventually(t, func() bool { return server.Stats().Dropped == 1 }, testTimeout, time.Millisecond)
+		require.Eventually(t, func() bool { return server.Stats().Dropped > 0 }, testTimeout, time.Millisecond)
 		close(resume)
 		for range 3 {
 			require.NoError(t, await(t, results))
 		}
+		require.EqualValues(t, 1, server.Stats().Dropped, "requests must not displace messages")
 	})
 }
 
@@ -313,7 +316,7 @@ func TestSendQueueIsBounded(t *testing.T) {
 }
 
 // TestMailboxOrderAndBounds checks that a mailbox is FIFO, and that its limit applies to messages
-// and requests but not to sync completions.
+// and to requests, but not to sync completions.
 func TestMailboxOrderAndBounds(t *testing.T) {
 	t.Parallel()
 	m := newMailbox(2)
@@ -321,9 +324,11 @@ func TestMailboxOrderAndBounds(t *testing.T) {
 	require.True(t, put(world.EventMessage, 1))
 	require.True(t, put(world.EventSynced, 2))
 	require.True(t, put(world.EventRequest, 3))
+	require.True(t, put(world.EventRequest, 4))
+	require.True(t, put(world.EventMessage, 5))
 	require.False(t, put(world.EventMessage, 0))
 	require.False(t, put(world.EventRequest, 0))
-	for i := uint64(4); i < 100; i++ {
+	for i := uint64(6); i < 100; i++ {
 		require.True(t, put(world.EventSynced, i))
 	}
 	next := uint64(1)

@@ -11,7 +11,8 @@ import (
 // completions of barriers and tasks are not. Blocking the disk on the inbox of an actor that waits
 // for the disk would deadlock, and the actor itself bounds its open barriers and tasks.
 type mailbox struct {
-	// boundedMax is the maximum number of messages and requests.
+	// boundedMax is the maximum number of messages, and that of requests. They count separately, so
+	// that clients cannot displace the messages of other nodes.
 	boundedMax int
 	// notify holds one token while the mailbox may be non-empty.
 	notify chan struct{}
@@ -19,9 +20,9 @@ type mailbox struct {
 	// mu guards the following fields.
 	mu     sync.Mutex
 	events []world.Event
-	// bounded is the number of messages and requests in events.
-	bounded int
-	closed  bool
+	// messages and requests count the events of these kinds.
+	messages, requests int
+	closed             bool
 }
 
 func newMailbox(boundedMax int) *mailbox {
@@ -31,13 +32,14 @@ func newMailbox(boundedMax int) *mailbox {
 // put appends an event. It returns false if the mailbox is full or closed.
 func (m *mailbox) put(e world.Event) bool {
 	m.mu.Lock()
-	full := isBounded(e) && m.bounded >= m.boundedMax
+	count := m.countOf(e)
+	full := count != nil && *count >= m.boundedMax
 	if m.closed || full {
 		m.mu.Unlock()
 		return false
 	}
-	if isBounded(e) {
-		m.bounded++
+	if count != nil {
+		*count++
 	}
 	m.events = append(m.events, e)
 	m.mu.Unlock()
@@ -45,9 +47,15 @@ func (m *mailbox) put(e world.Event) bool {
 	return true
 }
 
-// isBounded reports whether e counts against the capacity of a mailbox.
-func isBounded(e world.Event) bool {
-	return e.Kind == world.EventMessage || e.Kind == world.EventRequest
+// countOf returns the counter of e's kind, or nil if that kind is not bounded.
+func (m *mailbox) countOf(e world.Event) *int {
+	switch e.Kind {
+	case world.EventMessage:
+		return &m.messages
+	case world.EventRequest:
+		return &m.requests
+	}
+	return nil
 }
 
 // take moves up to n events to the end of buf. If more are waiting it leaves a token in notify.
@@ -56,8 +64,8 @@ func (m *mailbox) take(buf []world.Event, n int) []world.Event {
 	defer m.mu.Unlock()
 	taken := m.events[:min(n, len(m.events))]
 	for _, e := range taken {
-		if isBounded(e) {
-			m.bounded--
+		if count := m.countOf(e); count != nil {
+			*count--
 		}
 	}
 	buf = append(buf, taken...)
@@ -74,5 +82,5 @@ func (m *mailbox) close() {
 	defer m.mu.Unlock()
 	m.closed = true
 	m.events = nil
-	m.bounded = 0
+	m.messages, m.requests = 0, 0
 }
