@@ -44,7 +44,7 @@ func (s *Store) auditTurn(r *audit.Report) {
 		audit.Zero(r, "the number of actions that need a sync which was not requested", waiting, afterTurn)
 	}
 	if !s.ops.turnTimerSet {
-		audit.Zero(r, "the number of postponed scans", len(s.ops.scans), "without a timer")
+		audit.Zero(r, "the number of postponed reads", len(s.ops.postponed), "without a timer")
 	}
 	audit.AtMost(r, "the number of finished tasks", s.tasks.finished, "the number of tasks", len(s.tasks.callbacks))
 }
@@ -134,8 +134,8 @@ func (s *Store) auditLoad(r *audit.Report) {
 		sum.add(req)
 		elsewhere[req.chargedTo[0]] = sum
 	}
-	for i := range s.ops.scans {
-		charge(&s.ops.scans[i].req)
+	for i := range s.ops.postponed {
+		charge(&s.ops.postponed[i].req)
 	}
 	for i := range s.pd.verifier.held {
 		charge(&s.pd.verifier.held[i].req)
