@@ -205,18 +205,32 @@ func (e *experiment) restartWithoutSnapshots(ctx context.Context) error {
 	return nil
 }
 
+// logEntry is a line of a node's log.
+type logEntry struct {
+	Time    time.Time `json:"time"`
+	Message string    `json:"msg"`
+	Region  uint64    `json:"region"`
+}
+
+// readLog returns the lines of a node's log, except for those that are incomplete or not JSON.
+func readLog(path string) (entries []logEntry, err error) {
+	log, err := os.ReadFile(path)
+	for line := range bytes.Lines(log) {
+		var entry logEntry
+		if json.Unmarshal(line, &entry) == nil {
+			entries = append(entries, entry)
+		}
+	}
+	return entries, err
+}
+
 // snapshotsIn returns the region of each snapshot in a store's log.
 func snapshotsIn(path string) (regions []uint64, err error) {
-	log, err := os.ReadFile(path)
+	entries, err := readLog(path)
 	if err != nil {
 		return nil, err
 	}
-	for line := range bytes.Lines(log) {
-		var entry struct {
-			Message string `json:"msg"`
-			Region  uint64 `json:"region"`
-		}
-		_ = json.Unmarshal(line, &entry) // a line may be incomplete, or not JSON
+	for _, entry := range entries {
 		if entry.Message == snapshotApplied {
 			regions = append(regions, entry.Region)
 		}

@@ -31,6 +31,7 @@ const mib = 1 << 20
 // options holds the command-line flags, which parseOptions describes.
 type options struct {
 	scenarios, build, baseline, dir      string
+	overloadProgram                      string
 	fillBytes, growBytes, lifecycleBytes byteSize
 	valueBytes                           byteSize
 	sequential, list                     bool
@@ -85,6 +86,8 @@ func parseOptions() options {
 	flag.StringVar(&o.build, "build", "", "executable or git `revision` to measure (default the working copy)")
 	flag.StringVar(&o.baseline, "baseline", "",
 		"executable or git `revision` to compare with; lifecycle starts on it and upgrades to the build")
+	flag.StringVar(&o.overloadProgram, "overload", "",
+		"`executable` of system/interop/overload, for writers and batch-gets (default the working copy)")
 	flag.StringVar(&o.dir, "dir", "", "`directory` for temporary data, and the logs of failed runs (default $TMPDIR)")
 	flag.Var(&o.fillBytes, "fill-size", "`size` of the data in fill")
 	flag.Var(&o.growBytes, "grow-size", "`size` of the data in grow")
@@ -94,7 +97,7 @@ func parseOptions() options {
 	flag.Float64Var(&o.linkMbits, "link", 100, "bandwidth of the link in fill, in Mbit/s")
 	flag.IntVar(&o.writeRate, "write-rate", 200, "continuous puts of 1 KiB per second, in grow and lifecycle")
 	flag.DurationVar(&o.window, "window", 30*time.Second,
-		"duration of a measurement of puts, and of the loss of a zone")
+		"duration of a measurement of a rate, and of the loss of a zone")
 	flag.DurationVar(&o.deadline, "deadline", 10*time.Minute,
 		"time after which a step, such as a load or the moves after it, counts as not finished")
 	flag.Parse()
@@ -181,6 +184,15 @@ func selectScenarios(list string) (chosen []scenario, err error) {
 	return chosen, nil
 }
 
+// findRepository returns the root directory of the working copy.
+func findRepository(ctx context.Context) (string, error) {
+	root, err := exec.CommandContext(ctx, "git", "rev-parse", "--show-toplevel").Output()
+	if err != nil {
+		return "", fmt.Errorf("find the repository: %w", err)
+	}
+	return strings.TrimSpace(string(root)), nil
+}
+
 // findProgram returns the path of an ordeal executable. Unless name is a file, it builds one in the
 // new directory dir: from the git revision name, or from the working copy if name is "".
 func findProgram(ctx context.Context, name, dir string) (string, error) {
@@ -191,11 +203,11 @@ func findProgram(ctx context.Context, name, dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	root, err := exec.CommandContext(ctx, "git", "rev-parse", "--show-toplevel").Output()
+	source, err := findRepository(ctx)
 	if err != nil {
-		return "", fmt.Errorf("find the repository: %w", err)
+		return "", err
 	}
-	source, program := strings.TrimSpace(string(root)), filepath.Join(dir, "ordeal")
+	program := filepath.Join(dir, "ordeal")
 	commands := [][]string{{"mkdir", dir}}
 	if name != "" {
 		archive := filepath.Join(dir, "source.tar")

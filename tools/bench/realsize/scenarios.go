@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 	"time"
 )
 
@@ -25,6 +24,11 @@ var scenarios = []scenario{
 	{name: "grow", description: "load data, then grow from 3 to 5 stores under light writes", run: (*experiment).grow},
 	{name: "puts", description: "write new keys as fast as possible", run: (*experiment).largePuts},
 	{name: "small-puts", description: "the same with values of 128 B", run: (*experiment).smallPuts},
+	{name: "small-txns", description: "the same in transactions", run: (*experiment).smallPuts, txn: true},
+	{name: "small-gets", description: "read such values as fast as possible", run: (*experiment).smallGets},
+	{name: "unread", description: "get 1,500 values of 1 MiB, and read none", run: (*experiment).unread, txn: true},
+	{name: "writers", description: "commit 400 values of 1 MiB at once", run: (*experiment).largeWriters, txn: true},
+	{name: "batch-gets", description: "read 96 times 16 MiB at once", run: (*experiment).largeBatchGets, txn: true},
 	{name: "space", description: "delete a few large values under continuing writes", run: (*experiment).space},
 	{name: "txn-space", description: "the same with transactions", run: (*experiment).space, txn: true},
 	{name: "txn-load", description: "load transactions of large values", run: (*experiment).txnLoad, txn: true},
@@ -51,7 +55,9 @@ var (
 	peakMemory   = metric{name: "peak memory of a new store, MiB", atMost: 240}
 	movesLatency = metric{name: "p99 with moves / without", atMost: 3}
 	diskWrites   = metric{name: "disk writes / bytes loaded", atMost: 0.6, relative: true}
-	putRate      = metric{name: "puts/s", atLeast: 0.95, relative: true}
+	putRate      = metric{name: "puts/s", atLeast: rateRatioMin, relative: true}
+	getRate      = metric{name: "gets/s", atLeast: rateRatioMin, relative: true}
+	txnRate      = metric{name: "transactions/s", atLeast: rateRatioMin, relative: true}
 )
 
 const (
@@ -60,7 +66,7 @@ const (
 	fillDeadlineFactor = 10
 	// smallValueBytes is the size of the values of small-puts.
 	smallValueBytes = 128
-	// warmUp is the time for which puts run before they are measured.
+	// warmUp is the time for which operations run before they are measured.
 	warmUp = 3 * time.Second
 )
 
@@ -160,46 +166,4 @@ func (e *experiment) grow(ctx context.Context) error {
 	e.note("p99 without moves, ms", without.Seconds()*1e3)
 	e.note("p99 with moves, ms", with.Seconds()*1e3)
 	return balanceErr
-}
-
-func (e *experiment) largePuts(ctx context.Context) error {
-	return e.measurePuts(ctx, int(e.valueBytes))
-}
-
-func (e *experiment) smallPuts(ctx context.Context) error { return e.measurePuts(ctx, smallValueBytes) }
-
-// measurePuts measures the rate and the cost of puts in a new cluster.
-func (e *experiment) measurePuts(ctx context.Context, valueBytes int) error {
-	if err := e.bootstrap(ctx, storeOptions{}); err != nil {
-		return err
-	}
-	var puts atomic.Int64
-	putFor := func(d time.Duration) error {
-		puts.Store(0)
-		end := time.Now().Add(d)
-		return e.putWhile(ctx, valueBytes, func() bool {
-			more := time.Now().Before(end)
-			if more {
-				puts.Add(1)
-			}
-			return more
-		})
-	}
-	if err := putFor(warmUp); err != nil {
-		return err
-	}
-	begin := time.Now()
-	before, beforeErr := usageOf(e.stores)
-	putErr := putFor(e.window)
-	after, afterErr := usageOf(e.stores)
-	if err := errors.Join(putErr, beforeErr, afterErr); err != nil {
-		return err
-	}
-	count := float64(puts.Load())
-	e.record(putRate, count/time.Since(begin).Seconds())
-	e.note("CPU of the stores, µs/put", (after.cpuSeconds-before.cpuSeconds)*1e6/count)
-	writtenPerStore := (after.writtenBytes - before.writtenBytes) / replicas
-	e.note("disk writes / bytes put", writtenPerStore/count/float64(keyBytes+valueBytes))
-	e.note("peak memory of a store, MiB", after.peakBytes/mib)
-	return nil
 }
