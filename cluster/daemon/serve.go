@@ -44,7 +44,8 @@ const (
 	headerTimeout = 5 * time.Second
 	// headerBytesMax bounds the size of that header.
 	headerBytesMax = 16 << 10
-	// monitorConnsMax bounds the connections to the monitoring listener.
+	// monitorConnsMax bounds the connections to the monitoring listener. At the limit, a new one
+	// replaces an old one.
 	monitorConnsMax = 256
 	// monitorTimeout bounds the time to read a monitoring request, and the time to respond.
 	monitorTimeout = 10 * time.Second
@@ -91,6 +92,7 @@ func (n *node) serve() (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+	n.counts.budgetUsage = s.BudgetUsage
 	l, err := net.Listen("tcp", n.Clients)
 	if err != nil {
 		return nil, fmt.Errorf("listen for clients: %w", err)

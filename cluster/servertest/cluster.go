@@ -17,13 +17,15 @@ import (
 	"ordeal/world"
 )
 
-// Cluster is a running cluster of three stores and one PD member.
+// Cluster is a running cluster of one PD member and, except after StartSingle, three stores.
 type Cluster struct {
 	*cluster.Real
 	// PDs holds the client address of the PD member.
 	PDs []string
 	// Stores holds the client addresses of the stores, by store ID.
 	Stores map[world.NodeID]string
+	// Servers holds the servers of all nodes.
+	Servers map[world.NodeID]*server.Server
 }
 
 // readyTimeout bounds the wait for a cluster to become quiescent on a busy machine.
@@ -47,6 +49,18 @@ func StartTxn(t testing.TB) *Cluster {
 	return start(t, cfg, nil, net.Listen)
 }
 
+// StartSingle is like Start, for one store with one region, whose leader therefore never changes.
+// txn selects the transactional API.
+func StartSingle(t testing.TB, txn bool, change func(*server.Config)) *Cluster {
+	t.Helper()
+	cfg := cluster.DefaultRealConfig()
+	cfg.Stores = 1
+	cfg.Replicas = 1
+	cfg.Store.Txn = txn
+	cfg.Store.LoadSplitRequests = 0
+	return start(t, cfg, change, net.Listen)
+}
+
 // StartListening is like Start, but opens the servers' ports with listen instead of net.Listen.
 func StartListening(t testing.TB, listen func(network, addr string) (net.Listener, error)) *Cluster {
 	t.Helper()
@@ -59,7 +73,7 @@ func start(
 	listen func(network, addr string) (net.Listener, error),
 ) *Cluster {
 	t.Helper()
-	c := &Cluster{Stores: map[world.NodeID]string{}}
+	c := &Cluster{Stores: map[world.NodeID]string{}, Servers: map[world.NodeID]*server.Server{}}
 	// Listen first, because the stores advertise their client addresses when they start.
 	listeners := map[world.NodeID]net.Listener{}
 	for _, id := range slices.Concat(cfg.StoreIDs(), cfg.PDIDs()) {
@@ -89,6 +103,7 @@ func start(
 		}
 		s, err := server.New(sc)
 		require.NoError(t, err)
+		c.Servers[id] = s
 		served := make(chan error, 1)
 		go func() { served <- s.Serve(ln) }()
 		t.Cleanup(func() {

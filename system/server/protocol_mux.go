@@ -7,8 +7,10 @@ import (
 	"io"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
+
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/tap"
 
 	"ordeal/world/real"
 )
@@ -33,14 +35,17 @@ type protocolMux struct {
 	tls *tls.Config
 	// limiter bounds the open connections, including those whose protocol is not known yet.
 	limiter *real.ConnLimiter
+	// budget is the memory for the calls of all connections.
+	budget *budget
 }
 
-func newProtocolMux(ln net.Listener, connsMax int) *protocolMux {
+func newProtocolMux(ln net.Listener, connsMax int, budget *budget) *protocolMux {
 	return &protocolMux{
 		ln:      ln,
 		rpc:     newMuxListener(ln),
 		web:     newMuxListener(ln),
 		limiter: real.NewConnLimiter(connsMax),
+		budget:  budget,
 	}
 }
 
@@ -64,8 +69,9 @@ func (m *protocolMux) run() error {
 			c.Close()
 			continue
 		}
-		accepted := &conn{Conn: c, limited: limited, nextScan: make(chan struct{}, 1)}
-		accepted.ctx, accepted.cancel = context.WithCancel(context.Background())
+		accepted := &conn{Conn: c, limited: limited, protect: sync.OnceFunc(limited.MarkActive)}
+		// Closing the socket makes its server close accepted. Closing TLS would wait for the client.
+		accepted.budget = m.budget.connect(func() { c.Close() })
 		go m.dispatch(accepted)
 	}
 }
@@ -80,7 +86,9 @@ func (m *protocolMux) dispatch(c *conn) {
 		return
 	}
 
-	c.limited.MarkActive()
+	if c.state != nil {
+		c.protect() // its certificate is valid
+	}
 	c.peeked = first
 	to := m.web
 	if string(first) == preface {
@@ -124,14 +132,10 @@ type conn struct {
 	state *tls.ConnectionState
 	// limited is the connection's slot in the limiter, which Close releases.
 	limited *real.LimitedConn
-	// ctx is canceled when the connection is closed.
-	ctx    context.Context
-	cancel context.CancelFunc
-	// unread is the total size of the unsent scan responses, in bytes.
-	unread atomic.Int64
-	// nextScan is a semaphore with one slot, held by the connection's scan that is waiting for
-	// admission.
-	nextScan chan struct{}
+	// protect keeps newer connections from taking that slot.
+	protect func()
+	// budget is the memory for the connection's calls to a store.
+	budget *connBudget
 }
 
 // connAddr is a client address that also carries its connection, which gRPC does not otherwise
@@ -141,23 +145,44 @@ type connAddr struct {
 	conn *conn
 }
 
+// connOf returns the connection of a gRPC call.
+func connOf(ctx context.Context) *conn {
+	remote, _ := peer.FromContext(ctx)
+	return remote.Addr.(connAddr).conn
+}
+
+// protectCaller is a tap.ServerInHandle that protects the connection of each gRPC call. Without TLS,
+// only that distinguishes a client from a connection that has sent a few bytes and fallen idle.
+func protectCaller(ctx context.Context, _ *tap.Info) (context.Context, error) {
+	connOf(ctx).protect()
+	return ctx, nil
+}
+
 // RemoteAddr implements net.Conn. The result is always a connAddr.
 func (c *conn) RemoteAddr() net.Addr { return connAddr{Addr: c.Conn.RemoteAddr(), conn: c} }
 
 // Read implements net.Conn. It replays the bytes that dispatch has consumed before it reads on.
 func (c *conn) Read(b []byte) (int, error) {
 	if len(c.peeked) == 0 {
-		return c.Conn.Read(b)
+		n, err := c.Conn.Read(b)
+		c.budget.transfers.moved[receiving].Add(int64(n))
+		return n, err
 	}
 	n := copy(b, c.peeked)
 	c.peeked = c.peeked[n:]
 	return n, nil
 }
 
-// Close implements net.Conn. It also frees the connection's slot and, by canceling ctx, its unread
-// scan responses.
+// Write implements net.Conn.
+func (c *conn) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	c.budget.transfers.moved[sending].Add(int64(n))
+	return n, err
+}
+
+// Close implements net.Conn. It also frees the connection's slot and its unread responses.
 func (c *conn) Close() error {
-	c.cancel()
+	c.budget.transfers.close()
 	c.limited.Release()
 	return c.Conn.Close()
 }

@@ -30,16 +30,15 @@ import (
 // Limits on clients.
 const (
 	// ConnsMaxDefault is the default limit on concurrent connections, of which one host may use
-	// three quarters. At the limit, a new connection replaces one that has sent nothing yet, or is
-	// closed.
+	// three quarters. At the limit, a new connection replaces one that has neither shown a
+	// certificate nor made a gRPC call, or is closed.
 	ConnsMaxDefault = 16 << 10
 	// streamsMax is the maximum number of concurrent calls on one connection.
 	streamsMax = 1024
 	// callWorkers is the number of goroutines that are reused across calls to keep their grown
 	// stacks. Further calls each get a new goroutine.
 	callWorkers = 128
-	// messageBytesMax is the maximum size of a request. TiKV's client batches up to 128 calls into
-	// one.
+	// messageBytesMax is the maximum size of a request. See also batchMessageBytesMax.
 	messageBytesMax = 64 << 20
 	// headerBytesMax is the maximum size of the headers of a call or HTTP request.
 	headerBytesMax = 16 << 10
@@ -115,6 +114,8 @@ type Server struct {
 	web *http.Server
 	// health implements gRPC's health service, which reports NOT_SERVING once Stop is called.
 	health *health.Server
+	// budget is the memory for the calls to a store. A PD member does not use it.
+	budget *budget
 	// stopping is canceled by Stop.
 	stopping context.Context
 	stop     context.CancelFunc
@@ -126,19 +127,27 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	cfg.ConnsMax = cmp.Or(cfg.ConnsMax, ConnsMaxDefault)
-	s := &Server{cfg: cfg, health: health.NewServer()}
+	s := &Server{cfg: cfg, health: health.NewServer(), budget: newBudget()}
 	s.stopping, s.stop = context.WithCancel(context.Background())
 
 	creds := insecure.NewCredentials()
 	if cfg.Identity != nil {
 		creds = handshakeDoneCreds{TransportCredentials: creds}
 	}
+	// A store reads its calls itself, so gRPC's limit applies only to its health checks.
+	receivedBytesMax := messageBytesMax
+	if cfg.IsStore {
+		receivedBytesMax = streamWindowBytes
+	}
 	s.rpc = grpc.NewServer(
 		grpc.Creds(creds),
+		grpc.InTapHandle(protectCaller),
 		grpc.ForceServerCodecV2(codec{CodecV2: encoding.GetCodecV2(proto.Name)}),
 		grpc.NumStreamWorkers(callWorkers),
 		grpc.MaxConcurrentStreams(streamsMax),
-		grpc.MaxRecvMsgSize(messageBytesMax),
+		grpc.MaxRecvMsgSize(receivedBytesMax),
+		grpc.StaticStreamWindowSize(streamWindowBytes),
+		grpc.StaticConnWindowSize(connWindowBytes),
 		grpc.MaxSendMsgSize(region.ResponseMessageBytesMax),
 		grpc.MaxHeaderListSize(headerBytesMax),
 		grpc.ConnectionTimeout(protocolDetectTimeout),
@@ -184,7 +193,7 @@ func (s *Server) Serve(ln net.Listener) error {
 	if err := s.cfg.checkListenAddr(ln.Addr()); err != nil {
 		return errors.Join(err, ln.Close())
 	}
-	mux := newProtocolMux(ln, s.cfg.ConnsMax)
+	mux := newProtocolMux(ln, s.cfg.ConnsMax, s.budget)
 	if s.cfg.Identity != nil {
 		mux.tls = s.cfg.Identity.Server()
 	}

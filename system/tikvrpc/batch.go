@@ -26,25 +26,8 @@ const (
 type BatchResponse struct {
 	// ID is the client's request ID. Responses may be sent in any order.
 	ID uint64
-	// Response may be a *HeldResponse.
+	// Response is of the kind of the call.
 	Response proto.Message
-}
-
-// A Hold keeps a response counted as unread, for the purpose of memory limits, until Release is
-// called. Release is idempotent, and runs automatically at the end of the call unless Keep was
-// called first.
-type Hold struct {
-	// Release stops counting the response as unread.
-	Release func()
-	// Keep cancels the automatic release, which leaves the release to the caller. It returns false
-	// if the call has already ended or Keep was called before.
-	Keep func() bool
-}
-
-// HeldResponse is a response that counts as unread until its Hold is released.
-type HeldResponse struct {
-	proto.Message
-	Hold *Hold
 }
 
 // StartBatched is like Start for an element of a BatchCommands message. If denyReason is not nil
@@ -79,45 +62,33 @@ func (s *Store) health() *kvrpcpb.GetHealthFeedbackResponse {
 	}}
 }
 
-// Encoded is an encoded message, with the holds of the responses in it.
-type Encoded struct {
-	// Bytes is the message in protobuf's wire format.
-	Bytes []byte
-	// Holds must be released once Bytes has been sent or dropped. It is nil if no response is held.
-	Holds []*Hold
-}
-
 // Encoder builds the response messages of one stream. The zero value is ready to use.
 type Encoder struct{ sizeHint int }
 
 // Encode encodes as many responses as fit into one BatchCommandsResponse. It clears those elements
 // and returns their number. That number is positive unless responses is empty, because the size
 // limit is checked before each response is added.
-func (e *Encoder) Encode(responses []BatchResponse) (m *Encoded, n int) {
-	m = &Encoded{Bytes: make([]byte, 0, e.sizeHint)}
+func (e *Encoder) Encode(responses []BatchResponse) (encoded []byte, n int) {
+	encoded = make([]byte, 0, e.sizeHint)
 	limit := min(len(responses), batchResponsesMax)
-	for n < limit && len(m.Bytes) < batchBytesMax {
-		m.add(responses[n])
+	for n < limit && len(encoded) < batchBytesMax {
+		encoded = appendResponse(encoded, responses[n])
 		n++
 	}
 	clear(responses[:n])
-	e.sizeHint = min(len(m.Bytes), sizeHintMax)
-	return m, n
+	e.sizeHint = min(len(encoded), sizeHintMax)
+	return encoded, n
 }
 
-// add appends one response. Concatenated protobuf messages decode as one message whose repeated
-// fields are joined, so each response can be encoded by itself.
-func (m *Encoded) add(a BatchResponse) {
-	if held, ok := a.Response.(*HeldResponse); ok {
-		a.Response = held.Message
-		m.Holds = append(m.Holds, held.Hold)
-	}
+// appendResponse appends one response. Concatenated protobuf messages decode as one message whose
+// repeated fields are joined, so each response can be encoded by itself.
+func appendResponse(encoded []byte, a BatchResponse) []byte {
 	// The response to an unknown call is already wrapped.
 	resp, wrapped := a.Response.(*tikvpb.BatchCommandsResponse_Response)
 	if !wrapped {
 		resp = wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, a.Response)
 	}
-	m.Bytes = wire.Append(m.Bytes, &tikvpb.BatchCommandsResponse{
+	return wire.Append(encoded, &tikvpb.BatchCommandsResponse{
 		Responses:      []*tikvpb.BatchCommandsResponse_Response{resp},
 		RequestIds:     []uint64{a.ID},
 		HealthFeedback: resp.GetGetHealthFeedback().GetHealthFeedback(),

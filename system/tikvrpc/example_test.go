@@ -20,7 +20,7 @@ func Example() {
 	})
 
 	var batch tikvpb.BatchCommandsResponse
-	if err := proto.Unmarshal(message.Bytes, &batch); err != nil {
+	if err := proto.Unmarshal(message, &batch); err != nil {
 		log.Fatal(err)
 	}
 	fmt.Println(n, batch.GetRequestIds(), string(batch.GetResponses()[1].GetRawGet().GetValue()))

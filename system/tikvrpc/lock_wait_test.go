@@ -72,7 +72,7 @@ func (h *lockHost) CallPD(_ context.Context, req *ordealpb.PDRequest, _ time.Dur
 	return wire.Wrap(&ordealpb.PDResponse{}, resp), nil
 }
 
-func (h *lockHost) Start(_ world.Addr, request any, _ time.Duration, onReply func(any, error)) {
+func (h *lockHost) Start(_ context.Context, _ world.Addr, request any, _ time.Duration, onReply func(any, error)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.requests++

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
@@ -41,7 +42,7 @@ func (s *Store) scan(ctx context.Context, req *kvrpcpb.RawScanRequest, reserve R
 
 		kvs := got.GetKvs()
 		all.Kvs = append(all.Kvs, kvs...)
-		if !resp.GetMore() || len(kvs) == 0 {
+		if !resp.GetMore() || len(kvs) == 0 || uint32(len(kvs)) >= next.Limit {
 			break
 		}
 		size += wire.Size(got)
@@ -50,7 +51,7 @@ func (s *Store) scan(ctx context.Context, req *kvrpcpb.RawScanRequest, reserve R
 		}
 
 		last := kvs[len(kvs)-1].GetKey()
-		next.Limit -= min(next.Limit, uint32(len(kvs)))
+		next.Limit -= uint32(len(kvs))
 		// A forward scan resumes at the successor of the last key. The start of a reverse scan is
 		// already exclusive.
 		if !next.GetReverse() {
@@ -71,7 +72,9 @@ func scanBounds(req *kvrpcpb.RawScanRequest) (start, end []byte) {
 
 // batchGet reads a batch, and splits it in half recursively if its pairs do not fit into one store
 // response.
-func (s *Store) batchGet(ctx context.Context, req *kvrpcpb.RawBatchGetRequest) *kvrpcpb.RawBatchGetResponse {
+func (s *Store) batchGet(
+	ctx context.Context, req *kvrpcpb.RawBatchGetRequest, reserve Reserve,
+) *kvrpcpb.RawBatchGetResponse {
 	if len(req.GetKeys()) == 0 {
 		return &kvrpcpb.RawBatchGetResponse{}
 	}
@@ -87,14 +90,21 @@ func (s *Store) batchGet(ctx context.Context, req *kvrpcpb.RawBatchGetRequest) *
 			RegionError: region.Invalid(req.GetContext().GetRegionId(), resp.GetError()),
 		}
 	}
-	part := func(keys [][]byte) *kvrpcpb.RawBatchGetResponse {
-		return s.batchGet(ctx, &kvrpcpb.RawBatchGetRequest{Context: req.GetContext(), Keys: keys, Cf: req.GetCf()})
+	part := func(keys [][]byte, bytesBefore int) *kvrpcpb.RawBatchGetResponse {
+		next := &kvrpcpb.RawBatchGetRequest{Context: req.GetContext(), Keys: keys, Cf: req.GetCf()}
+		if err := reserve(bytesBefore); err != nil {
+			return &kvrpcpb.RawBatchGetResponse{RegionError: err}
+		}
+		return s.batchGet(ctx, next, func(bytes int) *errorpb.Error { return reserve(bytesBefore + bytes) })
 	}
-	first := part(req.GetKeys()[:half])
+	first := part(req.GetKeys()[:half], 0)
 	if first.GetRegionError() != nil {
 		return first
 	}
-	second := part(req.GetKeys()[half:])
+	second := part(req.GetKeys()[half:], wire.Size(first))
+	if second.GetRegionError() != nil {
+		return second
+	}
 	second.Pairs = append(first.GetPairs(), second.GetPairs()...)
 	return second
 }
@@ -130,7 +140,9 @@ const checksumPairs = 1000
 
 // checksum returns the XOR of the CRC-64 of each pair in the ranges, as TiKV does. The result does
 // not depend on the order of the pairs, so clients can combine those of several regions.
-func (s *Store) checksum(ctx context.Context, req *kvrpcpb.RawChecksumRequest) *kvrpcpb.RawChecksumResponse {
+func (s *Store) checksum(
+	ctx context.Context, req *kvrpcpb.RawChecksumRequest, reserve Reserve,
+) *kvrpcpb.RawChecksumResponse {
 	sum := &kvrpcpb.RawChecksumResponse{}
 	for _, r := range req.GetRanges() {
 		next := &kvrpcpb.RawScanRequest{
@@ -144,6 +156,9 @@ func (s *Store) checksum(ctx context.Context, req *kvrpcpb.RawChecksumRequest) *
 			got := resp.GetScan()
 			if resp.GetError() != "" || got.GetRegionError() != nil {
 				return &kvrpcpb.RawChecksumResponse{Error: resp.GetError(), RegionError: got.GetRegionError()}
+			}
+			if err := reserve(wire.Size(got)); err != nil {
+				return &kvrpcpb.RawChecksumResponse{RegionError: err}
 			}
 			for _, kv := range got.GetKvs() {
 				sum.Checksum ^= crc64.Update(crc64.Checksum(kv.GetKey(), crcTable), crcTable, kv.GetValue())

@@ -30,8 +30,10 @@ type Host interface {
 	// IsOtherCluster reports whether a request with the given cluster ID must be rejected.
 	IsOtherCluster(id uint64) bool
 	// Start sends an *ordealpb.Request to the store's actor without waiting. The callback is called
-	// once, with an *ordealpb.Response or an error of world.Proc.Call, and must not block.
-	Start(to world.Addr, request any, timeout time.Duration, onReply func(reply any, err error))
+	// once, with an *ordealpb.Response or an error of world.Proc.Call, and must not block. ctx is that
+	// of the call, which is charged for the values in the reply. A call may have only one request at a
+	// time that returns values.
+	Start(ctx context.Context, to world.Addr, request any, timeout time.Duration, onReply func(reply any, err error))
 	// Go runs a function concurrently with the caller.
 	Go(func())
 	// NewSignal returns a Signal that has not been notified.
@@ -41,8 +43,8 @@ type Host interface {
 	Wait(n int, start func(done func()))
 	// CallPD sends a request to the PD leader.
 	CallPD(ctx context.Context, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error)
-	// Scan runs a read whose response may be large, once enough memory is available. It may return
-	// a *HeldResponse.
+	// Scan runs a read whose response may be large, once enough memory is available. It may run the
+	// read several times.
 	Scan(ctx context.Context, req wire.Call, scan func(Reserve) proto.Message) proto.Message
 }
 
@@ -71,8 +73,7 @@ type Store struct {
 	locks lockQueues
 }
 
-// Start begins executing a call. The callback is called once with the response, which may be a
-// *HeldResponse, and must not block.
+// Start begins executing a call. The callback is called once with the response, and must not block.
 func (s *Store) Start(ctx context.Context, req wire.Call, callback func(proto.Message)) {
 	if s.Observe != nil {
 		observe := s.Observe(req)
@@ -88,13 +89,13 @@ func (s *Store) Start(ctx context.Context, req wire.Call, callback func(proto.Me
 	case *kvrpcpb.RawScanRequest:
 		s.startScan(ctx, r, callback, func(reserve Reserve) proto.Message { return s.scan(ctx, r, reserve) })
 	case *kvrpcpb.RawBatchGetRequest:
-		s.startScan(ctx, r, callback, func(Reserve) proto.Message { return s.batchGet(ctx, r) })
+		s.startScan(ctx, r, callback, func(reserve Reserve) proto.Message { return s.batchGet(ctx, r, reserve) })
 	case *kvrpcpb.ScanRequest, *kvrpcpb.BatchGetRequest, *kvrpcpb.ScanLockRequest:
 		s.startScan(ctx, req, callback, func(reserve Reserve) proto.Message { return s.readInParts(ctx, req, reserve) })
 	case *kvrpcpb.RawBatchDeleteRequest:
 		s.Host.Go(func() { callback(s.batchDelete(ctx, r)) })
 	case *kvrpcpb.RawChecksumRequest:
-		s.Host.Go(func() { callback(s.checksum(ctx, r)) })
+		s.startScan(ctx, r, callback, func(reserve Reserve) proto.Message { return s.checksum(ctx, r, reserve) })
 	case *kvrpcpb.RawGetKeyTTLRequest:
 		get := &kvrpcpb.RawGetRequest{Context: r.GetContext(), Key: r.GetKey(), Cf: r.GetCf()}
 		s.send(ctx, get, func(resp *ordealpb.Response) {
@@ -155,7 +156,7 @@ func (s *Store) send(ctx context.Context, call wire.Call, callback func(*ordealp
 	}
 
 	stripContext(reqCtx)
-	s.Host.Start(world.Addr{Node: s.Node}, req, limit, func(reply any, err error) {
+	s.Host.Start(ctx, world.Addr{Node: s.Node}, req, limit, func(reply any, err error) {
 		if err != nil {
 			reply = wire.RejectRequest(req, noResponseError(err), "")
 		}

@@ -106,16 +106,16 @@ func (s *Store) eachPart(ctx context.Context, req wire.Call, reserve Reserve,
 		if err := wire.Inner(resp).(interface{ GetRegionError() *errorpb.Error }).GetRegionError(); err != nil {
 			return err
 		}
-		size += wire.Size(resp)
-		if err := reserve(size); err != nil {
-			return err
-		}
 		if !resp.GetMore() {
 			fn(resp.GetTxn(), nil)
 			return nil
 		}
 		if !fn(resp.GetTxn(), resp.GetNextKey()) {
 			return nil
+		}
+		size += wire.Size(resp)
+		if err := reserve(size); err != nil {
+			return err
 		}
 	}
 }

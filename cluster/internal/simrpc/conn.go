@@ -100,7 +100,7 @@ func (c *conn) sendResponses() {
 		c.open -= n
 		c.toClient(func() {
 			batch := &tikvpb.BatchCommandsResponse{}
-			must(wire.Unmarshal(m.Bytes, batch))
+			must(wire.Unmarshal(m, batch))
 			c.calls.Receive(batch)
 		})
 	}

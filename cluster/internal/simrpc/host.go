@@ -69,7 +69,7 @@ func (h host) Wait(n int, start func(done func())) {
 
 // Start implements tikvrpc.Host. It encodes the request, unlike a real server, because the trace
 // hash covers the bytes of all messages.
-func (h host) Start(to world.Addr, request any, timeout time.Duration, onReply func(any, error)) {
+func (h host) Start(_ context.Context, to world.Addr, request any, timeout time.Duration, onReply func(any, error)) {
 	payload := wire.Marshal(request.(proto.Message))
 	h.Go(func() {
 		if h.app.w.Incarnation(h.node) != h.incarnation { // procs outlive their node

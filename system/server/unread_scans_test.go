@@ -19,8 +19,8 @@ import (
 // responses, while other clients make progress. The remaining scans run once the client reads.
 func TestUnreadScansWait(t *testing.T) {
 	t.Parallel()
-	// the per-connection limit of 8 MiB, plus the concurrent scans
-	const scans, values, unreadMost = 24, 2, 4 + 4
+	// more than one connection's share of the budget
+	const scans, values, unreadMost = 24, 2, 8
 	var responded atomic.Int64
 	c := servertest.Start(t, func(s *server.Config) {
 		s.OnResponse = func(call string, _ time.Duration, reason string) {

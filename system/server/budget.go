@@ -1,0 +1,176 @@
+package server
+
+import (
+	"context"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// One budget covers a store's calls, from before a request is read until its response has been
+// written to the socket; see docs/decisions/memory-budget.md. Only the goroutines of streams and
+// calls wait for it, never the store's actor.
+
+// poolID identifies a part of the budget. The holder of bytes in one pool waits only for later
+// pools, which rules out deadlocks.
+type poolID int
+
+const (
+	// messagePool covers the long messages of BatchCommands until their calls have started.
+	messagePool poolID = iota
+	// callPool covers the calls with small requests, including their responses if those are small.
+	callPool
+	// requestPool covers large requests while they are read and executed.
+	requestPool
+	// lockPool replaces the previous two for the calls that may wait for a lock, so that they cannot
+	// delay the commit that releases it.
+	lockPool
+	// responsePool covers the responses that are neither small nor in scanPool.
+	responsePool
+	// scanPool covers the responses of scans and batch gets beyond mediumResponseBytes.
+	scanPool
+	numPools
+)
+
+// poolConfigs divides the budget; see the fields of pool. The names appear in metrics.
+var poolConfigs = [numPools]struct {
+	name            string
+	capacity        int
+	allowsOverdraft bool
+}{
+	messagePool: {name: "messages", capacity: 8 << 20, allowsOverdraft: true},
+	// The store's inbox can hold as many calls as this pool; see real.InboxMaxDefault.
+	callPool: {name: "calls", capacity: 32 << 20},
+	// Raft's messages queue behind the writes of this pool, and each replica copies them repeatedly.
+	requestPool:  {name: "requests", capacity: 16 << 20},
+	lockPool:     {name: "locks", capacity: 40 << 20},
+	responsePool: {name: "responses", capacity: 48 << 20},
+	scanPool:     {name: "scans", capacity: 48 << 20, allowsOverdraft: true},
+}
+
+const (
+	// streamWindowBytes is the flow-control window of a stream: the amount that gRPC accepts before
+	// the server reads it. It is gRPC's minimum, which would otherwise grow to 16 MiB. Requests and
+	// messages up to this size are small.
+	streamWindowBytes = 64 << 10
+	// connWindowBytes is the window of a connection. gRPC renews it as data arrives, so it bounds no
+	// memory.
+	connWindowBytes = 16 << 20
+	// pausedBytesMax bounds the data that paused streams have received. Beyond it, only connections
+	// below connPausedBytesMin may pause further streams.
+	pausedBytesMax     = streamsMax * streamWindowBytes
+	connPausedBytesMin = 4 * streamWindowBytes
+	// memoryWaitMax bounds a wait for memory by a call or message that holds some. It is the longest
+	// timeout of TiKV's client.
+	memoryWaitMax = time.Minute
+	// untilStreamEnds is the timeout of a stream that waits to start its next call.
+	untilStreamEnds = time.Duration(math.MaxInt64)
+)
+
+// errOverloaded ends a stream that can neither get memory nor wait for it.
+var errOverloaded = status.Error(codes.ResourceExhausted,
+	"the store has no memory for more calls; retry with fewer concurrent calls")
+
+// budget is the memory for the calls of all connections.
+type budget struct {
+	pools [numPools]pool
+	// pausedBytes is the data that the streams waiting in connBudget.admit may have received.
+	pausedBytes atomic.Int64
+	// evictions counts the connections that were closed because their clients were slow.
+	evictions atomic.Int64
+}
+
+func newBudget() *budget {
+	b := &budget{}
+	for id, cfg := range poolConfigs {
+		b.pools[id].capacity = cfg.capacity
+		b.pools[id].allowsOverdraft = cfg.allowsOverdraft
+	}
+	return b
+}
+
+// BudgetUsage describes the memory for a store's requests and responses.
+type BudgetUsage struct {
+	// Pools lists the parts of the budget.
+	Pools []PoolUsage
+	// Evictions is the number of connections that were closed because their clients were slow.
+	Evictions int64
+}
+
+// PoolUsage describes one part of the budget.
+type PoolUsage struct {
+	// Name is a word such as "requests".
+	Name string
+	// Bytes is the memory in use or reserved. The last grant may take it beyond CapacityBytes.
+	Bytes int
+	// CapacityBytes is the use at which the pool grants no more.
+	CapacityBytes int
+	// Waiters is the number of streams and calls that wait for the pool.
+	Waiters int
+}
+
+// BudgetUsage returns the current use of a store's budget. It does not wait for the store's actor.
+func (s *Server) BudgetUsage() BudgetUsage {
+	usage := BudgetUsage{Evictions: s.budget.evictions.Load()}
+	for id, cfg := range poolConfigs {
+		one := PoolUsage{Name: cfg.name, CapacityBytes: cfg.capacity}
+		one.Bytes, one.Waiters = s.budget.pools[id].usage()
+		usage.Pools = append(usage.Pools, one)
+	}
+	return usage
+}
+
+// connBudget is one connection's use of the budget.
+type connBudget struct {
+	budget   *budget
+	accounts [numPools]account
+	// pausedBytes is the connection's part of budget.pausedBytes.
+	pausedBytes atomic.Int64
+	// smallReturns counts the consecutive writes that have returned small values; see
+	// host.startReturningValues.
+	smallReturns atomic.Int64
+	transfers    transfers
+}
+
+// connect returns the accounts of a new connection. disconnect must close the connection, and
+// whatever closes it must call transfers.close.
+func (b *budget) connect(disconnect func()) *connBudget {
+	c := &connBudget{budget: b}
+	for id := range c.accounts {
+		c.accounts[id].pool = &b.pools[id]
+	}
+	c.transfers.conn = c
+	c.transfers.disconnect = disconnect
+	return c
+}
+
+// pause describes how a stream waits for memory.
+type pause struct {
+	// receivedBytes bounds the data that the stream holds meanwhile, outside of any claim.
+	receivedBytes int
+	timeout       time.Duration
+}
+
+// admit resizes a claim for data that a stream is about to read or decode. The stream is paused
+// until then, and flow control stops its client. admit returns ctx's error, or errOverloaded after
+// the timeout or if too many streams are paused.
+func (c *connBudget) admit(ctx context.Context, memory *claim, bytes int, p pause) error {
+	if memory.tryResize(bytes) {
+		return nil
+	}
+	received := int64(p.receivedBytes)
+	all, own := c.budget.pausedBytes.Add(received), c.pausedBytes.Add(received)
+	defer c.budget.pausedBytes.Add(-received)
+	defer c.pausedBytes.Add(-received)
+	if all > pausedBytesMax && own > connPausedBytesMin {
+		return errOverloaded
+	}
+	err := memory.resize(ctx, bytes, p.timeout)
+	if err != nil && ctx.Err() == nil {
+		return errOverloaded
+	}
+	return err
+}

@@ -1,0 +1,103 @@
+package server
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/wire"
+)
+
+const (
+	// callBytes is charged for each call in addition to its request. It covers a goroutine while the
+	// call runs, and then a response of up to this size, which is called small.
+	callBytes = 8 << 10
+	// finishedCallBytes is the size of the bookkeeping of a call that has its response.
+	finishedCallBytes = 256
+	// noLockWait is the wait_timeout of a pessimistic lock that must not wait.
+	noLockWait = -1
+)
+
+// call holds the memory of one call to a store. It is also the call's context, in which the store's
+// host finds it.
+type call struct {
+	context.Context
+	conn *connBudget
+	// request covers the request and callBytes.
+	request claim
+	// response covers a response that is not small.
+	response claim
+}
+
+// callKey is the context key of a call.
+type callKey struct{}
+
+// Value implements context.Context.
+func (c *call) Value(key any) any {
+	if key == (callKey{}) {
+		return c
+	}
+	return c.Context.Value(key)
+}
+
+// callOf returns the call from which ctx is derived. It panics if there is none.
+func callOf(ctx context.Context) *call { return ctx.Value(callKey{}).(*call) }
+
+// admitCall returns a call once there is memory for its request, or an error of admit. The call
+// must be released.
+func (c *connBudget) admitCall(ctx context.Context, requestBytes int, p pause) (*call, error) {
+	admitted := &call{Context: ctx, conn: c}
+	admitted.response.account = &c.accounts[responsePool]
+	admitted.request.account = &c.accounts[callPool]
+	if requestBytes > streamWindowBytes {
+		admitted.request.account = &c.accounts[requestPool]
+	}
+	if err := c.admit(ctx, &admitted.request, requestBytes+callBytes, p); err != nil {
+		return nil, err
+	}
+	return admitted, nil
+}
+
+// awaitReader waits while the connection has its share of callPool, which includes its unread
+// responses to large requests. It returns an error of admit.
+func (c *connBudget) awaitReader(ctx context.Context, p pause) error {
+	probe := &claim{account: &c.accounts[callPool]}
+	defer probe.release()
+	return c.admit(ctx, probe, finishedCallBytes, p)
+}
+
+// allowLockWait moves a call that may wait for a lock to lockPool. If that is full, the call will
+// report the lock at once, as if its wait had timed out. req is nil for other kinds of calls.
+func (c *call) allowLockWait(req *kvrpcpb.PessimisticLockRequest) {
+	if req != nil && !c.request.tryMove(&c.conn.accounts[lockPool]) {
+		req.WaitTimeout = noLockWait
+	}
+}
+
+// finish replaces the call's request by its response in the budget. It never waits. Whatever the
+// claim response does not cover counts in callPool, so that a client must read it before it can
+// start many more calls.
+func (c *call) finish(resp proto.Message) {
+	uncovered := max(wire.Size(resp)-c.response.bytes, 0)
+	calls := &c.conn.accounts[callPool]
+	if c.request.account != calls || uncovered > c.request.bytes {
+		c.request.reset(calls)
+		c.request.settle(uncovered + finishedCallBytes)
+	}
+}
+
+// settleResponse replaces a reservation by the actual size of a response. It never waits.
+func (c *call) settleResponse(bytes int) {
+	if bytes <= callBytes {
+		c.response.release()
+		return
+	}
+	c.response.settle(bytes)
+}
+
+// release returns the call's memory. It is idempotent.
+func (c *call) release() {
+	c.request.release()
+	c.response.release()
+}
