@@ -34,12 +34,12 @@ type Txn struct {
 	readTS uint64
 	// primary is the key whose lock determines the transaction's outcome.
 	primary []byte
-	// locked are the keys with pessimistic locks.
-	locked [][]byte
-	// forUpdateTS is their latest for_update_ts, or 0 in an optimistic transaction.
-	forUpdateTS uint64
-	// bypassed are the transactions whose locks reads may ignore, because they commit after readTS.
+	pessimisticLocks
+	// bypassed are the transactions whose locks reads may ignore, because they are rolled back or
+	// commit after readTS.
 	bypassed []uint64
+	// visible are the transactions whose locks hold values that were committed up to readTS.
+	visible []uint64
 	// holdsLocks is set once the transaction has locked a key.
 	holdsLocks bool
 	// unanswered is set once an attempt of a command has had an unknown outcome.
@@ -78,6 +78,19 @@ type TxnOptions struct {
 	// PrimaryFirst sends the prewrite of the primary key before the others instead of after them. The
 	// protocol must allow both orders.
 	PrimaryFirst bool
+	// CommitWithPrimary makes the call that commits the primary key include other keys of its region.
+	CommitWithPrimary bool
+	// OrderedCommit obtains a timestamp before a one-phase or async commit, which thus follows all
+	// commits that have completed.
+	OrderedCommit bool
+	// BatchKeysMax, if positive, limits the keys of one call.
+	BatchKeysMax int
+	// BlindWrites lets a pessimistic transaction overwrite concurrent writes to the keys that it has not
+	// locked, as TiKV's client does by default. Those keys then lack snapshot isolation.
+	BlindWrites bool
+	// Postpone, if not nil, is offered each cleanup of locks for which the transaction need not wait.
+	// If it returns true, the caller may run the cleanup between any later calls of the Client, or never.
+	Postpone func(cleanup func()) bool
 	// Crash, if not nil, is called before each request. If it returns true, the transaction
 	// simulates a client crash: it fails with ErrClientCrashed and leaves its locks in place.
 	Crash func() bool
@@ -144,7 +157,7 @@ func (t *Txn) send(keys [][]byte, command bool, build callBuilder) (p regionCall
 			return f
 		}
 		p = regionCall{ctx: t.o.context(e), region: e.region}
-		p.keys, rest = divideKeys(keys, e.region)
+		p.keys, rest = t.divideKeys(keys, e.region)
 		if command {
 			t.o.replica = nil
 			p.ctx = e.context()
@@ -162,10 +175,11 @@ func (t *Txn) send(keys [][]byte, command bool, build callBuilder) (p regionCall
 	return p, rest, err
 }
 
-// divideKeys returns the keys inside and outside a region, in their order.
-func divideKeys(keys [][]byte, r *metapb.Region) (inside, outside [][]byte) {
+// divideKeys returns the keys for one call to a region and the other keys, in their order.
+func (t *Txn) divideKeys(keys [][]byte, r *metapb.Region) (inside, outside [][]byte) {
 	for _, k := range keys {
-		if region.Contains(r, mvcc.Encode(k)) {
+		isFull := t.opts.BatchKeysMax > 0 && len(inside) == t.opts.BatchKeysMax
+		if !isFull && region.Contains(r, mvcc.Encode(k)) {
 			inside = append(inside, k)
 		} else {
 			outside = append(outside, k)
@@ -204,10 +218,16 @@ func txnError(e *kvrpcpb.KeyError) error {
 			region.FormatKey(e.GetLocked().GetKey()), e.GetLocked().GetLockVersion())
 	case e.GetTxnLockNotFound() != nil:
 		reason = "rolled back by another transaction"
+	case e.GetDeadlock() != nil:
+		reason = "deadlock"
+	case e.GetAlreadyExist() != nil:
+		reason = region.FormatKey(e.GetAlreadyExist().GetKey()) + " already exists"
+	case e.GetAssertionFailed() != nil:
+		reason = "false assertion about " + region.FormatKey(e.GetAssertionFailed().GetKey())
 	case e.GetAbort() != "":
 		reason = e.GetAbort()
 	}
-	if e.GetConflict() != nil || e.GetTxnLockNotFound() != nil {
+	if e.GetConflict() != nil || e.GetTxnLockNotFound() != nil || e.GetDeadlock() != nil {
 		return fmt.Errorf("%w: %w: %s", ErrNotExecuted, ErrConflict, reason)
 	}
 	return fmt.Errorf("%w: %s", ErrNotExecuted, reason)
@@ -223,9 +243,11 @@ func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 	// The keys must be distinct, because a truncated response names the key at which to resume.
 	rest := slices.SortedFunc(slices.Values(keys), bytes.Compare)
 	rest = slices.CompactFunc(rest, bytes.Equal)
+	rest = slices.DeleteFunc(rest, func(k []byte) bool { return t.held[string(k)].value != nil })
 	for len(rest) > 0 {
 		p, others, err := t.send(rest, false /* command */, func(p regionCall) wire.Call {
 			p.ctx.ResolvedLocks = t.bypassed
+			p.ctx.CommittedLocks = t.visible
 			if len(p.keys) == 1 {
 				return &kvrpcpb.GetRequest{Context: p.ctx, Key: p.keys[0], Version: t.readTS}
 			}
@@ -261,6 +283,9 @@ func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 	values := make([]Value, len(keys))
 	for i, k := range keys {
 		values[i].Value, values[i].Found = found[string(k)]
+		if known := t.held[string(k)].value; known != nil {
+			values[i] = *known
+		}
 	}
 	return values, nil
 }
@@ -283,6 +308,7 @@ func (t *Txn) Scan(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, err e
 func (t *Txn) scanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
 	p, _, err := t.send([][]byte{start}, false /* command */, func(p regionCall) wire.Call {
 		p.ctx.ResolvedLocks = t.bypassed
+		p.ctx.CommittedLocks = t.visible
 		return &kvrpcpb.ScanRequest{
 			Context:  p.ctx,
 			StartKey: start,

@@ -8,51 +8,12 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
 )
-
-// Lock acquires pessimistic locks on keys, which must not be empty. It must precede any read. Reads
-// then see everything committed so far, and no other transaction can modify the locked keys.
-func (t *Txn) Lock(keys ...[]byte) error {
-	t.primary = keys[0]
-	t.locked = keys
-	var err error
-	t.forUpdateTS, err = t.timestamp()
-	if err != nil {
-		return notCommitted(err)
-	}
-
-	build := func(p regionCall) wire.Call {
-		return &kvrpcpb.PessimisticLockRequest{
-			Context:      p.ctx,
-			Mutations:    mutations(kvrpcpb.Op_PessimisticLock, p.keys),
-			PrimaryLock:  t.primary,
-			StartVersion: t.startTS,
-			LockTtl:      t.ttl(),
-			ForUpdateTs:  t.forUpdateTS,
-			MinCommitTs:  t.forUpdateTS + 1,
-		}
-	}
-	// A write conflict means that a key was committed after forUpdateTS. A later one can succeed.
-	onConflict := func() (err error) {
-		t.forUpdateTS, err = t.timestamp()
-		return err
-	}
-	if _, err := t.write(keys, build, nil /* onLocked */, onConflict); err != nil {
-		return t.rollback(err, keys)
-	}
-	t.readTS, err = t.timestamp()
-	if err != nil {
-		return t.rollback(err, keys)
-	}
-	return nil
-}
 
 // mutations returns a mutation of the given type, without a value, for each key.
 func mutations(op kvrpcpb.Op, keys [][]byte) []*kvrpcpb.Mutation {
@@ -62,14 +23,22 @@ func mutations(op kvrpcpb.Op, keys [][]byte) []*kvrpcpb.Mutation {
 // ttl returns the lifetime of the transaction's locks in milliseconds.
 func (t *Txn) ttl() uint64 { return uint64(t.opts.LockTTL / time.Millisecond) }
 
-// write sends a command that locks keys, waiting for other transactions' locks. On a write
-// conflict, it calls onConflict and retries, unless onConflict is nil. It passes each
-// successful response to onLocked, if not nil, and returns the keys that may not be locked.
-func (t *Txn) write(
-	keys [][]byte, build callBuilder, onLocked func(regionCall), onConflict func() error,
-) ([][]byte, error) {
+// lockingCommand is a prewrite or a request for pessimistic locks.
+type lockingCommand struct {
+	build callBuilder
+	// onLocked receives each successful response.
+	onLocked func(regionCall)
+	// onConflict prepares a retry after a write conflict. If it is nil, the command fails instead.
+	onConflict func() error
+	// noWait makes the command fail after any conflict, including the lock of a running transaction.
+	noWait bool
+}
+
+// write sends a command that locks keys, waiting for other transactions' locks. It returns the keys
+// that may not be locked.
+func (t *Txn) write(keys [][]byte, cmd lockingCommand) ([][]byte, error) {
 	for tries := 0; len(keys) > 0; {
-		p, rest, err := t.send(keys, true /* command */, build)
+		p, rest, err := t.send(keys, true /* command */, cmd.build)
 		if err != nil {
 			return keys, err
 		}
@@ -80,9 +49,7 @@ func (t *Txn) write(
 		if len(keyErrs) == 0 {
 			keys = rest
 			t.holdsLocks = true
-			if onLocked != nil {
-				onLocked(p)
-			}
+			cmd.onLocked(p)
 			continue
 		}
 		// A transaction without locks cannot be part of a deadlock, so it waits until its deadline.
@@ -101,11 +68,14 @@ func (t *Txn) write(
 			if err != nil {
 				return keys, err
 			}
+			if !resolved && cmd.noWait {
+				return keys, fmt.Errorf("%w: %w", txnError(keyErrs[0]), ErrConflict)
+			}
 			if !resolved {
 				t.o.c.p.Sleep(lockPollInterval)
 			}
-		case keyErrs[0].GetConflict() != nil && onConflict != nil:
-			if err := onConflict(); err != nil {
+		case keyErrs[0].GetConflict() != nil && cmd.onConflict != nil && !cmd.noWait:
+			if err := cmd.onConflict(); err != nil {
 				return keys, err
 			}
 		default:
@@ -193,36 +163,36 @@ func (c *Client) Release(locks []Lock, limit time.Duration) error {
 // the given time.
 func (t *Txn) Release(limit time.Duration) {
 	t.o.deadline = t.o.c.p.Now().Add(limit)
-	_ = t.commitAt(t.commitTS, t.uncommitted)
-	t.uncommitted = nil
+	for len(t.uncommitted) > 0 {
+		t.uncommitted, _ = t.commitPart(t.commitTS, t.uncommitted) // no keys remain after an error
+	}
 }
 
 // Decide is like Commit, but returns as soon as the outcome is certain. The caller should then call
 // Release, or pass the result of Locks to Client.Release.
 func (t *Txn) Decide(writes []*kvrpcpb.Mutation) error {
-	// A key that was locked but not written still needs a mutation, which releases its lock.
-	byKey := map[string]*kvrpcpb.Mutation{}
-	for _, m := range slices.Concat(mutations(kvrpcpb.Op_Lock, t.locked), writes) {
-		byKey[string(m.GetKey())] = m
+	if t.readTS < t.forUpdateTS {
+		// A lock of that call may remain, and would hide the writes since the snapshot.
+		t.Unlock()
+		return fmt.Errorf("%w: the last call of Lock has failed", ErrNotExecuted)
 	}
-	keys := slices.Clone(t.locked)
-	for _, m := range writes {
-		if !slices.ContainsFunc(t.locked, func(k []byte) bool { return string(k) == string(m.GetKey()) }) {
-			keys = append(keys, m.GetKey())
-		}
-	}
-	if len(keys) == 0 {
+	keys, checks, byKey := t.planCommit(writes)
+	if len(keys)+len(checks) == 0 {
 		return nil
 	}
 
-	t.primary = keys[0]
+	all := slices.Concat(keys, checks)
+	t.primary = all[0]
 	// TiKV's clients lock in any order, so the protocol must work even if the primary is last.
+	slices.Reverse(all)
+	// A check leaves no lock, so other clients could complete an async commit although it has failed.
+	found, err := t.prewrite(all, byKey, t.opts.Protocol == TwoPhase || len(checks) > 0)
 	slices.Reverse(keys)
-	found, err := t.prewrite(keys, byKey)
 	switch {
+	case len(keys) == 0:
 	case err == nil && found.twoPhase:
 		keys = keys[:len(keys)-1] // all but the primary
-		t.commitTS, err = t.commitPrimary(found.commit)
+		t.commitTS, keys, err = t.commitPrimary(found.commit, keys)
 	case err == nil && t.commitTS != 0:
 		keys = nil // committed in one phase
 	default:
@@ -232,6 +202,26 @@ func (t *Txn) Decide(writes []*kvrpcpb.Mutation) error {
 		t.uncommitted = keys
 	}
 	return err
+}
+
+// planCommit returns the keys that a commit of writes locks, starting with the primary, the keys whose
+// absence it only checks, and the mutations of both.
+func (t *Txn) planCommit(writes []*kvrpcpb.Mutation) (keys, checks [][]byte, byKey map[string]*kvrpcpb.Mutation) {
+	// A key that was locked but not written still needs a mutation, which releases its lock.
+	byKey = map[string]*kvrpcpb.Mutation{}
+	for _, m := range slices.Concat(mutations(kvrpcpb.Op_Lock, t.locked), writes) {
+		key := m.GetKey()
+		if byKey[string(key)] == nil {
+			keys = append(keys, key)
+		}
+		if m.GetOp() == kvrpcpb.Op_CheckNotExists && t.holds(key) {
+			m = &kvrpcpb.Mutation{Op: kvrpcpb.Op_Lock, Key: key, Assertion: kvrpcpb.Assertion_NotExist}
+		}
+		byKey[string(key)] = m
+	}
+	isCheck := func(key []byte) bool { return byKey[string(key)].GetOp() == kvrpcpb.Op_CheckNotExists }
+	checks = xslices.Filter(keys, isCheck)
+	return slices.DeleteFunc(keys, isCheck), checks, byKey
 }
 
 const (
@@ -246,27 +236,27 @@ const (
 
 // prewrite locks keys, the last of which is the primary. It sets commitTS after a one-phase commit.
 // If it fails, it rolls the transaction back, unless the error is ErrOutcomeUnknown.
-func (t *Txn) prewrite(keys [][]byte, byKey map[string]*kvrpcpb.Mutation) (found lockState, err error) {
+func (t *Txn) prewrite(keys [][]byte, byKey map[string]*kvrpcpb.Mutation, twoPhase bool) (found lockState, err error) {
 	keyBytes := xslices.Sum(keys, func(k []byte) int { return len(k) })
-	found.twoPhase = t.opts.Protocol == TwoPhase || len(keys) > asyncKeysMax || keyBytes > asyncKeyBytesMax
+	found.twoPhase = twoPhase || len(keys) > asyncKeysMax || keyBytes > asyncKeyBytesMax
 	onePhase := t.opts.Protocol == OnePhase && !found.twoPhase
 	// mayCommit is set if the prewrites alone can commit the transaction.
 	mayCommit := !found.twoPhase
 	t.unanswered = false
+	commitAfter := t.readTS
+	if mayCommit && t.opts.OrderedCommit {
+		if commitAfter, err = t.timestamp(); err != nil {
+			return found, t.rollback(err, keys)
+		}
+	}
 
 	build := func(p regionCall) wire.Call {
 		// One-phase commit needs all keys in one region.
 		onePhase = onePhase && len(p.keys) == len(keys)
-		req := &kvrpcpb.PrewriteRequest{
-			Context:        p.ctx,
-			PrimaryLock:    t.primary,
-			StartVersion:   t.startTS,
-			LockTtl:        t.ttl(),
-			MinCommitTs:    max(t.readTS, t.forUpdateTS) + 1,
-			ForUpdateTs:    t.forUpdateTS,
-			TryOnePc:       onePhase,
-			UseAsyncCommit: !found.twoPhase && !onePhase,
-		}
+		req := t.prewriteRequest(p, byKey)
+		req.MinCommitTs = commitAfter + 1
+		req.TryOnePc = onePhase
+		req.UseAsyncCommit = !found.twoPhase && !onePhase
 		if !found.twoPhase {
 			elapsed := t.o.c.p.Now().Sub(t.o.start)
 			ahead := max(elapsed+cmp.Or(t.opts.CommitAheadMax, commitAheadDefault), time.Millisecond)
@@ -276,12 +266,6 @@ func (t *Txn) prewrite(keys [][]byte, byKey map[string]*kvrpcpb.Mutation) (found
 		isPrimary := func(key []byte) bool { return bytes.Equal(key, t.primary) }
 		if req.UseAsyncCommit && slices.ContainsFunc(p.keys, isPrimary) {
 			req.Secondaries = keys[:len(keys)-1]
-		}
-		for _, k := range p.keys {
-			req.Mutations = append(req.Mutations, byKey[string(k)])
-			if t.forUpdateTS != 0 {
-				req.PessimisticActions = append(req.PessimisticActions, kvrpcpb.PrewriteRequest_DO_PESSIMISTIC_CHECK)
-			}
 		}
 		return req
 	}
@@ -298,12 +282,14 @@ func (t *Txn) prewrite(keys [][]byte, byKey map[string]*kvrpcpb.Mutation) (found
 	}
 	rest, err := t.prewriteConcurrently(order, build, onLocked)
 	if err == nil {
-		rest, err = t.write(rest, build, onLocked, nil /* onConflict */)
+		rest, err = t.write(rest, lockingCommand{build: build, onLocked: onLocked})
 	}
 	if err == nil {
 		return found, nil
 	}
-	if !mayCommit || !t.unanswered || errors.Is(err, ErrConflict) {
+	// A late prewrite would meet the same conflict, unless a late pessimistic lock precedes it.
+	isFinal := errors.Is(err, ErrConflict) && t.forUpdateTS == 0
+	if !mayCommit || !t.unanswered || isFinal {
 		return found, t.rollback(err, keys)
 	}
 
@@ -320,24 +306,53 @@ func (t *Txn) prewrite(keys [][]byte, byKey map[string]*kvrpcpb.Mutation) (found
 	return state, nil
 }
 
+// prewriteRequest returns the prewrite of the keys of p, without the fields that depend on the protocol.
+func (t *Txn) prewriteRequest(p regionCall, byKey map[string]*kvrpcpb.Mutation) *kvrpcpb.PrewriteRequest {
+	req := &kvrpcpb.PrewriteRequest{
+		Context:      p.ctx,
+		PrimaryLock:  t.primary,
+		StartVersion: t.startTS,
+		LockTtl:      t.ttl(),
+		ForUpdateTs:  t.forUpdateTS,
+	}
+	for _, key := range p.keys {
+		m := byKey[string(key)]
+		req.Mutations = append(req.Mutations, m)
+		if m.GetAssertion() != kvrpcpb.Assertion_None {
+			req.AssertionLevel = kvrpcpb.AssertionLevel_Strict
+		}
+	}
+	if t.forUpdateTS != 0 {
+		t.addLockChecks(req)
+	}
+	return req
+}
+
 // extendDeadline allows one more call, even past the deadline. Other transactions would otherwise
 // have to wait for the locks to expire.
 func (t *Txn) extendDeadline() {
 	t.o.deadline = max(t.o.deadline, t.o.c.p.Now().Add(t.o.c.opts.CallTimeout))
 }
 
-// commitPrimary commits the primary key, which is the transaction's commit point, and returns the
-// commit timestamp, which is no lower than minCommitTS.
-func (t *Txn) commitPrimary(minCommitTS uint64) (at uint64, err error) {
+// commitPrimary commits the primary key, which is the transaction's commit point. It returns the
+// commit timestamp, which is no lower than minCommitTS, and the secondary keys that may still be locked.
+func (t *Txn) commitPrimary(minCommitTS uint64, secondaries [][]byte) (at uint64, locked [][]byte, err error) {
+	keys, locked := [][]byte{t.primary}, secondaries
+	if t.opts.CommitWithPrimary {
+		keys, locked = append(keys, secondaries...), nil
+	}
 	for {
 		at, err = t.timestamp()
 		if err != nil {
-			return 0, notCommitted(err)
+			return 0, secondaries, notCommitted(err)
 		}
 		at = max(at, minCommitTS)
-		err = t.commitAt(at, [][]byte{t.primary})
+		rest, err := t.commitPart(at, keys)
+		if err == nil {
+			return at, slices.Concat(locked, rest), nil
+		}
 		if !errors.Is(err, errCommitTSExpired) {
-			return at, err
+			return at, secondaries, err
 		}
 	}
 }
@@ -346,21 +361,22 @@ func (t *Txn) commitPrimary(minCommitTS uint64) (at uint64, err error) {
 // later timestamp.
 var errCommitTSExpired = errors.New("a key was read at a later timestamp")
 
-// commitAt commits the transaction's locks on keys at the given timestamp. It returns
-// errCommitTSExpired if a reader has pushed a lock's minimum commit timestamp beyond it.
-func (t *Txn) commitAt(at uint64, keys [][]byte) error {
-	return t.sendCommand(keys, func(p regionCall) wire.Call {
+// commitPart commits the transaction's locks on the keys in the region of keys[0] at the given
+// timestamp, and returns the other keys. It returns errCommitTSExpired if a reader has pushed a lock's
+// minimum commit timestamp beyond it.
+func (t *Txn) commitPart(at uint64, keys [][]byte) (rest [][]byte, err error) {
+	p, rest, err := t.send(keys, true /* command */, func(p regionCall) wire.Call {
 		return &kvrpcpb.CommitRequest{Context: p.ctx, StartVersion: t.startTS, Keys: p.keys, CommitVersion: at}
-	}, func(resp proto.Message) error {
-		e := resp.(*kvrpcpb.CommitResponse).GetError()
-		switch {
-		case e.GetCommitTsExpired() != nil:
-			return errCommitTSExpired
-		case e != nil:
-			return txnError(e)
-		}
-		return nil
 	})
+	switch e := p.GetTxn().GetCommit().GetError(); {
+	case err != nil:
+		return nil, err
+	case e.GetCommitTsExpired() != nil:
+		return nil, errCommitTSExpired
+	case e != nil:
+		return nil, txnError(e)
+	}
+	return rest, nil
 }
 
 // rollback rolls back a transaction that failed with err, so that others need not wait for its
@@ -369,10 +385,10 @@ func (t *Txn) rollback(err error, keys [][]byte) error {
 	if errors.Is(err, ErrClientCrashed) {
 		return err
 	}
-	t.extendDeadline()
-	_ = t.sendCommand(keys, func(p regionCall) wire.Call {
+	build := func(p regionCall) wire.Call {
 		return &kvrpcpb.BatchRollbackRequest{Context: p.ctx, StartVersion: t.startTS, Keys: p.keys}
-	}, nil)
+	}
+	t.cleanUp(func(t *Txn) error { return t.sendCommand(keys, build, nil) })
 	return notCommitted(err)
 }
 

@@ -56,7 +56,7 @@ func (t *Txn) prepareRound(keys [][]byte, build callBuilder) (r prewriteRound, r
 			break
 		}
 		part := routedCall{entry: e, storeID: e.leader.GetStoreId()}
-		part.keys, rest = divideKeys(keys, e.region)
+		part.keys, rest = t.divideKeys(keys, e.region)
 		if len(r.calls) == 0 && len(rest) == 0 {
 			break
 		}

@@ -13,8 +13,8 @@ func (t *Txn) handleReadLock(e *kvrpcpb.KeyError) error {
 	if lock == nil {
 		return txnError(e)
 	}
-	resolved, later, err := t.resolve(lock, t.readTS)
-	if later {
+	resolved, bypass, err := t.resolve(lock, t.readTS)
+	if bypass {
 		t.bypassed = append(t.bypassed, lock.GetLockVersion())
 	} else if !resolved {
 		t.o.c.p.Sleep(lockPollInterval)
@@ -23,13 +23,15 @@ func (t *Txn) handleReadLock(e *kvrpcpb.KeyError) error {
 }
 
 // resolve determines the status of the lock's transaction from its primary key, and resolves the
-// lock if that transaction has ended. If the transaction is still running, the result later reports
-// whether it will commit after the read timestamp given by reader. Writers pass 0 for that
-// timestamp.
-func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (resolved, later bool, err error) {
+// lock if that transaction has ended. The result bypass reports whether a read at the timestamp reader
+// may ignore a lock that remains. Writers pass 0 for that timestamp.
+func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (resolved, bypass bool, err error) {
 	now, err := t.timestamp()
 	if err != nil {
 		return false, false, err
+	}
+	if l.GetLockTtl() == 0 {
+		now = latestTS // the store tells a pessimistic transaction's prewrite not to wait
 	}
 	status, err := t.checkTxnStatus(l, reader, now)
 	stillLocked := status.GetLockInfo() != nil && status.GetAction() == kvrpcpb.Action_NoAction
@@ -38,11 +40,20 @@ func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (resolved, later bool,
 		return false, status.GetAction() == kvrpcpb.Action_MinCommitTSPushed, err
 	}
 
-	if !isPessimistic(l) {
-		err = t.resolveLocks(l.GetLockVersion(), status.GetCommitVersion(), [][]byte{l.GetKey()})
-		return true, false, err
+	start, commit, keys := l.GetLockVersion(), status.GetCommitVersion(), [][]byte{l.GetKey()}
+	if isPessimistic(l) {
+		return true, false, t.removePessimisticLocks(start, l.GetLockForUpdateTs(), keys)
 	}
-	return true, false, t.removePessimisticLocks(l.GetLockVersion(), l.GetLockForUpdateTs(), [][]byte{l.GetKey()})
+	finish := func(t *Txn) error { return t.resolveLocks(start, commit, keys) }
+	if reader == 0 || !t.postpone(finish) {
+		return true, false, finish(t)
+	}
+	// The lock remains, so the reader passes the outcome along with its reads.
+	isVisible := commit != 0 && commit <= reader
+	if isVisible {
+		t.visible = append(t.visible, start)
+	}
+	return true, !isVisible, nil
 }
 
 // isPessimistic reports whether l is a pessimistic lock. Such a lock may name a former primary key:
