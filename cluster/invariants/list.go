@@ -31,6 +31,7 @@ var registry = []struct {
 	{watch: watchKeySpace, checks: []*check{checkKeySpace}},
 	{watch: watchAppliedOnce, checks: []*check{checkAppliedOnce}},
 	{watch: watchTransactions, checks: []*check{checkOneOutcome}},
+	{watch: watchPrimaries, checks: []*check{checkPrimaryDecides}},
 	// This row must precede watchRegionData, which records the write.
 	{watch: watchReadTimestamps, checks: []*check{checkCommitAboveReads}},
 	{watch: watchPessimisticLocks, checks: []*check{checkLockConflict}},
