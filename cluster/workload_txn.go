@@ -23,6 +23,8 @@ type TxnKV struct {
 	// OnReadBack, if not nil, makes the client read back some of its writes. It is called after each
 	// such read; missed is set if the read has returned the value that the write had replaced.
 	OnReadBack func(key []byte, missed bool)
+	// Fragile makes every transaction likely to leave locks behind, instead of only some.
+	Fragile bool
 
 	// c performs the transactions.
 	c *kvclient.Client
@@ -34,25 +36,20 @@ type TxnKV struct {
 	mayCrash bool
 	// released holds the locks of an earlier transaction.
 	released []kvclient.Lock
+	// lateCleanups holds the postponed cleanups that are still to run.
+	lateCleanups []func()
 }
 
 // NewTxnKV returns a TxnKV that uses c. If mayCrash is true, the client may crash at any point in a
-// transaction. If onStats is not nil, it receives the statistics of each transaction.
+// transaction, and uses all variants of the protocol. If onStats is not nil, it
+// receives the statistics of each transaction.
 func NewTxnKV(c *kvclient.Client, rand *rand.Rand, mayCrash bool, onStats func(kvclient.OpStats)) *TxnKV {
 	return &TxnKV{c: c, rand: rand, mayCrash: mayCrash, onStats: onStats}
 }
 
 const (
-	// A client crashes before a call with probability 1/crashEvery.
-	crashEvery = 200
-	// One transaction in fragileEvery exercises recovery: it crashes with probability
-	// 1/fragileCrashEvery, and its locks expire at once. Half of those also make some stores
-	// decline to choose a commit timestamp.
-	fragileEvery = 4
-	// fragileCrashEvery replaces crashEvery in such a transaction.
-	fragileCrashEvery = 10
-	// A write transaction locks its keys before reading them with probability 1/pessimisticEvery.
-	pessimisticEvery = 3
+	// Write takes no pessimistic locks with probability 1/optimisticWriteEvery.
+	optimisticWriteEvery = 3
 	// A read uses a scan with probability 1/scansEvery.
 	scansEvery = 4
 	// A client with OnReadBack reads back a write with probability 1/readBackEvery.
@@ -67,12 +64,6 @@ const (
 	scanLimit = 64
 )
 
-// lockTTLs are the lock TTLs to choose from. Short ones expire while their owner is still alive.
-var lockTTLs = []time.Duration{20 * time.Millisecond, 200 * time.Millisecond, time.Second}
-
-// protocols are the commit protocols to choose from. OnePhase is listed twice to double its odds.
-var protocols = []kvclient.Protocol{kvclient.OnePhase, kvclient.OnePhase, kvclient.Async, kvclient.TwoPhase}
-
 // Transact implements workloads.Transactions. It reads the keys and, unless change is nil, commits
 // the writes that change returns. An error before the commit has had no effect.
 func (k *TxnKV) Transact(
@@ -81,24 +72,30 @@ func (k *TxnKV) Transact(
 	if k.onStats != nil {
 		defer func() { k.onStats(k.c.LastOpStats()) }()
 	}
-	t, err := k.begin()
+	t, err := k.begin(false /* blind */)
 	if err != nil {
 		return nil, workloads.NoEffect(err)
 	}
 	raw := toBytes(keys)
 	if change != nil && xrand.OneIn(k.rand, pessimisticEvery) {
-		if err := t.Lock(raw...); err != nil {
-			return nil, workloads.NoEffect(err)
+		if err := t.lock(raw); err != nil {
+			return nil, t.abandon(err)
 		}
 	}
-	seen, err = k.read(t, raw)
-	if err != nil || change == nil {
-		return seen, workloads.NoEffect(err)
+	seen, err = k.read(t.Txn, raw)
+	if err != nil {
+		return nil, t.abandon(err)
+	}
+	if change == nil {
+		return seen, nil
 	}
 
 	writes := xslices.Map(change(seen), func(w checker.KV) *kvrpcpb.Mutation {
 		return &kvrpcpb.Mutation{Op: kvrpcpb.Op_Put, Key: []byte(w.Key), Value: []byte(w.Value)}
 	})
+	if len(writes) > 0 && k.deviates(featureEvery) {
+		writes = k.addConditions(writes, keys, seen)
+	}
 	err = t.Decide(writes)
 	wrote := err == nil && len(writes) > 0
 	if wrote && k.OnReadBack != nil && xrand.OneIn(k.rand, readBackEvery) {
@@ -109,11 +106,31 @@ func (k *TxnKV) Transact(
 	return seen, Classify(err)
 }
 
+// Write commits writes without reading their keys, and may overwrite concurrent writes. It may first
+// lock any of keys, which must not be empty. Its errors are those of kvclient.Txn.Commit.
+func (k *TxnKV) Write(keys [][]byte, writes []*kvrpcpb.Mutation) error {
+	t, err := k.begin(k.deviates(2) /* blind */)
+	if err != nil {
+		return err
+	}
+	if !xrand.OneIn(k.rand, optimisticWriteEvery) {
+		if err := t.lock(keys); err != nil {
+			return t.abandon(err)
+		}
+	}
+	err = t.Decide(writes)
+	k.release(t)
+	return err
+}
+
 // release releases the locks of a transaction. Sometimes it shares the calls with an earlier
 // transaction, as package client does, although other clients may have resolved those locks.
-func (k *TxnKV) release(t *kvclient.Txn) {
+func (k *TxnKV) release(t *randomTxn) {
 	locks := t.Locks()
-	if len(locks) > 0 && xrand.OneIn(k.rand, sharedReleaseEvery) {
+	if len(locks) == 0 || t.postpone(func() { t.Release(releaseTimeout) }) {
+		return
+	}
+	if xrand.OneIn(k.rand, sharedReleaseEvery) {
 		err := k.c.Release(slices.Concat(k.released, locks), releaseTimeout)
 		if err == nil {
 			k.released = locks
@@ -133,25 +150,6 @@ func (k *TxnKV) readBack(write *kvrpcpb.Mutation, old workloads.Value) {
 	}
 	replaced := old.Found && old.Value != string(write.Value)
 	k.OnReadBack(write.Key, replaced && string(got[0].Value) == old.Value)
-}
-
-// begin starts a transaction with a random lock TTL and commit protocol.
-func (k *TxnKV) begin() (*kvclient.Txn, error) {
-	crashOdds := crashEvery // Crash sees the later change for a fragile transaction
-	opts := kvclient.TxnOptions{
-		LockTTL:      lockTTLs[k.rand.IntN(len(lockTTLs))],
-		Protocol:     protocols[k.rand.IntN(len(protocols))],
-		PrimaryFirst: k.mayCrash && xrand.OneIn(k.rand, 2),
-		Crash:        func() bool { return k.mayCrash && xrand.OneIn(k.rand, crashOdds) },
-	}
-	if k.mayCrash && xrand.OneIn(k.rand, fragileEvery) {
-		crashOdds = fragileCrashEvery
-		opts.LockTTL = time.Millisecond
-		if k.rand.IntN(2) == 1 {
-			opts.CommitAheadMax = -time.Hour
-		}
-	}
-	return k.c.Begin(opts)
 }
 
 // read reads keys, sometimes by using a scan.
@@ -201,7 +199,7 @@ func (k *TxnKV) Put(ctx context.Context, key, value string) error {
 
 // Delete implements workloads.KV.
 func (k *TxnKV) Delete(_ context.Context, key string) error {
-	t, err := k.begin()
+	t, err := k.begin(false /* blind */)
 	if err != nil {
 		return workloads.NoEffect(err)
 	}

@@ -40,7 +40,7 @@ func (c *Sim) WorkloadKV(
 	opts.ReadFrom = from
 	caller := kvclient.ProcCaller(p)
 	if app != nil {
-		caller = app.Caller(p)
+		caller = wholeRegionCaller{Caller: app.Caller(p)}
 	}
 	cl := c.ClientWith(caller, opts, habits)
 	routes := &router{sim: c, client: cl}

@@ -18,6 +18,12 @@ import (
 // withTxnCluster runs f as a client of a transactional cluster with two regions.
 func withTxnCluster(t *testing.T, f func(world.Proc, *kvclient.Client)) {
 	t.Helper()
+	withTxnSim(t, func(p world.Proc, c *Sim) { f(p, c.Client(p)) })
+}
+
+// withTxnSim is like withTxnCluster, but lets f create its client.
+func withTxnSim(t *testing.T, f func(world.Proc, *Sim)) {
+	t.Helper()
 	net := worldsim.DefaultNet()
 	net.Loss = 0
 	w := worldsim.New(worldsim.Config{Seed: 1, Net: net, CheckPayloads: true})
@@ -31,10 +37,10 @@ func withTxnCluster(t *testing.T, f func(world.Proc, *kvclient.Client)) {
 	require.NoError(t, c.Start())
 	done := false
 	w.Go(cluster.FirstClient, "c0", func(p world.Proc) {
-		f(p, c.Client(p))
+		f(p, c)
 		done = true
 	})
-	require.True(t, w.RunWhile(func() bool { return !done }, w.Now().Add(time.Minute)))
+	require.True(t, w.RunWhile(func() bool { return !done }, w.Now().Add(5*time.Minute)))
 	require.NoError(t, w.Close())
 }
 

@@ -97,6 +97,16 @@ var StepKinds = []stepKind{
 	},
 	{
 		StepKind: harness.StepKind{
+			Name:   "abandoned-locks",
+			About:  "clients that often crash or lose their cleanups write keys that no client reads",
+			Stage:  nemesis.During,
+			PerRun: 1,
+		},
+		requires: []precondition{hasTransactions},
+		run:      func(r *Set, step *harness.StepRun) { r.Txns.AbandonLocks(step) },
+	},
+	{
+		StepKind: harness.StepKind{
 			Name:      "late-commits",
 			About:     "each new leader receives the commit of an old transaction before any read",
 			Stage:     nemesis.During,
