@@ -151,3 +151,42 @@ func TestStalePrimary(t *testing.T) {
 		}
 	}
 }
+
+// TestLockThatCannotCommitIsRemoved lets a faulty client commit its primary key below the last commit of a
+// secondary key. That commit must survive, and the lock must not block garbage collection.
+func TestLockThatCannotCommitIsRemoved(t *testing.T) {
+	t.Parallel()
+	withTxnCluster(t, func(p world.Proc, c *kvclient.Client) {
+		p.Sleep(5 * time.Second) // until the cluster version has risen
+		s := &scriptedTxn{t: t, p: p, c: c}
+		s.start = s.timestamp()
+		_, err := c.Txn().Put([]byte("b"), []byte("later"))
+		require.NoError(t, err)
+
+		s.prewrite("y", "y", false /* async */)
+		require.Empty(t, s.send(&kvrpcpb.PrewriteRequest{
+			Context:            s.route("b"),
+			Mutations:          putMutations("new", "b"),
+			PessimisticActions: make([]kvrpcpb.PrewriteRequest_PessimisticAction, 1),
+			PrimaryLock:        []byte("y"),
+			StartVersion:       s.start,
+			ForUpdateTs:        s.timestamp(),
+		}).GetPrewrite().GetErrors())
+		commit := func(key string) *kvrpcpb.KeyError {
+			return s.send(&kvrpcpb.CommitRequest{
+				Context:       s.route(key),
+				Keys:          [][]byte{[]byte(key)},
+				StartVersion:  s.start,
+				CommitVersion: s.start + 1,
+			}).GetCommit().GetError()
+		}
+		require.Nil(t, commit("y"))
+		require.NotNil(t, commit("b").GetCommitTsExpired())
+
+		p.Sleep(time.Second)
+		require.NoError(t, c.CollectGarbage(time.Millisecond))
+		scan := &kvrpcpb.ScanLockRequest{Context: s.route("b"), MaxVersion: s.start}
+		require.Empty(t, s.send(scan).GetScanLock().GetLocks())
+		require.Equal(t, []string{"later"}, readKeys(t, c, "b"))
+	})
+}
