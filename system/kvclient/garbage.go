@@ -107,18 +107,25 @@ func groupOf(l *kvrpcpb.LockInfo) lockGroup {
 	return lockGroup{start: l.GetLockVersion(), primary: string(l.GetPrimaryLock()), pessimistic: isPessimistic(l)}
 }
 
+// groupLocks divides locks into their groups, in the order of their first locks.
+func groupLocks(locks []*kvrpcpb.LockInfo) (groups [][]*kvrpcpb.LockInfo) {
+	indexes := map[lockGroup]int{}
+	for _, l := range locks {
+		i, ok := indexes[groupOf(l)]
+		if !ok {
+			i = len(groups)
+			indexes[groupOf(l)] = i
+			groups = append(groups, nil)
+		}
+		groups[i] = append(groups[i], l)
+	}
+	return groups
+}
+
 // resolveAll resolves locks whether or not they have expired. It ends the transactions of
 // prewritten locks, and only removes pessimistic ones.
 func (c *Client) resolveAll(locks []*kvrpcpb.LockInfo) error {
-	groups := map[lockGroup][]*kvrpcpb.LockInfo{}
-	for _, l := range locks {
-		groups[groupOf(l)] = append(groups[groupOf(l)], l)
-	}
-	for _, l := range locks {
-		group := groups[groupOf(l)]
-		if l != group[0] {
-			continue
-		}
+	for _, group := range groupLocks(locks) {
 		if err := c.resolveGroup(group); err != nil {
 			return err
 		}

@@ -52,8 +52,8 @@ type batchReader struct {
 	store     *tikvrpc.Store
 	stream    *stream
 	responses *responseQueue
-	// denyReason is the argument of StartBatched.
-	denyReason func(wire.Call) string
+	// starter is the argument of StartBatched.
+	starter tikvrpc.Starter
 	// early holds the calls of the current message that have started without an ID, by position.
 	early map[int]*batchedCall
 }
@@ -235,7 +235,7 @@ func (r *batchReader) start(c *batchedCall, encoded []byte) error {
 		return nil
 	}
 	c.memory.allowLockWait(req.GetPessimisticLock())
-	r.store.StartBatched(c.memory, req, r.denyReason, func(resp proto.Message) { r.responses.setResponse(c, resp) })
+	r.store.StartBatched(c.memory, req, r.starter, func(resp proto.Message) { r.responses.setResponse(c, resp) })
 	return nil
 }
 

@@ -30,23 +30,23 @@ type BatchResponse struct {
 	Response proto.Message
 }
 
-// StartBatched is like Start for an element of a BatchCommands message. If denyReason is not nil
-// and returns a reason, the call is rejected with that reason.
+// Starter wraps [Store.Start], for example to check the role of a client.
+type Starter func(ctx context.Context, req wire.Call, callback func(proto.Message))
+
+// StartBatched is like Start for an element of a BatchCommands message. If start is not nil, it takes
+// the place of Start.
 func (s *Store) StartBatched(ctx context.Context, one *tikvpb.BatchCommandsRequest_Request,
-	denyReason func(wire.Call) string, done func(proto.Message)) {
+	start Starter, done func(proto.Message)) {
 	switch call := wire.Inner(one).(type) {
 	case *tikvpb.BatchCommandsEmptyRequest:
 		done(&tikvpb.BatchCommandsEmptyResponse{TestId: call.GetTestId()})
 	case *kvrpcpb.GetHealthFeedbackRequest:
 		done(s.health())
 	case wire.Call:
-		if denyReason != nil {
-			if reason := denyReason(call); reason != "" {
-				done(wire.Reject(call, nil, reason))
-				return
-			}
+		if start == nil {
+			start = s.Start
 		}
-		s.Start(ctx, call, done)
+		start(ctx, call, done)
 	default:
 		done(wire.RejectUnimplemented(one))
 	}
