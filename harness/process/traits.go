@@ -63,6 +63,9 @@ type Traits struct {
 	// the state if the pattern matches a line of a node's output, or the path of a file that remains
 	// in a node's directory.
 	Milestones map[string]*regexp.Regexp
+	// ClientMilestones is like Milestones, for the lines of the standard error of the processes that
+	// [Node.StartClient] starts for recorded clients. No fault waits for these states.
+	ClientMilestones map[string]*regexp.Regexp
 	// Known holds the rules of harness.Config.Known, to which -known adds.
 	Known []known.Rule
 

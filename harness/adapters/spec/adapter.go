@@ -41,6 +41,8 @@ type Adapter struct {
 	pool program.Pool
 	// milestones holds the patterns of the key reached.
 	milestones map[string]*regexp.Regexp
+	// clientMilestones holds those of the client program.
+	clientMilestones map[string]*regexp.Regexp
 	// settings holds the settings of the server and of all services, by name.
 	settings map[string]setting
 	// stockShards is nil unless the stock client lists shards.
@@ -65,23 +67,24 @@ func (a *Adapter) Traits() process.Traits { return a.traits }
 // the system cannot run in simulated time.
 func (a loader) findTraits() process.Traits {
 	d := process.Traits{
-		Name:          a.file.Name,
-		StartTimeout:  a.file.StartTimeout,
-		Nodes:         a.file.Server.Nodes,
-		Spares:        a.file.Spares,
-		Check:         !a.embedded,
-		ClientProgram: a.clientProgram != nil,
-		Known:         a.file.Known,
-		SharesCluster: a.file.Shared,
-		JoinDelay:     a.joinDelay(),
-		ElectionMax:   a.file.Election,
-		NoFailover:    a.file.Failover != nil && !*a.file.Failover,
-		ValueBytesMax: a.file.ValueBytes,
-		Reads:         a.readModes(),
-		Tolerances:    a.tolerances(),
-		Rollbacks:     a.file.Rollback,
-		Milestones:    a.milestones,
-		NoSettings:    len(a.settings) == 0,
+		Name:             a.file.Name,
+		StartTimeout:     a.file.StartTimeout,
+		Nodes:            a.file.Server.Nodes,
+		Spares:           a.file.Spares,
+		Check:            !a.embedded,
+		ClientProgram:    a.clientProgram != nil,
+		Known:            a.file.Known,
+		SharesCluster:    a.file.Shared,
+		JoinDelay:        a.joinDelay(),
+		ElectionMax:      a.file.Election,
+		NoFailover:       a.file.Failover != nil && !*a.file.Failover,
+		ValueBytesMax:    a.file.ValueBytes,
+		Reads:            a.readModes(),
+		Tolerances:       a.tolerances(),
+		Rollbacks:        a.file.Rollback,
+		Milestones:       a.milestones,
+		ClientMilestones: a.clientMilestones,
+		NoSettings:       len(a.settings) == 0,
 	}
 	for _, n := range a.exampleNodes() {
 		s := a.serviceOf(n)

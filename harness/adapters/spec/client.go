@@ -2,6 +2,7 @@ package spec
 
 import (
 	"context"
+	"errors"
 	"os/exec"
 	"reflect"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"ordeal/checker/txn"
 	"ordeal/harness"
 	"ordeal/harness/process"
 )
@@ -236,7 +238,25 @@ type clientProgram struct {
 	//
 	// Example: ["$HOST:8080,${others $HOST:8080}"]
 	Args []template `yaml:"args"`
+	// Isolation is the level that the program's transactions must have. It takes the same levels as
+	// the flag -consistency, which overrides it.
+	//
+	// Default: strict-serializable
+	// Example: snapshot-isolation
+	Isolation string `yaml:"isolation"`
+	// Reached names states of the program that runs should reach, each with a regular expression
+	// for a line of its standard error. Ordeal counts the matches of the workload's clients, and
+	// reports them with the states of the server.
+	//
+	// Example: {redirect followed: "MOVED|ASK"}
+	Reached map[string]string `yaml:"reached"`
 }
+
+// isolation is the level that the file declares for a client program.
+type isolation txn.Level
+
+// Isolation implements harness.Isolated.
+func (i isolation) Isolation() txn.Level { return txn.Level(i) }
 
 // clientName is the name of the client program among the programs to build.
 const clientName = "client"
@@ -257,8 +277,15 @@ func (a loader) parseClientProgram(node *yaml.Node) error {
 			return err
 		}
 	}
+	var m mistakes
+	if hasKey(node, "isolation") {
+		level, err := txn.ParseLevel(p.Isolation)
+		m.require(err == nil, child(node, "isolation"), "%v", err)
+		a.parts = append(a.parts, isolation(level))
+	}
+	a.clientMilestones = parseReached(node, p.Reached, &m)
 	_, err := a.clientCommand(a.exampleNodes()[0])
-	return err
+	return errors.Join(append(m, err)...)
 }
 
 // clientCommand returns the command of the client program, which runs in the file's directory. The

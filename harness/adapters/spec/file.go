@@ -226,7 +226,7 @@ func (a loader) parse(text string, protocols []Protocol) error {
 	a.file.checkTopLevel(root, &m)
 	a.parseServices(root, &m)
 	a.parseSettings(root, &m) // adds constants to the programs, so it must come second
-	a.parseReached(root, &m)
+	a.milestones = parseReached(root, a.file.Reached, &m)
 	if err := errors.Join(m...); err != nil {
 		return err
 	}
@@ -276,12 +276,13 @@ func (f *file) checkTopLevel(root *yaml.Node, m *mistakes) {
 	}
 }
 
-// parseReached validates the key reached, and sets a.milestones.
-func (a loader) parseReached(root *yaml.Node, m *mistakes) {
-	a.milestones = map[string]*regexp.Regexp{}
-	for _, name := range slices.Sorted(maps.Keys(a.file.Reached)) {
-		pattern, err := regexp.Compile(a.file.Reached[name])
-		m.require(err == nil, child(child(root, "reached"), name), "%v", err)
-		a.milestones[name] = pattern
+// parseReached compiles the expressions under the key reached of a mapping.
+func parseReached(mapping *yaml.Node, expressions map[string]string, m *mistakes) map[string]*regexp.Regexp {
+	patterns := map[string]*regexp.Regexp{}
+	for _, name := range slices.Sorted(maps.Keys(expressions)) {
+		pattern, err := regexp.Compile(expressions[name])
+		m.require(err == nil, child(child(mapping, "reached"), name), "%v", err)
+		patterns[name] = pattern
 	}
+	return patterns
 }

@@ -105,6 +105,8 @@ func TestMistakesHaveLines(t *testing.T) {
 		start + "client: {protocol: fake, port: 1, nodes: $DIR}\n":     ":2: cannot unmarshal",
 		start + "client: {build: ./gone}\n":                            ":2: build: stat ",
 		start + "client: {build: ., args: [$X]}\n":                     ":2: $X: unknown variable",
+		start + "client: {run: a, isolation: high}\n":                  ":2: unknown isolation level",
+		start + "client: {run: a, reached: {b: (}}\n":                  ":2: error parsing regexp",
 		start + "client: {run: a $X}\n":                                ":2: $X: unknown variable",
 
 		start + "client: {run: a, build: .}\n": ":2: the client needs either protocol, or one of",

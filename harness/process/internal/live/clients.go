@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os/exec"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -26,7 +27,7 @@ type Process struct {
 	// owner is the recorded client to which the process belongs, or nil.
 	owner *Client
 	// stderr may be read only after the process has exited.
-	stderr tailBuffer
+	stderr clientLog
 	// killed is set before a fault of its client kills the process.
 	killed atomic.Bool
 	// once guards the kill, which sets status.
@@ -43,7 +44,7 @@ func (p *Process) Stop() (status, stderr string) {
 		p.status = p.program.Wait()
 		_ = p.Stdin.Close() // the process has exited
 	})
-	return p.status, string(p.stderr)
+	return p.status, string(p.stderr.tail)
 }
 
 // WasKilled reports whether a fault of its client has killed the process.
@@ -56,26 +57,12 @@ func (p *Process) signal(s syscall.Signal) {
 	}
 }
 
-// stderrMax is the number of bytes that are kept of a client process's standard error.
-const stderrMax = 8 << 10
-
-// tailBuffer keeps the last stderrMax bytes written to it.
-type tailBuffer []byte
-
-func (t *tailBuffer) Write(b []byte) (int, error) {
-	*t = append(*t, b...)
-	if excess := len(*t) - stderrMax; excess > 0 {
-		*t = (*t)[excess:]
-	}
-	return len(b), nil
-}
-
-func (*tailBuffer) Close() error { return nil }
-
 // clientProcesses holds the client processes of a run.
 type clientProcesses struct {
 	// Simulation is nil in real time.
 	Simulation *simulated.Conn
+	// Milestones is process.Traits.ClientMilestones.
+	Milestones map[string]*regexp.Regexp
 	// aborted is the first error passed to Abort.
 	aborted atomic.Pointer[error]
 
@@ -96,6 +83,7 @@ func (c *clientProcesses) Start(cmd *exec.Cmd, in network.Network, nodes int, ow
 	if owner != nil {
 		site = network.Client(owner.Index)
 		owner.Attach()
+		p.stderr.milestones = c.Milestones
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -152,11 +140,25 @@ func (c *clientProcesses) Stderr() []byte {
 	defer c.mu.Unlock()
 	var all []byte
 	for _, p := range c.all {
-		if p.owner != nil && len(p.stderr) > 0 {
-			all = fmt.Appendf(all, "=== a process of c%d ===\n%s\n", p.owner.Index, p.stderr)
+		if p.owner != nil && len(p.stderr.tail) > 0 {
+			all = fmt.Appendf(all, "=== a process of c%d ===\n%s\n", p.owner.Index, p.stderr.tail)
 		}
 	}
 	return all
+}
+
+// AddReached adds the number of lines that have matched each milestone to harness.Summary.Reached.
+// It must follow Stop.
+func (c *clientProcesses) AddReached(reached map[string]uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for name := range c.Milestones {
+		var matches uint64
+		for _, p := range c.all {
+			matches += p.stderr.matches[name]
+		}
+		reached[name] += matches
+	}
 }
 
 // startLocal starts the process on this machine, with the links of site.

@@ -156,6 +156,7 @@ func New(cfg Config) *Cluster {
 		HasUpgrade:     cfg.Upgrade != nil,
 	}
 	s.state.Clients.Simulation = cfg.Simulation
+	s.state.Clients.Milestones = process.TraitsOf(cfg.Adapter).ClientMilestones
 	s.Startup = &Startup{cluster: s}
 	s.Supervisor = &Supervisor{cluster: s}
 	s.Members = &Members{cluster: s}

@@ -66,6 +66,7 @@ func (r *reporter) AddToSummary(sum *harness.Summary) {
 	sum.Reached = r.cluster.failpoints.countReached()
 	r.cluster.rollout.addReached(sum.Reached)
 	r.cluster.crashes.points.addReached(sum.Reached)
+	r.cluster.state.Clients.AddReached(sum.Reached)
 	milestones := process.TraitsOf(r.cluster.cfg.Adapter).Milestones
 	if len(milestones) == 0 {
 		return
@@ -82,7 +83,7 @@ func (r *reporter) AddToSummary(sum *harness.Summary) {
 		})
 	}
 	for name, pattern := range milestones {
-		sum.Reached[name] = 0
+		sum.Reached[name] += 0 // a client may have a state of the same name
 		for _, text := range texts {
 			if pattern.MatchString(text) {
 				sum.Reached[name]++
