@@ -132,6 +132,25 @@ jobs:
         with:
           name: upgrade
           path: out/upgrade*
+  # Transactions through TiKV's Go client; see docs/systems/ordeal.md.
+  client-go:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        simulated: [true, false]
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: go run ./cmd/ordeal test ./system/interop/clientgo -simulated=${{ matrix.simulated }} -seed=$(date +%Y%m%d)00000 -for=1h -keep=0 -v -out=out/client-go
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: client-go-${{ strategy.job-index }}
+          path: out/client-go
   # Real processes with the default settings and regions of real size; see tools/bench/README.md.
   real-size:
     runs-on: ubuntu-latest

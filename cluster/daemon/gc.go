@@ -74,7 +74,11 @@ func (n *node) collectOnce(c *kvclient.Client, collected uint64) (safePoint uint
 	if n.GCLifeTime == 0 && safePoint == collected {
 		return safePoint, nil
 	}
-	return safePoint, c.CollectGarbage(n.GCLifeTime)
+	if err := c.CollectGarbage(n.GCLifeTime); err != nil {
+		return 0, err
+	}
+	n.log.Info("garbage collected", "safe_point", safePoint)
+	return safePoint, nil
 }
 
 // isTxnPDLeader reports whether this member is the PD leader of a transactional cluster.

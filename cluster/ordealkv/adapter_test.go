@@ -6,7 +6,10 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
 
+	"ordeal/checker/txn"
+	"ordeal/harness"
 	"ordeal/harness/adapters/spec"
 	"ordeal/harness/process"
 )
@@ -24,6 +27,29 @@ func TestFileWorksByItself(t *testing.T) {
 		process.SplitShard, process.MergeShard, process.MoveShard,
 		process.AddLearner, process.ChangeVoters, process.LeaveJoint, process.BatchSplitShard,
 	}, shards.Sharding().Roles)
+}
+
+// TestFileForClientGo checks that the runs with TiKV's client keep the operations and the isolation
+// level of those with the store's own.
+func TestFileForClientGo(t *testing.T) {
+	t.Parallel()
+	const path = "../../system/interop/clientgo/ordeal.yaml"
+	a, err := spec.Load(path)
+	require.NoError(t, err)
+	isolated, ok := process.As[harness.Isolated](a)
+	require.True(t, ok)
+	require.Equal(t, txn.StrongSnapshotIsolation, isolated.Isolation())
+	require.NotEmpty(t, a.Traits().ClientMilestones)
+
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	var want, got struct {
+		Shards     struct{ Fields any }
+		Operations any
+	}
+	require.NoError(t, yaml.Unmarshal([]byte(file), &want))
+	require.NoError(t, yaml.Unmarshal(text, &got))
+	require.Equal(t, want, got)
 }
 
 func TestStoresServeTheAPIOfTheWorkload(t *testing.T) {

@@ -229,9 +229,11 @@ func TestInitAddsClientLater(t *testing.T) {
 func TestExampleHasCurrentTemplate(t *testing.T) {
 	t.Parallel()
 	for _, copied := range []string{
-		"rabbitmq/ordeal_client.py", "go-redis/testclient/ordeal.go", "go-redis/testclient/ordeal_serve.go",
+		"examples/rabbitmq/ordeal_client.py",
+		"examples/go-redis/testclient/ordeal.go", "examples/go-redis/testclient/ordeal_serve.go",
+		"system/interop/clientgo/ordeal.go", "system/interop/clientgo/ordeal_serve.go",
 	} {
-		text, err := os.ReadFile(filepath.Join(root, "examples", copied))
+		text, err := os.ReadFile(filepath.Join(root, copied))
 		require.NoError(t, err)
 		require.Equal(t, clientTemplate(filepath.Base(copied)), string(text))
 	}
