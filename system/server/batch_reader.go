@@ -28,6 +28,8 @@ const (
 	batchMessageBytesMax = 128 * region.RaftEntrySizeMax
 	// batchCallsMax is the maximum number of calls in such a message.
 	batchCallsMax = 1 << 18
+	// reusedIDsMax is the number of IDs for which a stream keeps memory between messages.
+	reusedIDsMax = 256
 	// readAheadBytes is the size of the buffer through which a long message is read.
 	readAheadBytes = 32 << 10
 	// fieldPrefixBytesMax is the size of a field's tag and length, and of the first tag inside it.
@@ -52,8 +54,11 @@ type batchReader struct {
 	store     *tikvrpc.Store
 	stream    *stream
 	responses *responseQueue
+	reads     *readWindow
 	// starter is the argument of StartBatched.
 	starter tikvrpc.Starter
+	// ids is reused for the IDs of each message.
+	ids []uint64
 	// early holds the calls of the current message that have started without an ID, by position.
 	early map[int]*batchedCall
 }
@@ -194,15 +199,18 @@ func (r *batchReader) startEarly(ctx context.Context, in io.Reader, f field, pos
 
 // startAll starts the calls of an encoded message in order, except for the early ones.
 func (r *batchReader) startAll(ctx context.Context, message []byte) error {
-	ids, err := requestIDs(message)
+	ids, err := appendRequestIDs(r.ids[:0], message)
 	if err != nil {
 		return err
+	}
+	if len(ids) <= reusedIDsMax {
+		r.ids = ids
 	}
 	for position, c := range r.early {
 		r.responses.setID(c, ids[position])
 	}
 	for position := 0; position < len(ids); {
-		f, _ := parseField(message, len(message)) // requestIDs has checked it
+		f, _ := parseField(message, len(message)) // appendRequestIDs has checked it
 		encoded := message[f.headerBytes:f.size()]
 		message = message[f.size():]
 		if !f.isCall() {
@@ -230,18 +238,21 @@ func (r *batchReader) start(c *batchedCall, encoded []byte) error {
 		c.memory.release()
 		return malformed(err)
 	}
+	if err := c.memory.prepare(wire.Inner(req), r.reads, betweenCalls); err != nil {
+		c.memory.release()
+		return err
+	}
 	if !r.responses.begin() {
 		c.memory.release()
 		return nil
 	}
-	c.memory.allowLockWait(req.GetPessimisticLock())
 	r.store.StartBatched(c.memory, req, r.starter, func(resp proto.Message) { r.responses.setResponse(c, resp) })
 	return nil
 }
 
-// requestIDs returns the IDs in an encoded message. It returns an error unless the message is a
-// sequence of fields with one ID for each call.
-func requestIDs(message []byte) (ids []uint64, err error) {
+// appendRequestIDs appends the IDs in an encoded message to an empty slice. It returns an error
+// unless the message is a sequence of fields with one ID for each call.
+func appendRequestIDs(ids []uint64, message []byte) ([]uint64, error) {
 	calls := 0
 	for len(message) > 0 {
 		f, err := parseField(message, len(message))

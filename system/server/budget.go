@@ -132,13 +132,15 @@ type connBudget struct {
 	// smallReturns counts the consecutive writes that have returned small values; see
 	// host.startReturningValues.
 	smallReturns atomic.Int64
-	transfers    transfers
+	// unaryReads is the window of the unary calls.
+	unaryReads *readWindow
+	transfers  transfers
 }
 
 // connect returns the accounts of a new connection. disconnect must close the connection, and
 // whatever closes it must call transfers.close.
 func (b *budget) connect(disconnect func()) *connBudget {
-	c := &connBudget{budget: b}
+	c := &connBudget{budget: b, unaryReads: newReadWindow()}
 	for id := range c.accounts {
 		c.accounts[id].pool = &b.pools[id]
 	}

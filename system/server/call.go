@@ -28,6 +28,9 @@ type call struct {
 	request claim
 	// response covers a response that is not small.
 	response claim
+	// window is nil unless the call is a read. inWindow is its part of it while it runs.
+	window   *readWindow
+	inWindow claim
 }
 
 // callKey is the context key of a call.
@@ -67,18 +70,28 @@ func (c *connBudget) awaitReader(ctx context.Context, p pause) error {
 	return c.admit(ctx, probe, finishedCallBytes, p)
 }
 
-// allowLockWait moves a call that may wait for a lock to lockPool. If that is full, the call will
-// report the lock at once, as if its wait had timed out. req is nil for other kinds of calls.
-func (c *call) allowLockWait(req *kvrpcpb.PessimisticLockRequest) {
-	if req != nil && !c.request.tryMove(&c.conn.accounts[lockPool]) {
-		req.WaitTimeout = noLockWait
+// prepare completes the admission of a call whose request has been decoded, or returns an error of
+// admit. A read waits for the window. A call that may wait for a lock moves to lockPool; if that is
+// full, it will report the lock at once, as if its wait had timed out.
+func (c *call) prepare(req proto.Message, window *readWindow, p pause) error {
+	if weight := readWeight(req); weight > 0 {
+		c.window = window
+		c.inWindow.account = &window.account
+		return c.conn.admit(c, &c.inWindow, weight, p)
 	}
+	if lock, ok := req.(*kvrpcpb.PessimisticLockRequest); ok && !c.request.tryMove(&c.conn.accounts[lockPool]) {
+		lock.WaitTimeout = noLockWait
+	}
+	return nil
 }
 
 // finish replaces the call's request by its response in the budget. It never waits. Whatever the
 // claim response does not cover counts in callPool, so that a client must read it before it can
 // start many more calls.
 func (c *call) finish(resp proto.Message) {
+	if c.window != nil {
+		c.window.leave(&c.inWindow, c.response.bytes)
+	}
 	uncovered := max(wire.Size(resp)-c.response.bytes, 0)
 	calls := &c.conn.accounts[callPool]
 	if c.request.account != calls || uncovered > c.request.bytes {
@@ -98,6 +111,7 @@ func (c *call) settleResponse(bytes int) {
 
 // release returns the call's memory. It is idempotent.
 func (c *call) release() {
+	c.inWindow.release()
 	c.request.release()
 	c.response.release()
 }

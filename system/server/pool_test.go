@@ -214,7 +214,7 @@ func TestLockWaitersLeaveMemoryForCommits(t *testing.T) {
 		c, err := conn.admitCall(t.Context(), []int{100, mib}[i/10_000], pause{timeout: 0})
 		require.NoError(t, err)
 		req := &kvrpcpb.PessimisticLockRequest{}
-		c.allowLockWait(req)
+		require.NoError(t, c.prepare(req, nil /* window */, pause{}))
 		if req.GetWaitTimeout() < 0 {
 			c.release()
 		} else {
@@ -222,4 +222,28 @@ func TestLockWaitersLeaveMemoryForCommits(t *testing.T) {
 		}
 	}
 	require.InDelta(t, 1000, waiting, 100)
+}
+
+func TestReadWindowFollowsTheResponses(t *testing.T) {
+	t.Parallel()
+	conn := newBudget().connect(nil)
+	// round starts as many gets as possible, ends them all, and returns their number.
+	round := func(responseBytes int) int {
+		var running []*call
+		for {
+			c, err := conn.admitCall(t.Context(), 1, pause{})
+			require.NoError(t, err)
+			defer c.release()
+			if c.prepare(&kvrpcpb.GetRequest{}, conn.unaryReads, pause{}) != nil {
+				break
+			}
+			running = append(running, c)
+		}
+		for _, c := range running {
+			c.settleResponse(responseBytes)
+			c.finish(&kvrpcpb.GetResponse{})
+		}
+		return len(running)
+	}
+	require.Equal(t, []int{25, 50, 100, 25}, []int{round(1), round(1), round(mib), round(1)})
 }
