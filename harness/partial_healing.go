@@ -32,7 +32,7 @@ type Availability struct {
 	// Undeclared, unless it is "", turns a missed limit into a warning that ends with this advice. It is for
 	// a limit that rests on a guess.
 	Undeclared string
-	// SyncDelay is the delay of each sync of a slow disk. It must be positive.
+	// SyncDelay is the longest delay of a sync of a slow disk. It must be positive.
 	SyncDelay time.Duration
 	// Prolonged lets some steps last for over a hundred election times, to outlast all timeouts, and lets the
 	// minority recover and fail again. It is for a system whose idle time is cheap.

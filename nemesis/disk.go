@@ -1,8 +1,10 @@
 package nemesis
 
 import (
+	"math/rand/v2"
 	"time"
 
+	"ordeal/internal/xrand"
 	"ordeal/world"
 )
 
@@ -21,6 +23,34 @@ var diskFaults = Family{
 			prototype: diskFault{},
 			about:     "adds TIME to each fsync",
 			step:      "adds {Slow} to each fsync of {Nodes}",
+		},
+		{
+			text:      "disk {Nodes:nodes} stutters({Slow}) every({Every})",
+			prototype: diskFault{},
+			needs:     []requirement{needDelayPatterns},
+			about:     "adds TIME to one in N fsyncs",
+			step:      "adds {Slow} to one in {Every} fsyncs of {Nodes}",
+		},
+		{
+			text:      "disk {Nodes:nodes} bursts({Slow}) lasting({Burst}) apart({Calm})",
+			prototype: diskFault{},
+			needs:     []requirement{needDelayPatterns},
+			about:     "adds the first TIME to each fsync in bursts, which alternate with healthy periods",
+			step:      "adds {Slow} to each fsync of {Nodes}, in bursts of {Burst} with pauses of {Calm}",
+		},
+		{
+			text:      "disk {Nodes:nodes} degrades({Slow}) within({Ramp})",
+			prototype: diskFault{},
+			needs:     []requirement{needDelayPatterns},
+			about:     "adds a delay to each fsync that grows to the first TIME within the second",
+			step:      "adds a delay to each fsync of {Nodes} that grows to {Slow} within {Ramp}",
+		},
+		{
+			text:      "disk {Nodes:nodes} erratic({Slow})",
+			prototype: diskFault{DiskFault: DiskFault{HeavyTail: true}},
+			needs:     []requirement{needDelayPatterns},
+			about:     "adds a random delay of up to TIME to each fsync, with a heavy tail",
+			step:      "adds a random delay of up to {Slow} to each fsync of {Nodes}",
 		},
 		{
 			text:      "disk {Nodes:nodes} stalls",
@@ -148,8 +178,31 @@ func randomDisk(g *generator) Fault {
 	f := diskFault{Nodes: nodes, DiskFault: choose(g, options...)}
 	if f.Slow > 0 {
 		f.Slow = g.logUniform(fsyncMin, g.pace.scale(fsyncMax))
+		if g.opts.supports(needDelayPatterns) {
+			f.DiskFault = randomDelays(g.rng, f.Slow, g.pace.scale(fsyncMax))
+		}
 	}
 	return f
+}
+
+const (
+	// stutterSyncsMax is the most fsyncs of which a generated fault delays only one.
+	stutterSyncsMax = 8
+	// The phases of a generated pattern last for up to phaseUnitsMax units of time.
+	phaseUnitsMax = 4
+)
+
+// randomDelays returns a slow disk with a random pattern of delays of up to peak. Its bursts and its growth
+// last for a few units of time. The bursts cover at least a third of the time.
+func randomDelays(rng *rand.Rand, peak, unit time.Duration) DiskFault {
+	phase := xrand.Between(rng, unit, phaseUnitsMax*unit).Round(time.Millisecond)
+	return xrand.Pick(rng,
+		DiskFault{Slow: peak},
+		DiskFault{Slow: peak, Every: xrand.Between[uint64](rng, 2, stutterSyncsMax)},
+		DiskFault{Slow: peak, Burst: phase, Calm: xrand.Pick(rng, phase, 2*phase)},
+		DiskFault{Slow: peak, Ramp: 2 * phase},
+		DiskFault{Slow: peak, HeavyTail: true},
+	)
 }
 
 // failsSyncs reports whether a fault makes an fsync fail, at once or when its condition holds.

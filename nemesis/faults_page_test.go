@@ -78,7 +78,7 @@ func serverNeeds() map[string]string {
 	for _, c := range []requirement{
 		needClocks, needHeldMessages, needDecommissions, needHealth,
 		needDiskDamage, needPDFaults, needPDOperators, needOtherClusters, needClientCalls, needDisasters,
-		needFileErrors,
+		needFileErrors, needDelayPatterns,
 		needHeldWork,
 		needInterception, needDroppedMessages, needGarbledMessages,
 	} {

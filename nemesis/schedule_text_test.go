@@ -366,7 +366,7 @@ func TestMalformedSchedules(t *testing.T) {
 		"+1s for 1s net all loss(101)":                `column 25: want a number in 0..100, found "101)"`,
 		"+1s for 1s net all loss(1) duplicate(1) reorder(1)":                   `want replay or delay, found the end of the line`,
 		"+1s for 1s net all loss(1) duplicate(1) reorder(1) delay(x)":          `column 58: want a time such as 1.250s, found "x)"`,
-		"+1s for 1s disk any(1) burns":                                         `want slow, stalls, fails, keeps-failing, low, full, unreadable or exhausted, found "burns"`,
+		"+1s for 1s disk any(1) burns":                                         `want slow, stutters, bursts, degrades, erratic, stalls, fails, keeps-failing, low, full, unreadable or exhausted, found "burns"`,
 		"+1s clock any(1)":                                                     `column 17: want jump, back or speed, found the end of the line`,
 		"+1s clock any(1) back(0s)":                                            `column 23: want a time in 1ns.., found "0s)"`,
 		"+1s admin-command (":                                                  `column 19: want a name, found "("`,

@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -37,7 +38,7 @@ const (
 	// In one of followersOdds cases, the minority is chosen without regard to the leader.
 	followersOdds = 4
 	// In one of pdMinorityOdds cases, it is a member of PD, if PD can spare one.
-	pdMinorityOdds = 10
+	pdMinorityOdds = 5
 	// minorityPollsPerElection is how often Minority.Sustain returns.
 	minorityPollsPerElection = 4
 	// transferAttemptsMin is the number of consecutive transfers that must fail before a system is
@@ -68,7 +69,7 @@ func ChooseMinority(p world.Proc, in *Injector, rng *rand.Rand, syncDelay time.D
 	m := &Minority{in: in, rng: rng}
 	options := m.storeFaults(m.chooseStores(), syncDelay)
 	if pds := participatingPDs(t); len(pds)-1 > len(pdsOf(t))/2 && xrand.OneIn(rng, pdMinorityOdds) {
-		options = m.pdFaults(xrand.Pick(rng, pds...))
+		options = m.pdFaults(xrand.Pick(rng, pds...), syncDelay)
 	}
 	var choices []minorityOption
 	for _, o := range options {
@@ -151,19 +152,34 @@ func (m *Minority) storeFaults(stores []world.NodeID, syncDelay time.Duration) (
 		add(1, MinoritySlowDisk, diskFault{Nodes: nodes, DiskFault: DiskFault{Slow: syncDelay}})
 		return options
 	}
-	add(3, MinoritySlowDisk, diskFault{Nodes: nodes, DiskFault: DiskFault{Slow: syncDelay}})
+	add(3, MinoritySlowDisk, m.slowDisks(nodes, syncDelay))
 	add(1, MinorityFullDisk, diskFault{Nodes: nodes, DiskFault: DiskFault{Low: true}})
 	add(3, MinorityWithoutPD, SeparationFromPD(t, stores...))
 	return options
 }
 
-// pdFaults returns the faults that a member of PD can keep.
-func (m *Minority) pdFaults(member world.NodeID) []minorityOption {
+// slowDisks returns a fault that delays syncs by up to syncDelay, in a random pattern if the system has any.
+func (m *Minority) slowDisks(nodes Selector, syncDelay time.Duration) Fault {
+	if !has[DelayPatterns](m.in.target) {
+		return diskFault{Nodes: nodes, DiskFault: DiskFault{Slow: syncDelay}}
+	}
+	return diskFault{Nodes: nodes, DiskFault: randomDelays(m.rng, syncDelay, m.in.Election)}
+}
+
+// pdFaults returns the faults that a member of PD can keep. A slow disk is that of the leader instead.
+func (m *Minority) pdFaults(member world.NodeID, syncDelay time.Duration) []minorityOption {
 	nodes := []world.NodeID{member}
-	return []minorityOption{
+	options := []minorityOption{
 		{weight: 1, kind: MinorityDown, nodes: nodes, fault: PowerLoss(m.in.target, member)},
 		{weight: 1, kind: MinorityIsolated, nodes: nodes, fault: Isolation(m.in.target, member)},
 	}
+	if t := m.in.target; !has[Processes](t) {
+		leader := cmp.Or(pdLeader(t), member)
+		slow := m.slowDisks(selectorOf(t, leader), syncDelay)
+		nodes = []world.NodeID{leader}
+		options = append(options, minorityOption{weight: 3, kind: MinoritySlowDisk, nodes: nodes, fault: slow})
+	}
+	return options
 }
 
 // stoppage returns the fault that keeps stores down. It spares the unsynced writes of a process, whose

@@ -35,6 +35,7 @@ var (
 	needPauses        = requirementOf[Pauses]("node pauses")
 	needDisks         = requirementOf[Disks]("disk fault injection")
 	needStorage       = requirementOf[Storage]("disk space limits")
+	needDelayPatterns = requirementOf[DelayPatterns]("patterns of disk delays")
 	needClocks        = requirementOf[Clocks]("clock rate changes")
 	needFailpoints    = requirementOf[FailpointControl]("failpoints")
 	needStates        = requirementOf[StateWatch]("state-triggered faults")

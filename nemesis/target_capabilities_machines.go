@@ -98,6 +98,9 @@ type Disks interface {
 // Storage marks Disks that also support the faults Full, Low, Unreadable and NoDescriptors.
 type Storage interface{ SupportsStorageFaults() }
 
+// DelayPatterns marks Disks that also support the patterns Every, Burst, Ramp and HeavyTail.
+type DelayPatterns interface{ SupportsDelayPatterns() }
+
 // Clocks is implemented by targets whose nodes' clocks can be manipulated.
 type Clocks interface {
 	// JumpClock moves a node's clock forward.

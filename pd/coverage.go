@@ -12,6 +12,9 @@ var (
 	stateLeaderElected    = States.Declare("pd-leader-elected", "a new leader took over a bootstrapped cluster")
 	stateBoundReserved    = States.Declare("pd-reserved", "the PD leader reserved more IDs or timestamps in the log")
 	stateOperatorCanceled = States.Declare("pd-operator-canceled", "an operator became stale or was replaced")
+
+	stateHandedOverForSlowDisk = States.Declare("pd-handed-over-for-slow-disk",
+		"the PD leader began to hand over to a member whose disk is much faster")
 )
 
 // recordState publishes a coverage state. region is the affected region, or 0.

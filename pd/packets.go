@@ -45,6 +45,7 @@ func (ps *packets) take(sender *replica) []world.Send {
 	req := &ordealpb.PDRequest{SenderVersions: sender.versionReport()}
 	for _, p := range *ps {
 		p.body.ClusterId = sender.clusterID
+		p.body.SyncMillis, p.body.DiskHealth = sender.disk.Report()
 		req.PdPacket = p.body
 		out = append(out, world.Send{To: addrOfMember(p.to), Payload: wire.Marshal(req)})
 	}

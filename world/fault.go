@@ -9,8 +9,20 @@ import (
 // DiskFault describes how a disk misbehaves. The zero value is a healthy disk. The same value
 // goes from the nemesis to a simulated disk, a simulated process or a real process.
 type DiskFault struct {
-	// Slow is the additional time that each fsync takes.
+	// Slow is the additional time that each fsync takes, unless a pattern selects or scales it.
 	Slow time.Duration
+	// Every, if it is positive, delays only one in that many fsyncs, starting with the first. Like the
+	// other patterns, which follow, it is supported only by the simulated world.
+	Every uint64
+	// Burst, if it is positive, delays only the fsyncs that start in bursts of that length. The first
+	// burst begins with the fault.
+	Burst time.Duration
+	// Calm is the time between two bursts.
+	Calm time.Duration
+	// Ramp, if it is positive, is the time over which the delay grows from 0 to Slow.
+	Ramp time.Duration
+	// HeavyTail makes each delay random: one in n is at least n/16 times Slow, and none exceeds Slow.
+	HeavyTail bool
 	// Stalls blocks every fsync, including those of background tasks, until the fault ends.
 	Stalls bool
 	// Fails makes the next fsync fail with EIO. The data may or may not be durable, so the node

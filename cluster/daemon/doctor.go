@@ -212,6 +212,9 @@ func diagnose(v *View, seen findings) (found []string) {
 		"or unreachable from the leader.")
 	found = append(found, diagnosePlacement(v, seen)...)
 
+	for _, name := range v.SlowMembers {
+		found = append(found, describeSlowDisk("Member "+name))
+	}
 	for _, s := range v.Stores {
 		if !s.Alive && !slices.Contains(seen.downStores, s.ID) {
 			found = append(found, fmt.Sprintf("Store %d is up, but PD has received no recent heartbeat from it. "+
@@ -219,8 +222,7 @@ func diagnose(v *View, seen findings) (found []string) {
 				s.ID))
 		}
 		if s.SlowDisk {
-			found = append(found, fmt.Sprintf("Store %d has a slow disk: its syncs take much longer than those of its "+
-				"peers, so it hands its leaders to them. Check the disk, and what else uses it.", s.ID))
+			found = append(found, describeSlowDisk(fmt.Sprintf("Store %d", s.ID)))
 		}
 		switch {
 		case s.Capacity > 0 && s.Available == 0:
@@ -233,6 +235,12 @@ func diagnose(v *View, seen findings) (found []string) {
 		}
 	}
 	return found
+}
+
+// describeSlowDisk returns the finding for a store or a member of PD whose disk is slow.
+func describeSlowDisk(node string) string {
+	return node + " has a slow disk: its syncs or reads take much longer than those of its peers, so it lets " +
+		"them lead. Check the disk, and what else uses it."
 }
 
 // formatRegions formats the number of regions and up to examplesMax of their IDs.

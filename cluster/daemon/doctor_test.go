@@ -94,6 +94,11 @@ func TestDiagnose(t *testing.T) {
 			want: []string{"PD knows no region for the keys from m."},
 		},
 		{
+			name: "a slow disk of PD",
+			view: View{SlowMembers: []string{"pd2"}},
+			want: []string{"PD has no regions", "Member pd2 has a slow disk"},
+		},
+		{
 			name: "a slow disk",
 			view: View{Stores: []StoreView{{ID: 1, Alive: true, SlowDisk: true}}},
 			want: []string{"PD has no regions", "Store 1 has a slow disk"},

@@ -152,12 +152,23 @@ func clientsMax() int {
 	return int(min(conns, server.ConnsMaxDefault))
 }
 
+// checkEventLoop returns an error if the node's event loop does not respond, or only waits for a sync.
+// The log may hang although the file of the disk's probe does not.
+func (n *node) checkEventLoop(ctx context.Context) error {
+	isHung := false
+	err := n.inspect(ctx, func(s *store.Store, m *pd.Member) {
+		isHung = (s != nil && s.IsDiskHung()) || (m != nil && m.IsDiskHung())
+	})
+	if err == nil && isHung {
+		return errors.New("the disk has not completed a sync of the log for several election timeouts")
+	}
+	return err
+}
+
 // registerMonitoring registers the endpoints that reveal no user data.
 func (n *node) registerMonitoring(mux *http.ServeMux) {
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, r *http.Request) {
-		err := n.withDiskCheck(r.Context(), func(ctx context.Context) error {
-			return n.inspect(ctx, func(*store.Store, *pd.Member) {})
-		})
+		err := n.withDiskCheck(r.Context(), n.checkEventLoop)
 		writeStatus(w, err)
 	})
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/pd/core"
@@ -17,6 +18,8 @@ import (
 type View struct {
 	// Leader is the name of the member that produced the view.
 	Leader string `json:"leader"`
+	// SlowMembers lists the names of PD's members whose disks are much slower than those of the others.
+	SlowMembers []string `json:"slow_members,omitempty"`
 	// Stores lists the stores other than tombstones.
 	Stores []StoreView `json:"stores"`
 	// Regions lists the regions in key order.
@@ -112,7 +115,7 @@ type StoreView struct {
 	Available uint64 `json:"available"`
 	// LowSpace is true if the store is too full to receive new replicas.
 	LowSpace bool `json:"low_space"`
-	// SlowDisk is true if the store reports that its syncs take much longer than those of its peers.
+	// SlowDisk is true if the store reports that its disk is much slower than those of its peers.
 	SlowDisk bool `json:"slow_disk,omitempty"`
 }
 
@@ -191,6 +194,9 @@ func (n *node) viewOf(m *pd.Member) *View {
 		})
 	}
 
+	for _, id := range m.SlowMembers() {
+		v.SlowMembers = append(v.SlowMembers, wire.PDMemberName(id))
+	}
 	v.Versions = n.versionsOf(m)
 	v.Cluster = m.ClusterID()
 	v.OtherCluster = m.OtherCluster()

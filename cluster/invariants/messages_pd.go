@@ -100,6 +100,7 @@ var pdPacketRules = newMessageTable(&ordealpb.PDPacket{}, []messageRule{
 		kinds:  []string{"question", "members_version"},
 		exempt: "without `answer`, it only selects the response. Each incarnation numbers its queries differently",
 	},
+	{kinds: []string{"sync_millis", "disk_health"}, exempt: "it only steers the choice of the leader"},
 	{kinds: []string{"cluster_id"}, exempt: "a member learns it from its settings or from a committed entry"},
 })
 

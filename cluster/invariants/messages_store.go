@@ -96,7 +96,7 @@ var raftMessageRules = newMessageTable(&ordealpb.RaftMessage{}, []messageRule{
 		exempt: "it only raises the leader's timestamps, and the reads that it is for end in a crash",
 	},
 	{
-		kinds:  []string{"leader_commit", "disk", "needed", "sync_millis", "reaches_pd"},
+		kinds:  []string{"leader_commit", "disk", "needed", "sync_millis", "disk_health", "reaches_pd"},
 		exempt: "it only steers flow control, the choice of leaders, and reports of readiness",
 	},
 })

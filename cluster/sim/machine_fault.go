@@ -131,6 +131,9 @@ func (mf *machineFaults) InjectDiskFault(n world.NodeID, d nemesis.DiskFault) er
 // SupportsStorageFaults implements nemesis.Storage.
 func (mf *machineFaults) SupportsStorageFaults() {}
 
+// SupportsDelayPatterns implements nemesis.DelayPatterns.
+func (mf *machineFaults) SupportsDelayPatterns() {}
+
 // HealDisks implements nemesis.Disks.
 func (mf *machineFaults) HealDisks() uint64 {
 	mf.endFault(faultDisk)

@@ -190,6 +190,14 @@ func (c *Sim) disk(id world.NodeID) *engine.SimDisk {
 	return c.pdDisk(id)
 }
 
+// DiskProbes returns the number of commits with which stores or PD members have only probed their disks.
+func (c *Sim) DiskProbes(nodes []world.NodeID) (sum uint64) {
+	for _, n := range nodes {
+		sum += c.disk(n).Touches()
+	}
+	return sum
+}
+
 // NodeFiles yields the files on the disks of the stores and of PD, as harness.NodeFiles specifies.
 func (c *Sim) NodeFiles(yield func(path string, content io.Reader) bool) {
 	for _, n := range c.Nodes() {

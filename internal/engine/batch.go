@@ -98,6 +98,10 @@ func (b *Batch) DeleteRange(start, end []byte) {
 	b.accountPebbleOp(len(start)+len(end), err)
 }
 
+// Touch adds an operation that changes no key. The batch is then not empty, so that its commit appends a
+// record to the log, and the next sync has to wait for the disk.
+func (b *Batch) Touch() { b.accountOp(0) }
+
 // accountPebbleOp accounts for an operation that was added to the Pebble batch. It panics if err,
 // the result of adding the operation, is not nil.
 func (b *Batch) accountPebbleOp(payload int, err error) {

@@ -37,6 +37,8 @@ type DirDisk struct {
 	compactions *compactionScheduler
 	// reclaimer frees the space and memory of db.
 	reclaimer *reclaimer
+	// readTimer measures the reads of db.
+	readTimer *readTimer
 	// lock is the directory's lock file.
 	lock *pebble.Lock
 	// sizes configures the log.
@@ -83,6 +85,7 @@ func (d *DirDisk) Open() (*Engine, error) {
 		cache:     d.reclaimer.reads,
 		gaps:      &gapSet{stepsMin: dirGapSteps, countMax: dirGapsMax},
 		reclaimer: d.reclaimer,
+		readTimer: d.readTimer,
 		space:     d.reclaimer.fs.space,
 	}
 	if err := e.recoverIngestion(); err != nil {
@@ -159,7 +162,8 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 // its flushes and its failures.
 func attachOptions(d *DirDisk, o *pebble.Options, fs vfs.FS, space *diskSpace) {
 	d.compactions = newScheduler()
-	o.FS = unusedFilesFS{FS: &failStopFS{FS: fs, stop: d.stopInPebble}}
+	d.readTimer = newReadTimer(fs, d.path)
+	o.FS = unusedFilesFS{FS: &failStopFS{FS: d.readTimer, stop: d.stopInPebble}}
 	o.Logger = logger{onFailure: d.OnFailure}
 	o.Lock = d.lock
 	o.Experimental.CompactionScheduler = d.compactions

@@ -37,6 +37,9 @@ func (d *SimDisk) Observe(o DiskObserver) { d.watch.observer = o }
 
 // beginCommit reports the writes of a batch that is about to be appended to the log.
 func (d *SimDisk) beginCommit(b *Batch) {
+	if b.payloadBytes == 0 {
+		d.touches++
+	}
 	o := d.watch.observer
 	if o == nil {
 		return

@@ -71,6 +71,8 @@ type Engine struct {
 	reclaimer *reclaimer
 	// space accounts for the reserve file and the memtables. It is nil on a simulated disk.
 	space *diskSpace
+	// readTimer measures the reads of files. It is nil on a simulated disk.
+	readTimer *readTimer
 	// writtenAtReclaim is the value of engineLog.writtenBytes at the last call of Reclaim.
 	writtenAtReclaim int64
 	// views are closed with the disk.
@@ -88,6 +90,8 @@ type Engine struct {
 	// claimed holds the [start, end) ranges that have an owner. It is nil unless the engine is
 	// inert; see inert.go.
 	claimed *[]keyRange
+	// beforeCommit is the observer of BeforeCommit, or nil.
+	beforeCommit func(*Batch)
 }
 
 // UsedBytes returns the approximate disk usage in bytes, excluding the log.
@@ -130,6 +134,9 @@ func (e *Engine) Commit(b *Batch) {
 		// An inert engine discards its writes.
 		b.Reset()
 		return
+	}
+	if e.beforeCommit != nil {
+		e.beforeCommit(b)
 	}
 	if e.flusher != nil {
 		if err := e.flusher.fs.checkWritable(); err != nil {

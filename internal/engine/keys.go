@@ -92,6 +92,9 @@ func RegionStateRange() (start, end []byte) {
 	return []byte{spaceRegionState}, []byte{spaceRegionState + 1}
 }
 
+// PDMembersName is the name under which PD stores its list of members.
+const PDMembersName = "members"
+
 // PDKey returns the key under which PD stores name.
 func PDKey(name string) []byte { return append([]byte{spacePD}, name...) }
 

@@ -46,6 +46,8 @@ type SimDisk struct {
 	tableBytes int
 	// writtenBytes is the size of all commits so far, across incarnations.
 	writtenBytes uint64
+	// touches counts the commits that have changed no key, across incarnations.
+	touches uint64
 	// firstUnflushed is the sequence number of the first log record that was not flushed when the
 	// last incarnation ended.
 	firstUnflushed uint64
@@ -194,6 +196,9 @@ func (d *SimDisk) Position() uint64 { return d.committed.Load() }
 // WrittenBytes implements world.WriteMeter. It counts the keys, values and Raft entries of commits,
 // for which a sync has to wait, but not flushes and compactions, which run in the background.
 func (d *SimDisk) WrittenBytes() uint64 { return d.writtenBytes }
+
+// Touches returns the number of commits that have changed no key; see [Batch.Touch].
+func (d *SimDisk) Touches() uint64 { return d.touches }
 
 // Durable returns the number of durable commits. Commits become durable through Sync and through
 // flushes, which a simulated disk performs after fixed amounts of data.

@@ -46,6 +46,7 @@ var exemptFiles = []struct{ files, why string }{
 	{files: "cluster/single_node.go", why: "exposes the state of a real node"},
 	{files: "internal/engine/reclaim_real.go", why: "compacts a real disk in the background"},
 	{files: "internal/engine/blobs_real.go", why: "repairs a real disk in the background"},
+	{files: "internal/engine/read_timer.go", why: "measures the reads of a real disk"},
 	{files: "internal/engine/space_guard.go", why: "delays the compactions of a real disk"},
 	{files: "internal/engine/stuck_compactions.go", why: "delays the compactions of a real disk"},
 	{files: "checker/parallel.go", why: "checks the histories of finished runs in parallel"},

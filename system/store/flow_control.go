@@ -141,6 +141,7 @@ func (s *operations) rejectWhileStalled(ev *world.Event) {
 		}
 	case world.EventTimer:
 		s.hibernator.recordMissedTick()
+		s.health.measureDisk()
 		s.out.After(s.cfg.TickInterval, tokenTick)
 	}
 }

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"time"
 
 	"ordeal/world"
 )
@@ -19,15 +20,41 @@ const FsyncFailed = "fsync failed"
 func (w *World) InjectDiskFault(id world.NodeID, fault world.DiskFault) error {
 	w.mustNotStep("InjectDiskFault")
 	mustBeRange("DiskFault.Slow", 0, fault.Slow)
+	mustBeRange("DiskFault.Calm", 0, fault.Calm)
 	n := w.node(id)
 	if n.disk == nil {
 		return fmt.Errorf("node %d has no disk", id)
 	}
 	n.syncs.fault = fault
+	n.syncs.faultSince = w.now
+	n.syncs.faultSyncs = 0
 	w.tracer.add(TraceEvent{Time: w.now, Kind: KindDisk, Node: id})
 	w.releaseHeldSync(n)
 	w.resumeTasks(n)
 	return nil
+}
+
+// tailRange is the ratio between the longest and the shortest delay of world.DiskFault.HeavyTail.
+const tailRange = 16
+
+// nextDelay counts an fsync that starts now, and returns the time that the disk's fault adds to it.
+func (q *syncQueue) nextDelay(now world.Time) time.Duration {
+	f := &q.fault
+	age := now.Sub(q.faultSince)
+	isSkipped := f.Every > 0 && q.faultSyncs%f.Every != 0
+	isCalm := f.Burst > 0 && age%(f.Burst+f.Calm) >= f.Burst
+	q.faultSyncs++
+	if isSkipped || isCalm {
+		return 0
+	}
+	delay := f.Slow
+	if age < f.Ramp {
+		delay = time.Duration(float64(delay) * float64(age) / float64(f.Ramp))
+	}
+	if f.HeavyTail {
+		delay /= time.Duration(1 + q.rng.IntN(tailRange))
+	}
+	return delay
 }
 
 // HealDisk ends the fault of a node's disk and returns how many fsyncs it has affected since the

@@ -38,7 +38,7 @@ func (w *World) startTask(n *node, actorID uint16, t world.Task) {
 	duration := xrand.Between(n.taskRand, taskDelayMin, taskDelayMax)
 	duration += n.syncs.transferTime(uint64(t.Bytes))
 	if t.Syncs {
-		duration += w.cfg.Disk.sync(n.taskRand) + n.syncs.fault.Slow
+		duration += w.cfg.Disk.sync(n.taskRand) + n.syncs.nextDelay(w.now)
 	}
 	a := &n.actors[actorID]
 	a.tasksEnd = max(a.tasksEnd, w.now).Add(duration)

@@ -7,15 +7,20 @@ import (
 	"ordeal/cluster/invariants"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
+	"ordeal/internal/diskhealth"
 	"ordeal/internal/phrase"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
 
-// CheckHandover is the check that the step partial-healing makes of this store only.
+// CheckHandover is a check that the step partial-healing makes of this store only.
 var CheckHandover = state.PhaseCheck("unhealthy store keeps its leaders",
 	"A store hands its active leaders over if its disk is much slower than the others', or if it alone "+
 		"cannot reach PD.")
+
+// CheckPDHandover is the corresponding check of PD.
+var CheckPDHandover = state.PhaseCheck("PD's leader stays on a slow disk",
+	"PD's leader hands over if its disk is much slower than those of the other members.")
 
 const (
 	// failoverElections bounds the time until a healthy majority serves, in election timeouts. It covers a
@@ -24,10 +29,17 @@ const (
 	// clientDelayMax is what a client adds to that time. It may wait for several timeouts of its calls, and
 	// for the locks of a transaction to expire.
 	clientDelayMax = 10 * time.Second
-	// The syncs of a slow disk take slowDiskTicks, and at least slowDiskFactor times as long as any others.
-	// That is twice what the store requires.
-	slowDiskTicks  = 2
+	// The longest syncs of a slow disk take at least slowDiskTicks, and slowDiskFactor times the delay at
+	// which a disk counts as slow. The mildest pattern has a mean delay of a fifth of that.
+	slowDiskTicks  = 4
 	slowDiskFactor = 10
+	// handoverWindows is the number of windows of package diskhealth in which a node must notice its slow
+	// disk. During the first, its peers may still remember faults of their own.
+	handoverWindows = 2
+	// pdWritesMax is the number of writes within which PD's leader must meet a delay of its disk, and hand over.
+	pdWritesMax = 30
+	// pdElectionTicks is the election timeout of PD.
+	pdElectionTicks = 10
 	// handoverHeartbeats is the number of store heartbeats in which a store must notice that it alone has
 	// lost PD. It waits for four of its own, and for four of a follower.
 	handoverHeartbeats = 12
@@ -36,9 +48,10 @@ const (
 // healPartially performs the step partial-healing.
 func (r *Set) healPartially(step *harness.StepRun) error {
 	k := r.Knobs
+	threshold := max(diskhealth.NoticeableDelay, diskhealth.SlowFactor*k.Disk.SyncMax)
 	return step.HealPartially(harness.Availability{
 		Limit:     k.Late + k.WakeUpMax() + k.Elections(failoverElections) + clientDelayMax + r.SnapshotTime(),
-		SyncDelay: max(k.Ticks(slowDiskTicks), slowDiskFactor*k.Disk.SyncMax),
+		SyncDelay: max(k.Ticks(slowDiskTicks), slowDiskTicks*k.PD.Tick, slowDiskFactor*threshold),
 		Prolonged: true,
 		Meanwhile: func(p world.Proc, m *nemesis.Minority, regions []nemesis.Region, suspend func()) error {
 			r.checkHandover(p, m, regions)
@@ -56,9 +69,16 @@ func (r *Set) checkHandover(p world.Proc, m *nemesis.Minority, regions []nemesis
 	if m.Fault != nemesis.MinoritySlowDisk && m.Fault != nemesis.MinorityWithoutPD {
 		return
 	}
+	if slices.Contains(r.Cluster.PDs(), m.Nodes[0]) {
+		r.checkPDHandover(p, m)
+		return
+	}
 	k := r.Knobs
 	limit := k.Late + k.Elections(failoverElections) + k.Ticks(handoverHeartbeats*k.Store.StoreHeartbeatTicks) +
 		r.SnapshotTime()
+	if m.Fault == nemesis.MinoritySlowDisk {
+		limit += k.Elections(handoverWindows * diskhealth.WindowPeriods)
+	}
 	in := r.Step.Injector()
 	for _, region := range regions {
 		r.CountChecks(CheckHandover, 1)
@@ -78,6 +98,27 @@ func (r *Set) checkHandover(p world.Proc, m *nemesis.Minority, regions []nemesis
 					phrase.Store(now.Leader), phrase.Region(region.ID), busy, m.Describe())
 			}
 		}
+	}
+}
+
+// checkPDHandover checks that a member of PD with a slow disk does not remain the leader. It requests
+// timestamps, because only a member that writes can know that its disk is slow.
+func (r *Set) checkPDHandover(p world.Proc, m *nemesis.Minority) {
+	r.CountChecks(CheckPDHandover, 1)
+	election := pdElectionTicks * r.Knobs.PD.Tick
+	limit := r.Knobs.Late + (handoverWindows*diskhealth.WindowPeriods+failoverElections)*election
+	client := r.Cluster.AdminClient(p)
+	began, applied := p.Now(), r.Cluster.PD().Applied()
+	for end := began.Add(limit + state.SettleTimeout); p.Now() < end; p.Sleep(election) {
+		if r.Cluster.PDLeader() != m.Nodes[0] || r.HasViolation() {
+			return
+		}
+		if led, writes := p.Now().Sub(began), r.Cluster.PD().Applied()-applied; led > limit && writes > pdWritesMax {
+			r.Violate(CheckPDHandover, "PD has kept its leader for %v and %d writes, although only %s",
+				led, writes, m.Describe())
+			return
+		}
+		_, _ = client.Timestamp() // a failure only postpones the next write
 	}
 }
 

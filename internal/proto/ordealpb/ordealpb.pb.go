@@ -29,6 +29,58 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// DiskHealth is a node's verdict on the speed of its own disk.
+type DiskHealth int32
+
+const (
+	DiskHealth_DISK_SOUND DiskHealth = 0
+	// The disk has recently been slow. The node's peers probe their own disks for comparison.
+	DiskHealth_DISK_SUSPECT DiskHealth = 1
+	// The disk is much slower than those of the node's peers, which keep probing.
+	DiskHealth_DISK_SLOW DiskHealth = 2
+)
+
+// Enum value maps for DiskHealth.
+var (
+	DiskHealth_name = map[int32]string{
+		0: "DISK_SOUND",
+		1: "DISK_SUSPECT",
+		2: "DISK_SLOW",
+	}
+	DiskHealth_value = map[string]int32{
+		"DISK_SOUND":   0,
+		"DISK_SUSPECT": 1,
+		"DISK_SLOW":    2,
+	}
+)
+
+func (x DiskHealth) Enum() *DiskHealth {
+	p := new(DiskHealth)
+	*p = x
+	return p
+}
+
+func (x DiskHealth) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (DiskHealth) Descriptor() protoreflect.EnumDescriptor {
+	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[0].Descriptor()
+}
+
+func (DiskHealth) Type() protoreflect.EnumType {
+	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[0]
+}
+
+func (x DiskHealth) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use DiskHealth.Descriptor instead.
+func (DiskHealth) EnumDescriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{0}
+}
+
 // DiskState classifies the free space of a store.
 type DiskState int32
 
@@ -66,11 +118,11 @@ func (x DiskState) String() string {
 }
 
 func (DiskState) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[0].Descriptor()
+	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[1].Descriptor()
 }
 
 func (DiskState) Type() protoreflect.EnumType {
-	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[0]
+	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[1]
 }
 
 func (x DiskState) Number() protoreflect.EnumNumber {
@@ -79,7 +131,7 @@ func (x DiskState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DiskState.Descriptor instead.
 func (DiskState) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{0}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{1}
 }
 
 type PeerState int32
@@ -121,11 +173,11 @@ func (x PeerState) String() string {
 }
 
 func (PeerState) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[1].Descriptor()
+	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[2].Descriptor()
 }
 
 func (PeerState) Type() protoreflect.EnumType {
-	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[1]
+	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[2]
 }
 
 func (x PeerState) Number() protoreflect.EnumNumber {
@@ -134,7 +186,7 @@ func (x PeerState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PeerState.Descriptor instead.
 func (PeerState) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{1}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{2}
 }
 
 type MergeAnswer_Outcome int32
@@ -173,11 +225,11 @@ func (x MergeAnswer_Outcome) String() string {
 }
 
 func (MergeAnswer_Outcome) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[2].Descriptor()
+	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[3].Descriptor()
 }
 
 func (MergeAnswer_Outcome) Type() protoreflect.EnumType {
-	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[2]
+	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[3]
 }
 
 func (x MergeAnswer_Outcome) Number() protoreflect.EnumNumber {
@@ -229,11 +281,11 @@ func (x PeerProgress_Phase) String() string {
 }
 
 func (PeerProgress_Phase) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[3].Descriptor()
+	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[4].Descriptor()
 }
 
 func (PeerProgress_Phase) Type() protoreflect.EnumType {
-	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[3]
+	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[4]
 }
 
 func (x PeerProgress_Phase) Number() protoreflect.EnumNumber {
@@ -293,11 +345,11 @@ func (x Op_Kind) String() string {
 }
 
 func (Op_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[4].Descriptor()
+	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[5].Descriptor()
 }
 
 func (Op_Kind) Type() protoreflect.EnumType {
-	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[4]
+	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[5]
 }
 
 func (x Op_Kind) Number() protoreflect.EnumNumber {
@@ -337,11 +389,13 @@ type RaftMessage struct {
 	// In an append: the leader accepts no further data, and asks a full follower for its help in
 	// committing the rest of the log.
 	Needed bool `protobuf:"varint,31,opt,name=needed,proto3" json:"needed,omitempty"`
-	// The longest mean wait for a sync in the recent periods of the sender's store, rounded up to
-	// milliseconds, in a message that has a raftpb.Message. It is 0 if unknown, and from older builds.
+	// The recent mean delay of the sender's disk, rounded up to milliseconds, in a message that has a
+	// raftpb.Message; see package diskhealth. It is 0 if unknown.
 	SyncMillis uint32 `protobuf:"varint,32,opt,name=sync_millis,json=syncMillis,proto3" json:"sync_millis,omitempty"`
 	// PD acknowledges the heartbeats of the sender's store, in the same messages. Older builds never set it.
-	ReachesPd     bool `protobuf:"varint,33,opt,name=reaches_pd,json=reachesPd,proto3" json:"reaches_pd,omitempty"`
+	ReachesPd bool `protobuf:"varint,33,opt,name=reaches_pd,json=reachesPd,proto3" json:"reaches_pd,omitempty"`
+	// The state of the sender's disk, in the same messages. Older builds never set it.
+	DiskHealth    DiskHealth `protobuf:"varint,34,opt,name=disk_health,json=diskHealth,proto3,enum=ordeal.ordealpb.DiskHealth" json:"disk_health,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -479,6 +533,13 @@ func (x *RaftMessage) GetReachesPd() bool {
 		return x.ReachesPd
 	}
 	return false
+}
+
+func (x *RaftMessage) GetDiskHealth() DiskHealth {
+	if x != nil {
+		return x.DiskHealth
+	}
+	return DiskHealth_DISK_SOUND
 }
 
 // ExtraMessage is a message between the peers of a region outside the Raft protocol.
@@ -1467,8 +1528,12 @@ type StoreAlive struct {
 	Tick uint64 `protobuf:"varint,4,opt,name=tick,proto3" json:"tick,omitempty"`
 	// The receiver's latest nonce and tick known to the sender. They prove that the sender was alive
 	// after the receiver sent them, however late this message arrives.
-	EchoNonce     uint64 `protobuf:"varint,5,opt,name=echo_nonce,json=echoNonce,proto3" json:"echo_nonce,omitempty"`
-	Echo          uint64 `protobuf:"varint,6,opt,name=echo,proto3" json:"echo,omitempty"`
+	EchoNonce uint64 `protobuf:"varint,5,opt,name=echo_nonce,json=echoNonce,proto3" json:"echo_nonce,omitempty"`
+	Echo      uint64 `protobuf:"varint,6,opt,name=echo,proto3" json:"echo,omitempty"`
+	// As in RaftMessage. Older builds set none of them.
+	SyncMillis    uint32     `protobuf:"varint,7,opt,name=sync_millis,json=syncMillis,proto3" json:"sync_millis,omitempty"`
+	ReachesPd     bool       `protobuf:"varint,8,opt,name=reaches_pd,json=reachesPd,proto3" json:"reaches_pd,omitempty"`
+	DiskHealth    DiskHealth `protobuf:"varint,9,opt,name=disk_health,json=diskHealth,proto3,enum=ordeal.ordealpb.DiskHealth" json:"disk_health,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1543,6 +1608,27 @@ func (x *StoreAlive) GetEcho() uint64 {
 		return x.Echo
 	}
 	return 0
+}
+
+func (x *StoreAlive) GetSyncMillis() uint32 {
+	if x != nil {
+		return x.SyncMillis
+	}
+	return 0
+}
+
+func (x *StoreAlive) GetReachesPd() bool {
+	if x != nil {
+		return x.ReachesPd
+	}
+	return false
+}
+
+func (x *StoreAlive) GetDiskHealth() DiskHealth {
+	if x != nil {
+		return x.DiskHealth
+	}
+	return DiskHealth_DISK_SOUND
 }
 
 // Request is one call to a store. The inner request's context specifies the region, epoch and peer.
@@ -3759,7 +3845,10 @@ type PDPacket struct {
 	// list on its disk.
 	MembersVersion uint64 `protobuf:"varint,6,opt,name=members_version,json=membersVersion,proto3" json:"members_version,omitempty"`
 	// A committed member list that is newer than the receiver's.
-	Members       *PDMembers `protobuf:"bytes,7,opt,name=members,proto3" json:"members,omitempty"`
+	Members *PDMembers `protobuf:"bytes,7,opt,name=members,proto3" json:"members,omitempty"`
+	// As in RaftMessage. Older builds set neither.
+	SyncMillis    uint32     `protobuf:"varint,8,opt,name=sync_millis,json=syncMillis,proto3" json:"sync_millis,omitempty"`
+	DiskHealth    DiskHealth `protobuf:"varint,9,opt,name=disk_health,json=diskHealth,proto3,enum=ordeal.ordealpb.DiskHealth" json:"disk_health,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3834,6 +3923,20 @@ func (x *PDPacket) GetMembers() *PDMembers {
 		return x.Members
 	}
 	return nil
+}
+
+func (x *PDPacket) GetSyncMillis() uint32 {
+	if x != nil {
+		return x.SyncMillis
+	}
+	return 0
+}
+
+func (x *PDPacket) GetDiskHealth() DiskHealth {
+	if x != nil {
+		return x.DiskHealth
+	}
+	return DiskHealth_DISK_SOUND
 }
 
 // PDMember describes a PD member.
@@ -8415,7 +8518,7 @@ var File_ordeal_ordealpb_ordealpb_proto protoreflect.FileDescriptor
 
 const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\n" +
-	"\x1eordeal/ordealpb/ordealpb.proto\x12\x0fordeal.ordealpb\x1a\x1cordeal/errorpb/errorpb.proto\x1a\x1cordeal/kvrpcpb/kvrpcpb.proto\x1a\x1aordeal/metapb/metapb.proto\x1a\x16ordeal/pdpb/pdpb.proto\x1a\x1aordeal/tikvpb/tikvpb.proto\"\xb5\x04\n" +
+	"\x1eordeal/ordealpb/ordealpb.proto\x12\x0fordeal.ordealpb\x1a\x1cordeal/errorpb/errorpb.proto\x1a\x1cordeal/kvrpcpb/kvrpcpb.proto\x1a\x1aordeal/metapb/metapb.proto\x1a\x16ordeal/pdpb/pdpb.proto\x1a\x1aordeal/tikvpb/tikvpb.proto\"\xf3\x04\n" +
 	"\vRaftMessage\x12\x1b\n" +
 	"\tregion_id\x18\x01 \x01(\x04R\bregionId\x120\n" +
 	"\tfrom_peer\x18\x02 \x01(\v2\x13.ordeal.metapb.PeerR\bfromPeer\x12,\n" +
@@ -8434,7 +8537,9 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\vsync_millis\x18  \x01(\rR\n" +
 	"syncMillis\x12\x1d\n" +
 	"\n" +
-	"reaches_pd\x18! \x01(\bR\treachesPd\"\x81\x02\n" +
+	"reaches_pd\x18! \x01(\bR\treachesPd\x12<\n" +
+	"\vdisk_health\x18\" \x01(\x0e2\x1b.ordeal.ordealpb.DiskHealthR\n" +
+	"diskHealth\"\x81\x02\n" +
 	"\fExtraMessage\x12:\n" +
 	"\thibernate\x18\x01 \x01(\v2\x1a.ordeal.ordealpb.HibernateH\x00R\thibernate\x12+\n" +
 	"\x04wake\x18\x02 \x01(\v2\x15.ordeal.ordealpb.WakeH\x00R\x04wake\x12@\n" +
@@ -8521,7 +8626,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x0fcluster_version\x18\x0f \x01(\rR\x0eclusterVersion\x12\x1e\n" +
 	"\n" +
 	"generation\x18\t \x01(\x04R\n" +
-	"generation\"\x9c\x01\n" +
+	"generation\"\x9a\x02\n" +
 	"\n" +
 	"StoreAlive\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\x04R\astoreId\x12\x14\n" +
@@ -8530,7 +8635,13 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x04tick\x18\x04 \x01(\x04R\x04tick\x12\x1d\n" +
 	"\n" +
 	"echo_nonce\x18\x05 \x01(\x04R\techoNonce\x12\x12\n" +
-	"\x04echo\x18\x06 \x01(\x04R\x04echo\"\xe6\x04\n" +
+	"\x04echo\x18\x06 \x01(\x04R\x04echo\x12\x1f\n" +
+	"\vsync_millis\x18\a \x01(\rR\n" +
+	"syncMillis\x12\x1d\n" +
+	"\n" +
+	"reaches_pd\x18\b \x01(\bR\treachesPd\x12<\n" +
+	"\vdisk_health\x18\t \x01(\x0e2\x1b.ordeal.ordealpb.DiskHealthR\n" +
+	"diskHealth\"\xe6\x04\n" +
 	"\aRequest\x121\n" +
 	"\x03get\x18\x01 \x01(\v2\x1d.ordeal.kvrpcpb.RawGetRequestH\x00R\x03get\x121\n" +
 	"\x03put\x18\x02 \x01(\v2\x1d.ordeal.kvrpcpb.RawPutRequestH\x00R\x03put\x12:\n" +
@@ -8686,7 +8797,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\amembers\x18\x04 \x03(\v2\x1e.ordeal.ordealpb.VersionReportR\amembers\"Z\n" +
 	"\rVersionReport\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x129\n" +
-	"\bversions\x18\x02 \x01(\v2\x1d.ordeal.ordealpb.NodeVersionsR\bversions\"\xd6\x01\n" +
+	"\bversions\x18\x02 \x01(\v2\x1d.ordeal.ordealpb.NodeVersionsR\bversions\"\xb5\x02\n" +
 	"\bPDPacket\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\x04R\tclusterId\x12\x12\n" +
@@ -8694,7 +8805,11 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\bquestion\x18\x04 \x01(\x04R\bquestion\x12\x16\n" +
 	"\x06answer\x18\x05 \x01(\x04R\x06answer\x12'\n" +
 	"\x0fmembers_version\x18\x06 \x01(\x04R\x0emembersVersion\x124\n" +
-	"\amembers\x18\a \x01(\v2\x1a.ordeal.ordealpb.PDMembersR\amembersJ\x04\b\x03\x10\x04\"d\n" +
+	"\amembers\x18\a \x01(\v2\x1a.ordeal.ordealpb.PDMembersR\amembers\x12\x1f\n" +
+	"\vsync_millis\x18\b \x01(\rR\n" +
+	"syncMillis\x12<\n" +
+	"\vdisk_health\x18\t \x01(\x0e2\x1b.ordeal.ordealpb.DiskHealthR\n" +
+	"diskHealthJ\x04\b\x03\x10\x04\"d\n" +
 	"\bPDMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05peers\x18\x02 \x01(\tR\x05peers\x12\x18\n" +
@@ -9038,7 +9153,13 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"checkpoint\x12'\n" +
 	"\x0ftimestamp_bound\x18\x02 \x01(\x04R\x0etimestampBound\x12\x18\n" +
 	"\aattempt\x18\x03 \x01(\x04R\aattempt\x121\n" +
-	"\x04plan\x18\x04 \x01(\v2\x1d.ordeal.ordealpb.RecoveryPlanR\x04plan*)\n" +
+	"\x04plan\x18\x04 \x01(\v2\x1d.ordeal.ordealpb.RecoveryPlanR\x04plan*=\n" +
+	"\n" +
+	"DiskHealth\x12\x0e\n" +
+	"\n" +
+	"DISK_SOUND\x10\x00\x12\x10\n" +
+	"\fDISK_SUSPECT\x10\x01\x12\r\n" +
+	"\tDISK_SLOW\x10\x02*)\n" +
 	"\tDiskState\x12\t\n" +
 	"\x05AMPLE\x10\x00\x12\a\n" +
 	"\x03LOW\x10\x01\x12\b\n" +
@@ -9062,382 +9183,386 @@ func file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP() []byte {
 	return file_ordeal_ordealpb_ordealpb_proto_rawDescData
 }
 
-var file_ordeal_ordealpb_ordealpb_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_ordeal_ordealpb_ordealpb_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
 var file_ordeal_ordealpb_ordealpb_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
 var file_ordeal_ordealpb_ordealpb_proto_goTypes = []any{
-	(DiskState)(0),                                // 0: ordeal.ordealpb.DiskState
-	(PeerState)(0),                                // 1: ordeal.ordealpb.PeerState
-	(MergeAnswer_Outcome)(0),                      // 2: ordeal.ordealpb.MergeAnswer.Outcome
-	(PeerProgress_Phase)(0),                       // 3: ordeal.ordealpb.PeerProgress.Phase
-	(Op_Kind)(0),                                  // 4: ordeal.ordealpb.Op.Kind
-	(*RaftMessage)(nil),                           // 5: ordeal.ordealpb.RaftMessage
-	(*ExtraMessage)(nil),                          // 6: ordeal.ordealpb.ExtraMessage
-	(*Hibernate)(nil),                             // 7: ordeal.ordealpb.Hibernate
-	(*Wake)(nil),                                  // 8: ordeal.ordealpb.Wake
-	(*Quarantined)(nil),                           // 9: ordeal.ordealpb.Quarantined
-	(*HashReport)(nil),                            // 10: ordeal.ordealpb.HashReport
-	(*SnapshotChunk)(nil),                         // 11: ordeal.ordealpb.SnapshotChunk
-	(*SnapshotAck)(nil),                           // 12: ordeal.ordealpb.SnapshotAck
-	(*SnapshotGap)(nil),                           // 13: ordeal.ordealpb.SnapshotGap
-	(*MergeQuery)(nil),                            // 14: ordeal.ordealpb.MergeQuery
-	(*MergeAnswer)(nil),                           // 15: ordeal.ordealpb.MergeAnswer
-	(*StorePacket)(nil),                           // 16: ordeal.ordealpb.StorePacket
-	(*StoreAlive)(nil),                            // 17: ordeal.ordealpb.StoreAlive
-	(*Request)(nil),                               // 18: ordeal.ordealpb.Request
-	(*Response)(nil),                              // 19: ordeal.ordealpb.Response
-	(*ServedAt)(nil),                              // 20: ordeal.ordealpb.ServedAt
-	(*AdminRequest)(nil),                          // 21: ordeal.ordealpb.AdminRequest
-	(*SplitRequest)(nil),                          // 22: ordeal.ordealpb.SplitRequest
-	(*ChangePeerV2Request)(nil),                   // 23: ordeal.ordealpb.ChangePeerV2Request
-	(*MergeRequest)(nil),                          // 24: ordeal.ordealpb.MergeRequest
-	(*ConsistencyCheckRequest)(nil),               // 25: ordeal.ordealpb.ConsistencyCheckRequest
-	(*CollectGarbageRequest)(nil),                 // 26: ordeal.ordealpb.CollectGarbageRequest
-	(*ChangePeerRequest)(nil),                     // 27: ordeal.ordealpb.ChangePeerRequest
-	(*TransferLeaderRequest)(nil),                 // 28: ordeal.ordealpb.TransferLeaderRequest
-	(*StatusRequest)(nil),                         // 29: ordeal.ordealpb.StatusRequest
-	(*AdminResponse)(nil),                         // 30: ordeal.ordealpb.AdminResponse
-	(*RegionStatus)(nil),                          // 31: ordeal.ordealpb.RegionStatus
-	(*PDRequest)(nil),                             // 32: ordeal.ordealpb.PDRequest
-	(*PeerProgress)(nil),                          // 33: ordeal.ordealpb.PeerProgress
-	(*NodeVersions)(nil),                          // 34: ordeal.ordealpb.NodeVersions
-	(*ClusterVersion)(nil),                        // 35: ordeal.ordealpb.ClusterVersion
-	(*VersionsRequest)(nil),                       // 36: ordeal.ordealpb.VersionsRequest
-	(*VersionsResponse)(nil),                      // 37: ordeal.ordealpb.VersionsResponse
-	(*VersionReport)(nil),                         // 38: ordeal.ordealpb.VersionReport
-	(*PDPacket)(nil),                              // 39: ordeal.ordealpb.PDPacket
-	(*PDMember)(nil),                              // 40: ordeal.ordealpb.PDMember
-	(*PDMembers)(nil),                             // 41: ordeal.ordealpb.PDMembers
-	(*ChangePDMemberRequest)(nil),                 // 42: ordeal.ordealpb.ChangePDMemberRequest
-	(*ChangePDMemberResponse)(nil),                // 43: ordeal.ordealpb.ChangePDMemberResponse
-	(*TransferPDLeaderRequest)(nil),               // 44: ordeal.ordealpb.TransferPDLeaderRequest
-	(*TransferPDLeaderResponse)(nil),              // 45: ordeal.ordealpb.TransferPDLeaderResponse
-	(*RemoveStoreRequest)(nil),                    // 46: ordeal.ordealpb.RemoveStoreRequest
-	(*RemoveStoreResponse)(nil),                   // 47: ordeal.ordealpb.RemoveStoreResponse
-	(*PDResponse)(nil),                            // 48: ordeal.ordealpb.PDResponse
-	(*NotPDLeader)(nil),                           // 49: ordeal.ordealpb.NotPDLeader
-	(*PDWrites)(nil),                              // 50: ordeal.ordealpb.PDWrites
-	(*PDWrite)(nil),                               // 51: ordeal.ordealpb.PDWrite
-	(*PDIdentity)(nil),                            // 52: ordeal.ordealpb.PDIdentity
-	(*SafePointsRequest)(nil),                     // 53: ordeal.ordealpb.SafePointsRequest
-	(*WaitForRequest)(nil),                        // 54: ordeal.ordealpb.WaitForRequest
-	(*WaitForResponse)(nil),                       // 55: ordeal.ordealpb.WaitForResponse
-	(*PolicyRequest)(nil),                         // 56: ordeal.ordealpb.PolicyRequest
-	(*PolicyResponse)(nil),                        // 57: ordeal.ordealpb.PolicyResponse
-	(*SchedulerPause)(nil),                        // 58: ordeal.ordealpb.SchedulerPause
-	(*PlacementPolicy)(nil),                       // 59: ordeal.ordealpb.PlacementPolicy
-	(*PlacementRules)(nil),                        // 60: ordeal.ordealpb.PlacementRules
-	(*OperatorRequest)(nil),                       // 61: ordeal.ordealpb.OperatorRequest
-	(*OperatorResponse)(nil),                      // 62: ordeal.ordealpb.OperatorResponse
-	(*PeerMove)(nil),                              // 63: ordeal.ordealpb.PeerMove
-	(*Command)(nil),                               // 64: ordeal.ordealpb.Command
-	(*Op)(nil),                                    // 65: ordeal.ordealpb.Op
-	(*AdminCommand)(nil),                          // 66: ordeal.ordealpb.AdminCommand
-	(*CollectGarbageCommand)(nil),                 // 67: ordeal.ordealpb.CollectGarbageCommand
-	(*SplitCommand)(nil),                          // 68: ordeal.ordealpb.SplitCommand
-	(*NewRegion)(nil),                             // 69: ordeal.ordealpb.NewRegion
-	(*PrepareMergeCommand)(nil),                   // 70: ordeal.ordealpb.PrepareMergeCommand
-	(*CommitMergeCommand)(nil),                    // 71: ordeal.ordealpb.CommitMergeCommand
-	(*RollbackMergeCommand)(nil),                  // 72: ordeal.ordealpb.RollbackMergeCommand
-	(*RefuseMergeCommand)(nil),                    // 73: ordeal.ordealpb.RefuseMergeCommand
-	(*ComputeHashCommand)(nil),                    // 74: ordeal.ordealpb.ComputeHashCommand
-	(*VerifyHashCommand)(nil),                     // 75: ordeal.ordealpb.VerifyHashCommand
-	(*CompactLogCommand)(nil),                     // 76: ordeal.ordealpb.CompactLogCommand
-	(*TxnKey)(nil),                                // 77: ordeal.ordealpb.TxnKey
-	(*StoreIdent)(nil),                            // 78: ordeal.ordealpb.StoreIdent
-	(*MergeState)(nil),                            // 79: ordeal.ordealpb.MergeState
-	(*Merged)(nil),                                // 80: ordeal.ordealpb.Merged
-	(*MergedRegion)(nil),                          // 81: ordeal.ordealpb.MergedRegion
-	(*RegionLocalState)(nil),                      // 82: ordeal.ordealpb.RegionLocalState
-	(*ApplyState)(nil),                            // 83: ordeal.ordealpb.ApplyState
-	(*KeyValue)(nil),                              // 84: ordeal.ordealpb.KeyValue
-	(*SnapshotData)(nil),                          // 85: ordeal.ordealpb.SnapshotData
-	(*RecoveryRequest)(nil),                       // 86: ordeal.ordealpb.RecoveryRequest
-	(*StoreIDs)(nil),                              // 87: ordeal.ordealpb.StoreIDs
-	(*RecoveryCommit)(nil),                        // 88: ordeal.ordealpb.RecoveryCommit
-	(*RecoveryResponse)(nil),                      // 89: ordeal.ordealpb.RecoveryResponse
-	(*RecoveryRecord)(nil),                        // 90: ordeal.ordealpb.RecoveryRecord
-	(*ReportReplicasRequest)(nil),                 // 91: ordeal.ordealpb.ReportReplicasRequest
-	(*ReplicaReports)(nil),                        // 92: ordeal.ordealpb.ReplicaReports
-	(*ReplicaReport)(nil),                         // 93: ordeal.ordealpb.ReplicaReport
-	(*LogPosition)(nil),                           // 94: ordeal.ordealpb.LogPosition
-	(*RecoveryPlan)(nil),                          // 95: ordeal.ordealpb.RecoveryPlan
-	(*RecoveredRegion)(nil),                       // 96: ordeal.ordealpb.RecoveredRegion
-	(*PDCheckpoint)(nil),                          // 97: ordeal.ordealpb.PDCheckpoint
-	(*StoreRecoveryState)(nil),                    // 98: ordeal.ordealpb.StoreRecoveryState
-	(*metapb.Peer)(nil),                           // 99: ordeal.metapb.Peer
-	(*metapb.RegionEpoch)(nil),                    // 100: ordeal.metapb.RegionEpoch
-	(*metapb.Region)(nil),                         // 101: ordeal.metapb.Region
-	(*kvrpcpb.RawGetRequest)(nil),                 // 102: ordeal.kvrpcpb.RawGetRequest
-	(*kvrpcpb.RawPutRequest)(nil),                 // 103: ordeal.kvrpcpb.RawPutRequest
-	(*kvrpcpb.RawDeleteRequest)(nil),              // 104: ordeal.kvrpcpb.RawDeleteRequest
-	(*kvrpcpb.RawCASRequest)(nil),                 // 105: ordeal.kvrpcpb.RawCASRequest
-	(*kvrpcpb.RawScanRequest)(nil),                // 106: ordeal.kvrpcpb.RawScanRequest
-	(*kvrpcpb.RawBatchGetRequest)(nil),            // 107: ordeal.kvrpcpb.RawBatchGetRequest
-	(*kvrpcpb.RawBatchPutRequest)(nil),            // 108: ordeal.kvrpcpb.RawBatchPutRequest
-	(*kvrpcpb.RawDeleteRangeRequest)(nil),         // 109: ordeal.kvrpcpb.RawDeleteRangeRequest
-	(*tikvpb.BatchCommandsRequest_Request)(nil),   // 110: ordeal.tikvpb.BatchCommandsRequest.Request
-	(*kvrpcpb.RawGetResponse)(nil),                // 111: ordeal.kvrpcpb.RawGetResponse
-	(*kvrpcpb.RawPutResponse)(nil),                // 112: ordeal.kvrpcpb.RawPutResponse
-	(*kvrpcpb.RawDeleteResponse)(nil),             // 113: ordeal.kvrpcpb.RawDeleteResponse
-	(*kvrpcpb.RawCASResponse)(nil),                // 114: ordeal.kvrpcpb.RawCASResponse
-	(*kvrpcpb.RawScanResponse)(nil),               // 115: ordeal.kvrpcpb.RawScanResponse
-	(*kvrpcpb.RawBatchGetResponse)(nil),           // 116: ordeal.kvrpcpb.RawBatchGetResponse
-	(*kvrpcpb.RawBatchPutResponse)(nil),           // 117: ordeal.kvrpcpb.RawBatchPutResponse
-	(*kvrpcpb.RawDeleteRangeResponse)(nil),        // 118: ordeal.kvrpcpb.RawDeleteRangeResponse
-	(*tikvpb.BatchCommandsResponse_Response)(nil), // 119: ordeal.tikvpb.BatchCommandsResponse.Response
-	(*kvrpcpb.Context)(nil),                       // 120: ordeal.kvrpcpb.Context
-	(pdpb.ConfChangeType)(0),                      // 121: ordeal.pdpb.ConfChangeType
-	(*errorpb.Error)(nil),                         // 122: ordeal.errorpb.Error
-	(*kvrpcpb.LockInfo)(nil),                      // 123: ordeal.kvrpcpb.LockInfo
-	(*pdpb.BootstrapRequest)(nil),                 // 124: ordeal.pdpb.BootstrapRequest
-	(*pdpb.IsBootstrappedRequest)(nil),            // 125: ordeal.pdpb.IsBootstrappedRequest
-	(*pdpb.AllocIDRequest)(nil),                   // 126: ordeal.pdpb.AllocIDRequest
-	(*pdpb.PutStoreRequest)(nil),                  // 127: ordeal.pdpb.PutStoreRequest
-	(*pdpb.StoreHeartbeatRequest)(nil),            // 128: ordeal.pdpb.StoreHeartbeatRequest
-	(*pdpb.RegionHeartbeatRequest)(nil),           // 129: ordeal.pdpb.RegionHeartbeatRequest
-	(*pdpb.GetRegionRequest)(nil),                 // 130: ordeal.pdpb.GetRegionRequest
-	(*pdpb.GetRegionByIDRequest)(nil),             // 131: ordeal.pdpb.GetRegionByIDRequest
-	(*pdpb.GetStoreRequest)(nil),                  // 132: ordeal.pdpb.GetStoreRequest
-	(*pdpb.GetAllStoresRequest)(nil),              // 133: ordeal.pdpb.GetAllStoresRequest
-	(*pdpb.AskBatchSplitRequest)(nil),             // 134: ordeal.pdpb.AskBatchSplitRequest
-	(*pdpb.ScanRegionsRequest)(nil),               // 135: ordeal.pdpb.ScanRegionsRequest
-	(*pdpb.TsoRequest)(nil),                       // 136: ordeal.pdpb.TsoRequest
-	(*pdpb.GetMembersRequest)(nil),                // 137: ordeal.pdpb.GetMembersRequest
-	(*pdpb.RequestHeader)(nil),                    // 138: ordeal.pdpb.RequestHeader
-	(*pdpb.ResponseHeader)(nil),                   // 139: ordeal.pdpb.ResponseHeader
-	(*pdpb.BootstrapResponse)(nil),                // 140: ordeal.pdpb.BootstrapResponse
-	(*pdpb.IsBootstrappedResponse)(nil),           // 141: ordeal.pdpb.IsBootstrappedResponse
-	(*pdpb.AllocIDResponse)(nil),                  // 142: ordeal.pdpb.AllocIDResponse
-	(*pdpb.PutStoreResponse)(nil),                 // 143: ordeal.pdpb.PutStoreResponse
-	(*pdpb.StoreHeartbeatResponse)(nil),           // 144: ordeal.pdpb.StoreHeartbeatResponse
-	(*pdpb.RegionHeartbeatResponse)(nil),          // 145: ordeal.pdpb.RegionHeartbeatResponse
-	(*pdpb.GetRegionResponse)(nil),                // 146: ordeal.pdpb.GetRegionResponse
-	(*pdpb.GetStoreResponse)(nil),                 // 147: ordeal.pdpb.GetStoreResponse
-	(*pdpb.GetAllStoresResponse)(nil),             // 148: ordeal.pdpb.GetAllStoresResponse
-	(*pdpb.AskBatchSplitResponse)(nil),            // 149: ordeal.pdpb.AskBatchSplitResponse
-	(*pdpb.ScanRegionsResponse)(nil),              // 150: ordeal.pdpb.ScanRegionsResponse
-	(*pdpb.TsoResponse)(nil),                      // 151: ordeal.pdpb.TsoResponse
-	(*pdpb.GetMembersResponse)(nil),               // 152: ordeal.pdpb.GetMembersResponse
-	(*pdpb.GetGCStateResponse)(nil),               // 153: ordeal.pdpb.GetGCStateResponse
-	(*pdpb.GCState)(nil),                          // 154: ordeal.pdpb.GCState
-	(*pdpb.GCBarrierInfo)(nil),                    // 155: ordeal.pdpb.GCBarrierInfo
-	(*kvrpcpb.WaitForEntry)(nil),                  // 156: ordeal.kvrpcpb.WaitForEntry
-	(pdpb.OperatorStatus)(0),                      // 157: ordeal.pdpb.OperatorStatus
+	(DiskHealth)(0),                               // 0: ordeal.ordealpb.DiskHealth
+	(DiskState)(0),                                // 1: ordeal.ordealpb.DiskState
+	(PeerState)(0),                                // 2: ordeal.ordealpb.PeerState
+	(MergeAnswer_Outcome)(0),                      // 3: ordeal.ordealpb.MergeAnswer.Outcome
+	(PeerProgress_Phase)(0),                       // 4: ordeal.ordealpb.PeerProgress.Phase
+	(Op_Kind)(0),                                  // 5: ordeal.ordealpb.Op.Kind
+	(*RaftMessage)(nil),                           // 6: ordeal.ordealpb.RaftMessage
+	(*ExtraMessage)(nil),                          // 7: ordeal.ordealpb.ExtraMessage
+	(*Hibernate)(nil),                             // 8: ordeal.ordealpb.Hibernate
+	(*Wake)(nil),                                  // 9: ordeal.ordealpb.Wake
+	(*Quarantined)(nil),                           // 10: ordeal.ordealpb.Quarantined
+	(*HashReport)(nil),                            // 11: ordeal.ordealpb.HashReport
+	(*SnapshotChunk)(nil),                         // 12: ordeal.ordealpb.SnapshotChunk
+	(*SnapshotAck)(nil),                           // 13: ordeal.ordealpb.SnapshotAck
+	(*SnapshotGap)(nil),                           // 14: ordeal.ordealpb.SnapshotGap
+	(*MergeQuery)(nil),                            // 15: ordeal.ordealpb.MergeQuery
+	(*MergeAnswer)(nil),                           // 16: ordeal.ordealpb.MergeAnswer
+	(*StorePacket)(nil),                           // 17: ordeal.ordealpb.StorePacket
+	(*StoreAlive)(nil),                            // 18: ordeal.ordealpb.StoreAlive
+	(*Request)(nil),                               // 19: ordeal.ordealpb.Request
+	(*Response)(nil),                              // 20: ordeal.ordealpb.Response
+	(*ServedAt)(nil),                              // 21: ordeal.ordealpb.ServedAt
+	(*AdminRequest)(nil),                          // 22: ordeal.ordealpb.AdminRequest
+	(*SplitRequest)(nil),                          // 23: ordeal.ordealpb.SplitRequest
+	(*ChangePeerV2Request)(nil),                   // 24: ordeal.ordealpb.ChangePeerV2Request
+	(*MergeRequest)(nil),                          // 25: ordeal.ordealpb.MergeRequest
+	(*ConsistencyCheckRequest)(nil),               // 26: ordeal.ordealpb.ConsistencyCheckRequest
+	(*CollectGarbageRequest)(nil),                 // 27: ordeal.ordealpb.CollectGarbageRequest
+	(*ChangePeerRequest)(nil),                     // 28: ordeal.ordealpb.ChangePeerRequest
+	(*TransferLeaderRequest)(nil),                 // 29: ordeal.ordealpb.TransferLeaderRequest
+	(*StatusRequest)(nil),                         // 30: ordeal.ordealpb.StatusRequest
+	(*AdminResponse)(nil),                         // 31: ordeal.ordealpb.AdminResponse
+	(*RegionStatus)(nil),                          // 32: ordeal.ordealpb.RegionStatus
+	(*PDRequest)(nil),                             // 33: ordeal.ordealpb.PDRequest
+	(*PeerProgress)(nil),                          // 34: ordeal.ordealpb.PeerProgress
+	(*NodeVersions)(nil),                          // 35: ordeal.ordealpb.NodeVersions
+	(*ClusterVersion)(nil),                        // 36: ordeal.ordealpb.ClusterVersion
+	(*VersionsRequest)(nil),                       // 37: ordeal.ordealpb.VersionsRequest
+	(*VersionsResponse)(nil),                      // 38: ordeal.ordealpb.VersionsResponse
+	(*VersionReport)(nil),                         // 39: ordeal.ordealpb.VersionReport
+	(*PDPacket)(nil),                              // 40: ordeal.ordealpb.PDPacket
+	(*PDMember)(nil),                              // 41: ordeal.ordealpb.PDMember
+	(*PDMembers)(nil),                             // 42: ordeal.ordealpb.PDMembers
+	(*ChangePDMemberRequest)(nil),                 // 43: ordeal.ordealpb.ChangePDMemberRequest
+	(*ChangePDMemberResponse)(nil),                // 44: ordeal.ordealpb.ChangePDMemberResponse
+	(*TransferPDLeaderRequest)(nil),               // 45: ordeal.ordealpb.TransferPDLeaderRequest
+	(*TransferPDLeaderResponse)(nil),              // 46: ordeal.ordealpb.TransferPDLeaderResponse
+	(*RemoveStoreRequest)(nil),                    // 47: ordeal.ordealpb.RemoveStoreRequest
+	(*RemoveStoreResponse)(nil),                   // 48: ordeal.ordealpb.RemoveStoreResponse
+	(*PDResponse)(nil),                            // 49: ordeal.ordealpb.PDResponse
+	(*NotPDLeader)(nil),                           // 50: ordeal.ordealpb.NotPDLeader
+	(*PDWrites)(nil),                              // 51: ordeal.ordealpb.PDWrites
+	(*PDWrite)(nil),                               // 52: ordeal.ordealpb.PDWrite
+	(*PDIdentity)(nil),                            // 53: ordeal.ordealpb.PDIdentity
+	(*SafePointsRequest)(nil),                     // 54: ordeal.ordealpb.SafePointsRequest
+	(*WaitForRequest)(nil),                        // 55: ordeal.ordealpb.WaitForRequest
+	(*WaitForResponse)(nil),                       // 56: ordeal.ordealpb.WaitForResponse
+	(*PolicyRequest)(nil),                         // 57: ordeal.ordealpb.PolicyRequest
+	(*PolicyResponse)(nil),                        // 58: ordeal.ordealpb.PolicyResponse
+	(*SchedulerPause)(nil),                        // 59: ordeal.ordealpb.SchedulerPause
+	(*PlacementPolicy)(nil),                       // 60: ordeal.ordealpb.PlacementPolicy
+	(*PlacementRules)(nil),                        // 61: ordeal.ordealpb.PlacementRules
+	(*OperatorRequest)(nil),                       // 62: ordeal.ordealpb.OperatorRequest
+	(*OperatorResponse)(nil),                      // 63: ordeal.ordealpb.OperatorResponse
+	(*PeerMove)(nil),                              // 64: ordeal.ordealpb.PeerMove
+	(*Command)(nil),                               // 65: ordeal.ordealpb.Command
+	(*Op)(nil),                                    // 66: ordeal.ordealpb.Op
+	(*AdminCommand)(nil),                          // 67: ordeal.ordealpb.AdminCommand
+	(*CollectGarbageCommand)(nil),                 // 68: ordeal.ordealpb.CollectGarbageCommand
+	(*SplitCommand)(nil),                          // 69: ordeal.ordealpb.SplitCommand
+	(*NewRegion)(nil),                             // 70: ordeal.ordealpb.NewRegion
+	(*PrepareMergeCommand)(nil),                   // 71: ordeal.ordealpb.PrepareMergeCommand
+	(*CommitMergeCommand)(nil),                    // 72: ordeal.ordealpb.CommitMergeCommand
+	(*RollbackMergeCommand)(nil),                  // 73: ordeal.ordealpb.RollbackMergeCommand
+	(*RefuseMergeCommand)(nil),                    // 74: ordeal.ordealpb.RefuseMergeCommand
+	(*ComputeHashCommand)(nil),                    // 75: ordeal.ordealpb.ComputeHashCommand
+	(*VerifyHashCommand)(nil),                     // 76: ordeal.ordealpb.VerifyHashCommand
+	(*CompactLogCommand)(nil),                     // 77: ordeal.ordealpb.CompactLogCommand
+	(*TxnKey)(nil),                                // 78: ordeal.ordealpb.TxnKey
+	(*StoreIdent)(nil),                            // 79: ordeal.ordealpb.StoreIdent
+	(*MergeState)(nil),                            // 80: ordeal.ordealpb.MergeState
+	(*Merged)(nil),                                // 81: ordeal.ordealpb.Merged
+	(*MergedRegion)(nil),                          // 82: ordeal.ordealpb.MergedRegion
+	(*RegionLocalState)(nil),                      // 83: ordeal.ordealpb.RegionLocalState
+	(*ApplyState)(nil),                            // 84: ordeal.ordealpb.ApplyState
+	(*KeyValue)(nil),                              // 85: ordeal.ordealpb.KeyValue
+	(*SnapshotData)(nil),                          // 86: ordeal.ordealpb.SnapshotData
+	(*RecoveryRequest)(nil),                       // 87: ordeal.ordealpb.RecoveryRequest
+	(*StoreIDs)(nil),                              // 88: ordeal.ordealpb.StoreIDs
+	(*RecoveryCommit)(nil),                        // 89: ordeal.ordealpb.RecoveryCommit
+	(*RecoveryResponse)(nil),                      // 90: ordeal.ordealpb.RecoveryResponse
+	(*RecoveryRecord)(nil),                        // 91: ordeal.ordealpb.RecoveryRecord
+	(*ReportReplicasRequest)(nil),                 // 92: ordeal.ordealpb.ReportReplicasRequest
+	(*ReplicaReports)(nil),                        // 93: ordeal.ordealpb.ReplicaReports
+	(*ReplicaReport)(nil),                         // 94: ordeal.ordealpb.ReplicaReport
+	(*LogPosition)(nil),                           // 95: ordeal.ordealpb.LogPosition
+	(*RecoveryPlan)(nil),                          // 96: ordeal.ordealpb.RecoveryPlan
+	(*RecoveredRegion)(nil),                       // 97: ordeal.ordealpb.RecoveredRegion
+	(*PDCheckpoint)(nil),                          // 98: ordeal.ordealpb.PDCheckpoint
+	(*StoreRecoveryState)(nil),                    // 99: ordeal.ordealpb.StoreRecoveryState
+	(*metapb.Peer)(nil),                           // 100: ordeal.metapb.Peer
+	(*metapb.RegionEpoch)(nil),                    // 101: ordeal.metapb.RegionEpoch
+	(*metapb.Region)(nil),                         // 102: ordeal.metapb.Region
+	(*kvrpcpb.RawGetRequest)(nil),                 // 103: ordeal.kvrpcpb.RawGetRequest
+	(*kvrpcpb.RawPutRequest)(nil),                 // 104: ordeal.kvrpcpb.RawPutRequest
+	(*kvrpcpb.RawDeleteRequest)(nil),              // 105: ordeal.kvrpcpb.RawDeleteRequest
+	(*kvrpcpb.RawCASRequest)(nil),                 // 106: ordeal.kvrpcpb.RawCASRequest
+	(*kvrpcpb.RawScanRequest)(nil),                // 107: ordeal.kvrpcpb.RawScanRequest
+	(*kvrpcpb.RawBatchGetRequest)(nil),            // 108: ordeal.kvrpcpb.RawBatchGetRequest
+	(*kvrpcpb.RawBatchPutRequest)(nil),            // 109: ordeal.kvrpcpb.RawBatchPutRequest
+	(*kvrpcpb.RawDeleteRangeRequest)(nil),         // 110: ordeal.kvrpcpb.RawDeleteRangeRequest
+	(*tikvpb.BatchCommandsRequest_Request)(nil),   // 111: ordeal.tikvpb.BatchCommandsRequest.Request
+	(*kvrpcpb.RawGetResponse)(nil),                // 112: ordeal.kvrpcpb.RawGetResponse
+	(*kvrpcpb.RawPutResponse)(nil),                // 113: ordeal.kvrpcpb.RawPutResponse
+	(*kvrpcpb.RawDeleteResponse)(nil),             // 114: ordeal.kvrpcpb.RawDeleteResponse
+	(*kvrpcpb.RawCASResponse)(nil),                // 115: ordeal.kvrpcpb.RawCASResponse
+	(*kvrpcpb.RawScanResponse)(nil),               // 116: ordeal.kvrpcpb.RawScanResponse
+	(*kvrpcpb.RawBatchGetResponse)(nil),           // 117: ordeal.kvrpcpb.RawBatchGetResponse
+	(*kvrpcpb.RawBatchPutResponse)(nil),           // 118: ordeal.kvrpcpb.RawBatchPutResponse
+	(*kvrpcpb.RawDeleteRangeResponse)(nil),        // 119: ordeal.kvrpcpb.RawDeleteRangeResponse
+	(*tikvpb.BatchCommandsResponse_Response)(nil), // 120: ordeal.tikvpb.BatchCommandsResponse.Response
+	(*kvrpcpb.Context)(nil),                       // 121: ordeal.kvrpcpb.Context
+	(pdpb.ConfChangeType)(0),                      // 122: ordeal.pdpb.ConfChangeType
+	(*errorpb.Error)(nil),                         // 123: ordeal.errorpb.Error
+	(*kvrpcpb.LockInfo)(nil),                      // 124: ordeal.kvrpcpb.LockInfo
+	(*pdpb.BootstrapRequest)(nil),                 // 125: ordeal.pdpb.BootstrapRequest
+	(*pdpb.IsBootstrappedRequest)(nil),            // 126: ordeal.pdpb.IsBootstrappedRequest
+	(*pdpb.AllocIDRequest)(nil),                   // 127: ordeal.pdpb.AllocIDRequest
+	(*pdpb.PutStoreRequest)(nil),                  // 128: ordeal.pdpb.PutStoreRequest
+	(*pdpb.StoreHeartbeatRequest)(nil),            // 129: ordeal.pdpb.StoreHeartbeatRequest
+	(*pdpb.RegionHeartbeatRequest)(nil),           // 130: ordeal.pdpb.RegionHeartbeatRequest
+	(*pdpb.GetRegionRequest)(nil),                 // 131: ordeal.pdpb.GetRegionRequest
+	(*pdpb.GetRegionByIDRequest)(nil),             // 132: ordeal.pdpb.GetRegionByIDRequest
+	(*pdpb.GetStoreRequest)(nil),                  // 133: ordeal.pdpb.GetStoreRequest
+	(*pdpb.GetAllStoresRequest)(nil),              // 134: ordeal.pdpb.GetAllStoresRequest
+	(*pdpb.AskBatchSplitRequest)(nil),             // 135: ordeal.pdpb.AskBatchSplitRequest
+	(*pdpb.ScanRegionsRequest)(nil),               // 136: ordeal.pdpb.ScanRegionsRequest
+	(*pdpb.TsoRequest)(nil),                       // 137: ordeal.pdpb.TsoRequest
+	(*pdpb.GetMembersRequest)(nil),                // 138: ordeal.pdpb.GetMembersRequest
+	(*pdpb.RequestHeader)(nil),                    // 139: ordeal.pdpb.RequestHeader
+	(*pdpb.ResponseHeader)(nil),                   // 140: ordeal.pdpb.ResponseHeader
+	(*pdpb.BootstrapResponse)(nil),                // 141: ordeal.pdpb.BootstrapResponse
+	(*pdpb.IsBootstrappedResponse)(nil),           // 142: ordeal.pdpb.IsBootstrappedResponse
+	(*pdpb.AllocIDResponse)(nil),                  // 143: ordeal.pdpb.AllocIDResponse
+	(*pdpb.PutStoreResponse)(nil),                 // 144: ordeal.pdpb.PutStoreResponse
+	(*pdpb.StoreHeartbeatResponse)(nil),           // 145: ordeal.pdpb.StoreHeartbeatResponse
+	(*pdpb.RegionHeartbeatResponse)(nil),          // 146: ordeal.pdpb.RegionHeartbeatResponse
+	(*pdpb.GetRegionResponse)(nil),                // 147: ordeal.pdpb.GetRegionResponse
+	(*pdpb.GetStoreResponse)(nil),                 // 148: ordeal.pdpb.GetStoreResponse
+	(*pdpb.GetAllStoresResponse)(nil),             // 149: ordeal.pdpb.GetAllStoresResponse
+	(*pdpb.AskBatchSplitResponse)(nil),            // 150: ordeal.pdpb.AskBatchSplitResponse
+	(*pdpb.ScanRegionsResponse)(nil),              // 151: ordeal.pdpb.ScanRegionsResponse
+	(*pdpb.TsoResponse)(nil),                      // 152: ordeal.pdpb.TsoResponse
+	(*pdpb.GetMembersResponse)(nil),               // 153: ordeal.pdpb.GetMembersResponse
+	(*pdpb.GetGCStateResponse)(nil),               // 154: ordeal.pdpb.GetGCStateResponse
+	(*pdpb.GCState)(nil),                          // 155: ordeal.pdpb.GCState
+	(*pdpb.GCBarrierInfo)(nil),                    // 156: ordeal.pdpb.GCBarrierInfo
+	(*kvrpcpb.WaitForEntry)(nil),                  // 157: ordeal.kvrpcpb.WaitForEntry
+	(pdpb.OperatorStatus)(0),                      // 158: ordeal.pdpb.OperatorStatus
 }
 var file_ordeal_ordealpb_ordealpb_proto_depIdxs = []int32{
-	99,  // 0: ordeal.ordealpb.RaftMessage.from_peer:type_name -> ordeal.metapb.Peer
-	99,  // 1: ordeal.ordealpb.RaftMessage.to_peer:type_name -> ordeal.metapb.Peer
-	100, // 2: ordeal.ordealpb.RaftMessage.region_epoch:type_name -> ordeal.metapb.RegionEpoch
-	6,   // 3: ordeal.ordealpb.RaftMessage.extra:type_name -> ordeal.ordealpb.ExtraMessage
-	0,   // 4: ordeal.ordealpb.RaftMessage.disk:type_name -> ordeal.ordealpb.DiskState
-	7,   // 5: ordeal.ordealpb.ExtraMessage.hibernate:type_name -> ordeal.ordealpb.Hibernate
-	8,   // 6: ordeal.ordealpb.ExtraMessage.wake:type_name -> ordeal.ordealpb.Wake
-	9,   // 7: ordeal.ordealpb.ExtraMessage.quarantined:type_name -> ordeal.ordealpb.Quarantined
-	10,  // 8: ordeal.ordealpb.ExtraMessage.hash_report:type_name -> ordeal.ordealpb.HashReport
-	99,  // 9: ordeal.ordealpb.SnapshotChunk.from_peer:type_name -> ordeal.metapb.Peer
-	99,  // 10: ordeal.ordealpb.SnapshotChunk.to_peer:type_name -> ordeal.metapb.Peer
-	99,  // 11: ordeal.ordealpb.SnapshotAck.from_peer:type_name -> ordeal.metapb.Peer
-	99,  // 12: ordeal.ordealpb.SnapshotAck.to_peer:type_name -> ordeal.metapb.Peer
-	13,  // 13: ordeal.ordealpb.SnapshotAck.gap:type_name -> ordeal.ordealpb.SnapshotGap
-	99,  // 14: ordeal.ordealpb.MergeQuery.to_peer:type_name -> ordeal.metapb.Peer
-	99,  // 15: ordeal.ordealpb.MergeQuery.from_peer:type_name -> ordeal.metapb.Peer
-	101, // 16: ordeal.ordealpb.MergeQuery.target:type_name -> ordeal.metapb.Region
-	71,  // 17: ordeal.ordealpb.MergeQuery.commit:type_name -> ordeal.ordealpb.CommitMergeCommand
-	99,  // 18: ordeal.ordealpb.MergeAnswer.to_peer:type_name -> ordeal.metapb.Peer
-	2,   // 19: ordeal.ordealpb.MergeAnswer.outcome:type_name -> ordeal.ordealpb.MergeAnswer.Outcome
-	101, // 20: ordeal.ordealpb.MergeAnswer.region:type_name -> ordeal.metapb.Region
-	81,  // 21: ordeal.ordealpb.MergeAnswer.end:type_name -> ordeal.ordealpb.MergedRegion
-	5,   // 22: ordeal.ordealpb.StorePacket.raft:type_name -> ordeal.ordealpb.RaftMessage
-	48,  // 23: ordeal.ordealpb.StorePacket.pd:type_name -> ordeal.ordealpb.PDResponse
-	11,  // 24: ordeal.ordealpb.StorePacket.snapshot_chunks:type_name -> ordeal.ordealpb.SnapshotChunk
-	12,  // 25: ordeal.ordealpb.StorePacket.snapshot_acks:type_name -> ordeal.ordealpb.SnapshotAck
-	14,  // 26: ordeal.ordealpb.StorePacket.merge_queries:type_name -> ordeal.ordealpb.MergeQuery
-	15,  // 27: ordeal.ordealpb.StorePacket.merge_answers:type_name -> ordeal.ordealpb.MergeAnswer
-	17,  // 28: ordeal.ordealpb.StorePacket.alive:type_name -> ordeal.ordealpb.StoreAlive
-	102, // 29: ordeal.ordealpb.Request.get:type_name -> ordeal.kvrpcpb.RawGetRequest
-	103, // 30: ordeal.ordealpb.Request.put:type_name -> ordeal.kvrpcpb.RawPutRequest
-	104, // 31: ordeal.ordealpb.Request.delete:type_name -> ordeal.kvrpcpb.RawDeleteRequest
-	105, // 32: ordeal.ordealpb.Request.cas:type_name -> ordeal.kvrpcpb.RawCASRequest
-	106, // 33: ordeal.ordealpb.Request.scan:type_name -> ordeal.kvrpcpb.RawScanRequest
-	21,  // 34: ordeal.ordealpb.Request.admin:type_name -> ordeal.ordealpb.AdminRequest
-	107, // 35: ordeal.ordealpb.Request.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetRequest
-	108, // 36: ordeal.ordealpb.Request.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutRequest
-	109, // 37: ordeal.ordealpb.Request.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeRequest
-	110, // 38: ordeal.ordealpb.Request.txn:type_name -> ordeal.tikvpb.BatchCommandsRequest.Request
-	111, // 39: ordeal.ordealpb.Response.get:type_name -> ordeal.kvrpcpb.RawGetResponse
-	112, // 40: ordeal.ordealpb.Response.put:type_name -> ordeal.kvrpcpb.RawPutResponse
-	113, // 41: ordeal.ordealpb.Response.delete:type_name -> ordeal.kvrpcpb.RawDeleteResponse
-	114, // 42: ordeal.ordealpb.Response.cas:type_name -> ordeal.kvrpcpb.RawCASResponse
-	115, // 43: ordeal.ordealpb.Response.scan:type_name -> ordeal.kvrpcpb.RawScanResponse
-	30,  // 44: ordeal.ordealpb.Response.admin:type_name -> ordeal.ordealpb.AdminResponse
-	116, // 45: ordeal.ordealpb.Response.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetResponse
-	117, // 46: ordeal.ordealpb.Response.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutResponse
-	118, // 47: ordeal.ordealpb.Response.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeResponse
-	119, // 48: ordeal.ordealpb.Response.txn:type_name -> ordeal.tikvpb.BatchCommandsResponse.Response
-	20,  // 49: ordeal.ordealpb.Response.served_at:type_name -> ordeal.ordealpb.ServedAt
-	100, // 50: ordeal.ordealpb.ServedAt.region_epoch:type_name -> ordeal.metapb.RegionEpoch
-	120, // 51: ordeal.ordealpb.AdminRequest.context:type_name -> ordeal.kvrpcpb.Context
-	22,  // 52: ordeal.ordealpb.AdminRequest.split:type_name -> ordeal.ordealpb.SplitRequest
-	27,  // 53: ordeal.ordealpb.AdminRequest.change_peer:type_name -> ordeal.ordealpb.ChangePeerRequest
-	28,  // 54: ordeal.ordealpb.AdminRequest.transfer_leader:type_name -> ordeal.ordealpb.TransferLeaderRequest
-	29,  // 55: ordeal.ordealpb.AdminRequest.status:type_name -> ordeal.ordealpb.StatusRequest
-	23,  // 56: ordeal.ordealpb.AdminRequest.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
-	24,  // 57: ordeal.ordealpb.AdminRequest.merge:type_name -> ordeal.ordealpb.MergeRequest
-	25,  // 58: ordeal.ordealpb.AdminRequest.consistency_check:type_name -> ordeal.ordealpb.ConsistencyCheckRequest
-	26,  // 59: ordeal.ordealpb.AdminRequest.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageRequest
-	91,  // 60: ordeal.ordealpb.AdminRequest.report_replicas:type_name -> ordeal.ordealpb.ReportReplicasRequest
-	95,  // 61: ordeal.ordealpb.AdminRequest.prepare_recovery:type_name -> ordeal.ordealpb.RecoveryPlan
-	27,  // 62: ordeal.ordealpb.ChangePeerV2Request.changes:type_name -> ordeal.ordealpb.ChangePeerRequest
-	101, // 63: ordeal.ordealpb.MergeRequest.target:type_name -> ordeal.metapb.Region
-	121, // 64: ordeal.ordealpb.ChangePeerRequest.change_type:type_name -> ordeal.pdpb.ConfChangeType
-	99,  // 65: ordeal.ordealpb.ChangePeerRequest.peer:type_name -> ordeal.metapb.Peer
-	99,  // 66: ordeal.ordealpb.TransferLeaderRequest.peer:type_name -> ordeal.metapb.Peer
-	122, // 67: ordeal.ordealpb.AdminResponse.region_error:type_name -> ordeal.errorpb.Error
-	101, // 68: ordeal.ordealpb.AdminResponse.regions:type_name -> ordeal.metapb.Region
-	31,  // 69: ordeal.ordealpb.AdminResponse.status:type_name -> ordeal.ordealpb.RegionStatus
-	123, // 70: ordeal.ordealpb.AdminResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
-	92,  // 71: ordeal.ordealpb.AdminResponse.replica_reports:type_name -> ordeal.ordealpb.ReplicaReports
-	99,  // 72: ordeal.ordealpb.RegionStatus.leader:type_name -> ordeal.metapb.Peer
-	124, // 73: ordeal.ordealpb.PDRequest.bootstrap:type_name -> ordeal.pdpb.BootstrapRequest
-	125, // 74: ordeal.ordealpb.PDRequest.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedRequest
-	126, // 75: ordeal.ordealpb.PDRequest.alloc_id:type_name -> ordeal.pdpb.AllocIDRequest
-	127, // 76: ordeal.ordealpb.PDRequest.put_store:type_name -> ordeal.pdpb.PutStoreRequest
-	128, // 77: ordeal.ordealpb.PDRequest.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatRequest
-	129, // 78: ordeal.ordealpb.PDRequest.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatRequest
-	130, // 79: ordeal.ordealpb.PDRequest.get_region:type_name -> ordeal.pdpb.GetRegionRequest
-	131, // 80: ordeal.ordealpb.PDRequest.get_region_by_id:type_name -> ordeal.pdpb.GetRegionByIDRequest
-	132, // 81: ordeal.ordealpb.PDRequest.get_store:type_name -> ordeal.pdpb.GetStoreRequest
-	133, // 82: ordeal.ordealpb.PDRequest.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresRequest
-	134, // 83: ordeal.ordealpb.PDRequest.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitRequest
-	135, // 84: ordeal.ordealpb.PDRequest.scan_regions:type_name -> ordeal.pdpb.ScanRegionsRequest
-	136, // 85: ordeal.ordealpb.PDRequest.tso:type_name -> ordeal.pdpb.TsoRequest
-	46,  // 86: ordeal.ordealpb.PDRequest.remove_store:type_name -> ordeal.ordealpb.RemoveStoreRequest
-	137, // 87: ordeal.ordealpb.PDRequest.get_members:type_name -> ordeal.pdpb.GetMembersRequest
-	44,  // 88: ordeal.ordealpb.PDRequest.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderRequest
-	56,  // 89: ordeal.ordealpb.PDRequest.policy:type_name -> ordeal.ordealpb.PolicyRequest
-	61,  // 90: ordeal.ordealpb.PDRequest.operator:type_name -> ordeal.ordealpb.OperatorRequest
-	42,  // 91: ordeal.ordealpb.PDRequest.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberRequest
-	53,  // 92: ordeal.ordealpb.PDRequest.safe_points:type_name -> ordeal.ordealpb.SafePointsRequest
-	54,  // 93: ordeal.ordealpb.PDRequest.wait_for:type_name -> ordeal.ordealpb.WaitForRequest
-	36,  // 94: ordeal.ordealpb.PDRequest.versions:type_name -> ordeal.ordealpb.VersionsRequest
-	86,  // 95: ordeal.ordealpb.PDRequest.recovery:type_name -> ordeal.ordealpb.RecoveryRequest
-	39,  // 96: ordeal.ordealpb.PDRequest.pd_packet:type_name -> ordeal.ordealpb.PDPacket
-	34,  // 97: ordeal.ordealpb.PDRequest.sender_versions:type_name -> ordeal.ordealpb.NodeVersions
-	97,  // 98: ordeal.ordealpb.PDRequest.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	33,  // 99: ordeal.ordealpb.PDRequest.peer_progress:type_name -> ordeal.ordealpb.PeerProgress
-	3,   // 100: ordeal.ordealpb.PeerProgress.phase:type_name -> ordeal.ordealpb.PeerProgress.Phase
-	138, // 101: ordeal.ordealpb.VersionsRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	139, // 102: ordeal.ordealpb.VersionsResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	35,  // 103: ordeal.ordealpb.VersionsResponse.cluster:type_name -> ordeal.ordealpb.ClusterVersion
-	38,  // 104: ordeal.ordealpb.VersionsResponse.stores:type_name -> ordeal.ordealpb.VersionReport
-	38,  // 105: ordeal.ordealpb.VersionsResponse.members:type_name -> ordeal.ordealpb.VersionReport
-	34,  // 106: ordeal.ordealpb.VersionReport.versions:type_name -> ordeal.ordealpb.NodeVersions
-	41,  // 107: ordeal.ordealpb.PDPacket.members:type_name -> ordeal.ordealpb.PDMembers
-	40,  // 108: ordeal.ordealpb.PDMembers.members:type_name -> ordeal.ordealpb.PDMember
-	138, // 109: ordeal.ordealpb.ChangePDMemberRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	40,  // 110: ordeal.ordealpb.ChangePDMemberRequest.add:type_name -> ordeal.ordealpb.PDMember
-	139, // 111: ordeal.ordealpb.ChangePDMemberResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	138, // 112: ordeal.ordealpb.TransferPDLeaderRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	139, // 113: ordeal.ordealpb.TransferPDLeaderResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	138, // 114: ordeal.ordealpb.RemoveStoreRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	139, // 115: ordeal.ordealpb.RemoveStoreResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	140, // 116: ordeal.ordealpb.PDResponse.bootstrap:type_name -> ordeal.pdpb.BootstrapResponse
-	141, // 117: ordeal.ordealpb.PDResponse.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedResponse
-	142, // 118: ordeal.ordealpb.PDResponse.alloc_id:type_name -> ordeal.pdpb.AllocIDResponse
-	143, // 119: ordeal.ordealpb.PDResponse.put_store:type_name -> ordeal.pdpb.PutStoreResponse
-	144, // 120: ordeal.ordealpb.PDResponse.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatResponse
-	145, // 121: ordeal.ordealpb.PDResponse.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatResponse
-	146, // 122: ordeal.ordealpb.PDResponse.get_region:type_name -> ordeal.pdpb.GetRegionResponse
-	146, // 123: ordeal.ordealpb.PDResponse.get_region_by_id:type_name -> ordeal.pdpb.GetRegionResponse
-	147, // 124: ordeal.ordealpb.PDResponse.get_store:type_name -> ordeal.pdpb.GetStoreResponse
-	148, // 125: ordeal.ordealpb.PDResponse.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresResponse
-	149, // 126: ordeal.ordealpb.PDResponse.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitResponse
-	150, // 127: ordeal.ordealpb.PDResponse.scan_regions:type_name -> ordeal.pdpb.ScanRegionsResponse
-	151, // 128: ordeal.ordealpb.PDResponse.tso:type_name -> ordeal.pdpb.TsoResponse
-	47,  // 129: ordeal.ordealpb.PDResponse.remove_store:type_name -> ordeal.ordealpb.RemoveStoreResponse
-	152, // 130: ordeal.ordealpb.PDResponse.get_members:type_name -> ordeal.pdpb.GetMembersResponse
-	45,  // 131: ordeal.ordealpb.PDResponse.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderResponse
-	57,  // 132: ordeal.ordealpb.PDResponse.policy:type_name -> ordeal.ordealpb.PolicyResponse
-	62,  // 133: ordeal.ordealpb.PDResponse.operator:type_name -> ordeal.ordealpb.OperatorResponse
-	43,  // 134: ordeal.ordealpb.PDResponse.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberResponse
-	153, // 135: ordeal.ordealpb.PDResponse.safe_points:type_name -> ordeal.pdpb.GetGCStateResponse
-	55,  // 136: ordeal.ordealpb.PDResponse.wait_for:type_name -> ordeal.ordealpb.WaitForResponse
-	37,  // 137: ordeal.ordealpb.PDResponse.versions:type_name -> ordeal.ordealpb.VersionsResponse
-	89,  // 138: ordeal.ordealpb.PDResponse.recovery:type_name -> ordeal.ordealpb.RecoveryResponse
-	49,  // 139: ordeal.ordealpb.PDResponse.not_leader:type_name -> ordeal.ordealpb.NotPDLeader
-	41,  // 140: ordeal.ordealpb.PDResponse.pd_members:type_name -> ordeal.ordealpb.PDMembers
-	97,  // 141: ordeal.ordealpb.PDResponse.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	51,  // 142: ordeal.ordealpb.PDWrites.writes:type_name -> ordeal.ordealpb.PDWrite
-	138, // 143: ordeal.ordealpb.SafePointsRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	154, // 144: ordeal.ordealpb.SafePointsRequest.raise:type_name -> ordeal.pdpb.GCState
-	155, // 145: ordeal.ordealpb.SafePointsRequest.barrier:type_name -> ordeal.pdpb.GCBarrierInfo
-	138, // 146: ordeal.ordealpb.WaitForRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	156, // 147: ordeal.ordealpb.WaitForRequest.entry:type_name -> ordeal.kvrpcpb.WaitForEntry
-	139, // 148: ordeal.ordealpb.WaitForResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	156, // 149: ordeal.ordealpb.WaitForResponse.chain:type_name -> ordeal.kvrpcpb.WaitForEntry
-	138, // 150: ordeal.ordealpb.PolicyRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	58,  // 151: ordeal.ordealpb.PolicyRequest.pause:type_name -> ordeal.ordealpb.SchedulerPause
-	60,  // 152: ordeal.ordealpb.PolicyRequest.rules:type_name -> ordeal.ordealpb.PlacementRules
-	139, // 153: ordeal.ordealpb.PolicyResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	59,  // 154: ordeal.ordealpb.PolicyResponse.policy:type_name -> ordeal.ordealpb.PlacementPolicy
-	58,  // 155: ordeal.ordealpb.PlacementPolicy.pauses:type_name -> ordeal.ordealpb.SchedulerPause
-	60,  // 156: ordeal.ordealpb.PlacementPolicy.rules:type_name -> ordeal.ordealpb.PlacementRules
-	138, // 157: ordeal.ordealpb.OperatorRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	63,  // 158: ordeal.ordealpb.OperatorRequest.move:type_name -> ordeal.ordealpb.PeerMove
-	139, // 159: ordeal.ordealpb.OperatorResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	157, // 160: ordeal.ordealpb.OperatorResponse.status:type_name -> ordeal.pdpb.OperatorStatus
-	100, // 161: ordeal.ordealpb.Command.epoch:type_name -> ordeal.metapb.RegionEpoch
-	65,  // 162: ordeal.ordealpb.Command.ops:type_name -> ordeal.ordealpb.Op
-	66,  // 163: ordeal.ordealpb.Command.admin:type_name -> ordeal.ordealpb.AdminCommand
-	4,   // 164: ordeal.ordealpb.Op.kind:type_name -> ordeal.ordealpb.Op.Kind
-	84,  // 165: ordeal.ordealpb.Op.pairs:type_name -> ordeal.ordealpb.KeyValue
-	68,  // 166: ordeal.ordealpb.AdminCommand.split:type_name -> ordeal.ordealpb.SplitCommand
-	76,  // 167: ordeal.ordealpb.AdminCommand.compact_log:type_name -> ordeal.ordealpb.CompactLogCommand
-	23,  // 168: ordeal.ordealpb.AdminCommand.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
-	70,  // 169: ordeal.ordealpb.AdminCommand.prepare_merge:type_name -> ordeal.ordealpb.PrepareMergeCommand
-	71,  // 170: ordeal.ordealpb.AdminCommand.commit_merge:type_name -> ordeal.ordealpb.CommitMergeCommand
-	72,  // 171: ordeal.ordealpb.AdminCommand.rollback_merge:type_name -> ordeal.ordealpb.RollbackMergeCommand
-	74,  // 172: ordeal.ordealpb.AdminCommand.compute_hash:type_name -> ordeal.ordealpb.ComputeHashCommand
-	75,  // 173: ordeal.ordealpb.AdminCommand.verify_hash:type_name -> ordeal.ordealpb.VerifyHashCommand
-	73,  // 174: ordeal.ordealpb.AdminCommand.refuse_merge:type_name -> ordeal.ordealpb.RefuseMergeCommand
-	67,  // 175: ordeal.ordealpb.AdminCommand.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageCommand
-	65,  // 176: ordeal.ordealpb.CollectGarbageCommand.ops:type_name -> ordeal.ordealpb.Op
-	69,  // 177: ordeal.ordealpb.SplitCommand.regions:type_name -> ordeal.ordealpb.NewRegion
-	101, // 178: ordeal.ordealpb.PrepareMergeCommand.target:type_name -> ordeal.metapb.Region
-	101, // 179: ordeal.ordealpb.CommitMergeCommand.source:type_name -> ordeal.metapb.Region
-	123, // 180: ordeal.ordealpb.TxnKey.lock:type_name -> ordeal.kvrpcpb.LockInfo
-	101, // 181: ordeal.ordealpb.MergeState.target:type_name -> ordeal.metapb.Region
-	81,  // 182: ordeal.ordealpb.Merged.regions:type_name -> ordeal.ordealpb.MergedRegion
-	1,   // 183: ordeal.ordealpb.RegionLocalState.state:type_name -> ordeal.ordealpb.PeerState
-	101, // 184: ordeal.ordealpb.RegionLocalState.region:type_name -> ordeal.metapb.Region
-	99,  // 185: ordeal.ordealpb.RegionLocalState.peer:type_name -> ordeal.metapb.Peer
-	79,  // 186: ordeal.ordealpb.RegionLocalState.merge:type_name -> ordeal.ordealpb.MergeState
-	80,  // 187: ordeal.ordealpb.RegionLocalState.merged:type_name -> ordeal.ordealpb.Merged
-	101, // 188: ordeal.ordealpb.SnapshotData.region:type_name -> ordeal.metapb.Region
-	79,  // 189: ordeal.ordealpb.SnapshotData.merge:type_name -> ordeal.ordealpb.MergeState
-	80,  // 190: ordeal.ordealpb.SnapshotData.merged:type_name -> ordeal.ordealpb.Merged
-	138, // 191: ordeal.ordealpb.RecoveryRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	87,  // 192: ordeal.ordealpb.RecoveryRequest.check:type_name -> ordeal.ordealpb.StoreIDs
-	87,  // 193: ordeal.ordealpb.RecoveryRequest.begin:type_name -> ordeal.ordealpb.StoreIDs
-	88,  // 194: ordeal.ordealpb.RecoveryRequest.commit:type_name -> ordeal.ordealpb.RecoveryCommit
-	139, // 195: ordeal.ordealpb.RecoveryResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	90,  // 196: ordeal.ordealpb.RecoveryResponse.record:type_name -> ordeal.ordealpb.RecoveryRecord
-	93,  // 197: ordeal.ordealpb.ReplicaReports.replicas:type_name -> ordeal.ordealpb.ReplicaReport
-	101, // 198: ordeal.ordealpb.ReplicaReport.region:type_name -> ordeal.metapb.Region
-	94,  // 199: ordeal.ordealpb.ReplicaReport.applied:type_name -> ordeal.ordealpb.LogPosition
-	94,  // 200: ordeal.ordealpb.ReplicaReport.unapplied:type_name -> ordeal.ordealpb.LogPosition
-	101, // 201: ordeal.ordealpb.ReplicaReport.pending_configurations:type_name -> ordeal.metapb.Region
-	96,  // 202: ordeal.ordealpb.RecoveryPlan.regions:type_name -> ordeal.ordealpb.RecoveredRegion
-	101, // 203: ordeal.ordealpb.RecoveredRegion.region:type_name -> ordeal.metapb.Region
-	50,  // 204: ordeal.ordealpb.PDCheckpoint.state:type_name -> ordeal.ordealpb.PDWrites
-	90,  // 205: ordeal.ordealpb.PDCheckpoint.recovery:type_name -> ordeal.ordealpb.RecoveryRecord
-	97,  // 206: ordeal.ordealpb.StoreRecoveryState.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	95,  // 207: ordeal.ordealpb.StoreRecoveryState.plan:type_name -> ordeal.ordealpb.RecoveryPlan
-	208, // [208:208] is the sub-list for method output_type
-	208, // [208:208] is the sub-list for method input_type
-	208, // [208:208] is the sub-list for extension type_name
-	208, // [208:208] is the sub-list for extension extendee
-	0,   // [0:208] is the sub-list for field type_name
+	100, // 0: ordeal.ordealpb.RaftMessage.from_peer:type_name -> ordeal.metapb.Peer
+	100, // 1: ordeal.ordealpb.RaftMessage.to_peer:type_name -> ordeal.metapb.Peer
+	101, // 2: ordeal.ordealpb.RaftMessage.region_epoch:type_name -> ordeal.metapb.RegionEpoch
+	7,   // 3: ordeal.ordealpb.RaftMessage.extra:type_name -> ordeal.ordealpb.ExtraMessage
+	1,   // 4: ordeal.ordealpb.RaftMessage.disk:type_name -> ordeal.ordealpb.DiskState
+	0,   // 5: ordeal.ordealpb.RaftMessage.disk_health:type_name -> ordeal.ordealpb.DiskHealth
+	8,   // 6: ordeal.ordealpb.ExtraMessage.hibernate:type_name -> ordeal.ordealpb.Hibernate
+	9,   // 7: ordeal.ordealpb.ExtraMessage.wake:type_name -> ordeal.ordealpb.Wake
+	10,  // 8: ordeal.ordealpb.ExtraMessage.quarantined:type_name -> ordeal.ordealpb.Quarantined
+	11,  // 9: ordeal.ordealpb.ExtraMessage.hash_report:type_name -> ordeal.ordealpb.HashReport
+	100, // 10: ordeal.ordealpb.SnapshotChunk.from_peer:type_name -> ordeal.metapb.Peer
+	100, // 11: ordeal.ordealpb.SnapshotChunk.to_peer:type_name -> ordeal.metapb.Peer
+	100, // 12: ordeal.ordealpb.SnapshotAck.from_peer:type_name -> ordeal.metapb.Peer
+	100, // 13: ordeal.ordealpb.SnapshotAck.to_peer:type_name -> ordeal.metapb.Peer
+	14,  // 14: ordeal.ordealpb.SnapshotAck.gap:type_name -> ordeal.ordealpb.SnapshotGap
+	100, // 15: ordeal.ordealpb.MergeQuery.to_peer:type_name -> ordeal.metapb.Peer
+	100, // 16: ordeal.ordealpb.MergeQuery.from_peer:type_name -> ordeal.metapb.Peer
+	102, // 17: ordeal.ordealpb.MergeQuery.target:type_name -> ordeal.metapb.Region
+	72,  // 18: ordeal.ordealpb.MergeQuery.commit:type_name -> ordeal.ordealpb.CommitMergeCommand
+	100, // 19: ordeal.ordealpb.MergeAnswer.to_peer:type_name -> ordeal.metapb.Peer
+	3,   // 20: ordeal.ordealpb.MergeAnswer.outcome:type_name -> ordeal.ordealpb.MergeAnswer.Outcome
+	102, // 21: ordeal.ordealpb.MergeAnswer.region:type_name -> ordeal.metapb.Region
+	82,  // 22: ordeal.ordealpb.MergeAnswer.end:type_name -> ordeal.ordealpb.MergedRegion
+	6,   // 23: ordeal.ordealpb.StorePacket.raft:type_name -> ordeal.ordealpb.RaftMessage
+	49,  // 24: ordeal.ordealpb.StorePacket.pd:type_name -> ordeal.ordealpb.PDResponse
+	12,  // 25: ordeal.ordealpb.StorePacket.snapshot_chunks:type_name -> ordeal.ordealpb.SnapshotChunk
+	13,  // 26: ordeal.ordealpb.StorePacket.snapshot_acks:type_name -> ordeal.ordealpb.SnapshotAck
+	15,  // 27: ordeal.ordealpb.StorePacket.merge_queries:type_name -> ordeal.ordealpb.MergeQuery
+	16,  // 28: ordeal.ordealpb.StorePacket.merge_answers:type_name -> ordeal.ordealpb.MergeAnswer
+	18,  // 29: ordeal.ordealpb.StorePacket.alive:type_name -> ordeal.ordealpb.StoreAlive
+	0,   // 30: ordeal.ordealpb.StoreAlive.disk_health:type_name -> ordeal.ordealpb.DiskHealth
+	103, // 31: ordeal.ordealpb.Request.get:type_name -> ordeal.kvrpcpb.RawGetRequest
+	104, // 32: ordeal.ordealpb.Request.put:type_name -> ordeal.kvrpcpb.RawPutRequest
+	105, // 33: ordeal.ordealpb.Request.delete:type_name -> ordeal.kvrpcpb.RawDeleteRequest
+	106, // 34: ordeal.ordealpb.Request.cas:type_name -> ordeal.kvrpcpb.RawCASRequest
+	107, // 35: ordeal.ordealpb.Request.scan:type_name -> ordeal.kvrpcpb.RawScanRequest
+	22,  // 36: ordeal.ordealpb.Request.admin:type_name -> ordeal.ordealpb.AdminRequest
+	108, // 37: ordeal.ordealpb.Request.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetRequest
+	109, // 38: ordeal.ordealpb.Request.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutRequest
+	110, // 39: ordeal.ordealpb.Request.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeRequest
+	111, // 40: ordeal.ordealpb.Request.txn:type_name -> ordeal.tikvpb.BatchCommandsRequest.Request
+	112, // 41: ordeal.ordealpb.Response.get:type_name -> ordeal.kvrpcpb.RawGetResponse
+	113, // 42: ordeal.ordealpb.Response.put:type_name -> ordeal.kvrpcpb.RawPutResponse
+	114, // 43: ordeal.ordealpb.Response.delete:type_name -> ordeal.kvrpcpb.RawDeleteResponse
+	115, // 44: ordeal.ordealpb.Response.cas:type_name -> ordeal.kvrpcpb.RawCASResponse
+	116, // 45: ordeal.ordealpb.Response.scan:type_name -> ordeal.kvrpcpb.RawScanResponse
+	31,  // 46: ordeal.ordealpb.Response.admin:type_name -> ordeal.ordealpb.AdminResponse
+	117, // 47: ordeal.ordealpb.Response.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetResponse
+	118, // 48: ordeal.ordealpb.Response.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutResponse
+	119, // 49: ordeal.ordealpb.Response.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeResponse
+	120, // 50: ordeal.ordealpb.Response.txn:type_name -> ordeal.tikvpb.BatchCommandsResponse.Response
+	21,  // 51: ordeal.ordealpb.Response.served_at:type_name -> ordeal.ordealpb.ServedAt
+	101, // 52: ordeal.ordealpb.ServedAt.region_epoch:type_name -> ordeal.metapb.RegionEpoch
+	121, // 53: ordeal.ordealpb.AdminRequest.context:type_name -> ordeal.kvrpcpb.Context
+	23,  // 54: ordeal.ordealpb.AdminRequest.split:type_name -> ordeal.ordealpb.SplitRequest
+	28,  // 55: ordeal.ordealpb.AdminRequest.change_peer:type_name -> ordeal.ordealpb.ChangePeerRequest
+	29,  // 56: ordeal.ordealpb.AdminRequest.transfer_leader:type_name -> ordeal.ordealpb.TransferLeaderRequest
+	30,  // 57: ordeal.ordealpb.AdminRequest.status:type_name -> ordeal.ordealpb.StatusRequest
+	24,  // 58: ordeal.ordealpb.AdminRequest.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
+	25,  // 59: ordeal.ordealpb.AdminRequest.merge:type_name -> ordeal.ordealpb.MergeRequest
+	26,  // 60: ordeal.ordealpb.AdminRequest.consistency_check:type_name -> ordeal.ordealpb.ConsistencyCheckRequest
+	27,  // 61: ordeal.ordealpb.AdminRequest.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageRequest
+	92,  // 62: ordeal.ordealpb.AdminRequest.report_replicas:type_name -> ordeal.ordealpb.ReportReplicasRequest
+	96,  // 63: ordeal.ordealpb.AdminRequest.prepare_recovery:type_name -> ordeal.ordealpb.RecoveryPlan
+	28,  // 64: ordeal.ordealpb.ChangePeerV2Request.changes:type_name -> ordeal.ordealpb.ChangePeerRequest
+	102, // 65: ordeal.ordealpb.MergeRequest.target:type_name -> ordeal.metapb.Region
+	122, // 66: ordeal.ordealpb.ChangePeerRequest.change_type:type_name -> ordeal.pdpb.ConfChangeType
+	100, // 67: ordeal.ordealpb.ChangePeerRequest.peer:type_name -> ordeal.metapb.Peer
+	100, // 68: ordeal.ordealpb.TransferLeaderRequest.peer:type_name -> ordeal.metapb.Peer
+	123, // 69: ordeal.ordealpb.AdminResponse.region_error:type_name -> ordeal.errorpb.Error
+	102, // 70: ordeal.ordealpb.AdminResponse.regions:type_name -> ordeal.metapb.Region
+	32,  // 71: ordeal.ordealpb.AdminResponse.status:type_name -> ordeal.ordealpb.RegionStatus
+	124, // 72: ordeal.ordealpb.AdminResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
+	93,  // 73: ordeal.ordealpb.AdminResponse.replica_reports:type_name -> ordeal.ordealpb.ReplicaReports
+	100, // 74: ordeal.ordealpb.RegionStatus.leader:type_name -> ordeal.metapb.Peer
+	125, // 75: ordeal.ordealpb.PDRequest.bootstrap:type_name -> ordeal.pdpb.BootstrapRequest
+	126, // 76: ordeal.ordealpb.PDRequest.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedRequest
+	127, // 77: ordeal.ordealpb.PDRequest.alloc_id:type_name -> ordeal.pdpb.AllocIDRequest
+	128, // 78: ordeal.ordealpb.PDRequest.put_store:type_name -> ordeal.pdpb.PutStoreRequest
+	129, // 79: ordeal.ordealpb.PDRequest.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatRequest
+	130, // 80: ordeal.ordealpb.PDRequest.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatRequest
+	131, // 81: ordeal.ordealpb.PDRequest.get_region:type_name -> ordeal.pdpb.GetRegionRequest
+	132, // 82: ordeal.ordealpb.PDRequest.get_region_by_id:type_name -> ordeal.pdpb.GetRegionByIDRequest
+	133, // 83: ordeal.ordealpb.PDRequest.get_store:type_name -> ordeal.pdpb.GetStoreRequest
+	134, // 84: ordeal.ordealpb.PDRequest.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresRequest
+	135, // 85: ordeal.ordealpb.PDRequest.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitRequest
+	136, // 86: ordeal.ordealpb.PDRequest.scan_regions:type_name -> ordeal.pdpb.ScanRegionsRequest
+	137, // 87: ordeal.ordealpb.PDRequest.tso:type_name -> ordeal.pdpb.TsoRequest
+	47,  // 88: ordeal.ordealpb.PDRequest.remove_store:type_name -> ordeal.ordealpb.RemoveStoreRequest
+	138, // 89: ordeal.ordealpb.PDRequest.get_members:type_name -> ordeal.pdpb.GetMembersRequest
+	45,  // 90: ordeal.ordealpb.PDRequest.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderRequest
+	57,  // 91: ordeal.ordealpb.PDRequest.policy:type_name -> ordeal.ordealpb.PolicyRequest
+	62,  // 92: ordeal.ordealpb.PDRequest.operator:type_name -> ordeal.ordealpb.OperatorRequest
+	43,  // 93: ordeal.ordealpb.PDRequest.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberRequest
+	54,  // 94: ordeal.ordealpb.PDRequest.safe_points:type_name -> ordeal.ordealpb.SafePointsRequest
+	55,  // 95: ordeal.ordealpb.PDRequest.wait_for:type_name -> ordeal.ordealpb.WaitForRequest
+	37,  // 96: ordeal.ordealpb.PDRequest.versions:type_name -> ordeal.ordealpb.VersionsRequest
+	87,  // 97: ordeal.ordealpb.PDRequest.recovery:type_name -> ordeal.ordealpb.RecoveryRequest
+	40,  // 98: ordeal.ordealpb.PDRequest.pd_packet:type_name -> ordeal.ordealpb.PDPacket
+	35,  // 99: ordeal.ordealpb.PDRequest.sender_versions:type_name -> ordeal.ordealpb.NodeVersions
+	98,  // 100: ordeal.ordealpb.PDRequest.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	34,  // 101: ordeal.ordealpb.PDRequest.peer_progress:type_name -> ordeal.ordealpb.PeerProgress
+	4,   // 102: ordeal.ordealpb.PeerProgress.phase:type_name -> ordeal.ordealpb.PeerProgress.Phase
+	139, // 103: ordeal.ordealpb.VersionsRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	140, // 104: ordeal.ordealpb.VersionsResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	36,  // 105: ordeal.ordealpb.VersionsResponse.cluster:type_name -> ordeal.ordealpb.ClusterVersion
+	39,  // 106: ordeal.ordealpb.VersionsResponse.stores:type_name -> ordeal.ordealpb.VersionReport
+	39,  // 107: ordeal.ordealpb.VersionsResponse.members:type_name -> ordeal.ordealpb.VersionReport
+	35,  // 108: ordeal.ordealpb.VersionReport.versions:type_name -> ordeal.ordealpb.NodeVersions
+	42,  // 109: ordeal.ordealpb.PDPacket.members:type_name -> ordeal.ordealpb.PDMembers
+	0,   // 110: ordeal.ordealpb.PDPacket.disk_health:type_name -> ordeal.ordealpb.DiskHealth
+	41,  // 111: ordeal.ordealpb.PDMembers.members:type_name -> ordeal.ordealpb.PDMember
+	139, // 112: ordeal.ordealpb.ChangePDMemberRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	41,  // 113: ordeal.ordealpb.ChangePDMemberRequest.add:type_name -> ordeal.ordealpb.PDMember
+	140, // 114: ordeal.ordealpb.ChangePDMemberResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	139, // 115: ordeal.ordealpb.TransferPDLeaderRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	140, // 116: ordeal.ordealpb.TransferPDLeaderResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	139, // 117: ordeal.ordealpb.RemoveStoreRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	140, // 118: ordeal.ordealpb.RemoveStoreResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	141, // 119: ordeal.ordealpb.PDResponse.bootstrap:type_name -> ordeal.pdpb.BootstrapResponse
+	142, // 120: ordeal.ordealpb.PDResponse.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedResponse
+	143, // 121: ordeal.ordealpb.PDResponse.alloc_id:type_name -> ordeal.pdpb.AllocIDResponse
+	144, // 122: ordeal.ordealpb.PDResponse.put_store:type_name -> ordeal.pdpb.PutStoreResponse
+	145, // 123: ordeal.ordealpb.PDResponse.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatResponse
+	146, // 124: ordeal.ordealpb.PDResponse.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatResponse
+	147, // 125: ordeal.ordealpb.PDResponse.get_region:type_name -> ordeal.pdpb.GetRegionResponse
+	147, // 126: ordeal.ordealpb.PDResponse.get_region_by_id:type_name -> ordeal.pdpb.GetRegionResponse
+	148, // 127: ordeal.ordealpb.PDResponse.get_store:type_name -> ordeal.pdpb.GetStoreResponse
+	149, // 128: ordeal.ordealpb.PDResponse.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresResponse
+	150, // 129: ordeal.ordealpb.PDResponse.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitResponse
+	151, // 130: ordeal.ordealpb.PDResponse.scan_regions:type_name -> ordeal.pdpb.ScanRegionsResponse
+	152, // 131: ordeal.ordealpb.PDResponse.tso:type_name -> ordeal.pdpb.TsoResponse
+	48,  // 132: ordeal.ordealpb.PDResponse.remove_store:type_name -> ordeal.ordealpb.RemoveStoreResponse
+	153, // 133: ordeal.ordealpb.PDResponse.get_members:type_name -> ordeal.pdpb.GetMembersResponse
+	46,  // 134: ordeal.ordealpb.PDResponse.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderResponse
+	58,  // 135: ordeal.ordealpb.PDResponse.policy:type_name -> ordeal.ordealpb.PolicyResponse
+	63,  // 136: ordeal.ordealpb.PDResponse.operator:type_name -> ordeal.ordealpb.OperatorResponse
+	44,  // 137: ordeal.ordealpb.PDResponse.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberResponse
+	154, // 138: ordeal.ordealpb.PDResponse.safe_points:type_name -> ordeal.pdpb.GetGCStateResponse
+	56,  // 139: ordeal.ordealpb.PDResponse.wait_for:type_name -> ordeal.ordealpb.WaitForResponse
+	38,  // 140: ordeal.ordealpb.PDResponse.versions:type_name -> ordeal.ordealpb.VersionsResponse
+	90,  // 141: ordeal.ordealpb.PDResponse.recovery:type_name -> ordeal.ordealpb.RecoveryResponse
+	50,  // 142: ordeal.ordealpb.PDResponse.not_leader:type_name -> ordeal.ordealpb.NotPDLeader
+	42,  // 143: ordeal.ordealpb.PDResponse.pd_members:type_name -> ordeal.ordealpb.PDMembers
+	98,  // 144: ordeal.ordealpb.PDResponse.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	52,  // 145: ordeal.ordealpb.PDWrites.writes:type_name -> ordeal.ordealpb.PDWrite
+	139, // 146: ordeal.ordealpb.SafePointsRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	155, // 147: ordeal.ordealpb.SafePointsRequest.raise:type_name -> ordeal.pdpb.GCState
+	156, // 148: ordeal.ordealpb.SafePointsRequest.barrier:type_name -> ordeal.pdpb.GCBarrierInfo
+	139, // 149: ordeal.ordealpb.WaitForRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	157, // 150: ordeal.ordealpb.WaitForRequest.entry:type_name -> ordeal.kvrpcpb.WaitForEntry
+	140, // 151: ordeal.ordealpb.WaitForResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	157, // 152: ordeal.ordealpb.WaitForResponse.chain:type_name -> ordeal.kvrpcpb.WaitForEntry
+	139, // 153: ordeal.ordealpb.PolicyRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	59,  // 154: ordeal.ordealpb.PolicyRequest.pause:type_name -> ordeal.ordealpb.SchedulerPause
+	61,  // 155: ordeal.ordealpb.PolicyRequest.rules:type_name -> ordeal.ordealpb.PlacementRules
+	140, // 156: ordeal.ordealpb.PolicyResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	60,  // 157: ordeal.ordealpb.PolicyResponse.policy:type_name -> ordeal.ordealpb.PlacementPolicy
+	59,  // 158: ordeal.ordealpb.PlacementPolicy.pauses:type_name -> ordeal.ordealpb.SchedulerPause
+	61,  // 159: ordeal.ordealpb.PlacementPolicy.rules:type_name -> ordeal.ordealpb.PlacementRules
+	139, // 160: ordeal.ordealpb.OperatorRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	64,  // 161: ordeal.ordealpb.OperatorRequest.move:type_name -> ordeal.ordealpb.PeerMove
+	140, // 162: ordeal.ordealpb.OperatorResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	158, // 163: ordeal.ordealpb.OperatorResponse.status:type_name -> ordeal.pdpb.OperatorStatus
+	101, // 164: ordeal.ordealpb.Command.epoch:type_name -> ordeal.metapb.RegionEpoch
+	66,  // 165: ordeal.ordealpb.Command.ops:type_name -> ordeal.ordealpb.Op
+	67,  // 166: ordeal.ordealpb.Command.admin:type_name -> ordeal.ordealpb.AdminCommand
+	5,   // 167: ordeal.ordealpb.Op.kind:type_name -> ordeal.ordealpb.Op.Kind
+	85,  // 168: ordeal.ordealpb.Op.pairs:type_name -> ordeal.ordealpb.KeyValue
+	69,  // 169: ordeal.ordealpb.AdminCommand.split:type_name -> ordeal.ordealpb.SplitCommand
+	77,  // 170: ordeal.ordealpb.AdminCommand.compact_log:type_name -> ordeal.ordealpb.CompactLogCommand
+	24,  // 171: ordeal.ordealpb.AdminCommand.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
+	71,  // 172: ordeal.ordealpb.AdminCommand.prepare_merge:type_name -> ordeal.ordealpb.PrepareMergeCommand
+	72,  // 173: ordeal.ordealpb.AdminCommand.commit_merge:type_name -> ordeal.ordealpb.CommitMergeCommand
+	73,  // 174: ordeal.ordealpb.AdminCommand.rollback_merge:type_name -> ordeal.ordealpb.RollbackMergeCommand
+	75,  // 175: ordeal.ordealpb.AdminCommand.compute_hash:type_name -> ordeal.ordealpb.ComputeHashCommand
+	76,  // 176: ordeal.ordealpb.AdminCommand.verify_hash:type_name -> ordeal.ordealpb.VerifyHashCommand
+	74,  // 177: ordeal.ordealpb.AdminCommand.refuse_merge:type_name -> ordeal.ordealpb.RefuseMergeCommand
+	68,  // 178: ordeal.ordealpb.AdminCommand.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageCommand
+	66,  // 179: ordeal.ordealpb.CollectGarbageCommand.ops:type_name -> ordeal.ordealpb.Op
+	70,  // 180: ordeal.ordealpb.SplitCommand.regions:type_name -> ordeal.ordealpb.NewRegion
+	102, // 181: ordeal.ordealpb.PrepareMergeCommand.target:type_name -> ordeal.metapb.Region
+	102, // 182: ordeal.ordealpb.CommitMergeCommand.source:type_name -> ordeal.metapb.Region
+	124, // 183: ordeal.ordealpb.TxnKey.lock:type_name -> ordeal.kvrpcpb.LockInfo
+	102, // 184: ordeal.ordealpb.MergeState.target:type_name -> ordeal.metapb.Region
+	82,  // 185: ordeal.ordealpb.Merged.regions:type_name -> ordeal.ordealpb.MergedRegion
+	2,   // 186: ordeal.ordealpb.RegionLocalState.state:type_name -> ordeal.ordealpb.PeerState
+	102, // 187: ordeal.ordealpb.RegionLocalState.region:type_name -> ordeal.metapb.Region
+	100, // 188: ordeal.ordealpb.RegionLocalState.peer:type_name -> ordeal.metapb.Peer
+	80,  // 189: ordeal.ordealpb.RegionLocalState.merge:type_name -> ordeal.ordealpb.MergeState
+	81,  // 190: ordeal.ordealpb.RegionLocalState.merged:type_name -> ordeal.ordealpb.Merged
+	102, // 191: ordeal.ordealpb.SnapshotData.region:type_name -> ordeal.metapb.Region
+	80,  // 192: ordeal.ordealpb.SnapshotData.merge:type_name -> ordeal.ordealpb.MergeState
+	81,  // 193: ordeal.ordealpb.SnapshotData.merged:type_name -> ordeal.ordealpb.Merged
+	139, // 194: ordeal.ordealpb.RecoveryRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	88,  // 195: ordeal.ordealpb.RecoveryRequest.check:type_name -> ordeal.ordealpb.StoreIDs
+	88,  // 196: ordeal.ordealpb.RecoveryRequest.begin:type_name -> ordeal.ordealpb.StoreIDs
+	89,  // 197: ordeal.ordealpb.RecoveryRequest.commit:type_name -> ordeal.ordealpb.RecoveryCommit
+	140, // 198: ordeal.ordealpb.RecoveryResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	91,  // 199: ordeal.ordealpb.RecoveryResponse.record:type_name -> ordeal.ordealpb.RecoveryRecord
+	94,  // 200: ordeal.ordealpb.ReplicaReports.replicas:type_name -> ordeal.ordealpb.ReplicaReport
+	102, // 201: ordeal.ordealpb.ReplicaReport.region:type_name -> ordeal.metapb.Region
+	95,  // 202: ordeal.ordealpb.ReplicaReport.applied:type_name -> ordeal.ordealpb.LogPosition
+	95,  // 203: ordeal.ordealpb.ReplicaReport.unapplied:type_name -> ordeal.ordealpb.LogPosition
+	102, // 204: ordeal.ordealpb.ReplicaReport.pending_configurations:type_name -> ordeal.metapb.Region
+	97,  // 205: ordeal.ordealpb.RecoveryPlan.regions:type_name -> ordeal.ordealpb.RecoveredRegion
+	102, // 206: ordeal.ordealpb.RecoveredRegion.region:type_name -> ordeal.metapb.Region
+	51,  // 207: ordeal.ordealpb.PDCheckpoint.state:type_name -> ordeal.ordealpb.PDWrites
+	91,  // 208: ordeal.ordealpb.PDCheckpoint.recovery:type_name -> ordeal.ordealpb.RecoveryRecord
+	98,  // 209: ordeal.ordealpb.StoreRecoveryState.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	96,  // 210: ordeal.ordealpb.StoreRecoveryState.plan:type_name -> ordeal.ordealpb.RecoveryPlan
+	211, // [211:211] is the sub-list for method output_type
+	211, // [211:211] is the sub-list for method input_type
+	211, // [211:211] is the sub-list for extension type_name
+	211, // [211:211] is the sub-list for extension extendee
+	0,   // [0:211] is the sub-list for field type_name
 }
 
 func init() { file_ordeal_ordealpb_ordealpb_proto_init() }
@@ -9582,7 +9707,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_ordealpb_ordealpb_proto_rawDesc), len(file_ordeal_ordealpb_ordealpb_proto_rawDesc)),
-			NumEnums:      5,
+			NumEnums:      6,
 			NumMessages:   94,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -18,6 +18,9 @@ func (m *RaftMessage) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	if m.DiskHealth != 0 {
+		n += codec.SizeNumber(34<<3|codec.Varint, uint64(m.DiskHealth))
+	}
 	if m.ReachesPd {
 		n += codec.SizeNumber(33<<3|codec.Varint, codec.Bool(m.ReachesPd))
 	}
@@ -73,6 +76,9 @@ func (m *RaftMessage) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.DiskHealth != 0 {
+		b = codec.PrependNumber(b, 34<<3|codec.Varint, uint64(m.DiskHealth))
 	}
 	if m.ReachesPd {
 		b = codec.PrependNumber(b, 33<<3|codec.Varint, codec.Bool(m.ReachesPd))
@@ -166,6 +172,8 @@ func (m *RaftMessage) DecodeKnown(data []byte) bool {
 			m.SyncMillis = uint32(d.Number())
 		case 33<<3 | codec.Varint:
 			m.ReachesPd = d.Number() != 0
+		case 34<<3 | codec.Varint:
+			m.DiskHealth = DiskHealth(d.Enum(0b111))
 		default:
 			return false
 		}
@@ -191,6 +199,9 @@ func (m *RaftMessage) IsKnown() bool {
 		return false
 	}
 	if !codec.IsDeclared(0b111, uint64(m.GetDisk())) {
+		return false
+	}
+	if !codec.IsDeclared(0b111, uint64(m.GetDiskHealth())) {
 		return false
 	}
 	return len(m.unknownFields) == 0
@@ -1266,6 +1277,15 @@ func (m *StoreAlive) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	if m.DiskHealth != 0 {
+		n += codec.SizeNumber(9<<3|codec.Varint, uint64(m.DiskHealth))
+	}
+	if m.ReachesPd {
+		n += codec.SizeNumber(8<<3|codec.Varint, codec.Bool(m.ReachesPd))
+	}
+	if m.SyncMillis != 0 {
+		n += codec.SizeNumber(7<<3|codec.Varint, uint64(m.SyncMillis))
+	}
 	if m.Echo != 0 {
 		n += codec.SizeNumber(6<<3|codec.Varint, m.Echo)
 	}
@@ -1294,6 +1314,15 @@ func (m *StoreAlive) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.DiskHealth != 0 {
+		b = codec.PrependNumber(b, 9<<3|codec.Varint, uint64(m.DiskHealth))
+	}
+	if m.ReachesPd {
+		b = codec.PrependNumber(b, 8<<3|codec.Varint, codec.Bool(m.ReachesPd))
+	}
+	if m.SyncMillis != 0 {
+		b = codec.PrependNumber(b, 7<<3|codec.Varint, uint64(m.SyncMillis))
 	}
 	if m.Echo != 0 {
 		b = codec.PrependNumber(b, 6<<3|codec.Varint, m.Echo)
@@ -1334,6 +1363,12 @@ func (m *StoreAlive) DecodeKnown(data []byte) bool {
 			m.EchoNonce = d.Number()
 		case 6<<3 | codec.Varint:
 			m.Echo = d.Number()
+		case 7<<3 | codec.Varint:
+			m.SyncMillis = uint32(d.Number())
+		case 8<<3 | codec.Varint:
+			m.ReachesPd = d.Number() != 0
+		case 9<<3 | codec.Varint:
+			m.DiskHealth = DiskHealth(d.Enum(0b111))
 		default:
 			return false
 		}
@@ -1345,6 +1380,9 @@ func (m *StoreAlive) DecodeKnown(data []byte) bool {
 func (m *StoreAlive) IsKnown() bool {
 	if m == nil {
 		return true
+	}
+	if !codec.IsDeclared(0b111, uint64(m.GetDiskHealth())) {
+		return false
 	}
 	return len(m.unknownFields) == 0
 }
@@ -3529,6 +3567,12 @@ func (m *PDPacket) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	if m.DiskHealth != 0 {
+		n += codec.SizeNumber(9<<3|codec.Varint, uint64(m.DiskHealth))
+	}
+	if m.SyncMillis != 0 {
+		n += codec.SizeNumber(8<<3|codec.Varint, uint64(m.SyncMillis))
+	}
 	if m.Members != nil {
 		n += codec.SizeDelimited(7<<3|codec.Delimited, m.Members.EncodedSize())
 	}
@@ -3557,6 +3601,12 @@ func (m *PDPacket) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.DiskHealth != 0 {
+		b = codec.PrependNumber(b, 9<<3|codec.Varint, uint64(m.DiskHealth))
+	}
+	if m.SyncMillis != 0 {
+		b = codec.PrependNumber(b, 8<<3|codec.Varint, uint64(m.SyncMillis))
 	}
 	if m.Members != nil {
 		b = codec.PrependHeader(m.Members.PrependTo(b), b, 7<<3|codec.Delimited)
@@ -3599,6 +3649,10 @@ func (m *PDPacket) DecodeKnown(data []byte) bool {
 			v := &PDMembers{}
 			d.Require(m.Members == nil && v.DecodeKnown(d.Delimited()))
 			m.Members = v
+		case 8<<3 | codec.Varint:
+			m.SyncMillis = uint32(d.Number())
+		case 9<<3 | codec.Varint:
+			m.DiskHealth = DiskHealth(d.Enum(0b111))
 		default:
 			return false
 		}
@@ -3612,6 +3666,9 @@ func (m *PDPacket) IsKnown() bool {
 		return true
 	}
 	if !m.Members.IsKnown() {
+		return false
+	}
+	if !codec.IsDeclared(0b111, uint64(m.GetDiskHealth())) {
 		return false
 	}
 	return len(m.unknownFields) == 0

@@ -168,18 +168,24 @@ func (cm *CostMeter) MeasureTimestamps() {
 	cm.Do("costs", harness.RecoveryTimeout, func(p world.Proc) {
 		cl := cm.Cluster.Client(p)
 		for range rounds {
-			before := cm.commits(cm.Cluster.PDs())
+			before := cm.writesOfPD()
 			for range timestamps {
 				_, _ = cl.Timestamp() // a failure adds no cost
 				p.Sleep(apart)
 			}
-			commits = append(commits, cm.commits(cm.Cluster.PDs())-before)
+			commits = append(commits, cm.writesOfPD()-before)
 		}
 	})
 	if len(commits) == rounds {
 		perMember := float64(slices.Min(commits)) / float64(len(cm.Cluster.PDs()))
 		cm.RecordCost(CostTSO, perMember, "one client")
 	}
+}
+
+// writesOfPD returns the number of commits of PD's members, without the probes of their disks.
+func (cm *CostMeter) writesOfPD() uint64 {
+	members := cm.Cluster.PDs()
+	return cm.commits(members) - cm.Cluster.DiskProbes(members)
 }
 
 // trafficFrom returns the total traffic from the given nodes to stores and PD.
