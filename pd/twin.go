@@ -3,6 +3,7 @@ package pd
 import (
 	"errors"
 
+	"ordeal/internal/engine"
 	"ordeal/internal/restart"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
@@ -53,4 +54,20 @@ func (m *Member) Twin() (*restart.Twin, error) {
 		t.Loaded = loaded.rep
 	}
 	return t, nil
+}
+
+// LoadInert loads an inert copy of a member from its disk, as a restart would. Observers may call it at
+// any time. The result has no live member. It is nil, without an error, in the same cases as that of
+// [Member.Twin]. Like a restart, LoadInert may panic if the state is invalid.
+func LoadInert(cfg Config, addr world.Addr, disk *engine.Engine) (*restart.Twin, error) {
+	eng := disk.Inert()
+	cfg.Events = nil // the copy must publish nothing
+	loaded, err := open(cfg, world.Env{Addr: addr}, eng)
+	if errors.Is(err, ErrRemoved) || (err == nil && loaded.rep.fenced) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &restart.Twin{Loaded: loaded, Disk: eng}, nil
 }

@@ -43,6 +43,7 @@ var registry = []struct {
 	{watch: watchGarbage, checks: []*check{checkGarbageInvisible, checkGarbageComplete}},
 	{watch: watchRegionStates, checks: []*check{checkState}},
 	{watch: watchBatches, checks: []*check{checkAtomic}},
+	{watch: watchCrashStates, checks: []*check{checkCrashStateLoads}},
 	{watch: watchQueues, checks: []*check{checkQueues}},
 	{watch: watchLongLogs}, // reported as checkQueues
 	{watch: watchQuarantines, checks: []*check{checkIntact, checkRepaired}},

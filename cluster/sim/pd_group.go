@@ -7,6 +7,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/internal/engine"
+	"ordeal/internal/restart"
 	"ordeal/pd"
 	"ordeal/world"
 	"ordeal/world/raftjitter"
@@ -72,6 +73,9 @@ func (g *pdGroup) bootPD(
 		cfg.ClockOrigin -= g.sim.World.ClockAhead(id)
 	}
 
+	g.sim.watchCrashStates(id, eng, &cfg.Events.Bus, func(engine.Footprint) (*restart.Twin, error) {
+		return pd.LoadInert(cfg, env.Addr, eng)
+	})
 	m, err := pd.New(cfg, env, eng)
 	if err != nil {
 		return nil, err

@@ -96,6 +96,7 @@ func (ss *storeSet) bootStore(s *simStore, cfg store.Config, env world.Env, eng 
 	cfg.Failpoint = func(point string, region uint64) bool { return ss.sim.onFailpoint(s.id, point, region) }
 	cfg.HoldsApply = func(region uint64, entries int) bool { return ss.sim.holdsApply(s.id, region, entries) }
 
+	ss.sim.watchCrashStates(s.id, eng, cfg.Events, store.NewChangeLoader(cfg, env.Addr, eng).Load)
 	started, err := store.New(cfg, env, eng)
 	if err != nil {
 		return nil, err

@@ -32,6 +32,7 @@ type DataTopics struct {
 	GarbageScanned      Topic[GarbageScanned]
 	GarbageRemoved      Topic[GarbageRemoved]
 	MemoryCompared      Topic[MemoryCompared]
+	CrashStateLoaded    Topic[CrashStateLoaded]
 	Audited             Topic[Audited]
 }
 
@@ -182,6 +183,17 @@ type MemoryCompared struct {
 	// Stray describes a key that belongs to nothing that the node would load, or is empty if there
 	// is none.
 	Stray string
+}
+
+// CrashStateLoaded reports an attempt to load the state that a crash would leave after a commit.
+type CrashStateLoaded struct {
+	Store world.NodeID
+	// Committed is the time of that commit.
+	Committed world.Time
+	// Regions lists the regions whose state it has changed. Subscribers must not retain the slice.
+	Regions []uint64
+	// Problem completes the sentence "a restart would", or is empty if the state has loaded.
+	Problem string
 }
 
 // Audited reports a comparison of the facts that a node holds twice.

@@ -21,7 +21,7 @@ import (
 
 // Twin is a running node and an inert copy that was loaded from its disk.
 type Twin struct {
-	// Live points to the running node.
+	// Live points to the running node. If it is nil, only Stray may be called.
 	Live any
 	// Loaded points to the copy, and has the same type as Live.
 	Loaded any

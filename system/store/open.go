@@ -29,10 +29,7 @@ func New(cfg Config, env world.Env, eng *engine.Engine) (_ *Store, err error) {
 	}
 
 	s := newStore(cfg, env, eng)
-	if err := s.pd.loadIdent(); err != nil {
-		return nil, err
-	}
-	if err := s.recovery.load(); err != nil {
+	if err := s.loadOwnRecords(); err != nil {
 		return nil, err
 	}
 	s.publishConfig()
@@ -41,17 +38,28 @@ func New(cfg Config, env world.Env, eng *engine.Engine) (_ *Store, err error) {
 	return s, nil
 }
 
-// loadPeers opens all live peers and loads the tombstones.
-func (s *Store) loadPeers() {
-	var states []*ordealpb.RegionLocalState
+// loadOwnRecords loads the records that belong to no region.
+func (s *Store) loadOwnRecords() error {
+	if err := s.pd.loadIdent(); err != nil {
+		return err
+	}
+	return s.recovery.load()
+}
+
+// readRegionStates returns the states of all regions on the disk, in the order of their IDs.
+func (s *Store) readRegionStates() (states []*ordealpb.RegionLocalState) {
 	lo, hi := engine.RegionStateRange()
 	s.eng.Scan(lo, hi, func(_, v []byte) bool {
 		states = append(states, wire.MustDecode[ordealpb.RegionLocalState](v))
 		return true
 	})
+	return states
+}
 
+// loadPeers opens all live peers and loads the tombstones.
+func (s *Store) loadPeers() {
 	var live []uint64 // in ascending order, like the keys
-	for _, st := range states {
+	for _, st := range s.readRegionStates() {
 		s.loadPeer(st)
 		if st.GetState() != ordealpb.PeerState_TOMBSTONE {
 			live = append(live, st.GetRegion().GetId())

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"ordeal/internal/engine"
+	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/restart"
@@ -18,26 +19,13 @@ func (s *Store) Twin() (t *restart.Twin, err error) {
 		return nil, nil
 	}
 	defer wire.Recover(&err)
-	defer func() {
-		cause := corruptionFromPanic(recover())
-		if cause == nil {
-			cause = err
-		}
-		if _, corrupt := errors.AsType[*engine.CorruptError](cause); corrupt {
-			t = nil
-			err = nil
-		}
-	}()
+	defer ignoreCorruption(&t, &err)
 
 	if err := s.snapshots.checkStaged(); err != nil {
 		return nil, err
 	}
-	cfg := s.cfg
 	eng := s.eng.Inert()
-	cfg.Events = nil
-	cfg.Failpoint = nil
-	cfg.HoldsApply = nil
-	loaded, err := New(cfg, world.Env{Addr: s.env.Addr}, eng)
+	loaded, err := New(s.cfg.withoutHooks(), world.Env{Addr: s.env.Addr}, eng)
 	if err != nil {
 		return nil, err
 	}
@@ -65,14 +53,44 @@ func (s *Store) Twin() (t *restart.Twin, err error) {
 	for _, p := range loaded.sortedPeers {
 		p.group.ReleaseCache() // as an idle peer does
 	}
-
-	// Record the owners of the data and of the logs of quarantined peers.
 	for _, r := range loaded.ranges.allOverlapping(0, nil, nil) {
 		t.Members += len(r.GetPeers())
-		eng.Claim(engine.DataRange(r.GetStartKey(), r.GetEndKey()))
 	}
-	for _, id := range loaded.Quarantined() {
-		eng.Claim(engine.RegionRaftRange(id))
-	}
+	loaded.claimUnread()
 	return t, nil
+}
+
+// claimUnread claims the keys that an inert store owns without having read them: the data, and the logs
+// of quarantined peers.
+func (s *Store) claimUnread() {
+	for _, r := range s.ranges.allOverlapping(0, nil, nil) {
+		s.eng.Claim(engine.DataRange(r.GetStartKey(), r.GetEndKey()))
+	}
+	for _, id := range s.Quarantined() {
+		s.eng.Claim(engine.RegionRaftRange(id))
+	}
+}
+
+// silentBus is the bus of all inert copies. It never has a subscriber.
+var silentBus event.Bus
+
+// withoutHooks returns the configuration of an inert copy, which must not affect the run.
+func (c Config) withoutHooks() Config {
+	c.Events = &silentBus
+	c.Failpoint = nil
+	c.HoldsApply = nil
+	return c
+}
+
+// ignoreCorruption clears the results of a function that has failed or panicked at a corrupt block. It
+// must be deferred.
+func ignoreCorruption(t **restart.Twin, err *error) {
+	cause := corruptionFromPanic(recover())
+	if cause == nil {
+		cause = *err
+	}
+	if _, corrupt := errors.AsType[*engine.CorruptError](cause); corrupt {
+		*t = nil
+		*err = nil
+	}
 }
