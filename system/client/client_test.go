@@ -218,6 +218,19 @@ func TestScanInPages(t *testing.T) {
 	}))
 }
 
+// TestLockOfDeadClientIsResolved checks that the store reports a lock before the request times out.
+func TestLockOfDeadClientIsResolved(t *testing.T) {
+	t.Parallel()
+	c := connect(t, servertest.StartTxn(t).PDs, client.Options{Timeout: 30 * time.Second})
+	for range 2 {
+		require.NoError(t, c.Do(t.Context(), func(kv *kvclient.Client) error {
+			txn, err := kv.Begin(kvclient.TxnOptions{LockTTL: time.Millisecond})
+			require.NoError(t, err)
+			return txn.Lock([]byte("a"))
+		}))
+	}
+}
+
 // TestOtherCluster checks that PD and the stores permanently reject a client of another cluster.
 func TestOtherCluster(t *testing.T) {
 	t.Parallel()

@@ -2,9 +2,10 @@ package interop
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -14,6 +15,10 @@ import (
 	"github.com/tikv/client-go/v2/kv"
 	"github.com/tikv/client-go/v2/txnkv"
 	"golang.org/x/sync/errgroup"
+
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/system/client"
+	"ordeal/system/kvclient"
 )
 
 // lockStyle is the way in which a caller of LockKeys deals with write conflicts.
@@ -26,6 +31,8 @@ const (
 	restartTxn lockStyle = "restart"
 	// fairLock accepts a lock on a key that has changed, as TiDB's fair locking does.
 	fairLock lockStyle = "fair"
+	// ownClient is like retryLock, with Ordeal's client instead of TiKV's.
+	ownClient lockStyle = "own"
 )
 
 const (
@@ -39,15 +46,31 @@ const (
 // new cluster and a fixed duration, so run it with -benchtime=1x.
 func BenchmarkHotKey(b *testing.B) {
 	for _, clients := range []int{4, 256} {
-		for _, style := range []lockStyle{retryLock, restartTxn, fairLock} {
-			b.Run(fmt.Sprintf("%d/%s", clients, style), func(b *testing.B) { measureHotKey(b, clients, style) })
-		}
+		b.Run(strconv.Itoa(clients), func(b *testing.B) {
+			for _, style := range []lockStyle{retryLock, restartTxn, fairLock, ownClient} {
+				b.Run(string(style), func(b *testing.B) { measureHotKey(b, clients, style) })
+			}
+		})
 	}
 }
 
 // measureHotKey runs one case of BenchmarkHotKey, and checks that no increment was lost.
 func measureHotKey(b *testing.B, clients int, style lockStyle) {
 	c := &hotCounter{client: startTxnCluster(b), style: style, key: []byte("counter")}
+	increment := c.increment
+	if style == ownClient {
+		leader := strings.TrimPrefix(c.client.GetPDClient().GetLeaderURL(), "http://")
+		own, err := client.New([]string{leader}, client.Options{Timeout: time.Minute})
+		require.NoError(b, err)
+		defer own.Close()
+		increment = func(ctx context.Context) (value int, err error) {
+			err = own.Do(ctx, func(session *kvclient.Client) (err error) {
+				value, err = c.incrementWith(session)
+				return err
+			})
+			return value, err
+		}
+	}
 	ctx, stop := context.WithCancel(b.Context())
 	defer stop()
 	written := make([][]int, clients)
@@ -55,10 +78,11 @@ func measureHotKey(b *testing.B, clients int, style lockStyle) {
 	for i := range clients {
 		work.Go(func() error {
 			for ctx.Err() == nil {
-				value, err := c.increment(ctx)
+				value, err := increment(ctx)
 				if err == nil {
+					c.commits.Add(1)
 					written[i] = append(written[i], value)
-				} else if ctx.Err() == nil && !tikverr.IsErrWriteConflict(err) {
+				} else if ctx.Err() == nil && !tikverr.IsErrWriteConflict(err) && !errors.Is(err, client.ErrNotDone) {
 					return err
 				}
 			}
@@ -72,7 +96,9 @@ func measureHotKey(b *testing.B, clients int, style lockStyle) {
 	time.Sleep(hotKeyDuration)
 	commits := float64(c.commits.Load())
 	b.ReportMetric(commits/time.Since(began).Seconds(), "commits/s")
-	b.ReportMetric(float64(c.conflicts.Load())/commits, "conflicts/commit")
+	if style != ownClient { // which hides its conflicts
+		b.ReportMetric(float64(c.conflicts.Load())/commits, "conflicts/commit")
+	}
 	b.ReportMetric(0, "ns/op")
 	stop()
 	require.NoError(b, work.Wait())
@@ -109,11 +135,24 @@ func (c *hotCounter) increment(ctx context.Context) (int, error) {
 	if err := txn.Set(c.key, []byte(strconv.Itoa(value+1))); err != nil {
 		return 0, err
 	}
-	if err := txn.Commit(ctx); err != nil {
+	return value + 1, txn.Commit(ctx)
+}
+
+// incrementWith is like increment, with Ordeal's client.
+func (c *hotCounter) incrementWith(session *kvclient.Client) (int, error) {
+	txn, err := session.Begin(kvclient.TxnOptions{})
+	if err != nil {
 		return 0, err
 	}
-	c.commits.Add(1)
-	return value + 1, nil
+	if err := txn.Lock(c.key); err != nil {
+		return 0, err
+	}
+	got, err := txn.Get(c.key)
+	if err != nil {
+		return 0, err
+	}
+	value, _ := strconv.Atoi(string(got[0].Value)) // an absent key is 0
+	return value + 1, txn.Commit([]*kvrpcpb.Mutation{{Key: c.key, Value: []byte(strconv.Itoa(value + 1))}})
 }
 
 // lock makes one attempt to lock the counter, and returns its value.

@@ -1,6 +1,7 @@
 package kvclient
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -16,7 +17,8 @@ type LockOptions struct {
 	// or if one is written during the call.
 	NoWait bool
 	// StoreWait bounds how long a store holds a request that has met a lock, before the client checks
-	// whether that lock has expired. Less than 1ms selects the store's default.
+	// whether that lock has expired. The default is three quarters of Options.CallTimeout, so that
+	// the response arrives in time.
 	StoreWait time.Duration
 	// Fair locks a key even if it is written during the call, so that a waiter need not queue again.
 	// As in TiKV's client, it applies only to a call with one key. The transaction can then write
@@ -121,15 +123,18 @@ func (t *Txn) advanceForUpdateTS() error {
 
 // lockRequest returns the request that locks the keys of p.
 func (t *Txn) lockRequest(p regionCall, opts LockOptions) *kvrpcpb.PessimisticLockRequest {
+	wait := cmp.Or(opts.StoreWait, t.o.c.opts.CallTimeout/4*3)
+	// A TTL counts from the transaction's start, so it must include the time spent in queues.
+	age := Elapsed(t.startTS, t.forUpdateTS)
 	req := &kvrpcpb.PessimisticLockRequest{
 		Context:          p.ctx,
 		Mutations:        mutations(kvrpcpb.Op_PessimisticLock, p.keys),
 		PrimaryLock:      t.primary,
 		StartVersion:     t.startTS,
-		LockTtl:          t.ttl(),
+		LockTtl:          uint64(age.Milliseconds()) + t.ttl(),
 		ForUpdateTs:      t.forUpdateTS,
 		MinCommitTs:      t.forUpdateTS + 1,
-		WaitTimeout:      opts.StoreWait.Milliseconds(),
+		WaitTimeout:      max(wait.Milliseconds(), 1),
 		CheckExistence:   opts.Read == ReadExistence,
 		ReturnValues:     opts.Read >= ReadValues,
 		LockOnlyIfExists: opts.Read == ReadExistingOnly,
