@@ -13,8 +13,9 @@ import (
 const (
 	// batchResponsesMax is the maximum number of responses in one message.
 	batchResponsesMax = 256
-	// batchBytesMax is the size at which a message accepts no more.
-	batchBytesMax = 4 << 20
+	// batchBytesMax is the size at which a message accepts no more. Its memory is returned only as a
+	// whole, and gRPC's clients refuse more than 4 MiB by default.
+	batchBytesMax = 1 << 20
 	// sizeHintMax limits the capacity that is preallocated for a message based on the previous
 	// one.
 	sizeHintMax = 64 << 10

@@ -51,7 +51,7 @@ func (e *experiment) unread(ctx context.Context) error {
 	sending, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := conn.NewStream(sending, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true},
-		"/tikvpb.Tikv/BatchCommands")
+		"/tikvpb.Tikv/BatchCommands", grpc.MaxCallRecvMsgSize(math.MaxInt32))
 	if err != nil {
 		return err
 	}
