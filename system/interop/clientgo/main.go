@@ -91,6 +91,7 @@ func connect(_ context.Context, pdAddrs []string) (conn, error) {
 		return nil, err
 	}
 	c := &cluster{Client: library}
+	c.SetOracle(uncanceledOracle{c.GetOracle()})
 	c.SetTiKVClient(&network{Client: c.GetTiKVClient(), faultOdds: faultOdds})
 	go func() {
 		for {
@@ -101,6 +102,17 @@ func connect(_ context.Context, pdAddrs []string) (conn, error) {
 		}
 	}()
 	return c, nil
+}
+
+// uncanceledOracle avoids a bug of PD's client, which docs/store/protocol.md lists. If a context ends
+// just as its request for a timestamp is queued, later requests return 0 without an error.
+type uncanceledOracle struct{ oracle.Oracle }
+
+// GetTimestamp implements oracle.Oracle.
+func (o uncanceledOracle) GetTimestamp(ctx context.Context, options *oracle.Option) (uint64, error) {
+	return await(ctx, func() (uint64, error) {
+		return o.Oracle.GetTimestamp(context.WithoutCancel(ctx), options)
+	})
 }
 
 // collectGarbage ends old transactions, resolves their locks and advances the safe point. PD's
