@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/tikvpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/system/kvclient"
@@ -188,5 +189,34 @@ func TestLockThatCannotCommitIsRemoved(t *testing.T) {
 		scan := &kvrpcpb.ScanLockRequest{Context: s.route("b"), MaxVersion: s.start}
 		require.Empty(t, s.send(scan).GetScanLock().GetLocks())
 		require.Equal(t, []string{"later"}, readKeys(t, c, "b"))
+	})
+}
+
+// resolveRefuser refuses all calls of ResolveLock.
+type resolveRefuser struct{ kvclient.Caller }
+
+func (r resolveRefuser) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
+	if _, ok := call.(*kvrpcpb.ResolveLockRequest); ok {
+		return nil, world.ErrRefused
+	}
+	return r.Caller.CallStore(to, call, timeout)
+}
+
+// TestUnresolvedLockHoldsSafePoint checks that garbage collection keeps the outcome of a transaction as
+// long as it fails to resolve one of its locks.
+func TestUnresolvedLockHoldsSafePoint(t *testing.T) {
+	t.Parallel()
+	withTxnSim(t, func(p world.Proc, sim *Sim) {
+		s := &scriptedTxn{t: t, p: p, c: sim.Client(p)}
+		readKeys(t, s.c, "b", "y") // waits for the leaders
+		s.start = s.timestamp()
+		s.commitPrimary()
+		p.Sleep(5 * time.Second)
+
+		collector := kvclient.NewCaller(resolveRefuser{Caller: kvclient.ProcCaller(p)}, sim.cfg.PDAddrs(), sim.cfg.Client)
+		require.Error(t, collector.CollectGarbage(time.Millisecond))
+		points, err := s.c.SafePoints(nil, nil)
+		require.NoError(t, err)
+		require.Less(t, points.GetGcSafePoint(), s.start)
 	})
 }

@@ -195,7 +195,7 @@ func (t *Txn) unlock(keys [][]byte) {
 	t.cleanUp(func(t *Txn) error { return t.removePessimisticLocks(start, forUpdateTS, keys) })
 }
 
-// addLockChecks tells the store how to check each mutation of a pessimistic transaction's prewrite.
+// addLockChecks selects how the store checks each mutation of a pessimistic transaction's prewrite.
 func (t *Txn) addLockChecks(req *kvrpcpb.PrewriteRequest) {
 	for i, m := range req.GetMutations() {
 		action := kvrpcpb.PrewriteRequest_DO_CONSTRAINT_CHECK

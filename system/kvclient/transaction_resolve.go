@@ -31,7 +31,7 @@ func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (resolved, bypass bool
 		return false, false, err
 	}
 	if l.GetLockTtl() == 0 {
-		now = latestTS // the store tells a pessimistic transaction's prewrite not to wait
+		now = latestTS // a pessimistic transaction's prewrite gets that TTL, because it must not wait
 	}
 	status, err := t.checkTxnStatus(l, reader, now)
 	stillLocked := status.GetLockInfo() != nil && status.GetAction() == kvrpcpb.Action_NoAction
