@@ -141,3 +141,27 @@ func TestResolvingDelayedLockKeepsLatestCommit(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, got.(*kvrpcpb.GetResponse).GetNotFound())
 }
+
+// TestStaleLockHidesNoConflict leaves a lock of a request that its client has given up. The client then
+// writes the key on the basis of its snapshot.
+func TestStaleLockHidesNoConflict(t *testing.T) {
+	t.Parallel()
+	data := memSnapshot{}
+	key := []byte("a")
+	commit(t, data, 11, 12, "a", "concurrent")
+	require.Empty(t, execute[*kvrpcpb.PessimisticLockResponse](t, data, &kvrpcpb.PessimisticLockRequest{
+		Mutations:    []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: key}},
+		PrimaryLock:  key,
+		StartVersion: 10,
+		ForUpdateTs:  13,
+	}).GetErrors())
+	errs := execute[*kvrpcpb.PrewriteResponse](t, data, &kvrpcpb.PrewriteRequest{
+		Mutations:          []*kvrpcpb.Mutation{{Key: key}},
+		PessimisticActions: []kvrpcpb.PrewriteRequest_PessimisticAction{kvrpcpb.PrewriteRequest_DO_CONSTRAINT_CHECK},
+		PrimaryLock:        key,
+		StartVersion:       10,
+		ForUpdateTs:        14,
+	}).GetErrors()
+	require.Len(t, errs, 1)
+	require.NotNil(t, errs[0].GetConflict())
+}

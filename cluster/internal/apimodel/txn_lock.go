@@ -123,11 +123,11 @@ func checkPrewrite(r *kv.PrewriteRequest, mutation int, k keyState) *kv.KeyError
 	switch {
 	case slices.ContainsFunc(r.ForUpdateTsConstraints, violated):
 		return failure("abort")
-	case held:
+	case held && action == kv.PrewriteRequest_DO_PESSIMISTIC_CHECK:
 		return nil
 	case action == kv.PrewriteRequest_DO_PESSIMISTIC_CHECK && (k.lock != nil || changed):
 		return failure("abort")
-	case k.lock != nil:
+	case k.lock != nil && !held:
 		lock := proto.CloneOf(k.lock)
 		if r.ForUpdateTs != 0 {
 			lock.LockTtl = 0
