@@ -41,6 +41,17 @@ func (n *node) serveBrokenKeys(w http.ResponseWriter, r *http.Request) {
 	}))
 }
 
+// IsKeyBroken reports whether a reachable store has found broken records of a key. It returns an error if
+// PD has no leader.
+func (c *StatusClient) IsKeyBroken(ctx context.Context, nodes Topology, key []byte) (bool, error) {
+	v, err := c.View(ctx, nodes.PD, "")
+	if err != nil {
+		return false, err
+	}
+	stores := xslices.Map(v.Stores, func(s StoreView) NodeAddrs { return NodeAddrs{Clients: s.Clients} })
+	return slices.ContainsFunc(c.brokenKeys(ctx, stores), func(k brokenKey) bool { return bytes.Equal(k.Key, key) }), nil
+}
+
 // brokenKeys returns the keys that any of the stores reports as broken, in order.
 func (c *StatusClient) brokenKeys(ctx context.Context, stores []NodeAddrs) []brokenKey {
 	reports := make([][]brokenKey, len(stores))

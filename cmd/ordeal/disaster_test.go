@@ -61,6 +61,8 @@ func TestRebuildPD(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	c := startCluster(t, dir, "-api=txn")
+	_, _, refusal := ordeal(t, dir, "ctl", "purge", "61")
+	require.Contains(t, refusal, "no store reports key a as broken")
 	mustCtl(t, dir, driver.ExitOK, "-timeout=20s", "put", "a", "1")
 	for _, name := range []string{"pd1", "pd2"} {
 		c.kill(t, name)

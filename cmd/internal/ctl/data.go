@@ -90,12 +90,20 @@ func remove(inv *invocation, c cluster.KeyValues, args []string) error {
 	return inv.confirm(err)
 }
 
-// purge removes all records of a transactional key. args[0] is the key in hexadecimal, because an
-// argument cannot hold every byte.
+// purge removes all records of a broken transactional key. args[0] is the key in hexadecimal,
+// because an argument cannot hold every byte.
 func purge(inv *invocation, args []string) error {
 	key, err := hex.DecodeString(args[0])
 	if err != nil || len(key) == 0 {
 		return fmt.Errorf("invalid key %q: pass it in hexadecimal, as `ordeal ctl doctor` prints it", args[0])
+	}
+	isBroken, err := inv.status.IsKeyBroken(inv.ctx, inv.Topology, key)
+	if err != nil {
+		return err
+	}
+	if !isBroken {
+		return fmt.Errorf("%w: no store reports key %s as broken; to remove an intact key, use `ordeal ctl delete`",
+			ErrNegative, formatBytes(key))
 	}
 	_, _, err = inv.c.Txn().DeleteRange(key, append(slices.Clip(key), 0))
 	return inv.confirm(err)
