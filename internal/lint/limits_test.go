@@ -24,7 +24,7 @@ var constantLimits = map[string]string{
 	"validates a setting or a request": `
 		SnapshotsSendingMax SnapshotWindowMax SnapshotChunkBytesMax messageBytesMax clockDriftMax labelsMax
 		pauseMax policyMax gcBarriersMax lockTTLMax aheadMax`,
-	"bounds a message for the real transport": `packetMax scanRegionsMax scanBytesMax`,
+	"bounds a message for the real transport": `packetMax scanRegionsMax scanBytesMax detailBytesMax`,
 	"protects memory by dropping work, so a tiny value breaks liveness by design": `
 		MaxPDCalls confirmationsMax MaxNonMembers batchedSnapshotBytesMax maxHashing readiesMax
 		brokenKeysMax heldMax changesMax waitEdgesMax EvictionsMax snapshotBytesMax versionReportsMax`,

@@ -77,3 +77,40 @@ func requireOnlyBIsBroken(t *testing.T, data memSnapshot) {
 	execute[proto.Message](t, data, &kvrpcpb.DeleteRangeRequest{StartKey: []byte("b"), EndKey: []byte("b\x00")})
 	require.True(t, broken.IsRepaired(whole))
 }
+
+// TestKeyWithCommitsOutOfOrder uses the rules of cluster version 3 to commit a key below its last commit.
+func TestKeyWithCommitsOutOfOrder(t *testing.T) {
+	t.Parallel()
+	data := memSnapshot{}
+	key := []byte("b")
+	applyLeniently := func(call proto.Message) {
+		_, writes, err := Execute(data, Layout{Lenient: true}, call)
+		require.NoError(t, err)
+		require.NotEmpty(t, writes)
+		data.write(writes)
+	}
+	commit(t, data, 30, 31, "b", "first")
+	applyLeniently(&kvrpcpb.PrewriteRequest{
+		Mutations:          []*kvrpcpb.Mutation{{Key: key}},
+		PessimisticActions: make([]kvrpcpb.PrewriteRequest_PessimisticAction, 1),
+		StartVersion:       10,
+		ForUpdateTs:        10,
+	})
+	applyLeniently(&kvrpcpb.CommitRequest{Keys: [][]byte{key}, StartVersion: 10, CommitVersion: 20})
+
+	t.Log("a collection keeps the version that reads return, even if it resumes there")
+	served := timestampedKey(Encode(key), recordVersion, 20)
+	found, _, err := FindGarbage(Region{Snapshot: data.reader()}, served, 40, 40)
+	require.NoError(t, err)
+	require.Empty(t, found.Ops)
+	require.Len(t, found.Broken, 1)
+
+	t.Log("earlier builds collect that version, and then still lock the key")
+	delete(data, string(served))
+	applyLeniently(&kvrpcpb.PessimisticLockRequest{
+		Mutations:    []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: key}},
+		StartVersion: 50,
+		ForUpdateTs:  50,
+		ReturnValues: true,
+	})
+}

@@ -94,7 +94,22 @@ func unlessLatest(ts uint64) uint64 {
 //
 // TestEveryTimestampIsClaimed fails for a new command or field until this function covers it.
 func ClaimedTimestamp(req proto.Message) uint64 {
-	return max(ReadTimestamp(req), max(WriteTimestamp(req), 1)-1)
+	prewrite, _ := req.(*kvrpcpb.PrewriteRequest)
+	return max(ReadTimestamp(req), max(WriteTimestamp(req), 1)-1, ForcedLockTimestamp(prewrite))
+}
+
+// ForcedLockTimestamp returns the highest timestamp of the locks that req names, if that exceeds its
+// for_update_ts, and otherwise 0. req may be nil.
+//
+// Such a lock was forced after a commit, whose timestamp a store may have chosen ahead of PD. The
+// transaction's own commit timestamp is certain to be higher only if PD has passed it before the prewrite.
+func ForcedLockTimestamp(req *kvrpcpb.PrewriteRequest) (ts uint64) {
+	for _, lock := range req.GetForUpdateTsConstraints() {
+		if lock.GetExpectedForUpdateTs() > req.GetForUpdateTs() {
+			ts = max(ts, lock.GetExpectedForUpdateTs())
+		}
+	}
+	return ts
 }
 
 // Keys returns the unencoded keys of a request, all of which must be in the region. Range bounds

@@ -217,3 +217,22 @@ func (c *command) deleteRange(req *kvrpcpb.DeleteRangeRequest) *kvrpcpb.DeleteRa
 	}
 	return &kvrpcpb.DeleteRangeResponse{}
 }
+
+// detailBytesMax is the size after which a response gets no more key errors or details of locks. Each
+// repeats a primary key, so they could be hundreds of times as large as their request.
+const detailBytesMax = 64 << 10
+
+// keyErrors collects the first errors of a command. Its client meets the others when it retries.
+type keyErrors struct {
+	list []*kvrpcpb.KeyError
+	// size is the encoded size of list, in bytes.
+	size int
+}
+
+// add appends an error, unless the list is full.
+func (e *keyErrors) add(keyErr *kvrpcpb.KeyError) {
+	if e.size <= detailBytesMax {
+		e.list = append(e.list, keyErr)
+		e.size += wire.Size(keyErr)
+	}
+}

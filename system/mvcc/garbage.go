@@ -110,11 +110,14 @@ func (s *sweep) resume(r Region, from []byte) error {
 	encoded, kind, ts := splitRecord(from)
 	s.encoded = bytes.Clone(encoded)
 	s.audit.isPartial = kind != recordState
-	if kind != recordVersion || ts >= s.safePoint {
+	if kind != recordVersion {
 		return nil
 	}
-	_, found, err := r.findVersion(encoded, s.safePoint, from)
-	s.foundVisible = found
+	state, err := r.load(encoded)
+	s.audit.named = state.valueRecordTS()
+	if err == nil && ts < s.safePoint {
+		_, s.foundVisible, err = r.findVersion(encoded, s.safePoint, from)
+	}
 	if s.report(err) {
 		return nil
 	}
@@ -164,6 +167,7 @@ func (s *sweep) visitVersion(k, v, encoded []byte, ts uint64) {
 		s.MoreLater = true
 	case s.foundVisible && ts == s.audit.named:
 		// The key is broken, and reads still return this version.
+		s.audit.fail(brokenf(encoded, "its state names version %d, which is not the newest", ts))
 	case s.foundVisible:
 		s.remove(k)
 		if old.kind == versionLongValue {

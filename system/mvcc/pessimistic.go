@@ -15,6 +15,7 @@ import (
 // and no key is locked.
 func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.PessimisticLockResponse {
 	resp := &kvrpcpb.PessimisticLockResponse{}
+	var errs keyErrors
 	size := 0
 	force := req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock
 	for _, m := range req.GetMutations() {
@@ -22,7 +23,7 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 		keyErr := c.checkPessimisticLock(r, req, m)
 		tolerated := force && keyErr.GetConflict() != nil
 		if keyErr != nil && !tolerated {
-			resp.Errors = append(resp.Errors, keyErr)
+			errs.add(keyErr)
 			continue
 		}
 
@@ -36,7 +37,7 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 		}
 		size += len(value)
 		if size > region.BatchBytesMax {
-			resp.Errors = []*kvrpcpb.KeyError{{
+			errs.list = []*kvrpcpb.KeyError{{
 				Abort: fmt.Sprintf("pessimistic lock: values exceed %d B; lock fewer keys at once",
 					region.BatchBytesMax),
 			}}
@@ -73,9 +74,9 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 		c.save(r)
 	}
 
-	if len(resp.GetErrors()) > 0 {
+	if len(errs.list) > 0 {
 		c.writes = nil
-		resp = &kvrpcpb.PessimisticLockResponse{Errors: resp.GetErrors()}
+		resp = &kvrpcpb.PessimisticLockResponse{Errors: errs.list}
 		if force { // in this mode clients lock one key at a time and expect a result even on error
 			resp.Results = []*kvrpcpb.PessimisticLockKeyResult{
 				{Type: kvrpcpb.PessimisticLockKeyResultType_LockResultFailed},
@@ -89,6 +90,12 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 func (c *command) currentValue(r record) []byte {
 	if r.ValueTs == 0 {
 		return nil
+	}
+	if c.layout.Lenient {
+		// Earlier builds lock a key whose version is missing, and their replicas apply this command too.
+		if _, ok := c.readVersion(r, r.valueRecordTS()); !ok {
+			return nil
+		}
 	}
 	v, versionErr := readCurrentVersion(c.data, r)
 	value, valueErr := readValue(c.data, r.encoded, v)

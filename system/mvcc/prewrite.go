@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/wire"
 )
 
 // prewrite atomically locks the given keys, or commits them if the request is for a one-phase
@@ -14,7 +15,7 @@ import (
 // min_commit_ts must then exceed every read of its keys; see ChooseAbove.
 func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteResponse {
 	start := req.GetStartVersion()
-	var errs, assertions []*kvrpcpb.KeyError
+	var errs, assertions keyErrors
 	fresh := make([]record, 0, len(req.GetMutations())) // the keys that this request locks
 	// commit is the timestamp for the fresh locks.
 	commit := max(req.GetMinCommitTs(), start+1, req.GetForUpdateTs()+1)
@@ -37,9 +38,9 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 		keyErr := c.checkPrewrite(r, req, i, ended)
 		switch {
 		case keyErr.GetAssertionFailed() != nil:
-			assertions = append(assertions, keyErr)
+			assertions.add(keyErr)
 		case keyErr != nil:
-			errs = append(errs, keyErr)
+			errs.add(keyErr)
 		case m.GetOp() != kvrpcpb.Op_CheckNotExists:
 			r.Lock = newLock(req, m, r.Lock)
 			r.Value = m.GetValue()
@@ -50,11 +51,11 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 
 	// An assertion on one key may fail only because the lock on another was lost, so other errors
 	// take precedence.
-	if errs == nil {
+	if errs.list == nil {
 		errs = assertions
 	}
-	if errs != nil {
-		return &kvrpcpb.PrewriteResponse{Errors: errs}
+	if errs.list != nil {
+		return &kvrpcpb.PrewriteResponse{Errors: errs.list}
 	}
 
 	// The store declines to choose a timestamp above the client's limit.
@@ -161,6 +162,7 @@ func (r record) isPrewrittenBy(start uint64) bool {
 // complete it.
 func (c *command) checkSecondaryLocks(req *kvrpcpb.CheckSecondaryLocksRequest) *kvrpcpb.CheckSecondaryLocksResponse {
 	resp := &kvrpcpb.CheckSecondaryLocksResponse{}
+	size := 0
 	start := req.GetStartVersion()
 	for _, key := range req.GetKeys() {
 		r := c.load(key)
@@ -171,6 +173,11 @@ func (c *command) checkSecondaryLocks(req *kvrpcpb.CheckSecondaryLocksRequest) *
 			}
 			return &kvrpcpb.CheckSecondaryLocksResponse{CommitTs: commit}
 		}
+		if size > detailBytesMax { // the caller has both from the primary lock
+			r.Lock.PrimaryLock = nil
+			r.Lock.Secondaries = nil
+		}
+		size += wire.Size(r.Lock)
 		resp.Locks = append(resp.Locks, r.lockInfo())
 	}
 	return resp
@@ -238,22 +245,23 @@ func (c *command) checkPrewrite(
 	return nil
 }
 
-// hasConflict reports whether the last commit of r prevents a prewrite that relies on no pessimistic
-// lock. The transaction may still have such a lock, from a request that it has given up.
+// hasConflict reports whether the last commit of r prevents a prewrite. A pessimistic lock does not
+// rule that out: it may be forced, or remain from a request that the transaction has given up.
 func (c *command) hasConflict(
 	r record, req *kvrpcpb.PrewriteRequest, action kvrpcpb.PrewriteRequest_PessimisticAction,
 ) bool {
 	start := req.GetStartVersion()
-	switch action {
-	case kvrpcpb.PrewriteRequest_DO_CONSTRAINT_CHECK:
+	if action == kvrpcpb.PrewriteRequest_DO_CONSTRAINT_CHECK {
 		trustsLock := c.layout.Lenient && r.isLockedBy(start)
 		return r.CommitTs > start && !trustsLock
-	case kvrpcpb.PrewriteRequest_SKIP_PESSIMISTIC_CHECK:
-		// The client's commit timestamp is only certain to exceed those in its request. If it did not
-		// exceed the key's last commit, the primary key could commit while this key cannot.
-		return r.CommitTs > max(start, req.GetForUpdateTs()) && !c.layout.Lenient
 	}
-	return false
+	if c.layout.Lenient || r.CommitTs <= max(start, req.GetForUpdateTs()) {
+		return false
+	}
+	// The client's commit timestamp is only certain to exceed those in its request. If it did not
+	// exceed the key's last commit, the primary key could commit while this key cannot.
+	isCovered := bytes.Equal(r.key, req.GetPrimaryLock()) || r.CommitTs <= ForcedLockTimestamp(req)
+	return action == kvrpcpb.PrewriteRequest_SKIP_PESSIMISTIC_CHECK || !isCovered
 }
 
 // writeConflictError returns a write conflict error. It names the key's last commit as the

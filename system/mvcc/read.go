@@ -10,6 +10,7 @@ import (
 
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
 )
 
 // latestTS is the timestamp for reading the latest committed version.
@@ -265,6 +266,9 @@ func (s *snapshotRead) batchGet(keys [][]byte) (pairs []*kvrpcpb.KvPair, next Ne
 		if pair != nil {
 			pairs = append(pairs, pair)
 			size += len(pair.GetValue())
+		}
+		if keyErr := pair.GetError(); keyErr != nil {
+			size += wire.Size(keyErr)
 		}
 	}
 	return pairs, next, nil

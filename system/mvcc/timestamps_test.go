@@ -17,7 +17,6 @@ var unclaimedFields = map[string]string{
 	"ordeal.kvrpcpb.PrewriteRequest.lock_ttl":                 "a duration",
 	"ordeal.kvrpcpb.PrewriteRequest.txn_size":                 "a count",
 	"ordeal.kvrpcpb.PrewriteRequest.max_commit_ts":            "a limit in the future, which is only compared",
-	"ordeal.kvrpcpb.PrewriteRequest.ForUpdateTSConstraint":    "only compared",
 	"ordeal.kvrpcpb.PessimisticLockRequest.lock_ttl":          "a duration",
 	"ordeal.kvrpcpb.PessimisticRollbackRequest.for_update_ts": "only compared; TiKV's client sends the maximum",
 	"ordeal.kvrpcpb.TxnHeartBeatRequest.advise_lock_ttl":      "a duration",

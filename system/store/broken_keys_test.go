@@ -132,3 +132,29 @@ func TestUnsupportedIsolationLevelIsRefused(t *testing.T) {
 	ctx.IsolationLevel = rcCheckTS
 	require.Contains(t, s.write(&kvrpcpb.GetRequest{Context: ctx, Key: []byte("k")}), "RCCheckTS is not implemented")
 }
+
+// TestForcedLockCommitsAboveItsConflict forces the lock of a secondary key after a commit whose timestamp
+// PD has not reached. If the transaction got the same timestamp, only its primary key could commit.
+func TestForcedLockCommitsAboveItsConflict(t *testing.T) {
+	t.Parallel()
+	s := &script{t: t}
+	s.do("cluster stores=1 txn")
+	s.readAt(atMillis(0) + 2)
+	conflict := s.commitInOnePhase("k")
+	allocated := func() uint64 { return atMillis(0) + uint64(s.pd.timestamps) }
+	require.Less(t, allocated(), conflict)
+
+	lock := s.lockingRead("k", 10)
+	lock.PrimaryLock = []byte("primary")
+	lock.WakeUpMode = kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock
+	s.write(lock)
+	prewrite := s.longPrewrite("k", 10)
+	prewrite.PrimaryLock = lock.PrimaryLock
+	prewrite.ForUpdateTs = 10
+	prewrite.PessimisticActions = append(prewrite.PessimisticActions, kvrpcpb.PrewriteRequest_DO_PESSIMISTIC_CHECK)
+	prewrite.ForUpdateTsConstraints = []*kvrpcpb.PrewriteRequest_ForUpdateTSConstraint{{ExpectedForUpdateTs: conflict}}
+	applied := s.appliedWrites()
+	s.write(prewrite)
+	require.Equal(t, 1, *applied)
+	require.GreaterOrEqual(t, allocated(), conflict)
+}

@@ -104,8 +104,12 @@ func (s *pdClient) holdUnlessVerified(req *request) bool {
 // isAllocated reports whether PD is known to have reached ts.
 func (s *pdClient) isAllocated(ts uint64) bool { return ts <= max(s.verifier.rounds.ts, s.rounds.ts) }
 
-// isPresumed reports whether ts, which req claims, is presumed valid. Safe points never are.
+// isPresumed reports whether ts, which req claims, is presumed valid. Safe points never are, and
+// neither are the timestamps of forced locks.
 func (s *pdClient) isPresumed(req *request, ts uint64) bool {
+	if !s.isAllocated(mvcc.ForcedLockTimestamp(req.body.GetTxn().GetPrewrite())) {
+		return false
+	}
 	v := &s.verifier
 	age := s.now.Sub(v.respondedAt)
 	isRecent := v.rounds.done > 0 && age >= 0 && age <= presumeFor

@@ -81,7 +81,7 @@ func (s *Step) hasFutureTimestamp(m protoreflect.Message) (found bool) {
 	for i := 0; i < fields.Len() && !found; i++ {
 		value := m.Get(fields.Get(i))
 		switch name := string(fields.Get(i).Name()); {
-		case name == "txn_infos":
+		case name == "txn_infos", name == "for_update_ts_constraints":
 			for n := range value.List().Len() {
 				found = found || s.hasFutureTimestamp(value.List().Get(n).Message())
 			}

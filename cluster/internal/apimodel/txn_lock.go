@@ -119,13 +119,16 @@ func checkPrewrite(r *kv.PrewriteRequest, mutation int, k keyState) *kv.KeyError
 	violated := func(c *kv.PrewriteRequest_ForUpdateTSConstraint) bool {
 		return int(c.Index) == mutation && (!held || k.lock.LockForUpdateTs != c.ExpectedForUpdateTs)
 	}
+	// A forced lock may be newer than r.ForUpdateTs. Its commit must be certain to follow the key's last.
+	covers := func(c *kv.PrewriteRequest_ForUpdateTSConstraint) bool { return c.ExpectedForUpdateTs >= k.committedAt }
+	followsCommit := slices.Equal(k.lock.GetKey(), r.PrimaryLock) || slices.ContainsFunc(r.ForUpdateTsConstraints, covers)
 
 	switch {
 	case slices.ContainsFunc(r.ForUpdateTsConstraints, violated):
 		return failure("abort")
-	case held && action == kv.PrewriteRequest_DO_PESSIMISTIC_CHECK:
+	case held && action == kv.PrewriteRequest_DO_PESSIMISTIC_CHECK && followsCommit:
 		return nil
-	case action == kv.PrewriteRequest_DO_PESSIMISTIC_CHECK && (k.lock != nil || changed):
+	case !held && action == kv.PrewriteRequest_DO_PESSIMISTIC_CHECK && (k.lock != nil || changed):
 		return failure("abort")
 	case k.lock != nil && !held:
 		lock := proto.CloneOf(k.lock)
