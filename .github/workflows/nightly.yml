@@ -145,7 +145,7 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - run: go run ./cmd/ordeal test ./system/interop/clientgo -simulated=${{ matrix.simulated }} -seed=$(date +%Y%m%d)00000 -for=1h -keep=0 -v -out=out/client-go
+      - run: bash tools/client-go.sh -simulated=${{ matrix.simulated }} -for=1h -keep=0 -v
       - uses: actions/upload-artifact@v4
         if: failure()
         with:

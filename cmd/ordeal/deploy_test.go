@@ -167,7 +167,7 @@ func TestWorkflows(t *testing.T) {
 	require.Equal(t, 2, commands)
 	require.Equal(t, "seeds", w.Jobs["merge"].Needs)
 	require.Equal(t, "always()", w.Jobs["merge"].If, "the merge must also run after a shard has failed")
-	require.Equal(t, 8, scripts)
+	require.Equal(t, 9, scripts)
 	require.Equal(t, "bash .ci/run long", w.commands("long-tests"))
 	require.Equal(t, "bash .ci/run", readWorkflow(t, workflows, "ci.yml").commands("ci"))
 }

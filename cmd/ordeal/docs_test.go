@@ -104,7 +104,11 @@ func TestDocumentedCommandsExist(t *testing.T) {
 	require.Error(t, validateRunFlags([]string{"-nemesis=fly"}))
 	for _, line := range all {
 		// The example's ordeal.yaml stands for the reader's. With -h, no command writes a file.
-		code, _, stderr := ordeal(t, root+"/"+exampleServer, append(ordealArgs(line), "-h")...)
+		dir := root + "/" + exampleServer
+		if strings.Contains(line, " ./system/") {
+			dir = root // the command names a directory of the checkout
+		}
+		code, _, stderr := ordeal(t, dir, append(ordealArgs(line), "-h")...)
 		require.Equal(t, driver.ExitOK, code, "%s: %s", line, stderr)
 		if ordealArgs(line)[0] == "run" {
 			require.NoError(t, validateRunFlags(ordealArgs(line)[1:]), line)
