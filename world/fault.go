@@ -206,6 +206,9 @@ type FaultRecord struct {
 	// Nodes lists the nodes whose process, disk, clock or links the fault may have disturbed. It is
 	// empty if the fault has affected only Regions, as a split does.
 	Nodes []NodeID `json:"nodes,omitempty"`
+	// Impairments lists what the fault has impaired, and when. It is empty if the fault has only sent
+	// requests, as a split does.
+	Impairments []Impairment `json:"impairments,omitempty"`
 	// TookEffect reports whether the fault had an effect on the system.
 	TookEffect bool `json:"took_effect"`
 	// Skipped is the reason why the fault could not be injected, or "" if it was attempted.

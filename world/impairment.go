@@ -1,0 +1,71 @@
+package world
+
+import (
+	"math"
+	"time"
+)
+
+// ImpairmentKind is a way in which a fault impairs a node, its links, its disk, its clock or a
+// client.
+type ImpairmentKind string
+
+// The kinds of impairments.
+const (
+	// NodeDown is a node that does not run.
+	NodeDown ImpairmentKind = "down"
+	// NodePaused is a node that processes nothing, while its clock continues.
+	NodePaused ImpairmentKind = "paused"
+	// NodeDisturbed is a node that runs, but has an armed failpoint, held work or the like. It may
+	// stall, or crash and restart at once.
+	NodeDisturbed ImpairmentKind = "disturbed"
+	// LinksCut drops all messages from a node to its Peers.
+	LinksCut ImpairmentKind = "cut"
+	// LinksDegraded loses, delays, holds or damages some messages from a node to its Peers or, if
+	// there are none, on any of its links.
+	LinksDegraded ImpairmentKind = "degraded"
+	// DiskImpaired is a node whose disk is slow, is full or fails.
+	DiskImpaired ImpairmentKind = "disk"
+	// ClockChanged is a node whose clock jumps or changes its rate. A single change has no duration.
+	ClockChanged ImpairmentKind = "clock"
+	// ClientImpaired is a client with a [ClientFault].
+	ClientImpaired ImpairmentKind = "client"
+)
+
+// Impairment is one effect of a fault, with the time for which it really held.
+type Impairment struct {
+	Kind ImpairmentKind `json:"kind"`
+	// Node is the impaired node. It is 0 for a client, and for an effect that may hit any node.
+	Node NodeID `json:"node,omitempty"`
+	// Peers lists the other ends of the impaired links.
+	Peers []NodeID `json:"peers,omitempty"`
+	// Client is the number of the client, if Kind is ClientImpaired.
+	Client int `json:"client,omitempty"`
+	// FromS is when the impairment began, in seconds on the clock of the world.
+	FromS float64 `json:"from_s"`
+	// ToS is when it ended, on the same clock.
+	ToS float64 `json:"to_s"`
+}
+
+// From returns FromS as a Time.
+func (i Impairment) From() Time { return timeOfSeconds(i.FromS) }
+
+// To returns ToS as a Time.
+func (i Impairment) To() Time { return timeOfSeconds(i.ToS) }
+
+// During reports whether the impairment held at any moment of [from, to].
+func (i Impairment) During(from, to Time) bool { return i.From() <= to && i.To() >= from }
+
+// ImpairedAt returns the impairments that held at a time. What several faults impaired at once is
+// listed for each of them.
+func ImpairedAt(faults []FaultRecord, at Time) (held []Impairment) {
+	for _, f := range faults {
+		for _, i := range f.Impairments {
+			if i.During(at, at) {
+				held = append(held, i)
+			}
+		}
+	}
+	return held
+}
+
+func timeOfSeconds(s float64) Time { return Time(math.Round(s * float64(time.Second))) }
