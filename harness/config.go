@@ -56,8 +56,7 @@ type Config struct {
 	// Checks is HistoryChecks, or "" for all checks.
 	Checks string `json:"checks,omitempty"`
 	// Schedule is the text of the run's nemesis.Plan; "" generates the plan from the seed and Nemesis.
-	// A given plan is complete: the run has no other faults and steps. A text that has only branches
-	// adds them to the generated plan.
+	// A given plan is complete: the run has no other faults and steps.
 	Schedule string `json:"schedule,omitempty"`
 	// Script, if not nil, holds the calls that the clients make instead of generated ones. The plan
 	// is then that of Schedule, even if that is "".
@@ -67,6 +66,8 @@ type Config struct {
 	// CutAt, if not 0, ends the run at that time of its clock, and changes nothing before it. The
 	// history is still checked. Later checks stay unfinished, so a run that passes is INCONCLUSIVE.
 	CutAt world.Time `json:"cut_at_ns,omitempty"`
+	// Future, if not zero, makes a simulated run continue differently from some time on.
+	Future Future `json:"future,omitzero"`
 	// Known lists known failures. A run with only such failures is still a FAIL, but its signature
 	// has StatusKnown.
 	Known []known.Rule `json:"rules,omitempty"`
@@ -115,9 +116,9 @@ type Config struct {
 	Trace string `json:"-"`
 	// Inspection, if not nil, makes a simulated run collect more evidence.
 	Inspection *Inspection `json:"-"`
-	// Branches, if not nil, replaces the branches of Schedule. It is for a run in a simulated process, which
-	// must not see their text before their time.
-	Branches BranchSource `json:"-"`
+	// OnFuture, if not nil, is called when Future begins, to reseed whatever makes random choices
+	// outside this process.
+	OnFuture func() `json:"-"`
 	// DataDir, if not "", is the Testbed.Dir of a run in real time. The run creates it, but leaves it to the
 	// caller to keep or remove the files.
 	DataDir string `json:"-"`

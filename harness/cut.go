@@ -13,6 +13,7 @@ import (
 //
 // A cut avoids all of that. The run keeps its whole configuration, and only this file acts on
 // Config.CutAt. Up to that time, the run therefore has exactly the events of the uncut one.
+// Config.Future interrupts a run in the same way.
 
 // Times holds the moments of a run, on its own clock, to which shrinking relates its steps. A moment
 // that the run has not reached is 0.
@@ -23,8 +24,6 @@ type Times struct {
 	FaultsEnd world.Time `json:"faults_end_ns,omitempty"`
 	// Failure is when the main failure became observable. It is also 0 if that is unknown.
 	Failure world.Time `json:"failure_ns,omitempty"`
-	// Branches holds the time at which each branch of the plan has begun.
-	Branches []world.Time `json:"branches_ns,omitempty"`
 	// Origin is the start of the run's clock on that of a world of simulated processes, and otherwise 0.
 	Origin time.Duration `json:"origin_ns,omitempty"`
 }
@@ -32,14 +31,15 @@ type Times struct {
 // cutReached is the value of the panic with which interrupt ends Play.
 type cutReached struct{}
 
-// interrupt begins the branches that are due, and does not return once the clock has reached the cut. It then
-// unwinds the stack to Prepared.recoverPanic, so that no check mistakes the cut for a timeout.
+// interrupt begins a future that is due, and does not return once the clock has reached the cut. It
+// then unwinds the stack to Prepared.recoverPanic, so that no check mistakes the cut for a timeout.
 func (e *environment) interrupt() {
 	if e.isCut() {
 		panic(cutReached{})
 	}
-	for e.brancher.isDue() {
-		e.brancher.begin()
+	if e.isFutureDue() {
+		e.futureAt = 0
+		e.onFuture()
 	}
 }
 
@@ -51,10 +51,7 @@ func (e *environment) armInterruptions() (disarm func()) {
 	}
 	e.sim.BetweenEvents(func() world.Time {
 		e.interrupt()
-		if at, ok := e.brancher.nextTime(); ok {
-			return at // an idle world would otherwise skip to its next event
-		}
-		return 0
+		return e.futureAt // an idle world would otherwise skip to its next event
 	})
 	return func() { e.sim.BetweenEvents(nil) }
 }
@@ -66,8 +63,8 @@ func (e *environment) runUntilCut(cond func() bool, limit world.Time) bool {
 	}
 	for {
 		// An earlier limit would set another timer, which simulated processes can observe.
-		done := e.RunWhile(func() bool { return !e.isCut() && !e.brancher.isDue() && cond() }, limit)
-		if !e.isCut() && !e.brancher.isDue() {
+		done := e.RunWhile(func() bool { return !e.isCut() && !e.isFutureDue() && cond() }, limit)
+		if !e.isCut() && !e.isFutureDue() {
 			return done
 		}
 		e.interrupt()

@@ -183,7 +183,7 @@ func (s *Summary) readSchedule(file string) error {
 		return err
 	}
 	if schedule != s.Schedule {
-		s.Config, s.Branched = s.withEditedPlan(schedule)
+		s.Config = s.Config.WithSchedule(schedule)
 		s.Edited = s.Schedule != ""
 		s.Schedule = schedule
 	}

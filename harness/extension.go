@@ -28,7 +28,7 @@ type Extension struct {
 	// Monitor checks the system continuously.
 	Monitor Monitor
 	// Revise is called once the plan has been generated or parsed, and may change a generated one. An
-	// error is a usage error. It is called again whenever a branch begins, with the plan so far as a given one.
+	// error is a usage error.
 	Revise func(*Draft) error
 	// Hold suspends the calls of the system's steps to one node, for a fault that needs the node idle.
 	// Node 0 resumes them. It is called from the proc of the fault.

@@ -29,11 +29,11 @@ func withoutMessageFaults(whole nemesis.Plan) nemesis.Plan {
 
 // armMessageFaults starts the injector of the plan's message faults. They follow the given clock, and
 // end with the fault phase, because the time limits of all that follows assume a reliable network. A
-// branch ends them too, since each message that they affect is a fault of its own.
+// future ends them too, since each message that they affect is a fault of its own.
 func (rec *record) armMessageFaults(clock *nemesis.Clock) {
 	ended := func() world.Time {
-		if len(rec.branches) > 0 && (rec.faultsEnd == 0 || rec.branches[0] < rec.faultsEnd) {
-			return max(rec.branches[0], rec.faultsStart)
+		if rec.futureStart > 0 && (rec.faultsEnd == 0 || rec.futureStart < rec.faultsEnd) {
+			return max(rec.futureStart, rec.faultsStart)
 		}
 		return rec.faultsEnd
 	}

@@ -14,7 +14,7 @@ import (
 const variantStream = 2
 
 // plan is the plan of a run, with the fault families that were considered for it. Once the run has
-// begun, it only gains the branches that begin.
+// begun, it does not change.
 type plan struct {
 	// Plan lacks the message faults.
 	nemesis.Plan
@@ -34,10 +34,7 @@ type plan struct {
 func (p plan) String() string { return p.whole.String() }
 
 // hasGivenPlan reports whether the run has exactly the faults and steps of Schedule.
-func (c Config) hasGivenPlan() bool {
-	trunk, _ := nemesis.CutBranches(c.Schedule)
-	return trunk != "" || c.Script != nil
-}
+func (c Config) hasGivenPlan() bool { return c.Schedule != "" || c.Script != nil }
 
 // planner turns the seed of a run into its plan. It reads the capabilities of a system that has
 // started, and changes nothing.
@@ -52,14 +49,13 @@ type planner struct {
 	extension Extension
 }
 
-// makePlan parses the given plan, or generates one. It omits the branches. Every error is the user's.
+// makePlan parses the given plan, or generates one. Every error is the user's.
 func (pl planner) makePlan() (plan, error) {
 	families, _ := nemesis.ParseFamilies(pl.cfg.Nemesis) // Config.check has reported the error
 	draft := Draft{Given: pl.cfg.hasGivenPlan(), Families: families, Rand: pl.params.FaultRand}
 	result := plan{given: draft.Given}
 	if draft.Given {
 		draft.Plan, _ = nemesis.ParsePlan(pl.cfg.Schedule) // likewise
-		draft.Plan = draft.Trunk()
 	} else if err := pl.generate(&draft, &result); err != nil {
 		return plan{}, err
 	}

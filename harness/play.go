@@ -77,9 +77,7 @@ func newPlayer(c Config, params Parameters, env *environment, rec *record, vd *v
 		p.injector.election = params.FaultOptions.Election
 	}
 	env.onPoll = p.poll
-	env.brancher.record = rec
-	env.brancher.verdict = vd
-	env.brancher.injector = p.injector
+	env.onFuture = p.beginFuture
 	return p
 }
 
@@ -91,7 +89,6 @@ func (p *player) extend(system Extender) {
 	}
 	p.verdict.monitor = p.extension.Monitor
 	p.injector.holdCalls = p.extension.Hold
-	p.env.brancher.revise = p.extension.Revise
 }
 
 // play runs the clients under the faults, and then performs the tasks of afterFaults. It returns only
@@ -125,7 +122,6 @@ func (p *player) play() (err error) {
 	if !p.stoppedEarly {
 		p.performAll(remaining)
 	}
-	p.env.brancher.finish()
 	p.record.measureOutages(p.injector.electionTime())
 	return nil
 }
@@ -212,9 +208,6 @@ func (p *player) shouldStop() bool {
 func (p *player) setupError() error {
 	if p.clients.unsupported != "" {
 		return errors.New(p.clients.unsupported)
-	}
-	if err := p.env.brancher.err; err != nil {
-		return err
 	}
 	if system, ok := p.cfg.System.(Aborter); ok {
 		return system.Aborted()

@@ -44,8 +44,8 @@ type record struct {
 	faultsStart world.Time
 	// faultsEnd is the end of the fault phase, or 0 until then.
 	faultsEnd world.Time
-	// branches is Times.Branches.
-	branches []world.Time
+	// futureStart is when Config.Future has begun, or 0.
+	futureStart world.Time
 	// startUsage is the processor time that this process had used before the run.
 	startUsage time.Duration
 }
@@ -73,16 +73,6 @@ func newRecord(c Config, env *environment, loads []workloads.Workload) *record {
 func (rec *record) setPlan(planned plan, kinds []StepKind) {
 	rec.plan = planned
 	rec.steps = newStepRuns(planned.Steps, kinds, &rec.actions)
-}
-
-// addBranch adds a branch that has begun at the given time to the plan, and returns it as a step.
-func (rec *record) addBranch(branch nemesis.Step, began world.Time) *StepRun {
-	rec.plan.Steps = append(slices.Clip(rec.plan.Steps), branch)
-	rec.plan.whole.Steps = rec.plan.Steps
-	rec.branches = append(rec.branches, began)
-	run := &StepRun{Step: branch, position: len(rec.steps) + 1, kind: branchKind, label: branch.Name, log: &rec.actions}
-	rec.steps = append(rec.steps, run)
-	return run
 }
 
 // setupStep returns the plan's only step if that checks the setup, and nil otherwise.
@@ -169,8 +159,8 @@ func (rec *record) hadNoFaults() bool {
 // lacksFaults reports whether the run was meant to have faults, but none has taken effect. The faults
 // of steps count only if the schedule has none.
 func (rec *record) lacksFaults() bool {
-	if len(rec.branches) > 0 {
-		return false // a branch may have omitted them
+	if rec.futureStart > 0 {
+		return false // the future may have omitted them
 	}
 	records := rec.faultRecords()
 	if len(rec.plan.Schedule) > 0 {

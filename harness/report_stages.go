@@ -37,13 +37,6 @@ func reportStages(sum *Summary, steps []*StepRun) (all []report.Stage) {
 			all = append(all, stage)
 		}
 	}
-	branches := xslices.Filter(steps, func(step *StepRun) bool { return step.Stage == nemesis.Branching })
-	for i, branch := range branches {
-		stage := stageOfStep(branch)
-		stage.From = sum.Times.Branches[i]
-		stage.To = toTime(sum.VirtualS)
-		all = append(all, stage)
-	}
 	return all
 }
 

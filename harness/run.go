@@ -115,7 +115,7 @@ func (r *Prepared) startAndPlan(params Parameters) error {
 	r.record.armMessageFaults(&r.player.clients.clock)
 	r.planned = true
 	// The plan is written first, so that a run that kills its process can be repeated.
-	return r.cfg.writeFile(ScheduleFile, r.cfg.withBranches(planned.String()))
+	return r.cfg.writeFile(ScheduleFile, planned.String())
 }
 
 // Play runs the clients, injects the faults, heals the system, reads all keys and performs the

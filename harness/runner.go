@@ -150,9 +150,6 @@ func (r Runner) Record(c Config, s *Summary) error {
 		c.classifySummary(s)
 	}
 
-	if s.Schedule != "" {
-		s.Schedule = c.withBranches(s.Schedule)
-	}
 	if c.Out == "" {
 		return nil
 	}
@@ -162,10 +159,6 @@ func (r Runner) Record(c Config, s *Summary) error {
 	if s.Schedule == "" { // the process may have exited after writing the file
 		text, _ := os.ReadFile(filepath.Join(c.Out, ScheduleFile))
 		s.Schedule = string(text)
-	} else if _, branches := c.CutBranches(); len(branches) > 0 { // a simulated process has written only the trunk
-		if err := c.writeFile(ScheduleFile, s.Schedule); err != nil {
-			return err
-		}
 	}
 	return errors.Join(WriteSummary(c.Out, s), writeMissingIssue(c, s))
 }

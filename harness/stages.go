@@ -62,9 +62,6 @@ func (l *stageLog) begin(name string, step int) {
 	l.starts = append(l.starts, start)
 }
 
-// current returns the name of the stage in progress. A stage must have begun.
-func (l *stageLog) current() string { return l.starts[len(l.starts)-1].name }
-
 // end ends the last stage, so that it does not include the report.
 func (l *stageLog) end() { l.begin(noStage, 0 /* step */) }
 

@@ -25,9 +25,6 @@ type StepKind struct {
 	// regions that change, and are otherwise calm. Its steps precede all others of that stage. A kind lacks
 	// this mark only if it may lose data by design, or needs a silent system.
 	UnderLoad bool
-	// Open marks a kind under load that only injects faults, and expects nothing of the system. A branch
-	// can therefore replace the rest of its faults.
-	Open bool
 	// First marks a kind of the stage After whose effect the final reads must test, such as an upgrade.
 	// Its steps follow those under load, and precede the final reads.
 	First bool

@@ -20,7 +20,6 @@ var RaceStep = StepKind{
 	About:     "one operation, such as a merge, starts and is interrupted by faults",
 	Stage:     nemesis.After,
 	UnderLoad: true,
-	Open:      true,
 	Run:       func(step *StepRun) error { return step.runOnRegion(xrand.Pick(step.Rand(2), raceVisits...)) },
 }
 
@@ -30,7 +29,6 @@ var HandoverStep = StepKind{
 	About:     "a region gets a new owner, and the news reaches its old leader late",
 	Stage:     nemesis.After,
 	UnderLoad: true,
-	Open:      true,
 	Run:       func(step *StepRun) error { return step.runOnRegion(handoverVisits) },
 }
 
@@ -40,7 +38,6 @@ var ContentionStep = StepKind{
 	About:     "admin requests compete for three regions, whose replicas lag",
 	Stage:     nemesis.After,
 	UnderLoad: true,
-	Open:      true,
 	Needs:     []string{"transfer-leader", "conf-change", "joint", "split", "merge"},
 	Uses: []string{
 		"batch-split", "learner", "partition", "kill", "crash-at", "net", "disk", "admin-command", "delay-messages",
@@ -57,7 +54,6 @@ var StragglerStep = StepKind{
 	About:     "a store misses several changes of a few regions, and is used while and after it catches up",
 	Stage:     nemesis.After,
 	UnderLoad: true,
-	Open:      true,
 	Needs:     []string{"delay-messages", "partition", "kill"},
 	Uses:      []string{"split", "batch-split", "merge", "conf-change", "learner", "joint", "transfer-leader"},
 	Selective: true,
@@ -99,7 +95,7 @@ func (r *StepRun) runOnRegion(visits int) error {
 		visit := nemesis.Visit{Pause: in.Election / time.Duration(visits), ReadOnly: r.Schedule.FavorsStraggler()}
 		defer in.Visit(visit, region)()
 	}
-	r.injector.awaitSchedule(r.injector.startSchedule(r, nemesis.StepElections*in.Election, r.injector.supersession(r)))
+	r.injector.injectStepFaults(r, nemesis.StepElections*in.Election)
 	return nil
 }
 

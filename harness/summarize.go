@@ -15,7 +15,6 @@ func (res *results) summary() *Summary {
 		FaultsStart: res.record.faultsStart,
 		FaultsEnd:   res.record.faultsEnd,
 		Failure:     res.triage.failureTime(),
-		Branches:    res.record.branches,
 	}
 	sum := &Summary{
 		Workload:    res.record.main().Load.Name,

@@ -62,8 +62,8 @@ func (p *player) performAll(tasks []task) {
 		if p.ended || (t.skipsAfterViolation && p.verdict.violated()) {
 			continue
 		}
-		if t.step != nil && p.env.brancher.hasBranched() {
-			p.verdict.endCheck(t.name, Inapplicable("a branch has replaced it"))
+		if t.step != nil && p.record.futureStart > 0 {
+			p.verdict.endCheck(t.name, Inapplicable("a future omits the remaining steps"))
 			continue
 		}
 		if t.step != nil {
@@ -133,15 +133,11 @@ func (p *player) runStep(step *StepRun) error {
 		return p.omitStep(step, reason)
 	}
 	step.injector = p.injector
-	step.Step = step.Until(p.env.brancher.hasBranched)
 	if step.Stage == nemesis.During {
 		return step.kind.Run(step)
 	}
 	p.clients.visitors.beginStep()
-	p.env.brancher.beginPart(step)
-	err := step.kind.Run(step)
-	p.env.brancher.endPart()
-	return err
+	return step.kind.Run(step)
 }
 
 // omitStep warns of a step of a given plan that this run cannot have, and returns its result.

@@ -71,9 +71,8 @@ func (i Injection) Heal(p world.Proc) error {
 }
 
 // CanInject reports whether the step allows the family of f, and the target supports f. f may be nil.
-// It returns false once the step is [Superseded].
 func (in *Injector) CanInject(f Fault) bool {
-	return f != nil && in.Step.Allows(FamilyOf(f)) && Missing(f, in.target) == "" && !isSuperseded(in.target)
+	return f != nil && in.Step.Allows(FamilyOf(f)) && Missing(f, in.target) == ""
 }
 
 // Inject injects a fault as the step's action with the given number, which may be 0. A fault with a

@@ -169,7 +169,7 @@ func (e Entry) misplaced(step int) string {
 	case step == StartStep && !isMessageFault:
 		return "only net unreliable, lose, duplicate, reorder and delay can disturb the start"
 	case step > 0 && isMessageFault:
-		return "a step or a branch cannot have this fault: use net NODES loss(...), or move it above the first step"
+		return "a step cannot have this fault: use net NODES loss(...), or move it above the first step"
 	case unreliable.Loss > lossMax:
 		return fmt.Sprintf("an unreliable network loses at most %v%% here: use net NODES loss(...) for more", lossMax)
 	}

@@ -31,7 +31,7 @@ func TestTextOfMessageFaults(t *testing.T) {
 	for text, want := range map[string]string{
 		"+0s for 1s net lose MsgVote store(1)->store(2)":                            "takes no duration",
 		"start +0s for 1s kill all":                                                 "can disturb the start",
-		"then race\n+0s net lose MsgVote store(1)->store(2)":                        "a step or a branch cannot have this fault",
+		"then race\n+0s net lose MsgVote store(1)->store(2)":                        "a step cannot have this fault",
 		"+0s when any within 1s: net lose MsgVote store(1)->store(2)":               "cannot be nested",
 		"+0s for 1s net unreliable loss(6) duplicate(0) reorder(0) late(0s)":        "at most 5%",
 		"start +0s for 3s net unreliable loss(6) duplicate(0) reorder(0) late(0s)":  "at most 5%",

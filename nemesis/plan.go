@@ -17,15 +17,13 @@ import (
 //	then contention seed(4711) nemesis(split,merge) only(3,7-9)
 //	then race seed(12)
 //	  +0.000s merge region(3) left
-//	branch at 12.345s seed(7)
-//	  +0.000s for 0.300s kill store(2)
 type Plan struct {
 	// Start holds the message faults of the system's start, with times from the beginning of the run.
 	Start Schedule
 	// Schedule holds the faults that are injected while the workload runs.
 	Schedule Schedule
 	// Steps lists the steps in the order in which they start, so those of the stage During come
-	// first. Its branches come last.
+	// first.
 	Steps []Step
 }
 
@@ -37,9 +35,6 @@ const (
 	During Stage = "during"
 	// After is the stage that follows the healing of the schedule's faults. Its steps run one at a time.
 	After Stage = "then"
-	// Branching is the stage of a branch, which gives the run another future; see [NewBranch]. A branch
-	// has only a time, a seed and a schedule.
-	Branching Stage = "branch"
 )
 
 // Step is a procedure that the system under test defines, such as a disaster and its recovery. It
@@ -60,11 +55,6 @@ type Step struct {
 	// Schedule holds the step's own faults, with times from the start of the step's injection. A
 	// step of the stage During has none.
 	Schedule Schedule
-	// Time is zero unless the step is a branch.
-	Time BranchTime
-
-	// superseded is the argument of Until, or nil.
-	superseded Superseded
 }
 
 // Allows reports whether the step may perform actions of the named fault family.
@@ -74,9 +64,6 @@ func (s Step) Allows(family string) bool {
 
 // Performs reports whether the step performs the action with the given number, counting from 1.
 func (s Step) Performs(action int) bool {
-	if s.IsSuperseded() {
-		return false
-	}
 	_, listed := slices.BinarySearch(s.Only, action)
 	return s.Only == nil || listed
 }
@@ -87,9 +74,6 @@ func (s Step) Rand(action int) *rand.Rand { return rand.New(rand.NewPCG(s.Seed, 
 
 // String returns the step's line in a plan, without its schedule.
 func (s Step) String() string {
-	if s.Stage == Branching {
-		return fmt.Sprintf("%s %v seed(%d)", s.Stage, s.Time, s.Seed)
-	}
 	text := fmt.Sprintf("%s %s seed(%d)", s.Stage, s.Name, s.Seed)
 	if s.Families != nil {
 		text += fmt.Sprintf(" nemesis(%s)", cmp.Or(strings.Join(s.Families, ","), noneWord))
@@ -129,18 +113,13 @@ func (p Plan) String() string {
 		fmt.Fprintln(&b, startWord, e)
 	}
 	b.WriteString(p.Schedule.String())
-	for _, step := range p.Trunk().Steps {
-		step.writeTo(&b)
+	for _, step := range p.Steps {
+		fmt.Fprintln(&b, step)
+		for _, e := range step.Schedule {
+			fmt.Fprintln(&b, " ", e)
+		}
 	}
-	return cmp.Or(b.String(), emptyPlan) + FormatBranches(p.Branches()...)
-}
-
-// writeTo writes the step's line, and those of its schedule.
-func (s Step) writeTo(b *strings.Builder) {
-	fmt.Fprintln(b, s)
-	for _, e := range s.Schedule {
-		fmt.Fprintln(b, " ", e)
-	}
+	return cmp.Or(b.String(), emptyPlan)
 }
 
 // Entries returns the entries of the plan's start and schedule, followed by those of its steps.
@@ -163,9 +142,7 @@ func (p Plan) Without(families []string) Plan {
 				allowed = append(allowed, f.Name)
 			}
 		}
-		if step.Stage != Branching {
-			step.Families = allowed
-		}
+		step.Families = allowed
 		step.Schedule = filter(step.Schedule, isKept)
 		less.Steps = append(less.Steps, step)
 	}

@@ -63,36 +63,34 @@ func (p *planParser) parseLine(s *scanner) error {
 
 	stage := Stage(s.word())
 	switch {
-	case stage != Branching && len(p.plan.Branches()) > 0:
-		return s.errorAt(start, "only faults and further branches can follow a %s, found %q", Branching, s.text[start:])
 	case stage == startWord:
 		s.skipSpace()
 		if !strings.HasPrefix(s.text[s.pos:], "+") {
 			return s.errorAt(s.pos, "want a time such as +1.250s, found %q", s.text[s.pos:])
 		}
 		return p.addEntryTo(&p.plan.Start, StartStep, s)
-	case stage != During && stage != After && stage != Branching:
-		return s.errorAt(start, "want a time such as +1.250s, %s, %s or %s, found %q",
-			During, After, Branching, s.text[start:])
+	case stage == "branch":
+		return s.errorAt(start, "branches are no longer supported; delete this line, and move the faults "+
+			"below it into the schedule")
+	case stage != During && stage != After:
+		return s.errorAt(start, "want a time such as +1.250s, %s or %s, found %q", During, After, s.text[start:])
 	case stage == During && p.hasAfterStep():
 		return s.errorAt(start, "a %q line must precede all %q lines", During, After)
 	case len(p.plan.Steps) == stepsMax:
 		return s.errorAt(start, "more than %d steps", stepsMax)
-	case stage == Branching:
-		return p.addBranch(s)
 	}
 	step, err := s.step(stage)
 	p.plan.Steps = append(p.plan.Steps, step)
 	return err
 }
 
-// hasAfterStep reports whether the latest step belongs to the stage After, or is a branch.
+// hasAfterStep reports whether the latest step belongs to the stage After.
 func (p *planParser) hasAfterStep() bool {
 	steps := p.plan.Steps
-	return len(steps) > 0 && steps[len(steps)-1].Stage != During
+	return len(steps) > 0 && steps[len(steps)-1].Stage == After
 }
 
-// addEntry adds an entry to the latest step of the stage After or branch, or else to the plan's own schedule.
+// addEntry adds an entry to the latest step of the stage After, or else to the plan's own schedule.
 func (p *planParser) addEntry(s *scanner) error {
 	if p.hasAfterStep() {
 		return p.addEntryTo(&p.plan.Steps[len(p.plan.Steps)-1].Schedule, len(p.plan.Steps), s)
@@ -123,16 +121,13 @@ func (s *scanner) step(stage Stage) (step Step, err error) {
 		s.recordExpected(s.pos, "the name of a step")
 		return step, s.parseError()
 	}
-	err = s.stepOptions(&step, "seed", "nemesis", "only")
-	return step, err
-}
 
-// stepOptions parses the rest of a step's line. Each of the named options may appear once, at any position.
-func (s *scanner) stepOptions(step *Step, options ...string) (err error) {
+	// Each option may appear once, at any position.
+	options := []string{"seed", "nemesis", "only"}
 	for !s.atEnd() {
 		i := s.oneOf(options)
 		if i < 0 || !s.literal("(") {
-			return s.parseError()
+			return step, s.parseError()
 		}
 		switch options[i] {
 		case "seed":
@@ -145,14 +140,14 @@ func (s *scanner) stepOptions(step *Step, options ...string) (err error) {
 			step.Only, err = s.actionNumbers()
 		}
 		if err != nil {
-			return err
+			return step, err
 		}
 		if !s.literal(")") {
-			return s.parseError()
+			return step, s.parseError()
 		}
 		options = slices.Delete(options, i, i+1)
 	}
-	return nil
+	return step, nil
 }
 
 // familyNames parses a list of families as the flag -nemesis has it, and returns it in the form of

@@ -337,7 +337,7 @@ func TestHandwrittenSchedule(t *testing.T) {
 func TestMalformedSchedules(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"1s split region(1)":                          `schedule, line 1, column 1: want a time such as +1.250s, during, then or branch, found "1s split region(1)"`,
+		"1s split region(1)":                          `schedule, line 1, column 1: want a time such as +1.250s, during or then, found "1s split region(1)"`,
 		"+1 split region(1)":                          `line 1, column 2: want a time such as 1.250s, found "1 split region(1)"`,
 		"+-1s split region(1)":                        `column 2: want a time such as 1.250s, found "-1s split region(1)"`,
 		"++1s split region(1)":                        `line 1, column 2: want a time`,

@@ -28,9 +28,6 @@ func (r *run) revise(draft *harness.Draft) error {
 	r.Observer.Invariants.Limits = r.Knobs.LivenessLimits()
 	// A delayed message can keep a follower from noticing that its leader is gone.
 	r.Observer.Invariants.Limits.WakeUp += r.Plan.Schedule.MessageDelayMax()
-	for _, branch := range r.Plan.Branches() {
-		r.Observer.Invariants.Limits.WakeUp += branch.Schedule.MessageDelayMax()
-	}
 	if !draft.Given {
 		return nil
 	}

@@ -3,7 +3,6 @@ package simtest
 import (
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -57,8 +56,6 @@ func Explain(h harness.Config, w io.Writer) error {
 	table.Flush()
 	r.explainPhases(w)
 	plan := r.Plan
-	_, branches := h.CutBranches() // the run learns of them only when they are due
-	plan.Steps = slices.Concat(plan.Steps, branches)
 	fmt.Fprintf(w, "\nplan, %s and %s:\n",
 		nemesis.Plural(uint64(len(plan.Entries())), "fault"), nemesis.Plural(uint64(len(plan.Steps)), "step"))
 	for line := range strings.Lines(plan.String()) {

@@ -2,7 +2,6 @@ package simtest
 
 import (
 	"bytes"
-	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/internal/xslices"
+	"ordeal/world"
 )
 
 // traceOf performs a run that must pass, and returns its summary and trace.
@@ -90,9 +90,9 @@ func TestCutTraceIsPrefix(t *testing.T) {
 	require.Less(t, len(trace), len(wholeTrace))
 }
 
-// TestBranchInStepKeepsPrefix checks the same for a branch in a step. The store must pass, although the
-// branch replaces the rest of that step with a fault of its own, and omits the next.
-func TestBranchInStepKeepsPrefix(t *testing.T) {
+// TestFutureInStepKeepsPrefix checks the same for a future in a step. The store must pass, although
+// the future omits the rest of that step, and the next.
+func TestFutureInStepKeepsPrefix(t *testing.T) {
 	t.Parallel()
 	cfg := state.Config{
 		Workload: "register",
@@ -105,25 +105,27 @@ func TestBranchInStepKeepsPrefix(t *testing.T) {
 		Schedule: "then contention seed(1)\nthen straggler seed(1)\n",
 	}
 	whole, wholeTrace := traceOf(t, cfg)
-	early, err := Execute(whole.BranchAt(whole.Times.FaultsStart/2, 1 /* seed */))
-	require.NoError(t, err)
-	require.Less(t, early.Times.Branches[0], early.Times.FaultsStart, "the store runs the world itself while it starts")
+	execute := func(future, cut world.Time) (*harness.Summary, []byte) {
+		h := cfg.Encode()
+		h.Future = harness.Future{At: future, Seed: 9}
+		h.CutAt = cut
+		h.Trace = filepath.Join(t.TempDir(), "trace")
+		s, err := Execute(h)
+		require.NoError(t, err)
+		trace, err := os.ReadFile(h.Trace)
+		require.NoError(t, err)
+		return s, trace
+	}
+	_, start := execute(whole.Times.FaultsStart/2, whole.Times.FaultsStart)
+	require.False(t, bytes.HasPrefix(wholeTrace, start), "the store runs the world itself while it starts")
 
 	isStep := func(s harness.Stage) bool { return s.Step > 0 }
-	at := xslices.Find(whole.Stages, isStep).StartS + 1
-	cfg.Schedule += fmt.Sprintf("branch at %.3fs seed(9)\n+0s for 0.5s kill store(2)\n", at)
-	branch, trace := traceOf(t, cfg)
-	require.Equal(t, checker.OK, branch.Verdict, "%v", branch.Reasons)
-	require.Len(t, xslices.Filter(branch.Stages, isStep), 1)
-	require.Equal(t, "kill store(2)", branch.Faults[len(branch.Faults)-1].Fault)
+	at := world.Time((xslices.Find(whole.Stages, isStep).StartS + 1) * float64(time.Second))
+	future, trace := execute(at, 0 /* cut */)
+	require.Equal(t, checker.OK, future.Verdict, "%v", future.Reasons)
+	require.Len(t, xslices.Filter(future.Stages, isStep), 1)
 
-	h := cfg.Encode()
-	h.CutAt = branch.Times.Branches[0]
-	h.Trace = filepath.Join(t.TempDir(), "trace")
-	_, err = Execute(h)
-	require.NoError(t, err)
-	common, err := os.ReadFile(h.Trace)
-	require.NoError(t, err)
+	_, common := execute(at, at)
 	require.True(t, bytes.HasPrefix(wholeTrace, common))
 	require.True(t, bytes.HasPrefix(trace, common))
 }

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -42,30 +41,27 @@ func TestPlainTestFindsMissingSync(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(replay[2], harness.ReportFile))
 	require.NoError(t, err)
 	require.Contains(t, string(page), "tiny v1.2.3")
-	requireBranchKeepsHistory(t, dir, replay[2])
+	requireFutureKeepsHistory(t, dir, replay[2])
 	requireCutKeepsHistory(t, dir, replay[2])
 }
 
-// requireBranchKeepsHistory replays a simulated server's run with a branch in the middle of its faults.
-// The operations before the branch must be those of the original run, to the nanosecond.
-func requireBranchKeepsHistory(t *testing.T, dir, runDir string) {
+// requireFutureKeepsHistory replays a simulated server's run with a future in the middle of its faults.
+// The operations before the future must be those of the original run, to the nanosecond.
+func requireFutureKeepsHistory(t *testing.T, dir, runDir string) {
 	t.Helper()
 	summary, err := harness.ReadSummary(runDir)
 	require.NoError(t, err)
 	at := (summary.Times.FaultsStart + summary.Times.FaultsEnd) / 2
-	branchDir := t.TempDir()
-	require.NoError(t, harness.WriteSummary(branchDir, summary))
-	plan := fmt.Sprintf("%sbranch at %v seed(1)\n+0.1s for 0.1s pause all\n", summary.Schedule, time.Duration(at))
-	require.NoError(t, os.WriteFile(filepath.Join(branchDir, harness.ScheduleFile), []byte(plan), 0o644))
-	_, stdout, stderr := ordeal(t, dir, "replay", branchDir)
+	summary.Config.Future = harness.Future{At: at, Seed: 1}
+	futureDir := t.TempDir()
+	require.NoError(t, harness.WriteSummary(futureDir, summary))
+	_, stdout, stderr := ordeal(t, dir, "replay", futureDir)
 
-	branchDir = filepath.Join(branchDir, harness.ReplayDir)
-	branch, err := harness.ReadSummary(branchDir)
+	futureDir = filepath.Join(futureDir, harness.ReplayDir)
+	_, err = harness.ReadSummary(futureDir)
 	require.NoError(t, err, stdout+stderr)
-	require.False(t, branch.Edited)
-	require.True(t, slices.ContainsFunc(branch.Faults, func(f harness.Fault) bool { return f.Fault == "pause all" }))
 	beforeWhole, afterWhole := returnsAround(t, runDir, at)
-	before, after := returnsAround(t, branchDir, at)
+	before, after := returnsAround(t, futureDir, at)
 	require.NotEmpty(t, before)
 	require.Equal(t, beforeWhole, before)
 	require.NotEqual(t, afterWhole, after)

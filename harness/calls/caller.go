@@ -44,9 +44,9 @@ type Caller struct {
 // at the same moments of the faults. The caller misses the turns that pass while it waits for a slow
 // call, unless the step lists them in only(...).
 func (r *Runner) Run(c Caller) {
-	only := r.step.Only
 	due := r.now()
-	for number := c.Index + 1; !c.Stopped() && !r.step.IsSuperseded(); number += c.Count {
+	for number := c.Index + 1; !c.Stopped(); number += c.Count {
+		only := r.step.Only // a harness.Future empties it
 		if only != nil && (len(only) == 0 || number > only[len(only)-1]) {
 			return
 		}

@@ -206,7 +206,7 @@ func (w *witness) widened() (all []cases.Timeline) {
 // A seed with which it has then failed may be a better one.
 func (w *witness) withOtherSteps() (all []cases.Timeline) {
 	steps := w.timeline.Plan.Steps
-	if len(steps) == 0 || len(w.timeline.Plan.Branches()) > 0 { // a branch has replaced the end of its step
+	if len(steps) == 0 {
 		return nil
 	}
 	last := len(steps) - 1

@@ -361,12 +361,11 @@ func (d commandLine) checkFlags() error {
 		}
 	}
 
-	trunk, _ := nemesis.CutBranches(d.Schedule) // branches alone leave the faults to -nemesis
 	return cmp.Or(
 		RejectFlags(fs, d.ReplayPath != "", "to a replay, which uses the recorded settings",
 			commonExcept(replayFlags...)...),
 		RejectFlags(fs, d.Nemesis == ListValue, "with -nemesis=list", commonExcept("nemesis", "v", "json")...),
-		RejectFlags(fs, trunk != "", "with -schedule, which already specifies the faults", "nemesis"),
+		RejectFlags(fs, d.Schedule != "", "with -schedule, which already specifies the faults", "nemesis"),
 		RejectFlags(fs, d.JSON, "with -json", "v"),
 		RejectFlags(fs, d.JSON && d.shrinkBudget > 0, "with -json", "shrink"),
 		RejectFlags(fs, d.Out == "", "with an empty -out", "keep"),

@@ -19,7 +19,7 @@ import (
 )
 
 // A failure is often detected long after its cause. The cause lies at the point of no return: the time from
-// which on every future of the run fails. A future is a branch without faults; see harness.Summary.BranchAt.
+// which on every future of the run fails. See harness.Future.
 //
 // One future that escapes proves that the point is later, whereas one that fails may have been unlucky. The
 // search therefore keeps the latest escape, and the earliest time after it at which futures have failed:
@@ -131,7 +131,7 @@ func (d *Driver) searchFutures(ctx context.Context, s *harness.Summary) (_ *repo
 		try(earlierFutures(f))
 	}
 	if err == nil && len(f.Tried) == 0 {
-		err = fmt.Errorf("none of %d branches had a verdict", runs)
+		err = fmt.Errorf("none of %d futures had a verdict", runs)
 	}
 	return f, err
 }
@@ -143,7 +143,9 @@ func (d *Driver) tryFutures(
 ) (futures []report.Future, err error) {
 	configs := make([]harness.Config, len(times))
 	for i, at := range times {
-		configs[i] = withoutFiles(s.BranchAt(at, firstSeed+uint64(i)))
+		configs[i] = withoutFiles(s.Config)
+		configs[i].CutAt = 0
+		configs[i].Future = harness.Future{At: at, Seed: firstSeed + uint64(i)}
 	}
 	results := make([]*harness.Summary, len(times))
 	err = d.Each(ctx, slices.Values(configs), func(i int, result *harness.Summary) bool {
@@ -160,7 +162,7 @@ func (d *Driver) tryFutures(
 		switch {
 		case result.Kind == harness.KindInternal:
 			// A system that is already broken can also break its observers. The other futures still count.
-			d.Console.Line("the branch at %v has no verdict: %s", times[i], result.Reasons[0])
+			d.Console.Line("the future from %v has no verdict: %s", times[i], result.Reasons[0])
 		case fails || (result.Verdict != checker.UNKNOWN && !slices.ContainsFunc(result.Due, isUnfinished)):
 			isDistant := result.Times.Failure.Sub(s.Times.Failure).Abs() > report.SameFailureWithin
 			futures = append(futures, report.Future{At: times[i], Fails: fails, AtOtherTime: fails && isDistant})

@@ -15,13 +15,12 @@ import (
 	"ordeal/world"
 )
 
-// fate is a system whose futures fail with a probability that depends on the time of their branch.
-type fate func(branch time.Duration) (probability float64)
+// fate is a system whose futures fail with a probability that depends on their time.
+type fate func(at time.Duration) (probability float64)
 
 // Run implements harness.Executor.
 func (f fate) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
-	_, branches := c.CutBranches()
-	if rand.New(rand.NewPCG(c.Seed, branches[0].Seed)).Float64() >= f(branches[0].Time.At) {
+	if rand.New(rand.NewPCG(c.Seed, c.Future.Seed)).Float64() >= f(time.Duration(c.Future.At)) {
 		return &harness.Summary{Verdict: checker.OK}, nil
 	}
 	return failureAt(fatalAt), nil
@@ -55,8 +54,8 @@ func searchFuturesOf(t *testing.T, system harness.Executor, seed uint64, workers
 
 // doomedFrom returns a fate that is certain from a time on, and has the given probability before.
 func doomedFrom(cause time.Duration, before float64) fate {
-	return func(branch time.Duration) float64 {
-		if branch >= cause {
+	return func(at time.Duration) float64 {
+		if at >= cause {
 			return 1
 		}
 		return before
@@ -114,7 +113,7 @@ type recurringBug struct{ cause time.Duration }
 
 // Run implements harness.Executor.
 func (b recurringBug) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
-	if _, branches := c.CutBranches(); branches[0].Time.At < b.cause {
+	if time.Duration(c.Future.At) < b.cause {
 		return failureAt(fatalAt + time.Second), nil
 	}
 	return failureAt(fatalAt), nil

@@ -245,15 +245,14 @@ func (d replayer) reportReplay(ctx context.Context, s *harness.Summary) (checker
 	return verdict, nil
 }
 
-// compare compares the run s with the recorded one. The verdict is that of s, or UNKNOWN if it has diverged
-// without a branch that the user has added.
+// compare compares the run s with the recorded one. The verdict is that of s, or UNKNOWN if it has diverged.
 func (d replayer) compare(s *harness.Summary) (Comparison, checker.Verdict) {
 	recorded := d.recorded
 	result := Comparison{Recorded: recorded, Replayed: s}
 	result.Agree = recorded.TraceHash == s.TraceHash || s.Reproduces(recorded)
 	if recorded.TraceHash == "" {
 		result.Agree = recorded.Verdict == s.Verdict
-	} else if !result.Agree && !recorded.Branched {
+	} else if !result.Agree {
 		return result, checker.UNKNOWN
 	}
 	return result, s.Verdict

@@ -2,13 +2,8 @@ package driver
 
 import (
 	"fmt"
-	"io"
 	"maps"
 	"os"
-
-	"ordeal/checker"
-	"ordeal/harness"
-	"ordeal/internal/phrase"
 )
 
 // printComparison prints the result of a replay and whether it agrees with the recorded run. With
@@ -39,14 +34,7 @@ func (d replayer) printAgreement(c Comparison) {
 	w := d.Stdout
 	recorded := c.Recorded
 	s := c.Replayed
-	// A run without a violation has its own warning.
-	if _, branches := recorded.Config.CutBranches(); len(branches) > len(s.Times.Branches) && s.Verdict == checker.FAIL {
-		fmt.Fprintln(w, "the run failed before a branch began; give that branch an earlier time")
-	}
 	switch {
-	case recorded.Branched && !c.Agree && len(s.Times.Branches) > 0:
-		printBranches(w, s)
-		fmt.Fprintf(w, "the recorded run, with its own future, had the verdict %s\n", recorded.Verdict)
 	case recorded.TraceHash == "":
 		fmt.Fprintf(w,
 			"the recorded verdict was %s; there is no trace to compare, because the run used real time or "+
@@ -65,19 +53,6 @@ func (d replayer) printAgreement(c Comparison) {
 			recorded.Verdict, recorded.TraceHash)
 		if err := printDifference(w, os.DirFS(d.ReplayPath), os.DirFS(s.RunDir)); err != nil {
 			fmt.Fprintf(w, "cannot find the first difference: %v\n", err)
-		}
-	}
-}
-
-// printBranches prints when the branches of a run have begun, and the faults that have struck since then.
-func printBranches(w io.Writer, s *harness.Summary) {
-	for _, began := range s.Times.Branches {
-		fmt.Fprintf(w, "a branch began at %s\n", checker.Clock(began))
-	}
-	for _, f := range s.Faults {
-		if f.Skipped == "" && f.From() >= s.Times.Branches[0] {
-			line := fmt.Sprintf("  %6.3f s  %s", f.AtS, withResult(f.DelayedTitle(), f.Evidence))
-			fmt.Fprintln(w, phrase.Clip(line, lineWidth))
 		}
 	}
 }

@@ -128,9 +128,6 @@ func planStepsOf(s *harness.Summary) (lines []timedLine) {
 			lines = append(lines, timedLine{at: s.Times.FaultsStart, text: step.String()})
 		}
 	}
-	for i, began := range s.Times.Branches {
-		lines = append(lines, timedLine{at: began, text: plan.Branches()[i].String()})
-	}
 	for _, stage := range s.Stages {
 		if stage.Step > 0 && stage.StartS <= failureTime(s).Seconds() {
 			lines = append(lines, timedLine{at: secondsToTime(stage.StartS), text: plan.Steps[stage.Step-1].String()})

@@ -159,15 +159,14 @@ func (r failedRun) revealsFailure(a harness.Action) bool {
 	return a.Ended > 0 && a.Ended == r.summary.Times.Failure
 }
 
-// stepsBegun returns the positions of the plan's steps and branches that began before the failure.
+// stepsBegun returns the positions of the plan's steps that began before the failure.
 func (r failedRun) stepsBegun() (positions []int) {
 	if r.endsAtStart() {
 		return nil
 	}
 	for i, step := range r.plan.Steps {
 		stage, hasStage := r.stageOf(i + 1)
-		branched, isBranch := r.branchTime(i + 1)
-		begun := (hasStage && stage.StartS <= r.failedAt.Seconds()) || (isBranch && branched <= r.failedAt)
+		begun := hasStage && stage.StartS <= r.failedAt.Seconds()
 		if begun || step.Stage == nemesis.During || !hasRecords(r.summary) {
 			positions = append(positions, i+1)
 		}
@@ -191,11 +190,7 @@ func (r failedRun) without(parts []part) candidate {
 	c.plan.Start = withoutEntries(r.plan.Start, nemesis.StartStep, removed)
 	c.plan.Schedule = withoutEntries(r.plan.Schedule, 0, removed)
 	for _, position := range r.stepsBegun() {
-		switch began, isBranch := r.branchTime(position); {
-		case removed[partID{step: position}]:
-		case isBranch:
-			c = r.withBranch(c, r.stepWithout(position, removed), began)
-		default:
+		if !removed[partID{step: position}] {
 			c.plan.Steps = append(c.plan.Steps, r.stepWithout(position, removed))
 		}
 	}

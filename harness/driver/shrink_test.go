@@ -167,18 +167,3 @@ func TestShrinkReportsTimeout(t *testing.T) {
 	require.Equal(t, driver.ExitFail, code, text)
 	require.Regexp(t, `shrinking ran out of time after \d+ attempt`, text)
 }
-
-// TestShrinkBranch has a data loss that only the fault of a branch causes.
-func TestShrinkBranch(t *testing.T) {
-	t.Parallel()
-	large := harness.Config{System: toy{}, Nemesis: "partition", Duration: 3 * time.Second}
-	large.Schedule = "branch at 2s seed(3)\n+0.1s for 0.1s pause store(1)\n+0.3s for 0.1s kill all\n"
-	r, err := harness.Run(large)
-	require.NoError(t, err)
-	require.Equal(t, checker.FAIL, r.Verdict)
-
-	found, err := new(driver.Driver).Shrink(t.Context(), r, time.Minute)
-	require.NoError(t, err)
-	require.Regexp(t, `^\+\S+ for \S+ kill all\n$`, found.Schedule)
-	require.Less(t, found.Ops.All(), 10)
-}

@@ -212,11 +212,10 @@ func (s *Executor) newHost(w *simproc.World, p runPlan, dir string, t harness.Co
 		return nil, err
 	}
 	nodes := process.ExampleNodes(s.Adapter, p.Nodes, s.Settings)
-	_, branches := t.CutBranches()
 	return simulated.NewHost(w, simulated.HostConfig{
 		Nodes:      xslices.Map(nodes, func(n *process.Node) string { return n.Name }),
 		Seed:       p.worldSeed(),
-		Branches:   branches,
+		FutureSeed: t.Future.Seed,
 		Pauses:     p.Pauses,
 		Observe:    t.Observe,
 		Inspection: t.Inspection,

@@ -98,7 +98,7 @@ func runSimulated(a process.Adapter) error {
 	return os.WriteFile(resultsFile, results, 0o644)
 }
 
-// guestExecutor performs the run of a guest. It adds the cut and the branches only after the Runner has
+// guestExecutor performs the run of a guest. It adds the cut and the future only after the Runner has
 // recorded the configuration, so that they cause no allocation of their own.
 type guestExecutor struct{ host *simulated.Conn }
 
@@ -109,6 +109,7 @@ func (e guestExecutor) Run(_ context.Context, c harness.Config) (*harness.Summar
 		return nil, err
 	}
 	c.CutAt = timing.CutAt
-	c.Branches = e.host.Branches(timing)
+	c.Future = timing.Future
+	c.OnFuture = e.host.BeginFuture
 	return harness.Execute(c)
 }

@@ -16,8 +16,7 @@ import (
 
 // simulatedSetting returns the guest's setting of simulated.Variable.
 func simulatedSetting(t harness.Config) string {
-	_, branches := t.CutBranches()
-	return fmt.Sprintf("%s=%v", simulated.Variable, simulated.TimingOf(t.CutAt, branches))
+	return fmt.Sprintf("%s=%v", simulated.Variable, simulated.Timing{CutAt: t.CutAt, Future: t.Future})
 }
 
 // runPlan is the configuration passed to a simulated run. Equal plans produce identical runs.
@@ -49,10 +48,10 @@ func (s *Executor) plan(t harness.Config) runPlan {
 	nodes := s.nodesOf(t)
 	timeout := s.timeoutOf(t)
 	pauses := s.pausesOf(t)
-	t, _ = t.CutBranches() // see simulated.Timing
+	t.Future = harness.Future{} // see simulated.Timing
 	t.Settings = nil
 	t.Options = nil   // the other fields hold the parsed values
-	t.CutAt = 0       // see simulated.Variable
+	t.CutAt = 0       // see simulated.Timing
 	t.Observe = false // only the host observes
 	knownFailures{}.applyTo(&t)
 	steadySeed := harness.WorkloadSeed(t.Seed, t.Workload)%steadyOdds == 0

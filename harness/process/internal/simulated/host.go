@@ -26,8 +26,8 @@ type HostConfig struct {
 	Nodes []string
 	// Seed seeds the harness process's random numbers.
 	Seed uint64
-	// Branches holds the branches of the run that the harness process has yet to request.
-	Branches harness.BranchList
+	// FutureSeed is the seed of the run's harness.Future.
+	FutureSeed uint64
 	// Pauses is simproc.Command.GoroutinePauses for nodes.
 	Pauses int
 	// Observe is the run's harness.Config.Observe.
@@ -182,8 +182,8 @@ func (h *Host) do(r request, resp *response) error {
 		h.traceHash = h.world.TraceHash()
 		h.turns = h.world.Turns()
 		return nil
-	case doBranch:
-		resp.Output = h.branch()
+	case doBeginFuture:
+		h.world.Reseed(h.cfg.FutureSeed)
 		return nil
 	case doReseed:
 		h.ready = h.started // the harness reseeds before the first start, and once the system is ready

@@ -74,9 +74,8 @@ const (
 	doClock = "clock"
 	// doReseed resets the randomness of the harness process.
 	doReseed = "draw-anew"
-	// doBranch reseeds the world for the next branch. It returns a line with the Timing of the branch
-	// after that one, followed by the text of the branch.
-	doBranch = "branch"
+	// doBeginFuture reseeds the world and all of its processes.
+	doBeginFuture = "begin-future"
 	// doEndTrace excludes the rest of the run from its trace hash.
 	doEndTrace = "end-trace"
 	// doCount returns the effects of link faults.
@@ -106,7 +105,7 @@ type response struct {
 	AffectedCalls uint64 `json:",omitempty"`
 	// Node is the subject of a notification.
 	Node int `json:",omitempty"`
-	// Output is a part of the node's output, or the result of doReadFile or doBranch.
+	// Output is a part of the node's output, or the result of doReadFile.
 	Output []byte `json:",omitempty"`
 	// Paused is set in the notification that a goroutine has begun a pause.
 	Paused *nemesis.GoroutinePause `json:",omitempty"`
