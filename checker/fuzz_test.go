@@ -47,7 +47,7 @@ func FuzzHistory(f *testing.F) {
 		require.True(t, plain || mutations > 0, "linearizable by construction%s", formatHistory(h))
 		res := Check(h, Options{KeyTimeout: time.Minute})
 		require.Equal(t, plain, res.Verdict != FAIL, "%v%s", res.Reasons, formatHistory(h))
-		require.NotEqual(t, UNKNOWN, res.Verdict, "%v%s", res.Reasons, formatHistory(h))
+		require.False(t, res.Undecided, "%v%s", res.Reasons, formatHistory(h))
 		for _, v := range res.Violations {
 			if v.Check == checkLinear {
 				require.NotEmpty(t, v.Ops, formatHistory(h))

@@ -220,7 +220,7 @@ func TestDescribe(t *testing.T) {
 
 func TestVerdicts(t *testing.T) {
 	t.Parallel()
-	order := []Verdict{OK, INCONCLUSIVE, UNKNOWN, FAIL}
+	order := []Verdict{OK, INCONCLUSIVE, FAIL}
 	for i, a := range order {
 		for j, b := range order {
 			require.Equal(t, order[max(i, j)], Worst(a, b))
@@ -253,11 +253,11 @@ func TestCheckVerdicts(t *testing.T) {
 	require.Equal(t, []string{"no operation succeeded: nothing to check"}, r.Reasons)
 
 	r = Check(&History{Ops: []Op{put("1", 5, 3)}}, Options{})
-	require.Equal(t, UNKNOWN, r.Verdict)
+	require.Equal(t, INCONCLUSIVE, r.Verdict)
 	require.Contains(t, r.Reasons[0], "malformed")
 
 	r = Check(&History{Ops: []Op{put("1", 0, 1), put("2", 2, 3), put("1", 4, 5), get("1", 6, 7)}}, Options{})
-	require.Equal(t, UNKNOWN, r.Verdict, "values are not unique")
+	require.Equal(t, INCONCLUSIVE, r.Verdict, "values are not unique")
 	require.Equal(t, []string{"key x: the workload wrote a value twice, but values must be unique"}, r.Reasons)
 
 	r = Check(&History{Ops: []Op{put("1", 0, 1), put("2", 2, 3), put("1", 4, 5), get("2", 6, 7)}}, Options{})
@@ -270,7 +270,7 @@ func TestCheckVerdicts(t *testing.T) {
 	require.Equal(t, r.Violations[0].Message, r.Reasons[0])
 }
 
-// TestCheckTimeout checks that a search that times out yields UNKNOWN, with a reason that names the
+// TestCheckTimeout checks that a search that times out yields INCONCLUSIVE, with a reason that names the
 // key.
 func TestCheckTimeout(t *testing.T) {
 	t.Parallel()
@@ -290,7 +290,7 @@ func TestCheckTimeout(t *testing.T) {
 		})
 	}
 	r := Check(h, Options{Engine: Porcupine, KeyTimeout: 20 * time.Millisecond})
-	if r.Verdict == UNKNOWN {
+	if r.Verdict == INCONCLUSIVE {
 		require.Equal(t, []string{"key hot: linearizability search timed out after 20ms; increase -timeout"}, r.Reasons)
 		return
 	}

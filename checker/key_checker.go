@@ -26,7 +26,7 @@ import (
 
 // The number of steps passed to porcupine at once is bounded, since its memory use is quadratic:
 // 10,000 steps with a concurrency of ten take 0.8 GB. The larger bound applies if porcupine was
-// selected explicitly. A key that exceeds the bound is UNKNOWN.
+// selected explicitly. A key that exceeds the bound is INCONCLUSIVE.
 const (
 	segmentStepsMax  = 20_000
 	explicitStepsMax = 100_000

@@ -75,15 +75,17 @@ func (o *Options) checkKeys(n int, worker func() KeyCheck) []*Result {
 	// Results after the first failure are discarded, so that they do not depend on scheduling.
 	for _, i := range wide {
 		if skip {
-			found[i] = undecidedKey(skippedKey)
+			found[i] = undecidedResult(skippedKey)
 		}
 		skip = skip || endsSearch(found[i])
 	}
 	return found
 }
 
-// undecidedKey returns the result of a key that could not be checked.
-func undecidedKey(reason string) *Result { return &Result{Verdict: UNKNOWN, Reasons: []string{reason}} }
+// undecidedResult returns the result of a key or a history that could not be checked.
+func undecidedResult(reason string) *Result {
+	return &Result{Verdict: INCONCLUSIVE, Undecided: true, Reasons: []string{reason}}
+}
 
 // CheckKeys checks the named keys and merges their results into r. It serves package revision.
 func (r *Result) CheckKeys(names []string, opts Options, check KeyCheck) {
@@ -132,6 +134,7 @@ func (r *Result) merge(found []*Result, opts Options, name func(i int) string) {
 			continue
 		}
 		r.Verdict = Worst(r.Verdict, f.Verdict)
+		r.Undecided = r.Undecided || f.Undecided
 		r.Violations = append(r.Violations, f.Violations...)
 		for _, text := range f.Reasons {
 			if keys[text] == nil {

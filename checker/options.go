@@ -7,12 +7,12 @@ type Options struct {
 	// Engine selects the algorithm; "" means Auto.
 	Engine Engine
 	// KeyTimeout bounds each porcupine search of one key, in wall-clock time; 0 means
-	// DefaultKeyTimeout. A timeout makes the verdict UNKNOWN. The other engines have fixed step
+	// DefaultKeyTimeout. A timeout makes the verdict INCONCLUSIVE. The other engines have fixed step
 	// limits.
 	KeyTimeout time.Duration
 	// Repeats allows a value to be written to a key more than once, as is common in imported
 	// histories. Such keys require a search, which the engine Fast cannot do. If Repeats is false,
-	// a repeated value indicates a broken workload, and its key is UNKNOWN unless it fails.
+	// a repeated value indicates a broken workload, and its key is INCONCLUSIVE unless it fails.
 	Repeats bool
 	// Reads is the consistency level required of reads; "" means linearizable. Engine is ignored at
 	// weaker levels.

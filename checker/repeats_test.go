@@ -8,7 +8,7 @@ import (
 	"ordeal/world"
 )
 
-// TestRepeats checks that a value written twice yields UNKNOWN by default, since it indicates a
+// TestRepeats checks that a value written twice yields INCONCLUSIVE by default, since it indicates a
 // broken workload, and is checked normally with Options.Repeats.
 func TestRepeats(t *testing.T) {
 	t.Parallel()
@@ -21,13 +21,13 @@ func TestRepeats(t *testing.T) {
 		}}
 	}
 	for _, e := range []Engine{Auto, Porcupine, Frontier} {
-		require.Equal(t, UNKNOWN, Check(history("a"), Options{Engine: e}).Verdict, e)
+		require.Equal(t, INCONCLUSIVE, Check(history("a"), Options{Engine: e}).Verdict, e)
 		require.Equal(t, OK, Check(history("a"), Options{Engine: e, Repeats: true}).Verdict, e)
 		r := Check(history("b"), Options{Engine: e, Repeats: true})
 		require.Equal(t, FAIL, r.Verdict, e)
 		require.NotEmpty(t, r.Violations[0].Ops, e)
 	}
-	require.Equal(t, UNKNOWN, Check(history("a"), Options{Engine: Fast, Repeats: true}).Verdict)
+	require.Equal(t, INCONCLUSIVE, Check(history("a"), Options{Engine: Fast, Repeats: true}).Verdict)
 
 	// Each read may have observed any earlier write of unknown outcome. That is too many
 	// configurations for the frontier search, but porcupine needs to find only one.
@@ -68,6 +68,6 @@ func TestRepeats(t *testing.T) {
 				Outcome: Ok,
 			})
 	}
-	require.Equal(t, UNKNOWN, Check(h, Options{Engine: Frontier, Repeats: true}).Verdict)
+	require.Equal(t, INCONCLUSIVE, Check(h, Options{Engine: Frontier, Repeats: true}).Verdict)
 	require.Equal(t, OK, Check(h, Options{Repeats: true}).Verdict)
 }

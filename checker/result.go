@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,17 +19,32 @@ type Verdict string
 const (
 	// OK means that the check completed and found no violation.
 	OK Verdict = "OK"
-	// INCONCLUSIVE means that no violation was found, but the run did not exercise everything that
-	// it should have.
+	// INCONCLUSIVE means that no violation was found, but that this proves too little: a check could
+	// not be completed, or the run did not exercise what it should have. It always has a reason.
 	INCONCLUSIVE Verdict = "INCONCLUSIVE"
-	// UNKNOWN means that the check could not be completed.
-	UNKNOWN Verdict = "UNKNOWN"
 	// FAIL means that a violation was found.
 	FAIL Verdict = "FAIL"
 )
 
 // verdicts lists the verdicts from best to worst.
-var verdicts = []Verdict{OK, INCONCLUSIVE, UNKNOWN, FAIL}
+var verdicts = []Verdict{OK, INCONCLUSIVE, FAIL}
+
+// StoredVerdict returns the verdict that a file names. Earlier builds had a fourth verdict, which is
+// now a part of INCONCLUSIVE.
+func StoredVerdict(name string) Verdict {
+	if name == "UNKNOWN" {
+		return INCONCLUSIVE
+	}
+	return Verdict(name)
+}
+
+// UnmarshalJSON implements json.Unmarshaler with StoredVerdict. It does not apply to the keys of maps.
+func (v *Verdict) UnmarshalJSON(data []byte) error {
+	var name string
+	err := json.Unmarshal(data, &name)
+	*v = StoredVerdict(name)
+	return err
+}
 
 // rank orders verdicts: a worse one has a higher rank.
 func (v Verdict) rank() int {
@@ -118,6 +134,9 @@ type Result struct {
 	Reasons []string
 	// Violations holds a bounded number of violations, the smallest counterexample first.
 	Violations []Violation
+	// Undecided reports that a part of the history could not be checked, and may have a violation. An
+	// INCONCLUSIVE history without it was checked completely, but contains too little.
+	Undecided bool
 	// Abridged reports that Options.AllKeys may add violations or their counterexamples.
 	Abridged bool
 	// KeysChecked is the number of keys that were checked.
@@ -140,10 +159,16 @@ func (r *Result) Lower(v Verdict, format string, args ...any) {
 	r.Reasons = append(r.Reasons, fmt.Sprintf(format, args...))
 }
 
-// GiveUp lowers the verdict to UNKNOWN because a search reached its limits.
+// MarkUndecided sets Undecided, and lowers the verdict to INCONCLUSIVE with a formatted reason.
+func (r *Result) MarkUndecided(format string, args ...any) {
+	r.Undecided = true
+	r.Lower(INCONCLUSIVE, format, args...)
+}
+
+// GiveUp marks r as undecided because a search reached its limits.
 func (r *Result) GiveUp(format string, args ...any) {
 	r.gaveUp = true
-	r.Lower(UNKNOWN, format, args...)
+	r.MarkUndecided(format, args...)
 }
 
 // failed reports whether r, which may be nil, has a violation.
@@ -154,11 +179,11 @@ func (r *Result) failed() bool { return r != nil && len(r.Violations) > 0 }
 const disagreementPrefix = "checkers disagree (this is a bug in one of them): "
 
 // Confirm takes porcupine's result for the counterexample of v. It returns v, unless porcupine
-// found a linearization. In that case it lowers the verdict to UNKNOWN and returns nil.
+// found a linearization. In that case it marks r as undecided and returns nil.
 func (r *Result) Confirm(v *Violation, result porcupine.CheckResult) *Violation {
 	switch result {
 	case porcupine.Ok:
-		r.Lower(UNKNOWN, disagreementPrefix+"porcupine found a linearization of this counterexample: %s", v.Message)
+		r.MarkUndecided(disagreementPrefix+"porcupine found a linearization of this counterexample: %s", v.Message)
 		return nil
 	case porcupine.Unknown:
 		v.Message += "; porcupine timed out while confirming this violation"

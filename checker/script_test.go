@@ -181,7 +181,7 @@ func TestScripts(t *testing.T) {
 			for _, engine := range []Engine{Frontier, Porcupine} {
 				require.Equal(t, !s.reject, engineAccepts(engine, s.h), "engine %s", engine)
 			}
-			if fast := Check(s.h, Options{Engine: Fast}); fast.Verdict != UNKNOWN {
+			if fast := Check(s.h, Options{Engine: Fast}); fast.Verdict == FAIL || !fast.Undecided {
 				// the fast engine may be undecided
 				require.Equal(t, s.reject, fast.Verdict == FAIL, "engine %s: %q", Fast, fast.Reasons)
 			}

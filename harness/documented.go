@@ -202,7 +202,7 @@ func (r Runner) confirmExcuses(ctx context.Context, s *Summary) (*Summary, error
 }
 
 // runControl repeats the run s without the conditions of an excuse, and returns its failures. It
-// writes no files. A verdict other than OK or FAIL is an error.
+// writes no files. An INCONCLUSIVE run is an error.
 func (r Runner) runControl(ctx context.Context, s *Summary, e *Excuse) ([]Failure, error) {
 	c := s.Config
 	c.Out = ""
@@ -220,7 +220,7 @@ func (r Runner) runControl(ctx context.Context, s *Summary, e *Excuse) ([]Failur
 	if err != nil {
 		return nil, err
 	}
-	if control.Verdict != checker.OK && control.Verdict != checker.FAIL {
+	if control.Verdict == checker.INCONCLUSIVE {
 		return nil, fmt.Errorf("%s: %s", control.Verdict, control.Reason())
 	}
 	return control.Failures, nil

@@ -55,16 +55,16 @@ func dueCheck(name string, err error) checker.DueCheck {
 // endHistoryCheck records whether the checkers have decided the histories.
 func (vd *verdict) endHistoryCheck(r checker.Result) {
 	var err error
-	if r.Verdict != checker.OK && r.Verdict != checker.FAIL {
+	if r.Verdict == checker.INCONCLUSIVE {
 		err = errors.New(strings.Join(r.Reasons, "; "))
 	}
 	vd.endCheck(historyCheck, err)
 }
 
-// requireChecks makes the run INCONCLUSIVE if a check is unfinished. A worse verdict needs no further
-// reasons, because a failure ends most checks.
+// requireChecks makes the run INCONCLUSIVE if a check is unfinished. A failure or an internal error
+// needs no further reasons, because it ends most checks.
 func (vd *verdict) requireChecks() {
-	if vd.worst == checker.FAIL || vd.worst == checker.UNKNOWN {
+	if vd.worst == checker.FAIL || vd.kind == KindInternal {
 		return
 	}
 	var unreached []string

@@ -199,10 +199,10 @@ func TestDescriptionsOfKnownFailures(t *testing.T) {
 func TestOnlyAFailedRunHasFindings(t *testing.T) {
 	t.Parallel()
 	require.Zero(t, (&Summary{Verdict: checker.OK}).Signature())
-	s := &Summary{Verdict: checker.UNKNOWN, Kind: KindInternal}
+	s := &Summary{Verdict: checker.INCONCLUSIVE, Kind: KindInternal}
 	require.Zero(t, s.MainFailure())
 	s.Failures = []Failure{findingOf(StatusKnown, "bug 1", "loss", 1)}
-	require.Equal(t, Signature{Verdict: checker.UNKNOWN, Name: KindInternal, Status: StatusNew}, s.Signature())
+	require.Equal(t, Signature{Verdict: checker.INCONCLUSIVE, Name: KindInternal, Status: StatusNew}, s.Signature())
 }
 
 // executorFunc is an Executor.

@@ -61,6 +61,7 @@ func (hc *historyChecker) check() (checker.Result, error) {
 		}
 		all := &hc.result
 		all.Verdict = checker.Worst(all.Verdict, result.Verdict)
+		all.Undecided = all.Undecided || result.Undecided
 		all.Violations = append(all.Violations, result.Violations...)
 		all.Reasons = append(all.Reasons, result.Reasons...)
 		all.KeysChecked += result.KeysChecked

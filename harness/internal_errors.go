@@ -13,7 +13,7 @@ import (
 )
 
 // An error of Ordeal itself is no evidence against the system under test, and the next seed may well
-// avoid it. The Runner therefore turns it into a run with the verdict UNKNOWN and KindInternal, which
+// avoid it. The Runner therefore turns it into an INCONCLUSIVE run with KindInternal, which
 // keeps its directory. This covers panics, the errors of an Executor, and the death of its processes.
 
 // InternalAdvice tells the user what to do about an internal error.
@@ -47,7 +47,7 @@ func (r Runner) recordInternal(c Config, s *Summary, cause error) (_ *Summary, e
 	if s.Verdict == checker.FAIL {
 		s.Warnings = append(s.Warnings, reason+"; "+InternalAdvice)
 	} else {
-		s.Verdict = checker.UNKNOWN
+		s.Verdict = checker.INCONCLUSIVE
 		s.Kind = KindInternal
 		s.Reasons = slices.Insert(s.Reasons, 0, reason)
 		s.Stack = cause.Error()

@@ -183,7 +183,7 @@ func (r *Prepared) check() error {
 	if err != nil {
 		return err
 	}
-	if result.Verdict == checker.INCONCLUSIVE && r.cfg.Script != nil {
+	if result.Verdict == checker.INCONCLUSIVE && !result.Undecided && r.cfg.Script != nil {
 		// A script may leave a workload without operations. A case that needs one lists that need.
 		result.Verdict = checker.OK
 		result.Reasons = nil

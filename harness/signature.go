@@ -13,7 +13,7 @@ type Status string
 // The statuses of a failure.
 const (
 	// StatusNew is a failure that neither a rule nor the system's documentation explains. It is also
-	// the status of every run whose verdict is UNKNOWN or INCONCLUSIVE.
+	// the status of every run whose verdict is INCONCLUSIVE.
 	StatusNew Status = "new"
 	// StatusKnown is a failure that a rule of Config.Known matches.
 	StatusKnown Status = "known"

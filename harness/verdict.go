@@ -27,7 +27,7 @@ type verdict struct {
 	worst checker.Verdict
 	// reasons explains worst, in the order of discovery.
 	reasons []string
-	// kind is the first cause of a verdict of UNKNOWN or INCONCLUSIVE.
+	// kind is the first cause of a verdict of INCONCLUSIVE.
 	kind string
 	// warnings become Summary.Warnings.
 	warnings []string
@@ -107,7 +107,7 @@ func (vd *verdict) violated() bool {
 
 // recordPanic records the panic that has ended the run, given its value and the stack of the recovering
 // goroutine. A panic of the system under test makes the run FAIL. A panic of the harness proves nothing
-// about the system: it makes the run UNKNOWN, unless a violation was found before.
+// about the system: it makes the run INCONCLUSIVE, unless a violation was found before.
 func (vd *verdict) recordPanic(recovered any, stack string) {
 	message := fmt.Sprint(recovered)
 	// The panic of a proc was rethrown on that goroutine, whose own stack does not show the cause.
@@ -140,10 +140,10 @@ func (vd *verdict) merge(results ...checker.Result) {
 	}
 }
 
-// markInternal records an error of the harness, which makes the verdict at best UNKNOWN.
+// markInternal records an error of the harness, which makes the verdict at best INCONCLUSIVE.
 func (vd *verdict) markInternal(reason string) {
 	vd.kind = KindInternal
-	vd.merge(checker.Result{Verdict: checker.UNKNOWN})
+	vd.merge(checker.Result{Verdict: checker.INCONCLUSIVE})
 	vd.reasons = slices.Insert(vd.reasons, 0, fmt.Sprintf("%v: %s", ErrInternal, reason))
 }
 

@@ -142,7 +142,7 @@ func TestViolationsAndReasons(t *testing.T) {
 	}
 
 	vd := passingRun(t).verdict
-	vd.merge(checker.Result{Verdict: checker.UNKNOWN, Reasons: []string{"too long"}})
+	vd.merge(checker.Result{Verdict: checker.INCONCLUSIVE, Reasons: []string{"too long"}})
 	vd.add(&checker.Violation{Message: "now"})
 	vd.add(&checker.Violation{Message: "earlier", At: 1})
 	require.Equal(t, []string{"too long", "now", "earlier"}, vd.reasons)
@@ -159,7 +159,7 @@ func TestWhosePanicItIs(t *testing.T) {
 
 	vd := passingRun(t).verdict
 	vd.recordPanic("boom", ours)
-	require.Equal(t, checker.UNKNOWN, vd.worst)
+	require.Equal(t, checker.INCONCLUSIVE, vd.worst)
 	require.Equal(t, KindInternal, vd.kind)
 	require.True(t, vd.panicked)
 
@@ -174,9 +174,9 @@ func TestWhosePanicItIs(t *testing.T) {
 func TestOnlyADecidedHistoryCounts(t *testing.T) {
 	t.Parallel()
 	for result, want := range map[checker.Verdict]checker.DueCheck{
-		checker.OK:      {Name: historyCheck, State: checker.Finished},
-		checker.FAIL:    {Name: historyCheck, State: checker.Finished},
-		checker.UNKNOWN: {Name: historyCheck, State: checker.Unfinished, Reason: "why"},
+		checker.OK:           {Name: historyCheck, State: checker.Finished},
+		checker.FAIL:         {Name: historyCheck, State: checker.Finished},
+		checker.INCONCLUSIVE: {Name: historyCheck, State: checker.Unfinished, Reason: "why"},
 	} {
 		vd := passingRun(t).verdict
 		vd.endHistoryCheck(checker.Result{Verdict: result, Reasons: []string{"why"}})
@@ -188,6 +188,7 @@ func TestReasonsOfUnfinishedChecks(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		before checker.Verdict
+		kind   string
 		// check has timed out, unless it is "". Another check has not begun.
 		check string
 		want  []string
@@ -196,11 +197,12 @@ func TestReasonsOfUnfinishedChecks(t *testing.T) {
 		{before: checker.OK, check: historyCheck, want: []string{KindUnchecked + ": history: timeout"}},
 		{before: checker.INCONCLUSIVE, check: historyCheck},
 		{before: checker.INCONCLUSIVE, check: "views", want: []string{KindUnchecked + ": views: timeout"}},
-		{before: checker.UNKNOWN, check: "views"},
+		{before: checker.INCONCLUSIVE, kind: KindInternal, check: "views"},
 		{before: checker.FAIL, check: "views"},
 	} {
 		vd := passingRun(t).verdict
 		vd.worst = c.before
+		vd.kind = c.kind
 		if c.check != "" {
 			vd.endCheck(c.check, errors.New("timeout"))
 		}

@@ -81,8 +81,8 @@ func TestMain(m *testing.M) {
 }
 
 // TestNemesis runs workloads under faults in simulated clusters, with a subtest for each run. It
-// has the flags, the workers, the directories and the output of `ordeal run`. UNKNOWN and
-// INCONCLUSIVE fail the test too.
+// has the flags, the workers, the directories and the output of `ordeal run`. An
+// INCONCLUSIVE run fails the test too.
 func TestNemesis(t *testing.T) {
 	t.Parallel()
 	d := *storeDriver
@@ -100,7 +100,7 @@ func (w fromRoot) Write(text []byte) (int, error) {
 	return len(text), err
 }
 
-// runOne performs a run that must be OK: UNKNOWN and INCONCLUSIVE fail the test too.
+// runOne performs a run that must be OK: INCONCLUSIVE fails the test too.
 func runOne(t *testing.T, c harness.Config) *harness.Summary {
 	s, err := storeDriver.Run(context.WithoutCancel(t.Context()), c)
 	require.NoError(t, err)

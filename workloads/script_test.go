@@ -171,7 +171,7 @@ func TestEditedScriptsNeverFail(t *testing.T) {
 			}
 			for name, script := range scripts {
 				r := c.run(t, c.newSystem(), seed+1, script)
-				if r.Verdict == checker.FAIL || r.Verdict == checker.UNKNOWN {
+				if r.Verdict == checker.FAIL || r.Undecided() {
 					t.Errorf("seed %d, %s: %s: %s", seed+1, name, r.Verdict, r.Reason())
 				}
 			}

@@ -139,7 +139,7 @@ func TestUserCases(t *testing.T) {
 			t.Parallel()
 			verdict, output := c.check(t)
 			if c.requiredFlag != "" {
-				require.Contains(t, []string{"refused", string(checker.UNKNOWN)}, verdict, output)
+				require.Contains(t, []string{"refused", string(checker.INCONCLUSIVE)}, verdict, output)
 				args := strings.Fields(c.args + " " + c.requiredFlag)
 				require.Contains(t, output, Command(args, c.files))
 				c.args = strings.Join(args, " ")

@@ -14,7 +14,7 @@ import (
 
 // Check checks f against model m. It returns an error for an operation that the model does not
 // support, or for an unknown field that could explain an apparent violation. A broken file is
-// checked up to the error. Its verdict is at best UNKNOWN, unless only its last line is truncated.
+// checked up to the error. Its verdict is at best INCONCLUSIVE, unless only its last line is truncated.
 func Check(f *File, m *Model, opts checker.Options) (checker.Result, error) {
 	// Eventual reads apply to counters and sets. The other weak levels apply to registers.
 	eventual := opts.Reads == checker.EventualReads

@@ -12,7 +12,7 @@ import (
 // A failed operation has no effect, but its error may be an observation: "no such key" after a
 // write shows that the write was lost. This file interprets failures in the same way for all
 // formats. An observation is checked if the error is unambiguous or -ops declares it. If the error
-// only suggests one, the history is checked both ways, and is UNKNOWN if the verdicts differ.
+// only suggests one, the history is checked both ways, and is INCONCLUSIVE if the verdicts differ.
 
 // failedSuffix turns the name of an operation into the name of its failures in -ops.
 const failedSuffix = ".failed"
@@ -366,7 +366,7 @@ func (f *File) checkSuspects(m *Model, h checker.Operations, opts checker.Option
 	scratch.unchecked = nil
 	scratch.Try = nil
 	r, err := scratch.check(m, scratch.intactPrefix(packer.Packed()), opts)
-	if err != nil || r.Verdict == checker.FAIL || r.Verdict == checker.UNKNOWN {
+	if err != nil || r.Verdict == checker.FAIL || r.Undecided {
 		f.skipSuspects()
 	}
 }

@@ -235,7 +235,7 @@ func TestMalformedFiles(t *testing.T) {
 		r, err := Check(f, ModelFor(f), checker.Options{})
 		require.NoError(t, err, c.text)
 		if !c.cut {
-			require.Equal(t, checker.UNKNOWN, r.Verdict, c.text)
+			require.Equal(t, checker.INCONCLUSIVE, r.Verdict, c.text)
 		}
 		require.Contains(t, strings.Join(r.Reasons, "\n"), f.Broken.Error(), c.text)
 	}
@@ -452,5 +452,5 @@ func TestTruncatedFiles(t *testing.T) {
 	all := strings.SplitAfter(late, "\n")
 	all[0], all[3] = all[3], all[0]
 	_, r = checkText(t, strings.Join(all, "")+late[:30])
-	require.Equal(t, checker.UNKNOWN, r.Verdict, "in an unsorted file, any write may be missing")
+	require.Equal(t, checker.INCONCLUSIVE, r.Verdict, "in an unsorted file, any write may be missing")
 }

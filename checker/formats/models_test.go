@@ -150,7 +150,7 @@ func TestFences(t *testing.T) {
 	t.Parallel()
 	for second, want := range map[string]checker.Verdict{
 		"8":           checker.OK,
-		"7":           checker.UNKNOWN,
+		"7":           checker.INCONCLUSIVE,
 		"6":           checker.FAIL,
 		"{:fence 6}":  checker.FAIL,
 		"\"lease 6\"": checker.OK,
@@ -159,7 +159,7 @@ func TestFences(t *testing.T) {
 			eventsOf("3 invoke acquire nil\n3 ok acquire 7\n3 invoke release nil\n3 ok release nil\n"+
 				"1 invoke acquire nil\n1 ok acquire "+second))
 		require.Equal(t, want, r.Verdict, second)
-		if want == checker.UNKNOWN {
+		if want == checker.INCONCLUSIVE {
 			require.Contains(t, strings.Join(r.Reasons, "\n"), "ordeal check -ops=acquire=fencedlock")
 		}
 	}

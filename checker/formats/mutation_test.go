@@ -311,7 +311,8 @@ func TestMutationsNeverFlipTheVerdict(t *testing.T) {
 			rapid.Check(t, func(rt *rapid.T) {
 				valid := rapid.Bool().Draw(rt, "valid")
 				m := generate(rt, valid)
-				if verdict, details := m.verdict(t); verdict != checker.INCONCLUSIVE || !valid {
+				verdict, details := m.verdict(t)
+				if verdict != checker.INCONCLUSIVE || !valid || strings.Contains(details, "unchecked input") {
 					// the history may contain no reads
 					require.Equal(rt, map[bool]checker.Verdict{true: checker.OK, false: checker.FAIL}[valid], verdict,
 						details)

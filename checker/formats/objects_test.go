@@ -213,7 +213,7 @@ func TestTruncatedCollections(t *testing.T) {
 		{
 			name:  "broken before the last line",
 			text:  first + good + third[:40] + "\n" + third,
-			want:  checker.UNKNOWN,
+			want:  checker.INCONCLUSIVE,
 			words: "line 3",
 		},
 		{

@@ -20,7 +20,7 @@ var expectedVerdictPattern = regexp.MustCompile(`check(Jepsen|Kv)\(t, (?:(\d+)|"
 
 // TestPublicHistories checks that every engine agrees with porcupine's tests on the Jepsen etcd
 // histories and the key-value histories that ship with porcupine. Only the frontier engine may
-// return UNKNOWN.
+// return INCONCLUSIVE.
 func TestPublicHistories(t *testing.T) {
 	t.Parallel()
 	dir, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/anishathalye/porcupine").Output()
@@ -51,7 +51,7 @@ func TestPublicHistories(t *testing.T) {
 			require.Nil(t, f.Broken, name)
 			r, err := Check(f, ModelFor(f), checker.Options{Engine: engine})
 			require.NoError(t, err, name)
-			if engine == checker.Frontier && r.Verdict == checker.UNKNOWN {
+			if engine == checker.Frontier && r.Verdict == checker.INCONCLUSIVE {
 				undecided++
 				continue
 			}

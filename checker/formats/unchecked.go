@@ -125,7 +125,7 @@ func (f *File) skipField(name string, means field, v *value, line int, source st
 
 // adjustVerdict adjusts the verdict for unchecked input. OK is kept only if no unchecked input
 // could hide a violation, and FAIL is kept only if no unchecked input could explain the violation.
-// Otherwise the verdict becomes UNKNOWN; if an unknown field is the cause, adjustVerdict returns an
+// Otherwise the verdict becomes INCONCLUSIVE; if an unknown field is the cause, adjustVerdict returns an
 // error instead. h is the history that was checked, or nil if its keys are not independent.
 func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 	if err := f.rejectUnapplied(); err != nil {
@@ -160,13 +160,13 @@ func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 	case causes == nil || refusal != nil:
 		return refusal
 	case failed:
-		r.Verdict = checker.UNKNOWN
+		r.Verdict = checker.INCONCLUSIVE
 		r.Violations = nil
 		r.Reasons = nil
-		r.Lower(checker.UNKNOWN, "the history seems to have a violation, but unchecked input could explain it: %s",
+		r.MarkUndecided("the history seems to have a violation, but unchecked input could explain it: %s",
 			strings.Join(causes, ", "))
 	default:
-		r.Lower(checker.UNKNOWN, "no violation was found, but unchecked input could hide one: %s",
+		r.MarkUndecided("no violation was found, but unchecked input could hide one: %s",
 			strings.Join(causes, ", "))
 	}
 

@@ -189,7 +189,7 @@ func TestEtcdResults(t *testing.T) {
 			"survived a lease": {revoke, read(`"Start":"b"`, b, 1, 4)},
 			"never compacted":  {compact(compacted)},
 		},
-		checker.UNKNOWN: {"other refusal": {compact(`{"ClientError":"future revision"}`)}},
+		checker.INCONCLUSIVE: {"other refusal": {compact(`{"ClientError":"future revision"}`)}},
 	} {
 		for name, then := range cases {
 			start := []string{

@@ -12,7 +12,7 @@ import (
 // A recorder that serializes one struct for all operations writes 0, "", false or null in the fields
 // that an operation does not use. This file distinguishes such padding from values. A zero is
 // padding if the operation cannot have the field, or if no operation of its kind has another value
-// there. If both readings remain plausible and their verdicts differ, the verdict is UNKNOWN.
+// there. If both readings remain plausible and their verdicts differ, the verdict is INCONCLUSIVE.
 
 // isZero reports whether v is nil, 0, false, empty, or a map of such values.
 func (v *value) isZero() bool {

@@ -40,10 +40,9 @@ import (
 	"ordeal/world"
 )
 
-// Result is the outcome of Check. Its Verdict is FAIL if the history is not linearizable, UNKNOWN
-// if a search timed out or an operation returns before its call, INCONCLUSIVE if no operation
-// returned, and OK otherwise. It has a violation for each partition that failed, the smallest
-// first.
+// Result is the outcome of Check. Its Verdict is FAIL if the history is not linearizable. It is
+// INCONCLUSIVE if a search timed out, an operation returns before its call or no operation returned,
+// and OK otherwise. It has a violation for each partition that failed, the smallest first.
 type Result struct {
 	checker.Result
 	// Counterexample holds the operations of the first violation, sorted by call. They are not
@@ -99,7 +98,7 @@ func Check(model porcupine.Model, history []porcupine.Operation, opts checker.Op
 
 	r.Result, err = checker.CheckObjects(&r.history, opts, validate, checkPartition)
 	if err != nil {
-		r.Lower(checker.UNKNOWN, "malformed history: %v", err)
+		r.MarkUndecided("malformed history: %v", err)
 	}
 	if len(r.Violations) > 0 {
 		r.Counterexample = cores[r.Violations[0].Wrong]

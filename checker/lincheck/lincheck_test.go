@@ -157,13 +157,13 @@ func TestUndecidedVerdicts(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, checker.INCONCLUSIVE, Check(registers, nil, checker.Options{}).Verdict)
 	history := []porcupine.Operation{{Input: request{}, Output: -1, Call: 5, Return: 4}}
-	require.Equal(t, checker.UNKNOWN, Check(registers, history, checker.Options{}).Verdict)
+	require.Equal(t, checker.INCONCLUSIVE, Check(registers, history, checker.Options{}).Verdict)
 
 	history[0].Return = 6
 	for i := range 40 {
 		history = append(history, porcupine.Operation{Input: request{key: 0, value: i + 1}, Return: 9})
 	}
 	r := Check(registers, history, checker.Options{KeyTimeout: 10 * time.Millisecond})
-	require.Equal(t, checker.UNKNOWN, r.Verdict)
+	require.Equal(t, checker.INCONCLUSIVE, r.Verdict)
 	require.Contains(t, r.String(), "timed out")
 }

@@ -14,7 +14,7 @@ import (
 	"ordeal/world"
 )
 
-// TestUndecidedCollectionVerdicts checks that a search that reaches its limits yields UNKNOWN, a
+// TestUndecidedCollectionVerdicts checks that a search that reaches its limits is undecided, a
 // history without successful operations yields INCONCLUSIVE, and an operation that the model does
 // not support yields an error.
 func TestUndecidedCollectionVerdicts(t *testing.T) {
@@ -27,13 +27,15 @@ func TestUndecidedCollectionVerdicts(t *testing.T) {
 	h.Ops = append(h.Ops, checker.Op{Kind: checker.Get, Invoke: 20, Return: 21, Outcome: checker.Ok})
 	r, err := ByName("counter").Check(&h, "", checker.Options{})
 	require.NoError(t, err)
-	require.Equal(t, checker.UNKNOWN, r.Verdict)
+	require.Equal(t, checker.INCONCLUSIVE, r.Verdict)
+	require.True(t, r.Undecided)
 	require.Contains(t, r.Reasons[0], "too many ways")
 
 	r, err = ByName("set").Check(&checker.History{Ops: []checker.Op{{Kind: checker.Add, Outcome: checker.Unknown}}},
 		"", checker.Options{})
 	require.NoError(t, err)
 	require.Equal(t, checker.INCONCLUSIVE, r.Verdict)
+	require.False(t, r.Undecided)
 
 	require.Nil(t, ByName("tree"))
 	for _, c := range []struct {
@@ -76,7 +78,7 @@ func TestRegistersAreNotObjects(t *testing.T) {
 		{Kind: checker.Get, Key: "x", Items: []string{"a"}, Return: 1, Outcome: checker.Ok},
 	} {
 		h := &checker.History{Ops: []checker.Op{o}}
-		require.Equal(t, checker.UNKNOWN, checker.Check(h, checker.Options{}).Verdict)
+		require.Equal(t, checker.INCONCLUSIVE, checker.Check(h, checker.Options{}).Verdict)
 	}
 }
 
@@ -146,7 +148,7 @@ func TestCollectionsAgreeWithPorcupine(t *testing.T) {
 				want := porcupine.CheckOperations(referenceModel(m.Name), porcupineOps(h.Ops))
 				got, err := m.Check(h, "", checker.Options{})
 				require.NoError(t, err)
-				require.Equal(t, want, got.Verdict == checker.OK || got.Verdict == checker.INCONCLUSIVE, "%s: %q\n%v",
+				require.Equal(t, want, got.Verdict != checker.FAIL && !got.Undecided, "%s: %q\n%v",
 					m.Name, got.Reasons, formatHistory(h))
 				require.Equal(t, !want, got.Verdict == checker.FAIL, "%s: %q\n%v", m.Name, got.Reasons,
 					formatHistory(h))

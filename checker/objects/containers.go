@@ -162,7 +162,7 @@ func bagModel() Model[string] {
 // its items, plus one dequeue that finds the container empty.
 //
 // These dequeues all have the interval of the drain, so the search may order them freely. A drain
-// of unknown outcome lowers the verdict to UNKNOWN.
+// of unknown outcome lowers the verdict to INCONCLUSIVE.
 func (k *keyHistory) searchContainer(m Model[string]) *violation {
 	var single []*checker.Op
 	for _, o := range k.ops {
@@ -171,7 +171,7 @@ func (k *keyHistory) searchContainer(m Model[string]) *violation {
 			continue
 		}
 		if o.Outcome == checker.Unknown {
-			k.Lower(checker.UNKNOWN,
+			k.MarkUndecided(
 				"values were inserted more than once, and drains with an unknown outcome may have removed any of them")
 			return nil
 		}

@@ -96,7 +96,7 @@ func (k *keyHistory) checkSumOrigins() *violation {
 		for ; len(pending) > 0 && pending[0].Invoke <= o.Return; pending = pending[1:] {
 			n, err := strconv.ParseInt(pending[0].Value, 10, 64)
 			if err != nil {
-				k.Lower(checker.UNKNOWN, "%s: increment is not an integer", pending[0])
+				k.MarkUndecided("%s: increment is not an integer", pending[0])
 				return nil
 			}
 			if pending[0].Client == checker.Start {
@@ -140,7 +140,7 @@ func addToEach(sums map[int64]bool, n int64) {
 }
 
 // sumsMax bounds the number of distinct sums of the increments of unknown outcome. Each such
-// increment can double that number. Beyond the bound, the verdict is UNKNOWN.
+// increment can double that number. Beyond the bound, the verdict is INCONCLUSIVE.
 const sumsMax = 1 << 20
 
 // checkFinalCounter returns the first final read of a counter that is not the sum of the acknowledged
@@ -153,7 +153,7 @@ func (k *keyHistory) checkFinalCounter() *violation {
 	for _, o := range xslices.Filter(k.ops, isIncrement) {
 		n, err := strconv.ParseInt(o.Value, 10, 64)
 		if err != nil {
-			k.Lower(checker.UNKNOWN, "%s: increment is not an integer", o)
+			k.MarkUndecided("%s: increment is not an integer", o)
 			return nil
 		}
 		if o.Outcome == checker.Ok {
@@ -162,7 +162,7 @@ func (k *keyHistory) checkFinalCounter() *violation {
 		}
 		addToEach(sums, n)
 		if len(sums) > sumsMax {
-			k.Lower(checker.UNKNOWN, "too many increments with an unknown outcome")
+			k.MarkUndecided("too many increments with an unknown outcome")
 			return nil
 		}
 	}

@@ -3,7 +3,7 @@
 // operations, each taking effect between its call and its return, that yields all responses.
 //
 // Each object has a sequential model for a common search (model.go), which is exact but reports
-// UNKNOWN if too many orders remain possible. Some rules need no search and apply to histories of
+// INCONCLUSIVE if too many orders remain possible. Some rules need no search and apply to histories of
 // any size:
 //
 //   - Lists and sets whose elements are written once and never removed are decided in O(n log n)

@@ -95,7 +95,7 @@ func checkAndLog(t *testing.T, name string, h *checker.History) checker.Result {
 	return r
 }
 
-// TestSearchLimitsExceeded checks that a valid history that exceeds the search limits is UNKNOWN, and
+// TestSearchLimitsExceeded checks that a valid history that exceeds the search limits is INCONCLUSIVE, and
 // that the rules that need no search still find a violation at its end.
 func TestSearchLimitsExceeded(t *testing.T) {
 	t.Parallel()
@@ -103,7 +103,7 @@ func TestSearchLimitsExceeded(t *testing.T) {
 		t.Parallel()
 		h := longHistory(3, "bank", 50_000, 2*frontier.OverlapMax, 20)
 		r := checkAndLog(t, "bank", h)
-		require.Equal(t, checker.UNKNOWN, r.Verdict)
+		require.Equal(t, checker.INCONCLUSIVE, r.Verdict)
 		require.Contains(t, r.Reasons[0], "every read observed the correct total 30")
 		h.Ops = append(h.Ops, balances(0, "10", "21", 1000, 1001))
 		r = checkAndLog(t, "bank", h)
@@ -116,7 +116,7 @@ func TestSearchLimitsExceeded(t *testing.T) {
 		for i := range frontier.OverlapMax + 1 {
 			h.Ops = append(h.Ops, op(100+i, checker.Push, fmt.Sprint("w", i), 500, 501))
 		}
-		require.Equal(t, checker.UNKNOWN, checkAndLog(t, "stack", h).Verdict)
+		require.Equal(t, checker.INCONCLUSIVE, checkAndLog(t, "stack", h).Verdict)
 		fifo := &checker.History{Ops: append(slices.Clone(h.Ops), op(0, checker.Push, "x", 600, 601),
 			op(0, checker.Push, "y", 602, 603), op(0, checker.Pop, "x", 604, 605), op(0, checker.Pop, "y", 606, 607))}
 		require.Equal(t, checker.FAIL, checkAndLog(t, "stack", fifo).Verdict)

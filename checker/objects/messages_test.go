@@ -214,8 +214,8 @@ func TestBankMessages(t *testing.T) {
 	require.ErrorContains(t, err, "transfer amounts sum to 1, want 0")
 }
 
-// TestUndecidedVerdicts checks that a search that reaches its limits yields UNKNOWN, and a
-// semaphore with an unknown number of permits INCONCLUSIVE.
+// TestUndecidedVerdicts checks that a search that reaches its limits and a
+// semaphore with an unknown number of permits are INCONCLUSIVE.
 func TestUndecidedVerdicts(t *testing.T) {
 	t.Parallel()
 	var h checker.History
@@ -229,7 +229,7 @@ func TestUndecidedVerdicts(t *testing.T) {
 	h.Ops[40].Read = "t"
 	r, err = ByName("queue").Check(&h, "", checker.Options{})
 	require.NoError(t, err)
-	require.Equal(t, checker.UNKNOWN, r.Verdict)
+	require.Equal(t, checker.INCONCLUSIVE, r.Verdict)
 	require.Contains(t, r.Reasons[0], "too many ways")
 
 	h.Ops = []checker.Op{op(0, checker.Acquire, "", 1, 2), op(1, checker.Acquire, "", 3, 4)}

@@ -39,11 +39,11 @@ type Model[S comparable] struct {
 
 // Check verifies that the history of each key is linearizable with respect to m. The running time
 // grows with the number of overlapping operations. If too many overlap, or an operation is
-// malformed, the verdict is UNKNOWN.
+// malformed, the verdict is INCONCLUSIVE.
 func (m Model[S]) Check(h checker.Operations, opts checker.Options) checker.Result {
 	r, err := check(h, "", opts, validateTimes, func(k *keyHistory) *violation { return m.search(k, k.ops) })
 	if err != nil {
-		r.Lower(checker.UNKNOWN, "malformed history: %v", err)
+		r.MarkUndecided("malformed history: %v", err)
 	}
 	return r
 }

@@ -285,7 +285,7 @@ func requireAgreement(t *testing.T, object *Object, h *checker.History) bool {
 	}
 	got, err := object.Check(h, "2", checker.Options{})
 	require.NoError(t, err)
-	require.Equal(t, want, got.Verdict == checker.OK || got.Verdict == checker.INCONCLUSIVE, "%s: %q\n%v", object.Name,
+	require.Equal(t, want, got.Verdict != checker.FAIL && !got.Undecided, "%s: %q\n%v", object.Name,
 		got.Reasons, formatHistory(h))
 	require.Equal(t, !want, got.Verdict == checker.FAIL, "%s: %q\n%v", object.Name, got.Reasons, formatHistory(h))
 	return want

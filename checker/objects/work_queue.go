@@ -25,7 +25,7 @@ func checkWorkQueue(k *keyHistory) *violation {
 	for _, o := range k.ops {
 		switch {
 		case o.Kind == checker.Enqueue && enqueued[o.Value] != nil:
-			k.Lower(checker.UNKNOWN, "%q was enqueued twice, but values must be unique", o.Value)
+			k.MarkUndecided("%q was enqueued twice, but values must be unique", o.Value)
 			return nil
 		case o.Kind == checker.Enqueue:
 			enqueued[o.Value] = o

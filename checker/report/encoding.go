@@ -63,6 +63,7 @@ func Decode(r io.Reader) (Data, error) {
 	if e.Version != encodingVersion {
 		return Data{}, fmt.Errorf("decode report data: unsupported version %d, want %d", e.Version, encodingVersion)
 	}
+	e.Data.Verdict = checker.StoredVerdict(string(e.Data.Verdict))
 	ops := e.Data.allOps()
 	for _, i := range e.ExpectEmpty {
 		if i < 0 || i >= len(ops) {

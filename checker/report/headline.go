@@ -23,10 +23,8 @@ func headline(d *Data) string {
 		}
 		name, _ := splitTitle(&d.Violations[0])
 		return name
-	case checker.INCONCLUSIVE:
-		return "No violation was found, but the run did not achieve its required coverage."
 	default:
-		return "The run could not be checked and does not count as a pass."
+		return "No violation was found, but too little was checked for a pass."
 	}
 }
 

@@ -49,14 +49,14 @@
 //
 // Reads identify the writer of a value but not the version order, and finding one is NP-complete. A
 // search (search.go) replays an order that satisfies the known constraints, and repairs it at each
-// inconsistent read. It stops after Options.Steps, with the verdict UNKNOWN. It typically takes
+// inconsistent read. It stops after Options.Steps, with the verdict INCONCLUSIVE. It typically takes
 // about twenty steps per transaction, but thousands if hundreds of clients contend for ten keys.
 // Causal consistency and weaker levels need no search (causal.go), and the version order that
 // causal consistency implies shortens the other searches.
 //
 // If a value was written to a key twice, a read does not identify its writer. The transactions are
 // then executed against a sequential model (repeats.go), which decides the history if few of them
-// overlap. Otherwise the verdict is at best UNKNOWN.
+// overlap. Otherwise the verdict is at best INCONCLUSIVE.
 //
 // # Anomalies
 //

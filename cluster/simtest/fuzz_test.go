@@ -56,9 +56,9 @@ func FuzzSchedule(f *testing.F) {
 		cfg := fuzzConfig(workload, seed, faults)
 		s, err := Execute(cfg.Encode())
 		require.NoError(t, err)
-		switch s.Verdict {
-		case checker.OK:
-		case checker.INCONCLUSIVE:
+		switch {
+		case s.Verdict == checker.OK:
+		case s.Verdict == checker.INCONCLUSIVE && !s.Undecided():
 			t.Skip(strings.Join(s.Reasons, "; "))
 		default:
 			t.Errorf("%s %s seed %d: %s\nkind: %s\nschedule:\n%s%s", s.Verdict, s.Workload, s.Seed,

@@ -40,7 +40,7 @@ Ordeal never ignores a flag. If a flag can have no effect, such as ´-nemesis´ 
 | 0 | The command succeeded, and no run has found a new failure. |
 | 1 | A run or a history has failed its checks, or ´ctl´ has a negative result, such as a missing key. |
 | 2 | The command line or the configuration is invalid. |
-| 3 | The verdict is UNKNOWN or INCONCLUSIVE, or another error has occurred. |
+| 3 | The verdict is INCONCLUSIVE, or another error has occurred. |
 
 `
 

@@ -172,7 +172,7 @@ func TestSimulatedRuntimeIsNotBlamedOnServer(t *testing.T) {
 
 	code, stdout, stderr = ordeal(t, dir, append(args, "-args=crash", "-seeds=2", "-simulated", "-check=false")...)
 	require.Equal(t, driver.ExitUnknown, code, stdout+stderr)
-	require.Contains(t, stdout, "2 UNKNOWN")
+	require.Contains(t, stdout, "2 INCONCLUSIVE")
 	require.NotContains(t, stdout, "shrunk")
 	require.NoFileExists(t, filepath.Join(dir, "out", "register-1", harness.IssueFile))
 	summary, err = harness.ReadSummary(filepath.Join(dir, "out", "register-1"))

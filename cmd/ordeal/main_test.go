@@ -347,7 +347,7 @@ func TestCheckTruncatedHistory(t *testing.T) {
 			name:    "malformed",
 			history: good + third + "{}\n",
 			code:    driver.ExitUnknown,
-			lines:   []string{"verdict: UNKNOWN", "line 4: ", "only the 3 operations before it were checked"},
+			lines:   []string{"verdict: INCONCLUSIVE", "line 4: ", "only the 3 operations before it were checked"},
 		},
 		{
 			name:    "truncated after a violation",

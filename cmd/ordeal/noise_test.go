@@ -57,7 +57,7 @@ func TestSimulatedServerWithQuirks(t *testing.T) {
 	t.Run("an error of the simulation keeps its run", func(t *testing.T) {
 		code, output := test("exec", "2")
 		require.Equal(t, driver.ExitUnknown, code, output)
-		require.Contains(t, output, ": 2 UNKNOWN\n")
+		require.Contains(t, output, ": 2 INCONCLUSIVE\n")
 		require.Regexp(t, `\(os/exec\)\s+is\s+not\s+simulated`, output)
 		for _, name := range []string{harness.CrashFile, harness.ScheduleFile, "n1.log"} {
 			require.FileExists(t, filepath.Join(dir, "exec", "register-2", name))

@@ -14,7 +14,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/nemesis"
 )
@@ -222,7 +221,7 @@ func (m *variantMatrix) run(schedule nemesis.Schedule, duration time.Duration, f
 	summary := new(harness.Summary)
 	require.NoError(m.t, output.Decode(summary))
 	m.t.Log(summary, summary.Reason())
-	if summary.Verdict == checker.UNKNOWN {
+	if summary.Undecided() {
 		m.t.Errorf("%s\n%s%s", summary.Reason(), schedule, stderr)
 	}
 	return summary

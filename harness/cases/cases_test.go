@@ -171,7 +171,7 @@ func TestLivenessFailuresAreAlike(t *testing.T) {
 
 	known := run("lost write", false, harness.StatusKnown)
 	require.True(t, IDOf(known).In(known))
-	loss.Verdict = checker.UNKNOWN
+	loss.Verdict = checker.INCONCLUSIVE
 	require.False(t, IDOf(known).In(loss))
 }
 

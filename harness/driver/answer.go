@@ -114,7 +114,7 @@ type inquiry struct {
 	passes int
 	// wasted counts the other attempts without the failure, by their reasons.
 	wasted map[string]int
-	// unfinished counts those among them that were UNKNOWN or INCONCLUSIVE.
+	// unfinished counts those among them that were INCONCLUSIVE.
 	unfinished int
 	// undecided counts the unfinished attempts whose reason the recorded build did not have.
 	undecided int
@@ -140,7 +140,7 @@ func (q *inquiry) take(s *harness.Summary) {
 		}
 	case s.Verdict != checker.OK:
 		q.unfinished++
-		mayHideFailure := s.Verdict == checker.UNKNOWN || lacking == ""
+		mayHideFailure := s.Undecided() || lacking == ""
 		if mayHideFailure && !slices.Contains(q.Also, name) {
 			q.undecided++
 		}

@@ -65,13 +65,19 @@ func TestAnswers(t *testing.T) {
 		{attemptsOf(7, checker.INCONCLUSIVE, "usual"), "cannot tell: 7 of 27 attempts did not finish their checks"},
 		{attemptsOf(80, checker.INCONCLUSIVE, "usual"), "may hide the failure: 80 ended INCONCLUSIVE (usual)"},
 		{idleAttempts(2, checker.INCONCLUSIVE), "fixed: 20 attempts passed (not counted: 2 ended"},
-		{idleAttempts(2, checker.UNKNOWN), "cannot tell: 2 of 22 attempts did not finish their checks"},
 		{
-			slices.Concat(attemptsOf(1, checker.UNKNOWN, "odd"), idleAttempts(30, checker.OK)),
-			`fixed: 20 attempts passed (not counted: 30 lacked "a successful operation", 1 ended UNKNOWN (odd))`,
+			[]*harness.Summary{
+				{Verdict: checker.INCONCLUSIVE, Kind: harness.KindInternal},
+				{Verdict: checker.INCONCLUSIVE, Kind: harness.KindUndecided},
+			},
+			"cannot tell: 2 of 22 attempts did not finish their checks",
 		},
 		{
-			slices.Concat(attemptsOf(7, checker.UNKNOWN, "usual"), idleAttempts(1, checker.OK)),
+			slices.Concat(attemptsOf(1, checker.INCONCLUSIVE, "odd"), idleAttempts(30, checker.OK)),
+			`fixed: 20 attempts passed (not counted: 30 lacked "a successful operation", 1 ended INCONCLUSIVE (odd))`,
+		},
+		{
+			slices.Concat(attemptsOf(7, checker.INCONCLUSIVE, "usual"), idleAttempts(1, checker.OK)),
 			"fixed: 20 attempts passed (not counted: 7 ended",
 		},
 	} {

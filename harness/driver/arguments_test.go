@@ -16,7 +16,6 @@ func TestExitCodes(t *testing.T) {
 	for v, want := range map[checker.Verdict]int{
 		checker.OK:           0,
 		checker.FAIL:         1,
-		checker.UNKNOWN:      3,
 		checker.INCONCLUSIVE: 3,
 	} {
 		require.Equal(t, want, driver.ExitCode(v), v)

@@ -76,7 +76,7 @@ func TestOnlyANewFailureOfTheBaseIsEvidence(t *testing.T) {
 	f := harness.Failure{Signature: harness.Signature{Name: "loss", Status: harness.StatusNew}}
 	base := &harness.Summary{Verdict: checker.FAIL, Failures: []harness.Failure{f}}
 	require.True(t, hasFailure(base, f))
-	base.Verdict = checker.UNKNOWN
+	base.Verdict = checker.INCONCLUSIVE
 	require.False(t, hasFailure(base, f))
 	base.Verdict = checker.FAIL
 	base.Failures[0].Status = harness.StatusKnown

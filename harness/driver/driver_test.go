@@ -77,14 +77,14 @@ func (f fakeExecutor) main(t *testing.T, args ...string) (code int, text, dir st
 var passingExecutor fakeExecutor = func(context.Context, harness.Config, *harness.Summary) error { return nil }
 
 // failingExecutor fails seed 2 with one kind of failure and seeds 4 and above with another. Seed 3
-// is UNKNOWN.
+// is INCONCLUSIVE.
 var failingExecutor fakeExecutor = func(_ context.Context, c harness.Config, s *harness.Summary) error {
 	switch {
 	case c.Seed == 2:
 		s.Verdict = checker.FAIL
 		s.Reasons = []string{`c4 read "x" < y`, "two", "three", "four", "five"}
 	case c.Seed == 3:
-		s.Verdict = checker.UNKNOWN
+		s.Verdict = checker.INCONCLUSIVE
 		s.Reasons = []string{"too long"}
 	case c.Seed >= 4:
 		s.Verdict = checker.FAIL
@@ -125,12 +125,12 @@ func TestOutputOfFailures(t *testing.T) {
 	t.Parallel()
 	code, text, _ := failingExecutor.main(t, "-seeds=6", "-shrink=0")
 	require.Equal(t, driver.ExitFail, code)
-	require.Contains(t, text, "6 runs in 0s: 1 OK, 4 FAIL, 1 UNKNOWN\n")
+	require.Contains(t, text, "6 runs in 0s: 1 OK, 4 FAIL, 1 INCONCLUSIVE\n")
 	require.Regexp(t, `(?s)
- runs  verdict  status  example     finding
-    3  FAIL     new     register-4  linearizability
-    1  FAIL     new     register-2  the run has not finished
-    1  UNKNOWN  new     register-3  the run has not finished
+ runs  verdict       status  example     finding
+    3  FAIL          new     register-4  linearizability
+    1  FAIL          new     register-2  the run has not finished
+    1  INCONCLUSIVE  new     register-3  the run has not finished
 verdict: FAIL
 
 FAIL in register seed 4 and 2 more runs:
@@ -139,7 +139,7 @@ FAIL in register seed 4 and 2 more runs:
 FAIL in register seed 2:
   c4 read "x" < y; two; three; and 2 more
 
-UNKNOWN in register seed 3:
+INCONCLUSIVE in register seed 3:
   too long
 
 replay: toy replay out/register-4
@@ -166,7 +166,7 @@ func TestJSONAndJUnit(t *testing.T) {
 		require.Equal(t, "toy", s.Program)
 		verdicts = append(verdicts, s.Verdict)
 	}
-	require.Equal(t, []checker.Verdict{checker.OK, checker.FAIL, checker.UNKNOWN}, verdicts)
+	require.Equal(t, []checker.Verdict{checker.OK, checker.FAIL, checker.INCONCLUSIVE}, verdicts)
 	report, err := os.ReadFile(file)
 	require.NoError(t, err)
 	var j driver.JUnit

@@ -24,7 +24,7 @@ type JUnit struct {
 	Failures int `xml:"failures,attr"`
 	// Errors counts the cases of AddError.
 	Errors int `xml:"errors,attr"`
-	// Skipped counts the cases that are UNKNOWN, INCONCLUSIVE, known or documented.
+	// Skipped counts the cases that are INCONCLUSIVE, known or documented.
 	Skipped int `xml:"skipped,attr"`
 	// Time is seconds as text. Write sets it.
 	Time string `xml:"time,attr"`
@@ -46,7 +46,7 @@ type junitCase struct {
 	Failure *junitResult `xml:"failure"`
 	// Error is set for work that was not completed.
 	Error *junitResult `xml:"error"`
-	// Skipped is set for UNKNOWN and INCONCLUSIVE, and for a known or documented failure.
+	// Skipped is set for INCONCLUSIVE, and for a known or documented failure.
 	Skipped *junitResult `xml:"skipped"`
 }
 
@@ -58,7 +58,7 @@ type junitResult struct {
 	Text string `xml:",chardata"`
 }
 
-// Add adds a test case. FAIL is a failure; UNKNOWN and INCONCLUSIVE are skipped, with the reason.
+// Add adds a test case. FAIL is a failure; INCONCLUSIVE is skipped, with the reason.
 func (j *JUnit) Add(class, name string, seconds float64, v checker.Verdict, reason, text string) {
 	c := junitCase{Class: class, Name: name}
 	if v == checker.FAIL {

@@ -23,12 +23,12 @@ const (
 	ExitFail
 	// ExitUsage means that the flags or the configuration are invalid.
 	ExitUsage
-	// ExitUnknown stands for UNKNOWN, INCONCLUSIVE and any other error.
+	// ExitUnknown stands for INCONCLUSIVE and any other error.
 	ExitUnknown
 )
 
 // ExitCodesHelp describes the exit codes.
-const ExitCodesHelp = "Exit codes: 0 OK, 1 FAIL, 2 usage error, 3 UNKNOWN, INCONCLUSIVE or any other error\n"
+const ExitCodesHelp = "Exit codes: 0 OK, 1 FAIL, 2 usage error, 3 INCONCLUSIVE or any other error\n"
 
 // ExitCode returns the exit code for a verdict. Any verdict other than OK and FAIL yields
 // ExitUnknown.

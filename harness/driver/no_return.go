@@ -163,7 +163,7 @@ func (d *Driver) tryFutures(
 		case result.Kind == harness.KindInternal:
 			// A system that is already broken can also break its observers. The other futures still count.
 			d.Console.Line("the future from %v has no verdict: %s", times[i], result.Reasons[0])
-		case fails || (result.Verdict != checker.UNKNOWN && !slices.ContainsFunc(result.Due, isUnfinished)):
+		case fails || (!result.Undecided() && !slices.ContainsFunc(result.Due, isUnfinished)):
 			isDistant := result.Times.Failure.Sub(s.Times.Failure).Abs() > report.SameFailureWithin
 			futures = append(futures, report.Future{At: times[i], Fails: fails, AtOtherTime: fails && isDistant})
 		}

@@ -177,7 +177,7 @@ type Comparison struct {
 }
 
 // replay repeats the recorded run, compares the two, and shrinks the run if -shrink is set. The
-// verdict is that of the new run, or UNKNOWN if it has diverged. A failure that cannot be repeated exactly
+// verdict is that of the new run, or INCONCLUSIVE if it has diverged. A failure that cannot be repeated exactly
 // gets an answer instead; see answerReplay.
 func (d replayer) replay(ctx context.Context) (checker.Verdict, error) {
 	recorded := d.recorded
@@ -245,7 +245,7 @@ func (d replayer) reportReplay(ctx context.Context, s *harness.Summary) (checker
 	return verdict, nil
 }
 
-// compare compares the run s with the recorded one. The verdict is that of s, or UNKNOWN if it has diverged.
+// compare compares the run s with the recorded one. The verdict is that of s, or INCONCLUSIVE if it has diverged.
 func (d replayer) compare(s *harness.Summary) (Comparison, checker.Verdict) {
 	recorded := d.recorded
 	result := Comparison{Recorded: recorded, Replayed: s}
@@ -253,7 +253,7 @@ func (d replayer) compare(s *harness.Summary) (Comparison, checker.Verdict) {
 	if recorded.TraceHash == "" {
 		result.Agree = recorded.Verdict == s.Verdict
 	} else if !result.Agree {
-		return result, checker.UNKNOWN
+		return result, checker.INCONCLUSIVE
 	}
 	return result, s.Verdict
 }

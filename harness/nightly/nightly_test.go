@@ -16,6 +16,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/chromedp/chromedp"
@@ -353,6 +354,24 @@ func TestFixOfEarlierFormatIsReopened(t *testing.T) {
 		state.Findings[0].History.Fixed = "its saved run now passes"
 	})
 	s.main(driver.ExitFail, "-merge")
+}
+
+// TestStateWithFourVerdicts loads the state of a build that had a verdict of its own for undecided runs.
+func TestStateWithFourVerdicts(t *testing.T) {
+	t.Parallel()
+	const finding = `{"verdict": %q, "name": "undecided", "status": "new", "runs": %d,
+		"example": {"dir": "runs/a"}, "history": {"by_nightly_run": {"1": %[2]d}, "fixed": %q}}`
+	text := fmt.Sprintf(`{"format": 5, "shards": 1, "status": "finished", "nightly_runs": [{}], "seen": {}, "done": {},
+		"tally": {"runs": {"set": {"INCONCLUSIVE": 1, "UNKNOWN": 2}}, "faults": {}, "reached": {}},
+		"findings": [%s, %s]}`,
+		fmt.Sprintf(finding, "INCONCLUSIVE", 1, "gone"), fmt.Sprintf(finding, "UNKNOWN", 2, ""))
+	s, err := results.ReadShard(fstest.MapFS{results.StateFile: {Data: []byte(text)}}, ".")
+	require.NoError(t, err)
+	require.Equal(t, map[checker.Verdict]int{checker.INCONCLUSIVE: 3}, s.Tally.Runs["set"])
+	require.Len(t, s.Findings, 1)
+	require.Equal(t, checker.INCONCLUSIVE, s.Findings.Verdict())
+	require.Equal(t, 3, s.Findings[0].Runs)
+	require.Equal(t, map[int]int{1: 3}, s.Findings[0].History.ByNightlyRun)
 }
 
 func TestStateIsBounded(t *testing.T) {

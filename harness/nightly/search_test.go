@@ -116,7 +116,7 @@ func TestInternalErrorsKeepTheirRuns(t *testing.T) {
 		return nil
 	}
 	text := s.main(driver.ExitUnknown, "-runs=4")
-	require.Contains(t, text, ": 2 OK, 2 UNKNOWN\n")
+	require.Contains(t, text, ": 2 OK, 2 INCONCLUSIVE\n")
 	require.Contains(t, text, "shard 0 of 1: finished")
 	require.Contains(t, text, "this is a bug in Ordeal")
 	require.Contains(t, s.read("shard-0/runs/register-100/crash.txt"), "search_test.go")

@@ -211,7 +211,39 @@ func decodeShard(text []byte) (*Shard, error) {
 			}
 		}
 	}
-	return s, s.check()
+	if err := s.check(); err != nil {
+		return nil, err
+	}
+	s.mergeStoredVerdicts()
+	return s, nil
+}
+
+// mergeStoredVerdicts joins the counts and the findings that an earlier build has kept apart only by
+// verdicts that are now the same; see checker.StoredVerdict.
+func (s *Shard) mergeStoredVerdicts() {
+	for workload, stored := range s.Tally.Runs {
+		counts := map[checker.Verdict]int{}
+		for v, n := range stored {
+			counts[checker.StoredVerdict(string(v))] += n
+		}
+		s.Tally.Runs[workload] = counts
+	}
+	var merged driver.Findings
+	for _, f := range s.Findings {
+		first := merged.Find(f.Signature)
+		if first == nil {
+			merged = append(merged, f)
+			continue
+		}
+		if first.IsFixed() {
+			*first, *f = *f, *first // an open finding stays open
+		}
+		first.Runs += f.Runs
+		for number, n := range f.History.ByNightlyRun {
+			first.History.ByNightlyRun[number] += n
+		}
+	}
+	s.Findings = merged
 }
 
 // isValidFinding reports whether a shard can use a finding of its saved state.

@@ -162,7 +162,7 @@ func (h *history) check(t *testing.T, inv *invariants.Observer) {
 	}
 	logOrder, _ := invariants.CheckLogOrder(all, inv)
 	for _, r := range []checker.Result{checker.Check(all, checker.Options{}), logOrder} {
-		if r.Verdict == checker.FAIL || r.Verdict == checker.UNKNOWN {
+		if r.Verdict == checker.FAIL || r.Undecided {
 			t.Errorf("%s: %v", r.Verdict, r.Reasons)
 		}
 	}

@@ -98,7 +98,7 @@ func TestWorkerCrashAffectsOnlyItsRun(t *testing.T) {
 		{seed: seedOK, verdict: checker.OK, reason: "", crash: ""},
 		{
 			seed:    seedPanic,
-			verdict: checker.UNKNOWN,
+			verdict: checker.INCONCLUSIVE,
 			reason:  internal + "the worker process died during the run: panic: the harness broke",
 			crash:   "(?s)printed before.*fakeRun",
 		},
@@ -112,20 +112,25 @@ func TestWorkerCrashAffectsOnlyItsRun(t *testing.T) {
 		{seed: seedViolation, verdict: checker.FAIL, reason: "a stale read of k1", crash: ""},
 		{
 			seed:    seedExit,
-			verdict: checker.UNKNOWN,
+			verdict: checker.INCONCLUSIVE,
 			reason:  internal + "the worker process died during the run: exit status 7",
 			crash:   "exit status 7",
 		},
-		{seed: seedError, verdict: checker.UNKNOWN, reason: internal + "execute run: no space left", crash: "no space"},
+		{
+			seed:    seedError,
+			verdict: checker.INCONCLUSIVE,
+			reason:  internal + "execute run: no space left",
+			crash:   "no space",
+		},
 		{
 			seed:    seedNothing,
-			verdict: checker.UNKNOWN,
+			verdict: checker.INCONCLUSIVE,
 			reason:  internal + "execute run: no summary returned",
 			crash:   "no summary",
 		},
 		{
 			seed:    seedKilled,
-			verdict: checker.UNKNOWN,
+			verdict: checker.INCONCLUSIVE,
 			reason:  internal + "the worker process died during the run: signal: killed",
 			crash:   "killed",
 		},
@@ -136,7 +141,7 @@ func TestWorkerCrashAffectsOnlyItsRun(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want.verdict, s.Verdict)
 		require.Equal(t, want.reason, strings.TrimSuffix(s.Reason(), "; "+harness.InternalAdvice))
-		require.Equal(t, want.verdict == checker.UNKNOWN, s.Kind == harness.KindInternal)
+		require.Equal(t, want.verdict == checker.INCONCLUSIVE, s.Kind == harness.KindInternal)
 		// In every case, the directory has a summary that reproduces the run.
 		recorded, err := harness.ReadSummary(c.Out)
 		require.NoError(t, err)
@@ -157,7 +162,7 @@ func TestStuckRunDumpsStacks(t *testing.T) {
 	p.stallTimeout = 200 * time.Millisecond
 	s, err := d.Run(t.Context(), d.ConfigFor("register", seedHang))
 	require.NoError(t, err)
-	require.Equal(t, checker.UNKNOWN, s.Verdict)
+	require.Equal(t, checker.INCONCLUSIVE, s.Verdict)
 	require.Contains(t, s.Reason(), "no progress for 200ms")
 	crash, err := os.ReadFile(filepath.Join(s.RunDir, harness.CrashFile))
 	require.NoError(t, err)

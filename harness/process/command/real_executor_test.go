@@ -18,7 +18,7 @@ func TestCrashOfHarnessAffectsOnlyItsRun(t *testing.T) {
 	mode := "crash-harness:" + filepath.Join(t.TempDir(), "crashed")
 	code, text, out := runCommand(t, mode, "-seeds=2", "-nemesis=none", "-duration=200ms", "-rate=200")
 	require.Equal(t, driver.ExitUnknown, code, "%s", text)
-	require.Contains(t, text, ": 1 OK, 1 UNKNOWN\n")
+	require.Contains(t, text, ": 1 OK, 1 INCONCLUSIVE\n")
 	require.Contains(t, text, "this is a bug in Ordeal")
 
 	dir := filepath.Join(out, "register-1")
