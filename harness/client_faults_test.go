@@ -99,7 +99,7 @@ func TestOverlappingLeadership(t *testing.T) {
 			require.NoError(t, err)
 			require.Contains(t, []checker.Verdict{checker.OK, checker.FAIL}, s.Verdict, "%+v: %v", c, s.Reasons)
 			if s.Verdict == checker.FAIL {
-				kinds = append(kinds, s.Signature().Name)
+				kinds = append(kinds, s.Cause().Name)
 			}
 		}
 		require.Equal(t, c.fails, len(kinds) > 0, "%+v: %v", c, kinds)

@@ -69,7 +69,7 @@ type Config struct {
 	// Future, if not zero, makes a simulated run continue differently from some time on.
 	Future Future `json:"future,omitzero"`
 	// Known lists known failures. A run with only such failures is still a FAIL, but its signature
-	// has StatusKnown.
+	// has known.StatusKnown.
 	Known []known.Rule `json:"rules,omitempty"`
 	// Refuted names the failures that are not documented, because they have also occurred without
 	// their Excuse. Like Known, it does not affect the trace.

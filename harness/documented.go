@@ -19,7 +19,7 @@ import (
 // documented.
 type Documenter interface {
 	// Documented returns the excuse for a failure, or nil if the failure is undocumented.
-	Documented(o Observation) *Excuse
+	Documented(o Observation) *known.Excuse
 }
 
 // Observation is a violation with the part of the run that can have caused it.
@@ -41,46 +41,6 @@ type Observation struct {
 
 	// documented is set if the system has an excuse that no control run has refuted.
 	documented bool
-}
-
-// Excuse is the claim that a failure is documented behavior. In simulated time, a control run with
-// Flag and without the families of Without tests the claim, unless both are empty.
-type Excuse struct {
-	// Name names the behavior in a few words. All failures with one name belong to one finding. If
-	// Name is "", each failure keeps its own name.
-	Name string `json:"name,omitempty"`
-	// Note describes the behavior, and cites its source.
-	Note string `json:"note"`
-	// Evidence describes the fault that has led to the behavior, or is "" if it needs none.
-	Evidence string `json:"evidence,omitempty"`
-	// Flag prevents the behavior, or is "". An example is "-set=sync_interval=always".
-	Flag string `json:"flag,omitempty"`
-	// Without names the fault families without which the behavior cannot occur.
-	Without []string `json:"without,omitempty"`
-}
-
-// String returns the note, the evidence and the prevention.
-func (e *Excuse) String() string {
-	text := e.Note
-	if e.Evidence != "" {
-		text += "; " + e.Evidence
-	}
-	if e.control() != "" {
-		text += "; to prevent it, run " + e.control()
-	}
-	return text
-}
-
-// control describes the control run, such as "without bit-rot". It returns "" if there is none.
-func (e *Excuse) control() string {
-	var changes []string
-	if e.Flag != "" {
-		changes = append(changes, "with "+e.Flag)
-	}
-	if len(e.Without) > 0 {
-		changes = append(changes, "without "+strings.Join(e.Without, ", "))
-	}
-	return strings.Join(changes, " and ")
 }
 
 // Prefixes of the reasons about the system's documentation.
@@ -116,7 +76,7 @@ func (tr *triage) observe(v checker.Violation) Observation {
 
 // excuse returns the system's excuse for a violation, or nil, and whether a control run has refuted
 // it.
-func (tr *triage) excuse(v checker.Violation) (e *Excuse, refuted bool) {
+func (tr *triage) excuse(v checker.Violation) (e *known.Excuse, refuted bool) {
 	d, ok := tr.cfg.System.(Documenter)
 	if !ok {
 		return nil, false
@@ -136,7 +96,7 @@ func (tr *triage) documentedReasons() (reasons []string) {
 		switch {
 		case e == nil || noted[name]:
 		case refuted:
-			reasons = append(reasons, refutedPrefix+name+"): the failure also occurs "+e.control())
+			reasons = append(reasons, refutedPrefix+name+"): the failure also occurs "+e.Control())
 		default:
 			reasons = append(reasons, documentedPrefix+name+"): "+e.String())
 		}
@@ -154,12 +114,12 @@ func (tr *triage) documentedReasons() (reasons []string) {
 func (r Runner) confirmExcuses(ctx context.Context, s *Summary) (*Summary, error) {
 	var refuted, warnings []string
 	var due []checker.DueCheck
-	controls := map[string][]Failure{}
+	controls := map[string][]known.Failure{}
 	for _, f := range s.Failures {
-		if f.Excuse == nil || f.Excuse.control() == "" {
+		if f.Excuse == nil || f.Excuse.Control() == "" {
 			continue
 		}
-		change := f.Excuse.control()
+		change := f.Excuse.Control()
 		if _, done := controls[change]; !done {
 			failures, err := r.runControl(ctx, s, f.Excuse)
 			if ctx.Err() != nil {
@@ -171,7 +131,7 @@ func (r Runner) confirmExcuses(ctx context.Context, s *Summary) (*Summary, error
 			}
 			controls[change] = failures
 		}
-		recurs := func(other Failure) bool { return other.Symptom == f.Symptom && other.Excuse == nil }
+		recurs := func(other known.Failure) bool { return other.Symptom == f.Symptom && other.Excuse == nil }
 		if slices.ContainsFunc(controls[change], recurs) {
 			refuted = append(refuted, f.Symptom)
 		}
@@ -203,7 +163,7 @@ func (r Runner) confirmExcuses(ctx context.Context, s *Summary) (*Summary, error
 
 // runControl repeats the run s without the conditions of an excuse, and returns its failures. It
 // writes no files. An INCONCLUSIVE run is an error.
-func (r Runner) runControl(ctx context.Context, s *Summary, e *Excuse) ([]Failure, error) {
+func (r Runner) runControl(ctx context.Context, s *Summary, e *known.Excuse) ([]known.Failure, error) {
 	c := s.Config
 	c.Out = ""
 	c.Trace = ""

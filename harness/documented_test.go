@@ -10,6 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 )
 
 // excusing is a toy that loses data, and blames any earlier kill.
@@ -36,9 +37,9 @@ func (e *excusing) Extend(*harness.Handle) harness.Extension {
 	return harness.Extension{Revise: notePlan, Checks: []harness.Check{{At: harness.Quiescent, Run: findLoss}}}
 }
 
-func (*excusing) Documented(o harness.Observation) *harness.Excuse {
+func (*excusing) Documented(o harness.Observation) *known.Excuse {
 	if slices.ContainsFunc(o.Faults, func(f harness.Fault) bool { return f.Kind == "kill" }) {
-		return &harness.Excuse{Note: "see its manual", Without: []string{"kill"}}
+		return &known.Excuse{Note: "see its manual", Without: []string{"kill"}}
 	}
 	return nil
 }
@@ -47,12 +48,12 @@ func TestControlRunRefutesAnExcuse(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		needsFault bool
-		status     harness.Status
+		status     known.Status
 		reason     string
 		runs       int
 	}{
-		{needsFault: true, status: harness.StatusDocumented, reason: "documented (loss): see its manual", runs: 2},
-		{status: harness.StatusNew, reason: "no excuse (loss): the failure also occurs without kill", runs: 3},
+		{needsFault: true, status: known.StatusDocumented, reason: "documented (loss): see its manual", runs: 2},
+		{status: known.StatusNew, reason: "no excuse (loss): the failure also occurs without kill", runs: 3},
 	} {
 		system := &excusing{needsFault: c.needsFault}
 		config := harness.Config{System: system, Duration: time.Second / 2, Clients: 1, Out: t.TempDir()}
@@ -60,13 +61,13 @@ func TestControlRunRefutesAnExcuse(t *testing.T) {
 		require.NoError(t, err)
 		stored, err := harness.ReadSummary(config.Out)
 		require.NoError(t, err)
-		require.Equal(t, c.status, stored.Signature().Status)
+		require.Equal(t, c.status, stored.Cause().Status)
 		require.Contains(t, strings.Join(append(stored.Context(), stored.Related()...), "\n"), c.reason)
 		require.Equal(t, c.runs, system.runs)
 
 		replay, err := harness.Runner{}.Run(t.Context(), s.Config)
 		require.NoError(t, err)
-		require.Equal(t, c.status, replay.Signature().Status)
+		require.Equal(t, c.status, replay.Cause().Status)
 		require.Equal(t, c.runs+1, system.runs, "a replay needs no control run")
 	}
 }
@@ -77,6 +78,6 @@ func TestExcuseIsConfirmedWithoutADirectory(t *testing.T) {
 	config := harness.Config{System: system, Duration: time.Second / 2, Clients: 1}
 	s, err := harness.Run(config.WithSchedule("+0.1s for 0.1s kill store(2)"))
 	require.NoError(t, err)
-	require.Equal(t, harness.StatusDocumented, s.Signature().Status)
+	require.Equal(t, known.StatusDocumented, s.Cause().Status)
 	require.Equal(t, 2, system.runs)
 }

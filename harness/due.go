@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/harness/known"
 )
 
 // A run is OK only if it has finished all checks that were due. A check is declared before the
@@ -64,7 +65,7 @@ func (vd *verdict) endHistoryCheck(r checker.Result) {
 // requireChecks makes the run INCONCLUSIVE if a check is unfinished. A failure or an internal error
 // needs no further reasons, because it ends most checks.
 func (vd *verdict) requireChecks() {
-	if vd.worst == checker.FAIL || vd.kind == KindInternal {
+	if vd.worst == checker.FAIL || vd.kind == known.KindInternal {
 		return
 	}
 	var unreached []string
@@ -75,12 +76,12 @@ func (vd *verdict) requireChecks() {
 		case c.Reason == notReached:
 			unreached = append(unreached, c.Name)
 		default:
-			vd.markInconclusive(KindUnchecked, fmt.Errorf("%s: %s", c.Name, c.Reason))
+			vd.markInconclusive(known.KindUnchecked, fmt.Errorf("%s: %s", c.Name, c.Reason))
 		}
 	}
 	// These are usually a consequence of an earlier reason.
 	if len(unreached) > 0 && vd.worst == checker.OK {
-		vd.markInconclusive(KindUnchecked, fmt.Errorf("%s: %s", strings.Join(unreached, ", "), notReached))
+		vd.markInconclusive(known.KindUnchecked, fmt.Errorf("%s: %s", strings.Join(unreached, ", "), notReached))
 	}
 }
 

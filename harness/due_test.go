@@ -13,6 +13,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -86,8 +87,8 @@ func TestUnfinishedCheckIsInconclusive(t *testing.T) {
 	} {
 		s := runWithFlaw(t, flaw, harness.Config{})
 		require.Equal(t, checker.INCONCLUSIVE, s.Verdict, flaw)
-		require.Equal(t, harness.KindUnchecked, s.Kind, flaw)
-		require.Equal(t, []string{harness.KindUnchecked + ": " + want}, s.Reasons)
+		require.Equal(t, known.KindUnchecked, s.Kind, flaw)
+		require.Equal(t, []string{known.KindUnchecked + ": " + want}, s.Reasons)
 	}
 }
 
@@ -109,7 +110,7 @@ func TestSilentNodeIsViolation(t *testing.T) {
 	t.Parallel()
 	s := runWithFlaw(t, "no response", harness.Config{})
 	require.Equal(t, checker.FAIL, s.Verdict)
-	require.Equal(t, harness.KindNoRecovery, s.Kind)
+	require.Equal(t, known.KindNoRecovery, s.Kind)
 }
 
 func TestDueChecksAreSaved(t *testing.T) {
@@ -153,6 +154,6 @@ func TestRunWithoutSuccessfulWritesIsInconclusive(t *testing.T) {
 	s, err := harness.Run(harness.Config{System: readOnlySystem{}, Nemesis: "none", Duration: time.Second})
 	require.NoError(t, err)
 	require.Equal(t, checker.INCONCLUSIVE, s.Verdict)
-	require.Equal(t, harness.KindFewOperations, s.Kind)
+	require.Equal(t, known.KindFewOperations, s.Kind)
 	require.Regexp(t, `only 0 of \d+ writes succeeded.*no such table`, s.Reason())
 }

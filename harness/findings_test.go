@@ -19,11 +19,11 @@ import (
 // explainingSystem has one excuse for all failures, and knows their circumstances.
 type explainingSystem struct {
 	System
-	excuse        *Excuse
+	excuse        *known.Excuse
 	circumstances known.Circumstances
 }
 
-func (s explainingSystem) Documented(Observation) *Excuse                { return s.excuse }
+func (s explainingSystem) Documented(Observation) *known.Excuse          { return s.excuse }
 func (s explainingSystem) Circumstances(Observation) known.Circumstances { return s.circumstances }
 
 // namedNodes is a target with the store n7.
@@ -62,7 +62,7 @@ func TestObservation(t *testing.T) {
 func TestEachExcuseIsGivenOnce(t *testing.T) {
 	t.Parallel()
 	r := failedRun(t)
-	excuse := &Excuse{
+	excuse := &known.Excuse{
 		Name:     "lazy sync",
 		Note:     "see the manual",
 		Evidence: "n1 lost power",
@@ -73,7 +73,7 @@ func TestEachExcuseIsGivenOnce(t *testing.T) {
 	r.verdict.recorded = []checker.Violation{{Check: "loss"}, {Check: "loss"}, {Check: "gap"}}
 	text := "): see the manual; n1 lost power; to prevent it, run with -sync and without kill"
 	require.Equal(t, []string{"documented (loss" + text, "documented (gap" + text}, r.triage.documentedReasons())
-	names := xslices.Map(r.triage.failures(), func(f Failure) string { return f.Name + ": " + f.Symptom })
+	names := xslices.Map(r.triage.failures(), func(f known.Failure) string { return f.Name + ": " + f.Symptom })
 	require.Equal(t, []string{"lazy sync: loss", "lazy sync: gap"}, names)
 }
 
@@ -113,7 +113,7 @@ func TestUndiagnosedKeysCountOnlyAlone(t *testing.T) {
 	} {
 		r := failedRun(t)
 		r.verdict.histories.result.Violations = violations
-		require.Equal(t, []string{want}, xslices.Map(r.triage.failures(), func(f Failure) string { return f.Name }))
+		require.Equal(t, []string{want}, xslices.Map(r.triage.failures(), func(f known.Failure) string { return f.Name }))
 	}
 }
 
@@ -166,43 +166,43 @@ func TestWhenAllKeysAreDiagnosed(t *testing.T) {
 }
 
 // findingOf returns a finding of a failed run.
-func findingOf(status Status, name, symptom string, atS float64) Failure {
-	return Failure{Signature: Signature{Verdict: checker.FAIL, Name: name, Status: status}, Symptom: symptom, AtS: atS}
+func findingOf(status known.Status, name, symptom string, atS float64) known.Failure {
+	return known.Failure{Name: name, Status: status, Symptom: symptom, AtS: atS}
 }
 
 func TestDescriptionsOfKnownFailures(t *testing.T) {
 	t.Parallel()
-	linked := findingOf(StatusKnown, "gap", "gap", 3)
+	linked := findingOf(known.StatusKnown, "gap", "gap", 3)
 	linked.Link = "page"
-	excused := findingOf(StatusDocumented, "bug 1", "loss", 4)
-	excused.Excuse = &Excuse{Note: "see the manual"}
-	s := &Summary{Verdict: checker.FAIL, Failures: []Failure{
-		findingOf(StatusKnown, "bug 1", "loss", 1),
-		findingOf(StatusKnown, "bug 1", "stale read", 1),
-		findingOf(StatusKnown, "outage", "outage", 3),
+	excused := findingOf(known.StatusDocumented, "bug 1", "loss", 4)
+	excused.Excuse = &known.Excuse{Note: "see the manual"}
+	s := &Summary{Verdict: checker.FAIL, Failures: []known.Failure{
+		findingOf(known.StatusKnown, "bug 1", "loss", 1),
+		findingOf(known.StatusKnown, "bug 1", "stale read", 1),
+		findingOf(known.StatusKnown, "outage", "outage", 3),
 		linked,
 		excused,
 	}}
 	lines := []string{`known (loss): "bug 1"`, `known (stale read): "bug 1"`, `known (gap): "gap" (page)`}
-	require.Equal(t, lines, s.describeKnown())
+	require.Equal(t, lines, s.Failures.DescribeKnown())
 
-	s.Failures = append(s.Failures, findingOf(StatusNew, "diverged (users)", "diverged", 2))
-	require.Equal(t, []string{`may be a consequence of the earlier known failure "bug 1"`, lines[2]}, s.describeKnown())
+	s.Failures = append(s.Failures, findingOf(known.StatusNew, "diverged (users)", "diverged", 2))
+	require.Equal(t, []string{`may be a consequence of the earlier known failure "bug 1"`, lines[2]}, s.Failures.DescribeKnown())
 	require.Equal(t, []report.Known{
 		{Name: "bug 1", Status: "known"},
 		{Name: "outage", Status: "known", Other: true},
 		{Name: "gap", Status: "known", Other: true, Link: "page"},
 		{Name: "bug 1", Status: "documented", Other: true, Note: "see the manual"},
-	}, s.knownForReport())
+	}, s.Failures.ForReport())
 }
 
 func TestOnlyAFailedRunHasFindings(t *testing.T) {
 	t.Parallel()
-	require.Zero(t, (&Summary{Verdict: checker.OK}).Signature())
-	s := &Summary{Verdict: checker.INCONCLUSIVE, Kind: KindInternal}
+	require.Zero(t, (&Summary{Verdict: checker.OK}).Cause())
+	s := &Summary{Verdict: checker.INCONCLUSIVE, Kind: known.KindInternal}
 	require.Zero(t, s.MainFailure())
-	s.Failures = []Failure{findingOf(StatusKnown, "bug 1", "loss", 1)}
-	require.Equal(t, Signature{Verdict: checker.INCONCLUSIVE, Name: KindInternal, Status: StatusNew}, s.Signature())
+	s.Failures = []known.Failure{findingOf(known.StatusKnown, "bug 1", "loss", 1)}
+	require.Equal(t, known.Failure{Name: known.KindInternal, Status: known.StatusNew}, s.Cause())
 }
 
 // executorFunc is an Executor.
@@ -213,17 +213,17 @@ func (f executorFunc) Run(_ context.Context, c Config) (*Summary, error) { retur
 // runWithControl performs a run with two failures that have one excuse, and a third whose excuse needs no
 // control run. control returns the result of the control run. It returns the configurations of all runs.
 func runWithControl(ctx context.Context, t *testing.T, control executorFunc) (s *Summary, runs []Config, err error) {
-	excusedBy := func(symptom string, e *Excuse) Failure {
-		f := findingOf(StatusDocumented, symptom, symptom, 1)
+	excusedBy := func(symptom string, e *known.Excuse) known.Failure {
+		f := findingOf(known.StatusDocumented, symptom, symptom, 1)
 		f.Excuse = e
 		return f
 	}
-	lazy := &Excuse{Flag: "-sync"}
+	lazy := &known.Excuse{Flag: "-sync"}
 	executor := executorFunc(func(c Config) (*Summary, error) {
 		if runs = append(runs, c); c.Prevention != "" {
 			return control(c)
 		}
-		findings := []Failure{excusedBy("loss", lazy), excusedBy("gap", lazy), excusedBy("duplicate", new(Excuse))}
+		findings := []known.Failure{excusedBy("loss", lazy), excusedBy("gap", lazy), excusedBy("duplicate", new(known.Excuse))}
 		s := &Summary{Verdict: checker.FAIL, Kind: "loss", Failures: findings, Schedule: "+1s for 1s kill all"}
 		return s, writeReportData(c.Out, report.Data{Verdict: checker.FAIL, History: new(checker.History)})
 	})
@@ -234,16 +234,18 @@ func runWithControl(ctx context.Context, t *testing.T, control executorFunc) (s 
 
 func TestResultsOfControlRuns(t *testing.T) {
 	t.Parallel()
-	failing := func(f Failure) *Summary { return &Summary{Verdict: checker.FAIL, Kind: f.Name, Failures: []Failure{f}} }
+	failing := func(f known.Failure) *Summary {
+		return &Summary{Verdict: checker.FAIL, Kind: f.Name, Failures: []known.Failure{f}}
+	}
 	for name, c := range map[string]struct {
 		control *Summary
 		refuted []string
 		state   checker.CheckState
 	}{
 		"passes":          {control: &Summary{Verdict: checker.OK}, state: checker.Finished},
-		"same failure":    {failing(Failure{Symptom: "gap"}), []string{"gap"}, checker.Finished},
-		"another failure": {control: failing(Failure{Symptom: "panic"}), state: checker.Finished},
-		"another excuse":  {control: failing(Failure{Symptom: "gap", Excuse: new(Excuse)}), state: checker.Finished},
+		"same failure":    {failing(known.Failure{Symptom: "gap"}), []string{"gap"}, checker.Finished},
+		"another failure": {control: failing(known.Failure{Symptom: "panic"}), state: checker.Finished},
+		"another excuse":  {control: failing(known.Failure{Symptom: "gap", Excuse: new(known.Excuse)}), state: checker.Finished},
 		"no result":       {control: Unfinished(checker.INCONCLUSIVE, "too slow"), state: checker.Unfinished},
 	} {
 		s, runs, err := runWithControl(t.Context(), t, func(Config) (*Summary, error) { return c.control, nil })
@@ -278,7 +280,7 @@ func TestControlRunWithoutADirectoryReadsNoReport(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile(ReportDataFile, []byte("the user's own file"), 0o644))
 	executor := executorFunc(func(Config) (*Summary, error) {
-		return &Summary{Verdict: checker.FAIL, Failures: []Failure{{Excuse: &Excuse{Flag: "-sync"}}}}, nil
+		return &Summary{Verdict: checker.FAIL, Failures: []known.Failure{{Excuse: &known.Excuse{Flag: "-sync"}}}}, nil
 	})
 	_, err := Runner{Executor: executor}.Run(t.Context(), Config{ConfirmExcuses: true}.WithDefaults())
 	require.NoError(t, err)

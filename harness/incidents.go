@@ -11,28 +11,15 @@ import (
 	"ordeal/checker"
 )
 
-// Incidents holds what a Supervised system has noticed during a run.
-type Incidents struct {
-	// Violations lists the crashes, exits and failed assertions that no fault explains, and the
-	// violations that the system's checks have found. Each has a time, and a headline of one line.
-	Violations []checker.Violation
-	// Explained counts the exits, failed assertions and restarts that injected faults explain, by
-	// names such as "exit (disk error)".
-	Explained map[string]int
-	// Assertions lists the assertions that the nodes have declared or reached, and the properties
-	// that the system has checked.
-	Assertions []checker.CheckCount
-}
-
 // digits matches the parts of a headline that vary between occurrences, such as ports.
 var digits = regexp.MustCompile(`\d+`)
 
 // addIncidents fails the run for each kind of incident that no fault explains, and counts the others.
-func (vd *verdict) addIncidents(incidents Incidents) {
-	all := incidents.Violations
+func (vd *verdict) addIncidents(system Supervised, faults []Fault) {
+	all, explained := system.Incidents(faults)
 	vd.endCheck(incidentsCheck, nil)
-	vd.assertions = incidents.Assertions
-	vd.explained = incidents.Explained
+	vd.assertions = system.Assertions()
+	vd.explained = explained
 	slices.SortStableFunc(all, func(a, b checker.Violation) int { return cmp.Compare(a.At, b.At) })
 
 	var found []checker.Violation

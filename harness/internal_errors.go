@@ -10,10 +10,11 @@ import (
 	"syscall"
 
 	"ordeal/checker"
+	"ordeal/harness/known"
 )
 
 // An error of Ordeal itself is no evidence against the system under test, and the next seed may well
-// avoid it. The Runner therefore turns it into an INCONCLUSIVE run with KindInternal, which
+// avoid it. The Runner therefore turns it into an INCONCLUSIVE run with known.KindInternal, which
 // keeps its directory. This covers panics, the errors of an Executor, and the death of its processes.
 
 // InternalAdvice tells the user what to do about an internal error.
@@ -38,8 +39,8 @@ func isInternal(ctx context.Context, err error) bool {
 func (r Runner) recordInternal(c Config, s *Summary, cause error) (_ *Summary, err error) {
 	defer RecoverInternal(&err) // the cause may be a panic in Record
 	reason, _, _ := strings.Cut(cause.Error(), "\n")
-	if !strings.Contains(reason, KindInternal) {
-		reason = KindInternal + ": " + reason
+	if !strings.Contains(reason, known.KindInternal) {
+		reason = known.KindInternal + ": " + reason
 	}
 	if s == nil {
 		s = &Summary{Faults: []Fault{}}
@@ -48,7 +49,7 @@ func (r Runner) recordInternal(c Config, s *Summary, cause error) (_ *Summary, e
 		s.Warnings = append(s.Warnings, reason+"; "+InternalAdvice)
 	} else {
 		s.Verdict = checker.INCONCLUSIVE
-		s.Kind = KindInternal
+		s.Kind = known.KindInternal
 		s.Reasons = slices.Insert(s.Reasons, 0, reason)
 		s.Stack = cause.Error()
 	}

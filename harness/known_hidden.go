@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ordeal/checker"
+	"ordeal/harness/known"
 )
 
 // Checks abridge their results: they describe the first incident of each kind, and the first few
@@ -51,13 +52,13 @@ func (tr *triage) diagnoseAllKeys(t *traffic) error {
 
 // appendDistinct appends each of the candidates that has a failure or a rule of its own.
 func (tr *triage) appendDistinct(listed, candidates []checker.Violation) []checker.Violation {
-	var seen []Failure
+	var seen []known.Failure
 	for _, v := range listed {
 		seen = append(seen, tr.classify(v))
 	}
 	for _, v := range candidates {
 		f := tr.classify(v)
-		covers := func(other Failure) bool { return f.sameAs(other) && slices.Equal(f.Rules, other.Rules) }
+		covers := func(other known.Failure) bool { return f.SameAs(other) && slices.Equal(f.Rules, other.Rules) }
 		if !slices.ContainsFunc(seen, covers) {
 			seen = append(seen, f)
 			listed = append(listed, v)

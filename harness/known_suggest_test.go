@@ -20,7 +20,9 @@ func TestSuggestionsAreNarrow(t *testing.T) {
 	stale := func(text string) checker.Violation {
 		return checker.Violation{Anomaly: anomaly.StaleRead, Headline: "Stale read: " + text, Ops: []checker.Op{{}}}
 	}
-	stuck := func(text string) checker.Violation { return checker.Violation{Check: KindNoRecovery, Message: text} }
+	stuck := func(text string) checker.Violation {
+		return checker.Violation{Check: known.KindNoRecovery, Message: text}
+	}
 	bugs := [][2]checker.Violation{
 		{aborted("revision 7 is compacted"), aborted("revision 12 is compacted")},
 		{aborted("permission denied"), aborted("permission denied")},
@@ -59,13 +61,13 @@ func TestRuleOfAnotherVersion(t *testing.T) {
 	summarize := func(version, upgradedTo string) *Summary {
 		o := Observation{Violation: checker.Violation{Check: "loss"}, Name: "loss", Version: version}
 		f := c.classify(o, nil, func(Observation) known.Circumstances { return known.Circumstances{UpgradedTo: upgradedTo} })
-		return &Summary{Verdict: checker.FAIL, Failures: []Failure{f}}
+		return &Summary{Verdict: checker.FAIL, Failures: []known.Failure{f}}
 	}
-	want := Signature{Verdict: checker.FAIL, Name: "bug 7", Status: StatusKnown, Link: "page"}
-	require.Equal(t, want, summarize("v1.0.5", "").Signature())
-	require.Equal(t, want, summarize("v0.9.0", "v1.0.5").Signature())
+	want := known.Failure{Name: "bug 7", Status: known.StatusKnown, Link: "page"}
+	require.Equal(t, want, identityOf(summarize("v1.0.5", "")))
+	require.Equal(t, want, identityOf(summarize("v0.9.0", "v1.0.5")))
 	for _, s := range []*Summary{summarize("v1.0.6", ""), summarize("1a2b3c4", ""), summarize("v1.0.5", "v1.1.0")} {
-		require.Equal(t, Signature{Verdict: checker.FAIL, Name: "loss", Status: StatusNew}, s.Signature())
+		require.Equal(t, known.Failure{Name: "loss", Status: known.StatusNew}, identityOf(s))
 		require.Equal(t, []string{`loss resembles the known failure "bug 7" (page), which is listed only for v1.0.0..v1.0.5`},
 			s.Context())
 	}

@@ -29,9 +29,9 @@ func (*twiceBroken) Extend(run *harness.Handle) harness.Extension {
 	return harness.Extension{Checks: []harness.Check{{Name: "colors", At: harness.Quiescent, Run: violateBoth}}}
 }
 
-func (b *twiceBroken) Documented(o harness.Observation) *harness.Excuse {
+func (b *twiceBroken) Documented(o harness.Observation) *known.Excuse {
 	if o.Name == b.documented {
-		return &harness.Excuse{Note: "see its manual"}
+		return &known.Excuse{Note: "see its manual"}
 	}
 	return nil
 }
@@ -40,14 +40,14 @@ func TestUnknownFailureHeadsTheRun(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		patterns, documented, kind, unlisted string
-		status                               harness.Status
+		status                               known.Status
 	}{
-		{kind: "first (P1)", status: harness.StatusNew, unlisted: "first second"},
-		{patterns: "^first$", kind: "second", status: harness.StatusNew, unlisted: "second"},
-		{documented: "first", kind: "second", status: harness.StatusNew, unlisted: "second"},
-		{patterns: "RED blue", kind: "first (P1)", status: harness.StatusKnown},
-		{patterns: "blue", documented: "first", kind: "first (P1)", status: harness.StatusDocumented},
-		{patterns: "blue ^documented$", documented: "first", kind: "first (P1)", status: harness.StatusKnown},
+		{kind: "first (P1)", status: known.StatusNew, unlisted: "first second"},
+		{patterns: "^first$", kind: "second", status: known.StatusNew, unlisted: "second"},
+		{documented: "first", kind: "second", status: known.StatusNew, unlisted: "second"},
+		{patterns: "RED blue", kind: "first (P1)", status: known.StatusKnown},
+		{patterns: "blue", documented: "first", kind: "first (P1)", status: known.StatusDocumented},
+		{patterns: "blue ^documented$", documented: "first", kind: "first (P1)", status: known.StatusKnown},
 	} {
 		var rules []known.Rule
 		for pattern := range strings.FieldsSeq(c.patterns) {
@@ -58,10 +58,10 @@ func TestUnknownFailureHeadsTheRun(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, checker.FAIL, s.Verdict)
 		require.Equal(t, c.kind, s.Kind, c)
-		require.Equal(t, c.status, s.Signature().Status, c)
+		require.Equal(t, c.status, s.Cause().Status, c)
 		var unlisted []string
 		for _, f := range s.Failures {
-			if f.Status == harness.StatusNew {
+			if f.Status == known.StatusNew {
 				unlisted = append(unlisted, f.Name)
 			}
 		}
@@ -81,7 +81,7 @@ func TestOlderSummaries(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, harness.SummaryFile), []byte(text), 0o644))
 	s, err := harness.ReadSummary(dir)
 	require.NoError(t, err)
-	require.Equal(t, harness.Signature{Verdict: checker.FAIL, Name: "loss", Status: harness.StatusNew}, s.Signature())
+	require.Equal(t, known.Failure{Name: "loss", Status: known.StatusNew}, s.Cause())
 }
 
 // repeatingSystem reports the given messages as violations of one check.
@@ -90,15 +90,16 @@ type repeatingSystem struct {
 	messages []string
 }
 
-func (repeatingSystem) Supervise() bool             { return false }
-func (repeatingSystem) Diagnose() harness.Diagnosis { return harness.Diagnosis{} }
+func (repeatingSystem) Supervise() bool                  { return false }
+func (repeatingSystem) Diagnose() harness.Diagnosis      { return harness.Diagnosis{} }
+func (repeatingSystem) Assertions() []checker.CheckCount { return nil }
 
-func (s repeatingSystem) Incidents([]harness.Fault) (incidents harness.Incidents) {
+func (s repeatingSystem) Incidents([]harness.Fault) (found []checker.Violation, explained map[string]int) {
 	for i, message := range s.messages {
 		v := checker.Violation{Check: "wrong result", Headline: message, Message: message, At: world.Time(i + 1)}
-		incidents.Violations = append(incidents.Violations, v)
+		found = append(found, v)
 	}
-	return incidents
+	return found, nil
 }
 
 func TestKnownIncidentDoesNotHideLaterOne(t *testing.T) {
@@ -113,8 +114,8 @@ func TestKnownIncidentDoesNotHideLaterOne(t *testing.T) {
 		require.NoError(t, err)
 		return s
 	}
-	require.Equal(t, harness.StatusKnown, run("3 keys of Range", "4 keys of Range").Signature().Status)
+	require.Equal(t, known.StatusKnown, run("3 keys of Range", "4 keys of Range").Cause().Status)
 	s := run("3 keys of Range", "4 keys of Txn")
-	require.Equal(t, harness.StatusNew, s.Signature().Status)
+	require.Equal(t, known.StatusNew, s.Cause().Status)
 	require.Equal(t, "4 keys of Txn", s.Headline)
 }

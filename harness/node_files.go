@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/harness/known"
 )
 
 const (
@@ -62,7 +63,7 @@ func FilesBelow(dir string) NodeFiles {
 // KeepNodeFiles copies the files of the nodes to the NodesDir of the run in dir, if that run has a failure
 // that is neither known nor documented. A file that would exceed nodeFilesBytesMax is only listed.
 func KeepNodeFiles(dir string, s *Summary, files NodeFiles) error {
-	if s.Verdict != checker.FAIL || s.Signature().Status != StatusNew {
+	if s.Verdict != checker.FAIL || s.Cause().Status != known.StatusNew {
 		return nil
 	}
 	left := nodeFilesBytesMax

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"ordeal/checker/report"
+	"ordeal/harness/known"
 	"ordeal/internal/phrase"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -19,7 +20,7 @@ import (
 
 // ErrInternal is wrapped by errors that report a bug in Ordeal itself rather than in the system
 // under test. Commands exit with ExitUnknown for it.
-var ErrInternal = errors.New(KindInternal)
+var ErrInternal = errors.New(known.KindInternal)
 
 // RecoverInternal turns a panic into an error that wraps ErrInternal and contains the stack. It
 // must be deferred directly.
@@ -116,7 +117,7 @@ func PanicSite(stack string) string {
 		return ""
 	}
 	dir := strings.TrimPrefix(f.pkg, modulePrefix)
-	return panicCheck + " in " + path.Join(dir, path.Base(f.File)) + ":" + f.function
+	return known.KindPanic + " in " + path.Join(dir, path.Base(f.File)) + ":" + f.function
 }
 
 // panickedFrame returns the frame that PanicSite names, and reports whether there is one.

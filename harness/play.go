@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/harness/known"
 	"ordeal/world"
 )
 
@@ -176,7 +177,7 @@ func (p *player) awaitReady() bool {
 	}
 	err := p.env.awaitReady(system, p.cfg.StartLimit())
 	if err != nil {
-		p.verdict.markInconclusive(KindNotStarted, err)
+		p.verdict.markInconclusive(known.KindNotStarted, err)
 	}
 	return err == nil
 }

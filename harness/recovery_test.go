@@ -11,6 +11,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/known"
 	"ordeal/world"
 )
 
@@ -26,11 +27,15 @@ func (s crashLoopSystem) Diagnose() harness.Diagnosis {
 	return harness.Diagnosis{Cause: "n2 exited 10 times in a row", Events: s.events}
 }
 
-func (crashLoopSystem) Incidents([]harness.Fault) harness.Incidents { return harness.Incidents{} }
+func (crashLoopSystem) Incidents([]harness.Fault) ([]checker.Violation, map[string]int) {
+	return nil, nil
+}
 
-func (crashLoopSystem) Documented(o harness.Observation) *harness.Excuse {
+func (crashLoopSystem) Assertions() []checker.CheckCount { return nil }
+
+func (crashLoopSystem) Documented(o harness.Observation) *known.Excuse {
 	if strings.Contains(o.Message, "n2") {
-		return &harness.Excuse{Note: "see its manual"}
+		return &known.Excuse{Note: "see its manual"}
 	}
 	return nil
 }
@@ -58,7 +63,7 @@ func TestCrashLoopShowsTheFaultsBeforeIt(t *testing.T) {
 	c := harness.Config{System: system, Duration: 6 * time.Second, Clients: 1}
 	r, err := harness.Run(c.WithSchedule("+1s for 1s kill store(2)\n+5s for 1s kill store(3)"))
 	require.NoError(t, err)
-	require.Equal(t, harness.KindNoRecovery, r.Kind)
+	require.Equal(t, known.KindNoRecovery, r.Kind)
 	require.Contains(t, r.Reasons, "active at the time: kill second")
 	var printed strings.Builder
 	var findings driver.Findings
@@ -75,5 +80,5 @@ func TestSystemThatDoesNotStartIsNotBlamed(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, driver.ExitUnknown, driver.ExitCode(r.Verdict))
 	require.Equal(t, []string{"the system did not start: no program"}, r.Reasons)
-	require.Equal(t, harness.KindNotStarted, r.Kind)
+	require.Equal(t, known.KindNotStarted, r.Kind)
 }

@@ -73,7 +73,7 @@ func (res *results) completePage(sum *Summary) report.Data {
 	page.Actions = res.record.actions.list(true /* all */)
 	page.Outages = res.record.outages
 	page.Stages = reportStages(sum, res.record.steps)
-	page.Known = sum.knownForReport()
+	page.Known = sum.Failures.ForReport()
 	page.Advice = sum.Advice()
 	page.Seed = res.cfg.Seed
 	page.Flags = strings.Join(sum.Config.Args(), " ")

@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 
 	"ordeal/checker"
+	"ordeal/harness/known"
 )
 
 // A misbehaving system never causes an error: it changes the verdict, and the run continues to its
@@ -95,7 +96,7 @@ func (r *Prepared) startAndPlan(params Parameters) error {
 	case errors.Is(err, errors.ErrUnsupported) || IsUsage(err):
 		return Usagef("%w", err)
 	case err != nil:
-		r.verdict.markInconclusive(KindNotStarted, err)
+		r.verdict.markInconclusive(known.KindNotStarted, err)
 		return nil
 	}
 	if system, ok := r.cfg.System.(Extender); ok {
@@ -195,7 +196,7 @@ func (r *Prepared) check() error {
 	}
 	// Incidents count even if the system has not become ready.
 	if system, ok := r.cfg.System.(Supervised); ok {
-		vd.addIncidents(system.Incidents(r.record.faults()))
+		vd.addIncidents(system, r.record.faults())
 	}
 	for _, t := range r.player.checksAt(Checked) {
 		r.player.perform(t)

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/harness/known"
 )
 
 // An Executor performs runs outside of the calling goroutine: in worker processes, or as
@@ -42,7 +43,7 @@ type Runner struct {
 // Run performs one run and maintains its directory. From the start, the directory has a summary
 // that is enough to replay the run, in case the process is killed.
 //
-// An error of Ordeal itself yields a summary with KindInternal. Run returns only the errors that must
+// An error of Ordeal itself yields a summary with known.KindInternal. Run returns only the errors that must
 // end a search: usage errors, cancellation, and the failure to write the directory.
 func (r Runner) Run(ctx context.Context, c Config) (*Summary, error) {
 	s, err := r.runAndConfirm(ctx, c)
@@ -80,7 +81,7 @@ func (r Runner) runOnce(ctx context.Context, c Config) (*Summary, error) {
 		if err := os.MkdirAll(c.Out, 0o755); err != nil {
 			return nil, Usagef("%v; choose another -out", err)
 		}
-		if err := r.Record(c, Unfinished(checker.INCONCLUSIVE, KindUnfinished)); err != nil {
+		if err := r.Record(c, Unfinished(checker.INCONCLUSIVE, known.KindUnfinished)); err != nil {
 			return nil, err
 		}
 	}
@@ -139,10 +140,10 @@ func (r Runner) Record(c Config, s *Summary) error {
 	s.Revision = cmp.Or(s.Revision, Revision())
 	s.Go = runtime.Version()
 	if s.Kind == "" && s.Verdict != checker.OK {
-		s.Kind = KindUnfinished
+		s.Kind = known.KindUnfinished
 	}
 
-	if s.Kind == KindInternal && !slices.Contains(s.Reasons, InternalAdvice) {
+	if s.Kind == known.KindInternal && !slices.Contains(s.Reasons, InternalAdvice) {
 		s.Reasons = append(s.Reasons, InternalAdvice)
 	}
 

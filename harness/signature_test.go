@@ -44,7 +44,7 @@ func (m fixedMonitor) Result() checker.Result {
 
 func TestRunCountsUnderItsFirstViolation(t *testing.T) {
 	t.Parallel()
-	stuck := checker.Violation{Check: KindNoRecovery, At: second}
+	stuck := checker.Violation{Check: known.KindNoRecovery, At: second}
 	cause := checker.Violation{Check: "view changed", Part: "members", At: 2 * second}
 	crash := checker.Violation{Check: "panic in a.go:b", Stack: "stack", At: 3 * second}
 	summarize := func(rules ...known.Rule) *Summary {
@@ -55,19 +55,19 @@ func TestRunCountsUnderItsFirstViolation(t *testing.T) {
 
 	s := summarize()
 	require.Equal(t, crash.Check, s.Kind, "the headline is the most informative failure")
-	require.Equal(t, Signature{Verdict: checker.FAIL, Name: "view changed (members)", Status: StatusNew}, s.Signature())
+	require.Equal(t, known.Failure{Name: "view changed (members)", Status: known.StatusNew}, identityOf(s))
 
 	first := known.Rule{Name: "bug 1", Check: known.List{cause.Check}}
 	s = summarize(first)
-	require.Equal(t, Signature{Verdict: checker.FAIL, Name: crash.Check, Status: StatusNew}, s.Signature())
+	require.Equal(t, known.Failure{Name: crash.Check, Status: known.StatusNew}, identityOf(s))
 	require.Equal(t, []string{`may be a consequence of the earlier known failure "bug 1"`}, s.Related())
 
 	s = summarize(first, known.Rule{Name: "bug 2", Crash: known.List{"b"}})
-	require.Equal(t, StatusNew, s.Signature().Status, "even a liveness failure needs a rule")
+	require.Equal(t, known.StatusNew, s.Cause().Status, "even a liveness failure needs a rule")
 
 	s = summarize(known.Rule{Pattern: "."}, first)
-	require.Equal(t, Signature{Verdict: checker.FAIL, Name: "bug 1", Status: StatusKnown}, s.Signature())
-	require.Equal(t, []string{".", "bug 1"}, s.Rules())
+	require.Equal(t, known.Failure{Name: "bug 1", Status: known.StatusKnown}, identityOf(s))
+	require.Equal(t, []string{".", "bug 1"}, s.Failures.Rules())
 	require.Empty(t, s.Advice())
 }
 
@@ -107,8 +107,14 @@ func checkFailingKeys(t *testing.T, lastIsWorse bool) *Summary {
 // known failure new nor hide a new one.
 func TestAllFailingKeysAreClassified(t *testing.T) {
 	t.Parallel()
-	known := Signature{Verdict: checker.FAIL, Name: anomaly.StaleRead, Status: StatusKnown}
-	require.Equal(t, known, checkFailingKeys(t, false /* lastIsWorse */).Signature())
-	fresh := Signature{Verdict: checker.FAIL, Name: anomaly.FromNowhere, Status: StatusNew}
-	require.Equal(t, fresh, checkFailingKeys(t, true /* lastIsWorse */).Signature())
+	listed := known.Failure{Name: anomaly.StaleRead, Status: known.StatusKnown}
+	require.Equal(t, listed, identityOf(checkFailingKeys(t, false /* lastIsWorse */)))
+	fresh := known.Failure{Name: anomaly.FromNowhere, Status: known.StatusNew}
+	require.Equal(t, fresh, identityOf(checkFailingKeys(t, true /* lastIsWorse */)))
+}
+
+// identityOf returns the fields of a run's cause by which a search groups runs.
+func identityOf(s *Summary) known.Failure {
+	f := s.Cause()
+	return known.Failure{Name: f.Name, Status: f.Status, Link: f.Link}
 }

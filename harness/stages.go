@@ -101,7 +101,7 @@ func (s *Summary) failedStage() *Stage {
 	if len(s.Failures) == 0 {
 		return nil
 	}
-	at := s.cause().AtS
+	at := s.Cause().AtS
 	for i, stage := range slices.Backward(s.Stages) {
 		followsStep := stage.Name == healingCheck && i > 0 && s.Stages[i-1].Step != 0
 		if stage.StartS < at || (stage.StartS == at && !followsStep) {

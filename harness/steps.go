@@ -34,7 +34,7 @@ type StepKind struct {
 	Last bool
 	// ChecksSetup marks a kind of the stage After that tests the test itself, such as the client that a
 	// user has written. Its step must be all of its plan, and replaces the workload. If it returns an
-	// error, the run is INCONCLUSIVE with KindInvalidSetup.
+	// error, the run is INCONCLUSIVE with known.KindInvalidSetup.
 	ChecksSetup bool
 	// Once marks a kind of which a plan has at most one step, because two would contradict each other's
 	// models.

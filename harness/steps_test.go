@@ -9,6 +9,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 )
@@ -139,7 +140,7 @@ func TestCheckOfTheSetupReplacesTheWorkload(t *testing.T) {
 	t.Parallel()
 	s, err := runSteps("none", "then setup")
 	require.NoError(t, err)
-	require.Equal(t, []string{harness.KindInvalidSetup + ": no response"}, s.Reasons)
+	require.Equal(t, []string{known.KindInvalidSetup + ": no response"}, s.Reasons)
 	require.Zero(t, s.Ops.All())
 
 	_, err = runSteps("none", "during calls\nthen setup")

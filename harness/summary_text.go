@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/harness/known"
 	"ordeal/internal/xslices"
 )
 
@@ -87,9 +88,9 @@ func (s *Summary) Context() (lines []string) {
 	}
 	isCutShort := func(c checker.DueCheck) bool { return c.State == checker.Unfinished && c.Reason != notReached }
 	if i := slices.IndexFunc(s.Due, isCutShort); i >= 0 && s.Verdict == checker.FAIL {
-		lines = append(lines, fmt.Sprintf("%s: %s: %s", KindUnchecked, s.Due[i].Name, s.Due[i].Reason))
+		lines = append(lines, fmt.Sprintf("%s: %s: %s", known.KindUnchecked, s.Due[i].Name, s.Due[i].Reason))
 	}
-	return append(lines, s.describeResemblances()...)
+	return append(lines, s.Failures.DescribeResemblances()...)
 }
 
 // Related returns lines about the documented and the known failures of the run.
@@ -99,5 +100,19 @@ func (s *Summary) Related() (lines []string) {
 			lines = append(lines, reason)
 		}
 	}
-	return append(lines, s.describeKnown()...)
+	return append(lines, s.Failures.DescribeKnown()...)
+}
+
+// Advice returns lines for the user about a run with a new failure: how to declare it known. The
+// lines must not be wrapped.
+func (s *Summary) Advice() (lines []string) {
+	for _, f := range s.Failures {
+		for _, r := range f.Suggested {
+			lines = append(lines, "  -known="+ShellQuote(r.String()))
+		}
+	}
+	if len(lines) == 0 {
+		return nil
+	}
+	return slices.Insert(lines, 0, "to pass over this failure, add these flags, or list their rules as known in ordeal.yaml:")
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"ordeal/checker"
+	"ordeal/harness/known"
 	"ordeal/nemesis"
 )
 
@@ -150,6 +151,6 @@ func (p *player) omitStep(step *StepRun, reason string) error {
 func (p *player) checkSetup(step *StepRun) {
 	p.record.stages.begin(step.label, step.position)
 	if err := step.kind.Run(step); err != nil {
-		p.verdict.markInconclusive(KindInvalidSetup, err)
+		p.verdict.markInconclusive(known.KindInvalidSetup, err)
 	}
 }

@@ -69,7 +69,7 @@ func TestCompanions(t *testing.T) {
 	r, err = harness.Run(c)
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, r.Verdict)
-	require.Equal(t, []string{" in lock$"}, r.Rules())
+	require.Equal(t, []string{" in lock$"}, r.Failures.Rules())
 	history, err := os.ReadFile(filepath.Join(c.Out, harness.HistoryFile))
 	require.NoError(t, err)
 	require.Contains(t, string(history), "lock-0")
@@ -101,6 +101,6 @@ func TestFinalReadsBackOff(t *testing.T) {
 		},
 	})
 	require.NoError(t, err)
-	require.Equal(t, harness.KindNoRecovery, r.Kind)
+	require.Equal(t, known.KindNoRecovery, r.Kind)
 	require.Less(t, r.Ops.All()-before, 100)
 }

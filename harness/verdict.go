@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"ordeal/checker"
+	"ordeal/harness/known"
 	"ordeal/workloads"
 	"ordeal/world/sim"
 )
@@ -142,7 +143,7 @@ func (vd *verdict) merge(results ...checker.Result) {
 
 // markInternal records an error of the harness, which makes the verdict at best INCONCLUSIVE.
 func (vd *verdict) markInternal(reason string) {
-	vd.kind = KindInternal
+	vd.kind = known.KindInternal
 	vd.merge(checker.Result{Verdict: checker.INCONCLUSIVE})
 	vd.reasons = slices.Insert(vd.reasons, 0, fmt.Sprintf("%v: %s", ErrInternal, reason))
 }
@@ -175,19 +176,19 @@ func (vd *verdict) conclude(rec *record, stoppedEarly bool) {
 		return // a shrunk run has few operations and faults on purpose
 	}
 	if rec.counts().OK == 0 && rec.cfg.Script == nil {
-		vd.markInconclusive(KindNoOperations, nil)
+		vd.markInconclusive(known.KindNoOperations, nil)
 	}
 	for _, t := range rec.traffic {
 		vd.checkProgress(rec, t)
 	}
 	if err := rec.successes().CheckEnough(); err != nil && rec.cfg.Script == nil {
-		vd.markInconclusive(KindFewOperations, err)
+		vd.markInconclusive(known.KindFewOperations, err)
 	}
 	if rec.missedUpgrade() {
-		vd.markInconclusive(KindNoUpgrade, nil)
+		vd.markInconclusive(known.KindNoUpgrade, nil)
 	}
 	if rec.lacksFaults() {
-		vd.markInconclusive(KindNoFaults, nil)
+		vd.markInconclusive(known.KindNoFaults, nil)
 	}
 }
 
@@ -198,11 +199,11 @@ func (vd *verdict) checkProgress(rec *record, t *traffic) {
 	}
 	if rec.counts().OK > 0 && rec.hadNoFaults() {
 		if err := neverSucceeded(t.history); err != nil {
-			vd.markInconclusive(KindInvalidSetup, err)
+			vd.markInconclusive(known.KindInvalidSetup, err)
 		}
 	}
 	if slices.ContainsFunc(t.history.Ops, func(o checker.Op) bool { return o.ErrKind == checker.NoUpdates }) {
-		vd.markInconclusive(KindInvalidSetup, fmt.Errorf("workload %s: %w; implement workloads.Partial, "+
+		vd.markInconclusive(known.KindInvalidSetup, fmt.Errorf("workload %s: %w; implement workloads.Partial, "+
 			"so that -workload=all omits it", t.Load.Name, workloads.ErrNoUpdates))
 	}
 	var successes checker.Successes

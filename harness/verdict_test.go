@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/harness/known"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -71,32 +72,32 @@ func TestConclusionOfARun(t *testing.T) {
 		warning string
 	}{
 		"good":          {ops: [][]checker.Op{reads}},
-		"no operations": {reasons: []string{KindNoOperations}},
+		"no operations": {reasons: []string{known.KindNoOperations}},
 		"only timeouts": {
 			ops: [][]checker.Op{timeouts(attemptsMin)}, changes: changes{inRealTime},
-			reasons: []string{KindNoOperations}, warning: checker.MostFailed,
+			reasons: []string{known.KindNoOperations}, warning: checker.MostFailed,
 		},
-		"no writes":     {ops: [][]checker.Op{reads, timeouts(20)}, reasons: []string{KindFewOperations}},
+		"no writes":     {ops: [][]checker.Op{reads, timeouts(20)}, reasons: []string{known.KindFewOperations}},
 		"some timeouts": {ops: [][]checker.Op{reads, timeouts(attemptsMin)}},
 		"timeouts, no faults": {
 			ops: [][]checker.Op{reads, timeouts(attemptsMin)}, changes: changes{inRealTime},
-			reasons: []string{KindInvalidSetup},
+			reasons: []string{known.KindInvalidSetup},
 		},
 		"reads, no faults": {ops: [][]checker.Op{reads}, changes: changes{inRealTime}},
-		"no faults":        {ops: [][]checker.Op{reads}, changes: changes{withFaults}, reasons: []string{KindNoFaults}},
-		"no upgrade":       {ops: [][]checker.Op{reads}, changes: changes{withUpgrade}, reasons: []string{KindNoUpgrade}},
+		"no faults":        {ops: [][]checker.Op{reads}, changes: changes{withFaults}, reasons: []string{known.KindNoFaults}},
+		"no upgrade":       {ops: [][]checker.Op{reads}, changes: changes{withUpgrade}, reasons: []string{known.KindNoUpgrade}},
 		"script": {
 			ops: [][]checker.Op{timeouts(20)}, changes: changes{withScript}, warning: checker.MostFailed,
 		},
-		"script without fault": {changes: changes{withScript, withFaults}, reasons: []string{KindNoFaults}},
+		"script without fault": {changes: changes{withScript, withFaults}, reasons: []string{known.KindNoFaults}},
 		"failed script":        {changes: changes{withScript, withFaults, failed}},
-		"failed":               {changes: changes{failed}, reasons: []string{KindNoOperations}},
+		"failed":               {changes: changes{failed}, reasons: []string{known.KindNoOperations}},
 		"panicked":             {changes: changes{panicked}},
 		"cut":                  {stoppedEarly: true},
 		"stopped":              {changes: changes{failed}, stoppedEarly: true, reasons: []string{"the run was stopped at"}},
 		"no updates": {
 			ops:     [][]checker.Op{reads, {{Kind: checker.Put, Outcome: checker.Failed, ErrKind: checker.NoUpdates}}},
-			reasons: []string{KindInvalidSetup + ": workload main: "},
+			reasons: []string{known.KindInvalidSetup + ": workload main: "},
 		},
 		"sent without confirmation": {
 			ops:     [][]checker.Op{reads, unconfirmedSends},
@@ -160,7 +161,7 @@ func TestWhosePanicItIs(t *testing.T) {
 	vd := passingRun(t).verdict
 	vd.recordPanic("boom", ours)
 	require.Equal(t, checker.INCONCLUSIVE, vd.worst)
-	require.Equal(t, KindInternal, vd.kind)
+	require.Equal(t, known.KindInternal, vd.kind)
 	require.True(t, vd.panicked)
 
 	r := passingRun(t)
@@ -193,11 +194,11 @@ func TestReasonsOfUnfinishedChecks(t *testing.T) {
 		check string
 		want  []string
 	}{
-		{before: checker.OK, want: []string{KindUnchecked + ": last: " + notReached}},
-		{before: checker.OK, check: historyCheck, want: []string{KindUnchecked + ": history: timeout"}},
+		{before: checker.OK, want: []string{known.KindUnchecked + ": last: " + notReached}},
+		{before: checker.OK, check: historyCheck, want: []string{known.KindUnchecked + ": history: timeout"}},
 		{before: checker.INCONCLUSIVE, check: historyCheck},
-		{before: checker.INCONCLUSIVE, check: "views", want: []string{KindUnchecked + ": views: timeout"}},
-		{before: checker.INCONCLUSIVE, kind: KindInternal, check: "views"},
+		{before: checker.INCONCLUSIVE, check: "views", want: []string{known.KindUnchecked + ": views: timeout"}},
+		{before: checker.INCONCLUSIVE, kind: known.KindInternal, check: "views"},
 		{before: checker.FAIL, check: "views"},
 	} {
 		vd := passingRun(t).verdict
@@ -230,11 +231,11 @@ func TestResultsThatFailARun(t *testing.T) {
 		want string
 	}{
 		{result: timeout},
-		{result: ErrVanished, want: KindVanished},
-		{result: ErrVanished, failed: true, want: KindVanished},
-		{result: ErrCatchingUp, want: KindNoRecovery},
+		{result: ErrVanished, want: known.KindVanished},
+		{result: ErrVanished, failed: true, want: known.KindVanished},
+		{result: ErrCatchingUp, want: known.KindNoRecovery},
 		{result: ErrCatchingUp, failed: true},
-		{result: timeout, crashLoop: true, want: KindNoRecovery},
+		{result: timeout, crashLoop: true, want: known.KindNoRecovery},
 		{result: nil, crashLoop: true},
 		{result: Inapplicable("no views"), crashLoop: true},
 	} {
@@ -299,5 +300,5 @@ func TestStartOfSteps(t *testing.T) {
 
 	p.checkSetup(stepOf("check", nemesis.After, errors.New("wrong result")))
 	require.Equal(t, []string{"check"}, stagesOf(p))
-	require.Equal(t, KindInvalidSetup, p.verdict.kind)
+	require.Equal(t, known.KindInvalidSetup, p.verdict.kind)
 }

@@ -13,6 +13,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/internal/testutil"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -78,7 +79,7 @@ func (c scriptCase) run(t *testing.T, system harness.System, seed uint64, script
 // record returns the calls of a run, as another process would receive them.
 func (c scriptCase) record(t *testing.T, seed uint64, script *workloads.Script) (recorded *workloads.Script) {
 	summary := c.run(t, failsLast{c.newSystem()}, seed, script)
-	require.Equal(t, harness.KindVanished, summary.Kind, "seed %d: %v", seed, summary.Reasons)
+	require.Equal(t, known.KindVanished, summary.Kind, "seed %d: %v", seed, summary.Reasons)
 	text, err := json.Marshal(summary.Script)
 	require.NoError(t, err)
 	require.NoError(t, json.Unmarshal(text, &recorded))

@@ -13,6 +13,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -330,10 +331,10 @@ func lastCheck(err error) harness.Extension {
 func TestErrorsOfTheComparison(t *testing.T) {
 	t.Parallel()
 	for err, want := range map[error]string{
-		harness.ErrVanished:   harness.KindVanished,
-		harness.ErrCatchingUp: harness.KindNoRecovery,
-		harness.ErrNoResponse: harness.KindNoRecovery,
-		errTimeout:            harness.KindUnchecked,
+		harness.ErrVanished:   known.KindVanished,
+		harness.ErrCatchingUp: known.KindNoRecovery,
+		harness.ErrNoResponse: known.KindNoRecovery,
+		errTimeout:            known.KindUnchecked,
 	} {
 		r, runErr := harness.Run(harness.Config{
 			System:   &comparedService{err: err},

@@ -9,6 +9,7 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/nemesis"
 )
 
@@ -48,7 +49,7 @@ func (r *testRun) Close() error {
 func (r *testRun) Verdict() checker.Verdict { return r.Summary().Verdict }
 
 // Failures returns the findings so far, the most informative first.
-func (r *testRun) Failures() []harness.Failure { return r.Summary().Failures }
+func (r *testRun) Failures() []known.Failure { return r.Summary().Failures }
 
 // singleStep is the store without its checks, and with one kind of step that ends the run.
 type singleStep struct {

@@ -14,6 +14,7 @@ import (
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/steps"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/internal/testutil"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -73,7 +74,7 @@ func executeTraced(t *testing.T, h harness.Config) (s *harness.Summary, faults [
 	}}
 	s, err = harness.Execute(h)
 	require.NoError(t, err)
-	if s.Kind != harness.KindNoFaults { // the few faults of a short workload may all miss
+	if s.Kind != known.KindNoFaults { // the few faults of a short workload may all miss
 		require.NoError(t, s.Err(), "plan:\n%s", s.Schedule)
 	}
 	return s, faults

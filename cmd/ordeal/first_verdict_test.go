@@ -15,6 +15,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/known"
 	"ordeal/harness/ordealtest"
 	"ordeal/internal/failpoint"
 	"ordeal/internal/testutil"
@@ -177,7 +178,7 @@ func TestSimulatedRuntimeIsNotBlamedOnServer(t *testing.T) {
 	require.NoFileExists(t, filepath.Join(dir, "out", "register-1", harness.IssueFile))
 	summary, err = harness.ReadSummary(filepath.Join(dir, "out", "register-1"))
 	require.NoError(t, err)
-	require.Equal(t, harness.KindInternal, summary.Kind)
+	require.Equal(t, known.KindInternal, summary.Kind)
 	stacks, err := os.ReadFile(filepath.Join(dir, "out", "register-1", harness.CrashFile))
 	require.NoError(t, err)
 	require.Contains(t, string(stacks), "syscall.simRandomBytes")
@@ -229,7 +230,7 @@ func TestCrashDuringTheCheckFails(t *testing.T) {
 	require.Equal(t, driver.ExitFail, code, stdout+stderr)
 	require.Contains(t, stdout, "Panic on n1: out of ink")
 	require.NotContains(t, stdout+stderr, "Ordeal is the cause")
-	require.NotContains(t, stdout+stderr, harness.KindInvalidSetup)
+	require.NotContains(t, stdout+stderr, known.KindInvalidSetup)
 
 	_, stdout, stderr = ordeal(t, dir, "test", "-args=panic", "-seeds=1", "-known={name: ink, message: out of ink}")
 	require.Contains(t, stderr, `the check is incomplete, because of the known failure "ink"`, stdout)

@@ -11,6 +11,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/known"
 	"ordeal/internal/testutil"
 )
 
@@ -79,7 +80,7 @@ func TestUpgradeFromRevision(t *testing.T) {
 
 	code, output, s = upgradeTiny(t, dir, "+0.100s for 0.100s kill all process\n")
 	require.Equal(t, driver.ExitUnknown, code, output)
-	require.Equal(t, harness.KindNoUpgrade, s.Kind)
+	require.Equal(t, known.KindNoUpgrade, s.Kind)
 }
 
 func TestUpgradeUsageErrors(t *testing.T) {

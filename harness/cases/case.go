@@ -17,6 +17,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 )
@@ -45,7 +46,7 @@ type Case struct {
 
 // FailureID identifies a failure across runs and builds.
 type FailureID struct {
-	// Symptom is harness.Failure.Symptom.
+	// Symptom is known.Failure.Symptom.
 	Symptom string `json:"symptom"`
 	// Known is the name of the rule or the excuse that has matched the failure, or "" if it was new.
 	Known string `json:"known,omitempty"`
@@ -56,8 +57,8 @@ type FailureID struct {
 // IDOf returns the main failure of a failed run.
 func IDOf(s *harness.Summary) FailureID {
 	main := s.MainFailure()
-	f := FailureID{Symptom: main.Symptom, Stuck: main.Follows || s.Kind == harness.KindNoRecovery}
-	if main.Status != harness.StatusNew {
+	f := FailureID{Symptom: main.Symptom, Stuck: main.Follows || s.Kind == known.KindNoRecovery}
+	if main.Status != known.StatusNew {
 		f.Known = main.Name
 	}
 	return f
@@ -69,9 +70,9 @@ func (f FailureID) In(s *harness.Summary) bool {
 	if s.Verdict != checker.FAIL {
 		return false
 	}
-	return slices.ContainsFunc(append([]harness.Failure{s.MainFailure()}, s.Failures...), func(g harness.Failure) bool {
+	return slices.ContainsFunc(append([]known.Failure{s.MainFailure()}, s.Failures...), func(g known.Failure) bool {
 		alike := g.Symptom == f.Symptom || (f.Stuck && IDOf(s).Stuck)
-		return alike && (g.Status == harness.StatusNew || g.Name == f.Known)
+		return alike && (g.Status == known.StatusNew || g.Name == f.Known)
 	})
 }
 

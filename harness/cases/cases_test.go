@@ -14,6 +14,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -122,17 +123,16 @@ func TestAttemptsKeepTheOrderAndVaryTheTimes(t *testing.T) {
 
 func TestFailureIsNotConfusedWithAnother(t *testing.T) {
 	t.Parallel()
-	run := func(symptom, name string, status harness.Status) *harness.Summary {
-		signature := harness.Signature{Verdict: checker.FAIL, Name: name, Status: status}
-		return &harness.Summary{Verdict: checker.FAIL, Failures: []harness.Failure{{Signature: signature, Symptom: symptom}}}
+	run := func(symptom, name string, status known.Status) *harness.Summary {
+		return &harness.Summary{Verdict: checker.FAIL, Failures: []known.Failure{{Name: name, Status: status, Symptom: symptom}}}
 	}
-	fresh := run("stale read", "stale read", harness.StatusNew)
-	listed := run("stale read", "issue 1", harness.StatusKnown)
+	fresh := run("stale read", "stale read", known.StatusNew)
+	listed := run("stale read", "issue 1", known.StatusKnown)
 	require.True(t, IDOf(fresh).In(fresh))
-	require.False(t, IDOf(fresh).In(run("lost write", "lost write", harness.StatusNew)))
+	require.False(t, IDOf(fresh).In(run("lost write", "lost write", known.StatusNew)))
 	require.False(t, IDOf(fresh).In(listed))
 	require.True(t, IDOf(listed).In(fresh), "the rule may not cover the next version")
-	require.False(t, IDOf(listed).In(run("stale read", "issue 2", harness.StatusKnown)))
+	require.False(t, IDOf(listed).In(run("stale read", "issue 2", known.StatusKnown)))
 }
 
 func TestRateExceeds(t *testing.T) {
@@ -157,19 +157,19 @@ func TestRateExceeds(t *testing.T) {
 
 func TestLivenessFailuresAreAlike(t *testing.T) {
 	t.Parallel()
-	run := func(kind string, follows bool, status harness.Status) *harness.Summary {
-		f := harness.Failure{Signature: harness.Signature{Name: kind, Status: status}, Symptom: kind, Follows: follows}
-		return &harness.Summary{Verdict: checker.FAIL, Kind: kind, Failures: []harness.Failure{f}}
+	run := func(kind string, follows bool, status known.Status) *harness.Summary {
+		f := known.Failure{Name: kind, Status: status, Symptom: kind, Follows: follows}
+		return &harness.Summary{Verdict: checker.FAIL, Kind: kind, Failures: []known.Failure{f}}
 	}
-	stuck := run("no leader", true, harness.StatusNew)
-	unrecovered := run(harness.KindNoRecovery, false, harness.StatusNew)
-	loss := run("lost write", false, harness.StatusNew)
+	stuck := run("no leader", true, known.StatusNew)
+	unrecovered := run(known.KindNoRecovery, false, known.StatusNew)
+	loss := run("lost write", false, known.StatusNew)
 	require.True(t, IDOf(stuck).In(unrecovered))
 	require.False(t, IDOf(stuck).In(loss))
 	require.False(t, IDOf(loss).In(stuck))
 	require.Empty(t, IDOf(loss).Known)
 
-	known := run("lost write", false, harness.StatusKnown)
+	known := run("lost write", false, known.StatusKnown)
 	require.True(t, IDOf(known).In(known))
 	loss.Verdict = checker.INCONCLUSIVE
 	require.False(t, IDOf(known).In(loss))

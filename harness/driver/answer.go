@@ -13,6 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/known"
 	"ordeal/internal/xslices"
 )
 
@@ -53,7 +54,7 @@ type Answer struct {
 	// ProcessorS is the processor time of those runs in seconds, or their duration in real time.
 	ProcessorS float64 `json:"processor_s"`
 	// NowKnown is the status of a failure that was new, if a rule or an excuse now explains it; otherwise "".
-	NowKnown harness.Status `json:"now_known,omitempty"`
+	NowKnown known.Status `json:"now_known,omitempty"`
 	// Run is the run that has had the failure. With CannotTell, it is nil or a run that has had another.
 	Run *harness.Summary `json:"-"`
 	// isExact is set if Run has the trace of a recorded run, so that the builds behave alike.
@@ -127,7 +128,7 @@ type inquiry struct {
 func (q *inquiry) take(s *harness.Summary) {
 	q.attempts++
 	q.spent += costOf(s)
-	name := s.Signature().Name
+	name := s.Cause().Name
 	switch lacking := q.Lacks(cases.Happenings(s)); {
 	case q.Failure.In(s):
 		q.failed = s
@@ -177,7 +178,7 @@ func (q *inquiry) answer() Answer {
 		a.Reason = fmt.Sprintf("attempt %d had the same failure", q.attempts)
 	case q.other != nil:
 		a.Reason = fmt.Sprintf("the failure did not recur in %s, but one had another: %s (%s)",
-			plural(q.attempts, "attempt"), q.other.Signature().Name, q.other.Signature().Status)
+			plural(q.attempts, "attempt"), q.other.Cause().Name, q.other.Cause().Status)
 	case q.undecided > undecidedMax || q.unfinished*unfinishedOdds > q.attempts:
 		a.Reason = fmt.Sprintf("%d of %d attempts did not finish their checks, and may hide the failure: %s",
 			q.unfinished, q.attempts, q.describeWasted())

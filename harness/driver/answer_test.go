@@ -10,6 +10,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/known"
 )
 
 // attemptsOf returns n attempts that have had a successful operation, which the case of newTestInquiry needs.
@@ -22,8 +23,7 @@ func attemptsOf(n int, verdict checker.Verdict, kind string) []*harness.Summary 
 // knownAttempts returns n attempts with a known failure.
 func knownAttempts(n int, name, symptom string) []*harness.Summary {
 	all := attemptsOf(n, checker.FAIL, symptom)
-	signature := harness.Signature{Verdict: checker.FAIL, Name: name, Status: harness.StatusKnown}
-	all[0].Failures = []harness.Failure{{Signature: signature, Symptom: symptom}}
+	all[0].Failures = []known.Failure{{Name: name, Status: known.StatusKnown, Symptom: symptom}}
 	return all
 }
 
@@ -67,8 +67,8 @@ func TestAnswers(t *testing.T) {
 		{idleAttempts(2, checker.INCONCLUSIVE), "fixed: 20 attempts passed (not counted: 2 ended"},
 		{
 			[]*harness.Summary{
-				{Verdict: checker.INCONCLUSIVE, Kind: harness.KindInternal},
-				{Verdict: checker.INCONCLUSIVE, Kind: harness.KindUndecided},
+				{Verdict: checker.INCONCLUSIVE, Kind: known.KindInternal},
+				{Verdict: checker.INCONCLUSIVE, Kind: known.KindUndecided},
 			},
 			"cannot tell: 2 of 22 attempts did not finish their checks",
 		},

@@ -10,6 +10,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/known"
 	"ordeal/internal/xslices"
 )
 
@@ -26,7 +27,7 @@ const baseComparisonsMax = 3
 type baseComparison struct {
 	// runs counts the runs of the build under test.
 	runs int
-	// failures is keyed by harness.Failure.Name.
+	// failures is keyed by known.Failure.Name.
 	failures map[string]*baseRecord
 	// samples holds the runs whose rates of events are compared.
 	samples []rateSample
@@ -82,9 +83,9 @@ func (s *search) compareWithBase(ctx context.Context, sum *harness.Summary) {
 	failures := slices.Clone(sum.Failures)
 	for i, f := range failures {
 		switch {
-		case f.Status != harness.StatusNew:
+		case f.Status != known.StatusNew:
 		case q.isOnBase(ctx, f, i == 0):
-			failures[i].Status = harness.StatusOnBase
+			failures[i].Status = known.StatusOnBase
 			failures[i].Suggested = nil
 		case i == 0:
 			return // the run is new, whatever its other failures
@@ -112,7 +113,7 @@ type baseQuestion struct {
 
 // isOnBase reports whether the base has a failure of the run, and prints the reason unless earlier answers
 // suffice. isMain is set for the failure that shrinking preserves.
-func (q *baseQuestion) isOnBase(ctx context.Context, f harness.Failure, isMain bool) bool {
+func (q *baseQuestion) isOnBase(ctx context.Context, f known.Failure, isMain bool) bool {
 	record := q.count(f)
 	rate := cases.Rate{Failures: record.occurrences, Attempts: q.comparison.runs}
 	if rate.Exceeds(record.onSameSeeds) {
@@ -146,7 +147,7 @@ func (q *baseQuestion) isOnBase(ctx context.Context, f harness.Failure, isMain b
 }
 
 // count adds a failure of the run to its record, which it returns.
-func (q *baseQuestion) count(f harness.Failure) *baseRecord {
+func (q *baseQuestion) count(f known.Failure) *baseRecord {
 	record := cmp.Or(q.comparison.failures[f.Name], new(baseRecord))
 	q.comparison.failures[f.Name] = record
 	record.occurrences++
@@ -161,15 +162,15 @@ func (q *baseQuestion) count(f harness.Failure) *baseRecord {
 
 // hasFailure reports whether a run has a new failure with the name of f. Liveness failures count as alike,
 // because it varies which check detects one first.
-func hasFailure(s *harness.Summary, f harness.Failure) bool {
-	return s != nil && s.Verdict == checker.FAIL && slices.ContainsFunc(s.Failures, func(other harness.Failure) bool {
-		return other.Status == harness.StatusNew && (other.Name == f.Name || (other.Follows && f.Follows))
+func hasFailure(s *harness.Summary, f known.Failure) bool {
+	return s != nil && s.Verdict == checker.FAIL && slices.ContainsFunc(s.Failures, func(other known.Failure) bool {
+		return other.Status == known.StatusNew && (other.Name == f.Name || (other.Follows && f.Follows))
 	})
 }
 
 // find looks for a run of the base that has a failure: first among those that it has performed already, and
 // then among the attempts of a case.
-func (q *baseQuestion) find(ctx context.Context, f harness.Failure, isMain bool) (Answer, error) {
+func (q *baseQuestion) find(ctx context.Context, f known.Failure, isMain bool) (Answer, error) {
 	if hasFailure(q.twin, f) {
 		return Answer{Outcome: StillFails, Reason: "the recorded seed had the same failure", Run: q.twin}, nil
 	}
@@ -194,7 +195,7 @@ func (q *baseQuestion) find(ctx context.Context, f harness.Failure, isMain bool)
 	}
 	q.witnesses = append(q.witnesses, a.Run)
 	if !hasFailure(a.Run, f) { // a case knows only the symptom
-		return cannotTell("an attempt failed only in a similar way: %s", a.Run.Signature().Name), nil
+		return cannotTell("an attempt failed only in a similar way: %s", a.Run.Cause().Name), nil
 	}
 	return a, nil
 }

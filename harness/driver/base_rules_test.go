@@ -17,8 +17,8 @@ import (
 )
 
 // statusesOf returns the statuses of a run's findings.
-func statusesOf(s *harness.Summary) []harness.Status {
-	return xslices.Map(s.Failures, func(f harness.Failure) harness.Status { return f.Status })
+func statusesOf(s *harness.Summary) []known.Status {
+	return xslices.Map(s.Failures, func(f known.Failure) known.Status { return f.Status })
 }
 
 // compareLoss compares n runs of a search with the base. Both builds always lose a write. It returns the last
@@ -43,7 +43,7 @@ func compareLoss(t *testing.T, n int, wall bool, runDir string) (sum *harness.Su
 func TestRatesAreNotComparedInRealTime(t *testing.T) {
 	t.Parallel()
 	sum, output := compareLoss(t, 30, true /* wall */, "" /* runDir */)
-	require.Equal(t, []harness.Status{harness.StatusOnBase}, statusesOf(sum), output)
+	require.Equal(t, []known.Status{known.StatusOnBase}, statusesOf(sum), output)
 }
 
 func TestSummaryThatCannotBeUpdatedIsReported(t *testing.T) {
@@ -64,7 +64,7 @@ func TestRunWithoutADirectoryUsesNoFiles(t *testing.T) {
 	const text = "the user's own file"
 	require.NoError(t, os.WriteFile(harness.CaseFile, []byte(text), 0o644))
 	sum, output := compareLoss(t, 1, false /* wall */, "" /* runDir */)
-	require.Equal(t, []harness.Status{harness.StatusOnBase}, statusesOf(sum), output)
+	require.Equal(t, []known.Status{known.StatusOnBase}, statusesOf(sum), output)
 	require.NoFileExists(t, harness.SummaryFile)
 	after, err := os.ReadFile(harness.CaseFile)
 	require.NoError(t, err)
@@ -73,13 +73,13 @@ func TestRunWithoutADirectoryUsesNoFiles(t *testing.T) {
 
 func TestOnlyANewFailureOfTheBaseIsEvidence(t *testing.T) {
 	t.Parallel()
-	f := harness.Failure{Signature: harness.Signature{Name: "loss", Status: harness.StatusNew}}
-	base := &harness.Summary{Verdict: checker.FAIL, Failures: []harness.Failure{f}}
+	f := known.Failure{Name: "loss", Status: known.StatusNew}
+	base := &harness.Summary{Verdict: checker.FAIL, Failures: []known.Failure{f}}
 	require.True(t, hasFailure(base, f))
 	base.Verdict = checker.INCONCLUSIVE
 	require.False(t, hasFailure(base, f))
 	base.Verdict = checker.FAIL
-	base.Failures[0].Status = harness.StatusKnown
+	base.Failures[0].Status = known.StatusKnown
 	require.False(t, hasFailure(base, f))
 }
 
@@ -100,13 +100,13 @@ func TestWhatTheBaseIsAsked(t *testing.T) {
 
 	base := failsWhen("base", isAttempt, "loss")
 	sum, change := compare(recordFailure(t, nil, "loss", "(old)").withCase(lossCase(40)), base, "loss")
-	require.Equal(t, []harness.Status{harness.StatusOnBase, harness.StatusKnown}, statusesOf(sum))
+	require.Equal(t, []known.Status{known.StatusOnBase, known.StatusKnown}, statusesOf(sum))
 	require.Empty(t, sum.Failures[0].Suggested)
 	require.Empty(t, change.runs, "the run has a case")
 	require.Empty(t, base.runs[0].Options, "-bin selects the build under test")
 
 	sum, _ = compare(recordFailure(t, nil, "loss", "gap").withCase(lossCase(40)), failsWhen("base", isAttempt, "gap"))
-	require.Equal(t, []harness.Status{harness.StatusNew, harness.StatusNew}, statusesOf(sum))
+	require.Equal(t, []known.Status{known.StatusNew, known.StatusNew}, statusesOf(sum))
 
 	// The second failure is not that of the run's case, and only other attempts have it.
 	base = new(scriptedBuild)
@@ -114,17 +114,17 @@ func TestWhatTheBaseIsAsked(t *testing.T) {
 		return map[bool][]string{false: {"loss"}, true: {"gap"}}[isAttempt(c)]
 	}
 	sum, _ = compare(recordFailure(t, nil, "loss", "gap").withCase(lossCase(40)), base, "loss", "gap")
-	require.Equal(t, []harness.Status{harness.StatusOnBase, harness.StatusOnBase}, statusesOf(sum))
+	require.Equal(t, []known.Status{known.StatusOnBase, known.StatusOnBase}, statusesOf(sum))
 
 	sum, _ = compare(recordFailure(t, nil, "loss", "gap"), failsWhen("base", anyRun, "loss"), "loss", "gap")
-	require.Equal(t, []harness.Status{harness.StatusOnBase, harness.StatusNew}, statusesOf(sum))
+	require.Equal(t, []known.Status{known.StatusOnBase, known.StatusNew}, statusesOf(sum))
 
 	sum, _ = compare(recordFailure(t, inRealTime, "loss").withCase(lossCase(40)), failsWhen("base", anyRun, "loss"))
-	require.Equal(t, []harness.Status{harness.StatusOnBase}, statusesOf(sum))
+	require.Equal(t, []known.Status{known.StatusOnBase}, statusesOf(sum))
 
 	for _, other := range []string{"(loss)", "no reads"} {
 		sum, _ = compare(recordFailure(t, nil, "loss").withCase(lossCase(40)), failsWhen("base", anyRun, other))
-		require.Equal(t, []harness.Status{harness.StatusNew}, statusesOf(sum), other)
+		require.Equal(t, []known.Status{known.StatusNew}, statusesOf(sum), other)
 	}
 
 	base = fixedBuild()

@@ -11,6 +11,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/known"
 )
 
 // buggyBuild is a build whose runs have the failures that the function names. Those that start with "no"
@@ -21,10 +22,11 @@ type buggyBuild func(c harness.Config) []string
 func (b buggyBuild) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
 	s := &harness.Summary{Verdict: checker.OK, VirtualS: 10, Events: 100, ProcessorS: 0.2}
 	for _, name := range b(c) {
-		f := harness.Failure{Follows: strings.HasPrefix(name, "no ")}
-		f.Signature = harness.Signature{Verdict: checker.FAIL, Name: name, Status: harness.StatusNew}
+		f := known.Failure{Follows: strings.HasPrefix(name, "no ")}
+		f.Name = name
+		f.Status = known.StatusNew
 		if strings.HasPrefix(name, "(") {
-			f.Status = harness.StatusKnown
+			f.Status = known.StatusKnown
 		}
 		f.Symptom, _, _ = strings.Cut(strings.Trim(name, "()"), ",")
 		s.Verdict = checker.FAIL
@@ -177,9 +179,9 @@ func TestStatusOnBaseIsSaved(t *testing.T) {
 	require.Equal(t, driver.ExitOK, code, output)
 	s, err := harness.ReadSummary(out + "/register-1")
 	require.NoError(t, err)
-	var statuses []harness.Status
+	var statuses []known.Status
 	for _, f := range s.Failures {
 		statuses = append(statuses, f.Status)
 	}
-	require.Equal(t, []harness.Status{harness.StatusOnBase, harness.StatusKnown}, statuses)
+	require.Equal(t, []known.Status{known.StatusOnBase, known.StatusKnown}, statuses)
 }

@@ -9,6 +9,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/known"
 	"ordeal/nemesis"
 )
 
@@ -124,7 +125,7 @@ func (d verifier) makeCase(
 
 // measureWhole returns a case of one of a run's failures whose timeline is the whole run.
 func (d verifier) measureWhole(
-	ctx context.Context, s *harness.Summary, f harness.Failure, budget time.Duration,
+	ctx context.Context, s *harness.Summary, f known.Failure, budget time.Duration,
 ) (*cases.Case, error) {
 	plan, err := nemesis.ParsePlan(s.Schedule)
 	if err != nil {
@@ -297,7 +298,7 @@ func (m *caseMaker) measure(ctx context.Context, c *cases.Case) {
 			// An attempt without a verdict or with another failure lowers the rate too, because it might
 			// pass on a changed build.
 			missed = append(missed, happened)
-			name := result.Signature().Name
+			name := result.Cause().Name
 			if result.Verdict != checker.OK && !isNewFailure(result) && !slices.Contains(c.Also, name) {
 				c.Also = append(c.Also, name)
 			}

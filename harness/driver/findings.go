@@ -7,19 +7,20 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 )
 
 const (
-	// findingsMax is the number of findings after which further signatures share one finding for
+	// findingsMax is the number of findings after which further causes share one finding for
 	// each verdict and status.
 	findingsMax = 500
 	// overflowName is the name of such a finding.
 	overflowName = "further failures, beyond the limit of findings"
 )
 
-// Labels of the findings of nightly runs, in addition to the statuses of package harness.
+// Labels of the findings of nightly runs, in addition to the statuses of package known.
 const (
-	// labelSeenBefore replaces harness.StatusNew once a later nightly run has begun.
+	// labelSeenBefore replaces known.StatusNew once a later nightly run has begun.
 	labelSeenBefore = "seen before"
 	// labelRegression replaces both for a finding that has returned after it was fixed.
 	labelRegression = "regression"
@@ -27,9 +28,14 @@ const (
 	labelFixed = "fixed"
 )
 
-// A Finding is a group of runs with one signature, and therefore with one verdict and one status.
+// A Finding is a group of runs with one verdict and one cause; see harness.Summary.Cause.
 type Finding struct {
-	harness.Signature
+	// Verdict is the verdict of the runs.
+	Verdict checker.Verdict `json:"verdict"`
+	// Name, Status and Link are those of their cause. With Verdict, they identify the finding.
+	Name   string       `json:"name"`
+	Status known.Status `json:"status"`
+	Link   string       `json:"link,omitempty"`
 	// Runs is the number of runs in the group.
 	Runs int `json:"runs"`
 	// Example describes the run that represents the group.
@@ -108,7 +114,7 @@ func exampleOf(s *harness.Summary) Example {
 		Dir:        s.RunDir,
 		Replay:     s.Replay,
 	}
-	if s.Kind == harness.KindInternal && len(s.Reasons) > 0 {
+	if s.Kind == known.KindInternal && len(s.Reasons) > 0 {
 		// The other reasons may merely follow from the error, and must not push out the advice.
 		e.Reason = s.Reasons[0]
 		e.Context = []string{harness.InternalAdvice}
@@ -120,16 +126,16 @@ func exampleOf(s *harness.Summary) Example {
 func (f *Finding) IsFixed() bool { return f.History.Fixed != "" }
 
 // affectsVerdict reports whether the finding is neither known, documented nor fixed.
-func (f *Finding) affectsVerdict() bool { return f.Status == harness.StatusNew && !f.IsFixed() }
+func (f *Finding) affectsVerdict() bool { return f.Status == known.StatusNew && !f.IsFixed() }
 
 // Label returns the status of the finding, "seen before", "regression" or "fixed".
 func (f *Finding) Label() string {
 	switch {
 	case f.IsFixed():
 		return labelFixed
-	case f.Status == harness.StatusNew && f.History.Regressed:
+	case f.Status == known.StatusNew && f.History.Regressed:
 		return labelRegression
-	case f.Status == harness.StatusNew && f.History.SeenBefore:
+	case f.Status == known.StatusNew && f.History.SeenBefore:
 		return labelSeenBefore
 	}
 	return string(f.Status)
@@ -145,17 +151,26 @@ func (all *Findings) Add(s *harness.Summary) *Finding {
 	if s.Verdict == checker.OK {
 		return nil
 	}
-	f, _ := all.Merge(Finding{Signature: s.Signature(), Runs: 1, Example: exampleOf(s)})
+	cause := s.Cause()
+	f, _ := all.Merge(Finding{
+		Verdict: s.Verdict,
+		Name:    cause.Name,
+		Status:  cause.Status,
+		Link:    cause.Link,
+		Runs:    1,
+		Example: exampleOf(s),
+	})
 	return f
 }
 
-// Merge adds the runs of other to the finding with the same signature, which keeps its example and
+// Merge adds the runs of other to the finding with the same identity, which keeps its example and
 // its history. If there is no such finding, Merge appends a copy of other and sets isFirst.
 func (all *Findings) Merge(other Finding) (f *Finding, isFirst bool) {
-	if len(*all) >= findingsMax && all.Find(other.Signature) == nil {
-		other.Signature = harness.Signature{Verdict: other.Verdict, Status: other.Status, Name: overflowName}
+	if len(*all) >= findingsMax && all.Find(&other) == nil {
+		other.Name = overflowName
+		other.Link = ""
 	}
-	if f := all.Find(other.Signature); f != nil {
+	if f := all.Find(&other); f != nil {
 		f.Runs += other.Runs
 		return f, false
 	}
@@ -163,9 +178,12 @@ func (all *Findings) Merge(other Finding) (f *Finding, isFirst bool) {
 	return &other, true
 }
 
-// Find returns the finding with the given signature, or nil.
-func (all Findings) Find(signature harness.Signature) *Finding {
-	if i := slices.IndexFunc(all, func(f *Finding) bool { return f.Signature == signature }); i >= 0 {
+// Find returns the finding with the verdict and the cause of other, or nil.
+func (all Findings) Find(other *Finding) *Finding {
+	isSame := func(f *Finding) bool {
+		return f.Verdict == other.Verdict && f.Name == other.Name && f.Status == other.Status && f.Link == other.Link
+	}
+	if i := slices.IndexFunc(all, isSame); i >= 0 {
 		return all[i]
 	}
 	return nil
@@ -173,8 +191,8 @@ func (all Findings) Find(signature harness.Signature) *Finding {
 
 // labelOrder lists the labels by their importance to the reader.
 var labelOrder = []string{
-	labelRegression, string(harness.StatusNew), labelSeenBefore, string(harness.StatusOnBase), string(harness.StatusKnown),
-	string(harness.StatusDocumented), labelFixed,
+	labelRegression, string(known.StatusNew), labelSeenBefore, string(known.StatusOnBase), string(known.StatusKnown),
+	string(known.StatusDocumented), labelFixed,
 }
 
 // Sorted returns the findings in the order in which they are shown. Those that affect the verdict come

@@ -13,6 +13,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/internal/phrase"
 )
 
@@ -59,7 +60,7 @@ func (d printer) printVerdict(r *Results, elapsed time.Duration, verdict checker
 	findings := r.Findings.Sorted()
 	open := slices.DeleteFunc(slices.Clone(findings), func(f *Finding) bool { return !f.affectsVerdict() })
 	// The table would only repeat the description of a single new finding.
-	if len(findings) > 1 || (len(findings) == 1 && findings[0].Label() != string(harness.StatusNew)) {
+	if len(findings) > 1 || (len(findings) == 1 && findings[0].Label() != string(known.StatusNew)) {
 		findings.printTable(w, d.Verbose)
 	}
 	if len(open) < len(findings) {
@@ -131,10 +132,10 @@ func (f *Finding) print(w io.Writer, verbose bool) {
 	if f.History.Unsure != "" {
 		lines = append(lines, "It may have been fixed, but "+f.History.Unsure+".")
 	}
-	if verbose || f.Status != harness.StatusNew {
+	if verbose || f.Status != known.StatusNew {
 		lines = append(lines, e.Related...)
 	}
-	if verbose && f.Verdict == checker.FAIL && e.Kind != harness.KindUnfinished {
+	if verbose && f.Verdict == checker.FAIL && e.Kind != known.KindUnfinished {
 		lines = append(lines, "detected by: "+e.Kind)
 	}
 	for _, line := range lines {
@@ -193,7 +194,7 @@ func (d printer) printPage(e Example) {
 // Summary.Kind. A run whose process died has no report, but may have left its stacks or an issue.
 func pageOf(dir, kind string) string {
 	files := []string{harness.ReportFile, harness.CrashFile, harness.IssueFile}
-	if kind == harness.KindInternal {
+	if kind == known.KindInternal {
 		files = []string{harness.CrashFile, harness.ReportFile}
 	}
 	for _, name := range files {

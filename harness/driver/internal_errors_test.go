@@ -14,6 +14,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/known"
 )
 
 // TestInternalErrorDoesNotEndSearch plants an error in the second of three runs.
@@ -37,7 +38,7 @@ func TestInternalErrorDoesNotEndSearch(t *testing.T) {
 
 		s, err := harness.ReadSummary(filepath.Join(dir, "register-2"))
 		require.NoError(t, err, name)
-		require.Equal(t, harness.KindInternal, s.Kind, name)
+		require.Equal(t, known.KindInternal, s.Kind, name)
 		require.Contains(t, s.Reasons, harness.InternalAdvice, name)
 		crash, err := os.ReadFile(filepath.Join(s.RunDir, harness.CrashFile))
 		require.NoError(t, err, name)

@@ -22,15 +22,15 @@ import (
 var knownExecutor fakeExecutor = func(_ context.Context, c harness.Config, s *harness.Summary) error {
 	s.Verdict = checker.FAIL
 	s.Kind = "old"
-	finding := func(name string, status harness.Status) harness.Failure {
-		return harness.Failure{Signature: harness.Signature{Verdict: checker.FAIL, Name: name, Status: status}}
+	finding := func(name string, status known.Status) known.Failure {
+		return known.Failure{Name: name, Status: status}
 	}
 	if c.Seed == 4 {
 		s.Kind = "manual"
-		s.Failures = []harness.Failure{finding("manual", harness.StatusDocumented)}
+		s.Failures = []known.Failure{finding("manual", known.StatusDocumented)}
 	} else if c.Seed > 4 {
 		s.Kind = "new"
-		s.Failures = []harness.Failure{finding("new", harness.StatusNew), finding("second", harness.StatusKnown)}
+		s.Failures = []known.Failure{finding("new", known.StatusNew), finding("second", known.StatusKnown)}
 		s.Failures[0].Suggested = []known.Rule{{Check: known.List{"new (P1)"}}}
 	}
 	return nil
@@ -103,8 +103,10 @@ func TestFindingsAreBounded(t *testing.T) {
 	var all driver.Findings
 	for i := range driver.FindingsMax + 12 {
 		all.Merge(driver.Finding{
-			Signature: harness.Signature{Verdict: checker.FAIL, Name: fmt.Sprint(i), Status: harness.StatusKnown},
-			Runs:      1,
+			Verdict: checker.FAIL,
+			Name:    fmt.Sprint(i),
+			Status:  known.StatusKnown,
+			Runs:    1,
 		})
 	}
 	require.Len(t, all, driver.FindingsMax+1)

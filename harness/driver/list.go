@@ -10,6 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/nemesis"
 )
 
@@ -50,7 +51,7 @@ func (d printer) probeFaults(ctx context.Context) (*harness.Summary, error) {
 		if err != nil {
 			return nil, err
 		}
-		if s.Kind == harness.KindInternal || s.Kind == harness.KindNotStarted {
+		if s.Kind == known.KindInternal || s.Kind == known.KindNotStarted {
 			return s, s.Err()
 		}
 		return s, nil

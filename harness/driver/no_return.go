@@ -13,6 +13,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/known"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
@@ -160,7 +161,7 @@ func (d *Driver) tryFutures(
 		// One cause can have several symptoms, of which the first ends the run.
 		fails := cases.IDOf(s).In(result) || isNewFailure(result)
 		switch {
-		case result.Kind == harness.KindInternal:
+		case result.Kind == known.KindInternal:
 			// A system that is already broken can also break its observers. The other futures still count.
 			d.Console.Line("the future from %v has no verdict: %s", times[i], result.Reasons[0])
 		case fails || (!result.Undecided() && !slices.ContainsFunc(result.Due, isUnfinished)):

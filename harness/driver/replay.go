@@ -14,6 +14,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/known"
 )
 
 // replayTries is the default number of attempts to reproduce a failure in real time, where the
@@ -141,7 +142,7 @@ func (d replayer) checkReplay(ctx context.Context, s *harness.Summary) (err erro
 	case err != nil && ctx.Err() != nil: // an interrupted replay shows nothing
 	case err != nil:
 		s.Divergence = err.Error()
-	case again.Kind == harness.KindInternal:
+	case again.Kind == known.KindInternal:
 		s.Divergence = again.Reasons[0]
 	case !again.Reproduces(s):
 		s.Divergence = fmt.Sprintf("recorded trace %q (%s), replayed trace %q (%s)",

@@ -13,6 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/internal/phrase"
 )
 
@@ -165,7 +166,7 @@ func (s *search) runOpening(ctx context.Context) (ends bool, err error) {
 
 // isNewFailure reports whether a run has a failure that is neither known nor documented.
 func isNewFailure(sum *harness.Summary) bool {
-	return sum.Verdict == checker.FAIL && sum.Signature().Status == harness.StatusNew
+	return sum.Verdict == checker.FAIL && sum.Cause().Status == known.StatusNew
 }
 
 // runSeeds performs the runs that the selector chooses.
@@ -227,7 +228,7 @@ func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
 			return true
 		}
 		s.compareWithBase(ctx, sum)
-		failed = isNewFailure(sum) || sum.Kind == harness.KindInvalidSetup
+		failed = isNewFailure(sum) || sum.Kind == known.KindInvalidSetup
 		addErr = s.addBaseline(ctx, sum, failed)
 		return addErr == nil && !failed
 	})
@@ -240,7 +241,7 @@ func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
 
 // isUnimplemented reports whether a run without faults suggests that the server lacks the calls of its workload.
 func isUnimplemented(sum *harness.Summary) bool {
-	return sum.Kind == harness.KindInvalidSetup || (sum.Verdict != checker.OK && sum.Ops.OK == 0 && sum.Stack == "")
+	return sum.Kind == known.KindInvalidSetup || (sum.Verdict != checker.OK && sum.Ops.OK == 0 && sum.Stack == "")
 }
 
 // omitWorkload removes the workload of a run from the search, and notes that in the results.
@@ -266,7 +267,7 @@ func baselineFor(d *Driver, workload string) harness.Config {
 // addBaseline counts a run of the baseline if it has failed or has met an internal error. Other such
 // runs are too short to mean anything, and leave no directory.
 func (s *search) addBaseline(ctx context.Context, sum *harness.Summary, failed bool) error {
-	if failed || sum.Kind == harness.KindInternal || sum.Signature().Status == harness.StatusOnBase {
+	if failed || sum.Kind == known.KindInternal || sum.Cause().Status == known.StatusOnBase {
 		s.planned++
 		return s.add(ctx, sum)
 	}
@@ -314,7 +315,7 @@ func (d *Driver) SetExample(ctx context.Context, f *Finding, sum *harness.Summar
 // countInternalErrors returns an error if sum is the last of internalErrorsMax consecutive runs that
 // have ended with an internal error.
 func (s *search) countInternalErrors(sum *harness.Summary) error {
-	if sum.Kind != harness.KindInternal {
+	if sum.Kind != known.KindInternal {
 		s.internalErrors = 0
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/internal/phrase"
 )
 
@@ -128,8 +129,8 @@ func (s *search) noteKnown(sum *harness.Summary, f *Finding) (err error) {
 	if sum.RunDir != "" {
 		where += " (" + filepath.Join(sum.RunDir, harness.ReportFile) + ")"
 	}
-	needed := f.Status == harness.StatusNew || filepath.Base(f.Example.Dir) == filepath.Base(sum.RunDir)
-	for _, name := range sum.Rules() {
+	needed := f.Status == known.StatusNew || filepath.Base(f.Example.Dir) == filepath.Base(sum.RunDir)
+	for _, name := range sum.Failures.Rules() {
 		s.matches[name]++
 		if s.matches[name] > 1 {
 			continue
@@ -139,7 +140,7 @@ func (s *search) noteKnown(sum *harness.Summary, f *Finding) (err error) {
 			s.Console.Line("known failure: %s: first in %s", name, where)
 		}
 	}
-	if s.Verbose && f.Status == harness.StatusDocumented && f.Runs == 1 {
+	if s.Verbose && f.Status == known.StatusDocumented && f.Runs == 1 {
 		s.Console.Line("documented failure: %s: first in %s", f.Name, where)
 		for _, reason := range slices.Concat(f.Example.Related, f.Example.Context) {
 			s.Console.Line("  %s", Wrap(phrase.Clip(reason, headlineMax), lineWidth, 2))

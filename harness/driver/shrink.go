@@ -12,6 +12,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/harness/known"
 )
 
 // Shrink searches for the smallest run that fails in the same way as s, which Run must have
@@ -74,7 +75,7 @@ func (s *shrinker) confirm(ctx context.Context, c harness.Config) (*harness.Summ
 		if err != nil || result.Verdict == checker.FAIL {
 			return result, err
 		}
-		if result.Kind == harness.KindInternal {
+		if result.Kind == known.KindInternal {
 			return nil, fmt.Errorf("%w in the smaller run: %s", harness.ErrInternal, result.Reasons[0])
 		}
 		if !c.Wall {

@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/workloads"
 )
 
@@ -138,7 +139,7 @@ func fingerprintOf(c harness.Config) uint64 {
 func (s *shrinker) take(result *harness.Summary) (adopted bool) {
 	s.attempts++
 	s.spent += costOf(result)
-	if result.Kind == harness.KindInternal {
+	if result.Kind == known.KindInternal {
 		s.internalError = result.Reasons[0]
 	}
 	if failsAlike(result, s.best.summary) {
@@ -156,7 +157,7 @@ func (s *shrinker) take(result *harness.Summary) (adopted bool) {
 // failsAlike reports whether run a has failed in the same way as the failed run b. A new
 // failure must not shrink to a known one.
 func failsAlike(a, b *harness.Summary) bool {
-	if a.Verdict != checker.FAIL || a.Signature().Status != b.Signature().Status {
+	if a.Verdict != checker.FAIL || a.Cause().Status != b.Cause().Status {
 		return false
 	}
 	// Which liveness check detects a stuck system first varies between runs of the same bug.
@@ -169,7 +170,7 @@ func failsAlike(a, b *harness.Summary) bool {
 
 // isStuck reports whether the system has failed to recover, while its history is correct.
 func isStuck(s *harness.Summary) bool {
-	return !citesCalls(s) && (s.Kind == harness.KindNoRecovery || s.MainFailure().Follows)
+	return !citesCalls(s) && (s.Kind == known.KindNoRecovery || s.MainFailure().Follows)
 }
 
 // citesCalls reports whether the evidence for the failure includes calls of the clients.

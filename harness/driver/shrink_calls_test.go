@@ -9,13 +9,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/internal/xslices"
 	"ordeal/workloads"
 )
 
 // findingsOf returns the findings of a run with one new anomaly.
-func findingsOf(anomaly string) []harness.Failure {
-	return []harness.Failure{{Signature: harness.Signature{Status: harness.StatusNew}, Symptom: anomaly}}
+func findingsOf(anomaly string) []known.Failure {
+	return []known.Failure{{Status: known.StatusNew, Symptom: anomaly}}
 }
 
 // shrinkPuts shrinks a run of two faults and 1,000 puts, one to each of the keys "0" to "999". anomaly

@@ -15,6 +15,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/nemesis"
 )
 
@@ -212,7 +213,7 @@ func TestShrinkStopsAtFirstError(t *testing.T) {
 
 func TestLivenessFailuresAreAlike(t *testing.T) {
 	t.Parallel()
-	liveness := []harness.Failure{{Follows: true}}
+	liveness := []known.Failure{{Follows: true}}
 	serves := &harness.Summary{Verdict: checker.FAIL, Kind: "region does not serve", Failures: liveness}
 	settles := &harness.Summary{Verdict: checker.FAIL, Kind: "cluster does not settle", Failures: liveness}
 	safety := &harness.Summary{Verdict: checker.FAIL, Kind: "ID reused"}

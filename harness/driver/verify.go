@@ -46,7 +46,7 @@ func (d *Driver) Verify(ctx context.Context, dir string) (Answer, error) {
 		return Answer{}, harness.Usagef("%s holds no failure: its verdict is %s", dir, recorded.Verdict)
 	}
 	a, err := d.verifier().answerFor(ctx, dir, recorded)
-	if slices.Contains(a.untested, recorded.Signature().Name) {
+	if slices.Contains(a.untested, recorded.Cause().Name) {
 		return cannotTell("its case tests only another failure of the same run, which is fixed"), err
 	}
 	if a.Run == nil || !isNewFailure(recorded) || isNewFailure(a.Run) {
@@ -57,7 +57,7 @@ func (d *Driver) Verify(ctx context.Context, dir string) (Answer, error) {
 		return !slices.ContainsFunc(recorded.Config.Known, func(r known.Rule) bool { return r.Label() == label })
 	}
 	if a.isExact || slices.ContainsFunc(a.Run.MainFailure().Rules, isAdded) {
-		a.NowKnown = a.Run.Signature().Status
+		a.NowKnown = a.Run.Cause().Status
 	}
 	return a, err
 }
@@ -151,7 +151,7 @@ func lostInShrinking(dir string, recorded *harness.Summary) (names []string) {
 		return nil
 	}
 	for _, f := range recorded.Failures {
-		if f.Status == harness.StatusNew && !f.Follows && !(cases.FailureID{Symptom: f.Symptom}).In(shrunk) {
+		if f.Status == known.StatusNew && !f.Follows && !(cases.FailureID{Symptom: f.Symptom}).In(shrunk) {
 			names = append(names, f.Name)
 		}
 	}

@@ -45,10 +45,11 @@ func (b *scriptedBuild) Run(_ context.Context, c harness.Config) (*harness.Summa
 		if name == "error" {
 			return nil, errScripted
 		}
-		f := harness.Failure{Symptom: strings.Trim(name, "()"), Follows: strings.HasPrefix(name, "no ")}
-		f.Signature = harness.Signature{Verdict: checker.FAIL, Name: name, Status: harness.StatusNew}
+		f := known.Failure{Symptom: strings.Trim(name, "()"), Follows: strings.HasPrefix(name, "no ")}
+		f.Name = name
+		f.Status = known.StatusNew
 		if name != f.Symptom {
-			f.Status = harness.StatusKnown
+			f.Status = known.StatusKnown
 			f.Rules = []string{"rule"}
 		}
 		s.Verdict = checker.FAIL
@@ -269,10 +270,10 @@ func TestFailureThatARuleNowExplains(t *testing.T) {
 	for name, c := range map[string]struct {
 		dir   failedDir
 		build *scriptedBuild
-		want  harness.Status
+		want  known.Status
 	}{
-		"same trace":   {recordFailure(t, withRule("rule"), "loss"), exact("(loss)"), harness.StatusKnown},
-		"added rule":   {recordFailure(t, withRule("other"), "loss"), inAttempts("(loss)"), harness.StatusKnown},
+		"same trace":   {recordFailure(t, withRule("rule"), "loss"), exact("(loss)"), known.StatusKnown},
+		"added rule":   {recordFailure(t, withRule("other"), "loss"), inAttempts("(loss)"), known.StatusKnown},
 		"old rule":     {recordFailure(t, withRule("rule"), "loss"), inAttempts("(loss)"), ""},
 		"still new":    {recordFailure(t, nil, "loss"), exact("loss"), ""},
 		"known before": {recordFailure(t, nil, "(loss)"), exact("(loss)"), ""},

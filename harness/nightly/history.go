@@ -12,6 +12,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/cases"
 	"ordeal/harness/driver"
+	"ordeal/harness/known"
 	"ordeal/harness/results"
 )
 
@@ -40,7 +41,7 @@ const (
 func (s *shard) addOccurrence(sum *harness.Summary, f *driver.Finding) {
 	n := s.Latest()
 	runs := s.Tally.Count()
-	if f.Status == harness.StatusNew {
+	if f.Status == known.StatusNew {
 		n.FirstFailure = cmp.Or(n.FirstFailure, time.Since(s.resumed))
 	}
 	h := &f.History
@@ -90,7 +91,7 @@ func (s *shard) expireFindings() {
 }
 
 // isBug reports whether a finding is a failure of the system that nothing explains.
-func isBug(f *driver.Finding) bool { return f.Verdict == checker.FAIL && f.Status == harness.StatusNew }
+func isBug(f *driver.Finding) bool { return f.Verdict == checker.FAIL && f.Status == known.StatusNew }
 
 // bugs returns up to verifiedMax findings for which isBug is true, the open ones first.
 func (s *shard) bugs() driver.Findings {

@@ -11,6 +11,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/known"
 	"ordeal/harness/results"
 	"ordeal/internal/phrase"
 )
@@ -67,7 +68,7 @@ func (c *command) notifyAfter(since time.Time) (latest time.Time) {
 	}
 	for _, f := range s.Findings {
 		found := f.History.Found
-		if !found.After(since) || f.Status != harness.StatusNew {
+		if !found.After(since) || f.Status != known.StatusNew {
 			continue
 		}
 		if found.After(latest) {
@@ -88,7 +89,7 @@ func (c *command) foundEarlier(f *driver.Finding) bool {
 	if merged == nil {
 		return false
 	}
-	first := merged.Findings.Find(f.Signature)
+	first := merged.Findings.Find(f)
 	return first != nil && first.History.Found.Before(f.History.Found)
 }
 

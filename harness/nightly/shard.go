@@ -19,6 +19,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/known"
 	"ordeal/harness/results"
 )
 
@@ -297,7 +298,7 @@ func (s *shard) chooseExample(ctx context.Context, sum *harness.Summary, f *driv
 	case f.Runs == 1: // the search has made the run the example
 	case f.Example.Dir == dir: // a resumed search has repeated its check
 		s.c.SetExample(ctx, f, sum)
-	case sum.Kind == harness.KindInternal && !f.IsFixed() && occurrences < internalRunsKept:
+	case sum.Kind == known.KindInternal && !f.IsFixed() && occurrences < internalRunsKept:
 		return ""
 	case f.IsFixed() || (replaceable && sum.WallS < f.Example.WallS):
 		obsolete = s.path(f.Example.Dir)
@@ -306,7 +307,7 @@ func (s *shard) chooseExample(ctx context.Context, sum *harness.Summary, f *driv
 		return sum.RunDir
 	}
 	f.Example.Dir = dir
-	if f.Status == harness.StatusNew {
+	if f.Status == known.StatusNew {
 		s.c.ShrinkAndPrint(ctx, sum)
 	}
 	return obsolete

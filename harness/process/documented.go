@@ -11,6 +11,7 @@ import (
 	"ordeal/checker/anomaly"
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/harness/process/internal/violations"
 	"ordeal/world"
 )
@@ -20,7 +21,7 @@ import (
 type Documenter interface {
 	// Documented returns the excuse for a failure, or nil if the failure must not happen with these
 	// settings and faults.
-	Documented(f Occurrence) *harness.Excuse
+	Documented(f Occurrence) *known.Excuse
 }
 
 // Occurrence is one occurrence of a failure, with the settings and the events of its run.
@@ -110,14 +111,14 @@ func (f Occurrence) IsStaleRead() bool {
 
 // isCrash reports whether the failure is a panic, an exit or a failed assertion of a server.
 func (f Occurrence) isCrash() bool {
-	return strings.HasPrefix(f.Name, violations.KindPanic) ||
-		strings.HasPrefix(f.Name, violations.KindExit) ||
-		strings.HasPrefix(f.Name, violations.KindAssertion)
+	return strings.HasPrefix(f.Name, known.KindPanic) ||
+		strings.HasPrefix(f.Name, known.KindExit) ||
+		strings.HasPrefix(f.Name, known.KindAssertion)
 }
 
 // IsDivergence reports whether the failure is a lasting difference between replicas.
 func (f Occurrence) IsDivergence() bool {
-	return f.Name == harness.KindDiverged || f.Name == violations.NewMember.Title
+	return f.Name == known.KindDiverged || f.Name == violations.NewMember.Title
 }
 
 // IsLoss reports whether the loss of acknowledged writes can explain the failure. A lost write
@@ -125,7 +126,7 @@ func (f Occurrence) IsDivergence() bool {
 // written, nor a crash.
 func (f Occurrence) IsLoss() bool {
 	switch f.Name {
-	case harness.KindNoRecovery, anomaly.FromNowhere, anomaly.FromFuture, anomaly.AbortedRead:
+	case known.KindNoRecovery, anomaly.FromNowhere, anomaly.FromFuture, anomaly.AbortedRead:
 		return false
 	}
 	return !f.isCrash()

@@ -98,7 +98,7 @@ func (r Run) matches(q url.Values) bool {
 			return false
 		}
 	}
-	searched := append([]string{r.Path, r.System.String(), r.Kind, r.Signature().Name}, r.Reasons...)
+	searched := append([]string{r.Path, r.System.String(), r.Kind, r.Cause().Name}, r.Reasons...)
 	text := strings.ToLower(strings.Join(searched, "\n"))
 	want := strings.ToLower(strings.TrimSpace(q.Get("q")))
 	return strings.Contains(text, want)

@@ -14,6 +14,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/known"
 )
 
 // Files and directories of a nightly run.
@@ -206,7 +207,7 @@ func decodeShard(text []byte) (*Shard, error) {
 	if s.Format == formatWithoutCases {
 		s.Format = Format
 		for _, f := range s.Findings {
-			if f != nil && f.Status == harness.StatusNew && f.History.Fixed == "its saved run now passes" {
+			if f != nil && f.Status == known.StatusNew && f.History.Fixed == "its saved run now passes" {
 				f.History.Fixed = ""
 			}
 		}
@@ -230,7 +231,7 @@ func (s *Shard) mergeStoredVerdicts() {
 	}
 	var merged driver.Findings
 	for _, f := range s.Findings {
-		first := merged.Find(f.Signature)
+		first := merged.Find(f)
 		if first == nil {
 			merged = append(merged, f)
 			continue
@@ -251,7 +252,7 @@ func isValidFinding(f *driver.Finding) bool {
 	if f == nil {
 		return false
 	}
-	statuses := []harness.Status{harness.StatusNew, harness.StatusKnown, harness.StatusDocumented}
+	statuses := []known.Status{known.StatusNew, known.StatusKnown, known.StatusDocumented}
 	validVerdict := f.Verdict != checker.OK && slices.Contains(harness.Verdicts, f.Verdict)
 	// The shard may later remove this directory, so it must not lead outside of RunsDir.
 	validDir := path.Dir(f.Example.Dir) == RunsDir && fs.ValidPath(f.Example.Dir)

@@ -228,9 +228,7 @@ func revisionAnomalies(s stringSource) descriptions {
 
 // runResults returns the names that the harness itself gives to the results of runs.
 func runResults(s stringSource) descriptions {
-	found := s.documented("harness/kind.go")
-	maps.DeleteFunc(found, func(name, _ string) bool { return name[0] == ' ' }) // a part of messages
-	return found
+	return s.documented("harness/known/kind.go")
 }
 
 // TestTransactionAnomaliesAreDocumented checks the one table of the page that is written by hand.

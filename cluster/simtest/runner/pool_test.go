@@ -17,6 +17,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/known"
 	"ordeal/pd"
 	"ordeal/world"
 )
@@ -87,7 +88,7 @@ func fakeDriver(t *testing.T) (*driver.Driver, *Pool) {
 func TestWorkerCrashAffectsOnlyItsRun(t *testing.T) {
 	t.Parallel()
 	d, _ := fakeDriver(t)
-	const internal = harness.KindInternal + ": "
+	const internal = known.KindInternal + ": "
 	for _, want := range []struct {
 		seed    uint64
 		verdict checker.Verdict
@@ -141,7 +142,7 @@ func TestWorkerCrashAffectsOnlyItsRun(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want.verdict, s.Verdict)
 		require.Equal(t, want.reason, strings.TrimSuffix(s.Reason(), "; "+harness.InternalAdvice))
-		require.Equal(t, want.verdict == checker.INCONCLUSIVE, s.Kind == harness.KindInternal)
+		require.Equal(t, want.verdict == checker.INCONCLUSIVE, s.Kind == known.KindInternal)
 		// In every case, the directory has a summary that reproduces the run.
 		recorded, err := harness.ReadSummary(c.Out)
 		require.NoError(t, err)

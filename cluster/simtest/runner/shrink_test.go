@@ -12,6 +12,7 @@ import (
 	"ordeal/cluster/simtest"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/known"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -221,15 +222,15 @@ func TestShrinkKeepsTheKind(t *testing.T) {
 func TestShrinkRecoveryFailure(t *testing.T) {
 	t.Parallel()
 	from := failingSummary()
-	from.Kind = harness.KindNoRecovery
+	from.Kind = known.KindNoRecovery
 	s := fakeExecutor(func(cfg simtest.Config, s nemesis.Schedule) string {
 		switch {
 		case !hasFault(s, "kill all"):
 			return ""
 		case cfg.Clients == 1:
-			return harness.KindNoRecovery
+			return known.KindNoRecovery
 		case cfg.Clients%2 == 0:
-			return harness.KindNoRecovery
+			return known.KindNoRecovery
 		default:
 			return "linearizability"
 		}

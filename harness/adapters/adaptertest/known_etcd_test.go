@@ -1,6 +1,8 @@
 package adaptertest_test
 
-import "ordeal/harness"
+import (
+	"ordeal/harness/known"
+)
 
 const nilPointer = "runtime error: invalid memory address or nil pointer dereference"
 
@@ -23,8 +25,8 @@ func etcdCrashes() []ruleCase {
 		},
 		{
 			name:    "panic in UpdateAttributes",
-			bug:     failure(harness.KindNoRecovery, exits+`"panic: failed to update; member unknown"`),
-			similar: failure(harness.KindNoRecovery, exits+`"panic: failed to recover v3 backend from snapshot"`),
+			bug:     failure(known.KindNoRecovery, exits+`"panic: failed to update; member unknown"`),
+			similar: failure(known.KindNoRecovery, exits+`"panic: failed to recover v3 backend from snapshot"`),
 		},
 		{
 			name:    "panic in downgradeCancel",
@@ -48,8 +50,8 @@ func etcdCrashes() []ruleCase {
 		},
 		{
 			name:    "verifySnapshotIndex fails",
-			bug:     failure(harness.KindNoRecovery, exits+`"consistent_index(7) isn't equal to snapshot index (9)"`),
-			similar: failure(harness.KindNoRecovery, exits+`"consistent_index(7) is older than the latest one (9)"`),
+			bug:     failure(known.KindNoRecovery, exits+`"consistent_index(7) isn't equal to snapshot index (9)"`),
+			similar: failure(known.KindNoRecovery, exits+`"consistent_index(7) is older than the latest one (9)"`),
 		},
 	}
 }
@@ -58,7 +60,7 @@ func etcdAnomalies() []ruleCase {
 	const reverted = "a power loss reverted unsynced changes of "
 	twoHolders := failure("lock held by two clients", "c1 and c2 hold lock-0")
 	unanswered := failure("call not answered", "MemberPromote on n2 keeps timing out")
-	diverged := failure(harness.KindDiverged, `view keys: hash is "1" on n1 but "2" on n2`)
+	diverged := failure(known.KindDiverged, `view keys: hash is "1" on n1 but "2" on n2`)
 	return []ruleCase{
 		{
 			name:    "a transaction with only comparisons is stale",

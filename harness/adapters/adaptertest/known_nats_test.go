@@ -4,16 +4,16 @@ import (
 	"slices"
 
 	"ordeal/checker/anomaly"
-	"ordeal/harness"
+	"ordeal/harness/known"
 )
 
 // natsCases returns a case for each rule in the ordeal.yaml of NATS, in the same order.
 func natsCases() []ruleCase { return slices.Concat(natsCrashes(), natsOutages(), natsLosses()) }
 
-func outage(message string) observed { return failure(harness.KindNoRecovery, message) }
+func outage(message string) observed { return failure(known.KindNoRecovery, message) }
 
 func divergence(view, field string) observed {
-	return failure(harness.KindDiverged, "view "+view+": "+field+` is "7" on n1 but "9" on n2`)
+	return failure(known.KindDiverged, "view "+view+": "+field+` is "7" on n1 but "9" on n2`)
 }
 
 func natsCrashes() []ruleCase {

@@ -93,8 +93,8 @@ func redisClusterCases() []ruleCase {
 	const exits = "a node failed to start: n1 exited 30 times in a row, first with exit status 1, log: "
 	return []ruleCase{{
 		name:    "corrupted cluster config file",
-		bug:     failure(harness.KindNoRecovery, exits+`"Unrecoverable error: corrupted cluster config file."`),
-		similar: failure(harness.KindNoRecovery, exits+`"Bad file format reading the append only file"`),
+		bug:     failure(known.KindNoRecovery, exits+`"Unrecoverable error: corrupted cluster config file."`),
+		similar: failure(known.KindNoRecovery, exits+`"Bad file format reading the append only file"`),
 	}}
 }
 

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"sync"
 
-	"ordeal/harness"
 	"ordeal/harness/adapters/spec"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 )
 
@@ -92,9 +92,9 @@ func (a *adapter) Programs(version string) (map[string]process.GoProgram, error)
 }
 
 // Documented implements process.Documenter.
-func (*adapter) Documented(f process.Occurrence) *harness.Excuse {
+func (*adapter) Documented(f process.Occurrence) *known.Excuse {
 	if f.IsStaleRead() && f.Settings.Read == serializable {
-		return &harness.Excuse{
+		return &known.Excuse{
 			Name: "stale serializable read",
 			Note: "a member serves serializable reads from its local state " +
 				"(https://etcd.io/docs/v3.5/learning/api_guarantees/)",
@@ -102,8 +102,8 @@ func (*adapter) Documented(f process.Occurrence) *harness.Excuse {
 		}
 	}
 	hasQuota := f.Settings.Values["quota"] != process.Default
-	if strings.Contains(f.Message, "database space exceeded") && hasQuota && f.Name == harness.KindNoRecovery {
-		return &harness.Excuse{
+	if strings.Contains(f.Message, "database space exceeded") && hasQuota && f.Name == known.KindNoRecovery {
+		return &known.Excuse{
 			Name: "quota exceeded",
 			Note: "a cluster whose data exceeds its quota refuses writes " +
 				"(https://etcd.io/docs/v3.5/op-guide/maintenance/)",
@@ -115,7 +115,7 @@ func (*adapter) Documented(f process.Occurrence) *harness.Excuse {
 		return !l.Power && strings.HasSuffix(l.Description, ".wal") && l.LedTo("repaired")
 	})
 	if f.IsLoss() && evidence != "" {
-		return &harness.Excuse{
+		return &known.Excuse{
 			Name: "damaged log is truncated",
 			Note: "a member discards the end of its log if damage there resembles a torn write " +
 				"(https://pkg.go.dev/go.etcd.io/etcd/server/v3/storage/wal#Repair)",

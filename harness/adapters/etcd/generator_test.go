@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/internal/apigen"
 	"ordeal/nemesis"
@@ -149,7 +149,7 @@ func TestCheckObjects(t *testing.T) {
 	renew := func(response string) step { return step{method: "LeaseKeepAlive", response: "ID:1 " + response} }
 	write := func(key string) step { return step{method: "Put", request: "key:'" + key + "'", account: guest} }
 	dropRole := step{method: "RoleDelete", request: "role:'guest'"}
-	existenceProperty := checker.Property{Title: harness.KindVanished}
+	existenceProperty := checker.Property{Title: known.KindVanished}
 	absenceProperty := checker.Property{Title: "deleted object used"}
 
 	for name, test := range map[string]struct {

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"ordeal/checker/anomaly"
-	"ordeal/harness"
 	"ordeal/harness/adapters/spec"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 )
 
@@ -74,7 +74,7 @@ func hadElection(f process.Occurrence, window time.Duration) bool {
 }
 
 // Documented implements process.Documenter.
-func (*adapter) Documented(f process.Occurrence) *harness.Excuse {
+func (*adapter) Documented(f process.Occurrence) *known.Excuse {
 	const manual = "https://docs.nats.io/nats-concepts/jetstream/key-value-store"
 	// deposedMax bounds the time after a fault for which a deposed leader may still serve reads.
 	const deposedMax = 20 * time.Second
@@ -94,14 +94,14 @@ func (*adapter) Documented(f process.Occurrence) *harness.Excuse {
 	isLoss := lostCommits || (f.IsLoss() && !f.IsDivergence())
 	switch {
 	case f.IsStaleRead() && f.Settings.Read == direct:
-		return &harness.Excuse{
+		return &known.Excuse{
 			Name: "stale direct get",
 			Note: "any replica may serve a direct get (" + manual + ")",
 			Flag: "-read-mode=leader",
 		}
 	// A loss of data is the better evidence, unless a later read has shown that the write survived.
 	case acksUnsynced(f.Settings) && isLoss && lost != "" && !(f.Name == anomaly.StaleRead && deposed):
-		return &harness.Excuse{
+		return &known.Excuse{
 			Name: "unsynced writes lost in a power loss",
 			Note: "NATS acknowledges writes at once and syncs them every two minutes " +
 				"(https://github.com/nats-io/nats-server/issues/7564)",
@@ -109,7 +109,7 @@ func (*adapter) Documented(f process.Occurrence) *harness.Excuse {
 			Flag:     "-set=sync_interval=always",
 		}
 	case deposed:
-		return &harness.Excuse{
+		return &known.Excuse{
 			Name: "stale read of a deposed leader",
 			Note: "NATS does not guarantee that reads see earlier writes, " +
 				"and a deposed leader serves them for some seconds (" + manual + ")",

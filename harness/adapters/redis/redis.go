@@ -12,6 +12,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/adapters/spec"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 )
 
@@ -31,7 +32,7 @@ const asynchronous = "asynchronous replication"
 const failoverMax = 30 * time.Second
 
 // Documented implements process.Documenter.
-func (adapter) Documented(f process.Occurrence) *harness.Excuse {
+func (adapter) Documented(f process.Occurrence) *known.Excuse {
 	families, fault := f.RecentFaults(failoverMax)
 	lags := f.IsStaleRead() && f.Settings.Read == replica
 	// A failover loses writes, but the replicas must then converge on the new master.
@@ -40,7 +41,7 @@ func (adapter) Documented(f process.Occurrence) *harness.Excuse {
 	if f.Nodes == 1 || !(lags || failedOver) {
 		return nil
 	}
-	return &harness.Excuse{
+	return &known.Excuse{
 		Name: asynchronous,
 		Note: "Redis replicates asynchronously, so a failover loses acknowledged writes, " +
 			"and a former master or a replica returns stale values " +
@@ -61,7 +62,7 @@ type clusterAdapter struct{ *spec.Adapter }
 
 // Documented implements process.Documenter. Neither a move nor a manual failover may lose writes, so it
 // requires a fault that disturbs nodes, and a new master.
-func (clusterAdapter) Documented(f process.Occurrence) *harness.Excuse {
+func (clusterAdapter) Documented(f process.Occurrence) *known.Excuse {
 	isPlanned := func(fault harness.Fault) bool { return fault.Kind == "move" || fault.Kind == "transfer-leader" }
 	failedOver := f.LeaderChanged(failoverMax)
 	f.Faults = slices.DeleteFunc(slices.Clone(f.Faults), isPlanned)
@@ -70,7 +71,7 @@ func (clusterAdapter) Documented(f process.Occurrence) *harness.Excuse {
 	if fault == "" || len(f.Ops) == 0 || !f.IsLoss() || !failedOver {
 		return nil
 	}
-	return &harness.Excuse{
+	return &known.Excuse{
 		Name: asynchronous,
 		Note: "Redis Cluster replicates asynchronously, so a failover loses acknowledged writes, " +
 			"and a former master returns stale values " +

@@ -8,6 +8,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/anomaly"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 )
 
@@ -29,7 +30,7 @@ func TestDocumented(t *testing.T) {
 	f.Faults = []harness.Fault{{Kind: process.TransferFamily}}
 	require.NotNil(t, adapter{}.Documented(f), "the master after a failover")
 
-	f.Name = harness.KindDiverged
+	f.Name = known.KindDiverged
 	require.Nil(t, adapter{}.Documented(f), "a lasting divergence")
 }
 

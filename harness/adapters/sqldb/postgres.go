@@ -6,8 +6,8 @@ import (
 	"flag"
 
 	"ordeal/checker/txn"
-	"ordeal/harness"
 	"ordeal/harness/adapters/spec"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 )
 
@@ -70,26 +70,26 @@ func (c postgresClient) Do(ctx context.Context, _ *process.Node, command string)
 }
 
 // Documented implements process.Documenter.
-func (p *postgres) Documented(f process.Occurrence) *harness.Excuse {
+func (p *postgres) Documented(f process.Occurrence) *known.Excuse {
 	const manual = "https://www.postgresql.org/docs/current/"
 	skew := f.Name == "write skew" || f.Name == "read-only anomaly"
 	standbys := f.Settings.Read == standby && f.Nodes > 1
 	switch {
 	case skew && p.isolation != serializable:
-		return &harness.Excuse{
+		return &known.Excuse{
 			Name: "snapshot isolation",
 			Note: "PostgreSQL's repeatable read is snapshot isolation (" + manual + "transaction-iso.html)",
 			Flag: "-isolation=serializable",
 		}
 	case standbys && f.Name == "long fork":
-		return &harness.Excuse{
+		return &known.Excuse{
 			Name: "standbys order commits differently",
 			Note: "the primary and its standbys make commits visible in different orders " +
 				"(https://jepsen.io/analyses/amazon-rds-for-postgresql-17.4)",
 			Flag: "-read-mode=primary",
 		}
 	case standbys && (skew || f.IsStaleRead()):
-		return &harness.Excuse{
+		return &known.Excuse{
 			Name: "standbys lag",
 			Note: "standbys lag and are not serializable (" + manual + "hot-standby.html)",
 			Flag: "-read-mode=primary",

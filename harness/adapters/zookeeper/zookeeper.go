@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"ordeal/harness"
 	"ordeal/harness/adapters/spec"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 )
 
@@ -90,9 +90,9 @@ func findInstallation(bin string) (classes, script string, err error) {
 }
 
 // Documented implements process.Documenter.
-func (adapter) Documented(f process.Occurrence) *harness.Excuse {
+func (adapter) Documented(f process.Occurrence) *known.Excuse {
 	if f.IsStaleRead() && f.Nodes > 1 && f.Settings.Read != syncFirst {
-		return &harness.Excuse{
+		return &known.Excuse{
 			Name: "stale local read",
 			Note: "each server serves reads from its local state " +
 				"(https://zookeeper.apache.org/doc/current/zookeeperProgrammers.html#ch_zkGuarantees)",
@@ -101,7 +101,7 @@ func (adapter) Documented(f process.Occurrence) *harness.Excuse {
 	}
 	lost, _ := f.LostData(func(l process.Loss) bool { return l.Power })
 	if lost != "" && strings.Contains(f.Message, "No snapshot found, but there are log entries") {
-		return &harness.Excuse{
+		return &known.Excuse{
 			Name: "log without a snapshot",
 			Note: "a server refuses to start with a log and no snapshot " +
 				"(https://issues.apache.org/jira/browse/ZOOKEEPER-3056), and its first snapshot is not synced",

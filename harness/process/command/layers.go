@@ -16,8 +16,8 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/harness/internal/sandbox"
+	"ordeal/harness/known"
 	"ordeal/harness/process/internal/setup"
-	"ordeal/harness/process/internal/violations"
 	"ordeal/internal/phrase"
 )
 
@@ -132,7 +132,7 @@ func (c layerCheck) run(ctx context.Context) error {
 	if !ok || last.summary == nil {
 		return err
 	}
-	if failure.summary == nil || failure.summary.Signature().Status != harness.StatusNew {
+	if failure.summary == nil || failure.summary.Cause().Status != known.StatusNew {
 		return err
 	}
 	c.set(simulationLayer, strconv.FormatBool(wasSimulated))
@@ -285,14 +285,14 @@ func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Dur
 	}
 	facts := factsOf(s)
 	if isServerFailure(s, facts) {
-		signature := s.Signature()
-		if signature.Status == harness.StatusNew {
+		cause := s.Cause()
+		if cause.Status == known.StatusNew {
 			d.Failed = s
 			return facts, nil
 		}
 		if !facts.Passed {
 			fmt.Fprintf(c.status, "warning: the check is incomplete, because of the %s failure %q\n",
-				signature.Status, signature.Name)
+				cause.Status, cause.Name)
 			return facts, nil
 		}
 	}
@@ -312,7 +312,7 @@ func isServerFailure(s *harness.Summary, facts setup.Facts) bool {
 	if s.Verdict != checker.FAIL {
 		return false
 	}
-	return facts.Passed || (facts.Served && !strings.HasPrefix(s.Kind, violations.KindExit))
+	return facts.Passed || (facts.Served && !strings.HasPrefix(s.Kind, known.KindExit))
 }
 
 // factsOf returns the facts in the summary of a check.
@@ -326,12 +326,12 @@ func checkError(s *harness.Summary) error {
 	if s.Err() == nil {
 		return nil
 	}
-	if s.Kind == harness.KindInternal {
+	if s.Kind == known.KindInternal {
 		return &checkFailure{error: describeInternal(s), crashed: true}
 	}
 	facts := factsOf(s)
 	text := "the check failed: " + strings.Join(s.Reasons, "; ") + facts.Advice
-	if facts.Advice == "" && s.Kind != harness.KindNotStarted {
+	if facts.Advice == "" && s.Kind != known.KindNotStarted {
 		text += "; -check=false skips it"
 	}
 	if s.RunDir != "" {

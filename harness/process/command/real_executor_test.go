@@ -9,6 +9,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/known"
 )
 
 // TestCrashOfHarnessAffectsOnlyItsRun crashes the process of the first run while its node and its
@@ -24,7 +25,7 @@ func TestCrashOfHarnessAffectsOnlyItsRun(t *testing.T) {
 	dir := filepath.Join(out, "register-1")
 	s, err := harness.ReadSummary(dir)
 	require.NoError(t, err)
-	require.Equal(t, harness.KindInternal, s.Kind)
+	require.Equal(t, known.KindInternal, s.Kind)
 	require.Contains(t, s.Reasons[0], "panic: planted in a goroutine")
 	crash, err := os.ReadFile(filepath.Join(dir, harness.CrashFile))
 	require.NoError(t, err)

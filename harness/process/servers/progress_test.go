@@ -13,6 +13,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/workloads"
 )
@@ -76,7 +77,7 @@ func TestEveryShardMustAcceptWrites(t *testing.T) {
 				require.Equal(t, checker.OK, s.Verdict, "%s: %v", name, s.Reasons)
 				return
 			}
-			require.Equal(t, harness.KindNoRecovery, s.Kind, "%s: %v", name, s.Reasons)
+			require.Equal(t, known.KindNoRecovery, s.Kind, "%s: %v", name, s.Reasons)
 			require.Contains(t, s.Reason(), c.want, name)
 		})
 	}
@@ -87,7 +88,7 @@ func TestUnlistedShardMustAcceptWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		refuses := func(_ *process.Node, key string) bool { return key < "k80" }
 		s := execute(t, shardedConfig(unlistedSystem{refusingSystem{rangeSystem("none"), refuses}}, ""))
-		require.Equal(t, harness.KindNoRecovery, s.Kind, s.Reasons)
+		require.Equal(t, known.KindNoRecovery, s.Kind, s.Reasons)
 		require.Regexp(t, `Put of the key "[^"]+" fails through all nodes`, s.Reason())
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/internal/xslices"
 )
@@ -78,6 +78,6 @@ func TestUnfinishedRemovalIsInconclusive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := &elasticSystem{shardedSystem: slotSystem("none"), failsUntil: time.Now().Add(time.Hour)}
 		s := execute(t, shardedConfig(a, "+1s resize grow\n+2s resize shrink store(2)"))
-		require.Equal(t, harness.KindUnchecked, s.Kind, s.Reasons)
+		require.Equal(t, known.KindUnchecked, s.Kind, s.Reasons)
 	})
 }

@@ -22,6 +22,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/fake"
 	"ordeal/harness/process/internal/shards"
@@ -373,7 +374,7 @@ func TestChecksOfShards(t *testing.T) {
 		"omits fields for a while": "",
 		"forgets its epochs":       "epoch of a shard decreased",
 		"loses a shard":            ownershipKind,
-		"loses a shard and a node": harness.KindUnchecked,
+		"loses a shard and a node": known.KindUnchecked,
 		"has no balancer":          "replicas not restored",
 		"never stops balancing":    "balancing does not stop",
 	} {
@@ -471,7 +472,7 @@ func TestInterruptedMoves(t *testing.T) {
 		{system: slotSystem("cannot copy at first"), steps: []int{0, 1, 2}},
 		{system: slotSystem("cannot copy"), steps: []int{0, 1, 2}},
 		{system: slotSystem("cannot copy", process.RepairShards), steps: []int{0, 1}},
-		{system: slotSystem("cannot be repaired", process.RepairShards), steps: []int{0, 1, 2, 0, 1, 2}, kind: harness.KindUnchecked},
+		{system: slotSystem("cannot be repaired", process.RepairShards), steps: []int{0, 1, 2, 0, 1, 2}, kind: known.KindUnchecked},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := execute(t, shardedConfig(c.system, twoMoves))

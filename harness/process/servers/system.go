@@ -186,23 +186,30 @@ func (s *System) Supervise() (crashLoop bool) { return s.Supervisor.Supervise() 
 func (s *System) Diagnose() harness.Diagnosis { return s.Supervisor.Diagnose() }
 
 // Incidents implements harness.Supervised. It adds the results of the checks to those of the nodes.
-func (s *System) Incidents(faults []harness.Fault) harness.Incidents {
-	result := s.Supervisor.Incidents(faults)
-	found, checks := s.findings.Results()
+func (s *System) Incidents(faults []harness.Fault) ([]checker.Violation, map[string]int) {
+	ofNodes, explained := s.Supervisor.Incidents(faults)
 	if s.isMuted {
-		found, checks = nil, nil
+		return ofNodes, explained
 	}
+	found, _ := s.findings.Results()
 	if s.setupCheckedAt > 0 {
 		// The check of the setup takes a wrong response for a mistake in the client, and reports it itself.
 		found = slices.DeleteFunc(found, func(v checker.Violation) bool { return v.At > s.setupCheckedAt })
 	}
-	result.Violations = append(result.Violations, found...)
-	result.Assertions = append(checks, result.Assertions...)
-	return result
+	return append(ofNodes, found...), explained
+}
+
+// Assertions implements harness.Supervised. It adds the properties of the checks to those of the nodes.
+func (s *System) Assertions() []checker.CheckCount {
+	if s.isMuted {
+		return s.Supervisor.Assertions()
+	}
+	_, checks := s.findings.Results()
+	return append(checks, s.Supervisor.Assertions()...)
 }
 
 // Documented implements harness.Documenter.
-func (s *System) Documented(o harness.Observation) *harness.Excuse {
+func (s *System) Documented(o harness.Observation) *known.Excuse {
 	return s.Reporter.Documented(o)
 }
 

@@ -10,6 +10,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/internal/wait"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/workloads"
@@ -29,7 +30,7 @@ var (
 		Text:   "In a healthy cluster, each kind of call is answered through each node.",
 	}
 	successProperty = checker.Property{
-		Title:  harness.KindNoRecovery,
+		Title:  known.KindNoRecovery,
 		Stalls: true,
 		Text:   "Once all faults are healed, a system that has accepted writes accepts them again.",
 	}

@@ -14,6 +14,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/fake"
 	"ordeal/harness/process/internal/machines"
@@ -73,7 +74,7 @@ func TestWritesMakeProgress(t *testing.T) {
 	}{
 		{name: "all succeed"},
 		{name: "followers refuse", results: [3]error{refused, nil, refused}},
-		{name: "all refuse", results: [3]error{refused, refused, refused}, want: harness.KindNoRecovery},
+		{name: "all refuse", results: [3]error{refused, refused, refused}, want: known.KindNoRecovery},
 		{name: "all have always refused", results: [3]error{refused, refused, refused}, noPuts: true},
 		{name: "one hangs", results: [3]error{nil, context.DeadlineExceeded, nil}, want: answerProperty.Title},
 	} {

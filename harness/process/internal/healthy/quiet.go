@@ -10,6 +10,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/internal/wait"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/violations"
@@ -25,7 +26,7 @@ import (
 // The properties of the quiet checks.
 var (
 	agreementProperty = checker.Property{
-		Title: harness.KindDiverged,
+		Title: known.KindDiverged,
 		Text:  "In a quiet system, all nodes have the same views.",
 	}
 	restartProperty = checker.Property{
@@ -42,7 +43,7 @@ var (
 		Text:   "An operation that is declared valid succeeds while a quorum is healthy.",
 	}
 	recoveryProperty = checker.Property{
-		Title:  harness.KindNoRecovery,
+		Title:  known.KindNoRecovery,
 		Stalls: true,
 		Text:   "Without faults, all nodes serve again after a restart.",
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ordeal/checker"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/serverlog"
 	"ordeal/harness/process/internal/violations"
@@ -25,7 +26,7 @@ func (v *Supervisor) alarms() (all []checker.Violation) {
 				quote := serverlog.Quote(phrase.Clip(line.Text, violations.HeadlineMax))
 				headline := fmt.Sprintf("Alarm on %s: %s%s", m.Name, name, quote)
 				all = append(all, checker.Violation{
-					Check:     violations.KindAssertion + ": " + name,
+					Check:     known.KindAssertion + ": " + name,
 					Guarantee: assertionText,
 					Headline:  headline,
 					Message:   headline,

@@ -13,6 +13,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness/internal/wait"
+	"ordeal/harness/known"
 	"ordeal/harness/process/internal/simulated"
 	"ordeal/harness/process/internal/violations"
 	"ordeal/harness/simproc"
@@ -166,7 +167,7 @@ func recordAssertion(m *Machine, a *assertion) {
 // assertionKind returns the kind of the incidents of an assertion, which is also the title of its
 // property.
 func assertionKind(message string) string {
-	return fmt.Sprintf("%s %q", violations.KindAssertion, message)
+	return fmt.Sprintf("%s %q", known.KindAssertion, message)
 }
 
 // assertionChecks returns assertions as checked properties, given how often each was reported.

@@ -158,7 +158,7 @@ func (r *reporter) operationsOn(o harness.Observation) (lines []string) {
 }
 
 // Documented implements harness.Documenter.
-func (r *reporter) Documented(o harness.Observation) *harness.Excuse {
+func (r *reporter) Documented(o harness.Observation) *known.Excuse {
 	d, ok := r.cluster.cfg.Adapter.(process.Documenter)
 	if !ok {
 		return nil

@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/serverlog"
 	"ordeal/harness/process/internal/violations"
@@ -196,7 +197,7 @@ func (m *Machine) classifyExit(status string, killed bool) {
 		in.cause = cmp.Or(m.removal, m.orderlyExit, "failed start")
 	}
 	if in.cause != "" {
-		in.Check = violations.KindExit
+		in.Check = known.KindExit
 	}
 	m.recordIncident(in)
 }
@@ -227,16 +228,16 @@ func describeExit(node, status string, output, recent []string) (in incident, cr
 	mayHavePanicked := crashed || status == goPanicStatus || status == rustPanicStatus
 	if stack != nil && mayHavePanicked {
 		in.Stack = filePattern.ReplaceAllString(strings.Join(stack, "\n"), "\t$0") + "\n"
-		in.Check = cmp.Or(harness.PanicSite(in.Stack), violations.KindPanic+": "+serverlog.PlainWords(stack[0]))
+		in.Check = cmp.Or(harness.PanicSite(in.Stack), known.KindPanic+": "+serverlog.PlainWords(stack[0]))
 		message := strings.TrimPrefix(stack[0], "panic: ")
 		in.Headline = fmt.Sprintf("Panic on %s: %s", node, phrase.Clip(message, violations.HeadlineMax))
 		return in, true
 	}
 
 	line := serverlog.LikelyCause(serverlog.WithoutUsage(recent))
-	prefix := violations.KindExit
+	prefix := known.KindExit
 	if crashed {
-		prefix = violations.KindPanic
+		prefix = known.KindPanic
 	}
 	in.Check = strings.TrimSpace(fmt.Sprintf("%s: %s %s", prefix, status, serverlog.PlainWords(line)))
 	quote := serverlog.Quote(phrase.Clip(line, violations.HeadlineMax))
@@ -277,15 +278,20 @@ func panicLines(output []string) []string {
 const recentFaultElections = 2
 
 // Incidents implements harness.Supervised.
-func (v *Supervisor) Incidents(faults []harness.Fault) harness.Incidents {
-	result := harness.Incidents{Explained: map[string]int{}}
+func (v *Supervisor) Incidents(faults []harness.Fault) (found []checker.Violation, explained map[string]int) {
+	explained = map[string]int{}
 	for _, in := range v.incidentsOfNodes(faults) {
 		if in.cause == "" {
-			result.Violations = append(result.Violations, in.Violation)
+			found = append(found, in.Violation)
 		} else {
-			result.Explained[in.Check+" ("+in.cause+")"]++
+			explained[in.Check+" ("+in.cause+")"]++
 		}
 	}
+	return append(found, v.alarms()...), explained
+}
+
+// Assertions implements harness.Supervised.
+func (v *Supervisor) Assertions() []checker.CheckCount {
 	reached := map[string]uint64{}
 	for _, m := range v.cluster.nodes {
 		m.causesMu.Lock()
@@ -294,9 +300,7 @@ func (v *Supervisor) Incidents(faults []harness.Fault) harness.Incidents {
 		}
 		m.causesMu.Unlock()
 	}
-	result.Violations = append(result.Violations, v.alarms()...)
-	result.Assertions = assertionChecks(reached)
-	return result
+	return assertionChecks(reached)
 }
 
 // incidentsOfNodes returns the incidents of all nodes. A node that depends on another kind of node
@@ -315,11 +319,11 @@ func (v *Supervisor) incidentsOfNodes(faults []harness.Fault) (all []incident) {
 		recent := func(f harness.Fault) bool {
 			return !isStoreRollout(f) && f.During(in.At.Add(-window), in.At)
 		}
-		unexplainedExit := in.cause == "" && strings.HasPrefix(in.Check, violations.KindExit)
+		unexplainedExit := in.cause == "" && strings.HasPrefix(in.Check, known.KindExit)
 		afterQuietFault := disturbedAt != 0 && int64(in.At) >= disturbedAt
 		afterFault := afterQuietFault || slices.ContainsFunc(faults, recent)
 		if unexplainedExit && len(v.cluster.services()) > 0 && afterFault {
-			all[i].Check = violations.KindExit
+			all[i].Check = known.KindExit
 			all[i].cause = "fault in a system with services"
 		}
 	}

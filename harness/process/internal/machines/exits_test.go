@@ -217,9 +217,9 @@ func TestSurvivorOfDiskErrorsIsRestarted(t *testing.T) {
 		require.True(t, m.IsUp())
 		require.Equal(t, f.Full, m.run != before)
 	}
-	incidents := s.Supervisor.Incidents(nil)
-	require.Empty(t, incidents.Violations)
-	require.Equal(t, map[string]int{"restart (disk error)": 1}, incidents.Explained)
+	found, explained := s.Supervisor.Incidents(nil)
+	require.Empty(t, found)
+	require.Equal(t, map[string]int{"restart (disk error)": 1}, explained)
 }
 
 func TestSurvivorOfDiskErrorsMayKeepRunning(t *testing.T) {
@@ -270,10 +270,10 @@ func TestAssertions(t *testing.T) {
 		<-m.run.exited
 	}
 
-	incidents := s.Supervisor.Incidents(nil)
-	checks := incidents.Assertions
+	found, explained := s.Supervisor.Incidents(nil)
+	checks := s.Supervisor.Assertions()
 	var got []string
-	for _, v := range incidents.Violations {
+	for _, v := range found {
 		got = append(got, v.Check)
 	}
 	require.Equal(t, []string{`assertion "broken"`, `assertion "reached"`}, got)
@@ -282,7 +282,7 @@ func TestAssertions(t *testing.T) {
 		`assertion "broken" (damage)`:  1,
 		`assertion "reached" (damage)`: 1,
 		"exit (damage)":                1,
-	}, incidents.Explained)
+	}, explained)
 	require.False(t, process.Occurrence{Observation: harness.Observation{Name: got[0]}}.IsLoss())
 
 	type count struct {

@@ -98,7 +98,7 @@ func TestAlarms(t *testing.T) {
 	s := newUpgradeSystem(t, versionedAdapter{})
 	s.nodes[0].log.Print("hashes agree")
 	s.nodes[1].log.Print("hash mismatch at 7")
-	all := s.Supervisor.Incidents(nil).Violations
+	all, _ := s.Supervisor.Incidents(nil)
 	require.Len(t, all, 1)
 	require.Equal(t, `Alarm on n2: divergence, log: "hash mismatch at 7"`, all[0].Headline)
 }

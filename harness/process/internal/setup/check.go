@@ -14,6 +14,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/internal/wait"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/healthy"
 	"ordeal/harness/process/internal/machines"
@@ -285,7 +286,7 @@ var (
 		fmt.Errorf("a call did not return within %v after the deadline of its context", deadlineGrace))
 	// errNoRecovery marks a failure of the server rather than of the client. Run turns it
 	// into a warning.
-	errNoRecovery = errors.New(harness.KindNoRecovery)
+	errNoRecovery = errors.New(known.KindNoRecovery)
 )
 
 // callWithin is like wait.WithTimeout, but abandons f and returns errIgnoresDeadline if f is late.

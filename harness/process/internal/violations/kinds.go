@@ -4,14 +4,7 @@ import (
 	"errors"
 
 	"ordeal/checker"
-	"ordeal/harness"
-)
-
-// The incidents of nodes have these kinds, or kinds that start with one of them.
-const (
-	KindPanic     = "panic"
-	KindExit      = "exit"
-	KindAssertion = "assertion"
+	"ordeal/harness/known"
 )
 
 // HeadlineMax bounds the server's text in a headline, in characters.
@@ -26,7 +19,7 @@ var (
 	}
 	// Existence is violated by an object that has vanished.
 	Existence = checker.Property{
-		Title: harness.KindVanished,
+		Title: known.KindVanished,
 		Text:  "An object exists from its acknowledged creation until its deletion.",
 	}
 )

@@ -1,0 +1,34 @@
+package known
+
+// Kinds of failure that the harness itself reports in Summary.Kind. Any other kind is the title of
+// the violated checker.Property or, for a panic, its harness.PanicSite.
+const (
+	// KindNoRecovery is a failure to recover after the faults were healed.
+	KindNoRecovery = "the system does not recover"
+	// KindDiverged is a permanent difference between replicas.
+	KindDiverged = "replicas diverged"
+	// KindVanished is the loss of a whole object, such as a stream or a consumer.
+	KindVanished = "created object vanished"
+	// KindUnclassified is a failure that a system's own code has reported without naming a check.
+	KindUnclassified = "unclassified failure"
+	// KindNotStarted is a system that never became ready.
+	KindNotStarted = "the system did not start"
+	// KindInvalidSetup is a system whose setup, such as its client, does not work without faults.
+	KindInvalidSetup = "invalid test setup"
+	// KindNoOperations is a run in which every operation failed or timed out.
+	KindNoOperations = "no client operation succeeded"
+	// KindFewOperations is a run in which almost all writes failed, or almost all reads.
+	KindFewOperations = "almost no operation succeeded"
+	// KindNoFaults is a run whose faults all had no effect.
+	KindNoFaults = "no fault took effect"
+	// KindNoUpgrade is a run that was meant to test an upgrade, but only ran the old version.
+	KindNoUpgrade = "no node was upgraded"
+	// KindUnchecked is a run that has skipped one of its checks, or has cut it short.
+	KindUnchecked = "a check did not finish"
+	// KindUndecided is a history that a checker could not decide.
+	KindUndecided = "the checker could not reach a verdict"
+	// KindInternal is an error of Ordeal itself, such as a panic in the harness.
+	KindInternal = "internal error in the harness"
+	// KindUnfinished is a run that is still in progress, or whose process ended before the verdict.
+	KindUnfinished = "the run has not finished"
+)
