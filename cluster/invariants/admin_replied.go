@@ -9,6 +9,8 @@ import (
 var checkAdminReply = newCheck("admin request acknowledged too early",
 	"A request to change a region is acknowledged only after the change has been applied.")
 
+func init() { register(watchAdminReplies) }
+
 // watchAdminReplies checks that the epoch in each response is one that some store has applied.
 func watchAdminReplies(ob *Observer) {
 	// A change that is only proposed could be lost in a leader change.

@@ -27,6 +27,8 @@ type writeLocation struct {
 	index uint64
 }
 
+func init() { register(watchAppliedOnce) }
+
 // watchAppliedOnce checks that no two log entries write the same value to the same key. It checks
 // only clusters that serve the raw API.
 func watchAppliedOnce(ob *Observer) {

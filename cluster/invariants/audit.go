@@ -12,6 +12,8 @@ var checkSelfConsistent = newCheck("node contradicts itself",
 // SelfConsistent is the property that audits check, for nodes that run without an Observer.
 var SelfConsistent = checkSelfConsistent.Property
 
+func init() { register(watchAudits) }
+
 // watchAudits reports the mismatches that audits of nodes have found.
 func watchAudits(ob *Observer) {
 	ob.Audited.On(func(e event.Audited) {

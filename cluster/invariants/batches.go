@@ -28,6 +28,8 @@ type storedReplica struct {
 // storedReplicas holds the replicas on a disk that are neither destroyed nor quarantined, by region.
 type storedReplicas map[uint64]*storedReplica
 
+func init() { register(watchBatches) }
+
 // watchBatches finds the torn states that load without an error, such as half of an entry's writes. They
 // show only in a comparison with the previous state. watchCrashStates covers the states that do not load.
 func watchBatches(ob *Observer) {

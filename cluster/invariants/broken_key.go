@@ -8,6 +8,8 @@ import (
 var checkKeyIntact = newCheck("broken records of a key",
 	"The state, the versions and the values of a transactional key agree with each other.")
 
+func init() { register(watchBrokenKeys) }
+
 // watchBrokenKeys reports the broken keys that stores find. A store only rejects the requests for such a
 // key, which no history would show as an anomaly.
 func watchBrokenKeys(ob *Observer) {

@@ -14,6 +14,8 @@ type logPosition struct {
 	term  uint64
 }
 
+func init() { register(watchConfChanges) }
+
 // watchConfChanges checks that a leader starts no transfer while a membership change of its own
 // term is still unapplied.
 func watchConfChanges(ob *Observer) {

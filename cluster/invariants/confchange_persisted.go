@@ -13,6 +13,8 @@ var checkChangePersisted = newCheck("membership change persisted with a stale co
 // membership changes lie beyond that index, the quorums of the old and the newest membership need
 // not overlap.
 
+func init() { register(watchPersistedConfChanges) }
+
 // watchPersistedConfChanges checks that the commit index that a peer persists with a membership
 // change covers the previous change.
 func watchPersistedConfChanges(ob *Observer) {

@@ -9,6 +9,8 @@ import (
 var checkCrashStateLoads = newCheck("a crash could leave a state that does not load",
 	"A node can restart from the state after any of its commits, and every key then has an owner.")
 
+func init() { register(watchCrashStates) }
+
 // watchCrashStates reports the states between two commits from which a node could not restart.
 func watchCrashStates(ob *Observer) {
 	ob.CrashStateLoaded.On(func(e event.CrashStateLoaded) {

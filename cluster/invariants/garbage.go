@@ -175,6 +175,8 @@ func (ob *Observer) divide(key string, safePoint uint64, deleted map[string]pair
 	return live, garbage
 }
 
+func init() { register(watchGarbage) }
+
 // watchGarbage checks each removal of garbage and each scan for it, as long as the tracked data is
 // at the same index as the store's.
 func watchGarbage(ob *Observer) {

@@ -26,6 +26,8 @@ func (h hardState) String() string {
 	return fmt.Sprintf("term %d, vote %d, commit %d", h.term, h.vote, h.commit)
 }
 
+func init() { register(watchHardStates) }
+
 // watchHardStates checks the hard state in memory and the durable one separately. A crash may
 // revert the former, but only as far as the latter.
 func watchHardStates(ob *Observer) {

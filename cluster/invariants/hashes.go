@@ -32,6 +32,8 @@ type indexHash struct {
 	stores []world.NodeID
 }
 
+func init() { register(watchHashes) }
+
 // watchHashes compares the hashes that stores compute for consistency checks. It also fails if a
 // store finds a mismatch itself.
 func watchHashes(ob *Observer) {

@@ -31,6 +31,8 @@ func (o idOwner) describe() phrase.Text {
 	return phrase.Format("used by the peer of %s on %s", phrase.Region(o.region), phrase.Store(o.store))
 }
 
+func init() { register(watchIDs) }
+
 // watchIDs records the ID of each region and peer that a store reports. Regions and peers share one
 // sequence of IDs.
 func watchIDs(ob *Observer) {

@@ -13,6 +13,8 @@ var checkIsolatedLeader = newCheck("leader without a quorum does not step down",
 // call CheckQuorum. A region receives no messages while it hibernates, so this check measures a
 // leader's silence from the poll that first observes the silence.
 
+func init() { register(watchIsolatedLeaders) }
+
 // watchIsolatedLeaders checks that no leader is without a majority for more than Limits.Isolated
 // ticks. It counts the leader's own ticks, so that a paused store is not accused.
 func watchIsolatedLeaders(ob *Observer) {

@@ -27,6 +27,8 @@ func (r regionKeys) describe() phrase.Text {
 	return phrase.Format("%s %s (%s)", phrase.Region(r.region), r.keys, r.epoch)
 }
 
+func init() { register(watchKeySpace) }
+
 // watchKeySpace tracks the newest range of each region that any store has applied, and checks the
 // whole key space after the first report of each split and merge. A single store may lag, so its
 // own ranges may well have gaps.

@@ -8,6 +8,8 @@ import (
 var checkLeaderCompleteness = newCheck("leader is missing a committed entry",
 	"A new leader has all committed entries: a voter never votes for a log that is less up to date than its own.")
 
+func init() { register(watchLeaderCompleteness) }
+
 // watchLeaderCompleteness checks Raft's Leader Completeness property: the log of a new leader is at
 // least as up to date as the last committed entry. It skips a leader that was already superseded,
 // because a later leader may have committed more.

@@ -30,6 +30,8 @@ type leaderContact struct {
 	at world.Time
 }
 
+func init() { register(watchLeaderContact) }
+
 // watchLeaderContact checks, for each response, that a majority has accepted a message of the
 // leader's term since the request arrived.
 func watchLeaderContact(ob *Observer) {

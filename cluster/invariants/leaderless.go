@@ -17,6 +17,8 @@ var checkLeaderless = newCheck("region without a leader",
 // starts after Limits.Late.
 const LeaderlessMax = 10
 
+func init() { register(watchLeaderless) }
+
 // watchLeaderless checks that a region does not stay without a leader while the cluster is healthy
 // and one of its peers would win an election.
 func watchLeaderless(ob *Observer) {

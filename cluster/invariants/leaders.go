@@ -11,6 +11,8 @@ var checkLeader = newCheck("two leaders in one term",
 // termsMax is the number of recent terms whose leaders are remembered per region.
 const termsMax = 256
 
+func init() { register(watchLeaders) }
+
 // watchLeaders checks Raft's Election Safety property. It compares each election with the first one
 // that it saw in the same term, among the region's last termsMax terms.
 //

@@ -15,6 +15,8 @@ var checkLease = newCheck("lease read by a former leader",
 var checkPromise = newCheck("lease without a majority's promise",
 	"While a leader serves lease reads, a majority has promised not to elect another leader.")
 
+func init() { register(watchLeases) }
+
 // watchLeases checks each read that is served under a lease. checkLease fails if the lease has
 // actually been superseded, and checkPromise as soon as it could have been.
 func watchLeases(ob *Observer) {

@@ -2,77 +2,24 @@ package invariants
 
 import "ordeal/checker"
 
-// registry lists the invariants in report order. To add one, write a file like removal.go and add a
-// line here. The order is also that of the subscribers to each event.
-var registry = []struct {
-	// watch subscribes to the events of a new Observer.
-	watch func(*Observer)
-	// checks lists the invariants that the row adds to the report.
-	checks []*check
-}{
-	{watch: watchLeaders, checks: []*check{checkLeader}},
-	{watch: watchLeases, checks: []*check{checkLease, checkPromise}},
-	{watch: watchLeaderContact, checks: []*check{checkConfirmed}},
-	{watch: watchConfChanges, checks: []*check{checkTransferDuringChange}},
-	{watch: watchPersistedConfChanges, checks: []*check{checkChangePersisted}},
-	{watch: watchPromotions, checks: []*check{checkPromoted}},
-	{watch: watchLogs, checks: []*check{checkLogMatch, checkCommitted, checkOrder}},
-	{watch: watchDurableLogs, checks: []*check{checkMajorityDurable}},
-	{watch: trackDisks},
-	{watch: watchMessages, checks: []*check{checkSentEarly}},
-	{watch: watchLeaderCompleteness, checks: []*check{checkLeaderCompleteness}},
-	{watch: watchHardStates, checks: []*check{checkHardState}},
-	{watch: watchTombstones, checks: []*check{checkTombstone}},
-	{watch: watchRegions, checks: []*check{checkEpoch, checkRange, checkMembers}},
-	{watch: watchRemovals, checks: []*check{checkRemoved}},
-	{watch: watchSecondVoters, checks: []*check{checkSecondVoter}},
-	{watch: watchReporters, checks: []*check{checkReporter}},
-	{watch: watchIDs, checks: []*check{checkIDs}},
-	{watch: watchKeySpace, checks: []*check{checkKeySpace}},
-	{watch: watchAppliedOnce, checks: []*check{checkAppliedOnce}},
-	{watch: watchTransactions, checks: []*check{checkOneOutcome}},
-	{watch: watchPrimaries, checks: []*check{checkPrimaryDecides}},
-	// This row must precede watchRegionData, which records the write.
-	{watch: watchReadTimestamps, checks: []*check{checkCommitAboveReads}},
-	{watch: watchPessimisticLocks, checks: []*check{checkLockConflict}},
-	{watch: watchBrokenKeys, checks: []*check{checkKeyIntact}},
-	{watch: watchNotExecuted, checks: []*check{checkNotExecuted}},
-	{watch: watchNothing, checks: []*check{checkMisdirected}},
-	{watch: watchHashes, checks: []*check{checkHashes, checkMajority}},
-	{watch: watchRegionData, checks: []*check{checkRecovered, checkSnapshot, checkLiveData}},
-	{watch: watchGarbage, checks: []*check{checkGarbageInvisible, checkGarbageComplete}},
-	{watch: watchRegionStates, checks: []*check{checkState}},
-	{watch: watchBatches, checks: []*check{checkAtomic}},
-	{watch: watchCrashStates, checks: []*check{checkCrashStateLoads}},
-	{watch: watchQueues, checks: []*check{checkQueues}},
-	{watch: watchLongLogs}, // reported as checkQueues
-	{watch: watchQuarantines, checks: []*check{checkIntact, checkRepaired}},
-	{watch: watchAdminReplies, checks: []*check{checkAdminReply}},
-	{watch: watchIsolatedLeaders, checks: []*check{checkIsolatedLeader}},
-	{watch: watchLeaderless, checks: []*check{checkLeaderless}},
-	{watch: watchStalledWrites, checks: []*check{checkStalledWrites}},
-	{watch: watchStaleHibernation, checks: []*check{checkStaleHibernation}},
-	{watch: trackMerges},
-	{watch: watchMergeLogs, checks: []*check{checkMergeLog}},
-	{watch: watchMergeEnds, checks: []*check{checkMergeEnds}},
-	{watch: watchStaleViews, checks: []*check{checkStaleView}},
-	{watch: watchMergeHistory, checks: []*check{checkMergeHistory}},
-	{watch: watchMemory, checks: []*check{checkMemoryMatchesDisk, checkLeftoverData}},
-	{watch: watchAudits, checks: []*check{checkSelfConsistent}},
-	{watch: watchReads, checks: []*check{checkReadIndex, checkOwnTerm}},
-	{watch: watchPDRequests, checks: []*check{checkRequestID}},
-	{watch: watchPDPolling, checks: []*check{checkPDPolling}},
-	{watch: watchStaleWaiters, checks: []*check{checkStaleWaiters}},
-	{watch: watchResponses, checks: []*check{checkResponse}},
-	{watch: watchTurnWork, checks: []*check{checkTurnWork}},
-	{watch: watchPreconditions, checks: []*check{
-		checkProposal, checkEntryEffect, checkMergeMessage, checkTransfer, checkDestruction, checkHibernation,
-		checkReadable, checkRequest, checkRetryable, checkMessage, checkGarbageScan, checkRecoveryStep,
-	}},
+// trackers lists the watch functions that maintain state for other invariants, or that must see it before it
+// changes. They receive each event in this order, and before all other invariants.
+var trackers = []func(*Observer){
+	watchLogs,
+	watchDurableLogs,
+	trackDisks,
+	watchRegions,
+	watchReadTimestamps, // it must precede watchRegionData, which records the write
+	watchRegionData,
+	trackMerges,
 }
 
-// watchNothing is the watcher for invariants that are checked only on request.
-func watchNothing(*Observer) {}
+// watchers lists the other watch functions, whose order does not matter.
+var watchers []func(*Observer)
+
+// register makes each new Observer call watch, which subscribes to events. It must be called from an init
+// function.
+func register(watch func(*Observer)) { watchers = append(watchers, watch) }
 
 // check is an invariant together with its index in an Observer's counters.
 type check struct {
@@ -81,13 +28,13 @@ type check struct {
 	index int
 }
 
-// numChecks is the number of declared invariants.
-var numChecks int
+// allChecks lists the declared invariants.
+var allChecks []*check
 
 // newCheck declares an invariant. title names a violation, and text states the guarantee.
 func newCheck(title, text string) *check {
-	c := &check{Property: checker.Property{Title: title, Text: text}, index: numChecks}
-	numChecks++
+	c := &check{Property: checker.Property{Title: title, Text: text}, index: len(allChecks)}
+	allChecks = append(allChecks, c)
 	return c
 }
 

@@ -11,6 +11,8 @@ const LongLogFactor = 8
 // a leader transfer.
 const compactElectionsMax = 6
 
+func init() { register(watchLongLogs) }
+
 // watchLongLogs reports a leader's log that keeps growing beyond these limits without being compacted.
 func watchLongLogs(ob *Observer) {
 	// A compaction changes the truncated index, and so starts a new observation.

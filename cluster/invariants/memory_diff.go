@@ -11,6 +11,8 @@ var checkMemoryMatchesDisk = newCheck("memory differs from disk",
 var checkLeftoverData = newCheck("leftover data on a store",
 	"Every key on a node's disk belongs to something that the node would load after a restart.").markSecondary()
 
+func init() { register(watchMemory) }
+
 // watchMemory reports the results of the comparisons between a node's memory and its disk. If the
 // two differ, stray keys are not reported as well.
 func watchMemory(ob *Observer) {

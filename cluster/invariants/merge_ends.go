@@ -13,6 +13,8 @@ var checkMergeEnds = newCheck("merge is stuck",
 // merge needs two timeouts to report that.
 const MergeMax = 15
 
+func init() { register(watchMergeEnds) }
+
 // watchMergeEnds checks that a region does not stay frozen while the cluster is healthy and the
 // leaders of the source and the target are available and can reach each other.
 func watchMergeEnds(ob *Observer) {

@@ -31,6 +31,8 @@ type mergeRecord struct {
 // Comparing replicas is not enough, because all of them may have lost the record in the same way. A
 // store that was offline would then conclude that the merge never happened.
 
+func init() { register(watchMergeHistory) }
+
 // watchMergeHistory checks each history that a store publishes against the last mergesMax merges,
 // except those that the history declares to have forgotten.
 func watchMergeHistory(ob *Observer) {

@@ -15,6 +15,8 @@ var checkMergeLog = newCheck("merge relies on entries that are not durable",
 // recover them, because the source region ceases to exist. PrepareMerge records the index up to
 // which all source peers have the log, and CommitMerge carries the entries after that index.
 
+func init() { register(watchMergeLogs) }
+
 // watchMergeLogs checks both proposals of a merge. It needs [Observer.WatchDisks].
 func watchMergeLogs(ob *Observer) {
 	ob.Proposed.On(func(e event.Proposed) {

@@ -132,6 +132,8 @@ type sentMessage struct {
 	admin *ordealpb.AdminResponse
 }
 
+func init() { register(watchMessages) }
+
 // watchMessages checks each message that leaves a node. It needs [Observer.WatchDisks].
 func watchMessages(ob *Observer) {
 	m := &sentMessage{ob: ob}

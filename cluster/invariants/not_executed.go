@@ -12,6 +12,8 @@ import (
 var checkNotExecuted = newCheck("write reported as not executed may still commit",
 	"A store reports a write as not executed only if the write can no longer take effect.")
 
+func init() { register(watchNotExecuted) }
+
 // watchNotExecuted checks each proposal that a store fails with a definite error although it
 // already had a log position.
 func watchNotExecuted(ob *Observer) { ob.WriteNotExecuted.On(ob.onNotExecuted) }

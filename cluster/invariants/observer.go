@@ -87,15 +87,15 @@ func New(now func() world.Time, stores *event.Bus) *Observer {
 		pairs:          ordered.NewMap[string, pair](),
 		Bus:            stores,
 		now:            now,
-		checkCounts:    make([]uint64, numChecks),
+		checkCounts:    make([]uint64, len(allChecks)),
 		regions:        map[uint64]*regionModel{},
 		peers:          map[peerKey]*peerState{},
 		regionsByStore: map[world.NodeID][]uint64{},
 		disks:          map[world.NodeID]*diskModel{},
 		mergeTargets:   map[uint64]uint64{},
 	}
-	for _, row := range registry {
-		row.watch(ob)
+	for _, watch := range slices.Concat(trackers, watchers) {
+		watch(ob)
 	}
 	ob.trackPeers()
 	return ob
@@ -169,8 +169,8 @@ func newResult(kept []checker.Violation, total int, plural string) checker.Resul
 // CheckCounts returns how often each invariant was evaluated.
 func (ob *Observer) CheckCounts() []checker.CheckCount {
 	var counts []checker.CheckCount
-	for _, row := range registry {
-		for _, c := range row.checks {
+	for _, c := range allChecks {
+		if c != checkLogOrder { // CheckLogOrder returns its own count
 			counts = append(counts, checker.CheckCount{Property: c.Property, Times: ob.checkCounts[c.index]})
 		}
 	}

@@ -25,6 +25,8 @@ type requestIDRange struct {
 	last  uint64
 }
 
+func init() { register(watchPDRequests) }
+
 // watchPDRequests checks that the first ID of each incarnation lies outside the ranges of the
 // earlier ones.
 func watchPDRequests(ob *Observer) {
@@ -53,6 +55,8 @@ var checkPDPolling = newCheck("store polls PD on every tick",
 // pollingTicksMax is the number of consecutive ticks in which a store may look up one region. Each
 // reason for a lookup recurs only after many ticks, but different reasons may follow each other.
 const pollingTicksMax = 8
+
+func init() { register(watchPDPolling) }
 
 // watchPDPolling checks that no store looks up the same region in every tick.
 func watchPDPolling(ob *Observer) {

@@ -10,6 +10,8 @@ import (
 var checkLockConflict = newCheck("pessimistic lock despite a conflict",
 	"Unless it is forced, a pessimistic lock fails if its key was committed after its for_update_ts.")
 
+func init() { register(watchPessimisticLocks) }
+
 // watchPessimisticLocks compares the first successful lock request of each entry with the tracked
 // state of its keys.
 func watchPessimisticLocks(ob *Observer) {

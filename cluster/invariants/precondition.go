@@ -140,6 +140,8 @@ type contact struct {
 	abandoned logPosition
 }
 
+func init() { register(watchPreconditions) }
+
 // watchPreconditions checks the decisions of the stores.
 func watchPreconditions(ob *Observer) { newPreconditions(ob) }
 

@@ -17,6 +17,8 @@ func decidesTxn(status *kvrpcpb.CheckTxnStatusResponse) bool {
 		status.GetLockInfo().GetUseAsyncCommit()
 }
 
+func init() { register(watchPrimaries) }
+
 // watchPrimaries checks where transactions are decided. A decision at another key than the primary is
 // wrong even if the primary happens to agree, in which case watchTransactions sees nothing.
 func watchPrimaries(ob *Observer) {

@@ -15,6 +15,8 @@ var checkPromoted = newCheck("lagging learner promoted",
 // Promoting a lagging learner could make the region's quorum depend on a voter that has no data
 // yet.
 
+func init() { register(watchPromotions) }
+
 // watchPromotions compares the end of a learner's log with the leader's applied index when the
 // promotion is proposed. It needs [Observer.WatchDisks].
 func watchPromotions(ob *Observer) {

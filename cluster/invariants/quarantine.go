@@ -12,6 +12,8 @@ var checkIntact = newCheck("replica quarantined on a healthy disk",
 var checkRepaired = newCheck("disk corruption not repaired",
 	"A store detects disk corruption and replaces the lost data.")
 
+func init() { register(watchQuarantines) }
+
 // watchQuarantines checks that a store quarantines a replica only if a fault has corrupted a block
 // in the replica's range. Otherwise a quarantine would hide a bug by replacing its traces.
 func watchQuarantines(ob *Observer) {

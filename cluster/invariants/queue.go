@@ -9,6 +9,8 @@ import (
 var checkQueues = newCheck("queue exceeds its bound",
 	"Every queue in a store is bounded.").markSecondary()
 
+func init() { register(watchQueues) }
+
 // watchQueues checks the queue lengths that a store reports against the bounds that it reports with
 // them.
 func watchQueues(ob *Observer) {

@@ -30,6 +30,8 @@ type readBound struct {
 	applyRecord
 }
 
+func init() { register(watchReads) }
+
 // watchReads notes the highest applied index of a region when a read arrives, and compares it with
 // the read index once that is confirmed.
 func watchReads(ob *Observer) {

@@ -19,6 +19,8 @@ type regionState struct {
 	state string
 }
 
+func init() { register(watchRegionStates) }
+
 // watchRegionStates compares the replicated state that the data hashes do not cover, such as a
 // prepared merge and the merge history.
 func watchRegionStates(ob *Observer) { ob.RegionState.On(ob.compareState) }

@@ -8,6 +8,8 @@ import (
 var checkRemoved = newCheck("peer destroyed because of a stale epoch",
 	"A peer is destroyed only if the epoch that removes it is at least as new as its own.")
 
+func init() { register(watchRemovals) }
+
 // watchRemovals checks that a delayed notice of an earlier removal does not destroy a peer that has
 // joined the region since.
 func watchRemovals(ob *Observer) {

@@ -9,6 +9,8 @@ import (
 var checkReporter = newCheck("region reported by a non-member",
 	"Only a current member of a region reports it to PD.")
 
+func init() { register(watchReporters) }
+
 // watchReporters checks that the descriptor in each heartbeat has a peer on the sending store. A
 // leader can outlast its own removal, and PD would take its heartbeat for that of the region's
 // leader.

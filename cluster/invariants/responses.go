@@ -32,6 +32,8 @@ type openCalls struct {
 	received map[callKey]uint64
 }
 
+func init() { register(watchResponses) }
+
 // watchResponses matches the stores' responses with their requests. Clients would not notice a
 // missing response, because the network may lose any.
 func watchResponses(ob *Observer) {

@@ -10,6 +10,8 @@ import (
 var checkSecondVoter = newCheck("second voter destroyed too early",
 	"One of two voters is destroyed only once its removal is durable on the other.")
 
+func init() { register(watchSecondVoters) }
+
 // watchSecondVoters checks each destruction of a peer. It needs [Observer.WatchDisks].
 func watchSecondVoters(ob *Observer) { ob.PeerDestroyed.On(ob.checkSecondVoterRemoval) }
 

@@ -11,6 +11,8 @@ import (
 var checkStaleHibernation = newCheck("peer hibernates although its leader is down",
 	"A hibernating peer wakes up when its leader's store is down.")
 
+func init() { register(watchStaleHibernation) }
+
 // watchStaleHibernation checks that a peer does not keep hibernating while a store on which it
 // depends is down. Only the time for which the peer's own store was responsive counts.
 func watchStaleHibernation(ob *Observer) {

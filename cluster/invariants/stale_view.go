@@ -15,6 +15,8 @@ var checkStaleView = newCheck("store missed a merge or removal",
 // A store with a stale view takes part in elections that no peer can win. If PD has a stale view,
 // it sends clients to a region that no longer exists.
 
+func init() { register(watchStaleViews) }
+
 // watchStaleViews checks that PD and the stores drop a merged region or a removed peer within
 // Limits.PDView and Limits.StalePeer. Time counts only while the links are healthy and the region
 // that holds the keys now has an available leader that can reach PD.

@@ -12,6 +12,8 @@ var checkStaleWaiters = newCheck("write still pending after a snapshot",
 // it does, and later log entries reveal nothing about those entries. PD members are exempt, because
 // they fail all waiters at the end of the step in which they lose leadership.
 
+func init() { register(watchStaleWaiters) }
+
 // watchStaleWaiters checks that a peer has no pending writes once it has applied a snapshot.
 func watchStaleWaiters(ob *Observer) {
 	ob.SnapshotApplied.On(func(e event.SnapshotApplied) {

@@ -27,6 +27,8 @@ const (
 // A region may have a leader and still be unavailable, because the leader rejects writes or leaves
 // them pending.
 
+func init() { register(watchStalledWrites) }
+
 // watchStalledWrites checks that a writable region completes some write while clients want one:
 // that is, while its leader has pending writes or has recently rejected one as busy.
 func watchStalledWrites(ob *Observer) {

@@ -8,6 +8,8 @@ import (
 var checkTombstone = newCheck("destroyed peer recreated",
 	"A destroyed peer is never recreated, even by delayed messages.")
 
+func init() { register(watchTombstones) }
+
 // watchTombstones checks that each new peer has a higher ID than every peer of its region that the
 // store has destroyed.
 func watchTombstones(ob *Observer) {

@@ -102,6 +102,8 @@ type txnWatcher struct {
 	safePoint uint64
 }
 
+func init() { register(watchTransactions) }
+
 // watchTransactions checks that all commands that end a transaction, or find it ended, agree on its
 // outcome, in whichever regions they are applied.
 func watchTransactions(ob *Observer) {

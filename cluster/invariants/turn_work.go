@@ -12,6 +12,8 @@ var checkTurnWork = newCheck("reads hold up a turn",
 // readsPerKeyMax bounds the records that a read needs to finish a key and to find the next one.
 const readsPerKeyMax = 32
 
+func init() { register(watchTurnWork) }
+
 // watchTurnWork checks the work of each turn's reads. Simulated computation takes no time, so clients would
 // never notice a long turn.
 func watchTurnWork(ob *Observer) {

@@ -102,9 +102,7 @@ func sendMisdirected(p world.Proc, regions []nemesis.Region, inv *invariants.Obs
 			// A response of the wrong type does not count as a rejection.
 			regionErr, invalid, _ := wire.Errors(m.call, resp)
 			rejected := regionErr != nil || invalid != "" || resp.GetError() != ""
-			if wire.Inner(resp) != nil && !rejected {
-				inv.ReportMisdirected(r.Leader, r.ID, m.why)
-			}
+			inv.CheckMisdirected(r.Leader, r.ID, m.why, wire.Inner(resp) != nil && !rejected)
 		}
 	}
 }
