@@ -6,13 +6,11 @@ import (
 	"slices"
 	"sync" //tidy:sync the steps of a real system record from procs that run in parallel
 
-	"ordeal/checker/report"
+	"ordeal/checker"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis"
 	"ordeal/world"
 )
-
-// Action is one thing that a step did to the system, such as a crash or a request.
-type Action = report.Action
 
 // actionsMax bounds the actions that a run records one by one.
 const actionsMax = 20_000
@@ -25,97 +23,89 @@ type actionLog struct {
 	// mu guards the fields below.
 	mu sync.Mutex
 	// actions lists the first actionsMax actions in the order of their start.
-	actions []Action
+	actions []world.FaultRecord
 	// dropped counts the later ones.
 	dropped int
 	// deferred holds the arguments of RecordLater.
-	deferred []func() []Action
+	deferred []func() []world.FaultRecord
 }
 
-// ActionResult is the result of an action that has ended.
-type ActionResult struct {
-	// Text describes the response to a request.
-	Text string
-	// Inert is set if the action has certainly changed nothing.
-	Inert bool
-	// Unknown is set if the action is a request that may or may not have been executed.
-	Unknown bool
-}
-
-// Record records an action that begins now. It sets the fields At, Step and StepName. The caller
-// may call end once the action has a result. Both functions are safe for concurrent use.
-func (r *StepRun) Record(a Action) (end func(ActionResult)) {
+// Record records an action of the step that begins now. f needs a Description that starts with a verb,
+// and a Kind if it is a fault. The action counts as having taken effect, unless f.Unknown is set or
+// the caller passes another outcome to end. Both functions are safe for concurrent use.
+func (r *StepRun) Record(f world.FaultRecord) (end func(outcome checker.Outcome, evidence string)) {
 	if r.log == nil {
-		return func(ActionResult) {}
+		return func(checker.Outcome, string) {}
 	}
-	return r.log.add(r.attribute(a))
+	return r.log.add(r.attribute(f))
 }
 
 // RecordLater is for a step with so many actions that describing all of them would slow down each
 // run. list returns them with their times. It is called after the system has stopped, and only if the
 // run is not OK or writes a report. These actions must not be faults, because they are not counted.
-func (r *StepRun) RecordLater(list func() []Action) {
+func (r *StepRun) RecordLater(list func() []world.FaultRecord) {
 	if r.log == nil {
 		return
 	}
 	r.log.mu.Lock()
 	defer r.log.mu.Unlock()
-	r.log.deferred = append(r.log.deferred, func() []Action { return xslices.Map(list(), r.attribute) })
+	r.log.deferred = append(r.log.deferred, func() []world.FaultRecord { return xslices.Map(list(), r.attribute) })
 }
 
-// attribute returns a as an action of the step.
-func (r *StepRun) attribute(a Action) Action {
-	a.Step = r.position
-	a.StepName = r.Name
-	return a
+// attribute returns f as an action of the step.
+func (r *StepRun) attribute(f world.FaultRecord) world.FaultRecord {
+	f.Step = r.position
+	f.StepName = r.Name
+	f.Entry = nemesis.NoEntry
+	return f
 }
 
-// add implements StepRun.Record.
-func (l *actionLog) add(a Action) (end func(ActionResult)) {
+// add implements StepRun.Record and Testbed.Record.
+func (l *actionLog) add(f world.FaultRecord) (end func(checker.Outcome, string)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.actions) == actionsMax {
+	if len(l.actions) >= actionsMax && f.Lost == "" { // a loss may decide whether a failure is known
 		l.dropped++
-		return func(ActionResult) {}
+		return func(checker.Outcome, string) {}
 	}
-	a.At = l.now()
+	f.AtS = l.now().Seconds()
+	f.HealS = f.AtS
+	f.TookEffect = !f.Unknown
 	i := len(l.actions)
-	l.actions = append(l.actions, a)
-	return func(result ActionResult) {
+	l.actions = append(l.actions, f)
+	return func(outcome checker.Outcome, evidence string) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.actions[i].Ended = l.now()
-		l.actions[i].Result = result.Text
-		l.actions[i].Inert = result.Inert
-		l.actions[i].Unknown = result.Unknown
+		f := &l.actions[i]
+		f.HealS = l.now().Seconds()
+		f.Evidence = evidence
+		f.TookEffect = outcome == checker.Ok
+		f.Unknown = outcome == checker.Unknown
 	}
 }
 
-// list returns the actions in the order of their start. It includes those of RecordLater if all is
-// set.
-func (l *actionLog) list(all bool) []Action {
+// list returns the actions in the order of their start, without those of RecordLater.
+func (l *actionLog) list() []world.FaultRecord {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	actions := slices.Clone(l.actions)
-	if !all {
-		return actions
-	}
+	return slices.Clone(l.actions)
+}
+
+// withDeferred adds the actions of RecordLater to the records of the run.
+func (l *actionLog) withDeferred(all []world.FaultRecord) []world.FaultRecord {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	for _, list := range l.deferred {
-		actions = append(actions, list()...)
+		all = append(all, list()...)
 	}
-	slices.SortStableFunc(actions, func(a, b Action) int { return cmp.Compare(a.At, b.At) })
-	return actions
+	return sortedByStart(all)
 }
 
-// hasFault reports whether an action of a family that matches may have had an effect.
-func (l *actionLog) hasFault(matches func(family string) bool) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return slices.ContainsFunc(l.actions, func(a Action) bool { return isFault(a) && matches(a.Family) })
+// sortedByStart sorts records in place, and returns them.
+func sortedByStart(all []world.FaultRecord) []world.FaultRecord {
+	slices.SortStableFunc(all, func(a, b world.FaultRecord) int { return cmp.Compare(a.AtS, b.AtS) })
+	return all
 }
-
-// anyFamily matches every family.
-func anyFamily(string) bool { return true }
 
 // warnings returns a warning if the log is incomplete.
 func (l *actionLog) warnings() []string {
@@ -125,13 +115,4 @@ func (l *actionLog) warnings() []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("too many actions: the last %d were not recorded", l.dropped)}
-}
-
-// isFault reports whether an action belongs to a fault family, and may have had an effect.
-func isFault(a Action) bool { return a.Family != "" && !a.Inert }
-
-// FaultActions returns the actions that belong to a fault family, except those that had no effect.
-// Faults does not include them.
-func (s *Summary) FaultActions() []Action {
-	return xslices.Filter(s.Actions, isFault)
 }

@@ -9,6 +9,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -82,12 +83,11 @@ func TestChosenFaultsAreRecordedAndHealed(t *testing.T) {
 		p.Sleep(100 * time.Millisecond)
 	})
 	require.NoError(t, s.Err())
-	require.Len(t, s.Faults, 1)
-	f := s.Faults[0]
+	require.Len(t, s.Faults, 3)
+	f := xslices.Find(s.Faults, world.FaultRecord.IsFault)
 	require.Equal(t, []int{2, nemesis.NoEntry, 4}, []int{f.Step, f.Entry, f.Action})
 	require.InDelta(t, 0.1, f.HealS-f.AtS, 1e-6)
-	require.Len(t, s.Actions, 2)
-	require.Equal(t, []int{2, 5}, []int{s.Actions[1].Step, s.Actions[1].Number})
+	require.Equal(t, []int{2, 5}, []int{s.Faults[2].Step, s.Faults[2].Action})
 	require.Contains(t, s.String(), "1 of 1 faults took effect")
 }
 

@@ -32,7 +32,7 @@ type Observation struct {
 	Since world.Time
 	// Seen is the time at which the violation became observable, or else the end of the run.
 	Seen world.Time
-	// Faults lists the faults that were injected by then.
+	// Faults holds the run's record of faults until then; see [world.FaultRecord.HasSource].
 	Faults []Fault
 	// Version is the version of the system at the start of the run, or "" if it is unknown.
 	Version string

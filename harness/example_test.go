@@ -40,7 +40,7 @@ func (s *powerCycled) Extend(run *harness.Handle) harness.Extension {
 	w := s.testbed.World()
 	powerCycle := func(step *harness.StepRun) error {
 		node := world.NodeID(1 + step.Rand(0).IntN(3))
-		step.Record(harness.Action{Family: "restart", Text: "briefly cuts the power of a server"})
+		step.Record(world.FaultRecord{Kind: "restart", Description: "briefly cuts the power of a server"})
 		return errors.Join(w.Crash(node), w.Restart(node))
 	}
 	allUp := func() error {
@@ -75,7 +75,7 @@ func ExampleExtender() {
 		return
 	}
 	fmt.Println(result.Verdict)
-	fmt.Println(result.Actions[0].StepName+":", result.Actions[0].Text)
+	fmt.Println(result.Faults[0].StepName+":", result.Faults[0].Description)
 	fmt.Println(result.DescribeChecks()[0])
 	// Output:
 	// OK

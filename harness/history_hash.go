@@ -6,6 +6,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"ordeal/checker"
+	"ordeal/internal/xslices"
+	"ordeal/world"
 )
 
 // The trace of simulated processes covers every byte that they send and each of their random draws,
@@ -30,7 +32,7 @@ func (rec *record) historyHash() string {
 		}
 	}
 	_ = out.Flush() // as above
-	for _, f := range rec.faults() {
+	for _, f := range xslices.Filter(rec.faults(), world.FaultRecord.HasSource) {
 		fmt.Fprintln(hash, f.Fault, f.AtS, f.HealS, f.TookEffect)
 	}
 	return fmt.Sprintf("%016x", hash.Sum64())

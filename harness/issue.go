@@ -110,10 +110,8 @@ func writeMissingIssue(c Config, s *Summary) error {
 	for _, e := range plan.Schedule {
 		end := e.At + e.For
 		planned := Fault{Fault: nemesis.Text(e.Fault), AtS: e.At.Seconds(), HealS: end.Seconds(), TookEffect: true}
-		title, description := nemesis.Describe(e.Fault)
-		planned.Named = title
+		planned.Named, planned.Description = nemesis.Describe(e.Fault)
 		d.Faults = append(d.Faults, planned)
-		d.FaultDescriptions = append(d.FaultDescriptions, description)
 	}
 	return errors.Join(writeIssue(c.Out, report.Issue(d)), writeReportData(c.Out, d))
 }

@@ -44,8 +44,8 @@ func (o Observation) Facts() known.Facts {
 	}
 	from, to := report.Span(&o.Violation)
 	for _, f := range o.Faults {
-		if f.During(from, to) {
-			facts.Faults = append(facts.Faults, known.ActiveFault{Text: f.Fault, Nodes: f.Nodes})
+		if f.IsFault() && f.During(from, to) {
+			facts.Faults = append(facts.Faults, f)
 		}
 	}
 	return facts

@@ -59,6 +59,7 @@ func newRecord(c Config, env *environment, loads []workloads.Workload) *record {
 		stages:     stageLog{env: env, began: startWall()},
 		startUsage: cputime.Self(),
 	}
+	env.testbed.log = &rec.actions
 	for _, load := range loads {
 		rec.traffic = append(rec.traffic, &traffic{
 			Load:       load,
@@ -117,21 +118,23 @@ func (rec *record) faults() []Fault {
 	all := make([]Fault, len(records))
 	for i, r := range records {
 		all[i] = r.Outcome(rec.env.Now())
+		if r.Step > 0 {
+			all[i].StepName = rec.steps[r.Step-1].Name
+		}
 	}
-	return all
+	return sortedByStart(append(all, rec.actions.list()...))
 }
 
 // ineffectiveFamilies returns the requested families that the system supports, but of which no fault
 // has taken effect. A given plan requests the families that it contains.
 func (rec *record) ineffectiveFamilies() (names []string) {
 	entries := rec.plan.whole.Entries()
-	records := rec.faultRecords()
+	records := rec.faults()
 	for _, family := range nemesis.Families() {
 		belongs := func(e nemesis.Entry) bool { return nemesis.FamilyOf(e.Fault) == family.Name }
-		tookEffect := func(r nemesis.Record) bool { return r.TookEffect && belongs(r.Entry) }
+		tookEffect := func(f Fault) bool { return f.TookEffect && f.Kind == family.Name }
 		requested := slices.Contains(rec.plan.available, family.Name) || slices.ContainsFunc(entries, belongs)
-		inAction := rec.actions.hasFault(func(name string) bool { return name == family.Name })
-		if requested && !inAction && !slices.ContainsFunc(records, tookEffect) {
+		if requested && !slices.ContainsFunc(records, tookEffect) {
 			names = append(names, family.Name)
 		}
 	}
@@ -153,7 +156,7 @@ func (rec *record) hadNoFaults() bool {
 	if rec.setupStep() != nil {
 		return false
 	}
-	return rec.cfg.Wall && len(rec.plan.Schedule) == 0 && len(rec.injected) == 0 && !rec.actions.hasFault(anyFamily)
+	return rec.cfg.Wall && len(rec.plan.Schedule) == 0 && len(rec.injected) == 0 && !slices.ContainsFunc(rec.actions.list(), Fault.IsFault)
 }
 
 // lacksFaults reports whether the run was meant to have faults, but none has taken effect. The faults
@@ -172,6 +175,5 @@ func (rec *record) lacksFaults() bool {
 		})
 	}
 	wantsFaults := len(rec.plan.whole.Entries()) > 0 || (!rec.plan.given && rec.cfg.Nemesis != noFaults)
-	tookEffect := slices.ContainsFunc(records, func(r nemesis.Record) bool { return r.TookEffect })
-	return wantsFaults && !tookEffect && !rec.actions.hasFault(anyFamily)
+	return wantsFaults && !slices.ContainsFunc(rec.faults(), func(f Fault) bool { return f.IsFault() && !f.Inert() })
 }

@@ -70,7 +70,6 @@ func (res *results) completePage(sum *Summary) report.Data {
 	page.NeedsNoFault = sum.needsNoFault()
 	page.Conditions = sum.Conditions
 	page.Requests = requestsOf(res.recordedScript())
-	page.Actions = res.record.actions.list(true /* all */)
 	page.Outages = res.record.outages
 	page.Stages = reportStages(sum, res.record.steps)
 	page.Known = sum.Failures.ForReport()
@@ -80,11 +79,6 @@ func (res *results) completePage(sum *Summary) report.Data {
 	page.Replay = res.cfg.Replay
 	page.Reproduction = sum.Config.Reproduction()
 	page.Nodes = res.env.serverNodes()
-	for _, r := range res.record.faultRecords() {
-		if r.Skipped == "" {
-			page.FaultDescriptions = append(page.FaultDescriptions, r.Description)
-		}
-	}
 	page.Wall = time.Duration(sum.WallS * float64(time.Second))
 	page.Events = sum.Events
 	page.TraceHash = sum.TraceHash
@@ -125,8 +119,9 @@ func (res *results) page() report.Data {
 		d.Cause = res.triage.cause(d.Violations)
 		d.DetectedBy = res.triage.detectedBy(&d.Violations[0])
 	}
-	d.Faults = slices.DeleteFunc(res.record.faults(), func(f Fault) bool { return f.Skipped != "" })
-	d.SkippedFaults = len(res.record.faultRecords()) - len(d.Faults)
+	all := res.record.actions.withDeferred(res.record.faults())
+	d.Faults = slices.DeleteFunc(all, func(f Fault) bool { return f.Skipped != "" })
+	d.SkippedFaults = len(all) - len(d.Faults)
 	return d
 }
 

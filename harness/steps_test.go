@@ -12,6 +12,7 @@ import (
 	"ordeal/harness/known"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // stepping is a toy with steps, whose actions do nothing.
@@ -19,19 +20,19 @@ type stepping struct{ toy }
 
 func (*stepping) Extend(*harness.Handle) harness.Extension {
 	record := func(step *harness.StepRun) error {
-		step.Record(harness.Action{Text: "acts"})
+		step.Record(world.FaultRecord{Description: "acts"})
 		return nil
 	}
 	pauseThrice := func(step *harness.StepRun) error {
 		for n := 1; n <= 3; n++ {
 			if step.Performs(n) {
-				step.Record(harness.Action{Number: n, Family: "pause", Text: "pauses"})
+				step.Record(world.FaultRecord{Action: n, Kind: "pause", Description: "pauses"})
 			}
 		}
 		return nil
 	}
 	lose := func(step *harness.StepRun) error {
-		step.RecordLater(func() []harness.Action { return []harness.Action{{Text: "loses"}} })
+		step.RecordLater(func() []world.FaultRecord { return []world.FaultRecord{{Description: "loses"}} })
 		return checker.Property{Title: "loss"}.Violation("n1 is empty")
 	}
 	giveUp := func(*harness.StepRun) error { return errors.New("no response") }
@@ -63,7 +64,7 @@ func TestGeneratedPlanFollowsTheFamilies(t *testing.T) {
 	s, err := runSteps("none", "")
 	require.NoError(t, err)
 	require.Regexp(t, `^during calls seed\(\d+\)\nthen finale seed\(\d+\) nemesis\(none\)\n$`, s.Schedule)
-	require.Empty(t, s.FaultActions())
+	require.Zero(t, s.Attempted())
 
 	s, err = runSteps("pause", "")
 	require.NoError(t, err)
@@ -74,7 +75,7 @@ func TestGeneratedPlanFollowsTheFamilies(t *testing.T) {
 	given, err := runSteps("none", s.Schedule)
 	require.NoError(t, err)
 	require.Equal(t, s.TraceHash, given.TraceHash)
-	require.Equal(t, s.Actions, given.Actions)
+	require.Equal(t, s.Faults, given.Faults)
 }
 
 func TestGivenPlanIsTheWholePlan(t *testing.T) {
@@ -83,12 +84,11 @@ func TestGivenPlanIsTheWholePlan(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, s.Err())
 	require.Empty(t, s.Faults)
-	require.Empty(t, s.Actions)
 
 	s, err = runSteps("all", "then exotic\nthen pauses nemesis(kill)\nthen pauses only(2)")
 	require.NoError(t, err)
-	require.Len(t, s.Actions, 1)
-	require.Equal(t, []int{3, 2}, []int{s.Actions[0].Step, s.Actions[0].Number})
+	require.Len(t, s.Faults, 1)
+	require.Equal(t, []int{3, 2}, []int{s.Faults[0].Step, s.Faults[0].Action})
 	require.Len(t, s.Warnings, 2)
 	require.Contains(t, s.DescribeChecks(), "inapplicable: exotic (it needs a PD)")
 	require.Contains(t, s.String(), ", 1 of 1 faults took effect")
@@ -105,7 +105,7 @@ func TestStepsAreDueChecks(t *testing.T) {
 	require.Equal(t, checker.FAIL, s.Verdict)
 	require.Equal(t, "loss", s.FailedIn.Name)
 	require.Equal(t, 2, s.FailedIn.Step)
-	require.Equal(t, []string{"loses"}, xslices.Map(s.Actions, func(a harness.Action) string { return a.Text }))
+	require.Equal(t, []string{"loses"}, xslices.Map(s.Faults, func(a world.FaultRecord) string { return a.Description }))
 	require.Equal(t, s.Events, xslices.Sum(s.Stages, func(stage harness.Stage) uint64 { return stage.Events }))
 }
 

@@ -29,7 +29,6 @@ func (res *results) summary() *Summary {
 		Times:       times,
 		Ops:         res.record.counts(),
 		Faults:      res.record.faults(),
-		Actions:     res.record.actions.list(res.verdict.worst != checker.OK),
 		Messages:    res.record.affectedMessages(),
 		Stages:      res.record.stages.list(),
 		VirtualS:    res.env.Now().Seconds(),
@@ -44,6 +43,9 @@ func (res *results) summary() *Summary {
 		Warnings:    slices.Concat(res.verdict.warnings, res.record.actions.warnings()),
 		Explained:   res.verdict.explained,
 		Reads:       res.verdict.histories.reads,
+	}
+	if sum.Verdict != checker.OK {
+		sum.Faults = res.record.actions.withDeferred(sum.Faults)
 	}
 	sum.Changes, sum.Unobserved = res.record.countChanges()
 	sum.Outage, sum.MajorityOutage = res.record.longestOutages()

@@ -9,7 +9,6 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness/known"
-	"ordeal/internal/xslices"
 )
 
 // reasonsMax bounds the reasons that Reason includes.
@@ -35,19 +34,12 @@ func (s *Summary) Reason() string {
 
 // String describes the run in one line.
 func (s *Summary) String() string {
-	text := fmt.Sprintf("%s: %s, %d operations (%d unknown), %s, %.1f s of test time in %.2f s",
-		s.Title(), s.Verdict, s.Ops.All(), s.Ops.Unknown, s.describeFaults(), s.VirtualS, s.WallS)
+	text := fmt.Sprintf("%s: %s, %d operations (%d unknown), %d of %d faults took effect, %.1f s of test time in %.2f s",
+		s.Title(), s.Verdict, s.Ops.All(), s.Ops.Unknown, s.TookEffect(), s.Attempted(), s.VirtualS, s.WallS)
 	if s.TraceHash != "" {
 		text += ", trace " + s.TraceHash
 	}
 	return text
-}
-
-// describeFaults counts the faults, including the requests of steps that may have changed the system.
-func (s *Summary) describeFaults() string {
-	requests := s.FaultActions()
-	executed := xslices.Filter(requests, Action.TookEffect)
-	return fmt.Sprintf("%d of %d faults took effect", s.TookEffect()+len(executed), s.Attempted()+len(requests))
 }
 
 // Err returns nil if the verdict is OK, and otherwise an error with the reasons, the path of the

@@ -38,6 +38,8 @@ type Testbed struct {
 
 	// now reads the run's clock.
 	now func() world.Time
+	// log receives the arguments of Record.
+	log *actionLog
 	// spawn implements GoFault.
 	spawn func(func(world.Proc))
 	// sim holds the nodes that AddNode boots. It is nil in real time.
@@ -60,6 +62,13 @@ func (t *Testbed) SetTarget(target nemesis.Target) { t.target = target }
 
 // Now returns the time on the run's clock. In real time, it is safe for concurrent use.
 func (t *Testbed) Now() world.Time { return t.now() }
+
+// Record adds an event of a node, such as a repair or a loss of data, to the run's record of faults.
+// It sets the times of f, and is safe for concurrent use.
+func (t *Testbed) Record(f world.FaultRecord) {
+	f.Entry = nemesis.NoEntry
+	t.log.add(f)
+}
 
 // AddNode boots a node in the simulated world. Its ID must be from 1 to 1000, and its disk may be
 // nil if it has no persistent state. In real time, the error wraps errors.ErrUnsupported.

@@ -1,8 +1,10 @@
 package world
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 )
 
@@ -175,23 +177,32 @@ func (e *LinkEffects) Add(o LinkEffects) {
 	e.Interrupted += o.Interrupted
 }
 
-// FaultRecord is the outcome of one fault of a run. Summaries, reports and shrinking share it.
+// FaultRecord records one thing that a run has done to its system. A run has one list of them, which
+// its summary, its report, the rules for known failures and shrinking all read.
+//
+// The nemesis records the faults that it injects. A step records its own requests, which are faults
+// too if they have a family, as a split does. The remaining records explain the faults, and are not
+// counted: the other actions of steps, and events of a node, such as a repair or a loss of data.
 type FaultRecord struct {
-	// Kind is the fault's family.
+	// Kind is the fault's family, or "" if the record is no fault.
 	Kind string `json:"kind"`
 	// Step is the position in the run's plan of the step whose schedule has the fault, counting from
 	// 1. It is 0 for the faults during the workload, and -1 for those during the system's start.
 	Step int `json:"step,omitempty"`
+	// StepName is the name of that step, or "".
+	StepName string `json:"step_name,omitempty"`
 	// Entry is the index of the fault in that schedule. The faults that complete an upgrade follow
-	// the last entry. It is -1 for a fault that the step has chosen while it ran.
+	// the last entry. It is -1 for a record of no schedule, such as a fault that a step has chosen.
 	Entry int `json:"entry,omitempty"`
-	// Action is the number of the step's action that has injected such a fault, or 0.
+	// Action is the number of the step's action that has caused such a record, or 0.
 	Action int `json:"action,omitempty"`
-	// Fault is the fault's source text, as in the schedule.
+	// Fault is the fault's source text, as in a schedule. It is "" unless the nemesis has injected it.
 	Fault string `json:"fault"`
 	// Named is Fault with the names of the nodes and the region that it has chosen, or "" if they are
 	// unknown. It cannot be parsed.
 	Named string `json:"named,omitempty"`
+	// Description explains the record in words, as in "cuts the power of s2".
+	Description string `json:"description,omitempty"`
 	// AtS is when the fault began, in seconds on the clock of the world.
 	AtS float64 `json:"at_s"`
 	// WaitedS is the time before AtS for which the fault has waited for its opportunity, as a power loss does
@@ -199,8 +210,12 @@ type FaultRecord struct {
 	WaitedS float64 `json:"waited_s,omitempty"`
 	// HealS is when the fault ended, on the same clock.
 	HealS float64 `json:"heal_s"`
-	// Evidence describes the fault's effect, followed by the error that it encountered, if any.
+	// Evidence describes the fault's effect, followed by the error that it encountered, if any. For
+	// a request, it describes the response.
 	Evidence string `json:"evidence,omitempty"`
+	// Keys and Ranges list the keys that a request concerns; see [Objects].
+	Keys   []string   `json:"keys,omitempty"`
+	Ranges []KeyRange `json:"ranges,omitempty"`
 	// Regions lists the regions that the evidence concerns.
 	Regions []uint64 `json:"regions,omitempty"`
 	// Nodes lists the nodes whose process, disk, clock or links the fault may have disturbed. It is
@@ -211,16 +226,57 @@ type FaultRecord struct {
 	Impairments []Impairment `json:"impairments,omitempty"`
 	// TookEffect reports whether the fault had an effect on the system.
 	TookEffect bool `json:"took_effect"`
+	// Unknown is set instead for a request that may or may not have been executed.
+	Unknown bool `json:"unknown,omitempty"`
+	// Lost is the kind of data that the only one of Nodes has lost, or "" if the record is no such loss.
+	Lost LostData `json:"lost,omitempty"`
+	// Files names the files that have lost it, relative to the node's directory, if they are known.
+	Files []string `json:"files,omitempty"`
 	// Skipped is the reason why the fault could not be injected, or "" if it was attempted.
 	Skipped string `json:"skipped,omitempty"`
 }
 
-// Title returns the fault as a person should see it: Named, or else Fault.
-func (r FaultRecord) Title() string {
-	if r.Named != "" {
-		return r.Named
+// LostData is a kind of data that a fault takes from a node.
+type LostData string
+
+// The kinds of lost data.
+const (
+	// UnsyncedWrites are reverted by a power loss.
+	UnsyncedWrites LostData = "unsynced writes"
+	// PartOfFile is lost if a file is corrupted or truncated.
+	PartOfFile LostData = "part of a file"
+	// AllFiles are lost by a node that restarts with an empty directory.
+	AllFiles LostData = "all files"
+)
+
+// IsFault reports whether the record counts as a fault.
+func (r FaultRecord) IsFault() bool { return r.Kind != "" || r.HasSource() }
+
+// HasSource reports whether a schedule can spell the fault. Only such a fault may excuse a failure:
+// steps send so many requests that one of them would precede any failure.
+func (r FaultRecord) HasSource() bool { return r.Fault != "" }
+
+// Inert reports whether the record shows neither a certain nor a possible effect.
+func (r FaultRecord) Inert() bool { return !r.TookEffect && !r.Unknown }
+
+// Objects returns the objects that the record can have affected.
+func (r FaultRecord) Objects() Objects {
+	return Objects{Keys: r.Keys, Ranges: r.Ranges, Regions: r.Regions, Nodes: r.Nodes}
+}
+
+// Concerning returns the record with the given objects. A request for keys or regions affects only
+// those, so the result omits the nodes that have received it or that hold the replicas.
+func (r FaultRecord) Concerning(o Objects) FaultRecord {
+	r.Keys, r.Ranges, r.Regions, r.Nodes = o.Keys, o.Ranges, o.Regions, o.Nodes
+	if o.HasKeys() || len(o.Regions) > 0 {
+		r.Nodes = nil
 	}
-	return r.Fault
+	return r
+}
+
+// Title returns the record as a person should see it, such as "kill s2" or "contention splits region 7".
+func (r FaultRecord) Title() string {
+	return cmp.Or(r.Named, r.Fault, strings.TrimSpace(r.StepName+" "+r.Description))
 }
 
 // DelayedTitle is like Title, and adds the times of a fault that has waited for its opportunity.

@@ -109,8 +109,8 @@ func violationContext(d *Data, v *checker.Violation) []string {
 // faultsAround describes the faults that were in force at any time in [from, to].
 func faultsAround(d *Data, from, to world.Time) []string {
 	during := func(f world.FaultRecord) bool { return f.During(from, to) }
-	return xslices.Select(d.Faults, during, func(f world.FaultRecord) string {
-		s := fmt.Sprintf("Fault %s, %s to %s", f.Fault, checker.Clock(f.From()), checker.Clock(f.To()))
+	return xslices.Select(d.countedFaults(), during, func(f world.FaultRecord) string {
+		s := fmt.Sprintf("Fault %s, %s to %s", f.Title(), checker.Clock(f.From()), checker.Clock(f.To()))
 		if f.Evidence != "" {
 			s += ": " + f.Evidence
 		}

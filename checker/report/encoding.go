@@ -10,7 +10,7 @@ import (
 
 // encodingVersion is the version of the format that Encode writes. Raise it if a field of Data
 // changes its name or its meaning; fields may be added without doing so.
-const encodingVersion = 1
+const encodingVersion = 2
 
 // encodedData is the stored form of Data. It is written with package gob, because the JSON forms of
 // violations and log lines omit fields and replace invalid UTF-8.
@@ -61,7 +61,8 @@ func Decode(r io.Reader) (Data, error) {
 		return Data{}, fmt.Errorf("decode report data: %w", err)
 	}
 	if e.Version != encodingVersion {
-		return Data{}, fmt.Errorf("decode report data: unsupported version %d, want %d", e.Version, encodingVersion)
+		return Data{}, fmt.Errorf("decode report data: unsupported version %d, want %d: "+
+			"use the build of Ordeal that performed the run, or repeat the run with this one", e.Version, encodingVersion)
 	}
 	e.Data.Verdict = checker.StoredVerdict(string(e.Data.Verdict))
 	ops := e.Data.allOps()

@@ -105,7 +105,7 @@ func (f Focus) covers(r Range) bool { return slices.ContainsFunc(f.Ranges, r.key
 
 // RateFault returns the relevance of a fault.
 func (f Focus) RateFault(r world.FaultRecord) Relevance {
-	return f.Rate(world.Objects{Regions: r.Regions, Nodes: r.Nodes}, r.From(), r.To())
+	return f.Rate(r.Objects(), r.From(), r.To())
 }
 
 // Rate returns the relevance of something that concerned the objects o during [from, to]. It counts

@@ -231,21 +231,16 @@ func (c *futuresChart) addJump(d *Data, before, after plateau) {
 	}
 	j.X = c.x(j.From)
 	j.Width = max(2, c.x(j.To)-j.X)
-	j.Causes = Causes(d.Faults, d.Actions, j.From, j.To)
+	j.Causes = Causes(d.Faults, j.From, j.To)
 	c.Jumps = append(c.Jumps, j)
 }
 
 // Causes describes the faults and actions that became certain in a period. Of many, it returns the last few.
-func Causes(faults []world.FaultRecord, actions []Action, from, to world.Time) (all []string) {
+func Causes(faults []world.FaultRecord, from, to world.Time) (all []string) {
 	isWithin := func(t world.Time) bool { return from <= t && t <= to }
 	for _, f := range faults {
 		if f.Skipped == "" && (isWithin(f.From()) || isWithin(f.Armed())) {
 			all = append(all, f.DelayedTitle())
-		}
-	}
-	for _, a := range actions {
-		if isWithin(a.At) {
-			all = append(all, a.StepName+" "+a.Text)
 		}
 	}
 	return all[max(0, len(all)-jumpCausesMax):]

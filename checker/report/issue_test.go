@@ -29,12 +29,13 @@ func abortedRead() Data {
 		Requests:   []Request{transaction, requestOf(&get)},
 		Faults: []world.FaultRecord{
 			{Fault: "pause store(1)", AtS: 0.1, HealS: 0.2, TookEffect: true},
-			{Fault: "kill store(2)", AtS: 1, HealS: 2, Evidence: "s2 down", TookEffect: true},
+			{Fault: "kill store(2)", Named: "kill n2", Description: "the nodes lose power", AtS: 1, HealS: 2,
+				Evidence: "n2 down", TookEffect: true},
+			{Description: "n2: lost wal/1", AtS: 1, HealS: 1, Nodes: []world.NodeID{2}, TookEffect: true},
+			{Description: "too late", AtS: 9, HealS: 9, TookEffect: true},
 		},
-		FaultDescriptions: []string{"pauses", "the stores lose power"},
-		Actions:           []Action{{At: second, Node: 2, Text: "lost wal/1"}, {At: 9 * second, Text: "too late"}},
-		Shrinking:         &Shrinking{Attempts: 7, TimedOut: true, RemovedFaults: []int{0}},
-		Known:             []Known{{Name: "aborted read", Status: "listed", Link: "https://example.com/1"}},
+		Shrinking: &Shrinking{Attempts: 7, TimedOut: true, RemovedFaults: []int{0}},
+		Known:     []Known{{Name: "aborted read", Status: "listed", Link: "https://example.com/1"}},
 	}
 }
 

@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -55,21 +54,20 @@ func (p *timelineData) packLanes(d *Data, actionsMax int) {
 	for _, s := range head(relevantLeaderships(d), faultsDrawnMax) {
 		p.addToLane(d.laneOf(s.node), s.timeRange, laneItem{Style: "leader", Text: s.Text})
 	}
-	for i, f := range head(d.Faults, faultsDrawnMax) {
-		item := laneItem{Style: "fault", Label: clip(faultKind(f.Fault)), Text: clip(f.Fault + "\n" + f.Evidence)}
-		if d.isRemoved(i) {
+	for _, f := range faultRows(d, faultsDrawnMax) {
+		item := laneItem{Style: "fault", Label: clip(f.Kind)}
+		if f.Removed {
 			item.Style = "removed"
-			item.Text += "\nremoved by shrinking"
-		} else if !f.TookEffect && d.Shrinking == nil {
+			item.Text = "\nremoved by shrinking"
+		} else if f.Inert() && d.Shrinking == nil {
 			item.Style = "idle"
-			item.Text += "\nno effect"
+			item.Text = "\nno effect"
 		}
-		for _, id := range nodesOfFault(d, f) {
-			p.addToLane(d.laneOf(id), timeRange{from: f.From(), to: f.To()}, item)
-		}
+		p.addRecord(d, f.FaultRecord, item)
 	}
-	for _, a := range nearestActions(d, actionsMax) {
-		p.addAction(d, a)
+	others := xslices.Filter(d.Faults, func(f world.FaultRecord) bool { return !f.IsFault() })
+	for _, f := range nearestToFailure(d, others, actionsMax, intervalOf) {
+		p.addRecord(d, f, laneItem{Style: "action"})
 	}
 	if len(d.Violations) == 0 || d.Source != "" {
 		return
@@ -86,21 +84,16 @@ func (p *timelineData) packLanes(d *Data, actionsMax int) {
 	}
 }
 
-// addAction adds an action to the lanes of the nodes that it has disturbed, or else to that of its step.
-func (p *timelineData) addAction(d *Data, a Action) {
-	item := laneItem{Style: "action", Text: clip(a.Text)}
-	if a.StepName != "" {
-		item.Text = a.StepName + ": " + item.Text
-	}
-	if a.Result != "" {
-		item.Text += "\n→ " + clip(a.Result)
-	}
-	lanes := xslices.Map(a.reach().Nodes, d.laneOf)
+// addRecord adds an item for a record to the lanes of the nodes that it has disturbed, or else to that
+// of its step. The item's text follows that of the record.
+func (p *timelineData) addRecord(d *Data, f world.FaultRecord, item laneItem) {
+	item.Text = strings.TrimSpace(clip(f.Title())+"\n"+clip(f.Evidence)) + item.Text
+	lanes := xslices.Map(f.Nodes, d.laneOf)
 	if len(lanes) == 0 {
-		lanes = []string{cmp.Or(a.StepName, clusterLane)}
+		lanes = []string{cmp.Or(f.StepName, clusterLane)}
 	}
 	for _, lane := range lanes {
-		p.addToLane(lane, a.interval(), item)
+		p.addToLane(lane, intervalOf(f), item)
 	}
 }
 
@@ -125,20 +118,4 @@ func (p *timelineData) addToLane(name string, during timeRange, item laneItem) {
 		item.To = micros(during.to - p.start)
 	}
 	p.Lanes[at].Items = append(p.Lanes[at].Items, item)
-}
-
-// namePattern matches a word that may be the name of a node.
-var namePattern = regexp.MustCompile(`\w+(?:-\w+)*`)
-
-// nodesOfFault returns the nodes that a fault or its evidence names, or the ID 0 if there are none.
-// The nodes of a partition are those on its first side.
-func nodesOfFault(d *Data, f world.FaultRecord) []world.NodeID {
-	evidence, _, _ := strings.Cut(f.Evidence, " | ")
-	words := namePattern.FindAllString(f.Fault+" "+evidence, -1)
-	isNamed := func(n Node) bool { return slices.Contains(words, n.Name) }
-	ids := xslices.Select(d.Nodes, isNamed, func(n Node) world.NodeID { return n.ID })
-	if len(ids) == 0 {
-		return []world.NodeID{0}
-	}
-	return ids
 }

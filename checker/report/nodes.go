@@ -18,41 +18,6 @@ type Node struct {
 	Name string
 }
 
-// Action is something that the harness did to the system and that no fault's record describes, such
-// as a request of a step, one crash among many, or a repair.
-type Action struct {
-	// At is when the action began.
-	At world.Time `json:"at_ns"`
-	// Ended is when its result became known, or 0 if it has none.
-	Ended world.Time `json:"ended_ns,omitempty"`
-	// Step is the position of the action's step in the run's plan, counting from 1, or 0 if the action
-	// belongs to no step.
-	Step int `json:"step,omitempty"`
-	// StepName is the name of that step.
-	StepName string `json:"step_name,omitempty"`
-	// Number selects the action in the step's only(...). It is 0 if the action cannot be omitted by
-	// itself. Several actions may share a number, and numbers need not be consecutive.
-	Number int `json:"number,omitempty"`
-	// Family is the fault family of the action, or "" for one that is no fault, such as a read or a
-	// repair.
-	Family string `json:"family,omitempty"`
-	// Node is 0 if Text names the nodes.
-	Node world.NodeID `json:"node,omitempty"`
-	// Text describes the action, and starts with a verb, as in "cuts the power of store 2".
-	Text string `json:"text"`
-	// Objects lists what the action concerns.
-	Objects world.Objects `json:"objects,omitzero"`
-	// Result describes the response to a request, or is "".
-	Result string `json:"result,omitempty"`
-	// Inert is set if the action has certainly changed nothing, like a request that was rejected.
-	Inert bool `json:"inert,omitempty"`
-	// Unknown is set if the action is a request that may or may not have been executed.
-	Unknown bool `json:"unknown,omitempty"`
-}
-
-// TookEffect reports whether the action has certainly been executed.
-func (a Action) TookEffect() bool { return !a.Inert && !a.Unknown }
-
 // nodeName returns the name of a node. The default is that of a store, such as "s2".
 func (d *Data) nodeName(id world.NodeID) string {
 	if i := slices.IndexFunc(d.Nodes, func(n Node) bool { return n.ID == id }); i >= 0 {
@@ -66,16 +31,11 @@ func (d *Data) nodeName(id world.NodeID) string {
 var (
 	storeInMessage = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\bstore (\d+)\b`)
 	storeInFault   = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|/\S+|\bstore\((\d+)\)|\b(?:store |s)(\d+)\b`)
-	storeAsNoun    = regexp.MustCompile(`\bstore(s?)\b`)
 )
 
 // withNodeNames returns a copy of d whose texts call each node by its name, and whose faults name the
 // nodes and regions that they have chosen.
 func (d Data) withNodeNames() Data {
-	d.Faults = xslices.Map(d.Faults, func(f world.FaultRecord) world.FaultRecord {
-		f.Fault = f.Title()
-		return f
-	})
 	if len(d.Nodes) == 0 {
 		return d
 	}
@@ -84,19 +44,7 @@ func (d Data) withNodeNames() Data {
 	if d.Cause != nil {
 		d.Cause = new(d.renameInViolation(*d.Cause))
 	}
-	d.Faults = xslices.Map(d.Faults, func(f world.FaultRecord) world.FaultRecord {
-		f.Fault = d.rename(storeInFault, f.Fault)
-		f.Evidence = d.rename(storeInFault, f.Evidence)
-		return f
-	})
-	d.Actions = xslices.Map(d.Actions, func(a Action) Action {
-		a.Text = d.rename(storeInMessage, a.Text)
-		a.Result = d.rename(storeInMessage, a.Result)
-		return a
-	})
-	d.FaultDescriptions = xslices.Map(d.FaultDescriptions, func(text string) string {
-		return storeAsNoun.ReplaceAllString(d.rename(storeInFault, text), "node$1")
-	})
+	d.Faults = xslices.Map(d.Faults, func(f world.FaultRecord) world.FaultRecord { return NameNodesOfFault(f, d.Nodes) })
 	return d
 }
 

@@ -35,7 +35,7 @@ type outageRow struct {
 // outageRows returns a row for each outage.
 func outageRows(d *Data) []outageRow {
 	return xslices.Map(d.Outages, func(o Outage) outageRow {
-		isActive := func(f world.FaultRecord) bool { return f.TookEffect && f.During(o.From, o.To) }
+		isActive := func(f world.FaultRecord) bool { return f.IsFault() && f.TookEffect && f.During(o.From, o.To) }
 		titles := xslices.Select(d.Faults, isActive, world.FaultRecord.Title)
 		return outageRow{Outage: o, Faults: head(titles, outageFaultsMax), MoreFaults: len(titles) - outageFaultsMax}
 	})

@@ -68,60 +68,52 @@ type stepRow struct {
 	// Failed is set if the first violation became observable during the step.
 	Failed bool
 	// Faults is the number of the step's entries in the table of faults.
-	Faults  int
-	Actions []Action
+	Faults int
+	// Actions holds the step's records, including its faults.
+	Actions []world.FaultRecord
 	// Total is the number of actions before any were omitted.
 	Total int
 }
 
 // stepRows returns a row for each step of the plan, with at most limit actions in all of them.
 func stepRows(d *Data, limit int) []stepRow {
+	actions := xslices.Filter(d.Faults, func(f world.FaultRecord) bool { return f.Step > 0 || !f.IsFault() })
 	stages := xslices.Filter(d.Stages, func(s Stage) bool { return s.Step != 0 })
-	if slices.ContainsFunc(d.Actions, func(a Action) bool { return a.Step == 0 }) {
+	if slices.ContainsFunc(actions, func(f world.FaultRecord) bool { return f.Step == 0 }) {
 		stages = append(stages, Stage{About: "Events of nodes that belong to no step"})
 	}
 	failed := 0
 	if len(d.Violations) > 0 {
 		failed = d.stageOf(&d.Violations[0]).Step
 	}
-	shown := nearestActions(d, limit)
-	for i, a := range shown {
-		shown[i].Text = d.describeAction(a)
-	}
+	shown := nearestToFailure(d, actions, limit, intervalOf)
 	return xslices.Map(stages, func(s Stage) stepRow {
-		belongs := func(a Action) bool { return a.Step == s.Step }
-		row := stepRow{Stage: s, Actions: xslices.Filter(shown, belongs), Total: xslices.Count(d.Actions, belongs)}
-		if s.Step != 0 {
-			row.Failed = s.Step == failed
-			row.Faults = xslices.Count(d.Faults, func(f world.FaultRecord) bool { return f.Step == s.Step })
+		belongs := func(f world.FaultRecord) bool { return f.Step == s.Step }
+		own := xslices.Filter(actions, belongs)
+		return stepRow{
+			Stage:   s,
+			Failed:  s.Step != 0 && s.Step == failed,
+			Faults:  xslices.Count(own, world.FaultRecord.IsFault),
+			Actions: xslices.Filter(shown, belongs),
+			Total:   len(own),
 		}
-		return row
 	})
 }
 
-// nearestActions returns the limit actions that are nearest to the first violation, or else the last
-// ones, sorted by time.
-func nearestActions(d *Data, limit int) []Action {
-	target := timeRange{from: Open, to: Open}
+// nearestToFailure returns the limit items that are nearest to the first violation, or else the last
+// ones. The items are sorted by time, and so is the result.
+func nearestToFailure[T any](d *Data, items []T, limit int, interval func(T) timeRange) []T {
+	if len(items) <= limit {
+		return items
+	}
+	target := instant(Open)
 	if len(d.Violations) > 0 {
 		target = onset(&d.Violations[0])
 	}
-	all := nearest(d.Actions, limit, target, Action.interval)
-	slices.SortStableFunc(all, func(a, b Action) int { return cmp.Compare(a.At, b.At) })
-	return all
+	items = nearest(items, limit, target, interval)
+	slices.SortStableFunc(items, func(a, b T) int { return cmp.Compare(interval(a).from, interval(b).from) })
+	return items
 }
 
-// interval returns the time from the start of an action to its result, if it has one.
-func (a Action) interval() timeRange { return timeRange{from: a.At, to: max(a.At, a.Ended)} }
-
-// reach returns the objects that an action can have affected. An action on keys or regions affects
-// only those, even if it names the stores of their replicas.
-func (a Action) reach() world.Objects {
-	objects := a.Objects
-	if objects.HasKeys() || len(objects.Regions) > 0 {
-		objects.Nodes = nil
-	} else if a.Node != 0 {
-		objects = objects.Union(world.Objects{Nodes: []world.NodeID{a.Node}})
-	}
-	return objects
-}
+// intervalOf returns the time from the start of a record to its end.
+func intervalOf(f world.FaultRecord) timeRange { return timeRange{from: f.From(), to: f.To()} }

@@ -123,7 +123,6 @@ func listSteps(d *Data) (steps []step, omissions []string) {
 		focus: NewFocus(v, d.Ranges),
 	}
 	l.addFaults()
-	l.addActions()
 	l.addRequests()
 	l.addStages()
 	l.addLeaders()

@@ -52,64 +52,52 @@ type cause struct {
 	inert bool
 }
 
-// addFaults adds the faults that may have caused the violation.
+// addFaults adds the faults and actions that may have caused the violation. Those of the nemesis have
+// limits of their own, because the requests of a step would crowd them out.
 func (l *stepList) addFaults() {
-	var causes []cause
+	var injected, actions []cause
 	removed := 0
 	for i, f := range l.d.Faults {
-		if l.d.isRemoved(i) {
+		switch {
+		case l.d.isRemoved(i):
 			removed++
-			continue
+		case f.HasSource():
+			injected = append(injected, l.causeOf(f))
+		default:
+			actions = append(actions, l.causeOf(f))
 		}
-		c := cause{family: f.Kind, relevance: l.focus.RateFault(f)}
-		c.onData = l.focus.Rate(world.Objects{Regions: f.Regions}, f.From(), f.To()) == Direct
-		c.step = step{
-			timeRange: timeRange{from: f.From(), to: f.To()},
-			node:      itemAt(f.Nodes, 0),
-			position:  f.Step,
-			Kind:      stepFault,
-			Actor:     l.d.stageOfStep(f.Step).Name,
-			Code:      clip(f.Fault),
-			Text:      clip(itemAt(l.d.FaultDescriptions, i)),
-			Result:    clip(f.Evidence),
-		}
-		// Of overlapping faults, only one may be credited with the effect.
-		inForce := f.Evidence != "" && f.To() >= l.onset.from
-		if !f.TookEffect && !inForce {
-			c.relevance = Unrelated
-		}
-		causes = append(causes, c)
 	}
 	l.omit(removed, "fault", "that shrinking removed")
-	l.addCauses(causes, "fault", faultLimits, l.d.Shrinking != nil)
+	l.addCauses(injected, "fault", faultLimits, l.d.Shrinking != nil)
+	l.addCauses(actions, "action", actionLimits, l.d.isShrunk())
 }
 
-// addActions adds the actions that may have caused the violation.
-func (l *stepList) addActions() {
-	causes := xslices.Map(l.d.Actions, func(a Action) cause {
-		during := a.interval()
-		objects := a.reach()
-		c := cause{family: a.Family, relevance: l.focus.Rate(objects, during.from, during.to), inert: a.Inert}
-		c.onData = c.relevance == Direct && len(objects.Nodes) == 0
-		c.step = step{
-			timeRange: during,
-			position:  a.Step,
-			Kind:      stepAction,
-			Actor:     cmp.Or(l.d.stageOfStep(a.Step).Name, a.StepName),
-			Text:      clipTo(l.d.describeAction(a), requestMax),
-			Result:    clipTo(a.Result, requestMax),
-		}
-		return c
-	})
-	l.addCauses(causes, "action", actionLimits, l.d.isShrunk())
-}
-
-// describeAction returns the text of an action, after the name of its node if it has one.
-func (d *Data) describeAction(a Action) string {
-	if a.Node == 0 {
-		return a.Text
+// causeOf returns a record as a possible cause.
+func (l *stepList) causeOf(f world.FaultRecord) cause {
+	data := f.Objects()
+	data.Nodes = nil
+	c := cause{family: f.Kind, relevance: l.focus.RateFault(f), onData: l.focus.Rate(data, f.From(), f.To()) == Direct}
+	c.step = step{
+		timeRange: intervalOf(f),
+		node:      itemAt(f.Nodes, 0),
+		position:  f.Step,
+		Kind:      stepAction,
+		Actor:     cmp.Or(l.d.stageOfStep(f.Step).Name, f.StepName),
+		Text:      clipTo(f.Description, requestMax),
+		Result:    clipTo(f.Evidence, requestMax),
 	}
-	return d.nodeName(a.Node) + ": " + a.Text
+	if f.IsFault() {
+		c.Kind = stepFault
+		c.Code = clip(cmp.Or(f.Named, f.Fault, f.Kind))
+	}
+	// Of overlapping faults, only one may be credited with the effect.
+	inForce := f.Evidence != "" && f.To() >= l.onset.from
+	if !f.HasSource() {
+		c.inert = f.Inert()
+	} else if f.Inert() && !inForce {
+		c.relevance = Unrelated
+	}
+	return c
 }
 
 // addCauses adds the likeliest of the causes, and records how many it omits and why. thing names one

@@ -12,6 +12,11 @@ import (
 	"ordeal/world"
 )
 
+// action returns the record of an action of the second step, at the given second.
+func action(at float64, text string) world.FaultRecord {
+	return world.FaultRecord{Step: 2, Description: text, AtS: at, HealS: at, TookEffect: true}
+}
+
 // contendedRun returns a run with the regions of regionHistory, in which region 9 fails at 6 s during
 // a step that sends a request to region 5 every 10 ms.
 func contendedRun() Data {
@@ -31,14 +36,14 @@ func contendedRun() Data {
 				From: second, To: 6 * second},
 			{Kind: CheckStage, Name: "quiescence", From: 6 * second, To: 7 * second},
 		},
-		Faults: []world.FaultRecord{{Fault: "pause store(1)", AtS: 0.1, HealS: 0.2, Nodes: []world.NodeID{1}, TookEffect: true}},
-		Actions: []Action{
-			{At: 2 * second, Step: 2, Text: "merges region 2", Objects: region(2), Result: "ok"},
-			{At: 3 * second, Step: 2, Text: "cuts the power of store 1", Objects: node(1)},
-			{At: 3 * second, Step: 2, Text: "cuts the power of store 5", Objects: node(5)},
-			{At: 4 * second, Step: 2, Text: "splits region 4", Objects: region(4)},
-			{At: 5 * second, Step: 2, Text: "splits region 4 again", Objects: region(4)},
-			{At: 7 * second, Step: 2, Text: "restarts store 1", Objects: node(1)},
+		Faults: []world.FaultRecord{
+			{Fault: "pause store(1)", Named: "pause s1", AtS: 0.1, HealS: 0.2, Nodes: []world.NodeID{1}, TookEffect: true},
+			action(2, "merges region 2").Concerning(region(2)),
+			action(3, "cuts the power of s1").Concerning(node(1)),
+			action(3, "cuts the power of s5").Concerning(node(5)),
+			action(4, "splits region 4").Concerning(region(4)),
+			action(5, "splits region 4 again").Concerning(region(4)),
+			action(7, "restarts s1").Concerning(node(1)),
 		},
 		Logs: []nodelog.Line{
 			{At: 5 * second, Node: "s2", Region: 9, Event: "elected"},
@@ -46,9 +51,9 @@ func contendedRun() Data {
 			{At: 6 * second, Node: "s5", Event: "store-resumed"},
 		},
 	}
+	d.Faults[1].Evidence = "ok"
 	for i := range 500 {
-		at := second + world.Time(i)*second/100
-		d.Actions = append(d.Actions, Action{At: at, Step: 2, Text: fmt.Sprint("request ", i), Objects: region(5, 1)})
+		d.Faults = append(d.Faults, action(1+float64(i)/100, fmt.Sprint("request ", i)).Concerning(region(5, 1)))
 	}
 	return d
 }
@@ -87,7 +92,6 @@ func TestPageKeepsAllActions(t *testing.T) {
 	for _, want := range []string{"during pd-calls seed(1)", "request 0<", "request 499<", "cuts the power of s5"} {
 		require.Contains(t, html, want)
 	}
-	d = d.withNodeNames()
 	items := map[string]int{}
 	for _, lane := range newTimeline(&d, pageLimits{operations: 1, actions: actionRowsMax}).Lanes {
 		items[lane.Name] = len(lane.Items)
@@ -98,7 +102,7 @@ func TestPageKeepsAllActions(t *testing.T) {
 func TestShrunkRunIsListedCompletely(t *testing.T) {
 	t.Parallel()
 	d := contendedRun()
-	d.Actions = d.Actions[:8]
+	d.Faults = d.Faults[:9]
 	d.Shrinking = &Shrinking{}
 	for _, want := range []string{"pause s1", "during pd-calls", "cuts the power of s5", "request 1\n"} {
 		require.Contains(t, Issue(d), want)
@@ -109,7 +113,6 @@ func TestFailureIsNeverTheOnlyStep(t *testing.T) {
 	t.Parallel()
 	d := contendedRun()
 	d.Faults = nil
-	d.Actions = nil
 	for at, want := range map[world.Time]string{
 		second / 2: "the workload runs",
 		3 * second: "then contention seed(2)",
@@ -125,9 +128,9 @@ func TestRequestsDoNotCrowdOutACrash(t *testing.T) {
 	t.Parallel()
 	d := contendedRun()
 	d.Violations[0].Concerns = world.Objects{}
-	d.Actions[1].Family = "kill"
+	d.Faults[2].Kind = "kill"
 	for range 5 {
-		d.Actions = append(d.Actions, Action{At: 6 * second, Step: 2, Text: "tries again"})
+		d.Faults = append(d.Faults, action(6, "tries again"))
 	}
 	require.Contains(t, Issue(d), "cuts the power of s1")
 	require.Equal(t, equalStepsMax, strings.Count(Issue(d), "tries again"))
@@ -137,9 +140,9 @@ func TestFailingReadIsListed(t *testing.T) {
 	t.Parallel()
 	d := contendedRun()
 	d.Violations[0].Concerns = world.Objects{}
-	d.Actions = append(d.Actions,
-		Action{At: 4 * second, Ended: 5 * second, Step: 2, Text: "reads a", Inert: true},
-		Action{At: 5 * second, Ended: 6 * second, Step: 2, Text: "reads b", Inert: true})
+	d.Faults = append(d.Faults,
+		world.FaultRecord{AtS: 4, HealS: 5, Step: 2, Description: "reads a"},
+		world.FaultRecord{AtS: 5, HealS: 6, Step: 2, Description: "reads b"})
 	require.NotContains(t, Issue(d), "reads a")
 	require.Contains(t, Issue(d), "reads b")
 }

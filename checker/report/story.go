@@ -134,26 +134,19 @@ func (s *subject) faultEntries() (all []storyEntry) {
 		if s.focus.RateFault(f) == Unrelated {
 			continue
 		}
-		text := oneLine(strings.TrimSuffix(f.Fault+": "+f.Evidence, ": "))
-		all = append(all, storyEntry{at: f.From(), Kind: stepFault, Text: text, Level: levelWarn})
-		if f.To() > f.From() {
-			all = append(all, storyEntry{at: f.To(), Kind: stepFault, Text: "end of " + f.Fault, Level: levelWarn})
+		e := storyEntry{at: f.From(), Kind: stepAction, Actor: f.StepName}
+		if f.IsFault() {
+			e.Kind, e.Level = stepFault, levelWarn
 		}
-	}
-	for _, a := range s.d.Actions {
-		objects := a.Objects
-		if objects.HasKeys() {
-			objects.Nodes = nil // they have only received the request
-		}
-		if s.focus.Rate(objects, a.At, max(a.At, a.Ended)) == Unrelated {
-			continue
-		}
-		e := storyEntry{at: a.At, Kind: stepAction, Actor: a.StepName}
-		e.Text = oneLine(strings.TrimSuffix(a.Text+" → "+a.Result, " → "))
-		if a.Node != 0 {
-			e.Actor = s.d.nodeName(a.Node)
+		e.Text = oneLine(strings.TrimSuffix(f.Description+" → "+f.Evidence, " → "))
+		if f.HasSource() {
+			e.Text = oneLine(strings.TrimSuffix(f.Title()+": "+f.Evidence, ": "))
 		}
 		all = append(all, e)
+		if f.HasSource() && f.To() > f.From() {
+			e.at, e.Text = f.To(), "end of "+f.Title()
+			all = append(all, e)
+		}
 	}
 	return all
 }

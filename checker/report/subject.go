@@ -49,8 +49,8 @@ func (d *Data) subjectOf(v *checker.Violation) *subject {
 			s.hasGroups = true
 		}
 	}
-	for _, a := range d.Actions {
-		objects = append(objects, a.Objects.Keys...)
+	for _, f := range d.Faults {
+		objects = append(objects, f.Keys...)
 	}
 	s.others = slices.DeleteFunc(xslices.SortedSet(objects), func(object string) bool {
 		return len(object) < clueMin || s.isNamedIn(object)
@@ -95,8 +95,8 @@ func (d *Data) objectNames() []string {
 	for _, r := range d.allRequests() {
 		names = append(names, r.Keys...)
 	}
-	for _, a := range d.Actions {
-		names = append(names, a.Objects.Keys...)
+	for _, f := range d.Faults {
+		names = append(names, f.Keys...)
 	}
 	for i := range d.Violations {
 		names = append(names, d.Violations[i].Objects().Keys...)

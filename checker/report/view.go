@@ -116,8 +116,8 @@ type faultRow struct {
 	Color int
 	// Removed is set if shrinking has removed the fault.
 	Removed bool
-	// StepName names the step of the plan whose schedule has the fault, or is "".
-	StepName string
+	// Stage names the step of the plan that has the fault, or is "".
+	Stage string
 }
 
 // checkRow is a property, the number of times it was checked, and whether it was violated.
@@ -142,18 +142,14 @@ func newView(d *Data, size pageLimits) (*view, error) {
 		Order:            opRows(d, &checker.Violation{Ops: d.Order}),
 		Kinds:            kindRows(d.ops()),
 		OperatorKinds:    operatorRows(d.Operators),
-		Faults:           faultRows(head(d.Faults, faultRowsMax)),
+		Faults:           faultRows(d, faultRowsMax),
 		Steps:            stepRows(d, size.actions),
-		MoreFaults:       len(d.Faults) - faultRowsMax,
+		MoreFaults:       len(d.countedFaults()) - faultRowsMax,
 		Outages:          outageRows(d),
 		FinalRegions:     head(d.Regions, regionRowsMax),
 		MoreFinalRegions: len(d.Regions) - regionRowsMax,
 	}
 
-	for i := range v.Faults {
-		v.Faults[i].Removed = d.isRemoved(i)
-		v.Faults[i].StepName = d.stageOfStep(v.Faults[i].Step).Name
-	}
 	v.addFailure(d)
 	v.addDiagnosis(d, size)
 	for _, full := range head(d.Reasons, reasonsMax) {
@@ -255,12 +251,21 @@ func (v *view) addChecks(d *Data) {
 	v.Idle = len(idle)
 }
 
-// faultRows gives each kind of fault a color, in order of first occurrence.
-func faultRows(faults []world.FaultRecord) []faultRow {
-	kinds := distinct(faults, func(f *world.FaultRecord) string { return faultKind(f.Fault) })
-	return xslices.Map(faults, func(f world.FaultRecord) faultRow {
-		return faultRow{FaultRecord: f, Color: slices.Index(kinds, faultKind(f.Fault)) % paletteSize}
-	})
+// faultRows returns the limit faults that are nearest to the failure. Each family gets a color, in the
+// order of their first occurrence.
+func faultRows(d *Data, limit int) (rows []faultRow) {
+	kinds := distinct(d.countedFaults(), func(f *world.FaultRecord) string { return f.Kind })
+	for i, f := range d.Faults {
+		if f.IsFault() {
+			rows = append(rows, faultRow{
+				FaultRecord: f,
+				Color:       slices.Index(kinds, f.Kind) % paletteSize,
+				Removed:     d.isRemoved(i),
+				Stage:       d.stageOfStep(f.Step).Name,
+			})
+		}
+	}
+	return nearestToFailure(d, rows, limit, func(row faultRow) timeRange { return intervalOf(row.FaultRecord) })
 }
 
 // addRunSummary fills in v.Run and v.Chips. An imported history has no seed, faults or clock, so
@@ -280,12 +285,13 @@ func (v *view) addRunSummary(d *Data) {
 		return
 	}
 
-	tookEffect := xslices.Count(d.Faults, func(f world.FaultRecord) bool { return f.TookEffect })
+	faults := d.countedFaults()
+	tookEffect := xslices.Count(faults, func(f world.FaultRecord) bool { return f.TookEffect })
 	clock := "virtual time"
 	if d.Events == 0 {
 		clock = "time" // the run was not simulated
 	}
-	effective := fmt.Sprintf("%d of %d", tookEffect, len(d.Faults))
+	effective := fmt.Sprintf("%d of %d", tookEffect, len(faults))
 	if d.SkippedFaults > 0 {
 		effective += fmt.Sprintf(" (%d more skipped)", d.SkippedFaults)
 	}

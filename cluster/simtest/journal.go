@@ -1,14 +1,13 @@
 package simtest
 
 import (
-	"math"
 	"path/filepath"
-	"time"
 
 	"ordeal/cluster"
 	"ordeal/cluster/journal"
 	"ordeal/harness"
 	"ordeal/internal/nodelog"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -48,8 +47,6 @@ func RunLogged(cfg Config) (lines []nodelog.Line, firstFault world.Time, err err
 	defer prepared.Close()
 	journal.New(r.World.Now, r.log.Add).ListenToHeartbeats(r.Observer.PDs, cluster.PDName)
 	prepared.Play()
-	if faults := prepared.Summary().Faults; len(faults) > 0 {
-		firstFault = world.Time(math.Round(faults[0].AtS * float64(time.Second)))
-	}
+	firstFault = xslices.Find(prepared.Summary().Faults, world.FaultRecord.IsFault).From()
 	return r.log.Since(0), firstFault, nil
 }

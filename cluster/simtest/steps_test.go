@@ -93,8 +93,7 @@ func TestNoneMeansNone(t *testing.T) {
 	for seed := range testutil.Size[uint64](4, 100) {
 		s, faults := executeTraced(t, shortConfig("none", seed+1))
 		require.Empty(t, faults, "seed %d", s.Seed)
-		require.Empty(t, s.Faults, "seed %d", s.Seed)
-		require.Empty(t, s.FaultActions(), "seed %d", s.Seed)
+		require.Zero(t, s.Attempted(), "seed %d", s.Seed)
 	}
 }
 
@@ -105,7 +104,6 @@ func TestChecksInjectNoFaults(t *testing.T) {
 		s, faults := executeTraced(t, shortConfig("all", seed+1).WithSchedule(""))
 		require.Empty(t, faults, "seed %d", s.Seed)
 		require.Empty(t, s.Faults, "seed %d", s.Seed)
-		require.Empty(t, s.Actions, "seed %d", s.Seed)
 	}
 }
 
@@ -131,16 +129,13 @@ func TestSplitMeansSplits(t *testing.T) {
 		s, faults := executeTraced(t, h)
 		require.Empty(t, faults, "seed %d", s.Seed)
 		for _, f := range s.Faults {
-			require.Equal(t, "split", f.Kind)
-		}
-		for _, a := range s.Actions {
-			require.Contains(t, []string{state.NoFamily, "split"}, a.Family, a.Text)
+			require.Contains(t, []string{state.NoFamily, "split"}, f.Kind, f.Title())
 		}
 	}
 }
 
 // TestFaultsOfStepsAreRecorded checks that each crash, cut and disk fault that the simulator has
-// injected during a step coincides with a recorded fault, or with an action of a fault family.
+// injected during a step coincides with a recorded fault.
 func TestFaultsOfStepsAreRecorded(t *testing.T) {
 	t.Parallel()
 	for seed := range testutil.Size[uint64](1, 20) {
@@ -153,20 +148,14 @@ func TestFaultsOfStepsAreRecorded(t *testing.T) {
 		for _, e := range faults {
 			// The simulator traces the end of a fault of links or disks like its start.
 			mayBeHealing := e.Kind == sim.KindNet || e.Kind == sim.KindDisk
-			isCause := func(a harness.Action) bool {
-				if a.Family == "merge" && e.Kind == sim.KindNet { // it replays messages while it retries
-					return a.At <= e.Time && e.Time <= a.Ended
-				}
-				return a.At == e.Time && (a.Family != state.NoFamily || mayBeHealing)
-			}
 			isFault := func(f harness.Fault) bool {
 				if f.Kind == "merge" && e.Kind == sim.KindNet {
 					return f.From() <= e.Time && e.Time <= f.To()+1
 				}
 				isAt := func(at world.Time) bool { return at.Sub(e.Time).Abs() <= time.Nanosecond } // f has seconds
-				return f.Skipped == "" && (isAt(f.From()) || (mayBeHealing && isAt(f.To())))
+				return f.Skipped == "" && ((f.IsFault() && isAt(f.From())) || (mayBeHealing && isAt(f.To())))
 			}
-			isRecorded := slices.ContainsFunc(s.Faults, isFault) || slices.ContainsFunc(s.Actions, isCause)
+			isRecorded := slices.ContainsFunc(s.Faults, isFault)
 			require.True(t, isRecorded, "seed %d: %v", s.Seed, e)
 		}
 	}
@@ -176,18 +165,14 @@ func TestFaultsOfStepsAreRecorded(t *testing.T) {
 // that listing all of them changes nothing that the cluster can observe.
 func TestContentionPerformsOnlyTheListedActions(t *testing.T) {
 	t.Parallel()
-	numbered := func(only []int) []harness.Action {
+	numbered := func(only []int) []world.FaultRecord {
 		h := shortConfig("all", 4)
 		h.Schedule = nemesis.Step{Stage: nemesis.After, Name: harness.ContentionStep.Name, Seed: 7, Only: only}.String()
 		s, _ := executeTraced(t, h)
-		actions := s.Actions
-		for _, f := range s.Faults {
-			actions = append(actions, harness.Action{Number: f.Action, At: f.From(), Text: f.Fault, Result: f.Evidence})
-		}
-		return xslices.Filter(actions, func(a harness.Action) bool { return a.Number != 0 })
+		return xslices.Filter(s.Faults, func(a world.FaultRecord) bool { return a.Action != 0 })
 	}
-	numbersOf := func(actions []harness.Action) []int {
-		numbers := xslices.Map(actions, func(a harness.Action) int { return a.Number })
+	numbersOf := func(actions []world.FaultRecord) []int {
+		numbers := xslices.Map(actions, func(a world.FaultRecord) int { return a.Action })
 		return slices.Compact(slices.Sorted(slices.Values(numbers)))
 	}
 	all := numbered(nil)
@@ -195,11 +180,11 @@ func TestContentionPerformsOnlyTheListedActions(t *testing.T) {
 
 	// Reactions have higher numbers, and would lack their causes.
 	const plannedMax = 1000
-	requests := xslices.Filter(all, func(a harness.Action) bool { return a.Family != "" && a.Number < plannedMax })
-	kept := []harness.Action{requests[len(requests)/2], requests[len(requests)-1]}
+	requests := xslices.Filter(all, func(a world.FaultRecord) bool { return a.IsFault() && !a.HasSource() && a.Action < plannedMax })
+	kept := []world.FaultRecord{requests[len(requests)/2], requests[len(requests)-1]}
 	few := numbered(numbersOf(kept))
 	require.Equal(t, numbersOf(kept), numbersOf(few))
-	require.Equal(t, kept[1].At, few[1].At)
+	require.Equal(t, kept[1].AtS, few[1].AtS)
 }
 
 // TestDisasterWithoutCircumstances checks that only() leaves the losses and the recovery.
@@ -208,10 +193,9 @@ func TestDisasterWithoutCircumstances(t *testing.T) {
 	h := shortConfig("all", 4)
 	h.Schedule = "then disaster seed(3) only()"
 	s, _ := executeTraced(t, h)
-	require.Empty(t, s.Faults)
-	require.NotEmpty(t, s.FaultActions())
-	for _, a := range s.FaultActions() {
-		require.Equal(t, steps.DisasterFamily, a.Family, a.Text)
+	require.Positive(t, s.Attempted())
+	for _, f := range xslices.Filter(s.Faults, world.FaultRecord.IsFault) {
+		require.Equal(t, steps.DisasterFamily, f.Kind, f.Title())
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -101,34 +100,35 @@ type record struct {
 	err      error
 }
 
-// result returns the result of a call that has ended. A call that has failed the run matters in any
-// case, so it is never inert.
-func (r *record) result() harness.ActionResult {
-	_, violated := errors.AsType[*checker.Violation](r.err)
-	rejected := errors.Is(r.err, workloads.ErrNoEffect)
-	return harness.ActionResult{
-		Text:    Outcome(r.response, r.err),
-		Inert:   !violated && (r.ReadOnly || rejected),
-		Unknown: r.err != nil && !violated && !rejected,
+// outcome returns whether a call that has ended has changed the system. A call that has failed the run
+// matters in any case, so it counts as executed.
+func (r *record) outcome() checker.Outcome {
+	switch _, violated := errors.AsType[*checker.Violation](r.err); {
+	case violated:
+		return checker.Ok
+	case r.ReadOnly || errors.Is(r.err, workloads.ErrNoEffect):
+		return checker.Failed
+	case r.err != nil:
+		return checker.Unknown
 	}
+	return checker.Ok
 }
 
-// action returns the record as an action.
-func (r *record) action() harness.Action {
+// action returns the call as the run records it.
+func (r *record) action() world.FaultRecord {
 	text := r.Describe()
-	a := harness.Action{
-		At:      r.began,
-		Number:  r.number,
-		Family:  r.Family,
-		Text:    text.String(),
-		Objects: text.Objects().Union(r.Objects),
+	f := world.FaultRecord{
+		Kind:        r.Family,
+		Action:      r.number,
+		Description: text.String(),
+		AtS:         r.began.Seconds(),
+		HealS:       max(r.began, r.ended).Seconds(),
+		Unknown:     !r.hasEnded,
 	}
 	if r.hasEnded {
-		a.Ended = r.ended
-		result := r.result()
-		a.Result = result.Text
-		a.Inert = result.Inert
-		a.Unknown = result.Unknown
+		f.Evidence = Outcome(r.response, r.err)
+		f.TookEffect = r.outcome() == checker.Ok
+		f.Unknown = r.outcome() == checker.Unknown
 	}
-	return a
+	return f.Concerning(text.Objects().Union(r.Objects))
 }

@@ -83,7 +83,7 @@ func (r *Runner) Perform(turn Turn, call Call) error {
 	response, err := call.Do()
 	end(response, err)
 	if v, ok := errors.AsType[*checker.Violation](err); ok {
-		v.Concerns = v.Concerns.Union(rec.action().Objects)
+		v.Concerns = v.Concerns.Union(call.Describe().Objects()).Union(call.Objects)
 		r.violate(v)
 	}
 	return err
@@ -95,9 +95,8 @@ func (r *Runner) begin(rec *record) (end func(response fmt.Stringer, err error))
 	if rec.Family != "" {
 		endAction := r.step.Record(rec.action())
 		return func(response fmt.Stringer, err error) {
-			rec.response = response
 			rec.err = err
-			endAction(rec.result())
+			endAction(rec.outcome(), Outcome(response, err))
 		}
 	}
 
@@ -115,7 +114,7 @@ func (r *Runner) begin(rec *record) (end func(response fmt.Stringer, err error))
 }
 
 // actions returns the calls that are not faults.
-func (r *Runner) actions() []harness.Action {
+func (r *Runner) actions() []world.FaultRecord {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return xslices.Map(r.records, (*record).action)

@@ -44,7 +44,7 @@ func testCall(err error) Call {
 
 // runCaller runs the second of two callers for a minute, and returns its actions. Each call takes the
 // given time, and its text has its random numbers.
-func (run *testRun) runCaller(latency time.Duration) []harness.Action {
+func (run *testRun) runCaller(latency time.Duration) []world.FaultRecord {
 	run.Run(Caller{
 		Index:    1,
 		Count:    2,
@@ -68,13 +68,13 @@ func TestSubsetKeepsRequestsAndTimes(t *testing.T) {
 	t.Parallel()
 	all := newTestRun(nemesis.Step{Seed: 7}).runCaller(0)
 	require.InDelta(t, 300, len(all), 75)
-	want := []harness.Action{all[3], all[100], all[101]}
-	only := xslices.Map(want, func(a harness.Action) int { return a.Number })
+	want := []world.FaultRecord{all[3], all[100], all[101]}
+	only := xslices.Map(want, func(a world.FaultRecord) int { return a.Action })
 	require.Equal(t, []int{8, 202, 204}, only)
 
 	subset := newTestRun(nemesis.Step{Seed: 7, Only: only})
 	require.Equal(t, want, subset.runCaller(0))
-	require.Equal(t, want[2].Ended, subset.clock, "the caller must end after its last turn")
+	require.Equal(t, want[2].To(), subset.clock, "the caller must end after its last turn")
 	require.Empty(t, newTestRun(nemesis.Step{Seed: 7, Only: []int{}}).runCaller(0))
 	require.NotEqual(t, all, newTestRun(nemesis.Step{Seed: 8}).runCaller(0))
 }
@@ -84,12 +84,12 @@ func TestSlowCallsDoNotShiftLaterTurns(t *testing.T) {
 	t.Parallel()
 	due := map[int]world.Time{}
 	for _, a := range newTestRun(nemesis.Step{}).runCaller(0) {
-		due[a.Number] = a.At
+		due[a.Action] = a.From()
 	}
 	slow := newTestRun(nemesis.Step{}).runCaller(2 * time.Second)
 	require.Greater(t, len(slow), 20)
 	for _, a := range slow {
-		require.LessOrEqual(t, a.At.Sub(due[a.Number]), time.Second/latenessDivisor)
+		require.LessOrEqual(t, a.From().Sub(due[a.Action]), time.Second/latenessDivisor)
 	}
 	require.Len(t, newTestRun(nemesis.Step{Only: []int{2, 4, 6}}).runCaller(2*time.Second), 3)
 }
@@ -121,10 +121,10 @@ func TestOutcomes(t *testing.T) {
 	}
 	actions := run.actions()
 	for i, want := range []string{"^ok$", "^rejected: .*no", "^unknown outcome: timeout$", "got 2$"} {
-		require.Regexp(t, want, actions[i].Result)
-		require.Equal(t, i == 1, actions[i].Inert, want)
-		require.Equal(t, i == 0 || i == 3, actions[i].TookEffect(), want)
-		require.Equal(t, []string{"k"}, actions[i].Objects.Keys)
+		require.Regexp(t, want, actions[i].Evidence)
+		require.Equal(t, i == 1, actions[i].Inert(), want)
+		require.Equal(t, i == 0 || i == 3, actions[i].TookEffect, want)
+		require.Equal(t, []string{"k"}, actions[i].Keys)
 	}
 	require.Equal(t, []*checker.Violation{wrong}, run.violations)
 	require.Equal(t, []string{"k"}, wrong.Concerns.Keys)
@@ -147,7 +147,7 @@ func TestCallThatEndsTheRunIsRecorded(t *testing.T) {
 	call.Do = func() (fmt.Stringer, error) { panic("the server has crashed") }
 	require.Panics(t, func() { _ = run.Perform(run.Turn(1), call) })
 	require.Len(t, run.actions(), 1)
-	require.Empty(t, run.actions()[0].Result)
+	require.Empty(t, run.actions()[0].Evidence)
 }
 
 func TestOnlyAllowedFaultsAreSent(t *testing.T) {

@@ -12,13 +12,11 @@ package cases
 import (
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/known"
-	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 )
 
@@ -84,13 +82,8 @@ func Happenings(s *harness.Summary) (names []string) {
 		names = append(names, "a successful operation")
 	}
 	for _, f := range s.Faults {
-		if f.TookEffect && inTime(f.AtS) {
-			names = append(names, happeningOf(s, f))
-		}
-	}
-	for _, a := range s.FaultActions() {
-		if inTime(a.At.Seconds()) {
-			names = append(names, familyInStep(a.Family, a.StepName))
+		if f.IsFault() && !f.Inert() && inTime(f.AtS) {
+			names = append(names, happeningOf(f))
 		}
 	}
 	slices.Sort(names)
@@ -99,17 +92,12 @@ func Happenings(s *harness.Summary) (names []string) {
 
 // happeningOf returns the name of one of a run's faults among its Happenings. The text of a fault that a step
 // has chosen depends on the state of the system, which any fix may change, so only its family counts.
-func happeningOf(s *harness.Summary, f harness.Fault) string {
+func happeningOf(f harness.Fault) string {
 	if f.Entry != nemesis.NoEntry {
 		return f.Fault
 	}
-	stage := xslices.Find(s.Stages, func(stage harness.Stage) bool { return stage.Step == f.Step })
-	kind, _, _ := strings.Cut(stage.Name, " ")
-	return familyInStep(f.Kind, kind)
+	return f.Kind + " in step " + f.StepName
 }
-
-// familyInStep returns the name of whatever a kind of step does in a fault family.
-func familyInStep(family, step string) string { return family + " in step " + step }
 
 // Lacks returns the first of the case's needs that is not among the Happenings of a run, or "".
 func (c *Case) Lacks(happened []string) string {

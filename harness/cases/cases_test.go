@@ -179,11 +179,13 @@ func TestOnlyWhatPrecedesAFailureHasHappened(t *testing.T) {
 	t.Parallel()
 	const second = world.Time(time.Second)
 	s := &harness.Summary{
-		Faults: []harness.Fault{{Fault: "partition", AtS: 1, TookEffect: true}, {Fault: "kill", AtS: 3, TookEffect: true}},
-		Actions: []harness.Action{
-			{Family: "split", StepName: "storm", At: second},
-			{Family: "merge", StepName: "storm", At: second, Inert: true},
-			{Family: "pause", StepName: "storm", At: 3 * second},
+		Faults: []harness.Fault{
+			{Fault: "partition", AtS: 1, TookEffect: true},
+			{Kind: "split", StepName: "storm", Entry: nemesis.NoEntry, AtS: 1, TookEffect: true},
+			{Kind: "merge", StepName: "storm", Entry: nemesis.NoEntry, AtS: 1},
+			{Description: "waits", StepName: "storm", Entry: nemesis.NoEntry, AtS: 1, TookEffect: true},
+			{Fault: "kill", AtS: 3, TookEffect: true},
+			{Kind: "pause", StepName: "storm", Entry: nemesis.NoEntry, AtS: 3, Unknown: true},
 		},
 	}
 	require.Equal(t, []string{"kill", "partition", "pause in step storm", "split in step storm"}, Happenings(s))
@@ -196,10 +198,9 @@ func TestChosenFaultsHappenByFamily(t *testing.T) {
 	s := &harness.Summary{
 		Faults: []harness.Fault{
 			{Kind: "split", Fault: "split region(3)", Step: 1, Entry: 0, TookEffect: true},
-			{Kind: "kill", Fault: "kill store(1)", Step: 2, Entry: nemesis.NoEntry, TookEffect: true},
-			{Kind: "kill", Fault: "kill store(2)", Step: 2, Entry: nemesis.NoEntry, TookEffect: true},
+			{Kind: "kill", Fault: "kill store(1)", StepName: "straggler", Entry: nemesis.NoEntry, TookEffect: true},
+			{Kind: "kill", Fault: "kill store(2)", StepName: "straggler", Entry: nemesis.NoEntry, TookEffect: true},
 		},
-		Stages: []harness.Stage{{Name: "faults"}, {Name: "race", Step: 1}, {Name: "straggler #2", Step: 2}},
 	}
 	require.Equal(t, []string{"kill in step straggler", "split region(3)"}, Happenings(s))
 }

@@ -61,7 +61,7 @@ func (r *baseRecord) addWitness(s *harness.Summary) {
 func faultKinds(s *harness.Summary) []string {
 	kinds := []string{}
 	for _, f := range s.Faults {
-		if f.TookEffect {
+		if f.HasSource() && f.TookEffect {
 			kinds = append(kinds, f.Kind)
 		}
 	}

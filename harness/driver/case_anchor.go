@@ -51,7 +51,7 @@ func marksOf(s *harness.Summary) []mark {
 	}
 	for _, f := range s.Faults {
 		for _, at := range []world.Time{secondsToTime(f.AtS), secondsToTime(f.HealS)} {
-			if f.TookEffect {
+			if f.HasSource() && f.TookEffect {
 				marks = append(marks, mark{from: at, to: at, factor: nearFault})
 			}
 		}
@@ -107,7 +107,7 @@ func (w *witness) suspects(n int) (all []harness.Moment) {
 // entryOf returns the entry of the witness's timeline that a fault of its run belongs to, if there is one.
 func (w *witness) entryOf(f harness.Fault) (_ nemesis.Entry, ok bool) {
 	schedule := w.timeline.Plan.Schedule
-	if f.Step != 0 || f.Entry >= len(schedule) || nemesis.Text(schedule[f.Entry].Fault) != f.Fault {
+	if f.Step != 0 || !f.HasSource() || f.Entry >= len(schedule) || nemesis.Text(schedule[f.Entry].Fault) != f.Fault {
 		return nemesis.Entry{}, false
 	}
 	return schedule[f.Entry], true

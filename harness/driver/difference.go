@@ -2,7 +2,6 @@ package driver
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +12,8 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/internal/nodelog"
+	"ordeal/internal/xslices"
+	"ordeal/world"
 )
 
 // A trace hash shows that two runs differ, but not where. To find the place, the logs, faults and
@@ -47,11 +48,11 @@ func readEvents(dir fs.FS) (all []nodelog.Line, err error) {
 	if err != nil {
 		return nil, err
 	}
-	var s harness.Summary
-	if err := json.Unmarshal(text, &s); err != nil {
+	s, err := harness.DecodeSummary(text)
+	if err != nil {
 		return nil, err
 	}
-	for _, f := range s.Faults {
+	for _, f := range xslices.Filter(s.Faults, world.FaultRecord.IsFault) {
 		all = append(all, nodelog.Line{At: f.From(), Text: "fault " + f.Title()})
 	}
 

@@ -206,7 +206,7 @@ func describeNoReturn(s *harness.Summary) string {
 		lines = append(lines, fmt.Sprintf("  %d runs were too few to confirm this; the point may be later", futuresMax))
 	}
 	if from, to := s.Futures.NoReturn(); from != 0 {
-		for _, cause := range report.Causes(s.Faults, s.Actions, from, to) {
+		for _, cause := range report.Causes(s.Faults, from, to) {
 			lines = append(lines, phrase.Clip("  at that point: "+cause, lineWidth))
 		}
 	}

@@ -124,7 +124,7 @@ func removedFaults(original, kept []harness.Fault, failedS float64) (removed []i
 	for i, f := range slices.Backward(original) {
 		if f.AtS <= failedS && left[f.Fault] > 0 {
 			left[f.Fault]--
-		} else {
+		} else if f.HasSource() {
 			removed = append(removed, i)
 		}
 	}

@@ -36,7 +36,8 @@ func (r failedRun) randomFaults() []harness.Fault {
 		if f.Step == nemesis.StartStep {
 			schedule = r.plan.Start
 		}
-		return f.Step <= 0 && f.Entry < len(schedule) && nemesis.AffectsRandomMessages(schedule[f.Entry].Fault) &&
+		isScheduled := f.Step <= 0 && f.HasSource() && f.Entry < len(schedule)
+		return isScheduled && nemesis.AffectsRandomMessages(schedule[f.Entry].Fault) &&
 			f.Skipped == "" && f.From() <= r.failedAt
 	})
 }

@@ -185,50 +185,30 @@ func (r failedRun) actionParts(step int) (parts []part) {
 		partOf(partID{step: step, action: number}).idle = hasRecords(r.summary)
 	}
 
-	for _, a := range slices.Concat(r.summary.Actions, chosenFaults(r.summary)) {
-		id := partID{step: step, action: a.Number}
-		if a.Number == 0 {
-			id.family = a.Family
+	for _, f := range r.summary.Faults {
+		id := partID{step: step, action: f.Action}
+		if f.Action == 0 {
+			id.family = f.Kind
 		}
-		if a.Step != step || id == (partID{step: step}) || a.At > r.failedAt {
+		if f.Step != step || f.Entry != nemesis.NoEntry || id == (partID{step: step}) || f.From() > r.failedAt {
 			continue
 		}
-		end := max(a.At, a.Ended)
 		p := partOf(id)
-		p.class = classOf(a)
-		p.relevance = max(p.relevance, r.summary.Focus.Rate(a.Objects, a.At, end))
-		p.distance = max(0, r.failedAt.Sub(end))
-		p.inert = p.inert && a.Inert && end < r.failedAt // the response itself may be the failure
+		p.class = classOf(f)
+		p.relevance = max(p.relevance, r.summary.Focus.RateFault(f))
+		p.distance = max(0, r.failedAt.Sub(f.To()))
+		p.inert = p.inert && f.Inert() && f.To() < r.failedAt // the response itself may be the failure
 		p.idle = false
-		p.essential = p.essential || r.revealsFailure(a)
+		p.essential = p.essential || r.revealsFailure(f)
 	}
 	return parts
 }
 
-// chosenFaults returns the faults that the steps of a run have chosen while they ran, as actions.
-func chosenFaults(s *harness.Summary) (actions []harness.Action) {
-	for _, f := range s.Faults {
-		if f.Entry == nemesis.NoEntry {
-			actions = append(actions, harness.Action{
-				Step:    f.Step,
-				Number:  f.Action,
-				Family:  f.Kind,
-				At:      f.From(),
-				Ended:   f.To(),
-				Text:    f.Fault,
-				Objects: world.Objects{Regions: f.Regions, Nodes: f.Nodes},
-				Inert:   !f.TookEffect,
-			})
-		}
-	}
-	return actions
-}
-
 // classOf returns the class of an action: its step, and the first two words of its text, such as
 // "sends LeaseGrant".
-func classOf(a harness.Action) string {
-	words := strings.FieldsFunc(a.Text, func(r rune) bool { return !unicode.IsLetter(r) })
-	return a.StepName + " " + strings.Join(words[:min(2, len(words))], " ")
+func classOf(f world.FaultRecord) string {
+	words := strings.FieldsFunc(cmp.Or(f.Fault, f.Description), func(r rune) bool { return !unicode.IsLetter(r) })
+	return f.StepName + " " + strings.Join(words[:min(2, len(words))], " ")
 }
 
 // wholeStep returns the part for the step at a position, given its pieces.

@@ -139,19 +139,11 @@ func planStepsOf(s *harness.Summary) (lines []timedLine) {
 // disturbancesOf returns a line for each fault and each action up to the failure.
 func disturbancesOf(s *harness.Summary) (lines []timedLine) {
 	for _, f := range s.Faults {
-		if f.Skipped == "" && f.From() <= failureTime(s) {
+		if (f.IsFault() || f.Step > 0) && f.Skipped == "" && f.From() <= failureTime(s) {
 			lines = append(lines, timedLine{at: f.From(), text: withResult(f.Title(), f.Evidence)})
 		}
 	}
-	for _, a := range actionsOf(s) {
-		lines = append(lines, timedLine{at: a.At, text: withResult(a.StepName+" "+a.Text, a.Result)})
-	}
 	return lines
-}
-
-// actionsOf returns the actions up to the failure.
-func actionsOf(s *harness.Summary) []harness.Action {
-	return xslices.Filter(s.Actions, func(a harness.Action) bool { return a.At <= failureTime(s) })
 }
 
 // requestsOf returns a line for each request of the clients up to the failure. Of the final reads, it
@@ -191,7 +183,8 @@ func sizeOf(s *harness.Summary) string {
 	}
 	text := fmt.Sprintf("%s of %s and %s in %v", plural(s.Ops.All(), "operation"),
 		plural(clientsOf(s.Config), "client"), plural(s.Attempted(), "fault"), duration.Round(time.Millisecond))
-	if actions := len(actionsOf(s)); actions > 0 {
+	isAction := func(f world.FaultRecord) bool { return !f.IsFault() && f.Step > 0 && f.From() <= failureTime(s) }
+	if actions := xslices.Count(s.Faults, isAction); actions > 0 {
 		text += ", and " + plural(actions, "action")
 	}
 	if wait := s.Times.Failure.Sub(s.Times.FaultsEnd); s.Times.FaultsEnd > 0 && wait > max(duration, time.Second) {

@@ -150,13 +150,14 @@ func (r failedRun) failingStep() int {
 	if stage := r.summary.FailedIn; stage != nil && stage.Step > 0 {
 		return stage.Step
 	}
-	return xslices.Find(r.summary.Actions, r.revealsFailure).Step
+	isRevealingCall := func(f world.FaultRecord) bool { return !f.HasSource() && r.revealsFailure(f) }
+	return xslices.Find(r.summary.Faults, isRevealingCall).Step
 }
 
 // revealsFailure reports whether an action has ended at the very moment of the failure, as a call with
 // a wrong response does.
-func (r failedRun) revealsFailure(a harness.Action) bool {
-	return a.Ended > 0 && a.Ended == r.summary.Times.Failure
+func (r failedRun) revealsFailure(f world.FaultRecord) bool {
+	return (f.HasSource() || f.Evidence != "") && f.To() == r.summary.Times.Failure
 }
 
 // stepsBegun returns the positions of the plan's steps that began before the failure.

@@ -58,7 +58,7 @@ func (fails steppingSystem) Run(_ context.Context, c harness.Config) (*harness.S
 		stage := harness.Stage{Name: step.Name, Step: i + 1, StartS: now.Seconds(), EndS: now.Seconds() + 1}
 		s.Stages = append(s.Stages, stage)
 		s.Faults = append(s.Faults, recordsOf(step.Schedule, i+1, now)...)
-		s.Actions = append(s.Actions, stormOf(step, i+1, now)...)
+		s.Faults = append(s.Faults, stormOf(step, i+1, now)...)
 		now = now.Add(time.Second)
 		if fails(run, step) {
 			s.Verdict = checker.FAIL
@@ -89,16 +89,19 @@ func recordsOf(schedule nemesis.Schedule, step int, start world.Time) (records [
 }
 
 // stormOf returns the actions of a step that began at start. Only a storm has any.
-func stormOf(step nemesis.Step, position int, start world.Time) (actions []harness.Action) {
+func stormOf(step nemesis.Step, position int, start world.Time) (actions []world.FaultRecord) {
 	for n := 1; n <= stormActions && step.Name == "storm"; n++ {
 		if step.Performs(n) {
-			actions = append(actions, harness.Action{
-				At:       start.Add(time.Duration(n) * time.Millisecond),
-				Step:     position,
-				StepName: step.Name,
-				Number:   n,
-				Text:     fmt.Sprint("sends request ", n),
-				Objects:  world.Objects{Regions: []uint64{uint64(n % stormRegions)}},
+			actions = append(actions, world.FaultRecord{
+				AtS:         start.Add(time.Duration(n) * time.Millisecond).Seconds(),
+				HealS:       start.Add(time.Duration(n) * time.Millisecond).Seconds(),
+				Entry:       nemesis.NoEntry,
+				TookEffect:  true,
+				Step:        position,
+				StepName:    step.Name,
+				Action:      n,
+				Description: fmt.Sprint("sends request ", n),
+				Regions:     []uint64{uint64(n % stormRegions)},
 			})
 		}
 	}
@@ -139,7 +142,8 @@ func TestShrinkFollowsTheFailingRegion(t *testing.T) {
 		return step.Name == "storm" && step.Performs(failingRegion) && step.Performs(failingRegion+100)
 	})
 	small, _ := shrinkStorm(t, &Driver{Executor: system}, 2*time.Second)
-	require.Len(t, small.Actions, stormActions/stormRegions, "the second attempt has only that region's actions")
+	actions := slices.DeleteFunc(small.Faults, world.FaultRecord.IsFault)
+	require.Len(t, actions, stormActions/stormRegions, "the second attempt has only that region's actions")
 }
 
 func TestShrinkKeepsNeededEntriesOfEarlierStep(t *testing.T) {

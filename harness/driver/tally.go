@@ -102,20 +102,16 @@ func (t *Tally) Add(s *harness.Summary) {
 	})
 	for _, f := range s.Faults {
 		switch {
+		case !f.IsFault():
 		case f.Skipped != "":
 			t.addFaults(f.Kind, FaultCount{Skipped: 1})
+		case f.TookEffect && !f.HasSource(): // its evidence is a mere response
+			t.addFaults(f.Kind, FaultCount{Applied: 1, TookEffect: 1})
 		case f.TookEffect:
 			t.addFaults(f.Kind, FaultCount{Applied: 1, TookEffect: 1, Example: f.Evidence})
 		default:
 			t.addFaults(f.Kind, FaultCount{Applied: 1})
 		}
-	}
-	for _, a := range s.FaultActions() {
-		count := FaultCount{Applied: 1}
-		if a.TookEffect() {
-			count.TookEffect = 1
-		}
-		t.addFaults(a.Family, count)
 	}
 	for _, family := range s.Ineffective {
 		t.addFaults(family, FaultCount{}) // lists it even if no schedule had it

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"ordeal/harness/known"
+	"ordeal/world"
 )
 
 func Example() {
@@ -12,7 +13,7 @@ func Example() {
 		panic(err)
 	}
 	for _, fault := range []string{"partition ring", "kill store(1)"} {
-		facts := known.Facts{Name: "stale read", Faults: []known.ActiveFault{{Text: fault}}}
+		facts := known.Facts{Name: "stale read", Faults: []world.FaultRecord{{Fault: fault}}}
 		fmt.Println(fault+":", rule.Matches(facts))
 	}
 	// Output:

@@ -137,17 +137,9 @@ type Facts struct {
 	// Version is the version of the system at the start of the run, or "" if it is unknown.
 	Version string
 	// Faults lists the faults that were active during the violation.
-	Faults []ActiveFault
+	Faults []world.FaultRecord
 	// Circumstances need not be set for Rule.MatchesSymptom.
 	Circumstances Circumstances
-}
-
-// ActiveFault is a fault that was active during a violation.
-type ActiveFault struct {
-	// Text is the fault as a schedule spells it.
-	Text string
-	// Nodes lists the nodes that it has disturbed. It is empty if it may have disturbed any.
-	Nodes []world.NodeID
 }
 
 // Words that a rule can match, although no violation contains them.
@@ -251,8 +243,8 @@ func (f Facts) activeFaults() (texts []string) {
 	}
 	isConcerned := func(n world.NodeID) bool { return !slices.Contains(f.Circumstances.Bystanders, n) }
 	for _, fault := range f.Faults {
-		if len(fault.Nodes) == 0 || slices.ContainsFunc(fault.Nodes, isConcerned) {
-			texts = append(texts, fault.Text)
+		if fault.HasSource() && (len(fault.Nodes) == 0 || slices.ContainsFunc(fault.Nodes, isConcerned)) {
+			texts = append(texts, fault.Fault)
 		}
 	}
 	return texts

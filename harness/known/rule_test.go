@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/world"
 )
 
 func TestVersionsOfRules(t *testing.T) {
@@ -118,7 +119,7 @@ func TestEachFieldOfARuleMustMatch(t *testing.T) {
 	require.False(t, Rule{Crash: List{"apply"}}.Matches(Facts{Violation: checker.Violation{Check: "apply"}}))
 
 	o.Circumstances.MajorityLostPower = true
-	o.Faults = []ActiveFault{{Text: "net loss"}}
+	o.Faults = []world.FaultRecord{{Fault: "net loss"}}
 	require.True(t, Rule{MajorityLostPower: true, Fault: "loss"}.Matches(o), "a fault without nodes concerns all")
 }
 

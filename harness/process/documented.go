@@ -13,6 +13,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/harness/process/internal/violations"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -37,8 +38,8 @@ type Occurrence struct {
 	// Logged reports whether any node has logged a line that contains the text, between a time and the
 	// failure.
 	Logged func(text string, from world.Time) bool
-	// Losses lists the losses between Since and Seen, by node and then by time.
-	Losses []Loss
+	// LedTo reports whether the node of a loss of data has logged a text within two seconds after it.
+	LedTo func(loss world.FaultRecord, text string) bool
 	// Involved lists the nodes that the violation identifies.
 	Involved []*Node
 	// Leaders lists the leader changes of the run, as polls have revealed them.
@@ -71,7 +72,7 @@ func (f Occurrence) TransientStaleRead(window time.Duration) (families []string,
 // failure, and a description of the latest such fault.
 func (f Occurrence) faultsSince(from world.Time) (families []string, evidence string) {
 	for _, fault := range f.Faults {
-		if fault.During(from, f.Seen) {
+		if fault.HasSource() && fault.During(from, f.Seen) {
 			families = append(families, fault.Kind)
 			evidence = fmt.Sprintf("it follows %s at %s", fault.Title(), checker.Clock(fault.From()))
 		}
@@ -132,51 +133,46 @@ func (f Occurrence) IsLoss() bool {
 	return !f.isCrash()
 }
 
-// Loss is a fault that has taken data from one node: a power loss that has reverted writes, a
-// damaged file, or a wipe in place.
-type Loss struct {
-	// At is the time of the loss on the run's clock.
-	At world.Time
-	// Power is set for a power loss.
-	Power bool
-	// Description states what was lost. For a damaged file, it ends with the file's path.
-	Description string
-	// Node is the node that has lost the data.
-	Node *Node
-	// LogAfter holds the lines that the node has logged within two seconds after the loss.
-	LogAfter []string
+// Losses returns the records of the selected losses of data between Since and Seen.
+func (f Occurrence) Losses(selects func(world.FaultRecord) bool) []world.FaultRecord {
+	return xslices.Filter(f.Faults, func(l world.FaultRecord) bool {
+		return l.Lost != "" && l.During(f.Since, f.Seen) && selects(l)
+	})
 }
 
-// String returns the node, the time and the description.
-func (l Loss) String() string {
-	return fmt.Sprintf("%s at %s: %s", l.Node.Name, checker.Clock(l.At), l.Description)
+// IsPowerLoss selects the losses of data in which a power loss has reverted writes.
+func IsPowerLoss(l world.FaultRecord) bool { return l.Lost == world.UnsyncedWrites }
+
+// describeLoss returns the description of a loss, which names its node, and its time.
+func describeLoss(l world.FaultRecord) string {
+	return l.Description + " at " + checker.Clock(l.From())
 }
 
-// LedTo reports whether the node has logged a text within two seconds after the loss.
-func (l Loss) LedTo(text string) bool {
-	return slices.ContainsFunc(l.LogAfter, func(line string) bool { return strings.Contains(line, text) })
+// involves reports whether the violation identifies the node of a loss.
+func (f Occurrence) involves(l world.FaultRecord) bool {
+	return slices.ContainsFunc(f.Involved, func(n *Node) bool { return world.NodeID(n.ID) == l.Nodes[0] })
 }
 
 // Reaches reports whether a loss can have reached the nodes of a failure: its node is one of them,
 // or has since become their leader. A failure that identifies no node may concern any.
-func (f Occurrence) Reaches(l Loss) bool {
+func (f Occurrence) Reaches(l world.FaultRecord) bool {
 	led := func(leader report.Leader) bool {
-		return leader.Store == world.NodeID(l.Node.ID) && leader.From >= l.At && leader.From <= f.Seen
+		return leader.Store == l.Nodes[0] && leader.From >= l.From() && leader.From <= f.Seen
 	}
-	return len(f.Involved) == 0 || slices.Contains(f.Involved, l.Node) || slices.ContainsFunc(f.Leaders, led)
+	return len(f.Involved) == 0 || f.involves(l) || slices.ContainsFunc(f.Leaders, led)
 }
 
 // LostData describes the selected losses that can explain the failure, or returns "" if none can.
 // Such a loss has happened between Since and Seen. It has affected a node of the failure or a later
 // leader, unless a majority has lost data at once, which majority reports.
-func (f Occurrence) LostData(selects func(Loss) bool) (evidence string, majority bool) {
-	losses := slices.DeleteFunc(slices.Clone(f.Losses), func(l Loss) bool { return !selects(l) })
+func (f Occurrence) LostData(selects func(world.FaultRecord) bool) (evidence string, majority bool) {
+	losses := f.Losses(selects)
 	for _, l := range losses {
-		if texts := describeSimultaneous(losses, l.At); 2*len(texts) > f.Nodes {
+		if texts := describeSimultaneous(losses, l.From()); 2*len(texts) > f.Nodes {
 			return strings.Join(texts, ", "), true
 		}
 		if f.Reaches(l) {
-			evidence = l.String()
+			evidence = describeLoss(l)
 		}
 	}
 	return evidence, false
@@ -184,10 +180,10 @@ func (f Occurrence) LostData(selects func(Loss) bool) (evidence string, majority
 
 // LostElsewhere describes a selected loss between Since and Seen on a node other than those of the
 // failure. It returns "" if there is none, or if the failure identifies no node.
-func (f Occurrence) LostElsewhere(selects func(Loss) bool) string {
-	for _, l := range f.Losses {
-		if selects(l) && len(f.Involved) > 0 && !slices.Contains(f.Involved, l.Node) {
-			return l.String()
+func (f Occurrence) LostElsewhere(selects func(world.FaultRecord) bool) string {
+	for _, l := range f.Losses(selects) {
+		if len(f.Involved) > 0 && !f.involves(l) {
+			return describeLoss(l)
 		}
 	}
 	return ""
@@ -199,12 +195,12 @@ const simultaneousWindow = 500 * time.Millisecond
 
 // describeSimultaneous describes one loss of each node that has any in the simultaneousWindow that
 // starts at from.
-func describeSimultaneous(losses []Loss, from world.Time) (texts []string) {
-	seen := map[*Node]bool{}
+func describeSimultaneous(losses []world.FaultRecord, from world.Time) (texts []string) {
+	seen := map[world.NodeID]bool{}
 	for _, l := range losses {
-		if l.At >= from && l.At.Sub(from) <= simultaneousWindow && !seen[l.Node] {
-			seen[l.Node] = true
-			texts = append(texts, l.String())
+		if l.From() >= from && l.From().Sub(from) <= simultaneousWindow && !seen[l.Nodes[0]] {
+			seen[l.Nodes[0]] = true
+			texts = append(texts, describeLoss(l))
 		}
 	}
 	return texts

@@ -2,7 +2,6 @@ package results
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -82,8 +81,8 @@ func readRun(dir fs.FS, name string) (Run, error) {
 	if err != nil {
 		return Run{}, fmt.Errorf("read %s: %w", harness.SummaryFile, err)
 	}
-	r := Run{Summary: &harness.Summary{}, Path: name, At: info.ModTime()}
-	if err := json.Unmarshal(b, r.Summary); err != nil {
+	r := Run{Path: name, At: info.ModTime()}
+	if r.Summary, err = harness.DecodeSummary(b); err != nil {
 		return Run{}, fmt.Errorf("read %s: %w", harness.SummaryFile, err)
 	}
 	_, err = fs.Stat(dir, path.Join(name, harness.ReportFile))
@@ -172,12 +171,9 @@ func (r Run) values(filter string) (values []string) {
 		}
 	case "fault":
 		for _, f := range r.Faults {
-			if f.Skipped == "" {
+			if f.IsFault() && f.Skipped == "" {
 				values = append(values, f.Kind)
 			}
-		}
-		for _, a := range r.FaultActions() {
-			values = append(values, a.Family)
 		}
 	}
 	return values

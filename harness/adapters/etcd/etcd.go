@@ -14,6 +14,7 @@ import (
 	"ordeal/harness/adapters/spec"
 	"ordeal/harness/known"
 	"ordeal/harness/process"
+	"ordeal/world"
 )
 
 // The ports of a member, as in ordeal.yaml.
@@ -111,8 +112,8 @@ func (*adapter) Documented(f process.Occurrence) *known.Excuse {
 		}
 	}
 	// A member that detects the damage refuses to start, and loses nothing.
-	evidence, _ := f.LostData(func(l process.Loss) bool {
-		return !l.Power && strings.HasSuffix(l.Description, ".wal") && l.LedTo("repaired")
+	evidence, _ := f.LostData(func(l world.FaultRecord) bool {
+		return l.Lost == world.PartOfFile && strings.HasSuffix(l.Files[0], ".wal") && f.LedTo(l, "repaired")
 	})
 	if f.IsLoss() && evidence != "" {
 		return &known.Excuse{

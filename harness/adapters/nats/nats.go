@@ -20,6 +20,8 @@ import (
 	"ordeal/harness/adapters/spec"
 	"ordeal/harness/known"
 	"ordeal/harness/process"
+	"ordeal/internal/xslices"
+	"ordeal/world"
 )
 
 //go:embed ordeal.yaml
@@ -69,7 +71,7 @@ func acksUnsynced(s process.Settings) bool { return s.Values["sync_interval"] !=
 // hadElection reports whether a stream got a new leader after the first fault, and at most window before the
 // operations of a failure. f must have a fault.
 func hadElection(f process.Occurrence, window time.Duration) bool {
-	from := max(cmp.Or(f.Since, f.Seen).Add(-window), f.Faults[0].From())
+	from := max(cmp.Or(f.Since, f.Seen).Add(-window), xslices.Find(f.Faults, world.FaultRecord.HasSource).From())
 	return f.Logged("new stream leader", from)
 }
 
@@ -81,15 +83,14 @@ func (*adapter) Documented(f process.Occurrence) *known.Excuse {
 	families, fault := f.TransientStaleRead(deposedMax)
 	deposed := f.Nodes > 1 && fault != "" && hadElection(f, deposedMax)
 
-	isPower := func(l process.Loss) bool { return l.Power }
-	lost, majority := f.LostData(isPower)
+	lost, majority := f.LostData(process.IsPowerLoss)
 	// NATS documents the loss of writes, but no panic, divergence or outage. Its own assertions notice
 	// the loss too. One node's loss suffices, because that node can form a majority with one that never
 	// had the writes (https://github.com/nats-io/nats.docs/pull/896). A node that has kept them notices.
 	lostCommits := strings.HasPrefix(f.Name, "assertion") &&
 		(strings.Contains(f.Name, "lost commits") || strings.Contains(f.Name, "lose commits"))
 	if lostCommits && !majority {
-		lost = f.LostElsewhere(isPower)
+		lost = f.LostElsewhere(process.IsPowerLoss)
 	}
 	isLoss := lostCommits || (f.IsLoss() && !f.IsDivergence())
 	switch {

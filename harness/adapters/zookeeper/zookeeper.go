@@ -99,7 +99,7 @@ func (adapter) Documented(f process.Occurrence) *known.Excuse {
 			Flag: "-read-mode=sync",
 		}
 	}
-	lost, _ := f.LostData(func(l process.Loss) bool { return l.Power })
+	lost, _ := f.LostData(process.IsPowerLoss)
 	if lost != "" && strings.Contains(f.Message, "No snapshot found, but there are log entries") {
 		return &known.Excuse{
 			Name: "log without a snapshot",

@@ -113,7 +113,7 @@ func TestOnlyStepsRestartNodes(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, c.kind, s.Kind, s.Reasons)
 			restarts := c.kind != ""
-			require.Equal(t, restarts, len(s.FaultActions()) > 0)
+			require.Equal(t, restarts, s.Attempted() > 0)
 			require.Equal(t, restarts, cfg.System.(inMemorySystem).StoreNodes()[0].Past().Restart)
 		})
 	}
@@ -130,8 +130,8 @@ func TestQuietStepsReportTheirActions(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, violations.NewMember.Title, s.Kind)
 		require.Equal(t, "new-member", s.FailedIn.Name)
-		require.Len(t, s.FaultActions(), 2, "no step begins after a violation")
-		require.Contains(t, s.FaultActions()[0].Text, "all nodes with SIG")
+		require.Equal(t, 2, s.Attempted(), "no step begins after a violation")
+		require.Contains(t, xslices.Find(s.Faults, world.FaultRecord.IsFault).Description, "all nodes with SIG")
 		issue, err := os.ReadFile(filepath.Join(cfg.Out, harness.IssueFile))
 		require.NoError(t, err)
 		require.Regexp(t, `(?s)then new-member.*removes n\d, wipes its data.*FAILURE`, string(issue))
@@ -190,6 +190,6 @@ func TestQuietStepsNeedARestoredSystem(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, checker.INCONCLUSIVE, s.Verdict)
 		require.Contains(t, s.Reason(), "restart-all: the effects of the generated operations were not undone")
-		require.Empty(t, s.Actions)
+		require.Empty(t, s.Faults)
 	})
 }

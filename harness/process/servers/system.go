@@ -79,6 +79,7 @@ func (s *System) Start(testbed *harness.Testbed) error {
 		RecoveryTimeout: testbed.RecoveryTimeout,
 		Now:             testbed.Now,
 		GoFault:         testbed.GoFault,
+		Record:          testbed.Record,
 	})
 	if err != nil {
 		return err

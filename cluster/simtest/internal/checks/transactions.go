@@ -110,7 +110,7 @@ func (tx *Transactions) CollectGarbage(step *harness.StepRun) {
 				end := step.Record(state.NewAction(state.NoFamily, pass, phrase.Format("collects garbage in all regions")))
 				seeded := state.SeededProc{Proc: p, Rng: step.Rand(pass)}
 				collector := tx.collector(seeded, tx.Knobs.Client, tx.Handle.FaultsEnded)
-				end(harness.ActionResult{Text: state.DescribeResult(collector.CollectGarbage(tx.Knobs.GCLifeTime))})
+				end(state.ResultOf(collector.CollectGarbage(tx.Knobs.GCLifeTime)))
 				took = p.Now().Sub(began)
 			}
 
@@ -133,7 +133,7 @@ func (tx *Transactions) startGarbageWriter(step *harness.StepRun, number, bucket
 		p.Sleep(time.Duration(rng.Float64() * float64(delayMax)))
 		end := step.Record(state.NewAction(state.NoFamily, number, what))
 		// Any outcome leaves garbage or nothing.
-		end(harness.ActionResult{Text: state.DescribeResult(tx.commitGarbage(p, rng, writes))})
+		end(state.ResultOf(tx.commitGarbage(p, rng, writes)))
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"ordeal/checker"
 	"ordeal/cluster"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
@@ -76,8 +77,8 @@ const Certain = 1
 func (sc Script) Allows(family string) bool { return family == NoFamily || sc.Step.Allows(family) }
 
 // NewAction returns the action that a text describes. It concerns the objects that the text mentions.
-func NewAction(family string, number int, what phrase.Text) harness.Action {
-	return harness.Action{Number: number, Family: family, Text: what.String(), Objects: what.Objects()}
+func NewAction(family string, number int, what phrase.Text) world.FaultRecord {
+	return world.FaultRecord{Kind: family, Action: number, Description: what.String()}.Concerning(what.Objects())
 }
 
 // Act records an action of the current step if the step allows its family, and reports whether the
@@ -103,17 +104,16 @@ func (sc Script) Request(family string, what phrase.Text, send func() error) err
 	}
 	end := sc.Step.Record(NewAction(family, sc.Action, what))
 	err := send()
-	// A request that has returned an error may still take effect.
-	end(harness.ActionResult{Text: DescribeResult(err), Unknown: err != nil})
+	end(ResultOf(err))
 	return err
 }
 
-// DescribeResult returns the result of an action that has returned err.
-func DescribeResult(err error) string {
+// ResultOf returns the result of a request that has returned err. It may take effect despite an error.
+func ResultOf(err error) (_ checker.Outcome, evidence string) {
 	if err != nil {
-		return err.Error()
+		return checker.Unknown, err.Error()
 	}
-	return "ok"
+	return checker.Ok, "ok"
 }
 
 // isPD reports whether a node is a member of PD.

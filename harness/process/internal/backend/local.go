@@ -274,7 +274,7 @@ func (b *Local) Settle(f world.DiskFault) (nemesis.LostWrites, error) {
 	for _, note := range b.disk.Notes() {
 		b.log.Note("this power loss may lose less than a real one: " + note)
 	}
-	b.log.NoteLostFiles(lost.Files)
+	b.log.NotePowerLoss(uint64(lost.Count()), lost.Files)
 	b.disk.Inject(f)
 	return nemesis.LostWrites{Count: uint64(lost.Count()), Unit: "write"}, err
 }

@@ -159,17 +159,17 @@ func chooseFile(t process.Tolerances, dir string, f nemesis.DataFault, rng *rand
 }
 
 // File damages the data of one eligible file in dir. It returns a description, which is "" if
-// no such file has data, and a function that undoes the damage. Unless the server refuses to start,
-// that function leaves a file that the server has shortened or removed.
+// no such file has data, the file's name, and a function that undoes the damage. Unless the server
+// refuses to start, that function leaves a file that the server has shortened or removed.
 //
 // choice seeds the selection of the file and of the position. The server must not be running.
 func File(
 	t process.Tolerances, dir string, f nemesis.DataFault, choice uint64,
-) (description string, undo func(refuses bool) error, err error) {
+) (description, name string, undo func(refuses bool) error, err error) {
 	rng := rand.New(rand.NewPCG(choice, 0))
 	name, data, err := chooseFile(t, dir, f, rng)
 	if err != nil || len(data) == 0 {
-		return "", nil, err
+		return "", "", nil, err
 	}
 	file := path.Join(dir, name)
 	from := xrand.Between(rng, 0, len(data)-1)
@@ -221,5 +221,5 @@ func File(
 		}
 		return nil
 	}
-	return fmt.Sprintf("%s at byte %d of %d in %s", description, from, len(data), name), undo, err
+	return fmt.Sprintf("%s at byte %d of %d in %s", description, from, len(data), name), name, undo, err
 }

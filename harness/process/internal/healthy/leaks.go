@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/internal/wait"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
@@ -116,7 +115,7 @@ func (q *quietChecks) checkLeaks() error {
 
 // visitAndCount performs one round, and returns the counts after it.
 func (q *quietChecks) visitAndCount() (map[resource]int, error) {
-	q.step.Record(harness.Action{Text: "connects a client to each node, which makes calls and leaves abruptly"})
+	q.step.Record(world.FaultRecord{Description: "connects a client to each node, which makes calls and leaves abruptly"})
 	_ = wait.Each(q.suite.cluster.Stores(), func(m *machines.Machine) error {
 		// A client that fails to connect leaves nothing behind, which only hides a leak.
 		return wait.WithTimeout(machines.CommandTimeout, func(ctx context.Context) error {

@@ -294,7 +294,7 @@ const noFamily = ""
 // note records that the step is about to stop or start nodes. text begins with a verb.
 func (q *quietChecks) note(family, text string, nodes ...*machines.Machine) {
 	q.suite.cluster.NoteDisturbance()
-	q.step.Record(harness.Action{Family: family, Text: text, Objects: world.Objects{Nodes: machines.IDsOf(nodes)}})
+	q.step.Record(world.FaultRecord{Kind: family, Description: text, Nodes: machines.IDsOf(nodes)})
 }
 
 // stopFamily returns the family in whose name the step stops nodes.

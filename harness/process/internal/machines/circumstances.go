@@ -32,21 +32,6 @@ func logFrom(log []nodelog.Line, from world.Time) (lines []string) {
 	return lines
 }
 
-// lossesBetween returns the losses of all nodes during [from, to], by node and then by time.
-func (r *reporter) lossesBetween(from, to world.Time) (all []process.Loss) {
-	for _, m := range r.cluster.nodes {
-		m.causesMu.Lock()
-		losses := xslices.Filter(m.losses, func(l process.Loss) bool { return l.At >= from && l.At <= to })
-		m.causesMu.Unlock()
-		log := m.log.Since(0)
-		for _, l := range losses {
-			l.LogAfter = logFrom(log, l.At)
-			all = append(all, l)
-		}
-	}
-	return all
-}
-
 // namePattern matches the words of a message that may name nodes or objects, such as n1.
 var namePattern = regexp.MustCompile(`\b[A-Za-z][A-Za-z_-]*\d\w*`)
 
@@ -71,11 +56,11 @@ func (r *reporter) Circumstances(o harness.Observation) known.Circumstances {
 			c.Bystanders = append(c.Bystanders, world.NodeID(m.ID))
 		}
 	}
-	_, c.MajorityLostPower = f.LostData(func(l process.Loss) bool { return l.Power })
-	for _, l := range f.Losses {
-		if l.Power && f.Reaches(l) {
-			log := r.cluster.nodes[l.Node.ID-1].log.Since(0)
-			c.LogBeforePowerLoss = append(c.LogBeforePowerLoss, logFrom(log, l.At.Add(-lossLogWindow))...)
+	_, c.MajorityLostPower = f.LostData(process.IsPowerLoss)
+	for _, l := range f.Losses(process.IsPowerLoss) {
+		if f.Reaches(l) {
+			log := r.cluster.node(l.Nodes[0]).log.Since(0)
+			c.LogBeforePowerLoss = append(c.LogBeforePowerLoss, logFrom(log, l.From().Add(-lossLogWindow))...)
 		}
 	}
 	isUpgrade := func(fault harness.Fault) bool { return fault.Kind == UpgradeFamily }
@@ -173,7 +158,10 @@ func (r *reporter) occurrence(o harness.Observation) process.Occurrence {
 		Settings:        r.cluster.settings,
 		ChangedSettings: changedValues(r.cluster.nodes, o.Seen),
 		Nodes:           r.cluster.cfg.Nodes,
-		Losses:          r.lossesBetween(o.Since, o.Seen),
+	}
+	f.LedTo = func(loss world.FaultRecord, text string) bool {
+		lines := logFrom(r.cluster.node(loss.Nodes[0]).log.Since(0), loss.From())
+		return slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, text) })
 	}
 	f.Logged = func(text string, from world.Time) bool {
 		matches := func(l nodelog.Line) bool { return l.At >= from && l.At <= o.Seen && strings.Contains(l.Text, text) }

@@ -16,6 +16,11 @@ import (
 	"ordeal/world"
 )
 
+// powerLoss returns the record of a power loss that has reverted writes at the given second.
+func powerLoss(m *Machine, at float64) world.FaultRecord {
+	return world.FaultRecord{Lost: world.UnsyncedWrites, Nodes: []world.NodeID{world.NodeID(m.ID)}, AtS: at, HealS: at}
+}
+
 // TestLostData checks which losses explain a violation of n1 between the seconds 10 and 20.
 func TestLostData(t *testing.T) {
 	t.Parallel()
@@ -38,18 +43,20 @@ func TestLostData(t *testing.T) {
 		c.leader.From *= second
 		s := prepare(t, Config{Nodes: 3}, stoppedAt(0))
 		s.leaders = &leaderTracker{history: []report.Leader{c.leader}, stopPolling: func() {}}
+		var faults []world.FaultRecord
 		for _, m := range s.nodes {
 			if at, ok := c.losses[m.Name]; ok {
-				m.losses = []process.Loss{{At: at * second, Node: m.Node}}
+				faults = append(faults, powerLoss(m, float64(at)))
 			}
 		}
 		for _, v := range []checker.Violation{{Ops: []checker.Op{{Store: 1}}}, {Message: "n1 is empty"}} {
 			f := s.Reporter.occurrence(harness.Observation{Violation: v, Since: 10 * second, Seen: 20 * second})
-			evidence, _ := f.LostData(func(process.Loss) bool { return true })
+			f.Faults = faults
+			evidence, _ := f.LostData(process.IsPowerLoss)
 			require.Equal(t, c.explains, evidence != "", name)
 			_, elsewhere := c.losses["n2"]
-			require.Equal(t, elsewhere, f.LostElsewhere(func(process.Loss) bool { return true }) != "", name)
-			require.Empty(t, f.LostElsewhere(func(process.Loss) bool { return false }), name)
+			require.Equal(t, elsewhere, f.LostElsewhere(process.IsPowerLoss) != "", name)
+			require.Empty(t, f.LostElsewhere(func(world.FaultRecord) bool { return false }), name)
 		}
 	}
 }
@@ -66,10 +73,10 @@ func TestCircumstances(t *testing.T) {
 	n2.log.Add(nodelog.Line{At: 21 * second, Text: "late"})
 	o := harness.Observation{Seen: 20 * second}
 
-	n1.losses = []process.Loss{{At: second, Power: true, Node: n1.Node}}
+	o.Faults = append(o.Faults, powerLoss(n1, 1))
 	require.Equal(t, known.Circumstances{Settings: s.settings.Values, Log: []string{"recent"}}, s.Reporter.Circumstances(o))
 
-	n2.losses = []process.Loss{{At: second, Power: true, Node: n2.Node}}
+	o.Faults = append(o.Faults, powerLoss(n2, 1))
 	require.True(t, s.Reporter.Circumstances(o).MajorityLostPower)
 
 	o.Since = 12 * second

@@ -70,6 +70,8 @@ type Run struct {
 	Now func() world.Time
 	// GoFault starts a proc for a fault.
 	GoFault func(func(world.Proc))
+	// Record, if not nil, is that of harness.Testbed.
+	Record func(world.FaultRecord)
 }
 
 // ShardMap is the knowledge of a sharded system on which its cluster depends.
@@ -218,6 +220,12 @@ func (s *Cluster) newMachine(n *process.Node) (*Machine, error) {
 	state.Note = log.Note
 	log.OnHook = func(report string) { s.failpoints.handleReport(m, report) }
 	log.OnLine = func(line string) { s.states.observeLine(m, line) }
+	if s.run.Record != nil {
+		log.OnRecord = func(f world.FaultRecord) {
+			f.Nodes = []world.NodeID{world.NodeID(n.ID)}
+			s.run.Record(f)
+		}
+	}
 
 	if s.cfg.Simulation != nil {
 		m.backend = s.cfg.Simulation.Backend(n.ID, n.Dir, log)

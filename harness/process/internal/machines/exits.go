@@ -12,12 +12,10 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/known"
-	"ordeal/harness/process"
 	"ordeal/harness/process/internal/serverlog"
 	"ordeal/harness/process/internal/violations"
 	"ordeal/harness/simproc"
 	"ordeal/internal/phrase"
-	"ordeal/nemesis"
 	"ordeal/world"
 )
 
@@ -51,8 +49,6 @@ type exitCauses struct {
 	diskFails bool
 	// survived is set if such an error has actually occurred.
 	survived bool
-	// losses lists the faults that have taken data from the node, in order.
-	losses []process.Loss
 }
 
 // setCause sets a field of c under its lock. An empty reason clears the cause.
@@ -95,22 +91,8 @@ func (c *exitCauses) resetCauses() {
 	c.survived = false
 }
 
-// recordLoss records that the node has just lost data.
-func (m *Machine) recordLoss(l process.Loss) {
-	m.causesMu.Lock()
-	defer m.causesMu.Unlock()
-	l.At = m.log.Now()
-	l.Node = m.Node
-	m.losses = append(m.losses, l)
-}
-
-// recordPowerLoss records a power loss of the node, which also discards the data of its failed
-// syncs.
-func (m *Machine) recordPowerLoss(lost nemesis.LostWrites) {
-	if lost.Count > 0 {
-		description := "a power loss reverted " + nemesis.Plural(lost.Count, lost.Unit)
-		m.recordLoss(process.Loss{Power: true, Description: description})
-	}
+// recordPowerLoss records that a power loss has discarded the data of the node's failed syncs.
+func (m *Machine) recordPowerLoss() {
 	m.causesMu.Lock()
 	defer m.causesMu.Unlock()
 	if m.untilWiped == "" {
@@ -317,7 +299,7 @@ func (v *Supervisor) incidentsOfNodes(faults []harness.Fault) (all []incident) {
 	window := recentFaultElections * v.cluster.params.Election
 	for i, in := range all {
 		recent := func(f harness.Fault) bool {
-			return !isStoreRollout(f) && f.During(in.At.Add(-window), in.At)
+			return f.HasSource() && !isStoreRollout(f) && f.During(in.At.Add(-window), in.At)
 		}
 		unexplainedExit := in.cause == "" && strings.HasPrefix(in.Check, known.KindExit)
 		afterQuietFault := disturbedAt != 0 && int64(in.At) >= disturbedAt

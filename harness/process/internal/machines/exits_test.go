@@ -11,7 +11,6 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/backend"
-	"ordeal/nemesis"
 	"ordeal/world"
 )
 
@@ -122,7 +121,7 @@ func failDisk(f world.DiskFault) exitStep {
 
 func startAgain(_ *testing.T, m *Machine)         { m.resetCauses() }
 func serveOnHealthyDisk(_ *testing.T, m *Machine) { m.diskError = "" }
-func losePower(_ *testing.T, m *Machine)          { m.recordPowerLoss(nemesis.LostWrites{}) }
+func losePower(_ *testing.T, m *Machine)          { m.recordPowerLoss() }
 func stopGracefully(_ *testing.T, m *Machine)     { m.expectOrderlyExit("stop") }
 func damageFiles(_ *testing.T, m *Machine)        { m.expectExitsUntilWiped("damage") }
 func wipeFiles(t *testing.T, m *Machine)          { require.NoError(t, m.wipe()) }

@@ -294,12 +294,11 @@ func (m *Machine) crashAndRestart(powerLoss bool) error {
 	if err := m.killLocked(); err != nil {
 		return err
 	}
-	lost, err := m.backend.Settle(m.diskFault)
-	if err != nil {
+	if _, err := m.backend.Settle(m.diskFault); err != nil {
 		return fmt.Errorf("%s: %w", m.Name, err)
 	}
 	if powerLoss {
-		m.recordPowerLoss(lost)
+		m.recordPowerLoss()
 	}
 	if !ran { // another fault has stopped the node
 		return nil

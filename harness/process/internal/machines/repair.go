@@ -99,13 +99,13 @@ func (d *dataFaults) InjectDataFault(
 	}
 
 	err = m.whileStopped(func() (err error) {
+		var file string
 		var undo func(bool) error
 		choice += uint64(len(m.undo)) // a repeated fault hits other files
-		description, undo, err = damage.File(d.tolerances(), m.Dir, f, choice)
+		description, file, undo, err = damage.File(d.tolerances(), m.Dir, f, choice)
 		if description != "" {
 			m.undo = slices.Insert(m.undo, 0, undo)
-			m.log.Note(description)
-			m.recordLoss(process.Loss{Description: description})
+			m.log.NoteLoss(world.PartOfFile, description, file)
 			m.expectExitsUntilWiped("damaged file")
 			d.cluster.state.Damage.Store(true)
 			d.markSuspect(m)
@@ -122,7 +122,7 @@ func (d *dataFaults) wipeInPlace(m *Machine) error {
 	m.impaired.Store(true)
 	m.suspect.Store(false)
 	m.undo = nil
-	m.recordLoss(process.Loss{Description: "wiped"})
+	m.log.NoteLoss(world.AllFiles, "wiped")
 	return m.whileStopped(m.wipe)
 }
 

@@ -92,7 +92,7 @@ func (r *reporter) AddToSummary(sum *harness.Summary) {
 	}
 }
 
-// AddToReport implements harness.Reporter. It adds the regions, the leaders, the logs and the actions.
+// AddToReport implements harness.Reporter. It adds the regions, the leaders and the logs.
 func (r *reporter) AddToReport(page *report.Data) {
 	if r.cluster.shards != nil {
 		r.cluster.shards.AddToReport(page)
@@ -106,6 +106,6 @@ func (r *reporter) AddToReport(page *report.Data) {
 		if m.Role != nemesis.RoleClient {
 			page.Nodes = append(page.Nodes, report.Node{ID: world.NodeID(m.ID), Name: m.Name})
 		}
-		m.log.AddToReport(page, world.NodeID(m.ID))
+		page.Logs = append(page.Logs, m.log.Since(0)...)
 	}
 }

@@ -134,7 +134,7 @@ func (s processes) Blackout(ids []world.NodeID) (sum nemesis.LostWrites, errs er
 
 	for _, id := range ids {
 		lost, err := s.cluster.node(id).settle()
-		s.cluster.node(id).recordPowerLoss(lost)
+		s.cluster.node(id).recordPowerLoss()
 		sum.Count += lost.Count
 		sum.Unit = cmp.Or(sum.Unit, lost.Unit)
 		errs = errors.Join(errs, err)

@@ -3,6 +3,7 @@ package serverlog
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"io"
 	"path/filepath"
 	"regexp"
@@ -10,7 +11,6 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"ordeal/checker/report"
 	"ordeal/internal/nodelog"
 	"ordeal/world"
 )
@@ -29,8 +29,8 @@ type Log struct {
 	OnHook func(report string)
 	// OnLine, if not nil, receives each other line of output. It must not block.
 	OnLine func(line string)
-	// actions holds the notes that reports list among the steps of a failure.
-	actions actionLog
+	// OnRecord, if not nil, receives the notes that belong in the run's record of faults.
+	OnRecord func(world.FaultRecord)
 }
 
 const (
@@ -99,16 +99,28 @@ const NotePrefix = "ordeal: "
 // Note logs a message from Ordeal itself.
 func (l *Log) Note(text string) { l.Print(NotePrefix + text) }
 
-// NoteAction is like Note, for an action that a report lists among the steps of a failure.
-func (l *Log) NoteAction(text string) {
-	l.Note(text)
-	l.actions.add(l.Now(), text)
+// NoteAction is like Note, for an event that belongs in the run's record of faults.
+func (l *Log) NoteAction(text string) { l.record(text, world.FaultRecord{}) }
+
+// NoteLoss is like NoteAction, for a loss of data from the given files.
+func (l *Log) NoteLoss(lost world.LostData, text string, files ...string) {
+	l.record(text, world.FaultRecord{Lost: lost, Files: files})
 }
 
-// NoteLostFiles records the files whose contents or names a power loss has reverted, if any.
-func (l *Log) NoteLostFiles(files []string) {
-	if len(files) > 0 {
-		l.NoteAction("the power loss reverted unsynced changes of " + strings.Join(files, ", "))
+// NotePowerLoss records that a power loss has reverted n changes of the given files, unless n is 0.
+func (l *Log) NotePowerLoss(n uint64, files []string) {
+	if n > 0 {
+		names := cmp.Or(strings.Join(files, ", "), "its files")
+		l.NoteLoss(world.UnsyncedWrites, "the power loss reverted unsynced changes of "+names, files...)
+	}
+}
+
+// record logs a note, and passes it to OnRecord as the description of f.
+func (l *Log) record(text string, f world.FaultRecord) {
+	l.Note(text)
+	if l.OnRecord != nil {
+		f.Description = l.node + ": " + text
+		l.OnRecord(f)
 	}
 }
 
@@ -121,12 +133,6 @@ func (l *Log) NewIncarnation() { l.started.Store(int64(l.Count())) }
 // Incarnation returns a number that identifies the node's current or last process, provided that the
 // one before it has left any line in the log.
 func (l *Log) Incarnation() int64 { return l.started.Load() }
-
-// AddToReport adds the lines and the actions to a page, as those of the node with the given ID.
-func (l *Log) AddToReport(page *report.Data, id world.NodeID) {
-	page.Logs = append(page.Logs, l.Since(0)...)
-	l.actions.addToReport(page, id)
-}
 
 // LastLines returns the newest lines of the current or last process, without Ordeal's notes.
 func (l *Log) LastLines() []nodelog.Line { return l.Lines(LastLinesMax + usageLinesMax) }

@@ -26,8 +26,10 @@ type simulatedBackend struct {
 	dir string
 	// log receives the output of the node's processes.
 	log *serverlog.Log
-	// lost is the number of writes lost in the last power cut.
+	// lost is the number of writes lost in the last power cut, until Settle reports them.
 	lost int
+	// lostFiles names the files of those writes.
+	lostFiles []string
 }
 
 // Backend returns the backend of the node with the given ID and data directory.
@@ -108,7 +110,7 @@ func (b *simulatedBackend) CutPower(p backend.Program, acked func() time.Time) {
 	for i, file := range resp.LostFiles {
 		resp.LostFiles[i] = strings.TrimPrefix(file, b.dir+"/")
 	}
-	b.log.NoteLostFiles(resp.LostFiles)
+	b.lostFiles = resp.LostFiles
 }
 
 // AwaitTrap implements backend.Backend. The path in its result is relative to the node's directory.
@@ -135,8 +137,11 @@ func (b *simulatedBackend) AwaitTrap(ctx context.Context, t simproc.Trap) (locat
 
 // Settle implements backend.Backend. The host has already reverted the writes in CutPower.
 func (b *simulatedBackend) Settle(f world.DiskFault) (nemesis.LostWrites, error) {
+	lost := uint64(b.lost)
+	b.lost = 0
+	b.log.NotePowerLoss(lost, b.lostFiles)
 	b.InjectDiskFault(f)
-	return nemesis.LostWrites{Count: uint64(b.lost), Unit: "write"}, nil
+	return nemesis.LostWrites{Count: lost, Unit: "write"}, nil
 }
 
 func (b *simulatedBackend) InjectDiskFault(f world.DiskFault) {
