@@ -2,12 +2,15 @@ package harness
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/cespare/xxhash/v2"
 
 	"ordeal/checker"
 	"ordeal/harness/known"
@@ -157,6 +160,9 @@ const (
 	DefaultOut = "out"
 )
 
+// DurationMin is the shortest fault phase that shrinking tries, and the lower bound of -duration.
+const DurationMin = 20 * time.Millisecond
+
 // DurationMax bounds Config.Duration.
 const DurationMax = 24 * time.Hour
 
@@ -185,6 +191,22 @@ func (c Config) StartLimit() time.Duration { return cmp.Or(c.StartTimeout, Defau
 
 // recoveryLimit returns the time after healing within which every key must be readable.
 func (c Config) recoveryLimit() time.Duration { return max(RecoveryTimeout, c.StartTimeout) }
+
+// WithoutFiles returns the configuration of a run that writes nothing.
+func (c Config) WithoutFiles() Config {
+	c.Out = ""
+	c.Trace = ""
+	c.Replay = ""
+	c.OnProgress = nil
+	return c
+}
+
+// Fingerprint returns a hash of all that determines a run.
+func (c Config) Fingerprint() uint64 {
+	hash := xxhash.New()
+	_ = json.NewEncoder(hash).Encode(c) // a Config can always be encoded
+	return hash.Sum64()
+}
 
 // WithSchedule returns c with exactly the faults and steps of a plan's text, which may be empty.
 func (c Config) WithSchedule(text string) Config {
@@ -284,3 +306,11 @@ const goldenGamma = 0x9e3779b97f4a7c15
 // unchanged. Any other is multiplied by goldenGamma, so that small second seeds do not lead to the
 // worlds of neighboring seeds.
 func WorldSeed(seed, second uint64) uint64 { return seed ^ second*goldenGamma }
+
+// ShrinkPass shrinks a system-specific part of a configuration, such as the number of regions.
+type ShrinkPass struct {
+	// Parts returns the maximum number of parts that can be removed.
+	Parts func(Config) int
+	// Smaller returns configurations with n parts removed. It must not modify c.
+	Smaller func(c Config, n int) []Config
+}

@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 
 	"ordeal/checker"
 	"ordeal/harness/known"
@@ -25,7 +27,7 @@ type Executor interface {
 	Run(ctx context.Context, c Config) (*Summary, error)
 }
 
-// A Runner performs single runs and maintains their directories. The zero value performs them in
+// A Runner performs runs and maintains their directories. The zero value performs them in
 // this process.
 type Runner struct {
 	// Name is the command without flags, such as "ordeal test etcd". Summaries record it.
@@ -34,6 +36,11 @@ type Runner struct {
 	ReplayCommand func(dir string) string
 	// Executor, if not nil, performs the runs.
 	Executor Executor
+	// Workers is the number of runs that Each performs at a time; 0 means 1.
+	Workers int
+	// Around, if not nil, receives each configuration of Each, with a function that performs the run
+	// and passes on its summary. It omits the run by not calling that function.
+	Around func(c Config, perform func())
 	// Build, if not nil, returns Summary.Build. It may be called concurrently.
 	Build func() Build
 	// Interrupted, if not nil, is closed when the program receives a signal.
@@ -172,4 +179,69 @@ func (r Runner) replayCommand(c Config) string {
 		return cmp.Or(c.Replay, program+" "+strings.Join(c.Args(), " "))
 	}
 	return r.ReplayCommand(c.Out)
+}
+
+// errStopped cancels the remaining runs of Each.
+var errStopped = errors.New("no more runs are needed")
+
+// Each performs runs and passes each summary to take, with the index of its configuration in
+// configs, in completion order. When take returns false, the other runs are canceled. configs and
+// take are never called concurrently. Each returns the first error of a run. Cancellation of ctx is
+// not an error.
+func (r Runner) Each(ctx context.Context, configs iter.Seq[Config], take func(int, *Summary) bool) error {
+	runCtx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	next, stop := iter.Pull(configs)
+	defer stop()
+
+	var mu sync.Mutex // held except while a run is performed
+	perform := func(i int, c Config) {
+		mu.Unlock()
+		s, err := r.Run(runCtx, c)
+		mu.Lock()
+		// Once take has returned false, the results of the remaining runs are dropped. After an
+		// error or a signal, runs that still finish are passed to it.
+		if err != nil {
+			cancel(err)
+		} else if context.Cause(runCtx) != errStopped && !take(i, s) {
+			cancel(errStopped)
+		}
+	}
+	started := 0
+	startRuns := func() (err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		defer RecoverInternal(&err) // in a goroutine, the panic would end the process
+		for runCtx.Err() == nil {
+			c, more := next()
+			if !more {
+				break
+			}
+			i := started
+			started++
+			if r.Around == nil {
+				perform(i, c)
+			} else {
+				r.Around(c, func() { perform(i, c) })
+			}
+		}
+		return nil
+	}
+	work := func() {
+		if err := startRuns(); err != nil {
+			cancel(err)
+		}
+	}
+
+	// The calling goroutine is one of the workers.
+	var wg sync.WaitGroup
+	for range r.Workers - 1 {
+		wg.Go(work)
+	}
+	work()
+	wg.Wait()
+	if err := context.Cause(runCtx); err != errStopped && ctx.Err() == nil {
+		return err
+	}
+	return nil
 }

@@ -6,7 +6,7 @@
 // random choices. The case records how often its attempts failed on the build that had the failure.
 // From that [Rate] follows how many attempts must pass before another build may be called fixed.
 //
-// Package driver makes cases and performs their attempts.
+// A [Tester] makes cases and performs their attempts.
 package cases
 
 import (
@@ -40,6 +40,14 @@ type Case struct {
 	Rate Rate
 	// Effort is the processor time that was allowed for making the case. More might yield a higher rate.
 	Effort time.Duration
+}
+
+// A Tester makes cases, and performs their attempts, on one build.
+type Tester struct {
+	// Runner performs the runs.
+	Runner harness.Runner
+	// Status receives the progress.
+	Status func(text string)
 }
 
 // FailureID identifies a failure across runs and builds.

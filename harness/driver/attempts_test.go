@@ -5,92 +5,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/cases"
 	"ordeal/harness/known"
-	"ordeal/internal/xslices"
 )
-
-// failsInAttempt returns a build whose nth run has a failure, as have the next repetitions of that run.
-func failsInAttempt(n, repetitions int, failure string) *scriptedBuild {
-	b := &scriptedBuild{name: "new"}
-	b.failures = func(c harness.Config) []string {
-		if len(b.runs) < n || c.SecondSeed != b.runs[n-1].SecondSeed || repetitions < 0 {
-			return nil
-		}
-		repetitions--
-		return []string{failure}
-	}
-	return b
-}
-
-func TestFailedAttemptIsSaved(t *testing.T) {
-	t.Parallel()
-	const late = serialAttempts + 3
-	for name, c := range map[string]struct {
-		build *scriptedBuild
-		wall  bool
-		// runs counts all runs, and written those that have written files.
-		runs, written int
-		diverges      bool
-	}{
-		"early":                   {build: failsInAttempt(2, 1, "loss"), runs: 2, written: 2},
-		"late":                    {build: failsInAttempt(late, 1, "loss"), runs: late + 1, written: serialAttempts + 1},
-		"not repeatable":          {failsInAttempt(late, 0, "loss"), false, late + 1, serialAttempts + 1, true},
-		"another, not repeatable": {failsInAttempt(2, 0, "panic"), false, 22, serialAttempts + 1, true},
-		"late in real time":       {build: failsInAttempt(late, 1, "loss"), wall: true, runs: late, written: late},
-		"another in real time":    {build: failsInAttempt(2, 1, "panic"), wall: true, runs: 21, written: 21},
-	} {
-		d := driverOf(c.build)
-		d.Wall = c.wall
-		asked := lossCase(40)
-		asked.Wall = c.wall
-		out := filepath.Join(t.TempDir(), "replay")
-		a, err := d.verifier().ask(t.Context(), asked, out)
-		require.NoError(t, err)
-		require.Len(t, c.build.runs, c.runs, name)
-		require.Len(t, xslices.Filter(c.build.runs, func(c harness.Config) bool { return c.Out == out }), c.written, name)
-		require.True(t, c.build.runs[0].FailedOnly)
-
-		saved, err := harness.ReadSummary(out)
-		require.NoError(t, err, name)
-		require.Equal(t, checker.FAIL, saved.Verdict, name)
-		require.Equal(t, a.Run.Config.SecondSeed, saved.Config.SecondSeed, name)
-		require.Equal(t, out, a.Run.RunDir, name)
-		require.Equal(t, c.diverges, saved.Divergence != "", name)
-	}
-}
-
-func TestEarlierFailureDoesNotStandForALaterOne(t *testing.T) {
-	t.Parallel()
-	b := new(scriptedBuild)
-	b.failures = func(harness.Config) []string {
-		if len(b.runs) <= serialAttempts {
-			return []string{"(old)"}
-		}
-		return []string{"loss"}
-	}
-	out := t.TempDir()
-	_, err := driverOf(b).verifier().ask(t.Context(), lossCase(40), out)
-	require.NoError(t, err)
-	saved, err := harness.ReadSummary(out)
-	require.NoError(t, err)
-	require.Equal(t, "loss", saved.Kind)
-
-	b = failsInAttempt(1, 1, "loss")
-	a, err := driverOf(b).verifier().ask(t.Context(), lossCase(40), "" /* out */)
-	require.NoError(t, err)
-	require.Equal(t, StillFails, a.Outcome)
-	require.Len(t, b.runs, 1, "no files are needed")
-	require.Equal(t, "3 attempts (not counted: 2 that tested nothing)", Answer{Attempts: 5, Passes: 3}.describePasses())
-	require.Equal(t, "3 attempts", Answer{Attempts: 3, Passes: 3}.describePasses())
-}
 
 func TestOptionsOfACase(t *testing.T) {
 	t.Parallel()
@@ -265,48 +187,4 @@ func TestFilesOfTheCorpus(t *testing.T) {
 	}
 	_, err := load(filepath.Join(file, "cases"))
 	require.ErrorContains(t, err, "not a directory")
-}
-
-// waitingBuild is an Executor whose first late attempt lasts until it is canceled. The next one calls second.
-type waitingBuild struct {
-	runs   *atomic.Int64
-	second func() checker.Verdict
-}
-
-// Run implements harness.Executor.
-func (b waitingBuild) Run(ctx context.Context, _ harness.Config) (*harness.Summary, error) {
-	switch b.runs.Add(1) {
-	case serialAttempts + 1:
-		<-ctx.Done()
-		return nil, ctx.Err()
-	case serialAttempts + 2:
-		return &harness.Summary{Verdict: b.second(), Kind: "loss"}, nil
-	}
-	return &harness.Summary{Verdict: checker.OK}, nil
-}
-
-func TestFailureOrSignalCancelsOtherAttempts(t *testing.T) {
-	t.Parallel()
-	d := driverOf(fixedBuild())
-	d.Workers = 2
-	d.Executor = waitingBuild{new(atomic.Int64), func() checker.Verdict { return checker.FAIL }}
-	a, err := d.verifier().ask(t.Context(), lossCase(40), "" /* out */)
-	require.NoError(t, err)
-	require.Equal(t, StillFails, a.Outcome)
-
-	ctx, cancel := context.WithCancel(t.Context())
-	d.Executor = waitingBuild{new(atomic.Int64), func() checker.Verdict {
-		cancel()
-		return checker.OK
-	}}
-	_, err = d.verifier().ask(ctx, lossCase(40), "" /* out */)
-	require.ErrorIs(t, err, context.Canceled)
-}
-
-func TestRepeatLiftsTheBudget(t *testing.T) {
-	t.Parallel()
-	d := driverOf(fixedBuild())
-	d.ReplayPath = "run"
-	require.NoError(t, d.FlagSet.Parse([]string{"-repeat=500"}))
-	require.Greater(t, d.verifier().newInquiry(lossCase(40)).budget, answerBudget)
 }

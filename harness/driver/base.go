@@ -71,7 +71,7 @@ func faultKinds(s *harness.Summary) []string {
 // compareWithBase gives those failures of a run the status StatusOnBase that the revision of -base has too.
 func (s *search) compareWithBase(ctx context.Context, sum *harness.Summary) {
 	s.comparison.runs++
-	if s.Base == nil || !isNewFailure(sum) {
+	if s.Base == nil || !sum.HasNewFailure() {
 		return
 	}
 	twin, err := s.onBase().verifier().runSeedOf(ctx, sum, "" /* out */)
@@ -132,9 +132,9 @@ func (q *baseQuestion) isOnBase(ctx context.Context, f known.Failure, isMain boo
 	switch {
 	case err != nil:
 		q.Console.Line("%s: it counts as new, because the comparison did not finish: %v", f.Name, err)
-	case a.Outcome == Fixed:
-		q.Console.Line("%s: it is new: %s has passed %s", f.Name, q.BaseRevision, a.describePasses())
-	case a.Outcome == CannotTell:
+	case a.Outcome == cases.Fixed:
+		q.Console.Line("%s: it is new: %s has passed %s", f.Name, q.BaseRevision, a.DescribePasses())
+	case a.Outcome == cases.CannotTell:
 		q.Console.Line("%s", Wrap(f.Name+": it counts as new, because "+a.Reason, lineWidth, 2))
 	default:
 		q.Console.Line("%s: it is not new: %s", f.Name, a.Reason)
@@ -170,12 +170,12 @@ func hasFailure(s *harness.Summary, f known.Failure) bool {
 
 // find looks for a run of the base that has a failure: first among those that it has performed already, and
 // then among the attempts of a case.
-func (q *baseQuestion) find(ctx context.Context, f known.Failure, isMain bool) (Answer, error) {
+func (q *baseQuestion) find(ctx context.Context, f known.Failure, isMain bool) (cases.Answer, error) {
 	if hasFailure(q.twin, f) {
-		return Answer{Outcome: StillFails, Reason: "the recorded seed had the same failure", Run: q.twin}, nil
+		return cases.Answer{Outcome: cases.StillFails, Reason: "the recorded seed had the same failure", Run: q.twin}, nil
 	}
 	if s := xslices.Find(q.witnesses, func(s *harness.Summary) bool { return hasFailure(s, f) }); s != nil {
-		return Answer{Outcome: StillFails, Reason: "an earlier attempt had this failure too", Run: s}, nil
+		return cases.Answer{Outcome: cases.StillFails, Reason: "an earlier attempt had this failure too", Run: s}, nil
 	}
 
 	budget := cmp.Or(q.shrinkBudget, defaultShrink)
@@ -184,13 +184,14 @@ func (q *baseQuestion) find(ctx context.Context, f known.Failure, isMain bool) (
 	if isMain {
 		c, err = q.caseOfMain(ctx, budget)
 	} else {
-		c, err = q.verifier().measureWhole(ctx, q.sum, f, budget)
+		c, err = q.verifier().tester().MeasureWhole(ctx, q.sum, f, budget)
 	}
 	if err != nil {
-		return Answer{}, err
+		return cases.Answer{}, err
 	}
+	c.Options = q.verifier().caseOptions(c.Options)
 	a, err := q.onBase().verifier().ask(ctx, c, "" /* out */)
-	if err != nil || a.Outcome != StillFails {
+	if err != nil || a.Outcome != cases.StillFails {
 		return a, err
 	}
 	q.witnesses = append(q.witnesses, a.Run)

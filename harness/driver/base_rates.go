@@ -48,7 +48,7 @@ func (s *search) sampleRates(sum *harness.Summary) {
 	cost := xslices.Sum(samples, func(r rateSample) time.Duration { return r.cost })
 	isEnough := len(samples) == ratePairsMax || (len(samples) >= ratePairsMin && cost >= rateBudget)
 	if s.Base != nil && sum.Verdict == checker.OK && !isEnough {
-		sample := rateSample{config: withoutFiles(sum.Config), counts: sum.EventCounts(), cost: costOf(sum)}
+		sample := rateSample{config: sum.Config.WithoutFiles(), counts: sum.EventCounts(), cost: sum.Cost()}
 		s.comparison.samples = append(samples, sample)
 	}
 }
@@ -74,7 +74,7 @@ func (s *search) compareRates(ctx context.Context) (notes []string) {
 		return c
 	})
 	var pairs []countPair
-	err := base.Each(ctx, slices.Values(configs), func(i int, twin *harness.Summary) bool {
+	err := base.Runner().Each(ctx, slices.Values(configs), func(i int, twin *harness.Summary) bool {
 		if twin.Verdict == checker.OK {
 			pair := countPair{before: twin.EventCounts(), after: samples[i].counts}
 			if twin.Counts == nil { // an old revision counts only states

@@ -156,7 +156,7 @@ func TestFailureWithoutTheUsualFaultIsComparedAgain(t *testing.T) {
 		sum, err := d.Run(t.Context(), d.ConfigFor("register", seed))
 		require.NoError(t, err)
 		s.compareWithBase(t.Context(), sum)
-		require.Equal(t, seed == 5, isNewFailure(sum), console.String())
+		require.Equal(t, seed == 5, sum.HasNewFailure(), console.String())
 	}
 	require.Equal(t, baseComparisonsMax+1, strings.Count(console.String(), "looking for the failure"))
 }

@@ -111,9 +111,9 @@ func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err erro
 	if err != nil {
 		return false, fmt.Errorf("case %s: %w", c.path, err)
 	}
-	if a.Outcome == Fixed {
+	if a.Outcome == cases.Fixed {
 		s.casesPassed++
-		s.caseNotes = append(s.caseNotes, fmt.Sprintf("case %s: passed %s", c.path, a.describePasses()))
+		s.caseNotes = append(s.caseNotes, fmt.Sprintf("case %s: passed %s", c.path, a.DescribePasses()))
 		return false, nil
 	}
 	note := fmt.Sprintf("case %s: %v", c.path, a)
@@ -121,9 +121,9 @@ func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err erro
 
 	sum := a.Run
 	switch {
-	case a.Outcome == CannotTell && (sum == nil || !isNewFailure(sum)): // a test that has not run is not a pass
+	case a.Outcome == cases.CannotTell && (sum == nil || !sum.HasNewFailure()): // a test that has not run is not a pass
 		sum, err = s.recordUnanswered(c, dir, note)
-	case a.Outcome == StillFails && dir != "":
+	case a.Outcome == cases.StillFails && dir != "":
 		err = c.Write(filepath.Join(dir, harness.CaseFile))
 	}
 	if err != nil {
@@ -131,7 +131,7 @@ func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err erro
 	}
 	s.planned++
 	s.compareWithBase(ctx, sum)
-	ends = s.untilFail && isNewFailure(sum)
+	ends = s.untilFail && sum.HasNewFailure()
 	if ends {
 		s.planned = s.verdicts.Count() + 1
 	}
@@ -149,5 +149,5 @@ func (s *search) recordUnanswered(c corpusCase, dir, reason string) (*harness.Su
 	if dir != "" {
 		dirErr = errors.Join(harness.RemoveRun(dir), os.MkdirAll(dir, 0o755))
 	}
-	return sum, errors.Join(dirErr, s.runner().Record(run, sum))
+	return sum, errors.Join(dirErr, s.Runner().Record(run, sum))
 }

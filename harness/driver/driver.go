@@ -7,10 +7,8 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"iter"
 	"path/filepath"
-	"runtime"
-	"sync" //tidy:sync runs are performed in parallel, each in a world of its own
+	"runtime" //tidy:sync runs are performed in parallel, each in a world of its own
 	"time"
 
 	"ordeal/checker"
@@ -80,7 +78,7 @@ type Driver struct {
 	// Workers, if not 0, is the number of runs that the Executor performs at a time.
 	Workers int
 	// Passes shrink the system's own options.
-	Passes []ShrinkPass
+	Passes []harness.ShrinkPass
 	// States describes the states that Summary.Reached counts, by name.
 	States map[string]string
 	// Suffix is appended to the names of the runs' directories.
@@ -167,93 +165,19 @@ func repetition(c harness.Config, n int) harness.Config {
 
 // Run performs one run and maintains its directory; see [harness.Runner.Run].
 func (d *Driver) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
-	return d.runner().Run(ctx, c)
+	return d.Runner().Run(ctx, c)
 }
 
-// runner returns a Runner with the current fields of d, which Prepare may have changed.
-func (d *Driver) runner() harness.Runner {
+// Runner returns a Runner with the current fields of d, which Prepare may have changed.
+func (d *Driver) Runner() harness.Runner {
 	return harness.Runner{
 		Name:          d.Name,
 		ReplayCommand: d.ReplayCommand,
 		Executor:      d.Executor,
+		Workers:       d.workers(),
 		Build:         d.verifier().keepBuild,
 		Interrupted:   d.interrupted,
 	}
-}
-
-// errStopped cancels the remaining runs of Each.
-var errStopped = errors.New("no more runs are needed")
-
-// Each performs runs and passes each summary to take, with the index of its configuration in
-// configs, in completion order. When take returns false, the other runs are canceled. configs and
-// take are never called concurrently. Each returns the first error of a run. Cancellation of ctx is
-// not an error.
-func (d *Driver) Each(
-	ctx context.Context, configs iter.Seq[harness.Config], take func(int, *harness.Summary) bool,
-) error {
-	return d.each(ctx, configs, directly, take)
-}
-
-// directly performs a run without anything around it; see each.
-func directly(_ harness.Config, perform func()) { perform() }
-
-// each implements Each. It passes each configuration to around, with a function that performs the run
-// and calls take. around omits the run by not calling that function.
-func (d *Driver) each(
-	ctx context.Context, configs iter.Seq[harness.Config], around func(harness.Config, func()),
-	take func(int, *harness.Summary) bool,
-) error {
-	runCtx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	next, stop := iter.Pull(configs)
-	defer stop()
-
-	var mu sync.Mutex // held except while a run is performed
-	perform := func(i int, c harness.Config) {
-		mu.Unlock()
-		s, err := d.Run(runCtx, c)
-		mu.Lock()
-		// Once take has returned false, the results of the remaining runs are dropped. After an
-		// error or a signal, runs that still finish are passed to it.
-		if err != nil {
-			cancel(err)
-		} else if context.Cause(runCtx) != errStopped && !take(i, s) {
-			cancel(errStopped)
-		}
-	}
-	started := 0
-	startRuns := func() (err error) {
-		mu.Lock()
-		defer mu.Unlock()
-		defer harness.RecoverInternal(&err) // in a goroutine, the panic would end the process
-		for runCtx.Err() == nil {
-			c, more := next()
-			if !more {
-				break
-			}
-			i := started
-			started++
-			around(c, func() { perform(i, c) })
-		}
-		return nil
-	}
-	work := func() {
-		if err := startRuns(); err != nil {
-			cancel(err)
-		}
-	}
-
-	// The calling goroutine is one of the workers.
-	var wg sync.WaitGroup
-	for range d.workers() - 1 {
-		wg.Go(work)
-	}
-	work()
-	wg.Wait()
-	if err := context.Cause(runCtx); err != errStopped && ctx.Err() == nil {
-		return err
-	}
-	return nil
 }
 
 // workers returns the number of runs that are performed at a time.

@@ -265,7 +265,7 @@ func TestEachCancelsRunsInProgress(t *testing.T) {
 			return ctx.Err()
 		})
 		var seeds []uint64
-		require.NoError(t, d.Each(ctx, d.Configs, func(_ int, s *harness.Summary) bool {
+		require.NoError(t, d.Runner().Each(ctx, d.Configs, func(_ int, s *harness.Summary) bool {
 			seeds = append(seeds, s.Seed)
 			if interrupt {
 				cancel()

@@ -16,6 +16,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/txn"
 	"ordeal/harness"
+	"ordeal/harness/cases"
 	"ordeal/harness/known"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -27,8 +28,6 @@ const (
 	SeedsMax = 1_000_000
 	// searchMax bounds -for and -shrink.
 	searchMax = 1000 * time.Hour
-	// repetitionsMax bounds -repeat.
-	repetitionsMax = 1_000_000
 	// defaultKeep limits the directories of passing runs, which take about 2 MB each.
 	defaultKeep = 100
 	// defaultShrink is the processor time for shrinking a simulated run. It is doubled for real-time
@@ -116,7 +115,7 @@ func (d commandLine) defineRunFlags(fs *flag.FlagSet) {
 	DefineFlag(fs, "seeds", 1, "`number` of consecutive seeds to run for each workload; 0 runs only the cases",
 		Number(&d.Seeds, 0, SeedsMax))
 	DefineFlag(fs, "duration", d.Duration,
-		"`duration` of fault injection in each run", timeFlag(&d.Duration, DurationMin, harness.DurationMax))
+		"`duration` of fault injection in each run", timeFlag(&d.Duration, harness.DurationMin, harness.DurationMax))
 	DefineFlag(fs, "clients", d.Clients, "`number` of concurrent clients", Number(&d.Clients, 1, harness.ClientsMax))
 }
 
@@ -140,7 +139,7 @@ func (d commandLine) defineSearchFlags(fs *flag.FlagSet) {
 			"it ran in real time (0 disables both)",
 		timeFlag(&d.shrinkBudget, 0, searchMax))
 	DefineFlag(fs, "repeat", 1, "`number` of times to run each seed with the same faults (real-time runs only)",
-		Number(&d.repetitions, 1, repetitionsMax))
+		Number(&d.repetitions, 1, cases.AttemptsMax))
 }
 
 // defineOutputFlags defines the flags that determine what is printed and kept.

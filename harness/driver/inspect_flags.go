@@ -162,7 +162,7 @@ func (d replayer) chosenMoment() (m report.Moment, err error) {
 		if m, err = page.StepMoment(step); err != nil {
 			return m, harness.Usagef("-at=%d %w; for a time, add its unit: -at=%[1]ds", step, err)
 		}
-	case notTime != nil || at < 0 || (hasRecords(d.recorded) && at.Seconds() > d.recorded.VirtualS):
+	case notTime != nil || at < 0 || (d.recorded.HasRecords() && at.Seconds() > d.recorded.VirtualS):
 		return m, harness.Usagef("-at=%s: want the number of a step, a time from 0s to %.3fs, or %s",
 			f.at, d.recorded.VirtualS, atFailure)
 	default:

@@ -94,7 +94,7 @@ func TestPanicsAroundRunsKeepVerdict(t *testing.T) {
 		}
 		return nil
 	})
-	d.Passes = []driver.ShrinkPass{{Parts: func(harness.Config) int { panic("planted in a pass") }}}
+	d.Passes = []harness.ShrinkPass{{Parts: func(harness.Config) int { panic("planted in a pass") }}}
 	require.Equal(t, driver.ExitFail, d.Main([]string{"-until-fail"}), out)
 	require.Contains(t, out.String(), "shrinking failed: internal error in the harness: panic: planted in a pass")
 }

@@ -144,12 +144,12 @@ func (d *Driver) tryFutures(
 ) (futures []report.Future, err error) {
 	configs := make([]harness.Config, len(times))
 	for i, at := range times {
-		configs[i] = withoutFiles(s.Config)
+		configs[i] = s.Config.WithoutFiles()
 		configs[i].CutAt = 0
 		configs[i].Future = harness.Future{At: at, Seed: firstSeed + uint64(i)}
 	}
 	results := make([]*harness.Summary, len(times))
-	err = d.Each(ctx, slices.Values(configs), func(i int, result *harness.Summary) bool {
+	err = d.Runner().Each(ctx, slices.Values(configs), func(i int, result *harness.Summary) bool {
 		results[i] = result
 		return true
 	})
@@ -159,7 +159,7 @@ func (d *Driver) tryFutures(
 	isUnfinished := func(c checker.DueCheck) bool { return c.State == checker.Unfinished }
 	for i, result := range results {
 		// One cause can have several symptoms, of which the first ends the run.
-		fails := cases.IDOf(s).In(result) || isNewFailure(result)
+		fails := cases.IDOf(s).In(result) || result.HasNewFailure()
 		switch {
 		case result.Kind == known.KindInternal:
 			// A system that is already broken can also break its observers. The other futures still count.

@@ -28,7 +28,7 @@ func (f fate) Run(_ context.Context, c harness.Config) (*harness.Summary, error)
 
 // failureAt returns the summary of a run that fails at the given time.
 func failureAt(at time.Duration) *harness.Summary {
-	s := &harness.Summary{Verdict: checker.FAIL, Failures: findingsOf("lost write")}
+	s := &harness.Summary{Verdict: checker.FAIL, Kind: "lost write"}
 	s.Times.Failure = world.Time(at)
 	return s
 }

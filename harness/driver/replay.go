@@ -174,7 +174,7 @@ type Comparison struct {
 	// died, Agree reports whether the verdicts are equal.
 	Agree bool `json:"agree"`
 	// Answer is nil unless the recorded run has failed, and was not repeated exactly.
-	Answer *Answer `json:"answer,omitempty"`
+	Answer *cases.Answer `json:"answer,omitempty"`
 }
 
 // replay repeats the recorded run, compares the two, and shrinks the run if -shrink is set. The
@@ -195,7 +195,7 @@ func (d replayer) replay(ctx context.Context) (checker.Verdict, error) {
 			return "", err
 		}
 		// Another executable may have the same code, as those of `go test` and `go run` do.
-		if !a.isExact || !a.Run.Reproduces(recorded) || len(d.overrides) > 0 {
+		if !a.IsExact || !a.Run.Reproduces(recorded) || len(d.overrides) > 0 {
 			return d.reportAnswer(ctx, a)
 		}
 	}
@@ -260,7 +260,7 @@ func (d replayer) compare(s *harness.Summary) (Comparison, checker.Verdict) {
 }
 
 // answerReplay tells whether the build under test still has the recorded failure.
-func (d replayer) answerReplay(ctx context.Context) (Answer, error) {
+func (d replayer) answerReplay(ctx context.Context) (cases.Answer, error) {
 	if d.recordedCase != nil {
 		return d.verifier().ask(ctx, d.recordedCase, d.verifier().caseDir(d.ReplayPath))
 	}
@@ -268,7 +268,7 @@ func (d replayer) answerReplay(ctx context.Context) (Answer, error) {
 }
 
 // reportAnswer prints an answer and its run, and shrinks that run if -shrink is set.
-func (d replayer) reportAnswer(ctx context.Context, a Answer) (checker.Verdict, error) {
+func (d replayer) reportAnswer(ctx context.Context, a cases.Answer) (checker.Verdict, error) {
 	verdict := a.Outcome.Verdict()
 	if d.JSON {
 		return verdict, harness.WriteJSON(d.Stdout, Comparison{Recorded: d.recorded, Replayed: a.Run, Answer: &a})
@@ -289,7 +289,7 @@ func (d replayer) reportAnswer(ctx context.Context, a Answer) (checker.Verdict, 
 	example := exampleOf(d.ShrinkAndPrint(ctx, a.Run))
 	d.printer().printReplay(example)
 	d.printer().printPage(example)
-	if a.Outcome == StillFails && d.recordedCase == nil && d.shrinkBudget > 0 {
+	if a.Outcome == cases.StillFails && d.recordedCase == nil && d.shrinkBudget > 0 {
 		return verdict, copyCase(a.Run.RunDir, d.ReplayPath) // the next replay removes the new run
 	}
 	return verdict, nil

@@ -53,7 +53,7 @@ type search struct {
 	// results receives the runs. It may already hold those of earlier searches.
 	results *Results
 	series  Series
-	// around is the parameter of each, for the runs of seeds.
+	// around is Runner.Around, for the runs of seeds.
 	around func(harness.Config, func())
 	// aroundCase is called with the name of each case, and with a function that runs it.
 	aroundCase func(name string, perform func())
@@ -89,7 +89,6 @@ func newSearch(d *Driver, results *Results, series Series) *search {
 		Driver:     d,
 		results:    results,
 		series:     series,
-		around:     directly,
 		aroundCase: func(_ string, perform func()) { perform() },
 		comparison: baseComparison{failures: map[string]*baseRecord{}},
 		matches:    map[string]int{},
@@ -121,7 +120,7 @@ func (s *search) run(ctx context.Context) error {
 				s.verdicts.Count()+1, p.VirtualS, p.Ops, p.Faults, p.Fault))
 		}
 	}
-	if s.Failed != nil && isNewFailure(s.Failed) { // without a working setup, nothing can be compared
+	if s.Failed != nil && s.Failed.HasNewFailure() { // without a working setup, nothing can be compared
 		s.planned = 1
 		return s.add(ctx, s.Failed)
 	}
@@ -151,9 +150,9 @@ func (s *search) runOpening(ctx context.Context) (ends bool, err error) {
 		c.Out += "-opening"
 	}
 	var addErr error
-	err = s.Each(ctx, slices.Values([]harness.Config{c}), func(_ int, sum *harness.Summary) bool {
+	err = s.Runner().Each(ctx, slices.Values([]harness.Config{c}), func(_ int, sum *harness.Summary) bool {
 		s.compareWithBase(ctx, sum)
-		ends = s.untilFail && isNewFailure(sum)
+		ends = s.untilFail && sum.HasNewFailure()
 		s.planned++
 		addErr = s.add(ctx, sum)
 		return true
@@ -162,11 +161,6 @@ func (s *search) runOpening(ctx context.Context) (ends bool, err error) {
 		s.planned = s.verdicts.Count()
 	}
 	return ends, cmp.Or(err, addErr)
-}
-
-// isNewFailure reports whether a run has a failure that is neither known nor documented.
-func isNewFailure(sum *harness.Summary) bool {
-	return sum.Verdict == checker.FAIL && sum.Cause().Status == known.StatusNew
 }
 
 // runSeeds performs the runs that the selector chooses.
@@ -186,9 +180,11 @@ func (s *search) runSeeds(ctx context.Context) error {
 	}
 
 	var last *harness.Summary
-	err := s.each(ctx, configs, s.around, func(_ int, sum *harness.Summary) bool {
+	runner := s.Runner()
+	runner.Around = s.around
+	err := runner.Each(ctx, configs, func(_ int, sum *harness.Summary) bool {
 		s.compareWithBase(ctx, sum)
-		ends := s.untilFail && isNewFailure(sum)
+		ends := s.untilFail && sum.HasNewFailure()
 		if ends && s.workers() > 1 {
 			last = sum // the other runs are canceled first, since they would delay the replay
 			return false
@@ -222,13 +218,13 @@ func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
 		configs = append(configs, c)
 	}
 	var addErr error
-	err = s.Each(ctx, slices.Values(configs), func(_ int, sum *harness.Summary) bool {
+	err = s.Runner().Each(ctx, slices.Values(configs), func(_ int, sum *harness.Summary) bool {
 		if slices.Contains(s.Optional, sum.Workload) && isUnimplemented(sum) {
 			s.omitWorkload(sum)
 			return true
 		}
 		s.compareWithBase(ctx, sum)
-		failed = isNewFailure(sum) || sum.Kind == known.KindInvalidSetup
+		failed = sum.HasNewFailure() || sum.Kind == known.KindInvalidSetup
 		addErr = s.addBaseline(ctx, sum, failed)
 		return addErr == nil && !failed
 	})
@@ -304,7 +300,7 @@ func (s *search) add(ctx context.Context, sum *harness.Summary) error {
 // SetExample makes a run the example of its finding. It first replays a new failure, to check that
 // the failure repeats. An error is printed instead of returned, so that it does not end a search.
 func (d *Driver) SetExample(ctx context.Context, f *Finding, sum *harness.Summary) {
-	if isNewFailure(sum) {
+	if sum.HasNewFailure() {
 		if err := d.replayer().checkReplay(ctx, sum); err != nil {
 			d.Console.Line("ordeal: replay %s: %v", sum.Title(), err)
 		}
@@ -338,7 +334,7 @@ func preserveFailure(d *Driver, dir string) error {
 		return nil // RemoveRun decides whether dir may be replaced
 	}
 	// A simulated run whose process died has no trace hash either.
-	realTime := s.TraceHash == "" && hasRecords(s)
+	realTime := s.TraceHash == "" && s.HasRecords()
 	if s.Verdict != checker.FAIL || !realTime {
 		return nil
 	}

@@ -1,9 +1,11 @@
 package driver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,14 +20,14 @@ import (
 
 const (
 	// lateShrinkBudget and lateCaseBudget bound the work on the kept build of a failure that has no
-	// useful case yet; see costOf. The user is waiting for the answer, so they are generous.
+	// useful case yet; see Summary.Cost. The user is waiting for the answer, so they are generous.
 	lateShrinkBudget = time.Minute
 	lateCaseBudget   = 5 * time.Minute
 	// ensuredCaseBudget replaces lateCaseBudget for a simulated failure that no user is asking about yet.
 	ensuredCaseBudget = 2 * time.Minute
 	// usefulPassesMax is the number of passes beyond which a case is worth making again.
 	usefulPassesMax = 300
-	// usefulWallPassesMax replaces it in real time, where about that many attempts fit in answerBudget.
+	// usefulWallPassesMax replaces it in real time, where about that many attempts fit in one answer.
 	usefulWallPassesMax = 30
 )
 
@@ -37,26 +39,26 @@ const (
 // failure of the run.
 //
 // It returns a usage error if dir does not hold a failed run, or if its case is damaged.
-func (d *Driver) Verify(ctx context.Context, dir string) (Answer, error) {
+func (d *Driver) Verify(ctx context.Context, dir string) (cases.Answer, error) {
 	recorded, err := harness.ReadSummary(dir)
 	if err != nil {
-		return Answer{}, err
+		return cases.Answer{}, err
 	}
 	if recorded.Verdict != checker.FAIL {
-		return Answer{}, harness.Usagef("%s holds no failure: its verdict is %s", dir, recorded.Verdict)
+		return cases.Answer{}, harness.Usagef("%s holds no failure: its verdict is %s", dir, recorded.Verdict)
 	}
 	a, err := d.verifier().answerFor(ctx, dir, recorded)
-	if slices.Contains(a.untested, recorded.Cause().Name) {
+	if slices.Contains(a.Untested, recorded.Cause().Name) {
 		return cannotTell("its case tests only another failure of the same run, which is fixed"), err
 	}
-	if a.Run == nil || !isNewFailure(recorded) || isNewFailure(a.Run) {
+	if a.Run == nil || !recorded.HasNewFailure() || a.Run.HasNewFailure() {
 		return a, err
 	}
 	// An old rule that matches an attempt has matched another bug, or it would have matched the run.
 	isAdded := func(label string) bool {
 		return !slices.ContainsFunc(recorded.Config.Known, func(r known.Rule) bool { return r.Label() == label })
 	}
-	if a.isExact || slices.ContainsFunc(a.Run.MainFailure().Rules, isAdded) {
+	if a.IsExact || slices.ContainsFunc(a.Run.MainFailure().Rules, isAdded) {
 		a.NowKnown = a.Run.Cause().Status
 	}
 	return a, err
@@ -100,44 +102,44 @@ func (d verifier) hasChanged(recorded *harness.Summary) bool {
 //
 // A recorded run that fails again settles the question, and costs little if it was shrunk. The whole run is
 // repeated only as a last resort, since it costs more than most attempts.
-func (d verifier) answerFor(ctx context.Context, dir string, recorded *harness.Summary) (a Answer, err error) {
+func (d verifier) answerFor(ctx context.Context, dir string, recorded *harness.Summary) (a cases.Answer, err error) {
 	out := filepath.Join(dir, harness.ReplayDir)
 	smallest := recorded
 	if shrunk, err := harness.ReadSummary(filepath.Join(dir, harness.ShrunkDir)); err == nil && !shrunk.Edited {
 		smallest = shrunk
 	}
-	if a, err = d.repeatSeed(ctx, smallest, out); err != nil || a.Outcome == StillFails {
+	if a, err = d.repeatSeed(ctx, smallest, out); err != nil || a.Outcome == cases.StillFails {
 		return a, errors.Join(err, copyCase(dir, out))
 	}
 
 	c, whyMissing, err := d.caseOf(ctx, dir, recorded)
 	if err != nil {
-		return Answer{}, err
+		return cases.Answer{}, err
 	}
 	if a, err = d.ask(ctx, c, out); err != nil {
-		return Answer{}, err
+		return cases.Answer{}, err
 	}
 	if a.Run == nil && smallest != recorded {
 		last, err := d.repeatSeed(ctx, recorded, out)
 		if err != nil {
-			return Answer{}, err
+			return cases.Answer{}, err
 		}
-		if last.Outcome == StillFails {
+		if last.Outcome == cases.StillFails {
 			a = last
 		}
 	}
 	switch {
-	case a.Outcome == StillFails:
+	case a.Outcome == cases.StillFails:
 		err = copyCase(dir, out)
 	case whyMissing != nil && a.Run == nil:
 		a.Reason = fmt.Sprintf("%s did not fail, but the run has no case, and %v; "+
 			"on that build, `ordeal replay -shrink=10m DIR` searches for one", plural(a.Attempts, "attempt"), whyMissing)
-	case a.Outcome == Fixed && !d.Wall && !d.hasChanged(recorded):
-		a.Outcome = CannotTell
+	case a.Outcome == cases.Fixed && !d.Wall && !d.hasChanged(recorded):
+		a.Outcome = cases.CannotTell
 		a.Reason = "the failure did not recur, but the build is unchanged"
-	case a.Outcome == Fixed:
-		if a.untested = lostInShrinking(dir, recorded); len(a.untested) > 0 {
-			a.Reason += "; the case does not test the run's other failures: " + strings.Join(a.untested, ", ")
+	case a.Outcome == cases.Fixed:
+		if a.Untested = lostInShrinking(dir, recorded); len(a.Untested) > 0 {
+			a.Reason += "; the case does not test the run's other failures: " + strings.Join(a.Untested, ", ")
 		}
 	}
 	return a, err
@@ -160,25 +162,25 @@ func lostInShrinking(dir string, recorded *harness.Summary) (names []string) {
 
 // repeatSeed performs a recorded run in simulated time on the build under test. The answer is StillFails if
 // that run has the same failure, and is then in the directory out. Otherwise the answer is zero.
-func (d verifier) repeatSeed(ctx context.Context, recorded *harness.Summary, out string) (Answer, error) {
+func (d verifier) repeatSeed(ctx context.Context, recorded *harness.Summary, out string) (cases.Answer, error) {
 	s, err := d.runSeedOf(ctx, recorded, out)
 	if err != nil {
-		return Answer{}, err
+		return cases.Answer{}, err
 	}
 	if s == nil {
-		return Answer{}, nil
+		return cases.Answer{}, nil
 	}
 	isExact := s.TraceHash != "" && s.Reproduces(recorded)
 	if !isExact && !cases.IDOf(recorded).In(s) {
-		return Answer{}, harness.RemoveRun(out)
+		return cases.Answer{}, harness.RemoveRun(out)
 	}
-	return Answer{
-		Outcome:    StillFails,
+	return cases.Answer{
+		Outcome:    cases.StillFails,
 		Reason:     "the recorded seed had the same failure",
 		Attempts:   1,
 		ProcessorS: s.ProcessorS,
 		Run:        s,
-		isExact:    isExact,
+		IsExact:    isExact,
 	}, nil
 }
 
@@ -252,7 +254,7 @@ func (d verifier) caseOf(
 		return c, nil, nil
 	}
 	c = &cases.Case{Headline: recorded.Headline, Program: builtinSystem(d.Name), Failure: cases.IDOf(recorded)}
-	c.Timeline, err = timelineOf(recorded)
+	c.Timeline, err = cases.TimelineOf(recorded)
 	c.Wall = d.Wall
 	return c, whyMissing, err
 }
@@ -334,7 +336,8 @@ func noteFruitlessEffort(dir string, budget time.Duration) error {
 func (d verifier) makeAndSaveCase(
 	ctx context.Context, original, small *harness.Summary, budget time.Duration,
 ) (*cases.Case, error) {
-	c, spent, err := d.makeCase(ctx, original, small, budget)
+	c, spent, err := d.tester().Make(ctx, original, small, budget)
+	d.Console.done()
 	if err != nil {
 		return nil, err
 	}
@@ -343,6 +346,8 @@ func (d verifier) makeAndSaveCase(
 			errNoCase, plural(c.Rate.Attempts, "attempt"))
 		return nil, errors.Join(err, noteFruitlessEffort(original.RunDir, budget))
 	}
+	c.Program = builtinSystem(d.Name)
+	c.Options = d.caseOptions(c.Options)
 	c.Effort = budget
 	// The issue of the original run is built from the other, and either may have a better case.
 	dirs := slices.Compact([]string{original.RunDir, small.RunDir, original.RunDir})
@@ -365,4 +370,78 @@ func (d verifier) makeAndSaveCase(
 		d.Console.Line("%s", Wrap("the failure depends on "+pause, lineWidth, 2))
 	}
 	return c, nil
+}
+
+// tester returns the tester of cases on the build under test.
+func (d verifier) tester() cases.Tester {
+	return cases.Tester{Runner: d.Runner(), Status: d.Console.Status}
+}
+
+// ask performs the attempts of a case on the build under test; see [cases.Tester.Ask].
+func (d verifier) ask(ctx context.Context, c *cases.Case, out string) (cases.Answer, error) {
+	defer d.Console.done()
+	timeline, unusable := d.timelineFor(c)
+	if unusable != "" {
+		return cannotTell("%s", unusable), nil
+	}
+	adapted := *c
+	adapted.Timeline = timeline
+	attemptsMax := 0
+	if d.ReplayPath != "" && IsSet(d.FlagSet, "repeat") {
+		attemptsMax = d.repetitions
+	}
+	return d.tester().Ask(ctx, &adapted, attemptsMax, out)
+}
+
+// cannotTell returns an answer with the outcome CannotTell.
+func cannotTell(format string, args ...any) cases.Answer {
+	return cases.Answer{Outcome: cases.CannotTell, Reason: fmt.Sprintf(format, args...)}
+}
+
+// caseOptions returns the options of a run without those that select a build.
+func (d verifier) caseOptions(options map[string]string) map[string]string {
+	options = maps.Clone(options)
+	maps.DeleteFunc(options, func(name, _ string) bool { return slices.Contains(d.BuildOptions, name) })
+	return options
+}
+
+// timelineFor returns the timeline of a case on the build under test, with the options that the user has
+// overridden. If this driver cannot perform it, timelineFor returns the reason instead.
+func (d verifier) timelineFor(c *cases.Case) (_ cases.Timeline, unusable string) {
+	t := c.Timeline
+	t.Config = d.replayer().withUnrecorded(t.Config)
+	t.Known = d.Known
+	t.Options = map[string]string{}
+	maps.Copy(t.Options, c.Options)
+	if c.Wall != d.Wall {
+		kind := "simulated"
+		if c.Wall {
+			kind = "real"
+		}
+		return t, "the case needs " + kind + " time; run it with `ordeal replay`"
+	}
+	for name := range c.Options {
+		if !slices.Contains(d.options, name) {
+			return t, "the case uses the unknown option -" + name
+		}
+	}
+
+	for i, name := range d.options {
+		want, inCase := c.Options[name]
+		have, inDriver := d.Options[name]
+		isPerRun := d.Executor != nil && slices.Contains(d.RunOptions, name)
+		switch {
+		case slices.Contains(d.BuildOptions, name) || slices.Contains(d.overrides, name):
+			t.Options[name] = have
+			if !inDriver {
+				delete(t.Options, name)
+			}
+		case inCase == inDriver && want == have:
+		case !isPerRun:
+			return t, fmt.Sprintf("the case needs -%s=%s; run it with `ordeal replay`", name, cmp.Or(want, d.defaults[i]))
+		case !inCase:
+			t.Options[name] = d.defaults[i]
+		}
+	}
+	return t, ""
 }

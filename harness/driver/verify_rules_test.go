@@ -169,7 +169,7 @@ func (dir failedDir) driver(b, old *scriptedBuild) *Driver {
 }
 
 // verify returns the answer for a build.
-func (dir failedDir) verify(b, old *scriptedBuild) Answer {
+func (dir failedDir) verify(b, old *scriptedBuild) cases.Answer {
 	a, err := dir.driver(b, old).Verify(dir.t.Context(), dir.path)
 	require.NoError(dir.t, err)
 	return a
@@ -201,12 +201,12 @@ func TestWhichRunsShowThatAFailureRemains(t *testing.T) {
 		if c.runs > 0 {
 			require.Len(t, c.build.runs, c.runs, name)
 		}
-		require.Equal(t, c.build.name == "old", a.Outcome == CannotTell, name)
+		require.Equal(t, c.build.name == "old", a.Outcome == cases.CannotTell, name)
 		require.True(t, c.build.runs[0].FailedOnly)
 		require.Equal(t, a.Run != nil, exists(filepath.Join(dir.path, harness.ReplayDir)), name)
 		require.NotEqual(t, "old", c.build.runs[0].Options["bin"], "the recorded build is not selected")
 		_, err := os.Stat(filepath.Join(dir.path, harness.ReplayDir, harness.CaseFile))
-		require.Equal(t, a.Outcome == StillFails, err == nil, name)
+		require.Equal(t, a.Outcome == cases.StillFails, err == nil, name)
 	}
 }
 
@@ -218,13 +218,13 @@ func TestWhenABuildCountsAsChanged(t *testing.T) {
 	d.overrides = []string{"sync"}
 	a, err := d.Verify(t.Context(), dir.path)
 	require.NoError(t, err)
-	require.Equal(t, Fixed, a.Outcome)
+	require.Equal(t, cases.Fixed, a.Outcome)
 	require.Len(t, same.runs, 21, "the whole run is repeated only once")
 
 	same = failsWhen("old", anyRun)
-	require.Equal(t, Fixed, recordFailure(t, inRealTime, "loss").withCase(lossCase(40)).verify(same, nil).Outcome)
+	require.Equal(t, cases.Fixed, recordFailure(t, inRealTime, "loss").withCase(lossCase(40)).verify(same, nil).Outcome)
 	require.Len(t, same.runs, 20, "a seed means little in real time")
-	require.Equal(t, StillFails, dir.verify(failsWhen("old", isAttempt, "loss"), nil /* old */).Outcome)
+	require.Equal(t, cases.StillFails, dir.verify(failsWhen("old", isAttempt, "loss"), nil /* old */).Outcome)
 }
 
 func TestOnlyAFailedRunCanBeVerified(t *testing.T) {
@@ -291,7 +291,7 @@ func TestRunWithoutACase(t *testing.T) {
 		require.Contains(t, dir.verify(fixedBuild(), nil /* old */).Reason, "but the run has no case, and the build")
 		require.Contains(t, dir.verify(failsWhen("new", isAttempt, "panic"), nil /* old */).Reason, "had another")
 		b := failsWhen("new", isAttempt, "loss")
-		require.Equal(t, StillFails, dir.verify(b, nil /* old */).Outcome)
+		require.Equal(t, cases.StillFails, dir.verify(b, nil /* old */).Outcome)
 	}
 
 	dir := recordFailure(t, nil, "loss")
@@ -328,7 +328,7 @@ func TestWhichCasesAreMadeAgain(t *testing.T) {
 	}
 
 	dir := recordFailure(t, nil, "loss").withCase(lossCase(3))
-	require.Equal(t, Fixed, dir.verify(fixedBuild(), nil /* old */).Outcome, "a weak case is better than none")
+	require.Equal(t, cases.Fixed, dir.verify(fixedBuild(), nil /* old */).Outcome, "a weak case is better than none")
 }
 
 func TestCaseIsMadeOnTheBuildThatFailed(t *testing.T) {
@@ -413,7 +413,7 @@ func TestEditedShrunkRunIsNotRepeated(t *testing.T) {
 	require.NoError(t, harness.WriteSummary(filepath.Join(dir.path, harness.ShrunkDir), shrunk))
 	schedule := filepath.Join(dir.path, harness.ShrunkDir, harness.ScheduleFile)
 	require.NoError(t, os.WriteFile(schedule, []byte("+1s for 1s kill all\n"), 0o644))
-	require.Equal(t, Fixed, dir.verify(failsWhen("new", isShrunk, "loss"), nil /* old */).Outcome)
+	require.Equal(t, cases.Fixed, dir.verify(failsWhen("new", isShrunk, "loss"), nil /* old */).Outcome)
 }
 
 func TestRunWithOtherOptionsIsNotRepeated(t *testing.T) {

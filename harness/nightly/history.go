@@ -109,7 +109,7 @@ func (s *shard) verifyExamples(ctx context.Context) {
 	defer func() { s.resumed = s.resumed.Add(time.Since(began)) }()
 	for _, f := range s.bugs() {
 		if time.Since(began) > max(verifyTimeMin, s.c.For/verifyTimeDivisor) {
-			s.applyAnswer(f, driver.Answer{Outcome: driver.CannotTell, Reason: "there was no time to check"})
+			s.applyAnswer(f, cases.Answer{Outcome: cases.CannotTell, Reason: "there was no time to check"})
 			continue
 		}
 		a, err := s.c.Verify(ctx, s.path(f.Example.Dir))
@@ -118,26 +118,26 @@ func (s *shard) verifyExamples(ctx context.Context) {
 		}
 		if err != nil {
 			s.c.Console.Line("cannot check %s: %v", f.Name, err)
-			a = driver.Answer{Outcome: driver.CannotTell, Reason: err.Error()}
+			a = cases.Answer{Outcome: cases.CannotTell, Reason: err.Error()}
 		}
 		s.applyAnswer(f, a)
 	}
 }
 
 // applyAnswer updates the history of a bug with the answer for its example.
-func (s *shard) applyAnswer(f *driver.Finding, a driver.Answer) {
+func (s *shard) applyAnswer(f *driver.Finding, a cases.Answer) {
 	h := &f.History
 	h.Unsure = ""
 	switch {
 	case a.NowKnown != "":
 		h.Fixed = cmp.Or(h.Fixed, fmt.Sprintf("the failure of its saved run is now %s", a.NowKnown))
-	case a.Outcome == driver.StillFails:
+	case a.Outcome == cases.StillFails:
 		if f.IsFixed() {
 			s.reopen(f, a.Run.Revision)
 		}
 		h.Confirmed = s.Latest().Number
 	case f.IsFixed():
-	case a.Outcome == driver.Fixed:
+	case a.Outcome == cases.Fixed:
 		h.Fixed = a.Reason
 	default:
 		h.Unsure = a.Reason

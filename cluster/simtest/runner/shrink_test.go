@@ -198,7 +198,7 @@ func TestShrinkSkipsHealing(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, got.Unhealed)
 	require.Equal(t, noFaults, got.Schedule)
-	require.Equal(t, driver.DurationMin, got.Duration)
+	require.Equal(t, harness.DurationMin, got.Duration)
 	require.Less(t, tries, 10)
 }
 

@@ -5,12 +5,11 @@ import (
 
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
-	"ordeal/harness/driver"
 )
 
 // Passes are the shrinking passes for the store's own options: random knobs, regions, and spare
 // stores.
-var Passes = []driver.ShrinkPass{
+var Passes = []harness.ShrinkPass{
 	pass(func(c Config) int { return len(c.randomGroups()) }, withSimplerKnobs),
 	pass(func(c Config) int { return c.Regions - 1 }, withFewerRegions),
 	pass(func(c Config) int { return c.Stores - c.Replicas - c.Join }, withFewerStores),
@@ -44,8 +43,8 @@ func withFewerStores(c Config, n int) []Config {
 // configuration has already been run.
 // parts returns the number of things that the pass could remove from a configuration, and smaller
 // returns the candidates that lack n of them.
-func pass(parts func(Config) int, smaller func(Config, int) []Config) driver.ShrinkPass {
-	return driver.ShrinkPass{
+func pass(parts func(Config) int, smaller func(Config, int) []Config) harness.ShrinkPass {
+	return harness.ShrinkPass{
 		Parts: func(h harness.Config) int {
 			c, _ := Decode(h)
 			return parts(c)

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"ordeal/harness"
-	"ordeal/harness/driver"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/tuning"
@@ -29,8 +28,8 @@ func withSetting(c harness.Config, name, value string) harness.Config {
 }
 
 // ShrinkPasses returns the passes that restore the first choices of settings, and remove nodes.
-func (s *Executor) ShrinkPasses() []driver.ShrinkPass {
-	return []driver.ShrinkPass{
+func (s *Executor) ShrinkPasses() []harness.ShrinkPass {
+	return []harness.ShrinkPass{
 		{Parts: func(c harness.Config) int { return len(s.variedSettings(c)) }, Smaller: s.withFewerSettings},
 		{Parts: func(c harness.Config) int { return s.nodesOf(c) / 2 }, Smaller: s.withFewerNodes},
 	}

@@ -1,4 +1,4 @@
-package driver
+package cases
 
 import (
 	"cmp"
@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"ordeal/harness"
-	"ordeal/harness/cases"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -43,14 +42,14 @@ type mark struct {
 // marksOf returns the periods in which the evidence, the faults and the failure of a run took place, and
 // that in which the failure became inevitable.
 func marksOf(s *harness.Summary) []mark {
-	marks := []mark{{from: failureTime(s), to: failureTime(s), factor: nearFailure}}
+	marks := []mark{{from: s.FailureTime(), to: s.FailureTime(), factor: nearFailure}}
 	if s.Futures != nil {
 		if from, to := s.Futures.NoReturn(); from != 0 {
 			marks = append(marks, mark{from: from, to: to, factor: nearNoReturn})
 		}
 	}
 	for _, f := range s.Faults {
-		for _, at := range []world.Time{secondsToTime(f.AtS), secondsToTime(f.HealS)} {
+		for _, at := range []world.Time{f.From(), f.To()} {
 			if f.HasSource() && f.TookEffect {
 				marks = append(marks, mark{from: at, to: at, factor: nearFault})
 			}
@@ -80,7 +79,7 @@ func (w *witness) suspects(n int) (all []harness.Moment) {
 			}
 		}
 		// A state matters only through what the timeline does next.
-		if m.State == "" || (factor > 1 && m.At <= cmp.Or(s.Times.FaultsEnd, failureTime(s))) {
+		if m.State == "" || (factor > 1 && m.At <= cmp.Or(s.Times.FaultsEnd, s.FailureTime())) {
 			suspicion[m] = factor * m.Weight()
 			all = append(all, m)
 		}
@@ -119,7 +118,7 @@ func (w *witness) planTime(at world.Time) time.Duration {
 	for _, f := range w.summary.Faults {
 		e, _ := w.entryOf(f)
 		if _, isAwait := e.Fault.(nemesis.Await); isAwait {
-			elapsed -= max(0, min(at, secondsToTime(f.HealS)).Sub(secondsToTime(f.AtS)))
+			elapsed -= max(0, min(at, f.To()).Sub(f.From()))
 		}
 	}
 
@@ -153,7 +152,7 @@ var firstOdds = [...]uint64{
 }
 
 // dependingOn returns timelines that bring about a moment and wait for it.
-func (w *witness) dependingOn(m harness.Moment) (all []cases.Timeline) {
+func (w *witness) dependingOn(m harness.Moment) (all []Timeline) {
 	a := anchor{moment: m, at: w.planTime(m.At)}
 	t := w.withLateFaultsAfter(a.at)
 	if m.State == "" {
@@ -167,7 +166,7 @@ func (w *witness) dependingOn(m harness.Moment) (all []cases.Timeline) {
 	// A call that was sent just before the moment may have caused it, or may have raced with it.
 	times := t.Times()
 	before, _ := slices.BinarySearch(times, a.at+1)
-	var waiting []cases.Timeline
+	var waiting []Timeline
 	for n := before; n >= max(0, before-causesMax); n-- {
 		if n < len(times) {
 			waiting = append(waiting, a.awaitedAfter(t, times[:n]))
@@ -204,14 +203,14 @@ const (
 // withLateFaultsAfter returns the witness's timeline, in which the faults that have struck late, and after
 // the given time, are due when they struck. A power loss, for example, first waits for a write that it can
 // undo. It will wait again, perhaps for longer, so all that has followed such a fault is delayed.
-func (w *witness) withLateFaultsAfter(after time.Duration) cases.Timeline {
+func (w *witness) withLateFaultsAfter(after time.Duration) Timeline {
 	t := w.timeline
 	for _, f := range slices.Backward(w.summary.Faults) {
 		planned, ok := w.entryOf(f)
 		if !ok || !f.TookEffect {
 			continue
 		}
-		struck := w.planTime(secondsToTime(f.AtS))
+		struck := w.planTime(f.From())
 		if _, waits := planned.Fault.(nemesis.When); waits || struck <= after || struck < planned.At+lateMin {
 			continue
 		}
@@ -242,7 +241,7 @@ const (
 // awaitedAfter returns t with a wait for the anchor. earlier holds the times of t that precede the wait.
 // All later ones keep their distance from the start of the moment or, if they have followed the moment,
 // from its end.
-func (a anchor) awaitedAfter(t cases.Timeline, earlier []time.Duration) cases.Timeline {
+func (a anchor) awaitedAfter(t Timeline, earlier []time.Duration) Timeline {
 	last := time.Duration(-1) // precedes all times
 	if len(earlier) > 0 {
 		last = earlier[len(earlier)-1]

@@ -1,4 +1,4 @@
-package driver
+package shrink
 
 import (
 	"cmp"
@@ -86,12 +86,12 @@ func (r failedRun) entryOf(f harness.Fault) nemesis.Entry {
 
 // listMessages repeats the best run exactly, and returns it with Summary.Messages, or nil after an error.
 func (s *shrinker) listMessages(ctx context.Context) *harness.Summary {
-	c := withoutFiles(s.best.summary.Config)
+	c := s.best.summary.Config.WithoutFiles()
 	c.ListMessages = true
 	var listed *harness.Summary
-	s.err = s.driver.Each(ctx, slices.Values([]harness.Config{c}), func(_ int, result *harness.Summary) bool {
+	s.err = s.Runner.Each(ctx, slices.Values([]harness.Config{c}), func(_ int, result *harness.Summary) bool {
 		listed = result
-		s.spent += costOf(result)
+		s.spent += result.Cost()
 		return true
 	})
 	return listed

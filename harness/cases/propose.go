@@ -1,12 +1,13 @@
-package driver
+package cases
 
 import (
 	"cmp"
 	"slices"
 	"time"
 
+	"ordeal/harness/internal/shrink"
+
 	"ordeal/harness"
-	"ordeal/harness/cases"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 )
@@ -23,23 +24,13 @@ const (
 	caseLag = 500 * time.Millisecond
 )
 
-// withoutFiles returns the configuration of a run that writes nothing.
-func withoutFiles(c harness.Config) harness.Config {
-	c.Out = ""
-	c.Trace = ""
-	c.Replay = ""
-	c.OnProgress = nil
-	return c
-}
-
-// timelineOf returns a failed run without what follows its failure, and without its random numbers.
-func timelineOf(s *harness.Summary) (cases.Timeline, error) {
-	r, err := newFailedRun(s, caseLag)
+// TimelineOf returns a failed run without what follows its failure, and without its random numbers.
+func TimelineOf(s *harness.Summary) (Timeline, error) {
+	c, plan, err := shrink.Trim(s, caseLag)
 	if err != nil {
-		return cases.Timeline{}, err
+		return Timeline{}, err
 	}
-	c := r.trimmed()
-	t := cases.Timeline{Config: withoutFiles(c.Config), Plan: c.plan}
+	t := Timeline{Config: c.WithoutFiles(), Plan: plan}
 	t.Schedule = ""
 	t.SecondSeed = 0
 	t.Observe = false
@@ -62,13 +53,13 @@ func timelineOf(s *harness.Summary) (cases.Timeline, error) {
 
 // startingTimelines returns the timelines from which the search for a case starts, the smallest first.
 // Shrinking may have kept a run that failed only by luck, so larger ones follow.
-func startingTimelines(original, small *harness.Summary) ([]cases.Timeline, error) {
-	smallest, smallErr := timelineOf(small)
-	whole, wholeErr := timelineOf(original)
+func startingTimelines(original, small *harness.Summary) ([]Timeline, error) {
+	smallest, smallErr := TimelineOf(small)
+	whole, wholeErr := TimelineOf(original)
 	if err := cmp.Or(smallErr, wholeErr); err != nil {
 		return nil, err
 	}
-	all := []cases.Timeline{smallest}
+	all := []Timeline{smallest}
 	if smallest.Script != nil && len(smallest.Times()) > 0 {
 		generated := smallest
 		generated.Script = nil
@@ -93,9 +84,9 @@ func awaitedBy(plan nemesis.Plan) (texts []string) {
 
 // A witness is a failed run of a timeline. Its methods propose timelines that may fail more often.
 type witness struct {
-	timeline cases.Timeline
+	timeline Timeline
 	// performed is the attempt of the timeline that has failed.
-	performed cases.Timeline
+	performed Timeline
 	summary   *harness.Summary
 }
 
@@ -103,13 +94,13 @@ type witness struct {
 const suspectsPerRound = 6
 
 // propose returns the proposals of a round of the search, counting from 0. The likeliest come first.
-func (w *witness) propose(round int) []cases.Timeline {
+func (w *witness) propose(round int) []Timeline {
 	return slices.Concat(w.withOtherPauses(), interleave(w.proposeAnchors(round), w.widened()))
 }
 
 // proposeAnchors returns those proposals of a round that can help even if the timeline fails only by luck.
-func (w *witness) proposeAnchors(round int) []cases.Timeline {
-	var anchored []cases.Timeline
+func (w *witness) proposeAnchors(round int) []Timeline {
+	var anchored []Timeline
 	for _, m := range w.suspects(suspectsPerRound * (round + 1)) {
 		anchored = append(anchored, w.dependingOn(m)...)
 	}
@@ -125,7 +116,7 @@ const (
 
 // withOtherPauses returns the timeline with one of its pauses made longer, rarer or more frequent. A rarer
 // pause falls on a later operation of its function.
-func (w *witness) withOtherPauses() (all []cases.Timeline) {
+func (w *witness) withOtherPauses() (all []Timeline) {
 	for i, e := range w.timeline.Plan.Schedule {
 		p, ok := e.Fault.(nemesis.PauseGoroutine)
 		if !ok {
@@ -152,7 +143,7 @@ func (w *witness) withOtherPauses() (all []cases.Timeline) {
 }
 
 // delayedAfter returns a timeline in which all that follows a time is delayed.
-func delayedAfter(t cases.Timeline, after, delay time.Duration) cases.Timeline {
+func delayedAfter(t Timeline, after, delay time.Duration) Timeline {
 	return t.Retimed(func(at time.Duration) time.Duration {
 		if at > after {
 			return at + delay
@@ -173,7 +164,7 @@ const (
 // widened returns the timeline with more time for what it sets in motion: with healing and final reads,
 // with a longer end, at another pace, and with each gap wider. A gap may also have to be narrower, if a
 // fault must interrupt an activity.
-func (w *witness) widened() (all []cases.Timeline) {
+func (w *witness) widened() (all []Timeline) {
 	t := w.timeline
 	times := t.Times()
 	if len(times) == 0 {
@@ -190,7 +181,7 @@ func (w *witness) widened() (all []cases.Timeline) {
 	if len(times) > gapsMax {
 		return all
 	}
-	var narrower []cases.Timeline
+	var narrower []Timeline
 	for i, to := range times[1:] {
 		gap := to - times[i]
 		all = append(all, delayedAfter(t, times[i], max(2*gap, gapGrowthMin)))
@@ -204,13 +195,13 @@ func (w *witness) widened() (all []cases.Timeline) {
 // withOtherSteps returns the timeline with its last step changed. Shrinking has kept only the actions that
 // one run needed, and a seed whose luck may not hold. The step therefore gets all its actions, and any seed.
 // A seed with which it has then failed may be a better one.
-func (w *witness) withOtherSteps() (all []cases.Timeline) {
+func (w *witness) withOtherSteps() (all []Timeline) {
 	steps := w.timeline.Plan.Steps
 	if len(steps) == 0 {
 		return nil
 	}
 	last := len(steps) - 1
-	for _, seed := range slices.Compact([]uint64{w.performed.Plan.Steps[last].Seed, cases.AnySeed}) {
+	for _, seed := range slices.Compact([]uint64{w.performed.Plan.Steps[last].Seed, AnySeed}) {
 		whole := steps[last]
 		whole.Seed = seed
 		whole.Only = nil

@@ -1,13 +1,9 @@
-package driver
+package shrink
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
-	"time"
-
-	"github.com/cespare/xxhash/v2"
 
 	"ordeal/checker"
 	"ordeal/harness"
@@ -26,27 +22,17 @@ const noCandidate = -1
 // wallTries is how often a candidate is attempted in real time. One failure is enough to adopt it.
 const wallTries = 3
 
-// costOf returns the part of the budget that a run has used. That is its processor time. A run in
-// real time mostly waits for its servers, so its cost is its duration.
-func costOf(s *harness.Summary) time.Duration {
-	seconds := s.ProcessorS
-	if s.Config.Wall {
-		seconds = s.WallS
-	}
-	return time.Duration(seconds * float64(time.Second))
-}
-
 // mayContinue reports whether further attempts may be made.
 func (s *shrinker) mayContinue(ctx context.Context) bool {
-	s.timedOut = s.timedOut || s.spent >= s.budget
-	return s.spent < s.budget && s.err == nil && ctx.Err() == nil
+	s.TimedOut = s.TimedOut || s.spent >= s.Budget
+	return s.spent < s.Budget && s.err == nil && ctx.Err() == nil
 }
 
 // canAfford reports whether a candidate may be attempted. A run in real time may take minutes, so the
 // budget must suffice for both the attempt and its confirmation.
 func (s *shrinker) canAfford(c candidate) bool {
-	affordable := !c.Wall || s.spent+2*(c.Duration+s.overhead) <= s.budget
-	s.timedOut = s.timedOut || !affordable
+	affordable := !c.Wall || s.spent+2*(c.Duration+s.overhead) <= s.Budget
+	s.TimedOut = s.TimedOut || !affordable
 	return affordable
 }
 
@@ -103,7 +89,7 @@ func (s *shrinker) attemptAll(ctx context.Context, batch []candidate) (adopted i
 	inBatch := map[uint64]uint64{}
 	for i, c := range batch {
 		configs[i] = c.config()
-		fingerprint := fingerprintOf(configs[i])
+		fingerprint := configs[i].Fingerprint()
 		configs[i].SecondSeed += s.repetitions[fingerprint] + inBatch[fingerprint]
 		fingerprints[i] = fingerprint
 		inBatch[fingerprint]++
@@ -112,14 +98,14 @@ func (s *shrinker) attemptAll(ctx context.Context, batch []candidate) (adopted i
 	adopted = noCandidate
 	results := make([]*harness.Summary, len(batch))
 	next := 0
-	s.err = s.driver.Each(ctx, slices.Values(configs), func(i int, result *harness.Summary) bool {
+	s.err = s.Runner.Each(ctx, slices.Values(configs), func(i int, result *harness.Summary) bool {
 		results[i] = result
 		for ; next < len(batch) && results[next] != nil; next++ {
 			s.repetitions[fingerprints[next]]++
 			if s.take(results[next]) {
 				adopted = next
 			}
-			if adopted != noCandidate || s.spent >= s.budget {
+			if adopted != noCandidate || s.spent >= s.Budget {
 				return false
 			}
 		}
@@ -128,19 +114,12 @@ func (s *shrinker) attemptAll(ctx context.Context, batch []candidate) (adopted i
 	return adopted
 }
 
-// fingerprintOf returns a hash of all that determines a run.
-func fingerprintOf(c harness.Config) uint64 {
-	hash := xxhash.New()
-	_ = json.NewEncoder(hash).Encode(c) // a Config can always be encoded
-	return hash.Sum64()
-}
-
 // take counts an attempt, and reports whether it has become the best run.
 func (s *shrinker) take(result *harness.Summary) (adopted bool) {
-	s.attempts++
-	s.spent += costOf(result)
+	s.Attempts++
+	s.spent += result.Cost()
 	if result.Kind == known.KindInternal {
-		s.internalError = result.Reasons[0]
+		s.InternalError = result.Reasons[0]
 	}
 	if failsAlike(result, s.best.summary) {
 		run, err := newFailedRun(result, s.lag)
@@ -150,7 +129,9 @@ func (s *shrinker) take(result *harness.Summary) (adopted bool) {
 			s.best = run
 		}
 	}
-	s.driver.Console.Status(fmt.Sprintf("shrinking, %d runs: %s", s.attempts, sizeOf(s.best.summary)))
+	if s.Status != nil {
+		s.Status(fmt.Sprintf("shrinking, %d runs: %s", s.Attempts, Size(s.best.summary)))
+	}
 	return adopted
 }
 

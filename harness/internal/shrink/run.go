@@ -1,4 +1,4 @@
-package driver
+package shrink
 
 import (
 	"cmp"
@@ -21,7 +21,7 @@ type candidate struct {
 
 // config returns the configuration of the run.
 func (c candidate) config() harness.Config {
-	config := withoutFiles(c.Config) // shrinker.confirm repeats the best candidate to write its files
+	config := c.Config.WithoutFiles() // shrinker.confirm repeats the best candidate to write its files
 	if c.CutAt > 0 {
 		return config // even a generated plan must stay a generated one
 	}
@@ -66,7 +66,7 @@ func newFailedRun(s *harness.Summary, lag time.Duration) (failedRun, error) {
 	r := failedRun{
 		candidate: candidate{Config: s.Config, plan: plan},
 		summary:   s,
-		failedAt:  failureTime(s).Add(lag),
+		failedAt:  s.FailureTime().Add(lag),
 		steps:     countSteps(s),
 	}
 	if lag > 0 {
@@ -76,16 +76,8 @@ func newFailedRun(s *harness.Summary, lag time.Duration) (failedRun, error) {
 	return r, nil
 }
 
-// failureTime returns the time of a failure on the run's clock or, if that is unknown, its end.
-func failureTime(s *harness.Summary) world.Time {
-	return cmp.Or(s.Times.Failure, secondsToTime(s.VirtualS))
-}
-
 // secondsToTime converts a time in seconds, as summaries have it.
 func secondsToTime(seconds float64) world.Time { return world.Time(seconds * float64(time.Second)) }
-
-// hasRecords reports whether a summary shows what has happened. That of a process that died does not.
-func hasRecords(s *harness.Summary) bool { return s.VirtualS > 0 }
 
 // canScript reports whether the run's calls were recorded, and can be repeated at the same times.
 func (r failedRun) canScript() bool { return !r.Wall && r.summary.Script != nil }
@@ -168,7 +160,7 @@ func (r failedRun) stepsBegun() (positions []int) {
 	for i, step := range r.plan.Steps {
 		stage, hasStage := r.stageOf(i + 1)
 		begun := hasStage && stage.StartS <= r.failedAt.Seconds()
-		if begun || step.Stage == nemesis.During || !hasRecords(r.summary) {
+		if begun || step.Stage == nemesis.During || !r.summary.HasRecords() {
 			positions = append(positions, i+1)
 		}
 	}

@@ -1,4 +1,4 @@
-package driver
+package shrink
 
 import (
 	"fmt"
@@ -35,8 +35,8 @@ func shrinkPuts(t *testing.T, anomaly func(c fakeRun, keys []string) string) (be
 		})
 	}
 
-	d := newFakeDriver(nil)
-	d.Executor = fakeRuns(func(c fakeRun, sum *harness.Summary) (bool, error) {
+	d := fakeOptions(nil)
+	d.Runner.Executor = fakeRuns(func(c fakeRun, sum *harness.Summary) (bool, error) {
 		runs++
 		if c.Script == nil {
 			return false, nil
@@ -47,7 +47,7 @@ func shrinkPuts(t *testing.T, anomaly func(c fakeRun, keys []string) string) (be
 		sum.Failures = findingsOf(found)
 		return found != "", nil
 	})
-	small, err := d.Shrink(t.Context(), first, time.Hour)
+	small, _, err := Run(t.Context(), first, d)
 	require.NoError(t, err)
 	return parseFakeRun(small.Config), runs
 }

@@ -1,4 +1,4 @@
-package driver
+package shrink
 
 import (
 	"cmp"
@@ -165,7 +165,7 @@ func (r failedRun) entryParts(step int, schedule nemesis.Schedule) (parts []part
 			relevance: r.summary.Focus.RateFault(f),
 			distance:  max(0, r.failedAt.Sub(f.To())),
 			inert:     recorded && !f.TookEffect && f.To() < r.failedAt, // an active fault lacks its evidence
-			idle:      hasRecords(r.summary) && (!recorded || f.Skipped != "" || f.From() > r.failedAt),
+			idle:      r.summary.HasRecords() && (!recorded || f.Skipped != "" || f.From() > r.failedAt),
 		})
 	}
 	return parts
@@ -182,7 +182,7 @@ func (r failedRun) actionParts(step int) (parts []part) {
 		return &parts[index[id]]
 	}
 	for _, number := range r.plan.Steps[step-1].Only {
-		partOf(partID{step: step, action: number}).idle = hasRecords(r.summary)
+		partOf(partID{step: step, action: number}).idle = r.summary.HasRecords()
 	}
 
 	for _, f := range r.summary.Faults {

@@ -1,4 +1,4 @@
-package driver
+package shrink
 
 import (
 	"context"
@@ -109,12 +109,11 @@ func stormOf(step nemesis.Step, position int, start world.Time) (actions []world
 }
 
 // shrinkStorm shrinks the run of stormPlan, and returns the result and the finished search.
-func shrinkStorm(t *testing.T, d *Driver, budget time.Duration) (*harness.Summary, *shrinker) {
+func shrinkStorm(t *testing.T, runner harness.Runner, budget time.Duration) (*harness.Summary, Effort) {
 	t.Helper()
-	first, err := d.Run(t.Context(), harness.Config{Schedule: stormPlan}.WithDefaults())
+	first, err := runner.Run(t.Context(), harness.Config{Schedule: stormPlan}.WithDefaults())
 	require.NoError(t, err)
-	search := newShrinker(d, budget)
-	small, err := search.run(t.Context(), first)
+	small, search, err := Run(t.Context(), first, Options{Runner: runner, Budget: budget})
 	require.NoError(t, err)
 	return small, search
 }
@@ -126,14 +125,12 @@ func needsThreeActions(_ fakeRun, step nemesis.Step) bool {
 
 func TestShrinkKeepsNeededActions(t *testing.T) {
 	t.Parallel()
-	small, _ := shrinkStorm(t, &Driver{Executor: steppingSystem(needsThreeActions)}, time.Hour)
+	small, _ := shrinkStorm(t, harness.Runner{Executor: steppingSystem(needsThreeActions)}, time.Hour)
 	require.Equal(t, "then storm seed(3) only(17,92,147)\n", small.Schedule)
 	require.Empty(t, small.Config.Script.Lines)
 
-	var console strings.Builder
-	printSteps(&console, small)
 	require.Regexp(t, `^ +1.020 s  then storm seed\(3\) only\(17,92,147\)\n +1.037 s  storm sends request 17\n`,
-		console.String())
+		strings.Join(Steps(small), "\n"))
 }
 
 func TestShrinkFollowsTheFailingRegion(t *testing.T) {
@@ -141,7 +138,7 @@ func TestShrinkFollowsTheFailingRegion(t *testing.T) {
 	system := steppingSystem(func(_ fakeRun, step nemesis.Step) bool {
 		return step.Name == "storm" && step.Performs(failingRegion) && step.Performs(failingRegion+100)
 	})
-	small, _ := shrinkStorm(t, &Driver{Executor: system}, 2*time.Second)
+	small, _ := shrinkStorm(t, harness.Runner{Executor: system}, 2*time.Second)
 	actions := slices.DeleteFunc(small.Faults, world.FaultRecord.IsFault)
 	require.Len(t, actions, stormActions/stormRegions, "the second attempt has only that region's actions")
 }
@@ -152,7 +149,7 @@ func TestShrinkKeepsNeededEntriesOfEarlierStep(t *testing.T) {
 	system := steppingSystem(func(run fakeRun, step nemesis.Step) bool {
 		return step.Name == "storm" && slices.ContainsFunc(nemesis.Plan{Steps: run.steps}.Entries(), isKill)
 	})
-	small, _ := shrinkStorm(t, &Driver{Executor: system}, time.Hour)
+	small, _ := shrinkStorm(t, harness.Runner{Executor: system}, time.Hour)
 	require.Equal(t, "then race seed(2)\n  +0.100s for 0.100s kill store(1)\nthen storm seed(3) only()\n", small.Schedule)
 }
 
@@ -161,7 +158,7 @@ func TestShrinkTriesOtherSeedsOfStep(t *testing.T) {
 	system := steppingSystem(func(run fakeRun, step nemesis.Step) bool {
 		return step.Name == "storm" && (step.Seed == 5 || len(run.faults) > 0)
 	})
-	small, _ := shrinkStorm(t, &Driver{Executor: system}, time.Hour)
+	small, _ := shrinkStorm(t, harness.Runner{Executor: system}, time.Hour)
 	require.Equal(t, "then storm seed(5) only()\n", small.Schedule)
 }
 
@@ -170,11 +167,11 @@ func TestShrinkCutsAnIrreducibleRun(t *testing.T) {
 	system := steppingSystem(func(run fakeRun, step nemesis.Step) bool {
 		return step.Seed == 2 && run.Schedule == stormPlan && run.SecondSeed == 0 && run.Script == nil
 	})
-	d := &Driver{Executor: system}
-	first, err := d.Run(t.Context(), harness.Config{Schedule: stormPlan}.WithDefaults())
+	runner := harness.Runner{Executor: system}
+	first, err := runner.Run(t.Context(), harness.Config{Schedule: stormPlan}.WithDefaults())
 	require.NoError(t, err)
 	first.VirtualS += 10
-	small, err := d.Shrink(t.Context(), first, 0)
+	small, _, err := Run(t.Context(), first, Options{Runner: runner})
 	require.NoError(t, err)
 	require.Equal(t, first.Times.Failure.Add(time.Millisecond), small.Config.CutAt)
 }
@@ -184,23 +181,23 @@ func TestShrinkCutsAnIrreducibleRun(t *testing.T) {
 func TestShrinkIsIndependentOfCores(t *testing.T) {
 	t.Parallel()
 	system := steppingSystem(func(run fakeRun, step nemesis.Step) bool {
-		hash := fingerprintOf(run.Config)
+		hash := run.Config.Fingerprint()
 		for range hash % 100 {
 			runtime.Gosched()
 		}
 		return needsThreeActions(run, step) && (run.Schedule == stormPlan || hash%2 == 0)
 	})
 	for _, budget := range []time.Duration{25 * time.Second, time.Hour} {
-		serial, serialSearch := shrinkStorm(t, &Driver{Executor: system, Workers: 1}, budget)
-		parallel, parallelSearch := shrinkStorm(t, &Driver{Executor: system, Workers: 8}, budget)
+		serial, serialSearch := shrinkStorm(t, harness.Runner{Executor: system, Workers: 1}, budget)
+		parallel, parallelSearch := shrinkStorm(t, harness.Runner{Executor: system, Workers: 8}, budget)
 		require.Equal(t, serial.Config, parallel.Config)
-		require.Equal(t, serialSearch.attempts, parallelSearch.attempts)
+		require.Equal(t, serialSearch.Attempts, parallelSearch.Attempts)
 	}
 }
 
 func TestShrinkIsBoundedByProcessorTime(t *testing.T) {
 	t.Parallel()
-	_, search := shrinkStorm(t, &Driver{Executor: steppingSystem(needsThreeActions)}, 7*time.Second)
-	require.True(t, search.timedOut)
-	require.Equal(t, 7, search.attempts)
+	_, search := shrinkStorm(t, harness.Runner{Executor: steppingSystem(needsThreeActions)}, 7*time.Second)
+	require.True(t, search.TimedOut)
+	require.Equal(t, 7, search.Attempts)
 }

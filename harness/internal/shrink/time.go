@@ -1,16 +1,14 @@
-package driver
+package shrink
 
 import (
 	"slices"
 	"time"
 
+	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 )
-
-// DurationMin is the shortest fault phase that is tried, and the lower bound of -duration.
-const DurationMin = 20 * time.Millisecond
 
 // cutDelays lists the times after the failure at which a run is cut. The first suffices unless a check
 // notices its violation late, or needs later responses, as it does to tell a lost write from a stale read.
@@ -33,7 +31,7 @@ func (r failedRun) cuts() (all []candidate) {
 }
 
 // window returns c with the part of its fault phase between from and to, whose times then count from
-// from. A fault that overlaps an end of the window is cut to fit. The run lasts at least DurationMin.
+// from. A fault that overlaps an end of the window is cut to fit. The run lasts at least harness.DurationMin.
 func (c candidate) window(from, to time.Duration) candidate {
 	var faults nemesis.Schedule
 	for _, e := range c.plan.Schedule {
@@ -49,7 +47,7 @@ func (c candidate) window(from, to time.Duration) candidate {
 		faults = append(faults, e)
 	}
 	c.plan.Schedule = faults
-	c.Duration = max(DurationMin, to-from)
+	c.Duration = max(harness.DurationMin, to-from)
 	if c.Script == nil {
 		return c
 	}
@@ -82,7 +80,7 @@ func (r failedRun) shorterWindows() (all []candidate) {
 		end = r.failedAfter().Truncate(time.Millisecond)
 	}
 	lengths := xslices.Map(windowSixteenths, func(n time.Duration) time.Duration {
-		return max(DurationMin, (end * n / 16).Truncate(time.Millisecond))
+		return max(harness.DurationMin, (end * n / 16).Truncate(time.Millisecond))
 	})
 	for _, length := range slices.Compact(lengths) {
 		if length >= end {
@@ -173,7 +171,7 @@ func (c candidate) withPausesUpTo(limit time.Duration) candidate {
 		faults[i].For -= saved[e.At+e.For] - saved[e.At]
 	}
 	c.plan.Schedule = faults
-	c.Duration = max(DurationMin, c.Duration-saved[c.Duration])
+	c.Duration = max(harness.DurationMin, c.Duration-saved[c.Duration])
 	if c.Script == nil {
 		return c
 	}

@@ -1,4 +1,4 @@
-package driver
+package cases
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/cases"
 	"ordeal/harness/known"
 	"ordeal/nemesis"
 )
@@ -17,7 +16,7 @@ import (
 //
 // The search is a hill climb. It keeps the best timeline so far, and lets proposals challenge it. Each
 // proposal is a guess at what the failure depends on, and is derived from a failed run; see
-// case_propose.go. A challenge is a sequential probability ratio test (Wald, 1945), so most wrong guesses
+// propose.go. A challenge is a sequential probability ratio test (Wald, 1945), so most wrong guesses
 // cost four attempts. Later rounds aim at lower rates, and are more patient.
 //
 // The winner of many challenges has been lucky, so its rate is then measured again with new attempts.
@@ -56,9 +55,9 @@ const (
 
 // A contender is a timeline with the results of some of its attempts.
 type contender struct {
-	cases.Timeline
+	Timeline
 	// rate counts all attempts, whether or not they had the needs of the case.
-	rate cases.Rate
+	rate Rate
 	// events is the sum of Summary.Events, which measures cost without depending on the machine.
 	events uint64
 	// failed is the latest attempt that had the failure, or nil.
@@ -73,16 +72,16 @@ func (c *contender) estimate() float64 {
 // cost returns the mean cost of an attempt, which is positive.
 func (c *contender) cost() float64 { return float64(c.events+1) / float64(max(1, c.rate.Attempts)) }
 
-// A caseMaker makes the case of one failure.
-type caseMaker struct {
-	driver  *Driver
-	failure cases.FailureID
+// A maker makes the case of one failure.
+type maker struct {
+	Tester
+	failure FailureID
 	// best is the best timeline so far.
 	best *contender
 	// challenged holds the fingerprints of the proposals that have had a challenge at the current goal.
 	challenged map[uint64]bool
 
-	// budget is the total cost of the attempts after which no more are made; see costOf.
+	// budget is the total cost of the attempts after which no more are made; see Summary.Cost.
 	budget time.Duration
 	// spent is the cost of the attempts so far.
 	spent time.Duration
@@ -92,14 +91,13 @@ type caseMaker struct {
 	err error
 }
 
-// makeCase returns the case of a failure, and the cost of making it. small is the result of shrinking
-// original, or original itself. The rate of the case may be 0.
-func (d verifier) makeCase(
+// Make returns the case of a failure, and the cost of making it. small is the result of shrinking
+// original, or original itself. The rate of the case may be 0. The caller must set its Program.
+func (t Tester) Make(
 	ctx context.Context, original, small *harness.Summary, budget time.Duration,
-) (_ *cases.Case, spent time.Duration, err error) {
+) (_ *Case, spent time.Duration, err error) {
 	defer harness.RecoverInternal(&err)
-	defer d.Console.done()
-	m := &caseMaker{driver: d.Driver, failure: cases.IDOf(small), budget: budget, challenged: map[uint64]bool{}}
+	m := &maker{Tester: t, failure: IDOf(small), budget: budget, challenged: map[uint64]bool{}}
 	starts, err := startingTimelines(original, small)
 	if err != nil {
 		return nil, 0, err
@@ -109,43 +107,40 @@ func (d verifier) makeCase(
 		m.search(ctx, small, starts[1:])
 	}
 
-	c := &cases.Case{
+	c := &Case{
 		Headline: small.Headline,
-		Program:  builtinSystem(d.Name),
 		Failure:  m.failure,
 		Timeline: m.best.Timeline,
 	}
 	m.measure(ctx, c)
-	c.Options = d.caseOptions(c.Options)
 	if m.err == nil {
 		m.err = ctx.Err()
 	}
 	return c, m.spent, m.err
 }
 
-// measureWhole returns a case of one of a run's failures whose timeline is the whole run.
-func (d verifier) measureWhole(
+// MeasureWhole returns a case of one of a run's failures whose timeline is the whole run.
+func (t Tester) MeasureWhole(
 	ctx context.Context, s *harness.Summary, f known.Failure, budget time.Duration,
-) (*cases.Case, error) {
+) (*Case, error) {
 	plan, err := nemesis.ParsePlan(s.Schedule)
 	if err != nil {
 		return nil, err
 	}
-	c := &cases.Case{Failure: cases.FailureID{Symptom: f.Symptom}}
-	c.Timeline = cases.Timeline{Config: withoutFiles(s.Config), Plan: plan}
-	m := &caseMaker{driver: d.Driver, failure: c.Failure, budget: budget}
+	c := &Case{Failure: FailureID{Symptom: f.Symptom}}
+	c.Timeline = Timeline{Config: s.Config.WithoutFiles(), Plan: plan}
+	m := &maker{Tester: t, failure: c.Failure, budget: budget}
 	m.measure(ctx, c)
-	c.Options = d.caseOptions(c.Options)
 	return c, m.err
 }
 
 // mayContinue reports whether less than the given part of the budget has been spent.
-func (m *caseMaker) mayContinue(ctx context.Context, share float64) bool {
+func (m *maker) mayContinue(ctx context.Context, share float64) bool {
 	return float64(m.spent) < share*float64(m.budget) && m.err == nil && ctx.Err() == nil
 }
 
 // maySearch reports whether the search has some of its budget left.
-func (m *caseMaker) maySearch(ctx context.Context) bool {
+func (m *maker) maySearch(ctx context.Context) bool {
 	if m.best.rate.Failures == 0 {
 		return m.mayContinue(ctx, blindSearchShare)
 	}
@@ -153,7 +148,7 @@ func (m *caseMaker) maySearch(ctx context.Context) bool {
 }
 
 // search improves m.best. others holds further timelines to start from.
-func (m *caseMaker) search(ctx context.Context, small *harness.Summary, others []cases.Timeline) {
+func (m *maker) search(ctx context.Context, small *harness.Summary, others []Timeline) {
 	goal := firstGoal
 	var first *witness
 	for fruitless := 0; fruitless < fruitlessGoalsMax && m.maySearch(ctx); {
@@ -166,14 +161,14 @@ func (m *caseMaker) search(ctx context.Context, small *harness.Summary, others [
 		}
 
 		// The original failure is the only one whose timing is known until an attempt fails too.
-		var proposals []cases.Timeline
+		var proposals []Timeline
 		if m.best.failed != nil {
 			proposals = m.best.failed.propose(fruitless)
 		}
 		if m.best.estimate() < firstGoal/goalDivisor {
 			proposals = append(interleave(proposals, first.proposeAnchors(fruitless), others), first.widened()...)
 		}
-		if !slices.ContainsFunc(proposals, func(t cases.Timeline) bool { return m.challenge(ctx, t, goal) }) {
+		if !slices.ContainsFunc(proposals, func(t Timeline) bool { return m.challenge(ctx, t, goal) }) {
 			fruitless++
 			goal /= goalDivisor
 			clear(m.challenged)
@@ -182,22 +177,22 @@ func (m *caseMaker) search(ctx context.Context, small *harness.Summary, others [
 }
 
 // observe repeats a failed run exactly, and returns it with its moments.
-func (m *caseMaker) observe(ctx context.Context, failed *harness.Summary) *witness {
-	c := withoutFiles(failed.Config)
+func (m *maker) observe(ctx context.Context, failed *harness.Summary) *witness {
+	c := failed.Config.WithoutFiles()
 	c.Observe = true
-	again, err := m.driver.Run(ctx, c)
+	again, err := m.Runner.Run(ctx, c)
 	if err == nil && m.failure.In(again) {
-		m.spent += costOf(again)
+		m.spent += again.Cost()
 		again.Schedule = failed.Schedule // a process that has died leaves none
 		again.Futures = failed.Futures
 		failed = again
 	}
-	timeline, _ := timelineOf(failed) // startingTimelines has parsed the plan
+	timeline, _ := TimelineOf(failed) // startingTimelines has parsed the plan
 	return &witness{timeline: timeline, performed: timeline, summary: failed}
 }
 
 // refine adds attempts to the best timeline, so that its rate can be compared with goal.
-func (m *caseMaker) refine(ctx context.Context, goal float64) {
+func (m *maker) refine(ctx context.Context, goal float64) {
 	const (
 		failuresWanted = 6
 		// failuresAtGoal is the mean number of failures in attemptsWanted attempts with the rate goal.
@@ -214,8 +209,8 @@ func (m *caseMaker) refine(ctx context.Context, goal float64) {
 
 // challenge reports whether a proposal fails more often for its cost than the best timeline, which it then
 // replaces. goal is the rate that the proposal would have if it were right.
-func (m *caseMaker) challenge(ctx context.Context, proposal cases.Timeline, goal float64) bool {
-	fingerprint := fingerprintOf(proposal.Run())
+func (m *maker) challenge(ctx context.Context, proposal Timeline, goal float64) bool {
+	fingerprint := proposal.Run().Fingerprint()
 	if m.challenged[fingerprint] || !m.maySearch(ctx) {
 		return false
 	}
@@ -246,8 +241,8 @@ func (m *caseMaker) challenge(ctx context.Context, proposal cases.Timeline, goal
 }
 
 // extend adds a batch of attempts to a contender.
-func (m *caseMaker) extend(ctx context.Context, c *contender) {
-	m.attempt(ctx, c.Timeline, true /* observe */, func(performed cases.Timeline, result *harness.Summary) {
+func (m *maker) extend(ctx context.Context, c *contender) {
+	m.attempt(ctx, c.Timeline, true /* observe */, func(performed Timeline, result *harness.Summary) {
 		c.rate.Attempts++
 		c.events += result.Events
 		if m.failure.In(result) {
@@ -258,14 +253,14 @@ func (m *caseMaker) extend(ctx context.Context, c *contender) {
 }
 
 // attempt performs the next batch of attempts of a timeline, and passes their results to take in order.
-func (m *caseMaker) attempt(
-	ctx context.Context, t cases.Timeline, observe bool, take func(cases.Timeline, *harness.Summary),
+func (m *maker) attempt(
+	ctx context.Context, t Timeline, observe bool, take func(Timeline, *harness.Summary),
 ) {
 	size := attemptsPerBatch
 	if t.Wall {
 		size = 1
 	}
-	var attempts []cases.Timeline
+	var attempts []Timeline
 	var configs []harness.Config
 	for range size {
 		m.attempts++
@@ -275,37 +270,37 @@ func (m *caseMaker) attempt(
 		configs = append(configs, attempt.Run())
 	}
 	results := make([]*harness.Summary, size)
-	m.err = m.driver.Each(ctx, slices.Values(configs), func(i int, result *harness.Summary) bool {
+	m.err = m.Runner.Each(ctx, slices.Values(configs), func(i int, result *harness.Summary) bool {
 		results[i] = result
 		return true
 	})
 	for i, result := range results {
 		if result != nil {
-			m.spent += costOf(result)
+			m.spent += result.Cost()
 			take(attempts[i], result)
 		}
 	}
-	m.driver.Console.Status("making a case: " + plural(int(m.attempts), "attempt"))
+	m.Status("making a case: " + nemesis.Plural(int(m.attempts), "attempt"))
 }
 
 // measure sets the fields Rate, Needs and Also of a case.
-func (m *caseMaker) measure(ctx context.Context, c *cases.Case) {
+func (m *maker) measure(ctx context.Context, c *Case) {
 	var missed [][]string // the happenings of each attempt without the failure
 	hasNeeds := false
-	take := func(_ cases.Timeline, result *harness.Summary) {
-		happened := cases.Happenings(result)
+	take := func(_ Timeline, result *harness.Summary) {
+		happened := Happenings(result)
 		if !c.Failure.In(result) {
 			// An attempt without a verdict or with another failure lowers the rate too, because it might
 			// pass on a changed build.
 			missed = append(missed, happened)
 			name := result.Cause().Name
-			if result.Verdict != checker.OK && !isNewFailure(result) && !slices.Contains(c.Also, name) {
+			if result.Verdict != checker.OK && !result.HasNewFailure() && !slices.Contains(c.Also, name) {
 				c.Also = append(c.Also, name)
 			}
 			return
 		}
 		c.Rate.Failures++
-		if !hasRecords(result) {
+		if !result.HasRecords() {
 			return
 		}
 		if !hasNeeds {

@@ -1,4 +1,4 @@
-package driver
+package shrink
 
 import (
 	"context"
@@ -8,26 +8,6 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/xslices"
 )
-
-// Shrinking keeps the smallest failing run so far, and tries smaller candidates that it derives from
-// that run. It adopts the first candidate that fails in the same way, and continues from there.
-//
-//  1. It cuts the run right after the failure. This changes nothing before the failure, so a
-//     simulated run fails again.
-//  2. It removes steps, in rounds. A round begins with guesses whose runs are cheap, such as the
-//     failing step alone. It then applies delta debugging (Zeller and Hildebrandt, "Simplifying and
-//     Isolating Failure-Inducing Input", 2002) to each kind of part. The failing keys, regions and
-//     nodes decide which parts are removed first. Faults that affect a percentage of the messages
-//     give way to single messages; see shrink_messages.go.
-//  3. It simplifies the remaining calls and faults, and the system's settings.
-//
-// Any removal changes the timing of all that follows, so a candidate may pass although it has all
-// that the failure needs. A candidate that is proposed again therefore gets another second seed, and
-// a large run gets several rounds even if they gain nothing.
-//
-// This file has the order of the attempts. shrink_parts.go ranks the parts of a run, and shrink_run.go
-// removes them. shrink_candidates.go and shrink_time.go propose the candidates, and
-// shrink_attempts.go performs them.
 
 const (
 	// readableSteps is the number of faults, actions and requests up to which a run is small enough
@@ -47,8 +27,8 @@ const (
 
 // A shrinker minimizes a failing run of any system.
 type shrinker struct {
-	// driver performs the runs.
-	driver *Driver
+	Options
+	Effort
 	// best is the smallest failing run so far.
 	best failedRun
 	// lag is the time for which a run must continue after its failure, for the checks to recognize it.
@@ -63,21 +43,13 @@ type shrinker struct {
 	// irreplaceable holds the number of messages of each fault that single messages could not replace.
 	irreplaceable map[randomFault]int
 
-	// budget is the total cost of the attempts after which no more are made; see costOf.
-	budget time.Duration
 	// spent is the cost of the attempts so far.
 	spent time.Duration
 	// overhead is the time that a run in real time takes in addition to its fault phase.
 	overhead time.Duration
-	// timedOut is set if the budget has prevented an attempt.
-	timedOut bool
-	// attempts counts the attempts.
-	attempts int
 	// repetitions counts the attempts of each candidate, by its fingerprint.
 	repetitions map[uint64]uint64
 
-	// internalError is the reason of the latest attempt that has ended with an internal error, or "".
-	internalError string
 	// err is the first error of a run. No runs follow it.
 	err error
 }
@@ -195,22 +167,14 @@ func (s *shrinker) simplify(ctx context.Context) {
 		s.adoptWhilePossible(ctx, failedRun.withShorterFault)
 	}
 	s.adoptFirst(ctx, s.best.withoutIdleClients())
-	for _, pass := range s.driver.Passes {
+	for _, pass := range s.Passes {
 		s.applyPass(ctx, pass)
 	}
 	s.adoptFirst(ctx, s.best.withShorterPauses())
 }
 
-// ShrinkPass shrinks a system-specific part of a configuration, such as the number of regions.
-type ShrinkPass struct {
-	// Parts returns the maximum number of parts that can be removed.
-	Parts func(harness.Config) int
-	// Smaller returns configurations with n parts removed. It must not modify c.
-	Smaller func(c harness.Config, n int) []harness.Config
-}
-
 // applyPass removes all parts of a pass if it can, and otherwise half as many, and so on.
-func (s *shrinker) applyPass(ctx context.Context, pass ShrinkPass) {
+func (s *shrinker) applyPass(ctx context.Context, pass harness.ShrinkPass) {
 	for n := pass.Parts(s.best.Config); n > 0 && s.mayContinue(ctx); {
 		base := s.best.trimmed()
 		candidates := xslices.Map(pass.Smaller(base.Config, n), func(c harness.Config) candidate {

@@ -1,4 +1,4 @@
-package driver
+package cases
 
 import (
 	"cmp"
@@ -6,15 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"os"
 	"slices"
 	"time"
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/cases"
 	"ordeal/harness/known"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis"
 )
 
 // Outcome is the answer to the question whether a build still has a failure.
@@ -25,7 +26,7 @@ const (
 	// StillFails means that a run on the build has had the failure.
 	StillFails Outcome = "still fails"
 	// Fixed means that so many attempts have passed that a build with the failure would have passed
-	// them with a probability below cases.ErrorMax.
+	// them with a probability below ErrorMax.
 	Fixed Outcome = "fixed"
 	// CannotTell means that neither has been shown.
 	CannotTell Outcome = "cannot tell"
@@ -57,35 +58,35 @@ type Answer struct {
 	NowKnown known.Status `json:"now_known,omitempty"`
 	// Run is the run that has had the failure. With CannotTell, it is nil or a run that has had another.
 	Run *harness.Summary `json:"-"`
-	// isExact is set if Run has the trace of a recorded run, so that the builds behave alike.
-	isExact bool
-	// untested names the other failures of the recorded run, about which the outcome Fixed says nothing.
-	untested []string
+	// IsExact is set if Run has the trace of a recorded run, so that the builds behave alike.
+	IsExact bool `json:"-"`
+	// Untested names the other failures of the recorded run, about which the outcome Fixed says nothing.
+	Untested []string `json:"-"`
 }
 
 // String returns the outcome and its reason.
 func (a Answer) String() string { return string(a.Outcome) + ": " + a.Reason }
 
-// describePasses returns a phrase such as "20 attempts", and mentions those that did not count.
-func (a Answer) describePasses() string {
+// DescribePasses returns a phrase such as "20 attempts", and mentions those that did not count.
+func (a Answer) DescribePasses() string {
 	if a.Passes == a.Attempts {
-		return plural(a.Passes, "attempt")
+		return nemesis.Plural(a.Passes, "attempt")
 	}
-	return fmt.Sprintf("%s (not counted: %d that tested nothing)", plural(a.Passes, "attempt"), a.Attempts-a.Passes)
+	return fmt.Sprintf("%s (not counted: %d that tested nothing)", nemesis.Plural(a.Passes, "attempt"), a.Attempts-a.Passes)
 }
 
-// cannotTell returns an answer with the outcome CannotTell.
-func cannotTell(format string, args ...any) Answer {
-	return Answer{Outcome: CannotTell, Reason: fmt.Sprintf(format, args...)}
-}
+// AttemptsMax bounds the number of attempts that a user may request.
+const AttemptsMax = 1_000_000
 
 const (
-	// answerBudget bounds the cost of the attempts of one answer, unless -repeat is set; see costOf.
+	// answerBudget bounds the cost of the attempts of one answer, unless -repeat is set; see Summary.Cost.
 	answerBudget = 15 * time.Minute
 	// answerAttemptsMax bounds their number likewise.
 	answerAttemptsMax = 10_000
 	// unmeasuredAttempts is the number of attempts of a case that can never be called fixed.
 	unmeasuredAttempts = 100
+	// unmeasuredWallAttempts replaces it in real time.
+	unmeasuredWallAttempts = 5
 	// An answer gives up if fewer than one in wasteMax attempts counts, after wasteMin attempts.
 	wasteMax = 20
 	wasteMin = 60
@@ -102,7 +103,7 @@ const (
 
 // inquiry is the state of the attempts of a case on one build.
 type inquiry struct {
-	*cases.Case
+	*Case
 	// needed is the number of passes after which the failure is fixed.
 	needed int
 	// attemptsMax and budget end the attempts.
@@ -127,16 +128,16 @@ type inquiry struct {
 // take adds the result of an attempt.
 func (q *inquiry) take(s *harness.Summary) {
 	q.attempts++
-	q.spent += costOf(s)
+	q.spent += s.Cost()
 	name := s.Cause().Name
-	switch lacking := q.Lacks(cases.Happenings(s)); {
+	switch lacking := q.Lacks(Happenings(s)); {
 	case q.Failure.In(s):
 		q.failed = s
 	case s.Verdict == checker.FAIL:
 		q.wasted["failed with "+name]++
 		// A rule that was added since may explain the very failure of the case.
 		maybeSame := s.MainFailure().Symptom == q.Failure.Symptom && !slices.Contains(q.Also, name)
-		if q.other == nil && (isNewFailure(s) || maybeSame) {
+		if q.other == nil && (s.HasNewFailure() || maybeSame) {
 			q.other = s
 		}
 	case s.Verdict != checker.OK:
@@ -168,7 +169,7 @@ func (q *inquiry) answer() Answer {
 		ProcessorS: q.spent.Seconds(),
 		Run:        cmp.Or(q.failed, q.other),
 	}
-	passed := plural(q.passes, "attempt") + " passed"
+	passed := nemesis.Plural(q.passes, "attempt") + " passed"
 	if len(q.wasted) > 0 {
 		passed += fmt.Sprintf(" (not counted: %s)", q.describeWasted())
 	}
@@ -178,14 +179,14 @@ func (q *inquiry) answer() Answer {
 		a.Reason = fmt.Sprintf("attempt %d had the same failure", q.attempts)
 	case q.other != nil:
 		a.Reason = fmt.Sprintf("the failure did not recur in %s, but one had another: %s (%s)",
-			plural(q.attempts, "attempt"), q.other.Cause().Name, q.other.Cause().Status)
+			nemesis.Plural(q.attempts, "attempt"), q.other.Cause().Name, q.other.Cause().Status)
 	case q.undecided > undecidedMax || q.unfinished*unfinishedOdds > q.attempts:
 		a.Reason = fmt.Sprintf("%d of %d attempts did not finish their checks, and may hide the failure: %s",
 			q.unfinished, q.attempts, q.describeWasted())
 	case q.passes >= q.needed:
 		a.Outcome = Fixed
 		a.Reason = fmt.Sprintf("%s; the unfixed build failed %v, and would pass that many with a chance below %g%%",
-			passed, q.Rate, 100*cases.ErrorMax)
+			passed, q.Rate, 100*ErrorMax)
 	case 2*q.passes < q.attempts:
 		a.Reason = fmt.Sprintf("only %d of %d attempts tested the failure: %s", q.passes, q.attempts, q.describeWasted())
 	case q.Rate.Failures == 0:
@@ -193,7 +194,7 @@ func (q *inquiry) answer() Answer {
 			"`ordeal replay -shrink=10m DIR` searches longer for a case that fails", passed, q.Rate.Attempts)
 	default:
 		a.Reason = fmt.Sprintf("%s, but the unfixed build failed only %v, so %d must pass; -repeat=%d allows more",
-			passed, q.Rate, q.needed, min(repetitionsMax, 2*q.needed))
+			passed, q.Rate, q.needed, min(AttemptsMax, 2*q.needed))
 	}
 	return a
 }
@@ -206,23 +207,19 @@ func (q *inquiry) describeWasted() string {
 	return xslices.Join(reasons, ", ", func(reason string) string { return fmt.Sprint(q.wasted[reason], " ", reason) })
 }
 
-// ask performs the attempts of a case until they give an answer. It writes Answer.Run to the directory
-// out, unless that is "". The error is that of a run, or of ctx.
-func (d verifier) ask(ctx context.Context, c *cases.Case, out string) (Answer, error) {
-	defer d.Console.done()
-	timeline, unusable := d.timelineFor(c)
-	if unusable != "" {
-		return cannotTell("%s", unusable), nil
-	}
-	q := d.newInquiry(c)
+// Ask performs the attempts of a case until they give an answer. attemptsMax, if not 0, replaces the
+// usual bounds on their number and cost. Ask writes Answer.Run to the directory out, unless that is
+// "". The error is that of a run, or of ctx.
+func (t Tester) Ask(ctx context.Context, c *Case, attemptsMax int, out string) (Answer, error) {
+	q := newInquiry(c, attemptsMax)
 	take := func(s *harness.Summary) {
-		d.Console.Status(fmt.Sprintf("attempt %d: %d of %d passes", q.attempts+1, q.passes, min(q.needed, q.attemptsMax)))
+		t.Status(fmt.Sprintf("attempt %d: %d of %d passes", q.attempts+1, q.passes, min(q.needed, q.attemptsMax)))
 		q.take(s)
 	}
 	started := uint64(0)
 	next := func() harness.Config {
 		started++
-		return timeline.Attempt(firstAnswerAttempt + started).Run()
+		return c.Attempt(firstAnswerAttempt + started).Run()
 	}
 
 	// A run in real time cannot be repeated, so each writes its files.
@@ -230,7 +227,7 @@ func (d verifier) ask(ctx context.Context, c *cases.Case, out string) (Answer, e
 		attempt := next()
 		attempt.Out = out
 		attempt.FailedOnly = true
-		s, err := d.Run(ctx, attempt)
+		s, err := t.Runner.Run(ctx, attempt)
 		if err != nil {
 			return Answer{}, err
 		}
@@ -240,7 +237,7 @@ func (d verifier) ask(ctx context.Context, c *cases.Case, out string) (Answer, e
 		for !q.isOver() && yield(next()) {
 		}
 	}
-	err := d.Each(ctx, rest, func(_ int, s *harness.Summary) bool {
+	err := t.Runner.Each(ctx, rest, func(_ int, s *harness.Summary) bool {
 		take(s)
 		return q.failed == nil // attempts that have begun must end, because a failure may take longer than a pass
 	})
@@ -248,12 +245,12 @@ func (d verifier) ask(ctx context.Context, c *cases.Case, out string) (Answer, e
 		return Answer{}, err
 	}
 	a := q.answer()
-	err = d.saveAttempt(ctx, &a, out)
+	err = t.saveAttempt(ctx, &a, out)
 	return a, err
 }
 
-// newInquiry returns an inquiry without attempts.
-func (d verifier) newInquiry(c *cases.Case) *inquiry {
+// newInquiry returns an inquiry without attempts. attemptsMax is that of Ask.
+func newInquiry(c *Case, attemptsMax int) *inquiry {
 	q := &inquiry{
 		Case:        c,
 		needed:      c.Rate.PassesNeeded(),
@@ -262,11 +259,11 @@ func (d verifier) newInquiry(c *cases.Case) *inquiry {
 		wasted:      map[string]int{},
 	}
 	switch {
-	case d.ReplayPath != "" && IsSet(d.FlagSet, "repeat"):
-		q.attemptsMax = d.repetitions
-		q.budget = searchMax
+	case attemptsMax > 0:
+		q.attemptsMax = attemptsMax
+		q.budget = math.MaxInt64
 	case c.Rate.Failures == 0 && c.Wall:
-		q.attemptsMax = replayTries
+		q.attemptsMax = unmeasuredWallAttempts
 	case c.Rate.Failures == 0:
 		q.attemptsMax = unmeasuredAttempts
 	}
@@ -274,7 +271,7 @@ func (d verifier) newInquiry(c *cases.Case) *inquiry {
 }
 
 // saveAttempt makes the directory out hold a.Run, or nothing if that is nil.
-func (d verifier) saveAttempt(ctx context.Context, a *Answer, out string) error {
+func (t Tester) saveAttempt(ctx context.Context, a *Answer, out string) error {
 	if out == "" {
 		return nil
 	}
@@ -288,64 +285,16 @@ func (d verifier) saveAttempt(ctx context.Context, a *Answer, out string) error 
 	c.Out = out
 	c.FailedOnly = false
 	if c.Wall { // a later attempt has replaced the files
-		return errors.Join(harness.RemoveRun(out), os.MkdirAll(out, 0o755), d.runner().Record(c, a.Run))
+		return errors.Join(harness.RemoveRun(out), os.MkdirAll(out, 0o755), t.Runner.Record(c, a.Run))
 	}
-	again, err := d.Run(ctx, c)
+	again, err := t.Runner.Run(ctx, c)
 	if err != nil {
 		return err
 	}
 	if again.Verdict != checker.FAIL {
 		a.Run.Divergence = fmt.Sprintf("the verdict was %s when the attempt was repeated", again.Verdict)
-		return d.runner().Record(c, a.Run)
+		return t.Runner.Record(c, a.Run)
 	}
 	a.Run = again
 	return nil
-}
-
-// caseOptions returns the options of a run without those that select a build.
-func (d verifier) caseOptions(options map[string]string) map[string]string {
-	options = maps.Clone(options)
-	maps.DeleteFunc(options, func(name, _ string) bool { return slices.Contains(d.BuildOptions, name) })
-	return options
-}
-
-// timelineFor returns the timeline of a case on the build under test, with the options that the user has
-// overridden. If this driver cannot perform it, timelineFor returns the reason instead.
-func (d verifier) timelineFor(c *cases.Case) (_ cases.Timeline, unusable string) {
-	t := c.Timeline
-	t.Config = d.replayer().withUnrecorded(t.Config)
-	t.Known = d.Known
-	t.Options = map[string]string{}
-	maps.Copy(t.Options, c.Options)
-	if c.Wall != d.Wall {
-		kind := "simulated"
-		if c.Wall {
-			kind = "real"
-		}
-		return t, "the case needs " + kind + " time; run it with `ordeal replay`"
-	}
-	for name := range c.Options {
-		if !slices.Contains(d.options, name) {
-			return t, "the case uses the unknown option -" + name
-		}
-	}
-
-	for i, name := range d.options {
-		want, inCase := c.Options[name]
-		have, inDriver := d.Options[name]
-		isPerRun := d.Executor != nil && slices.Contains(d.RunOptions, name)
-		switch {
-		case slices.Contains(d.BuildOptions, name) || slices.Contains(d.overrides, name):
-			t.Options[name] = have
-			if !inDriver {
-				delete(t.Options, name)
-			}
-		case inCase == inDriver && want == have:
-		case !isPerRun:
-			return t, fmt.Sprintf("the case needs -%s=%s; run it with `ordeal replay`", name, cmp.Or(want, d.defaults[i]))
-		case !inCase:
-			t.Options[name] = d.defaults[i]
-		}
-	}
-	return t, ""
 }

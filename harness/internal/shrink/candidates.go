@@ -1,4 +1,4 @@
-package driver
+package shrink
 
 import (
 	"reflect"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/checker/report"
+	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -53,7 +54,7 @@ func (r failedRun) withMinimalWorkloads(c candidate) (variants []candidate) {
 		return variants
 	}
 	if mayLackCalls {
-		variants = append(variants, c.window(0, DurationMin).withCalls(nil))
+		variants = append(variants, c.window(0, harness.DurationMin).withCalls(nil))
 	}
 	if r.Script == nil && r.Duration > briefWorkload {
 		variants = append(variants, c.window(0, briefWorkload))

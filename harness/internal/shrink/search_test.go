@@ -1,4 +1,4 @@
-package driver
+package shrink
 
 import (
 	"context"
@@ -28,7 +28,7 @@ type fakeRun struct {
 }
 
 func parseFakeRun(c harness.Config) fakeRun {
-	plan, _ := nemesis.ParsePlan(c.Schedule) // the driver has checked it
+	plan, _ := nemesis.ParsePlan(c.Schedule) // the runner has checked it
 	shards, _ := strconv.Atoi(c.Options["shards"])
 	return fakeRun{Config: c, faults: plan.Schedule, steps: plan.Steps, shards: shards}
 }
@@ -53,12 +53,14 @@ func (f fakeRuns) Run(_ context.Context, c harness.Config) (*harness.Summary, er
 	return s, err
 }
 
-// newFakeDriver returns a driver with fake runs, which fail if fails returns true.
-func newFakeDriver(fails func(fakeRun) bool) *Driver {
-	return &Driver{
-		Executor: fakeRuns(func(c fakeRun, _ *harness.Summary) (bool, error) { return fails(c), nil }),
-		Workers:  1,
-		Passes: []ShrinkPass{{
+// fakeOptions returns options with fake runs, which fail if fails returns true.
+func fakeOptions(fails func(fakeRun) bool) Options {
+	return Options{
+		Runner: harness.Runner{
+			Executor: fakeRuns(func(c fakeRun, _ *harness.Summary) (bool, error) { return fails(c), nil }),
+		},
+		Budget: time.Hour,
+		Passes: []harness.ShrinkPass{{
 			Parts: func(c harness.Config) int { return parseFakeRun(c).shards - 1 },
 			Smaller: func(c harness.Config, n int) []harness.Config {
 				c.Options = map[string]string{"shards": strconv.Itoa(parseFakeRun(c).shards - n)}
@@ -81,9 +83,9 @@ func fakeFailure(schedule string, d time.Duration) *harness.Summary {
 	return s
 }
 
-func mustShrink(t *testing.T, s *Driver, schedule string, d time.Duration) fakeRun {
+func mustShrink(t *testing.T, s Options, schedule string, d time.Duration) fakeRun {
 	t.Helper()
-	best, err := s.Shrink(t.Context(), fakeFailure(schedule, d), time.Hour)
+	best, _, err := Run(t.Context(), fakeFailure(schedule, d), s)
 	require.NoError(t, err)
 	return parseFakeRun(best.Config)
 }
@@ -93,10 +95,10 @@ func mustShrink(t *testing.T, s *Driver, schedule string, d time.Duration) fakeR
 func TestShrinkKeepsRequiredParts(t *testing.T) {
 	t.Parallel()
 	var progress strings.Builder
-	s := newFakeDriver(func(c fakeRun) bool {
+	s := fakeOptions(func(c fakeRun) bool {
 		return c.has("partition isolate(store(1))") && c.Clients >= 2 && c.shards >= 3
 	})
-	s.Console = &Console{w: &progress, terminal: true}
+	s.Status = func(text string) { progress.WriteString(text) }
 	got := mustShrink(t, s, `
 		+0.500s for 1.000s kill all
 		+2.000s for 1.000s partition isolate(store(1))
@@ -105,7 +107,7 @@ func TestShrinkKeepsRequiredParts(t *testing.T) {
 	require.Less(t, got.faults[0].For, 50*time.Millisecond)
 	require.Equal(t, 2, got.Clients)
 	require.Equal(t, 3, got.shards)
-	require.Equal(t, DurationMin, got.Duration)
+	require.Equal(t, harness.DurationMin, got.Duration)
 	require.Zero(t, got.SecondSeed, "the second seed is unchanged")
 	require.Regexp(t, `1 runs: .* 5 clients .* in 6s.* 2 clients .* in 20ms`, progress.String(), "progress is reported")
 }
@@ -114,7 +116,7 @@ func TestShrinkKeepsRequiredParts(t *testing.T) {
 // them.
 func TestShrinkTriesSecondSeeds(t *testing.T) {
 	t.Parallel()
-	s := newFakeDriver(func(c fakeRun) bool { return c.SecondSeed == 2 })
+	s := fakeOptions(func(c fakeRun) bool { return c.SecondSeed == 2 })
 	got := mustShrink(t, s, "+0.500s for 1.000s kill all\n", 6*time.Second)
 	require.Equal(t, uint64(2), got.SecondSeed)
 	require.Empty(t, got.faults)
@@ -125,8 +127,8 @@ func TestShrinkTriesSecondSeeds(t *testing.T) {
 func TestShrinkEndsWithALongFault(t *testing.T) {
 	t.Parallel()
 	runs := 0
-	s := newFakeDriver(nil)
-	s.Executor = fakeRuns(func(c fakeRun, _ *harness.Summary) (bool, error) {
+	s := fakeOptions(nil)
+	s.Runner.Executor = fakeRuns(func(c fakeRun, _ *harness.Summary) (bool, error) {
 		runs++
 		if runs > 1000 {
 			return false, errors.New("the search does not terminate")
@@ -153,7 +155,7 @@ func TestShrinkFindsTheCulprit(t *testing.T) {
 	}
 	runs := 0
 	ops := 0
-	s := newFakeDriver(func(c fakeRun) bool {
+	s := fakeOptions(func(c fakeRun) bool {
 		runs++
 		ops += opCount(c.Config)
 		return c.has("partition isolate(store(1))")
@@ -170,8 +172,8 @@ func TestShrinkFindsTheCulprit(t *testing.T) {
 func TestShrinkEndsWithoutOperations(t *testing.T) {
 	t.Parallel()
 	runs := 0
-	s := newFakeDriver(nil)
-	s.Executor = fakeRuns(func(_ fakeRun, sum *harness.Summary) (bool, error) {
+	s := fakeOptions(nil)
+	s.Runner.Executor = fakeRuns(func(_ fakeRun, sum *harness.Summary) (bool, error) {
 		runs++
 		sum.Ops = harness.Ops{}
 		return true, nil
@@ -187,11 +189,12 @@ func TestShrinkRemovesIneffectiveFaults(t *testing.T) {
 	t.Parallel()
 	const effective = "partition isolate(store(1))"
 	const idle = "kill all"
-	s := newFakeDriver(func(c fakeRun) bool { return c.has(effective) })
+	s := fakeOptions(func(c fakeRun) bool { return c.has(effective) })
 	first := fakeFailure("+0.100s for 0.100s "+effective+"\n+0.200s for 0.100s "+idle, time.Second)
 	first.VirtualS = 1
 	first.Faults = []harness.Fault{{Fault: effective, TookEffect: true}, {Fault: idle, Entry: 1}}
-	best, err := s.Shrink(t.Context(), first, 0)
+	s.Budget = 0
+	best, _, err := Run(t.Context(), first, s)
 	require.NoError(t, err)
 	require.Len(t, parseFakeRun(best.Config).faults, 1)
 	require.True(t, parseFakeRun(best.Config).has(effective))
@@ -199,14 +202,14 @@ func TestShrinkRemovesIneffectiveFaults(t *testing.T) {
 
 func TestShrinkStopsAtFirstError(t *testing.T) {
 	t.Parallel()
-	s := newFakeDriver(nil)
+	s := fakeOptions(nil)
 	calls := 0
 	broken := syscall.ENOSPC
-	s.Executor = fakeRuns(func(fakeRun, *harness.Summary) (bool, error) {
+	s.Runner.Executor = fakeRuns(func(fakeRun, *harness.Summary) (bool, error) {
 		calls++
 		return false, broken
 	})
-	_, err := s.Shrink(t.Context(), fakeFailure("", time.Second), time.Hour)
+	_, _, err := Run(t.Context(), fakeFailure("", time.Second), s)
 	require.ErrorIs(t, err, broken)
 	require.Equal(t, 1, calls)
 }

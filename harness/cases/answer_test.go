@@ -1,0 +1,287 @@
+package cases
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/known"
+	"ordeal/internal/xslices"
+)
+
+// attemptsOf returns n attempts that have had a successful operation, which the case of newTestInquiry needs.
+func attemptsOf(n int, verdict checker.Verdict, kind string) []*harness.Summary {
+	s := &harness.Summary{Verdict: verdict, Kind: kind, ProcessorS: 1}
+	s.Ops.OK = 1
+	return slices.Repeat([]*harness.Summary{s}, n)
+}
+
+// knownAttempts returns n attempts with a known failure.
+func knownAttempts(n int, name, symptom string) []*harness.Summary {
+	all := attemptsOf(n, checker.FAIL, symptom)
+	all[0].Failures = []known.Failure{{Name: name, Status: known.StatusKnown, Symptom: symptom}}
+	return all
+}
+
+// idleAttempts returns n attempts that lack the need of the case.
+func idleAttempts(n int, verdict checker.Verdict) []*harness.Summary {
+	return slices.Repeat([]*harness.Summary{{Verdict: verdict, Kind: "idle"}}, n)
+}
+
+// newTestInquiry returns an inquiry that needs 20 passes, and has taken the attempts.
+func newTestInquiry(attempts ...[]*harness.Summary) *inquiry {
+	q := newInquiry(&Case{
+		Failure: FailureID{Symptom: "lost write"},
+		Needs:   []string{"a successful operation"},
+		Also:    []string{"usual", "old loss"},
+		Rate:    Rate{Failures: 12, Attempts: 12},
+	}, 0 /* attemptsMax */)
+	for _, s := range slices.Concat(attempts...) {
+		q.take(s)
+	}
+	return q
+}
+
+func TestAnswers(t *testing.T) {
+	t.Parallel()
+	passes := attemptsOf(20, checker.OK, "")
+	for _, c := range []struct {
+		attempts []*harness.Summary
+		want     string
+	}{
+		{nil, "fixed: 20 attempts passed; the unfixed build failed 12 of 12 attempts"},
+		{attemptsOf(1, checker.FAIL, "lost write"), "still fails: attempt 21 had the same failure"},
+		{attemptsOf(1, checker.FAIL, "panic"), "cannot tell: the failure did not recur in 21 attempts, but one had another"},
+		{knownAttempts(1, "new rule", "lost write"), "cannot tell: the failure did not recur"},
+		{knownAttempts(1, "old loss", "lost write"), "fixed: 20 attempts passed (not counted: 1 failed with old loss)"},
+		{knownAttempts(9, "old panic", "panic"), "fixed: 20 attempts passed (not counted: 9 failed with old panic)"},
+		{attemptsOf(1, checker.INCONCLUSIVE, "odd"), "fixed: 20 attempts passed (not counted: 1 ended INCONCLUSIVE (odd))"},
+		{attemptsOf(2, checker.INCONCLUSIVE, "odd"), "cannot tell: 2 of 22 attempts did not finish their checks"},
+		{attemptsOf(6, checker.INCONCLUSIVE, "usual"), "fixed: 20 attempts passed (not counted: 6 ended"},
+		{attemptsOf(7, checker.INCONCLUSIVE, "usual"), "cannot tell: 7 of 27 attempts did not finish their checks"},
+		{attemptsOf(80, checker.INCONCLUSIVE, "usual"), "may hide the failure: 80 ended INCONCLUSIVE (usual)"},
+		{idleAttempts(2, checker.INCONCLUSIVE), "fixed: 20 attempts passed (not counted: 2 ended"},
+		{
+			[]*harness.Summary{
+				{Verdict: checker.INCONCLUSIVE, Kind: known.KindInternal},
+				{Verdict: checker.INCONCLUSIVE, Kind: known.KindUndecided},
+			},
+			"cannot tell: 2 of 22 attempts did not finish their checks",
+		},
+		{
+			slices.Concat(attemptsOf(1, checker.INCONCLUSIVE, "odd"), idleAttempts(30, checker.OK)),
+			`fixed: 20 attempts passed (not counted: 30 lacked "a successful operation", 1 ended INCONCLUSIVE (odd))`,
+		},
+		{
+			slices.Concat(attemptsOf(7, checker.INCONCLUSIVE, "usual"), idleAttempts(1, checker.OK)),
+			"fixed: 20 attempts passed (not counted: 7 ended",
+		},
+	} {
+		require.Contains(t, newTestInquiry(passes, c.attempts).answer().String(), c.want)
+	}
+}
+
+func TestAnswerWithTooFewPasses(t *testing.T) {
+	t.Parallel()
+	q := newTestInquiry(attemptsOf(5, checker.OK, ""), idleAttempts(5, checker.OK))
+	require.Contains(t, q.answer().String(),
+		"but the unfixed build failed only 12 of 12 attempts, so 20 must pass; -repeat=40")
+	require.Equal(t, "5 attempts (not counted: 5 that tested nothing)", q.answer().DescribePasses())
+	require.Equal(t, 5.0, q.answer().ProcessorS)
+
+	q.Rate.Failures = 0
+	require.Contains(t, q.answer().String(), "but the unfixed build also passed all 12")
+	q.take(idleAttempts(1, checker.OK)[0])
+	require.Contains(t, q.answer().String(), "cannot tell: only 5 of 11 attempts tested the failure: 6 lacked")
+}
+
+func TestAnswerKeepsTheFirstOtherFailure(t *testing.T) {
+	t.Parallel()
+	q := newTestInquiry(attemptsOf(1, checker.FAIL, "panic"), attemptsOf(1, checker.FAIL, "stale read"))
+	require.Equal(t, "panic", q.answer().Run.Kind)
+}
+
+func TestEndOfAttempts(t *testing.T) {
+	t.Parallel()
+	passes := func(n int) []*harness.Summary { return attemptsOf(n, checker.OK, "") }
+	require.False(t, newTestInquiry(passes(19)).isOver())
+	require.True(t, newTestInquiry(passes(20)).isOver())
+	require.True(t, newTestInquiry(attemptsOf(1, checker.FAIL, "lost write")).isOver())
+	require.False(t, newTestInquiry(idleAttempts(wasteMin-1, checker.OK)).isOver())
+	require.False(t, newTestInquiry(passes(3), idleAttempts(57, checker.OK)).isOver())
+	require.True(t, newTestInquiry(passes(2), idleAttempts(58, checker.OK)).isOver())
+
+	q := newTestInquiry(passes(3))
+	q.budget = 3 * time.Second
+	require.True(t, q.isOver())
+	q.budget++
+	require.False(t, q.isOver())
+	q.attemptsMax = 3
+	require.True(t, q.isOver())
+}
+
+func TestCaseThatNeverFailedGetsFewAttempts(t *testing.T) {
+	t.Parallel()
+	attemptsMax := func(failures int, wall bool) int {
+		c := &Case{Rate: Rate{Failures: failures, Attempts: 10}}
+		c.Wall = wall
+		return newInquiry(c, 0 /* attemptsMax */).attemptsMax
+	}
+	require.Equal(t, unmeasuredAttempts, attemptsMax(0, false))
+	require.Equal(t, unmeasuredWallAttempts, attemptsMax(0, true))
+	require.Equal(t, answerAttemptsMax, attemptsMax(1, true))
+}
+
+func TestRequestedAttemptsLiftTheBudget(t *testing.T) {
+	t.Parallel()
+	require.Greater(t, newInquiry(lossCase(), 500).budget, answerBudget)
+}
+
+// lossCase returns a case whose attempts have all had the failure "loss".
+func lossCase() *Case {
+	c := &Case{Failure: FailureID{Symptom: "loss"}, Rate: Rate{Failures: 40, Attempts: 40}}
+	c.Config = harness.Config{}.WithDefaults()
+	return c
+}
+
+// scriptedBuild is an Executor that records its runs.
+type scriptedBuild struct {
+	// failure returns the failure of a run, or "". One in parentheses is known.
+	failure func(harness.Config) string
+	runs    []harness.Config
+}
+
+// Run implements harness.Executor.
+func (b *scriptedBuild) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+	b.runs = append(b.runs, c)
+	switch failure := b.failure(c); {
+	case failure == "":
+		return attemptsOf(1, checker.OK, "")[0], nil
+	case strings.HasPrefix(failure, "("):
+		return knownAttempts(1, failure, failure)[0], nil
+	default:
+		return attemptsOf(1, checker.FAIL, failure)[0], nil
+	}
+}
+
+func testerOf(build harness.Executor) Tester {
+	return Tester{Runner: harness.Runner{Executor: build}, Status: func(string) {}}
+}
+
+// failsInAttempt returns a build whose nth run has a failure, as have the next repetitions of that run.
+func failsInAttempt(n, repetitions int, failure string) *scriptedBuild {
+	b := new(scriptedBuild)
+	b.failure = func(c harness.Config) string {
+		if len(b.runs) < n || c.SecondSeed != b.runs[n-1].SecondSeed || repetitions < 0 {
+			return ""
+		}
+		repetitions--
+		return failure
+	}
+	return b
+}
+
+func TestFailedAttemptIsSaved(t *testing.T) {
+	t.Parallel()
+	const late = serialAttempts + 3
+	for name, c := range map[string]struct {
+		build *scriptedBuild
+		wall  bool
+		// runs counts all runs, and written those that have written files.
+		runs, written int
+		diverges      bool
+	}{
+		"early":                   {build: failsInAttempt(2, 1, "loss"), runs: 2, written: 2},
+		"late":                    {build: failsInAttempt(late, 1, "loss"), runs: late + 1, written: serialAttempts + 1},
+		"not repeatable":          {failsInAttempt(late, 0, "loss"), false, late + 1, serialAttempts + 1, true},
+		"another, not repeatable": {failsInAttempt(2, 0, "panic"), false, 22, serialAttempts + 1, true},
+		"late in real time":       {build: failsInAttempt(late, 1, "loss"), wall: true, runs: late, written: late},
+		"another in real time":    {build: failsInAttempt(2, 1, "panic"), wall: true, runs: 21, written: 21},
+	} {
+		tester := testerOf(c.build)
+		asked := lossCase()
+		asked.Wall = c.wall
+		out := filepath.Join(t.TempDir(), "replay")
+		a, err := tester.Ask(t.Context(), asked, 0 /* attemptsMax */, out)
+		require.NoError(t, err)
+		require.Len(t, c.build.runs, c.runs, name)
+		require.Len(t, xslices.Filter(c.build.runs, func(c harness.Config) bool { return c.Out == out }), c.written, name)
+		require.True(t, c.build.runs[0].FailedOnly)
+
+		saved, err := harness.ReadSummary(out)
+		require.NoError(t, err, name)
+		require.Equal(t, checker.FAIL, saved.Verdict, name)
+		require.Equal(t, a.Run.Config.SecondSeed, saved.Config.SecondSeed, name)
+		require.Equal(t, out, a.Run.RunDir, name)
+		require.Equal(t, c.diverges, saved.Divergence != "", name)
+	}
+}
+
+func TestEarlierFailureDoesNotStandForALaterOne(t *testing.T) {
+	t.Parallel()
+	b := new(scriptedBuild)
+	b.failure = func(harness.Config) string {
+		if len(b.runs) <= serialAttempts {
+			return "(old)"
+		}
+		return "loss"
+	}
+	out := t.TempDir()
+	_, err := testerOf(b).Ask(t.Context(), lossCase(), 0 /* attemptsMax */, out)
+	require.NoError(t, err)
+	saved, err := harness.ReadSummary(out)
+	require.NoError(t, err)
+	require.Equal(t, "loss", saved.Kind)
+
+	b = failsInAttempt(1, 1, "loss")
+	a, err := testerOf(b).Ask(t.Context(), lossCase(), 0 /* attemptsMax */, "" /* out */)
+	require.NoError(t, err)
+	require.Equal(t, StillFails, a.Outcome)
+	require.Len(t, b.runs, 1, "no files are needed")
+	require.Equal(t, "3 attempts (not counted: 2 that tested nothing)", Answer{Attempts: 5, Passes: 3}.DescribePasses())
+	require.Equal(t, "3 attempts", Answer{Attempts: 3, Passes: 3}.DescribePasses())
+}
+
+// waitingBuild is an Executor whose first late attempt lasts until it is canceled. The next one calls second.
+type waitingBuild struct {
+	runs   *atomic.Int64
+	second func() checker.Verdict
+}
+
+// Run implements harness.Executor.
+func (b waitingBuild) Run(ctx context.Context, _ harness.Config) (*harness.Summary, error) {
+	switch b.runs.Add(1) {
+	case serialAttempts + 1:
+		<-ctx.Done()
+		return nil, ctx.Err()
+	case serialAttempts + 2:
+		return &harness.Summary{Verdict: b.second(), Kind: "loss"}, nil
+	}
+	return &harness.Summary{Verdict: checker.OK}, nil
+}
+
+func TestFailureOrSignalCancelsOtherAttempts(t *testing.T) {
+	t.Parallel()
+	tester := testerOf(nil)
+	tester.Runner.Workers = 2
+	tester.Runner.Executor = waitingBuild{new(atomic.Int64), func() checker.Verdict { return checker.FAIL }}
+	a, err := tester.Ask(t.Context(), lossCase(), 0 /* attemptsMax */, "" /* out */)
+	require.NoError(t, err)
+	require.Equal(t, StillFails, a.Outcome)
+
+	ctx, cancel := context.WithCancel(t.Context())
+	tester.Runner.Executor = waitingBuild{new(atomic.Int64), func() checker.Verdict {
+		cancel()
+		return checker.OK
+	}}
+	_, err = tester.Ask(ctx, lossCase(), 0 /* attemptsMax */, "" /* out */)
+	require.ErrorIs(t, err, context.Canceled)
+}

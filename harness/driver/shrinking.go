@@ -1,0 +1,108 @@
+package driver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/internal/shrink"
+	"ordeal/internal/phrase"
+)
+
+// Shrink returns the smallest run that it finds within the budget, and that fails in the same way as
+// s; see [shrink.Run].
+func (d *Driver) Shrink(ctx context.Context, s *harness.Summary, budget time.Duration) (*harness.Summary, error) {
+	small, _, err := d.shrink(ctx, s, budget)
+	return small, err
+}
+
+// shrink is Shrink, and also describes the attempts.
+func (d *Driver) shrink(
+	ctx context.Context, s *harness.Summary, budget time.Duration,
+) (*harness.Summary, shrink.Effort, error) {
+	defer d.Console.done()
+	return shrink.Run(ctx, s, shrink.Options{
+		Runner:  d.Runner(),
+		Budget:  budget,
+		Passes:  d.Passes,
+		Status:  d.Console.Status,
+		Inspect: d.replayer().checkReplay,
+	})
+}
+
+// retryFactor multiplies a budget that was too short, for the suggested next one.
+const retryFactor = 4
+
+// ShrinkAndPrint shrinks a failed run with the budget of -shrink, and prints the size and the steps of
+// the result. It searches the point of no return, and makes the case of the failure with the same budget
+// again. It returns the smaller run, or else s.
+//
+// It does nothing if that budget is 0 or the run has not failed. Errors are printed instead of
+// returned, so that they do not hide the verdict.
+func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harness.Summary {
+	if d.shrinkBudget == 0 || s.Verdict != checker.FAIL || ctx.Err() != nil {
+		return s
+	}
+	w := d.Stdout
+	fmt.Fprintln(w)
+	d.printer().printPage(exampleOf(s)) // the user can read it meanwhile
+	limit := fmt.Sprintf("%v of processor time", d.shrinkBudget)
+	if s.Config.Wall {
+		limit = d.shrinkBudget.String()
+	}
+	d.Console.Line("shrinking %s for at most %s (-shrink=0 skips this)", s.Title(), limit)
+	small, effort, err := d.shrink(ctx, s, d.shrinkBudget)
+	switch {
+	case errors.Is(err, harness.ErrInternal):
+		fmt.Fprintf(w, "shrinking failed: %v\n%s\n", err, harness.InternalAdvice)
+	case err != nil:
+		fmt.Fprintf(w, "shrinking failed: %v\n", err)
+	case small == s:
+		fmt.Fprintf(w, "found no smaller run with the same failure in %s\n", plural(effort.Attempts, "attempt"))
+	default:
+		fmt.Fprintf(w, "shrunk to %s, from %s\n", shrink.Size(small), shrink.Size(s))
+		printSteps(w, small)
+		if len(small.Conditions) > 0 {
+			note := "settings that are not counted as faults, but may matter: " + strings.Join(small.Conditions, ", ")
+			fmt.Fprintln(w, Wrap(note, lineWidth, 2 /* indent */))
+		}
+	}
+	if effort.InternalError != "" {
+		fmt.Fprintf(w, "an attempt to shrink ended with an %s\n%s\n", effort.InternalError, harness.InternalAdvice)
+	}
+	if err != nil {
+		return s
+	}
+	if effort.TimedOut && ctx.Err() == nil {
+		fmt.Fprintf(w, "shrinking ran out of time after %s; add -shrink=%v to the replay command to continue\n",
+			plural(effort.Attempts, "attempt"), retryFactor*d.shrinkBudget)
+	}
+	if s.RunDir == "" || ctx.Err() != nil {
+		return small
+	}
+	d.printNoReturn(ctx, small)
+	switch _, err := d.verifier().makeAndSaveCase(ctx, s, small, d.shrinkBudget); {
+	case err == nil:
+		fmt.Fprintln(w, "case:", filepath.Join(s.RunDir, harness.CaseFile))
+	case errors.Is(err, errNoCase):
+		fmt.Fprintf(w, "%v; add -shrink=%v to the replay command to search longer\n", err, retryFactor*d.shrinkBudget)
+	case ctx.Err() == nil:
+		fmt.Fprintf(w, "making a case failed: %v\n", err)
+	}
+	return small
+}
+
+// printSteps prints the steps of a shrunk run, and then its failure.
+func printSteps(w io.Writer, s *harness.Summary) {
+	const indent = shrink.TimeWidth
+	for _, line := range shrink.Steps(s) {
+		fmt.Fprintln(w, phrase.Clip(line, lineWidth))
+	}
+	fmt.Fprintf(w, "%*s%s\n", indent, "failure  ", Wrap(describeFailure(exampleOf(s)), lineWidth-indent, indent))
+}

@@ -1,0 +1,183 @@
+// Package shrink reduces a failed run to a small one that fails in the same way.
+//
+// Shrinking keeps the smallest failing run so far, and tries smaller candidates that it derives from
+// that run. It adopts the first candidate that fails in the same way, and continues from there.
+//
+//  1. It cuts the run right after the failure. This changes nothing before the failure, so a
+//     simulated run fails again.
+//  2. It removes steps, in rounds. A round begins with guesses whose runs are cheap, such as the
+//     failing step alone. It then applies delta debugging (Zeller and Hildebrandt, "Simplifying and
+//     Isolating Failure-Inducing Input", 2002) to each kind of part. The failing keys, regions and
+//     nodes decide which parts are removed first. Faults that affect a percentage of the messages
+//     give way to single messages; see messages.go.
+//  3. It simplifies the remaining calls and faults, and the system's settings.
+//
+// Any removal changes the timing of all that follows, so a candidate may pass although it has all
+// that the failure needs. A candidate that is proposed again therefore gets another second seed, and
+// a large run gets several rounds even if they gain nothing.
+//
+// search.go has the order of the attempts, and performs them. parts.go ranks the parts of a run,
+// run.go removes them, and candidates.go proposes the candidates.
+package shrink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/harness"
+	"ordeal/harness/known"
+	"ordeal/nemesis"
+)
+
+// Options configures Run.
+type Options struct {
+	// Runner performs the runs.
+	Runner harness.Runner
+	// Budget limits the sum of Summary.Cost over the attempts, which may exceed it by a few runs.
+	Budget time.Duration
+	// Passes shrink the system's own options.
+	Passes []harness.ShrinkPass
+	// Status, if not nil, receives the progress.
+	Status func(text string)
+	// Inspect, if not nil, adds details such as messages and stacks to the files of the smaller run.
+	Inspect func(context.Context, *harness.Summary) error
+}
+
+// Effort describes the attempts of a call of Run.
+type Effort struct {
+	// Attempts counts the attempts.
+	Attempts int
+	// TimedOut is set if the budget has prevented an attempt.
+	TimedOut bool
+	// InternalError is the reason of the latest attempt that has ended with an internal error, or "".
+	InternalError string
+}
+
+// Run searches for the smallest run that fails in the same way as original, which a Runner must have
+// returned. A smaller run has fewer faults, steps, actions and calls, a shorter duration, and simpler
+// options. Its files are in the subdirectory ShrunkDir of the original run. Run returns original if
+// it finds no smaller run.
+//
+// Run returns a usage error unless the verdict of original is FAIL. If a smaller simulated run does
+// not fail again when it is repeated, the system is not deterministic, and Run returns an error.
+func Run(ctx context.Context, original *harness.Summary, opts Options) (*harness.Summary, Effort, error) {
+	s := &shrinker{Options: opts, repetitions: map[uint64]uint64{}, irreplaceable: map[randomFault]int{}}
+	small, err := s.run(ctx, original)
+	return small, s.Effort, err
+}
+
+// Trim returns the configuration and the plan of a failed run, without what follows its failure by
+// more than lag. It returns an error if the summary's plan is invalid.
+func Trim(s *harness.Summary, lag time.Duration) (harness.Config, nemesis.Plan, error) {
+	r, err := newFailedRun(s, lag)
+	if err != nil {
+		return harness.Config{}, nemesis.Plan{}, err
+	}
+	c := r.trimmed()
+	return c.Config, c.plan, nil
+}
+
+// run implements Run.
+func (s *shrinker) run(ctx context.Context, original *harness.Summary) (_ *harness.Summary, err error) {
+	defer harness.RecoverInternal(&err)
+	if original.Verdict != checker.FAIL {
+		return nil, harness.Usagef("only failed runs can be shrunk, but the verdict was %s", original.Verdict)
+	}
+	s.best, err = newFailedRun(original, 0 /* lag */)
+	if err != nil {
+		return nil, err
+	}
+	s.overhead = max(0, original.Cost()-original.Config.Duration)
+	s.shrink(ctx)
+	if s.err != nil || s.best.summary == original || ctx.Err() != nil {
+		return original, s.err
+	}
+
+	c := s.best.config()
+	if original.RunDir != "" {
+		c.Out = filepath.Join(original.RunDir, harness.ShrunkDir)
+		c.FailedOnly = true
+	}
+	small, err := s.confirm(ctx, c)
+	if err != nil || original.RunDir == "" {
+		return small, err
+	}
+	if s.Inspect != nil {
+		if err := s.Inspect(ctx, small); err != nil {
+			return small, err
+		}
+	}
+	return small, s.updateReports(original, small)
+}
+
+// confirm repeats the smallest run to write its files. In real time the failure may not recur
+// within the budget; the directory then gets the summary of the earlier failure, for replay.
+func (s *shrinker) confirm(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+	// The first attempt is made even if the budget is spent.
+	for try := 0; try == 0 || (try < wallTries && s.spent < s.Budget); try++ {
+		result, err := s.Runner.Run(ctx, c)
+		if err != nil || result.Verdict == checker.FAIL {
+			return result, err
+		}
+		if result.Kind == known.KindInternal {
+			return nil, fmt.Errorf("%w in the smaller run: %s", harness.ErrInternal, result.Reasons[0])
+		}
+		if !c.Wall {
+			return nil, fmt.Errorf("a smaller run failed, but its verdict was %s when repeated: "+
+				"the system depends on something other than the seed, "+
+				"such as a clock, a goroutine, map order, or state from an earlier run", result.Verdict)
+		}
+		s.spent += result.Cost()
+	}
+	best := s.best.summary
+	if c.Out == "" {
+		return best, nil
+	}
+
+	removeErr := harness.RemoveRun(c.Out)
+	mkdirErr := os.MkdirAll(c.Out, 0o755)
+	scheduleErr := os.WriteFile(filepath.Join(c.Out, harness.ScheduleFile), []byte(c.Schedule), 0o644)
+	recordErr := s.Runner.Record(c, best)
+	return best, errors.Join(removeErr, mkdirErr, scheduleErr, recordErr)
+}
+
+// updateReports describes the search in the reports and issues of the original and the shrunk run.
+func (s *shrinker) updateReports(original, small *harness.Summary) error {
+	search := report.Shrinking{Attempts: s.Attempts, TimedOut: s.TimedOut}
+	// The issue of the original run is built from the data of the shrunk one.
+	err := harness.UpdateReport(filepath.Join(original.RunDir, harness.ShrunkDir), func(page *report.Data) {
+		page.Shrinking = &search
+	})
+	if err != nil {
+		return err
+	}
+	return harness.UpdateReport(original.RunDir, func(page *report.Data) {
+		search.RemovedFaults = removedFaults(page.Faults, small.Faults, original.FailureTime().Seconds())
+		page.Shrinking = &search
+		page.Shrunk = &report.Link{Address: harness.ShrunkDir + "/" + harness.ReportFile, Text: Size(small)}
+	})
+}
+
+// removedFaults returns the indexes of the original faults that were not kept. Shrinking moves faults
+// in time, so among equal faults, the last ones before the failure count as kept.
+func removedFaults(original, kept []harness.Fault, failedS float64) (removed []int) {
+	left := map[string]int{}
+	for _, f := range kept {
+		left[f.Fault]++
+	}
+	for i, f := range slices.Backward(original) {
+		if f.AtS <= failedS && left[f.Fault] > 0 {
+			left[f.Fault]--
+		} else if f.HasSource() {
+			removed = append(removed, i)
+		}
+	}
+	return removed
+}
