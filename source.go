@@ -7,17 +7,10 @@
 //
 // # Supported packages
 //
-// These packages are meant to be imported, and their exported names change only with a note in the
-// changelog:
-//
-//   - checker, with formats, lincheck, objects and txn
-//   - harness, with driver, process, process/command, ordealtest, simproc and the adapters
-//   - nemesis and workloads
-//   - world, with raftjitter
-//   - system/client
-//
-// Any release may change the other packages, including this one. docs/reference/api.md describes
-// each supported package.
+// docs/reference/api.md lists the packages that are meant to be imported. Of some, such as harness
+// and nemesis, only a part is supported. docs/reference/api.txt records each supported name, which
+// changes only with a note in the changelog. Any release may change all other names and packages,
+// including this one.
 package ordeal
 
 import (
@@ -41,7 +34,7 @@ import (
 //go:embed cluster/ordealkv/ordeal.yaml cluster/simtest/internal/*/*.go
 //go:embed cmd/*/*.go cmd/internal/*/*.* cmd/ordeal/_client/*.*
 //go:embed harness/*.* harness/*/*.go harness/driver/*.tmpl harness/adapters/*/*.* harness/internal/*/*.*
-//go:embed harness/adapters/internal/*/*.go
+//go:embed harness/adapters/internal/*/*.go harness/driver/cli/*.go
 //go:embed harness/internal/build/_hook harness/simproc/toolchain/*.go harness/simproc/toolchain/_overlay
 //go:embed harness/process/*/*.go harness/process/internal/*/*.go harness/results/*.*
 //go:embed internal/*/*.go internal/*/*/*.go internal/webstyle/*.css

@@ -11,6 +11,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/known"
 	"ordeal/world"
 )
@@ -78,7 +79,7 @@ func TestSystemThatDoesNotStartIsNotBlamed(t *testing.T) {
 		return errors.New("no program")
 	}}})
 	require.NoError(t, err)
-	require.Equal(t, driver.ExitUnknown, driver.ExitCode(r.Verdict))
+	require.Equal(t, cli.ExitUnknown, cli.ExitCode(r.Verdict))
 	require.Equal(t, []string{"the system did not start: no program"}, r.Reasons)
 	require.Equal(t, known.KindNotStarted, r.Kind)
 }

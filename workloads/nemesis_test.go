@@ -17,6 +17,7 @@ import (
 	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 )
 
 // storeDriver provides the flags of `ordeal run` for `go test ./workloads -nemesis=all -seeds=20`.
@@ -42,7 +43,7 @@ func TestMain(m *testing.M) {
 	debug.SetGCPercent(400) // simulations allocate much and keep little
 	storeDriver.SetDefault("out", testOut)
 	flagsSet := false
-	for _, name := range driver.FlagsExcept(storeDriver.FlagSet, notInTests...) {
+	for _, name := range cli.FlagsExcept(storeDriver.FlagSet, notInTests...) {
 		set := func(value string) error { flagsSet = true; return storeDriver.FlagSet.Set(name, value) }
 		if f := storeDriver.FlagSet.Lookup(name); f.DefValue == "false" {
 			flag.BoolFunc(name, f.Usage, set)
@@ -55,7 +56,7 @@ func TestMain(m *testing.M) {
 		for name, value := range short {
 			storeDriver.SetDefault(name, value)
 		}
-	} else if storeDriver.Nemesis == driver.ListValue {
+	} else if storeDriver.Nemesis == cli.ListValue {
 		os.Exit(storeDriver.Main(nil))
 	} else if run := flag.Lookup("test.run").Value; run.String() == "" {
 		_ = run.Set("^TestNemesis$") // flags select runs, not the other tests of the package
@@ -74,7 +75,7 @@ func TestMain(m *testing.M) {
 		return "go run ./cmd/ordeal replay " + harness.ShellQuote(strings.TrimPrefix(dir, "../"))
 	}
 	if err := storeDriver.Open(context.Background()); err != nil {
-		os.Exit(storeDriver.Console.Report(err))
+		os.Exit(cli.Report(storeDriver.Console, err))
 	}
 	defer storeDriver.Close()
 	m.Run()
@@ -86,6 +87,7 @@ func TestMain(m *testing.M) {
 func TestNemesis(t *testing.T) {
 	t.Parallel()
 	d := *storeDriver
+	d.Driver = new(*d.Driver)
 	d.Stdout = fromRoot{t.Output()}
 	d.Console = driver.NewConsole(t.Output())
 	require.NoError(t, d.RunSubtests(t.Context(), t))

@@ -11,7 +11,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/event"
 	"ordeal/nemesis"
 	"ordeal/pd"
@@ -35,7 +35,7 @@ func TestHarnessPanicIsNotBlamedOnStore(t *testing.T) {
 		r.Play()
 		s, err := r.Finish()
 		require.NoError(t, err, name)
-		require.Equal(t, driver.ExitUnknown, driver.ExitCode(s.Verdict), name)
+		require.Equal(t, cli.ExitUnknown, cli.ExitCode(s.Verdict), name)
 		require.Contains(t, strings.Join(s.Reasons, "\n"), harness.ErrInternal.Error(), name)
 		require.Empty(t, r.Failures(), name)
 	}

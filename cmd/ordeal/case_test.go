@@ -11,6 +11,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/testutil"
 )
 
@@ -36,18 +37,18 @@ func TestRaceIsFoundOnOtherBuilds(t *testing.T) {
 		return stdout
 	}
 
-	found := run(driver.ExitFail, "test", "-nemesis=kill", "-duration=10s", "-until-fail", "-shrink=0")
+	found := run(cli.ExitFail, "test", "-nemesis=kill", "-duration=10s", "-until-fail", "-shrink=0")
 	runDir := regexp.MustCompile(`(?m)^replay: .* (\S+)$`).FindStringSubmatch(found)[1]
 	edit("main.go", "fixed = false", "fixed = true")
 	edit("main.go", "os.Args[1]", "os.Args[2]")
 	edit("ordeal.yaml", "$BIN ", "$BIN serve ") // the kept executable starts only with the earlier file
-	require.Contains(t, run(driver.ExitOK, "replay", runDir), "fixed: ")
+	require.Contains(t, run(cli.ExitOK, "replay", runDir), "fixed: ")
 
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, driver.CasesDir), 0o755))
 	regression := filepath.Join(dir, driver.CasesDir, "lost-write.yaml")
 	require.NoError(t, os.Link(filepath.Join(runDir, harness.CaseFile), regression))
 	edit("main.go", "fixed = true", "fixed = false")
 	edit("main.go", "verbose = false", "verbose = true")
-	require.Contains(t, run(driver.ExitFail, "replay", regression), "still fails: ")
-	require.Contains(t, run(driver.ExitFail, "test", "-seeds=0", "-shrink=0"), "lost-write.yaml: still fails")
+	require.Contains(t, run(cli.ExitFail, "replay", regression), "still fails: ")
+	require.Contains(t, run(cli.ExitFail, "test", "-seeds=0", "-shrink=0"), "lost-write.yaml: still fails")
 }

@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 )
 
 // TestCheckStandardInput verifies that `check -` reads its input to the end, even if the writer
@@ -28,8 +28,8 @@ func TestCheckStandardInput(t *testing.T) {
 		read string
 		code int
 	}{
-		{name: "linearizable", read: "v1", code: driver.ExitOK},
-		{name: "stale read", read: "", code: driver.ExitFail},
+		{name: "linearizable", read: "v1", code: cli.ExitOK},
+		{name: "stale read", read: "", code: cli.ExitFail},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -72,10 +72,10 @@ func TestCheckPrintsACommandThatWorks(t *testing.T) {
 `), 0o644))
 	args := []string{"check", "-json", "-fields=ignore=rack", "h.json"}
 	code, _, stderr := ordeal(t, dir, args...)
-	require.Equal(t, driver.ExitUsage, code, stderr)
+	require.Equal(t, cli.ExitUsage, code, stderr)
 	args = strings.Fields(regexp.MustCompile(`(?m): ordeal (check .*)$`).FindStringSubmatch(stderr)[1])
 	code, stdout, stderr := ordeal(t, dir, args...)
-	require.Equal(t, driver.ExitFail, code, "%v: %s", args, stderr)
+	require.Equal(t, cli.ExitFail, code, "%v: %s", args, stderr)
 	require.Regexp(t, `"unchecked":\s*\[\s*{\s*"text":\s*"field \\"rack`, stdout)
 }
 
@@ -95,7 +95,7 @@ func TestCheckJSONAccountsForEveryOperation(t *testing.T) {
 		}
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "h.json"), []byte(text), 0o644))
 		code, stdout, stderr := ordeal(t, dir, "check", "-json", flag, "h.json")
-		require.Equal(t, driver.ExitOK, code, stdout+stderr)
+		require.Equal(t, cli.ExitOK, code, stdout+stderr)
 		var r checkJSON
 		require.NoError(t, json.Unmarshal([]byte(stdout), &r))
 		for _, u := range r.Unchecked {

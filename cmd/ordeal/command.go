@@ -11,17 +11,18 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/urfave/cli/v3"
+	urfave "github.com/urfave/cli/v3"
 
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/xslices"
 )
 
 // action performs a command with its positional arguments, once its flags are parsed.
 type action = func(ctx context.Context, args []string) error
 
-// subcommand declares a command, which build turns into a cli.Command. Its flags are those of package
+// subcommand declares a command, which build turns into a urfave.Command. Its flags are those of package
 // flag, because `go test`, adapters, recorded runs and the settings files of nodes share them.
 type subcommand struct {
 	// name holds the words that follow "ordeal", such as "ctl get".
@@ -41,7 +42,7 @@ type subcommand struct {
 	// ownSignals leaves the handling of signals to the command.
 	ownSignals bool
 	// subcommands holds the commands below this one.
-	subcommands []*cli.Command
+	subcommands []*urfave.Command
 
 	// flags defines the command's flags in fs, and returns its action.
 	flags func(fs *flag.FlagSet) action
@@ -49,35 +50,35 @@ type subcommand struct {
 	shortFlags []string
 	// load takes the place of flags if they depend on the first argument or are costly to define. It
 	// returns the command that parses the remaining arguments. forHelp is set if it will not run.
-	load func(args []string, forHelp bool) (cmd *cli.Command, rest []string, err error)
+	load func(args []string, forHelp bool) (cmd *urfave.Command, rest []string, err error)
 }
 
-// page describes a cli.Command for the help and the completion.
+// page describes a urfave.Command for the help and the completion.
 type page struct {
 	subcommand
 	// list holds the flags that the command accepts.
-	list driver.FlagList
+	list cli.FlagList
 	// helpFlags defines -h and -help.
 	helpFlags *flag.FlagSet
 }
 
-// pageKey is the key of the page in cli.Command.Metadata.
+// pageKey is the key of the page in urfave.Command.Metadata.
 const pageKey = "page"
 
 // pageOf returns the page of a command that build or bind has returned.
-func pageOf(cmd *cli.Command) *page { return cmd.Metadata[pageKey].(*page) }
+func pageOf(cmd *urfave.Command) *page { return cmd.Metadata[pageKey].(*page) }
 
-// build returns the command for package cli.
-func (c subcommand) build() *cli.Command {
+// build returns the command for package urfave.
+func (c subcommand) build() *urfave.Command {
 	fs := flag.NewFlagSet(c.name, flag.ContinueOnError)
 	if c.load == nil {
 		run := c.flags(fs)
-		groups := []driver.FlagGroup{{Title: "Flags", Names: driver.FlagsExcept(fs)}}
-		return c.bind(driver.FlagList{FlagSet: fs, Groups: groups, Short: c.shortFlags}, run)
+		groups := []cli.FlagGroup{{Title: "Flags", Names: cli.FlagsExcept(fs)}}
+		return c.bind(cli.FlagList{FlagSet: fs, Groups: groups, Short: c.shortFlags}, run)
 	}
-	cmd := c.bind(driver.FlagList{FlagSet: fs}, nil)
+	cmd := c.bind(cli.FlagList{FlagSet: fs}, nil)
 	cmd.SkipFlagParsing = true
-	cmd.Action = func(ctx context.Context, cmd *cli.Command) error {
+	cmd.Action = func(ctx context.Context, cmd *urfave.Command) error {
 		args := cmd.Args().Slice()
 		loaded, rest, err := c.load(args, slices.ContainsFunc(args, isHelpFlag) || wantsHelp(cmd))
 		if err != nil {
@@ -90,11 +91,11 @@ func (c subcommand) build() *cli.Command {
 
 // bind returns the command for package cli, given flags that are defined already. It parses all
 // flags of list.FlagSet, so that run can explain why one that is not listed does not apply.
-func (c subcommand) bind(list driver.FlagList, run action) *cli.Command {
+func (c subcommand) bind(list cli.FlagList, run action) *urfave.Command {
 	p := &page{subcommand: c, list: list, helpFlags: flag.NewFlagSet("", flag.ContinueOnError)}
 	p.helpFlags.Bool("h", false, "")
 	p.helpFlags.Bool("help", false, "")
-	return &cli.Command{
+	return &urfave.Command{
 		Name:          c.name[strings.LastIndex(c.name, " ")+1:],
 		Usage:         c.short,
 		ArgsUsage:     c.args,
@@ -105,15 +106,15 @@ func (c subcommand) bind(list driver.FlagList, run action) *cli.Command {
 		Metadata:      map[string]any{pageKey: p},
 		HideHelp:      true, // package cli has only one length of help
 		ShellComplete: printCompletions,
-		OnUsageError: func(_ context.Context, _ *cli.Command, err error, _ bool) error {
+		OnUsageError: func(_ context.Context, _ *urfave.Command, err error, _ bool) error {
 			return list.UsageError(errors.New(strings.ReplaceAll(err.Error(), quotedEscape, "")))
 		},
-		Action: func(ctx context.Context, cmd *cli.Command) error { return c.perform(ctx, cmd, run) },
+		Action: func(ctx context.Context, cmd *urfave.Command) error { return c.perform(ctx, cmd, run) },
 	}
 }
 
 // perform checks the positional arguments, and then prints the short help or calls run.
-func (c subcommand) perform(ctx context.Context, cmd *cli.Command, run action) error {
+func (c subcommand) perform(ctx context.Context, cmd *urfave.Command, run action) error {
 	args := xslices.Map(cmd.Args().Slice(), unescape)
 	switch {
 	case len(args) > 0 && len(cmd.Commands) > 0:
@@ -140,13 +141,13 @@ func isHelpFlag(arg string) bool {
 }
 
 // wantsHelp reports whether a help flag has been given to cmd or to a command above it.
-func wantsHelp(cmd *cli.Command) bool {
-	return slices.ContainsFunc(cmd.Lineage(), func(c *cli.Command) bool { return pageOf(c).helpFlags.NFlag() > 0 })
+func wantsHelp(cmd *urfave.Command) bool {
+	return slices.ContainsFunc(cmd.Lineage(), func(c *urfave.Command) bool { return pageOf(c).helpFlags.NFlag() > 0 })
 }
 
 // unknownCommand returns the usage error for a name that is no subcommand of parent.
-func unknownCommand(parent *cli.Command, name string) error {
-	valid := xslices.Map(parent.VisibleCommands(), func(c *cli.Command) string { return c.Name })
+func unknownCommand(parent *urfave.Command, name string) error {
+	valid := xslices.Map(parent.VisibleCommands(), func(c *urfave.Command) string { return c.Name })
 	words := strings.TrimSpace(pageOf(parent).name + " " + name)
 	return harness.Usagef("unknown command %q %s", words, driver.Suggest(name, valid))
 }
@@ -160,7 +161,7 @@ func oneArgument(command, description string, args []string) (string, error) {
 	return args[0], nil
 }
 
-// cliFlag is a flag of package flag as a cli.Flag. It sets the flag through its FlagSet, which
+// cliFlag is a flag of package flag as a urfave.Flag. It sets the flag through its FlagSet, which
 // therefore knows the flags that the user has given.
 type cliFlag struct {
 	fs   *flag.FlagSet
@@ -168,14 +169,14 @@ type cliFlag struct {
 }
 
 // cliFlags returns all flags of fs.
-func cliFlags(fs *flag.FlagSet) []cli.Flag {
-	return xslices.Map(driver.FlagsExcept(fs), func(name string) cli.Flag { return cliFlag{fs: fs, name: name} })
+func cliFlags(fs *flag.FlagSet) []urfave.Flag {
+	return xslices.Map(cli.FlagsExcept(fs), func(name string) urfave.Flag { return cliFlag{fs: fs, name: name} })
 }
 
 func (f cliFlag) String() string            { return "-" + f.name }
 func (f cliFlag) Names() []string           { return []string{f.name} }
 func (f cliFlag) Get() any                  { return f.fs.Lookup(f.name).Value }
-func (f cliFlag) IsSet() bool               { return driver.IsSet(f.fs, f.name) }
+func (f cliFlag) IsSet() bool               { return cli.IsSet(f.fs, f.name) }
 func (f cliFlag) Set(_, value string) error { return f.fs.Set(f.name, unescape(value)) }
 func (f cliFlag) PreParse() error           { return nil }
 func (f cliFlag) PostParse() error          { return nil }

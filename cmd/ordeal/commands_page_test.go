@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 )
 
 var rewrite = flag.Bool("rewrite", false, "regenerate docs/reference/commands.md")
@@ -68,7 +68,7 @@ func TestCommandsPage(t *testing.T) {
 	index.WriteString("| Command | Purpose |\n|---|---|\n")
 	for _, cmd := range visibleCommands(t) {
 		p := pageOf(cmd)
-		help := strings.TrimSuffix(fullHelp(t, p.name), "\n"+driver.ExitCodesHelp)
+		help := strings.TrimSuffix(fullHelp(t, p.name), "\n"+cli.ExitCodesHelp)
 		heading := "###"
 		if strings.HasPrefix(p.name, "ctl ") {
 			help, _, _ = strings.Cut(help, "\n"+connectionFlags.Title+":\n")

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/urfave/cli/v3"
+	urfave "github.com/urfave/cli/v3"
 
 	"ordeal/checker"
 	"ordeal/checker/formats"
@@ -16,6 +16,7 @@ import (
 	"ordeal/cluster/simtest/bugs"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -46,8 +47,8 @@ complete -o default -F _ordeal ordeal
 `
 
 // configureCompletion turns the command that package cli adds into `ordeal completion`.
-func configureCompletion(cmd *cli.Command) {
-	scripts := &cli.Command{Commands: cmd.Commands}
+func configureCompletion(cmd *urfave.Command) {
+	scripts := &urfave.Command{Commands: cmd.Commands}
 	*cmd = *subcommand{
 		name:    "completion",
 		args:    "SHELL",
@@ -78,7 +79,7 @@ const argsKey = "args"
 // printCompletions prints the words that may continue the command line, one per line and with an
 // optional description after a colon. The shell selects those that fit. It passes the word at the
 // cursor only if that begins with a dash.
-func printCompletions(_ context.Context, cmd *cli.Command) {
+func printCompletions(_ context.Context, cmd *urfave.Command) {
 	root := cmd.Root()
 	args := root.Metadata[argsKey].([]string)
 	args = args[:len(args)-1] // the flag that requests completions
@@ -92,7 +93,7 @@ func printCompletions(_ context.Context, cmd *cli.Command) {
 }
 
 // completions returns the lines of printCompletions. last is the last argument, or "".
-func completions(cmd *cli.Command, last string) []string {
+func completions(cmd *urfave.Command, last string) []string {
 	root := cmd.Root()
 	given := slices.DeleteFunc(cmd.Args().Slice(), func(arg string) bool { return arg == "" })
 	if cmd == root.Command("help") {
@@ -115,7 +116,7 @@ func completions(cmd *cli.Command, last string) []string {
 	if len(given) == 0 && choices != nil {
 		return choices
 	}
-	return xslices.Map(cmd.VisibleCommands(), func(c *cli.Command) string { return c.Name + ":" + c.Usage })
+	return xslices.Map(cmd.VisibleCommands(), func(c *urfave.Command) string { return c.Name + ":" + c.Usage })
 }
 
 // flagCompletions returns the flags that begin with word or, after an equals sign, the flag with each
@@ -148,9 +149,9 @@ func flagValues(name string) []string {
 		return append(workloads.Names(), "all")
 	case "nemesis":
 		families := xslices.Map(nemesis.Families(), func(f nemesis.Family) string { return f.Name })
-		return append(families, "all", "none", driver.ListValue)
+		return append(families, "all", "none", cli.ListValue)
 	case "bug":
-		return append(xslices.Map(bugs.All(), func(b bugs.Bug) string { return b.Name }), driver.ListValue)
+		return append(xslices.Map(bugs.All(), func(b bugs.Bug) string { return b.Name }), cli.ListValue)
 	case "model":
 		return xslices.Map(formats.Models, func(m *formats.Model) string { return m.Name })
 	case "consistency":

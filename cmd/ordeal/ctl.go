@@ -11,13 +11,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	urfave "github.com/urfave/cli/v3"
 
 	"ordeal/checker"
 	"ordeal/cluster/daemon"
 	"ordeal/cmd/internal/ctl"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/xslices"
 	"ordeal/world/secure"
 )
@@ -79,7 +79,7 @@ const dashHelp = "Write -- before a key or value that begins with a dash, unless
 //
 // All subcommands parse one set of flags, so a flag may also precede its subcommand. Each lists and
 // accepts only its own flags.
-func buildCtl() *cli.Command {
+func buildCtl() *urfave.Command {
 	a := &ctlArgs{
 		flags: flag.NewFlagSet("ctl", flag.ContinueOnError),
 		opts:  ctl.Options{Out: os.Stdout, Progress: os.Stderr},
@@ -94,21 +94,21 @@ func buildCtl() *cli.Command {
 		examples:    "  ordeal ctl put a 1\n  ordeal ctl -at=127.0.0.1:7401 regions",
 		subcommands: xslices.Map(append(ctl.Subcommands(), bench), a.subcommand),
 	}
-	list := driver.FlagList{FlagSet: a.flags, Groups: []driver.FlagGroup{connectionFlags}}
+	list := cli.FlagList{FlagSet: a.flags, Groups: []cli.FlagGroup{connectionFlags}}
 	return c.bind(list, func(context.Context, []string) error {
 		return harness.Usagef("ctl: missing command; `ordeal ctl -h` lists the commands")
 	})
 }
 
 // connectionFlags lists the flags of every subcommand that needs a cluster.
-var connectionFlags = driver.FlagGroup{
+var connectionFlags = cli.FlagGroup{
 	Title: "Connection",
 	Names: []string{"data", "at", "cluster", "authority", "cert", "key"},
 }
 
 // subcommand returns one subcommand of ctl.
-func (a *ctlArgs) subcommand(d ctl.Description) *cli.Command {
-	own := driver.FlagGroup{Title: "Flags", Names: []string{"json", "timeout"}}
+func (a *ctlArgs) subcommand(d ctl.Description) *urfave.Command {
+	own := cli.FlagGroup{Title: "Flags", Names: []string{"json", "timeout"}}
 	connection := connectionFlags
 	switch {
 	case d.Name == benchCommand:
@@ -119,7 +119,7 @@ func (a *ctlArgs) subcommand(d ctl.Description) *cli.Command {
 		own.Names = []string{"json"}
 		connection.Names = nil
 	}
-	list := driver.FlagList{FlagSet: a.flags, Groups: []driver.FlagGroup{own, connection}}
+	list := cli.FlagList{FlagSet: a.flags, Groups: []cli.FlagGroup{own, connection}}
 
 	c := subcommand{name: "ctl " + d.Name, args: d.Args, short: strings.ToUpper(d.Summary[:1]) + d.Summary[1:]}
 	if strings.Contains(d.Args, "KEY") {
@@ -127,8 +127,8 @@ func (a *ctlArgs) subcommand(d ctl.Description) *cli.Command {
 	}
 	return c.bind(list, func(ctx context.Context, args []string) error {
 		err := cmp.Or(
-			driver.RejectFlags(a.flags, true, "to "+c.name, driver.FlagsExcept(a.flags, list.Names()...)...),
-			driver.RejectFlags(a.flags, a.cluster.at != "", "with -at", "data"))
+			cli.RejectFlags(a.flags, true, "to "+c.name, cli.FlagsExcept(a.flags, list.Names()...)...),
+			cli.RejectFlags(a.flags, a.cluster.at != "", "with -at", "data"))
 		if err != nil {
 			return err
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/testutil"
 	"ordeal/world/secure"
 )
@@ -57,7 +57,7 @@ func TestDaemonMutualTLS(t *testing.T) {
 	}, upTimeout, 50*time.Millisecond, "%s", nodes)
 	for _, untrusted := range [][]string{nil, certificates(testutil.NewAuthority(t).Issue(t, "node"))} {
 		code, out := ctl(untrusted, "get", "a")
-		require.Equal(t, driver.ExitUnknown, code, out)
+		require.Equal(t, cli.ExitUnknown, code, out)
 		require.Contains(t, out, "no node responded")
 	}
 	resp, err := http.Get("http://" + at[4] + "/readyz")
@@ -66,7 +66,7 @@ func TestDaemonMutualTLS(t *testing.T) {
 	require.Equal(t, http.StatusOK, resp.StatusCode)
 	for i := range nodes {
 		n := nodes[len(nodes)-1-i]
-		require.Equal(t, driver.ExitOK, n.stop(t, syscall.SIGTERM), fmt.Sprint(n))
+		require.Equal(t, cli.ExitOK, n.stop(t, syscall.SIGTERM), fmt.Sprint(n))
 		require.True(t, strings.Contains(n.String(), "msg=stopped"), fmt.Sprint(n))
 	}
 }

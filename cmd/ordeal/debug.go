@@ -5,9 +5,10 @@ import (
 	"flag"
 	"os"
 
-	"github.com/urfave/cli/v3"
+	urfave "github.com/urfave/cli/v3"
 
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 )
 
 // debugCommand is `ordeal debug`, which is a replay with a debugger.
@@ -33,12 +34,12 @@ With -listen, Delve serves editors through the Debug Adapter Protocol. SYSTEM is
   ordeal debug out/register-7 -listen=127.0.0.1:2345`,
 }
 
-// buildDebug returns the command for package cli.
-func buildDebug() *cli.Command {
+// buildDebug returns the command for package urfave.
+func buildDebug() *urfave.Command {
 	c := debugCommand
-	c.load = func(args []string, _ bool) (*cli.Command, []string, error) {
+	c.load = func(args []string, _ bool) (*urfave.Command, []string, error) {
 		all := storeDriver().DebugFlagList()
-		list := driver.FlagList{FlagSet: flag.NewFlagSet(c.name, flag.ContinueOnError), Groups: all.Groups}
+		list := cli.FlagList{FlagSet: flag.NewFlagSet(c.name, flag.ContinueOnError), Groups: all.Groups}
 		for _, name := range all.Names() {
 			list.FlagSet.String(name, "", all.FlagSet.Lookup(name).Usage)
 		}
@@ -59,6 +60,6 @@ time has no messages.`,
 	examples: `  ordeal story out/register-7 | tail -100
   ordeal story out/register-7 region=12`,
 	flags: noFlags(func(_ context.Context, args []string) error {
-		return driver.PrintStory(os.Stdout, driver.NewConsole(os.Stderr), args)
+		return cli.PrintStory(os.Stdout, driver.NewConsole(os.Stderr), args)
 	}),
 }

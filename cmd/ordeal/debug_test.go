@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/delve"
 	"ordeal/internal/testutil"
 )
@@ -71,7 +71,7 @@ func TestDelveOnASimulatedServer(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(source, "plan"), []byte("+0.5s for 0.2s kill all\n"), 0o644))
 	code, stdout, stderr := ordeal(t, source, "test", "-simulated", "-schedule=plan", "-workload=register",
 		"-duration=1s", "-clients=2", "-seeds=1", "-check=false")
-	require.Equal(t, driver.ExitOK, code, stdout+stderr)
+	require.Equal(t, cli.ExitOK, code, stdout+stderr)
 	dir := filepath.Join(source, "out", "register-1")
 	put := lineOf(t, filepath.Join(source, "main.go"), "check(json.NewEncoder(journal)")
 	load := lineOf(t, filepath.Join(source, "main.go"), "journal = f")
@@ -98,7 +98,7 @@ func TestDelveOnASimulatedServer(t *testing.T) {
 		"racy/main.go:2 values": "line 2 has no code (the nearest line with code is",
 	} {
 		code, _, stderr := ordeal(t, source, "replay", dir, "-print="+statement)
-		require.Equal(t, driver.ExitUsage, code, stderr)
+		require.Equal(t, cli.ExitUsage, code, stderr)
 		require.Contains(t, stderr, want)
 	}
 	checkEditor(t, dir, put)
@@ -154,7 +154,7 @@ func TestDelveOnTheStore(t *testing.T) {
 	out := t.TempDir()
 	code, stdout, stderr := ordeal(t, "", "run", "-bug=stale-read", "-workload=register", "-until-fail", "-shrink=0",
 		"-cases=", "-out="+out)
-	require.Equal(t, driver.ExitFail, code, stdout+stderr)
+	require.Equal(t, cli.ExitFail, code, stdout+stderr)
 	require.Regexp(t, `store/\w+\.go:\d+ in`, stdout)
 	_, report, _ := strings.Cut(stdout, "report: ")
 	dir := filepath.Dir(strings.TrimSpace(report))
@@ -186,6 +186,6 @@ func TestDebuggingExplainsWhatIsMissing(t *testing.T) {
 		cmd.Env = append(os.Environ(), "PATH=")
 		out, _ := cmd.CombinedOutput()
 		require.Contains(t, string(out), want)
-		require.Equal(t, driver.ExitUsage, cmd.ProcessState.ExitCode(), want)
+		require.Equal(t, cli.ExitUsage, cmd.ProcessState.ExitCode(), want)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/testutil"
 )
 
@@ -53,18 +53,18 @@ func readWorkflow(t *testing.T, dir, name string) (w workflow) {
 func requireValidArgs(t *testing.T, args []string) {
 	t.Helper()
 	code, stdout, stderr := ordeal(t, t.TempDir(), append(slices.Clone(args), "-h")...)
-	require.Equal(t, driver.ExitOK, code, "%q: %s", args, stderr)
+	require.Equal(t, cli.ExitOK, code, "%q: %s", args, stderr)
 	require.Contains(t, stdout, "ordeal "+args[0])
 	if slices.Contains(args, "-merge") {
 		code, _, stderr = ordeal(t, t.TempDir(), append(slices.Clone(args), "-out=night")...)
-		require.Equal(t, driver.ExitUsage, code)
+		require.Equal(t, cli.ExitUsage, code)
 		require.Contains(t, stderr, "no nightly.json found under night")
 	} else if args[0] == "nightly" {
 		if !testutil.Long { // -cover compiles the store again
 			args = slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg == "-cover" })
 		}
 		code, stdout, stderr = ordeal(t, t.TempDir(), append(slices.Clone(args), "-for=1ns", "-out=night")...)
-		require.Equal(t, driver.ExitUnknown, code, "%q: %s", args, stderr)
+		require.Equal(t, cli.ExitUnknown, code, "%q: %s", args, stderr)
 		require.Contains(t, stdout, "verdict: INCONCLUSIVE")
 	}
 }
@@ -72,11 +72,11 @@ func requireValidArgs(t *testing.T, args []string) {
 func TestInvalidNightlyArgs(t *testing.T) {
 	t.Parallel()
 	code, _, _ := ordeal(t, t.TempDir(), "nightly", "-hours=8", "-h")
-	require.Equal(t, driver.ExitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	code, _, _ = ordeal(t, t.TempDir(), "nightly", "-for=8", "-h")
-	require.Equal(t, driver.ExitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	code, _, _ = ordeal(t, t.TempDir(), "nightly", "-shard=10/10", "-for=1ns")
-	require.Equal(t, driver.ExitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 }
 
 // TestKubernetesManifest checks that the container's arguments are valid and that shard numbers

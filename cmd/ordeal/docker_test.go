@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/testutil"
 )
 
@@ -104,10 +104,10 @@ func TestImage(t *testing.T) {
 	t.Run("runs and replays without Go or sources", func(t *testing.T) {
 		t.Parallel()
 		d := newDeployment(t, image)
-		out := d.wait(d.start("run -v -workload=register -seeds=1 -nemesis=crash-at -duration=10s"), driver.ExitOK)
+		out := d.wait(d.start("run -v -workload=register -seeds=1 -nemesis=crash-at -duration=10s"), cli.ExitOK)
 		require.Regexp(t, `(?m)^crash-at +[1-9]`, out, "a failpoint has fired")
-		require.Contains(t, d.wait(d.start("replay out/register-1"), driver.ExitOK), "the traces agree")
-		out = d.wait(d.start("run -bug=stale-read"), driver.ExitUsage)
+		require.Contains(t, d.wait(d.start("replay out/register-1"), cli.ExitOK), "the traces agree")
+		out = d.wait(d.start("run -bug=stale-read"), cli.ExitUsage)
 		require.Contains(t, out, "requires Go")
 	})
 	t.Run("three shards give one result", func(t *testing.T) {
@@ -120,21 +120,21 @@ func TestImage(t *testing.T) {
 		victim := shard(1, "")
 		first := shard(0, "-runs=1")
 		last := shard(2, "-runs=1")
-		d.wait(first, driver.ExitOK)
-		d.wait(last, driver.ExitOK)
+		d.wait(first, cli.ExitOK)
+		d.wait(last, cli.ExitOK)
 		started := func() bool { return d.read(victim, "nightly/shard-1/nightly.json") != "" }
 		require.Eventually(t, started, containerTimeout, 100*time.Millisecond)
-		require.Contains(t, d.wait(shard(1, ""), driver.ExitUsage), "shard 1 is already running")
+		require.Contains(t, d.wait(shard(1, ""), cli.ExitUsage), "shard 1 is already running")
 
 		code, out := docker(t, "kill", victim)
 		require.Zero(t, code, out)
 		d.wait(victim, 128+9) // the exit code after SIGKILL
-		out = d.wait(d.start("nightly -merge -out=nightly"), driver.ExitUnknown)
+		out = d.wait(d.start("nightly -merge -out=nightly"), cli.ExitUnknown)
 		require.Contains(t, out, "2 of 3 shards finished; shard 1: died")
 		require.Contains(t, d.read(victim, "nightly/index.html"), "Incomplete: shard 1 (died).")
 
-		d.wait(shard(1, "-runs=1"), driver.ExitOK)
-		out = d.wait(d.start("nightly -merge -out=nightly"), driver.ExitOK)
+		d.wait(shard(1, "-runs=1"), cli.ExitOK)
+		out = d.wait(d.start("nightly -merge -out=nightly"), cli.ExitOK)
 		require.Regexp(t, `nightly run 1: \d+ runs; 3 of 3 shards finished`, out)
 		page := d.read(victim, "nightly/index.html")
 		require.Contains(t, page, `<span class="badge ok">OK</span> Nightly run 1`)

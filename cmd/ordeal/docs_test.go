@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/testutil"
 )
 
@@ -109,7 +109,7 @@ func TestDocumentedCommandsExist(t *testing.T) {
 			dir = root // the command names a directory of the checkout
 		}
 		code, _, stderr := ordeal(t, dir, append(ordealArgs(line), "-h")...)
-		require.Equal(t, driver.ExitOK, code, "%s: %s", line, stderr)
+		require.Equal(t, cli.ExitOK, code, "%s: %s", line, stderr)
 		if ordealArgs(line)[0] == "run" {
 			require.NoError(t, validateRunFlags(ordealArgs(line)[1:]), line)
 		}
@@ -125,7 +125,7 @@ func TestReadmeCommands(t *testing.T) {
 	const job = "go run ./cmd/ordeal run -nemesis=all "
 	require.Contains(t, text, "\n"+job)
 	code, out, stderr := ordeal(t, t.TempDir(), append(ordealArgs(job), short...)...)
-	require.Equal(t, driver.ExitOK, code, "%s%s", out, stderr)
+	require.Equal(t, cli.ExitOK, code, "%s%s", out, stderr)
 
 	const tests = "go test ./workloads -nemesis=all "
 	require.Contains(t, text, "\n"+tests)
@@ -137,7 +137,7 @@ func TestReadmeCommands(t *testing.T) {
 	}
 
 	code, out, stderr = ordeal(t, t.TempDir(), "explain", "split")
-	require.Equal(t, driver.ExitOK, code, stderr)
+	require.Equal(t, cli.ExitOK, code, stderr)
 	require.Contains(t, out, "split-applied")
 	require.Contains(t, text, "\n./ordeal explain split ")
 }

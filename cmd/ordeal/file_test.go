@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/testutil"
 )
 
@@ -101,10 +101,10 @@ func TestFile(t *testing.T) {
 		{"nightly", ".", "-simulated=false", "-nemesis=none", "-for=1s"},
 	} {
 		code, stdout, stderr := ordeal(t, dir, append(args, "-duration=500ms", "-rate=100", "-clients=2")...)
-		require.Equal(t, driver.ExitOK, code, "%v: %s%s", args, stdout, stderr)
+		require.Equal(t, cli.ExitOK, code, "%v: %s%s", args, stdout, stderr)
 	}
 	code, _, stderr := ordeal(t, dir, "test", "-read-mode=stale")
-	require.Equal(t, driver.ExitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, stderr, "only one read mode")
 }
 

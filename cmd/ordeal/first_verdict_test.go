@@ -15,6 +15,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/known"
 	"ordeal/harness/ordealtest"
 	"ordeal/internal/failpoint"
@@ -27,7 +28,7 @@ func TestPlainTestFindsMissingSync(t *testing.T) {
 	t.Parallel()
 	dir := writeTinyServer(t, "must(f.Sync())", "", "nodes: 1", "nodes: 1\nversion: echo tiny v1.2.3")
 	code, stdout, stderr := ordeal(t, dir, "test", "-shrink=0")
-	require.Equal(t, driver.ExitFail, code, stdout+stderr)
+	require.Equal(t, cli.ExitFail, code, stdout+stderr)
 	require.NotContains(t, stdout, "needs no fault")
 
 	replay := regexp.MustCompile(`(?m)^replay: (.* (\S+))$`).FindStringSubmatch(stdout)
@@ -118,7 +119,7 @@ func TestViolationWithoutFaultComesFirst(t *testing.T) {
 	t.Parallel()
 	dir := writeTinyServer(t, "nodes: 1", "nodes: 2") // they do not replicate
 	code, stdout, stderr := ordeal(t, dir, "test", "-shrink=0")
-	require.Equal(t, driver.ExitFail, code, stdout+stderr)
+	require.Equal(t, cli.ExitFail, code, stdout+stderr)
 	require.Contains(t, stdout, "this failure needs no fault")
 }
 
@@ -127,7 +128,7 @@ func TestErrorOfClientKeepsSimulatedTime(t *testing.T) {
 	follower := `err != nil || os.Args[1] != "10.0.0.1:8080" {`
 	dir := writeTinyServer(t, "nodes: 1", "nodes: 2\nstart_timeout: 5s", "]; err != nil {", "]; "+follower)
 	code, _, stderr := ordeal(t, dir, "test")
-	require.Equal(t, driver.ExitUsage, code, stderr)
+	require.Equal(t, cli.ExitUsage, code, stderr)
 	require.Contains(t, stderr, "not ready after 5s")
 	require.NotContains(t, stderr, "checking again")
 }
@@ -140,7 +141,7 @@ func TestLayerThatMattersIsNamed(t *testing.T) {
 	const refusal = `if f, _ := os.Create("f"); f.Fd() > 100 || os.Getenv("SIM_IP") != "" { log.Fatal("refused") }`
 	dir := writeTinyServer(t, "var mu", refusal+"; var mu")
 	code, stdout, stderr := ordeal(t, dir, "test", "-nemesis=none", "-duration=200ms", "-clients=1")
-	require.Equal(t, driver.ExitOK, code, stdout+stderr)
+	require.Equal(t, cli.ExitOK, code, stdout+stderr)
 	require.Contains(t, stderr, "checking again without simulated time")
 	if strings.Contains(stderr, "the check passes without simulated time") {
 		t.Skip("this machine has no disk layer")
@@ -164,7 +165,7 @@ func TestSimulatedRuntimeIsNotBlamedOnServer(t *testing.T) {
 	args := []string{"test", "-nemesis=none", "-duration=200ms", "-clients=1", "-workload=register"}
 
 	code, stdout, stderr := ordeal(t, dir, append(args, "-args=pauses", "-seeds=1")...)
-	require.Equal(t, driver.ExitOK, code, stdout+stderr)
+	require.Equal(t, cli.ExitOK, code, stdout+stderr)
 	require.Contains(t, stderr, "the check passes without the pauses of goroutines")
 	summary, err := harness.ReadSummary(filepath.Join(dir, "out", "register-1"))
 	require.NoError(t, err)
@@ -172,7 +173,7 @@ func TestSimulatedRuntimeIsNotBlamedOnServer(t *testing.T) {
 	require.Equal(t, "0", summary.Config.Options["pauses"], "a replay must omit the pauses too")
 
 	code, stdout, stderr = ordeal(t, dir, append(args, "-args=crash", "-seeds=2", "-simulated", "-check=false")...)
-	require.Equal(t, driver.ExitUnknown, code, stdout+stderr)
+	require.Equal(t, cli.ExitUnknown, code, stdout+stderr)
 	require.Contains(t, stdout, "2 INCONCLUSIVE")
 	require.NotContains(t, stdout, "shrunk")
 	require.NoFileExists(t, filepath.Join(dir, "out", "register-1", harness.IssueFile))
@@ -187,7 +188,7 @@ func TestSimulatedRuntimeIsNotBlamedOnServer(t *testing.T) {
 func TestHelpOfTestListsFlags(t *testing.T) {
 	t.Parallel()
 	code, stdout, _ := ordeal(t, t.TempDir(), "help", "test")
-	require.Equal(t, driver.ExitOK, code)
+	require.Equal(t, cli.ExitOK, code)
 	require.Contains(t, stdout, "-no-disk")
 }
 
@@ -227,7 +228,7 @@ func TestCrashDuringTheCheckFails(t *testing.T) {
 		if r.Method != "GET" { select {} }`
 	dir := writeTinyServer(t, "value, err := io", crash+"\nvalue, err := io", "nodes: 1", "nodes: 1\nstart_timeout: 2s")
 	code, stdout, stderr := ordeal(t, dir, "test", "-args=panic", "-shrink=0")
-	require.Equal(t, driver.ExitFail, code, stdout+stderr)
+	require.Equal(t, cli.ExitFail, code, stdout+stderr)
 	require.Contains(t, stdout, "Panic on n1: out of ink")
 	require.NotContains(t, stdout+stderr, "Ordeal is the cause")
 	require.NotContains(t, stdout+stderr, known.KindInvalidSetup)
@@ -237,6 +238,6 @@ func TestCrashDuringTheCheckFails(t *testing.T) {
 	require.NotContains(t, stderr, "Ordeal is the cause")
 
 	code, stdout, stderr = ordeal(t, dir, "test", "-args=exit", "-shrink=0", "-simulated")
-	require.Equal(t, driver.ExitFail, code, stdout+stderr)
+	require.Equal(t, cli.ExitFail, code, stdout+stderr)
 	require.Regexp(t, `(?s)Unexpected exit of n1.*out of ink`, stdout)
 }

@@ -6,16 +6,17 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/urfave/cli/v3"
+	urfave "github.com/urfave/cli/v3"
 
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 )
 
 // helpWidth is the column at which summaries are wrapped.
 const helpWidth = 100
 
-// helpTemplate lays out the help of a cli.Command.
+// helpTemplate lays out the help of a urfave.Command.
 const helpTemplate = `{{summary}}
 
 Usage:
@@ -35,15 +36,15 @@ Commands:
 {{exitCodes}}`
 
 // printHelp writes the full or the short help of a command. They differ in the flags that they show.
-func printHelp(w io.Writer, cmd *cli.Command, full bool) {
+func printHelp(w io.Writer, cmd *urfave.Command, full bool) {
 	p := pageOf(cmd)
-	cli.HelpPrinterCustom(w, helpTemplate, cmd, map[string]any{
+	urfave.HelpPrinterCustom(w, helpTemplate, cmd, map[string]any{
 		"summary":   func() string { return driver.Wrap(p.short, helpWidth, 0) },
 		"synopsis":  p.synopsis,
 		"examples":  func() string { return p.examples },
-		"row":       driver.HelpRow,
+		"row":       cli.HelpRow,
 		"flags":     func() string { return p.list.Help(full, "ordeal help "+p.name) },
-		"exitCodes": func() string { return driver.ExitCodesHelp },
+		"exitCodes": func() string { return cli.ExitCodesHelp },
 	})
 }
 
@@ -57,7 +58,7 @@ func (p *page) synopsis() string {
 }
 
 // helpCommand returns `ordeal help`.
-func helpCommand() *cli.Command {
+func helpCommand() *urfave.Command {
 	c := subcommand{
 		name:  "help",
 		args:  "[COMMAND]",
@@ -68,7 +69,7 @@ func helpCommand() *cli.Command {
 		flags: noFlags(nil),
 	}
 	cmd := c.build()
-	cmd.Action = func(ctx context.Context, cmd *cli.Command) error {
+	cmd.Action = func(ctx context.Context, cmd *urfave.Command) error {
 		return c.perform(ctx, cmd, func(ctx context.Context, words []string) error {
 			return printFullHelp(ctx, cmd.Root(), words)
 		})
@@ -77,7 +78,7 @@ func helpCommand() *cli.Command {
 }
 
 // printFullHelp prints the full help of the command that the words name.
-func printFullHelp(ctx context.Context, root *cli.Command, words []string) error {
+func printFullHelp(ctx context.Context, root *urfave.Command, words []string) error {
 	cmd, rest, err := findCommand(root, words)
 	switch {
 	case err != nil:
@@ -95,7 +96,7 @@ func printFullHelp(ctx context.Context, root *cli.Command, words []string) error
 
 // findCommand returns the command below cmd that the first words name, and the remaining words. It
 // loads the command, but not in order to run it.
-func findCommand(cmd *cli.Command, words []string) (found *cli.Command, rest []string, err error) {
+func findCommand(cmd *urfave.Command, words []string) (found *urfave.Command, rest []string, err error) {
 	for len(words) > 0 && cmd.Command(words[0]) != nil {
 		cmd = cmd.Command(words[0])
 		words = words[1:]

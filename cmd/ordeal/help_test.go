@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"github.com/urfave/cli/v3"
+	urfave "github.com/urfave/cli/v3"
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest/runner"
@@ -21,6 +21,7 @@ import (
 	"ordeal/cmd/internal/systems"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/delve"
 )
 
@@ -48,7 +49,7 @@ func fullHelp(t *testing.T, command string) string {
 }
 
 // visibleCommands returns all commands that the help lists, each before its subcommands.
-func visibleCommands(t *testing.T) (all []*cli.Command) {
+func visibleCommands(t *testing.T) (all []*urfave.Command) {
 	root := rootCommand(new(strings.Builder))
 	require.NoError(t, execute(root, nil)) // adds the command completion
 	for _, cmd := range append(root.VisibleCommands(), root.Command("help")) {
@@ -104,14 +105,14 @@ func prerequisites(name, system string, listed []string) []string {
 }
 
 // accepted ends a search whose flags are valid, before it builds or starts anything.
-const accepted = driver.Exit(42)
+const accepted = cli.Exit(42)
 
 // validateSearch performs a search up to the point at which it would prepare the runs. It returns the
 // error and the output.
 func validateSearch(s search, args ...string) (messages string, err error) {
 	var out strings.Builder
 	configure := s.configure
-	s.configure = func(d *driver.Driver, system string) func() {
+	s.configure = func(d *cli.Command, system string) func() {
 		release := configure(d, system)
 		d.Console = driver.NewConsole(&out)
 		d.Prepare = func(context.Context) error { return accepted }
@@ -268,7 +269,7 @@ func TestShortHelp(t *testing.T) {
 		name := pageOf(cmd).name
 		help := printed(t, strings.Fields(name+" -h")...)
 		require.Contains(t, help, "Usage:\n  ordeal "+name)
-		require.True(t, strings.HasSuffix(help, "\n\n"+driver.ExitCodesHelp), help)
+		require.True(t, strings.HasSuffix(help, "\n\n"+cli.ExitCodesHelp), help)
 		require.LessOrEqual(t, len(listedFlags(help)), flagsMax, name)
 		require.Subset(t, listedFlags(fullHelp(t, name)), listedFlags(help), name)
 		for line := range strings.Lines(fullHelp(t, name)) {
@@ -302,11 +303,11 @@ func TestHelpWithUnfinishedFile(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, systems.FileName), []byte("start: [\n"), 0o644))
 	for _, line := range []string{"test -h", "test -nodes=1 -h", "test . -h", "help test", "nightly . -h"} {
 		code, stdout, stderr := ordeal(t, dir, strings.Fields(line)...)
-		require.Equal(t, driver.ExitOK, code, "%s: %s", line, stderr)
+		require.Equal(t, cli.ExitOK, code, "%s: %s", line, stderr)
 		require.Contains(t, listedFlags(stdout), "simulated", line)
 	}
 	code, _, stderr := ordeal(t, dir, "test")
-	require.Equal(t, driver.ExitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, stderr, systems.FileName)
 }
 

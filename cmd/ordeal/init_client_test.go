@@ -16,7 +16,7 @@ import (
 	"ordeal/checker"
 	"ordeal/cmd/internal/scaffold"
 	"ordeal/harness/adapters/program"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/process"
 	"ordeal/internal/testutil"
 	"ordeal/workloads"
@@ -51,9 +51,9 @@ func TestInitClient(t *testing.T) {
 				require.Equal(t, want, code, stderr)
 				require.Contains(t, stdout+stderr, text)
 			}
-			expect(driver.ExitUsage, "unknown client language", "init", "-client=cobol")
-			expect(driver.ExitOK, c.file, "init", "-client="+language)
-			expect(driver.ExitOK, "-check", "help", "test")
+			expect(cli.ExitUsage, "unknown client language", "init", "-client=cobol")
+			expect(cli.ExitOK, c.file, "init", "-client="+language)
+			expect(cli.ExitOK, "-check", "help", "test")
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 			defer cancel()
 			_, err := startProgram(t, command).Get(ctx, "k")
@@ -63,7 +63,7 @@ func TestInitClient(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, os.WriteFile(filepath.Join(dir, c.file), filled, 0o644))
 			require.NoError(t, os.Remove(filepath.Join(dir, "ordeal.yaml")))
-			expect(driver.ExitUsage, "already exists", "init", "-client="+language)
+			expect(cli.ExitUsage, "already exists", "init", "-client="+language)
 			require.NoFileExists(t, filepath.Join(dir, "ordeal.yaml"))
 
 			client := startProgram(t, command)
@@ -218,7 +218,7 @@ func TestInitAddsClientLater(t *testing.T) {
 	file := filepath.Join(dir, "ordeal.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("edited"), 0o644))
 	code, stdout, stderr := ordeal(t, dir, "init", "-client=python")
-	require.Equal(t, driver.ExitOK, code, stderr)
+	require.Equal(t, cli.ExitOK, code, stderr)
 	require.Contains(t, stdout, "client: {run: 'python3 client.py")
 	require.FileExists(t, filepath.Join(dir, "client.py"))
 	text, err := os.ReadFile(file)
@@ -250,6 +250,6 @@ func TestInitStockClients(t *testing.T) {
 		dir := t.TempDir()
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "ordeal.yaml"), []byte("start: db\n"+client[1]), 0o644))
 		code, _, stderr := ordeal(t, dir, "test", "-h")
-		require.Equal(t, driver.ExitOK, code, stderr)
+		require.Equal(t, cli.ExitOK, code, stderr)
 	}
 }

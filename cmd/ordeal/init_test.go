@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cmd/internal/scaffold"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 )
 
 // TestInit checks that init finds the main package and writes a file that test accepts.
@@ -27,22 +27,22 @@ func TestInit(t *testing.T) {
 		require.Equal(t, want, code, stderr)
 		require.Contains(t, stdout+stderr, text)
 	}
-	expect(driver.ExitUsage, "run `ordeal init`", "test")
-	expect(driver.ExitOK, "wrote ordeal.schema.json, ordeal.yaml", "init")
-	expect(driver.ExitOK, "-check", "help", "test")
+	expect(cli.ExitUsage, "run `ordeal init`", "test")
+	expect(cli.ExitOK, "wrote ordeal.schema.json, ordeal.yaml", "init")
+	expect(cli.ExitOK, "-check", "help", "test")
 
 	file := filepath.Join(dir, "ordeal.yaml")
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	require.Contains(t, string(text), "\nbuild: {package: ./cmd/mydb}")
 	require.NoError(t, os.WriteFile(file, append([]byte("\nnode: 1\n"), text...), 0o644))
-	expect(driver.ExitUsage, `ordeal.yaml:2: unknown key "node"`, "test")
+	expect(cli.ExitUsage, `ordeal.yaml:2: unknown key "node"`, "test")
 
 	// A second init refreshes the schema, and keeps the edited file.
 	schema := filepath.Join(dir, scaffold.SchemaFile)
 	require.NoError(t, os.WriteFile(schema, []byte("{}"), 0o644))
-	expect(driver.ExitOK, "ordeal.yaml already exists and is unchanged", "init")
-	expect(driver.ExitUsage, `ordeal.yaml:2: unknown key "node"`, "test")
+	expect(cli.ExitOK, "ordeal.yaml already exists and is unchanged", "init")
+	expect(cli.ExitUsage, `ordeal.yaml:2: unknown key "node"`, "test")
 	text, err = os.ReadFile(schema)
 	require.NoError(t, err)
 	require.Equal(t, scaffold.Schema, string(text))
@@ -56,7 +56,7 @@ func TestInitFindsNestedModule(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}
 	code, _, stderr := ordeal(t, dir, "init")
-	require.Equal(t, driver.ExitOK, code, stderr)
+	require.Equal(t, cli.ExitOK, code, stderr)
 	text, err := os.ReadFile(filepath.Join(dir, "ordeal.yaml"))
 	require.NoError(t, err)
 	require.Contains(t, string(text), "\nbuild: {package: ./cmd/db}")
@@ -72,7 +72,7 @@ func TestExampleFilesAreValid(t *testing.T) {
 		require.NotEmpty(t, files)
 		for _, file := range files {
 			code, _, stderr := ordeal(t, ".", "test", file, "-h")
-			require.Equal(t, driver.ExitOK, code, stderr)
+			require.Equal(t, cli.ExitOK, code, stderr)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/testutil"
 )
 
@@ -30,9 +30,9 @@ func TestLeaksAreReported(t *testing.T) {
 		code, stdout, stderr := ordeal(t, dir, "test", "-simulated", "-schedule=plan", "-workload=register",
 			"-duration=1s", "-seeds=1", "-shrink=0", "-set=keeps="+keeps, "-out="+out)
 		if want == "" {
-			require.Equal(t, driver.ExitOK, code, stdout+stderr)
+			require.Equal(t, cli.ExitOK, code, stdout+stderr)
 		} else {
-			require.Equal(t, driver.ExitFail, code, stdout+stderr)
+			require.Equal(t, cli.ExitFail, code, stdout+stderr)
 			require.Contains(t, stdout, want)
 			_, stdout, _ = ordeal(t, dir, "replay", filepath.Join(out, "register-1"))
 			require.Contains(t, stdout, "the replay is identical", "the counts must be deterministic")

@@ -15,6 +15,7 @@ import (
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/xslices"
 )
@@ -252,7 +253,7 @@ func (l *lesson) excerpt(lines []nodelog.Line) []nodelog.Line {
 
 // listLessons returns a row for each lesson.
 func listLessons() string {
-	return xslices.Join(lessons, "", func(l lesson) string { return driver.HelpRow(l.Name, l.About) })
+	return xslices.Join(lessons, "", func(l lesson) string { return cli.HelpRow(l.Name, l.About) })
 }
 
 // explainCommand is `ordeal explain`. It takes one of lessonNames, or else lists them. It needs no

@@ -17,6 +17,7 @@ import (
 	"ordeal/cluster/simtest/bugs"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 )
 
 // binary is the path of the ordeal executable that TestMain builds.
@@ -168,7 +169,7 @@ func TestUsageErrorsAreOneLine(t *testing.T) {
 		{args: "run -schedule=empty/nothing", want: []string{"the file is empty", "-nemesis=none"}},
 	} {
 		code, stdout, stderr := ordeal(t, dir, strings.Fields(c.args)...)
-		require.Equal(t, driver.ExitUsage, code, "%s: %s", c.args, stderr)
+		require.Equal(t, cli.ExitUsage, code, "%s: %s", c.args, stderr)
 		require.Empty(t, stdout, c.args)
 		lines := strings.Split(strings.TrimSpace(stderr), "\n")
 		last := lines[len(lines)-1]
@@ -231,7 +232,7 @@ func TestInapplicableFlags(t *testing.T) {
 		args := strings.Fields(line)
 		name, _, _ := strings.Cut(args[len(args)-1], "=")
 		code, stdout, stderr := ordeal(t, dir, args...)
-		require.Equal(t, driver.ExitUsage, code, "%s: %s", line, stderr)
+		require.Equal(t, cli.ExitUsage, code, "%s: %s", line, stderr)
 		require.Contains(t, stderr, name+" does not apply", line)
 		require.Empty(t, stdout, line)
 	}
@@ -246,25 +247,25 @@ func TestCheckRegisters(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte(putGetHistory(t, "v1")), 0o644))
 	for _, arg := range []string{file, dir} {
 		code, stdout, stderr := ordeal(t, dir, "check", arg)
-		require.Equal(t, driver.ExitOK, code, stderr)
+		require.Equal(t, cli.ExitOK, code, stderr)
 		require.Contains(t, stdout, "verdict: OK (2 operations recorded")
 	}
 	require.NoError(t, os.WriteFile(file, []byte(putGetHistory(t, "")), 0o644))
 	code, stdout, stderr := ordeal(t, dir, "check", "-timeout=1m", file)
-	require.Equal(t, driver.ExitFail, code, stderr)
+	require.Equal(t, cli.ExitFail, code, stderr)
 	require.Contains(t, stdout, "verdict: FAIL")
 	require.Contains(t, stdout, `of key "k"`)
 	require.Contains(t, stdout, `  c1 put k = "v1" → ok at`)
 
 	code, stdout, stderr = ordeal(t, dir, "check", "-json", "-out=history.edn", file)
-	require.Equal(t, driver.ExitFail, code, stderr)
+	require.Equal(t, cli.ExitFail, code, stderr)
 	var line checkJSON
 	require.NoError(t, json.Unmarshal([]byte(stdout), &line))
 	require.Equal(t, checker.FAIL, line.Verdict)
 	require.Len(t, line.Violations, 1)
 	require.Len(t, line.Violations[0].Ops, 2)
 	code, stdout, stderr = ordeal(t, dir, "check", "-model=register", "history.edn")
-	require.Equal(t, driver.ExitFail, code, stderr)
+	require.Equal(t, cli.ExitFail, code, stderr)
 	require.Contains(t, stdout, "verdict: FAIL (2 operations recorded, 2 checked, on 1 key; edn, checked as register)")
 }
 
@@ -279,14 +280,14 @@ func TestCheckObjects(t *testing.T) {
 	from := "jepsen.log"
 	for _, to := range []string{"ours.jsonl", "theirs.edn", "again.jsonl"} {
 		code, stdout, stderr := ordeal(t, dir, "check", "-out="+to, from)
-		require.Equal(t, driver.ExitFail, code, stderr)
+		require.Equal(t, cli.ExitFail, code, stderr)
 		require.Contains(t, stdout, "verdict: FAIL (2 operations recorded, 2 checked, on 1 key; ")
 		require.Contains(t, stdout, "checked as set)")
 		require.Contains(t, stdout, `is missing "7", although c0's add "7" to it had been acknowledged`)
 		from = to
 	}
 	code, _, stderr := ordeal(t, dir, "check", "-model=counter", "ours.jsonl")
-	require.Equal(t, driver.ExitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, stderr, "(valid: increment, get) for model counter")
 }
 
@@ -303,18 +304,18 @@ func TestCheckTransactions(t *testing.T) {
 	}
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "history.edn"), []byte(text.String()), 0o644))
 	code, stdout, stderr := ordeal(t, dir, "check", "history.edn")
-	require.Equal(t, driver.ExitFail, code, stderr)
+	require.Equal(t, cli.ExitFail, code, stderr)
 	require.Contains(t, stdout,
 		"verdict: FAIL (2 transactions recorded, 4 operations checked, on 2 keys; edn, checked as strict-serializable)")
 	require.Contains(t, stdout, "the strongest level satisfied is strong-snapshot-isolation")
 	require.Contains(t, stdout, "\nwrite skew (G2-item): c1 at ")
 	code, _, stderr = ordeal(t, dir, "check", "-consistency=snapshot-isolation", "history.edn")
-	require.Equal(t, driver.ExitOK, code, stderr)
+	require.Equal(t, cli.ExitOK, code, stderr)
 	code, stdout, _ = ordeal(t, dir, "check", "-json", "-consistency=serializable", "history.edn")
-	require.Equal(t, driver.ExitFail, code)
+	require.Equal(t, cli.ExitFail, code)
 	require.Contains(t, stdout, `"consistency":"serializable","holds":["strong-snapshot-isolation"]`)
 	code, _, stderr = ordeal(t, dir, "check", "-consistency=linearizable", "history.edn")
-	require.Equal(t, driver.ExitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, stderr, "want strict-serializable, ")
 }
 
@@ -336,7 +337,7 @@ func TestCheckTruncatedHistory(t *testing.T) {
 		{
 			name:    "truncated",
 			history: good + third + truncated,
-			code:    driver.ExitOK,
+			code:    cli.ExitOK,
 			lines: []string{
 				"verdict: OK (3 operations recorded, 2 checked",
 				"line 4: the file is truncated in the middle of a value; the 3 operations before it were " +
@@ -346,19 +347,19 @@ func TestCheckTruncatedHistory(t *testing.T) {
 		{
 			name:    "malformed",
 			history: good + third + "{}\n",
-			code:    driver.ExitUnknown,
+			code:    cli.ExitUnknown,
 			lines:   []string{"verdict: INCONCLUSIVE", "line 4: ", "only the 3 operations before it were checked"},
 		},
 		{
 			name:    "truncated after a violation",
 			history: stale + third + truncated,
-			code:    driver.ExitFail,
+			code:    cli.ExitFail,
 			lines:   []string{"verdict: FAIL", "line 4: "},
 		},
 		{
 			name:    "malformed after a violation",
 			history: stale + third + truncated + "\n" + third,
-			code:    driver.ExitFail,
+			code:    cli.ExitFail,
 			lines:   []string{"verdict: FAIL", "line 4: ", "only the 3"},
 		},
 	} {
@@ -385,14 +386,14 @@ func TestHelp(t *testing.T) {
 		"check -help": {"history.jsonl", "-timeout"},
 	} {
 		code, stdout, stderr := ordeal(t, dir, strings.Fields(args)...)
-		require.Equal(t, driver.ExitOK, code, "%s: %s", args, stderr)
+		require.Equal(t, cli.ExitOK, code, "%s: %s", args, stderr)
 		for _, w := range want {
 			require.Contains(t, stdout, w, args)
 		}
 		require.NotContains(t, stdout, "for a driver", "the worker command must be hidden")
 	}
 	code, stdout, _ := ordeal(t, dir, "run", "-bug=list")
-	require.Equal(t, driver.ExitOK, code)
+	require.Equal(t, cli.ExitOK, code)
 	for _, b := range bugs.All() {
 		require.Contains(t, stdout, b.Name)
 	}
@@ -405,7 +406,7 @@ func TestRunAndReplayAndHashes(t *testing.T) {
 	dir := t.TempDir()
 	flags := []string{"-workload=register", "-seed=1", "-seeds=1", "-nemesis=none", "-duration=1s"}
 	code, stdout, stderr := ordeal(t, dir, append([]string{"run"}, flags...)...)
-	require.Equal(t, driver.ExitOK, code, "%s%s", stdout, stderr)
+	require.Equal(t, cli.ExitOK, code, "%s%s", stdout, stderr)
 	require.Contains(t, stdout, "verdict: OK")
 	require.NotContains(t, stderr, "building")
 	run := filepath.Join("out", "register-1")
@@ -413,33 +414,33 @@ func TestRunAndReplayAndHashes(t *testing.T) {
 	require.NoError(t, err)
 
 	code, stdout, stderr = ordeal(t, dir, "replay", run)
-	require.Equal(t, driver.ExitOK, code, "%s%s", stdout, stderr)
+	require.Equal(t, cli.ExitOK, code, "%s%s", stdout, stderr)
 	require.Contains(t, stdout, "the traces agree")
 
 	code, stdout, stderr = ordeal(t, dir, "replay", "-json", run)
-	require.Equal(t, driver.ExitOK, code, "%s%s", stdout, stderr)
+	require.Equal(t, cli.ExitOK, code, "%s%s", stdout, stderr)
 	var both driver.Comparison
 	require.NoError(t, json.Unmarshal([]byte(stdout), &both))
 	require.True(t, both.Agree)
 	require.Equal(t, recorded.TraceHash, both.Replayed.TraceHash)
 
 	code, stdout, stderr = ordeal(t, dir, append([]string{"run", "-json"}, flags...)...)
-	require.Equal(t, driver.ExitOK, code, stderr)
+	require.Equal(t, cli.ExitOK, code, stderr)
 	var s harness.Summary
 	require.NoError(t, json.Unmarshal([]byte(stdout), &s))
 	require.Equal(t, recorded.TraceHash, s.TraceHash)
 
 	code, stdout, stderr = ordeal(t, dir, append([]string{"hashes"}, flags...)...)
-	require.Equal(t, driver.ExitOK, code, stderr)
+	require.Equal(t, cli.ExitOK, code, stderr)
 	require.Equal(t, "register 1 "+recorded.TraceHash+"\n", stdout)
 
 	recorded.TraceHash = "0123"
 	require.NoError(t, harness.WriteSummary(filepath.Join(dir, run), recorded))
 	code, stdout, _ = ordeal(t, dir, "replay", run)
-	require.Equal(t, driver.ExitUnknown, code)
+	require.Equal(t, cli.ExitUnknown, code)
 	require.Contains(t, stdout, "replay diverged")
 	code, stdout, _ = ordeal(t, dir, "replay", "-json", run)
-	require.Equal(t, driver.ExitUnknown, code)
+	require.Equal(t, cli.ExitUnknown, code)
 	require.NoError(t, json.Unmarshal([]byte(stdout), &both))
 	require.False(t, both.Agree)
 }
@@ -452,7 +453,7 @@ func TestNightly(t *testing.T) {
 	}
 	for runs := 3; runs <= 6; runs += 3 {
 		code, stdout, stderr := ordeal(t, dir, flags...)
-		require.Equal(t, driver.ExitOK, code, "%s%s", stdout, stderr)
+		require.Equal(t, cli.ExitOK, code, "%s%s", stdout, stderr)
 		require.Contains(t, stdout, fmt.Sprintf(": %d OK\n", runs))
 		require.Contains(t, stdout, "verdict: OK")
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster/daemon"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 )
 
 // TestPDMembershipChange adds one PD member to a running cluster and removes another.
@@ -26,7 +26,7 @@ func TestPDMembershipChange(t *testing.T) {
 	ctl := func(args ...string) string {
 		t.Helper()
 		code, out, errs := ordeal(t, dir, append([]string{"ctl", "-timeout=20s"}, args...)...)
-		require.Equal(t, driver.ExitOK, code, "%q: %s", args, errs)
+		require.Equal(t, cli.ExitOK, code, "%q: %s", args, errs)
 		return strings.TrimSpace(out)
 	}
 	members := func() (all []member) {
@@ -68,10 +68,10 @@ func TestPDMembershipChange(t *testing.T) {
 	require.Equal(t, "1", ctl("get", "a"))
 	require.Contains(t, ctl("backup", "mine"), "backed up: keys: 1,", "the new member may be the leader")
 	code, _, errs := ordeal(t, dir, "pd", "-config="+filepath.Join("ordeal-data", "pd1.toml"))
-	require.Equal(t, driver.ExitUnknown, code)
+	require.Equal(t, cli.ExitUnknown, code)
 	require.Contains(t, errs, "was removed from the placement driver: start a replacement")
 	code, _, errs = ordeal(t, dir, "ctl", "remove-member", "pd1")
-	require.Equal(t, driver.ExitFail, code)
+	require.Equal(t, cli.ExitFail, code)
 	require.Contains(t, errs, "member pd1 not found")
 }
 

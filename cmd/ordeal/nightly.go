@@ -2,7 +2,7 @@ package main
 
 import (
 	"ordeal/cluster/simtest/runner"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/nightly"
 	"ordeal/harness/process/command"
 )
@@ -26,7 +26,7 @@ run or, if the run has finished, starts a new one with the next seeds.`,
 	},
 	defaultSystem: simulatedStore,
 	adapterArgs:   []string{"nightly"},
-	configure: func(d *driver.Driver, system string) (release func()) {
+	configure: func(d *cli.Command, system string) (release func()) {
 		if system == simulatedStore {
 			return nightly.Configure(d, false /* inner */)
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/testutil"
 )
 
@@ -38,7 +38,7 @@ func TestSimulatedServerWithQuirks(t *testing.T) {
 	}
 	replay := func(t *testing.T, mode string) (code int, output string) {
 		code, output = test(mode, "1")
-		require.Equal(t, driver.ExitOK, code, output)
+		require.Equal(t, cli.ExitOK, code, output)
 		require.NoError(t, os.WriteFile(noise, []byte("0x7f99e4c21000"), 0o644))
 		code, stdout, stderr := ordeal(t, dir, "replay", filepath.Join(mode, "register-1"))
 		return code, stdout + stderr
@@ -46,17 +46,17 @@ func TestSimulatedServerWithQuirks(t *testing.T) {
 
 	t.Run("noise is no divergence", func(t *testing.T) {
 		code, output := replay(t, "log")
-		require.Equal(t, driver.ExitOK, code, output)
+		require.Equal(t, cli.ExitOK, code, output)
 		require.Contains(t, output, "the histories agree")
 	})
 	t.Run("another history is a divergence", func(t *testing.T) {
 		code, output := replay(t, "wait")
-		require.Equal(t, driver.ExitUnknown, code, output)
+		require.Equal(t, cli.ExitUnknown, code, output)
 		require.Contains(t, output, "replay diverged")
 	})
 	t.Run("an error of the simulation keeps its run", func(t *testing.T) {
 		code, output := test("exec", "2")
-		require.Equal(t, driver.ExitUnknown, code, output)
+		require.Equal(t, cli.ExitUnknown, code, output)
 		require.Contains(t, output, ": 2 INCONCLUSIVE\n")
 		require.Regexp(t, `\(os/exec\)\s+is\s+not\s+simulated`, output)
 		for _, name := range []string{harness.CrashFile, harness.ScheduleFile, "n1.log"} {

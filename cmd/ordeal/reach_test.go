@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/testutil"
 )
 
@@ -74,7 +74,7 @@ func addReach(t *testing.T, reached map[string]int, workloads []string, earlier 
 	code, stdout, stderr := ordeal(t, t.TempDir(), "run", "-nemesis=all", "-json", "-keep=0", "-shrink=0",
 		"-workload="+strings.Join(workloads, ","),
 		fmt.Sprint("-seed=", 1+earlier/len(workloads)), fmt.Sprint("-seeds=", reachBatch/len(workloads)))
-	require.Equal(t, driver.ExitOK, code, stderr)
+	require.Equal(t, cli.ExitOK, code, stderr)
 	for line := range strings.Lines(stdout) {
 		var s harness.Summary
 		require.NoError(t, json.Unmarshal([]byte(line), &s))

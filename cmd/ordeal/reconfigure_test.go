@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster/daemon"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/testutil"
 	"ordeal/system/client"
 )
@@ -42,7 +42,7 @@ settings: {cipher: {values: none, changeable: true, change_to: aes}}`
 
 	code, stdout, stderr := ordeal(t, dir, "test", "-net=plain", "-no-disk", "-check=false", "-schedule=faults.txt",
 		"-workload=register", "-seeds=1", "-duration=1s", "-rate=100", "-clients=2", "-json")
-	require.Equal(t, driver.ExitOK, code, "%s%s", stdout, stderr)
+	require.Equal(t, cli.ExitOK, code, "%s%s", stdout, stderr)
 	require.Contains(t, stdout, "n1 changed cipher from none to aes")
 }
 

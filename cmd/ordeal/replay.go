@@ -8,12 +8,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/urfave/cli/v3"
+	urfave "github.com/urfave/cli/v3"
 
 	"ordeal/cluster/simtest/runner"
 	"ordeal/cmd/internal/systems"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 )
 
 // replayCommand is `ordeal replay`. It finds out which system a run has tested, and passes its flags
@@ -43,10 +44,10 @@ is later. Each execution of the line takes about 3 ms, so use -at for a line tha
   ordeal replay testdata/cases/lost-write.yaml`,
 }
 
-// buildReplay returns the command for package cli.
-func buildReplay() *cli.Command {
+// buildReplay returns the command for package urfave.
+func buildReplay() *urfave.Command {
 	c := replayCommand
-	c.load = func(args []string, _ bool) (*cli.Command, []string, error) {
+	c.load = func(args []string, _ bool) (*urfave.Command, []string, error) {
 		list := replayFlags()
 		run := func(_ context.Context, args []string) error { return replayRun(c.name, args, list.FlagSet) }
 		return replayCommand.bind(list, run), args, nil
@@ -70,12 +71,12 @@ var replayUsage = map[string]string{
 }
 
 // replayFlags returns the flags that the replay of some system accepts. They only store their text.
-func replayFlags() driver.FlagList {
+func replayFlags() cli.FlagList {
 	store := storeReplayFlags(storeReplayDriver())
 	file := anyFileDriver().ReplayFlagList()
-	common := driver.FlagGroup{Title: "Flags"}
-	storeOnly := driver.FlagGroup{Title: "For runs of ordeal run"}
-	fileOnly := driver.FlagGroup{Title: "For runs of ordeal test"}
+	common := cli.FlagGroup{Title: "Flags"}
+	storeOnly := cli.FlagGroup{Title: "For runs of ordeal run"}
+	fileOnly := cli.FlagGroup{Title: "For runs of ordeal test"}
 	fs := flag.NewFlagSet("replay", flag.ContinueOnError)
 	for _, name := range slices.Concat(store.Names(), file.Names()) {
 		if fs.Lookup(name) != nil {
@@ -105,7 +106,7 @@ func replayFlags() driver.FlagList {
 		}
 	}
 	short := []string{"shrink", "print", "at", "capture", "v", "json", "bug", "trace", "repeat", "bin", "upgrade-to"}
-	return driver.FlagList{FlagSet: fs, Groups: []driver.FlagGroup{common, storeOnly, fileOnly}, Short: short}
+	return cli.FlagList{FlagSet: fs, Groups: []cli.FlagGroup{common, storeOnly, fileOnly}, Short: short}
 }
 
 // repeatedFlag is a flag.Value that keeps the text of each of its occurrences.
@@ -133,16 +134,16 @@ func setFlags(fs *flag.FlagSet) (args []string) {
 }
 
 // storeReplayDriver returns the driver that replays a run of the simulated store.
-func storeReplayDriver() *driver.Driver {
+func storeReplayDriver() *cli.Command {
 	d := storeDriver()
 	defineTrace(d)
 	return d
 }
 
 // storeReplayFlags returns the flags that the result of storeReplayDriver accepts.
-func storeReplayFlags(d *driver.Driver) driver.FlagList {
+func storeReplayFlags(d *cli.Command) cli.FlagList {
 	list := d.ReplayFlagList()
-	list.Groups = append(list.Groups, driver.FlagGroup{Names: []string{"trace"}})
+	list.Groups = append(list.Groups, cli.FlagGroup{Names: []string{"trace"}})
 	return list
 }
 
@@ -161,26 +162,26 @@ func replayRun(command string, args []string, fs *flag.FlagSet) error {
 	}
 	passed := append([]string{command, dir}, setFlags(fs)...)
 
-	var d *driver.Driver
+	var d *cli.Command
 	switch name, version := systems.SplitVersion(system); {
 	case system == simulatedStore:
 		d = storeReplayDriver()
-		others := driver.FlagsExcept(fs, storeReplayFlags(d).Names()...)
-		err = driver.RejectFlags(fs, command == replayCommand.name, "to runs recorded by ordeal run", others...)
+		others := cli.FlagsExcept(fs, storeReplayFlags(d).Names()...)
+		err = cli.RejectFlags(fs, command == replayCommand.name, "to runs recorded by ordeal run", others...)
 	case isAdapter(name):
 		return execAdapter(name, version, passed)
 	default:
 		if d, err = newTestDriver(name, version); err != nil {
 			return err
 		}
-		others := driver.FlagsExcept(fs, driver.FlagsExcept(d.ReplayFlagList().FlagSet)...)
-		err = driver.RejectFlags(fs, command == replayCommand.name, "to runs recorded by ordeal test", others...)
+		others := cli.FlagsExcept(fs, cli.FlagsExcept(d.ReplayFlagList().FlagSet)...)
+		err = cli.RejectFlags(fs, command == replayCommand.name, "to runs recorded by ordeal test", others...)
 	}
 	if err != nil {
 		return err
 	}
 	d.ReplayCommand = replayAnywhere
-	return driver.Exit(d.Main(passed))
+	return cli.Exit(d.Main(passed))
 }
 
 // systemToReplay returns the system that the run in dir has tested, or the one that the user has

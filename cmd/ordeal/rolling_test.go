@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster/daemon"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/testutil"
 	"ordeal/system/client"
 )
@@ -65,7 +65,7 @@ func TestRollingRestarts(t *testing.T) {
 	require.NoError(t, c.Ready(t.Context(), o))
 	for i := 1; i < rollingWriters; i++ {
 		code, _, errs := ordeal(t, t.TempDir(), "ctl", "-timeout=20s", "-at="+c.Topology.PD[0].Clients, "split", strconv.Itoa(i))
-		require.Equal(t, driver.ExitOK, code, errs)
+		require.Equal(t, cli.ExitOK, code, errs)
 	}
 	var pdMembers []string
 	for _, at := range c.Topology.PD {

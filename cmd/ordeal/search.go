@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/urfave/cli/v3"
+	urfave "github.com/urfave/cli/v3"
 
 	"ordeal/cmd/internal/systems"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/process"
 	"ordeal/harness/process/command"
 )
@@ -24,14 +24,14 @@ type search struct {
 	adapterArgs []string
 	// configure adapts the driver of a system, as the user has written it. If it returns a function,
 	// that is called once the driver has finished.
-	configure func(d *driver.Driver, system string) (release func())
+	configure func(d *cli.Command, system string) (release func())
 }
 
 // simulatedStore stands for the store in its own simulator, which has no name as an argument.
 const simulatedStore = ""
 
-// build returns the command for package cli.
-func (s search) build() *cli.Command {
+// build returns the command for package urfave.
+func (s search) build() *urfave.Command {
 	c := s.subcommand
 	c.load = s.load
 	if c.args != "" {
@@ -42,7 +42,7 @@ func (s search) build() *cli.Command {
 
 // load implements subcommand.load. The system must be the first argument, because it determines
 // which flags exist.
-func (s search) load(args []string, forHelp bool) (cmd *cli.Command, rest []string, err error) {
+func (s search) load(args []string, forHelp bool) (cmd *urfave.Command, rest []string, err error) {
 	system := s.defaultSystem
 	isNamed := s.args != "" && len(args) > 0 && args[0] != "" && !strings.HasPrefix(args[0], "-")
 	if isNamed {
@@ -53,7 +53,7 @@ func (s search) load(args []string, forHelp bool) (cmd *cli.Command, rest []stri
 	}
 
 	name, version := systems.SplitVersion(system)
-	var d *driver.Driver
+	var d *cli.Command
 	switch {
 	case system == simulatedStore:
 		d = storeDriver()
@@ -76,7 +76,7 @@ func (s search) load(args []string, forHelp bool) (cmd *cli.Command, rest []stri
 }
 
 // bindDriver returns the command that configures and executes the driver of a system.
-func (s search) bindDriver(d *driver.Driver, system string) *cli.Command {
+func (s search) bindDriver(d *cli.Command, system string) *urfave.Command {
 	release := s.configure(d, system)
 	s.ownSignals = true
 	return s.bind(d.FlagList(), func(_ context.Context, args []string) error {
@@ -86,23 +86,23 @@ func (s search) bindDriver(d *driver.Driver, system string) *cli.Command {
 		if release != nil {
 			defer release()
 		}
-		return driver.Exit(d.Console.Report(d.Execute()))
+		return cli.Exit(cli.Report(d.Console, d.Execute()))
 	})
 }
 
 // adapterCommand returns the command that passes all its arguments to the adapter in dir.
-func (s search) adapterCommand(dir, version string) *cli.Command {
+func (s search) adapterCommand(dir, version string) *urfave.Command {
 	s.flags = noFlags(nil)
 	cmd := s.subcommand.build()
 	cmd.SkipFlagParsing = true
-	cmd.Action = func(_ context.Context, cmd *cli.Command) error {
+	cmd.Action = func(_ context.Context, cmd *urfave.Command) error {
 		return execAdapter(dir, version, slices.Concat(s.adapterArgs, cmd.Args().Slice()))
 	}
 	return cmd
 }
 
 // anyFileDriver returns a driver with every flag that some ordeal.yaml accepts. It cannot run.
-func anyFileDriver() *driver.Driver {
+func anyFileDriver() *cli.Command {
 	d := command.NewDriver(anyFile{}, command.Invocation{})
 	d.Unlisted = nil
 	d.FlagSet.Lookup("with").Usage += "; requires \"shared: true\" in the file"

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/testutil"
 )
 
@@ -23,7 +23,7 @@ func TestShrunkRunLeavesNoGoFile(t *testing.T) {
 	dir := t.TempDir()
 	code, out, stderr := ordeal(t, dir,
 		"run", "-bug=stale-read", "-workload=register", "-until-fail", "-seeds=1", "-shrink=1s")
-	require.Equal(t, driver.ExitFail, code, "%s%s", out, stderr)
+	require.Equal(t, cli.ExitFail, code, "%s%s", out, stderr)
 	require.Contains(t, out, "\nFAIL in register seed 1:\n")
 	require.NotContains(t, out, "go test")
 
@@ -32,7 +32,7 @@ func TestShrunkRunLeavesNoGoFile(t *testing.T) {
 	small := replays[0][1]
 	require.Equal(t, harness.ShrunkDir, filepath.Base(small))
 	code, out, stderr = ordeal(t, dir, "replay", small)
-	require.Equal(t, driver.ExitFail, code, "%s%s", out, stderr)
+	require.Equal(t, cli.ExitFail, code, "%s%s", out, stderr)
 	require.Contains(t, out, "the traces agree")
 
 	require.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(path string, _ fs.DirEntry, err error) error {

@@ -14,6 +14,7 @@ import (
 	"ordeal/cmd/internal/systems"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/process"
 	"ordeal/harness/process/command"
 	"ordeal/harness/simproc/toolchain"
@@ -42,7 +43,7 @@ a minute, and stops at the first failure.`,
   ordeal test postgres -workload=txn`,
 	},
 	defaultSystem: ".",
-	configure: func(d *driver.Driver, _ string) func() {
+	configure: func(d *cli.Command, _ string) func() {
 		d.ReplayCommand = replayAnywhere
 		return nil
 	},
@@ -66,7 +67,7 @@ func loadSystem(name string) (process.Adapter, error) {
 }
 
 // newTestDriver returns the driver of Ordeal's store, of a bundled system or of a file.
-func newTestDriver(name, version string) (*driver.Driver, error) {
+func newTestDriver(name, version string) (*cli.Command, error) {
 	in := command.Invocation{Version: version}
 	adapter, err := loadSystem(name)
 	if err != nil {

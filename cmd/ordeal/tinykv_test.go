@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/testutil"
 )
 
@@ -45,13 +45,13 @@ func TestDefaultsOfTinyKV(t *testing.T) {
 	t.Parallel()
 	dir := writeFakeTinyKV(t)
 	code, stdout, stderr := ordeal(t, dir, "test", "-seeds=1", "-workload=register", "-shrink=0")
-	require.Equal(t, driver.ExitOK, code, stdout+stderr)
+	require.Equal(t, cli.ExitOK, code, stdout+stderr)
 	require.NotContains(t, stderr, "cannot be written")
 
 	const changes = "+1s transfer-leader region(0) to(0)\n+3s conf-change add region(0) on(0)\n+5s split region(0)\n"
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "changes"), []byte(changes), 0o644))
 	code, stdout, stderr = ordeal(t, dir, "test", "-schedule=changes", "-workload=register", "-duration=8s",
 		"-simulated", "-check=false")
-	require.Equal(t, driver.ExitOK, code, stdout+stderr)
+	require.Equal(t, cli.ExitOK, code, stdout+stderr)
 	require.Contains(t, stdout, "faults: 3 of 3 took effect")
 }

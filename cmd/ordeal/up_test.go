@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/testutil"
 )
 
@@ -84,12 +84,12 @@ func TestUpWithOneReplica(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	code, _, errs := ordeal(t, dir, "up", "-replicas=4")
-	require.Equal(t, driver.ExitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, errs, "want 1 to 3")
 	startCluster(t, dir, "-replicas=1").stop(t, syscall.SIGINT)
 	startCluster(t, dir) // keeps the number
 	code, out, errs := ordeal(t, dir, "ctl", "-timeout=20s", "regions", "-json")
-	require.Equal(t, driver.ExitOK, code, errs)
+	require.Equal(t, cli.ExitOK, code, errs)
 	var regions []struct{ Voters []uint64 }
 	require.NoError(t, json.Unmarshal([]byte(out), &regions))
 	require.Len(t, regions[0].Voters, 1)
@@ -104,13 +104,13 @@ func TestUp(t *testing.T) {
 	ctl := func(args ...string) string {
 		t.Helper()
 		code, out, errs := ordeal(t, dir, append([]string{"ctl", "-timeout=20s"}, args...)...)
-		require.Equal(t, driver.ExitOK, code, "%q: %s", args, errs)
+		require.Equal(t, cli.ExitOK, code, "%q: %s", args, errs)
 		return strings.TrimSpace(out)
 	}
 	c := startCluster(t, dir)
 	require.Equal(t, "OK", ctl("put", "a", "1"))
 	code, out, errs := ordeal(t, dir, "up", "-port=0")
-	require.Equal(t, driver.ExitUnknown, code, out)
+	require.Equal(t, cli.ExitUnknown, code, out)
 	require.Contains(t, errs, "directory ordeal-data is in use by process "+strconv.Itoa(c.cmd.Process.Pid))
 
 	// The cluster tolerates the loss of one store, even the leader, and one PD member.
@@ -132,40 +132,40 @@ func TestUp(t *testing.T) {
 
 	// Exercise the administrative commands.
 	code, out, errs = ordeal(t, dir, "ctl", "bench", "-for=100ms", "-clients=2", "-keys=10")
-	require.Equal(t, driver.ExitOK, code, errs)
+	require.Equal(t, cli.ExitOK, code, errs)
 	require.Regexp(t, `(?s)^\d+ requests/s with 2 clients.*get .*p99 .*put `, out)
 	require.Contains(t, ctl("backup", "saved"), "keys: 1, size: 2 B")
 	require.Equal(t, "OK", ctl("put", "a", "3"))
 	code, _, errs = ordeal(t, dir, "ctl", "restore", "saved")
-	require.Equal(t, driver.ExitUnknown, code)
+	require.Equal(t, cli.ExitUnknown, code)
 	require.Contains(t, errs, "such as key a")
 	ctl("restore", "saved", "replace")
 	require.Equal(t, "2", ctl("get", "a"))
 	code, out, errs = ordeal(t, dir, "ctl", "compact")
-	require.Equal(t, driver.ExitUnknown, code)
+	require.Equal(t, cli.ExitUnknown, code)
 	require.Regexp(t, `compact store \d at .*connection refused`, errs)
 	require.Equal(t, 3, strings.Count(out, "\n"), "want a header and the two running stores: %s", out)
 	ctl("split", "m")
 	require.NoError(t, json.Unmarshal([]byte(ctl("regions", "-json")), &regions))
 	require.Len(t, regions, 2)
 	code, _, errs = ordeal(t, dir, "ctl", "-timeout=3s", "decommission", "1")
-	require.Equal(t, driver.ExitUnknown, code)
+	require.Equal(t, cli.ExitUnknown, code)
 	require.Contains(t, errs, "add a store first")
 
 	// The nodes exit with their parent, even if it is killed.
 	c.stop(t, syscall.SIGKILL)
 	c = startCluster(t, dir)
 	require.Equal(t, "2", ctl("get", "a"))
-	require.Equal(t, driver.ExitOK, c.stop(t, syscall.SIGINT), c)
+	require.Equal(t, cli.ExitOK, c.stop(t, syscall.SIGINT), c)
 }
 
 func TestCtlErrors(t *testing.T) {
 	t.Parallel()
 	code, _, errs := ordeal(t, t.TempDir(), "ctl", "get", "a")
-	require.Equal(t, driver.ExitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, errs, "start one with `ordeal up`")
 	code, _, errs = ordeal(t, t.TempDir(), "ctl", "verify", "nothing")
-	require.Equal(t, driver.ExitUnknown, code)
+	require.Equal(t, cli.ExitUnknown, code)
 	require.Contains(t, errs, "no backup found in nothing")
 }
 
@@ -177,7 +177,7 @@ func TestUpMergesRegions(t *testing.T) {
 	startCluster(t, dir, "-split-merge-interval=1s")
 	for _, args := range [][]string{{"schedulers", "remove", "balance-leader"}, {"put", "z", "1"}, {"split", "m"}} {
 		code, _, errs := ordeal(t, dir, append([]string{"ctl", "-timeout=20s"}, args...)...)
-		require.Equal(t, driver.ExitOK, code, "%q: %s", args, errs)
+		require.Equal(t, cli.ExitOK, code, "%q: %s", args, errs)
 	}
 	require.Eventually(t, func() bool {
 		_, out, _ := ordeal(t, dir, "ctl", "operators")
@@ -195,12 +195,12 @@ func TestCtlWithoutQuorum(t *testing.T) {
 	dir := t.TempDir()
 	c := startCluster(t, dir)
 	code, _, errs := ordeal(t, dir, "ctl", "backup", "saved")
-	require.Equal(t, driver.ExitOK, code, errs)
+	require.Equal(t, cli.ExitOK, code, errs)
 	c.kill(t, "store1")
 	c.kill(t, "store2")
 	for _, args := range [][]string{{"restore", "saved", "replace"}, {"backup", "other"}, {"decommission", "3"}} {
 		code, out, errs := ordeal(t, dir, append([]string{"ctl"}, args...)...)
-		require.Equal(t, driver.ExitUnknown, code, errs)
+		require.Equal(t, cli.ExitUnknown, code, errs)
 		require.Empty(t, out)
 		require.Contains(t, errs, "region 1 (from the beginning to the end) has no quorum: stores 1, 2 are down")
 		require.Contains(t, errs, "ordeal ctl doctor")

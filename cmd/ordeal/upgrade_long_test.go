@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 )
 
 // TestUpgradedNodeCannotStart waits for the timeouts of healing, which take a minute.
@@ -15,7 +15,7 @@ func TestUpgradedNodeCannotStart(t *testing.T) {
 	t.Parallel()
 	dir, _ := newTinyRepository(t, "var mu", `log.Fatal("unsupported data format"); var mu`)
 	code, output, s := upgradeTiny(t, dir, "+0.200s upgrade all\n")
-	require.Equal(t, driver.ExitFail, code, output)
+	require.Equal(t, cli.ExitFail, code, output)
 	const want = `the upgrade cannot be completed.* n1 \(upgraded to .*\) exited .*unsupported data format`
 	require.Regexp(t, want, s.Reason())
 }

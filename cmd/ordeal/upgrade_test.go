@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/known"
 	"ordeal/internal/testutil"
 )
@@ -71,7 +71,7 @@ func TestUpgradeFromRevision(t *testing.T) {
 	dir, commit := newTinyRepository(t, `"key-"`, `"renamed-"`)
 
 	code, output, s := upgradeTiny(t, dir, "+0.400s upgrade all\n+0.700s rollback all\n")
-	require.Equal(t, driver.ExitFail, code, output)
+	require.Equal(t, cli.ExitFail, code, output)
 	require.Equal(t, "ordeal test "+dir+"/ordeal.yaml@"+commit, s.Program)
 	require.Equal(t, dir, s.Config.Options["upgrade-to"])
 	require.Equal(t, "n1 rolled back to "+commit[:12], s.Faults[1].Evidence)
@@ -79,7 +79,7 @@ func TestUpgradeFromRevision(t *testing.T) {
 	require.EqualValues(t, 1, s.Reached["upgrade completed"])
 
 	code, output, s = upgradeTiny(t, dir, "+0.100s for 0.100s kill all process\n")
-	require.Equal(t, driver.ExitUnknown, code, output)
+	require.Equal(t, cli.ExitUnknown, code, output)
 	require.Equal(t, known.KindNoUpgrade, s.Kind)
 }
 
@@ -95,7 +95,7 @@ func TestUpgradeUsageErrors(t *testing.T) {
 		{system: ".@v1", to: "./missing", want: "no such file"},
 	} {
 		code, _, stderr := ordeal(t, dir, "test", c.system, "-simulated=false", "-upgrade-to="+c.to)
-		require.Equal(t, driver.ExitUsage, code, stderr)
+		require.Equal(t, cli.ExitUsage, code, stderr)
 		require.Contains(t, stderr, c.want)
 	}
 }

@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"path/filepath"
@@ -39,7 +40,7 @@ func TestOptionsOfACase(t *testing.T) {
 	} {
 		d := driverOf(fixedBuild())
 		d.Options = c.inDriver
-		d.overrides = c.overrides
+		d.Overrides = c.overrides
 		if c.perRun {
 			d.RunOptions = []string{"sync"}
 		}
@@ -90,7 +91,7 @@ func corpusSearch(t *testing.T, b *scriptedBuild) *search {
 
 func TestResultsOfTheCorpus(t *testing.T) {
 	t.Parallel()
-	untilFail := func(s *search) { s.untilFail = true }
+	untilFail := func(s *search) { s.UntilFail = true }
 	for name, c := range map[string]struct {
 		failure string
 		change  func(*search)
@@ -159,32 +160,30 @@ func TestFilesOfTheCorpus(t *testing.T) {
 	for _, name := range []string{".gitkeep", "README.md"} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), nil, 0o644))
 	}
-	load := func(defaultPath string, args ...string) (int, error) {
+	load := func(defaultPath, given string) (int, error) {
 		d := driverOf(fixedBuild())
-		d.SetDefault("cases", defaultPath)
-		require.NoError(t, d.FlagSet.Parse(args))
 		if strings.HasSuffix(defaultPath, "replay") {
 			d.ReplayPath = dir
 		}
 		d.corpus = []corpusCase{{Case: new(cases.Case)}}
-		err := d.verifier().loadCorpus()
+		err := d.LoadCases(cmp.Or(given, defaultPath), given == "" || given == defaultPath)
 		return len(d.corpus), err
 	}
 	missing := filepath.Join(dir, "missing")
 	for _, c := range []struct {
 		defaultPath string
-		args        []string
+		given       string
 		want        int
 	}{
 		{defaultPath: dir, want: 1},
-		{defaultPath: missing, args: []string{"-cases=" + file}, want: 1},
-		{defaultPath: missing, args: []string{"-cases=" + missing}},
-		{defaultPath: "replay", args: []string{"-cases=" + dir}},
+		{defaultPath: missing, given: file, want: 1},
+		{defaultPath: missing, given: missing},
+		{defaultPath: "replay", given: dir},
 	} {
-		n, err := load(c.defaultPath, c.args...)
+		n, err := load(c.defaultPath, c.given)
 		require.NoError(t, err, c)
 		require.Equal(t, c.want, n, c)
 	}
-	_, err := load(filepath.Join(file, "cases"))
+	_, err := load(filepath.Join(file, "cases"), "" /* given */)
 	require.ErrorContains(t, err, "not a directory")
 }

@@ -135,7 +135,7 @@ func (q *baseQuestion) isOnBase(ctx context.Context, f known.Failure, isMain boo
 	case a.Outcome == cases.Fixed:
 		q.Console.Line("%s: it is new: %s has passed %s", f.Name, q.BaseRevision, a.DescribePasses())
 	case a.Outcome == cases.CannotTell:
-		q.Console.Line("%s", Wrap(f.Name+": it counts as new, because "+a.Reason, lineWidth, 2))
+		q.Console.Line("%s", Wrap(f.Name+": it counts as new, because "+a.Reason, LineWidth, 2))
 	default:
 		q.Console.Line("%s: it is not new: %s", f.Name, a.Reason)
 		record.confirmations++
@@ -178,7 +178,7 @@ func (q *baseQuestion) find(ctx context.Context, f known.Failure, isMain bool) (
 		return cases.Answer{Outcome: cases.StillFails, Reason: "an earlier attempt had this failure too", Run: s}, nil
 	}
 
-	budget := cmp.Or(q.shrinkBudget, defaultShrink)
+	budget := cmp.Or(q.ShrinkBudget, DefaultShrink)
 	var c *cases.Case
 	var err error
 	if isMain {

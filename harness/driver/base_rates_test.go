@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 )
 
 // countingBuild returns a build whose counts depend much on the seed, and somewhat on the salt. factors
@@ -34,7 +34,7 @@ func TestChangedRatesAreReported(t *testing.T) {
 	t.Parallel()
 	change := countingBuild(1, map[string]float64{"heartbeat": 2, "vote": 0.5, "snapshot": 0, "lookup": 1.3})
 	code, out := compare(t, change, countingBuild(2, nil), "-seeds=20")
-	require.Equal(t, driver.ExitOK, code, "a rate is no failure")
+	require.Equal(t, cli.ExitOK, code, "a rate is no failure")
 	require.Contains(t, out, "compared with main in 20 runs, the rates of 3 of 8 kinds")
 	require.Regexp(t, `rate of heartbeat: (1\.9|2|2\.1)x, from \d+ to \d+ per run`, out)
 	require.Regexp(t, `rate of vote: 0\.[45]`, out)

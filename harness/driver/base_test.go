@@ -10,7 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/known"
 )
 
@@ -83,22 +83,22 @@ func TestEachFailureOfARunNeedsEvidenceOnTheBase(t *testing.T) {
 		output       string
 	}{
 		"both on base": {
-			always("panic", "lost write"), always("lost write", "panic"), driver.ExitOK, "the recorded seed had",
+			always("panic", "lost write"), always("lost write", "panic"), cli.ExitOK, "the recorded seed had",
 		},
 		"both in one attempt": {
-			always("panic", "lost write"), inAttempts("panic", "lost write"), driver.ExitOK, "an earlier attempt had",
+			always("panic", "lost write"), inAttempts("panic", "lost write"), cli.ExitOK, "an earlier attempt had",
 		},
-		"first is new":   {always("panic", "lost write"), always(), driver.ExitFail, "panic: it is new"},
-		"second is new":  {always("panic", "lost write"), always("panic"), driver.ExitFail, "lost write: it counts as new"},
-		"second is rare": {secondOnlyWithSeeds, always("panic"), driver.ExitFail, "lost write: it counts as new"},
-		"outage is new":  {always("panic", "no reads"), always("panic"), driver.ExitFail, "no reads: it counts as new"},
-		"another outage": {always("no reads"), always("no writes"), driver.ExitOK, "no reads: it is not new"},
+		"first is new":   {always("panic", "lost write"), always(), cli.ExitFail, "panic: it is new"},
+		"second is new":  {always("panic", "lost write"), always("panic"), cli.ExitFail, "lost write: it counts as new"},
+		"second is rare": {secondOnlyWithSeeds, always("panic"), cli.ExitFail, "lost write: it counts as new"},
+		"outage is new":  {always("panic", "no reads"), always("panic"), cli.ExitFail, "no reads: it counts as new"},
+		"another outage": {always("no reads"), always("no writes"), cli.ExitOK, "no reads: it is not new"},
 		"second is known": {
-			always("panic", "(lost write)"), always("panic"), driver.ExitOK, "panic: it is not new",
+			always("panic", "(lost write)"), always("panic"), cli.ExitOK, "panic: it is not new",
 		},
-		"known on base": {always("no reads"), always("(no reads)"), driver.ExitFail, "it counts as new"},
+		"known on base": {always("no reads"), always("(no reads)"), cli.ExitFail, "it counts as new"},
 		"another part": {
-			always("diverged, of members"), always("diverged, of users"), driver.ExitFail, "only in a similar way",
+			always("diverged, of members"), always("diverged, of users"), cli.ExitFail, "only in a similar way",
 		},
 	} {
 		code, output := compare(t, c.change, c.base, "-seeds=1")
@@ -120,18 +120,18 @@ func TestConsequenceOfAnOldFailureIsNotExcusedAlone(t *testing.T) {
 		return []string{"lost write"}
 	})
 	code, output := compare(t, change, always("panic"), "-seeds=6")
-	require.Equal(t, driver.ExitFail, code, output)
+	require.Equal(t, cli.ExitFail, code, output)
 	require.Equal(t, 6, strings.Count(output, "lost write: it counts as new"))
 }
 
 func TestFailureThatTheChangeMakesFrequentIsNew(t *testing.T) {
 	t.Parallel()
 	code, output := compare(t, always("lost write"), sometimes(5, 1, "lost write"), "-seeds=30")
-	require.Equal(t, driver.ExitFail, code, output)
+	require.Equal(t, cli.ExitFail, code, output)
 	require.Regexp(t, `it counts as new, because (\d+) of \d+ runs had it, but only \d of their seeds do on main`, output)
 
 	code, output = compare(t, sometimes(3, 2, "lost write"), sometimes(3, 1, "lost write"), "-seeds=200")
-	require.Equal(t, driver.ExitOK, code, output)
+	require.Equal(t, cli.ExitOK, code, output)
 	require.Equal(t, 3, strings.Count(output, "looking for the failure"), "later ones need no case")
 }
 
@@ -145,7 +145,7 @@ func TestFailuresAreComparedUntilThreeInARowAreOld(t *testing.T) {
 		return []string{"panic"}
 	})
 	code, output := compare(t, always("panic"), base, "-seeds=8")
-	require.Equal(t, driver.ExitFail, code, output)
+	require.Equal(t, cli.ExitFail, code, output)
 	require.Equal(t, 6, strings.Count(output, "looking for the failure"))
 }
 
@@ -167,7 +167,7 @@ func TestErrorOfTheBaseExcusesNothing(t *testing.T) {
 		"the comparison did not finish: no executable": func(c harness.Config) bool { return c.SecondSeed != 0 },
 	} {
 		code, output := compare(t, always("panic"), base, "-seeds=1")
-		require.Equal(t, driver.ExitFail, code, output)
+		require.Equal(t, cli.ExitFail, code, output)
 		require.Contains(t, output, "it counts as new, because "+want)
 	}
 }
@@ -176,7 +176,7 @@ func TestStatusOnBaseIsSaved(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()
 	code, output := compare(t, always("panic", "(stale read)"), always("panic"), "-seeds=1", "-out="+out)
-	require.Equal(t, driver.ExitOK, code, output)
+	require.Equal(t, cli.ExitOK, code, output)
 	s, err := harness.ReadSummary(out + "/register-1")
 	require.NoError(t, err)
 	var statuses []known.Status

@@ -208,6 +208,6 @@ func (d *Driver) withExecutor(executor harness.Executor, subject harness.Subject
 	other.Executor = executor
 	other.Subject = cmp.Or(subject, d.Subject)
 	other.Base = nil
-	other.overrides = nil
+	other.Overrides = nil
 	return &other
 }

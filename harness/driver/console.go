@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -16,8 +17,8 @@ import (
 const (
 	// statusWidth keeps a status on one line of any terminal, where it can be overwritten.
 	statusWidth = 78
-	// lineWidth is the width to which results and help are wrapped.
-	lineWidth = 100
+	// LineWidth is the width to which results and help are wrapped.
+	LineWidth = 100
 	// statusInterval is the first interval between status lines if the output is not a terminal.
 	statusInterval = 10 * time.Second
 	// statusIntervalMax bounds that interval, which doubles with each line.
@@ -71,7 +72,7 @@ func Colored(w io.Writer, v checker.Verdict) string {
 	return ansiBoldRed + string(v) + ansiReset
 }
 
-// Line prints a permanent line. It first erases the status line. Unlike Status and done, it must
+// Line prints a permanent line. It first erases the status line. Unlike Status and Done, it must
 // not be called on a nil Console.
 func (c *Console) Line(format string, args ...any) {
 	c.mu.Lock()
@@ -104,9 +105,9 @@ func (c *Console) Status(text string) {
 	c.shown = len([]rune(text))
 }
 
-// done removes the status line. It does nothing if c is nil. Call it before writing to the same
+// Done removes the status line. It does nothing if c is nil. Call it before writing to the same
 // terminal by other means.
-func (c *Console) done() {
+func (c *Console) Done() {
 	if c == nil {
 		return
 	}
@@ -141,3 +142,19 @@ func Wrap(text string, width, indent int) string {
 
 // plural returns a count with its noun, such as "1 run" or "2 runs".
 func plural(n int, noun string) string { return nemesis.Plural(uint64(n), noun) }
+
+// lettersPerTypo is the length of a name for which Suggest tolerates one more typing error.
+const lettersPerTypo = 5
+
+// Suggest returns a remark in parentheses for a name that is not among the valid ones. The remark
+// has the valid names that begin with it or differ from it by a typing error, or else all of them.
+func Suggest(name string, valid []string) string {
+	similar := slices.DeleteFunc(slices.Clone(valid), func(candidate string) bool {
+		isTypo := phrase.EditDistance(name, candidate) <= max(1, len(name)/lettersPerTypo)
+		return !isTypo && !strings.HasPrefix(candidate, name)
+	})
+	if len(similar) == 0 {
+		return "(valid: " + strings.Join(valid, ", ") + ")"
+	}
+	return "(did you mean " + strings.Join(similar, " or ") + "?)"
+}

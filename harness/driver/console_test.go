@@ -17,7 +17,7 @@ func TestConsoleOverwritesOnlyOnTerminals(t *testing.T) {
 	c.Status("long status")
 	c.Status("short")
 	c.Line("line %d", 1)
-	c.done()
+	c.Done()
 	require.Equal(t, "long status\r           \rshort\r     \rline 1\n", out.String())
 	out.Reset()
 	c = NewConsole(&out)

@@ -39,26 +39,26 @@ func (d verifier) caseDir(path string) string {
 	return filepath.Join(d.Out, CaseRunPrefix+caseName(path)+d.Suffix)
 }
 
-// loadCorpus reads the cases of -cases. The default directory may be missing.
-func (d verifier) loadCorpus() error {
+// LoadCases reads the cases that precede a search from a file or a directory, or none from "". The
+// path may be missing if it is the default of -cases.
+func (d *Driver) LoadCases(path string, isDefault bool) error {
 	d.corpus = nil
 	if d.ReplayPath != "" {
 		return nil
 	}
-	paths, err := caseFiles(d.casesPath)
-	isDefault := d.casesPath == d.FlagSet.Lookup("cases").DefValue
+	paths, err := caseFiles(path)
 	if err != nil && (!isDefault || !errors.Is(err, fs.ErrNotExist)) {
-		return harness.Usagef("-cases=%s: %w", d.casesPath, err)
+		return harness.Usagef("-cases=%s: %w", path, err)
 	}
-	for _, path := range paths {
-		c, err := cases.Read(path)
+	for _, file := range paths {
+		c, err := cases.Read(file)
 		if err != nil {
 			return err
 		}
-		d.corpus = append(d.corpus, corpusCase{Case: c, path: path})
+		d.corpus = append(d.corpus, corpusCase{Case: c, path: file})
 	}
 	if d.Seeds == 0 && len(d.corpus) == 0 {
-		return harness.Usagef("-seeds=0: want 1 or more, since there are no cases in %q", d.casesPath)
+		return harness.Usagef("-seeds=0: want 1 or more, since there are no cases in %q", path)
 	}
 	return nil
 }
@@ -93,7 +93,12 @@ func (s *search) runCorpus(ctx context.Context) (ends bool, err error) {
 				cmp.Or(c.Program, "a system of your own"))
 			continue
 		}
-		s.aroundCase(caseName(c.path), func() { ends, err = s.runCase(ctx, c) })
+		perform := func() { ends, err = s.runCase(ctx, c) }
+		if s.hooks.AroundCase == nil {
+			perform()
+		} else {
+			s.hooks.AroundCase(caseName(c.path), perform)
+		}
 		if ends || err != nil {
 			break
 		}
@@ -131,7 +136,7 @@ func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err erro
 	}
 	s.planned++
 	s.compareWithBase(ctx, sum)
-	ends = s.untilFail && sum.HasNewFailure()
+	ends = s.UntilFail && sum.HasNewFailure()
 	if ends {
 		s.planned = s.verdicts.Count() + 1
 	}
@@ -143,7 +148,7 @@ func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err erro
 func (s *search) recordUnanswered(c corpusCase, dir, reason string) (*harness.Summary, error) {
 	sum := harness.Unfinished(checker.INCONCLUSIVE, reason)
 	sum.Kind = "case " + caseName(c.path) + " has no answer"
-	run := s.replayer().withUnrecorded(c.Run())
+	run := s.withUnrecorded(c.Run())
 	run.Out = dir
 	var dirErr error
 	if dir != "" {

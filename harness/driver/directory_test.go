@@ -13,7 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 )
 
 // TestMainKeepsDirectories checks that Main keeps the directories of the first run and of all runs
@@ -27,10 +27,10 @@ func TestMainKeepsDirectories(t *testing.T) {
 		dirs, err := filepath.Glob(filepath.Join(out, "register-*"))
 		require.NoError(t, err)
 		if bad {
-			require.Equal(t, driver.ExitFail, code)
+			require.Equal(t, cli.ExitFail, code)
 			require.Len(t, dirs, 2)
 		} else {
-			require.Equal(t, driver.ExitOK, code)
+			require.Equal(t, cli.ExitOK, code)
 			require.Len(t, dirs, 1)
 		}
 	}

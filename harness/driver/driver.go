@@ -4,20 +4,19 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"runtime" //tidy:sync runs are performed in parallel, each in a world of its own
 	"time"
 
-	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/cases"
+	"ordeal/workloads"
 )
 
 // A Driver performs many runs of one system: it searches seeds, shrinks and replays failures, and
-// reports the results. New connects it to command-line flags. The zero value can Run and
+// reports the results. Package cli connects it to command-line flags. The zero value can Run and
 // Shrink in this process.
 type Driver struct {
 	// Config is the template of all runs. Its Workload is a list, Seed is the first seed, and Out
@@ -27,12 +26,6 @@ type Driver struct {
 
 	// Name is the command without flags, such as "ordeal test etcd". Summaries record it.
 	Name string
-	// Usage is printed by -h before the flags.
-	Usage string
-	// ShortHelp names the flags that -h shows. The full help has all flags, apart from Unlisted.
-	ShortHelp []string
-	// Unlisted names flags that the help omits, because they never apply to this command or system.
-	Unlisted []string
 	// Stdout receives the results.
 	Stdout io.Writer
 	// Console receives the progress and errors.
@@ -41,21 +34,9 @@ type Driver struct {
 	// "NAME replay DIR".
 	ReplayCommand func(dir string) string
 
-	// Validate, if not nil, checks the parsed flags. It must not build or start anything.
-	Validate func() error
-	// Prepare, if not nil, is called once the flags are valid. It may change any field, and may
-	// return an Exit to end the program.
-	Prepare func(context.Context) error
-	// Job, if not nil, is called by Main in place of the search.
-	Job func(context.Context) (checker.Verdict, error)
-
-	// Failed, if not nil, is a run that has failed during Prepare. Unless its failure is known, a search
-	// reports it instead of performing further runs.
+	// Failed, if not nil, is a run that has failed while the system was prepared. Unless its
+	// failure is known, a search reports it instead of performing further runs.
 	Failed *harness.Summary
-	// ChoosesWorkload is set if Prepare replaces the default workload, and calls CheckWorkloads.
-	ChoosesWorkload bool
-	// DefaultSearch, if not 0, is how long to search for a failure unless flags select the runs.
-	DefaultSearch time.Duration
 	// Stride is the distance between two seeds of a workload; 0 means 1.
 	Stride uint64
 	// RunsMax, if not 0, bounds the runs that a search starts, apart from those without faults.
@@ -75,6 +56,8 @@ type Driver struct {
 	// Executor performs the runs, one per processor at a time. If it is nil, they are performed
 	// in this process, one after another. Close closes it if it is an io.Closer.
 	Executor harness.Executor
+	// Interrupted, if not nil, is closed when the program receives a signal.
+	Interrupted <-chan struct{}
 	// Workers, if not 0, is the number of runs that the Executor performs at a time.
 	Workers int
 	// Passes shrink the system's own options.
@@ -94,40 +77,76 @@ type Driver struct {
 	OpenDebugBuild func(context.Context) (harness.Executor, error)
 	// Captures is set if Executor supports harness.Inspection.Capture.
 	Captures bool
+	// Defaults has the original default of each of the system's options, by name.
+	Defaults map[string]string
+	// Overrides names the options to which the user has given other values than a replayed run had.
+	Overrides []string
 	// BuildOptions names the system's options that select a build, and so do not belong to a case.
 	BuildOptions []string
 	// RunOptions names the system's options that the Executor takes from each run's Config.Options. The
-	// others are fixed once Prepare has returned.
+	// others are fixed before the first run.
 	RunOptions []string
-	// Base performs runs on the revision of -base. If that flag is set, Prepare must set Base. Close closes
-	// it if it is an io.Closer.
+	// Base performs runs on the revision of -base. Close closes it if it is an io.Closer.
 	Base harness.Executor
 
-	// FlagSet holds all flags: the system's, the common ones and the command's.
-	FlagSet *flag.FlagSet
-	// options names the flags that belong to the system.
-	options []string
-	// defaults has the original default of each of options.
-	defaults []string
-	// knownFlags has the labels of the rules that the user has passed with -known.
-	knownFlags []string
-	// choseIsolation is set if -consistency names an isolation level.
-	choseIsolation bool
-	// interrupted is closed when the program receives a signal.
-	interrupted <-chan struct{}
-	// recorded is the run in ReplayPath.
-	recorded *harness.Summary
-	// recordedCase is the case in ReplayPath if that is a file. recorded then describes its timeline.
-	recordedCase *cases.Case
-	// inspect holds the flags with which a replay observes more.
-	inspect inspectFlags
-	// overrides names the options to which the user has given other values than those of recorded.
-	overrides []string
 	// corpus holds the cases of -cases.
 	corpus []corpusCase
 	// files is nil unless New has made the driver.
 	files *fileHashes
 }
+
+// Flags holds the values of the flags that concern a series of runs. Config holds the others.
+type Flags struct {
+	// Seeds is the number of consecutive seeds.
+	Seeds int
+	// Repetitions is the number of runs per seed. More than 1 requires real time.
+	Repetitions int
+	// UntilFail stops at the first failure that is not known.
+	UntilFail bool
+	// For, if not 0, is the time after which no run starts.
+	For time.Duration
+	// TestsEachWorkload prolongs the search beyond For until each workload has had a run.
+	TestsEachWorkload bool
+	// ShrinkBudget limits the shrinking of the first failure; see Driver.Shrink.
+	ShrinkBudget time.Duration
+	// BaseRevision, if not "", is the revision whose failures do not count.
+	BaseRevision string
+	// KnownLabels has the labels of the rules that the user has passed with -known.
+	KnownLabels []string
+	// ReplayPath is the directory of the run to repeat or the file of a case, "" for a search.
+	ReplayPath string
+	// Keep is the number of initial seeds whose passing runs keep their directories.
+	Keep int
+	// JUnit names the file for a JUnit report; "" writes none.
+	JUnit string
+	// JSON prints each summary as a line of JSON, and nothing else.
+	JSON bool
+	// Verbose prints a line for each run, and tables of faults and states.
+	Verbose bool
+
+	// SeedsGiven, RepeatGiven and WithGiven are set if the user has given -seeds, -repeat and -with.
+	SeedsGiven, RepeatGiven, WithGiven bool
+}
+
+// NoFaults is the value of -nemesis for runs without faults.
+const NoFaults = "none"
+
+// New returns a Driver for the command with the given name, which prints to standard output and
+// standard error. c is the template of its runs.
+func New(name string, c harness.Config) *Driver {
+	return &Driver{
+		Config:        c.WithDefaults(),
+		Flags:         Flags{Seeds: 1, Repetitions: 1},
+		Name:          name,
+		Stdout:        os.Stdout,
+		Console:       NewConsole(os.Stderr),
+		ReplayCommand: func(dir string) string { return name + " replay " + harness.ShellQuote(dir) },
+		files:         newFileHashes(),
+	}
+}
+
+// Workloads returns the names that -workload selects.
+func (d *Driver) Workloads() []string { return workloads.Select(d.Workload) }
 
 // Close releases the Executor and Base.
 func (d *Driver) Close() (err error) {
@@ -146,7 +165,7 @@ func (d *Driver) ConfigFor(workload string, seed uint64) harness.Config {
 	c.Workload = workload
 	c.Seed = seed
 	c.ConfirmExcuses = true
-	c.FailedOnly = (seed-d.Seed)/max(1, d.Stride) >= uint64(d.keepCount)
+	c.FailedOnly = (seed-d.Seed)/max(1, d.Stride) >= uint64(d.Keep)
 	if c.Out != "" {
 		c.Out = filepath.Join(c.Out, fmt.Sprintf("%s-%d%s", workload, seed, d.Suffix))
 	}
@@ -168,7 +187,7 @@ func (d *Driver) Run(ctx context.Context, c harness.Config) (*harness.Summary, e
 	return d.Runner().Run(ctx, c)
 }
 
-// Runner returns a Runner with the current fields of d, which Prepare may have changed.
+// Runner returns a Runner with the current fields of d.
 func (d *Driver) Runner() harness.Runner {
 	return harness.Runner{
 		Name:          d.Name,
@@ -176,7 +195,7 @@ func (d *Driver) Runner() harness.Runner {
 		Executor:      d.Executor,
 		Workers:       d.workers(),
 		Build:         d.verifier().keepBuild,
-		Interrupted:   d.interrupted,
+		Interrupted:   d.Interrupted,
 	}
 }
 

@@ -20,14 +20,15 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/internal/toytest"
 )
 
 type toy = toytest.System
 
 // newDriver returns a driver whose output and status go to one buffer.
-func newDriver(c harness.Config) (*driver.Driver, *bytes.Buffer) {
-	d := driver.New("toy", flag.NewFlagSet("toy", flag.ContinueOnError), c)
+func newDriver(c harness.Config) (*cli.Command, *bytes.Buffer) {
+	d := cli.New("toy", flag.NewFlagSet("toy", flag.ContinueOnError), c)
 	out := &bytes.Buffer{}
 	d.Stdout = out
 	d.Console = driver.NewConsole(out)
@@ -97,7 +98,7 @@ var failingExecutor fakeExecutor = func(_ context.Context, c harness.Config, s *
 func TestOutputOfPassingRuns(t *testing.T) {
 	t.Parallel()
 	code, text, dir := passingExecutor.main(t, "-seeds=200", "-keep=2")
-	require.Equal(t, driver.ExitOK, code)
+	require.Equal(t, cli.ExitOK, code)
 	require.Equal(t, `200 runs in 0s: 200 OK
 workloads: register
 operations: 1400 ok, 400 failed, 200 unknown
@@ -124,7 +125,7 @@ report: out/runs.html
 func TestOutputOfFailures(t *testing.T) {
 	t.Parallel()
 	code, text, _ := failingExecutor.main(t, "-seeds=6", "-shrink=0")
-	require.Equal(t, driver.ExitFail, code)
+	require.Equal(t, cli.ExitFail, code)
 	require.Contains(t, text, "6 runs in 0s: 1 OK, 4 FAIL, 1 INCONCLUSIVE\n")
 	require.Regexp(t, `(?s)
  runs  verdict       status  example     finding
@@ -158,7 +159,7 @@ func TestJSONAndJUnit(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "junit.xml")
 	code, text, _ := failingExecutor.main(t, "-seeds=3", "-json", "-junit="+file)
-	require.Equal(t, driver.ExitFail, code)
+	require.Equal(t, cli.ExitFail, code)
 	var verdicts []checker.Verdict
 	for line := range strings.Lines(text) {
 		var s harness.Summary
@@ -195,7 +196,7 @@ func TestAnnotationsAreOneLine(t *testing.T) {
 func TestSearchStopsAtTheFirstFailure(t *testing.T) {
 	t.Parallel()
 	code, text, dir := failingExecutor.main(t, "-until-fail", "-shrink=0", "-keep=0")
-	require.Equal(t, driver.ExitFail, code)
+	require.Equal(t, cli.ExitFail, code)
 	require.Contains(t, text, "2 runs in 0s: 1 OK, 1 FAIL\n")
 	require.NotContains(t, text, "did not finish")
 	left, err := filepath.Glob(filepath.Join(dir, "register-*"))
@@ -203,7 +204,7 @@ func TestSearchStopsAtTheFirstFailure(t *testing.T) {
 	require.Equal(t, []string{filepath.Join(dir, "register-2")}, left)
 
 	code, text, _ = passingExecutor.main(t, "-for=1ns")
-	require.Equal(t, driver.ExitOK, code)
+	require.Equal(t, cli.ExitOK, code)
 	require.Contains(t, text, "1 run in 0s: 1 OK\n")
 }
 
@@ -227,7 +228,7 @@ func TestSearchCancelsOtherRunsBeforeTheReplay(t *testing.T) {
 		}
 		return failingExecutor(ctx, c, s)
 	})
-	require.Equal(t, driver.ExitFail, d.Main([]string{"-until-fail", "-shrink=0"}), out)
+	require.Equal(t, cli.ExitFail, d.Main([]string{"-until-fail", "-shrink=0"}), out)
 	require.ErrorIs(t, errDuringReplay, context.Canceled)
 }
 
@@ -239,7 +240,7 @@ func TestErrorKeepsFinishedRuns(t *testing.T) {
 		}
 		return nil
 	}).main(t, "-seeds=3")
-	require.Equal(t, driver.ExitUnknown, code)
+	require.Equal(t, cli.ExitUnknown, code)
 	require.Contains(t, text, "2 of 3 runs did not finish")
 	require.Contains(t, text, "verdict: INCONCLUSIVE")
 	require.DirExists(t, filepath.Join(dir, "register-1"))
@@ -286,7 +287,7 @@ func TestNoRunIsNotOK(t *testing.T) {
 		d.Seeds = 0
 		return nil
 	}
-	require.Equal(t, driver.ExitUnknown, d.Main(nil))
+	require.Equal(t, cli.ExitUnknown, d.Main(nil))
 	require.Contains(t, out.String(), "verdict: INCONCLUSIVE")
 }
 
@@ -294,10 +295,10 @@ func TestReplay(t *testing.T) {
 	t.Parallel()
 	c := harness.Config{System: toy{}, Nemesis: "partition", Duration: time.Second, Out: t.TempDir()}
 	code, text := runMain(c, "-clients=2", "-seed=3")
-	require.Equal(t, driver.ExitOK, code, text)
+	require.Equal(t, cli.ExitOK, code, text)
 	dir := filepath.Join(c.Out, "register-3")
 	code, text = runMain(c, "replay", dir)
-	require.Equal(t, driver.ExitOK, code, text)
+	require.Equal(t, cli.ExitOK, code, text)
 	require.Contains(t, text, "the traces agree")
 
 	// If the seed now generates different faults, the recorded ones are used.
@@ -310,7 +311,7 @@ func TestReplay(t *testing.T) {
 
 	require.NoError(t, os.WriteFile(filepath.Join(dir, harness.ScheduleFile), nil, 0o644))
 	code, text = runMain(c, "replay", dir)
-	require.Equal(t, driver.ExitUnknown, code, text)
+	require.Equal(t, cli.ExitUnknown, code, text)
 	require.Contains(t, text, "faults: none")
 	require.Contains(t, text, "replay diverged")
 }
@@ -326,7 +327,7 @@ func TestReplayComparesSchedules(t *testing.T) {
 			s.Schedule = "+1s for 1s when " + state + " region(3) within 1s: partition isolate(matched-store)\n"
 			return nil
 		})
-		require.Equal(t, driver.ExitOK, d.Main(args), out.String())
+		require.Equal(t, cli.ExitOK, d.Main(args), out.String())
 		return out.String()
 	}
 	out := t.TempDir()
@@ -367,7 +368,7 @@ func TestDivergenceOfFailureIsReported(t *testing.T) {
 		_, err := harness.Execute(c) // writes a report
 		return err
 	}).main(t, "-shrink=0")
-	require.Equal(t, driver.ExitFail, code, text)
+	require.Equal(t, cli.ExitFail, code, text)
 	const divergence = `recorded trace "bad" (FAIL), replayed trace "c0ffee" (OK)`
 	require.Contains(t, text, "replay diverged: "+divergence)
 	dir = filepath.Join(dir, "register-1")
@@ -401,10 +402,10 @@ func TestReplayInRealTime(t *testing.T) {
 		return d.Main(args), out.String()
 	}
 	code, text := run("-repeat=4", "-shrink=0")
-	require.Equal(t, driver.ExitFail, code)
+	require.Equal(t, cli.ExitFail, code)
 	require.Contains(t, text, ": 2 OK, 2 FAIL\n")
 	code, text = run("replay", filepath.Join(dir, "register-1"))
-	require.Equal(t, driver.ExitFail, code, text)
+	require.Equal(t, cli.ExitFail, code, text)
 	require.Equal(t, 7, attempts)
 }
 

@@ -1,7 +1,4 @@
 package driver
 
-// The external tests use these names.
-const (
-	FindingsMax   = findingsMax
-	FlagsVariable = flagsVariable
-)
+// FindingsMax is for the external tests.
+const FindingsMax = findingsMax

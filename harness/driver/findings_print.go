@@ -24,7 +24,7 @@ const (
 	// findingsPrinted bounds the findings that are described in detail.
 	findingsPrinted = 20
 	// headlineMax bounds the description of a failure, in characters.
-	headlineMax = 4 * lineWidth
+	headlineMax = 4 * LineWidth
 )
 
 // PrintResults prints what was tested, the notes, the verdict and the findings that affect the
@@ -54,7 +54,7 @@ func (d printer) printVerdict(r *Results, elapsed time.Duration, verdict checker
 	}
 	fmt.Fprintln(w, r.Tally.Headline(elapsed))
 	for _, line := range append(d.describeTally(&r.Tally), notes...) {
-		fmt.Fprintln(w, Wrap(line, lineWidth, 2))
+		fmt.Fprintln(w, Wrap(line, LineWidth, 2))
 	}
 
 	findings := r.Findings.Sorted()
@@ -139,7 +139,7 @@ func (f *Finding) print(w io.Writer, verbose bool) {
 		lines = append(lines, "detected by: "+e.Kind)
 	}
 	for _, line := range lines {
-		fmt.Fprintln(w, "  "+Wrap(line, lineWidth-4, 4))
+		fmt.Fprintln(w, "  "+Wrap(line, LineWidth-4, 4))
 	}
 	if verbose {
 		for _, line := range e.Advice {

@@ -5,9 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"ordeal/checker"
@@ -19,11 +23,133 @@ import (
 	"ordeal/world"
 )
 
+// AtFailure is the value of -at for the moment just before the failure.
+const AtFailure = "failure"
+
+// InspectFlags holds the values of the flags with which a replay observes more, and of those of the
+// command debug.
+type InspectFlags struct {
+	// Debugs is set for the command debug.
+	Debugs bool
+	// At is the number of a step, a time, AtFailure or "".
+	At string
+	// Node, BreakAt and Listen select the node, the location and the address of a debugger; each may be "".
+	Node, BreakAt, Listen string
+	// Prints holds the print statements.
+	Prints []delve.Print
+	// Capture is the file that receives the packets, or "".
+	Capture string
+}
+
+// needsDebugger reports whether the replay attaches Delve to processes.
+func (f *InspectFlags) needsDebugger() bool { return f.Debugs || len(f.Prints) > 0 }
+
+// IsRequested reports whether the user wants to observe exactly the recorded run.
+func (f *InspectFlags) IsRequested() bool { return f.needsDebugger() || f.Capture != "" }
+
+// checkInspectFlags returns a usage error if the recorded run cannot be observed as the flags request. It
+// finds Delve, so that a missing one is reported before anything is built.
+func (d *Replayer) checkInspectFlags() (err error) {
+	f := &d.inspect
+	switch {
+	case f.At != "" && !f.needsDebugger():
+		return harness.Usagef("-at does not apply without -print; remove it, or use the command debug")
+	case !f.IsRequested():
+		return nil
+	case d.recordedCase != nil:
+		return harness.Usagef("%s is a case, which has no exact run; replay it first, and use the directory of the "+
+			"attempt that fails", d.ReplayPath)
+	case d.recorded.TraceHash == "" && d.recorded.HistoryHash != "":
+		return harness.Usagef("%s ran in real time, so it cannot be repeated exactly; for a server in Go, find the "+
+			"failure again with -simulated", d.ReplayPath)
+	case wouldLoseData(f.Capture):
+		return harness.Usagef("-capture would overwrite %s; remove that file, or use a name that ends in .pcap", f.Capture)
+	case len(d.Overrides) > 0:
+		return harness.Usagef("-%s would change the run that is to be observed; remove it", d.Overrides[0])
+	}
+	if !f.needsDebugger() {
+		return nil
+	}
+	if _, err := d.chosenMoment(); err != nil {
+		return err
+	}
+	if d.dlv, err = delve.Find(); err != nil {
+		return harness.Usagef("%w", err)
+	}
+	return nil
+}
+
+// wouldLoseData reports whether path is a regular file with contents that is not named like a capture.
+func wouldLoseData(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular() && info.Size() > 0 && filepath.Ext(path) != ".pcap"
+}
+
+// chosenMoment returns the moment that the flags select. Without -at, print statements begin with the run, and
+// a debugger stops at the point of no return, or else just before the failure.
+func (d *Replayer) chosenMoment() (m report.Moment, err error) {
+	f := &d.inspect
+	page, err := harness.ReadReportData(d.ReplayPath)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return m, harness.Usagef("%w", err)
+	}
+	if err != nil && f.Debugs && d.recorded.Verdict == checker.FAIL && f.Node == "" {
+		return m, NoDetailsError(d.ReplayPath)
+	}
+	page.Verdict = d.recorded.Verdict
+	failure := page.FailureMoment()
+	step, notStep := strconv.Atoi(f.At)
+	at, notTime := time.ParseDuration(f.At)
+	switch {
+	case f.At == "" && !f.Debugs:
+	case (f.At == "" || f.At == AtFailure) && failure.At == 0:
+		return m, harness.Usagef("the run in %s has no failure with a known time; choose a time with -at", d.ReplayPath)
+	case f.At == "":
+		m = page.NoReturnMoment()
+	case f.At == AtFailure:
+		m = failure
+	case notStep == nil && step != 0:
+		if m, err = page.StepMoment(step); err != nil {
+			return m, harness.Usagef("-at=%d %w; for a time, add its unit: -at=%[1]ds", step, err)
+		}
+	case notTime != nil || at < 0 || (d.recorded.HasRecords() && at.Seconds() > d.recorded.VirtualS):
+		return m, harness.Usagef("-at=%s: want the number of a step, a time from 0s to %.3fs, or %s",
+			f.At, d.recorded.VirtualS, AtFailure)
+	default:
+		m = report.Moment{At: world.Time(at), Node: failure.Node}
+	}
+	if !f.Debugs {
+		return m, nil
+	}
+	if f.Node != "" && f.Node != m.Node {
+		m = report.Moment{At: m.At, Node: f.Node}
+	}
+	names := xslices.Map(page.Nodes, func(n report.Node) string { return n.Name })
+	switch {
+	case m.Node == "":
+		return m, harness.Usagef("choose a node with -node")
+	case f.Node != "" && len(names) > 0 && !slices.Contains(names, f.Node):
+		return m, harness.Usagef("unknown node %q %s", f.Node, Suggest(f.Node, names))
+	}
+	m.Line = cmp.Or(f.BreakAt, m.Line)
+	return m, nil
+}
+
+// describeMoment returns a phrase such as "s2 at 11.300000 s".
+func describeMoment(node string, seconds float64) string {
+	return strings.TrimSpace(fmt.Sprintf("%s at %.6f s", node, seconds))
+}
+
+// NoDetailsError returns the usage error for the directory of a failed run that has only its summary.
+func NoDetailsError(dir string) error {
+	return harness.Usagef("%s has only the summary of its run; replay it once to add the details", dir)
+}
+
 // replayObserved repeats the recorded run with a debugger, print statements or a capture, and compares the two
 // runs. Unlike a plain replay, it never performs attempts of a case.
-func (d replayer) replayObserved(ctx context.Context) (_ checker.Verdict, err error) {
+func (d *Replayer) replayObserved(ctx context.Context) (_ checker.Verdict, err error) {
 	f := &d.inspect
-	if f.capture != "" && !d.Captures {
+	if f.Capture != "" && !d.Captures {
 		return "", harness.Usagef("-capture does not apply to nodes without sockets; their messages are in %s",
 			filepath.Join(d.ReplayPath, harness.MessagesFile))
 	}
@@ -31,7 +157,7 @@ func (d replayer) replayObserved(ctx context.Context) (_ checker.Verdict, err er
 		return "", harness.Usagef("the nodes of this run are not in simulated processes of their own, so no debugger " +
 			"can hold them; start this program's replay under `dlv exec` instead")
 	}
-	if f.debugs && f.at == "" {
+	if f.Debugs && f.At == "" {
 		if err := d.locateNoReturn(ctx); err != nil {
 			return "", err
 		}
@@ -49,12 +175,12 @@ func (d replayer) replayObserved(ctx context.Context) (_ checker.Verdict, err er
 	if c.Inspection, err = harness.NewInspection(d.ReplayPath, d.recorded); err != nil {
 		return "", err
 	}
-	c.Inspection.Capture = f.capture
+	c.Inspection.Capture = f.Capture
 	var s *harness.Summary
 	switch {
-	case f.debugs:
+	case f.Debugs:
 		s, err = d.runWithDebugger(ctx, observed, c)
-	case len(f.prints) > 0:
+	case len(f.Prints) > 0:
 		s, err = d.runWithPrints(ctx, observed, c)
 	default:
 		s, err = observed.Run(ctx, c)
@@ -62,8 +188,8 @@ func (d replayer) replayObserved(ctx context.Context) (_ checker.Verdict, err er
 	if err != nil {
 		return "", err
 	}
-	if f.capture != "" {
-		d.Console.Line("capture: %s", f.capture)
+	if f.Capture != "" {
+		d.Console.Line("capture: %s", f.Capture)
 	}
 	if d.JSON {
 		return d.reportReplay(ctx, s)
@@ -75,10 +201,10 @@ func (d replayer) replayObserved(ctx context.Context) (_ checker.Verdict, err er
 }
 
 // locateNoReturn prints the point of no return of the recorded run, and first searches it if necessary.
-func (d replayer) locateNoReturn(ctx context.Context) error {
+func (d *Replayer) locateNoReturn(ctx context.Context) error {
 	s := d.recorded
 	if s.Futures == nil && hasFutures(s) && !s.Edited && !d.verifier().hasChanged(s) {
-		d.Console.Line("searching the point of no return in up to %d runs (-at=%s skips this)", futuresMax, atFailure)
+		d.Console.Line("searching the point of no return in up to %d runs (-at=%s skips this)", futuresMax, AtFailure)
 		s.Config = d.withUnrecorded(s.Config)
 		s.RunDir = d.ReplayPath
 		if err := d.findNoReturn(ctx, s); err != nil {
@@ -93,7 +219,7 @@ func (d replayer) locateNoReturn(ctx context.Context) error {
 
 // observedBuild returns the driver for an observed run. A seed belongs to one build, so that is the recorded
 // one if possible. The caller must close a driver other than d.
-func (d replayer) observedBuild(ctx context.Context) (*Driver, error) {
+func (d *Replayer) observedBuild(ctx context.Context) (*Driver, error) {
 	changed := len(d.recorded.Build.Files) > 0 && d.verifier().hasChanged(d.recorded)
 	if d.OpenDebugBuild != nil {
 		if changed {
@@ -122,7 +248,7 @@ func (d replayer) observedBuild(ctx context.Context) (*Driver, error) {
 const printsAfterFailure = 15 * time.Millisecond
 
 // runWithPrints performs a run with the print statements, and adds their lines to its logs and to the output.
-func (d replayer) runWithPrints(ctx context.Context, on *Driver, c harness.Config) (*harness.Summary, error) {
+func (d *Replayer) runWithPrints(ctx context.Context, on *Driver, c harness.Config) (*harness.Summary, error) {
 	moment, _ := d.chosenMoment() // checkInspectFlags has reported the error
 	ctx, abort := context.WithCancel(ctx)
 	defer abort()
@@ -130,13 +256,13 @@ func (d replayer) runWithPrints(ctx context.Context, on *Driver, c harness.Confi
 	if failedAt := c.Inspection.FailedAt; failedAt > moment.At {
 		hold.Until = failedAt.Add(printsAfterFailure)
 	}
-	printer := delve.NewPrinter(d.inspect.dlv, d.inspect.prints, cmp.Or(hold.Until, report.Open).Seconds(), abort)
+	printer := delve.NewPrinter(d.dlv, d.inspect.Prints, cmp.Or(hold.Until, report.Open).Seconds(), abort)
 	c.Inspection.Hold = hold
 	c.Inspection.Attach = func(p harness.HeldProcess) error { return asUsage("-print", printer.Attach(delve.Process(p))) }
 	c.OnProgress = func(p harness.Progress) { d.Console.Status(fmt.Sprintf("replaying, %.0f s", p.VirtualS)) }
 	s, runErr := on.Run(ctx, c)
 	printed, remarks, err := printer.Wait()
-	d.Console.done()
+	d.Console.Done()
 	if err := cmp.Or(asUsage("-print", err), runErr); err != nil {
 		return nil, err
 	}
@@ -155,7 +281,7 @@ func (d replayer) runWithPrints(ctx context.Context, on *Driver, c harness.Confi
 }
 
 // printLines prints the output of print statements, with a mark at the time of the failure unless that is 0.
-func (d replayer) printLines(lines []nodelog.Line, failedAt world.Time) {
+func (d *Replayer) printLines(lines []nodelog.Line, failedAt world.Time) {
 	for _, l := range lines {
 		if failedAt != 0 && l.At > failedAt {
 			fmt.Fprintf(d.Stdout, "%11.6f ---- the failure\n", failedAt.Seconds())
@@ -181,16 +307,16 @@ const (
 )
 
 // runWithDebugger performs a run, during which the user debugs one process.
-func (d replayer) runWithDebugger(ctx context.Context, on *Driver, c harness.Config) (*harness.Summary, error) {
+func (d *Replayer) runWithDebugger(ctx context.Context, on *Driver, c harness.Config) (*harness.Summary, error) {
 	moment, _ := d.chosenMoment() // checkInspectFlags has reported the error
-	session := delve.Session{Delve: d.inspect.dlv, Break: moment.Line, Listen: d.inspect.listen}
+	session := delve.Session{Delve: d.dlv, Break: moment.Line, Listen: d.inspect.Listen}
 	session.Stdin = os.Stdin
 	session.Stdout = d.Stdout
 	session.AtCrash = moment.Crash
 	if moment.Crash && !d.Captures {
 		session.Break = cmp.Or(session.Break, crashLocation)
 	}
-	if (d.inspect.at == "" || d.inspect.at == atFailure) && d.Captures {
+	if (d.inspect.At == "" || d.inspect.At == AtFailure) && d.Captures {
 		moment.At = max(0, moment.At.Add(-noticeDelayMax))
 	}
 
@@ -208,7 +334,7 @@ func (d replayer) runWithDebugger(ctx context.Context, on *Driver, c harness.Con
 		if err == nil {
 			wait = waitForUser
 		}
-		return asUsage(debugCommand, err)
+		return asUsage("debug", err)
 	}
 	d.Console.Line("replaying until %s", describeMoment(moment.Node, moment.At.Seconds()))
 	s, err := on.Run(ctx, c)
@@ -220,11 +346,11 @@ func (d replayer) runWithDebugger(ctx context.Context, on *Driver, c harness.Con
 }
 
 // printWelcome tells the user where the process p has stopped, and what a simulation adds to Delve.
-func (d replayer) printWelcome(moment string, session delve.Session, p harness.HeldProcess, address string) {
+func (d *Replayer) printWelcome(moment string, session delve.Session, p harness.HeldProcess, address string) {
 	w := d.Stdout
 	fmt.Fprintf(w, "stopped %s; the whole cluster stands still until you continue\n", moment)
 	switch {
-	case session.AtCrash && d.inspect.breakAt == "":
+	case session.AtCrash && d.inspect.BreakAt == "":
 		fmt.Fprintln(w, "the node is crashing; `bt` lists the frames, and `frame N` selects one")
 	case session.Break == "" && p.Node != "":
 		fmt.Fprintln(w, "all its goroutines are waiting; list them with `goroutines`, or set a breakpoint and `continue`")

@@ -13,7 +13,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/known"
 )
 
@@ -31,7 +31,7 @@ func TestInternalErrorDoesNotEndSearch(t *testing.T) {
 			}
 			return nil
 		}).main(t, "-seeds=3", "-keep=0", "-until-fail")
-		require.Equal(t, driver.ExitUnknown, code, name)
+		require.Equal(t, cli.ExitUnknown, code, name)
 		require.Contains(t, text, "3 runs in 0s: 2 OK, 1 INCONCLUSIVE\n", name)
 		require.Contains(t, text, "this is a bug in Ordeal", name)
 		require.Contains(t, text, "stacks: out/register-2/crash.txt\n", name)
@@ -55,7 +55,7 @@ func TestErrorAtEndOfRunInThisProcess(t *testing.T) {
 	t.Parallel()
 	c := harness.Config{System: brokenStop{}, Nemesis: "none", Duration: 100 * time.Millisecond, Out: t.TempDir()}
 	code, text := runMain(c, "-seeds=2")
-	require.Equal(t, driver.ExitUnknown, code)
+	require.Equal(t, cli.ExitUnknown, code)
 	require.Contains(t, text,
 		"INCONCLUSIVE in register seed 1 and 1 more run:\n  internal error in the harness: finish run: planted")
 }
@@ -68,7 +68,7 @@ func TestConsecutiveInternalErrorsEndSearch(t *testing.T) {
 		}
 		return fmt.Errorf("planted in seed %d", c.Seed)
 	}).main(t, "-until-fail")
-	require.Equal(t, driver.ExitUnknown, code)
+	require.Equal(t, cli.ExitUnknown, code)
 	require.Contains(t, text, "45 runs in 0s: 1 OK, 44 INCONCLUSIVE\n")
 }
 
@@ -79,7 +79,7 @@ func TestUsageErrorEndsSearch(t *testing.T) {
 		runs++
 		return harness.Usagef("planted")
 	}).main(t, "-seeds=3")
-	require.Equal(t, driver.ExitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	require.Equal(t, 1, runs)
 }
 
@@ -95,6 +95,6 @@ func TestPanicsAroundRunsKeepVerdict(t *testing.T) {
 		return nil
 	})
 	d.Passes = []harness.ShrinkPass{{Parts: func(harness.Config) int { panic("planted in a pass") }}}
-	require.Equal(t, driver.ExitFail, d.Main([]string{"-until-fail"}), out)
+	require.Equal(t, cli.ExitFail, d.Main([]string{"-until-fail"}), out)
 	require.Contains(t, out.String(), "shrinking failed: internal error in the harness: panic: planted in a pass")
 }

@@ -7,13 +7,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/known"
 )
 
@@ -41,7 +41,7 @@ var knownExecutor fakeExecutor = func(_ context.Context, c harness.Config, s *ha
 func TestSearchPassesOverKnownFailures(t *testing.T) {
 	t.Parallel()
 	code, text, dir := knownExecutor.main(t, "-until-fail", "-known=^old$", "-known=other", "-shrink=0", "-keep=0")
-	require.Equal(t, driver.ExitFail, code)
+	require.Equal(t, cli.ExitFail, code)
 	require.Contains(t, text, `known failure: ^old$: 3 runs
 known failure: other: never matched
  runs  verdict  status      example     finding
@@ -65,9 +65,9 @@ FAIL in register seed 5`)
 func TestOnlyNewFailuresFailSearch(t *testing.T) {
 	t.Parallel()
 	for seeds, want := range map[int]struct{ code, failures, skipped int }{
-		3: {code: driver.ExitOK, skipped: 1},
-		4: {code: driver.ExitOK, skipped: 2},
-		6: {code: driver.ExitFail, failures: 1, skipped: 2},
+		3: {code: cli.ExitOK, skipped: 1},
+		4: {code: cli.ExitOK, skipped: 2},
+		6: {code: cli.ExitFail, failures: 1, skipped: 2},
 	} {
 		file := filepath.Join(t.TempDir(), "junit.xml")
 		code, text, _ := knownExecutor.main(t, "-known=old", "-shrink=0", fmt.Sprint("-seeds=", seeds), "-junit="+file)
@@ -80,22 +80,7 @@ func TestOnlyNewFailuresFailSearch(t *testing.T) {
 		require.Equal(t, want.skipped, j.Skipped)
 	}
 	code, _, _ := knownExecutor.main(t, "-known=(")
-	require.Equal(t, driver.ExitUsage, code)
-}
-
-func TestKnownFailurePassesGoTest(t *testing.T) {
-	t.Parallel()
-	out := t.TempDir()
-	driver.Test(t, harness.Config{
-		System:   toy{AnyReads: true},
-		Nemesis:  "partition",
-		Duration: time.Second,
-		Known:    []known.Rule{{Pattern: "."}},
-		Out:      out,
-	}, 1)
-	s, err := harness.ReadSummary(filepath.Join(out, t.Name(), "register-1"))
-	require.NoError(t, err)
-	require.Equal(t, checker.FAIL, s.Verdict)
+	require.Equal(t, cli.ExitUsage, code)
 }
 
 func TestFindingsAreBounded(t *testing.T) {

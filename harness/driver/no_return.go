@@ -111,7 +111,7 @@ func hasFutures(s *harness.Summary) bool {
 // searchFutures returns futures of a run that show its point of no return. hasFutures must hold for the run.
 func (d *Driver) searchFutures(ctx context.Context, s *harness.Summary) (_ *report.Futures, err error) {
 	defer harness.RecoverInternal(&err)
-	defer d.Console.done()
+	defer d.Console.Done()
 	f := &report.Futures{FailedAt: s.Times.Failure}
 	runs := 0 // including those without a verdict
 	try := func(times []world.Time) {
@@ -201,13 +201,13 @@ func (d *Driver) printNoReturn(ctx context.Context, s *harness.Summary) {
 
 // describeNoReturn returns some lines about the point of no return of a run that has Futures.
 func describeNoReturn(s *harness.Summary) string {
-	lines := []string{Wrap("point of no return: "+s.Futures.String(), lineWidth, 2 /* indent */)}
+	lines := []string{Wrap("point of no return: "+s.Futures.String(), LineWidth, 2 /* indent */)}
 	if len(nextFutures(s.Futures)) > 0 {
 		lines = append(lines, fmt.Sprintf("  %d runs were too few to confirm this; the point may be later", futuresMax))
 	}
 	if from, to := s.Futures.NoReturn(); from != 0 {
 		for _, cause := range report.Causes(s.Faults, from, to) {
-			lines = append(lines, phrase.Clip("  at that point: "+cause, lineWidth))
+			lines = append(lines, phrase.Clip("  at that point: "+cause, LineWidth))
 		}
 	}
 	return strings.Join(lines, "\n")

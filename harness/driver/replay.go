@@ -21,18 +21,36 @@ import (
 // seed determines the faults and the operations, but not their timing.
 const replayTries = 5
 
-// replayer is the part of a driver that repeats a recorded run.
-type replayer struct{ *Driver }
+// A Replayer repeats the run or the case in its driver's ReplayPath.
+type Replayer struct {
+	*Driver
+	// recorded is the run in ReplayPath.
+	recorded *harness.Summary
+	// recordedCase is the case in ReplayPath if that is a file. recorded then describes its timeline.
+	recordedCase *cases.Case
+	// inspect selects what the replay observes.
+	inspect InspectFlags
+	// dlv is the path of Delve, if inspect needs it.
+	dlv string
+}
 
-// replayer returns that part of the driver.
-func (d *Driver) replayer() replayer { return replayer{d} }
-
-// loadRecorded replaces the configuration with that of the run in ReplayPath. An option that
-// the user has given, such as the path of a fixed server, overrides the recorded one.
+// LoadReplay replaces the configuration with that of the run in ReplayPath, and returns the
+// Replayer of that run. given holds the options that the user has given, such as the path of a
+// fixed server, which override the recorded ones. The caller must apply the other Options to the
+// system.
 //
-// It returns a usage error if a different program recorded the run, or if the run has an option
-// that this program lacks or cannot parse.
-func (d replayer) loadRecorded() (err error) {
+// It returns a usage error if a different program recorded the run, if the run has an option that
+// this program lacks, or if it cannot be observed as inspect requests.
+func (d *Driver) LoadReplay(given map[string]string, inspect InspectFlags) (*Replayer, error) {
+	r := &Replayer{Driver: d, inspect: inspect}
+	if err := r.loadRecorded(given); err != nil {
+		return nil, err
+	}
+	return r, r.checkInspectFlags()
+}
+
+// loadRecorded reads the recorded run, and sets Config and Overrides.
+func (d *Replayer) loadRecorded(given map[string]string) (err error) {
 	d.recorded, d.recordedCase, err = ReadRecorded(d.ReplayPath)
 	if err != nil {
 		return err
@@ -43,25 +61,19 @@ func (d replayer) loadRecorded() (err error) {
 	}
 
 	c := d.recorded.Config
-	for i, name := range d.options {
+	for _, name := range slices.Sorted(maps.Keys(given)) {
 		value, isRecorded := c.Options[name]
 		if !isRecorded {
-			value = d.defaults[i]
+			value = d.Defaults[name]
 		}
-		if IsSet(d.FlagSet, name) && d.FlagSet.Lookup(name).Value.String() != value {
-			d.overrides = append(d.overrides, name)
+		if given[name] != value {
+			d.Overrides = append(d.Overrides, name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
-		if !slices.Contains(d.options, name) {
+		if _, isKnown := d.Defaults[name]; !isKnown {
 			return harness.Usagef("%s uses the unknown option -%s; it was recorded by %q",
 				d.ReplayPath, name, d.recorded.Program)
-		}
-		if !IsSet(d.FlagSet, name) {
-			if err := d.FlagSet.Set(name, c.Options[name]); err != nil {
-				return harness.Usagef("%s: -%s=%s: %w", filepath.Join(d.ReplayPath, harness.SummaryFile),
-					name, c.Options[name], err)
-			}
 		}
 	}
 
@@ -92,7 +104,7 @@ func ReadRecorded(path string) (*harness.Summary, *cases.Case, error) {
 }
 
 // withUnrecorded returns the configuration of a recorded run with the fields that no file has.
-func (d replayer) withUnrecorded(c harness.Config) harness.Config {
+func (d *Driver) withUnrecorded(c harness.Config) harness.Config {
 	c.System = d.System
 	c.Subject = d.Subject
 	if len(c.Known) == 0 {
@@ -121,7 +133,7 @@ func builtinSystem(program string) string {
 //
 // It does nothing for a run in real time or if ctx ends first. It returns an error only if it cannot update the
 // files.
-func (d replayer) checkReplay(ctx context.Context, s *harness.Summary) (err error) {
+func (d *Driver) checkReplay(ctx context.Context, s *harness.Summary) (err error) {
 	defer harness.RecoverInternal(&err)
 	c := s.Config
 	if c.Wall {
@@ -177,12 +189,15 @@ type Comparison struct {
 	Answer *cases.Answer `json:"answer,omitempty"`
 }
 
-// replay repeats the recorded run, compares the two, and shrinks the run if -shrink is set. The
+// Perform repeats the recorded run, compares the two, and shrinks the run if -shrink is set. The
 // verdict is that of the new run, or INCONCLUSIVE if it has diverged. A failure that cannot be repeated exactly
 // gets an answer instead; see answerReplay.
-func (d replayer) replay(ctx context.Context) (checker.Verdict, error) {
+func (d *Replayer) Perform(ctx context.Context) (checker.Verdict, error) {
+	if d.inspect.IsRequested() {
+		return d.replayObserved(ctx)
+	}
 	recorded := d.recorded
-	if d.shrinkBudget > 0 && recorded.Verdict != checker.FAIL {
+	if d.ShrinkBudget > 0 && recorded.Verdict != checker.FAIL {
 		return "", harness.Usagef("-shrink: only failed runs can be shrunk, but the verdict was %s", recorded.Verdict)
 	}
 	// A user who edits the plan wants to see that very run.
@@ -195,7 +210,7 @@ func (d replayer) replay(ctx context.Context) (checker.Verdict, error) {
 			return "", err
 		}
 		// Another executable may have the same code, as those of `go test` and `go run` do.
-		if !a.IsExact || !a.Run.Reproduces(recorded) || len(d.overrides) > 0 {
+		if !a.IsExact || !a.Run.Reproduces(recorded) || len(d.Overrides) > 0 {
 			return d.reportAnswer(ctx, a)
 		}
 	}
@@ -219,7 +234,7 @@ func (d replayer) replay(ctx context.Context) (checker.Verdict, error) {
 }
 
 // reportReplay prints how the run s compares with the recorded one, and shrinks s if -shrink is set.
-func (d replayer) reportReplay(ctx context.Context, s *harness.Summary) (checker.Verdict, error) {
+func (d *Replayer) reportReplay(ctx context.Context, s *harness.Summary) (checker.Verdict, error) {
 	result, verdict := d.compare(s)
 	if result.Agree && !d.Wall && !exists(filepath.Join(d.ReplayPath, harness.MessagesFile)) {
 		if err := harness.AdoptInspection(s, d.ReplayPath, s.RunDir); err != nil {
@@ -247,7 +262,7 @@ func (d replayer) reportReplay(ctx context.Context, s *harness.Summary) (checker
 }
 
 // compare compares the run s with the recorded one. The verdict is that of s, or INCONCLUSIVE if it has diverged.
-func (d replayer) compare(s *harness.Summary) (Comparison, checker.Verdict) {
+func (d *Replayer) compare(s *harness.Summary) (Comparison, checker.Verdict) {
 	recorded := d.recorded
 	result := Comparison{Recorded: recorded, Replayed: s}
 	result.Agree = recorded.TraceHash == s.TraceHash || s.Reproduces(recorded)
@@ -260,7 +275,7 @@ func (d replayer) compare(s *harness.Summary) (Comparison, checker.Verdict) {
 }
 
 // answerReplay tells whether the build under test still has the recorded failure.
-func (d replayer) answerReplay(ctx context.Context) (cases.Answer, error) {
+func (d *Replayer) answerReplay(ctx context.Context) (cases.Answer, error) {
 	if d.recordedCase != nil {
 		return d.verifier().ask(ctx, d.recordedCase, d.verifier().caseDir(d.ReplayPath))
 	}
@@ -268,7 +283,7 @@ func (d replayer) answerReplay(ctx context.Context) (cases.Answer, error) {
 }
 
 // reportAnswer prints an answer and its run, and shrinks that run if -shrink is set.
-func (d replayer) reportAnswer(ctx context.Context, a cases.Answer) (checker.Verdict, error) {
+func (d *Replayer) reportAnswer(ctx context.Context, a cases.Answer) (checker.Verdict, error) {
 	verdict := a.Outcome.Verdict()
 	if d.JSON {
 		return verdict, harness.WriteJSON(d.Stdout, Comparison{Recorded: d.recorded, Replayed: a.Run, Answer: &a})
@@ -276,7 +291,7 @@ func (d replayer) reportAnswer(ctx context.Context, a cases.Answer) (checker.Ver
 	if d.recordedCase == nil && d.verifier().hasChanged(d.recorded) {
 		fmt.Fprintln(d.Stdout, "the build or its options have changed, so the seed alone cannot show a fix")
 	}
-	fmt.Fprintln(d.Stdout, Wrap(a.String(), lineWidth, 2))
+	fmt.Fprintln(d.Stdout, Wrap(a.String(), LineWidth, 2))
 	if a.Run == nil {
 		return verdict, nil
 	}
@@ -289,14 +304,14 @@ func (d replayer) reportAnswer(ctx context.Context, a cases.Answer) (checker.Ver
 	example := exampleOf(d.ShrinkAndPrint(ctx, a.Run))
 	d.printer().printReplay(example)
 	d.printer().printPage(example)
-	if a.Outcome == cases.StillFails && d.recordedCase == nil && d.shrinkBudget > 0 {
+	if a.Outcome == cases.StillFails && d.recordedCase == nil && d.ShrinkBudget > 0 {
 		return verdict, copyCase(a.Run.RunDir, d.ReplayPath) // the next replay removes the new run
 	}
 	return verdict, nil
 }
 
 // printLogs prints the logs of a run's nodes if -v is set.
-func (d replayer) printLogs(s *harness.Summary) error {
+func (d *Replayer) printLogs(s *harness.Summary) error {
 	if !d.Verbose {
 		return nil
 	}
@@ -310,15 +325,15 @@ func (d replayer) printLogs(s *harness.Summary) error {
 // repeatRecorded performs the recorded run until it fails or the attempts are used up, and returns
 // the summary of the last attempt. The number of attempts is -repeat. If that flag is not set, a
 // failure in real time gets replayTries.
-func (d replayer) repeatRecorded(ctx context.Context) (s *harness.Summary, err error) {
+func (d *Replayer) repeatRecorded(ctx context.Context) (s *harness.Summary, err error) {
 	recorded := d.recorded
 	c := d.Config
 	c.Out = filepath.Join(d.ReplayPath, harness.ReplayDir)
-	tries := d.repetitions
+	tries := d.Repetitions
 	switch {
 	case !c.Wall:
 		tries = 1
-	case recorded.Verdict == checker.FAIL && !IsSet(d.FlagSet, "repeat"):
+	case recorded.Verdict == checker.FAIL && !d.RepeatGiven:
 		tries = replayTries
 	}
 	if !c.Wall {
@@ -345,7 +360,7 @@ func (d replayer) repeatRecorded(ctx context.Context) (s *harness.Summary, err e
 			continue
 		}
 
-		d.Console.done()
+		d.Console.Done()
 		if d.Verbose {
 			fmt.Fprintln(d.Stdout, s)
 		} else if !d.JSON {

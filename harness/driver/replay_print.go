@@ -8,7 +8,7 @@ import (
 
 // printComparison prints the result of a replay and whether it agrees with the recorded run. With
 // -v, the logs of the nodes come first.
-func (d replayer) printComparison(c Comparison) error {
+func (d *Replayer) printComparison(c Comparison) error {
 	w := d.Stdout
 	s := c.Replayed
 	if err := d.printLogs(s); err != nil {
@@ -19,7 +19,7 @@ func (d replayer) printComparison(c Comparison) error {
 	// No single run is expected to have all families.
 	maps.DeleteFunc(tally.Faults, func(_ string, n FaultCount) bool { return n.Applied == 0 })
 	for _, line := range d.printer().describeTally(&tally) {
-		fmt.Fprintln(w, Wrap(line, lineWidth, 2))
+		fmt.Fprintln(w, Wrap(line, LineWidth, 2))
 	}
 	d.printAgreement(c)
 	fmt.Fprintf(w, "verdict: %s\n", Colored(w, s.Verdict))
@@ -30,7 +30,7 @@ func (d replayer) printComparison(c Comparison) error {
 }
 
 // printAgreement prints whether a replay agrees with the recorded run, and otherwise their first difference.
-func (d replayer) printAgreement(c Comparison) {
+func (d *Replayer) printAgreement(c Comparison) {
 	w := d.Stdout
 	recorded := c.Recorded
 	s := c.Replayed
@@ -45,7 +45,7 @@ func (d replayer) printAgreement(c Comparison) {
 	case c.Agree:
 		fmt.Fprintln(w, "the traces agree: the replay is identical to the recorded run")
 	default:
-		if d.inspect.debugs {
+		if d.inspect.Debugs {
 			fmt.Fprintln(w, "a session that kills the process or changes a variable makes the replay diverge")
 		}
 		fmt.Fprintf(w, "replay diverged: the recorded run had verdict %s and trace %s\n"+

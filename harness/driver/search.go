@@ -47,16 +47,24 @@ func (noSeries) IsDone(harness.Config) bool { return false }
 
 func (noSeries) Record(context.Context, *harness.Summary, *Finding) error { return nil }
 
+// Hooks let a Go test make a subtest of each run and case of a search. Each may be nil. They are
+// never called concurrently, except that others may be called during a function perform.
+type Hooks struct {
+	// AroundRun is Runner.Around, for the runs of seeds.
+	AroundRun func(c harness.Config, perform func())
+	// AroundCase is called with the name of each case, and with a function that runs it.
+	AroundCase func(name string, perform func())
+	// OnFailure is called with each run that keeps the verdict of the search from being OK.
+	OnFailure func(s *harness.Summary, description string)
+}
+
 // search is the state of the loop over seeds, which commands, Go tests and nightly runs share.
 type search struct {
 	*Driver
 	// results receives the runs. It may already hold those of earlier searches.
 	results *Results
 	series  Series
-	// around is Runner.Around, for the runs of seeds.
-	around func(harness.Config, func())
-	// aroundCase is called with the name of each case, and with a function that runs it.
-	aroundCase func(name string, perform func())
+	hooks   Hooks
 	// caseNotes has a line for each case.
 	caseNotes []string
 	// omissions has a line for each of Driver.Optional that the search has left out.
@@ -89,11 +97,10 @@ func newSearch(d *Driver, results *Results, series Series) *search {
 		Driver:     d,
 		results:    results,
 		series:     series,
-		aroundCase: func(_ string, perform func()) { perform() },
 		comparison: baseComparison{failures: map[string]*baseRecord{}},
 		matches:    map[string]int{},
 		began:      time.Now(),
-		planned:    d.Seeds * len(d.Workloads()) * d.repetitions,
+		planned:    d.Seeds * len(d.Workloads()) * d.Repetitions,
 	}
 	if d.RunsMax > 0 {
 		s.planned = min(s.planned, d.RunsMax)
@@ -112,7 +119,7 @@ func (d *Driver) Search(ctx context.Context, results *Results, series Series) (n
 // run performs the cases, the runs without faults, the opening, and then the seeds. It returns the error
 // that has ended the search, or nil.
 func (s *search) run(ctx context.Context) error {
-	defer s.Console.done()
+	defer s.Console.Done()
 	// The progress within a run is shown only if runs do not overlap.
 	if s.workers() == 1 || s.planned == 1 {
 		s.OnProgress = func(p harness.Progress) {
@@ -152,7 +159,7 @@ func (s *search) runOpening(ctx context.Context) (ends bool, err error) {
 	var addErr error
 	err = s.Runner().Each(ctx, slices.Values([]harness.Config{c}), func(_ int, sum *harness.Summary) bool {
 		s.compareWithBase(ctx, sum)
-		ends = s.untilFail && sum.HasNewFailure()
+		ends = s.UntilFail && sum.HasNewFailure()
 		s.planned++
 		addErr = s.add(ctx, sum)
 		return true
@@ -181,10 +188,10 @@ func (s *search) runSeeds(ctx context.Context) error {
 
 	var last *harness.Summary
 	runner := s.Runner()
-	runner.Around = s.around
+	runner.Around = s.hooks.AroundRun
 	err := runner.Each(ctx, configs, func(_ int, sum *harness.Summary) bool {
 		s.compareWithBase(ctx, sum)
-		ends := s.untilFail && sum.HasNewFailure()
+		ends := s.UntilFail && sum.HasNewFailure()
 		if ends && s.workers() > 1 {
 			last = sum // the other runs are canceled first, since they would delay the replay
 			return false
@@ -203,7 +210,7 @@ func (s *search) runSeeds(ctx context.Context) error {
 // that does not work. In a run with faults, such a failure would be attributed to whichever fault was
 // active at the time.
 func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
-	if s.Baseline == 0 || s.Nemesis == noFaults || s.Schedule != "" {
+	if s.Baseline == 0 || s.Nemesis == NoFaults || s.Schedule != "" {
 		return false, nil
 	}
 	var configs []harness.Config
@@ -251,7 +258,7 @@ func (s *search) omitWorkload(sum *harness.Summary) {
 // directory is kept only if the run is not OK.
 func baselineFor(d *Driver, workload string) harness.Config {
 	c := d.ConfigFor(workload, d.Seed)
-	c.Nemesis = noFaults
+	c.Nemesis = NoFaults
 	c.Duration = min(c.Duration, d.Baseline)
 	c.FailedOnly = true
 	if c.Out != "" {
@@ -287,6 +294,9 @@ func (s *search) add(ctx context.Context, sum *harness.Summary) error {
 		}
 	}
 
+	if s.hooks.OnFailure != nil && f != nil && f.affectsVerdict() {
+		s.hooks.OnFailure(sum, describeFailure(exampleOf(sum)))
+	}
 	recordErr := s.series.Record(ctx, sum, f)
 	knownErr := s.noteKnown(sum, f)
 	if sum.RunDir != "" {
@@ -301,7 +311,7 @@ func (s *search) add(ctx context.Context, sum *harness.Summary) error {
 // the failure repeats. An error is printed instead of returned, so that it does not end a search.
 func (d *Driver) SetExample(ctx context.Context, f *Finding, sum *harness.Summary) {
 	if sum.HasNewFailure() {
-		if err := d.replayer().checkReplay(ctx, sum); err != nil {
+		if err := d.checkReplay(ctx, sum); err != nil {
 			d.Console.Line("ordeal: replay %s: %v", sum.Title(), err)
 		}
 	}

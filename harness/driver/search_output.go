@@ -18,15 +18,12 @@ import (
 // barWidth is the width of the progress bar, in characters.
 const barWidth = 16
 
-// searchAndReport is the default job of a Driver.
-func (d *Driver) searchAndReport(ctx context.Context) (checker.Verdict, error) {
-	return newSearch(d, new(Results), noSeries{}).runAndReport(ctx)
-}
-
-// runAndReport performs the search, prints and writes the results, and shrinks the first of the
+// SearchAndReport performs a search, prints and writes the results, and shrinks the first of the
 // findings. After an error or a signal, it still reports the runs that have finished, and the verdict
 // is at best INCONCLUSIVE if planned runs are missing.
-func (s *search) runAndReport(ctx context.Context) (checker.Verdict, error) {
+func (d *Driver) SearchAndReport(ctx context.Context, hooks Hooks) (checker.Verdict, error) {
+	s := newSearch(d, new(Results), noSeries{})
+	s.hooks = hooks
 	s.examples = map[*Finding]*harness.Summary{}
 	err := s.run(ctx)
 	runs := s.verdicts.Count()
@@ -44,7 +41,7 @@ func (s *search) runAndReport(ctx context.Context) (checker.Verdict, error) {
 	junit.addPassed(&s.results.Tally)
 	junit.AddFindings(s.results.Findings)
 	// A signal is a normal way to end an open-ended search, but it leaves a fixed one incomplete.
-	openEnded := s.untilFail || s.For > 0
+	openEnded := s.UntilFail || s.For > 0
 	cutShort := err != nil || (ctx.Err() != nil && !openEnded)
 	if left := s.planned - runs; left > 0 && cutShort {
 		verdict = checker.Worst(verdict, checker.INCONCLUSIVE)
@@ -96,7 +93,7 @@ func (s *search) printOutcome(
 // notes returns lines about the cases and the unavailable faults, and one line for each -known flag.
 func (s *search) notes() []string {
 	lines := slices.Concat(s.caseNotes, s.omissions, s.printer().describeUnavailable(s.unavailable), s.comparison.notes)
-	for _, name := range s.knownFlags {
+	for _, name := range s.KnownLabels {
 		if s.matches[name] == 0 {
 			lines = append(lines, "known failure: "+name+": never matched")
 		} else {
@@ -136,14 +133,14 @@ func (s *search) noteKnown(sum *harness.Summary, f *Finding) (err error) {
 			continue
 		}
 		needed = true
-		if s.Verbose || slices.Contains(s.knownFlags, name) {
+		if s.Verbose || slices.Contains(s.KnownLabels, name) {
 			s.Console.Line("known failure: %s: first in %s", name, where)
 		}
 	}
 	if s.Verbose && f.Status == known.StatusDocumented && f.Runs == 1 {
 		s.Console.Line("documented failure: %s: first in %s", f.Name, where)
 		for _, reason := range slices.Concat(f.Example.Related, f.Example.Context) {
-			s.Console.Line("  %s", Wrap(phrase.Clip(reason, headlineMax), lineWidth, 2))
+			s.Console.Line("  %s", Wrap(phrase.Clip(reason, headlineMax), LineWidth, 2))
 		}
 	}
 
@@ -158,14 +155,14 @@ func (s *search) noteKnown(sum *harness.Summary, f *Finding) (err error) {
 // otherwise mix with the output.
 func (d printer) printSummary(s *harness.Summary) (err error) {
 	if d.JSON {
-		d.Console.done()
+		d.Console.Done()
 		return harness.WriteJSON(d.Stdout, s)
 	}
 	if d.Verbose {
-		d.Console.done()
+		d.Console.Done()
 		lines := []string{s.String()}
 		for _, line := range s.DescribeChecks() {
-			lines = append(lines, "  "+Wrap(line, lineWidth-4, 4))
+			lines = append(lines, "  "+Wrap(line, LineWidth-4, 4))
 		}
 		_, err = fmt.Fprintln(d.Stdout, strings.Join(lines, "\n"))
 	}
@@ -181,7 +178,7 @@ func (s *search) progress() string {
 	if s.For > 0 {
 		// The search ends with its runs or its time, whichever is used up first.
 		share = min(1, max(share, elapsed.Seconds()/s.For.Seconds()))
-	} else if s.untilFail && !IsSet(s.FlagSet, "seeds") {
+	} else if s.UntilFail && !s.SeedsGiven {
 		return headline
 	}
 	bar := strings.Repeat("#", int(share*barWidth))

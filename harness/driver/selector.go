@@ -60,7 +60,7 @@ type workloadGroup struct {
 
 // IsOpenEnded reports whether the search runs until a failure or a time limit, rather than for a
 // number of seeds.
-func (d *Driver) IsOpenEnded() bool { return (d.untilFail || d.For > 0) && !IsSet(d.FlagSet, "seeds") }
+func (d *Driver) IsOpenEnded() bool { return (d.UntilFail || d.For > 0) && !d.SeedsGiven }
 
 // Configs yields the runs that the flags select, until the -for duration has elapsed. It
 // interleaves the workloads, so that a bug that only one of them finds is found early. With
@@ -97,8 +97,7 @@ func workloadNamed(name string) workloads.Workload {
 func (s *selector) configs(yield func(harness.Config) bool) {
 	began := time.Now()
 	expired := func() bool {
-		// A limit that the user has not chosen must not leave a workload untested.
-		incomplete := s.SearchesByDefault() && s.firstUntested() != nil
+		incomplete := s.TestsEachWorkload && s.firstUntested() != nil
 		return s.For > 0 && time.Since(began) >= s.For && !incomplete
 	}
 	for sources := s.nextSources(); sources != nil; sources = s.nextSources() {
@@ -108,7 +107,7 @@ func (s *selector) configs(yield func(harness.Config) bool) {
 		}
 		next.source.selected = true
 		next.source.group.runs++
-		for n := range s.repetitions {
+		for n := range s.Repetitions {
 			if !yield(repetition(next.config, n)) || expired() {
 				return
 			}
@@ -166,7 +165,7 @@ func (s *selector) nextCandidate(sources []*seedSource) (_ offer, found bool) {
 		if s.series.IsDone(c) {
 			continue
 		}
-		if s.IsOpenEnded() && s.SharesCluster && !IsSet(s.FlagSet, "with") {
+		if s.IsOpenEnded() && s.SharesCluster && !s.WithGiven {
 			c.Companions = s.companions(source, c.Seed)
 		}
 		return offer{config: c, source: source}, true

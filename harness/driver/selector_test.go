@@ -11,6 +11,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/xslices"
 )
 
@@ -28,7 +29,7 @@ func searchRuns(t *testing.T, n int, args ...string) (runs []harness.Config) {
 		}
 		return nil
 	})
-	require.Equal(t, driver.ExitFail, d.Main(append(args, "-until-fail", "-out=")))
+	require.Equal(t, cli.ExitFail, d.Main(append(args, "-until-fail", "-out=")))
 	return runs[:n] // the failed run is replayed
 }
 
@@ -102,7 +103,7 @@ func TestSearchIsIndependentOfCores(t *testing.T) {
 		runs <- describe(c)
 		return nil
 	})
-	require.Equal(t, driver.ExitOK, d.Main([]string{mixedWorkloads, "-until-fail", "-out="}))
+	require.Equal(t, cli.ExitOK, d.Main([]string{mixedWorkloads, "-until-fail", "-out="}))
 	var performed []string
 	for range n {
 		performed = append(performed, <-runs)

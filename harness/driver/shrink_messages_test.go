@@ -12,7 +12,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/cases"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/workloads"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -51,7 +51,7 @@ func TestShrinkToSingleMessage(t *testing.T) {
 			code, text := runMain(harness.Config{System: pessimist{}},
 				"-out="+out, "-seeds=1", "-duration=3s", "-schedule="+path, "-shrink=1m")
 			t.Log(text)
-			require.Equal(t, driver.ExitFail, code)
+			require.Equal(t, cli.ExitFail, code)
 			require.Regexp(t, `shrunk to \d+ operations of \d clients? and 1 fault in`, text)
 			require.Regexp(t, `s  net lose reply first->c\d\n`, text)
 

@@ -3,7 +3,6 @@ package driver_test
 import (
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 )
 
 // TestShrink shrinks a stale read, which needs no fault, and a data loss, which needs a crash.
@@ -101,7 +101,7 @@ func TestMainShrinksFirstFailure(t *testing.T) {
 	t.Parallel()
 	run := func(arguments ...string) string {
 		code, text := runMain(harness.Config{System: toy{}, Nemesis: "kill"}, arguments...)
-		require.Equal(t, driver.ExitFail, code, text)
+		require.Equal(t, cli.ExitFail, code, text)
 		return text
 	}
 	out := t.TempDir()
@@ -120,50 +120,10 @@ func TestMainShrinksFirstFailure(t *testing.T) {
 	require.NotContains(t, replayed, "shrunk to")
 }
 
-// TestLosesData fails on purpose and only runs as a subprocess of another test.
-func TestLosesData(t *testing.T) {
-	if os.Getenv("TOY_LOSES_DATA") == "" {
-		t.Skip("only runs as a subprocess")
-	}
-	driver.Test(t, harness.Config{System: toy{}, Nemesis: "kill"}, 2)
-}
-
-// TestTestShrinksFirstFailure runs a failing Go test in a subprocess, and checks that the printed
-// replay command reproduces the shrunk run.
-func TestTestShrinksFirstFailure(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	run := func(pattern, flags string) string {
-		cmd := exec.Command(os.Args[0], "-test.v", "-test.run="+pattern)
-		cmd.Dir = dir
-		cmd.Env = append(os.Environ(), "TOY_LOSES_DATA=1", driver.FlagsVariable+"="+flags)
-		text, err := cmd.CombinedOutput()
-		require.Error(t, err, "%s", text)
-		return string(text)
-	}
-	text := run("^TestLosesData$", "-duration=3s -shrink=1m")
-	t.Log(text)
-	require.Equal(t, 1, strings.Count(text, "shrunk to"), "only the first failure is shrunk")
-	_, text, _ = strings.Cut(text, "shrunk to")
-	words := regexp.MustCompile(`replay: ORDEAL_FLAGS='(.*)' go test -run '(.*)'`).FindStringSubmatch(text)
-	require.NotNil(t, words)
-	small, err := os.ReadFile(filepath.Join(dir, "out/TestLosesData/register-1", harness.ShrunkDir,
-		harness.SummaryFile))
-	require.NoError(t, err)
-	replayed := run(words[2], words[1]+" -v")
-	require.Contains(t, string(small), traceHashPattern.FindStringSubmatch(replayed)[1])
-	require.NoError(t, filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
-		require.NotEqual(t, ".go", filepath.Ext(path), "%s would become a part of go test ./...", path)
-		return err
-	}))
-
-	require.Contains(t, run("^TestLosesData$", "-clients=many"), `-clients=many: want an integer`)
-}
-
 func TestShrinkReportsTimeout(t *testing.T) {
 	t.Parallel()
 	code, text := runMain(harness.Config{System: toy{}, Nemesis: "kill"},
 		"-out="+t.TempDir(), "-seeds=1", "-duration=3s", "-shrink=1ns")
-	require.Equal(t, driver.ExitFail, code, text)
+	require.Equal(t, cli.ExitFail, code, text)
 	require.Regexp(t, `shrinking ran out of time after \d+ attempt`, text)
 }

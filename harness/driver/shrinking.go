@@ -15,6 +15,10 @@ import (
 	"ordeal/internal/phrase"
 )
 
+// DefaultShrink is the processor time for shrinking a simulated run. It is doubled for real-time
+// runs.
+const DefaultShrink = 30 * time.Second
+
 // Shrink returns the smallest run that it finds within the budget, and that fails in the same way as
 // s; see [shrink.Run].
 func (d *Driver) Shrink(ctx context.Context, s *harness.Summary, budget time.Duration) (*harness.Summary, error) {
@@ -26,13 +30,13 @@ func (d *Driver) Shrink(ctx context.Context, s *harness.Summary, budget time.Dur
 func (d *Driver) shrink(
 	ctx context.Context, s *harness.Summary, budget time.Duration,
 ) (*harness.Summary, shrink.Effort, error) {
-	defer d.Console.done()
+	defer d.Console.Done()
 	return shrink.Run(ctx, s, shrink.Options{
 		Runner:  d.Runner(),
 		Budget:  budget,
 		Passes:  d.Passes,
 		Status:  d.Console.Status,
-		Inspect: d.replayer().checkReplay,
+		Inspect: d.checkReplay,
 	})
 }
 
@@ -46,18 +50,18 @@ const retryFactor = 4
 // It does nothing if that budget is 0 or the run has not failed. Errors are printed instead of
 // returned, so that they do not hide the verdict.
 func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harness.Summary {
-	if d.shrinkBudget == 0 || s.Verdict != checker.FAIL || ctx.Err() != nil {
+	if d.ShrinkBudget == 0 || s.Verdict != checker.FAIL || ctx.Err() != nil {
 		return s
 	}
 	w := d.Stdout
 	fmt.Fprintln(w)
 	d.printer().printPage(exampleOf(s)) // the user can read it meanwhile
-	limit := fmt.Sprintf("%v of processor time", d.shrinkBudget)
+	limit := fmt.Sprintf("%v of processor time", d.ShrinkBudget)
 	if s.Config.Wall {
-		limit = d.shrinkBudget.String()
+		limit = d.ShrinkBudget.String()
 	}
 	d.Console.Line("shrinking %s for at most %s (-shrink=0 skips this)", s.Title(), limit)
-	small, effort, err := d.shrink(ctx, s, d.shrinkBudget)
+	small, effort, err := d.shrink(ctx, s, d.ShrinkBudget)
 	switch {
 	case errors.Is(err, harness.ErrInternal):
 		fmt.Fprintf(w, "shrinking failed: %v\n%s\n", err, harness.InternalAdvice)
@@ -70,7 +74,7 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harnes
 		printSteps(w, small)
 		if len(small.Conditions) > 0 {
 			note := "settings that are not counted as faults, but may matter: " + strings.Join(small.Conditions, ", ")
-			fmt.Fprintln(w, Wrap(note, lineWidth, 2 /* indent */))
+			fmt.Fprintln(w, Wrap(note, LineWidth, 2 /* indent */))
 		}
 	}
 	if effort.InternalError != "" {
@@ -81,17 +85,17 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harnes
 	}
 	if effort.TimedOut && ctx.Err() == nil {
 		fmt.Fprintf(w, "shrinking ran out of time after %s; add -shrink=%v to the replay command to continue\n",
-			plural(effort.Attempts, "attempt"), retryFactor*d.shrinkBudget)
+			plural(effort.Attempts, "attempt"), retryFactor*d.ShrinkBudget)
 	}
 	if s.RunDir == "" || ctx.Err() != nil {
 		return small
 	}
 	d.printNoReturn(ctx, small)
-	switch _, err := d.verifier().makeAndSaveCase(ctx, s, small, d.shrinkBudget); {
+	switch _, err := d.verifier().makeAndSaveCase(ctx, s, small, d.ShrinkBudget); {
 	case err == nil:
 		fmt.Fprintln(w, "case:", filepath.Join(s.RunDir, harness.CaseFile))
 	case errors.Is(err, errNoCase):
-		fmt.Fprintf(w, "%v; add -shrink=%v to the replay command to search longer\n", err, retryFactor*d.shrinkBudget)
+		fmt.Fprintf(w, "%v; add -shrink=%v to the replay command to search longer\n", err, retryFactor*d.ShrinkBudget)
 	case ctx.Err() == nil:
 		fmt.Fprintf(w, "making a case failed: %v\n", err)
 	}
@@ -102,7 +106,7 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harnes
 func printSteps(w io.Writer, s *harness.Summary) {
 	const indent = shrink.TimeWidth
 	for _, line := range shrink.Steps(s) {
-		fmt.Fprintln(w, phrase.Clip(line, lineWidth))
+		fmt.Fprintln(w, phrase.Clip(line, LineWidth))
 	}
-	fmt.Fprintf(w, "%*s%s\n", indent, "failure  ", Wrap(describeFailure(exampleOf(s)), lineWidth-indent, indent))
+	fmt.Fprintf(w, "%*s%s\n", indent, "failure  ", Wrap(describeFailure(exampleOf(s)), LineWidth-indent, indent))
 }

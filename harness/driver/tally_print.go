@@ -96,7 +96,7 @@ func (d printer) describeFaults(t *Tally) string {
 	}
 	listed := line + "; no effect from " + strings.Join(ineffective, ", ")
 	// A few runs cannot have all families, so a long list matters only if the user has named them.
-	if len(listed) > lineWidth && d.Nemesis == harness.DefaultNemesis {
+	if len(listed) > LineWidth && d.Nemesis == harness.DefaultNemesis {
 		return fmt.Sprintf("%s; no effect from %d of %d fault families (-v lists them)",
 			line, len(ineffective), len(t.Faults))
 	}
@@ -112,7 +112,7 @@ func (d printer) printDetails(w io.Writer, t *Tally) {
 		fmt.Fprintf(w, "guards: %d of %d refused something\n", g.Refused, len(g.Blocks))
 	}
 	if len(t.Explained) > 0 {
-		fmt.Fprintln(w, Wrap("explained: "+harness.FormatCounts(t.Explained), lineWidth, 2))
+		fmt.Fprintln(w, Wrap("explained: "+harness.FormatCounts(t.Explained), LineWidth, 2))
 	}
 }
 
@@ -200,5 +200,5 @@ func printReached(w io.Writer, group string, total int, unreached []string) {
 	if len(unreached) > 0 {
 		line += "; never: " + strings.Join(unreached, ", ")
 	}
-	fmt.Fprintln(w, phrase.Clip(line, lineWidth))
+	fmt.Fprintln(w, phrase.Clip(line, LineWidth))
 }

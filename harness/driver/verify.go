@@ -75,7 +75,7 @@ func (d *Driver) EnsureCase(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	budget := max(d.shrinkBudget, ensuredCaseBudget)
+	budget := max(d.ShrinkBudget, ensuredCaseBudget)
 	if d.Wall {
 		budget = max(budget, lateCaseBudget)
 	}
@@ -95,7 +95,7 @@ func (d *Driver) verifier() verifier { return verifier{d} }
 // hasChanged reports whether the build or the options differ from those of a recorded run. It is also
 // true if the run's build is unknown.
 func (d verifier) hasChanged(recorded *harness.Summary) bool {
-	return len(d.overrides) > 0 || !recorded.Build.SameAs(d.identifyBuild())
+	return len(d.Overrides) > 0 || !recorded.Build.SameAs(d.identifyBuild())
 }
 
 // answerFor implements Verify.
@@ -279,7 +279,7 @@ func (d verifier) makeCaseLate(
 
 	// repeat returns a recorded run with what its summary omits, and shows that the old build still works.
 	repeat := func(s *harness.Summary) (*harness.Summary, error) {
-		s.Config = old.replayer().withUnrecorded(s.Config)
+		s.Config = old.withUnrecorded(s.Config)
 		if d.Wall {
 			return s, nil
 		}
@@ -337,7 +337,7 @@ func (d verifier) makeAndSaveCase(
 	ctx context.Context, original, small *harness.Summary, budget time.Duration,
 ) (*cases.Case, error) {
 	c, spent, err := d.tester().Make(ctx, original, small, budget)
-	d.Console.done()
+	d.Console.Done()
 	if err != nil {
 		return nil, err
 	}
@@ -367,7 +367,7 @@ func (d verifier) makeAndSaveCase(
 		}
 	}
 	for _, pause := range c.Pauses() {
-		d.Console.Line("%s", Wrap("the failure depends on "+pause, lineWidth, 2))
+		d.Console.Line("%s", Wrap("the failure depends on "+pause, LineWidth, 2))
 	}
 	return c, nil
 }
@@ -379,7 +379,7 @@ func (d verifier) tester() cases.Tester {
 
 // ask performs the attempts of a case on the build under test; see [cases.Tester.Ask].
 func (d verifier) ask(ctx context.Context, c *cases.Case, out string) (cases.Answer, error) {
-	defer d.Console.done()
+	defer d.Console.Done()
 	timeline, unusable := d.timelineFor(c)
 	if unusable != "" {
 		return cannotTell("%s", unusable), nil
@@ -387,8 +387,8 @@ func (d verifier) ask(ctx context.Context, c *cases.Case, out string) (cases.Ans
 	adapted := *c
 	adapted.Timeline = timeline
 	attemptsMax := 0
-	if d.ReplayPath != "" && IsSet(d.FlagSet, "repeat") {
-		attemptsMax = d.repetitions
+	if d.ReplayPath != "" && d.RepeatGiven {
+		attemptsMax = d.Repetitions
 	}
 	return d.tester().Ask(ctx, &adapted, attemptsMax, out)
 }
@@ -409,7 +409,7 @@ func (d verifier) caseOptions(options map[string]string) map[string]string {
 // overridden. If this driver cannot perform it, timelineFor returns the reason instead.
 func (d verifier) timelineFor(c *cases.Case) (_ cases.Timeline, unusable string) {
 	t := c.Timeline
-	t.Config = d.replayer().withUnrecorded(t.Config)
+	t.Config = d.withUnrecorded(t.Config)
 	t.Known = d.Known
 	t.Options = map[string]string{}
 	maps.Copy(t.Options, c.Options)
@@ -421,26 +421,26 @@ func (d verifier) timelineFor(c *cases.Case) (_ cases.Timeline, unusable string)
 		return t, "the case needs " + kind + " time; run it with `ordeal replay`"
 	}
 	for name := range c.Options {
-		if !slices.Contains(d.options, name) {
+		if _, isKnown := d.Defaults[name]; !isKnown {
 			return t, "the case uses the unknown option -" + name
 		}
 	}
 
-	for i, name := range d.options {
+	for _, name := range slices.Sorted(maps.Keys(d.Defaults)) {
 		want, inCase := c.Options[name]
 		have, inDriver := d.Options[name]
 		isPerRun := d.Executor != nil && slices.Contains(d.RunOptions, name)
 		switch {
-		case slices.Contains(d.BuildOptions, name) || slices.Contains(d.overrides, name):
+		case slices.Contains(d.BuildOptions, name) || slices.Contains(d.Overrides, name):
 			t.Options[name] = have
 			if !inDriver {
 				delete(t.Options, name)
 			}
 		case inCase == inDriver && want == have:
 		case !isPerRun:
-			return t, fmt.Sprintf("the case needs -%s=%s; run it with `ordeal replay`", name, cmp.Or(want, d.defaults[i]))
+			return t, fmt.Sprintf("the case needs -%s=%s; run it with `ordeal replay`", name, cmp.Or(want, d.Defaults[name]))
 		case !inCase:
-			t.Options[name] = d.defaults[i]
+			t.Options[name] = d.Defaults[name]
 		}
 	}
 	return t, ""

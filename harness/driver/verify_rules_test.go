@@ -3,7 +3,6 @@ package driver
 import (
 	"bytes"
 	"context"
-	"flag"
 	"io"
 	"os"
 	"path/filepath"
@@ -86,11 +85,9 @@ func fixedBuild() *scriptedBuild { return failsWhen("fixed", anyRun) }
 
 // driverOf returns a driver for a build. Its system has the options -bin, -sync and -size.
 func driverOf(b *scriptedBuild) *Driver {
-	flags := flag.NewFlagSet("scripted", flag.ContinueOnError)
-	flags.String("bin", "", "")
-	flags.String("size", "small", "")
-	flags.String("sync", "always", "")
-	d := New("scripted", flags, harness.Config{})
+	d := New("scripted", harness.Config{})
+	d.Defaults = map[string]string{"bin": "", "size": "small", "sync": "always"}
+	d.ShrinkBudget = DefaultShrink
 	d.Console = NewConsole(io.Discard)
 	d.Stdout = io.Discard
 	d.Out = ""
@@ -215,7 +212,7 @@ func TestWhenABuildCountsAsChanged(t *testing.T) {
 	dir := recordFailure(t, nil, "loss").withCase(lossCase(40))
 	same := failsWhen("old", anyRun)
 	d := dir.driver(same, nil /* old */)
-	d.overrides = []string{"sync"}
+	d.Overrides = []string{"sync"}
 	a, err := d.Verify(t.Context(), dir.path)
 	require.NoError(t, err)
 	require.Equal(t, cases.Fixed, a.Outcome)

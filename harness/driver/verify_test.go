@@ -17,6 +17,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -100,7 +101,7 @@ func (p project) ordeal(build racyBuild, code int, args ...string) string {
 	p.t.Helper()
 	file := filepath.Join(p.dir, string(build))
 	require.NoError(p.t, os.WriteFile(file, []byte(build), 0o644))
-	d := driver.New("racy", flag.NewFlagSet("racy", flag.ContinueOnError), harness.Config{Out: p.path("out")})
+	d := cli.New("racy", flag.NewFlagSet("racy", flag.ContinueOnError), harness.Config{Out: p.path("out")})
 	d.SetDefault("cases", p.path(driver.CasesDir))
 	var out bytes.Buffer
 	d.Stdout = &out
@@ -125,7 +126,7 @@ func (p project) path(name string) string { return filepath.Join(p.dir, name) }
 // find searches the first build, and returns the directory of its failure.
 func (p project) find(flags ...string) string {
 	p.t.Helper()
-	p.ordeal("first", driver.ExitFail, append(flags, "-until-fail")...)
+	p.ordeal("first", cli.ExitFail, append(flags, "-until-fail")...)
 	return p.path(fmt.Sprint("out/register-", luckySeed))
 }
 
@@ -137,69 +138,69 @@ func TestReplayOnChangedBuildGivesOneOfThreeAnswers(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(text), "await flushing on store(1)")
 
-	require.Contains(t, p.ordeal("first", driver.ExitFail, "replay", dir), "the replay is identical")
-	require.Contains(t, p.ordeal("logs more", driver.ExitFail, "replay", dir), "still fails: attempt 1 had")
+	require.Contains(t, p.ordeal("first", cli.ExitFail, "replay", dir), "the replay is identical")
+	require.Contains(t, p.ordeal("logs more", cli.ExitFail, "replay", dir), "still fails: attempt 1 had")
 	again := filepath.Join(dir, harness.ReplayDir)
-	require.Contains(t, p.ordeal("logs more", driver.ExitFail, "replay", again), "the replay is identical")
-	require.Contains(t, p.ordeal("fixed", driver.ExitOK, "replay", again), "fixed: 20 attempts passed")
-	require.Contains(t, p.ordeal("fixed", driver.ExitOK, "replay", dir), "fixed: 20 attempts passed")
+	require.Contains(t, p.ordeal("logs more", cli.ExitFail, "replay", again), "the replay is identical")
+	require.Contains(t, p.ordeal("fixed", cli.ExitOK, "replay", again), "fixed: 20 attempts passed")
+	require.Contains(t, p.ordeal("fixed", cli.ExitOK, "replay", dir), "fixed: 20 attempts passed")
 	require.NoDirExists(t, again)
 
-	require.Contains(t, p.ordeal("renamed", driver.ExitUnknown, "replay", dir),
+	require.Contains(t, p.ordeal("renamed", cli.ExitUnknown, "replay", dir),
 		`cannot tell: only 0 of 60 attempts tested the failure: 60 lacked "await flushing`)
-	require.Contains(t, p.ordeal("fixed", driver.ExitUnknown, "replay", dir, "-repeat=5"), "so 20 must pass")
-	require.Contains(t, p.ordeal("fixed stale-reads", driver.ExitUnknown, "replay", dir), "had another: stale read")
-	require.Contains(t, p.ordeal("fixed", driver.ExitOK, "replay", dir, "-json"), `"outcome":"fixed"`)
+	require.Contains(t, p.ordeal("fixed", cli.ExitUnknown, "replay", dir, "-repeat=5"), "so 20 must pass")
+	require.Contains(t, p.ordeal("fixed stale-reads", cli.ExitUnknown, "replay", dir), "had another: stale read")
+	require.Contains(t, p.ordeal("fixed", cli.ExitOK, "replay", dir, "-json"), `"outcome":"fixed"`)
 }
 
 func TestRunThatWasNotShrunkGetsItsCaseOnTheKeptBuild(t *testing.T) {
 	t.Parallel()
 	p := project{t: t, dir: t.TempDir()}
 	dir := p.find("-shrink=0")
-	require.Contains(t, p.ordeal("logs more", driver.ExitUnknown, "replay", dir), "the build that failed was not kept")
+	require.Contains(t, p.ordeal("logs more", cli.ExitUnknown, "replay", dir), "the build that failed was not kept")
 	require.NoFileExists(t, filepath.Join(dir, harness.CaseFile))
 
 	p.keepsBuilds = true
-	require.Contains(t, p.ordeal("logs more", driver.ExitFail, "replay", dir), "making a case")
-	require.NotContains(t, p.ordeal("fixed", driver.ExitOK, "replay", dir), "making a case")
+	require.Contains(t, p.ordeal("logs more", cli.ExitFail, "replay", dir), "making a case")
+	require.NotContains(t, p.ordeal("fixed", cli.ExitOK, "replay", dir), "making a case")
 }
 
 func TestCasesRunFirst(t *testing.T) {
 	t.Parallel()
 	p := project{t: t, dir: t.TempDir()}
-	p.ordeal("first", driver.ExitUsage, "-seeds=0")
+	p.ordeal("first", cli.ExitUsage, "-seeds=0")
 	file := p.path(driver.CasesDir + "/lost-write.yaml")
 	made := filepath.Join(p.find(), harness.CaseFile)
 	require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o755))
 	require.NoError(t, os.Rename(made, file))
 
-	require.Contains(t, p.ordeal("fixed", driver.ExitOK), "lost-write.yaml: passed 20 attempts")
-	p.ordeal("fixed", driver.ExitOK, "-seeds=0")
-	require.Contains(t, p.ordeal("logs more", driver.ExitFail, "-until-fail"), "1 run in")
-	p.ordeal("logs more", driver.ExitFail, "replay", p.path("out/case-lost-write"))
-	p.ordeal("logs more", driver.ExitFail, "replay", file)
-	p.ordeal("fixed", driver.ExitOK, "replay", file)
-	p.ordeal("logs more", driver.ExitOK, "-cases=")
-	require.Contains(t, p.ordeal("renamed", driver.ExitUnknown), "lost-write.yaml: cannot tell")
+	require.Contains(t, p.ordeal("fixed", cli.ExitOK), "lost-write.yaml: passed 20 attempts")
+	p.ordeal("fixed", cli.ExitOK, "-seeds=0")
+	require.Contains(t, p.ordeal("logs more", cli.ExitFail, "-until-fail"), "1 run in")
+	p.ordeal("logs more", cli.ExitFail, "replay", p.path("out/case-lost-write"))
+	p.ordeal("logs more", cli.ExitFail, "replay", file)
+	p.ordeal("fixed", cli.ExitOK, "replay", file)
+	p.ordeal("logs more", cli.ExitOK, "-cases=")
+	require.Contains(t, p.ordeal("renamed", cli.ExitUnknown), "lost-write.yaml: cannot tell")
 
 	damaged := p.path(driver.CasesDir + "/other.txt")
 	require.NoError(t, os.WriteFile(damaged, []byte("version: 1\n"), 0o644))
-	require.Contains(t, p.ordeal("fixed", driver.ExitUsage), damaged)
-	p.ordeal("fixed", driver.ExitUsage, "-cases="+p.path("missing"))
+	require.Contains(t, p.ordeal("fixed", cli.ExitUsage), damaged)
+	p.ordeal("fixed", cli.ExitUsage, "-cases="+p.path("missing"))
 }
 
 func TestOnlyFailuresThatTheBaseLacksCount(t *testing.T) {
 	t.Parallel()
 	p := project{t: t, dir: t.TempDir()}
 	args := []string{"-base=main", "-seeds=6", "-until-fail"}
-	require.Contains(t, p.ordeal("first", driver.ExitUsage, args...), "-base does not apply")
+	require.Contains(t, p.ordeal("first", cli.ExitUsage, args...), "-base does not apply")
 
 	p.base = "logs less"
-	out := p.ordeal("first", driver.ExitOK, args...)
+	out := p.ordeal("first", cli.ExitOK, args...)
 	require.Contains(t, out, "6 runs in")
 	require.Contains(t, out, "FAIL on base register-3 lost write")
 	p.base = "fixed"
-	require.Contains(t, p.ordeal("first", driver.ExitFail, args...), "it is new: main has passed 20 attempts")
+	require.Contains(t, p.ordeal("first", cli.ExitFail, args...), "it is new: main has passed 20 attempts")
 	p.base = "renamed"
-	require.Contains(t, p.ordeal("first", driver.ExitFail, args...), "it counts as new, because")
+	require.Contains(t, p.ordeal("first", cli.ExitFail, args...), "it counts as new, because")
 }

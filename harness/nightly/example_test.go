@@ -10,7 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/nightly"
 )
 
@@ -29,7 +29,7 @@ func ExampleMain() {
 	}
 	defer os.RemoveAll(dir)
 	run := func(args ...string) int {
-		d := driver.New("example", flag.NewFlagSet("example", flag.ContinueOnError), harness.Config{})
+		d := cli.New("example", flag.NewFlagSet("example", flag.ContinueOnError), harness.Config{})
 		d.Stdout = io.Discard
 		d.Executor = passingExecutor{}
 		d.Prepare = func(context.Context) error { return nil }

@@ -25,7 +25,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/results"
 	"ordeal/nemesis"
 )
@@ -45,7 +45,7 @@ const (
 
 // command holds the state of one invocation.
 type command struct {
-	*driver.Driver
+	*cli.Command
 	// index is the i of -shard=i/n.
 	index int
 	// count is the n of -shard=i/n.
@@ -66,7 +66,7 @@ type command struct {
 
 // Main performs a nightly run with the driver of any system and returns the exit code. See Configure
 // for inner.
-func Main(d *driver.Driver, args []string, inner bool) int {
+func Main(d *cli.Command, args []string, inner bool) int {
 	release := Configure(d, inner)
 	defer release()
 	return d.Main(args)
@@ -75,8 +75,8 @@ func Main(d *driver.Driver, args []string, inner bool) int {
 // Configure makes the driver perform a nightly run instead of its search. The caller must call release
 // once the driver has finished. inner must be set if the driver's Prepare started this process. The
 // lock and the notifications then stay with the outer process, which has network access.
-func Configure(d *driver.Driver, inner bool) (release func()) {
-	c := &command{Driver: d, release: func() {}}
+func Configure(d *cli.Command, inner bool) (release func()) {
+	c := &command{Command: d, release: func() {}}
 	c.defineFlags(time.Now())
 	validate := d.Validate
 	prepare := d.Prepare
@@ -99,22 +99,22 @@ func Configure(d *driver.Driver, inner bool) (release func()) {
 }
 
 // searches reports whether the command is a nightly run, and neither a replay nor a list of faults.
-func (c *command) searches() bool { return c.ReplayPath == "" && c.Nemesis != driver.ListValue }
+func (c *command) searches() bool { return c.ReplayPath == "" && c.Nemesis != cli.ListValue }
 
 // checkFlags returns a usage error for a flag that has no effect, or that rules out a nightly run.
 func (c *command) checkFlags() error {
 	fs := c.FlagSet
 	if !c.searches() {
-		return driver.RejectFlags(fs, true, "to a replay or with -nemesis=list", "shard", "runs", "merge", "notify")
+		return cli.RejectFlags(fs, true, "to a replay or with -nemesis=list", "shard", "runs", "merge", "notify")
 	}
 	if c.Out == "" || c.For == 0 {
 		return harness.Usagef("-for=%v -out=%s: a nightly run requires a positive duration and a directory",
 			c.For, c.Out)
 	}
 	return cmp.Or(
-		driver.RejectFlags(fs, c.merge, "with -merge", driver.FlagsExcept(fs, "merge", "out", "junit", "v")...),
-		driver.RejectFlags(fs, true, "to a nightly run, which runs each seed once", "repeat"),
-		driver.RejectFlags(fs, true, "to a nightly run, which remembers earlier failures by itself", "base"))
+		cli.RejectFlags(fs, c.merge, "with -merge", cli.FlagsExcept(fs, "merge", "out", "junit", "v")...),
+		cli.RejectFlags(fs, true, "to a nightly run, which runs each seed once", "repeat"),
+		cli.RejectFlags(fs, true, "to a nightly run, which remembers earlier failures by itself", "base"))
 }
 
 // defineFlags adds the flags of a nightly run, and changes the defaults of the common ones. The
@@ -122,9 +122,9 @@ func (c *command) checkFlags() error {
 // day tests other seeds.
 func (c *command) defineFlags(now time.Time) {
 	fs := c.FlagSet
-	driver.DefineFlag(fs, "shard", "0/1", "run shard `i/n` (i counts from 0); shards use disjoint seeds", c.setShard)
-	driver.DefineFlag(fs, "runs", 0, "maximum `number` of runs that this shard performs per nightly run",
-		driver.Number(&c.runs, 0, math.MaxInt32))
+	cli.DefineFlag(fs, "shard", "0/1", "run shard `i/n` (i counts from 0); shards use disjoint seeds", c.setShard)
+	cli.DefineFlag(fs, "runs", 0, "maximum `number` of runs that this shard performs per nightly run",
+		cli.Number(&c.runs, 0, math.MaxInt32))
 	fs.BoolVar(&c.merge, "merge", false,
 		"merge the results of the shards under -out into one report, JUnit file and exit code, without running tests")
 	fs.StringVar(&c.notify, "notify", "", "shell `command` to run for each new finding, with JSON on stdin "+
@@ -140,7 +140,7 @@ func (c *command) defineFlags(now time.Time) {
 	yyyymmdd := year*10_000 + int(month)*100 + day
 	c.SetDefault("seed", uint64(yyyymmdd)*seedsPerDay)
 	fs.Lookup("seed").Usage = "first `seed` of the first nightly run; the default is the date followed by nine zeros"
-	c.SetDefault("seeds", driver.SeedsMax)
+	c.SetDefault("seeds", cli.SeedsMax)
 	c.SetDefault("for", defaultLength)
 	c.SetDefault("workload", "all")
 	c.SetDefault("out", filepath.Join(harness.DefaultOut, "nightly"))
@@ -165,7 +165,7 @@ func (c *command) setShard(text string) error {
 // driver's own Prepare, so that a second process for the same shard fails before it builds
 // anything.
 //
-// For -merge, the error is the driver.Exit of mergeShards, which ends the command before the system
+// For -merge, the error is the cli.Exit of mergeShards, which ends the command before the system
 // is prepared.
 func (c *command) open(inner bool) error {
 	c.root = c.Out
@@ -277,7 +277,7 @@ func (c *command) publish(p *results.Page) error {
 }
 
 // mergeShards publishes and prints the result of all shards. It writes nothing if a state is
-// unusable. On success it returns a driver.Exit with the code of the merged verdict.
+// unusable. On success it returns a cli.Exit with the code of the merged verdict.
 func (c *command) mergeShards() error {
 	p := c.page()
 	if len(p.Problems) > 0 {
@@ -305,7 +305,7 @@ func (c *command) mergeShards() error {
 		note += fmt.Sprintf("; shard %d: %s", s.Index, s.Status)
 	}
 	c.print(r, r.Verdict(), note)
-	return driver.Exit(driver.ExitCode(r.Verdict()))
+	return cli.Exit(cli.ExitCode(r.Verdict()))
 }
 
 // describeNightlyRun returns a line such as "nightly run 3: 500 runs".

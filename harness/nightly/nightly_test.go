@@ -26,6 +26,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/results"
 	"ordeal/internal/browsertest"
 	"ordeal/internal/nodelog"
@@ -46,7 +47,7 @@ type fixture struct {
 	// hook, if not nil, is called during each run.
 	hook func(harness.Config, *harness.Summary) error
 	// prepare, if not nil, changes the driver as a system does.
-	prepare func(*driver.Driver)
+	prepare func(*cli.Command)
 	wall    bool
 	// performed lists the runs that had a directory.
 	performed []string
@@ -80,8 +81,8 @@ func (f *fixture) Run(_ context.Context, c harness.Config) (*harness.Summary, er
 	return sum, nil
 }
 
-func (f *fixture) driver() (*driver.Driver, *bytes.Buffer) {
-	d := driver.New("toy", flag.NewFlagSet("toy", flag.ContinueOnError), harness.Config{Wall: f.wall})
+func (f *fixture) driver() (*cli.Command, *bytes.Buffer) {
+	d := cli.New("toy", flag.NewFlagSet("toy", flag.ContinueOnError), harness.Config{Wall: f.wall})
 	out := &bytes.Buffer{}
 	d.Stdout = out
 	d.Console = driver.NewConsole(out)
@@ -144,23 +145,23 @@ func TestShardsPartitionTheSeeds(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
 	for shard := range 3 {
-		s.main(driver.ExitOK, fmt.Sprintf("-shard=%d/3 -workload=register,set -seeds=10", shard))
+		s.main(cli.ExitOK, fmt.Sprintf("-shard=%d/3 -workload=register,set -seeds=10", shard))
 	}
 	var want []string
 	for seed := 100; seed < 130; seed++ {
 		want = append(want, fmt.Sprint("register-", seed), fmt.Sprint("set-", seed))
 	}
 	require.ElementsMatch(t, want, s.performed)
-	require.Contains(t, s.main(driver.ExitOK, "-merge"), "nightly run 1: 60 runs; 3 of 3 shards finished\n")
+	require.Contains(t, s.main(cli.ExitOK, "-merge"), "nightly run 1: 60 runs; 3 of 3 shards finished\n")
 }
 
 func TestShardsWithDifferentFirstSeedsDoNotOverlap(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
-	s.main(driver.ExitOK, "-shard=0/2 -runs=2")
-	s.main(driver.ExitOK, "-shard=1/2 -runs=2 -seed=101")
+	s.main(cli.ExitOK, "-shard=0/2 -runs=2")
+	s.main(cli.ExitOK, "-shard=1/2 -runs=2 -seed=101")
 	require.Equal(t, []string{"register-100", "register-102", "register-101", "register-103"}, s.performed)
-	require.Contains(t, s.main(driver.ExitOK, "-shard=1/2 -runs=1"), "-seed is ignored")
+	require.Contains(t, s.main(cli.ExitOK, "-shard=1/2 -runs=1"), "-seed is ignored")
 }
 
 // TestMergeMatchesNightlyRunsByTime checks that nightly runs are matched by time, since machines
@@ -170,29 +171,29 @@ func TestMergeMatchesNightlyRunsByTime(t *testing.T) {
 	all := newFixture(t, nil)
 	a := newFixture(t, nil)
 	b := newFixture(t, nil)
-	a.main(driver.ExitOK, "-shard=0/2 -runs=1")
-	a.main(driver.ExitOK, "-shard=0/2 -runs=1")
-	b.main(driver.ExitOK, "-shard=1/2 -runs=1")
+	a.main(cli.ExitOK, "-shard=0/2 -runs=1")
+	a.main(cli.ExitOK, "-shard=0/2 -runs=1")
+	b.main(cli.ExitOK, "-shard=1/2 -runs=1")
 	require.NoError(t, os.CopyFS(all.dir, os.DirFS(a.dir)))
 	require.NoError(t, os.Symlink(filepath.Join(b.dir, "shard-1"), filepath.Join(all.dir, "shard-1")))
-	require.Contains(t, all.main(driver.ExitOK, "-merge"), "nightly run 2: 2 runs; 2 of 2 shards finished\n")
+	require.Contains(t, all.main(cli.ExitOK, "-merge"), "nightly run 2: 2 runs; 2 of 2 shards finished\n")
 
 	// If no shard has started recently, old results must not be reported as current.
 	a.edit("shard-0", func(state *results.Shard) { state.Updated = time.Now().Add(-26 * time.Hour) })
-	require.Contains(t, a.main(driver.ExitUnknown, "-merge"), "shard 0: stale")
+	require.Contains(t, a.main(cli.ExitUnknown, "-merge"), "shard 0: stale")
 }
 
 func TestDefaultSeedIsTheDate(t *testing.T) {
 	t.Parallel()
 	d, _ := newFixture(t, nil).driver()
-	(&command{Driver: d}).defineFlags(time.Date(2026, 11, 28, 23, 0, 0, 0, time.UTC))
+	(&command{Command: d}).defineFlags(time.Date(2026, 11, 28, 23, 0, 0, 0, time.UTC))
 	require.Equal(t, uint64(20261128_000000000), d.Seed)
 }
 
 func TestOneRunOfEachKindIsKept(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{101: "stale read", 102: "panic", 104: "stale read"})
-	text := s.main(driver.ExitFail, "-runs=8")
+	text := s.main(cli.ExitFail, "-runs=8")
 	require.Contains(t, text, ": 5 OK, 3 FAIL\n")
 	require.Contains(t, text,
 		"verdict: FAIL\n\nFAIL in register seed 104 and 1 more run:\n  stale read of k1\n\nFAIL in register seed 102")
@@ -216,8 +217,8 @@ func TestSearchFlagsApply(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{102: "stale read"})
 	junit := filepath.Join(t.TempDir(), "junit.xml")
-	s.prepare = func(d *driver.Driver) { d.Console = driver.NewConsole(io.Discard) }
-	require.Equal(t, 3, strings.Count(s.main(driver.ExitFail, "-until-fail -keep=1 -json", "-junit="+junit), "\n"))
+	s.prepare = func(d *cli.Command) { d.Console = driver.NewConsole(io.Discard) }
+	require.Equal(t, 3, strings.Count(s.main(cli.ExitFail, "-until-fail -keep=1 -json", "-junit="+junit), "\n"))
 	require.FileExists(t, junit)
 	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100"))
 	require.NoDirExists(t, filepath.Join(s.dir, "shard-0/runs/register-101"))
@@ -227,7 +228,7 @@ func TestRunWhoseReplayDiffers(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read"})
 	s.hook = func(c harness.Config, sum *harness.Summary) error { sum.TraceHash = c.Out; return nil }
-	require.Contains(t, s.main(driver.ExitFail, "-runs=1"), "replay diverged: recorded trace")
+	require.Contains(t, s.main(cli.ExitFail, "-runs=1"), "replay diverged: recorded trace")
 	require.Contains(t, s.read(results.IndexFile), "replay diverged: recorded trace")
 }
 
@@ -242,7 +243,7 @@ func TestInterruptedShardResumes(t *testing.T) {
 		}
 		return nil
 	}
-	s.main(driver.ExitUnknown, "-runs=6")
+	s.main(cli.ExitUnknown, "-runs=6")
 	require.Equal(t, results.Interrupted, s.report().Shards[0].Status)
 	// Runs finish out of order. Simulate that the fourth has finished and the third has not.
 	s.edit("shard-0", func(state *results.Shard) {
@@ -250,11 +251,11 @@ func TestInterruptedShardResumes(t *testing.T) {
 	})
 	s.hook = nil
 	s.performed = nil
-	require.Contains(t, s.main(driver.ExitOK, "-runs=6"), "nightly run 1: 6 runs")
+	require.Contains(t, s.main(cli.ExitOK, "-runs=6"), "nightly run 1: 6 runs")
 	require.Equal(t, []string{"register-102", "register-104", "register-105"}, s.performed)
 	require.Empty(t, s.report().Shards[0].Done["register"].Ahead)
 
-	require.Contains(t, s.main(driver.ExitOK, "-runs=1"), "nightly run 2: 1 run;")
+	require.Contains(t, s.main(cli.ExitOK, "-runs=1"), "nightly run 2: 1 run;")
 	require.Equal(t, "register-106", s.performed[3], "the next nightly run continues with the following seeds")
 	r := s.report()
 	require.Equal(t, []string{"merging", "split"}, r.Tally.RarestStates())
@@ -267,7 +268,7 @@ func TestInterruptedShardResumes(t *testing.T) {
 func (f *fixture) rebuild(version string) {
 	file := filepath.Join(f.t.TempDir(), "server")
 	require.NoError(f.t, os.WriteFile(file, []byte(version), 0o644))
-	f.prepare = func(d *driver.Driver) { d.Build.Files = []harness.BuildFile{{Path: file}} }
+	f.prepare = func(d *cli.Command) { d.Build.Files = []harness.BuildFile{{Path: file}} }
 }
 
 // passIf makes the runs pass for which the condition holds.
@@ -296,24 +297,24 @@ func TestFindingsBecomeSeenBeforeAndFixed(t *testing.T) {
 		require.Equal(t, notifications, strings.Count(string(text), "\n"))
 	}
 	s.rebuild("first")
-	night(driver.ExitFail, 100, "new", 1)
+	night(cli.ExitFail, 100, "new", 1)
 	require.FileExists(t, filepath.Join(s.dir, "shard-0/runs/register-100", harness.CaseFile))
-	night(driver.ExitFail, 1, "seen before", 1)
+	night(cli.ExitFail, 1, "seen before", 1)
 
 	s.rebuild("unrelated change")
 	s.passIf(func(c harness.Config) bool { return c.SecondSeed%2 == 0 })
-	night(driver.ExitFail, 1, "seen before", 1)
+	night(cli.ExitFail, 1, "seen before", 1)
 
 	s.rebuild("fix")
 	s.passIf(func(harness.Config) bool { return true })
-	night(driver.ExitOK, 1, "fixed", 1)
+	night(cli.ExitOK, 1, "fixed", 1)
 	require.Contains(t, s.report().Findings[0].History.Fixed, "20 attempts passed")
 	require.Contains(t, s.read(results.IndexFile), `<tr class="fixed">`)
 
 	s.rebuild("fix reverted")
 	s.hook = nil
-	night(driver.ExitFail, 1, "regression", 2)
-	night(driver.ExitFail, 1, "regression", 2)
+	night(cli.ExitFail, 1, "regression", 2)
+	night(cli.ExitFail, 1, "regression", 2)
 }
 
 // TestFailureThatOnlyItsSeedShowsStaysOpen checks a failure whose case never fails. Only as many seeds as
@@ -323,13 +324,13 @@ func TestFailureThatOnlyItsSeedShowsStaysOpen(t *testing.T) {
 	s := newFixture(t, map[uint64]string{139: "stale read"})
 	s.rebuild("first")
 	s.passIf(func(c harness.Config) bool { return c.SecondSeed != 0 })
-	s.main(driver.ExitFail, "-runs=40")
+	s.main(cli.ExitFail, "-runs=40")
 
 	s.rebuild("unrelated change")
 	s.kinds = nil
-	require.Contains(t, s.main(driver.ExitFail, "-runs=120"), "It may have been fixed, but")
+	require.Contains(t, s.main(cli.ExitFail, "-runs=120"), "It may have been fixed, but")
 	s.edit("shard-0", func(state *results.Shard) { state.Findings[0].History.Last -= 16000 })
-	s.main(driver.ExitOK, "-runs=1")
+	s.main(cli.ExitOK, "-runs=1")
 	require.Equal(t, "not seen in the last 16121 runs (it took 40 runs to find)", s.report().Findings[0].History.Fixed)
 }
 
@@ -338,22 +339,22 @@ func TestFailureInRealTimeIsFixedByItsRate(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{139: "stale read"})
 	s.wall = true
-	s.main(driver.ExitFail, "-runs=40")
-	s.main(driver.ExitFail, "-runs=200")
+	s.main(cli.ExitFail, "-runs=40")
+	s.main(cli.ExitFail, "-runs=200")
 	s.kinds = nil
-	s.main(driver.ExitOK, "-runs=1")
+	s.main(cli.ExitOK, "-runs=1")
 	require.Contains(t, s.report().Findings[0].History.Fixed, "the unfixed build failed 12 of 12 attempts")
 }
 
 func TestFixOfEarlierFormatIsReopened(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read"})
-	s.main(driver.ExitFail, "-runs=1")
+	s.main(cli.ExitFail, "-runs=1")
 	s.edit("shard-0", func(state *results.Shard) {
 		state.Format = 4
 		state.Findings[0].History.Fixed = "its saved run now passes"
 	})
-	s.main(driver.ExitFail, "-merge")
+	s.main(cli.ExitFail, "-merge")
 }
 
 // TestStateWithFourVerdicts loads the state of a build that had a verdict of its own for undecided runs.
@@ -393,12 +394,12 @@ func TestMergeCountsEachFailureOnce(t *testing.T) {
 	t.Parallel()
 	kinds := map[uint64]string{100: "stale read", 101: "stale read", 104: "panic"}
 	all := newFixture(t, nil)
-	for shard, code := range []int{driver.ExitOK, driver.ExitFail, driver.ExitFail} {
+	for shard, code := range []int{cli.ExitOK, cli.ExitFail, cli.ExitFail} {
 		own := newFixture(t, kinds)
 		own.main(code, fmt.Sprintf("-shard=%d/3 -runs=2", shard))
 		require.NoError(t, os.CopyFS(filepath.Join(all.dir, fmt.Sprint("machine-", shard)), os.DirFS(own.dir)))
 	}
-	text := all.main(driver.ExitFail, "-merge")
+	text := all.main(cli.ExitFail, "-merge")
 	require.Contains(t, text, "FAIL in register seed 101 and 1 more run:\n  stale read of k1\n\nFAIL in register seed 104")
 	require.Contains(t, text, "replay: toy replay "+filepath.Join(all.dir, "machine-2/shard-2/runs/register-101"))
 	require.Equal(t, 2, strings.Count(all.read(results.IndexFile), `<tr class="new">`))
@@ -407,15 +408,15 @@ func TestMergeCountsEachFailureOnce(t *testing.T) {
 	require.Equal(t, []int{5, 2, 0}, []int{j.Tests, j.Failures, j.Skipped})
 
 	require.NoError(t, os.CopyFS(filepath.Join(all.dir, "twice"), os.DirFS(filepath.Join(all.dir, "machine-2"))))
-	require.Contains(t, all.main(driver.ExitUsage, "-merge"), "are both shard 2 of 3")
+	require.Contains(t, all.main(cli.ExitUsage, "-merge"), "are both shard 2 of 3")
 }
 
 func TestOnlyTheFirstShardNotifies(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read", 101: "stale read"})
-	require.Contains(t, s.main(driver.ExitFail, "-shard=0/2 -runs=1", "-notify=echo called; false"),
+	require.Contains(t, s.main(cli.ExitFail, "-shard=0/2 -runs=1", "-notify=echo called; false"),
 		"-notify failed: exit status 1: called")
-	require.NotContains(t, s.main(driver.ExitFail, "-shard=1/2 -runs=1", "-notify=false"), "-notify")
+	require.NotContains(t, s.main(cli.ExitFail, "-shard=1/2 -runs=1", "-notify=false"), "-notify")
 }
 
 // TestMergeMarksIncompleteShards checks that the merged result is inconclusive until every shard
@@ -423,21 +424,21 @@ func TestOnlyTheFirstShardNotifies(t *testing.T) {
 func TestMergeMarksIncompleteShards(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
-	s.main(driver.ExitOK, "-shard=0/3 -runs=1")
-	s.main(driver.ExitOK, "-shard=1/3 -runs=1")
+	s.main(cli.ExitOK, "-shard=0/3 -runs=1")
+	s.main(cli.ExitOK, "-shard=1/3 -runs=1")
 	s.edit("shard-1", func(state *results.Shard) { state.Status = results.Running })
-	require.Contains(t, s.main(driver.ExitUnknown, "-merge"),
+	require.Contains(t, s.main(cli.ExitUnknown, "-merge"),
 		"1 of 3 shards finished; shard 1: died; shard 2: missing\nverdict: INCONCLUSIVE")
 	require.Contains(t, s.read(results.IndexFile), "Incomplete: shard 1 (died), shard 2 (missing).")
 	require.Contains(t, s.read(results.JUnitFile), `errors="2"`)
-	s.main(driver.ExitOK, "-shard=1/3 -runs=1")
-	s.main(driver.ExitOK, "-shard=2/3 -runs=1")
-	s.main(driver.ExitOK, "-merge")
+	s.main(cli.ExitOK, "-shard=1/3 -runs=1")
+	s.main(cli.ExitOK, "-shard=2/3 -runs=1")
+	s.main(cli.ExitOK, "-merge")
 
 	// A shard that skips the second nightly run is missing, although it finished the first.
-	s.main(driver.ExitOK, "-shard=0/3 -runs=1")
-	s.main(driver.ExitOK, "-shard=1/3 -runs=1")
-	require.Contains(t, s.main(driver.ExitUnknown, "-merge"),
+	s.main(cli.ExitOK, "-shard=0/3 -runs=1")
+	s.main(cli.ExitOK, "-shard=1/3 -runs=1")
+	require.Contains(t, s.main(cli.ExitUnknown, "-merge"),
 		"nightly run 2: 2 runs; 2 of 3 shards finished; shard 2: missing\n")
 
 	// A day later that shard starts first, and the others join its nightly run.
@@ -445,9 +446,9 @@ func TestMergeMarksIncompleteShards(t *testing.T) {
 		s.edit(dir, func(state *results.Shard) { state.Latest().Begun = time.Now().Add(-24 * time.Hour) })
 	}
 	for _, shard := range []int{2, 0, 1} {
-		s.main(driver.ExitOK, fmt.Sprintf("-shard=%d/3 -runs=1", shard))
+		s.main(cli.ExitOK, fmt.Sprintf("-shard=%d/3 -runs=1", shard))
 	}
-	require.Contains(t, s.main(driver.ExitOK, "-merge"), "nightly run 3: 3 runs; 3 of 3 shards finished\n")
+	require.Contains(t, s.main(cli.ExitOK, "-merge"), "nightly run 3: 3 runs; 3 of 3 shards finished\n")
 }
 
 func TestSameShardTwice(t *testing.T) {
@@ -455,12 +456,12 @@ func TestSameShardTwice(t *testing.T) {
 	s := newFixture(t, nil)
 	s.hook = func(harness.Config, *harness.Summary) error {
 		before := s.files()
-		require.Contains(t, s.main(driver.ExitUsage, "-runs=1"), "shard 0 is already running")
+		require.Contains(t, s.main(cli.ExitUsage, "-runs=1"), "shard 0 is already running")
 		require.Equal(t, before, s.files())
 		require.Equal(t, results.Running, s.report().Shards[0].Status)
 		return nil
 	}
-	s.main(driver.ExitOK, "-runs=1")
+	s.main(cli.ExitOK, "-runs=1")
 }
 
 // TestUnusableStateChangesNothing checks that different flags, a corrupt state file and a foreign
@@ -468,11 +469,11 @@ func TestSameShardTwice(t *testing.T) {
 func TestUnusableStateChangesNothing(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read"})
-	s.main(driver.ExitFail, "-shard=0/2 -runs=2")
+	s.main(cli.ExitFail, "-shard=0/2 -runs=2")
 	refused := func(args, want string) {
 		t.Helper()
 		before := s.files()
-		text := s.main(driver.ExitUsage, args)
+		text := s.main(cli.ExitUsage, args)
 		require.Contains(t, text, want)
 		require.Equal(t, 1, strings.Count(text, "\n"), text)
 		require.Equal(t, before, s.files())
@@ -490,7 +491,7 @@ func TestUnusableStateChangesNothing(t *testing.T) {
 		refused("-merge", "shard-0/nightly.json is corrupt")
 	}
 	page := s.read(results.IndexFile)
-	require.Contains(t, s.main(driver.ExitOK, "-shard=1/2 -runs=1"), "shard-0/nightly.json is corrupt",
+	require.Contains(t, s.main(cli.ExitOK, "-shard=1/2 -runs=1"), "shard-0/nightly.json is corrupt",
 		"other shards run, with a warning")
 	require.Equal(t, page, s.read(results.IndexFile))
 
@@ -505,8 +506,8 @@ func TestUnusableStateChangesNothing(t *testing.T) {
 func TestBrowserPageLinksToViolation(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "two leaders in one term", 101: "two leaders in one term"})
-	s.main(driver.ExitFail, "-shard=1/3 -runs=2")
-	s.main(driver.ExitFail, "-shard=2/3 -runs=2")
+	s.main(cli.ExitFail, "-shard=1/3 -runs=2")
+	s.main(cli.ExitFail, "-shard=2/3 -runs=2")
 	// A fake run has no logs, so its report is replaced.
 	reports, err := filepath.Glob(filepath.Join(s.dir, "*", results.RunsDir, "*", harness.ReportFile))
 	require.NoError(t, err)
@@ -567,7 +568,7 @@ func TestStateOfEarlierBuildIsRefused(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "shard-0", results.StateFile), []byte(former), 0o644))
 	before := s.files()
 	for _, args := range []string{"-runs=1", "-merge"} {
-		text := s.main(driver.ExitUsage, args)
+		text := s.main(cli.ExitUsage, args)
 		require.Contains(t, text, "unsupported format version 3, want 5")
 		require.Contains(t, text, "elsewhere")
 	}

@@ -13,7 +13,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/results"
 )
 
@@ -31,13 +31,13 @@ func TestNewFailureDoesNotJoinKnownOne(t *testing.T) {
 	}
 	notified := filepath.Join(t.TempDir(), "notified")
 	flags := []string{"-known=of k1", `-notify=echo "$ORDEAL_REPLAY" >> ` + harness.ShellQuote(notified)}
-	text := s.main(driver.ExitOK, "-runs=3", flags...)
+	text := s.main(cli.ExitOK, "-runs=3", flags...)
 	require.Regexp(t, `2  FAIL +known +register-100 +stale read`, text)
 	require.NoFileExists(t, notified)
 	require.Contains(t, s.read(results.JUnitFile), `failures="0"`)
-	s.main(driver.ExitOK, "-merge")
+	s.main(cli.ExitOK, "-merge")
 
-	text = s.main(driver.ExitFail, "-runs=1", flags...)
+	text = s.main(cli.ExitFail, "-runs=1", flags...)
 	require.Regexp(t, `1  FAIL +new +register-103 +stale read\n +2  FAIL +known`, text)
 	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100"))
 	require.NoDirExists(t, filepath.Join(s.dir, "shard-0/runs/register-101"))
@@ -51,8 +51,8 @@ func TestNewFailureDoesNotJoinKnownOne(t *testing.T) {
 func TestFindingThatBecomesKnownNoLongerFails(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read"})
-	s.main(driver.ExitFail, "-runs=1")
-	s.main(driver.ExitOK, "-runs=1 -known=stale")
+	s.main(cli.ExitFail, "-runs=1")
+	s.main(cli.ExitOK, "-runs=1 -known=stale")
 	require.Equal(t, "the failure of its saved run is now known", s.report().Findings[0].History.Fixed)
 }
 
@@ -62,9 +62,9 @@ func TestRunWithoutFaultsComesFirst(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read"})
 	s.wall = true
-	s.prepare = func(d *driver.Driver) { d.Baseline = time.Second }
-	s.main(driver.ExitFail, "-runs=5")
-	s.main(driver.ExitFail, "-runs=1")
+	s.prepare = func(d *cli.Command) { d.Baseline = time.Second }
+	s.main(cli.ExitFail, "-runs=5")
+	s.main(cli.ExitFail, "-runs=1")
 	want := []string{"register-100-no-faults", harness.ReplayDir, "register-101-no-faults", "register-101"}
 	require.Equal(t, want, s.performed)
 	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100-no-faults"))
@@ -75,7 +75,7 @@ func TestRunWithoutFaultsComesFirst(t *testing.T) {
 func TestRunsAreAllocatedAndShared(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
-	s.prepare = func(d *driver.Driver) { d.SharesCluster = true }
+	s.prepare = func(d *cli.Command) { d.SharesCluster = true }
 	runs := map[string]int{}
 	shared := 0
 	interruptAt := 10
@@ -90,8 +90,8 @@ func TestRunsAreAllocatedAndShared(t *testing.T) {
 		return nil
 	}
 	const args = "-shard=1/2 -workload=register,set,counter,queue -runs=40"
-	s.main(driver.ExitUsage, args)
-	s.main(driver.ExitOK, args)
+	s.main(cli.ExitUsage, args)
+	s.main(cli.ExitOK, args)
 
 	require.Len(t, runs, 40)
 	require.Equal(t, 40, s.report().Tally.Count(checker.OK))
@@ -115,7 +115,7 @@ func TestInternalErrorsKeepTheirRuns(t *testing.T) {
 		}
 		return nil
 	}
-	text := s.main(driver.ExitUnknown, "-runs=4")
+	text := s.main(cli.ExitUnknown, "-runs=4")
 	require.Contains(t, text, ": 2 OK, 2 INCONCLUSIVE\n")
 	require.Contains(t, text, "shard 0 of 1: finished")
 	require.Contains(t, text, "this is a bug in Ordeal")
@@ -127,7 +127,7 @@ func TestInternalErrorsKeepTheirRuns(t *testing.T) {
 func TestFailedCheckBecomesFinding(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "panic at the first start"})
-	s.prepare = func(d *driver.Driver) {
+	s.prepare = func(d *cli.Command) {
 		d.Prepare = func(ctx context.Context) (err error) {
 			c := d.ConfigFor("register", d.Seed)
 			c = c.WithSchedule("")
@@ -136,8 +136,8 @@ func TestFailedCheckBecomesFinding(t *testing.T) {
 			return err
 		}
 	}
-	s.main(driver.ExitFail, "-shard=1/2 -runs=5")
-	text := s.main(driver.ExitFail, "-shard=1/2 -runs=5")
+	s.main(cli.ExitFail, "-shard=1/2 -runs=5")
+	text := s.main(cli.ExitFail, "-shard=1/2 -runs=5")
 	require.Regexp(t, `2  FAIL +seen before +check-1 +panic at the first start`, text)
 	kept, err := filepath.Glob(filepath.Join(s.dir, "shard-1/runs/*", harness.SummaryFile))
 	require.NoError(t, err)

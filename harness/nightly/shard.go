@@ -19,6 +19,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/known"
 	"ordeal/harness/results"
 )
@@ -110,7 +111,7 @@ func (c *command) load(now time.Time) (*shard, error) {
 		c.Console.Line("ordeal: in %s: %v; %s and %s will not be updated until it is moved elsewhere",
 			c.root, err, results.IndexFile, results.JUnitFile)
 	}
-	if driver.IsSet(c.FlagSet, "seed") && c.Seed != state.Base {
+	if cli.IsSet(c.FlagSet, "seed") && c.Seed != state.Base {
 		c.Console.Line("-seed is ignored: this shard continues its existing sequence, which started at seed %d",
 			state.Base)
 	}

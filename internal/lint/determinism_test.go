@@ -17,7 +17,7 @@ var exemptPackages = []struct{ pkg, why string }{
 	{pkg: "system/server/...", why: "serves real clients from a real node"},
 	{pkg: "system/client/...", why: "used by real applications"},
 	{pkg: "cmd/...", why: "commands run outside the simulation"},
-	{pkg: "harness/driver", why: "distributes runs across CPUs but is not part of one"},
+	{pkg: "harness/driver/...", why: "distributes runs across CPUs but is not part of one"},
 	{pkg: "harness/nightly", why: "schedules runs but is not part of one"},
 	{pkg: "harness/results", why: "reads the files of finished runs"},
 	{pkg: "harness/ordealtest", why: "starts the command from a test"},

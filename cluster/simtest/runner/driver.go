@@ -15,7 +15,7 @@ import (
 	"ordeal/cluster/simtest"
 	"ordeal/cluster/simtest/bugs"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/workloads"
 )
 
@@ -35,11 +35,11 @@ const (
 //
 // The driver's Prepare function creates the pool of workers. With -bug or
 // -cover, it first builds a worker from the source tree.
-func NewDriver(fs *flag.FlagSet) *driver.Driver {
+func NewDriver(fs *flag.FlagSet) *cli.Command {
 	var options simtest.Config
 	options.DefineOptions(fs)
-	optionNames := driver.FlagsExcept(fs)
-	d := driver.New(Program, fs, harness.Config{
+	optionNames := cli.FlagsExcept(fs)
+	d := cli.New(Program, fs, harness.Config{
 		Workload: strings.Join(defaultWorkloads(), ","),
 		Clients:  defaultClients,
 		Duration: defaultDuration,
@@ -72,11 +72,11 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 		return checkFlags(d, options.Bug, *cover)
 	}
 	d.Prepare = func(ctx context.Context) error {
-		if options.Bug == driver.ListValue {
+		if options.Bug == cli.ListValue {
 			printBugs(d.Stdout)
-			return driver.Exit(driver.ExitOK)
+			return cli.Exit(cli.ExitOK)
 		}
-		if d.Nemesis == driver.ListValue {
+		if d.Nemesis == cli.ListValue {
 			return nil // nothing will run, so no pool is needed
 		}
 		return startWorkers(ctx, d, options.Bug, *cover)
@@ -85,7 +85,7 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 }
 
 // startWorkers gives the driver its executor and, with -base, that of the base revision.
-func startWorkers(ctx context.Context, d *driver.Driver, bug string, cover bool) error {
+func startWorkers(ctx context.Context, d *cli.Command, bug string, cover bool) error {
 	pool, err := NewPool(ctx, d.Console, bug != "")
 	if err != nil {
 		return err
@@ -118,21 +118,21 @@ func defaultWorkloads() []string {
 
 // checkFlags rejects flags that have no effect and invalid options, before a worker is built or
 // started.
-func checkFlags(d *driver.Driver, bug string, cover bool) error {
+func checkFlags(d *cli.Command, bug string, cover bool) error {
 	fs := d.FlagSet
 	others := func(names ...string) []string {
 		// In a test, the flag set also holds the flags of package testing.
-		return slices.DeleteFunc(driver.FlagsExcept(fs, names...), func(n string) bool {
+		return slices.DeleteFunc(cli.FlagsExcept(fs, names...), func(n string) bool {
 			return strings.HasPrefix(n, "test.")
 		})
 	}
 	switch {
-	case bug == driver.ListValue:
-		return driver.RejectFlags(fs, true, "with -bug=list", others("bug")...)
-	case d.Nemesis == driver.ListValue:
-		return driver.RejectFlags(fs, true, "with -nemesis=list", others("nemesis", "v", "json")...)
+	case bug == cli.ListValue:
+		return cli.RejectFlags(fs, true, "with -bug=list", others("bug")...)
+	case d.Nemesis == cli.ListValue:
+		return cli.RejectFlags(fs, true, "with -nemesis=list", others("nemesis", "v", "json")...)
 	}
-	if err := driver.RejectFlags(fs, cover, "with -cover", "bug"); err != nil {
+	if err := cli.RejectFlags(fs, cover, "with -cover", "bug"); err != nil {
 		return err
 	}
 	for _, name := range d.Workloads() {

@@ -14,12 +14,12 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/nemesis"
 )
 
 // parse returns the store's driver, configured with the given arguments.
-func parse(t *testing.T, args ...string) (*driver.Driver, error) {
+func parse(t *testing.T, args ...string) (*cli.Command, error) {
 	d := NewDriver(flag.NewFlagSet("test", flag.ContinueOnError))
 	if err := d.Parse(args); err != nil {
 		return nil, err
@@ -123,8 +123,8 @@ func TestSearchAndScheduleFlags(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte(schedule), 0o644))
 	require.Equal(t, schedule, decodeArgs(t, "-schedule="+file)[0].Schedule)
 	for args, seeds := range map[string]int{
-		"-until-fail":                            driver.SeedsMax,
-		"-for=1m":                                driver.SeedsMax,
+		"-until-fail":                            cli.SeedsMax,
+		"-for=1m":                                cli.SeedsMax,
 		"-until-fail -seeds=3":                   3,
 		"-until-fail -seed=18446744073709551614": 2,
 	} {

@@ -16,7 +16,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/known"
 	"ordeal/pd"
 	"ordeal/world"
@@ -73,7 +73,7 @@ func fakeRun(c harness.Config) (*harness.Summary, error) {
 }
 
 // fakeDriver returns a driver with one fake worker.
-func fakeDriver(t *testing.T) (*driver.Driver, *Pool) {
+func fakeDriver(t *testing.T) (*cli.Command, *Pool) {
 	d, err := parse(t, "-out="+t.TempDir())
 	require.NoError(t, err)
 	p := d.Executor.(*Pool)

@@ -12,7 +12,7 @@ import (
 
 	"ordeal/cluster/simtest"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/workloads"
 )
 
@@ -90,9 +90,9 @@ func child(execute executeFunc) {
 	// Redirect standard output, so that a run cannot corrupt the stream of reports.
 	out := os.Stdout
 	os.Stdout = os.Stderr
-	err := serve(os.Stdin, out, execute, func() { os.Exit(driver.ExitOK) })
+	err := serve(os.Stdin, out, execute, func() { os.Exit(cli.ExitOK) })
 	fmt.Fprintln(os.Stderr, err)
-	os.Exit(driver.ExitUnknown)
+	os.Exit(cli.ExitUnknown)
 }
 
 // serve is the worker's main loop. It reads jobs from its input, runs them sequentially and writes

@@ -8,7 +8,7 @@ import (
 	"os"
 
 	"ordeal/cmd/internal/systems"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/process/command"
 )
 
@@ -17,10 +17,10 @@ func main() {
 		adapter, err := systems.Load(os.Args[1])
 		if err != nil {
 			fmt.Println(err)
-			os.Exit(driver.ExitUsage)
+			os.Exit(cli.ExitUsage)
 		}
 		command.Guest(adapter)
 	}
 	fmt.Println("this program is started by `ordeal test -simulated`")
-	os.Exit(driver.ExitUsage)
+	os.Exit(cli.ExitUsage)
 }

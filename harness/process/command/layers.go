@@ -14,7 +14,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/internal/sandbox"
 	"ordeal/harness/known"
 	"ordeal/harness/process/internal/setup"
@@ -109,7 +109,7 @@ type checkFailure struct {
 type layerCheck struct {
 	*command
 	// driver performs the runs.
-	driver *driver.Driver
+	driver *cli.Command
 	// box is the sandbox in which they run.
 	box *sandbox.Sandbox
 }
@@ -213,9 +213,9 @@ func (c layerCheck) set(l layer, value string) {
 // requires reports whether the command line depends on a layer.
 func (c layerCheck) requires(l layer) bool {
 	if l.flag == simulationLayer.flag {
-		return !c.automatic || driver.IsSet(c.flags, "pauses")
+		return !c.automatic || cli.IsSet(c.flags, "pauses")
 	}
-	return driver.IsSet(c.flags, l.flag)
+	return cli.IsSet(c.flags, l.flag)
 }
 
 // attemptWithout removes a layer, and repeats a check that has failed.

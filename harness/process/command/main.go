@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/internal/disk"
 	"ordeal/harness/internal/sandbox"
 	"ordeal/harness/nightly"
@@ -28,11 +28,11 @@ import (
 const CommandVariable = "ORDEAL_COMMAND"
 
 // Main is the main function of a program that tests an adapter's system, as `ordeal test` does.
-// With "nightly" as its first argument, the program works like `ordeal nightly`. See driver.Main
+// With "nightly" as its first argument, the program works like `ordeal nightly`. See cli.Main
 // for flags and exit codes. Main must be the first call in main.
 func Main(a process.Adapter) {
 	Child()
-	d := NewDriver(a, Invocation{Name: driver.ProgramName(), System: filepath.Base(os.Args[0])})
+	d := NewDriver(a, Invocation{Name: cli.ProgramName(), System: filepath.Base(os.Args[0])})
 	args := os.Args[1:]
 	if len(args) > 0 && args[0] == "nightly" {
 		// Shards run on several machines and are merged on another, so their paths stay relative.
@@ -54,7 +54,7 @@ func Main(a process.Adapter) {
 
 // Nightly makes a driver from NewDriver perform a nightly run, by default in simulated time if the
 // system supports that. The caller must call release once the driver has finished.
-func Nightly(d *driver.Driver) (release func()) {
+func Nightly(d *cli.Command) (release func()) {
 	if !slices.Contains(d.Unlisted, "simulated") {
 		d.SetDefault("simulated", true)
 	}
@@ -163,7 +163,7 @@ type Invocation struct {
 
 // NewDriver returns the driver for a system. It first calls Guest, so it does not return in the
 // process of a simulated run.
-func NewDriver(a process.Adapter, in Invocation) *driver.Driver {
+func NewDriver(a process.Adapter, in Invocation) *cli.Command {
 	simrun.Guest(a)
 	c := &command{
 		Config:     machines.Config{Adapter: a, Nodes: nodesDefault, Timeout: timeoutDefault},
@@ -177,9 +177,9 @@ func NewDriver(a process.Adapter, in Invocation) *driver.Driver {
 	}
 	c.traits = process.TraitsOf(a)
 	c.Nodes = cmp.Or(c.traits.Nodes, c.Nodes)
-	c.adapterFlags = driver.FlagsExcept(c.flags) // no others are defined yet
+	c.adapterFlags = cli.FlagsExcept(c.flags) // no others are defined yet
 	c.defineFlags(c.flags)
-	d := driver.New(in.Name, c.flags, harness.Config{
+	d := cli.New(in.Name, c.flags, harness.Config{
 		Wall:         true,
 		Duration:     durationDefault,
 		Clients:      clientsDefault,
@@ -244,17 +244,17 @@ func (c *command) inapplicableFlags() (names []string) {
 	return names
 }
 
-// checkFlags validates the flags. It returns a driver.Exit if they only request a list.
+// checkFlags validates the flags. It returns a cli.Exit if they only request a list.
 func (c *command) checkFlags() error {
 	c.Settings.Args = strings.Fields(c.args)
-	listsReads := c.Settings.Read == driver.ListValue
+	listsReads := c.Settings.Read == cli.ListValue
 	if err := cmp.Or(
-		driver.RejectFlags(c.flags, listsReads, "with -read-mode=list",
-			driver.FlagsExcept(c.flags, simrun.ReadModeOption)...),
-		driver.RejectFlags(c.flags, c.simulated, "with -simulated", c.adapterFlags...),
-		driver.RejectFlags(c.flags, c.simulated, "with -simulated", "net", "no-disk", "no-clock"),
-		driver.RejectFlags(c.flags, !c.simulated, "without -simulated", "pauses", "cover"),
-		driver.RejectFlags(c.flags, c.cover, "with -cover, which measures a search of one version", upgradeFlag),
+		cli.RejectFlags(c.flags, listsReads, "with -read-mode=list",
+			cli.FlagsExcept(c.flags, simrun.ReadModeOption)...),
+		cli.RejectFlags(c.flags, c.simulated, "with -simulated", c.adapterFlags...),
+		cli.RejectFlags(c.flags, c.simulated, "with -simulated", "net", "no-disk", "no-clock"),
+		cli.RejectFlags(c.flags, !c.simulated, "without -simulated", "pauses", "cover"),
+		cli.RejectFlags(c.flags, c.cover, "with -cover, which measures a search of one version", upgradeFlag),
 	); err != nil {
 		return err
 	}
@@ -271,7 +271,7 @@ func (c *command) checkFlags() error {
 
 // checkRead validates -read-mode against the adapter's read modes.
 //
-// For -read-mode=list, it prints the modes and returns a driver.Exit.
+// For -read-mode=list, it prints the modes and returns a cli.Exit.
 func (c *command) checkRead() error {
 	if c.Settings.Read == "" {
 		return nil
@@ -279,15 +279,15 @@ func (c *command) checkRead() error {
 	var names []string
 	for _, read := range process.TraitsOf(c.Adapter).Reads {
 		names = append(names, read.Name)
-		if c.Settings.Read == driver.ListValue {
+		if c.Settings.Read == cli.ListValue {
 			fmt.Fprintf(c.status, "%s: %s\n", read.Name, read.About)
 		}
 	}
 	switch {
 	case len(names) == 0:
 		return fmt.Errorf("-read-mode=%s: this system has only one read mode", c.Settings.Read)
-	case c.Settings.Read == driver.ListValue:
-		return driver.Exit(driver.ExitOK)
+	case c.Settings.Read == cli.ListValue:
+		return cli.Exit(cli.ExitOK)
 	case !slices.Contains(names, c.Settings.Read):
 		return fmt.Errorf("-read-mode=%s: want %s", c.Settings.Read, strings.Join(names, ", "))
 	}

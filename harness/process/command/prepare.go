@@ -13,6 +13,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/internal/build"
 	"ordeal/harness/internal/sandbox"
 	"ordeal/harness/process"
@@ -45,12 +46,12 @@ const (
 // If the adapter requests a check and the user has not chosen the kind of time, validate selects
 // simulated time unless a flag rules that out. prepare falls back to real time if the build or the check
 // fails.
-func (c *command) validate(d *driver.Driver) error {
-	if err := driver.RejectFlags(c.flags, d.ReplayPath != "", "to a replay", "cover", "check"); err != nil {
+func (c *command) validate(d *cli.Command) error {
+	if err := cli.RejectFlags(c.flags, d.ReplayPath != "", "to a replay", "cover", "check"); err != nil {
 		return err
 	}
 	// A replay runs in the kind of time that was recorded, and nightly runs have their own default.
-	chosen := c.simulated || driver.IsSet(c.flags, "simulated") || d.ReplayPath != ""
+	chosen := c.simulated || cli.IsSet(c.flags, "simulated") || d.ReplayPath != ""
 	c.automatic = c.traits.Check && !chosen
 	if c.automatic {
 		c.simulated = true
@@ -60,13 +61,13 @@ func (c *command) validate(d *driver.Driver) error {
 			}
 		}
 	}
-	if err := driver.RejectFlags(c.flags, c.upgradeTo != "", "with -"+upgradeFlag, "base"); err != nil {
+	if err := cli.RejectFlags(c.flags, c.upgradeTo != "", "with -"+upgradeFlag, "base"); err != nil {
 		return err
 	}
 	if err := c.checkFlags(); err != nil {
 		return harness.Usagef("%w", err)
 	}
-	c.namesWorkloads = driver.IsSet(c.flags, "workload") && d.Workload != "all"
+	c.namesWorkloads = cli.IsSet(c.flags, "workload") && d.Workload != "all"
 	// A mistake is reported before the build, unless the client must be built to tell.
 	if !c.traits.ClientProgram {
 		if err := c.chooseWorkloads(d); err != nil {
@@ -80,11 +81,11 @@ func (c *command) validate(d *driver.Driver) error {
 // that the user started, and again inside the sandbox.
 //
 // The first call builds, waits in sandbox.Enter until all runs are over, and returns their exit
-// code as a driver.Exit. The second call takes over the results of the build, checks the setup and
+// code as a cli.Exit. The second call takes over the results of the build, checks the setup and
 // returns nil, so that the driver performs the runs. In real time, the process of each run makes a third
 // call, which performs that run; see realExecutor.
-func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
-	c.DryRun = d.Nemesis == driver.ListValue
+func (c *command) prepare(ctx context.Context, d *cli.Command) (err error) {
+	c.DryRun = d.Nemesis == cli.ListValue
 	c.listsVariants = c.DryRun && (d.Verbose || d.JSON)
 	requested := "@" + c.version
 	if err := c.build(d); err != nil {
@@ -108,13 +109,13 @@ func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 	box, code, err := sandbox.Enter()
 	if box == nil {
 		// This is the first call. The runs are over, or the sandbox could not be started.
-		return cmp.Or(err, error(driver.Exit(code)))
+		return cmp.Or(err, error(cli.Exit(code)))
 	}
 	return c.prepareInSandbox(ctx, d, box)
 }
 
 // prepareInSandbox is the part of prepare that only the processes in the sandbox reach.
-func (c *command) prepareInSandbox(ctx context.Context, d *driver.Driver, box *sandbox.Sandbox) error {
+func (c *command) prepareInSandbox(ctx context.Context, d *cli.Command, box *sandbox.Sandbox) error {
 	// The nodes' data is on the same disk as the report, and is removed with the sandbox.
 	dir, err := box.MkdirTemp(d.Out)
 	if err != nil {
@@ -149,7 +150,7 @@ func (c *command) prepareInSandbox(ctx context.Context, d *driver.Driver, box *s
 }
 
 // offerBuilds tells the driver how to run other builds.
-func (c *command) offerBuilds(d *driver.Driver, box *sandbox.Sandbox) {
+func (c *command) offerBuilds(d *cli.Command, box *sandbox.Sandbox) {
 	d.OpenBuild = func(b harness.Build, paths map[string]string) (harness.Executor, error) {
 		return c.openBuild(box, b, paths)
 	}
@@ -166,7 +167,7 @@ func (c *command) offerBuilds(d *driver.Driver, box *sandbox.Sandbox) {
 }
 
 // setDefaults applies the defaults that depend on the kind of time.
-func (c *command) setDefaults(d *driver.Driver) {
+func (c *command) setDefaults(d *cli.Command) {
 	if c.simulated {
 		d.Options["simulated"] = "true"
 	}
@@ -234,7 +235,7 @@ func (c *command) scaleDuration(duration time.Duration) time.Duration {
 
 // recordVersion records the server that the runs use. For replays, it replaces a branch with its
 // commit, and a relative path with an absolute one.
-func (c *command) recordVersion(d *driver.Driver, requested string) {
+func (c *command) recordVersion(d *cli.Command, requested string) {
 	d.Subject = c.subject
 	if c.bin != "" {
 		d.Options["bin"] = c.Settings.Bin
@@ -245,7 +246,7 @@ func (c *command) recordVersion(d *driver.Driver, requested string) {
 }
 
 // install makes the driver perform its runs in the selected kind of time.
-func (c *command) install(d *driver.Driver, box *sandbox.Sandbox) {
+func (c *command) install(d *cli.Command, box *sandbox.Sandbox) {
 	c.Settings.Simulated = c.simulated
 	d.Wall = !c.simulated || c.DryRun
 	d.Build = c.describeBuild() // the check of the setup may fail
@@ -282,7 +283,7 @@ func (c *command) install(d *driver.Driver, box *sandbox.Sandbox) {
 func (c *command) needsRealTime() string {
 	realTimeFlags := append([]string{"bin", "net", "no-disk", "no-clock", "repeat"}, c.adapterFlags...)
 	for _, name := range realTimeFlags {
-		if driver.IsSet(c.flags, name) {
+		if cli.IsSet(c.flags, name) {
 			return "-" + name + " requires it"
 		}
 	}
@@ -296,7 +297,7 @@ func (c *command) needsRealTime() string {
 // usage error if a flag requires simulated time.
 func (c *command) useRealTime(reason string, announce bool) error {
 	for _, name := range []string{"pauses", "cover"} {
-		if driver.IsSet(c.flags, name) {
+		if cli.IsSet(c.flags, name) {
 			return harness.Usagef("-%s does not apply in real time; remove it. "+
 				"Simulated time is unavailable: %s", name, reason)
 		}
@@ -312,7 +313,7 @@ func (c *command) useRealTime(reason string, announce bool) error {
 const builtVariable = "ORDEAL_BUILT"
 
 // build builds all executables of the runs, and determines their settings.
-func (c *command) build(d *driver.Driver) error {
+func (c *command) build(d *cli.Command) error {
 	// The sandbox may have no network, so it cannot repeat the build. These are the fields that a
 	// build changes.
 	results := []any{&c.Settings, &c.simulated, &c.guest, &c.version, &c.Upgrade, &c.upgradeTo, &c.subject, &c.base}

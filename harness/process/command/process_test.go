@@ -19,7 +19,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/adapters/program"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/process"
 	"ordeal/harness/process/command"
 	"ordeal/internal/testutil"
@@ -301,7 +301,7 @@ func TestPowerLossDetectsMissingSync(t *testing.T) {
 		lines = append(lines, fmt.Sprintf("+%d.000s for 0.100s kill all", i))
 	}
 	require.NoError(t, os.WriteFile(faults, []byte(strings.Join(lines, "\n")), 0o644))
-	for mode, want := range map[string]int{"careful": driver.ExitOK, "hasty": driver.ExitFail} {
+	for mode, want := range map[string]int{"careful": cli.ExitOK, "hasty": cli.ExitFail} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
 			code, text, out := runCommand(t, mode, "-v", "-duration=7s", "-rate=500", "-schedule="+faults)
@@ -347,7 +347,7 @@ func TestTargetedCrashes(t *testing.T) {
 	} {
 		t.Run(event, func(t *testing.T) {
 			t.Parallel()
-			got := runFaultEvidence(t, "careful", "for 2.000s crash-on "+event+" store(1)", "3s", driver.ExitOK)
+			got := runFaultEvidence(t, "careful", "for 2.000s crash-on "+event+" store(1)", "3s", cli.ExitOK)
 			require.Regexp(t, `^crashed \d+ times?, most recently n1 `+want+`$`, got)
 		})
 	}
@@ -364,7 +364,7 @@ func TestStopsAndDamage(t *testing.T) {
 +0.200s for 0.050s kill store(1) graceful`), 0o644))
 	code, text, out := runCommand(t, "checking",
 		"-nodes=3", "-clients=1", "-duration=2s", "-rate=100", "-schedule="+faults)
-	require.Equal(t, driver.ExitOK, code, "%s", text)
+	require.Equal(t, cli.ExitOK, code, "%s", text)
 	s, err := harness.ReadSummary(filepath.Join(out, "register-1"))
 	require.NoError(t, err)
 	require.Equal(t, "sent 1 command, most recently to n1", s.Faults[1].Evidence)
@@ -379,8 +379,8 @@ func TestStopsAndDamage(t *testing.T) {
 func TestClockJumpThroughShell(t *testing.T) {
 	t.Parallel()
 	const jump = "clock store(1) jump(60.000s)"
-	require.Contains(t, runFaultEvidence(t, "exec", jump, "1s", driver.ExitOK), "jumped by")
-	require.Contains(t, runFaultEvidence(t, "fork", jump, "1s", driver.ExitUnknown),
+	require.Contains(t, runFaultEvidence(t, "exec", jump, "1s", cli.ExitOK), "jumped by")
+	require.Contains(t, runFaultEvidence(t, "fork", jump, "1s", cli.ExitUnknown),
 		"no server process observed the clock jump")
 }
 
@@ -394,7 +394,7 @@ func TestUsageErrors(t *testing.T) {
 		"-bin=/no/such":   "no such file",
 	} {
 		code, text, _ := runCommand(t, "careful", flag, "-duration=1s")
-		require.Equal(t, driver.ExitUsage, code, "%s", text)
+		require.Equal(t, cli.ExitUsage, code, "%s", text)
 		require.Contains(t, text, want)
 	}
 }
@@ -404,7 +404,7 @@ func TestUsageErrors(t *testing.T) {
 func TestNodeExitsAtStartup(t *testing.T) {
 	t.Parallel()
 	code, text, _ := runCommand(t, "broken", "-nemesis=none", "-duration=1s")
-	require.Equal(t, driver.ExitUnknown, code, "%s", text)
+	require.Equal(t, cli.ExitUnknown, code, "%s", text)
 	require.Regexp(t, `the system did not start: n1 exited 1\d times in a row, first with\sexit status 7`, text)
 	require.Regexp(t, `log:\s+"FATA\s+unlicensed"`, text)
 }
@@ -412,7 +412,7 @@ func TestNodeExitsAtStartup(t *testing.T) {
 func TestNodeIsRestartedAfterItsFirstStart(t *testing.T) {
 	t.Parallel()
 	code, text, _ := runCommand(t, "flaky", "-nemesis=none", "-duration=200ms", "-rate=200", "-v")
-	require.Equal(t, driver.ExitOK, code, "%s", text)
+	require.Equal(t, cli.ExitOK, code, "%s", text)
 	require.Contains(t, text, "explained: 1× exit (first start)")
 }
 
@@ -420,7 +420,7 @@ func TestNodeIsRestartedAfterItsFirstStart(t *testing.T) {
 func TestPanicFailsTheRun(t *testing.T) {
 	t.Parallel()
 	code, text, out := runCommand(t, "panicky", "-nemesis=none", "-duration=500ms", "-rate=500")
-	require.Equal(t, driver.ExitFail, code, "%s", text)
+	require.Equal(t, cli.ExitFail, code, "%s", text)
 	require.Contains(t, text, "Panic on n1: planted")
 	s, err := harness.ReadSummary(filepath.Join(out, "register-1"))
 	require.NoError(t, err)
@@ -448,7 +448,7 @@ func TestBrokenClientProgramHasNoVerdict(t *testing.T) {
 		first + fail + "echo hello; read op": "the line: hello",
 	} {
 		code, text, _ := runCommand(t, "program:"+script, "-nemesis=none", "-clients=2", "-duration=1h")
-		require.Equal(t, driver.ExitUsage, code, "%s", text)
+		require.Equal(t, cli.ExitUsage, code, "%s", text)
 		require.Contains(t, text, want)
 		require.Contains(t, text, "its stderr: out of luck")
 		require.NotContains(t, text, "verdict")

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/internal/sandbox"
 	"ordeal/harness/internal/wait"
 	"ordeal/harness/process"
@@ -148,7 +148,7 @@ func readResult(ctx context.Context, dir string, code int) (*harness.Summary, er
 	return r.Summary, nil
 }
 
-// performJob performs the run in a job directory. On success it returns a driver.Exit.
+// performJob performs the run in a job directory. On success it returns a cli.Exit.
 func (c *command) performJob(ctx context.Context, dir string, box *sandbox.Sandbox) error {
 	crashes, err := os.Create(filepath.Join(dir, harness.CrashFile))
 	if err != nil {
@@ -194,7 +194,7 @@ func (c *command) performJob(ctx context.Context, dir string, box *sandbox.Sandb
 	if err := writeJobFile(dir, resultFile, newResult(sum, err)); err != nil {
 		return err
 	}
-	return driver.Exit(driver.ExitOK)
+	return cli.Exit(cli.ExitOK)
 }
 
 // newResult returns the result of a job for the results of harness.Execute.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/process"
 	"ordeal/internal/testutil"
 	"ordeal/nemesis"
@@ -109,39 +109,39 @@ func TestSetupCheck(t *testing.T) {
 		code int
 		want string
 	}{
-		{flaw: "none", code: driver.ExitOK, want: "verdict: OK"},
+		{flaw: "none", code: cli.ExitOK, want: "verdict: OK"},
 		{
 			flaw: "no deadline",
-			code: driver.ExitUsage,
+			code: cli.ExitUsage,
 			want: "while the nodes were paused: a call did not return within 2s after the deadline",
 		},
 		{
 			flaw: "timeouts have no effect",
-			code: driver.ExitUsage,
+			code: cli.ExitUsage,
 			want: "after the nodes were paused: client of n1: wrong result: a put took effect",
 		},
 		{
 			flaw: "server rejects a write",
-			code: driver.ExitOK,
+			code: cli.ExitOK,
 			want: "warning: a put took effect, but its error (not the leader",
 		},
-		{flaw: "server crashes", code: driver.ExitFail, want: "Unexpected exit of n1 with exit status 3"},
-		{flaw: "always unknown", code: driver.ExitOK, want: "warning: a write whose connection was refused"},
-		{flaw: "always unknown", code: driver.ExitOK, want: `a client program should report it as rejected ("failed")`},
-		{flaw: "no swap", code: driver.ExitOK, want: "always fails, so the runs cannot test it: bad request"},
+		{flaw: "server crashes", code: cli.ExitFail, want: "Unexpected exit of n1 with exit status 3"},
+		{flaw: "always unknown", code: cli.ExitOK, want: "warning: a write whose connection was refused"},
+		{flaw: "always unknown", code: cli.ExitOK, want: `a client program should report it as rejected ("failed")`},
+		{flaw: "no swap", code: cli.ExitOK, want: "always fails, so the runs cannot test it: bad request"},
 		{
 			flaw: "no views",
-			code: driver.ExitUnknown,
+			code: cli.ExitUnknown,
 			want: "a check did not finish: comparison of replicas: views of n1: not",
 		},
 		{
 			flaw: "service exits",
-			code: driver.ExitUsage,
+			code: cli.ExitUsage,
 			want: `did not start: service s3 keeps exiting, with exit status 1, log: "fatal: s3 is unhappy"`,
 		},
 		{
 			flaw: "service exits",
-			code: driver.ExitUsage,
+			code: cli.ExitUsage,
 			want: `the command of n1 was ["/bin/sh" "-c" "echo fatal: $0 is unhappy; exit 1" "n1"]`,
 		},
 	} {
@@ -163,7 +163,7 @@ func TestSetupCheckObeysNone(t *testing.T) {
 	t.Parallel()
 	code, text, _ := runCommand(t, "check:timeouts have no effect",
 		"-net=plain", "-nemesis=none", "-duration=100ms", "-rate=200")
-	require.Equal(t, driver.ExitOK, code, "%s", text)
+	require.Equal(t, cli.ExitOK, code, "%s", text)
 }
 
 // TestPanicBeforeReadiness verifies that a panic at the first start fails the command, whether or not
@@ -176,7 +176,7 @@ func TestPanicBeforeReadiness(t *testing.T) {
 				t.Parallel()
 				code, text, _ := runCommand(t, "check:"+flaw, check,
 					"-net=plain", "-no-disk", "-no-clock", "-nemesis=none", "-duration=100ms", "-rate=200")
-				require.Equal(t, driver.ExitFail, code, "%s", text)
+				require.Equal(t, cli.ExitFail, code, "%s", text)
 				require.Contains(t, text, "Panic on n1: at the start")
 			})
 		}
@@ -192,10 +192,10 @@ func TestCheckFindsMissingCalls(t *testing.T) {
 			code, text, _ := runCommand(t, "check:unsupported swap", flag,
 				"-net=plain", "-nemesis=none", "-duration=100ms", "-rate=200")
 			if flag == "-workload=all" {
-				require.Equal(t, driver.ExitOK, code, "%s", text)
+				require.Equal(t, cli.ExitOK, code, "%s", text)
 				require.Contains(t, text, "2 runs in")
 			} else {
-				require.Equal(t, driver.ExitUsage, code, "%s", text)
+				require.Equal(t, cli.ExitUsage, code, "%s", text)
 				require.Contains(t, text, "-workload=set: it needs compare-and-swap")
 			}
 		})
@@ -205,6 +205,6 @@ func TestCheckFindsMissingCalls(t *testing.T) {
 func TestPausesAreRejectedAfterFallback(t *testing.T) {
 	t.Setenv("PATH", "")
 	code, text, _ := runCommand(t, "check:no simulated build", "-pauses=5")
-	require.Equal(t, driver.ExitUsage, code, "%s", text)
+	require.Equal(t, cli.ExitUsage, code, "%s", text)
 	require.Contains(t, text, "-pauses does not apply in real time")
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/internal/build"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
@@ -71,7 +71,7 @@ func (c *command) fetchUpgrade(forSimulation bool) error {
 
 // enableUpgrades records the resolved value of -upgrade-to for replays, and adds the upgrade to the
 // requested faults. A replay and a given schedule keep their faults.
-func (c *command) enableUpgrades(d *driver.Driver) {
+func (c *command) enableUpgrades(d *cli.Command) {
 	if c.Upgrade == nil {
 		return
 	}
@@ -82,7 +82,7 @@ func (c *command) enableUpgrades(d *driver.Driver) {
 	case d.ReplayPath != "" || d.Schedule != "" || slices.Contains(families, machines.UpgradeFamily):
 	case families[0] == "none":
 		d.Nemesis = machines.UpgradeFamily
-	case families[0] != harness.DefaultNemesis && families[0] != driver.ListValue:
+	case families[0] != harness.DefaultNemesis && families[0] != cli.ListValue:
 		d.Nemesis += "," + machines.UpgradeFamily
 	}
 }

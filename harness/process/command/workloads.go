@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/simrun"
@@ -18,7 +18,7 @@ import (
 // chooseWorkloads resolves the default and the value "all" of -workload, and rejects workloads that
 // the adapter's client does not support. If Dial requires a running node, the check is left to the
 // runs.
-func (c *command) chooseWorkloads(d *driver.Driver) error {
+func (c *command) chooseWorkloads(d *cli.Command) error {
 	if d.ReplayPath != "" {
 		return nil
 	}
@@ -44,7 +44,7 @@ func (c *command) chooseWorkloads(d *driver.Driver) error {
 			return declares || slices.Contains(workloads.Select("all"), name)
 		})
 	}
-	if !driver.IsSet(c.flags, "workload") && d.Workload == harness.DefaultWorkload {
+	if !cli.IsSet(c.flags, "workload") && d.Workload == harness.DefaultWorkload {
 		names := workloads.Select(d.Workload)
 		if _, declares := conn.(workloads.Partial); declares {
 			names = onePerInterface(supported)
@@ -81,8 +81,8 @@ func requireSupport(conn process.Client, flag string, names []string) error {
 
 // searchesAllWorkloads reports whether the default of -workload is "all". That holds for an open-ended
 // search, unless a flag concerns only registers.
-func searchesAllWorkloads(d *driver.Driver, flags *flag.FlagSet) bool {
-	isSet := func(name string) bool { return driver.IsSet(flags, name) }
+func searchesAllWorkloads(d *cli.Command, flags *flag.FlagSet) bool {
+	isSet := func(name string) bool { return cli.IsSet(flags, name) }
 	restricted := slices.ContainsFunc([]string{"workload", "with", simrun.ReadModeOption}, isSet) || d.Reads != ""
 	return d.IsOpenEnded() && !restricted
 }

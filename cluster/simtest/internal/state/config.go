@@ -13,7 +13,7 @@ import (
 	"ordeal/cluster/simtest/bugs"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -98,32 +98,32 @@ const (
 func (c *Config) DefineOptions(fs *flag.FlagSet) {
 	storesUsage := fmt.Sprintf("`number` of nodes that store data, 1 to %d; %s picks %d to %d based on the seed",
 		StoresMax, RandomValue, RandomStoresMin, RandomStoresMax)
-	driver.DefineFlag(fs, "nodes", RandomValue, storesUsage, numberOrRandom(&c.Stores, StoresMax))
+	cli.DefineFlag(fs, "nodes", RandomValue, storesUsage, numberOrRandom(&c.Stores, StoresMax))
 
 	replicasUsage := fmt.Sprintf("`number` of replicas per region, 1 to %d; %s picks %d or %d based on the seed",
 		ReplicasMax, RandomValue, DefaultReplicas, randomReplicasMax)
-	driver.DefineFlag(fs, "replicas", RandomValue, replicasUsage, numberOrRandom(&c.Replicas, ReplicasMax))
+	cli.DefineFlag(fs, "replicas", RandomValue, replicasUsage, numberOrRandom(&c.Replicas, ReplicasMax))
 
-	driver.DefineFlag(fs, "regions", defaultRegions, "initial `number` of regions",
-		driver.Number(&c.Regions, 1, workloads.RegionsMax))
-	driver.DefineFlag(fs, "joining-nodes", 0,
+	cli.DefineFlag(fs, "regions", defaultRegions, "initial `number` of regions",
+		cli.Number(&c.Regions, 1, workloads.RegionsMax))
+	cli.DefineFlag(fs, "joining-nodes", 0,
 		"`number` of empty nodes that join during the run; also enables strict checks of PD's load balancing",
-		driver.Number(&c.Join, 0, StoresMax))
-	driver.DefineFlag(fs, "bug", "",
+		cli.Number(&c.Join, 0, StoresMax))
+	cli.DefineFlag(fs, "bug", "",
 		"`name` of a planted bug to enable, or list to print the names; requires Go", c.setBug)
 
 	defaultsUsage := fmt.Sprintf("comma-separated `groups` of settings that get their simplest values: "+
 		"%s; or all, or none; with %s, each remaining setting keeps its production value in 1 of %d runs, "+
 		"and all settings do so for every %dth seed",
 		strings.Join(knobs.Groups(), ", "), RandomValue, knobs.ProductionOdds, knobs.ProductionEvery)
-	driver.DefineFlag(fs, "set", RandomValue, defaultsUsage, c.setDefaults)
+	cli.DefineFlag(fs, "set", RandomValue, defaultsUsage, c.setDefaults)
 
 	sizeUsage := fmt.Sprintf("`size` of the store's limits: %s keeps the production ratios and ends each run under "+
 		"continuous load, %s never does; %s picks %[1]s for about 5%% of the runs with faults",
 		knobs.SizeReal, knobs.SizeSmall, RandomValue)
-	driver.DefineFlag(fs, "size", RandomValue, sizeUsage, c.setSize)
+	cli.DefineFlag(fs, "size", RandomValue, sizeUsage, c.setSize)
 
-	driver.DefineFlag(fs, "checker", checker.Auto, CheckerUsage, func(name string) (err error) {
+	cli.DefineFlag(fs, "checker", checker.Auto, CheckerUsage, func(name string) (err error) {
 		c.Checker, err = checker.ParseEngine(name)
 		return err
 	})
@@ -218,7 +218,7 @@ func numberOrRandom(to *int, hi uint64) func(string) error {
 		if text == RandomValue {
 			return nil
 		}
-		if err := driver.Number(to, 1, hi)(text); err != nil {
+		if err := cli.Number(to, 1, hi)(text); err != nil {
 			return fmt.Errorf("%w, or %s", err, RandomValue)
 		}
 		return nil
@@ -261,7 +261,7 @@ func (c *Config) setSize(size string) error {
 func (c *Config) setBug(name string) error {
 	c.Bug = name
 	isKnown := func(b bugs.Bug) bool { return b.Name == name }
-	if name == "" || name == driver.ListValue || slices.ContainsFunc(bugs.All(), isKnown) {
+	if name == "" || name == cli.ListValue || slices.ContainsFunc(bugs.All(), isKnown) {
 		return nil
 	}
 	return fmt.Errorf("unknown bug %q: -bug=list prints the names", name)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/harness/internal/network"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
@@ -35,7 +35,7 @@ func Guest(a process.Adapter) {
 	default:
 		fmt.Println(err)
 	}
-	os.Exit(driver.ExitOK)
+	os.Exit(cli.ExitOK)
 }
 
 // guestResults holds what the guest passes to the host in addition to its summary.

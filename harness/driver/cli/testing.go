@@ -1,4 +1,4 @@
-package driver
+package cli
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 // flagsVariable is the environment variable with flags for Test, which are those of Main:
@@ -38,7 +39,7 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 	command := fmt.Sprintf("go test -run '^%s$'", t.Name())
 	d := New(command, flag.NewFlagSet(flagsVariable, flag.ContinueOnError), c)
 	d.Stdout = t.Output()
-	d.Console = NewConsole(t.Output())
+	d.Console = driver.NewConsole(t.Output())
 	d.ReplayCommand = func(dir string) string {
 		return flagsVariable + "=" + harness.ShellQuote("replay "+dir) + " " + command
 	}
@@ -62,22 +63,18 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 	}
 }
 
-// RunSubtests performs the search of an open Driver within a Go test, and prints its results. Each
+// RunSubtests performs the search of an open Command within a Go test, and prints its results. Each
 // run is a subtest such as "seed=7", or "register/seed=7" if several workloads are selected. A run
 // that is not OK fails its subtest, unless its failure is known or documented. The error is the one
 // that has ended the search, or nil.
-func (d *Driver) RunSubtests(ctx context.Context, t *testing.T) error {
+func (d *Command) RunSubtests(ctx context.Context, t *testing.T) error {
 	tests := &subtests{parent: t, workload: d.Workload, running: map[runID]*testing.T{}}
-	s := newSearch(d, new(Results), tests)
-	s.around = tests.run
-	s.aroundCase = tests.runCase
-	_, err := s.runAndReport(ctx)
+	_, err := d.SearchAndReport(ctx, driver.Hooks{AroundRun: tests.run, AroundCase: tests.runCase, OnFailure: tests.fail})
 	return err
 }
 
-// subtests is the Series of RunSubtests. The search never calls its methods concurrently.
+// subtests provides the hooks of RunSubtests.
 type subtests struct {
-	noSeries
 	parent *testing.T
 	// workload is the value of -workload.
 	workload string
@@ -116,12 +113,9 @@ func (s *subtests) runCase(name string, perform func()) {
 	})
 }
 
-// Record implements Series. A run outside of a subtest, such as one without faults that precedes the
+// fail fails a run's subtest. A run outside of a subtest, such as one without faults that precedes the
 // search, is reported in the parent test.
-func (s *subtests) Record(_ context.Context, sum *harness.Summary, f *Finding) error {
+func (s *subtests) fail(sum *harness.Summary, description string) {
 	t := cmp.Or(s.runningCase, s.running[runID{workload: sum.Workload, seed: sum.Seed}], s.parent)
-	if f != nil && f.affectsVerdict() {
-		t.Errorf("%s: %s", sum.Verdict, describeFailure(exampleOf(sum)))
-	}
-	return nil
+	t.Errorf("%s: %s", sum.Verdict, description)
 }

@@ -1,4 +1,4 @@
-package driver_test
+package cli_test
 
 import (
 	"io"
@@ -9,6 +9,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 )
 
 func TestExitCodes(t *testing.T) {
@@ -18,7 +19,7 @@ func TestExitCodes(t *testing.T) {
 		checker.FAIL:         1,
 		checker.INCONCLUSIVE: 3,
 	} {
-		require.Equal(t, want, driver.ExitCode(v), v)
+		require.Equal(t, want, cli.ExitCode(v), v)
 	}
 }
 
@@ -30,12 +31,12 @@ func TestParseConsistency(t *testing.T) {
 		"serializable":       {"", "serializable"},
 		"serializable,stale": {"stale", "serializable"},
 	} {
-		reads, isolation, err := driver.ParseConsistency(list)
+		reads, isolation, err := cli.ParseConsistency(list)
 		require.NoError(t, err, list)
 		require.Equal(t, want, [2]string{reads, isolation}, list)
 	}
 	for list, want := range map[string]string{"fresh": `unknown level "fresh"`, "stale,monotonic": "at most one"} {
-		_, _, err := driver.ParseConsistency(list)
+		_, _, err := cli.ParseConsistency(list)
 		require.ErrorContains(t, err, want)
 	}
 }
@@ -58,7 +59,7 @@ func TestHelpOfProgram(t *testing.T) {
 	t.Parallel()
 	help := func(args ...string) string {
 		code, text := runMain(harness.Config{System: toy{}}, args...)
-		require.Equal(t, driver.ExitOK, code, text)
+		require.Equal(t, cli.ExitOK, code, text)
 		return text
 	}
 	require.Contains(t, help("-h"), "`toy help` describes all")
@@ -71,5 +72,5 @@ func TestHelpOfProgram(t *testing.T) {
 
 func TestInternalErrorIsUnknown(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, driver.ExitUnknown, driver.NewConsole(io.Discard).Report(harness.ErrInternal))
+	require.Equal(t, cli.ExitUnknown, cli.Report(driver.NewConsole(io.Discard), harness.ErrInternal))
 }

@@ -1,4 +1,4 @@
-package driver_test
+package cli_test
 
 import (
 	"testing"
@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -24,10 +24,10 @@ func TestAllOmitsUnsupportedWorkloads(t *testing.T) {
 	t.Parallel()
 	c := harness.Config{System: swapless{}}
 	code, text := runMain(c, "-out=", "-workload=all", "-seeds=1", "-nemesis=none", "-duration=1s")
-	require.Equal(t, driver.ExitOK, code, "%s", text)
+	require.Equal(t, cli.ExitOK, code, "%s", text)
 	require.Contains(t, text, "2 runs in")
 
 	code, text = runMain(c, "-out=", "-workload=set")
-	require.Equal(t, driver.ExitUsage, code, "%s", text)
+	require.Equal(t, cli.ExitUsage, code, "%s", text)
 	require.Contains(t, text, "workload set needs a client with CompareAndSwap")
 }

@@ -1,4 +1,4 @@
-package driver
+package cli
 
 import (
 	"errors"
@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"ordeal/harness"
-	"ordeal/internal/phrase"
+	"ordeal/harness/driver"
 )
 
 // helpIndent is the column at which the description of each flag or command starts.
@@ -84,7 +84,7 @@ func HelpRow(term, description string) string {
 	if len(term)+2 > helpIndent {
 		term += "\n" + strings.Repeat(" ", helpIndent)
 	}
-	return fmt.Sprintf("%-*s%s\n", helpIndent, term, Wrap(description, lineWidth-helpIndent, helpIndent))
+	return fmt.Sprintf("%-*s%s\n", helpIndent, term, driver.Wrap(description, driver.LineWidth-helpIndent, helpIndent))
 }
 
 // undefinedFlag is the prefix of a parser's error for an unknown flag.
@@ -104,26 +104,10 @@ func (l FlagList) UsageError(err error) error {
 		valid = append(valid, "-"+known)
 	}
 	slices.Sort(valid)
-	return harness.Usagef("unknown flag %s %s", name, Suggest(name, valid))
+	return harness.Usagef("unknown flag %s %s", name, driver.Suggest(name, valid))
 }
 
-// lettersPerTypo is the length of a name for which Suggest tolerates one more typing error.
-const lettersPerTypo = 5
-
-// Suggest returns a remark in parentheses for a name that is not among the valid ones. The remark
-// has the valid names that begin with it or differ from it by a typing error, or else all of them.
-func Suggest(name string, valid []string) string {
-	similar := slices.DeleteFunc(slices.Clone(valid), func(candidate string) bool {
-		isTypo := phrase.EditDistance(name, candidate) <= max(1, len(name)/lettersPerTypo)
-		return !isTypo && !strings.HasPrefix(candidate, name)
-	})
-	if len(similar) == 0 {
-		return "(valid: " + strings.Join(valid, ", ") + ")"
-	}
-	return "(did you mean " + strings.Join(similar, " or ") + "?)"
-}
-
-// commonFlags lists the flags of every Driver.
+// commonFlags lists the flags of every Command.
 var commonFlags = []FlagGroup{
 	{
 		Title: "Runs",
@@ -143,7 +127,7 @@ var commonFlags = []FlagGroup{
 	},
 }
 
-// shortFlags is the default of Driver.ShortHelp.
+// shortFlags is the default of Command.ShortHelp.
 var shortFlags = []string{"workload", "nemesis", "seed", "seeds", "duration", "until-fail", "for", "out", "v"}
 
 // replayFlags lists the common flags that apply to a replay.
@@ -151,12 +135,12 @@ var replayFlags = []string{"shrink", "repeat", "v", "json"}
 
 // FlagList returns the flags that the command accepts: the common ones, those of the system and
 // those of the command. It must be called before the flags are parsed.
-func (d *Driver) FlagList() FlagList {
+func (d *Command) FlagList() FlagList {
 	own := FlagsExcept(d.FlagSet, slices.Concat(commonExcept(), d.options)...)
 	groups := append(slices.Clone(commonFlags),
 		FlagGroup{Title: "The system", Names: d.options},
 		FlagGroup{Title: "This command", Names: own})
-	groups = d.commandLine().accepted(groups)
+	groups = d.accepted(groups)
 	if !d.Wall { // only a replay repeats simulated runs
 		for i, g := range groups {
 			groups[i].Names = slices.DeleteFunc(g.Names, func(name string) bool { return name == "repeat" })
@@ -166,17 +150,17 @@ func (d *Driver) FlagList() FlagList {
 }
 
 // ReplayFlagList returns the flags that a replay accepts. The system's flags replace recorded values.
-func (d *Driver) ReplayFlagList() FlagList {
-	d.commandLine().defineInspectFlags(observingFlags)
+func (d *Command) ReplayFlagList() FlagList {
+	d.defineInspectFlags(observingFlags)
 	groups := []FlagGroup{
 		{Title: "Flags", Names: slices.Concat(replayFlags, observingFlags)},
 		{Title: "Changes to the system", Names: d.options},
 	}
-	return FlagList{FlagSet: d.FlagSet, Groups: d.commandLine().accepted(groups)}
+	return FlagList{FlagSet: d.FlagSet, Groups: d.accepted(groups)}
 }
 
 // accepted returns the groups without the flags that never apply to this command and system.
-func (d commandLine) accepted(groups []FlagGroup) []FlagGroup {
+func (d *Command) accepted(groups []FlagGroup) []FlagGroup {
 	isRejected := func(name string) bool {
 		return slices.Contains(d.Unlisted, name) || name == "with" && !d.SharesCluster
 	}

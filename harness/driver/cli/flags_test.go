@@ -1,7 +1,9 @@
-package driver_test
+package cli_test
 
 import (
+	"bytes"
 	"context"
+	"flag"
 	"os"
 	"path/filepath"
 	"testing"
@@ -11,6 +13,8 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/harness/driver/cli"
+	"ordeal/harness/internal/toytest"
 )
 
 func TestUsageExitCodes(t *testing.T) {
@@ -25,7 +29,7 @@ func TestUsageExitCodes(t *testing.T) {
 		"more":            `unexpected argument "more"`,
 	} {
 		code, text := runMain(harness.Config{System: toy{}}, "-out=", argument)
-		require.Equal(t, driver.ExitUsage, code, "%s", argument)
+		require.Equal(t, cli.ExitUsage, code, "%s", argument)
 		require.Contains(t, text, want)
 	}
 }
@@ -63,7 +67,24 @@ func TestFileInPlaceOfOutIsReportedBeforeTheBuild(t *testing.T) {
 	for _, out := range []string{file, filepath.Join(file, "today")} {
 		d, output := newDriver(harness.Config{System: toy{}})
 		d.Prepare = func(context.Context) error { panic("the build has begun") }
-		require.Equal(t, driver.ExitUsage, d.Main([]string{"-out=" + out}))
+		require.Equal(t, cli.ExitUsage, d.Main([]string{"-out=" + out}))
 		require.Contains(t, output.String(), "choose a directory with -out")
 	}
+}
+
+type toy = toytest.System
+
+// newDriver returns a driver whose output and status go to one buffer.
+func newDriver(c harness.Config) (*cli.Command, *bytes.Buffer) {
+	d := cli.New("toy", flag.NewFlagSet("toy", flag.ContinueOnError), c)
+	out := &bytes.Buffer{}
+	d.Stdout = out
+	d.Console = driver.NewConsole(out)
+	return d, out
+}
+
+// runMain returns the exit code and the output of a program that tests c.System.
+func runMain(c harness.Config, args ...string) (int, string) {
+	d, out := newDriver(c)
+	return d.Main(args), out.String()
 }

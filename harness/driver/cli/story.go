@@ -1,4 +1,4 @@
-package driver
+package cli
 
 import (
 	"errors"
@@ -8,6 +8,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 // storyCommand is the command that calls PrintStory.
@@ -15,7 +16,7 @@ const storyCommand = "story"
 
 // PrintStory prints the story of an object of a failed run; see report.WriteStory. args holds the run's
 // directory, and optionally the object. Every error is a usage error.
-func PrintStory(w io.Writer, console *Console, args []string) error {
+func PrintStory(w io.Writer, console *driver.Console, args []string) error {
 	if len(args) == 0 || len(args) > 2 {
 		return harness.Usagef("story takes a run directory, and optionally an object; got %d arguments", len(args))
 	}
@@ -26,7 +27,7 @@ func PrintStory(w io.Writer, console *Console, args []string) error {
 	}
 	page, err := harness.ReadReportData(dir)
 	if errors.Is(err, fs.ErrNotExist) && s.Verdict == checker.FAIL {
-		return errNoDetails(dir)
+		return driver.NoDetailsError(dir)
 	} else if errors.Is(err, fs.ErrNotExist) {
 		return harness.Usagef("the run in %s keeps no story, because its verdict was %s", dir, s.Verdict)
 	} else if err != nil {
@@ -45,9 +46,4 @@ func PrintStory(w io.Writer, console *Console, args []string) error {
 		return harness.Usagef("%w", err)
 	}
 	return nil
-}
-
-// errNoDetails returns the usage error for the directory of a failed run that has only its summary.
-func errNoDetails(dir string) error {
-	return harness.Usagef("%s has only the summary of its run; replay it once to add the details", dir)
 }

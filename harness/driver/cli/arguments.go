@@ -1,4 +1,4 @@
-package driver
+package cli
 
 import (
 	"errors"
@@ -20,8 +20,8 @@ import (
 //
 // It uses package flag, because the processes of simulated runs import this package, and everything
 // that they import is compiled again on each machine.
-func (d *Driver) Parse(args []string) error {
-	list := d.commandLine().flagListFor(args)
+func (d *Command) Parse(args []string) error {
+	list := d.flagListFor(args)
 	d.FlagSet.SetOutput(io.Discard)
 	parseFlags := func(args []string) error {
 		err := d.FlagSet.Parse(args)
@@ -37,7 +37,7 @@ func (d *Driver) Parse(args []string) error {
 		if d.FlagSet.NArg() == 0 {
 			return harness.Usagef("%s takes one argument, a run directory or a case; got 0", args[0])
 		}
-		d.inspect.debugs = args[0] == debugCommand
+		d.inspect.Debugs = args[0] == debugCommand
 		d.ReplayPath = d.FlagSet.Arg(0)
 		args = d.FlagSet.Args()[1:] // package flag stops at an argument
 	}
@@ -56,7 +56,7 @@ func isReplay(args []string) bool {
 }
 
 // flagListFor returns the flags that a program with the given arguments accepts.
-func (d commandLine) flagListFor(args []string) FlagList {
+func (d *Command) flagListFor(args []string) FlagList {
 	switch {
 	case !isReplay(args):
 		return d.FlagList()

@@ -1,4 +1,4 @@
-package driver
+package cli
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 // listFamilies prints each fault family with its description, or with the reason why the system
 // does not support it. -v adds the variants of the other families, each with an example. -json
 // prints each nemesis.Variant instead.
-func (d printer) listFamilies(ctx context.Context) (checker.Verdict, error) {
+func (d *Command) listFamilies(ctx context.Context) (checker.Verdict, error) {
 	s, err := d.probeFaults(ctx)
 	if err != nil {
 		return "", err
@@ -39,7 +39,7 @@ func (d printer) listFamilies(ctx context.Context) (checker.Verdict, error) {
 
 // probeFaults returns a summary with the unavailable families and, if the flags request them, the
 // variants. These are known only once the system has started, so it starts in a minimal run.
-func (d printer) probeFaults(ctx context.Context) (*harness.Summary, error) {
+func (d *Command) probeFaults(ctx context.Context) (*harness.Summary, error) {
 	c := d.Config
 	c.Workload = harness.DefaultWorkload
 	c.Nemesis = harness.DefaultNemesis
@@ -72,7 +72,7 @@ func (d printer) probeFaults(ctx context.Context) (*harness.Summary, error) {
 }
 
 // printFamily prints the lines of one family, given the result of probeFaults.
-func (d printer) printFamily(f nemesis.Family, s *harness.Summary) {
+func (d *Command) printFamily(f nemesis.Family, s *harness.Summary) {
 	for _, reason := range s.Unavailable {
 		// Each reason starts with the name of its family.
 		if strings.HasPrefix(reason, f.Name+" ") {

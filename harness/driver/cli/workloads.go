@@ -1,4 +1,4 @@
-package driver
+package cli
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/workloads"
 )
 
@@ -18,7 +19,7 @@ const allWorkloads = "all"
 // OmitUnsupported removes the workloads whose calls the client lacks from -workload=all. It performs
 // a minimal run, because the client may exist only while the system runs. A driver with a Prepare or
 // an Executor must call it itself, unless it knows the workloads by other means.
-func (d *Driver) OmitUnsupported(ctx context.Context) error {
+func (d *Command) OmitUnsupported(ctx context.Context) error {
 	if d.Workload != allWorkloads || d.ReplayPath != "" || d.Nemesis == ListValue {
 		return nil
 	}
@@ -26,7 +27,7 @@ func (d *Driver) OmitUnsupported(ctx context.Context) error {
 		System:       d.System,
 		Wall:         d.Wall,
 		Workload:     harness.DefaultWorkload,
-		Nemesis:      noFaults,
+		Nemesis:      driver.NoFaults,
 		Seed:         d.Seed,
 		Duration:     time.Millisecond,
 		Clients:      1,
@@ -45,7 +46,7 @@ func (d *Driver) OmitUnsupported(ctx context.Context) error {
 }
 
 // CheckWorkloads validates the selected workloads, and the flags that depend on them.
-func (d *Driver) CheckWorkloads() error {
+func (d *Command) CheckWorkloads() error {
 	fs := d.FlagSet
 	// An isolation level needs a workload with transactions, and -readers one on keys and values.
 	transactions := d.Workload == allWorkloads // includes txn if the system supports it

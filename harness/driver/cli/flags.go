@@ -1,4 +1,4 @@
-package driver
+package cli
 
 import (
 	"cmp"
@@ -17,6 +17,7 @@ import (
 	"ordeal/checker/txn"
 	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/driver"
 	"ordeal/harness/known"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -30,81 +31,37 @@ const (
 	searchMax = 1000 * time.Hour
 	// defaultKeep limits the directories of passing runs, which take about 2 MB each.
 	defaultKeep = 100
-	// defaultShrink is the processor time for shrinking a simulated run. It is doubled for real-time
-	// runs.
-	defaultShrink = 30 * time.Second
 )
 
 // ListValue is the value of a flag that requests a list of the valid values.
 const ListValue = "list"
 
-// noFaults is the value of -nemesis for runs without faults.
-const noFaults = "none"
-
-// Flags holds the common flags that concern a series of runs. Config holds the others.
-type Flags struct {
-	// Seeds is the number of consecutive seeds.
-	Seeds int
-	// repetitions is the number of runs per seed. More than 1 requires real time.
-	repetitions int
-	// untilFail stops at the first failure that is not known.
-	untilFail bool
-	// For, if not 0, is the time after which no run starts.
-	For time.Duration
-	// shrinkBudget limits the shrinking of the first failure; see Driver.Shrink.
-	shrinkBudget time.Duration
-	// BaseRevision, if not "", is the revision whose failures do not count.
-	BaseRevision string
-	// casesPath is the directory or the file of the cases that precede a search, or "".
-	casesPath string
-	// ReplayPath is the directory of the run to repeat or the file of a case, "" for a search.
-	ReplayPath string
-	// keepCount is the number of initial seeds whose passing runs keep their directories.
-	keepCount int
-	// JUnit names the file for a JUnit report; "" writes none.
-	JUnit string
-	// JSON prints each summary as a line of JSON, and nothing else.
-	JSON bool
-	// Verbose prints a line for each run, and tables of faults and states.
-	Verbose bool
-}
-
-// New returns a Driver for the command with the given name, and adds the common flags to fs,
+// New returns the command with the given name, and adds the common flags to fs,
 // with defaults from c. The flags that fs already has are the system's options, which are recorded
 // with each run. Flags that are added later belong to the command, and are not recorded.
-func New(name string, fs *flag.FlagSet, c harness.Config) *Driver {
-	d := &Driver{
-		Config:        c.WithDefaults(),
-		Name:          name,
-		Usage:         "Usage:\n  " + name + " [flags]\n  " + name + " replay DIR [flags]\n",
-		ShortHelp:     slices.Clip(shortFlags),
-		FlagSet:       fs,
-		files:         newFileHashes(),
-		options:       FlagsExcept(fs),
-		Stdout:        os.Stdout,
-		Console:       NewConsole(os.Stderr),
-		ReplayCommand: func(dir string) string { return name + " replay " + harness.ShellQuote(dir) },
+func New(name string, fs *flag.FlagSet, c harness.Config) *Command {
+	d := &Command{
+		Driver:    driver.New(name, c),
+		FlagSet:   fs,
+		Usage:     "Usage:\n  " + name + " [flags]\n  " + name + " replay DIR [flags]\n",
+		ShortHelp: slices.Clip(shortFlags),
+		options:   FlagsExcept(fs),
 	}
-	fs.VisitAll(func(f *flag.Flag) { d.defaults = append(d.defaults, f.DefValue) })
-	d.commandLine().defineRunFlags(fs)
-	d.commandLine().defineSearchFlags(fs)
-	d.commandLine().defineOutputFlags(fs)
-	d.commandLine().defineAdvancedFlags(fs)
+	d.Defaults = map[string]string{}
+	fs.VisitAll(func(f *flag.Flag) { d.Defaults[f.Name] = f.DefValue })
+	d.defineRunFlags(fs)
+	d.defineSearchFlags(fs)
+	d.defineOutputFlags(fs)
+	d.defineAdvancedFlags(fs)
 	if d.Wall {
-		d.SetDefault("shrink", 2*defaultShrink)
+		d.SetDefault("shrink", 2*driver.DefaultShrink)
 	}
 	return d
 }
 
-// commandLine is the part of a driver that defines its flags, and turns their values into its fields.
-type commandLine struct{ *Driver }
-
-// commandLine returns that part of the driver.
-func (d *Driver) commandLine() commandLine { return commandLine{d} }
-
 // defineRunFlags defines the flags that select the runs. Like the functions below, it corresponds
 // to one group of commonFlags, which must list each of its flags.
-func (d commandLine) defineRunFlags(fs *flag.FlagSet) {
+func (d *Command) defineRunFlags(fs *flag.FlagSet) {
 	fs.StringVar(&d.Workload, "workload", d.Workload,
 		"comma-separated workload `names` ("+strings.Join(workloads.Names(), ", ")+
 			"), or \"all\" for every workload that the system supports")
@@ -120,8 +77,8 @@ func (d commandLine) defineRunFlags(fs *flag.FlagSet) {
 }
 
 // defineSearchFlags defines the flags for searching and shrinking.
-func (d commandLine) defineSearchFlags(fs *flag.FlagSet) {
-	fs.BoolVar(&d.untilFail, "until-fail", false,
+func (d *Command) defineSearchFlags(fs *flag.FlagSet) {
+	fs.BoolVar(&d.UntilFail, "until-fail", false,
 		"run seeds until one has a failure that is neither known nor documented (at most -seeds, if set)")
 	fs.Func("known",
 		"pass over failures whose name or description matches this `regexp`, or a rule such as "+
@@ -130,30 +87,30 @@ func (d commandLine) defineSearchFlags(fs *flag.FlagSet) {
 	fs.StringVar(&d.BaseRevision, "base", "",
 		"fail only for failures that this `revision` does not have, such as origin/main, and list the others; "+
 			"also list the kinds of events whose rates differ")
-	fs.StringVar(&d.casesPath, "cases", CasesDir,
+	fs.StringVar(&d.casesPath, "cases", driver.CasesDir,
 		"`directory` or file of the cases that run first, as regression tests; an empty value skips them")
 	DefineFlag(fs, "for", time.Duration(0),
 		"keep running seeds for this `duration` (at most -seeds, if set)", timeFlag(&d.For, 0, searchMax))
-	DefineFlag(fs, "shrink", defaultShrink,
+	DefineFlag(fs, "shrink", driver.DefaultShrink,
 		"maximum processor `time` for shrinking a failed run, and again for making its case, or elapsed time if "+
 			"it ran in real time (0 disables both)",
-		timeFlag(&d.shrinkBudget, 0, searchMax))
+		timeFlag(&d.ShrinkBudget, 0, searchMax))
 	DefineFlag(fs, "repeat", 1, "`number` of times to run each seed with the same faults (real-time runs only)",
-		Number(&d.repetitions, 1, cases.AttemptsMax))
+		Number(&d.Repetitions, 1, cases.AttemptsMax))
 }
 
 // defineOutputFlags defines the flags that determine what is printed and kept.
-func (d commandLine) defineOutputFlags(fs *flag.FlagSet) {
+func (d *Command) defineOutputFlags(fs *flag.FlagSet) {
 	fs.StringVar(&d.Out, "out", cmp.Or(d.Out, harness.DefaultOut), "output `directory`")
 	DefineFlag(fs, "keep", defaultKeep,
-		"`number` of seeds for which the output of passing runs is kept", Number(&d.keepCount, 0, SeedsMax))
+		"`number` of seeds for which the output of passing runs is kept", Number(&d.Keep, 0, SeedsMax))
 	fs.BoolVar(&d.Verbose, "v", false, "print a line for each run, tables of faults and states, and details of failures")
 	fs.BoolVar(&d.JSON, "json", false, "print only each run's summary, as one JSON object per line")
 	fs.StringVar(&d.JUnit, "junit", "", "write a JUnit report to this `file`")
 }
 
 // defineAdvancedFlags defines the run options that most users do not need.
-func (d commandLine) defineAdvancedFlags(fs *flag.FlagSet) {
+func (d *Command) defineAdvancedFlags(fs *flag.FlagSet) {
 	fs.Func("with", "comma-separated `names` of workloads that share the cluster of each run; "+
 		"an open-ended search chooses them unless this is set, even to nothing",
 		func(list string) error {
@@ -181,7 +138,7 @@ func (d commandLine) defineAdvancedFlags(fs *flag.FlagSet) {
 }
 
 // addKnown adds the rule in a value of -known, unless it is a duplicate.
-func (d commandLine) addKnown(text string) error {
+func (d *Command) addKnown(text string) error {
 	rule, err := known.ParseRule(text)
 	if err != nil {
 		return err
@@ -189,14 +146,14 @@ func (d commandLine) addKnown(text string) error {
 	if !slices.ContainsFunc(d.Known, func(r known.Rule) bool { return r.String() == rule.String() }) {
 		d.Known = append(slices.Clip(d.Known), rule)
 	}
-	if !slices.Contains(d.knownFlags, rule.Label()) {
-		d.knownFlags = append(d.knownFlags, rule.Label())
+	if !slices.Contains(d.KnownLabels, rule.Label()) {
+		d.KnownLabels = append(d.KnownLabels, rule.Label())
 	}
 	return nil
 }
 
 // setConsistency parses the value of -consistency. A level that it omits keeps its value.
-func (d commandLine) setConsistency(list string) error {
+func (d *Command) setConsistency(list string) error {
 	reads, isolation, err := ParseConsistency(list)
 	if err != nil {
 		return err
@@ -212,40 +169,33 @@ func (d commandLine) setConsistency(list string) error {
 
 // SetDefault changes the default of a flag. It has no effect on a flag that the user has set. The
 // flag must exist. Its value changes too, but [IsSet] still reports false.
-func (d *Driver) SetDefault(name string, value any) {
+func (d *Command) SetDefault(name string, value any) {
 	if f := d.FlagSet.Lookup(name); !IsSet(d.FlagSet, name) {
 		f.DefValue = fmt.Sprint(value)
 		_ = f.Value.Set(f.DefValue) // an invalid default is reported where it is used
 	}
 }
 
-// Workloads returns the names that -workload selects.
-func (d *Driver) Workloads() []string { return workloads.Select(d.Workload) }
-
 // CheckFlags checks the parsed flags without building or starting anything. It loads the run that
 // ReplayPath names, records the system's options in Options, and then calls Validate. Open calls it.
-func (d *Driver) CheckFlags() error {
-	if err := d.commandLine().checkFlags(); err != nil {
+func (d *Command) CheckFlags() error {
+	if err := d.checkFlags(); err != nil {
 		return harness.Usagef("%w", err)
 	}
 	if d.ReplayPath != "" {
-		if err := d.replayer().loadRecorded(); err != nil {
-			return err
-		}
-		if err := d.replayer().checkInspectFlags(); err != nil {
+		if err := d.loadReplay(); err != nil {
 			return err
 		}
 	}
-
-	if err := d.verifier().loadCorpus(); err != nil {
+	if err := d.LoadCases(d.casesPath, d.casesPath == d.FlagSet.Lookup("cases").DefValue); err != nil {
 		return err
 	}
 
 	// Only options that differ from their original defaults are recorded. A default that SetDefault
 	// has changed therefore counts as a choice.
 	d.Options = map[string]string{}
-	for i, name := range d.options {
-		if value := d.FlagSet.Lookup(name).Value.String(); value != d.defaults[i] {
+	for _, name := range d.options {
+		if value := d.FlagSet.Lookup(name).Value.String(); value != d.Defaults[name] {
 			d.Options[name] = value
 		}
 	}
@@ -258,7 +208,7 @@ func (d *Driver) CheckFlags() error {
 
 // Open calls CheckFlags and Prepare. Close must be called unless Open fails. Execute calls Open; other
 // callers need it only if they perform the runs themselves.
-func (d *Driver) Open(ctx context.Context) error {
+func (d *Command) Open(ctx context.Context) error {
 	if err := d.CheckFlags(); err != nil {
 		return err
 	}
@@ -278,7 +228,7 @@ func (d *Driver) Open(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := d.commandLine().checkPrepared(); err != nil {
+	if err := d.checkPrepared(); err != nil {
 		closeErr := d.Close()
 		return errors.Join(err, closeErr)
 	}
@@ -286,10 +236,10 @@ func (d *Driver) Open(ctx context.Context) error {
 }
 
 // checkPrepared returns a usage error for a flag that does not apply to the system as Prepare has left it.
-func (d commandLine) checkPrepared() error {
-	if d.repetitions > 1 && !d.Wall && d.ReplayPath == "" {
+func (d *Command) checkPrepared() error {
+	if d.Repetitions > 1 && !d.Wall && d.ReplayPath == "" {
 		return harness.Usagef("-repeat does not apply to simulated runs, which are deterministic; use -seeds=%d",
-			d.repetitions)
+			d.Repetitions)
 	}
 	if d.BaseRevision != "" && d.Base == nil {
 		return harness.Usagef("-base does not apply to a system that Ordeal does not build; remove it")
@@ -318,7 +268,7 @@ func commonExcept(except ...string) (names []string) {
 
 // SearchesByDefault reports whether DefaultSearch applies, because no flag selects the runs or
 // their length.
-func (d *Driver) SearchesByDefault() bool {
+func (d *Command) SearchesByDefault() bool {
 	selecting := []string{"seed", "seeds", "duration", "schedule", "repeat", "for", "until-fail"}
 	isSet := func(name string) bool { return IsSet(d.FlagSet, name) }
 	return d.DefaultSearch > 0 && d.ReplayPath == "" && !slices.ContainsFunc(selecting, isSet)
@@ -326,11 +276,15 @@ func (d *Driver) SearchesByDefault() bool {
 
 // checkFlags validates the combination of flags. A search without -seeds uses SeedsMax seeds. A
 // flag that would have no effect is an error, so that no request is silently ignored.
-func (d commandLine) checkFlags() error {
+func (d *Command) checkFlags() error {
 	fs := d.FlagSet
+	d.SeedsGiven = IsSet(fs, "seeds")
+	d.RepeatGiven = IsSet(fs, "repeat")
+	d.WithGiven = IsSet(fs, "with")
 	if d.SearchesByDefault() {
 		d.For = d.DefaultSearch
-		d.untilFail = true
+		d.TestsEachWorkload = true // a limit that the user has not chosen must leave none untested
+		d.UntilFail = true
 	}
 	if d.IsOpenEnded() {
 		// Use as many seeds as fit without an overflow of the last one.
@@ -366,13 +320,13 @@ func (d commandLine) checkFlags() error {
 		RejectFlags(fs, d.Nemesis == ListValue, "with -nemesis=list", commonExcept("nemesis", "v", "json")...),
 		RejectFlags(fs, d.Schedule != "", "with -schedule, which already specifies the faults", "nemesis"),
 		RejectFlags(fs, d.JSON, "with -json", "v"),
-		RejectFlags(fs, d.JSON && d.shrinkBudget > 0, "with -json", "shrink"),
+		RejectFlags(fs, d.JSON && d.ShrinkBudget > 0, "with -json", "shrink"),
 		RejectFlags(fs, d.Out == "", "with an empty -out", "keep"),
-		RejectFlags(fs, d.Out == "" && d.shrinkBudget > 0, "with an empty -out", "shrink"))
+		RejectFlags(fs, d.Out == "" && d.ShrinkBudget > 0, "with an empty -out", "shrink"))
 }
 
 // setNemesis parses the value of -nemesis. It only validates the list, and also accepts ListValue.
-func (d commandLine) setNemesis(list string) (err error) {
+func (d *Command) setNemesis(list string) (err error) {
 	d.Nemesis = list
 	if list != ListValue {
 		_, err = nemesis.ParseFamilies(list)
@@ -382,7 +336,7 @@ func (d commandLine) setNemesis(list string) (err error) {
 
 // readSchedule reads and validates the file that -schedule names. It rejects an empty file, because
 // an empty Schedule would generate the faults from the seed.
-func (d commandLine) readSchedule(file string) error {
+func (d *Command) readSchedule(file string) error {
 	d.Schedule = ""
 	if file == "" {
 		return nil
@@ -403,7 +357,7 @@ func (d commandLine) readSchedule(file string) error {
 const allChecks = "all"
 
 // setChecks parses the value of -checks.
-func (d *Driver) setChecks(value string) error {
+func (d *Command) setChecks(value string) error {
 	switch value {
 	case allChecks:
 		d.Checks = ""
