@@ -7,6 +7,7 @@ import (
 
 	"ordeal/checker/anomaly"
 	"ordeal/internal/xslices"
+	"ordeal/world"
 )
 
 // A counterexample does not show which of its responses is wrong. This file identifies that
@@ -30,6 +31,8 @@ type diagnosis struct {
 // A diagnoser holds a violation and the part of the history that concerns its key.
 type diagnoser struct {
 	*Violation
+	// nodeName is Options.NodeName.
+	nodeName func(world.NodeID) string
 	// shown points to the operations of the violation, in the order of their returns.
 	shown []*Op
 	// responses holds the operations in shown that observed the key.
@@ -54,8 +57,8 @@ type diagnoser struct {
 
 // newDiagnoser collects the evidence for v in one pass over h. The counterexample alone is not
 // enough: it omits the later reads that distinguish a lost write from a stale read.
-func newDiagnoser(v *Violation, h Operations) *diagnoser {
-	dg := &diagnoser{Violation: v}
+func newDiagnoser(v *Violation, h Operations, opts Options) *diagnoser {
+	dg := &diagnoser{Violation: v, nodeName: opts.NodeName}
 	for _, o := range v.Ops {
 		dg.shown = append(dg.shown, &o)
 		dg.hasLogPositions = dg.hasLogPositions || o.Region != 0

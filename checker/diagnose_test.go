@@ -53,8 +53,8 @@ func TestDiagnosis(t *testing.T) {
 	}{
 		{
 			name: "read from a deposed leader",
-			headline: "Stale read: store 4 served a read from term 5 " +
-				"after store 2 had acknowledged a delete in term 6",
+			headline: "Stale read: s4 served a read from term 5 " +
+				"after s2 had acknowledged a delete in term 6",
 			guarantee: leaderReads,
 			ops: []Op{
 				opAt(1, 0, put("1"), 4, 7, 5, 10), opAt(2, 2, deleteOp, 2, 7, 6, 12),
@@ -63,8 +63,8 @@ func TestDiagnosis(t *testing.T) {
 		},
 		{
 			name: "read from a follower",
-			headline: "Stale read: store 3 served a read as of index 10 " +
-				"after store 2 had acknowledged a put at index 12",
+			headline: "Stale read: s3 served a read as of index 10 " +
+				"after s2 had acknowledged a put at index 12",
 			guarantee: followerReads,
 			ops: []Op{
 				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 5, 12),
@@ -73,7 +73,7 @@ func TestDiagnosis(t *testing.T) {
 		},
 		{
 			name:      "stale response between fresh ones",
-			headline:  "Stale read: store 4 served a read from term 5 after store 2 had acknowledged a put in term 6",
+			headline:  "Stale read: s4 served a read from term 5 after s2 had acknowledged a put in term 6",
 			guarantee: leaderReads,
 			ops: []Op{
 				opAt(1, 0, put("1"), 4, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 6, 12),
@@ -83,8 +83,8 @@ func TestDiagnosis(t *testing.T) {
 		},
 		{
 			name: "read from the former region",
-			headline: "Stale read: store 1 served a read from region 7 " +
-				"after store 2 had acknowledged a put in region 8",
+			headline: "Stale read: s1 served a read from region 7 " +
+				"after s2 had acknowledged a put in region 8",
 			guarantee: regionHandover,
 			ops: []Op{
 				opAt(1, 0, put("1"), 1, 7, 5, 10, 1), opAt(2, 2, put("2"), 2, 8, 6, 6, 2),
@@ -93,8 +93,8 @@ func TestDiagnosis(t *testing.T) {
 		},
 		{
 			name: "lost write",
-			headline: `Lost write: store 3 found x = "1" as of index 14, ` +
-				`after store 2 had acknowledged a put at index 12`,
+			headline: `Lost write: s3 found x = "1" as of index 14, ` +
+				`after s2 had acknowledged a put at index 12`,
 			guarantee: durability,
 			ops: []Op{
 				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 5, 12),
@@ -103,8 +103,8 @@ func TestDiagnosis(t *testing.T) {
 		},
 		{
 			name: "resurrected value",
-			headline: `Resurrected value: store 3 found x = "1" as of index 14, ` +
-				`after store 2 had acknowledged a delete at index 12`,
+			headline: `Resurrected value: s3 found x = "1" as of index 14, ` +
+				`after s2 had acknowledged a delete at index 12`,
 			guarantee: durability,
 			ops: []Op{
 				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, deleteOp, 2, 7, 5, 12),
@@ -152,7 +152,7 @@ func TestDiagnosis(t *testing.T) {
 
 		{
 			name:      "scan omits a key",
-			headline:  `Incomplete scan: c9's scan omitted x, after store 2 had acknowledged a put`,
+			headline:  `Incomplete scan: c9's scan omitted x, after s2 had acknowledged a put`,
 			guarantee: completeScans,
 			ops: []Op{
 				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(9, 4, Op{Kind: Scan, Start: "a"}),
@@ -289,7 +289,7 @@ func TestMissingElement(t *testing.T) {
 			h.Ops[i].ID = i + 1
 		}
 		v := Violation{Key: "x", Ops: slices.Clone(h.Ops[1:3])}
-		Explain(&v, h)
+		Explain(&v, h, Options{})
 		require.Regexp(t, "^"+want+": c9 returned a result without c2's append", v.Headline)
 	}
 }
@@ -317,7 +317,7 @@ func TestMissingIncrement(t *testing.T) {
 			h.Ops[i].ID = i + 1
 		}
 		v := Violation{Key: "x", Ops: slices.Clone(h.Ops[:2])}
-		Explain(&v, h)
+		Explain(&v, h, Options{})
 		require.Regexp(t, "^"+c.want, v.Headline, name)
 	}
 }
@@ -337,7 +337,7 @@ func TestMissingIncrementAfterUnknownOne(t *testing.T) {
 		h.Ops[i].ID = i + 1
 	}
 	v := Violation{Key: "x", Ops: slices.Clone(h.Ops[:4])}
-	Explain(&v, h)
+	Explain(&v, h, Options{})
 	require.Regexp(t, "^Stale read", v.Headline)
 }
 
@@ -359,7 +359,7 @@ func TestReadsThatGoBack(t *testing.T) {
 		}
 		for n, want := range map[int]string{3: anomaly.LostOrStale, 4: anomaly.StaleRead} {
 			v := Violation{Key: "x", Ops: slices.Clone(h.Ops[:3])}
-			Explain(&v, &History{Ops: h.Ops[:n]})
+			Explain(&v, &History{Ops: h.Ops[:n]}, Options{})
 			require.Equal(t, want, v.Anomaly, name)
 			require.Contains(t, v.Headline, "c9 returned an older result than c2's get", name)
 		}
@@ -378,7 +378,7 @@ func TestReadsThatDisagreeOnConcurrentWrites(t *testing.T) {
 		h.Ops[i].ID = i + 1
 	}
 	v := Violation{Key: "x", Ops: slices.Clone(h.Ops[:4])}
-	Explain(&v, h)
+	Explain(&v, h, Options{})
 	require.Equal(t, anomaly.LostOrStale, v.Anomaly)
 	require.Contains(t, v.Headline, `c4 found x = "1"`)
 
@@ -386,12 +386,12 @@ func TestReadsThatDisagreeOnConcurrentWrites(t *testing.T) {
 	h.Ops[2].Invoke = h.Ops[0].Return + 1
 	h.Ops[1].Return = h.Ops[0].Return + 2
 	v = Violation{Key: "x", Ops: slices.Clone(h.Ops[:4])}
-	Explain(&v, h)
+	Explain(&v, h, Options{})
 	require.Equal(t, anomaly.LostOrStale, v.Anomaly)
 
 	h.Ops[1].Outcome = Unknown
 	v = Violation{Key: "x", Ops: slices.Clone(h.Ops[:4])}
-	Explain(&v, h)
+	Explain(&v, h, Options{})
 	require.Equal(t, anomaly.Contradiction, v.Anomaly)
 }
 
@@ -424,7 +424,7 @@ func TestReadsThatMissAWriteAfterATimeout(t *testing.T) {
 			h.Ops[i].ID = i + 1
 		}
 		v := Violation{Key: "x", Ops: slices.Clone(h.Ops)}
-		Explain(&v, h)
+		Explain(&v, h, Options{})
 		require.Equal(t, anomaly.LostOrStale, v.Anomaly, name)
 		require.Equal(t, test.wrong, v.Wrong, name)
 	}
@@ -442,7 +442,7 @@ func TestPersists(t *testing.T) {
 			h.Ops[i].ID = i + 1
 		}
 		v := Violation{Key: "x", Ops: slices.Clone(h.Ops[:3])}
-		Explain(&v, h)
+		Explain(&v, h, Options{})
 		require.Equal(t, anomaly.LostOrStale, v.Anomaly)
 		require.Equal(t, want, v.Persists)
 	}

@@ -86,7 +86,7 @@ type CheckCount struct {
 type Event struct {
 	// At is the time of the event, or 0 if it is unknown.
 	At world.Time `json:"at_ns,omitempty"`
-	// Text describes the event: "store 3 became leader of region 7 in term 5".
+	// Text describes the event: "s3 became leader of region 7 in term 5".
 	Text string `json:"text"`
 }
 

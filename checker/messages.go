@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ordeal/checker/anomaly"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -79,18 +80,18 @@ func (v *Violation) Named(name string) *Violation {
 
 // Explain sets the anomaly, headline, events and guarantee of a violation in the history h, and
 // leaves its message unchanged. It does nothing if v has no operations or already has a headline,
-// as the violations from [Check] do.
-func Explain(v *Violation, h Operations) {
+// as the violations from [Check] do. Of the options, it uses only NodeName.
+func Explain(v *Violation, h Operations, opts Options) {
 	if len(v.Ops) > 0 && v.Headline == "" {
-		dg := newDiagnoser(v, h)
+		dg := newDiagnoser(v, h, opts)
 		dg.annotate(dg.diagnose())
 	}
 }
 
-// describeViolation sets the message of a violation that Check found at the given read level. The
-// names of anomalies presume linearizable reads, so they are not set for a weaker level.
-func describeViolation(v *Violation, h Operations, level Reads) {
-	dg := newDiagnoser(v, h)
+// describeViolation sets the message of a violation that Check found with the given options. The
+// names of anomalies presume linearizable reads, so they are not set at a weaker level.
+func describeViolation(v *Violation, h Operations, opts Options) {
+	dg := newDiagnoser(v, h, opts)
 	dg.shrunk = true
 	diagnose := dg.diagnose
 	if v.Check != checkLinear && v.Check != ScanForm {
@@ -98,7 +99,7 @@ func describeViolation(v *Violation, h Operations, level Reads) {
 	}
 	d := diagnose()
 	v.Message = dg.formatMessage(d, true /* detailed */)
-	if level == linearizableReads {
+	if opts.Reads == linearizableReads {
 		dg.annotate(d)
 	}
 }
@@ -136,7 +137,7 @@ func (dg *diagnoser) annotate(d diagnosis) {
 
 	var events []Event
 	for _, o := range ops {
-		events = append(events, Event{At: o.Return, Text: dg.formatEvent(o) + servedBy(o)})
+		events = append(events, Event{At: o.Return, Text: dg.formatEvent(o) + dg.servedBy(o)})
 		dg.addOp(o)
 	}
 	dg.Wrong = d.wrong.ID
@@ -168,7 +169,7 @@ func (dg *diagnoser) formatMessage(d diagnosis, detailed bool) string {
 		if !detailed || o.Client == Start {
 			return dg.formatEvent(o)
 		}
-		return dg.formatEvent(o) + " " + o.formatInterval() + servedBy(o)
+		return dg.formatEvent(o) + " " + o.formatInterval() + dg.servedBy(o)
 	}
 
 	var reason string
@@ -227,16 +228,16 @@ func (dg *diagnoser) formatHeadline(d diagnosis) string {
 	}
 	in, from := logPositions(earlier, o)
 	after := fmt.Sprintf("after %s had been %s", kind, verb)
-	if server := serverName(earlier); server != "" {
+	if server := dg.serverName(earlier); server != "" {
 		after = fmt.Sprintf("after %s had %s %s%s", server, verb, kind, in)
 	}
 	if d.anomaly == anomaly.LostOrStale {
 		after += "; no later read shows that it survived"
 	}
 
-	responder := cmp.Or(serverName(o), o.ClientName())
+	responder := cmp.Or(dg.serverName(o), o.ClientName())
 	switch {
-	case d.anomaly == anomaly.StaleRead && serverName(o) != "":
+	case d.anomaly == anomaly.StaleRead && dg.serverName(o) != "":
 		return fmt.Sprintf("%s served a read%s %s", responder, from, after)
 	case dg.isObject && !earlier.wrote():
 		return fmt.Sprintf("%s returned an older result than %s, %s", responder, earlier.label(), after)
@@ -245,7 +246,7 @@ func (dg *diagnoser) formatHeadline(d diagnosis) string {
 	case d.anomaly == anomaly.StaleRead:
 		return fmt.Sprintf("%s found %s %s", responder, dg.formatContent(dg.observedContent(o)), after)
 	case d.anomaly == anomaly.IncompleteScan:
-		return fmt.Sprintf("%s omitted %s, %s", cmp.Or(serverName(o), responder+"'s scan"), objectName(dg.Key), after)
+		return fmt.Sprintf("%s omitted %s, %s", cmp.Or(dg.serverName(o), responder+"'s scan"), objectName(dg.Key), after)
 	}
 	return fmt.Sprintf("%s found %s%s, %s", responder, dg.formatContent(dg.observedContent(o)), from, after)
 }
@@ -289,9 +290,12 @@ func (v content) format(key string) string {
 }
 
 // serverName names the store or the region that responded, or returns "" if neither is known.
-func serverName(o *Op) string {
+func (dg *diagnoser) serverName(o *Op) string {
+	if o.Store != 0 && dg.nodeName != nil {
+		return dg.nodeName(world.NodeID(o.Store))
+	}
 	if o.Store != 0 {
-		return fmt.Sprintf("store %d", o.Store)
+		return phrase.Store(o.Store).String()
 	}
 	if o.Region != 0 {
 		return fmt.Sprintf("region %d", o.Region)
@@ -301,11 +305,11 @@ func serverName(o *Op) string {
 
 // servedBy returns the server and log position of o, formatted as a suffix for the result of
 // formatEvent. It returns "" if they are unknown.
-func servedBy(o *Op) (s string) {
+func (dg *diagnoser) servedBy(o *Op) (s string) {
 	if o.Store != 0 && o.observes() && !o.wrote() {
-		s = " at " + serverName(o)
+		s = " at " + dg.serverName(o)
 	} else if o.Store != 0 {
-		s = " by " + serverName(o)
+		s = " by " + dg.serverName(o)
 	}
 	if o.Region != 0 {
 		s += fmt.Sprintf(" (region %d, term %d, index %d)", o.Region, o.Term, o.ApplyIndex)

@@ -1,6 +1,10 @@
 package checker
 
-import "time"
+import (
+	"time"
+
+	"ordeal/world"
+)
 
 // Options configures [Check]. The zero value is valid.
 type Options struct {
@@ -20,6 +24,9 @@ type Options struct {
 	// AllKeys lists and diagnoses up to a thousand failing keys instead of a few, and completes the
 	// search of each key even if another has failed.
 	AllKeys bool
+	// NodeName returns the name by which messages call the node of an Op.Store. If it is nil, node 2 is
+	// called s2.
+	NodeName func(world.NodeID) string
 	// Parallel runs the tasks 0 to n-1, in any order and possibly concurrently. Each goroutine must
 	// call worker once and run its tasks with the returned function. If Parallel is nil, the tasks
 	// run sequentially.

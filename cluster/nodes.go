@@ -7,6 +7,7 @@ import (
 
 	"ordeal/cluster/internal/view"
 	"ordeal/internal/engine"
+	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/pd"
@@ -33,7 +34,7 @@ func NewStoreNode[A world.Actor](
 	c Config, id world.NodeID, disk engine.Disk, create CreateFunc[store.Config, A],
 ) world.Node {
 	config := func() store.Config { return c.storeConfig(id) }
-	boot := bootActor(c, fmt.Sprintf("store %d", id), disk, config, create)
+	boot := bootActor(c, view.StoreName(id), disk, config, create)
 	return world.Node{ID: id, Name: view.StoreName(id), Disk: disk, Actors: 1, Boot: boot}
 }
 
@@ -56,13 +57,8 @@ func bootActor[C any, A world.Actor](
 	}
 }
 
-// PDName returns the name of a PD member's node and data directory: pd, pd2, pd3 and so on.
-func PDName(id world.NodeID) string {
-	if id == PDNode {
-		return "pd"
-	}
-	return fmt.Sprintf("pd%d", id-PDNode+1)
-}
+// PDName returns the name of a PD member's node and data directory: pd1, pd2 and so on.
+func PDName(id world.NodeID) string { return wire.PDMemberName(uint64(id)) }
 
 // StoreIDs returns the nodes of the initial stores.
 func (c Config) StoreIDs() []world.NodeID {

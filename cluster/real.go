@@ -42,7 +42,7 @@ func DefaultRealConfig() Config {
 	return c
 }
 
-// NewReal starts a cluster whose nodes store their data in subdirectories of dir: "pd", "pd2",
+// NewReal starts a cluster whose nodes store their data in subdirectories of dir: "pd1", "pd2",
 // "s1", "s2" and so on. It creates missing directories and resumes from existing data. Subscribers
 // of cfg.Store.Events are called on the goroutines of all stores. Unless cfg.Store sets the
 // election jitter, the Raft library's own is used.

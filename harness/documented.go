@@ -54,9 +54,6 @@ func (tr *triage) observe(v checker.Violation) Observation {
 	v.Check = tr.detectedBy(&v)
 	v.Workload = cmp.Or(v.Workload, tr.cfg.Workload)
 	o := Observation{Violation: v, Name: failureName(v), Seen: observedAt(v), Version: tr.cfg.Subject.Version}
-	// Rules must match the words that the user has read.
-	o.Headline = report.NameNodes(v.Headline, tr.env.serverNodes())
-	o.Message = report.NameNodes(v.Message, tr.env.serverNodes())
 	if o.Seen == 0 {
 		o.Seen = tr.env.Now()
 	}

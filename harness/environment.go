@@ -271,15 +271,18 @@ func (e *environment) await(name string, limit time.Duration, f func(world.Proc)
 // noResultWithin returns the result of a check whose proc has not returned in time.
 func noResultWithin(limit time.Duration) error { return fmt.Errorf("no result within %v", limit) }
 
-// serverNodes returns the named nodes of the system, without its clients.
+// serverNodes returns the nodes of the system, without its clients.
 func (e *environment) serverNodes() (all []report.Node) {
 	if e.target == nil {
 		return nil
 	}
 	for _, n := range e.target.Nodes() {
-		if n.Role != nemesis.RoleClient && n.Name != "" {
-			all = append(all, report.Node{ID: n.ID, Name: n.Name})
+		if n.Role != nemesis.RoleClient {
+			all = append(all, report.Node{ID: n.ID, Name: e.nodeName(n.ID)})
 		}
 	}
 	return all
 }
+
+// nodeName returns the name by which all texts of the run call a node.
+func (e *environment) nodeName(id world.NodeID) string { return nemesis.NameOf(e.target, id) }

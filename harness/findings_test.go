@@ -12,7 +12,6 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness/known"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
 	"ordeal/world"
 )
 
@@ -26,18 +25,10 @@ type explainingSystem struct {
 func (s explainingSystem) Documented(Observation) *known.Excuse          { return s.excuse }
 func (s explainingSystem) Circumstances(Observation) known.Circumstances { return s.circumstances }
 
-// namedNodes is a target with the store n7.
-type namedNodes struct{ nemesis.Target }
-
-func (namedNodes) Nodes() []nemesis.Node {
-	return []nemesis.Node{{ID: 7, Name: "n7", Role: nemesis.RoleStore}}
-}
-
 func TestObservation(t *testing.T) {
 	t.Parallel()
 	r := passingRun(t)
-	r.env.target = namedNodes{}
-	o := r.triage.observe(checker.Violation{Headline: "store 7 differs", Message: "store 7 has less"})
+	o := r.triage.observe(checker.Violation{Headline: "n7 differs", Message: "n7 has less"})
 	require.Equal(t, []string{"n7 differs", "n7 has less", DefaultWorkload}, []string{o.Headline, o.Message, o.Workload})
 
 	ops := []checker.Op{

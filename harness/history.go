@@ -80,7 +80,7 @@ func (hc *historyChecker) explain(t *traffic, result *checker.Result) {
 		}
 		// Replace the checker's generic reason with the diagnosis.
 		generic := v.Message
-		checker.Explain(v, t.history)
+		checker.Explain(v, t.history, checker.Options{NodeName: hc.record.env.nodeName})
 		if j := slices.Index(result.Reasons, generic); j >= 0 {
 			result.Reasons[j] = v.Title()
 		}
@@ -90,6 +90,7 @@ func (hc *historyChecker) explain(t *traffic, result *checker.Result) {
 // checkTraffic passes a workload's history to the checker that it requires: that of transactions,
 // of an object model, or of registers.
 func (hc *historyChecker) checkTraffic(t *traffic, opts checker.Options) (checker.Result, error) {
+	opts.NodeName = hc.record.env.nodeName
 	if t.Load.Transactions {
 		txns := txn.FromOperations(t.history)
 		return txn.Check(txns, txn.Options{Level: hc.level, Rewrites: true}).Result, nil

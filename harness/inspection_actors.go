@@ -146,7 +146,7 @@ func (d plainDescriber) NodeName(id world.NodeID) (name string, isServer bool) {
 	if id > nodesMax {
 		return "harness", false
 	}
-	return fmt.Sprintf("s%d", id), true
+	return d.env.nodeName(id), true
 }
 
 func (plainDescriber) DescribeMessages(p world.Packet) []report.Message {

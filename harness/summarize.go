@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"ordeal/checker"
-	"ordeal/checker/report"
 	"ordeal/internal/cputime"
 )
 
@@ -65,7 +64,6 @@ func (res *results) summary() *Summary {
 	if script := res.recordedScript(); script != nil && len(script.Lines) <= scriptLinesMax {
 		sum.Script = script
 	}
-	sum.nameNodes(res.env.serverNodes())
 	if res.cfg.Wall {
 		sum.HistoryHash = res.record.historyHash() // the clock may be that of a simulated process
 	}
@@ -73,15 +71,4 @@ func (res *results) summary() *Summary {
 		own.AddToSummary(sum)
 	}
 	return sum
-}
-
-// nameNodes makes the headline, the reasons and the faults call each server by its name, as its report does.
-func (s *Summary) nameNodes(nodes []report.Node) {
-	s.Headline = report.NameNodes(s.Headline, nodes)
-	for i, reason := range s.Reasons {
-		s.Reasons[i] = report.NameNodes(reason, nodes)
-	}
-	for i, f := range s.Faults {
-		s.Faults[i] = report.NameNodesOfFault(f, nodes)
-	}
 }

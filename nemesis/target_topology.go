@@ -1,10 +1,10 @@
 package nemesis
 
 import (
-	"fmt"
-	"slices"
-	"strings"
+	"cmp"
 
+	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -34,18 +34,25 @@ func storesOf(t Target) []world.NodeID  { return NodesOf(t, RoleStore) }
 func pdsOf(t Target) []world.NodeID     { return NodesOf(t, RolePD) }
 func clientsOf(t Target) []world.NodeID { return NodesOf(t, RoleClient) }
 
-// formatNodes formats nodes by name, using s1, s2 and so on for those that have no name or no
-// longer exist.
-func formatNodes(t Target, nodes []world.NodeID) string {
-	all := t.Nodes()
-	words := make([]string, len(nodes))
-	for i, id := range nodes {
-		words[i] = fmt.Sprintf("s%d", id)
-		if at := slices.IndexFunc(all, func(n Node) bool { return n.ID == id }); at >= 0 && all[at].Name != "" {
-			words[i] = all[at].Name
-		}
+// NameOf returns the name by which all texts call a node; see [Node.Name]. t may be nil.
+func NameOf(t Target, id world.NodeID) string {
+	if names, ok := As[interface{ NameOf(world.NodeID) string }](t); ok {
+		return names.NameOf(id)
 	}
-	return strings.Join(words, " ")
+	return cmp.Or(nodeOf(t, id).Name, phrase.Store(id).String())
+}
+
+// nodeOf returns the node with an ID, or the zero value if t is nil or does not list it.
+func nodeOf(t Target, id world.NodeID) Node {
+	if t == nil {
+		return Node{}
+	}
+	return xslices.Find(t.Nodes(), func(n Node) bool { return n.ID == id })
+}
+
+// formatNodes returns the names of nodes, separated by spaces.
+func formatNodes(t Target, nodes []world.NodeID) string {
+	return xslices.Join(nodes, " ", func(id world.NodeID) string { return NameOf(t, id) })
 }
 
 // nameOf returns the name of one node.

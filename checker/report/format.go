@@ -4,8 +4,6 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
-
-	"ordeal/world"
 )
 
 // textMax bounds any caller-supplied text, in bytes.
@@ -18,9 +16,6 @@ func formatBoundary(key []byte, none string) string {
 	}
 	return clip(strconv.Quote(string(key[:min(len(key), textMax)])))
 }
-
-// storeName returns the short name of a store, such as "s2". Its log lines have the same name.
-func storeName(n world.NodeID) string { return "s" + strconv.FormatUint(uint64(n), 10) }
 
 // clip truncates s to textMax bytes at a rune boundary.
 func clip(s string) string { return clipTo(s, textMax) }

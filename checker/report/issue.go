@@ -39,7 +39,6 @@ func Issue(d Data) string {
 	if d.Verdict != checker.FAIL || d.Issue != "" {
 		return d.Issue
 	}
-	d = d.withNodeNames()
 	if len(d.Violations) == 0 {
 		d.Violations = []checker.Violation{{Check: "failure", Message: strings.Join(d.Reasons, "; ")}}
 	}

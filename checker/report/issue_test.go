@@ -86,7 +86,7 @@ func TestMarkdownEscapes(t *testing.T) {
 
 func TestNodeLanes(t *testing.T) {
 	t.Parallel()
-	d := abortedRead().withNodeNames()
+	d := abortedRead()
 	d.Leaders = []Leader{{Region: 1, Store: 1}}
 	styles := map[string][]string{}
 	for _, lane := range newTimeline(&d, pageLimits{operations: 1, actions: 2}).Lanes {

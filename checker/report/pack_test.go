@@ -42,7 +42,7 @@ func TestPackKeepsEveryOperation(t *testing.T) {
 		require.Equal(t, o.Outcome, p.Ops.Outcomes[p.Ops.Outcome[i]])
 		node := ""
 		if o.Store != 0 {
-			node = " on " + storeName(world.NodeID(o.Store))
+			node = " on " + new(Data).nodeName(world.NodeID(o.Store))
 		}
 		require.Equal(t, o.Call()+node+" → "+o.Response(), lines[i])
 	}
@@ -197,7 +197,7 @@ func TestViolationContext(t *testing.T) {
 	}
 	describe := func() string {
 		v := checker.Violation{Key: "x", Ops: []checker.Op{put, get}}
-		checker.Explain(&v, &checker.History{Ops: []checker.Op{put, get}})
+		checker.Explain(&v, &checker.History{Ops: []checker.Op{put, get}}, checker.Options{})
 		d := &Data{
 			Faults: []world.FaultRecord{
 				{Fault: "kill(s1)", AtS: 2e-9, HealS: 3e-9, Evidence: "down"},

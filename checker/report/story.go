@@ -89,7 +89,6 @@ func newStory(d *Data) *story {
 // object is "region=7", "node=s2", a key or a stream. If it is "", the objects are those of the first
 // violation. WriteStory returns an error that names the nearest choice if the run has no such object.
 func WriteStory(w io.Writer, d Data, messages []Message, object string) (err error) {
-	d = d.withNodeNames()
 	var s *subject
 	switch {
 	case object != "":

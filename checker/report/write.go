@@ -92,7 +92,6 @@ func BaseCSS() string { return webstyle.CSS }
 // timeline; the page reports the omissions. Write returns an error if the page is still too large or w fails.
 func Write(w io.Writer, d Data) error {
 	d.Issue = Issue(d)
-	d = d.withNodeNames()
 	sizes := []pageLimits{
 		{pictures: picturesMax, operations: opsDrawnMax, logs: logLinesMax, actions: actionRowsMax, diagrams: diagramsMax},
 		{pictures: 0, operations: opsDrawnMax, logs: logLinesMax / 4, actions: actionRowsMax / 4, diagrams: diagramsMax / 4},

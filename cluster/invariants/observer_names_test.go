@@ -27,7 +27,7 @@ func TestViolationMentions(t *testing.T) {
 	require.Len(t, v.Violations(), 2)
 
 	own := v.Violations()[0]
-	require.Contains(t, own.Message, "store 1 was elected leader of region 7")
+	require.Contains(t, own.Message, "s1 was elected leader of region 7")
 	require.Equal(t, []uint64{7}, own.Concerns.Regions)
 	require.Equal(t, []world.NodeID{1, 2}, own.Concerns.Nodes)
 

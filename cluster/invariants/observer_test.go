@@ -43,7 +43,7 @@ func TestObserverMemoryIsBounded(t *testing.T) {
 	})
 	v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: entries - logKeep + 1, Term: 5, Hash: 666})
 	require.Equal(t, checkCommitted.Title, v.Violations()[0].Check, "a recent entry is still compared")
-	require.Contains(t, v.Violations()[0].Message, "at 4.210 s: store 1 had committed (term 5")
+	require.Contains(t, v.Violations()[0].Message, "at 4.210 s: s1 had committed (term 5")
 
 	w := New(nil, &event.Bus{})
 	w.Applied.Publish(event.Applied{Store: 9, Region: 7, Index: 1, Term: 5, Hash: 1}) // this store never reports again

@@ -64,7 +64,7 @@ func PoorlyIsolated(m *pd.Member, labels []string) string {
 				current := proximity(stores, r.Region, p, p.GetStoreId(), labels)
 				moved := proximity(stores, r.Region, p, s.ID(), labels)
 				if moved < current {
-					return fmt.Sprintf("%s has a peer on store %d that would be better isolated on store %d",
+					return fmt.Sprintf("%s has a peer on s%d that would be better isolated on s%d",
 						r, p.GetStoreId(), s.ID())
 				}
 			}

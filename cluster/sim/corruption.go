@@ -47,7 +47,7 @@ type corruption struct {
 func (dm *damage) CorruptBlock(n world.NodeID, regions []uint64, block uint64) (description string, err error) {
 	s := dm.sim.store(n)
 	if s == nil {
-		return "", fmt.Errorf("store %d not found", n)
+		return "", fmt.Errorf("s%d not found", n)
 	}
 	// Read the state before the crash, which changes it.
 	peers := dm.sim.peersOf(s)

@@ -50,7 +50,7 @@ func (dm *damage) markLost(s *simStore, description string) {
 func (dm *damage) storeWithDisk(n world.NodeID) (*simStore, error) {
 	s := dm.sim.store(n)
 	if s == nil || s.lost {
-		return nil, fmt.Errorf("store %d not found", n)
+		return nil, fmt.Errorf("s%d not found", n)
 	}
 	return s, nil
 }

@@ -128,7 +128,7 @@ func TestCorruptLogPreventsRestart(t *testing.T) {
 	what, refused, err := c.CorruptLog(3, 77_777)
 	require.NoError(t, err)
 	require.Contains(t, what, "corrupted record")
-	require.Contains(t, refused, "store 3: open simulated disk")
+	require.Contains(t, refused, "s3: open simulated disk")
 	require.Contains(t, refused, "acknowledged writes were lost")
 	replaceLostStore(t, c, 3)
 }

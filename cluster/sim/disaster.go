@@ -49,7 +49,7 @@ func (c *Sim) FindKey(n world.NodeID, key []byte) (holder event.Peer, found bool
 	}
 	value, found, err := s.engine.Read(engine.DataKey(record))
 	if err != nil {
-		panic(fmt.Sprintf("cluster: read key %q on store %d: %v", key, n, err)) // disasters need intact disks
+		panic(fmt.Sprintf("cluster: read key %q on s%d: %v", key, n, err)) // disasters need intact disks
 	}
 	if !found {
 		return event.Peer{}, false

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/cluster"
 	"ordeal/internal/event"
 	"ordeal/internal/restart"
 	"ordeal/internal/xslices"
@@ -76,7 +77,8 @@ func (cm *comparisons) FindLeak() (leak string) {
 		cm.withTwin(n, func(t *restart.Twin, _ *event.Bus) {
 			nodes := cm.sim.createdStores() + len(cm.sim.createdPDs())
 			if reason := t.Leak(nodes); reason != "" {
-				leak = fmt.Sprintf("on node %d, %s", n, reason)
+				name, _ := cluster.NodeName(n)
+				leak = fmt.Sprintf("on %s, %s", name, reason)
 			}
 		})
 	}

@@ -37,12 +37,12 @@ func (c *Sim) PDViewDiff() string {
 		case want.Version != epoch.GetVersion() || want.ConfVer != epoch.GetConfVer():
 			return fmt.Sprintf("PD has %s, want version %d and conf_ver %d", got, want.Version, want.ConfVer)
 		case uint64(want.Leader) != got.LeaderStore():
-			return fmt.Sprintf("PD has %s, want the leader on store %d", got, want.Leader)
+			return fmt.Sprintf("PD has %s, want the leader on s%d", got, want.Leader)
 		}
 		for _, p := range want.Peers {
 			known := region.FindPeerByID(got.Region, p.ID)
 			if known == nil || known.GetStoreId() != uint64(p.Store) {
-				return fmt.Sprintf("PD has %s, want peer %d on store %d", got, p.ID, p.Store)
+				return fmt.Sprintf("PD has %s, want peer %d on s%d", got, p.ID, p.Store)
 			}
 		}
 	}
@@ -64,7 +64,7 @@ func (c *Sim) storeLabelsDiff() string {
 			}
 		}
 		if !slices.Equal(got, s.labels) {
-			return fmt.Sprintf("PD has the labels %v of store %d, want %v", got, s.id, s.labels)
+			return fmt.Sprintf("PD has the labels %v of s%d, want %v", got, s.id, s.labels)
 		}
 	}
 	return ""

@@ -19,7 +19,7 @@ func (c *Sim) publishRecovered(s *simStore) {
 		return nil
 	})
 	if err != nil {
-		panic(fmt.Sprintf("cluster: inspect the disk of store %d: %v", s.id, err))
+		panic(fmt.Sprintf("cluster: inspect the disk of s%d: %v", s.id, err))
 	}
 }
 

@@ -3,12 +3,19 @@ package sim
 import (
 	"fmt"
 
+	"ordeal/cluster"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
 
 // Nodes implements nemesis.Target.
 func (c *Sim) Nodes() []nemesis.Node { return c.cfg.TargetNodes(c.Stores()) }
+
+// NameOf returns the name of a node, even if it has left the cluster; see nemesis.Node.
+func (c *Sim) NameOf(id world.NodeID) string {
+	name, _ := cluster.NodeName(id)
+	return name
+}
 
 // Crash implements nemesis.Target. It cuts the power of a store or a PD member, which may lose the
 // commits that are not durable. The last state of a store's peers stays visible in Regions and
@@ -26,7 +33,7 @@ func (c *Sim) Crash(n world.NodeID) (nemesis.LostWrites, error) {
 // It fails for a store that is lost.
 func (c *Sim) Restart(n world.NodeID) error {
 	if s := c.store(n); s != nil && s.lost {
-		return fmt.Errorf("store %d has lost its disk", n)
+		return fmt.Errorf("s%d has lost its disk", n)
 	}
 	return c.World.Restart(n)
 }

@@ -126,7 +126,7 @@ func (rec *stackRecorder) fitOf(e any, node string, c *citation) (fit int) {
 		return detectionWeight
 	}
 	region := fmt.Sprintf(" region %d ", regionOf(e))
-	ofNode := strings.Contains(c.words, " "+node+" ") || strings.Contains(c.words, fmt.Sprintf(" store %d ", id))
+	ofNode := strings.Contains(c.words, " "+node+" ")
 	ofRegion := strings.Contains(c.context, region) || strings.Contains(c.context, fmt.Sprintf(" r%d ", regionOf(e)))
 	if !sameTime && !(ofNode && ofRegion) {
 		return 0

@@ -169,7 +169,7 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 	r.Cluster.OnOutdatedAddress = r.Clients.CheckOutdatedCalls
 	r.Cluster.OnReadBack = r.Txns.CheckReadBack
 	r.Cluster.OnFailedRestart = func(node world.NodeID, crash string, err error) {
-		r.Fail("node %d does not start after a crash (%s): %v", node, crash, err)
+		r.Fail("%s does not start after a crash (%s): %v", r.Mention(node), crash, err)
 	}
 	r.Observer.Invariants.View = r.Cluster
 	r.Observer.Members.View = r.Cluster

@@ -5,7 +5,7 @@
 // those fields by passing [Key], [Region], [Store] and others as format arguments:
 //
 //	t := phrase.Format("%s lost the lease of %s", phrase.Store(store), phrase.Region(region))
-//	t.String()          // "store 2 lost the lease of region 7"
+//	t.String()          // "s2 lost the lease of region 7"
 //	t.Objects().Regions // [7]
 //	t.Objects().Nodes   // [2]
 package phrase
@@ -32,7 +32,7 @@ type Text struct {
 type Names struct {
 	// Region returns the name to print instead of "region 7".
 	Region func(id uint64) string
-	// Store returns the name to print instead of "store 2".
+	// Store returns the name to print instead of "s2".
 	Store func(id world.NodeID) string
 }
 
@@ -64,9 +64,10 @@ func Region(id uint64) Text {
 	}
 }
 
-// Store returns a mention of a store, which prints as "store 2".
+// Store returns a mention of a store, which prints as "s2". That is also the name of any node that has
+// no other.
 func Store[ID ~uint64](id ID) Text {
-	t := Node(world.NodeID(id), fmt.Sprintf("store %d", id))
+	t := Node(world.NodeID(id), fmt.Sprintf("s%d", id))
 	t.rename = func(n Names) Text { return Format("%s", n.Store(world.NodeID(id))) }
 	return t
 }

@@ -15,7 +15,7 @@ func TestText(t *testing.T) {
 	text := Format("%s, %s: %s, %s and %s", Region(9), stores, Region(7), Region(9), "region 4")
 
 	t.Run("mentions", func(t *testing.T) {
-		require.Equal(t, "region 9, store 3 % store 1: region 7, region 9 and region 4", text.String())
+		require.Equal(t, "region 9, s3 % s1: region 7, region 9 and region 4", text.String())
 		require.Equal(t, []uint64{9, 7}, text.Objects().Regions, "a plain string mentions nothing")
 		require.Equal(t, []world.NodeID{3, 1}, text.Objects().Nodes)
 	})

@@ -6,7 +6,7 @@ function riverPanel(view, canvas) {
   const strips = r.borders.length + 1;
   const stores = [...new Set(r.store)].filter((s) => s > 0).sort((a, b) => a - b);
   const legend = document.getElementById('stores');
-  for (const s of stores) legend.append(key('c' + ((s - 1) % 9), 's' + s));
+  for (const s of stores) legend.append(key('c' + ((s - 1) % 9), r.names[s]));
   if (r.store.includes(0)) legend.append(key('nobody', 'no leader'));
 
   // A selected region fills the height, apart from a margin that shows its neighbors.
@@ -48,7 +48,7 @@ function riverPanel(view, canvas) {
       for (let i = n - 1; i >= 0; i--) {
         const b = place(panel, i, span);
         if (x < b.x || x > b.x + b.w || y < b.y || y >= b.y + b.h) continue;
-        const who = r.store[i] > 0 ? `s${r.store[i]} leads in term ${r.term[i]}` : 'no leader';
+        const who = r.store[i] > 0 ? `${r.names[r.store[i]]} leads in term ${r.term[i]}` : 'no leader';
         const from = r.low[i] > 0 ? r.borders[r.low[i] - 1] : 'start';
         const to = r.high[i] <= r.borders.length ? r.borders[r.high[i] - 1] : 'end';
         return `region ${view.run.regions[r.region[i]]}  [${from}, ${to})\n${who}\n${seconds(r.from[i])} to ${seconds(r.to[i])}`;

@@ -108,7 +108,7 @@ func (a *Admin) TransferLeader(p world.Proc, id uint64, to world.NodeID) error {
 	r := a.cfg.FindRegion(p, id)
 	m := region.FindPeer(r, uint64(to))
 	if m == nil {
-		return fmt.Errorf("region %d has no peer on store %d", id, to)
+		return fmt.Errorf("region %d has no peer on s%d", id, to)
 	}
 	return a.AdminClient(p).TransferLeader(r, m)
 }
@@ -139,7 +139,7 @@ func (a *Admin) RemovePeer(p world.Proc, id uint64, from world.NodeID) error {
 	r := a.cfg.FindRegion(p, id)
 	m := region.FindPeer(r, uint64(from))
 	if m == nil {
-		return fmt.Errorf("region %d has no peer on store %d", id, from)
+		return fmt.Errorf("region %d has no peer on s%d", id, from)
 	}
 	changed, err := a.AdminClient(p).ChangePeer(r, pdpb.ConfChangeType_RemoveNode, m)
 	if err != nil {

@@ -181,7 +181,7 @@ func (c *AdminCaller) send(p world.Proc, to event.Peer, req *ordealpb.AdminReque
 	if isStaleRequest(req, to.Region.GetRegionEpoch()) {
 		epoch := req.GetContext().GetRegionEpoch()
 		return c.Env.Property.Violation(
-			"store %d executed a %s for conf_ver %d and version %d, although it already had %s",
+			"s%d executed a %s for conf_ver %d and version %d, although it already had %s",
 			to.Store, wire.Inner(req).ProtoReflect().Descriptor().Name(),
 			epoch.GetConfVer(), epoch.GetVersion(), region.Format(to.Region))
 	}

@@ -124,7 +124,8 @@ func (c *PDCaller) undoCall(to world.NodeID) calls.Call {
 	malformed := append(wire.Marshal(c.candidate()), 0xff)
 	return calls.Call{
 		Describe: func() phrase.Text {
-			return phrase.Format("sends a malformed message to node %d, and undoes the changes to PD", receiver)
+			name, _ := cluster.NodeName(receiver)
+			return phrase.Format("sends a malformed message to %s, and undoes the changes to PD", name)
 		},
 		Objects: world.Objects{Nodes: []world.NodeID{to, receiver}},
 		Do: func() (fmt.Stringer, error) {
@@ -162,7 +163,8 @@ func (c *PDCaller) send(p world.Proc, to world.NodeID, req *ordealpb.PDRequest) 
 	c.env.OnCheck()
 	c.served = resp.GetBody() != nil
 	if problem := c.step(req, resp); problem != "" {
-		return nil, c.env.Property.Violation("%s; request to node %d: {%v}; response: {%v}", problem, to, req, resp)
+		return nil, c.env.Property.Violation("%s; request to %s: {%v}; response: {%v}",
+			problem, cluster.PDName(to), req, resp)
 	}
 	if !c.served {
 		return nil, errors.New("no response from a leader")

@@ -100,7 +100,7 @@ func (l *leader) balanceProblem(o *operator) string {
 	if source-target >= tolerance {
 		return ""
 	}
-	return fmt.Sprintf("after all running operators finish, store %d would have a load of %d and store %d of %d, "+
+	return fmt.Sprintf("after all running operators finish, s%d would have a load of %d and s%d of %d, "+
 		"with a tolerance of %d", from, source, to, target, tolerance)
 }
 
@@ -113,7 +113,7 @@ func (l *leader) hotProblem(o *operator, from, to uint64, m measure) string {
 	}
 	source := l.plannedLoad(from, m)
 	if target := l.plannedLoad(to, m) + moved; target > source-source/5 {
-		return fmt.Sprintf("store %d would have a load of %d, and store %d had only %d", to, target, from, source)
+		return fmt.Sprintf("s%d would have a load of %d, and s%d had only %d", to, target, from, source)
 	}
 	return ""
 }

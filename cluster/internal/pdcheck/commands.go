@@ -97,7 +97,7 @@ func (l *leader) confChangeProblem(o *operator, r *regionState, changes ...*pdpb
 		case change.GetChangeType() == pdpb.ConfChangeType_RemoveNode || slices.Contains(o.removed, p.GetStoreId()):
 			problem = cmp.Or(problem, removalProblem(o, r, p))
 		case !l.isUp(p.GetStoreId()) || r.peerOn(p.GetStoreId()) != nil:
-			return fmt.Sprintf("store %d cannot receive a learner", p.GetStoreId())
+			return fmt.Sprintf("s%d cannot receive a learner", p.GetStoreId())
 		}
 	}
 	if len(promoted) == len(changes) {

@@ -178,7 +178,7 @@ func (l *leader) admissionProblem(o *operator) string {
 	}
 	for _, store := range o.stores {
 		if countOn(group, store) >= perStore {
-			return fmt.Sprintf("it exceeds the limit of %d on store %d", perStore, store)
+			return fmt.Sprintf("it exceeds the limit of %d on s%d", perStore, store)
 		}
 	}
 	return ""

@@ -50,13 +50,13 @@ func (l *leader) newPeerProblem(o *operator) string {
 	for _, p := range o.added {
 		store := p.GetStoreId()
 		if problem := l.targetProblem(o.origin, store); problem != "" {
-			return fmt.Sprintf("store %d %s", store, problem)
+			return fmt.Sprintf("s%d %s", store, problem)
 		}
 		if o.urgency() == schedule.PriorityBalance && l.info(store).SlowScore >= core.SlowScoreThreshold {
-			return fmt.Sprintf("it moves a peer to the slow store %d", store)
+			return fmt.Sprintf("it moves a peer to the slow s%d", store)
 		}
 		if slices.Contains(chosen, store) {
-			return fmt.Sprintf("store %d receives two peers", store)
+			return fmt.Sprintf("s%d receives two peers", store)
 		}
 		chosen = append(chosen, store)
 	}

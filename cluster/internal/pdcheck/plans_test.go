@@ -43,7 +43,7 @@ func TestAdmission(t *testing.T) {
 			f.startRight(schedule.KindAdmin, transfer(2))
 			f.start(schedule.KindAdmin, transfer(3))
 		}},
-		{want: "limit of 1 on store 5", do: func(f *fixture) {
+		{want: "limit of 1 on s5", do: func(f *fixture) {
 			f.cfg.Limits.OperatorsPerStoreMax = 1
 			f.startRight(schedule.KindAdmin, add(5), remove(2))
 			f.start(schedule.KindAdmin, add(5), remove(3))
@@ -57,7 +57,7 @@ func TestNewPeers(t *testing.T) {
 		{want: "already has a peer", do: func(f *fixture) {
 			f.start(schedule.KindAdmin, schedule.AddPeer{Store: 2, PeerID: 9}, remove(3))
 		}},
-		{want: "store 5 is not up", do: func(f *fixture) {
+		{want: "s5 is not up", do: func(f *fixture) {
 			f.fail(5)
 			f.start(schedule.KindAdmin, add(5), remove(3))
 		}},
@@ -221,7 +221,7 @@ func TestBalance(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
 		{want: "exactly one peer", do: func(f *fixture) { f.start(schedule.KindBalanceRegion, transfer(2)) }},
-		{want: "store 1 had only 100", do: func(f *fixture) {
+		{want: "s1 had only 100", do: func(f *fixture) {
 			f.rules.HotBytes = 100
 			f.left.BytesRead = 100
 			f.start(schedule.KindHotRegion, transfer(2))
@@ -253,11 +253,11 @@ func TestBalance(t *testing.T) {
 		}},
 		{want: "not hot", do: func(f *fixture) { f.start(schedule.KindHotRegion, transfer(2)) }},
 		{want: "", do: func(f *fixture) { f.start(schedule.KindBalanceLeader, transfer(2)) }},
-		{want: "store 1 would have a load of 0 and store 2 of 2", do: func(f *fixture) {
+		{want: "s1 would have a load of 0 and s2 of 2", do: func(f *fixture) {
 			f.startRight(schedule.KindBalanceLeader, transfer(2))
 			f.start(schedule.KindBalanceLeader, transfer(2))
 		}},
-		{want: "store 3 would have a load of 0 and store 5 of 2", do: func(f *fixture) {
+		{want: "s3 would have a load of 0 and s5 of 2", do: func(f *fixture) {
 			f.startRight(schedule.KindBalanceRegion, add(5), remove(3))
 			f.start(schedule.KindBalanceRegion, add(5), remove(3))
 		}},

@@ -122,7 +122,7 @@ func (l *leader) saferTarget(o *operator) string {
 		}
 		other := replaced(o.origin, o.removed, []*metapb.Peer{{StoreId: store}})
 		if l.compareIsolation(o.rules, other, o.result()) > 0 {
-			return fmt.Sprintf("the new peer would be better isolated on store %d", store)
+			return fmt.Sprintf("the new peer would be better isolated on s%d", store)
 		}
 	}
 	return ""

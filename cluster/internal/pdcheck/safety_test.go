@@ -19,7 +19,7 @@ func TestAlternatives(t *testing.T) {
 			f.setRole(4, metapb.PeerRole_Voter)
 			f.start(schedule.KindReplica, remove(3))
 		}},
-		{want: "better isolated on store 5", do: func(f *fixture) {
+		{want: "better isolated on s5", do: func(f *fixture) {
 			f.fail(3)
 			f.start(schedule.KindReplica, add(4), remove(3))
 		}},

@@ -140,7 +140,7 @@ func (l *leader) onStoreChanged(e pd.StoreChanged) {
 	l.view = e.Cluster.Stores(e.Now)
 	id := e.Store.ID()
 	next := e.Store.Meta.GetState()
-	l.verify(StoreRemoval, l.transitionProblem(id, next, e.Failed), "store %d entered the state %s", id, next)
+	l.verify(StoreRemoval, l.transitionProblem(id, next, e.Failed), "s%d entered the state %s", id, next)
 	l.store(id).admin = next
 	l.store(id).adminSince = e.Now
 }

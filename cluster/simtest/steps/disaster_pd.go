@@ -97,7 +97,7 @@ func (l *pdLoss) jumpClocks(sc state.Script) {
 	}
 	for _, n := range l.Cluster.PDs() {
 		err := l.World.JumpClock(n, pdClockJump)
-		l.Must(err, "set the clock of node %d", n)
+		l.Must(err, "set the clock of %s", l.Mention(n))
 	}
 }
 
@@ -142,7 +142,7 @@ func (l *pdLoss) restartMembers() {
 	for _, i := range l.rng.Perm(len(members)) {
 		l.Note("starts %s for the rebuild", l.Mention(members[i]))
 		err := l.Cluster.Restart(members[i])
-		l.Must(err, "start PD member %d", members[i])
+		l.Must(err, "start %s", l.Mention(members[i]))
 		l.Advance(time.Duration(l.rng.Int64N(int64(time.Second))))
 	}
 	sc, _, crashes := l.Choose(rebuildCrashAction, rebuildCrashOdds)

@@ -69,7 +69,7 @@ func (d *disaster) newPlanMutator(p world.Proc) planMutator {
 	d.Observer.Stores.PlanPrepared.On(func(e event.PlanPrepared) {
 		i := slices.IndexFunc(m.sent[e.Store], func(plan *ordealpb.RecoveryPlan) bool { return proto.Equal(plan, e.Plan) })
 		if i >= 0 {
-			d.Violate(checkInvalidPlan, "store %d voted for variant %d of invalidPlans", e.Store, i)
+			d.Violate(checkInvalidPlan, "s%d voted for variant %d of invalidPlans", e.Store, i)
 		}
 	})
 	return m

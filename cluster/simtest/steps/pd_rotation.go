@@ -57,7 +57,7 @@ func (pc *pdChecks) RotatePDLeader() {
 			pc.PowerCycle(n) // it is already the leader, so force an election
 		}
 		if problem := pc.makePDLeader(n); problem != "" {
-			pc.Violate(checkPDMembers, "the PD member on node %d %s"+harness.AfterHealing, n, problem)
+			pc.Violate(checkPDMembers, "%s %s"+harness.AfterHealing, pc.Mention(n), problem)
 			return
 		}
 		pc.checkStoreStays(n, staying)
@@ -198,8 +198,8 @@ func (pc *pdChecks) checkStoreStays(leader, store world.NodeID) {
 	pc.CountChecks(checkStoreKept, 1)
 	for _, s := range pc.Cluster.PD().Stores() {
 		if world.NodeID(s.ID()) == store && s.State >= core.StoreOffline {
-			pc.Violate(checkStoreKept, "after the PD member on node %d became leader, %s is offline again, "+
-				"although its removal was canceled", leader, phrase.Store(store))
+			pc.Violate(checkStoreKept, "after %s became leader, %s is offline again, "+
+				"although its removal was canceled", pc.Mention(leader), phrase.Store(store))
 		}
 	}
 }

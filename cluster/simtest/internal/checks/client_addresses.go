@@ -19,6 +19,6 @@ func (cs *Clients) CheckOutdatedCalls(store world.NodeID, calls int) {
 		return
 	}
 	cs.keepsAddress = true
-	cs.Violate(checkAddresses, "a client has sent %d calls to a former address of store %d, "+
+	cs.Violate(checkAddresses, "a client has sent %d calls to a former address of s%d, "+
 		"and has not asked PD for the current one", calls, store)
 }

@@ -97,7 +97,7 @@ func (m *trafficMeter) busiestLink(targets []world.NodeID, ticks float64, peers 
 			rate := float64(sent-m.before[l]) / senders / ticks
 			m.before[l] = sent
 			if rate > busiest.rate {
-				busiest = linkRate{rate: rate, where: fmt.Sprintf("from store %d to node %d", from, to)}
+				busiest = linkRate{rate: rate, where: fmt.Sprintf("from s%d to node %d", from, to)}
 			}
 		}
 	}

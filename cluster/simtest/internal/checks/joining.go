@@ -139,7 +139,7 @@ func describeImbalance(counts []int, removed []world.NodeID) string {
 	for i, count := range counts {
 		deviation := count*stores - sum
 		if !slices.Contains(removed, world.NodeID(i+1)) && max(deviation, -deviation) > allowed {
-			return fmt.Sprintf("store %d has %d of %d; counts of all %d stores: %v", i+1, count, sum, stores, counts)
+			return fmt.Sprintf("s%d has %d of %d; counts of all %d stores: %v", i+1, count, sum, stores, counts)
 		}
 	}
 	return ""

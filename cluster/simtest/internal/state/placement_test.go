@@ -70,7 +70,7 @@ func TestPlacementFindsMovesBackAndForth(t *testing.T) {
 	p.move(schedule.KindBalanceRegion, peerOn(21, 4), peerOn(22, 3))
 	require.Equal(t, 2, p.Moves)
 	require.Len(t, p.violations, 1)
-	require.Contains(t, p.violations[0].Message, "region 7 was moved off store 3")
+	require.Contains(t, p.violations[0].Message, "region 7 was moved off s3")
 }
 
 // TestPlacementIgnoresOtherMoves checks that a region may move back after an unrelated change, and
@@ -102,6 +102,6 @@ func TestPlacementChecksNewLeaders(t *testing.T) {
 	p.onNewLeader(snapshotWith(0))
 	require.Len(t, p.violations, 1)
 	require.Equal(t, CheckNewPDLeader.Title, p.violations[0].Check)
-	require.EqualValues(t, "a new leader considers store 1 down before it could receive a heartbeat",
+	require.EqualValues(t, "a new leader considers s1 down before it could receive a heartbeat",
 		p.violations[0].Message)
 }

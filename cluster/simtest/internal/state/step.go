@@ -150,7 +150,7 @@ func (sc Script) PowerCycle(n world.NodeID) {
 	p := instant{world: sc.World}
 	err := sc.Step.Injector().Inject(p, sc.Action, nemesis.PowerLoss(sc.Cluster, n)).Heal(p)
 	if !sc.Cluster.Up(n) { // otherwise the error concerns another node that was down
-		sc.Must(err, "restart node %d", n)
+		sc.Must(err, "restart %s", sc.Mention(n))
 	}
 }
 

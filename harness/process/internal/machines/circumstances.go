@@ -35,10 +35,13 @@ func logFrom(log []nodelog.Line, from world.Time) (lines []string) {
 // namePattern matches the words of a message that may name nodes or objects, such as n1.
 var namePattern = regexp.MustCompile(`\b[A-Za-z][A-Za-z_-]*\d\w*`)
 
-// involves reports whether a node has served an operation of a violation, or is named by it.
+// involves reports whether a node has served an operation of a violation. If no node has, the message
+// decides: it may be the error of an adapter or a server, which has no other way to identify a node.
 func involves(v checker.Violation, m *Machine) bool {
-	served := func(op checker.Op) bool { return op.Store == uint64(m.ID) }
-	return slices.ContainsFunc(v.Ops, served) || slices.Contains(namePattern.FindAllString(v.Message, -1), m.Name)
+	if slices.ContainsFunc(v.Ops, func(op checker.Op) bool { return op.Store != 0 }) {
+		return slices.Contains(v.Objects().Nodes, world.NodeID(m.ID))
+	}
+	return slices.Contains(namePattern.FindAllString(v.Message, -1), m.Name)
 }
 
 // Circumstances implements harness.Circumstantial.

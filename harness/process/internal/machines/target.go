@@ -3,6 +3,7 @@ package machines
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"syscall"
@@ -26,6 +27,12 @@ const clientsNode world.NodeID = network.Clients
 
 // Nodes implements nemesis.Target.
 func (s *Cluster) Nodes() []nemesis.Node { return targetNodes(present(s.nodes)) }
+
+// NameOf returns the name of a node, even if it has left the cluster; see nemesis.Node.
+func (s *Cluster) NameOf(id world.NodeID) string {
+	node := xslices.Find(targetNodes(s.nodes), func(n nemesis.Node) bool { return n.ID == id })
+	return cmp.Or(node.Name, fmt.Sprintf("node %d", id))
+}
 
 // targetNodes describes the machines and the clients to package nemesis.
 func targetNodes(machines []*Machine) []nemesis.Node {
