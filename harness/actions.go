@@ -31,7 +31,7 @@ type actionLog struct {
 }
 
 // Record records an action of the step that begins now. f needs a Description that starts with a verb,
-// and a Kind if it is a fault. The action counts as having taken effect, unless f.Unknown is set or
+// and a Variant if it is a fault. The action counts as having taken effect, unless f.Unknown is set or
 // the caller passes another outcome to end. Both functions are safe for concurrent use.
 func (r *StepRun) Record(f world.FaultRecord) (end func(outcome checker.Outcome, evidence string)) {
 	if r.log == nil {
@@ -54,6 +54,7 @@ func (r *StepRun) RecordLater(list func() []world.FaultRecord) {
 
 // attribute returns f as an action of the step.
 func (r *StepRun) attribute(f world.FaultRecord) world.FaultRecord {
+	f.Kind = cmp.Or(nemesis.FamilyOf(f.Variant), f.Kind)
 	f.Step = r.position
 	f.StepName = r.Name
 	f.Entry = nemesis.NoEntry

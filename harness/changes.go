@@ -21,19 +21,19 @@ const (
 	Move           = string(nemesis.KeyMove)
 )
 
-// changeByFamily maps the fault families that request a change to the kind of that change.
-var changeByFamily = map[string]nemesis.ChangeKind{
-	"transfer-leader": nemesis.LeaderTransfer,
-	"conf-change":     nemesis.MembershipChange,
-	"joint":           nemesis.MembershipChange,
-	"learner":         nemesis.MembershipChange,
-	"replace":         nemesis.MembershipChange,
-	"replace-member":  nemesis.MembershipChange,
-	"resize":          nemesis.MembershipChange,
-	"split":           nemesis.RegionSplit,
-	"batch-split":     nemesis.RegionSplit,
-	"merge":           nemesis.RegionMerge,
-	"move":            nemesis.KeyMove,
+// changeByVariant maps the fault variants that request a change to the kind of that change.
+var changeByVariant = map[string]nemesis.ChangeKind{
+	"transfer-leader/store": nemesis.LeaderTransfer,
+	"conf-change/simple":    nemesis.MembershipChange,
+	"conf-change/joint":     nemesis.MembershipChange,
+	"conf-change/learner":   nemesis.MembershipChange,
+	"conf-change/replace":   nemesis.MembershipChange,
+	"member/replace":        nemesis.MembershipChange,
+	"member/resize":         nemesis.MembershipChange,
+	"split/single":          nemesis.RegionSplit,
+	"split/batch":           nemesis.RegionSplit,
+	"merge":                 nemesis.RegionMerge,
+	"conf-change/move":      nemesis.KeyMove,
 }
 
 // countedKinds lists the kinds of changes that a summary counts.
@@ -81,11 +81,7 @@ func (rec *record) changes() []datedChange {
 	}
 	var all []datedChange
 	for _, r := range rec.injected {
-		f := r.Fault
-		if conditional, ok := f.(nemesis.When); ok {
-			f = conditional.Fault
-		}
-		if kind, ok := changeByFamily[nemesis.FamilyOf(f)]; ok && r.TookEffect {
+		if kind, ok := changeByVariant[nemesis.VariantOf(r.Fault)]; ok && r.TookEffect {
 			end := max(r.AppliedAt, r.HealedAt)
 			all = append(all, datedChange{Change: nemesis.Change{Kind: kind}, from: r.AppliedAt, to: end})
 		}
@@ -96,8 +92,8 @@ func (rec *record) changes() []datedChange {
 // countChanges returns Summary.Changes and Summary.Unobserved.
 func (rec *record) countChanges() (observed, unobserved map[string]int) {
 	observed, unobserved = map[string]int{}, map[string]int{}
-	for _, family := range slices.Concat(rec.plan.available, rec.ineffectiveFamilies()) {
-		if kind, ok := changeByFamily[family]; ok {
+	for _, v := range rec.plan.variants() {
+		if kind, ok := changeByVariant[v.Name]; ok {
 			observed[string(kind)] = 0
 		}
 	}

@@ -77,8 +77,8 @@ type Config struct {
 	// Refuted names the failures that are not documented, because they have also occurred without
 	// their Excuse. Like Known, it does not affect the trace.
 	Refuted []string `json:"refuted,omitempty"`
-	// ListVariants fills Summary.Variants. It does not affect the trace.
-	ListVariants bool `json:"list_variants,omitempty"`
+	// ListUsages fills Summary.Usages. It does not affect the trace.
+	ListUsages bool `json:"list_usages,omitempty"`
 	// Observe fills Summary.Moments if a simulated run fails. It does not affect the trace.
 	Observe bool `json:"observe,omitempty"`
 	// ListMessages fills Summary.Messages in a simulated world of actors. It does not affect the trace.
@@ -259,7 +259,7 @@ func (c Config) check() error {
 	if _, err := c.Loads(); err != nil {
 		return err
 	}
-	if _, err := nemesis.ParseFamilies(c.Nemesis); err != nil {
+	if _, err := nemesis.ParseSelection(c.Nemesis); err != nil {
 		return err
 	}
 	if _, err := nemesis.ParsePlan(c.Schedule); err != nil {

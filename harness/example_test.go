@@ -40,7 +40,7 @@ func (s *powerCycled) Extend(run *harness.Handle) harness.Extension {
 	w := s.testbed.World()
 	powerCycle := func(step *harness.StepRun) error {
 		node := world.NodeID(1 + step.Rand(0).IntN(3))
-		step.Record(world.FaultRecord{Kind: "restart", Description: "briefly cuts the power of a server"})
+		step.Record(world.FaultRecord{Variant: "restart/store", Description: "briefly cuts the power of a server"})
 		return errors.Join(w.Crash(node), w.Restart(node))
 	}
 	allUp := func() error {

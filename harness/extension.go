@@ -117,8 +117,8 @@ type Draft struct {
 	nemesis.Plan
 	// Given is set if the plan comes from the configuration. It must then stay as it is.
 	Given bool
-	// Families lists the requested fault families.
-	Families []nemesis.Family
+	// Nemesis holds the requested faults. A generated plan must have no others.
+	Nemesis nemesis.Selection
 	// Episodes describes how the schedule was generated. It is empty for a given plan.
 	Episodes []nemesis.Episode
 	// Rand has generated the schedule, and may generate further faults.

@@ -49,8 +49,8 @@ var PartialHealingStep = StepKind{
 	About:     "a minority keeps a fault, while the others must serve the clients and transfer their leadership",
 	Stage:     nemesis.After,
 	UnderLoad: true,
-	Needs:     []string{"kill", "pause", "partition", "restart", "disk", "pd-partition", "transfer-leader"},
-	Uses:      []string{"pd-kill"},
+	Needs:     []string{"kill/store", "pause/node", "partition/store", "restart/store", "disk/device", "partition/pd", "transfer-leader/store"},
+	Uses:      []string{"kill/pd"},
 	Selective: true,
 }
 

@@ -6,12 +6,13 @@ import (
 	"slices"
 	"strings"
 
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 )
 
-// variantStream separates the random numbers of the examples of faults from others of the same seed.
-const variantStream = 2
+// usageStream separates the random numbers of the examples of faults from others of the same seed.
+const usageStream = 2
 
 // plan is the plan of a run, with the fault families that were considered for it. Once the run has
 // begun, it does not change.
@@ -22,16 +23,22 @@ type plan struct {
 	whole nemesis.Plan
 	// given is set if the plan comes from the configuration.
 	given bool
-	// available names the families from which the schedule was generated.
-	available []string
-	// unavailable has the reason for each requested family that was left out.
+	// available holds the variants from which the schedule was generated.
+	available nemesis.Selection
+	// unavailable has the reason for each requested family or variant that was left out.
 	unavailable []string
-	// variants is set if Config.ListVariants is.
-	variants []nemesis.Variant
+	// usages is set if Config.ListUsages is.
+	usages []nemesis.Usage
 }
 
 // String returns the text of the whole plan.
 func (p plan) String() string { return p.whole.String() }
+
+// variants returns the variants from which the plan was generated, or which its entries have.
+func (p plan) variants() []nemesis.Variant {
+	planned := xslices.Map(p.whole.Entries(), func(e nemesis.Entry) string { return nemesis.VariantOf(e.Fault) })
+	return slices.Concat(p.available, planned).Variants()
+}
 
 // hasGivenPlan reports whether the run has exactly the faults and steps of Schedule.
 func (c Config) hasGivenPlan() bool { return c.Schedule != "" || c.Script != nil }
@@ -51,8 +58,8 @@ type planner struct {
 
 // makePlan parses the given plan, or generates one. Every error is the user's.
 func (pl planner) makePlan() (plan, error) {
-	families, _ := nemesis.ParseFamilies(pl.cfg.Nemesis) // Config.check has reported the error
-	draft := Draft{Given: pl.cfg.hasGivenPlan(), Families: families, Rand: pl.params.FaultRand}
+	selection, _ := nemesis.ParseSelection(pl.cfg.Nemesis) // Config.check has reported the error
+	draft := Draft{Given: pl.cfg.hasGivenPlan(), Nemesis: selection, Rand: pl.params.FaultRand}
 	result := plan{given: draft.Given}
 	if draft.Given {
 		draft.Plan, _ = nemesis.ParsePlan(pl.cfg.Schedule) // likewise
@@ -82,26 +89,20 @@ func (pl planner) generate(draft *Draft, result *plan) error {
 		opts = new(nemesis.OptionsFor(pl.target))
 		opts.Lease = pl.load.Lease
 	}
-	for _, f := range draft.Families {
-		if reason := f.Unavailable(stores, *opts); reason != "" {
-			result.unavailable = append(result.unavailable, reason)
-		} else {
-			result.available = append(result.available, f.Name)
-		}
-	}
+	result.available, result.unavailable = draft.Nemesis.Available(stores, *opts)
 	// A system that sets FaultOptions may support the faults with another seed.
-	if len(draft.Families) > 0 && len(result.available) == 0 && pl.params.FaultOptions == nil {
+	if len(draft.Nemesis) > 0 && len(result.available) == 0 && pl.params.FaultOptions == nil {
 		return fmt.Errorf("the system supports none of the requested faults: %s",
 			strings.Join(result.unavailable, "; "))
 	}
-	if c.ListVariants {
-		result.variants = nemesis.Variants(rand.New(rand.NewPCG(c.Seed, variantStream)), stores, *opts)
+	if c.ListUsages {
+		result.usages = nemesis.Usages(rand.New(rand.NewPCG(c.Seed, usageStream)), stores, *opts)
 	}
 
-	draft.Schedule, draft.Episodes = nemesis.GenerateEpisodes(draft.Rand, draft.Families, c.Duration, stores, *opts)
+	draft.Schedule, draft.Episodes = nemesis.GenerateEpisodes(draft.Rand, draft.Nemesis, c.Duration, stores, *opts)
 	seed := WorkloadSeed(c.Seed, c.Workload)
-	draft.Plan = draft.WithUnreliableNetwork(seed, draft.Families, c.Duration, *opts)
-	draft.Steps = chooseSteps(pl.extension.Steps, draft.Families, seed)
+	draft.Plan = draft.WithUnreliableNetwork(seed, draft.Nemesis, c.Duration, *opts)
+	draft.Steps = chooseSteps(pl.extension.Steps, draft.Nemesis, seed)
 	if c.Unhealed {
 		draft.Steps = slices.DeleteFunc(draft.Steps, func(step nemesis.Step) bool { return step.Stage == nemesis.After })
 	}

@@ -3,7 +3,6 @@ package harness
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"ordeal/checker"
@@ -125,27 +124,26 @@ func (rec *record) faults() []Fault {
 	return sortedByStart(append(all, rec.actions.list()...))
 }
 
-// ineffectiveFamilies returns the requested families that the system supports, but of which no fault
-// has taken effect. A given plan requests the families that it contains.
-func (rec *record) ineffectiveFamilies() (names []string) {
-	entries := rec.plan.whole.Entries()
-	records := rec.faults()
-	for _, family := range nemesis.Families() {
-		belongs := func(e nemesis.Entry) bool { return nemesis.FamilyOf(e.Fault) == family.Name }
-		tookEffect := func(f Fault) bool { return f.TookEffect && f.Kind == family.Name }
-		requested := slices.Contains(rec.plan.available, family.Name) || slices.ContainsFunc(entries, belongs)
-		if requested && !slices.ContainsFunc(records, tookEffect) {
-			names = append(names, family.Name)
+// ineffectiveFaults returns the requested families and variants that the system supports, but of which no
+// fault has taken effect. A given plan requests the families that it contains.
+func (rec *record) ineffectiveFaults() (names []string) {
+	selection, _ := nemesis.ParseSelection(rec.cfg.Nemesis) // Config.check has reported the error
+	faults := rec.faults()
+	for _, v := range rec.plan.variants() {
+		name := selection.NameFor(v.Name)
+		tookEffect := func(f Fault) bool { return f.TookEffect && selection.NameFor(f.Variant) == name }
+		if !slices.ContainsFunc(faults, tookEffect) {
+			names = append(names, name)
 		}
 	}
-	return names
+	return slices.Compact(names)
 }
 
-// hadClockFault reports whether a fault of a family such as clock or clock-strobe has been active since a time.
+// hadClockFault reports whether a fault of the family clock has been active since a time.
 func (rec *record) hadClockFault(since world.Time) bool {
 	return slices.ContainsFunc(rec.injected, func(r nemesis.Record) bool {
 		isRecent := r.HealedAt == nemesis.Open || r.HealedAt >= since
-		return isRecent && r.Skipped == "" && strings.HasPrefix(nemesis.FamilyOf(r.Fault), "clock")
+		return isRecent && r.Skipped == "" && nemesis.FamilyOf(nemesis.VariantOf(r.Fault)) == "clock"
 	})
 }
 

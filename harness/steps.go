@@ -42,10 +42,10 @@ type StepKind struct {
 	// PerRun is the mean number of such steps in a generated plan. With 2.5, for example, half of the
 	// plans have two and the others three. With 0, only a given plan can have such a step.
 	PerRun float64
-	// Needs lists fault families of which the step needs at least one. If it is empty, even a run
+	// Needs lists variants of faults of which the step needs at least one. If it is empty, even a run
 	// without faults may have the step.
 	Needs []string
-	// Uses lists the further families of its actions. The step must omit each action whose family
+	// Uses lists the further variants of its actions. The step must omit each action whose variant
 	// nemesis.Step.Allows rejects.
 	Uses []string
 	// Unavailable is the reason why this run's system cannot have such a step, or "". A step of a
@@ -53,9 +53,9 @@ type StepKind struct {
 	Unavailable string
 	// Selective is set if the step numbers its actions, and obeys nemesis.Step.Only.
 	Selective bool
-	// Schedule, unless it is nil, generates the step's own faults from its seed and the run's families.
+	// Schedule, unless it is nil, generates the step's own faults from its seed and the run's selection.
 	// The step is omitted if there are none. Needs then applies only to the generation.
-	Schedule func(step nemesis.Step, families []nemesis.Family) nemesis.Schedule
+	Schedule func(step nemesis.Step, selection nemesis.Selection) nemesis.Schedule
 	// Run performs a step. In the stage During, it starts procs and must not block. In the stage After,
 	// it returns once it has healed its faults. Its result is that of a check; see Check.Run.
 	Run func(*StepRun) error
@@ -84,26 +84,23 @@ func (k StepKind) order() stepOrder {
 	return orderFree
 }
 
-// isAllowed reports whether the kind can do its work with the families that allows accepts.
-func (k StepKind) isAllowed(allows func(family string) bool) bool {
+// isAllowed reports whether the kind can do its work with the variants that allows accepts.
+func (k StepKind) isAllowed(allows func(variant string) bool) bool {
 	return len(k.Needs) == 0 || slices.ContainsFunc(k.Needs, allows)
 }
 
-// IsPossible reports whether a generated plan of a run with the given families can have such a step.
-func (k StepKind) IsPossible(families []nemesis.Family) bool {
-	isRequested := func(name string) bool {
-		return slices.ContainsFunc(families, func(f nemesis.Family) bool { return f.Name == name })
-	}
-	return k.Unavailable == "" && k.isAllowed(isRequested)
+// IsPossible reports whether a generated plan of a run with the given faults can have such a step.
+func (k StepKind) IsPossible(selection nemesis.Selection) bool {
+	return k.Unavailable == "" && k.isAllowed(selection.Includes)
 }
 
 // chooseSteps returns the steps of a generated plan. seed is the run's WorkloadSeed. Each kind has a
 // random stream of its own, so adding a kind, or changing its frequency, leaves the other steps of a
 // seed unchanged.
-func chooseSteps(kinds []StepKind, families []nemesis.Family, seed uint64) []nemesis.Step {
+func chooseSteps(kinds []StepKind, selection nemesis.Selection, seed uint64) []nemesis.Step {
 	var during, loaded, first, free, last []nemesis.Step
 	for _, k := range kinds {
-		steps := k.generate(rand.New(rand.NewPCG(seed, xxhash.Sum64String(k.Name))), families)
+		steps := k.generate(rand.New(rand.NewPCG(seed, xxhash.Sum64String(k.Name))), selection)
 		switch {
 		case k.Stage == nemesis.During:
 			during = append(during, steps...)
@@ -125,19 +122,18 @@ func chooseSteps(kinds []StepKind, families []nemesis.Family, seed uint64) []nem
 }
 
 // generate returns a random number of steps of the kind.
-func (k StepKind) generate(rng *rand.Rand, families []nemesis.Family) (steps []nemesis.Step) {
-	if !k.IsPossible(families) {
+func (k StepKind) generate(rng *rand.Rand, selection nemesis.Selection) (steps []nemesis.Step) {
+	if !k.IsPossible(selection) {
 		return nil
 	}
-	names := xslices.Map(families, func(f nemesis.Family) string { return f.Name })
 	count := int(k.PerRun + rng.Float64())
 	if k.Once {
 		count = min(count, 1)
 	}
 	for range count {
-		step := nemesis.Step{Stage: k.Stage, Name: k.Name, Seed: uint64(rng.Uint32()), Families: k.limit(names)}
+		step := nemesis.Step{Stage: k.Stage, Name: k.Name, Seed: uint64(rng.Uint32()), Nemesis: k.limit(selection)}
 		if k.Schedule != nil {
-			step.Schedule = k.Schedule(step, families)
+			step.Schedule = k.Schedule(step, selection)
 		}
 		if k.Schedule == nil || len(step.Schedule) > 0 {
 			steps = append(steps, step)
@@ -146,18 +142,17 @@ func (k StepKind) generate(rng *rand.Rand, families []nemesis.Family) (steps []n
 	return steps
 }
 
-// limit returns nemesis.Step.Families for a step of a run with the requested families.
-func (k StepKind) limit(requested []string) []string {
+// limit returns nemesis.Step.Nemesis for a step of a run with the requested faults. It is part of the
+// plan, so that the bound also holds in a replay.
+func (k StepKind) limit(requested nemesis.Selection) nemesis.Selection {
 	own := k.Uses
 	if k.Schedule == nil {
 		own = slices.Concat(k.Needs, k.Uses)
 	}
-	isMissing := func(family string) bool { return !slices.Contains(requested, family) }
-	if !slices.ContainsFunc(own, isMissing) {
+	if len(own) == 0 || requested.IsAll() {
 		return nil
 	}
-	allowed := xslices.Filter(requested, func(family string) bool { return slices.Contains(own, family) })
-	return append([]string{}, allowed...) // nil would allow all families
+	return requested.Intersect(own)
 }
 
 // kindIndex returns the index of a step's kind, or -1.
@@ -167,6 +162,11 @@ func kindIndex(step nemesis.Step, kinds []StepKind) int {
 
 // checkPlan returns an error if the steps of a plan do not fit the system's kinds.
 func checkPlan(p nemesis.Plan, kinds []StepKind) error {
+	for _, k := range kinds {
+		if err := nemesis.Selection(slices.Concat(k.Needs, k.Uses)).Check(); err != nil {
+			return fmt.Errorf("step %s: %w", k.Name, err)
+		}
+	}
 	previous := -1 // the kind of the latest step of the stage After
 	for position, step := range p.Steps {
 		i := kindIndex(step, kinds)

@@ -2,7 +2,6 @@ package harness
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 	"time"
 
@@ -38,9 +37,9 @@ var ContentionStep = StepKind{
 	About:     "admin requests compete for three regions, whose replicas lag",
 	Stage:     nemesis.After,
 	UnderLoad: true,
-	Needs:     []string{"transfer-leader", "conf-change", "joint", "split", "merge"},
+	Needs:     []string{"transfer-leader/store", "conf-change/simple", "conf-change/joint", "split/single", "merge"},
 	Uses: []string{
-		"batch-split", "learner", "partition", "kill", "crash-at", "net", "disk", "admin-command", "delay-messages",
+		"split/batch", "conf-change/learner", "partition/store", "kill/store", "crash/at", "net/link", "disk/device", "admin/command", "net/delay-messages",
 	},
 	Selective: true,
 	Run: func(step *StepRun) error {
@@ -54,8 +53,8 @@ var StragglerStep = StepKind{
 	About:     "a store misses several changes of a few regions, and is used while and after it catches up",
 	Stage:     nemesis.After,
 	UnderLoad: true,
-	Needs:     []string{"delay-messages", "partition", "kill"},
-	Uses:      []string{"split", "batch-split", "merge", "conf-change", "learner", "joint", "transfer-leader"},
+	Needs:     []string{"net/delay-messages", "partition/store", "kill/store"},
+	Uses:      []string{"split/single", "split/batch", "merge", "conf-change/simple", "conf-change/learner", "conf-change/joint", "transfer-leader/store"},
 	Selective: true,
 	Run: func(step *StepRun) error {
 		return step.Perform(func(p world.Proc) string { return nemesis.RunStraggler(p, step.Injector()) })
@@ -69,14 +68,14 @@ const regionIndexMax = 64
 func regionOf(step nemesis.Step) uint64 { return step.Rand(0).Uint64N(regionIndexMax) }
 
 // GenerateRace returns the schedule of a RaceStep. It is empty if the families have no operations.
-func GenerateRace(step nemesis.Step, families []nemesis.Family, stores int, opts nemesis.Options) nemesis.Schedule {
-	return nemesis.GenerateRace(step.Rand(1), families, regionOf(step), stores, opts)
+func GenerateRace(step nemesis.Step, selection nemesis.Selection, stores int, opts nemesis.Options) nemesis.Schedule {
+	return nemesis.GenerateRace(step.Rand(1), selection, regionOf(step), stores, opts)
 }
 
 // GenerateHandover returns the schedule of a HandoverStep. It is empty if the families cannot change an
 // owner.
-func GenerateHandover(step nemesis.Step, families []nemesis.Family, stores int, opts nemesis.Options) nemesis.Schedule {
-	return nemesis.GenerateHandover(step.Rand(1), families, regionOf(step), stores, opts)
+func GenerateHandover(step nemesis.Step, selection nemesis.Selection, stores int, opts nemesis.Options) nemesis.Schedule {
+	return nemesis.GenerateHandover(step.Rand(1), selection, regionOf(step), stores, opts)
 }
 
 // raceVisits lists the numbers of the clients' turns per election time at the region of a race, apart from
@@ -106,18 +105,15 @@ func (h *Handle) RegionSteps() []StepKind {
 	t := h.player.env.target
 	stores := cmp.Or(len(nemesis.NodesOf(t, nemesis.RoleStore)), 1)
 	opts := nemesis.OptionsFor(t)
-	type generator func(nemesis.Step, []nemesis.Family, int, nemesis.Options) nemesis.Schedule
+	type generator func(nemesis.Step, nemesis.Selection, int, nemesis.Options) nemesis.Schedule
 	kind := func(k StepKind, perRun float64, generate generator) StepKind {
 		k.PerRun = perRun
 		if generate != nil {
-			k.Schedule = func(step nemesis.Step, families []nemesis.Family) nemesis.Schedule {
-				return generate(step, families, stores, opts)
+			k.Schedule = func(step nemesis.Step, selection nemesis.Selection) nemesis.Schedule {
+				return generate(step, selection, stores, opts)
 			}
 		}
-		isUsable := func(f nemesis.Family) bool {
-			return slices.Contains(k.Needs, f.Name) && f.Unavailable(stores, opts) == ""
-		}
-		if len(k.Needs) > 0 && !slices.ContainsFunc(nemesis.Families(), isUsable) {
+		if usable, _ := nemesis.Selection(k.Needs).Available(stores, opts); len(k.Needs) > 0 && len(usable) == 0 {
 			k.Unavailable = "it needs one of the faults " + strings.Join(k.Needs, ", ")
 		}
 		return k

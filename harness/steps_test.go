@@ -26,7 +26,7 @@ func (*stepping) Extend(*harness.Handle) harness.Extension {
 	pauseThrice := func(step *harness.StepRun) error {
 		for n := 1; n <= 3; n++ {
 			if step.Performs(n) {
-				step.Record(world.FaultRecord{Action: n, Kind: "pause", Description: "pauses"})
+				step.Record(world.FaultRecord{Action: n, Variant: "pause/node", Description: "pauses"})
 			}
 		}
 		return nil

@@ -8,7 +8,7 @@ import (
 	"ordeal/world"
 )
 
-// awaitForm is the form of [Await], which belongs to the family of conditional faults.
+// awaitForm is the form of [Await], which is a condition without a fault.
 var awaitForm = form{
 	text:      fmt.Sprintf("await {State} [on store({Store:1..1000000})] within {Within:1ns..%v}", whenMax),
 	prototype: Await{},

@@ -7,8 +7,8 @@ import (
 	"ordeal/world"
 )
 
-var batchSplits = Family{
-	Name:      "batch-split",
+var batchSplits = Variant{
+	Name:      "split/batch",
 	About:     "regions are split at several keys at once",
 	weight:    2,
 	busy:      200 * time.Millisecond,

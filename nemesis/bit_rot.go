@@ -14,21 +14,29 @@ import (
 // enough other copies. Healing runs consistency checks, which read every replica, until the store
 // has quarantined the affected replicas (bit_rot_repair.go). PD then replaces them.
 
-var bitRot = Family{
-	Name:      "bit-rot",
-	About:     "a data block or the write-ahead log of a store is corrupted",
+var bitRot = Variant{
+	Name:      "corrupt/bit-rot",
+	About:     "a file, a data block or the write-ahead log of a store is corrupted",
 	weight:    2,
 	busy:      900 * time.Millisecond,
 	storesMin: 3,
-	traits:    takesDisk | needsSpareStore | losesReplicas,
+	traits:    losesReplicas,
 	heal:      healBitRot,
-	needs:     []requirement{needDiskDamage, needHealth},
 	generate:  randomBitRot,
-	variants:  []*Family{&fileDamage},
 	forms: []form{
+		{
+			text:      "bit-rot {Nodes} {How:flip|truncate|zero}({Choice})",
+			prototype: damageFile{},
+			needs:     []requirement{needFileDamage},
+			traits:    takesStore,
+			about:     "restarts a real server with a file in which a bit is flipped, or which is truncated or zeroed",
+			step:      "restarts {Nodes} with a damaged file",
+		},
 		{
 			text:      "bit-rot {Nodes} block({Block})",
 			prototype: bitRotFault{},
+			needs:     []requirement{needDiskDamage, needHealth},
+			traits:    takesDisk | needsSpareStore,
 			about: "cuts a store's power, corrupts a data block, and restarts the store. Healing runs a " +
 				"consistency check, so that the corruption is detected",
 			step: "cuts the power of {Nodes}, corrupts a data block, and restarts it",
@@ -36,7 +44,8 @@ var bitRot = Family{
 		{
 			text:      "bit-rot {Nodes} block({Block}) sent",
 			prototype: bitRotFault{Sent: true},
-			needs:     []requirement{needTransfers, needJointMembers},
+			needs:     []requirement{needDiskDamage, needHealth, needTransfers, needJointMembers},
+			traits:    takesDisk | needsSpareStore,
 			about: "the store then becomes leader of a region with data in that block, and must send a " +
 				"snapshot of the region to a new learner",
 			step: "corrupts a data block on {Nodes}, which must then send a snapshot with that block",
@@ -44,29 +53,32 @@ var bitRot = Family{
 		{
 			text:      "bit-rot {Nodes} block({Block}) merged",
 			prototype: bitRotFault{Merged: true},
-			needs:     []requirement{needRegions, needSplits, needMerges, needStates, needDisks},
+			needs:     []requirement{needDiskDamage, needHealth, needRegions, needSplits, needMerges, needStates, needDisks},
+			traits:    takesDisk | needsSpareStore,
 			about:     "a region with data in that block is merged while the store detects the corruption",
 			step:      "corrupts a data block on {Nodes}, and merges a region with data in that block",
 		},
 		{
 			text:      "bit-rot {Nodes} last-block",
 			prototype: bitRotFault{Last: true},
+			needs:     []requirement{needDiskDamage, needHealth},
+			traits:    takesDisk | needsSpareStore,
 			about:     "corrupts the last eligible block",
 			step:      "cuts the power of {Nodes}, corrupts its last data block, and restarts it",
 		},
 		{
 			text:      "bit-rot {Nodes} last-record({Record})",
 			prototype: corruptLog{Last: true},
-			needs:     []requirement{needDecommissions},
-			traits:    takesStore,
+			needs:     []requirement{needDiskDamage, needHealth, needDecommissions},
+			traits:    takesDisk | needsSpareStore | takesStore,
 			about:     "corrupts the last record of the write-ahead log, which must not be mistaken for a torn write",
 			step:      "cuts the power of {Nodes}, and corrupts the last record of its write-ahead log",
 		},
 		{
 			text:      "bit-rot {Nodes} log({Record})",
 			prototype: corruptLog{},
-			needs:     []requirement{needDecommissions},
-			traits:    takesStore,
+			needs:     []requirement{needDiskDamage, needHealth, needDecommissions},
+			traits:    takesDisk | needsSpareStore | takesStore,
 			about: "corrupts a record of the write-ahead log: the store must refuse to start, and is " +
 				"permanently lost",
 			step: "cuts the power of {Nodes}, and corrupts a record of its write-ahead log",

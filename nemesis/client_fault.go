@@ -9,7 +9,7 @@ import (
 )
 
 // For a library of locks, elections or queues, the clients are the distributed system, and one server is
-// enough to break it. The families partition, pause, kill and interrupt therefore each have a variant that
+// enough to break it. The families partition, pause, kill and net therefore each have a variant that
 // affects a single client.
 
 // ClientFaults is implemented by targets that can disturb single clients.
@@ -36,33 +36,40 @@ var needClientFaults = requirementOf[ClientFaults]("faults of single clients")
 const clientSelector = "{Holder:client|holder}({Client})"
 
 // clientVariant returns the variant of a family whose forms affect one client.
-func clientVariant(name string, forms ...form) Family {
-	return Family{Name: name, heal: healClients, needs: []requirement{needClientFaults}, forms: forms}
+func clientVariant(name, about string, forms ...form) Variant {
+	return Variant{
+		Name:      name,
+		About:     about,
+		storesMin: 1,
+		heal:      healClients,
+		needs:     []requirement{needClientFaults},
+		forms:     forms,
+	}
 }
 
 // The variants for clients.
 var (
-	clientPartitions = clientVariant("partition", form{
+	clientPartitions = clientVariant("partition/client", "one client is cut off", form{
 		text:      "partition " + clientSelector,
 		prototype: clientFault{Kind: world.ClientCut},
 		about: "cuts one client off from all nodes. CLIENT is an index into the clients or, with `holder`, " +
 			"into those that hold a lock or a leadership",
 		step: "cuts {Client} off from all nodes",
 	})
-	clientPauses = clientVariant("pause", form{
+	clientPauses = clientVariant("pause/client", "one client is paused", form{
 		text:      "pause " + clientSelector,
 		prototype: clientFault{Kind: world.ClientPause},
 		about:     "pauses one client while its clock keeps running",
 		step:      "pauses {Client}, while time continues",
 	})
-	clientKills = clientVariant("kill", form{
+	clientKills = clientVariant("kill/client", "one client is killed", form{
 		text:      "kill " + clientSelector,
 		prototype: clientFault{Kind: world.ClientKill},
 		about: "kills the process of a client program, and restarts it when the fault ends. Any other client " +
 			"loses its connections, and cannot make a request until then",
 		step: "kills {Client}, and restarts it when the fault ends",
 	})
-	clientInterruptions = clientVariant("interrupt",
+	clientInterruptions = clientVariant("net/client", "the requests of one client are late, or its responses are lost",
 		form{
 			text:      fmt.Sprintf("interrupt %s late-request({Nth:1..%d})", clientSelector, nthMax),
 			prototype: clientFault{Kind: world.ClientLateRequest},
@@ -159,7 +166,7 @@ const (
 
 // clientFaults generates the faults of single clients for the whole run. They belong to no episode, because they
 // leave the nodes alone. If isCertain is false, most runs without leases have none.
-func (g *generator) clientFaults(families []Family, isCertain bool) (s Schedule) {
+func (g *generator) clientFaults(enabled []Variant, isCertain bool) (s Schedule) {
 	odds := simulatedClientFaultOdds
 	if g.opts.supports(needProcesses) {
 		odds = clientFaultOdds
@@ -167,8 +174,8 @@ func (g *generator) clientFaults(families []Family, isCertain bool) (s Schedule)
 	kinds := filter(clientFaultKinds, func(kind world.ClientFaultKind) bool {
 		f := clientFault{Kind: kind}
 		// A target that can hold its clients at chosen steps has more precise interruptions.
-		isRedundant := FamilyOf(f) == interruptions.Name && g.opts.supports(needClientCalls)
-		return includes(families, FamilyOf(f)) && g.allows(f) && !isRedundant
+		isRedundant := VariantOf(f) == clientInterruptions.Name && includes(enabled, interruptions.Name)
+		return g.allows(f) && !isRedundant
 	})
 	if len(kinds) == 0 || (!isCertain && g.opts.Lease == 0 && g.rng.IntN(odds) > 0) {
 		return nil
@@ -186,7 +193,7 @@ func (g *generator) clientFaults(families []Family, isCertain bool) (s Schedule)
 // clientFaultsOf generates faults of one kind. They begin and end together or not at all, because a healing ends
 // all of them.
 func (g *generator) clientFaultsOf(kind world.ClientFaultKind) (s Schedule) {
-	isInterruption := FamilyOf(clientFault{Kind: kind}) == interruptions.Name
+	isInterruption := VariantOf(clientFault{Kind: kind}) == clientInterruptions.Name
 	lease := cmp.Or(g.opts.Lease, g.election()) // a server may give its sessions a lease
 	gap := max(lease, g.end/clientFaultsMax)
 	if isInterruption {

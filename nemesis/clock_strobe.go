@@ -7,8 +7,8 @@ import (
 	"ordeal/world"
 )
 
-var clockStrobes = Family{
-	Name:      "clock-strobe",
+var clockStrobes = Variant{
+	Name:      "clock/strobe",
 	About:     "wall clocks repeatedly jump forward and back",
 	weight:    1,
 	storesMin: 1,

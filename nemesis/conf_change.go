@@ -9,10 +9,10 @@ import (
 	"ordeal/world"
 )
 
-var confChanges = Family{
-	Name:      "conf-change",
-	About:     "replicas are added, removed and replaced",
-	weight:    4,
+var confChanges = Variant{
+	Name:      "conf-change/simple",
+	About:     "voters are added and removed, one at a time",
+	weight:    3,
 	busy:      300 * time.Millisecond,
 	storesMin: 2,
 	needs:     []requirement{needRegions, needMembers},
@@ -31,13 +31,6 @@ var confChanges = Family{
 			prototype: ConfChange{Kind: RemoveReplica},
 			about:     "removes the region's replica at index FROM",
 			step:      "removes the replica of {Region} from {From}",
-		},
-		{
-			text:      "conf-change replace region({Region}) {From}->{To}",
-			prototype: ConfChange{Kind: ReplaceReplica},
-			traits:    needsSpareStore,
-			about:     "adds a replica, then removes another",
-			step:      "adds a replica of {Region} on {To}, and then removes the one on {From}",
 		},
 		{
 			text:      "conf-change shrink region({Region})",
@@ -153,12 +146,12 @@ func shrink(p world.Proc, t Target, before Region) (Evidence, error) {
 // randomConfChange sets only the indexes that the kind uses, because the text form omits the
 // others.
 func randomConfChange(g *generator) Fault {
-	kind := xrand.Pick(g.rng, AddReplica, RemoveReplica, ReplaceReplica, ShrinkRegion)
+	kind := xrand.Pick(g.rng, AddReplica, RemoveReplica, ShrinkRegion)
 	f := ConfChange{Kind: kind, Region: g.region()}
-	if f.Kind == RemoveReplica || f.Kind == ReplaceReplica {
+	if f.Kind == RemoveReplica {
 		f.From = g.ordinal()
 	}
-	if f.Kind == AddReplica || f.Kind == ReplaceReplica {
+	if f.Kind == AddReplica {
 		f.To = g.ordinal()
 	}
 	return f

@@ -10,8 +10,8 @@ import (
 	"ordeal/world"
 )
 
-var failpointFaults = Family{
-	Name:      "crash-at",
+var failpointFaults = Variant{
+	Name:      "crash/at",
 	About:     "power loss, a stall or an error at a failpoint in the code",
 	weight:    3,
 	storesMin: 3,
@@ -19,7 +19,7 @@ var failpointFaults = Family{
 	heal:      disarm,
 	needs:     []requirement{needFailpoints},
 	generate:  randomCrashAt,
-	cause:     func(_ *generator, f Fault) string { return familyForFailpoint(f.(crashAt).Point) },
+	cause:     func(_ *generator, f Fault) string { return causeOfFailpoint(f.(crashAt).Point) },
 	forms: []form{
 		{
 			text:      "crash-at {Point} {Nodes} [skip({Skip})] [process]",
@@ -200,18 +200,18 @@ func (f crashAt) ownEvidence(healed Evidence) Evidence {
 	return verdict.merge(healed)
 }
 
-// familyForFailpoint returns the fault family that drives stores to a failpoint, or "" if they
+// causeOfFailpoint returns the variant that drives stores to a failpoint, or "" if they
 // reach it in normal operation.
-func familyForFailpoint(point string) string {
-	for _, way := range []struct{ what, family string }{
-		{what: "Merge", family: "merge"},
-		{what: "Split", family: "batch-split"},
-		{what: "Snapshot", family: "replace"},
-		{what: "Destroy", family: "replace"},
-		{what: "ConfChange", family: "conf-change"},
+func causeOfFailpoint(point string) string {
+	for _, way := range []struct{ what, variant string }{
+		{what: "Merge", variant: "merge"},
+		{what: "Split", variant: "split/batch"},
+		{what: "Snapshot", variant: "conf-change/replace"},
+		{what: "Destroy", variant: "conf-change/replace"},
+		{what: "ConfChange", variant: "conf-change/simple"},
 	} {
 		if strings.Contains(point, way.what) {
-			return way.family
+			return way.variant
 		}
 	}
 	return ""

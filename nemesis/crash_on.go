@@ -4,8 +4,8 @@ import (
 	"ordeal/world"
 )
 
-var targetedCrashes = Family{
-	Name:      "crash-on",
+var targetedCrashes = Variant{
+	Name:      "crash/on",
 	About:     "a store crashes repeatedly, each time at a file operation or a leader change",
 	weight:    3,
 	storesMin: 1,

@@ -52,47 +52,12 @@ func (f DataFault) needs() []requirement {
 	return []requirement{needTolerance("this kind of data loss (see tolerates in ordeal.yaml)", f)}
 }
 
-// fileDamage is the variant of bitRot for real servers, whose file formats are unknown.
-var fileDamage = Family{
-	Name:      "bit-rot",
-	storesMin: replaceMemberMin,
-	traits:    takesStore | changesReplicas,
-	heal:      reportRepairs,
-	needs: []requirement{
-		needTolerance("damaged files, unless tolerates in ordeal.yaml lists them", FlipBit, TruncateFile),
-	},
-	forms: []form{{
-		text:      "bit-rot {Nodes} {How:flip|truncate|zero}({Choice})",
-		prototype: damageFile{},
-		about:     "restarts a real server with a file in which a bit is flipped, or which is truncated or zeroed",
-		step:      "restarts {Nodes} with a damaged file",
-	}},
-}
-
-// nodeWipes is the variant of wipes for real servers.
-var nodeWipes = Family{
-	Name:      "wipe",
-	storesMin: replaceMemberMin,
-	traits:    takesStore | changesReplicas,
-	heal:      reportRepairs,
-	needs: []requirement{
-		needTolerance("member replacement, and tolerates in ordeal.yaml does not allow a wipe", WipeInPlace, LoseDisk),
-	},
-	forms: []form{
-		{
-			text:      "wipe {Nodes} in-place",
-			prototype: wipeNode{How: WipeInPlace},
-			about:     "restarts a real server with an empty directory",
-			step:      "restarts {Nodes} with an empty data directory",
-		},
-		{
-			text:      "wipe {Nodes} replace",
-			prototype: wipeNode{How: LoseDisk},
-			about:     "kills a real server, then replaces it during other faults",
-			step:      "kills {Nodes}, deletes its data, and replaces it with a new member",
-		},
-	},
-}
+// The requirements of the forms for real servers, which must opt into them.
+var (
+	needFileDamage = needTolerance("damaged files, unless tolerates in ordeal.yaml lists them", FlipBit, TruncateFile)
+	needNodeWipes  = needTolerance("member replacement, and tolerates in ordeal.yaml does not allow a wipe",
+		WipeInPlace, LoseDisk)
+)
 
 // damageFile restarts a real server with a damaged file.
 type damageFile struct {

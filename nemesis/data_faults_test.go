@@ -43,11 +43,11 @@ func TestDataFaultsSpareAMajority(t *testing.T) {
 func TestDataFaultsAreOptIn(t *testing.T) {
 	t.Parallel()
 	d := &damageTarget{processTarget: newProcessTarget(3)}
-	families, err := ParseFamilies("bit-rot,wipe")
+	families, err := ParseSelection("corrupt/bit-rot,corrupt/wipe")
 	require.NoError(t, err)
-	for _, f := range families {
+	for _, f := range families.Variants() {
 		require.Contains(t, f.Unavailable(3, OptionsFor(d)), "tolerates in ordeal.yaml")
 	}
 	d.tolerated = []DataFault{TruncateFile, LoseDisk}
-	require.Subset(t, availableFamilies(d), []string{"bit-rot", "wipe"})
+	require.Subset(t, availableVariants(d), []string{"corrupt/bit-rot", "corrupt/wipe"})
 }

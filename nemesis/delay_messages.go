@@ -9,8 +9,8 @@ import (
 	"ordeal/world"
 )
 
-var delayedMessages = Family{
-	Name:      "delay-messages",
+var delayedMessages = Variant{
+	Name:      "net/delay-messages",
 	About:     "some messages to a replica are delayed while its region changes",
 	weight:    4,
 	busy:      time.Second,
@@ -176,8 +176,12 @@ func releaseMessages(f Fault, _ world.Proc, t Target) (Evidence, error) {
 }
 
 // randomDelayMessages delays one kind of message. A delayed log or snapshot gets a fault that
-// changes the region meanwhile, so that the messages are stale when they arrive.
+// changes the region meanwhile, so that the messages are stale when they arrive. If no such change
+// is selected, a store merely misses the log.
 func randomDelayMessages(g *generator) Fault {
+	if len(g.selection.Intersect(Selection{splits.Name, batchSplits.Name, merges.Name, confChanges.Name})) == 0 {
+		return MessageDrop{Type: LogMessages, To: g.storeAt(g.rng.IntN(g.stores)).N}
+	}
 	what := choose(g, weighted(2, HeldLog), weighted(3, HeldSnapshot), weighted(1, HeldVotes))
 	f := delayMessages{What: what, Region: g.region(), On: g.ordinal()}
 	switch f.What {

@@ -8,8 +8,8 @@ import (
 	"ordeal/world"
 )
 
-var delayedLeaders = Family{
-	Name:      "delayed-leader",
+var delayedLeaders = Variant{
+	Name:      "deposed-leader/delayed",
 	About:     "a leader is deposed while it still receives delayed responses from its followers",
 	weight:    2,
 	storesMin: 3,
@@ -212,7 +212,7 @@ const (
 // and the others after the election but before the news of it. Arbitrary delays rarely do both.
 func randomDelayedLeader(g *generator) Fault {
 	f := delayedLeader{Times: 1 + g.rng.Uint64N(delayRoundsMixed)}
-	if g.singleFamily {
+	if g.singleVariant {
 		// No other fault is waiting, so avoid the gaps between separate faults.
 		f.Times = delayRoundsAlone
 	}

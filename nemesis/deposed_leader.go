@@ -10,8 +10,8 @@ import (
 	"ordeal/world"
 )
 
-var deposedLeaders = Family{
-	Name:      "deposed-leader",
+var deposedLeaders = Variant{
+	Name:      "deposed-leader/isolated",
 	About:     "a region elects a new leader while the old leader still acts as leader",
 	weight:    4,
 	busy:      1200 * time.Millisecond,
@@ -118,7 +118,7 @@ var mergeByTransfer = slices.Concat([]requirement{needTransfers}, merges.needs)
 
 // deposedLeader makes a region elect a new leader without the old leader noticing. A leader that
 // serves lease reads assumes that the other replicas have not voted for another candidate. Each
-// variant of this fault is a way in which that assumption can fail.
+// form of this fault is a way in which that assumption can fail.
 type deposedLeader struct {
 	// Region is an index into the list of regions, modulo its length.
 	Region uint64
@@ -280,13 +280,13 @@ const delayRampSteps = 10
 func (f deposedLeader) delayLeaderMessages(p world.Proc, t Target, r Region) (Evidence, error) {
 	// Applying the whole delay at once would cause a silence long enough to trigger an election.
 	for i := time.Duration(1); i <= delayRampSteps; i++ {
-		if err := capability[LinkQuality](t).DegradeLinks(FamilyOf(f), r.Leader,
+		if err := capability[LinkQuality](t).DegradeLinks(VariantOf(f), r.Leader,
 			LinkFault{Delay: f.Late * i / delayRampSteps}); err != nil {
 			return Evidence{}, err
 		}
 		p.Sleep(f.After / delayRampSteps)
 	}
-	effects := capability[LinkQuality](t).RestoreLinks(FamilyOf(f))
+	effects := capability[LinkQuality](t).RestoreLinks(VariantOf(f))
 	forEachPair([]world.NodeID{r.Leader}, storesOf(t), capability[Links](t).Cut)
 	cutClients(t, f.Clients, r.Leader)
 	p.Sleep(f.Late) // responses can keep arriving for this long
@@ -315,7 +315,7 @@ const (
 	deposedTailMin, deposedTailMax = 500 * time.Microsecond, 20 * time.Millisecond
 )
 
-// randomDeposedLeader chooses among the variants. The one that restarts the followers is the
+// randomDeposedLeader chooses among the forms. The one that restarts the followers is the
 // default, and also replaces isolatedNewVoter if no store can take another replica.
 func randomDeposedLeader(g *generator) Fault {
 	// In workloads with read-only clients, those are the first clients.

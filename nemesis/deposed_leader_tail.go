@@ -21,7 +21,7 @@ type divergentLog struct {
 	Clients uint64
 	// After is the time between the truncation and the power loss.
 	After time.Duration
-	// Campaigns selects a variant in which the old leader is reconnected to all stores except the
+	// Campaigns selects a form in which the old leader is reconnected to all stores except the
 	// new leader. The old leader then campaigns with the longest log, but with the oldest last
 	// term. After that, the new leader is cut off, so the remaining replicas must hold an election.
 	Campaigns bool

@@ -51,10 +51,10 @@ var scheduleSyntax = regexp.MustCompile(`\b(store|any|leader|majority|stores|reg
 // unnamed matches the phrases that stand for nodes and regions that a fault has not noted.
 var unnamed = regexp.MustCompile(`\b(a region|(a|one|some) stores?( |$|,)|a majority|one PD member)`)
 
-// TestStepsOfAllFamilies describes each variant of each family before and after its injection.
+// TestStepsOfAllFamilies describes each usage of each family before and after its injection.
 func TestStepsOfAllFamilies(t *testing.T) {
 	t.Parallel()
-	g := newGenerator(rand.New(rand.NewPCG(1, 1)), time.Minute, 5, Options{})
+	g := newGenerator(rand.New(rand.NewPCG(1, 1)), All(), time.Minute, 5, Options{})
 	for _, forms := range formsOf {
 		for _, m := range forms {
 			require.NotEmpty(t, m.step, m.text)
@@ -67,7 +67,7 @@ func TestStepsOfAllFamilies(t *testing.T) {
 	}
 
 	injected := map[reflect.Type]bool{}
-	for _, v := range Variants(rand.New(rand.NewPCG(1, 1)), 5, Options{PDs: 3, Clients: 2}) {
+	for _, v := range Usages(rand.New(rand.NewPCG(1, 1)), 5, Options{PDs: 3, Clients: 2}) {
 		for i, example := range slices.Repeat(v.Examples, 2) {
 			target := newFakeWithPD()
 			if i >= len(v.Examples) {

@@ -4,7 +4,7 @@ import "ordeal/world"
 
 // A disaster exceeds what a cluster tolerates, so no history could be checked across it. It is
 // therefore never an entry of a schedule, and its family has no forms. A system injects it in a Step.
-var disasters = Family{
+var disasters = Variant{
 	Name:      "disaster",
 	About:     "after the workload, any number of stores or all of PD's data are lost, and an operator recovers",
 	storesMin: 1,

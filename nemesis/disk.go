@@ -8,8 +8,8 @@ import (
 	"ordeal/world"
 )
 
-var diskFaults = Family{
-	Name:      "disk",
+var diskFaults = Variant{
+	Name:      "disk/device",
 	About:     "fsyncs are slow, stall or fail; disks are full or unreadable; files cannot be opened",
 	weight:    3,
 	storesMin: 1,

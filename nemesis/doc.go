@@ -8,9 +8,14 @@
 // faults. A fault that needs a capability which the target lacks is skipped, and the reason is
 // recorded.
 //
-//	schedule := nemesis.Generate(rng, nemesis.Families(), 30*time.Second, stores, nemesis.OptionsFor(target))
+//	schedule := nemesis.Generate(rng, nemesis.All(), 30*time.Second, stores, nemesis.OptionsFor(target))
 //	records := nemesis.Run(p, target, schedule, 30*time.Second, nil)
 //	_, err := nemesis.HealAll(p, target)
+//
+// # Families and variants
+//
+// Each fault belongs to a [Variant], such as conf-change/joint, and each variant to a [Family]. A
+// [Selection] of them is an upper bound on what a generated plan injects.
 //
 // # Faults are values
 //

@@ -7,8 +7,8 @@ import (
 	"ordeal/world"
 )
 
-var evictions = Family{
-	Name:      "evict-leader",
+var evictions = Variant{
+	Name:      "transfer-leader/evict",
 	About:     "all leaders are temporarily evicted from a store",
 	weight:    1,
 	busy:      200 * time.Millisecond,

@@ -19,12 +19,16 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the list of faults in docs
 func TestFaultsPage(t *testing.T) {
 	t.Parallel()
 	var overview, sections strings.Builder
-	overview.WriteString("| family | effect | built-in store | other servers |\n|-|-|-|-|\n")
+	overview.WriteString("| variant | effect | built-in store | other servers |\n|-|-|-|-|\n")
 	for _, f := range allFamilies {
-		store, server := supportOf(t, f)
-		fmt.Fprintf(&overview, "| [`%s`](#%[1]s) | %s | %s | %s |\n", f.Name, f.About, store, server)
-		sections.WriteString("\n" + familySection(t, f))
+		sections.WriteString("\n### " + f.Name + "\n")
+		for _, v := range f.Variants {
+			store, server := supportOf(t, v)
+			fmt.Fprintf(&overview, "| [`%s`](#%s) | %s | %s | %s |\n", v.Name, f.Name, v.About, store, server)
+			sections.WriteString("\n" + variantIntro(t, v) + formList(t, v))
+		}
 	}
+	sections.WriteString("\n### when\n\nAny fault of a node can have a [condition](#conditions).\n" + formList(t, conditions))
 	testutil.CheckSection(t, "../docs/reference/faults.md", "families", overview.String()+sections.String(), *rewrite)
 }
 
@@ -51,7 +55,7 @@ func serverNeeds() map[string]string {
 		needMemberReplacements.String(): replacement,
 		needRegions.String():            "the key `shards`",
 		needMembers.String():            replicaChanges,
-		needReplicaMoves.String():       replicaChanges + ", or a `move` of one call",
+		needReplicaMoves.String():       "the operations for learners, or a `move` of one call",
 		needSplits.String():             "a `split` operation",
 		needJointMembers.String():       "the operations `add-learner`, `change-voters` and `leave-joint`",
 		needBatchSplits.String():        "a `batch-split` operation",
@@ -66,8 +70,8 @@ func serverNeeds() map[string]string {
 		needRollbacks.String():          "the key `rollback`",
 		needManyRuns.String():           "simulated time",
 		needGoroutinePauses.String():    "simulated time",
-		fileDamage.needs[0].String():    "file patterns under `tolerates`",
-		nodeWipes.needs[0].String():     "`wipe` under `tolerates`, or " + replacement,
+		needFileDamage.String():         "file patterns under `tolerates`",
+		needNodeWipes.String():          "`wipe` under `tolerates`, or " + replacement,
 	}
 	for _, c := range []requirement{
 		needLinks, needLinkQuality, needLatencies, needLinkDelays, needPauses, needDisks, needStorage, needStates,
@@ -112,12 +116,12 @@ func supportFor(t *testing.T, capabilities []requirement) support {
 	return s
 }
 
-// formSupport returns the systems that support one form of a family.
+// formSupport returns the systems that support one form of a variant.
 func formSupport(t *testing.T, m form) support {
-	s := supportFor(t, slices.Concat(m.family.needs, m.needs))
+	s := supportFor(t, slices.Concat(m.variant.needs, m.needs))
 	// These requirements follow from the fields of a fault, and are not declared with its form.
 	switch {
-	case strings.HasPrefix(m.text, "error-at"), strings.HasPrefix(m.text, "snapshot-crash"):
+	case strings.HasPrefix(m.text, "error-at"):
 		s.servers = false // only the store's failpoints have the names that these faults select
 	case strings.Contains(m.text, " rare("):
 		s.store = false
@@ -129,14 +133,14 @@ func formSupport(t *testing.T, m form) support {
 	return s
 }
 
-// supportOf returns a family's cells in the overview: whether the simulated store supports it, and
+// supportOf returns a variant's cells in the overview: whether the simulated store supports it, and
 // what another server needs for the first form that it can have.
-func supportOf(t *testing.T, f Family) (store, server string) {
+func supportOf(t *testing.T, v Variant) (store, server string) {
 	store = "no"
-	if !f.hasEntries() || formSupport(t, f.forms[0]).store {
+	if v.missingCapability(Options{}) == "" {
 		store = "yes"
 	}
-	for _, m := range f.forms {
+	for _, m := range v.forms {
 		s := formSupport(t, m)
 		switch {
 		case !s.servers:
@@ -149,38 +153,42 @@ func supportOf(t *testing.T, f Family) (store, server string) {
 	return store, "no"
 }
 
-// familySection returns the section that lists the forms of a family.
-func familySection(t *testing.T, f Family) string {
-	intro := testutil.Sentence(f.About)
-	switch store, server := supportOf(t, f); {
+// variantIntro returns the paragraph that precedes the forms of a variant.
+func variantIntro(t *testing.T, v Variant) string {
+	intro := "**`" + v.Name + "`**: " + v.About + "."
+	switch store, server := supportOf(t, v); {
 	case server == "no":
-		intro += " Only the built-in store has this family."
+		intro += " Only the built-in store has this variant."
 	case store == "no":
-		intro += " Only servers that run as processes have this family."
+		intro += " Only servers that run as processes have this variant."
 	}
-	if f.storesMin > 1 && f.anyStores.supportedBy == nil {
-		intro += fmt.Sprintf(" It needs at least %d nodes.", f.storesMin)
-		if len(f.variants) > 0 {
-			intro += " The forms for clients need only one."
-		}
+	if v.storesMin > 1 && v.anyStores.supportedBy == nil {
+		intro += fmt.Sprintf(" It needs at least %d nodes.", v.storesMin)
 	}
 
-	if !f.hasEntries() {
+	if len(v.forms) == 0 {
 		intro += " It has no entries in a schedule: only [steps](steps.md) inject it."
 	}
 
-	section := "### " + f.Name + "\n\n" + testutil.Wrap(intro, "") + "\n"
-	for _, m := range f.forms {
+	return testutil.Wrap(intro, "")
+}
+
+// formList returns the list of a variant's forms, after a blank line.
+func formList(t *testing.T, v Variant) (section string) {
+	if len(v.forms) > 0 {
+		section = "\n"
+	}
+	for _, m := range v.forms {
 		section += "- `" + usage(reflect.TypeOf(m.prototype), m.parts) + "`\\\n"
-		section += testutil.Wrap(testutil.Sentence(m.about)+formNote(t, f, m), "  ")
+		section += testutil.Wrap(testutil.Sentence(m.about)+formNote(t, v, m), "  ")
 	}
 	return section
 }
 
-// formNote returns the sentences about a form's requirements, as far as its family's introduction
+// formNote returns the sentences about a form's requirements, as far as its variant's introduction
 // does not state them.
-func formNote(t *testing.T, f Family, m form) (note string) {
-	store, server := supportOf(t, f)
+func formNote(t *testing.T, v Variant, m form) (note string) {
+	store, server := supportOf(t, v)
 	s := formSupport(t, m)
 	if !s.servers && server != "no" {
 		return " *Built-in store only.*"

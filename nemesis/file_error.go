@@ -5,8 +5,8 @@ import (
 	"ordeal/world"
 )
 
-var fileErrors = Family{
-	Name:      "file-error",
+var fileErrors = Variant{
+	Name:      "disk/file-error",
 	About:     "single file operations fail with EIO or ENOSPC",
 	weight:    1,
 	storesMin: 1,
@@ -67,9 +67,9 @@ const (
 
 // fileErrors generates failing file operations for the whole run. Like the crashes at file
 // operations, they belong to no episode.
-func (g *generator) fileErrors(enabled []Family) Schedule {
+func (g *generator) fileErrors(enabled []Variant) Schedule {
 	hasManyRegions := len(g.opts.BusyRegions) > 0
-	if len(enabled) > fewFamilies && (g.opts.Light || hasManyRegions || !xrand.OneIn(g.rng, fileErrorOdds)) {
+	if !hasFewFamilies(enabled) && (g.opts.Light || hasManyRegions || !xrand.OneIn(g.rng, fileErrorOdds)) {
 		return nil
 	}
 	s := Schedule{{At: 0, For: g.end, Fault: fileErrorFault{Nodes: everyStore}}}

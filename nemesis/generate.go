@@ -40,6 +40,8 @@ const (
 type generator struct {
 	// rng is the source of all choices.
 	rng *rand.Rand
+	// selection bounds the faults; see allows.
+	selection Selection
 	// stores is the number of stores at the start of the run.
 	stores int
 	// opts has its defaults filled in.
@@ -54,8 +56,8 @@ type generator struct {
 	episodeEntriesMax int
 	// quiet is the length of the quiet period at the end of the chaos phase.
 	quiet time.Duration
-	// singleFamily is set if independent faults come from only one family.
-	singleFamily bool
+	// singleVariant is set if independent faults come from only one variant.
+	singleVariant bool
 	// focus selects the region that most faults target, if any.
 	focus extremity
 	// pinned, if set, is the result of store and leader. It lets faultOn aim any fault at one
@@ -71,44 +73,44 @@ type generator struct {
 }
 
 // Generate generates a schedule for a chaos phase of the given duration on a cluster with the given
-// number of stores. rng determines which families participate, how frequent each is, and how long
-// faults last. Every fault ends before the phase does. Unavailable families are omitted;
-// [Family.Unavailable] gives the reason. The same rng state yields the same schedule.
-func Generate(rng *rand.Rand, families []Family, duration time.Duration, stores int, opts Options) Schedule {
-	s, _ := GenerateEpisodes(rng, families, duration, stores, opts)
+// number of stores. rng determines which variants participate, how frequent each is, and how long
+// faults last. Every fault ends before the phase does. Unavailable variants are omitted;
+// [Variant.Unavailable] gives the reason. The same rng state yields the same schedule.
+func Generate(rng *rand.Rand, selection Selection, duration time.Duration, stores int, opts Options) Schedule {
+	s, _ := GenerateEpisodes(rng, selection, duration, stores, opts)
 	return s
 }
 
 // GenerateEpisodes is like Generate, but also returns the episodes of the schedule, in order. The
 // faults of a rolling upgrade, and power losses of all stores, may belong to none of them.
 func GenerateEpisodes(
-	rng *rand.Rand, families []Family, duration time.Duration, stores int, opts Options,
+	rng *rand.Rand, selection Selection, duration time.Duration, stores int, opts Options,
 ) (Schedule, []Episode) {
-	g := newGenerator(rng, duration, stores, opts)
+	g := newGenerator(rng, selection, duration, stores, opts)
 	if g.end < time.Millisecond {
 		return nil, nil
 	}
-	enabled := filter(families, func(f Family) bool { return f.hasEntries() && f.unavailableOnNodes(stores, opts) == "" })
+	enabled := g.enabled()
 	s, episodes := g.schedule(filter(enabled, g.isEpisodic))
-	// These families come last, so that the other faults are the same as without them.
+	// These variants come last, so that the other faults are the same as without them.
 	if includes(enabled, upgrades.Name) {
 		s = append(s, g.rollout(enabled)...)
 	}
-	if includes(enabled, interruptions.Name) && (len(enabled) <= fewFamilies || !xrand.OneIn(g.rng, uninterruptedOdds)) {
+	if includes(enabled, interruptions.Name) && (hasFewFamilies(enabled) || !xrand.OneIn(g.rng, uninterruptedOdds)) {
 		s = append(s, g.interruptions()...)
 	}
 	if includes(enabled, targetedCrashes.Name) && g.hasSimulatedDisks() {
 		s = append(g.fileCrashes(enabled), s...)
 	}
 	if includes(enabled, reconfigurations.Name) {
-		s = append(s, g.reconfigurations(len(enabled) <= fewFamilies)...)
+		s = append(s, g.reconfigurations(hasFewFamilies(enabled))...)
 	}
 	if includes(enabled, fileErrors.Name) {
 		s = append(g.fileErrors(enabled), s...)
 	}
 	// A user who names few families expects all their faults, and so does one who has no others.
-	isCertain := len(s) == 0 || (g.opts.supports(needProcesses) && len(families) <= fewFamilies)
-	ofClients := g.clientFaults(families, isCertain)
+	isCertain := len(s) == 0 || (g.opts.supports(needProcesses) && hasFewFamilies(selection.Variants()))
+	ofClients := g.clientFaults(enabled, isCertain)
 	maySpareNodes := opts.Lease > 0 && len(ofClients) > 0 && !includes(enabled, upgrades.Name)
 	if maySpareNodes && xrand.OneIn(g.rng, sparedNodesOdds) {
 		return ofClients, nil
@@ -120,24 +122,29 @@ func GenerateEpisodes(
 // other client can take over a lease that has expired.
 const sparedNodesOdds = 2
 
-// isEpisodic reports whether a family's faults take part in episodes and patterns.
-func (g *generator) isEpisodic(f Family) bool {
-	if f.Name == targetedCrashes.Name {
+// isEpisodic reports whether a variant's faults take part in episodes and patterns.
+func (g *generator) isEpisodic(v Variant) bool {
+	if v.Name == targetedCrashes.Name {
 		return !g.hasSimulatedDisks()
 	}
-	return f.hasEntries() && f.Name != upgrades.Name && f.Name != interruptions.Name &&
-		f.Name != reconfigurations.Name && f.Name != fileErrors.Name
+	return v.isGenerated() && v.Name != upgrades.Name && v.Name != interruptions.Name &&
+		v.Name != reconfigurations.Name && v.Name != fileErrors.Name
 }
 
 // newGenerator returns a generator for a chaos phase of the given duration. It sorts the crash
-// points, so that their order does not affect the schedule.
-func newGenerator(rng *rand.Rand, duration time.Duration, stores int, opts Options) *generator {
+// points, so that their order does not affect the schedule, and omits the states whose causes are not
+// selected.
+func newGenerator(rng *rand.Rand, selection Selection, duration time.Duration, stores int, opts Options) *generator {
 	opts.CrashPoints = slices.Sorted(slices.Values(opts.CrashPoints))
+	opts.States = filter(opts.States, func(s TriggerState) bool {
+		return s.By == "" || selection.Includes(causeVariant(s.By))
+	})
 	opts.Clients = cmp.Or(opts.Clients, clientsDefault)
 	pace := timeScaleOf(opts.target)
 	quiet := min(duration/quietShare, pace.scale(quietMax))
 	return &generator{
 		rng:               rng,
+		selection:         selection,
 		stores:            stores,
 		opts:              opts,
 		pace:              pace,
@@ -148,31 +155,38 @@ func newGenerator(rng *rand.Rand, duration time.Duration, stores int, opts Optio
 	}
 }
 
-// schedule generates the faults of the given families, which must be available.
-func (g *generator) schedule(families []Family) (Schedule, []Episode) {
-	if len(families) == 0 {
+// enabled returns the selected variants that are available, and generate faults of nodes.
+func (g *generator) enabled() []Variant {
+	return filter(g.selection.Variants(), func(v Variant) bool {
+		return v.isGenerated() && v.Unavailable(g.stores, g.opts) == ""
+	})
+}
+
+// schedule generates the faults of the given variants, which must be available.
+func (g *generator) schedule(variants []Variant) (Schedule, []Episode) {
+	if len(variants) == 0 {
 		return nil, nil
 	}
 	if g.isSharded() && len(g.opts.BusyRegions) == 0 {
 		g.focus = g.randomExtremity()
 	}
-	remaining := g.omitExits(families)
-	s, episodes := g.episodes(remaining)
+	remaining := g.omitExits(variants)
+	s, episodes := g.episodes(g.withConditions(remaining))
 	s = g.dropLate(s)
 	s = g.ensureEffect(remaining, s)
-	s = append(s, g.blackout(families, s)...)
-	return g.withLeaseFaults(families, s), episodes
+	s = append(s, g.blackout(variants, s)...)
+	return g.withLeaseFaults(variants, s), episodes
 }
 
 // One in noExitOdds runs has no fault that ends a process.
 const noExitOdds = 4
 
 // omitExits makes some runs of a target with processes omit the faults that end one, and returns the
-// families that remain. Those faults mask other bugs: a restart erases wrong state in memory and
+// variants that remain. Those faults mask other bugs: a restart erases wrong state in memory and
 // closes the clients' streams.
-func (g *generator) omitExits(all []Family) []Family {
+func (g *generator) omitExits(all []Variant) []Variant {
 	g.noExits = g.opts.supports(needProcesses) && xrand.OneIn(g.rng, noExitOdds)
-	remaining := filter(all, func(f Family) bool { return !g.noExits || g.fault(f) != nil })
+	remaining := filter(all, func(v Variant) bool { return !g.noExits || g.fault(v) != nil })
 	if len(remaining) > 0 {
 		return remaining
 	}
@@ -194,40 +208,45 @@ func endsProcess(f Fault) bool {
 	return traitsOf(f)&(takesStore|takesStores) != 0
 }
 
-// fewFaults is the number of different faults below which a schedule must include one that is guaranteed
-// to take effect.
+// fewFaults is the number of different unconditional faults below which a schedule must include one that
+// is guaranteed to take effect.
 const fewFaults = 8
 
 // ensureEffect adds a fault halfway through the run if all faults of s might have no effect. Such a
 // run would test nothing.
-func (g *generator) ensureEffect(families []Family, s Schedule) Schedule {
+func (g *generator) ensureEffect(variants []Variant, s Schedule) Schedule {
 	isEffective := func(f Fault) bool { return traitsOf(f)&alwaysEffective != 0 }
 	different := map[string]bool{}
 	for _, e := range s {
-		different[Text(e.Fault)] = true
+		if !isConditional(e.Fault) {
+			different[Text(e.Fault)] = true
+		}
 	}
 	if len(different) < fewFaults {
-		s = g.ensureFault(families, s, isEffective)
+		s = g.ensureFault(variants, s, isEffective)
+	}
+	if slices.ContainsFunc(s, func(e Entry) bool { return isConditional(e.Fault) }) {
+		s = g.ensureFault(variants, s, func(f Fault) bool { return !isConditional(f) })
 	}
 	needsNoSpareStore := func(f Fault) bool { return traitsOf(f)&needsSpareStore == 0 }
 	if g.opts.FullyReplicated {
-		s = g.ensureFault(families, s, needsNoSpareStore)
+		s = g.ensureFault(variants, s, needsNoSpareStore)
 	}
 	return s
 }
 
-// ensureTries is the number of faults of each family among which ensureFault searches. It is large,
-// because only a rare form of a family may qualify.
+// ensureTries is the number of faults of each variant among which ensureFault searches. It is large,
+// because only a rare form of a variant may qualify.
 const ensureTries = 256
 
-// ensureFault adds a fault that satisfies want, unless s has one or the families yield none that
+// ensureFault adds a fault that satisfies want, unless s has one or the variants yield none that
 // fits.
-func (g *generator) ensureFault(families []Family, s Schedule, want func(Fault) bool) Schedule {
+func (g *generator) ensureFault(variants []Variant, s Schedule, want func(Fault) bool) Schedule {
 	if slices.ContainsFunc(s, func(e Entry) bool { return want(e.Fault) }) {
 		return s
 	}
 	for range faultTries {
-		f := g.sampleFault(families, ensureTries*len(families), want)
+		f := g.sampleFault(variants, ensureTries*len(variants), want)
 		if f == nil {
 			break
 		}

@@ -7,7 +7,7 @@ import (
 )
 
 // FromBytes reads one fault from every faultBytes bytes: the gap since the previous fault, the
-// duration, the family, and then the family's random choices. The size is fixed, so that mutating
+// duration, the variant, and then the variant's random choices. The size is fixed, so that mutating
 // one fault does not change the meaning of those that follow.
 const (
 	faultBytes = 8
@@ -18,26 +18,29 @@ const (
 )
 
 // FromBytes decodes arbitrary bytes into a schedule, for fuzzing. It gives the same guarantees as
-// [Generate]: all faults end in time, and a majority of stores stays up. Unavailable families yield
+// [Generate]: all faults end in time, and a majority of stores stays up. Unavailable variants yield
 // no faults, and trailing bytes are ignored.
-func FromBytes(data []byte, families []Family, duration time.Duration, stores int, opts Options) Schedule {
-	families = filter(families, Family.hasEntries)
-	if opts.target == nil {
-		// Families that simulated systems do not support must not use up byte values.
-		families = filter(families, func(f Family) bool { return opts.missingCapability(f.minCapabilities()) == "" })
+func FromBytes(data []byte, selection Selection, duration time.Duration, stores int, opts Options) Schedule {
+	variants := filter(selection.Variants(), Variant.isGenerated)
+	if len(variants) > 0 {
+		variants = append(variants, conditions)
 	}
-	g := newGenerator(nil, duration, stores, opts)
+	if opts.target == nil {
+		// Variants that simulated systems do not support must not use up byte values.
+		variants = filter(variants, func(v Variant) bool { return v.missingCapability(opts) == "" })
+	}
+	g := newGenerator(nil, selection, duration, stores, opts)
 	var s Schedule
 	at := time.Duration(0)
-	for n := 0; n < min(len(data)/faultBytes, fromBytesMax) && len(families) > 0; n++ {
+	for n := 0; n < min(len(data)/faultBytes, fromBytesMax) && len(variants) > 0; n++ {
 		b := data[n*faultBytes:][:faultBytes]
 		gapByte, lengthByte, familyByte, choiceBytes := b[0], b[1], b[2], b[3:]
 		at += (time.Duration(gapByte) * g.end / timeSteps).Truncate(time.Millisecond)
 		if at >= g.end {
 			break
 		}
-		f := families[int(familyByte)*len(families)/(math.MaxUint8+1)]
-		if f.Unavailable(stores, opts) != "" {
+		f := variants[int(familyByte)*len(variants)/(math.MaxUint8+1)]
+		if f.Unavailable(stores, g.opts) != "" {
 			continue
 		}
 		g.rng = RandFromBytes(choiceBytes)

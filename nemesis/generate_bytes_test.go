@@ -11,7 +11,7 @@ import (
 
 func TestFromBytes(t *testing.T) {
 	t.Parallel()
-	families := Families()
+	families := All()
 	opts := Options{Clients: 3, CrashPoints: []string{"crashInSnapshot"}, PDs: 3, States: []TriggerState{{State: "merging"}}}
 	require.Empty(t, FromBytes(nil, families, time.Second, 5, opts))
 	require.Empty(t, FromBytes(bytes.Repeat([]byte{1}, faultBytes-1), families, time.Second, 5, opts))
@@ -20,9 +20,9 @@ func TestFromBytes(t *testing.T) {
 	for b := range 256 {
 		s := FromBytes([]byte{0, 50, byte(b), 1, 2, 3, 4, 5}, families, time.Second, 5, opts)
 		require.Len(t, s, 1, "%d", b)
-		seen[FamilyOf(s[0].Fault)] = true
+		seen[VariantOf(s[0].Fault)] = true
 	}
-	require.Len(t, seen, len(simulatedFamilies()), "every family is reachable")
+	require.Len(t, seen, len(simulatedVariants()), "every family is reachable")
 
 	one := []byte{20, 50, 0, 1, 2, 3, 4, 5}
 	first := FromBytes(one, families, time.Second, 5, opts)
@@ -38,7 +38,7 @@ func TestFromBytesIsValid(t *testing.T) {
 		data := rapid.SliceOfN(rapid.Byte(), 0, 2*faultBytes*fromBytesMax).Draw(t, "data")
 		stores := rapid.IntRange(1, 6).Draw(t, "stores")
 		duration := time.Duration(rapid.Int64Range(0, int64(5*time.Second)).Draw(t, "duration"))
-		s := FromBytes(data, Families(), duration, stores, Options{PDs: rapid.IntRange(1, 3).Draw(t, "pds"), States: []TriggerState{{State: "merging"}}})
+		s := FromBytes(data, All(), duration, stores, Options{PDs: rapid.IntRange(1, 3).Draw(t, "pds"), States: []TriggerState{{State: "merging"}}})
 		require.LessOrEqual(t, len(s), fromBytesMax)
 		again, err := ParseSchedule(s.String())
 		require.NoError(t, err)

@@ -22,10 +22,10 @@ const (
 // remains in the episode.
 type lengthFunc func(low, high, remaining time.Duration) time.Duration
 
-// entry generates a fault of family f that starts at the given time. ok is false if the fault does
+// entry generates a fault of a variant that starts at the given time. ok is false if the fault does
 // not fit at that time.
-func (g *generator) entry(f Family, at time.Duration, length lengthFunc) (e Entry, ok bool) {
-	return g.entryOf(g.fault(f), at, length)
+func (g *generator) entry(v Variant, at time.Duration, length lengthFunc) (e Entry, ok bool) {
+	return g.entryOf(g.fault(v), at, length)
 }
 
 // entryOf is like entry for a fault that has already been generated. ok is false if f is nil.
@@ -58,10 +58,10 @@ func (g *generator) entryOf(f Fault, at time.Duration, length lengthFunc) (e Ent
 }
 
 // plannedEntry returns the entry of a fault whose times a pattern has chosen. It returns nil if f
-// is nil, belongs to none of the families, or is not possible at that time. lasts applies only if f
+// is nil, belongs to none of the variants, or is not possible at that time. lasts applies only if f
 // has a duration.
-func (g *generator) plannedEntry(families []Family, f Fault, at, lasts time.Duration) Schedule {
-	if f == nil || !includes(families, FamilyOf(f)) || !g.allows(f) {
+func (g *generator) plannedEntry(variants []Variant, f Fault, at, lasts time.Duration) Schedule {
+	if f == nil || !includes(variants, VariantOf(f)) || !g.allows(f) {
 		return nil
 	}
 	e := Entry{At: at, Fault: f}
@@ -92,10 +92,10 @@ func (g *generator) randomLength(low, high, remaining time.Duration) time.Durati
 // faultTries is the number of attempts to generate a fault that the target supports.
 const faultTries = 32
 
-// fault generates a fault of a family that the target supports, or returns nil.
-func (g *generator) fault(f Family) Fault {
+// fault generates a fault of a variant that the target supports, or returns nil.
+func (g *generator) fault(v Variant) Fault {
 	for range faultTries {
-		fault := f.generate(g)
+		fault := v.generate(g)
 		if g.allows(fault) {
 			return fault
 		}
@@ -103,10 +103,10 @@ func (g *generator) fault(f Family) Fault {
 	return nil
 }
 
-// allows reports whether the target supports f, and the run does not omit it.
+// allows reports whether the selection permits f, the target supports it, and the run does not omit it.
 func (g *generator) allows(f Fault) bool {
 	omitted := g.noExits && endsProcess(f)
-	return !omitted && g.opts.unsupportedReason(f) == ""
+	return !omitted && g.selection.Permits(f) && g.opts.unsupportedReason(f) == ""
 }
 
 // durationRange returns the range of durations for a fault.
@@ -137,7 +137,7 @@ func (g *generator) randomShortLength(f Fault) time.Duration {
 		return 0
 	}
 	low, high := g.durationRange(f)
-	if FamilyOf(f) == kills.Name {
+	if VariantOf(f) == kills.Name {
 		low = faultDurationMin // recovery does not depend on the downtime
 	} else if g.opts.supports(needProcesses) {
 		return g.logUniform(low, max(g.election(), min(high, 4*low)))
@@ -147,10 +147,10 @@ func (g *generator) randomShortLength(f Fault) time.Duration {
 
 // faultOn generates a fault with a duration that targets the i-th store, starts at once in any
 // state, and satisfies want. It returns nil if it finds none.
-func (g *generator) faultOn(families []Family, i int, want func(Fault) bool) Fault {
+func (g *generator) faultOn(variants []Variant, i int, want func(Fault) bool) Fault {
 	g.pinned = g.storeAt(i)
 	defer func() { g.pinned = Selector{} }()
-	lasting := filter(families, func(f Family) bool { return f.heal != nil })
+	lasting := filter(variants, func(v Variant) bool { return v.heal != nil })
 	return g.matchingFault(lasting, func(f Fault) bool {
 		return want(f) && hasDuration(f) && isRepeatable(f) && targets(f, g.pinned)
 	})
@@ -167,15 +167,15 @@ func isRepeatable(f Fault) bool {
 func targets(f Fault, sel Selector) bool { return strings.Contains(Text(f), sel.String()) }
 
 // matchingFault generates a fault that satisfies want, or returns nil if it finds none.
-func (g *generator) matchingFault(families []Family, want func(Fault) bool) Fault {
-	return g.sampleFault(families, faultTries*len(families), want)
+func (g *generator) matchingFault(variants []Variant, want func(Fault) bool) Fault {
+	return g.sampleFault(variants, faultTries*len(variants), want)
 }
 
 // sampleFault generates up to n faults, and returns the first that satisfies want, or nil.
-func (g *generator) sampleFault(families []Family, n int, want func(Fault) bool) Fault {
-	weights := weightsOf(families)
+func (g *generator) sampleFault(variants []Variant, n int, want func(Fault) bool) Fault {
+	weights := weightsOf(variants)
 	for range n {
-		f := families[g.weightedIndex(weights)].generate(g)
+		f := variants[g.weightedIndex(weights)].generate(g)
 		if want(f) && g.allows(f) {
 			return f
 		}
@@ -183,13 +183,13 @@ func (g *generator) sampleFault(families []Family, n int, want func(Fault) bool)
 	return nil
 }
 
-// withCause returns e, followed by a second fault if e's family names one. The second fault either
+// withCause returns e, followed by a second fault if e's variant names one. The second fault either
 // brings about the state or failpoint that e waits for, or creates a situation in which the stale
 // messages from e can do harm. Without it, the condition would rarely occur in time, especially in
 // schedules with few faults.
 func (g *generator) withCause(e Entry) Schedule {
 	s := Schedule{e}
-	causeOf := formOf(e.Fault).family.cause
+	causeOf := formOf(e.Fault).variant.cause
 	if causeOf == nil || IsInterruption(e.Fault) { // clients reach their steps unaided
 		return s
 	}
@@ -201,18 +201,15 @@ func (g *generator) withCause(e Entry) Schedule {
 }
 
 // cause generates a fault that fits a description in the format of TriggerState.By. It returns nil if
-// the description is empty, or if the target does not support such a fault.
+// the description is empty, or if no such fault is selected and supported.
 func (g *generator) cause(description string) Fault {
-	name := causeFamily(description)
-	families := filter(allFamilies, func(f Family) bool {
-		return f.Name == name && f.unavailableOnNodes(g.stores, g.opts) == ""
-	})
-	anyForm := description == name
-	return g.matchingFault(families, func(f Fault) bool { return anyForm || strings.HasPrefix(Text(f), description) })
+	name, wanted, _ := strings.Cut(description, " ")
+	variants := filter(g.enabled(), func(v Variant) bool { return v.Name == name })
+	return g.matchingFault(variants, func(f Fault) bool { return strings.HasPrefix(Text(f), verbOf(f)+" "+wanted) })
 }
 
-// causeFamily returns the name of the family in a description in the format of TriggerState.By.
-func causeFamily(description string) string {
+// causeVariant returns the name of the variant in a description in the format of TriggerState.By.
+func causeVariant(description string) string {
 	name, _, _ := strings.Cut(description, " ")
 	return name
 }

@@ -13,7 +13,7 @@ import (
 //   - ambient faults, which are mild and last for the whole episode;
 //   - an opening fault, which needs a healthy system;
 //   - the faults of one pattern; see generate_patterns.go;
-//   - independent faults from a subset of the families. In a sharded system, they may outlast the
+//   - independent faults from a subset of the variants. In a sharded system, they may outlast the
 //     episode.
 
 const (
@@ -30,17 +30,17 @@ const (
 	// In one of backgroundOdds episodes with a pattern, independent faults are added. A sharded
 	// system gets them unless the pattern excludes them.
 	backgroundOdds = 2
-	// In one of allFamiliesOdds episodes of a sharded system, the subset has all families.
-	allFamiliesOdds = 2
-	// fewFamilies is the largest number of families that are always used together. A user who names
-	// so few has already chosen a subset.
+	// In one of allVariantsOdds episodes of a sharded system, the subset has all variants.
+	allVariantsOdds = 2
+	// fewFamilies is the largest number of families whose variants are always used together. A user who
+	// names so few has already chosen a subset.
 	fewFamilies = 5
 	// One in openingOdds episodes may open with a fault that needs a healthy system.
 	openingOdds = 2
 	// openingTries is the number of random faults among which such an episode looks for one. It is
-	// small, so that a rare family does not open every episode merely because no other can.
+	// small, so that a rare variant does not open every episode merely because no other can.
 	openingTries = 24
-	// In one of ambientOdds episodes, a family that has ambient faults contributes one.
+	// In one of ambientOdds episodes, a variant that has ambient faults contributes one.
 	ambientOdds = 3
 	// ambientDelayMax bounds the delay of each sync or message in an ambient fault.
 	ambientDelayMax = 50 * time.Millisecond
@@ -52,13 +52,13 @@ type Episode struct {
 	From, To time.Duration
 	// Pattern is "independent", "chain", "repetition", "outage", "race" or "window".
 	Pattern string
-	// Families names the families from which the episode's independent faults were chosen. It is
+	// Variants names the variants from which the episode's independent faults were chosen. It is
 	// empty if the episode has none.
-	Families []string
+	Variants []string
 }
 
 // episodes divides the run into episodes of equal length, and generates their faults.
-func (g *generator) episodes(all []Family) (schedule Schedule, episodes []Episode) {
+func (g *generator) episodes(all []Variant) (schedule Schedule, episodes []Episode) {
 	length := g.logUniform(episodeElectionsMin*g.election(), episodeElectionsMax*g.election())
 	n := min(max(1, g.end/length), generatedMax/episodeEntriesMin)
 	// All episodes get equal shares of the entries, so that faults continue to the end.
@@ -74,7 +74,7 @@ func (g *generator) episodes(all []Family) (schedule Schedule, episodes []Episod
 }
 
 // episode generates faults between from and g.episodeEnd.
-func (g *generator) episode(all []Family, from time.Duration) (Episode, Schedule) {
+func (g *generator) episode(all []Variant, from time.Duration) (Episode, Schedule) {
 	episode := Episode{From: from, To: g.episodeEnd, Pattern: independentPattern}
 	var s Schedule
 	background := true
@@ -100,11 +100,11 @@ func (g *generator) episode(all []Family, from time.Duration) (Episode, Schedule
 		return episode, s
 	}
 
-	families := g.subset(all)
-	for _, f := range families {
-		episode.Families = append(episode.Families, f.Name)
+	variants := g.subset(all)
+	for _, f := range variants {
+		episode.Variants = append(episode.Variants, f.Name)
 	}
-	faults := g.independent(families, from)
+	faults := g.independent(variants, from)
 	s = append(s, faults...)
 	if episode.Pattern == independentPattern && !g.opts.Light && includes(all, kills.Name) &&
 		xrand.OneIn(g.rng, recoveryCrashOdds) {
@@ -113,13 +113,13 @@ func (g *generator) episode(all []Family, from time.Duration) (Episode, Schedule
 	return episode, s
 }
 
-// ambientFaults generates at most one ambient fault of each family.
-func (g *generator) ambientFaults(all []Family, from time.Duration) (s Schedule) {
-	for _, family := range all {
+// ambientFaults generates at most one ambient fault of each variant.
+func (g *generator) ambientFaults(all []Variant, from time.Duration) (s Schedule) {
+	for _, variant := range all {
 		if !xrand.OneIn(g.rng, ambientOdds) {
 			continue
 		}
-		if f := g.matchingFault([]Family{family}, isAmbient); f != nil {
+		if f := g.matchingFault([]Variant{variant}, isAmbient); f != nil {
 			s = append(s, Entry{At: from, For: g.episodeEnd - from, Fault: f})
 		}
 	}
@@ -143,7 +143,7 @@ func isAmbient(f Fault) bool {
 }
 
 // openingFault may generate a short fault that needs a healthy system, soon after from.
-func (g *generator) openingFault(all []Family, from time.Duration) (e Entry, ok bool) {
+func (g *generator) openingFault(all []Variant, from time.Duration) (e Entry, ok bool) {
 	if !xrand.OneIn(g.rng, openingOdds) {
 		return Entry{}, false
 	}
@@ -167,14 +167,24 @@ func needsHealth(f Fault) bool {
 func (g *generator) election() time.Duration { return g.pace.scale(simElectionTime) }
 
 // isSharded reports whether the target has regions. Most faults then affect only some of its Raft
-// groups, and the others keep serving. It therefore gets more independent faults, of more families.
+// groups, and the others keep serving. It therefore gets more independent faults, of more variants.
 func (g *generator) isSharded() bool { return g.opts.supports(needRegions) }
 
-// subset returns a random subset of the families (swarm testing, Groce et al. 2012). A bug that
+// hasFewFamilies reports whether the variants belong to at most fewFamilies families.
+func hasFewFamilies(variants []Variant) bool {
+	families := map[string]bool{}
+	for _, v := range variants {
+		families[FamilyOf(v.Name)] = true
+	}
+	delete(families, conditionsName)
+	return len(families) <= fewFamilies
+}
+
+// subset returns a random subset of the variants (swarm testing, Groce et al. 2012). A bug that
 // needs two particular faults to coincide is masked if ten others interfere, so the size is
-// log-uniform, which makes small subsets common. Families with a higher weight are more likely.
-func (g *generator) subset(all []Family) (in []Family) {
-	if len(all) <= fewFamilies || g.isSharded() && xrand.OneIn(g.rng, allFamiliesOdds) {
+// log-uniform, which makes small subsets common. Variants with a higher weight are more likely.
+func (g *generator) subset(all []Variant) (in []Variant) {
+	if hasFewFamilies(all) || g.isSharded() && xrand.OneIn(g.rng, allVariantsOdds) {
 		return all
 	}
 	size := xrand.LogBetween(g.rng, 1, len(all))

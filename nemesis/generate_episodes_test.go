@@ -15,7 +15,7 @@ import (
 func shortSchedules(stores int) (all []Schedule) {
 	for seed := range uint64(300) {
 		target := slowTarget{newProcessTarget(stores), 2 * time.Second}
-		all = append(all, GenerateFor(rand.New(rand.NewPCG(seed, 1)), Families(), 10*time.Second, target))
+		all = append(all, GenerateFor(rand.New(rand.NewPCG(seed, 1)), All(), 10*time.Second, target))
 	}
 	return all
 }
@@ -31,10 +31,10 @@ func TestEpisodesVary(t *testing.T) {
 		require.LessOrEqual(t, s.Duration(), 10*time.Second)
 		families, times := map[string]bool{}, map[string]int{}
 		for _, e := range s[:len(s)-1] { // the last entry is the blackout
-			families[FamilyOf(e.Fault)] = true
+			families[VariantOf(e.Fault)] = true
 			if times[Text(e.Fault)]++; times[Text(e.Fault)] == 8 {
 				repeated++
-				repeatedFamilies[FamilyOf(e.Fault)] = true
+				repeatedFamilies[VariantOf(e.Fault)] = true
 			}
 		}
 		if len(families) <= 2 {
@@ -59,10 +59,10 @@ func TestSomeRunsEndNoProcess(t *testing.T) {
 
 func TestOpeningFitsInRunShorterThanElection(t *testing.T) {
 	t.Parallel()
-	replacements := Family{weight: 1, generate: randomReplaceMember}
+	replacements := Variant{weight: 1, generate: randomReplaceMember}
 	for seed := range uint64(20) {
-		g := newGenerator(rand.New(rand.NewPCG(seed, 1)), time.Second, 3, OptionsFor(slowTarget{newProcessTarget(3), time.Minute}))
-		opening, _ := g.openingFault([]Family{replacements}, 0)
+		g := newGenerator(rand.New(rand.NewPCG(seed, 1)), All(), time.Second, 3, OptionsFor(slowTarget{newProcessTarget(3), time.Minute}))
+		opening, _ := g.openingFault([]Variant{replacements}, 0)
 		require.LessOrEqual(t, opening.At+opening.For, time.Second)
 	}
 }
@@ -71,16 +71,16 @@ func TestOpeningFitsInRunShorterThanElection(t *testing.T) {
 // crashes is the one in both quorums.
 func TestChain(t *testing.T) {
 	t.Parallel()
-	families, err := ParseFamilies("partition,pause,disk")
+	families, err := ParseSelection("partition/store,pause/node,disk/device")
 	require.NoError(t, err)
 	for _, stores := range []int{3, 5} {
 		crashes := 0
 		for seed := range uint64(20) {
-			g := newGenerator(rand.New(rand.NewPCG(seed, 1)), time.Minute, stores, OptionsFor(slowTarget{newFake(stores), 2 * time.Second}))
+			g := newGenerator(rand.New(rand.NewPCG(seed, 1)), All(), time.Minute, stores, OptionsFor(slowTarget{newFake(stores), 2 * time.Second}))
 			var before, absent []world.NodeID
 			var crashed world.NodeID
 			var last Entry
-			for _, e := range g.chain(families, 0) {
+			for _, e := range g.chain(families.Variants(), 0) {
 				var on Selector
 				switch f := e.Fault.(type) {
 				case diskFault:
@@ -122,7 +122,7 @@ func TestPowerLossFollowsFailedSync(t *testing.T) {
 	var withFailedSync, withoutBlackout int
 	for seed := range uint64(300) {
 		target := manyRunsTarget{processTarget: newProcessTarget(1)}
-		s := GenerateFor(rand.New(rand.NewPCG(seed, 1)), Families(), 10*time.Second, target)
+		s := GenerateFor(rand.New(rand.NewPCG(seed, 1)), All(), 10*time.Second, target)
 		last := s[len(s)-1]
 		endsInBlackout := last.Fault == killFault{Nodes: everyStore} && last.At > 8*time.Second
 		if slices.ContainsFunc(s, func(e Entry) bool { return failsSyncs(e.Fault) }) {

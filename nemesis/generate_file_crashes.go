@@ -22,11 +22,11 @@ func (g *generator) hasSimulatedDisks() bool { return !g.opts.supports(needProce
 
 // fileCrashes generates crashes at file operations for the whole run. They belong to no episode,
 // because the rare operations occur only as a result of other faults.
-func (g *generator) fileCrashes(enabled []Family) Schedule {
+func (g *generator) fileCrashes(enabled []Variant) Schedule {
 	f := g.randomFileCrashes()
 	hasManyRegions := len(g.opts.BusyRegions) > 0
 	switch {
-	case len(enabled) <= fewFamilies:
+	case hasFewFamilies(enabled):
 		f.Event = OnFileOp
 	case g.opts.Light || hasManyRegions:
 		return nil
@@ -38,20 +38,19 @@ func (g *generator) fileCrashes(enabled []Family) Schedule {
 
 // snapshotFaultsDuring generates crashes and errors at the work on snapshots, if a race adds a replica to a
 // region.
-func (g *generator) snapshotFaultsDuring(race Schedule, families []Family) (s Schedule) {
+func (g *generator) snapshotFaultsDuring(race Schedule) (s Schedule) {
 	const addsReplica = changesReplicas | needsSpareStore
 	movesData := slices.ContainsFunc(race, func(e Entry) bool { return traitsOf(e.Fault)&addsReplica == addsReplica })
 	if !g.hasSimulatedDisks() || !movesData {
 		return nil
 	}
-	isAvailable := func(f Family) bool { return includes(families, f.Name) && f.Unavailable(g.stores, g.opts) == "" }
 	length := min(raceElections*g.election(), g.end)
-	if isAvailable(targetedCrashes) {
+	if includes(g.enabled(), targetedCrashes.Name) {
 		f := g.randomFileCrashes()
 		f.Event = OnSnapshot
 		s = append(s, Entry{At: 0, For: length, Fault: f})
 	}
-	if isAvailable(fileErrors) {
+	if includes(g.enabled(), fileErrors.Name) {
 		s = append(s, Entry{At: 0, For: length, Fault: fileErrorFault{Nodes: everyStore}})
 	}
 	return s

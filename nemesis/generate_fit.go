@@ -8,7 +8,7 @@ import (
 	"ordeal/internal/xrand"
 )
 
-// One in overlapOdds faults may overlap another of its family.
+// One in overlapOdds faults may overlap another of its variant.
 const overlapOdds = 4
 
 // fits reports whether e may overlap the faults generated so far.
@@ -21,7 +21,7 @@ func (g *generator) fits(e Entry) bool {
 	if g.countOverlaps(e, func(f Fault) bool { return healingFamily(f) == healingFamily(e.Fault) }) == 0 {
 		return true
 	}
-	// Healing a fault ends all faults of its family, so keep overlaps within a family rare.
+	// Healing a fault ends all faults of its variant, so keep overlaps within a variant rare.
 	// Otherwise few faults would last their full duration.
 	return traitsOf(e.Fault)&takesAll == 0 && xrand.OneIn(g.rng, overlapOdds)
 }
@@ -62,7 +62,7 @@ func (g *generator) downMax() int { return (g.stores - 1) / 2 }
 // The runner injects one fault at a time, and many faults block it while the system executes their
 // commands. Unless some entries were dropped, the delays would add up: the patterns of later episodes
 // would lose their timing, and the last faults would be due after the end of the run. dropLate
-// estimates the delays from Family.busy, and drops the entries that would be over one election
+// estimates the delays from Variant.busy, and drops the entries that would be over one election
 // time late. It also drops those that should have ended by then, because the faults of a repetition
 // would otherwise pile up. On a Concurrent target, all of this applies to each lane separately.
 func (g *generator) dropLate(s Schedule) (kept Schedule) {
@@ -81,7 +81,7 @@ func (g *generator) dropLate(s Schedule) (kept Schedule) {
 			continue
 		}
 		kept = append(kept, e)
-		idleAt[lane] = max(idleAt[lane], e.At) + g.pace.scale(formOf(e.Fault).family.busy)
+		idleAt[lane] = max(idleAt[lane], e.At) + g.pace.scale(formOf(e.Fault).variant.busy)
 	}
 	return kept
 }

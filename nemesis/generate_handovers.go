@@ -40,16 +40,16 @@ const (
 )
 
 // GenerateHandover generates faults that take the keys of the region with the given index from its leader,
-// which learns of that late. It returns nil if the families cannot do that. The other arguments are those
+// which learns of that late. It returns nil if the variants cannot do that. The other arguments are those
 // of GenerateRace.
-func GenerateHandover(rng *rand.Rand, families []Family, region uint64, stores int, opts Options) Schedule {
-	g := newStepGenerator(rng, stores, opts)
+func GenerateHandover(rng *rand.Rand, selection Selection, region uint64, stores int, opts Options) Schedule {
+	g := newStepGenerator(rng, selection, stores, opts)
 	g.pinnedRegion = &region
-	families = g.idleFamilies(families)
+	variants := g.idleVariants()
 	election := g.election()
 	at := (election / handoverLeadDivisor).Truncate(time.Millisecond)
 
-	cause := g.handoverCause(families, region)
+	cause := g.handoverCause(variants, region)
 	if cause == nil {
 		return nil
 	}
@@ -58,7 +58,7 @@ func GenerateHandover(rng *rand.Rand, families []Family, region uint64, stores i
 		if _, isDeaf := cause.(Partition); isDeaf {
 			length = g.logUniform(length, deafElectionsMax*election)
 		}
-		return g.plannedEntry(families, cause, at, length)
+		return g.plannedEntry(variants, cause, at, length)
 	}
 
 	lag := g.logUniform(election/leaderLagDivisor, election/2)
@@ -70,23 +70,23 @@ func GenerateHandover(rng *rand.Rand, families []Family, region uint64, stores i
 		late := slowLinks{From: leaderSelector(region), Nodes: Selector{Kind: SelectFollower, N: region}}
 		late.By = g.logUniform(election+2*lag, successorLagElectionsMax*election+lag)
 		end += late.By
-		successor = g.overlappingEntry(families, late, at, end)
+		successor = g.overlappingEntry(variants, late, at, end)
 	}
-	s := g.overlappingEntry(families, slowLinks{From: everyStore, Nodes: leaderSelector(region), By: lag}, at, end)
+	s := g.overlappingEntry(variants, slowLinks{From: everyStore, Nodes: leaderSelector(region), By: lag}, at, end)
 	return append(append(s, successor...), Entry{At: start, Fault: cause})
 }
 
-// overlappingEntry returns the entry of a fault that may overlap others of its family, or nil if the fault
+// overlappingEntry returns the entry of a fault that may overlap others of its variant, or nil if the fault
 // is not possible.
-func (g *generator) overlappingEntry(families []Family, f Fault, from, to time.Duration) Schedule {
-	if !includes(families, FamilyOf(f)) || !g.allows(f) {
+func (g *generator) overlappingEntry(variants []Variant, f Fault, from, to time.Duration) Schedule {
+	if !includes(variants, VariantOf(f)) || !g.allows(f) {
 		return nil
 	}
 	return Schedule{{At: from, For: to - from, Fault: f}}
 }
 
 // handoverCause returns a fault that takes keys from the leader of a region, or nil.
-func (g *generator) handoverCause(families []Family, region uint64) Fault {
+func (g *generator) handoverCause(variants []Variant, region uint64) Fault {
 	// The index of the successor is that which the selector of a follower uses.
 	transfer := transferLeaderFault{Region: region, To: region}
 	forgetful := deposedLeader{Region: region, Clients: ^uint64(0), After: g.logUniform(g.election(), 2*g.election())}
@@ -101,7 +101,7 @@ func (g *generator) handoverCause(families []Family, region uint64) Fault {
 		weighted[Fault](1, inheritedRemoval{Region: region, On: region}),
 		weighted(1, g.cause(deposedLeaders.Name)),
 	}, func(o option[Fault]) bool {
-		return o.value != nil && includes(families, FamilyOf(o.value)) && g.allows(o.value)
+		return o.value != nil && includes(variants, VariantOf(o.value)) && g.allows(o.value)
 	})
 	if len(options) == 0 {
 		return nil

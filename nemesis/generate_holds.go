@@ -65,7 +65,7 @@ type window struct {
 }
 
 // windows generates one window after another, each on a random node and region.
-func (g *generator) windows(all []Family, at time.Duration) (s Schedule) {
+func (g *generator) windows(all []Variant, at time.Duration) (s Schedule) {
 	shortest := windowElectionsMin * g.election()
 	for at+shortest+faultDurationMin < g.episodeEnd && len(s) < g.episodeEntriesMax {
 		longest := min(windowElectionsMax*g.election(), g.faultsEnd()-at-faultDurationMin)
@@ -77,8 +77,8 @@ func (g *generator) windows(all []Family, at time.Duration) (s Schedule) {
 }
 
 // window generates the faults of a window whose region and times are set. It returns nil if the
-// families can hold nothing.
-func (g *generator) window(all []Family, w window) Schedule {
+// variants can hold nothing.
+func (g *generator) window(all []Variant, w window) Schedule {
 	g.pinnedRegion = &w.region
 	defer func() { g.pinnedRegion = nil }()
 	w.hold, w.node = g.windowHold(all, w.region)
@@ -101,13 +101,13 @@ func (g *generator) window(all []Family, w window) Schedule {
 
 // aimedFaults generates the other faults of a window. Each starts once the runner has injected the
 // previous one.
-func (g *generator) aimedFaults(all []Family, w window) (s Schedule) {
+func (g *generator) aimedFaults(all []Variant, w window) (s Schedule) {
 	gap := g.logUniform(g.election()/windowGapDivisor, g.election())
 	for at := w.from + g.gap(gap); at < w.to; at += g.gap(gap) {
 		withinWindow := func(low, high, _ time.Duration) time.Duration { return g.randomLength(low, high, w.to-at) }
 		if e, ok := g.entryOf(g.aimedFault(all, w, w.to-at), at, withinWindow); ok {
 			s = append(s, e)
-			at += g.pace.scale(formOf(e.Fault).family.busy)
+			at += g.pace.scale(formOf(e.Fault).variant.busy)
 		}
 	}
 	return s
@@ -115,7 +115,7 @@ func (g *generator) aimedFaults(all []Family, w window) (s Schedule) {
 
 // windowHold returns a fault that holds a window open on a replica of a region, or on PD. node
 // selects the held node in later faults. hold is nil if the target supports no such fault.
-func (g *generator) windowHold(all []Family, region uint64) (hold Fault, node Selector) {
+func (g *generator) windowHold(all []Variant, region uint64) (hold Fault, node Selector) {
 	stall := func(node Selector) Fault { return diskFault{Nodes: node, DiskFault: DiskFault{Stalls: true}} }
 	holdsDisk := !includes(all, holds.Name) || includes(all, diskFaults.Name) && xrand.OneIn(g.rng, heldDiskOdds)
 	switch {
@@ -130,21 +130,21 @@ func (g *generator) windowHold(all []Family, region uint64) (hold Fault, node Se
 
 // aimedFault returns a fault that affects the node or the region of a window, and neither ends the
 // hold nor blocks the runner for the remaining time. It returns nil if it finds none.
-func (g *generator) aimedFault(all []Family, w window, remaining time.Duration) Fault {
-	families := filter(all, func(f Family) bool {
+func (g *generator) aimedFault(all []Variant, w window, remaining time.Duration) Fault {
+	variants := filter(all, func(f Variant) bool {
 		fits := g.pace.scale(f.busy) < remaining
 		return fits && f.Name != healingFamily(w.hold) && f.needsPD() == w.node.selectsPD()
 	})
 	if w.node.selectsPD() {
-		return g.matchingFault(families, isRepeatable)
+		return g.matchingFault(variants, isRepeatable)
 	}
 	if xrand.OneIn(g.rng, heldNodeOdds) {
 		g.pinned = w.node
 		defer func() { g.pinned = Selector{} }()
-		return g.matchingFault(families, func(f Fault) bool { return isRepeatable(f) && targets(f, w.node) })
+		return g.matchingFault(variants, func(f Fault) bool { return isRepeatable(f) && targets(f, w.node) })
 	}
 	region := fmt.Sprintf("region(%s)", fieldText(reflect.ValueOf(w.region), ordinalRange))
-	return g.matchingFault(families, func(f Fault) bool {
+	return g.matchingFault(variants, func(f Fault) bool {
 		return isRepeatable(f) && (strings.Contains(Text(f), region) || targets(f, leaderSelector(w.region)))
 	})
 }

@@ -14,25 +14,23 @@ import (
 const StepElections = 16
 
 // newStepGenerator returns a generator for the schedule of a race or a handover.
-func newStepGenerator(rng *rand.Rand, stores int, opts Options) *generator {
+func newStepGenerator(rng *rand.Rand, selection Selection, stores int, opts Options) *generator {
 	election := cmp.Or(opts.Election, ElectionOf(opts.target))
-	g := newGenerator(rng, StepElections*election, stores, opts)
+	g := newGenerator(rng, selection, StepElections*election, stores, opts)
 	g.pace = timeScale(election) / timeScale(simElectionTime)
 	return g
 }
 
 // GenerateRace generates one operation, such as a split, on the region with the given index, and
-// faults that interrupt it. It returns nil if the families have no operation that leads to one of
+// faults that interrupt it. It returns nil if the variants have no operation that leads to one of
 // opts.States.
-func GenerateRace(rng *rand.Rand, families []Family, region uint64, stores int, opts Options) Schedule {
-	g := newStepGenerator(rng, stores, opts)
-	race := g.race(g.idleFamilies(families), region, 0 /* at */)
-	return append(g.snapshotFaultsDuring(race, families), race...)
+func GenerateRace(rng *rand.Rand, selection Selection, region uint64, stores int, opts Options) Schedule {
+	g := newStepGenerator(rng, selection, stores, opts)
+	race := g.race(g.idleVariants(), region, 0 /* at */)
+	return append(g.snapshotFaultsDuring(race), race...)
 }
 
-// idleFamilies returns the available families that leave every store with its data and its build.
-func (g *generator) idleFamilies(all []Family) []Family {
-	return filter(all, func(f Family) bool {
-		return f.unavailableOnNodes(g.stores, g.opts) == "" && f.traits&losesReplicas == 0 && g.isEpisodic(f)
-	})
+// idleVariants returns the available variants that leave every store with its data and its build.
+func (g *generator) idleVariants() []Variant {
+	return filter(g.enabled(), func(v Variant) bool { return v.traits&losesReplicas == 0 && g.isEpisodic(v) })
 }

@@ -12,7 +12,7 @@ const (
 	interruptionGapDefault = 500 * time.Millisecond
 	// interruptionSkew is the factor by which a run's mean gap may differ from that option.
 	interruptionSkew = 2
-	// One run in uninterruptedOdds has no interruptions, unless few families are enabled.
+	// One run in uninterruptedOdds has no interruptions, unless few variants are enabled.
 	uninterruptedOdds = 5
 	// interruptionsMax bounds the interruptions of a schedule.
 	interruptionsMax = generatedMax / 8
@@ -51,6 +51,7 @@ func randomInterruption(g *generator) Fault {
 	if !g.opts.Light {
 		events = append(events, eventTransfer, eventSplit, eventSplit, eventSplit, eventMerge, eventMerge, eventConfChange)
 	}
+	events = filter(events, func(e clientEvent) bool { return g.selection.Permits(interruptFault{Call: f.Call, Event: e}) })
 	f.Event = events[g.rng.IntN(len(events))]
 	if f.Event == noEvent || f.Call == lateRequest || xrand.OneIn(g.rng, interruptionWaitOdds) {
 		f.Wait = g.logUniform(time.Millisecond, interruptionWaitMax)

@@ -52,9 +52,9 @@ type Options struct {
 type TriggerState struct {
 	// State is the state's name, as in StateWatch.States.
 	State string
-	// By is the name of the fault family that can cause the state, or "" if it occurs in normal
-	// operation. If only one form of the family causes it, By continues as the text of that form does,
-	// as in "conf-change shrink".
+	// By is the name of the variant that can cause the state, or "" if it occurs in normal
+	// operation. If only one form of the variant causes it, By continues as the text of that form does
+	// after its verb, as in "conf-change/simple shrink".
 	By string
 }
 

@@ -8,13 +8,13 @@ import (
 )
 
 // A pattern arranges faults so that they produce a situation which independent faults rarely do.
-// Patterns name no particular fault: they ask the enabled families for any fault with certain
-// traits, so every new family and every new system takes part in them.
+// Patterns name no particular fault: they ask the enabled variants for any fault with certain
+// traits, so every new variant and every new system takes part in them.
 type pattern struct {
 	// name appears in Episode.Pattern.
 	name string
-	// needs lists the families that must be enabled.
-	needs []string
+	// needsConditions is set if the pattern consists of conditional faults.
+	needsConditions bool
 	// weight is the pattern's relative frequency.
 	weight float64
 	// needsBackground is set if the pattern is pointless without independent faults.
@@ -22,9 +22,9 @@ type pattern struct {
 	// excludesBackground is set if independent faults would take the runner's time from the
 	// pattern's.
 	excludesBackground bool
-	// generate returns the faults between from and g.episodeEnd. It returns none if the families or the
+	// generate returns the faults between from and g.episodeEnd. It returns none if the variants or the
 	// target do not allow the pattern, and the episode then has independent faults.
-	generate func(g *generator, all []Family, from time.Duration) Schedule
+	generate func(g *generator, all []Variant, from time.Duration) Schedule
 }
 
 // patterns returns all patterns. Seeds depend on their order.
@@ -33,7 +33,7 @@ func patterns() []pattern {
 		{name: "chain", weight: 2, generate: (*generator).chain},
 		{name: "repetition", weight: 2, generate: (*generator).repetition},
 		{name: "outage", weight: 1, needsBackground: true, generate: (*generator).outage},
-		{name: "race", needs: []string{conditionalFaults.Name}, weight: 2, generate: (*generator).races},
+		{name: "race", needsConditions: true, weight: 2, generate: (*generator).races},
 		{name: "window", weight: 2, excludesBackground: true, generate: (*generator).windows},
 	}
 }
@@ -49,11 +49,11 @@ const (
 
 // randomPattern chooses a pattern and generates its faults. It returns no faults for an episode of
 // independent faults.
-func (g *generator) randomPattern(all []Family, from time.Duration) (pattern, Schedule) {
+func (g *generator) randomPattern(all []Variant, from time.Duration) (pattern, Schedule) {
 	var possible []pattern
 	var weights []float64
 	for _, p := range patterns() {
-		if includes(all, p.needs...) {
+		if !p.needsConditions || includes(all, conditionsName) {
 			possible = append(possible, p)
 			weights = append(weights, p.weight)
 		}
@@ -70,21 +70,21 @@ func (g *generator) randomPattern(all []Family, from time.Duration) (pattern, Sc
 	return possible[i], possible[i].generate(g, all, from)
 }
 
-// independent generates faults of the given families as a Poisson process. The rate of each family
+// independent generates faults of the given variants as a Poisson process. The rate of each variant
 // and the mean gap are random.
-func (g *generator) independent(families []Family, from time.Duration) (s Schedule) {
-	g.singleFamily = len(families) == 1
-	rates := g.rates(families)
+func (g *generator) independent(variants []Variant, from time.Duration) (s Schedule) {
+	g.singleVariant = len(variants) == 1
+	rates := g.rates(variants)
 	gap := g.meanGap(from)
 	for at := from + g.gap(gap); at < g.episodeEnd; at += g.gap(gap) {
-		family := families[g.weightedIndex(rates)]
-		if e, ok := g.entry(family, at, g.randomLength); ok {
+		variant := variants[g.weightedIndex(rates)]
+		if e, ok := g.entry(variant, at, g.randomLength); ok {
 			s = append(s, g.withCause(e)...)
 		}
 	}
 	// An episode that is too short for its rate still gets one fault.
-	for i := 0; len(s) == 0 && i < len(families); i++ {
-		if e, ok := g.entry(families[i], from, g.randomLength); ok {
+	for i := 0; len(s) == 0 && i < len(variants); i++ {
+		if e, ok := g.entry(variants[i], from, g.randomLength); ok {
 			s = g.withCause(e)
 		}
 	}
@@ -130,7 +130,7 @@ func (g *generator) recoveryCrashes(faults Schedule) (s Schedule) {
 		if e.For == 0 || overlapsPrevious {
 			continue
 		}
-		if f := g.faultOn([]Family{kills}, g.affectedStore(e.Fault), stopsStore); f != nil {
+		if f := g.faultOn([]Variant{kills}, g.affectedStore(e.Fault), stopsStore); f != nil {
 			times := xrand.Between(g.rng, 1, recoveryCrashesMax)
 			s = append(s, g.repeat(f, e.end()+time.Millisecond, times)...)
 		}
@@ -156,24 +156,24 @@ func (g *generator) affectedStore(f Fault) int {
 //	s1  absent--------|              crash
 //	s2              |absent----------|
 //	s3            crash            |absent--------
-func (g *generator) chain(all []Family, at time.Duration) (s Schedule) {
+func (g *generator) chain(all []Variant, at time.Duration) (s Schedule) {
 	absent := g.downMax()
 	ring := g.rng.Perm(g.stores) // the order in which the stores are absent
 	election := g.election()
-	last := "" // the family of the previous absence
-	// Healing a fault ends all faults of its family, so the families of consecutive absences
+	last := "" // the variant of the previous absence
+	// Healing a fault ends all faults of its variant, so the variants of consecutive absences
 	// differ.
 	isNewAbsence := func(f Fault) bool { return isAbsence(f) && healingFamily(f) != last }
 	for i := 0; absent > 0 && at+election/2 < g.episodeEnd && len(s) < g.episodeEntriesMax; i += absent {
 		lasts := min(g.logUniform(election/2, 2*election), g.episodeEnd-at)
-		family := ""
+		variant := ""
 		for k := range absent {
 			if f := g.faultOn(all, ring[(i+k)%g.stores], isNewAbsence); f != nil {
 				s = append(s, Entry{At: at, For: lasts, Fault: f})
-				family = healingFamily(f)
+				variant = healingFamily(f)
 			}
 		}
-		last = family
+		last = variant
 		// The next minority leaves shortly before this one returns.
 		at += lasts - g.logUniform(time.Millisecond, lasts/4)
 		crash := g.faultOn(all, ring[(i+2*absent)%g.stores], stopsStore)
@@ -204,7 +204,7 @@ const anyRepetitionOdds = 3
 // repetition injects one fault again and again, because a bug with a narrow window needs dozens of
 // attempts. Most repetitions stop one store, since recovery runs only once per crash. The
 // other stores then keep serving, so there is always something new to recover.
-func (g *generator) repetition(all []Family, from time.Duration) Schedule {
+func (g *generator) repetition(all []Variant, from time.Duration) Schedule {
 	f := g.faultOn(all, g.rng.IntN(g.stores), stopsStore)
 	if f == nil || xrand.OneIn(g.rng, anyRepetitionOdds) {
 		f = g.matchingFault(all, isRepeatable)
@@ -232,7 +232,7 @@ func (g *generator) repeat(f Fault, at time.Duration, n int) (s Schedule) {
 // outage keeps one node absent for the rest of the episode, while independent faults continue. The
 // others must make progress without the node and compact their logs, and the node must then catch up
 // with everything that it has missed.
-func (g *generator) outage(all []Family, from time.Duration) Schedule {
+func (g *generator) outage(all []Variant, from time.Duration) Schedule {
 	whole := func(_, _, _ time.Duration) time.Duration { return g.episodeEnd - from }
 	if from >= g.episodeEnd {
 		return nil
@@ -244,8 +244,8 @@ func (g *generator) outage(all []Family, from time.Duration) Schedule {
 }
 
 // randomAbsence returns a fault that makes one store or one member of PD absent. It returns nil if
-// the families have none, or if the system cannot spare a node.
-func (g *generator) randomAbsence(all []Family) (f Fault) {
+// the variants have none, or if the system cannot spare a node.
+func (g *generator) randomAbsence(all []Variant) (f Fault) {
 	if g.downMax() > 0 {
 		f = g.randomStoreAbsence(all)
 	}
@@ -256,9 +256,9 @@ func (g *generator) randomAbsence(all []Family) (f Fault) {
 }
 
 // randomStoreAbsence returns a fault that makes a random store absent or holds a part of its work,
-// or nil. It ignores the families' weights, because a system detects each kind of absence with a
+// or nil. It ignores the variants' weights, because a system detects each kind of absence with a
 // mechanism of its own.
-func (g *generator) randomStoreAbsence(all []Family) Fault {
+func (g *generator) randomStoreAbsence(all []Variant) Fault {
 	store := g.rng.IntN(g.stores)
 	isWanted := func(f Fault) bool { return isAbsence(f) || holdsWindow(f) }
 	for _, i := range g.rng.Perm(len(all)) {

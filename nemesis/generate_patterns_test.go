@@ -13,13 +13,13 @@ import (
 var storeOptions = Options{
 	PDs:         3,
 	CrashPoints: []string{"crashInSnapshot"},
-	States:      []TriggerState{{State: "second-voter-removing", By: "conf-change shrink"}},
+	States:      []TriggerState{{State: "second-voter-removing", By: "conf-change/simple shrink"}},
 }
 
-// mustParseFamilies is like ParseFamilies, but fails the test on an error.
-func mustParseFamilies(t *testing.T, list string) []Family {
+// mustParseSelection is like ParseSelection, but fails the test on an error.
+func mustParseSelection(t *testing.T, list string) Selection {
 	t.Helper()
-	families, err := ParseFamilies(list)
+	families, err := ParseSelection(list)
 	require.NoError(t, err)
 	return families
 }
@@ -47,7 +47,7 @@ func TestPatternsDependOnlyOnCapabilities(t *testing.T) {
 			t.Parallel()
 			var seen []string
 			for seed := range uint64(60) {
-				_, episodes := GenerateEpisodes(rand.New(rand.NewPCG(seed, 1)), Families(), 10*time.Second, 3, c.opts)
+				_, episodes := GenerateEpisodes(rand.New(rand.NewPCG(seed, 1)), All(), 10*time.Second, 3, c.opts)
 				for _, e := range episodes {
 					seen = append(seen, e.Pattern)
 				}
@@ -63,8 +63,8 @@ func TestWindowsAimAtTheHold(t *testing.T) {
 	t.Parallel()
 	seen := map[string]int{}
 	for seed := range uint64(100) {
-		g := newGenerator(rand.New(rand.NewPCG(seed, 1)), 5*time.Second, 5, storeOptions)
-		enabled := filter(Families(), func(f Family) bool { return g.isEpisodic(f) && f.Unavailable(5, g.opts) == "" })
+		g := newGenerator(rand.New(rand.NewPCG(seed, 1)), All(), 5*time.Second, 5, storeOptions)
+		enabled := filter(g.enabled(), g.isEpisodic)
 		s := g.window(enabled, window{region: 7, to: 2 * time.Second})
 		hold := s[0]
 		require.True(t, holdsWindow(hold.Fault))
@@ -73,7 +73,7 @@ func TestWindowsAimAtTheHold(t *testing.T) {
 		for _, e := range s[1:] {
 			require.Regexp(t, `held-store|\(7\)|pd`, Text(e.Fault))
 			require.NotEqual(t, healingFamily(hold.Fault), healingFamily(e.Fault), "it would end the hold")
-			seen[FamilyOf(e.Fault)]++
+			seen[VariantOf(e.Fault)]++
 			if e.At > 2*time.Second && e.At < hold.end() {
 				seen["power loss at the end"]++
 			}
@@ -81,7 +81,7 @@ func TestWindowsAimAtTheHold(t *testing.T) {
 	}
 	for _, want := range []string{
 		"hold apply", "hold tasks", "disk pd", "disk follower(7)", "disk leader(7)", "power loss at the end",
-		"transfer-leader", "conf-change", "split", "merge", "kill", "partition", "pd-partition",
+		"transfer-leader/store", "conf-change/simple", "split/single", "merge", "kill/store", "partition/store", "partition/pd",
 	} {
 		require.Greater(t, seen[want], 2, want)
 	}
@@ -92,18 +92,18 @@ func TestWindowsAimAtTheLastRegion(t *testing.T) {
 	t.Parallel()
 	var all strings.Builder
 	for seed := range uint64(100) {
-		g := newGenerator(rand.New(rand.NewPCG(seed, 1)), 5*time.Second, 5, storeOptions)
-		enabled := filter(Families(), func(f Family) bool { return g.isEpisodic(f) && f.Unavailable(5, g.opts) == "" })
+		g := newGenerator(rand.New(rand.NewPCG(seed, 1)), All(), 5*time.Second, 5, storeOptions)
+		enabled := filter(g.enabled(), g.isEpisodic)
 		all.WriteString(g.window(enabled, window{region: lastOrdinal, to: 2 * time.Second}).String())
 	}
 	require.Contains(t, all.String(), "split region(last)")
 }
 
-// TestRareVariantsAreGenerated checks the variants of faults that once occurred only in handwritten
+// TestRareFormsAreGenerated checks the forms of faults that once occurred only in handwritten
 // scenarios.
-func TestRareVariantsAreGenerated(t *testing.T) {
+func TestRareFormsAreGenerated(t *testing.T) {
 	t.Parallel()
-	families := mustParseFamilies(t, "delay-messages,merge,bit-rot,deposed-leader,pd-leader-transfer")
+	families := mustParseSelection(t, "net/delay-messages,merge,corrupt/bit-rot,deposed-leader/isolated,member/pd,conf-change/simple,kill/store,disk/device")
 	var all strings.Builder
 	for seed := range uint64(100) {
 		all.WriteString(Generate(rand.New(rand.NewPCG(seed, 5)), families, 10*time.Second, 5, storeOptions).String())
@@ -116,28 +116,13 @@ func TestRareVariantsAreGenerated(t *testing.T) {
 	}
 }
 
-// TestPatternsUseOnlyEnabledFamilies checks schedules of families whose faults need no cause.
-func TestPatternsUseOnlyEnabledFamilies(t *testing.T) {
-	t.Parallel()
-	for _, list := range []string{"disk", "disk,kill", "delay-messages", "deposed-leader", "pd-kill", "disk,merge"} {
-		families := mustParseFamilies(t, list)
-		for seed := range uint64(20) {
-			rng := rand.New(rand.NewPCG(seed, 6))
-			s := Generate(rng, families, 10*time.Second, 5, storeOptions)
-			for _, e := range s {
-				require.Contains(t, strings.Split(list, ","), FamilyOf(e.Fault))
-			}
-		}
-	}
-}
-
 // TestRaceCausesItsConditions checks that in an episode of races, each conditional fault is followed
 // by the operation that it waits for, and that disk faults slow down all stores.
 func TestRaceCausesItsConditions(t *testing.T) {
 	t.Parallel()
 	opts := Options{States: storeOptions.States}
-	g := newGenerator(rand.New(rand.NewPCG(1, 1)), 20*time.Second, 5, opts)
-	s := g.races(mustParseFamilies(t, "conf-change,when,disk"), 0)
+	g := newGenerator(rand.New(rand.NewPCG(1, 1)), All(), 20*time.Second, 5, opts)
+	s := g.races(mustParseSelection(t, "conf-change/simple,disk/device").Variants(), 0)
 
 	conditions := 0
 	slowdowns := 0
@@ -165,7 +150,7 @@ func TestDropLate(t *testing.T) {
 		"+5s for 1s kill store(1)\n" +
 		"+5s for 1s kill store(2)\n")
 	require.NoError(t, err)
-	g := newGenerator(nil, 10*time.Second, 5, Options{})
+	g := newGenerator(nil, All(), 10*time.Second, 5, Options{})
 	// The first split would wait for over one election time, and the first kill for longer than
 	// it lasts. Kills do not block the runner.
 	require.Equal(t, "+1.000s for 1.000s deposed-leader transfer region(0)\n"+
@@ -181,32 +166,33 @@ func TestRacesAimAtOneRegion(t *testing.T) {
 	const region = 7
 	generate := func(seed uint64, list string) Schedule {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		return GenerateRace(rng, mustParseFamilies(t, list), region, 5 /* stores */, storeOptions)
+		return GenerateRace(rng, mustParseSelection(t, list), region, 5 /* stores */, storeOptions)
 	}
 	operation := Entry{At: raceLead, Fault: ConfChange{Kind: ShrinkRegion, Region: region}}
 	seen := map[string]bool{}
 	for seed := range uint64(50) {
-		require.Empty(t, generate(seed, "when,kill"), "these families have no operation")
-		require.Equal(t, Schedule{operation}, generate(seed, "conf-change"))
+		require.Empty(t, generate(seed, "kill/store"), "these families have no operation")
+		unconditional := filter(generate(seed, "conf-change/simple"), func(e Entry) bool { return !isConditional(e.Fault) })
+		require.Equal(t, []Entry{operation}, unconditional)
 
-		race := generate(seed, "conf-change,when,disk,restart,kill")
+		race := generate(seed, "conf-change/simple,disk/device,restart/store,kill/store")
 		require.Contains(t, race, operation)
 		for _, e := range race {
-			seen[FamilyOf(e.Fault)] = true
+			seen[VariantOf(e.Fault)] = true
 			if when, ok := e.Fault.(When); ok {
 				require.Equal(t, "second-voter-removing", when.Cond.State)
 				require.Less(t, e.At, operation.At)
 			}
 		}
 	}
-	require.Len(t, seen, 5, "every enabled family takes part")
+	require.Len(t, seen, 4, "every enabled variant takes part")
 }
 
 // TestShortScheduleOfHoldsTakesEffect checks that ensureEffect finds a rare form of a family.
 func TestShortScheduleOfHoldsTakesEffect(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(200) {
-		g := newGenerator(rand.New(rand.NewPCG(seed, 1)), 3*time.Second, 3, storeOptions)
-		require.Contains(t, g.ensureEffect([]Family{holds}, nil).String(), "hold apply all everything")
+		g := newGenerator(rand.New(rand.NewPCG(seed, 1)), All(), 3*time.Second, 3, storeOptions)
+		require.Contains(t, g.ensureEffect([]Variant{holds}, nil).String(), "hold apply all everything")
 	}
 }

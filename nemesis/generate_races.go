@@ -13,7 +13,7 @@ import (
 //	+0.020s merge region(3) left
 //
 // The operations, and the states in which they are vulnerable, come from Options.States. Each
-// further part is optional, and requires its family to be enabled.
+// further part is optional, and requires its variant to be enabled.
 
 const (
 	// raceElections is how long the faults that accompany the operation last, in election times.
@@ -48,7 +48,7 @@ const (
 )
 
 // races generates one race after another, each in a random region.
-func (g *generator) races(all []Family, from time.Duration) (s Schedule) {
+func (g *generator) races(all []Variant, from time.Duration) (s Schedule) {
 	if g.opts.supports(needServerStates) {
 		return g.serverRaces(all, from)
 	}
@@ -59,11 +59,11 @@ func (g *generator) races(all []Family, from time.Duration) (s Schedule) {
 	return s
 }
 
-// race generates one race in the region with the given index. It returns nil if the families have no
+// race generates one race in the region with the given index. It returns nil if the variants have no
 // operation that leads to one of the target's states.
-func (g *generator) race(all []Family, region uint64, at time.Duration) (s Schedule) {
-	operations := filter(all, func(f Family) bool { return f.heal == nil })
-	states := filter(g.opts.States, func(s TriggerState) bool { return includes(operations, causeFamily(s.By)) })
+func (g *generator) race(all []Variant, region uint64, at time.Duration) (s Schedule) {
+	operations := filter(all, func(v Variant) bool { return v.heal == nil })
+	states := filter(g.opts.States, func(s TriggerState) bool { return includes(operations, causeVariant(s.By)) })
 	if len(states) == 0 {
 		return nil
 	}
@@ -75,7 +75,7 @@ func (g *generator) race(all []Family, region uint64, at time.Duration) (s Sched
 	add := func(f Fault, at, lasts time.Duration) { s = append(s, g.plannedEntry(all, f, at, lasts)...) }
 
 	add(g.raceBackground(all), at, length-time.Millisecond) // the next race must not overlap it
-	if !xrand.OneIn(g.rng, raceUninterruptedOdds) {
+	if !xrand.OneIn(g.rng, raceUninterruptedOdds) && conditions.Unavailable(g.stores, g.opts) == "" {
 		interruption := When{Cond: Condition{State: state.State}, Within: length, Fault: g.triggeredFault()}
 		longest := raceInterruptionMax * g.election()
 		if isPaced(g.opts.target) {
@@ -100,7 +100,7 @@ func (g *generator) race(all []Family, region uint64, at time.Duration) (s Sched
 }
 
 // raceBackground returns the fault under which a race takes place, or nil.
-func (g *generator) raceBackground(all []Family) Fault {
+func (g *generator) raceBackground(all []Variant) Fault {
 	switch {
 	case g.hasSimulatedDisks() && xrand.OneIn(g.rng, raceNeglectedOdds):
 		return g.neglectedFault()

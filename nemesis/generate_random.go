@@ -9,7 +9,7 @@ import (
 	"ordeal/world"
 )
 
-// This file holds the random choices that patterns and families share: times, indexes, regions and
+// This file holds the random choices that patterns and variants share: times, indexes, regions and
 // stores.
 
 const (
@@ -24,24 +24,24 @@ const (
 	// region, and only one fault in unfocusedOdds targets a random region. The first and last regions
 	// keep their positions across splits and merges, so focused faults also interact more often.
 	unfocusedOdds = 4
-	// A seed scales each family's weight by up to 2^skew in either direction.
+	// A seed scales each variant's weight by up to 2^skew in either direction.
 	skew = 2
 )
 
-// rates returns the families' weights, each scaled by a random factor.
-func (g *generator) rates(families []Family) []float64 {
-	rates := weightsOf(families)
+// rates returns the variants' weights, each scaled by a random factor.
+func (g *generator) rates(variants []Variant) []float64 {
+	rates := weightsOf(variants)
 	for i := range rates {
 		rates[i] *= math.Exp2((2*g.rng.Float64() - 1) * skew)
 	}
 	return rates
 }
 
-// weightsOf returns the families' weights.
-func weightsOf(families []Family) []float64 {
-	weights := make([]float64, len(families))
-	for i, f := range families {
-		weights[i] = float64(f.weight)
+// weightsOf returns the variants' weights.
+func weightsOf(variants []Variant) []float64 {
+	weights := make([]float64, len(variants))
+	for i, f := range variants {
+		weights[i] = f.weight
 	}
 	return weights
 }

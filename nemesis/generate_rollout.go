@@ -30,9 +30,9 @@ const (
 func randomUpgrade(g *generator) Fault { return upgradeFault{Nodes: g.store()} }
 
 // rollout returns a rolling upgrade. Its steps are spread evenly over the run, so that versions are
-// mixed for most of it, and leaders move between the versions after each step. families lists the
-// enabled families.
-func (g *generator) rollout(families []Family) (s Schedule) {
+// mixed for most of it, and leaders move between the versions after each step. variants lists the
+// enabled variants.
+func (g *generator) rollout(variants []Variant) (s Schedule) {
 	steps := g.rolloutSteps()
 	staysMixed := g.stores > 1 && g.rng.IntN(staysMixedOdds) == 0
 	if staysMixed {
@@ -43,7 +43,7 @@ func (g *generator) rollout(families []Family) (s Schedule) {
 		// Each step falls in the second quarter of its slot.
 		jitter := time.Duration(g.rng.Float64() * float64(slot/4))
 		at := (slot*time.Duration(i) + slot/4 + jitter).Truncate(time.Millisecond)
-		crashes := includes(families, kills.Name)
+		crashes := includes(variants, kills.Name)
 		if crashes && g.rng.IntN(hardEndingOdds) == 0 {
 			step.How = xrand.Pick(g.rng, endProcess, endPower)
 		}

@@ -13,8 +13,8 @@ import (
 // synced. A single blackout could miss it by luck. If the target has ManyRuns, half of the runs have
 // only the last blackout, and the others have none, because it can hide the effects of other faults.
 // It is never omitted after a failed sync of a process, whose loss the page cache hides until then.
-func (g *generator) blackout(families []Family, earlier Schedule) Schedule {
-	if !includes(families, kills.Name) || g.opts.Light {
+func (g *generator) blackout(variants []Variant, earlier Schedule) Schedule {
+	if !includes(variants, kills.Name) || g.opts.Light {
 		return nil
 	}
 	many := g.opts.supports(needManyRuns)
@@ -49,7 +49,7 @@ const (
 // lease plus an election. The kinds of fault alternate. Each fault starts while the system is
 // healthy, so that clients hold leases at that time. Random faults are rarely long enough or timed
 // so well. A single store gets none, because it has no successor.
-func (g *generator) withLeaseFaults(families []Family, generated Schedule) (s Schedule) {
+func (g *generator) withLeaseFaults(variants []Variant, generated Schedule) (s Schedule) {
 	if g.opts.Lease == 0 || g.stores == 1 {
 		return generated
 	}
@@ -59,7 +59,7 @@ func (g *generator) withLeaseFaults(families []Family, generated Schedule) (s Sc
 		Partition{First: leader, Second: rest, Clients: SideBoth},
 		pauseFault{Nodes: leader},
 	}, func(f Fault) bool {
-		return g.opts.unsupportedReason(f) != "" || !includes(families, FamilyOf(f))
+		return g.opts.unsupportedReason(f) != "" || !includes(variants, VariantOf(f))
 	})
 	lasts := 2*g.opts.Lease + g.election()
 	at := g.opts.Lease

@@ -14,7 +14,7 @@ import (
 
 func generateSeed(seed uint64, stores int, points ...string) Schedule {
 	rng := rand.New(rand.NewPCG(seed, 1))
-	return Generate(rng, Families(), 20*time.Second, stores, Options{CrashPoints: points, ErrorPoints: []string{"errorA"}, States: []TriggerState{{"merging", "merge"}, {State: "hibernating"}}, PDs: 3})
+	return Generate(rng, All(), 20*time.Second, stores, Options{CrashPoints: points, ErrorPoints: []string{"errorA"}, States: []TriggerState{{"merging", "merge"}, {State: "hibernating"}}, PDs: 3})
 }
 
 func TestGenerateIsDeterministic(t *testing.T) {
@@ -39,7 +39,7 @@ func TestGenerateIsVariedAndBounded(t *testing.T) {
 		require.NotEmpty(t, s)
 		in := map[string]bool{}
 		for _, e := range s {
-			in[FamilyOf(e.Fault)] = true
+			in[VariantOf(e.Fault)] = true
 			require.LessOrEqual(t, e.end(), 20*time.Second)
 			if e.Fault != (killFault{everyStore}) {
 				require.LessOrEqual(t, e.end(), 18*time.Second, "the end must be quiet, except for a blackout")
@@ -53,8 +53,8 @@ func TestGenerateIsVariedAndBounded(t *testing.T) {
 			several++
 		}
 	}
-	for _, f := range simulatedFamilies() {
-		require.Greater(t, runsWith[f.Name], seeds/20*f.weight, f.Name)
+	for _, f := range simulatedVariants() {
+		require.Greater(t, runsWith[f.Name], int(seeds/20*f.weight), f.Name)
 		require.Less(t, runsWith[f.Name], seeds, "swarm: %s must be missing in some runs", f.Name)
 	}
 	require.Greater(t, several, seeds*3/4)
@@ -66,8 +66,8 @@ func TestIndependentIsolationsVary(t *testing.T) {
 	t.Parallel()
 	var isolated, leaders, pdOut, clientsCut int
 	for seed := range uint64(200) {
-		g := newGenerator(rand.New(rand.NewPCG(seed, 1)), 20*time.Second, 5, storeOptions)
-		for _, e := range g.independent(mustParseFamilies(t, "partition"), 0) {
+		g := newGenerator(rand.New(rand.NewPCG(seed, 1)), All(), 20*time.Second, 5, storeOptions)
+		for _, e := range g.independent(mustParseSelection(t, "partition/store").Variants(), 0) {
 			p, ok := e.Fault.(Partition)
 			if !ok || p.OneWay || p.Second != rest || p.First.Kind == SelectStores {
 				continue
@@ -95,12 +95,12 @@ func TestIndependentFaultsKeepAMajorityUp(t *testing.T) {
 	t.Parallel()
 	for _, stores := range []int{3, 4, 5, 9} {
 		for seed := range testutil.Size[uint64](15, 300) {
-			g := newGenerator(rand.New(rand.NewPCG(seed, 1)), 20*time.Second, stores, storeOptions)
-			s := g.independent(simulatedFamilies(), 0)
+			g := newGenerator(rand.New(rand.NewPCG(seed, 1)), All(), 20*time.Second, stores, storeOptions)
+			s := g.independent(simulatedVariants(), 0)
 			for _, e := range s {
 				down, armed := 0, 0
 				for _, o := range s {
-					single := slices.Contains([]string{"kill", "crash-at", "snapshot-crash"}, healingFamily(o.Fault)) && Text(unwrapWhen(o.Fault)) != "kill all"
+					single := slices.Contains([]string{"kill/store", "crash/at"}, healingFamily(o.Fault)) && Text(unwrapWhen(o.Fault)) != "kill all"
 					if single && o.At <= e.At && e.At <= o.end() {
 						down++
 						if armsFailpoint(o.Fault) {
@@ -117,7 +117,10 @@ func TestIndependentFaultsKeepAMajorityUp(t *testing.T) {
 
 // ofNodes returns a schedule without its faults of single clients.
 func ofNodes(s Schedule) Schedule {
-	return filter(s, func(e Entry) bool { return !formOf(e.Fault).isOfClient() })
+	return filter(s, func(e Entry) bool {
+		_, ofClient := e.Fault.(clientFault)
+		return !ofClient
+	})
 }
 
 // TestClientFaultsOutlastLeases checks the schedules of a single server whose clients hold leases.
@@ -126,12 +129,12 @@ func TestClientFaultsOutlastLeases(t *testing.T) {
 	const lease = 2 * time.Second
 	outlasting := map[string]bool{}
 	for seed := range uint64(20) {
-		families := mustParseFamilies(t, "partition,pause,kill")
+		families := mustParseSelection(t, "partition, pause, kill")
 		s := Generate(rand.New(rand.NewPCG(seed, 1)), families, 30*time.Second, 1, Options{Lease: lease})
 		require.Less(t, len(ofNodes(s)), len(s))
 		for _, e := range s {
 			if f, ok := e.Fault.(clientFault); ok && f.Holder && e.For > lease {
-				outlasting[FamilyOf(f)] = true
+				outlasting[VariantOf(f)] = true
 			}
 		}
 	}
@@ -142,11 +145,10 @@ func TestGenerateForSmallClusters(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(50) {
 		for _, e := range ofNodes(generateSeed(seed, 1, "crashA")) {
-			ofOne := []string{"kill", "split", "batch-split", "merge", "pd-kill", "pd-partition", "pd-leader-transfer", "pause", "net", "disk", "clock", "other-cluster", "interrupt", "crash-on", "reconfigure", "file-error", "hold"}
-			require.Contains(t, ofOne, FamilyOf(e.Fault))
+			require.Equal(t, 1, formOf(unwrapWhen(e.Fault)).variant.storesMin, e)
 		}
 		for _, e := range generateSeed(seed, 2, "crashA") {
-			require.NotEqual(t, "crash-at", FamilyOf(e.Fault))
+			require.NotEqual(t, "crash/at", VariantOf(e.Fault))
 			if k, ok := e.Fault.(killFault); ok && !k.Nodes.selectsPD() {
 				require.Equal(t, SelectAll, k.Nodes.Kind)
 			}
@@ -156,24 +158,22 @@ func TestGenerateForSmallClusters(t *testing.T) {
 
 func TestGenerateForShortRuns(t *testing.T) {
 	t.Parallel()
-	families := simulatedFamilies()
+	families := simulatedVariants()
 	for _, f := range families {
 		for seed := range uint64(20) {
 			rng := rand.New(rand.NewPCG(seed, 2))
-			s := Generate(rng, []Family{f}, 20*time.Millisecond, 3, Options{CrashPoints: []string{"crashA", "crashInSnapshot"}, States: []TriggerState{{"merging", "merge"}}, PDs: 3})
+			s := Generate(rng, Selection{f.Name}, 20*time.Millisecond, 3, Options{CrashPoints: []string{"crashA", "crashInSnapshot"}, States: []TriggerState{{"merging", "merge"}}, PDs: 3})
 			require.NotEmpty(t, s, "%s seed %d", f.Name, seed)
 			require.LessOrEqual(t, s.Duration(), 20*time.Millisecond)
 		}
 	}
 	rng := rand.New(rand.NewPCG(1, 2))
-	require.Nil(t, Generate(rng, families, 0, 3, Options{}))
+	require.Nil(t, Generate(rng, All(), 0, 3, Options{}))
 	require.Nil(t, Generate(rng, nil, time.Minute, 3, Options{}))
-	crashes, err := ParseFamilies("crash-at")
-	require.NoError(t, err)
-	lags, err := ParseFamilies("snapshot-crash")
+	crashes, err := ParseSelection("crash/at")
 	require.NoError(t, err)
 	require.Nil(t, Generate(rng, crashes, time.Minute, 3, Options{}), "crash-at without crash points")
-	for _, f := range append(lags, crashes...) {
+	for _, f := range crashes.Variants() {
 		require.Contains(t, f.Unavailable(3, Options{}), "needs crash points")
 	}
 }
@@ -182,14 +182,14 @@ func TestGenerateForShortRuns(t *testing.T) {
 // partition it internally.
 func TestGenerateForSinglePD(t *testing.T) {
 	t.Parallel()
-	families, err := ParseFamilies("pd-kill,pd-partition,pd-leader-transfer")
+	families, err := ParseSelection("kill/pd,partition/pd,transfer-leader/pd")
 	require.NoError(t, err)
-	require.Contains(t, families[2].Unavailable(3, Options{PDs: 1}), "needs 2 members")
+	require.Contains(t, pdTransfers.Unavailable(3, Options{PDs: 1}), "needs 2 members")
 	for _, pds := range []int{1, 3} {
 		seen := map[string]bool{}
 		for seed := range uint64(50) {
 			for _, e := range Generate(rand.New(rand.NewPCG(seed, 1)), families, 20*time.Second, 3, Options{PDs: pds}) {
-				seen[FamilyOf(e.Fault)] = true
+				seen[VariantOf(e.Fault)] = true
 				if k, ok := e.Fault.(killFault); ok {
 					seen[Text(k)] = true
 				}
@@ -199,10 +199,10 @@ func TestGenerateForSinglePD(t *testing.T) {
 				}
 			}
 		}
-		require.Equal(t, pds > 1, seen["pd-leader-transfer"])
+		require.Equal(t, pds > 1, seen["transfer-leader/pd"])
 		require.Equal(t, pds > 1, seen["members"])
 		require.Equal(t, pds > 1, seen["kill pd leader"])
-		require.True(t, seen["kill pd"] && seen["pd-partition"])
+		require.True(t, seen["kill pd"] && seen["partition/pd"])
 	}
 }
 
@@ -212,7 +212,7 @@ func TestGenerateTargetsBusyRegions(t *testing.T) {
 	t.Parallel()
 	busy, others, far := 0, 0, 0
 	opts := Options{BusyRegions: []uint64{17, 4711}, Regions: 10_000}
-	family, err := ParseFamilies("transfer-leader")
+	family, err := ParseSelection("transfer-leader/store")
 	require.NoError(t, err)
 	for seed := range uint64(50) {
 		for _, e := range Generate(rand.New(rand.NewPCG(seed, 1)), family, 20*time.Second, 3, opts) {
@@ -238,7 +238,7 @@ func TestGenerateTargetsBusyRegions(t *testing.T) {
 func TestGenerateWithoutSpareStores(t *testing.T) {
 	t.Parallel()
 	changed := 0
-	families, err := ParseFamilies("partition,joint,learner,replace,crash-at,bit-rot")
+	families, err := ParseSelection("partition/store,conf-change/joint,conf-change/learner,conf-change/replace,crash/at,corrupt/bit-rot")
 	require.NoError(t, err)
 	for seed := range uint64(300) {
 		generate := func(full bool) Schedule {
@@ -267,7 +267,7 @@ func TestShortSchedulesTakeEffect(t *testing.T) {
 	few := 0
 	for seed := range uint64(300) {
 		duration := time.Duration(1+seed%5) * time.Second
-		s := ofNodes(Generate(rand.New(rand.NewPCG(seed, 3)), Families(), duration, 5, Options{}))
+		s := ofNodes(Generate(rand.New(rand.NewPCG(seed, 3)), All(), duration, 5, Options{}))
 		if len(s) > fewFaults {
 			continue
 		}
@@ -276,13 +276,7 @@ func TestShortSchedulesTakeEffect(t *testing.T) {
 		require.LessOrEqual(t, s.Duration(), duration)
 	}
 	require.Positive(t, few)
-	some := []Family{}
-	for _, f := range Families() {
-		if f.Name == "transfer-leader" {
-			some = append(some, f)
-		}
-	}
-	s := Generate(rand.New(rand.NewPCG(1, 3)), some, time.Second, 5, Options{})
+	s := Generate(rand.New(rand.NewPCG(1, 3)), Selection{leaderTransfers.Name}, time.Second, 5, Options{})
 	require.NotEmpty(t, s)
 	for _, e := range s {
 		require.IsType(t, transferLeaderFault{}, e.Fault, "only the requested family is used")
@@ -295,7 +289,7 @@ func TestGenerateForLongRuns(t *testing.T) {
 	t.Parallel()
 	for _, d := range []time.Duration{time.Hour, 24 * time.Hour} {
 		for seed := range uint64(2) {
-			s := Generate(rand.New(rand.NewPCG(seed, 0)), Families(), d, 5, Options{})
+			s := Generate(rand.New(rand.NewPCG(seed, 0)), All(), d, 5, Options{})
 			require.LessOrEqual(t, len(s), generatedMax)
 			latest := slices.MaxFunc(s, func(a, b Entry) int { return cmp.Compare(a.At, b.At) }) // s is not sorted
 			require.Greater(t, latest.At, d*99/100)
@@ -304,6 +298,6 @@ func TestGenerateForLongRuns(t *testing.T) {
 }
 
 // GenerateFor is like [Generate], but derives the store count and options from t.
-func GenerateFor(rng *rand.Rand, families []Family, duration time.Duration, t Target) Schedule {
+func GenerateFor(rng *rand.Rand, families Selection, duration time.Duration, t Target) Schedule {
 	return Generate(rng, families, duration, len(storesOf(t)), OptionsFor(t))
 }

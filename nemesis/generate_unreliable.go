@@ -32,10 +32,10 @@ const (
 )
 
 // WithUnreliableNetwork returns a generated plan with an unreliable network for its whole chaos phase, and
-// perhaps for the start of the system. It returns p itself unless the families include net and the target
+// perhaps for the start of the system. It returns p itself unless net/link is selected and the target
 // has [Interception]. The choices depend only on the seed, so the other faults are the same without them.
-func (p Plan) WithUnreliableNetwork(seed uint64, families []Family, duration time.Duration, opts Options) Plan {
-	if !includes(families, linkFaults.Name) || !opts.supports(needInterception) || duration <= 0 {
+func (p Plan) WithUnreliableNetwork(seed uint64, selection Selection, duration time.Duration, opts Options) Plan {
+	if !selection.Permits(usualNetwork) || !opts.supports(needInterception) || duration <= 0 {
 		return p
 	}
 	rng := rand.New(rand.NewPCG(seed, unreliableStream))

@@ -8,10 +8,11 @@ import (
 	"ordeal/world"
 )
 
-// goroutinePauses is the variant of pauses that stops one goroutine instead of a whole node. It
+// goroutinePauses stops one goroutine instead of a whole node. It
 // widens a race that is known, so only cases and written plans have it.
-var goroutinePauses = Family{
-	Name:  "pause",
+var goroutinePauses = Variant{
+	Name:  "pause/goroutine",
+	About: "one goroutine of a simulated server is paused",
 	heal:  endGoroutinePause,
 	needs: []requirement{needGoroutinePauses},
 	forms: []form{{
@@ -25,6 +26,8 @@ var goroutinePauses = Family{
 			GoroutinePaused + "`",
 		step: "pauses a goroutine of {Nodes} for {Length} in {Site}, before this operation: {Point}",
 	}},
+	precondition:     func(Options) bool { return false },
+	preconditionText: "a written plan, which names the function",
 }
 
 // GoroutinePaused is the state that a store reaches when a [GoroutinePause] begins.

@@ -70,9 +70,9 @@ func (i Injection) Heal(p world.Proc) error {
 	return i.runner.heal(p, i.record)
 }
 
-// CanInject reports whether the step allows the family of f, and the target supports f. f may be nil.
+// CanInject reports whether the step permits f, and the target supports f. f may be nil.
 func (in *Injector) CanInject(f Fault) bool {
-	return f != nil && in.Step.Allows(FamilyOf(f)) && Missing(f, in.target) == ""
+	return f != nil && in.Step.selection().Permits(f) && Missing(f, in.target) == ""
 }
 
 // Inject injects a fault as the step's action with the given number, which may be 0. A fault with a

@@ -119,7 +119,7 @@ func (b *stepBed) ForceCompaction(region uint64) error {
 
 func TestInjectorRefusesOtherFamilies(t *testing.T) {
 	t.Parallel()
-	b := newStepBed(t, Step{Families: []string{"kill", "admin-command"}})
+	b := newStepBed(t, Step{Nemesis: []string{"kill/store", "admin/command"}})
 	unsupported, err := ParseFault("admin-command compact store(1)")
 	require.NoError(t, err)
 	for _, f := range []Fault{Isolation(b, 1), unsupported, nil} {

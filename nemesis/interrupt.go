@@ -18,8 +18,8 @@ import (
 // The store executes the prewrite, the region splits between its keys, and only then does the client
 // get an error and retry.
 
-var interruptions = Family{
-	Name:      "interrupt",
+var interruptions = Variant{
+	Name:      "net/interrupt",
 	About:     "a client's request is late, its response is lost, or its region changes mid-operation",
 	weight:    1,
 	storesMin: 1,
@@ -27,7 +27,6 @@ var interruptions = Family{
 		needClientCalls, needStates, needRegions, needTransfers, needSplits, needBatchSplits, needMerges, needMembers,
 	},
 	generate: randomInterruption,
-	variants: []*Family{&clientInterruptions},
 	forms: []form{
 		{
 			text:      interruptForm + " [wait {Wait}]",

@@ -140,8 +140,8 @@ func TestGeneratedNetworks(t *testing.T) {
 	poor, lossyStarts := 0, 0
 	for seed := range uint64(seeds) {
 		opts := Options{LossyStart: true}
-		require.Zero(t, Plan{}.WithUnreliableNetwork(seed, []Family{splits}, time.Second, opts))
-		plan := Plan{}.WithUnreliableNetwork(seed, Families(), time.Second, opts)
+		require.Zero(t, Plan{}.WithUnreliableNetwork(seed, Selection{splits.Name}, time.Second, opts))
+		plan := Plan{}.WithUnreliableNetwork(seed, All(), time.Second, opts)
 		parsed, err := ParsePlan(plan.String())
 		require.NoError(t, err)
 		require.Equal(t, plan, parsed)

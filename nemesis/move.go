@@ -40,8 +40,8 @@ type Move struct {
 
 var needMoves = processOnly(requirementOf[Moves]("moves of slots, or moves in steps"))
 
-var moves = Family{
-	Name:      "move",
+var moves = Variant{
+	Name:      "conf-change/move",
 	About:     "a hash slot or a replica moves in steps, with requests and faults between them",
 	weight:    8,
 	busy:      150 * time.Millisecond,

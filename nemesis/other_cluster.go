@@ -5,8 +5,8 @@ import (
 	"ordeal/world"
 )
 
-var otherClusters = Family{
-	Name:      "other-cluster",
+var otherClusters = Variant{
+	Name:      "net/other-cluster",
 	About:     "a node of another cluster, with the same region IDs and higher peer IDs, sends messages to this one",
 	weight:    1,
 	storesMin: 1,

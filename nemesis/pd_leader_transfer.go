@@ -9,10 +9,10 @@ import (
 	"ordeal/world"
 )
 
-var pdTransfers = Family{
-	Name:      "pd-leader-transfer",
-	About:     "PD's leadership is transferred, or its members are changed",
-	weight:    3,
+var pdTransfers = Variant{
+	Name:      "transfer-leader/pd",
+	About:     "PD's leadership is transferred",
+	weight:    1.5,
 	busy:      350 * time.Millisecond,
 	storesMin: 1,
 	needs:     []requirement{needPD},
@@ -33,6 +33,21 @@ var pdTransfers = Family{
 			about:     "drops the transfer request to the new leader, so that the transfer times out",
 			step:      "starts to transfer PD's leadership[ to {To}], and drops the request",
 		},
+	},
+	precondition:     func(o Options) bool { return o.PDs > 1 },
+	preconditionText: "2 members of the placement driver, but there is only 1",
+}
+
+var pdMemberChanges = Variant{
+	Name:      "member/pd",
+	About:     "a PD member is replaced or removed",
+	weight:    1.5,
+	busy:      350 * time.Millisecond,
+	storesMin: 1,
+	needs:     []requirement{needPD},
+	generate:  randomPDMemberChange,
+	traits:    changesReplicas,
+	forms: []form{
 		{
 			text:      "replace-member pd {Nodes:members}",
 			prototype: replacePDMember{},
@@ -50,8 +65,8 @@ var pdTransfers = Family{
 			step: "requests the removal of {Nodes}[ and of the next PD member{Twice}]",
 		},
 	},
-	precondition:     func(o Options) bool { return o.PDs > 1 },
-	preconditionText: "2 members of the placement driver, but there is only 1",
+	precondition:     hasSparePDMember,
+	preconditionText: sparePDMemberText,
 }
 
 // transferPDFault transfers PD's leadership to another member.
@@ -109,18 +124,17 @@ func transferWithDroppedRequest(p world.Proc, t Target, from, to world.NodeID) (
 			pdNames(t, []world.NodeID{to}), Plural(lost, "message"))}, err
 }
 
-// randomTransferPD returns a transfer of PD's leadership. If the target supports membership changes,
-// and the other members can form a quorum, half of the faults replace or remove a member instead.
-func randomTransferPD(g *generator) Fault {
-	if g.opts.PDs > 2 && g.opts.supports(needPDFaults) {
-		switch g.rng.IntN(6) {
-		case 0, 1:
-			return replacePDMember{g.randomPDSelector(pdWeights{leader: 1, one: 2})}
-		case 2:
-			members := g.randomPDSelector(pdWeights{leader: 1, one: 4})
-			return removePDMembers{Nodes: members, Twice: xrand.OneIn(g.rng, 4)}
-		}
+// randomPDMemberChange replaces a member twice as often as it removes one.
+func randomPDMemberChange(g *generator) Fault {
+	if xrand.OneIn(g.rng, 3) {
+		members := g.randomPDSelector(pdWeights{leader: 1, one: 4})
+		return removePDMembers{Nodes: members, Twice: xrand.OneIn(g.rng, 4)}
 	}
+	return replacePDMember{g.randomPDSelector(pdWeights{leader: 1, one: 2})}
+}
+
+// randomTransferPD drops the request in a third of the transfers.
+func randomTransferPD(g *generator) Fault {
 	return transferPDFault{To: g.ordinal(), DropRequest: xrand.OneIn(g.rng, 3)}
 }
 

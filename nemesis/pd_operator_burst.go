@@ -9,8 +9,8 @@ import (
 	"ordeal/world"
 )
 
-var pdOperatorBursts = Family{
-	Name:      "pd-operator-burst",
+var pdOperatorBursts = Variant{
+	Name:      "admin/pd-operators",
 	About:     "many operators are requested from PD at once",
 	weight:    1,
 	busy:      200 * time.Millisecond,

@@ -46,9 +46,9 @@ type Step struct {
 	Name string
 	// Seed determines the step's random choices.
 	Seed uint64
-	// Families names the fault families to which the step's actions are limited. Nil means all
-	// families, whereas an empty list means none. It does not apply to Schedule.
-	Families []string
+	// Nemesis bounds the faults that the step chooses. Nil means all faults, whereas an empty selection
+	// means none. It does not apply to Schedule.
+	Nemesis Selection
 	// Only lists the numbers of the actions to perform, in ascending order. Nil means all actions,
 	// whereas an empty list means none.
 	Only []int
@@ -57,9 +57,16 @@ type Step struct {
 	Schedule Schedule
 }
 
-// Allows reports whether the step may perform actions of the named fault family.
-func (s Step) Allows(family string) bool {
-	return s.Families == nil || slices.Contains(s.Families, family)
+// Allows reports whether the step may inject the faults of the named variant, or of all variants of the
+// named family.
+func (s Step) Allows(name string) bool { return s.selection().Includes(name) }
+
+// selection returns the bound on the step's faults.
+func (s Step) selection() Selection {
+	if s.Nemesis == nil {
+		return All()
+	}
+	return s.Nemesis
 }
 
 // Performs reports whether the step performs the action with the given number, counting from 1.
@@ -75,8 +82,8 @@ func (s Step) Rand(action int) *rand.Rand { return rand.New(rand.NewPCG(s.Seed, 
 // String returns the step's line in a plan, without its schedule.
 func (s Step) String() string {
 	text := fmt.Sprintf("%s %s seed(%d)", s.Stage, s.Name, s.Seed)
-	if s.Families != nil {
-		text += fmt.Sprintf(" nemesis(%s)", cmp.Or(strings.Join(s.Families, ","), noneWord))
+	if s.Nemesis != nil {
+		text += fmt.Sprintf(" nemesis(%s)", s.Nemesis)
 	}
 	if s.Only != nil {
 		text += fmt.Sprintf(" only(%s)", formatRanges(s.Only))
@@ -131,18 +138,12 @@ func (p Plan) Entries() Schedule {
 	return all
 }
 
-// Without returns a copy of the plan that has no faults of the named families. It keeps all steps.
-func (p Plan) Without(families []string) Plan {
-	isKept := func(e Entry) bool { return !slices.Contains(families, FamilyOf(e.Fault)) }
+// Without returns a copy of the plan that has no faults of the omitted variants. It keeps all steps.
+func (p Plan) Without(omitted Selection) Plan {
+	isKept := func(e Entry) bool { return !omitted.Includes(VariantOf(e.Fault)) }
 	less := Plan{Start: filter(p.Start, isKept), Schedule: filter(p.Schedule, isKept)}
 	for _, step := range p.Steps {
-		allowed := []string{}
-		for _, f := range allFamilies {
-			if step.Allows(f.Name) && !slices.Contains(families, f.Name) {
-				allowed = append(allowed, f.Name)
-			}
-		}
-		step.Families = allowed
+		step.Nemesis = step.selection().Filter(func(v Variant) bool { return !omitted.has(v) })
 		step.Schedule = filter(step.Schedule, isKept)
 		less.Steps = append(less.Steps, step)
 	}

@@ -16,7 +16,7 @@ const (
 	actionRange = "1..1000000000"
 	// seedRange is the range of the seeds of steps.
 	seedRange = "0..18446744073709551615"
-	// noneWord stands for an empty list of families.
+	// noneWord stands for an empty Selection.
 	noneWord = "none"
 	// startWord precedes each entry of Plan.Start.
 	startWord = "start"
@@ -135,7 +135,7 @@ func (s *scanner) step(stage Stage) (step Step, err error) {
 				err = s.parseError()
 			}
 		case "nemesis":
-			step.Families, err = s.familyNames()
+			step.Nemesis, err = s.selection()
 		case "only":
 			step.Only, err = s.actionNumbers()
 		}
@@ -150,22 +150,17 @@ func (s *scanner) step(stage Stage) (step Step, err error) {
 	return step, nil
 }
 
-// familyNames parses a list of families as the flag -nemesis has it, and returns it in the form of
-// Step.Families.
-func (s *scanner) familyNames() ([]string, error) {
+// selection parses a value of the flag -nemesis, and returns it in the form of Step.Nemesis.
+func (s *scanner) selection() (Selection, error) {
 	start := s.pos
-	families, err := ParseFamilies(s.take(listPattern))
+	selection, err := ParseSelection(s.take(listPattern))
 	if err != nil {
 		return nil, s.errorAt(start, "%v", err)
 	}
-	if len(families) == len(allFamilies) {
+	if selection.IsAll() {
 		return nil, nil
 	}
-	names := []string{}
-	for _, f := range families {
-		names = append(names, f.Name)
-	}
-	return names, nil
+	return selection, nil
 }
 
 // actionNumbers parses a list of numbers and ranges such as 3,7-9, which may be empty. It returns

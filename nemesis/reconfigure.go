@@ -9,8 +9,8 @@ import (
 	"ordeal/world"
 )
 
-var reconfigurations = Family{
-	Name:      "reconfigure",
+var reconfigurations = Variant{
+	Name:      "restart/reconfigure",
 	About:     "nodes restart with other settings",
 	weight:    1,
 	storesMin: 1,

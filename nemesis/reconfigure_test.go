@@ -68,7 +68,7 @@ func TestSharedSettingsRestartAllNodes(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
 	target := With(f, fakeSettings{target: f, together: true})
-	schedule := GenerateFor(rand.New(rand.NewPCG(1, 1)), []Family{reconfigurations}, time.Minute, target)
+	schedule := GenerateFor(rand.New(rand.NewPCG(1, 1)), Selection{reconfigurations.Name}, time.Minute, target)
 	require.NotEmpty(t, schedule)
 	for _, e := range schedule {
 		require.Regexp(t, `^reconfigure all pick\(\d+\)$`, Text(e.Fault))

@@ -6,8 +6,8 @@ import (
 	"ordeal/world"
 )
 
-var memberReplacements = Family{
-	Name:      "replace-member",
+var memberReplacements = Variant{
+	Name:      "member/replace",
 	About:     "a member is removed, wiped, and added back as a new member",
 	weight:    1,
 	storesMin: replaceMemberMin,

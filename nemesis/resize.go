@@ -26,8 +26,8 @@ type Resizes interface {
 
 var needResizes = processOnly(requirementOf[Resizes]("adding and removing nodes"))
 
-var resizes = Family{
-	Name:      "resize",
+var resizes = Variant{
+	Name:      "member/resize",
 	About:     "a new store joins the cluster, or a store leaves it permanently",
 	weight:    2,
 	busy:      300 * time.Millisecond,

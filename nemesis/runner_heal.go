@@ -31,7 +31,7 @@ func HealAll(p world.Proc, t Target) (Evidence, error) {
 		h.ReleaseWork()
 	}
 	if q, ok := As[LinkQuality](t); ok {
-		for _, f := range allFamilies {
+		for _, f := range allVariants {
 			q.RestoreLinks(f.Name)
 		}
 	}

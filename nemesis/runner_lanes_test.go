@@ -167,7 +167,7 @@ func TestSchedulesOfServers(t *testing.T) {
 	conditions := map[[2]string]bool{}
 	shortest, longest := time.Hour, time.Duration(0)
 	for seed := range uint64(100) {
-		s := GenerateFor(rand.New(rand.NewPCG(seed, 1)), Families(), time.Minute, target)
+		s := GenerateFor(rand.New(rand.NewPCG(seed, 1)), All(), time.Minute, target)
 		require.LessOrEqual(t, s.Duration(), time.Minute)
 		parsed, err := ParseSchedule(s.String())
 		require.NoError(t, err)

@@ -94,9 +94,9 @@ func (s *scanner) entry() (e Entry, err error) {
 	case !ok:
 		return e, s.parseError()
 	case !hasDuration(e.Fault) && e.For > 0:
-		return e, s.errorAt(forAt, "%s is instantaneous and takes no duration", FamilyOf(e.Fault))
+		return e, s.errorAt(forAt, "%s is instantaneous and takes no duration", verbOf(e.Fault))
 	case hasDuration(e.Fault) && e.For == 0:
-		return e, s.errorAt(forAt, "%s needs a duration, such as for 0.800s", FamilyOf(e.Fault))
+		return e, s.errorAt(forAt, "%s needs a duration, such as for 0.800s", verbOf(e.Fault))
 	}
 	return e, nil
 }

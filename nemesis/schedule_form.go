@@ -27,12 +27,12 @@ type form struct {
 	// needs lists the capabilities that the form requires. Selectors and nested faults may require
 	// more.
 	needs []requirement
-	// storesMin is the minimum number of stores, if that exceeds the family's.
+	// storesMin is the minimum number of stores, if that exceeds the variant's.
 	storesMin int
-	// traits is added to the family's traits.
+	// traits is added to the variant's traits.
 	traits faultTraits
-	// written marks a form that its family's generate never returns, usually because it needs knowledge of
-	// a failure. It has no variants.
+	// written marks a form that is meant for steps and written plans, usually because it needs knowledge
+	// of the run. It has no Usage.
 	written bool
 	// about describes the form for docs/reference/faults.md.
 	about string
@@ -41,8 +41,8 @@ type form struct {
 	// part in brackets is omitted if one of its fields is zero or has selected nothing.
 	step string
 
-	// family is the family or variant that declares the form. registerForms sets it.
-	family *Family
+	// variant is the variant that declares the form. registerForms sets it.
+	variant *Variant
 	// parts is the tokenized text. registerForms sets it.
 	parts []formToken
 }
@@ -133,7 +133,7 @@ func formOf(f Fault) *form {
 // needsOf returns the capabilities required by a fault, its selectors and any nested fault.
 func needsOf(f Fault) (needs []requirement) {
 	m := formOf(f)
-	needs = slices.Concat(m.family.needs, m.needs)
+	needs = slices.Concat(m.variant.needs, m.needs)
 	v := reflect.ValueOf(f)
 	for i := range v.NumField() {
 		switch part := v.Field(i).Interface().(type) {
@@ -173,6 +173,9 @@ func Text(f Fault) string {
 	m := formOf(f)
 	return formatTokens(reflect.ValueOf(f), reflect.ValueOf(m.prototype), m.parts)
 }
+
+// verbOf returns the first word of a fault's text, without its condition.
+func verbOf(f Fault) string { return formOf(unwrapWhen(f)).parts[0].text }
 
 // formatTokens formats the given parts of a fault, omitting optional groups that equal the
 // prototype.
@@ -231,23 +234,28 @@ func fieldText(v reflect.Value, valid string) string {
 	return fmt.Sprint(v.Interface())
 }
 
+// removedVerbs maps the verbs of earlier builds to their replacements.
+var removedVerbs = map[string]string{"snapshot-crash": `"partition isolate", followed by "crash-at"`}
+
 // fault parses a fault that extends to the end of the text.
 func (s *scanner) fault() (Fault, bool) {
 	s.skipSpace()
 	start := s.pos
 	verb := s.word()
 	body := s.pos
-	for _, family := range allFamilies {
-		for _, m := range family.forms {
-			s.pos = body // backtrack
-			if m.parts[0].text != verb {
-				s.recordExpected(start, m.parts[0].text)
-				continue
-			}
-			f := m.newFault()
-			if s.read(f, m.parts[1:]) && s.atEnd() {
-				return f.Interface().(Fault), true
-			}
+	if advice, isRemoved := removedVerbs[verb]; isRemoved {
+		s.faultErr = s.errorAt(start, "the fault %s no longer exists: use %s", verb, advice)
+		return nil, false
+	}
+	for _, m := range allForms {
+		s.pos = body // backtrack
+		if m.parts[0].text != verb {
+			s.recordExpected(start, m.parts[0].text)
+			continue
+		}
+		f := m.newFault()
+		if s.read(f, m.parts[1:]) && s.atEnd() {
+			return f.Interface().(Fault), true
 		}
 	}
 	return nil, false
@@ -330,13 +338,13 @@ func (s *scanner) nestedFault(to *Fault, valid string) (ok bool) {
 	}
 
 	if _, isWhen := (*to).(When); isWhen {
-		s.nestedErr = s.errorAt(start, "\"when\" faults cannot be nested")
+		s.faultErr = s.errorAt(start, "\"when\" faults cannot be nested")
 	} else if _, isAwait := (*to).(Await); isAwait {
-		s.nestedErr = s.errorAt(start, "\"await\" cannot be nested")
+		s.faultErr = s.errorAt(start, "\"await\" cannot be nested")
 	} else if IsMessageFault(*to) {
-		s.nestedErr = s.errorAt(start, "this form of \"net\" cannot be nested")
+		s.faultErr = s.errorAt(start, "this form of \"net\" cannot be nested")
 	} else if valid != "" && hasDuration(*to) {
-		s.nestedErr = s.errorAt(start, "%s has a duration: want an instantaneous fault", FamilyOf(*to))
+		s.faultErr = s.errorAt(start, "%s has a duration: want an instantaneous fault", verbOf(*to))
 	}
-	return s.nestedErr == nil
+	return s.faultErr == nil
 }

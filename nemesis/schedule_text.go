@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The parser backtracks: it tries each form of each family until one matches the whole line. A
+// The parser backtracks: it tries each form of each variant until one matches the whole line. A
 // method that fails records what it expected and where. If no form matches, the error lists the
 // expectations at the furthest position that any form reached, which is usually where the typo is.
 
@@ -25,8 +25,8 @@ type scanner struct {
 	furthest int
 	// expected lists the tokens that are valid at that position.
 	expected []string
-	// nestedErr is the reason why a nested fault is invalid.
-	nestedErr error
+	// faultErr is the reason why a fault is invalid, if that is not its syntax.
+	faultErr error
 }
 
 // recordExpected records the tokens that were expected at a position. It always returns false, so
@@ -49,8 +49,8 @@ func (s *scanner) recordExpected(at int, wants ...string) bool {
 
 // parseError returns the error for a failed parse.
 func (s *scanner) parseError() error {
-	if s.nestedErr != nil {
-		return s.nestedErr
+	if s.faultErr != nil {
+		return s.faultErr
 	}
 	last := len(s.expected) - 1
 	wants := s.expected[last]

@@ -235,7 +235,6 @@ func TestFaultText(t *testing.T) {
 		"pd-partition all stores=0x3":                                 pdPartition(everyPDMember, false, 3),
 		"pd-leader-transfer to(2)":                                    transferPDFault{To: 2},
 		"crash-at crashAfterApply leader(4)":                          crashAt{Point: "crashAfterApply", Nodes: leaderSelector(4)},
-		"snapshot-crash store(2) crashInSnapshot":                     snapshotCrash{Store(2), "crashInSnapshot"},
 		"transfer-leader region(1) to(2)":                             transferLeaderFault{1, 2},
 		"conf-change add region(1) on(2)":                             ConfChange{Kind: AddReplica, Region: 1, To: 2},
 		"conf-change remove region(1) from(2)":                        ConfChange{Kind: RemoveReplica, Region: 1, From: 2},
@@ -385,7 +384,7 @@ func TestMalformedSchedules(t *testing.T) {
 		"+1s for 1s partition isolate(any(1)) pd=left":                         `column 41: want in, out, both or a mask of up to 64 nodes such as 0x15, found "left"`,
 		"+1s for 1s partition isolate(any(1)) clients=in pd=in":                `column 49: want the end of the line, found "pd=in"`,
 		"+1s for 1s crash-at leader(1)":                                        `want store(ID)`,
-		"+1s for 1s snapshot-crash store(1)":                                   `column 35: want a name, found the end of the line`,
+		"+1s for 1s snapshot-crash store(1)":                                   `the fault snapshot-crash no longer exists: use "partition isolate"`,
 		"+1s for 1s crash-at (1)":                                              `column 21: want a name or points, found "(1)"`,
 		"+1s for 1s kill pd store(1)":                                          `column 20: want all, leader, any(K) or the end of the line, found "store(1)"`,
 		"+1s for 1s crash-at crashAfterApply pd leader":                        `column 37: want store(ID), any(K), leader(K), follower(K), majority(K), stores(MASK), held-store or all, found "pd leader"`,
@@ -437,29 +436,6 @@ func FuzzParseSchedule(f *testing.F) {
 		require.NoError(t, err)
 		require.Equal(t, s.String(), again.String())
 	})
-}
-
-func TestParseFamilies(t *testing.T) {
-	t.Parallel()
-	all, err := ParseFamilies("all")
-	require.NoError(t, err)
-	require.Len(t, all, len(Families()))
-	none, err := ParseFamilies("none")
-	require.NoError(t, err)
-	require.Empty(t, none)
-	some, err := ParseFamilies("split, kill,split")
-	require.NoError(t, err)
-	require.Len(t, some, 2)
-	require.Equal(t, "kill", some[0].Name)
-	require.Equal(t, "split", some[1].Name)
-	_, err = ParseFamilies("kill,fire")
-	require.EqualError(t, err, `unknown nemesis "fire": want all, none, or a list of partition,kill,transfer-leader,conf-change,joint,learner,replace,split,batch-split,merge,deposed-leader,snapshot-crash,crash-at,bit-rot,wipe,decommission,pd-kill,pd-partition,pd-leader-transfer,pd-operator-burst,evict-leader,pause,restart,net,disk,clock,delayed-leader,admin-command,replace-member,when,delay-messages,clock-strobe,crash-on,other-cluster,upgrade,interrupt,disaster,move,resize,reconfigure,file-error,hold`)
-	_, err = ParseFamilies("")
-	require.ErrorContains(t, err, `unknown nemesis "": want all`)
-	_, err = ParseFamilies("kill,all")
-	require.EqualError(t, err, `nemesis "all" cannot be combined with others in "kill,all"`)
-	require.Contains(t, some[0].Unavailable(0, Options{}), "kill needs 1 store, but the cluster has 0")
-	require.Empty(t, some[0].Unavailable(3, Options{}))
 }
 
 var _ world.Proc = (*fakeProc)(nil)

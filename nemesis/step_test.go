@@ -49,14 +49,14 @@ func TestStepsChangeRegionsAndLeaveNothingBehind(t *testing.T) {
 			b := performStep(t, Step{Name: name, Seed: seed})
 			for _, r := range b.records {
 				require.NotEqual(t, Open, r.HealedAt, "%s: %v", name, r)
-				tookEffect[FamilyOf(r.Fault)] = tookEffect[FamilyOf(r.Fault)] || r.TookEffect
+				tookEffect[VariantOf(r.Fault)] = tookEffect[VariantOf(r.Fault)] || r.TookEffect
 			}
 			require.Zero(t, len(b.down)+len(b.cuts)+len(b.held)+len(b.drops), name)
 			require.NotEmpty(t, b.visits, name)
 			require.Zero(t, b.visiting, name)
 			require.Nil(t, b.notify, name)
 		}
-		for _, family := range []string{"transfer-leader", "conf-change", "merge", "delay-messages", "kill"} {
+		for _, family := range []string{"transfer-leader/store", "conf-change/simple", "merge", "net/delay-messages", "kill/store"} {
 			require.True(t, tookEffect[family], "%s: %s", name, family)
 		}
 	}
@@ -64,12 +64,12 @@ func TestStepsChangeRegionsAndLeaveNothingBehind(t *testing.T) {
 
 func TestStepsKeepToTheirFamilies(t *testing.T) {
 	t.Parallel()
-	families := []string{"split", "partition"}
+	families := []string{"split/single", "partition/store"}
 	for name := range portableSteps {
 		seen := map[string]bool{}
 		for seed := range uint64(stepSeeds) {
-			for _, r := range performStep(t, Step{Name: name, Seed: seed, Families: families}).records {
-				seen[FamilyOf(r.Fault)] = true
+			for _, r := range performStep(t, Step{Name: name, Seed: seed, Nemesis: families}).records {
+				seen[VariantOf(r.Fault)] = true
 			}
 		}
 		require.Equal(t, map[string]bool{"split": true, "partition": true}, seen, name)
@@ -107,7 +107,7 @@ func TestStepsNeedRegions(t *testing.T) {
 func TestStragglerIsVisitedWhileItIsAbsent(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(stepSeeds) {
-		b := performStep(t, Step{Name: "straggler", Seed: seed, Families: []string{"kill"}, Only: []int{}})
+		b := performStep(t, Step{Name: "straggler", Seed: seed, Nemesis: []string{"kill/store"}, Only: []int{}})
 		victim := b.visits[0].Nodes[0]
 		require.Equal(t, []string{fmt.Sprint("crash ", victim), fmt.Sprint("restart ", victim)}, b.calls)
 	}
@@ -132,7 +132,7 @@ func (c *listeningContender) Finish(world.Proc) bool {
 
 func TestContentionReactsToEvents(t *testing.T) {
 	t.Parallel()
-	b := newStepBed(t, Step{Families: []string{}})
+	b := newStepBed(t, Step{Nemesis: []string{}})
 	contender := &listeningContender{}
 	b.in.Go(func(p world.Proc) {
 		for range 10 * reactionsMax {
@@ -154,15 +154,15 @@ func TestHandoverSlowsTheLeaderFirst(t *testing.T) {
 	const region = 7
 	generate := func(seed uint64, list string) Schedule {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		return GenerateHandover(rng, mustParseFamilies(t, list), region, 5 /* stores */, storeOptions)
+		return GenerateHandover(rng, mustParseSelection(t, list), region, 5 /* stores */, storeOptions)
 	}
 	transfer := transferLeaderFault{Region: region, To: region}
 	lengths := map[int]bool{}
 	for seed := range uint64(50) {
-		require.Empty(t, generate(seed, "net,kill"), "these families take no keys from a leader")
-		require.Len(t, generate(seed, "transfer-leader"), 1, "the links stay fast")
+		require.Empty(t, generate(seed, "net/link,kill/store"), "these families take no keys from a leader")
+		require.Len(t, generate(seed, "transfer-leader/store"), 1, "the links stay fast")
 
-		s := generate(seed, "transfer-leader,net")
+		s := generate(seed, "transfer-leader/store,net/link")
 		cause := s[len(s)-1]
 		require.Equal(t, transfer, cause.Fault)
 		require.Equal(t, leaderSelector(region), s[0].Fault.(slowLinks).Nodes)

@@ -89,9 +89,9 @@ func (r stateWatchTarget) Await(c Condition, region uint64, then func(world.Proc
 	return r.f.Await(c, region, then)
 }
 
-// availableFamilies returns the names of the families that are available for a target.
-func availableFamilies(t Target) (names []string) {
-	for _, f := range Families() {
+// availableVariants returns the names of the families that are available for a target.
+func availableVariants(t Target) (names []string) {
+	for _, f := range allVariants {
 		if f.Unavailable(len(storesOf(t)), OptionsFor(t)) == "" {
 			names = append(names, f.Name)
 		}
@@ -104,7 +104,7 @@ func availableFamilies(t Target) (names []string) {
 // panicking and be healed.
 func TestTargetsWithFewCapabilities(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct {
+	cases := []struct {
 		name string
 		with func(bare Target, f *fakeTarget) Target
 		want []string
@@ -116,81 +116,87 @@ func TestTargetsWithFewCapabilities(t *testing.T) {
 				Target
 				Links
 			}{b, f}
-		}, []string{"partition"}},
+		}, []string{"partition/store"}},
 		{"link quality", func(b Target, f *fakeTarget) Target {
 			return struct {
 				Target
 				LinkQuality
 			}{b, f}
-		}, []string{"net"}},
+		}, []string{"net/link"}},
 		{"pauses", func(b Target, f *fakeTarget) Target {
 			return struct {
 				Target
 				Pauses
 			}{b, f}
-		}, []string{"pause"}},
+		}, []string{"pause/node"}},
 		{"disks", func(b Target, f *fakeTarget) Target {
 			return struct {
 				Target
 				Disks
 			}{b, f}
-		}, []string{"disk"}},
+		}, []string{"disk/device"}},
 		{"clocks", func(b Target, f *fakeTarget) Target {
 			return struct {
 				Target
 				Clocks
 			}{b, f}
-		}, []string{"clock"}},
-		{"a placement driver", func(b Target, _ *fakeTarget) Target { return pdTarget{b.(bareTarget)} }, []string{"pd-kill"}},
+		}, []string{"clock/skew"}},
+		{"a placement driver", func(b Target, _ *fakeTarget) Target { return pdTarget{b.(bareTarget)} }, []string{"kill/pd"}},
 		{"a leader", func(b Target, _ *fakeTarget) Target { return leaderTarget{b, new(world.NodeID(2))} }, nil},
 		{"transfers", func(b Target, _ *fakeTarget) Target { return transferTarget{leaderTarget{b, new(world.NodeID(2))}} },
-			[]string{"transfer-leader"}},
-		{"failpoints", func(b Target, f *fakeTarget) Target { return failpoints{b, f} }, []string{"crash-at"}},
-		{"states", func(b Target, f *fakeTarget) Target { return stateWatchTarget{b, f} }, []string{"when"}},
+			[]string{"transfer-leader/store"}},
+		{"failpoints", func(b Target, f *fakeTarget) Target { return failpoints{b, f} }, []string{"crash/at"}},
+		{"states", func(b Target, f *fakeTarget) Target { return stateWatchTarget{b, f} }, nil},
 		{"regions and members", func(b Target, f *fakeTarget) Target {
 			return struct {
 				regionMapTarget
 				Members
 			}{regionMapTarget{b, f}, f}
-		}, []string{"conf-change"}},
+		}, []string{"conf-change/simple", "conf-change/replace"}},
 		{"regions and joint members", func(b Target, f *fakeTarget) Target {
 			return struct {
 				regionMapTarget
 				JointMembers
 			}{regionMapTarget{b, f}, f}
-		}, []string{"joint", "learner", "replace"}},
+		}, []string{"conf-change/joint", "conf-change/learner", "conf-change/replace"}},
 		{"regions and splits", func(b Target, f *fakeTarget) Target {
 			return struct {
 				regionMapTarget
 				Splits
 			}{regionMapTarget{b, f}, f}
-		}, []string{"split"}},
+		}, []string{"split/single"}},
 		{"regions and batch splits", func(b Target, f *fakeTarget) Target {
 			return struct {
 				regionMapTarget
 				BatchSplits
 			}{regionMapTarget{b, f}, f}
-		}, []string{"batch-split"}},
+		}, []string{"split/batch"}},
 		{"regions, splits and merges", func(b Target, f *fakeTarget) Target {
 			return struct {
 				regionMapTarget
 				Splits
 				Merges
 			}{regionMapTarget{b, f}, f, f}
-		}, []string{"split", "merge"}},
+		}, []string{"split/single", "merge"}},
 		{"orders", func(b Target, f *fakeTarget) Target {
 			return struct {
 				Target
 				PDOperators
 			}{b, f}
-		}, []string{"pd-operator-burst", "evict-leader"}},
+		}, []string{"admin/pd-operators", "transfer-leader/evict"}},
 		{"PD faults", func(b Target, f *fakeTarget) Target {
 			return struct {
 				Target
 				PDFaults
 			}{b, f}
 		}, nil},
-	} {
+	}
+	// A variant that no case lists need only run on the targets for which it is available.
+	var listed Selection
+	for _, c := range cases {
+		listed = append(listed, c.want...)
+	}
+	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			fresh := func() (Target, *fakeTarget) {
@@ -199,16 +205,16 @@ func TestTargetsWithFewCapabilities(t *testing.T) {
 				return c.with(bareTarget{f}, f), f
 			}
 			target, _ := fresh()
-			require.ElementsMatch(t, append(c.want, "kill", "restart"), availableFamilies(target))
+			require.ElementsMatch(t, c.want, filter(availableVariants(target), listed.Includes))
 			took := map[string]bool{}
 			for seed := range uint64(60) {
 				target, f := fresh()
-				own := GenerateFor(rand.New(rand.NewPCG(seed, 1)), Families(), 10*time.Second, target)
+				own := GenerateFor(rand.New(rand.NewPCG(seed, 1)), All(), 10*time.Second, target)
 				require.NotEmpty(t, own)
 				for _, r := range Run(f.p, target, own, time.Minute, nil) {
 					require.NotContains(t, r.Skipped, "not available", "generated %v", r.Fault)
 					require.NotContains(t, r.Skipped, "does not exist", "generated %v", r.Fault)
-					took[FamilyOf(r.Fault)] = took[FamilyOf(r.Fault)] || r.TookEffect
+					took[VariantOf(r.Fault)] = took[VariantOf(r.Fault)] || r.TookEffect
 				}
 				for _, r := range Run(f.p, target, generateSeed(seed, 5, "crashA", "crashInSnapshot"), time.Minute, nil) {
 					if why := Missing(r.Fault, target); why != "" {
@@ -223,7 +229,7 @@ func TestTargetsWithFewCapabilities(t *testing.T) {
 				require.Empty(t, f.paused)
 				require.Empty(t, f.linkFaults)
 			}
-			require.True(t, took["kill"] && took["restart"], "%v", took)
+			require.True(t, took["kill/store"] && took["restart/store"], "%v", took)
 		})
 	}
 }
@@ -234,12 +240,12 @@ func TestUnavailableReasons(t *testing.T) {
 	t.Parallel()
 	target := bareTarget{newFake(3)}
 	why := map[string]string{}
-	for _, f := range Families() {
+	for _, f := range allVariants {
 		why[f.Name] = f.Unavailable(3, OptionsFor(target))
 	}
-	require.Equal(t, "partition is not available here: this system does not support network partitions", why["partition"])
-	require.Equal(t, "pd-kill is not available here: this system does not support PD faults", why["pd-kill"])
-	require.Empty(t, why["kill"])
+	require.Equal(t, "is not available here: this system does not support network partitions", why["partition/store"])
+	require.Equal(t, "is not available here: this system does not support PD faults", why["kill/pd"])
+	require.Empty(t, why["kill/store"])
 }
 
 // TestSelectorsWithoutRegionMap checks that region selectors treat a target without a region map as a

@@ -28,12 +28,12 @@ func TestSchedulesScaleWithElectionTime(t *testing.T) {
 	measure := func(election time.Duration, schedules int) (faults int, lasts time.Duration) {
 		for seed := range uint64(schedules) {
 			rng := rand.New(rand.NewPCG(seed, 1))
-			s := GenerateFor(rng, Families(), length, slowTarget{newFake(5), election})
+			s := GenerateFor(rng, All(), length, slowTarget{newFake(5), election})
 			require.NotEmpty(t, s)
 			require.LessOrEqual(t, s.Duration(), length)
 			require.LessOrEqual(t, s[:len(s)-1].Duration(), length-quietMax, "only the final power loss is later")
 			for i, e := range s {
-				if FamilyOf(e.Fault) == kills.Name {
+				if VariantOf(e.Fault) == kills.Name {
 					continue // blackouts and the crashes of a chain are short on any system
 				}
 				if i > 0 && e.Fault == s[i-1].Fault && e.For == s[i-1].For {
@@ -67,20 +67,20 @@ func TestFastElectionsGetTheSameFaults(t *testing.T) {
 			families := map[string]bool{}
 			withRepetition := 0
 			for seed := range uint64(schedules) {
-				s := GenerateFor(rand.New(rand.NewPCG(seed, 1)), Families(), length, target)
+				s := GenerateFor(rand.New(rand.NewPCG(seed, 1)), All(), length, target)
 				last := s[len(s)-1]
 				require.Equal(t, killFault{everyStore}, last.Fault, "seed %d has no final power loss", seed)
 				require.Greater(t, last.At, length-quietMax, "seed %d", seed)
 				require.LessOrEqual(t, s.Duration(), length, "seed %d", seed)
 				for _, e := range s {
-					families[FamilyOf(e.Fault)] = true
+					families[VariantOf(e.Fault)] = true
 				}
 				if hasRepetition(s) {
 					withRepetition++
 				}
 			}
 			require.Greater(t, withRepetition, schedules/4)
-			require.ElementsMatch(t, availableFamilies(target), slices.Collect(maps.Keys(families)))
+			require.ElementsMatch(t, availableVariants(target), slices.Collect(maps.Keys(families)))
 		})
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"ordeal/world"
 )
 
-var leaderTransfers = Family{
-	Name:      "transfer-leader",
+var leaderTransfers = Variant{
+	Name:      "transfer-leader/store",
 	About:     "leadership is transferred to another replica",
 	weight:    4,
 	busy:      80 * time.Millisecond,

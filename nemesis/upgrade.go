@@ -9,7 +9,7 @@ import (
 	"ordeal/world"
 )
 
-var upgrades = Family{
+var upgrades = Variant{
 	Name:      "upgrade",
 	About:     "nodes restart with the version of -upgrade-to",
 	weight:    1,

@@ -165,13 +165,13 @@ func TestFinishUpgrade(t *testing.T) {
 // performs every generated step.
 func TestRollout(t *testing.T) {
 	t.Parallel()
-	others := filter(Families(), func(f Family) bool { return f.Name != upgrades.Name })
+	others := All().Filter(func(f Variant) bool { return f.Name != upgrades.Name })
 	for _, rule := range []Rollbacks{RollbackNever, RollbackMixed, RollbackAlways} {
 		rollbacks, complete := 0, 0
 		for seed := range uint64(40) {
 			u := transferringTarget{newUpgradeTarget(rule)}
 			without := GenerateFor(rand.New(rand.NewPCG(seed, 1)), others, 20*time.Second, u)
-			with := GenerateFor(rand.New(rand.NewPCG(seed, 1)), Families(), 20*time.Second, u)
+			with := GenerateFor(rand.New(rand.NewPCG(seed, 1)), All(), 20*time.Second, u)
 			require.Equal(t, without.String(), with[:len(without)].String())
 			require.LessOrEqual(t, with.Duration(), 20*time.Second)
 			require.True(t, with.HasUpgrade())

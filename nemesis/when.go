@@ -10,8 +10,13 @@ import (
 	"ordeal/world"
 )
 
-var conditionalFaults = Family{
-	Name:      "when",
+// conditionsName stands for conditions in an Episode, and in the record of an Await.
+const conditionsName = "condition"
+
+// conditions declares the syntax of conditions, and lets them take part in episodes as a variant does.
+// It belongs to no family and cannot be selected: a conditional fault has the variant of its inner fault.
+var conditions = Variant{
+	Name:      conditionsName,
 	About:     "faults triggered by a state of a store or by a failpoint",
 	weight:    4,
 	storesMin: 3,
@@ -175,6 +180,12 @@ type When struct {
 	Fault Fault
 }
 
+// isConditional reports whether a fault waits for a condition.
+func isConditional(f Fault) bool {
+	_, ok := f.(When)
+	return ok
+}
+
 // whenMax is the upper bound on Within.
 const whenMax = time.Hour
 
@@ -253,6 +264,24 @@ const (
 	withinMax = 5 * time.Second
 )
 
+// conditionsShare bounds the weight of conditions, as a fraction of that of the other variants.
+const conditionsShare = 1.0 / 6
+
+// withConditions adds conditions to the variants of a run's episodes, if some of their faults can wait
+// for a state of the target.
+func (g *generator) withConditions(variants []Variant) []Variant {
+	if conditions.Unavailable(g.stores, g.opts) != "" || g.fault(conditions) == nil {
+		return variants
+	}
+	total := 0.0
+	for _, v := range variants {
+		total += v.weight
+	}
+	scaled := conditions
+	scaled.weight = min(scaled.weight, total*conditionsShare)
+	return append(slices.Clip(variants), scaled)
+}
+
 // randomWhen returns a random conditional fault. It does not restrict the condition to one region,
 // because a particular region would rarely reach the state in time.
 func randomWhen(g *generator) Fault {
@@ -291,11 +320,11 @@ func (f When) fit(g *generator, room time.Duration) (Fault, bool) {
 
 func (f When) startDelay() time.Duration { return f.Within + f.Cond.After }
 
-// causeOfState returns the family that causes the condition a fault waits for.
+// causeOfState returns the variant that causes the condition a fault waits for.
 func causeOfState(g *generator, fault Fault) string {
 	f := fault.(When)
 	if f.Cond.AtFailpoint {
-		return familyForFailpoint(f.Cond.State)
+		return causeOfFailpoint(f.Cond.State)
 	}
 	if f.Cond.State == AnyState {
 		return g.randomState().By
@@ -328,7 +357,7 @@ func (g *generator) triggeredFault() Fault {
 		g.chooseAct(&f)
 		return f
 	}
-	generate := choose(g,
+	return g.chooseSelected(
 		weighted(4, kill),
 		weighted(3, partition),
 		weighted(2, failpoint),
@@ -339,7 +368,16 @@ func (g *generator) triggeredFault() Fault {
 		weighted(6, func() Fault { return restartFault{Nodes: g.relatedStore(), Times: 1 + g.rng.Uint64N(2)} }),
 		weighted(1, func() Fault { return Merge{Region: 0, Right: g.rng.IntN(2) == 0} }),
 	)
-	return generate()
+}
+
+// chooseSelected generates a fault with one of the options. It prefers one that the selection permits.
+func (g *generator) chooseSelected(options ...option[func() Fault]) (f Fault) {
+	for range faultTries {
+		if f = choose(g, options...)(); g.selection.Permits(f) {
+			break
+		}
+	}
+	return f
 }
 
 // relatedStore returns a random selector for a store involved in the match.

@@ -74,7 +74,7 @@ func (g *generator) serverInterruption() Fault {
 		}
 		return adminCommand{What: nth(commands, g.ordinal()), Nodes: matched}
 	}
-	generate := choose(g,
+	return g.chooseSelected(
 		// This is more precise than a power loss, which waits for a write.
 		weighted(6, func() Fault { return killProcess{Nodes: matched} }),
 		weighted(2, func() Fault { return killFault{Nodes: matched} }),
@@ -86,7 +86,6 @@ func (g *generator) serverInterruption() Fault {
 		weighted(3, diskFailure),
 		weighted(2, command),
 	)
-	return generate()
 }
 
 // serverRaces generates one race after another. Each causes a state, and interrupts the server in
@@ -94,13 +93,13 @@ func (g *generator) serverInterruption() Fault {
 //
 //	+1.000s for 0.080s when mentions-compaction after 0.004s within 0.500s: kill matched-store process
 //	+1.001s admin-command compact store(2)
-func (g *generator) serverRaces(all []Family, at time.Duration) (s Schedule) {
+func (g *generator) serverRaces(all []Variant, at time.Duration) (s Schedule) {
 	// A state must follow the end of its cause within this time.
 	reaction := g.election() / 4
 	for misses := 0; misses < faultTries && len(s) < g.episodeEntriesMax; {
 		state := g.randomState()
 		cause := Entry{At: at + time.Millisecond}
-		if includes(all, causeFamily(state.By)) {
+		if includes(all, causeVariant(state.By)) {
 			cause.Fault = g.cause(state.By)
 		}
 		if cause.Fault != nil && hasDuration(cause.Fault) {

@@ -49,7 +49,7 @@ func (c *simCluster) InjectFaults(f clusterFaults, d time.Duration) {
 	if !f.Nemesis {
 		return
 	}
-	families, err := nemesis.ParseFamilies("split,merge,transfer-leader,kill,pause")
+	families, err := nemesis.ParseSelection("split/single,merge,transfer-leader/store,kill/store,pause/node")
 	require.NoError(c.t, err)
 	w := c.sim.World
 	w.Go(cluster.NemesisNode, "nemesis", func(p world.Proc) {

@@ -186,6 +186,9 @@ func (e *LinkEffects) Add(o LinkEffects) {
 type FaultRecord struct {
 	// Kind is the fault's family, or "" if the record is no fault.
 	Kind string `json:"kind"`
+	// Variant is the full name of the fault's variant, such as "kill/pd". Code that excuses a failure must
+	// compare this name, because a family includes faults of PD and of clients.
+	Variant string `json:"variant,omitempty"`
 	// Step is the position in the run's plan of the step whose schedule has the fault, counting from
 	// 1. It is 0 for the faults during the workload, and -1 for those during the system's start.
 	Step int `json:"step,omitempty"`

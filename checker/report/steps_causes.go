@@ -76,7 +76,7 @@ func (l *stepList) addFaults() {
 func (l *stepList) causeOf(f world.FaultRecord) cause {
 	data := f.Objects()
 	data.Nodes = nil
-	c := cause{family: f.Kind, relevance: l.focus.RateFault(f), onData: l.focus.Rate(data, f.From(), f.To()) == Direct}
+	c := cause{family: cmp.Or(f.Variant, f.Kind), relevance: l.focus.RateFault(f), onData: l.focus.Rate(data, f.From(), f.To()) == Direct}
 	c.step = step{
 		timeRange: intervalOf(f),
 		node:      itemAt(f.Nodes, 0),

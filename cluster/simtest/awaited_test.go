@@ -25,13 +25,14 @@ func TestAwaitedStatesAreDeclared(t *testing.T) {
 		if a.By == "" {
 			continue
 		}
-		name, _, namesForm := strings.Cut(a.By, " ")
-		families, err := nemesis.ParseFamilies(name)
+		name, form, namesForm := strings.Cut(a.By, " ")
+		families, err := nemesis.ParseSelection(name)
 		require.NoError(t, err)
+		require.Len(t, families.Variants(), 1, name)
 		if namesForm {
 			rng := rand.New(rand.NewPCG(1, 1))
-			schedule := nemesis.Generate(rng, families, 2*time.Minute, 5 /* stores */, nemesis.Options{})
-			require.Contains(t, schedule.String(), a.By)
+			schedule := nemesis.Generate(rng, append(families, "split", "conf-change/simple"), 10*time.Minute, 5 /* stores */, nemesis.Options{})
+			require.Contains(t, schedule.String(), " "+form)
 		}
 	}
 }

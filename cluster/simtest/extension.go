@@ -20,7 +20,7 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 // revise completes a generated plan, or checks a given one.
 func (r *run) revise(draft *harness.Draft) error {
 	if r.Config.Join > 0 && !draft.Given {
-		draft.Schedule = append(draft.Schedule, r.Joining.PdFaults(draft.Rand, draft.Families)...)
+		draft.Schedule = append(draft.Schedule, r.Joining.PdFaults(draft.Rand, draft.Nemesis)...)
 	}
 	r.Plan = draft.Plan
 	r.episodes = draft.Episodes

@@ -31,7 +31,7 @@ func fuzzConfig(workload byte, seed uint16, faults []byte) Config {
 		Stores: 5, Replicas: 3, Regions: 3, Clients: 4,
 	}
 	members := knobs.Generate(cfg.KnobParams()).PDs
-	schedule := nemesis.FromBytes(faults, nemesis.Families(), cfg.Duration, cfg.Stores, nemesis.Options{
+	schedule := nemesis.FromBytes(faults, nemesis.All(), cfg.Duration, cfg.Stores, nemesis.Options{
 		Clients: cfg.Clients,
 		PDs:     members,
 	})
@@ -44,13 +44,13 @@ func fuzzConfig(workload byte, seed uint16, faults []byte) Config {
 // FuzzSchedule derives a fault schedule from the input and checks that the run passes. The fuzzer
 // keeps inputs that reach new code in stores, PD or clients.
 //
-// The options list no failpoints, so the crash-at and snapshot-crash faults are never generated.
+// The options list no failpoints, so the crash-at faults are never generated.
 func FuzzSchedule(f *testing.F) {
-	// Add a seed input for each fault family (a sample in short mode), alone and with a power loss.
+	// Add a seed input for each fault variant (a sample in short mode), alone and with a power loss.
 	// The inputs in testdata came from fuzzing.
-	for i := 0; i < len(nemesis.Families()); i += testutil.Size(8, 1) {
-		family := byte((i*256 + 128) / len(nemesis.Families()))
-		f.Add(byte(i), uint16(i), []byte{90, 200, family, 7, 1, 3, 2, 9, 60, 120, 70, 40, 5, 1, 2, 3})
+	for i := 0; i < len(nemesis.All().Variants()); i += testutil.Size(8, 1) {
+		variant := byte((i*256 + 128) / len(nemesis.All().Variants()))
+		f.Add(byte(i), uint16(i), []byte{90, 200, variant, 7, 1, 3, 2, 9, 60, 120, 70, 40, 5, 1, 2, 3})
 	}
 	f.Fuzz(func(t *testing.T, workload byte, seed uint16, faults []byte) {
 		cfg := fuzzConfig(workload, seed, faults)

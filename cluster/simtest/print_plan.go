@@ -18,7 +18,7 @@ import (
 //
 //	register seed 1: 9 stores, 3 replicas, 4 regions, 8 clients, 10s under faults
 //
-//	episodes, with their patterns and the families of their independent faults:
+//	episodes, with their patterns and the variants of their independent faults:
 //	    0.000s  chain  split, partition
 //
 //	settings:
@@ -81,16 +81,16 @@ func (r *run) explainFaults(w io.Writer, unavailable []string) {
 		fmt.Fprintln(w, "\nno random faults during the workload")
 		return
 	}
-	fmt.Fprintln(w, "\nepisodes, with their patterns and the families of their independent faults:")
+	fmt.Fprintln(w, "\nepisodes, with their patterns and the variants of their independent faults:")
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, e := range r.episodes {
-		line := fmt.Sprintf("  %7.3fs\t%s\t%s", e.From.Seconds(), e.Pattern, strings.Join(e.Families, ", "))
+		line := fmt.Sprintf("  %7.3fs\t%s\t%s", e.From.Seconds(), e.Pattern, strings.Join(e.Variants, ", "))
 		fmt.Fprintln(table, strings.TrimRight(line, "\t"))
 	}
 	table.Flush()
 	scheduled := map[string]bool{}
 	for _, e := range r.Plan.Schedule {
-		scheduled[nemesis.FamilyOf(e.Fault)] = true
+		scheduled[r.Config.Nemesis.NameFor(nemesis.VariantOf(e.Fault))] = true
 	}
 	omitted := xslices.Filter(r.Config.Nemesis, func(name string) bool { return !scheduled[name] })
 	if len(omitted) > 0 {

@@ -57,7 +57,7 @@ func TestExplain(t *testing.T) {
 	cfg := state.Config{
 		Workload: "churn",
 		Seed:     7,
-		Nemesis:  []string{"kill", "split", "snapshot-crash"},
+		Nemesis:  []string{"kill/store", "split/single", "crash/at"},
 		Duration: 10 * time.Second,
 		Stores:   5,
 		Replicas: 3,
@@ -68,7 +68,7 @@ func TestExplain(t *testing.T) {
 	require.Equal(t, text, explain(cfg))
 	require.True(t,
 		strings.HasPrefix(text, "churn seed 7: 5 stores, 3 replicas, 4 regions, 8 clients, 10s under faults\n"), text)
-	require.Regexp(t, `\nepisodes, .*:\n +0.000s  [a-z]+ +kill, split, snapshot-crash\n`, text)
+	require.Regexp(t, `\nepisodes, .*:\n +0.000s  [a-z]+ +kill/store, split/single, crash/at, condition\n`, text)
 	alone := cfg
 	alone.Stores = 1
 	alone.Replicas = 1

@@ -29,7 +29,7 @@ func TestEveryStepIsChosen(t *testing.T) {
 	missing := map[string]bool{}
 	for _, k := range steps.StepKinds {
 		require.False(t, missing[k.Name], "duplicate kind %s", k.Name)
-		require.Subset(t, nemesisNames(), slices.Concat(k.Needs, k.Uses), k.Name)
+		require.NoError(t, nemesis.Selection(slices.Concat(k.Needs, k.Uses)).Check(), k.Name)
 		missing[k.Name] = true
 	}
 	for seed := uint64(0); len(missing) > 0; seed++ {
@@ -129,7 +129,7 @@ func TestSplitMeansSplits(t *testing.T) {
 		s, faults := executeTraced(t, h)
 		require.Empty(t, faults, "seed %d", s.Seed)
 		for _, f := range s.Faults {
-			require.Contains(t, []string{state.NoFamily, "split"}, f.Kind, f.Title())
+			require.Contains(t, []string{state.NoVariant, "split"}, f.Kind, f.Title())
 		}
 	}
 }
@@ -195,7 +195,7 @@ func TestDisasterWithoutCircumstances(t *testing.T) {
 	s, _ := executeTraced(t, h)
 	require.Positive(t, s.Attempted())
 	for _, f := range xslices.Filter(s.Faults, world.FaultRecord.IsFault) {
-		require.Equal(t, steps.DisasterFamily, f.Kind, f.Title())
+		require.Equal(t, steps.DisasterVariant, f.Kind, f.Title())
 	}
 }
 

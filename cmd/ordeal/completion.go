@@ -148,8 +148,8 @@ func flagValues(name string) []string {
 	case "workload", "with":
 		return append(workloads.Names(), "all")
 	case "nemesis":
-		families := xslices.Map(nemesis.Families(), func(f nemesis.Family) string { return f.Name })
-		return append(families, "all", "none", cli.ListValue)
+		variants := xslices.Map(nemesis.All().Variants(), func(v nemesis.Variant) string { return v.Name })
+		return append(xslices.SortedSet(append(variants, nemesis.All()...)), "all", "none", cli.ListValue)
 	case "bug":
 		return append(xslices.Map(bugs.All(), func(b bugs.Bug) string { return b.Name }), cli.ListValue)
 	case "model":

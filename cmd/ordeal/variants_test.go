@@ -115,7 +115,7 @@ func (m *variantMatrix) check() {
 	pending := m.available()
 	m.t.Logf("%d variants are available", len(pending))
 	for round := range variantRounds {
-		var left []nemesis.Variant
+		var left []nemesis.Usage
 		for batch := range slices.Chunk(pending, variantsPerRun) {
 			left = append(left, m.try(batch, round)...)
 		}
@@ -137,9 +137,9 @@ func (m *variantMatrix) command(flags ...string) (output *json.Decoder, stderr s
 }
 
 // available returns the variants that the system does not declare unavailable.
-func (m *variantMatrix) available() (all []nemesis.Variant) {
+func (m *variantMatrix) available() (all []nemesis.Usage) {
 	for output, _ := m.command("-nemesis=list"); output.More(); {
-		var v nemesis.Variant
+		var v nemesis.Usage
 		require.NoError(m.t, output.Decode(&v))
 		selected, err := regexp.MatchString(*variantPattern, v.Name)
 		require.NoError(m.t, err)
@@ -152,7 +152,7 @@ func (m *variantMatrix) available() (all []nemesis.Variant) {
 }
 
 // example returns the schedule of a variant for a round. Its first fault is the variant's.
-func (m *variantMatrix) example(v nemesis.Variant, round int) nemesis.Schedule {
+func (m *variantMatrix) example(v nemesis.Usage, round int) nemesis.Schedule {
 	example, err := nemesis.ParseSchedule(v.Examples[round%len(v.Examples)])
 	require.NoError(m.t, err)
 	require.NotEmpty(m.t, example, v.Name)
@@ -174,7 +174,7 @@ func (m *variantMatrix) example(v nemesis.Variant, round int) nemesis.Schedule {
 }
 
 // try injects one example of each variant in a single run, and returns the variants without effect.
-func (m *variantMatrix) try(batch []nemesis.Variant, round int) (left []nemesis.Variant) {
+func (m *variantMatrix) try(batch []nemesis.Usage, round int) (left []nemesis.Usage) {
 	var schedule nemesis.Schedule
 	var faults []string
 	end := variantGap

@@ -14,7 +14,7 @@ import (
 
 // Turn is the opportunity to make one call.
 type Turn struct {
-	// Step is the step to which the turn belongs. It specifies the fault families that are allowed.
+	// Step is the step to which the turn belongs. It specifies the fault variants that are allowed.
 	Step nemesis.Step
 	// Number identifies the turn within its step, counting from 1.
 	Number int
@@ -49,8 +49,8 @@ var ErrNoCall = errors.New("no call is possible in this turn")
 
 // Call is a request whose parameters have been chosen.
 type Call struct {
-	// Family is the fault family of a call that acts as a fault, such as "transfer-leader", or "".
-	Family string
+	// Variant is the fault variant of a call that acts as a fault, such as "transfer-leader/store", or "".
+	Variant string
 	// ReadOnly is set if the call changes nothing, whatever its outcome.
 	ReadOnly bool
 	// Describe returns the text of the call's action, which begins with a verb. Most calls are
@@ -118,7 +118,7 @@ func (r *record) outcome() checker.Outcome {
 func (r *record) action() world.FaultRecord {
 	text := r.Describe()
 	f := world.FaultRecord{
-		Kind:        r.Family,
+		Variant:     r.Variant,
 		Action:      r.number,
 		Description: text.String(),
 		AtS:         r.began.Seconds(),

@@ -70,11 +70,11 @@ func (r *Runner) Take(turn Turn, generate Generator) error {
 }
 
 // Perform performs a call of a turn, and returns the error of Call.Do. It reports a violation, to which
-// it adds the objects of the call. A turn may have several calls, such as retries. A call whose family
+// it adds the objects of the call. A turn may have several calls, such as retries. A call whose variant
 // the step does not allow is not sent, and counts as rejected.
 func (r *Runner) Perform(turn Turn, call Call) error {
-	if call.Family != "" && !r.step.Allows(call.Family) {
-		return workloads.NoEffect(fmt.Errorf("the step does not allow the fault %s", call.Family))
+	if call.Variant != "" && !r.step.Allows(call.Variant) {
+		return workloads.NoEffect(fmt.Errorf("the step does not allow the fault %s", call.Variant))
 	}
 	// The record precedes the request, which may crash the system and thereby end the run.
 	rec := &record{Call: call, number: turn.Number, began: r.now()}
@@ -92,7 +92,7 @@ func (r *Runner) Perform(turn Turn, call Call) error {
 // begin records a call that is about to be sent, and returns the function that records its results.
 // A fault becomes an action at once, because every run counts its faults.
 func (r *Runner) begin(rec *record) (end func(response fmt.Stringer, err error)) {
-	if rec.Family != "" {
+	if rec.Variant != "" {
 		endAction := r.step.Record(rec.action())
 		return func(response fmt.Stringer, err error) {
 			rec.err = err

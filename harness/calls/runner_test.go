@@ -152,12 +152,12 @@ func TestCallThatEndsTheRunIsRecorded(t *testing.T) {
 
 func TestOnlyAllowedFaultsAreSent(t *testing.T) {
 	t.Parallel()
-	run := newTestRun(nemesis.Step{Families: []string{"split"}})
+	run := newTestRun(nemesis.Step{Nemesis: []string{"split"}})
 	sent := errors.New("sent")
-	for family, want := range map[string]error{"": sent, "split": sent, "merge": workloads.ErrNoEffect} {
+	for variant, want := range map[string]error{"": sent, "split": sent, "merge": workloads.ErrNoEffect} {
 		call := testCall(sent)
-		call.Family = family
-		require.ErrorIs(t, run.Perform(run.Turn(1), call), want, family)
+		call.Variant = variant
+		require.ErrorIs(t, run.Perform(run.Turn(1), call), want, variant)
 	}
 }
 

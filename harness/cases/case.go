@@ -10,8 +10,10 @@
 package cases
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"ordeal/checker"
@@ -104,7 +106,23 @@ func happeningOf(f harness.Fault) string {
 	if f.Entry != nemesis.NoEntry {
 		return f.Fault
 	}
-	return f.Kind + " in step " + f.StepName
+	return f.Kind + inStep + f.StepName
+}
+
+// inStep separates the family from the step in such a name.
+const inStep = " in step "
+
+// checkFaultNames returns an error if the case names a family that no longer exists. No attempt could meet
+// such a need.
+func (c *Case) checkFaultNames() error {
+	var families nemesis.Selection
+	for _, need := range c.Needs {
+		if family, _, ok := strings.Cut(need, inStep); ok {
+			families = append(families, family)
+		}
+	}
+	_, err := nemesis.ParseSelection(cmp.Or(c.Nemesis, harness.DefaultNemesis))
+	return cmp.Or(err, families.Check())
 }
 
 // Lacks returns the first of the case's needs that is not among the Happenings of a run, or "".

@@ -255,6 +255,9 @@ func (f file) toCase() (c *Case, err error) {
 	if f.Rate.Failures < 0 || f.Rate.Failures > f.Rate.Attempts {
 		return nil, fmt.Errorf("invalid rate %v", f.Rate)
 	}
+	if err := c.checkFaultNames(); err != nil {
+		return nil, fmt.Errorf("%w; an earlier Ordeal has made this case, so make it again", err)
+	}
 	if c.Plan, err = nemesis.ParsePlan(f.Plan); err != nil {
 		return nil, fmt.Errorf("plan: %w", err)
 	}

@@ -205,7 +205,10 @@ func (w *witness) withOtherSteps() (all []Timeline) {
 		whole := steps[last]
 		whole.Seed = seed
 		whole.Only = nil
-		whole.Families = nil
+		whole.Nemesis = nil
+		if requested, _ := nemesis.ParseSelection(w.summary.Config.Nemesis); !requested.IsAll() && steps[last].Nemesis != nil {
+			whole.Nemesis = requested
+		}
 		if whole.String() != steps[last].String() {
 			t := w.timeline
 			t.Plan.Steps = append(slices.Clone(steps[:last]), whole)

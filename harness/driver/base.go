@@ -62,7 +62,7 @@ func faultKinds(s *harness.Summary) []string {
 	kinds := []string{}
 	for _, f := range s.Faults {
 		if f.HasSource() && f.TookEffect {
-			kinds = append(kinds, f.Kind)
+			kinds = append(kinds, f.Variant)
 		}
 	}
 	return kinds

@@ -140,7 +140,7 @@ type faultyBuild struct{ alwaysLoses bool }
 func (b faultyBuild) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
 	kills := c.Seed != 5
 	s, err := failsWhen("", func(harness.Config) bool { return kills || b.alwaysLoses }, "loss").Run(ctx, c)
-	s.Faults = []harness.Fault{{Kind: "kill", TookEffect: kills}, {Kind: "pause", TookEffect: c.Seed == 1}}
+	s.Faults = []harness.Fault{{Variant: "kill", TookEffect: kills}, {Variant: "pause", TookEffect: c.Seed == 1}}
 	return s, err
 }
 
@@ -165,7 +165,7 @@ func TestCausesAreCommonToAllWitnesses(t *testing.T) {
 	t.Parallel()
 	var record baseRecord
 	for _, other := range []string{"pause", "partition"} {
-		faults := []harness.Fault{{Kind: "kill", TookEffect: true}, {Kind: other, TookEffect: true}}
+		faults := []harness.Fault{{Variant: "kill", TookEffect: true}, {Variant: other, TookEffect: true}}
 		record.addWitness(&harness.Summary{Faults: faults})
 	}
 	require.Equal(t, []string{"kill"}, record.causes)

@@ -193,7 +193,7 @@ func (d printer) describeUnavailable(reasons []string) []string {
 	const listedMax = 3
 	switch {
 	case len(reasons) > 0 && d.Verbose && d.Nemesis == harness.DefaultNemesis:
-		return []string{fmt.Sprintf("unavailable fault families: %d (-nemesis=list gives the reasons)", len(reasons))}
+		return []string{fmt.Sprintf("unavailable fault families: %d (-nemesis=list -v gives the reasons)", len(reasons))}
 	case d.Nemesis == harness.DefaultNemesis:
 		return nil
 	case d.Verbose:

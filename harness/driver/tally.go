@@ -10,6 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/nemesis"
 )
 
 // FaultCount counts the faults of a family.
@@ -100,17 +101,19 @@ func (t *Tally) Add(s *harness.Summary) {
 		Outage:         LongestOutage{Length: s.Outage.Length(), Run: s.Title()},
 		MajorityOutage: LongestOutage{Length: s.MajorityOutage.Length(), Run: s.Title()},
 	})
+	selection, _ := nemesis.ParseSelection(s.Config.Nemesis) // without one, faults count by family
 	for _, f := range s.Faults {
+		name := selection.NameFor(cmp.Or(f.Variant, f.Kind))
 		switch {
 		case !f.IsFault():
 		case f.Skipped != "":
-			t.addFaults(f.Kind, FaultCount{Skipped: 1})
+			t.addFaults(name, FaultCount{Skipped: 1})
 		case f.TookEffect && !f.HasSource(): // its evidence is a mere response
-			t.addFaults(f.Kind, FaultCount{Applied: 1, TookEffect: 1})
+			t.addFaults(name, FaultCount{Applied: 1, TookEffect: 1})
 		case f.TookEffect:
-			t.addFaults(f.Kind, FaultCount{Applied: 1, TookEffect: 1, Example: f.Evidence})
+			t.addFaults(name, FaultCount{Applied: 1, TookEffect: 1, Example: f.Evidence})
 		default:
-			t.addFaults(f.Kind, FaultCount{Applied: 1})
+			t.addFaults(name, FaultCount{Applied: 1})
 		}
 	}
 	for _, family := range s.Ineffective {

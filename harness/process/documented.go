@@ -46,9 +46,9 @@ type Occurrence struct {
 	Leaders []report.Leader
 }
 
-// RecentFaults returns the sorted families of the faults that were active during the failure's
+// RecentFaults returns the sorted variants of the faults that were active during the failure's
 // operations or at most window before them, and a description of the latest such fault.
-func (f Occurrence) RecentFaults(window time.Duration) (families []string, evidence string) {
+func (f Occurrence) RecentFaults(window time.Duration) (variants []string, evidence string) {
 	return f.faultsSince(cmp.Or(f.Since, f.Seen).Add(-window))
 }
 
@@ -58,7 +58,7 @@ func (f Occurrence) RecentFaults(window time.Duration) (families []string, evide
 // The history often cannot distinguish a stale read from a lost write, because the key was overwritten
 // before the next read. The read then counts as stale if it falls within the window itself, and the
 // write has not stayed missing for longer.
-func (f Occurrence) TransientStaleRead(window time.Duration) (families []string, evidence string) {
+func (f Occurrence) TransientStaleRead(window time.Duration) (variants []string, evidence string) {
 	switch {
 	case f.Name == anomaly.StaleRead:
 		return f.RecentFaults(window)
@@ -68,17 +68,17 @@ func (f Occurrence) TransientStaleRead(window time.Duration) (families []string,
 	return nil, ""
 }
 
-// faultsSince returns the sorted families of the faults that were active between from and the
+// faultsSince returns the sorted variants of the faults that were active between from and the
 // failure, and a description of the latest such fault.
-func (f Occurrence) faultsSince(from world.Time) (families []string, evidence string) {
+func (f Occurrence) faultsSince(from world.Time) (variants []string, evidence string) {
 	for _, fault := range f.Faults {
 		if fault.HasSource() && fault.During(from, f.Seen) {
-			families = append(families, fault.Kind)
+			variants = append(variants, fault.Variant)
 			evidence = fmt.Sprintf("it follows %s at %s", fault.Title(), checker.Clock(fault.From()))
 		}
 	}
-	slices.Sort(families)
-	return slices.Compact(families), evidence
+	slices.Sort(variants)
+	return slices.Compact(variants), evidence
 }
 
 // leaderPollLag bounds the time that a poll takes to reveal a new leader: the interval between two polls
@@ -94,7 +94,7 @@ func (f Occurrence) LeaderChanged(window time.Duration) bool {
 	for _, l := range f.Leaders {
 		old := previous[l.Region]
 		isTransfer := func(fault harness.Fault) bool {
-			return fault.Kind == TransferFamily && fault.TookEffect && fault.During(l.From, l.From)
+			return fault.Variant == TransferVariant && fault.TookEffect && fault.During(l.From, l.From)
 		}
 		changed := old != 0 && l.Store != 0 && l.Store != old && !slices.ContainsFunc(f.Faults, isTransfer)
 		if changed && l.From >= from && l.From <= to {

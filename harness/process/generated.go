@@ -44,7 +44,7 @@ type Turn struct {
 	// Rand is the source of all choices. It belongs to the turn until the operation has ended.
 	Rand *rand.Rand
 	// Step is the step of the plan to which the turn belongs. Its method Allows reports whether the
-	// operation may have a given Family.
+	// operation may have a given Variant.
 	Step nemesis.Step
 	// Quiet is set if no other request is in progress and no fault is active, except that one store
 	// may be down; see Node.Up. The system has been restored since the faults.
@@ -61,9 +61,9 @@ type Operation struct {
 	// Objects names the keys, streams or other objects of the request. Reports and shrinking prefer the
 	// operations on the objects that have failed.
 	Objects []string
-	// Family is set for an operation that acts as a fault: TransferFamily or ReplaceFamily. Such an
-	// operation is sent only if Turn.Step allows its family.
-	Family string
+	// Variant is set for an operation that acts as a fault: TransferVariant or ReplaceVariant. Such an
+	// operation is sent only if Turn.Step allows its variant.
+	Variant string
 	// Valid is set if the operation must succeed while a quorum is healthy. It is checked in quiet
 	// turns, where Do is repeated after an error.
 	Valid bool
@@ -76,12 +76,12 @@ type Operation struct {
 	Response func() string
 }
 
-// The fault families of operations.
+// The fault variants of operations.
 const (
-	// TransferFamily is the family of an operation that moves or deposes a leader.
-	TransferFamily = "transfer-leader"
-	// ReplaceFamily is the family of an operation that adds, changes or removes a member or a replica.
-	ReplaceFamily = "replace-member"
+	// TransferVariant is the variant of an operation that moves or deposes a leader.
+	TransferVariant = "transfer-leader/store"
+	// ReplaceVariant is the variant of an operation that adds, changes or removes a member or a replica.
+	ReplaceVariant = "member/replace"
 )
 
 // parametersMax is the length at which the parameters of an operation are cut in a log.

@@ -66,7 +66,7 @@ func runJob(t *testing.T, c *clustersim.Sim, f func(*backup.Job)) {
 // withFaults calls f while a nemesis runs and the client's links are slow and lossy. It returns
 // when all faults have healed.
 func withFaults(t *testing.T, c *clustersim.Sim, p world.Proc, f func()) {
-	families, err := nemesis.ParseFamilies("split,merge,transfer-leader,replace,kill,pause")
+	families, err := nemesis.ParseSelection("split/single,merge,transfer-leader/store,conf-change/replace,kill/store,pause/node")
 	require.NoError(t, err)
 	const duration = 5 * time.Second
 	stop := false

@@ -100,7 +100,7 @@ func (c *AdminCaller) Next(p world.Proc, turn calls.Turn, preferred ...uint64) (
 	}
 	req := wire.Wrap(&ordealpb.AdminRequest{Context: ctx}, g.body(kind))
 	return calls.Call{
-		Family:   string(kind),
+		Variant:  string(kind),
 		Describe: func() phrase.Text { return describeRequest(to, req) },
 		Do:       func() (fmt.Stringer, error) { return nil, c.send(p, to, req) },
 	}, nil

@@ -15,17 +15,17 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// AdminKind is a kind of admin request. It is named after the fault family that makes such requests.
+// AdminKind is a kind of admin request. It is named after the fault variant that makes such requests.
 type AdminKind string
 
 // The kinds of admin request.
 const (
-	adminSplit       AdminKind = "split"
+	adminSplit       AdminKind = "split/single"
 	adminMerge       AdminKind = "merge"
-	adminConfChange  AdminKind = "conf-change"
-	adminJoint       AdminKind = "joint"
-	adminTransfer    AdminKind = "transfer-leader"
-	adminMaintenance AdminKind = "admin-command"
+	adminConfChange  AdminKind = "conf-change/simple"
+	adminJoint       AdminKind = "conf-change/joint"
+	adminTransfer    AdminKind = "transfer-leader/store"
+	adminMaintenance AdminKind = "admin/command"
 )
 
 // AdminKinds returns the kinds of request that change a region. Merges are listed several times,

@@ -80,7 +80,7 @@ func (c *PDCaller) Next(turn calls.Turn) (calls.Call, error) {
 	req := c.generate(turn.Step.Allows)
 	body := wire.Inner(req)
 	call := calls.Call{
-		Family: familyOf(req),
+		Variant: variantOf(req),
 		Describe: func() phrase.Text {
 			return phrase.Format("calls %s on %s", describe(body), phrase.Node(to, cluster.PDName(to)))
 		},
@@ -140,16 +140,16 @@ func (c *PDCaller) undoCall(to world.NodeID) calls.Call {
 	}
 }
 
-// familyOf returns the fault family of a request that moves leaders or replicas, or "".
-func familyOf(req *ordealpb.PDRequest) string {
+// variantOf returns the fault variant of a request that moves leaders or replicas, or "".
+func variantOf(req *ordealpb.PDRequest) string {
 	added := req.GetPolicy().GetAdd()
 	switch {
 	case req.GetOperator() != nil || added == string(schedule.KindScatter):
-		return "pd-operator-burst"
+		return "admin/pd-operators"
 	case req.GetTransferPdLeader() != nil:
-		return "pd-leader-transfer"
+		return "transfer-leader/pd"
 	case strings.HasPrefix(added, string(schedule.KindGrantLeader)):
-		return "evict-leader"
+		return "transfer-leader/evict"
 	case added == string(schedule.KindMerge):
 		return string(adminMerge)
 	}

@@ -168,12 +168,12 @@ func (c *PDCaller) candidate() *ordealpb.PDRequest {
 	return req
 }
 
-// generate returns a request whose fault family, if any, is allowed, and records how to undo it.
+// generate returns a request whose fault variant, if any, is allowed, and records how to undo it.
 // It requires that the initial policy is known.
-func (c *PDCaller) generate(allows func(family string) bool) *ordealpb.PDRequest {
+func (c *PDCaller) generate(allows func(variant string) bool) *ordealpb.PDRequest {
 	req := c.candidate()
 	// Most requests need current stores and regions, so lookups replace those that must not be sent.
-	if family := familyOf(req); c.classify(req) == forbidden || (family != "" && !allows(family)) {
+	if variant := variantOf(req); c.classify(req) == forbidden || (variant != "" && !allows(variant)) {
 		lookup := xrand.Pick[proto.Message](c.rand, &pdpb.GetAllStoresRequest{}, &pdpb.ScanRegionsRequest{})
 		return wire.Wrap(&ordealpb.PDRequest{}, lookup)
 	}

@@ -63,7 +63,7 @@ func (c *Client) splitCall() calls.Call {
 		IsRawKv:   !c.env.Transactions,
 	}
 	return calls.Call{
-		Family:   string(adminSplit),
+		Variant:  string(adminSplit),
 		Describe: func() phrase.Text { return describeStoreCall(split, false /* misaddressed */) },
 		Objects:  world.Objects{Keys: []string{c.focus}},
 		Do: func() (fmt.Stringer, error) {

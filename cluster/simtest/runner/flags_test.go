@@ -60,7 +60,7 @@ func TestSingleAndDoubleDashFlags(t *testing.T) {
 	for _, c := range got {
 		names = append(names, fmt.Sprint(c.Workload, "-", c.Seed))
 		require.Equal(t, time.Minute, c.Duration)
-		require.Equal(t, []string{"kill", "split"}, c.Nemesis)
+		require.Equal(t, nemesis.Selection{"kill", "split"}, c.Nemesis)
 	}
 	require.Equal(t, []string{"register-7", "scan-7", "register-8", "scan-8"}, names)
 }

@@ -59,7 +59,7 @@ func (c *contender) Finish(p world.Proc) (done bool) {
 	for _, id := range stuck {
 		what := phrase.Format("ends the joint configuration of %s", phrase.Region(id))
 		// After an error, the region may stay joint until the next attempt.
-		_ = c.Script.Request(state.NoFamily, what, func() error { return c.Cluster.LeaveJoint(p, id) })
+		_ = c.Script.Request(state.NoVariant, what, func() error { return c.Cluster.LeaveJoint(p, id) })
 	}
 	// A leader that has just been elected has yet to apply the entries of its predecessor.
 	justElected := c.awaitedLeader

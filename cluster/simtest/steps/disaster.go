@@ -30,8 +30,8 @@ var (
 )
 
 const (
-	// DisasterFamily names the step, and the fault family of the losses.
-	DisasterFamily = "disaster"
+	// DisasterVariant names the step, and the fault family of the losses.
+	DisasterVariant = "disaster"
 	// disasterProc is the name of the procs of the step.
 	disasterProc = "disaster"
 	// reshapers is the number of procs that change regions concurrently.
@@ -181,7 +181,7 @@ func (d *disaster) reshape(sc state.Script, p world.Proc) {
 		key := d.Cluster.Boundary([]byte(d.ledger.newKey(rng)))
 		right := rng.IntN(2) == 0
 		what := phrase.Format("splits the region of the key %q there", phrase.Key(d.Cluster.UserKey(key)))
-		_ = sc.Request("split", what, func() error { return d.Cluster.BatchSplit(p, [][]byte{key}, right) })
+		_ = sc.Request("split/single", what, func() error { return d.Cluster.BatchSplit(p, [][]byte{key}, right) })
 	case 2, 3, 4:
 		races := []nemesis.Race{nemesis.RaceNone, nemesis.RaceNone, nemesis.RaceSplit, nemesis.RaceTarget}
 		merge := nemesis.Merge{
@@ -193,7 +193,7 @@ func (d *disaster) reshape(sc state.Script, p world.Proc) {
 	case 5:
 		move := nemesis.OperatorRequest{Kind: nemesis.OperatorMovePeer, Region: g.ID, From: member, To: store}
 		what := phrase.Format("has PD move %s from %s to %s", phrase.Region(g.ID), phrase.Store(member), phrase.Store(store))
-		_ = sc.Request("replace", what, func() error {
+		_ = sc.Request("conf-change/replace", what, func() error {
 			_, err := d.Cluster.Order(p, move)
 			return err
 		})
@@ -237,12 +237,12 @@ func (d *disaster) failStores() {
 		d.Observer.Placement.Disabled = true
 	}
 	for _, n := range d.failed {
-		d.Act(DisasterFamily, "permanently cuts the power of %s", phrase.Store(n))
+		d.Act(DisasterVariant, "permanently cuts the power of %s", phrase.Store(n))
 		err := d.Cluster.FailStore(n)
 		d.Must(err, "fail %s", phrase.Store(n))
 	}
 	for i, n := range d.storesInService() {
-		if sc, _, occurs := d.Choose(powerLossActions+i, powerLossOdds); occurs && sc.Allows("kill") {
+		if sc, _, occurs := d.Choose(powerLossActions+i, powerLossOdds); occurs && sc.Allows("kill/store") {
 			d.ledger.recordBeforePowerLoss(n)
 			sc.PowerCycle(n)
 		}
@@ -261,7 +261,7 @@ func (d *disaster) settleLimit() time.Duration {
 func (d *disaster) awaitRepairs() {
 	missing := max(d.Config.Replicas-len(d.storesInService()), 0)
 	for range missing {
-		d.AddEmptyStore(state.NoFamily)
+		d.AddEmptyStore(state.NoVariant)
 	}
 
 	d.Poll(harness.RecoveryTimeout, state.IdlePollInterval, func() bool { return d.Cluster.QuiescenceBlocker() == "" })

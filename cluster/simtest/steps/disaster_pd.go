@@ -76,7 +76,7 @@ func (l *pdLoss) prepare() {
 	// The stores must then refuse writes, or the rebuilt PD must exceed their timestamps. The
 	// ledger checks that.
 	sc, _, hides := l.Choose(hidePDAction, hidePDOdds)
-	if hides && l.Workload.Transactions && len(l.failed) == 0 && sc.Allows("pd-partition") {
+	if hides && l.Workload.Transactions && len(l.failed) == 0 && sc.Allows("partition/pd") {
 		sc.Inject(nemesis.SeparationFromPD(l.Cluster, l.Cluster.Stores()...))
 		l.jumpClocks(sc)
 		return
@@ -92,7 +92,7 @@ func (l *pdLoss) prepare() {
 
 // jumpClocks sets the clocks of all members ahead by pdClockJump.
 func (l *pdLoss) jumpClocks(sc state.Script) {
-	if !sc.Act("clock", "sets the clocks of %s ahead by %v", l.Mention(l.Cluster.PDs()...), pdClockJump) {
+	if !sc.Act("clock/skew", "sets the clocks of %s ahead by %v", l.Mention(l.Cluster.PDs()...), pdClockJump) {
 		return
 	}
 	for _, n := range l.Cluster.PDs() {
@@ -126,7 +126,7 @@ func (l *pdLoss) strike() {
 		}
 	}
 	wiped := xslices.Filter(members, func(n world.NodeID) bool { return n != l.spared })
-	l.Act(DisasterFamily, "stops PD, and wipes the disks of %s", l.Mention(wiped...))
+	l.Act(DisasterVariant, "stops PD, and wipes the disks of %s", l.Mention(wiped...))
 	l.Observer.Members.AllowRestartedGroups()
 	err := l.Cluster.LosePD(l.spared)
 	l.Must(err, "lose PD's data")

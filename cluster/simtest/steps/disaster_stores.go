@@ -70,7 +70,7 @@ func (d *disaster) removal(p world.Proc) *recovery.Removal {
 // remove runs the removal on p, and records it through sc. when describes the circumstances.
 func (d *disaster) remove(sc state.Script, p world.Proc, when string) error {
 	what := phrase.Format("removes %s as failed%s", d.Mention(d.failed...), when)
-	return sc.Request(state.NoFamily, what, func() error {
+	return sc.Request(state.NoVariant, what, func() error {
 		_, err := d.removal(p).Run()
 		return err
 	})
@@ -110,7 +110,7 @@ func (d *disaster) spreadRegion() {
 		return
 	}
 	sc, rng, occurs := d.Choose(spreadAction, state.Certain)
-	if !occurs || !sc.Act("conf-change", "pauses PD's repairs of replicas for %v", 2*spreadTime) {
+	if !occurs || !sc.Act("conf-change/simple", "pauses PD's repairs of replicas for %v", 2*spreadTime) {
 		return
 	}
 	g := regions[rng.IntN(len(regions))]
@@ -224,7 +224,7 @@ func (d *disaster) reviveFailedStores() {
 	}
 	d.CountChecks(CheckStaysRemoved, len(d.failed))
 	for _, n := range d.failed {
-		sc.Act(DisasterFamily, "starts the removed %s again, with its old disk", phrase.Store(n))
+		sc.Act(DisasterVariant, "starts the removed %s again, with its old disk", phrase.Store(n))
 		err := d.Cluster.ReviveStore(n)
 		d.Must(err, "start %s again", phrase.Store(n))
 		// The target does not list a removed store.
@@ -259,7 +259,7 @@ func (d *disaster) reviveFailedStores() {
 			made, durable := d.World.Commits(n)
 			return made == durable
 		})
-		sc.Act(DisasterFamily, "briefly cuts the power of the removed %s", phrase.Store(n))
+		sc.Act(DisasterVariant, "briefly cuts the power of the removed %s", phrase.Store(n))
 		_, err := d.Cluster.Crash(n)
 		d.Must(err, "power off %s", phrase.Store(n))
 		err = d.Cluster.ReviveStore(n)
@@ -275,7 +275,7 @@ func (d *disaster) reviveFailedStores() {
 func (d *disaster) reviveBlank(sc state.Script, n world.NodeID) {
 	refused := false
 	d.Observer.Stores.RegistrationRefused.On(func(e event.RegistrationRefused) { refused = refused || e.Store == n })
-	sc.Act(DisasterFamily, "starts the removed %s with an empty disk", phrase.Store(n))
+	sc.Act(DisasterVariant, "starts the removed %s with an empty disk", phrase.Store(n))
 	d.Must(d.Cluster.ReviveBlank(n), "start %s with an empty disk", phrase.Store(n))
 	if !d.Poll(harness.RecoveryTimeout, state.ProgressStep, func() bool { return refused }) {
 		d.Violate(CheckStaysRemoved, "PD has not refused the removed %s in %v", phrase.Store(n), harness.RecoveryTimeout)

@@ -82,7 +82,7 @@ func commitLate(tx *checks.Transactions, p world.Proc, step *harness.StepRun, nu
 		TryOnePc:     true,
 		MaxCommitTs:  math.MaxUint64,
 	}
-	step.Record(state.NewAction(state.NoFamily, number, phrase.Format(
+	step.Record(state.NewAction(state.NoVariant, number, phrase.Format(
 		"sends %s, the new leader of %s, the one-phase commit of an old transaction that checks the key %q",
 		phrase.Store(g.Leader), phrase.Region(g.ID), phrase.Key(key))))
 	_, _ = kvclient.ProcCaller(p).CallStore(world.Addr{Node: g.Leader}, req, time.Millisecond)

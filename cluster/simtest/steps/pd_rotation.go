@@ -85,7 +85,7 @@ func (pc *pdChecks) makePDLeader(n world.NodeID) string {
 			// If the transfer is refused, the next iteration repeats it.
 			what := phrase.Format("transfers PD's leadership to %s", pc.Mention(n))
 			pc.Do(pdProc, pdLeaderTimeout, func(p world.Proc) {
-				_ = pc.Request("pd-leader-transfer", what, func() error { return pc.Cluster.TransferPD(p, n) })
+				_ = pc.Request("transfer-leader/pd", what, func() error { return pc.Cluster.TransferPD(p, n) })
 			})
 		}
 		pc.Advance(500 * time.Millisecond)
@@ -167,7 +167,7 @@ func (pc *pdChecks) changePolicy() {
 func (pc *pdChecks) raiseHotBytes(cl *kvclient.Client, policy *ordealpb.PlacementPolicy, by uint64) error {
 	policy.GetRules().HotBytes += by
 	what := phrase.Format("sets the threshold of hot regions in PD's rules to %d bytes", policy.GetRules().GetHotBytes())
-	return pc.Request(state.NoFamily, what, func() error {
+	return pc.Request(state.NoVariant, what, func() error {
 		_, err := cl.Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: policy.GetRules()}})
 		return err
 	})
@@ -178,12 +178,12 @@ func (pc *pdChecks) raiseHotBytes(cl *kvclient.Client, policy *ordealpb.Placemen
 func (pc *pdChecks) cancelStoreRemoval() world.NodeID {
 	store := pc.BusiestStore()
 	usable := xslices.Count(pc.Cluster.PD().Stores(), func(s core.StoreInfo) bool { return s.State < core.StoreDown })
-	if store == 0 || usable <= pc.Config.Replicas || !pc.Allows("decommission") {
+	if store == 0 || usable <= pc.Config.Replicas || !pc.Allows("member/decommission") {
 		return 0
 	}
 	what := phrase.Format("starts to remove %s, and cancels the removal", phrase.Store(store))
 	pc.retryPD(func(cl *kvclient.Client) error {
-		return pc.Request("decommission", what, func() error {
+		return pc.Request("member/decommission", what, func() error {
 			if err := cl.RemoveStore(uint64(store), false /* cancel */); err != nil {
 				return err
 			}

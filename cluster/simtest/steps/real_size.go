@@ -168,7 +168,7 @@ type absence struct {
 
 // restartStore powers off a store of the busiest region for a few seconds, under many small puts.
 func (rs *realSize) restartStore(rng *rand.Rand) {
-	if !rs.Allows("kill") {
+	if !rs.Allows("kill/store") {
 		return
 	}
 	k := rs.Knobs.RealSize
@@ -277,7 +277,7 @@ func (rs *realSize) findLagging(a *absence, committed map[uint64]uint64) uint64 
 func (rs *realSize) addStore() {
 	k := rs.Knobs.RealSize
 	s := &rs.Knobs.Store
-	id := rs.AddEmptyStore(state.AddStoreFamily)
+	id := rs.AddEmptyStore(state.AddStoreVariant)
 	if id == 0 {
 		return
 	}

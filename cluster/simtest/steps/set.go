@@ -48,7 +48,7 @@ type stepKind struct {
 	// takesReplica is set if the step expects regions to continue without one of their replicas.
 	takesReplica bool
 	// faults, unless it is nil, implements StepKind.Schedule.
-	faults func(*Set, nemesis.Step, []nemesis.Family) nemesis.Schedule
+	faults func(*Set, nemesis.Step, nemesis.Selection) nemesis.Schedule
 	// perform, unless it is nil, replaces StepKind.Run.
 	perform func(*Set, *harness.StepRun) error
 	// run, unless it is nil, does so too. It performs the step, and reports its violations to the run.
@@ -103,14 +103,14 @@ func hasNoFaults(r *Set) bool { return len(r.Config.Nemesis) == 0 }
 // insistsOnDisaster reports whether the user has named the family of disasters, instead of merely
 // requesting all families. -size=real takes precedence, because a run cannot have both steps.
 func (r *Set) insistsOnDisaster() bool {
-	named := slices.Contains(r.Config.Nemesis, DisasterFamily) && len(r.Config.Nemesis) < len(nemesis.Families())
+	named := r.Config.Nemesis.Includes(DisasterVariant) && !r.Config.Nemesis.IsAll()
 	return named && r.Config.Size != knobs.SizeReal
 }
 
 // omitsRealSize reports whether a run with the settings of a real-size run lacks that step. Slow links
 // and a continuous load are no faults, but a user who has named other families does not expect them.
 func (r *Set) omitsRealSize() bool {
-	requested := slices.Contains(r.Config.Nemesis, "kill") || slices.Contains(r.Config.Nemesis, state.AddStoreFamily)
+	requested := r.Config.Nemesis.Includes("kill/store") || r.Config.Nemesis.Includes(state.AddStoreVariant)
 	return r.insistsOnDisaster() || (!requested && r.Config.Size != knobs.SizeReal)
 }
 
@@ -131,8 +131,8 @@ func (r *Set) declare(row stepKind) harness.StepKind {
 		kind.PerRun = 0
 	}
 	if row.faults != nil {
-		kind.Schedule = func(step nemesis.Step, families []nemesis.Family) nemesis.Schedule {
-			return row.faults(r, step, families)
+		kind.Schedule = func(step nemesis.Step, selection nemesis.Selection) nemesis.Schedule {
+			return row.faults(r, step, selection)
 		}
 	}
 	kind.Run = func(step *harness.StepRun) error { return r.runStep(row, step) }
@@ -225,10 +225,10 @@ func shared(kind harness.StepKind, perRun float64) harness.StepKind {
 
 // generatedBy adapts the generator of a shared kind to stepKind.faults.
 func generatedBy(
-	generate func(nemesis.Step, []nemesis.Family, int, nemesis.Options) nemesis.Schedule,
-) func(*Set, nemesis.Step, []nemesis.Family) nemesis.Schedule {
-	return func(r *Set, step nemesis.Step, families []nemesis.Family) nemesis.Schedule {
-		return generate(step, families, r.Config.Stores, r.FaultOptions)
+	generate func(nemesis.Step, nemesis.Selection, int, nemesis.Options) nemesis.Schedule,
+) func(*Set, nemesis.Step, nemesis.Selection) nemesis.Schedule {
+	return func(r *Set, step nemesis.Step, selection nemesis.Selection) nemesis.Schedule {
+		return generate(step, selection, r.Config.Stores, r.FaultOptions)
 	}
 }
 

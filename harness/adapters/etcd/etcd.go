@@ -121,7 +121,7 @@ func (*adapter) Documented(f process.Occurrence) *known.Excuse {
 			Note: "a member discards the end of its log if damage there resembles a torn write " +
 				"(https://pkg.go.dev/go.etcd.io/etcd/server/v3/storage/wal#Repair)",
 			Evidence: evidence,
-			Without:  []string{"bit-rot"},
+			Without:  []string{"corrupt/bit-rot"},
 		}
 	}
 	return nil

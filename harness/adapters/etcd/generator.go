@@ -163,12 +163,12 @@ func (g *generator) methodsOf(turn process.Turn) (allowed [][]method) {
 	if turn.Quiet {
 		all = services()
 	}
-	if turn.Quiet && g.changesMembers && turn.Step.Allows(process.ReplaceFamily) {
+	if turn.Quiet && g.changesMembers && turn.Step.Allows(process.ReplaceVariant) {
 		// The other changes need a member that was added before.
 		add := methodNamed("MemberAdd")
 		all = [][]method{{add}, services()[add.Parent().Index()]}
 	}
-	isAllowed := func(m method) bool { return m.family() == "" || turn.Step.Allows(m.family()) }
+	isAllowed := func(m method) bool { return m.variant() == "" || turn.Step.Allows(m.variant()) }
 	for _, methods := range all {
 		allowed = append(allowed, xslices.Filter(methods, isAllowed)) // each service has a read
 	}
@@ -203,7 +203,7 @@ func (g *generator) Next(ctx context.Context, turn process.Turn) (process.Operat
 		Name:       c.name(),
 		Parameters: c.parameters(),
 		Objects:    c.objects(),
-		Family:     c.family(),
+		Variant:    c.variant(),
 		Valid:      valid,
 		Do:         do,
 		Response:   func() string { return apigen.Text{Message: c.response}.String() },

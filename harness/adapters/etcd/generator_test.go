@@ -123,7 +123,7 @@ func TestMethodsRespectFamilies(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {
 		for _, quiet := range []bool{false, true} {
-			turn := process.Turn{Step: nemesis.Step{Families: []string{}}, Quiet: quiet}
+			turn := process.Turn{Step: nemesis.Step{Nemesis: []string{}}, Quiet: quiet}
 			for _, methods := range testGenerator(seed).methodsOf(turn) {
 				require.NotEmpty(t, methods)
 				for _, m := range methods {

@@ -53,13 +53,13 @@ var readOnlyMethods = regexp.MustCompile(
 // isReadOnly reports whether the method changes no view, whatever its outcome.
 func (m method) isReadOnly() bool { return readOnlyMethods.MatchString(m.name()) }
 
-// family returns the fault family of a method that changes the members or their leader, or "".
-func (m method) family() string {
+// variant returns the fault variant of a method that changes the members or their leader, or "".
+func (m method) variant() string {
 	switch {
 	case m.name() == "MoveLeader":
-		return process.TransferFamily
+		return process.TransferVariant
 	case m.Parent().Name() == "Cluster" && !m.isReadOnly():
-		return process.ReplaceFamily
+		return process.ReplaceVariant
 	}
 	return ""
 }

@@ -26,7 +26,7 @@ var consumerKinds = []kind{
 		weight:  3,
 		applies: mayDisturbConsumer,
 		choose:  stepDownConsumer,
-		family:  process.TransferFamily,
+		variant: process.TransferVariant,
 	},
 	{name: "ConsumerPause", since: 11, weight: 2, applies: hasConsumer, choose: pauseConsumer},
 	{name: "ConsumerUnpin", since: 11, weight: 2, applies: hasConsumer, choose: unpinConsumer},

@@ -27,14 +27,14 @@ var streamKinds = []kind{
 		weight:  3,
 		applies: mayDisturb,
 		choose:  stepDownStream,
-		family:  process.TransferFamily,
+		variant: process.TransferVariant,
 	},
 	{
 		name:    "PeerChange",
 		weight:  4,
 		applies: mayMove,
 		choose:  changePeer,
-		family:  process.ReplaceFamily,
+		variant: process.ReplaceVariant,
 	},
 	{name: "Snapshot", weight: 2, applies: mayDisturb, choose: snapshot},
 }

@@ -34,7 +34,7 @@ func TestStaleReadsOfADeposedLeader(t *testing.T) {
 		f.Since = world.Time(time.Second)
 		f.Seen = world.Time(c.readAt)
 		f.Persists = c.persists
-		f.Faults = []harness.Fault{{Kind: "partition", Fault: "partition isolate(store(1))", AtS: 2, HealS: 10}}
+		f.Faults = []harness.Fault{{Variant: "partition/store", Fault: "partition isolate(store(1))", AtS: 2, HealS: 10}}
 		f.Logged = func(_ string, from world.Time) bool { return !c.keepsLeader || from < world.Time(2*time.Second) }
 		excuse := new(adapter).Documented(f)
 		require.Equal(t, c.excused, excuse != nil, "%+v", c)

@@ -102,8 +102,8 @@ type kind struct {
 	weight int
 	// common is set if all runs use the kind.
 	common bool
-	// family is process.Operation.Family.
-	family string
+	// variant is process.Operation.Variant.
+	variant string
 	// applies reports whether the objects that the call needs exist.
 	applies func(d *draw) bool
 	// choose chooses the parameters.
@@ -123,7 +123,7 @@ func (g *generator) Next(ctx context.Context, turn process.Turn) (process.Operat
 	d := g.newDraw(turn)
 	var candidates []*kind
 	for i, k := range kinds {
-		isAllowed := k.family == "" || turn.Step.Allows(k.family)
+		isAllowed := k.variant == "" || turn.Step.Allows(k.variant)
 		if isAllowed && k.since <= g.minor && (k.common || g.uses(k.name)) && k.applies(d) {
 			candidates = append(candidates, slices.Repeat([]*kind{&kinds[i]}, k.weight)...)
 		}
@@ -137,7 +137,7 @@ func (g *generator) Next(ctx context.Context, turn process.Turn) (process.Operat
 		Name:       k.name,
 		Parameters: chosen.parameters,
 		Objects:    d.objects(),
-		Family:     k.family,
+		Variant:    k.variant,
 		Valid:      chosen.valid && g.storeBytes == 0,
 		Do:         func(ctx context.Context) error { return g.withClient(ctx, turn.Node, chosen.do) },
 	}

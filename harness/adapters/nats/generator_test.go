@@ -99,7 +99,7 @@ func TestOperationsFitTheVersion(t *testing.T) {
 
 func TestOperationsRespectFamilies(t *testing.T) {
 	t.Parallel()
-	all := generateAll(t, evacuationSince, nemesis.Step{Families: []string{}})
+	all := generateAll(t, evacuationSince, nemesis.Step{Nemesis: []string{}})
 	require.False(t, strings.Contains(all, "STEPDOWN") || strings.Contains(all, ".PEER."))
 }
 

@@ -80,7 +80,7 @@ func (*adapter) Documented(f process.Occurrence) *known.Excuse {
 	const manual = "https://docs.nats.io/nats-concepts/jetstream/key-value-store"
 	// deposedMax bounds the time after a fault for which a deposed leader may still serve reads.
 	const deposedMax = 20 * time.Second
-	families, fault := f.TransientStaleRead(deposedMax)
+	variants, fault := f.TransientStaleRead(deposedMax)
 	deposed := f.Nodes > 1 && fault != "" && hadElection(f, deposedMax)
 
 	lost, majority := f.LostData(process.IsPowerLoss)
@@ -115,7 +115,7 @@ func (*adapter) Documented(f process.Occurrence) *known.Excuse {
 			Note: "NATS does not guarantee that reads see earlier writes, " +
 				"and a deposed leader serves them for some seconds (" + manual + ")",
 			Evidence: fault,
-			Without:  families,
+			Without:  variants,
 		}
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"ordeal/harness/adapters/spec"
 	"ordeal/harness/known"
 	"ordeal/harness/process"
+	"ordeal/internal/xslices"
 )
 
 //go:embed ordeal.yaml
@@ -33,10 +34,10 @@ const failoverMax = 30 * time.Second
 
 // Documented implements process.Documenter.
 func (adapter) Documented(f process.Occurrence) *known.Excuse {
-	families, fault := f.RecentFaults(failoverMax)
+	_, fault := f.RecentFaults(failoverMax)
 	lags := f.IsStaleRead() && f.Settings.Read == replica
 	// A failover loses writes, but the replicas must then converge on the new master.
-	hasNewMaster := f.LeaderChanged(failoverMax) || slices.Contains(families, process.TransferFamily)
+	hasNewMaster := f.LeaderChanged(failoverMax) || followsTransfer(f)
 	failedOver := fault != "" && hasNewMaster && f.IsLoss() && !f.IsDivergence()
 	if f.Nodes == 1 || !(lags || failedOver) {
 		return nil
@@ -51,6 +52,13 @@ func (adapter) Documented(f process.Occurrence) *known.Excuse {
 	}
 }
 
+// followsTransfer reports whether a manual failover has taken effect shortly before a failure.
+func followsTransfer(f process.Occurrence) bool {
+	f.Faults = xslices.Filter(f.Faults, func(fault harness.Fault) bool { return fault.TookEffect })
+	variants, _ := f.RecentFaults(failoverMax)
+	return slices.Contains(variants, process.TransferVariant)
+}
+
 //go:embed cluster.yaml
 var clusterFile string
 
@@ -63,7 +71,9 @@ type clusterAdapter struct{ *spec.Adapter }
 // Documented implements process.Documenter. Neither a move nor a manual failover may lose writes, so it
 // requires a fault that disturbs nodes, and a new master.
 func (clusterAdapter) Documented(f process.Occurrence) *known.Excuse {
-	isPlanned := func(fault harness.Fault) bool { return fault.Kind == "move" || fault.Kind == "transfer-leader" }
+	isPlanned := func(fault harness.Fault) bool {
+		return fault.Variant == "conf-change/move" || fault.Variant == process.TransferVariant
+	}
 	failedOver := f.LeaderChanged(failoverMax)
 	f.Faults = slices.DeleteFunc(slices.Clone(f.Faults), isPlanned)
 	_, fault := f.RecentFaults(failoverMax)

@@ -66,7 +66,7 @@ func (d *Command) defineRunFlags(fs *flag.FlagSet) {
 		"comma-separated workload `names` ("+strings.Join(workloads.Names(), ", ")+
 			"), or \"all\" for every workload that the system supports")
 	DefineFlag(fs, "nemesis", d.Nemesis,
-		"comma-separated `names` of fault families, or \"all\" or \"none\"; \"list\" prints the available families",
+		"comma-separated `names` of fault families or variants, or \"all\" or \"none\"; \"list\" prints them",
 		d.setNemesis)
 	DefineFlag(fs, "seed", d.Seed, "first random `seed` to run", Number(&d.Seed, 0, math.MaxUint64))
 	DefineFlag(fs, "seeds", 1, "`number` of consecutive seeds to run for each workload; 0 runs only the cases",
@@ -329,7 +329,7 @@ func (d *Command) checkFlags() error {
 func (d *Command) setNemesis(list string) (err error) {
 	d.Nemesis = list
 	if list != ListValue {
-		_, err = nemesis.ParseFamilies(list)
+		_, err = nemesis.ParseSelection(list)
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,12 +12,12 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 )
 
-// listFamilies prints each fault family with its description, or with the reason why the system
-// does not support it. -v adds the variants of the other families, each with an example. -json
-// prints each nemesis.Variant instead.
+// listFamilies prints each fault family with its description and variants. -v describes each variant
+// instead, with examples. -json prints each nemesis.Usage.
 func (d *Command) listFamilies(ctx context.Context) (checker.Verdict, error) {
 	s, err := d.probeFaults(ctx)
 	if err != nil {
@@ -24,28 +25,32 @@ func (d *Command) listFamilies(ctx context.Context) (checker.Verdict, error) {
 	}
 	if d.JSON {
 		encoder := json.NewEncoder(d.Stdout)
-		for _, v := range s.Variants {
+		for _, v := range s.Usages {
 			if err := encoder.Encode(v); err != nil {
 				return "", err
 			}
 		}
 		return checker.OK, nil
 	}
-	for _, f := range nemesis.Families() {
-		d.printFamily(f, s)
+	if !d.Verbose {
+		d.printFamilies(s)
+		return checker.OK, nil
+	}
+	for _, v := range nemesis.All().Variants() {
+		d.printVariant(v, s)
 	}
 	return checker.OK, nil
 }
 
-// probeFaults returns a summary with the unavailable families and, if the flags request them, the
-// variants. These are known only once the system has started, so it starts in a minimal run.
+// probeFaults returns a summary with the available variants and, if the flags request them, the
+// usages. These are known only once the system has started, so it starts in a minimal run.
 func (d *Command) probeFaults(ctx context.Context) (*harness.Summary, error) {
 	c := d.Config
 	c.Workload = harness.DefaultWorkload
 	c.Nemesis = harness.DefaultNemesis
 	c.Out = ""
 	c.Duration = time.Millisecond
-	c.ListVariants = d.JSON || d.Verbose
+	c.ListUsages = d.JSON || d.Verbose
 	if d.Executor != nil {
 		s, err := d.Run(ctx, c)
 		if err != nil {
@@ -71,23 +76,38 @@ func (d *Command) probeFaults(ctx context.Context) (*harness.Summary, error) {
 	return s, errors.Join(err, run.Close())
 }
 
-// printFamily prints the lines of one family, given the result of probeFaults.
-func (d *Command) printFamily(f nemesis.Family, s *harness.Summary) {
-	for _, reason := range s.Unavailable {
-		// Each reason starts with the name of its family.
-		if strings.HasPrefix(reason, f.Name+" ") {
-			fmt.Fprintln(d.Stdout, reason)
-			return
+// printFamilies prints one line for each family, given the result of probeFaults.
+func (d *Command) printFamilies(s *harness.Summary) {
+	const row = "%-15s  %-30s  %s"
+	fmt.Fprintf(d.Stdout, row+"\n", "FAMILY", "EFFECT", "VARIANTS")
+	for _, f := range nemesis.Families() {
+		var variants []string
+		for _, v := range f.Variants {
+			_, name, _ := strings.Cut(v.Name, "/")
+			if s.Available != nil && !s.Available.Includes(v.Name) {
+				name = "(" + cmp.Or(name, "unavailable") + ")"
+			}
+			variants = append(variants, name)
 		}
+		fmt.Fprintln(d.Stdout, strings.TrimSpace(fmt.Sprintf(row, f.Name, f.About, strings.Join(variants, " "))))
 	}
-	fmt.Fprintln(d.Stdout, f.Name+": "+f.About)
-	for _, v := range s.Variants {
-		switch {
-		case v.Family != f.Name:
-		case v.Unavailable != "":
-			fmt.Fprintf(d.Stdout, "  # %s is %s\n", v.Name, v.Unavailable)
-		default:
-			example, _, _ := strings.Cut(v.Examples[0], "\n")
+	fmt.Fprintln(d.Stdout, "\nSelect families or single variants, as in -nemesis=kill,conf-change/joint.")
+	fmt.Fprintln(d.Stdout, "Those in parentheses are unavailable here; -v gives the reasons, and examples.")
+}
+
+// printVariant prints the examples of a variant, or the reason why it has none.
+func (d *Command) printVariant(v nemesis.Variant, s *harness.Summary) {
+	usages := xslices.Filter(s.Usages, func(u nemesis.Usage) bool { return u.Variant == v.Name })
+	if len(usages) > 0 && !s.Available.Includes(v.Name) {
+		fmt.Fprintln(d.Stdout, usages[0].Unavailable)
+		return
+	}
+	fmt.Fprintln(d.Stdout, v.Name+": "+v.About)
+	for _, u := range usages {
+		if u.Unavailable != "" {
+			fmt.Fprintf(d.Stdout, "  # %s is %s\n", u.Name, u.Unavailable)
+		} else {
+			example, _, _ := strings.Cut(u.Examples[0], "\n")
 			fmt.Fprintln(d.Stdout, "  "+example)
 		}
 	}

@@ -24,7 +24,7 @@ const (
 	// faultPart is an entry of the schedule during the workload, or of the start.
 	faultPart
 	// actionPart is a piece of a step: an entry of its own schedule, a numbered action, or all actions
-	// of one fault family that have no number.
+	// of one fault variant that have no number.
 	actionPart
 	// callPart is a call of one of the workload's clients.
 	callPart
@@ -41,8 +41,8 @@ type partID struct {
 	entry int
 	// action is the number of an action of the step.
 	action int
-	// family is the fault family of actions of the step.
-	family string
+	// variant is the fault variant of actions of the step.
+	variant string
 	// call is the position of a line in the recorded script.
 	call int
 }
@@ -161,7 +161,7 @@ func (r failedRun) entryParts(step int, schedule nemesis.Schedule) (parts []part
 		f, recorded := records[i]
 		parts = append(parts, part{
 			partID:    partID{step: step, entry: i + 1},
-			class:     nemesis.FamilyOf(e.Fault),
+			class:     nemesis.VariantOf(e.Fault),
 			relevance: r.summary.Focus.RateFault(f),
 			distance:  max(0, r.failedAt.Sub(f.To())),
 			inert:     recorded && !f.TookEffect && f.To() < r.failedAt, // an active fault lacks its evidence
@@ -188,7 +188,7 @@ func (r failedRun) actionParts(step int) (parts []part) {
 	for _, f := range r.summary.Faults {
 		id := partID{step: step, action: f.Action}
 		if f.Action == 0 {
-			id.family = f.Kind
+			id.variant = f.Variant
 		}
 		if f.Step != step || f.Entry != nemesis.NoEntry || id == (partID{step: step}) || f.From() > r.failedAt {
 			continue

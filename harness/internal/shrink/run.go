@@ -221,8 +221,8 @@ func (r failedRun) stepWithout(position int, removed map[partID]bool) nemesis.St
 			numbers = append(numbers, p.action)
 		case p.action > 0:
 			selects = true
-		case p.family != "" && removed[p.partID]:
-			step.Families = nemesis.Plan{Steps: []nemesis.Step{step}}.Without([]string{p.family}).Steps[0].Families
+		case p.variant != "" && removed[p.partID]:
+			step.Nemesis = nemesis.Plan{Steps: []nemesis.Step{step}}.Without([]string{p.variant}).Steps[0].Nemesis
 		}
 	}
 	if selects {

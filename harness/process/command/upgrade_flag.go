@@ -79,10 +79,10 @@ func (c *command) enableUpgrades(d *cli.Command) {
 	// A selection that starts with "all" already includes the upgrade.
 	families := strings.Split(strings.ReplaceAll(d.Nemesis, " ", ""), ",")
 	switch {
-	case d.ReplayPath != "" || d.Schedule != "" || slices.Contains(families, machines.UpgradeFamily):
+	case d.ReplayPath != "" || d.Schedule != "" || slices.Contains(families, machines.UpgradeVariant):
 	case families[0] == "none":
-		d.Nemesis = machines.UpgradeFamily
+		d.Nemesis = machines.UpgradeVariant
 	case families[0] != harness.DefaultNemesis && families[0] != cli.ListValue:
-		d.Nemesis += "," + machines.UpgradeFamily
+		d.Nemesis += "," + machines.UpgradeVariant
 	}
 }

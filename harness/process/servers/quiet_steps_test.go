@@ -140,7 +140,7 @@ func TestQuietStepsReportTheirActions(t *testing.T) {
 
 // upgradeConfig is like inMemoryConfig for a run with a new version.
 func upgradeConfig(quirk string) harness.Config {
-	cfg := inMemoryConfig(quirk, machines.UpgradeFamily)
+	cfg := inMemoryConfig(quirk, machines.UpgradeVariant)
 	cfg.System.(inMemorySystem).cfg.Upgrade = &machines.Upgrade{From: "v1", To: "v2", Settings: process.Settings{Bin: fake.NewVersion}}
 	return cfg
 }

@@ -31,7 +31,7 @@ const (
 // AbandonLocks runs transactions that often leave locks behind, at most until the faults end. Each meets
 // the locks of its predecessors. The last locks in each group of keys remain for garbage collection.
 func (tx *Transactions) AbandonLocks(step *harness.StepRun) {
-	step.Record(state.NewAction(state.NoFamily, 0, phrase.Format("leaves locks on keys that no client reads")))
+	step.Record(state.NewAction(state.NoVariant, 0, phrase.Format("leaves locks on keys that no client reads")))
 	for client := range unreadClients {
 		rng := step.Rand(client)
 		tx.Handle.Go(cluster.ProbeNode, "abandoned locks", func(p world.Proc) {

@@ -71,7 +71,7 @@ func (j *joining) JoinStores(step *harness.StepRun) {
 		j.World.Go(cluster.SetupNode, "join", func(p world.Proc) {
 			p.Sleep(wait)
 			id, err := j.Cluster.AddEmptyStore()
-			step.Record(state.NewAction(state.NoFamily, 0 /* number */, phrase.Format("adds the empty %s", phrase.Store(id))))
+			step.Record(state.NewAction(state.NoVariant, 0 /* number */, phrase.Format("adds the empty %s", phrase.Store(id))))
 			if err != nil {
 				j.Fail("%s could not join: %v", phrase.Store(id), err)
 			}
@@ -80,10 +80,8 @@ func (j *joining) JoinStores(step *harness.StepRun) {
 }
 
 // PdFaults returns PD-only faults for a light schedule, because PD is busy throughout such a run.
-func (j *joining) PdFaults(rng *rand.Rand, families []nemesis.Family) nemesis.Schedule {
-	own := slices.DeleteFunc(slices.Clone(families), func(f nemesis.Family) bool {
-		return f.Name != "pd-kill" && f.Name != "pd-leader-transfer"
-	})
+func (j *joining) PdFaults(rng *rand.Rand, selection nemesis.Selection) nemesis.Schedule {
+	own := selection.Intersect(nemesis.Selection{"kill/pd", "corrupt/pd", "transfer-leader/pd", "member/pd"})
 	opts := nemesis.Options{PDs: j.Knobs.PDs}
 	return nemesis.Generate(rng, own, j.Config.Duration, j.Config.Stores, opts)
 }

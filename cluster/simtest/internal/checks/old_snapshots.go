@@ -41,7 +41,7 @@ type snapshot struct {
 // a new timestamp, and then repeats one of its earlier scans. Faults may make any of that fail.
 func (tx *Transactions) RepeatOldScans(step *harness.StepRun) {
 	rng := step.Rand(0)
-	step.Record(state.NewAction(state.NoFamily, 0, phrase.Format("writes keys, and repeats earlier scans of them")))
+	step.Record(state.NewAction(state.NoVariant, 0, phrase.Format("writes keys, and repeats earlier scans of them")))
 	tx.Handle.Go(cluster.ProbeNode, "old snapshots", func(p world.Proc) {
 		cl := tx.Cluster.Client(p)
 		var seen []snapshot

@@ -107,7 +107,7 @@ func (tx *Transactions) CollectGarbage(step *harness.StepRun) {
 			}
 			if step.Performs(pass) {
 				began := p.Now()
-				end := step.Record(state.NewAction(state.NoFamily, pass, phrase.Format("collects garbage in all regions")))
+				end := step.Record(state.NewAction(state.NoVariant, pass, phrase.Format("collects garbage in all regions")))
 				seeded := state.SeededProc{Proc: p, Rng: step.Rand(pass)}
 				collector := tx.collector(seeded, tx.Knobs.Client, tx.Handle.FaultsEnded)
 				end(state.ResultOf(collector.CollectGarbage(tx.Knobs.GCLifeTime)))
@@ -131,7 +131,7 @@ func (tx *Transactions) startGarbageWriter(step *harness.StepRun, number, bucket
 	what := phrase.Format("commits a transaction: %s", phrase.Join(mutations, ", "))
 	tx.Handle.Go(cluster.ProbeNode, "garbage writer", func(p world.Proc) {
 		p.Sleep(time.Duration(rng.Float64() * float64(delayMax)))
-		end := step.Record(state.NewAction(state.NoFamily, number, what))
+		end := step.Record(state.NewAction(state.NoVariant, number, what))
 		// Any outcome leaves garbage or nothing.
 		end(state.ResultOf(tx.commitGarbage(p, rng, writes)))
 	})

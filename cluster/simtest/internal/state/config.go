@@ -14,7 +14,6 @@ import (
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/harness/driver/cli"
-	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 )
@@ -29,8 +28,8 @@ type Config struct {
 	// SecondSeed varies the simulator's own choices, such as message delays, while the shape, the
 	// knobs and the plan stay the same.
 	SecondSeed uint64
-	// Nemesis lists the fault families, in the order of nemesis.Families; it may be empty.
-	Nemesis []string
+	// Nemesis holds the requested faults; it may be empty.
+	Nemesis nemesis.Selection
 	// Duration is the virtual time for which the workload runs under faults.
 	Duration time.Duration
 	// Clients is the number of the workload's clients, at most ClientsMax.
@@ -133,7 +132,7 @@ func (c *Config) DefineOptions(fs *flag.FlagSet) {
 // if they are not given. Every error is a usage error.
 // An option that h omits has the default value of its flag.
 func Decode(h harness.Config) (Config, error) {
-	families, err := nemesis.ParseFamilies(h.Nemesis)
+	selection, err := nemesis.ParseSelection(h.Nemesis)
 	if err != nil {
 		return Config{}, harness.Usagef("%w", err)
 	}
@@ -146,7 +145,7 @@ func Decode(h harness.Config) (Config, error) {
 		Unhealed:   h.Unhealed,
 		Schedule:   h.Schedule,
 		Observe:    h.Observe,
-		Nemesis:    xslices.Map(families, func(f nemesis.Family) string { return f.Name }),
+		Nemesis:    selection,
 	}
 
 	// The options are parsed by the same code as the command line.
@@ -191,7 +190,7 @@ func (c Config) Encode() harness.Config {
 		Unhealed:   c.Unhealed,
 		Schedule:   c.Schedule,
 		Observe:    c.Observe,
-		Nemesis:    cmp.Or(strings.Join(c.Nemesis, ","), noNames),
+		Nemesis:    c.Nemesis.String(),
 		Options: map[string]string{
 			"nodes":         fmt.Sprint(c.Stores),
 			"replicas":      fmt.Sprint(c.Replicas),

@@ -18,14 +18,14 @@ import (
 
 // Only a step of the stage After may disturb the cluster. It injects a fault with Inject, and records
 // whatever else it does with Act or Request. Each of them does nothing if the step does not allow the
-// action's fault family. A step whose checks depend on a fault must therefore call Allows first.
+// action's fault variant. A step whose checks depend on a fault must therefore call Allows first.
 
 const (
-	// NoFamily is the family of the actions that every step may perform, such as writes and repairs.
-	NoFamily = ""
-	// AddStoreFamily is the family of adding a store that the cluster does not need, to which PD then
+	// NoVariant is the variant of the actions that every step may perform, such as writes and repairs.
+	NoVariant = ""
+	// AddStoreVariant is the variant of adding a store that the cluster does not need, to which PD then
 	// moves replicas.
-	AddStoreFamily = "replace"
+	AddStoreVariant = "member/resize"
 )
 
 // CurrentStep is the step that runs on the healed cluster.
@@ -73,36 +73,36 @@ func (sc Script) Choose(action, odds int) (_ Script, _ *rand.Rand, occurs bool) 
 // Certain is the odds of an action that occurs unless the plan omits it.
 const Certain = 1
 
-// Allows reports whether the current step may perform actions of a fault family.
-func (sc Script) Allows(family string) bool { return family == NoFamily || sc.Step.Allows(family) }
+// Allows reports whether the current step may perform actions of a fault variant.
+func (sc Script) Allows(variant string) bool { return variant == NoVariant || sc.Step.Allows(variant) }
 
 // NewAction returns the action that a text describes. It concerns the objects that the text mentions.
-func NewAction(family string, number int, what phrase.Text) world.FaultRecord {
-	return world.FaultRecord{Kind: family, Action: number, Description: what.String()}.Concerning(what.Objects())
+func NewAction(variant string, number int, what phrase.Text) world.FaultRecord {
+	return world.FaultRecord{Variant: variant, Action: number, Description: what.String()}.Concerning(what.Objects())
 }
 
-// Act records an action of the current step if the step allows its family, and reports whether the
+// Act records an action of the current step if the step allows its variant, and reports whether the
 // caller may perform it. The format begins with a verb, as in "cuts the power of %s".
-func (sc Script) Act(family, format string, args ...any) (allowed bool) {
-	if !sc.Allows(family) {
+func (sc Script) Act(variant, format string, args ...any) (allowed bool) {
+	if !sc.Allows(variant) {
 		return false
 	}
-	sc.Step.Record(NewAction(family, sc.Action, phrase.Format(format, args...)))
+	sc.Step.Record(NewAction(variant, sc.Action, phrase.Format(format, args...)))
 	return true
 }
 
 // Note records an action that is no fault, such as a repair or the start of a load.
-func (sc Script) Note(format string, args ...any) { sc.Act(NoFamily, format, args...) }
+func (sc Script) Note(format string, args ...any) { sc.Act(NoVariant, format, args...) }
 
-// errNotAllowed is the result of a request whose fault family the step does not allow.
+// errNotAllowed is the result of a request whose fault variant the step does not allow.
 var errNotAllowed = errors.New("the step does not allow the request")
 
 // Request calls send, and records it as an action with its result. It may be called from a proc.
-func (sc Script) Request(family string, what phrase.Text, send func() error) error {
-	if !sc.Allows(family) {
+func (sc Script) Request(variant string, what phrase.Text, send func() error) error {
+	if !sc.Allows(variant) {
 		return errNotAllowed
 	}
-	end := sc.Step.Record(NewAction(family, sc.Action, what))
+	end := sc.Step.Record(NewAction(variant, sc.Action, what))
 	err := send()
 	end(ResultOf(err))
 	return err
@@ -163,15 +163,15 @@ type instant struct {
 // Now implements world.Proc.
 func (p instant) Now() world.Time { return p.world.Now() }
 
-// AddEmptyStore adds a store as an action of the given family. It returns 0 if it has added none.
-func (sc Script) AddEmptyStore(family string) world.NodeID {
-	if !sc.Allows(family) {
+// AddEmptyStore adds a store as an action of the given variant. It returns 0 if it has added none.
+func (sc Script) AddEmptyStore(variant string) world.NodeID {
+	if !sc.Allows(variant) {
 		return 0
 	}
 	n, err := sc.Cluster.AddEmptyStore()
 	if !sc.Must(err, "add a store") {
 		return 0
 	}
-	sc.Act(family, "adds the empty %s", phrase.Store(n))
+	sc.Act(variant, "adds the empty %s", phrase.Store(n))
 	return n
 }

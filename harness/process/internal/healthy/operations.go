@@ -66,8 +66,8 @@ func (o *operations) prepare() {
 	}
 }
 
-// operationFamilies lists the values of Operation.Family.
-var operationFamilies = []string{process.TransferFamily, process.ReplaceFamily}
+// operationVariants lists the values of Operation.Variant.
+var operationVariants = []string{process.TransferVariant, process.ReplaceVariant}
 
 // stepKind declares the step that performs operations during the faults.
 func (o *operations) stepKind() harness.StepKind {
@@ -77,7 +77,7 @@ func (o *operations) stepKind() harness.StepKind {
 		Stage:       nemesis.During,
 		PerRun:      1,
 		Once:        true,
-		Uses:        operationFamilies,
+		Uses:        operationVariants,
 		Selective:   true,
 		Unavailable: lacking(o.generator != nil, "generated operations"),
 		Run: func(step *harness.StepRun) error {
@@ -162,7 +162,7 @@ func (o *operations) callOf(m *machines.Machine, op process.Operation) calls.Cal
 		}
 		return response, err
 	}
-	return calls.Call{Family: op.Family, Describe: describe, Objects: world.Objects{Keys: op.Objects}, Do: do}
+	return calls.Call{Variant: op.Variant, Describe: describe, Objects: world.Objects{Keys: op.Objects}, Do: do}
 }
 
 // count counts an attempt at a kind of operation.

@@ -38,7 +38,7 @@ const undeclaredElection = "To make this a failure, declare the server's `electi
 func (qs *quietSteps) partialHealingKind() harness.StepKind {
 	s := qs.checks.suite
 	kind := harness.PartialHealingStep
-	kind.Uses = slices.Concat(kind.Uses, []string{process.ReplaceFamily})
+	kind.Uses = slices.Concat(kind.Uses, []string{process.ReplaceVariant})
 	kind.Run = qs.healPartially
 	kind.PerRun = 1
 	if s.params.Simulated {

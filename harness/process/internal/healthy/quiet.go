@@ -96,7 +96,7 @@ func (q *quietChecks) repairSuspects() error {
 		if err := q.awaitHealthy("the faults"); err != nil {
 			return err
 		}
-		q.note(noFamily, "repairs "+m.Name+", which has had damaged files", m)
+		q.note(noVariant, "repairs "+m.Name+", which has had damaged files", m)
 		repair := func() error { return q.suite.cluster.Repair(m) }
 		if err := wait.Retry(q.suite.params.RecoveryLimit, q.suite.retryInterval(), repair); err != nil {
 			return fmt.Errorf("repair %s: %v", m.Name, err) // not wrapped, because it is no violation
@@ -124,10 +124,10 @@ func (q *quietChecks) checkRestart() error {
 		return err
 	}
 	if q.rand.IntN(2) == 0 {
-		q.note(q.stopFamily(), "stops all nodes with SIGTERM, and restarts them", q.suite.cluster.Stores()...)
+		q.note(q.stopVariant(), "stops all nodes with SIGTERM, and restarts them", q.suite.cluster.Stores()...)
 		_, err = q.suite.cluster.Signals().StopGracefully(machines.IDsOf(q.suite.cluster.Stores()))
 	} else {
-		q.note(q.stopFamily(), "kills all nodes with SIGKILL, and restarts them", q.suite.cluster.Stores()...)
+		q.note(q.stopVariant(), "kills all nodes with SIGKILL, and restarts them", q.suite.cluster.Stores()...)
 		err = wait.Each(q.suite.cluster.Stores(), (*machines.Machine).Kill)
 	}
 	if err != nil {
@@ -163,7 +163,7 @@ func (q *quietChecks) checkUpgraded(before viewSet) error {
 // members.
 func (q *quietChecks) checkNewMember() error {
 	m := q.randomStore()
-	q.note(process.ReplaceFamily, "removes "+m.Name+", wipes its data, and adds it as a new member", m)
+	q.note(process.ReplaceVariant, "removes "+m.Name+", wipes its data, and adds it as a new member", m)
 	removals := m.Removals()
 	replace := func() error { return q.suite.cluster.ReplaceOnce(m, removals) }
 	err := wait.Retry(q.suite.ValidLimit(), q.suite.retryInterval(), replace)
@@ -288,21 +288,21 @@ func (q *quietChecks) notRecovered(text string, err error) error {
 	return v
 }
 
-// noFamily is the family of an action that is no fault, such as a repair.
-const noFamily = ""
+// noVariant is the variant of an action that is no fault, such as a repair.
+const noVariant = ""
 
 // note records that the step is about to stop or start nodes. text begins with a verb.
-func (q *quietChecks) note(family, text string, nodes ...*machines.Machine) {
+func (q *quietChecks) note(variant, text string, nodes ...*machines.Machine) {
 	q.suite.cluster.NoteDisturbance()
-	q.step.Record(world.FaultRecord{Kind: family, Description: text, Nodes: machines.IDsOf(nodes)})
+	q.step.Record(world.FaultRecord{Variant: variant, Description: text, Nodes: machines.IDsOf(nodes)})
 }
 
-// stopFamily returns the family in whose name the step stops nodes.
-func (q *quietChecks) stopFamily() string {
-	if q.step.Allows(machines.KillFamily) {
-		return machines.KillFamily
+// stopVariant returns the variant in whose name the step stops nodes.
+func (q *quietChecks) stopVariant() string {
+	if q.step.Allows(machines.KillVariant) {
+		return machines.KillVariant
 	}
-	return machines.RestartFamily
+	return machines.RestartVariant
 }
 
 // randomStore returns one of the stores.

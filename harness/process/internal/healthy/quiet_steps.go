@@ -46,7 +46,7 @@ func (qs *quietSteps) kinds() []harness.StepKind {
 	hasEnoughNodes := len(q.suite.cluster.Stores()) >= machines.ReplaceMinNodes
 	nodes := lacking(hasEnoughNodes, fmt.Sprintf("at least %d nodes", machines.ReplaceMinNodes))
 	operations := lacking(q.generator != nil, "generated operations")
-	stopping := []string{machines.KillFamily, machines.RestartFamily}
+	stopping := []string{machines.KillVariant, machines.RestartVariant}
 
 	kinds := []harness.StepKind{
 		{
@@ -59,14 +59,14 @@ func (qs *quietSteps) kinds() []harness.StepKind {
 		{
 			Name:        "new-member",
 			About:       "an empty member replaces a node, and must arrive at the views of the others",
-			Needs:       []string{process.ReplaceFamily},
+			Needs:       []string{process.ReplaceVariant},
 			Unavailable: cmp.Or(views, members, nodes),
 			Run:         qs.asStep(q.checkNewMember),
 		},
 		{
 			Name:        "quiet-calls",
 			About:       "generated operations run one at a time, and the views are compared after each",
-			Uses:        operationFamilies,
+			Uses:        operationVariants,
 			Selective:   true,
 			Unavailable: operations,
 			Run:         qs.asStep(q.checkOperations),
@@ -74,7 +74,7 @@ func (qs *quietSteps) kinds() []harness.StepKind {
 		{
 			Name:        "every-call",
 			About:       "each kind of generated operation is sent through each node, and must be answered",
-			Uses:        operationFamilies,
+			Uses:        operationVariants,
 			Selective:   true,
 			Unavailable: operations,
 			Run:         qs.unlessFailed(q.checkEveryCall),
@@ -111,7 +111,7 @@ func (qs *quietSteps) perRun(kinds []harness.StepKind) float64 {
 	if !qs.checks.suite.params.Simulated {
 		return 1
 	}
-	families, _ := nemesis.ParseFamilies(qs.run.Config().Nemesis) // the harness has reported the error
+	families, _ := nemesis.ParseSelection(qs.run.Config().Nemesis) // the harness has reported the error
 	possible := xslices.Filter(kinds, func(k harness.StepKind) bool { return k.IsPossible(families) })
 	return 1 / float64(min(max(len(possible), 1), quietStepOdds))
 }
@@ -125,7 +125,7 @@ func (qs *quietSteps) upgradeKind() harness.StepKind {
 		Stage:       nemesis.After,
 		First:       true,
 		PerRun:      quietUpgradesPerRun,
-		Needs:       []string{machines.UpgradeFamily},
+		Needs:       []string{machines.UpgradeVariant},
 		Unavailable: cmp.Or(lacking(s.params.HasUpgrade, "-upgrade-to"), lacking(s.hasViews(), "views")),
 		Run:         qs.upgrade,
 	}
@@ -133,7 +133,7 @@ func (qs *quietSteps) upgradeKind() harness.StepKind {
 
 // revise makes a generated plan upgrade the nodes either during the faults or in a step.
 func (qs *quietSteps) revise(draft *harness.Draft) error {
-	if draft.Given || qs.run.Config().Unhealed || !qs.upgradeKind().IsPossible(draft.Families) {
+	if draft.Given || qs.run.Config().Unhealed || !qs.upgradeKind().IsPossible(draft.Nemesis) {
 		return nil
 	}
 	if slices.ContainsFunc(draft.Steps, func(step nemesis.Step) bool { return step.Name == upgradeStep }) {

@@ -66,7 +66,7 @@ func (r *reporter) Circumstances(o harness.Observation) known.Circumstances {
 			c.LogBeforePowerLoss = append(c.LogBeforePowerLoss, logFrom(log, l.From().Add(-lossLogWindow))...)
 		}
 	}
-	isUpgrade := func(fault harness.Fault) bool { return fault.Kind == UpgradeFamily }
+	isUpgrade := func(fault harness.Fault) bool { return fault.Variant == UpgradeVariant }
 	if r.cluster.cfg.Upgrade != nil && slices.ContainsFunc(o.Faults, isUpgrade) {
 		c.UpgradedTo = r.cluster.cfg.Upgrade.To
 	}

@@ -85,7 +85,7 @@ func TestCircumstances(t *testing.T) {
 
 	s.cfg.Upgrade = &Upgrade{To: "v2.0.0"}
 	require.Empty(t, s.Reporter.Circumstances(o).UpgradedTo)
-	o.Faults = []harness.Fault{{Kind: UpgradeFamily}}
+	o.Faults = []harness.Fault{{Variant: UpgradeVariant}}
 	require.Equal(t, "v2.0.0", s.Reporter.Circumstances(o).UpgradedTo)
 }
 

@@ -315,5 +315,5 @@ func (v *Supervisor) incidentsOfNodes(faults []harness.Fault) (all []incident) {
 // isStoreRollout reports whether a fault is a step of an upgrade that restarts no service. It must
 // not explain an exit, because an old node may exit as soon as it hears from a new one.
 func isStoreRollout(f harness.Fault) bool {
-	return f.Kind == UpgradeFamily && !slices.Contains(strings.Fields(f.Fault), "pd")
+	return f.Variant == UpgradeVariant && !slices.Contains(strings.Fields(f.Fault), "pd")
 }

@@ -198,7 +198,7 @@ func TestFaultExplainsOrderlyExitWithServices(t *testing.T) {
 	m.classifyExit("signal: aborted", false)
 	quiet := s.Supervisor.incidentsOfNodes(nil)
 	faulted := s.Supervisor.incidentsOfNodes([]harness.Fault{{}})
-	upgraded := s.Supervisor.incidentsOfNodes([]harness.Fault{{Kind: UpgradeFamily, Fault: "upgrade store(2)"}})
+	upgraded := s.Supervisor.incidentsOfNodes([]harness.Fault{{Variant: UpgradeVariant, Fault: "upgrade store(2)"}})
 	require.Empty(t, upgraded[0].cause)
 	require.Empty(t, quiet[0].cause)
 	require.NotEmpty(t, faulted[0].cause)

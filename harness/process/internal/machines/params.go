@@ -48,13 +48,13 @@ func ElectionMax(a process.Adapter) time.Duration {
 // DefaultElectionMax is the default of Traits.ElectionMax.
 const DefaultElectionMax = 2 * time.Second
 
-// The fault families to which steps and checks refer, apart from those of operations.
+// The fault variants to which steps and checks refer, apart from those of operations.
 const (
-	KillFamily        = "kill"
-	RestartFamily     = "restart"
-	PauseFamily       = "pause"
-	ReconfigureFamily = "reconfigure"
-	UpgradeFamily     = "upgrade"
+	KillVariant        = "kill/store"
+	RestartVariant     = "restart/store"
+	PauseVariant       = "pause/node"
+	ReconfigureVariant = "restart/reconfigure"
+	UpgradeVariant     = "upgrade"
 )
 
 // StepTimeout bounds each check and step of a healed system, whose parts have bounds of their own.

@@ -116,17 +116,17 @@ func mentions(stems ...string) func(line string) bool {
 // Triggers implements nemesis.ServerStates.
 func (s *states) Triggers() []nemesis.TriggerState {
 	a := s.cluster.cfg.Adapter
-	all := []nemesis.TriggerState{{State: stateStart, By: KillFamily}}
+	all := []nemesis.TriggerState{{State: stateStart, By: KillVariant}}
 	if _, ok := process.As[process.Generated](a); ok {
 		all = append(all, nemesis.TriggerState{State: StateOperation})
 	}
 	if s.cluster.shards != nil {
 		all = append(all, s.cluster.shards.Triggers()...)
 	} else if _, ok := process.As[process.Transfer](a); ok {
-		all = append(all, nemesis.TriggerState{State: StateTransfer, By: process.TransferFamily})
+		all = append(all, nemesis.TriggerState{State: StateTransfer, By: process.TransferVariant})
 	}
 	if _, ok := process.As[process.Members](a); ok {
-		all = append(all, nemesis.TriggerState{State: stateMemberChange, By: process.ReplaceFamily})
+		all = append(all, nemesis.TriggerState{State: stateMemberChange, By: process.ReplaceVariant})
 	}
 	var commands []string
 	if admin, ok := process.As[process.Maintenance](a); ok {
@@ -144,7 +144,7 @@ func (s *states) Triggers() []nemesis.TriggerState {
 	for _, l := range s.logged {
 		// The isolation of a store leads to an election, or to catching up. A command probably causes
 		// the states that are named after it.
-		all = append(all, nemesis.TriggerState{State: l.name, By: "partition isolate"})
+		all = append(all, nemesis.TriggerState{State: l.name, By: "partition/store isolate"})
 		for _, name := range commands {
 			if strings.Contains(l.name, name) {
 				all = append(all, nemesis.TriggerState{State: l.name, By: commandCause(name)})
@@ -155,7 +155,7 @@ func (s *states) Triggers() []nemesis.TriggerState {
 }
 
 // commandCause describes the faults that run an admin command at once.
-func commandCause(name string) string { return "admin-command " + name + " store" }
+func commandCause(name string) string { return "admin/command " + name + " store" }
 
 // States implements nemesis.StateWatch.
 func (s *states) States() []string {

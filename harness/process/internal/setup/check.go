@@ -140,12 +140,12 @@ func (c *Check) run() error {
 		return err
 	}
 
-	if c.step.Allows(machines.PauseFamily) {
+	if c.step.Allows(machines.PauseVariant) {
 		if err := c.checkFault("paused", c.pauseAll); err != nil {
 			return err
 		}
 	}
-	if !c.step.Allows(machines.KillFamily) {
+	if !c.step.Allows(machines.KillVariant) {
 		return nil
 	}
 	return c.checkFault("killed", c.killStores)

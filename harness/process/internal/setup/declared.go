@@ -40,10 +40,10 @@ func (c *Check) checkDeclared() error {
 	c.cluster.AwaitLeader() // operations for the leader depend on a poll
 	// The operations come first, because they create the state that the views describe.
 	steps := []func() error{d.checkOperations, d.checkQuietViews}
-	if c.step.Allows(process.TransferFamily) {
+	if c.step.Allows(process.TransferVariant) {
 		steps = append(steps, d.checkTransfer)
 	}
-	if c.step.Allows(machines.KillFamily) {
+	if c.step.Allows(machines.KillVariant) {
 		steps = append(steps, d.checkRestartedViews, d.checkMembers)
 	}
 	for _, step := range steps {

@@ -18,12 +18,12 @@ const setupCheckStarts = 5
 // a call time out or be refused, so the check pauses and kills nodes unless those runs have no faults.
 func Plan(c harness.Config) string {
 	step := nemesis.Step{Stage: nemesis.After, Name: setupStep}
-	families, _ := nemesis.ParseFamilies(c.Nemesis) // the driver has reported the error
+	families, _ := nemesis.ParseSelection(c.Nemesis) // the driver has reported the error
 	switch {
 	case len(families) == 0 && c.Schedule == "":
-		step.Families = []string{} // nil would allow all families
+		step.Nemesis = []string{} // nil would allow all families
 	case c.Unhealed:
-		step.Families = []string{process.TransferFamily, machines.PauseFamily}
+		step.Nemesis = []string{process.TransferVariant, machines.PauseVariant}
 	}
 	return nemesis.Plan{Steps: []nemesis.Step{step}}.String()
 }
@@ -41,7 +41,7 @@ func (c *Check) Step(run *harness.Handle) harness.StepKind {
 		About:       "each call of the client is tested, also while the nodes are paused or killed",
 		Stage:       nemesis.After,
 		ChecksSetup: true,
-		Uses:        []string{machines.KillFamily, process.TransferFamily, machines.PauseFamily},
+		Uses:        []string{machines.KillVariant, process.TransferVariant, machines.PauseVariant},
 		Run: func(step *harness.StepRun) error {
 			c.cluster.NoteDisturbance()        // no record shows the faults of the check
 			warnings := make(chan []string, 1) // the check may outlast its limit

@@ -33,15 +33,15 @@ const (
 // shardStates maps each role to the state that a store reaches when such a change is requested, and to
 // the fault family that causes the state.
 var shardStates = map[process.ShardRole]nemesis.TriggerState{
-	process.TransferShard:   {State: machines.StateTransfer, By: process.TransferFamily},
-	process.AddReplica:      {State: "adding-replica", By: "conf-change add"},
-	process.RemoveReplica:   {State: "removing-replica", By: "conf-change remove"},
-	process.AddLearner:      {State: "adding-learner", By: "learner"},
-	process.ChangeVoters:    {State: "changing-voters", By: "joint"},
-	process.BatchSplitShard: {State: "batch-splitting", By: "batch-split"},
-	process.SplitShard:      {State: "splitting", By: "split"},
+	process.TransferShard:   {State: machines.StateTransfer, By: process.TransferVariant},
+	process.AddReplica:      {State: "adding-replica", By: "conf-change/simple add"},
+	process.RemoveReplica:   {State: "removing-replica", By: "conf-change/simple remove"},
+	process.AddLearner:      {State: "adding-learner", By: "conf-change/learner"},
+	process.ChangeVoters:    {State: "changing-voters", By: "conf-change/joint"},
+	process.BatchSplitShard: {State: "batch-splitting", By: "split/batch"},
+	process.SplitShard:      {State: "splitting", By: "split/single"},
 	process.MergeShard:      {State: "merging", By: "merge"},
-	process.MoveShard:       {State: "moving", By: "move"},
+	process.MoveShard:       {State: "moving", By: "conf-change/move"},
 }
 
 // replicaRoles lists the roles that change the replicas of a shard in one step.
@@ -55,7 +55,7 @@ func (t *Tracker) Triggers() (all []nemesis.TriggerState) {
 	for _, role := range g.Roles {
 		trigger, ok := shardStates[role]
 		if role == process.MoveShard && !g.movesInSteps() {
-			trigger.By = "replace"
+			trigger.By = "conf-change/replace"
 		}
 		if ok {
 			all = append(all, trigger)
@@ -90,8 +90,6 @@ func (t *Tracker) Capabilities() []any {
 		parts = append(parts, shardMoves{t.changer})
 	} else if g.can(process.MoveShard) {
 		parts = append(parts, replicaMoves{t.changer})
-	} else if g.can(process.AddReplica) && !g.can(process.AddLearner) {
-		parts = append(parts, replicaSwaps{shardMembers{t.changer}})
 	}
 	return parts
 }
@@ -286,25 +284,6 @@ func (s shardMembers) AddPeer(p world.Proc, region uint64, on world.NodeID) erro
 func (s shardMembers) RemovePeer(p world.Proc, region uint64, from world.NodeID) error {
 	c := process.ShardChange{Role: process.RemoveReplica, From: s.changer.node(from)}
 	return s.changer.change(p, region, c, func(now process.Shard) bool { return !hasReplica(now, c.From) })
-}
-
-// replicaSwaps moves replicas in a system that has neither the role MoveShard nor learners.
-type replicaSwaps struct{ members shardMembers }
-
-// MoveReplica implements nemesis.ReplicaMoves.
-func (s replicaSwaps) MoveReplica(p world.Proc, region uint64, from, to world.NodeID) error {
-	if err := s.members.AddPeer(p, region, to); err != nil {
-		return err
-	}
-	t := s.members.changer
-	shard, err := t.shardOf(region)
-	if err != nil {
-		return err
-	}
-	if target := t.node(to); !hasReplica(shard, target) {
-		return fmt.Errorf("the system has removed the new replica on %s again", target.Name)
-	}
-	return s.members.RemovePeer(p, region, from)
 }
 
 // replicaMoves provides the role MoveShard for a replica that moves in one call.

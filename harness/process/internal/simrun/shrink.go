@@ -10,6 +10,7 @@ import (
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/tuning"
+	"ordeal/nemesis"
 )
 
 // withOption returns c with an option changed.
@@ -40,7 +41,10 @@ func (s *Executor) ShrinkPasses() []harness.ShrinkPass {
 func (s *Executor) variedSettings(c harness.Config) []process.Tunable {
 	settings := settingsFor(s.Settings, c)
 	values := tuning.Choose(settings, c.Seed, c.Workload).Values
-	reconfigures := strings.Contains(c.Schedule, machines.ReconfigureFamily)
+	plan, _ := nemesis.ParsePlan(c.Schedule) // the run has parsed it
+	reconfigures := slices.ContainsFunc(plan.Entries(), func(e nemesis.Entry) bool {
+		return nemesis.VariantOf(e.Fault) == machines.ReconfigureVariant
+	})
 	return slices.DeleteFunc(settings.Tunables, func(t process.Tunable) bool {
 		startsSimple := len(t.Choices) == 1 || values[t.Name] == t.Choices[0]
 		return startsSimple && !(t.Changeable && reconfigures)

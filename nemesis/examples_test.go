@@ -8,16 +8,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestVariantsHaveExamplesOrReasons checks that the variants have distinct names, and that each
-// example begins with a supported fault of its variant.
-func TestVariantsHaveExamplesOrReasons(t *testing.T) {
+// TestUsagesHaveExamplesOrReasons checks that the usages have distinct names, and that each
+// example begins with a supported fault of its usage.
+func TestUsagesHaveExamplesOrReasons(t *testing.T) {
 	t.Parallel()
 	for _, opts := range []Options{
 		{CrashPoints: []string{"afterSync"}, ErrorPoints: []string{"errorSync"}},
 		OptionsFor(bareTarget{newFake(5)}),
 	} {
 		names := map[string]bool{}
-		for _, v := range Variants(rand.New(rand.NewPCG(1, 1)), 5, opts) {
+		for _, v := range Usages(rand.New(rand.NewPCG(1, 1)), 5, opts) {
 			require.False(t, names[v.Name], "%s occurs twice", v.Name)
 			names[v.Name] = true
 			require.Equal(t, v.Unavailable == "", len(v.Examples) > 0, v.Name)
@@ -31,7 +31,7 @@ func TestVariantsHaveExamplesOrReasons(t *testing.T) {
 					f = unwrapWhen(f)
 				}
 				m := formOf(f)
-				require.Equal(t, v.Name, m.variantName(reflect.ValueOf(f), m.parts))
+				require.Equal(t, v.Name, m.usageName(reflect.ValueOf(f), m.parts))
 			}
 		}
 		require.True(t, names["crash-on new-leader STORES process"])

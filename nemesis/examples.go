@@ -10,51 +10,53 @@ import (
 	"time"
 )
 
-// Variant is a form of a fault with one choice of its words. Its faults differ only in their nodes,
+// Usage is a form of a fault with one choice of its words. Its faults differ only in their nodes,
 // numbers, times and names.
-type Variant struct {
-	// Family is the name of the family.
-	Family string `json:"family"`
+type Usage struct {
+	// Variant is the name of the form's variant.
+	Variant string `json:"variant"`
 	// Name has placeholders for the other fields, as in "crash-on new-leader STORES process".
 	Name string `json:"name"`
-	// Unavailable is the reason why the system does not support the variant, or "".
+	// Unavailable is the reason why the system does not support the usage, or "".
 	Unavailable string `json:"unavailable,omitempty"`
-	// Examples holds the texts of up to variantExamplesMax schedules, and is empty only if the variant
-	// is unavailable. Each starts with a fault of the variant at time 0. A second fault may bring
+	// Examples holds the texts of up to examplesMax schedules, and is empty only if the usage
+	// is unavailable. Each starts with a fault of the usage at time 0. A second fault may bring
 	// about the event that the first waits for.
 	Examples []string `json:"examples,omitempty"`
 }
 
 const (
-	// variantExamplesMax bounds Variant.Examples.
-	variantExamplesMax = 8
-	// variantSamples is the number of faults of each family among which examples are chosen.
-	variantSamples = 2000
+	// examplesMax bounds Usage.Examples.
+	examplesMax = 8
+	// exampleSamples is the number of faults of each variant among which examples are chosen.
+	exampleSamples = 2000
 	// exampleElections is the length of the run for which examples are generated, in election times.
 	exampleElections = 12
 )
 
-// Variants returns all variants of all families for a cluster with the given number of stores. rng
-// determines the examples.
-func Variants(rng *rand.Rand, stores int, opts Options) (all []Variant) {
+// Usages returns the usages of all variants and of conditions, for a cluster with the given number of
+// stores. rng determines the examples.
+func Usages(rng *rand.Rand, stores int, opts Options) (all []Usage) {
 	election := ElectionOf(opts.target)
-	g := newGenerator(rng, exampleElections*election, stores, opts)
-	for _, family := range filter(allFamilies, Family.hasEntries) {
-		unavailable := family.unavailableOnNodes(stores, opts)
+	g := newGenerator(rng, All(), exampleElections*election, stores, opts)
+	for _, variant := range append(slices.Clip(allVariants), conditions) {
+		unavailable := variant.Unavailable(stores, opts)
 		var generated map[string][]string
-		if unavailable == "" {
-			generated = g.examplesByVariant(family)
+		if unavailable != "" {
+			unavailable = variant.Name + " " + unavailable
+		} else if variant.isGenerated() {
+			generated = g.examplesByUsage(variant)
 		}
-		for i := range family.forms {
-			m := &family.forms[i]
+		if unavailable != "" && !slices.ContainsFunc(variant.forms, func(m form) bool { return !m.written }) {
+			all = append(all, Usage{Variant: variant.Name, Name: variant.Name, Unavailable: unavailable})
+		}
+		for i := range variant.forms {
+			m := &variant.forms[i]
 			if m.written {
 				continue
 			}
 			for _, f := range g.plainFaults(m, m.newFault(), m.parts) {
-				v := Variant{Family: family.Name, Name: m.variantName(f, m.parts), Unavailable: unavailable}
-				if m.isOfClient() {
-					v.Unavailable = ""
-				}
+				v := Usage{Variant: variant.Name, Name: m.usageName(f, m.parts), Unavailable: unavailable}
 				if v.Unavailable == "" && stores < m.storesMin {
 					v.Unavailable = fmt.Sprintf("not available here: it needs %d stores", m.storesMin)
 				}
@@ -68,11 +70,11 @@ func Variants(rng *rand.Rand, stores int, opts Options) (all []Variant) {
 	return all
 }
 
-// examplesByVariant generates faults of an available family, and returns them by Variant.Name.
-func (g *generator) examplesByVariant(family Family) map[string][]string {
+// examplesByUsage generates faults of an available variant, and returns them by Usage.Name.
+func (g *generator) examplesByUsage(variant Variant) map[string][]string {
 	examples := map[string][]string{}
-	for range variantSamples {
-		f := family.generate(g)
+	for range exampleSamples {
+		f := variant.generate(g)
 		if !g.allows(f) {
 			continue
 		}
@@ -81,8 +83,8 @@ func (g *generator) examplesByVariant(family Family) map[string][]string {
 			named = unwrapWhen(f)
 		}
 		m := formOf(named)
-		name := m.variantName(reflect.ValueOf(named), m.parts)
-		if len(examples[name]) == variantExamplesMax {
+		name := m.usageName(reflect.ValueOf(named), m.parts)
+		if len(examples[name]) == examplesMax {
 			continue
 		}
 		if text := g.example(f); text != "" && !slices.Contains(examples[name], text) {
@@ -92,7 +94,7 @@ func (g *generator) examplesByVariant(family Family) map[string][]string {
 	return examples
 }
 
-// examplesOf returns the generated examples of a variant. If there are none, it returns the plain
+// examplesOf returns the generated examples of a usage. If there are none, it returns the plain
 // fault, which only a written schedule can then contain, or the reason why that is unavailable.
 func (g *generator) examplesOf(plain Fault, generated []string) (examples []string, unavailable string) {
 	if len(generated) > 0 {
@@ -115,7 +117,7 @@ func (g *generator) examplesOf(plain Fault, generated []string) (examples []stri
 	if len(points) == 0 {
 		return nil, "not available here: this system has no such failpoint"
 	}
-	for _, crash.Point = range points[:min(len(points), variantExamplesMax)] {
+	for _, crash.Point = range points[:min(len(points), examplesMax)] {
 		examples = append(examples, g.example(crash))
 	}
 	return examples, ""
@@ -187,13 +189,13 @@ func (g *generator) plainValues(of reflect.Type, p formToken) (values []any) {
 // hasWords reports whether the token is a field whose values are words, such as left|right.
 func (p formToken) hasWords() bool { return strings.Contains(p.valid, "|") }
 
-// variantName returns the Variant.Name of a fault of the form, given the form's parts.
-func (m *form) variantName(f reflect.Value, parts []formToken) string {
+// usageName returns the Usage.Name of a fault of the form, given the form's parts.
+func (m *form) usageName(f reflect.Value, parts []formToken) string {
 	var name strings.Builder
 	for _, p := range parts {
 		switch {
 		case p.group != nil && p.field == nil:
-			// An optional group with fields does not distinguish variants.
+			// An optional group with fields does not distinguish usages.
 		case p.group != nil || p.field == nil || p.hasWords():
 			name.WriteString(formatTokens(f, reflect.ValueOf(m.prototype), []formToken{p}))
 		default:

@@ -1,0 +1,217 @@
+package nemesis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ordeal/internal/xslices"
+)
+
+// Selection is a set of variants, and an upper bound on the faults of a run or a step. Each element
+// names a variant, or a family with all of its variants.
+//
+// [Selection.Permits] defines the bound. The generator of schedules and the [Injector] of steps ask it
+// about each fault.
+type Selection []string
+
+// allWord stands for the selection of all families.
+const allWord = "all"
+
+// All returns the selection of all families.
+func All() Selection { return xslices.Map(allFamilies, func(f Family) string { return f.Name }) }
+
+// ParseSelection parses "all", "none" or a comma-separated list of families and variants. The result is
+// like that of Filter, so the order of the list does not affect a seed's schedule.
+func ParseSelection(list string) (Selection, error) {
+	switch strings.TrimSpace(list) {
+	case allWord:
+		return All(), nil
+	case noneWord:
+		return Selection{}, nil
+	}
+	var named Selection
+	for name := range strings.SplitSeq(list, ",") {
+		name = strings.TrimSpace(name)
+		if name == allWord || name == noneWord {
+			return nil, fmt.Errorf("nemesis %q cannot be combined with others in %q", name, list)
+		}
+		named = append(named, name)
+	}
+	if err := named.Check(); err != nil {
+		return nil, err
+	}
+	return All().Filter(named.has), nil
+}
+
+// replacements maps the families of earlier builds to what replaces them.
+var replacements = map[string]string{
+	"admin-command":      "admin/command,admin/background",
+	"batch-split":        "split/batch",
+	"bit-rot":            "corrupt/bit-rot",
+	"clock-strobe":       "clock/strobe",
+	"crash-at":           "crash/at",
+	"crash-on":           "crash/on",
+	"decommission":       "member/decommission",
+	"delay-messages":     "net/delay-messages",
+	"delayed-leader":     "deposed-leader/delayed",
+	"evict-leader":       "transfer-leader/evict",
+	"file-error":         "disk/file-error",
+	"hold":               "pause/hold",
+	"interrupt":          "net/interrupt,net/client",
+	"joint":              "conf-change/joint",
+	"learner":            "conf-change/learner",
+	"move":               "conf-change/move",
+	"other-cluster":      "net/other-cluster",
+	"pd-kill":            "kill/pd,corrupt/pd",
+	"pd-leader-transfer": "transfer-leader/pd,member/pd",
+	"pd-operator-burst":  "admin/pd-operators",
+	"pd-partition":       "partition/pd",
+	"reconfigure":        "restart/reconfigure",
+	"replace":            "conf-change/replace",
+	"replace-member":     "member/replace",
+	"resize":             "member/resize",
+	"snapshot-crash":     "partition/store,crash/at",
+	"when":               "the faults that should wait for a state, such as kill; any of them may get a condition",
+	"wipe":               "corrupt/wipe",
+}
+
+// Check returns an error if an element is neither a family nor a variant.
+func (s Selection) Check() error {
+	for _, name := range s {
+		siblings := Selection{FamilyOf(name)}.Variants()
+		switch {
+		case All().Includes(name):
+		case replacements[name] != "":
+			return fmt.Errorf("nemesis %q is no longer a family: use %s", name, replacements[name])
+		case len(siblings) > 0:
+			valid := xslices.Join(siblings, ", ", func(v Variant) string { return v.Name })
+			return fmt.Errorf("unknown nemesis %q: the variants of %s are %s", name, FamilyOf(name), valid)
+		default:
+			return fmt.Errorf("unknown nemesis %q: want all, none, or a list of %s", name, strings.Join(All(), ","))
+		}
+	}
+	return nil
+}
+
+// String is the inverse of [ParseSelection].
+func (s Selection) String() string {
+	if s.IsAll() {
+		return allWord
+	}
+	return cmp.Or(strings.Join(s, ","), noneWord)
+}
+
+// has reports whether a variant is selected.
+func (s Selection) has(v Variant) bool {
+	return slices.Contains(s, v.Name) || slices.Contains(s, FamilyOf(v.Name))
+}
+
+// Variants returns the selected variants, in the order of [Families].
+func (s Selection) Variants() []Variant { return xslices.Filter(allVariants, s.has) }
+
+// IsAll reports whether every variant is selected.
+func (s Selection) IsAll() bool { return xslices.Count(allVariants, s.has) == len(allVariants) }
+
+// Includes reports whether the named variant is selected, or every variant of the named family.
+func (s Selection) Includes(name string) bool {
+	for _, f := range allFamilies {
+		if f.Name == name {
+			return xslices.Count(f.Variants, s.has) == len(f.Variants)
+		}
+	}
+	return includes(allVariants, name) && s.has(Variant{Name: name})
+}
+
+// Filter returns the selected variants that satisfy keep. The result is not nil, is in the order of
+// [Families], and has the name of a family in place of all of its variants.
+func (s Selection) Filter(keep func(Variant) bool) Selection {
+	kept := Selection{}
+	isKept := func(v Variant) bool { return s.has(v) && keep(v) }
+	for _, f := range allFamilies {
+		names := xslices.Select(f.Variants, isKept, func(v Variant) string { return v.Name })
+		if len(names) == len(f.Variants) {
+			names = []string{f.Name}
+		}
+		kept = append(kept, names...)
+	}
+	return kept
+}
+
+// Intersect returns the variants that both selections have, as Filter does.
+func (s Selection) Intersect(other Selection) Selection { return s.Filter(other.has) }
+
+// NameFor returns the name under which a variant's faults are counted: its own if the selection lists
+// it separately, and otherwise that of its family.
+func (s Selection) NameFor(variant string) string {
+	if slices.Contains(s, variant) {
+		return variant
+	}
+	return FamilyOf(variant)
+}
+
+// Available returns the selected variants that such a cluster supports. It also returns a sentence for
+// each element of which the cluster supports nothing. The sentence begins with that element.
+func (s Selection) Available(stores int, o Options) (available Selection, reasons []string) {
+	isAvailable := func(v Variant) bool { return v.Unavailable(stores, o) == "" }
+	for _, name := range s {
+		if variants := (Selection{name}).Variants(); len(variants) > 0 && !slices.ContainsFunc(variants, isAvailable) {
+			reasons = append(reasons, name+" "+variants[0].Unavailable(stores, o))
+		}
+	}
+	return s.Filter(isAvailable), reasons
+}
+
+// Permits reports whether the variant of a fault is selected, and so are those of all of its parts.
+func (s Selection) Permits(f Fault) bool {
+	f = unwrapWhen(f)
+	v := formOf(f).variant
+	isAwait := v.Name == conditionsName // it injects nothing
+	return (isAwait || s.has(*v)) && !slices.ContainsFunc(partsOf(f), func(part Fault) bool { return !s.Permits(part) })
+}
+
+// partsOf returns an example of each fault that a composite fault adds to what its own variant does.
+// It omits the means without which the variant could not exist, such as the cuts that depose a leader.
+// docs/reference/faults.md lists those.
+func partsOf(f Fault) (parts []Fault) {
+	addIf := func(applies bool, some ...Fault) {
+		if applies {
+			parts = append(parts, some...)
+		}
+	}
+	powerLoss := killFault{Nodes: everyStore}
+	confChange := ConfChange{Kind: AddReplica}
+	switch f := f.(type) {
+	case jointFault:
+		addIf(f.Kill, powerLoss)
+	case Merge:
+		addIf(f.Race == RaceDisk, diskFault{}, powerLoss)
+		addIf(f.Race == RaceSplit, splitFault{})
+		addIf(f.Race == RaceSource || f.Race == RaceTarget, confChange)
+	case absorbFault:
+		return []Fault{batchSplit{}}
+	case deposedLeader:
+		addIf(f.Merge, Merge{})
+	case isolatedNewVoter, inheritedRemoval:
+		return []Fault{confChange}
+	case bitRotFault:
+		addIf(f.Sent, transferLeaderFault{}, learnerFault{End: learnerStays})
+		addIf(f.Merged, Merge{})
+	case restartFault:
+		addIf(f.Late > 0, netFault{})
+	case transferPDFault:
+		addIf(f.DropRequest, pdPartition(everyPDMember, true /* fromOthers */, 0 /* stores */))
+	case delayMessages:
+		addIf(f.What != HeldLog, confChange)
+		addIf(f.Fault != nil, f.Fault)
+	case interruptFault:
+		addIf(f.Event == eventTransfer, transferLeaderFault{}, transferPDFault{})
+		addIf(f.Event == eventSplit, splitFault{})
+		addIf(f.Event == eventMerge, Merge{})
+		addIf(f.Event == eventConfChange, confChange)
+	case upgradeFault:
+		addIf(f.How == endProcess || f.How == endPower, powerLoss)
+	}
+	return parts
+}
