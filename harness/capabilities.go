@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
+	"ordeal/harness/known"
 	"ordeal/nemesis"
 )
 
@@ -22,7 +23,7 @@ var capabilities = []reflect.Type{
 	reflect.TypeFor[nemesis.Disks](),
 	reflect.TypeFor[nemesis.Clocks](),
 	reflect.TypeFor[nemesis.PDMembers](),
-	reflect.TypeFor[Documenter](),
+	reflect.TypeFor[known.Documenter](),
 	reflect.TypeFor[Reporter](),
 	reflect.TypeFor[Aborter](),
 	reflect.TypeFor[Extender](),

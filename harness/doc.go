@@ -22,13 +22,13 @@
 //
 // # Structure
 //
-//	seed ──> plan ──> run ──> record ──> checks ──> violations ──> findings ──> results
+//	seed ──> plan ──> run ──> record ──> checks ──> violations ──> failures ──> results
 //	     planner   player                  verdict              triage       results
 //
 // The planner (plan.go) generates or parses the plan. The player (play.go) performs it in an
 // environment, through the clients, the injector of faults and the system's extension. They fill the
 // record (record.go). The verdict (verdict.go) collects the results of all checks, the triage
-// (failures.go) turns its violations into findings, and the results (report.go) become the summary and
+// (package known) turns its violations into failures, and the results (report.go) become the summary and
 // the files. [Prepare] connects these parts.
 //
 // # Many runs

@@ -37,7 +37,7 @@ func (e *excusing) Extend(*harness.Handle) harness.Extension {
 	return harness.Extension{Revise: notePlan, Checks: []harness.Check{{At: harness.Quiescent, Run: findLoss}}}
 }
 
-func (*excusing) Documented(o harness.Observation) *known.Excuse {
+func (*excusing) Documented(o known.Circumstances) *known.Excuse {
 	if slices.ContainsFunc(o.Faults, func(f harness.Fault) bool { return f.Kind == "kill" }) {
 		return &known.Excuse{Note: "see its manual", Without: []string{"kill"}}
 	}

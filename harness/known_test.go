@@ -29,7 +29,7 @@ func (*twiceBroken) Extend(run *harness.Handle) harness.Extension {
 	return harness.Extension{Checks: []harness.Check{{Name: "colors", At: harness.Quiescent, Run: violateBoth}}}
 }
 
-func (b *twiceBroken) Documented(o harness.Observation) *known.Excuse {
+func (b *twiceBroken) Documented(o known.Circumstances) *known.Excuse {
 	if o.Name == b.documented {
 		return &known.Excuse{Note: "see its manual"}
 	}

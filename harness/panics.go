@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness/known"
 	"ordeal/internal/phrase"
@@ -184,3 +185,6 @@ func systemPanicked(stack string) bool {
 	}
 	return external
 }
+
+// NoPanic is the property that a panic violates.
+var NoPanic = checker.Property{Title: known.KindPanic, Text: "No node panics under any fault."}

@@ -34,7 +34,7 @@ func (crashLoopSystem) Incidents([]harness.Fault) ([]checker.Violation, map[stri
 
 func (crashLoopSystem) Assertions() []checker.CheckCount { return nil }
 
-func (crashLoopSystem) Documented(o harness.Observation) *known.Excuse {
+func (crashLoopSystem) Documented(o known.Circumstances) *known.Excuse {
 	if strings.Contains(o.Message, "n2") {
 		return &known.Excuse{Note: "see its manual"}
 	}

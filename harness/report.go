@@ -15,6 +15,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/objects"
 	"ordeal/checker/report"
+	"ordeal/harness/known"
 )
 
 // results turns the record and the findings of a run into its summary, its report and its other files.
@@ -24,7 +25,10 @@ type results struct {
 	env     *environment
 	record  *record
 	verdict *verdict
-	triage  *triage
+	// loaded is cfg with the known failures and the version that Config.LoadKnown provides.
+	loaded Config
+	// triage is nil until summary has been called.
+	triage *known.Triage
 	// supported is Summary.Supported.
 	supported []string
 }
@@ -36,7 +40,7 @@ func (res *results) write(sum *Summary) error {
 		errs = append(errs, res.cfg.writeFile(CrashFile, res.verdict.notes))
 	}
 	err := ReplaceFile(filepath.Join(res.cfg.Out, HistoryFile), func(w io.Writer) error {
-		return checker.WriteJSONL(w, res.triage.reported().history)
+		return checker.WriteJSONL(w, res.reported().history)
 	})
 	errs = append(errs, err, res.keepNodeFiles(sum))
 
@@ -60,7 +64,7 @@ func (res *results) write(sum *Summary) error {
 // the additions of a Reporter.
 func (res *results) completePage(sum *Summary) report.Data {
 	page := res.page()
-	page.System = res.triage.cfg.Subject.String()
+	page.System = res.loaded.Subject.String()
 	page.Warnings = sum.Warnings
 	// No single run is expected to have all families.
 	if len(sum.Ineffective) > 0 && res.cfg.Nemesis != DefaultNemesis {
@@ -102,12 +106,12 @@ func (res *results) focusOf(v *checker.Violation) report.Focus {
 
 // page returns the part of the report that describes the verdict, the history and the faults.
 func (res *results) page() report.Data {
-	t := res.triage.reported()
+	t := res.reported()
 	d := report.Data{
 		Workload:     t.Load.Name,
 		Verdict:      res.verdict.worst,
 		Reasons:      res.verdict.reasons,
-		Violations:   res.triage.reportedFailures(),
+		Violations:   res.reportedFailures(),
 		Due:          res.verdict.due,
 		Checked:      res.verdict.checkCounts(),
 		Virtual:      res.env.Now().Sub(0),
@@ -116,8 +120,8 @@ func (res *results) page() report.Data {
 		Linearizable: !t.Load.Transactions && res.verdict.histories.reads == "" && objects.ByName(t.Load.Model) == nil,
 	}
 	if len(d.Violations) > 0 {
-		d.Cause = res.triage.cause(d.Violations)
-		d.DetectedBy = res.triage.detectedBy(&d.Violations[0])
+		d.Cause = res.triage.Precursor(d.Violations)
+		d.DetectedBy = res.triage.DetectedBy(&d.Violations[0])
 	}
 	all := res.record.actions.withDeferred(res.record.faults())
 	d.Faults = slices.DeleteFunc(all, func(f Fault) bool { return f.Skipped != "" })

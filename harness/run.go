@@ -160,11 +160,11 @@ func (r *Prepared) Finish() (*Summary, error) {
 
 	res := r.results()
 	if r.cfg.LoadKnown != nil {
-		if err := r.cfg.LoadKnown(&res.triage.cfg); err != nil {
+		if err := r.cfg.LoadKnown(&res.loaded); err != nil {
 			return nil, fmt.Errorf("load known failures: %w", err)
 		}
 	}
-	if err := res.triage.revealHidden(); err != nil {
+	if err := res.revealHidden(); err != nil {
 		return nil, fmt.Errorf("check history: %w", err)
 	}
 	sum := res.summary()
@@ -222,7 +222,7 @@ func (r *Prepared) results() *results {
 		env:       r.env,
 		record:    r.record,
 		verdict:   r.verdict,
-		triage:    &triage{cfg: r.cfg, env: r.env, record: r.record, verdict: r.verdict},
+		loaded:    r.cfg,
 		supported: r.player.clients.supported,
 	}
 }

@@ -43,7 +43,7 @@ func (cl *clients) awaitScript() {
 
 // recordedScript returns the calls of a failed run, or nil if it has not failed or had no clients.
 func (res *results) recordedScript() *workloads.Script {
-	failures := res.triage.violations()
+	failures := res.triage.Violations()
 	if len(failures) == 0 || !res.record.hadClients() {
 		return nil
 	}

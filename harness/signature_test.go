@@ -29,7 +29,7 @@ func failedRun(t *testing.T, rules ...known.Rule) *results {
 		env:     env,
 		record:  rec,
 		verdict: vd,
-		triage:  &triage{cfg: c, env: env, record: rec, verdict: vd},
+		loaded:  c,
 	}
 }
 
@@ -99,8 +99,8 @@ func checkFailingKeys(t *testing.T, lastIsWorse bool) *Summary {
 	s.verdict.histories.result = checker.Check(main.history, checker.Options{})
 	s.verdict.histories.explain(main, &s.verdict.histories.result)
 	main.abridged = s.verdict.histories.result.Abridged
-	require.NoError(t, s.triage.revealHidden())
-	return &Summary{Verdict: checker.FAIL, Failures: s.triage.failures()}
+	require.NoError(t, s.revealHidden())
+	return &Summary{Verdict: checker.FAIL, Failures: s.summary().Failures}
 }
 
 // TestAllFailingKeysAreClassified checks that the keys beyond the checker's limits neither make a

@@ -1,30 +1,37 @@
 package harness
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/harness/known"
 	"ordeal/internal/cputime"
+	"ordeal/world"
 )
 
 // summary returns the outcome of the run so far.
 func (res *results) summary() *Summary {
+	res.sortViolations()
+	failures := res.triage.Failures()
 	times := Times{
 		FaultsStart: res.record.faultsStart,
 		FaultsEnd:   res.record.faultsEnd,
-		Failure:     res.triage.failureTime(),
+		Failure:     res.triage.FailureTime(),
 	}
 	sum := &Summary{
 		Workload:    res.record.main().Load.Name,
 		Seed:        res.cfg.Seed,
 		Config:      res.cfg,
 		Verdict:     res.verdict.worst,
-		Reasons:     res.triage.reasons(),
+		Reasons:     res.reasons(failures),
 		Due:         slices.Clone(res.verdict.due),
 		Checks:      res.verdict.checkCounts(),
-		Kind:        res.triage.mainKind(),
-		Failures:    res.triage.failures(),
+		Kind:        res.kind(),
+		Failures:    failures,
 		Times:       times,
 		Ops:         res.record.counts(),
 		Faults:      res.record.faults(),
@@ -50,17 +57,17 @@ func (res *results) summary() *Summary {
 	sum.Changes, sum.Unobserved = res.record.countChanges()
 	sum.Outage, sum.MajorityOutage = res.record.longestOutages()
 	sum.FailedIn = sum.failedStage()
-	if res.triage.reported().Load.Transactions {
+	if res.reported().Load.Transactions {
 		sum.Consistency = res.verdict.histories.level.String()
 	}
 	if res.env.sim != nil {
 		sum.Events = res.env.sim.Events()
 		sum.TraceHash = fmt.Sprintf("%016x", res.env.sim.TraceHash())
 	}
-	if failures := res.triage.violations(); len(failures) > 0 {
-		sum.Headline = failures[0].Title()
-		sum.Stack = failures[0].Stack
-		sum.Focus = res.focusOf(&failures[0])
+	if violations := res.triage.Violations(); len(violations) > 0 {
+		sum.Headline = violations[0].Title()
+		sum.Stack = violations[0].Stack
+		sum.Focus = res.focusOf(&violations[0])
 	}
 	if script := res.recordedScript(); script != nil && len(script.Lines) <= scriptLinesMax {
 		sum.Script = script
@@ -72,4 +79,172 @@ func (res *results) summary() *Summary {
 		own.AddToSummary(sum)
 	}
 	return sum
+}
+
+// newTriage returns the triage of the run so far, before its violations are sorted.
+func (res *results) newTriage() *known.Triage {
+	return &known.Triage{
+		System:    res.loaded.System,
+		Version:   res.loaded.Subject.Version,
+		Rules:     res.loaded.Known,
+		Refuted:   res.loaded.Refuted,
+		Workload:  res.loaded.Workload,
+		Faults:    res.record.faults(),
+		End:       res.env.Now(),
+		PanicSite: PanicSite(res.verdict.stack),
+		Direct:    res.verdict.recorded,
+	}
+}
+
+// sortViolations replaces the triage with that of the run so far. It has violations only if the verdict
+// is FAIL.
+func (res *results) sortViolations() {
+	res.triage = new(known.Triage)
+	if res.verdict.worst == checker.FAIL {
+		res.triage = res.newTriage()
+		res.triage.Sort(res.verdict.violations())
+	}
+}
+
+// revealHidden adds the omitted violations whose failures differ from those of the listed ones. The
+// known failures must have been loaded.
+//
+// Checks abridge their results: they describe the first incident of each kind, and the first few
+// failing keys. That suffices to show that a run has failed, but not that all of its failures are known.
+func (res *results) revealHidden() error {
+	if res.verdict.worst != checker.FAIL {
+		return nil
+	}
+	triage := res.newTriage()
+	for _, t := range res.record.traffic {
+		if err := res.diagnoseAllKeys(t, triage); err != nil {
+			return err
+		}
+	}
+	res.verdict.recorded = triage.AppendDistinct(res.verdict.recorded, res.verdict.repeatedIncidents)
+	return nil
+}
+
+// diagnoseAllKeys checks an abridged history again without the limits, unless one of its diagnosed
+// violations is new.
+func (res *results) diagnoseAllKeys(t *traffic, triage *known.Triage) error {
+	histories := res.verdict.histories
+	isOwn := func(v checker.Violation) bool { return v.Workload == t.Load.Name }
+	isNew := func(v checker.Violation) bool { return isOwn(v) && !known.IsUndiagnosed(v) && triage.IsNew(v) }
+	if !t.abridged || slices.ContainsFunc(histories.result.Violations, isNew) {
+		return nil
+	}
+	result, err := histories.checkTraffic(t, checker.Options{Engine: histories.engine, AllKeys: true})
+	if err != nil {
+		return err
+	}
+	histories.explain(t, &result)
+	t.addRequests(result.Violations)
+
+	diagnosed := slices.DeleteFunc(histories.result.Violations, func(v checker.Violation) bool {
+		return isOwn(v) && known.IsUndiagnosed(v)
+	})
+	histories.result.Violations = triage.AppendDistinct(diagnosed, result.Violations)
+	return nil
+}
+
+// kind returns Summary.Kind.
+func (res *results) kind() string {
+	switch res.verdict.worst {
+	case checker.OK:
+		return ""
+	case checker.FAIL:
+		return res.triage.Kind()
+	}
+	return cmp.Or(res.verdict.kind, known.KindUndecided)
+}
+
+// reasons explains a verdict other than OK. It starts with a one-line description of the main
+// failure, the check that detected it and the faults active at the time, followed by all other
+// findings.
+func (res *results) reasons(failures known.Failures) []string {
+	violations := res.triage.Violations()
+	if len(violations) == 0 {
+		return append([]string{}, res.verdict.reasons...)
+	}
+	first := &violations[0]
+	documented, refuted := failures.DescribeExcuses()
+	all := slices.Concat([]string{first.Title()}, refuted, documented)
+	detected := "detected by: " + res.triage.DetectedBy(first)
+	if cause := res.triage.Precursor(violations); cause != nil {
+		detected += "; first detected by: " + cause.Check
+	}
+	all = append(all, detected)
+	if around := res.activeFaults(first); around != "" {
+		all = append(all, activePrefix+around)
+	}
+	if res.record.hadNoFaults() {
+		all = append(all, withoutFaults)
+	}
+
+	// Add the details that the lines above do not already contain.
+	if first.Headline != "" && !strings.Contains(first.Headline, first.Message) {
+		all = append(all, first.Message)
+	}
+	for _, r := range res.verdict.reasons {
+		if !strings.Contains(r, first.Message) && r != first.Title() {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+const (
+	// activeFaultsMax is the maximum number of faults, and of leader changes, that a reason lists.
+	activeFaultsMax = 3
+	// activePrefix begins the reason that lists them.
+	activePrefix = "active at the time: "
+)
+
+// activeFaults returns a short list of the faults and leader changes during a violation.
+func (res *results) activeFaults(v *checker.Violation) string {
+	from, to := report.Span(v)
+	if to == 0 {
+		return ""
+	}
+	if v.Since != 0 {
+		from, to = report.Span(&checker.Violation{At: v.Since})
+	} else if v.Check == known.KindNoRecovery && len(v.Events) > 0 {
+		from, _ = report.Span(&checker.Violation{At: v.Events[0].At}) // a start can take long to fail
+	}
+	var all []string
+	for _, f := range res.record.faults() {
+		if f.IsFault() && f.During(from, to) && (f.HasSource() || !f.Inert()) {
+			all = append(all, f.Title())
+		}
+	}
+	all = truncateList(all)
+	if system, ok := res.cfg.System.(LeaderHistory); ok {
+		changes := res.describeLeaderChanges(v, system, from, to)
+		all = append(all, truncateList(changes)...)
+	}
+	return strings.Join(all, "; ")
+}
+
+// describeLeaderChanges describes the leader changes during [from, to] in the regions of a
+// violation's operations.
+func (res *results) describeLeaderChanges(v *checker.Violation, h LeaderHistory, from, to world.Time) (all []string) {
+	for _, l := range h.PastLeaders() {
+		inRegion := func(o checker.Op) bool { return o.Region == l.Region && o.Region != 0 }
+		during := l.From >= from && l.From <= to
+		if l.Store != 0 && during && slices.ContainsFunc(v.Ops, inRegion) {
+			name := res.env.nodeName(l.Store)
+			all = append(all, fmt.Sprintf("%s became leader of region %d in term %d", name, l.Region, l.Term))
+		}
+	}
+	return all
+}
+
+// truncateList returns the last few items of a list, followed by a count of the omitted ones.
+func truncateList(all []string) []string {
+	omitted := len(all) - activeFaultsMax
+	if omitted <= 0 {
+		return all
+	}
+	return append(slices.Clone(all[omitted:]), fmt.Sprintf("%d more", omitted))
 }

@@ -71,10 +71,11 @@ func (s *Summary) Context() (lines []string) {
 	if frame, found := panickedFrame(s.Stack); found && s.Verdict == checker.FAIL {
 		lines = append(lines, "at "+frame.String())
 	}
-	lines = append(lines, s.Locations...)
+	_, refuted := s.Failures.DescribeExcuses()
+	lines = slices.Concat(lines, s.Locations, refuted)
 	for _, reason := range s.Reasons {
 		aboutFaults := reason == withoutFaults || strings.HasPrefix(reason, activePrefix)
-		if aboutFaults || strings.HasPrefix(reason, refutedPrefix) || strings.HasPrefix(reason, OwnIDsPrefix) {
+		if aboutFaults || strings.HasPrefix(reason, OwnIDsPrefix) {
 			lines = append(lines, reason)
 		}
 	}
@@ -86,13 +87,9 @@ func (s *Summary) Context() (lines []string) {
 }
 
 // Related returns lines about the documented and the known failures of the run.
-func (s *Summary) Related() (lines []string) {
-	for _, reason := range s.Reasons {
-		if strings.HasPrefix(reason, documentedPrefix) {
-			lines = append(lines, reason)
-		}
-	}
-	return append(lines, s.Failures.DescribeKnown()...)
+func (s *Summary) Related() []string {
+	documented, _ := s.Failures.DescribeExcuses()
+	return append(documented, s.Failures.DescribeKnown()...)
 }
 
 // Advice returns lines for the user about a run with a new failure: how to declare it known. The

@@ -90,20 +90,20 @@ func (rec *record) trafficOf(v checker.Violation) *traffic {
 
 // reported returns the workload whose history the run's report and HistoryFile show. That is the
 // first one with a failure of its own, in the order of failures, or else the main workload.
-func (tr *triage) reported() *traffic {
-	for _, v := range tr.violations() {
+func (res *results) reported() *traffic {
+	for _, v := range res.triage.Violations() {
 		if v.Workload != "" {
-			return tr.record.trafficOf(v)
+			return res.record.trafficOf(v)
 		}
 	}
-	return tr.record.main()
+	return res.record.main()
 }
 
 // reportedFailures returns the failures without those whose operations are not in the reported history.
 // The reasons of the run still list them.
-func (tr *triage) reportedFailures() []checker.Violation {
-	reported := tr.reported()
-	return slices.DeleteFunc(tr.violations(), func(v checker.Violation) bool {
-		return len(v.Ops) > 0 && tr.record.trafficOf(v) != reported
+func (res *results) reportedFailures() []checker.Violation {
+	reported := res.reported()
+	return slices.DeleteFunc(res.triage.Violations(), func(v checker.Violation) bool {
+		return len(v.Ops) > 0 && res.record.trafficOf(v) != reported
 	})
 }

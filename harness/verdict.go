@@ -13,7 +13,7 @@ import (
 )
 
 // verdict collects the results of all checks of a run: which are due, which have finished, and what
-// they have found. It does not rank or explain the violations; see triage.
+// they have found. It does not rank or explain the violations; see known.Triage.
 type verdict struct {
 	// env dates the violations.
 	env *environment

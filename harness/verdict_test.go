@@ -169,7 +169,7 @@ func TestWhosePanicItIs(t *testing.T) {
 	require.Equal(t, checker.FAIL, r.verdict.worst)
 	require.Equal(t, theirs, r.verdict.recorded[0].Stack)
 	require.Equal(t, "panic: c1: boom\n"+theirs+"\n"+r.env.sim.DumpState()+"\n", r.verdict.notes)
-	require.Equal(t, "panic in system/store/a.go:Step", r.triage.observe(r.verdict.recorded[0]).Check)
+	require.Equal(t, "panic in system/store/a.go:Step", r.summary().MainFailure().Check)
 }
 
 func TestOnlyADecidedHistoryCounts(t *testing.T) {

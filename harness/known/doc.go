@@ -1,6 +1,17 @@
-// Package known describes failures that are already understood, so that a search can get past them.
+// Package known tells new failures from those that are already understood, so that a search can get
+// past the latter.
 //
-// A [Rule] has the fields of an item of the key known in ordeal.yaml. [ParseRule] reads one from the flag
-// -known, [Rule.Matches] compares it with the [Facts] of a violation, and [Suggest] proposes a rule for a
-// new one. Package harness applies the rules to each violation of a run.
+// Four types describe a failure:
+//
+//   - A check reports a checker.Violation.
+//   - Its [Circumstances] add the faults, settings and logs that can have caused it.
+//   - A [Failure] groups the violations of one run that have the same cause and symptom.
+//   - A driver.Finding groups the runs of a search by their [Failures.Cause].
+//
+// A [Rule] matches the circumstances of a known failure. It is either written, as an item of the key
+// known in ordeal.yaml or for [ParseRule], or it is the code of a [Documenter], which cites the system's
+// documentation. The [Triage] of a run applies all rules to each violation.
+//
+// A run with known failures is still a FAIL. Each violation is classified by itself, and a single new one
+// makes the run new, even if it may be the consequence of a known one.
 package known

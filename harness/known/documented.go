@@ -1,6 +1,21 @@
 package known
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+)
+
+// Documenter is implemented by a system or an adapter that can identify failures that the system's
+// authors have documented. These are known failures whose rule is code. Such a run still has the
+// verdict FAIL, and its reasons include the excuse.
+type Documenter interface {
+	// Documented returns the excuse for a violation, or nil if it must not happen in these
+	// circumstances.
+	Documented(c Circumstances) *Excuse
+}
+
+// codeRule returns the rule that matches the failures for which d has an excuse.
+func codeRule(d Documenter) Rule { return Rule{code: d} }
 
 // Excuse is the claim that a failure is documented behavior. In simulated time, a control run with
 // Flag and without the families of Without tests the claim, unless both are empty.
@@ -42,9 +57,20 @@ func (e *Excuse) Control() string {
 	return strings.Join(changes, " and ")
 }
 
-// The name of a node's crash is one of these kinds, or starts with one of them.
-const (
-	KindPanic     = "panic"
-	KindExit      = "exit"
-	KindAssertion = "assertion"
-)
+// DescribeExcuses returns a line for each symptom that has an excuse, and one for each whose excuse a
+// control run has refuted.
+func (all Failures) DescribeExcuses() (documented, refuted []string) {
+	noted := map[string]bool{}
+	for _, f := range all {
+		switch {
+		case noted[f.Symptom]: // new failures come first, and must not appear to share a later excuse
+		case f.Excuse != nil:
+			documented = append(documented, fmt.Sprintf("documented (%s): %s", f.Symptom, f.Excuse))
+		case f.Refuted != nil:
+			refuted = append(refuted,
+				fmt.Sprintf("no excuse (%s): the failure also occurs %s", f.Symptom, f.Refuted.Control()))
+		}
+		noted[f.Symptom] = true
+	}
+	return documented, refuted
+}

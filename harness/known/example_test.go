@@ -13,8 +13,8 @@ func Example() {
 		panic(err)
 	}
 	for _, fault := range []string{"partition ring", "kill store(1)"} {
-		facts := known.Facts{Name: "stale read", Faults: []world.FaultRecord{{Fault: fault}}}
-		fmt.Println(fault+":", rule.Matches(facts))
+		c := known.Circumstances{Name: "stale read", Faults: []world.FaultRecord{{Fault: fault}}}
+		fmt.Println(fault+":", rule.Matches(c))
 	}
 	// Output:
 	// partition ring: true

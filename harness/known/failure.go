@@ -47,14 +47,50 @@ type Failure struct {
 	Rules []string `json:"rules,omitempty"`
 	// Excuse is nil unless the system documents the failure. A rule may match it too.
 	Excuse *Excuse `json:"excuse,omitempty"`
+	// Refuted is set instead if a control run has refuted the excuse.
+	Refuted *Excuse `json:"refuted,omitempty"`
 	// Resembles, unless it is nil, is a rule that would match a new failure in other versions.
 	Resembles *Rule `json:"resembles,omitempty"`
 	// Suggested has narrow rules that together match the violations of a new failure.
 	Suggested []Rule `json:"suggested,omitempty"`
 }
 
-// SameAs reports whether two violations of a run belong to one failure.
-func (f Failure) SameAs(other Failure) bool {
+// Classify returns the failure of a single violation, without suggestions. It has the name of the first
+// matching rule that has one, or else that of its excuse.
+func Classify(c Circumstances, rules []Rule) Failure {
+	f := Failure{Name: c.defaultName(), Status: StatusNew, Symptom: c.Name, Check: c.Check, AtS: c.Seen.Seconds()}
+	var name string
+	var resembles *Rule
+	for _, r := range rules {
+		switch excuse, matches := r.match(c); {
+		case !matches:
+		case !r.matchesVersion(c):
+			resembles = cmp.Or(resembles, &r)
+		case excuse != nil && c.refuted:
+			f.Refuted = excuse
+		case excuse != nil:
+			c.documented = true
+			f.Status = StatusDocumented
+			f.Name = cmp.Or(excuse.Name, f.Name)
+			f.Excuse = excuse
+		default:
+			f.Status = StatusKnown
+			f.Rules = append(f.Rules, r.Label())
+			if name == "" {
+				name = r.Name
+				f.Link = cmp.Or(r.Link, f.Link)
+			}
+		}
+	}
+	f.Name = cmp.Or(name, f.Name)
+	if f.Status == StatusNew {
+		f.Resembles = resembles
+	}
+	return f
+}
+
+// sameAs reports whether two violations of a run belong to one failure.
+func (f Failure) sameAs(other Failure) bool {
 	return f.Name == other.Name && f.Status == other.Status && f.Link == other.Link && f.Symptom == other.Symptom
 }
 

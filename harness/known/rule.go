@@ -9,7 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -102,44 +103,9 @@ type Rule struct {
 	//
 	// Example: true
 	MajorityLostPower bool `json:"majority_lost_power,omitempty" yaml:"majority_lost_power"`
-}
 
-// Circumstances distinguishes bugs that have the same symptom.
-type Circumstances struct {
-	// UpgradedTo is the new version if an upgrade had begun before the failure, and otherwise "".
-	UpgradedTo string
-	// Bystanders lists the nodes that are not those of the failure.
-	Bystanders []world.NodeID
-	// Settings holds the settings with which the run started, by name.
-	Settings map[string]string
-	// ChangedSettings holds the values that faults had given to a node of the failure before it, by name.
-	ChangedSettings map[string][]string
-	// Log holds the lines that the nodes of the failure logged during it or shortly before it.
-	Log []string
-	// LogBeforePowerLoss holds the lines that a node of the failure logged just before a power loss
-	// reverted its writes.
-	LogBeforePowerLoss []string
-	// Operations describes the earlier generated operations on the objects that the failure names.
-	Operations []string
-	// MajorityLostPower is set if a power loss has reverted writes of a majority at once.
-	MajorityLostPower bool
-}
-
-// Facts describes one violation, as far as rules can refer to it.
-type Facts struct {
-	checker.Violation
-	// Name is the name of the anomaly or the check in lower case, such as "lost write".
-	Name string
-	// CrashSite is the function that has panicked, such as "store/apply.go:apply", or "".
-	CrashSite string
-	// Documented is set if the system has an excuse that no control run has refuted.
-	Documented bool
-	// Version is the version of the system at the start of the run, or "" if it is unknown.
-	Version string
-	// Faults lists the faults that were active during the violation.
-	Faults []world.FaultRecord
-	// Circumstances need not be set for Rule.MatchesSymptom.
-	Circumstances Circumstances
+	// code is nil unless the rule is that of a documented failure; see codeRule.
+	code Documenter `yaml:"-"`
 }
 
 // Words that a rule can match, although no violation contains them.
@@ -172,27 +138,36 @@ func (r Rule) validate() error {
 }
 
 // Matches reports whether the rule, which must be valid, matches a violation.
-func (r Rule) Matches(f Facts) bool {
-	return r.MatchesSymptom(f) && r.MatchesCircumstances(f) && r.MatchesVersion(f)
+func (r Rule) Matches(c Circumstances) bool {
+	_, matches := r.match(c)
+	return matches && r.matchesVersion(c)
 }
 
-// MatchesSymptom checks the fields that describe the failure itself. It does not read Circumstances,
-// which are costly to collect.
-func (r Rule) MatchesSymptom(f Facts) bool {
-	isCheck := func(name string) bool { return strings.EqualFold(name, f.Check) || strings.EqualFold(name, f.Name) }
-	if !r.Check.allows(isCheck) || !r.Crash.allows(f.crashedIn) {
+// match reports whether the rule would match a violation in a suitable version. A rule that is code
+// also returns its excuse.
+func (r Rule) match(c Circumstances) (excuse *Excuse, matches bool) {
+	if r.code != nil {
+		excuse = r.code.Documented(c)
+		return excuse, excuse != nil
+	}
+	return nil, r.matchesSymptom(c) && r.matchesCircumstances(c)
+}
+
+// matchesSymptom checks the fields that describe the failure itself.
+func (r Rule) matchesSymptom(c Circumstances) bool {
+	isCheck := func(name string) bool { return strings.EqualFold(name, c.Check) || strings.EqualFold(name, c.Name) }
+	if !r.Check.allows(isCheck) || !r.Crash.allows(c.crashedIn) {
 		return false
 	}
-	lines := []string{f.Check, f.Name, f.Name + " in " + f.Workload, f.Title(), f.Message}
-	if f.Documented {
+	lines := []string{c.Check, c.Name, c.Name + " in " + c.Workload, c.Title(), c.Message}
+	if c.documented {
 		lines = append(lines, documentedWord)
 	}
-	return matchesAny(r.Message, f.Title(), f.Message) && matchesAny(r.Pattern, strings.Join(lines, "\n"))
+	return matchesAny(r.Message, c.Title(), c.Message) && matchesAny(r.Pattern, strings.Join(lines, "\n"))
 }
 
-// MatchesCircumstances checks the fields other than the symptom and the versions.
-func (r Rule) MatchesCircumstances(f Facts) bool {
-	c := f.Circumstances
+// matchesCircumstances checks the fields other than the symptom and the versions.
+func (r Rule) matchesCircumstances(c Circumstances) bool {
 	for _, name := range slices.Sorted(maps.Keys(r.Setting)) {
 		isListed := func(value string) bool { return slices.Contains(r.Setting[name], value) }
 		first, ok := c.Settings[name]
@@ -200,34 +175,35 @@ func (r Rule) MatchesCircumstances(f Facts) bool {
 			return false
 		}
 	}
-	return r.Workload.allows(func(name string) bool { return name == f.Workload }) &&
+	_, majorityLostPower := c.LostData(IsPowerLoss)
+	return r.Workload.allows(func(name string) bool { return name == c.Workload }) &&
 		r.Changed.allows(func(name string) bool { return len(c.ChangedSettings[name]) > 0 }) &&
-		(c.MajorityLostPower || !r.MajorityLostPower) &&
-		matchesAny(r.Error, f.errors()...) &&
-		matchesAny(r.Fault, f.activeFaults()...) &&
-		matchesAny(r.Log, c.Log...) &&
-		matchesAny(r.LogBeforePowerLoss, c.LogBeforePowerLoss...) &&
+		(majorityLostPower || !r.MajorityLostPower) &&
+		matchesAny(r.Error, c.errors()...) &&
+		matchesAny(r.Fault, c.activeFaults()...) &&
+		matchesAny(r.Log, c.recentLog()...) &&
+		matchesAny(r.LogBeforePowerLoss, c.logBeforePowerLoss()...) &&
 		matchesAny(r.Operation, c.Operations...)
 }
 
-// MatchesVersion reports whether the rule covers the version that has failed.
-func (r Rule) MatchesVersion(f Facts) bool {
-	return r.Versions.allows(func(item string) bool { return includesVersion(item, f.testedVersion()) })
+// matchesVersion reports whether the rule covers the version that has failed.
+func (r Rule) matchesVersion(c Circumstances) bool {
+	return r.Versions.allows(func(item string) bool { return includesVersion(item, c.testedVersion()) })
 }
 
 // testedVersion returns the version to which a failure is attributed. During an upgrade that is the
 // new one, because a rule for the old version must not hide a regression.
-func (f Facts) testedVersion() string { return cmp.Or(f.Circumstances.UpgradedTo, f.Version) }
+func (c Circumstances) testedVersion() string { return cmp.Or(c.UpgradedTo, c.Version) }
 
 // crashedIn reports whether the failure is a panic whose site ends with the given elements.
-func (f Facts) crashedIn(suffix string) bool {
-	site := "/" + f.CrashSite
+func (c Circumstances) crashedIn(suffix string) bool {
+	site := "/" + c.crashSite()
 	return strings.HasSuffix(site, "/"+suffix) || strings.HasSuffix(site, ":"+suffix)
 }
 
 // errors returns the errors of the operations in the counterexample.
-func (f Facts) errors() (texts []string) {
-	for _, op := range f.Ops {
+func (c Circumstances) errors() (texts []string) {
+	for _, op := range c.Ops {
 		if op.Err != "" {
 			texts = append(texts, op.Err)
 		}
@@ -237,13 +213,16 @@ func (f Facts) errors() (texts []string) {
 
 // activeFaults returns the texts of the faults that were active during the violation, except those that
 // have disturbed only bystanders. It returns noFaultWord if no fault was active at all.
-func (f Facts) activeFaults() (texts []string) {
-	if len(f.Faults) == 0 {
+func (c Circumstances) activeFaults() (texts []string) {
+	from, to := report.Span(&c.Violation)
+	active := xslices.Filter(c.Faults, func(fault world.FaultRecord) bool {
+		return fault.IsFault() && fault.During(from, to)
+	})
+	if len(active) == 0 {
 		return []string{noFaultWord}
 	}
-	isConcerned := func(n world.NodeID) bool { return !slices.Contains(f.Circumstances.Bystanders, n) }
-	for _, fault := range f.Faults {
-		if fault.HasSource() && (len(fault.Nodes) == 0 || slices.ContainsFunc(fault.Nodes, isConcerned)) {
+	for _, fault := range active {
+		if fault.HasSource() && (len(fault.Nodes) == 0 || slices.ContainsFunc(fault.Nodes, c.concerns)) {
 			texts = append(texts, fault.Fault)
 		}
 	}

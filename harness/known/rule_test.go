@@ -74,24 +74,23 @@ func TestRulesSurvivePrinting(t *testing.T) {
 	require.Equal(t, r, parsed)
 }
 
-// TestEachFieldOfARuleMustMatch gives each field a value that matches an observation, and one that does not.
+// TestEachFieldOfARuleMustMatch gives each field a value that matches a violation, and one that does not.
 func TestEachFieldOfARuleMustMatch(t *testing.T) {
 	t.Parallel()
-	o := Facts{
+	o := Circumstances{
 		Violation: checker.Violation{
 			Check:    "panic in store/apply.go:apply",
 			Message:  "index out of range",
 			Workload: "set",
 			Ops:      []checker.Op{{Err: "refused"}, {}},
 		},
-		Name:      "crash",
-		CrashSite: "store/apply.go:apply",
-		Version:   "v1.2.0",
-		Circumstances: Circumstances{
-			Settings:           map[string]string{"sync": "2s"},
-			LogBeforePowerLoss: []string{"compacting"},
-			Operations:         []string{"purge"},
-		},
+		Name:       "crash",
+		Version:    "v1.2.0",
+		Settings:   map[string]string{"sync": "2s"},
+		Operations: []string{"purge"},
+		DataNodes:  3,
+		Faults:     []world.FaultRecord{{Lost: world.UnsyncedWrites, Nodes: []world.NodeID{1}}},
+		Log:        func(world.NodeID, world.Time, world.Time) []string { return []string{"compacting"} },
 	}
 	for matching, other := range map[string]string{
 		"check: CRASH":                                    "check: cras",
@@ -116,10 +115,10 @@ func TestEachFieldOfARuleMustMatch(t *testing.T) {
 	}
 	require.False(t, Rule{Setting: map[string]List{"absent": {""}}}.Matches(o))
 	require.False(t, Rule{Pattern: documentedWord}.Matches(o))
-	require.False(t, Rule{Crash: List{"apply"}}.Matches(Facts{Violation: checker.Violation{Check: "apply"}}))
+	require.False(t, Rule{Crash: List{"apply"}}.Matches(Circumstances{Violation: checker.Violation{Check: "apply"}}))
 
-	o.Circumstances.MajorityLostPower = true
-	o.Faults = []world.FaultRecord{{Fault: "net loss"}}
+	o.DataNodes = 1
+	o.Faults = append(o.Faults, world.FaultRecord{Fault: "net loss"})
 	require.True(t, Rule{MajorityLostPower: true, Fault: "loss"}.Matches(o), "a fault without nodes concerns all")
 }
 

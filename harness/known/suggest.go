@@ -8,36 +8,36 @@ import (
 	"ordeal/checker"
 )
 
-// Suggest returns a rule with the given name that matches a violation, and as few other bugs as
+// suggest returns a rule that matches a violation, and as few other bugs as
 // is possible without times, keys and nodes, which differ in each run.
-func Suggest(name string, f Facts) Rule {
-	r := Rule{Name: name, Check: List{f.Name}}
-	if _, isRelease := parseRelease(f.testedVersion()); isRelease {
-		r.Versions = List{f.testedVersion()} // other versions change with each edit of the server
+func suggest(c Circumstances) Rule {
+	r := Rule{Name: c.defaultName(), Check: List{c.Name}}
+	if _, isRelease := parseRelease(c.testedVersion()); isRelease {
+		r.Versions = List{c.testedVersion()} // other versions change with each edit of the server
 	}
-	if f.CrashSite != "" {
+	if c.crashSite() != "" {
 		r.Check = nil
-		r.Crash = List{f.CrashSite}
+		r.Crash = List{c.crashSite()}
 	}
 
-	detail := f.Title()
+	detail := c.Title()
 	if _, rest, found := strings.Cut(detail, ": "); found {
 		detail = rest
 	}
-	refused := slices.IndexFunc(f.Ops, func(op checker.Op) bool { return op.Outcome == checker.Failed && op.Err != "" })
+	refused := slices.IndexFunc(c.Ops, func(op checker.Op) bool { return op.Outcome == checker.Failed && op.Err != "" })
 	switch {
-	case len(f.Ops) == 0:
+	case len(c.Ops) == 0:
 		r.Message = wordingPattern(detail, messageWordsMax)
 	case refused >= 0:
-		r.Error = wordingPattern(f.Ops[refused].Err, messageWordsMax)
-	case f.Anomaly != "" && strings.HasPrefix(f.Check, f.Anomaly):
+		r.Error = wordingPattern(c.Ops[refused].Err, messageWordsMax)
+	case c.Anomaly != "" && strings.HasPrefix(c.Check, c.Anomaly):
 		// The anomaly has a check of its own, whose name is specific.
 	default:
 		// Many bugs cause an anomaly such as a stale read.
 		r.Message = wordingPattern(detail, anomalyWordsMax)
-		r.Fault = faultsPattern(f.activeFaults())
-		if f.Workload != "" {
-			r.Workload = List{f.Workload}
+		r.Fault = faultsPattern(c.activeFaults())
+		if c.Workload != "" {
+			r.Workload = List{c.Workload}
 		}
 	}
 	return r

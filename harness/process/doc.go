@@ -14,7 +14,7 @@
 //   - The command line: [Flags], [Tuner] and [Builder].
 //   - Faults: [LeaderReporter], [Transfer], [Members] and [Maintenance].
 //   - Sharded systems: [Shards], [Coordinator] and [CoordinatorTransfer].
-//   - Checks and their results: [Generated], [Views], [Declared] and [Documenter].
+//   - Checks and their results: [Generated], [Views], [Declared] and [known.Documenter].
 //
 // # Real and simulated time
 //

@@ -99,11 +99,11 @@ func natsLosses() []ruleCase {
 	limits := divergence("contents of limits stream GEN1", "messages")
 	interest := divergence("contents of interest stream GEN1", "first_seq")
 	reset := failure("assertion", `Reset clustered state {"err":"last sequence mismatch","stream":"GEN3"}`)
-	reset.Circumstances.Settings = map[string]string{"sync_interval": "default"}
+	reset.Settings = map[string]string{"sync_interval": "default"}
 	const reverted = "ordeal: the power loss reverted unsynced changes of jetstream/"
 	end := divergence("end of stream KV_ordeal", "last_seq")
 	converted := limits
-	converted.Circumstances.ChangedSettings = map[string][]string{"cipher": {"aes"}}
+	converted.ChangedSettings = map[string][]string{"cipher": {"aes"}}
 	return []ruleCase{
 		{
 			name:    "a replica skips new messages after a power loss",

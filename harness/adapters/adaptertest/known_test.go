@@ -27,8 +27,8 @@ type ruleCase struct {
 	similar observed
 }
 
-// observed builds an observation at second 1 of a run.
-type observed harness.Observation
+// observed builds the circumstances of a violation at second 1 of a run.
+type observed known.Circumstances
 
 func failure(check, message string) observed {
 	const second = world.Time(time.Second)
@@ -48,30 +48,38 @@ func (o observed) refused(err string) observed {
 }
 
 func (o observed) logging(line string) observed {
-	o.Circumstances.Log = []string{line}
+	o.Nodes = []world.NodeID{1}
+	o.Log = func(world.NodeID, world.Time, world.Time) []string { return []string{line} }
 	return o
 }
 
 func (o observed) beforePowerLoss(line string) observed {
-	o.Circumstances.LogBeforePowerLoss = []string{line}
+	o.Log = func(world.NodeID, world.Time, world.Time) []string { return []string{line} }
+	return o.afterPowerLossOf(1)
+}
+
+// afterPowerLossOf adds a power loss of one of three nodes.
+func (o observed) afterPowerLossOf(node world.NodeID) observed {
+	o.DataNodes = 3
+	o.Faults = append(slices.Clone(o.Faults), world.FaultRecord{Lost: world.UnsyncedWrites, Nodes: []world.NodeID{node}})
 	return o
 }
 
 func (o observed) after(operation string) observed {
-	o.Circumstances.Operations = []string{operation}
+	o.Operations = []string{operation}
 	return o
 }
 
 func (o observed) afterBlackout(syncInterval string) observed {
-	o.Circumstances.MajorityLostPower = true
-	o.Circumstances.Settings = map[string]string{"sync_interval": syncInterval}
+	o = o.afterPowerLossOf(1).afterPowerLossOf(2)
+	o.Settings = map[string]string{"sync_interval": syncInterval}
 	return o
 }
 
 // matchedBy returns a function that reports whether a rule matches o in the given version.
 func (o observed) matchedBy(version string) func(known.Rule) bool {
 	o.Version = version
-	return func(r known.Rule) bool { return r.Matches(harness.Observation(o).Facts()) }
+	return func(r known.Rule) bool { return r.Matches(known.Circumstances(o)) }
 }
 
 // TestKnownFailures checks that each rule of a bundled system has a case, matches its bug and nothing

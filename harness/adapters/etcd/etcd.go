@@ -92,9 +92,9 @@ func (a *adapter) Programs(version string) (map[string]process.GoProgram, error)
 	return a.Adapter.Programs(version)
 }
 
-// Documented implements process.Documenter.
-func (*adapter) Documented(f process.Occurrence) *known.Excuse {
-	if f.IsStaleRead() && f.Settings.Read == serializable {
+// Documented implements known.Documenter.
+func (*adapter) Documented(c known.Circumstances) *known.Excuse {
+	if c.IsStaleRead() && c.ReadMode == serializable {
 		return &known.Excuse{
 			Name: "stale serializable read",
 			Note: "a member serves serializable reads from its local state " +
@@ -102,8 +102,8 @@ func (*adapter) Documented(f process.Occurrence) *known.Excuse {
 			Flag: "-read-mode=linearizable",
 		}
 	}
-	hasQuota := f.Settings.Values["quota"] != process.Default
-	if strings.Contains(f.Message, "database space exceeded") && hasQuota && f.Name == known.KindNoRecovery {
+	hasQuota := c.Settings["quota"] != process.Default
+	if strings.Contains(c.Message, "database space exceeded") && hasQuota && c.Name == known.KindNoRecovery {
 		return &known.Excuse{
 			Name: "quota exceeded",
 			Note: "a cluster whose data exceeds its quota refuses writes " +
@@ -112,10 +112,10 @@ func (*adapter) Documented(f process.Occurrence) *known.Excuse {
 		}
 	}
 	// A member that detects the damage refuses to start, and loses nothing.
-	evidence, _ := f.LostData(func(l world.FaultRecord) bool {
-		return l.Lost == world.PartOfFile && strings.HasSuffix(l.Files[0], ".wal") && f.LedTo(l, "repaired")
+	evidence, _ := c.LostData(func(l world.FaultRecord) bool {
+		return l.Lost == world.PartOfFile && strings.HasSuffix(l.Files[0], ".wal") && c.LedTo(l, "repaired")
 	})
-	if f.IsLoss() && evidence != "" {
+	if c.IsLoss() && evidence != "" {
 		return &known.Excuse{
 			Name: "damaged log is truncated",
 			Note: "a member discards the end of its log if damage there resembles a torn write " +

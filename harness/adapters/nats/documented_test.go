@@ -8,7 +8,7 @@ import (
 
 	"ordeal/checker/anomaly"
 	"ordeal/harness"
-	"ordeal/harness/process"
+	"ordeal/harness/known"
 	"ordeal/world"
 )
 
@@ -29,13 +29,19 @@ func TestStaleReadsOfADeposedLeader(t *testing.T) {
 		{name: anomaly.StaleRead, readAt: 5 * time.Second, keepsLeader: true},
 		{name: anomaly.LostWrite, readAt: 5 * time.Second},
 	} {
-		f := process.Occurrence{Nodes: 3}
+		f := known.Circumstances{DataNodes: 3}
 		f.Name = c.name
 		f.Since = world.Time(time.Second)
 		f.Seen = world.Time(c.readAt)
 		f.Persists = c.persists
 		f.Faults = []harness.Fault{{Variant: "partition/store", Fault: "partition isolate(store(1))", AtS: 2, HealS: 10}}
-		f.Logged = func(_ string, from world.Time) bool { return !c.keepsLeader || from < world.Time(2*time.Second) }
+		f.Nodes = []world.NodeID{1}
+		f.Log = func(_ world.NodeID, from, _ world.Time) []string {
+			if c.keepsLeader && from >= world.Time(2*time.Second) {
+				return nil
+			}
+			return []string{"new stream leader"}
+		}
 		excuse := new(adapter).Documented(f)
 		require.Equal(t, c.excused, excuse != nil, "%+v", c)
 		if c.excused {

@@ -66,42 +66,42 @@ func storeLimit(n *process.Node) int {
 }
 
 // acksUnsynced reports whether the servers acknowledge writes before they are durable.
-func acksUnsynced(s process.Settings) bool { return s.Values["sync_interval"] != "always" }
+func acksUnsynced(settings map[string]string) bool { return settings["sync_interval"] != "always" }
 
 // hadElection reports whether a stream got a new leader after the first fault, and at most window before the
-// operations of a failure. f must have a fault.
-func hadElection(f process.Occurrence, window time.Duration) bool {
-	from := max(cmp.Or(f.Since, f.Seen).Add(-window), xslices.Find(f.Faults, world.FaultRecord.HasSource).From())
-	return f.Logged("new stream leader", from)
+// operations of a failure. c must have a fault.
+func hadElection(c known.Circumstances, window time.Duration) bool {
+	from := max(cmp.Or(c.Since, c.Seen).Add(-window), xslices.Find(c.Faults, world.FaultRecord.HasSource).From())
+	return c.Logged("new stream leader", from)
 }
 
-// Documented implements process.Documenter.
-func (*adapter) Documented(f process.Occurrence) *known.Excuse {
+// Documented implements known.Documenter.
+func (*adapter) Documented(c known.Circumstances) *known.Excuse {
 	const manual = "https://docs.nats.io/nats-concepts/jetstream/key-value-store"
 	// deposedMax bounds the time after a fault for which a deposed leader may still serve reads.
 	const deposedMax = 20 * time.Second
-	variants, fault := f.TransientStaleRead(deposedMax)
-	deposed := f.Nodes > 1 && fault != "" && hadElection(f, deposedMax)
+	variants, fault := c.TransientStaleRead(deposedMax)
+	deposed := c.DataNodes > 1 && fault != "" && hadElection(c, deposedMax)
 
-	lost, majority := f.LostData(process.IsPowerLoss)
+	lost, majority := c.LostData(known.IsPowerLoss)
 	// NATS documents the loss of writes, but no panic, divergence or outage. Its own assertions notice
 	// the loss too. One node's loss suffices, because that node can form a majority with one that never
 	// had the writes (https://github.com/nats-io/nats.docs/pull/896). A node that has kept them notices.
-	lostCommits := strings.HasPrefix(f.Name, "assertion") &&
-		(strings.Contains(f.Name, "lost commits") || strings.Contains(f.Name, "lose commits"))
+	lostCommits := strings.HasPrefix(c.Name, "assertion") &&
+		(strings.Contains(c.Name, "lost commits") || strings.Contains(c.Name, "lose commits"))
 	if lostCommits && !majority {
-		lost = f.LostElsewhere(process.IsPowerLoss)
+		lost = c.LostElsewhere(known.IsPowerLoss)
 	}
-	isLoss := lostCommits || (f.IsLoss() && !f.IsDivergence())
+	isLoss := lostCommits || (c.IsLoss() && !c.IsDivergence())
 	switch {
-	case f.IsStaleRead() && f.Settings.Read == direct:
+	case c.IsStaleRead() && c.ReadMode == direct:
 		return &known.Excuse{
 			Name: "stale direct get",
 			Note: "any replica may serve a direct get (" + manual + ")",
 			Flag: "-read-mode=leader",
 		}
 	// A loss of data is the better evidence, unless a later read has shown that the write survived.
-	case acksUnsynced(f.Settings) && isLoss && lost != "" && !(f.Name == anomaly.StaleRead && deposed):
+	case acksUnsynced(c.Settings) && isLoss && lost != "" && !(c.Name == anomaly.StaleRead && deposed):
 		return &known.Excuse{
 			Name: "unsynced writes lost in a power loss",
 			Note: "NATS acknowledges writes at once and syncs them every two minutes " +

@@ -113,7 +113,7 @@ func isVolatile(config object) bool {
 func survives(n *process.Node, volatile, thin bool) bool {
 	past := n.Past()
 	mayBeLost := past.Damage ||
-		(past.PowerLoss && acksUnsynced(n.Settings)) ||
+		(past.PowerLoss && acksUnsynced(n.Settings.Values)) ||
 		(past.Restart && volatile) ||
 		(past.Replacement && thin)
 	return !mayBeLost

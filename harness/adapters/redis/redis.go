@@ -32,14 +32,14 @@ const asynchronous = "asynchronous replication"
 // failoverMax bounds the time from the end of a fault to the end of the failover that it causes.
 const failoverMax = 30 * time.Second
 
-// Documented implements process.Documenter.
-func (adapter) Documented(f process.Occurrence) *known.Excuse {
-	_, fault := f.RecentFaults(failoverMax)
-	lags := f.IsStaleRead() && f.Settings.Read == replica
+// Documented implements known.Documenter.
+func (adapter) Documented(c known.Circumstances) *known.Excuse {
+	_, fault := c.RecentFaults(failoverMax)
+	lags := c.IsStaleRead() && c.ReadMode == replica
 	// A failover loses writes, but the replicas must then converge on the new master.
-	hasNewMaster := f.LeaderChanged(failoverMax) || followsTransfer(f)
-	failedOver := fault != "" && hasNewMaster && f.IsLoss() && !f.IsDivergence()
-	if f.Nodes == 1 || !(lags || failedOver) {
+	hasNewMaster := c.LeaderChanged(failoverMax) || followsTransfer(c)
+	failedOver := fault != "" && hasNewMaster && c.IsLoss() && !c.IsDivergence()
+	if c.DataNodes == 1 || !(lags || failedOver) {
 		return nil
 	}
 	return &known.Excuse{
@@ -53,9 +53,9 @@ func (adapter) Documented(f process.Occurrence) *known.Excuse {
 }
 
 // followsTransfer reports whether a manual failover has taken effect shortly before a failure.
-func followsTransfer(f process.Occurrence) bool {
-	f.Faults = xslices.Filter(f.Faults, func(fault harness.Fault) bool { return fault.TookEffect })
-	variants, _ := f.RecentFaults(failoverMax)
+func followsTransfer(c known.Circumstances) bool {
+	c.Faults = xslices.Filter(c.Faults, func(fault harness.Fault) bool { return fault.TookEffect })
+	variants, _ := c.RecentFaults(failoverMax)
 	return slices.Contains(variants, process.TransferVariant)
 }
 
@@ -68,17 +68,17 @@ func NewCluster() process.Adapter { return clusterAdapter{spec.Embedded(clusterF
 // clusterAdapter extends the file of Redis Cluster with documented failures.
 type clusterAdapter struct{ *spec.Adapter }
 
-// Documented implements process.Documenter. Neither a move nor a manual failover may lose writes, so it
+// Documented implements known.Documenter. Neither a move nor a manual failover may lose writes, so it
 // requires a fault that disturbs nodes, and a new master.
-func (clusterAdapter) Documented(f process.Occurrence) *known.Excuse {
+func (clusterAdapter) Documented(c known.Circumstances) *known.Excuse {
 	isPlanned := func(fault harness.Fault) bool {
 		return fault.Variant == "conf-change/move" || fault.Variant == process.TransferVariant
 	}
-	failedOver := f.LeaderChanged(failoverMax)
-	f.Faults = slices.DeleteFunc(slices.Clone(f.Faults), isPlanned)
-	_, fault := f.RecentFaults(failoverMax)
+	failedOver := c.LeaderChanged(failoverMax)
+	c.Faults = slices.DeleteFunc(slices.Clone(c.Faults), isPlanned)
+	_, fault := c.RecentFaults(failoverMax)
 	// Violations of the list of shards have no operations.
-	if fault == "" || len(f.Ops) == 0 || !f.IsLoss() || !failedOver {
+	if fault == "" || len(c.Ops) == 0 || !c.IsLoss() || !failedOver {
 		return nil
 	}
 	return &known.Excuse{

@@ -15,15 +15,15 @@ import (
 // TestDocumented checks that an excuse needs a failover or a read from a replica.
 func TestDocumented(t *testing.T) {
 	t.Parallel()
-	f := process.Occurrence{Nodes: 3}
+	f := known.Circumstances{DataNodes: 3}
 	f.Name = anomaly.StaleRead
 	f.Seen = 10
 	require.Nil(t, adapter{}.Documented(f), "the master without a fault")
 
-	f.Settings.Read = replica
+	f.ReadMode = replica
 	require.NotNil(t, adapter{}.Documented(f), "a replica")
 
-	f.Settings.Read = ""
+	f.ReadMode = ""
 	f.Faults = []harness.Fault{{Fault: "crash n1"}}
 	require.Nil(t, adapter{}.Documented(f), "the same master after a fault")
 
@@ -37,7 +37,7 @@ func TestDocumented(t *testing.T) {
 // TestClusterNeedsFailover checks that a fault alone excuses no loss in Redis Cluster.
 func TestClusterNeedsFailover(t *testing.T) {
 	t.Parallel()
-	f := process.Occurrence{Nodes: 6}
+	f := known.Circumstances{DataNodes: 6}
 	f.Name = anomaly.LostWrite
 	f.Seen = 10
 	f.Ops = []checker.Op{{Kind: checker.Get}}

@@ -69,11 +69,11 @@ func (c postgresClient) Do(ctx context.Context, _ *process.Node, command string)
 	return c.local.execute(ctx, command)
 }
 
-// Documented implements process.Documenter.
-func (p *postgres) Documented(f process.Occurrence) *known.Excuse {
+// Documented implements known.Documenter.
+func (p *postgres) Documented(c known.Circumstances) *known.Excuse {
 	const manual = "https://www.postgresql.org/docs/current/"
-	skew := f.Name == "write skew" || f.Name == "read-only anomaly"
-	standbys := f.Settings.Read == standby && f.Nodes > 1
+	skew := c.Name == "write skew" || c.Name == "read-only anomaly"
+	standbys := c.ReadMode == standby && c.DataNodes > 1
 	switch {
 	case skew && p.isolation != serializable:
 		return &known.Excuse{
@@ -81,14 +81,14 @@ func (p *postgres) Documented(f process.Occurrence) *known.Excuse {
 			Note: "PostgreSQL's repeatable read is snapshot isolation (" + manual + "transaction-iso.html)",
 			Flag: "-isolation=serializable",
 		}
-	case standbys && f.Name == "long fork":
+	case standbys && c.Name == "long fork":
 		return &known.Excuse{
 			Name: "standbys order commits differently",
 			Note: "the primary and its standbys make commits visible in different orders " +
 				"(https://jepsen.io/analyses/amazon-rds-for-postgresql-17.4)",
 			Flag: "-read-mode=primary",
 		}
-	case standbys && (skew || f.IsStaleRead()):
+	case standbys && (skew || c.IsStaleRead()):
 		return &known.Excuse{
 			Name: "standbys lag",
 			Note: "standbys lag and are not serializable (" + manual + "hot-standby.html)",

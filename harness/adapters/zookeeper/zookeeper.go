@@ -89,9 +89,9 @@ func findInstallation(bin string) (classes, script string, err error) {
 		"or set -bin to the directory of its jar files", strings.Join(defaultPaths, ", "))
 }
 
-// Documented implements process.Documenter.
-func (adapter) Documented(f process.Occurrence) *known.Excuse {
-	if f.IsStaleRead() && f.Nodes > 1 && f.Settings.Read != syncFirst {
+// Documented implements known.Documenter.
+func (adapter) Documented(c known.Circumstances) *known.Excuse {
+	if c.IsStaleRead() && c.DataNodes > 1 && c.ReadMode != syncFirst {
 		return &known.Excuse{
 			Name: "stale local read",
 			Note: "each server serves reads from its local state " +
@@ -99,8 +99,8 @@ func (adapter) Documented(f process.Occurrence) *known.Excuse {
 			Flag: "-read-mode=sync",
 		}
 	}
-	lost, _ := f.LostData(process.IsPowerLoss)
-	if lost != "" && strings.Contains(f.Message, "No snapshot found, but there are log entries") {
+	lost, _ := c.LostData(known.IsPowerLoss)
+	if lost != "" && strings.Contains(c.Message, "No snapshot found, but there are log entries") {
 		return &known.Excuse{
 			Name: "log without a snapshot",
 			Note: "a server refuses to start with a log and no snapshot " +

@@ -52,8 +52,8 @@ var _ interface {
 	harness.Supervised
 	harness.Aborter
 	harness.Extender
-	harness.Documenter
-	harness.Circumstantial
+	known.Documenter
+	known.Circumstantial
 	harness.Reporter
 	nemesis.Target
 } = (*System)(nil)
@@ -209,15 +209,16 @@ func (s *System) Assertions() []checker.CheckCount {
 	return append(checks, s.Supervisor.Assertions()...)
 }
 
-// Documented implements harness.Documenter.
-func (s *System) Documented(o harness.Observation) *known.Excuse {
-	return s.Reporter.Documented(o)
+// Documented implements known.Documenter.
+func (s *System) Documented(c known.Circumstances) *known.Excuse {
+	if d, ok := s.cfg.Adapter.(known.Documenter); ok {
+		return d.Documented(c)
+	}
+	return nil
 }
 
-// Circumstances implements harness.Circumstantial.
-func (s *System) Circumstances(o harness.Observation) known.Circumstances {
-	return s.Reporter.Circumstances(o)
-}
+// AddCircumstances implements known.Circumstantial.
+func (s *System) AddCircumstances(c *known.Circumstances) { s.Reporter.AddCircumstances(c) }
 
 // AddToReport implements harness.Reporter.
 func (s *System) AddToReport(page *report.Data) { s.Reporter.AddToReport(page) }

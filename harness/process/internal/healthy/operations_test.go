@@ -13,6 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/internal/wait"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/fake"
 	"ordeal/harness/process/internal/machines"
@@ -103,8 +104,9 @@ func TestOnlyEarlierOperationsWithAnEffectAreCircumstances(t *testing.T) {
 		perform("TimedOut", "GEN1", context.DeadlineExceeded)
 		perform("Rejected", "GEN1", workloads.NoEffect(errors.New("refused")))
 		perform("Elsewhere", "GEN2 on n1", nil)
-		o := harness.Observation{Violation: checker.Violation{Message: "GEN1 differs on n1"}, Seen: s.findings.Now() - 1}
+		o := known.Circumstances{Violation: checker.Violation{Message: "GEN1 differs on n1"}, Seen: s.findings.Now() - 1}
 		perform("Later", "GEN1", nil)
-		require.Regexp(t, `^Succeeded[^\n]*\nTimedOut[^\n]*$`, strings.Join(clusterOf(s).Reporter.Circumstances(o).Operations, "\n"))
+		clusterOf(s).Reporter.AddCircumstances(&o)
+		require.Regexp(t, `^Succeeded[^\n]*\nTimedOut[^\n]*$`, strings.Join(o.Operations, "\n"))
 	})
 }

@@ -1,7 +1,6 @@
 package machines
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -10,27 +9,10 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
-	"ordeal/harness/process"
 	"ordeal/harness/process/internal/serverlog"
-	"ordeal/internal/nodelog"
-	"ordeal/internal/xslices"
 	"ordeal/world"
 )
-
-// lossLogWindow is the time before and after a loss in which a node's log is related to it.
-const lossLogWindow = 2 * time.Second
-
-// logFrom returns the lines of a log that are within lossLogWindow from the given time.
-func logFrom(log []nodelog.Line, from world.Time) (lines []string) {
-	for _, line := range log {
-		if line.At >= from && line.At.Sub(from) <= lossLogWindow {
-			lines = append(lines, line.Text)
-		}
-	}
-	return lines
-}
 
 // namePattern matches the words of a message that may name nodes or objects, such as n1.
 var namePattern = regexp.MustCompile(`\b[A-Za-z][A-Za-z_-]*\d\w*`)
@@ -44,70 +26,68 @@ func involves(v checker.Violation, m *Machine) bool {
 	return slices.Contains(namePattern.FindAllString(v.Message, -1), m.Name)
 }
 
-// Circumstances implements harness.Circumstantial.
-func (r *reporter) Circumstances(o harness.Observation) known.Circumstances {
-	f := r.occurrence(o)
-	concerned := xslices.Filter(r.cluster.nodes, func(m *Machine) bool { return concerns(f, m) })
-	c := known.Circumstances{
-		Settings:        f.Settings.Values,
-		ChangedSettings: changedValues(concerned, o.Seen),
-		Log:             recentLogs(concerned, o),
-		Operations:      r.operationsOn(o),
+// AddCircumstances implements known.Circumstantial.
+func (r *reporter) AddCircumstances(c *known.Circumstances) {
+	c.ReadMode = r.cluster.settings.Read
+	c.Settings = r.cluster.settings.Values
+	c.DataNodes = r.cluster.cfg.Nodes
+	c.Log = r.logBetween
+	c.Operations = r.operationsOn(c)
+	if r.cluster.shards != nil {
+		c.Leaders = r.cluster.shards.PastLeaders()
+	} else if r.cluster.leaders != nil {
+		c.Leaders = r.cluster.leaders.history
 	}
+	isUpgrade := func(fault world.FaultRecord) bool { return fault.Variant == UpgradeVariant }
+	if r.cluster.cfg.Upgrade != nil && slices.ContainsFunc(c.Faults, isUpgrade) {
+		c.UpgradedTo = r.cluster.cfg.Upgrade.To
+	}
+
 	for _, m := range r.cluster.nodes {
-		if !concerns(f, m) {
+		c.Nodes = append(c.Nodes, world.NodeID(m.ID))
+		if involves(c.Violation, m) {
+			c.Involved = append(c.Involved, world.NodeID(m.ID))
+		}
+	}
+	var concerned []*Machine
+	for _, m := range r.cluster.nodes {
+		if concerns(c, m) {
+			concerned = append(concerned, m)
+		} else {
 			c.Bystanders = append(c.Bystanders, world.NodeID(m.ID))
 		}
 	}
-	_, c.MajorityLostPower = f.LostData(process.IsPowerLoss)
-	for _, l := range f.Losses(process.IsPowerLoss) {
-		if f.Reaches(l) {
-			log := r.cluster.node(l.Nodes[0]).log.Since(0)
-			c.LogBeforePowerLoss = append(c.LogBeforePowerLoss, logFrom(log, l.From().Add(-lossLogWindow))...)
-		}
-	}
-	isUpgrade := func(fault harness.Fault) bool { return fault.Variant == UpgradeVariant }
-	if r.cluster.cfg.Upgrade != nil && slices.ContainsFunc(o.Faults, isUpgrade) {
-		c.UpgradedTo = r.cluster.cfg.Upgrade.To
-	}
-	return c
+	c.ChangedSettings = changedValues(concerned, c.Seen)
 }
 
-// recentLogWindow is the time before a failure in which the nodes' logs are related to it.
-const recentLogWindow = 10 * time.Second
+// logBetween returns the lines that a node has logged during [from, to].
+func (r *reporter) logBetween(node world.NodeID, from, to world.Time) (lines []string) {
+	for _, line := range r.cluster.node(node).log.Since(0) {
+		if line.At >= from && line.At <= to {
+			lines = append(lines, line.Text)
+		}
+	}
+	return lines
+}
 
 // concerns reports whether the cause of the failure may lie on a node: it is one of the failure's nodes or a
-// service, or has been a leader during the failure's operations or at most recentLogWindow before them. A
+// service, or has been a leader during the failure's operations or shortly before them. A
 // failure that identifies no node may concern any.
-func concerns(f process.Occurrence, m *Machine) bool {
-	from := cmp.Or(f.Since, f.Seen).Add(-recentLogWindow)
+func concerns(c *known.Circumstances, m *Machine) bool {
+	from := c.RecentFrom()
 	// isLeader holds, by region, whether the node was the latest leader before from.
 	isLeader := map[uint64]bool{}
-	for _, l := range f.Leaders {
+	for _, l := range c.Leaders {
 		leads := l.Store == world.NodeID(m.ID)
 		switch {
 		case l.From <= from && l.Store != 0:
 			isLeader[l.Region] = leads
-		case l.From <= f.Seen && leads:
+		case l.From <= c.Seen && leads:
 			return true
 		}
 	}
 	wasLeader := slices.Contains(slices.Collect(maps.Values(isLeader)), true)
-	return wasLeader || len(f.Involved) == 0 || slices.Contains(f.Involved, m.Node) || m.Service != ""
-}
-
-// recentLogs returns the lines that the nodes have logged during a failure's operations, or at most
-// recentLogWindow before them.
-func recentLogs(nodes []*Machine, o harness.Observation) (lines []string) {
-	from := cmp.Or(o.Since, o.Seen).Add(-recentLogWindow)
-	for _, m := range nodes {
-		for _, line := range m.log.Since(0) {
-			if line.At >= from && line.At <= o.Seen {
-				lines = append(lines, line.Text)
-			}
-		}
-	}
-	return lines
+	return wasLeader || len(c.Involved) == 0 || slices.Contains(c.Involved, world.NodeID(m.ID)) || m.Service != ""
 }
 
 const (
@@ -124,9 +104,9 @@ func (m *Machine) NoteOperation(request string, took time.Duration, outcome stri
 
 // operationsOn returns a line for each generated operation that precedes a failure, and shares the
 // name of an object with its message. It omits those that were rejected, and so had no effect.
-func (r *reporter) operationsOn(o harness.Observation) (lines []string) {
+func (r *reporter) operationsOn(c *known.Circumstances) (lines []string) {
 	objects := map[string]bool{}
-	for _, name := range namePattern.FindAllString(o.Message, -1) {
+	for _, name := range namePattern.FindAllString(c.Message, -1) {
 		objects[name] = true
 	}
 	for _, m := range r.cluster.nodes {
@@ -136,50 +116,11 @@ func (r *reporter) operationsOn(o harness.Observation) (lines []string) {
 	for _, m := range r.cluster.nodes {
 		for _, line := range m.log.Since(0) {
 			text, ok := strings.CutPrefix(line.Text, serverlog.NotePrefix+operationNote)
-			isEarlier := ok && line.At <= o.Seen && !strings.Contains(text, rejectedNote)
+			isEarlier := ok && line.At <= c.Seen && !strings.Contains(text, rejectedNote)
 			if isEarlier && slices.ContainsFunc(namePattern.FindAllString(text, -1), isObject) {
 				lines = append(lines, text)
 			}
 		}
 	}
 	return lines
-}
-
-// Documented implements harness.Documenter.
-func (r *reporter) Documented(o harness.Observation) *known.Excuse {
-	d, ok := r.cluster.cfg.Adapter.(process.Documenter)
-	if !ok {
-		return nil
-	}
-	return d.Documented(r.occurrence(o))
-}
-
-// occurrence completes an observation with the settings and the events of the run.
-func (r *reporter) occurrence(o harness.Observation) process.Occurrence {
-	f := process.Occurrence{
-		Observation:     o,
-		Settings:        r.cluster.settings,
-		ChangedSettings: changedValues(r.cluster.nodes, o.Seen),
-		Nodes:           r.cluster.cfg.Nodes,
-	}
-	f.LedTo = func(loss world.FaultRecord, text string) bool {
-		lines := logFrom(r.cluster.node(loss.Nodes[0]).log.Since(0), loss.From())
-		return slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, text) })
-	}
-	f.Logged = func(text string, from world.Time) bool {
-		matches := func(l nodelog.Line) bool { return l.At >= from && l.At <= o.Seen && strings.Contains(l.Text, text) }
-		hasLogged := func(m *Machine) bool { return slices.ContainsFunc(m.log.Since(0), matches) }
-		return slices.ContainsFunc(r.cluster.nodes, hasLogged)
-	}
-	if r.cluster.shards != nil {
-		f.Leaders = r.cluster.shards.PastLeaders()
-	} else if r.cluster.leaders != nil {
-		f.Leaders = r.cluster.leaders.history
-	}
-	for _, m := range r.cluster.nodes {
-		if involves(o.Violation, m) {
-			f.Involved = append(f.Involved, m.Node)
-		}
-	}
-	return f
 }

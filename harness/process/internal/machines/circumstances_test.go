@@ -10,8 +10,8 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/known"
-	"ordeal/harness/process"
 	"ordeal/internal/nodelog"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -50,12 +50,13 @@ func TestLostData(t *testing.T) {
 			}
 		}
 		for _, v := range []checker.Violation{{Ops: []checker.Op{{Store: 1}}}, {Message: "n1 is empty"}} {
-			f := s.Reporter.occurrence(harness.Observation{Violation: v, Since: 10 * second, Seen: 20 * second})
+			f := known.Circumstances{Violation: v, Since: 10 * second, Seen: 20 * second}
+			s.Reporter.AddCircumstances(&f)
 			f.Faults = faults
-			evidence, _ := f.LostData(process.IsPowerLoss)
+			evidence, _ := f.LostData(known.IsPowerLoss)
 			require.Equal(t, c.explains, evidence != "", name)
 			_, elsewhere := c.losses["n2"]
-			require.Equal(t, elsewhere, f.LostElsewhere(process.IsPowerLoss) != "", name)
+			require.Equal(t, elsewhere, f.LostElsewhere(known.IsPowerLoss) != "", name)
 			require.Empty(t, f.LostElsewhere(func(world.FaultRecord) bool { return false }), name)
 		}
 	}
@@ -71,22 +72,33 @@ func TestCircumstances(t *testing.T) {
 	n2.log.Add(nodelog.Line{At: 9 * second, Text: "early"})
 	n2.log.Add(nodelog.Line{At: 15 * second, Text: "recent"})
 	n2.log.Add(nodelog.Line{At: 21 * second, Text: "late"})
-	o := harness.Observation{Seen: 20 * second}
+	o := known.Circumstances{Seen: 20 * second}
+	completed := func() known.Circumstances {
+		c := o
+		s.Reporter.AddCircumstances(&c)
+		return c
+	}
+	matchedLines := func() []string {
+		matches := func(line string) bool { return known.Rule{Log: line}.Matches(completed()) }
+		return xslices.Filter([]string{"early", "recent", "late"}, matches)
+	}
 
 	o.Faults = append(o.Faults, powerLoss(n1, 1))
-	require.Equal(t, known.Circumstances{Settings: s.settings.Values, Log: []string{"recent"}}, s.Reporter.Circumstances(o))
+	require.Equal(t, s.settings.Values, completed().Settings)
+	require.Equal(t, []string{"recent"}, matchedLines())
+	require.False(t, known.Rule{MajorityLostPower: true}.Matches(completed()))
 
 	o.Faults = append(o.Faults, powerLoss(n2, 1))
-	require.True(t, s.Reporter.Circumstances(o).MajorityLostPower)
+	require.True(t, known.Rule{MajorityLostPower: true}.Matches(completed()))
 
 	o.Since = 12 * second
-	require.Equal(t, []string{"early", "recent"}, s.Reporter.Circumstances(o).Log)
-	require.False(t, s.Reporter.Circumstances(o).MajorityLostPower)
+	require.Equal(t, []string{"early", "recent"}, matchedLines())
+	require.False(t, known.Rule{MajorityLostPower: true}.Matches(completed()))
 
 	s.cfg.Upgrade = &Upgrade{To: "v2.0.0"}
-	require.Empty(t, s.Reporter.Circumstances(o).UpgradedTo)
+	require.Empty(t, completed().UpgradedTo)
 	o.Faults = []harness.Fault{{Variant: UpgradeVariant}}
-	require.Equal(t, "v2.0.0", s.Reporter.Circumstances(o).UpgradedTo)
+	require.Equal(t, "v2.0.0", completed().UpgradedTo)
 }
 
 // TestCircumstancesAreThoseOfTheFailuresNodes checks what counts for a violation of n1 at second 20.
@@ -115,12 +127,12 @@ func TestCircumstancesAreThoseOfTheFailuresNodes(t *testing.T) {
 		n2 := s.nodes[1]
 		n2.Service = c.service
 		changeSetting(n2, nemesis.SettingChange{Node: 2, Name: "cipher", To: "aes"})
-		o := harness.Observation{Violation: checker.Violation{Message: "n1 is empty", At: 20 * second}, Seen: 20 * second}
+		o := known.Circumstances{Violation: checker.Violation{Message: "n1 is empty", At: 20 * second}, Seen: 20 * second}
 		o.Faults = []harness.Fault{{Fault: "pause store(2)", Nodes: []world.NodeID{2}, AtS: 19, HealS: 21}}
-		o.Circumstances = s.Reporter.Circumstances(o)
+		s.Reporter.AddCircumstances(&o)
 		for _, r := range []known.Rule{{Log: "setting changed"}, {Changed: known.List{"cipher"}}, {Fault: "pause"}} {
-			require.Equal(t, c.concerned, r.Matches(o.Facts()), "%s: %v", name, r)
+			require.Equal(t, c.concerned, r.Matches(o), "%s: %v", name, r)
 		}
-		require.False(t, known.Rule{Fault: "none"}.Matches(o.Facts()), name)
+		require.False(t, known.Rule{Fault: "none"}.Matches(o), name)
 	}
 }

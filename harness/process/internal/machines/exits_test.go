@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
-	"ordeal/harness/process"
+	"ordeal/harness/known"
 	"ordeal/harness/process/internal/backend"
 	"ordeal/world"
 )
@@ -91,7 +91,7 @@ func TestKindsOfExits(t *testing.T) {
 			require.Equal(t, c.crashed, crashed)
 			require.Contains(t, in.Headline, c.headline)
 			require.NotContains(t, in.Stack, "main.main")
-			require.False(t, process.Occurrence{Observation: harness.Observation{Name: in.Check}}.IsLoss())
+			require.False(t, known.Circumstances{Name: in.Check}.IsLoss())
 		})
 	}
 }
@@ -282,7 +282,7 @@ func TestAssertions(t *testing.T) {
 		`assertion "reached" (damage)`: 1,
 		"exit (damage)":                1,
 	}, explained)
-	require.False(t, process.Occurrence{Observation: harness.Observation{Name: got[0]}}.IsLoss())
+	require.False(t, known.Circumstances{Name: got[0]}.IsLoss())
 
 	type count struct {
 		title string

@@ -46,9 +46,9 @@ func TestChangedSettingReachesOnlyItsNode(t *testing.T) {
 
 	rule := known.Rule{Setting: map[string]known.List{"cipher": {"aes"}}}
 	for _, seen := range []world.Time{changeTime - 1, changeTime} {
-		o := harness.Observation{Seen: seen}
-		o.Circumstances = s.Reporter.Circumstances(o)
-		require.Equal(t, seen == changeTime, rule.Matches(o.Facts()))
+		o := known.Circumstances{Seen: seen}
+		s.Reporter.AddCircumstances(&o)
+		require.Equal(t, seen == changeTime, rule.Matches(o))
 	}
 }
 

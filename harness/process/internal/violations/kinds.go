@@ -14,7 +14,7 @@ const HeadlineMax = 300
 var (
 	// NewMember is violated by a member that has joined with an empty directory.
 	NewMember = checker.Property{
-		Title: "new member differs",
+		Title: known.KindNewMemberDiffers,
 		Text:  "A new member arrives at the views of the other members.",
 	}
 	// Existence is violated by an object that has vanished.

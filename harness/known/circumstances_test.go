@@ -1,4 +1,4 @@
-package process
+package known
 
 import (
 	"testing"
@@ -13,7 +13,7 @@ import (
 func TestLeaderChanged(t *testing.T) {
 	t.Parallel()
 	at := func(minutes time.Duration) world.Time { return world.Time(0).Add(minutes * time.Minute) }
-	f := Occurrence{Leaders: []report.Leader{
+	f := Circumstances{Leaders: []report.Leader{
 		{Region: 1, Store: 1, From: at(1)},
 		{Region: 2, Store: 2, From: at(1)},
 		{Region: 1, Store: 0, From: at(3)},
