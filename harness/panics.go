@@ -20,7 +20,7 @@ import (
 )
 
 // ErrInternal is wrapped by errors that report a bug in Ordeal itself rather than in the system
-// under test. Commands exit with ExitUnknown for it.
+// under test. Commands exit with ExitInconclusive for it.
 var ErrInternal = errors.New(known.KindInternal)
 
 // RecoverInternal turns a panic into an error that wraps ErrInternal and contains the stack. It

@@ -79,7 +79,7 @@ func TestSystemThatDoesNotStartIsNotBlamed(t *testing.T) {
 		return errors.New("no program")
 	}}})
 	require.NoError(t, err)
-	require.Equal(t, cli.ExitUnknown, cli.ExitCode(r.Verdict))
+	require.Equal(t, cli.ExitInconclusive, cli.ExitCode(r.Verdict))
 	require.Equal(t, []string{"the system did not start: no program"}, r.Reasons)
 	require.Equal(t, known.KindNotStarted, r.Kind)
 }

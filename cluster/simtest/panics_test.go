@@ -35,7 +35,7 @@ func TestHarnessPanicIsNotBlamedOnStore(t *testing.T) {
 		r.Play()
 		s, err := r.Finish()
 		require.NoError(t, err, name)
-		require.Equal(t, cli.ExitUnknown, cli.ExitCode(s.Verdict), name)
+		require.Equal(t, cli.ExitInconclusive, cli.ExitCode(s.Verdict), name)
 		require.Contains(t, strings.Join(s.Reasons, "\n"), harness.ErrInternal.Error(), name)
 		require.Empty(t, r.Failures(), name)
 	}

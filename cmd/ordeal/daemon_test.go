@@ -57,7 +57,7 @@ func TestDaemonMutualTLS(t *testing.T) {
 	}, upTimeout, 50*time.Millisecond, "%s", nodes)
 	for _, untrusted := range [][]string{nil, certificates(testutil.NewAuthority(t).Issue(t, "node"))} {
 		code, out := ctl(untrusted, "get", "a")
-		require.Equal(t, cli.ExitUnknown, code, out)
+		require.Equal(t, cli.ExitInconclusive, code, out)
 		require.Contains(t, out, "no node responded")
 	}
 	resp, err := http.Get("http://" + at[4] + "/readyz")

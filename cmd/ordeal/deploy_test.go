@@ -64,7 +64,7 @@ func requireValidArgs(t *testing.T, args []string) {
 			args = slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg == "-cover" })
 		}
 		code, stdout, stderr = ordeal(t, t.TempDir(), append(slices.Clone(args), "-for=1ns", "-out=night")...)
-		require.Equal(t, cli.ExitUnknown, code, "%q: %s", args, stderr)
+		require.Equal(t, cli.ExitInconclusive, code, "%q: %s", args, stderr)
 		require.Contains(t, stdout, "verdict: INCONCLUSIVE")
 	}
 }

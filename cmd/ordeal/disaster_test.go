@@ -34,7 +34,7 @@ func TestRemoveFailedStores(t *testing.T) {
 	c.stop(t, syscall.SIGINT)
 	c = startCluster(t, dir)
 	code, _, errs := ordeal(t, dir, "ctl", "-yes", "remove-failed-stores", "2", "3")
-	require.Equal(t, cli.ExitUnknown, code)
+	require.Equal(t, cli.ExitInconclusive, code)
 	require.Contains(t, errs, "alive")
 
 	c.kill(t, "store2")
@@ -52,7 +52,7 @@ func TestRemoveFailedStores(t *testing.T) {
 	// The first start learns of the removal from PD, and the second from the data directory.
 	for range 2 {
 		code, _, errs = ordeal(t, dir, "store", "-config="+filepath.Join(localDir, "store2.toml"))
-		require.Equal(t, cli.ExitUnknown, code)
+		require.Equal(t, cli.ExitInconclusive, code)
 		require.Contains(t, errs, "removed from the cluster as failed")
 	}
 }
@@ -74,7 +74,7 @@ func TestRebuildPD(t *testing.T) {
 	c.stop(t, syscall.SIGINT)
 
 	code, _, errs := ordeal(t, dir, "up", "-port=0", "-api=txn")
-	require.Equal(t, cli.ExitUnknown, code)
+	require.Equal(t, cli.ExitInconclusive, code)
 	require.Contains(t, errs, flag)
 
 	startCluster(t, dir, "-api=txn", flag)

@@ -129,7 +129,7 @@ func TestImage(t *testing.T) {
 		code, out := docker(t, "kill", victim)
 		require.Zero(t, code, out)
 		d.wait(victim, 128+9) // the exit code after SIGKILL
-		out = d.wait(d.start("nightly -merge -out=nightly"), cli.ExitUnknown)
+		out = d.wait(d.start("nightly -merge -out=nightly"), cli.ExitInconclusive)
 		require.Contains(t, out, "2 of 3 shards finished; shard 1: died")
 		require.Contains(t, d.read(victim, "nightly/index.html"), "Incomplete: shard 1 (died).")
 

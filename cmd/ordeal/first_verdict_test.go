@@ -173,7 +173,7 @@ func TestSimulatedRuntimeIsNotBlamedOnServer(t *testing.T) {
 	require.Equal(t, "0", summary.Config.Options["pauses"], "a replay must omit the pauses too")
 
 	code, stdout, stderr = ordeal(t, dir, append(args, "-args=crash", "-seeds=2", "-simulated", "-check=false")...)
-	require.Equal(t, cli.ExitUnknown, code, stdout+stderr)
+	require.Equal(t, cli.ExitInconclusive, code, stdout+stderr)
 	require.Contains(t, stdout, "2 INCONCLUSIVE")
 	require.NotContains(t, stdout, "shrunk")
 	require.NoFileExists(t, filepath.Join(dir, "out", "register-1", harness.IssueFile))

@@ -347,7 +347,7 @@ func TestCheckTruncatedHistory(t *testing.T) {
 		{
 			name:    "malformed",
 			history: good + third + "{}\n",
-			code:    cli.ExitUnknown,
+			code:    cli.ExitInconclusive,
 			lines:   []string{"verdict: INCONCLUSIVE", "line 4: ", "only the 3 operations before it were checked"},
 		},
 		{
@@ -437,10 +437,10 @@ func TestRunAndReplayAndHashes(t *testing.T) {
 	recorded.TraceHash = "0123"
 	require.NoError(t, harness.WriteSummary(filepath.Join(dir, run), recorded))
 	code, stdout, _ = ordeal(t, dir, "replay", run)
-	require.Equal(t, cli.ExitUnknown, code)
+	require.Equal(t, cli.ExitInconclusive, code)
 	require.Contains(t, stdout, "replay diverged")
 	code, stdout, _ = ordeal(t, dir, "replay", "-json", run)
-	require.Equal(t, cli.ExitUnknown, code)
+	require.Equal(t, cli.ExitInconclusive, code)
 	require.NoError(t, json.Unmarshal([]byte(stdout), &both))
 	require.False(t, both.Agree)
 }

@@ -68,7 +68,7 @@ func TestPDMembershipChange(t *testing.T) {
 	require.Equal(t, "1", ctl("get", "a"))
 	require.Contains(t, ctl("backup", "mine"), "backed up: keys: 1,", "the new member may be the leader")
 	code, _, errs := ordeal(t, dir, "pd", "-config="+filepath.Join("ordeal-data", "pd1.toml"))
-	require.Equal(t, cli.ExitUnknown, code)
+	require.Equal(t, cli.ExitInconclusive, code)
 	require.Contains(t, errs, "was removed from the placement driver: start a replacement")
 	code, _, errs = ordeal(t, dir, "ctl", "remove-member", "pd1")
 	require.Equal(t, cli.ExitFail, code)

@@ -51,12 +51,12 @@ func TestSimulatedServerWithQuirks(t *testing.T) {
 	})
 	t.Run("another history is a divergence", func(t *testing.T) {
 		code, output := replay(t, "wait")
-		require.Equal(t, cli.ExitUnknown, code, output)
+		require.Equal(t, cli.ExitInconclusive, code, output)
 		require.Contains(t, output, "replay diverged")
 	})
 	t.Run("an error of the simulation keeps its run", func(t *testing.T) {
 		code, output := test("exec", "2")
-		require.Equal(t, cli.ExitUnknown, code, output)
+		require.Equal(t, cli.ExitInconclusive, code, output)
 		require.Contains(t, output, ": 2 INCONCLUSIVE\n")
 		require.Regexp(t, `\(os/exec\)\s+is\s+not\s+simulated`, output)
 		for _, name := range []string{harness.CrashFile, harness.ScheduleFile, "n1.log"} {

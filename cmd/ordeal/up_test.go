@@ -110,7 +110,7 @@ func TestUp(t *testing.T) {
 	c := startCluster(t, dir)
 	require.Equal(t, "OK", ctl("put", "a", "1"))
 	code, out, errs := ordeal(t, dir, "up", "-port=0")
-	require.Equal(t, cli.ExitUnknown, code, out)
+	require.Equal(t, cli.ExitInconclusive, code, out)
 	require.Contains(t, errs, "directory ordeal-data is in use by process "+strconv.Itoa(c.cmd.Process.Pid))
 
 	// The cluster tolerates the loss of one store, even the leader, and one PD member.
@@ -137,19 +137,19 @@ func TestUp(t *testing.T) {
 	require.Contains(t, ctl("backup", "saved"), "keys: 1, size: 2 B")
 	require.Equal(t, "OK", ctl("put", "a", "3"))
 	code, _, errs = ordeal(t, dir, "ctl", "restore", "saved")
-	require.Equal(t, cli.ExitUnknown, code)
+	require.Equal(t, cli.ExitInconclusive, code)
 	require.Contains(t, errs, "such as key a")
 	ctl("restore", "saved", "replace")
 	require.Equal(t, "2", ctl("get", "a"))
 	code, out, errs = ordeal(t, dir, "ctl", "compact")
-	require.Equal(t, cli.ExitUnknown, code)
+	require.Equal(t, cli.ExitInconclusive, code)
 	require.Regexp(t, `compact store \d at .*connection refused`, errs)
 	require.Equal(t, 3, strings.Count(out, "\n"), "want a header and the two running stores: %s", out)
 	ctl("split", "m")
 	require.NoError(t, json.Unmarshal([]byte(ctl("regions", "-json")), &regions))
 	require.Len(t, regions, 2)
 	code, _, errs = ordeal(t, dir, "ctl", "-timeout=3s", "decommission", "1")
-	require.Equal(t, cli.ExitUnknown, code)
+	require.Equal(t, cli.ExitInconclusive, code)
 	require.Contains(t, errs, "add a store first")
 
 	// The nodes exit with their parent, even if it is killed.
@@ -165,7 +165,7 @@ func TestCtlErrors(t *testing.T) {
 	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, errs, "start one with `ordeal up`")
 	code, _, errs = ordeal(t, t.TempDir(), "ctl", "verify", "nothing")
-	require.Equal(t, cli.ExitUnknown, code)
+	require.Equal(t, cli.ExitInconclusive, code)
 	require.Contains(t, errs, "no backup found in nothing")
 }
 
@@ -200,7 +200,7 @@ func TestCtlWithoutQuorum(t *testing.T) {
 	c.kill(t, "store2")
 	for _, args := range [][]string{{"restore", "saved", "replace"}, {"backup", "other"}, {"decommission", "3"}} {
 		code, out, errs := ordeal(t, dir, append([]string{"ctl"}, args...)...)
-		require.Equal(t, cli.ExitUnknown, code, errs)
+		require.Equal(t, cli.ExitInconclusive, code, errs)
 		require.Empty(t, out)
 		require.Contains(t, errs, "region 1 (from the beginning to the end) has no quorum: stores 1, 2 are down")
 		require.Contains(t, errs, "ordeal ctl doctor")

@@ -79,7 +79,7 @@ func TestUpgradeFromRevision(t *testing.T) {
 	require.EqualValues(t, 1, s.Reached["upgrade completed"])
 
 	code, output, s = upgradeTiny(t, dir, "+0.100s for 0.100s kill all process\n")
-	require.Equal(t, cli.ExitUnknown, code, output)
+	require.Equal(t, cli.ExitInconclusive, code, output)
 	require.Equal(t, known.KindNoUpgrade, s.Kind)
 }
 

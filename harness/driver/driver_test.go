@@ -240,7 +240,7 @@ func TestErrorKeepsFinishedRuns(t *testing.T) {
 		}
 		return nil
 	}).main(t, "-seeds=3")
-	require.Equal(t, cli.ExitUnknown, code)
+	require.Equal(t, cli.ExitInconclusive, code)
 	require.Contains(t, text, "2 of 3 runs did not finish")
 	require.Contains(t, text, "verdict: INCONCLUSIVE")
 	require.DirExists(t, filepath.Join(dir, "register-1"))
@@ -287,7 +287,7 @@ func TestNoRunIsNotOK(t *testing.T) {
 		d.Seeds = 0
 		return nil
 	}
-	require.Equal(t, cli.ExitUnknown, d.Main(nil))
+	require.Equal(t, cli.ExitInconclusive, d.Main(nil))
 	require.Contains(t, out.String(), "verdict: INCONCLUSIVE")
 }
 
@@ -311,7 +311,7 @@ func TestReplay(t *testing.T) {
 
 	require.NoError(t, os.WriteFile(filepath.Join(dir, harness.ScheduleFile), nil, 0o644))
 	code, text = runMain(c, "replay", dir)
-	require.Equal(t, cli.ExitUnknown, code, text)
+	require.Equal(t, cli.ExitInconclusive, code, text)
 	require.Contains(t, text, "faults: none")
 	require.Contains(t, text, "replay diverged")
 }

@@ -31,7 +31,7 @@ func TestInternalErrorDoesNotEndSearch(t *testing.T) {
 			}
 			return nil
 		}).main(t, "-seeds=3", "-keep=0", "-until-fail")
-		require.Equal(t, cli.ExitUnknown, code, name)
+		require.Equal(t, cli.ExitInconclusive, code, name)
 		require.Contains(t, text, "3 runs in 0s: 2 OK, 1 INCONCLUSIVE\n", name)
 		require.Contains(t, text, "this is a bug in Ordeal", name)
 		require.Contains(t, text, "stacks: out/register-2/crash.txt\n", name)
@@ -55,7 +55,7 @@ func TestErrorAtEndOfRunInThisProcess(t *testing.T) {
 	t.Parallel()
 	c := harness.Config{System: brokenStop{}, Nemesis: "none", Duration: 100 * time.Millisecond, Out: t.TempDir()}
 	code, text := runMain(c, "-seeds=2")
-	require.Equal(t, cli.ExitUnknown, code)
+	require.Equal(t, cli.ExitInconclusive, code)
 	require.Contains(t, text,
 		"INCONCLUSIVE in register seed 1 and 1 more run:\n  internal error in the harness: finish run: planted")
 }
@@ -68,7 +68,7 @@ func TestConsecutiveInternalErrorsEndSearch(t *testing.T) {
 		}
 		return fmt.Errorf("planted in seed %d", c.Seed)
 	}).main(t, "-until-fail")
-	require.Equal(t, cli.ExitUnknown, code)
+	require.Equal(t, cli.ExitInconclusive, code)
 	require.Contains(t, text, "45 runs in 0s: 1 OK, 44 INCONCLUSIVE\n")
 }
 

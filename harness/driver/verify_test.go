@@ -146,10 +146,10 @@ func TestReplayOnChangedBuildGivesOneOfThreeAnswers(t *testing.T) {
 	require.Contains(t, p.ordeal("fixed", cli.ExitOK, "replay", dir), "fixed: 20 attempts passed")
 	require.NoDirExists(t, again)
 
-	require.Contains(t, p.ordeal("renamed", cli.ExitUnknown, "replay", dir),
+	require.Contains(t, p.ordeal("renamed", cli.ExitInconclusive, "replay", dir),
 		`cannot tell: only 0 of 60 attempts tested the failure: 60 lacked "await flushing`)
-	require.Contains(t, p.ordeal("fixed", cli.ExitUnknown, "replay", dir, "-repeat=5"), "so 20 must pass")
-	require.Contains(t, p.ordeal("fixed stale-reads", cli.ExitUnknown, "replay", dir), "had another: stale read")
+	require.Contains(t, p.ordeal("fixed", cli.ExitInconclusive, "replay", dir, "-repeat=5"), "so 20 must pass")
+	require.Contains(t, p.ordeal("fixed stale-reads", cli.ExitInconclusive, "replay", dir), "had another: stale read")
 	require.Contains(t, p.ordeal("fixed", cli.ExitOK, "replay", dir, "-json"), `"outcome":"fixed"`)
 }
 
@@ -157,7 +157,7 @@ func TestRunThatWasNotShrunkGetsItsCaseOnTheKeptBuild(t *testing.T) {
 	t.Parallel()
 	p := project{t: t, dir: t.TempDir()}
 	dir := p.find("-shrink=0")
-	require.Contains(t, p.ordeal("logs more", cli.ExitUnknown, "replay", dir), "the build that failed was not kept")
+	require.Contains(t, p.ordeal("logs more", cli.ExitInconclusive, "replay", dir), "the build that failed was not kept")
 	require.NoFileExists(t, filepath.Join(dir, harness.CaseFile))
 
 	p.keepsBuilds = true
@@ -181,7 +181,7 @@ func TestCasesRunFirst(t *testing.T) {
 	p.ordeal("logs more", cli.ExitFail, "replay", file)
 	p.ordeal("fixed", cli.ExitOK, "replay", file)
 	p.ordeal("logs more", cli.ExitOK, "-cases=")
-	require.Contains(t, p.ordeal("renamed", cli.ExitUnknown), "lost-write.yaml: cannot tell")
+	require.Contains(t, p.ordeal("renamed", cli.ExitInconclusive), "lost-write.yaml: cannot tell")
 
 	damaged := p.path(driver.CasesDir + "/other.txt")
 	require.NoError(t, os.WriteFile(damaged, []byte("version: 1\n"), 0o644))

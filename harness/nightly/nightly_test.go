@@ -180,7 +180,7 @@ func TestMergeMatchesNightlyRunsByTime(t *testing.T) {
 
 	// If no shard has started recently, old results must not be reported as current.
 	a.edit("shard-0", func(state *results.Shard) { state.Updated = time.Now().Add(-26 * time.Hour) })
-	require.Contains(t, a.main(cli.ExitUnknown, "-merge"), "shard 0: stale")
+	require.Contains(t, a.main(cli.ExitInconclusive, "-merge"), "shard 0: stale")
 }
 
 func TestDefaultSeedIsTheDate(t *testing.T) {
@@ -243,7 +243,7 @@ func TestInterruptedShardResumes(t *testing.T) {
 		}
 		return nil
 	}
-	s.main(cli.ExitUnknown, "-runs=6")
+	s.main(cli.ExitInconclusive, "-runs=6")
 	require.Equal(t, results.Interrupted, s.report().Shards[0].Status)
 	// Runs finish out of order. Simulate that the fourth has finished and the third has not.
 	s.edit("shard-0", func(state *results.Shard) {
@@ -427,7 +427,7 @@ func TestMergeMarksIncompleteShards(t *testing.T) {
 	s.main(cli.ExitOK, "-shard=0/3 -runs=1")
 	s.main(cli.ExitOK, "-shard=1/3 -runs=1")
 	s.edit("shard-1", func(state *results.Shard) { state.Status = results.Running })
-	require.Contains(t, s.main(cli.ExitUnknown, "-merge"),
+	require.Contains(t, s.main(cli.ExitInconclusive, "-merge"),
 		"1 of 3 shards finished; shard 1: died; shard 2: missing\nverdict: INCONCLUSIVE")
 	require.Contains(t, s.read(results.IndexFile), "Incomplete: shard 1 (died), shard 2 (missing).")
 	require.Contains(t, s.read(results.JUnitFile), `errors="2"`)
@@ -438,7 +438,7 @@ func TestMergeMarksIncompleteShards(t *testing.T) {
 	// A shard that skips the second nightly run is missing, although it finished the first.
 	s.main(cli.ExitOK, "-shard=0/3 -runs=1")
 	s.main(cli.ExitOK, "-shard=1/3 -runs=1")
-	require.Contains(t, s.main(cli.ExitUnknown, "-merge"),
+	require.Contains(t, s.main(cli.ExitInconclusive, "-merge"),
 		"nightly run 2: 2 runs; 2 of 3 shards finished; shard 2: missing\n")
 
 	// A day later that shard starts first, and the others join its nightly run.

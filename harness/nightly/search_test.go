@@ -115,7 +115,7 @@ func TestInternalErrorsKeepTheirRuns(t *testing.T) {
 		}
 		return nil
 	}
-	text := s.main(cli.ExitUnknown, "-runs=4")
+	text := s.main(cli.ExitInconclusive, "-runs=4")
 	require.Contains(t, text, ": 2 OK, 2 INCONCLUSIVE\n")
 	require.Contains(t, text, "shard 0 of 1: finished")
 	require.Contains(t, text, "this is a bug in Ordeal")

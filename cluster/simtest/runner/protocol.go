@@ -92,7 +92,7 @@ func child(execute executeFunc) {
 	os.Stdout = os.Stderr
 	err := serve(os.Stdin, out, execute, func() { os.Exit(cli.ExitOK) })
 	fmt.Fprintln(os.Stderr, err)
-	os.Exit(cli.ExitUnknown)
+	os.Exit(cli.ExitInconclusive)
 }
 
 // serve is the worker's main loop. It reads jobs from its input, runs them sequentially and writes

@@ -72,5 +72,5 @@ func TestHelpOfProgram(t *testing.T) {
 
 func TestInternalErrorIsUnknown(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, cli.ExitUnknown, cli.Report(driver.NewConsole(io.Discard), harness.ErrInternal))
+	require.Equal(t, cli.ExitInconclusive, cli.Report(driver.NewConsole(io.Discard), harness.ErrInternal))
 }

@@ -72,15 +72,15 @@ const (
 	ExitFail
 	// ExitUsage means that the flags or the configuration are invalid.
 	ExitUsage
-	// ExitUnknown stands for INCONCLUSIVE and any other error.
-	ExitUnknown
+	// ExitInconclusive stands for INCONCLUSIVE and any other error.
+	ExitInconclusive
 )
 
 // ExitCodesHelp describes the exit codes.
 const ExitCodesHelp = "Exit codes: 0 OK, 1 FAIL, 2 usage error, 3 INCONCLUSIVE or any other error\n"
 
 // ExitCode returns the exit code for a verdict. Any verdict other than OK and FAIL yields
-// ExitUnknown.
+// ExitInconclusive.
 func ExitCode(v checker.Verdict) int {
 	switch v {
 	case checker.OK:
@@ -88,7 +88,7 @@ func ExitCode(v checker.Verdict) int {
 	case checker.FAIL:
 		return ExitFail
 	default:
-		return ExitUnknown
+		return ExitInconclusive
 	}
 }
 
@@ -99,7 +99,7 @@ type Exit int
 func (e Exit) Error() string { return fmt.Sprint("exit status ", int(e)) }
 
 // Report prints err, unless it is nil or an Exit, and returns the exit code for it. That is the
-// code of an Exit, ExitUsage for a usage error, and otherwise ExitUnknown.
+// code of an Exit, ExitUsage for a usage error, and otherwise ExitInconclusive.
 func Report(c *driver.Console, err error) int {
 	if err == nil {
 		return ExitOK
@@ -114,7 +114,7 @@ func Report(c *driver.Console, err error) int {
 	} else if harness.IsUsage(err) {
 		return ExitUsage
 	}
-	return ExitUnknown
+	return ExitInconclusive
 }
 
 // Main is the main function of a program that tests a system. c specifies the system and the flag

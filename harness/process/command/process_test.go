@@ -380,7 +380,7 @@ func TestClockJumpThroughShell(t *testing.T) {
 	t.Parallel()
 	const jump = "clock store(1) jump(60.000s)"
 	require.Contains(t, runFaultEvidence(t, "exec", jump, "1s", cli.ExitOK), "jumped by")
-	require.Contains(t, runFaultEvidence(t, "fork", jump, "1s", cli.ExitUnknown),
+	require.Contains(t, runFaultEvidence(t, "fork", jump, "1s", cli.ExitInconclusive),
 		"no server process observed the clock jump")
 }
 
@@ -404,7 +404,7 @@ func TestUsageErrors(t *testing.T) {
 func TestNodeExitsAtStartup(t *testing.T) {
 	t.Parallel()
 	code, text, _ := runCommand(t, "broken", "-nemesis=none", "-duration=1s")
-	require.Equal(t, cli.ExitUnknown, code, "%s", text)
+	require.Equal(t, cli.ExitInconclusive, code, "%s", text)
 	require.Regexp(t, `the system did not start: n1 exited 1\d times in a row, first with\sexit status 7`, text)
 	require.Regexp(t, `log:\s+"FATA\s+unlicensed"`, text)
 }

@@ -18,7 +18,7 @@ func TestCrashOfHarnessAffectsOnlyItsRun(t *testing.T) {
 	t.Parallel()
 	mode := "crash-harness:" + filepath.Join(t.TempDir(), "crashed")
 	code, text, out := runCommand(t, mode, "-seeds=2", "-nemesis=none", "-duration=200ms", "-rate=200")
-	require.Equal(t, cli.ExitUnknown, code, "%s", text)
+	require.Equal(t, cli.ExitInconclusive, code, "%s", text)
 	require.Contains(t, text, ": 1 OK, 1 INCONCLUSIVE\n")
 	require.Contains(t, text, "this is a bug in Ordeal")
 

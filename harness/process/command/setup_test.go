@@ -131,7 +131,7 @@ func TestSetupCheck(t *testing.T) {
 		{flaw: "no swap", code: cli.ExitOK, want: "always fails, so the runs cannot test it: bad request"},
 		{
 			flaw: "no views",
-			code: cli.ExitUnknown,
+			code: cli.ExitInconclusive,
 			want: "a check did not finish: comparison of replicas: views of n1: not",
 		},
 		{
