@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"time"
 
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -271,17 +273,20 @@ func (e *environment) await(name string, limit time.Duration, f func(world.Proc)
 // noResultWithin returns the result of a check whose proc has not returned in time.
 func noResultWithin(limit time.Duration) error { return fmt.Errorf("no result within %v", limit) }
 
-// serverNodes returns the nodes of the system, without its clients.
-func (e *environment) serverNodes() (all []report.Node) {
+// serverNodes returns the nodes of the system without its clients, and those that have left it after
+// one of the faults disturbed them.
+func (e *environment) serverNodes(faults []world.FaultRecord) []report.Node {
 	if e.target == nil {
 		return nil
 	}
-	for _, n := range e.target.Nodes() {
-		if n.Role != nemesis.RoleClient {
-			all = append(all, report.Node{ID: n.ID, Name: e.nodeName(n.ID)})
-		}
+	ids := xslices.Map(e.target.Nodes(), func(n nemesis.Node) world.NodeID { return n.ID })
+	for _, f := range faults {
+		ids = append(ids, f.Nodes...)
 	}
-	return all
+	clients := nemesis.NodesOf(e.target, nemesis.RoleClient)
+	return xslices.Select(xslices.SortedSet(ids),
+		func(id world.NodeID) bool { return id != 0 && !slices.Contains(clients, id) },
+		func(id world.NodeID) report.Node { return report.Node{ID: id, Name: e.nodeName(id)} })
 }
 
 // nodeName returns the name by which all texts of the run call a node.

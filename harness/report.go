@@ -82,7 +82,7 @@ func (res *results) completePage(sum *Summary) report.Data {
 	page.Flags = strings.Join(sum.Config.Args(), " ")
 	page.Replay = res.cfg.Replay
 	page.Reproduction = sum.Config.Reproduction()
-	page.Nodes = res.env.serverNodes()
+	page.Nodes = res.env.serverNodes(page.Faults)
 	page.Wall = time.Duration(sum.WallS * float64(time.Second))
 	page.Events = sum.Events
 	page.TraceHash = sum.TraceHash

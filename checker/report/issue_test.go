@@ -28,9 +28,9 @@ func abortedRead() Data {
 		Violations: []checker.Violation{*checker.NewUnwrittenValue(&get, get.Read, &put)},
 		Requests:   []Request{transaction, requestOf(&get)},
 		Faults: []world.FaultRecord{
-			{Fault: "pause store(1)", AtS: 0.1, HealS: 0.2, TookEffect: true},
+			{Fault: "pause store(1)", AtS: 0.1, HealS: 0.2, Nodes: []world.NodeID{1}, TookEffect: true},
 			{Fault: "kill store(2)", Named: "kill n2", Description: "the nodes lose power", AtS: 1, HealS: 2,
-				Evidence: "n2 down", TookEffect: true},
+				Evidence: "n2 down", Nodes: []world.NodeID{2}, TookEffect: true},
 			{Description: "n2: lost wal/1", AtS: 1, HealS: 1, Nodes: []world.NodeID{2}, TookEffect: true},
 			{Description: "too late", AtS: 9, HealS: 9, TookEffect: true},
 		},
@@ -112,4 +112,24 @@ func TestParseLogLine(t *testing.T) {
 	} {
 		require.Equal(t, want, parseLogLine(&nodelog.Line{Text: text}))
 	}
+}
+
+func TestLanesShowWhenEachNodeWasImpaired(t *testing.T) {
+	t.Parallel()
+	d := abortedRead()
+	d.Violations = nil
+	d.Faults = []world.FaultRecord{
+		{Kind: "restart", AtS: 1, HealS: 4, Nodes: []world.NodeID{1, 2}, Impairments: []world.Impairment{
+			{Kind: world.NodeDown, Node: 1, FromS: 1, ToS: 2},
+			{Kind: world.NodeDown, Node: 2, FromS: 3, ToS: 4},
+		}},
+		{Kind: "pause", AtS: 5, HealS: 6, Nodes: []world.NodeID{1001}}, // of a client
+	}
+	got := map[string][]int64{}
+	for _, lane := range newTimeline(&d, pageLimits{operations: 1}).Lanes {
+		for _, item := range lane.Items {
+			got[lane.Name] = append(got[lane.Name], item.From, item.To)
+		}
+	}
+	require.Equal(t, map[string][]int64{"n1": {1e6, 2e6}, "n2": {3e6, 4e6}, clusterLane: {5e6, 6e6}}, got)
 }

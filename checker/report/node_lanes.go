@@ -84,17 +84,33 @@ func (p *timelineData) packLanes(d *Data, actionsMax int) {
 	}
 }
 
-// addRecord adds an item for a record to the lanes of the nodes that it has disturbed, or else to that
+// addRecord adds an item for a record to the lanes of the servers that it has disturbed, or else to that
 // of its step. The item's text follows that of the record.
 func (p *timelineData) addRecord(d *Data, f world.FaultRecord, item laneItem) {
 	item.Text = strings.TrimSpace(clip(f.Title())+"\n"+clip(f.Evidence)) + item.Text
-	lanes := xslices.Map(f.Nodes, d.laneOf)
-	if len(lanes) == 0 {
-		lanes = []string{cmp.Or(f.StepName, clusterLane)}
+	servers := xslices.Filter(d.Nodes, func(n Node) bool { return slices.Contains(f.Nodes, n.ID) })
+	if len(servers) == 0 {
+		p.addToLane(cmp.Or(f.StepName, clusterLane), intervalOf(f), item)
 	}
-	for _, lane := range lanes {
-		p.addToLane(lane, intervalOf(f), item)
+	for _, n := range servers {
+		for _, during := range impairedIntervals(f, n.ID) {
+			p.addToLane(n.Name, during, item)
+		}
 	}
+}
+
+// impairedIntervals returns the times for which a fault has impaired a node, such as its turn in a
+// rolling restart. If the record lists none, it returns the time of the whole fault.
+func impairedIntervals(f world.FaultRecord, node world.NodeID) (all []timeRange) {
+	for _, i := range f.Impairments {
+		if during := (timeRange{from: i.From(), to: i.To()}); i.Node == node && !slices.Contains(all, during) {
+			all = append(all, during)
+		}
+	}
+	if len(all) == 0 {
+		return []timeRange{intervalOf(f)}
+	}
+	return all
 }
 
 // laneOf returns the name of the lane of a node, or clusterLane if id is 0.

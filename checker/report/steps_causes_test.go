@@ -26,7 +26,7 @@ func contendedRun() Data {
 	node := func(id world.NodeID) world.Objects { return world.Objects{Nodes: []world.NodeID{id}} }
 	d := Data{
 		Verdict:    checker.FAIL,
-		Nodes:      []Node{{ID: 1, Name: "s1"}},
+		Nodes:      []Node{{ID: 1, Name: "s1"}, {ID: 5, Name: "s5"}},
 		Ranges:     regionHistory(),
 		Violations: []checker.Violation{{Check: "two leaders", Message: "in region 9", At: 6 * second, Concerns: region(9)}},
 		Stages: []Stage{
