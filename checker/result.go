@@ -5,11 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/anishathalye/porcupine"
-
-	"ordeal/world"
 )
 
 // Verdict is the outcome of a check.
@@ -60,72 +57,6 @@ func CompareWorst(a, b Verdict) int { return b.rank() - a.rank() }
 
 // Worst returns the worse of two verdicts. It panics on an invalid verdict.
 func Worst(a, b Verdict) Verdict { return slices.MinFunc([]Verdict{a, b}, CompareWorst) }
-
-// Violation is a violated property with its evidence.
-type Violation struct {
-	// Check names the property or its violation: "linearizability", "two leaders in one term".
-	Check string `json:"check"`
-	// Headline is a one-line diagnosis: "Stale read: store 4 served a read from term 5 after store
-	// 2 had acknowledged a delete in term 6". It is "" if the violation was not diagnosed.
-	Headline string `json:"headline,omitempty"`
-	// Anomaly is the name at the start of Headline, or "".
-	Anomaly string `json:"anomaly,omitempty"`
-	// Guarantee is the text of the violated Property, or "" if the property is unknown.
-	Guarantee string `json:"guarantee,omitempty"`
-	// Follows and Stalls are copied from the violated Property.
-	Follows bool `json:"-"`
-	Stalls  bool `json:"-"`
-	// Events lists the few events that constitute the violation, in order.
-	Events []Event `json:"events,omitempty"`
-	// Workload names the workload whose clients observed the violation, or is "". The harness sets it.
-	Workload string `json:"-"`
-	// Key is the key whose history is wrong. It is empty for an invariant of the store.
-	Key string `json:"key,omitempty"`
-	// Part, which may be "", distinguishes the bugs that violate one property. It names the kind of
-	// state that is wrong, such as "members", without anything that varies between runs.
-	Part string `json:"part,omitempty"`
-	// Message describes the violation.
-	Message string `json:"message"`
-	// Concerns lists the keys, regions and nodes that have failed, in addition to Key and to those of
-	// Ops. [Violation.Objects] returns all of them.
-	Concerns world.Objects `json:"concerns,omitzero"`
-	// Stack is the stack trace or the last output of a node that has crashed, or "".
-	Stack string `json:"stack,omitempty"`
-	// At is the time on the world's clock at which an invariant violation was detected. It is 0 if
-	// the time is unknown or given by Ops.
-	At world.Time `json:"-"`
-	// Since is the time at which a lasting condition began, such as an outage that was detected at At.
-	// It is 0 for other violations, and if the time is unknown.
-	Since world.Time `json:"-"`
-	// Ops is a minimized set of operations that has no linearization. It is empty for an invariant.
-	Ops []Op `json:"ops,omitempty"`
-	// Notes has one entry for each operation in Ops. If only part of an operation matters, its
-	// entry describes that part.
-	Notes []string `json:"notes,omitempty"`
-	// Requests is empty, or has one entry for each operation in Ops. If the operation is only a part
-	// of what its client has sent, the entry describes the whole request. The harness sets it.
-	Requests []string `json:"requests,omitempty"`
-	// Wrong is the ID of the operation with the first wrong response, or 0 if it is unknown.
-	Wrong int `json:"wrong,omitempty"`
-	// Count is the number of wrong responses on this key, or 0 if it is unknown. In the first
-	// violation of an invariant, it is the total number of that invariant's violations.
-	Count int `json:"count,omitempty"`
-	// Persists is set for the anomaly "lost write or stale read". It is the time from the wrong
-	// response to the last one that misses the same write. A lost write stays missing.
-	Persists time.Duration `json:"-"`
-	// Arrows holds the ordering constraints among Ops if they form a cycle.
-	Arrows []Arrow `json:"arrows,omitempty"`
-	// Picture is porcupine's visualization of Ops as a complete HTML page, or nil.
-	Picture []byte `json:"-"`
-}
-
-// Arrow requires one operation to precede another. From and To are indexes into Violation.Ops.
-type Arrow struct {
-	From int `json:"from"`
-	To   int `json:"to"`
-	// Why is a short label for the constraint: "did not see".
-	Why string `json:"reason"`
-}
 
 // Result is the result of a check.
 type Result struct {
@@ -197,3 +128,27 @@ func (r *Result) Add(v *Violation) {
 		r.Violations = append(r.Violations, *v)
 	}
 }
+
+// DueCheck is a check that a run had to perform, such as its final reads, and how far it got.
+type DueCheck struct {
+	// Name is a short noun phrase, such as "final reads".
+	Name string `json:"name"`
+	// State is Unfinished until the check has reported otherwise.
+	State CheckState `json:"state"`
+	// Reason explains a state other than Finished.
+	Reason string `json:"reason,omitempty"`
+}
+
+// CheckState is the progress of a DueCheck.
+type CheckState string
+
+// The states of a check.
+const (
+	// Unfinished means that the check was skipped or cut short. A run with such a check is not OK.
+	Unfinished CheckState = "unfinished"
+	// Finished means that the check has reached a result, which may be a violation.
+	Finished CheckState = "finished"
+	// Inapplicable means that the run lacked a precondition, without which a correct system need
+	// not pass the check.
+	Inapplicable CheckState = "inapplicable"
+)

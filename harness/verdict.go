@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
+	"regexp"
 	"slices"
+	"strings"
 
 	"ordeal/checker"
 	"ordeal/harness/known"
@@ -216,3 +219,153 @@ func (vd *verdict) checkProgress(rec *record, t *traffic) {
 		vd.warn(warning)
 	}
 }
+
+// essentialKinds lists the operations without which their workloads test nothing. Others may be
+// unsupported, or fail by design.
+var essentialKinds = []checker.OpKind{checker.Put, checker.Enqueue, checker.Ack, checker.Send, checker.Append}
+
+// attemptsMin is the number of failures from which an operation counts as never succeeding.
+const attemptsMin = 10
+
+// neverSucceeded returns an error if an essential kind of operation has always failed. In a run
+// without faults, that indicates a mistake in the client.
+func neverSucceeded(h *checker.History) error {
+	succeeded := map[checker.OpKind]bool{}
+	errs := map[checker.OpKind][]string{}
+	for _, op := range checker.Each(h) {
+		if op.Outcome == checker.Ok || op.ErrKind == checker.Unconfirmed {
+			succeeded[op.Kind] = true
+		} else {
+			errs[op.Kind] = append(errs[op.Kind], op.Err)
+		}
+	}
+	for _, kind := range essentialKinds {
+		if !succeeded[kind] && len(errs[kind]) >= attemptsMin {
+			return fmt.Errorf("every %s failed without any fault, most often with %.200q; check the client",
+				kind, checker.MostFrequent(errs[kind]))
+		}
+	}
+	return nil
+}
+
+// successes counts the operations of all workloads whose histories have been checked.
+func (rec *record) successes() *checker.Successes {
+	var all checker.Successes
+	for _, t := range rec.traffic {
+		if t.history != nil {
+			all.AddHistory(t.history)
+		}
+	}
+	return &all
+}
+
+// digits matches the parts of a headline that vary between occurrences, such as ports.
+var digits = regexp.MustCompile(`\d+`)
+
+// addIncidents fails the run for each kind of incident that no fault explains, and counts the others.
+func (vd *verdict) addIncidents(system Supervised, faults []Fault) {
+	all, explained := system.Incidents(faults)
+	vd.endCheck(incidentsCheck, nil)
+	vd.assertions = system.Assertions()
+	vd.explained = explained
+	slices.SortStableFunc(all, func(a, b checker.Violation) int { return cmp.Compare(a.At, b.At) })
+
+	var found []checker.Violation
+	worded := map[string]bool{}
+	for _, v := range all {
+		v.SetEvents(checker.Event{At: v.At, Text: v.Message})
+		// Incidents whose headlines differ only in numbers are repetitions of one failure.
+		wording := v.Check + digits.ReplaceAllString(v.Headline, "")
+		isRepetition := worded[wording]
+		worded[wording] = true
+		if i := slices.IndexFunc(found, func(f checker.Violation) bool { return f.Check == v.Check }); i >= 0 {
+			// Only the first incident of a kind is described. A Count of 0 stands for one.
+			found[i].Count = max(found[i].Count, 1) + 1
+			if !isRepetition {
+				vd.repeatedIncidents = append(vd.repeatedIncidents, v)
+			}
+			continue
+		}
+		found = append(found, v)
+		vd.merge(checker.Result{Verdict: checker.FAIL, Reasons: []string{v.Message}})
+		vd.notes += fmt.Sprintf("at %s: %s\n%s\n", checker.Clock(v.At), v.Message, v.Stack)
+	}
+	vd.recorded = append(found, vd.recorded...) // the others were detected after the faults
+}
+
+// FormatCounts lists counts by name, such as "3× exit (disk error), 1× exit (member removal)".
+func FormatCounts(counts map[string]int) string {
+	var all []string
+	for _, name := range slices.Sorted(maps.Keys(counts)) {
+		all = append(all, fmt.Sprintf("%d× %s", counts[name], name))
+	}
+	return strings.Join(all, ", ")
+}
+
+// Client-visible properties that are checked for every system.
+var (
+	linearizabilityProperty = checker.Property{
+		Title: "linearizability",
+		Text:  "Each operation on a key appears to take effect atomically between its invocation and its response.",
+	}
+	consistencyProperty = checker.Property{
+		Title: "consistency",
+		Text:  "The history satisfies the requested isolation level or read consistency level.",
+	}
+	scanProperty = checker.Property{
+		Title: checker.ScanForm,
+		Text:  "A scan returns only keys in its range, in order, without duplicates, and up to its limit.",
+	}
+)
+
+// Properties of a system whose faults have been healed.
+var (
+	// Recovery is the property that a system violates if it does not serve again.
+	Recovery = checker.Property{
+		Title:   known.KindNoRecovery,
+		Text:    "Once all faults are healed, the system serves requests again within a time limit.",
+		Follows: true,
+	}
+	existenceProperty = checker.Property{
+		Title: known.KindVanished,
+		Text:  "An object exists from its acknowledged creation until its deletion.",
+	}
+)
+
+// checkCounts returns every checked property with the number of times it was evaluated. A count of
+// 0 shows that the run did not test the property.
+func (vd *verdict) checkCounts() []checker.CheckCount {
+	t := vd.histories.record.main()
+	scans := uint64(0)
+	if t.history != nil {
+		for i := range t.history.Ops {
+			if o := &t.history.Ops[i]; o.Kind == checker.Scan && o.Outcome == checker.Ok {
+				scans++
+			}
+		}
+	}
+	all := []checker.CheckCount{
+		{Property: linearizabilityProperty, Times: uint64(vd.histories.result.KeysChecked)},
+		{Property: scanProperty, Times: scans},
+	}
+	if t.Load.Transactions || vd.histories.reads != "" {
+		all[0].Property = consistencyProperty
+	}
+	if vd.monitor != nil {
+		all = append(all, vd.monitor.CheckCounts()...)
+	}
+	return slices.Concat(all, vd.counted, vd.assertions)
+}
+
+// count records that a step of the harness has evaluated a property n times.
+func (vd *verdict) count(p checker.Property, n int) {
+	i := slices.IndexFunc(vd.counted, func(c checker.CheckCount) bool { return c.Property == p })
+	if i < 0 {
+		i = len(vd.counted)
+		vd.counted = append(vd.counted, checker.CheckCount{Property: p})
+	}
+	vd.counted[i].Times += uint64(n)
+}
+
+// AfterHealing is a common phrase in the messages of liveness failures.
+const AfterHealing = " after all faults were healed"

@@ -11,54 +11,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness/known"
-	"ordeal/internal/xslices"
 )
-
-func TestWhenAllKeysAreDiagnosed(t *testing.T) {
-	t.Parallel()
-	violationOf := func(workload, check string) checker.Violation {
-		return checker.Violation{Workload: workload, Check: check, Ops: []checker.Op{{ID: 1}}}
-	}
-	listed := violationOf(DefaultWorkload, "known")
-	undiagnosed := checker.Violation{Workload: DefaultWorkload, Check: "undiagnosed"}
-	for _, c := range []struct {
-		listed   checker.Violation
-		complete bool
-		// want lists the checks of the violations afterward.
-		want []string
-	}{
-		{listed: listed, want: []string{"known", "hidden"}},
-		{listed: listed, complete: true, want: []string{"known", "undiagnosed"}},
-		{listed: violationOf(DefaultWorkload, "new"), want: []string{"new", "undiagnosed"}},
-		{listed: violationOf("other", "new"), want: []string{"new", "hidden"}},
-		{listed: checker.Violation{Workload: "other", Check: "new"}, want: []string{"new", "hidden"}},
-	} {
-		r := failedRun(t, known.Rule{Check: known.List{"known"}})
-		main := r.record.main()
-		read := checker.Op{ID: 1, Client: 1, Kind: checker.Get, Key: "k", Found: true, Read: "1", Invoke: 1, Return: 2}
-		read.Outcome = checker.Ok
-		main.history = &checker.History{Ops: []checker.Op{read}}
-		main.abridged = !c.complete
-		r.verdict.histories.result.Violations = []checker.Violation{c.listed, undiagnosed}
-		require.NoError(t, r.revealHidden())
-		checks := xslices.Map(r.verdict.histories.result.Violations, func(v checker.Violation) string {
-			if len(v.Requests) > 0 && v.Workload == DefaultWorkload {
-				return "hidden"
-			}
-			return v.Check
-		})
-		require.Equal(t, c.want, checks)
-	}
-}
-
-func TestOnlyAFailedRunHasFindings(t *testing.T) {
-	t.Parallel()
-	require.Zero(t, (&Summary{Verdict: checker.OK}).Cause())
-	s := &Summary{Verdict: checker.INCONCLUSIVE, Kind: known.KindInternal}
-	require.Zero(t, s.MainFailure())
-	s.Failures = []known.Failure{{Name: "bug 1", Status: known.StatusKnown, Symptom: "loss"}}
-	require.Equal(t, known.Failure{Name: known.KindInternal, Status: known.StatusNew}, s.Cause())
-}
 
 // executorFunc is an Executor.
 type executorFunc func(c Config) (*Summary, error)

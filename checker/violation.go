@@ -1,0 +1,270 @@
+package checker
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"ordeal/checker/anomaly"
+	"ordeal/internal/phrase"
+	"ordeal/world"
+)
+
+// Violation is a violated property with its evidence.
+type Violation struct {
+	// Check names the property or its violation: "linearizability", "two leaders in one term".
+	Check string `json:"check"`
+	// Headline is a one-line diagnosis: "Stale read: store 4 served a read from term 5 after store
+	// 2 had acknowledged a delete in term 6". It is "" if the violation was not diagnosed.
+	Headline string `json:"headline,omitempty"`
+	// Anomaly is the name at the start of Headline, or "".
+	Anomaly string `json:"anomaly,omitempty"`
+	// Guarantee is the text of the violated Property, or "" if the property is unknown.
+	Guarantee string `json:"guarantee,omitempty"`
+	// Follows and Stalls are copied from the violated Property.
+	Follows bool `json:"-"`
+	Stalls  bool `json:"-"`
+	// Events lists the few events that constitute the violation, in order.
+	Events []Event `json:"events,omitempty"`
+	// Workload names the workload whose clients observed the violation, or is "". The harness sets it.
+	Workload string `json:"-"`
+	// Key is the key whose history is wrong. It is empty for an invariant of the store.
+	Key string `json:"key,omitempty"`
+	// Part, which may be "", distinguishes the bugs that violate one property. It names the kind of
+	// state that is wrong, such as "members", without anything that varies between runs.
+	Part string `json:"part,omitempty"`
+	// Message describes the violation.
+	Message string `json:"message"`
+	// Concerns lists the keys, regions and nodes that have failed, in addition to Key and to those of
+	// Ops. [Violation.Objects] returns all of them.
+	Concerns world.Objects `json:"concerns,omitzero"`
+	// Stack is the stack trace or the last output of a node that has crashed, or "".
+	Stack string `json:"stack,omitempty"`
+	// At is the time on the world's clock at which an invariant violation was detected. It is 0 if
+	// the time is unknown or given by Ops.
+	At world.Time `json:"-"`
+	// Since is the time at which a lasting condition began, such as an outage that was detected at At.
+	// It is 0 for other violations, and if the time is unknown.
+	Since world.Time `json:"-"`
+	// Ops is a minimized set of operations that has no linearization. It is empty for an invariant.
+	Ops []Op `json:"ops,omitempty"`
+	// Notes has one entry for each operation in Ops. If only part of an operation matters, its
+	// entry describes that part.
+	Notes []string `json:"notes,omitempty"`
+	// Requests is empty, or has one entry for each operation in Ops. If the operation is only a part
+	// of what its client has sent, the entry describes the whole request. The harness sets it.
+	Requests []string `json:"requests,omitempty"`
+	// Wrong is the ID of the operation with the first wrong response, or 0 if it is unknown.
+	Wrong int `json:"wrong,omitempty"`
+	// Count is the number of wrong responses on this key, or 0 if it is unknown. In the first
+	// violation of an invariant, it is the total number of that invariant's violations.
+	Count int `json:"count,omitempty"`
+	// Persists is set for the anomaly "lost write or stale read". It is the time from the wrong
+	// response to the last one that misses the same write. A lost write stays missing.
+	Persists time.Duration `json:"-"`
+	// Arrows holds the ordering constraints among Ops if they form a cycle.
+	Arrows []Arrow `json:"arrows,omitempty"`
+	// Picture is porcupine's visualization of Ops as a complete HTML page, or nil.
+	Picture []byte `json:"-"`
+}
+
+// Arrow requires one operation to precede another. From and To are indexes into Violation.Ops.
+type Arrow struct {
+	From int `json:"from"`
+	To   int `json:"to"`
+	// Why is a short label for the constraint: "did not see".
+	Why string `json:"reason"`
+}
+
+// Property describes a checked property for readers who do not know the code.
+type Property struct {
+	// Title names a violation of the property: "two leaders in one term".
+	Title string `json:"title"`
+	// Text states the property: "A region has at most one leader in a term."
+	Text string `json:"guarantee"`
+	// Anomaly is the name of the client-visible anomaly that a violation represents. It is empty if
+	// the check does not observe such an anomaly directly.
+	Anomaly string `json:"-"`
+	// Follows is set if a violation of the property may be a mere consequence of another failure
+	// that prevents recovery. For example, if a store fails to start, calls to that store never
+	// return.
+	Follows bool `json:"-"`
+	// Stalls is set if a violation means that the system has stopped serving, or releasing what it holds.
+	// Its blocked goroutines are then likely to show why. Follows implies it.
+	Stalls bool `json:"-"`
+}
+
+// Violation returns a violation of p with a formatted message. The violation concerns the objects
+// that the arguments mention; see package phrase.
+func (p Property) Violation(format string, args ...any) *Violation {
+	message := phrase.Format(format, args...)
+	v := &Violation{Message: message.String(), Concerns: message.Objects()}
+	v.SetProperty(p)
+	return v
+}
+
+// Prefix puts a formatted text before the message of v, and returns v. The objects that the
+// arguments mention also come first.
+func (v *Violation) Prefix(format string, args ...any) *Violation {
+	prefix := phrase.Format(format, args...)
+	v.Message = prefix.String() + v.Message
+	v.Concerns = prefix.Objects().Union(v.Concerns)
+	return v
+}
+
+// Objects returns everything that has failed: Key, Concerns, and the keys, regions and nodes of Ops.
+// If the violation has a Key, the other keys of its scans do not count.
+func (v *Violation) Objects() world.Objects {
+	var seen world.Objects
+	if v.Key != "" {
+		seen.Keys = []string{v.Key}
+	}
+	for i := range v.Ops {
+		o := &v.Ops[i]
+		switch {
+		case v.Key != "":
+		case o.Kind == Scan:
+			seen.Ranges = append(seen.Ranges, world.KeyRange{Start: o.Start, End: o.End})
+		case o.Key != "":
+			seen.Keys = append(seen.Keys, o.Key)
+		}
+		if o.Region != 0 {
+			seen.Regions = append(seen.Regions, o.Region)
+		}
+		if o.Store != 0 {
+			seen.Nodes = append(seen.Nodes, world.NodeID(o.Store))
+		}
+	}
+	return v.Concerns.Union(seen)
+}
+
+// Error returns the check and the message, so that a function can return a violation in place of an
+// error that has kept it from checking.
+func (v *Violation) Error() string { return v.Check + ": " + v.Message }
+
+// CheckCount is a property and the number of times it was checked.
+type CheckCount struct {
+	Property
+	Times uint64 `json:"times"`
+}
+
+// Event is one step in the sequence that led to a violation.
+type Event struct {
+	// At is the time of the event, or 0 if it is unknown.
+	At world.Time `json:"at_ns,omitempty"`
+	// Text describes the event: "s3 became leader of region 7 in term 5".
+	Text string `json:"text"`
+}
+
+// String returns the description of the event, preceded by its time if known.
+func (e Event) String() string {
+	if e.At == 0 {
+		return e.Text
+	}
+	return Clock(e.At) + ": " + e.Text
+}
+
+// SetProperty records p as the violated property.
+func (v *Violation) SetProperty(p Property) {
+	v.Check = p.Title
+	v.Guarantee = p.Text
+	v.Anomaly = p.Anomaly
+	v.Follows = p.Follows
+	v.Stalls = p.Stalls
+}
+
+// SetEvents sets v.Events, sorted by time. If the time of any event is unknown, the given order is
+// kept.
+func (v *Violation) SetEvents(events ...Event) {
+	if !slices.ContainsFunc(events, func(e Event) bool { return e.At == 0 }) {
+		slices.SortStableFunc(events, func(a, b Event) int { return cmp.Compare(a.At, b.At) })
+	}
+	v.Events = events
+}
+
+// Capitalize returns s with its first letter in upper case.
+func Capitalize(s string) string {
+	_, size := utf8.DecodeRuneInString(s)
+	return strings.ToUpper(s[:size]) + s[size:]
+}
+
+// InFull separates an abbreviated headline from the complete description in a violation's message.
+const InFull = " In full: "
+
+// Title returns a one-line summary: the headline if there is one, otherwise the name of the check
+// followed by the message.
+func (v *Violation) Title() string {
+	if v.Headline != "" {
+		return v.Headline
+	}
+	return Capitalize(v.Check) + ": " + v.Detail()
+}
+
+// Detail returns the message without its leading time and trailing period.
+func (v *Violation) Detail() string {
+	text := strings.TrimSuffix(v.Message, ".")
+	if v.At != 0 {
+		text = strings.TrimPrefix(text, "at "+Clock(v.At)+": ")
+	}
+	return text
+}
+
+// ConcernsProgress reports whether v is a failure of progress; see Property.Stalls.
+func (v *Violation) ConcernsProgress() bool { return v.Follows || v.Stalls }
+
+// The store's guarantees that a violation can be attributed to if the history has log positions.
+const (
+	leaderReads = "A leader serves reads only after a majority has confirmed its leadership, " +
+		"or while its lease is valid."
+	followerReads = "A follower serves a read only after it has applied all entries that its leader had committed " +
+		"when the read arrived."
+	appliedReads = "A store serves a read only after it has applied all entries that were committed when the " +
+		"read arrived."
+	regionHandover = "When a key moves to another region, the former region stops serving it, and no write is lost."
+	durability     = "An acknowledged write is stored on a majority of the replicas, " +
+		"and remains visible until it is overwritten."
+	completeScans = "A scan returns every key that was in its range when it took effect."
+	atomicCompare = "A conditional write is evaluated against the state after all earlier log entries, " +
+		"and is applied once."
+	atMostOnce = "A write that is reported as failed has no effect, and no write is applied twice."
+)
+
+// linearizability is the guarantee that a violation is attributed to if the history has no log
+// positions.
+const linearizability = "Every operation takes effect at one instant between its invocation and its response " +
+	"(linearizability)."
+
+// The guarantees of the weaker read levels.
+const (
+	ownWritesVisible  = "No client reads a value that is older than its own acknowledged writes."
+	readsAdvance      = "No client reads a value that is older than one that it has read before."
+	onlyWrittenValues = "A read returns a value that its key has held at some earlier time."
+)
+
+// expectations states for each anomaly of a key what a correct system would have done.
+var expectations = map[string]string{
+	anomaly.StaleRead:      "The read reflects every write that was complete before it was sent.",
+	anomaly.LostWrite:      "The acknowledged write stays visible until it is overwritten.",
+	anomaly.LostOrStale:    "The read reflects the acknowledged write.",
+	anomaly.LostUpdate:     "At most one of the conditional writes succeeds.",
+	anomaly.AbortedRead:    "The request that failed has no effect, so no read returns its value.",
+	anomaly.Resurrected:    "The deleted value is never returned again.",
+	anomaly.FromNowhere:    "The read returns a value that was written to its key.",
+	anomaly.FromFuture:     "The read returns a value whose write had been sent.",
+	anomaly.WrongRefusal:   "The conditional write succeeds, because its condition holds.",
+	anomaly.IncompleteScan: "The scan includes the key.",
+	anomaly.MalformedScan:  "The scan returns keys of its range, in order, and up to its limit.",
+	anomaly.Contradiction:  "One order of the requests explains all their responses.",
+}
+
+// Expected states what a correct system would have done. It returns "" if there is nothing to add
+// to the guarantee.
+func (v *Violation) Expected() string { return expectations[v.Anomaly] }
+
+// Breaks sets the guarantee of v, and returns v.
+func (v *Violation) Breaks(guarantee string) *Violation {
+	v.Guarantee = guarantee
+	return v
+}

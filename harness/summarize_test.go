@@ -1,0 +1,332 @@
+package harness
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/checker/anomaly"
+	"ordeal/harness/known"
+	"ordeal/internal/xslices"
+	"ordeal/world"
+)
+
+// failedRun returns the results of a run of the register workload that has failed, but has no violation
+// so far.
+func failedRun(t *testing.T, rules ...known.Rule) *results {
+	c := Config{Workload: DefaultWorkload, Known: rules}
+	loads, err := c.Loads()
+	require.NoError(t, err)
+	env, err := openEnvironment(c, c.parameters(), loads[0])
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, env.close()) })
+	rec := newRecord(c, env, loads)
+	vd := newVerdict(env, &historyChecker{record: rec})
+	vd.worst = checker.FAIL
+	return &results{
+		cfg:     c,
+		env:     env,
+		record:  rec,
+		verdict: vd,
+		loaded:  c,
+	}
+}
+
+// fixedMonitor is a Monitor that has found the given violations.
+type fixedMonitor []checker.Violation
+
+func (fixedMonitor) Poll()                             {}
+func (fixedMonitor) CheckCounts() []checker.CheckCount { return nil }
+func (m fixedMonitor) Result() checker.Result {
+	return checker.Result{Verdict: checker.FAIL, Violations: m}
+}
+
+func TestRunCountsUnderItsFirstViolation(t *testing.T) {
+	t.Parallel()
+	stuck := checker.Violation{Check: known.KindNoRecovery, At: second}
+	cause := checker.Violation{Check: "view changed", Part: "members", At: 2 * second}
+	crash := checker.Violation{Check: "panic in a.go:b", Stack: "stack", At: 3 * second}
+	summarize := func(rules ...known.Rule) *Summary {
+		s := failedRun(t, rules...)
+		s.verdict.recorded = []checker.Violation{stuck, cause, crash}
+		return s.summary()
+	}
+
+	s := summarize()
+	require.Equal(t, crash.Check, s.Kind, "the headline is the most informative failure")
+	require.Equal(t, known.Failure{Name: "view changed (members)", Status: known.StatusNew}, identityOf(s))
+
+	first := known.Rule{Name: "bug 1", Check: known.List{cause.Check}}
+	s = summarize(first)
+	require.Equal(t, known.Failure{Name: crash.Check, Status: known.StatusNew}, identityOf(s))
+	require.Equal(t, []string{`may be a consequence of the earlier known failure "bug 1"`}, s.Related())
+
+	s = summarize(first, known.Rule{Name: "bug 2", Crash: known.List{"b"}})
+	require.Equal(t, known.StatusNew, s.Cause().Status, "even a liveness failure needs a rule")
+
+	s = summarize(known.Rule{Pattern: "."}, first)
+	require.Equal(t, known.Failure{Name: "bug 1", Status: known.StatusKnown}, identityOf(s))
+	require.Equal(t, []string{".", "bug 1"}, s.Failures.Rules())
+	require.Empty(t, s.Advice())
+}
+
+// checkFailingKeys checks a history in which many keys have a stale read, and returns the summary.
+// If lastIsWorse is set, the last key returns a value that was never written instead.
+func checkFailingKeys(t *testing.T, lastIsWorse bool) *Summary {
+	const keys = 30
+	s := failedRun(t, known.Rule{Check: known.List{anomaly.StaleRead}})
+	main := s.record.main()
+	main.history = &checker.History{}
+	for key := range keys {
+		ops := []checker.Op{
+			{Kind: checker.Put, Value: "1"}, {Kind: checker.Put, Value: "2"},
+			{Kind: checker.Get, Found: true, Read: "1"}, {Kind: checker.Get, Found: true, Read: "2"},
+		}
+		if key == keys-1 && lastIsWorse {
+			ops[2].Read = "3"
+		}
+		for _, op := range ops {
+			op.ID = len(main.history.Ops) + 1
+			op.Client = 1
+			op.Key = fmt.Sprintf("k%02d", key)
+			op.Invoke = world.Time(2 * op.ID)
+			op.Return = op.Invoke + 1
+			op.Outcome = checker.Ok
+			main.history.Ops = append(main.history.Ops, op)
+		}
+	}
+	s.verdict.histories.result = checker.Check(main.history, checker.Options{})
+	s.verdict.histories.explain(main, &s.verdict.histories.result)
+	main.abridged = s.verdict.histories.result.Abridged
+	require.NoError(t, s.revealHidden())
+	return &Summary{Verdict: checker.FAIL, Failures: s.summary().Failures}
+}
+
+// TestAllFailingKeysAreClassified checks that the keys beyond the checker's limits neither make a
+// known failure new nor hide a new one.
+func TestAllFailingKeysAreClassified(t *testing.T) {
+	t.Parallel()
+	listed := known.Failure{Name: anomaly.StaleRead, Status: known.StatusKnown}
+	require.Equal(t, listed, identityOf(checkFailingKeys(t, false /* lastIsWorse */)))
+	fresh := known.Failure{Name: anomaly.FromNowhere, Status: known.StatusNew}
+	require.Equal(t, fresh, identityOf(checkFailingKeys(t, true /* lastIsWorse */)))
+}
+
+// identityOf returns the fields of a run's cause by which a search groups runs.
+func identityOf(s *Summary) known.Failure {
+	f := s.Cause()
+	return known.Failure{Name: f.Name, Status: f.Status, Link: f.Link}
+}
+
+// TestFailureOrder checks that the most informative failure comes first, along with the earliest
+// invariant violation, and that likely consequences come last.
+func TestFailureOrder(t *testing.T) {
+	t.Parallel()
+	second := world.Time(time.Second)
+	lease := checker.Violation{
+		Check:     "lease read by a former leader",
+		Guarantee: "Leases do not overlap.",
+		Message:   "two",
+		At:        3 * second,
+	}
+	queue := checker.Violation{
+		Check:     "queue beyond its bound",
+		Guarantee: "Queues are bounded.",
+		Message:   "a call waits",
+		At:        60 * second,
+		Follows:   true,
+	}
+	read := checker.Violation{Check: "linearizability", Headline: "Stale read: served by store 4", Message: "c1's get",
+		Ops: []checker.Op{{Invoke: 4 * second, Return: 5 * second}}}
+	s := failedRun(t)
+	s.verdict.monitor = fixedMonitor{queue, lease}
+	require.Equal(t, "Queue beyond its bound: a call waits", s.summary().Reasons[0], "it may be the only failure")
+
+	s.verdict.recorded = []checker.Violation{{
+		Check:   known.KindNoRecovery,
+		Message: "healing: store 3 does not start",
+		At:      50 * second,
+	}}
+	s.verdict.reasons = []string{s.verdict.recorded[0].Message}
+	titles := func() (all []string) {
+		s.sortViolations()
+		for _, v := range s.triage.Violations() {
+			all = append(all, v.Check)
+		}
+		return all
+	}
+	require.Equal(t, []string{lease.Check, known.KindNoRecovery, queue.Check}, titles())
+
+	s.verdict.histories.result.Violations = []checker.Violation{read}
+	require.Equal(t, []string{read.Check, lease.Check, known.KindNoRecovery, queue.Check}, titles())
+	require.Equal(t, []string{"Stale read: served by store 4",
+		"detected by: linearizability; first detected by: lease read by a former leader",
+		"c1's get", "healing: store 3 does not start"}, s.summary().Reasons)
+	s.verdict.worst = checker.OK
+	s.sortViolations()
+	require.Empty(t, s.triage.Violations())
+}
+
+// TestPanicSite checks that a panic is attributed to the first frame outside the packages that
+// only propagate it.
+func TestPanicSite(t *testing.T) {
+	t.Parallel()
+	stack := "goroutine 1 [running]:\nMODULE/harness.(*Prepared).recoverPanic(0x1)\n\t/src/harness/check.go:18 +0x5d\n" +
+		"panic({0x1, 0x2})\n\t/go/panic.go:860 +0x13a\nMODULE/raft.logger.Panicf(0x1)\n\t/src/raft/logger.go:3 +0x1\n" +
+		"go.etcd.io/raft/v3.(*raftLog).commitTo(0x1)\n\t/mod/raft/log.go:300 +0x1\n" +
+		"MODULE/system/store.(*Store).apply(0x4, {0x1})\n\t/src/store/apply.go:21 +0x414\n" +
+		"MODULE/system/store.(*Store).work.func1.2()\n\t/src/store/turn.go:2 +0x1\n" +
+		"MODULE/raft.log.read(...)\n\t/src/raft/log.go:2\n"
+	stack = strings.ReplaceAll(stack, "MODULE/", modulePrefix)
+	for frame, want := range map[string]string{
+		"system/store.(*Store).apply": "system/store/apply.go:apply",
+		"system/store.(*Store).work":  "system/store/turn.go:work",
+		"raft.log.read":               "raft/log.go:read",
+	} {
+		require.Equal(t, "panic in "+want, PanicSite(stack[strings.Index(stack, modulePrefix+frame):]))
+	}
+	require.Equal(t, "panic in go.etcd.io/raft/v3/log.go:commitTo", PanicSite(stack))
+	library := "encoding/binary.bigEndian.Uint64(...)\n\t/go/binary.go:1\nmykv/wal.read(...)\n\t/src/wal.go:2\n"
+	require.Equal(t, "panic in mykv/wal/wal.go:read", PanicSite(library))
+	require.Empty(t, PanicSite("no stack"))
+}
+
+// TestKindsOfFailure checks the order of kinds, and the time of the main failure.
+func TestKindsOfFailure(t *testing.T) {
+	t.Parallel()
+	second := world.Time(time.Second)
+	read := func(at world.Time) checker.Violation {
+		return checker.Violation{Check: "linearizability", Ops: []checker.Op{{Return: at}, {Return: checker.Never}}}
+	}
+	r := failedRun(t)
+	settles := checker.Property{Title: "cluster does not settle", Follows: true}
+	r.verdict.violate(settles, "store 3 is busy")
+	require.Equal(t, settles.Title, r.summary().Kind)
+	require.Zero(t, r.summary().Times.Failure)
+
+	r.verdict.histories.result.Violations = []checker.Violation{read(7 * second), read(4 * second)}
+	r.verdict.monitor = fixedMonitor{{Check: "stale read (by log order)", Anomaly: "stale read"}}
+	require.Equal(t, "linearizability", r.summary().Kind)
+	require.Equal(t, 7*second, r.summary().Times.Failure, "the report shows the first violation of the list")
+
+	r.verdict.violate(checker.Property{Title: "ID reused"}, "ID 5 was allocated after ID 7")
+	var checks []string
+	for _, f := range r.summary().Failures {
+		checks = append(checks, f.Check)
+	}
+	require.Equal(t, []string{"stale read (by log order)", "linearizability", "ID reused", settles.Title}, checks,
+		"a liveness failure may be a consequence of any other")
+	r.verdict.recorded = nil
+
+	r.verdict.panicked = true
+	r.verdict.stack = "\npanic(0x1)\nmain.step(0x1)\n\t/src/main.go:1 +0x1\n"
+	r.verdict.violate(NoPanic, "planted")
+	require.Equal(t, "panic in main/main.go:step", r.summary().Kind)
+
+	r.verdict.panicked = false
+	r.verdict.recorded = nil
+	r.verdict.histories.result.Violations = []checker.Violation{read(12 * second)}
+	require.Equal(t, 12*second, r.summary().Times.Failure)
+
+	r.verdict.worst = checker.OK
+	require.Empty(t, r.summary().Kind)
+}
+
+// TestKindIgnoresMessages checks that runs are grouped by the violated property, and that the
+// shrinker treats all liveness failures as one kind.
+func TestKindIgnoresMessages(t *testing.T) {
+	t.Parallel()
+	run := func(p checker.Property, message string) *Summary {
+		s := failedRun(t)
+		s.verdict.violate(p, "%s", message)
+		return s.summary()
+	}
+	safety := checker.Property{Title: "ID reused"}
+	serves := checker.Property{Title: "region does not serve", Follows: true}
+	settles := checker.Property{Title: "cluster does not settle", Follows: true}
+	require.Equal(t, run(safety, "one text").Kind, run(safety, "another"+AfterHealing).Kind)
+	require.NotEqual(t, run(serves, "same text").Kind, run(settles, "same text").Kind)
+	require.True(t, run(serves, "one text").MainFailure().Follows)
+	require.True(t, run(settles, "another").MainFailure().Follows)
+	require.False(t, run(safety, AfterHealing).MainFailure().Follows)
+}
+
+func TestWhenAllKeysAreDiagnosed(t *testing.T) {
+	t.Parallel()
+	violationOf := func(workload, check string) checker.Violation {
+		return checker.Violation{Workload: workload, Check: check, Ops: []checker.Op{{ID: 1}}}
+	}
+	listed := violationOf(DefaultWorkload, "known")
+	undiagnosed := checker.Violation{Workload: DefaultWorkload, Check: "undiagnosed"}
+	for _, c := range []struct {
+		listed   checker.Violation
+		complete bool
+		// want lists the checks of the violations afterward.
+		want []string
+	}{
+		{listed: listed, want: []string{"known", "hidden"}},
+		{listed: listed, complete: true, want: []string{"known", "undiagnosed"}},
+		{listed: violationOf(DefaultWorkload, "new"), want: []string{"new", "undiagnosed"}},
+		{listed: violationOf("other", "new"), want: []string{"new", "hidden"}},
+		{listed: checker.Violation{Workload: "other", Check: "new"}, want: []string{"new", "hidden"}},
+	} {
+		r := failedRun(t, known.Rule{Check: known.List{"known"}})
+		main := r.record.main()
+		read := checker.Op{ID: 1, Client: 1, Kind: checker.Get, Key: "k", Found: true, Read: "1", Invoke: 1, Return: 2}
+		read.Outcome = checker.Ok
+		main.history = &checker.History{Ops: []checker.Op{read}}
+		main.abridged = !c.complete
+		r.verdict.histories.result.Violations = []checker.Violation{c.listed, undiagnosed}
+		require.NoError(t, r.revealHidden())
+		checks := xslices.Map(r.verdict.histories.result.Violations, func(v checker.Violation) string {
+			if len(v.Requests) > 0 && v.Workload == DefaultWorkload {
+				return "hidden"
+			}
+			return v.Check
+		})
+		require.Equal(t, c.want, checks)
+	}
+}
+
+func TestOnlyAFailedRunHasFindings(t *testing.T) {
+	t.Parallel()
+	require.Zero(t, (&Summary{Verdict: checker.OK}).Cause())
+	s := &Summary{Verdict: checker.INCONCLUSIVE, Kind: known.KindInternal}
+	require.Zero(t, s.MainFailure())
+	s.Failures = []known.Failure{{Name: "bug 1", Status: known.StatusKnown, Symptom: "loss"}}
+	require.Equal(t, known.Failure{Name: known.KindInternal, Status: known.StatusNew}, s.Cause())
+}
+
+func TestAdvice(t *testing.T) {
+	t.Parallel()
+	s := failedRun(t)
+	s.loaded.Subject.Version = "v1.2.3"
+	s.verdict.recorded = []checker.Violation{{Check: "panic in a.go:b", Headline: "Panic on n1: index 7 is out of range"}}
+	const rule = `{name: "panic in a.go:b", versions: v1.2.3, crash: "a.go:b", message: index.*is out of range}`
+	require.Equal(t, []string{"  -known='" + rule + "'"}, s.summary().Advice()[1:])
+}
+
+// TestRuleOfAnotherVersion checks that a failure outside of the listed versions is new, and that the
+// user learns which rule it resembles.
+func TestRuleOfAnotherVersion(t *testing.T) {
+	t.Parallel()
+	c := Config{Known: []known.Rule{{Name: "bug 7", Link: "page", Versions: known.List{"v1.0.0..v1.0.5"}, Check: known.List{"loss"}}}}
+	summarize := func(version, upgradedTo string) *Summary {
+		o := known.Circumstances{Violation: checker.Violation{Check: "loss"}, Name: "loss", Version: version}
+		o.UpgradedTo = upgradedTo
+		f := known.Classify(o, c.Known)
+		return &Summary{Verdict: checker.FAIL, Failures: []known.Failure{f}}
+	}
+	want := known.Failure{Name: "bug 7", Status: known.StatusKnown, Link: "page"}
+	require.Equal(t, want, identityOf(summarize("v1.0.5", "")))
+	require.Equal(t, want, identityOf(summarize("v0.9.0", "v1.0.5")))
+	for _, s := range []*Summary{summarize("v1.0.6", ""), summarize("1a2b3c4", ""), summarize("v1.0.5", "v1.1.0")} {
+		require.Equal(t, known.Failure{Name: "loss", Status: known.StatusNew}, identityOf(s))
+		require.Equal(t, []string{`loss resembles the known failure "bug 7" (page), which is listed only for v1.0.0..v1.0.5`},
+			s.Context())
+	}
+}
