@@ -38,8 +38,8 @@ func (s *changing) Extend(h *harness.Handle) harness.Extension {
 			return ""
 		})
 	}
-	kind := harness.StepKind{Name: "change", Stage: nemesis.After, UnderLoad: true, Run: run}
-	return harness.Extension{Steps: []harness.StepKind{kind}}
+	kind := harness.StepKind{Name: "change", Run: run}
+	return harness.Extension{Load: harness.Phase{harness.Steps{kind}}}
 }
 
 // runChanging performs a short run with the given plan, whose steps call step.

@@ -54,7 +54,7 @@ func (s flooding) Extend(h *harness.Handle) harness.Extension {
 		}
 	}
 	check := func() error { return h.Await("flood", harness.DurationMax, flood) }
-	return harness.Extension{Monitor: s, Checks: []harness.Check{{At: harness.ClientsStarted, Run: check}}}
+	return harness.Extension{Monitor: s, Load: harness.Phase{harness.Check{Run: check}}}
 }
 
 func TestWorkAfterViolationIsBounded(t *testing.T) {

@@ -17,8 +17,9 @@
 //
 // An [Extender] adds steps and checks of its own, in one [Extension]. A step disturbs the system, and
 // is a line of the run's plan that users can see, remove and shrink ([StepKind]). A [Check] only
-// observes the system, at a fixed [Phase] of every run, and a [Monitor] does so continuously. All of
-// them reach the run through a [Handle].
+// observes the system, and a [Monitor] does so continuously. All of them reach the run through a
+// [Handle]. A run has the phases start, load, healed, quiet and stopped, and the extension lists its
+// checks and steps for each [Phase] in their order.
 //
 // # Structure
 //

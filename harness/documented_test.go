@@ -34,7 +34,7 @@ func (e *excusing) Extend(*harness.Handle) harness.Extension {
 		}
 		return checker.Property{Title: "loss"}.Violation("n1 is empty")
 	}
-	return harness.Extension{Revise: notePlan, Checks: []harness.Check{{At: harness.Quiescent, Run: findLoss}}}
+	return harness.Extension{Revise: notePlan, Quiet: harness.Phase{harness.Check{Run: findLoss}}}
 }
 
 func (*excusing) Documented(o known.Circumstances) *known.Excuse {

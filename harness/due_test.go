@@ -33,18 +33,18 @@ func (s *selfChecking) result(flaw string) error {
 }
 
 func (s *selfChecking) Extend(run *harness.Handle) (e harness.Extension) {
-	add := func(at harness.Phase, name string, check func() error) {
-		e.Checks = append(e.Checks, harness.Check{Name: name, At: at, Run: check})
+	add := func(to *harness.Phase, name string, check func() error) {
+		*to = append(*to, harness.Check{Name: name, Run: check})
 	}
-	add(harness.Healed, "audit", func() error { return s.result("audit") })
-	add(harness.Drained, "", func() error {
+	add(&e.Healed, "audit", func() error { return s.result("audit") })
+	add(&e.Healed, "", func() error {
 		if s.flaw == "ends early" {
 			run.End()
 		}
 		return s.result("unnamed")
 	})
-	add(harness.KeysRead, "comparison", func() error { return run.Await("compare", time.Minute, s.compare) })
-	add(harness.Quiescent, "own", func() error {
+	add(&e.Quiet, "comparison", func() error { return run.Await("compare", time.Minute, s.compare) })
+	add(&e.Quiet, "own", func() error {
 		if s.flaw == "inapplicable" {
 			return harness.Inapplicable("no spare node")
 		}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"ordeal/harness"
-	"ordeal/nemesis"
 	"ordeal/world"
 )
 
@@ -50,17 +49,16 @@ func (s *powerCycled) Extend(run *harness.Handle) harness.Extension {
 		}
 		return nil
 	}
-	return harness.Extension{
-		Steps: []harness.StepKind{{
+	return harness.Extension{Quiet: harness.Phase{
+		harness.Steps{{
 			Name:   "power-cycle",
 			About:  "a server of the healed system restarts",
-			Stage:  nemesis.After,
 			Needs:  []string{"restart"},
 			PerRun: 1,
 			Run:    powerCycle,
 		}},
-		Checks: []harness.Check{{Name: "all servers are up", At: harness.Stepped, Run: allUp}},
-	}
+		harness.Check{Name: "all servers are up", Run: allUp},
+	}}
 }
 
 // A step is a line of the plan, which is given here. A check is a part of every run.

@@ -20,11 +20,28 @@ type Extender interface {
 //
 // Whatever disturbs the system must be a step, so that users can see, select and shrink it. Whatever
 // only observes the system, or uses it as a client does, is a check.
+//
+// A run has five phases. The system lists its checks and steps for each, in their order. A run with
+// Config.Unhealed goes from the faults of its schedule directly to the phase Stopped.
 type Extension struct {
-	// Steps declares the kinds of steps that a plan may have. Their names must differ.
-	Steps []StepKind
-	// Checks lists the checks of this run. Those of one phase run in this order.
-	Checks []Check
+	// Start begins once the system is Ready. A step in this phase tests the test itself, such as the
+	// client that a user has written. It must be all of its plan, and replaces the workload. If it
+	// returns an error, the run is INCONCLUSIVE with known.KindInvalidSetup.
+	Start Phase
+	// Load begins once the clients have started. The schedule is injected after the list or, if that
+	// has steps that are not Concurrent, before them. During those steps, the clients go to the
+	// regions that change, and are otherwise calm. A step belongs here unless it may lose data by
+	// design, or needs a silent system.
+	Load Phase
+	// Healed begins once all faults have been healed. The clients continue to its end, unless
+	// Handle.StopClients stops them. The final reads follow, and so test the effect of its steps.
+	Healed Phase
+	// Quiet follows the final reads. Its checks are skipped once the run has a violation, because
+	// they would mostly find its consequences.
+	Quiet Phase
+	// Stopped follows the stop of the system and the check of the history. Every run reaches it.
+	Stopped []Check
+
 	// Monitor checks the system continuously.
 	Monitor Monitor
 	// Revise is called once the plan has been generated or parsed, and may change a generated one. An
@@ -35,14 +52,31 @@ type Extension struct {
 	Hold func(node world.NodeID)
 }
 
+// Phase lists what happens in one phase of a run, in order.
+type Phase []Part
+
+// Part is an element of a phase: a [Check] or [Steps].
+type Part interface {
+	// expect declares the part's due checks.
+	expect(*player)
+	// perform performs the part, and records its results.
+	perform(*player)
+}
+
+// Steps declares kinds of steps, and is the place in a phase at which the plan's steps of these kinds
+// are performed, in the order of the plan. Either all of the kinds are Concurrent or none is. The
+// names of all kinds of a system must differ.
+type Steps []StepKind
+
 // Check is a procedure that runs at a fixed point of every run, whatever the plan.
 type Check struct {
 	// Name identifies the check in Summary.Due. A run is OK only if all named checks have finished.
 	// Checks may share a name, whose last result then counts. A check without a name has no result
 	// unless it returns an error; it may, for example, start a proc that observes the system.
 	Name string
-	// At is the phase in which the check runs.
-	At Phase
+	// Diagnostic is set if the check may explain an earlier violation. Not even the phase Quiet then
+	// skips it.
+	Diagnostic bool
 	// Run performs the check. It may advance time, but must not block in any other way; see
 	// Handle.Await. It returns
 	//
@@ -54,25 +88,6 @@ type Check struct {
 	//   - any other error, which makes the run INCONCLUSIVE, or fails it if a node is in a crash loop.
 	Run func() error
 }
-
-// Phase is a point in a run.
-type Phase int
-
-// The phases, in order. A run with Config.Unhealed skips those from FaultsEnded to Stepped. Any run
-// skips Quiescent and Stepped once it has a violation, because later ones would mostly be its
-// consequences.
-const (
-	Starting       Phase = iota // the plan exists, and no time has passed
-	ClientsStarted              // the steps of the stage During and the faults are about to begin
-	FaultsEnded                 // the schedule has ended, and healing is about to begin
-	Recovered                   // steps under load are about to begin; skipped if the plan has none
-	Healed                      // the clients are still running
-	Drained                     // the clients have stopped, and the final reads are about to begin
-	KeysRead                    // the final reads are done
-	Quiescent                   // the steps without clients are about to begin
-	Stepped                     // the only steps that remain are those that must come last
-	Checked                     // the system is stopped and the history is checked; always reached
-)
 
 // Results of checks and steps that fail the run.
 var (

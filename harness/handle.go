@@ -11,7 +11,7 @@ import (
 // Handle is the access of a system's steps and checks to their run.
 //
 // It is not safe for concurrent use. Procs that Go has started may use it, because they take turns,
-// but must not call the methods that advance time: WaitWhile, Await and Upgrade. The
+// but must not call the methods that advance time: WaitWhile, Await, StopClients and Upgrade. The
 // function that Await runs must not use it at all.
 type Handle struct{ player *player }
 
@@ -40,9 +40,13 @@ func (h *Handle) Go(node world.NodeID, name string, f func(world.Proc)) {
 // Stopped reports whether the clients should stop.
 func (h *Handle) Stopped() bool { return h.player.clients.stopping }
 
-// FaultsEnded reports whether the clients should stop, or have turned to the steps under load. The steps of
-// the stage During should end then, because later steps assume a system that is otherwise left alone.
+// FaultsEnded reports whether the clients should stop, or have turned to the steps under load. Concurrent
+// steps should end then, because later steps assume a system that is otherwise left alone.
 func (h *Handle) FaultsEnded() bool { return h.player.clients.stopping || h.player.clients.calmed }
+
+// StopClients stops the clients before the end of the phase Healed, and waits for them. The run fails
+// if they do not stop in time.
+func (h *Handle) StopClients() { _ = h.player.clients.drain() }
 
 // ResumeClients is for a step of a simulated system that has lost data by design, and has recovered. The
 // recorded clients follow the changes of regions again, with new keys, until stop is called. Their operations
@@ -97,6 +101,6 @@ func (h *Handle) Violated() bool { return h.player.verdict.violated() }
 // Warn adds warnings to the summary, about anything that the verdict does not cover.
 func (h *Handle) Warn(warnings ...string) { h.player.verdict.warn(warnings...) }
 
-// End skips the rest of the run once the current check or step has returned, up to the phase Checked.
+// End skips the rest of the run once the current check or step has returned, up to the phase Stopped.
 // It is for a system that does not serve, whose further checks would only time out.
 func (h *Handle) End() { h.player.ended = true }

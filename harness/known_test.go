@@ -26,7 +26,7 @@ func (*twiceBroken) Extend(run *harness.Handle) harness.Extension {
 		run.Violate(checker.Property{Title: "first (P1)"}.Violation("n1 is red"))
 		return checker.Property{Title: "second"}.Violation("n2 is blue")
 	}
-	return harness.Extension{Checks: []harness.Check{{Name: "colors", At: harness.Quiescent, Run: violateBoth}}}
+	return harness.Extension{Quiet: harness.Phase{harness.Check{Name: "colors", Run: violateBoth}}}
 }
 
 func (b *twiceBroken) Documented(o known.Circumstances) *known.Excuse {
@@ -90,6 +90,7 @@ type repeatingSystem struct {
 	messages []string
 }
 
+func (repeatingSystem) PrepareHealing()                  {}
 func (repeatingSystem) Supervise() bool                  { return false }
 func (repeatingSystem) Diagnose() harness.Diagnosis      { return harness.Diagnosis{} }
 func (repeatingSystem) Assertions() []checker.CheckCount { return nil }

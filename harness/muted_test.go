@@ -34,7 +34,7 @@ func (s alarmed) Extend(h *harness.Handle) harness.Extension {
 		}
 		return nil
 	}
-	return harness.Extension{Monitor: s, Checks: []harness.Check{{Name: "alarm", At: harness.Healed, Run: check}}}
+	return harness.Extension{Monitor: s, Healed: harness.Phase{harness.Check{Name: "alarm", Run: check}}}
 }
 
 func (alarmed) Poll()                             {}

@@ -47,8 +47,6 @@ type Availability struct {
 var PartialHealingStep = StepKind{
 	Name:      "partial-healing",
 	About:     "a minority keeps a fault, while the others must serve the clients and transfer their leadership",
-	Stage:     nemesis.After,
-	UnderLoad: true,
 	Needs:     []string{"kill/store", "pause/node", "partition/store", "restart/store", "disk/device", "partition/pd", "transfer-leader/store"},
 	Uses:      []string{"kill/pd"},
 	Selective: true,

@@ -77,7 +77,7 @@ func (s *replicated) Extend(*harness.Handle) harness.Extension {
 		promise := harness.Availability{Limit: 2 * time.Second, SyncDelay: 40 * time.Millisecond, Undeclared: s.undeclared}
 		return step.HealPartially(promise)
 	}
-	return harness.Extension{Steps: []harness.StepKind{kind}}
+	return harness.Extension{Load: harness.Phase{harness.Steps{kind}}}
 }
 
 func (s *replicated) Leader() world.NodeID {

@@ -52,8 +52,10 @@ type planner struct {
 	load workloads.Workload
 	// target receives the faults.
 	target nemesis.Target
-	// extension declares the kinds of steps.
-	extension Extension
+	// kinds lists the system's kinds of steps.
+	kinds []StepKind
+	// revise is Extension.Revise, and may be nil.
+	revise func(*Draft) error
 }
 
 // makePlan parses the given plan, or generates one. Every error is the user's.
@@ -66,14 +68,14 @@ func (pl planner) makePlan() (plan, error) {
 	} else if err := pl.generate(&draft, &result); err != nil {
 		return plan{}, err
 	}
-	if pl.extension.Revise != nil {
-		if err := pl.extension.Revise(&draft); err != nil {
+	if pl.revise != nil {
+		if err := pl.revise(&draft); err != nil {
 			return plan{}, err
 		}
 	}
 	result.whole = draft.Plan
 	result.Plan = withoutMessageFaults(draft.Plan)
-	return result, checkPlan(draft.Plan, pl.extension.Steps)
+	return result, checkPlan(draft.Plan, pl.kinds)
 }
 
 // generate fills the draft with faults and steps, and records in result which of the requested
@@ -102,9 +104,9 @@ func (pl planner) generate(draft *Draft, result *plan) error {
 	draft.Schedule, draft.Episodes = nemesis.GenerateEpisodes(draft.Rand, draft.Nemesis, c.Duration, stores, *opts)
 	seed := WorkloadSeed(c.Seed, c.Workload)
 	draft.Plan = draft.WithUnreliableNetwork(seed, draft.Nemesis, c.Duration, *opts)
-	draft.Steps = chooseSteps(pl.extension.Steps, draft.Nemesis, seed)
+	draft.Steps = chooseSteps(pl.kinds, draft.Nemesis, seed)
 	if c.Unhealed {
-		draft.Steps = slices.DeleteFunc(draft.Steps, func(step nemesis.Step) bool { return step.Stage == nemesis.After })
+		draft.Steps = slices.DeleteFunc(draft.Steps, func(step nemesis.Step) bool { return !step.Concurrent })
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ type player struct {
 	violatedBeforeFaults bool
 	// stoppedEarly is set if the run ended during its faults, or at Config.CutAt.
 	stoppedEarly bool
-	// ended is set once the system has called Handle.End.
+	// ended is set once the rest of the run is skipped, as after Handle.End.
 	ended bool
 }
 
@@ -92,81 +92,81 @@ func (p *player) extend(system Extender) {
 	p.injector.holdCalls = p.extension.Hold
 }
 
-// play runs the clients under the faults, and then performs the tasks of afterFaults. It returns only
-// errors of the harness.
+// play performs the phases start, load, healed and quiet. It returns only errors of the harness.
 func (p *player) play() (err error) {
-	p.performAll(p.checksAt(Starting))
-	if p.ended || !p.awaitReady() {
+	if !p.awaitReady() {
 		return nil
 	}
-	if step := p.record.setupStep(); step != nil {
-		p.checkSetup(step)
+	p.perform(p.extension.Start)
+	if p.ended || p.record.checksSetup() {
 		return nil
 	}
 	if p.journal, err = openJournal(p.cfg); err != nil {
 		return err
 	}
 
-	p.clients.start()
-	remaining := p.afterFaults()
-	p.expect(slices.Concat(p.checksAt(ClientsStarted), remaining, p.checksAt(Checked)))
-	if _, ok := p.cfg.System.(Supervised); ok {
-		p.verdict.expect(incidentsCheck)
-	}
-	p.performAll(p.checksAt(ClientsStarted))
-	p.startSteps()
-	p.violatedBeforeFaults = p.extension.Monitor != nil && p.verdict.violated()
-	p.stoppedEarly = p.injector.injectFaults(p.shouldStop)
-	if p.cfg.Unhealed {
-		p.clients.awaitScript()
-	}
-	if !p.stoppedEarly {
-		p.performAll(remaining)
-	}
+	load, healed, quiet := p.load(), p.healed(), p.quiet()
+	p.expect(slices.Concat(load, healed, quiet))
+	p.perform(load)
+	p.perform(healed)
+	p.performUntilViolated(quiet)
 	p.record.measureOutages(p.injector.electionTime())
 	return nil
 }
 
-// afterFaults returns everything that follows the faults, in order.
-func (p *player) afterFaults() []task {
+// load returns the phase in which the clients run under faults: first those of the schedule, and then
+// those of one step after another.
+func (p *player) load() Phase {
+	concurrent, sequential := p.extension.Load.cutAtSequentialSteps()
+	phase := slices.Concat(
+		Phase{Check{Run: p.clients.start}},
+		concurrent,
+		Phase{Check{Run: p.injectSchedule}},
+	)
+	if p.cfg.Unhealed {
+		return phase
+	}
+	if len(p.record.stepsOf(sequential.kinds())) > 0 {
+		phase = append(phase, Check{Name: recoveryCheck, Run: p.healBeforeSteps})
+	}
+	return append(phase, sequential...)
+}
+
+// healed returns the phase in which the system must recover, and serve every key.
+func (p *player) healed() Phase {
 	if p.cfg.Unhealed {
 		return nil
 	}
-	var upgrade []task
+	phase := append(Phase{Check{Name: healingCheck, Run: p.heal}}, p.extension.Healed...)
 	if p.injector.hasBegunUpgrade() {
-		// The additional faults are recorded as if they followed the schedule.
-		finish := func() error { return p.injector.finishUpgrade(0 /* step */, len(p.record.plan.Schedule)) }
-		upgrade = []task{{name: upgradeCheck, run: finish}}
+		phase = append(phase, Check{Name: upgradeCheck, Run: p.finishUpgrade})
 	}
-	return slices.Concat(
-		p.checksAt(FaultsEnded),
-		p.underLoad(),
-		[]task{{name: healingCheck, run: p.heal}},
-		p.checksAt(Healed),
-		upgrade,
-		[]task{{run: p.clients.drain}},
-		p.checksAt(Drained),
-		p.stepTasks(orderFirst),
-		[]task{{name: finalReadsCheck, run: p.clients.finalReads}},
-		p.checksAt(KeysRead),
-		p.checksAt(Quiescent),
-		p.stepTasks(orderFree),
-		p.checksAt(Stepped),
-		p.stepTasks(orderLast),
+	return append(phase,
+		Check{Run: p.clients.drain},
+		Check{Name: finalReadsCheck, Run: p.clients.finalReads},
 	)
 }
 
-// underLoad returns the steps through which the clients keep running, and what must precede them.
-func (p *player) underLoad() []task {
-	steps := p.stepTasks(orderUnderLoad)
-	if len(steps) == 0 {
+// quiet returns the phase in which the system has no clients.
+func (p *player) quiet() Phase {
+	switch {
+	case p.cfg.Unhealed:
 		return nil
+	case p.verdict.muted:
+		return slices.DeleteFunc(slices.Clone(p.extension.Quiet), isSkippable)
 	}
-	recoverFromFaults := func() error {
-		p.clients.calm(p.injector.election)
-		return p.injector.healAll(recoveryCheck)
+	return p.extension.Quiet
+}
+
+// checkStopped performs the phase stopped, which follows play however that has ended.
+func (p *player) checkStopped() {
+	// Incidents count even if the system has not become ready.
+	if system, ok := p.cfg.System.(Supervised); ok {
+		p.verdict.addIncidents(system, p.record.faults())
 	}
-	return slices.Concat([]task{{name: recoveryCheck, run: recoverFromFaults}}, p.checksAt(Recovered), steps)
+	for _, c := range p.extension.Stopped {
+		p.conclude(c.Name, c.Run())
+	}
 }
 
 // awaitReady waits for a system that implements Ready, and reports whether the system serves.
@@ -180,6 +180,29 @@ func (p *player) awaitReady() bool {
 		p.verdict.markInconclusive(known.KindNotStarted, err)
 	}
 	return err == nil
+}
+
+// injectSchedule injects the faults of the plan's schedule, and ends the run if they stop early.
+func (p *player) injectSchedule() error {
+	p.violatedBeforeFaults = p.extension.Monitor != nil && p.verdict.violated()
+	p.stoppedEarly = p.injector.injectFaults(p.shouldStop)
+	p.ended = p.ended || p.stoppedEarly
+	if p.cfg.Unhealed {
+		p.clients.awaitScript()
+	}
+	return nil
+}
+
+// healBeforeSteps ends the faults of the schedule, and calms the clients.
+func (p *player) healBeforeSteps() error {
+	p.clients.calm(p.injector.election)
+	return p.injector.healAll(recoveryCheck)
+}
+
+// finishUpgrade upgrades the nodes that the schedule has left. The additional faults are recorded as
+// if they followed the schedule.
+func (p *player) finishUpgrade() error {
+	return p.injector.finishUpgrade(0 /* step */, len(p.record.plan.Schedule))
 }
 
 // heal ends all faults, and keeps the nodes of a Supervised system running from then on.

@@ -75,13 +75,13 @@ func (rec *record) setPlan(planned plan, kinds []StepKind) {
 	rec.steps = newStepRuns(planned.Steps, kinds, &rec.actions)
 }
 
-// setupStep returns the plan's only step if that checks the setup, and nil otherwise.
-func (rec *record) setupStep() *StepRun {
-	if len(rec.steps) > 0 && rec.steps[0].kind.ChecksSetup {
-		return rec.steps[0]
-	}
-	return nil
+// stepsOf returns the plan's steps of the given kinds.
+func (rec *record) stepsOf(kinds []StepKind) []*StepRun {
+	return xslices.Filter(rec.steps, func(step *StepRun) bool { return kindIndex(step.Name, kinds) >= 0 })
 }
+
+// checksSetup reports whether the plan's only step checks the setup.
+func (rec *record) checksSetup() bool { return len(rec.steps) > 0 && rec.steps[0].kind.checksSetup }
 
 // progress describes the run so far.
 func (rec *record) progress() Progress {
@@ -151,7 +151,7 @@ func (rec *record) hadClockFault(since world.Time) bool {
 // of actors, whose latencies and disks are erratic even without a fault, nor in a check of the setup, whose
 // faults are not recorded.
 func (rec *record) hadNoFaults() bool {
-	if rec.setupStep() != nil {
+	if rec.checksSetup() {
 		return false
 	}
 	return rec.cfg.Wall && len(rec.plan.Schedule) == 0 && len(rec.injected) == 0 && !slices.ContainsFunc(rec.actions.list(), Fault.IsFault)

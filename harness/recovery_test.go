@@ -22,6 +22,7 @@ type crashLoopSystem struct {
 	events []checker.Event
 }
 
+func (crashLoopSystem) PrepareHealing() {}
 func (crashLoopSystem) Supervise() bool { return true }
 
 func (s crashLoopSystem) Diagnose() harness.Diagnosis {

@@ -17,7 +17,7 @@ import (
 // never began has no stage.
 func reportStages(sum *Summary, steps []*StepRun) (all []report.Stage) {
 	toTime := func(seconds float64) world.Time { return world.Time(math.Round(seconds * float64(time.Second))) }
-	isConcurrent := func(step *StepRun) bool { return step.Stage == nemesis.During }
+	isConcurrent := func(step *StepRun) bool { return step.Concurrent }
 	for _, s := range sum.Stages {
 		var stages []report.Stage // they share the times of s
 		switch {
@@ -75,7 +75,7 @@ func stageOfStep(step *StepRun) report.Stage {
 		Line:  step.Step.String(),
 		About: step.kind.About,
 	}
-	if step.Stage != nemesis.After {
+	if step.Concurrent {
 		stage.Kind = report.DuringStage
 	}
 	return stage

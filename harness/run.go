@@ -102,17 +102,22 @@ func (r *Prepared) startAndPlan(params Parameters) error {
 	if system, ok := r.cfg.System.(Extender); ok {
 		r.player.extend(system)
 	}
+	kinds, err := r.player.extension.kinds()
+	if err != nil {
+		return Usagef("%w", err)
+	}
 	planned, err := planner{
-		cfg:       r.cfg,
-		params:    params,
-		load:      r.record.main().Load,
-		target:    r.env.target,
-		extension: r.player.extension,
+		cfg:    r.cfg,
+		params: params,
+		load:   r.record.main().Load,
+		target: r.env.target,
+		kinds:  kinds,
+		revise: r.player.extension.Revise,
 	}.makePlan()
 	if err != nil {
 		return Usagef("%w", err)
 	}
-	r.record.setPlan(planned, r.player.extension.Steps)
+	r.record.setPlan(planned, kinds)
 	r.record.armMessageFaults(&r.player.clients.clock)
 	r.planned = true
 	// The plan is written first, so that a run that kills its process can be repeated.
@@ -123,7 +128,7 @@ func (r *Prepared) startAndPlan(params Parameters) error {
 // remaining steps. It does nothing if the system has not started. A panic ends it and is recorded.
 func (r *Prepared) Play() {
 	defer r.recoverPanic()
-	if r.record.setupStep() == nil {
+	if !r.record.checksSetup() {
 		r.verdict.expect(historyCheck)
 	}
 	defer r.record.stages.end()
@@ -194,13 +199,7 @@ func (r *Prepared) check() error {
 		vd.merge(result)
 		vd.endHistoryCheck(result)
 	}
-	// Incidents count even if the system has not become ready.
-	if system, ok := r.cfg.System.(Supervised); ok {
-		vd.addIncidents(system, r.record.faults())
-	}
-	for _, t := range r.player.checksAt(Checked) {
-		r.player.perform(t)
-	}
+	r.player.checkStopped()
 	if vd.monitor != nil {
 		vd.merge(vd.monitor.Result())
 	}

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Stage is a period of a run: one of the harness's own, such as "faults", a check of the system, or
-// a step on the healed system. It lasts until the next stage begins.
+// Stage is the record of one part of a phase: the start, the faults of the schedule, a named check,
+// or a step that is not concurrent. It lasts until the next stage begins.
 type Stage struct {
 	// Name is unique for a step, whose kind it starts with, as in "race #2".
 	Name string `json:"name"`

@@ -19,25 +19,11 @@ type StepKind struct {
 	Name string
 	// About describes the kind in one line.
 	About string
-	// Stage is the stage of all steps of the kind.
-	Stage nemesis.Stage
-	// UnderLoad marks a kind of the stage After that runs while the recorded clients still do. They go to the
-	// regions that change, and are otherwise calm. Its steps precede all others of that stage. A kind lacks
-	// this mark only if it may lose data by design, or needs a silent system.
-	UnderLoad bool
-	// First marks a kind of the stage After whose effect the final reads must test, such as an upgrade.
-	// Its steps follow those under load, and precede the final reads.
-	First bool
-	// Last marks a kind of the stage After that leaves the system unfit for other steps. A plan has
-	// at most one step of such a kind. These steps end the plan, in the order of their declaration,
-	// whereas the others may have any order.
-	Last bool
-	// ChecksSetup marks a kind of the stage After that tests the test itself, such as the client that a
-	// user has written. Its step must be all of its plan, and replaces the workload. If it returns an
-	// error, the run is INCONCLUSIVE with known.KindInvalidSetup.
-	ChecksSetup bool
+	// Concurrent marks a kind of the phase Load whose steps run during the schedule. Their lines begin
+	// with "during", and those of other steps with "then".
+	Concurrent bool
 	// Once marks a kind of which a plan has at most one step, because two would contradict each other's
-	// models.
+	// models, or because one leaves the system unfit for another.
 	Once bool
 	// PerRun is the mean number of such steps in a generated plan. With 2.5, for example, half of the
 	// plans have two and the others three. With 0, only a given plan can have such a step.
@@ -56,32 +42,46 @@ type StepKind struct {
 	// Schedule, unless it is nil, generates the step's own faults from its seed and the run's selection.
 	// The step is omitted if there are none. Needs then applies only to the generation.
 	Schedule func(step nemesis.Step, selection nemesis.Selection) nemesis.Schedule
-	// Run performs a step. In the stage During, it starts procs and must not block. In the stage After,
-	// it returns once it has healed its faults. Its result is that of a check; see Check.Run.
+	// Run performs a step. For a concurrent one, it starts procs and must not block. Otherwise it
+	// returns once it has healed its faults. Its result is that of a check; see Check.Run.
 	Run func(*StepRun) error
+
+	// place is the index of the kind's Steps among the parts of the run.
+	place int
+	// checksSetup is set for a kind of the phase Start.
+	checksSetup bool
 }
 
-// stepOrder divides the steps of the stage After into groups, which run one after another.
-type stepOrder int
-
-const (
-	orderUnderLoad stepOrder = iota
-	orderFirst
-	orderFree
-	orderLast
-)
-
-// order returns the group of the kind's steps.
-func (k StepKind) order() stepOrder {
-	switch {
-	case k.UnderLoad:
-		return orderUnderLoad
-	case k.First:
-		return orderFirst
-	case k.Last:
-		return orderLast
+// kinds returns the kinds of steps of a phase, in order.
+func (phase Phase) kinds() (all []StepKind) {
+	for place, part := range phase {
+		steps, _ := part.(Steps)
+		for _, k := range steps {
+			k.place = place
+			all = append(all, k)
+		}
 	}
-	return orderFree
+	return all
+}
+
+// kinds returns the kinds of steps of all phases, in order. It returns an error if one is invalid.
+func (e Extension) kinds() ([]StepKind, error) {
+	beforeSchedule, _ := e.Load.cutAtSequentialSteps()
+	all := slices.Concat(e.Start, e.Load, e.Healed, e.Quiet).kinds()
+	for i, k := range all {
+		all[i].checksSetup = k.place < len(e.Start)
+		if err := nemesis.Selection(slices.Concat(k.Needs, k.Uses)).Check(); err != nil {
+			return nil, fmt.Errorf("step %s: %w", k.Name, err)
+		}
+		if kindIndex(k.Name, all) != i {
+			return nil, fmt.Errorf("invalid extension: the step %s is declared twice", k.Name)
+		}
+		if k.Concurrent != (kindIndex(k.Name, beforeSchedule.kinds()) >= 0) {
+			return nil, fmt.Errorf("invalid extension: the step %s is misplaced: concurrent kinds need "+
+				"Steps of their own, before all others of the phase Load", k.Name)
+		}
+	}
+	return all, nil
 }
 
 // isAllowed reports whether the kind can do its work with the variants that allows accepts.
@@ -97,28 +97,19 @@ func (k StepKind) IsPossible(selection nemesis.Selection) bool {
 // chooseSteps returns the steps of a generated plan. seed is the run's WorkloadSeed. Each kind has a
 // random stream of its own, so adding a kind, or changing its frequency, leaves the other steps of a
 // seed unchanged.
-func chooseSteps(kinds []StepKind, selection nemesis.Selection, seed uint64) []nemesis.Step {
-	var during, loaded, first, free, last []nemesis.Step
+func chooseSteps(kinds []StepKind, selection nemesis.Selection, seed uint64) (steps []nemesis.Step) {
 	for _, k := range kinds {
-		steps := k.generate(rand.New(rand.NewPCG(seed, xxhash.Sum64String(k.Name))), selection)
-		switch {
-		case k.Stage == nemesis.During:
-			during = append(during, steps...)
-		case k.UnderLoad:
-			loaded = append(loaded, steps...)
-		case k.First:
-			first = append(first, steps...)
-		case k.Last:
-			last = append(last, steps[:min(len(steps), 1)]...)
-		default:
-			free = append(free, steps...)
-		}
+		steps = append(steps, k.generate(rand.New(rand.NewPCG(seed, xxhash.Sum64String(k.Name))), selection)...)
 	}
-	// The seeds are random, and so is their order.
-	bySeed := func(a, b nemesis.Step) int { return cmp.Compare(a.Seed, b.Seed) }
-	slices.SortStableFunc(loaded, bySeed)
-	slices.SortStableFunc(free, bySeed)
-	return slices.Concat(during, loaded, first, free, last)
+	// The seeds are random, and so is the order of the steps that follow each other at one place.
+	place := func(step nemesis.Step) int { return kinds[kindIndex(step.Name, kinds)].place }
+	slices.SortStableFunc(steps, func(a, b nemesis.Step) int {
+		if a.Concurrent || place(a) != place(b) {
+			return cmp.Compare(place(a), place(b))
+		}
+		return cmp.Compare(a.Seed, b.Seed)
+	})
+	return steps
 }
 
 // generate returns a random number of steps of the kind.
@@ -131,7 +122,7 @@ func (k StepKind) generate(rng *rand.Rand, selection nemesis.Selection) (steps [
 		count = min(count, 1)
 	}
 	for range count {
-		step := nemesis.Step{Stage: k.Stage, Name: k.Name, Seed: uint64(rng.Uint32()), Nemesis: k.limit(selection)}
+		step := nemesis.Step{Concurrent: k.Concurrent, Name: k.Name, Seed: uint64(rng.Uint32()), Nemesis: k.limit(selection)}
 		if k.Schedule != nil {
 			step.Schedule = k.Schedule(step, selection)
 		}
@@ -155,21 +146,16 @@ func (k StepKind) limit(requested nemesis.Selection) nemesis.Selection {
 	return requested.Intersect(own)
 }
 
-// kindIndex returns the index of a step's kind, or -1.
-func kindIndex(step nemesis.Step, kinds []StepKind) int {
-	return slices.IndexFunc(kinds, func(k StepKind) bool { return k.Name == step.Name })
+// kindIndex returns the index of the named kind, or -1.
+func kindIndex(name string, kinds []StepKind) int {
+	return slices.IndexFunc(kinds, func(k StepKind) bool { return k.Name == name })
 }
 
 // checkPlan returns an error if the steps of a plan do not fit the system's kinds.
 func checkPlan(p nemesis.Plan, kinds []StepKind) error {
-	for _, k := range kinds {
-		if err := nemesis.Selection(slices.Concat(k.Needs, k.Uses)).Check(); err != nil {
-			return fmt.Errorf("step %s: %w", k.Name, err)
-		}
-	}
-	previous := -1 // the kind of the latest step of the stage After
+	previous := -1 // the kind of the latest step that is not concurrent
 	for position, step := range p.Steps {
-		i := kindIndex(step, kinds)
+		i := kindIndex(step.Name, kinds)
 		if i < 0 {
 			valid := xslices.Join(kinds, ", ", func(k StepKind) string { return k.Name })
 			return fmt.Errorf("schedule: unknown step %q (valid: %s)", step.Name, cmp.Or(valid, "none for this system"))
@@ -181,13 +167,13 @@ func checkPlan(p nemesis.Plan, kinds []StepKind) error {
 		if kinds[i].Once && slices.ContainsFunc(p.Steps[:position], isSame) {
 			return fmt.Errorf("schedule: %v: a plan can have only one such step; remove the others", step)
 		}
-		if kinds[i].ChecksSetup && (len(p.Steps) > 1 || len(p.Schedule) > 0) {
+		if kinds[i].checksSetup && (len(p.Steps) > 1 || len(p.Schedule) > 0) {
 			return fmt.Errorf("schedule: %v: it replaces the workload; remove all other lines", step)
 		}
-		if step.Stage != nemesis.After {
+		if step.Concurrent {
 			continue
 		}
-		if previous >= 0 && !canFollow(kinds, i, previous) {
+		if previous >= 0 && kinds[i].place < kinds[previous].place {
 			return fmt.Errorf("schedule: %v: it cannot follow %s, which belongs to a later part of the run; "+
 				"move it up or remove it", step, kinds[previous].Name)
 		}
@@ -196,23 +182,15 @@ func checkPlan(p nemesis.Plan, kinds []StepKind) error {
 	return nil
 }
 
-// canFollow reports whether a step of the kind with the index next may follow one of the kind previous.
-func canFollow(kinds []StepKind, next, previous int) bool {
-	if kinds[previous].Last {
-		return kinds[next].Last && next > previous
-	}
-	return kinds[next].order() >= kinds[previous].order()
-}
-
 // check returns an error if a step has a part that its kind would ignore.
 func (k StepKind) check(step nemesis.Step) error {
 	switch {
-	case step.Stage != k.Stage:
-		return fmt.Errorf("the line of %s must begin with %q", k.Name, k.Stage)
+	case step.Concurrent != k.Concurrent:
+		return fmt.Errorf("the line of %s must begin with %q", k.Name, nemesis.Step{Concurrent: k.Concurrent}.Word())
 	case step.Only != nil && !k.Selective:
 		return fmt.Errorf("the actions of %s depend on each other; remove only(...)", k.Name)
 	case len(step.Schedule) > 0 && k.Schedule == nil:
-		return fmt.Errorf("%s takes no faults; move them above the first %q line", k.Name, nemesis.After)
+		return fmt.Errorf("%s takes no faults; move them above the first %q line", k.Name, step.Word())
 	}
 	return nil
 }

@@ -10,34 +10,28 @@ import (
 	"ordeal/world"
 )
 
-// The kinds of steps in this file need only regions and nodes, so every sharded system has them. Package
-// nemesis has their faults.
+// The kinds of steps in this file need only regions and nodes, so every sharded system has them in its
+// phase Load. Package nemesis has their faults.
 
 // RaceStep interrupts one operation. Its Schedule must come from GenerateRace.
 var RaceStep = StepKind{
-	Name:      "race",
-	About:     "one operation, such as a merge, starts and is interrupted by faults",
-	Stage:     nemesis.After,
-	UnderLoad: true,
-	Run:       func(step *StepRun) error { return step.runOnRegion(xrand.Pick(step.Rand(2), raceVisits...)) },
+	Name:  "race",
+	About: "one operation, such as a merge, starts and is interrupted by faults",
+	Run:   func(step *StepRun) error { return step.runOnRegion(xrand.Pick(step.Rand(2), raceVisits...)) },
 }
 
 // HandoverStep takes a region from its leader. Its Schedule must come from GenerateHandover.
 var HandoverStep = StepKind{
-	Name:      "handover",
-	About:     "a region gets a new owner, and the news reaches its old leader late",
-	Stage:     nemesis.After,
-	UnderLoad: true,
-	Run:       func(step *StepRun) error { return step.runOnRegion(handoverVisits) },
+	Name:  "handover",
+	About: "a region gets a new owner, and the news reaches its old leader late",
+	Run:   func(step *StepRun) error { return step.runOnRegion(handoverVisits) },
 }
 
 // ContentionStep makes admin requests compete.
 var ContentionStep = StepKind{
-	Name:      "contention",
-	About:     "admin requests compete for three regions, whose replicas lag",
-	Stage:     nemesis.After,
-	UnderLoad: true,
-	Needs:     []string{"transfer-leader/store", "conf-change/simple", "conf-change/joint", "split/single", "merge"},
+	Name:  "contention",
+	About: "admin requests compete for three regions, whose replicas lag",
+	Needs: []string{"transfer-leader/store", "conf-change/simple", "conf-change/joint", "split/single", "merge"},
 	Uses: []string{
 		"split/batch", "conf-change/learner", "partition/store", "kill/store", "crash/at", "net/link", "disk/device", "admin/command", "net/delay-messages",
 	},
@@ -51,8 +45,6 @@ var ContentionStep = StepKind{
 var StragglerStep = StepKind{
 	Name:      "straggler",
 	About:     "a store misses several changes of a few regions, and is used while and after it catches up",
-	Stage:     nemesis.After,
-	UnderLoad: true,
 	Needs:     []string{"net/delay-messages", "partition/store", "kill/store"},
 	Uses:      []string{"split/single", "split/batch", "merge", "conf-change/simple", "conf-change/learner", "conf-change/joint", "transfer-leader/store"},
 	Selective: true,
@@ -101,7 +93,7 @@ func (r *StepRun) runOnRegion(visits int) error {
 // RegionSteps returns the kinds of steps for a system of processes that lists its regions. Each takes several
 // election times, so a run has few. A search may have time for only one run, which must therefore have a race
 // and a contention.
-func (h *Handle) RegionSteps() []StepKind {
+func (h *Handle) RegionSteps() Steps {
 	t := h.player.env.target
 	stores := cmp.Or(len(nemesis.NodesOf(t, nemesis.RoleStore)), 1)
 	opts := nemesis.OptionsFor(t)
@@ -118,7 +110,7 @@ func (h *Handle) RegionSteps() []StepKind {
 		}
 		return k
 	}
-	return []StepKind{
+	return Steps{
 		kind(RaceStep, 1, GenerateRace),
 		kind(HandoverStep, 0.5, GenerateHandover),
 		kind(ContentionStep, 1, nil),

@@ -31,7 +31,7 @@ type StepRun struct {
 }
 
 // Injector returns the injector of the faults that the step chooses while it runs. They are recorded like
-// those of a schedule. The step must be of the stage After, and must heal its faults.
+// those of a schedule. The step must not be concurrent, and must heal its faults.
 func (r *StepRun) Injector() *nemesis.Injector {
 	if r.own == nil {
 		r.own = r.injector.newStepInjector(r)
@@ -71,7 +71,7 @@ func newStepRuns(steps []nemesis.Step, kinds []StepKind, log *actionLog) (runs [
 	seen := map[string]int{}
 	for i, step := range steps {
 		seen[step.Name]++
-		run := &StepRun{Step: step, position: i + 1, kind: kinds[kindIndex(step, kinds)], label: step.Name, log: log}
+		run := &StepRun{Step: step, position: i + 1, kind: kinds[kindIndex(step.Name, kinds)], label: step.Name, log: log}
 		if n := seen[step.Name]; n > 1 {
 			run.label = fmt.Sprintf("%s #%d", step.Name, n)
 		}

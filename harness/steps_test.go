@@ -36,16 +36,20 @@ func (*stepping) Extend(*harness.Handle) harness.Extension {
 		return checker.Property{Title: "loss"}.Violation("n1 is empty")
 	}
 	giveUp := func(*harness.StepRun) error { return errors.New("no response") }
-	return harness.Extension{Steps: []harness.StepKind{
-		{Name: "finale", Stage: nemesis.After, Last: true, PerRun: 3, Uses: []string{"pause", "kill"}, Run: record},
-		{Name: "pauses", Stage: nemesis.After, PerRun: 2, Needs: []string{"pause"}, Selective: true, Run: pauseThrice},
-		{Name: "calls", Stage: nemesis.During, PerRun: 2, Once: true, Run: record},
-		{Name: "exotic", Stage: nemesis.After, PerRun: 1, Unavailable: "it needs a PD", Run: record},
-		{Name: "loss", Stage: nemesis.After, Run: lose},
-		{Name: "slow", Stage: nemesis.After, Run: giveUp},
-		{Name: "prelude", Stage: nemesis.After, First: true, Run: record},
-		{Name: "setup", Stage: nemesis.After, ChecksSetup: true, Run: giveUp},
-	}}
+	return harness.Extension{
+		Start:  harness.Phase{harness.Steps{{Name: "setup", Run: giveUp}}},
+		Load:   harness.Phase{harness.Steps{{Name: "calls", Concurrent: true, PerRun: 2, Once: true, Run: record}}},
+		Healed: harness.Phase{harness.Steps{{Name: "prelude", Run: record}}},
+		Quiet: harness.Phase{
+			harness.Steps{
+				{Name: "pauses", PerRun: 2, Needs: []string{"pause"}, Selective: true, Run: pauseThrice},
+				{Name: "exotic", PerRun: 1, Unavailable: "it needs a PD", Run: record},
+				{Name: "loss", Run: lose},
+				{Name: "slow", Run: giveUp},
+			},
+			harness.Steps{{Name: "finale", Once: true, PerRun: 3, Uses: []string{"pause", "kill"}, Run: record}},
+		},
+	}
 }
 
 // runSteps performs a short run of the toy with steps.
@@ -112,13 +116,13 @@ func TestStepsAreDueChecks(t *testing.T) {
 func TestInvalidStepsAreUsageErrors(t *testing.T) {
 	t.Parallel()
 	for plan, want := range map[string]string{
-		"then dance":                       `unknown step "dance" (valid: finale, pauses, calls,`,
+		"then dance":                       `unknown step "dance" (valid: setup, calls, prelude,`,
 		"then calls":                       `must begin with "during"`,
 		"during calls\nduring calls":       "only one such step",
 		"then finale only(1)":              "remove only(...)",
 		"then pauses\n+0s for 1s kill all": "pauses takes no faults",
 		"then finale\nthen pauses":         "it cannot follow finale",
-		"then finale\nthen finale":         "it cannot follow finale",
+		"then finale\nthen finale":         "only one such step",
 	} {
 		_, err := runSteps("all", plan)
 		require.True(t, harness.IsUsage(err), plan)
@@ -126,7 +130,7 @@ func TestInvalidStepsAreUsageErrors(t *testing.T) {
 	}
 }
 
-func TestFirstStepPrecedesTheFinalReads(t *testing.T) {
+func TestStepOfHealedPhasePrecedesTheFinalReads(t *testing.T) {
 	t.Parallel()
 	s, err := runSteps("none", "then prelude\nthen finale")
 	require.NoError(t, err)

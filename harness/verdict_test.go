@@ -2,7 +2,6 @@ package harness
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -269,17 +268,35 @@ func TestChecksThatFollowAViolation(t *testing.T) {
 	t.Parallel()
 	p := idlePlayer(t)
 	p.verdict.worst = checker.FAIL
-	for _, phase := range []Phase{Healed, Quiescent, Stepped, Checked} {
-		p.extension.Checks = []Check{{Name: fmt.Sprint(phase), At: phase, Run: func() error { return nil }}}
-		p.performAll(p.checksAt(phase))
+	pass := func() error { return nil }
+	p.perform(Phase{Check{Name: "healed", Run: pass}})
+	p.performUntilViolated(Phase{Check{Name: "quiet", Run: pass}, Check{Name: "diagnostic", Diagnostic: true, Run: pass}})
+	require.Equal(t, []string{"healed", "diagnostic"}, stagesOf(p))
+
+	p.ended = true
+	p.extension.Stopped = []Check{{Name: "stopped", Run: pass}}
+	p.checkStopped()
+	require.Contains(t, p.verdict.due, checker.DueCheck{Name: "stopped", State: checker.Finished})
+}
+
+func TestMisplacedSteps(t *testing.T) {
+	t.Parallel()
+	during, then := StepKind{Name: "a", Concurrent: true}, StepKind{Name: "b"}
+	for _, e := range []Extension{
+		{Quiet: Phase{Steps{during}}},
+		{Load: Phase{Steps{during, then}}},
+		{Load: Phase{Steps{then}, Steps{during}}},
+		{Load: Phase{Steps{then}}, Quiet: Phase{Steps{then}}},
+	} {
+		_, err := e.kinds()
+		require.ErrorContains(t, err, "invalid extension")
 	}
-	require.Equal(t, []string{fmt.Sprint(Healed), fmt.Sprint(Checked)}, stagesOf(p))
 }
 
 // stepOf returns a step with a constant result.
-func stepOf(label string, stage nemesis.Stage, result error) *StepRun {
-	kind := StepKind{Run: func(*StepRun) error { return result }}
-	return &StepRun{Step: nemesis.Step{Stage: stage}, label: label, kind: kind}
+func stepOf(name string, concurrent bool, result error) *StepRun {
+	kind := StepKind{Name: name, Run: func(*StepRun) error { return result }}
+	return &StepRun{Step: nemesis.Step{Name: name, Concurrent: concurrent}, label: name, kind: kind}
 }
 
 func TestStartOfSteps(t *testing.T) {
@@ -287,18 +304,19 @@ func TestStartOfSteps(t *testing.T) {
 	p := idlePlayer(t)
 	p.cfg.Unhealed = true
 	p.record.steps = []*StepRun{
-		stepOf("starts", nemesis.During, nil),
-		stepOf("does not start", nemesis.During, errors.New("busy")),
-		stepOf("needs healing", nemesis.After, nil),
+		stepOf("starts", true /* concurrent */, nil),
+		stepOf("does not start", true /* concurrent */, errors.New("busy")),
+		stepOf("needs healing", false /* concurrent */, nil),
 	}
-	p.startSteps()
+	p.perform(Phase{Steps{{Name: "starts"}, {Name: "does not start"}}})
+	p.expect(nil)
 	want := []checker.DueCheck{
 		{Name: "does not start", State: checker.Unfinished, Reason: "busy"},
 		{Name: "needs healing", State: checker.Inapplicable, Reason: "the run ends without healing"},
 	}
 	require.Equal(t, want, p.verdict.due)
 
-	p.checkSetup(stepOf("check", nemesis.After, errors.New("wrong result")))
+	p.checkSetup(stepOf("check", false /* concurrent */, errors.New("wrong result")))
 	require.Equal(t, []string{"check"}, stagesOf(p))
 	require.Equal(t, known.KindInvalidSetup, p.verdict.kind)
 }

@@ -22,26 +22,18 @@ type Plan struct {
 	Start Schedule
 	// Schedule holds the faults that are injected while the workload runs.
 	Schedule Schedule
-	// Steps lists the steps in the order in which they start, so those of the stage During come
+	// Steps lists the steps in the order in which they start, so the concurrent ones come
 	// first.
 	Steps []Step
 }
-
-// Stage is the part of a run to which a step belongs. Its value is the first word of the step's line.
-type Stage string
-
-const (
-	// During is the stage in which the workload runs. Its steps run concurrently.
-	During Stage = "during"
-	// After is the stage that follows the healing of the schedule's faults. Its steps run one at a time.
-	After Stage = "then"
-)
 
 // Step is a procedure that the system under test defines, such as a disaster and its recovery. It
 // consists of actions, such as crashes and requests. Its choices depend only on its fields and on the
 // state of the system, and not on the other steps of its plan.
 type Step struct {
-	Stage Stage
+	// Concurrent is set if the step runs during the plan's schedule. Other steps follow the healing
+	// of the schedule's faults, one at a time.
+	Concurrent bool
 	// Name is the name of one of the system's kinds of steps.
 	Name string
 	// Seed determines the step's random choices.
@@ -53,7 +45,7 @@ type Step struct {
 	// whereas an empty list means none.
 	Only []int
 	// Schedule holds the step's own faults, with times from the start of the step's injection. A
-	// step of the stage During has none.
+	// concurrent step has none.
 	Schedule Schedule
 }
 
@@ -79,9 +71,17 @@ func (s Step) Performs(action int) bool {
 // action is 0. The generators are independent, so omitting an action does not change the others.
 func (s Step) Rand(action int) *rand.Rand { return rand.New(rand.NewPCG(s.Seed, uint64(action))) }
 
+// Word returns the first word of the step's line in a plan.
+func (s Step) Word() string {
+	if s.Concurrent {
+		return duringWord
+	}
+	return thenWord
+}
+
 // String returns the step's line in a plan, without its schedule.
 func (s Step) String() string {
-	text := fmt.Sprintf("%s %s seed(%d)", s.Stage, s.Name, s.Seed)
+	text := fmt.Sprintf("%s %s seed(%d)", s.Word(), s.Name, s.Seed)
 	if s.Nemesis != nil {
 		text += fmt.Sprintf(" nemesis(%s)", s.Nemesis)
 	}

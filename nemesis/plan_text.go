@@ -20,6 +20,9 @@ const (
 	noneWord = "none"
 	// startWord precedes each entry of Plan.Start.
 	startWord = "start"
+	// duringWord begins the line of a concurrent step, and thenWord that of any other.
+	duringWord = "during"
+	thenWord   = "then"
 )
 
 // listPattern matches the items between the parentheses of a list.
@@ -61,38 +64,38 @@ func (p *planParser) parseLine(s *scanner) error {
 		return p.addEntry(s)
 	}
 
-	stage := Stage(s.word())
+	word := s.word()
 	switch {
-	case stage == startWord:
+	case word == startWord:
 		s.skipSpace()
 		if !strings.HasPrefix(s.text[s.pos:], "+") {
 			return s.errorAt(s.pos, "want a time such as +1.250s, found %q", s.text[s.pos:])
 		}
 		return p.addEntryTo(&p.plan.Start, StartStep, s)
-	case stage == "branch":
+	case word == "branch":
 		return s.errorAt(start, "branches are no longer supported; delete this line, and move the faults "+
 			"below it into the schedule")
-	case stage != During && stage != After:
-		return s.errorAt(start, "want a time such as +1.250s, %s or %s, found %q", During, After, s.text[start:])
-	case stage == During && p.hasAfterStep():
-		return s.errorAt(start, "a %q line must precede all %q lines", During, After)
+	case word != duringWord && word != thenWord:
+		return s.errorAt(start, "want a time such as +1.250s, %s or %s, found %q", duringWord, thenWord, s.text[start:])
+	case word == duringWord && p.isPastSchedule():
+		return s.errorAt(start, "a %q line must precede all %q lines", duringWord, thenWord)
 	case len(p.plan.Steps) == stepsMax:
 		return s.errorAt(start, "more than %d steps", stepsMax)
 	}
-	step, err := s.step(stage)
+	step, err := s.step(word == duringWord)
 	p.plan.Steps = append(p.plan.Steps, step)
 	return err
 }
 
-// hasAfterStep reports whether the latest step belongs to the stage After.
-func (p *planParser) hasAfterStep() bool {
+// isPastSchedule reports whether the latest step follows the schedule.
+func (p *planParser) isPastSchedule() bool {
 	steps := p.plan.Steps
-	return len(steps) > 0 && steps[len(steps)-1].Stage == After
+	return len(steps) > 0 && !steps[len(steps)-1].Concurrent
 }
 
-// addEntry adds an entry to the latest step of the stage After, or else to the plan's own schedule.
+// addEntry adds an entry to the latest step that follows the schedule, or else to that schedule.
 func (p *planParser) addEntry(s *scanner) error {
-	if p.hasAfterStep() {
+	if p.isPastSchedule() {
 		return p.addEntryTo(&p.plan.Steps[len(p.plan.Steps)-1].Schedule, len(p.plan.Steps), s)
 	}
 	return p.addEntryTo(&p.plan.Schedule, 0 /* step */, s)
@@ -114,9 +117,9 @@ func (p *planParser) addEntryTo(schedule *Schedule, step int, s *scanner) error 
 }
 
 // step parses the line of a step from its name on.
-func (s *scanner) step(stage Stage) (step Step, err error) {
+func (s *scanner) step(concurrent bool) (step Step, err error) {
 	s.skipSpace()
-	step = Step{Stage: stage, Name: s.word()}
+	step = Step{Concurrent: concurrent, Name: s.word()}
 	if step.Name == "" {
 		s.recordExpected(s.pos, "the name of a step")
 		return step, s.parseError()

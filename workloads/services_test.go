@@ -322,8 +322,8 @@ func (s *comparedService) Extend(*harness.Handle) harness.Extension { return las
 
 // lastCheck returns an extension with one check, which follows the final reads and returns err.
 func lastCheck(err error) harness.Extension {
-	check := harness.Check{Name: "comparison", At: harness.KeysRead, Run: func() error { return err }}
-	return harness.Extension{Checks: []harness.Check{check}}
+	check := harness.Check{Name: "comparison", Diagnostic: true, Run: func() error { return err }}
+	return harness.Extension{Quiet: harness.Phase{check}}
 }
 
 // TestErrorsOfTheComparison checks which errors of the final comparison of replicas fail a run.

@@ -7,16 +7,17 @@
 //
 // # The course of a run
 //
-// The harness drives a run, and performs the steps and checks that system.Extend lists:
+// The seed selects the cluster's shape, the knobs (package knobs) and the plan, which consists of a
+// fault schedule and of steps (package steps). The harness then performs the five phases, for which
+// system.Extend lists the checks and steps:
 //
-//  1. The seed selects the cluster's shape, the knobs (package knobs) and the plan, which consists
-//     of a fault schedule and of steps (package steps). The cluster bootstraps.
-//  2. The workload runs under faults. Meanwhile, an observer checks the invariants of package
-//     invariants, and steps make generated calls (package apiclient) and collect garbage.
-//  3. The faults heal. Every region must then serve requests within a time limit.
-//  4. The history is checked. The cluster must become quiescent, and its replicas must agree.
-//  5. Phases measure the quiescent cluster (phases.go), and the remaining steps disturb it, one
-//     after another.
+//  1. Start: the cluster bootstraps. From now on, an observer checks the invariants.
+//  2. Load: the workload runs under the schedule, while steps make generated calls (package
+//     apiclient) and collect garbage. Further steps then disturb the cluster, one after another.
+//  3. Healed: every region must serve requests within a time limit.
+//  4. Quiet: the cluster must become quiescent, and its replicas must agree. Checks measure its
+//     costs, and the steps that need silence or lose data follow.
+//  5. Stopped: the log positions of the responses are checked, unless that has been done.
 //
 // To read the package, start with type run in run.go, which names its layers, and then read
 // system.go and extension.go.

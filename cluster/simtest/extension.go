@@ -3,18 +3,117 @@ package simtest
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"ordeal/cluster/invariants"
 	"ordeal/cluster/simtest/internal/checks"
+	"ordeal/cluster/simtest/knobs"
+	"ordeal/cluster/simtest/steps"
 	"ordeal/harness"
 	"ordeal/nemesis"
+	"ordeal/system/store"
 )
 
-// Extend implements harness.Extender.
+// Extend implements harness.Extender. It lists everything that a run does, in order. That is also the
+// order in which procs start and subscribe to events, and so is part of the trace hash.
 func (sys system) Extend(handle *harness.Handle) harness.Extension {
 	r := sys.r
 	r.Handle = handle
-	return harness.Extension{Steps: r.StepKinds(), Checks: r.harnessChecks(), Monitor: monitor{r}, Revise: r.revise}
+	transactions := r.Workload.Transactions
+	return harness.Extension{
+		Start: harness.Phase{unnamed(r.bootstrap)},
+		Load: harness.Phase{
+			unnamed(func() { checks.ObservePD(r.Run) }),
+			unnamed(r.Clients.CoolRegion),
+			r.Concurrently(steps.DuringSchedule...),
+			r.UnderLoad(steps.AfterSchedule...),
+			unnamed(func() { r.Hibernation.SampleHibernation(checks.SampleChaos) }),
+		},
+		Healed: phaseOf(
+			unnamed(r.PD.RestoreMembers),
+			unnamed(r.AwaitRepairs),
+			unnamed(handle.StopClients),
+			unnamed(r.PD.UndoPDCalls),
+			onlyIf(transactions, r.check("expiry of locks", r.Txns.AwaitLocks)),
+			onlyIf(transactions && r.Knobs.GCFinishes, r.check("garbage collection", r.Txns.FinishGarbage)),
+			harness.Check{Name: probeCheck, Run: r.probeEarly},
+		),
+		Quiet:   phaseOf(r.quietParts()...),
+		Stopped: []harness.Check{unnamed(r.checkHistory), unnamed(r.ReportPlacement)},
+		Monitor: monitor{r},
+		Revise:  r.revise,
+	}
+}
+
+// quietParts returns the parts of the phase Quiet, with nil for each that this run lacks.
+//
+// To add a check, declare its property with state.NewCheck in package checks, write a method of a
+// component there from the primitives of state.Script, and add a row. It may read and write keys as a
+// client does, but injects no fault and requests no change of the cluster. Whatever does is a step.
+func (r *run) quietParts() []harness.Part {
+	bounded := r.Config.Bounded()
+	fewRegions := r.Config.Regions <= knobs.ManyRegions
+	thirdSeed := r.Config.IsEveryThirdSeed()
+	hibernates := r.Knobs.Store.HibernateTicks > 0
+	// A store that allows few unsynced steps rejects requests while it waits, and clients retry
+	// them.
+	stalls := r.Knobs.Store.BarriersMax < store.DefaultConfig().BarriersMax
+	oneCallPerOp := !r.Workload.Transactions && !stalls
+	// The check of idle disks waits for several periods of reclaiming, so it is slow unless those are
+	// short.
+	reclaimsSoon := r.Knobs.Store.ReclaimTicks < store.DefaultConfig().ReclaimTicks
+	return []harness.Part{
+		harness.Check{Name: probeCheck, Run: r.probeLate},
+		unnamed(r.checkHistory),
+		r.check("quiescence", r.Quiescence.SettleAndCompare),
+		onlyIf(r.Config.Join > 0, r.check("balance", r.Joining.CheckPlacement)),
+		onlyIf(bounded && hibernates, r.check("time-to-hibernate", r.Hibernation.AwaitAllHibernate)),
+		onlyIf(bounded, r.check("idle-costs", r.Costs.MeasureIdle)),
+		r.check("idle-memory", r.Costs.MeasureMemory),
+		onlyIf(bounded && thirdSeed, r.check("idle-heartbeats", r.Hibernation.AwaitIdleReports)),
+		onlyIf(bounded && oneCallPerOp, r.check("small-operations", r.Costs.MeasureSmallOps)),
+		onlyIf(bounded, r.check("timestamp-costs", r.Costs.MeasureTimestamps)),
+		r.check("hibernation", func() { r.Hibernation.AwaitMostHibernate(checks.SampleEnd) }),
+		r.check("pd-removed-members", r.PD.CheckRetired),
+		r.WithoutLoad(steps.HealedCalls),
+		r.check("pd-compare", func() { r.Observer.ComparePDMembers(r.Cluster) }),
+		// It loads a copy of each node from its disk, and leaves the node running.
+		onlyIf(fewRegions, r.check("restart", func() { r.Cluster.CompareMemory(true /* all */) })),
+		r.check("compare", func() { r.Observer.Invariants.CheckHashes(r.Cluster.Replicas()) }),
+		// These two write values that are too large for the slow snapshots of some runs.
+		onlyIf(bounded, r.check("write-costs", r.Costs.MeasureWrites)),
+		onlyIf(bounded && (reclaimsSoon || thirdSeed), r.check("idle-disks", r.Outage(r.Costs.MeasureIdleDisks))),
+		// These two leave the cluster unfit for the checks above.
+		r.WithoutLoad(steps.RealSize),
+		r.WithoutLoad(steps.Disaster),
+	}
+}
+
+// check returns a due check. f reports its violations to the run. It calls Skip if the cluster has no
+// suitable region or store, and CutShort if it cannot reach a result.
+func (r *run) check(name string, f func()) harness.Check {
+	return harness.Check{Name: name, Run: func() error { return r.Perform(f) }}
+}
+
+// unnamed returns a check that has no result.
+func unnamed(f func()) harness.Check {
+	return harness.Check{Run: func() error {
+		f()
+		return nil
+	}}
+}
+
+// onlyIf returns part if it applies to the run, and nil otherwise.
+func onlyIf(applies bool, part harness.Part) harness.Part {
+	if !applies {
+		return nil
+	}
+	return part
+}
+
+// phaseOf returns the parts that are not nil.
+func phaseOf(parts ...harness.Part) harness.Phase {
+	return slices.DeleteFunc(parts, func(part harness.Part) bool { return part == nil })
 }
 
 // revise completes a generated plan, or checks a given one.
@@ -47,57 +146,6 @@ func (r *run) checkConditions() error {
 	return nil
 }
 
-// harnessChecks returns everything that the run does apart from its plan.
-//
-// The order within each phase is the order in which procs start and subscribe to events, and so is
-// part of the trace hash.
-func (r *run) harnessChecks() (all []harness.Check) {
-	due := func(at harness.Phase, name string, check func()) {
-		all = append(all, harness.Check{Name: name, At: at, Run: func() error { return r.Perform(check) }})
-	}
-	// An unnamed check has no result.
-	unnamed := func(at harness.Phase, f func()) {
-		all = append(all, harness.Check{At: at, Run: func() error {
-			f()
-			return nil
-		}})
-	}
-	selected := func(at harness.Phase, phases []phase) {
-		for _, p := range phases {
-			if p.selected {
-				due(at, p.name, p.run)
-			}
-		}
-	}
-
-	unnamed(harness.Starting, r.bootstrap)
-	unnamed(harness.ClientsStarted, func() { checks.ObservePD(r.Run) })
-	unnamed(harness.ClientsStarted, r.Clients.CoolRegion)
-	unnamed(harness.FaultsEnded, r.endChaos)
-	unnamed(harness.Recovered, r.restorePD)
-	unnamed(harness.Recovered, r.PD.UndoPDCalls)
-	unnamed(harness.Healed, r.restorePD)
-	unnamed(harness.Healed, r.AwaitRepairs)
-	unnamed(harness.Drained, r.PD.UndoPDCalls)
-	if r.Workload.Transactions {
-		due(harness.Drained, "expiry of locks", r.Txns.AwaitLocks)
-	}
-	if r.Workload.Transactions && r.Knobs.GCFinishes {
-		due(harness.Drained, "garbage collection", r.Txns.FinishGarbage)
-	}
-	all = append(all,
-		harness.Check{Name: probeCheck, At: harness.Drained, Run: r.probeEarly},
-		harness.Check{Name: probeCheck, At: harness.Quiescent, Run: r.probeLate},
-	)
-	unnamed(harness.Quiescent, r.checkHistory)
-	due(harness.Quiescent, "quiescence", r.Quiescence.SettleAndCompare)
-	selected(harness.Quiescent, r.idlePhases())
-	selected(harness.Stepped, r.closingPhases())
-	unnamed(harness.Checked, r.checkHistory)
-	unnamed(harness.Checked, r.ReportPlacement)
-	return all
-}
-
 // bootstrap starts the cluster, and ends the run if that fails.
 func (r *run) bootstrap() {
 	if err := r.start(); err != nil {
@@ -106,19 +154,6 @@ func (r *run) bootstrap() {
 		return
 	}
 	r.Hibernation.AwaitMostHibernate(checks.SampleStart)
-}
-
-// endChaos follows the faults of the workload.
-func (r *run) endChaos() {
-	r.Hibernation.SampleHibernation(checks.SampleChaos)
-}
-
-// restorePD adds the members that faults have removed from PD. Healing restores only nodes, links and
-// disks.
-func (r *run) restorePD() {
-	if r.Cluster.NeedsPDRepair() {
-		r.PD.CompletePD()
-	}
 }
 
 // probeCheck is the name of the probe among the due checks.

@@ -10,14 +10,15 @@ import (
 	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
+	"ordeal/harness"
 	"ordeal/world"
 )
 
-// TestEveryPhaseIsSelected verifies that phases have unique names, and that no condition is so
+// TestEveryQuietCheckIsSelected verifies that checks have unique names, and that no condition is so
 // narrow that ordinary seeds never meet it.
-func TestEveryPhaseIsSelected(t *testing.T) {
+func TestEveryQuietCheckIsSelected(t *testing.T) {
 	t.Parallel()
-	selected := map[string]bool{}
+	selected := map[int]bool{}
 	for seed := range uint64(200) {
 		cfg := state.Config{Clients: 8, Regions: 4, Nemesis: []string{"kill", "split"}, Defaults: []string{state.RandomValue}}
 		if seed == 0 {
@@ -25,13 +26,17 @@ func TestEveryPhaseIsSelected(t *testing.T) {
 		}
 		r := newRun(configFor(cfg, []string{"register", "register", "txn"}[seed%7%3], seed))
 		r.Knobs = knobs.Generate(r.Config.KnobParams())
-		for _, p := range r.phases() {
-			selected[p.name] = selected[p.name] || p.selected
+		var names []string
+		for row, part := range r.quietParts() {
+			selected[row] = selected[row] || part != nil
+			if c, _ := part.(harness.Check); c.Name != "" {
+				require.NotContains(t, names, c.Name)
+				names = append(names, c.Name)
+			}
 		}
-		require.Len(t, selected, len(r.phases()))
 	}
-	for name, ok := range selected {
-		require.True(t, ok, name)
+	for row, ok := range selected {
+		require.True(t, ok, "row %d", row)
 	}
 }
 
@@ -89,8 +94,8 @@ func TestPrimitivesReportProblems(t *testing.T) {
 	require.Equal(t, checks.Starts.Title, r.Failures()[0].Check)
 }
 
-// TestPhaseThatTimesOutIsUnfinished verifies that a step cannot give up silently.
-func TestPhaseThatTimesOutIsUnfinished(t *testing.T) {
+// TestCheckThatTimesOutIsUnfinished verifies that a step cannot give up silently.
+func TestCheckThatTimesOutIsUnfinished(t *testing.T) {
 	r := shortRun(t, 3)
 	require.NoError(t, r.start())
 	slow := r.Perform(func() { r.Do("sleeper", time.Millisecond, func(p world.Proc) { p.Sleep(time.Second) }) })

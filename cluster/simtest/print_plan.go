@@ -13,7 +13,7 @@ import (
 )
 
 // Explain writes the plan of a run to w without executing it: the episodes that the seed selects,
-// all knobs, the phases, and the faults and steps in the form that -schedule accepts.
+// all knobs, the checks, and the faults and steps in the form that -schedule accepts.
 // It returns a usage error if h is invalid. The output looks like this:
 //
 //	register seed 1: 9 stores, 3 replicas, 4 regions, 8 clients, 10s under faults
@@ -54,7 +54,7 @@ func Explain(h harness.Config, w io.Writer) error {
 		fmt.Fprintf(table, "  %s\t%+v\n", name, value)
 	}
 	table.Flush()
-	r.explainPhases(w)
+	r.explainChecks(w)
 	plan := r.Plan
 	fmt.Fprintf(w, "\nplan, %s and %s:\n",
 		nemesis.Plural(uint64(len(plan.Entries())), "fault"), nemesis.Plural(uint64(len(plan.Steps)), "step"))
@@ -64,12 +64,12 @@ func Explain(h harness.Config, w io.Writer) error {
 	return nil
 }
 
-// explainPhases prints the selected phases.
-func (r *run) explainPhases(w io.Writer) {
+// explainChecks prints the named checks of the phase Quiet.
+func (r *run) explainChecks(w io.Writer) {
 	fmt.Fprintln(w, "\nchecks of the quiescent cluster:")
-	for _, p := range r.phases() {
-		if p.selected {
-			fmt.Fprintf(w, "  %s\n", p.name)
+	for _, part := range r.quietParts() {
+		if c, _ := part.(harness.Check); c.Name != "" {
+			fmt.Fprintf(w, "  %s\n", c.Name)
 		}
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"ordeal/harness"
 )
 
-// runRealSizePhase performs only the real-size phase, on a new cluster whose knobs tune has changed.
-func runRealSizePhase(t *testing.T, tune func(*knobs.Knobs)) *testRun {
+// runRealSizeStep performs only the real-size step, on a new cluster whose knobs tune has changed.
+func runRealSizeStep(t *testing.T, tune func(*knobs.Knobs)) *testRun {
 	r := newRun(Config{
 		Workload: "register",
 		Seed:     1,
@@ -31,7 +31,7 @@ func runRealSizePhase(t *testing.T, tune func(*knobs.Knobs)) *testRun {
 
 func TestDefaultsMeetRealSizeBounds(t *testing.T) {
 	t.Parallel()
-	r := runRealSizePhase(t, nil)
+	r := runRealSizeStep(t, nil)
 	require.False(t, r.HasViolation(), "%v", r.Observer.Invariants.Violations())
 	for _, c := range []*state.Check{steps.CheckRegionSize, steps.CheckCatchesUp, steps.CheckFillsStore, steps.CheckMoveBytes} {
 		require.Positive(t, r.CheckCounts[c], c.Title)
@@ -52,7 +52,7 @@ func TestRealSizeRejectsBadDefaults(t *testing.T) {
 	} {
 		t.Run(tc.want.Title, func(t *testing.T) {
 			t.Parallel()
-			failures := runRealSizePhase(t, tc.tune).Failures()
+			failures := runRealSizeStep(t, tc.tune).Failures()
 			require.NotEmpty(t, failures)
 			require.Equal(t, tc.want.Title, failures[0].Check, failures)
 		})

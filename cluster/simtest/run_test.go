@@ -10,7 +10,6 @@ import (
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/harness/known"
-	"ordeal/nemesis"
 )
 
 // testRun is a run that a test drives itself, in order to reach its components. It writes no files.
@@ -60,14 +59,17 @@ type singleStep struct {
 // Extend implements harness.Extender.
 func (s singleStep) Extend(handle *harness.Handle) harness.Extension {
 	extension := s.system.Extend(handle)
-	extension.Checks = []harness.Check{{At: harness.Starting, Run: s.r.start}}
 	run := func(step *harness.StepRun) error {
 		defer handle.End()
 		s.r.Step = &state.CurrentStep{StepRun: step}
 		return s.r.Perform(s.perform)
 	}
-	extension.Steps = []harness.StepKind{{Name: "test", Stage: nemesis.After, First: true, Run: run}}
-	return extension
+	return harness.Extension{
+		Start:   harness.Phase{harness.Check{Run: s.r.start}},
+		Healed:  harness.Phase{unnamed(handle.StopClients), harness.Steps{{Name: "test", Run: run}}},
+		Monitor: extension.Monitor,
+		Revise:  extension.Revise,
+	}
 }
 
 // playStep starts the cluster, and calls perform as a step that follows the shortest of workloads.

@@ -27,7 +27,8 @@ import (
 func TestEveryStepIsChosen(t *testing.T) {
 	t.Parallel()
 	missing := map[string]bool{}
-	for _, k := range steps.StepKinds {
+	quiet := []steps.Kind{steps.HealedCalls, steps.RealSize, steps.Disaster}
+	for _, k := range slices.Concat(steps.DuringSchedule, steps.AfterSchedule, quiet) {
 		require.False(t, missing[k.Name], "duplicate kind %s", k.Name)
 		require.NoError(t, nemesis.Selection(slices.Concat(k.Needs, k.Uses)).Check(), k.Name)
 		missing[k.Name] = true
@@ -167,7 +168,7 @@ func TestContentionPerformsOnlyTheListedActions(t *testing.T) {
 	t.Parallel()
 	numbered := func(only []int) []world.FaultRecord {
 		h := shortConfig("all", 4)
-		h.Schedule = nemesis.Step{Stage: nemesis.After, Name: harness.ContentionStep.Name, Seed: 7, Only: only}.String()
+		h.Schedule = nemesis.Step{Name: harness.ContentionStep.Name, Seed: 7, Only: only}.String()
 		s, _ := executeTraced(t, h)
 		return xslices.Filter(s.Faults, func(a world.FaultRecord) bool { return a.Action != 0 })
 	}

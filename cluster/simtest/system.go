@@ -140,7 +140,7 @@ func (r *run) faultOptions() nemesis.Options {
 	return opts
 }
 
-// Start implements harness.System. It creates the cluster, which boots in the phase Starting.
+// Start implements harness.System. It creates the cluster, which boots in the phase Start.
 func (sys system) Start(testbed *harness.Testbed) (err error) {
 	r := sys.r
 	r.World = testbed.World()

@@ -211,7 +211,7 @@ func TestChecksPage(t *testing.T) {
 		{"nats", guarantee, s.collect(properties, "harness/adapters/nats")},
 		{"invariants", guarantee, s.collect(calls("newCheck"), "cluster/invariants")},
 		{"pd", guarantee, s.collect(properties, "cluster/internal/pdcheck")},
-		{"phases", guarantee, s.collect(calls("PhaseCheck", "LivenessCheck"), "cluster/simtest/...")},
+		{"phases", guarantee, s.collect(calls("NewCheck", "LivenessCheck"), "cluster/simtest/...")},
 		{"costs", "what is measured", s.collect(fields("title", "unit"), "cluster/simtest/...")},
 	} {
 		require.NotEmpty(t, section.rows, section.name)

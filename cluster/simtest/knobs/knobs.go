@@ -104,7 +104,7 @@ type Knobs struct {
 	// GCFinishes collects all garbage before the final reads. Otherwise those reads resolve the
 	// remaining locks.
 	GCFinishes bool
-	// RealSize describes the last phase of a real-size run.
+	// RealSize describes the last step of a real-size run.
 	RealSize RealSize
 
 	// The remaining fields only affect other knobs.
@@ -128,7 +128,7 @@ type Knobs struct {
 }
 
 const (
-	// ManyRegions is the number of regions above which a run restricts its knobs and phases.
+	// ManyRegions is the number of regions above which a run restricts its knobs and checks.
 	ManyRegions = 256
 	// ProbersMax is the maximum number of clients that probe a healed cluster concurrently. The
 	// knobs let a store hold the requests of all of them.

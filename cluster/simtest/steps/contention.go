@@ -17,7 +17,7 @@ import (
 // In the step contention, this store gets generated admin requests instead of the valid changes that other
 // systems get. Many of them are invalid or stale.
 
-var checkStaleAdmin = state.PhaseCheck("stale admin request executed",
+var checkStaleAdmin = state.NewCheck("stale admin request executed",
 	"A split, merge or membership change is rejected if its region has changed since it was requested.")
 
 // contender implements nemesis.Contender.

@@ -23,9 +23,9 @@ import (
 // data.
 
 var (
-	checkRecovers = state.PhaseCheck("cluster does not recover from a disaster",
+	checkRecovers = state.NewCheck("cluster does not recover from a disaster",
 		"After failed stores are removed and PD is rebuilt, every key is served and every region regains its replicas.")
-	checkRecoveredKeySpace = state.PhaseCheck("gap or overlap after a disaster",
+	checkRecoveredKeySpace = state.NewCheck("gap or overlap after a disaster",
 		"After a recovery, every key belongs to exactly one region.").CountedAs(checkRecovers)
 )
 

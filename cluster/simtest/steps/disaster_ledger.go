@@ -30,9 +30,9 @@ import (
 
 var (
 	// CheckSurvivorWrites bounds the writes that a disaster may lose.
-	CheckSurvivorWrites = state.PhaseCheck("recovery loses a write that a survivor had applied",
+	CheckSurvivorWrites = state.NewCheck("recovery loses a write that a survivor had applied",
 		"When failed stores are removed, every write that a surviving replica has applied remains.")
-	checkOtherRanges = state.PhaseCheck("recovery changes a range outside its plan",
+	checkOtherRanges = state.NewCheck("recovery changes a range outside its plan",
 		"Outside the ranges that a recovery lists, acknowledged writes remain and rejected writes never appear.",
 	).CountedAs(CheckSurvivorWrites)
 )

@@ -21,7 +21,7 @@ import (
 )
 
 // CheckRebuiltPD compares a rebuilt PD with the one that a disaster has destroyed.
-var CheckRebuiltPD = state.PhaseCheck("rebuilt PD contradicts the lost one",
+var CheckRebuiltPD = state.NewCheck("rebuilt PD contradicts the lost one",
 	"A rebuilt PD allocates IDs and timestamps above all earlier ones, and retains the stores and the policy.")
 
 const (

@@ -17,7 +17,7 @@ import (
 	"ordeal/world"
 )
 
-var checkInvalidPlan = state.PhaseCheck("invalid recovery plan accepted",
+var checkInvalidPlan = state.NewCheck("invalid recovery plan accepted",
 	"A store votes only for a recovery plan that it can execute.").CountedAs(checkRecovers)
 
 // invalidPlans returns variants of a valid plan that the given store must reject.

@@ -30,10 +30,10 @@ import (
 
 var (
 	// CheckLiveStoreKept is violated if a recovery removes a store that has not failed.
-	CheckLiveStoreKept = state.PhaseCheck("store is removed as failed although it is alive",
+	CheckLiveStoreKept = state.NewCheck("store is removed as failed although it is alive",
 		"A store that either PD or the administrator can reach is not removed as failed.")
 	// CheckStaysRemoved is violated by a failed store that takes part again after its removal.
-	CheckStaysRemoved = state.PhaseCheck("removed store rejoins the cluster",
+	CheckStaysRemoved = state.NewCheck("removed store rejoins the cluster",
 		"A store that was removed as failed takes no part in any region, and stops once it reaches PD.")
 )
 

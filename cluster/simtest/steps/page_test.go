@@ -3,30 +3,34 @@ package steps
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"ordeal/internal/testutil"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis"
 )
 
-// TestStepsPage checks that docs/reference/steps.md matches stepKinds.
+// TestStepsPage checks that docs/reference/steps.md matches the kinds of steps.
 func TestStepsPage(t *testing.T) {
 	t.Parallel()
 	quoted := func(names []string) string {
 		return xslices.Join(names, ", ", func(name string) string { return "`" + name + "`" })
 	}
 	var text strings.Builder
-	for _, k := range StepKinds {
+	for i, k := range slices.Concat(DuringSchedule, AfterSchedule, []Kind{HealedCalls, RealSize, Disaster}) {
+		step := nemesis.Step{Concurrent: i < len(DuringSchedule)}
+		isQuiet := i >= len(DuringSchedule)+len(AfterSchedule)
 		fmt.Fprintf(&text, "### %s\n\n%s\n", k.Name, testutil.Wrap(testutil.Sentence(k.About), ""))
 		item := func(applies bool, format string, args ...any) {
 			if applies {
 				text.WriteString("-" + testutil.Wrap(fmt.Sprintf(format, args...), "  ")[1:])
 			}
 		}
-		item(true, "Line: `%s %s`. Mean number per run: %v.", k.Stage, k.Name, k.PerRun)
-		item(k.UnderLoad, "It runs under load.")
-		item(k.Last, "It is one of the steps that must come last.")
+		item(true, "Line: `%s %s`. Mean number per run: %v.", step.Word(), k.Name, k.PerRun)
+		item(!step.Concurrent && !isQuiet, "It runs under load.")
+		item(isQuiet, "It runs in the quiet phase.")
 		item(len(k.requires) > 0, "It needs %s.",
 			xslices.Join(k.requires, " and ", func(p precondition) string { return p.text }))
 		item(len(k.Needs) > 0, "It needs one of these families: %s.", quoted(k.Needs))

@@ -14,12 +14,12 @@ import (
 )
 
 // CheckHandover is a check that the step partial-healing makes of this store only.
-var CheckHandover = state.PhaseCheck("unhealthy store keeps its leaders",
+var CheckHandover = state.NewCheck("unhealthy store keeps its leaders",
 	"A store hands its active leaders over if its disk is much slower than the others', or if it alone "+
 		"cannot reach PD.")
 
 // CheckPDHandover is the corresponding check of PD.
-var CheckPDHandover = state.PhaseCheck("PD's leader stays on a slow disk",
+var CheckPDHandover = state.NewCheck("PD's leader stays on a slow disk",
 	"PD's leader hands over if its disk is much slower than those of the other members.")
 
 const (

@@ -14,7 +14,7 @@ import (
 	"ordeal/world"
 )
 
-var checkPDCalls = state.PhaseCheck("PD's response contradicts its API",
+var checkPDCalls = state.NewCheck("PD's response contradicts its API",
 	"Every PD leader accepts valid calls, rejects invalid ones and retains accepted changes. "+
 		"Rejected calls change nothing, lookups return the requested regions, "+
 		"and safe points never regress or pass a barrier.")

@@ -23,14 +23,14 @@ import (
 // the faults, each member is therefore made the leader.
 
 var (
-	checkStoreKept = state.PhaseCheck("PD loses the cancellation of a store removal",
+	checkStoreKept = state.NewCheck("PD loses the cancellation of a store removal",
 		"A new PD leader retains the store states that were set under earlier leaders.")
 	checkPDServes = state.LivenessCheck("PD is unreachable",
 		"A client finds the PD leader.").CountedAs(checkStoreKept)
 	checkPDMembers = state.LivenessCheck("PD member does not recover",
 		"Every PD member can become leader and schedule, and a removed member learns of its removal.",
 	).CountedAs(checkStoreKept)
-	checkPolicyOutcome = state.PhaseCheck("rule change reported as not executed takes effect",
+	checkPolicyOutcome = state.NewCheck("rule change reported as not executed takes effect",
 		"A client reports a change as not executed only if none of its attempts can have taken effect.")
 )
 
@@ -115,6 +115,14 @@ func (pc *pdChecks) CheckRetired() {
 	unaware := func(m *pd.Member) bool { return !m.Removed() && !pc.Cluster.IsStranded(m) }
 	if !pc.Handle.WaitWhile(func() bool { return slices.ContainsFunc(pc.Cluster.Retired(), unaware) }, pdLeaderTimeout) {
 		pc.Violate(checkPDMembers, "a removed PD member has not learned of its removal"+harness.AfterHealing)
+	}
+}
+
+// RestoreMembers adds the members that faults have removed from PD. Healing restores only nodes, links
+// and disks.
+func (pc *pdChecks) RestoreMembers() {
+	if pc.Cluster.NeedsPDRepair() {
+		pc.CompletePD()
 	}
 }
 

@@ -27,21 +27,21 @@ import (
 
 var (
 	// CheckRegionSize bounds the size of each region in a real-size run.
-	CheckRegionSize = state.PhaseCheck("region grows beyond twice its limit",
+	CheckRegionSize = state.NewCheck("region grows beyond twice its limit",
 		"Under continuous writes at real size, a region is split before it holds twice its limit.")
 	// CheckSustainsLoad is violated if a real-size cluster cannot keep up with its load.
-	CheckSustainsLoad = state.PhaseCheck("cluster does not sustain its load",
+	CheckSustainsLoad = state.NewCheck("cluster does not sustain its load",
 		"At real size, writes that fit the links and disks are acknowledged at half their rate or more.").
 		CountedAs(CheckRegionSize)
 	// CheckRestartSnapshot is violated if a short absence of a store has cost it a snapshot.
-	CheckRestartSnapshot = state.PhaseCheck("short restart needs a snapshot",
+	CheckRestartSnapshot = state.NewCheck("short restart needs a snapshot",
 		"A replica that has missed less than a quarter of a full region catches up from the log.").
 		CountedAs(CheckCatchesUp)
 	// CheckCatchesUp bounds the time that a restarted store needs in a real-size run.
-	CheckCatchesUp = state.PhaseCheck("restarted store does not catch up",
+	CheckCatchesUp = state.NewCheck("restarted store does not catch up",
 		"Under continuous writes, a restarted store catches up in the time that its link needs.")
 	// CheckFillsStore bounds the time until a new store has its share in a real-size run.
-	CheckFillsStore = state.PhaseCheck("new store is not filled in time",
+	CheckFillsStore = state.NewCheck("new store is not filled in time",
 		"Under continuous writes, a new store gets its share of the replicas in the time that its link needs.")
 )
 

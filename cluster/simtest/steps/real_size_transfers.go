@@ -19,9 +19,9 @@ import (
 
 var (
 	// CheckMoveBytes bounds the traffic of each move in a real-size run.
-	CheckMoveBytes = state.PhaseCheck("move sends too many bytes",
+	CheckMoveBytes = state.NewCheck("move sends too many bytes",
 		"On a reliable network, copying a replica sends at most 1.25 times the size of its region.")
-	checkMoveAbandoned = state.PhaseCheck("PD abandons a move that makes progress",
+	checkMoveAbandoned = state.NewCheck("PD abandons a move that makes progress",
 		"An operator does not expire while its snapshot, or one that it is queued behind, is arriving.").
 		CountedAs(CheckMoveBytes)
 )

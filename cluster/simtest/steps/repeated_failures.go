@@ -22,7 +22,7 @@ import (
 //
 // situations.Retries counts the second and third consecutive failures that were reached.
 
-var checkAfterRepeatedFailures = state.PhaseCheck("operation fails although its obstacle is gone",
+var checkAfterRepeatedFailures = state.NewCheck("operation fails although its obstacle is gone",
 	"An operation succeeds once its fault has healed, however often it has failed before.")
 
 const (

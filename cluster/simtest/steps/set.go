@@ -35,8 +35,8 @@ func NewSet(c *checks.Suite) *Set {
 	}
 }
 
-// stepKind is a row of StepKinds.
-type stepKind struct {
+// Kind describes a kind of step for all runs.
+type Kind struct {
 	// StepKind lacks the fields that depend on the run: Unavailable and Schedule.
 	harness.StepKind
 	// requires lists the properties without which a run cannot have the step.
@@ -52,7 +52,7 @@ type stepKind struct {
 	// perform, unless it is nil, replaces StepKind.Run.
 	perform func(*Set, *harness.StepRun) error
 	// run, unless it is nil, does so too. It performs the step, and reports its violations to the run.
-	// In the stage After, it calls Skip if the cluster has no suitable region or store, and CutShort if it
+	// After the schedule, it calls Skip if the cluster has no suitable region or store, and CutShort if it
 	// cannot reach a result.
 	run func(*Set, *harness.StepRun)
 }
@@ -114,11 +114,26 @@ func (r *Set) omitsRealSize() bool {
 	return r.insistsOnDisaster() || (!requested && r.Config.Size != knobs.SizeReal)
 }
 
-// StepKinds returns the kinds of steps of the run. It needs the run's knobs, but not its cluster.
-func (r *Set) StepKinds() []harness.StepKind { return xslices.Map(StepKinds, r.declare) }
+// Concurrently declares kinds of steps that run during the schedule.
+func (r *Set) Concurrently(rows ...Kind) harness.Steps {
+	return xslices.Map(rows, func(row Kind) harness.StepKind {
+		row.Concurrent = true
+		return r.declare(row, false /* underLoad */)
+	})
+}
 
-// declare completes a row of StepKinds for the run.
-func (r *Set) declare(row stepKind) harness.StepKind {
+// UnderLoad declares kinds of steps that follow the schedule while the clients continue.
+func (r *Set) UnderLoad(rows ...Kind) harness.Steps {
+	return xslices.Map(rows, func(row Kind) harness.StepKind { return r.declare(row, true /* underLoad */) })
+}
+
+// WithoutLoad declares a kind of step that runs once the clients have stopped.
+func (r *Set) WithoutLoad(row Kind) harness.Steps {
+	return harness.Steps{r.declare(row, false /* underLoad */)}
+}
+
+// declare completes a kind for the run. It needs the run's knobs, but not its cluster.
+func (r *Set) declare(row Kind, underLoad bool) harness.StepKind {
 	kind := row.StepKind
 	for _, p := range row.requires {
 		if !p.holds(r) {
@@ -135,12 +150,20 @@ func (r *Set) declare(row stepKind) harness.StepKind {
 			return row.faults(r, step, selection)
 		}
 	}
-	kind.Run = func(step *harness.StepRun) error { return r.runStep(row, step) }
+	kind.Run = func(step *harness.StepRun) error { return r.runStep(row, step, underLoad) }
 	return kind
 }
 
 // runStep implements harness.StepKind.Run.
-func (r *Set) runStep(row stepKind, step *harness.StepRun) error {
+func (r *Set) runStep(row Kind, step *harness.StepRun, underLoad bool) error {
+	if underLoad {
+		// The step assumes PD's initial members and policy, which the healing does not restore.
+		r.PD.RestoreMembers()
+		r.PD.UndoPDCalls()
+		if r.Handle.Violated() {
+			return harness.ErrViolated
+		}
+	}
 	var result error
 	perform := func() {
 		switch {
@@ -154,12 +177,12 @@ func (r *Set) runStep(row stepKind, step *harness.StepRun) error {
 	}
 	r.Step = &state.CurrentStep{StepRun: step}
 	defer func() { r.Step = nil }()
-	if step.Stage == nemesis.During {
+	if step.Concurrent {
 		perform()
 		return nil
 	}
-	if row.UnderLoad {
-		perform = r.underLoad(perform)
+	if underLoad {
+		perform = r.fromRest(perform)
 	}
 	if row.takesReplica {
 		perform = r.Outage(perform)
@@ -171,10 +194,10 @@ func (r *Set) runStep(row stepKind, step *harness.StepRun) error {
 // restElections bounds the wait for a quiescent cluster around a step under load, in election timeouts.
 const restElections = 30
 
-// underLoad wraps a step that runs while the clients do. It begins on a quiescent cluster, so that it cannot
+// fromRest wraps a step that runs while the clients do. It begins on a quiescent cluster, so that it cannot
 // repair what an earlier one has broken. If the cluster stays restless, the remaining such steps are left
 // out, and it is for the checks without load to decide whether that is a violation.
-func (r *Set) underLoad(run func()) func() {
+func (r *Set) fromRest(run func()) func() {
 	return func() {
 		// A delayed message can keep a follower from noticing that its leader is gone.
 		limits := &r.Observer.Invariants.Limits
@@ -185,8 +208,8 @@ func (r *Set) underLoad(run func()) func() {
 		}
 		run()
 		r.Cluster.Disarm() // a region that was merged away, or has no leader, has not compacted its log
-		if r.Cluster.NeedsPDRepair() && !r.HasViolation() {
-			r.PD.CompletePD()
+		if !r.HasViolation() {
+			r.PD.RestoreMembers()
 		}
 	}
 }
@@ -223,7 +246,7 @@ func shared(kind harness.StepKind, perRun float64) harness.StepKind {
 	return kind
 }
 
-// generatedBy adapts the generator of a shared kind to stepKind.faults.
+// generatedBy adapts the generator of a shared kind to Kind.faults.
 func generatedBy(
 	generate func(nemesis.Step, nemesis.Selection, int, nemesis.Options) nemesis.Schedule,
 ) func(*Set, nemesis.Step, nemesis.Selection) nemesis.Schedule {

@@ -3,24 +3,22 @@ package steps
 import (
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
-	"ordeal/nemesis"
 )
 
-// StepKinds lists everything that disturbs the cluster, apart from the schedule and the workload.
-// PerRun is the mean number of such steps in a run that can have them. The steps of the stage After
-// run in a random order, those under load first, and those that are marked as Last at the end. The
-// numbers follow the planted bugs that each kind finds per processor second; docs/decisions/plans.md
-// has the measurement.
+// This file lists everything that disturbs the cluster, apart from the schedule and the workload.
+// PerRun is the mean number of such steps in a run that can have them. The numbers follow the planted
+// bugs that each kind finds per processor second.
 //
 // To add a kind, write a function from the primitives of state.Script, and add a row. The function
 // must heal its faults, because the next step assumes a healthy cluster.
-var StepKinds = []stepKind{
+
+// DuringSchedule lists the kinds of the concurrent steps.
+var DuringSchedule = []Kind{
 	{
 		// The steps with a separate PD come first, because they are cheap and need no cluster.
 		StepKind: harness.StepKind{
 			Name:   "pd-mock-stores",
 			About:  "mock stores report rare states to a separate PD",
-			Stage:  nemesis.During,
 			PerRun: 1,
 		},
 		never: hasNoFaults,
@@ -30,7 +28,6 @@ var StepKinds = []stepKind{
 		StepKind: harness.StepKind{
 			Name:   "pd-mock-members",
 			About:  "a separate PD receives membership changes that a real cluster would not survive",
-			Stage:  nemesis.During,
 			PerRun: 1,
 		},
 		never: hasNoFaults,
@@ -40,7 +37,6 @@ var StepKinds = []stepKind{
 		StepKind: harness.StepKind{
 			Name:      "pd-registry",
 			About:     "a separate PD receives the generated calls that would damage a real cluster",
-			Stage:     nemesis.During,
 			PerRun:    0.6,
 			Selective: true,
 		},
@@ -51,7 +47,6 @@ var StepKinds = []stepKind{
 		StepKind: harness.StepKind{
 			Name:      "generated-calls",
 			About:     "a client makes generated calls of the key-value API, and compares the responses with a model",
-			Stage:     nemesis.During,
 			PerRun:    0.4, // raw workloads check the common calls themselves
 			Uses:      []string{"split/single"},
 			Selective: true,
@@ -64,7 +59,6 @@ var StepKinds = []stepKind{
 		StepKind: harness.StepKind{
 			Name:      "pd-calls",
 			About:     "a client makes generated calls of PD's API, and compares the responses with a model",
-			Stage:     nemesis.During,
 			PerRun:    0.5,
 			Uses:      []string{"merge", "transfer-leader/pd", "admin/pd-operators", "transfer-leader/evict"},
 			Selective: true,
@@ -78,7 +72,6 @@ var StepKinds = []stepKind{
 		StepKind: harness.StepKind{
 			Name:      "garbage-collection",
 			About:     "old versions are collected, while a client that often crashes writes and deletes keys",
-			Stage:     nemesis.During,
 			PerRun:    1,
 			Selective: true,
 		},
@@ -89,7 +82,6 @@ var StepKinds = []stepKind{
 		StepKind: harness.StepKind{
 			Name:   "old-snapshots",
 			About:  "a client writes and deletes keys, and repeats its earlier scans of them",
-			Stage:  nemesis.During,
 			PerRun: 0.5,
 		},
 		requires: []precondition{hasTransactions},
@@ -99,7 +91,6 @@ var StepKinds = []stepKind{
 		StepKind: harness.StepKind{
 			Name:   "abandoned-locks",
 			About:  "clients that often crash or lose their cleanups write keys that no client reads",
-			Stage:  nemesis.During,
 			PerRun: 1,
 		},
 		requires: []precondition{hasTransactions},
@@ -109,7 +100,6 @@ var StepKinds = []stepKind{
 		StepKind: harness.StepKind{
 			Name:      "late-commits",
 			About:     "each new leader receives the commit of an old transaction before any read",
-			Stage:     nemesis.During,
 			PerRun:    1,
 			Selective: true,
 		},
@@ -120,12 +110,15 @@ var StepKinds = []stepKind{
 		StepKind: harness.StepKind{
 			Name:   "join",
 			About:  "the empty stores of -joining-nodes join the cluster",
-			Stage:  nemesis.During,
 			PerRun: 1,
 		},
 		requires: []precondition{hasJoiningStores},
 		run:      func(r *Set, step *harness.StepRun) { r.Joining.JoinStores(step) },
 	},
+}
+
+// AfterSchedule lists the kinds of the steps under load, which run in a random order.
+var AfterSchedule = []Kind{
 	{
 		StepKind:     shared(harness.ContentionStep, 0.7),
 		requires:     []precondition{hasFewRegions},
@@ -151,12 +144,10 @@ var StepKinds = []stepKind{
 	},
 	{
 		StepKind: harness.StepKind{
-			Name:      "repeated-failures",
-			About:     "in three regions, one stage of an operation fails for several timeouts, and must then succeed",
-			Stage:     nemesis.After,
-			UnderLoad: true,
-			PerRun:    0.1,
-			Needs:     []string{"net/delay-messages", "disk/device", "crash/at"},
+			Name:   "repeated-failures",
+			About:  "in three regions, one stage of an operation fails for several timeouts, and must then succeed",
+			PerRun: 0.1,
+			Needs:  []string{"net/delay-messages", "disk/device", "crash/at"},
 			Uses: []string{
 				"split/single", "split/batch", "merge", "conf-change/simple", "conf-change/joint", "transfer-leader/store", "admin/pd-operators",
 			},
@@ -174,73 +165,68 @@ var StepKinds = []stepKind{
 	},
 	{
 		StepKind: harness.StepKind{
-			Name:      "pd-rotation",
-			About:     "each PD member becomes the leader, and must have the state of its predecessors",
-			Stage:     nemesis.After,
-			UnderLoad: true,
-			PerRun:    0.4,
-			Needs:     []string{"transfer-leader/pd"},
-			Uses:      []string{"member/decommission", "kill/pd"},
+			Name:   "pd-rotation",
+			About:  "each PD member becomes the leader, and must have the state of its predecessors",
+			PerRun: 0.4,
+			Needs:  []string{"transfer-leader/pd"},
+			Uses:   []string{"member/decommission", "kill/pd"},
 		},
 		run: func(r *Set, _ *harness.StepRun) { r.PD.RotatePDLeader() },
 	},
 	{
 		StepKind: harness.StepKind{
-			Name:      "pd-isolated-member",
-			About:     "the PD member that clients try first is cut off from the others",
-			Stage:     nemesis.After,
-			UnderLoad: true,
-			PerRun:    0.2,
-			Needs:     []string{"partition/pd"},
+			Name:   "pd-isolated-member",
+			About:  "the PD member that clients try first is cut off from the others",
+			PerRun: 0.2,
+			Needs:  []string{"partition/pd"},
 		},
 		requires: []precondition{hasSeveralPDMembers},
 		run:      func(r *Set, _ *harness.StepRun) { r.PD.isolatePDMember() },
 	},
 	{
 		StepKind: harness.StepKind{
-			Name:      "pd-lost-responses",
-			About:     "PD's rules are changed while its responses are lost",
-			Stage:     nemesis.After,
-			UnderLoad: true,
-			PerRun:    0.4,
-			Needs:     []string{"partition/pd"},
+			Name:   "pd-lost-responses",
+			About:  "PD's rules are changed while its responses are lost",
+			PerRun: 0.4,
+			Needs:  []string{"partition/pd"},
 		},
 		requires: []precondition{clientsGiveUp},
 		run:      func(r *Set, _ *harness.StepRun) { r.PD.changePolicyWithLostResponses() },
 	},
-	{
-		// Its model assumes that no other client writes.
+}
+
+// The kinds of the steps that cannot run under load.
+var (
+	// HealedCalls has a model that assumes that no other client writes.
+	HealedCalls = Kind{
 		StepKind: harness.StepKind{
 			Name:      "healed-calls",
 			About:     "a client makes generated calls in three regions, and compares the responses with a model",
-			Stage:     nemesis.After,
 			PerRun:    0.5,
 			Selective: true,
 			Once:      true,
 		},
 		run: func(r *Set, _ *harness.StepRun) { callHealedAPI(r.Script) },
-	},
-	{
-		// It leaves slow links behind.
+	}
+	// RealSize leaves slow links behind.
+	RealSize = Kind{
 		StepKind: harness.StepKind{
 			Name:   "real-size",
 			About:  "under continuous load on slow links, a region fills, a store restarts and a new one joins",
-			Stage:  nemesis.After,
-			Last:   true,
+			Once:   true,
 			PerRun: 1,
 			Uses:   []string{"kill/store", state.AddStoreVariant},
 		},
 		requires: []precondition{hasRealSize},
 		never:    (*Set).omitsRealSize,
 		run:      func(r *Set, step *harness.StepRun) { r.RealSize.RunUnderLoad(step.Rand(0), r.Outage) },
-	},
-	{
-		// It loses data.
+	}
+	// Disaster loses data.
+	Disaster = Kind{
 		StepKind: harness.StepKind{
 			Name:   DisasterVariant,
 			About:  "any number of stores, PD's data, or both are lost under load, and an operator recovers",
-			Stage:  nemesis.After,
-			Last:   true,
+			Once:   true,
 			PerRun: 0.2,
 			Needs:  []string{DisasterVariant},
 			Uses: []string{
@@ -253,5 +239,5 @@ var StepKinds = []stepKind{
 		never:        hasRealSize.holds,
 		takesReplica: true,
 		run:          (*Set).runDisaster,
-	},
-}
+	}
+)

@@ -54,7 +54,7 @@ func Steps(s *harness.Summary) (texts []string) {
 func planStepsOf(s *harness.Summary) (lines []timedLine) {
 	plan, _ := nemesis.ParsePlan(s.Schedule) // the run has printed it
 	for _, step := range plan.Steps {
-		if step.Stage == nemesis.During {
+		if step.Concurrent {
 			lines = append(lines, timedLine{at: s.Times.FaultsStart, text: step.String()})
 		}
 	}

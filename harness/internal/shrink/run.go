@@ -160,7 +160,7 @@ func (r failedRun) stepsBegun() (positions []int) {
 	for i, step := range r.plan.Steps {
 		stage, hasStage := r.stageOf(i + 1)
 		begun := hasStage && stage.StartS <= r.failedAt.Seconds()
-		if begun || step.Stage == nemesis.During || !r.summary.HasRecords() {
+		if begun || step.Concurrent || !r.summary.HasRecords() {
 			positions = append(positions, i+1)
 		}
 	}

@@ -52,7 +52,7 @@ func (fails steppingSystem) Run(_ context.Context, c harness.Config) (*harness.S
 	now = s.Times.FaultsEnd
 
 	for i, step := range run.steps {
-		if step.Stage != nemesis.After {
+		if step.Concurrent {
 			continue
 		}
 		stage := harness.Stage{Name: step.Name, Step: i + 1, StartS: now.Seconds(), EndS: now.Seconds() + 1}

@@ -112,15 +112,39 @@ func (s *System) Stop() error {
 // Extend implements harness.Extender. A run that checks the setup has no other step or check.
 func (s *System) Extend(run *harness.Handle) harness.Extension {
 	if setup.IsPlanned(run.Config()) {
-		return harness.Extension{Steps: []harness.StepKind{s.setupStep(run)}}
+		return harness.Extension{Start: harness.Phase{harness.Steps{s.setupStep(run)}}}
 	}
 	s.isMuted = run.Config().Checks == harness.HistoryChecks
-	extension := s.suite.Extend(run)
-	extension.Checks = s.checks(run)
+	suite := s.suite.Parts(run)
+	var sharded shards.Parts
 	if s.shards != nil {
-		extension.Steps = append(extension.Steps, run.RegionSteps()...)
+		sharded = s.shards.Parts(run)
 	}
-	return extension
+	starts := harness.Check{Name: "start of each node", Run: func() error {
+		return run.Await("starts", machines.StepTimeout, func(world.Proc) error { return s.Supervisor.CheckStarts() })
+	}}
+	return harness.Extension{
+		Load: slices.Concat(
+			sharded.FollowKeys,
+			harness.Phase{suite.Operations, slices.Concat(suite.PartialHealing, sharded.Steps)},
+		),
+		Healed: slices.Concat(
+			s.Members.CompleteResize(run),
+			sharded.Repair,
+			suite.Audit,
+			harness.Phase{suite.Upgrade},
+		),
+		Quiet: slices.Concat(
+			suite.Comparison,
+			harness.Phase{starts},
+			sharded.Lists,
+			suite.Progress,
+			sharded.Leaders,
+			harness.Phase{suite.QuietSteps},
+		),
+		Revise: suite.Revise,
+		Hold:   suite.Hold,
+	}
 }
 
 // setupStep declares the step that checks the setup, and records when it begins.
@@ -132,27 +156,6 @@ func (s *System) setupStep(run *harness.Handle) harness.StepKind {
 		return check(step)
 	}
 	return kind
-}
-
-// checks returns the checks that the adapter supports. Those of one phase are performed in this order.
-func (s *System) checks(run *harness.Handle) []harness.Check {
-	restartSurvivors := func() error {
-		s.Supervisor.RestartSurvivors() // the healing follows
-		return nil
-	}
-	starts := func() error {
-		return run.Await("starts", machines.StepTimeout, func(world.Proc) error { return s.Supervisor.CheckStarts() })
-	}
-	all := []harness.Check{
-		{At: harness.FaultsEnded, Run: restartSurvivors},
-		{Name: "start of each node", At: harness.Quiescent, Run: starts},
-	}
-	all = append(all, s.Members.Checks(run)...)
-	if s.shards == nil {
-		return append(all, s.suite.Checks(run)...)
-	}
-	all = slices.Concat(all, s.shards.Checks(run), s.suite.Checks(run))
-	return append(all, s.shards.LeadersCheck(run))
 }
 
 // CheckSetup performs the check of the setup outside of a plan; see setup.Check.Run.
@@ -179,6 +182,9 @@ func (s *System) Isolation() txn.Level {
 	}
 	return txn.StrictSerializable
 }
+
+// PrepareHealing implements harness.Supervised.
+func (s *System) PrepareHealing() { s.Supervisor.PrepareHealing() }
 
 // Supervise implements harness.Supervised.
 func (s *System) Supervise() (crashLoop bool) { return s.Supervisor.Supervise() }

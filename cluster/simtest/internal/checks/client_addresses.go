@@ -5,7 +5,7 @@ import (
 	"ordeal/world"
 )
 
-var checkAddresses = state.PhaseCheck("client keeps an outdated address",
+var checkAddresses = state.NewCheck("client keeps an outdated address",
 	"A client whose calls to a store keep failing asks PD for the store's address again.").CountedAs(checkAttempts)
 
 // outdatedCallsMax is the number of calls that a client may send to a former address of a store without

@@ -5,7 +5,7 @@ import (
 	"ordeal/system/kvclient"
 )
 
-var checkAttempts = state.PhaseCheck("client retries without backoff",
+var checkAttempts = state.NewCheck("client retries without backoff",
 	"An operation makes no more attempts than its backoff allows.")
 
 // CheckAttemptCount checks that a client operation made no more attempts than its backoff allows.

@@ -95,11 +95,11 @@ var (
 	})
 )
 
-// declareCost declares a cost and the check of its bound. Like state.PhaseCheck, it must be called only
+// declareCost declares a cost and the check of its bound. Like state.NewCheck, it must be called only
 // to initialize a package variable.
 func declareCost(c Cost) *Cost {
 	text := fmt.Sprintf("There are at most %g %s.", c.Bound, c.unit)
-	c.Check = state.PhaseCheck(c.title, text)
+	c.Check = state.NewCheck(c.title, text)
 	return &c
 }
 

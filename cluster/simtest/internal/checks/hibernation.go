@@ -11,10 +11,10 @@ import (
 	"ordeal/nemesis"
 )
 
-var checkIdleReports = state.PhaseCheck("idle region sends no heartbeats to PD",
+var checkIdleReports = state.NewCheck("idle region sends no heartbeats to PD",
 	"Each region's leader reports to PD once per interval, even while it hibernates.")
 
-var checkHibernation = state.PhaseCheck("idle regions do not hibernate", "An idle region needs no ticks.")
+var checkHibernation = state.NewCheck("idle regions do not hibernate", "An idle region needs no ticks.")
 
 // HibernationSample counts the hibernating peers on running stores at one point of a run.
 type HibernationSample struct {

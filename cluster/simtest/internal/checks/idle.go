@@ -89,7 +89,7 @@ func (cm *CostMeter) commits(nodes []world.NodeID) (sum uint64) {
 	return sum
 }
 
-var checkMemory = state.PhaseCheck("idle node leaks memory",
+var checkMemory = state.NewCheck("idle node leaks memory",
 	"An idle node holds only its persistent state, bounded histories, and a few records per peer.")
 
 // MeasureMemory checks the memory that is reachable from each node. Background work may hold more

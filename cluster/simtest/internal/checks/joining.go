@@ -15,7 +15,7 @@ import (
 	"ordeal/world"
 )
 
-var checkBalance = state.PhaseCheck("PD does not balance new stores",
+var checkBalance = state.NewCheck("PD does not balance new stores",
 	"PD balances the stores with close to the minimum number of moves.").CountedAs(checkPDIdle)
 
 // In some runs, empty stores join a loaded cluster while clients are running. This tests PD's

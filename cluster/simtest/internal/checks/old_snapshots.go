@@ -20,7 +20,7 @@ import (
 // The transactions of the workload are short, and delete nothing. A backup or a long transaction instead reads
 // at a timestamp that many writes, deletions and newer reads have followed.
 
-var checkRepeatable = state.PhaseCheck("old snapshot changes",
+var checkRepeatable = state.NewCheck("old snapshot changes",
 	"A scan at a timestamp has the same result each time, until the safe point makes it fail.")
 
 const (

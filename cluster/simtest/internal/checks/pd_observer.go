@@ -25,13 +25,13 @@ import (
 
 var (
 	checkIDs        = state.DecisionCheck(pdcheck.Allocation)
-	checkTimestamps = state.PhaseCheck("PD's timestamps regress",
+	checkTimestamps = state.NewCheck("PD's timestamps regress",
 		"Timestamps strictly increase, and are reserved in the log before they are allocated.")
-	checkTimestampsAhead = state.PhaseCheck("PD's timestamps run ahead of the clock",
+	checkTimestampsAhead = state.NewCheck("PD's timestamps run ahead of the clock",
 		"Timestamps track the clock, because locks and safe points expire by timestamp.").CountedAs(checkTimestamps)
-	checkPDOverlap = state.PhaseCheck("two regions overlap in PD's view",
+	checkPDOverlap = state.NewCheck("two regions overlap in PD's view",
 		"A key belongs to one region in PD's view.").CountedAs(state.CheckPDView)
-	checkOperatorEnds = state.PhaseCheck("PD operator never finishes",
+	checkOperatorEnds = state.NewCheck("PD operator never finishes",
 		"Every operator finishes, is canceled or times out.").CountedAs(state.CheckSafeOperators)
 )
 

@@ -23,7 +23,7 @@ import (
 // Few transactions last until garbage collection overtakes them. A prober therefore makes the calls
 // of such a transaction.
 
-var checkBelowSafePoint = state.PhaseCheck("call served below the safe point",
+var checkBelowSafePoint = state.NewCheck("call served below the safe point",
 	"A transaction that started before the safe point can neither read nor lock, and gets no guessed outcome.")
 
 // expiredCallPause is the time between two calls of the prober.

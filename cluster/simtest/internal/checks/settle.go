@@ -20,7 +20,7 @@ var (
 	Settles = state.LivenessCheck("cluster does not become quiescent",
 		"After all faults have healed, every region has a leader and all of its replicas, and the replicas catch up.")
 	// Starts is violated by a new cluster that does not become ready.
-	Starts = state.PhaseCheck("cluster does not start",
+	Starts = state.NewCheck("cluster does not start",
 		"A cluster bootstraps even if responses are lost.").CountedAs(Settles)
 )
 
@@ -49,14 +49,14 @@ const (
 )
 
 // Quiescence checks that a healed cluster comes to rest: that repairs, removals, splits, merges and
-// PD's operators all end, and that the replicas then agree. Most phases assume such a cluster.
+// PD's operators all end, and that the replicas then agree. Most checks assume such a cluster.
 type Quiescence struct{ state.Script }
 
 // SettleAndCompare waits until the cluster is quiescent and compares its replicas.
 //
 // The comparison covers the data of the regions and of PD's members, each node's memory against its
 // disk, and the repair of damaged disks. Finally, no request may remain pending in a store or in
-// PD. Phases that disturb the cluster for long call SettleAndCompare again.
+// PD. Steps that disturb the cluster for long call SettleAndCompare again.
 func (q *Quiescence) SettleAndCompare() {
 	q.Handle.ReportProgress()
 	limit := state.SettleTimeout + q.SnapshotTime()

@@ -28,7 +28,7 @@ type Transactions struct {
 	LastRead uint64
 }
 
-var checkTimestampsAdvance = state.PhaseCheck("PD's timestamps stall",
+var checkTimestampsAdvance = state.NewCheck("PD's timestamps stall",
 	"Timestamps track the clock, so that locks expire.").CountedAs(checkTimestamps)
 
 const (
@@ -196,7 +196,7 @@ func (tx *Transactions) FinishGarbage() {
 	})
 }
 
-var checkReadBack = state.PhaseCheck("latest read misses a committed write",
+var checkReadBack = state.NewCheck("latest read misses a committed write",
 	"A read at the maximum timestamp sees a committed write, even if its key is still locked.")
 
 // CheckReadBack implements cluster.TxnKV.OnReadBack.

@@ -7,7 +7,7 @@ import (
 	"ordeal/harness"
 )
 
-// Check is a property that a step or a phase verifies, in addition to the history and the
+// Check is a property that a part of a phase verifies, in addition to the history and the
 // invariants. Each check is declared in the file of the code that verifies it.
 type Check struct {
 	checker.Property
@@ -19,26 +19,26 @@ type Check struct {
 // AllChecks lists all declared checks, in file order.
 var AllChecks []*Check
 
-// PhaseCheck declares a check. title names a violation, and text states the guarantee.
+// NewCheck declares a check. title names a violation, and text states the guarantee.
 // It must be called only to initialize a package variable, because it adds the check to a list that
 // all runs share. For example:
 //
-//	var checkPDServes = PhaseCheck("PD is unreachable",
+//	var checkPDServes = NewCheck("PD is unreachable",
 //		"A client finds the PD leader.")
-func PhaseCheck(title, text string) *Check {
+func NewCheck(title, text string) *Check {
 	c := &Check{Property: checker.Property{Title: title, Text: text}}
 	c.Counter = c
 	AllChecks = append(AllChecks, c)
 	return c
 }
 
-// DecisionCheck declares a check that package pdcheck performs. It is otherwise like PhaseCheck.
-func DecisionCheck(p checker.Property) *Check { return PhaseCheck(p.Title, p.Text) }
+// DecisionCheck declares a check that package pdcheck performs. It is otherwise like NewCheck.
+func DecisionCheck(p checker.Property) *Check { return NewCheck(p.Title, p.Text) }
 
-// LivenessCheck is like PhaseCheck, for a check that a healed cluster recovers. One liveness bug may
+// LivenessCheck is like NewCheck, for a check that a healed cluster recovers. One liveness bug may
 // violate any such check.
 func LivenessCheck(title, text string) *Check {
-	c := PhaseCheck(title, text)
+	c := NewCheck(title, text)
 	c.Follows = true
 	return c
 }

@@ -91,7 +91,7 @@ func NewObserver(w *sim.World, regions int) *Observer {
 	return ob
 }
 
-// subscribe subscribes to the events that the report and the phases need.
+// subscribe subscribes to the events that the report and the checks need.
 // The invariants have subscribed before, so these handlers see their updated state.
 func (ob *Observer) subscribe() {
 	// The invariants listen on the stores' bus, so forward the heartbeats that PD receives.

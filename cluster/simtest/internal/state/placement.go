@@ -23,10 +23,10 @@ import (
 var (
 	// CheckSafeOperators covers each operator that PD starts. The related checks below share its count.
 	CheckSafeOperators = DecisionCheck(pdcheck.Operator)
-	checkMovesBack     = PhaseCheck("PD moves a region back and forth",
+	checkMovesBack     = NewCheck("PD moves a region back and forth",
 		"PD does not reverse its own balancing moves.").CountedAs(CheckSafeOperators)
 	// CheckNewPDLeader covers the decisions of a PD leader that was just elected.
-	CheckNewPDLeader = PhaseCheck("new PD leader considers a store down too early",
+	CheckNewPDLeader = NewCheck("new PD leader considers a store down too early",
 		"PD counts a store's missed heartbeats only from the time when the current member became leader.")
 )
 
@@ -40,7 +40,7 @@ var (
 )
 
 // CheckPDView is verified by the observer of PD in package checks.
-var CheckPDView = PhaseCheck("PD's view of a region regresses",
+var CheckPDView = NewCheck("PD's view of a region regresses",
 	"An older heartbeat does not replace a newer one.")
 
 // placement tracks peer moves by matching PD's operators with the membership changes that stores

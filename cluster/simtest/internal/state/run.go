@@ -39,7 +39,7 @@ type Run struct {
 	Cluster *clustersim.Sim
 	// Observer receives the cluster's events and checks the invariants.
 	Observer *Observer
-	// CheckCounts counts the evaluations of each phase check.
+	// CheckCounts counts the evaluations of each check.
 	CheckCounts map[*Check]uint64
 	// Step is the step that is running on the healed cluster, or nil. Checks run without one, so they
 	// cannot disturb the cluster.

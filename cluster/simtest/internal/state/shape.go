@@ -75,5 +75,5 @@ func (c *Config) GenerateShape() {
 }
 
 // IsEveryThirdSeed reports whether the run is among the third of all runs that have some slow
-// phases.
+// checks.
 func (c Config) IsEveryThirdSeed() bool { return c.RandSeed()%3 == 0 }

@@ -16,7 +16,7 @@ import (
 	"ordeal/world/sim"
 )
 
-// Only a step of the stage After may disturb the cluster. It injects a fault with Inject, and records
+// Only a step after the schedule may disturb the cluster. It injects a fault with Inject, and records
 // whatever else it does with Act or Request. Each of them does nothing if the step does not allow the
 // action's fault variant. A step whose checks depend on a fault must therefore call Allows first.
 

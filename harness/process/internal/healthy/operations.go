@@ -18,7 +18,6 @@ import (
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/internal/phrase"
-	"ordeal/nemesis"
 	"ordeal/world"
 )
 
@@ -74,7 +73,7 @@ func (o *operations) stepKind() harness.StepKind {
 	return harness.StepKind{
 		Name:        "generated-calls",
 		About:       "several callers send generated operations to each node",
-		Stage:       nemesis.During,
+		Concurrent:  true,
 		PerRun:      1,
 		Once:        true,
 		Uses:        operationVariants,

@@ -88,10 +88,9 @@ func (qs *quietSteps) kinds() []harness.StepKind {
 	}
 	perRun := qs.perRun(kinds)
 	for i := range kinds {
-		kinds[i].Stage = nemesis.After
 		kinds[i].PerRun = perRun
 	}
-	return append(kinds, qs.upgradeKind())
+	return kinds
 }
 
 // lacking returns StepKind.Unavailable for a step that needs something.
@@ -122,8 +121,6 @@ func (qs *quietSteps) upgradeKind() harness.StepKind {
 	return harness.StepKind{
 		Name:        upgradeStep,
 		About:       "the nodes are upgraded one at a time, which must change no durable view",
-		Stage:       nemesis.After,
-		First:       true,
 		PerRun:      quietUpgradesPerRun,
 		Needs:       []string{machines.UpgradeVariant},
 		Unavailable: cmp.Or(lacking(s.params.HasUpgrade, "-upgrade-to"), lacking(s.hasViews(), "views")),
@@ -144,7 +141,7 @@ func (qs *quietSteps) revise(draft *harness.Draft) error {
 			return slices.ContainsFunc(qs.kinds(), func(k harness.StepKind) bool { return k.Name == step.Name })
 		}
 		earlier := xslices.Count(draft.Steps, func(step nemesis.Step) bool { return !isQuiet(step) })
-		draft.Steps = slices.Insert(draft.Steps, earlier, nemesis.Step{Stage: nemesis.After, Name: upgradeStep})
+		draft.Steps = slices.Insert(draft.Steps, earlier, nemesis.Step{Name: upgradeStep})
 	}
 	return nil
 }
@@ -181,6 +178,10 @@ func (qs *quietSteps) await(step *harness.StepRun, check func() error) error {
 // upgrade performs the step upgradeStep. It upgrades the nodes even if their views cannot be compared,
 // so that the final reads test the new version.
 func (qs *quietSteps) upgrade(step *harness.StepRun) error {
+	qs.run.StopClients()
+	if qs.run.Violated() {
+		return harness.ErrViolated
+	}
 	q := qs.checks
 	var before viewSet
 	readErr := qs.await(step, func() (err error) {

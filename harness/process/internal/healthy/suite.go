@@ -66,21 +66,42 @@ func NewSuite(cluster Cluster, params machines.Params, shards ShardKeys, log *vi
 	return s
 }
 
-// Extend returns the steps of the suite, without its checks. The nodes must have started.
-func (s *Suite) Extend(run *harness.Handle) harness.Extension {
+// Parts holds what a suite adds to a run. A check that the adapter does not support is empty.
+type Parts struct {
+	// Operations sends generated operations during the schedule.
+	Operations harness.Steps
+	// PartialHealing keeps a fault of a minority while the clients continue.
+	PartialHealing harness.Steps
+	// Audit ends the operations, and checks their effects.
+	Audit harness.Phase
+	// Upgrade stops the clients, and upgrades all nodes.
+	Upgrade harness.Steps
+	// Comparison compares the views of the replicas.
+	Comparison harness.Phase
+	// Progress makes calls through each node.
+	Progress harness.Phase
+	// QuietSteps need a system without clients.
+	QuietSteps harness.Steps
+	// Revise is that field of a harness.Extension.
+	Revise func(*harness.Draft) error
+	// Hold is that field of a harness.Extension.
+	Hold func(world.NodeID)
+}
+
+// Parts returns the steps and checks of the suite. The nodes must have started.
+func (s *Suite) Parts(run *harness.Handle) Parts {
 	o := s.operations
 	o.prepare()
 	names := append([]string{run.Config().Workload}, run.Config().Companions...)
 	s.quiet = &quietSteps{run: run, checks: &quietChecks{operations: o, workloads: names}}
-	return harness.Extension{
-		Steps:  append([]harness.StepKind{o.stepKind(), s.quiet.partialHealingKind()}, s.quiet.kinds()...),
-		Revise: s.quiet.revise,
-		Hold:   o.hold,
+	parts := Parts{
+		Operations:     harness.Steps{o.stepKind()},
+		PartialHealing: harness.Steps{s.quiet.partialHealingKind()},
+		Upgrade:        harness.Steps{s.quiet.upgradeKind()},
+		QuietSteps:     s.quiet.kinds(),
+		Revise:         s.quiet.revise,
+		Hold:           o.hold,
 	}
-}
-
-// Checks returns the checks that the adapter supports. Extend must have been called.
-func (s *Suite) Checks(run *harness.Handle) (all []harness.Check) {
 	if s.operations.generator != nil {
 		audit := func() error {
 			err := run.Await("audit", machines.StepTimeout, func(world.Proc) error { return s.operations.end() })
@@ -89,11 +110,11 @@ func (s *Suite) Checks(run *harness.Handle) (all []harness.Check) {
 			}
 			return err
 		}
-		all = append(all, harness.Check{Name: "audit of operations", At: harness.Healed, Run: audit})
+		parts.Audit = harness.Phase{harness.Check{Name: "audit of operations", Run: audit}}
 	}
 	if s.hasViews() {
 		compare := func() error { return run.Await("compare", machines.StepTimeout, s.CompareReplicas) }
-		all = append(all, harness.Check{Name: "comparison of replicas", At: harness.KeysRead, Run: compare})
+		parts.Comparison = harness.Phase{harness.Check{Name: "comparison of replicas", Diagnostic: true, Run: compare}}
 	}
 	loads, _ := run.Config().Loads() // the harness has reported the error
 	if slices.ContainsFunc(loads, workloads.Workload.IsKeyValue) {
@@ -107,9 +128,9 @@ func (s *Suite) Checks(run *harness.Handle) (all []harness.Check) {
 				return s.checkWritesEverywhere(writtenKeys(history))
 			})
 		}
-		all = append(all, harness.Check{Name: "calls through each node", At: harness.Quiescent, Run: progress})
+		parts.Progress = harness.Phase{harness.Check{Name: "calls through each node", Run: progress}}
 	}
-	return all
+	return parts
 }
 
 const (

@@ -150,9 +150,9 @@ func (r *resizer) isRemoving(m *Machine) bool {
 	return c != nil && c.node == m && !c.joins
 }
 
-// Checks returns the check that completes an unfinished resize once the faults have ended, if the system
-// has spares. If it cannot, the run ends, because it is unknown which nodes should serve.
-func (c *Members) Checks(run *harness.Handle) []harness.Check {
+// CompleteResize returns the check that completes an unfinished resize once the faults have ended, if
+// the system has spares. If it cannot, the run ends, because it is unknown which nodes should serve.
+func (c *Members) CompleteResize(run *harness.Handle) harness.Phase {
 	r := c.cluster.resizer
 	if r == nil {
 		return nil
@@ -163,7 +163,7 @@ func (c *Members) Checks(run *harness.Handle) []harness.Check {
 			return err
 		})
 	}
-	return []harness.Check{{Name: "completion of the resize", At: harness.Healed, Run: func() error {
+	return harness.Phase{harness.Check{Name: "completion of the resize", Run: func() error {
 		err := run.Await("resize", StepTimeout, finish)
 		if err != nil {
 			run.End()

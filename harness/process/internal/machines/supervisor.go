@@ -39,8 +39,8 @@ type Supervisor struct {
 // explains some exits of others.
 func (v *Supervisor) NoteDisturbance() { v.disturbedAt.CompareAndSwap(0, int64(v.cluster.run.Now())) }
 
-// RestartSurvivors makes the next healing restart each process that has survived errors of its disk.
-func (v *Supervisor) RestartSurvivors() { v.keepsSurvivors.Store(false) }
+// PrepareHealing implements harness.Supervised.
+func (v *Supervisor) PrepareHealing() { v.keepsSurvivors.Store(false) }
 
 // watch follows a process until it serves or exits, so that a later exit is not mistaken for a
 // failed start. Until the system is ready, Ready does the probing, and watch restarts the node if

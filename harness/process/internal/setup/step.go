@@ -17,7 +17,7 @@ const setupCheckStarts = 5
 // Plan returns the text of the plan that only checks the setup for runs like c. Any fault can make
 // a call time out or be refused, so the check pauses and kills nodes unless those runs have no faults.
 func Plan(c harness.Config) string {
-	step := nemesis.Step{Stage: nemesis.After, Name: setupStep}
+	step := nemesis.Step{Name: setupStep}
 	families, _ := nemesis.ParseSelection(c.Nemesis) // the driver has reported the error
 	switch {
 	case len(families) == 0 && c.Schedule == "":
@@ -37,11 +37,9 @@ func IsPlanned(c harness.Config) bool {
 // Step declares the step that performs Run.
 func (c *Check) Step(run *harness.Handle) harness.StepKind {
 	return harness.StepKind{
-		Name:        setupStep,
-		About:       "each call of the client is tested, also while the nodes are paused or killed",
-		Stage:       nemesis.After,
-		ChecksSetup: true,
-		Uses:        []string{machines.KillVariant, process.TransferVariant, machines.PauseVariant},
+		Name:  setupStep,
+		About: "each call of the client is tested, also while the nodes are paused or killed",
+		Uses:  []string{machines.KillVariant, process.TransferVariant, machines.PauseVariant},
 		Run: func(step *harness.StepRun) error {
 			c.cluster.NoteDisturbance()        // no record shows the faults of the check
 			warnings := make(chan []string, 1) // the check may outlast its limit

@@ -73,16 +73,34 @@ func undecided(reason error) shardResults {
 	return shardResults{balancing: reason, ownership: reason, epochs: reason, replicas: reason}
 }
 
-// Checks returns the repair and the checks of the shards. They share one observation of the system.
-func (t *Tracker) Checks(run *harness.Handle) []harness.Check {
+// Parts holds what a tracker adds to a run.
+type Parts struct {
+	// FollowKeys begins to follow the keys that the clients use.
+	FollowKeys harness.Phase
+	// Steps change the shards under load.
+	Steps harness.Steps
+	// Repair completes the changes that faults have interrupted. It may be empty.
+	Repair harness.Phase
+	// Lists checks the lists of shards. Its checks share one observation of the system.
+	Lists harness.Phase
+	// Leaders checks the leaders of the shards.
+	Leaders harness.Phase
+}
+
+// Parts returns the steps, the repair and the checks of the shards.
+func (t *Tracker) Parts(run *harness.Handle) Parts {
 	followKeys := func() error {
 		t.followKeys(run)
 		return nil
 	}
-	all := []harness.Check{{At: harness.ClientsStarted, Run: followKeys}}
+	parts := Parts{
+		FollowKeys: harness.Phase{harness.Check{Run: followKeys}},
+		Steps:      run.RegionSteps(),
+		Leaders:    harness.Phase{t.leadersCheck(run)},
+	}
 	limit := (settlePatiences + 1) * t.patience()
 	if t.sharding.can(process.RepairShards) || len(t.sharding.MoveSteps) > 1 {
-		all = append(all, harness.Check{Name: "repair of shards", At: harness.Healed, Run: func() error {
+		parts.Repair = append(parts.Repair, harness.Check{Name: "repair of shards", Run: func() error {
 			err := run.Await("repair", limit, func(world.Proc) error { return t.changer.repair() })
 			if err != nil {
 				run.End() // the keys of a shard that is half moved need not be readable
@@ -107,7 +125,7 @@ func (t *Tracker) Checks(run *harness.Handle) []harness.Check {
 		return <-results, nil
 	})
 	add := func(name string, p checker.Property, result func(shardResults) error) {
-		all = append(all, harness.Check{Name: name, At: harness.Quiescent, Run: func() error {
+		parts.Lists = append(parts.Lists, harness.Check{Name: name, Run: func() error {
 			observed, err := observe()
 			if err != nil {
 				return err
@@ -125,7 +143,7 @@ func (t *Tracker) Checks(run *harness.Handle) []harness.Check {
 	if t.sharding.Replicas > 0 {
 		add("replicas of shards", replicationProperty, func(r shardResults) error { return r.replicas })
 	}
-	return all
+	return parts
 }
 
 // inspector checks the lists of a tracker after the faults.

@@ -23,9 +23,9 @@ var leadershipProperty = checker.Property{
 // errNoLeaders is the result of the check of leaders for a system that has none.
 const errNoLeaders = harness.Inapplicable("the list of shards has no leaders")
 
-// LeadersCheck returns the check of leadershipProperty.
-func (t *Tracker) LeadersCheck(run *harness.Handle) harness.Check {
-	return harness.Check{Name: "leaders of shards", At: harness.Quiescent, Run: func() error {
+// leadersCheck returns the check of leadershipProperty.
+func (t *Tracker) leadersCheck(run *harness.Handle) harness.Check {
+	return harness.Check{Name: "leaders of shards", Run: func() error {
 		return run.Await("leaders", 2*t.patience(), func(world.Proc) error { return inspector{t}.awaitLeaders() })
 	}}
 }

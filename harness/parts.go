@@ -1,0 +1,171 @@
+package harness
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"ordeal/checker"
+	"ordeal/harness/known"
+)
+
+// unnamedCheck is the name under which the error of a check without a name is reported.
+const unnamedCheck = "a check of the system"
+
+// expect declares the named parts of a phase, and the checks of the phase stopped, as due. In an
+// unhealed run, it reports the steps that would follow the schedule as omitted.
+func (p *player) expect(phase Phase) {
+	for _, part := range phase {
+		part.expect(p)
+	}
+	for _, c := range p.extension.Stopped {
+		c.expect(p)
+	}
+	if _, ok := p.cfg.System.(Supervised); ok {
+		p.verdict.expect(incidentsCheck)
+	}
+	for _, step := range p.record.steps {
+		if p.cfg.Unhealed && !step.Concurrent {
+			p.verdict.endCheck(step.label, p.omitStep(step, "the run ends without healing"))
+		}
+	}
+}
+
+// perform performs the parts of a phase in order, until the run ends.
+func (p *player) perform(phase Phase) {
+	for _, part := range phase {
+		if !p.ended {
+			part.perform(p)
+		}
+	}
+}
+
+// performUntilViolated is like perform, but only diagnostic checks follow a violation.
+func (p *player) performUntilViolated(phase Phase) {
+	for _, part := range phase {
+		if !isSkippable(part) || !p.verdict.violated() {
+			p.perform(Phase{part})
+		}
+	}
+}
+
+// isSkippable reports whether a part is a check that is not Diagnostic.
+func isSkippable(part Part) bool {
+	c, isCheck := part.(Check)
+	return isCheck && !c.Diagnostic
+}
+
+// cutAtSequentialSteps divides a phase before its first steps that are not concurrent, or at its end.
+func (phase Phase) cutAtSequentialSteps() (before, rest Phase) {
+	for i, part := range phase {
+		if steps, _ := part.(Steps); len(steps) > 0 && !steps[0].Concurrent {
+			return phase[:i], phase[i:]
+		}
+	}
+	return phase, nil
+}
+
+func (c Check) expect(p *player) {
+	if c.Name != "" {
+		p.verdict.expect(c.Name)
+	}
+}
+
+// perform gives a named check a stage of its own.
+func (c Check) perform(p *player) {
+	if c.Name != "" {
+		p.record.stages.begin(c.Name, 0 /* step */)
+	}
+	p.conclude(c.Name, c.Run())
+}
+
+func (s Steps) expect(p *player) {
+	for _, step := range p.record.stepsOf(s) {
+		if !step.Concurrent {
+			p.verdict.expect(step.label)
+		}
+	}
+}
+
+// perform starts concurrent steps, and gives each other step a stage of its own.
+func (s Steps) perform(p *player) {
+	for _, step := range p.record.stepsOf(s) {
+		switch {
+		case step.kind.checksSetup:
+			p.checkSetup(step)
+		case step.Concurrent:
+			if err := p.runStep(step); err != nil {
+				p.conclude(step.label, err)
+			}
+		case p.ended || p.verdict.violated():
+			return
+		case p.record.futureStart > 0:
+			p.conclude(step.label, Inapplicable("a future omits the remaining steps"))
+		default:
+			p.record.stages.begin(step.label, step.position)
+			p.conclude(step.label, p.runStep(step))
+		}
+	}
+}
+
+// conclude records the result of a check or a step, whose name may be "".
+func (p *player) conclude(name string, result error) {
+	if err := p.recordViolation(result); err != nil || name != "" {
+		p.verdict.endCheck(cmp.Or(name, unnamedCheck), err)
+	}
+}
+
+// recordViolation records the violation that the result of a check or a step stands for, and then
+// returns ErrViolated. It returns any other result as it is.
+func (p *player) recordViolation(result error) error {
+	v, isViolation := errors.AsType[*checker.Violation](result)
+	switch {
+	case errors.Is(result, ErrViolated):
+		p.verdict.announced = !p.verdict.muted
+	case isViolation:
+		p.verdict.add(v)
+	case errors.Is(result, ErrVanished):
+		p.verdict.violate(existenceProperty, "%v", result)
+	case p.verdict.worst == checker.FAIL:
+		return result // it may be a consequence of the earlier failure
+	case errors.Is(result, ErrCatchingUp):
+		p.supervisor.failRecovery("replication is incomplete"+AfterHealing+" (%v)", result)
+	case errors.Is(result, ErrNoResponse):
+		p.supervisor.failRecovery("a node does not respond"+AfterHealing+" (%v)", result)
+	case errors.Is(result, ErrNotStarted), isUnfinished(result) && p.supervisor.crashLoopDuration > 0:
+		// The node explains why the check could not finish.
+		p.supervisor.failRecovery(nodeNotStarted)
+	default:
+		return result
+	}
+	return ErrViolated
+}
+
+// isUnfinished reports whether the result of a check or a step makes the run INCONCLUSIVE.
+func isUnfinished(result error) bool { return dueCheck("", result).State == checker.Unfinished }
+
+// runStep performs a step, unless this run cannot have it.
+func (p *player) runStep(step *StepRun) error {
+	if reason := step.kind.obstacle(step.Step); reason != "" {
+		return p.omitStep(step, reason)
+	}
+	step.injector = p.injector
+	if !step.Concurrent {
+		p.clients.visitors.beginStep()
+	}
+	return step.kind.Run(step)
+}
+
+// omitStep warns of a step of a given plan that this run cannot have, and returns its result.
+func (p *player) omitStep(step *StepRun, reason string) error {
+	p.verdict.warn(fmt.Sprintf("a step of the plan was omitted: %v: %s", step.Step, reason))
+	return Inapplicable(reason)
+}
+
+// checkSetup performs a step that checks the setup. Its failure is no evidence against the system.
+func (p *player) checkSetup(step *StepRun) {
+	p.record.stages.begin(step.label, step.position)
+	if err := step.kind.Run(step); err != nil {
+		p.verdict.markInconclusive(known.KindInvalidSetup, err)
+	}
+}
