@@ -224,11 +224,22 @@ func (c Circumstances) activeFaults() (texts []string) {
 		return []string{noFaultWord}
 	}
 	for _, fault := range active {
-		if fault.HasSource() && (len(fault.Nodes) == 0 || slices.ContainsFunc(fault.Nodes, c.concerns)) {
+		if fault.HasSource() && c.wasImpairedBy(fault, from, to) {
 			texts = append(texts, fault.Fault)
 		}
 	}
 	return texts
+}
+
+// wasImpairedBy reports whether a fault that was active in [from, to] has then affected a node of the
+// failure. A rolling restart, for example, affects each node only during its turn.
+func (c Circumstances) wasImpairedBy(fault world.FaultRecord, from, to world.Time) bool {
+	if len(fault.Nodes) > 0 && !slices.ContainsFunc(fault.Nodes, c.concerns) {
+		return false
+	}
+	return len(fault.Impairments) == 0 || slices.ContainsFunc(fault.Impairments, func(i world.Impairment) bool {
+		return i.During(from, to) && (i.Node == 0 || c.concerns(i.Node) || slices.ContainsFunc(i.Peers, c.concerns))
+	})
 }
 
 // matchesAny reports whether the valid regular expression is empty or matches any of the texts. It

@@ -2,6 +2,7 @@ package known
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -129,4 +130,29 @@ func TestEdgesOfVersions(t *testing.T) {
 	}
 	require.True(t, includesVersion("..v0.1", "v0.0.0"))
 	require.False(t, includesVersion("..v0.1", "..v0.1"))
+}
+
+// TestWhichRecordsExcuseAFailure checks a failure at second 5, during a record from second 1 to 9.
+func TestWhichRecordsExcuseAFailure(t *testing.T) {
+	t.Parallel()
+	restart := func(from, to float64) world.FaultRecord {
+		down := world.Impairment{Kind: world.NodeDown, Node: 1, FromS: from, ToS: to}
+		return world.FaultRecord{Kind: "restart", Fault: "restart all", Impairments: []world.Impairment{down}}
+	}
+	for name, test := range map[string]struct {
+		record world.FaultRecord
+		want   []string
+	}{
+		"node is down":       {record: restart(4, 6), want: []string{"restart all"}},
+		"node has recovered": {record: restart(1, 2)},
+		"request of a step":  {record: world.FaultRecord{Kind: "split", Description: "splits region 7"}},
+		"no fault":           {record: world.FaultRecord{Description: "waits"}, want: []string{noFaultWord}},
+	} {
+		test.record.AtS, test.record.HealS = 1, 9
+		c := Circumstances{Seen: world.Time(5 * time.Second), Faults: []world.FaultRecord{test.record}}
+		c.At = c.Seen
+		require.Equal(t, test.want, c.activeFaults(), name)
+		_, evidence := c.RecentFaults(time.Minute)
+		require.Equal(t, test.record.HasSource(), evidence != "", name)
+	}
 }
