@@ -1,7 +1,11 @@
 package report
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"ordeal/checker"
 	"ordeal/internal/xslices"
@@ -143,4 +147,241 @@ func (f Focus) keys() world.Objects {
 func (f Focus) hasRegion(id uint64, during timeRange) bool {
 	holds := func(t Tenure) bool { return t.Region == id && t.From <= during.to && during.from <= t.To }
 	return slices.Contains(f.Failed.Regions, id) || slices.ContainsFunc(f.Lineage, holds)
+}
+
+const (
+	// contextWindow is how long before a violation a fault still counts as context.
+	contextWindow = 500 * time.Millisecond
+	// contextEventsMax is the maximum number of context events of each kind.
+	contextEventsMax = 4
+)
+
+// Span returns the time range of a violation, including 500 ms of preceding context. to is 0 if the
+// time is unknown.
+func Span(v *checker.Violation) (from, to world.Time) {
+	s := span(v)
+	return max(0, s.from.Add(-contextWindow)), s.to
+}
+
+// timeRange is a closed interval of time.
+type timeRange struct {
+	from world.Time
+	to   world.Time
+}
+
+// instant returns the interval that has only the time t.
+func instant(t world.Time) timeRange { return timeRange{from: t, to: t} }
+
+// distance returns the time between two intervals, or 0 if they overlap.
+func (s timeRange) distance(other timeRange) time.Duration {
+	return max(s.from.Sub(other.to), other.from.Sub(s.to), 0)
+}
+
+// nearest returns the limit items whose intervals are nearest to target, the nearest first. Of equally
+// near items, it prefers the later ones. It does not modify items.
+func nearest[T any](items []T, limit int, target timeRange, interval func(T) timeRange) []T {
+	items = slices.Clone(items)
+	slices.Reverse(items)
+	slices.SortStableFunc(items, func(a, b T) int {
+		return cmp.Compare(target.distance(interval(a)), target.distance(interval(b)))
+	})
+	return head(items, limit)
+}
+
+// span returns the time range of a violation. The result is meaningful only if isTimed is true.
+func span(v *checker.Violation) timeRange {
+	if len(v.Ops) == 0 {
+		return instant(v.At)
+	}
+	return spanOfOps(v.Ops)
+}
+
+// endOf returns the time at which a violation became observable, or Open if that is unknown.
+func endOf(v *checker.Violation) world.Time { return cmp.Or(span(v).to, Open) }
+
+// onset returns the time near which the cause of a violation is likeliest. For a lasting condition,
+// that is its beginning rather than its detection. If the time is unknown, it is the end of time.
+func onset(v *checker.Violation) timeRange {
+	switch {
+	case v.Since != 0:
+		return instant(v.Since)
+	case !isTimed(v):
+		return instant(Open)
+	}
+	return span(v)
+}
+
+// isTimed reports whether the time of a violation is known.
+func isTimed(v *checker.Violation) bool { return len(v.Ops) > 0 || v.At > 0 }
+
+// spanOfOps returns the time range of operations, or the zero range if there are none. An open
+// operation contributes only its invocation.
+func spanOfOps(ops []checker.Op) (s timeRange) {
+	for i := range ops {
+		o := &ops[i]
+		if i == 0 {
+			s = instant(o.Invoke)
+		}
+		s.from = min(s.from, o.Invoke)
+		s.to = max(s.to, o.Invoke)
+		if o.Return != checker.Never {
+			s.to = max(s.to, o.Return)
+		}
+	}
+	return s
+}
+
+// violationContext describes the faults during a violation, and the history of its regions.
+func violationContext(d *Data, v *checker.Violation) []string {
+	var faults []string
+	// The steps already list the faults of the first violation.
+	if from, to := Span(v); to != 0 && (len(d.Violations) == 0 || v != &d.Violations[0]) {
+		faults = faultsAround(d, from, to)
+	}
+	if more := len(faults) - contextEventsMax; more > 0 {
+		faults = append(faults[:contextEventsMax], "and "+plural(more, "more fault"))
+	}
+	return append(faults, describeRegions(d, v)...)
+}
+
+// faultsAround describes the faults that were in force at any time in [from, to].
+func faultsAround(d *Data, from, to world.Time) []string {
+	during := func(f world.FaultRecord) bool { return f.During(from, to) }
+	return xslices.Select(d.countedFaults(), during, func(f world.FaultRecord) string {
+		s := fmt.Sprintf("Fault %s, %s to %s", f.Title(), checker.Clock(f.From()), checker.Clock(f.To()))
+		if f.Evidence != "" {
+			s += ": " + f.Evidence
+		}
+		return clip(s + ".")
+	})
+}
+
+// describeRegions returns a line for each of the splits, merges, elections and operators in the lineage
+// of a violation that are nearest to it, in the order of time. These are what the system did by itself,
+// or in response to the steps. There are none unless the system has several regions.
+func describeRegions(d *Data, v *checker.Violation) []string {
+	if !isTimed(v) || !d.hasSeveralRegions() {
+		return nil
+	}
+	focus := NewFocus(v, d.Ranges)
+	isLater := func(e checker.Event) bool { return e.At > span(v).to }
+	timeOf := func(e checker.Event) timeRange { return instant(e.At) }
+	var chosen []checker.Event
+	omitted := 0
+	for _, events := range [][]checker.Event{rangeChanges(d, focus), elections(d, focus), operatorStarts(d, focus)} {
+		events = slices.DeleteFunc(events, isLater)
+		near := nearest(events, contextEventsMax, onset(v), timeOf)
+		slices.Reverse(near) // simultaneous events keep their order
+		chosen = append(chosen, near...)
+		omitted += len(events) - len(near)
+	}
+	slices.SortStableFunc(chosen, func(a, b checker.Event) int { return cmp.Compare(a.At, b.At) })
+	lines := xslices.Map(chosen, func(e checker.Event) string {
+		return clip(step{timeRange: instant(knownTime(e.At))}.When() + ": " + e.Text)
+	})
+	if omitted > 0 {
+		lines = append(lines, "and "+plural(omitted, "more event")+" further from the failure")
+	}
+	return lines
+}
+
+// hasSeveralRegions reports whether the system divides its keys among regions.
+func (d *Data) hasSeveralRegions() bool {
+	inOtherRegion := func(l Leader) bool { return l.Region != d.Leaders[0].Region }
+	return isSharded(d.Ranges) || slices.ContainsFunc(d.Leaders, inOtherRegion)
+}
+
+// rangeChanges returns an event for each key range that a region of the lineage has taken on.
+func rangeChanges(d *Data, focus Focus) (events []checker.Event) {
+	for i, r := range d.Ranges {
+		if !focus.covers(r) {
+			continue
+		}
+		text := fmt.Sprintf("region %d %s the keys %s", r.Region, describeOrigin(r, d.Ranges[:i]), r.keys())
+		if len(r.Stores) > 0 {
+			text += ", on " + xslices.Join(newDictionary(slices.Clone(r.Stores)), ", ", d.nodeName)
+		}
+		events = append(events, checker.Event{At: r.From, Text: text})
+	}
+	return events
+}
+
+// describeOrigin returns the words between a region and the keys that it has taken on, given all
+// earlier ranges.
+func describeOrigin(r Range, earlier []Range) string {
+	var before *Range // the region's previous range
+	var donor uint64  // the last other region that had keys of r
+	for i, e := range earlier {
+		if e.Region == r.Region {
+			before = &earlier[i]
+		}
+	}
+	for _, e := range earlier {
+		gained := e.keys().Overlaps(r.keys()) && (before == nil || !e.keys().Overlaps(before.keys()))
+		if gained {
+			donor = e.Region
+		}
+	}
+	switch {
+	case before == nil && donor == 0:
+		return "starts with"
+	case before == nil:
+		return fmt.Sprintf("is created from region %d, with", donor)
+	case donor == 0:
+		return "is split, and keeps"
+	}
+	return fmt.Sprintf("absorbs region %d, and now has", donor)
+}
+
+// elections returns an event for each leader of a region of the lineage.
+func elections(d *Data, focus Focus) []checker.Event {
+	inLineage := func(l Leader) bool { return l.Store != 0 && focus.hasRegion(l.Region, instant(l.From)) }
+	return xslices.Select(d.Leaders, inLineage, func(l Leader) checker.Event {
+		text := fmt.Sprintf("%s becomes the leader of region %d", d.nodeName(l.Store), l.Region)
+		if l.Term != 0 {
+			text += fmt.Sprintf(" in term %d", l.Term)
+		}
+		return checker.Event{At: l.From, Text: text}
+	})
+}
+
+// operatorStarts returns an event for each of PD's operators on a region of the lineage.
+func operatorStarts(d *Data, focus Focus) []checker.Event {
+	inLineage := func(o Operator) bool { return focus.hasRegion(o.Region, instant(o.From)) }
+	return xslices.Select(d.Operators, inLineage, func(o Operator) checker.Event {
+		return checker.Event{At: o.From, Text: "PD starts " + o.describe()}
+	})
+}
+
+// objectsNamedMax bounds the objects of one kind that describeFocus names.
+const objectsNamedMax = 6
+
+// describeFocus names the objects that have failed, and the other regions that held their keys. It
+// returns "" if the objects are unknown.
+func describeFocus(d *Data, focus Focus) string {
+	var parts []string
+	add := func(noun string, names []string) {
+		if len(names) > 1 && noun != "" {
+			noun += "s"
+		}
+		if more := len(names) - objectsNamedMax; more > 0 {
+			names = append(names[:objectsNamedMax], fmt.Sprintf("and %d more", more))
+		}
+		if len(names) > 0 {
+			parts = append(parts, oneLine(noun+" "+xslices.Join(names, ", ", clip)))
+		}
+	}
+	number := func(id uint64) string { return fmt.Sprint(id) }
+	failed := focus.Failed
+	add("key", xslices.Map(failed.Keys, keyName))
+	add("key range", xslices.Map(failed.Ranges, world.KeyRange.String))
+	if d.hasSeveralRegions() {
+		add("region", xslices.Map(failed.Regions, number))
+	}
+	add("", xslices.Map(failed.Nodes, d.nodeName))
+	lineage := distinct(focus.Lineage, func(t *Tenure) uint64 { return t.Region })
+	slices.Reverse(lineage)
+	isOther := func(id uint64) bool { return !slices.Contains(failed.Regions, id) }
+	add("the keys were in region", xslices.Select(lineage, isOther, number))
+	return strings.Join(parts, "; ")
 }

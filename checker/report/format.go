@@ -1,6 +1,8 @@
 package report
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -65,4 +67,47 @@ func plural(n int, thing string) string {
 		return "1 " + thing
 	}
 	return strconv.Itoa(n) + " " + thing + "s"
+}
+
+// head returns the first n items, or all of them if there are fewer.
+func head[T any](items []T, n int) []T { return items[:min(len(items), n)] }
+
+// tail returns the last n items, or all of them if there are fewer.
+func tail[T any](items []T, n int) []T { return items[max(0, len(items)-n):] }
+
+// itemAt returns items[i], or the zero value if there is no such item.
+func itemAt[T any](items []T, i int) (item T) {
+	if 0 <= i && i < len(items) {
+		return items[i]
+	}
+	return item
+}
+
+// distinct returns the different keys of items, in order of first occurrence.
+func distinct[T any, K comparable](items []T, key func(*T) K) (keys []K) {
+	seen := map[K]bool{}
+	for i := range items {
+		if k := key(&items[i]); !seen[k] {
+			keys = append(keys, k)
+			seen[k] = true
+		}
+	}
+	return keys
+}
+
+// dictionary holds distinct values in ascending order.
+type dictionary[T cmp.Ordered] []T
+
+// newDictionary returns the distinct values of all, which it reorders. The result is never nil.
+func newDictionary[T cmp.Ordered](all []T) dictionary[T] {
+	slices.Sort(all)
+	return append(dictionary[T]{}, slices.Compact(all)...)
+}
+
+// index returns the index of v, or -1 if it is not present.
+func (d dictionary[T]) index(v T) int {
+	if i, found := slices.BinarySearch(d, v); found {
+		return i
+	}
+	return -1
 }
