@@ -83,7 +83,7 @@ func TestOverlappingLeadership(t *testing.T) {
 	}{
 		{families: "partition"},
 		{families: "pause"},
-		{families: "interrupt"},
+		{families: "net/client"},
 		{families: "partition", overstay: time.Second, fails: true},
 	} {
 		var kinds []string

@@ -33,7 +33,7 @@ var ContentionStep = StepKind{
 	About: "admin requests compete for three regions, whose replicas lag",
 	Needs: []string{"transfer-leader/store", "conf-change/simple", "conf-change/joint", "split/single", "merge"},
 	Uses: []string{
-		"split/batch", "conf-change/learner", "partition/store", "kill/store", "crash/at", "net/link", "disk/device", "admin/command", "net/delay-messages",
+		"split/batch", "conf-change/learner", "partition/store", "kill/store", "crash/at", "net/link", "disk/device", "admin/command", "net/delay",
 	},
 	Selective: true,
 	Run: func(step *StepRun) error {
@@ -45,7 +45,7 @@ var ContentionStep = StepKind{
 var StragglerStep = StepKind{
 	Name:      "straggler",
 	About:     "a store misses several changes of a few regions, and is used while and after it catches up",
-	Needs:     []string{"net/delay-messages", "partition/store", "kill/store"},
+	Needs:     []string{"net/delay", "partition/store", "kill/store"},
 	Uses:      []string{"split/single", "split/batch", "merge", "conf-change/simple", "conf-change/learner", "conf-change/joint", "transfer-leader/store"},
 	Selective: true,
 	Run: func(step *StepRun) error {

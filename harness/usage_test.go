@@ -37,7 +37,7 @@ func TestInvalidConfigIsUsageError(t *testing.T) {
 		"invalid duration -1s: want 0 to":            {System: toy{}, Duration: -time.Second},
 		"invalid number of clients -1: want 1 to":    {System: toy{}, Clients: -1},
 		"invalid number of clients 1001: want 1 to":  {System: toy{}, Clients: 1001},
-		"this system does not support PD faults":     {System: toy{}, Nemesis: "pd-kill"},
+		"this system does not support PD faults":     {System: toy{}, Nemesis: "kill/pd"},
 		"workload scan needs a client that scans":    {System: toy{}, Workload: "scan"},
 		"workload batch needs a client that reads and": {
 			System:   rangesOnlySystem{newInstant()},

@@ -10,7 +10,7 @@ import (
 )
 
 var delayedMessages = Variant{
-	Name:      "net/delay-messages",
+	Name:      "net/delay",
 	About:     "some messages to a replica are delayed while its region changes",
 	weight:    4,
 	busy:      time.Second,

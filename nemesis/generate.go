@@ -137,7 +137,8 @@ func (g *generator) isEpisodic(v Variant) bool {
 func newGenerator(rng *rand.Rand, selection Selection, duration time.Duration, stores int, opts Options) *generator {
 	opts.CrashPoints = slices.Sorted(slices.Values(opts.CrashPoints))
 	opts.States = filter(opts.States, func(s TriggerState) bool {
-		return s.By == "" || selection.Includes(causeVariant(s.By))
+		cause := causeVariant(s.By)
+		return !includes(allVariants, cause) || selection.Includes(cause)
 	})
 	opts.Clients = cmp.Or(opts.Clients, clientsDefault)
 	pace := timeScaleOf(opts.target)

@@ -103,7 +103,7 @@ func TestWindowsAimAtTheLastRegion(t *testing.T) {
 // scenarios.
 func TestRareFormsAreGenerated(t *testing.T) {
 	t.Parallel()
-	families := mustParseSelection(t, "net/delay-messages,merge,corrupt/bit-rot,deposed-leader/isolated,member/pd,conf-change/simple,kill/store,disk/device")
+	families := mustParseSelection(t, "net/delay,merge,corrupt/bit-rot,deposed-leader/isolated,member/pd,conf-change/simple,kill/store,disk/device")
 	var all strings.Builder
 	for seed := range uint64(100) {
 		all.WriteString(Generate(rand.New(rand.NewPCG(seed, 5)), families, 10*time.Second, 5, storeOptions).String())
@@ -121,8 +121,8 @@ func TestRareFormsAreGenerated(t *testing.T) {
 func TestRaceCausesItsConditions(t *testing.T) {
 	t.Parallel()
 	opts := Options{States: storeOptions.States}
-	g := newGenerator(rand.New(rand.NewPCG(1, 1)), All(), 20*time.Second, 5, opts)
-	s := g.races(mustParseSelection(t, "conf-change/simple,disk/device").Variants(), 0)
+	g := newGenerator(rand.New(rand.NewPCG(1, 1)), Selection{confChanges.Name, diskFaults.Name}, 20*time.Second, 5, opts)
+	s := g.races(g.enabled(), 0)
 
 	conditions := 0
 	slowdowns := 0

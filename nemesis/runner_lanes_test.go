@@ -27,7 +27,7 @@ func (s *serverTarget) Go(f func(world.Proc)) { s.w.Go(1, "fault", f) }
 func (s *serverTarget) States() []string      { return []string{AnyState, "start", "compacting"} }
 
 func (s *serverTarget) Triggers() []TriggerState {
-	return []TriggerState{{State: "start", By: "kill"}, {State: "compacting", By: "admin-command compact store"}}
+	return []TriggerState{{State: "start", By: "kill/store"}, {State: "compacting", By: "admin/command compact store"}}
 }
 
 func (s *serverTarget) Await(_ Condition, _ uint64, then func(world.Proc, Match)) (func(), error) {

@@ -54,7 +54,7 @@ var replacements = map[string]string{
 	"crash-at":           "crash/at",
 	"crash-on":           "crash/on",
 	"decommission":       "member/decommission",
-	"delay-messages":     "net/delay-messages",
+	"delay-messages":     "net/delay",
 	"delayed-leader":     "deposed-leader/delayed",
 	"evict-leader":       "transfer-leader/evict",
 	"file-error":         "disk/file-error",

@@ -56,7 +56,7 @@ func TestStepsChangeRegionsAndLeaveNothingBehind(t *testing.T) {
 			require.Zero(t, b.visiting, name)
 			require.Nil(t, b.notify, name)
 		}
-		for _, family := range []string{"transfer-leader/store", "conf-change/simple", "merge", "net/delay-messages", "kill/store"} {
+		for _, family := range []string{"transfer-leader/store", "conf-change/simple", "merge", "net/delay", "kill/store"} {
 			require.True(t, tookEffect[family], "%s: %s", name, family)
 		}
 	}
@@ -72,7 +72,7 @@ func TestStepsKeepToTheirFamilies(t *testing.T) {
 				seen[VariantOf(r.Fault)] = true
 			}
 		}
-		require.Equal(t, map[string]bool{"split": true, "partition": true}, seen, name)
+		require.Equal(t, map[string]bool{"split/single": true, "partition/store": true}, seen, name)
 	}
 }
 

@@ -72,8 +72,8 @@ jobs:
         with:
           name: engines
           path: out/engines/**/summary.json
-  # Every variant of every fault on every built-in system.
-  fault-variants:
+  # Every form of every fault on every built-in system.
+  fault-usages:
     runs-on: ubuntu-latest
     timeout-minutes: 240
     steps:
@@ -81,7 +81,7 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - run: bash tools/fault-variants.sh
+      - run: bash tools/fault-usages.sh
   bugs:
     runs-on: ubuntu-latest
     timeout-minutes: 350

@@ -79,7 +79,7 @@ func TestRunsEndSoonAfterAViolation(t *testing.T) {
 
 // TestPartialHealing runs the step with as many stores as replicas, so that PD has no spare store.
 func TestPartialHealing(t *testing.T) {
-	for _, family := range []string{"kill", "partition", "pause", "restart", "disk", "pd-partition"} {
+	for _, family := range []string{"kill/store", "partition/store", "pause/node", "restart/store", "disk/device", "partition/pd"} {
 		r := shortRunWith(t, 3, "then partial-healing seed(2) nemesis(transfer-leader,"+family+")")
 		r.Play()
 		sum, err := r.Finish()

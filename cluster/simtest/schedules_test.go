@@ -27,7 +27,7 @@ func TestHealEndsWhilePDIsDown(t *testing.T) {
 	requireOK(t, simtest.Config{
 		Workload: "register", Seed: 7008, Duration: 10 * time.Second,
 		Stores: 6, Replicas: 3, Regions: 97, Clients: 8, Join: 3,
-		Nemesis: []string{"crash-at", "bit-rot", "pd-kill"},
+		Nemesis: []string{"crash/at", "corrupt/bit-rot", "kill/pd"},
 		Schedule: "" +
 			"+0.111s for 0.312s bit-rot leader(31) block(52)\n" +
 			"+0.164s for 0.454s kill pd\n" +
@@ -73,7 +73,7 @@ func TestLateFaultsDoNotConcludeARun(t *testing.T) {
 		Replicas: 3,
 		Regions:  4,
 		Clients:  2,
-		Nemesis:  []string{"transfer-leader"},
+		Nemesis:  []string{"transfer-leader/store"},
 		Defaults: []string{"net", "disk", "sizes", "pd"},
 		Schedule: "+0.1s conf-change add region(0) on(0)\n" + // every store already has a replica
 			"then race\n+0s transfer-leader region(0) to(0)\n",

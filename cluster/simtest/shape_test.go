@@ -93,7 +93,7 @@ func TestScheduleWithUnknownState(t *testing.T) {
 	cfg := state.Config{
 		Workload: "register",
 		Seed:     1,
-		Nemesis:  []string{"when"},
+		Nemesis:  []string{"split"},
 		Duration: time.Second,
 		Stores:   3,
 		Replicas: 3,

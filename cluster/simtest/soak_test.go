@@ -25,7 +25,7 @@ func TestContinuousStoreReplacement(t *testing.T) {
 		Replicas: 3,
 		Regions:  4,
 		Clients:  2,
-		Nemesis:  []string{"decommission"},
+		Nemesis:  []string{"member/decommission"},
 	}
 	most := 0
 	r := newRun(cfg)

@@ -135,6 +135,39 @@ func TestSplitMeansSplits(t *testing.T) {
 	}
 }
 
+// TestRunsKeepToTheirFamily checks the record of a run with a single family, and the faults that the simulator
+// has traced.
+func TestRunsKeepToTheirFamily(t *testing.T) {
+	t.Parallel()
+	// These families must cause no other kinds of faults in the simulator. The others restart nodes, for example.
+	traced := map[string][]sim.Kind{
+		"conf-change":     nil,
+		"transfer-leader": nil,
+		"admin":           nil,
+		"merge":           {sim.KindNet},
+		"partition":       {sim.KindNet},
+		"net":             {sim.KindNet},
+		"pause":           {sim.KindPause},
+		"clock":           {sim.KindClock},
+	}
+	for _, family := range testutil.Size(nemesis.Selection{"conf-change", "net"}, nemesis.All()) {
+		if family == "upgrade" { // the simulated store has only one version
+			continue
+		}
+		for seed := range testutil.Size[uint64](1, 2) {
+			s, faults := executeTraced(t, shortConfig(family, seed+1))
+			for _, f := range s.Faults {
+				require.Contains(t, []string{"", family}, f.Kind, "seed %d: %s", s.Seed, f.Title())
+			}
+			for _, e := range faults {
+				if kinds, isListed := traced[family]; isListed {
+					require.Contains(t, kinds, e.Kind, "%s, seed %d: %v", family, s.Seed, e)
+				}
+			}
+		}
+	}
+}
+
 // TestFaultsOfStepsAreRecorded checks that each crash, cut and disk fault that the simulator has
 // injected during a step coincides with a recorded fault.
 func TestFaultsOfStepsAreRecorded(t *testing.T) {

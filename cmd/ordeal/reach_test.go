@@ -13,6 +13,8 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/driver/cli"
 	"ordeal/internal/testutil"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
 )
 
 // A bug in code that few runs reach is found late or never. Each kind of event of the store and PD must
@@ -98,5 +100,38 @@ func TestRunsReachEveryKindOfEvent(t *testing.T) {
 		if len(short) > 0 {
 			t.Errorf("%s: fewer than %d%% of the runs have:\n%s", api.name, reachPercentMin, strings.Join(short, "\n"))
 		}
+	}
+}
+
+// familyPercentMin is the share of default runs in which each fault family must take effect.
+const familyPercentMin = 10
+
+func TestRunsReachEveryFault(t *testing.T) {
+	testutil.OnlyLong(t)
+	code, stdout, stderr := ordeal(t, t.TempDir(), "run", "-json", "-keep=0", "-shrink=0", "-workload=register",
+		fmt.Sprint("-seeds=", reachBatch))
+	require.Equal(t, cli.ExitOK, code, stderr)
+	var available nemesis.Selection
+	runsWith := map[string]int{}
+	for line := range strings.Lines(stdout) {
+		var s harness.Summary
+		require.NoError(t, json.Unmarshal([]byte(line), &s))
+		available = xslices.SortedSet(append(available, s.Available...))
+		var effective []string
+		for _, f := range s.Faults {
+			if f.TookEffect {
+				effective = append(effective, f.Kind, f.Variant)
+			}
+		}
+		for _, name := range xslices.SortedSet(effective) {
+			runsWith[name]++
+		}
+	}
+	require.NotEmpty(t, available)
+	for _, v := range available.Variants() {
+		family := nemesis.FamilyOf(v.Name)
+		require.GreaterOrEqual(t, 100*runsWith[family], familyPercentMin*reachBatch, family)
+		// The store's clients get the more precise net/interrupt in place of net/client.
+		require.True(t, runsWith[v.Name] > 0 || v.Name == "net/client", "%s never took effect", v.Name)
 	}
 }

@@ -1,6 +1,6 @@
 # The library go-redis on Redis Cluster. Install Debian's redis-server, and run this command here:
 #
-#   ordeal test -nemesis=move -rate=100 -workload=counter
+#   ordeal test -nemesis=conf-change/move -rate=100 -workload=counter
 #
 # Several workloads fail, for reasons that docs/systems/redis-cluster.md lists. Other faults than
 # moves also cause failovers, in which Redis loses writes by design.

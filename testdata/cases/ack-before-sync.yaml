@@ -9,7 +9,7 @@ effort: 30s
 run:
   workload: register
   seed: 2
-  nemesis: kill,crash-at
+  nemesis: kill/store,crash/at
   duration: 325ms
   clients: 8
   no_heal: true
@@ -17,4 +17,4 @@ run:
 plan: |
   # no faults and no steps
 calls: []
-checksum: crc32-3298a12e
+checksum: crc32-5246ecce

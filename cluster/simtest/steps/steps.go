@@ -147,7 +147,7 @@ var AfterSchedule = []Kind{
 			Name:   "repeated-failures",
 			About:  "in three regions, one stage of an operation fails for several timeouts, and must then succeed",
 			PerRun: 0.1,
-			Needs:  []string{"net/delay-messages", "disk/device", "crash/at"},
+			Needs:  []string{"net/delay", "disk/device", "crash/at"},
 			Uses: []string{
 				"split/single", "split/batch", "merge", "conf-change/simple", "conf-change/joint", "transfer-leader/store", "admin/pd-operators",
 			},

@@ -47,7 +47,9 @@ func TestSeveralWorkloads(t *testing.T) {
 	}
 	require.NotContains(t, out, "scan")
 	require.Contains(t, run("-workload=register,nonsense"), `unknown workload "nonsense"`)
-	require.Contains(t, run("-nemesis=list"), "partition: ")
+	require.Regexp(t, `\npartition +links are cut +store \(pd\)`, run("-nemesis=list"))
+	require.Regexp(t, `^(.{0,100}\n){1,24}$`, run("-nemesis=list"), "the list must fit on one screen")
+	require.Contains(t, run("-nemesis=list", "-v"), "partition/pd is not available here")
 	require.Contains(t, run("-workload=all", "-nemesis=list"), "-workload does not apply")
 }
 

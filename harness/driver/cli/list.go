@@ -78,7 +78,7 @@ func (d *Command) probeFaults(ctx context.Context) (*harness.Summary, error) {
 
 // printFamilies prints one line for each family, given the result of probeFaults.
 func (d *Command) printFamilies(s *harness.Summary) {
-	const row = "%-15s  %-30s  %s"
+	const row = "%-15s  %-26s  %s"
 	fmt.Fprintf(d.Stdout, row+"\n", "FAMILY", "EFFECT", "VARIANTS")
 	for _, f := range nemesis.Families() {
 		var variants []string

@@ -131,7 +131,7 @@ func (c *command) fetchSource(from *source, forSimulation bool) (s process.Setti
 	s.Failpoints = build.Failpoints(paths[process.Server])
 	// A dry run lists the faults that depend on failpoints even if the server has not been built.
 	if _, ok := programs[process.Server]; ok && paths[process.Server] == "" {
-		fmt.Fprintln(c.status, "crash-at requires gofail failpoints; add -v to build the server and look for them")
+		fmt.Fprintln(c.status, "crash/at requires gofail failpoints; add -v to build the server and look for them")
 		s.Failpoints = []string{"unknown"}
 	}
 	s.Bin = paths[process.Server]

@@ -212,10 +212,10 @@ func (c *command) undeclaredFaults() (faults []string) {
 		isDeclared bool
 		text       string
 	}{
-		{isDeclared: tolerates.Wipe, text: "wipe (tolerates.wipe)"},
-		{isDeclared: len(tolerates.Corruption)+len(tolerates.Truncation) > 0, text: "bit-rot (tolerates.corruption)"},
+		{isDeclared: tolerates.Wipe, text: "corrupt/wipe (tolerates.wipe)"},
+		{isDeclared: len(tolerates.Corruption)+len(tolerates.Truncation) > 0, text: "corrupt/bit-rot (tolerates.corruption)"},
 		{isDeclared: transfers || isSharded, text: "transfer-leader (leader and operations.transfer)"},
-		{isDeclared: replaces, text: "replace-member (operations.remove)"},
+		{isDeclared: replaces, text: "member/replace (operations.remove)"},
 	} {
 		if !f.isDeclared {
 			faults = append(faults, f.text)

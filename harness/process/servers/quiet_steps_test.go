@@ -82,9 +82,9 @@ func inMemoryConfig(quirk, families string) harness.Config {
 func TestRequestedFaultsSelectQuietSteps(t *testing.T) {
 	t.Parallel()
 	for families, want := range map[string][]string{
-		"none":           {"generated-calls", "quiet-calls", "every-call"},
-		"restart":        {"generated-calls", "quiet-calls", "every-call", "restart-all", "partial-healing"},
-		"replace-member": {"generated-calls", "quiet-calls", "every-call", "new-member"},
+		"none":    {"generated-calls", "quiet-calls", "every-call"},
+		"restart": {"generated-calls", "quiet-calls", "every-call", "restart-all", "partial-healing"},
+		"member":  {"generated-calls", "quiet-calls", "every-call", "new-member"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			run, err := harness.Prepare(inMemoryConfig("none", families))

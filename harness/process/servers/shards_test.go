@@ -346,7 +346,7 @@ func TestGeneratedFaultsChangeShards(t *testing.T) {
 		for seed := range uint64(4) {
 			synctest.Test(t, func(t *testing.T) {
 				cfg := shardedConfig(a(), "")
-				cfg.Nemesis = "transfer-leader,conf-change,replace,split,merge,move,kill,restart,when"
+				cfg.Nemesis = "transfer-leader,conf-change,split,merge,kill,restart"
 				cfg.Seed = seed
 				cfg.Duration = 30 * time.Second
 				s := execute(t, cfg)
@@ -515,7 +515,7 @@ func TestFaultsOfACoordinator(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			cfg := shardedConfig(a, "")
-			cfg.Nemesis = "pd-kill"
+			cfg.Nemesis = "kill/pd"
 			cfg.Duration = time.Minute
 			run, err := harness.Prepare(cfg)
 			require.NoError(t, err)

@@ -21,8 +21,8 @@ type scheme process.Sharding
 // can reports whether the adapter supports a kind of change.
 func (g scheme) can(role process.ShardRole) bool { return slices.Contains(g.Roles, role) }
 
-// movesInSteps reports whether moves belong to the fault family "move". A replica that moves in one call
-// belongs to the family "replace".
+// movesInSteps reports whether moves belong to the variant conf-change/move. A replica that moves in one call
+// belongs to conf-change/replace.
 func (g scheme) movesInSteps() bool {
 	return g.can(process.MoveShard) && (g.Slots > 0 || len(g.MoveSteps) > 0)
 }

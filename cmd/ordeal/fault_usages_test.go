@@ -19,12 +19,12 @@ import (
 )
 
 var (
-	testsSystems   = flag.Bool("systems", false, "run the tests that need all built-in systems")
-	variantPattern = flag.String("variants", "", "with -systems, try only the variants that match this `regexp`")
+	testsSystems = flag.Bool("systems", false, "run the tests that need all built-in systems")
+	usagePattern = flag.String("usages", "", "with -systems, try only the usages that match this `regexp`")
 )
 
-// provocations holds schedules that accompany a variant, which starts at provokedStart. The rounds use
-// them in turn. Some variants wait for an event, or affect only new files, and a quiet system has
+// provocations holds schedules that accompany a usage, which starts at provokedStart. The rounds use
+// them in turn. Some usages wait for an event, or affect only new files, and a quiet system has
 // neither. A system skips the faults that it does not support.
 var provocations = []string{
 	"",
@@ -44,26 +44,26 @@ var provocations = []string{
 }
 
 const (
-	// variantRounds is the number of attempts in which a variant must take effect once. Each has other
+	// usageRounds is the number of attempts in which a usage must take effect once. Each has other
 	// settings and another example.
-	variantRounds = 16
-	// variantsPerRun bounds the variants that share a run.
-	variantsPerRun = 12
-	// variantGap is the time in which a system recovers between two of them.
-	variantGap = 4 * time.Second
-	// provokedStart is the start of a variant within its provocation, and provokedDuration is then its
+	usageRounds = 16
+	// usagesPerRun bounds the usages that share a run.
+	usagesPerRun = 12
+	// usageGap is the time in which a system recovers between two of them.
+	usageGap = 4 * time.Second
+	// provokedStart is the start of a usage within its provocation, and provokedDuration is then its
 	// duration. That lets a slow server restart.
 	provokedStart    = time.Second
 	provokedDuration = 10 * time.Second
-	// variantRate is the number of client operations per second. It is low, so that several systems can
+	// usageRate is the number of client operations per second. It is low, so that several systems can
 	// be tested at once.
-	variantRate = 100
+	usageRate = 100
 )
 
-// TestEveryVariantTakesEffect injects every variant of every fault into every built-in system. Each
+// TestEveryUsageTakesEffect injects every usage of every fault into every built-in system. Each
 // must take effect or be declared unavailable, and none may cause an error of the harness. Debian's
 // packages redis-server, redis-sentinel, postgresql and zookeeper must be installed.
-func TestEveryVariantTakesEffect(t *testing.T) {
+func TestEveryUsageTakesEffect(t *testing.T) {
 	t.Parallel()
 	if !*testsSystems {
 		t.Skip("takes over an hour, and needs other servers; run it with -systems, as the nightly workflow does")
@@ -82,7 +82,7 @@ func TestEveryVariantTakesEffect(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			matrix := variantMatrix{t: t, system: system, outcomes: map[string][]string{}}
+			matrix := usageMatrix{t: t, system: system, outcomes: map[string][]string{}}
 			matrix.check()
 		})
 	}
@@ -91,7 +91,7 @@ func TestEveryVariantTakesEffect(t *testing.T) {
 // TestCrashOnNewLeaderOfRegions checks the fault on a system whose leaders belong to regions.
 func TestCrashOnNewLeaderOfRegions(t *testing.T) {
 	t.Parallel()
-	matrix := variantMatrix{t: t, system: []string{"ordeal", "-nodes=1"}}
+	matrix := usageMatrix{t: t, system: []string{"ordeal", "-nodes=1"}}
 	schedule, err := nemesis.ParseSchedule("+0.000s for 1.000s crash-on new-leader all process")
 	require.NoError(t, err)
 	summary := matrix.run(schedule, time.Second)
@@ -99,27 +99,27 @@ func TestCrashOnNewLeaderOfRegions(t *testing.T) {
 	require.Empty(t, summary.Faults[0].Skipped)
 }
 
-// variantMatrix tries the variants of faults on one system.
-type variantMatrix struct {
+// usageMatrix tries the usages of faults on one system.
+type usageMatrix struct {
 	t *testing.T
 	// system holds the arguments of `ordeal test` that select the system.
 	system []string
 	// runs counts the runs so far.
 	runs int
-	// outcomes describes the attempts without effect, by the name of the variant.
+	// outcomes describes the attempts without effect, by the name of the usage.
 	outcomes map[string][]string
 }
 
-// check fails the test unless each available variant takes effect.
-func (m *variantMatrix) check() {
+// check fails the test unless each available usage takes effect.
+func (m *usageMatrix) check() {
 	pending := m.available()
-	m.t.Logf("%d variants are available", len(pending))
-	for round := range variantRounds {
+	m.t.Logf("%d usages are available", len(pending))
+	for round := range usageRounds {
 		var left []nemesis.Usage
-		for batch := range slices.Chunk(pending, variantsPerRun) {
+		for batch := range slices.Chunk(pending, usagesPerRun) {
 			left = append(left, m.try(batch, round)...)
 		}
-		// A variant may have been disturbed by the one before it.
+		// A usage may have been disturbed by the one before it.
 		slices.Reverse(left)
 		pending = left
 	}
@@ -129,19 +129,19 @@ func (m *variantMatrix) check() {
 }
 
 // command runs `ordeal test` for the system with -json, and returns a decoder of its output.
-func (m *variantMatrix) command(flags ...string) (output *json.Decoder, stderr string) {
+func (m *usageMatrix) command(flags ...string) (output *json.Decoder, stderr string) {
 	args := slices.Concat([]string{"test"}, m.system, []string{"-json"}, flags)
 	_, stdout, stderr := ordeal(m.t, m.t.TempDir(), args...)
 	require.NotEmpty(m.t, stdout, "ordeal %s: %s", strings.Join(args, " "), stderr)
 	return json.NewDecoder(strings.NewReader(stdout)), stderr
 }
 
-// available returns the variants that the system does not declare unavailable.
-func (m *variantMatrix) available() (all []nemesis.Usage) {
+// available returns the usages that the system does not declare unavailable.
+func (m *usageMatrix) available() (all []nemesis.Usage) {
 	for output, _ := m.command("-nemesis=list"); output.More(); {
 		var v nemesis.Usage
 		require.NoError(m.t, output.Decode(&v))
-		selected, err := regexp.MatchString(*variantPattern, v.Name)
+		selected, err := regexp.MatchString(*usagePattern, v.Name)
 		require.NoError(m.t, err)
 		if selected && v.Unavailable == "" {
 			all = append(all, v)
@@ -151,8 +151,8 @@ func (m *variantMatrix) available() (all []nemesis.Usage) {
 	return all
 }
 
-// example returns the schedule of a variant for a round. Its first fault is the variant's.
-func (m *variantMatrix) example(v nemesis.Usage, round int) nemesis.Schedule {
+// example returns the schedule of a usage for a round. Its first fault is the usage's.
+func (m *usageMatrix) example(v nemesis.Usage, round int) nemesis.Schedule {
 	example, err := nemesis.ParseSchedule(v.Examples[round%len(v.Examples)])
 	require.NoError(m.t, err)
 	require.NotEmpty(m.t, example, v.Name)
@@ -173,18 +173,18 @@ func (m *variantMatrix) example(v nemesis.Usage, round int) nemesis.Schedule {
 	return append(nemesis.Schedule{e}, provocation...)
 }
 
-// try injects one example of each variant in a single run, and returns the variants without effect.
-func (m *variantMatrix) try(batch []nemesis.Usage, round int) (left []nemesis.Usage) {
+// try injects one example of each usage in a single run, and returns the usages without effect.
+func (m *usageMatrix) try(batch []nemesis.Usage, round int) (left []nemesis.Usage) {
 	var schedule nemesis.Schedule
 	var faults []string
-	end := variantGap
+	end := usageGap
 	for _, v := range batch {
 		example := m.example(v, round)
 		faults = append(faults, nemesis.Text(example[0].Fault))
 		start := end
 		for _, e := range example {
 			e.At += start
-			end = max(end, e.At+e.For+variantGap)
+			end = max(end, e.At+e.For+usageGap)
 			schedule = append(schedule, e)
 		}
 	}
@@ -211,12 +211,12 @@ func (m *variantMatrix) try(batch []nemesis.Usage, round int) (left []nemesis.Us
 }
 
 // run performs a run with a new seed. The run may find a bug of the system, but none of the harness.
-func (m *variantMatrix) run(schedule nemesis.Schedule, duration time.Duration, flags ...string) *harness.Summary {
+func (m *usageMatrix) run(schedule nemesis.Schedule, duration time.Duration, flags ...string) *harness.Summary {
 	m.runs++
 	file := filepath.Join(m.t.TempDir(), harness.ScheduleFile)
 	require.NoError(m.t, os.WriteFile(file, []byte(schedule.String()), 0o644))
 	flags = append(flags, "-workload=register", "-schedule="+file, "-duration="+duration.String(),
-		fmt.Sprint("-seed=", m.runs), fmt.Sprint("-rate=", variantRate))
+		fmt.Sprint("-seed=", m.runs), fmt.Sprint("-rate=", usageRate))
 	output, stderr := m.command(flags...)
 	summary := new(harness.Summary)
 	require.NoError(m.t, output.Decode(summary))

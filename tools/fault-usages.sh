@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Injects every variant of every fault into every built-in system, and fails unless each takes effect
+# Injects every form of every fault into every built-in system, and fails unless each takes effect
 # or is declared unavailable. It installs Debian's packages of the servers if they are missing.
-# Arguments are passed to go test, such as -run=TestEveryVariant/redis or -variants=crash-on.
+# Arguments are passed to go test, such as -run=TestEveryUsage/redis or -usages=crash-on.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -12,4 +12,4 @@ if ! dpkg -s "${packages[@]}" >/dev/null 2>&1; then
 	"${as_root[@]}" apt-get update
 	"${as_root[@]}" apt-get install -y "${packages[@]}"
 fi
-go test ./cmd/ordeal -run=TestEveryVariant -systems -v -timeout=230m "$@"
+go test ./cmd/ordeal -run=TestEveryUsage -systems -v -timeout=230m "$@"
