@@ -5,7 +5,7 @@ import (
 	"log"
 	"time"
 
-	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 	"ordeal/pd"
 	"ordeal/system/kvclient"
 	"ordeal/world"
@@ -17,7 +17,7 @@ func Example() {
 	w := sim.New(sim.Config{Seed: 1})
 	defer w.Close()
 	const pdNode, clientNode = 100, 1001
-	disk := engine.NewSimDisk()
+	disk := simdisk.New()
 	boot := func(envs []world.Env) ([]world.Actor, error) {
 		eng, err := disk.Open()
 		if err != nil {

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/audit"
-	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
@@ -22,7 +22,7 @@ import (
 type memberHarness struct {
 	t    require.TestingT
 	cfg  Config
-	disk *engine.SimDisk
+	disk *simdisk.Disk
 	m    *Member
 	now  world.Time
 	// boots is the number of boots.
@@ -46,7 +46,7 @@ func storeAddr(id uint64) world.Addr { return world.Addr{Node: world.NodeID(id)}
 
 func newMemberHarness(t require.TestingT, change ...func(*Config)) *memberHarness {
 	h := &memberHarness{
-		t: t, cfg: DefaultConfig(), disk: engine.NewSimDisk(),
+		t: t, cfg: DefaultConfig(), disk: simdisk.New(),
 		replies: map[world.CallID]*ordealpb.PDResponse{}, messages: map[world.Addr][]*ordealpb.PDResponse{},
 	}
 	for _, f := range change {

@@ -1,7 +1,6 @@
 package raft
 
 import (
-	"ordeal/internal/proto/wire"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -9,13 +8,15 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
+	"ordeal/internal/proto/wire"
 )
 
 // TestConfChangeKeepsCommitIndex checks that the commit index, which is not written on its own, is
 // persisted with every membership change. See log.writeHardState.
 func TestConfChangeKeepsCommitIndex(t *testing.T) {
 	t.Parallel()
-	eng, err := engine.NewSimDisk().Open()
+	eng, err := simdisk.New().Open()
 	require.NoError(t, err)
 	start := ID{Index: InitialIndex, Term: InitialTerm}
 	g, err := Open(Config{

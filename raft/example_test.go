@@ -4,14 +4,14 @@ import (
 	"fmt"
 	"log"
 
-	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 	"ordeal/raft"
 )
 
 // This example runs a group with a single voter: it elects itself, commits a proposal and returns
 // the entry for application.
 func Example() {
-	disk := engine.NewSimDisk()
+	disk := simdisk.New()
 	eng, err := disk.Open()
 	if err != nil {
 		log.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 )
 
 // logModel pairs a real log with an in-memory reference model.
@@ -148,7 +149,7 @@ func (m *logModel) check(*rapid.T) {
 func TestLogMatchesModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		disk := engine.NewSimDisk()
+		disk := simdisk.New()
 		defer func() { require.NoError(t, disk.Close()) }()
 		eng, err := disk.Open()
 		require.NoError(t, err)
@@ -170,7 +171,7 @@ func TestLogMatchesModel(t *testing.T) {
 // TestLogMissingOnDisk checks that a missing entry causes a panic rather than a short read.
 func TestLogMissingOnDisk(t *testing.T) {
 	t.Parallel()
-	disk := engine.NewSimDisk()
+	disk := simdisk.New()
 	eng, err := disk.Open()
 	require.NoError(t, err)
 	defer func() { require.NoError(t, disk.Close()) }()

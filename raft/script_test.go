@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 )
 
 // TestScripts runs the datadriven scripts in testdata. See script.run for the commands.
@@ -44,7 +45,7 @@ type script struct {
 // member is one peer of a script, with its disk and state machine.
 type member struct {
 	id    uint64
-	disk  *engine.SimDisk
+	disk  *simdisk.Disk
 	eng   *engine.Engine
 	g     *Group
 	inbox []*Message
@@ -192,7 +193,7 @@ func (s *script) newGroup(d *datadriven.TestData) {
 	clear(s.isolated)
 	for _, a := range d.CmdArgs {
 		for _, v := range a.Vals {
-			m := &member{id: mustParseUint(v), disk: engine.NewSimDisk(), conf: &ConfState{}}
+			m := &member{id: mustParseUint(v), disk: simdisk.New(), conf: &ConfState{}}
 			if d.HasArg("leases") {
 				m.leases = Leases{Length: 8 * time.Second, Promise: 10}
 			}

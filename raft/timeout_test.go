@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 )
 
 // TestElectionTimeouts checks both the library's randomized timeouts and seeded jitter. An isolated
@@ -15,7 +16,7 @@ import (
 func TestElectionTimeouts(t *testing.T) {
 	t.Parallel()
 	const electionTicks, peers, rounds = 10, 5, 200
-	eng, err := engine.NewSimDisk().Open()
+	eng, err := simdisk.New().Open()
 	require.NoError(t, err)
 	region := uint64(0)
 	for name, jitter := range map[string]func(id, term uint64) int{

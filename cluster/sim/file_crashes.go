@@ -10,6 +10,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/internal/view"
 	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -24,14 +25,14 @@ const crashRequestGap = 150 * time.Millisecond
 type fileCrashes struct {
 	sim *Sim
 	// disks holds the disks that may crash.
-	disks []*engine.SimDisk
+	disks []*simdisk.Disk
 	// ofAllStores holds the crashes that a new store gets. It is nil unless every running store has them.
-	ofAllStores *engine.FileCrashes
+	ofAllStores *simdisk.FileCrashes
 	// requesting is set while a request for a crash is scheduled.
 	requesting bool
 	// rng chooses the times and disks of the requests. It is nil until the first fault.
 	rng *rand.Rand
-	// hits counts all crashes of the run; see engine.FileCrashes.
+	// hits counts all crashes of the run; see simdisk.FileCrashes.
 	hits map[string]uint64
 	// crashes counts the crashes since the last call of EndTargetedCrashes.
 	crashes uint64
@@ -41,7 +42,7 @@ type fileCrashes struct {
 
 // StartTargetedCrashes implements nemesis.TargetedCrashes. The event must be a file operation.
 func (fc *fileCrashes) StartTargetedCrashes(n world.NodeID, on nemesis.CrashEvent, powerLoss bool) {
-	c := engine.FileCrashes{PowerLoss: powerLoss, Hits: fc.hits}
+	c := simdisk.FileCrashes{PowerLoss: powerLoss, Hits: fc.hits}
 	switch on {
 	case nemesis.OnFileOp:
 	case nemesis.OnSync:
@@ -70,7 +71,7 @@ func (fc *fileCrashes) StartTargetedCrashes(n world.NodeID, on nemesis.CrashEven
 }
 
 // includeNewStore extends crashes of all stores to one that has just started for the first time.
-func (fc *fileCrashes) includeNewStore(disk *engine.SimDisk) {
+func (fc *fileCrashes) includeNewStore(disk *simdisk.Disk) {
 	if fc.ofAllStores != nil {
 		disk.StartCrashes(*fc.ofAllStores)
 		fc.disks = append(fc.disks, disk)
@@ -109,7 +110,7 @@ func (fc *fileCrashes) FileCrashes() map[string]uint64 { return fc.hits }
 // start stays down until a fault is healed, which reports the error if it persists. Unless a fault of the
 // disk explains the error, Sim.OnFailedRestart receives it at once.
 func (fc *fileCrashes) restartAfterFileCrash(n world.NodeID, point string) {
-	description, isFileCrash := strings.CutPrefix(point, engine.FileCrash)
+	description, isFileCrash := strings.CutPrefix(point, simdisk.FileCrash)
 	if !isFileCrash {
 		return
 	}

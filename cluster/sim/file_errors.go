@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/xrand"
 	"ordeal/pd"
 	"ordeal/world"
@@ -22,13 +22,13 @@ const errorRequestGap = 100 * time.Millisecond
 type fileErrors struct {
 	sim *Sim
 	// disks holds the disks whose operations may fail.
-	disks []*engine.SimDisk
+	disks []*simdisk.Disk
 	// requesting is set while a request for an error is scheduled.
 	requesting bool
 	// rng chooses the times and disks of the requests. It is nil until the first fault.
 	rng *rand.Rand
 	// log records the errors. Its Count and Last cover those since the last call of EndFileErrors.
-	log *engine.FileErrors
+	log *simdisk.FileErrors
 }
 
 // StartFileErrors implements nemesis.FileErrors.
@@ -76,7 +76,7 @@ func (fe *fileErrors) FileErrors() map[string]uint64 { return fe.log.Hits }
 // restartAfterFileCrash, it reports a node that does not start, unless a fault of its disk explains
 // that.
 func (fe *fileErrors) restartAfterFileError(n world.NodeID, point string) {
-	description, isFileError := strings.CutPrefix(point, engine.FileError)
+	description, isFileError := strings.CutPrefix(point, simdisk.FileError)
 	if !isFileError {
 		return
 	}

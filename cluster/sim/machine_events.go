@@ -8,7 +8,7 @@ import (
 
 // This file publishes the events of event.MachineTopics, for stores and PD members.
 
-// diskPublisher publishes the changes of a node's disk. It implements engine.DiskObserver.
+// diskPublisher publishes the changes of a node's disk. It implements simdisk.Observer.
 type diskPublisher struct {
 	node world.NodeID
 	bus  *event.Bus

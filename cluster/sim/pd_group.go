@@ -7,6 +7,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/restart"
 	"ordeal/pd"
 	"ordeal/world"
@@ -22,7 +23,7 @@ type pdGroup struct {
 	// member with node ID n has the index n-cluster.PDNode.
 	pds []*pd.Member
 	// pdDisks holds the disk of each element of pds.
-	pdDisks []*engine.SimDisk
+	pdDisks []*simdisk.Disk
 	// fencedPDs holds the members that have lost their disks.
 	fencedPDs map[world.NodeID]bool
 	// pdReplacement is the member replacement in progress, or nil.
@@ -103,7 +104,7 @@ func (g *pdGroup) pdMachines() []world.NodeID {
 }
 
 // pdDisk returns the disk of a PD member, or nil if n never was one.
-func (g *pdGroup) pdDisk(n world.NodeID) *engine.SimDisk {
+func (g *pdGroup) pdDisk(n world.NodeID) *simdisk.Disk {
 	if n < cluster.PDNode || int(n-cluster.PDNode) >= len(g.pdDisks) {
 		return nil
 	}

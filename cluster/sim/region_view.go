@@ -6,7 +6,7 @@ import (
 
 	"ordeal/cluster/internal/view"
 	"ordeal/cluster/invariants"
-	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/xslices"
@@ -69,8 +69,8 @@ func (c *Sim) Replicas() (all []invariants.ReplicaHash) {
 }
 
 // Disks returns the disks of the stores that are up.
-func (c *Sim) Disks() []*engine.SimDisk {
-	return xslices.Map(c.runningStores(), func(s *simStore) *engine.SimDisk { return s.disk })
+func (c *Sim) Disks() []*simdisk.Disk {
+	return xslices.Map(c.runningStores(), func(s *simStore) *simdisk.Disk { return s.disk })
 }
 
 // QuiescenceBlocker returns the reason why the cluster is not quiescent, or "" if it is. In a

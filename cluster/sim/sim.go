@@ -9,7 +9,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/internal/admin"
-	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/nemesis"
@@ -103,7 +103,7 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 	c.machineFaults = machineFaults{sim: c, faults: map[world.NodeID]faultState{}}
 	c.failpoints = failpoints{sim: c}
 	c.fileCrashes = fileCrashes{sim: c, hits: map[string]uint64{}}
-	c.fileErrors = fileErrors{sim: c, log: engine.NewFileErrors()}
+	c.fileErrors = fileErrors{sim: c, log: simdisk.NewFileErrors()}
 	c.conditions = conditions{sim: c}
 	c.clientSteps = clientSteps{sim: c, lastCall: map[callShape]world.Time{}, pairs: map[string]uint64{}}
 	c.messageHolds = messageHolds{sim: c}
@@ -175,15 +175,15 @@ func (c *Sim) subscribe() {
 }
 
 // newDisk returns an empty disk for a node, whose changes are published on bus.
-func (c *Sim) newDisk(id world.NodeID, bus *event.Bus) *engine.SimDisk {
-	disk := engine.NewSimDisk()
+func (c *Sim) newDisk(id world.NodeID, bus *event.Bus) *simdisk.Disk {
+	disk := simdisk.New()
 	disk.Observe(diskPublisher{node: id, bus: bus})
 	disk.Rand = c.World.NewRand("disk", id)
 	return disk
 }
 
 // disk returns the disk of a store or a PD member, or nil.
-func (c *Sim) disk(id world.NodeID) *engine.SimDisk {
+func (c *Sim) disk(id world.NodeID) *simdisk.Disk {
 	if s := c.store(id); s != nil {
 		return s.disk
 	}

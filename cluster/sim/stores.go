@@ -7,6 +7,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/internal/audit"
 	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/version"
@@ -31,7 +32,7 @@ type simStore struct {
 	// id is both the node ID and the store ID.
 	id world.NodeID
 	// disk holds the data that survives a crash.
-	disk *engine.SimDisk
+	disk *simdisk.Disk
 	// store is the latest incarnation. It is nil until the first start has completed, and stale
 	// while the node is down.
 	store *store.Store

@@ -15,7 +15,7 @@ import (
 type Batch struct {
 	batch writeBatch
 	// entries holds the encoded operations on Raft entries, which are not stored in Pebble; see
-	// entryops.go.
+	// entries.go.
 	entries []byte
 	// sources holds the entries that the batch applies, in order; see log_references.go.
 	sources []source
@@ -29,8 +29,7 @@ type Batch struct {
 	dataOps int
 	// payloadBytes is the total size of keys and values.
 	payloadBytes int
-	// pebbleBytes is the part of that size that is written to Pebble, which the flush scheduler
-	// needs.
+	// pebbleBytes is the part of that size that is written to Pebble.
 	pebbleBytes int
 	// writers records the callers of Put, for reports. It is nil on a real disk.
 	writers writers
@@ -114,7 +113,7 @@ func (b *Batch) accountPebbleOp(payload int, err error) {
 
 // countDataOp counts an operation on key if the key is user data.
 func (b *Batch) countDataOp(key []byte) {
-	if len(key) > 0 && key[0] == spaceData {
+	if IsDataKey(key) {
 		b.dataOps++
 	}
 }
@@ -134,6 +133,27 @@ func (b *Batch) Count() int { return b.count }
 // Size returns the approximate size of the batch in the log, in bytes. It is nonzero even for an
 // empty batch.
 func (b *Batch) Size() int { return b.batch.Len() + len(b.entries) }
+
+// BatchSize describes the size of a batch for a [Backend].
+type BatchSize struct {
+	// Ops is the number of operations, and Bytes is the total size of their keys and values.
+	Ops, Bytes int
+	// PebbleOps and PebbleBytes are the same without the operations on Raft entries.
+	PebbleOps, PebbleBytes int
+	// encodedBytes is the length of Pebble's batch.
+	encodedBytes int
+}
+
+// Measure returns the size of the batch.
+func (b *Batch) Measure() BatchSize {
+	return BatchSize{
+		Ops:          b.count,
+		Bytes:        b.payloadBytes,
+		PebbleOps:    int(b.batch.Count()),
+		PebbleBytes:  b.pebbleBytes,
+		encodedBytes: b.batch.Len(),
+	}
+}
 
 // Reset discards all operations added since the last commit.
 func (b *Batch) Reset() {
@@ -176,6 +196,27 @@ func (b *Batch) Visit(v BatchVisitor) {
 			v.RegionState(value)
 		case isPut && isRaftKey && key[raftKeyLen-1] == raftApplyState:
 			v.ApplyState(region, value)
+		}
+	}
+}
+
+// VisitMetadata calls put for each key that the batch sets, other than user data and Raft entries,
+// and then putEntry for each Raft entry that it writes.
+func (b *Batch) VisitMetadata(put func(key, value []byte), putEntry func(region, index uint64)) {
+	for reader := batchrepr.Read(b.batch.Repr()); len(reader) > 0; {
+		kind, key, value, _, err := reader.Next()
+		if err != nil {
+			panic(fmt.Sprintf("engine: read batch: %v", err))
+		}
+		if kind == pebble.InternalKeyKindSet && key[0] != spaceData {
+			put(key, value)
+		}
+	}
+	for at := 0; at < len(b.entries); {
+		var op entryOp
+		op, at = nextOp(b.entries, at)
+		if op.put {
+			putEntry(op.from.region, op.from.index)
 		}
 	}
 }

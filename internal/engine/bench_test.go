@@ -15,7 +15,7 @@ import (
 	"ordeal/internal/version"
 )
 
-func openSim(t testing.TB) (*SimDisk, *Engine) {
+func openSim(t testing.TB) (SimDisk, *Engine) {
 	t.Helper()
 	d := NewSimDisk()
 	e, err := d.Open()

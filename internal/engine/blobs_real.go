@@ -265,7 +265,7 @@ func (r *reclaimer) rewriteBlobs(p pass) error {
 	if err := r.db.Flush(); err != nil {
 		return err
 	}
-	defer r.db.TestOnlyWaitForCleaning() // see deferringFS.removeObsolete
+	defer r.db.TestOnlyWaitForCleaning() // see Manual.RemoveObsolete
 	// Pebble is briefly idle between two compactions, so a single idle sample proves nothing.
 	progress := time.Now()
 	for idle := 0; excessive && idle < idlePollsMax && time.Since(progress) < rewriteWaitMax; idle++ {

@@ -58,7 +58,7 @@ func TestSparseCursorsOmitOnlyUselessPairs(t *testing.T) {
 			},
 			"delete":       func(t *rapid.T) { b.Delete(key(t)) },
 			"delete range": func(t *rapid.T) { b.DeleteRange(key(t), key(t)) },
-			"flush":        func(*rapid.T) { e.flusher.flush() },
+			"flush":        func(t *rapid.T) { require.NoError(t, e.backend.MakeDurable(ExcisionActivity)) },
 			"": func(t *rapid.T) {
 				e.Commit(b)
 				opts := CursorOptions{Start: key(t), End: key(t), Reverse: rapid.Bool().Draw(t, "reverse")}

@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"ordeal/internal/engine/osmem"
-	"ordeal/internal/engine/wal"
+	"ordeal/world"
 )
 
 // DirDisk is a Disk in a directory of the real file system. Only one process can open it at a time.
@@ -39,10 +39,12 @@ type DirDisk struct {
 	reclaimer *reclaimer
 	// readTimer measures the reads of db.
 	readTimer *readTimer
+	// newTable writes staged tables for db.
+	newTable func(vfs.File) tableWriter
 	// lock is the directory's lock file.
 	lock *pebble.Lock
 	// sizes configures the log.
-	sizes logSizes
+	sizes LogSizes
 	// baseFS is the underlying file system.
 	baseFS vfs.FS
 	// committed counts commits since this process first opened the disk. Positions are only
@@ -84,11 +86,16 @@ func (d *DirDisk) Open() (*Engine, error) {
 		damages:   tracker,
 		cache:     d.reclaimer.reads,
 		gaps:      &gapSet{stepsMin: dirGapSteps, countMax: dirGapsMax},
+		newTable:  d.newTable,
+	}
+	backend := &dirBackend{
+		db:        d.db,
+		log:       d.log,
 		reclaimer: d.reclaimer,
 		readTimer: d.readTimer,
 		space:     d.reclaimer.fs.space,
 	}
-	if err := e.recoverIngestion(); err != nil {
+	if err := e.start(backend); err != nil {
 		err = errors.Join(err, d.release())
 		return nil, fmt.Errorf("open disk %s: %w", d.path, err)
 	}
@@ -134,6 +141,7 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 		return err
 	}
 	d.db = db
+	d.newTable = tableWriters(db, o)
 	if err := log.replayAll(db, unflushed); err != nil {
 		return err
 	}
@@ -257,70 +265,29 @@ func (d *DirDisk) Close() error {
 	return nil
 }
 
-// dirLogSizes configures the log of a real disk. Files are preallocated 1 MiB at a time, so that a
-// small store uses little space.
-var dirLogSizes = logSizes{
-	Options:        wal.Options{SegmentBytes: 16 << 20, PreallocBytes: 1 << 20, FreeMax: 16},
-	GarbageBytes:   64 << 20,
-	MoveBytes:      1 << 20,
-	FlushBytes:     128 << 20,
-	BufferBytes:    8 << 20,
-	IdleBytes:      1 << 20,
-	ReferenceBytes: 64,
+// ReportFailure calls OnFailure if the value of a panic reports that the disk has failed or is
+// corrupt. It returns for any other value, which is a bug.
+func (d *DirDisk) ReportFailure(panicked any) {
+	err, _ := panicked.(error)
+	_, failed := errors.AsType[world.DiskFailure](err)
+	_, corrupt := errors.AsType[*CorruptError](err)
+	if failed || corrupt {
+		d.OnFailure(err)
+	}
 }
 
-const (
-	// dirCacheBytes is the size of the blocks in Pebble's cache. Any scan of a region fills it, so
-	// it adds to the peak memory of every store. A miss is usually served by the kernel's page
-	// cache.
-	dirCacheBytes = 32 << 20
-	// dirBlockBytes is the size of a table's blocks. Flushes, compactions and scans make a system
-	// call for each block, so Pebble's default of 4 KiB makes small puts a few percent slower.
-	dirBlockBytes = 16 << 10
-	// dirReadCacheBytes is the size of the cache of ReadCached, enough for the state of about
-	// 100,000 transactional keys.
-	dirReadCacheBytes = 8 << 20
-	// dirGapSteps is the work from which on a range without useful pairs is remembered, and dirGapsMax
-	// bounds the number of such ranges; see gaps.go.
-	dirGapSteps = 128
-	dirGapsMax  = 1024
-	// dirMemTableBytes is the maximum memtable size. Pebble starts with a smaller memtable and
-	// doubles it as needed. Every write searches the memtable, which gets slower once it exceeds
-	// the CPU caches; see BenchmarkBusyDisk.
-	dirMemTableBytes = 8 << 20
-	// dirMemTables is the number of memtables that may await a flush before commits stall.
-	dirMemTables = 8
-	// dirCompactions is the maximum number of concurrent compactions.
-	dirCompactions = 2
-	// dirL0Compact is the number of overlapping L0 tables that triggers a compaction.
-	dirL0Compact = 16
-	// dirL0Stop is the number of such tables at which commits stall.
-	dirL0Stop = 100
-)
+// stopInPebble implements failStopFS.stop. OnFailure returns only in tests, which must then be able
+// to close the disk.
+func (d *DirDisk) stopInPebble(failure *FailedError) (repeat bool) {
+	d.OnFailure(failure)
+	return true
+}
 
-// dirFileBytes holds the target sizes of a table with its values: in L0, in the base level, and in
-// the levels below. A flush writes few files, each of which needs a sync. The largest size bounds
-// the free space that a compaction or the rewrite of a blob file needs.
-var dirFileBytes = [...]int64{16 << 20, 16 << 20, 32 << 20, 32 << 20, 32 << 20, 32 << 20, 32 << 20}
-
-// dirOptions returns the Pebble options for a store that shares its machine with a few others. The
-// caller must set the file system, because Pebble's default starts goroutines that outlive a failed
-// Open.
-func dirOptions(tracker *damageTracker) *pebble.Options {
-	o := &pebble.Options{
-		FormatMajorVersion:          formatVersion,
-		Logger:                      logger{},
-		FlushDelayDeleteRange:       rangeDeleteFlushDelay,
-		MemTableSize:                dirMemTableBytes,
-		MemTableStopWritesThreshold: dirMemTables,
-		L0CompactionThreshold:       dirL0Compact,
-		L0StopWritesThreshold:       dirL0Stop,
-		CompactionConcurrencyRange:  func() (int, int) { return 1, dirCompactions },
+// reportPanic passes the value of a panic to ReportFailure, and otherwise lets the panic continue.
+// It must be deferred.
+func (d *DirDisk) reportPanic() {
+	if panicked := recover(); panicked != nil {
+		d.ReportFailure(panicked)
+		panic(panicked)
 	}
-	o.TargetFileSizes = dirFileBytes
-	for i := range o.Levels {
-		o.Levels[i].BlockSize = dirBlockBytes
-	}
-	setCommonOptions(o, tracker)
-	return o
 }

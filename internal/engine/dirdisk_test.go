@@ -6,7 +6,9 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 )
 
@@ -85,4 +87,22 @@ func TestDirDiskConcurrentAccess(t *testing.T) {
 	_, pairs := e.Hash(nil, nil)
 	require.Equal(t, writers*commits, pairs)
 	require.NoError(t, d.Close())
+}
+
+func TestProbeMeasuresReadOfTable(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	timer := newReadTimer(vfs.Default, dir)
+	var clock time.Time
+	timer.now = func() time.Time {
+		clock = clock.Add(time.Second)
+		return clock
+	}
+	timer.probe()
+	require.Zero(t, timer.TakeLongestRead(), "there is no table")
+
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "000001"+tableSuffix), []byte("data"), 0o644))
+	timer.probe()
+	require.Equal(t, time.Second, timer.TakeLongestRead())
+	require.Zero(t, timer.TakeLongestRead())
 }

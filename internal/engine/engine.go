@@ -20,27 +20,27 @@
 // # Disks
 //
 // A [Disk] outlives the engines opened on it, just as a physical disk survives crashes. [DirDisk]
-// is a directory in the real file system. [SimDisk] runs Pebble on an in-memory file system that
-// simulates power loss: a crash keeps an exact number of commits, chosen by the caller, and may
-// leave a torn record after them. It can also crash at any file operation (file_crashes.go). A given
-// sequence of commits, crashes and opens always produces the same SimDisk content, regardless of how
-// Pebble's goroutines are scheduled.
+// is a directory in the real file system. Package simdisk has a simulated disk, which opens a
+// [Manual] database on the file system of package crashfs. [Backend] lists their differences.
 //
 // # Errors
 //
 // After a disk failure the engine's content is unknown, so reads and commits panic with a
 // [*FailedError]. Open, Sync and Close return errors. Read, ReadRange and views return a
 // [*CorruptError] on a checksum mismatch, because that affects only some keys. No other package
-// imports Pebble, and Pebble itself never sees a failure of the disk (fail_stop.go).
+// calls Pebble, and Pebble itself never sees a failure of the disk (fail_stop.go).
 package engine
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"sync/atomic" //tidy:sync the commit count is read from other goroutines
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"ordeal/internal/version"
 	"ordeal/world"
 )
 
@@ -55,24 +55,19 @@ type Disk interface {
 // Engine is an open disk. In simulation it is used by a single goroutine. On a real disk,
 // goroutines may read and commit concurrently, each with its own batches.
 type Engine struct {
-	db  database
-	log *engineLog
+	// Meter is the part of the backend that callers may use.
+	Meter
+	backend Backend
+	db      database
+	log     *engineLog
 	// fs is the file system that holds Pebble's tables.
 	fs vfs.FS
 	// dir is their directory.
 	dir string
 	// committed is owned by the disk, so that the count continues when the disk is reopened.
 	committed *atomic.Uint64
-	// sim is the disk if it is simulated, and otherwise nil.
-	sim *SimDisk
-	// flusher makes Pebble's flushes deterministic. It is nil on a real disk.
-	flusher *flushScheduler
-	// reclaimer runs the passes of Reclaim. It is nil on a simulated disk.
-	reclaimer *reclaimer
-	// space accounts for the reserve file and the memtables. It is nil on a simulated disk.
-	space *diskSpace
-	// readTimer measures the reads of files. It is nil on a simulated disk.
-	readTimer *readTimer
+	// newTable returns a writer with the options of the tables in Pebble's bottom level.
+	newTable func(vfs.File) tableWriter
 	// writtenAtReclaim is the value of engineLog.writtenBytes at the last call of Reclaim.
 	writtenAtReclaim int64
 	// views are closed with the disk.
@@ -88,30 +83,18 @@ type Engine struct {
 	// writers records the function that last wrote each key. It is nil on a real disk.
 	writers writers
 	// claimed holds the [start, end) ranges that have an owner. It is nil unless the engine is
-	// inert; see inert.go.
+	// inert; see observe.go.
 	claimed *[]keyRange
 	// beforeCommit is the observer of BeforeCommit, or nil.
 	beforeCommit func(*Batch)
 }
 
-// UsedBytes returns the approximate disk usage in bytes, excluding the log.
-func (e *Engine) UsedBytes() uint64 {
-	if e.flusher != nil {
-		return uint64(*e.flusher.tableBytes + e.flusher.pendingBytes)
-	}
-	// Pebble's estimate is good only for whole tables. For a range of keys, use ReadSizes.
-	n, err := e.db.EstimateDiskUsage([]byte{0}, keysEnd)
-	panicIfFailed(err, "estimate disk usage")
-	return n
-}
-
-// FreeBytes returns the space in bytes that the engine can still use, or math.MaxUint64 if it is
-// unknown. It includes the reserve file, and excludes the space that pending flushes will need.
-func (e *Engine) FreeBytes() uint64 {
-	if e.space != nil {
-		return e.space.freeBytes()
-	}
-	return freeBytes(e.fs, e.dir)
+// start connects a recovered engine to its backend, and finishes an interrupted ingestion.
+func (e *Engine) start(b Backend) error {
+	e.Meter = b
+	e.backend = b
+	e.log.backend = b
+	return e.recoverIngestion()
 }
 
 // NewBatch returns an empty batch for this engine. Commit resets the batch, so it can be reused.
@@ -138,14 +121,12 @@ func (e *Engine) Commit(b *Batch) {
 	if e.beforeCommit != nil {
 		e.beforeCommit(b)
 	}
-	if e.flusher != nil {
-		if err := e.flusher.fs.checkWritable(); err != nil {
-			panic(&FailedError{Op: fmt.Sprintf("commit %d", e.committed.Load()+1), Cause: err})
-		}
-		e.flusher.beforeCommit(b)
-		e.sim.beginCommit(b)
+	if err := e.backend.Check(CommitAccess); err != nil {
+		panic(&FailedError{Op: fmt.Sprintf("commit %d", e.committed.Load()+1), Cause: err})
 	}
+	e.backend.BeforeCommit(b)
 
+	size := b.Measure()
 	written := b.batch.Repr() // Pebble empties a large batch when it applies it
 	if err := e.log.commit(e.db, b); err != nil {
 		panic(&FailedError{
@@ -155,13 +136,94 @@ func (e *Engine) Commit(b *Batch) {
 	}
 	e.cache.update(written)
 	e.gaps.update(written)
-	if e.space != nil {
-		e.space.appliedBytes.Add(uint64(len(written)))
-	}
 	e.committed.Add(1)
-	if e.flusher != nil {
-		e.sim.endCommit()
-		e.flusher.afterCommit(b)
-	}
+	e.backend.AfterCommit(size)
 	b.Reset()
+}
+
+// Pebble's formats are pinned, so that upgrading Pebble does not silently change them. Raising the
+// format of a disk is irreversible.
+const (
+	// formatVersion is the format of a new disk.
+	formatVersion = pebble.FormatTableFormatV6
+	// formatVersion2 is the format from cluster version 2 on. It enables blob files (blobs.go), and
+	// the engine's log takes it as permission to write references (log_references.go).
+	formatVersion2 = pebble.FormatValueSeparation
+)
+
+// UseVersion permanently allows the engine to write the formats of cluster version v. It does
+// nothing if the disk already has them. Like Commit, it panics with a *FailedError if the disk
+// fails.
+func (e *Engine) UseVersion(v version.Version) {
+	if v < version.V2 || e.claimed != nil || hasFormat2(e.db) {
+		return
+	}
+	PanicIfFailed(e.backend.Check(NewFileAccess), "raise the format to version %d", v)
+	defer e.backend.Begin(FormatActivity)()
+	err := e.db.(*pebble.DB).RatchetFormatMajorVersion(formatVersion2)
+	PanicIfFailed(err, "raise the format to version %d", v)
+	e.log.mu.Lock()
+	defer e.log.mu.Unlock()
+	e.log.refs.enabled = true
+}
+
+// hasFormat2 reports whether db has the formats of cluster version 2.
+func hasFormat2(db database) bool { return db.(*pebble.DB).FormatMajorVersion() >= formatVersion2 }
+
+// This package holds Pebble's objects behind the interfaces below to reduce build time. The
+// compiler instantiates every generic type reachable from an imported type, even through unexported
+// fields and methods. For *pebble.DB that is about 800 functions in each package that uses an
+// Engine. Methods whose signatures refer back to the DB require a type assertion. For the same
+// reason, code that takes Pebble's options or its descriptions of tables is a function and not a
+// method. TestGenericTypesStayHidden in internal/lint checks that.
+
+// database is a *pebble.DB.
+type database interface {
+	reader
+	Flush() error
+	Compact(ctx context.Context, start, end []byte, parallelize bool) error
+	EstimateDiskUsage(start, end []byte) (uint64, error)
+	TestOnlyWaitForCleaning()
+}
+
+// reader is a *pebble.DB or a *pebble.Snapshot.
+type reader interface {
+	Get(key []byte) ([]byte, io.Closer, error)
+	Close() error
+}
+
+// iterator is a *pebble.Iterator.
+type iterator interface {
+	SeekGEWithLimit(key, limit []byte) pebble.IterValidityState
+	SeekLTWithLimit(key, limit []byte) pebble.IterValidityState
+	NextWithLimit(limit []byte) pebble.IterValidityState
+	PrevWithLimit(limit []byte) pebble.IterValidityState
+	Last() bool
+	Key() []byte
+	ValueAndErr() ([]byte, error)
+	Error() error
+	Close() error
+}
+
+// writeBatch is a *pebble.Batch.
+type writeBatch interface {
+	Set(key, value []byte, _ *pebble.WriteOptions) error
+	Delete(key []byte, _ *pebble.WriteOptions) error
+	DeleteRange(start, end []byte, _ *pebble.WriteOptions) error
+	Count() uint32
+	Len() int
+	Repr() []byte
+	Reset()
+}
+
+// blockCache is a *pebble.Cache.
+type blockCache interface {
+	Size() int64
+	Reserve(n int) (release func())
+}
+
+// tableWriter is a *sstable.Writer.
+type tableWriter interface {
+	Set(key, value []byte) error
+	Close() error
 }

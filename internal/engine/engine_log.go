@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"io"
 	"slices"
+	"strings"
 	"sync"        //tidy:sync commits, reads and syncs run concurrently on a real disk
 	"sync/atomic" //tidy:sync see engine.go
 
@@ -21,11 +22,11 @@ import (
 // the batches that Pebble had not flushed, which restores the state as of some commit.
 type engineLog struct {
 	log   *wal.Log
-	sizes logSizes
-	// checkReadable injects read faults, and is set only on simulated disks.
-	checkReadable func() error
+	sizes LogSizes
+	// backend injects read faults. It is nil during recovery, which they do not affect.
+	backend Backend
 	// lastRecoveredSegment is the last segment that an earlier incarnation wrote. Only reads up to
-	// that segment consult checkReadable.
+	// that segment consult the backend.
 	lastRecoveredSegment uint32
 
 	// mu guards entries, refs and applying. It is held during an append, so that the index changes
@@ -52,8 +53,8 @@ type engineLog struct {
 	unflushedDataOps atomic.Int64
 }
 
-// logSizes configures an engine's log. All sizes are in bytes.
-type logSizes struct {
+// LogSizes configures an engine's log. All sizes are in bytes.
+type LogSizes struct {
 	wal.Options
 	// GarbageBytes is the amount of garbage allowed in old segments, on top of an amount equal to
 	// the live data.
@@ -151,26 +152,9 @@ func readFlushedState(db database) (flushedState, error) {
 	return flushedState{marker: marker, hasFormat2: hasFormat2(db)}, err
 }
 
-// openLog opens the log in db's directory and replays the batches that db has not flushed. It
-// reports whether there were any.
-func openLog(fs vfs.FS, dirPath string, db database, sizes logSizes) (l *engineLog, replayed bool, err error) {
-	flushed, err := readFlushedState(db)
-	if err != nil {
-		return nil, false, err
-	}
-	l, unflushed, err := recoverLog(fs, dirPath, flushed, sizes)
-	if err != nil {
-		return nil, false, err
-	}
-	if err := l.replayAll(db, unflushed); err != nil {
-		return nil, false, errors.Join(err, l.log.Close())
-	}
-	return l, len(unflushed) > 0, nil
-}
-
 // recoverLog opens the log in a directory, and returns the batches that the tables lack.
 func recoverLog(
-	fs vfs.FS, dirPath string, flushed flushedState, sizes logSizes,
+	fs vfs.FS, dirPath string, flushed flushedState, sizes LogSizes,
 ) (l *engineLog, unflushed []loggedBatch, err error) {
 	l = &engineLog{sizes: sizes, entries: newEntries()}
 	l.refs = references{enabled: flushed.hasFormat2, lastReferrer: map[uint32]uint64{}}
@@ -290,10 +274,10 @@ func (l *engineLog) read(region uint64, e entry, dst []byte) ([]byte, error) {
 	return dst, nil
 }
 
-// readAt fills dst from the log, unless checkReadable injects a fault.
+// readAt fills dst from the log, unless the backend injects a fault.
 func (l *engineLog) readAt(at wal.Addr, dst []byte) error {
-	if l.checkReadable != nil && at.Segment <= l.lastRecoveredSegment {
-		if err := l.checkReadable(); err != nil {
+	if l.backend != nil && at.Segment <= l.lastRecoveredSegment {
+		if err := l.backend.Check(OldEntryAccess); err != nil {
 			return err
 		}
 	}
@@ -341,4 +325,86 @@ func (l *engineLog) iterate(from, to position) (next func() (key, value []byte, 
 		return RaftLogKey(region, e.index), buf, err
 	}
 	return next, done
+}
+
+// logDir implements wal.Dir on a Pebble file system.
+type logDir struct {
+	fs   vfs.FS
+	path string
+}
+
+// LogDir returns the directory of the log of the disk at path.
+func LogDir(fs vfs.FS, path string) wal.Dir { return logDir{fs: fs, path: path} }
+
+// List implements wal.Dir.
+func (d logDir) List() ([]string, error) { return d.fs.List(d.path) }
+
+// Open implements wal.Dir.
+func (d logDir) Open(name string) (wal.File, error) {
+	file, err := d.fs.OpenReadWrite(d.fs.PathJoin(d.path, name), vfs.WriteCategoryUnspecified)
+	return logFile{file}, err
+}
+
+// Remove implements wal.Dir.
+func (d logDir) Remove(name string) error { return d.fs.Remove(d.fs.PathJoin(d.path, name)) }
+
+// Sync implements wal.Dir.
+func (d logDir) Sync() error {
+	dir, err := d.fs.OpenDir(d.path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// logFile implements wal.File on a Pebble file.
+type logFile struct{ vfs.File }
+
+// Size implements wal.File.
+func (f logFile) Size() (int64, error) {
+	info, err := f.Stat()
+	if err != nil {
+		return 0, err
+	}
+	return info.Size(), nil
+}
+
+// Sync implements wal.File.
+func (f logFile) Sync() error { return f.SyncData() }
+
+// orderedFS syncs the engine's log before every write to Pebble's manifest, which is how Pebble
+// makes a flush durable. Otherwise tables could contain commits that the log has lost, such as an
+// apply state without the entries it refers to.
+type orderedFS struct {
+	vfs.FS
+	// log is nil until the engine's log has been opened.
+	log atomic.Pointer[wal.Log]
+}
+
+// Unwrap implements vfs.FS.
+func (fs *orderedFS) Unwrap() vfs.FS { return fs.FS }
+
+// Create implements vfs.FS.
+func (fs *orderedFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	f, err := fs.FS.Create(path, c)
+	if err != nil || !strings.HasPrefix(fs.PathBase(path), manifestPrefix) {
+		return f, err
+	}
+	return &manifest{File: f, fs: fs}, nil
+}
+
+// manifest is Pebble's manifest file, whose writes first sync the engine's log.
+type manifest struct {
+	vfs.File
+	fs *orderedFS
+}
+
+// Write implements vfs.File.
+func (m *manifest) Write(p []byte) (int, error) {
+	if log := m.fs.log.Load(); log != nil {
+		if err := log.Sync(); err != nil {
+			return 0, err
+		}
+	}
+	return m.File.Write(p)
 }

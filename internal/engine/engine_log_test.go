@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -32,7 +33,7 @@ func logBytes(t *testing.T, path string) (n int64) {
 }
 
 // smallLogSizes configures a log that soon has to release segments and move entries.
-var smallLogSizes = logSizes{
+var smallLogSizes = LogSizes{
 	Options:      wal.Options{SegmentBytes: 64 << 10, PreallocBytes: 16 << 10, FreeMax: 4},
 	GarbageBytes: 256 << 10, MoveBytes: 16 << 10, FlushBytes: 256 << 10, BufferBytes: 64 << 10,
 }
@@ -102,9 +103,9 @@ func TestIdleRegionsDoNotPinSimLog(t *testing.T) {
 	e := open(t, d)
 	writeWithIdleRegions(t, d, e, 1000, 5000)
 	size := 0
-	for name, n := range d.fs.names {
+	for name, content := range d.Files {
 		if matched, _ := filepath.Match("turns-*", name); matched {
-			size += n.data.size()
+			size += len(content)
 		}
 	}
 	require.Less(t, size, 2<<20)
@@ -184,7 +185,7 @@ func TestCleanlyClosedLogReopens(t *testing.T) {
 	t.Parallel()
 	for short := range 170 {
 		d := NewSimDisk()
-		writeNumbered(open(t, d), 0, 1, simLogSizes.SegmentBytes-short)
+		writeNumbered(open(t, d), 0, 1, SimLogSizes.SegmentBytes-short)
 		require.NoError(t, d.Close())
 		requireNumbered(t, open(t, d), 1)
 		require.NoError(t, d.Close())
@@ -243,5 +244,57 @@ func TestFlushSyncsLog(t *testing.T) {
 		require.True(t, ok)
 		require.NoError(t, after.Close())
 	}
+	require.NoError(t, d.Close())
+}
+
+// logEntry commits entry i of region 1, which contains randomValue(i).
+func logEntry(e *Engine, i int) {
+	b := e.NewBatch()
+	b.Put(RaftLogKey(1, uint64(i)), slices.Concat([]byte("header"), randomValue(i), []byte("trailer")))
+	e.Commit(b)
+}
+
+// applyEntry commits the value of entry i, and removes the entry.
+func applyEntry(e *Engine, i int) {
+	b := e.NewBatch()
+	b.BeginEntry(1, uint64(i))
+	putRandom(b, i)
+	b.Delete(RaftLogKey(1, uint64(i)))
+	e.Commit(b)
+}
+
+// logAndApply returns the number of bytes that logEntry and applyEntry add to the log.
+func logAndApply(e *Engine, i int) int {
+	before := e.log.unflushedBytes.Load()
+	logEntry(e, i)
+	applyEntry(e, i)
+	return int(e.log.unflushedBytes.Load() - before)
+}
+
+// TestReferencesKeepTheirSegment checks that a segment outlives its last entry for as long as
+// recovery needs a value from it, also after a restart.
+func TestReferencesKeepTheirSegment(t *testing.T) {
+	t.Parallel()
+	d := NewDirDisk(t.TempDir())
+	e := open(t, d)
+	logEntry(e, 1)
+	e.log.startSegment()
+	require.NoError(t, d.db.Flush())
+	applyEntry(e, 1)
+	want := dump(e, "", "")
+
+	_, err := e.log.release(d.db)
+	require.NoError(t, err)
+	for range 2 { // a file is removed once a later header no longer needs it
+		e.log.startSegment()
+		require.NoError(t, e.log.syncAndRemoveFree())
+	}
+	killed := NewDirDisk(filepath.Join(t.TempDir(), "copy"))
+	require.NoError(t, os.CopyFS(killed.path, os.DirFS(d.path)))
+	require.Equal(t, want, dump(open(t, killed), "", ""))
+	require.NoError(t, killed.Close())
+
+	require.NoError(t, d.Compact())
+	require.Greater(t, e.log.log.Segments()[0].Number, uint32(1), "the flush did not free the segment")
 	require.NoError(t, d.Close())
 }

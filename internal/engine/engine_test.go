@@ -1,16 +1,33 @@
 package engine
 
 import (
+	"bytes"
 	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"go.uber.org/goleak"
 	"ordeal/internal/version"
+	"ordeal/world"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+// SimDisk is a *simdisk.Disk. That package imports this one, so these tests cannot import it.
+type SimDisk interface {
+	Disk
+	Durable() uint64
+	Footprint() (files, pairs uint64)
+	Files(yield func(name string, content []byte) bool)
+	Inspect(f func(*DiskReader) error) error
+	InjectFault(f world.DiskFault)
+	ClearFaults() (failedOps uint64)
+	WithoutFaults(f func())
+	CorruptBlock(n uint64, match func(*Block) bool) (*Block, error)
+	CorruptKey(key []byte) error
+	HasBlock(b *Block) bool
+}
+
+// NewSimDisk returns an empty simulated disk. It is set in main_test.go.
+var NewSimDisk func() SimDisk
 
 // onBothDisks runs test on an empty simulated disk and on an empty real one.
 func onBothDisks(t *testing.T, test func(t *testing.T, d Disk)) {
@@ -305,4 +322,26 @@ func (e *Engine) Hash(start, end []byte) (hash uint64, pairs int) {
 		return true
 	})
 	return h.Sum(), h.Pairs()
+}
+
+// writeNumbered writes the keys in [from, n), one per commit, with values of the given size.
+func writeNumbered(e *Engine, from, n, valueSize int) {
+	b := e.NewBatch()
+	for i := from; i < n; i++ {
+		b.Put([]byte(fmt.Sprintf("%06d", i)), bytes.Repeat([]byte{byte(i)}, valueSize))
+		e.Commit(b)
+	}
+}
+
+// requireNumbered checks that exactly the first n numbered keys exist.
+func requireNumbered(t *testing.T, e *Engine, n int) {
+	t.Helper()
+	i := 0
+	e.Scan(nil, nil, func(k, v []byte) bool {
+		require.Equal(t, fmt.Sprintf("%06d", i), string(k))
+		require.Equal(t, len(v), bytes.Count(v, []byte{byte(i)}))
+		i++
+		return true
+	})
+	require.Equal(t, n, i)
 }

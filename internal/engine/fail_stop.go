@@ -75,22 +75,22 @@ func (fs *failStopFS) Unwrap() vfs.FS { return fs.FS }
 
 // Create implements vfs.FS.
 func (fs *failStopFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return fs.open(opCreateFile, path, func() (vfs.File, error) { return fs.FS.Create(path, c) })
+	return fs.open(OpCreateFile, path, func() (vfs.File, error) { return fs.FS.Create(path, c) })
 }
 
 // Open implements vfs.FS.
 func (fs *failStopFS) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) {
-	return fs.open(opOpenFile, path, func() (vfs.File, error) { return fs.FS.Open(path, opts...) })
+	return fs.open(OpOpenFile, path, func() (vfs.File, error) { return fs.FS.Open(path, opts...) })
 }
 
 // OpenDir implements vfs.FS.
 func (fs *failStopFS) OpenDir(path string) (vfs.File, error) {
-	return fs.open(opOpenFile, path, func() (vfs.File, error) { return fs.FS.OpenDir(path) })
+	return fs.open(OpOpenFile, path, func() (vfs.File, error) { return fs.FS.OpenDir(path) })
 }
 
 // Remove implements vfs.FS.
 func (fs *failStopFS) Remove(path string) error {
-	return fs.perform(opRemoveFile, path, func() error { return fs.FS.Remove(path) })
+	return fs.perform(OpRemoveFile, path, func() error { return fs.FS.Remove(path) })
 }
 
 // Rename implements vfs.FS.
@@ -100,12 +100,12 @@ func (fs *failStopFS) Rename(oldPath, newPath string) error {
 
 // List implements vfs.FS.
 func (fs *failStopFS) List(path string) ([]string, error) {
-	return checked(fs, opReadFile, path, func() ([]string, error) { return fs.FS.List(path) })
+	return checked(fs, OpReadFile, path, func() ([]string, error) { return fs.FS.List(path) })
 }
 
 // Stat implements vfs.FS.
 func (fs *failStopFS) Stat(path string) (vfs.FileInfo, error) {
-	return checked(fs, opStatFile, path, func() (vfs.FileInfo, error) { return fs.FS.Stat(path) })
+	return checked(fs, OpStatFile, path, func() (vfs.FileInfo, error) { return fs.FS.Stat(path) })
 }
 
 // failStopFile is an open file of a failStopFS.
@@ -117,13 +117,13 @@ type failStopFile struct {
 
 // Read implements vfs.File.
 func (f *failStopFile) Read(p []byte) (int, error) {
-	return checked(f.fs, opReadFile, f.path, func() (int, error) { return f.File.Read(p) })
+	return checked(f.fs, OpReadFile, f.path, func() (int, error) { return f.File.Read(p) })
 }
 
 // ReadAt implements vfs.File.
 func (f *failStopFile) ReadAt(p []byte, off int64) (int, error) {
 	n, err := f.File.ReadAt(p, off)
-	if f.fs.check(opReadFile, f.path, err) {
+	if f.fs.check(OpReadFile, f.path, err) {
 		return f.File.ReadAt(p, off)
 	}
 	return n, err
@@ -132,7 +132,7 @@ func (f *failStopFile) ReadAt(p []byte, off int64) (int, error) {
 // Write implements vfs.File.
 func (f *failStopFile) Write(p []byte) (int, error) {
 	n, err := f.File.Write(p)
-	if f.fs.check(opWriteFile, f.path, err) {
+	if f.fs.check(OpWriteFile, f.path, err) {
 		rest, err := f.File.Write(p[n:])
 		return n + rest, err
 	}
@@ -141,7 +141,7 @@ func (f *failStopFile) Write(p []byte) (int, error) {
 
 // Stat implements vfs.File.
 func (f *failStopFile) Stat() (vfs.FileInfo, error) {
-	return checked(f.fs, opStatFile, f.path, f.File.Stat)
+	return checked(f.fs, OpStatFile, f.path, f.File.Stat)
 }
 
 // Sync implements vfs.File.
@@ -158,7 +158,7 @@ func (f *failStopFile) SyncTo(length int64) (fullSync bool, err error) {
 // Close implements vfs.File. A failed close has released the file, and so is never repeated.
 func (f *failStopFile) Close() error {
 	err := f.File.Close()
-	if f.fs.check(opCloseFile, f.path, err) {
+	if f.fs.check(OpCloseFile, f.path, err) {
 		return nil
 	}
 	return err

@@ -46,7 +46,7 @@ func copyFiles(files *vfs.MemFS) *vfs.MemFS {
 func newFailingDisk(path string, files *vfs.MemFS) *failingDisk {
 	d := &failingDisk{DirDisk: NewDirDisk(path), files: copyFiles(files)}
 	d.baseFS = errorfs.Wrap(d.files, errorfs.InjectorFunc(d.inject))
-	d.sizes = simLogSizes
+	d.sizes = SimLogSizes
 	d.OnFailure = d.exit
 	return d
 }
@@ -158,7 +158,7 @@ var sweptCalls = map[string]sweptCall{
 			e.Commit(b)
 			return e.db.Compact(context.Background(), nil, keysEnd, false)
 		},
-		run: func(_ *failingDisk, e *Engine) error { return e.reclaimer.rewriteBlobs(pass{all: true}) },
+		run: func(d *failingDisk, _ *Engine) error { return d.reclaimer.rewriteBlobs(pass{all: true}) },
 	},
 	"excision": {run: func(_ *failingDisk, e *Engine) error {
 		return e.Excise(DataRange(stagedKey(200), stagedKey(300)))

@@ -144,10 +144,13 @@ func DataPairs(
 	}
 }
 
+// IsDataKey reports whether key belongs to the user data.
+func IsDataKey(key []byte) bool { return len(key) > 0 && key[0] == spaceData }
+
 // UserKey returns the user key in dataKey, without copying it. It panics if dataKey is not a data
 // key.
 func UserKey(dataKey []byte) []byte {
-	if len(dataKey) == 0 || dataKey[0] != spaceData {
+	if !IsDataKey(dataKey) {
 		panic(fmt.Sprintf("engine: %x is not a data key", dataKey))
 	}
 	return dataKey[1:]

@@ -29,7 +29,7 @@ const (
 	// hasReferences is set in a record's length of entry operations if its batch consists of
 	// pieces.
 	hasReferences = 1 << 31
-	// sourceFactor × logSizes.ReferenceBytes is the size of the smallest entry that is worth a
+	// sourceFactor × LogSizes.ReferenceBytes is the size of the smallest entry that is worth a
 	// read.
 	sourceFactor = 8
 	// missesMax bounds the failed searches in one entry, each of which may read all of it.

@@ -114,7 +114,7 @@ func randomOps(intN randSource) []op {
 type modelRun struct {
 	t     require.TestingT
 	intN  randSource
-	disk  *SimDisk
+	disk  SimDisk
 	e     *Engine
 	batch *Batch
 	model model

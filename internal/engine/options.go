@@ -35,9 +35,10 @@ const (
 	bloomBitsPerKey = 10
 	// simBlockBytes is small, so that even a simulation's small data set spans many blocks.
 	simBlockBytes = 1 << 10
-	// simPreallocBytes is the preallocation of the log in an incarnation that starts while its
-	// file operations may crash or fail. Other incarnations save that work.
-	simPreallocBytes = 1 << 10
+	// SimMemTableBytes is the size of Pebble's memtable in simulation. Pebble always starts with a 256
+	// KiB memtable and grows it up to the configured size, so only this value gives all memtables
+	// the same size.
+	SimMemTableBytes = 256 << 10
 	// simFiles bounds the number of open tables of a simulated disk.
 	simFiles = 64
 )
@@ -46,9 +47,9 @@ const (
 // on a simulated disk.
 const SimIdleBytes = 16 << 10
 
-// simLogSizes configures the log of a simulated disk. The sizes are small, so that runs use many
+// SimLogSizes configures the log of a simulated disk. The sizes are small, so that runs use many
 // segments.
-var simLogSizes = logSizes{
+var SimLogSizes = LogSizes{
 	Options:        wal.Options{SegmentBytes: 64 << 10, FreeMax: 4},
 	GarbageBytes:   128 << 10,
 	MoveBytes:      2 << 10,
@@ -63,7 +64,7 @@ func simOptions(fs vfs.FS, tracker *damageTracker, flushesStarted *atomic.Uint64
 		FS:                          fs,
 		FormatMajorVersion:          formatVersion,
 		Logger:                      logger{},
-		MemTableSize:                memTableSize,
+		MemTableSize:                SimMemTableBytes,
 		MemTableStopWritesThreshold: noLimit,
 		L0CompactionThreshold:       noLimit,
 		L0StopWritesThreshold:       noLimit,
@@ -81,6 +82,74 @@ func simOptions(fs vfs.FS, tracker *damageTracker, flushesStarted *atomic.Uint64
 	}
 	setCommonOptions(o, tracker)
 	o.EventListener.FlushBegin = func(pebble.FlushInfo) { flushesStarted.Add(1) }
+	return o
+}
+
+// dirLogSizes configures the log of a real disk. Files are preallocated 1 MiB at a time, so that a
+// small store uses little space.
+var dirLogSizes = LogSizes{
+	Options:        wal.Options{SegmentBytes: 16 << 20, PreallocBytes: 1 << 20, FreeMax: 16},
+	GarbageBytes:   64 << 20,
+	MoveBytes:      1 << 20,
+	FlushBytes:     128 << 20,
+	BufferBytes:    8 << 20,
+	IdleBytes:      1 << 20,
+	ReferenceBytes: 64,
+}
+
+const (
+	// dirCacheBytes is the size of the blocks in Pebble's cache. Any scan of a region fills it, so
+	// it adds to the peak memory of every store. A miss is usually served by the kernel's page
+	// cache.
+	dirCacheBytes = 32 << 20
+	// dirBlockBytes is the size of a table's blocks. Flushes, compactions and scans make a system
+	// call for each block, so Pebble's default of 4 KiB makes small puts a few percent slower.
+	dirBlockBytes = 16 << 10
+	// dirReadCacheBytes is the size of the cache of ReadCached, enough for the state of about
+	// 100,000 transactional keys.
+	dirReadCacheBytes = 8 << 20
+	// dirGapSteps is the work from which on a range without useful pairs is remembered, and dirGapsMax
+	// bounds the number of such ranges; see cursor.go.
+	dirGapSteps = 128
+	dirGapsMax  = 1024
+	// dirMemTableBytes is the maximum memtable size. Pebble starts with a smaller memtable and
+	// doubles it as needed. Every write searches the memtable, which gets slower once it exceeds
+	// the CPU caches; see BenchmarkBusyDisk.
+	dirMemTableBytes = 8 << 20
+	// dirMemTables is the number of memtables that may await a flush before commits stall.
+	dirMemTables = 8
+	// dirCompactions is the maximum number of concurrent compactions.
+	dirCompactions = 2
+	// dirL0Compact is the number of overlapping L0 tables that triggers a compaction.
+	dirL0Compact = 16
+	// dirL0Stop is the number of such tables at which commits stall.
+	dirL0Stop = 100
+)
+
+// dirFileBytes holds the target sizes of a table with its values: in L0, in the base level, and in
+// the levels below. A flush writes few files, each of which needs a sync. The largest size bounds
+// the free space that a compaction or the rewrite of a blob file needs.
+var dirFileBytes = [...]int64{16 << 20, 16 << 20, 32 << 20, 32 << 20, 32 << 20, 32 << 20, 32 << 20}
+
+// dirOptions returns the Pebble options for a store that shares its machine with a few others. The
+// caller must set the file system, because Pebble's default starts goroutines that outlive a failed
+// Open.
+func dirOptions(tracker *damageTracker) *pebble.Options {
+	o := &pebble.Options{
+		FormatMajorVersion:          formatVersion,
+		Logger:                      logger{},
+		FlushDelayDeleteRange:       rangeDeleteFlushDelay,
+		MemTableSize:                dirMemTableBytes,
+		MemTableStopWritesThreshold: dirMemTables,
+		L0CompactionThreshold:       dirL0Compact,
+		L0StopWritesThreshold:       dirL0Stop,
+		CompactionConcurrencyRange:  func() (int, int) { return 1, dirCompactions },
+	}
+	o.TargetFileSizes = dirFileBytes
+	for i := range o.Levels {
+		o.Levels[i].BlockSize = dirBlockBytes
+	}
+	setCommonOptions(o, tracker)
 	return o
 }
 

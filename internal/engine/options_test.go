@@ -13,7 +13,7 @@ import (
 // These are the reasons for which a simulated disk is configured differently from a real one.
 const (
 	reasonScale      = "a run writes little data, which must still span many units"
-	reasonBackground = "Pebble's background work is not deterministic, so flush_scheduler.go starts it"
+	reasonBackground = "Pebble's background work is not deterministic, so package simdisk starts it"
 )
 
 // differentOptions lists the options that differ between real and simulated disks, with the reason.
@@ -57,10 +57,10 @@ func TestSimulatedOptionsAreRealOptions(t *testing.T) {
 	t.Parallel()
 	type options struct {
 		Pebble *pebble.Options
-		Log    logSizes
+		Log    LogSizes
 	}
 	shipped := testutil.Fields(options{Pebble: dirOptions(&damageTracker{}), Log: dirLogSizes})
-	simulated := testutil.Fields(options{Pebble: simOptions(nil, &damageTracker{}, &atomic.Uint64{}), Log: simLogSizes})
+	simulated := testutil.Fields(options{Pebble: simOptions(nil, &damageTracker{}, &atomic.Uint64{}), Log: SimLogSizes})
 	for _, problem := range testutil.CompareSettings(shipped, simulated, differentOptions()) {
 		t.Error(problem)
 	}

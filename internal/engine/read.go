@@ -3,7 +3,6 @@ package engine
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -168,36 +167,6 @@ func iterBounds(start, end []byte) (lower, upper []byte) {
 	return start, end
 }
 
-// CorruptError reports a checksum mismatch in a table block, blob file or Raft entry.
-type CorruptError struct {
-	// Op describes the failed read, such as "entry 12 of region 7".
-	Op string
-	// Cause is the underlying error.
-	Cause error
-	// Damage is the corrupt table, if known. The block may be outside the range that was read,
-	// because Pebble seeks to the end of a range tombstone in lower-level tables. [Engine.Affects]
-	// reports whether the block overlaps a range. Damage is unknown for a corrupt blob file, whose
-	// values are read only if they are in the range.
-	Damage Damage
-}
-
-// Error implements error.
-func (e *CorruptError) Error() string {
-	return fmt.Sprintf("engine: %s: data corruption: %v", e.Op, e.Cause)
-}
-
-// Unwrap returns the underlying error.
-func (e *CorruptError) Unwrap() error { return e.Cause }
-
-// corruptionOrPanic converts a Pebble corruption error, which affects only a known range, to a
-// *CorruptError. It panics with a *FailedError on any other error.
-func corruptionOrPanic(err error, format string, args ...any) *CorruptError {
-	if isCorruption(err) {
-		return &CorruptError{Op: fmt.Sprintf(format, args...), Cause: err, Damage: damageFromError(err)}
-	}
-	panic(&FailedError{Op: fmt.Sprintf(format, args...), Cause: err})
-}
-
 // effectiveEnd returns end if it is not empty, and otherwise the first key after start's key space,
 // or nil if there is none.
 func effectiveEnd(start, end []byte) []byte {
@@ -205,4 +174,29 @@ func effectiveEnd(start, end []byte) []byte {
 		return end
 	}
 	return successor(slices.Clone(start[:min(1, len(start))]))
+}
+
+// ReadSizes is like ReadRange, but passes the length of each value instead of the value, and does
+// not find Raft entries. It does not fetch the values that Pebble stores apart from their keys.
+// readBytes is the number of the value's bytes that the scan has read; see [Meter].
+func (e *Engine) ReadSizes(start, end []byte, fn func(key []byte, valueBytes, readBytes int) bool) (err error) {
+	start, end = iterBounds(start, end)
+	it, err := e.db.(pebble.Reader).NewIter(&pebble.IterOptions{LowerBound: start, UpperBound: end})
+	if err != nil {
+		return corruptionOrPanic(err, "scan sizes of [%x, %x)", start, end)
+	}
+	// An iterator that hits a corrupt block stops early and reports the error only on Close.
+	defer func() {
+		if bad := it.Close(); bad != nil {
+			err = corruptionOrPanic(bad, "scan sizes from %x", start)
+		}
+	}()
+	for ok := it.First(); ok; ok = it.Next() {
+		value := it.LazyValue()
+		readBytes := e.ScanCost(value.Len(), len(value.ValueOrHandle))
+		if !fn(it.Key(), value.Len(), readBytes) {
+			break
+		}
+	}
+	return nil
 }

@@ -22,7 +22,7 @@ func TestReadCachedEqualsRead(t *testing.T) {
 		key := func(t *rapid.T) []byte { return DataKey([]byte{rapid.ByteRange(0, 5).Draw(t, "key")}) }
 		t.Repeat(map[string]func(*rapid.T){
 			"put": func(t *rapid.T) {
-				size := rapid.SampledFrom([]int{0, 1, 2, simReadCacheBytes / 4, simReadCacheBytes / 2, memTableSize / 2}).
+				size := rapid.SampledFrom([]int{0, 1, 2, simReadCacheBytes / 4, simReadCacheBytes / 2, SimMemTableBytes / 2}).
 					Draw(t, "size")
 				b.Put(key(t), bytes.Repeat([]byte{rapid.Byte().Draw(t, "byte")}, size))
 			},

@@ -31,19 +31,12 @@ type readTimer struct {
 	unprobed []string
 }
 
-// TakeLongestRead returns the duration of the longest read of a table or a blob file that has ended since
-// the last call, or 0. Reads of a simulated disk take no time.
-func (e *Engine) TakeLongestRead() time.Duration {
-	if e.readTimer == nil {
-		return 0
-	}
-	return time.Duration(e.readTimer.longest.Swap(0))
-}
+// TakeLongestRead implements Meter.
+func (t *readTimer) TakeLongestRead() time.Duration { return time.Duration(t.longest.Swap(0)) }
 
-// ProbeRead starts to read a random block in the background, for [Engine.TakeLongestRead]. It does
-// nothing on a simulated disk, or while the last probe is running.
-func (e *Engine) ProbeRead() {
-	if t := e.readTimer; t != nil && t.probing.TryLock() {
+// ProbeRead implements Meter.
+func (t *readTimer) ProbeRead() {
+	if t.probing.TryLock() {
 		go func() {
 			defer t.probing.Unlock()
 			t.probe()

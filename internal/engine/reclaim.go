@@ -8,16 +8,16 @@ import "ordeal/internal/engine/wal"
 //
 //  1. The log's free files are removed, which needs no space.
 //  2. The memtable is flushed, and the log is cut down to at most twice its live Raft entries plus
-//     logSizes.IdleBytes.
-//  3. Tables are compacted where that frees enough to justify the rewrite (reclaim_tables.go,
-//     reclaim_survey.go), and then blob files (blobs_real.go).
+//     LogSizes.IdleBytes.
+//  3. Tables are compacted where that frees enough to justify the rewrite (reclaim_tables.go),
+//     and then blob files (blobs_real.go).
 //  4. Caches and free memory are returned to the operating system (reclaim_real.go).
 //
 // Each step decides from the state on the disk, so it resumes after a restart, and does nothing
 // when it is repeated.
 
 // quietFactor defines a quiet engine: between two calls of Reclaim, it commits at most
-// quietFactor × logSizes.IdleBytes bytes.
+// quietFactor × LogSizes.IdleBytes bytes.
 const quietFactor = 4
 
 // Demand describes the state of the node that calls Reclaim.
@@ -39,18 +39,8 @@ func (e *Engine) Reclaim(d Demand) {
 	written := e.log.writtenBytes.Load()
 	quiet := written-e.writtenAtReclaim <= quietFactor*e.log.sizes.IdleBytes
 	e.writtenAtReclaim = written
-	switch {
-	case e.claimed != nil:
-		// An inert engine must not change the disk.
-	case !quiet && !d.LowSpace:
-		// Commits still drive flushes and compactions. Those of a simulated disk remove all garbage.
-		if e.reclaimer != nil {
-			e.reclaimer.request(pass{busy: true})
-		}
-	case e.flusher != nil:
-		e.flusher.reclaim(e.OpenViews() > 0)
-	default:
-		e.reclaimer.request(pass{lowSpace: d.LowSpace, memory: quiet && d.FewReads})
+	if e.claimed == nil { // an inert engine must not change the disk
+		e.backend.Reclaim(d, quiet)
 	}
 }
 

@@ -237,7 +237,7 @@ func (r *reclaimer) compact(s span) error {
 	}
 	r.changed.Store(true)
 	err := r.db.Compact(r.ctx, s.start, s.end(), true)
-	r.db.TestOnlyWaitForCleaning() // see deferringFS.removeObsolete
+	r.db.TestOnlyWaitForCleaning() // see Manual.RemoveObsolete
 	if err != nil {
 		return fmt.Errorf("compact tables: %w", err)
 	}

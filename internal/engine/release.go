@@ -13,8 +13,8 @@ import (
 // when old segments are mostly garbage. Each copied byte frees at least one other byte. The size of
 // the log files in bytes is therefore at most
 //
-//	2 × live entries + logSizes.GarbageBytes for the flushed part, and
-//	unflushedFactorMax × logSizes.FlushBytes for the unflushed part,
+//	2 × live entries + LogSizes.GarbageBytes for the flushed part, and
+//	unflushedFactorMax × LogSizes.FlushBytes for the unflushed part,
 //
 // plus a few segments that are free or being written (wal.Options.FreeMax). An idle engine keeps
 // less; see reclaim.go.

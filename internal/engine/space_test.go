@@ -54,7 +54,7 @@ func openWithReserve(t *testing.T) (*DirDisk, *Engine, *sharedFS) {
 	e := open(t, d)
 	t.Cleanup(func() { require.NoError(t, d.Close()) })
 	require.FileExists(t, fs.reserve)
-	if e.space.heldBytes.Load() == 0 {
+	if d.reclaimer.fs.space.heldBytes.Load() == 0 {
 		t.Skip("the file system does not support fallocate")
 	}
 	return d, e, fs

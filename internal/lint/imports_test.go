@@ -130,7 +130,7 @@ var restrictedLibraries = []struct {
 	},
 	{
 		library: "github.com/cockroachdb/pebble",
-		only:    []string{"internal/engine"},
+		only:    []string{"internal/engine", "internal/engine/crashfs"},
 		why:     "all disk access goes through the engine, so that durability is decided in one place",
 	},
 	{

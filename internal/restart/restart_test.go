@@ -7,6 +7,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/wire"
 )
@@ -38,7 +39,7 @@ func newNode() *node {
 }
 
 func openDisk(t *testing.T) *engine.Engine {
-	disk := engine.NewSimDisk()
+	disk := simdisk.New()
 	t.Cleanup(func() { require.NoError(t, disk.Close()) })
 	eng, err := disk.Open()
 	require.NoError(t, err)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"log"
 
-	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 	"ordeal/system/store"
 	"ordeal/world"
 )
@@ -13,7 +13,7 @@ import (
 // network I/O itself: it returns effects, which a simulated or real world carries out. Here it
 // registers with PD, but only once its new disk ID is durable.
 func Example() {
-	disk := engine.NewSimDisk()
+	disk := simdisk.New()
 	eng, err := disk.Open()
 	if err != nil {
 		log.Fatal(err)

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
@@ -18,7 +18,7 @@ import (
 // emptyStore is a store with an empty disk. The test acts as its PD.
 type emptyStore struct {
 	t            *testing.T
-	disk         *engine.SimDisk
+	disk         *simdisk.Disk
 	s            *Store
 	refused      []string
 	incarnations uint64
@@ -93,7 +93,7 @@ func heartbeatPacket() *ordealpb.StorePacket {
 
 func TestEmptyDiskIsAdmittedOnce(t *testing.T) {
 	t.Parallel()
-	n := &emptyStore{t: t, disk: engine.NewSimDisk()}
+	n := &emptyStore{t: t, disk: simdisk.New()}
 	t.Cleanup(func() { require.NoError(t, n.disk.Close()) })
 	n.boot()
 	now, durable := n.step(heartbeatPacket())
@@ -137,7 +137,7 @@ func TestEmptyDiskIsAdmittedOnce(t *testing.T) {
 // per heartbeat interval rather than on every tick.
 func TestTombstoneRegistrationBackoff(t *testing.T) {
 	t.Parallel()
-	n := &emptyStore{t: t, disk: engine.NewSimDisk()}
+	n := &emptyStore{t: t, disk: simdisk.New()}
 	t.Cleanup(func() { require.NoError(t, n.disk.Close()) })
 	n.boot()
 	_, requests := n.step()
@@ -158,7 +158,7 @@ func TestTombstoneRegistrationBackoff(t *testing.T) {
 // with the next heartbeat.
 func TestRegistrationRetry(t *testing.T) {
 	t.Parallel()
-	n := &emptyStore{t: t, disk: engine.NewSimDisk()}
+	n := &emptyStore{t: t, disk: simdisk.New()}
 	t.Cleanup(func() { require.NoError(t, n.disk.Close()) })
 	n.boot()
 	s := n.s
@@ -177,7 +177,7 @@ func TestRegistrationRetry(t *testing.T) {
 // registers it, and sends that ID in later requests.
 func TestStoreAdoptsClusterID(t *testing.T) {
 	t.Parallel()
-	n := &emptyStore{t: t, disk: engine.NewSimDisk(), configure: func(c *Config) { c.ClusterID = 0 }}
+	n := &emptyStore{t: t, disk: simdisk.New(), configure: func(c *Config) { c.ClusterID = 0 }}
 	t.Cleanup(func() { require.NoError(t, n.disk.Close()) })
 	n.boot()
 	_, durable := n.step()

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
@@ -25,7 +25,7 @@ type manualStore struct {
 }
 
 func newManualStore(t *testing.T) *manualStore {
-	disk := engine.NewSimDisk()
+	disk := simdisk.New()
 	t.Cleanup(func() { require.NoError(t, disk.Close()) })
 	cfg := DefaultConfig()
 	cfg.StoreID = 1

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
@@ -21,7 +22,7 @@ import (
 
 // newLoneLeader returns a transactional store that leads the first region as its only peer.
 func newLoneLeader(t *testing.T) *emptyStore {
-	es := &emptyStore{t: t, disk: engine.NewSimDisk(), configure: func(c *Config) { c.Txn = true }}
+	es := &emptyStore{t: t, disk: simdisk.New(), configure: func(c *Config) { c.Txn = true }}
 	t.Cleanup(func() { require.NoError(t, es.disk.Close()) })
 	es.boot()
 	es.settle()

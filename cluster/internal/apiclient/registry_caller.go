@@ -13,7 +13,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/harness/calls"
 	"ordeal/internal/apigen"
-	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
@@ -100,7 +100,7 @@ func newRegistryCaller(rng *rand.Rand, property checker.Property) *registryCalle
 func (c *registryCaller) run(runner *calls.Runner) error {
 	reliable := sim.NetConfig{LatencyMin: time.Microsecond, LatencyMax: time.Millisecond}
 	c.w = sim.New(sim.Config{Seed: c.rng.Uint64(), Net: reliable})
-	disk := engine.NewSimDisk()
+	disk := simdisk.New()
 	boot := func(envs []world.Env) ([]world.Actor, error) {
 		eng, err := disk.Open()
 		if err != nil {

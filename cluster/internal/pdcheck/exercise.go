@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/xrand"
 	"ordeal/pd"
 	"ordeal/pd/core"
@@ -32,7 +32,7 @@ const (
 // wrong decision. The result depends only on rng. It returns an error if PD cannot run.
 func Exercise(rng *rand.Rand, report func(*checker.Violation)) (err error) {
 	link := &storeLink{report: report}
-	st := &stepper{cfg: randomConfig(rng), rng: rng, disk: engine.NewSimDisk(), afterStep: link.receive, report: report}
+	st := &stepper{cfg: randomConfig(rng), rng: rng, disk: simdisk.New(), afterStep: link.receive, report: report}
 	defer func() { err = errors.Join(err, st.disk.Close()) }()
 	Watch(st.cfg.Events, report)
 	mock := newMockCluster(rng, st.cfg.Replicas)

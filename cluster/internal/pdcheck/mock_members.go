@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/checker"
-	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/wire"
@@ -87,7 +87,7 @@ type mockGroup struct {
 // error if PD cannot run.
 func ExerciseGroup(rng *rand.Rand, report func(*checker.Violation)) (err error) {
 	g := &mockGroup{rng: rng, model: newGroupModel(report)}
-	st := &stepper{cfg: g.configure(), rng: rng, disk: engine.NewSimDisk(), report: report}
+	st := &stepper{cfg: g.configure(), rng: rng, disk: simdisk.New(), report: report}
 	defer func() { err = errors.Join(err, st.disk.Close()) }()
 	st.beforeStep = func(events []world.Event) { g.model.beforeStep(events, st.member.Term() != 0) }
 	st.afterStep = func(out *world.Effects) { g.receive(st.member, out) }

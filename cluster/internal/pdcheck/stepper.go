@@ -8,6 +8,7 @@ import (
 	"ordeal/cluster/invariants"
 	"ordeal/internal/audit"
 	"ordeal/internal/engine"
+	"ordeal/internal/engine/simdisk"
 	"ordeal/pd"
 	"ordeal/world"
 )
@@ -16,7 +17,7 @@ import (
 type stepper struct {
 	cfg  pd.Config
 	rng  *rand.Rand
-	disk *engine.SimDisk
+	disk *simdisk.Disk
 	// beforeStep receives the inputs of each step. It may be nil.
 	beforeStep func([]world.Event)
 	// afterStep receives the outputs of each step. Sends includes the messages that wait for a sync.
