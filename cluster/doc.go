@@ -1,7 +1,6 @@
-// Package cluster describes a complete cluster, PD and stores, runs it in the real world, and
-// connects workloads to it. Package cluster/sim runs the same actors in a simulated world.
+// Package cluster describes a complete cluster, PD and stores, and creates its nodes. It is part of
+// a node in production, and so depends on no test code.
 //
-// [Config] describes a cluster of either kind. [Real] runs all nodes in this process, with loopback
-// sockets and directories. [SingleNode] runs one node of a cluster of processes, and [Remote]
-// inspects such a cluster through requests. [KV] and [TxnKV] adapt a client to package workloads.
+// [Config] describes a real or a simulated cluster, and [SingleNode] runs one node of a cluster of
+// processes. Package live runs a whole real cluster, and package sim a simulated one.
 package cluster

@@ -1,15 +1,11 @@
 package cluster
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
+	"strconv"
 
-	"ordeal/cluster/internal/view"
 	"ordeal/internal/engine"
 	"ordeal/internal/proto/wire"
-	"ordeal/internal/xslices"
-	"ordeal/nemesis"
 	"ordeal/pd"
 	"ordeal/system/store"
 	"ordeal/world"
@@ -34,8 +30,8 @@ func NewStoreNode[A world.Actor](
 	c Config, id world.NodeID, disk engine.Disk, create CreateFunc[store.Config, A],
 ) world.Node {
 	config := func() store.Config { return c.storeConfig(id) }
-	boot := bootActor(c, view.StoreName(id), disk, config, create)
-	return world.Node{ID: id, Name: view.StoreName(id), Disk: disk, Actors: 1, Boot: boot}
+	boot := bootActor(c, StoreName(id), disk, config, create)
+	return world.Node{ID: id, Name: StoreName(id), Disk: disk, Actors: 1, Boot: boot}
 }
 
 // bootActor returns the Boot function of a node that opens its disk and creates one actor on it.
@@ -56,6 +52,9 @@ func bootActor[C any, A world.Actor](
 		return []world.Actor{c.stopIfIncompatible(envs[0].Addr.Node, actor)}, nil
 	}
 }
+
+// StoreName returns the name of a store's node and data directory.
+func StoreName(id world.NodeID) string { return "s" + strconv.FormatUint(uint64(id), 10) }
 
 // PDName returns the name of a PD member's node and data directory: pd1, pd2 and so on.
 func PDName(id world.NodeID) string { return wire.PDMemberName(uint64(id)) }
@@ -80,28 +79,13 @@ func nodesFrom(first world.NodeID, n int) []world.NodeID {
 	return ids
 }
 
-// TargetNodes describes the given stores, the PD members and the clients for a nemesis.
-func (c Config) TargetNodes(stores []world.NodeID) []nemesis.Node {
-	all := xslices.Map(stores, func(n world.NodeID) nemesis.Node {
-		return nemesis.Node{ID: n, Name: view.StoreName(n)}
-	})
-	for _, n := range c.PDIDs() {
-		all = append(all, nemesis.Node{ID: n, Name: PDName(n), Role: nemesis.RolePD})
-	}
-	for _, n := range c.ClientIDs() {
-		all = append(all, nemesis.Node{ID: n, Name: fmt.Sprintf("c%d", n-FirstClient), Role: nemesis.RoleClient})
-	}
-	slices.SortFunc(all, func(a, b nemesis.Node) int { return cmp.Compare(a.ID, b.ID) })
-	return all
-}
-
 // NodeName returns the name of any node of a simulated run. isServer is set for a store or a member of PD.
 func NodeName(id world.NodeID) (name string, isServer bool) {
 	switch {
 	case IsPD(id):
 		return PDName(id), true
 	case IsServer(id):
-		return view.StoreName(id), true
+		return StoreName(id), true
 	case FirstClient <= id && id < NemesisNode:
 		return fmt.Sprintf("c%d", id-FirstClient), false
 	}

@@ -21,7 +21,7 @@ func TestInspectSingleNode(t *testing.T) {
 	p, err := cluster.StartSingleNode(cfg, t.TempDir(), cluster.PDNode,
 		real.Config{Listen: map[world.NodeID]string{cluster.PDNode: "127.0.0.1:0"}})
 	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), settleMax)
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	for leads := false; !leads; {
 		require.NoError(t, p.Inspect(ctx, func(s *store.Store, m *pd.Member) {

@@ -9,6 +9,7 @@ import (
 
 	"ordeal/cluster"
 	clustersim "ordeal/cluster/sim"
+	"ordeal/cluster/workloadkv"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/nemesis"
@@ -39,7 +40,7 @@ func (c *simCluster) Go(client int, f func(world.Proc, workloads.KV)) {
 	c.sim.World.Go(cluster.FirstClient+world.NodeID(client), "client", func(p world.Proc) {
 		caller := lossyCaller{kvclient.ProcCaller(p), c}
 		pd := []world.Addr{{Node: cluster.PDNode}}
-		f(p, cluster.NewKV(kvclient.NewCaller(caller, pd, kvclient.Options{CallTimeout: 200 * time.Millisecond}), nil))
+		f(p, workloadkv.NewKV(kvclient.NewCaller(caller, pd, kvclient.Options{CallTimeout: 200 * time.Millisecond}), nil))
 	})
 }
 

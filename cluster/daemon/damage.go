@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"ordeal/cluster"
 	"ordeal/internal/engine"
@@ -18,8 +17,8 @@ import (
 // errCorruptFile is wrapped by the error for one of the daemon's own files that cannot be decoded.
 var errCorruptFile = errors.New("corrupt")
 
-// remedyIntro separates the description of a damaged directory from the remedy.
-const remedyIntro = ". Keep the directory until the cluster is healthy again. To replace the node, "
+// RemedyIntro separates the description of a damaged directory from the remedy.
+const RemedyIntro = ". Keep the directory until the cluster is healthy again. To replace the node, "
 
 // explainDamage returns one line with the damaged file and the remedy if err is due to a damaged
 // data directory. It returns other errors unchanged.
@@ -36,7 +35,7 @@ func (s *Settings) explainDamage(err error) error {
 // errDamaged returns the error for a data directory with the described damage.
 func (s *Settings) errDamaged(description string) error {
 	return fmt.Errorf("the data directory of %s is damaged: %s%s%s",
-		s.name(), description, remedyIntro, s.replacement())
+		s.name(), description, RemedyIntro, s.replacement())
 }
 
 // replacement returns the instructions for replacing the node.
@@ -64,29 +63,5 @@ func (s *Settings) checkEngineExists() error {
 	return err
 }
 
-// checkLocalDataDir is like checkDataDir, for a node of the local cluster in dir.
-func checkLocalDataDir(dir string, role Role, id uint64) error {
-	s := Settings{Role: role, ID: id, Data: filepath.Join(dir, role.nodeName(id))}
-	err := checkDataDir(s.Data)
-	if errors.Is(err, errCorruptFile) {
-		return errors.New(withLocalRemedy(s.explainDamage(err).Error(), dir, role, id))
-	}
-	return err
-}
-
-// withLocalRemedy replaces the remedy in a message about a damaged node by the remedy for the local
-// cluster in dir, whose nodes are not started one by one. It returns other messages unchanged.
-func withLocalRemedy(message, dir string, role Role, id uint64) string {
-	description, _, isDamage := strings.Cut(message, remedyIntro)
-	if !isDamage {
-		return message
-	}
-	remedy := fmt.Sprintf("stop `ordeal up`, move %s away, start `ordeal up` again, wait until "+
-		"`ordeal ctl -data=%[2]s stores` lists the new store, and run `ordeal ctl -data=%[2]s decommission %[3]d`",
-		filepath.Join(dir, role.nodeName(id)), dir, id)
-	if role == RolePD {
-		remedy = fmt.Sprintf("stop `ordeal up`, move the directories of all PD members out of %s, and start "+
-			"`ordeal up` again, which prints the flag that rebuilds PD from the stores", dir)
-	}
-	return description + remedyIntro + remedy
-}
+// CheckDataDir returns an error if the node must not use its data directory. It changes nothing.
+func (s *Settings) CheckDataDir() error { return s.explainDamage(checkDataDir(s.Data)) }

@@ -22,10 +22,10 @@ func TestDamagedDataDirIsExplained(t *testing.T) {
 		files map[string]string
 		want  string
 	}{
-		{"empty identity", map[string]string{identityFile: ""}, identityFile + " is corrupt"},
-		{"incomplete identity", map[string]string{identityFile: "{}"}, identityFile + " is corrupt"},
-		{"no engine", map[string]string{identityFile: joined}, "data is missing or empty"},
-		{"no manifest", map[string]string{identityFile: joined, "data/turns-0001": ""}, "marker.manifest.* is missing"},
+		{"empty identity", map[string]string{IdentityFile: ""}, IdentityFile + " is corrupt"},
+		{"incomplete identity", map[string]string{IdentityFile: "{}"}, IdentityFile + " is corrupt"},
+		{"no engine", map[string]string{IdentityFile: joined}, "data is missing or empty"},
+		{"no manifest", map[string]string{IdentityFile: joined, "data/turns-0001": ""}, "marker.manifest.* is missing"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -61,10 +61,5 @@ func TestRemedyFitsTheNode(t *testing.T) {
 	message := s.explainDamage(damage).Error()
 	require.Contains(t, message, "in "+filepath.Join("pd3", "data")+", 000007.sst is missing")
 	require.Contains(t, message, "ordeal ctl remove-member pd3")
-
-	local := withLocalRemedy(message, "cluster", RolePD, 3)
-	require.Contains(t, local, "000007.sst is missing")
-	require.Contains(t, local, "rebuilds PD")
-	require.NotContains(t, local, "remove-member")
-	require.Equal(t, "other", withLocalRemedy("other", "cluster", Store, 1))
+	require.Contains(t, message, RemedyIntro)
 }

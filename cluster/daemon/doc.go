@@ -15,6 +15,6 @@
 //	probe          the file that health checks write
 //	lock           a lock file with the ID of the process that uses the directory
 //
-// [StatusClient] queries and diagnoses running nodes, and [StartLocal] starts a whole cluster of
+// [StatusClient] queries and diagnoses running nodes, and package local starts a whole cluster of
 // processes on one machine.
 package daemon

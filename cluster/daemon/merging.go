@@ -56,8 +56,8 @@ func (s *Settings) checkMerging() error {
 	return errors.Join(errs...)
 }
 
-// addMergeSettings adds the values of the flags of [RegisterMerging] to a settings file's values.
-func addMergeSettings(settings map[string]any, m pd.Merging) {
+// AddMergeSettings adds the values of the flags of [RegisterMerging] to a settings file's values.
+func AddMergeSettings(settings map[string]any, m pd.Merging) {
 	settings[mergeSizeFlag] = fmt.Sprintf("%dB", m.RegionBytesMax)
 	settings[mergeKeysFlag] = m.RegionKeysMax
 	settings[mergeIntervalFlag] = m.SplitInterval.String()

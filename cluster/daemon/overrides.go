@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"ordeal/cluster"
 	"ordeal/internal/xslices"
@@ -58,8 +59,8 @@ func (o Overrides) addDefaults(text string) error {
 	return err
 }
 
-// forRole returns the overrides that a node with the given role accepts.
-func (o Overrides) forRole(role Role) Overrides {
+// ForRole returns the overrides that a node with the given role accepts.
+func (o Overrides) ForRole(role Role) Overrides {
 	accepted := Overrides{}
 	for _, t := range tunablesOf(&cluster.Config{}, role) {
 		if value, found := o[t.name]; found {
@@ -86,7 +87,7 @@ func (o Overrides) apply(c *cluster.Config, role Role) error {
 // checkNames returns an error for each override that none of the roles accepts.
 func (o Overrides) checkNames(roles ...Role) error {
 	var errs []error
-	accepted := map[Role]Overrides{Store: o.forRole(Store), RolePD: o.forRole(RolePD)}
+	accepted := map[Role]Overrides{Store: o.ForRole(Store), RolePD: o.ForRole(RolePD)}
 	for _, name := range slices.Sorted(maps.Keys(o)) {
 		accepts := func(role Role) bool {
 			_, found := accepted[role][name]
@@ -108,17 +109,17 @@ func (o Overrides) checkNames(roles ...Role) error {
 	return errors.Join(errs...)
 }
 
-// CheckLocal returns an error unless the overrides are valid for the nodes of a local cluster, each
+// CheckAll returns an error unless the overrides are valid for all nodes of a cluster, each
 // of which gets those that apply to its role. merging must suit the resulting split thresholds.
-func (o Overrides) CheckLocal(merging pd.Merging) error {
+func (o Overrides) CheckAll(tick time.Duration, merging pd.Merging) error {
 	if err := o.checkNames(Store, RolePD); err != nil {
 		return err
 	}
 	for _, role := range []Role{Store, RolePD} {
 		var s Settings
 		s.Register(flag.NewFlagSet(string(role), flag.ContinueOnError), role)
-		s.Tick = localTick
-		s.Overrides = o.forRole(role)
+		s.Tick = tick
+		s.Overrides = o.ForRole(role)
 		if role == RolePD {
 			s.Merging = merging
 		}

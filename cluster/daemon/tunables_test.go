@@ -96,12 +96,12 @@ func TestInvalidTunables(t *testing.T) {
 		_, err := parseSettings(t, c.role, "", nil, "-set", c.set)
 		require.ErrorContains(t, err, c.want)
 	}
-	require.NoError(t, Overrides{"store.election-ticks": "15", "pd.id-batch": "5"}.CheckLocal(pd.Merging{}))
-	require.ErrorContains(t, Overrides{"pd.id-batch": "0"}.CheckLocal(pd.Merging{}), "pd.id-batch must be positive")
+	require.NoError(t, Overrides{"store.election-ticks": "15", "pd.id-batch": "5"}.CheckAll(defaultTick, pd.Merging{}))
+	require.ErrorContains(t, Overrides{"pd.id-batch": "0"}.CheckAll(defaultTick, pd.Merging{}), "pd.id-batch must be positive")
 
 	large := pd.Merging{RegionBytesMax: 100 << 20}
-	require.ErrorContains(t, Overrides{}.CheckLocal(large), "half the size at which regions split")
-	require.NoError(t, Overrides{"store.region-split-bytes": "256MiB"}.CheckLocal(large))
+	require.ErrorContains(t, Overrides{}.CheckAll(defaultTick, large), "half the size at which regions split")
+	require.NoError(t, Overrides{"store.region-split-bytes": "256MiB"}.CheckAll(defaultTick, large))
 
 	_, err := parseSettings(t, Store, "", nil, "-advertise-clients", "no-port")
 	require.ErrorContains(t, err, `advertise-clients: "no-port"`)

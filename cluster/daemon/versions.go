@@ -96,9 +96,9 @@ func (n *node) versionsOf(m *pd.Member) VersionsView {
 // nameOfNode returns the name of a store or a PD member.
 func nameOfNode(id world.NodeID) string {
 	if id >= cluster.PDNode {
-		return RolePD.nodeName(PDMemberID(uint64(id)))
+		return RolePD.NodeName(PDMemberID(uint64(id)))
 	}
-	return Store.nodeName(uint64(id))
+	return Store.NodeName(uint64(id))
 }
 
 // problems describes the refused nodes, and an upgrade that is not complete.

@@ -8,7 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/txn"
-	"ordeal/cluster"
+	"ordeal/cluster/workloadkv"
 	"ordeal/harness/adapters/spec"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
@@ -30,7 +30,7 @@ type options struct {
 }
 
 // storeClient adapts a client.Client to the interfaces of package workloads. Its errors pass through
-// cluster.Classify.
+// workloadkv.Classify.
 type storeClient struct {
 	c       *client.Client
 	options options
@@ -45,21 +45,21 @@ func newClient(address string, o options) (*storeClient, error) {
 }
 
 // call performs the one request of f, and records its positions.
-func call[T any](ctx context.Context, s *storeClient, f func(*cluster.KV) (T, error)) (result T, err error) {
+func call[T any](ctx context.Context, s *storeClient, f func(*workloadkv.KV) (T, error)) (result T, err error) {
 	s.positions = nil
 	err = s.c.Do(ctx, func(c *kvclient.Client) (err error) {
-		kv := cluster.NewKV(c, nil /* onStats */)
+		kv := workloadkv.NewKV(c, nil /* onStats */)
 		kv.PageBytes = region.ScanBytesMax
 		result, err = f(kv)
 		s.positions = kv.Positions()
 		return err
 	})
-	return result, cluster.Classify(err)
+	return result, workloadkv.Classify(err)
 }
 
 // write is like call, for a request without a result.
-func write(ctx context.Context, s *storeClient, f func(*cluster.KV) error) error {
-	_, err := call(ctx, s, func(kv *cluster.KV) (struct{}, error) { return struct{}{}, f(kv) })
+func write(ctx context.Context, s *storeClient, f func(*workloadkv.KV) error) error {
+	_, err := call(ctx, s, func(kv *workloadkv.KV) (struct{}, error) { return struct{}{}, f(kv) })
 	return err
 }
 
@@ -69,7 +69,7 @@ func (s *storeClient) Positions() []workloads.LogPosition { return s.positions }
 // Get implements workloads.KV. A transactional cluster needs a read-only transaction.
 func (s *storeClient) Get(ctx context.Context, key string) (workloads.Value, error) {
 	if !s.options.Transactions {
-		return call(ctx, s, func(kv *cluster.KV) (workloads.Value, error) { return kv.Get(ctx, key) })
+		return call(ctx, s, func(kv *workloadkv.KV) (workloads.Value, error) { return kv.Get(ctx, key) })
 	}
 	seen, err := s.Transact(ctx, []string{key}, nil /* change */)
 	if err != nil {
@@ -80,44 +80,44 @@ func (s *storeClient) Get(ctx context.Context, key string) (workloads.Value, err
 
 // Put implements workloads.KV.
 func (s *storeClient) Put(ctx context.Context, key, value string) error {
-	return write(ctx, s, func(kv *cluster.KV) error { return kv.Put(ctx, key, value) })
+	return write(ctx, s, func(kv *workloadkv.KV) error { return kv.Put(ctx, key, value) })
 }
 
 // Delete implements workloads.KV.
 func (s *storeClient) Delete(ctx context.Context, key string) error {
-	return write(ctx, s, func(kv *cluster.KV) error { return kv.Delete(ctx, key) })
+	return write(ctx, s, func(kv *workloadkv.KV) error { return kv.Delete(ctx, key) })
 }
 
 // CompareAndSwap implements workloads.KV.
 func (s *storeClient) CompareAndSwap(
 	ctx context.Context, key string, old workloads.Value, value string,
 ) (workloads.Swap, error) {
-	return call(ctx, s, func(kv *cluster.KV) (workloads.Swap, error) { return kv.CompareAndSwap(ctx, key, old, value) })
+	return call(ctx, s, func(kv *workloadkv.KV) (workloads.Swap, error) { return kv.CompareAndSwap(ctx, key, old, value) })
 }
 
 // CompareAndDelete implements workloads.CompareAndDeleter.
 func (s *storeClient) CompareAndDelete(ctx context.Context, key, old string) (workloads.Swap, error) {
-	return call(ctx, s, func(kv *cluster.KV) (workloads.Swap, error) { return kv.CompareAndDelete(ctx, key, old) })
+	return call(ctx, s, func(kv *workloadkv.KV) (workloads.Swap, error) { return kv.CompareAndDelete(ctx, key, old) })
 }
 
 // Scan implements workloads.Ranges.
 func (s *storeClient) Scan(ctx context.Context, start, end string, limit int, reverse bool) ([]checker.KV, error) {
-	return call(ctx, s, func(kv *cluster.KV) ([]checker.KV, error) { return kv.Scan(ctx, start, end, limit, reverse) })
+	return call(ctx, s, func(kv *workloadkv.KV) ([]checker.KV, error) { return kv.Scan(ctx, start, end, limit, reverse) })
 }
 
 // DeleteRange implements workloads.Ranges.
 func (s *storeClient) DeleteRange(ctx context.Context, start, end string) (done string, err error) {
-	return call(ctx, s, func(kv *cluster.KV) (string, error) { return kv.DeleteRange(ctx, start, end) })
+	return call(ctx, s, func(kv *workloadkv.KV) (string, error) { return kv.DeleteRange(ctx, start, end) })
 }
 
 // BatchGet implements workloads.Batches.
 func (s *storeClient) BatchGet(ctx context.Context, keys []string) ([]workloads.Value, error) {
-	return call(ctx, s, func(kv *cluster.KV) ([]workloads.Value, error) { return kv.BatchGet(ctx, keys) })
+	return call(ctx, s, func(kv *workloadkv.KV) ([]workloads.Value, error) { return kv.BatchGet(ctx, keys) })
 }
 
 // BatchPut implements workloads.Batches.
 func (s *storeClient) BatchPut(ctx context.Context, pairs []checker.KV) error {
-	return write(ctx, s, func(kv *cluster.KV) error { return kv.BatchPut(ctx, pairs) })
+	return write(ctx, s, func(kv *workloadkv.KV) error { return kv.BatchPut(ctx, pairs) })
 }
 
 // Transact implements workloads.Transactions.
@@ -140,7 +140,7 @@ func (s *storeClient) Transact(
 			return client.Write{Key: []byte(w.Key), Value: []byte(w.Value)}
 		})
 	})
-	return seen, cluster.Classify(err)
+	return seen, workloadkv.Classify(err)
 }
 
 // Isolation implements harness.Isolated.

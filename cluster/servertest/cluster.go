@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
+	"ordeal/cluster/live"
 	"ordeal/internal/proto/region"
 	"ordeal/system/server"
 	"ordeal/system/store"
@@ -19,7 +20,7 @@ import (
 
 // Cluster is a running cluster of one PD member and, except after StartSingle, three stores.
 type Cluster struct {
-	*cluster.Real
+	*live.Real
 	// PDs holds the client address of the PD member.
 	PDs []string
 	// Stores holds the client addresses of the stores, by store ID.
@@ -91,7 +92,7 @@ func start(
 	}
 
 	var err error
-	c.Real, err = cluster.NewReal(cfg, t.TempDir())
+	c.Real, err = live.NewReal(cfg, t.TempDir())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
 

@@ -1,8 +1,8 @@
 package sim
 
 import (
-	"ordeal/cluster"
 	"ordeal/cluster/internal/simrpc"
+	"ordeal/cluster/workloadkv"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
@@ -25,9 +25,9 @@ func (c *Sim) KV(p world.Proc, from kvclient.ReadFrom) workloads.KV {
 	opts.ReadFrom = from
 	cl := kvclient.New(p, c.cfg.PDAddrs(), opts)
 	if c.cfg.Store.Txn {
-		return cluster.NewTxnKV(cl, p.Rand(), false /* mayCrash */, nil /* onStats */)
+		return workloadkv.NewTxnKV(cl, p.Rand(), false /* mayCrash */, nil /* onStats */)
 	}
-	return cluster.NewKV(cl, nil /* onStats */)
+	return workloadkv.NewKV(cl, nil /* onStats */)
 }
 
 // WorkloadKV is like KV for a client of the workload under test. In a transactional cluster, the
@@ -45,24 +45,24 @@ func (c *Sim) WorkloadKV(
 	cl := c.ClientWith(caller, opts, habits)
 	routes := &router{sim: c, client: cl}
 	if c.cfg.Store.Txn {
-		kv := cluster.NewTxnKV(cl, p.Rand(), true /* mayCrash */, onStats)
+		kv := workloadkv.NewTxnKV(cl, p.Rand(), true /* mayCrash */, onStats)
 		kv.OnReadBack = c.OnReadBack
 		return routedTxnKV{TxnKV: kv, router: routes}
 	}
-	kv := cluster.NewKV(cl, onStats)
+	kv := workloadkv.NewKV(cl, onStats)
 	kv.PageBytes = c.cfg.Store.ScanBytesMax
 	return routedKV{KV: kv, router: routes}
 }
 
 // routedKV is a client of raw keys that implements workloads.Routable.
 type routedKV struct {
-	*cluster.KV
+	*workloadkv.KV
 	*router
 }
 
 // routedTxnKV is a client of transactions that implements workloads.Routable.
 type routedTxnKV struct {
-	*cluster.TxnKV
+	*workloadkv.TxnKV
 	*router
 }
 

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	"ordeal/cluster/internal/view"
 	"ordeal/internal/engine"
 	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/xrand"
@@ -115,7 +114,7 @@ func (fc *fileCrashes) restartAfterFileCrash(n world.NodeID, point string) {
 		return
 	}
 	fc.crashes++
-	fc.last = fmt.Sprintf("on %s: %s", view.StoreName(n), description)
+	fc.last = fmt.Sprintf("on %s: %s", cluster.StoreName(n), description)
 	err := fc.sim.Restart(n)
 	if err == nil {
 		return

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ordeal/cluster"
 	"ordeal/cluster/internal/view"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/region"
@@ -31,7 +32,7 @@ func (c *Sim) Unhealthy() map[uint64]string {
 func (c *Sim) UnhealthyOn(n world.NodeID) string {
 	registered := slices.ContainsFunc(c.PD().Stores(), func(s core.StoreInfo) bool { return s.ID() == uint64(n) })
 	if !registered {
-		return fmt.Sprintf("%s has not registered with PD yet, so its loss cannot be reported", view.StoreName(n))
+		return fmt.Sprintf("%s has not registered with PD yet, so its loss cannot be reported", cluster.StoreName(n))
 	}
 	// A peer that has applied its removal is kept while the last voter may still need its vote.
 	var held []event.Peer
@@ -70,7 +71,7 @@ func (c *Sim) unhealthyReason(r view.Region) string {
 	for _, m := range r.Region.GetPeers() {
 		s := c.store(world.NodeID(m.GetStoreId()))
 		if s == nil || !c.World.Up(s.id) {
-			return view.StoreName(world.NodeID(m.GetStoreId())) + " is down"
+			return cluster.StoreName(world.NodeID(m.GetStoreId())) + " is down"
 		}
 		pending := false
 		s.disk.WithoutFaults(func() { pending = s.store.ChangePending(id) }) // may read the log
@@ -79,10 +80,10 @@ func (c *Sim) unhealthyReason(r view.Region) string {
 		}
 		v, ok := s.store.Peer(id) // avoid Peers, which is too slow with thousands of regions
 		if !ok || v.Peer != m.GetId() || !v.Initialized {
-			return view.StoreName(s.id) + " has no initialized replica"
+			return cluster.StoreName(s.id) + " has no initialized replica"
 		}
 		if _, _, err := s.hash(v.Region); err != nil {
-			return fmt.Sprintf("%s: %v", view.StoreName(s.id), err)
+			return fmt.Sprintf("%s: %v", cluster.StoreName(s.id), err)
 		}
 	}
 	return ""

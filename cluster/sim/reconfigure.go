@@ -28,17 +28,13 @@ func (rc *reconfigurations) Reconfigure(nodes []world.NodeID, pick uint64) (all 
 		if rc.sim.World.Up(n) {
 			continue
 		}
-		role := nemesis.RolePD
 		current := rc.sim.cfg
-		if rc.sim.store(n) != nil {
-			role = nemesis.RoleStore
-			if current.Labels != nil {
-				current.Store.Labels = current.Labels(n)
-			}
+		if rc.sim.store(n) != nil && current.Labels != nil {
+			current.Store.Labels = current.Labels(n)
 		}
 		current = rc.withChanges(n, current)
 
-		for _, c := range rc.sim.cfg.Changes(n, role, pick) {
+		for _, c := range rc.sim.cfg.Changes(n, pick) {
 			from, to := c.Apply(&current)
 			if from == to {
 				continue

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"ordeal/cluster"
-	"ordeal/cluster/internal/view"
 	"ordeal/internal/xslices"
 	"ordeal/pd/core"
 	"ordeal/world"
@@ -128,7 +127,7 @@ func (rp *replacements) removalBlocker(n world.NodeID, pdStores []core.StoreInfo
 	state := storeInfo(pdStores, uint64(n)).State // up, if PD does not know the store
 	if s := rp.sim.store(n); s != nil && !s.lost {
 		if !rp.sim.World.Up(n) {
-			return view.StoreName(n) + " is down"
+			return cluster.StoreName(n) + " is down"
 		}
 		// A corrupt block that belongs to no peer may remain, because it is never read.
 		var peers, pairs int
@@ -137,13 +136,13 @@ func (rp *replacements) removalBlocker(n world.NodeID, pdStores []core.StoreInfo
 		switch {
 		case peers > 0 || pairs > 0:
 			return fmt.Sprintf("decommissioned store %s has %d peers and %d key-value pairs",
-				view.StoreName(n), peers, pairs)
+				cluster.StoreName(n), peers, pairs)
 		case err != nil && !rp.sim.hasCorruption(n):
-			return fmt.Sprintf("decommissioned store %s is unreadable: %v", view.StoreName(n), err)
+			return fmt.Sprintf("decommissioned store %s is unreadable: %v", cluster.StoreName(n), err)
 		}
 	}
 	if state != core.StoreTombstone {
-		return fmt.Sprintf("decommissioned store %s is empty or lost, but has state %s in PD", view.StoreName(n), state)
+		return fmt.Sprintf("decommissioned store %s is empty or lost, but has state %s in PD", cluster.StoreName(n), state)
 	}
 	return ""
 }

@@ -34,7 +34,7 @@ type Sim struct {
 	cfg cluster.Config
 	// UsedKeys, if not nil, bounds the keys of the workload. Faults prefer the regions that have any.
 	UsedKeys *world.KeyRange
-	// OnReadBack is cluster.TxnKV.OnReadBack for the clients of the workload.
+	// OnReadBack is workloadkv.TxnKV.OnReadBack for the clients of the workload.
 	OnReadBack func(key []byte, missed bool)
 	// OnOutdatedAddress, if not nil, is called whenever a client calls a store at a former address. calls
 	// counts such calls since that client last tried to look the store up.

@@ -4,12 +4,13 @@ import (
 	"fmt"
 
 	"ordeal/cluster"
+	"ordeal/cluster/internal/view"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
 
 // Nodes implements nemesis.Target.
-func (c *Sim) Nodes() []nemesis.Node { return c.cfg.TargetNodes(c.Stores()) }
+func (c *Sim) Nodes() []nemesis.Node { return view.TargetNodes(c.cfg, c.Stores()) }
 
 // NameOf returns the name of a node, even if it has left the cluster; see nemesis.Node.
 func (c *Sim) NameOf(id world.NodeID) string {

@@ -12,6 +12,7 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster"
 	"ordeal/cluster/internal/simrpc"
+	"ordeal/cluster/workloadkv"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
@@ -68,7 +69,7 @@ func TestTxnKVUsesWholeProtocol(t *testing.T) {
 	withTxnSim(t, func(p world.Proc, c *Sim) {
 		recorder.Caller = c.NewApp(cluster.FirstClient, 1, simrpc.Faults{}, nil).Caller(p)
 		client := kvclient.NewCaller(wholeRegionCaller{Caller: recorder}, c.cfg.PDAddrs(), c.cfg.Client)
-		kv := cluster.NewTxnKV(client, p.Rand(), true /* mayCrash */, nil /* onStats */)
+		kv := workloadkv.NewTxnKV(client, p.Rand(), true /* mayCrash */, nil /* onStats */)
 		kv.Fragile = true
 		committed := map[string]string{}
 		for i := range 500 {

@@ -15,6 +15,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/daemon"
+	"ordeal/cluster/daemon/local"
 	"ordeal/cmd/internal/ctl"
 	"ordeal/harness"
 	"ordeal/harness/driver/cli"
@@ -63,7 +64,7 @@ func (f *clusterFlags) find(ctx context.Context) (topology daemon.Topology, id *
 		return topology, id, nil
 	}
 
-	topology, err = daemon.ReadTopology(filepath.Join(f.dir, daemon.TopologyFile))
+	topology, err = daemon.ReadTopology(filepath.Join(f.dir, local.TopologyFile))
 	if err != nil {
 		return topology, id, harness.Usagef("no local cluster found: %v; start one with `ordeal up`, or "+
 			"specify its directory with -data", err)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster/daemon"
+	"ordeal/cluster/daemon/local"
 	"ordeal/harness/driver/cli"
 )
 
@@ -78,7 +79,7 @@ func TestPDMembershipChange(t *testing.T) {
 // freeAddr returns an unused local address.
 func freeAddr(t *testing.T) string {
 	t.Helper()
-	addr, err := daemon.ReservePort(0)
+	addr, err := local.ReservePort(0)
 	require.NoError(t, err)
 	return addr
 }

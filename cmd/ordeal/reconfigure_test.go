@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster/daemon"
+	"ordeal/cluster/daemon/local"
 	"ordeal/harness/driver/cli"
 	"ordeal/internal/testutil"
 	"ordeal/system/client"
@@ -51,11 +52,11 @@ settings: {cipher: {values: none, changeable: true, change_to: aes}}`
 func TestStoresMove(t *testing.T) {
 	testutil.OnlySlow(t)
 	t.Parallel()
-	o := daemon.LocalOptions{Dir: t.ArtifactDir(), Program: binary, Out: io.Discard}
-	c, err := daemon.StartLocal(o)
+	o := local.Options{Dir: t.ArtifactDir(), Program: binary, Out: io.Discard}
+	c, err := local.Start(o)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Stop()) })
-	require.NoError(t, c.Ready(t.Context(), o))
+	require.NoError(t, c.Ready(t.Context()))
 	pd := c.Topology.PD[0].Clients
 	kv, err := client.New([]string{pd}, client.Options{})
 	require.NoError(t, err)

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster/daemon"
+	"ordeal/cluster/daemon/local"
 	"ordeal/harness/driver/cli"
 	"ordeal/internal/testutil"
 	"ordeal/system/client"
@@ -58,11 +59,11 @@ type rollingStats struct {
 func TestRollingRestarts(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
-	o := daemon.LocalOptions{Dir: t.ArtifactDir(), Program: binary, Out: io.Discard}
-	c, err := daemon.StartLocal(o)
+	o := local.Options{Dir: t.ArtifactDir(), Program: binary, Out: io.Discard}
+	c, err := local.Start(o)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Stop()) })
-	require.NoError(t, c.Ready(t.Context(), o))
+	require.NoError(t, c.Ready(t.Context()))
 	for i := 1; i < rollingWriters; i++ {
 		code, _, errs := ordeal(t, t.TempDir(), "ctl", "-timeout=20s", "-at="+c.Topology.PD[0].Clients, "split", strconv.Itoa(i))
 		require.Equal(t, cli.ExitOK, code, errs)

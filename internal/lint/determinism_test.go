@@ -42,7 +42,7 @@ var exemptPackages = []struct{ pkg, why string }{
 // exemptFiles lists exempt files, as path.Match patterns, in packages that are
 // otherwise checked. An entry that suppresses no violation must be removed.
 var exemptFiles = []struct{ files, why string }{
-	{files: "cluster/remote.go", why: "queries a real cluster"},
+	{files: "cluster/live/remote.go", why: "queries a real cluster"},
 	{files: "cluster/single_node.go", why: "exposes the state of a real node"},
 	{files: "internal/engine/reclaim_real.go", why: "compacts a real disk in the background"},
 	{files: "internal/engine/blobs_real.go", why: "repairs a real disk in the background"},

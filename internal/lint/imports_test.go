@@ -227,8 +227,21 @@ func TestImportLayering(t *testing.T) {
 // compile Ordeal's store.
 func TestGuestDoesNotImportStore(t *testing.T) {
 	t.Parallel()
+	forbidDependencies(t, "cmd/internal/guest", "cluster/...", "system/...", "internal/engine/...")
+}
+
+// TestDaemonDoesNotImportTestCode checks that a node in production depends neither on the harness
+// nor on the simulation.
+func TestDaemonDoesNotImportTestCode(t *testing.T) {
+	t.Parallel()
+	forbidDependencies(t, "cluster/daemon", "nemesis/...", "workloads/...", "checker/...", "harness/...",
+		"world/sim", "internal/engine/simdisk", "internal/engine/crashfs")
+}
+
+// forbidDependencies fails if a package imports a forbidden one, directly or through others.
+func forbidDependencies(t *testing.T, pkg string, forbidden ...string) {
 	sources := load(t).sources
-	reached := []string{"cmd/internal/guest"}
+	reached := []string{pkg}
 	for i := 0; i < len(reached); i++ {
 		for _, file := range sources {
 			if file.test || file.pkg() != reached[i] {
@@ -236,8 +249,8 @@ func TestGuestDoesNotImportStore(t *testing.T) {
 			}
 			for _, imported := range importPaths(file) {
 				name, inModule := strings.CutPrefix(imported, module+"/")
-				if inModule && matchesAny([]string{"cluster/...", "system/...", "internal/engine"}, name) {
-					t.Errorf("%s imports %s and is part of the guest: move the code to cmd/ordeal", file.path, name)
+				if inModule && matchesAny(forbidden, name) {
+					t.Errorf("%s imports %s, on which %s must not depend: move the code", file.path, name, pkg)
 				} else if inModule && !slices.Contains(reached, name) {
 					reached = append(reached, name)
 				}

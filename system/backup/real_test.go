@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
+	"ordeal/cluster/live"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/system/backup"
 	"ordeal/system/kvclient"
@@ -24,7 +25,7 @@ func TestRealCluster(t *testing.T) {
 		still, backups = 20_000, 3
 		value          = 200
 	)
-	c, err := cluster.NewReal(cluster.DefaultRealConfig(), t.TempDir())
+	c, err := live.NewReal(cluster.DefaultRealConfig(), t.TempDir())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
 	require.NoError(t, c.Start())

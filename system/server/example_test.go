@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"ordeal/cluster"
+	"ordeal/cluster/live"
 	"ordeal/system/server"
 	"ordeal/world"
 )
 
 // This example serves the PD member of an in-process cluster for one minute.
 func Example() {
-	c, err := cluster.NewReal(cluster.DefaultRealConfig(), "data")
+	c, err := live.NewReal(cluster.DefaultRealConfig(), "data")
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -4,7 +4,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"ordeal/cluster/daemon"
+	"ordeal/cluster/daemon/local"
 )
 
 // connsMax is the number of connections that the clients of one side share.
@@ -34,7 +34,7 @@ func closeConns(conns []*grpc.ClientConn) {
 func freeAddrs(n int) ([]string, error) {
 	var addrs []string
 	for range n {
-		addr, err := daemon.ReservePort(0)
+		addr, err := local.ReservePort(0)
 		if err != nil {
 			return nil, err
 		}

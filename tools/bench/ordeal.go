@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/cluster"
+	"ordeal/cluster/live"
 	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/metapb"
@@ -28,7 +29,7 @@ type routes struct {
 	// sc determines the number of regions and the API.
 	sc scenario
 	// remote is nil until the cluster has been created.
-	remote *cluster.Remote
+	remote *live.Remote
 	// byRegion is indexed by region.
 	byRegion []atomic.Pointer[route]
 }
@@ -78,7 +79,7 @@ func (o *ordeal) Start(dir string, sc scenario) error {
 	cfg.PD.ScheduleEvery = production.ScheduleEvery
 	cfg.PD.Tick = production.Tick
 
-	c, err := cluster.NewReal(cfg, dir)
+	c, err := live.NewReal(cfg, dir)
 	if err != nil {
 		return err
 	}

@@ -8,11 +8,9 @@ import (
 
 	"google.golang.org/grpc"
 
-	"ordeal/cluster"
-	"ordeal/cluster/daemon"
+	"ordeal/cluster/daemon/local"
 	"ordeal/internal/proto/region"
 	"ordeal/system/client"
-	"ordeal/world"
 )
 
 // gcLifeTime matches the default GC lifetime of the "ordeal up" command.
@@ -23,7 +21,7 @@ const gcLifeTime = 10 * time.Minute
 type serverSide struct {
 	routes
 	// cluster is nil until the processes have been started.
-	cluster *daemon.LocalCluster
+	cluster *local.Cluster
 	// conns holds the connections to each store, which the clients share. It is indexed by store
 	// ID.
 	conns [stores + 1][]storeConn
@@ -41,25 +39,21 @@ func (s *serverSide) Start(dir string, sc scenario) (err error) {
 	if err != nil {
 		return err
 	}
-	o := daemon.LocalOptions{Dir: dir, Program: self, Out: io.Discard}
+	o := local.Options{Dir: dir, Program: self, Out: io.Discard}
 	if sc.TxnKeys > 0 {
 		o.API = region.APITxn
 		o.GCLifeTime = gcLifeTime
 	}
-	s.cluster, err = daemon.StartLocal(o)
+	s.cluster, err = local.Start(o)
 	if err != nil {
 		return err
 	}
-	if err := s.cluster.Ready(context.Background(), o); err != nil {
+	if err := s.cluster.Ready(context.Background()); err != nil {
 		return err
 	}
 
 	// The remote cluster is used to create the regions and find their leaders.
-	cfg := cluster.DefaultConfig()
-	cfg.Stores = stores
-	cfg.PDs = stores
-	cfg.Replicas = stores
-	s.remote = cluster.NewRemote(cfg, s.cluster.Topology.Listen(), func(world.NodeID) bool { return true })
+	s.remote = s.cluster.Connect()
 	if err := s.createRegions(); err != nil {
 		return err
 	}

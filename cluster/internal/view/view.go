@@ -5,9 +5,10 @@ package view
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"slices"
-	"strconv"
 
+	"ordeal/cluster"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
@@ -151,7 +152,7 @@ func QuiescenceBlocker(all []Store, replicas int) phrase.Text {
 	count := map[uint64]int{}      // the number of peers found, by region ID
 	applied := map[uint64]uint64{} // the applied index of those peers
 	for _, store := range all {
-		name := phrase.Node(store.ID, StoreName(store.ID))
+		name := phrase.Node(store.ID, cluster.StoreName(store.ID))
 		if !store.Up {
 			return phrase.Format("%s is down", name)
 		}
@@ -191,5 +192,17 @@ func mention(r *metapb.Region) phrase.Text {
 	return phrase.Mention(region.Format(r), phrase.Region(r.GetId()).Objects())
 }
 
-// StoreName returns the name of a store's node and data directory.
-func StoreName(id world.NodeID) string { return "s" + strconv.FormatUint(uint64(id), 10) }
+// TargetNodes describes the given stores, the PD members and the clients for a nemesis.
+func TargetNodes(c cluster.Config, stores []world.NodeID) []nemesis.Node {
+	all := xslices.Map(stores, func(n world.NodeID) nemesis.Node {
+		return nemesis.Node{ID: n, Name: cluster.StoreName(n)}
+	})
+	for _, n := range c.PDIDs() {
+		all = append(all, nemesis.Node{ID: n, Name: cluster.PDName(n), Role: nemesis.RolePD})
+	}
+	for _, n := range c.ClientIDs() {
+		all = append(all, nemesis.Node{ID: n, Name: fmt.Sprintf("c%d", n-cluster.FirstClient), Role: nemesis.RoleClient})
+	}
+	slices.SortFunc(all, func(a, b nemesis.Node) int { return cmp.Compare(a.ID, b.ID) })
+	return all
+}

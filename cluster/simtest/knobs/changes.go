@@ -49,7 +49,11 @@ const (
 
 // changes implements cluster.Config.Changes for the run that cfg describes. All nodes of a role get the
 // same knobs from one pick, as when an operator rolls out a new configuration.
-func (k *Knobs) changes(cfg Params, id world.NodeID, role nemesis.Role, pick uint64) (all []cluster.Change) {
+func (k *Knobs) changes(cfg Params, id world.NodeID, pick uint64) (all []cluster.Change) {
+	role := nemesis.RoleStore
+	if cluster.IsPD(id) {
+		role = nemesis.RolePD
+	}
 	if !k.RealSize.Enabled { // the bounds of such a run hold only for the production values
 		rng := rand.New(rand.NewPCG(pick, changeStream))
 		other := generate(cfg, rng)

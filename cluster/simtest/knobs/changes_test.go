@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/cluster"
 	"ordeal/nemesis"
 )
 
@@ -22,7 +23,7 @@ func TestChangesAreValid(t *testing.T) {
 		cfg := Generate(params).ClusterConfig(params)
 		for pick := range uint64(4) {
 			pick += seed << 8
-			for _, c := range slices.Concat(cfg.Changes(1, nemesis.RoleStore, pick), cfg.Changes(1, nemesis.RolePD, pick)) {
+			for _, c := range slices.Concat(cfg.Changes(1, pick), cfg.Changes(cluster.PDNode, pick)) {
 				from, to := c.Apply(&cfg)
 				changed[c.Name] = changed[c.Name] || from != to
 			}

@@ -25,7 +25,6 @@ import (
 	"ordeal/cluster/internal/simrpc"
 	"ordeal/harness"
 	"ordeal/internal/xrand"
-	"ordeal/nemesis"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
 	"ordeal/system/kvclient"
@@ -373,8 +372,8 @@ func (k *Knobs) splitsSmall() bool {
 func (k Knobs) ClusterConfig(params Params) cluster.Config {
 	k.SplitKeys = workloads.SplitKeys(params.Regions)
 	k.Labels = k.labelsOf
-	k.Changes = func(id world.NodeID, role nemesis.Role, pick uint64) []cluster.Change {
-		return k.changes(params, id, role, pick)
+	k.Changes = func(id world.NodeID, pick uint64) []cluster.Change {
+		return k.changes(params, id, pick)
 	}
 	return k.Config
 }

@@ -6,6 +6,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/simtest/internal/state"
+	"ordeal/cluster/workloadkv"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"
@@ -35,7 +36,7 @@ func (tx *Transactions) AbandonLocks(step *harness.StepRun) {
 	for client := range unreadClients {
 		rng := step.Rand(client)
 		tx.Handle.Go(cluster.ProbeNode, "abandoned locks", func(p world.Proc) {
-			kv := cluster.NewTxnKV(tx.Cluster.InterruptibleClient(p), rng, true /* mayCrash */, nil /* onStats */)
+			kv := workloadkv.NewTxnKV(tx.Cluster.InterruptibleClient(p), rng, true /* mayCrash */, nil /* onStats */)
 			kv.Fragile = true
 			for group := range unreadGroups {
 				tx.writeUnread(kv, rng, unreadKeys(rng, client*unreadGroups+group))
@@ -45,7 +46,7 @@ func (tx *Transactions) AbandonLocks(step *harness.StepRun) {
 }
 
 // writeUnread runs transactions that each write up to half of the keys, and may lock any of them.
-func (tx *Transactions) writeUnread(kv *cluster.TxnKV, rng *rand.Rand, keys [][]byte) {
+func (tx *Transactions) writeUnread(kv *workloadkv.TxnKV, rng *rand.Rand, keys [][]byte) {
 	for left := xrand.Between(rng, 1, unreadTxnsMax); left > 0 && !tx.Handle.FaultsEnded(); left-- {
 		written := rng.Perm(len(keys))[:xrand.Between(rng, 1, len(keys)/2)]
 		// Any outcome is valid, as long as all keys share it.

@@ -199,7 +199,7 @@ func (tx *Transactions) FinishGarbage() {
 var checkReadBack = state.NewCheck("latest read misses a committed write",
 	"A read at the maximum timestamp sees a committed write, even if its key is still locked.")
 
-// CheckReadBack implements cluster.TxnKV.OnReadBack.
+// CheckReadBack implements workloadkv.TxnKV.OnReadBack.
 func (tx *Transactions) CheckReadBack(key []byte, missed bool) {
 	tx.CountChecks(checkReadBack, 1)
 	if missed {

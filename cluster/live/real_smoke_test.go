@@ -1,4 +1,4 @@
-package cluster_test
+package live_test
 
 import (
 	"errors"
@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
+	"ordeal/cluster/live"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/system/kvclient"
 	"ordeal/world"
@@ -58,19 +59,19 @@ func TestRealSmoke(t *testing.T) {
 	require.NoError(t, c.Close())
 }
 
-func startRealCluster(t *testing.T) *cluster.Real {
+func startRealCluster(t *testing.T) *live.Real {
 	cfg := cluster.DefaultRealConfig()
 	cfg.Clients = 2
 	// Only the test transfers leadership.
 	cfg.PD.Schedulers = nil
-	c, err := cluster.NewReal(cfg, t.TempDir())
+	c, err := live.NewReal(cfg, t.TempDir())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
 	require.NoError(t, c.Start())
 	return c
 }
 
-func runProc(t *testing.T, c *cluster.Real, name string, f func(world.Proc) error) {
+func runProc(t *testing.T, c *live.Real, name string, f func(world.Proc) error) {
 	t.Helper()
 	require.NoError(t, c.Do(cluster.SetupNode, name, f), name)
 }
@@ -106,7 +107,7 @@ func runBasicOps(cl *kvclient.Client) error {
 
 // splitAt writes keys on both sides of border, splits the only region there, and scans across the
 // split.
-func splitAt(p world.Proc, c *cluster.Real, border string) error {
+func splitAt(p world.Proc, c *live.Real, border string) error {
 	cl := c.Client(p)
 	keys := []string{"b", "l", border, "n"}
 	for _, k := range keys {
@@ -136,7 +137,7 @@ func splitAt(p world.Proc, c *cluster.Real, border string) error {
 
 // awaitLeaders waits until both regions have a leader that is not on the excluded store, and
 // returns the leaders' stores.
-func awaitLeaders(t *testing.T, c *cluster.Real, not world.NodeID) []world.NodeID {
+func awaitLeaders(t *testing.T, c *live.Real, not world.NodeID) []world.NodeID {
 	t.Helper()
 	var stores []world.NodeID
 	runProc(t, c, "leaders", func(p world.Proc) error {
@@ -157,7 +158,7 @@ func awaitLeaders(t *testing.T, c *cluster.Real, not world.NodeID) []world.NodeI
 }
 
 // transferAllLeaders transfers the leadership of every region to the given store.
-func transferAllLeaders(p world.Proc, c *cluster.Real, store world.NodeID) error {
+func transferAllLeaders(p world.Proc, c *live.Real, store world.NodeID) error {
 	return poll(p, "transfer", func() error {
 		var waiting error
 		for _, r := range c.Regions() {
@@ -195,7 +196,7 @@ func poll(p world.Proc, what string, cond func() error) error {
 
 // writers is a set of clients that write disjoint keys until they are stopped.
 type writers struct {
-	c       *cluster.Real
+	c       *live.Real
 	stopped atomic.Bool
 	// acked counts each writer's acknowledged writes, and results receives them when the writer
 	// stops.
@@ -209,7 +210,7 @@ type writerResult struct {
 }
 
 // startWriters starts one writer for each key prefix.
-func startWriters(t *testing.T, c *cluster.Real, prefixes ...string) *writers {
+func startWriters(t *testing.T, c *live.Real, prefixes ...string) *writers {
 	t.Helper()
 	w := &writers{c: c, acked: make([]atomic.Int64, len(prefixes))}
 	for i, prefix := range prefixes {

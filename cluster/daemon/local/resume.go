@@ -1,12 +1,13 @@
-package daemon
+package local
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"ordeal/cluster"
+	"ordeal/cluster/daemon"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 )
@@ -17,9 +18,9 @@ const replacementStep = 10
 
 // resume adapts the topology to the cluster in o.Dir, if there is one, and to the directories that
 // this cluster has lost. It returns an error if PD's data is lost and no rebuild was requested.
-func (c *LocalCluster) resume(o LocalOptions) error {
-	earlier, _ := ReadTopology(filepath.Join(o.Dir, TopologyFile)) // a new cluster has none
-	storesLeft := xslices.Count(earlier.Stores, func(at NodeAddrs) bool { return hasData(o.Dir, Store, at.ID) })
+func (c *Cluster) resume(o Options) error {
+	earlier, _ := daemon.ReadTopology(filepath.Join(o.Dir, TopologyFile)) // a new cluster has none
+	storesLeft := xslices.Count(earlier.Stores, func(at daemon.NodeAddrs) bool { return hasData(o.Dir, daemon.Store, at.ID) })
 	allLost := storesLeft == 0 && !c.hasPDMajority(o.Dir)
 	if earlier.Cluster == 0 || allLost {
 		// Nothing is left to resume, so a new cluster starts.
@@ -42,24 +43,24 @@ func (c *LocalCluster) resume(o LocalOptions) error {
 
 // hasData reports whether a node of the local cluster in dir has its data directory. A directory
 // without an identity file counts as lost.
-func hasData(dir string, role Role, id uint64) bool {
-	_, err := os.Stat(filepath.Join(dir, role.nodeName(id), identityFile))
+func hasData(dir string, role daemon.Role, id uint64) bool {
+	_, err := os.Stat(filepath.Join(dir, role.NodeName(id), daemon.IdentityFile))
 	return err == nil
 }
 
 // hasPDMajority reports whether more than half of the PD members have their data directories in
 // dir.
-func (c *LocalCluster) hasPDMajority(dir string) bool {
-	left := xslices.Count(c.Topology.PD, func(at NodeAddrs) bool { return hasData(dir, RolePD, at.ID) })
+func (c *Cluster) hasPDMajority(dir string) bool {
+	left := xslices.Count(c.Topology.PD, func(at daemon.NodeAddrs) bool { return hasData(dir, daemon.RolePD, at.ID) })
 	return 2*left > len(c.Topology.PD)
 }
 
 // resumePD checks that PD can start. For a rebuild, it moves the members' directories away.
-func (c *LocalCluster) resumePD(o LocalOptions, earlier Topology) error {
+func (c *Cluster) resumePD(o Options, earlier daemon.Topology) error {
 	var membersVersion uint64
 	for _, at := range earlier.Stores {
 		// The file is missing while the member list has version 0.
-		cached, _ := ReadTopology(filepath.Join(o.Dir, Store.nodeName(at.ID), topologyCacheFile))
+		cached, _ := daemon.ReadTopology(filepath.Join(o.Dir, daemon.Store.NodeName(at.ID), daemon.TopologyCacheFile))
 		membersVersion = max(membersVersion, cached.Version)
 	}
 	next := pd.NextRebuild(earlier.Cluster, membersVersion)
@@ -75,7 +76,7 @@ func (c *LocalCluster) resumePD(o LocalOptions, earlier Topology) error {
 	// The old directories are kept, in case the rebuild was a mistake.
 	aside := ""
 	for _, at := range c.Topology.PD {
-		name := RolePD.nodeName(at.ID)
+		name := daemon.RolePD.NodeName(at.ID)
 		if _, err := os.Stat(filepath.Join(o.Dir, name)); err != nil {
 			continue
 		}
@@ -96,14 +97,14 @@ func (c *LocalCluster) resumePD(o LocalOptions, earlier Topology) error {
 
 // resumeStore gives the store at the given addresses its earlier ID. If that store has lost its
 // data or was removed, a new store takes its place, on other ports.
-func (c *LocalCluster) resumeStore(o LocalOptions, at *NodeAddrs, id uint64) error {
-	name := Store.nodeName(id)
+func (c *Cluster) resumeStore(o Options, at *daemon.NodeAddrs, id uint64) error {
+	name := daemon.Store.NodeName(id)
 	problem := ""
 	switch {
-	case !hasData(o.Dir, Store, id):
+	case !hasData(o.Dir, daemon.Store, id):
 		problem = "has lost its data"
 		c.degraded = true
-	case IsRemoved(filepath.Join(o.Dir, name)):
+	case daemon.IsRemoved(filepath.Join(o.Dir, name)):
 		problem = "was removed"
 	}
 	if problem != "" {
@@ -111,15 +112,30 @@ func (c *LocalCluster) resumeStore(o LocalOptions, at *NodeAddrs, id uint64) err
 		if id > cluster.StoresMax {
 			return fmt.Errorf("%s %s, and no ID is left for a replacement: start the nodes separately", name, problem)
 		}
-		fmt.Fprintf(o.Out, "%s %s; starting %s in its place\n", name, problem, Store.nodeName(id))
+		fmt.Fprintf(o.Out, "%s %s; starting %s in its place\n", name, problem, daemon.Store.NodeName(id))
 	}
 	if id == at.ID {
 		return nil
 	}
 	// PD still lists the usual ports for the lost store, which must not seem to respond.
-	var clientsErr, peersErr error
-	at.ID = id
-	at.Clients, clientsErr = ReservePort(0)
-	at.Peers, peersErr = ReservePort(0)
-	return errors.Join(clientsErr, peersErr)
+	var err error
+	*at, err = reserveNode(o.Host, 0, daemon.Store, id)
+	return err
+}
+
+// withLocalRemedy replaces the remedy in a message about a damaged node by the remedy for the local
+// cluster in dir, whose nodes are not started one by one. It returns other messages unchanged.
+func withLocalRemedy(message, dir string, role daemon.Role, id uint64) string {
+	description, _, isDamage := strings.Cut(message, daemon.RemedyIntro)
+	if !isDamage {
+		return message
+	}
+	remedy := fmt.Sprintf("stop `ordeal up`, move %s away, start `ordeal up` again, wait until "+
+		"`ordeal ctl -data=%[2]s stores` lists the new store, and run `ordeal ctl -data=%[2]s decommission %[3]d`",
+		filepath.Join(dir, role.NodeName(id)), dir, id)
+	if role == daemon.RolePD {
+		remedy = fmt.Sprintf("stop `ordeal up`, move the directories of all PD members out of %s, and start "+
+			"`ordeal up` again, which prints the flag that rebuilds PD from the stores", dir)
+	}
+	return description + daemon.RemedyIntro + remedy
 }

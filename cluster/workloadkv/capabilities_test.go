@@ -1,4 +1,4 @@
-package cluster
+package workloadkv
 
 import "ordeal/workloads"
 

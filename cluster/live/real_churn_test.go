@@ -1,4 +1,4 @@
-package cluster_test
+package live_test
 
 import (
 	"testing"

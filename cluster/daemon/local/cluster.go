@@ -1,4 +1,6 @@
-package daemon
+// Package local runs a cluster on this machine, with one process for each node. It serves
+// `ordeal up`, tests and benchmarks.
+package local
 
 import (
 	"cmp"
@@ -7,18 +9,18 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"text/tabwriter"
 	"time"
 
 	"github.com/pelletier/go-toml/v2"
 
 	"ordeal/cluster"
+	"ordeal/cluster/daemon"
+	"ordeal/cluster/live"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
@@ -37,10 +39,10 @@ import (
 const (
 	// TopologyFile is the file in a cluster's directory that lists the addresses of its nodes.
 	TopologyFile = "cluster.json"
-	// localNodeCount is the number of PD members, and also of stores.
-	localNodeCount = 3
-	// localTick gives an election timeout of 0.5 s to 1 s.
-	localTick = 50 * time.Millisecond
+	// nodeCount is the number of PD members, and also of stores.
+	nodeCount = 3
+	// Tick gives an election timeout of 0.5 s to 1 s.
+	Tick = 50 * time.Millisecond
 	// readyTimeout bounds the wait for a cluster to become ready.
 	readyTimeout = time.Minute
 	// stopTimeout is how long a process may take to stop before it is killed.
@@ -49,20 +51,22 @@ const (
 	progressInterval = 5 * time.Second
 )
 
-// LocalOptions configures a LocalCluster.
-type LocalOptions struct {
+// Options configures a Cluster.
+type Options struct {
 	// Dir is the data directory.
 	Dir string
+	// Host is the loopback address on which the nodes listen. The default is 127.0.0.1.
+	Host string
 	// Port is the base of the port numbers. Zero selects free ports.
 	Port int
 	// API is the API that the cluster serves: region.APIRaw or region.APITxn.
 	API string
 	// GCLifeTime is how long a transactional cluster retains old versions.
 	GCLifeTime time.Duration
-	// Merging holds the values of the flags of [RegisterMerging]. Nil means their defaults.
+	// Merging holds the values of the flags of [daemon.RegisterMerging]. Nil means their defaults.
 	Merging *pd.Merging
-	// Overrides changes tunables of the stores and of PD. It must pass [Overrides.CheckLocal].
-	Overrides Overrides
+	// Overrides changes tunables of the stores and of PD. It must pass [daemon.Overrides.CheckAll].
+	Overrides daemon.Overrides
 	// Replicas is the number of replicas per region, from 1 to 3. Zero keeps the number of an
 	// existing cluster, and otherwise means 3.
 	Replicas int
@@ -70,53 +74,58 @@ type LocalOptions struct {
 	Rebuild pd.Rebuild
 	// Program is the path of the binary to run, normally the current one.
 	Program string
+	// Configure, if not nil, may change the Settings of each node before its first start.
+	Configure func(*Node) error
 	// Out receives progress messages.
 	Out io.Writer
 }
 
 // rebuilds reports whether PD is to be rebuilt.
-func (o LocalOptions) rebuilds() bool { return o.Rebuild != (pd.Rebuild{}) }
+func (o Options) rebuilds() bool { return o.Rebuild != (pd.Rebuild{}) }
 
-// LocalCluster is a cluster on this machine with three PD members and three stores, each in its own
+// Cluster is a cluster on this machine with three PD members and three stores, each in its own
 // process. Processes that exit are not restarted, so users can kill one and watch the cluster
 // continue.
-type LocalCluster struct {
+type Cluster struct {
 	// Topology lists the nodes and their addresses, as written to TopologyFile.
-	Topology Topology
+	Topology daemon.Topology
+	options  Options
 	// replicas is the number of replicas per region.
 	replicas int
 	// lock is the lock on the cluster's directory, which Stop releases.
-	lock *os.File
-	// processes holds the started processes, PD members first.
-	processes []*process
+	lock io.Closer
+	// nodes holds the started nodes, PD members first.
+	nodes []*Node
 	// degraded is true if a store has lost its data, so that the cluster may need a recovery.
 	degraded bool
-	// exits receives each process that exits.
-	exits chan *process
+	// exits receives each node that exits without a call of Stop.
+	exits chan *Node
 }
 
-// StartLocal starts the processes of a local cluster. If o.Dir holds the data of an earlier
-// cluster, that cluster is resumed. It does not wait for the cluster; see [LocalCluster.Ready].
-// After a success, the caller must call [LocalCluster.Stop].
-func StartLocal(o LocalOptions) (*LocalCluster, error) {
-	for id := range uint64(localNodeCount) {
-		for _, role := range []Role{RolePD, Store} {
-			if err := checkLocalDataDir(o.Dir, role, id+1); err != nil {
-				return nil, err
+// Start starts the processes of a local cluster. If o.Dir holds the data of an earlier
+// cluster, that cluster is resumed. It does not wait for the cluster; see [Cluster.Ready].
+// After a success, the caller must call [Cluster.Stop].
+func Start(o Options) (*Cluster, error) {
+	o.Host = cmp.Or(o.Host, defaultHost)
+	for id := range uint64(nodeCount) {
+		for _, role := range []daemon.Role{daemon.RolePD, daemon.Store} {
+			s := daemon.Settings{Role: role, ID: id + 1, Data: filepath.Join(o.Dir, role.NodeName(id+1))}
+			if err := s.CheckDataDir(); err != nil {
+				return nil, errors.New(withLocalRemedy(err.Error(), o.Dir, role, s.ID))
 			}
 		}
 	}
-	lock, err := Lock(o.Dir, 0)
+	lock, err := daemon.Lock(o.Dir, 0)
 	if err != nil {
 		return nil, err
 	}
 
-	c := &LocalCluster{lock: lock, exits: make(chan *process, 2*localNodeCount)}
+	c := &Cluster{options: o, lock: lock, exits: make(chan *Node, 2*nodeCount)}
 	if err := c.prepare(o); err != nil {
 		closeErr := lock.Close()
 		return nil, errors.Join(err, closeErr)
 	}
-	if err := c.startAll(o); err != nil {
+	if err := c.startAll(); err != nil {
 		stopErr := c.Stop()
 		return nil, errors.Join(err, stopErr)
 	}
@@ -124,15 +133,15 @@ func StartLocal(o LocalOptions) (*LocalCluster, error) {
 }
 
 // prepare determines the nodes, their ports and the number of replicas, and writes TopologyFile.
-func (c *LocalCluster) prepare(o LocalOptions) (err error) {
-	c.Topology, err = choosePorts(o.Port)
+func (c *Cluster) prepare(o Options) (err error) {
+	c.Topology, err = choosePorts(o.Host, o.Port)
 	if err != nil {
 		return err
 	}
 	// A rebuild gives every member a new directory, so an earlier removal no longer counts.
 	if !o.rebuilds() {
-		c.Topology.PD = slices.DeleteFunc(c.Topology.PD, func(at NodeAddrs) bool {
-			return IsRemoved(filepath.Join(o.Dir, RolePD.nodeName(at.ID)))
+		c.Topology.PD = slices.DeleteFunc(c.Topology.PD, func(at daemon.NodeAddrs) bool {
+			return daemon.IsRemoved(filepath.Join(o.Dir, daemon.RolePD.NodeName(at.ID)))
 		})
 	}
 	if len(c.Topology.PD) == 0 {
@@ -142,9 +151,9 @@ func (c *LocalCluster) prepare(o LocalOptions) (err error) {
 
 	var earlier struct{ Replicas int }
 	// Errors are ignored: a new cluster has no such file, and the file is about to be replaced.
-	text, _ := os.ReadFile(filepath.Join(o.Dir, RolePD.nodeName(c.Topology.PD[0].ID)+".toml"))
+	text, _ := os.ReadFile(filepath.Join(o.Dir, daemon.RolePD.NodeName(c.Topology.PD[0].ID)+".toml"))
 	_ = toml.Unmarshal(text, &earlier)
-	c.replicas = cmp.Or(o.Replicas, earlier.Replicas, localNodeCount)
+	c.replicas = cmp.Or(o.Replicas, earlier.Replicas, nodeCount)
 
 	if err := c.resume(o); err != nil {
 		return err
@@ -153,26 +162,27 @@ func (c *LocalCluster) prepare(o LocalOptions) (err error) {
 }
 
 // startAll starts the PD members and then the stores. It tries all of them, and returns all errors.
-func (c *LocalCluster) startAll(o LocalOptions) error {
+func (c *Cluster) startAll() error {
 	var errs []error
 	for _, at := range c.Topology.PD {
-		err := c.start(o, RolePD, at)
+		err := c.start(daemon.RolePD, at)
 		errs = append(errs, err)
 	}
 	for _, at := range c.Topology.Stores {
-		err := c.start(o, Store, at)
+		err := c.start(daemon.Store, at)
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }
 
-// writeSettings writes the settings file of one node, and returns its path.
-func (c *LocalCluster) writeSettings(o LocalOptions, role Role, at NodeAddrs) (path string, err error) {
-	name := role.nodeName(at.ID)
-	peerAddr := func(p NodeAddrs) string { return fmt.Sprintf("%d=%s", p.ID, p.Peers) }
+// settings returns the content of the settings file of one node.
+func (c *Cluster) settings(role daemon.Role, at daemon.NodeAddrs) map[string]any {
+	o := c.options
+	name := role.NodeName(at.ID)
+	peerAddr := func(n daemon.NodeAddrs) string { return fmt.Sprintf("%d=%s", n.ID, n.Peers) }
 	pdMembers := xslices.Map(c.Topology.PD, peerAddr)
 	stores := xslices.Map(c.Topology.Stores, peerAddr)
-	clients := xslices.Map(c.Topology.PD, func(p NodeAddrs) string { return p.Clients })
+	clients := xslices.Map(c.Topology.PD, func(n daemon.NodeAddrs) string { return n.Clients })
 	settings := map[string]any{
 		"id":         at.ID,
 		"data":       filepath.Join(o.Dir, name),
@@ -181,21 +191,21 @@ func (c *LocalCluster) writeSettings(o LocalOptions, role Role, at NodeAddrs) (p
 		"pd":         pdMembers,
 		"pd-clients": clients,
 		"stores":     stores,
-		"tick":       localTick.String(),
+		"tick":       Tick.String(),
 	}
-	if overrides := o.Overrides.forRole(role); len(overrides) > 0 {
-		settings[setFlag] = overrides
+	if overrides := o.Overrides.ForRole(role); len(overrides) > 0 {
+		settings["set"] = overrides
 	}
-	if role == Store && o.API != "" {
+	if role == daemon.Store && o.API != "" {
 		settings["api"] = o.API
 	}
-	if role == RolePD {
+	if role == daemon.RolePD {
 		settings["replicas"] = c.replicas
 		if c.Topology.Cluster == 0 {
 			settings["bootstrap-delay"] = "0s" // resume has found no earlier cluster
 		}
 		if o.Merging != nil {
-			addMergeSettings(settings, *o.Merging)
+			daemon.AddMergeSettings(settings, *o.Merging)
 		}
 		if o.rebuilds() {
 			settings["rebuild"] = o.Rebuild.String()
@@ -204,76 +214,65 @@ func (c *LocalCluster) writeSettings(o LocalOptions, role Role, at NodeAddrs) (p
 			settings["gc-life-time"] = o.GCLifeTime.String()
 		}
 	}
-
-	text, _ := toml.Marshal(settings) // numbers and strings always marshal
-	text = append([]byte("# Generated by `ordeal up`, which overwrites this file.\n"), text...)
-	path = filepath.Join(o.Dir, name+".toml")
-	if err := os.WriteFile(path, text, 0o644); err != nil {
-		return "", fmt.Errorf("write settings of %s: %w", name, err)
-	}
-	return path, nil
+	return settings
 }
 
-// start writes the settings of one node, starts its process and adds the process to the cluster.
-func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
-	config, err := c.writeSettings(o, role, at)
-	if err != nil {
+// start starts a node for the first time, and adds it to the cluster.
+func (c *Cluster) start(role daemon.Role, at daemon.NodeAddrs) error {
+	n := &Node{
+		NodeAddrs: at,
+		Role:      role,
+		Name:      role.NodeName(at.ID),
+		Settings:  c.settings(role, at),
+		exits:     c.exits,
+	}
+	n.Dir = filepath.Join(c.options.Dir, n.Name)
+	if c.options.Configure != nil {
+		if err := c.options.Configure(n); err != nil {
+			return err
+		}
+	}
+	if err := n.Start(c.options.Program); err != nil {
 		return err
 	}
-	name := role.nodeName(at.ID)
-	p := &process{
-		name:    name,
-		role:    role,
-		args:    []string{string(role), "-config=" + config},
-		addrs:   at,
-		logPath: filepath.Join(o.Dir, name+".log"),
-		exited:  make(chan struct{}),
-	}
-	log, err := os.OpenFile(p.logPath, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
-	if err != nil {
-		return fmt.Errorf("open log of %s: %w", p.name, err)
-	}
-	defer log.Close() // the child has its own descriptor
-
-	p.cmd = exec.Command(o.Program, append(p.args, "-parent")...)
-	p.cmd.Stdout = log
-	p.cmd.Stderr = log
-	// Use a separate process group: Ctrl-C signals the terminal's whole group, but nodes must stop
-	// in order.
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	p.stdin, err = p.cmd.StdinPipe()
-	if err != nil {
-		return err
-	}
-	if err := p.cmd.Start(); err != nil {
-		return fmt.Errorf("start %s: %w", p.name, err)
-	}
-
-	c.processes = append(c.processes, p)
-	go func() {
-		p.err = p.cmd.Wait()
-		close(p.exited)
-		c.exits <- p
-	}()
+	c.nodes = append(c.nodes, n)
 	return nil
 }
 
-// ErrDegraded is wrapped by the error of [LocalCluster.Ready] for a resumed cluster that is not
+// AddStore starts a store with an unused ID. A later Start does not resume that store.
+func (c *Cluster) AddStore(id uint64) error {
+	at, err := reserveNode(c.options.Host, c.options.Port, daemon.Store, id)
+	if err != nil {
+		return err
+	}
+	c.Topology.Stores = append(c.Topology.Stores, at)
+	return c.start(daemon.Store, at)
+}
+
+// Exits receives each node that exits without a call of Stop, unless Ready or Wait consumes it.
+func (c *Cluster) Exits() <-chan *Node { return c.exits }
+
+// Connect returns a handle for requests to the cluster, which the caller must close.
+func (c *Cluster) Connect() *live.Remote {
+	cfg := cluster.DefaultConfig()
+	cfg.Stores = len(c.Topology.Stores)
+	cfg.Replicas = c.replicas
+	cfg.PDNodes = c.Topology.PDNodes()
+	cfg.StoreNodes = xslices.Map(c.Topology.Stores, func(at daemon.NodeAddrs) world.NodeID { return daemon.StoreNode(at.ID) })
+	return live.NewRemote(cfg, c.Topology.Listen(), func(world.NodeID) bool { return true })
+}
+
+// ErrDegraded is wrapped by the error of [Cluster.Ready] for a resumed cluster that is not
 // ready. Such a cluster should keep running, because only a running cluster can be recovered.
 var ErrDegraded = errors.New("the cluster is running, but not ready")
 
 // Ready waits until every region has all its replicas. It gives up after readyTimeout, when ctx is
 // done, or when a node exits, unless that node is a removed PD member.
-func (c *LocalCluster) Ready(ctx context.Context, o LocalOptions) error {
+func (c *Cluster) Ready(ctx context.Context) error {
 	if c.degraded {
 		return fmt.Errorf("%w: a store has lost its data", ErrDegraded)
 	}
-	cfg := cluster.DefaultConfig()
-	cfg.Stores = localNodeCount
-	cfg.Replicas = c.replicas
-	cfg.PDNodes = c.Topology.pdNodes()
-	cfg.StoreNodes = xslices.Map(c.Topology.Stores, func(at NodeAddrs) world.NodeID { return StoreNode(at.ID) })
-	remote := cluster.NewRemote(cfg, c.Topology.Listen(), func(world.NodeID) bool { return true })
+	remote := c.Connect()
 	defer remote.Close()
 
 	// Closing the handle interrupts the wait, so that the goroutine ends with this call.
@@ -282,7 +281,7 @@ func (c *LocalCluster) Ready(ctx context.Context, o LocalOptions) error {
 	stopClosing := context.AfterFunc(ctx, func() { remote.Close() })
 	defer stopClosing()
 	settled := make(chan error, 1)
-	go func() { settled <- awaitQuiescent(ctx, remote, o.Out) }()
+	go func() { settled <- awaitQuiescent(ctx, remote, c.options.Out) }()
 
 	for {
 		select {
@@ -296,13 +295,13 @@ func (c *LocalCluster) Ready(ctx context.Context, o LocalOptions) error {
 			case err != nil:
 				return fmt.Errorf("cluster not ready after %v: %w", readyTimeout, err)
 			}
-			return c.saveClusterID(ctx, o.Dir)
-		case p := <-c.exits:
-			if !p.isRemoved() { // a node may exit on learning of an earlier removal
-				return fmt.Errorf("%s exited before the cluster was ready: %s", p.name, p.lastLogLine())
+			return c.saveClusterID(ctx, c.options.Dir)
+		case n := <-c.exits:
+			if !n.isRemoved() { // a node may exit on learning of an earlier removal
+				return fmt.Errorf("%s exited before the cluster was ready: %s", n.Name, n.lastLogLine())
 			}
-			if p.isStore() {
-				return fmt.Errorf("%w: %s was %s", ErrDegraded, p.name, p.describeRemoval())
+			if n.isStore() {
+				return fmt.Errorf("%w: %s was %s", ErrDegraded, n.Name, n.describeRemoval())
 			}
 		}
 	}
@@ -310,7 +309,7 @@ func (c *LocalCluster) Ready(ctx context.Context, o LocalOptions) error {
 
 // awaitQuiescent waits up to readyTimeout for a cluster to become quiescent. Meanwhile, it writes
 // the reason for the delay to out, once per progressInterval.
-func awaitQuiescent(ctx context.Context, remote *cluster.Remote, out io.Writer) (err error) {
+func awaitQuiescent(ctx context.Context, remote *live.Remote, out io.Writer) (err error) {
 	deadline := time.Now().Add(readyTimeout)
 	for time.Now().Before(deadline) {
 		err = remote.WaitQuiescent(progressInterval)
@@ -324,10 +323,10 @@ func awaitQuiescent(ctx context.Context, remote *cluster.Remote, out io.Writer) 
 
 // saveClusterID records the cluster ID in TopologyFile, because another cluster may reuse the ports
 // later.
-func (c *LocalCluster) saveClusterID(ctx context.Context, dir string) (err error) {
+func (c *Cluster) saveClusterID(ctx context.Context, dir string) (err error) {
 	for _, at := range c.Topology.Stores {
-		var reported Topology
-		err = NewStatusClient(nil).GetJSON(ctx, at.Clients, TopologyPath, &reported)
+		var reported daemon.Topology
+		err = daemon.NewStatusClient(nil).GetJSON(ctx, at.Clients, daemon.TopologyPath, &reported)
 		if err == nil {
 			c.Topology.Cluster = reported.Cluster
 			return c.Topology.Write(filepath.Join(dir, TopologyFile))
@@ -337,12 +336,12 @@ func (c *LocalCluster) saveClusterID(ctx context.Context, dir string) (err error
 }
 
 // Stop stops all processes, the stores before PD, and kills those that take too long.
-func (c *LocalCluster) Stop() error {
+func (c *Cluster) Stop() error {
 	var wg sync.WaitGroup
-	for _, role := range []Role{Store, RolePD} {
-		for _, p := range c.processes {
-			if p.role == role {
-				wg.Go(p.stop)
+	for _, role := range []daemon.Role{daemon.Store, daemon.RolePD} {
+		for _, n := range c.nodes {
+			if n.Role == role {
+				wg.Go(n.shutDown)
 			}
 		}
 		wg.Wait()
@@ -351,35 +350,35 @@ func (c *LocalCluster) Stop() error {
 }
 
 // Describe writes the name, process ID and address of each node to w.
-func (c *LocalCluster) Describe(w io.Writer) {
+func (c *Cluster) Describe(w io.Writer) {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	for _, p := range c.processes {
-		fmt.Fprintf(table, "  %s\tprocess %d\thttp://%s\n", p.name, p.cmd.Process.Pid, p.addrs.Clients)
+	for _, n := range c.nodes {
+		fmt.Fprintf(table, "  %s\tprocess %d\thttp://%s\n", n.Name, n.PID(), n.Clients)
 	}
 	table.Flush()
 }
 
 // PIDs returns the process IDs of the nodes in the order of the Topology, PD members first.
-func (c *LocalCluster) PIDs() []int {
-	return xslices.Map(c.processes, func(p *process) int { return p.cmd.Process.Pid })
+func (c *Cluster) PIDs() []int {
+	return xslices.Map(c.nodes, func(n *Node) int { return n.PID() })
 }
 
 // Wait reports each process that exits to w, until ctx is done. It does not restart processes.
-func (c *LocalCluster) Wait(ctx context.Context, w io.Writer) {
+func (c *Cluster) Wait(ctx context.Context, w io.Writer) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case p := <-c.exits:
-			if p.isRemoved() {
-				fmt.Fprintf(w, "%s exited: %s\n", p.name, p.describeRemoval())
+		case n := <-c.exits:
+			if n.isRemoved() {
+				fmt.Fprintf(w, "%s exited: %s\n", n.Name, n.describeRemoval())
 				continue
 			}
-			if line := p.lastLogLine(); strings.Contains(line, remedyIntro) {
-				fmt.Fprintf(w, "%s exited: %s\n", p.name, line)
+			if line := n.lastLogLine(); strings.Contains(line, daemon.RemedyIntro) {
+				fmt.Fprintf(w, "%s exited: %s\n", n.Name, line)
 				continue
 			}
-			fmt.Fprintf(w, "%s exited: %v. To restart it: ordeal %s\n", p.name, p.err, strings.Join(p.args, " "))
+			fmt.Fprintf(w, "%s exited: %v. To restart it: ordeal %s\n", n.Name, n.Err, strings.Join(n.args(), " "))
 		}
 	}
 }

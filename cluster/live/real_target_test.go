@@ -1,6 +1,7 @@
-package cluster
+package live
 
 import (
+	"ordeal/cluster/internal/view"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -26,7 +27,7 @@ var (
 )
 
 // Nodes implements nemesis.Target.
-func (c *Real) Nodes() []nemesis.Node { return c.cfg.TargetNodes(c.Stores()) }
+func (c *Real) Nodes() []nemesis.Node { return view.TargetNodes(c.cfg, c.Stores()) }
 
 // Stores returns the store nodes in ascending order.
 func (c *Real) Stores() []world.NodeID { return c.cfg.StoreIDs() }

@@ -1,4 +1,4 @@
-package cluster
+package live
 
 import (
 	"testing"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/cluster"
 	"ordeal/cluster/internal/view"
 	"ordeal/world"
 )
@@ -26,7 +27,7 @@ func (p statusRefusingProc) Call(to world.Addr, request []byte, timeout time.Dur
 // has listed the regions.
 func TestPollLosesPDMidway(t *testing.T) {
 	t.Parallel()
-	c, err := NewReal(DefaultRealConfig(), t.TempDir())
+	c, err := NewReal(cluster.DefaultRealConfig(), t.TempDir())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
 	require.NoError(t, c.Start())
@@ -34,7 +35,7 @@ func TestPollLosesPDMidway(t *testing.T) {
 	require.NotEmpty(t, want)
 
 	var got []view.Store
-	err = c.Do(ProbeNode, "poll", func(p world.Proc) (err error) {
+	err = c.Do(cluster.ProbeNode, "poll", func(p world.Proc) (err error) {
 		got, err = c.poll(statusRefusingProc{p})
 		return err
 	})

@@ -1,4 +1,4 @@
-package cluster_test
+package live_test
 
 import (
 	"os"
@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
+	"ordeal/cluster/live"
 	"ordeal/internal/event"
 )
 
@@ -28,13 +29,13 @@ func TestRealStoreWithEmptyDataDir(t *testing.T) {
 		default:
 		}
 	})
-	c, err := cluster.NewReal(cfg, dir)
+	c, err := live.NewReal(cfg, dir)
 	require.NoError(t, err)
 	require.NoError(t, c.Start())
 	require.NoError(t, c.Close())
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "s2")))
 
-	c, err = cluster.NewReal(cfg, dir)
+	c, err = live.NewReal(cfg, dir)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
 	require.Contains(t, <-refused, "store 2 is registered with disk")

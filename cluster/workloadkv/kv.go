@@ -1,4 +1,5 @@
-package cluster
+// Package workloadkv adapts a client of the store to the interfaces of package workloads.
+package workloadkv
 
 import (
 	"context"
@@ -11,18 +12,6 @@ import (
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
 )
-
-// KeyValues has the methods that kvclient.Client and kvclient.TxnClient share.
-type KeyValues interface {
-	Get(key []byte) ([]byte, bool, *ordealpb.ServedAt, error)
-	Put(key, value []byte) (*ordealpb.ServedAt, error)
-	Delete(key []byte) (*ordealpb.ServedAt, error)
-	CompareAndSwap(key, expect []byte, expectAbsent bool, value []byte) (bool, []byte, bool, *ordealpb.ServedAt, error)
-	BatchPutPart(pairs []*kvrpcpb.KvPair) (int, error)
-	Scan(start, end []byte, limit int) ([]*kvrpcpb.KvPair, []*ordealpb.ServedAt, error)
-	ScanPart(start, end []byte, limit int) ([]*kvrpcpb.KvPair, []byte, bool, error)
-	DeleteRange(start, end []byte) ([]byte, []*ordealpb.ServedAt, error)
-}
 
 // KV adapts a kvclient.Client to the interfaces of package workloads, including all optional ones.
 // The adapter keeps the workloads independent of this store, and keeps the client independent of

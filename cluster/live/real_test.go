@@ -1,4 +1,4 @@
-package cluster_test
+package live_test
 
 import (
 	"fmt"
@@ -10,6 +10,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
+	"ordeal/cluster/live"
+	"ordeal/cluster/workloadkv"
 	"ordeal/internal/proto/region"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -23,9 +25,9 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 const settleMax = 30 * time.Second
 
 // newReal starts a cluster in dir, and closes it when the test ends.
-func newReal(t *testing.T, cfg cluster.Config, dir string) *cluster.Real {
+func newReal(t *testing.T, cfg cluster.Config, dir string) *live.Real {
 	t.Helper()
-	c, err := cluster.NewReal(cfg, dir)
+	c, err := live.NewReal(cfg, dir)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
 	require.NoError(t, c.Start())
@@ -33,7 +35,7 @@ func newReal(t *testing.T, cfg cluster.Config, dir string) *cluster.Real {
 }
 
 // startNemesis runs a fault schedule in the background. The channel receives its records.
-func startNemesis(t *testing.T, c *cluster.Real, limit time.Duration, text string) <-chan []nemesis.Record {
+func startNemesis(t *testing.T, c *live.Real, limit time.Duration, text string) <-chan []nemesis.Record {
 	t.Helper()
 	schedule, err := nemesis.ParseSchedule(text)
 	require.NoError(t, err)
@@ -125,12 +127,12 @@ func runRegisterClient(ctx *workloads.Ctx) {
 
 // runClient starts f in the background, as client id of the given number of clients.
 func runClient(
-	c *cluster.Real, rec *checker.Recorder, keys *workloads.KeySet, id, clients int, f func(*workloads.Ctx),
+	c *live.Real, rec *checker.Recorder, keys *workloads.KeySet, id, clients int, f func(*workloads.Ctx),
 ) {
 	c.World.Go(cluster.FirstClient+world.NodeID(id), fmt.Sprintf("c%d", id), func(p world.Proc) {
 		f(&workloads.Ctx{
 			Proc:    p,
-			Client:  cluster.NewKV(c.Client(p), nil),
+			Client:  workloadkv.NewKV(c.Client(p), nil),
 			Rec:     rec,
 			ID:      id,
 			Clients: clients,
@@ -161,7 +163,7 @@ func TestRealRestart(t *testing.T) {
 		}
 		return nil
 	}))
-	_, err := cluster.NewReal(cfg, dir)
+	_, err := live.NewReal(cfg, dir)
 	require.ErrorContains(t, err, "is another process using it?")
 	before := c.Regions()
 	require.NoError(t, c.Close())

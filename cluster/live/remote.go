@@ -1,4 +1,4 @@
-package cluster
+package live
 
 import (
 	"errors"
@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"ordeal/cluster"
 	"ordeal/cluster/internal/admin"
 	"ordeal/cluster/internal/setup"
 	"ordeal/cluster/internal/view"
@@ -27,7 +28,7 @@ type Remote struct {
 	// World runs the procs that query the cluster. In a [Real], it also runs the nodes.
 	World *real.World
 	// cfg describes the cluster. Its set of nodes never changes.
-	cfg Config
+	cfg cluster.Config
 	// isUp reports whether a node is running.
 	isUp func(world.NodeID) bool
 
@@ -44,12 +45,12 @@ type Remote struct {
 
 // NewRemote connects to a cluster whose nodes are other processes. The listen map holds the nodes'
 // peer addresses, and up reports whether a node is running.
-func NewRemote(cfg Config, listen map[world.NodeID]string, up func(world.NodeID) bool) *Remote {
+func NewRemote(cfg cluster.Config, listen map[world.NodeID]string, up func(world.NodeID) bool) *Remote {
 	return newRemote(cfg, real.New(real.Config{Listen: listen}), up)
 }
 
 // newRemote returns a handle whose procs run in w. Close shuts w down.
-func newRemote(cfg Config, w *real.World, up func(world.NodeID) bool) *Remote {
+func newRemote(cfg cluster.Config, w *real.World, up func(world.NodeID) bool) *Remote {
 	c := &Remote{World: w, cfg: cfg, isUp: up, closing: make(chan struct{})}
 	c.Admin = admin.New(admin.Config{
 		FindRegion: c.region,
@@ -67,7 +68,7 @@ var errClosed = errors.New("cluster is closed")
 // It must not be called from a proc.
 func (c *Remote) Start() error {
 	split := func(p world.Proc) error { return c.splitAt(p, c.cfg.SplitKeys, false /* batched */) }
-	if err := c.Do(SetupNode, "setup", split); err != nil {
+	if err := c.Do(cluster.SetupNode, "setup", split); err != nil {
 		return err
 	}
 	if err := c.WaitQuiescent(setup.Timeout); err != nil {
@@ -78,7 +79,7 @@ func (c *Remote) Start() error {
 
 // SplitRegion splits one region at many sorted keys, in batches. It must not be called from a proc.
 func (c *Remote) SplitRegion(keys [][]byte) error {
-	return c.Do(SetupNode, "cut", func(p world.Proc) error { return c.splitAt(p, keys, true /* batched */) })
+	return c.Do(cluster.SetupNode, "cut", func(p world.Proc) error { return c.splitAt(p, keys, true /* batched */) })
 }
 
 // splitAt calls setup.SplitAt with the time limit for the configured split keys.
@@ -115,7 +116,7 @@ func (c *Remote) Client(p world.Proc) *kvclient.Client {
 // every region has a leader and the configured number of responsive replicas, which agree on the
 // descriptor and applied index. The cluster is polled at least once, even if limit is 0.
 func (c *Remote) WaitQuiescent(limit time.Duration) error {
-	return c.Do(ProbeNode, "settle", func(p world.Proc) error {
+	return c.Do(cluster.ProbeNode, "settle", func(p world.Proc) error {
 		deadline := p.Now().Add(limit)
 		for {
 			err := c.checkQuiescent(p)
