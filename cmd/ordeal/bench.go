@@ -15,6 +15,7 @@ import (
 
 	"ordeal/cluster/daemon"
 	"ordeal/harness"
+	"ordeal/internal/load"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/system/client"
@@ -127,19 +128,6 @@ func (h histogram) quantile(share float64) (ms float64) {
 	return float64(last) / 1000
 }
 
-// benchResult holds the latencies and errors that clients observed.
-type benchResult struct {
-	// mu guards the histograms and the fields below.
-	mu sync.Mutex
-	// took holds the latencies of successful requests by kind, "get" or "put". The map itself never
-	// changes.
-	took map[string]histogram
-	// failures counts the failed requests, except for those that a signal canceled.
-	failures int
-	// lastErr is the error of the last of them.
-	lastErr error
-}
-
 // bench generates load until the duration elapses or ctx is canceled, prints the results, and
 // deletes its keys.
 func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer) error {
@@ -147,77 +135,44 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 		return err
 	}
 
-	all := &benchResult{took: map[string]histogram{"get": {}, "put": {}}}
-	var work sync.WaitGroup
-	began := time.Now()
-	for range o.clients {
-		work.Go(func() { runBenchClient(ctx, c, o, began.Add(o.duration), all) })
-	}
-	work.Wait()
-	lasted := time.Since(began)
+	var mu sync.Mutex // guards the histograms
+	took := map[string]histogram{"get": {}, "put": {}}
+	l := load.Load{Clients: o.clients, Duration: o.duration}
+	// The only error is an interrupt, after which the results so far are printed.
+	result, _ := l.Repeat(ctx, func(ctx context.Context, sender *load.Client) error {
+		kind, err := o.request(ctx, c)
+		if latency, ok := sender.Done(err); ok {
+			mu.Lock()
+			defer mu.Unlock()
+			took[kind].add(latency)
+		}
+		return nil
+	})
+	lasted := result.Elapsed
 
 	rate := func(n int) float64 { return float64(n) / lasted.Seconds() }
-	total := all.took["get"].count() + all.took["put"].count()
+	total := took["get"].count() + took["put"].count()
 	fmt.Fprintf(out, "%.0f requests/s with %d clients in %v\n", rate(total), o.clients, lasted.Round(time.Millisecond))
 	for _, kind := range []string{"get", "put"} {
-		if h := all.took[kind]; len(h) > 0 {
+		if h := took[kind]; len(h) > 0 {
 			fmt.Fprintf(out, "  %s %8.0f/s   p50 %.1f ms   p99 %.1f ms   max %.1f ms\n", kind, rate(h.count()),
 				h.quantile(0.5), h.quantile(0.99), h.quantile(1))
 		}
 	}
-	if all.failures > 0 {
-		fmt.Fprintf(out, "  %d failed; last error: %v\n", all.failures, all.lastErr)
+	if result.Failures > 0 {
+		fmt.Fprintf(out, "  %d failed; last error: %v\n", result.Failures, result.LastErr)
 	}
 
 	// The keys are deleted even after an interrupt.
 	return c.DeleteRange(context.WithoutCancel(ctx), []byte(benchPrefix), []byte(benchEnd))
 }
 
-// valueSource generates incompressible values. Values that compress well, or that repeat, would
-// leave the disks and the links almost idle. It is not safe for concurrent use.
-type valueSource struct{ random *rand.ChaCha8 }
-
-// newValueSource returns a source whose values differ from those of all other sources.
-func newValueSource() valueSource {
-	var seed [32]byte
-	for i := range seed {
-		seed[i] = byte(rand.Uint32())
+// request sends one random request, and returns its kind.
+func (o benchOptions) request(ctx context.Context, c *client.Client) (kind string, err error) {
+	key := fmt.Appendf(nil, "%s%08d", benchPrefix, rand.IntN(o.keys))
+	if rand.Float64() < o.reads {
+		_, _, err = c.Get(ctx, key)
+		return "get", err
 	}
-	return valueSource{random: rand.NewChaCha8(seed)}
-}
-
-// next returns a new value of the given size in bytes.
-func (s valueSource) next(size int) []byte {
-	value := make([]byte, size)
-	_, _ = s.random.Read(value) // never fails
-	return value
-}
-
-// runBenchClient runs one client until end and adds its measurements to all. The load is a closed
-// loop: a slow response delays the next request, so the quantiles understate what clients with a
-// fixed rate would see.
-func runBenchClient(ctx context.Context, c *client.Client, o benchOptions, end time.Time, all *benchResult) {
-	values := newValueSource()
-	for began := time.Now(); ctx.Err() == nil && began.Before(end); began = time.Now() {
-		key := fmt.Appendf(nil, "%s%08d", benchPrefix, rand.IntN(o.keys))
-		var err error
-		latencies := all.took["get"]
-		if rand.Float64() < o.reads {
-			_, _, err = c.Get(ctx, key)
-		} else {
-			latencies = all.took["put"]
-			err = c.Put(ctx, key, values.next(o.bytes))
-		}
-		took := time.Since(began)
-
-		all.mu.Lock()
-		switch {
-		case err == nil:
-			latencies.add(took)
-		case ctx.Err() == nil:
-			all.failures++
-			all.lastErr = err
-		}
-		all.mu.Unlock()
-	}
+	return "put", c.Put(ctx, key, load.RandomValue(o.bytes))
 }

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"bytes"
-	"compress/flate"
 	"testing"
 	"time"
 
@@ -20,21 +18,4 @@ func TestHistogram(t *testing.T) {
 	for share, ms := range map[float64]float64{0: 1, 0.5: 500, 0.99: 990, 1: 1000} {
 		require.InEpsilon(t, ms, all.quantile(share), 0.04)
 	}
-}
-
-func TestBenchValuesAreIncompressible(t *testing.T) {
-	t.Parallel()
-	const size, rounds = 100, 100
-	var compressed bytes.Buffer
-	w, err := flate.NewWriter(&compressed, flate.BestCompression)
-	require.NoError(t, err)
-	sources := []valueSource{newValueSource(), newValueSource()}
-	for range rounds {
-		for _, s := range sources {
-			_, err := w.Write(s.next(size))
-			require.NoError(t, err)
-		}
-	}
-	require.NoError(t, w.Close())
-	require.GreaterOrEqual(t, compressed.Len(), size*rounds*len(sources))
 }

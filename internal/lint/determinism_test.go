@@ -30,6 +30,7 @@ var exemptPackages = []struct{ pkg, why string }{
 	{pkg: "cmd/internal/serve", why: "displays finished runs"},
 	{pkg: "world/secure", why: "certificates are only used on real connections"},
 	{pkg: "internal/engine/osmem", why: "manages the memory of a real process"},
+	{pkg: "internal/load", why: "measures real clusters"},
 	{pkg: "internal/delve", why: "controls a debugger while the simulation stands still"},
 	{pkg: "internal/failpoint", why: "runs at build time"},
 	{pkg: "harness/simproc/...", why: "connects real processes to a run"},

@@ -1,12 +1,13 @@
 package main
 
 import (
-	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
+
+	"ordeal/internal/load"
 )
 
 // side is one of the systems under comparison.
@@ -33,21 +34,9 @@ type library interface {
 	Restart(store uint64) error
 }
 
-// parallel calls f with 0 to n-1 concurrently, waits, and returns the first of the errors. "First"
-// means the lowest i, not the earliest failure.
-func parallel(n int, f func(i int) error) error {
-	var wg sync.WaitGroup
-	errs := make([]error, n)
-	for i := range n {
-		wg.Go(func() { errs[i] = f(i) })
-	}
-	wg.Wait()
-	return cmp.Or(errs...)
-}
-
 // runClients runs f for n concurrent clients, each with its own connection.
 func runClients(s side, n int, f func(i int, c conn) error) error {
-	return parallel(n, func(i int) error {
+	return load.Parallel(context.Background(), n, func(_ context.Context, i int) error {
 		return s.RunClient(i, func(c conn) error { return f(i, c) })
 	})
 }
@@ -205,8 +194,8 @@ func measureFailover(sc scenario, s library, r *result) error {
 		return err
 	}
 	r.set("regions led", float64(len(led)))
-	r.set("p50 ms", ms(percentile(latencies, 50)))
-	r.set("p99 ms", ms(percentile(latencies, 99)))
+	r.set("p50 ms", ms(load.Percentile(latencies, 50)))
+	r.set("p99 ms", ms(load.Percentile(latencies, 99)))
 	r.set("max ms", ms(latencies[len(latencies)-1]))
 	r.set("cores", used.cores())
 	return nil
@@ -241,7 +230,7 @@ func measureRestart(o options, sc scenario, s library, r *result) error {
 		return err
 	}
 	r.set("all ms", ms(latencies[len(latencies)-1]))
-	r.set("p50 ms", ms(percentile(latencies, 50)))
+	r.set("p50 ms", ms(load.Percentile(latencies, 50)))
 	r.set("booted ms", ms(booted))
 	r.set("cores", used.cores())
 	return nil
@@ -249,7 +238,9 @@ func measureRestart(o options, sc scenario, s library, r *result) error {
 
 // startStores starts all stores concurrently.
 func startStores(s library) error {
-	return parallel(stores, func(i int) error { return s.Restart(uint64(i + 1)) })
+	return load.Parallel(context.Background(), stores, func(_ context.Context, i int) error {
+		return s.Restart(uint64(i + 1))
+	})
 }
 
 // timeFirstWrites calls disrupt, and then retries a write to each region until it succeeds. It
@@ -273,4 +264,30 @@ func timeFirstWrites(s side, r *result, regions []int, disrupt func() error) ([]
 	})
 	slices.Sort(latencies)
 	return latencies, used, err
+}
+
+const (
+	// balanceMax bounds the time to spread the leaders.
+	balanceMax = 120 * time.Second
+	// balanceStep is the polling interval meanwhile.
+	balanceStep = 100 * time.Millisecond
+)
+
+// wantedLeader returns the store that should lead a region, so that leaders are spread evenly.
+func wantedLeader(region int) uint64 { return uint64(region%stores) + 1 }
+
+// balance calls transfer until every region is led by its wantedLeader. That function starts a
+// transfer for each misplaced leader, and returns their number.
+//
+// Errors from transfer are retried too. balance fails after balanceMax.
+func balance(transfer func() (missing int, err error)) error {
+	for begin := time.Now(); ; time.Sleep(balanceStep) {
+		missing, err := transfer()
+		if err == nil && missing == 0 {
+			return nil
+		}
+		if time.Since(begin) > balanceMax {
+			return errors.Join(fmt.Errorf("%d regions have the wrong leader after %v", missing, balanceMax), err)
+		}
+	}
 }

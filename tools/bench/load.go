@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"ordeal/internal/load"
 )
 
 // conn is a client's connection to a cluster. A client is one goroutine with one operation in
@@ -26,33 +29,18 @@ type transactor interface {
 	Transact(keys [][]byte, value []byte) error
 }
 
-// Phases of a load.
-const (
-	// phaseWarm runs operations without measuring them.
-	phaseWarm = iota
-	// phaseMeasure records the latency of each successful operation.
-	phaseMeasure
-	// phaseEnd makes each client stop after its current operation.
-	phaseEnd
-)
-
 // errorsMax is the number of failed operations after which a load is aborted.
 const errorsMax = 1000
 
 // latenciesPrealloc is the number of latencies for which a client allocates memory in advance.
 const latenciesPrealloc = 4096
 
-// load is a set of closed-loop clients that run until phaseEnd.
-type load struct {
-	// sc determines the mix of operations, the keys and the size of the values.
+// mix holds the operations of a scenario's load, and their latencies.
+type mix struct {
+	// sc determines the kinds of operations, the keys and the size of the values.
 	sc scenario
-	// phase is the current phase. An operation is measured only if it starts and ends in
-	// phaseMeasure.
-	phase atomic.Int32
-	// failed counts the failed operations of all phases.
-	failed atomic.Int64
-	// firstErr is set by the client that counts the first failure.
-	firstErr error
+	// measuring must be set at the start and at the end of an operation for it to be measured.
+	measuring atomic.Bool
 
 	// mu guards latencies.
 	mu sync.Mutex
@@ -63,78 +51,68 @@ type load struct {
 
 // client runs one client's loop. Its number determines its keys. Failed operations are only
 // counted. It returns an error if the scenario needs transactions and c does not support them.
-func (l *load) client(number int, c conn) error {
+func (m *mix) client(sender *load.Client, c conn) error {
 	txnConn, canTransact := c.(transactor)
-	if l.sc.TxnKeys > 0 && !canTransact {
+	if m.sc.TxnKeys > 0 && !canTransact {
 		return errors.New("this side does not support transactions")
 	}
 
 	// The seed depends only on the client, so both sides get the same sequence of operations.
-	rnd := rand.New(rand.NewPCG(uint64(number), 1))
-	value := make([]byte, l.sc.valueSize())
+	rnd := rand.New(rand.NewPCG(uint64(sender.ID), 1))
+	value := make([]byte, m.sc.valueSize())
 	took := make([]time.Duration, 0, latenciesPrealloc)
-	for {
-		phase := l.phase.Load()
-		if phase == phaseEnd || l.failed.Load() > errorsMax {
-			break
-		}
-		region := rnd.IntN(l.sc.Regions)
-		key := regionKey(region, rnd.IntN(keysTotal/l.sc.Regions))
-		read := rnd.IntN(100) < l.sc.ReadPercent
+	for sender.Next() {
+		measuring := m.measuring.Load()
+		region := rnd.IntN(m.sc.Regions)
+		key := regionKey(region, rnd.IntN(keysTotal/m.sc.Regions))
+		read := rnd.IntN(100) < m.sc.ReadPercent
 
-		begin := time.Now()
 		binary.LittleEndian.PutUint64(value, rnd.Uint64()) // each write has a new value
 		var err error
 		switch {
 		case read:
-			err = l.get(c, region, key)
-		case l.sc.TxnKeys > 0:
-			keys := l.txnKeys(rnd, number)
+			err = m.get(c, region, key)
+		case m.sc.TxnKeys > 0:
+			keys := m.txnKeys(rnd, sender.ID)
 			err = txnConn.Transact(keys, value)
 		default:
 			err = c.Put(region, key, value)
 		}
 
-		switch {
-		case err != nil:
-			failures := l.failed.Add(1)
-			if failures == 1 {
-				l.firstErr = err
-			}
-		case phase == phaseMeasure && l.phase.Load() == phaseMeasure:
-			took = append(took, time.Since(begin))
+		if latency, ok := sender.Done(err); ok && measuring && m.measuring.Load() {
+			took = append(took, latency)
 		}
 	}
 
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.latencies = append(l.latencies, took...)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.latencies = append(m.latencies, took...)
 	return nil
 }
 
 // txnKeys returns distinct random keys from any regions. Clients share no keys, because etcd's
 // writes never conflict either.
-func (l *load) txnKeys(rnd *rand.Rand, client int) (keys [][]byte) {
+func (m *mix) txnKeys(rnd *rand.Rand, client int) (keys [][]byte) {
 	// In each region, a client owns the keys whose index modulo Clients is its number. The keys of
 	// a transaction are evenly spaced among those, so they differ even within one region.
-	owned := keysTotal / l.sc.Regions / l.sc.Clients
+	owned := keysTotal / m.sc.Regions / m.sc.Clients
 	first := rnd.IntN(owned)
-	for i := range l.sc.TxnKeys {
-		region := rnd.IntN(l.sc.Regions)
-		nth := (first + i*owned/l.sc.TxnKeys) % owned
-		keys = append(keys, regionKey(region, nth*l.sc.Clients+client))
+	for i := range m.sc.TxnKeys {
+		region := rnd.IntN(m.sc.Regions)
+		nth := (first + i*owned/m.sc.TxnKeys) % owned
+		keys = append(keys, regionKey(region, nth*m.sc.Clients+client))
 	}
 	return keys
 }
 
 // get reads a key and checks the value's size, so that a side cannot be fast by returning nothing.
-func (l *load) get(c conn, region int, key []byte) error {
+func (m *mix) get(c conn, region int, key []byte) error {
 	v, err := c.Get(region, key)
 	if err != nil {
 		return err
 	}
-	if len(v) != l.sc.valueSize() {
-		return fmt.Errorf("read %d bytes, want %d", len(v), l.sc.valueSize())
+	if len(v) != m.sc.valueSize() {
+		return fmt.Errorf("read %d bytes, want %d", len(v), m.sc.valueSize())
 	}
 	return nil
 }
@@ -145,7 +123,7 @@ func (l *load) get(c conn, region int, key []byte) error {
 // Failed operations count toward neither throughput nor latency, and are noted in r.Note. It
 // returns an error if no operation succeeded within the measurement.
 func runLoad(o options, sc scenario, s side, r *result) error {
-	l := &load{sc: sc}
+	m := &mix{sc: sc}
 	if sc.ReadPercent > 0 {
 		if err := preloadKeys(s, sc); err != nil {
 			return fmt.Errorf("preload keys: %w", err)
@@ -153,12 +131,21 @@ func runLoad(o options, sc scenario, s side, r *result) error {
 	}
 
 	ended := make(chan error, 1)
-	go func() { ended <- runClients(s, sc.Clients, l.client) }()
+	clients := load.Load{Clients: sc.Clients, FailuresMax: errorsMax}
+	var outcome load.Result
+	go func() {
+		var err error
+		outcome, err = clients.Run(context.Background(), func(_ context.Context, sender *load.Client) error {
+			return s.RunClient(sender.ID, func(c conn) error { return m.client(sender, c) })
+		})
+		ended <- err
+	}()
 	time.Sleep(o.warmUp)
 	used, err := r.measureWindow(o, s.Servers(), func() {
-		l.phase.Store(phaseMeasure)
+		m.measuring.Store(true)
 		time.Sleep(o.window)
-		l.phase.Store(phaseEnd)
+		m.measuring.Store(false)
+		clients.Stop()
 	})
 	if err != nil {
 		return err
@@ -167,17 +154,17 @@ func runLoad(o options, sc scenario, s side, r *result) error {
 		return err
 	}
 
-	n := float64(len(l.latencies))
-	if n == 0 && l.firstErr == nil {
+	n := float64(len(m.latencies))
+	if n == 0 && outcome.FirstErr == nil {
 		return errors.New("no operation completed within the measurement; increase -window")
 	}
 	if n == 0 {
-		return fmt.Errorf("all %d operations failed; first error: %w", l.failed.Load(), l.firstErr)
+		return fmt.Errorf("all %d operations failed; first error: %w", outcome.Failures, outcome.FirstErr)
 	}
-	slices.Sort(l.latencies)
+	slices.Sort(m.latencies)
 	r.set("ops/s", n/used.elapsed)
-	r.set("p50 ms", ms(percentile(l.latencies, 50)))
-	r.set("p99 ms", ms(percentile(l.latencies, 99)))
+	r.set("p50 ms", ms(load.Percentile(m.latencies, 50)))
+	r.set("p99 ms", ms(load.Percentile(m.latencies, 99)))
 	r.set("CPU us/op", used.own*microsPerSecond/n)
 	if servers := s.Servers(); servers != nil {
 		rss, pss, err := memoryMiB(servers...)
@@ -189,8 +176,8 @@ func runLoad(o options, sc scenario, s side, r *result) error {
 		r.set("PSS MiB", pss)
 	}
 	r.set("cores", used.cores())
-	if failed := l.failed.Load(); failed > 0 {
-		r.Note = fmt.Sprintf("%d operations failed; first error: %v", failed, l.firstErr)
+	if failed := outcome.Failures; failed > 0 {
+		r.Note = fmt.Sprintf("%d operations failed; first error: %v", failed, outcome.FirstErr)
 	}
 	return nil
 }
@@ -202,7 +189,7 @@ const (
 	preloadTxnsMax = 8
 )
 
-// preloadKeys writes every key once. Reads then always find a value of the size that load.get
+// preloadKeys writes every key once. Reads then always find a value of the size that mix.get
 // expects.
 func preloadKeys(s side, sc scenario) error {
 	total := keysTotal / sc.Regions * sc.Regions // all regions have the same number of keys
@@ -261,12 +248,6 @@ func regionKey(region, i int) []byte {
 
 // regionStartKey returns the start key of a region. It is a prefix of all the region's keys.
 func regionStartKey(region int) []byte { return binary.BigEndian.AppendUint32(nil, uint32(region)) }
-
-// percentile returns the p-th percentile of a list that is sorted and not empty, without
-// interpolation.
-func percentile(sorted []time.Duration, p int) time.Duration {
-	return sorted[min(len(sorted)-1, len(sorted)*p/100)]
-}
 
 // ms keeps fractions of a millisecond, unlike time.Duration.Milliseconds.
 func ms(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }

@@ -2,12 +2,12 @@ package main
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"path/filepath"
 	"time"
+
+	"ordeal/internal/load"
 )
 
 const (
@@ -30,11 +30,11 @@ func measureRest(o options, sc scenario, s *serverSide, r *result) error {
 	if err := recordStoreMemory(s, r, "PSS MiB at start"); err != nil {
 		return err
 	}
-	load := func() error { return runLoad(o, sc, s, &result{}) }
+	write := func() error { return runLoad(o, sc, s, &result{}) }
 	if sc.Deletes {
-		load = func() error { return overwriteKeys(sc, s) }
+		write = func() error { return overwriteKeys(sc, s) }
 	}
-	if err := load(); err != nil {
+	if err := write(); err != nil {
 		return err
 	}
 	if err := recordStoreMemory(s, r, "PSS MiB loaded"); err != nil {
@@ -63,11 +63,7 @@ func measureRest(o options, sc scenario, s *serverSide, r *result) error {
 func overwriteKeys(sc scenario, s *serverSide) error {
 	for range spaceRounds {
 		err := forEachKey(sc, func(ctx context.Context, key []byte) error {
-			value := make([]byte, 0, spaceValueBytes)
-			for len(value) < spaceValueBytes {
-				value = binary.LittleEndian.AppendUint64(value, rand.Uint64())
-			}
-			return s.client.Put(ctx, key, value)
+			return s.client.Put(ctx, key, load.RandomValue(spaceValueBytes))
 		})
 		if err != nil {
 			return fmt.Errorf("put: %w", err)
@@ -77,22 +73,19 @@ func overwriteKeys(sc scenario, s *serverSide) error {
 }
 
 // forEachKey calls op for spaceKeys keys, from the scenario's number of clients, and retries
-// failures. The keys are spread evenly over the regions, and each belongs to one client. Each
+// failures. The keys are spread evenly over the regions. Each
 // attempt has a timeout of opTimeout.
 func forEachKey(sc scenario, op func(ctx context.Context, key []byte) error) error {
-	return parallel(sc.Clients, func(client int) error {
-		for i := client; i < spaceKeys; i += sc.Clients {
-			err := retry(func() error {
-				ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
-				defer cancel()
-				return op(ctx, regionKey(i%sc.Regions, i/sc.Regions))
-			})
-			if err != nil {
-				return err
-			}
-		}
-		return nil
+	l := load.Load{Clients: sc.Clients, Operations: spaceKeys}
+	_, err := l.Repeat(context.Background(), func(ctx context.Context, c *load.Client) error {
+		i := int(c.Operation)
+		return retry(func() error {
+			ctx, cancel := context.WithTimeout(ctx, opTimeout)
+			defer cancel()
+			return op(ctx, regionKey(i%sc.Regions, i/sc.Regions))
+		})
 	})
+	return err
 }
 
 // recordStoreMemory records the total PSS of the stores. The figure is in MiB, under the given

@@ -15,14 +15,18 @@ import (
 	"syscall"
 	"time"
 
+	"ordeal/cluster/daemon"
+	"ordeal/cluster/daemon/local"
+	"ordeal/internal/xslices"
 	"ordeal/system/client"
 )
 
 const (
 	// replicas is the default number of replicas per region, and the initial number of stores.
 	replicas = 3
-	// pdMembers is the number of PD members.
-	pdMembers = 3
+	// basePort is local.Options.Port. The port of a store's relay is relayPorts plus its ID.
+	basePort   = 7400
+	relayPorts = 7470
 	// pollInterval is the time between two requests for a node's state.
 	pollInterval = 250 * time.Millisecond
 	// httpTimeout limits one such request.
@@ -33,17 +37,12 @@ const (
 	stopTimeout = time.Minute
 )
 
-// The ports of a node are these numbers plus its ID.
-const (
-	pdClientPorts    = 7400
-	storeClientPorts = 7410
-	pdPeerPorts      = 7450
-	storePeerPorts   = 7460
-	relayPorts       = 7470
-)
-
-// cluster is a set of `ordeal pd` and `ordeal store` processes with default settings.
+// cluster is a local cluster with default settings.
 type cluster struct {
+	// local is nil until bootstrap.
+	local *local.Cluster
+	// adding describes the stores that are being started.
+	adding storeOptions
 	// program is the executable with which nodes are started.
 	program string
 	// txn selects the transactional API.
@@ -61,24 +60,13 @@ type cluster struct {
 	client *client.Client
 }
 
-// node is a PD member or a store, which may be stopped and started again.
+// node is a PD member or a store.
 type node struct {
-	id uint64
-	// name is also the name of the data directory, such as store2.
-	name string
+	*local.Node
 	// zone is the store's label, or "" if it has none.
 	zone string
-	// clients is the address for clients and HTTP.
-	clients string
-	args    []string
 	// relay carries the traffic from other nodes, or is nil.
 	relay *relay
-	// process is nil while the node is stopped.
-	process *os.Process
-	// stopping is closed before the process is stopped on purpose.
-	stopping chan struct{}
-	// exited is closed when the process has exited.
-	exited chan struct{}
 }
 
 // storeOptions describes a store that is added to a cluster.
@@ -91,45 +79,28 @@ type storeOptions struct {
 	bytesPerSecond float64
 }
 
-func (c *cluster) address(ports int, id uint64) string {
-	return fmt.Sprintf("%s:%d", c.host, ports+int(id))
-}
-
-func (c *cluster) pdAddresses(ports int) (all []string) {
-	for id := uint64(1); id <= pdMembers; id++ {
-		all = append(all, c.address(ports, id))
-	}
-	return all
-}
-
-// newNode returns a node that does not run yet.
-func (c *cluster) newNode(role string, id uint64, clientPorts, peerPorts int) *node {
-	n := &node{id: id, name: fmt.Sprint(role, id), clients: c.address(clientPorts, id)}
-	n.args = []string{
-		role, fmt.Sprint("-id=", id), "-data=" + filepath.Join(c.dir, n.name), "-parent", "-log-format=json",
-		"-listen=" + c.address(peerPorts, id), "-clients=" + n.clients,
-		"-pd=" + strings.Join(c.pdAddresses(pdPeerPorts), ","),
-		"-pd-clients=" + strings.Join(c.pdAddresses(pdClientPorts), ","),
-	}
-	return n
-}
-
 // bootstrap starts PD and three stores, and waits until the first region has all its replicas.
 func (c *cluster) bootstrap(ctx context.Context, o storeOptions) (err error) {
-	for id := uint64(1); id <= pdMembers; id++ {
-		n := c.newNode("pd", id, pdClientPorts, pdPeerPorts)
-		if c.gcLifeTime > 0 {
-			n.args = append(n.args, fmt.Sprint("-gc-life-time=", c.gcLifeTime))
-		}
-		c.pds = append(c.pds, n)
-		if err := c.start(n); err != nil {
-			return err
-		}
-	}
-	if _, err := c.addStores(replicas, o); err != nil {
+	c.adding = o
+	c.local, err = local.Start(local.Options{
+		Dir:       c.dir,
+		Host:      c.host,
+		Port:      basePort,
+		Program:   c.program,
+		Configure: c.configure,
+		Out:       io.Discard,
+	})
+	if err != nil {
 		return err
 	}
-	c.client, err = client.New(c.pdAddresses(pdClientPorts), client.Options{})
+	go func() {
+		select {
+		case n := <-c.local.Exits():
+			c.fail(fmt.Errorf("%s exited (%v); see %s", n.Name, n.Err, n.LogPath()))
+		case <-ctx.Done():
+		}
+	}()
+	c.client, err = client.New(c.pdAddresses(), client.Options{})
 	if err != nil {
 		return err
 	}
@@ -142,98 +113,67 @@ func (c *cluster) bootstrap(ctx context.Context, o storeOptions) (err error) {
 	})
 }
 
+// configure implements local.Options.Configure, and adds the node to c.pds or c.stores.
+func (c *cluster) configure(added *local.Node) (err error) {
+	n := &node{Node: added}
+	// The defaults of production apply. A list of the stores would also bypass their relays.
+	for _, name := range []string{"tick", "bootstrap-delay", "stores"} {
+		delete(n.Settings, name)
+	}
+	n.Settings["log-format"] = "json"
+	if n.Role == daemon.RolePD {
+		c.pds = append(c.pds, n)
+		if c.gcLifeTime > 0 {
+			n.Settings["gc-life-time"] = c.gcLifeTime.String()
+		}
+		return nil
+	}
+
+	c.stores = append(c.stores, n)
+	if c.txn {
+		n.Settings["api"] = "txn"
+	}
+	if c.adding.zoned {
+		n.zone = string(rune('a' + (n.ID-1)%replicas))
+		n.Settings["labels"] = "zone=" + n.zone
+	}
+	if c.adding.relayed {
+		advertised := fmt.Sprintf("%s:%d", c.host, relayPorts+n.ID)
+		n.Settings["advertise"] = advertised
+		n.relay, err = startRelay(advertised, n.Peers, c.adding.bytesPerSecond)
+	}
+	return err
+}
+
 // addStores starts count stores with the next IDs, and does not wait for them.
 func (c *cluster) addStores(count int, o storeOptions) (added []*node, err error) {
+	c.adding = o
 	for range count {
-		id := uint64(len(c.stores) + 1)
-		n := c.newNode("store", id, storeClientPorts, storePeerPorts)
-		c.stores = append(c.stores, n)
-		added = append(added, n)
-		if c.txn {
-			n.args = append(n.args, "-api=txn")
-		}
-		if o.zoned {
-			n.zone = string(rune('a' + (id-1)%replicas))
-			n.args = append(n.args, "-labels=zone="+n.zone)
-		}
-		if o.relayed {
-			advertised := c.address(relayPorts, id)
-			n.args = append(n.args, "-advertise="+advertised)
-			n.relay, err = startRelay(advertised, c.address(storePeerPorts, id), o.bytesPerSecond)
-			if err != nil {
-				return nil, err
-			}
-		}
-		if err := c.start(n); err != nil {
+		if err := c.local.AddStore(uint64(len(c.stores) + 1)); err != nil {
 			return nil, err
 		}
 	}
-	return added, nil
+	return c.stores[len(c.stores)-count:], nil
 }
 
-func (c *cluster) logPath(n *node) string { return filepath.Join(c.dir, n.name+".log") }
-
-// start starts a node's process. If the process exits on its own, the scenario fails.
-func (c *cluster) start(n *node) error {
-	log, err := os.OpenFile(c.logPath(n), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
-	cmd := exec.Command(c.program, n.args...)
-	cmd.Stdout = log
-	cmd.Stderr = log
-	// The node stops when this pipe is closed, so it cannot outlive this process.
-	if _, err := cmd.StdinPipe(); err != nil {
-		return err
-	}
-	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("start %s: %w", n.name, err)
-	}
-	stopping, exited := make(chan struct{}), make(chan struct{})
-	n.process, n.stopping, n.exited = cmd.Process, stopping, exited
-	go func() {
-		defer close(exited)
-		err := cmd.Wait()
-		select {
-		case <-stopping:
-		default:
-			c.fail(fmt.Errorf("%s exited (%v); see %s", n.name, err, c.logPath(n)))
-		}
-	}()
-	return nil
-}
-
-// stop sends a signal to a node, and waits for it to exit. It does nothing if the node is stopped.
-func (n *node) stop(signal syscall.Signal) error {
-	process := n.process
-	if process == nil {
-		return nil
-	}
-	n.process = nil
-	close(n.stopping)
-	_ = process.Signal(signal) // the process may have exited
-	select {
-	case <-n.exited:
-		return nil
-	case <-time.After(stopTimeout):
-		return errors.Join(fmt.Errorf("%s still runs %v after signal %d", n.name, stopTimeout, signal), process.Kill())
-	}
+// pdAddresses returns the addresses at which PD serves clients.
+func (c *cluster) pdAddresses() []string {
+	return xslices.Map(c.pds, func(n *node) string { return n.Clients })
 }
 
 // restart follows the documented procedure: SIGTERM, a start, and a wait for /readyz.
 func (c *cluster) restart(ctx context.Context, n *node) error {
-	if err := n.stop(syscall.SIGTERM); err != nil {
+	if err := n.Stop(syscall.SIGTERM, stopTimeout); err != nil {
 		return err
 	}
-	if err := c.start(n); err != nil {
+	if err := n.Start(c.program); err != nil {
 		return err
 	}
 	return n.awaitReady(ctx, startTimeout)
 }
 
 func (n *node) awaitReady(ctx context.Context, timeout time.Duration) error {
-	return poll(ctx, timeout, "wait for "+n.name, func() error {
+	return poll(ctx, timeout, "wait for "+n.Name, func() error {
 		_, err := n.get(ctx, "/readyz")
 		return err
 	})
@@ -245,10 +185,13 @@ func (c *cluster) close() {
 		_ = c.client.Close() // the scenario is over
 	}
 	for _, n := range slices.Concat(c.stores, c.pds) {
-		_ = n.stop(syscall.SIGKILL) // nothing else can be done
+		_ = n.Stop(syscall.SIGKILL, stopTimeout) // nothing else can be done
 		if n.relay != nil {
 			n.relay.close()
 		}
+	}
+	if c.local != nil {
+		_ = c.local.Stop() // only the lock is left
 	}
 }
 
@@ -256,7 +199,7 @@ func (c *cluster) close() {
 func (n *node) get(ctx context.Context, path string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, httpTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.clients+path, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Clients+path, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -270,7 +213,7 @@ func (n *node) get(ctx context.Context, path string) ([]byte, error) {
 		return nil, err
 	}
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s of %s: %s", path, n.name, strings.TrimSpace(string(body)))
+		return nil, fmt.Errorf("%s of %s: %s", path, n.Name, strings.TrimSpace(string(body)))
 	}
 	return body, nil
 }
@@ -290,7 +233,7 @@ func (c *cluster) view(ctx context.Context) (v view, err error) {
 
 // ctl runs a command of `ordeal ctl`.
 func (c *cluster) ctl(ctx context.Context, args ...string) error {
-	args = append([]string{"ctl", "-at=" + c.pds[0].clients}, args...)
+	args = append([]string{"ctl", "-at=" + c.pds[0].Clients}, args...)
 	if out, err := exec.CommandContext(ctx, c.program, args...).CombinedOutput(); err != nil {
 		lines := strings.Split(strings.TrimSpace(string(out)), "\n")
 		return fmt.Errorf("ordeal %s: %w: %s", strings.Join(args, " "), err, lines[len(lines)-1])
@@ -300,7 +243,7 @@ func (c *cluster) ctl(ctx context.Context, args ...string) error {
 
 // storedVersion returns the cluster version that a node's directory records.
 func (c *cluster) storedVersion(n *node) (int, error) {
-	text, err := os.ReadFile(filepath.Join(c.dir, n.name, "identity.json"))
+	text, err := os.ReadFile(filepath.Join(n.Dir, daemon.IdentityFile))
 	if err != nil {
 		return 0, err
 	}
@@ -309,4 +252,39 @@ func (c *cluster) storedVersion(n *node) (int, error) {
 	}
 	err = json.Unmarshal(text, &identity)
 	return identity.Version, err
+}
+
+// errNotFinished is wrapped by the error of a step that has missed its deadline.
+var errNotFinished = errors.New("not finished")
+
+// poll calls check until it returns nil. After the timeout, it returns an error that wraps
+// errNotFinished and includes the last error of check.
+func poll(ctx context.Context, timeout time.Duration, step string, check func() error) error {
+	begin := time.Now()
+	reported := begin
+	for {
+		err := check()
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case err == nil:
+			return nil
+		case time.Since(begin) > timeout:
+			return fmt.Errorf("%s: %w after %v: %v", step, errNotFinished, timeout.Round(time.Second), err)
+		case time.Since(reported) > progressInterval:
+			reported = time.Now()
+			progress("%s: %v", step, err)
+		}
+		time.Sleep(pollInterval)
+	}
+}
+
+// sleep waits for d, or returns the cause if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(d):
+		return nil
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"ordeal/internal/load"
 	"ordeal/system/client"
 )
 
@@ -145,7 +146,7 @@ func (l *ledger) verify(ctx context.Context, scan scanFunc, valueBytes int) (int
 	// Each reader scans the keys with some first bytes, so they clear different elements of
 	// missing.
 	const readers = 4
-	err := parallel(ctx, readers, func(ctx context.Context, i int) error {
+	err := load.Parallel(ctx, readers, func(ctx context.Context, i int) error {
 		start, end := []byte{byte(i * 256 / readers)}, []byte{byte((i + 1) * 256 / readers)}
 		if i == readers-1 {
 			end = nil

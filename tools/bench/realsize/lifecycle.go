@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"ordeal/internal/load"
 )
 
 const (
@@ -136,7 +138,7 @@ func (e *experiment) restartEach(ctx context.Context, nodes []*node) error {
 		if err := e.restart(ctx, n); err != nil {
 			return err
 		}
-		progress("restarted %s in %.1f s", n.name, time.Since(begin).Seconds())
+		progress("restarted %s in %.1f s", n.Name, time.Since(begin).Seconds())
 	}
 	return nil
 }
@@ -170,7 +172,7 @@ func (e *experiment) restartWithoutSnapshots(ctx context.Context) error {
 	}
 	earlier := make([]int, len(e.stores))
 	for i, n := range e.stores {
-		regions, err := snapshotsIn(e.logPath(n))
+		regions, err := snapshotsIn(n.LogPath())
 		if err != nil {
 			return err
 		}
@@ -185,14 +187,14 @@ func (e *experiment) restartWithoutSnapshots(ctx context.Context) error {
 	}
 	moves := 0
 	for i, n := range e.stores {
-		regions, err := snapshotsIn(e.logPath(n))
+		regions, err := snapshotsIn(n.LogPath())
 		if err != nil {
 			return err
 		}
 		for _, id := range regions[earlier[i]:] {
-			wasElsewhere := func(r regionView) bool { return r.ID == id && !slices.Contains(r.Voters, n.id) }
+			wasElsewhere := func(r regionView) bool { return r.ID == id && !slices.Contains(r.Voters, n.ID) }
 			if !slices.ContainsFunc(before.Regions, wasElsewhere) {
-				return fmt.Errorf("%s needed a snapshot of region %d", n.name, id)
+				return fmt.Errorf("%s needed a snapshot of region %d", n.Name, id)
 			}
 			moves++
 		}
@@ -248,7 +250,7 @@ func (e *experiment) loseZone(ctx context.Context, writer *steadyWriter) error {
 		}
 	}
 	for _, n := range lost {
-		if err := n.stop(syscall.SIGKILL); err != nil {
+		if err := n.Stop(syscall.SIGKILL, stopTimeout); err != nil {
 			return err
 		}
 	}
@@ -264,7 +266,7 @@ func (e *experiment) loseZone(ctx context.Context, writer *steadyWriter) error {
 		return err
 	}
 	for _, n := range lost {
-		if err := e.start(n); err != nil {
+		if err := n.Start(e.program); err != nil {
 			return err
 		}
 	}
@@ -288,11 +290,11 @@ func (e *experiment) shrink(ctx context.Context) error {
 			}
 		}
 	}()
-	err := parallel(ctx, len(leaving), func(ctx context.Context, i int) error {
-		if err := e.ctl(ctx, "decommission", fmt.Sprint(leaving[i].id)); err != nil {
+	err := load.Parallel(ctx, len(leaving), func(ctx context.Context, i int) error {
+		if err := e.ctl(ctx, "decommission", fmt.Sprint(leaving[i].ID)); err != nil {
 			return err
 		}
-		return leaving[i].stop(syscall.SIGTERM)
+		return leaving[i].Stop(syscall.SIGTERM, stopTimeout)
 	})
 	if err != nil {
 		return err

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"ordeal/internal/load"
 	"ordeal/system/client"
 )
 
@@ -24,23 +26,6 @@ const (
 	// putTimeout is the longest time for which a put may fail before the scenario does.
 	putTimeout = 2 * time.Minute
 )
-
-// parallel runs n calls of f at once. The first error ends the context of the others, and is
-// returned.
-func parallel(ctx context.Context, n int, f func(ctx context.Context, i int) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var wg sync.WaitGroup
-	for i := range n {
-		wg.Go(func() {
-			if err := f(ctx, i); err != nil {
-				cancel(err)
-			}
-		})
-	}
-	wg.Wait()
-	return context.Cause(ctx)
-}
 
 // keysPerPut returns the number of keys that put writes.
 func (e *experiment) keysPerPut() int {
@@ -74,20 +59,14 @@ func (e *experiment) put(ctx context.Context, valueBytes int) error {
 	}
 }
 
-// putWhile writes as fast as the cluster allows, for as long as more returns true.
-func (e *experiment) putWhile(ctx context.Context, valueBytes int, more func() bool) error {
-	return parallel(ctx, min(loadClientsMax, loadBytesMax/valueBytes), func(ctx context.Context, _ int) error {
-		for more() {
-			if err := e.put(ctx, valueBytes); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
+// clientsFor returns the number of clients for requests whose values have the given total size.
+func clientsFor(valueBytes int) int { return min(loadClientsMax, loadBytesMax/max(valueBytes, 1)) }
 
 // load writes the given number of bytes, and prints its progress.
 func (e *experiment) load(ctx context.Context, size byteSize) error {
+	if size == 0 {
+		return nil
+	}
 	late := fmt.Errorf("load: %w after %v", errNotFinished, e.deadline)
 	ctx, cancel := context.WithTimeoutCause(ctx, e.deadline, late)
 	defer cancel()
@@ -105,11 +84,15 @@ func (e *experiment) load(ctx context.Context, size byteSize) error {
 	}()
 	defer report()
 	putBytes := int64(keyBytes+e.valueBytes) * int64(e.keysPerPut())
-	return e.putWhile(ctx, int(e.valueBytes), func() bool { return begun.Add(putBytes)-putBytes < int64(size) })
+	l := load.Load{Clients: clientsFor(int(e.valueBytes)), Operations: (int64(size) + putBytes - 1) / putBytes}
+	_, err := l.Repeat(ctx, func(ctx context.Context, _ *load.Client) error {
+		begun.Add(putBytes)
+		return e.put(ctx, int(e.valueBytes))
+	})
+	return err
 }
 
-// steadyWriter writes at a constant rate. A put's latency counts from the time at which it was due,
-// so a stall shows in all the puts that it delays.
+// steadyWriter writes at a constant rate.
 type steadyWriter struct {
 	// stop ends the writes, and waits for those in progress.
 	stop func()
@@ -127,31 +110,24 @@ type timedPut struct {
 
 // writeSteadily starts continuous writes. If one fails permanently, so does the scenario.
 func (e *experiment) writeSteadily(ctx context.Context) *steadyWriter {
-	var stopped atomic.Bool
-	var slots atomic.Int64
+	l := load.Load{Clients: steadyClients, Rate: e.writeRate}
 	done := make(chan struct{})
 	w := &steadyWriter{stop: func() {
-		stopped.Store(true)
+		l.Stop()
 		<-done
 	}}
-	begin := time.Now()
-	write := func(ctx context.Context, _ int) error {
-		for {
-			due := begin.Add(time.Duration(slots.Add(1)) * time.Second / time.Duration(e.writeRate))
-			if err := sleep(ctx, time.Until(due)); err != nil || stopped.Load() {
-				return err
-			}
-			if err := e.put(ctx, steadyValueBytes); err != nil {
-				return err
-			}
+	write := func(ctx context.Context, c *load.Client) error {
+		err := e.put(ctx, steadyValueBytes)
+		if latency, ok := c.Done(err); ok {
 			w.mu.Lock()
-			w.puts = append(w.puts, timedPut{due: due, latency: time.Since(due)})
-			w.mu.Unlock()
+			defer w.mu.Unlock()
+			w.puts = append(w.puts, timedPut{due: c.Due, latency: latency})
 		}
+		return err
 	}
 	go func() {
 		defer close(done)
-		if err := parallel(ctx, steadyClients, write); err != nil {
+		if _, err := l.Repeat(ctx, write); err != nil {
 			e.fail(fmt.Errorf("continuous writes: %w", err))
 		}
 	}()
@@ -172,5 +148,76 @@ func (w *steadyWriter) latencies(from, to time.Time) (p99, longest time.Duration
 		return 0, 0, errors.New("no put was acknowledged")
 	}
 	slices.Sort(all)
-	return all[len(all)*99/100], all[len(all)-1], nil
+	return load.Percentile(all, 99), all[len(all)-1], nil
+}
+
+const (
+	// getKeys is the number of keys that small-gets reads.
+	getKeys = 10_000
+	// rateRatioMin is the lowest acceptable ratio of a rate to that of the baseline.
+	rateRatioMin = 0.95
+)
+
+func (e *experiment) largePuts(ctx context.Context) error {
+	return e.measurePuts(ctx, int(e.valueBytes))
+}
+
+func (e *experiment) smallPuts(ctx context.Context) error { return e.measurePuts(ctx, smallValueBytes) }
+
+// measurePuts measures the rate and the cost of puts or transactions in a new cluster.
+func (e *experiment) measurePuts(ctx context.Context, valueBytes int) error {
+	if err := e.bootstrap(ctx, storeOptions{}); err != nil {
+		return err
+	}
+	rate := putRate
+	if e.txn {
+		rate = txnRate
+	}
+	written, err := e.measureRate(ctx, rate, clientsFor(valueBytes), func(ctx context.Context, _ *load.Client) error {
+		return e.put(ctx, valueBytes)
+	})
+	if err != nil {
+		return err
+	}
+	e.note("disk writes / bytes put", written/float64(e.keysPerPut()*(keyBytes+valueBytes)))
+	return nil
+}
+
+// smallGets measures the rate and the cost of gets in a new cluster.
+func (e *experiment) smallGets(ctx context.Context) error {
+	key := func(n int) []byte { return numberedKey("small", n) }
+	if err := e.bootstrap(ctx, storeOptions{}); err != nil {
+		return err
+	}
+	if err := e.writeRange(ctx, key, getKeys, smallValueBytes); err != nil {
+		return err
+	}
+	_, err := e.measureRate(ctx, getRate, loadClientsMax, func(ctx context.Context, _ *load.Client) error {
+		_, _, err := e.client.Get(ctx, key(rand.IntN(getKeys)))
+		return err
+	})
+	return err
+}
+
+// measureRate records the rate and the cost of an operation. It returns the bytes that a store has
+// written to disk per operation.
+func (e *experiment) measureRate(
+	ctx context.Context, rate metric, clients int, op func(context.Context, *load.Client) error,
+) (float64, error) {
+	warming := load.Load{Clients: clients, Duration: warmUp}
+	if _, err := warming.Repeat(ctx, op); err != nil {
+		return 0, err
+	}
+	measured := load.Load{Clients: clients, Duration: e.window}
+	before, beforeErr := usageOf(e.stores)
+	outcome, loadErr := measured.Repeat(ctx, op)
+	after, afterErr := usageOf(e.stores)
+	if err := errors.Join(loadErr, beforeErr, afterErr); err != nil {
+		return 0, err
+	}
+	count := float64(outcome.Operations)
+	e.record(rate, count/outcome.Elapsed.Seconds())
+	e.note("CPU of the stores, µs/operation", (after.cpuSeconds-before.cpuSeconds)*1e6/count)
+	e.note("peak memory of a store, MiB", after.peakBytes/mib)
+	return (after.writtenBytes - before.writtenBytes) / replicas / count, nil
 }

@@ -247,7 +247,7 @@ func runExperiment(ctx context.Context, o options, s scenario, program string) *
 		progress("%s: %v; the logs are in %s", s.name, e.err, dir)
 		garbage = nil
 		for _, n := range slices.Concat(c.pds, c.stores) {
-			garbage = append(garbage, filepath.Join(dir, n.name))
+			garbage = append(garbage, n.Dir)
 		}
 	}
 	for _, path := range garbage {

@@ -87,7 +87,7 @@ func (e *experiment) unread(ctx context.Context) error {
 // dialLeader connects to the leader of the first region, and returns the context for requests to it.
 func (c *cluster) dialLeader(ctx context.Context) (*grpc.ClientConn, *kvrpcpb.Context, error) {
 	plain := grpc.WithTransportCredentials(insecure.NewCredentials())
-	pd, err := grpc.NewClient(c.pds[0].clients, plain)
+	pd, err := grpc.NewClient(c.pds[0].Clients, plain)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -96,7 +96,10 @@ func (c *cluster) dialLeader(ctx context.Context) (*grpc.ClientConn, *kvrpcpb.Co
 	if err := pd.Invoke(ctx, "/pdpb.PD/GetRegion", &pdpb.GetRegionRequest{}, got); err != nil {
 		return nil, nil, err
 	}
-	conn, err := grpc.NewClient(c.address(storeClientPorts, got.GetLeader().GetStoreId()), plain)
+	if got.GetLeader().GetStoreId() == 0 {
+		return nil, nil, errors.New("the first region has no leader")
+	}
+	conn, err := grpc.NewClient(c.stores[got.GetLeader().GetStoreId()-1].Clients, plain)
 	r := got.GetRegion()
 	return conn, &kvrpcpb.Context{RegionId: r.GetId(), RegionEpoch: r.GetRegionEpoch(), Peer: got.GetLeader()}, err
 }
@@ -119,7 +122,7 @@ func (e *experiment) overload(ctx context.Context, load string) error {
 
 	ctx, cancel := context.WithTimeout(ctx, e.deadline)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, program, append([]string{load}, e.pdAddresses(pdClientPorts)...)...)
+	cmd := exec.CommandContext(ctx, program, append([]string{load}, e.pdAddresses()...)...)
 	cmd.Stderr = os.Stderr
 	begin := time.Now()
 	if err = cmd.Run(); err != nil {
@@ -161,7 +164,7 @@ func (e *experiment) findOverloadProgram(ctx context.Context) (string, error) {
 func (c *cluster) countElections() (count int, err error) {
 	var all []logEntry
 	for _, n := range c.stores {
-		entries, err := readLog(c.logPath(n))
+		entries, err := readLog(n.LogPath())
 		if err != nil {
 			return 0, err
 		}

@@ -75,7 +75,7 @@ func (e *experiment) space(ctx context.Context) error {
 // fileBytes returns the size of a store's tables and blob files, and that of all its files.
 func (c *cluster) fileBytes(n *node) (tables, all float64) {
 	// Errors are those of files that are being removed.
-	_ = filepath.WalkDir(filepath.Join(c.dir, n.name), func(path string, entry fs.DirEntry, err error) error {
+	_ = filepath.WalkDir(n.Dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return nil
 		}

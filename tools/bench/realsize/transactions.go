@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"ordeal/internal/load"
 	"ordeal/system/client"
 	"ordeal/system/kvclient"
 )
@@ -77,24 +78,17 @@ func numberedKey(prefix string, n int) []byte { return fmt.Appendf(nil, "%s%08d"
 // writeRange gives count keys values of a size, or deletes them if that is 0. It does not use the ledger.
 func (e *experiment) writeRange(ctx context.Context, key func(int) []byte, count, valueBytes int) error {
 	batch := min(batchKeysMax, batchBytesMax/max(valueBytes, 1))
-	clients := min(loadClientsMax, loadBytesMax/max(batch*valueBytes, 1))
-	var next atomic.Int64
-	return parallel(ctx, clients, func(ctx context.Context, _ int) error {
-		for {
-			var writes []client.Write
-			end := int(next.Add(int64(batch)))
-			for n := end - batch; n < min(end, count); n++ {
-				value := valueOf(e.ledger.key(uint32(n), uint32(valueBytes)))
-				writes = append(writes, client.Write{Key: key(n), Value: value, Delete: valueBytes == 0})
-			}
-			if len(writes) == 0 {
-				return nil
-			}
-			if err := poll(ctx, putTimeout, "write", func() error { return e.write(ctx, writes) }); err != nil {
-				return err
-			}
+	l := load.Load{Clients: clientsFor(batch * valueBytes), Operations: int64((count + batch - 1) / batch)}
+	_, err := l.Repeat(ctx, func(ctx context.Context, c *load.Client) error {
+		var writes []client.Write
+		first := int(c.Operation) * batch
+		for n := first; n < min(first+batch, count); n++ {
+			value := valueOf(e.ledger.key(uint32(n), uint32(valueBytes)))
+			writes = append(writes, client.Write{Key: key(n), Value: value, Delete: valueBytes == 0})
 		}
+		return poll(ctx, putTimeout, "write", func() error { return e.write(ctx, writes) })
 	})
+	return err
 }
 
 // txnLoad measures the disk writes of transactions of large values.
@@ -185,7 +179,7 @@ func (e *experiment) readLatency(ctx context.Context, key []byte) (time.Duration
 		all = append(all, time.Since(begin))
 	}
 	slices.Sort(all)
-	return all[len(all)*99/100], nil
+	return load.Percentile(all, 99), nil
 }
 
 // txnUpgrade upgrades a cluster from the baseline under transactions, and then kills all its nodes. It fails
@@ -206,9 +200,11 @@ func (e *experiment) txnUpgrade(ctx context.Context) error {
 	}
 
 	nodes := slices.Concat(e.pds, e.stores)
-	err := parallel(ctx, len(nodes), func(_ context.Context, i int) error { return nodes[i].stop(syscall.SIGKILL) })
+	err := load.Parallel(ctx, len(nodes), func(_ context.Context, i int) error {
+		return nodes[i].Stop(syscall.SIGKILL, stopTimeout)
+	})
 	for _, n := range nodes {
-		err = errors.Join(err, e.start(n))
+		err = errors.Join(err, n.Start(e.program))
 	}
 	if err := errors.Join(err, sleep(ctx, settleTime)); err != nil {
 		return err

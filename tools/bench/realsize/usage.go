@@ -24,7 +24,7 @@ type usage struct {
 // usageOf returns the usage of running nodes.
 func usageOf(nodes []*node) (u usage, err error) {
 	for _, n := range nodes {
-		p, err := procfs.NewProc(n.process.Pid)
+		p, err := procfs.NewProc(n.PID())
 		if err != nil {
 			return u, err
 		}
@@ -32,7 +32,7 @@ func usageOf(nodes []*node) (u usage, err error) {
 		counts, countsErr := p.IO()
 		status, statusErr := p.NewStatus()
 		if err := errors.Join(statErr, countsErr, statusErr); err != nil {
-			return u, fmt.Errorf("measure %s: %w", n.name, err)
+			return u, fmt.Errorf("measure %s: %w", n.Name, err)
 		}
 		u.cpuSeconds += stat.CPUTime()
 		u.writtenBytes += float64(counts.WriteBytes)

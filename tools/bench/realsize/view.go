@@ -69,7 +69,7 @@ func (v view) placement() string {
 func (v view) heldBytes(sizes *histogram, stores ...*node) (total float64) {
 	for _, r := range v.Regions {
 		for _, n := range stores {
-			if slices.Contains(r.Voters, n.id) {
+			if slices.Contains(r.Voters, n.ID) {
 				total += sizes.bytesIn(r.Start, r.End)
 			}
 		}
