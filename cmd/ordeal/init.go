@@ -40,12 +40,15 @@ var initCommand = subcommand{
 }
 
 // writeTemplates writes ordeal.yaml, and a client program unless language is "". It never changes an
-// existing ordeal.yaml, and writes nothing if a file of the client exists. It always replaces the
+// existing ordeal.yaml, and never replaces a file of the client. It always replaces the
 // schema, which belongs to this version of Ordeal.
 func writeTemplates(ctx context.Context, language string) error {
 	files, client, err := clientFiles(ctx, language)
 	if err != nil {
 		return err
+	}
+	if restored, err := restoreLibrary(files); restored || err != nil {
+		return asFailure(err)
 	}
 	result, err := scaffold.Generate(".", client)
 	if err != nil {
@@ -101,7 +104,6 @@ func clientFiles(ctx context.Context, language string) (files map[string]string,
 	case "go":
 		files["testclient/main.go"] = clientTemplate("main.go")
 		files["testclient/ordeal.go"] = clientTemplate("ordeal.go")
-		files["testclient/ordeal_serve.go"] = clientTemplate("ordeal_serve.go")
 		client = scaffold.GoClient
 		// Outside of a module, or without Go, the client needs a module of its own.
 		module, _ := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
@@ -112,6 +114,28 @@ func clientFiles(ctx context.Context, language string) (files map[string]string,
 		return nil, "", fmt.Errorf("unknown client language %q (valid: go, python)", language)
 	}
 	return files, client, nil
+}
+
+// clientLibraries maps the file that a user edits to the part of the client that needs no changes.
+var clientLibraries = map[string]string{"client.py": "ordeal_client.py", "testclient/main.go": "testclient/ordeal.go"}
+
+// restoreLibrary writes the library among files if a client exists without it. In the examples, the
+// library is a link to the template, which a copy of the example may have lost or broken.
+func restoreLibrary(files map[string]string) (restored bool, err error) {
+	for program, library := range clientLibraries {
+		_, programErr := os.Stat(program)
+		_, libraryErr := os.Stat(library)
+		if files[library] == "" || programErr != nil || !os.IsNotExist(libraryErr) {
+			continue
+		}
+		_ = os.Remove(library) // a broken link, if there is one
+		if err := os.WriteFile(library, []byte(files[library]), 0o644); err != nil {
+			return false, err
+		}
+		fmt.Printf("wrote %s, which %s needs\n", library, program)
+		return true, nil
+	}
+	return false, nil
 }
 
 // printSchemaRefresh reports that only the schema was written, and how an editor can find it.

@@ -230,13 +230,24 @@ func TestExampleHasCurrentTemplate(t *testing.T) {
 	t.Parallel()
 	for _, copied := range []string{
 		"examples/rabbitmq/ordeal_client.py",
-		"examples/go-redis/testclient/ordeal.go", "examples/go-redis/testclient/ordeal_serve.go",
-		"system/interop/clientgo/ordeal.go", "system/interop/clientgo/ordeal_serve.go",
+		"examples/go-redis/testclient/ordeal.go", "examples/redsync/testclient/ordeal.go",
+		"system/interop/clientgo/ordeal.go",
 	} {
 		text, err := os.ReadFile(filepath.Join(root, copied))
 		require.NoError(t, err)
 		require.Equal(t, clientTemplate(filepath.Base(copied)), string(text))
 	}
+}
+
+func TestInitCompletesCopiedExample(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, os.DirFS(filepath.Join(root, "examples/redsync"))))
+	code, _, stderr := ordeal(t, dir, "init", "-client=go")
+	require.Equal(t, driver.ExitOK, code, stderr)
+	text, err := os.ReadFile(filepath.Join(dir, "testclient/ordeal.go"))
+	require.NoError(t, err)
+	require.Equal(t, clientTemplate("ordeal.go"), string(text))
 }
 
 // TestInitStockClients checks that the commented clients in the file are valid.

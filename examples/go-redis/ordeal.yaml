@@ -4,6 +4,7 @@
 #
 # Several workloads fail, for reasons that docs/systems/redis-cluster.md lists. Other faults than
 # moves also cause failovers, in which Redis loses writes by design.
+# In a copy of this directory, first run `ordeal init -client=go`, which replaces a link.
 name: redis-cluster with go-redis
 bin: redis-server
 version: $BIN --version
