@@ -244,7 +244,7 @@ func TestInitCompletesCopiedExample(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, os.DirFS(filepath.Join(root, "examples/redsync"))))
 	code, _, stderr := ordeal(t, dir, "init", "-client=go")
-	require.Equal(t, driver.ExitOK, code, stderr)
+	require.Equal(t, cli.ExitOK, code, stderr)
 	text, err := os.ReadFile(filepath.Join(dir, "testclient/ordeal.go"))
 	require.NoError(t, err)
 	require.Equal(t, clientTemplate("ordeal.go"), string(text))
