@@ -20,8 +20,9 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
+
+	"github.com/gofrs/flock"
 
 	"ordeal/checker"
 	"ordeal/harness"
@@ -37,8 +38,8 @@ const (
 	seedsPerDay = 1_000_000_000
 	// staleAfter is the age at which -merge treats a shard's results as stale.
 	staleAfter = 24 * time.Hour
-	// lockTries bounds the attempts to take a shard's lock, which readers hold briefly.
-	lockTries = 20
+	// lockTimeout bounds the attempts to take a shard's lock, which readers hold briefly.
+	lockTimeout = time.Second
 	// lockRetryInterval is the pause between those attempts.
 	lockRetryInterval = 50 * time.Millisecond
 )
@@ -190,7 +191,7 @@ func (c *command) open(inner bool) error {
 	stop := c.startNotifier()
 	c.release = func() {
 		stop()
-		dir := filepath.Dir(lock.Name())
+		dir := filepath.Dir(lock.Path())
 		if entries, _ := os.ReadDir(dir); len(entries) == 1 { // the shard never started
 			_ = os.RemoveAll(dir)
 		}
@@ -225,27 +226,22 @@ func (c *command) checkRoot() error {
 }
 
 // lock takes the lock of the shard. The kernel releases it when the process ends.
-// Closing the returned file also releases it. If another process still holds the lock after
-// lockTries attempts, lock returns a usage error.
-func (c *command) lock() (*os.File, error) {
+// Closing the result also releases it. If another process still holds the lock after
+// lockTimeout, lock returns a usage error.
+func (c *command) lock() (*flock.Flock, error) {
 	dir := filepath.Join(c.root, c.name)
 	mkdirErr := os.MkdirAll(dir, 0o755) // explains a failure to open the file best
-	f, err := os.OpenFile(filepath.Join(dir, results.LockFile), os.O_CREATE|os.O_RDWR, 0o644)
-	if err != nil {
+	lock := flock.New(filepath.Join(dir, results.LockFile),
+		flock.SetFlag(os.O_CREATE|os.O_RDWR), flock.SetPermissions(0o644))
+	ctx, cancel := context.WithTimeout(context.Background(), lockTimeout)
+	defer cancel()
+	switch _, err := lock.TryLockContext(ctx, lockRetryInterval); {
+	case errors.Is(err, context.DeadlineExceeded):
+		return nil, harness.Usagef("shard %d is already running in %s: give each process its own -shard", c.index, dir)
+	case err != nil:
 		return nil, harness.Usagef("%v; choose another -out", cmp.Or(mkdirErr, err))
 	}
-	for range lockTries {
-		err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-		if err == nil {
-			return f, nil
-		}
-		time.Sleep(lockRetryInterval)
-	}
-	f.Close()
-	if err == syscall.EWOULDBLOCK {
-		return nil, harness.Usagef("shard %d is already running in %s: give each process its own -shard", c.index, dir)
-	}
-	return nil, fmt.Errorf("lock %s: %w", dir, err)
+	return lock, nil
 }
 
 // replayCommand returns the command that repeats a run whose directory is relative to the root.

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path"
 	"slices"
-	"syscall"
 	"time"
+
+	"github.com/gofrs/flock"
 
 	"ordeal/checker"
 	"ordeal/harness"
@@ -283,10 +285,12 @@ func isLocked(fsys fs.FS, name string) bool {
 		return false
 	}
 	defer f.Close()
-	file, ok := f.(interface{ Fd() uintptr })
+	file, ok := f.(*os.File)
 	if !ok {
 		return false // not a file of the operating system
 	}
-	err = syscall.Flock(int(file.Fd()), syscall.LOCK_SH|syscall.LOCK_NB)
-	return err == syscall.EWOULDBLOCK
+	lock := flock.New(file.Name(), flock.SetFlag(os.O_RDONLY))
+	defer lock.Close()
+	isFree, err := lock.TryRLock()
+	return !isFree && err == nil
 }

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"strconv"
 
+	"github.com/gofrs/flock"
 	"golang.org/x/sys/unix"
 )
 
@@ -16,7 +17,7 @@ type core struct {
 	// CPUSet contains the core, or is empty if none was reserved.
 	unix.CPUSet
 	// lock holds the reservation until it is closed. It is nil if there is none.
-	lock *os.File
+	lock *flock.Flock
 }
 
 // coresMax is the capacity of unix.CPUSet.
@@ -35,16 +36,12 @@ func lockCore(dir string) (c core) {
 		if !allowed.IsSet(i) {
 			continue
 		}
-		f, err := os.Open(filepath.Join(dir, "cpu"+strconv.Itoa(i)))
-		if err != nil {
-			return c
-		}
-		if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err == nil {
-			c.lock = f
+		lock := flock.New(filepath.Join(dir, "cpu"+strconv.Itoa(i)), flock.SetFlag(os.O_RDONLY))
+		if locked, _ := lock.TryLock(); locked { // a core that cannot be locked is not used
+			c.lock = lock
 			c.Set(i)
 			return c
 		}
-		_ = f.Close() // nothing was written
 	}
 	return c
 }
@@ -52,9 +49,7 @@ func lockCore(dir string) (c core) {
 // release makes the core available to other worlds.
 func (c *core) release() {
 	if c.lock != nil {
-		// A child between its fork and its exec shares the descriptor, so closing it may leave the lock held.
-		_ = unix.Flock(int(c.lock.Fd()), unix.LOCK_UN)
-		_ = c.lock.Close() // nothing was written
+		_ = c.lock.Close() // the end of the process releases it too
 	}
 }
 

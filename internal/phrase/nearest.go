@@ -1,6 +1,10 @@
 package phrase
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/agnivade/levenshtein"
+)
 
 // SuggestNearest returns a remark such as " (the nearest is b)" with the valid name that differs least
 // from name, or "" if no name is valid.
@@ -25,26 +29,12 @@ func Nearest(name string, valid []string) (nearest string) {
 }
 
 // EditDistance returns the number of edits that turn a into b. An edit inserts, deletes or replaces
-// a byte, or swaps two neighbors.
+// a character. A swap of two characters also counts as one edit if it is the only difference.
 func EditDistance(a, b string) int {
-	// distance[i][j] is the result for a[:i] and b[:j].
-	distance := make([][]int, len(a)+1)
-	for i := range distance {
-		distance[i] = make([]int, len(b)+1)
-		for j := range distance[i] {
-			if i == 0 || j == 0 {
-				distance[i][j] = i + j
-				continue
-			}
-			best := 1 + min(distance[i-1][j], distance[i][j-1], distance[i-1][j-1])
-			if a[i-1] == b[j-1] {
-				best = min(best, distance[i-1][j-1])
-			}
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
-				best = min(best, 1+distance[i-2][j-2])
-			}
-			distance[i][j] = best
-		}
+	letters := func(s string) string { return string(slices.Sorted(slices.Values([]rune(s)))) }
+	distance := levenshtein.ComputeDistance(a, b)
+	if distance == 2 && letters(a) == letters(b) {
+		return 1
 	}
-	return distance[len(a)][len(b)]
+	return distance
 }

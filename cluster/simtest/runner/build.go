@@ -3,7 +3,6 @@ package runner
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -11,10 +10,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/gofrs/flock"
 
 	"ordeal"
 	"ordeal/harness"
@@ -142,18 +141,9 @@ func (t *tree) build(ctx context.Context, console *driver.Console, feature strin
 // buildAs is like build, but writes the given file, and keeps the debug information unless a flag removes it.
 func (t *tree) buildAs(ctx context.Context, console *driver.Console, worker, feature string, flags ...string) error {
 	// If several processes start at once, one builds the worker and the others find it up to date.
-	lock, err := os.Open(t.cache)
-	if err != nil {
-		return err
-	}
+	lock := flock.New(t.cache, flock.SetFlag(os.O_RDONLY)) // it is a directory
+	_ = lock.Lock()                                        // the build also works on a file system without locks
 	defer lock.Close()
-	// Closing the file releases the lock. If locking is not supported, the build proceeds without.
-	for {
-		err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX)
-		if !errors.Is(err, syscall.EINTR) {
-			break
-		}
-	}
 
 	notice := time.AfterFunc(buildNoticeDelay, func() { console.Line("building a worker with %s", feature) })
 	defer notice.Stop()

@@ -90,6 +90,7 @@ func sweep(dir string) {
 }
 
 // lock tries to lock the file without waiting. The lock lasts until all processes have closed it.
+// They inherit the locked descriptor, which package flock does not expose.
 func (l *cleanupList) lock() bool {
 	return unix.Flock(int(l.file.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil
 }

@@ -5,14 +5,14 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
+
+	"github.com/gofrs/flock"
 )
 
 // Package describes a package, as `go list` does.
@@ -93,10 +93,11 @@ type stamp struct {
 // of the files, which takes milliseconds, whereas the go command needs about a second for a large
 // program. Calls for the same file wait for each other, even in different processes.
 func IfChanged(o Options, key string, build func() error) error {
-	lock, err := lockFile(o.Out + ".lock")
-	if err != nil {
+	if err := os.MkdirAll(filepath.Dir(o.Out), 0o755); err != nil {
 		return err
 	}
+	lock := flock.New(o.Out + ".lock")
+	_ = lock.Lock() // the build also works on a file system without locks
 	defer lock.Close()
 
 	began := time.Now()
@@ -144,24 +145,6 @@ func listWithAndWithoutCgo(o Options) ([]Package, error) {
 		return nil, err
 	}
 	return append(asGiven, withCgo...), nil
-}
-
-// lockFile creates a file and its directory, and waits for an exclusive lock, which lasts until the
-// file is closed. If the file system has no locks, it returns the file without one.
-func lockFile(path string) (*os.File, error) {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return nil, err
-	}
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o644)
-	if err != nil {
-		return nil, err
-	}
-	for {
-		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX)
-		if !errors.Is(err, syscall.EINTR) {
-			return f, nil
-		}
-	}
 }
 
 // isUpToDate reports whether the stamp in a file matches the executable, the settings and the
