@@ -1,12 +1,15 @@
 package harness
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"maps"
+	"math"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +19,9 @@ import (
 	"ordeal/checker/objects"
 	"ordeal/checker/report"
 	"ordeal/harness/known"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // results turns the record and the findings of a run into its summary, its report and its other files.
@@ -183,4 +189,171 @@ func ReadReportData(dir string) (report.Data, error) {
 		return d, fmt.Errorf("%s: %w", f.Name(), err)
 	}
 	return d, nil
+}
+
+// reportStages returns the stages of a run for its report, given the steps of its plan. A step that
+// never began has no stage.
+func reportStages(sum *Summary, steps []*StepRun) (all []report.Stage) {
+	toTime := func(seconds float64) world.Time { return world.Time(math.Round(seconds * float64(time.Second))) }
+	isConcurrent := func(step *StepRun) bool { return step.Concurrent }
+	for _, s := range sum.Stages {
+		var stages []report.Stage // they share the times of s
+		switch {
+		case s.Step != 0:
+			stages = append(stages, stageOfStep(steps[s.Step-1]))
+		case s.Name == startStage:
+			stages = append(stages, report.Stage{Kind: report.StartStage, Name: s.Name, About: "the nodes start"})
+		case s.Name == faultsStage:
+			stages = append(stages, workloadStage(sum.Config))
+			stages = append(stages, xslices.Select(steps, isConcurrent, stageOfStep)...)
+		default:
+			stages = append(stages, report.Stage{Kind: report.CheckStage, Name: s.Name})
+		}
+		for _, stage := range stages {
+			stage.From = toTime(s.StartS)
+			stage.To = toTime(s.EndS)
+			all = append(all, stage)
+		}
+	}
+	return all
+}
+
+// plannedStages returns the stages of a run whose process has died. Their times are unknown, and only
+// the plan describes its steps.
+func plannedStages(c Config, plan nemesis.Plan) []report.Stage {
+	all := []report.Stage{workloadStage(c)}
+	for i, step := range plan.Steps {
+		stage := stageOfStep(&StepRun{Step: step, position: i + 1, label: step.Name})
+		stage.About = xslices.Join(step.Schedule, "; ", func(e nemesis.Entry) string {
+			_, description := nemesis.Describe(e.Fault)
+			return description
+		})
+		all = append(all, stage)
+	}
+	return all
+}
+
+// workloadStage returns the stage of the workload, without its times.
+func workloadStage(c Config) report.Stage {
+	names := strings.Join(append([]string{c.Workload}, c.Companions...), "+")
+	clients := nemesis.Plural(uint64(cmp.Or(c.Clients, defaultClients)), "client")
+	return report.Stage{
+		Kind:  report.WorkloadStage,
+		Name:  "workload",
+		About: fmt.Sprintf("the workload %s runs, with %s", names, clients),
+	}
+}
+
+// stageOfStep returns the stage of a step, without its times.
+func stageOfStep(step *StepRun) report.Stage {
+	stage := report.Stage{
+		Kind:  report.AfterStage,
+		Name:  step.label,
+		Step:  step.position,
+		Line:  step.Step.String(),
+		About: step.kind.About,
+	}
+	if step.Concurrent {
+		stage.Kind = report.DuringStage
+	}
+	return stage
+}
+
+// Reproduction returns the commands that repeat the run on another machine. It has none unless
+// c.Program is set.
+func (c Config) Reproduction() report.Reproduction {
+	r := report.Reproduction{Summary: SummaryFile, Build: Revision(), RealTime: c.Wall}
+	if c.Out != "" {
+		r.Dir, _ = filepath.Abs(c.Out) // it fails only without a working directory
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
+		// A report lists the values of the settings anyway.
+		if name != "set" || !strings.Contains(c.Options[name], "=") {
+			r.Options = append(r.Options, name+"="+c.Options[name])
+		}
+	}
+	if c.Program == "" {
+		return r
+	}
+	r.Replay = c.Program + " replay ."
+	if strings.HasPrefix(c.Program, "ordeal ") {
+		r.Replay = "ordeal replay ."
+	}
+	// The summary has the path of the system's file, which the reader must replace with their own.
+	if system, ok := strings.CutPrefix(c.Program, "ordeal test "); ok && filepath.IsAbs(strings.Trim(system, "'")) {
+		r.Replay += " " + system
+	}
+	if !c.hasGivenPlan() {
+		r.Seed = c.Program + " " + strings.Join(c.Args(), " ")
+	}
+	return r
+}
+
+// issueOf returns the issue of the run in dir. If the run was shrunk, the issue has the steps of the
+// shrunk run. It is "" unless the run has failed.
+func issueOf(dir string, d report.Data) (string, error) {
+	if d.Shrunk == nil {
+		return report.Issue(d), nil
+	}
+	small, err := ReadReportData(filepath.Join(dir, ShrunkDir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return report.Issue(d), nil // the user has removed the shrunk run
+	} else if err != nil {
+		return report.Issue(d), err
+	}
+	small.Reproduction.Seed = d.Reproduction.Seed
+	small.Reproduction.Summary = path.Join(ShrunkDir, SummaryFile)
+	small.Divergence = cmp.Or(small.Divergence, d.Divergence)
+	return report.Issue(small), nil
+}
+
+// writeIssue replaces the IssueFile in dir, unless text is "".
+func writeIssue(dir, text string) error {
+	if text == "" {
+		return nil
+	}
+	return ReplaceFile(filepath.Join(dir, IssueFile), func(w io.Writer) error {
+		_, err := io.WriteString(w, text)
+		return err
+	})
+}
+
+// writeMissingIssue writes the issue of a failed run whose process died before it wrote a report.
+// It keeps the data, so that shrinking can update the issue.
+func writeMissingIssue(c Config, s *Summary) error {
+	if s.Verdict != checker.FAIL {
+		return nil
+	}
+	if _, err := os.Stat(filepath.Join(c.Out, ReportDataFile)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	plan, err := nemesis.ParsePlan(s.Schedule)
+	if err != nil {
+		return err
+	}
+	output, _ := os.ReadFile(filepath.Join(c.Out, CrashFile)) // the process may have left none
+	d := report.Data{
+		System:       s.System.String(),
+		Workload:     s.Workload,
+		Seed:         s.Seed,
+		Verdict:      s.Verdict,
+		Replay:       s.Replay,
+		Reproduction: c.Reproduction(),
+		Stages:       plannedStages(c, plan),
+		Warnings: []string{"the run's process died, so its requests are unknown, and the faults are the planned " +
+			"ones, with times from the start of the schedule"},
+		Violations: []checker.Violation{{
+			Check:     s.Kind,
+			Message:   s.Reason(),
+			Guarantee: "No node crashes or hangs under any fault.",
+			Stack:     cmp.Or(s.Stack, string(output)),
+		}},
+	}
+	for _, e := range plan.Schedule {
+		end := e.At + e.For
+		planned := Fault{Fault: nemesis.Text(e.Fault), AtS: e.At.Seconds(), HealS: end.Seconds(), TookEffect: true}
+		planned.Named, planned.Description = nemesis.Describe(e.Fault)
+		d.Faults = append(d.Faults, planned)
+	}
+	return errors.Join(writeIssue(c.Out, report.Issue(d)), writeReportData(c.Out, d))
 }

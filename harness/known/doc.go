@@ -1,5 +1,5 @@
-// Package known tells new failures from those that are already understood, so that a search can get
-// past the latter.
+// Package known distinguishes new failures from those that are already understood, so that a search
+// can get past the latter.
 //
 // Four types describe a failure:
 //
