@@ -20,11 +20,11 @@ import (
 //
 // It uses package flag, because the processes of simulated runs import this package, and everything
 // that they import is compiled again on each machine.
-func (d *Command) Parse(args []string) error {
-	list := d.flagListFor(args)
-	d.FlagSet.SetOutput(io.Discard)
+func (cmd *Command) Parse(args []string) error {
+	list := cmd.flagListFor(args)
+	cmd.FlagSet.SetOutput(io.Discard)
 	parseFlags := func(args []string) error {
-		err := d.FlagSet.Parse(args)
+		err := cmd.FlagSet.Parse(args)
 		if err != nil && !errors.Is(err, flag.ErrHelp) {
 			return list.UsageError(err)
 		}
@@ -34,18 +34,18 @@ func (d *Command) Parse(args []string) error {
 		if err := parseFlags(args[1:]); err != nil {
 			return err
 		}
-		if d.FlagSet.NArg() == 0 {
+		if cmd.FlagSet.NArg() == 0 {
 			return harness.Usagef("%s takes one argument, a run directory or a case; got 0", args[0])
 		}
-		d.inspect.Debugs = args[0] == debugCommand
-		d.ReplayPath = d.FlagSet.Arg(0)
-		args = d.FlagSet.Args()[1:] // package flag stops at an argument
+		cmd.inspect.Debugs = args[0] == debugCommand
+		cmd.ReplayPath = cmd.FlagSet.Arg(0)
+		args = cmd.FlagSet.Args()[1:] // package flag stops at an argument
 	}
 	if err := parseFlags(args); err != nil {
 		return err
 	}
-	if d.FlagSet.NArg() > 0 {
-		return harness.Usagef("unexpected argument %q (only flags are accepted; see -h)", d.FlagSet.Arg(0))
+	if cmd.FlagSet.NArg() > 0 {
+		return harness.Usagef("unexpected argument %q (only flags are accepted; see -h)", cmd.FlagSet.Arg(0))
 	}
 	return nil
 }
@@ -56,14 +56,14 @@ func isReplay(args []string) bool {
 }
 
 // flagListFor returns the flags that a program with the given arguments accepts.
-func (d *Command) flagListFor(args []string) FlagList {
+func (cmd *Command) flagListFor(args []string) FlagList {
 	switch {
 	case !isReplay(args):
-		return d.FlagList()
+		return cmd.FlagList()
 	case args[0] == debugCommand:
-		return d.DebugFlagList()
+		return cmd.DebugFlagList()
 	}
-	return d.ReplayFlagList()
+	return cmd.ReplayFlagList()
 }
 
 // ParseConsistency parses a value of -consistency: a level of reads, an isolation level, or one of

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"flag"
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -11,10 +12,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/harness/driver/cli"
 	"ordeal/harness/internal/toytest"
+	"ordeal/workloads"
+	"ordeal/world"
 )
 
 func TestUsageExitCodes(t *testing.T) {
@@ -89,4 +93,88 @@ func newDriver(c harness.Config) (*cli.Command, *bytes.Buffer) {
 func runMain(c harness.Config, args ...string) (int, string) {
 	d, out := newDriver(c)
 	return d.Main(args), out.String()
+}
+
+func TestExitCodes(t *testing.T) {
+	t.Parallel()
+	for v, want := range map[checker.Verdict]int{
+		checker.OK:           0,
+		checker.FAIL:         1,
+		checker.INCONCLUSIVE: 3,
+	} {
+		require.Equal(t, want, cli.ExitCode(v), v)
+	}
+}
+
+func TestParseConsistency(t *testing.T) {
+	t.Parallel()
+	for list, want := range map[string][2]string{
+		"":                   {"", ""},
+		"linearizable":       {"linearizable", ""},
+		"serializable":       {"", "serializable"},
+		"serializable,stale": {"stale", "serializable"},
+	} {
+		reads, isolation, err := cli.ParseConsistency(list)
+		require.NoError(t, err, list)
+		require.Equal(t, want, [2]string{reads, isolation}, list)
+	}
+	for list, want := range map[string]string{"fresh": `unknown level "fresh"`, "stale,monotonic": "at most one"} {
+		_, _, err := cli.ParseConsistency(list)
+		require.ErrorContains(t, err, want)
+	}
+}
+
+func TestSuggest(t *testing.T) {
+	t.Parallel()
+	valid := []string{"-nodes", "-read-mode", "-seed", "-seeds"}
+	for name, want := range map[string]string{
+		"-ndoes":  "(did you mean -nodes?)",
+		"-read":   "(did you mean -read-mode?)",
+		"-see":    "(did you mean -seed or -seeds?)",
+		"-stores": "(valid: -nodes, -read-mode, -seed, -seeds)",
+	} {
+		require.Equal(t, want, driver.Suggest(name, valid), name)
+	}
+}
+
+// TestHelpOfProgram checks the three kinds of help of a program that is built on Main.
+func TestHelpOfProgram(t *testing.T) {
+	t.Parallel()
+	help := func(args ...string) string {
+		code, text := runMain(harness.Config{System: toy{}}, args...)
+		require.Equal(t, cli.ExitOK, code, text)
+		return text
+	}
+	require.Contains(t, help("-h"), "`toy help` describes all")
+	require.NotContains(t, help("-h"), "-junit")
+	require.Contains(t, help("help"), "-junit")
+	require.NotContains(t, help("help"), "-repeat", "simulated runs are not repeated")
+	require.Contains(t, help("replay", "-h"), "-shrink")
+	require.NotContains(t, help("replay", "-h"), "-seed")
+}
+
+func TestInternalErrorIsUnknown(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, cli.ExitInconclusive, cli.Report(driver.NewConsole(io.Discard), harness.ErrInternal))
+}
+
+// swapless is a toy whose clients declare that they lack compare-and-swap.
+type swapless struct{ toy }
+
+func (s swapless) Client(p world.Proc, i int) workloads.KV { return swaplessClient{s.toy.Client(p, i)} }
+
+type swaplessClient struct{ workloads.KV }
+
+func (swaplessClient) Supports(method string) bool { return method != "CompareAndSwap" }
+
+func TestAllOmitsUnsupportedWorkloads(t *testing.T) {
+	t.Parallel()
+	c := harness.Config{System: swapless{}}
+	code, text := runMain(c, "-out=", "-workload=all", "-seeds=1", "-nemesis=none", "-duration=1s")
+	require.Equal(t, cli.ExitOK, code, "%s", text)
+	require.Contains(t, text, "2 runs in")
+
+	code, text = runMain(c, "-out=", "-workload=set")
+	require.Equal(t, cli.ExitUsage, code, "%s", text)
+	require.Contains(t, text, "workload set needs a client with CompareAndSwap")
 }

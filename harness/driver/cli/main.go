@@ -120,55 +120,55 @@ func Report(c *driver.Console, err error) int {
 // Main is the main function of a program that tests a system. c specifies the system and the flag
 // defaults. The program may define its own flags beforehand. Main does not return.
 func Main(c harness.Config) {
-	d := New(ProgramName(), flag.CommandLine, c)
-	os.Exit(d.Main(os.Args[1:]))
+	cmd := New(ProgramName(), flag.CommandLine, c)
+	os.Exit(cmd.Main(os.Args[1:]))
 }
 
 // Main parses the arguments, performs the runs, prints the results and returns the exit code.
 //
 // args excludes the name of the program. It consists of flags, of "replay DIR" or "debug DIR" with flags,
 // of "story DIR [OBJECT]", or of "help", which prints the full help.
-func (d *Command) Main(args []string) int {
+func (cmd *Command) Main(args []string) int {
 	if slices.Equal(args, []string{"help"}) {
-		d.printHelp(d.FlagList(), true /* full */)
+		cmd.printHelp(cmd.FlagList(), true /* full */)
 		return ExitOK
 	}
 	if len(args) > 0 && args[0] == storyCommand {
-		return Report(d.Console, PrintStory(d.Stdout, d.Console, args[1:]))
+		return Report(cmd.Console, PrintStory(cmd.Stdout, cmd.Console, args[1:]))
 	}
-	list := d.flagListFor(args)
-	err := d.Parse(args)
+	list := cmd.flagListFor(args)
+	err := cmd.Parse(args)
 	if errors.Is(err, flag.ErrHelp) {
-		d.printHelp(list, false /* full */)
+		cmd.printHelp(list, false /* full */)
 		return ExitOK
 	} else if err != nil {
-		return Report(d.Console, err)
+		return Report(cmd.Console, err)
 	}
-	return Report(d.Console, d.Execute())
+	return Report(cmd.Console, cmd.Execute())
 }
 
 // printHelp prints the usage, the flags and the exit codes.
-func (d *Command) printHelp(list FlagList, full bool) {
-	fmt.Fprint(d.Stdout, d.Usage, list.Help(full, d.Name+" help"), "\n", ExitCodesHelp)
+func (cmd *Command) printHelp(list FlagList, full bool) {
+	fmt.Fprint(cmd.Stdout, cmd.Usage, list.Help(full, cmd.Name+" help"), "\n", ExitCodesHelp)
 }
 
 // Execute does what the parsed flags request, and prints the results. Once the job has run, the
 // error is an Exit with the code of its verdict. The first SIGINT or SIGTERM cancels the job's context,
 // so that the job can still report its results.
-func (d *Command) Execute() (err error) {
+func (cmd *Command) Execute() (err error) {
 	defer harness.RecoverInternal(&err)
 	ctx := context.Background()
-	if err := d.Open(ctx); err != nil {
+	if err := cmd.Open(ctx); err != nil {
 		return err
 	}
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal kills the process
-	d.Interrupted = ctx.Done()
+	cmd.Interrupted = ctx.Done()
 
-	verdict, err := d.perform(ctx)
-	d.Console.Done()
-	closeErr := d.Close()
+	verdict, err := cmd.perform(ctx)
+	cmd.Console.Done()
+	closeErr := cmd.Close()
 	if err := errors.Join(err, closeErr); err != nil {
 		return err
 	}
@@ -177,16 +177,16 @@ func (d *Command) Execute() (err error) {
 
 // perform performs the job that the flags select. Listing and replaying take precedence over the
 // program's own job.
-func (d *Command) perform(ctx context.Context) (checker.Verdict, error) {
+func (cmd *Command) perform(ctx context.Context) (checker.Verdict, error) {
 	switch {
-	case d.Nemesis == ListValue:
-		return d.listFamilies(ctx)
-	case d.replayer != nil:
-		return d.replayer.Perform(ctx)
-	case d.Job != nil:
-		return d.Job(ctx)
+	case cmd.Nemesis == ListValue:
+		return cmd.listFamilies(ctx)
+	case cmd.replayer != nil:
+		return cmd.replayer.Perform(ctx)
+	case cmd.Job != nil:
+		return cmd.Job(ctx)
 	}
-	return d.SearchAndReport(ctx, driver.Hooks{})
+	return cmd.SearchAndReport(ctx, driver.Hooks{})
 }
 
 // ProgramName returns the command that started this program. For `go run` it returns "go run .",

@@ -37,27 +37,27 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 		t.Fatalf("invalid number of seeds %d: want 1 or more", seeds)
 	}
 	command := fmt.Sprintf("go test -run '^%s$'", t.Name())
-	d := New(command, flag.NewFlagSet(flagsVariable, flag.ContinueOnError), c)
-	d.Stdout = t.Output()
-	d.Console = driver.NewConsole(t.Output())
-	d.ReplayCommand = func(dir string) string {
+	cmd := New(command, flag.NewFlagSet(flagsVariable, flag.ContinueOnError), c)
+	cmd.Stdout = t.Output()
+	cmd.Console = driver.NewConsole(t.Output())
+	cmd.ReplayCommand = func(dir string) string {
 		return flagsVariable + "=" + harness.ShellQuote("replay "+dir) + " " + command
 	}
 
-	d.SetDefault("seeds", seeds)
-	d.SetDefault("keep", 0)
-	d.SetDefault("shrink", testShrinkBudget)
-	d.SetDefault("out", filepath.Join(cmp.Or(c.Out, harness.DefaultOut), t.Name()))
+	cmd.SetDefault("seeds", seeds)
+	cmd.SetDefault("keep", 0)
+	cmd.SetDefault("shrink", testShrinkBudget)
+	cmd.SetDefault("out", filepath.Join(cmp.Or(c.Out, harness.DefaultOut), t.Name()))
 
-	d.Job = func(ctx context.Context) (checker.Verdict, error) {
-		return checker.OK, d.RunSubtests(ctx, t) // the subtests have reported the failures
+	cmd.Job = func(ctx context.Context) (checker.Verdict, error) {
+		return checker.OK, cmd.RunSubtests(ctx, t) // the subtests have reported the failures
 	}
-	d.Prepare = func(context.Context) error {
-		return RejectFlags(d.FlagSet, true, "to a Go test; use the flags of go test", "json", "junit")
+	cmd.Prepare = func(context.Context) error {
+		return RejectFlags(cmd.FlagSet, true, "to a Go test; use the flags of go test", "json", "junit")
 	}
 
 	flags := os.Getenv(flagsVariable)
-	code := d.Main(strings.Fields(flags))
+	code := cmd.Main(strings.Fields(flags))
 	if code != ExitOK {
 		t.Errorf("%s=%q: exit code %d", flagsVariable, flags, code)
 	}
@@ -67,9 +67,9 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 // run is a subtest such as "seed=7", or "register/seed=7" if several workloads are selected. A run
 // that is not OK fails its subtest, unless its failure is known or documented. The error is the one
 // that has ended the search, or nil.
-func (d *Command) RunSubtests(ctx context.Context, t *testing.T) error {
-	tests := &subtests{parent: t, workload: d.Workload, running: map[runID]*testing.T{}}
-	_, err := d.SearchAndReport(ctx, driver.Hooks{AroundRun: tests.run, AroundCase: tests.runCase, OnFailure: tests.fail})
+func (cmd *Command) RunSubtests(ctx context.Context, t *testing.T) error {
+	tests := &subtests{parent: t, workload: cmd.Workload, running: map[runID]*testing.T{}}
+	_, err := cmd.SearchAndReport(ctx, driver.Hooks{AroundRun: tests.run, AroundCase: tests.runCase, OnFailure: tests.fail})
 	return err
 }
 
