@@ -72,6 +72,7 @@ func (l *actionLog) add(f world.FaultRecord) (end func(checker.Outcome, string))
 	f.AtS = l.now().Seconds()
 	f.HealS = f.AtS
 	f.TookEffect = !f.Unknown
+	dateImpairments(&f)
 	i := len(l.actions)
 	l.actions = append(l.actions, f)
 	return func(outcome checker.Outcome, evidence string) {
@@ -79,9 +80,17 @@ func (l *actionLog) add(f world.FaultRecord) (end func(checker.Outcome, string))
 		defer l.mu.Unlock()
 		f := &l.actions[i]
 		f.HealS = l.now().Seconds()
+		dateImpairments(f)
 		f.Evidence = evidence
 		f.TookEffect = outcome == checker.Ok
 		f.Unknown = outcome == checker.Unknown
+	}
+}
+
+// dateImpairments makes the impairments of an action last as long as the action.
+func dateImpairments(f *world.FaultRecord) {
+	for i := range f.Impairments {
+		f.Impairments[i].FromS, f.Impairments[i].ToS = f.AtS, f.HealS
 	}
 }
 

@@ -256,8 +256,12 @@ func (c Config) check() error {
 	case c.Clients < 0 || c.Clients > ClientsMax:
 		return fmt.Errorf("invalid number of clients %d: want 1 to %d", c.Clients, ClientsMax)
 	}
-	if _, err := c.Loads(); err != nil {
+	loads, err := c.Loads()
+	if err != nil {
 		return err
+	}
+	if !loads[0].HasClients() && (c.Unhealed || c.Checks == HistoryChecks || c.Script != nil) {
+		return fmt.Errorf("workload %s has no history, so -no-heal, -checks and scripts do not apply", c.Workload)
 	}
 	if _, err := nemesis.ParseSelection(c.Nemesis); err != nil {
 		return err

@@ -43,6 +43,9 @@ type Parameters struct {
 	// Undirected keeps the clients from following the changes of regions. They are still calm during
 	// the steps under load.
 	Undirected bool
+	// WithoutClients is set if the system can run a workload that has no clients. Such a run has no
+	// schedule, and skips the phases Load and Healed.
+	WithoutClients bool
 	// Engine checks the history; "" is checker.Auto.
 	Engine checker.Engine
 	// FaultRand generates the schedule.

@@ -68,6 +68,10 @@ func (pl planner) makePlan() (plan, error) {
 	} else if err := pl.generate(&draft, &result); err != nil {
 		return plan{}, err
 	}
+	if !pl.load.HasClients() && len(draft.Start)+len(draft.Schedule) > 0 {
+		return plan{}, fmt.Errorf("schedule: workload %s has only the faults of its steps; remove the lines "+
+			"that have a time", pl.load.Name)
+	}
 	if pl.revise != nil {
 		if err := pl.revise(&draft); err != nil {
 			return plan{}, err
@@ -81,6 +85,9 @@ func (pl planner) makePlan() (plan, error) {
 // generate fills the draft with faults and steps, and records in result which of the requested
 // families the system supports. It returns an error if that is none of them.
 func (pl planner) generate(draft *Draft, result *plan) error {
+	if !pl.load.HasClients() {
+		return pl.generateSteps(draft, result)
+	}
 	c := pl.cfg
 	stores := pl.params.Stores
 	if stores == 0 {
@@ -108,5 +115,20 @@ func (pl planner) generate(draft *Draft, result *plan) error {
 	if c.Unhealed {
 		draft.Steps = slices.DeleteFunc(draft.Steps, func(step nemesis.Step) bool { return !step.Concurrent })
 	}
+	return nil
+}
+
+// generateSteps is generate for a workload without clients, whose only faults are those of its steps.
+func (pl planner) generateSteps(draft *Draft, result *plan) error {
+	var used nemesis.Selection
+	for _, k := range pl.kinds {
+		used = slices.Concat(used, k.Needs, k.Uses)
+	}
+	result.available = draft.Nemesis.Intersect(used)
+	if len(draft.Nemesis) > 0 && len(result.available) == 0 {
+		return fmt.Errorf("workload %s has none of the requested faults (valid: %v)",
+			pl.load.Name, nemesis.All().Intersect(used))
+	}
+	draft.Steps = chooseSteps(pl.kinds, draft.Nemesis, WorkloadSeed(pl.cfg.Seed, pl.cfg.Workload))
 	return nil
 }

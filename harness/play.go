@@ -106,6 +106,9 @@ func (p *player) play() (err error) {
 	}
 
 	load, healed, quiet := p.load(), p.healed(), p.quiet()
+	if !p.record.main().Load.HasClients() {
+		load, healed = nil, nil
+	}
 	p.expect(slices.Concat(load, healed, quiet))
 	p.perform(load)
 	p.perform(healed)

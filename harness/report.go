@@ -125,6 +125,7 @@ func (res *results) page() report.Data {
 		Explained:    FormatCounts(res.verdict.explained),
 		Linearizable: !t.Load.Transactions && res.verdict.histories.reads == "" && objects.ByName(t.Load.Model) == nil,
 	}
+	d.Linearizable = d.Linearizable && t.Load.HasClients()
 	if len(d.Violations) > 0 {
 		d.Cause = res.triage.Precursor(d.Violations)
 		d.DetectedBy = res.triage.DetectedBy(&d.Violations[0])

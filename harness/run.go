@@ -66,6 +66,9 @@ func Prepare(c Config) (*Prepared, error) {
 		return nil, Usagef("%w", err)
 	}
 	params := c.parameters()
+	if !loads[0].HasClients() && !params.WithoutClients {
+		return nil, Usagef("%s", loads[0].MissingFeature(nil))
+	}
 	if err := checkReliable(params.World.Net); err != nil {
 		return nil, Usagef("%w", err)
 	}
@@ -128,7 +131,7 @@ func (r *Prepared) startAndPlan(params Parameters) error {
 // remaining steps. It does nothing if the system has not started. A panic ends it and is recorded.
 func (r *Prepared) Play() {
 	defer r.recoverPanic()
-	if !r.record.checksSetup() {
+	if !r.record.checksSetup() && r.record.main().Load.HasClients() {
 		r.verdict.expect(historyCheck)
 	}
 	defer r.record.stages.end()

@@ -150,3 +150,10 @@ func TestCheckOfTheSetupReplacesTheWorkload(t *testing.T) {
 	_, err = runSteps("none", "during calls\nthen setup")
 	require.ErrorContains(t, err, "remove all other lines")
 }
+
+func TestOtherSystemsRejectTheWorkloadOfPD(t *testing.T) {
+	t.Parallel()
+	_, err := harness.Run(harness.Config{System: new(stepping), Workload: "pd"})
+	require.True(t, harness.IsUsage(err))
+	require.ErrorContains(t, err, "ordeal run")
+}

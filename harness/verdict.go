@@ -351,6 +351,9 @@ func (vd *verdict) checkCounts() []checker.CheckCount {
 	if t.Load.Transactions || vd.histories.reads != "" {
 		all[0].Property = consistencyProperty
 	}
+	if !t.Load.HasClients() {
+		all = nil
+	}
 	if vd.monitor != nil {
 		all = append(all, vd.monitor.CheckCounts()...)
 	}

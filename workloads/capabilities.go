@@ -123,6 +123,9 @@ func offers[A any](method string) func(KV) bool {
 
 // MissingFeature returns the reason why kv cannot run the workload, or "" if it can.
 func (w Workload) MissingFeature(kv KV) string {
+	if !w.HasClients() {
+		return fmt.Sprintf("workload %s tests a part of the built-in store; use it with `ordeal run`", w.Name)
+	}
 	missing := slices.DeleteFunc(w.keyValueMethods(kv), func(method string) bool { return Supports(kv, method) })
 	if len(missing) > 0 {
 		return fmt.Sprintf("workload %s needs a client with %s", w.Name, strings.Join(missing, " and "))

@@ -24,4 +24,4 @@ func (w Workload) CanShare(other Workload) bool {
 }
 
 // IsKeyValue reports whether the workload only reads and writes the current values of keys.
-func (w Workload) IsKeyValue() bool { return w.Final == nil }
+func (w Workload) IsKeyValue() bool { return w.Final == nil && w.HasClients() }

@@ -130,6 +130,13 @@ func keyValueWorkloads() []Workload {
 // ManyKeys is the name of the workload that uses thousands of keys.
 const ManyKeys = "churn"
 
+// PD is the name of the workload that tests the built-in store's PD without a cluster. It has no
+// clients, and only `ordeal run` can run it, so no list of this package includes it.
+const PD = "pd"
+
+// HasClients reports whether the workload has clients, and thus a history.
+func (w Workload) HasClients() bool { return w.Name != PD }
+
 // watchWorkload is the name of the workload that watches keys.
 const watchWorkload = "watch"
 
@@ -246,6 +253,9 @@ func namesOf(matches func(Workload) bool) []string {
 
 // ByName returns the named workload, or an error that lists the valid names.
 func ByName(name string) (Workload, error) {
+	if name == PD {
+		return Workload{Name: PD, domain: allDomains}, nil
+	}
 	for _, w := range allWorkloads() {
 		if w.Name == name {
 			return w, nil

@@ -19,6 +19,8 @@
 //     costs, and the steps that need silence or lose data follow.
 //  5. Stopped: the log positions of the responses are checked, unless that has been done.
 //
+// The workload pd has a system of its own, which tests PD without a cluster (pd.go).
+//
 // To read the package, start with type run in run.go, which names its layers, and then read
 // system.go and extension.go.
 package simtest

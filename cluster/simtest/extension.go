@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -130,7 +131,7 @@ func (r *run) revise(draft *harness.Draft) error {
 	if !draft.Given {
 		return nil
 	}
-	return r.checkConditions()
+	return cmp.Or(rejectPDSteps(r.Plan), r.checkConditions())
 }
 
 // checkConditions rejects a handwritten schedule with a condition that can never hold.

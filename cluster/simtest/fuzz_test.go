@@ -75,7 +75,7 @@ func saveFuzzFailure(t *testing.T, cfg Config) string {
 		return "rerun this test with the input that the fuzzer wrote to get a directory for replay and shrinking"
 	}
 	h := cfg.Encode()
-	h.Out, h.System = filepath.Join("../..", harness.DefaultOut, t.Name()), system{assembleRun(cfg)}
+	h.Out, h.System = filepath.Join("../..", harness.DefaultOut, t.Name()), system{r: assembleRun(cfg)}
 	_, err := (&driver.Driver{Name: "ordeal run"}).Run(t.Context(), h)
 	require.NoError(t, err)
 	return "replay: go run ./cmd/ordeal replay " + filepath.ToSlash(filepath.Join(harness.DefaultOut, t.Name()))

@@ -15,14 +15,18 @@ import (
 // bytes.
 const journalMax = 50_000
 
-// openLog opens the run's log and returns the journal that writes to it. Unless out is "", the
-// log is also written to a file in that directory.
-func (r *run) openLog(out string) (_ *journal.Journal, err error) {
+// createLog creates the log of a run. Unless out is "", it is also written to a file in that directory.
+func createLog(out string) (*nodelog.Writer, error) {
 	path := ""
 	if out != "" {
 		path = filepath.Join(out, harness.EventsFile)
 	}
-	r.log, err = nodelog.Create(path, journalMax)
+	return nodelog.Create(path, journalMax)
+}
+
+// openLog creates the run's log, and returns the journal that writes to it.
+func (r *run) openLog(out string) (_ *journal.Journal, err error) {
+	r.log, err = createLog(out)
 	if err != nil {
 		return nil, err
 	}

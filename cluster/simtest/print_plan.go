@@ -10,6 +10,7 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/workloads"
 )
 
 // Explain writes the plan of a run to w without executing it: the episodes that the seed selects,
@@ -37,6 +38,9 @@ func Explain(h harness.Config, w io.Writer) error {
 	}
 	cfg.Bug = "" // it does not affect the output, and may not be compiled in
 	dry := cfg.Encode()
+	if cfg.Workload == workloads.PD {
+		return explainPD(dry, w)
+	}
 	dry.Knobs = h.Knobs // Config does not hold the flags that override the generated traffic
 	r := assembleRun(cfg)
 	prepared, err := r.prepare(dry)

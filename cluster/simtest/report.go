@@ -63,11 +63,14 @@ func storesOf(g nemesis.Region) []world.NodeID {
 	return xslices.Map(g.Peers, func(p nemesis.Peer) world.NodeID { return p.Store })
 }
 
+// describer names the nodes of a cluster, and explains their packets.
+type describer struct{}
+
 // NodeName implements harness.MessageDescriber.
-func (system) NodeName(id world.NodeID) (name string, isServer bool) { return cluster.NodeName(id) }
+func (describer) NodeName(id world.NodeID) (name string, isServer bool) { return cluster.NodeName(id) }
 
 // DescribeMessages implements harness.MessageDescriber.
-func (system) DescribeMessages(p world.Packet) []report.Message {
+func (describer) DescribeMessages(p world.Packet) []report.Message {
 	return clustersim.DescribeMessages(p)
 }
 

@@ -77,7 +77,7 @@ func (r *testRun) playStep(t *testing.T, perform func()) {
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	h := r.Config.Encode().WithSchedule("then test")
 	h.Duration = time.Millisecond
-	h.System = singleStep{system: system{r.run}, perform: perform}
+	h.System = singleStep{system: system{r: r.run}, perform: perform}
 	var err error
 	r.Prepared, err = harness.Prepare(h)
 	require.NoError(t, err)

@@ -22,7 +22,7 @@ func TestInspectionFindsStacksAndKeepsTheTrace(t *testing.T) {
 		require.NoError(t, err)
 		r := assembleRun(cfg)
 		c := h
-		c.System = system{r}
+		c.System = system{r: r}
 		if c.Inspection = in; in != nil {
 			r.citations = in.Citations
 			c.Out = t.TempDir()

@@ -67,7 +67,7 @@ func executeTraced(t *testing.T, h harness.Config) (s *harness.Summary, faults [
 	cfg, err := state.Decode(h)
 	require.NoError(t, err)
 	kinds := []sim.Kind{sim.KindCrash, sim.KindCut, sim.KindPause, sim.KindDisk, sim.KindClock}
-	h.System = traced{system: system{assembleRun(cfg)}, onEvent: func(e sim.TraceEvent) {
+	h.System = traced{system: system{r: assembleRun(cfg)}, onEvent: func(e sim.TraceEvent) {
 		isLinkFault := e.Kind == sim.KindNet && e.Node != 0
 		if isLinkFault || slices.Contains(kinds, e.Kind) {
 			faults = append(faults, e)

@@ -36,24 +36,31 @@ func Execute(h harness.Config) (*harness.Summary, error) {
 	if err != nil {
 		return nil, err
 	}
+	if cfg.Workload == workloads.PD {
+		h.System = &pdSystem{bug: cfg.Bug}
+		return harness.Execute(h)
+	}
 	r := assembleRun(cfg)
 	if h.Inspection != nil {
 		r.citations = h.Inspection.Citations
 	}
-	h.System = system{r}
+	h.System = system{r: r}
 	return harness.Execute(h)
 }
 
 // prepare creates the cluster and the plan of the run, whose configuration is h, without running the
 // simulation.
 func (r *run) prepare(h harness.Config) (*harness.Prepared, error) {
-	h.System = system{r}
+	h.System = system{r: r}
 	return harness.Prepare(h)
 }
 
 // system adapts a run to the interfaces of the harness. It is a separate type so that the run's methods
 // are not mistaken for capabilities of the system.
-type system struct{ r *run }
+type system struct {
+	describer
+	r *run
+}
 
 var _ interface {
 	harness.Configurer
@@ -148,7 +155,7 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 	r.Observer.KeepsMoments = r.Config.Observe
 	r.Observer.WatchSituations(&r.Knobs)
 	journal, logErr := r.openLog(testbed.Out)
-	bugErr := r.enableBug()
+	bugErr := enableBug(r.Config.Bug)
 	if err := cmp.Or(bugErr, logErr); err != nil {
 		return harness.Usagef("%w", err)
 	}
@@ -189,7 +196,7 @@ func (sys system) Client(p world.Proc, i int) workloads.KV {
 
 // Stop implements harness.Stopper. It resets the state that the runs of a process share.
 func (sys system) Stop() error {
-	sys.r.disableBug()
+	disableBug(sys.r.Config.Bug)
 	return sys.r.log.Close()
 }
 
@@ -240,22 +247,22 @@ func addSituations(s *harness.Summary, group string, counts map[string]uint64) {
 }
 
 // enableBug enables the planted bug, if any, which must have been compiled in.
-func (r *run) enableBug() error {
-	points := failpoint.BugPoints(r.Config.Bug, gofail.List())
-	if r.Config.Bug != "" && len(points) == 0 {
-		return fmt.Errorf("bug %s is not compiled into this binary", r.Config.Bug)
+func enableBug(bug string) error {
+	points := failpoint.BugPoints(bug, gofail.List())
+	if bug != "" && len(points) == 0 {
+		return fmt.Errorf("bug %s is not compiled into this binary", bug)
 	}
 	for _, point := range points {
 		if err := gofail.Enable(point, "return"); err != nil {
-			return fmt.Errorf("enable bug %s: %s: %w", r.Config.Bug, point, err)
+			return fmt.Errorf("enable bug %s: %s: %w", bug, point, err)
 		}
 	}
 	return nil
 }
 
 // disableBug disables the planted bug, so that it does not affect the next run in this process.
-func (r *run) disableBug() {
-	for _, point := range failpoint.BugPoints(r.Config.Bug, gofail.List()) {
+func disableBug(bug string) {
+	for _, point := range failpoint.BugPoints(bug, gofail.List()) {
 		_ = gofail.Disable(point) // fails only if it is already disabled
 	}
 }

@@ -18,8 +18,8 @@ import (
 // open-ended search makes three choices for each run:
 //
 //  1. The group of workloads that has had the fewest runs. The key-value workloads form one group,
-//     because they run nearly the same code of a server. Every other workload has an interface of
-//     its own, and is a group of its own.
+//     because they run nearly the same code of a server. The workload pd takes turns with them.
+//     Every other workload has an interface of its own, and is a group of its own.
 //  2. The workload of that group that has had the fewest runs, with its next seed.
 //  3. The companions, if the system can run several workloads on one cluster.
 //
@@ -74,7 +74,7 @@ func newSelector(d *Driver, series Series) *selector {
 	keyValue := new(workloadGroup)
 	for _, name := range d.Workloads() {
 		group := new(workloadGroup)
-		if d.IsOpenEnded() && workloadNamed(name).IsKeyValue() {
+		if load := workloadNamed(name); d.IsOpenEnded() && (load.IsKeyValue() || !load.HasClients()) {
 			group = keyValue
 		}
 		if len(group.members) == 0 {

@@ -145,7 +145,7 @@ func (w *World) Restart(id world.NodeID) error {
 }
 
 // RemoveNode permanently removes a machine and its disk, whether it is up or down. Messages to it
-// are dropped from then on, and its ID cannot be reused.
+// are dropped from then on, and only ReplaceNode can reuse its ID.
 func (w *World) RemoveNode(id world.NodeID) error {
 	w.mustNotStep("RemoveNode")
 	n := w.node(id)
@@ -167,6 +167,15 @@ func (w *World) RemoveNode(id world.NodeID) error {
 		}
 	}
 	return nil
+}
+
+// ReplaceNode is like AddNode, but also accepts the ID of a removed machine. It is for a system that
+// starts over, in which no other node remembers that machine.
+func (w *World) ReplaceNode(spec world.Node) error {
+	if n := w.nodesByID[spec.ID]; n != nil && n.isRemoved() {
+		n.added = false
+	}
+	return w.AddNode(spec)
 }
 
 // isRemoved reports whether RemoveNode has removed the machine.

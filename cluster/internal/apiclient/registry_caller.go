@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
+	"ordeal/harness"
 	"ordeal/harness/calls"
 	"ordeal/internal/apigen"
 	"ordeal/internal/engine/simdisk"
@@ -25,7 +26,6 @@ import (
 	"ordeal/pd/schedule"
 	"ordeal/system/kvclient"
 	"ordeal/world"
-	"ordeal/world/sim"
 )
 
 const (
@@ -48,13 +48,21 @@ const (
 	registryFillOdds = 3
 )
 
+// The variants of the faults of CheckRegistry.
+const (
+	crashVariant   = "kill/pd"
+	foreignVariant = "net/other-cluster"
+)
+
+// RegistryVariants lists the variants of the faults of CheckRegistry.
+var RegistryVariants = []string{crashVariant, foreignVariant}
+
 // registryCaller is the state of CheckRegistry.
 type registryCaller struct {
 	registry
-	// w holds only the member and the caller.
-	w *sim.World
-	// property is violated by a difference from the model.
-	property checker.Property
+	env Env
+	// step selects and records the faults.
+	step *harness.StepRun
 	// rng supplies the random numbers of the setup, and then those of the current turn.
 	rng *rand.Rand
 	// gen mutates requests.
@@ -66,17 +74,21 @@ type registryCaller struct {
 }
 
 // CheckRegistry tests the requests that a PDCaller must not send, because they would change its
-// cluster: those that bootstrap it, and that add or remove stores and members. It starts an empty
-// PD in a world of its own, where a model can predict every outcome. The calls end at the first
-// difference from the model, which the runner reports as a violation of the property. CheckRegistry
-// returns an error only if it cannot start or stop that PD.
-func CheckRegistry(runner *calls.Runner, property checker.Property) error {
-	return newRegistryCaller(runner.Turn(0).Rand, property).run(runner)
+// cluster: those that bootstrap it, and that add or remove stores and members. It adds an empty
+// PD to a world without other nodes, where a model can predict every outcome. The calls end at the
+// first difference from the model, which the runner reports as a violation of env.Property.
+// CheckRegistry returns an error only if it cannot start or stop that PD. p must run on
+// cluster.ProbeNode, and env needs no cluster.
+func CheckRegistry(p world.Proc, env Env, step *harness.StepRun, runner *calls.Runner, events *pd.Events) error {
+	c := newRegistryCaller(env, step)
+	c.cfg.Events = events
+	return c.run(p, runner)
 }
 
 // newRegistryCaller returns a caller whose member has not started.
-func newRegistryCaller(rng *rand.Rand, property checker.Property) *registryCaller {
-	c := &registryCaller{property: property, rng: rng, cfg: pd.DefaultConfig(), schedulersMax: schedulersMax}
+func newRegistryCaller(env Env, step *harness.StepRun) *registryCaller {
+	rng := step.Rand(0)
+	c := &registryCaller{env: env, step: step, rng: rng, cfg: pd.DefaultConfig(), schedulersMax: schedulersMax}
 	c.replicas = xrand.Pick(rng, 1, 3)
 	c.lastSeen = map[uint64]time.Duration{}
 	c.lastMember = uint64(cluster.PDNode)
@@ -97,9 +109,7 @@ func newRegistryCaller(rng *rand.Rand, property checker.Property) *registryCalle
 }
 
 // run starts the member and makes all calls.
-func (c *registryCaller) run(runner *calls.Runner) error {
-	reliable := sim.NetConfig{LatencyMin: time.Microsecond, LatencyMax: time.Millisecond}
-	c.w = sim.New(sim.Config{Seed: c.rng.Uint64(), Net: reliable})
+func (c *registryCaller) run(p world.Proc, runner *calls.Runner) error {
 	disk := simdisk.New()
 	boot := func(envs []world.Env) ([]world.Actor, error) {
 		eng, err := disk.Open()
@@ -117,27 +127,23 @@ func (c *registryCaller) run(runner *calls.Runner) error {
 		}
 		return []world.Actor{member}, nil
 	}
-	err := c.w.AddNode(world.Node{ID: cluster.PDNode, Name: "pd", Disk: disk, Actors: 1, Boot: boot})
+	err := c.env.World.ReplaceNode(world.Node{ID: cluster.PDNode, Name: "pd", Disk: disk, Actors: 1, Boot: boot})
 	if err != nil {
-		return errors.Join(err, c.w.Close())
+		return err
 	}
-	done := false
-	c.w.Go(cluster.ProbeNode, "registry", func(p world.Proc) {
-		start := p.Now()
-		next := func(turn calls.Turn) (calls.Call, error) { return c.next(p, turn) }
-		for _, turn := range runner.Turns(registryCalls + 1) {
-			isLate := p.Now().Sub(start)-c.now >= registryCallTime
-			if isLate && turn.Number <= registryCalls {
-				continue
-			}
-			if _, violated := errors.AsType[*checker.Violation](runner.Take(turn, next)); violated {
-				break
-			}
+	c.act(0 /* number */, "" /* variant */, "starts %s with an empty disk, and without stores")
+	start := p.Now()
+	next := func(turn calls.Turn) (calls.Call, error) { return c.next(p, turn) }
+	for number := 1; number <= registryCalls+1; number++ {
+		isLate := p.Now().Sub(start)-c.now >= registryCallTime
+		if !c.step.Performs(number) || (isLate && number <= registryCalls) {
+			continue
 		}
-		done = true
-	})
-	c.w.RunWhile(func() bool { return !done }, c.w.Now().Add(time.Hour))
-	return c.w.Close()
+		if _, violated := errors.AsType[*checker.Violation](runner.Take(runner.Turn(number), next)); violated {
+			break
+		}
+	}
+	return errors.Join(c.env.World.RemoveNode(cluster.PDNode), disk.Close())
 }
 
 // next implements calls.Generator for the proc p.
@@ -148,18 +154,18 @@ func (c *registryCaller) next(p world.Proc, turn calls.Turn) (calls.Call, error)
 			return calls.Call{}, calls.ErrNoCall
 		}
 		return calls.Call{
-			Describe: func() phrase.Text { return phrase.Format("adds schedulers to a separate PD until it is full") },
+			Describe: func() phrase.Text { return phrase.Format("adds schedulers until PD is full") },
 			Do:       func() (fmt.Stringer, error) { return nil, c.violation(c.fillPolicy(p)) },
 		}, nil
 	}
 
-	event, err := c.disturb(p)
+	event, err := c.disturb(p, turn)
 	if err != nil {
 		return calls.Call{}, c.violation(err)
 	}
 	req := c.generate()
 	return calls.Call{
-		Describe: func() phrase.Text { return phrase.Format("calls %s on a separate PD%s", describe(req), event) },
+		Describe: func() phrase.Text { return phrase.Format("calls %s%s", describe(req), event) },
 		Do: func() (fmt.Stringer, error) {
 			resp, err := c.check(p, req)
 			if err != nil {
@@ -175,7 +181,7 @@ func (c *registryCaller) violation(difference error) error {
 	if difference == nil {
 		return nil
 	}
-	return c.property.Violation("in a separate PD without real stores: %v", difference)
+	return c.env.Property.Violation("%v", difference)
 }
 
 // storeID returns the ID of a store that may be registered.
@@ -245,11 +251,26 @@ func (c *registryCaller) mutateBootstrap(req *pdpb.BootstrapRequest) {
 	}
 }
 
+// act records an action on the member, whose name completes the format. It reports false instead if
+// the action is a fault that the step does not allow.
+func (c *registryCaller) act(number int, variant, format string) bool {
+	if variant != "" && !c.step.Allows(variant) {
+		return false
+	}
+	c.step.Record(world.FaultRecord{
+		Variant:     variant,
+		Action:      number,
+		Description: fmt.Sprintf(format, cluster.PDName(cluster.PDNode)),
+		Nodes:       []world.NodeID{cluster.PDNode},
+	})
+	return true
+}
+
 // disturb occasionally pauses, crashes the member, or sends it a message that must have no effect.
-// event describes that as the end of a sentence about the next call, or is "".
-func (c *registryCaller) disturb(p world.Proc) (event string, err error) {
+// event describes what is no fault as the end of a sentence about the next call, or is "".
+func (c *registryCaller) disturb(p world.Proc, turn calls.Turn) (event string, err error) {
 	send := func(req *ordealpb.PDRequest) {
-		c.w.Forward(world.Addr{Node: cluster.ProbeNode}, world.Addr{Node: cluster.PDNode}, wire.Marshal(req))
+		c.env.World.Forward(world.Addr{Node: cluster.ProbeNode}, world.Addr{Node: cluster.PDNode}, wire.Marshal(req))
 	}
 	future := &ordealpb.NodeVersions{
 		Oldest:  farFuture,
@@ -262,20 +283,25 @@ func (c *registryCaller) disturb(p world.Proc) (event string, err error) {
 		c.now += registryPause
 		return fmt.Sprint(", after a pause of ", registryPause), nil
 	case 1:
+		if !c.act(turn.Number, crashVariant, "cuts the power of %s, and restarts it at once") {
+			break
+		}
 		c.restart()
-		return ", after its restart", errors.Join(c.w.Crash(cluster.PDNode), c.w.Restart(cluster.PDNode))
+		return "", errors.Join(c.env.World.Crash(cluster.PDNode), c.env.World.Restart(cluster.PDNode))
 	case 2:
 		send(wire.Wrap(&ordealpb.PDRequest{SenderVersions: future}, &pdpb.PutStoreRequest{Store: c.newStore()}))
 		return ", after the registration of a store with an incompatible build", nil
 	case 3:
-		before, _ := c.w.Sent(cluster.PDNode, cluster.ProbeNode)
+		if !c.act(turn.Number, foreignVariant, "sends %s a query from a member of another cluster") {
+			break
+		}
+		before, _ := c.env.World.Sent(cluster.PDNode, cluster.ProbeNode)
 		query := &ordealpb.PDPacket{ClusterId: c.cfg.ClusterID + 1, Question: 1}
 		send(&ordealpb.PDRequest{SenderVersions: future, PdPacket: query})
 		p.Sleep(registrySettleTime)
-		if after, _ := c.w.Sent(cluster.PDNode, cluster.ProbeNode); after != before {
+		if after, _ := c.env.World.Sent(cluster.PDNode, cluster.ProbeNode); after != before {
 			return "", errors.New("the member responded to a member of another cluster")
 		}
-		return ", after a query from a member of another cluster", nil
 	}
 	return "", nil
 }
@@ -301,6 +327,7 @@ func (c *registryCaller) check(p world.Proc, req proto.Message) (*ordealpb.PDRes
 	if err != nil {
 		return nil, err
 	}
+	c.env.OnCheck()
 	if err := c.checkOutcome(req, resp); err != nil {
 		return nil, err
 	}

@@ -1,26 +1,33 @@
 package apiclient
 
 import (
-	"math/rand/v2"
+	"errors"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/cluster"
 	"ordeal/harness/calls"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/world"
+	"ordeal/world/sim"
 )
 
 // runRegistry returns the first violation of a registry caller that change has modified, or "".
 func runRegistry(t *testing.T, seed uint64, change func(*registryCaller)) (violation string) {
-	now := func() world.Time { return 0 }
-	runner := calls.NewRunner(testStep(seed), now, func(v *checker.Violation) { violation = v.Message })
-	c := newRegistryCaller(runner.Turn(0).Rand, checker.Property{})
+	w := sim.New(sim.Config{Seed: seed, Net: sim.NetConfig{LatencyMin: time.Microsecond, LatencyMax: time.Millisecond}})
+	defer w.Close()
+	runner := calls.NewRunner(testStep(seed), w.Now, func(v *checker.Violation) { violation = v.Message })
+	c := newRegistryCaller(Env{World: w, OnCheck: func() {}}, testStep(seed))
 	change(c)
-	require.NoError(t, c.run(runner))
+	err := errors.New("unfinished")
+	w.Go(cluster.ProbeNode, "registry", func(p world.Proc) { err = c.run(p, runner) })
+	w.Run(world.Time(time.Hour))
+	require.NoError(t, err)
 	return violation
 }
 
@@ -44,7 +51,7 @@ func TestRegistry(t *testing.T) {
 
 func TestRegistryErrorType(t *testing.T) {
 	t.Parallel()
-	c := newRegistryCaller(rand.New(rand.NewPCG(0, 0)), checker.Property{})
+	c := newRegistryCaller(Env{}, testStep(0))
 	header := &pdpb.ResponseHeader{Error: &pdpb.Error{Type: pdpb.ErrorType_UNKNOWN}}
 	resp := wire.Wrap(&ordealpb.PDResponse{}, &pdpb.GetStoreResponse{Header: header})
 	require.ErrorContains(t, c.checkOutcome(&pdpb.GetStoreRequest{StoreId: 1}, resp), "want ENTRY_NOT_FOUND")

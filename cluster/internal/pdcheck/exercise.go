@@ -1,17 +1,22 @@
 package pdcheck
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"ordeal/checker"
-	"ordeal/internal/engine/simdisk"
+	"ordeal/cluster"
+	"ordeal/harness"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/pd"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
+	"ordeal/world"
+	"ordeal/world/sim"
 )
 
 const (
@@ -24,38 +29,211 @@ const (
 	restartOdds = 40
 	// memberNode is the node of the only real PD member.
 	memberNode = 100
-	// mockNode is the sender of all requests.
-	mockNode = 1
+	// adminNode is the sender of the administrator's requests.
+	adminNode = cluster.SetupNode
 )
 
-// Exercise runs a PD with a random configuration against mock stores, and calls report for each
-// wrong decision. The result depends only on rng. It returns an error if PD cannot run.
-func Exercise(rng *rand.Rand, report func(*checker.Violation)) (err error) {
-	link := &storeLink{report: report}
-	st := &stepper{cfg: randomConfig(rng), rng: rng, disk: simdisk.New(), afterStep: link.receive, report: report}
-	defer func() { err = errors.Join(err, st.disk.Close()) }()
-	Watch(st.cfg.Events, report)
-	mock := newMockCluster(rng, st.cfg.Replicas)
-	for round := range rounds {
+// The actions of a round. Action a of round r has the number r*actionsPerRound + a.
+const (
+	restartAction = iota
+	requestAction
+	// changeAction is the first of at most changesPerRoundMax changes of the mocks.
+	changeAction
+	// overtakeAction is the first of the changes that overtake a command of PD.
+	overtakeAction     = changeAction + changesPerRoundMax
+	changesPerRoundMax = 3
+	actionsPerRound    = 10
+)
+
+// Env connects an exercise to its run.
+type Env struct {
+	// Proc performs the exercise.
+	Proc world.Proc
+	// World traces the messages of PD.
+	World *sim.World
+	// Step supplies the random numbers, and selects and records the actions and faults.
+	Step *harness.StepRun
+	// Events receives the events of PD. No other PD may use it.
+	Events *pd.Events
+	// Checked counts one evaluation of each property.
+	Checked func(...checker.Property)
+}
+
+// fault is a kind of fault of a mock.
+type fault struct {
+	// variant is the variant of package nemesis that has the same effect on a real node, or "" for a
+	// state that a node reaches without any fault.
+	variant string
+	// impairs is "" if variant is.
+	impairs world.ImpairmentKind
+	// text describes the fault, and has one verb for the node.
+	text string
+}
+
+// activeFault is a fault that a node has now.
+type activeFault struct {
+	*fault
+	node world.NodeID
+	// until is the round in which the fault ends.
+	until int
+	// end completes the fault's record.
+	end func(checker.Outcome, string)
+}
+
+// exercise is the state that a PD member and its mocks share.
+type exercise struct {
+	Env
+	// round counts the rounds so far.
+	round int
+	// action is the number of the current action, or 0.
+	action int
+	// rng supplies the random numbers of that action, or else of the round. Omitting an action thus
+	// leaves the choices of the others unchanged.
+	rng *rand.Rand
+	// active holds at most one fault of each node.
+	active []activeFault
+	// notes lists the actions that are not faults.
+	notes []world.FaultRecord
+	// violation is the first wrong decision, or nil.
+	violation *checker.Violation
+}
+
+// newExercise returns an exercise before its first round.
+func newExercise(env Env) *exercise {
+	e := &exercise{Env: env, rng: env.Step.Rand(0)}
+	env.Step.RecordLater(func() []world.FaultRecord { return e.notes })
+	return e
+}
+
+// report records a wrong decision.
+func (e *exercise) report(v *checker.Violation) { e.violation = cmp.Or(e.violation, v) }
+
+// run starts the member, and calls play in each round until the first wrong decision, which it returns.
+func (e *exercise) run(st *stepper, rounds int, play func() error) (err error) {
+	defer func() { err = cmp.Or(err, st.disk.Close()) }()
+	defer e.endFaults(func(activeFault) bool { return true })
+	for e.round < rounds {
+		e.Proc.Sleep(roundTime)
+		e.round++
+		e.rng = e.Step.Rand(-e.round)
+		e.endFaults(func(f activeFault) bool { return f.until <= e.round })
 		if err := st.nextRound(); err != nil {
-			return fmt.Errorf("start PD: %w", err)
+			return harness.Recovery.Violation("start PD: %v", err)
 		}
-		if st.member.Term() == 0 {
-			return errors.New("start PD: the only member was not elected")
+		if err := play(); err != nil {
+			return err
 		}
-		st.deliver(link.beginRound(round, mock.nextRound()))
-		for _, cmd := range link.commands {
-			mock.execute(cmd)
+		if e.violation != nil {
+			return e.violation
 		}
 	}
+	e.notes = nil // they cannot explain the failure of a later step
 	return nil
+}
+
+// act performs one of the actions of the round, unless the step omits it.
+func (e *exercise) act(action int, perform func()) {
+	number := e.round*actionsPerRound + action
+	if action >= actionsPerRound || !e.Step.Performs(number) {
+		return
+	}
+	ofRound := e.rng
+	e.action, e.rng = number, e.Step.Rand(number)
+	perform()
+	e.action, e.rng = 0, ofRound
+}
+
+// describe returns the record of the current action. The format begins with a verb.
+func (e *exercise) describe(variant, format string, args ...any) world.FaultRecord {
+	what := phrase.Format(format, args...)
+	return world.FaultRecord{Variant: variant, Action: e.action, Description: what.String()}.Concerning(what.Objects())
+}
+
+// note records an action that is no fault.
+func (e *exercise) note(format string, args ...any) {
+	r := e.describe("" /* variant */, format, args...)
+	r.AtS = e.Proc.Now().Seconds()
+	r.HealS = r.AtS
+	r.TookEffect = true
+	e.notes = append(e.notes, r)
+}
+
+// recordStart records the start of the member, which separates this exercise from earlier ones.
+func (e *exercise) recordStart(format string, args ...any) {
+	others := fmt.Sprintf(format, args...)
+	e.Step.Record(e.describe("" /* variant */, "starts %s with an empty disk, %s", mention(cluster.PDNode), others))
+}
+
+// inject gives a node a fault until the given round, in place of any other. It does nothing unless
+// the step allows the fault.
+func (e *exercise) inject(f *fault, node world.NodeID, until int) {
+	if f.variant != "" && !e.Step.Allows(f.variant) {
+		return
+	}
+	e.endFaults(func(other activeFault) bool { return other.node == node })
+	r := e.describe(f.variant, f.text, mention(node))
+	switch {
+	case f.impairs == world.LinksCut && cluster.IsPD(node):
+		r.Impairments = []world.Impairment{{Kind: f.impairs, Node: memberNode, Peers: []world.NodeID{node}}}
+	case f.impairs != "":
+		r.Impairments = []world.Impairment{{Kind: f.impairs, Node: node}}
+	}
+	e.active = append(e.active, activeFault{fault: f, node: node, until: until, end: e.Step.Record(r)})
+}
+
+// has reports whether a node has a fault now.
+func (e *exercise) has(node uint64, f *fault) bool {
+	return slices.ContainsFunc(e.active, func(a activeFault) bool { return a.fault == f && uint64(a.node) == node })
+}
+
+// endFaults ends the active faults that match.
+func (e *exercise) endFaults(matches func(activeFault) bool) {
+	for _, f := range e.active {
+		if matches(f) {
+			f.end(checker.Ok, "")
+		}
+	}
+	e.active = slices.DeleteFunc(e.active, matches)
+}
+
+// mention returns the name of a store or of a member.
+func mention[ID ~uint64](node ID) phrase.Text {
+	name, _ := cluster.NodeName(world.NodeID(node))
+	return phrase.Node(world.NodeID(node), name)
+}
+
+// Exercise runs a PD with a random configuration against mock stores, and returns its first wrong
+// decision as a *checker.Violation. The result depends only on the step.
+func Exercise(env Env) error {
+	e := newExercise(env)
+	link := &storeLink{report: e.report}
+	st := newStepper(e, randomConfig(e.rng))
+	st.afterStep = func(out *world.Effects) {
+		e.Checked(Traffic)
+		link.receive(out)
+	}
+	Watch(e.Events, e.report)
+	e.Events.RegionHandled.On(func(pd.RegionHandled) { e.Checked(View, Repair) })
+	e.Events.OperatorStarted.On(func(pd.OperatorStarted) { e.Checked(Operator) })
+	e.Events.StoreChanged.On(func(pd.StoreChanged) { e.Checked(StoreRemoval) })
+	mock := newMockCluster(e, st.cfg.Replicas)
+	e.act(changeAction, func() { e.inject(unreliable, memberNode, rounds+1) })
+	return e.run(st, rounds, func() error {
+		if st.member.Term() == 0 {
+			return harness.Recovery.Violation("start PD: the only member was not elected")
+		}
+		st.deliver(link.beginRound(e.round-1, mock.nextRound()))
+		for i, cmd := range link.commands {
+			mock.execute(cmd, overtakeAction+i)
+		}
+		return nil
+	})
 }
 
 // randomConfig returns a configuration whose timeouts last a few rounds, and whose limits are
 // within reach of a few regions.
 func randomConfig(rng *rand.Rand) pd.Config {
 	cfg := pd.DefaultConfig()
-	cfg.Events = &pd.Events{}
 	cfg.Tick = roundTime
 	cfg.ScheduleEvery = 2 * roundTime
 	cfg.Replicas = xrand.Pick(rng, 1, 2, 3, 3, 3, 3, 4, 5)

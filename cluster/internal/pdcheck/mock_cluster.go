@@ -2,17 +2,21 @@ package pdcheck
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"ordeal/cluster"
+	"ordeal/internal/apigen"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/xrand"
 	"ordeal/pd/schedule"
+	"ordeal/world"
 )
 
 const (
@@ -42,13 +46,11 @@ var mockLabels = []string{"zone", "rack"}
 // mockCluster generates the messages of stores and of an administrator. It has no data and no Raft
 // groups: a region is only its next heartbeat.
 type mockCluster struct {
-	rng *rand.Rand
-	// round counts the rounds so far.
-	round int
+	*exercise
 	// changesMax bounds the number of random changes in a round.
 	changesMax int
-	// stores holds the store with ID n at index n-1.
-	stores []*mockStore
+	// stores holds the IDs of the stores, which count from 1.
+	stores []uint64
 	// regions holds the regions in key order.
 	regions []*mockRegion
 	// focus is the region that changed last, or nil.
@@ -67,30 +69,31 @@ type mockCluster struct {
 	later map[int][]proto.Message
 }
 
-// storeFault is a condition that a store's heartbeats reveal.
-type storeFault int
-
-const (
-	silent storeFault = iota
-	slow
-	full
-	busy
-	receiving
+// The faults of a mock store, which its heartbeats reveal.
+var (
+	silent    = &fault{variant: "net/link", impairs: world.LinksDegraded, text: "loses the store heartbeats of %s"}
+	slow      = &fault{variant: "net/link", impairs: world.LinksDegraded, text: "loses most store heartbeats of %s"}
+	full      = &fault{variant: "disk/device", impairs: world.DiskImpaired, text: "fills the disk of %s"}
+	busy      = &fault{text: "makes %s busy"}
+	receiving = &fault{text: "makes %s receive snapshots"}
 )
 
-// mockStore is a store that has at most one fault at a time.
-type mockStore struct {
-	id    uint64
-	fault storeFault
-	// faultEnd is the round in which the fault ends.
-	faultEnd int
+// unreliable is a fault of PD's links that lasts for a whole exercise.
+var unreliable = &fault{
+	variant: "net/link",
+	impairs: world.LinksDegraded,
+	text:    "loses some region heartbeats to %s, and repeats old ones",
 }
 
+// StoreVariants lists the variants of the faults of Exercise.
+var StoreVariants = []string{restartVariant, unreliable.variant, full.variant}
+
 // newMockCluster returns a cluster whose regions are all on the first stores.
-func newMockCluster(rng *rand.Rand, replicas int) *mockCluster {
+func newMockCluster(e *exercise, replicas int) *mockCluster {
+	rng := e.rng
 	c := &mockCluster{
-		rng:        rng,
-		changesMax: xrand.Pick(rng, 1, 2, 3),
+		exercise:   e,
+		changesMax: xrand.Pick(rng, 1, 2, changesPerRoundMax),
 		quietUntil: map[uint64]int{},
 		lastID:     firstMockID,
 		later:      map[int][]proto.Message{},
@@ -104,6 +107,7 @@ func newMockCluster(rng *rand.Rand, replicas int) *mockCluster {
 	for range mockRegionsMax / 2 {
 		c.split(xrand.Pick(rng, c.regions...))
 	}
+	c.recordStart("for %d stores and %d replicas per region", len(c.stores), replicas)
 	return c
 }
 
@@ -116,7 +120,7 @@ func (c *mockCluster) addStore() *metapb.Store {
 	for _, key := range mockLabels {
 		meta.Labels = append(meta.Labels, &metapb.StoreLabel{Key: key, Value: fmt.Sprint(c.rng.IntN(domainsPerLabel))})
 	}
-	c.stores = append(c.stores, &mockStore{id: id})
+	c.stores = append(c.stores, id)
 	c.send(&pdpb.PutStoreRequest{Store: meta})
 	return meta
 }
@@ -126,7 +130,7 @@ func (c *mockCluster) anyStore() uint64 {
 	if c.rng.IntN(unknownStoreOdds) == 0 {
 		return uint64(len(c.stores) + 1)
 	}
-	return xrand.Pick(c.rng, c.stores...).id
+	return xrand.Pick(c.rng, c.stores...)
 }
 
 // storeFor returns a random store ID, which is usually that of one of r's peers.
@@ -153,23 +157,26 @@ func (c *mockCluster) anyRegion() *mockRegion {
 // nextRound changes the cluster at random, and returns the messages of one round. They are valid
 // until the next call of a method.
 func (c *mockCluster) nextRound() []proto.Message {
-	c.round++
-	for range c.rng.IntN(c.changesMax + 1) {
-		c.disturb(c.anyRegion())
+	for i := range c.rng.IntN(c.changesMax + 1) {
+		c.act(changeAction+i, func() { c.disturb(c.anyRegion()) })
 	}
 	for _, s := range c.stores {
 		c.sendStoreHeartbeat(s)
 	}
+	isUnreliable := c.has(memberNode, unreliable)
 	for _, r := range c.regions {
 		c.progress(r)
-		if c.round >= c.quietUntil[r.Region.GetId()] && c.rng.IntN(lossOdds) > 0 {
+		isLost := c.rng.IntN(lossOdds) == 0 && isUnreliable
+		if c.round >= c.quietUntil[r.Region.GetId()] && !isLost {
 			c.send(r)
 		}
 	}
 	c.delayed = append(c.delayed, proto.CloneOf(xrand.Pick(c.rng, c.regions...)))
 	c.delayed = c.delayed[max(0, len(c.delayed)-delayedMax):]
-	c.send(xrand.Pick(c.rng, c.delayed...))
-	c.orderOperator(c.anyRegion())
+	if old := xrand.Pick(c.rng, c.delayed...); isUnreliable {
+		c.send(old)
+	}
+	c.act(requestAction, func() { c.orderOperator(c.anyRegion()) })
 
 	messages := append(c.outbox, c.later[c.round]...)
 	c.outbox = nil
@@ -177,12 +184,12 @@ func (c *mockCluster) nextRound() []proto.Message {
 }
 
 // sendStoreHeartbeat sends the heartbeat that the store's fault, if any, calls for.
-func (c *mockCluster) sendStoreHeartbeat(s *mockStore) {
-	has := func(f storeFault) bool { return s.fault == f && c.round < s.faultEnd }
+func (c *mockCluster) sendStoreHeartbeat(store uint64) {
+	has := func(f *fault) bool { return c.has(store, f) }
 	if has(silent) || (has(slow) && c.round%flapRounds != 0) {
 		return
 	}
-	stats := &pdpb.StoreStats{StoreId: s.id, Capacity: mockCapacity, Available: mockCapacity, IsBusy: has(busy)}
+	stats := &pdpb.StoreStats{StoreId: store, Capacity: mockCapacity, Available: mockCapacity, IsBusy: has(busy)}
 	if has(full) {
 		stats.Available = c.rng.Uint64N(2 * newStoreBytes)
 	}
@@ -194,33 +201,36 @@ func (c *mockCluster) sendStoreHeartbeat(s *mockStore) {
 
 // changeStore starts a fault of a store, or a temporary measure of the administrator.
 func (c *mockCluster) changeStore(r *mockRegion) {
-	s := c.stores[min(int(c.storeFor(r)), len(c.stores))-1]
+	store := c.stores[min(int(c.storeFor(r)), len(c.stores))-1]
 	end := c.round + 1 + c.rng.IntN(faultRoundsMax)
-	c.focusStore = s.id
+	duration := time.Duration(end-c.round) * roundTime
+	c.focusStore = store
 	switch c.rng.IntN(7) {
 	case 0:
 		if len(c.stores) < mockStoresMax && c.rng.IntN(2) == 0 {
-			c.addStore()
+			c.note("adds %s", mention(c.addStore().GetId()))
 		}
 		// The newest store has the fewest peers, so its removal may finish before it is canceled.
-		id := xrand.Pick(c.rng, s.id, uint64(len(c.stores)))
+		id := xrand.Pick(c.rng, store, uint64(len(c.stores)))
+		c.note("requests the removal of %s, and cancels it after %v", mention(id), duration)
 		c.send(&ordealpb.RemoveStoreRequest{StoreId: id})
 		c.later[end] = append(c.later[end], &ordealpb.RemoveStoreRequest{StoreId: id, Cancel: true})
 	case 1, 2:
-		evict := fmt.Sprintf("%s-%d", schedule.KindEvictLeader, s.id)
+		evict := fmt.Sprintf("%s-%d", schedule.KindEvictLeader, store)
 		grant := fmt.Sprintf("%s-%d", schedule.KindGrantLeader, c.anyStore())
 		name := xrand.Pick(c.rng, evict, evict, grant, string(schedule.KindScatter))
 		c.send(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: name}})
+		c.note("adds the scheduler %s to %s for %v", name, mention(cluster.PDNode), duration)
 		remove := &ordealpb.PolicyRequest_Remove{Remove: name}
 		c.later[end] = append(c.later[end], &ordealpb.PolicyRequest{Change: remove})
 	case 3:
 		// Without repairs, the other schedulers see regions with too few or too many peers.
-		duration := time.Duration(end-c.round) * roundTime
+		c.note("pauses the repairs of %s for %v", mention(cluster.PDNode), duration)
 		c.send(pauseRepairs(duration))
 		c.later[end] = append(c.later[end], pauseRepairs(0))
 	default:
-		s.fault = xrand.Pick(c.rng, silent, silent, silent, slow, slow, full, busy, receiving)
-		s.faultEnd = end
+		f := xrand.Pick(c.rng, silent, silent, silent, slow, slow, full, busy, receiving)
+		c.inject(f, world.NodeID(store), end)
 	}
 }
 
@@ -250,5 +260,7 @@ func (c *mockCluster) orderOperator(r *mockRegion) {
 	default:
 		req.What = &ordealpb.OperatorRequest_Cancel{Cancel: true}
 	}
+	c.note("requests an operator for %s: %v", phrase.Region(req.GetRegionId()),
+		apigen.Text{Message: req, Omit: []protoreflect.Name{"region_id"}})
 	c.send(req)
 }

@@ -2,14 +2,9 @@ package pdcheck
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
-	"math/rand/v2"
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/checker"
-	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/wire"
@@ -34,27 +29,21 @@ const (
 	memberFaultOdds = 3
 )
 
-// memberFault is a fault of a mock member.
-type memberFault int
-
-const (
-	// unreachable loses the packets to the member.
-	unreachable memberFault = iota
-	// delaying holds back the packets from the member.
-	delaying
-	// unsynced keeps an old member list on the member's disk.
-	unsynced
+// The faults of a mock member.
+var (
+	unreachable = &fault{variant: "partition/pd", impairs: world.LinksCut, text: "loses the packets to %s"}
+	delaying    = &fault{variant: "net/delay", impairs: world.LinksDegraded, text: "delays the packets of %s"}
+	unsynced    = &fault{variant: "disk/device", impairs: world.DiskImpaired, text: "keeps %s from syncing its list"}
 )
+
+// GroupVariants lists the variants of the faults of ExerciseGroup.
+var GroupVariants = []string{restartVariant, unreachable.variant, delaying.variant, unsynced.variant}
 
 // mockMember is a member of PD that never becomes the leader, and keeps running when it is removed.
 type mockMember struct {
 	raft.MockFollower
 	// version is the version of the member list on its disk.
 	version uint64
-	// fault is the member's latest fault.
-	fault memberFault
-	// faultEnd is the round in which the fault ends.
-	faultEnd int
 	// outbox holds the packets on their way to the real member.
 	outbox []world.Event
 }
@@ -70,10 +59,8 @@ func (m *mockMember) send(p *ordealpb.PDPacket) {
 
 // mockGroup generates the packets of all members but one, and the requests of an administrator.
 type mockGroup struct {
-	rng   *rand.Rand
+	*exercise
 	model *groupModel
-	// round counts the rounds so far.
-	round int
 	// members holds the mock members, whose IDs follow memberNode without gaps.
 	members []*mockMember
 	// request is the latest request, or nil.
@@ -83,26 +70,26 @@ type mockGroup struct {
 }
 
 // ExerciseGroup runs one PD member in a group of mock members, requests IDs and random membership
-// changes, and calls report for each wrong decision. The result depends only on rng. It returns an
-// error if PD cannot run.
-func ExerciseGroup(rng *rand.Rand, report func(*checker.Violation)) (err error) {
-	g := &mockGroup{rng: rng, model: newGroupModel(report)}
-	st := &stepper{cfg: g.configure(), rng: rng, disk: simdisk.New(), report: report}
-	defer func() { err = errors.Join(err, st.disk.Close()) }()
+// changes, and returns its first wrong decision as a *checker.Violation. The result depends only on
+// the step.
+func ExerciseGroup(env Env) error {
+	e := newExercise(env)
+	g := &mockGroup{exercise: e, model: newGroupModel(e.report)}
+	e.Events.RegionChanged.On(g.model.onApplied)
+	e.Events.ConfChangeProposed.On(g.model.onProposed)
+	st := newStepper(e, g.configure())
 	st.beforeStep = func(events []world.Event) { g.model.beforeStep(events, st.member.Term() != 0) }
 	st.afterStep = func(out *world.Effects) { g.receive(st.member, out) }
-	for range groupRounds {
-		g.round++
-		if err := st.nextRound(); err != nil {
-			return fmt.Errorf("start PD: %w", err)
-		}
+	return e.run(st, groupRounds, func() error {
 		g.disturb()
-		st.deliver(append(g.takePackets(), g.nextRequests()...))
+		events := g.takePackets()
+		e.act(requestAction, func() { events = append(events, g.nextRequests()...) })
+		st.deliver(events)
 		for range exchangesPerRound - 1 {
 			st.deliver(append(g.takePackets(), g.newCall(&pdpb.AllocIDRequest{})))
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // configure creates the initial mock members, and returns the configuration of the real one.
@@ -119,9 +106,7 @@ func (g *mockGroup) configure() pd.Config {
 		m.LastIndex = raft.InitialIndex
 		cfg.Members = append(cfg.Members, world.Addr{Node: world.NodeID(m.ID)})
 	}
-	cfg.Events = &pd.Events{}
-	cfg.Events.RegionChanged.On(g.model.onApplied)
-	cfg.Events.ConfChangeProposed.On(g.model.onProposed)
+	g.recordStart("in a group of %d members", len(cfg.Members))
 	return cfg
 }
 
@@ -133,21 +118,18 @@ func (g *mockGroup) member(id uint64) *mockMember {
 	return g.members[id-memberNode-1]
 }
 
-// has reports whether m has a fault now.
-func (g *mockGroup) has(m *mockMember, fault memberFault) bool {
-	return m.fault == fault && g.round < m.faultEnd
-}
-
 // disturb lets a random member campaign or send a query, and may start a fault of it.
 func (g *mockGroup) disturb() {
 	m := xrand.Pick(g.rng, g.members...)
 	campaign := &ordealpb.PDPacket{Raft: [][]byte{wire.Marshal(m.PreVote(memberNode))}}
 	query := &ordealpb.PDPacket{Question: uint64(g.round), MembersVersion: m.version}
 	m.send(xrand.Pick(g.rng, campaign, query))
-	if g.rng.IntN(memberFaultOdds) == 0 {
-		m.fault = xrand.Pick(g.rng, unreachable, delaying, unsynced)
-		m.faultEnd = g.round + 1 + g.rng.IntN(2*changeTimeoutTicks)
-	}
+	g.act(changeAction, func() {
+		if g.rng.IntN(memberFaultOdds) == 0 {
+			until := g.round + 1 + g.rng.IntN(2*changeTimeoutTicks)
+			g.inject(xrand.Pick(g.rng, unreachable, delaying, unsynced), world.NodeID(m.ID), until)
+		}
+	})
 }
 
 // nextRequests returns the administrator's calls of one round, which need not be valid.
@@ -163,9 +145,15 @@ func (g *mockGroup) nextRequests() (calls []world.Event) {
 	retry := cmp.Or(g.request, add)
 	g.request = xrand.Pick(g.rng, add, remove, retry)
 
+	if added := g.request.GetAdd(); added != nil {
+		g.note("requests the addition of %s (member %d)", mention(added.GetId()), added.GetId())
+	} else {
+		g.note("requests the removal of %s (member %d)", mention(g.request.GetRemove()), g.request.GetRemove())
+	}
 	copies := 1
 	if g.rng.IntN(burstOdds) == 0 {
 		copies = changesMax + 1
+		g.note("repeats that request %d times", changesMax)
 	}
 	for range copies {
 		calls = append(calls, g.newCall(g.request))
@@ -178,7 +166,7 @@ func (g *mockGroup) newCall(req proto.Message) world.Event {
 	g.lastCall++
 	return world.Event{
 		Kind:    world.EventRequest,
-		From:    world.Addr{Node: mockNode},
+		From:    world.Addr{Node: adminNode},
 		Call:    g.lastCall,
 		Payload: wire.Marshal(wire.Wrap(&ordealpb.PDRequest{}, req)),
 	}
@@ -187,7 +175,7 @@ func (g *mockGroup) newCall(req proto.Message) world.Event {
 // takePackets returns the packets that reach the real member now.
 func (g *mockGroup) takePackets() (packets []world.Event) {
 	for _, m := range g.members {
-		if !g.has(m, delaying) {
+		if !g.has(m.ID, delaying) {
 			packets = append(packets, m.outbox...)
 			m.outbox = nil
 		}
@@ -197,12 +185,14 @@ func (g *mockGroup) takePackets() (packets []world.Event) {
 
 // receive passes the outputs of the real member to the model and to the mock members.
 func (g *mockGroup) receive(member *pd.Member, out *world.Effects) {
+	g.Checked(Membership)
 	for _, reply := range out.Replies {
 		resp := wire.MustDecode[ordealpb.PDResponse](reply.Payload)
 		if change := resp.GetChangePdMember(); change != nil {
 			g.model.onResponse(reply.Call, change.GetHeader().GetError().GetType())
 		}
 		if id := resp.GetAllocId().GetId(); id != 0 {
+			g.Checked(Allocation)
 			reserved, _ := member.Reserved()
 			g.model.onAllocated(id, reserved)
 		}
@@ -211,7 +201,7 @@ func (g *mockGroup) receive(member *pd.Member, out *world.Effects) {
 		m := g.member(uint64(send.To.Node))
 		p := wire.MustDecode[ordealpb.PDRequest](send.Payload).GetPdPacket()
 		g.model.onSent(m.ID, p)
-		if !g.has(m, unreachable) {
+		if !g.has(m.ID, unreachable) {
 			g.respond(m, p)
 		}
 	}
@@ -225,7 +215,7 @@ func (g *mockGroup) respond(m *mockMember, p *ordealpb.PDPacket) {
 			resp.Raft = append(resp.Raft, wire.Marshal(message))
 		}
 	}
-	if !g.has(m, unsynced) {
+	if !g.has(m.ID, unsynced) {
 		m.version = g.model.version()
 	}
 	if m.LastIndex > 0 {

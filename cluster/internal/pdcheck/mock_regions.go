@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
@@ -45,8 +46,8 @@ func (c *mockCluster) addFirstRegion(replicas int) *mockRegion {
 		Region:   &metapb.Region{Id: 1, RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1}},
 		Interval: oneSecond(),
 	}
-	for _, s := range c.stores[:replicas] {
-		r.Region.Peers = append(r.Region.Peers, &metapb.Peer{Id: 1 + s.id, StoreId: s.id})
+	for _, store := range c.stores[:replicas] {
+		r.Region.Peers = append(r.Region.Peers, &metapb.Peer{Id: 1 + store, StoreId: store})
 	}
 	c.elect(r)
 	c.regions = append(c.regions, r)
@@ -59,32 +60,44 @@ func oneSecond() *pdpb.TimeInterval { return &pdpb.TimeInterval{EndTimestamp: 1}
 // changeRegion changes r at random, without a command from PD.
 func (c *mockCluster) changeRegion(r *mockRegion) {
 	p := xrand.Pick(c.rng, r.Region.Peers...)
+	name := phrase.Region(r.Region.GetId())
 	switch c.rng.IntN(11) {
 	case 0:
 		// A new leader reports its followers as pending until they respond.
 		c.elect(r)
 		r.PendingPeers = slices.Clone(r.Region.Peers)
+		c.note("makes %s the leader of %s", mention(r.Leader.GetStoreId()), name)
 	case 1:
+		c.note("splits %s, if that is possible", name)
 		c.split(r)
 	case 2, 3:
 		c.resize(r)
+		c.note("gives %s %d MiB and %d keys", name, r.ApproximateSize/mebibyte, r.ApproximateKeys)
 	case 4:
+		c.note("reports the peer of %s on %s as pending", name, mention(p.GetStoreId()))
 		r.PendingPeers = append(r.PendingPeers, p)
 	case 5:
+		c.note("reports the peer of %s on %s as down", name, mention(p.GetStoreId()))
 		r.DownPeers = append(r.DownPeers, &pdpb.PeerStats{Peer: p})
 	case 6:
 		changePeers(r, c.randomChange(r), c.randomChange(r))
 		c.elect(r) // the winner may be a voter that is being demoted
 		c.resize(r)
+		c.note("gives %s the peers %s, led by %s", name, formatPeers(r), mention(r.Leader.GetStoreId()))
 	case 7:
+		c.note("lets %s hibernate", name)
 		c.quietUntil[r.Region.GetId()] = c.round + c.rng.IntN(faultRoundsMax)
 	default:
 		// PD does not see the states between several changes.
 		for range xrand.Pick(c.rng, 1, 1, 2, 3) {
 			changePeers(r, c.randomChange(r))
 		}
+		c.note("gives %s the peers %s", name, formatPeers(r))
 	}
 }
+
+// formatPeers lists the peers of r.
+func formatPeers(r *mockRegion) string { return xslices.Join(r.Region.Peers, ",", region.FormatPeer) }
 
 // randomChange returns a change of r's peer on a random store.
 func (c *mockCluster) randomChange(r *mockRegion) *pdpb.ChangePeer {
@@ -131,20 +144,26 @@ func (c *mockCluster) progress(r *mockRegion) {
 }
 
 // execute executes a command of PD, unless it is stale. A change may overtake the command,
-// so that PD must check the step again. This favors the commands that are rare.
-func (c *mockCluster) execute(cmd *pdpb.RegionHeartbeatResponse) {
+// so that PD must check the step again. This favors the commands that are rare. action is that of
+// such a change.
+func (c *mockCluster) execute(cmd *pdpb.RegionHeartbeatResponse, action int) {
 	r := c.find(cmd.GetRegionId(), cmd.GetRegionEpoch())
 	if r == nil {
 		return
 	}
 	isRare := cmd.GetChangePeerV2() != nil || cmd.GetMerge() != nil
-	if c.rng.IntN(overtakeOdds) == 0 || (isRare && c.rng.IntN(2) == 0) {
-		target := cmd.GetMerge().GetTarget()
-		other := cmp.Or(c.find(target.GetId(), target.GetRegionEpoch()), r)
-		c.disturb(xrand.Pick(c.rng, r, other))
-		return
-	}
+	isOvertaken := false
+	c.act(action, func() {
+		if c.rng.IntN(overtakeOdds) == 0 || (isRare && c.rng.IntN(2) == 0) {
+			target := cmd.GetMerge().GetTarget()
+			other := cmp.Or(c.find(target.GetId(), target.GetRegionEpoch()), r)
+			isOvertaken = true
+			c.note("ignores a command for %s", phrase.Region(cmd.GetRegionId()))
+			c.disturb(xrand.Pick(c.rng, r, other))
+		}
+	})
 	switch {
+	case isOvertaken:
 	case cmd.GetChangePeer() != nil:
 		changePeers(r, cmd.GetChangePeer())
 	case len(cmd.GetChangePeerV2().GetChanges()) > 0:

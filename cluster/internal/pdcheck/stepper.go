@@ -1,29 +1,28 @@
 package pdcheck
 
 import (
-	"math/rand/v2"
 	"slices"
 
-	"ordeal/checker"
+	"ordeal/cluster"
 	"ordeal/cluster/invariants"
 	"ordeal/internal/audit"
 	"ordeal/internal/engine"
 	"ordeal/internal/engine/simdisk"
 	"ordeal/pd"
 	"ordeal/world"
+	"ordeal/world/sim"
 )
 
-// stepper runs a single PD member without a simulator. Its disk syncs at once.
+// stepper runs a single PD member outside of the simulator, so that a model knows the inputs of each
+// step. Its disk syncs at once.
 type stepper struct {
+	*exercise
 	cfg  pd.Config
-	rng  *rand.Rand
 	disk *simdisk.Disk
 	// beforeStep receives the inputs of each step. It may be nil.
 	beforeStep func([]world.Event)
 	// afterStep receives the outputs of each step. Sends includes the messages that wait for a sync.
 	afterStep func(*world.Effects)
-	// report receives the mismatches that audits of the member find.
-	report func(*checker.Violation)
 	// pacer decides after which steps the member is audited.
 	pacer audit.Pacer
 	// engine is nil until the first start.
@@ -33,6 +32,15 @@ type stepper struct {
 	// timers holds the member's pending timers.
 	timers []timer
 }
+
+// newStepper returns the stepper of a member with an empty disk.
+func newStepper(e *exercise, cfg pd.Config) *stepper {
+	cfg.Events = e.Events
+	return &stepper{exercise: e, cfg: cfg, disk: simdisk.New()}
+}
+
+// restartVariant is the variant of a restart of the member.
+const restartVariant = "kill/pd"
 
 // auditWorkPerStep is the average audit.Report.Work per step. It is higher than in a cluster, because
 // one step handles a whole round.
@@ -45,12 +53,18 @@ type timer struct {
 }
 
 // nextRound advances the clock. It starts the member in the first round, and restarts it at random.
-func (st *stepper) nextRound() error {
+func (st *stepper) nextRound() (err error) {
 	st.now = st.now.Add(roundTime)
-	if st.member == nil || st.rng.IntN(restartOdds) == 0 {
+	if st.member == nil {
 		return st.restart()
 	}
-	return nil
+	st.act(restartAction, func() {
+		if st.rng.IntN(restartOdds) == 0 && st.Step.Allows(restartVariant) {
+			st.Step.Record(st.describe(restartVariant, "kills %s, and restarts it at once", mention(cluster.PDNode)))
+			err = st.restart()
+		}
+	})
+	return err
 }
 
 // restart replaces the member with one that knows only what is on the disk.
@@ -93,9 +107,13 @@ func (st *stepper) step(events []world.Event) {
 			st.beforeStep(events)
 		}
 		var out world.Effects
+		st.traceInputs(events)
 		st.member.Step(st.now, events, &out)
-		if r := st.pacer.AfterStep(st.member, auditWorkPerStep); r != nil && r.Mismatch != nil {
-			st.report(invariants.SelfConsistent.Violation("on a PD member with mock peers, %s", r.Mismatch))
+		if r := st.pacer.AfterStep(st.member, auditWorkPerStep); r != nil {
+			st.Checked(invariants.SelfConsistent)
+			if r.Mismatch != nil {
+				st.report(invariants.SelfConsistent.Violation("on %s, %s", mention(cluster.PDNode), r.Mismatch))
+			}
 		}
 		for _, t := range out.Timers {
 			st.timers = append(st.timers, timer{at: st.now.Add(t.Delay), token: t.Token})
@@ -105,9 +123,34 @@ func (st *stepper) step(events []world.Event) {
 			out.Sends = append(out.Sends, b.Then...)
 			events = append(events, world.Event{Kind: world.EventSynced, Token: b.Token})
 		}
+		st.traceOutputs(&out)
 		st.afterStep(&out)
 		if len(events) == 0 {
 			return
 		}
+	}
+}
+
+// traceInputs adds the packets that the member receives to the run's trace.
+func (st *stepper) traceInputs(events []world.Event) {
+	for _, ev := range events {
+		switch ev.Kind {
+		case world.EventMessage:
+			st.World.TraceDelivery(sim.KindMessage, ev.From.Node, memberNode, 0 /* call */, ev.Payload)
+		case world.EventRequest:
+			st.World.TraceDelivery(sim.KindRequest, ev.From.Node, memberNode, ev.Call, ev.Payload)
+		}
+	}
+}
+
+// traceOutputs does so for the packets of the member that reach a mock.
+func (st *stepper) traceOutputs(out *world.Effects) {
+	for _, s := range out.Sends {
+		if !st.has(uint64(s.To.Node), unreachable) {
+			st.World.TraceDelivery(sim.KindMessage, memberNode, s.To.Node, 0 /* call */, s.Payload)
+		}
+	}
+	for _, r := range out.Replies {
+		st.World.TraceDelivery(sim.KindReply, memberNode, r.To.Node, r.Call, r.Payload)
 	}
 }

@@ -1,6 +1,7 @@
 package pdcheck
 
 import (
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -29,13 +30,14 @@ type storeLink struct {
 // beginRound returns the messages that carry the requests of a round.
 func (l *storeLink) beginRound(round int, requests []proto.Message) (messages []world.Event) {
 	l.commands = nil
-	from := world.Addr{Node: mockNode}
 	for i, body := range requests {
 		req := wire.Wrap(&ordealpb.PDRequest{}, body)
 		req.PeerProgress = mockProgress(req.GetRegionHeartbeat(), round)
 		if i == 0 && round%checkpointRounds == 0 {
 			req.Checkpoint = &ordealpb.PDCheckpoint{Index: l.checkpoint}
 		}
+		store := cmp.Or(req.GetRegionHeartbeat().GetLeader().GetStoreId(), req.GetStoreHeartbeat().GetStats().GetStoreId())
+		from := world.Addr{Node: cmp.Or(world.NodeID(store), adminNode)}
 		messages = append(messages, world.Event{Kind: world.EventMessage, From: from, Payload: wire.Marshal(req)})
 	}
 	return messages

@@ -14,6 +14,7 @@ import (
 	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest"
 	"ordeal/cluster/simtest/bugs"
+	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/harness/driver/cli"
 	"ordeal/workloads"
@@ -46,7 +47,7 @@ func NewDriver(fs *flag.FlagSet) *cli.Command {
 		Subject:  harness.Subject{Name: "ordeal", Version: harness.Revision()},
 	})
 	d.SetDefault("seeds", defaultSeeds)
-	fs.Lookup("workload").Usage = "comma-separated workload `names` (" + strings.Join(workloads.ForStore(), ", ") +
+	fs.Lookup("workload").Usage = "comma-separated workload `names` (" + strings.Join(state.Workloads(), ", ") +
 		"), or \"all\""
 	d.ReplayCommand = ReplayCommand
 	d.Passes = simtest.Passes
@@ -66,9 +67,7 @@ func NewDriver(fs *flag.FlagSet) *cli.Command {
 		"measure the statement coverage of the store, and write "+harness.CoveragePage+" to -out")
 	d.ShortHelp = append(d.ShortHelp, "nodes", "bug")
 	d.Validate = func() error {
-		if d.Workload == "all" {
-			d.Workload = strings.Join(workloads.ForStore(), ",")
-		}
+		selectWorkloads(d)
 		return checkFlags(d, options.Bug, *cover)
 	}
 	d.Prepare = func(ctx context.Context) error {
@@ -79,6 +78,7 @@ func NewDriver(fs *flag.FlagSet) *cli.Command {
 		if d.Nemesis == cli.ListValue {
 			return nil // nothing will run, so no pool is needed
 		}
+		notePDFlags(d)
 		return startWorkers(ctx, d, options.Bug, *cover)
 	}
 	return d
@@ -107,13 +107,44 @@ func startWorkers(ctx context.Context, d *cli.Command, bug string, cover bool) e
 	return err
 }
 
-// defaultWorkloads returns workloads.Defaults in the order of a search. Transactions come second,
-// because they alone reach a large part of the store, whereas the raw workloads mostly find the same
-// bugs.
+// defaultWorkloads returns workloads.Defaults in the order of a search. It adds the workload pd, whose
+// runs are cheap. Transactions come early, because they alone reach a large part of the store, whereas
+// the raw workloads mostly find the same bugs.
 func defaultWorkloads() []string {
 	const transactions = "txn"
 	raw := slices.DeleteFunc(workloads.Defaults(), func(name string) bool { return name == transactions })
-	return slices.Insert(raw, 1, transactions)
+	return slices.Insert(raw, 1, workloads.PD, transactions)
+}
+
+// selectWorkloads expands -workload=all. It omits the workload pd if the other flags do not suit it,
+// unless the user has named it.
+func selectWorkloads(d *cli.Command) {
+	names := d.Workloads()
+	if d.Workload == "all" {
+		names = state.Workloads()
+	} else if cli.IsSet(d.FlagSet, "workload") || !slices.Equal(names, defaultWorkloads()) {
+		return // the user or a replayed run has chosen them
+	}
+	if !simtest.SuitsPD(d.ConfigFor(workloads.PD, d.Seed)) {
+		names = slices.DeleteFunc(names, func(name string) bool { return name == workloads.PD })
+	}
+	d.Workload = strings.Join(names, ",")
+}
+
+// notePDFlags names the flags that have no effect because pd is the only workload. They are no error,
+// since the command that repeats a run has all flags of its search.
+func notePDFlags(d *cli.Command) {
+	var unused []string
+	for _, name := range []string{
+		"duration", "clients", "rate", "nodes", "replicas", "regions", "joining-nodes", "set", "size", "checker",
+	} {
+		if f := d.FlagSet.Lookup(name); f != nil && f.Value.String() != f.DefValue {
+			unused = append(unused, "-"+name)
+		}
+	}
+	if d.Workload == workloads.PD && len(unused) > 0 {
+		d.Console.Line("the workload pd has no cluster and no clients, and ignores %s", strings.Join(unused, ", "))
+	}
 }
 
 // checkFlags rejects flags that have no effect and invalid options, before a worker is built or

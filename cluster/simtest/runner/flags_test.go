@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -43,7 +44,7 @@ func TestFlagsDefault(t *testing.T) {
 	t.Parallel()
 	d, err := parse(t)
 	require.NoError(t, err)
-	require.Equal(t, []string{"register", "txn", "scan", "churn", "batch"}, d.Workloads())
+	require.Equal(t, []string{"register", "pd", "txn", "scan", "churn", "batch"}, d.Workloads())
 	require.Equal(t, "out", d.Out)
 	all := decodeArgs(t)
 	require.Len(t, all, 25)
@@ -178,4 +179,19 @@ func TestReplayOfAnotherSystemIsRefused(t *testing.T) {
 	require.NoError(t, harness.WriteSummary(dir, s))
 	_, err := parse(t, "replay", dir)
 	require.ErrorContains(t, err, `was recorded by "ordeal test etcd@v3.5.4"`)
+}
+
+func TestWorkloadPDIsOmittedIfTheFlagsDoNotSuitIt(t *testing.T) {
+	t.Parallel()
+	for args, want := range map[string]bool{
+		"-nemesis=kill":               true,
+		"-workload=all":               true,
+		"-workload=pd -nemesis=none":  true,
+		"-nemesis=split":              false,
+		"-no-heal":                    false,
+		"-workload=all -nemesis=none": false,
+	} {
+		configs := decodeArgs(t, strings.Fields(args)...)
+		require.Equal(t, want, slices.ContainsFunc(configs, func(c simtest.Config) bool { return c.Workload == "pd" }), args)
+	}
 }

@@ -40,6 +40,12 @@ func TestStepsPage(t *testing.T) {
 		item(k.Selective, "`only(...)` selects its actions.")
 		text.WriteString("\n")
 	}
+	for _, k := range PDAlone {
+		fmt.Fprintf(&text, "### %s\n\n%s\n", k.Name, testutil.Wrap(testutil.Sentence(k.About), ""))
+		fmt.Fprintf(&text, "- Line: `then %s`. Mean number per run: %v.\n", k.Name, k.PerRun)
+		text.WriteString("- It needs [the workload `pd`](workloads.md#pd), and `only(...)` selects its actions.\n")
+		fmt.Fprintf(&text, "- Its faults are %s.\n\n", quoted(k.Uses))
+	}
 	testutil.CheckSection(t, "../../../docs/reference/steps.md", "steps", text.String(), *rewrite)
 }
 

@@ -2,13 +2,11 @@ package steps
 
 import (
 	"errors"
-	"math/rand/v2"
 	"time"
 
 	"ordeal/checker"
 	"ordeal/cluster"
 	"ordeal/cluster/internal/apiclient"
-	"ordeal/cluster/internal/pdcheck"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/world"
@@ -42,12 +40,6 @@ func (pc *pdChecks) callPD(step *harness.StepRun) {
 	})
 }
 
-// checkRegistry sends the requests that callPD must avoid to a separate PD.
-func (pc *pdChecks) checkRegistry(step *harness.StepRun) {
-	pc.CountChecks(checkPDCalls, 1)
-	pc.Must(apiclient.CheckRegistry(newRunner(pc.Run, step), checkPDCalls.Property), "run a separate PD")
-}
-
 // UndoPDCalls reverts the changes of callPD, because later checks assume the initial policy.
 func (pc *pdChecks) UndoPDCalls() {
 	if pc.caller == nil {
@@ -63,28 +55,4 @@ func (pc *pdChecks) UndoPDCalls() {
 		}
 		return err
 	})
-}
-
-// exerciseWithMockStores checks the decisions of a separate PD, to which mock stores report states
-// that real ones rarely reach. It does not affect the run's cluster.
-func (pc *pdChecks) exerciseWithMockStores(rng *rand.Rand) {
-	pc.Note("runs a separate PD against mock stores")
-	err := pdcheck.Exercise(rng, func(v *checker.Violation) {
-		if !pc.HasViolation() {
-			pc.Handle.Violate(v.Prefix("in a separate cluster of mock stores, "))
-		}
-	})
-	pc.Must(err, "run PD against mock stores")
-}
-
-// exerciseWithMockMembers checks the membership changes of a separate PD. The nemesis requests only
-// changes that the run's cluster survives.
-func (pc *pdChecks) exerciseWithMockMembers(rng *rand.Rand) {
-	pc.Note("changes the members of a separate PD")
-	err := pdcheck.ExerciseGroup(rng, func(v *checker.Violation) {
-		if !pc.HasViolation() {
-			pc.Handle.Violate(v.Prefix("in a separate group of mock members, "))
-		}
-	})
-	pc.Must(err, "run PD against mock members")
 }

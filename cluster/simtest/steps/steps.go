@@ -15,35 +15,6 @@ import (
 // DuringSchedule lists the kinds of the concurrent steps.
 var DuringSchedule = []Kind{
 	{
-		// The steps with a separate PD come first, because they are cheap and need no cluster.
-		StepKind: harness.StepKind{
-			Name:   "pd-mock-stores",
-			About:  "mock stores report rare states to a separate PD",
-			PerRun: 1,
-		},
-		never: hasNoFaults,
-		run:   func(r *Set, step *harness.StepRun) { r.PD.exerciseWithMockStores(step.Rand(0)) },
-	},
-	{
-		StepKind: harness.StepKind{
-			Name:   "pd-mock-members",
-			About:  "a separate PD receives membership changes that a real cluster would not survive",
-			PerRun: 1,
-		},
-		never: hasNoFaults,
-		run:   func(r *Set, step *harness.StepRun) { r.PD.exerciseWithMockMembers(step.Rand(0)) },
-	},
-	{
-		StepKind: harness.StepKind{
-			Name:      "pd-registry",
-			About:     "a separate PD receives the generated calls that would damage a real cluster",
-			PerRun:    0.6,
-			Selective: true,
-		},
-		never: hasNoFaults,
-		run:   func(r *Set, step *harness.StepRun) { r.PD.checkRegistry(step) },
-	},
-	{
 		StepKind: harness.StepKind{
 			Name:      "generated-calls",
 			About:     "a client makes generated calls of the key-value API, and compares the responses with a model",

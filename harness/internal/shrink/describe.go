@@ -113,6 +113,9 @@ func Size(s *harness.Summary) string {
 	}
 	text := fmt.Sprintf("%s of %s and %s in %v", nemesis.Plural(s.Ops.All(), "operation"),
 		nemesis.Plural(clientsOf(s.Config), "client"), nemesis.Plural(s.Attempted(), "fault"), duration.Round(time.Millisecond))
+	if load, _ := workloads.ByName(s.Workload); !load.HasClients() {
+		text = nemesis.Plural(s.Attempted(), "fault")
+	}
 	isAction := func(f world.FaultRecord) bool { return !f.IsFault() && f.Step > 0 && f.From() <= s.FailureTime() }
 	if actions := xslices.Count(s.Faults, isAction); actions > 0 {
 		text += ", and " + nemesis.Plural(actions, "action")

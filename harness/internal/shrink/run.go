@@ -94,7 +94,9 @@ func (r failedRun) isSmallerThan(other failedRun) bool {
 // failsDuringFaults reports whether the failure is known to precede the healing.
 func (r failedRun) failsDuringFaults() bool {
 	t := r.summary.Times
-	return t.Failure > 0 && (t.FaultsEnd == 0 || r.failedAt <= t.FaultsEnd)
+	// A run without clients has steps, but no schedule that could end.
+	hasSteps := slices.ContainsFunc(r.summary.Stages, func(s harness.Stage) bool { return s.Step > 0 })
+	return t.Failure > 0 && ((t.FaultsEnd == 0 && !hasSteps) || r.failedAt <= t.FaultsEnd)
 }
 
 // endsAtStart reports whether a simulated run has ended while its system was starting, so that neither its

@@ -21,7 +21,7 @@ import (
 // Config is a harness.Config with the store's options parsed. Decode and Encode convert between
 // the two.
 type Config struct {
-	// Workload is one of workloads.ForStore.
+	// Workload is one of Workloads.
 	Workload string
 	// Seed determines the shape, the knobs, the faults and the operations.
 	Seed uint64
@@ -93,6 +93,9 @@ const (
 	RandomValue = knobs.Random
 )
 
+// Workloads returns the names of the workloads that a run may have.
+func Workloads() []string { return append(workloads.ForStore(), workloads.PD) }
+
 // DefineOptions adds the store's options to fs, as flags that set the fields of c.
 func (c *Config) DefineOptions(fs *flag.FlagSet) {
 	storesUsage := fmt.Sprintf("`number` of nodes that store data, 1 to %d; %s picks %d to %d based on the seed",
@@ -162,9 +165,9 @@ func Decode(h harness.Config) (Config, error) {
 	replicas := cmp.Or(c.Replicas, DefaultReplicas)
 	joinMax := max(stores-replicas, 0)
 	switch {
-	case !slices.Contains(workloads.ForStore(), c.Workload):
+	case !slices.Contains(Workloads(), c.Workload):
 		return c, harness.Usagef("-workload=%s: want all, or a list of %s",
-			c.Workload, strings.Join(workloads.ForStore(), ","))
+			c.Workload, strings.Join(Workloads(), ","))
 	case c.Clients > ClientsMax:
 		return c, harness.Usagef("-clients=%d: want an integer from 1 to %d", c.Clients, ClientsMax)
 	case c.Stores > 0 && c.Replicas > c.Stores:

@@ -35,8 +35,6 @@ var (
 	_ = DecisionCheck(pdcheck.Repair).CountedAs(CheckPDView)
 	_ = DecisionCheck(pdcheck.View).CountedAs(CheckPDView)
 	_ = DecisionCheck(pdcheck.StoreRemoval).CountedAs(CheckSafeOperators)
-	_ = DecisionCheck(pdcheck.Membership).CountedAs(CheckPDView)
-	_ = DecisionCheck(pdcheck.Traffic).CountedAs(CheckPDView)
 )
 
 // CheckPDView is verified by the observer of PD in package checks.

@@ -5,6 +5,7 @@ import (
 
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
+	"ordeal/workloads"
 )
 
 // Passes are the shrinking passes for the store's own options: random knobs, regions, and spare
@@ -46,6 +47,9 @@ func withFewerStores(c Config, n int) []Config {
 func pass(parts func(Config) int, smaller func(Config, int) []Config) harness.ShrinkPass {
 	return harness.ShrinkPass{
 		Parts: func(h harness.Config) int {
+			if h.Workload == workloads.PD {
+				return 0 // it has no cluster
+			}
 			c, _ := Decode(h)
 			return parts(c)
 		},
