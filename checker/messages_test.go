@@ -32,11 +32,8 @@ func TestNewViolation(t *testing.T) {
 func TestNewUnwrittenValue(t *testing.T) {
 	t.Parallel()
 	wrong := opAt(9, 4, getOp("1"))
-	for want, write := range map[string]*Op{
-		anomaly.FromNowhere: nil,
-		anomaly.FromFuture:  new(opAt(1, 6, put("1"))),
-		anomaly.AbortedRead: new(opAt(1, 0, Op{Kind: Put, Value: "1", Outcome: Failed})),
-	} {
-		require.Equal(t, want, NewUnwrittenValue(&wrong, "1", write).Anomaly)
-	}
+	anomalyOf := func(write *Op) string { return NewUnwrittenValue(&wrong, "1", write).Anomaly }
+	require.Equal(t, anomaly.FromNowhere, anomalyOf(nil))
+	require.Equal(t, anomaly.FromFuture, anomalyOf(new(opAt(1, 6, put("1")))))
+	require.Equal(t, anomaly.AbortedRead, anomalyOf(new(opAt(1, 0, Op{Kind: Put, Value: "1", Outcome: Failed}))))
 }

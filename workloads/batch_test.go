@@ -43,7 +43,10 @@ func TestTornBatchesAreReported(t *testing.T) {
 			kv.at = []workloads.LogPosition{{Region: 1}, {Region: 2}}
 		}
 		ctx := newCtx(kv)
-		ctx.Fail = func(checker.Property, string, ...any) { reports++ }
+		ctx.Fail = func(p checker.Property, _ string, _ ...any) {
+			require.Equal(t, workloads.AtomicBatches, p)
+			reports++
+		}
 		scan := workloads.Call{Kind: "scan batch", Key: g.Prefix, End: g.End(), Count: c.limit}
 		play(ctx, scan, scan)
 		require.LessOrEqual(t, reports, 1, c.what)

@@ -43,7 +43,10 @@ func TestSnapshotReads(t *testing.T) {
 			kv.at = c.at
 			ctx := newCtx(kv)
 			ctx.Knobs.PageBytes = pageBytes
-			ctx.Fail = func(checker.Property, string, ...any) { reports++ }
+			ctx.Fail = func(p checker.Property, _ string, _ ...any) {
+				require.Equal(t, workloads.AtomicRegionReads, p)
+				reports++
+			}
 			play(ctx, call, call)
 			return ctx.Keys.Batches()
 		}

@@ -272,6 +272,7 @@ func TestServices(t *testing.T) {
 		{workload: "watch", verdict: checker.OK},
 		{workload: "watch", bug: "hides compaction", verdict: checker.FAIL, reason: "Skipped record"},
 		{workload: "watch", bug: "falls silent", verdict: checker.FAIL, reason: "received no records"},
+		{workload: "watch", bug: "falls silent", verdict: checker.FAIL, reason: "a consumer does not catch up"},
 		{workload: "lock", verdict: checker.OK},
 		{workload: "lock", bug: "ignores renewals", verdict: checker.FAIL, reason: "Lock held by two clients"},
 		{workload: "lock", bug: "repeats fences", verdict: checker.FAIL, reason: "Non-increasing fencing token"},

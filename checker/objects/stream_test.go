@@ -118,3 +118,35 @@ func TestIDs(t *testing.T) {
 		require.Equal(t, want, r.Verdict)
 	}
 }
+
+// TestOffsetAnomalies follows the record "a" at offset 2 with one more operation.
+func TestOffsetAnomalies(t *testing.T) {
+	t.Parallel()
+	send := func(offset, value string) checker.Op {
+		return checker.Op{Kind: checker.Send, Value: value, Found: true, Read: offset}
+	}
+	for _, c := range []struct {
+		anomaly string
+		next    checker.Op
+	}{
+		{next: send("3", "b")},
+		{anomaly: "non-increasing offset", next: send("1", "b")},
+		{anomaly: "two records at one offset", next: send("2", "b")},
+		{anomaly: "duplicate record", next: checker.Op{Kind: checker.Poll, Pairs: []checker.KV{{Key: "3", Value: "a"}}}},
+	} {
+		h := &checker.History{Ops: []checker.Op{send("0", "first"), send("2", "a"), c.next}}
+		for i := range h.Ops {
+			o := &h.Ops[i]
+			o.ID, o.Outcome = i+1, checker.Ok
+			o.Invoke, o.Return = world.Time(2*i+1), world.Time(2*i+2)
+		}
+		result, err := ByName("stream").Check(h, "", checker.Options{})
+		require.NoError(t, err)
+		if c.anomaly == "" {
+			require.Empty(t, result.Violations)
+			continue
+		}
+		require.Equal(t, checker.FAIL, result.Verdict, c.anomaly)
+		require.Equal(t, c.anomaly, result.Violations[0].Anomaly)
+	}
+}

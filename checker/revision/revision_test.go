@@ -330,3 +330,31 @@ func TestManyUnknownWrites(t *testing.T) {
 	}
 	require.Equal(t, checker.OK, Check(ops, Key, checker.Options{}).Verdict)
 }
+
+// TestAnomalies follows a put at revision 5 with one more operation.
+func TestAnomalies(t *testing.T) {
+	t.Parallel()
+	first := checker.Op{ID: 1, Kind: checker.Put, Key: "x", Revision: 5, Invoke: 1, Return: 2, Outcome: checker.Ok}
+	next := func(kind checker.OpKind, revision int64) checker.Op {
+		return checker.Op{ID: 2, Kind: kind, Key: "y", Revision: revision, Invoke: 3, Return: 4, Outcome: checker.Ok}
+	}
+	refused := next(checker.Get, 0)
+	refused.Outcome = checker.Failed
+	for _, c := range []struct {
+		anomaly string
+		next    Op
+	}{
+		{next: Op{Op: next(checker.Put, 6), HasRevision: true}},
+		{anomaly: "revision reused", next: Op{Op: next(checker.Put, 5), HasRevision: true}},
+		{anomaly: "inconsistent revisions", next: Op{Op: next(checker.Get, 5), HasRevision: true, AsOf: 6}},
+		{anomaly: "revision wrongly refused", next: Op{Op: refused, AsOf: 5, Compacted: true}},
+	} {
+		result := Check([]Op{{Op: first, HasRevision: true}, c.next}, Store, checker.Options{})
+		if c.anomaly == "" {
+			require.Empty(t, result.Violations)
+			continue
+		}
+		require.Equal(t, checker.FAIL, result.Verdict, c.anomaly)
+		require.Equal(t, c.anomaly, result.Violations[0].Anomaly)
+	}
+}

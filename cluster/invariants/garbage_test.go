@@ -68,6 +68,7 @@ func TestGarbageCollectionIsInvisible(t *testing.T) {
 	for _, record := range []string{stateA, stateC, newA, visibleA, visibleValue, lateOutcome, deletionB} {
 		v := newGarbageTest(t)
 		require.False(t, collect(v, record), "%q", record)
+		require.Equal(t, checkGarbageInvisible.Title, v.Violations()[0].Check)
 		requireWellFormed(t, v.Violations()[0])
 	}
 }
@@ -104,6 +105,7 @@ func TestCheckCollected(t *testing.T) {
 	require.Zero(t, v.Count())
 	v.CheckCollected(25)
 	require.Equal(t, 1, v.Count(), "the lock remains")
+	require.Equal(t, checkGarbageComplete.Title, v.Violations()[0].Check)
 }
 
 func TestSafePointStaysWithItsKeys(t *testing.T) {

@@ -55,6 +55,7 @@ func TestKeySpace(t *testing.T) {
 				return
 			}
 			require.Equal(t, 1, v.Count(), "%v", v.Violations())
+			require.Equal(t, checkKeySpace.Title, v.Violations()[0].Check)
 			require.Contains(t, v.Violations()[0].Message, c.want)
 		})
 	}

@@ -32,23 +32,23 @@ func TestMessagePreconditions(t *testing.T) {
 		return func(f fixture) { f.MessageSent.Publish(message(11, 12, text)) }
 	}
 	creates := func(f fixture) { f.MessageCreatedPeer.Publish(message(12, 11, "type: MsgApp")) }
-	expectObjection(t, "lacks the region's range", creates)
-	expectObjection(t, "not addressed", accepts(12, 1, "type: MsgApp"))
-	expectObjection(t, "was removed", accepts(14, 11, "type: MsgApp"), accepts(14, 11, "type: MsgVote"))
-	expectObjection(t, "no snapshot", sends("type: MsgSnap"))
+	expectObjection(t, checkMessage, "lacks the region's range", creates)
+	expectObjection(t, checkMessage, "not addressed", accepts(12, 1, "type: MsgApp"))
+	expectObjection(t, checkMessage, "was removed", accepts(14, 11, "type: MsgApp"), accepts(14, 11, "type: MsgVote"))
+	expectObjection(t, checkMessage, "no snapshot", sends("type: MsgSnap"))
 
 	endsTurn := func(f fixture) { f.Load.Publish(event.Load{Store: 1}) }
 	isSolicited := accepts(12, 11, "type: MsgVote")
 	grants := sends("type: MsgVoteResp")
 	promises := sends("type: MsgHeartbeatResp context: 'round'")
-	expectObjection(t, "promise", waits(8), isSolicited, grants)
-	expectObjection(t, "", waits(8), isSolicited, waits(1), isSolicited, grants)
-	expectObjection(t, "promise", waits(9), endsTurn, promises, waits(9), isSolicited, grants)
-	expectObjection(t, "", waits(9), endsTurn, promises, waits(10), isSolicited, grants)
-	expectObjection(t, "", accepts(12, 11, "type: MsgVote context: 'CampaignTransfer'"), grants)
-	expectObjection(t, "per turn", grants, endsTurn, grants, grants, grants)
+	expectObjection(t, checkMessage, "promise", waits(8), isSolicited, grants)
+	expectObjection(t, nil, "", waits(8), isSolicited, waits(1), isSolicited, grants)
+	expectObjection(t, checkMessage, "promise", waits(9), endsTurn, promises, waits(9), isSolicited, grants)
+	expectObjection(t, nil, "", waits(9), endsTurn, promises, waits(10), isSolicited, grants)
+	expectObjection(t, nil, "", accepts(12, 11, "type: MsgVote context: 'CampaignTransfer'"), grants)
+	expectObjection(t, checkMessage, "per turn", grants, endsTurn, grants, grants, grants)
 	splits := func(f fixture) { f.Split.Publish(event.Split{Store: 1, Parts: []*metapb.Region{regionOf(leftID)}}) }
-	expectObjection(t, "", grants, grants, splits, grants)
+	expectObjection(t, nil, "", grants, grants, splits, grants)
 
 	hibernates := func(f fixture) { f.Hibernated.Publish(event.Hibernation{Store: 1, Region: leftID}) }
 	requestsHibernation := func(f fixture) {
@@ -56,20 +56,21 @@ func TestMessagePreconditions(t *testing.T) {
 		m.Extra = wire.Wrap(&ordealpb.ExtraMessage{}, &ordealpb.Hibernate{})
 		f.MessageSent.Publish(event.PeerMessage{Store: 1, Peer: 11, Envelope: m})
 	}
-	expectObjection(t, "sender hibernates", hibernates, grants)
-	expectObjection(t, "lacks entry", requestsHibernation, advances, requestsHibernation)
+	expectObjection(t, checkMessage, "sender hibernates", hibernates, grants)
+	expectObjection(t, checkHibernation, "lacks entry", requestsHibernation, advances, requestsHibernation)
 	compacts := proposes(leftID, compactTo(5))
-	expectObjection(t, "just proposed", compacts, endsTurn, requestsHibernation, compacts, requestsHibernation)
-	expectObjection(t, "silent for 12", waits(12), hibernates)
-	expectObjection(t, "", waits(12), accepts(12, 11, "type: MsgApp"), waits(11), hibernates)
+	expectObjection(t, checkHibernation, "just proposed",
+		compacts, endsTurn, requestsHibernation, compacts, requestsHibernation)
+	expectObjection(t, checkHibernation, "silent for 12", waits(12), hibernates)
+	expectObjection(t, nil, "", waits(12), accepts(12, 11, "type: MsgApp"), waits(11), hibernates)
 	abandonsClient := func(f fixture) { f.Hibernated.Publish(event.Hibernation{Store: 1, Region: leftID, Pending: 1}) }
-	expectObjection(t, "client awaits", abandonsClient)
+	expectObjection(t, checkHibernation, "client awaits", abandonsClient)
 
 	suspects := func(f fixture) { f.PeerSuspected.Publish(event.PeerSuspected{Store: 1, Region: leftID, Peer: 11}) }
-	expectObjection(t, "corrupt", grants, suspects, grants)
+	expectObjection(t, checkMessage, "corrupt", grants, suspects, grants)
 	unaddressed := message(11, 12, "type: MsgApp")
 	unaddressed.Envelope.ToPeer = nil
-	expectObjection(t, "recipient is unknown", func(f fixture) { f.MessageSent.Publish(unaddressed) })
+	expectObjection(t, checkMessage, "recipient is unknown", func(f fixture) { f.MessageSent.Publish(unaddressed) })
 }
 
 func TestStreamPreconditions(t *testing.T) {
@@ -78,5 +79,5 @@ func TestStreamPreconditions(t *testing.T) {
 		e := event.StreamAccepted{Store: 1, Chunk: &ordealpb.SnapshotChunk{Id: id}}
 		return func(f fixture) { f.StreamAccepted.Publish(e) }
 	}
-	expectObjection(t, "describes snapshot 0", accepts(0), accepts(1))
+	expectObjection(t, checkMessage, "describes snapshot 0", accepts(0), accepts(1))
 }

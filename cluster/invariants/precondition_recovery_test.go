@@ -21,20 +21,20 @@ func TestRecoveryPreconditions(t *testing.T) {
 	accepts := func(generation uint64) action {
 		return receives(&ordealpb.StorePacket{Generation: generation, Alive: &ordealpb.StoreAlive{}})
 	}
-	expectObjection(t, "to generation 0", accepts(0), learnsOfRemoval(2), accepts(7), accepts(0))
-	expectObjection(t, "was removed", learnsOfRemoval(1), accepts(7))
+	expectObjection(t, checkRecoveryStep, "to generation 0", accepts(0), learnsOfRemoval(2), accepts(7), accepts(0))
+	expectObjection(t, checkRecoveryStep, "was removed", learnsOfRemoval(1), accepts(7))
 
 	suspends := func(f fixture) { f.Suspended.Publish(event.Suspended{Store: 1, Attempt: 7}) }
 	resumes := func(f fixture) { f.Resumed.Publish(event.Resumed{Store: 1, Attempt: 7}) }
 	bootstraps := func(f fixture) { f.Bootstrapped.Publish(event.Bootstrapped{Store: 1}) }
-	expectObjection(t, "suspended", suspends, receives(&ordealpb.StorePacket{}), accepts(0))
-	expectObjection(t, "ticked", suspends, resumes, waits(1), suspends, waits(1))
-	expectObjection(t, "first region", bootstraps, learnsOfRemoval(2), bootstraps)
+	expectObjection(t, checkRecoveryStep, "suspended", suspends, receives(&ordealpb.StorePacket{}), accepts(0))
+	expectObjection(t, checkRecoveryStep, "ticked", suspends, resumes, waits(1), suspends, waits(1))
+	expectObjection(t, checkRecoveryStep, "first region", bootstraps, learnsOfRemoval(2), bootstraps)
 
 	callsPD := func(tick uint64) action {
 		return func(f fixture) { f.PDRequestSent.Publish(event.PDRequestSent{Store: 1, Tick: tick}) }
 	}
-	expectObjection(t, "requests to PD", learnsOfRemoval(1), callsPD(3), callsPD(4))
+	expectObjection(t, checkRecoveryStep, "requests to PD", learnsOfRemoval(1), callsPD(3), callsPD(4))
 
 	salvages := func(store world.NodeID, end []byte) action {
 		members := []*metapb.Peer{peerOn(1, 11)}
@@ -45,6 +45,6 @@ func TestRecoveryPreconditions(t *testing.T) {
 		}
 		return func(f fixture) { f.EntrySalvaged.Publish(e) }
 	}
-	expectObjection(t, "holds only", salvages(1, keyA), salvages(1, keyB), salvages(1, nil))
-	expectObjection(t, "peer was removed", salvages(2, keyB))
+	expectObjection(t, checkRecoveryStep, "holds only", salvages(1, keyA), salvages(1, keyB), salvages(1, nil))
+	expectObjection(t, checkRecoveryStep, "peer was removed", salvages(2, keyB))
 }

@@ -20,10 +20,10 @@ func TestRequestPreconditions(t *testing.T) {
 		ctx := &kvrpcpb.Context{RegionId: leftID, Peer: peerOn(1, peer), RegionEpoch: epoch}
 		return func(f fixture) { f.RequestStarted.Publish(event.RequestStarted{Store: 1, Context: ctx}) }
 	}
-	expectObjection(t, "not the leader", accepts(11, 1), follows, accepts(11, 1))
-	expectObjection(t, "for peer 1", accepts(1, 1))
-	expectObjection(t, "for version 2", accepts(11, 2))
-	expectObjection(t, "frozen", freezes, accepts(11, 2))
+	expectObjection(t, checkRequest, "not the leader", accepts(11, 1), follows, accepts(11, 1))
+	expectObjection(t, checkRequest, "for peer 1", accepts(1, 1))
+	expectObjection(t, checkRequest, "for version 2", accepts(11, 2))
+	expectObjection(t, checkRequest, "frozen", freezes, accepts(11, 2))
 }
 
 func TestDiskSpacePreconditions(t *testing.T) {
@@ -40,7 +40,7 @@ func TestDiskSpacePreconditions(t *testing.T) {
 	}
 	puts := accepts(&kvrpcpb.RawBatchPutRequest{})
 	deletes := accepts(&kvrpcpb.RawCASRequest{Delete: true})
-	expectObjection(t, "nearly full", measures(8), puts, measures(7), deletes, puts)
+	expectObjection(t, checkRequest, "nearly full", measures(8), puts, measures(7), deletes, puts)
 }
 
 func TestRetryPreconditions(t *testing.T) {
@@ -51,14 +51,15 @@ func TestRetryPreconditions(t *testing.T) {
 		return func(f fixture) { f.RequestFailed.Publish(e) }
 	}
 	delaysWrite := delays(&kvrpcpb.RawPutRequest{Context: ctx})
-	expectObjection(t, "must redirect", delaysWrite, follows, delaysWrite)
+	expectObjection(t, checkRetryable, "must redirect", delaysWrite, follows, delaysWrite)
 
 	delaysChange := func(c proto.Message) action { return delays(wire.Wrap(&ordealpb.AdminRequest{Context: ctx}, c)) }
-	expectObjection(t, "", delaysChange(changeOf(removePeer, 11)))
-	expectObjection(t, "another epoch", namesStaleTarget, delaysChange(&ordealpb.MergeRequest{}))
-	expectObjection(t, "no voter", delaysChange(changeOf(addLearner, 11, 12, 13)))
-	expectObjection(t, "lacks an ID", delaysChange(changeOf(addLearner, 0).Changes[0]))
-	expectObjection(t, "more than", delaysChange(changeOf(addVoter, make([]uint64, region.PeersMax+1)...)))
+	expectObjection(t, nil, "", delaysChange(changeOf(removePeer, 11)))
+	expectObjection(t, checkRetryable, "another epoch", namesStaleTarget, delaysChange(&ordealpb.MergeRequest{}))
+	expectObjection(t, checkRetryable, "no voter", delaysChange(changeOf(addLearner, 11, 12, 13)))
+	expectObjection(t, checkRetryable, "lacks an ID", delaysChange(changeOf(addLearner, 0).Changes[0]))
+	expectObjection(t, checkRetryable, "more than",
+		delaysChange(changeOf(addVoter, make([]uint64, region.PeersMax+1)...)))
 }
 
 func TestGarbageScanPreconditions(t *testing.T) {
@@ -74,8 +75,8 @@ func TestGarbageScanPreconditions(t *testing.T) {
 		f.Appended.Publish(event.Appended{Store: 1, Region: leftID, Index: 7, Term: 6, Hash: 1, Payload: p})
 	}
 	isRaw := func(f fixture) { f.stores[1].Txn = false }
-	expectObjection(t, "may commit at timestamp 9", prewrites, scans(nil, 8), scans(nil, 9))
-	expectObjection(t, "", prewrites, advances, scans(nil, 9))
-	expectObjection(t, "malformed", scans(keyA, 0))
-	expectObjection(t, "not transactional", isRaw, scans(nil, 0))
+	expectObjection(t, checkGarbageScan, "may commit at timestamp 9", prewrites, scans(nil, 8), scans(nil, 9))
+	expectObjection(t, nil, "", prewrites, advances, scans(nil, 9))
+	expectObjection(t, checkGarbageScan, "malformed", scans(keyA, 0))
+	expectObjection(t, checkGarbageScan, "not transactional", isRaw, scans(nil, 0))
 }

@@ -169,20 +169,21 @@ var (
 	}}})
 )
 
-// expectObjection checks that only the last action causes a violation, whose message contains want.
-// If want is empty, no action may cause one.
-func expectObjection(t *testing.T, want string, actions ...action) {
+// expectObjection checks that only the last action violates c, with a message that contains want.
+// If c is nil, no action may cause a violation.
+func expectObjection(t *testing.T, c *check, want string, actions ...action) {
 	t.Run(want, func(t *testing.T) {
 		f := newFixture()
 		for _, do := range actions {
 			require.Empty(t, f.Violations())
 			do(f)
 		}
-		if want == "" {
+		if c == nil {
 			require.Empty(t, f.Violations())
 			return
 		}
 		require.Len(t, f.Violations(), 1)
+		require.Equal(t, c.Title, f.Violations()[0].Check)
 		require.Contains(t, f.Violations()[0].Message, want)
 		requireWellFormed(t, f.Violations()[0])
 	})
@@ -192,49 +193,52 @@ func TestPrepareMergePreconditions(t *testing.T) {
 	t.Parallel()
 	prepare := prepares(proposes, leftID, middleID)
 	grows := applies(middleID, changeOf(addLearner, 24))
-	expectObjection(t, "", prepare)
-	expectObjection(t, "no replica of the target", proposes(leftID, &ordealpb.PrepareMergeCommand{}))
-	expectObjection(t, "region is frozen", freezes, prepare)
-	expectObjection(t, "itself frozen", prepares(applies, middleID, rightID), prepare)
-	expectObjection(t, "not adjacent", prepares(proposes, rightID, leftID))
-	expectObjection(t, "joint", becomesJoint, prepare)
-	expectObjection(t, "number of peers", grows, prepare)
-	expectObjection(t, "no counterpart", applies(middleID, changeOf(addLearner, 23)), prepare)
-	expectObjection(t, "uninitialized", grows, applies(leftID, changeOf(addLearner, 14)), prepare)
-	expectObjection(t, "is compacted", advances, applies(leftID, compactTo(7)), prepare)
-	expectObjection(t, "quarantine", learnsOfQuarantine, prepare)
-	expectObjection(t, "no entry of its term", isReelected, prepare)
-	expectObjection(t, "an admin command", advances, freezes)
-	expectObjection(t, "request was for the target", namesStaleTarget, prepare)
+	expectObjection(t, nil, "", prepare)
+	expectObjection(t, checkProposal, "no replica of the target", proposes(leftID, &ordealpb.PrepareMergeCommand{}))
+	expectObjection(t, checkProposal, "region is frozen", freezes, prepare)
+	expectObjection(t, checkProposal, "itself frozen", prepares(applies, middleID, rightID), prepare)
+	expectObjection(t, checkProposal, "not adjacent", prepares(proposes, rightID, leftID))
+	expectObjection(t, checkProposal, "joint", becomesJoint, prepare)
+	expectObjection(t, checkProposal, "number of peers", grows, prepare)
+	expectObjection(t, checkProposal, "no counterpart", applies(middleID, changeOf(addLearner, 23)), prepare)
+	expectObjection(t, checkProposal, "uninitialized", grows, applies(leftID, changeOf(addLearner, 14)), prepare)
+	expectObjection(t, checkProposal, "is compacted", advances, applies(leftID, compactTo(7)), prepare)
+	expectObjection(t, checkProposal, "quarantine", learnsOfQuarantine, prepare)
+	expectObjection(t, checkProposal, "no entry of its term", isReelected, prepare)
+	expectObjection(t, checkProposal, "an admin command", advances, freezes)
+	expectObjection(t, checkProposal, "request was for the target", namesStaleTarget, prepare)
 }
 
 func TestMergeOutcomePreconditions(t *testing.T) {
 	t.Parallel()
 	declines := applies(middleID, &ordealpb.RefuseMergeCommand{})
-	expectObjection(t, "", freezes, commits(proposes, 7))
-	expectObjection(t, "did not freeze", commits(proposes))
-	expectObjection(t, "prepared for", freezes, declines, commits(proposes))
-	expectObjection(t, "lacks entry 7", freezes, commits(proposes, 6))
-	expectObjection(t, "carries more", limitsMerges(0), freezes, commits(proposes, 6, 7))
-	expectObjection(t, "uninitialized", applies(middleID, changeOf(addLearner, 24)), freezes, commits(proposes))
+	expectObjection(t, nil, "", freezes, commits(proposes, 7))
+	expectObjection(t, checkProposal, "did not freeze", commits(proposes))
+	expectObjection(t, checkProposal, "prepared for", freezes, declines, commits(proposes))
+	expectObjection(t, checkProposal, "lacks entry 7", freezes, commits(proposes, 6))
+	expectObjection(t, checkProposal, "carries more", limitsMerges(0), freezes, commits(proposes, 6, 7))
+	expectObjection(t, checkProposal, "uninitialized",
+		applies(middleID, changeOf(addLearner, 24)), freezes, commits(proposes))
 
 	rollback := proposes(leftID, &ordealpb.RollbackMergeCommand{CommitIndex: 7})
-	expectObjection(t, "", freezes, declines, rollback)
-	expectObjection(t, "not frozen by", rollback)
-	expectObjection(t, "can still commit", freezes, rollback)
-	expectObjection(t, "has committed", freezes, commits(applies), rollback)
+	expectObjection(t, nil, "", freezes, declines, rollback)
+	expectObjection(t, checkProposal, "not frozen by", rollback)
+	expectObjection(t, checkProposal, "can still commit", freezes, rollback)
+	expectObjection(t, checkProposal, "has committed", freezes, commits(applies), rollback)
 
 	learns := func(outcome ordealpb.MergeAnswer_Outcome) action {
 		a := &ordealpb.MergeAnswer{SourceId: leftID, CommitIndex: 7, Outcome: outcome}
 		return receives(&ordealpb.StorePacket{MergeAnswers: []*ordealpb.MergeAnswer{a}})
 	}
-	expectObjection(t, "did not freeze", learns(ordealpb.MergeAnswer_NOT_MERGED))
-	expectObjection(t, "can still commit", freezes, learns(ordealpb.MergeAnswer_NOT_MERGED))
-	expectObjection(t, "no merge has committed", freezes, learns(ordealpb.MergeAnswer_MERGED))
-	expectObjection(t, "record differs", freezes, commits(applies), learns(ordealpb.MergeAnswer_MERGED))
+	expectObjection(t, checkMergeMessage, "did not freeze", learns(ordealpb.MergeAnswer_NOT_MERGED))
+	expectObjection(t, checkMergeMessage, "can still commit", freezes, learns(ordealpb.MergeAnswer_NOT_MERGED))
+	expectObjection(t, checkMergeMessage, "no merge has committed", freezes, learns(ordealpb.MergeAnswer_MERGED))
+	expectObjection(t, checkMergeMessage, "record differs",
+		freezes, commits(applies), learns(ordealpb.MergeAnswer_MERGED))
 	queries := []*ordealpb.MergeQuery{{SourceId: leftID, CommitIndex: 7, FromPeer: peerOn(1, 11)}}
-	expectObjection(t, "has all entries", freezes, receives(&ordealpb.StorePacket{MergeQueries: queries}))
-	expectObjection(t, "itself a query", func(f fixture) {
+	expectObjection(t, checkMergeMessage, "has all entries",
+		freezes, receives(&ordealpb.StorePacket{MergeQueries: queries}))
+	expectObjection(t, checkMergeMessage, "itself a query", func(f fixture) {
 		payload := wire.Marshal(&ordealpb.StorePacket{MergeQueries: queries})
 		in := world.Event{Kind: world.EventMessage, From: world.Addr{Node: 1}, Payload: payload}
 		f.TurnEnded.Publish(event.TurnEnded{Store: 1, Input: []world.Event{in}})
@@ -248,40 +252,40 @@ func TestConfChangePreconditions(t *testing.T) {
 		change := event.Payload{ConfChange: true}
 		f.Appended.Publish(event.Appended{Store: 1, Region: leftID, Index: 7, Term: 6, Payload: change})
 	}
-	expectObjection(t, "", waits(10), remove)
-	expectObjection(t, "no healthy quorum", waits(11), remove)
-	expectObjection(t, "no healthy quorum", learnsOfQuarantine, remove)
-	expectObjection(t, "no healthy quorum", advances, applies(leftID, compactTo(7)), remove)
-	expectObjection(t, "empty change", becomesJoint, remove)
-	expectObjection(t, "is pending", appendsChange, remove)
-	expectObjection(t, "no entry of its term", isReelected, remove)
-	expectObjection(t, "lose its vote", proposes(leftID, changeOf(addLearner, 11)))
-	expectObjection(t, "no peer in a joint role", proposes(leftID, changeOf(addLearner, 14, 15)))
-	expectObjection(t, "shares its ID", proposes(leftID, changeOf(addLearner, 93)))
-	expectObjection(t, "not a member", proposes(leftID, changeOf(removePeer, 14)))
-	expectObjection(t, "already has", proposes(leftID, changeOf(addVoter, 13)))
+	expectObjection(t, nil, "", waits(10), remove)
+	expectObjection(t, checkProposal, "no healthy quorum", waits(11), remove)
+	expectObjection(t, checkProposal, "no healthy quorum", learnsOfQuarantine, remove)
+	expectObjection(t, checkProposal, "no healthy quorum", advances, applies(leftID, compactTo(7)), remove)
+	expectObjection(t, checkProposal, "empty change", becomesJoint, remove)
+	expectObjection(t, checkProposal, "is pending", appendsChange, remove)
+	expectObjection(t, checkProposal, "no entry of its term", isReelected, remove)
+	expectObjection(t, checkProposal, "lose its vote", proposes(leftID, changeOf(addLearner, 11)))
+	expectObjection(t, checkProposal, "no peer in a joint role", proposes(leftID, changeOf(addLearner, 14, 15)))
+	expectObjection(t, checkProposal, "shares its ID", proposes(leftID, changeOf(addLearner, 93)))
+	expectObjection(t, checkProposal, "not a member", proposes(leftID, changeOf(removePeer, 14)))
+	expectObjection(t, checkProposal, "already has", proposes(leftID, changeOf(addVoter, 13)))
 	replace := changeOf(addVoter, 13, 14)
 	replace.Changes[0].ChangeType = removePeer
-	expectObjection(t, "must be demoted", proposes(leftID, replace))
+	expectObjection(t, checkProposal, "must be demoted", proposes(leftID, replace))
 
 	demoted := applies(leftID, changeOf(addLearner, 13))
 	promote := proposes(leftID, changeOf(addVoter, 13))
-	expectObjection(t, "", demoted, waits(6), promote)
-	expectObjection(t, "learner 13 is silent", demoted, waits(7), promote)
+	expectObjection(t, nil, "", demoted, waits(6), promote)
+	expectObjection(t, checkProposal, "learner 13 is silent", demoted, waits(7), promote)
 
 	transfer := func(f fixture) {
 		f.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 1, Region: leftID, Term: 6, Peer: 13})
 	}
-	expectObjection(t, "", transfer)
-	expectObjection(t, "not a voter", demoted, transfer)
-	expectObjection(t, "lost contact", waits(11), transfer)
+	expectObjection(t, nil, "", transfer)
+	expectObjection(t, checkTransfer, "not a voter", demoted, transfer)
+	expectObjection(t, checkTransfer, "lost contact", waits(11), transfer)
 	hibernates := func(f fixture) { f.Hibernated.Publish(event.Hibernation{Store: 1, Region: leftID, Leader: true}) }
-	expectObjection(t, "", hibernates, waits(11), transfer)
-	expectObjection(t, "no entry of its term", isReelected, transfer)
-	expectObjection(t, "not the leader", follows, transfer)
+	expectObjection(t, nil, "", hibernates, waits(11), transfer)
+	expectObjection(t, checkTransfer, "no entry of its term", isReelected, transfer)
+	expectObjection(t, checkTransfer, "not the leader", follows, transfer)
 	hasContact := receives(&ordealpb.StorePacket{Raft: []*ordealpb.RaftMessage{envelope(12, 11)}})
-	expectObjection(t, "just timed out", transfer, waits(10), transfer, waits(11), hasContact, transfer)
-	expectObjection(t, "", transfer, waits(50), hasContact, transfer)
+	expectObjection(t, checkTransfer, "just timed out", transfer, waits(10), transfer, waits(11), hasContact, transfer)
+	expectObjection(t, nil, "", transfer, waits(50), hasContact, transfer)
 }
 
 func TestSplitAndCompactionPreconditions(t *testing.T) {
@@ -290,40 +294,41 @@ func TestSplitAndCompactionPreconditions(t *testing.T) {
 		children := []*ordealpb.NewRegion{{SplitKey: []byte(key), PeerIds: ids}}
 		return proposes(leftID, &ordealpb.SplitCommand{Regions: children})
 	}
-	expectObjection(t, "", split("0", 41, 42, 43))
-	expectObjection(t, "joint", becomesJoint, split("0", 41, 42, 43))
-	expectObjection(t, "not strictly inside", split("a", 41, 42, 43))
-	expectObjection(t, "creates no region", proposes(leftID, &ordealpb.SplitCommand{}))
-	expectObjection(t, "2 peer IDs", split("0", 41, 42))
-	expectObjection(t, "no entry of its term", isReelected, proposes(leftID, &ordealpb.CollectGarbageCommand{}))
+	expectObjection(t, nil, "", split("0", 41, 42, 43))
+	expectObjection(t, checkProposal, "joint", becomesJoint, split("0", 41, 42, 43))
+	expectObjection(t, checkProposal, "not strictly inside", split("a", 41, 42, 43))
+	expectObjection(t, checkProposal, "creates no region", proposes(leftID, &ordealpb.SplitCommand{}))
+	expectObjection(t, checkProposal, "2 peer IDs", split("0", 41, 42))
+	expectObjection(t, checkProposal, "no entry of its term",
+		isReelected, proposes(leftID, &ordealpb.CollectGarbageCommand{}))
 
 	compacted := applies(leftID, compactTo(7))
 	compact := proposes(leftID, compactTo(8))
 	sends := func(f fixture) {
 		f.StreamOpened.Publish(event.SnapshotStream{Store: 1, Region: leftID, Index: 7, To: 12})
 	}
-	expectObjection(t, "not applied", compact)
-	expectObjection(t, "which is recent", advances, compacted, compact)
-	expectObjection(t, "", advances, compacted, advances, advances, compact)
-	expectObjection(t, "after its snapshot", advances, compacted, sends, advances, advances, compact)
+	expectObjection(t, checkProposal, "not applied", compact)
+	expectObjection(t, checkProposal, "which is recent", advances, compacted, compact)
+	expectObjection(t, nil, "", advances, compacted, advances, advances, compact)
+	expectObjection(t, checkProposal, "after its snapshot", advances, compacted, sends, advances, advances, compact)
 
 	overBudget := func(f fixture) { f.LogOverBudget.Publish(event.LogOverBudget{Store: 1, Region: leftID, Index: 8}) }
-	expectObjection(t, "", advances, compacted, overBudget, compact)
+	expectObjection(t, nil, "", advances, compacted, overBudget, compact)
 	abandons := func(f fixture) {
 		for _, act := range []action{advances, compacted, advances, advances, compact} {
 			act(f)
 		}
 	}
 	compactAll := proposes(leftID, compactTo(10))
-	expectObjection(t, "", abandons, compactAll)
-	expectObjection(t, "which is recent", abandons, isReelected, compactAll)
+	expectObjection(t, nil, "", abandons, compactAll)
+	expectObjection(t, checkProposal, "which is recent", abandons, isReelected, compactAll)
 
 	// A later snapshot ends the abandonment, unless it is left over from an earlier term.
 	sendsLater := func(f fixture) {
 		f.StreamOpened.Publish(event.SnapshotStream{Store: 1, Region: leftID, Index: 9, To: 12})
 	}
-	expectObjection(t, "peer 12", abandons, sendsLater, compactAll)
-	expectObjection(t, "", sendsLater, isReelected, abandons, compactAll)
+	expectObjection(t, checkProposal, "peer 12", abandons, sendsLater, compactAll)
+	expectObjection(t, nil, "", sendsLater, isReelected, abandons, compactAll)
 }
 
 func TestEntryEffects(t *testing.T) {
@@ -340,41 +345,41 @@ func TestEntryEffects(t *testing.T) {
 		f.EntryFinished.Publish(event.EntryFinished{Store: 1, Region: unchanged, Truncated: raft.InitialIndex})
 	}
 	writes := func(f fixture) { f.Wrote.Publish(event.Wrote{Store: 1, Region: leftID}) }
-	expectObjection(t, "", advances, writes, finishesUnchanged)
-	expectObjection(t, "must result in", begins, finishesUnchanged)
-	expectObjection(t, "must have no effect", beginsStale, finishesUnchanged)
-	expectObjection(t, "must be compacted", applies(leftID, compactTo(6)), finishesUnchanged)
-	expectObjection(t, "is for version 1", beginsStale, writes)
-	expectObjection(t, "frozen", freezes, begins, writes)
-	expectObjection(t, "was removed", applies(leftID, changeOf(removePeer, 11)), begins, writes)
+	expectObjection(t, nil, "", advances, writes, finishesUnchanged)
+	expectObjection(t, checkEntryEffect, "must result in", begins, finishesUnchanged)
+	expectObjection(t, checkEntryEffect, "must have no effect", beginsStale, finishesUnchanged)
+	expectObjection(t, checkEntryEffect, "must be compacted", applies(leftID, compactTo(6)), finishesUnchanged)
+	expectObjection(t, checkEntryEffect, "is for version 1", beginsStale, writes)
+	expectObjection(t, checkEntryEffect, "frozen", freezes, begins, writes)
+	expectObjection(t, checkEntryEffect, "was removed", applies(leftID, changeOf(removePeer, 11)), begins, writes)
 }
 
 func TestPeerPreconditions(t *testing.T) {
 	t.Parallel()
 	removed := applies(leftID, changeOf(removePeer, 11))
-	expectObjection(t, "", removed, destroys(1))
-	expectObjection(t, "which is a member", freezes, destroys(1))
-	expectObjection(t, "yet to absorb", freezes, commits(applies), destroys(1), destroys(2))
+	expectObjection(t, nil, "", removed, destroys(1))
+	expectObjection(t, checkDestruction, "which is a member", freezes, destroys(1))
+	expectObjection(t, checkDestruction, "yet to absorb", freezes, commits(applies), destroys(1), destroys(2))
 
 	hibernates := func(f fixture) { f.Hibernated.Publish(event.Hibernation{Store: 1, Region: leftID, Leader: true}) }
 	appends := func(f fixture) { f.Appended.Publish(event.Appended{Store: 1, Region: leftID, Index: 7}) }
-	expectObjection(t, "frozen", hibernates, freezes, hibernates)
-	expectObjection(t, "not applied", appends, hibernates)
-	expectObjection(t, "joint", becomesJoint, hibernates)
-	expectObjection(t, "lacks entry", advances, hibernates)
-	expectObjection(t, "no entry of its term", isReelected, hibernates)
+	expectObjection(t, checkHibernation, "frozen", hibernates, freezes, hibernates)
+	expectObjection(t, checkHibernation, "not applied", appends, hibernates)
+	expectObjection(t, checkHibernation, "joint", becomesJoint, hibernates)
+	expectObjection(t, checkHibernation, "lacks entry", advances, hibernates)
+	expectObjection(t, checkHibernation, "no entry of its term", isReelected, hibernates)
 
 	reads := func(f fixture) {
 		get := &kvrpcpb.RawGetRequest{Context: &kvrpcpb.Context{RegionEpoch: &metapb.RegionEpoch{Version: 1}}}
 		f.ReadExecuted.Publish(event.ReadExecuted{Store: 1, Region: leftID, Request: wire.Wrap(&ordealpb.Request{}, get)})
 	}
-	expectObjection(t, "is for version 1", reads, freezes, reads)
-	expectObjection(t, "was removed", removed, reads)
-	expectObjection(t, "no replica", removed, destroys(1), reads)
+	expectObjection(t, checkReadable, "is for version 1", reads, freezes, reads)
+	expectObjection(t, checkReadable, "was removed", removed, reads)
+	expectObjection(t, checkReadable, "no replica", removed, destroys(1), reads)
 }
 
 func TestMergeGapSize(t *testing.T) {
 	t.Parallel()
 	merges := prepares(proposes, leftID, middleID)
-	expectObjection(t, "more than 1 B", advances, limitsMerges(100), merges, limitsMerges(1), merges)
+	expectObjection(t, checkProposal, "more than 1 B", advances, limitsMerges(100), merges, limitsMerges(1), merges)
 }

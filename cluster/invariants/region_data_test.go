@@ -74,6 +74,7 @@ func TestSnapshotData(t *testing.T) {
 	require.Zero(t, made(6, "a", "1"))
 	require.Equal(t, 2, made(7, "a", "1"), "snapshot lacks the last entry's write")
 	require.Equal(t, 2, made(6, "a", "1", "b", "1"), "snapshot includes a later write")
+	require.Equal(t, checkSnapshot.Title, s.v.Violations()[0].Check)
 	requireWellFormed(t, s.v.Violations()[0])
 }
 
@@ -98,6 +99,7 @@ func TestRecoveredData(t *testing.T) {
 	require.False(t, s.acceptsRecovered(7, 8, "a", "1", "b", "2"), "values are swapped")
 	require.False(t, s.acceptsRecovered(7, 9), "all data is missing")
 	require.True(t, s.acceptsRecovered(8, 9, "a", "1"), "unknown region")
+	require.Equal(t, checkRecovered.Title, s.v.Violations()[0].Check)
 	requireWellFormed(t, s.v.Violations()[0])
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/harness"
 	"ordeal/harness/driver/cli"
 	"ordeal/internal/testutil"
 )
@@ -34,6 +35,9 @@ func TestLeaksAreReported(t *testing.T) {
 		} else {
 			require.Equal(t, cli.ExitFail, code, stdout+stderr)
 			require.Contains(t, stdout, want)
+			s, err := harness.ReadSummary(filepath.Join(out, "register-1"))
+			require.NoError(t, err)
+			require.Equal(t, "resource leak", s.Kind)
 			_, stdout, _ = ordeal(t, dir, "replay", filepath.Join(out, "register-1"))
 			require.Contains(t, stdout, "the replay is identical", "the counts must be deterministic")
 		}

@@ -11,7 +11,7 @@ import (
 
 func TestCommands(t *testing.T) {
 	t.Parallel()
-	runScenarios(t, []scenario{
+	runScenarios(t, Operator, []scenario{
 		{want: "no operator is running", do: func(f *fixture) { f.change(pdpb.ConfChangeType_AddLearnerNode, 5) }},
 		{want: "another epoch or leader", do: func(f *fixture) {
 			f.start(schedule.KindAdmin, add(5), remove(3))
@@ -56,7 +56,7 @@ func TestCommands(t *testing.T) {
 
 func TestConfChanges(t *testing.T) {
 	t.Parallel()
-	runScenarios(t, []scenario{
+	runScenarios(t, Operator, []scenario{
 		{want: "cannot receive a learner", do: func(f *fixture) {
 			f.start(schedule.KindAdmin, add(5), remove(3))
 			f.fail(5)
@@ -95,7 +95,7 @@ func TestConfChanges(t *testing.T) {
 
 func TestOutcomes(t *testing.T) {
 	t.Parallel()
-	runScenarios(t, []scenario{
+	runScenarios(t, Operator, []scenario{
 		{want: "has run for only", do: func(f *fixture) {
 			f.start(schedule.KindAdmin, add(5), remove(3))
 			f.end(schedule.OutcomeExpired)

@@ -32,7 +32,7 @@ type fixture struct {
 	// stats holds the next heartbeat of each store.
 	stats map[uint64]*pdpb.StoreStats
 	// found lists the violations.
-	found []string
+	found []*checker.Violation
 }
 
 // scenario is a sequence of decisions, with a part of the first violation, or "" for none.
@@ -41,7 +41,8 @@ type scenario struct {
 	do   func(f *fixture)
 }
 
-func runScenarios(t *testing.T, scenarios []scenario) {
+// runScenarios runs scenarios whose violations are those of one property.
+func runScenarios(t *testing.T, p checker.Property, scenarios []scenario) {
 	for _, s := range scenarios {
 		t.Run(s.want, func(t *testing.T) {
 			t.Parallel()
@@ -52,7 +53,8 @@ func runScenarios(t *testing.T, scenarios []scenario) {
 				return
 			}
 			require.NotEmpty(t, f.found)
-			require.Contains(t, f.found[0], s.want)
+			require.Equal(t, p.Title, f.found[0].Check)
+			require.Contains(t, f.found[0].Message, s.want)
 		})
 	}
 }
@@ -76,7 +78,7 @@ func newFixture(t *testing.T) *fixture {
 		f.stats[id] = &pdpb.StoreStats{StoreId: id}
 	}
 	elected := pd.TookOver{Source: pd.Source{Cluster: f.cluster}, Config: cfg}
-	f.leader = newLeader(elected, func(v *checker.Violation) { f.found = append(f.found, v.Message) })
+	f.leader = newLeader(elected, func(v *checker.Violation) { f.found = append(f.found, v) })
 	f.now = world.Time(time.Second)
 	f.sendHeartbeats()
 	return f

@@ -10,7 +10,7 @@ import (
 
 func TestRepetitions(t *testing.T) {
 	t.Parallel()
-	runScenarios(t, []scenario{
+	runScenarios(t, Operator, []scenario{
 		{want: "still occupies", do: func(f *fixture) {
 			f.startMerge()
 			f.left.Region.RegionEpoch.Version += 2

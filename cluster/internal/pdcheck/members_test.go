@@ -50,7 +50,7 @@ func (g groupFixture) confirm(id uint64) {
 
 func TestMemberChanges(t *testing.T) {
 	t.Parallel()
-	runScenarios(t, []scenario{
+	runScenarios(t, Membership, []scenario{
 		{want: "", do: inGroup(func(g groupFixture) {
 			g.requestRemoval(102)
 			g.confirm(101)
@@ -96,7 +96,7 @@ func TestMemberChanges(t *testing.T) {
 
 func TestMemberPackets(t *testing.T) {
 	t.Parallel()
-	runScenarios(t, []scenario{
+	runScenarios(t, Membership, []scenario{
 		{want: "removed member", do: inGroup(func(g groupFixture) {
 			g.apply(100, 101)
 			g.onSent(102, &ordealpb.PDPacket{Raft: [][]byte{nil}})
@@ -116,7 +116,7 @@ func TestMemberPackets(t *testing.T) {
 
 func TestAllocations(t *testing.T) {
 	t.Parallel()
-	runScenarios(t, []scenario{
+	runScenarios(t, Allocation, []scenario{
 		{want: "", do: inGroup(func(g groupFixture) { g.onAllocated(4, 4) })},
 		{want: "only up to 4", do: inGroup(func(g groupFixture) { g.onAllocated(5, 4) })},
 		{want: "after ID 4", do: inGroup(func(g groupFixture) {

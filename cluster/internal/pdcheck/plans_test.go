@@ -12,7 +12,7 @@ import (
 
 func TestAdmission(t *testing.T) {
 	t.Parallel()
-	runScenarios(t, []scenario{
+	runScenarios(t, Operator, []scenario{
 		{want: "unknown region", do: func(f *fixture) { f.startOperator(&schedule.Operator{Region: 9}) }},
 		{want: "no live leader", do: func(f *fixture) {
 			f.fail(1)
@@ -53,7 +53,7 @@ func TestAdmission(t *testing.T) {
 
 func TestNewPeers(t *testing.T) {
 	t.Parallel()
-	runScenarios(t, []scenario{
+	runScenarios(t, Operator, []scenario{
 		{want: "already has a peer", do: func(f *fixture) {
 			f.start(schedule.KindAdmin, schedule.AddPeer{Store: 2, PeerID: 9}, remove(3))
 		}},
@@ -79,7 +79,7 @@ func TestNewPeers(t *testing.T) {
 
 func TestMembership(t *testing.T) {
 	t.Parallel()
-	runScenarios(t, []scenario{
+	runScenarios(t, Operator, []scenario{
 		{want: "too few voters", do: func(f *fixture) { f.start(schedule.KindReplica, remove(3)) }},
 		{want: "too few peers", do: func(f *fixture) {
 			f.setRole(3, metapb.PeerRole_Learner)
@@ -116,7 +116,7 @@ func TestMembership(t *testing.T) {
 
 func TestNewLeader(t *testing.T) {
 	t.Parallel()
-	runScenarios(t, []scenario{
+	runScenarios(t, Operator, []scenario{
 		{want: "already leads", do: func(f *fixture) { f.start(schedule.KindAdmin, transfer(1)) }},
 		{want: "store is not up", do: func(f *fixture) {
 			f.fail(2)
@@ -151,7 +151,7 @@ func TestNewLeader(t *testing.T) {
 
 func TestSplitsAndMerges(t *testing.T) {
 	t.Parallel()
-	runScenarios(t, []scenario{
+	runScenarios(t, Operator, []scenario{
 		{want: "too little to split", do: func(f *fixture) {
 			f.start(schedule.KindSplit, schedule.SplitRegion{})
 		}},
@@ -219,7 +219,7 @@ func TestSplitsAndMerges(t *testing.T) {
 
 func TestBalance(t *testing.T) {
 	t.Parallel()
-	runScenarios(t, []scenario{
+	runScenarios(t, Operator, []scenario{
 		{want: "exactly one peer", do: func(f *fixture) { f.start(schedule.KindBalanceRegion, transfer(2)) }},
 		{want: "s1 had only 100", do: func(f *fixture) {
 			f.rules.HotBytes = 100

@@ -8,7 +8,7 @@ import (
 
 func TestHeartbeats(t *testing.T) {
 	t.Parallel()
-	runScenarios(t, []scenario{
+	runScenarios(t, View, []scenario{
 		{want: "higher epoch", do: func(f *fixture) {
 			f.left.Region.RegionEpoch.ConfVer--
 			f.claim(f.left, nil)

@@ -9,7 +9,7 @@ import (
 
 func TestAlternatives(t *testing.T) {
 	t.Parallel()
-	runScenarios(t, []scenario{
+	runScenarios(t, Operator, []scenario{
 		{want: "more failures without s2:2", do: func(f *fixture) {
 			f.setRole(5, metapb.PeerRole_Voter)
 			f.lag(2)
@@ -34,7 +34,7 @@ func TestAlternatives(t *testing.T) {
 
 func TestOmittedRepairs(t *testing.T) {
 	t.Parallel()
-	runScenarios(t, []scenario{
+	runScenarios(t, Repair, []scenario{
 		{want: "", do: func(f *fixture) { f.respond(nil) }},
 		{want: "can be replaced", do: func(f *fixture) {
 			f.fail(3)

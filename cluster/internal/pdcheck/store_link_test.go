@@ -16,7 +16,7 @@ func TestNeedlessMessages(t *testing.T) {
 			link.onResponse(resp)
 		}
 	}
-	runScenarios(t, []scenario{
+	runScenarios(t, Traffic, []scenario{
 		{want: "", do: receive(&ordealpb.PDResponse{Checkpoint: &ordealpb.PDCheckpoint{Index: 8}})},
 		{want: "already has", do: receive(&ordealpb.PDResponse{Checkpoint: &ordealpb.PDCheckpoint{Index: 7}})},
 		{want: "without a command", do: receive(wire.Wrap(&ordealpb.PDResponse{}, &pdpb.RegionHeartbeatResponse{}))},

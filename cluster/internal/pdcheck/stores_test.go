@@ -9,7 +9,7 @@ import (
 
 func TestStoreStates(t *testing.T) {
 	t.Parallel()
-	runScenarios(t, []scenario{
+	runScenarios(t, View, []scenario{
 		{want: "administrative state is Offline", do: func(f *fixture) {
 			f.setState(5, metapb.StoreState_Offline)
 			f.respond(nil)
@@ -28,7 +28,7 @@ func TestStoreStates(t *testing.T) {
 
 func TestStoreRemoval(t *testing.T) {
 	t.Parallel()
-	runScenarios(t, []scenario{
+	runScenarios(t, StoreRemoval, []scenario{
 		{want: "only 5 stores remain", do: func(f *fixture) {
 			f.cfg.Replicas = 6
 			f.setState(5, metapb.StoreState_Offline)

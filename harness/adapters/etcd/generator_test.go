@@ -150,7 +150,6 @@ func TestCheckObjects(t *testing.T) {
 	write := func(key string) step { return step{method: "Put", request: "key:'" + key + "'", account: guest} }
 	dropRole := step{method: "RoleDelete", request: "role:'guest'"}
 	existenceProperty := checker.Property{Title: known.KindVanished}
-	absenceProperty := checker.Property{Title: "deleted object used"}
 
 	for name, test := range map[string]struct {
 		steps []step
@@ -253,3 +252,6 @@ func TestCheckAlarms(t *testing.T) {
 	require.NoError(t, checkAlarms([]*pb.AlarmMember{{MemberID: absentMember, Alarm: pb.AlarmType_CORRUPT}}))
 	requireViolation(t, corruptionProperty, checkAlarms([]*pb.AlarmMember{{MemberID: 11, Alarm: pb.AlarmType_CORRUPT}}))
 }
+
+// absenceProperty names a check of package process.
+var absenceProperty = checker.Property{Title: "deleted object used"}

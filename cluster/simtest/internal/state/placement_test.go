@@ -71,6 +71,7 @@ func TestPlacementFindsMovesBackAndForth(t *testing.T) {
 	require.Equal(t, 2, p.Moves)
 	require.Len(t, p.violations, 1)
 	require.Contains(t, p.violations[0].Message, "region 7 was moved off s3")
+	require.Equal(t, checkMovesBack.Title, p.violations[0].Check)
 }
 
 // TestPlacementIgnoresOtherMoves checks that a region may move back after an unrelated change, and

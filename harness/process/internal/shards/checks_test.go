@@ -351,6 +351,9 @@ func TestLeadersOfShards(t *testing.T) {
 			require.Contains(t, fmt.Sprint(err), c.want, name)
 			require.False(t, harness.IsPermanent(err), name)
 			require.Equal(t, c.count, countsOf(tracker.findings)[leadershipProperty.Title], name)
+			if v, ok := errors.AsType[*checker.Violation](err); ok {
+				require.Equal(t, leadershipProperty.Title, v.Check, name)
+			}
 		})
 	}
 }
