@@ -149,6 +149,7 @@ func (r *run) checkConditions() error {
 
 // bootstrap starts the cluster, and ends the run if that fails.
 func (r *run) bootstrap() {
+	r.CountChecks(checks.Starts, 1)
 	if err := r.start(); err != nil {
 		r.Violate(checks.Starts, "%v", err)
 		r.Handle.End()

@@ -51,11 +51,8 @@ func (m monitor) Result() checker.Result {
 func (m monitor) CheckCounts() []checker.CheckCount {
 	r := m.r
 	all := append(r.Observer.Invariants.CheckCounts(), r.logOrderCount)
-	// The observer counts these evaluations itself.
-	r.CheckCounts[state.CheckSafeOperators] = uint64(r.Observer.Placement.Operators)
-	r.CheckCounts[state.CheckNewPDLeader] = uint64(r.Observer.Placement.Leaders)
 	for _, c := range state.AllChecks {
-		all = append(all, checker.CheckCount{Property: c.Property, Times: r.CheckCounts[c.Counter]})
+		all = append(all, checker.CheckCount{Property: c.Property, Times: r.CheckCounts[c]})
 	}
 	return append(all,
 		checker.CheckCount{Property: workloads.AtomicBatches, Times: r.Handle.Keys().Batches()},

@@ -43,18 +43,18 @@ func TestDefaultsMeetRealSizeBounds(t *testing.T) {
 func TestRealSizeRejectsBadDefaults(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		want *state.Check
-		tune func(*knobs.Knobs)
+		check *state.Check
+		tune  func(*knobs.Knobs)
 	}{
-		{steps.CheckSustainsLoad, func(k *knobs.Knobs) { k.RealSize.DiskBandwidth = k.RealSize.FillRate / 2 }},
-		{steps.CheckRestartSnapshot, func(k *knobs.Knobs) { k.Store.LogEntriesMax = 64 }},
-		{steps.CheckFillsStore, func(k *knobs.Knobs) { k.PD.Schedulers = nil }},
+		{check: steps.CheckSustainsLoad, tune: func(k *knobs.Knobs) { k.RealSize.DiskBandwidth = k.RealSize.FillRate / 2 }},
+		{check: steps.CheckRestartSnapshot, tune: func(k *knobs.Knobs) { k.Store.LogEntriesMax = 64 }},
+		{check: steps.CheckFillsStore, tune: func(k *knobs.Knobs) { k.PD.Schedulers = nil }},
 	} {
-		t.Run(tc.want.Title, func(t *testing.T) {
+		t.Run(tc.check.Title, func(t *testing.T) {
 			t.Parallel()
 			failures := runRealSizeStep(t, tc.tune).Failures()
 			require.NotEmpty(t, failures)
-			require.Equal(t, tc.want.Title, failures[0].Check, failures)
+			require.Equal(t, tc.check.Title, failures[0].Check, failures)
 		})
 	}
 }

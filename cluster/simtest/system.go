@@ -154,6 +154,7 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 	r.Observer = state.NewObserver(r.World, r.Config.Regions)
 	r.Observer.KeepsMoments = r.Config.Observe
 	r.Observer.WatchSituations(&r.Knobs)
+	r.CountDecisions()
 	journal, logErr := r.openLog(testbed.Out)
 	bugErr := enableBug(r.Config.Bug)
 	if err := cmp.Or(bugErr, logErr); err != nil {

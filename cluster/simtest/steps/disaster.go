@@ -26,7 +26,7 @@ var (
 	checkRecovers = state.NewCheck("cluster does not recover from a disaster",
 		"After failed stores are removed and PD is rebuilt, every key is served and every region regains its replicas.")
 	checkRecoveredKeySpace = state.NewCheck("gap or overlap after a disaster",
-		"After a recovery, every key belongs to exactly one region.").CountedAs(checkRecovers)
+		"After a recovery, every key belongs to exactly one region.")
 )
 
 const (
@@ -276,6 +276,7 @@ func (d *disaster) settleAfterDisaster() {
 		return blocker == ""
 	})
 
+	d.CountChecks(checkRecoveredKeySpace, 1)
 	d.Verify(checkRecoveredKeySpace, gapOrOverlap(d.Cluster.Regions()), "after the loss of %s", d.describe())
 	d.Verify(checkRecovers, blocker, "the cluster is not quiescent %v after the loss of %s", limit, d.describe())
 	d.Observer.Invariants.CheckHashes(d.Cluster.Replicas())

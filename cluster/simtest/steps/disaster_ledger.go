@@ -33,8 +33,7 @@ var (
 	CheckSurvivorWrites = state.NewCheck("recovery loses a write that a survivor had applied",
 		"When failed stores are removed, every write that a surviving replica has applied remains.")
 	checkOtherRanges = state.NewCheck("recovery changes a range outside its plan",
-		"Outside the ranges that a recovery lists, acknowledged writes remain and rejected writes never appear.",
-	).CountedAs(CheckSurvivorWrites)
+		"Outside the ranges that a recovery lists, acknowledged writes remain and rejected writes never appear.")
 )
 
 const (
@@ -188,7 +187,6 @@ func (l *ledger) readAll() {
 					phrase.Key(e.key), l.describe(), err)
 				return
 			}
-			l.CountChecks(CheckSurvivorWrites, 1)
 			if bad := l.checkValue(e, got); bad != nil {
 				l.Handle.Violate(bad.Prefix("after the loss of %s, key %q ", l.describe(), phrase.Key(e.key)))
 			}
@@ -201,6 +199,11 @@ func (l *ledger) readAll() {
 func (l *ledger) checkValue(e *ledgerEntry, got workloads.Value) *checker.Violation {
 	executed := xslices.Filter(e.plans, func(p plannedLoss) bool { return l.committed[p.attempt] })
 	witness := xslices.Find(executed, func(p plannedLoss) bool { return p.applied })
+	if witness.applied {
+		l.CountChecks(CheckSurvivorWrites, 1)
+	} else if len(executed) == 0 {
+		l.CountChecks(checkOtherRanges, 1)
+	}
 	switch {
 	case got.Found && got.Value != e.key:
 		return checkOtherRanges.Violation("has the value %q, which was never written", got.Value)

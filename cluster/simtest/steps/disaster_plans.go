@@ -18,7 +18,7 @@ import (
 )
 
 var checkInvalidPlan = state.NewCheck("invalid recovery plan accepted",
-	"A store votes only for a recovery plan that it can execute.").CountedAs(checkRecovers)
+	"A store votes only for a recovery plan that it can execute.")
 
 // invalidPlans returns variants of a valid plan that the given store must reject.
 func invalidPlans(valid *ordealpb.RecoveryPlan, store uint64) (all []*ordealpb.RecoveryPlan) {
@@ -67,6 +67,7 @@ type planMutator struct {
 func (d *disaster) newPlanMutator(p world.Proc) planMutator {
 	m := planMutator{Caller: kvclient.ProcCaller(p), sent: map[world.NodeID][]*ordealpb.RecoveryPlan{}}
 	d.Observer.Stores.PlanPrepared.On(func(e event.PlanPrepared) {
+		d.CountChecks(checkInvalidPlan, len(m.sent[e.Store]))
 		i := slices.IndexFunc(m.sent[e.Store], func(plan *ordealpb.RecoveryPlan) bool { return proto.Equal(plan, e.Plan) })
 		if i >= 0 {
 			d.Violate(checkInvalidPlan, "s%d voted for variant %d of invalidPlans", e.Store, i)

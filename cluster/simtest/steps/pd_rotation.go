@@ -26,10 +26,9 @@ var (
 	checkStoreKept = state.NewCheck("PD loses the cancellation of a store removal",
 		"A new PD leader retains the store states that were set under earlier leaders.")
 	checkPDServes = state.LivenessCheck("PD is unreachable",
-		"A client finds the PD leader.").CountedAs(checkStoreKept)
+		"A client finds the PD leader.")
 	checkPDMembers = state.LivenessCheck("PD member does not recover",
-		"Every PD member can become leader and schedule, and a removed member learns of its removal.",
-	).CountedAs(checkStoreKept)
+		"Every PD member can become leader and schedule, and a removed member learns of its removal.")
 	checkPolicyOutcome = state.NewCheck("rule change reported as not executed takes effect",
 		"A client reports a change as not executed only if none of its attempts can have taken effect.")
 )
@@ -56,6 +55,7 @@ func (pc *pdChecks) RotatePDLeader() {
 		if len(pc.Cluster.PDs()) == 1 {
 			pc.PowerCycle(n) // it is already the leader, so force an election
 		}
+		pc.CountChecks(checkPDMembers, 1)
 		if problem := pc.makePDLeader(n); problem != "" {
 			pc.Violate(checkPDMembers, "%s %s"+harness.AfterHealing, pc.Mention(n), problem)
 			return
@@ -112,6 +112,7 @@ func (pc *pdChecks) isolatePDMember() {
 // the other members forever. A removed member is exempt only while it knows no running member that
 // could inform it.
 func (pc *pdChecks) CheckRetired() {
+	pc.CountChecks(checkPDMembers, len(pc.Cluster.Retired()))
 	unaware := func(m *pd.Member) bool { return !m.Removed() && !pc.Cluster.IsStranded(m) }
 	if !pc.Handle.WaitWhile(func() bool { return slices.ContainsFunc(pc.Cluster.Retired(), unaware) }, pdLeaderTimeout) {
 		pc.Violate(checkPDMembers, "a removed PD member has not learned of its removal"+harness.AfterHealing)
@@ -133,6 +134,7 @@ func (pc *pdChecks) CompletePD() {
 	pc.Do(pdProc, pdLeaderTimeout+state.DrainTimeout, func(p world.Proc) {
 		why = pc.Cluster.RestorePDMembership(p, pdLeaderTimeout)
 	})
+	pc.CountChecks(checkPDMembers, 1)
 	pc.Verify(checkPDMembers, why, "PD does not return to its full size"+harness.AfterHealing)
 }
 
@@ -203,6 +205,9 @@ func (pc *pdChecks) cancelStoreRemoval() world.NodeID {
 
 // checkStoreStays checks that a new leader does not remove a store whose removal was canceled.
 func (pc *pdChecks) checkStoreStays(leader, store world.NodeID) {
+	if store == 0 {
+		return
+	}
 	pc.CountChecks(checkStoreKept, 1)
 	for _, s := range pc.Cluster.PD().Stores() {
 		if world.NodeID(s.ID()) == store && s.State >= core.StoreOffline {
@@ -220,6 +225,7 @@ func (pc *pdChecks) retryPD(f func(*kvclient.Client) error) {
 
 // verifyPDServes retries f until it succeeds, and reports a violation after pdLeaderTimeout.
 func (pc *pdChecks) verifyPDServes(f func(world.Proc) error) {
+	pc.CountChecks(checkPDServes, 1)
 	if err := pc.Retry(pdProc, pdLeaderTimeout, f); err != nil {
 		pc.Violate(checkPDServes, "PD does not respond"+harness.AfterHealing+": %v", err)
 	}

@@ -31,12 +31,10 @@ var (
 		"Under continuous writes at real size, a region is split before it holds twice its limit.")
 	// CheckSustainsLoad is violated if a real-size cluster cannot keep up with its load.
 	CheckSustainsLoad = state.NewCheck("cluster does not sustain its load",
-		"At real size, writes that fit the links and disks are acknowledged at half their rate or more.").
-		CountedAs(CheckRegionSize)
+		"At real size, writes that fit the links and disks are acknowledged at half their rate or more.")
 	// CheckRestartSnapshot is violated if a short absence of a store has cost it a snapshot.
 	CheckRestartSnapshot = state.NewCheck("short restart needs a snapshot",
-		"A replica that has missed less than a quarter of a full region catches up from the log.").
-		CountedAs(CheckCatchesUp)
+		"A replica that has missed less than a quarter of a full region catches up from the log.")
 	// CheckCatchesUp bounds the time that a restarted store needs in a real-size run.
 	CheckCatchesUp = state.NewCheck("restarted store does not catch up",
 		"Under continuous writes, a restarted store catches up in the time that its link needs.")
@@ -141,6 +139,7 @@ func (rs *realSize) checkRegionSizes() {
 
 // fill writes enough for several regions into one.
 func (rs *realSize) fill() {
+	rs.CountChecks(CheckSustainsLoad, 1)
 	want := rs.Knobs.Store.RegionSplitBytes * fillPercent / 100
 	// The writes may also wait for an election after each split.
 	limit := 2*transferTime(want, rs.Knobs.RealSize.FillRate/knobs.Scale) + rs.Knobs.Elections(catchUpElections)
@@ -196,6 +195,7 @@ func (rs *realSize) restartStore(rng *rand.Rand) {
 		missed += a.missed[id]
 	}
 	rs.CountChecks(CheckCatchesUp, len(a.current))
+	rs.CountChecks(CheckRestartSnapshot, len(a.current))
 	// The store has caught up once it has applied all that was committed one poll earlier.
 	committed := rs.commitIndexes()
 	rs.await(func() bool {

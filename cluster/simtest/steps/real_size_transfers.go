@@ -22,8 +22,7 @@ var (
 	CheckMoveBytes = state.NewCheck("move sends too many bytes",
 		"On a reliable network, copying a replica sends at most 1.25 times the size of its region.")
 	checkMoveAbandoned = state.NewCheck("PD abandons a move that makes progress",
-		"An operator does not expire while its snapshot, or one that it is queued behind, is arriving.").
-		CountedAs(CheckMoveBytes)
+		"An operator does not expire while its snapshot, or one that it is queued behind, is arriving.")
 )
 
 const (
@@ -177,6 +176,7 @@ func (ts *transfers) onNewStream(t *transfer, sender world.NodeID) {
 // onOperatorEnded checks that an expired operator was not waiting for a snapshot that is arriving,
 // or that is queued behind others that are arriving.
 func (ts *transfers) onOperatorEnded(e pd.OperatorEnded) {
+	ts.CountChecks(checkMoveAbandoned, 1)
 	if e.Outcome != schedule.OutcomeExpired {
 		return
 	}

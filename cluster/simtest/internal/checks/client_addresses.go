@@ -6,7 +6,7 @@ import (
 )
 
 var checkAddresses = state.NewCheck("client keeps an outdated address",
-	"A client whose calls to a store keep failing asks PD for the store's address again.").CountedAs(checkAttempts)
+	"A client whose calls to a store keep failing asks PD for the store's address again.")
 
 // outdatedCallsMax is the number of calls that a client may send to a former address of a store without
 // trying to look the store up.
@@ -15,6 +15,7 @@ const outdatedCallsMax = 16
 // CheckOutdatedCalls is called with the number of such calls, after each of them. Only the first
 // violation is reported.
 func (cs *Clients) CheckOutdatedCalls(store world.NodeID, calls int) {
+	cs.CountChecks(checkAddresses, 1)
 	if calls <= outdatedCallsMax || cs.keepsAddress {
 		return
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 var checkBalance = state.NewCheck("PD does not balance new stores",
-	"PD balances the stores with close to the minimum number of moves.").CountedAs(checkPDIdle)
+	"PD balances the stores with close to the minimum number of moves.")
 
 // In some runs, empty stores join a loaded cluster while clients are running. This tests PD's
 // balancing: the stores must become balanced with few moves, and no peer may move back and forth.
@@ -102,6 +102,7 @@ func (j *joining) CheckPlacement() {
 	b.Necessary = total(b.Peers[j.Config.Stores-j.Config.Join:])
 	b.Allowed = b.Necessary*movesPercent/100 + b.Unfinished + b.Others
 	j.Balance = b
+	j.CountChecks(checkBalance, 1)
 	if b.Moves > b.Allowed {
 		j.Violate(checkBalance, "PD moved %d peers for balance, more than the %d allowed: %d were necessary, "+
 			"%d operators did not finish, and %d changes had other causes",

@@ -28,11 +28,13 @@ var (
 	checkTimestamps = state.NewCheck("PD's timestamps regress",
 		"Timestamps strictly increase, and are reserved in the log before they are allocated.")
 	checkTimestampsAhead = state.NewCheck("PD's timestamps run ahead of the clock",
-		"Timestamps track the clock, because locks and safe points expire by timestamp.").CountedAs(checkTimestamps)
+		"Timestamps track the clock, because locks and safe points expire by timestamp.")
+	checkPDView = state.NewCheck("PD's view of a region regresses",
+		"An older heartbeat does not replace a newer one.")
 	checkPDOverlap = state.NewCheck("two regions overlap in PD's view",
-		"A key belongs to one region in PD's view.").CountedAs(state.CheckPDView)
+		"A key belongs to one region in PD's view.")
 	checkOperatorEnds = state.NewCheck("PD operator never finishes",
-		"Every operator finishes, is canceled or times out.").CountedAs(state.CheckSafeOperators)
+		"Every operator finishes, is canceled or times out.")
 )
 
 // Parameters and time limits of the PD checks.
@@ -101,6 +103,7 @@ func (po *pdObserver) observe(p world.Proc) *checker.Violation {
 			return bad
 		}
 	}
+	po.CountChecks(checkTimestampsAhead, 1)
 	ahead := time.Duration(po.physical)*time.Millisecond - po.Knobs.PD.ClockOrigin - time.Duration(p.Now())
 	if po.physical > 0 && ahead > aheadMax {
 		return checkTimestampsAhead.Violation("timestamp %d is %v ahead of the clock", po.physical, ahead)
@@ -112,6 +115,7 @@ func (po *pdObserver) observe(p world.Proc) *checker.Violation {
 	}
 	// A member that is down, was stalled or had a clock jump may not have checked its timeouts yet.
 	if po.Cluster.PDLeader() != 0 && po.Cluster.Healthy() {
+		po.CountChecks(checkOperatorEnds, 1)
 		return overdueOperator(po.Cluster.PD(), po.Knobs.PD.OperatorTimeout)
 	}
 	return nil
@@ -215,7 +219,8 @@ func aboutRegion(id uint64, value any) phrase.Text {
 
 // checkView compares PD's view of each region with the previous observation.
 func (po *pdObserver) checkView(m *pd.Member) *checker.Violation {
-	po.CountChecks(state.CheckPDView, 1)
+	po.CountChecks(checkPDView, 1)
+	po.CountChecks(checkPDOverlap, 1)
 	if m != po.leader || m.Term() != po.term {
 		po.leader = m
 		po.term = m.Term()
@@ -231,7 +236,7 @@ func (po *pdObserver) checkView(m *pd.Member) *checker.Violation {
 		}
 		last := po.known[r.ID()]
 		if epoch.Before(last.epoch) || r.Term < last.term {
-			return state.CheckPDView.Violation("PD's view of a region regressed to %s from %s of term %d",
+			return checkPDView.Violation("PD's view of a region regressed to %s from %s of term %d",
 				aboutRegion(r.ID(), r), last.epoch, last.term)
 		}
 		po.known[r.ID()] = pdRegion{epoch: epoch, term: r.Term}

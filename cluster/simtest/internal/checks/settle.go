@@ -21,17 +21,17 @@ var (
 		"After all faults have healed, every region has a leader and all of its replicas, and the replicas catch up.")
 	// Starts is violated by a new cluster that does not become ready.
 	Starts = state.NewCheck("cluster does not start",
-		"A cluster bootstraps even if responses are lost.").CountedAs(Settles)
+		"A cluster bootstraps even if responses are lost.")
 )
 
 var checkPDIdle = state.LivenessCheck("PD does not become idle",
 	"After all faults have healed, PD's view is correct and PD stops scheduling.")
 
 var checkStoreRemoval = state.LivenessCheck("store removal does not finish",
-	"A store stays offline until its peers have moved, and then becomes a tombstone.").CountedAs(Settles)
+	"A store stays offline until its peers have moved, and then becomes a tombstone.")
 
 var checkSizes = state.LivenessCheck("region size does not converge",
-	"Oversized regions are split and undersized regions are merged until none remains.").CountedAs(Settles)
+	"Oversized regions are split and undersized regions are merged until none remains.")
 
 const (
 	// operatorsShownMax is the number of recent PD operators that a failure message lists.
@@ -135,6 +135,7 @@ func (q *Quiescence) awaitRemovedStores() bool {
 		longest = max(longest, removalMax+q.SnapshotTime()) // PD learns the region sizes over time
 		return longest
 	}
+	q.CountChecks(checkStoreRemoval, len(q.Cluster.Decommissioning()))
 	return q.AwaitResolved(checkStoreRemoval, limit, q.Cluster.UnfinishedRemovals)
 }
 
@@ -145,6 +146,7 @@ func (q *Quiescence) awaitSizes() bool {
 		return true
 	}
 	limit := func() time.Duration { return state.SettleTimeout }
+	q.CountChecks(checkSizes, 1)
 	return q.AwaitResolved(checkSizes, limit, q.Cluster.UnfinishedSizeChecks)
 }
 

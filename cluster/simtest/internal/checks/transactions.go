@@ -29,7 +29,7 @@ type Transactions struct {
 }
 
 var checkTimestampsAdvance = state.NewCheck("PD's timestamps stall",
-	"Timestamps track the clock, so that locks expire.").CountedAs(checkTimestamps)
+	"Timestamps track the clock, so that locks expire.")
 
 const (
 	// TxnInterruptionGap is the typical time between two interruptions of clients. It is short because
@@ -60,6 +60,7 @@ func (tx *Transactions) AwaitLocks() {
 			p.Sleep(state.ProbePause)
 		}
 	})
+	tx.CountChecks(checkTimestampsAdvance, 1)
 	if passed <= LockTTLMax {
 		tx.Violate(checkTimestampsAdvance, "PD's timestamps advanced by only %v in %v", passed, TimestampStallMax)
 	}

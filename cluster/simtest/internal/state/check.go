@@ -9,12 +9,7 @@ import (
 
 // Check is a property that a part of a phase verifies, in addition to the history and the
 // invariants. Each check is declared in the file of the code that verifies it.
-type Check struct {
-	checker.Property
-	// Counter points to the check whose evaluation count is reported for this check. That is either
-	// this check itself, or another check that is evaluated at the same time.
-	Counter *Check
-}
+type Check struct{ checker.Property }
 
 // AllChecks lists all declared checks, in file order.
 var AllChecks []*Check
@@ -27,7 +22,6 @@ var AllChecks []*Check
 //		"A client finds the PD leader.")
 func NewCheck(title, text string) *Check {
 	c := &Check{Property: checker.Property{Title: title, Text: text}}
-	c.Counter = c
 	AllChecks = append(AllChecks, c)
 	return c
 }
@@ -40,12 +34,6 @@ func DecisionCheck(p checker.Property) *Check { return NewCheck(p.Title, p.Text)
 func LivenessCheck(title, text string) *Check {
 	c := NewCheck(title, text)
 	c.Follows = true
-	return c
-}
-
-// CountedAs declares that c is evaluated whenever the given check is evaluated. It returns c.
-func (c *Check) CountedAs(other *Check) *Check {
-	c.Counter = other
 	return c
 }
 

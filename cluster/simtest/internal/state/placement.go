@@ -8,6 +8,7 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
+	"ordeal/pd"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 	"ordeal/world"
@@ -21,25 +22,34 @@ import (
 // stores join; see checks/joining.go.
 
 var (
-	// CheckSafeOperators covers each operator that PD starts. The related checks below share its count.
-	CheckSafeOperators = DecisionCheck(pdcheck.Operator)
-	checkMovesBack     = NewCheck("PD moves a region back and forth",
-		"PD does not reverse its own balancing moves.").CountedAs(CheckSafeOperators)
-	// CheckNewPDLeader covers the decisions of a PD leader that was just elected.
-	CheckNewPDLeader = NewCheck("new PD leader considers a store down too early",
+	checkMovesBack = NewCheck("PD moves a region back and forth",
+		"PD does not reverse its own balancing moves.")
+	checkNewPDLeader = NewCheck("new PD leader considers a store down too early",
 		"PD counts a store's missed heartbeats only from the time when the current member became leader.")
 )
 
 // Package pdcheck reports these violations itself. The declarations add them to a run's list of checks.
 var (
-	_ = DecisionCheck(pdcheck.Repair).CountedAs(CheckPDView)
-	_ = DecisionCheck(pdcheck.View).CountedAs(CheckPDView)
-	_ = DecisionCheck(pdcheck.StoreRemoval).CountedAs(CheckSafeOperators)
+	checkOperators  = DecisionCheck(pdcheck.Operator)
+	checkRepairs    = DecisionCheck(pdcheck.Repair)
+	checkHeartbeats = DecisionCheck(pdcheck.View)
+	checkTombstones = DecisionCheck(pdcheck.StoreRemoval)
 )
 
-// CheckPDView is verified by the observer of PD in package checks.
-var CheckPDView = NewCheck("PD's view of a region regresses",
-	"An older heartbeat does not replace a newer one.")
+// CountDecisions counts the evaluations of the checks above from now on.
+func (rs *Run) CountDecisions() {
+	events := rs.Observer.PDs
+	events.TookOver.On(func(pd.TookOver) { rs.CountChecks(checkNewPDLeader, 1) })
+	events.RegionHandled.On(func(pd.RegionHandled) { rs.CountChecks(checkHeartbeats, 1) })
+	events.Dispatched.On(func(pd.Dispatched) { rs.CountChecks(checkRepairs, 1) })
+	events.StoreChanged.On(func(pd.StoreChanged) { rs.CountChecks(checkTombstones, 1) })
+	events.OperatorStarted.On(func(e pd.OperatorStarted) {
+		rs.CountChecks(checkOperators, 1)
+		if rs.Observer.Placement.IsCounting() && isBalanceOperator(e.Operator) {
+			rs.CountChecks(checkMovesBack, 1)
+		}
+	})
+}
 
 // placement tracks peer moves by matching PD's operators with the membership changes that stores
 // apply. It distinguishes balancing moves from all other changes. Balancing moves must be few and
@@ -72,8 +82,6 @@ type placement struct {
 	Disabled bool
 	// violations lists the violations by PD.
 	violations []*checker.Violation
-	// Leaders counts the PD leader changes.
-	Leaders int
 	// Operators counts the operators that PD has started.
 	Operators int
 	// OperatorsByKind counts the same operators by kind.
@@ -129,7 +137,6 @@ func (p *placement) fail(v *checker.Violation) {
 // onNewLeader records a new PD leader, which starts without operators. The new leader has not
 // received any heartbeats yet, so it must not consider any store down.
 func (p *placement) onNewLeader(s *core.Snapshot) {
-	p.Leaders++
 	p.Unfinished += len(p.open)
 	clear(p.open)
 	// PD persists regions lazily, and its history of moves not at all. A new leader may thus overlook the last
@@ -137,7 +144,7 @@ func (p *placement) onNewLeader(s *core.Snapshot) {
 	p.lastOtherChange = p.now()
 	for _, store := range s.Stores() {
 		if store.State == core.StoreDown {
-			p.fail(CheckNewPDLeader.Violation("a new leader considers %s down before it could receive a heartbeat",
+			p.fail(checkNewPDLeader.Violation("a new leader considers %s down before it could receive a heartbeat",
 				phrase.Store(store.ID())))
 		}
 	}

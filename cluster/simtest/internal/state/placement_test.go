@@ -102,7 +102,7 @@ func TestPlacementChecksNewLeaders(t *testing.T) {
 	require.Empty(t, p.violations)
 	p.onNewLeader(snapshotWith(0))
 	require.Len(t, p.violations, 1)
-	require.Equal(t, CheckNewPDLeader.Title, p.violations[0].Check)
+	require.Equal(t, checkNewPDLeader.Title, p.violations[0].Check)
 	require.EqualValues(t, "a new leader considers s1 down before it could receive a heartbeat",
 		p.violations[0].Message)
 }
