@@ -27,7 +27,7 @@ func TestDocumented(t *testing.T) {
 	f.Faults = []harness.Fault{{Fault: "crash n1"}}
 	require.Nil(t, adapter{}.Documented(f), "the same master after a fault")
 
-	f.Faults = []harness.Fault{{Variant: process.TransferVariant, TookEffect: true}}
+	f.Faults = []harness.Fault{{Variant: process.TransferVariant, Fault: "transfer-leader", TookEffect: true}}
 	require.NotNil(t, adapter{}.Documented(f), "the master after a failover")
 
 	f.Name = known.KindDiverged
