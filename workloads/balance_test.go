@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster/simtest"
+	"ordeal/workloads"
 )
 
 // TestBalance fills three stores with regions and adds three empty ones while clients read and
@@ -24,8 +26,10 @@ import (
 //
 //	go test ./workloads -nemesis=all -run=TestBalance -seeds=500
 func TestBalance(t *testing.T) {
+	names := slices.DeleteFunc(storeDriver.Workloads(), func(name string) bool { return name == workloads.PD })
+	require.NotEmpty(t, names, "the workload pd has no cluster to balance")
 	for i := range uint64(storeDriver.Seeds) {
-		seed, names := storeDriver.Seed+i, storeDriver.Workloads()
+		seed := storeDriver.Seed + i
 		c := storeDriver.ConfigFor(names[seed%uint64(len(names))], seed)
 		c.Out, c.Options = filepath.Join(storeDriver.Out, "balance", filepath.Base(c.Out)), maps.Clone(c.Options)
 		regions := balanceRegionsMin + seed*balanceRegionsStep%(balanceRegionsMax-balanceRegionsMin+1)

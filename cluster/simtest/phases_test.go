@@ -90,7 +90,7 @@ func TestPrimitivesReportProblems(t *testing.T) {
 	r.Verify(checks.Starts, "a problem", "store %d", 1)
 	r.Verify(nil, "a problem", "store %d", 2)
 	require.Len(t, r.Failures(), 2)
-	require.Contains(t, r.Summary().Reasons, "s2: a problem")
+	require.Contains(t, r.Summary().Reasons, "store 2: a problem")
 	require.Equal(t, checks.Starts.Title, r.Failures()[0].Check)
 }
 

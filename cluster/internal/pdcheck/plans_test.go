@@ -69,7 +69,7 @@ func TestNewPeers(t *testing.T) {
 			f.stats[5].IsBusy = true
 			f.start(schedule.KindAdmin, add(5), remove(3))
 		}},
-		{want: "slow store", do: func(f *fixture) {
+		{want: "the slow s5", do: func(f *fixture) {
 			f.slowDown()
 			f.start(schedule.KindScatter, add(5), remove(3))
 		}},

@@ -47,7 +47,7 @@ func TestFlagsDefault(t *testing.T) {
 	require.Equal(t, []string{"register", "pd", "txn", "scan", "churn", "batch"}, d.Workloads())
 	require.Equal(t, "out", d.Out)
 	all := decodeArgs(t)
-	require.Len(t, all, 25)
+	require.Len(t, all, 30)
 	require.Len(t, all[0].Nemesis, len(nemesis.Families()))
 }
 
