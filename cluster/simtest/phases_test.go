@@ -2,15 +2,19 @@ package simtest
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/checker"
 	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
 	"ordeal/world"
 )
 
@@ -101,4 +105,147 @@ func TestCheckThatTimesOutIsUnfinished(t *testing.T) {
 	slow := r.Perform(func() { r.Do("sleeper", time.Millisecond, func(p world.Proc) { p.Sleep(time.Second) }) })
 	require.EqualError(t, slow, "the proc sleeper did not return within 1ms")
 	require.NoError(t, r.Perform(func() { r.Do("sleeper", time.Millisecond, func(world.Proc) {}) }))
+}
+
+// shortRun returns a prepared run without faults.
+func shortRun(t *testing.T, stores int) *testRun { return shortRunWith(t, stores, "" /* plan */) }
+
+// shortRunWith is like shortRun for a given plan.
+func shortRunWith(t *testing.T, stores int, plan string) *testRun {
+	r := newRun(Config{
+		Workload: "register",
+		Seed:     2,
+		Duration: 200 * time.Millisecond,
+		Stores:   stores,
+		Replicas: 3,
+		Regions:  3,
+		Clients:  2,
+		Schedule: plan,
+	})
+	r.tune = func(k *knobs.Knobs) { k.Store.TickInterval = knobs.TickMin }
+	t.Cleanup(func() { require.NoError(t, r.Close()) })
+	require.NoError(t, r.Prepare())
+	return r
+}
+
+func TestCostsBeyondTheirBoundsFail(t *testing.T) {
+	for _, c := range []*checks.Cost{
+		checks.CostDisk,
+		checks.CostIdleDisk,
+		checks.CostIdle,
+		checks.CostSent,
+		checks.CostCalls,
+		checks.CostTSO,
+		checks.CostPackets,
+		checks.CostPDCalls,
+	} {
+		r, bound := shortRun(t, 3), c.Bound
+		r.Costs.RecordCost(c, bound, "it")
+		require.Equal(t, checker.OK, r.Verdict(), c.Name)
+		r.Config.Clients = state.BoundedClients + 1
+		r.Costs.RecordCost(c, bound+1, "it")
+		require.Equal(t, checker.OK, r.Verdict(), "%s must not be checked in a larger run", c.Name)
+		r.Config.Clients = state.BoundedClients
+		r.Costs.RecordCost(c, bound+1, "it")
+		require.Equal(t, c.Check.Title, r.Failures()[0].Check)
+	}
+}
+
+func TestRunsEndSoonAfterAViolation(t *testing.T) {
+	r := newRun(Config{
+		Workload: "register",
+		Seed:     2,
+		Duration: time.Minute,
+		Stores:   3,
+		Replicas: 3,
+		Regions:  3,
+		Clients:  2,
+	})
+	t.Cleanup(func() { require.NoError(t, r.Close()) })
+	require.NoError(t, r.Prepare())
+	r.World.After(time.Second, func() { r.Violate(checks.Serves, "injected violation") })
+	r.Play()
+	s := r.Summary()
+	require.Equal(t, checker.FAIL, s.Verdict)
+	require.Less(t, s.Times.FaultsEnd.Sub(max(s.Times.FaultsStart, s.Times.Failure)), 2*time.Second)
+	require.Equal(t, s.Times.FaultsEnd, r.World.Now())
+}
+
+// TestPartialHealing runs the step with as many stores as replicas, so that PD has no spare store.
+func TestPartialHealing(t *testing.T) {
+	for _, family := range []string{"kill/store", "partition/store", "pause/node", "restart/store", "disk/device", "partition/pd"} {
+		r := shortRunWith(t, 3, "then partial-healing seed(2) nemesis(transfer-leader,"+family+")")
+		r.Play()
+		sum, err := r.Finish()
+		require.NoError(t, err)
+		require.Equal(t, checker.OK, sum.Verdict, "%s: %v", family, sum.Reasons)
+		isServed := func(c checker.CheckCount) bool { return c.Title == "healthy majority does not serve" && c.Times > 0 }
+		require.True(t, slices.ContainsFunc(sum.Checks, isServed), family)
+	}
+}
+
+// TestHibernatingRegionReachesPD splits a region and lets both parts hibernate while PD is cut off.
+// PD must have the new region soon after it is back, not only with the next report of a hibernating
+// leader, which comes once a minute.
+func TestHibernatingRegionReachesPD(t *testing.T) {
+	r := newRun(Config{
+		Workload: "register",
+		Seed:     1,
+		Stores:   3,
+		Replicas: 3,
+		Regions:  2,
+		Clients:  1,
+		Defaults: knobs.Groups(),
+	})
+	r.tune = func(k *knobs.Knobs) {
+		k.Store.TickInterval = 100 * time.Millisecond
+		k.Store.HibernateTicks = 2
+		k.Store.HibernateReportTicks = 6000
+	}
+	defer r.Close()
+	require.NoError(t, r.Prepare())
+	require.NoError(t, r.start())
+	pdNode := r.Cluster.PDs()[0]
+	r.Observer.Stores.Proposed.On(func(event.Proposed) { // the split has obtained its IDs
+		r.World.RunAfterStep(func() {
+			for _, n := range r.Cluster.Stores() {
+				r.Cluster.Cut(n, pdNode)
+			}
+		})
+	})
+	r.Do("split", time.Minute, func(p world.Proc) { require.NoError(t, r.Cluster.Split(p, []byte("k00/cut"))) })
+	r.Poll(10*time.Second, state.ProgressStep, func() bool {
+		hibernating, peers := r.Cluster.CountHibernating()
+		return hibernating == peers
+	})
+	require.Len(t, r.Cluster.PD().Regions(), 2)
+	r.Cluster.HealNetwork()
+	r.Advance(5 * time.Second)
+	require.Len(t, r.Cluster.PD().Regions(), 3)
+}
+
+func TestQuorumNeedsSnapshot(t *testing.T) {
+	t.Parallel()
+	needs := func(voters int, others ...event.Peer) bool {
+		r := &metapb.Region{Id: 7}
+		for id := range uint64(voters) {
+			r.Peers = append(r.Peers, &metapb.Peer{Id: id + 1})
+		}
+		return checks.QuorumNeedsSnapshot(append(others, event.Peer{
+			Region:      r,
+			Peer:        1,
+			Leader:      true,
+			Initialized: true,
+			Last:        90,
+			Truncated:   50,
+		}))
+	}
+	current := event.Peer{Peer: 2, Initialized: true, Last: 50}
+	behind := event.Peer{Peer: 2, Initialized: true, Last: 49}
+	empty := event.Peer{Peer: 2}
+	require.False(t, needs(1))
+	require.False(t, needs(2, current))
+	require.True(t, needs(2, behind))
+	require.True(t, needs(2, empty))
+	require.False(t, needs(3, current, event.Peer{Peer: 3}), "a majority has the log")
 }

@@ -7,8 +7,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/checker/report"
 	"ordeal/cluster/simtest/internal/checks"
+	"ordeal/harness"
 	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -49,4 +52,50 @@ func TestUnreadableRangeIsNamed(t *testing.T) {
 	require.Contains(t, s.Headline, fmt.Sprint("(", phrase.Region(lost.ID)))
 	require.Regexp(t, `since [\d.]+ s \(last served at [\d.]+ s\)`, s.Headline)
 	require.Contains(t, s.Focus.Failed.Regions, lost.ID)
+}
+
+// TestInspectionFindsStacksAndKeepsTheTrace cites the election of a correct run, as a violation would.
+func TestInspectionFindsStacksAndKeepsTheTrace(t *testing.T) {
+	t.Parallel()
+	h := harness.Config{Duration: 200 * time.Millisecond, Clients: 2, Unhealed: true}.WithDefaults()
+	h = h.WithSchedule("+0.05s for 0.1s partition isolate(store(1))")
+	execute := func(in *harness.Inspection) (*run, *harness.Summary) {
+		cfg, err := Decode(h)
+		require.NoError(t, err)
+		r := assembleRun(cfg)
+		c := h
+		c.System = system{r: r}
+		if c.Inspection = in; in != nil {
+			r.citations = in.Citations
+			c.Out = t.TempDir()
+			defer func() { checkMessages(t, c.Out) }()
+		}
+		s, err := harness.Execute(c)
+		require.NoError(t, err)
+		return r, s
+	}
+	r, recorded := execute(nil)
+	leader := r.Observer.Leaders[0]
+	text := fmt.Sprintf("s%d was elected leader of region %d in term %d", leader.Store, leader.Region, leader.Term)
+	r, replayed := execute(&harness.Inspection{Citations: []report.Citation{{Text: text, From: leader.From, To: leader.From}}})
+	require.Equal(t, recorded.TraceHash, replayed.TraceHash)
+
+	stacks := r.stacks.stacks()
+	require.Len(t, stacks, 1)
+	require.Contains(t, stacks[0].Event, "Elect")
+	require.Equal(t, fmt.Sprint("s", leader.Store), stacks[0].Node)
+	require.Regexp(t, `^(store|raft)\..* store\.\(\*Store\)\.Step$`, xslices.Join(stacks[0].Frames, " ", report.Frame.Name))
+}
+
+// checkMessages checks that the messages of the run in dir have their names, and that some were lost.
+func checkMessages(t *testing.T, dir string) {
+	messages, err := harness.ReadMessages(dir)
+	require.NoError(t, err)
+	all := xslices.Join(messages, "\n", func(m report.Message) string {
+		return fmt.Sprintf("%s>%s %d %s|%s", m.From, m.To, m.Region, m.Text, m.Loss)
+	})
+	require.Regexp(t, `s\d>s\d [1-9]\d* MsgApp term \d+ index \d+ logterm \d+`, all)
+	require.Regexp(t, `clients>s\d [1-9]\d* put key="k`, all)
+	require.Regexp(t, `s\d>pd\d? [1-9]\d* region_heartbeat`, all)
+	require.Contains(t, all, "|the link is cut")
 }

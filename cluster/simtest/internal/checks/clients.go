@@ -10,6 +10,7 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/proto/region"
 	"ordeal/nemesis"
+	"ordeal/system/kvclient"
 	"ordeal/world"
 )
 
@@ -92,4 +93,39 @@ func (cs *Clients) CoolRegion() {
 			cs.Cold = &all[rng.IntN(len(all))]
 		}
 	})
+}
+
+var checkAddresses = state.NewCheck("client keeps an outdated address",
+	"A client whose calls to a store keep failing asks PD for the store's address again.")
+
+// outdatedCallsMax is the number of calls that a client may send to a former address of a store without
+// trying to look the store up.
+const outdatedCallsMax = 16
+
+// CheckOutdatedCalls is called with the number of such calls, after each of them. Only the first
+// violation is reported.
+func (cs *Clients) CheckOutdatedCalls(store world.NodeID, calls int) {
+	cs.CountChecks(checkAddresses, 1)
+	if calls <= outdatedCallsMax || cs.keepsAddress {
+		return
+	}
+	cs.keepsAddress = true
+	cs.Violate(checkAddresses, "a client has sent %d calls to a former address of s%d, "+
+		"and has not asked PD for the current one", calls, store)
+}
+
+var checkAttempts = state.NewCheck("client retries without backoff",
+	"An operation makes no more attempts than its backoff allows.")
+
+// CheckAttemptCount checks that a client operation made no more attempts than its backoff allows.
+// Only the first violation is reported.
+func (cs *Clients) CheckAttemptCount(op kvclient.OpStats) {
+	cs.CountChecks(checkAttempts, 1)
+	limit := cs.Knobs.Client.TriesMax(op.Parts, op.Took)
+	if op.Attempts <= limit || cs.tooManyAttempts {
+		return
+	}
+	cs.tooManyAttempts = true
+	cs.Violate(checkAttempts, "a client operation made %d attempts in %v for %d regions; its backoff allows %d",
+		op.Attempts, op.Took, op.Parts, limit)
 }

@@ -4,15 +4,24 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"ordeal/cluster"
+	"ordeal/cluster/internal/apimodel"
 	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest/internal/state"
+	"ordeal/cluster/workloadkv"
 	"ordeal/harness"
+	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )
@@ -206,4 +215,220 @@ func (tx *Transactions) CheckReadBack(key []byte, missed bool) {
 	if missed {
 		tx.Violate(checkReadBack, "a read of %q at the maximum timestamp has missed a committed write", key)
 	}
+}
+
+// The workload reads its keys so often that a reader resolves almost every abandoned lock. Where no client
+// reads, a writer or garbage collection meets such locks instead, and in any order. The invariants check
+// the outcomes of these transactions.
+
+const (
+	// Each of unreadClients clients visits unreadGroups groups of unreadGroupKeys keys, and never returns
+	// to a group. A single client would spend most of a run waiting for an unavailable region.
+	unreadClients   = 4
+	unreadGroups    = 4
+	unreadGroupKeys = 6
+	// unreadTxnsMax bounds the transactions in one group.
+	unreadTxnsMax = 32
+)
+
+// AbandonLocks runs transactions that often leave locks behind, at most until the faults end. Each meets
+// the locks of its predecessors. The last locks in each group of keys remain for garbage collection.
+func (tx *Transactions) AbandonLocks(step *harness.StepRun) {
+	step.Record(state.NewAction(state.NoVariant, 0, phrase.Format("leaves locks on keys that no client reads")))
+	for client := range unreadClients {
+		rng := step.Rand(client)
+		tx.Handle.Go(cluster.ProbeNode, "abandoned locks", func(p world.Proc) {
+			kv := workloadkv.NewTxnKV(tx.Cluster.InterruptibleClient(p), rng, true /* mayCrash */, nil /* onStats */)
+			kv.Fragile = true
+			for group := range unreadGroups {
+				tx.writeUnread(kv, rng, unreadKeys(rng, client*unreadGroups+group))
+			}
+		})
+	}
+}
+
+// writeUnread runs transactions that each write up to half of the keys, and may lock any of them.
+func (tx *Transactions) writeUnread(kv *workloadkv.TxnKV, rng *rand.Rand, keys [][]byte) {
+	for left := xrand.Between(rng, 1, unreadTxnsMax); left > 0 && !tx.Handle.FaultsEnded(); left-- {
+		written := rng.Perm(len(keys))[:xrand.Between(rng, 1, len(keys)/2)]
+		// Any outcome is valid, as long as all keys share it.
+		_ = kv.Write(keys, xslices.Map(written, func(i int) *kvrpcpb.Mutation {
+			return &kvrpcpb.Mutation{Op: kvrpcpb.Op_Put, Key: keys[i], Value: fmt.Append(nil, left)}
+		}))
+	}
+}
+
+// unreadKeys returns the keys of a group. They lie at two random places among those of the workload.
+func unreadKeys(rng *rand.Rand, group int) (keys [][]byte) {
+	buckets := []int{rng.IntN(256), rng.IntN(256)}
+	for n := range unreadGroupKeys {
+		keys = append(keys, fmt.Appendf(nil, "k%02x/unread/%d/%d", xrand.Pick(rng, buckets...), group, n))
+	}
+	return keys
+}
+
+// The transactions of the workload are short, and delete nothing. A backup or a long transaction instead reads
+// at a timestamp that many writes, deletions and newer reads have followed.
+
+var checkRepeatable = state.NewCheck("old snapshot changes",
+	"A scan at a timestamp has the same result each time, until the safe point makes it fail.")
+
+const (
+	// The client writes snapshotKeys keys in [snapshotStart, snapshotEnd), which no other client uses.
+	snapshotKeys               = 8
+	snapshotStart, snapshotEnd = "z/snapshots/", "z/snapshots0"
+	// snapshotPauseMax bounds the pause between two of its rounds.
+	snapshotPauseMax = 300 * time.Millisecond
+)
+
+// snapshot is the result of a scan of those keys.
+type snapshot struct {
+	ts    uint64
+	pairs []string
+}
+
+// RepeatOldScans writes and deletes some keys until the faults end. After each transaction, it scans them at
+// a new timestamp, and then repeats one of its earlier scans. Faults may make any of that fail.
+func (tx *Transactions) RepeatOldScans(step *harness.StepRun) {
+	rng := step.Rand(0)
+	step.Record(state.NewAction(state.NoVariant, 0, phrase.Format("writes keys, and repeats earlier scans of them")))
+	tx.Handle.Go(cluster.ProbeNode, "old snapshots", func(p world.Proc) {
+		cl := tx.Cluster.Client(p)
+		var seen []snapshot
+		for round := 0; !tx.Handle.FaultsEnded(); round++ {
+			p.Sleep(xrand.Between(rng, 0, snapshotPauseMax))
+			current, err := writeAndScan(cl, rng, round)
+			if err != nil {
+				continue
+			}
+			seen = append(seen, current)
+			old := xrand.Pick(rng, seen...)
+			again, err := scanSnapshot(cl, old.ts)
+			if err != nil {
+				continue
+			}
+			tx.CountChecks(checkRepeatable, 1)
+			if !slices.Equal(old.pairs, again.pairs) {
+				tx.Violate(checkRepeatable, "a scan from %q at timestamp %d returned %q, and later %q",
+					phrase.Key(snapshotStart), old.ts, old.pairs, again.pairs)
+				return
+			}
+		}
+	})
+}
+
+// writeAndScan puts one random key and deletes another, and then scans all at a new timestamp.
+func writeAndScan(cl *kvclient.Client, rng *rand.Rand, round int) (snapshot, error) {
+	t, err := cl.Begin(kvclient.TxnOptions{LockTTL: garbageLockTTL})
+	if err != nil {
+		return snapshot{}, err
+	}
+	keys := xslices.Map(rng.Perm(snapshotKeys), func(n int) []byte { return fmt.Append(nil, snapshotStart, n) })
+	// Whatever the outcome is, it must not change after a scan.
+	_ = t.Commit([]*kvrpcpb.Mutation{
+		{Op: kvrpcpb.Op_Put, Key: keys[0], Value: fmt.Append(nil, round)},
+		{Op: kvrpcpb.Op_Del, Key: keys[1]},
+	})
+	now, err := cl.Timestamp()
+	if err != nil {
+		return snapshot{}, err
+	}
+	return scanSnapshot(cl, now)
+}
+
+// scanSnapshot scans the client's keys at a timestamp.
+func scanSnapshot(cl *kvclient.Client, ts uint64) (snapshot, error) {
+	pairs, _, err := cl.Txn().At(ts).Scan([]byte(snapshotStart), []byte(snapshotEnd), snapshotKeys)
+	format := func(p *kvrpcpb.KvPair) string { return fmt.Sprintf("%s=%s", p.GetKey(), p.GetValue()) }
+	return snapshot{ts: ts, pairs: xslices.Map(pairs, format)}, err
+}
+
+// Few transactions last until garbage collection overtakes them. A prober therefore makes the calls
+// of such a transaction.
+
+var checkBelowSafePoint = state.NewCheck("call served below the safe point",
+	"A transaction that started before the safe point can neither read nor lock, and gets no guessed outcome.")
+
+// expiredCallPause is the time between two calls of the prober.
+const expiredCallPause = 150 * time.Millisecond
+
+// expiredCalls returns the calls that a store must refuse if ts is below its safe point and key has
+// never been written.
+func expiredCalls(ctx *kvrpcpb.Context, key []byte, ts uint64) []wire.Call {
+	keys := [][]byte{key}
+	put := []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Put, Key: key}}
+	lock := []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: key}}
+	return []wire.Call{
+		&kvrpcpb.GetRequest{Context: ctx, Key: key, Version: ts},
+		&kvrpcpb.BatchGetRequest{Context: ctx, Keys: keys, Version: ts},
+		&kvrpcpb.ScanRequest{Context: ctx, StartKey: key, EndKey: Successor(key), Limit: 1, Version: ts},
+		&kvrpcpb.PrewriteRequest{Context: ctx, Mutations: put, PrimaryLock: key, StartVersion: ts},
+		&kvrpcpb.PessimisticLockRequest{Context: ctx, Mutations: lock, PrimaryLock: key, StartVersion: ts, ForUpdateTs: ts},
+		&kvrpcpb.CommitRequest{Context: ctx, Keys: keys, StartVersion: ts, CommitVersion: ts + 1},
+		&kvrpcpb.CheckSecondaryLocksRequest{Context: ctx, Keys: keys, StartVersion: ts},
+	}
+}
+
+// isExpiredCallRefused reports whether resp refuses one of expiredCalls.
+func isExpiredCallRefused(call wire.Call, resp *ordealpb.Response) bool {
+	if regionErr, _, ok := wire.Errors(call, resp); !ok || regionErr != nil {
+		return true
+	}
+	switch r := wire.Inner(resp).(type) {
+	case *kvrpcpb.CommitResponse:
+		return false // a key error would claim that the transaction has not committed
+	case interface{ GetPairs() []*kvrpcpb.KvPair }:
+		return slices.ContainsFunc(r.GetPairs(), func(p *kvrpcpb.KvPair) bool { return p.GetError() != nil })
+	case interface{ GetErrors() []*kvrpcpb.KeyError }:
+		return len(r.GetErrors()) > 0
+	case interface{ GetError() *kvrpcpb.KeyError }:
+		return r.GetError() != nil
+	}
+	return false
+}
+
+// callBelowSafePoints starts the prober. Its key lies among the garbage keys of bucket. The safe
+// point of a key never decreases, so it must survive restarts, snapshots, splits and merges.
+func (tx *Transactions) callBelowSafePoints(bucket int) {
+	key := fmt.Appendf(nil, "k%02x/garbage%sexpired", bucket, apimodel.Marker)
+	encoded := tx.Cluster.Boundary(key)
+	safePoint := tx.trackSafePoint(encoded)
+	hasKey := func(r nemesis.Region) bool { return region.Overlaps(r.Start, r.End, encoded, Successor(encoded)) }
+
+	tx.Handle.Go(cluster.ProbeNode, "expired transaction", func(p world.Proc) {
+		for n := 0; !tx.Handle.FaultsEnded(); p.Sleep(expiredCallPause) {
+			point := safePoint()
+			if point == 0 {
+				continue
+			}
+			r := xslices.Find(tx.Cluster.Regions(), hasKey)
+			if r.Leader == 0 {
+				continue
+			}
+			calls := expiredCalls(ContextOf(r, 0, 0), key, point-1)
+			call := calls[n%len(calls)]
+			n++
+			resp, err := kvclient.ProcCaller(p).CallStore(world.Addr{Node: r.Leader}, call, expiredCallPause)
+			if err != nil {
+				continue
+			}
+			tx.CountChecks(checkBelowSafePoint, 1)
+			if !isExpiredCallRefused(call, resp) {
+				tx.Violate(checkBelowSafePoint, "%s served a %T for key %q just below its safe point %d",
+					phrase.Store(r.Leader), call, phrase.Key(key), point)
+			}
+		}
+	})
+}
+
+// trackSafePoint returns a function that returns the highest safe point that any replica has applied
+// to an encoded key, or 0.
+func (tx *Transactions) trackSafePoint(key []byte) func() uint64 {
+	var safePoint uint64
+	tx.Observer.Stores.GarbageRemoved.On(func(e event.GarbageRemoved) {
+		if region.Contains(e.Descriptor, key) {
+			safePoint = max(safePoint, e.SafePoint)
+		}
+	})
+	return func() uint64 { return safePoint }
 }

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -290,4 +291,135 @@ func (c Config) Bounded() bool {
 	light := c.Regions <= boundedRegions && c.Clients <= BoundedClients && c.Duration <= boundedDuration
 	usualShape := c.Stores <= RandomStoresMax && c.Replicas >= DefaultReplicas && c.Replicas <= randomReplicasMax
 	return light && usualShape && c.Join == 0
+}
+
+// These constants define the cluster shape when the flags leave it to the seed.
+const (
+	// RandomStoresMin is the smallest generated number of stores.
+	RandomStoresMin = 3
+	// RandomStoresMax is the largest generated number of stores.
+	RandomStoresMax = 9
+	// randomReplicasMax is the largest generated number of replicas per region.
+	randomReplicasMax = 5
+	// A run with enough stores has that many with probability 1/manyReplicasOdds. The other runs have
+	// DefaultReplicas.
+	manyReplicasOdds = 3
+	// DefaultStores is the number of stores in runs that do not benefit from a random shape.
+	DefaultStores = 5
+	// DefaultReplicas is the number of replicas per region in such runs.
+	DefaultReplicas = 3
+	// shapeRandStream is the random stream that generates the shape.
+	shapeRandStream = 0x5a9e
+)
+
+// RandSeed returns the seed for all random choices of a run.
+// It mixes in the workload's name, so that the workloads of one seed explore different knobs and
+// faults.
+func (c Config) RandSeed() uint64 { return harness.WorkloadSeed(c.Seed, c.Workload) }
+
+// Rand returns one of the independent random streams of a run; see knobs.Params.Rand.
+func (c Config) Rand(stream uint64) *rand.Rand { return c.KnobParams().Rand(stream) }
+
+// GenerateShape generates the numbers of stores and replicas if they are 0. If only one of the
+// numbers is given, it bounds the generated number.
+func (c *Config) GenerateShape() {
+	if c.Stores != 0 && c.Replicas != 0 {
+		return
+	}
+	rng := c.Rand(shapeRandStream)
+	// Favor small clusters: a fault affects more of their regions, they have no spare store, and
+	// they are cheaper.
+	const choices = RandomStoresMax - RandomStoresMin + 1
+	stores := RandomStoresMin + rng.IntN(choices)
+	if rng.IntN(2) == 0 {
+		stores = min(stores, RandomStoresMin+rng.IntN(choices))
+	}
+	replicas := DefaultReplicas
+	if rng.IntN(manyReplicasOdds) == 0 {
+		replicas = randomReplicasMax
+	}
+	if c.Join > 0 || c.Regions > knobs.ManyRegions {
+		stores = DefaultStores
+		replicas = DefaultReplicas
+	}
+
+	if c.KnobParams().PrefersRealSize() {
+		// A new store then gets most regions, including the full ones, and the run stays cheap.
+		stores = DefaultReplicas + stores%2
+		replicas = DefaultReplicas
+	}
+
+	if c.Replicas == 0 {
+		most := cmp.Or(c.Stores, stores)
+		c.Replicas = replicas
+		if c.Replicas > most {
+			c.Replicas = min(DefaultReplicas, most)
+		}
+	}
+	c.Stores = cmp.Or(c.Stores, max(stores, c.Replicas))
+}
+
+// IsEveryThirdSeed reports whether the run is among the third of all runs that have some slow
+// checks.
+func (c Config) IsEveryThirdSeed() bool { return c.RandSeed()%3 == 0 }
+
+// Passes are the shrinking passes for the store's own options: random knobs, regions, and spare
+// stores.
+var Passes = []harness.ShrinkPass{
+	pass(func(c Config) int { return len(c.randomGroups()) }, withSimplerKnobs),
+	pass(func(c Config) int { return c.Regions - 1 }, withFewerRegions),
+	pass(func(c Config) int { return c.Stores - c.Replicas - c.Join }, withFewerStores),
+}
+
+// withSimplerKnobs divides the generated groups of knobs into chunks of n. For each chunk, it
+// returns c with those groups set to their simplest values.
+func withSimplerKnobs(c Config, n int) (all []Config) {
+	for groups := range slices.Chunk(c.randomGroups(), n) {
+		simpler := c
+		simpler.Defaults = slices.Concat(c.Defaults, groups)
+		all = append(all, simpler)
+	}
+	return all
+}
+
+// withFewerRegions returns the one candidate that has n fewer initial regions.
+func withFewerRegions(c Config, n int) []Config {
+	c.Regions -= n
+	return []Config{c}
+}
+
+// withFewerStores returns the one candidate that has n fewer stores. Passes bounds n, so that the
+// initial stores can still hold all replicas.
+func withFewerStores(c Config, n int) []Config {
+	c.Stores -= n
+	return []Config{c}
+}
+
+// pass adapts a shrinking pass over Config to harness.Config. It ignores Decode errors, because the
+// configuration has already been run.
+// parts returns the number of things that the pass could remove from a configuration, and smaller
+// returns the candidates that lack n of them.
+func pass(parts func(Config) int, smaller func(Config, int) []Config) harness.ShrinkPass {
+	return harness.ShrinkPass{
+		Parts: func(h harness.Config) int {
+			if h.Workload == workloads.PD {
+				return 0 // it has no cluster
+			}
+			c, _ := Decode(h)
+			return parts(c)
+		},
+		Smaller: func(h harness.Config, n int) (candidates []harness.Config) {
+			c, _ := Decode(h)
+			for _, less := range smaller(c, n) {
+				h.Options = less.Encode().Options
+				candidates = append(candidates, h)
+			}
+			return candidates
+		},
+	}
+}
+
+// randomGroups returns the groups of knobs that are generated from the seed.
+func (c Config) randomGroups() []string {
+	return slices.DeleteFunc(knobs.Groups(), func(name string) bool { return slices.Contains(c.Defaults, name) })
 }
