@@ -80,10 +80,9 @@ func (rec *record) changes() []datedChange {
 		return rec.changeLog.list()
 	}
 	var all []datedChange
-	for _, r := range rec.injected {
-		if kind, ok := changeByVariant[nemesis.VariantOf(r.Fault)]; ok && r.TookEffect {
-			end := max(r.AppliedAt, r.HealedAt)
-			all = append(all, datedChange{Change: nemesis.Change{Kind: kind}, from: r.AppliedAt, to: end})
+	for _, r := range rec.env.table.All {
+		if kind, ok := changeByVariant[r.Variant]; ok && r.TookEffect {
+			all = append(all, datedChange{Change: nemesis.Change{Kind: kind}, from: r.From(), to: r.To()})
 		}
 	}
 	return all

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -36,6 +37,8 @@ func (r roster) Holders() (clients []int) {
 // procClients implements nemesis.ClientFaults for a simulated world of actors. Its clients reach the nodes only
 // through the calls of their procs, so the faults apply to these calls.
 type procClients struct {
+	// spawn starts the proc that delivers a late request.
+	spawn func(func(world.Proc))
 	// faults holds the active faults.
 	faults []*procFault
 }
@@ -46,7 +49,7 @@ type procFault struct {
 	client int
 	// calls counts the client's calls since the fault began.
 	calls uint64
-	// affected is the fault's share of the result of HealClients.
+	// affected is the result of HealClient.
 	affected uint64
 	// deliver sends the request that the fault has held back, and is nil if there is none.
 	deliver func(world.Proc)
@@ -62,20 +65,14 @@ func (pc *procClients) DisturbClient(client int, f world.ClientFault) error {
 	return nil
 }
 
-// HealClients implements nemesis.ClientFaults.
-func (pc *procClients) HealClients(p world.Proc, kind world.ClientFaultKind) (affected uint64) {
-	all := pc.faults
-	pc.faults = slices.DeleteFunc(slices.Clone(all), func(f *procFault) bool { return f.Kind == kind })
-	for _, f := range all {
-		if f.Kind != kind {
-			continue
-		}
-		affected += f.affected
-		if f.deliver != nil {
-			f.deliver(p)
-		}
+// HealClient implements nemesis.ClientFaults.
+func (pc *procClients) HealClient(client int, kind world.ClientFaultKind) (affected uint64) {
+	f := pc.find(client, kind)
+	pc.faults = xslices.Without(pc.faults, f)
+	if f.deliver != nil {
+		pc.spawn(f.deliver)
 	}
-	return affected
+	return f.affected
 }
 
 // find returns an active fault of a client, or nil.

@@ -119,6 +119,8 @@ type environment struct {
 	testbed *Testbed
 	// target receives the faults. It is nil until the system has started.
 	target nemesis.Target
+	// table holds the injected faults and their effects. It is nil until the system has started.
+	table *nemesis.Table
 	// procClients injects the faults of single clients in a simulated world of actors, and is otherwise nil.
 	procClients *procClients
 	// inspector is nil unless a simulated world performs Config.Inspection.
@@ -205,10 +207,16 @@ func (e *environment) start(system System) error {
 	default:
 		e.target = nemesis.With(e.testbed.sim, system) // the system's capabilities take precedence
 	}
+	spawn := func(f func(world.Proc)) {
+		e.GoBlocking(e.nodes.Nemesis, "undo", func(p world.Proc, _ func(func())) { f(p) })
+	}
 	if e.sim != nil {
-		e.procClients = new(procClients)
+		e.procClients = &procClients{spawn: spawn}
 		e.target = nemesis.With(e.target, e.procClients)
 	}
+	e.table = nemesis.NewTable(e.target, e.Now)
+	e.table.Go = spawn
+	e.target = nemesis.With(e.target, e.table)
 	return nil
 }
 

@@ -91,7 +91,6 @@ type repeatingSystem struct {
 	messages []string
 }
 
-func (repeatingSystem) PrepareHealing()                  {}
 func (repeatingSystem) Supervise() bool                  { return false }
 func (repeatingSystem) Diagnose() harness.Diagnosis      { return harness.Diagnosis{} }
 func (repeatingSystem) Assertions() []checker.CheckCount { return nil }

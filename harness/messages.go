@@ -1,9 +1,7 @@
 package harness
 
 import (
-	"cmp"
 	"errors"
-	"slices"
 
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -47,11 +45,11 @@ func (rec *record) armMessageFaults(clock *nemesis.Clock) {
 // but has more to do in it. They otherwise end when the fault phase begins.
 func (h *Handle) EndStartFaults() { h.player.record.messages.EndStart(h.player.env.Now()) }
 
-// faultRecords returns the records of all faults so far, in the order of their starts. Their indexes refer
+// faultRecords returns the records of the faults that the nemesis has injected so far. Their entries refer
 // to the whole plan.
-func (rec *record) faultRecords() []nemesis.Record {
-	if rec.messages == nil {
-		return rec.injected
+func (rec *record) faultRecords() (all []world.FaultRecord) {
+	if rec.messages != nil {
+		all = rec.messages.Records(rec.env.Now())
 	}
 	var indexes []int // of the runner's entries
 	for i, e := range rec.plan.whole.Schedule {
@@ -59,26 +57,18 @@ func (rec *record) faultRecords() []nemesis.Record {
 			indexes = append(indexes, i)
 		}
 	}
-	messages := rec.messages.Records(rec.env.Now())
-	slices.SortStableFunc(messages, func(a, b nemesis.Record) int { return cmp.Compare(a.AppliedAt, b.AppliedAt) })
-
-	all := make([]nemesis.Record, 0, len(rec.injected)+len(messages))
-	for _, r := range rec.injected {
-		for len(messages) > 0 && messages[0].AppliedAt <= r.AppliedAt {
-			all = append(all, messages[0])
-			messages = messages[1:]
-		}
-		if r.Title == "" { // a step's injection has not returned
-			r.Title, r.Description = nemesis.Describe(r.Fault)
-		}
-		if r.Step == 0 && r.Index < len(indexes) {
-			r.Index = indexes[r.Index]
-		} else if r.Step == 0 { // it completes an upgrade
-			r.Index += len(rec.plan.whole.Schedule) - len(indexes)
+	for _, r := range rec.env.table.All {
+		switch {
+		case r.Step > 0:
+			r.StepName = rec.steps[r.Step-1].Name
+		case r.Entry >= len(indexes): // it completes an upgrade
+			r.Entry += len(rec.plan.whole.Schedule) - len(indexes)
+		case r.Entry != nemesis.NoEntry:
+			r.Entry = indexes[r.Entry]
 		}
 		all = append(all, r)
 	}
-	return append(all, messages...)
+	return all
 }
 
 // affectedMessages returns Summary.Messages.

@@ -1,7 +1,6 @@
 package harness
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -27,9 +26,8 @@ type record struct {
 
 	// traffic holds the main workload, followed by the companions.
 	traffic []*traffic
-	// injected holds the faults that have started or been skipped so far, apart from message faults.
-	injected []nemesis.Record
-	// messages performs and records those. It is nil until the plan is known.
+	// messages performs and records the message faults, and env.table holds all others.
+	// It is nil until the plan is known.
 	messages *nemesis.MessageInjector
 	// actions holds what the steps have done.
 	actions actionLog
@@ -85,43 +83,17 @@ func (rec *record) checksSetup() bool { return len(rec.steps) > 0 && rec.steps[0
 
 // progress describes the run so far.
 func (rec *record) progress() Progress {
-	progress := Progress{VirtualS: rec.env.Now().Seconds(), Faults: len(rec.injected)}
+	progress := Progress{VirtualS: rec.env.Now().Seconds()}
 	for _, t := range rec.traffic {
 		progress.Ops += xslices.Sum(t.recs, (*checker.Recorder).Len)
 	}
-	if n := len(rec.injected); n > 0 {
-		progress.Fault = rec.injected[n-1].Title
-	}
+	progress.Faults, progress.Fault = rec.env.table.Progress()
 	return progress
-}
-
-// addFault stores the record of a fault, and replaces an earlier one of the same entry.
-func (rec *record) addFault(r nemesis.Record) {
-	isSame := func(old nemesis.Record) bool {
-		return old.Step == r.Step && old.Index == r.Index && old.Sequence == r.Sequence
-	}
-	if i := slices.IndexFunc(rec.injected, isSame); i >= 0 {
-		rec.injected[i] = r
-	} else {
-		rec.injected = append(rec.injected, r)
-	}
-	// Concurrent faults are logged as their injections end, but are listed in the order of their starts.
-	if rec.cfg.Wall {
-		slices.SortStableFunc(rec.injected, func(a, b nemesis.Record) int { return cmp.Compare(a.AppliedAt, b.AppliedAt) })
-	}
 }
 
 // faults returns the faults of the run so far. Active faults are reported as ending now.
 func (rec *record) faults() []Fault {
-	records := rec.faultRecords()
-	all := make([]Fault, len(records))
-	for i, r := range records {
-		all[i] = r.Outcome(rec.env.Now())
-		if r.Step > 0 {
-			all[i].StepName = rec.steps[r.Step-1].Name
-		}
-	}
-	return sortedByStart(append(all, rec.actions.list()...))
+	return sortedByStart(append(rec.faultRecords(), rec.actions.list()...))
 }
 
 // ineffectiveFaults returns the requested families and variants that the system supports, but of which no
@@ -141,9 +113,8 @@ func (rec *record) ineffectiveFaults() (names []string) {
 
 // hadClockFault reports whether a fault of the family clock has been active since a time.
 func (rec *record) hadClockFault(since world.Time) bool {
-	return slices.ContainsFunc(rec.injected, func(r nemesis.Record) bool {
-		isRecent := r.HealedAt == nemesis.Open || r.HealedAt >= since
-		return isRecent && r.Skipped == "" && nemesis.FamilyOf(nemesis.VariantOf(r.Fault)) == "clock"
+	return slices.ContainsFunc(rec.faultRecords(), func(r world.FaultRecord) bool {
+		return r.To() >= since && r.Skipped == "" && r.Kind == "clock"
 	})
 }
 
@@ -154,7 +125,7 @@ func (rec *record) hadNoFaults() bool {
 	if rec.checksSetup() {
 		return false
 	}
-	return rec.cfg.Wall && len(rec.plan.Schedule) == 0 && len(rec.injected) == 0 && !slices.ContainsFunc(rec.actions.list(), Fault.IsFault)
+	return rec.cfg.Wall && len(rec.plan.Schedule) == 0 && !slices.ContainsFunc(rec.faults(), Fault.IsFault)
 }
 
 // lacksFaults reports whether the run was meant to have faults, but none has taken effect. The faults
@@ -166,10 +137,16 @@ func (rec *record) lacksFaults() bool {
 	records := rec.faultRecords()
 	if len(rec.plan.Schedule) > 0 {
 		// Most plans have an unreliable network, which does not make up for their other faults.
-		return !slices.ContainsFunc(records, func(r nemesis.Record) bool {
-			isUnreliableNetwork := nemesis.IsMessageFault(r.Fault) && !nemesis.IsSingleMessage(r.Fault)
-			isScheduled := r.Step == 0 && r.Index < len(rec.plan.whole.Schedule)
-			return r.TookEffect && (isScheduled || r.Step == nemesis.StartStep) && !isUnreliableNetwork
+		return !slices.ContainsFunc(records, func(r world.FaultRecord) bool {
+			schedule := rec.plan.whole.Schedule
+			if r.Step == nemesis.StartStep {
+				schedule = rec.plan.whole.Start
+			}
+			if !r.TookEffect || r.Step > 0 || r.Entry == nemesis.NoEntry || r.Entry >= len(schedule) {
+				return false
+			}
+			f := schedule[r.Entry].Fault
+			return !nemesis.IsMessageFault(f) || nemesis.IsSingleMessage(f)
 		})
 	}
 	wantsFaults := len(rec.plan.whole.Entries()) > 0 || (!rec.plan.given && rec.cfg.Nemesis != noFaults)

@@ -10,9 +10,6 @@ import (
 // Supervised is implemented by a System whose nodes can exit or fail assertions of their own
 // without ending the run, as processes do.
 type Supervised interface {
-	// PrepareHealing announces that the schedule has ended. The healing must also restart the nodes
-	// that the system has kept running despite errors of their disks. It must not block.
-	PrepareHealing()
 	// Supervise restarts the nodes that have exited. It reports whether any node is in a crash
 	// loop.
 	Supervise() (crashLoop bool)

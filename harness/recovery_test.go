@@ -22,7 +22,6 @@ type crashLoopSystem struct {
 	events []checker.Event
 }
 
-func (crashLoopSystem) PrepareHealing() {}
 func (crashLoopSystem) Supervise() bool { return true }
 
 func (s crashLoopSystem) Diagnose() harness.Diagnosis {

@@ -42,3 +42,17 @@ func (t *simTarget) Crash(n world.NodeID) (nemesis.LostWrites, error) {
 	lost, err := t.CrashNode(n)
 	return nemesis.LostWrites{Count: lost, Unit: "commit"}, err
 }
+
+// WatchNodes implements nemesis.NodeEvents.
+func (t *simTarget) WatchNodes(w *nemesis.NodeWatcher) {
+	t.OnPower(func(n world.NodeID, up bool, crash *world.Crash) {
+		switch {
+		case up:
+			w.Started(n)
+		case crash == nil:
+			w.Stopped(n, nemesis.StopRequested)
+		default:
+			w.Stopped(n, nemesis.StopByItself)
+		}
+	})
+}

@@ -1,8 +1,6 @@
 package harness
 
 import (
-	"slices"
-
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -26,13 +24,8 @@ func (in *injector) finishUpgrade(step, firstIndex int) error {
 	done := false
 	var err error
 	in.env.GoBlocking(in.env.nodes.Helper, "upgrade", func(p world.Proc, locked func(func())) {
-		index := firstIndex
-		result := nemesis.FinishUpgrade(p, in.env.target, in.cfg.recoveryLimit(), func(r nemesis.Record) {
-			r.Step = step
-			r.Index = index
-			index++
-			locked(func() { in.recordFault(r) })
-		})
+		target := nemesis.With(in.env.target, nemesis.StepPosition(step))
+		result := nemesis.FinishUpgrade(p, target, in.cfg.recoveryLimit(), firstIndex, in.beginBurst)
 		locked(func() {
 			done = true
 			err = result
@@ -60,6 +53,10 @@ func (rec *record) missedUpgrade() bool {
 	if _, ok := nemesis.As[nemesis.Upgrades](rec.env.target); !ok {
 		return false
 	}
-	upgraded := func(r nemesis.Record) bool { return r.TookEffect && nemesis.Schedule{r.Entry}.HasUpgrade() }
-	return !slices.ContainsFunc(rec.injected, upgraded)
+	for fault, r := range rec.env.table.All {
+		if r.TookEffect && (nemesis.Schedule{{Fault: fault}}).HasUpgrade() {
+			return false
+		}
+	}
+	return true
 }

@@ -148,16 +148,16 @@ func (c *Clock) start(now world.Time) time.Duration {
 	return waited
 }
 
-// stopClock performs the Await of a record. It blocks the event loop until the wait is over.
-func (r *runner) stopClock(record int, f Await) {
+// stopClock performs the Await of an entry. It blocks the event loop until the wait is over.
+func (r *runner) stopClock(entry *row, f Await) {
 	cond := Condition{State: f.State}
 	if why := cond.UnsupportedReason(r.t); why != "" {
-		r.skip(record, why)
+		r.skip(entry, why)
 		return
 	}
-	w := &clockWait{runner: r, await: f, record: record}
+	w := &clockWait{runner: r, await: f, row: entry}
 	if err := w.watch(); err != nil {
-		r.skip(record, err.Error())
+		r.skip(entry, err.Error())
 		return
 	}
 
@@ -173,7 +173,7 @@ func (r *runner) stopClock(record int, f Await) {
 	if !w.over {
 		w.cancel()
 		w.end(r.p.Now())
-		r.skip(record, fmt.Sprintf("waited %s for %s, which did not occur", formatSeconds(f.Within), f.State))
+		r.skip(entry, fmt.Sprintf("waited %s for %s, which did not occur", formatSeconds(f.Within), f.State))
 	}
 }
 
@@ -181,8 +181,7 @@ func (r *runner) stopClock(record int, f Await) {
 type clockWait struct {
 	*runner
 	await Await
-	// record is the entry's index in runner.records.
-	record int
+	row   *row
 	// cancel makes the target stop watching for the state.
 	cancel func()
 	// over is set once the clock runs again.
@@ -205,11 +204,8 @@ func (w *clockWait) onState(p world.Proc, seen Match) {
 		_ = w.watch() // the target has accepted this condition before
 	default:
 		waited := w.end(p.Now())
-		rec := &w.records[w.record]
-		rec.Title, rec.Description = Describe(w.await)
-		rec.Evidence = withEffect("occurred after %s", formatSeconds(waited.Truncate(time.Microsecond)))
-		rec.HealedAt = p.Now()
-		w.log(*rec)
+		w.row.conclude(withEffect("occurred after %s", formatSeconds(waited.Truncate(time.Microsecond))))
+		w.log(w.row.snapshot())
 	}
 }
 

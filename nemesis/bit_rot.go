@@ -21,7 +21,7 @@ var bitRot = Variant{
 	busy:      900 * time.Millisecond,
 	storesMin: 3,
 	traits:    losesReplicas,
-	heal:      healBitRot,
+	lasts:     true,
 	generate:  randomBitRot,
 	forms: []form{
 		{
@@ -121,6 +121,8 @@ func (f bitRotFault) apply(p world.Proc, t Target) (Evidence, error) {
 	if len(regions) == 0 {
 		skipf("s%d has no region with %d healthy voters", on, corruptionVotersMin)
 	}
+	riskData(t, on)
+	afterHeal(t, func(p world.Proc) (Evidence, error) { return healBitRot(p, t) })
 	what, err := capability[DiskDamage](t).CorruptBlock(on, regions, ordinalOrLast(f.Block, f.Last))
 	err = wrapf(err, "corrupt s%d", on)
 	if what == "" {
@@ -242,6 +244,8 @@ type corruptLog struct {
 func (f corruptLog) apply(p world.Proc, t Target) (Evidence, error) {
 	on := selectStoreToLose(t, f.Nodes)
 	replicas := replicasOn(t, on)
+	riskData(t, on)
+	afterHeal(t, func(p world.Proc) (Evidence, error) { return healBitRot(p, t) })
 	what, refused, err := capability[DiskDamage](t).CorruptLog(on, ordinalOrLast(f.Record, f.Last))
 	switch {
 	case err != nil:
@@ -284,13 +288,13 @@ func mergeCorruptedRegion(p world.Proc, t Target) Evidence {
 	cancel, err := capability[StateWatch](t).Await(Condition{State: "merging"}, hit[0], func(world.Proc, Match) {
 		for _, n := range upOnly(t, storesOf(t)) {
 			// on failure the region is just frozen for a shorter time
-			_ = capability[Disks](t).InjectDiskFault(n, DiskFault{Slow: frozenSyncDelay})
+			_ = impairDisk(t, n, DiskFault{Slow: frozenSyncDelay})
 		}
 	})
 	if err != nil {
 		return Evidence{Text: err.Error()}
 	}
-	defer capability[Disks](t).HealDisks()
+	defer undoKind(t, world.DiskImpaired)
 	defer cancel()
 	for end := p.Now().Add(rejoinTimeout); p.Now() < end; p.Sleep(settleInterval) {
 		source, target, ok := colocatedNeighbor(regionsOf(t), hit[0])

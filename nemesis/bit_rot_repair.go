@@ -14,7 +14,7 @@ const repairAllTimeout = 20 * time.Second
 
 // healBitRot runs consistency checks on stores with undetected corruption and waits briefly for the
 // repair. It also reports lost stores to PD.
-func healBitRot(_ Fault, p world.Proc, t Target) (Evidence, error) {
+func healBitRot(p world.Proc, t Target) (Evidence, error) {
 	reported, err := decommissionLost(p, t, healTimeout)
 	return repair(p, t, healTimeout).merge(reported), err
 }

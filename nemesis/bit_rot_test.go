@@ -15,15 +15,15 @@ func TestBitRot(t *testing.T) {
 	f := newFake(5)
 	records := run(t, f, "+1s for 1s bit-rot store(3) block(7)\n+3s for 1s bit-rot leader(1) block(1)\n")
 	require.Equal(t, []string{"rot 3 in [1001 1002 1003]", "check 1001", "rot 2 in [1001 1002]", "check 1001"}, f.calls)
-	require.Equal(t, "s3: block 7; s3 quarantined 1 replica, and has been repaired", records[0].Text)
-	require.Equal(t, "s2: block 1; s2 quarantined 1 replica, and has been repaired", records[1].Text)
+	require.Equal(t, "s3: block 7; s3 quarantined 1 replica, and has been repaired", records[0].Evidence)
+	require.Equal(t, "s2: block 1; s2 quarantined 1 replica, and has been repaired", records[1].Evidence)
 	require.True(t, records[0].TookEffect && records[1].TookEffect)
 
 	f = newFake(3)
 	f.inert = true
 	records = run(t, f, "+1s for 1s bit-rot store(3) block(7)")
 	require.False(t, records[0].TookEffect)
-	require.Equal(t, "s3 has no block that holds only data of healthy regions", records[0].Text)
+	require.Equal(t, "s3 has no block that holds only data of healthy regions", records[0].Evidence)
 }
 
 // TestUndetectedCorruption checks that healing retries consistency checks for a bounded time,
@@ -33,8 +33,8 @@ func TestUndetectedCorruption(t *testing.T) {
 	f := newFake(3)
 	f.adminErr = errors.New("no leader")
 	records := run(t, f, "+1s for 1s bit-rot store(3) block(7)")
-	require.Equal(t, "s3: block 7; s3 quarantined 0 replicas, and has not detected the corruption of regions [1001]", records[0].Text)
-	require.Equal(t, at(2*time.Second).Add(healTimeout), records[0].HealedAt)
+	require.Equal(t, "s3: block 7; s3 quarantined 0 replicas, and has not detected the corruption of regions [1001]", records[0].Evidence)
+	require.Equal(t, at(2*time.Second).Add(healTimeout), records[0].To())
 	before := f.p.now
 	_, err := HealAll(f.p, f)
 	require.EqualError(t, err, "s3 has not detected the corruption of regions [1001] (block 7)")

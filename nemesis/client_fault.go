@@ -14,11 +14,11 @@ import (
 
 // ClientFaults is implemented by targets that can disturb single clients.
 type ClientFaults interface {
-	// DisturbClient injects a fault into a client, which lasts until its kind is healed. Clients count from 0.
+	// DisturbClient injects a fault into a client that has none of that kind. Clients count from 0.
 	DisturbClient(client int, f world.ClientFault) error
-	// HealClients ends all faults of a kind, and returns the number of requests, messages and processes that
-	// they have affected.
-	HealClients(p world.Proc, kind world.ClientFaultKind) (affected uint64)
+	// HealClient ends that fault, and returns the number of requests, messages and processes that it has
+	// affected.
+	HealClient(client int, kind world.ClientFaultKind) (affected uint64)
 }
 
 // ClientRoster describes the recorded clients. It is provided by the harness rather than by the system under
@@ -41,7 +41,7 @@ func clientVariant(name, about string, forms ...form) Variant {
 		Name:      name,
 		About:     about,
 		storesMin: 1,
-		heal:      healClients,
+		lasts:     true,
 		needs:     []requirement{needClientFaults},
 		forms:     forms,
 	}
@@ -117,21 +117,25 @@ func (f clientFault) apply(_ world.Proc, t Target) (Evidence, error) {
 		evidence = withoutEffect("c%d held a lock", client)
 	}
 	note(t, "Client", fmt.Sprintf("c%d", client))
-	return evidence, capability[ClientFaults](t).DisturbClient(client, world.ClientFault{Kind: f.Kind, Nth: f.Nth})
+	clients := capability[ClientFaults](t)
+	disturb := func() error { return clients.DisturbClient(client, world.ClientFault{Kind: f.Kind, Nth: f.Nth}) }
+	heal := func(isLast bool) Evidence {
+		if !isLast {
+			return withEffect("another fault continues this one, and has the evidence of both")
+		}
+		rowOf(t).count(clientUnits[f.Kind], clients.HealClient(client, f.Kind))
+		return Evidence{}
+	}
+	return evidence, shareSwitch(t, subject{kind: world.ClientImpaired, client: client, aspect: f.Kind}, disturb, heal)
 }
 
-// healClients ends the faults of all clients that have the kind of f.
-func healClients(f Fault, p world.Proc, t Target) (Evidence, error) {
-	kind := f.(clientFault).Kind
-	affected := capability[ClientFaults](t).HealClients(p, kind)
-	texts := map[world.ClientFaultKind]string{
-		world.ClientCut:          Plural(affected, "message") + " dropped or held back",
-		world.ClientPause:        Plural(affected, "client") + " resumed",
-		world.ClientKill:         Plural(affected, "client") + " restarted",
-		world.ClientLateRequest:  Plural(affected, "request") + " delivered late",
-		world.ClientLostResponse: Plural(affected, "response") + " lost",
-	}
-	return Evidence{TookEffect: affected > 0, Text: texts[kind]}, nil
+// clientUnits holds the evidence of each kind.
+var clientUnits = map[world.ClientFaultKind]unit{
+	world.ClientCut:          {"message", "dropped or held back"},
+	world.ClientPause:        {"client", "resumed"},
+	world.ClientKill:         {"client", "restarted"},
+	world.ClientLateRequest:  {"request", "delivered late"},
+	world.ClientLostResponse: {"response", "lost"},
 }
 
 // clientFaultKinds lists all kinds.
@@ -190,8 +194,7 @@ func (g *generator) clientFaults(enabled []Variant, isCertain bool) (s Schedule)
 	return s
 }
 
-// clientFaultsOf generates faults of one kind. They begin and end together or not at all, because a healing ends
-// all of them.
+// clientFaultsOf generates faults of one kind. Several clients may have one at the same time.
 func (g *generator) clientFaultsOf(kind world.ClientFaultKind) (s Schedule) {
 	isInterruption := VariantOf(clientFault{Kind: kind}) == clientInterruptions.Name
 	lease := cmp.Or(g.opts.Lease, g.election()) // a server may give its sessions a lease

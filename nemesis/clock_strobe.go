@@ -44,10 +44,23 @@ const (
 // apply strobes the clocks of the selected nodes that are up.
 func (f clockStrobe) apply(p world.Proc, t Target) (Evidence, error) {
 	nodes := f.Nodes.resolveUp(t)
+	clocks := capability[WallClocks](t)
+	ahead := map[world.NodeID]time.Duration{}
+	impair(t, world.ClockChanged, nodes, func() Evidence {
+		for _, n := range nodes {
+			if ahead[n] != 0 { // the fault has failed or was interrupted
+				_ = clocks.JumpWallClock(n, -ahead[n])
+			}
+		}
+		return Evidence{}
+	})
 	var reached []world.NodeID // the nodes that observed the latest jump
 	for range f.Times {
 		for _, by := range []time.Duration{f.By, -f.By} {
-			jump := func(n world.NodeID) error { return capability[WallClocks](t).JumpWallClock(n, by) }
+			jump := func(n world.NodeID) error {
+				ahead[n] += by
+				return clocks.JumpWallClock(n, by)
+			}
 			var err error
 			reached, err = moveClocks(t, nodes, jump)
 			if err != nil {

@@ -3,7 +3,6 @@ package nemesis
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -16,7 +15,7 @@ var failpointFaults = Variant{
 	weight:    3,
 	storesMin: 3,
 	anyStores: needServerFailpoints,
-	heal:      disarm,
+	lasts:     true,
 	needs:     []requirement{needFailpoints},
 	generate:  randomCrashAt,
 	cause:     func(_ *generator, f Fault) string { return causeOfFailpoint(f.(crashAt).Point) },
@@ -97,8 +96,7 @@ func (a Act) needs() []requirement {
 // that crashes at one restarts immediately.
 type ServerFailpoints interface {
 	FailpointControl
-	// ArmAll is like Arm for several failpoints.
-	ArmAll(points []string, n world.NodeID, what Act) error
+	RestartsAtOnce()
 }
 
 var needServerFailpoints = processOnly(requirementOf[ServerFailpoints]("gofail failpoints"))
@@ -157,10 +155,10 @@ func (f crashAt) apply(_ world.Proc, t Target) (Evidence, error) {
 	}
 	if f.Points != 0 {
 		points, _ := splitByMask(f.Points, failpointsOf(t))
-		err := capability[ServerFailpoints](t).ArmAll(points, n, f.Act)
+		err := f.arm(t, points, n)
 		return withoutEffect("%s armed on %s", Plural(uint64(len(points)), "failpoint"), where), err
 	}
-	err := capability[FailpointControl](t).Arm(f.Point, n, f.Act)
+	err := f.arm(t, []string{f.Point}, n)
 	return withoutEffect("failpoint armed on %s", where).onlyIf(err == nil), wrapf(err, "arm %s on node %d", f.Point, n)
 }
 
@@ -175,29 +173,29 @@ func withPrefix(names []string, prefix string) []string {
 	return filter(names, func(n string) bool { return strings.HasPrefix(n, prefix) })
 }
 
-// disarm disarms all failpoints, records which were hit, and restarts every store that may
-// have crashed at one.
-func disarm(f Fault, _ world.Proc, t Target) (Evidence, error) {
-	hits := capability[FailpointControl](t).Disarm()
-	if needServerFailpoints.supportedBy(t) {
-		return f.(crashAt).ownEvidence(Evidence{hits: hits}), nil
+// arm arms failpoints until the fault ends. A simulated store that crashes at one stays down until then.
+func (f crashAt) arm(t Target, points []string, n world.NodeID) error {
+	nodes := []world.NodeID{n}
+	if f.Kind == ActCrash {
+		keepsDown := !needServerFailpoints.supportedBy(t)
+		for _, point := range points {
+			addRisk(t, risk{nodes: nodes, causes: []StopCause{StopAtFailpoint(point)}, keepsDown: keepsDown, once: true})
+		}
 	}
-	r, err := restartStores(t)
-	r.hits = hits
-	return f.(crashAt).ownEvidence(r), err
-}
-
-// ownEvidence derives this fault's evidence from the result of disarming all failpoints.
-func (f crashAt) ownEvidence(healed Evidence) Evidence {
-	verdict := Evidence{TookEffect: slices.Contains(healed.hits, f.Point), Text: "failpoint not reached"}
-	if verdict.TookEffect {
-		verdict.Text = "failpoint reached"
-	} else if f.Points != 0 {
-		verdict.TookEffect = len(healed.hits) > 0
-		verdict.Text = "fired: " + cmp.Or(strings.Join(healed.hits, ", "), "none")
+	disarm, err := capability[FailpointControl](t).Arm(points, n, f.Act)
+	if err != nil {
+		return err
 	}
-	healed.TookEffect = false // only a hit counts
-	return verdict.merge(healed)
+	impair(t, world.NodeDisturbed, nodes, func() Evidence {
+		switch fired := disarm(); {
+		case f.Points != 0:
+			return Evidence{TookEffect: len(fired) > 0, Text: "fired: " + cmp.Or(strings.Join(fired, ", "), "none")}
+		case len(fired) > 0:
+			return withEffect("failpoint reached")
+		}
+		return withoutEffect("failpoint not reached")
+	})
+	return nil
 }
 
 // causeOfFailpoint returns the variant that drives stores to a failpoint, or "" if they

@@ -12,7 +12,7 @@ var targetedCrashes = Variant{
 	traits:    takesStore | outlastsTimeouts,
 	needs:     []requirement{needTargetedCrashes},
 	generate:  randomCrashOn,
-	heal:      endCrashOn,
+	lasts:     true,
 	forms: []form{{
 		text:      "crash-on {Event:sync|rename|snapshot|new-leader|file-op|admin-command} {Nodes} [process]",
 		prototype: CrashOn{},
@@ -60,13 +60,11 @@ func (e CrashEvent) needs() []requirement {
 
 // TargetedCrashes is implemented by targets that can crash a node at a chosen event.
 type TargetedCrashes interface {
-	// StartTargetedCrashes repeatedly crashes a node at an event and restarts it immediately, so
+	// StartTargetedCrashes repeatedly crashes each node at an event and restarts it immediately, so
 	// crashes hit recovery as well as normal operation. In the meantime the node may be throttled,
-	// or sent admin commands that provoke the event.
-	StartTargetedCrashes(n world.NodeID, on CrashEvent, powerLoss bool)
-	// EndTargetedCrashes stops crashing all nodes. It returns the number of crashes and the
-	// location of the last one.
-	EndTargetedCrashes() (crashes uint64, last string)
+	// or sent admin commands that provoke the event. stop ends that, and returns the number of crashes
+	// and the location of the last one.
+	StartTargetedCrashes(nodes []world.NodeID, on CrashEvent, powerLoss bool) (stop func() (crashes uint64, last string))
 }
 
 // CrashOn crashes a store in the middle of an update to its disk. Crashes at random times
@@ -83,19 +81,20 @@ type CrashOn struct {
 // apply starts the crash loop. The evidence is collected when the fault is healed.
 func (f CrashOn) apply(_ world.Proc, t Target) (Evidence, error) {
 	up := f.Nodes.resolveUp(t)
-	for _, n := range up {
-		capability[TargetedCrashes](t).StartTargetedCrashes(n, f.Event, !f.Process)
+	atRisk := up
+	if len(up) == len(upOnly(t, storesOf(t))) {
+		atRisk = []world.NodeID{AnyNode} // a store that joins may get the crashes too
 	}
+	addRisk(t, risk{nodes: atRisk, causes: []StopCause{StopAtEvent}})
+	stop := capability[TargetedCrashes](t).StartTargetedCrashes(up, f.Event, !f.Process)
+	impair(t, world.NodeDisturbed, up, func() Evidence {
+		crashes, last := stop()
+		if crashes == 0 {
+			return withoutEffect("the event did not occur")
+		}
+		return withEffect("crashed %s, most recently %s", Plural(crashes, "time"), last)
+	})
 	return Evidence{}, nil
-}
-
-// endCrashOn ends the crash loops of all stores. The fault takes effect if any store has crashed.
-func endCrashOn(_ Fault, _ world.Proc, t Target) (Evidence, error) {
-	crashes, last := capability[TargetedCrashes](t).EndTargetedCrashes()
-	if crashes == 0 {
-		return withoutEffect("the event did not occur"), nil
-	}
-	return withEffect("crashed %s, most recently %s", Plural(crashes, "time"), last), nil
 }
 
 // randomCrashOn kills only the process in half of the faults. Unless the event is an election, it

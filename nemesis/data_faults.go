@@ -86,6 +86,11 @@ func (f wipeNode) apply(p world.Proc, t Target) (Evidence, error) {
 // data was damaged.
 func (f damageFile) apply(p world.Proc, t Target) (Evidence, error) {
 	n := f.Nodes.narrow(t, selectNodeToImpair(p, t, f.Nodes))
+	riskData(t, n)
+	// There is nothing to undo, because the target repairs nodes in the background.
+	afterHeal(t, func(world.Proc) (Evidence, error) {
+		return Evidence{Text: capability[DataFaults](t).RepairStatus()}, nil
+	})
 	what, err := capability[DataFaults](t).InjectDataFault(n, f.How, f.Choice)
 	err = wrapf(err, "damage %s", nameOf(t, n))
 	if what == "" {
@@ -112,12 +117,6 @@ func selectNodeToImpair(p world.Proc, t Target, sel Selector) world.NodeID {
 		return impaired[0]
 	}
 	return n
-}
-
-// reportRepairs is the heal of both variants. It undoes nothing, because the target repairs nodes
-// in the background.
-func reportRepairs(_ Fault, _ world.Proc, t Target) (Evidence, error) {
-	return Evidence{Text: capability[DataFaults](t).RepairStatus()}, nil
 }
 
 // choiceLimit is the exclusive upper bound on generated values of damageFile.Choice.

@@ -15,7 +15,7 @@ var delayedMessages = Variant{
 	weight:    4,
 	busy:      time.Second,
 	storesMin: 3,
-	heal:      releaseMessages,
+	lasts:     true,
 	needs:     []requirement{needRegions, needHeldMessages, needJointMembers},
 	generate:  randomDelayMessages,
 	traits:    changesReplicas,
@@ -90,11 +90,11 @@ func (f delayMessages) apply(p world.Proc, t Target) (Evidence, error) {
 			return withoutEffect("no replica was added to %s", phrase.Region(r.ID)), err
 		}
 	default:
-		capability[HeldMessages](t).HoldMessages(MessageSelector{Kind: f.What, Region: r.ID, Store: on})
+		holdMessages(t, MessageSelector{Kind: f.What, Region: r.ID, Store: on})
 	}
 	before := regionsOf(t)
 	// The match makes region(0) in the inner fault refer to this region.
-	done, err := Apply(p, matchTarget{withNestedChoices(t), Match{Store: on, Region: r.ID}}, f.Fault)
+	done, err := attempt(p, matchTarget{withNestedChoices(t), Match{Store: on, Region: r.ID}}, f.Fault)
 	if f.Renew {
 		err = joinErrors(err, recreateNewReplicas(p, t, before, on))
 	}
@@ -104,12 +104,12 @@ func (f delayMessages) apply(p world.Proc, t Target) (Evidence, error) {
 // moveReplica removes a replica and holds the snapshot for the replacement that PD creates, on the
 // same store or another.
 func (f delayMessages) moveReplica(p world.Proc, t Target, r Region, from world.NodeID) (to world.NodeID, err error) {
-	capability[HeldMessages](t).HoldMessages(MessageSelector{Kind: f.What, Region: r.ID})
+	hold := holdMessages(t, MessageSelector{Kind: f.What, Region: r.ID})
 	if err := changePeer(p, t, r.ID, from, Drop); err != nil {
 		return 0, err
 	}
-	awaitHeld(p, t)
-	_, to = capability[HeldMessages](t).HeldCount()
+	awaitHeld(p, hold)
+	_, to = hold.Caught()
 	return to, nil
 }
 
@@ -134,17 +134,16 @@ const removalApplied = "removal-applied"
 // removeReplica removes an isolated replica that is campaigning. Its vote requests are delivered
 // right after another replica has applied the removal, which may not be durable yet.
 func (f delayMessages) removeReplica(p world.Proc, t Target, r Region, on world.NodeID) (Evidence, error) {
-	held := capability[HeldMessages](t)
-	held.HoldMessages(MessageSelector{Kind: f.What, Region: r.ID, Store: on})
-	awaitHeld(p, t)
-	caught, _ := held.HeldCount()
+	hold := holdMessages(t, MessageSelector{Kind: f.What, Region: r.ID, Store: on})
+	awaitHeld(p, hold)
+	caught, _ := hold.Caught()
 	if caught == 0 {
-		held.ReleaseMessages()
+		hold.Release()
 		return withoutEffect("the replica of %s on s%d did not request votes", phrase.Region(r.ID), on), nil
 	}
 	evidence := withoutEffect("removed the replica of %s from s%d; %s delayed",
 		phrase.Region(r.ID), on, Plural(caught, "vote request"))
-	release := func(world.Proc, Match) { held.ReleaseMessages() }
+	release := func(world.Proc, Match) { hold.Release() }
 	if _, err := capability[StateWatch](t).Await(Condition{State: removalApplied}, r.ID, release); err != nil {
 		return evidence, err
 	}
@@ -156,23 +155,11 @@ func (f delayMessages) removeReplica(p world.Proc, t Target, r Region, on world.
 }
 
 // awaitHeld waits up to holdTimeout for a message to be held.
-func awaitHeld(p world.Proc, t Target) {
+func awaitHeld(p world.Proc, hold MessageHold) {
 	waitUntil(p, holdTimeout, heldPoll, func() bool {
-		n, _ := capability[HeldMessages](t).HeldCount()
+		n, _ := hold.Caught()
 		return n > 0
 	})
-}
-
-// releaseMessages delivers all held messages. For a MessageDrop, it only ends that drop.
-func releaseMessages(f Fault, _ world.Proc, t Target) (Evidence, error) {
-	if drop, ok := f.(MessageDrop); ok {
-		dropped := capability[DroppedMessages](t).EndDrop(drop)
-		return Evidence{TookEffect: dropped > 0, Text: Plural(dropped, "message") + " dropped"}, nil
-	}
-	held := capability[HeldMessages](t)
-	caught, _ := held.HeldCount()
-	held.ReleaseMessages()
-	return Evidence{TookEffect: caught > 0, Text: Plural(caught, "packet") + " delayed"}, nil
 }
 
 // randomDelayMessages delays one kind of message. A delayed log or snapshot gets a fault that

@@ -27,10 +27,8 @@ const (
 
 // DroppedMessages is implemented by targets that can drop messages by their type.
 type DroppedMessages interface {
-	// DropMessages drops the selected messages until EndDrop or HeldMessages.ReleaseMessages is called.
-	DropMessages(MessageDrop)
-	// EndDrop ends a drop, and returns the number of messages that it has dropped.
-	EndDrop(MessageDrop) (dropped uint64)
+	// DropMessages drops the selected messages until stop is called, which returns their number.
+	DropMessages(MessageDrop) (stop func() (dropped uint64))
 }
 
 // needDroppedMessages is the capability that MessageDrop needs.
@@ -59,7 +57,8 @@ var (
 
 // apply drops the messages until the fault is healed.
 func (f MessageDrop) apply(_ world.Proc, t Target) (Evidence, error) {
-	capability[DroppedMessages](t).DropMessages(f)
+	stop := capability[DroppedMessages](t).DropMessages(f)
+	impairNode(t, world.LinksDegraded, world.NodeID(f.To), droppedMessages, stop)
 	return noteAddressees(t, f.Region, f.To), nil
 }
 
@@ -75,7 +74,7 @@ type heldMessages struct {
 
 // apply holds the messages until the fault is healed.
 func (f heldMessages) apply(_ world.Proc, t Target) (Evidence, error) {
-	capability[HeldMessages](t).HoldMessages(MessageSelector{Kind: f.What, Region: f.Region, Store: world.NodeID(f.To)})
+	holdMessages(t, MessageSelector{Kind: f.What, Region: f.Region, Store: world.NodeID(f.To)})
 	return noteAddressees(t, f.Region, f.To), nil
 }
 

@@ -21,8 +21,8 @@ func TestDelayMessages(t *testing.T) {
 		records := run(t, f, "+1s for 2s "+text)
 		require.Equal(t, want, f.calls, text)
 		require.True(t, records[0].TookEffect, text)
-		require.Contains(t, records[0].Text, "1 packet delayed")
-		require.GreaterOrEqual(t, records[0].HealedAt, at(3*time.Second))
+		require.Contains(t, records[0].Evidence, "1 packet delayed")
+		require.GreaterOrEqual(t, records[0].To(), at(3*time.Second))
 	}
 }
 
@@ -33,5 +33,5 @@ func TestDelayMessagesWithoutTraffic(t *testing.T) {
 	f.inert = true
 	records := run(t, f, "+1s for 2s delay-messages removal region(1) on(0)")
 	require.False(t, records[0].TookEffect)
-	require.Equal(t, "the replica of region 1002 on s3 did not request votes; 0 packets delayed", records[0].Text)
+	require.Equal(t, "the replica of region 1002 on s3 did not request votes; 0 packets delayed", records[0].Evidence)
 }

@@ -16,7 +16,7 @@ var delayedLeaders = Variant{
 	traits:    takesAll,
 	needs:     []requirement{needLatencies, needLeader},
 	generate:  randomDelayedLeader,
-	heal:      func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return endDelays(t), nil },
+	lasts:     true,
 	forms: []form{{
 		text: fmt.Sprintf("delayed-leader first({First}) others({Others}) heard({Heard}) times({Times:1..%d})",
 			delayRoundsMax),
@@ -80,8 +80,7 @@ func (f delayedLeader) apply(p world.Proc, t Target) (Evidence, error) {
 	markBegin(p)
 
 	// Break the connections now, rather than during the first round; see idleLinkDelay.
-	links := capability[Latencies](t)
-	forEachPair(storesOf(t), storesOf(t), func(a, b world.NodeID) { links.Delay(a, b, idleLinkDelay) })
+	forEachPair(storesOf(t), storesOf(t), func(a, b world.NodeID) { delayLink(t, a, b, idleLinkDelay) })
 	p.Sleep(reconnectTime)
 
 	var evidence Evidence
@@ -105,11 +104,10 @@ func (f delayedLeader) apply(p world.Proc, t Target) (Evidence, error) {
 // flushDelayed immediately delivers all delayed messages to and from the leader, without breaking
 // connections.
 func flushDelayed(p world.Proc, t Target, r Region) {
-	links := capability[Latencies](t)
 	flush := func(from, to []world.NodeID) {
-		forEachPair(from, to, func(a, b world.NodeID) { links.Delay(a, b, 0) })
+		forEachPair(from, to, func(a, b world.NodeID) { delayLink(t, a, b, 0) })
 		p.Sleep(delayOnsetGap)
-		forEachPair(from, to, func(a, b world.NodeID) { links.Delay(a, b, idleLinkDelay) })
+		forEachPair(from, to, func(a, b world.NodeID) { delayLink(t, a, b, idleLinkDelay) })
 	}
 	leader := []world.NodeID{r.Leader}
 	followers := r.followers()
@@ -147,40 +145,45 @@ func (f delayedLeader) delay(p world.Proc, t Target, r Region, k uint64) {
 	followers := r.followers()
 	clients, controlsClients := As[ClientControl](t)
 	if controlsClients {
-		clients.Hold(r.Leader)
+		holdClients(t, clients, r.Leader)
 		p.Sleep(clientDrainTime)
 	}
 
 	// The responses are delayed before the requests; see delayOnsetGap.
-	links := capability[Latencies](t)
 	for _, n := range followers {
 		late := f.Others
 		if n == nth(followers, k) {
 			late = f.First
 		}
-		links.Delay(n, r.Leader, late)
+		delayLink(t, n, r.Leader, late)
 	}
 	p.Sleep(delayOnsetGap)
-	forEachPair([]world.NodeID{r.Leader}, followers, func(a, b world.NodeID) { links.Delay(a, b, f.Heard) })
+	forEachPair([]world.NodeID{r.Leader}, followers, func(a, b world.NodeID) { delayLink(t, a, b, f.Heard) })
 
 	if controlsClients {
 		clients.Follow()
 	}
 }
 
-// endDelays removes all delays and resumes all clients. The evidence is the number of delayed
-// messages.
-func endDelays(t Target) Evidence {
-	late := callOptional(t, Latencies.EndDelays)
-	delayed := withEffect("%s delayed", Plural(late, "message")).onlyIf(late > 0)
-	resumed := resumeClients(t)
-	return delayed.merge(resumed)
+// heldClients is the subject of holdClients.
+var heldClients = subject{aspect: "held clients"}
+
+// holdClients suspends the clients of a node. There is only one such hold, which the latest fault aims.
+func holdClients(t Target, clients ClientControl, of world.NodeID) {
+	_ = shareSwitch(t, heldClients, noChange, func(isLast bool) Evidence {
+		if !isLast {
+			return Evidence{}
+		}
+		reads := clients.Release()
+		return withoutEffect("%s of keys written by other clients", Plural(reads, "read")).onlyIf(reads > 0)
+	})
+	clients.Hold(of)
 }
 
-// resumeClients resumes all clients.
+// resumeClients undoes holdClients.
 func resumeClients(t Target) Evidence {
-	reads := callOptional(t, ClientControl.Release)
-	return withoutEffect("%s of keys written by other clients", Plural(reads, "read")).onlyIf(reads > 0)
+	evidence, _ := rowOf(t).undo(func(s subject) bool { return s == heldClients })
+	return evidence
 }
 
 // startDelay returns the time until the last round starts.

@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -17,7 +18,7 @@ var deposedLeaders = Variant{
 	busy:      1200 * time.Millisecond,
 	storesMin: 3,
 	traits:    takesLinks,
-	heal:      healCuts,
+	lasts:     true,
 	needs:     []requirement{needLinks, needLeader},
 	generate:  randomDeposedLeader,
 	forms: []form{
@@ -176,7 +177,7 @@ func (f deposedLeader) apply(p world.Proc, t Target) (Evidence, error) {
 			err = fmt.Errorf("transfer region %d from s%d to s%d: %w", r.ID, r.Leader, next, err)
 			return Evidence{Text: "the leader rejected the request"}, err
 		}
-		forEachPair(storesOf(t), []world.NodeID{r.Leader}, capability[Links](t).Cut)
+		cutLinks(t, storesOf(t), []world.NodeID{r.Leader}, true /* oneWay */)
 		return withoutEffect("started a leadership transfer of %s to s%d; dropping all messages to s%d",
 			phrase.Region(r.ID), next, r.Leader), nil
 	}
@@ -185,13 +186,11 @@ func (f deposedLeader) apply(p world.Proc, t Target) (Evidence, error) {
 	cutAll(t, others[:1], []world.NodeID{r.Leader})
 	p.Sleep(f.After)
 	cutAll(t, storesOf(t), []world.NodeID{r.Leader})
-	_, err := forEachNode(t, upOnly(t, others[1:]), "crash", func(n world.NodeID) error {
-		_, err := t.Crash(n)
-		return err
-	})
-	_, restartErr := restart(t, others[1:])
+	restarted := upOnly(t, others[1:])
+	_, err := crash(laterProc{p}, t, restarted)
+	restartErr := bringUp(t, restarted...)
 	return withoutEffect("s%d is campaigning against s%d, the leader of %s; %s restarted",
-		next, r.Leader, phrase.Region(r.ID), formatNodes(t, others[1:])), joinErrors(err, restartErr)
+		next, r.Leader, phrase.Region(r.ID), cmp.Or(formatNodes(t, restarted), "no follower")), joinErrors(err, restartErr)
 }
 
 // selectTwoFollowers returns the region's running followers. It skips the fault if there are fewer
@@ -231,7 +230,7 @@ func (f deposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 	if err := requestMerge(p, t, source, target); err != nil {
 		return Evidence{Text: "the leader rejected the request"}, err
 	}
-	forEachPair(storesOf(t), []world.NodeID{source.Leader}, capability[Links](t).Cut)
+	cutLinks(t, storesOf(t), []world.NodeID{source.Leader}, true /* oneWay */)
 	return withoutEffect("merging %s into %s; dropping all messages to s%d",
 		phrase.Region(source.ID), phrase.Region(target.ID), source.Leader), nil
 }
@@ -280,19 +279,18 @@ const delayRampSteps = 10
 func (f deposedLeader) delayLeaderMessages(p world.Proc, t Target, r Region) (Evidence, error) {
 	// Applying the whole delay at once would cause a silence long enough to trigger an election.
 	for i := time.Duration(1); i <= delayRampSteps; i++ {
-		if err := capability[LinkQuality](t).DegradeLinks(VariantOf(f), r.Leader,
-			LinkFault{Delay: f.Late * i / delayRampSteps}); err != nil {
+		if err := degradeLinks(t, []world.NodeID{r.Leader}, LinkFault{Delay: f.Late * i / delayRampSteps}); err != nil {
 			return Evidence{}, err
 		}
 		p.Sleep(f.After / delayRampSteps)
 	}
-	effects := capability[LinkQuality](t).RestoreLinks(VariantOf(f))
-	forEachPair([]world.NodeID{r.Leader}, storesOf(t), capability[Links](t).Cut)
+	delayed := restoreLinks(t)
+	cutLinks(t, []world.NodeID{r.Leader}, storesOf(t), true /* oneWay */)
 	cutClients(t, f.Clients, r.Leader)
 	p.Sleep(f.Late) // responses can keep arriving for this long
 	return withoutEffect("messages of s%d, the leader of %s, were delayed, "+
-		"and its outgoing messages are now dropped (%d messages delayed)",
-		r.Leader, phrase.Region(r.ID), effects.Delayed), nil
+		"and its outgoing messages are now dropped",
+		r.Leader, phrase.Region(r.ID)).merge(delayed), nil
 }
 
 // cutClients cuts a node off from the clients that are not in the mask.

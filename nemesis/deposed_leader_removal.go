@@ -27,7 +27,7 @@ func (f inheritedRemoval) apply(p world.Proc, t Target) (Evidence, error) {
 	skipFor(unsafeVotersReason(t, r, without(r.voters(), heir)))
 
 	cutAll(t, leader, without(storesOf(t), heir))
-	forEachPair(heir, leader, capability[Links](t).Cut)
+	cutLinks(t, heir, leader, true /* oneWay */)
 	_ = removePeer(p, t, r.ID, heir[0]) // the leader cannot commit the request
 	cutAll(t, leader, heir)
 	return withoutEffect("%s: s%d could send the removal of s%d only to that store, and is now isolated",

@@ -1,7 +1,6 @@
 package nemesis
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -73,19 +72,19 @@ func (f divergentLog) apply(p world.Proc, t Target) (Evidence, error) {
 		}
 	}
 	if next == 0 {
-		healNetwork(t)
+		undoKind(t, world.LinksCut)
 		return withoutEffect("no new leader was elected for %s after isolating s%d", phrase.Region(r.ID), old), nil
 	}
 	if f.Campaigns {
 		return f.campaign(p, t, r.ID, old, next)
 	}
-	awaitState(p, t, "log-conflict", r.ID, conflictTimeout, func() { healNetwork(t) })
+	awaitState(p, t, "log-conflict", r.ID, conflictTimeout, func() { undoKind(t, world.LinksCut) })
 	p.Sleep(f.After)
-	lost, err := t.Crash(old)
-	if err != nil {
-		return Evidence{}, fmt.Errorf("crash s%d: %w", old, err)
+	if !t.Up(old) {
+		return withoutEffect("leadership of %s moved to %s; %s is already down",
+			phrase.Region(r.ID), nameOf(t, next), nameOf(t, old)), nil
 	}
-	_, err = restart(t, []world.NodeID{old})
+	lost, err := powerCycle(t, old)
 	return withoutEffect("leadership of %s moved to s%d; s%d restarted%s",
 		phrase.Region(r.ID), next, old, lost.evidence()), err
 }
@@ -97,11 +96,11 @@ const unreplicatedEntries = 2
 // appendUnreplicated appends entries to the leader's log while replication, but not heartbeats, is
 // held.
 func (f divergentLog) appendUnreplicated(p world.Proc, t Target, region uint64) {
-	capability[HeldMessages](t).HoldMessages(MessageSelector{Kind: HeldLog, Region: region})
+	hold := holdMessages(t, MessageSelector{Kind: HeldLog, Region: region})
 	for range unreplicatedEntries {
 		_ = capability[Health](t).Check(p, region) // always times out
 	}
-	capability[HeldMessages](t).ReleaseMessages() // the links are cut before anything is delivered
+	hold.Release() // the links are cut before anything is delivered
 }
 
 // campaign lets the old leader campaign and then cuts off the new leader, so that the old leader
@@ -113,7 +112,7 @@ func (f divergentLog) campaign(p world.Proc, t Target, region uint64, old, next 
 		// clients still write only to the old leader
 		uncutAll(t, []world.NodeID{old}, others)
 	})
-	healNetwork(t)
+	undoKind(t, world.LinksCut)
 	cutAll(t, []world.NodeID{next}, append(others, old))
 	return withoutEffect("leadership of %s moved to s%d, which is now isolated; s%d is campaigning",
 		phrase.Region(region), next, old), nil

@@ -10,7 +10,7 @@ import (
 )
 
 // Describe explains a fault that has not been injected, to a reader who does not know the syntax of
-// schedules. The results are those of [Record.Title] and [Record.Description], with phrases such as
+// schedules. The results are those of FaultRecord.Named and FaultRecord.Description, with phrases such as
 // "the leader" in place of the names that only an injection determines.
 func Describe(f Fault) (title, description string) { return describe(f, nil) }
 

@@ -40,17 +40,20 @@ func pdService(t Target) (name string) {
 	return name
 }
 
-// nameService replaces "pd" in the texts of the record by the name of the target's service.
-func (r *Record) nameService(t Target) {
+// serviceNamer returns a function that replaces "pd" in the texts of a record by the name of the target's
+// service.
+func serviceNamer(t Target) func(*world.FaultRecord) {
 	service := pdService(t)
 	if service == "" {
-		return
+		return func(*world.FaultRecord) {}
 	}
-	for _, n := range pdsOf(t) {
-		name := nameOf(t, n)
-		r.Title = strings.Replace(r.Title, " "+pdPrefix+" "+name, " "+name, 1) // the node's name suffices
-	}
-	for _, text := range []*string{&r.Title, &r.Description, &r.Text, &r.Skipped} {
-		*text = pdPattern.ReplaceAllLiteralString(*text, service)
+	names := strings.Fields(formatNodes(t, pdsOf(t)))
+	return func(r *world.FaultRecord) {
+		for _, name := range names {
+			r.Named = strings.Replace(r.Named, " "+pdPrefix+" "+name, " "+name, 1) // the node's name suffices
+		}
+		for _, text := range []*string{&r.Named, &r.Description, &r.Evidence, &r.Skipped} {
+			*text = pdPattern.ReplaceAllLiteralString(*text, service)
+		}
 	}
 }

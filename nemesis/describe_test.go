@@ -39,7 +39,7 @@ func TestRecordsNameTheirChoices(t *testing.T) {
 		},
 	} {
 		r := run(t, newFakeWithPD(), text)[0]
-		require.Equal(t, want, [2]string{r.Title, r.Description}, text)
+		require.Equal(t, want, [2]string{r.Named, r.Description}, text)
 	}
 }
 
@@ -74,10 +74,12 @@ func TestStepsOfAllFamilies(t *testing.T) {
 				target.regions = newFake(3).regions // all on the same stores, so that they can merge
 			}
 			r := runOn(t, target, example, With(target, &fakeMessages{}))[0]
-			require.NotRegexp(t, scheduleSyntax, r.Title, example)
+			require.NotRegexp(t, scheduleSyntax, r.Named, example)
 			require.NotRegexp(t, scheduleSyntax, r.Description, example)
 			if r.Skipped == "" {
-				injected[reflect.TypeOf(r.Fault)] = true
+				fault, err := ParseFault(r.Fault)
+				require.NoError(t, err)
+				injected[reflect.TypeOf(fault)] = true
 				description := strings.NewReplacer("a region with", "", "one store at a time", "").Replace(r.Description)
 				require.NotRegexp(t, unnamed, description, example)
 			}

@@ -14,7 +14,7 @@ var diskFaults = Variant{
 	weight:    3,
 	storesMin: 1,
 	traits:    takesDisk,
-	heal:      healDisks,
+	lasts:     true,
 	needs:     []requirement{needDisks},
 	generate:  randomDisk,
 	forms: []form{
@@ -122,28 +122,15 @@ func (f diskFault) apply(_ world.Proc, t Target) (Evidence, error) {
 	for _, n := range nodes {
 		if f.Unreadable {
 			// Restart the node, so that it has nothing cached.
-			if _, err := t.Crash(n); err != nil {
-				return Evidence{}, err
-			}
-			if err := t.Restart(n); err != nil {
+			if _, err := powerCycle(t, n); err != nil {
 				return Evidence{}, err
 			}
 		}
-		if err := capability[Disks](t).InjectDiskFault(n, f.DiskFault); err != nil {
+		if err := impairDisk(t, n, f.DiskFault); err != nil {
 			return Evidence{}, err
 		}
 	}
 	return Evidence{Text: "disk fault on " + f.Nodes.names(t, nodes)}, nil
-}
-
-// healDisks clears all disk faults and restarts every node that is down. The evidence is the number
-// of affected disk operations.
-func healDisks(_ Fault, _ world.Proc, t Target) (Evidence, error) {
-	touched := capability[Disks](t).HealDisks()
-	e := Evidence{TookEffect: touched > 0, Text: Plural(touched, "disk operation") + " delayed, stalled or failed"}
-	stores, storesErr := restartStores(t)
-	pds, pdsErr := restartPDs(t)
-	return e.merge(stores).merge(pds), joinErrors(storesErr, pdsErr)
 }
 
 // Bounds on the extra latency of a slow fsync.

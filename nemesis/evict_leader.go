@@ -2,8 +2,10 @@ package nemesis
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -15,9 +17,7 @@ var evictions = Variant{
 	storesMin: 2,
 	needs:     []requirement{needPDOperators},
 	generate:  randomEvictLeader,
-	heal: func(_ Fault, p world.Proc, t Target) (Evidence, error) {
-		return allowLeaders(p, t, healTimeout)
-	},
+	lasts:     true,
 	forms: []form{{
 		text:      "evict-leader {Nodes}",
 		prototype: evictLeader{},
@@ -37,6 +37,7 @@ type evictLeader struct {
 func (f evictLeader) apply(p world.Proc, t Target) (Evidence, error) {
 	store := f.Nodes.resolveInService(t)
 	led := countRegions(t, func(r Region) bool { return r.Leader == store })
+	enterEviction(t, store) // PD may accept a request whose response is lost
 	err := retryChange(p, func() error { return capability[PDOperators](t).EvictLeaders(p, store) })
 	if err != nil {
 		return Evidence{}, fmt.Errorf("evict leaders from s%d: %w", store, err)
@@ -44,24 +45,40 @@ func (f evictLeader) apply(p world.Proc, t Target) (Evidence, error) {
 	return withEffect("evicting leaders from s%d, which led %s", store, Plural(led, "region")), nil
 }
 
-// allowLeaders ends all evictions. HealAll also calls it, so the target may lack the capability.
-func allowLeaders(p world.Proc, t Target, within time.Duration) (Evidence, error) {
-	operators, ok := As[PDOperators](t)
-	if !ok {
-		return Evidence{}, nil
-	}
-
-	// PD may have no leader yet, so the request is repeated until it succeeds or time runs out.
-	var stores []world.NodeID
-	var err error
-	waitUntil(p, within, healPause, func() bool {
-		stores, err = operators.AllowLeaders(p)
-		return err == nil
+// enterEviction arranges for the eviction of a store to end with the last fault that has requested it.
+func enterEviction(t Target, store world.NodeID) {
+	tb := rowOf(t).table
+	tb.locked(func() { tb.evicted = xslices.SortedSet(append(tb.evicted, store)) })
+	eviction := subject{node: store, aspect: "eviction"}
+	rowOf(t).enter(&effect{subject: eviction})
+	afterHeal(t, func(p world.Proc) (Evidence, error) {
+		if len(tb.effectsOn(eviction)) > 0 {
+			return withoutEffect("another fault keeps the leaders off %s", nameOf(t, store)), nil
+		}
+		return allowLeaders(p, t, []world.NodeID{store}, healTimeout)
 	})
-	if err != nil {
-		return Evidence{}, fmt.Errorf("stop evicting leaders: %w", err)
-	}
-	return withoutEffect("%s can host leaders again", formatNodes(t, stores)).onlyIf(len(stores) > 0), nil
+}
+
+// everEvicted returns the stores whose evictions HealAll ends once more, because a request may have failed,
+// or have arrived late.
+func (tb *Table) everEvicted() []world.NodeID {
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	return slices.Clone(tb.evicted)
+}
+
+// allowLeaders ends the evictions of some stores.
+func allowLeaders(p world.Proc, t Target, stores []world.NodeID, within time.Duration) (Evidence, error) {
+	// PD may have no leader yet, so each request is repeated until it succeeds or time runs out.
+	end := p.Now().Add(within)
+	allowed, err := forEachNode(t, stores, "stop evicting leaders from", func(n world.NodeID) (err error) {
+		waitUntil(p, end.Sub(p.Now()), healPause, func() bool {
+			err = capability[PDOperators](t).AllowLeaders(p, n)
+			return err == nil
+		})
+		return err
+	})
+	return withoutEffect("%s can host leaders again", formatNodes(t, allowed)).onlyIf(len(allowed) > 0), err
 }
 
 // randomEvictLeader usually selects a store that leads a region.

@@ -58,8 +58,8 @@ func ExampleRun() {
 	w := sim.New(sim.Config{Seed: 1})
 	defer w.Close()
 	w.Go(100, "nemesis", func(p world.Proc) {
-		nemesis.Run(p, target, schedule[:1], time.Minute, func(r nemesis.Record) {
-			fmt.Printf("%s: active %t, node 2 up %t\n", nemesis.Text(r.Fault), r.HealedAt == nemesis.Open, target.Up(2))
+		nemesis.Run(p, target, schedule[:1], time.Minute, func(r world.FaultRecord) {
+			fmt.Printf("%s: active %t, node 2 up %t\n", r.Fault, r.Active, target.Up(2))
 		})
 	})
 	w.Run(world.Time(time.Minute))

@@ -12,7 +12,7 @@ var fileErrors = Variant{
 	storesMin: 1,
 	needs:     []requirement{needFileErrors},
 	generate:  func(*generator) Fault { return fileErrorFault{Nodes: everyStore} },
-	heal:      endFileErrors,
+	lasts:     true,
 	forms: []form{{
 		text:      "file-error {Nodes:nodes}",
 		prototype: fileErrorFault{},
@@ -25,12 +25,10 @@ var fileErrors = Variant{
 
 // FileErrors is implemented by targets that can make single file operations of a node fail.
 type FileErrors interface {
-	// StartFileErrors makes random file operations of a node fail, one at a time. A node that stops
-	// because of such an error restarts immediately.
-	StartFileErrors(n world.NodeID)
-	// EndFileErrors ends the errors of all nodes. It returns the number of failed operations, and a
+	// StartFileErrors makes random file operations of the nodes fail, one at a time. A node that stops
+	// because of such an error restarts immediately. stop ends the errors, and returns their number and a
 	// description of the last one.
-	EndFileErrors() (failed uint64, last string)
+	StartFileErrors(nodes []world.NodeID) (stop func() (failed uint64, last string))
 }
 
 // fileErrorFault makes single file operations fail. Unlike the lasting faults of a disk, it reaches
@@ -42,19 +40,17 @@ type fileErrorFault struct {
 
 // apply starts the errors. The evidence is collected when the fault is healed.
 func (f fileErrorFault) apply(_ world.Proc, t Target) (Evidence, error) {
-	for _, n := range f.Nodes.resolve(t) {
-		capability[FileErrors](t).StartFileErrors(n)
-	}
+	nodes := f.Nodes.resolve(t)
+	addRisk(t, risk{nodes: nodes, causes: []StopCause{StopAtFileError}})
+	stop := capability[FileErrors](t).StartFileErrors(nodes)
+	impair(t, world.NodeDisturbed, nodes, func() Evidence {
+		failed, last := stop()
+		if failed == 0 {
+			return withoutEffect("no file operation failed")
+		}
+		return withEffect("%s failed, most recently with %s", Plural(failed, "file operation"), last)
+	})
 	return Evidence{}, nil
-}
-
-// endFileErrors ends the errors of all nodes. The fault takes effect if any operation has failed.
-func endFileErrors(_ Fault, _ world.Proc, t Target) (Evidence, error) {
-	failed, last := capability[FileErrors](t).EndFileErrors()
-	if failed == 0 {
-		return withoutEffect("no file operation failed"), nil
-	}
-	return withEffect("%s failed, most recently with %s", Plural(failed, "file operation"), last), nil
 }
 
 const (

@@ -150,7 +150,7 @@ func (g *generator) randomShortLength(f Fault) time.Duration {
 func (g *generator) faultOn(variants []Variant, i int, want func(Fault) bool) Fault {
 	g.pinned = g.storeAt(i)
 	defer func() { g.pinned = Selector{} }()
-	lasting := filter(variants, func(v Variant) bool { return v.heal != nil })
+	lasting := filter(variants, func(v Variant) bool { return v.lasts })
 	return g.matchingFault(lasting, func(f Fault) bool {
 		return want(f) && hasDuration(f) && isRepeatable(f) && targets(f, g.pinned)
 	})

@@ -4,26 +4,12 @@ import (
 	"cmp"
 	"slices"
 	"time"
-
-	"ordeal/internal/xrand"
 )
 
-// One in overlapOdds faults may overlap another of its variant.
-const overlapOdds = 4
-
 // fits reports whether e may overlap the faults generated so far.
-// It may draw a random number, so the caller must not ask twice about the same entry.
 func (g *generator) fits(e Entry) bool {
-	// Healing one failpoint disarms all of them.
-	if !g.keepsMajority(e) || armsFailpoint(e.Fault) && g.countOverlaps(e, armsFailpoint) > 0 {
-		return false
-	}
-	if g.countOverlaps(e, func(f Fault) bool { return healingFamily(f) == healingFamily(e.Fault) }) == 0 {
-		return true
-	}
-	// Healing a fault ends all faults of its variant, so keep overlaps within a variant rare.
-	// Otherwise few faults would last their full duration.
-	return traitsOf(e.Fault)&takesAll == 0 && xrand.OneIn(g.rng, overlapOdds)
+	needsHealth := func(f Fault) bool { return traitsOf(f)&takesAll != 0 }
+	return g.keepsMajority(e) && (!needsHealth(e.Fault) || g.countOverlaps(e, needsHealth) == 0)
 }
 
 // countOverlaps returns the number of faults generated so far that overlap e and satisfy match.
@@ -38,8 +24,7 @@ func (g *generator) countOverlaps(e Entry, match func(Fault) bool) (n int) {
 }
 
 // keepsMajority reports whether a majority of stores stays up if e is added to the schedule. Faults
-// that cut the power of all stores are ignored. Healing restarts every store, so a store may be up
-// earlier than scheduled, but never later.
+// that cut the power of all stores are ignored.
 func (g *generator) keepsMajority(e Entry) bool {
 	mayStopStore := func(f Fault) bool { return stopsStore(f) || armsFailpoint(f) }
 	return !mayStopStore(e.Fault) || g.countOverlaps(e, mayStopStore) < g.stoppedMax()

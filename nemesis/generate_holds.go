@@ -128,12 +128,12 @@ func (g *generator) windowHold(all []Variant, region uint64) (hold Fault, node S
 	return stall(g.replicaOf(region)), heldStore
 }
 
-// aimedFault returns a fault that affects the node or the region of a window, and neither ends the
-// hold nor blocks the runner for the remaining time. It returns nil if it finds none.
+// aimedFault returns a fault that affects the node or the region of a window, and does not
+// block the runner for the remaining time. It returns nil if it finds none.
 func (g *generator) aimedFault(all []Variant, w window, remaining time.Duration) Fault {
 	variants := filter(all, func(f Variant) bool {
 		fits := g.pace.scale(f.busy) < remaining
-		return fits && f.Name != healingFamily(w.hold) && f.needsPD() == w.node.selectsPD()
+		return fits && f.needsPD() == w.node.selectsPD()
 	})
 	if w.node.selectsPD() {
 		return g.matchingFault(variants, isRepeatable)

@@ -160,20 +160,13 @@ func (g *generator) chain(all []Variant, at time.Duration) (s Schedule) {
 	absent := g.downMax()
 	ring := g.rng.Perm(g.stores) // the order in which the stores are absent
 	election := g.election()
-	last := "" // the variant of the previous absence
-	// Healing a fault ends all faults of its variant, so the variants of consecutive absences
-	// differ.
-	isNewAbsence := func(f Fault) bool { return isAbsence(f) && healingFamily(f) != last }
 	for i := 0; absent > 0 && at+election/2 < g.episodeEnd && len(s) < g.episodeEntriesMax; i += absent {
 		lasts := min(g.logUniform(election/2, 2*election), g.episodeEnd-at)
-		variant := ""
 		for k := range absent {
-			if f := g.faultOn(all, ring[(i+k)%g.stores], isNewAbsence); f != nil {
+			if f := g.faultOn(all, ring[(i+k)%g.stores], isAbsence); f != nil {
 				s = append(s, Entry{At: at, For: lasts, Fault: f})
-				variant = healingFamily(f)
 			}
 		}
-		last = variant
 		// The next minority leaves shortly before this one returns.
 		at += lasts - g.logUniform(time.Millisecond, lasts/4)
 		crash := g.faultOn(all, ring[(i+2*absent)%g.stores], stopsStore)

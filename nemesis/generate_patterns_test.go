@@ -72,7 +72,6 @@ func TestWindowsAimAtTheHold(t *testing.T) {
 		seen[strings.Join(strings.Fields(Text(hold.Fault))[:2], " ")]++
 		for _, e := range s[1:] {
 			require.Regexp(t, `held-store|\(7\)|pd`, Text(e.Fault))
-			require.NotEqual(t, healingFamily(hold.Fault), healingFamily(e.Fault), "it would end the hold")
 			seen[VariantOf(e.Fault)]++
 			if e.At > 2*time.Second && e.At < hold.end() {
 				seen["power loss at the end"]++

@@ -62,7 +62,7 @@ func (g *generator) races(all []Variant, from time.Duration) (s Schedule) {
 // race generates one race in the region with the given index. It returns nil if the variants have no
 // operation that leads to one of the target's states.
 func (g *generator) race(all []Variant, region uint64, at time.Duration) (s Schedule) {
-	operations := filter(all, func(v Variant) bool { return v.heal == nil })
+	operations := filter(all, func(v Variant) bool { return !v.lasts })
 	states := filter(g.opts.States, func(s TriggerState) bool { return includes(operations, causeVariant(s.By)) })
 	if len(states) == 0 {
 		return nil

@@ -98,18 +98,14 @@ func TestIndependentFaultsKeepAMajorityUp(t *testing.T) {
 			g := newGenerator(rand.New(rand.NewPCG(seed, 1)), All(), 20*time.Second, stores, storeOptions)
 			s := g.independent(simulatedVariants(), 0)
 			for _, e := range s {
-				down, armed := 0, 0
+				down := 0
 				for _, o := range s {
-					single := slices.Contains([]string{"kill/store", "crash/at"}, healingFamily(o.Fault)) && Text(unwrapWhen(o.Fault)) != "kill all"
+					single := slices.Contains([]string{"kill/store", "crash/at"}, VariantOf(o.Fault)) && Text(unwrapWhen(o.Fault)) != "kill all"
 					if single && o.At <= e.At && e.At <= o.end() {
 						down++
-						if armsFailpoint(o.Fault) {
-							armed++
-						}
 					}
 				}
 				require.LessOrEqual(t, down, (stores-1)/2, "seed %d\n%s", seed, s)
-				require.LessOrEqual(t, armed, 1)
 			}
 		}
 	}

@@ -13,7 +13,7 @@ import (
 var goroutinePauses = Variant{
 	Name:  "pause/goroutine",
 	About: "one goroutine of a simulated server is paused",
-	heal:  endGoroutinePause,
+	lasts: true,
 	needs: []requirement{needGoroutinePauses},
 	forms: []form{{
 		text: "pause-goroutine {Nodes} in {Site} before {Point:" + pointWords + "} by {Length:1ns..1m} " +
@@ -118,11 +118,8 @@ func (p GoroutinePause) String() string {
 // GoroutinePauses is implemented by targets that can pause single goroutines of a node.
 type GoroutinePauses interface {
 	// PauseGoroutines adds a pause to a node. It also applies to the node's later processes.
-	PauseGoroutines(n world.NodeID, p GoroutinePause)
-	// EndGoroutinePause removes a pause from all nodes, and returns how often it has occurred.
-	EndGoroutinePause(p GoroutinePause) (times uint64)
-	// EndGoroutinePauses removes all pauses.
-	EndGoroutinePauses()
+	// stop removes the pause, and returns how often it has occurred.
+	PauseGoroutines(n world.NodeID, p GoroutinePause) (stop func() (times uint64))
 }
 
 var needGoroutinePauses = processOnly(requirementOf[GoroutinePauses]("pauses of goroutines, which need simulated time"))
@@ -138,16 +135,8 @@ func (f PauseGoroutine) apply(_ world.Proc, t Target) (Evidence, error) {
 	nodes := f.Nodes.resolve(t)
 	f.Nodes.note(t, nodes)
 	for _, n := range nodes {
-		capability[GoroutinePauses](t).PauseGoroutines(n, f.GoroutinePause)
+		stop := capability[GoroutinePauses](t).PauseGoroutines(n, f.GoroutinePause)
+		impairNode(t, world.NodeDisturbed, n, unit{"goroutine", "paused"}, stop)
 	}
 	return Evidence{}, nil
-}
-
-// endGoroutinePause removes the pause of f. The evidence is how often it has occurred.
-func endGoroutinePause(f Fault, _ world.Proc, t Target) (Evidence, error) {
-	times := capability[GoroutinePauses](t).EndGoroutinePause(f.(PauseGoroutine).GoroutinePause)
-	if times == 0 {
-		return withoutEffect("no goroutine got there"), nil
-	}
-	return withEffect("paused %s", Plural(times, "time")), nil
 }

@@ -2,6 +2,8 @@ package nemesis
 
 import (
 	"slices"
+	"sync"        //tidy:sync the actions of a step run in parallel on a real system
+	"sync/atomic" //tidy:sync so does its supervisor
 	"time"
 
 	"ordeal/internal/phrase"
@@ -9,14 +11,21 @@ import (
 	"ordeal/world"
 )
 
-// NoEntry is the Record.Index of a fault that a step has injected by itself.
+// NoEntry is the world.FaultRecord.Entry of a fault that a step has injected by itself.
 const NoEntry = -1
 
-// injectorLimit replaces the limit of a schedule for the faults of an Injector. The step bounds its own
-// duration.
-const injectorLimit = 24 * time.Hour
+// untimedLimit replaces the limit of a schedule for a fault that has none. Its caller bounds the duration.
+const untimedLimit = 24 * time.Hour
 
-// An Injector injects the faults that a step chooses while it runs. It uses the executor of schedules,
+// untimedEntry returns the entry of such a fault.
+func untimedEntry(f Fault) Entry {
+	if hasDuration(f) {
+		return Entry{Fault: f, For: untimedLimit}
+	}
+	return Entry{Fault: f}
+}
+
+// An Injector injects the faults that a step chooses while it runs. It shares the run's [Table],
 // so these faults have the same preconditions, evidence and healing as any other. It is safe for
 // concurrent use.
 type Injector struct {
@@ -34,14 +43,19 @@ type Injector struct {
 
 	// target receives the faults.
 	target Target
-	runner *runner
+	table  *Table
+	// changingReplicas is set while a fault of the replicasLane is being injected into a Concurrent target.
+	changingReplicas atomic.Bool
+
+	// mu guards lasting.
+	mu sync.Mutex
+	// lasting holds the faults with a duration that HealAll has not ended yet.
+	lasting []*row
 }
 
-// NewInjector returns an injector whose caller must set Go, Failed and Note. now is the current time. log
-// is called with the record of each fault before it is injected, and then as by [Run].
-func NewInjector(t Target, step Step, now world.Time, log func(Record)) *Injector {
-	r := &runner{t: t, start: now, limit: injectorLimit, log: log, clock: new(Clock), busyLanes: map[string]bool{}}
-	return &Injector{Step: step, Election: ElectionOf(t), target: t, runner: r}
+// NewInjector returns an injector whose caller must set Go, Failed and Note. now reads the run's clock.
+func NewInjector(t Target, step Step, now func() world.Time) *Injector {
+	return &Injector{Step: step, Election: ElectionOf(t), target: t, table: tableOf(t, now)}
 }
 
 // Injection is a fault that an Injector has attempted.
@@ -50,24 +64,21 @@ type Injection struct {
 	// Err is the error of a command that the system has rejected or not responded to.
 	Err error
 
-	runner *runner
-	// record is the fault's index in runner.records.
-	record int
+	// row holds the fault's record. It is nil if nothing was recorded.
+	row *row
 }
 
 // Accepted reports whether the fault was injected, and the system has accepted all of its commands.
 func (i Injection) Accepted() bool { return i.Skipped == "" && i.Err == nil }
 
-// Heal ends the fault, and with it all active faults of its family. It does nothing if the fault has
+// Heal ends the fault. It does nothing if the fault has
 // no duration, was skipped, or has ended. The error, such as that of a restart, is also recorded. A step
 // may ignore it if the run heals the system later.
 func (i Injection) Heal(p world.Proc) error {
-	if i.runner == nil {
+	if i.row == nil {
 		return nil
 	}
-	i.runner.mu.Lock()
-	defer i.runner.mu.Unlock()
-	return i.runner.heal(p, i.record)
+	return i.row.heal(p)
 }
 
 // CanInject reports whether the step permits f, and the target supports f. f may be nil.
@@ -82,37 +93,32 @@ func (in *Injector) Inject(p world.Proc, action int, f Fault) Injection {
 	if !in.CanInject(f) {
 		return Injection{Evidence: Evidence{Skipped: "the fault is not possible in this step"}}
 	}
-	r := in.runner
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	// Two faults that each leave enough replicas may not do so together; see replicasLane.
-	if has[Concurrent](r.t) && laneOf(f) == replicasLane {
-		if r.busyLanes[replicasLane] {
+	if has[Concurrent](in.target) && laneOf(f) == replicasLane {
+		if in.changingReplicas.Swap(true) {
 			return Injection{Evidence: Evidence{Skipped: "another change of replicas is in progress"}}
 		}
-		r.busyLanes[replicasLane] = true
-		defer delete(r.busyLanes, replicasLane)
+		defer in.changingReplicas.Store(false)
 	}
 
-	record := len(r.records)
-	rec := Record{Index: NoEntry, Sequence: record, Action: action, AppliedAt: p.Now(), HealedAt: Open}
-	rec.Entry = Entry{At: p.Now().Sub(r.start), Fault: f}
-	if hasDuration(f) {
-		rec.For = injectorLimit
+	w := in.table.add(in.target, untimedEntry(f), NoEntry, action)
+	result, lasts := w.apply(p, in.target, Evidence{}, p.Now().Add(untimedLimit))
+	if lasts {
+		in.mu.Lock()
+		defer in.mu.Unlock()
+		in.lasting = append(in.lasting, w)
 	}
-	r.records = append(r.records, rec)
-	r.log(rec) // the fault may crash the system, and thereby end the run
-	r.inject(p, r.t, record, f, Evidence{})
-	return Injection{Evidence: r.records[record].Evidence, Err: r.records[record].err, runner: r, record: record}
+	return result
 }
 
 // HealAll ends the active faults of the injector, the oldest first. Its error is like that of Heal.
 func (in *Injector) HealAll(p world.Proc) (err error) {
-	r := in.runner
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, a := range slices.Clone(r.active) {
-		err = joinErrors(err, r.heal(p, a.record))
+	in.mu.Lock()
+	lasting := in.lasting
+	in.lasting = nil
+	in.mu.Unlock()
+	for _, w := range lasting {
+		err = joinErrors(err, w.heal(p))
 	}
 	return err
 }
@@ -123,21 +129,13 @@ func (in *Injector) Supervise() (stop func()) {
 	if !has[Processes](in.target) {
 		return func() {}
 	}
-	r := in.runner
-	stopped := false
+	var stopped atomic.Bool
 	in.Go(func(p world.Proc) {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		for !stopped {
-			r.restartExited()
-			r.unlocked(func() { p.Sleep(exitsPoll) })
+		for ; !stopped.Load(); p.Sleep(exitsPoll) {
+			in.table.supervise()
 		}
 	})
-	return func() {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		stopped = true
-	}
+	return func() { stopped.Store(true) }
 }
 
 // Visit makes the recorded clients use the keys of some adjacent regions until leave is called. It sets

@@ -3,13 +3,13 @@ package nemesis
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 	"ordeal/world/sim"
 )
@@ -18,35 +18,39 @@ import (
 type fakeMessages struct {
 	drops   []MessageDrop
 	delays  map[[2]world.NodeID]time.Duration
+	delayed map[[2]world.NodeID]uint64
 	garbles bool
 }
 
-func (m *fakeMessages) DropMessages(d MessageDrop) { m.drops = append(m.drops, d) }
-
-func (m *fakeMessages) EndDrop(d MessageDrop) uint64 {
-	before := len(m.drops)
-	m.drops = slices.DeleteFunc(m.drops, func(other MessageDrop) bool { return other == d })
-	return uint64(before - len(m.drops))
+func (m *fakeMessages) DropMessages(d MessageDrop) func() uint64 {
+	m.drops = append(m.drops, d)
+	return func() uint64 {
+		m.drops = xslices.Without(m.drops, d)
+		return 1
+	}
 }
 
 func (m *fakeMessages) Delay(from, to world.NodeID, late time.Duration) {
 	if m.delays == nil {
-		m.delays = map[[2]world.NodeID]time.Duration{}
+		m.delays, m.delayed = map[[2]world.NodeID]time.Duration{}, map[[2]world.NodeID]uint64{}
 	}
-	m.delays[[2]world.NodeID{from, to}] = late
+	link := [2]world.NodeID{from, to}
+	if delete(m.delays, link); late > 0 {
+		m.delays[link] = late
+		m.delayed[link]++
+	}
 }
 
-func (m *fakeMessages) EndDelays() uint64 {
-	defer clear(m.delays)
-	return uint64(len(m.delays))
+func (m *fakeMessages) MessagesDelayed(from, to world.NodeID) uint64 {
+	return m.delayed[[2]world.NodeID{from, to}]
 }
 
-func (m *fakeMessages) GarbleMessages(rng *rand.Rand) (garbled uint64) {
-	if m.garbles {
-		garbled = 1
+func (m *fakeMessages) GarbleMessages(*rand.Rand) func() uint64 {
+	m.garbles = true
+	return func() uint64 {
+		m.garbles = false
+		return 1
 	}
-	m.garbles = rng != nil
-	return garbled
 }
 
 // stepBed is a target for steps, in a simulated world of its own. Its three regions are on the first three
@@ -56,8 +60,6 @@ type stepBed struct {
 	*fakeMessages
 	w  *sim.World
 	in *Injector
-	// log holds all versions of all records, and records the latest version of each.
-	log, records []Record
 	// noted holds the numbers of the actions that have called Injector.Note.
 	noted []int
 	// notify is the watcher of the changes, or nil.
@@ -72,18 +74,17 @@ func newStepBed(t *testing.T, step Step, parts ...any) *stepBed {
 	b := &stepBed{fakeTarget: newFake(5), fakeMessages: &fakeMessages{}, w: sim.New(sim.Config{})}
 	t.Cleanup(func() { require.NoError(t, b.w.Close()) })
 	b.regions = newFake(3).regions
-	b.in = NewInjector(With(b, parts...), step, b.w.Now(), func(r Record) {
-		b.log = append(b.log, r)
-		if r.Sequence == len(b.records) {
-			b.records = append(b.records, r)
-		}
-		b.records[r.Sequence] = r
-	})
+	b.in = NewInjector(With(b, parts...), step, func() world.Time { return max(b.w.Now(), b.p.Now()) })
 	b.in.Go = func(f func(world.Proc)) { b.w.Go(1, "action", f) }
 	b.in.Failed = func() bool { return false }
 	b.in.Note = func(action int, _ phrase.Text) { b.noted = append(b.noted, action) }
 	return b
 }
+
+// records returns the records of the step's faults.
+func (b *stepBed) records() []world.FaultRecord { return recordsOf(b.in.table) }
+
+func recordsOf(tb *Table) []world.FaultRecord { return xslices.Map(tb.begun(), (*row).snapshot) }
 
 // perform runs f in a proc, and waits for it.
 func (b *stepBed) perform(t *testing.T, f func(world.Proc)) {
@@ -127,7 +128,7 @@ func TestInjectorRefusesOtherFamilies(t *testing.T) {
 		require.False(t, refused.Accepted())
 		refused.Heal(b.p)
 	}
-	require.Empty(t, b.log)
+	require.Empty(t, b.records())
 	require.Empty(t, b.calls)
 	require.Empty(t, b.cuts)
 	require.True(t, b.in.Inject(b.p, 1, PowerLoss(b, 1)).Accepted())
@@ -141,11 +142,11 @@ func (fatalTarget) Crash(world.NodeID) (LostWrites, error) { panic("the system i
 func TestInjectorRecordsBeforeItInjects(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
-	var log []Record
-	in := NewInjector(fatalTarget{f}, Step{}, f.p.Now(), func(r Record) { log = append(log, r) })
+	in := NewInjector(fatalTarget{f}, Step{}, f.p.Now)
 	require.PanicsWithValue(t, "the system is broken", func() { in.Inject(f.p, 7, PowerLoss(f, 2)) })
+	log := recordsOf(in.table)
 	require.Len(t, log, 1)
-	outcome := log[0].Outcome(f.p.Now())
+	outcome := log[0]
 	require.Equal(t, "kill store(2)", outcome.Fault)
 	require.Equal(t, NoEntry, outcome.Entry)
 	require.Equal(t, 7, outcome.Action)
@@ -163,15 +164,15 @@ func TestInjectorHeals(t *testing.T) {
 	loss.Heal(b.p)
 	loss.Heal(b.p)
 	require.Equal(t, []string{"crash 2", "disk fault 1", "restart 2"}, b.calls)
-	require.Equal(t, at(time.Second), b.records[0].HealedAt)
+	require.Equal(t, at(time.Second), b.records()[0].To())
 	require.True(t, b.isCut(3, 1), "the other families continue")
-	require.Equal(t, Open, b.records[1].HealedAt)
+	require.True(t, b.records()[1].Active)
 
 	b.p.Sleep(time.Second)
 	b.in.HealAll(b.p)
 	require.Empty(t, b.cuts)
-	for _, r := range b.records[1:] {
-		require.Equal(t, at(2*time.Second), r.HealedAt)
+	for _, r := range b.records()[1:] {
+		require.Equal(t, at(2*time.Second), r.To())
 		require.True(t, r.TookEffect, "%v", r)
 	}
 }
@@ -223,7 +224,7 @@ func TestFormsOfSteps(t *testing.T) {
 			text:     "net slow from store(1) to store(2) by 0.080s",
 			effect:   func(b *stepBed) any { return b.delays },
 			want:     links{{1, 2}: 80 * time.Millisecond},
-			evidence: "1 message slowed",
+			evidence: "1 message delayed",
 		},
 		{
 			text:     "net garble pick(3)",
@@ -266,8 +267,8 @@ func TestFormsOfSteps(t *testing.T) {
 		b.p.Sleep(time.Second)
 		injection.Heal(b.p)
 		require.Empty(t, c.effect(b), c.text)
-		require.True(t, b.records[0].TookEffect, c.text)
-		require.Contains(t, b.records[0].Text, c.evidence)
+		require.True(t, b.records()[0].TookEffect, c.text)
+		require.Contains(t, b.records()[0].Evidence, c.evidence)
 	}
 }
 
@@ -279,7 +280,7 @@ func TestEachDropEndsSeparately(t *testing.T) {
 	b.in.Inject(b.p, 2, snapshots)
 	log.Heal(b.p)
 	require.Equal(t, []MessageDrop{snapshots}, b.drops)
-	require.Equal(t, Open, b.records[1].HealedAt)
+	require.True(t, b.records()[1].Active)
 }
 
 // TestOrderedMove relies on the fake, which starts only every other operator.

@@ -149,7 +149,7 @@ func (f interruptFault) apply(p world.Proc, t Target) (Evidence, error) {
 			return withoutEffect("the call failed by itself"), nil
 		}
 	}
-	event, err := Apply(p, matched.Target, eventAtCall{event: f.Event, match: matched.match})
+	event, err := attempt(p, matched.Target, eventAtCall{event: f.Event, match: matched.match})
 	if event.Skipped != "" {
 		event = withoutEffect("%s", event.Skipped)
 	}

@@ -39,8 +39,7 @@ var messageForms = []form{
 		needs:     []requirement{needInterception},
 		written:   true,
 		about: "drops, duplicates and reorders small percentages of the messages on all links, such as 0.25. A " +
-			"duplicate arrives up to TIME late. The system must still make progress, and healing another " +
-			"fault does not end this one",
+			"duplicate arrives up to TIME late. The system must still make progress",
 		step: "makes all links unreliable[; drops {Loss}% of the messages][; duplicates {Duplicate}%, up to " +
 			"{Late} late][; reorders {Reorder}%]",
 	},
@@ -158,7 +157,7 @@ const (
 )
 
 // misplaced returns the reason why an entry cannot be part of a stage of a plan, or "". step is the
-// entry's Record.Step.
+// entry's world.FaultRecord.Step.
 func (e Entry) misplaced(step int) string {
 	isMessageFault := IsMessageFault(e.Fault)
 	lossMax := mildLossMax

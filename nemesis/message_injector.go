@@ -11,7 +11,7 @@ import (
 	"ordeal/world"
 )
 
-// StartStep is the Record.Step of the entries of Plan.Start.
+// StartStep is the world.FaultRecord.Step of the entries of Plan.Start.
 const StartStep = -1
 
 // A MessageInjector performs the message faults of a plan; see [IsMessageFault]. It has neither procs nor
@@ -50,13 +50,17 @@ type messagePhase struct {
 
 // messageFault is the state of one entry.
 type messageFault struct {
-	// Record lacks its texts. HealedAt is Open while the fault is armed.
-	Record
+	Entry
+	// record lacks its texts. It is Active until the fault has ended.
+	record world.FaultRecord
 	// effects counts the affected packets.
 	effects LinkEffects
 	// others lists the other types in the packet that a single message has affected.
 	others []string
 }
+
+// end records the end of the fault.
+func (f *messageFault) end(at world.Time) { f.record.Active, f.record.HealS = false, at.Seconds() }
 
 // NewMessageInjector returns the injector for a plan, and installs it if the plan has message faults and
 // t has [Interception]. Without that capability, the faults are recorded as skipped. clock is that of the
@@ -82,8 +86,9 @@ func (in *MessageInjector) install() {
 func (ph *messagePhase) add(step int, s Schedule) {
 	for i, e := range s {
 		if IsMessageFault(e.Fault) {
-			record := Record{Entry: e, Index: i, Step: step, HealedAt: Open}
-			ph.upcoming = append(ph.upcoming, &messageFault{Record: record})
+			record := newRecord(e.Fault, step, i)
+			record.Active = true
+			ph.upcoming = append(ph.upcoming, &messageFault{Entry: e, record: record})
 		}
 	}
 	slices.SortStableFunc(ph.upcoming, func(a, b *messageFault) int { return cmp.Compare(a.At, b.At) })
@@ -96,16 +101,16 @@ func (ph *messagePhase) advance(now world.Time, elapsed time.Duration) {
 	}
 	for len(ph.upcoming) > 0 && ph.upcoming[0].At <= elapsed {
 		f := ph.upcoming[0]
-		f.AppliedAt = now.Add(f.At - elapsed)
+		f.record.AtS = now.Add(f.At - elapsed).Seconds()
 		ph.upcoming = ph.upcoming[1:]
 		ph.armed = append(ph.armed, f)
 		ph.due = append(ph.due, f)
 	}
 	ph.armed = slices.DeleteFunc(ph.armed, func(f *messageFault) bool {
 		if f.For > 0 && f.At+f.For <= elapsed {
-			f.HealedAt = now.Add(f.At + f.For - elapsed)
+			f.end(now.Add(f.At + f.For - elapsed))
 		}
-		return f.HealedAt != Open
+		return !f.record.Active
 	})
 }
 
@@ -113,7 +118,7 @@ func (ph *messagePhase) advance(now world.Time, elapsed time.Duration) {
 func (ph *messagePhase) end(now world.Time, elapsed time.Duration) {
 	ph.advance(now, elapsed)
 	for _, f := range ph.armed {
-		f.HealedAt = now
+		f.end(now)
 	}
 	ph.armed = nil
 	ph.ended = true
@@ -153,7 +158,7 @@ func (in *MessageInjector) Intercept(p world.Packet) (fate world.Fate) {
 		for _, f := range phase.armed {
 			switch fault := f.Fault.(type) {
 			case unreliableNet:
-				in.log.add(f.Step, f.Index, f.sample(fault, p, losing, &fate))
+				in.log.add(f.record.Step, f.record.Entry, f.sample(fault, p, losing, &fate))
 			case singleMessage:
 				if losing == (fault.Action == loseMessage) {
 					f.match(fault, packet, &fate)
@@ -208,8 +213,9 @@ func (f *messageFault) match(m singleMessage, p *namedPacket, fate *world.Fate) 
 	default:
 		return
 	}
-	f.TookEffect = true
-	f.AppliedAt, f.HealedAt = p.At, p.At
+	f.record.TookEffect = true
+	f.record.AtS = p.At.Seconds()
+	f.end(p.At)
 	f.others = filter(p.types(), func(t string) bool { return t != m.Type && t != string(p.Kind) })
 }
 
@@ -243,15 +249,19 @@ func (p *namedPacket) types() []string {
 	return p.names
 }
 
-// Records returns a record for each message fault that has come due.
-func (in *MessageInjector) Records(now world.Time) (all []Record) {
+// Records returns a record for each message fault that has come due. They list no impairments, because a
+// system must make progress in spite of them.
+func (in *MessageInjector) Records(now world.Time) (all []world.FaultRecord) {
 	in.advance(now)
 	for _, f := range slices.Concat(in.start.due, in.chaos.due) {
-		if f.Title == "" {
-			f.Title, f.Description = Describe(f.Fault)
+		if f.record.Named == "" {
+			f.record.Named, f.record.Description = Describe(f.Fault)
 		}
-		r := f.Record
-		r.Evidence = f.evidence(in.t)
+		r := f.record
+		if r.Active {
+			r.HealS = now.Seconds()
+		}
+		addEvidence(&r, f.evidence(in.t), nil)
 		all = append(all, r)
 	}
 	return all
@@ -266,7 +276,7 @@ func (f *messageFault) evidence(t Target) Evidence {
 		text := fmt.Sprintf("%d messages lost, %d duplicated, %d reordered",
 			f.effects.Lost, f.effects.Duplicated, f.effects.Reordered)
 		return Evidence{Text: text, TookEffect: f.effects != LinkEffects{}}
-	case !f.TookEffect:
+	case !f.record.TookEffect:
 		return Evidence{Skipped: "no message that it can affect was sent in time"}
 	case len(f.others) > 0:
 		return Evidence{Text: "its packet also held " + strings.Join(f.others, ", "), TookEffect: true}

@@ -34,17 +34,16 @@ func (f slowLinks) maxDelays() (stall, network time.Duration) { return 0, f.By }
 // apply slows the links until the fault is healed.
 func (f slowLinks) apply(_ world.Proc, t Target) (Evidence, error) {
 	nodes := f.Nodes.resolveUp(t)
-	latencies := capability[Latencies](t)
-	forEachPair(f.From.resolve(t), nodes, func(from, to world.NodeID) { latencies.Delay(from, to, f.By) })
+	forEachPair(f.From.resolve(t), nodes, func(from, to world.NodeID) { delayLink(t, from, to, f.By) })
 	return Evidence{Text: "slowed the links to " + f.Nodes.names(t, nodes)}, nil
 }
 
 // GarbledMessages is implemented by targets that can damage messages in ways that their receivers must
 // detect.
 type GarbledMessages interface {
-	// GarbleMessages damages some of the messages between stores, which rng chooses. A nil rng ends that.
-	// It returns the number of messages that were damaged since the previous call.
-	GarbleMessages(rng *rand.Rand) (garbled uint64)
+	// GarbleMessages damages some of the messages between stores, which rng chooses. stop ends that,
+	// and returns the number of damaged messages.
+	GarbleMessages(rng *rand.Rand) (stop func() (garbled uint64))
 }
 
 // needGarbledMessages is the capability that garbleFault needs.
@@ -68,14 +67,7 @@ type garbleFault struct {
 
 // apply damages messages until the fault is healed.
 func (f garbleFault) apply(_ world.Proc, t Target) (Evidence, error) {
-	capability[GarbledMessages](t).GarbleMessages(rand.New(rand.NewPCG(f.Pick, 0)))
+	stop := capability[GarbledMessages](t).GarbleMessages(rand.New(rand.NewPCG(f.Pick, 0)))
+	impairNode(t, world.LinksDegraded, AnyNode, unit{"packet", "garbled"}, stop)
 	return Evidence{}, nil
-}
-
-// endLinkChanges ends every slowLinks and garbleFault.
-func endLinkChanges(t Target) Evidence {
-	late := callOptional(t, Latencies.EndDelays)
-	garbled := callOptional(t, func(g GarbledMessages) uint64 { return g.GarbleMessages(nil) })
-	slowed := withEffect("%s slowed", Plural(late, "message")).onlyIf(late > 0)
-	return slowed.merge(withEffect("%s garbled", Plural(garbled, "packet")).onlyIf(garbled > 0))
 }

@@ -1,7 +1,6 @@
 package nemesis
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -34,12 +33,11 @@ func TestNodeFaults(t *testing.T) {
 		f := newFake(5)
 		records := run(t, f, c.text)
 		require.Equal(t, c.calls, f.calls, c.text)
-		require.Equal(t, c.want, records[0].Text, c.text)
+		require.Equal(t, c.want, records[0].Evidence, c.text)
 		require.True(t, records[0].TookEffect, c.text)
-		require.NoError(t, records[0].err)
 		require.Empty(t, f.paused)
 		require.Empty(t, f.linkFaults)
-		require.Zero(t, f.diskFaultCount)
+		require.Empty(t, f.diskFaults)
 	}
 }
 
@@ -50,7 +48,7 @@ func TestLinkFaultsArePerFamily(t *testing.T) {
 	for _, other := range []string{"+2s restart loop store(2) times(1) late(0.100s)", "+2s for 1s deposed-leader late(0.100s) region(0) clients=0x1 after 0.100s"} {
 		f := newFake(5)
 		records := run(t, f, "+1s for 8s net all loss(5) duplicate(6) reorder(7) delay(0.008s)\n"+other)
-		require.Contains(t, records[0].Text, "5 messages lost, 6 duplicated, 7 reordered, 0 replayed, 8 delayed", other)
+		require.Contains(t, records[0].Evidence, "5 messages lost, 6 duplicated, 7 reordered, 0 replayed, 8 delayed", other)
 		require.Empty(t, records[1].Skipped)
 		require.Empty(t, f.linkFaults)
 	}
@@ -124,12 +122,11 @@ func TestPartitionTopologies(t *testing.T) {
 		f := newFake(5)
 		fault, err := ParseFault(text)
 		require.NoError(t, err)
-		r, err := Apply(f.p, f, fault)
+		r, err := inject(f, fault)
 		require.NoError(t, err)
 		require.Equal(t, want.evidence, r.Text, text)
 		require.Equal(t, want.cuts, cutsOf(t, f), text)
-		_, err = heal(fault, f.p, f)
-		require.NoError(t, err)
+		require.NoError(t, r.Heal(f.p))
 		require.Empty(t, f.cuts)
 	}
 	f := newFake(3)
@@ -143,8 +140,10 @@ func TestFlapsTakeTime(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
 	records := run(t, f, "+1s for 1s partition flap(store(2)) times(3)")
-	require.Equal(t, at(time.Second+4*flapInterval+time.Second), records[0].HealedAt)
-	require.True(t, slices.Contains(f.calls, "heal"))
+	require.Equal(t, at(time.Second+4*flapInterval+time.Second), records[0].To())
+	require.NotEmpty(t, world.ImpairedAt(records, at(time.Second+flapInterval/2)))
+	require.Empty(t, world.ImpairedAt(records, at(time.Second+3*flapInterval/2)))
+	require.Empty(t, f.cuts)
 }
 
 // delayedCrashTarget loses power 200 ms after the call, and returns 100 ms later.
@@ -166,6 +165,6 @@ func TestCrashIsDatedByThePowerLoss(t *testing.T) {
 	for _, text := range []string{"+1s for 1s kill store(2)", "+1s restart rolling all"} {
 		f := newFake(3)
 		r := runOn(t, f, text, delayedCrashTarget{f})[0]
-		require.Equal(t, at(1200*time.Millisecond), r.AppliedAt, text)
+		require.Equal(t, at(1200*time.Millisecond), r.From(), text)
 	}
 }

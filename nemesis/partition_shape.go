@@ -44,8 +44,7 @@ const (
 	flapsMax = 10
 )
 
-// apply cuts the links. The fault takes effect only if messages are dropped, which the runner
-// counts.
+// apply cuts the links. The fault takes effect only if messages are dropped.
 func (f shapeFault) apply(p world.Proc, t Target) (Evidence, error) {
 	switch f.Kind {
 	case shapeBridge:

@@ -110,15 +110,13 @@ func transferPD(p world.Proc, t Target, from, to world.NodeID) error {
 		pdNames(t, []world.NodeID{from}), pdNames(t, []world.NodeID{to}))
 }
 
-// transferWithDroppedRequest cuts the link from the leader to the transferee during a transfer. The
-// family has no heal, so the link is restored here.
+// transferWithDroppedRequest cuts the link from the leader to the transferee during a transfer.
 func transferWithDroppedRequest(p world.Proc, t Target, from, to world.NodeID) (Evidence, error) {
-	cut := messagesCut(t)
-	capability[Links](t).Cut(from, to)
+	cutLink(t, from, to)
 	err := transferPD(p, t, from, to)
 	p.Sleep(transferCutDuration)
-	capability[Links](t).Uncut(from, to)
-	lost := messagesCut(t) - cut
+	undoKind(t, world.LinksCut)
+	lost := rowOf(t).count(droppedMessages, 0)
 	return Evidence{TookEffect: err == nil && lost > 0,
 		Text: fmt.Sprintf("%s did not receive the transfer request; %s dropped",
 			pdNames(t, []world.NodeID{to}), Plural(lost, "message"))}, err

@@ -127,16 +127,16 @@ func (f reconfigureFault) restart(p world.Proc, t Target, nodes []world.NodeID, 
 	case f.Graceful:
 		stopped, stopErr = stopGracefully(t, up)
 	case isFirst:
-		stopped, stopErr = crash(p, t, up, formatNodes(t, up))
+		stopped, stopErr = crash(p, t, up)
 	default:
-		stopped, stopErr = crash(laterProc{p}, t, up, formatNodes(t, up))
+		stopped, stopErr = crash(laterProc{p}, t, up)
 	}
 
 	changes := capability[Reconfigurations](t).Reconfigure(nodes, f.Pick)
 	if len(up) > 0 {
 		p.Sleep(timeScaleOf(t).scale(restartDown))
 	}
-	_, startErr := restart(t, up)
+	startErr := bringUp(t, up...)
 	return stopped.merge(describeChanges(t, nodes, changes)), joinErrors(stopErr, startErr)
 }
 

@@ -57,9 +57,9 @@ func TestReconfigure(t *testing.T) {
 		records := runOn(t, f, c.text, With(f, fakeSettings{target: f}))
 		last := records[len(records)-1]
 		require.Equal(t, c.calls, f.calls, c.text)
-		require.Contains(t, last.Text, c.want)
+		require.Contains(t, last.Evidence, c.want)
 		require.True(t, last.TookEffect, c.text)
-		require.NoError(t, last.err)
+		require.NotContains(t, last.Evidence, ": ", "an error")
 	}
 }
 

@@ -44,7 +44,7 @@ const (
 // apply replaces the member and waits until it is serving.
 func (f replaceMember) apply(p world.Proc, t Target) (e Evidence, err error) {
 	waitUntil(p, patience(p, t, replaceElections), ElectionOf(t)/replaceTriesPerElection, func() bool {
-		latest, latestErr := Apply(p, t, replacementAttempt(f))
+		latest, latestErr := attempt(p, t, replacementAttempt(f))
 		// A request that has failed may yet take effect, so the fault no longer counts as skipped.
 		if err == nil || latest.Skipped == "" {
 			e, err = latest, latestErr
@@ -59,6 +59,7 @@ type replacementAttempt replaceMember
 
 func (f replacementAttempt) apply(p world.Proc, t Target) (Evidence, error) {
 	n := f.Nodes.narrow(t, selectNodeToImpair(p, t, f.Nodes))
+	riskData(t, n)
 	if err := capability[MemberReplacements](t).ReplaceMember(p, n); err != nil {
 		return Evidence{}, fmt.Errorf("replace %s with an empty member: %w", nameOf(t, n), err)
 	}

@@ -115,6 +115,7 @@ func (f shrinkFault) apply(p world.Proc, t Target) (e Evidence, err error) {
 		}
 		return e.merge(withoutEffect("%s stays, because %v", name, unfit)), nil
 	}
+	riskData(t, n)
 	if err := resizer.Shrink(n); err != nil {
 		return e, err
 	}

@@ -34,19 +34,18 @@ func laneOf(f Fault) string {
 	}
 	switch f.(type) {
 	case When:
-		if healingFamily(f) != upgrades.Name {
+		if VariantOf(f) != upgrades.Name {
 			return noLane // it would miss its moment
 		}
-	case adminCommand:
-		return Text(f) // different commands may overlap
+	case adminCommand, PauseGoroutine:
+		return Text(f) // different commands and pauses may overlap
 	}
-	return healingFamily(f)
+	return VariantOf(f)
 }
 
 // queuedFault is a fault that waits for its lane.
 type queuedFault struct {
-	// record is the fault's index in runner.records.
-	record int
+	row *row
 	// inject injects or skips the fault, and reports whether it remains active.
 	inject func(world.Proc) (lasts bool)
 }
@@ -63,7 +62,7 @@ func (r *runner) enqueue(q queuedFault) {
 func (r *runner) dispatch() {
 	var blocked []queuedFault
 	for _, q := range r.queued {
-		lane := laneOf(r.records[q.record].Fault)
+		lane := laneOf(q.row.Fault)
 		if !r.isFree(lane) {
 			blocked = append(blocked, q)
 			continue
@@ -75,10 +74,10 @@ func (r *runner) dispatch() {
 	r.queued = blocked
 }
 
-// isFree reports whether a fault of the lane may begin. A heal that is due comes first, because it
-// would end the new fault too.
+// isFree reports whether a fault of the lane may begin. A heal that is due comes first, so that
+// a node is up again before the next fault of a repetition.
 func (r *runner) isFree(lane string) bool {
-	isEnding := func(a activeFault) bool { return a.due <= r.p.Now() && laneOf(r.records[a.record].Fault) == lane }
+	isEnding := func(a activeFault) bool { return a.due <= r.p.Now() && laneOf(a.row.Fault) == lane }
 	return lane == noLane || !r.busyLanes[lane] && !slices.ContainsFunc(r.active, isEnding)
 }
 
@@ -86,20 +85,19 @@ func (r *runner) isFree(lane string) bool {
 func (r *runner) runQueued(p world.Proc, q queuedFault, lane string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.records[q.record].AppliedAt = p.Now()
 	lasts := q.inject(p)
 	delete(r.busyLanes, lane)
 	r.dispatch()
 	if lasts {
-		r.healLater(p, q.record)
+		r.healLater(p, q.row)
 		r.dispatch()
 	}
 	r.injecting--
 }
 
-// healLater sleeps for the duration of a fault that p has just injected, and then heals it.
-func (r *runner) healLater(p world.Proc, record int) {
-	duration := min(r.records[record].For, max(0, r.deadline().Sub(p.Now())))
+// healLater sleeps for the duration of a fault that has just been injected, and then heals it.
+func (r *runner) healLater(p world.Proc, w *row) {
+	duration := min(w.For, max(0, r.deadline().Sub(p.Now())))
 	due := p.Now().Add(duration - r.clock.lagAt(p.Now()))
 	r.unlocked(func() {
 		p.Sleep(duration)
@@ -107,7 +105,7 @@ func (r *runner) healLater(p world.Proc, record int) {
 			p.Sleep(r.clock.Until(due, p.Now()))
 		}
 	})
-	r.heal(p, record)
+	r.heal(p, w)
 }
 
 // unlocked releases r.mu while f runs. The end of the world unwinds a blocked proc, so the lock is

@@ -52,7 +52,7 @@ func (s *serverTarget) ReplaceMember(p world.Proc, _ world.NodeID) error {
 }
 
 // run executes a schedule in a new world, with a limit of 10 s.
-func (s *serverTarget) run(t *testing.T, text string) (records []Record) {
+func (s *serverTarget) run(t *testing.T, text string) (records []world.FaultRecord) {
 	schedule, err := ParseSchedule(text)
 	require.NoError(t, err)
 	s.processTarget = newProcessTarget(3)
@@ -65,10 +65,10 @@ func (s *serverTarget) run(t *testing.T, text string) (records []Record) {
 }
 
 // requireSpan checks that a fault took effect between the given seconds.
-func requireSpan(t *testing.T, r Record, from, to float64) {
+func requireSpan(t *testing.T, r world.FaultRecord, from, to float64) {
 	t.Helper()
 	require.True(t, r.TookEffect, "%v", r)
-	require.Equal(t, []float64{from, to}, []float64{r.AppliedAt.Seconds(), r.HealedAt.Seconds()}, "%v", r)
+	require.Equal(t, []float64{from, to}, []float64{r.From().Seconds(), r.To().Seconds()}, "%v", r)
 }
 
 func TestFaultsBeginAndEndDuringOthers(t *testing.T) {
@@ -81,48 +81,6 @@ func TestFaultsBeginAndEndDuringOthers(t *testing.T) {
 	requireSpan(t, records[1], 2, 3.5)
 	requireSpan(t, records[2], 2.5, 3)
 	requireSpan(t, records[3], 3, 4)
-}
-
-// slowDisks is a target that reports one affected disk operation, in a heal that takes commandTime.
-type slowDisks struct {
-	*serverTarget
-	// first is the proc of the first fault.
-	first world.Proc
-	// reported is set once the first heal has begun.
-	reported bool
-}
-
-func (s *slowDisks) Go(f func(world.Proc)) {
-	s.serverTarget.Go(func(p world.Proc) {
-		if s.first == nil {
-			s.first = p
-		}
-		f(p)
-	})
-}
-
-func (*slowDisks) InjectDiskFault(world.NodeID, DiskFault) error { return nil }
-
-func (s *slowDisks) HealDisks() uint64 {
-	if s.reported {
-		return 0
-	}
-	s.reported = true
-	s.first.Sleep(commandTime)
-	return 1
-}
-
-func TestOvertakenHealKeepsItsEvidence(t *testing.T) {
-	t.Parallel()
-	schedule, err := ParseSchedule("+1s for 2s disk store(1) stalls\n+2s for 2s disk store(2) stalls")
-	require.NoError(t, err)
-	s := &serverTarget{processTarget: newProcessTarget(3), w: sim.New(sim.Config{})}
-	defer s.w.Close()
-	var records []Record
-	s.Go(func(p world.Proc) { records = Run(p, &slowDisks{serverTarget: s}, schedule, time.Minute, nil) })
-	s.w.RunWhile(func() bool { return records == nil }, world.Time(time.Minute))
-	requireSpan(t, records[0], 1, 4)
-	requireSpan(t, records[1], 2, 4)
 }
 
 func TestReplicasAreDestroyedOneAtATime(t *testing.T) {
@@ -140,13 +98,13 @@ func TestRefusedReplacementIsRetried(t *testing.T) {
 	s := &serverTarget{refusesUntil: world.Time(5 * time.Second)}
 	records := s.run(t, "+1s replace-member store(1)\n+2s for 1s kill store(2)")
 	require.True(t, records[0].TookEffect)
-	require.NoError(t, records[0].err)
+	require.NotContains(t, records[0].Evidence, "unhealthy")
 	requireSpan(t, records[1], 2, 3)
 
 	s.refusesUntil = world.Time(time.Hour)
 	r := s.run(t, "+8s replace-member store(1)")[0]
-	require.ErrorContains(t, r.err, "unhealthy cluster")
-	require.Less(t, r.HealedAt.Seconds(), 11.0, "the attempts end with the run")
+	require.Contains(t, r.Evidence, "unhealthy cluster")
+	require.Less(t, r.To().Seconds(), 11.0, "the attempts end with the run")
 }
 
 func TestPairOfStates(t *testing.T) {

@@ -15,7 +15,7 @@ const overrunMax = 20 * time.Second
 // waits together, and records when the fault began.
 type faultProc struct {
 	world.Proc
-	// began becomes the AppliedAt of the fault's record; see markBegin.
+	// began becomes the start in the fault's record; see markBegin.
 	began world.Time
 	// deadline is when a sleeping fault is interrupted.
 	deadline world.Time
@@ -36,19 +36,17 @@ func (p *faultProc) Sleep(d time.Duration) {
 	p.Proc.Sleep(d)
 }
 
-// apply injects f. If f is interrupted, apply restarts the stores that are down, because not every
-// fault that stops a store has a heal. The runner heals all other effects as usual.
+// apply injects f, and turns an interruption into evidence.
 func (p *faultProc) apply(f Fault, t Target) (e Evidence, err error) {
 	p.applying = true
 	defer func() {
 		p.applying = false
 		if p.interrupted {
 			_ = recover()
-			e, err = restartStores(t)
-			e = withoutEffect("interrupted %v after the end of the run", overrunMax).merge(e)
+			e = withoutEffect("interrupted %v after the end of the run", overrunMax)
 		}
 	}()
-	return Apply(p, t, f)
+	return attempt(p, t, f)
 }
 
 // markBegin dates the fault that runs on p to the current time. A fault calls it after waiting for

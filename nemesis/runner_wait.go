@@ -10,8 +10,7 @@ import (
 
 // pendingFault is a fault whose condition is not true yet.
 type pendingFault struct {
-	// record is the fault's index in runner.records.
-	record int
+	row *row
 	// began is the start of the wait.
 	began world.Time
 	// due is the deadline of the wait, which is never after the end of the run.
@@ -23,7 +22,7 @@ type pendingFault struct {
 }
 
 // await arranges for a fault to be injected, in its own proc, when its condition becomes true.
-func (r *runner) await(record int, f When) {
+func (r *runner) await(w *row, f When) {
 	var only Region // ID 0 matches all regions
 	why := f.Cond.UnsupportedReason(r.t)
 	if why == "" && f.Cond.SingleRegion {
@@ -33,62 +32,62 @@ func (r *runner) await(record int, f When) {
 		}
 	}
 	if why != "" {
-		r.skip(record, why)
+		r.skip(w, why)
 		return
 	}
 	due := min(r.p.Now().Add(f.Within), r.start.Add(r.limit))
-	r.watch(pendingFault{record: record, due: due, began: r.p.Now(), region: only.ID}, f.Cond)
+	r.watch(pendingFault{row: w, due: due, began: r.p.Now(), region: only.ID}, f.Cond)
 }
 
 // watch makes a fault wait for the first state of c, which is the remainder of its condition.
-func (r *runner) watch(w pendingFault, c Condition) {
-	onMatch := func(p world.Proc, seen Match) { r.onMatch(p, w.record, c, seen) }
+func (r *runner) watch(pending pendingFault, c Condition) {
+	onMatch := func(p world.Proc, seen Match) { r.onMatch(p, pending.row, c, seen) }
 	var err error
-	w.cancel, err = capability[StateWatch](r.t).Await(c, w.region, onMatch)
+	pending.cancel, err = capability[StateWatch](r.t).Await(c, pending.region, onMatch)
 	if err != nil {
-		r.skip(w.record, err.Error())
+		r.skip(pending.row, err.Error())
 		return
 	}
-	r.waiting = append(r.waiting, w)
+	r.waiting = append(r.waiting, pending)
 }
 
 // stopWaiting removes a fault from the waiting list. It returns false if the fault was not on it.
-func (r *runner) stopWaiting(record int) (w pendingFault, ok bool) {
-	for i, w := range r.waiting {
-		if w.record == record {
+func (r *runner) stopWaiting(w *row) (pending pendingFault, ok bool) {
+	for i, pending := range r.waiting {
+		if pending.row == w {
 			r.waiting = append(r.waiting[:i:i], r.waiting[i+1:]...)
-			return w, true
+			return pending, true
 		}
 	}
 	return pendingFault{}, false
 }
 
 // skipTimedOut skips a fault whose wait has timed out.
-func (r *runner) skipTimedOut(w pendingFault) {
-	r.stopWaiting(w.record)
-	w.cancel()
-	f := r.records[w.record].Fault.(When)
-	waited := r.p.Now().Sub(w.began)
-	r.skip(w.record, fmt.Sprintf("waited %s for %v, which did not occur", formatSeconds(waited), f.Cond))
+func (r *runner) skipTimedOut(pending pendingFault) {
+	r.stopWaiting(pending.row)
+	pending.cancel()
+	f := pending.row.Fault.(When)
+	waited := r.p.Now().Sub(pending.began)
+	r.skip(pending.row, fmt.Sprintf("waited %s for %v, which did not occur", formatSeconds(waited), f.Cond))
 }
 
 // onMatch runs in its own proc p when the first state of c is reached. It waits for the rest of c,
 // and injects and later heals the fault.
-func (r *runner) onMatch(p world.Proc, record int, c Condition, seen Match) {
+func (r *runner) onMatch(p world.Proc, w *row, c Condition, seen Match) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	w, ok := r.stopWaiting(record)
+	pending, ok := r.stopWaiting(w)
 	if !ok {
 		return // the wait timed out at this same instant
 	}
 	if c.Then != "" {
-		r.watch(w, Condition{State: c.Then, After: c.After})
+		r.watch(pending, Condition{State: c.Then, After: c.After})
 		return
 	}
 	r.injecting++
 	defer func() { r.injecting-- }()
-	f := r.records[record].Fault.(When)
-	took := p.Now().Sub(w.began).Truncate(time.Millisecond)
+	f := w.Fault.(When)
+	took := p.Now().Sub(pending.began).Truncate(time.Millisecond)
 	f.Cond.SingleRegion = false                                   // the match names the region
 	f.Cond.After = 0                                              // the evidence has the time of the match instead
 	what := strings.TrimSpace(fmt.Sprintf("%v %v", f.Cond, seen)) // a PD member has no region
@@ -97,17 +96,16 @@ func (r *runner) onMatch(p world.Proc, record int, c Condition, seen Match) {
 		r.unlocked(func() { p.Sleep(min(c.After, r.deadline().Sub(p.Now()))) })
 	}
 
-	r.records[record].AppliedAt = p.Now()
 	inject := func(p world.Proc) bool {
-		lasts := r.inject(p, matchTarget{r.t, seen}, record, f.Fault, known)
+		lasts := r.inject(p, matchTarget{r.t, seen}, w, known)
 		if seen.Call != nil {
 			seen.Call.Release(nil) // the client must not wait for the heal
 		}
 		return lasts
 	}
 	if has[Concurrent](r.t) {
-		r.enqueue(queuedFault{record: record, inject: inject})
+		r.enqueue(queuedFault{row: w, inject: inject})
 	} else if inject(p) {
-		r.healLater(p, record)
+		r.healLater(p, w)
 	}
 }

@@ -23,9 +23,9 @@ func TestWhenInjectsOnMatch(t *testing.T) {
 	records := run(t, f, "+1s for 1s when merging within 2s: kill other-leader\n+1.2s transfer-leader region(0) to(0)\n")
 	require.Equal(t, []string{"await merging of 0", "transfer 1001 to 2", "crash 3", "restart 3"}, f.calls, "waiting does not block other faults")
 	require.True(t, records[0].TookEffect)
-	require.Equal(t, at(1700*time.Millisecond), records[0].AppliedAt)
-	require.Equal(t, at(2700*time.Millisecond), records[0].HealedAt)
-	require.Equal(t, "merging of region 1002 with region 1003 on s2 after 0.700s; s3 down, 3 commits lost; s3 restarted", records[0].Text)
+	require.Equal(t, at(1700*time.Millisecond), records[0].From())
+	require.Equal(t, at(2700*time.Millisecond), records[0].To())
+	require.Equal(t, "merging of region 1002 with region 1003 on s2 after 0.700s; s3 down, 3 commits lost; s3 restarted", records[0].Evidence)
 }
 
 // TestWhenInjectsDuringAnotherFault checks that a conditional fault is injected even while a
@@ -36,8 +36,8 @@ func TestWhenInjectsDuringAnotherFault(t *testing.T) {
 	f.adminTime = 5 * time.Second
 	records := run(t, f, "+1s when merging within 9s: split region(0)\n+2s transfer-leader region(0) to(0)\n")
 	require.Equal(t, []string{"await merging of 0", "transfer 1001 to 2", "split at bm"}, f.calls)
-	require.Equal(t, at(3*time.Second), records[0].AppliedAt)
-	require.Contains(t, records[0].Text, "region 1002", "ordinals count from the matched region")
+	require.Equal(t, at(3*time.Second), records[0].From())
+	require.Contains(t, records[0].Evidence, "region 1002", "ordinals count from the matched region")
 }
 
 func TestWhenMatchSelectors(t *testing.T) {
@@ -61,7 +61,7 @@ func TestWhenTimesOut(t *testing.T) {
 	require.Equal(t, "waited 2.000s for merging, which did not occur", records[0].Skipped)
 	require.Equal(t, "waited 1.000s for at crashAfterApply, which did not occur", records[1].Skipped)
 	require.False(t, records[0].TookEffect)
-	require.Equal(t, at(3*time.Second), records[0].HealedAt)
+	require.Equal(t, at(3*time.Second), records[0].To())
 }
 
 // TestWhenEndsWithTheRun checks that no wait extends beyond the run's limit.

@@ -141,7 +141,7 @@ func TestRecordsKeepTheirVerbs(t *testing.T) {
 		"other-cluster region(0)":                             "net/other-cluster",
 		"when split within 1s: learner region(0) on(0) stays": "conf-change/learner",
 	} {
-		record := run(t, newFake(3), "+1s "+line)[0].Outcome(0)
+		record := run(t, newFake(3), "+1s "+line)[0]
 		require.Equal(t, variant, record.Variant)
 		require.Equal(t, FamilyOf(variant), record.Kind)
 		require.NotContains(t, record.Fault, record.Kind)

@@ -265,14 +265,7 @@ func (m *Minority) DisturbQuorum(p world.Proc, action int, d time.Duration) (res
 	if !has[Processes](t) {
 		faults = append(faults, SeparationFromPD(t, storesOf(t)...))
 	}
-	// A healing ends all faults of its kind, and must not end that of the minority.
-	faults = filter(faults, func(f Fault) bool {
-		if m.fault == nil || !m.in.CanInject(f) {
-			return m.in.CanInject(f)
-		}
-		bothCut := traitsOf(f)&traitsOf(m.fault)&takesLinks != 0
-		return !bothCut && healingFamily(f) != healingFamily(m.fault)
-	})
+	faults = filter(faults, m.in.CanInject)
 	if len(faults) == 0 {
 		return false
 	}

@@ -18,7 +18,7 @@ func TestMinorityLeavesPDAQuorum(t *testing.T) {
 	chosenMembers := func(pds, wiped []world.NodeID) (chosen []world.NodeID) {
 		target := newFake(5)
 		target.pds, target.fenced = pds, wiped
-		in := NewInjector(target, Step{}, target.p.Now(), func(Record) {})
+		in := NewInjector(target, Step{}, target.p.Now)
 		for seed := range uint64(50 * pdMinorityOdds) {
 			m, unfit := ChooseMinority(target.p, in, rand.New(rand.NewPCG(seed, 0)), time.Second)
 			require.Empty(t, unfit)

@@ -36,7 +36,7 @@ func performStep(t *testing.T, step Step) *stepBed {
 
 // actions returns the numbers of the actions that have left a record, in ascending order.
 func (b *stepBed) actions() []int {
-	numbers := slices.Concat(b.noted, xslices.Map(b.records, func(r Record) int { return r.Action }))
+	numbers := slices.Concat(b.noted, xslices.Map(b.records(), func(r world.FaultRecord) int { return r.Action }))
 	slices.Sort(numbers)
 	return append([]int{}, slices.DeleteFunc(slices.Compact(numbers), func(n int) bool { return n == 0 })...)
 }
@@ -47,9 +47,9 @@ func TestStepsChangeRegionsAndLeaveNothingBehind(t *testing.T) {
 		tookEffect := map[string]bool{}
 		for seed := range uint64(stepSeeds) {
 			b := performStep(t, Step{Name: name, Seed: seed})
-			for _, r := range b.records {
-				require.NotEqual(t, Open, r.HealedAt, "%s: %v", name, r)
-				tookEffect[VariantOf(r.Fault)] = tookEffect[VariantOf(r.Fault)] || r.TookEffect
+			for _, r := range b.records() {
+				require.False(t, r.Active, "%s: %v", name, r)
+				tookEffect[r.Variant] = tookEffect[r.Variant] || r.TookEffect
 			}
 			require.Zero(t, len(b.down)+len(b.cuts)+len(b.held)+len(b.drops), name)
 			require.NotEmpty(t, b.visits, name)
@@ -68,8 +68,8 @@ func TestStepsKeepToTheirFamilies(t *testing.T) {
 	for name := range portableSteps {
 		seen := map[string]bool{}
 		for seed := range uint64(stepSeeds) {
-			for _, r := range performStep(t, Step{Name: name, Seed: seed, Nemesis: families}).records {
-				seen[VariantOf(r.Fault)] = true
+			for _, r := range performStep(t, Step{Name: name, Seed: seed, Nemesis: families}).records() {
+				seen[r.Variant] = true
 			}
 		}
 		require.Equal(t, map[string]bool{"split/single": true, "partition/store": true}, seen, name)

@@ -20,36 +20,36 @@ type (
 type Links interface {
 	// Cut drops all further messages in the given direction. It is idempotent.
 	Cut(from, to world.NodeID)
-	// Uncut restores the link in the given direction, regardless of which fault cut it.
+	// Uncut restores the link in the given direction.
 	Uncut(from, to world.NodeID)
-	// HealNetwork removes all cuts.
-	HealNetwork()
-	// MessagesCut returns the number of messages or packets dropped by cuts so far. It is the
-	// evidence that a cut had an effect.
-	MessagesCut() uint64
+	// MessagesCut returns the number of messages or packets that cuts of a link have dropped so far.
+	// It is the evidence that a cut had an effect.
+	MessagesCut(from, to world.NodeID) uint64
 }
 
 // LinkQuality is implemented by targets whose links can lose, duplicate, reorder and delay
 // messages.
 type LinkQuality interface {
-	// DegradeLinks applies w to a node's links on behalf of a fault family. It does not affect the
-	// links of other families; if several degrade the same node, the latest wins.
-	DegradeLinks(family string, n world.NodeID, w LinkFault) error
-	// RestoreLinks restores all links degraded by the family and returns the counts of affected
-	// messages.
-	RestoreLinks(family string) LinkEffects
+	// DegradeLinks applies w to a node's links on behalf of an owner, whose earlier fault of that node
+	// it replaces. If several owners degrade the same node, the latest one that remains applies.
+	DegradeLinks(owner string, n world.NodeID, w LinkFault) error
+	// RestoreLinks ends the faults of an owner, and returns the counts of affected messages.
+	RestoreLinks(owner string) LinkEffects
 }
 
 // HeldMessages is implemented by targets that can hold selected messages between stores while
 // delivering all others.
 type HeldMessages interface {
 	// HoldMessages starts holding the selected messages.
-	HoldMessages(what MessageSelector)
-	// HeldCount returns the number of held messages and the destination of the last one.
-	HeldCount() (n uint64, to world.NodeID)
-	// ReleaseMessages stops holding messages and delivers the held ones in the order in which they
-	// were sent.
-	ReleaseMessages()
+	HoldMessages(what MessageSelector) MessageHold
+}
+
+// MessageHold controls the messages that one call of HoldMessages holds.
+type MessageHold struct {
+	// Caught returns the number of held messages and the destination of the last one.
+	Caught func() (n uint64, to world.NodeID)
+	// Release ends the hold, and delivers its messages in the order in which they were sent.
+	Release func()
 }
 
 // MessageSelector selects the messages to hold by kind, region and destination store.
@@ -79,20 +79,21 @@ const (
 // Pauses is implemented by targets whose nodes can be paused. A paused node processes nothing, but
 // its clock keeps running.
 type Pauses interface {
-	// Pause pauses a node.
+	// Pause pauses a node, until it is resumed or stops.
 	Pause(n world.NodeID) error
-	// Resume resumes all nodes. It returns the number of events that were queued for them, as
+	// Resume resumes a node. It returns the number of events that were queued for it, as
 	// evidence that the pause had an effect.
-	Resume() (waiting uint64)
+	Resume(n world.NodeID) (waiting uint64)
 }
 
 // Disks is implemented by targets whose fsyncs can be made to slow down, stall or fail.
 type Disks interface {
-	// InjectDiskFault makes a node's disk misbehave until HealDisks is called.
+	// InjectDiskFault replaces the fault of a node's disk, which outlasts restarts. The zero value
+	// heals the disk.
 	InjectDiskFault(n world.NodeID, d DiskFault) error
-	// HealDisks clears all disk faults and returns the number of disk operations that they
-	// affected.
-	HealDisks() (touched uint64)
+	// DiskOperationsAffected returns the number of operations of a node's disk that faults have affected
+	// so far.
+	DiskOperationsAffected(n world.NodeID) uint64
 }
 
 // Storage marks Disks that also support the faults Full, Low, Unreadable and NoDescriptors.
@@ -117,12 +118,10 @@ const AnyNode world.NodeID = 0
 type FailpointControl interface {
 	// Failpoints returns the failpoints that are compiled in.
 	Failpoints() []string
-	// Arm makes a node perform an action when it reaches a failpoint. With AnyNode, it affects the
-	// first node to reach it.
-	Arm(point string, n world.NodeID, what Act) error
-	// Disarm disarms all failpoints and returns the names of those that were hit since the last
-	// call.
-	Disarm() (hit []string)
+	// Arm makes a node perform an action when it reaches any of the failpoints. With AnyNode, each
+	// affects the first node to reach it. If several calls have armed a failpoint, the latest one
+	// applies. disarm undoes the call, and returns the failpoints at which its action has occurred.
+	Arm(points []string, n world.NodeID, what Act) (disarm func() (fired []string), err error)
 }
 
 // StateWatch is implemented by targets that can report immediately when a node reaches a state or a

@@ -39,6 +39,6 @@ type PDOperators interface {
 	Order(p world.Proc, o OperatorRequest) (started string, err error)
 	// EvictLeaders instructs PD to move all leaders off a store and to assign it no new ones.
 	EvictLeaders(p world.Proc, store world.NodeID) error
-	// AllowLeaders ends all evictions and returns the affected stores.
-	AllowLeaders(p world.Proc) ([]world.NodeID, error)
+	// AllowLeaders ends the eviction of a store, if there is one.
+	AllowLeaders(p world.Proc, store world.NodeID) error
 }

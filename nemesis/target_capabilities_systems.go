@@ -40,6 +40,9 @@ type Processes interface {
 	// Exited returns the nodes that exited on their own, for example after a disk failure, in
 	// ascending order. They are restarted no later than the end of the fault that caused the exit.
 	Exited() []world.NodeID
+	// RestartSurvivors restarts each process that has survived errors of its disk, as an operator would.
+	// It is called once all disks are healthy.
+	RestartSurvivors()
 }
 
 // Blackouts is implemented by targets that can cut the power of several nodes simultaneously.
@@ -54,9 +57,9 @@ type Blackouts interface {
 type Latencies interface {
 	// Delay delays all further messages in the given direction. A zero duration removes the delay.
 	Delay(from, to world.NodeID, late time.Duration)
-	// EndDelays removes all delays and returns the number of messages, or stream segments, that
-	// were delayed.
-	EndDelays() (late uint64)
+	// MessagesDelayed returns the number of messages, or stream segments, that were delayed on a link
+	// so far.
+	MessagesDelayed(from, to world.NodeID) uint64
 }
 
 // AdminCommands is implemented by targets whose nodes accept maintenance commands, such as compact
@@ -70,11 +73,9 @@ type AdminCommands interface {
 
 // TargetedCommands is implemented by targets that can run admin commands in the background.
 type TargetedCommands interface {
-	// StartTargetedCommands runs a command on a node each time that the event occurs there.
-	StartTargetedCommands(n world.NodeID, name string, at CommandEvent)
-	// EndTargetedCommands ends this for all nodes. It returns the number of commands that were not
-	// rejected at once, and the node of the last one.
-	EndTargetedCommands() (commands uint64, last string)
+	// StartTargetedCommands runs a command on a node each time that the event occurs there. stop ends
+	// that. It returns the number of commands that were not rejected at once, and the node of the last.
+	StartTargetedCommands(nodes []world.NodeID, name string, at CommandEvent) (stop func() (commands uint64, last string))
 }
 
 // MemberReplacements is implemented by targets that can replace a member with an empty one.

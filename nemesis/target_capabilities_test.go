@@ -75,9 +75,10 @@ type failpoints struct {
 	f *fakeTarget
 }
 
-func (r failpoints) Failpoints() []string                             { return r.f.Failpoints() }
-func (r failpoints) Arm(point string, n world.NodeID, what Act) error { return r.f.Arm(point, n, what) }
-func (r failpoints) Disarm() []string                                 { return r.f.Disarm() }
+func (r failpoints) Failpoints() []string { return r.f.Failpoints() }
+func (r failpoints) Arm(points []string, n world.NodeID, what Act) (func() []string, error) {
+	return r.f.Arm(points, n, what)
+}
 
 type stateWatchTarget struct {
 	Target
@@ -214,10 +215,11 @@ func TestTargetsWithFewCapabilities(t *testing.T) {
 				for _, r := range Run(f.p, target, own, time.Minute, nil) {
 					require.NotContains(t, r.Skipped, "not available", "generated %v", r.Fault)
 					require.NotContains(t, r.Skipped, "does not exist", "generated %v", r.Fault)
-					took[VariantOf(r.Fault)] = took[VariantOf(r.Fault)] || r.TookEffect
+					took[r.Variant] = took[r.Variant] || r.TookEffect
 				}
-				for _, r := range Run(f.p, target, generateSeed(seed, 5, "crashA", "crashInSnapshot"), time.Minute, nil) {
-					if why := Missing(r.Fault, target); why != "" {
+				foreign := generateSeed(seed, 5, "crashA", "crashInSnapshot")
+				for _, r := range Run(f.p, target, foreign, time.Minute, nil) {
+					if why := Missing(foreign[r.Entry].Fault, target); why != "" {
 						require.Equal(t, why, r.Skipped)
 					}
 				}
@@ -259,7 +261,7 @@ func TestSelectorsWithoutRegionMap(t *testing.T) {
 	} {
 		f := newFake(5)
 		records := runOn(t, f, "+1s for 1s "+c.text, leaderTarget{bareTarget{f}, new(world.NodeID(2))})
-		require.Equal(t, c.want, records[0].Text)
+		require.Equal(t, c.want, records[0].Evidence)
 	}
 	f := newFake(5)
 	records := runOn(t, f, "+1s for 1s kill leader(0)", bareTarget{f})

@@ -85,7 +85,7 @@ func awaitAllServing(p world.Proc, t Target) (evidence Evidence) {
 		if allUp || p.Now() < nextRestart {
 			continue
 		}
-		again, _ := restartStores(t) // failures are retried
+		again, _ := tableOf(t, p.Now).startUnheld(storesOf(t)) // failures are retried
 		evidence = evidence.merge(again)
 		nextRestart = p.Now().Add(pause)
 		pause = min(2*pause, restartPauseMax)

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"ordeal/world"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -105,12 +107,12 @@ func hasRepetition(s Schedule) bool {
 // with fast elections.
 func TestRunnerIgnoresElectionTime(t *testing.T) {
 	t.Parallel()
-	run := func(text string) []Record {
+	run := func(text string) []world.FaultRecord {
 		s := newProcessTarget(3)
 		s.started[1] = at(2 * time.Second) // serves a second later
 		return runOn(t, s.f, text, slowTarget{s, 100 * time.Millisecond})
 	}
-	require.Equal(t, at(3*time.Second+workloadDuration), run("+1s for 1s kill all")[0].AppliedAt)
+	require.Equal(t, at(3*time.Second+workloadDuration), run("+1s for 1s kill all")[0].From())
 	require.Contains(t, run("+1s restart rolling all")[0].Skipped, "is not serving")
 	late := run("+4s restart rolling all\n+4.1s for 1s kill store(1)\n+9s for 1s kill store(2)")
 	require.Contains(t, late[1].Skipped, "longer than planned")

@@ -75,14 +75,6 @@ func regionsOf(t Target) []Region {
 
 func pdLeader(t Target) world.NodeID { return callOptional(t, PDLeaders.PDLeader) }
 
-func healNetwork(t Target) {
-	if l, ok := As[Links](t); ok {
-		l.HealNetwork()
-	}
-}
-
-func messagesCut(t Target) uint64 { return callOptional(t, Links.MessagesCut) }
-
 func failpointsOf(t Target) []string { return callOptional(t, FailpointControl.Failpoints) }
 
 func statesOf(t Target) []string { return callOptional(t, StateWatch.States) }

@@ -207,18 +207,20 @@ func (f upgradeFault) replace(t Target, u Upgrades, n world.NodeID) (Evidence, e
 		return evidence, nil
 	}
 
-	var err error
-	switch f.How {
-	case endGracefully:
-		_, err = u.StopGracefully([]world.NodeID{n})
-	case endProcess:
-		err = u.Kill(n)
-	case endPower:
-		var lost LostWrites
-		lost, err = t.Crash(n)
-		evidence.Text += lost.evidence()
-	}
-	_, restartErr := restart(t, []world.NodeID{n})
+	_, err := takeDown(t, []world.NodeID{n}, func([]world.NodeID) (_ Evidence, err error) {
+		switch f.How {
+		case endGracefully:
+			_, err = u.StopGracefully([]world.NodeID{n})
+		case endProcess:
+			err = u.Kill(n)
+		case endPower:
+			var lost LostWrites
+			lost, err = t.Crash(n)
+			evidence.Text += lost.evidence()
+		}
+		return Evidence{}, err
+	})
+	restartErr := bringUp(t, n)
 	return evidence, joinErrors(wrapf(err, "stop %s", nameOf(t, n)), restartErr)
 }
 
@@ -233,16 +235,17 @@ func (s Schedule) HasUpgrade() bool {
 // FinishUpgrade upgrades the remaining nodes of a healed target that implements [Upgrades], one at
 // a time. Before and after each upgrade, it waits until all nodes serve, and returns an error if
 // that takes longer than timeout. While versions are mixed, it also switches the leaders there and
-// back. It calls log with the record of each fault, whose Index is not set. The caller must restart
-// nodes that exit.
-func FinishUpgrade(p world.Proc, t Target, timeout time.Duration, log func(Record)) error {
+// back. It records its faults as entries from firstIndex on, and calls injected after each. The
+// caller must restart nodes that exit.
+func FinishUpgrade(p world.Proc, t Target, timeout time.Duration, firstIndex int, injected func()) error {
 	u := capability[Upgrades](t)
+	table := tableOf(t, p.Now)
+	index := firstIndex
 	inject := func(f Fault) {
-		r := Record{Entry: Entry{Fault: f}, AppliedAt: p.Now()}
-		r.Evidence, r.err = Apply(p, t, f)
-		r.Evidence = r.merge(withoutEffect("after healing").onlyIf(r.Skipped == ""))
-		r.HealedAt = p.Now()
-		log(r)
+		w := table.add(t, Entry{Fault: f}, index, 0 /* action */)
+		w.apply(p, t, withoutEffect("after healing"), p.Now().Add(untimedLimit))
+		index++
+		injected()
 	}
 
 	// A node needs a second attempt only if another one has exited in the meantime.

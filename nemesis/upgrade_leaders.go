@@ -95,7 +95,7 @@ func switchLeader(p world.Proc, t Target, region Region, to world.NodeID) (Evide
 	if !canLoseStore(t) {
 		skipf("cannot stop %s without losing a quorum", nameOf(t, region.Leader))
 	}
-	_, err := capability[Upgrades](t).StopGracefully([]world.NodeID{region.Leader})
+	_, err := stopGracefully(t, []world.NodeID{region.Leader})
 	evidence := withoutEffect("%s was restarted, but no other leader was elected meanwhile", nameOf(t, region.Leader))
 	waitUntil(p, ElectionOf(t), servingPoll, func() bool {
 		now, _ := regionByID(t, region.ID) // a region that is gone has no leader
@@ -104,6 +104,6 @@ func switchLeader(p world.Proc, t Target, region Region, to world.NodeID) (Evide
 		}
 		return evidence.TookEffect
 	})
-	_, restartErr := restart(t, []world.NodeID{region.Leader})
+	restartErr := bringUp(t, region.Leader)
 	return evidence, joinErrors(err, restartErr)
 }

@@ -68,9 +68,9 @@ func (u transferringTarget) TransferLeader(_ world.Proc, _ uint64, to world.Node
 }
 
 // outcomes returns the evidence of each record, or the reason why it was skipped.
-func outcomes(records []Record) (all []string) {
+func outcomes(records []world.FaultRecord) (all []string) {
 	for _, r := range records {
-		all = append(all, r.Text+r.Skipped)
+		all = append(all, r.Evidence+r.Skipped)
 	}
 	return all
 }
@@ -147,16 +147,18 @@ func TestFinishUpgrade(t *testing.T) {
 	t.Parallel()
 	u := transferringTarget{newUpgradeTarget(RollbackNever)}
 	var faults []string
-	require.NoError(t, FinishUpgrade(u.f.p, u, time.Minute, func(r Record) {
+	table := NewTable(u, u.f.p.Now)
+	require.NoError(t, FinishUpgrade(u.f.p, With(u, table), time.Minute, 0 /* firstIndex */, func() {}))
+	for _, r := range table.All {
 		require.True(t, r.TookEffect, "%v", r)
-		faults = append(faults, Text(r.Fault))
-	}))
+		faults = append(faults, r.Fault)
+	}
 	require.Equal(t, []string{"upgrade store(1)", "switch-leaders to(1)", "switch-leaders to(1)", "upgrade store(2)",
 		"switch-leaders to(2)", "switch-leaders to(2)", "upgrade store(3)"}, faults)
 
 	broken := newUpgradeTarget(RollbackNever)
 	broken.brokenNew = true
-	err := FinishUpgrade(broken.f.p, broken, time.Minute, func(Record) {})
+	err := FinishUpgrade(broken.f.p, broken, time.Minute, 0 /* firstIndex */, func() {})
 	require.EqualError(t, err, "node1 is not serving after 1m0s")
 	require.False(t, broken.versions[1].New, "the rollout stops")
 }
@@ -178,7 +180,7 @@ func TestRollout(t *testing.T) {
 
 			rollout := Schedule(filter(with, func(e Entry) bool { return laneOf(e.Fault) == upgrades.Name }))
 			for _, r := range runOn(t, u.f, rollout.String(), u) {
-				if step, ok := r.Fault.(upgradeFault); ok {
+				if step, ok := rollout[r.Entry].Fault.(upgradeFault); ok {
 					require.True(t, r.TookEffect, "%v", r)
 					if step.Rollback {
 						rollbacks++

@@ -18,7 +18,7 @@ func TestWipe(t *testing.T) {
 	records := run(t, f, "+1s for 1s wipe store(3)\n")
 	require.Equal(t, []string{"lose 3", "join 4", "leave 3"}, f.calls)
 	require.True(t, records[0].TookEffect)
-	require.Equal(t, "s3 lost its disk with 3 replicas; s4 joined; decommissioning lost store s3 with 3 replicas", records[0].Text)
+	require.Equal(t, "s3 lost its disk with 3 replicas; s4 joined; decommissioning lost store s3 with 3 replicas", records[0].Evidence)
 	require.Equal(t, []world.NodeID{1, 2, 4}, f.stores)
 
 	r, err := HealAll(f.p, f)
@@ -35,7 +35,7 @@ func TestWipeBlank(t *testing.T) {
 	require.Equal(t, []string{"blank 2", "crash 2", "restart 2", "lose 2", "join 5", "leave 2"}, f.calls)
 	require.True(t, records[0].TookEffect)
 	require.Equal(t, "s2 lost its disk with 2 replicas; the wiped store was rejected by the cluster and then restarted; s2 started with an empty disk and was rejected: another disk; s5 joined; "+
-		"decommissioning lost store s2 with 2 replicas", records[0].Text)
+		"decommissioning lost store s2 with 2 replicas", records[0].Evidence)
 }
 
 // TestWipeDead checks the evidence for a store that exits and cannot restart, and for one that
@@ -46,13 +46,13 @@ func TestWipeDead(t *testing.T) {
 	records := run(t, f, "+1s for 1s wipe store(2) dead\n")
 	require.Equal(t, []string{"fail disk 2", "restart failed 2", "join 5", "leave 2"}, f.calls)
 	require.True(t, records[0].TookEffect)
-	require.Equal(t, "the disk of s2 failed permanently (2 replicas), and the store exited within 0s; s5 joined; decommissioning lost store s2 with 2 replicas", records[0].Text)
+	require.Equal(t, "the disk of s2 failed permanently (2 replicas), and the store exited within 0s; s5 joined; decommissioning lost store s2 with 2 replicas", records[0].Evidence)
 
 	f = newFake(4)
 	f.inert = true
 	records = run(t, f, "+1s for 1s wipe store(2) dead\n")
 	require.Equal(t, []string{"fail disk 2", "restart failed 2"}, f.calls)
-	require.Equal(t, "the disk of s2 failed permanently (2 replicas), but was not accessed for 1s, and the store is still running", records[0].Text)
+	require.Equal(t, "the disk of s2 failed permanently (2 replicas), but was not accessed for 1s, and the store is still running", records[0].Evidence)
 }
 
 // TestLostAndDecommissionedStores checks that a replacement joins for each lost and each decommissioned store.
@@ -73,18 +73,18 @@ func TestCorruptLog(t *testing.T) {
 	records := run(t, f, "+1s for 1s bit-rot store(3) log(7)\n")
 	require.Equal(t, []string{"rot log 3", "join 4", "leave 3"}, f.calls)
 	require.Equal(t, "s3: record 7; the store, which held 3 replicas, refused to start; s4 joined; s3 was lost, and some of its replicas have not been "+
-		"replaced yet; decommissioning lost store s3 with 3 replicas", records[0].Text)
+		"replaced yet; decommissioning lost store s3 with 3 replicas", records[0].Evidence)
 	require.True(t, records[0].TookEffect)
 
 	f = newFake(3)
 	f.inert = true
 	records = run(t, f, "+1s for 1s bit-rot store(3) log(7)\n")
-	require.Equal(t, "s3: record 7; the store did not detect the corruption at startup", records[0].Text)
+	require.Equal(t, "s3: record 7; the store did not detect the corruption at startup", records[0].Evidence)
 
 	f = newFake(3)
 	f.inert, f.adminErr = true, errors.New("no power")
 	records = run(t, f, "+1s for 1s bit-rot store(3) log(7)\n")
-	require.ErrorContains(t, records[0].err, "corrupt the log of s3: no power")
+	require.Contains(t, records[0].Evidence, "corrupt the log of s3: no power")
 }
 
 // TestLostStoresAreReportedToPD checks that reporting a lost store to an unresponsive PD is retried for a

@@ -54,6 +54,22 @@ func (f DiskFault) CausesErrors() bool {
 // OutOfSpace reports whether the disk is full or nearly full.
 func (f DiskFault) OutOfSpace() bool { return f.Full || f.Low }
 
+// With returns the fault of a disk that has both f and o. Of two delays, the longer one applies, with
+// its pattern.
+func (f DiskFault) With(o DiskFault) DiskFault {
+	if o.Slow > f.Slow {
+		f, o = o, f
+	}
+	f.Stalls = f.Stalls || o.Stalls
+	f.Fails = f.Fails || o.Fails
+	f.KeepsFailing = f.KeepsFailing || o.KeepsFailing
+	f.Full = f.Full || o.Full
+	f.Low = f.Low || o.Low
+	f.Unreadable = f.Unreadable || o.Unreadable
+	f.NoDescriptors = f.NoDescriptors || o.NoDescriptors
+	return f
+}
+
 // LastOrdinal is a flag bit for the index that is passed to [Pick]. It selects the last block or
 // record of a disk, however many there are.
 const LastOrdinal = 1 << 63
@@ -213,6 +229,8 @@ type FaultRecord struct {
 	WaitedS float64 `json:"waited_s,omitempty"`
 	// HealS is when the fault ended, on the same clock.
 	HealS float64 `json:"heal_s"`
+	// Active is set if the fault had not ended when the record was taken. HealS is then that time.
+	Active bool `json:"active,omitempty"`
 	// Evidence describes the fault's effect, followed by the error that it encountered, if any. For
 	// a request, it describes the response.
 	Evidence string `json:"evidence,omitempty"`
@@ -225,7 +243,8 @@ type FaultRecord struct {
 	// empty if the fault has affected only Regions, as a split does.
 	Nodes []NodeID `json:"nodes,omitempty"`
 	// Impairments lists what the fault has impaired, and when. It is empty if the fault has only sent
-	// requests, as a split does.
+	// requests, as a split does. A node whose data the fault has damaged may be down after HealS, until
+	// its repair.
 	Impairments []Impairment `json:"impairments,omitempty"`
 	// TookEffect reports whether the fault had an effect on the system.
 	TookEffect bool `json:"took_effect"`

@@ -47,11 +47,8 @@ func (c *Real) Cut(from, to world.NodeID) { c.World.Cut(from, to) }
 // Uncut implements nemesis.Links.
 func (c *Real) Uncut(from, to world.NodeID) { c.World.Uncut(from, to) }
 
-// HealNetwork implements nemesis.Links.
-func (c *Real) HealNetwork() { c.World.HealNetwork() }
-
-// MessagesCut implements nemesis.Links.
-func (c *Real) MessagesCut() uint64 { return c.World.Stats().Cut }
+// MessagesCut implements nemesis.Links. The world counts all links together.
+func (c *Real) MessagesCut(_, _ world.NodeID) uint64 { return c.World.Stats().Cut }
 
 // Crash implements nemesis.Target. The node stops immediately and abandons its work in progress,
 // but its disk is closed cleanly, so no commit is lost.

@@ -35,11 +35,11 @@ func newReal(t *testing.T, cfg cluster.Config, dir string) *live.Real {
 }
 
 // startNemesis runs a fault schedule in the background. The channel receives its records.
-func startNemesis(t *testing.T, c *live.Real, limit time.Duration, text string) <-chan []nemesis.Record {
+func startNemesis(t *testing.T, c *live.Real, limit time.Duration, text string) <-chan []world.FaultRecord {
 	t.Helper()
 	schedule, err := nemesis.ParseSchedule(text)
 	require.NoError(t, err)
-	done := make(chan []nemesis.Record, 1)
+	done := make(chan []world.FaultRecord, 1)
 	c.World.Go(cluster.NemesisNode, "nemesis", func(p world.Proc) { done <- nemesis.Run(p, c, schedule, limit, nil) })
 	return done
 }
@@ -97,7 +97,7 @@ func TestRealLinearizableDuringCrash(t *testing.T) {
 	for _, r := range records {
 		t.Log(r)
 	}
-	require.Contains(t, records[0].Text, "down")
+	require.Contains(t, records[0].Evidence, "down")
 	require.NoError(t, c.WaitQuiescent(settleMax))
 
 	unread := make([][]string, clients)
@@ -227,13 +227,13 @@ func TestRealNemesisTarget(t *testing.T) {
 	for _, s := range c.Stores() {
 		c.Cut(cluster.FirstClient, s)
 	}
-	before := c.MessagesCut()
+	before := c.World.Stats().Cut
 	require.Error(t, c.Do(cluster.FirstClient, "cut off", func(p world.Proc) error {
 		_, err := c.Client(p).Put([]byte("k"), []byte("v"))
 		return err
 	}))
-	require.Greater(t, c.MessagesCut(), before)
-	c.HealNetwork()
+	require.Greater(t, c.World.Stats().Cut, before)
+	c.World.HealNetwork()
 }
 
 // TestRealSkipsUnsupportedFaults checks that per-machine faults are skipped on a single-process

@@ -29,7 +29,7 @@ func interrupt(t *testing.T, fault string, rpc bool, client func(world.Proc, *kv
 	s, err := nemesis.ParseSchedule(fault)
 	require.NoError(t, err)
 
-	var records []nemesis.Record
+	var records []world.FaultRecord
 	w.Go(cluster.NemesisNode, "nemesis", func(p world.Proc) { records = nemesis.Run(p, c, s, time.Minute, nil) })
 	w.Go(cluster.FirstClient, "client", func(p world.Proc) {
 		p.Sleep(500 * time.Millisecond)

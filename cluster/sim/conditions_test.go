@@ -29,7 +29,7 @@ func TestStateNames(t *testing.T) {
 }
 
 // runSchedule runs a fault schedule on a newly started cluster of three stores.
-func runSchedule(t *testing.T, schedule string) (*clustersim.Sim, []nemesis.Record) {
+func runSchedule(t *testing.T, schedule string) (*clustersim.Sim, []world.FaultRecord) {
 	t.Helper()
 	w := sim.New(sim.Config{Seed: 1})
 	t.Cleanup(func() { _ = w.Close() })
@@ -41,7 +41,7 @@ func runSchedule(t *testing.T, schedule string) (*clustersim.Sim, []nemesis.Reco
 	require.NoError(t, c.Start())
 	s, err := nemesis.ParseSchedule(schedule)
 	require.NoError(t, err)
-	var records []nemesis.Record
+	var records []world.FaultRecord
 	done := false
 	w.Go(cluster.NemesisNode, "nemesis", func(p world.Proc) {
 		records = nemesis.Run(p, c, s, time.Minute, nil)
@@ -60,11 +60,11 @@ func TestConditionalFaultDuringMerge(t *testing.T) {
 	require.Len(t, records, 2)
 	killed := records[0]
 	merged := records[1]
-	require.True(t, killed.TookEffect, killed.String())
-	require.Contains(t, killed.Text, "merging of region")
-	require.Equal(t, killed.AppliedAt.Add(2*time.Second), killed.HealedAt)
-	require.Greater(t, killed.AppliedAt, merged.AppliedAt)
-	require.Less(t, killed.AppliedAt, merged.HealedAt)
+	require.True(t, killed.TookEffect, "%+v", killed)
+	require.Contains(t, killed.Evidence, "merging of region")
+	require.Equal(t, killed.From().Add(2*time.Second), killed.To())
+	require.Greater(t, killed.From(), merged.From())
+	require.Less(t, killed.From(), merged.To())
 }
 
 func TestConditionalFaultTimeout(t *testing.T) {
@@ -73,17 +73,16 @@ func TestConditionalFaultTimeout(t *testing.T) {
 	require.Equal(t, "waited 3.000s for quarantined, which did not occur", records[0].Skipped)
 }
 
-// TestConditionalFaultHealedOnce checks that a conditional fault is ended by the heal of an
-// unconditional fault of the same kind, and is not healed twice.
-func TestConditionalFaultHealedOnce(t *testing.T) {
+// TestConditionalFaultOutlastsAnother checks that a conditional fault is not ended by the heal of an
+// unconditional fault of the same kind.
+func TestConditionalFaultOutlastsAnother(t *testing.T) {
 	t.Parallel()
 	_, records := runSchedule(t,
 		"+0.5s for 5s when leader-deposed within 5s: kill matched-store\n+1s transfer-leader region(0) to(0)\n"+
 			"+2s for 1s kill any(1)\n")
 	waited := records[0]
 	other := records[2]
-	require.True(t, waited.TookEffect, waited.String())
-	require.Contains(t, waited.Text, "ended early when "+other.Title+" was healed")
-	require.Equal(t, other.HealedAt, waited.HealedAt)
+	require.True(t, waited.TookEffect, "%+v", waited)
+	require.Equal(t, waited.From().Add(5*time.Second), waited.To())
 	require.Empty(t, other.Skipped)
 }

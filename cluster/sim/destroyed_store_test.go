@@ -9,6 +9,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/internal/engine"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
 	worldsim "ordeal/world/sim"
@@ -186,7 +187,8 @@ func TestDiskFailures(t *testing.T) {
 			require.ErrorContains(t, c.Restart(1), "no space left on device")
 			require.False(t, c.Healthy())
 		}
-		touched := c.HealDisks()
+		require.NoError(t, c.InjectDiskFault(1, nemesis.DiskFault{}))
+		touched := c.DiskOperationsAffected(1)
 		if !c.Up(1) {
 			require.NoError(t, c.Restart(1))
 			require.Positive(t, touched)
@@ -220,7 +222,10 @@ func TestDiskNearlyFull(t *testing.T) {
 		_, err = cl.Delete([]byte("k1"))
 		require.NoError(t, err)
 	})
-	require.Positive(t, c.HealDisks())
+	require.Positive(t, xslices.Sum(c.Stores(), c.DiskOperationsAffected))
+	for _, n := range c.Stores() {
+		require.NoError(t, c.InjectDiskFault(n, nemesis.DiskFault{}))
+	}
 	c.World.Run(c.World.Now().Add(3 * time.Second))
 	do(t, c, func(p world.Proc) {
 		_, err := c.Client(p).Put([]byte("k1"), []byte("w"))

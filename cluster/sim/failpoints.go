@@ -6,6 +6,7 @@ import (
 
 	gofail "go.etcd.io/gofail/runtime"
 
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -17,11 +18,9 @@ import (
 // failpoints is the component of [Sim] that decides what happens when a store reaches a failpoint.
 type failpoints struct {
 	sim *Sim
-	// armed holds at most one action per failpoint. A crash or a delay disarms its failpoint, and
+	// armed holds the actions, newest first. A crash or a delay disarms itself, and
 	// an error does not.
-	armed []armedFailpoint
-	// triggered lists the failpoints that have taken effect since the last Disarm.
-	triggered []string
+	armed []*armedFailpoint
 	// refuseSnapshot, if not nil, reports whether snapshot generation should fail now,
 	// independently of the armed failpoints.
 	refuseSnapshot func(storeID world.NodeID, region uint64) bool
@@ -37,6 +36,8 @@ type armedFailpoint struct {
 	node world.NodeID
 	// act is a crash, a delay or an error.
 	act nemesis.Act
+	// fired is set once the action has occurred.
+	fired bool
 }
 
 // affects reports whether the failpoint is armed for store n.
@@ -56,7 +57,7 @@ func Failpoints() []string {
 const snapshotFailpoint = "errorBuildSnapshot"
 
 // RefuseSnapshots installs a hook that makes snapshot generation fail whenever the hook returns
-// true; the leader retries later. The hook is unaffected by Arm and Disarm.
+// true; the leader retries later. The hook is unaffected by Arm.
 func (fp *failpoints) RefuseSnapshots(refuse func(storeID world.NodeID, region uint64) bool) error {
 	fp.refuseSnapshot = refuse
 	return enableFailpoint(snapshotFailpoint)
@@ -67,7 +68,7 @@ const compactFailpoint = "forceCompactLog"
 
 // ForceCompaction makes a region's leader drop its applied entries at its next tick, so that a
 // lagging follower needs a snapshot. Otherwise that would take hundreds of writes. A frozen or
-// hibernating region waits. Disarm cancels the request.
+// hibernating region waits. CancelCompactions cancels the request.
 func (fp *failpoints) ForceCompaction(region uint64) error {
 	fp.compacting = append(fp.compacting, region)
 	return enableFailpoint(compactFailpoint)
@@ -80,15 +81,28 @@ func (fp *failpoints) takeCompaction(region uint64) bool {
 	return len(fp.compacting) < requests
 }
 
-// Arm implements nemesis.FailpointControl. A failpoint has one action at a time: a later call
-// replaces the earlier action.
-func (fp *failpoints) Arm(point string, n world.NodeID, act nemesis.Act) error {
-	if err := enableFailpoint(point); err != nil {
-		return err
+// CancelCompactions forgets the requests of ForceCompaction.
+func (fp *failpoints) CancelCompactions() { fp.compacting = nil }
+
+// Arm implements nemesis.FailpointControl.
+func (fp *failpoints) Arm(points []string, n world.NodeID, act nemesis.Act) (disarm func() []string, err error) {
+	var own []*armedFailpoint
+	for _, point := range points {
+		if err := enableFailpoint(point); err != nil {
+			return nil, err
+		}
+		own = append(own, &armedFailpoint{point: point, node: n, act: act})
 	}
-	fp.armed = slices.DeleteFunc(fp.armed, func(a armedFailpoint) bool { return a.point == point })
-	fp.armed = append(fp.armed, armedFailpoint{point: point, node: n, act: act})
-	return nil
+	fp.armed = slices.Concat(own, fp.armed)
+	return func() (fired []string) {
+		for _, a := range own {
+			fp.armed = xslices.Without(fp.armed, a)
+			if a.fired {
+				fired = append(fired, a.point)
+			}
+		}
+		return fired
+	}, nil
 }
 
 // enableFailpoint makes every store in the process call its onFailpoint at the point. It fails if
@@ -100,16 +114,6 @@ func enableFailpoint(point string) error {
 	return nil
 }
 
-// Disarm implements nemesis.FailpointControl.
-// It disarms all failpoints, and returns those that have triggered since the last call.
-func (fp *failpoints) Disarm() []string {
-	hit := fp.triggered
-	fp.triggered = nil
-	fp.armed = nil
-	fp.compacting = nil
-	return hit
-}
-
 // onFailpoint is called when a store reaches an enabled failpoint, and reports whether the
 // operation should fail. It may also crash or stall the store.
 func (fp *failpoints) onFailpoint(n world.NodeID, point string, region uint64) (fail bool) {
@@ -117,7 +121,7 @@ func (fp *failpoints) onFailpoint(n world.NodeID, point string, region uint64) (
 		return fp.takeCompaction(region)
 	}
 	fp.sim.notifyWaiters(nemesis.Condition{State: point, AtFailpoint: true}, nemesis.Match{Store: n, Region: region})
-	i := slices.IndexFunc(fp.armed, func(a armedFailpoint) bool { return a.point == point && a.affects(n) })
+	i := slices.IndexFunc(fp.armed, func(a *armedFailpoint) bool { return a.point == point && a.affects(n) })
 	if i < 0 {
 		if point != snapshotFailpoint || fp.refuseSnapshot == nil {
 			return false
@@ -125,17 +129,17 @@ func (fp *failpoints) onFailpoint(n world.NodeID, point string, region uint64) (
 		return fp.refuseSnapshot(n, region)
 	}
 
+	fp.armed[i].fired = true
 	act := fp.armed[i].act
+	if act.Kind != nemesis.ActError {
+		fp.armed = slices.Delete(fp.armed, i, i+1)
+	}
 	switch act.Kind {
 	case nemesis.ActCrash:
 		panic(world.Crash{Node: n, Point: point}) // Sim.onCrash does the rest
 	case nemesis.ActDelay:
 		fp.sim.World.Stall(n, act.By)
-		fp.markTriggered(point)
 	case nemesis.ActError:
-		if !slices.Contains(fp.triggered, point) {
-			fp.triggered = append(fp.triggered, point)
-		}
 		return true
 	}
 	return false
@@ -143,21 +147,7 @@ func (fp *failpoints) onFailpoint(n world.NodeID, point string, region uint64) (
 
 // hasErrorFailpoint reports whether a failpoint is armed to return errors on store n.
 func (fp *failpoints) hasErrorFailpoint(n world.NodeID) bool {
-	return slices.ContainsFunc(fp.armed, func(a armedFailpoint) bool {
+	return slices.ContainsFunc(fp.armed, func(a *armedFailpoint) bool {
 		return a.act.Kind == nemesis.ActError && a.affects(n)
 	})
-}
-
-// markTriggered records that a one-shot failpoint has triggered, and disarms it.
-func (fp *failpoints) markTriggered(point string) {
-	fp.triggered = append(fp.triggered, point)
-	fp.armed = slices.DeleteFunc(fp.armed, func(a armedFailpoint) bool { return a.point == point })
-}
-
-// recordCrashPoint disarms the failpoint at which a node has crashed. It ignores points that are
-// not armed, such as those of disk failures.
-func (fp *failpoints) recordCrashPoint(point string) {
-	if slices.ContainsFunc(fp.armed, func(a armedFailpoint) bool { return a.point == point }) {
-		fp.markTriggered(point)
-	}
 }

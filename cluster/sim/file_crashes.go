@@ -11,6 +11,7 @@ import (
 	"ordeal/internal/engine"
 	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -23,24 +24,33 @@ const crashRequestGap = 150 * time.Millisecond
 // restarts them at once.
 type fileCrashes struct {
 	sim *Sim
-	// disks holds the disks that may crash.
-	disks []*simdisk.Disk
-	// ofAllStores holds the crashes that a new store gets. It is nil unless every running store has them.
-	ofAllStores *simdisk.FileCrashes
+	// loops holds the active faults, oldest first.
+	loops []*crashLoop
 	// requesting is set while a request for a crash is scheduled.
 	requesting bool
 	// rng chooses the times and disks of the requests. It is nil until the first fault.
 	rng *rand.Rand
 	// hits counts all crashes of the run; see simdisk.FileCrashes.
 	hits map[string]uint64
-	// crashes counts the crashes since the last call of EndTargetedCrashes.
-	crashes uint64
-	// last describes the last of those crashes.
-	last string
 }
 
-// StartTargetedCrashes implements nemesis.TargetedCrashes. The event must be a file operation.
-func (fc *fileCrashes) StartTargetedCrashes(n world.NodeID, on nemesis.CrashEvent, powerLoss bool) {
+// crashLoop is one call of StartTargetedCrashes.
+type crashLoop struct {
+	simdisk.FileCrashes
+	// disks holds the disks that may crash.
+	disks []*simdisk.Disk
+	// ofAllStores is set if every running store has the crashes, so that a new store gets them too.
+	ofAllStores bool
+	// crashes counts the crashes so far, and last describes the last one.
+	crashes uint64
+	last    string
+}
+
+// StartTargetedCrashes implements nemesis.TargetedCrashes. The event must be a file operation. Of several
+// faults on one disk, the newest applies.
+func (fc *fileCrashes) StartTargetedCrashes(
+	nodes []world.NodeID, on nemesis.CrashEvent, powerLoss bool,
+) (stop func() (crashes uint64, last string)) {
 	c := simdisk.FileCrashes{PowerLoss: powerLoss, Hits: fc.hits}
 	switch on {
 	case nemesis.OnFileOp:
@@ -53,13 +63,14 @@ func (fc *fileCrashes) StartTargetedCrashes(n world.NodeID, on nemesis.CrashEven
 	default:
 		panic(fmt.Sprintf("cluster: unsupported crash event %d", on))
 	}
-	disk := fc.sim.disk(n)
-	disk.StartCrashes(c)
-	fc.disks = append(fc.disks, disk)
-	isSpared := func(s *simStore) bool { return fc.sim.World.Up(s.id) && !slices.Contains(fc.disks, s.disk) }
-	if !slices.ContainsFunc(fc.sim.stores, isSpared) {
-		fc.ofAllStores = &c
+	isSpared := func(s *simStore) bool { return fc.sim.World.Up(s.id) && !slices.Contains(nodes, s.id) }
+	loop := &crashLoop{
+		FileCrashes: c,
+		disks:       xslices.Map(nodes, fc.sim.disk),
+		ofAllStores: !slices.ContainsFunc(fc.sim.stores, isSpared),
 	}
+	fc.loops = append(fc.loops, loop)
+	fc.applyCrashLoops(loop.disks...)
 
 	if fc.rng == nil {
 		fc.rng = fc.sim.World.NewRand("crash requests", cluster.NemesisNode)
@@ -67,14 +78,42 @@ func (fc *fileCrashes) StartTargetedCrashes(n world.NodeID, on nemesis.CrashEven
 	if !fc.requesting && !c.SnapshotsOnly {
 		fc.scheduleCrashRequest()
 	}
+	return func() (uint64, string) {
+		fc.loops = xslices.Without(fc.loops, loop)
+		fc.applyCrashLoops(loop.disks...)
+		return loop.crashes, loop.last
+	}
+}
+
+// crashLoopOf returns the fault that applies to a disk, or nil.
+func (fc *fileCrashes) crashLoopOf(disk *simdisk.Disk) *crashLoop {
+	for _, loop := range slices.Backward(fc.loops) {
+		if slices.Contains(loop.disks, disk) {
+			return loop
+		}
+	}
+	return nil
+}
+
+// applyCrashLoops gives each disk the fault that applies to it.
+func (fc *fileCrashes) applyCrashLoops(disks ...*simdisk.Disk) {
+	for _, disk := range disks {
+		if loop := fc.crashLoopOf(disk); loop != nil {
+			disk.StartCrashes(loop.FileCrashes)
+		} else {
+			disk.StopCrashes()
+		}
+	}
 }
 
 // includeNewStore extends crashes of all stores to one that has just started for the first time.
 func (fc *fileCrashes) includeNewStore(disk *simdisk.Disk) {
-	if fc.ofAllStores != nil {
-		disk.StartCrashes(*fc.ofAllStores)
-		fc.disks = append(fc.disks, disk)
+	for _, loop := range fc.loops {
+		if loop.ofAllStores {
+			loop.disks = append(loop.disks, disk)
+		}
 	}
+	fc.applyCrashLoops(disk)
 }
 
 // scheduleCrashRequest requests crashes from random disks, until there are none.
@@ -82,24 +121,15 @@ func (fc *fileCrashes) scheduleCrashRequest() {
 	fc.requesting = true
 	fc.sim.World.After(time.Duration(fc.rng.Int64N(int64(2*crashRequestGap))), func() {
 		fc.requesting = false
-		if len(fc.disks) > 0 {
-			xrand.Pick(fc.rng, fc.disks...).RequestCrash()
+		var disks []*simdisk.Disk
+		for _, loop := range fc.loops {
+			disks = append(disks, loop.disks...)
+		}
+		if len(disks) > 0 {
+			xrand.Pick(fc.rng, disks...).RequestCrash()
 			fc.scheduleCrashRequest()
 		}
 	})
-}
-
-// EndTargetedCrashes implements nemesis.TargetedCrashes.
-func (fc *fileCrashes) EndTargetedCrashes() (crashes uint64, last string) {
-	for _, disk := range fc.disks {
-		disk.StopCrashes()
-	}
-	crashes, last = fc.crashes, fc.last
-	fc.disks = nil
-	fc.ofAllStores = nil
-	fc.crashes = 0
-	fc.last = ""
-	return crashes, last
 }
 
 // FileCrashes returns the number of crashes so far, by activity, file operation and kind of file.
@@ -113,13 +143,14 @@ func (fc *fileCrashes) restartAfterFileCrash(n world.NodeID, point string) {
 	if !isFileCrash {
 		return
 	}
-	fc.crashes++
-	fc.last = fmt.Sprintf("on %s: %s", cluster.StoreName(n), description)
+	loop := fc.crashLoopOf(fc.sim.disk(n))
+	loop.crashes++
+	loop.last = fmt.Sprintf("on %s: %s", cluster.StoreName(n), description)
 	err := fc.sim.Restart(n)
 	if err == nil {
 		return
 	}
-	fc.last += fmt.Sprintf(", and it did not start: %v", err)
+	loop.last += fmt.Sprintf(", and it did not start: %v", err)
 	fc.sim.reportFailedRestart(n, description, err)
 }
 

@@ -2,7 +2,7 @@ package sim
 
 import (
 	"fmt"
-	"slices"
+	"maps"
 	"testing"
 	"time"
 
@@ -30,11 +30,9 @@ func TestFileCrashes(t *testing.T) {
 	t.Parallel()
 	c := newLoadedCluster(t)
 	write := writer(c)
-	for _, n := range c.Stores() {
-		c.StartTargetedCrashes(n, nemesis.OnSync, false /* powerLoss */)
-	}
+	stop := c.StartTargetedCrashes(c.Stores(), nemesis.OnSync, false /* powerLoss */)
 	do(t, c, write)
-	crashes, last := c.EndTargetedCrashes()
+	crashes, last := stop()
 	require.Positive(t, crashes)
 	require.Contains(t, last, "process killed")
 	for situation := range c.FileCrashes() {
@@ -42,9 +40,9 @@ func TestFileCrashes(t *testing.T) {
 	}
 	require.Empty(t, c.Down())
 
+	before := maps.Clone(c.FileCrashes())
 	do(t, c, write)
-	crashes, _ = c.EndTargetedCrashes()
-	require.Zero(t, crashes)
+	require.Equal(t, before, c.FileCrashes())
 	require.Empty(t, c.WaitQuiescent(time.Minute))
 }
 
@@ -55,14 +53,13 @@ func TestNewStoreJoinsFileCrashes(t *testing.T) {
 	add := func() bool {
 		id, err := c.AddEmptyStore()
 		require.NoError(t, err)
-		return slices.Contains(c.fileCrashes.disks, c.disk(id))
+		return c.crashLoopOf(c.disk(id)) != nil
 	}
-	c.StartTargetedCrashes(stores[0], nemesis.OnSnapshot, true /* powerLoss */)
+	c.StartTargetedCrashes(stores[:1], nemesis.OnSnapshot, true /* powerLoss */)
 	require.False(t, add(), "only one store crashes")
-	for _, n := range c.Stores()[1:] {
-		c.StartTargetedCrashes(n, nemesis.OnSnapshot, true /* powerLoss */)
-	}
+	stop := c.StartTargetedCrashes(c.Stores(), nemesis.OnSnapshot, true /* powerLoss */)
 	require.True(t, add(), "all stores crash")
-	c.EndTargetedCrashes()
+	stop()
 	require.False(t, add(), "the fault has ended")
+	require.NotNil(t, c.crashLoopOf(c.disk(stores[0])), "the other fault continues")
 }

@@ -3,12 +3,14 @@ package sim
 import (
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
 	"ordeal/cluster"
 	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/world"
 )
@@ -21,26 +23,50 @@ const errorRequestGap = 100 * time.Millisecond
 // fail, and restarts a node that stops because of that.
 type fileErrors struct {
 	sim *Sim
-	// disks holds the disks whose operations may fail.
-	disks []*simdisk.Disk
+	// sources holds the active faults, oldest first.
+	sources []*errorSource
 	// requesting is set while a request for an error is scheduled.
 	requesting bool
 	// rng chooses the times and disks of the requests. It is nil until the first fault.
 	rng *rand.Rand
-	// log records the errors. Its Count and Last cover those since the last call of EndFileErrors.
+	// log stays without errors of its own. The logs of all faults are copies, which share its Hits.
 	log *simdisk.FileErrors
 }
 
-// StartFileErrors implements nemesis.FileErrors.
-func (fe *fileErrors) StartFileErrors(n world.NodeID) {
+// errorSource is one call of StartFileErrors.
+type errorSource struct {
+	// disks holds the disks whose operations may fail.
+	disks []*simdisk.Disk
+	log   simdisk.FileErrors
+}
+
+// StartFileErrors implements nemesis.FileErrors. An error counts for the newest fault of its disk.
+func (fe *fileErrors) StartFileErrors(nodes []world.NodeID) (stop func() (failed uint64, last string)) {
 	if fe.rng == nil {
 		fe.rng = fe.sim.World.NewRand("error requests", cluster.NemesisNode)
 	}
-	disk := fe.sim.disk(n)
-	disk.StartErrors(fe.log)
-	fe.disks = append(fe.disks, disk)
+	source := &errorSource{disks: xslices.Map(nodes, fe.sim.disk), log: *fe.log}
+	fe.sources = append(fe.sources, source)
+	fe.applyErrorSources(source.disks)
 	if !fe.requesting {
 		fe.scheduleErrorRequest()
+	}
+	return func() (uint64, string) {
+		fe.sources = xslices.Without(fe.sources, source)
+		fe.applyErrorSources(source.disks)
+		return source.log.Count, source.log.Last
+	}
+}
+
+// applyErrorSources gives each disk its newest fault.
+func (fe *fileErrors) applyErrorSources(disks []*simdisk.Disk) {
+	for _, disk := range disks {
+		disk.StopErrors()
+		for _, source := range fe.sources {
+			if slices.Contains(source.disks, disk) {
+				disk.StartErrors(&source.log)
+			}
+		}
 	}
 }
 
@@ -49,23 +75,15 @@ func (fe *fileErrors) scheduleErrorRequest() {
 	fe.requesting = true
 	fe.sim.World.After(time.Duration(fe.rng.Int64N(int64(2*errorRequestGap))), func() {
 		fe.requesting = false
-		if len(fe.disks) > 0 {
-			xrand.Pick(fe.rng, fe.disks...).RequestError()
+		var disks []*simdisk.Disk
+		for _, source := range fe.sources {
+			disks = append(disks, source.disks...)
+		}
+		if len(disks) > 0 {
+			xrand.Pick(fe.rng, disks...).RequestError()
 			fe.scheduleErrorRequest()
 		}
 	})
-}
-
-// EndFileErrors implements nemesis.FileErrors.
-func (fe *fileErrors) EndFileErrors() (failed uint64, last string) {
-	for _, disk := range fe.disks {
-		disk.StopErrors()
-	}
-	failed, last = fe.log.Count, fe.log.Last
-	fe.disks = nil
-	fe.log.Count = 0
-	fe.log.Last = ""
-	return failed, last
 }
 
 // FileErrors returns the number of failed operations so far, by activity, operation and kind of

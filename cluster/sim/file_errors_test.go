@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"maps"
 	"testing"
 	"time"
 
@@ -25,15 +26,13 @@ func TestFileErrors(t *testing.T) {
 		_, _ = c.Client(p).SafePoints(nil /* raise */, barrier)
 	}
 	for _, nodes := range [][]world.NodeID{c.Stores(), c.PDs()} {
-		for _, n := range nodes {
-			c.StartFileErrors(n)
-		}
+		stop := c.StartFileErrors(nodes)
 		for range 10 {
-			if do(t, c, write); c.fileErrors.log.Count > 0 {
+			if do(t, c, write); c.fileErrors.sources[0].log.Count > 0 {
 				break
 			}
 		}
-		failed, last := c.EndFileErrors()
+		failed, last := stop()
 		require.Positive(t, failed)
 		require.Regexp(t, "^(EIO|ENOSPC) at the ", last)
 		for _, n := range nodes {
@@ -41,8 +40,8 @@ func TestFileErrors(t *testing.T) {
 		}
 	}
 
+	before := maps.Clone(c.FileErrors())
 	do(t, c, write)
-	failed, _ := c.EndFileErrors()
-	require.Zero(t, failed)
+	require.Equal(t, before, c.FileErrors())
 	require.Empty(t, c.WaitQuiescent(time.Minute))
 }

@@ -1,8 +1,7 @@
 package sim
 
 import (
-	"slices"
-
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -12,6 +11,8 @@ type heldWork struct {
 	sim *Sim
 	// applyHolds lists the active holds of HoldApply.
 	applyHolds []*applyHold
+	// holdCounts counts the active holds of each store, including those of its tasks.
+	holdCounts map[world.NodeID]int
 }
 
 // applyHold keeps a store from applying the entries of one region, or of nemesis.AllRegions.
@@ -22,40 +23,46 @@ type applyHold struct {
 	waiting map[uint64]int
 }
 
-// HoldApply implements nemesis.HeldWork.
-func (hw *heldWork) HoldApply(store world.NodeID, region uint64) {
-	hw.sim.beginFault(store, faultHold)
-	hw.applyHolds = append(hw.applyHolds, &applyHold{store: store, region: region, waiting: map[uint64]int{}})
-}
-
-// HoldTasks implements nemesis.HeldWork.
-func (hw *heldWork) HoldTasks(store world.NodeID) {
-	hw.sim.beginFault(store, faultHold)
-	hw.sim.World.HoldTasks(store)
-}
-
-// ReleaseWork implements nemesis.HeldWork. Replicas apply their entries by their next tick.
-func (hw *heldWork) ReleaseWork() (entries, tasks uint64) {
-	hw.sim.endFault(faultHold)
-	for _, h := range hw.applyHolds {
+// HoldApply implements nemesis.HeldWork. After the release, replicas apply their entries by their next
+// tick.
+func (hw *heldWork) HoldApply(store world.NodeID, region uint64) (release func() (entries uint64)) {
+	h := &applyHold{store: store, region: region, waiting: map[uint64]int{}}
+	hw.applyHolds = append(hw.applyHolds, h)
+	hw.countHolds(store, +1)
+	return func() (entries uint64) {
+		hw.applyHolds = xslices.Without(hw.applyHolds, h)
+		hw.countHolds(store, -1)
 		//tidy:maporder the sum does not depend on the order
 		for _, n := range h.waiting {
 			entries += uint64(n)
 		}
+		return entries
 	}
-	hw.applyHolds = nil
-	return entries, hw.sim.World.ReleaseTasks()
+}
+
+// HoldTasks implements nemesis.HeldWork.
+func (hw *heldWork) HoldTasks(store world.NodeID) (release func() (tasks uint64)) {
+	releaseTasks := hw.sim.World.HoldTasks(store)
+	hw.countHolds(store, +1)
+	return func() uint64 {
+		hw.countHolds(store, -1)
+		return releaseTasks()
+	}
+}
+
+// countHolds changes the number of a store's holds.
+func (hw *heldWork) countHolds(store world.NodeID, change int) {
+	hw.holdCounts[store] += change
+	hw.sim.setFault(store, faultHold, hw.holdCounts[store] > 0)
 }
 
 // holdsApply implements store.Config.HoldsApply for one store.
-func (hw *heldWork) holdsApply(store world.NodeID, region uint64, entries int) bool {
-	i := slices.IndexFunc(hw.applyHolds, func(h *applyHold) bool {
-		return h.store == store && (h.region == region || h.region == nemesis.AllRegions)
-	})
-	if i < 0 {
-		return false
+func (hw *heldWork) holdsApply(store world.NodeID, region uint64, entries int) (held bool) {
+	for _, h := range hw.applyHolds {
+		if h.store == store && (h.region == region || h.region == nemesis.AllRegions) {
+			h.waiting[region] = max(h.waiting[region], entries)
+			held = true
+		}
 	}
-	waiting := hw.applyHolds[i].waiting
-	waiting[region] = max(waiting[region], entries)
-	return true
+	return held
 }

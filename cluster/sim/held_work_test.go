@@ -22,14 +22,14 @@ func TestHeldReplicaMissesSplit(t *testing.T) {
 		+0.5s split region(0)
 		+2s for 0.1s kill held-store`)
 	require.NoError(t, err)
-	var records []nemesis.Record
+	var records []world.FaultRecord
 	do(t, c, func(p world.Proc) { records = nemesis.Run(p, c, s, time.Minute, nil) })
 	for _, r := range records {
-		require.True(t, r.TookEffect, r.String())
+		require.True(t, r.TookEffect, "%+v", r)
 	}
-	held := records[0].Outcome(0).Nodes
+	held := records[0].Nodes
 	require.Len(t, held, 1)
-	require.Equal(t, held, records[2].Outcome(0).Nodes)
+	require.Equal(t, held, records[2].Nodes)
 
 	peers := func() int {
 		return xslices.Count(c.Peers(nil), func(p event.Peer) bool { return p.Store == held[0] })

@@ -14,14 +14,16 @@ import (
 // machines.
 type machineFaults struct {
 	sim *Sim
-	// faults holds the faults of individual machines, and their union under the key wholeCluster.
+	// faults holds the faults of each machine, and those of the links under the key allLinks.
 	faults map[world.NodeID]faultState
-	// resumedAt is when nodes were last resumed.
+	// anyFault is the union of faults.
+	anyFault faultState
+	// resumedAt is when a node was last resumed.
 	resumedAt world.Time
-	// linksHealthyFrom is when the effects of past link faults end.
-	linksHealthyFrom world.Time
-	// linkDelayMax is the longest argument of Delay since EndDelays.
-	linkDelayMax time.Duration
+	// linkDelays holds the positive arguments of Delay, by sender and receiver.
+	linkDelays map[[2]world.NodeID]time.Duration
+	// failedOps counts the operations of each disk that its earlier faults have failed.
+	failedOps map[world.NodeID]uint64
 }
 
 // machines returns all nodes that have their own power and disk: stores and PD members. It includes
@@ -38,7 +40,7 @@ const healthyAfter = time.Second
 
 // Healthy reports whether the cluster has been free of pauses, holds, disk faults, degraded links
 // and clock jumps for at least one second.
-func (mf *machineFaults) Healthy() bool { return mf.isHealthy(wholeCluster) }
+func (mf *machineFaults) Healthy() bool { return mf.anyFault.isOver(mf.sim.World.Now()) }
 
 // faultKind is a set of faults that make a cluster unhealthy.
 type faultKind uint8
@@ -58,7 +60,7 @@ const (
 	faultHold
 )
 
-// faultState describes the faults of one machine, or of the whole cluster.
+// faultState describes the faults of one machine, of the links, or of the whole cluster.
 type faultState struct {
 	// active holds the faults that have not been healed.
 	active faultKind
@@ -66,57 +68,64 @@ type faultState struct {
 	healthyFrom world.Time
 }
 
-// wholeCluster is the key of machineFaults.faults that stands for all machines and links.
-const wholeCluster world.NodeID = 0
+// isOver reports whether the faults and their effects have ended.
+func (f faultState) isOver(now world.Time) bool { return f.active == 0 && now >= f.healthyFrom }
 
-// beginFault marks a fault as active on machine n and on the cluster.
-func (mf *machineFaults) beginFault(n world.NodeID, kind faultKind) {
-	for _, scope := range []world.NodeID{n, wholeCluster} {
-		f := mf.faults[scope]
-		f.active |= kind
-		mf.faults[scope] = f
+// allLinks is the key of machineFaults.faults that stands for the network.
+const allLinks world.NodeID = 0
+
+// setFault records whether a kind of fault is active on machine n, or on allLinks.
+func (mf *machineFaults) setFault(n world.NodeID, kind faultKind, active bool) {
+	f := mf.faults[n]
+	if active == (f.active&kind != 0) {
+		return
+	}
+	f.active ^= kind
+	mf.faults[n] = f
+	mf.markUnhealthy(n, healthyAfter)
+	mf.anyFault.active = 0
+	//tidy:maporder the union does not depend on the order
+	for _, f := range mf.faults {
+		mf.anyFault.active |= f.active
 	}
 }
 
-// endFault marks a kind of fault as healed on all machines and on the cluster.
-func (mf *machineFaults) endFault(kind faultKind) {
-	//tidy:maporder all of them are healed alike
-	for n, f := range mf.faults {
-		if f.active&kind != 0 {
-			healthyFrom := max(f.healthyFrom, mf.sim.World.Now().Add(healthyAfter))
-			mf.faults[n] = faultState{active: f.active &^ kind, healthyFrom: healthyFrom}
-		}
-	}
+// markUnhealthy makes machine n, or allLinks, count as unhealthy for at least d from now.
+func (mf *machineFaults) markUnhealthy(n world.NodeID, d time.Duration) {
+	f := mf.faults[n]
+	f.healthyFrom = max(f.healthyFrom, mf.sim.World.Now().Add(d))
+	mf.faults[n] = f
+	mf.anyFault.healthyFrom = max(mf.anyFault.healthyFrom, f.healthyFrom)
 }
 
-// isHealthy is like Healthy for a single machine.
+// isHealthy is like Healthy for a single machine, or for allLinks.
 func (mf *machineFaults) isHealthy(n world.NodeID) bool {
-	return mf.faults[n].active == 0 && mf.sim.World.Now() >= mf.faults[n].healthyFrom
+	return mf.faults[n].isOver(mf.sim.World.Now())
 }
 
 // Pause implements nemesis.Pauses.
 func (mf *machineFaults) Pause(n world.NodeID) error {
-	mf.beginFault(n, faultPause)
+	mf.setFault(n, faultPause, mf.sim.World.Up(n))
 	return mf.sim.World.Pause(n)
 }
 
 // Resume implements nemesis.Pauses.
-// It resumes all machines.
-func (mf *machineFaults) Resume() uint64 {
-	if mf.faults[wholeCluster].active&faultPause != 0 {
+func (mf *machineFaults) Resume(n world.NodeID) (waiting uint64) {
+	mf.endPause(n)
+	return mf.sim.World.Resume(n)
+}
+
+// endPause records that a node is not paused, because it is resumed or has stopped.
+func (mf *machineFaults) endPause(n world.NodeID) {
+	if mf.faults[n].active&faultPause != 0 {
 		mf.resumedAt = mf.sim.World.Now()
 	}
-	mf.endFault(faultPause)
-	var sum uint64
-	for _, n := range mf.machines() {
-		sum += uint64(mf.sim.World.ResumeNode(n))
-	}
-	return sum
+	mf.setFault(n, faultPause, false)
 }
 
 // InjectDiskFault implements nemesis.Disks.
 func (mf *machineFaults) InjectDiskFault(n world.NodeID, d nemesis.DiskFault) error {
-	mf.beginFault(n, faultDisk)
+	mf.setFault(n, faultDisk, d != nemesis.DiskFault{})
 	disk := mf.sim.disk(n)
 	if disk == nil {
 		return fmt.Errorf("node %d has no disk", n)
@@ -124,6 +133,7 @@ func (mf *machineFaults) InjectDiskFault(n world.NodeID, d nemesis.DiskFault) er
 	if s := mf.sim.store(n); s != nil {
 		s.diskFault = d
 	}
+	mf.failedOps[n] += disk.ClearFaults()
 	disk.InjectFault(d)
 	return mf.sim.World.InjectDiskFault(n, d)
 }
@@ -134,16 +144,11 @@ func (mf *machineFaults) SupportsStorageFaults() {}
 // SupportsDelayPatterns implements nemesis.DelayPatterns.
 func (mf *machineFaults) SupportsDelayPatterns() {}
 
-// HealDisks implements nemesis.Disks.
-func (mf *machineFaults) HealDisks() uint64 {
-	mf.endFault(faultDisk)
-	for _, s := range mf.sim.allStores() {
-		s.diskFault = nemesis.DiskFault{}
-	}
-	var sum uint64
-	for _, n := range mf.machines() {
-		sum += mf.sim.World.HealDisk(n)
-		sum += mf.sim.disk(n).ClearFaults()
+// DiskOperationsAffected implements nemesis.Disks.
+func (mf *machineFaults) DiskOperationsAffected(n world.NodeID) uint64 {
+	sum := mf.failedOps[n] + mf.sim.World.DiskOperationsAffected(n)
+	if disk := mf.sim.disk(n); disk != nil {
+		sum += disk.FailedOps()
 	}
 	return sum
 }
@@ -151,66 +156,36 @@ func (mf *machineFaults) HealDisks() uint64 {
 // JumpClock implements nemesis.Clocks.
 // A jump has no end to wait for, so the machine counts as unhealthy for healthyAfter.
 func (mf *machineFaults) JumpClock(n world.NodeID, delta time.Duration) error {
-	for _, scope := range []world.NodeID{n, wholeCluster} {
-		f := mf.faults[scope]
-		f.healthyFrom = mf.sim.World.Now().Add(healthyAfter)
-		mf.faults[scope] = f
-	}
+	mf.markUnhealthy(n, healthyAfter)
 	return mf.sim.World.JumpClock(n, delta)
 }
 
 // DegradeLinks implements nemesis.LinkQuality.
-func (mf *machineFaults) DegradeLinks(family string, n world.NodeID, f nemesis.LinkFault) error {
-	mf.beginFault(wholeCluster, faultLinks)
-	return mf.sim.World.DegradeLinks(family, n, f)
+func (mf *machineFaults) DegradeLinks(owner string, n world.NodeID, f nemesis.LinkFault) error {
+	mf.setFault(allLinks, faultLinks, true)
+	return mf.sim.World.DegradeLinks(owner, n, f)
 }
 
 // RestoreLinks implements nemesis.LinkQuality.
-// The links count as degraded until every family has restored its own.
-func (mf *machineFaults) RestoreLinks(family string) nemesis.LinkEffects {
-	done := mf.sim.World.RestoreLinks(family)
-	if !mf.sim.World.LinksDegraded() {
-		mf.endFault(faultLinks)
-		mf.linksHealthyFrom = max(mf.linksHealthyFrom, mf.faults[wholeCluster].healthyFrom)
-	}
+// The links count as degraded until every owner has restored its own.
+func (mf *machineFaults) RestoreLinks(owner string) nemesis.LinkEffects {
+	done := mf.sim.World.RestoreLinks(owner)
+	mf.setFault(allLinks, faultLinks, mf.sim.World.LinksDegraded())
 	return done
 }
 
-// Delay implements nemesis.Latencies.
+// Delay implements nemesis.Latencies. The links count as degraded until the last late message has
+// arrived.
 func (mf *machineFaults) Delay(from, to world.NodeID, late time.Duration) {
-	mf.beginFault(wholeCluster, faultDelays)
-	mf.linkDelayMax = max(mf.linkDelayMax, late)
+	link := [2]world.NodeID{from, to}
+	mf.markUnhealthy(allLinks, healthyAfter+mf.linkDelays[link])
+	mf.linkDelays[link] = late
+	if late == 0 {
+		delete(mf.linkDelays, link)
+	}
+	mf.setFault(allLinks, faultDelays, len(mf.linkDelays) > 0)
 	mf.sim.World.SetLinkDelay(from, to, late)
 }
 
-// EndDelays implements nemesis.Latencies. The links count as degraded until the last late message has
-// arrived.
-func (mf *machineFaults) EndDelays() (late uint64) {
-	if mf.faults[wholeCluster].active&faultDelays == 0 {
-		return 0
-	}
-	mf.endFault(faultDelays)
-	f := mf.faults[wholeCluster]
-	f.healthyFrom = f.healthyFrom.Add(mf.linkDelayMax)
-	mf.faults[wholeCluster] = f
-	mf.linksHealthyFrom = f.healthyFrom
-	mf.linkDelayMax = 0
-	return mf.sim.World.EndLinkDelays()
-}
-
-// setDropping records whether messages of chosen types are being dropped.
-func (mf *machineFaults) setDropping(active bool) {
-	switch {
-	case active:
-		mf.beginFault(wholeCluster, faultDrops)
-	case mf.faults[wholeCluster].active&faultDrops != 0:
-		mf.endFault(faultDrops)
-		mf.linksHealthyFrom = max(mf.linksHealthyFrom, mf.faults[wholeCluster].healthyFrom)
-	}
-}
-
 // LinksHealthy implements event.View.
-func (mf *machineFaults) LinksHealthy() bool {
-	const linkFaults = faultLinks | faultDrops | faultDelays
-	return mf.faults[wholeCluster].active&linkFaults == 0 && mf.sim.World.Now() >= mf.linksHealthyFrom
-}
+func (mf *machineFaults) LinksHealthy() bool { return mf.isHealthy(allLinks) }

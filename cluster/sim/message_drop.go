@@ -9,6 +9,7 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/raft"
 	"ordeal/world"
@@ -50,29 +51,14 @@ type activeDrop struct {
 
 // DropMessages implements nemesis.DroppedMessages. A merge query and its answer belong to the source. The
 // links count as degraded meanwhile, so that no invariant expects progress.
-func (mh *messageHolds) DropMessages(selector nemesis.MessageDrop) {
-	mh.setDrops(append(mh.drops, &activeDrop{MessageDrop: selector}))
-}
-
-// EndDrop implements nemesis.DroppedMessages.
-func (mh *messageHolds) EndDrop(selector nemesis.MessageDrop) (dropped uint64) {
-	mh.setDrops(slices.DeleteFunc(mh.drops, func(d *activeDrop) bool {
-		if d.MessageDrop == selector {
-			dropped += d.count
-		}
-		return d.MessageDrop == selector
-	}))
-	return dropped
-}
-
-// setDrops replaces the list of the active drops.
-func (mh *messageHolds) setDrops(drops []*activeDrop) {
-	mh.drops = drops
-	mh.sim.setDropping(len(drops) > 0)
-	if len(drops) > 0 {
-		mh.sim.World.SetMessageFilter(mh.filterPacket)
-	} else if len(mh.holds) == 0 && mh.garbleRand == nil {
-		mh.sim.World.SetMessageFilter(nil)
+func (mh *messageHolds) DropMessages(selector nemesis.MessageDrop) (stop func() (dropped uint64)) {
+	d := &activeDrop{MessageDrop: selector}
+	mh.drops = append(mh.drops, d)
+	mh.updateFilter()
+	return func() uint64 {
+		mh.drops = xslices.Without(mh.drops, d)
+		mh.updateFilter()
+		return d.count
 	}
 }
 

@@ -8,30 +8,41 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
 // garbleOdds is the number of packets of which one is garbled, on average.
 const garbleOdds = 4
 
-// GarbleMessages implements nemesis.GarbledMessages. ReleaseMessages also ends the damage.
-func (mh *messageHolds) GarbleMessages(rng *rand.Rand) (garbled uint64) {
-	mh.garbleRand = rng
-	if rng != nil {
-		mh.sim.World.SetMessageFilter(mh.filterPacket)
+// garbler is one call of GarbleMessages.
+type garbler struct {
+	// rng chooses the packets.
+	rng *rand.Rand
+	// count is the number of garbled packets.
+	count uint64
+}
+
+// GarbleMessages implements nemesis.GarbledMessages.
+func (mh *messageHolds) GarbleMessages(rng *rand.Rand) (stop func() (garbled uint64)) {
+	g := &garbler{rng: rng}
+	mh.garblers = append(mh.garblers, g)
+	mh.updateFilter()
+	return func() uint64 {
+		mh.garblers = xslices.Without(mh.garblers, g)
+		mh.updateFilter()
+		return g.count
 	}
-	garbled, mh.garbled = mh.garbled, 0
-	return garbled
 }
 
 // garble returns the payload to send. For some packets it corrupts the snapshot chunks, and sends a
 // copy of the Raft messages and chunks to a wrong store, as if that store had reused an address.
-func (mh *messageHolds) garble(from, to world.Addr, payload []byte) []byte {
-	rng := mh.garbleRand
-	if rng == nil || !mh.isFilteredLink(from.Node, to.Node) || rng.IntN(garbleOdds) > 0 {
+func (mh *messageHolds) garble(g *garbler, from, to world.Addr, payload []byte) []byte {
+	rng := g.rng
+	if !mh.isFilteredLink(from.Node, to.Node) || rng.IntN(garbleOdds) > 0 {
 		return payload
 	}
-	mh.garbled++
+	g.count++
 	packet := wire.MustDecode[ordealpb.StorePacket](payload)
 	stores := mh.sim.Stores()
 	if wrong := stores[rng.IntN(len(stores))]; wrong != to.Node {

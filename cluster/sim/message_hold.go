@@ -1,10 +1,10 @@
 package sim
 
 import (
-	"math/rand/v2"
 	"slices"
 
 	"ordeal/internal/event"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/system/store"
 	"ordeal/world"
@@ -18,10 +18,8 @@ type messageHolds struct {
 	holds []*messageHold
 	// drops lists the active drops, which apply before the holds.
 	drops []*activeDrop
-	// garbleRand chooses the packets to garble. It is nil unless GarbleMessages is in effect.
-	garbleRand *rand.Rand
-	// garbled counts the packets that were garbled since the latest call of GarbleMessages.
-	garbled uint64
+	// garblers lists the active damages, which apply first.
+	garblers []*garbler
 }
 
 // messageHold is an active message hold and the packets that it has caught.
@@ -46,35 +44,41 @@ type heldPacket struct {
 }
 
 // HoldMessages implements nemesis.HeldMessages.
-func (mh *messageHolds) HoldMessages(selector nemesis.MessageSelector) {
-	mh.holds = append(mh.holds, &messageHold{spec: selector})
-	mh.sim.World.SetMessageFilter(mh.filterPacket)
+func (mh *messageHolds) HoldMessages(selector nemesis.MessageSelector) nemesis.MessageHold {
+	h := &messageHold{spec: selector}
+	mh.holds = append(mh.holds, h)
+	mh.updateFilter()
+	return nemesis.MessageHold{Caught: h.caught, Release: func() { mh.releaseHold(h) }}
 }
 
-// HeldCount implements nemesis.HeldMessages.
-// It returns the number of held packets, and the receiver of the last one.
-func (mh *messageHolds) HeldCount() (n uint64, to world.NodeID) {
-	for _, h := range mh.holds {
-		for _, p := range h.packets {
-			n++
-			to = p.to.Node
-		}
+// caught returns the number of held packets, and the receiver of the last one.
+func (h *messageHold) caught() (n uint64, to world.NodeID) {
+	if len(h.packets) == 0 {
+		return 0, 0
 	}
-	return n, to
+	return uint64(len(h.packets)), h.packets[len(h.packets)-1].to.Node
 }
 
-// ReleaseMessages implements nemesis.HeldMessages.
-// It ends all holds and drops, and forwards the packets of each in their original order.
-func (mh *messageHolds) ReleaseMessages() {
-	mh.sim.World.SetMessageFilter(nil)
-	for _, h := range mh.holds {
-		for _, p := range h.packets {
-			mh.sim.World.Forward(p.from, p.to, p.payload)
+// releaseHold ends a hold, and forwards its packets in their original order, unless another hold
+// catches them.
+func (mh *messageHolds) releaseHold(h *messageHold) {
+	mh.holds = xslices.Without(mh.holds, h)
+	mh.updateFilter()
+	for _, p := range h.packets {
+		if payload := mh.holdFromPacket(p.from, p.to, p.payload); payload != nil {
+			mh.sim.World.Forward(p.from, p.to, payload)
 		}
 	}
-	mh.holds = nil
-	mh.garbleRand = nil
-	mh.setDrops(nil)
+}
+
+// updateFilter makes the world filter its packets only while that is needed.
+func (mh *messageHolds) updateFilter() {
+	mh.sim.setFault(allLinks, faultDrops, len(mh.drops) > 0)
+	if len(mh.holds)+len(mh.drops)+len(mh.garblers) > 0 {
+		mh.sim.World.SetMessageFilter(mh.filterPacket)
+	} else {
+		mh.sim.World.SetMessageFilter(nil)
+	}
 }
 
 // CanDeliver implements event.View. It applies the rules that drop and hold real messages: those of
@@ -98,7 +102,14 @@ func (mh *messageHolds) isFilteredLink(from, to world.NodeID) bool {
 
 // filterPacket removes the held and dropped messages from a packet. It returns nil if none is left.
 func (mh *messageHolds) filterPacket(from, to world.Addr, payload []byte) []byte {
-	payload = mh.dropFromPacket(from.Node, to.Node, mh.garble(from, to, payload))
+	for _, g := range mh.garblers {
+		payload = mh.garble(g, from, to, payload)
+	}
+	return mh.holdFromPacket(from, to, mh.dropFromPacket(from.Node, to.Node, payload))
+}
+
+// holdFromPacket is the part of filterPacket that applies the holds.
+func (mh *messageHolds) holdFromPacket(from, to world.Addr, payload []byte) []byte {
 	for _, h := range mh.holds {
 		if payload == nil || !mh.isFilteredLink(from.Node, to.Node) {
 			break

@@ -26,7 +26,7 @@ func TestDelivers(t *testing.T) {
 	require.True(t, c.CanDeliver(2, 1, vote))
 	w.HealNetwork()
 
-	c.HoldMessages(nemesis.MessageSelector{Kind: nemesis.HeldVotes, Region: 7, Store: 1})
+	hold := c.HoldMessages(nemesis.MessageSelector{Kind: nemesis.HeldVotes, Region: 7, Store: 1})
 	require.False(t, c.CanDeliver(1, 2, vote), "held")
 	require.False(t, c.CanDeliver(2, 1, entries), "dropped")
 	require.True(t, c.CanDeliver(1, 2, entries))
@@ -35,6 +35,6 @@ func TestDelivers(t *testing.T) {
 	require.True(t, c.CanDeliver(cluster.PDNode, 1, entries), "PD's messages are not filtered")
 	require.True(t, c.CanDeliver(1, 2, event.Message{Region: 8, Kind: event.MessageVote}))
 
-	c.ReleaseMessages()
+	hold.Release()
 	require.True(t, c.CanDeliver(1, 2, vote))
 }

@@ -184,8 +184,10 @@ func (g *pdGroup) WipePD(n world.NodeID) (reason string, err error) {
 		return "", err
 	}
 	g.fencedPDs[n] = true
-	err = g.sim.Restart(n)
-	return "", err
+	if w := g.sim.watcher; w != nil && w.KeptDown(n) {
+		return "", nil
+	}
+	return "", g.sim.Restart(n)
 }
 
 // LosePD powers off all PD members and wipes their disks, except for the member spared, which may

@@ -42,6 +42,8 @@ type Sim struct {
 	// OnFailedRestart, if not nil, is called if a node with a sound disk does not start after a
 	// crash or an error at a file operation. crash describes that operation.
 	OnFailedRestart func(node world.NodeID, crash string, err error)
+	// watcher is the argument of WatchNodes, or nil.
+	watcher *nemesis.NodeWatcher
 
 	// storeSet holds the stores, with their disks and engines.
 	storeSet
@@ -99,8 +101,13 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 	c.replacements = replacements{sim: c}
 	c.reconfigurations = reconfigurations{sim: c, changes: map[world.NodeID][]cluster.Change{}}
 	c.damage = damage{sim: c}
-	c.heldWork = heldWork{sim: c}
-	c.machineFaults = machineFaults{sim: c, faults: map[world.NodeID]faultState{}}
+	c.heldWork = heldWork{sim: c, holdCounts: map[world.NodeID]int{}}
+	c.machineFaults = machineFaults{
+		sim:        c,
+		faults:     map[world.NodeID]faultState{},
+		linkDelays: map[[2]world.NodeID]time.Duration{},
+		failedOps:  map[world.NodeID]uint64{},
+	}
 	c.failpoints = failpoints{sim: c}
 	c.fileCrashes = fileCrashes{sim: c, hits: map[string]uint64{}}
 	c.fileErrors = fileErrors{sim: c, log: simdisk.NewFileErrors()}
@@ -121,6 +128,7 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 		SplitEmpty: len(cfg.SplitKeys) >= manyRegions,
 		Txn:        cfg.Store.Txn,
 	})
+	w.OnPower(c.onPower)
 	w.OnCrash(c.onCrash)
 	w.OnTurn(c.publishRequests)
 	w.OnDeparture(c.publishDeparture)
@@ -215,7 +223,6 @@ func (c *Sim) NodeFiles(yield func(path string, content io.Reader) bool) {
 
 // onCrash is called when a failpoint or a disk failure has brought a node down.
 func (c *Sim) onCrash(n world.NodeID, crash *world.Crash) {
-	c.recordCrashPoint(crash.Point)
 	c.recordStoreCrash(n)
 	c.restartAfterFileCrash(n, crash.Point)
 	c.restartAfterFileError(n, crash.Point)

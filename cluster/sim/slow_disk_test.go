@@ -92,7 +92,7 @@ func TestLeadersLeaveBadDisk(t *testing.T) {
 			require.Zero(t, d.elections)
 			require.Equal(t, []uint64{uint64(member)}, d.PD().SlowMembers())
 
-			d.HealDisks()
+			d.inject(world.DiskFault{}, slices.Concat(d.Stores(), d.PDs())...)
 			d.wait(40 * time.Second)
 			require.NotZero(t, d.leadersOn(store))
 			require.Empty(t, d.PD().SlowMembers())
@@ -108,7 +108,7 @@ func TestLeadersStayOnEquallyBadDisks(t *testing.T) {
 			d := newDiskTrial(t)
 			d.inject(fault, slices.Concat(d.Stores(), d.PDs())...)
 			d.wait(35 * time.Second)
-			d.HealDisks()
+			d.inject(world.DiskFault{}, slices.Concat(d.Stores(), d.PDs())...)
 			d.wait(35 * time.Second)
 			require.Zero(t, d.elections)
 		})
@@ -120,6 +120,6 @@ func TestLeadersStayAfterHiccup(t *testing.T) {
 	d := newDiskTrial(t)
 	d.inject(world.DiskFault{Slow: 3 * time.Second, Every: 1e6}, d.Regions()[0].Leader, d.PDLeader())
 	d.wait(45 * time.Second)
-	require.EqualValues(t, 2, d.HealDisks())
+	require.EqualValues(t, 2, xslices.Sum(slices.Concat(d.Stores(), d.PDs()), d.DiskOperationsAffected))
 	require.Zero(t, d.elections)
 }

@@ -57,7 +57,7 @@ func TestHibernationOnStalledStore(t *testing.T) {
 	require.Contains(t, c.Down(), leader)
 	require.Zero(t, c.Machine(stalled).ResponsiveFor)
 
-	w.HealDisk(stalled)
+	require.NoError(t, w.InjectDiskFault(stalled, world.DiskFault{}))
 	w.Run(w.Now().Add(500 * time.Millisecond))
 	require.NotContains(t, orphans(), stalled, "the end of a long stall wakes all peers")
 	require.InDelta(t, 500, c.Machine(stalled).ResponsiveFor.Milliseconds(), 10, "time since the stall ended")

@@ -2,9 +2,12 @@ package sim
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"ordeal/cluster"
 	"ordeal/cluster/internal/view"
+	"ordeal/internal/engine/simdisk"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -47,4 +50,34 @@ func (c *Sim) wipe(n world.NodeID) error {
 		}
 	}
 	return c.disk(n).Wipe()
+}
+
+// WatchNodes implements nemesis.NodeEvents.
+func (c *Sim) WatchNodes(w *nemesis.NodeWatcher) { c.watcher = w }
+
+// onPower is called when a node has started, has stopped or has failed to start.
+func (c *Sim) onPower(n world.NodeID, up bool, crash *world.Crash) {
+	c.endPause(n)
+	switch {
+	case c.watcher == nil:
+	case up:
+		c.watcher.Started(n)
+	default:
+		c.watcher.Stopped(n, stopCause(crash))
+	}
+}
+
+// stopCause classifies a crash, which is nil if a caller has requested it.
+func stopCause(crash *world.Crash) nemesis.StopCause {
+	switch {
+	case crash == nil:
+		return nemesis.StopRequested
+	case strings.HasPrefix(crash.Point, simdisk.FileCrash):
+		return nemesis.StopAtEvent
+	case strings.HasPrefix(crash.Point, simdisk.FileError):
+		return nemesis.StopAtFileError
+	case slices.Contains(Failpoints(), crash.Point):
+		return nemesis.StopAtFailpoint(crash.Point)
+	}
+	return nemesis.StopByItself
 }

@@ -301,7 +301,7 @@ func TestChecksOfTransactions(t *testing.T) {
 func (r saboteur) hideSlowDisks() {
 	r.every(10*time.Millisecond, func(world.Proc) {
 		for _, n := range slices.Concat(r.Cluster.Stores(), r.Cluster.PDs()) {
-			r.World.HealDisk(n)
+			_ = r.World.InjectDiskFault(n, world.DiskFault{})
 		}
 	})
 }

@@ -21,6 +21,8 @@ type path struct{ from, to *Node }
 // link is the state of a path.
 type link struct {
 	world.Link
+	// counts holds the result of PacketCounts.
+	counts world.LinkEffects
 	// held buffers stream packets while the link is cut.
 	held []packet
 	// segments counts the packets with data since the link got its Interruption.
@@ -100,8 +102,8 @@ func (w *World) SetLink(from, to *Node, state world.Link) {
 	}
 }
 
-// PacketCounts returns the cumulative effects of link faults.
-func (w *World) PacketCounts() world.LinkEffects { return w.counts }
+// PacketCounts returns the cumulative effects of the faults of a link.
+func (w *World) PacketCounts(from, to *Node) world.LinkEffects { return w.link(from, to).counts }
 
 // send routes a packet from a process. The packet keeps b. The reports of the process itself,
 // such as that of a power loss, are addressed to the world, and only update the node.
@@ -157,7 +159,7 @@ func (w *World) interrupt(l *link, p packet) (consumed bool) {
 	if p.kind() == kindData {
 		if l.segments++; l.segments == l.Interruption.Segment {
 			l.interrupted = p.stream()
-			w.counts.Interrupted++
+			l.counts.Interrupted++
 		}
 	}
 	if p.kind() == kindDatagram || p.kind() == kindGone || l.interrupted == (streamID{}) || p.stream() != l.interrupted {
@@ -194,28 +196,28 @@ func (w *World) scheduleArrival(l *link, p packet, at int64) {
 	stream := p.kind() != kindDatagram
 	switch {
 	case l.Cut:
-		w.counts.Cut++
+		l.counts.Cut++
 		if stream {
 			l.held = append(l.held, p)
 		}
 		return
 	case w.withProbability(l.Loss):
-		w.counts.Lost++
+		l.counts.Lost++
 		if !stream {
 			return
 		}
 		at += retransmitDelayMax
 	}
 	if w.withProbability(l.Reorder) {
-		w.counts.Reordered++
+		l.counts.Reordered++
 		at += 2 * jitterMax
 	}
 	if l.Latency > 0 {
-		w.counts.Late++
+		l.counts.Late++
 		at += int64(l.Latency)
 	}
 	if l.Delay > 0 {
-		w.counts.Delayed++
+		l.counts.Delayed++
 		limit := l.Delay
 		if stream {
 			limit = l.ConnectionDelay(p.stream().connection)
@@ -227,7 +229,7 @@ func (w *World) scheduleArrival(l *link, p packet, at int64) {
 	if stream {
 		p.at = l.order(p, w.now)
 	} else if w.withProbability(l.Duplicate) {
-		w.counts.Duplicated++
+		l.counts.Duplicated++
 		duplicate := p
 		duplicate.at += w.rng.Int64N(jitterMax)
 		duplicate.b = bytes.Clone(p.b) // deliver writes the arrival time into each copy

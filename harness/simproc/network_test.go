@@ -73,5 +73,5 @@ func TestInterruptions(t *testing.T) {
 	w.SetLink(from, to, world.Link{Interruption: world.Interruption{Segment: 1, Reset: true}})
 	require.Equal(t, []string{"D1 at to", "D1 at to"}, send())
 	require.ElementsMatch(t, []string{"R3 at to", "R3 at from", "D4 at to"}, send(3, 4))
-	require.EqualValues(t, 2, w.PacketCounts().Interrupted)
+	require.EqualValues(t, 2, w.PacketCounts(from, to).Interrupted)
 }

@@ -13,7 +13,6 @@ import (
 
 	"ordeal/internal/cputime"
 	"ordeal/internal/heap"
-	"ordeal/world"
 )
 
 const (
@@ -68,8 +67,6 @@ type World struct {
 	sent uint64
 	// links holds the paths that were used or configured.
 	links map[path]*link
-	// counts holds the result of PacketCounts.
-	counts world.LinkEffects
 	// serve is the handler that Serve has registered, or nil.
 	serve func(from *Node, port int, request []byte)
 	// appointments holds the pending calls of Before.

@@ -67,3 +67,11 @@ func Join[E any](s []E, sep string, format func(E) string) string {
 
 // SortedSet returns a sorted copy of a slice, without duplicates.
 func SortedSet[T cmp.Ordered](all []T) []T { return slices.Compact(slices.Sorted(slices.Values(all))) }
+
+// Without returns a copy of s without the first element that equals e.
+func Without[E comparable](s []E, e E) []E {
+	if i := slices.Index(s, e); i >= 0 {
+		return slices.Concat(s[:i], s[i+1:])
+	}
+	return slices.Clone(s)
+}

@@ -13,6 +13,22 @@ func (w *World) OnCrash(f func(node world.NodeID, c *world.Crash)) {
 	w.crashHandlers = append(w.crashHandlers, f)
 }
 
+// BootFailed is the Crash.Point with which OnPower reports a node whose Boot has returned an error.
+const BootFailed = "boot failed"
+
+// OnPower adds a handler that is called whenever a node has started, has stopped or has failed to start.
+// c is nil unless the node has stopped by itself. The handler must not change the world.
+func (w *World) OnPower(f func(node world.NodeID, up bool, c *world.Crash)) {
+	w.powerHandlers = append(w.powerHandlers, f)
+}
+
+// notifyPower calls the handlers of OnPower.
+func (w *World) notifyPower(n *node, c *world.Crash) {
+	for _, f := range w.powerHandlers {
+		f(n.id, n.up, c)
+	}
+}
+
 // Crash simulates a power failure of a node. See CrashNode.
 func (w *World) Crash(id world.NodeID) error {
 	_, err := w.CrashNode(id)
@@ -30,7 +46,9 @@ func (w *World) CrashNode(id world.NodeID) (lost uint64, err error) {
 	case !n.up:
 		return 0, fmt.Errorf("crash node %d: already down", id)
 	}
-	return w.crash(n), nil
+	lost = w.crash(n)
+	w.notifyPower(n, nil)
+	return lost, nil
 }
 
 // failpointCrash crashes a node at the request of its own code or of its disk.
@@ -44,8 +62,9 @@ func (w *World) failpointCrash(n *node, c *world.Crash) {
 	w.notifyCrash(n, c)
 }
 
-// notifyCrash calls the handlers of OnCrash.
+// notifyCrash calls the handlers of OnPower, and then those of OnCrash.
 func (w *World) notifyCrash(n *node, c *world.Crash) {
+	w.notifyPower(n, c)
 	for _, f := range w.crashHandlers {
 		f(n.id, c)
 	}

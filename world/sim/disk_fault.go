@@ -57,25 +57,11 @@ func (q *syncQueue) nextDelay(now world.Time) time.Duration {
 	return delay
 }
 
-// HealDisk ends the fault of a node's disk and returns how many fsyncs it has affected since the
-// last call.
-func (w *World) HealDisk(id world.NodeID) (affected uint64) {
-	n := w.node(id)
-	affected = n.syncs.affected
-	n.syncs.affected = 0
-	if f := n.syncs.fault; f.Slow > 0 || f.Stalls || f.Fails {
-		_ = w.InjectDiskFault(id, world.DiskFault{}) // cannot fail, since only a disk can have a fault
-	}
-	return affected
-}
+// DiskFault returns the current fault of a node's fsyncs.
+func (w *World) DiskFault(id world.NodeID) world.DiskFault { return w.node(id).syncs.fault }
 
-// HealDisks calls HealDisk for every node and returns the sum.
-func (w *World) HealDisks() (affected uint64) {
-	for _, id := range w.nodeIDs() {
-		affected += w.HealDisk(id)
-	}
-	return affected
-}
+// DiskOperationsAffected returns the number of a node's fsyncs that faults have affected so far.
+func (w *World) DiskOperationsAffected(id world.NodeID) uint64 { return w.node(id).syncs.affected }
 
 // holdSyncIfBlocked reports whether a pause or a disk stall blocks the node's due fsync, and if so
 // marks the fsync as held.

@@ -17,7 +17,7 @@ func TestPause(t *testing.T) {
 	w, got := sendNumbered(t, fixedLatency(), 1000, time.Millisecond, func(w *World) {
 		w.After(200*time.Millisecond, func() { require.NoError(t, w.Pause(2)); require.True(t, w.Paused(2)) })
 		w.After(600*time.Millisecond, func() { first = int(w.nodesByID[2].actors[0].inbox[0].Payload[7]) })
-		w.After(700*time.Millisecond, func() { resumed = w.ResumeNode(2); require.Zero(t, w.ResumeNode(2)) })
+		w.After(700*time.Millisecond, func() { resumed = int(w.Resume(2)); require.Zero(t, w.Resume(2)) })
 	})
 	require.InDelta(t, 500, resumed, 2)
 	require.InDelta(t, 199, first, 2)
@@ -30,7 +30,7 @@ func TestPausedInboxIsBounded(t *testing.T) {
 	t.Parallel()
 	_, got := sendNumbered(t, fixedLatency(), 2*pausedInboxMax, 100*time.Microsecond, func(w *World) {
 		require.NoError(t, w.Pause(2))
-		w.After(time.Minute, func() { require.Equal(t, pausedInboxMax, w.ResumeNode(2)) })
+		w.After(time.Minute, func() { require.EqualValues(t, pausedInboxMax, w.Resume(2)) })
 	})
 	require.Len(t, got, pausedInboxMax)
 }
@@ -57,7 +57,7 @@ func TestPauseHoldsBarriers(t *testing.T) {
 	require.NoError(t, w.Pause(1))
 	w.Run(at(time.Second))
 	require.Empty(t, received)
-	w.ResumeNode(1)
+	w.Resume(1)
 	w.Run(at(2 * time.Second))
 	require.Len(t, received, 1)
 	require.NoError(t, w.Pause(1))
@@ -104,7 +104,8 @@ func TestDiskFaults(t *testing.T) {
 
 	require.NoError(t, w.InjectDiskFault(1, world.DiskFault{Slow: 100 * time.Millisecond}))
 	w.Run(at(time.Second))
-	require.InDelta(t, 10, w.HealDisk(1), 1)
+	slowed := healDisk(t, w, 1)
+	require.InDelta(t, 10, slowed, 1)
 	require.Less(t, len(*times), 1000, "barriers that share an fsync complete together")
 
 	require.NoError(t, w.InjectDiskFault(1, world.DiskFault{Stalls: true}))
@@ -112,10 +113,10 @@ func TestDiskFaults(t *testing.T) {
 	before := len(*times)
 	w.Run(at(2 * time.Second))
 	require.Len(t, *times, before)
-	require.Equal(t, uint64(1), w.HealDisk(1))
+	require.Equal(t, slowed+1, healDisk(t, w, 1))
 	w.Run(at(2100 * time.Millisecond))
 	require.Greater(t, len(*times), before+800)
-	require.Zero(t, w.HealDisk(1))
+	require.Equal(t, slowed+1, w.DiskOperationsAffected(1))
 }
 
 func TestFailedFsync(t *testing.T) {
@@ -132,7 +133,7 @@ func TestFailedFsync(t *testing.T) {
 	require.False(t, w.Up(1))
 	require.Equal(t, []string{FsyncFailed}, points)
 	require.GreaterOrEqual(t, disk.Position(), safe)
-	require.Equal(t, uint64(1), w.HealDisk(1))
+	require.Equal(t, uint64(1), healDisk(t, w, 1))
 	require.NoError(t, w.Restart(1))
 	w.Run(at(3 * time.Second))
 	require.True(t, w.Up(1), "the fault must fail only one fsync")
@@ -237,7 +238,7 @@ func TestUncut(t *testing.T) {
 		w.After(time.Second, func() { w.Uncut(1, 2) })
 	})
 	require.InDelta(t, 2000, len(got), 2)
-	require.InDelta(t, 1000, w.MessagesCut(), 2)
+	require.InDelta(t, 1000, w.MessagesCut(1, 2), 2)
 }
 
 // TestClockFaults checks that a clock stays monotonic when it jumps or changes speed.
@@ -286,4 +287,10 @@ func TestDiskFailureTakesTheNodeDown(t *testing.T) {
 	require.NoError(t, w.Restart(1), "a disk failure during boot is a crash, not an error")
 	require.False(t, w.Up(1))
 	require.Equal(t, []string{"disk on fire", "disk on fire"}, points)
+}
+
+// healDisk ends the fault of a disk, and returns the number of fsyncs that faults have affected so far.
+func healDisk(t *testing.T, w *World, id world.NodeID) uint64 {
+	require.NoError(t, w.InjectDiskFault(id, world.DiskFault{}))
+	return w.DiskOperationsAffected(id)
 }

@@ -126,23 +126,23 @@ func (f *linkFault) pickReplay(l *link, ev *event) *event {
 func percentToFraction(percent uint64) float64 { return float64(percent) / 100 }
 
 // SetLinkDelay adds a constant time to the latency from one node to another, so that the messages keep
-// their order. It replaces an earlier delay of that link.
+// their order. It replaces an earlier delay of that link. Messages in flight still arrive late, and so
+// do the ones that must not overtake them.
 func (w *World) SetLinkDelay(from, to world.NodeID, delay time.Duration) {
 	w.mustNotStep("SetLinkDelay")
 	w.link(w.node(from), w.node(to)).delay = delay
 	w.traceNet(w.node(to))
 }
 
-// EndLinkDelays removes the delays of SetLinkDelay, and returns the number of messages that they have
-// affected. Those in flight still arrive late, and so do the ones that must not overtake them.
-func (w *World) EndLinkDelays() (slowed uint64) {
-	for _, n := range w.nodes {
-		for _, l := range n.links {
-			if l != nil {
-				l.delay = 0
-			}
-		}
+// MessagesDelayed returns the number of messages that SetLinkDelay has delayed on a link so far.
+func (w *World) MessagesDelayed(from, to world.NodeID) uint64 {
+	return w.link(w.node(from), w.node(to)).messagesDelayed
+}
+
+// LinkFault returns the fault of DegradeLinks that currently applies to a node.
+func (w *World) LinkFault(id world.NodeID) world.LinkFault {
+	if f := w.node(id).degraded; f != nil {
+		return f.LinkFault
 	}
-	slowed, w.messagesSlowed = w.messagesSlowed, 0
-	return slowed
+	return world.LinkFault{}
 }

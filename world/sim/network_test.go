@@ -100,7 +100,7 @@ func TestCut(t *testing.T) {
 		}
 	}
 	require.Equal(t, want, got)
-	require.Equal(t, uint64(40), w.MessagesCut())
+	require.Equal(t, uint64(40), w.MessagesCut(1, 2))
 }
 
 // TestLoopback checks that loopback messages are neither lost nor cut, but do not survive a crash.
@@ -126,7 +126,7 @@ func TestLoopback(t *testing.T) {
 	w.Run(at(20 * time.Millisecond))
 	turn := defaultTurnDelay + loopbackLatency
 	require.InDelta(t, int(20*time.Millisecond/turn), got, 2)
-	require.Zero(t, w.MessagesCut())
+	require.Zero(t, w.MessagesCut(1, 1))
 }
 
 func TestMessagesToUnknownActorsAreDropped(t *testing.T) {

@@ -154,6 +154,7 @@ func (w *World) RemoveNode(id world.NodeID) error {
 	}
 	if n.up {
 		w.crash(n)
+		w.notifyPower(n, nil)
 	}
 	n.spec = world.Node{}
 	n.disk = nil
@@ -236,6 +237,7 @@ func (w *World) boot(n *node) error {
 			// Close the disk, so that another boot attempt starts from the same state.
 			err = errors.Join(err, n.disk.Close())
 		}
+		w.notifyPower(n, &world.Crash{Node: n.id, Point: BootFailed})
 		return fmt.Errorf("boot node %d: %w", n.id, err)
 	}
 
@@ -245,6 +247,7 @@ func (w *World) boot(n *node) error {
 		n.actors[i].impl = impl
 		w.scheduleTurn(n, uint16(i))
 	}
+	w.notifyPower(n, nil)
 	return nil
 }
 

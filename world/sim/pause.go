@@ -35,17 +35,9 @@ func (w *World) Pause(id world.NodeID) error {
 // Paused reports whether a node is paused.
 func (w *World) Paused(id world.NodeID) bool { return w.node(id).paused }
 
-// Resume calls ResumeNode for every node and returns the sum.
-func (w *World) Resume() (waiting uint64) {
-	for _, id := range w.nodeIDs() {
-		waiting += uint64(w.ResumeNode(id))
-	}
-	return waiting
-}
-
-// ResumeNode resumes a paused node and returns the number of events queued for it.
-func (w *World) ResumeNode(id world.NodeID) (waiting int) {
-	w.mustNotStep("ResumeNode")
+// Resume resumes a paused node and returns the number of events queued for it.
+func (w *World) Resume(id world.NodeID) (waiting uint64) {
+	w.mustNotStep("Resume")
 	n := w.node(id)
 	if !n.paused {
 		return 0
@@ -58,13 +50,13 @@ func (w *World) ResumeNode(id world.NodeID) (waiting int) {
 	n.deferred = nil
 	for i := range n.actors {
 		a := &n.actors[i]
-		waiting += len(a.inbox)
+		waiting += uint64(len(a.inbox))
 		if a.held {
 			a.held = false
 			w.scheduleTurn(n, uint16(i))
 		}
 	}
-	w.tracer.add(TraceEvent{Time: w.now, Kind: KindResume, Node: id, Len: waiting})
+	w.tracer.add(TraceEvent{Time: w.now, Kind: KindResume, Node: id, Len: int(waiting)})
 	w.releaseHeldSync(n)
 	return waiting
 }

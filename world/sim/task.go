@@ -19,9 +19,9 @@ const (
 type taskQueue struct {
 	// due is empty unless a fault has blocked its first task.
 	due []dueTask
-	// held is set by HoldTasks.
-	held bool
-	// affected counts the tasks that have become due during that hold.
+	// holds counts the active holds of HoldTasks.
+	holds int
+	// affected counts the tasks that have become due during a hold.
 	affected uint64
 }
 
@@ -50,7 +50,7 @@ func (w *World) startTask(n *node, actorID uint16, t world.Task) {
 		}
 		q := &n.tasks
 		q.due = append(q.due, dueTask{Task: t, actor: actorID})
-		if q.held {
+		if q.holds > 0 {
 			q.affected++
 		} else if n.isBlockedByDisk(t) {
 			n.syncs.affected++
@@ -66,7 +66,7 @@ func (n *node) isBlockedByDisk(t world.Task) bool { return t.Syncs && n.syncs.fa
 // runDueTasks runs the node's due tasks in order, until a fault blocks one.
 func (w *World) runDueTasks(n *node) {
 	q := &n.tasks
-	for len(q.due) > 0 && !q.held && !n.isBlockedByDisk(q.due[0].Task) {
+	for len(q.due) > 0 && q.holds == 0 && !n.isBlockedByDisk(q.due[0].Task) {
 		t := q.due[0]
 		q.due = slices.Delete(q.due, 0, 1)
 		if failure := n.runTaskGuarded(t.Task); failure != nil {
@@ -84,24 +84,18 @@ func (w *World) resumeTasks(n *node) {
 	}
 }
 
-// HoldTasks keeps the tasks of a node from running until ReleaseTasks. The hold persists across
-// crashes, which discard the held tasks.
-func (w *World) HoldTasks(id world.NodeID) {
+// HoldTasks keeps the tasks of a node from running until all of its holds are released. A hold persists
+// across crashes, which discard the held tasks. release returns how many tasks the hold has delayed.
+func (w *World) HoldTasks(id world.NodeID) (release func() (delayed uint64)) {
 	w.mustNotStep("HoldTasks")
-	w.node(id).tasks.held = true
-}
-
-// ReleaseTasks ends all holds of HoldTasks, and returns how many tasks they have delayed.
-func (w *World) ReleaseTasks() (affected uint64) {
-	w.mustNotStep("ReleaseTasks")
-	for _, id := range w.nodeIDs() {
-		n := w.node(id)
-		affected += n.tasks.affected
-		n.tasks.affected = 0
-		n.tasks.held = false
+	n := w.node(id)
+	n.tasks.holds++
+	before := n.tasks.affected
+	return func() uint64 {
+		n.tasks.holds--
 		w.resumeTasks(n)
+		return n.tasks.affected - before
 	}
-	return affected
 }
 
 // runTaskGuarded runs a task and returns the crash, if the node's disk has failed.

@@ -70,21 +70,21 @@ func TestBlockedTasks(t *testing.T) {
 		require.Len(t, starter.finished, len(want))
 	}
 
-	w.HoldTasks(1)
+	release := w.HoldTasks(1)
 	require.NoError(t, w.InjectDiskFault(1, world.DiskFault{Stalls: true}))
 	requireRan()
-	require.EqualValues(t, 3, w.ReleaseTasks())
+	require.EqualValues(t, 3, release())
 	requireRan("write")
-	w.HealDisks()
+	healDisk(t, w, 1)
 	requireRan("write", "sync", "read")
 
-	w.HoldTasks(1)
+	release = w.HoldTasks(1)
 	for range 2 {
 		require.NoError(t, w.Crash(1))
 		starter.tasks = []world.Task{task("restarted", false)}
 		require.NoError(t, w.Restart(1))
 		requireRan("write", "sync", "read")
 	}
-	w.ReleaseTasks()
+	release()
 	requireRan("write", "sync", "read", "restarted") // the second crash has discarded one
 }

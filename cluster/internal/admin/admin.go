@@ -40,9 +40,6 @@ type Config struct {
 // command, so that no command depends on what an earlier one has cached.
 type Admin struct {
 	cfg Config
-	// evictedStores lists every store for which a leader eviction was ever requested. Stores stay
-	// listed because a delayed eviction request may arrive after the request that cancels it.
-	evictedStores []world.NodeID
 	// explicitJoint holds the regions that were asked to stay in a joint configuration and are not
 	// known to have left it.
 	explicitJoint map[uint64]bool

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"ordeal/internal/proto/ordealpb"
@@ -33,9 +32,6 @@ func (a *Admin) Order(p world.Proc, o nemesis.OperatorRequest) (string, error) {
 
 // EvictLeaders implements nemesis.PDOperators.
 func (a *Admin) EvictLeaders(p world.Proc, n world.NodeID) error {
-	if !slices.Contains(a.evictedStores, n) {
-		a.evictedStores = append(a.evictedStores, n) // PD may accept the request even if the response is lost
-	}
 	add := &ordealpb.PolicyRequest_Add{Add: evictSchedulerName(n)}
 	_, err := a.AdminClient(p).Policy(&ordealpb.PolicyRequest{Change: add})
 	return err
@@ -44,22 +40,17 @@ func (a *Admin) EvictLeaders(p world.Proc, n world.NodeID) error {
 // evictPause is how long a scheduler is paused before it is removed.
 const evictPause = time.Minute
 
-// AllowLeaders implements nemesis.PDOperators. It pauses each scheduler before removing it, as a
+// AllowLeaders implements nemesis.PDOperators. It pauses the scheduler before removing it, as a
 // cautious operator would.
-func (a *Admin) AllowLeaders(p world.Proc) (stores []world.NodeID, err error) {
-	for _, n := range a.evictedStores {
-		name := evictSchedulerName(n)
-		cl := a.AdminClient(p)
-		pause := &ordealpb.SchedulerPause{Name: name, Milliseconds: uint64(evictPause / time.Millisecond)}
-		// The pause fails if the scheduler does not exist, which is harmless.
-		_, _ = cl.Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}})
-		remove := &ordealpb.PolicyRequest_Remove{Remove: name}
-		if _, err := cl.Policy(&ordealpb.PolicyRequest{Change: remove}); err != nil {
-			return stores, err
-		}
-		stores = append(stores, n)
-	}
-	return stores, nil
+func (a *Admin) AllowLeaders(p world.Proc, n world.NodeID) error {
+	name := evictSchedulerName(n)
+	cl := a.AdminClient(p)
+	pause := &ordealpb.SchedulerPause{Name: name, Milliseconds: uint64(evictPause / time.Millisecond)}
+	// The pause fails if the scheduler does not exist, which is harmless.
+	_, _ = cl.Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}})
+	remove := &ordealpb.PolicyRequest_Remove{Remove: name}
+	_, err := cl.Policy(&ordealpb.PolicyRequest{Change: remove})
+	return err
 }
 
 // evictSchedulerName returns the name of the scheduler that evicts leaders from store n.

@@ -207,7 +207,7 @@ func (r *Set) fromRest(run func()) func() {
 			return
 		}
 		run()
-		r.Cluster.Disarm() // a region that was merged away, or has no leader, has not compacted its log
+		r.Cluster.CancelCompactions() // a region that was merged away, or has no leader, has not compacted its log
 		if !r.HasViolation() {
 			r.PD.RestoreMembers()
 		}

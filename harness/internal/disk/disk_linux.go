@@ -91,16 +91,13 @@ func (d *Disk) Inject(f world.DiskFault) {
 	d.changed.Broadcast()
 }
 
-// Heal clears the fault and returns the number of system calls that faults affected since the last
-// Heal.
-func (d *Disk) Heal() (touched uint64) {
+// TakeAffectedCalls returns the number of system calls that faults have affected since it was last
+// called.
+func (d *Disk) TakeAffectedCalls() (calls uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	touched = d.affectedCalls
-	d.affectedCalls = 0
-	d.fault = world.DiskFault{}
-	d.changed.Broadcast()
-	return touched
+	calls, d.affectedCalls = d.affectedCalls, 0
+	return calls
 }
 
 // wait waits for a change, for at most limit. d.mu must be held; it is released while waiting.

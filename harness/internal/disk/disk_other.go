@@ -29,8 +29,8 @@ func (*Disk) Await(context.Context, Trap) string { return "" }
 // Inject does nothing on this platform.
 func (*Disk) Inject(world.DiskFault) {}
 
-// Heal returns 0 on this platform.
-func (*Disk) Heal() uint64 { return 0 }
+// TakeAffectedCalls returns 0 on this platform.
+func (*Disk) TakeAffectedCalls() uint64 { return 0 }
 
 // Holds returns the zero time on this platform.
 func (*Disk) Holds() time.Time { return time.Time{} }

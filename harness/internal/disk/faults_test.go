@@ -94,8 +94,8 @@ func TestSlowSyncs(t *testing.T) {
 	p.expect("write", 0)
 	p.send("sync", "-")
 	require.GreaterOrEqual(t, p.expect("sync", 0), syncDelay)
-	require.EqualValues(t, 1, d.Heal())
-	require.Zero(t, d.Heal())
+	require.EqualValues(t, 1, heal(d))
+	require.Zero(t, heal(d))
 	p.losePower()
 	require.True(t, strings.HasPrefix(readFiles(t, dir)["f"], "Durable"))
 }
@@ -115,7 +115,7 @@ func TestStalledSyncEndsOnHeal(t *testing.T) {
 		return d.affectedCalls == 1
 	}, 10*time.Second, time.Millisecond)
 	time.Sleep(syncDelay)
-	require.EqualValues(t, 1, d.Heal())
+	require.EqualValues(t, 1, heal(d))
 	require.GreaterOrEqual(t, p.expect("sync", 0), syncDelay)
 	// A sync that is in progress when the power is cut has no effect.
 	d.Inject(world.DiskFault{Stalls: true})
@@ -157,7 +157,7 @@ func TestFailedSyncLosesDirtyPages(t *testing.T) {
 		}
 		p.send("sync", "-")
 		p.expect("sync", 0)
-		require.EqualValues(t, 1, d.Heal())
+		require.EqualValues(t, 1, heal(d))
 		p.losePower()
 		got := readFiles(t, dir)["f"]
 		want := map[bool]string{false: "durable", true: "dURable"}[again]
@@ -187,7 +187,7 @@ func TestFullAndBrokenDisks(t *testing.T) {
 		p.send(step.order, "text")
 		p.expect(step.order, step.expected)
 	}
-	require.EqualValues(t, 3, d.Heal())
+	require.EqualValues(t, 3, heal(d))
 }
 
 // TestPowerLossWhileManyThreadsWrite checks that all synced data survives a power loss at any
@@ -315,4 +315,10 @@ func TestWipeAfterClose(t *testing.T) {
 	p.awaitLine("done")
 	p.losePower()
 	require.Equal(t, files{"f": "durable"}, readFiles(t, dir), "wiped files are not restored")
+}
+
+// heal clears the fault of a disk, and returns the number of calls that it has affected.
+func heal(d *Disk) uint64 {
+	d.Inject(world.DiskFault{})
+	return d.TakeAffectedCalls()
 }

@@ -1,10 +1,23 @@
 package network
 
 import (
+	"sync"
 	"sync/atomic"
 
 	"ordeal/world"
 )
+
+// linkCounters holds the counters of each link. The zero value is ready for concurrent use.
+type linkCounters struct{ byPath sync.Map }
+
+// of returns the counters of a link.
+func (l *linkCounters) of(p path) *counters {
+	c, ok := l.byPath.Load(p)
+	if !ok {
+		c, _ = l.byPath.LoadOrStore(p, new(counters))
+	}
+	return c.(*counters)
+}
 
 // counters records the effects of faults. Each field is that of the same name in world.LinkEffects.
 // It counts packets in the switch, and chunks in pipes.

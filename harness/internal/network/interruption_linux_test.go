@@ -50,5 +50,6 @@ func TestInterruptionsInProxies(t *testing.T) {
 	px := useProxies(t)
 	server := px.serveEcho(t, 1)
 	checkInterruptions(t, px, Clients, 1, func() net.Conn { return px.dial(t, Clients, server, "" /* helper */) })
-	require.EqualValues(t, 2, px.Effects().Interrupted)
+	require.EqualValues(t, 1, px.Effects(Clients, 1).Interrupted)
+	require.EqualValues(t, 1, px.Effects(1, Clients).Interrupted)
 }

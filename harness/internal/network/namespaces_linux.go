@@ -35,7 +35,7 @@ type namespaces struct {
 	// links is shared with the switch and the pipes, which read it without mu.
 	links *links
 	// effects counts the faults that the switch and the pipes have applied.
-	effects counters
+	effects linkCounters
 	// sw applies the faults of links to packets.
 	sw *faultySwitch
 
@@ -323,7 +323,9 @@ func (n *namespaces) Set(from, to int, l world.Link) error {
 }
 
 // Effects implements Network.
-func (n *namespaces) Effects() world.LinkEffects { return n.effects.snapshot() }
+func (n *namespaces) Effects(from, to int) world.LinkEffects {
+	return n.effects.of(path{from: from, to: to}).snapshot()
+}
 
 // Close implements Network. It also cleans up a partly built network, and leaves the sandbox's
 // namespace empty for the next run.

@@ -33,11 +33,11 @@ func TestCutHoldsOpenConnections(t *testing.T) {
 	c := n.dial(t, 4, n.serve(t, 3))
 	_, err := roundTrip(c, 2*time.Second)
 	require.NoError(t, err)
-	before := n.Effects().Cut
+	before := n.Effects(4, 3).Cut
 	require.NoError(t, n.Set(4, 3, world.Link{Cut: true}))
 	_, err = roundTrip(c, 100*time.Millisecond)
 	require.Error(t, err)
-	require.Greater(t, n.Effects().Cut, before)
+	require.Greater(t, n.Effects(4, 3).Cut, before)
 	require.NoError(t, n.Set(4, 3, world.Link{}))
 	c.SetDeadline(time.Now().Add(2 * time.Second))
 	_, err = c.Read(make([]byte, 100))
@@ -59,7 +59,7 @@ func TestSlowAndLossyLinks(t *testing.T) {
 		_, err := roundTrip(c, 5*time.Second)
 		require.NoError(t, err)
 	}
-	effects := n.Effects()
+	effects := n.Effects(6, 5)
 	require.Positive(t, effects.Delayed)
 	require.Positive(t, effects.Duplicated)
 	require.Positive(t, effects.Reordered)
@@ -104,8 +104,8 @@ func TestLateMessages(t *testing.T) {
 		require.Error(t, err)
 		_, err = roundTrip(n.dial(t, from, at), 2*time.Second)
 		require.NoError(t, err)
+		require.Positive(t, n.Effects(from, server).Late)
 	}
-	require.Positive(t, n.Effects().Late)
 }
 
 // TestWithoutBridge reruns the namespace tests in a new sandbox in which the switch forwards all

@@ -33,8 +33,8 @@ type Network interface {
 	Start(node int, c *exec.Cmd, start func() error) error
 	// Set sets the behavior of a directed link. The zero Link is healthy.
 	Set(from, to int, l world.Link) error
-	// Effects returns the cumulative effects of link faults.
-	Effects() world.LinkEffects
+	// Effects returns the cumulative effects of the faults of a directed link.
+	Effects(from, to int) world.LinkEffects
 	// Close releases the network's addresses, interfaces and threads. Stop the nodes first.
 	Close() error
 }

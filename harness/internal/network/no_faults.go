@@ -69,7 +69,7 @@ func (p *NoFaults) Start(_ int, _ *exec.Cmd, start func() error) error { return 
 func (p *NoFaults) Set(int, int, world.Link) error { return nil }
 
 // Effects implements Network.
-func (p *NoFaults) Effects() world.LinkEffects { return world.LinkEffects{} }
+func (p *NoFaults) Effects(_, _ int) world.LinkEffects { return world.LinkEffects{} }
 
 // Close implements Network.
 func (p *NoFaults) Close() error {

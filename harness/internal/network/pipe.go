@@ -31,7 +31,7 @@ const (
 // Link faults apply to the bytes and to the end of the stream alike.
 type pipes struct {
 	links   *links
-	effects *counters
+	effects *linkCounters
 	// emulateAll is set if there are no packet-level faults, so pipes must emulate every link
 	// fault.
 	emulateAll bool
@@ -45,7 +45,7 @@ type pipes struct {
 	closed atomic.Bool
 }
 
-func newPipes(links *links, effects *counters, emulateAll bool) *pipes {
+func newPipes(links *links, effects *linkCounters, emulateAll bool) *pipes {
 	return &pipes{
 		links:      links,
 		effects:    effects,
@@ -195,7 +195,7 @@ func (s *stream) losesSegment() bool {
 	if !s.pipes.emulateAll || l.Interruption.Segment == 0 || !s.pipes.links.countSegment(s.path, s.id) {
 		return false
 	}
-	s.pipes.effects.interrupted.Add(1)
+	s.pipes.effects.of(s.path).interrupted.Add(1)
 	return l.Interruption.Reset
 }
 
@@ -255,20 +255,20 @@ func (s *stream) delay() time.Duration {
 	l, _ := s.pipes.links.get(s.path)
 	wait := l.Latency
 	if l.Latency > 0 {
-		s.pipes.effects.late.Add(1)
+		s.pipes.effects.of(s.path).late.Add(1)
 	}
 	if l.Cut {
-		s.pipes.effects.cut.Add(1)
+		s.pipes.effects.of(s.path).cut.Add(1)
 	}
 	if !s.pipes.emulateAll {
 		return wait
 	}
 	if l.Delay > 0 {
-		s.pipes.effects.delayed.Add(1)
+		s.pipes.effects.of(s.path).delayed.Add(1)
 		wait += rand.N(l.ConnectionDelay(s.id))
 	}
 	if withProbability(l.Loss) {
-		s.pipes.effects.lost.Add(1)
+		s.pipes.effects.of(s.path).lost.Add(1)
 		wait += retransmitDelay
 	}
 	return wait

@@ -27,7 +27,7 @@ const (
 // them. The dialer is identified by the socket's owner, so links are directed for any protocol.
 type proxies struct {
 	links   *links
-	effects counters
+	effects linkCounters
 	pipes   *pipes
 	// NoFaults provides the range of addresses, and the thread that starts processes.
 	*NoFaults
@@ -141,7 +141,11 @@ func (px *proxies) awaitConnectivity(p path, near *net.TCPConn) bool {
 		if !forward.Cut && !back.Cut {
 			return !waited || isOpen(near)
 		}
-		px.effects.cut.Add(1)
+		if forward.Cut {
+			px.effects.of(p).cut.Add(1)
+		} else {
+			px.effects.of(p.reverse()).cut.Add(1)
+		}
 		select {
 		case <-changed:
 		case <-gaveUp:
@@ -194,7 +198,9 @@ func (px *proxies) Set(from, to int, l world.Link) error {
 }
 
 // Effects implements Network.
-func (px *proxies) Effects() world.LinkEffects { return px.effects.snapshot() }
+func (px *proxies) Effects(from, to int) world.LinkEffects {
+	return px.effects.of(path{from: from, to: to}).snapshot()
+}
 
 // Close implements Network. It resets the open connections.
 func (px *proxies) Close() error {

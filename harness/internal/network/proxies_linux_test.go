@@ -115,8 +115,8 @@ func TestProxiesIdentifyDialer(t *testing.T) {
 		all[cut].SetDeadline(time.Now().Add(5 * time.Second))
 		_, err = all[cut].Read(make([]byte, 100))
 		require.NoError(t, err, "data is delayed, not lost")
+		require.Positive(t, x.Effects(cut, 1).Cut)
 	}
-	require.Positive(t, x.Effects().Cut)
 }
 
 // TestProxiesIdentifyDualStackDialer dials as Java does, from an IPv6 socket.
@@ -154,7 +154,8 @@ func TestProxyLatency(t *testing.T) {
 	took, err := roundTrip(c, 5*time.Second)
 	require.NoError(t, err)
 	require.Greater(t, took, retransmitDelay)
-	effects := x.Effects()
+	effects := x.Effects(Clients, 1)
+	effects.Add(x.Effects(1, Clients))
 	require.Equal(t, world.LinkEffects{Lost: 1, Delayed: 1, Late: 2}, effects)
 }
 

@@ -133,7 +133,7 @@ func (s *faultySwitch) read(file *os.File) {
 // applyFaults applies a link's faults to a packet.
 func (s *faultySwitch) applyFaults(p path, packet []byte) {
 	l, _ := s.net.links.get(p)
-	effects := &s.net.effects
+	effects := s.net.effects.of(p)
 	switch {
 	case l.Cut:
 		effects.cut.Add(1)
@@ -181,7 +181,7 @@ const heldDelay = 24 * time.Hour
 func (s *faultySwitch) interrupt(p path, i world.Interruption, packet []byte) (consumed bool) {
 	connection := portsOf(packet)
 	if connection != 0 && hasPayload(packet) && s.net.links.countSegment(p, connection) {
-		s.net.effects.interrupted.Add(1)
+		s.net.effects.of(p).interrupted.Add(1)
 	}
 	switch {
 	case !s.net.links.isInterrupted(p, connection):

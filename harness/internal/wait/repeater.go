@@ -34,6 +34,15 @@ func (r *Repeater) Repeat(inject func(context.Context) string) {
 	r.stops = append(r.stops, stop)
 }
 
+// Group returns a repeater with counts of its own. It can end separately, and ends with r at the latest.
+func (r *Repeater) Group() *Repeater {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	group := new(Repeater)
+	r.stops = append(r.stops, func() { group.End() })
+	return group
+}
+
 // End stops all repetitions. It returns the number of faults and the description of the last one.
 func (r *Repeater) End() (count uint64, last string) {
 	r.mu.Lock()

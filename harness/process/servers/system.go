@@ -183,9 +183,6 @@ func (s *System) Isolation() txn.Level {
 	return txn.StrictSerializable
 }
 
-// PrepareHealing implements harness.Supervised.
-func (s *System) PrepareHealing() { s.Supervisor.PrepareHealing() }
-
 // Supervise implements harness.Supervised.
 func (s *System) Supervise() (crashLoop bool) { return s.Supervisor.Supervise() }
 

@@ -19,8 +19,9 @@ type Backend interface {
 	// Start starts a command.
 	Start(c *exec.Cmd) (Program, error)
 	// CutPower freezes a program, which may be nil, so that none of its further writes reach the
-	// disk. acked returns the time at which a client last received an acknowledgment of a write.
-	CutPower(p Program, acked func() time.Time)
+	// disk, whose current fault is f. acked returns the time at which a client last received an
+	// acknowledgment of a write.
+	CutPower(p Program, f world.DiskFault, acked func() time.Time)
 	// Settle reverts the writes that were unsynced when the power was cut, and restores the disk's
 	// fault f. The program must have exited.
 	Settle(f world.DiskFault) (nemesis.LostWrites, error)
@@ -29,9 +30,8 @@ type Backend interface {
 	AwaitTrap(ctx context.Context, t simproc.Trap) (location string)
 	// InjectDiskFault sets the disk's fault, which outlives the program.
 	InjectDiskFault(f world.DiskFault)
-	// Heal clears the disk's fault, and returns the number of calls that faults have affected since
-	// the last call of Heal.
-	Heal() (touched uint64)
+	// TakeAffectedCalls returns the number of calls that faults have affected since it was last called.
+	TakeAffectedCalls() uint64
 	// SetClock sets the clock's offset from the true time, for p and for later programs.
 	SetClock(p Program, ahead time.Duration) error
 	// Close makes the files durable and releases resources. The backend remains usable.

@@ -214,9 +214,9 @@ func (b *Local) startWithClock(p *localProgram, wrappers int) (err error) {
 }
 
 // CutPower implements Backend. Without a disk, it only stops the program.
-func (b *Local) CutPower(p Program, acked func() time.Time) {
+func (b *Local) CutPower(p Program, f world.DiskFault, acked func() time.Time) {
 	if b.disk != nil && p != nil {
-		b.disk.Inject(world.DiskFault{Slow: PowerCutSyncDelay})
+		b.disk.Inject(f.With(world.DiskFault{Slow: PowerCutSyncDelay}))
 		deadline := time.Now().Add(PowerCutTimeout)
 		for time.Now().Before(deadline) {
 			pendingSince := b.disk.Holds()
@@ -279,11 +279,11 @@ func (b *Local) Settle(f world.DiskFault) (nemesis.LostWrites, error) {
 	return nemesis.LostWrites{Count: uint64(lost.Count()), Unit: "write"}, err
 }
 
-// InjectDiskFault implements Backend. Like Heal and AwaitTrap, it requires LocalConfig.Disks.
+// InjectDiskFault implements Backend. Like TakeAffectedCalls and AwaitTrap, it requires LocalConfig.Disks.
 func (b *Local) InjectDiskFault(f world.DiskFault) { b.disk.Inject(f) }
 
-// Heal implements Backend.
-func (b *Local) Heal() uint64 { return b.disk.Heal() }
+// TakeAffectedCalls implements Backend.
+func (b *Local) TakeAffectedCalls() uint64 { return b.disk.TakeAffectedCalls() }
 
 // SetClock implements Backend. It returns nemesis.ErrClockUnreachable if no running process
 // observes the change.

@@ -35,15 +35,9 @@ func (s *clientFaults) DisturbClient(i int, f world.ClientFault) error {
 	return s.cluster.links.disturbClient(world.NodeID(network.Client(i)), f)
 }
 
-// HealClients implements nemesis.ClientFaults.
-func (s *clientFaults) HealClients(_ world.Proc, kind world.ClientFaultKind) (affected uint64) {
-	s.mu.Lock()
-	clients := s.clients
-	s.mu.Unlock()
-	for _, c := range clients {
-		affected += c.Heal(kind)
-	}
-	return affected + s.cluster.links.healClients(kind)
+// HealClient implements nemesis.ClientFaults.
+func (s *clientFaults) HealClient(i int, kind world.ClientFaultKind) (affected uint64) {
+	return s.client(i).Heal(kind) + s.cluster.links.healClient(world.NodeID(network.Client(i)), kind)
 }
 
 // end releases the clients and the connections that faults still hold at the end of the run.

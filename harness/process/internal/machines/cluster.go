@@ -124,6 +124,8 @@ type Cluster struct {
 	resizer *resizer
 	// ready is set once all nodes have served for the first time. Faults do not clear it.
 	ready atomic.Bool
+	// watcher is the argument of WatchNodes, or nil.
+	watcher atomic.Pointer[nemesis.NodeWatcher]
 	// lastAck is the time at which a client last received an acknowledgment of a write, in Unix
 	// nanoseconds.
 	lastAck atomic.Int64
@@ -321,6 +323,7 @@ func IDsOf(all []*Machine) []world.NodeID {
 // Stop kills all nodes, and releases the resources of the run. It may follow an error of Prepare or Start.
 func (s *Cluster) Stop() error {
 	var errs []error
+	s.watcher.Store(nil) // the nodes do not stop because of a fault
 	s.leaders.stop()
 	s.coordinator.stop()
 	// Background faults end first, so that they do not act on nodes that are being retired.
@@ -332,7 +335,7 @@ func (s *Cluster) Stop() error {
 	s.crashes.End()
 	s.commands.End()
 	s.data.End()
-	s.failpoints.Disarm()
+	s.failpoints.end()
 	for _, m := range s.nodes {
 		if poller := m.state.TakePoller(); poller != nil {
 			poller.Close()

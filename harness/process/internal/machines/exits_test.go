@@ -100,7 +100,7 @@ func TestKindsOfExits(t *testing.T) {
 type faultyBackend struct{ backend.Backend }
 
 func (faultyBackend) InjectDiskFault(world.DiskFault) {}
-func (faultyBackend) Heal() uint64                    { return 1 }
+func (faultyBackend) TakeAffectedCalls() uint64       { return 1 }
 
 // exitScenario is a sequence of events before an exit, with the causes that must explain the exit.
 type exitScenario struct {
@@ -212,7 +212,7 @@ func TestSurvivorOfDiskErrorsIsRestarted(t *testing.T) {
 	for _, f := range []world.DiskFault{{Stalls: true}, {Full: true}, {Slow: time.Second}} {
 		before := m.run
 		m.injectDiskFault(f)
-		m.healDisk()
+		m.injectDiskFault(world.DiskFault{})
 		require.True(t, m.IsUp())
 		require.Equal(t, f.Full, m.run != before)
 	}
@@ -228,11 +228,10 @@ func TestSurvivorOfDiskErrorsMayKeepRunning(t *testing.T) {
 	before := m.run
 	s.Supervisor.keepsSurvivors.Store(true)
 	m.injectDiskFault(world.DiskFault{NoDescriptors: true})
-	m.healDisk()
+	m.injectDiskFault(world.DiskFault{})
 	require.Same(t, before, m.run)
 
-	s.Supervisor.keepsSurvivors.Store(false)
-	m.healDisk()
+	s.Signals().RestartSurvivors()
 	require.NotSame(t, before, m.run, "it is restarted when the faults end")
 }
 

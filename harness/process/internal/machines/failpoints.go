@@ -3,6 +3,7 @@ package machines
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -29,16 +30,14 @@ const (
 type failpoints struct {
 	cluster *Cluster
 
-	// mu is held during crashes, so that none follows Disarm.
+	// mu is held during crashes, so that none follows the end of its fault.
 	mu sync.Mutex
-	// armed holds the armed failpoints. Those that one call has armed share their arming.
-	armed map[nodePoint]*arming
+	// armings holds the active calls of Arm, oldest first.
+	armings []*arming
 	// serial is the serial number of the latest arming.
 	serial int
 	// reached counts the processes that have hit each failpoint.
 	reached map[nodePoint]uint64
-	// fired lists the failpoints that have fired since the last Disarm.
-	fired []string
 }
 
 // nodePoint is a failpoint of one node.
@@ -47,57 +46,69 @@ type nodePoint struct {
 	point string
 }
 
-// arming is the action of one call of ArmAll.
+// arming is the action of one call of Arm.
 type arming struct {
 	nemesis.Act
 	// serial lets the hook distinguish a new arming, whose hits it counts from zero, from one that
 	// is merely written to the file again.
 	serial int
+	// points lists the failpoints that are still armed.
+	points []string
+	// node is the affected store, or nemesis.AnyNode.
+	node world.NodeID
+	// fired lists the failpoints that have fired.
+	fired []string
 }
 
 func newFailpoints(s *Cluster) *failpoints {
-	return &failpoints{cluster: s, armed: map[nodePoint]*arming{}, reached: map[nodePoint]uint64{}}
+	return &failpoints{cluster: s, reached: map[nodePoint]uint64{}}
 }
 
 // Failpoints implements nemesis.FailpointControl.
 func (f *failpoints) Failpoints() []string { return f.cluster.cfg.Settings.Failpoints }
 
 // Arm implements nemesis.FailpointControl.
-func (f *failpoints) Arm(point string, n world.NodeID, act nemesis.Act) error {
-	return f.ArmAll([]string{point}, n, act)
-}
-
-// ArmAll implements nemesis.ServerFailpoints.
-func (f *failpoints) ArmAll(points []string, n world.NodeID, act nemesis.Act) error {
+func (f *failpoints) Arm(points []string, n world.NodeID, act nemesis.Act) (disarm func() []string, err error) {
 	if act.Kind == nemesis.ActError {
-		return errors.New("a server's failpoints cannot inject errors: use crash-at or delay-at")
+		return nil, errors.New("a server's failpoints cannot inject errors: use crash-at or delay-at")
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.serial++
-	a := &arming{Act: act, serial: f.serial}
-	for _, m := range f.cluster.Stores() {
-		if n != nemesis.AnyNode && int(n) != m.ID {
-			continue
-		}
-		for _, point := range points {
-			f.armed[nodePoint{node: m, point: point}] = a
-		}
+	a := &arming{Act: act, serial: f.serial, points: points, node: n}
+	f.armings = append(f.armings, a)
+	if err := f.publish(); err != nil {
+		f.armings = xslices.Without(f.armings, a)
+		f.republish()
+		return nil, err
 	}
-	return f.publish()
+	return func() (fired []string) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.armings = xslices.Without(f.armings, a)
+		f.republish()
+		return xslices.SortedSet(a.fired)
+	}, nil
 }
 
-// Disarm implements nemesis.FailpointControl.
-func (f *failpoints) Disarm() (fired []string) {
+// RestartsAtOnce implements nemesis.ServerFailpoints.
+func (*failpoints) RestartsAtOnce() {}
+
+// armingOf returns the newest arming of a failpoint, or nil. f.mu must be held.
+func (f *failpoints) armingOf(key nodePoint) *arming {
+	for _, a := range slices.Backward(f.armings) {
+		if (a.node == nemesis.AnyNode || int(a.node) == key.node.ID) && slices.Contains(a.points, key.point) {
+			return a
+		}
+	}
+	return nil
+}
+
+// end prevents further crashes at the end of the run.
+func (f *failpoints) end() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.armed) > 0 {
-		clear(f.armed)
-		f.republish()
-	}
-	fired = xslices.SortedSet(f.fired)
-	f.fired = nil
-	return fired
+	f.armings = nil
 }
 
 // publish writes the file of each store. f.mu must be held.
@@ -112,7 +123,7 @@ func (f *failpoints) publish() error {
 		var text strings.Builder
 		for _, point := range f.Failpoints() {
 			key := nodePoint{node: m, point: point}
-			a := f.armed[key]
+			a := f.armingOf(key)
 			if a == nil {
 				continue
 			}
@@ -157,7 +168,7 @@ func (f *failpoints) handleEvent(key nodePoint, event string, incarnation int64)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	m := key.node
-	a := f.armed[key]
+	a := f.armingOf(key)
 	if event == hookReached {
 		f.reached[key]++
 		return
@@ -174,22 +185,17 @@ func (f *failpoints) handleEvent(key nodePoint, event string, incarnation int64)
 			return // another fault came first
 		}
 	}
-	f.fired = append(f.fired, key.point)
+	a.fired = append(a.fired, key.point)
 	if !crash && a.Rare > 0 {
 		return // such delays repeat
 	}
 
 	// The failpoint fires only once, even if the call has armed it on all nodes.
-	for _, other := range f.cluster.Stores() {
-		same := nodePoint{node: other, point: key.point}
-		if f.armed[same] == a {
-			delete(f.armed, same)
-		}
-	}
+	a.points = xslices.Without(a.points, key.point)
 	if crash {
 		m.log.NoteAction("crash at failpoint " + key.point)
 		powerLoss := !a.Process
-		if err := m.crashAndRestart(powerLoss); err != nil {
+		if err := m.crashAndRestart(nemesis.StopAtFailpoint(key.point), powerLoss); err != nil {
 			f.noteError(err)
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"ordeal/harness/internal/network"
 	"ordeal/harness/process"
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 const (
@@ -145,13 +146,19 @@ func TestFailpointsOfBranch(t *testing.T) {
 			return len(rest) == 0
 		}, time.Minute, time.Millisecond, "%q", want)
 	}
-	require.NoError(t, s.failpoints.Arm("step", 1, nemesis.Act{Kind: nemesis.ActDelay, By: time.Hour, Skip: 2}))
+	arm := func(point string, n world.NodeID, act nemesis.Act) func() []string {
+		disarm, err := s.failpoints.Arm([]string{point}, n, act)
+		require.NoError(t, err)
+		return disarm
+	}
+	arm("step", 1, nemesis.Act{Kind: nemesis.ActDelay, By: time.Hour, Skip: 2})
 	require.NoError(t, m.Start())
 	awaitLines("delay of 1h0m0s at failpoint step", "passed", "passed", "passed") // later goroutines overtake
-	require.NoError(t, s.failpoints.Arm("atStart", nemesis.AnyNode, nemesis.Act{Process: true}))
-	require.NoError(t, s.failpoints.ArmAll([]string{"step"}, 1, nemesis.Act{Process: true}))
+	disarmStart := arm("atStart", nemesis.AnyNode, nemesis.Act{Process: true})
+	disarmStep := arm("step", 1, nemesis.Act{Process: true})
 	awaitLines("crash at failpoint step", "started", "crash at failpoint atStart", "started")
-	require.Equal(t, []string{"atStart", "step"}, s.failpoints.Disarm())
+	require.Equal(t, []string{"atStart"}, disarmStart())
+	require.Equal(t, []string{"step"}, disarmStep())
 	require.Empty(t, m.UnexpectedExit())
 	require.Positive(t, s.failpoints.countReached()["failpoint step"])
 }

@@ -1,7 +1,6 @@
 package machines
 
 import (
-	"slices"
 	"sync"
 
 	"ordeal/nemesis"
@@ -13,17 +12,21 @@ import (
 type goroutinePauses struct {
 	cluster *Cluster
 
-	// mu guards the fields below.
+	// mu guards counts.
 	mu sync.Mutex
-	// active holds the pauses that are in effect on any node.
-	active []nemesis.GoroutinePause
-	// counts holds how often each of them has occurred.
-	counts map[nemesis.GoroutinePause]uint64
+	// counts holds how often each pause has occurred.
+	counts map[nodePause]uint64
+}
+
+// nodePause is a pause of one node.
+type nodePause struct {
+	node int
+	nemesis.GoroutinePause
 }
 
 // newGoroutinePauses returns the pauses of one run, and subscribes them to the simulation.
 func newGoroutinePauses(sys *Cluster) *goroutinePauses {
-	g := &goroutinePauses{cluster: sys, counts: map[nemesis.GoroutinePause]uint64{}}
+	g := &goroutinePauses{cluster: sys, counts: map[nodePause]uint64{}}
 	if host := sys.cfg.Simulation; host != nil {
 		host.OnPause(g.onPause)
 	}
@@ -31,40 +34,24 @@ func newGoroutinePauses(sys *Cluster) *goroutinePauses {
 }
 
 // PauseGoroutines implements nemesis.GoroutinePauses.
-func (g *goroutinePauses) PauseGoroutines(id world.NodeID, p nemesis.GoroutinePause) {
-	g.mu.Lock()
-	if !slices.Contains(g.active, p) {
-		g.active = append(g.active, p)
+func (g *goroutinePauses) PauseGoroutines(id world.NodeID, p nemesis.GoroutinePause) (stop func() (times uint64)) {
+	count := func() uint64 {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		return g.counts[nodePause{int(id), p}]
 	}
-	g.mu.Unlock()
+	before := count()
 	g.cluster.cfg.Simulation.AddPause(int(id), p)
-}
-
-// EndGoroutinePause implements nemesis.GoroutinePauses.
-func (g *goroutinePauses) EndGoroutinePause(p nemesis.GoroutinePause) (times uint64) {
-	g.cluster.cfg.Simulation.RemovePause(p)
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.active = slices.DeleteFunc(g.active, func(other nemesis.GoroutinePause) bool { return other == p })
-	times = g.counts[p]
-	delete(g.counts, p)
-	return times
-}
-
-// EndGoroutinePauses implements nemesis.GoroutinePauses.
-func (g *goroutinePauses) EndGoroutinePauses() {
-	g.mu.Lock()
-	active := slices.Clone(g.active)
-	g.mu.Unlock()
-	for _, p := range active {
-		g.EndGoroutinePause(p)
+	return func() uint64 {
+		g.cluster.cfg.Simulation.RemovePause(int(id), p)
+		return count() - before
 	}
 }
 
 // onPause is called when a goroutine of a node begins a pause. It does not block.
 func (g *goroutinePauses) onPause(node int, p nemesis.GoroutinePause) {
 	g.mu.Lock()
-	g.counts[p]++
+	g.counts[nodePause{node, p}]++
 	g.mu.Unlock()
 	g.cluster.states.observe(g.cluster.node(world.NodeID(node)), nemesis.GoroutinePaused, "" /* kind */)
 }

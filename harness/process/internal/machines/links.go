@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ordeal/harness/internal/network"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -28,8 +29,6 @@ type links struct {
 	cut map[directedLink]bool
 	// latency holds the delays that Delay has added.
 	latency map[directedLink]time.Duration
-	// lateSince is the network's Late count before the first of these delays.
-	lateSince uint64
 	// degraded is ordered oldest first. The newest fault on either end of a link applies.
 	degraded []degradation
 	// sites lists the clients whose processes have links of their own. They also have the faults of the node
@@ -44,13 +43,13 @@ type links struct {
 // directedLink is one direction between two nodes. The other direction has its own faults.
 type directedLink struct{ from, to world.NodeID }
 
-// degradation is a fault that one family has injected into all links of a node.
+// degradation is a fault that one owner has injected into all links of a node.
 type degradation struct {
-	// family is the name of the fault's family. A family has at most one degradation per node.
-	family string
-	node   world.NodeID
-	fault  world.LinkFault
-	// since holds the network's counts when the fault began.
+	// owner has at most one degradation per node.
+	owner string
+	node  world.NodeID
+	fault world.LinkFault
+	// since holds the counts of the affected links when the fault began.
 	since world.LinkEffects
 }
 
@@ -58,7 +57,7 @@ type degradation struct {
 type siteFault struct {
 	world.ClientFault
 	site world.NodeID
-	// since holds the network's counts when the fault began.
+	// since holds the counts of the affected links when the fault began.
 	since world.LinkEffects
 }
 
@@ -134,26 +133,53 @@ func (s *links) attach(site world.NodeID) {
 // disturbClient applies a fault to the links of a client's processes, including those that start later.
 func (s *links) disturbClient(site world.NodeID, f world.ClientFault) error {
 	return s.change(func() {
-		s.clientFaults = append(s.clientFaults, siteFault{ClientFault: f, site: site, since: s.net.Effects()})
+		s.clientFaults = append(s.clientFaults, siteFault{ClientFault: f, site: site, since: s.effectsAround(site)})
 	})
 }
 
-// healClients ends the faults of a kind on these links, and returns their effects since the oldest began. They
-// may include those of other faults, because the network counts all together.
-func (s *links) healClients(kind world.ClientFaultKind) (affected uint64) {
-	ends := func(f siteFault) bool { return f.Kind == kind }
+// healClient ends the fault of a kind on these links, and returns the number of its effects.
+func (s *links) healClient(site world.NodeID, kind world.ClientFaultKind) (affected uint64) {
 	_ = s.change(func() {
-		i := slices.IndexFunc(s.clientFaults, func(f siteFault) bool { return ends(f) && slices.Contains(s.sites, f.site) })
-		switch {
-		case i < 0:
-		case kind == world.ClientCut:
-			affected = s.net.Effects().Cut - s.clientFaults[i].since.Cut
-		case kind == world.ClientLateRequest, kind == world.ClientLostResponse:
-			affected = s.net.Effects().Interrupted - s.clientFaults[i].since.Interrupted
+		f := xslices.Find(s.clientFaults, func(f siteFault) bool { return f.site == site && f.Kind == kind })
+		switch kind {
+		case world.ClientCut:
+			affected = s.effectsAround(site).Cut - f.since.Cut
+		case world.ClientLateRequest, world.ClientLostResponse:
+			affected = s.effectsAround(site).Interrupted - f.since.Interrupted
 		}
-		s.clientFaults = slices.DeleteFunc(s.clientFaults, ends)
+		s.clientFaults = xslices.Without(s.clientFaults, f)
 	})
 	return affected
+}
+
+// effects returns the counts of a link so far. The links of all clients include those of their
+// processes. s.mu must be held.
+func (s *links) effects(from, to world.NodeID) world.LinkEffects {
+	sum := s.net.Effects(int(from), int(to))
+	for _, site := range s.sites {
+		switch clientsNode {
+		case from:
+			sum.Add(s.net.Effects(int(site), int(to)))
+		case to:
+			sum.Add(s.net.Effects(int(from), int(site)))
+		}
+	}
+	return sum
+}
+
+// effectsAround returns the counts of the links from and to a node, except for those that it shares
+// with the excluded nodes. s.mu must be held.
+func (s *links) effectsAround(n world.NodeID, excluded ...world.NodeID) (sum world.LinkEffects) {
+	if n > clientsNode && !slices.Contains(s.sites, n) {
+		return sum // the client has had no process
+	}
+	for _, peer := range s.nodes {
+		if peer.ID != n && !slices.Contains(excluded, peer.ID) {
+			sum.Add(s.effects(n, peer.ID))
+			sum.Add(s.effects(peer.ID, n))
+		}
+	}
+	return sum
 }
 
 // combined returns the effect of all faults on a link. s.mu must be held.
@@ -178,32 +204,42 @@ func (s *links) Uncut(from, to world.NodeID) {
 	_ = s.change(func() { delete(s.cut, directedLink{from: from, to: to}) })
 }
 
-// HealNetwork implements nemesis.Links.
-func (s *links) HealNetwork() {
-	_ = s.change(func() { clear(s.cut) })
+// MessagesCut implements nemesis.Links. It counts packets, or segments of a stream.
+func (s *links) MessagesCut(from, to world.NodeID) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.effects(from, to).Cut
 }
 
-// MessagesCut implements nemesis.Links. It counts packets, or segments of a stream.
-func (s *links) MessagesCut() uint64 { return s.net.Effects().Cut }
-
 // DegradeLinks implements nemesis.LinkQuality.
-func (s *links) DegradeLinks(family string, n world.NodeID, f world.LinkFault) error {
+func (s *links) DegradeLinks(owner string, n world.NodeID, f world.LinkFault) error {
 	return s.change(func() {
-		replaced := func(d degradation) bool { return d.family == family && d.node == n }
-		s.degraded = slices.DeleteFunc(s.degraded, replaced)
-		s.degraded = append(s.degraded, degradation{family: family, node: n, fault: f, since: s.net.Effects()})
+		var earlier []world.NodeID
+		for i, d := range s.degraded {
+			if d.owner == owner && d.node == n {
+				s.degraded[i].fault = f
+				return
+			}
+			if d.owner == owner {
+				earlier = append(earlier, d.node)
+			}
+		}
+		since := s.effectsAround(n, earlier...) // each link counts once
+		s.degraded = append(s.degraded, degradation{owner: owner, node: n, fault: f, since: since})
 	})
 }
 
-// RestoreLinks implements nemesis.LinkQuality. It returns the effects since the family's oldest
-// fault began. They include those of other families, because the network counts all together.
-func (s *links) RestoreLinks(family string) world.LinkEffects {
+// RestoreLinks implements nemesis.LinkQuality. It returns the effects on the owner's links, including
+// those of a newer fault of the same links.
+func (s *links) RestoreLinks(owner string) world.LinkEffects {
 	var since, now world.LinkEffects
-	ends := func(d degradation) bool { return d.family == family }
+	ends := func(d degradation) bool { return d.owner == owner }
 	_ = s.change(func() {
-		if i := slices.IndexFunc(s.degraded, ends); i >= 0 {
-			since = s.degraded[i].since
-			now = s.net.Effects()
+		var earlier []world.NodeID
+		for _, d := range xslices.Filter(s.degraded, ends) {
+			since.Add(d.since)
+			now.Add(s.effectsAround(d.node, earlier...))
+			earlier = append(earlier, d.node)
 		}
 		s.degraded = slices.DeleteFunc(s.degraded, ends)
 	})
@@ -217,24 +253,14 @@ func (s *links) RestoreLinks(family string) world.LinkEffects {
 
 // Delay implements nemesis.Latencies.
 func (s *links) Delay(from, to world.NodeID, late time.Duration) {
-	_ = s.change(func() {
-		if len(s.latency) == 0 {
-			s.lateSince = s.net.Effects().Late
-		}
-		s.latency[directedLink{from: from, to: to}] = late
-	})
+	_ = s.change(func() { s.latency[directedLink{from: from, to: to}] = late })
 }
 
-// EndDelays implements nemesis.Latencies. It returns the network's Late count since the first
-// delay, or 0 if there was none.
-func (s *links) EndDelays() (late uint64) {
-	_ = s.change(func() {
-		if len(s.latency) > 0 {
-			late = s.net.Effects().Late - s.lateSince
-		}
-		clear(s.latency)
-	})
-	return late
+// MessagesDelayed implements nemesis.Latencies.
+func (s *links) MessagesDelayed(from, to world.NodeID) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.effects(from, to).Late
 }
 
 // isCut reports whether a partition has cut a link.

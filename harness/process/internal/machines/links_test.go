@@ -25,7 +25,12 @@ func (n *recordingNetwork) Set(from, to int, l world.Link) error {
 	return n.err
 }
 
-func (n *recordingNetwork) Effects() world.LinkEffects { return n.done }
+func (n *recordingNetwork) Effects(from, to int) world.LinkEffects {
+	if from == 1 && to == 2 {
+		return n.done
+	}
+	return world.LinkEffects{}
+}
 
 func TestLinksCombineFaults(t *testing.T) {
 	t.Parallel()
@@ -42,8 +47,10 @@ func TestLinksCombineFaults(t *testing.T) {
 
 	net.done = world.LinkEffects{Lost: 7, Late: 4}
 	s.RestoreLinks("newer")
-	s.HealNetwork()
-	require.EqualValues(t, 3, s.EndDelays())
+	s.Uncut(1, 2)
+	s.Delay(1, 2, 0)
+	require.EqualValues(t, 4, s.MessagesDelayed(1, 2))
+	require.Zero(t, s.MessagesDelayed(2, 1))
 	require.Equal(t, world.Link{LinkFault: lossy}, net.state[[2]int{1, 2}])
 	require.Equal(t, world.LinkEffects{Lost: 2}, s.RestoreLinks("older"))
 	for link, state := range net.state {

@@ -58,6 +58,10 @@ type Machine struct {
 	clockOffset time.Duration
 	// diskFault is the current fault of the disk. It persists across restarts.
 	diskFault world.DiskFault
+	// diskCalls counts the calls that faults of the disk have affected.
+	diskCalls uint64
+	// diskCallsHealed is diskCalls when the disk was last found free of errors.
+	diskCallsHealed uint64
 	// starts counts the processes, so that each gets its own file of assertions.
 	starts int
 	// args is the command line of the latest start.
@@ -89,6 +93,8 @@ type incarnation struct {
 	status string
 	// killed is set if Ordeal ends the process, so that its exit is expected.
 	killed atomic.Bool
+	// cause holds a nemesis.StopCause if the caller that ends the process has specified one.
+	cause atomic.Value
 }
 
 // killTimeout is how long a killed process may take to exit. A process that is blocked on disk I/O
@@ -105,7 +111,8 @@ func (m *Machine) Title() string {
 	return name
 }
 
-// Start starts the node's process, unless it is running or the node is being replaced.
+// Start starts the node's process, unless it is running, a fault keeps it down, or the node is being
+// replaced.
 func (m *Machine) Start() error {
 	m.powerMu.Lock()
 	defer m.powerMu.Unlock()
@@ -117,9 +124,15 @@ func (m *Machine) Start() error {
 // startLocked is Start for a caller that holds m.mu. It returns once the process exists, which may
 // be long before it serves.
 func (m *Machine) startLocked() error {
-	if m.retired || m.lost.Load() || m.removed.Load() || m.isRunningLocked() {
+	watcher := m.cluster.watcher.Load()
+	if m.retired || m.isRunningLocked() || (watcher != nil && watcher.KeptDown(world.NodeID(m.ID))) {
 		return nil
 	}
+	if m.lost.Load() || m.removed.Load() {
+		m.reportStop(nemesis.StopForRepair)
+		return nil
+	}
+	m.paused.Store(false)
 	m.log.NewIncarnation()
 	m.served.Store(false)
 	if m.args != nil {
@@ -144,6 +157,9 @@ func (m *Machine) startLocked() error {
 	}
 
 	run := &incarnation{Program: p, exited: make(chan struct{})}
+	if watcher != nil {
+		watcher.Started(world.NodeID(m.ID))
+	}
 	go m.awaitExit(run, started, assertions)
 	m.run = run
 	m.cluster.Supervisor.watchers.Go(func() { m.cluster.Supervisor.watch(m, run) })
@@ -164,7 +180,9 @@ func (m *Machine) awaitExit(run *incarnation, started world.Time, assertions *as
 	// In simulated time, a trap ends the process itself, before the harness can kill it.
 	if strings.HasPrefix(run.status, simproc.TrapStatus) {
 		run.killed.Store(true)
+		run.cause.Store(nemesis.StopAtEvent)
 	}
+	m.reportStop(m.stopCause(run))
 	killed := run.killed.Load()
 	if !killed {
 		m.log.Note("process exited: " + run.status)
@@ -172,6 +190,31 @@ func (m *Machine) awaitExit(run *incarnation, started world.Time, assertions *as
 	}
 	m.classifyExit(run.status, killed)
 	close(run.exited)
+}
+
+// stopCause returns the reason why a process has exited.
+func (m *Machine) stopCause(run *incarnation) nemesis.StopCause {
+	m.causesMu.Lock()
+	defer m.causesMu.Unlock()
+	cause, isSpecified := run.cause.Load().(nemesis.StopCause)
+	switch {
+	case isSpecified:
+		return cause
+	case m.diskFails && !run.killed.Load():
+		return nemesis.StopByItself
+	case m.suspect.Load() || m.removed.Load():
+		return nemesis.StopForRepair
+	case run.killed.Load():
+		return nemesis.StopRequested
+	}
+	return nemesis.StopByItself
+}
+
+// reportStop notifies the cluster's watcher, if there is one, that the node is down.
+func (m *Machine) reportStop(cause nemesis.StopCause) {
+	if watcher := m.cluster.watcher.Load(); watcher != nil {
+		watcher.Stopped(world.NodeID(m.ID), cause)
+	}
 }
 
 // isRunningLocked reports whether the process is running. m.mu must be held.
@@ -256,12 +299,12 @@ func (m *Machine) killLocked() error {
 // time at which a client last received an acknowledgment of a write.
 func (m *Machine) cutPower(acked func() time.Time) {
 	m.mu.Lock()
-	p := m.runningProgram()
+	p, fault := m.runningProgram(), m.diskFault
 	if p != nil {
 		m.run.killed.Store(true) // a simulated process ends as soon as its power is cut
 	}
 	m.mu.Unlock()
-	m.backend.CutPower(p, acked)
+	m.backend.CutPower(p, fault, acked)
 }
 
 // settle kills a node whose power was cut, and reverts its unsynced writes.
@@ -278,18 +321,19 @@ func (m *Machine) settle() (nemesis.LostWrites, error) {
 //
 // With powerLoss, the node's unsynced writes are reverted. Unlike in Cluster.Crash, the power is cut
 // immediately, because the caller has already chosen the moment.
-func (m *Machine) crashAndRestart(powerLoss bool) error {
+func (m *Machine) crashAndRestart(cause nemesis.StopCause, powerLoss bool) error {
 	m.powerMu.Lock()
 	defer m.powerMu.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	ran := m.run != nil
 	if ran {
+		m.run.cause.Store(cause)
 		m.run.killed.Store(true) // a simulated process ends as soon as its power is cut
 	}
 	if powerLoss {
 		m.cluster.state.PowerLoss.Store(true)
-		m.backend.CutPower(nil, nil)
+		m.backend.CutPower(nil, m.diskFault, nil)
 	}
 	if err := m.killLocked(); err != nil {
 		return err
@@ -312,24 +356,35 @@ func (m *Machine) injectDiskFault(f world.DiskFault) {
 	defer m.powerMu.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.diskFault == (world.DiskFault{}) {
-		m.backend.Heal() // discards the count of the syncs that a power cut has slowed down
+	m.countDiskCalls()
+	hadErrors := m.diskFault.CausesErrors()
+	if !hadErrors {
+		m.diskCallsHealed = m.diskCalls
 	}
-	m.diskFault = f
 	m.expectDiskFault(f)
 	m.backend.InjectDiskFault(f)
+	m.diskCalls += m.backend.TakeAffectedCalls() // a call may have failed at the last moment
+	m.diskFault = f
+	if hadErrors && !f.CausesErrors() {
+		m.restartAfterDiskErrors(m.diskCalls > m.diskCallsHealed)
+	}
 }
 
-// healDisk clears the disk fault and returns the number of calls that it affected.
-func (m *Machine) healDisk() uint64 {
+// countDiskCalls updates m.diskCalls. It omits the syncs of a healthy disk that a power cut has slowed
+// down. m.mu must be held.
+func (m *Machine) countDiskCalls() {
+	if calls := m.backend.TakeAffectedCalls(); m.diskFault != (world.DiskFault{}) {
+		m.diskCalls += calls
+	}
+}
+
+// restartSurvivor restarts the process if it has survived errors of its disk, which must be healthy.
+func (m *Machine) restartSurvivor() {
 	m.powerMu.Lock()
 	defer m.powerMu.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	touched := m.backend.Heal()
-	m.diskFault = world.DiskFault{}
-	m.restartAfterDiskErrors(touched > 0)
-	return touched
+	m.restartAfterDiskErrors(false /* touched */)
 }
 
 // restartAfterDiskErrors restarts a process that has survived errors of its disk, as an operator
@@ -350,6 +405,7 @@ func (m *Machine) restartAfterDiskErrors(touched bool) {
 		return
 	}
 
+	m.run.cause.Store(nemesis.StopByItself) // the fault of the disk explains it
 	killErr := m.killLocked()
 	startErr := m.startLocked()
 	if err := cmp.Or(killErr, startErr); err != nil {

@@ -39,9 +39,6 @@ type Supervisor struct {
 // explains some exits of others.
 func (v *Supervisor) NoteDisturbance() { v.disturbedAt.CompareAndSwap(0, int64(v.cluster.run.Now())) }
 
-// PrepareHealing implements harness.Supervised.
-func (v *Supervisor) PrepareHealing() { v.keepsSurvivors.Store(false) }
-
 // watch follows a process until it serves or exits, so that a later exit is not mistaken for a
 // failed start. Until the system is ready, Ready does the probing, and watch restarts the node if
 // the process exits. After that, the nemesis and Supervise decide when to restart it.

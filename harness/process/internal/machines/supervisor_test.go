@@ -117,7 +117,9 @@ func TestDiagnoseNamesService(t *testing.T) {
 // powerCutBackend ends a process as soon as its power is cut, as the simulation does.
 type powerCutBackend struct{ backend.Backend }
 
-func (powerCutBackend) CutPower(p backend.Program, _ func() time.Time) { p.Signal(syscall.SIGKILL) }
+func (powerCutBackend) CutPower(p backend.Program, _ world.DiskFault, _ func() time.Time) {
+	p.Signal(syscall.SIGKILL)
+}
 
 func TestKilledNodeHasNotExited(t *testing.T) {
 	s, m := newScriptSystem(t, &scriptAdapter{script: "exec sleep 600"})

@@ -183,6 +183,7 @@ func terminate(m *Machine, limit time.Duration) (exited bool) {
 	history := m.lastExits.Load()
 	defer m.lastExits.Store(history)
 	m.log.Note("process stopped by a fault")
+	run.cause.Store(nemesis.StopRequested)
 	run.Signal(syscall.SIGTERM)
 	m.mu.Unlock()
 	select {
@@ -218,22 +219,33 @@ func (s processes) ElectionMax() time.Duration { return s.cluster.params.Electio
 // Pause implements nemesis.Pauses.
 func (s processes) Pause(id world.NodeID) error {
 	m := s.cluster.node(id)
-	m.paused.Store(true)
-	m.signal(syscall.SIGSTOP)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.isRunningLocked() {
+		m.paused.Store(true)
+		m.run.Signal(syscall.SIGSTOP)
+	}
 	return nil
 }
 
-// Resume implements nemesis.Pauses. It returns the number of running nodes, because the number of
-// queued messages is unknown.
-func (s processes) Resume() (waiting uint64) {
+// Resume implements nemesis.Pauses. It counts one event, because the number of queued messages is
+// unknown.
+func (s processes) Resume(id world.NodeID) (waiting uint64) {
+	m := s.cluster.node(id)
+	m.paused.Store(false)
+	m.signal(syscall.SIGCONT)
+	return 1
+}
+
+// WatchNodes implements nemesis.NodeEvents.
+func (s processes) WatchNodes(w *nemesis.NodeWatcher) { s.cluster.watcher.Store(w) }
+
+// RestartSurvivors implements nemesis.Processes.
+func (s processes) RestartSurvivors() {
+	s.cluster.Supervisor.keepsSurvivors.Store(false)
 	for _, m := range s.cluster.nodes {
-		m.paused.Store(false)
-		if m.IsUp() {
-			m.signal(syscall.SIGCONT)
-			waiting++
-		}
+		m.restartSurvivor()
 	}
-	return waiting
 }
 
 // disks provides the capabilities that require Config.Disks.
@@ -248,12 +260,13 @@ func (s disks) InjectDiskFault(id world.NodeID, d nemesis.DiskFault) error {
 // SupportsStorageFaults implements nemesis.Storage.
 func (disks) SupportsStorageFaults() {}
 
-// HealDisks implements nemesis.Disks.
-func (s disks) HealDisks() (touched uint64) {
-	for _, m := range s.cluster.nodes {
-		touched += m.healDisk()
-	}
-	return touched
+// DiskOperationsAffected implements nemesis.Disks.
+func (s disks) DiskOperationsAffected(id world.NodeID) uint64 {
+	m := s.cluster.node(id)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.countDiskCalls()
+	return m.diskCalls
 }
 
 // clocks provides the capability that requires Config.Clocks.

@@ -26,31 +26,39 @@ var eventStates = map[nemesis.CommandEvent]string{
 	nemesis.AtSnapshot: stateSnapshot,
 }
 
-// StartTargetedCommands implements nemesis.TargetedCommands. Until EndTargetedCommands is called,
-// it sends the command each time that the event occurs on the node.
-func (s adminCommander) StartTargetedCommands(id world.NodeID, name string, at nemesis.CommandEvent) {
-	m := s.cluster.node(id)
-	s.cluster.commands.Repeat(func(ctx context.Context) string {
-		if !s.awaitEvent(ctx, m, at) {
+// StartTargetedCommands implements nemesis.TargetedCommands.
+func (s adminCommander) StartTargetedCommands(
+	ids []world.NodeID, name string, at nemesis.CommandEvent,
+) (stop func() (commands uint64, last string)) {
+	group := s.cluster.commands.Group()
+	for _, id := range ids {
+		group.Repeat(func(ctx context.Context) string { return s.sendAt(ctx, s.cluster.node(id), name, at) })
+	}
+	return group.End
+}
+
+// sendAt sends a command at the next occurrence of an event on a node. It returns the node's name, or ""
+// if the node has not accepted the command.
+func (s adminCommander) sendAt(ctx context.Context, m *Machine, name string, at nemesis.CommandEvent) string {
+	if !s.awaitEvent(ctx, m, at) {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, adminCommandTimeout)
+	defer cancel()
+	for pause := commandPollInterval; ; pause += commandPollInterval {
+		sent := time.Now()
+		err := runAdminCommand(ctx, m, s, name)
+		// A command that fails only after a while has probably been running.
+		if err == nil || time.Since(sent) > adminCommandInterval {
+			m.log.Note("sent " + name + " " + time.Since(sent).String() + " ago")
+			break
+		}
+		if !wait.Sleep(ctx, pause) {
 			return ""
 		}
-		ctx, cancel := context.WithTimeout(ctx, adminCommandTimeout)
-		defer cancel()
-		for pause := commandPollInterval; ; pause += commandPollInterval {
-			sent := time.Now()
-			err := runAdminCommand(ctx, m, s, name)
-			// A command that fails only after a while has probably been running.
-			if err == nil || time.Since(sent) > adminCommandInterval {
-				m.log.Note("sent " + name + " " + time.Since(sent).String() + " ago")
-				break
-			}
-			if !wait.Sleep(ctx, pause) {
-				return ""
-			}
-		}
-		wait.Sleep(ctx, adminCommandInterval) // the command itself may log the event
-		return m.Name
-	})
+	}
+	wait.Sleep(ctx, adminCommandInterval) // the command itself may log the event
+	return m.Name
 }
 
 // awaitEvent waits for the next occurrence of an event on a node. It returns false if ctx ends
@@ -70,9 +78,4 @@ func (s adminCommander) awaitEvent(ctx context.Context, m *Machine, at nemesis.C
 	case <-ctx.Done():
 		return false
 	}
-}
-
-// EndTargetedCommands implements nemesis.TargetedCommands.
-func (s adminCommander) EndTargetedCommands() (commands uint64, last string) {
-	return s.cluster.commands.End()
 }

@@ -11,6 +11,7 @@ import (
 	"ordeal/harness/process"
 	"ordeal/harness/simproc"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -84,19 +85,24 @@ var traps = map[nemesis.CrashEvent]simproc.Trap{
 }
 
 // StartTargetedCrashes implements nemesis.TargetedCrashes.
-func (c *targetedCrashes) StartTargetedCrashes(id world.NodeID, trigger nemesis.CrashEvent, powerLoss bool) {
-	m := c.cluster.node(id)
-	c.Repeat(func(ctx context.Context) string {
-		location := c.awaitEvent(ctx, m, trigger, powerLoss)
-		if location == "" {
-			return ""
-		}
-		m.log.NoteAction("crash " + location)
-		if err := m.crashAndRestart(powerLoss); err != nil {
-			m.log.Note(err.Error()) // healing restarts the node and reports any error
-		}
-		return m.Name + " " + location
-	})
+func (c *targetedCrashes) StartTargetedCrashes(
+	ids []world.NodeID, trigger nemesis.CrashEvent, powerLoss bool,
+) (stop func() (crashes uint64, last string)) {
+	group := c.Group()
+	for _, m := range xslices.Map(ids, c.cluster.node) {
+		group.Repeat(func(ctx context.Context) string {
+			location := c.awaitEvent(ctx, m, trigger, powerLoss)
+			if location == "" {
+				return ""
+			}
+			m.log.NoteAction("crash " + location)
+			if err := m.crashAndRestart(nemesis.StopAtEvent, powerLoss); err != nil {
+				m.log.Note(err.Error()) // healing restarts the node and reports any error
+			}
+			return m.Name + " " + location
+		})
+	}
+	return group.End
 }
 
 // awaitEvent waits for an event and describes it, or returns "" if it has not occurred. It usually
@@ -243,6 +249,3 @@ func (c *targetedCrashes) leads(m *Machine) bool {
 	leads, err := QueryNode(c.cluster.leaders.leads, m.Node)
 	return err == nil && leads
 }
-
-// EndTargetedCrashes implements nemesis.TargetedCrashes.
-func (c *targetedCrashes) EndTargetedCrashes() (crashes uint64, last string) { return c.End() }

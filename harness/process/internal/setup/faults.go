@@ -159,7 +159,9 @@ func (c *Check) checkFault(state string, inject func() error) error {
 	if cause := context.Cause(injected); cause != context.Canceled {
 		err = cause
 	}
-	c.cluster.Signals().Resume()
+	for _, id := range machines.IDsOf(c.cluster.Machines()) {
+		c.cluster.Signals().Resume(id)
+	}
 	if err != nil {
 		return fmt.Errorf("while the nodes were %s: %w", state, err)
 	}

@@ -96,9 +96,9 @@ func (p *simulatedProgram) Signal(s syscall.Signal) {
 
 // CutPower first slows down syncs, as backend.Local does, so that a write that is acknowledged
 // without a sync is lost.
-func (b *simulatedBackend) CutPower(p backend.Program, acked func() time.Time) {
+func (b *simulatedBackend) CutPower(p backend.Program, f world.DiskFault, acked func() time.Time) {
 	if p != nil {
-		b.InjectDiskFault(world.DiskFault{Slow: backend.PowerCutSyncDelay})
+		b.InjectDiskFault(f.With(world.DiskFault{Slow: backend.PowerCutSyncDelay}))
 		slowedAt := time.Now()
 		end := slowedAt.Add(backend.PowerCutTimeout)
 		for time.Now().Before(end) && !acked().After(slowedAt) {
@@ -148,9 +148,9 @@ func (b *simulatedBackend) InjectDiskFault(f world.DiskFault) {
 	_, _ = b.call(request{Do: doDisk, Node: b.id, Disk: f}) // cannot fail
 }
 
-// Heal implements backend.Backend.
-func (b *simulatedBackend) Heal() (touched uint64) {
-	resp, _ := b.call(request{Do: doHealDisk, Node: b.id}) // cannot fail
+// TakeAffectedCalls implements backend.Backend.
+func (b *simulatedBackend) TakeAffectedCalls() (touched uint64) {
+	resp, _ := b.call(request{Do: doCountCalls, Node: b.id}) // cannot fail
 	return resp.AffectedCalls
 }
 

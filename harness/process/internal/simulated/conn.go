@@ -193,9 +193,9 @@ func (s *Conn) AddPause(node int, p nemesis.GoroutinePause) {
 	_, _ = s.call(request{Do: doAddPause, Node: node, Pause: p}) // cannot fail
 }
 
-// RemovePause removes a pause from all nodes.
-func (s *Conn) RemovePause(p nemesis.GoroutinePause) {
-	_, _ = s.call(request{Do: doRemovePause, Pause: p}) // cannot fail
+// RemovePause undoes one call of AddPause.
+func (s *Conn) RemovePause(node int, p nemesis.GoroutinePause) {
+	_, _ = s.call(request{Do: doRemovePause, Node: node, Pause: p}) // cannot fail
 }
 
 // Usage returns the resources that the process of a node uses. ok is false if ctx ends first, as it

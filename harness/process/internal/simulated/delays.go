@@ -18,13 +18,9 @@ func (h *Host) addPause(node int, p nemesis.GoroutinePause) {
 }
 
 // removePause performs doRemovePause.
-func (h *Host) removePause(p nemesis.GoroutinePause) {
-	for i, n := range h.nodes {
-		if pauses := h.chosenPauses[i+1]; slices.Contains(pauses, p) {
-			h.chosenPauses[i+1] = xslices.Filter(pauses, func(other nemesis.GoroutinePause) bool { return other != p })
-			n.SetPauses(h.chosenPauses[i+1])
-		}
-	}
+func (h *Host) removePause(node int, p nemesis.GoroutinePause) {
+	h.chosenPauses[node] = xslices.Without(h.chosenPauses[node], p)
+	h.node(node).SetPauses(h.chosenPauses[node])
 }
 
 // nodeDelay is a delay on a node.

@@ -17,7 +17,6 @@ import (
 	"ordeal/harness/simproc"
 	"ordeal/harness/simproc/toolchain"
 	"ordeal/nemesis"
-	"ordeal/world"
 )
 
 // HostConfig specifies the host of one run.
@@ -165,7 +164,7 @@ func (h *Host) site(id int) *simproc.Node {
 func (h *Host) do(r request, resp *response) error {
 	switch r.Do {
 	case doCount:
-		resp.Counts = h.world.PacketCounts()
+		resp.Counts = h.world.PacketCounts(h.site(r.Node), h.site(r.To))
 		return nil
 	case doLink:
 		h.world.SetLink(h.site(r.Node), h.site(r.To), r.Link)
@@ -174,9 +173,6 @@ func (h *Host) do(r request, resp *response) error {
 		return os.WriteFile(r.Path, []byte(r.Args[0]), 0o644)
 	case doReadFile:
 		resp.Output = serverlog.ReadPart(r.Path, r.Offset, io.SeekStart, ReadMax)
-		return nil
-	case doRemovePause:
-		h.removePause(r.Pause)
 		return nil
 	case doEndTrace:
 		h.traceHash = h.world.TraceHash()
@@ -238,10 +234,11 @@ func (h *Host) doOnNode(r request, resp *response) error {
 		n.RequestUsage()
 	case doAddPause:
 		h.addPause(r.Node, r.Pause)
+	case doRemovePause:
+		h.removePause(r.Node, r.Pause)
 	case doDisk:
 		n.SetDisk(r.Disk)
-	case doHealDisk:
-		n.SetDisk(world.DiskFault{})
+	case doCountCalls:
 		resp.AffectedCalls = n.TakeAffectedCalls()
 	case doClock:
 		n.SetClock(r.Ahead)

@@ -32,8 +32,8 @@ func (n simulatedNetwork) Set(from, to int, l world.Link) error {
 	return err
 }
 
-func (n simulatedNetwork) Effects() world.LinkEffects {
-	resp, _ := n.call(request{Do: doCount}) // cannot fail
+func (n simulatedNetwork) Effects(from, to int) world.LinkEffects {
+	resp, _ := n.call(request{Do: doCount, Node: from, To: to}) // cannot fail
 	return resp.Counts
 }
 

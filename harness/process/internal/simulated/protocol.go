@@ -60,15 +60,15 @@ const (
 	doLink = "link"
 	// doDisk sets the fault of Node's disk to Disk.
 	doDisk = "disk"
-	// doHealDisk clears that fault, and returns the number of calls that faults have affected.
-	doHealDisk = "heal-disk"
+	// doCountCalls returns the number of calls that such faults have affected since the last request.
+	doCountCalls = "count-calls"
 	// doTrap sets Trap on Node.
 	doTrap = "trap"
 	// doUsage requests the resources that the process of Node uses. They arrive as a notification.
 	doUsage = "usage"
 	// doAddPause adds Pause to Node. Each of its occurrences arrives as a notification.
 	doAddPause = "add-pause"
-	// doRemovePause removes Pause from all nodes.
+	// doRemovePause removes Pause from Node.
 	doRemovePause = "remove-pause"
 	// doClock sets the offset of Node's clock to Ahead.
 	doClock = "clock"
@@ -78,7 +78,7 @@ const (
 	doBeginFuture = "begin-future"
 	// doEndTrace excludes the rest of the run from its trace hash.
 	doEndTrace = "end-trace"
-	// doCount returns the effects of link faults.
+	// doCount returns the effects of the faults of the link from Node to To.
 	doCount = "count"
 	// doReplaceFile writes Args[0] to Path.
 	doReplaceFile = "replace-file"
@@ -101,7 +101,7 @@ type response struct {
 	Lost int `json:",omitempty"`
 	// LostFiles lists the files that the power cut has reverted.
 	LostFiles []string `json:",omitempty"`
-	// AffectedCalls is the result of doHealDisk.
+	// AffectedCalls is the result of doCountCalls.
 	AffectedCalls uint64 `json:",omitempty"`
 	// Node is the subject of a notification.
 	Node int `json:",omitempty"`

@@ -1,0 +1,314 @@
+package nemesis
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"ordeal/internal/xslices"
+	"ordeal/world"
+)
+
+// A fault changes its target only through the functions of this file and of outages.go, which enter
+// each change in the run's Table. Whatever a fault has not undone by itself is undone when it ends, even
+// if its apply has failed, was skipped or was interrupted. All of them take the target of that apply.
+//
+// The target keeps some effects apart, such as two holds of messages, and returns a function that ends
+// each; see impair. Others change one state, such as that of a link. The table combines those; see share.
+
+// subject identifies what an effect changes.
+type subject struct {
+	// kind is "" for a change that impairs nothing.
+	kind world.ImpairmentKind
+	// node is 0 if the effect has none, or may hit any. peer is the receiver of a link, or 0.
+	node, peer world.NodeID
+	client     int
+	// aspect, which must be comparable, distinguishes subjects whose other fields are equal.
+	aspect any
+}
+
+// effect is a change of the target that has not been undone.
+type effect struct {
+	subject
+	owner      *row
+	impairment *world.Impairment
+	// value is the argument of share.
+	value any
+	// undo may be nil.
+	undo func() (Evidence, error)
+}
+
+// rowOf returns the fault whose apply has received t.
+func rowOf(t Target) *row { return capability[*row](t) }
+
+// enter adds an effect to the table.
+func (w *row) enter(e *effect) {
+	w.table.locked(func() {
+		e.owner = w
+		e.impairment = w.beginImpairment(e.subject)
+		w.effects = append(w.effects, e)
+		w.table.shared[e.subject] = append(w.table.shared[e.subject], e)
+	})
+}
+
+// remove removes an effect from the table, and reports whether it was there. tb.mu must be held.
+func (tb *Table) remove(e *effect) bool {
+	if !slices.Contains(e.owner.effects, e) {
+		return false
+	}
+	e.owner.effects = xslices.Without(e.owner.effects, e)
+	tb.shared[e.subject] = xslices.Without(tb.shared[e.subject], e)
+	return true
+}
+
+// effectsOn returns the active effects on a subject, oldest first.
+func (tb *Table) effectsOn(s subject) []*effect {
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	return slices.Clone(tb.shared[s])
+}
+
+// undo undoes the fault's effects on the matching subjects, oldest first.
+func (w *row) undo(match func(subject) bool) (all Evidence, errs error) {
+	var effects []*effect
+	w.table.locked(func() { effects = filter(w.effects, func(e *effect) bool { return match(e.subject) }) })
+	for _, e := range effects {
+		evidence, err := w.table.undo(e)
+		all, errs = all.merge(evidence), joinErrors(errs, err)
+	}
+	return all, errs
+}
+
+// undo undoes an effect, unless that has been done.
+func (tb *Table) undo(e *effect) (evidence Evidence, err error) {
+	defer tb.lock(e.subject)()
+	var wasActive bool
+	tb.locked(func() { wasActive = tb.remove(e) })
+	if !wasActive {
+		return evidence, nil
+	}
+	if e.undo != nil {
+		evidence, err = e.undo()
+	}
+	tb.locked(func() { tb.endImpairment(e.impairment) })
+	return evidence, err
+}
+
+// undoKind undoes all effects of a kind that the fault has had so far.
+func undoKind(t Target, kind world.ImpairmentKind) {
+	_, _ = rowOf(t).undo(func(s subject) bool { return s.kind == kind }) // fails only for a node that is gone
+}
+
+// impair records an effect on some nodes, which may be AnyNode. undo, unless it is nil, is called once
+// when the fault ends, and returns the effect's evidence. The fault may call end to do that earlier.
+func impair(t Target, kind world.ImpairmentKind, nodes []world.NodeID, undo func() Evidence) (end func() Evidence) {
+	w := rowOf(t)
+	own := new(int) // no other effect has these subjects
+	for i, n := range nodes {
+		e := &effect{subject: subject{kind: kind, node: n, aspect: own}}
+		if i == 0 && undo != nil {
+			e.undo = func() (Evidence, error) { return undo(), nil }
+		}
+		w.enter(e)
+	}
+	return func() Evidence {
+		evidence, _ := w.undo(func(s subject) bool { return s.aspect == own })
+		return evidence
+	}
+}
+
+// impairNode is like impair, for one node and an effect whose evidence is the count that stop returns.
+func impairNode(t Target, kind world.ImpairmentKind, n world.NodeID, u unit, stop func() uint64) (end func() Evidence) {
+	return impair(t, kind, []world.NodeID{n}, func() Evidence {
+		rowOf(t).count(u, stop())
+		return Evidence{}
+	})
+}
+
+// afterHeal registers a function that runs when the fault ends, after its effects are undone. Unlike an
+// undo, it may send commands and wait. If it fails, HealAll must be able to repair the cluster.
+func afterHeal(t Target, sequel func(world.Proc) (Evidence, error)) {
+	w := rowOf(t)
+	w.sequels = append(w.sequels, sequel)
+}
+
+// share makes v the fault's contribution to the state of a subject. It calls set with the contributions
+// of all faults, now and when that of this fault ends. done is called after the latter.
+func share[V any](t Target, s subject, v V, set func(all []V) error, done func()) error {
+	w := rowOf(t)
+	defer w.table.lock(s)()
+	update := func() error {
+		return set(xslices.Map(w.table.effectsOn(s), func(e *effect) V { return e.value.(V) }))
+	}
+	if own := xslices.Find(w.table.effectsOn(s), func(e *effect) bool { return e.owner == w }); own != nil {
+		own.value = v
+		return update()
+	}
+	w.enter(&effect{subject: s, value: v, undo: func() (Evidence, error) {
+		defer done()
+		return Evidence{}, update()
+	}})
+	return update()
+}
+
+// shareSwitch is like share, for a subject that is either impaired or not. It calls begin unless another
+// fault has impaired the subject. When the fault ends, it calls end, whose argument reports whether the
+// subject must recover.
+func shareSwitch(t Target, s subject, begin func() error, end func(isLast bool) Evidence) error {
+	w := rowOf(t)
+	defer w.table.lock(s)()
+	earlier := w.table.effectsOn(s)
+	if slices.ContainsFunc(earlier, func(e *effect) bool { return e.owner == w }) {
+		return nil
+	}
+	w.enter(&effect{subject: s, undo: func() (Evidence, error) { return end(len(w.table.effectsOn(s)) == 0), nil }})
+	if len(earlier) > 0 {
+		return nil
+	}
+	return begin()
+}
+
+// unit is something that effects count as their evidence, as in "3 messages dropped".
+type unit struct{ noun, verb string }
+
+var (
+	droppedMessages = unit{"message", "dropped"}
+	lateMessages    = unit{"message", "delayed"}
+	heldPackets     = unit{"packet", "delayed"}
+	diskOperations  = unit{"disk operation", "delayed, stalled or failed"}
+)
+
+// tally is the count of a unit.
+type tally struct {
+	unit
+	count uint64
+}
+
+// count adds n to the fault's tally of a unit, and returns the sum.
+func (w *row) count(u unit, n uint64) uint64 {
+	w.table.mu.Lock()
+	defer w.table.mu.Unlock()
+	i := slices.IndexFunc(w.tallies, func(t tally) bool { return t.unit == u })
+	if i < 0 {
+		i = len(w.tallies)
+		w.tallies = append(w.tallies, tally{unit: u})
+	}
+	w.tallies[i].count += n
+	return w.tallies[i].count
+}
+
+// meter reads a counter of the target, and returns a function that adds its growth to the fault's tally.
+func meter(t Target, u unit, read func() uint64) (done func()) {
+	before := read()
+	return func() { rowOf(t).count(u, max(before, read())-before) } // a counter vanishes with its node
+}
+
+// talliedEvidence describes the tallies. The fault has taken effect if any is positive.
+func (w *row) talliedEvidence() (all Evidence) {
+	w.table.mu.Lock()
+	defer w.table.mu.Unlock()
+	for _, t := range w.tallies {
+		all = all.merge(Evidence{TookEffect: t.count > 0, Text: Plural(t.count, t.noun) + " " + t.verb})
+	}
+	return all
+}
+
+// cutLink cuts the link from one node to another.
+func cutLink(t Target, from, to world.NodeID) {
+	links := capability[Links](t)
+	done := meter(t, droppedMessages, func() uint64 { return links.MessagesCut(from, to) })
+	cut := func() error {
+		links.Cut(from, to)
+		return nil
+	}
+	_ = shareSwitch(t, subject{kind: world.LinksCut, node: from, peer: to}, cut, func(isLast bool) Evidence {
+		if isLast {
+			links.Uncut(from, to)
+		}
+		done()
+		return Evidence{}
+	})
+}
+
+// uncutAll undoes the fault's cuts between first and second, in both directions.
+func uncutAll(t Target, first, second []world.NodeID) {
+	joins := func(a, b world.NodeID) bool { return slices.Contains(first, a) && slices.Contains(second, b) }
+	_, _ = rowOf(t).undo(func(s subject) bool {
+		return s.kind == world.LinksCut && (joins(s.node, s.peer) || joins(s.peer, s.node))
+	})
+}
+
+// delayLink sets the fault's delay of the link from one node to another. The longest delay of all faults
+// applies.
+func delayLink(t Target, from, to world.NodeID, late time.Duration) {
+	links := capability[Latencies](t)
+	set := func(all []time.Duration) error {
+		links.Delay(from, to, slices.Max(append(all, 0)))
+		return nil
+	}
+	done := meter(t, lateMessages, func() uint64 { return links.MessagesDelayed(from, to) })
+	_ = share(t, subject{kind: world.LinksDegraded, node: from, peer: to}, late, set, done)
+}
+
+// degradeLinks degrades all links of some nodes. It replaces an earlier call for the same nodes, and the
+// fault must not make one for others before restoreLinks.
+func degradeLinks(t Target, nodes []world.NodeID, f LinkFault) error {
+	links := capability[LinkQuality](t)
+	owner := linkOwner(strconv.Itoa(rowOf(t).id))
+	restore := func(bool) Evidence {
+		done := links.RestoreLinks(string(owner)) // has no more effects after the first node
+		return withEffect("%d messages lost, %d duplicated, %d reordered, %d replayed, %d delayed",
+			done.Lost, done.Duplicated, done.Reordered, done.Replayed, done.Delayed).onlyIf(done != LinkEffects{})
+	}
+	for _, n := range nodes {
+		_ = shareSwitch(t, subject{kind: world.LinksDegraded, node: n, aspect: owner}, noChange, restore)
+		if err := links.DegradeLinks(string(owner), n, f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// linkOwner is the aspect of the effects of degradeLinks.
+type linkOwner string
+
+// noChange is the begin of a shareSwitch whose caller changes the target itself.
+func noChange() error { return nil }
+
+// restoreLinks undoes degradeLinks, and returns its evidence.
+func restoreLinks(t Target) Evidence {
+	evidence, _ := rowOf(t).undo(func(s subject) bool {
+		_, ok := s.aspect.(linkOwner)
+		return ok
+	})
+	return evidence
+}
+
+// holdMessages holds the selected messages until the hold is released or the fault ends.
+func holdMessages(t Target, what MessageSelector) MessageHold {
+	hold := capability[HeldMessages](t).HoldMessages(what)
+	end := impairNode(t, world.LinksDegraded, what.Store, heldPackets, func() uint64 {
+		caught, _ := hold.Caught()
+		hold.Release()
+		return caught
+	})
+	return MessageHold{Caught: hold.Caught, Release: func() { end() }}
+}
+
+// impairDisk adds a fault to the disk of a node. A node that stops because of it stays down until the fault
+// ends.
+func impairDisk(t Target, n world.NodeID, f DiskFault) error {
+	disks := capability[Disks](t)
+	if f.CausesErrors() || (f.Stalls && has[Processes](t)) {
+		addRisk(t, risk{nodes: []world.NodeID{n}, causes: []StopCause{StopByItself}, keepsDown: true})
+	}
+	set := func(all []DiskFault) error {
+		var combined DiskFault
+		for _, f := range all {
+			combined = combined.With(f)
+		}
+		return disks.InjectDiskFault(n, combined)
+	}
+	done := meter(t, diskOperations, func() uint64 { return disks.DiskOperationsAffected(n) })
+	return share(t, subject{kind: world.DiskImpaired, node: n}, f, set, done)
+}

@@ -1,0 +1,276 @@
+package nemesis
+
+import (
+	"slices"
+
+	"ordeal/internal/xslices"
+	"ordeal/world"
+)
+
+// A fault takes a node down in one of two ways. It stops the node itself, with takeDown. Or it declares a
+// risk, such as an armed failpoint, and the node stops later. The target reports each stop with its cause,
+// so the outage belongs to the right fault from its true moment. Only Table.start starts a node, and never
+// one that a fault keeps down.
+
+// outage is a period in which a node is down because of a fault.
+type outage struct {
+	owner *row
+	node  world.NodeID
+	// keepsDown prevents all starts of the node. Otherwise the next start ends the outage.
+	keepsDown bool
+	// outlasts is that of the outage's risk.
+	outlasts bool
+	// impairment is nil until the node is down.
+	impairment *world.Impairment
+}
+
+// risk is a reason for which a fault may stop nodes.
+type risk struct {
+	owner *row
+	// nodes lists the nodes at risk. It may contain AnyNode.
+	nodes []world.NodeID
+	// causes lists the causes that the fault explains.
+	causes []StopCause
+	// keepsDown keeps such a node down until the fault ends.
+	keepsDown bool
+	// once makes the risk explain a single stop.
+	once bool
+	// outlasts keeps the risk and its outages after the end of the fault, whose damage may be repaired
+	// much later.
+	outlasts bool
+}
+
+// addRisk declares that the fault may stop nodes.
+func addRisk(t Target, r risk) {
+	r.owner = rowOf(t)
+	tb := r.owner.table
+	tb.locked(func() { tb.risks = append(tb.risks, &r) })
+}
+
+// riskData declares that the fault makes the target damage or remove the data of a node. The target stops
+// the node for that, and the node may refuse to run until it has been repaired.
+func riskData(t Target, n world.NodeID) {
+	nodes := []world.NodeID{n}
+	addRisk(t, risk{nodes: nodes, causes: []StopCause{StopRequested, StopByItself}})
+	if has[Processes](t) {
+		addRisk(t, risk{nodes: nodes, causes: []StopCause{StopForRepair}, outlasts: true})
+	}
+}
+
+// takeDown keeps nodes down until the fault ends, or calls bringUp. It calls stop for those that are up,
+// if there are any, and returns its results.
+func takeDown(t Target, nodes []world.NodeID, stop func(up []world.NodeID) (Evidence, error)) (e Evidence, err error) {
+	w := rowOf(t)
+	tb := w.table
+	for _, n := range nodes {
+		unlock := tb.lock(subject{kind: world.NodeDown, node: n}) // waits for a start that is in progress
+		tb.locked(func() { tb.outages = append(tb.outages, &outage{owner: w, node: n, keepsDown: true}) })
+		unlock()
+	}
+	// The target reports no stop of a node that is already down, and some targets report none at all.
+	noteStops := func() {
+		for _, n := range without(nodes, upOnly(t, nodes)) {
+			tb.stopped(n, StopRequested)
+		}
+	}
+	noteStops()
+	up := upOnly(t, nodes)
+	if len(up) > 0 {
+		e, err = stop(up)
+		noteStops()
+	}
+	down := without(nodes, up)
+	return e.merge(withEffect("%s already down, and kept so", serverNames(t, down)).onlyIf(len(down) > 0)), err
+}
+
+// crashNode cuts the power of one node, as takeDown does.
+func crashNode(t Target, n world.NodeID) (lost LostWrites, err error) {
+	_, err = takeDown(t, []world.NodeID{n}, func([]world.NodeID) (_ Evidence, err error) {
+		lost, err = t.Crash(n)
+		return Evidence{}, wrapf(err, "crash %s", nameOf(t, n))
+	})
+	return lost, err
+}
+
+// powerCycle cuts the power of a node, and brings it up at once.
+func powerCycle(t Target, n world.NodeID) (LostWrites, error) {
+	lost, err := crashNode(t, n)
+	return lost, joinErrors(err, bringUp(t, n))
+}
+
+// bringUp ends the fault's outages of some nodes, and starts those that no other fault keeps down.
+func bringUp(t Target, nodes ...world.NodeID) error {
+	_, err := rowOf(t).release(func(o *outage) bool { return slices.Contains(nodes, o.node) })
+	return err
+}
+
+// endOutages ends the risks and the outages of a fault that ends.
+func (w *row) endOutages() (Evidence, error) {
+	tb := w.table
+	tb.locked(func() { tb.risks = filter(tb.risks, func(r *risk) bool { return r.owner != w || r.outlasts }) })
+	return w.release(func(o *outage) bool { return !o.outlasts || !isListed(tb.target, o.node) })
+}
+
+// release ends the matching outages of the fault, and starts their nodes if it can.
+func (w *row) release(match func(*outage) bool) (Evidence, error) {
+	tb := w.table
+	var own []*outage
+	tb.locked(func() { own = filter(tb.outages, func(o *outage) bool { return o.owner == w }) })
+	if own = filter(own, match); len(own) == 0 {
+		return Evidence{}, nil
+	}
+	tb.locked(func() {
+		for _, o := range own {
+			o.keepsDown = false
+		}
+	})
+	// An outage lasts until the start. If the node stays down, that is no longer due to this fault.
+	defer tb.locked(func() { tb.dropOutages(func(o *outage) bool { return slices.Contains(own, o) }) })
+	return tb.startUnheld(xslices.Map(own, func(o *outage) world.NodeID { return o.node }))
+}
+
+// dropOutages ends the matching outages. tb.mu must be held.
+func (tb *Table) dropOutages(match func(*outage) bool) {
+	for _, o := range filter(tb.outages, match) {
+		tb.endImpairment(o.impairment)
+	}
+	tb.outages = slices.DeleteFunc(tb.outages, match)
+}
+
+// startUnheld calls start for each node, and lists those that have started. A failure does not prevent the
+// others from starting.
+func (tb *Table) startUnheld(nodes []world.NodeID) (Evidence, error) {
+	var up []world.NodeID
+	_, err := forEachNode(tb.target, nodes, "restart", func(n world.NodeID) error {
+		started, err := tb.start(n)
+		if started {
+			up = append(up, n)
+		}
+		return err
+	})
+	return withoutEffect("%s restarted", serverNames(tb.target, up)).onlyIf(len(up) > 0), err
+}
+
+// start starts a node, unless it is up, has left the target, or is kept down by a fault.
+func (tb *Table) start(n world.NodeID) (started bool, err error) {
+	defer tb.lock(subject{kind: world.NodeDown, node: n})()
+	if tb.isKeptDown(n) || !isListed(tb.target, n) || tb.target.Up(n) {
+		return false, nil
+	}
+	err = tb.target.Restart(n)
+	tb.locked(func() {
+		if tb.failedStarts = xslices.Without(tb.failedStarts, n); err != nil {
+			tb.failedStarts = append(tb.failedStarts, n)
+		}
+	})
+	tb.pollNodes()
+	return err == nil && tb.target.Up(n), err
+}
+
+// supervise restarts the nodes that have exited on their own, as an init system would, unless a fault keeps
+// them down. The target must implement Processes.
+func (tb *Table) supervise() {
+	tb.pollNodes()
+	nodes := capability[Processes](tb.target).Exited()
+	tb.locked(func() { nodes = xslices.SortedSet(slices.Concat(nodes, tb.failedStarts)) })
+	_, _ = tb.startUnheld(nodes) // failures are retried
+}
+
+// isKeptDown implements NodeWatcher.KeptDown.
+func (tb *Table) isKeptDown(n world.NodeID) bool {
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	return slices.ContainsFunc(tb.outages, func(o *outage) bool { return o.node == n && o.keepsDown })
+}
+
+// started implements NodeWatcher.Started.
+func (tb *Table) started(n world.NodeID) {
+	tb.locked(func() { tb.dropOutages(func(o *outage) bool { return o.node == n && o.impairment != nil }) })
+}
+
+// stopUnknown is the cause of a stop that the table has only noticed later. Every risk explains it.
+const stopUnknown StopCause = "unknown"
+
+// stopped implements NodeWatcher.Stopped.
+func (tb *Table) stopped(n world.NodeID, cause StopCause) {
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	tb.endPauses(n)
+	isKeptDown := slices.ContainsFunc(tb.outages, func(o *outage) bool { return o.node == n && o.keepsDown })
+	isExplained := isKeptDown && (cause == StopRequested || cause == StopForRepair || cause == stopUnknown)
+	if !isExplained {
+		tb.blame(n, cause)
+	}
+	for _, o := range tb.outages {
+		if o.node == n && o.impairment == nil {
+			o.impairment = o.owner.beginImpairment(subject{kind: world.NodeDown, node: n})
+		}
+	}
+}
+
+// blame gives the outage of a node to the newest risk that explains its cause, if there is one. It prefers
+// a risk that keeps the node down. tb.mu must be held.
+func (tb *Table) blame(n world.NodeID, cause StopCause) {
+	risks := filter(tb.risks, func(r *risk) bool {
+		isAtRisk := slices.Contains(r.nodes, n) || slices.Contains(r.nodes, AnyNode)
+		return isAtRisk && (slices.Contains(r.causes, cause) || (cause == stopUnknown && !r.outlasts))
+	})
+	if keeping := filter(risks, func(r *risk) bool { return r.keepsDown }); len(keeping) > 0 {
+		risks = keeping
+	}
+	if len(risks) == 0 {
+		return
+	}
+	r := risks[len(risks)-1]
+	if r.once {
+		tb.risks = xslices.Without(tb.risks, r)
+	}
+	isRepeated := func(o *outage) bool {
+		return o.node == n && o.owner == r.owner && o.keepsDown == r.keepsDown && o.outlasts == r.outlasts
+	}
+	if slices.ContainsFunc(tb.outages, isRepeated) {
+		return
+	}
+	// The node has failed to return from any other outage that would allow a start.
+	tb.dropOutages(func(o *outage) bool { return o.node == n && !o.keepsDown })
+	tb.outages = append(tb.outages, &outage{owner: r.owner, node: n, keepsDown: r.keepsDown, outlasts: r.outlasts})
+}
+
+// endPauses ends the pauses of a node that has stopped, and each fault that has no other effect. tb.mu must
+// be held.
+func (tb *Table) endPauses(n world.NodeID) {
+	for _, e := range tb.shared[subject{kind: world.NodePaused, node: n}] {
+		tb.remove(e)
+		tb.endImpairment(e.impairment)
+		if len(e.owner.effects) == 0 && e.owner.state == rowActive {
+			e.owner.end(withEffect("the pause ended when the node went down"), nil)
+		}
+	}
+}
+
+// pollNodes replaces the events of a target that lacks NodeEvents.
+func (tb *Table) pollNodes() {
+	if tb.watched {
+		return
+	}
+	for _, n := range slices.Concat(storesOf(tb.target), pdsOf(tb.target)) {
+		if tb.target.Up(n) {
+			tb.started(n)
+		} else {
+			tb.stopped(n, stopUnknown)
+		}
+	}
+}
+
+// isListed reports whether a node is still a part of the target.
+func isListed(t Target, id world.NodeID) bool {
+	return slices.ContainsFunc(t.Nodes(), func(n Node) bool { return n.ID == id })
+}
+
+// serverNames formats stores or PD members for use in evidence.
+func serverNames(t Target, nodes []world.NodeID) string {
+	if len(nodes) > 0 && len(without(nodes, pdsOf(t))) == 0 {
+		return pdNames(t, nodes)
+	}
+	return formatNodes(t, nodes)
+}

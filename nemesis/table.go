@@ -1,0 +1,363 @@
+package nemesis
+
+import (
+	"cmp"
+	"slices"
+	"sync" //tidy:sync the faults of a real system run in parallel
+	"time"
+
+	"ordeal/internal/xslices"
+	"ordeal/world"
+)
+
+// A Table holds the faults of one run, and owns their effects. A fault enters each effect together with
+// the function that undoes it; see effects.go and outages.go. A node, link, disk or client recovers when
+// the last fault that affects it ends. The table dates each effect, and so is also the run's record.
+//
+// Add the table to the target with [With], so that [Run], [HealAll] and every [Injector] share it. Each
+// of them otherwise uses one of its own. A Table is safe for concurrent use.
+type Table struct {
+	// Go, if not nil, starts a proc. A fault then ends on time even while another one blocks the runner.
+	Go func(func(world.Proc))
+
+	target Target
+	now    func() world.Time
+	// watched is set if the target reports the starts and stops of its nodes.
+	watched bool
+
+	// mu guards the fields below, and those of all rows. It is never held during a call of the target.
+	mu sync.Mutex
+	// rows holds the faults in the order in which they came due.
+	rows []*row
+	// shared holds the active effects on each subject, oldest first.
+	shared map[subject][]*effect
+	// locks serializes the changes of each subject; see lock.
+	locks map[subject]*sync.Mutex
+	// risks holds the reasons for which faults may stop nodes, oldest first.
+	risks []*risk
+	// outages holds the nodes that are down because of a fault, or are about to be.
+	outages []*outage
+	// failedStarts lists the nodes that have not started at the end of their last outage.
+	failedStarts []world.NodeID
+	// evicted lists every store whose eviction was ever requested.
+	evicted []world.NodeID
+}
+
+// NewTable returns an empty table for a target. now reads the clock of the run.
+func NewTable(t Target, now func() world.Time) *Table {
+	tb := newUnwatchedTable(t, now)
+	if events, ok := As[NodeEvents](t); ok {
+		tb.watched = true
+		events.WatchNodes(&NodeWatcher{Started: tb.started, Stopped: tb.stopped, KeptDown: tb.isKeptDown})
+	}
+	return tb
+}
+
+// newUnwatchedTable returns a table that polls the nodes.
+func newUnwatchedTable(t Target, now func() world.Time) *Table {
+	return &Table{target: t, now: now, shared: map[subject][]*effect{}, locks: map[subject]*sync.Mutex{}}
+}
+
+// tableOf returns the table of a target, or else a new one.
+func tableOf(t Target, now func() world.Time) *Table {
+	if tb, ok := As[*Table](t); ok {
+		return tb
+	}
+	return newUnwatchedTable(t, now)
+}
+
+// StepPosition becomes [world.FaultRecord.Step] of the faults of a target to which [With] has added it.
+type StepPosition int
+
+// rowState is the progress of a fault.
+type rowState uint8
+
+const (
+	// rowPending is a fault that waits for its condition or its lane.
+	rowPending rowState = iota
+	rowApplying
+	rowActive
+	rowHealing
+	rowEnded
+)
+
+// A row is one fault in the table. The runner adds it to the fault's target as a capability.
+type row struct {
+	// Entry, table and id are constant.
+	Entry
+	table *Table
+	id    int
+
+	state rowState
+	// record lacks its Impairments, and has no HealS before rowEnded.
+	record world.FaultRecord
+	// impairments has an element for each node or link. ToS is notEnded while one lasts.
+	impairments []*world.Impairment
+	// effects holds those that have not been undone, oldest first.
+	effects []*effect
+	// sequels holds the arguments of afterHeal.
+	sequels []func(world.Proc) (Evidence, error)
+	// tallies counts what the undone effects have affected.
+	tallies []tally
+}
+
+// notEnded is the end of an impairment that lasts.
+const notEnded = -1
+
+// newRecord returns the record of a fault that has not begun.
+func newRecord(f Fault, step, entry int) world.FaultRecord {
+	return world.FaultRecord{Kind: FamilyOf(VariantOf(f)), Variant: VariantOf(f), Step: step, Entry: entry, Fault: Text(f)}
+}
+
+// add adds a pending fault of the target t. index and action are as in world.FaultRecord.
+func (tb *Table) add(t Target, e Entry, index, action int) *row {
+	step, _ := As[StepPosition](t)
+	w := &row{Entry: e, table: tb, record: newRecord(e.Fault, int(step), index)}
+	w.record.Action = action
+	w.record.AtS = tb.now().Seconds()
+	tb.locked(func() {
+		w.id = len(tb.rows)
+		tb.rows = append(tb.rows, w)
+	})
+	return w
+}
+
+// locked calls f with tb.mu held.
+func (tb *Table) locked(f func()) {
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	f()
+}
+
+// lock keeps other faults from changing a subject until unlock is called. The caller may call the target
+// meanwhile, but must not block a proc: a simulated world would then run another one, and deadlock.
+func (tb *Table) lock(s subject) (unlock func()) {
+	var mu *sync.Mutex
+	tb.locked(func() {
+		mu = cmp.Or(tb.locks[s], new(sync.Mutex))
+		tb.locks[s] = mu
+	})
+	mu.Lock()
+	return mu.Unlock
+}
+
+// All yields each fault that has begun or was skipped, with its record. tb may be nil.
+func (tb *Table) All(yield func(Fault, world.FaultRecord) bool) {
+	for _, w := range tb.begun() {
+		if !yield(w.Fault, w.snapshot()) {
+			return
+		}
+	}
+}
+
+// Progress returns the number of those faults, and the title of the last one. tb may be nil.
+func (tb *Table) Progress() (faults int, last string) {
+	rows := tb.begun()
+	if len(rows) == 0 {
+		return 0, ""
+	}
+	return len(rows), rows[len(rows)-1].snapshot().Title()
+}
+
+// begun returns the rows of All. A scheduled fault may wait for an opportunity in its apply, so it counts
+// only once it has impaired something.
+func (tb *Table) begun() []*row {
+	if tb == nil {
+		return nil
+	}
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	return filter(tb.rows, func(w *row) bool {
+		return w.state > rowApplying || len(w.impairments) > 0 || w.record.Entry == NoEntry
+	})
+}
+
+// snapshot returns the record of the fault. Whatever still lasts is reported as ending now.
+func (w *row) snapshot() world.FaultRecord {
+	w.table.mu.Lock()
+	defer w.table.mu.Unlock()
+	now := w.table.now().Seconds()
+	r := w.record
+	if r.Active = w.state != rowEnded; r.Active {
+		r.HealS = now
+	}
+	if r.Named == "" {
+		r.Named, r.Description = Describe(w.Fault)
+	}
+	for _, own := range w.impairments {
+		i := *own
+		if i.ToS == notEnded {
+			i.ToS = now
+		}
+		r.Impairments = appendImpairment(r.Impairments, i)
+	}
+	return r
+}
+
+// sameMoment is the time within which a real system changes several links for one purpose.
+const sameMoment = time.Millisecond
+
+// appendImpairment adds i to a list. It joins the links of a node that were impaired together.
+func appendImpairment(all []world.Impairment, i world.Impairment) []world.Impairment {
+	for k, o := range all {
+		together := o.From().Sub(i.From()).Abs() < sameMoment && o.To().Sub(i.To()).Abs() < sameMoment
+		if together && o.Kind == i.Kind && o.Node == i.Node && len(o.Peers) > 0 && len(i.Peers) > 0 {
+			all[k].Peers = xslices.SortedSet(slices.Concat(o.Peers, i.Peers))
+			return all
+		}
+	}
+	return append(all, i)
+}
+
+// beginImpairment records an impairment from now on, and returns it. Table.mu must be held.
+func (w *row) beginImpairment(s subject) *world.Impairment {
+	i := &world.Impairment{Kind: s.kind, Node: s.node, Client: s.client, FromS: w.table.now().Seconds(), ToS: notEnded}
+	if s.peer != 0 {
+		i.Peers = []world.NodeID{s.peer}
+	}
+	if s.kind != "" {
+		w.impairments = append(w.impairments, i)
+	}
+	return i
+}
+
+// endImpairment ends an impairment now, unless it is nil. tb.mu must be held.
+func (tb *Table) endImpairment(i *world.Impairment) {
+	if i != nil {
+		i.ToS = tb.now().Seconds()
+	}
+}
+
+// addEvidence adds evidence, and an error that may be nil, to a record.
+func addEvidence(r *world.FaultRecord, e Evidence, err error) {
+	if err != nil {
+		e = e.merge(Evidence{Text: err.Error()})
+	}
+	e = Evidence{TookEffect: r.TookEffect, Text: r.Evidence, Regions: r.Regions, Skipped: r.Skipped}.merge(e)
+	r.TookEffect, r.Evidence, r.Regions, r.Skipped = e.TookEffect, e.Text, e.Regions, e.Skipped
+}
+
+// apply injects the fault, without waiting for its condition, and reports whether it remains active. A
+// fault that has failed halfway does so like any other. known is the evidence of the condition. The fault
+// is interrupted if it still waits at the deadline.
+func (w *row) apply(p world.Proc, t Target, known Evidence, deadline world.Time) (_ Injection, lasts bool) {
+	called := p.Now()
+	w.table.locked(func() {
+		w.state = rowApplying
+		w.record.AtS = called.Seconds()
+	})
+	f := unwrapWhen(w.Fault)
+	bounded := &faultProc{Proc: p, began: called, deadline: deadline}
+	chosen := new(choices)
+	applied, err := bounded.apply(f, With(t, w, chosen))
+	nodes := disturbedNodes(t, f, applied, chosen)
+	lasts = applied.Skipped == "" && w.For > 0
+	rename := serviceNamer(t)
+
+	w.table.locked(func() {
+		if applied.Skipped != "" && len(w.impairments) > 0 {
+			applied = withoutEffect("abandoned: %s", applied.Skipped)
+		}
+		w.state = rowActive
+		w.record.Named, w.record.Description = describe(w.Fault, chosen)
+		w.record.AtS = bounded.began.Seconds()
+		w.record.WaitedS = bounded.began.Sub(called).Seconds()
+		w.record.Nodes = nodes
+		addEvidence(&w.record, known.merge(applied), err)
+		rename(&w.record)
+	})
+	if !lasts {
+		err = joinErrors(err, w.heal(p))
+	}
+	return Injection{Evidence: applied, Err: err, row: w}, lasts
+}
+
+// heal ends an active fault. It undoes the effects, starts the nodes that no other fault keeps down, and
+// then runs the sequels. It returns their errors, which the record also has. It does nothing if the fault
+// is not active.
+func (w *row) heal(p world.Proc) (errs error) {
+	var isActive bool
+	w.table.locked(func() {
+		if isActive = w.state == rowActive; isActive {
+			w.state = rowHealing
+		}
+	})
+	if !isActive {
+		return nil
+	}
+	evidence, errs := w.undoAll()
+	for _, sequel := range w.sequels {
+		e, err := sequel(p)
+		evidence, errs = evidence.merge(e), joinErrors(errs, err)
+	}
+	w.table.locked(func() { w.end(evidence, errs) })
+	return errs
+}
+
+// undoAll undoes the effects of the fault, and ends its outages. It blocks no proc.
+func (w *row) undoAll() (Evidence, error) {
+	w.table.pollNodes()
+	evidence, undoErr := w.undo(func(subject) bool { return true })
+	if w.For > 0 { // the effects of any other fault were only its means
+		evidence = evidence.merge(w.talliedEvidence())
+	}
+	restarted, restartErr := w.endOutages()
+	return evidence.merge(restarted), joinErrors(undoErr, restartErr)
+}
+
+// end records the end of the fault. Table.mu must be held.
+func (w *row) end(e Evidence, err error) {
+	w.state = rowEnded
+	w.record.HealS = w.table.now().Seconds()
+	addEvidence(&w.record, e, err)
+}
+
+// conclude ends a pending fault without applying it.
+func (w *row) conclude(e Evidence) {
+	rename := serviceNamer(w.table.target)
+	w.table.locked(func() {
+		w.record.Named, w.record.Description = Describe(w.Fault)
+		w.end(e, nil)
+		rename(&w.record)
+	})
+}
+
+// Timeouts of the steps of healing that need the cluster to respond, and the pause between
+// attempts. A single heal gives up early, because other faults may be active. HealAll waits long
+// enough for regions and PD to elect leaders.
+const (
+	healTimeout    = time.Second
+	healAllTimeout = 10 * time.Second
+	healPause      = 200 * time.Millisecond
+)
+
+// HealAll undoes the remaining effects in the target's [Table], and then repairs the cluster. It starts
+// the nodes that are still down, adds replacements for departing and lost stores, and takes every region
+// out of its joint configuration. Finally it waits until all disk corruption is detected and repaired.
+// Steps for which the target lacks the capability are skipped. HealAll is idempotent, and continues after
+// a step fails.
+func HealAll(p world.Proc, t Target) (Evidence, error) {
+	tb := tableOf(t, p.Now)
+	// The records have the errors. The repairs below repeat whatever has failed.
+	for _, w := range tb.begun() {
+		_ = w.heal(p)
+		_, _ = w.undoAll() // its apply may not have returned
+	}
+	if processes, ok := As[Processes](t); ok {
+		processes.RestartSurvivors()
+	}
+	// Start PD first, because stores contact it as soon as they are up.
+	evidence, pdErr := tb.startUnheld(pdsOf(t))
+	restarted, restartErr := tb.startUnheld(storesOf(t))
+	serving := awaitAllServing(p, t)
+	// The remaining steps send commands, which can succeed now that all nodes are connected.
+	destroyed, destroyErr := destroyWiped(t)
+	replaced, replaceErr := decommissionLost(p, t, healAllTimeout)
+	allowed, allowErr := allowLeaders(p, t, tb.everEvicted(), healAllTimeout)
+	leftJoints, leaveErr := leaveAllJoints(p, t)
+	repaired := repair(p, t, repairAllTimeout)
+	for _, e := range []Evidence{restarted, serving, destroyed, replaced, allowed, leftJoints, repaired} {
+		evidence = evidence.merge(e)
+	}
+	return evidence, joinErrors(pdErr, restartErr, destroyErr, replaceErr, allowErr, leaveErr, undetectedCorruption(t))
+}
