@@ -145,7 +145,7 @@ func TestRunsKeepToTheirFamily(t *testing.T) {
 		"transfer-leader": nil,
 		"admin":           nil,
 		"merge":           {sim.KindNet},
-		"partition":       {sim.KindNet},
+		"partition":       {sim.KindCut},
 		"net":             {sim.KindNet},
 		"pause":           {sim.KindPause},
 		"clock":           {sim.KindClock},
