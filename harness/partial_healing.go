@@ -45,9 +45,12 @@ type Availability struct {
 
 // PartialHealingStep keeps the faults of a minority. Its Run must call StepRun.HealPartially.
 var PartialHealingStep = StepKind{
-	Name:      "partial-healing",
-	About:     "a minority keeps a fault, while the others must serve the clients and transfer their leadership",
-	Needs:     []string{"kill/store", "pause/node", "partition/store", "restart/store", "disk/device", "partition/pd", "transfer-leader/store"},
+	Name:  "partial-healing",
+	About: "a minority keeps a fault, while the others must serve the clients and transfer their leadership",
+	Needs: []string{
+		"kill/store", "pause/node", "partition/store", "restart/store", "disk/device",
+		"partition/pd", "transfer-leader/store",
+	},
 	Uses:      []string{"kill/pd"},
 	Selective: true,
 }

@@ -31,9 +31,13 @@ var HandoverStep = StepKind{
 var ContentionStep = StepKind{
 	Name:  "contention",
 	About: "admin requests compete for three regions, whose replicas lag",
-	Needs: []string{"transfer-leader/store", "conf-change/simple", "conf-change/joint", "split/single", "merge"},
+	Needs: []string{
+		"transfer-leader/store", "conf-change/simple", "conf-change/joint", "split/single",
+		"merge",
+	},
 	Uses: []string{
-		"split/batch", "conf-change/learner", "partition/store", "kill/store", "crash/at", "net/link", "disk/device", "admin/command", "net/delay",
+		"split/batch", "conf-change/learner", "partition/store", "kill/store", "crash/at",
+		"net/link", "disk/device", "admin/command", "net/delay",
 	},
 	Selective: true,
 	Run: func(step *StepRun) error {
@@ -43,10 +47,13 @@ var ContentionStep = StepKind{
 
 // StragglerStep makes a store miss changes.
 var StragglerStep = StepKind{
-	Name:      "straggler",
-	About:     "a store misses several changes of a few regions, and is used while and after it catches up",
-	Needs:     []string{"net/delay", "partition/store", "kill/store"},
-	Uses:      []string{"split/single", "split/batch", "merge", "conf-change/simple", "conf-change/learner", "conf-change/joint", "transfer-leader/store"},
+	Name:  "straggler",
+	About: "a store misses several changes of a few regions, and is used while and after it catches up",
+	Needs: []string{"net/delay", "partition/store", "kill/store"},
+	Uses: []string{
+		"split/single", "split/batch", "merge", "conf-change/simple", "conf-change/learner",
+		"conf-change/joint", "transfer-leader/store",
+	},
 	Selective: true,
 	Run: func(step *StepRun) error {
 		return step.Perform(func(p world.Proc) string { return nemesis.RunStraggler(p, step.Injector()) })

@@ -41,6 +41,8 @@ const (
 	// After one in raceRestartOdds operations, the region's leader loses power, and must recover the
 	// operation's result.
 	raceRestartOdds = 3
+	// After one in raceClockOdds operations of a simulated store, a clock jumps or changes its rate.
+	raceClockOdds = 8
 	// In one of raceLagOdds merges, a replica of the target lags for raceLagElections election times.
 	// That lets the source's replica on its store learn of the merge from other stores first.
 	raceLagOdds      = 3
@@ -95,6 +97,9 @@ func (g *generator) race(all []Variant, region uint64, at time.Duration) (s Sche
 	if xrand.OneIn(g.rng, raceRestartOdds) {
 		// The runner injects it as soon as the operation has returned.
 		add(restartFault{Nodes: g.leader(), Times: 1}, start, 0 /* lasts */)
+	}
+	if g.hasSimulatedDisks() && xrand.OneIn(g.rng, raceClockOdds) {
+		add(g.fault(clockFaults), start, 0 /* lasts */)
 	}
 	return s
 }

@@ -28,10 +28,12 @@ var DuringSchedule = []Kind{
 	},
 	{
 		StepKind: harness.StepKind{
-			Name:      "pd-calls",
-			About:     "a client makes generated calls of PD's API, and compares the responses with a model",
-			PerRun:    0.5,
-			Uses:      []string{"merge", "transfer-leader/pd", "admin/pd-operators", "transfer-leader/evict"},
+			Name:   "pd-calls",
+			About:  "a client makes generated calls of PD's API, and compares the responses with a model",
+			PerRun: 0.5,
+			Uses: []string{
+				"merge", "transfer-leader/pd", "admin/pd-operators", "transfer-leader/evict",
+			},
 			Selective: true,
 			Once:      true,
 		},
@@ -120,7 +122,8 @@ var AfterSchedule = []Kind{
 			PerRun: 0.1,
 			Needs:  []string{"net/delay", "disk/device", "crash/at"},
 			Uses: []string{
-				"split/single", "split/batch", "merge", "conf-change/simple", "conf-change/joint", "transfer-leader/store", "admin/pd-operators",
+				"split/single", "split/batch", "merge", "conf-change/simple", "conf-change/joint",
+				"transfer-leader/store", "admin/pd-operators",
 			},
 			Selective: true,
 		},
@@ -198,10 +201,11 @@ var (
 			Name:   DisasterVariant,
 			About:  "any number of stores, PD's data, or both are lost under load, and an operator recovers",
 			Once:   true,
-			PerRun: 0.2,
+			PerRun: 0.27,
 			Needs:  []string{DisasterVariant},
 			Uses: []string{
-				"partition/store", "conf-change/simple", "conf-change/replace", "split/single", "merge", "kill/pd", "partition/pd", "kill/store", "clock/skew",
+				"partition/store", "conf-change/simple", "conf-change/replace", "split/single", "merge",
+				"kill/pd", "partition/pd", "kill/store", "clock/skew",
 			},
 			Selective: true,
 		},
