@@ -35,7 +35,7 @@
 // # Files
 //
 // Each fault has a file, such as pause.go, and families.go lists them. The other files are named
-// after their role: generate*.go turns a seed into a schedule, schedule*.go and plan*.go print and
+// after their role: generate*.go turns a seed into a schedule, schedule*.go and plan.go print and
 // parse schedules and plans, runner*.go executes schedules, injector*.go and step*.go perform
 // steps, and target*.go describes and queries the system under test.
 //

@@ -2,6 +2,8 @@ package nemesis
 
 import (
 	"cmp"
+	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -13,12 +15,10 @@ import (
 //
 //  1. The run is divided into episodes (generate_episodes.go). The faults of an episode follow one
 //     pattern, such as a chain or a repetition (generate_patterns.go).
-//  2. Faults for which the runner would have no time are dropped (generate_fit.go).
-//  3. Power losses of all stores, and faults that outlast leases, are added (generate_systems.go).
-//  4. A rolling upgrade (generate_rollout.go) and interruptions of clients
-//     (generate_interruptions.go) are added, and so are the crashes of a simulated store at its file
-//     operations (generate_file_crashes.go), restarts with other settings (reconfigure.go), and faults of
-//     single clients (client_fault.go).
+//  2. Faults for which the runner would have no time are dropped (generate_entries.go).
+//  3. Power losses of all stores, and faults that outlast leases, are added (generate_whole_run.go).
+//  4. So are the other faults that belong to no episode: a rolling upgrade, interruptions of clients,
+//     crashes at file operations, restarts with other settings, and faults of single clients.
 //
 // The target's capabilities decide which faults are generated. Its election time only stretches
 // durations.
@@ -256,4 +256,188 @@ func (g *generator) ensureFault(variants []Variant, s Schedule, want func(Fault)
 		}
 	}
 	return s
+}
+
+// Options describes the cluster for which a schedule is generated.
+type Options struct {
+	// target is the system that the schedule is for. Faults that need a capability it lacks are not
+	// generated. Nil means a target with all capabilities of a simulated system and store IDs
+	// starting at 1.
+	target Target
+	// Clients is the number of clients, for partitions that divide them. Zero selects a default of
+	// 8.
+	Clients int
+	// CrashPoints lists the failpoints at which a node can crash.
+	CrashPoints []string
+	// BusyRegions lists the indexes of the regions that clients will use. It is meant for clusters
+	// so large that random indexes would rarely hit those regions. Half of the faults target a busy
+	// region, and half target any region. If the list is empty, region indexes are generated like
+	// all other indexes.
+	BusyRegions []uint64
+	// Regions is the total number of regions. It must be positive if BusyRegions is not empty.
+	Regions uint64
+	// Election is the time that the cluster needs to elect a leader. Only the faults of steps follow it.
+	// Zero selects the target's Pace.
+	Election time.Duration
+	// Lease is the duration of the leases that clients hold, or 0 if they hold none. Some faults
+	// then outlast it.
+	Lease time.Duration
+	// InterruptionGap is the typical time between two interruptions of clients. Zero selects a default
+	// that suits operations of few steps.
+	InterruptionGap time.Duration
+	// Light selects only independent faults, four times less frequent than usual, for behavior that
+	// takes time to develop.
+	Light bool
+	// LossyStart lets a plan disturb the messages of the system's start, at times heavily.
+	LossyStart bool
+	// FullyReplicated is true if every store holds every region, so that no replica can be added.
+	FullyReplicated bool
+	// PDs is the number of PD members. Zero means one, unless Target has no PD.
+	PDs int
+	// ErrorPoints lists the failpoints at which operations can fail.
+	ErrorPoints []string
+	// States lists the states that can trigger faults.
+	States []TriggerState
+}
+
+// TriggerState is a state that can trigger a fault.
+type TriggerState struct {
+	// State is the state's name, as in StateWatch.States.
+	State string
+	// By is the name of the variant that can cause the state, or "" if it occurs in normal
+	// operation. If only one form of the variant causes it, By continues as the text of that form does
+	// after its verb, as in "conf-change/simple shrink".
+	By string
+}
+
+// OptionsFor returns the options that describe t in its current state.
+func OptionsFor(t Target) Options {
+	o := Options{target: t, Clients: len(clientsOf(t)), PDs: len(pdsOf(t)), FullyReplicated: isFullyReplicated(t)}
+	o.CrashPoints, o.ErrorPoints = SplitPoints(failpointsOf(t))
+	if server, ok := As[ServerStates](t); ok {
+		o.States = server.Triggers()
+		return o
+	}
+	for _, s := range statesOf(t) {
+		o.States = append(o.States, TriggerState{State: s})
+	}
+	return o
+}
+
+// isFullyReplicated reports whether every store holds every region.
+func isFullyReplicated(t Target) bool {
+	stores := storesOf(t)
+	return !slices.ContainsFunc(regionsOf(t), func(r Region) bool { return len(without(stores, r.stores())) > 0 })
+}
+
+// unsupportedReason describes a capability that f needs and the target lacks, or returns "".
+func (o Options) unsupportedReason(f Fault) string { return o.missingCapability(needsOf(f)) }
+
+// missingCapability describes the first of needs that the target lacks, or returns "".
+func (o Options) missingCapability(needs []requirement) string {
+	for _, p := range needs {
+		switch {
+		case o.target == nil && p.processOnly:
+			return fmt.Sprintf("not available here: simulated systems do not support %v", p)
+		case o.target != nil && !p.supportedBy(o.target):
+			return fmt.Sprintf("not available here: this system does not support %v", p)
+		}
+	}
+	return ""
+}
+
+// supports reports whether the target has a capability.
+func (o Options) supports(p requirement) bool {
+	if o.target == nil {
+		return !p.processOnly
+	}
+	return p.supportedBy(o.target)
+}
+
+// hasRole reports whether the target has nodes of a role.
+func (o Options) hasRole(role Role) bool { return o.target == nil || len(NodesOf(o.target, role)) > 0 }
+
+// FromBytes reads one fault from every faultBytes bytes: the gap since the previous fault, the
+// duration, the variant, and then the variant's random choices. The size is fixed, so that mutating
+// one fault does not change the meaning of those that follow.
+const (
+	faultBytes = 8
+	// fromBytesMax is the maximum number of faults read.
+	fromBytesMax = 64
+	// timeSteps is the number of time steps in the chaos phase. A gap is up to 255 steps.
+	timeSteps = 512
+)
+
+// FromBytes decodes arbitrary bytes into a schedule, for fuzzing. It gives the same guarantees as
+// [Generate]: all faults end in time, and a majority of stores stays up. Unavailable variants yield
+// no faults, and trailing bytes are ignored.
+func FromBytes(data []byte, selection Selection, duration time.Duration, stores int, opts Options) Schedule {
+	variants := filter(selection.Variants(), Variant.isGenerated)
+	if len(variants) > 0 {
+		variants = append(variants, conditions)
+	}
+	if opts.target == nil {
+		// Variants that simulated systems do not support must not use up byte values.
+		variants = filter(variants, func(v Variant) bool { return v.missingCapability(opts) == "" })
+	}
+	g := newGenerator(nil, selection, duration, stores, opts)
+	var s Schedule
+	at := time.Duration(0)
+	for n := 0; n < min(len(data)/faultBytes, fromBytesMax) && len(variants) > 0; n++ {
+		b := data[n*faultBytes:][:faultBytes]
+		gapByte, lengthByte, familyByte, choiceBytes := b[0], b[1], b[2], b[3:]
+		at += (time.Duration(gapByte) * g.end / timeSteps).Truncate(time.Millisecond)
+		if at >= g.end {
+			break
+		}
+		f := variants[int(familyByte)*len(variants)/(math.MaxUint8+1)]
+		if f.Unavailable(stores, g.opts) != "" {
+			continue
+		}
+		g.rng = RandFromBytes(choiceBytes)
+		// lengthByte places the duration in its range, on a logarithmic scale.
+		length := func(low, high, room time.Duration) time.Duration {
+			long := float64(low) * math.Pow(float64(high)/float64(low), float64(lengthByte)/math.MaxUint8)
+			return max(time.Millisecond, min(time.Duration(long), room).Truncate(time.Millisecond))
+		}
+		if e, ok := g.entry(f, at, length); ok {
+			s = append(s, e)
+		}
+	}
+	return s
+}
+
+// byteRepeater repeats a byte across a uint64, because some of rand's methods use the high bits and
+// others the low bits. Most of them reject an all-zero value, so nonzeroBit is always set.
+const (
+	byteRepeater = 0x0101010101010101
+	nonzeroBit   = 1 << 40
+)
+
+// byteSource implements rand.Source.
+type byteSource struct {
+	// data holds the bytes that have not been consumed yet.
+	data []byte
+	// rest supplies the values once data is exhausted.
+	rest *rand.PCG
+}
+
+// RandFromBytes returns a random generator whose values are determined by data, so that a fuzzer
+// can control random choices. It retains data but does not modify it.
+//
+// Each value consumes one byte, so mutating a byte changes one decision, and coverage feedback
+// guides the fuzzer. When data is exhausted, values come from a fixed-seed generator, because
+// rejection sampling would otherwise never terminate.
+func RandFromBytes(data []byte) *rand.Rand {
+	return rand.New(&byteSource{data: data, rest: rand.NewPCG(0, 0)})
+}
+
+// Uint64 implements rand.Source.
+func (s *byteSource) Uint64() uint64 {
+	if len(s.data) == 0 {
+		return s.rest.Uint64()
+	}
+	b := s.data[0]
+	s.data = s.data[1:]
+	return uint64(b)*byteRepeater | nonzeroBit
 }

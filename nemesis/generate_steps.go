@@ -1,0 +1,288 @@
+package nemesis
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"ordeal/internal/xrand"
+)
+
+// Under load, faults follow each other so closely that a later one often repairs what an earlier one
+// has broken, and none lasts long enough to exceed a liveness limit. The following functions
+// generate a single pattern for a healed system with little load, where simulated time is cheap.
+// Their common arguments are those of Generate.
+
+// StepElections bounds the schedule of a race or a handover, in election times.
+const StepElections = 16
+
+// newStepGenerator returns a generator for the schedule of a race or a handover.
+func newStepGenerator(rng *rand.Rand, selection Selection, stores int, opts Options) *generator {
+	election := cmp.Or(opts.Election, ElectionOf(opts.target))
+	g := newGenerator(rng, selection, StepElections*election, stores, opts)
+	g.pace = timeScale(election) / timeScale(simElectionTime)
+	return g
+}
+
+// GenerateRace generates one operation, such as a split, on the region with the given index, and
+// faults that interrupt it. It returns nil if the variants have no operation that leads to one of
+// opts.States.
+func GenerateRace(rng *rand.Rand, selection Selection, region uint64, stores int, opts Options) Schedule {
+	g := newStepGenerator(rng, selection, stores, opts)
+	race := g.race(g.idleVariants(), region, 0 /* at */)
+	return append(g.snapshotFaultsDuring(race), race...)
+}
+
+// idleVariants returns the available variants that leave every store with its data and its build.
+func (g *generator) idleVariants() []Variant {
+	return filter(g.enabled(), func(v Variant) bool { return v.traits&losesReplicas == 0 && g.isEpisodic(v) })
+}
+
+// A race starts an operation on one region, such as a merge, and interrupts it. For example:
+//
+//	+0.000s for 0.600s disk all slow(40ms)
+//	+0.000s when merging within 0.600s: restart loop its-leader times(1)
+//	+0.020s merge region(3) left
+//
+// The operations, and the states in which they are vulnerable, come from Options.States. Each
+// further part is optional, and requires its variant to be enabled.
+
+const (
+	// raceElections is how long the faults that accompany the operation last, in election times.
+	raceElections = 2
+	// raceInterruptionMax bounds the duration of an interruption, in election times. It lets the other
+	// stores elect a leader, finish the operation and compact their logs.
+	raceInterruptionMax = 10
+	// raceLead is the time by which the other faults precede the operation, so that some writes
+	// are already affected. It is scaled to the target's pace.
+	raceLead = 20 * time.Millisecond
+	// raceSyncMin and raceSyncMax bound the delay of each sync during a race.
+	raceSyncMin = 15 * time.Millisecond
+	raceSyncMax = 100 * time.Millisecond
+	// One in raceNeglectedOdds races of a simulated store takes place under a neglectedFault.
+	raceNeglectedOdds = 2
+	// In one of raceAbsenceOdds of the others, a store is absent and misses the operation.
+	raceAbsenceOdds = 3
+	// In one of raceSlowOdds of the others, all disks are slow. The interruption then falls between a
+	// write and its sync.
+	raceSlowOdds = 2
+	// In one of raceHoldOdds of the remaining races, a store's work is held.
+	raceHoldOdds = 2
+	// One in raceUninterruptedOdds races has no conditional fault.
+	raceUninterruptedOdds = 3
+	// After one in raceRestartOdds operations, the region's leader loses power, and must recover the
+	// operation's result.
+	raceRestartOdds = 3
+	// After one in raceClockOdds operations of a simulated store, a clock jumps or changes its rate.
+	raceClockOdds = 8
+	// In one of raceLagOdds merges, a replica of the target lags for raceLagElections election times.
+	// That lets the source's replica on its store learn of the merge from other stores first.
+	raceLagOdds      = 3
+	raceLagElections = 3
+)
+
+// races generates one race after another, each in a random region.
+func (g *generator) races(all []Variant, from time.Duration) (s Schedule) {
+	if g.opts.supports(needServerStates) {
+		return g.serverRaces(all, from)
+	}
+	length := raceElections * g.election()
+	for at := from; at+length < g.episodeEnd && len(s) < g.episodeEntriesMax; at += length {
+		s = append(s, g.race(all, g.region(), at)...)
+	}
+	return s
+}
+
+// race generates one race in the region with the given index. It returns nil if the variants have no
+// operation that leads to one of the target's states.
+func (g *generator) race(all []Variant, region uint64, at time.Duration) (s Schedule) {
+	operations := filter(all, func(v Variant) bool { return !v.lasts })
+	states := filter(g.opts.States, func(s TriggerState) bool { return includes(operations, causeVariant(s.By)) })
+	if len(states) == 0 {
+		return nil
+	}
+	state := states[g.rng.IntN(len(states))]
+	g.pinnedRegion = &region
+	defer func() { g.pinnedRegion = nil }()
+
+	length := raceElections * g.election()
+	add := func(f Fault, at, lasts time.Duration) { s = append(s, g.plannedEntry(all, f, at, lasts)...) }
+
+	add(g.raceBackground(all), at, length-time.Millisecond) // the next race must not overlap it
+	if !xrand.OneIn(g.rng, raceUninterruptedOdds) && conditions.Unavailable(g.stores, g.opts) == "" {
+		interruption := When{Cond: Condition{State: state.State}, Within: length, Fault: g.triggeredFault()}
+		longest := raceInterruptionMax * g.election()
+		if isPaced(g.opts.target) {
+			longest = length // a server's time is not cheap
+		}
+		add(interruption, at, g.logUniform(length, longest))
+	}
+	start := at + g.pace.scale(raceLead)
+	accompanying := len(s)
+	if state.By == merges.Name && xrand.OneIn(g.rng, raceLagOdds) {
+		lagging := delayMessages{What: HeldLog, Region: region, On: g.ordinal(), Fault: absorbFault{}}
+		add(lagging, start, raceLagElections*g.election())
+	}
+	if len(s) == accompanying {
+		add(g.cause(state.By), start, 0 /* lasts */)
+	}
+	if xrand.OneIn(g.rng, raceRestartOdds) {
+		// The runner injects it as soon as the operation has returned.
+		add(restartFault{Nodes: g.leader(), Times: 1}, start, 0 /* lasts */)
+	}
+	if g.hasSimulatedDisks() && xrand.OneIn(g.rng, raceClockOdds) {
+		add(g.fault(clockFaults), start, 0 /* lasts */)
+	}
+	return s
+}
+
+// raceBackground returns the fault under which a race takes place, or nil.
+func (g *generator) raceBackground(all []Variant) Fault {
+	switch {
+	case g.hasSimulatedDisks() && xrand.OneIn(g.rng, raceNeglectedOdds):
+		return g.neglectedFault()
+	case xrand.OneIn(g.rng, raceAbsenceOdds):
+		return g.faultOn(all, g.rng.IntN(g.stores), isAbsence)
+	case xrand.OneIn(g.rng, raceSlowOdds):
+		slow := g.logUniform(g.scaleRange(raceSyncMin, raceSyncMax))
+		return diskFault{Nodes: everyStore, DiskFault: DiskFault{Slow: slow}}
+	case xrand.OneIn(g.rng, raceHoldOdds):
+		return g.fault(holds)
+	}
+	return nil
+}
+
+// neglectedFault returns one of the faults that seldom reach their goal among the many of a schedule, because
+// they need a cluster that is otherwise healthy. It may return nil.
+func (g *generator) neglectedFault() Fault {
+	lagging := func(held HeldKind, during Fault) Fault {
+		return delayMessages{What: held, Region: g.region(), On: g.ordinal(), Fault: during}
+	}
+	return xrand.Pick(g.rng,
+		func() Fault { return g.fault(evictions) },
+		func() Fault { return pauseFault{Nodes: g.randomPDSelector(pdWeights{leader: 3, all: 1})} },
+		func() Fault { return wipePD{Nodes: g.randomPDSelector(pdWeights{leader: 1, one: 1})} },
+		func() Fault { return lagging(HeldVotes, nil) },
+		func() Fault { return lagging(HeldSnapshot, batchSplit{Keys: 2}) },
+		func() Fault { return lagging(HeldLog, Merge{Right: xrand.OneIn(g.rng, 2)}) },
+		func() Fault {
+			return divergentLog{Region: g.region(), Clients: g.mask(g.opts.Clients), After: deposedTailMax, Campaigns: true}
+		},
+	)()
+}
+
+// When keys change their owner, the old owner usually learns of it within a millisecond, which is before
+// the new one has acknowledged a write. Whatever the old owner does wrong meanwhile, no client can see. A
+// handover widens that gap: it makes the news reach the leader late, and then takes the keys from it. For
+// example:
+//
+//	+0.050s for 0.900s net slow to leader(3) by 0.080s
+//	+0.200s transfer-leader region(3) to(3)
+//
+// Independently, the successor may get the leader's messages so late that the leader has given up on it.
+
+const (
+	// handoverElections is how long the links stay slow after the last message could have arrived, in
+	// election times.
+	handoverElections = 1
+	// The leader's messages are late by at least an election time divided by leaderLagDivisor, and by at
+	// most half of one, so that it keeps its quorum.
+	leaderLagDivisor = 16
+	// successorLagElectionsMax bounds the delay of the leader's messages to its successor, in
+	// election times. The delay is long enough for the leader to give up a transfer, and to serve again.
+	successorLagElectionsMax = 2
+	// In one of lateSuccessorOdds transfers, the successor's messages are late.
+	lateSuccessorOdds = 2
+	// The clients use the region for an election time divided by handoverLeadDivisor before the faults.
+	handoverLeadDivisor = 8
+	// deposedElections is the duration of a fault that deposes the leader by itself, in election times.
+	deposedElections = 2
+	// deafElectionsMax bounds the time for which a leader hears no news at all. It lets the requests time out
+	// that this leader has replicated, and that the others have committed.
+	deafElectionsMax = 10
+)
+
+// GenerateHandover generates faults that take the keys of the region with the given index from its leader,
+// which learns of that late. It returns nil if the variants cannot do that. The other arguments are those
+// of GenerateRace.
+func GenerateHandover(rng *rand.Rand, selection Selection, region uint64, stores int, opts Options) Schedule {
+	g := newStepGenerator(rng, selection, stores, opts)
+	g.pinnedRegion = &region
+	variants := g.idleVariants()
+	election := g.election()
+	at := (election / handoverLeadDivisor).Truncate(time.Millisecond)
+
+	cause := g.handoverCause(variants, region)
+	if cause == nil {
+		return nil
+	}
+	if hasDuration(cause) {
+		length := deposedElections * election
+		if _, isDeaf := cause.(Partition); isDeaf {
+			length = g.logUniform(length, deafElectionsMax*election)
+		}
+		return g.plannedEntry(variants, cause, at, length)
+	}
+
+	lag := g.logUniform(election/leaderLagDivisor, election/2)
+	// Responses then arrive at their usual rate again, and a heartbeat has been sent.
+	start := at + max(2*lag, (election/2).Truncate(time.Millisecond))
+	end := start + lag + handoverElections*election
+	var successor Schedule
+	if _, isTransfer := cause.(transferLeaderFault); isTransfer && xrand.OneIn(g.rng, lateSuccessorOdds) {
+		late := slowLinks{From: leaderSelector(region), Nodes: Selector{Kind: SelectFollower, N: region}}
+		late.By = g.logUniform(election+2*lag, successorLagElectionsMax*election+lag)
+		end += late.By
+		successor = g.overlappingEntry(variants, late, at, end)
+	}
+	s := g.overlappingEntry(variants, slowLinks{From: everyStore, Nodes: leaderSelector(region), By: lag}, at, end)
+	return append(append(s, successor...), Entry{At: start, Fault: cause})
+}
+
+// overlappingEntry returns the entry of a fault that may overlap others of its variant, or nil if the fault
+// is not possible.
+func (g *generator) overlappingEntry(variants []Variant, f Fault, from, to time.Duration) Schedule {
+	if !includes(variants, VariantOf(f)) || !g.allows(f) {
+		return nil
+	}
+	return Schedule{{At: from, For: to - from, Fault: f}}
+}
+
+// handoverCause returns a fault that takes keys from the leader of a region, or nil.
+func (g *generator) handoverCause(variants []Variant, region uint64) Fault {
+	// The index of the successor is that which the selector of a follower uses.
+	transfer := transferLeaderFault{Region: region, To: region}
+	forgetful := deposedLeader{Region: region, Clients: ^uint64(0), After: g.logUniform(g.election(), 2*g.election())}
+	deafness := Partition{First: rest, Second: leaderSelector(region), OneWay: true, PD: SideBoth, Clients: SideBoth}
+	options := filter([]option[Fault]{
+		weighted[Fault](6, transfer),
+		weighted[Fault](1, Merge{Region: region, Right: xrand.OneIn(g.rng, 2)}),
+		weighted[Fault](1, splitFault{Region: region}),
+		weighted[Fault](3, deposedLeader{Region: region, Merge: true, Right: xrand.OneIn(g.rng, 2)}),
+		weighted[Fault](4, forgetful),
+		weighted[Fault](3, deafness),
+		weighted[Fault](1, inheritedRemoval{Region: region, On: region}),
+		weighted(1, g.cause(deposedLeaders.Name)),
+	}, func(o option[Fault]) bool {
+		return o.value != nil && includes(variants, VariantOf(o.value)) && g.allows(o.value)
+	})
+	if len(options) == 0 {
+		return nil
+	}
+	return choose(g, options...)
+}
+
+// FavorsStraggler reports whether the schedule keeps the log from a follower that should then be elected.
+// Any write meanwhile would make that follower ineligible.
+func (s Schedule) FavorsStraggler() bool {
+	return slices.ContainsFunc(s, func(e Entry) bool {
+		switch f := e.Fault.(type) {
+		case slowLinks:
+			return f.From != everyStore
+		case deposedLeader:
+			return f.After > 0 && !f.Merge
+		}
+		return false
+	})
+}
