@@ -226,7 +226,7 @@ func plannedStages(c Config, plan nemesis.Plan) []report.Stage {
 	for i, step := range plan.Steps {
 		stage := stageOfStep(&StepRun{Step: step, position: i + 1, label: step.Name})
 		stage.About = xslices.Join(step.Schedule, "; ", func(e nemesis.Entry) string {
-			_, description := nemesis.Describe(e.Fault)
+			_, description := nemesis.Describe(nil /* target */, e.Fault)
 			return description
 		})
 		all = append(all, stage)
@@ -353,7 +353,7 @@ func writeMissingIssue(c Config, s *Summary) error {
 	for _, e := range plan.Schedule {
 		end := e.At + e.For
 		planned := Fault{Fault: nemesis.Text(e.Fault), AtS: e.At.Seconds(), HealS: end.Seconds(), TookEffect: true}
-		planned.Named, planned.Description = nemesis.Describe(e.Fault)
+		planned.Named, planned.Description = nemesis.Describe(nil /* target */, e.Fault)
 		d.Faults = append(d.Faults, planned)
 	}
 	return errors.Join(writeIssue(c.Out, report.Issue(d)), writeReportData(c.Out, d))

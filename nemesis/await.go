@@ -15,7 +15,7 @@ var awaitForm = form{
 	written:   true,
 	about: "stops the clock of the schedule until a store reaches the state. All later faults and scripted " +
 		"calls, and the ends of the active faults, then follow that event at their distance from this entry",
-	step: "waits for \"{State}\"[ on store {Store}], and so does all that follows",
+	step: "waits for \"{State}\"[ on {Store}], and so does all that follows",
 }
 
 // Await is an entry that ties the rest of a schedule to an event instead of a time. It injects nothing,

@@ -119,16 +119,16 @@ func (f bitRotFault) apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	regions := f.eligibleRegions(t, on)
 	if len(regions) == 0 {
-		skipf("s%d has no region with %d healthy voters", on, corruptionVotersMin)
+		skipf("%s has no region with %d healthy voters", NameOf(t, on), corruptionVotersMin)
 	}
 	riskData(t, on)
 	afterHeal(t, func(p world.Proc) (Evidence, error) { return healBitRot(p, t) })
 	what, err := capability[DiskDamage](t).CorruptBlock(on, regions, ordinalOrLast(f.Block, f.Last))
-	err = wrapf(err, "corrupt s%d", on)
+	err = wrapf(err, "corrupt %s", NameOf(t, on))
 	if what == "" {
-		return withoutEffect("s%d has no block that holds only data of healthy regions", on), err
+		return withoutEffect("%s has no block that holds only data of healthy regions", NameOf(t, on)), err
 	}
-	evidence := withEffect("s%d: %s", on, what)
+	evidence := withEffect("%s: %s", NameOf(t, on), what)
 	if err != nil {
 		return evidence, err
 	}
@@ -177,8 +177,8 @@ func forceSnapshotSend(p world.Proc, t Target, on world.NodeID) Evidence {
 		}
 		addLearner := []PeerChange{{Kind: MakeLearner, Store: free[0]}}
 		if err := capability[JointMembers](t).ChangePeers(p, r.ID, addLearner, false); err == nil {
-			return withoutEffect("s%d must receive a snapshot of %s from the corrupted store",
-				free[0], phrase.Region(r.ID))
+			return withoutEffect("%s must receive a snapshot of %s from the corrupted store",
+				NameOf(t, free[0]), phrase.Region(r.ID))
 		}
 	}
 	return Evidence{Text: "no other store needs a snapshot of the corrupted data"}
@@ -249,15 +249,16 @@ func (f corruptLog) apply(p world.Proc, t Target) (Evidence, error) {
 	what, refused, err := capability[DiskDamage](t).CorruptLog(on, ordinalOrLast(f.Record, f.Last))
 	switch {
 	case err != nil:
-		return Evidence{TookEffect: what != "", Text: what}, fmt.Errorf("corrupt the log of s%d: %w", on, err)
+		return Evidence{TookEffect: what != "", Text: what}, fmt.Errorf("corrupt the log of %s: %w",
+			NameOf(t, on), err)
 	case what == "":
-		return withoutEffect("s%d has an empty log", on), nil
+		return withoutEffect("%s has an empty log", NameOf(t, on)), nil
 	case refused == "":
-		return withEffect("s%d: %s; the store did not detect the corruption at startup", on, what), nil
+		return withEffect("%s: %s; the store did not detect the corruption at startup", NameOf(t, on), what), nil
 	}
 	joined, err := addReplacementStores(p, t)
-	evidence := withEffect("s%d: %s; the store, which held %s, refused to start",
-		on, what, Plural(replicas, "replica"))
+	evidence := withEffect("%s: %s; the store, which held %s, refused to start",
+		NameOf(t, on), what, Plural(replicas, "replica"))
 	return evidence.merge(joined), err
 }
 

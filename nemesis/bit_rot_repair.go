@@ -50,18 +50,18 @@ func repair(p world.Proc, t Target, within time.Duration) Evidence {
 	if len(all) == 0 {
 		return Evidence{}
 	}
-	return Evidence{Text: all[len(all)-1].status()}
+	return Evidence{Text: all[len(all)-1].status(t)}
 }
 
 // status describes the current state of the corruption.
-func (d Damage) status() string {
+func (d Damage) status(t Target) string {
 	switch {
 	case d.Lost && d.Repaired:
-		return fmt.Sprintf("s%d was lost, and all of its replicas have been replaced", d.Store)
+		return fmt.Sprintf("%s was lost, and all of its replicas have been replaced", NameOf(t, d.Store))
 	case d.Lost && len(d.Undetected) == 0:
-		return fmt.Sprintf("s%d was lost, and some of its replicas have not been replaced yet", d.Store)
+		return fmt.Sprintf("%s was lost, and some of its replicas have not been replaced yet", NameOf(t, d.Store))
 	}
-	text := fmt.Sprintf("s%d quarantined %s", d.Store, Plural(uint64(d.Quarantined), "replica"))
+	text := fmt.Sprintf("%s quarantined %s", NameOf(t, d.Store), Plural(uint64(d.Quarantined), "replica"))
 	switch {
 	case len(d.Undetected) > 0:
 		return text + fmt.Sprintf(", and has not detected the corruption of regions %d", d.Undetected)
@@ -90,7 +90,8 @@ func Repair(p world.Proc, t Target) error {
 func undetectedCorruption(t Target) (err error) {
 	for _, d := range unrepairedDamages(t) {
 		if len(d.Undetected) > 0 && !d.AwaitingSnapshot {
-			err = joinErrors(err, fmt.Errorf("s%d has not detected the corruption of regions %d (%s)", d.Store,
+			err = joinErrors(err, fmt.Errorf("%s has not detected the corruption of regions %d (%s)",
+				NameOf(t, d.Store),
 				d.Undetected, d.Description))
 		}
 	}

@@ -1,11 +1,13 @@
 package nemesis
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"sync" //tidy:sync a fault of a real system may choose nodes on several procs
 
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -13,6 +15,58 @@ import (
 // A schedule is written before the run, so it selects nodes and regions by roles, indexes and masks.
 // These mean nothing to the reader of a report. A fault therefore notes what it has chosen when it is
 // injected, and its description has those names instead.
+
+// NameOf returns the name by which all texts call a node; see Node.Name. t may be nil.
+func NameOf(t Target, id world.NodeID) string {
+	if names, ok := As[interface{ NameOf(world.NodeID) string }](t); ok {
+		return names.NameOf(id)
+	}
+	switch n := nodeOf(t, id); {
+	case n.Name != "":
+		return n.Name
+	case n.Role == RolePD:
+		return fmt.Sprintf("pd%d", slices.Index(pdsOf(t), id)+1)
+	case n.Role == RoleClient:
+		return fmt.Sprintf("c%d", slices.Index(clientsOf(t), id))
+	}
+	return phrase.Store(id).String()
+}
+
+// nodeOf returns the node with an ID, or the zero value if t is nil or does not list it.
+func nodeOf(t Target, id world.NodeID) Node {
+	if t == nil {
+		return Node{}
+	}
+	return xslices.Find(t.Nodes(), func(n Node) bool { return n.ID == id })
+}
+
+// storeName returns the name of the store that a schedule calls store(id). t may be nil, and the ID may
+// be that of a service, which the schedule does not mean.
+func storeName(t Target, id uint64) string {
+	if t == nil || nodeOf(t, world.NodeID(id)).Role != RoleStore {
+		return fmt.Sprintf("node %d", id)
+	}
+	return NameOf(t, world.NodeID(id))
+}
+
+// formatNodes returns the names of nodes, separated by spaces.
+func formatNodes(t Target, nodes []world.NodeID) string {
+	return xslices.Join(nodes, " ", func(id world.NodeID) string { return NameOf(t, id) })
+}
+
+// serviceName names the services of the nodes with RolePD, as in "scheduler" or "etcd+proxy". Schedules
+// call them all "pd", so that one syntax serves all systems. It returns "" if t is nil or has none.
+func serviceName(t Target) string {
+	if t == nil {
+		return ""
+	}
+	isService := func(n Node) bool { return n.Role == RolePD && n.Service != "" }
+	names := xslices.Select(t.Nodes(), isService, func(n Node) string { return n.Service })
+	return strings.Join(xslices.SortedSet(names), "+")
+}
+
+// pdName returns the name by which a sentence calls the nodes with RolePD as a whole.
+func pdName(t Target) string { return cmp.Or(serviceName(t), "PD") }
 
 // choices holds the names of the nodes and the region that one fault has chosen. The runner adds it to
 // the fault's target as a capability.
@@ -22,6 +76,8 @@ type choices struct {
 	names map[string]string
 	// nodes lists all nodes that were ever noted.
 	nodes []world.NodeID
+	// group lists the nodes of a selector of all stores or all members, which needs no names.
+	group []world.NodeID
 	// nested holds the choices of a fault within the fault, or is nil.
 	nested *choices
 }
@@ -73,21 +129,7 @@ func noteRegion(t Target, r Region) {
 
 // noteNodes notes the nodes that a field has selected.
 func noteNodes(t Target, field string, nodes ...world.NodeID) {
-	all := t.Nodes()
-	names := make([]string, len(nodes))
-	for i, id := range nodes {
-		names[i] = fmt.Sprintf("s%d", id)
-		switch at := slices.IndexFunc(all, func(n Node) bool { return n.ID == id }); {
-		case at < 0:
-		case all[at].Role == RolePD:
-			names[i] = pdNames(t, nodes[i:i+1])
-		case all[at].Name != "":
-			names[i] = all[at].Name
-		case all[at].Role == RoleClient:
-			names[i] = fmt.Sprintf("c%d", slices.Index(clientsOf(t), id))
-		}
-	}
-	note(t, field, strings.Join(names, ", "))
+	note(t, field, xslices.Join(nodes, ", ", func(id world.NodeID) string { return NameOf(t, id) }))
 	if c, ok := As[*choices](t); ok {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -106,8 +148,8 @@ func (c *choices) allNodes() []world.NodeID {
 }
 
 // disturbedNodes returns the servers that an injected fault may have disturbed as a whole, in the order
-// of t.Nodes. There are none if the fault was only a command to some regions. If the fault has noted no
-// server, it may have disturbed any.
+// of t.Nodes. There are none if the fault was only a command to some regions. If the fault has selected
+// no server, it may have disturbed any.
 func disturbedNodes(t Target, f Fault, e Evidence, chosen *choices) []world.NodeID {
 	if _, ok := unwrapWhen(f).(clientFault); ok {
 		return clientsOf(t)
@@ -121,6 +163,9 @@ func disturbedNodes(t Target, f Fault, e Evidence, chosen *choices) []world.Node
 	noted := chosen.allNodes()
 	if some := xslices.Filter(servers, func(id world.NodeID) bool { return slices.Contains(noted, id) }); len(some) > 0 {
 		return some
+	}
+	if len(chosen.group) > 0 {
+		return chosen.group
 	}
 	return servers
 }

@@ -74,7 +74,7 @@ func (f clockStrobe) apply(p world.Proc, t Target) (Evidence, error) {
 		return withoutEffect("%v", ErrClockUnreachable), nil
 	}
 	return withEffect("clock of %s jumped by %s and back, %d times",
-		f.Nodes.names(t, reached), formatSeconds(f.By), f.Times), nil
+		formatNodes(t, reached), formatSeconds(f.By), f.Times), nil
 }
 
 func randomClockStrobe(g *generator) Fault {

@@ -97,13 +97,13 @@ func (f ConfChange) request(p world.Proc, t Target, region uint64, from, to worl
 	if f.Kind != RemoveReplica {
 		steps++
 		if err := capability[Members](t).AddPeer(p, region, to); err != nil {
-			return steps, wrapf(err, "add a peer of region %d on %s", region, nameOf(t, to))
+			return steps, wrapf(err, "add a peer of region %d on %s", region, NameOf(t, to))
 		}
 	}
 	if f.Kind != AddReplica {
 		steps++
 		if err := removePeer(p, t, region, from); err != nil {
-			return steps, wrapf(err, "remove the peer of region %d from %s", region, nameOf(t, from))
+			return steps, wrapf(err, "remove the peer of region %d from %s", region, NameOf(t, from))
 		}
 	}
 	return steps, nil
@@ -136,7 +136,7 @@ func shrink(p world.Proc, t Target, before Region) (Evidence, error) {
 			return capability[Members](t).RemovePeer(p, before.ID, from)
 		})
 		if err != nil {
-			err = wrapf(err, "remove the peer of region %d from %s", before.ID, nameOf(t, from))
+			err = wrapf(err, "remove the peer of region %d from %s", before.ID, NameOf(t, from))
 			break
 		}
 	}

@@ -159,7 +159,7 @@ func (f crashAt) apply(_ world.Proc, t Target) (Evidence, error) {
 		return withoutEffect("%s armed on %s", Plural(uint64(len(points)), "failpoint"), where), err
 	}
 	err := f.arm(t, []string{f.Point}, n)
-	return withoutEffect("failpoint armed on %s", where).onlyIf(err == nil), wrapf(err, "arm %s on node %d", f.Point, n)
+	return withoutEffect("failpoint armed on %s", where).onlyIf(err == nil), wrapf(err, "arm %s on %s", f.Point, where)
 }
 
 // SplitPoints separates the failpoints at which a node can crash from those at which operations can

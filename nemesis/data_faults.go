@@ -92,11 +92,11 @@ func (f damageFile) apply(p world.Proc, t Target) (Evidence, error) {
 		return Evidence{Text: capability[DataFaults](t).RepairStatus()}, nil
 	})
 	what, err := capability[DataFaults](t).InjectDataFault(n, f.How, f.Choice)
-	err = wrapf(err, "damage %s", nameOf(t, n))
+	err = wrapf(err, "damage %s", NameOf(t, n))
 	if what == "" {
-		return withoutEffect("%s was restarted, but has no eligible file", nameOf(t, n)).onlyIf(err == nil), err
+		return withoutEffect("%s was restarted, but has no eligible file", NameOf(t, n)).onlyIf(err == nil), err
 	}
-	return withEffect("%s: %s", nameOf(t, n), what), err
+	return withEffect("%s: %s", NameOf(t, n), what), err
 }
 
 // selectNodeToImpair returns the first selected store that is up. If a store is already impaired,
@@ -106,10 +106,10 @@ func selectNodeToImpair(p world.Proc, t Target, sel Selector) world.NodeID {
 	n := sel.resolveUp(t)[0]
 	stores := len(storesOf(t))
 	if stores < replaceMemberMin {
-		skipf("cannot risk the data of %s: the cluster has too few members (%d)", nameOf(t, n), stores)
+		skipf("cannot risk the data of %s: the cluster has too few members (%d)", NameOf(t, n), stores)
 	}
 	if other := firstNotServing(p, t); other != 0 {
-		skipf("cannot risk the data of %s: %s is not serving", nameOf(t, n), nameOf(t, other))
+		skipf("cannot risk the data of %s: %s is not serving", NameOf(t, n), NameOf(t, other))
 	}
 
 	impaired := callOptional(t, DataFaults.Impaired)

@@ -56,7 +56,7 @@ func TestDecommissionIsRefused(t *testing.T) {
 	require.Len(t, f.calls, changeTries)
 	r, err = Apply(f.p, f, decommissionFault{Store(9)})
 	require.NoError(t, err)
-	require.Equal(t, "store 9 does not exist", r.Skipped)
+	require.Equal(t, "store(9) does not exist", r.Skipped)
 }
 
 // TestHealAllAddsReplacements checks that HealAll adds a replacement for a departing store.
@@ -119,5 +119,5 @@ func TestSelectorFollowsReplacements(t *testing.T) {
 	for of, want := range map[uint64]world.NodeID{1: 7, 2: 2, 6: 7} {
 		require.Equal(t, []world.NodeID{want}, Selector{Kind: SelectStore, N: of}.resolve(f))
 	}
-	require.PanicsWithValue(t, skipReason("store 3 does not exist"), func() { Store(3).resolve(f) })
+	require.PanicsWithValue(t, skipReason("store(3) does not exist"), func() { Store(3).resolve(f) })
 }

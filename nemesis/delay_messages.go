@@ -98,7 +98,7 @@ func (f delayMessages) apply(p world.Proc, t Target) (Evidence, error) {
 	if f.Renew {
 		err = joinErrors(err, recreateNewReplicas(p, t, before, on))
 	}
-	return withoutEffect("%s on s%d: %s%s", phrase.Region(r.ID), on, done.Text, done.Skipped), err
+	return withoutEffect("%s on %s: %s%s", phrase.Region(r.ID), NameOf(t, on), done.Text, done.Skipped), err
 }
 
 // moveReplica removes a replica and holds the snapshot for the replacement that PD creates, on the
@@ -139,10 +139,10 @@ func (f delayMessages) removeReplica(p world.Proc, t Target, r Region, on world.
 	caught, _ := hold.Caught()
 	if caught == 0 {
 		hold.Release()
-		return withoutEffect("the replica of %s on s%d did not request votes", phrase.Region(r.ID), on), nil
+		return withoutEffect("the replica of %s on %s did not request votes", phrase.Region(r.ID), NameOf(t, on)), nil
 	}
-	evidence := withoutEffect("removed the replica of %s from s%d; %s delayed",
-		phrase.Region(r.ID), on, Plural(caught, "vote request"))
+	evidence := withoutEffect("removed the replica of %s from %s; %s delayed",
+		phrase.Region(r.ID), NameOf(t, on), Plural(caught, "vote request"))
 	release := func(world.Proc, Match) { hold.Release() }
 	if _, err := capability[StateWatch](t).Await(Condition{State: removalApplied}, r.ID, release); err != nil {
 		return evidence, err

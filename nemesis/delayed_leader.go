@@ -89,7 +89,7 @@ func (f delayedLeader) apply(p world.Proc, t Target) (Evidence, error) {
 		if why != "" {
 			return evidence.merge(withoutEffect("%s", why)), nil
 		}
-		evidence = evidence.merge(withoutEffect("%s delayed", nameOf(t, r.Leader)))
+		evidence = evidence.merge(withoutEffect("%s delayed", NameOf(t, r.Leader)))
 		f.delay(p, t, r, i)
 		if i+1 < f.Times {
 			p.Sleep(f.round())
@@ -131,7 +131,7 @@ func awaitHealthy(p world.Proc, t Target) (r Region, why string) {
 		case !led:
 			return r, "no known leader"
 		case down != 0 && !t.Up(down):
-			return r, nameOf(t, down) + " is down"
+			return r, NameOf(t, down) + " is down"
 		case hasTwoFollowers:
 			return r, "" // a store is responding slowly; proceed anyway
 		default:

@@ -90,7 +90,7 @@ var deposedLeaders = Variant{
 			traits:    outlastsTimeouts | changesReplicas,
 			about: "lets the leader send the removal of a follower only to that follower, and then isolates " +
 				"the leader",
-			step: "lets the leader of {Region} send the removal of {On} only to that store, and then isolates " +
+			step: "lets the leader of {Region} send the removal of {On} only to that node, and then isolates " +
 				"the leader",
 		},
 		{
@@ -108,7 +108,7 @@ var deposedLeaders = Variant{
 			about: "instead reconnects the old leader to every store except the new leader, so that it " +
 				"campaigns with the longest log but the oldest last term",
 			step: "isolates the leader of {Region} until another is elected, and then reconnects it to all " +
-				"stores except the new leader",
+				"nodes except the new leader",
 		},
 	},
 }
@@ -174,12 +174,12 @@ func (f deposedLeader) apply(p world.Proc, t Target) (Evidence, error) {
 	next := others[0]
 	if f.Transfer {
 		if err := capability[Transfers](t).TransferLeader(p, r.ID, next); err != nil {
-			err = fmt.Errorf("transfer region %d from s%d to s%d: %w", r.ID, r.Leader, next, err)
+			err = fmt.Errorf("transfer region %d from %s to %s: %w", r.ID, NameOf(t, r.Leader), NameOf(t, next), err)
 			return Evidence{Text: "the leader rejected the request"}, err
 		}
 		cutLinks(t, storesOf(t), []world.NodeID{r.Leader}, true /* oneWay */)
-		return withoutEffect("started a leadership transfer of %s to s%d; dropping all messages to s%d",
-			phrase.Region(r.ID), next, r.Leader), nil
+		return withoutEffect("started a leadership transfer of %s to %s; dropping all messages to %s",
+			phrase.Region(r.ID), NameOf(t, next), NameOf(t, r.Leader)), nil
 	}
 	cutClients(t, f.Clients, r.Leader)
 	p.Sleep(timeScaleOf(t).scale(replicationWait))
@@ -189,8 +189,9 @@ func (f deposedLeader) apply(p world.Proc, t Target) (Evidence, error) {
 	restarted := upOnly(t, others[1:])
 	_, err := crash(laterProc{p}, t, restarted)
 	restartErr := bringUp(t, restarted...)
-	return withoutEffect("s%d is campaigning against s%d, the leader of %s; %s restarted",
-		next, r.Leader, phrase.Region(r.ID), cmp.Or(formatNodes(t, restarted), "no follower")), joinErrors(err, restartErr)
+	return withoutEffect("%s is campaigning against %s, the leader of %s; %s restarted",
+		NameOf(t, next), NameOf(t, r.Leader), phrase.Region(r.ID),
+		cmp.Or(formatNodes(t, restarted), "no follower")), joinErrors(err, restartErr)
 }
 
 // selectTwoFollowers returns the region's running followers. It skips the fault if there are fewer
@@ -222,7 +223,7 @@ func (f deposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 	// The store that is cut off below must not lead the target, which has to commit the merge.
 	if target.Leader == source.Leader {
 		if err := capability[Transfers](t).TransferLeader(p, target.ID, others[0]); err != nil {
-			err = fmt.Errorf("transfer region %d to s%d: %w", target.ID, others[0], err)
+			err = fmt.Errorf("transfer region %d to %s: %w", target.ID, NameOf(t, others[0]), err)
 			return Evidence{Text: "the leadership transfer in the target region was rejected"}, err
 		}
 		p.Sleep(replicationWait)
@@ -231,8 +232,8 @@ func (f deposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 		return Evidence{Text: "the leader rejected the request"}, err
 	}
 	cutLinks(t, storesOf(t), []world.NodeID{source.Leader}, true /* oneWay */)
-	return withoutEffect("merging %s into %s; dropping all messages to s%d",
-		phrase.Region(source.ID), phrase.Region(target.ID), source.Leader), nil
+	return withoutEffect("merging %s into %s; dropping all messages to %s",
+		phrase.Region(source.ID), phrase.Region(target.ID), NameOf(t, source.Leader)), nil
 }
 
 // mergeWithIsolatedFollower merges a region while a store that leads neither the source nor the
@@ -242,9 +243,9 @@ func (f deposedLeader) mergeWithIsolatedFollower(p world.Proc, t Target, source,
 		"no store is a follower of both region %d and region %d", source.ID, target.ID)
 	cutAll(t, storesOf(t), away[:1])
 	p.Sleep(f.After)
-	merging := withoutEffect("merging %s into %s after isolating s%d for %s",
+	merging := withoutEffect("merging %s into %s after isolating %s for %s",
 		phrase.Region(source.ID), phrase.Region(target.ID),
-		away[0], formatSeconds(f.After))
+		NameOf(t, away[0]), formatSeconds(f.After))
 	if err := retryChange(p, func() error { return requestMerge(p, t, source, target) }); err != nil {
 		return merging, err
 	}
@@ -288,9 +289,9 @@ func (f deposedLeader) delayLeaderMessages(p world.Proc, t Target, r Region) (Ev
 	cutLinks(t, []world.NodeID{r.Leader}, storesOf(t), true /* oneWay */)
 	cutClients(t, f.Clients, r.Leader)
 	p.Sleep(f.Late) // responses can keep arriving for this long
-	return withoutEffect("messages of s%d, the leader of %s, were delayed, "+
+	return withoutEffect("messages of %s, the leader of %s, were delayed, "+
 		"and its outgoing messages are now dropped",
-		r.Leader, phrase.Region(r.ID)).merge(delayed), nil
+		NameOf(t, r.Leader), phrase.Region(r.ID)).merge(delayed), nil
 }
 
 // cutClients cuts a node off from the clients that are not in the mask.

@@ -45,6 +45,6 @@ func (f isolatedNewVoter) apply(p world.Proc, t Target) (Evidence, error) {
 	newSide := append(behind, joining)
 	uncutAll(t, newSide, storesOf(t))
 	cutAll(t, newSide, without(now.stores(), newSide))
-	return withoutEffect("%s: partitioned %s from the other replicas; %s missed the addition of s%d",
-		phrase.Region(r.ID), formatNodes(t, newSide), formatNodes(t, behind), joining), nil
+	return withoutEffect("%s: partitioned %s from the other replicas; %s missed the addition of %s",
+		phrase.Region(r.ID), formatNodes(t, newSide), formatNodes(t, behind), NameOf(t, joining)), nil
 }

@@ -30,6 +30,6 @@ func (f inheritedRemoval) apply(p world.Proc, t Target) (Evidence, error) {
 	cutLinks(t, heir, leader, true /* oneWay */)
 	_ = removePeer(p, t, r.ID, heir[0]) // the leader cannot commit the request
 	cutAll(t, leader, heir)
-	return withoutEffect("%s: s%d could send the removal of s%d only to that store, and is now isolated",
-		phrase.Region(r.ID), r.Leader, heir[0]), nil
+	return withoutEffect("%s: %s could send the removal of %s only to that store, and is now isolated",
+		phrase.Region(r.ID), NameOf(t, r.Leader), NameOf(t, heir[0])), nil
 }

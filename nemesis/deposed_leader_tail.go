@@ -46,7 +46,7 @@ func (f divergentLog) apply(p world.Proc, t Target) (Evidence, error) {
 	old := r.Leader
 	others := without(storesOf(t), []world.NodeID{old})
 	if !canLoseStore(t) {
-		skipf("cannot isolate s%d, the leader of region %d, without losing a quorum", old, r.ID)
+		skipf("cannot isolate %s, the leader of region %d, without losing a quorum", NameOf(t, old), r.ID)
 	}
 	if f.Campaigns {
 		f.appendUnreplicated(p, t, r.ID)
@@ -73,7 +73,8 @@ func (f divergentLog) apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	if next == 0 {
 		undoKind(t, world.LinksCut)
-		return withoutEffect("no new leader was elected for %s after isolating s%d", phrase.Region(r.ID), old), nil
+		return withoutEffect("no new leader was elected for %s after isolating %s",
+			phrase.Region(r.ID), NameOf(t, old)), nil
 	}
 	if f.Campaigns {
 		return f.campaign(p, t, r.ID, old, next)
@@ -82,11 +83,11 @@ func (f divergentLog) apply(p world.Proc, t Target) (Evidence, error) {
 	p.Sleep(f.After)
 	if !t.Up(old) {
 		return withoutEffect("leadership of %s moved to %s; %s is already down",
-			phrase.Region(r.ID), nameOf(t, next), nameOf(t, old)), nil
+			phrase.Region(r.ID), NameOf(t, next), NameOf(t, old)), nil
 	}
 	lost, err := powerCycle(t, old)
-	return withoutEffect("leadership of %s moved to s%d; s%d restarted%s",
-		phrase.Region(r.ID), next, old, lost.evidence()), err
+	return withoutEffect("leadership of %s moved to %s; %s restarted%s",
+		phrase.Region(r.ID), NameOf(t, next), NameOf(t, old), lost.evidence()), err
 }
 
 // unreplicatedEntries is the number of unreplicated entries added to the leader's log. Client
@@ -114,8 +115,8 @@ func (f divergentLog) campaign(p world.Proc, t Target, region uint64, old, next 
 	})
 	undoKind(t, world.LinksCut)
 	cutAll(t, []world.NodeID{next}, append(others, old))
-	return withoutEffect("leadership of %s moved to s%d, which is now isolated; s%d is campaigning",
-		phrase.Region(region), next, old), nil
+	return withoutEffect("leadership of %s moved to %s, which is now isolated; %s is campaigning",
+		phrase.Region(region), NameOf(t, next), NameOf(t, old)), nil
 }
 
 // awaitState runs the given function, and then waits until the region reaches the state or the

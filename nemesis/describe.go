@@ -2,7 +2,6 @@ package nemesis
 
 import (
 	"cmp"
-	"fmt"
 	"reflect"
 	"regexp"
 	"slices"
@@ -11,18 +10,19 @@ import (
 
 // Describe explains a fault that has not been injected, to a reader who does not know the syntax of
 // schedules. The results are those of FaultRecord.Named and FaultRecord.Description, with phrases such as
-// "the leader" in place of the names that only an injection determines.
-func Describe(f Fault) (title, description string) { return describe(f, nil) }
+// "the leader" in place of the names that only an injection determines. t names the nodes, and may be nil.
+func Describe(t Target, f Fault) (title, description string) { return describe(t, f, nil) }
 
 // describe returns the title and the description of a fault that has made the given choices, which
 // may be nil.
-func describe(f Fault, chosen *choices) (title, description string) {
+func describe(t Target, f Fault, chosen *choices) (title, description string) {
 	m := formOf(f)
 	d := describer{
+		target:    t,
 		fault:     reflect.ValueOf(f),
 		prototype: reflect.ValueOf(m.prototype),
 		chosen:    chosen,
-		fields:    map[string]fieldValue{},
+		fields:    map[string]fieldValue{serviceField: {short: cmp.Or(serviceName(t), pdPrefix), long: pdName(t)}},
 	}
 	d.collect(m.parts)
 	title = d.title(m.parts)
@@ -34,6 +34,8 @@ func describe(f Fault, chosen *choices) (title, description string) {
 
 // describer describes one fault.
 type describer struct {
+	// target names the nodes, and may be nil.
+	target    Target
 	fault     reflect.Value
 	prototype reflect.Value
 	// chosen is nil if the fault has not been injected.
@@ -41,6 +43,9 @@ type describer struct {
 	// fields holds the fields that the fault's form mentions, by their names in lower case.
 	fields map[string]fieldValue
 }
+
+// serviceField is a field of every fault. It names the nodes with RolePD as a whole.
+const serviceField = "service"
 
 // fieldValue is a field of a fault in words.
 type fieldValue struct {
@@ -50,6 +55,8 @@ type fieldValue struct {
 	long string
 	// absent is set if the field is zero or has selected nothing.
 	absent bool
+	// named is set if the field is a selector whose nodes are known.
+	named bool
 }
 
 // nameOfField returns the name of the field of a token, such as "First.N" or "process".
@@ -79,7 +86,7 @@ func (d *describer) valueOf(p formToken) fieldValue {
 	case Selector:
 		return d.selectorValue(x, selectorScope(p.valid))
 	case endpoint:
-		return fieldValue{short: x.name(), long: x.name()}
+		return fieldValue{short: x.name(d.target), long: x.name(d.target)}
 	case Condition:
 		x.SingleRegion = false // the evidence names the region of the match
 		return fieldValue{short: x.String(), long: x.String()}
@@ -88,7 +95,7 @@ func (d *describer) valueOf(p formToken) fieldValue {
 		if _, isWhen := d.fault.Interface().(When); !isWhen && chosen != nil {
 			chosen = chosen.nested
 		}
-		title, description := describe(x, chosen)
+		title, description := describe(d.target, x, chosen)
 		return fieldValue{short: title, long: description}
 	case Side:
 		if x != SideBoth && x != SideIn && x != SideOut {
@@ -100,13 +107,15 @@ func (d *describer) valueOf(p formToken) fieldValue {
 	case p.group != nil: // a lone word
 		return fieldValue{absent: !v.Bool()}
 	case strings.HasPrefix(p.valid, "0x"):
-		return choiceValue(cmp.Or(d.chosen.get(name), d.chosen.get(Stores(v.Uint()).String())), "some stores")
+		return choiceValue(cmp.Or(d.chosen.get(name), d.chosen.get(Stores(v.Uint()).String())), "some nodes")
 	case name == regionField:
 		return choiceValue(d.chosen.get(name), "a region")
+	case name == "Store" && !v.IsZero():
+		return choiceValue(storeName(d.target, v.Uint()), "")
 	case name == "Client":
 		return choiceValue(d.chosen.get(name), "a client")
 	case slices.Contains(indexFields, name):
-		return choiceValue(d.chosen.get(name), "a store")
+		return choiceValue(d.chosen.get(name), "a node")
 	}
 	text := fieldText(v, p.valid)
 	return fieldValue{short: text, long: text, absent: v.IsZero()}
@@ -125,27 +134,26 @@ var titleRules = []struct {
 }{
 	{pattern: regexp.MustCompile(` (?:region|to|on|from|over|pick|points)\(‹›\)| \w+=‹›| ‹›->‹›|->‹›`)},
 	{pattern: regexp.MustCompile(`(client|holder)\(‹›\)`), replacement: "$1"},
-	{pattern: regexp.MustCompile(`region\(‹(.*?)›\)`), replacement: "$1"},
+	{pattern: regexp.MustCompile(`(?:region|store)\(‹(.*?)›\)`), replacement: "$1"},
 	{pattern: regexp.MustCompile(`\(‹(.*?)›\)`), replacement: " $1"},
 	{pattern: regexp.MustCompile(`[‹›]| within [\d.]+s\b(:)`), replacement: "$1"},
-	{pattern: regexp.MustCompile(` pd( pd)`), replacement: "$1"}, // the member's name suffices
 }
 
 // selectorPhrases describes the selectors whose nodes are unknown.
 var selectorPhrases = map[SelectorKind]string{
-	SelectAny:          "one store",
+	SelectAny:          "one node",
 	SelectLeader:       "the leader",
 	SelectFollower:     "a follower",
-	SelectHeldStore:    "the held store",
+	SelectHeldStore:    "the held node",
 	SelectMajority:     "a majority without the leader",
-	SelectStores:       "some stores",
-	SelectAll:          "all stores",
-	SelectMatchedStore: "the store in that state",
+	SelectStores:       "some nodes",
+	SelectAll:          "all nodes",
+	SelectMatchedStore: "the node in that state",
 	SelectItsLeader:    "the leader of that region",
 	SelectOtherLeader:  "the leader of the other region",
-	SelectAllPD:        "all PD members",
-	SelectPDLeader:     "the PD leader",
-	SelectPDMember:     "one PD member",
+	SelectAllPD:        "all {Service} members",
+	SelectPDLeader:     "the {Service} leader",
+	SelectPDMember:     "one {Service} member",
 }
 
 // selectorValue returns the nodes that a selector has selected. A description adds the role of a
@@ -153,19 +161,24 @@ var selectorPhrases = map[SelectorKind]string{
 func (d *describer) selectorValue(sel Selector, scope selectorScope) fieldValue {
 	names := d.chosen.get(sel.String())
 	if names == "" && sel.Kind == SelectStore {
-		names = fmt.Sprintf("s%d", sel.N)
+		names = storeName(d.target, sel.N)
 	}
+	role := d.expand(selectorPhrases[sel.Kind])
 	if names == "" {
-		word, _, _ := strings.Cut(sel.format(scope), "(")
-		return fieldValue{short: word, long: selectorPhrases[sel.Kind]}
+		word := selectorWords[sel.Kind].word
+		if sel.selectsPD() && scope != scopeMembers {
+			word = d.fields[serviceField].short + " " + word
+		}
+		return fieldValue{short: word, long: role}
 	}
+	v := fieldValue{short: names, long: names, named: true}
 	switch region := d.chosen.get(regionField); {
 	case sel.Kind == SelectLeader && region != "":
-		return fieldValue{short: names, long: fmt.Sprintf("%s (the leader of %s)", names, region)}
+		v.long += " (the leader of " + region + ")"
 	case sel.Kind == SelectLeader || sel.Kind == SelectPDLeader || sel.Kind == SelectItsLeader:
-		return fieldValue{short: names, long: fmt.Sprintf("%s (%s)", names, selectorPhrases[sel.Kind])}
+		v.long += " (" + role + ")"
 	}
-	return fieldValue{short: names, long: names}
+	return v
 }
 
 // title formats parts as a schedule does, but with the short values of the fields.
@@ -178,6 +191,9 @@ func (d *describer) title(parts []formToken) (text string) {
 			text += d.title(p.group)
 		case p.field != nil:
 			text += d.fields[strings.ToLower(nameOfField(p))].short
+		case p.text == pdPrefix && d.fields["nodes"].named: // the member's name suffices
+		case p.text == pdPrefix || strings.HasPrefix(p.text, pdPrefix+"-"):
+			text += d.fields[serviceField].short + strings.TrimPrefix(p.text, pdPrefix)
 		default:
 			text += p.text
 		}

@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"reflect"
 	"regexp"
@@ -8,6 +9,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ordeal/internal/xslices"
+	"ordeal/world"
 
 	"github.com/stretchr/testify/require"
 )
@@ -23,11 +27,11 @@ func TestRecordsNameTheirChoices(t *testing.T) {
 			"adds a replica of region 1001 on s5, and then removes the one on s2",
 		},
 		"+1s for 1s partition isolate(leader(14)) clients=0x1": {
-			"partition isolate(s3) clients=c0", "separates s3 (the leader of region 1003) from the other stores",
+			"partition isolate(s3) clients=c0", "separates s3 (the leader of region 1003) from the other nodes",
 		},
-		"+1s for 1s partition halves(0x6)": {"partition halves s2, s3", "separates s2, s3 from the other stores"},
+		"+1s for 1s partition halves(0x6)": {"partition halves s2, s3", "separates s2, s3 from the other nodes"},
 		"+1s for 1s partition bridge(0x4) over(1)": {
-			"partition bridge s3 over s2", "separates s3 from the other stores, except for s2, which reaches both sides",
+			"partition bridge s3 over s2", "separates s3 from the other nodes, except for s2, which reaches both sides",
 		},
 		"+1s for 1s kill pd any(5)": {"kill pd3", "cuts the power of pd3 until the fault ends"},
 		"+1s for 1s net any(24) loss(10) duplicate(0) reorder(0) delay(0s)": {
@@ -49,7 +53,7 @@ var scheduleSyntax = regexp.MustCompile(`\b(store|any|leader|majority|stores|reg
 	`\d->\d|0x|\bindex\b|\bmask\b|[{}\[\]‹›]|  | $`)
 
 // unnamed matches the phrases that stand for nodes and regions that a fault has not noted.
-var unnamed = regexp.MustCompile(`\b(a region|(a|one|some) stores?( |$|,)|a majority|one PD member)`)
+var unnamed = regexp.MustCompile(`\b(a region|(a|one|some) nodes?( |$|,)|a majority|one PD member)`)
 
 // TestStepsOfAllFamilies describes each usage of each family before and after its injection.
 func TestStepsOfAllFamilies(t *testing.T) {
@@ -59,7 +63,7 @@ func TestStepsOfAllFamilies(t *testing.T) {
 		for _, m := range forms {
 			require.NotEmpty(t, m.step, m.text)
 			for _, v := range g.plainFaults(m, m.newFault(), m.parts) {
-				title, description := Describe(v.Interface().(Fault))
+				title, description := Describe(newFakeWithPD(), v.Interface().(Fault))
 				require.NotRegexp(t, scheduleSyntax, title, m.text)
 				require.NotRegexp(t, scheduleSyntax, description, m.text)
 			}
@@ -80,10 +84,42 @@ func TestStepsOfAllFamilies(t *testing.T) {
 				fault, err := ParseFault(r.Fault)
 				require.NoError(t, err)
 				injected[reflect.TypeOf(fault)] = true
-				description := strings.NewReplacer("a region with", "", "one store at a time", "").Replace(r.Description)
+				description := strings.NewReplacer("a region with", "", "one node at a time", "").Replace(r.Description)
 				require.NotRegexp(t, unnamed, description, example)
 			}
 		}
 	}
 	require.Greater(t, len(injected), len(formsOf)/2, "the fake target must support most faults")
+}
+
+// renamedFake is a target whose stores are called n1, n2 and so on, and whose service is called meta.
+type renamedFake struct{ *fakeTarget }
+
+func (f renamedFake) Nodes() []Node {
+	return xslices.Map(f.fakeTarget.Nodes(), func(n Node) Node {
+		if n.Role == RolePD {
+			n.Service = "meta"
+		}
+		return n
+	})
+}
+
+func (renamedFake) NameOf(id world.NodeID) string { return fmt.Sprint("n", id) }
+
+// TestRecordsUseTheNamesOfTheTarget checks that no fault makes up a name, whether or not it is skipped.
+func TestRecordsUseTheNamesOfTheTarget(t *testing.T) {
+	t.Parallel()
+	for _, v := range Usages(rand.New(rand.NewPCG(1, 1)), 5, Options{PDs: 3, Clients: 2}) {
+		for i, example := range slices.Repeat(v.Examples, 2) {
+			f := newFakeWithPD()
+			if i >= len(v.Examples) {
+				f.regions = newFake(3).regions
+			}
+			r := runOn(t, f, example, With(renamedFake{f}, &fakeMessages{}))[0]
+			for _, text := range []string{r.Named, r.Description, r.Evidence, r.Skipped} {
+				require.NotRegexp(t, `\b(s|pd|store )\d`, text, example)
+			}
+			require.NotRegexp(t, `\b(pd|PD)[ =']`, r.Named+" "+r.Description, example)
+		}
+	}
 }

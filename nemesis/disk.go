@@ -130,7 +130,7 @@ func (f diskFault) apply(_ world.Proc, t Target) (Evidence, error) {
 			return Evidence{}, err
 		}
 	}
-	return Evidence{Text: "disk fault on " + f.Nodes.names(t, nodes)}, nil
+	return Evidence{Text: "disk fault on " + formatNodes(t, nodes)}, nil
 }
 
 // Bounds on the extra latency of a slow fsync.

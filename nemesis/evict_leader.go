@@ -22,7 +22,7 @@ var evictions = Variant{
 		text:      "evict-leader {Nodes}",
 		prototype: evictLeader{},
 		about:     "PD moves all leaders off the store and assigns it no new ones",
-		step:      "makes PD move all leaders off {Nodes}",
+		step:      "makes {Service} move all leaders off {Nodes}",
 	}},
 }
 
@@ -40,9 +40,9 @@ func (f evictLeader) apply(p world.Proc, t Target) (Evidence, error) {
 	enterEviction(t, store) // PD may accept a request whose response is lost
 	err := retryChange(p, func() error { return capability[PDOperators](t).EvictLeaders(p, store) })
 	if err != nil {
-		return Evidence{}, fmt.Errorf("evict leaders from s%d: %w", store, err)
+		return Evidence{}, fmt.Errorf("evict leaders from %s: %w", NameOf(t, store), err)
 	}
-	return withEffect("evicting leaders from s%d, which led %s", store, Plural(led, "region")), nil
+	return withEffect("evicting leaders from %s, which led %s", NameOf(t, store), Plural(led, "region")), nil
 }
 
 // enterEviction arranges for the eviction of a store to end with the last fault that has requested it.
@@ -53,7 +53,7 @@ func enterEviction(t Target, store world.NodeID) {
 	rowOf(t).enter(&effect{subject: eviction})
 	afterHeal(t, func(p world.Proc) (Evidence, error) {
 		if len(tb.effectsOn(eviction)) > 0 {
-			return withoutEffect("another fault keeps the leaders off %s", nameOf(t, store)), nil
+			return withoutEffect("another fault keeps the leaders off %s", NameOf(t, store)), nil
 		}
 		return allowLeaders(p, t, []world.NodeID{store}, healTimeout)
 	})

@@ -254,7 +254,7 @@ func TestFormsOfSteps(t *testing.T) {
 			text:     "pd-partition leader from node(77) oneway",
 			effect:   cutsOf,
 			want:     cuts{{100, 77}: true},
-			evidence: "pd | node 77",
+			evidence: "pd1 | node 77",
 		},
 	} {
 		f, err := ParseFault(c.text)

@@ -232,10 +232,19 @@ func endpointOf(t Target, id world.NodeID) endpoint {
 // String returns the endpoint in schedule syntax.
 func (e endpoint) String() string { return fmt.Sprintf("%s(%d)", e.Word, e.N) }
 
-// name returns the name that reports use, such as s1, pd1 or c0.
-func (e endpoint) name() string {
-	prefix := map[string]string{"store": "s", "pd": "pd", "client": "c", "node": "node "}[e.Word]
-	return fmt.Sprint(prefix, e.N)
+// name returns the name of the endpoint's node. t may be nil.
+func (e endpoint) name(t Target) string {
+	if e.Word == "store" {
+		return storeName(t, e.N)
+	}
+	if t != nil {
+		for _, n := range t.Nodes() {
+			if endpointOf(t, n.ID) == e {
+				return NameOf(t, n.ID)
+			}
+		}
+	}
+	return fmt.Sprint(e.Word, " ", e.N)
 }
 
 // read parses the result of String.

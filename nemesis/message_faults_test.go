@@ -25,7 +25,7 @@ func TestTextOfMessageFaults(t *testing.T) {
 	require.Equal(t, text, plan.String())
 	require.Equal(t, 2500*time.Millisecond, plan.LateMessageMax())
 	require.Empty(t, plan.Without([]string{"net"}).Entries())
-	_, description := Describe(plan.Schedule[1].Fault)
+	_, description := Describe(newFakeWithPD(), plan.Schedule[1].Fault)
 	require.Equal(t, "drops the next MsgVote from s1 to s2", description)
 
 	for text, want := range map[string]string{

@@ -255,7 +255,7 @@ func (in *MessageInjector) Records(now world.Time) (all []world.FaultRecord) {
 	in.advance(now)
 	for _, f := range slices.Concat(in.start.due, in.chaos.due) {
 		if f.record.Named == "" {
-			f.record.Named, f.record.Description = Describe(f.Fault)
+			f.record.Named, f.record.Description = Describe(in.t, f.Fault)
 		}
 		r := f.record
 		if r.Active {

@@ -120,7 +120,7 @@ func (m Move) note(t Target) {
 	noteRegion(t, Region{ID: m.Region})
 	note(t, "Pick", m.Subject)
 	if m.Other == 0 {
-		note(t, "To", nameOf(t, m.To))
+		note(t, "To", NameOf(t, m.To))
 		return
 	}
 	note(t, "To", fmt.Sprintf("region %d", m.Other))
@@ -130,10 +130,10 @@ func (m Move) note(t Target) {
 func (m Move) describe(t Target) phrase.Text {
 	if m.Other == 0 {
 		return phrase.Format("the replica of %s from %s to %s",
-			phrase.Region(m.Region), nameOf(t, m.From), nameOf(t, m.To))
+			phrase.Region(m.Region), NameOf(t, m.From), NameOf(t, m.To))
 	}
 	return phrase.Format("%s from %s on %s to %s on %s",
-		m.Subject, phrase.Region(m.Region), nameOf(t, m.From), phrase.Region(m.Other), nameOf(t, m.To))
+		m.Subject, phrase.Region(m.Region), NameOf(t, m.From), phrase.Region(m.Other), NameOf(t, m.To))
 }
 
 // randomMove holds each step for up to an election time. Short holds suffice for requests, and long ones

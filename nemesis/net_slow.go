@@ -35,7 +35,7 @@ func (f slowLinks) maxDelays() (stall, network time.Duration) { return 0, f.By }
 func (f slowLinks) apply(_ world.Proc, t Target) (Evidence, error) {
 	nodes := f.Nodes.resolveUp(t)
 	forEachPair(f.From.resolve(t), nodes, func(from, to world.NodeID) { delayLink(t, from, to, f.By) })
-	return Evidence{Text: "slowed the links to " + f.Nodes.names(t, nodes)}, nil
+	return Evidence{Text: "slowed the links to " + formatNodes(t, nodes)}, nil
 }
 
 // GarbledMessages is implemented by targets that can damage messages in ways that their receivers must
@@ -56,7 +56,7 @@ var garbleForm = form{
 	needs:     []requirement{needGarbledMessages},
 	about: "corrupts snapshot chunks, and sends copies of messages to wrong stores; PICK is the seed " +
 		"that selects them",
-	step: "corrupts snapshot chunks, and sends copies of messages to wrong stores",
+	step: "corrupts snapshot chunks, and sends copies of messages to wrong nodes",
 }
 
 // garbleFault damages and misdirects some messages between all stores.

@@ -19,14 +19,14 @@ func TestNodeFaults(t *testing.T) {
 	}{
 		{"+1s for 1s pause leader(1)", []string{"pause 2"}, "s2 paused; 1 event waited"},
 		{"+1s for 1s pause stores(0x6)", []string{"pause 2", "pause 3"}, "s2 s3 paused; 2 events waited"},
-		{"+1s for 1s pause pd leader", []string{"pause 100"}, "pd paused; 1 event waited"},
+		{"+1s for 1s pause pd leader", []string{"pause 100"}, "pd1 paused; 1 event waited"},
 		{"+1s restart rolling stores(0x6)", []string{"crash 2", "restart 2", "crash 3", "restart 3"}, "s2 s3 restarted, 5 commits lost"},
 		{"+1s restart loop leader(1) times(2)", []string{"crash 2", "restart 2", "crash 2", "restart 2"}, "s2 s2 restarted, 4 commits lost"},
 		{"+1s restart loop store(2) times(1) late(0.100s)", []string{"worsen 2", "crash 2", "restart 2"}, "s2 restarted, 2 commits lost"},
 		{"+1s for 1s net store(2) loss(5) duplicate(6) reorder(7) delay(0.008s)", []string{"worsen 2"}, "degraded the links of s2; 5 messages lost, 6 duplicated, 7 reordered, 0 replayed, 8 delayed"},
 		{"+1s for 1s disk store(2) stalls", []string{"disk fault 2"}, "disk fault on s2; 1 disk operation delayed, stalled or failed"},
 		{"+1s for 1s disk store(2) fails", []string{"disk fault 2", "restart 2"}, "disk fault on s2; 1 disk operation delayed, stalled or failed; s2 restarted"},
-		{"+1s for 1s disk pd all fails", []string{"disk fault 100", "restart 100"}, "disk fault on pd; 1 disk operation delayed, stalled or failed; pd restarted"},
+		{"+1s for 1s disk pd all fails", []string{"disk fault 100", "restart 100"}, "disk fault on pd1; 1 disk operation delayed, stalled or failed; pd1 restarted"},
 		{"+1s clock store(2) jump(1.500s)", []string{"clock 2 jumps 1.5s"}, "clock of s2 jumped by 1.500s"},
 		{"+1s clock store(2) speed(30)", []string{"clock 2 at 30"}, "clock of s2 sped up by 30% of the maximum drift"},
 	} {

@@ -17,7 +17,7 @@ var otherClusters = Variant{
 		prototype: otherCluster{},
 		about: "impersonates another cluster: sends the region's stores messages from newer peers and " +
 			"removal notices, and sends PD a heartbeat with a newer epoch",
-		step: "sends messages of another cluster to the stores of {Region}, and to PD",
+		step: "sends messages of another cluster to the nodes of {Region}, and to {Service}",
 	}},
 }
 

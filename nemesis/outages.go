@@ -80,14 +80,14 @@ func takeDown(t Target, nodes []world.NodeID, stop func(up []world.NodeID) (Evid
 		noteStops()
 	}
 	down := without(nodes, up)
-	return e.merge(withEffect("%s already down, and kept so", serverNames(t, down)).onlyIf(len(down) > 0)), err
+	return e.merge(withEffect("%s already down, and kept so", formatNodes(t, down)).onlyIf(len(down) > 0)), err
 }
 
 // crashNode cuts the power of one node, as takeDown does.
 func crashNode(t Target, n world.NodeID) (lost LostWrites, err error) {
 	_, err = takeDown(t, []world.NodeID{n}, func([]world.NodeID) (_ Evidence, err error) {
 		lost, err = t.Crash(n)
-		return Evidence{}, wrapf(err, "crash %s", nameOf(t, n))
+		return Evidence{}, wrapf(err, "crash %s", NameOf(t, n))
 	})
 	return lost, err
 }
@@ -148,7 +148,7 @@ func (tb *Table) startUnheld(nodes []world.NodeID) (Evidence, error) {
 		}
 		return err
 	})
-	return withoutEffect("%s restarted", serverNames(tb.target, up)).onlyIf(len(up) > 0), err
+	return withoutEffect("%s restarted", formatNodes(tb.target, up)).onlyIf(len(up) > 0), err
 }
 
 // start starts a node, unless it is up, has left the target, or is kept down by a fault.
@@ -265,12 +265,4 @@ func (tb *Table) pollNodes() {
 // isListed reports whether a node is still a part of the target.
 func isListed(t Target, id world.NodeID) bool {
 	return slices.ContainsFunc(t.Nodes(), func(n Node) bool { return n.ID == id })
-}
-
-// serverNames formats stores or PD members for use in evidence.
-func serverNames(t Target, nodes []world.NodeID) string {
-	if len(nodes) > 0 && len(without(nodes, pdsOf(t))) == 0 {
-		return pdNames(t, nodes)
-	}
-	return formatNodes(t, nodes)
 }

@@ -35,5 +35,5 @@ var (
 func (f outsiderCut) apply(_ world.Proc, t Target) (Evidence, error) {
 	nodes := f.Nodes.resolve(t)
 	cutLinks(t, nodes, []world.NodeID{world.NodeID(f.Node)}, f.OneWay)
-	return withoutEffect("%s | node %d", f.Nodes.names(t, nodes), f.Node), nil
+	return withoutEffect("%s | node %d", formatNodes(t, nodes), f.Node), nil
 }

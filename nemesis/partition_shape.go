@@ -70,7 +70,7 @@ func (f shapeFault) bridge(t Target) (Evidence, error) {
 	}
 	noteNodes(t, "Mask", first...)
 	cutAll(t, first, second)
-	return withoutEffect("%s | %s, bridged by %s", formatNodes(t, first), formatNodes(t, second), nameOf(t, over)), nil
+	return withoutEffect("%s | %s, bridged by %s", formatNodes(t, first), formatNodes(t, second), NameOf(t, over)), nil
 }
 
 // ringMin is the smallest number of stores for which a ring differs from a full mesh.

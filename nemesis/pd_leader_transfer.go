@@ -24,14 +24,14 @@ var pdTransfers = Variant{
 			prototype: transferPDFault{},
 			needs:     []requirement{needPDMembers},
 			about:     "transfers PD's leadership to another member",
-			step:      "transfers PD's leadership[ to {To}]",
+			step:      "transfers {Service}'s leadership[ to {To}]",
 		},
 		{
 			text:      "pd-leader-transfer to({To}) unheard",
 			prototype: transferPDFault{DropRequest: true},
 			needs:     []requirement{needPDMembers, needLinks},
 			about:     "drops the transfer request to the new leader, so that the transfer times out",
-			step:      "starts to transfer PD's leadership[ to {To}], and drops the request",
+			step:      "starts to transfer {Service}'s leadership[ to {To}], and drops the request",
 		},
 	},
 	precondition:     func(o Options) bool { return o.PDs > 1 },
@@ -53,7 +53,7 @@ var pdMemberChanges = Variant{
 			prototype: replacePDMember{},
 			needs:     []requirement{needPDFaults},
 			about:     "adds a new member, then permanently removes the first of MEMBERS",
-			step:      "adds a new PD member, and then permanently removes {Nodes}",
+			step:      "adds a new {Service} member, and then permanently removes {Nodes}",
 		},
 		{
 			text:      "decommission pd {Nodes:members} [twice]",
@@ -62,7 +62,7 @@ var pdMemberChanges = Variant{
 			about: "requests the removal of the first of MEMBERS even if others are down, and adds no " +
 				"replacement until all faults are healed. With twice, also requests the removal of " +
 				"the next member",
-			step: "requests the removal of {Nodes}[ and of the next PD member{Twice}]",
+			step: "requests the removal of {Nodes}[ and of the next {Service} member{Twice}]",
 		},
 	},
 	precondition:     hasSparePDMember,
@@ -85,8 +85,8 @@ const transferCutDuration = 400 * time.Millisecond
 // apply requests the transfer and waits briefly for the new leader.
 func (f transferPDFault) apply(p world.Proc, t Target) (Evidence, error) {
 	before := selectPDLeader(t)
-	isPeer := func(n world.NodeID) bool { return n != before && serviceOf(t, n) == serviceOf(t, before) }
-	others := nonEmpty(upOnly(t, filter(pdsOf(t), isPeer)), "the placement driver has no other running member")
+	isPeer := func(n world.NodeID) bool { return n != before && nodeOf(t, n).Service == nodeOf(t, before).Service }
+	others := nonEmpty(upOnly(t, filter(pdsOf(t), isPeer)), "%s has no other running member", pdName(t))
 	to := chooseNode(t, "To", others, f.To)
 	if f.DropRequest {
 		return transferWithDroppedRequest(p, t, before, to)
@@ -97,17 +97,17 @@ func (f transferPDFault) apply(p world.Proc, t Target) (Evidence, error) {
 		p.Sleep(timeScaleOf(t).scale(settleInterval))
 		now = pdLeader(t)
 	}
-	from := pdNames(t, []world.NodeID{before})
+	from := NameOf(t, before)
 	if now == before || now == 0 {
-		return Evidence{Text: "PD leadership has not moved from " + from + " yet"}, err
+		return withoutEffect("%s leadership has not moved from %s yet", pdName(t), from), err
 	}
-	return withEffect("PD leadership moved from %s to %s", from, pdNames(t, []world.NodeID{now})), err
+	return withEffect("%s leadership moved from %s to %s", pdName(t), from, NameOf(t, now)), err
 }
 
 // transferPD requests the transfer, and does not wait for it. from appears only in the error.
 func transferPD(p world.Proc, t Target, from, to world.NodeID) error {
 	return wrapf(capability[PDMembers](t).TransferPD(p, to), "transfer the leadership from %s to %s",
-		pdNames(t, []world.NodeID{from}), pdNames(t, []world.NodeID{to}))
+		NameOf(t, from), NameOf(t, to))
 }
 
 // transferWithDroppedRequest cuts the link from the leader to the transferee during a transfer.
@@ -119,7 +119,7 @@ func transferWithDroppedRequest(p world.Proc, t Target, from, to world.NodeID) (
 	lost := rowOf(t).count(droppedMessages, 0)
 	return Evidence{TookEffect: err == nil && lost > 0,
 		Text: fmt.Sprintf("%s did not receive the transfer request; %s dropped",
-			pdNames(t, []world.NodeID{to}), Plural(lost, "message"))}, err
+			NameOf(t, to), Plural(lost, "message"))}, err
 }
 
 // randomPDMemberChange replaces a member twice as often as it removes one.
@@ -146,7 +146,7 @@ type replacePDMember struct {
 // consensus, it finishes after all faults are healed.
 func (f replacePDMember) apply(p world.Proc, t Target) (Evidence, error) {
 	nodes := f.Nodes.resolve(t)
-	oldName := pdNames(t, nodes[:1])
+	oldName := NameOf(t, nodes[0])
 	added, why, err := capability[PDFaults](t).ReplacePDMember(p, f.Nodes.narrow(t, nodes[0]))
 	switch {
 	case err != nil:
@@ -178,7 +178,7 @@ func (f removePDMembers) apply(p world.Proc, t Target) (Evidence, error) {
 	if f.Twice && len(all) > 1 {
 		nodes = []world.NodeID{nodes[0], all[(slices.Index(all, nodes[0])+1)%len(all)]}
 	}
-	who := pdNames(t, nodes)
+	who := formatNodes(t, nodes)
 	removed, why := capability[PDFaults](t).RemovePDMembers(p, nodes)
 	if removed == 0 {
 		return withoutEffect("removal of %s from the placement driver failed: %s", who, why), nil

@@ -23,14 +23,14 @@ var pdOperatorBursts = Variant{
 		prototype: pdOperatorBurst{},
 		about: "requests the given number of operators from PD at once; PICK is the seed that selects " +
 			"the operators",
-		step: "requests {Orders} operators from PD at once",
+		step: "requests {Orders} operators from {Service} at once",
 	}, {
 		text:      "pd-operator-burst move region({Region}) {From}->{To}",
 		prototype: pdMove{},
 		written:   true,
 		about: "requests one operator, which moves the replica at index FROM to a spare store. Without such a " +
 			"store, it makes that replica the leader",
-		step: "orders PD to move the replica of {Region} on {From}[ to {To}]",
+		step: "orders {Service} to move the replica of {Region} on {From}[ to {To}]",
 	}},
 }
 
@@ -82,7 +82,7 @@ const (
 // takes effect if PD starts any operator.
 func (f pdOperatorBurst) apply(p world.Proc, t Target) (Evidence, error) {
 	if damages := unrepairedDamages(t); len(damages) > 0 {
-		skipf("the corruption on s%d has not been repaired yet", damages[0].Store)
+		skipf("the corruption on %s has not been repaired yet", NameOf(t, damages[0].Store))
 	}
 
 	var started uint64

@@ -101,7 +101,7 @@ func (f reconfigureFault) apply(p world.Proc, t Target) (all Evidence, errs erro
 		return f.restart(p, t, nodes, true /* isFirst */)
 	}
 	if n := firstNotServing(p, t); n != 0 && isPaced(t) {
-		skipf("cannot start a rolling restart: %s is not serving", nameOf(t, n))
+		skipf("cannot start a rolling restart: %s is not serving", NameOf(t, n))
 	}
 	for i, n := range nodes {
 		e, err := f.restart(p, t, []world.NodeID{n}, i == 0)
@@ -109,7 +109,7 @@ func (f reconfigureFault) apply(p world.Proc, t Target) (all Evidence, errs erro
 		errs = joinErrors(errs, err)
 		if isLast := i == len(nodes)-1; !isLast && t.Up(n) && !awaitServing(p, t, n) {
 			stopped := withoutEffect("%s is not serving after %v, so the other nodes keep their settings",
-				nameOf(t, n), servingTimeout)
+				NameOf(t, n), servingTimeout)
 			return all.merge(stopped), errs
 		}
 	}

@@ -61,9 +61,9 @@ func (f replacementAttempt) apply(p world.Proc, t Target) (Evidence, error) {
 	n := f.Nodes.narrow(t, selectNodeToImpair(p, t, f.Nodes))
 	riskData(t, n)
 	if err := capability[MemberReplacements](t).ReplaceMember(p, n); err != nil {
-		return Evidence{}, fmt.Errorf("replace %s with an empty member: %w", nameOf(t, n), err)
+		return Evidence{}, fmt.Errorf("replace %s with an empty member: %w", NameOf(t, n), err)
 	}
-	evidence := withEffect("%s was wiped and added back as a new member", nameOf(t, n))
+	evidence := withEffect("%s was wiped and added back as a new member", NameOf(t, n))
 	serving := awaitServing(p, t, n)
 	if !serving {
 		evidence.Text += fmt.Sprintf(", but is not serving after %v", servingTimeout)

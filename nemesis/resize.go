@@ -40,7 +40,7 @@ var resizes = Variant{
 			text:      "resize grow",
 			prototype: growFault{},
 			about:     "adds a spare node to the cluster",
-			step:      "adds an empty store to the cluster",
+			step:      "adds an empty node to the cluster",
 		},
 		{
 			text:      "resize shrink {Nodes}",
@@ -69,7 +69,7 @@ func (growFault) apply(p world.Proc, t Target) (Evidence, error) {
 		return Evidence{}, err
 	}
 	noteNodes(t, "Nodes", spares[0].ID)
-	return withEffect("%s joined, which makes %d stores", spares[0].Name, len(storesOf(t))), nil
+	return withEffect("%s joined, which makes %d nodes", spares[0].Name, len(storesOf(t))), nil
 }
 
 // retryResize calls change until it succeeds, for as long as a replacement of a member is attempted. It
@@ -101,7 +101,7 @@ func (f shrinkFault) apply(p world.Proc, t Target) (e Evidence, err error) {
 		return resumedResize(change, err)
 	}
 	n := f.Nodes.narrow(t, f.Nodes.resolveUp(t)[0])
-	name := nameOf(t, n)
+	name := NameOf(t, n)
 	if len(storesOf(t)) <= resizer.StoresMin() {
 		if e, err = (growFault{}).apply(p, t); err != nil {
 			return e, err
@@ -119,16 +119,16 @@ func (f shrinkFault) apply(p world.Proc, t Target) (e Evidence, err error) {
 	if err := resizer.Shrink(n); err != nil {
 		return e, err
 	}
-	return e.merge(withEffect("%s left, which makes %d stores", name, len(storesOf(t)))), nil
+	return e.merge(withEffect("%s left, which makes %d nodes", name, len(storesOf(t)))), nil
 }
 
 // checkStoresIntact returns an error unless all stores have their data and are serving.
 func checkStoresIntact(p world.Proc, t Target) error {
 	if impaired := callOptional(t, DataFaults.Impaired); len(impaired) > 0 {
-		return fmt.Errorf("%s may lack data", nameOf(t, impaired[0]))
+		return fmt.Errorf("%s may lack data", NameOf(t, impaired[0]))
 	}
 	if n := firstNotServing(p, t); n != 0 {
-		return fmt.Errorf("%s is not serving", nameOf(t, n))
+		return fmt.Errorf("%s is not serving", NameOf(t, n))
 	}
 	return nil
 }

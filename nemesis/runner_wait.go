@@ -88,9 +88,9 @@ func (r *runner) onMatch(p world.Proc, w *row, c Condition, seen Match) {
 	defer func() { r.injecting-- }()
 	f := w.Fault.(When)
 	took := p.Now().Sub(pending.began).Truncate(time.Millisecond)
-	f.Cond.SingleRegion = false                                   // the match names the region
-	f.Cond.After = 0                                              // the evidence has the time of the match instead
-	what := strings.TrimSpace(fmt.Sprintf("%v %v", f.Cond, seen)) // a PD member has no region
+	f.Cond.SingleRegion = false // the match names the region
+	f.Cond.After = 0            // the evidence has the time of the match instead
+	what := strings.TrimSpace(fmt.Sprintf("%v %v", f.Cond, describeMatch(r.t, seen)))
 	known := withoutEffect("%s after %s", what, formatSeconds(took))
 	if c.After > 0 {
 		r.unlocked(func() { p.Sleep(min(c.After, r.deadline().Sub(p.Now()))) })

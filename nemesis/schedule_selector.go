@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 
 	"ordeal/world"
 )
@@ -102,6 +101,10 @@ func (sel Selector) resolve(t Target) []world.NodeID {
 func (sel Selector) note(t Target, nodes []world.NodeID) {
 	if sel != everyStore && sel != everyPDMember && sel != rest {
 		noteNodes(t, sel.String(), nodes...)
+	} else if c, ok := As[*choices](t); ok && sel != rest {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.group = nodes
 	}
 }
 
@@ -115,9 +118,9 @@ func (sel Selector) selectNodes(t Target) []world.NodeID {
 				return []world.NodeID{n}
 			}
 		}
-		skipf("store %d does not exist", sel.N)
+		skipf("%v does not exist", sel)
 	case SelectAny:
-		up := nonEmpty(upOnly(t, stores), "no store is up")
+		up := nonEmpty(upOnly(t, stores), "no node is up")
 		return []world.NodeID{nth(up, sel.N)}
 	case SelectLeader:
 		return []world.NodeID{selectRegionWithLeader(t, sel.N).Leader}
@@ -128,7 +131,7 @@ func (sel Selector) selectNodes(t Target) []world.NodeID {
 	case SelectHeldStore:
 		held, _ := As[heldNode](t)
 		if !slices.Contains(stores, world.NodeID(held)) {
-			skipf("no store has been held")
+			skipf("no node has been held")
 		}
 		return []world.NodeID{world.NodeID(held)}
 	case SelectMajority:
@@ -138,7 +141,7 @@ func (sel Selector) selectNodes(t Target) []world.NodeID {
 		return followers[:min(len(followers), quorum)]
 	case SelectStores:
 		nodes, _ := splitByMask(sel.N, stores)
-		return nonEmpty(nodes, "mask %#x selects no store", sel.N)
+		return nonEmpty(nodes, "mask %#x selects no node", sel.N)
 	case SelectAll, SelectRest:
 		// It is up to a partition to remove its other group from the rest.
 		return nonEmpty(stores, "there are no stores")
@@ -158,7 +161,7 @@ func (sel Selector) selectNodes(t Target) []world.NodeID {
 // resolveUp is like resolve, but returns only the nodes that are up.
 func (sel Selector) resolveUp(t Target) []world.NodeID {
 	nodes := sel.resolve(t)
-	up := nonEmpty(upOnly(t, nodes), "%s already down", sel.names(t, nodes))
+	up := nonEmpty(upOnly(t, nodes), "%s already down", formatNodes(t, nodes))
 	sel.note(t, up)
 	return up
 }
@@ -169,31 +172,6 @@ func (sel Selector) resolveInService(t Target) world.NodeID {
 	nodes := sel.resolve(t)
 	inService := without(nodes, decommissionedStores(t))
 	return sel.narrow(t, nonEmpty(inService, "%s is already being decommissioned", formatNodes(t, nodes))[0])
-}
-
-// names formats nodes that the selector resolved to, for use in evidence.
-func (sel Selector) names(t Target, nodes []world.NodeID) string {
-	if sel.selectsPD() {
-		return pdNames(t, nodes)
-	}
-	return formatNodes(t, nodes)
-}
-
-// pdNames formats members by position, as in "pd1 pd2", or returns "pd" for all of them. The members of
-// a named service keep their own names.
-func pdNames(t Target, nodes []world.NodeID) string {
-	if pdService(t) != "" {
-		return formatNodes(t, nodes)
-	}
-	all := pdsOf(t)
-	if len(nodes) == len(all) {
-		return "pd"
-	}
-	var words []string
-	for _, n := range nodes {
-		words = append(words, fmt.Sprintf("pd%d", slices.Index(all, n)+1))
-	}
-	return strings.Join(words, " ")
 }
 
 // nonEmpty returns nodes, or skips the fault with the given reason if there are none.
@@ -208,7 +186,7 @@ func nonEmpty(nodes []world.NodeID, format string, args ...any) []world.NodeID {
 func selectPDLeader(t Target) world.NodeID {
 	leader := pdLeader(t)
 	if leader == 0 {
-		skipf("the placement driver has no known leader")
+		skipf("%s has no known leader", pdName(t))
 	}
 	return leader
 }

@@ -64,7 +64,7 @@ type Minority struct {
 func ChooseMinority(p world.Proc, in *Injector, rng *rand.Rand, syncDelay time.Duration) (_ *Minority, unfit string) {
 	t := in.target
 	if n := firstNotServing(p, t); n != 0 && !slices.Contains(lostStores(t), n) {
-		return nil, nameOf(t, n) + " is not serving"
+		return nil, NameOf(t, n) + " is not serving"
 	}
 	m := &Minority{in: in, rng: rng}
 	options := m.storeFaults(m.chooseStores(), syncDelay)
@@ -196,11 +196,15 @@ func (m *Minority) Describe() phrase.Text {
 	if len(m.Nodes) == 0 {
 		return phrase.Format("all nodes were healthy")
 	}
-	names := xslices.Map(m.Nodes, func(n world.NodeID) phrase.Text { return phrase.Node(n, nameOf(m.in.target, n)) })
-	if len(names) > 1 {
-		return phrase.Format("each of %s was %s", phrase.Join(names, " and "), m.Fault)
+	names := xslices.Map(m.Nodes, func(n world.NodeID) phrase.Text { return phrase.Node(n, NameOf(m.in.target, n)) })
+	state := string(m.Fault)
+	if m.Fault == MinorityWithoutPD {
+		state = "cut off from " + pdName(m.in.target)
 	}
-	return phrase.Format("%s was %s", names[0], m.Fault)
+	if len(names) > 1 {
+		return phrase.Format("each of %s was %s", phrase.Join(names, " and "), state)
+	}
+	return phrase.Format("%s was %s", names[0], state)
 }
 
 // IsUnreachable reports whether the fault keeps the minority from leading. Each of the other nodes can then
@@ -327,7 +331,7 @@ func (m *Minority) Transfer(
 	if last.Err != nil {
 		result = "failed: " + last.Err.Error()
 	}
-	leader := phrase.Node(first.Leader, nameOf(in.target, first.Leader))
+	leader := phrase.Node(first.Leader, NameOf(in.target, first.Leader))
 	if has[RegionMap](in.target) {
 		leader = phrase.Format("%s, the leader of %s,", leader, phrase.Region(first.ID))
 	}

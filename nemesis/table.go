@@ -114,6 +114,7 @@ func (tb *Table) add(t Target, e Entry, index, action int) *row {
 	step, _ := As[StepPosition](t)
 	w := &row{Entry: e, table: tb, record: newRecord(e.Fault, int(step), index)}
 	w.record.Action = action
+	w.record.Named, w.record.Description = Describe(t, e.Fault)
 	w.record.AtS = tb.now().Seconds()
 	tb.locked(func() {
 		w.id = len(tb.rows)
@@ -180,9 +181,6 @@ func (w *row) snapshot() world.FaultRecord {
 	r := w.record
 	if r.Active = w.state != rowEnded; r.Active {
 		r.HealS = now
-	}
-	if r.Named == "" {
-		r.Named, r.Description = Describe(w.Fault)
 	}
 	for _, own := range w.impairments {
 		i := *own
@@ -252,19 +250,18 @@ func (w *row) apply(p world.Proc, t Target, known Evidence, deadline world.Time)
 	applied, err := bounded.apply(f, With(t, w, chosen))
 	nodes := disturbedNodes(t, f, applied, chosen)
 	lasts = applied.Skipped == "" && w.For > 0
-	rename := serviceNamer(t)
+	named, description := describe(t, w.Fault, chosen)
 
 	w.table.locked(func() {
 		if applied.Skipped != "" && len(w.impairments) > 0 {
 			applied = withoutEffect("abandoned: %s", applied.Skipped)
 		}
 		w.state = rowActive
-		w.record.Named, w.record.Description = describe(w.Fault, chosen)
+		w.record.Named, w.record.Description = named, description
 		w.record.AtS = bounded.began.Seconds()
 		w.record.WaitedS = bounded.began.Sub(called).Seconds()
 		w.record.Nodes = nodes
 		addEvidence(&w.record, known.merge(applied), err)
-		rename(&w.record)
 	})
 	if !lasts {
 		err = joinErrors(err, w.heal(p))
@@ -314,12 +311,7 @@ func (w *row) end(e Evidence, err error) {
 
 // conclude ends a pending fault without applying it.
 func (w *row) conclude(e Evidence) {
-	rename := serviceNamer(w.table.target)
-	w.table.locked(func() {
-		w.record.Named, w.record.Description = Describe(w.Fault)
-		w.end(e, nil)
-		rename(&w.record)
-	})
+	w.table.locked(func() { w.end(e, nil) })
 }
 
 // Timeouts of the steps of healing that need the cluster to respond, and the pause between

@@ -78,7 +78,7 @@ func awaitAllServing(p world.Proc, t Target) (evidence Evidence) {
 	nextRestart := p.Now()
 	for end := p.Now().Add(servingTimeout); firstNotServing(p, t) != 0; p.Sleep(servingPoll) {
 		if p.Now() >= end {
-			name := nameOf(t, firstNotServing(p, t))
+			name := NameOf(t, firstNotServing(p, t))
 			return evidence.merge(withoutEffect("%s is not serving after %v", name, servingTimeout))
 		}
 		allUp := len(upOnly(t, storesOf(t))) == len(storesOf(t))

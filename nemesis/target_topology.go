@@ -1,10 +1,6 @@
 package nemesis
 
 import (
-	"cmp"
-
-	"ordeal/internal/phrase"
-	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -33,30 +29,6 @@ func NodesOf(t Target, role Role) (ids []world.NodeID) {
 func storesOf(t Target) []world.NodeID  { return NodesOf(t, RoleStore) }
 func pdsOf(t Target) []world.NodeID     { return NodesOf(t, RolePD) }
 func clientsOf(t Target) []world.NodeID { return NodesOf(t, RoleClient) }
-
-// NameOf returns the name by which all texts call a node; see [Node.Name]. t may be nil.
-func NameOf(t Target, id world.NodeID) string {
-	if names, ok := As[interface{ NameOf(world.NodeID) string }](t); ok {
-		return names.NameOf(id)
-	}
-	return cmp.Or(nodeOf(t, id).Name, phrase.Store(id).String())
-}
-
-// nodeOf returns the node with an ID, or the zero value if t is nil or does not list it.
-func nodeOf(t Target, id world.NodeID) Node {
-	if t == nil {
-		return Node{}
-	}
-	return xslices.Find(t.Nodes(), func(n Node) bool { return n.ID == id })
-}
-
-// formatNodes returns the names of nodes, separated by spaces.
-func formatNodes(t Target, nodes []world.NodeID) string {
-	return xslices.Join(nodes, " ", func(id world.NodeID) string { return NameOf(t, id) })
-}
-
-// nameOf returns the name of one node.
-func nameOf(t Target, n world.NodeID) string { return formatNodes(t, []world.NodeID{n}) }
 
 // implicitRegionID is the ID of the single implicit region of a target without a RegionMap.
 const implicitRegionID = 1

@@ -44,19 +44,19 @@ func (f transferLeaderFault) apply(p world.Proc, t Target) (Evidence, error) {
 // transferLeader transfers a region's leadership to a store, and waits briefly for the new leader.
 func transferLeader(p world.Proc, t Target, before Region, to world.NodeID) (Evidence, error) {
 	err := capability[Transfers](t).TransferLeader(p, before.ID, to)
-	err = wrapf(err, "transfer region %d from %s to %s", before.ID, nameOf(t, before.Leader), nameOf(t, to))
+	err = wrapf(err, "transfer region %d from %s to %s", before.ID, NameOf(t, before.Leader), NameOf(t, to))
 	now, moved := awaitRegion(p, t, before.ID, err == nil, func(r Region) bool {
 		return r.Leader != 0 && r.Leader != before.Leader && r.Term >= before.Term
 	})
 	if !moved {
 		return withoutEffect("leadership of %s did not move from %s",
-			phrase.Region(before.ID), nameOf(t, before.Leader)), err
+			phrase.Region(before.ID), NameOf(t, before.Leader)), err
 	}
 	e := withEffect("leadership of %s moved from %s to %s",
-		phrase.Region(before.ID), nameOf(t, before.Leader), nameOf(t, now.Leader))
+		phrase.Region(before.ID), NameOf(t, before.Leader), NameOf(t, now.Leader))
 	if now.Leader != to { // an election has moved it, whether or not the transfer has caused that
 		e.TookEffect = false
-		e.Text += fmt.Sprintf(" instead of %s", nameOf(t, to))
+		e.Text += fmt.Sprintf(" instead of %s", NameOf(t, to))
 	}
 	if now.Term != 0 {
 		e.Text += fmt.Sprintf(" (term %d to %d)", before.Term, now.Term)

@@ -48,7 +48,7 @@ var upgrades = Variant{
 			prototype: switchLeaders{},
 			needs:     []requirement{needLeader},
 			about:     "moves leadership to a node that runs the other version",
-			step:      "moves leaders to stores that run the other version",
+			step:      "moves leaders to nodes that run the other version",
 		},
 	},
 }
@@ -149,10 +149,10 @@ func (f upgradeFault) apply(p world.Proc, t Target) (Evidence, error) {
 	})
 	for _, v := range u.Versions() {
 		if v.Failing {
-			skipf("%s has exited, and has not served since", nameOf(t, v.ID))
+			skipf("%s has exited, and has not served since", NameOf(t, v.ID))
 		}
 		if v.Unproven {
-			skipf("%s has not served since its version was changed", nameOf(t, v.ID))
+			skipf("%s has not served since its version was changed", NameOf(t, v.ID))
 		}
 	}
 
@@ -201,7 +201,7 @@ func (f upgradeFault) replace(t Target, u Upgrades, n world.NodeID) (Evidence, e
 		verb = "rolled back"
 	}
 	version := u.Install(n, !f.Rollback)
-	evidence := withEffect("%s %s to %s", nameOf(t, n), verb, version)
+	evidence := withEffect("%s %s to %s", NameOf(t, n), verb, version)
 	if !t.Up(n) {
 		evidence.Text += " while down"
 		return evidence, nil
@@ -221,7 +221,7 @@ func (f upgradeFault) replace(t Target, u Upgrades, n world.NodeID) (Evidence, e
 		return Evidence{}, err
 	})
 	restartErr := bringUp(t, n)
-	return evidence, joinErrors(wrapf(err, "stop %s", nameOf(t, n)), restartErr)
+	return evidence, joinErrors(wrapf(err, "stop %s", NameOf(t, n)), restartErr)
 }
 
 // HasUpgrade reports whether the schedule upgrades a node.
@@ -288,7 +288,7 @@ func awaitUpgradable(p world.Proc, t Target, timeout time.Duration) (err error) 
 		err = nil
 		for _, v := range u.Versions() {
 			if !t.Up(v.ID) || !u.Serves(p, v.ID) {
-				err = fmt.Errorf("%s is not serving after %v", nameOf(t, v.ID), timeout)
+				err = fmt.Errorf("%s is not serving after %v", NameOf(t, v.ID), timeout)
 				return false
 			}
 		}

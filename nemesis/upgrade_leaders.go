@@ -69,9 +69,9 @@ func (f switchLeaders) apply(p world.Proc, t Target) (evidence Evidence, err err
 		if candidates := successors(leader, pdsOf(t)); len(candidates) > 0 {
 			to := nth(candidates, f.To)
 			if err := capability[PDMembers](t).TransferPD(p, to); err != nil {
-				return evidence, fmt.Errorf("transfer PD's leadership: %w", err)
+				return evidence, fmt.Errorf("transfer %s's leadership: %w", pdName(t), err)
 			}
-			evidence = evidence.merge(withEffect("PD's leadership is moving to %s", nameOf(t, to)))
+			evidence = evidence.merge(withEffect("%s's leadership is moving to %s", pdName(t), NameOf(t, to)))
 		}
 	}
 	if evidence.Text == "" {
@@ -93,14 +93,14 @@ func switchLeader(p world.Proc, t Target, region Region, to world.NodeID) (Evide
 	}
 
 	if !canLoseStore(t) {
-		skipf("cannot stop %s without losing a quorum", nameOf(t, region.Leader))
+		skipf("cannot stop %s without losing a quorum", NameOf(t, region.Leader))
 	}
 	_, err := stopGracefully(t, []world.NodeID{region.Leader})
-	evidence := withoutEffect("%s was restarted, but no other leader was elected meanwhile", nameOf(t, region.Leader))
+	evidence := withoutEffect("%s was restarted, but no other leader was elected meanwhile", NameOf(t, region.Leader))
 	waitUntil(p, ElectionOf(t), servingPoll, func() bool {
 		now, _ := regionByID(t, region.ID) // a region that is gone has no leader
 		if now.Leader != 0 && now.Leader != region.Leader {
-			evidence = withEffect("%s was restarted, and %s took over", nameOf(t, region.Leader), nameOf(t, now.Leader))
+			evidence = withEffect("%s was restarted, and %s took over", NameOf(t, region.Leader), NameOf(t, now.Leader))
 		}
 		return evidence.TookEffect
 	})

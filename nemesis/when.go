@@ -149,9 +149,9 @@ type Match struct {
 	Call HeldCall
 }
 
-// String returns a phrase to follow the state's name, such as "of region 7 on s2", or "" for the
+// describeMatch returns a phrase to follow the state's name, such as "of region 7 on s2", or "" for the
 // zero Match.
-func (m Match) String() string {
+func describeMatch(t Target, m Match) string {
 	var words []string
 	if m.Detail != "" {
 		words = append(words, "("+m.Detail+")")
@@ -163,7 +163,7 @@ func (m Match) String() string {
 		words = append(words, fmt.Sprintf("with region %d", m.Other))
 	}
 	if m.Store != 0 {
-		words = append(words, fmt.Sprintf("on s%d", m.Store))
+		words = append(words, "on "+NameOf(t, m.Store))
 	}
 	return strings.Join(words, " ")
 }

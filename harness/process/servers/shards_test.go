@@ -30,6 +30,7 @@ import (
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
+	"ordeal/world"
 )
 
 // shardedSystem is an adapter for five stores in memory that have only a list of shards. A balancer
@@ -497,6 +498,30 @@ type ledSystem struct{ coordinatedSystem }
 
 func (ledSystem) LeadsService(_ context.Context, n *process.Node) (bool, error) {
 	return n.Name == "scheduler2", nil
+}
+
+// systemWithS3 has a service whose name is the default name of its third node.
+type systemWithS3 struct{ *shardedSystem }
+
+func (systemWithS3) Helpers(int) []process.Helper {
+	return []process.Helper{{Name: "s3", Role: nemesis.RolePD, Service: "s3"}}
+}
+
+func TestServiceNamedLikeANode(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := shardedConfig(systemWithS3{rangeSystem("none")},
+			"+1s for 1s kill pd\n+3s for 1s kill pd any(0)\n+5s for 1s kill store(2)\n+7s for 1s kill store(6)")
+		cfg.Out = t.TempDir()
+		s := execute(t, cfg)
+		require.Equal(t, []string{"kill s3", "kill s3", "kill n2", "kill node 6"}, xslices.Map(s.Faults, world.FaultRecord.Title))
+		require.Equal(t, "s3 down; s3 restarted", s.Faults[0].Evidence)
+		require.Equal(t, []world.NodeID{6}, s.Faults[0].Nodes)
+		page, err := os.ReadFile(filepath.Join(cfg.Out, harness.ReportFile))
+		require.NoError(t, err)
+		require.Contains(t, string(page), "kill s3")
+		require.NotContains(t, string(page), "kill n3")
+	})
 }
 
 func TestFaultsOfACoordinator(t *testing.T) {

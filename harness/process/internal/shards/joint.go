@@ -28,8 +28,8 @@ func (j jointMembers) ChangePeers(p world.Proc, region uint64, changes []nemesis
 		case addsOrRemoves && len(changes) == 1:
 			return j.addOrRemove(p, region, change)
 		case addsOrRemoves:
-			return fmt.Errorf("%v: a joint change can only promote and demote the replicas on %s",
-				change, replicaNames(shard))
+			return fmt.Errorf("%v on %s: a joint change can only promote and demote the replicas on %s",
+				change.Kind, n.Name, replicaNames(shard))
 		case change.Kind == nemesis.MakeVoter:
 			c.Promote = append(c.Promote, n)
 		default:
