@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness/known"
+	"ordeal/world"
 )
 
 // An error of Ordeal itself is no evidence against the system under test, and the next seed may well
@@ -43,7 +44,7 @@ func (r Runner) recordInternal(c Config, s *Summary, cause error) (_ *Summary, e
 		reason = known.KindInternal + ": " + reason
 	}
 	if s == nil {
-		s = &Summary{Faults: []Fault{}}
+		s = &Summary{Faults: []world.FaultRecord{}}
 	}
 	if s.Verdict == checker.FAIL {
 		s.Warnings = append(s.Warnings, reason+"; "+InternalAdvice)

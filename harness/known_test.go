@@ -95,7 +95,7 @@ func (repeatingSystem) Supervise() bool                  { return false }
 func (repeatingSystem) Diagnose() harness.Diagnosis      { return harness.Diagnosis{} }
 func (repeatingSystem) Assertions() []checker.CheckCount { return nil }
 
-func (s repeatingSystem) Incidents([]harness.Fault) (found []checker.Violation, explained map[string]int) {
+func (s repeatingSystem) Incidents([]world.FaultRecord) (found []checker.Violation, explained map[string]int) {
 	for i, message := range s.messages {
 		v := checker.Violation{Check: "wrong result", Headline: message, Message: message, At: world.Time(i + 1)}
 		found = append(found, v)
@@ -146,7 +146,7 @@ func (e *excusing) Extend(*harness.Handle) harness.Extension {
 }
 
 func (*excusing) Documented(o known.Circumstances) *known.Excuse {
-	if slices.ContainsFunc(o.Faults, func(f harness.Fault) bool { return f.Kind == "kill" }) {
+	if slices.ContainsFunc(o.Faults, func(f world.FaultRecord) bool { return f.Kind == "kill" }) {
 		return &known.Excuse{Note: "see its manual", Without: []string{"kill"}}
 	}
 	return nil

@@ -45,32 +45,6 @@ func (rec *record) armMessageFaults(clock *nemesis.Clock) {
 // but has more to do in it. They otherwise end when the fault phase begins.
 func (h *Handle) EndStartFaults() { h.player.record.messages.EndStart(h.player.env.Now()) }
 
-// faultRecords returns the records of the faults that the nemesis has injected so far. Their entries refer
-// to the whole plan.
-func (rec *record) faultRecords() (all []world.FaultRecord) {
-	if rec.messages != nil {
-		all = rec.messages.Records(rec.env.Now())
-	}
-	var indexes []int // of the runner's entries
-	for i, e := range rec.plan.whole.Schedule {
-		if !nemesis.IsMessageFault(e.Fault) {
-			indexes = append(indexes, i)
-		}
-	}
-	for _, r := range rec.env.table.All {
-		switch {
-		case r.Step > 0:
-			r.StepName = rec.steps[r.Step-1].Name
-		case r.Entry >= len(indexes): // it completes an upgrade
-			r.Entry += len(rec.plan.whole.Schedule) - len(indexes)
-		case r.Entry != nemesis.NoEntry:
-			r.Entry = indexes[r.Entry]
-		}
-		all = append(all, r)
-	}
-	return all
-}
-
 // affectedMessages returns Summary.Messages.
 func (rec *record) affectedMessages() []nemesis.AffectedMessage {
 	if rec.messages == nil {

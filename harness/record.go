@@ -91,9 +91,30 @@ func (rec *record) progress() Progress {
 	return progress
 }
 
-// faults returns the faults of the run so far. Active faults are reported as ending now.
-func (rec *record) faults() []Fault {
-	return sortedByStart(append(rec.faultRecords(), rec.actions.list()...))
+// faults returns the run's record of faults so far, in the order of their starts. The entries refer to the
+// whole plan, and active faults are reported as ending now.
+func (rec *record) faults() (all []world.FaultRecord) {
+	if rec.messages != nil {
+		all = rec.messages.Records(rec.env.Now())
+	}
+	var indexes []int // of the runner's entries
+	for i, e := range rec.plan.whole.Schedule {
+		if !nemesis.IsMessageFault(e.Fault) {
+			indexes = append(indexes, i)
+		}
+	}
+	for _, r := range rec.env.table.All {
+		switch {
+		case r.Step > 0:
+			r.StepName = rec.steps[r.Step-1].Name
+		case r.Entry >= len(indexes): // it completes an upgrade
+			r.Entry += len(rec.plan.whole.Schedule) - len(indexes)
+		case r.Entry != nemesis.NoEntry:
+			r.Entry = indexes[r.Entry]
+		}
+		all = append(all, r)
+	}
+	return sortedByStart(append(all, rec.actions.list()...))
 }
 
 // ineffectiveFaults returns the requested families and variants that the system supports, but of which no
@@ -103,7 +124,7 @@ func (rec *record) ineffectiveFaults() (names []string) {
 	faults := rec.faults()
 	for _, v := range rec.plan.variants() {
 		name := selection.NameFor(v.Name)
-		tookEffect := func(f Fault) bool { return f.TookEffect && selection.NameFor(f.Variant) == name }
+		tookEffect := func(f world.FaultRecord) bool { return f.TookEffect && selection.NameFor(f.Variant) == name }
 		if !slices.ContainsFunc(faults, tookEffect) {
 			names = append(names, name)
 		}
@@ -113,8 +134,8 @@ func (rec *record) ineffectiveFaults() (names []string) {
 
 // hadClockFault reports whether a fault of the family clock has been active since a time.
 func (rec *record) hadClockFault(since world.Time) bool {
-	return slices.ContainsFunc(rec.faultRecords(), func(r world.FaultRecord) bool {
-		return r.To() >= since && r.Skipped == "" && r.Kind == "clock"
+	return slices.ContainsFunc(rec.faults(), func(r world.FaultRecord) bool {
+		return r.To() >= since && r.Skipped == "" && r.Kind == "clock" && r.HasSource()
 	})
 }
 
@@ -125,7 +146,7 @@ func (rec *record) hadNoFaults() bool {
 	if rec.checksSetup() {
 		return false
 	}
-	return rec.cfg.Wall && len(rec.plan.Schedule) == 0 && !slices.ContainsFunc(rec.faults(), Fault.IsFault)
+	return rec.cfg.Wall && len(rec.plan.Schedule) == 0 && !slices.ContainsFunc(rec.faults(), world.FaultRecord.IsFault)
 }
 
 // lacksFaults reports whether the run was meant to have faults, but none has taken effect. The faults
@@ -134,7 +155,7 @@ func (rec *record) lacksFaults() bool {
 	if rec.futureStart > 0 {
 		return false // the future may have omitted them
 	}
-	records := rec.faultRecords()
+	records := rec.faults()
 	if len(rec.plan.Schedule) > 0 {
 		// Most plans have an unreliable network, which does not make up for their other faults.
 		return !slices.ContainsFunc(records, func(r world.FaultRecord) bool {
@@ -150,5 +171,5 @@ func (rec *record) lacksFaults() bool {
 		})
 	}
 	wantsFaults := len(rec.plan.whole.Entries()) > 0 || (!rec.plan.given && rec.cfg.Nemesis != noFaults)
-	return wantsFaults && !slices.ContainsFunc(rec.faults(), func(f Fault) bool { return f.IsFault() && !f.Inert() })
+	return wantsFaults && !slices.ContainsFunc(rec.faults(), func(f world.FaultRecord) bool { return f.IsFault() && !f.Inert() })
 }

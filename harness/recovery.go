@@ -19,7 +19,7 @@ type Supervised interface {
 	// failed assertions that no fault explains, and the violations that the system's checks have found.
 	// Each has a time, and a headline of one line. explained counts the other incidents, by names such
 	// as "exit (disk error)".
-	Incidents(faults []Fault) (violations []checker.Violation, explained map[string]int)
+	Incidents(faults []world.FaultRecord) (violations []checker.Violation, explained map[string]int)
 	// Assertions lists the assertions that the nodes have declared or reached, and the properties
 	// that the system has checked. It is called after Stop.
 	Assertions() []checker.CheckCount

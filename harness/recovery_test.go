@@ -28,7 +28,7 @@ func (s crashLoopSystem) Diagnose() harness.Diagnosis {
 	return harness.Diagnosis{Cause: "n2 exited 10 times in a row", Events: s.events}
 }
 
-func (crashLoopSystem) Incidents([]harness.Fault) ([]checker.Violation, map[string]int) {
+func (crashLoopSystem) Incidents([]world.FaultRecord) ([]checker.Violation, map[string]int) {
 	return nil, nil
 }
 

@@ -131,7 +131,7 @@ func (res *results) page() report.Data {
 		d.DetectedBy = res.triage.DetectedBy(&d.Violations[0])
 	}
 	all := res.record.actions.withDeferred(res.record.faults())
-	d.Faults = slices.DeleteFunc(all, func(f Fault) bool { return f.Skipped != "" })
+	d.Faults = slices.DeleteFunc(all, func(f world.FaultRecord) bool { return f.Skipped != "" })
 	d.SkippedFaults = len(all) - len(d.Faults)
 	return d
 }
@@ -352,7 +352,7 @@ func writeMissingIssue(c Config, s *Summary) error {
 	}
 	for _, e := range plan.Schedule {
 		end := e.At + e.For
-		planned := Fault{Fault: nemesis.Text(e.Fault), AtS: e.At.Seconds(), HealS: end.Seconds(), TookEffect: true}
+		planned := world.FaultRecord{Fault: nemesis.Text(e.Fault), AtS: e.At.Seconds(), HealS: end.Seconds(), TookEffect: true}
 		planned.Named, planned.Description = nemesis.Describe(nil /* target */, e.Fault)
 		d.Faults = append(d.Faults, planned)
 	}

@@ -12,6 +12,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness/known"
 	"ordeal/workloads"
+	"ordeal/world"
 	"ordeal/world/sim"
 )
 
@@ -263,7 +264,7 @@ func (rec *record) successes() *checker.Successes {
 var digits = regexp.MustCompile(`\d+`)
 
 // addIncidents fails the run for each kind of incident that no fault explains, and counts the others.
-func (vd *verdict) addIncidents(system Supervised, faults []Fault) {
+func (vd *verdict) addIncidents(system Supervised, faults []world.FaultRecord) {
 	all, explained := system.Incidents(faults)
 	vd.endCheck(incidentsCheck, nil)
 	vd.assertions = system.Assertions()

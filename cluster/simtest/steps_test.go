@@ -182,7 +182,7 @@ func TestFaultsOfStepsAreRecorded(t *testing.T) {
 		for _, e := range faults {
 			// The simulator traces the end of a fault of links or disks like its start.
 			mayBeHealing := e.Kind == sim.KindNet || e.Kind == sim.KindDisk
-			isFault := func(f harness.Fault) bool {
+			isFault := func(f world.FaultRecord) bool {
 				if f.Kind == "merge" && e.Kind == sim.KindNet {
 					return f.From() <= e.Time && e.Time <= f.To()+1
 				}

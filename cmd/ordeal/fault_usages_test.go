@@ -16,6 +16,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 var (
@@ -195,9 +196,9 @@ func (m *usageMatrix) try(batch []nemesis.Usage, round int) (left []nemesis.Usag
 	}
 	summary := m.run(schedule, end, flags...)
 	for i, v := range batch {
-		isOther := func(f harness.Fault) bool { return f.Fault != faults[i] }
+		isOther := func(f world.FaultRecord) bool { return f.Fault != faults[i] }
 		records := slices.DeleteFunc(slices.Clone(summary.Faults), isOther)
-		if slices.ContainsFunc(records, func(f harness.Fault) bool { return f.TookEffect }) {
+		if slices.ContainsFunc(records, func(f world.FaultRecord) bool { return f.TookEffect }) {
 			continue
 		}
 		left = append(left, v)

@@ -104,7 +104,7 @@ func (w *witness) suspects(n int) (all []harness.Moment) {
 }
 
 // entryOf returns the entry of the witness's timeline that a fault of its run belongs to, if there is one.
-func (w *witness) entryOf(f harness.Fault) (_ nemesis.Entry, ok bool) {
+func (w *witness) entryOf(f world.FaultRecord) (_ nemesis.Entry, ok bool) {
 	schedule := w.timeline.Plan.Schedule
 	if f.Step != 0 || !f.HasSource() || f.Entry >= len(schedule) || nemesis.Text(schedule[f.Entry].Fault) != f.Fault {
 		return nemesis.Entry{}, false

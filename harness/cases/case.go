@@ -21,6 +21,7 @@ import (
 	"ordeal/harness/known"
 	"ordeal/nemesis"
 	"ordeal/workloads"
+	"ordeal/world"
 )
 
 // Case is a family of runs that fail in one way, at a measured rate.
@@ -103,7 +104,7 @@ func Happenings(s *harness.Summary) (names []string) {
 
 // happeningOf returns the name of one of a run's faults among its Happenings. The text of a fault that a step
 // has chosen depends on the state of the system, which any fix may change, so only its family counts.
-func happeningOf(f harness.Fault) string {
+func happeningOf(f world.FaultRecord) string {
 	if f.Entry != nemesis.NoEntry {
 		return f.Fault
 	}

@@ -179,7 +179,7 @@ func TestOnlyWhatPrecedesAFailureHasHappened(t *testing.T) {
 	t.Parallel()
 	const second = world.Time(time.Second)
 	s := &harness.Summary{
-		Faults: []harness.Fault{
+		Faults: []world.FaultRecord{
 			{Fault: "partition", AtS: 1, TookEffect: true},
 			{Kind: "split", StepName: "storm", Entry: nemesis.NoEntry, AtS: 1, TookEffect: true},
 			{Kind: "merge", StepName: "storm", Entry: nemesis.NoEntry, AtS: 1},
@@ -196,7 +196,7 @@ func TestOnlyWhatPrecedesAFailureHasHappened(t *testing.T) {
 func TestChosenFaultsHappenByFamily(t *testing.T) {
 	t.Parallel()
 	s := &harness.Summary{
-		Faults: []harness.Fault{
+		Faults: []world.FaultRecord{
 			{Kind: "split", Fault: "split region(3)", Step: 1, Entry: 0, TookEffect: true},
 			{Kind: "kill", Fault: "kill store(1)", StepName: "straggler", Entry: nemesis.NoEntry, TookEffect: true},
 			{Kind: "kill", Fault: "kill store(2)", StepName: "straggler", Entry: nemesis.NoEntry, TookEffect: true},

@@ -14,6 +14,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/internal/xslices"
+	"ordeal/world"
 )
 
 // statusesOf returns the statuses of a run's findings.
@@ -140,7 +141,7 @@ type faultyBuild struct{ alwaysLoses bool }
 func (b faultyBuild) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
 	kills := c.Seed != 5
 	s, err := failsWhen("", func(harness.Config) bool { return kills || b.alwaysLoses }, "loss").Run(ctx, c)
-	s.Faults = []harness.Fault{{Variant: "kill", TookEffect: kills}, {Variant: "pause", TookEffect: c.Seed == 1}}
+	s.Faults = []world.FaultRecord{{Variant: "kill", TookEffect: kills}, {Variant: "pause", TookEffect: c.Seed == 1}}
 	return s, err
 }
 
@@ -165,7 +166,7 @@ func TestCausesAreCommonToAllWitnesses(t *testing.T) {
 	t.Parallel()
 	var record baseRecord
 	for _, other := range []string{"pause", "partition"} {
-		faults := []harness.Fault{{Variant: "kill", TookEffect: true}, {Variant: other, TookEffect: true}}
+		faults := []world.FaultRecord{{Variant: "kill", TookEffect: true}, {Variant: other, TookEffect: true}}
 		record.addWitness(&harness.Summary{Faults: faults})
 	}
 	require.Equal(t, []string{"kill"}, record.causes)

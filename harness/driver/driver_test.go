@@ -23,6 +23,7 @@ import (
 	"ordeal/harness/driver"
 	"ordeal/harness/driver/cli"
 	"ordeal/harness/internal/toytest"
+	"ordeal/world"
 )
 
 type toy = toytest.System
@@ -51,7 +52,7 @@ func (f fakeExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summa
 		Verdict: checker.OK, TraceHash: "c0ffee", VirtualS: 20, Ops: harness.Ops{OK: 7, Failed: 2, Unknown: 1},
 		Changes: map[string]int{harness.LeaderTransfer: 3, harness.Split: 0},
 		Reached: map[string]uint64{"split": 2, "merging": 0},
-		Faults: []harness.Fault{
+		Faults: []world.FaultRecord{
 			{Kind: "split", Skipped: "too little data"},
 			{Kind: "kill", TookEffect: true, Evidence: strings.Repeat("cut ", 50)},
 			{Kind: "kill"},

@@ -59,7 +59,7 @@ func (b racyBuild) Run(_ context.Context, c harness.Config) (*harness.Summary, e
 	var lag time.Duration
 	for i, e := range plan.Schedule {
 		at := e.At + lag
-		f := harness.Fault{Entry: i, Fault: nemesis.Text(e.Fault), AtS: at.Seconds(), HealS: at.Seconds(), TookEffect: true}
+		f := world.FaultRecord{Entry: i, Fault: nemesis.Text(e.Fault), AtS: at.Seconds(), HealS: at.Seconds(), TookEffect: true}
 		if wait, ok := e.Fault.(nemesis.Await); ok {
 			flush = at + wait.Within/2
 			f.TookEffect = wait.State == "flushing" && !has("renamed")

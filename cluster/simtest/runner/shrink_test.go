@@ -140,7 +140,7 @@ func TestShrinkUsesFailureTime(t *testing.T) {
 	from := failingSummary()
 	from.Times = failedAfter(2000500 * time.Microsecond)
 	from.VirtualS = from.Times.Failure.Seconds()
-	from.Faults = []harness.Fault{
+	from.Faults = []world.FaultRecord{
 		{Entry: 0, Skipped: "no leader"},
 		{Entry: 1, TookEffect: true},
 		{Entry: 2, Skipped: "no leader"},

@@ -14,6 +14,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/world"
 )
 
 // serveRuns serves an output directory with three runs, one of them nested. The parent directory holds
@@ -36,7 +37,7 @@ func serveRuns(t *testing.T) (server *httptest.Server, dir string) {
 				Seed:      7,
 				Verdict:   checker.FAIL,
 				Reasons:   []string{"<b>stale</b>"},
-				Faults:    []harness.Fault{{Kind: "kill", Fault: "kill s1", TookEffect: true}},
+				Faults:    []world.FaultRecord{{Kind: "kill", Fault: "kill s1", TookEffect: true}},
 				Ops:       harness.Ops{OK: 5},
 				TraceHash: "1",
 				Revision:  "4e91d27aa0b1",
@@ -49,7 +50,7 @@ func serveRuns(t *testing.T) (server *httptest.Server, dir string) {
 				Workload: "scan",
 				Seed:     8,
 				Verdict:  checker.OK,
-				Faults:   []harness.Fault{{Kind: "split", TookEffect: true}, {Kind: "kill", Skipped: "nobody"}},
+				Faults:   []world.FaultRecord{{Kind: "split", TookEffect: true}, {Kind: "kill", Skipped: "nobody"}},
 			},
 		},
 		{

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/world"
@@ -38,7 +37,7 @@ func failure(check, message string) observed {
 func crash(site, message string) observed { return failure("panic in "+site, "Panic on n1: "+message) }
 
 func (o observed) during(fault string) observed {
-	o.Faults = []harness.Fault{{Fault: fault, AtS: 0.5, HealS: 2}}
+	o.Faults = []world.FaultRecord{{Fault: fault, AtS: 0.5, HealS: 2}}
 	return o
 }
 

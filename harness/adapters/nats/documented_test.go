@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker/anomaly"
-	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/world"
 )
@@ -34,7 +33,7 @@ func TestStaleReadsOfADeposedLeader(t *testing.T) {
 		f.Since = world.Time(time.Second)
 		f.Seen = world.Time(c.readAt)
 		f.Persists = c.persists
-		f.Faults = []harness.Fault{{Variant: "partition/store", Fault: "partition isolate(store(1))", AtS: 2, HealS: 10}}
+		f.Faults = []world.FaultRecord{{Variant: "partition/store", Fault: "partition isolate(store(1))", AtS: 2, HealS: 10}}
 		f.Nodes = []world.NodeID{1}
 		f.Log = func(_ world.NodeID, from, _ world.Time) []string {
 			if c.keepsLeader && from >= world.Time(2*time.Second) {

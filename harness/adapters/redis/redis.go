@@ -10,11 +10,11 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/harness"
 	"ordeal/harness/adapters/spec"
 	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/internal/xslices"
+	"ordeal/world"
 )
 
 //go:embed ordeal.yaml
@@ -54,7 +54,7 @@ func (adapter) Documented(c known.Circumstances) *known.Excuse {
 
 // followsTransfer reports whether a manual failover has taken effect shortly before a failure.
 func followsTransfer(c known.Circumstances) bool {
-	c.Faults = xslices.Filter(c.Faults, func(fault harness.Fault) bool { return fault.TookEffect })
+	c.Faults = xslices.Filter(c.Faults, func(fault world.FaultRecord) bool { return fault.TookEffect })
 	variants, _ := c.RecentFaults(failoverMax)
 	return slices.Contains(variants, process.TransferVariant)
 }
@@ -71,7 +71,7 @@ type clusterAdapter struct{ *spec.Adapter }
 // Documented implements known.Documenter. Neither a move nor a manual failover may lose writes, so it
 // requires a fault that disturbs nodes, and a new master.
 func (clusterAdapter) Documented(c known.Circumstances) *known.Excuse {
-	isPlanned := func(fault harness.Fault) bool {
+	isPlanned := func(fault world.FaultRecord) bool {
 		return fault.Variant == "conf-change/move" || fault.Variant == process.TransferVariant
 	}
 	failedOver := c.LeaderChanged(failoverMax)

@@ -7,9 +7,9 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/anomaly"
-	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/harness/process"
+	"ordeal/world"
 )
 
 // TestDocumented checks that an excuse needs a failover or a read from a replica.
@@ -24,10 +24,10 @@ func TestDocumented(t *testing.T) {
 	require.NotNil(t, adapter{}.Documented(f), "a replica")
 
 	f.ReadMode = ""
-	f.Faults = []harness.Fault{{Fault: "crash n1"}}
+	f.Faults = []world.FaultRecord{{Fault: "crash n1"}}
 	require.Nil(t, adapter{}.Documented(f), "the same master after a fault")
 
-	f.Faults = []harness.Fault{{Variant: process.TransferVariant, Fault: "transfer-leader", TookEffect: true}}
+	f.Faults = []world.FaultRecord{{Variant: process.TransferVariant, Fault: "transfer-leader", TookEffect: true}}
 	require.NotNil(t, adapter{}.Documented(f), "the master after a failover")
 
 	f.Name = known.KindDiverged
@@ -41,6 +41,6 @@ func TestClusterNeedsFailover(t *testing.T) {
 	f.Name = anomaly.LostWrite
 	f.Seen = 10
 	f.Ops = []checker.Op{{Kind: checker.Get}}
-	f.Faults = []harness.Fault{{Kind: "kill", Fault: "kill n1"}}
+	f.Faults = []world.FaultRecord{{Kind: "kill", Fault: "kill n1"}}
 	require.Nil(t, clusterAdapter{}.Documented(f))
 }

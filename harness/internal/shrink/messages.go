@@ -8,6 +8,7 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // A fault that loses a percentage of the messages hides which of them matter, and loses others in each
@@ -30,8 +31,8 @@ type randomFault struct {
 }
 
 // randomFaults returns the records of the faults with percentages that a candidate can replace.
-func (r failedRun) randomFaults() []harness.Fault {
-	return xslices.Filter(r.summary.Faults, func(f harness.Fault) bool {
+func (r failedRun) randomFaults() []world.FaultRecord {
+	return xslices.Filter(r.summary.Faults, func(f world.FaultRecord) bool {
 		schedule := r.plan.Schedule
 		if f.Step == nemesis.StartStep {
 			schedule = r.plan.Start
@@ -77,7 +78,7 @@ func (s *shrinker) replaceRandomFaults(ctx context.Context) {
 }
 
 // entryOf returns the entry of a record of randomFaults.
-func (r failedRun) entryOf(f harness.Fault) nemesis.Entry {
+func (r failedRun) entryOf(f world.FaultRecord) nemesis.Entry {
 	if f.Step == nemesis.StartStep {
 		return r.plan.Start[f.Entry]
 	}
@@ -99,7 +100,7 @@ func (s *shrinker) listMessages(ctx context.Context) *harness.Summary {
 
 // replaceByMessages reports whether it has replaced a fault of the best run by a few of the messages that
 // the fault has affected. Otherwise the best run stays as it is.
-func (s *shrinker) replaceByMessages(ctx context.Context, f harness.Fault, all []nemesis.AffectedMessage) bool {
+func (s *shrinker) replaceByMessages(ctx context.Context, f world.FaultRecord, all []nemesis.AffectedMessage) bool {
 	before := s.best
 	rest := before.without([]part{{partID: partID{step: f.Step, entry: f.Entry + 1}}})
 	s.growthAllowed = len(all)

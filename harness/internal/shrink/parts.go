@@ -9,7 +9,6 @@ import (
 	"unicode"
 
 	"ordeal/checker/report"
-	"ordeal/harness"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -148,7 +147,7 @@ func (r failedRun) listParts() (parts [partKinds][]part) {
 
 // entryParts returns the entries of a schedule. step is the position of its step, or 0.
 func (r failedRun) entryParts(step int, schedule nemesis.Schedule) (parts []part) {
-	records := map[int]harness.Fault{}
+	records := map[int]world.FaultRecord{}
 	for _, f := range r.summary.Faults {
 		if f.Step == step {
 			records[f.Entry] = f

@@ -19,6 +19,7 @@ import (
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
+	"ordeal/world"
 )
 
 // fakeRun is the configuration of a system with a number of shards.
@@ -194,7 +195,7 @@ func TestShrinkRemovesIneffectiveFaults(t *testing.T) {
 	s := fakeOptions(func(c fakeRun) bool { return c.has(effective) })
 	first := fakeFailure("+0.100s for 0.100s "+effective+"\n+0.200s for 0.100s "+idle, time.Second)
 	first.VirtualS = 1
-	first.Faults = []harness.Fault{{Fault: effective, TookEffect: true}, {Fault: idle, Entry: 1}}
+	first.Faults = []world.FaultRecord{{Fault: effective, TookEffect: true}, {Fault: idle, Entry: 1}}
 	s.Budget = 0
 	best, _, err := Run(t.Context(), first, s)
 	require.NoError(t, err)
@@ -302,12 +303,12 @@ func TestShrinkKeepsNeededPause(t *testing.T) {
 
 func TestRemovedFaults(t *testing.T) {
 	t.Parallel()
-	original := []harness.Fault{
+	original := []world.FaultRecord{
 		{Fault: "kill all", AtS: 1},
 		{Fault: "kill all", AtS: 2},
 		{Fault: "pause leader", AtS: 3},
 		{Fault: "kill all", AtS: 5},
 	}
-	kept := []harness.Fault{{Fault: "kill all"}}
+	kept := []world.FaultRecord{{Fault: "kill all"}}
 	require.ElementsMatch(t, []int{0, 2, 3}, removedFaults(original, kept, 4 /* failedS */))
 }

@@ -34,6 +34,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // Options configures Run.
@@ -167,7 +168,7 @@ func (s *shrinker) updateReports(original, small *harness.Summary) error {
 
 // removedFaults returns the indexes of the original faults that were not kept. Shrinking moves faults
 // in time, so among equal faults, the last ones before the failure count as kept.
-func removedFaults(original, kept []harness.Fault, failedS float64) (removed []int) {
+func removedFaults(original, kept []world.FaultRecord, failedS float64) (removed []int) {
 	left := map[string]int{}
 	for _, f := range kept {
 		left[f.Fault]++

@@ -74,9 +74,9 @@ func (fails steppingSystem) Run(_ context.Context, c harness.Config) (*harness.S
 }
 
 // recordsOf returns the records of a schedule that began at start.
-func recordsOf(schedule nemesis.Schedule, step int, start world.Time) (records []harness.Fault) {
+func recordsOf(schedule nemesis.Schedule, step int, start world.Time) (records []world.FaultRecord) {
 	for i, e := range schedule {
-		records = append(records, harness.Fault{
+		records = append(records, world.FaultRecord{
 			Fault:      nemesis.Text(e.Fault),
 			Step:       step,
 			Entry:      i,

@@ -418,7 +418,7 @@ func TestMoveHoldsEachStep(t *testing.T) {
 		require.Contains(t, cfg.System.(inMemorySystem).data, a.requests[0].Key)
 		require.Equal(t, process.RepairShards, a.requests[3].Role)
 
-		move := s.Faults[slices.IndexFunc(s.Faults, func(f harness.Fault) bool { return f.Variant == "conf-change/move" })]
+		move := s.Faults[slices.IndexFunc(s.Faults, func(f world.FaultRecord) bool { return f.Variant == "conf-change/move" })]
 		require.Regexp(t, `^moved slot \d+ \(key ".+"\) from region \d on n\d to region \d on n\d$`, move.Evidence)
 		require.GreaterOrEqual(t, move.HealS-move.AtS, 4.0)
 	})

@@ -18,6 +18,7 @@ import (
 	"ordeal/harness/process/internal/serverlog"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // generatedSteps returns the names of the steps that a seed generates with all faults.
@@ -58,7 +59,7 @@ func TestStepsRunUnderTheClients(t *testing.T) {
 			s := execute(t, shardedConfig(rangeSystem("none"), "then "+name+" seed(1)"))
 			require.Equal(t, checker.OK, s.Verdict, s.Reasons)
 			require.Positive(t, s.TookEffect(), name)
-			require.False(t, slices.ContainsFunc(s.Faults, func(f harness.Fault) bool { return f.Step != 1 }), s.Faults)
+			require.False(t, slices.ContainsFunc(s.Faults, func(f world.FaultRecord) bool { return f.Step != 1 }), s.Faults)
 			require.Positive(t, s.Changes[harness.Split], "%s: the clients have observed a change of the step", name)
 
 			step := stageOf(t, s, name)

@@ -190,7 +190,7 @@ func (s *System) Supervise() (crashLoop bool) { return s.Supervisor.Supervise() 
 func (s *System) Diagnose() harness.Diagnosis { return s.Supervisor.Diagnose() }
 
 // Incidents implements harness.Supervised. It adds the results of the checks to those of the nodes.
-func (s *System) Incidents(faults []harness.Fault) ([]checker.Violation, map[string]int) {
+func (s *System) Incidents(faults []world.FaultRecord) ([]checker.Violation, map[string]int) {
 	ofNodes, explained := s.Supervisor.Incidents(faults)
 	if s.isMuted {
 		return ofNodes, explained

@@ -8,7 +8,6 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
-	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/xslices"
@@ -97,7 +96,7 @@ func TestCircumstances(t *testing.T) {
 
 	s.cfg.Upgrade = &Upgrade{To: "v2.0.0"}
 	require.Empty(t, completed().UpgradedTo)
-	o.Faults = []harness.Fault{{Variant: UpgradeVariant}}
+	o.Faults = []world.FaultRecord{{Variant: UpgradeVariant}}
 	require.Equal(t, "v2.0.0", completed().UpgradedTo)
 }
 
@@ -128,7 +127,7 @@ func TestCircumstancesAreThoseOfTheFailuresNodes(t *testing.T) {
 		n2.Service = c.service
 		changeSetting(n2, nemesis.SettingChange{Node: 2, Name: "cipher", To: "aes"})
 		o := known.Circumstances{Violation: checker.Violation{Message: "n1 is empty", At: 20 * second}, Seen: 20 * second}
-		o.Faults = []harness.Fault{{Fault: "pause store(2)", Nodes: []world.NodeID{2}, AtS: 19, HealS: 21}}
+		o.Faults = []world.FaultRecord{{Fault: "pause store(2)", Nodes: []world.NodeID{2}, AtS: 19, HealS: 21}}
 		s.Reporter.AddCircumstances(&o)
 		for _, r := range []known.Rule{{Log: "setting changed"}, {Changed: known.List{"cipher"}}, {Fault: "pause"}} {
 			require.Equal(t, c.concerned, r.Matches(o), "%s: %v", name, r)

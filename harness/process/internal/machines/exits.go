@@ -260,7 +260,7 @@ func panicLines(output []string) []string {
 const recentFaultElections = 2
 
 // Incidents implements harness.Supervised.
-func (v *Supervisor) Incidents(faults []harness.Fault) (found []checker.Violation, explained map[string]int) {
+func (v *Supervisor) Incidents(faults []world.FaultRecord) (found []checker.Violation, explained map[string]int) {
 	explained = map[string]int{}
 	for _, in := range v.incidentsOfNodes(faults) {
 		if in.cause == "" {
@@ -288,7 +288,7 @@ func (v *Supervisor) Assertions() []checker.CheckCount {
 // incidentsOfNodes returns the incidents of all nodes. A node that depends on another kind of node
 // may exit when it loses contact, for example because its lease has expired. In a system with
 // services, any recent fault therefore explains an orderly exit.
-func (v *Supervisor) incidentsOfNodes(faults []harness.Fault) (all []incident) {
+func (v *Supervisor) incidentsOfNodes(faults []world.FaultRecord) (all []incident) {
 	for _, m := range v.cluster.nodes {
 		m.causesMu.Lock()
 		all = append(all, m.incidents...)
@@ -298,7 +298,7 @@ func (v *Supervisor) incidentsOfNodes(faults []harness.Fault) (all []incident) {
 	disturbedAt := v.disturbedAt.Load()
 	window := recentFaultElections * v.cluster.params.Election
 	for i, in := range all {
-		recent := func(f harness.Fault) bool {
+		recent := func(f world.FaultRecord) bool {
 			return f.HasSource() && !isStoreRollout(f) && f.During(in.At.Add(-window), in.At)
 		}
 		unexplainedExit := in.cause == "" && strings.HasPrefix(in.Check, known.KindExit)
@@ -314,6 +314,6 @@ func (v *Supervisor) incidentsOfNodes(faults []harness.Fault) (all []incident) {
 
 // isStoreRollout reports whether a fault is a step of an upgrade that restarts no service. It must
 // not explain an exit, because an old node may exit as soon as it hears from a new one.
-func isStoreRollout(f harness.Fault) bool {
+func isStoreRollout(f world.FaultRecord) bool {
 	return f.Variant == UpgradeVariant && !slices.Contains(strings.Fields(f.Fault), "pd")
 }

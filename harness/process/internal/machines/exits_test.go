@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/harness/process/internal/backend"
 	"ordeal/world"
@@ -197,8 +196,8 @@ func TestFaultExplainsOrderlyExitWithServices(t *testing.T) {
 	m.classifyExit("exit status 1", false)
 	m.classifyExit("signal: aborted", false)
 	quiet := s.Supervisor.incidentsOfNodes(nil)
-	faulted := s.Supervisor.incidentsOfNodes([]harness.Fault{{}})
-	upgraded := s.Supervisor.incidentsOfNodes([]harness.Fault{{Variant: UpgradeVariant, Fault: "upgrade store(2)"}})
+	faulted := s.Supervisor.incidentsOfNodes([]world.FaultRecord{{}})
+	upgraded := s.Supervisor.incidentsOfNodes([]world.FaultRecord{{Variant: UpgradeVariant, Fault: "upgrade store(2)"}})
 	require.Empty(t, upgraded[0].cause)
 	require.Empty(t, quiet[0].cause)
 	require.NotEmpty(t, faulted[0].cause)
