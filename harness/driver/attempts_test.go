@@ -40,7 +40,7 @@ func TestOptionsOfACase(t *testing.T) {
 	} {
 		d := driverOf(fixedBuild())
 		d.Options = c.inDriver
-		d.Overrides = c.overrides
+		d.overrides = c.overrides
 		if c.perRun {
 			d.RunOptions = []string{"sync"}
 		}

@@ -208,6 +208,6 @@ func (d *Driver) withExecutor(executor harness.Executor, subject harness.Subject
 	other.Executor = executor
 	other.Subject = cmp.Or(subject, d.Subject)
 	other.Base = nil
-	other.Overrides = nil
+	other.overrides = nil
 	return &other
 }

@@ -79,8 +79,6 @@ type Driver struct {
 	Captures bool
 	// Defaults has the original default of each of the system's options, by name.
 	Defaults map[string]string
-	// Overrides names the options to which the user has given other values than a replayed run had.
-	Overrides []string
 	// BuildOptions names the system's options that select a build, and so do not belong to a case.
 	BuildOptions []string
 	// RunOptions names the system's options that the Executor takes from each run's Config.Options. The
@@ -89,6 +87,8 @@ type Driver struct {
 	// Base performs runs on the revision of -base. Close closes it if it is an io.Closer.
 	Base harness.Executor
 
+	// overrides names the options to which the user has given other values than a replayed run had.
+	overrides []string
 	// corpus holds the cases of -cases.
 	corpus []corpusCase
 	// files is nil unless New has made the driver.

@@ -64,8 +64,8 @@ func (d *Replayer) checkInspectFlags() (err error) {
 			"failure again with -simulated", d.ReplayPath)
 	case wouldLoseData(f.Capture):
 		return harness.Usagef("-capture would overwrite %s; remove that file, or use a name that ends in .pcap", f.Capture)
-	case len(d.Overrides) > 0:
-		return harness.Usagef("-%s would change the run that is to be observed; remove it", d.Overrides[0])
+	case len(d.overrides) > 0:
+		return harness.Usagef("-%s would change the run that is to be observed; remove it", d.overrides[0])
 	}
 	if !f.needsDebugger() {
 		return nil

@@ -49,7 +49,7 @@ func (d *Driver) LoadReplay(given map[string]string, inspect InspectFlags) (*Rep
 	return r, r.checkInspectFlags()
 }
 
-// loadRecorded reads the recorded run, and sets Config and Overrides.
+// loadRecorded reads the recorded run, and sets Config and overrides.
 func (d *Replayer) loadRecorded(given map[string]string) (err error) {
 	d.recorded, d.recordedCase, err = ReadRecorded(d.ReplayPath)
 	if err != nil {
@@ -67,7 +67,7 @@ func (d *Replayer) loadRecorded(given map[string]string) (err error) {
 			value = d.Defaults[name]
 		}
 		if given[name] != value {
-			d.Overrides = append(d.Overrides, name)
+			d.overrides = append(d.overrides, name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
@@ -210,7 +210,7 @@ func (d *Replayer) Perform(ctx context.Context) (checker.Verdict, error) {
 			return "", err
 		}
 		// Another executable may have the same code, as those of `go test` and `go run` do.
-		if !a.IsExact || !a.Run.Reproduces(recorded) || len(d.Overrides) > 0 {
+		if !a.IsExact || !a.Run.Reproduces(recorded) || len(d.overrides) > 0 {
 			return d.reportAnswer(ctx, a)
 		}
 	}

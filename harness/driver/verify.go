@@ -95,7 +95,7 @@ func (d *Driver) verifier() verifier { return verifier{d} }
 // hasChanged reports whether the build or the options differ from those of a recorded run. It is also
 // true if the run's build is unknown.
 func (d verifier) hasChanged(recorded *harness.Summary) bool {
-	return len(d.Overrides) > 0 || !recorded.Build.SameAs(d.identifyBuild())
+	return len(d.overrides) > 0 || !recorded.Build.SameAs(d.identifyBuild())
 }
 
 // answerFor implements Verify.
@@ -431,7 +431,7 @@ func (d verifier) timelineFor(c *cases.Case) (_ cases.Timeline, unusable string)
 		have, inDriver := d.Options[name]
 		isPerRun := d.Executor != nil && slices.Contains(d.RunOptions, name)
 		switch {
-		case slices.Contains(d.BuildOptions, name) || slices.Contains(d.Overrides, name):
+		case slices.Contains(d.BuildOptions, name) || slices.Contains(d.overrides, name):
 			t.Options[name] = have
 			if !inDriver {
 				delete(t.Options, name)

@@ -212,7 +212,7 @@ func TestWhenABuildCountsAsChanged(t *testing.T) {
 	dir := recordFailure(t, nil, "loss").withCase(lossCase(40))
 	same := failsWhen("old", anyRun)
 	d := dir.driver(same, nil /* old */)
-	d.Overrides = []string{"sync"}
+	d.overrides = []string{"sync"}
 	a, err := d.Verify(t.Context(), dir.path)
 	require.NoError(t, err)
 	require.Equal(t, cases.Fixed, a.Outcome)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -52,7 +53,9 @@ func TestSeveralWorkloads(t *testing.T) {
 	require.NotContains(t, out, "scan")
 	require.Contains(t, run("-workload=register,nonsense"), `unknown workload "nonsense"`)
 	require.Regexp(t, `\npartition +links are cut +store \(pd\)`, run("-nemesis=list"))
-	require.Regexp(t, `^(.{0,100}\n){1,24}$`, run("-nemesis=list"), "the list must fit on one screen")
+	list := run("-nemesis=list")
+	require.Regexp(t, `^(.{0,100}\n)+$`, list, "the list must fit on one screen")
+	require.LessOrEqual(t, strings.Count(list, "\n"), 24, list)
 	require.Contains(t, run("-nemesis=list", "-v"), "partition/pd is not available here")
 	require.Contains(t, run("-workload=all", "-nemesis=list"), "-workload does not apply")
 }
