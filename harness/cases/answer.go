@@ -72,7 +72,8 @@ func (a Answer) DescribePasses() string {
 	if a.Passes == a.Attempts {
 		return nemesis.Plural(a.Passes, "attempt")
 	}
-	return fmt.Sprintf("%s (not counted: %d that tested nothing)", nemesis.Plural(a.Passes, "attempt"), a.Attempts-a.Passes)
+	return fmt.Sprintf("%s (not counted: %d that tested nothing)",
+		nemesis.Plural(a.Passes, "attempt"), a.Attempts-a.Passes)
 }
 
 // AttemptsMax bounds the number of attempts that a user may request.

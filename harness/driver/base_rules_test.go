@@ -141,7 +141,10 @@ type faultyBuild struct{ alwaysLoses bool }
 func (b faultyBuild) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
 	kills := c.Seed != 5
 	s, err := failsWhen("", func(harness.Config) bool { return kills || b.alwaysLoses }, "loss").Run(ctx, c)
-	s.Faults = []world.FaultRecord{{Variant: "kill", TookEffect: kills}, {Variant: "pause", TookEffect: c.Seed == 1}}
+	s.Faults = []world.FaultRecord{
+		{Fault: "kill", Variant: "kill", TookEffect: kills},
+		{Fault: "pause", Variant: "pause", TookEffect: c.Seed == 1},
+	}
 	return s, err
 }
 
@@ -166,7 +169,10 @@ func TestCausesAreCommonToAllWitnesses(t *testing.T) {
 	t.Parallel()
 	var record baseRecord
 	for _, other := range []string{"pause", "partition"} {
-		faults := []world.FaultRecord{{Variant: "kill", TookEffect: true}, {Variant: other, TookEffect: true}}
+		faults := []world.FaultRecord{
+			{Fault: "kill", Variant: "kill", TookEffect: true},
+			{Fault: other, Variant: other, TookEffect: true},
+		}
 		record.addWitness(&harness.Summary{Faults: faults})
 	}
 	require.Equal(t, []string{"kill"}, record.causes)

@@ -54,7 +54,7 @@ func (f fakeExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summa
 		Reached: map[string]uint64{"split": 2, "merging": 0},
 		Faults: []world.FaultRecord{
 			{Kind: "split", Skipped: "too little data"},
-			{Kind: "kill", TookEffect: true, Evidence: strings.Repeat("cut ", 50)},
+			{Kind: "kill", Fault: "kill all", TookEffect: true, Evidence: strings.Repeat("cut ", 50)},
 			{Kind: "kill"},
 		},
 	}

@@ -67,7 +67,8 @@ func (cmd *Command) AcceptsEditor() bool { return cmd.inspect.Listen != "" }
 // loadReplay loads the run that ReplayPath names, and gives its options to the system's flags that
 // the user has not set.
 func (cmd *Command) loadReplay() (err error) {
-	if err := RejectFlags(cmd.FlagSet, cmd.inspect.IsRequested(), "while a run is observed", "shrink", "repeat"); err != nil {
+	err = RejectFlags(cmd.FlagSet, cmd.inspect.IsRequested(), "while a run is observed", "shrink", "repeat")
+	if err != nil {
 		return err
 	}
 	given := map[string]string{}

@@ -69,7 +69,8 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 // that has ended the search, or nil.
 func (cmd *Command) RunSubtests(ctx context.Context, t *testing.T) error {
 	tests := &subtests{parent: t, workload: cmd.Workload, running: map[runID]*testing.T{}}
-	_, err := cmd.SearchAndReport(ctx, driver.Hooks{AroundRun: tests.run, AroundCase: tests.runCase, OnFailure: tests.fail})
+	hooks := driver.Hooks{AroundRun: tests.run, AroundCase: tests.runCase, OnFailure: tests.fail}
+	_, err := cmd.SearchAndReport(ctx, hooks)
 	return err
 }
 

@@ -112,7 +112,8 @@ func Size(s *harness.Summary) string {
 		duration = min(duration, s.Config.CutAt.Sub(s.Times.FaultsStart))
 	}
 	text := fmt.Sprintf("%s of %s and %s in %v", nemesis.Plural(s.Ops.All(), "operation"),
-		nemesis.Plural(clientsOf(s.Config), "client"), nemesis.Plural(s.Attempted(), "fault"), duration.Round(time.Millisecond))
+		nemesis.Plural(clientsOf(s.Config), "client"), nemesis.Plural(s.Attempted(), "fault"),
+		duration.Round(time.Millisecond))
 	if load, _ := workloads.ByName(s.Workload); !load.HasClients() {
 		text = nemesis.Plural(s.Attempted(), "fault")
 	}
