@@ -2,14 +2,22 @@ package daemon
 
 import (
 	"cmp"
+	"errors"
+	"flag"
+	"fmt"
 	"strings"
+	"syscall"
 	"time"
+	"unicode"
+
+	"github.com/dustin/go-humanize"
 
 	"ordeal/cluster"
 	"ordeal/cluster/journal"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/region"
 	"ordeal/pd"
+	"ordeal/pd/schedule"
 	"ordeal/system/store"
 	"ordeal/world"
 )
@@ -110,4 +118,159 @@ func (s *Settings) storeLabels(world.NodeID) []store.Label {
 		labels = append(labels, store.Label{Key: key, Value: value})
 	}
 	return labels
+}
+
+// These flags are named after the settings of TiKV's PD.
+const (
+	mergeSizeFlag     = "max-merge-region-size"
+	mergeKeysFlag     = "max-merge-region-keys"
+	mergeIntervalFlag = "split-merge-interval"
+)
+
+// RegisterMerging sets m to the defaults, and adds the flags that change it to fs.
+func RegisterMerging(fs *flag.FlagSet, m *pd.Merging) {
+	*m = cluster.DefaultMerging()
+	fs.Var((*byteSize)(&m.RegionBytesMax), mergeSizeFlag,
+		"`size` up to which a region is merged into a neighbor, with a unit (0: never merge)")
+	fs.Uint64Var(&m.RegionKeysMax, mergeKeysFlag, m.RegionKeysMax,
+		"`number` of keys up to which a region is merged into a neighbor (0: never merge)")
+	fs.DurationVar(&m.SplitInterval, mergeIntervalFlag, m.SplitInterval,
+		"time after a split, or after the election of a PD leader, during which regions are not merged")
+}
+
+// checkMerging returns an error if the flags of [RegisterMerging] have invalid values. A threshold
+// must be below half of the split threshold, which is the size of a region that was just split.
+// The split thresholds are the defaults, unless -set has raised them.
+func (s *Settings) checkMerging() error {
+	m := s.Merging
+	stores := s.ClusterConfig().Store
+	var errs []error
+	defaults := store.DefaultConfig()
+	splitBytes := max(defaults.RegionSplitBytes, stores.RegionSplitBytes)
+	if limit := schedule.MergedSizeMax(splitBytes); m.RegionBytesMax >= limit {
+		errs = append(errs, fmt.Errorf("%s = %s: want less than %s, half the size at which regions split",
+			mergeSizeFlag, humanize.IBytes(m.RegionBytesMax), humanize.IBytes(limit)))
+	}
+	splitKeys := max(defaults.RegionSplitKeys, stores.RegionSplitKeys)
+	if limit := schedule.MergedSizeMax(splitKeys); m.RegionKeysMax >= limit {
+		errs = append(errs, fmt.Errorf("%s = %d: want less than %d, half the number at which regions split",
+			mergeKeysFlag, m.RegionKeysMax, limit))
+	}
+	if m.SplitInterval < 0 {
+		errs = append(errs, fmt.Errorf("%s = %v: want 0 or more", mergeIntervalFlag, m.SplitInterval))
+	}
+	return errors.Join(errs...)
+}
+
+// AddMergeSettings adds the values of the flags of [RegisterMerging] to a settings file's values.
+func AddMergeSettings(settings map[string]any, m pd.Merging) {
+	settings[mergeSizeFlag] = fmt.Sprintf("%dB", m.RegionBytesMax)
+	settings[mergeKeysFlag] = m.RegionKeysMax
+	settings[mergeIntervalFlag] = m.SplitInterval.String()
+}
+
+// byteSize is a flag value that holds a number of bytes, written with a unit, such as 20MiB.
+type byteSize uint64
+
+// String implements flag.Value.
+func (b *byteSize) String() string { return humanize.IBytes(uint64(*b)) }
+
+// Set rejects a nonzero number without a unit, which means MiB in TiKV but bytes in -capacity.
+func (b *byteSize) Set(text string) error {
+	n, err := humanize.ParseBytes(text)
+	endsInUnit := text != "" && unicode.IsLetter(rune(text[len(text)-1]))
+	if err != nil || (n != 0 && !endsInUnit) {
+		return errors.New("want a size with a unit, such as 20MiB, or 0")
+	}
+	*b = byteSize(n)
+	return nil
+}
+
+// snapshotRateMin is the lowest rate limit of snapshots. A store sends a chunk every few ticks
+// whatever its limit, so it could not keep a lower one.
+const snapshotRateMin = 1 << 20
+
+// SnapshotLimits limits the snapshots with which a store copies replicas.
+type SnapshotLimits struct {
+	// Rate is the number of bytes per second that the store sends in all its snapshots together.
+	Rate uint64
+	// BusyRate is the number of bytes per second that the store receives from stores that serve
+	// clients.
+	BusyRate uint64
+	// Sending is the number of snapshots that the store sends at a time.
+	Sending int
+	// Receiving is the number of snapshots that the store receives at a time.
+	Receiving int
+}
+
+// register sets l to the defaults, and adds the flags that change it to fs.
+func (l *SnapshotLimits) register(fs *flag.FlagSet) {
+	def := store.DefaultConfig()
+	l.Rate = uint64(def.SnapshotBytesPerTick) * uint64(time.Second/def.TickInterval)
+	fs.Var((*byteSize)(&l.Rate), "snapshot-rate",
+		"`size` that the store may send per second to copy replicas, with a unit")
+	l.BusyRate = uint64(def.SnapshotBusyBytesPerTick) * uint64(time.Second/def.TickInterval)
+	fs.Var((*byteSize)(&l.BusyRate), "snapshot-busy-rate",
+		"`size` that the store may receive per second from stores that are serving clients, with a unit")
+	fs.IntVar(&l.Sending, "snapshots-sending", def.SnapshotsSendingMax,
+		"`number` of snapshots that the store sends at a time")
+	fs.IntVar(&l.Receiving, "snapshots-receiving", def.SnapshotsReceivingMax,
+		"`number` of snapshots that the store receives at a time")
+}
+
+// check returns an error for each invalid limit.
+func (l SnapshotLimits) check() error {
+	var errs []error
+	if l.Rate < snapshotRateMin {
+		errs = append(errs, fmt.Errorf("snapshot-rate = %v: want %v or more",
+			(*byteSize)(&l.Rate), new(byteSize(snapshotRateMin))))
+	}
+	if l.BusyRate < snapshotRateMin {
+		errs = append(errs, fmt.Errorf("snapshot-busy-rate = %v: want %v or more",
+			(*byteSize)(&l.BusyRate), new(byteSize(snapshotRateMin))))
+	}
+	if l.Sending < 1 || l.Sending > store.SnapshotsSendingMax {
+		errs = append(errs, fmt.Errorf("snapshots-sending = %d: want 1 to %d", l.Sending, store.SnapshotsSendingMax))
+	}
+	if l.Receiving < 1 {
+		errs = append(errs, fmt.Errorf("snapshots-receiving = %d: want 1 or more", l.Receiving))
+	}
+	return errors.Join(errs...)
+}
+
+// apply sets the limits in the configuration of a store with the given tick interval.
+func (l SnapshotLimits) apply(c *store.Config, tick time.Duration) {
+	c.SnapshotBytesPerTick = int(float64(l.Rate) * tick.Seconds())
+	c.SnapshotBusyBytesPerTick = int(float64(l.BusyRate) * tick.Seconds())
+	c.SnapshotsSendingMax = l.Sending
+	c.SnapshotsReceivingMax = l.Receiving
+}
+
+// diskSize returns the size in bytes of the file system that holds dir, or 0 if it is unknown.
+func diskSize(dir string) uint64 {
+	var st syscall.Statfs_t
+	if err := syscall.Statfs(dir, &st); err != nil {
+		return 0
+	}
+	return st.Blocks * uint64(st.Bsize)
+}
+
+const (
+	// reserveDivisor makes a store reserve 1/reserveDivisor of its disk, within the bounds below.
+	reserveDivisor = 20
+	// reserveBytesMin covers the memtables, the entries in flight, and a small compaction.
+	reserveBytesMin = 128 << 20
+	// reserveBytesMax covers the largest compactions.
+	reserveBytesMax = 1 << 30
+	// reserveDivisorMin leaves most of a tiny disk to the data.
+	reserveDivisorMin = 3
+)
+
+// reserveBytes returns the free space at which a store stops adding data, given the size of its
+// disk, which is 0 if it is unknown.
+func reserveBytes(diskBytes uint64) uint64 {
+	if diskBytes == 0 {
+		return reserveBytesMin
+	}
+	return min(max(diskBytes/reserveDivisor, reserveBytesMin), reserveBytesMax, diskBytes/reserveDivisorMin)
 }

@@ -15,11 +15,11 @@ import (
 // files may use a component's fields only to initialize it, so that all changes to its state are in
 // one place.
 var storeComponents = map[string][]string{
-	"applier":     {"apply.go", "overlay.go"},
+	"applier":     {"apply.go"},
 	"hashes":      {"integrity.go"},
 	"health":      {"health.go"},
 	"hibernator":  {"liveness.go"},
-	"logs":        {"compact*.go"},
+	"logs":        {"compact.go"},
 	"membership":  {"confchange*.go", "transfer.go"},
 	"merges":      {"merge*.go"},
 	"operations":  {"request.go", "read.go", "flow_control.go"},
@@ -31,7 +31,7 @@ var storeComponents = map[string][]string{
 	"splits":      {"split*.go"},
 	"tasks":       {"tasks.go"},
 	"transport":   {"transport.go"},
-	"turn":        {"turn.go", "unsynced.go"},
+	"turn":        {"turn.go"},
 }
 
 // TestStoreComponentsOwnTheirFields checks that a component's fields are used only in the files

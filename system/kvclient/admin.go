@@ -6,10 +6,13 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
 )
 
 // Split splits the region that contains key at that key and returns both halves, left first. It
@@ -194,4 +197,88 @@ func (o *op) sendRegionChange(e *entry, req *ordealpb.AdminRequest) (*ordealpb.R
 func (o *op) sendAdmin(e *entry, req *ordealpb.AdminRequest) (*ordealpb.Response, *failure) {
 	req.Context = e.context()
 	return o.send(e, req)
+}
+
+// RemoveStore takes a store offline. PD moves its peers to other stores and then makes it a
+// tombstone. With cancel, RemoveStore brings an offline store back up. It returns ErrNotExecuted if
+// too few stores would remain.
+func (c *Client) RemoveStore(id uint64, cancel bool) error {
+	req := &ordealpb.RemoveStoreRequest{StoreId: id, Cancel: cancel}
+	_, err := runPDOp[*ordealpb.RemoveStoreResponse](c, "remove store", req)
+	return err
+}
+
+// Policy applies the change in req, if any, to PD's scheduling policy, and returns the current
+// policy. It returns ErrNotExecuted if PD rejects the change.
+func (c *Client) Policy(req *ordealpb.PolicyRequest) (*ordealpb.PlacementPolicy, error) {
+	resp, err := runPDOp[*ordealpb.PolicyResponse](c, "change policy", req)
+	return resp.GetPolicy(), err
+}
+
+// AddOperator requests an operator for a region from PD and returns its description. It returns
+// ErrNotExecuted if PD rejects the request. It follows redirects to find the leader, but leaves
+// retrying a rejected request to the caller.
+func (c *Client) AddOperator(req *ordealpb.OperatorRequest) (string, error) {
+	o := c.newOp(readOp, "add operator", nil)
+	for {
+		o.attempts++
+		resp, f := attemptPDRequest[*ordealpb.OperatorResponse](o, req)
+		if f == nil {
+			return resp.GetOperator(), nil
+		}
+		o.indeterminate = f.cause == pdNoResponse // a follower has not started anything
+		wrongMember := f.cause == pdNotLeader || f.cause == pdRedirected
+		if !wrongMember || o.attempts > len(c.pd.Members()) {
+			return "", o.finalError(ErrNotExecuted, f)
+		}
+	}
+}
+
+// The following calls are the steps of package system/recovery. All of them are idempotent.
+
+// Recovery sends a step of a recovery to PD, and returns PD's state after it.
+func (c *Client) Recovery(req *ordealpb.RecoveryRequest) (*ordealpb.RecoveryResponse, error) {
+	return runPDOp[*ordealpb.RecoveryResponse](c, "recovery", req)
+}
+
+// ReportReplicas returns one page of a store's replicas.
+func (c *Client) ReportReplicas(store uint64, req *ordealpb.ReportReplicasRequest) (*ordealpb.ReplicaReports, error) {
+	resp, err := c.callStore(store, "report replicas", req)
+	return resp.GetReplicaReports(), err
+}
+
+// PrepareRecovery returns once a suspended store has durably stored the plan.
+func (c *Client) PrepareRecovery(store uint64, plan *ordealpb.RecoveryPlan) error {
+	_, err := c.callStore(store, "prepare recovery", plan)
+	return err
+}
+
+// Responds reports whether the store responds to a single request, even if only to say that it is
+// busy.
+func (c *Client) Responds(store uint64) bool {
+	o := c.newOp(readOp, "probe store", nil)
+	_, f := o.sendToStore(store, &ordealpb.ReportReplicasRequest{})
+	return f == nil || f.cause == serverIsBusy
+}
+
+// callStore sends an admin request that addresses a whole store, and retries until it succeeds.
+func (c *Client) callStore(store uint64, label string, body proto.Message) (*ordealpb.AdminResponse, error) {
+	var resp *ordealpb.Response
+	o := c.newOp(readOp, fmt.Sprintf("%s on store %d", label, store), nil)
+	err := o.run(func() (f *failure) {
+		resp, f = o.sendToStore(store, body)
+		return f
+	})
+	return resp.GetAdmin(), err
+}
+
+// sendToStore makes one attempt of callStore.
+func (o *op) sendToStore(store uint64, body proto.Message) (*ordealpb.Response, *failure) {
+	peer := &metapb.Peer{StoreId: store}
+	route := newEntry(&metapb.Region{Peers: []*metapb.Peer{peer}}, peer)
+	resp, f := o.sendAdmin(route, wire.Wrap(&ordealpb.AdminRequest{}, body))
+	if f != nil {
+		f.entry = nil // there is no cached region to correct
+	}
+	return resp, f
 }

@@ -27,6 +27,6 @@
 // peer is also destroyed when its region is merged into another, whose local peer absorbs its data;
 // see merge.go.
 //
-// Multi-step operations are explicit state machines: merge (merge_state.go), hibernation
-// (hibernate_state.go), quarantine (quarantine_state.go) and snapshots (snapshot_state.go).
+// Multi-step operations are explicit state machines: merge (merge.go), hibernation
+// (hibernate.go), quarantine (quarantine.go) and snapshots (snapshot.go).
 package store

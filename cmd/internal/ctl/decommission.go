@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +12,9 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/xslices"
 	"ordeal/pd/core"
+	"ordeal/system/kvclient"
+	"ordeal/system/mvcc"
+	"ordeal/system/recovery"
 )
 
 const (
@@ -208,4 +212,185 @@ func explainNoTarget(v *daemon.View, r daemon.RegionView) string {
 	}
 	return fmt.Sprintf("no store can take a replica of %s: %s; start or add a store, or free space",
 		formatRegion(r), strings.Join(reasons, "; "))
+}
+
+// blockedTimeout is how long a long-running command goes without progress before it fails for a
+// known reason, such as a region without a quorum. It allows for a restart and an election.
+const blockedTimeout = 15 * time.Second
+
+// doctorHint ends the errors of commands that the state of the cluster has stopped.
+const doctorHint = "run `ordeal ctl doctor`, and repeat this command once the cluster is repaired"
+
+// findStore returns the store with the given ID, and reports whether it exists and is no tombstone.
+func findStore(v *daemon.View, id uint64) (daemon.StoreView, bool) {
+	i := slices.IndexFunc(v.Stores, func(s daemon.StoreView) bool { return s.ID == id })
+	if i < 0 {
+		return daemon.StoreView{}, false
+	}
+	return v.Stores[i], true
+}
+
+// downVoters returns the stores of r's voters from which PD receives no heartbeats, in order.
+func downVoters(v *daemon.View, r daemon.RegionView) []uint64 {
+	down := xslices.Filter(r.Voters, func(id uint64) bool {
+		s, _ := findStore(v, id)
+		return !s.Alive
+	})
+	return slices.Sorted(slices.Values(down))
+}
+
+// explainLostQuorum describes the first region in [from, to) that has no majority of its voters on
+// live stores, or returns "" if there is none. An empty to means no upper bound. The keys are
+// compared with region boundaries, so those of a transactional cluster must be encoded.
+func explainLostQuorum(v *daemon.View, from, to []byte) string {
+	lost := xslices.Filter(v.Regions, func(r daemon.RegionView) bool {
+		startsBefore := len(to) == 0 || bytes.Compare(r.Start, to) < 0
+		endsAfter := len(r.End) == 0 || bytes.Compare(from, r.End) < 0
+		noQuorum := 2*len(downVoters(v, r)) >= len(r.Voters)
+		return startsBefore && endsAfter && noQuorum
+	})
+	if len(lost) == 0 {
+		return ""
+	}
+
+	first := lost[0]
+	down := downVoters(v, first)
+	cause := "store " + formatStoreList(down) + " is down"
+	if len(down) > 1 {
+		cause = "stores " + formatStoreList(down) + " are down"
+	}
+	text := fmt.Sprintf("%s has no quorum: %s (%d of %d voters)",
+		formatRegion(first), cause, len(down), len(first.Voters))
+	if len(lost) > 1 {
+		text += fmt.Sprintf("; %d regions are affected", len(lost))
+	}
+	return text
+}
+
+// formatRegion formats a region's ID and range for messages.
+func formatRegion(r daemon.RegionView) string {
+	return fmt.Sprintf("region %d (%s)", r.ID, formatRange(r.Start, r.End))
+}
+
+// formatRange formats the bounds of a region for messages.
+func formatRange(start, end []byte) string {
+	from, to := formatBounds(start, end)
+	return fmt.Sprintf("from %s to %s", from, to)
+}
+
+// formatBounds formats the start and end keys of a region. An empty key means no bound.
+func formatBounds(start, end []byte) (from, to string) {
+	from = "the beginning"
+	if len(start) > 0 {
+		from = formatBytes(start)
+	}
+	to = "the end"
+	if len(end) > 0 {
+		to = formatBytes(end)
+	}
+	return from, to
+}
+
+// formatStoreList formats store IDs for use in a sentence.
+func formatStoreList(stores []uint64) string {
+	return xslices.Join(stores, ", ", func(id uint64) string { return fmt.Sprint(id) })
+}
+
+// RemoveFailedCommand is the name of the subcommand that removes failed stores.
+const RemoveFailedCommand = "remove-failed-stores"
+
+// removalCallTimeout is the timeout of one request of a removal. A report may hold thousands of
+// replicas.
+const removalCallTimeout = 2 * time.Second
+
+// removalResult is the JSON representation of a removal.
+type removalResult struct {
+	*recovery.Plan
+	// Executed is false if the plan was only printed.
+	Executed bool `json:"executed"`
+}
+
+// removeFailedStores prints the plan for removing the stores, or executes it if Options.Yes is set.
+func removeFailedStores(inv *invocation, args []string) error {
+	removal := &recovery.Removal{
+		Proc:   inv.p,
+		Client: inv.client(kvclient.Options{CallTimeout: min(removalCallTimeout, inv.Timeout), OpTimeout: inv.Timeout}),
+	}
+	for _, arg := range args {
+		id, err := parseID("store", arg)
+		if err != nil {
+			return err
+		}
+		removal.Failed = append(removal.Failed, id)
+	}
+
+	run := removal.Preview
+	if inv.Yes {
+		run = removal.Run
+	}
+	plan, err := run()
+	// After an error, a plan that is not empty is still printed.
+	if err != nil && (plan == nil || plan.IsEmpty()) {
+		return err
+	}
+
+	// The plan's bounds are region boundaries, which a transactional cluster encodes.
+	txn, _ := inv.isTransactional() // without PD, the encoded keys are printed
+	if txn {
+		for i, r := range plan.Ranges {
+			plan.Ranges[i].Start = userKey(r.Start)
+			plan.Ranges[i].End = userKey(r.End)
+		}
+	}
+	printErr := inv.print(removalResult{Plan: plan, Executed: inv.Yes}, func() { inv.printRemoval(plan) })
+	return errors.Join(printErr, err)
+}
+
+// userKey decodes a region boundary of a transactional cluster.
+func userKey(boundary []byte) []byte {
+	if !mvcc.IsEncodedKey(boundary) {
+		return boundary // the beginning or the end of the key space
+	}
+	return mvcc.Decode(boundary)
+}
+
+// printRemoval describes what a plan would do or, with Options.Yes, has done.
+func (inv *invocation) printRemoval(plan *recovery.Plan) {
+	if plan.IsEmpty() {
+		fmt.Fprintln(inv.Out, "nothing to do: the stores are already removed, and every region has a quorum")
+		return
+	}
+
+	surviving := xslices.Filter(plan.Ranges, func(r recovery.Range) bool { return r.SourceRegion != 0 })
+	lost := xslices.Filter(plan.Ranges, func(r recovery.Range) bool { return r.SourceRegion == 0 })
+	inv.printRanges("These ranges may lose recent writes:", surviving)
+	inv.printRanges("These ranges have no replica left, and lose all their keys:", lost)
+	if len(plan.Ranges) == 0 {
+		fmt.Fprintln(inv.Out, "Every region has a quorum, so no write is lost.")
+	}
+
+	switch {
+	case !inv.Yes:
+		fmt.Fprintln(inv.Out, "Nothing was changed. Add -yes to do this; the stores can then never rejoin.")
+	case len(plan.Stores) > 0:
+		fmt.Fprintf(inv.Out, "Removed stores: %s. Add stores with new IDs to restore the replicas.\n",
+			formatStoreList(plan.Stores))
+	}
+}
+
+// printRanges prints the ranges under a heading, unless there are none.
+func (inv *invocation) printRanges(heading string, ranges []recovery.Range) {
+	if len(ranges) > 0 {
+		fmt.Fprintln(inv.Out, heading)
+	}
+	for _, r := range ranges {
+		source := fmt.Sprintf("the replica of region %d on store %d", r.SourceRegion, r.Store)
+		if r.SourceRegion == 0 {
+			source = fmt.Sprintf("an empty region on store %d", r.Store)
+		}
+		if len(r.CorruptOn) > 0 {
+			source += fmt.Sprintf("; corrupt replicas are deleted (stores: %s)", formatStoreList(r.CorruptOn))
+		}
+		fmt.Fprintf(inv.Out, "  %s: served by %s\n", formatRange(r.Start, r.End), source)
+	}
 }
