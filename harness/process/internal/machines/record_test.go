@@ -1,0 +1,163 @@
+package machines
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"os/exec"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness/internal/network"
+	"ordeal/harness/internal/wait"
+	"ordeal/harness/process"
+	"ordeal/harness/process/internal/backend"
+	"ordeal/harness/process/internal/fake"
+	"ordeal/harness/process/internal/serverlog"
+	"ordeal/harness/simproc"
+	"ordeal/internal/testutil"
+	"ordeal/nemesis"
+	"ordeal/nemesis/nemesistest"
+	"ordeal/world"
+)
+
+// observedBackend runs idle programs, which exit soon on a disk with errors. Its traps always trigger.
+type observedBackend struct {
+	backend.Backend
+	disk            atomic.Value
+	running, paused atomic.Bool
+}
+
+// observedProgram is a program of an observedBackend.
+type observedProgram struct {
+	*observedBackend
+	life context.Context
+	end  func()
+}
+
+func (b *observedBackend) Start(*exec.Cmd) (backend.Program, error) {
+	b.running.Store(true)
+	life, end := context.WithCancel(context.Background())
+	return observedProgram{b, life, end}, nil
+}
+
+func (b *observedBackend) InjectDiskFault(f world.DiskFault) { b.disk.Store(f) }
+func (b *observedBackend) TakeAffectedCalls() uint64         { return 1 }
+
+func (b *observedBackend) AwaitTrap(ctx context.Context, t simproc.Trap) string {
+	if wait.Sleep(ctx, 300*time.Millisecond) && b.running.Load() {
+		return "at a sync"
+	}
+	return ""
+}
+
+func (p observedProgram) Signal(s syscall.Signal) {
+	if s == syscall.SIGSTOP || s == syscall.SIGCONT {
+		p.paused.Store(s == syscall.SIGSTOP)
+	} else if s == syscall.SIGKILL || !p.paused.Load() {
+		p.end()
+	}
+}
+
+func (p observedProgram) Wait() string {
+	for wait.Sleep(p.life, 200*time.Millisecond) && !p.disk.Load().(world.DiskFault).CausesErrors() {
+	}
+	p.running.Store(false)
+	p.paused.Store(false)
+	return "exit status 1"
+}
+
+// observedNetwork records which links are cut.
+type observedNetwork struct {
+	network.Network
+	cut sync.Map
+}
+
+func (n *observedNetwork) Set(from, to int, l world.Link) error {
+	n.cut.Store([2]int{from, to}, l.Cut)
+	return nil
+}
+
+// replaceableAdapter is always ready, and accepts every change of its members.
+type replaceableAdapter struct{ scriptAdapter }
+
+func (*replaceableAdapter) Ready(context.Context, *process.Node) error                 { return nil }
+func (*replaceableAdapter) Add(context.Context, *process.Node, *process.Node) error    { return nil }
+func (*replaceableAdapter) Remove(context.Context, *process.Node, *process.Node) error { return nil }
+
+// goroutineProc is a proc without calls.
+type goroutineProc struct {
+	world.Proc
+	now func() world.Time
+}
+
+func (p goroutineProc) Now() world.Time     { return p.now() }
+func (goroutineProc) Sleep(d time.Duration) { time.Sleep(d) }
+
+// trueState reads the state of the machines from their backends, and that of the links from the network.
+func trueState(s *Cluster, net *observedNetwork) nemesistest.Sample {
+	sample := nemesistest.Sample{At: s.run.Now()}
+	for _, m := range s.nodes {
+		n, b := world.NodeID(m.ID), m.backend.(*observedBackend)
+		sample.Observe(world.NodeDown, n, 0, !b.running.Load())
+		sample.Observe(world.DiskImpaired, n, 0, b.disk.Load() != world.DiskFault{})
+		if b.paused.Load() && !m.paused.Load() {
+			sample.Observe(world.NodeDisturbed, n, 0, true) // it is throttled
+		} else {
+			sample.Observe(world.NodePaused, n, 0, b.paused.Load())
+		}
+		for _, peer := range s.nodes {
+			cut, _ := net.cut.Load([2]int{m.ID, peer.ID})
+			sample.Observe(world.LinksCut, n, world.NodeID(peer.ID), cut == true)
+		}
+	}
+	return sample
+}
+
+func TestRecordMatchesTrueState(t *testing.T) {
+	t.Parallel()
+	for seed := range testutil.Size[uint64](20, 500) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { checkRecord(t, seed) }) })
+	}
+}
+
+// checkRecord injects random faults from parallel procs, and compares their record with the true state.
+func checkRecord(t *testing.T, seed uint64) {
+	idle, _ := fake.NewNetwork()
+	net := &observedNetwork{Network: idle}
+	p := goroutineProc{now: fake.Clock()}
+	s := prepare(t, Config{
+		Adapter: &replaceableAdapter{},
+		Nodes:   3,
+		Network: func() (network.Network, error) { return net, nil },
+		WrapBackend: func(b backend.Backend, _ *process.Node, _ *serverlog.Log) backend.Backend {
+			observed := &observedBackend{Backend: b}
+			observed.InjectDiskFault(world.DiskFault{})
+			return observed
+		},
+	}, p.now)
+	s.cfg.Disks = true // only now, so that no real disk is created
+	s.run.GoFault = func(f func(world.Proc)) { go f(p) }
+	s.Supervisor.keepsSurvivors.Store(seed%2 == 0)
+	s.ready.Store(true)
+	require.NoError(t, s.Start())
+
+	var samples []nemesistest.Sample
+	stop := wait.Background(t.Context(), func(ctx context.Context) {
+		for wait.Sleep(ctx, 47*time.Millisecond+time.Nanosecond) {
+			samples = append(samples, trueState(s, net))
+		}
+	})
+	schedule := nemesistest.Overlapping(rand.New(rand.NewPCG(seed, 0)), s, 10+int(seed%4)*10, 30*time.Second)
+	records := nemesis.Run(p, nemesis.With(s, nemesis.NewTable(s, p.now)), schedule, time.Hour, nil)
+	stop()
+	require.NoError(t, nemesistest.Compare(records, samples), "%v", schedule)
+	// A graceful stop of several nodes may wait for one of them.
+	require.NoError(t, nemesistest.CheckDurations(schedule, records, s.params.Election), "%v", schedule)
+}
