@@ -5,24 +5,24 @@ import (
 	"reflect"
 
 	"ordeal/harness/known"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // capabilities lists the optional capabilities that a System commonly implements. A missing
 // method or a wrong signature would silently disable its capability.
 var capabilities = []reflect.Type{
-	reflect.TypeFor[nemesis.Leaders](),
-	reflect.TypeFor[nemesis.RegionMap](),
-	reflect.TypeFor[nemesis.Transfers](),
-	reflect.TypeFor[nemesis.Members](),
-	reflect.TypeFor[nemesis.JointMembers](),
-	reflect.TypeFor[nemesis.Splits](),
-	reflect.TypeFor[nemesis.Merges](),
-	reflect.TypeFor[nemesis.Links](),
-	reflect.TypeFor[nemesis.Pauses](),
-	reflect.TypeFor[nemesis.Disks](),
-	reflect.TypeFor[nemesis.Clocks](),
-	reflect.TypeFor[nemesis.PDMembers](),
+	reflect.TypeFor[target.Leaders](),
+	reflect.TypeFor[target.RegionMap](),
+	reflect.TypeFor[target.Transfers](),
+	reflect.TypeFor[target.Members](),
+	reflect.TypeFor[target.JointMembers](),
+	reflect.TypeFor[target.Splits](),
+	reflect.TypeFor[target.Merges](),
+	reflect.TypeFor[target.Links](),
+	reflect.TypeFor[target.Pauses](),
+	reflect.TypeFor[target.Disks](),
+	reflect.TypeFor[target.Clocks](),
+	reflect.TypeFor[target.PDMembers](),
 	reflect.TypeFor[known.Documenter](),
 	reflect.TypeFor[Reporter](),
 	reflect.TypeFor[Aborter](),

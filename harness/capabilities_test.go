@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -27,10 +27,10 @@ func TestMismatchedCapabilities(t *testing.T) {
 	t.Parallel()
 	_, err := harness.Run(harness.Config{System: wrongLeaderSignature{}})
 	require.EqualError(t, err,
-		"harness_test.wrongLeaderSignature: method Leader has type func() uint64, but nemesis.Leaders requires "+
+		"harness_test.wrongLeaderSignature: method Leader has type func() uint64, but target.Leaders requires "+
 			"func() world.NodeID; rename it or change its signature")
 	_, err = harness.Run(harness.Config{System: partialMembers{}})
 	require.EqualError(t, err,
-		"harness_test.partialMembers has method AddPeer but does not fully implement nemesis.Members; see go doc "+
-			reflect.TypeFor[nemesis.Members]().PkgPath()+" Members")
+		"harness_test.partialMembers has method AddPeer but does not fully implement target.Members; see go doc "+
+			reflect.TypeFor[target.Members]().PkgPath()+" Members")
 }

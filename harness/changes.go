@@ -8,49 +8,49 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
 // Kinds of changes to a cluster, which are the keys of Summary.Changes.
 const (
-	LeaderTransfer = string(nemesis.LeaderTransfer)
-	ConfChange     = string(nemesis.MembershipChange)
-	Split          = string(nemesis.RegionSplit)
-	Merge          = string(nemesis.RegionMerge)
-	Move           = string(nemesis.KeyMove)
+	LeaderTransfer = string(target.LeaderTransfer)
+	ConfChange     = string(target.MembershipChange)
+	Split          = string(target.RegionSplit)
+	Merge          = string(target.RegionMerge)
+	Move           = string(target.KeyMove)
 )
 
 // changeByVariant maps the fault variants that request a change to the kind of that change.
-var changeByVariant = map[string]nemesis.ChangeKind{
-	"transfer-leader/store": nemesis.LeaderTransfer,
-	"conf-change/simple":    nemesis.MembershipChange,
-	"conf-change/joint":     nemesis.MembershipChange,
-	"conf-change/learner":   nemesis.MembershipChange,
-	"conf-change/replace":   nemesis.MembershipChange,
-	"member/replace":        nemesis.MembershipChange,
-	"member/resize":         nemesis.MembershipChange,
-	"split/single":          nemesis.RegionSplit,
-	"split/batch":           nemesis.RegionSplit,
-	"merge":                 nemesis.RegionMerge,
-	"conf-change/move":      nemesis.KeyMove,
+var changeByVariant = map[string]target.ChangeKind{
+	"transfer-leader/store": target.LeaderTransfer,
+	"conf-change/simple":    target.MembershipChange,
+	"conf-change/joint":     target.MembershipChange,
+	"conf-change/learner":   target.MembershipChange,
+	"conf-change/replace":   target.MembershipChange,
+	"member/replace":        target.MembershipChange,
+	"member/resize":         target.MembershipChange,
+	"split/single":          target.RegionSplit,
+	"split/batch":           target.RegionSplit,
+	"merge":                 target.RegionMerge,
+	"conf-change/move":      target.KeyMove,
 }
 
 // countedKinds lists the kinds of changes that a summary counts.
-var countedKinds = []nemesis.ChangeKind{
-	nemesis.LeaderTransfer, nemesis.MembershipChange, nemesis.RegionSplit, nemesis.RegionMerge, nemesis.KeyMove,
+var countedKinds = []target.ChangeKind{
+	target.LeaderTransfer, target.MembershipChange, target.RegionSplit, target.RegionMerge, target.KeyMove,
 }
 
 // datedChange is a change that has taken effect between two times.
 type datedChange struct {
-	nemesis.Change
+	target.Change
 	from, to world.Time
 }
 
 // changesMax bounds the changes that a run records. It counts no later ones.
 const changesMax = 100_000
 
-// changeLog holds the changes that a nemesis.ChangeFeed has reported since the clients started. It is safe
+// changeLog holds the changes that a target.ChangeFeed has reported since the clients started. It is safe
 // for concurrent use.
 type changeLog struct {
 	mu      sync.Mutex
@@ -58,7 +58,7 @@ type changeLog struct {
 }
 
 // add records a change if it has just taken effect, and is of a counted kind.
-func (l *changeLog) add(now world.Time, c nemesis.Change) {
+func (l *changeLog) add(now world.Time, c target.Change) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if c.Done && slices.Contains(countedKinds, c.Kind) && len(l.changes) < changesMax {
@@ -74,15 +74,15 @@ func (l *changeLog) list() []datedChange {
 }
 
 // changes returns the changes that have taken effect since the clients started. Those of a system without
-// a nemesis.ChangeFeed are the ones that faults have requested and then observed.
+// a target.ChangeFeed are the ones that faults have requested and then observed.
 func (rec *record) changes() []datedChange {
-	if _, hasFeed := nemesis.As[nemesis.ChangeFeed](rec.env.target); hasFeed {
+	if _, hasFeed := target.As[target.ChangeFeed](rec.env.target); hasFeed {
 		return rec.changeLog.list()
 	}
 	var all []datedChange
 	for _, r := range rec.env.table.All {
 		if kind, ok := changeByVariant[r.Variant]; ok && r.TookEffect {
-			all = append(all, datedChange{Change: nemesis.Change{Kind: kind}, from: r.From(), to: r.To()})
+			all = append(all, datedChange{Change: target.Change{Kind: kind}, from: r.From(), to: r.To()})
 		}
 	}
 	return all

@@ -11,6 +11,7 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -19,16 +20,16 @@ type changing struct {
 	toy
 	// step performs the step.
 	step   func(s *changing, p world.Proc, in *nemesis.Injector)
-	notify func(nemesis.Change)
+	notify func(target.Change)
 	handle *harness.Handle
 }
 
-func (s *changing) WatchChanges(notify func(nemesis.Change)) (cancel func()) {
+func (s *changing) WatchChanges(notify func(target.Change)) (cancel func()) {
 	s.notify = notify
 	return func() {}
 }
 
-func (*changing) KeysOf(nemesis.Region) nemesis.Change { return nemesis.Change{} }
+func (*changing) KeysOf(target.Region) target.Change { return target.Change{} }
 
 func (s *changing) Extend(h *harness.Handle) harness.Extension {
 	s.handle = h
@@ -54,14 +55,14 @@ func TestOnlyChangesBetweenOperationsAreObserved(t *testing.T) {
 	s := runChanging(t, "then change", func(s *changing, p world.Proc, _ *nemesis.Injector) {
 		// No ordinary key lies in such a range, so only a change brings clients there.
 		emptyRange := func(start string) world.KeyRange { return world.KeyRange{Start: start, End: start + "z"} }
-		for _, c := range []nemesis.Change{
-			{Kind: nemesis.LeaderTransfer, Done: true},
-			{Kind: nemesis.Election, Done: true},
-			{Kind: nemesis.RegionSplit, Keys: emptyRange("k10a")},
-			{Kind: nemesis.RegionSplit, Keys: emptyRange("k10a"), Done: true},
-			{Kind: nemesis.RegionSplit, Keys: emptyRange("k20a"), Done: true}, // unannounced
-			{Kind: nemesis.RegionMerge, Keys: emptyRange("x")},
-			{Kind: nemesis.RegionMerge, Keys: emptyRange("x"), Done: true}, // not of the workload's keys
+		for _, c := range []target.Change{
+			{Kind: target.LeaderTransfer, Done: true},
+			{Kind: target.Election, Done: true},
+			{Kind: target.RegionSplit, Keys: emptyRange("k10a")},
+			{Kind: target.RegionSplit, Keys: emptyRange("k10a"), Done: true},
+			{Kind: target.RegionSplit, Keys: emptyRange("k20a"), Done: true}, // unannounced
+			{Kind: target.RegionMerge, Keys: emptyRange("x")},
+			{Kind: target.RegionMerge, Keys: emptyRange("x"), Done: true}, // not of the workload's keys
 		} {
 			s.notify(c)
 			p.Sleep(100 * time.Millisecond)
@@ -115,7 +116,7 @@ func TestUndirectedClientsAreCalmToo(t *testing.T) {
 	system := undirected{&changing{step: func(s *changing, p world.Proc, _ *nemesis.Injector) {
 		p.Sleep(time.Second)
 		began = p.Now()
-		s.notify(nemesis.Change{Kind: nemesis.LeaderTransfer, Done: true})
+		s.notify(target.Change{Kind: target.LeaderTransfer, Done: true})
 		p.Sleep(time.Second)
 		ended = p.Now()
 	}}}

@@ -9,16 +9,16 @@ import (
 	"ordeal/world"
 )
 
-// roster implements nemesis.ClientRoster.
+// roster implements target.ClientRoster.
 type roster struct {
 	env    *environment
 	record *record
 }
 
-// ClientCount implements nemesis.ClientRoster.
+// ClientCount implements target.ClientRoster.
 func (r roster) ClientCount() int { return r.record.cfg.Clients }
 
-// Holders implements nemesis.ClientRoster. A holder has recorded its release in advance.
+// Holders implements target.ClientRoster. A holder has recorded its release in advance.
 func (r roster) Holders() (clients []int) {
 	r.env.Locked(func() {
 		for _, t := range r.record.traffic {
@@ -34,7 +34,7 @@ func (r roster) Holders() (clients []int) {
 	return slices.Compact(clients)
 }
 
-// procClients implements nemesis.ClientFaults for a simulated world of actors. Its clients reach the nodes only
+// procClients implements target.ClientFaults for a simulated world of actors. Its clients reach the nodes only
 // through the calls of their procs, so the faults apply to these calls.
 type procClients struct {
 	// spawn starts the proc that delivers a late request.
@@ -55,7 +55,7 @@ type procFault struct {
 	deliver func(world.Proc)
 }
 
-// DisturbClient implements nemesis.ClientFaults.
+// DisturbClient implements target.ClientFaults.
 func (pc *procClients) DisturbClient(client int, f world.ClientFault) error {
 	active := &procFault{ClientFault: f, client: client}
 	if f.Kind == world.ClientPause || f.Kind == world.ClientKill {
@@ -65,7 +65,7 @@ func (pc *procClients) DisturbClient(client int, f world.ClientFault) error {
 	return nil
 }
 
-// HealClient implements nemesis.ClientFaults.
+// HealClient implements target.ClientFaults.
 func (pc *procClients) HealClient(client int, kind world.ClientFaultKind) (affected uint64) {
 	f := pc.find(client, kind)
 	pc.faults = xslices.Without(pc.faults, f)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world/sim"
 )
 
@@ -15,7 +15,7 @@ func TestReaders(t *testing.T) {
 	t.Parallel()
 	system := struct {
 		System
-		nemesis.Target
+		target.Target
 	}{}
 	for _, c := range []struct{ asked, clients, nodes, want int }{
 		{0, 5, 3, 1}, {0, 6, 3, 3}, {0, 64, 3, 21}, {0, 20, 3, 6}, {0, 10, 1, 3}, {2, 64, 3, 2}, {-1, 64, 3, -1},
@@ -32,18 +32,18 @@ func TestClientsLeaveAStormOfChanges(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
 	v := newVisitors(&environment{scheduler: simScheduler{w}}, false /* undirected */)
 	// spotsOf returns the number of the spots that n changes create.
-	spotsOf := func(n int, kind nemesis.ChangeKind, report func(nemesis.Change)) (spots int) {
+	spotsOf := func(n int, kind target.ChangeKind, report func(target.Change)) (spots int) {
 		v.attention.Wake = func() { spots++ }
 		for range n {
-			report(nemesis.Change{Kind: kind})
+			report(target.Change{Kind: kind})
 		}
 		return spots
 	}
 
-	require.Zero(t, spotsOf(reportsFollowed, nemesis.Activity, v.follow), "which also does not count")
-	require.Equal(t, reportsFollowed, spotsOf(reportsFollowed, nemesis.LeaderTransfer, v.follow))
-	require.Equal(t, 10, spotsOf(10*stormDivisor, nemesis.LeaderTransfer, v.follow))
-	require.Equal(t, 10, spotsOf(10, nemesis.RegionSplit, v.Attract), "the changes that a fault announces")
+	require.Zero(t, spotsOf(reportsFollowed, target.Activity, v.follow), "which also does not count")
+	require.Equal(t, reportsFollowed, spotsOf(reportsFollowed, target.LeaderTransfer, v.follow))
+	require.Equal(t, 10, spotsOf(10*stormDivisor, target.LeaderTransfer, v.follow))
+	require.Equal(t, 10, spotsOf(10, target.RegionSplit, v.Attract), "the changes that a fault announces")
 	v.beginStep()
-	require.Equal(t, reportsFollowed, spotsOf(reportsFollowed, nemesis.LeaderTransfer, v.follow))
+	require.Equal(t, reportsFollowed, spotsOf(reportsFollowed, target.LeaderTransfer, v.follow))
 }

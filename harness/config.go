@@ -15,6 +15,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness/known"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -90,7 +91,7 @@ type Config struct {
 	// Subject names the system in summaries and reports. It does not affect the run.
 	Subject Subject `json:"-"`
 	// Wall selects real time, which is not deterministic. System must then provide its own nodes,
-	// such as processes, and implement nemesis.Target.
+	// such as processes, and implement target.Target.
 	Wall bool `json:"-"`
 	// Net sets the latencies of the simulated network; the zero value selects sim.ReliableNet. Only the
 	// faults of the plan may lose, duplicate or reorder messages.
@@ -285,8 +286,8 @@ func (c Config) checkSystem() error {
 	if c.Prevention != "" {
 		return fmt.Errorf("invalid config: the flag %s requires an Executor", c.Prevention)
 	}
-	if _, ownNodes := c.System.(nemesis.Target); c.Wall && !ownNodes {
-		return errors.New("invalid config: Wall requires a System that implements nemesis.Target")
+	if _, ownNodes := c.System.(target.Target); c.Wall && !ownNodes {
+		return errors.New("invalid config: Wall requires a System that implements target.Target")
 	}
 	return checkCapabilities(c.System)
 }

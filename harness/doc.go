@@ -7,7 +7,7 @@
 //
 // A [System] adds its nodes to a [Testbed] and creates clients. The nodes are actors in a simulated
 // world, where a seed determines the run exactly. A system that provides other nodes, such as
-// processes, implements nemesis.Target itself and may run in real time ([Config.Wall]).
+// processes, implements target.Target itself and may run in real time ([Config.Wall]).
 //
 // Everything else is optional. A System may implement capabilities of package nemesis: Leader lets
 // faults target the leader, and TransferLeader, AddPeer and others let them use the system's own

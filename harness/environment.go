@@ -15,6 +15,7 @@ import (
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -118,7 +119,7 @@ type environment struct {
 	// testbed is the system's view of the environment.
 	testbed *Testbed
 	// target receives the faults. It is nil until the system has started.
-	target nemesis.Target
+	target target.Target
 	// table holds the injected faults and their effects. It is nil until the system has started.
 	table *nemesis.Table
 	// procClients injects the faults of single clients in a simulated world of actors, and is otherwise nil.
@@ -179,10 +180,10 @@ func (e *environment) openSimulation(c Config, cfg sim.Config) error {
 	// Clients are nodes of the target, so that partitions can separate them from the servers.
 	e.testbed = &Testbed{now: e.sim.Now, sim: &simTarget{World: e.sim}}
 	for i := range c.Clients {
-		e.testbed.sim.add(nemesis.Node{
+		e.testbed.sim.add(target.Node{
 			ID:   defaultNodeIDs.FirstClient + world.NodeID(i),
 			Name: fmt.Sprintf("c%d", i),
-			Role: nemesis.RoleClient,
+			Role: target.RoleClient,
 		})
 	}
 	e.close = func() error {
@@ -198,25 +199,25 @@ func (e *environment) start(system System) error {
 	if err := system.Start(e.testbed); err != nil {
 		return err
 	}
-	own, hasOwnNodes := system.(nemesis.Target)
+	own, hasOwnNodes := system.(target.Target)
 	switch {
 	case e.testbed.target != nil:
 		e.target = e.testbed.target
 	case hasOwnNodes:
 		e.target = own
 	default:
-		e.target = nemesis.With(e.testbed.sim, system) // the system's capabilities take precedence
+		e.target = target.With(e.testbed.sim, system) // the system's capabilities take precedence
 	}
 	spawn := func(f func(world.Proc)) {
 		e.GoBlocking(e.nodes.Nemesis, "undo", func(p world.Proc, _ func(func())) { f(p) })
 	}
 	if e.sim != nil {
 		e.procClients = &procClients{spawn: spawn}
-		e.target = nemesis.With(e.target, e.procClients)
+		e.target = target.With(e.target, e.procClients)
 	}
 	e.table = nemesis.NewTable(e.target, e.Now)
 	e.table.Go = spawn
-	e.target = nemesis.With(e.target, e.table)
+	e.target = target.With(e.target, e.table)
 	return nil
 }
 
@@ -290,11 +291,11 @@ func (e *environment) serverNodes(faults []world.FaultRecord) []report.Node {
 	if e.target == nil {
 		return nil
 	}
-	ids := xslices.Map(e.target.Nodes(), func(n nemesis.Node) world.NodeID { return n.ID })
+	ids := xslices.Map(e.target.Nodes(), func(n target.Node) world.NodeID { return n.ID })
 	for _, f := range faults {
 		ids = append(ids, f.Nodes...)
 	}
-	clients := nemesis.NodesOf(e.target, nemesis.RoleClient)
+	clients := target.NodesOf(e.target, target.RoleClient)
 	return xslices.Select(xslices.SortedSet(ids),
 		func(id world.NodeID) bool { return id != 0 && !slices.Contains(clients, id) },
 		func(id world.NodeID) report.Node { return report.Node{ID: id, Name: e.nodeName(id)} })

@@ -209,7 +209,7 @@ func (h *Handle) Await(name string, limit time.Duration, f func(world.Proc) erro
 func (h *Handle) ReportProgress() { h.player.reportProgress() }
 
 // Upgrade upgrades the nodes that have the old version one at a time, and records that as faults of
-// the step. The system must implement nemesis.Upgrades. If it does not serve meanwhile, Upgrade fails
+// the step. The system must implement target.Upgrades. If it does not serve meanwhile, Upgrade fails
 // the run and returns ErrViolated.
 func (h *Handle) Upgrade(step *StepRun) error {
 	return h.player.injector.finishUpgrade(step.position, len(step.Schedule))

@@ -11,7 +11,7 @@ import (
 	"ordeal/checker"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -98,7 +98,7 @@ func countRead(readers []*finalReader) (n int) {
 func (cl *clients) startFinalReads(t *traffic, limit time.Duration) []*finalReader {
 	keys := t.Keys.Used()
 	nodes := max(1, min(cl.readFrom, cl.cfg.Clients))
-	stores := xslices.Filter(cl.env.target.Nodes(), func(n nemesis.Node) bool { return n.Role == nemesis.RoleStore })
+	stores := xslices.Filter(cl.env.target.Nodes(), func(n target.Node) bool { return n.Role == target.RoleStore })
 	readers := make([]*finalReader, nodes)
 	for i := range readers {
 		readers[i] = &finalReader{began: cl.env.Now(), progress: workloads.FinalProgress{}, history: t.recs}
@@ -144,7 +144,7 @@ type finalReader struct {
 	// workload is the name of the workload, or "" if the run has no other.
 	workload string
 	// node is zero if the clients may use any node.
-	node nemesis.Node
+	node target.Node
 	// began is when the reads began.
 	began world.Time
 	// progress is shared by the clients of the node.
@@ -162,14 +162,14 @@ type keyRegion struct {
 }
 
 // keyRegionsOf returns the regions of a target in the order of their keys, or nil if it has none.
-func keyRegionsOf(t nemesis.Target) []keyRegion {
-	regions, ok := nemesis.As[nemesis.RegionMap](t)
+func keyRegionsOf(t target.Target) []keyRegion {
+	regions, ok := target.As[target.RegionMap](t)
 	if !ok {
 		return nil
 	}
-	return xslices.Map(regions.Regions(), func(r nemesis.Region) keyRegion {
-		if encoded, ok := nemesis.As[nemesis.EncodedBoundaries](t); ok {
-			return keyRegion{id: r.ID, keys: encoded.KeysBetween(r.Start, r.End)}
+	return xslices.Map(regions.Regions(), func(r target.Region) keyRegion {
+		if keysBetween := target.TraitsOf(t).KeysBetween; keysBetween != nil {
+			return keyRegion{id: r.ID, keys: keysBetween(r.Start, r.End)}
 		}
 		return keyRegion{id: r.ID, keys: world.KeyRange{Start: string(r.Start), End: string(r.End)}}
 	})

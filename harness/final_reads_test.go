@@ -7,14 +7,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
 )
 
 // readerOf returns a reader whose client has read each key at 1 s. At 2 s, it has failed to read those
 // that progress does not list as read, although it has then written them.
-func readerOf(node nemesis.Node, progress workloads.FinalProgress) *finalReader {
+func readerOf(node target.Node, progress workloads.FinalProgress) *finalReader {
 	const second = world.Time(time.Second)
 	recorder := checker.NewRecorder(0)
 	for key, read := range progress {
@@ -42,8 +42,8 @@ func TestOutages(t *testing.T) {
 		{id: 7, keys: world.KeyRange{Start: "b", End: "d"}},
 		{id: 9, keys: world.KeyRange{Start: "d"}},
 	}
-	n1 := nemesis.Node{ID: 1, Name: "n1"}
-	n2 := nemesis.Node{ID: 2, Name: "n2"}
+	n1 := target.Node{ID: 1, Name: "n1"}
+	n2 := target.Node{ID: 2, Name: "n2"}
 	for name, c := range map[string]struct {
 		readers []*finalReader
 		regions []keyRegion
@@ -52,7 +52,7 @@ func TestOutages(t *testing.T) {
 	}{
 		"a region, and a key of a region that serves": {
 			readers: []*finalReader{
-				readerOf(nemesis.Node{}, workloads.FinalProgress{"a": true, "b": false, "c": false, "d": true, "e": false}),
+				readerOf(target.Node{}, workloads.FinalProgress{"a": true, "b": false, "c": false, "d": true, "e": false}),
 			},
 			regions: regions,
 			message: `["b", "d") (region 7)` + times + `; key "e" (in region 9)` + times,

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"ordeal/checker/report"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 	"ordeal/world/sim"
 )
@@ -134,13 +134,13 @@ func (in *actorInspector) withJourney(m report.Message, j sim.Journey) report.Me
 type plainDescriber struct{ env *environment }
 
 func (d plainDescriber) NodeName(id world.NodeID) (name string, isServer bool) {
-	var nodes []nemesis.Node
+	var nodes []target.Node
 	if d.env.target != nil {
 		nodes = d.env.target.Nodes()
 	}
 	for _, n := range nodes {
 		if n.ID == id && n.Name != "" {
-			return n.Name, n.Role != nemesis.RoleClient
+			return n.Name, n.Role != target.RoleClient
 		}
 	}
 	if id > nodesMax {

@@ -11,6 +11,7 @@ import (
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -40,7 +41,7 @@ type Availability struct {
 	// Meanwhile, unless it is nil, makes further checks once the majority has served. The minority still has
 	// its fault, and the clients visit the regions. suspend makes them wait until the step ends. Its result
 	// is that of a check.
-	Meanwhile func(p world.Proc, m *nemesis.Minority, regions []nemesis.Region, suspend func()) error
+	Meanwhile func(p world.Proc, m *nemesis.Minority, regions []target.Region, suspend func()) error
 }
 
 // PartialHealingStep keeps the faults of a minority. Its Run must call StepRun.HealPartially.
@@ -193,12 +194,12 @@ func (s *partialHealing) run() error {
 }
 
 // visit makes the clients use each of the regions at a mean interval, in place of their previous visits.
-func (s *partialHealing) visit(regions []nemesis.Region, pause time.Duration) {
+func (s *partialHealing) visit(regions []target.Region, pause time.Duration) {
 	for _, leave := range s.leaves {
 		leave()
 	}
-	s.leaves = xslices.Map(regions, func(r nemesis.Region) func() {
-		return s.in.Visit(nemesis.Visit{Pause: pause, Patient: true}, r)
+	s.leaves = xslices.Map(regions, func(r target.Region) func() {
+		return s.in.Visit(target.Visit{Pause: pause, Patient: true}, r)
 	})
 }
 
@@ -225,10 +226,10 @@ func (s *partialHealing) withRequests(f func(ops []*checker.Op)) {
 }
 
 // findDemands waits until the clients have been served, and sets s.demands.
-func (s *partialHealing) findDemands(regions []nemesis.Region) {
+func (s *partialHealing) findDemands(regions []target.Region) {
 	scopes := []scope{wholeSystem}
-	if feed, ok := nemesis.As[nemesis.ChangeFeed](s.env.target); ok {
-		scopes = xslices.Map(regions, func(r nemesis.Region) scope { return regionScope(feed, r) })
+	if feed, ok := target.As[target.ChangeFeed](s.env.target); ok {
+		scopes = xslices.Map(regions, func(r target.Region) scope { return regionScope(feed, r) })
 	}
 	nodes := s.nodeScopes()
 	// A workload may lack reads or writes, so it is only for a short time that the step waits for all.
@@ -267,8 +268,8 @@ type nodeScope struct {
 // nodeScopes returns a scope for each store, if clients are bound to stores and each of the healthy ones
 // can be expected to serve its own.
 func (s *partialHealing) nodeScopes() (scopes []nodeScope) {
-	_, isSharded := nemesis.As[nemesis.RegionMap](s.env.target)
-	stores := xslices.Filter(s.env.target.Nodes(), func(n nemesis.Node) bool { return n.Role == nemesis.RoleStore })
+	_, isSharded := target.As[target.RegionMap](s.env.target)
+	stores := xslices.Filter(s.env.target.Nodes(), func(n target.Node) bool { return n.Role == target.RoleStore })
 	if isSharded || !s.minority.IsUnreachable() || len(stores) != s.clients.readFrom {
 		return nil
 	}
@@ -287,7 +288,7 @@ func (s *partialHealing) nodeScopes() (scopes []nodeScope) {
 
 // disturbQuorum may inject and heal a fault of the quorum. It returns the time within which the quorum must
 // then serve, and the time for which it must keep doing so.
-func (s *partialHealing) disturbQuorum(regions []nemesis.Region) (limit, hold time.Duration) {
+func (s *partialHealing) disturbQuorum(regions []target.Region) (limit, hold time.Duration) {
 	election := s.in.Election
 	disturbs := xrand.OneIn(s.rng, 2)
 	length := xrand.LogBetween(s.rng, election/disturbanceDivisor, disturbanceElectionsMax*election)
@@ -395,7 +396,7 @@ func (s *partialHealing) unlessUndeclared(p checker.Property, v *checker.Violati
 }
 
 // checkTransfer moves the leadership of one of the regions while the clients write at full speed.
-func (s *partialHealing) checkTransfer(regions []nemesis.Region) error {
+func (s *partialHealing) checkTransfer(regions []target.Region) error {
 	region := xrand.Pick(s.rng, regions...)
 	slowsDisks := xrand.OneIn(s.rng, 2)
 	syncDelay := min(xrand.Between(s.rng, time.Millisecond, transferSyncDelayMax), s.promise.SyncDelay)
@@ -407,7 +408,7 @@ func (s *partialHealing) checkTransfer(regions []nemesis.Region) error {
 		s.minority.SlowQuorumDisks(s.p, slowDisksAction, syncDelay)
 	}
 	s.env.Locked(func() { s.clients.pauseMax = 0 })
-	defer s.in.Visit(nemesis.Visit{Pause: s.in.Election / transferVisitsPerElection}, region)()
+	defer s.in.Visit(target.Visit{Pause: s.in.Election / transferVisitsPerElection}, region)()
 	began := s.p.Now()
 	failure, tried := s.minority.Transfer(s.p, transferAction, region.Start, s.promise.Limit, func() {
 		lead := s.in.Election / visitsPerElection // the longest pause of a client between two bursts

@@ -8,6 +8,7 @@ import (
 
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 )
 
@@ -51,7 +52,7 @@ type planner struct {
 	// load is the main workload.
 	load workloads.Workload
 	// target receives the faults.
-	target nemesis.Target
+	target target.Target
 	// kinds lists the system's kinds of steps.
 	kinds []StepKind
 	// revise is Extension.Revise, and may be nil.
@@ -91,7 +92,7 @@ func (pl planner) generate(draft *Draft, result *plan) error {
 	c := pl.cfg
 	stores := pl.params.Stores
 	if stores == 0 {
-		stores = len(nemesis.NodesOf(pl.target, nemesis.RoleStore))
+		stores = len(target.NodesOf(pl.target, target.RoleStore))
 	}
 	opts := pl.params.FaultOptions
 	if opts == nil {

@@ -9,7 +9,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -113,7 +113,7 @@ type scope struct {
 var wholeSystem = scope{covers: func(*checker.Op) bool { return true }}
 
 // regionScope returns the scope of the keys that a region has now.
-func regionScope(feed nemesis.ChangeFeed, r nemesis.Region) scope {
+func regionScope(feed target.ChangeFeed, r target.Region) scope {
 	keys := feed.KeysOf(r)
 	return scope{
 		suffix: phrase.Format(" of %s", phrase.Region(r.ID)),
@@ -145,9 +145,9 @@ const outagesKeptMax = 50
 func (rec *record) measureOutages(election time.Duration) {
 	ops := rec.requestsSince(0)
 	scopes := []scope{wholeSystem}
-	feed, hasFeed := nemesis.As[nemesis.ChangeFeed](rec.env.target)
-	if regions, isSharded := nemesis.As[nemesis.RegionMap](rec.env.target); hasFeed && isSharded {
-		scopes = xslices.Map(regions.Regions(), func(r nemesis.Region) scope { return regionScope(feed, r) })
+	feed, hasFeed := target.As[target.ChangeFeed](rec.env.target)
+	if regions, isSharded := target.As[target.RegionMap](rec.env.target); hasFeed && isSharded {
+		scopes = xslices.Map(regions.Regions(), func(r target.Region) scope { return regionScope(feed, r) })
 	}
 	requests := make([][]*checker.Op, len(scopes))
 	scopeOfKey := map[string]int{}

@@ -7,6 +7,7 @@ import (
 
 	"ordeal/internal/xrand"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -90,7 +91,7 @@ const handoverVisits = 6
 func (r *StepRun) runOnRegion(visits int) error {
 	in := r.Injector()
 	if region := in.RegionByIndex(regionOf(r.Step)); visits > 0 && region.ID != 0 {
-		visit := nemesis.Visit{Pause: in.Election / time.Duration(visits), ReadOnly: r.Schedule.FavorsStraggler()}
+		visit := target.Visit{Pause: in.Election / time.Duration(visits), ReadOnly: r.Schedule.FavorsStraggler()}
 		defer in.Visit(visit, region)()
 	}
 	r.injector.injectStepFaults(r, nemesis.StepElections*in.Election)
@@ -102,7 +103,7 @@ func (r *StepRun) runOnRegion(visits int) error {
 // and a contention.
 func (h *Handle) RegionSteps() Steps {
 	t := h.player.env.target
-	stores := cmp.Or(len(nemesis.NodesOf(t, nemesis.RoleStore)), 1)
+	stores := cmp.Or(len(target.NodesOf(t, target.RoleStore)), 1)
 	opts := nemesis.OptionsFor(t)
 	type generator func(nemesis.Step, nemesis.Selection, int, nemesis.Options) nemesis.Schedule
 	kind := func(k StepKind, perRun float64, generate generator) StepKind {

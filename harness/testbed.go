@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -45,7 +46,7 @@ type Testbed struct {
 	// sim holds the nodes that AddNode boots. It is nil in real time.
 	sim *simTarget
 	// target is the argument of SetTarget, or nil.
-	target nemesis.Target
+	target target.Target
 }
 
 // World returns the simulated world, or nil in real time. A system that adds nodes to it directly,
@@ -58,7 +59,7 @@ func (t *Testbed) World() *sim.World {
 }
 
 // SetTarget directs the faults at target, instead of the system and the nodes of AddNode.
-func (t *Testbed) SetTarget(target nemesis.Target) { t.target = target }
+func (t *Testbed) SetTarget(system target.Target) { t.target = system }
 
 // Now returns the time on the run's clock. In real time, it is safe for concurrent use.
 func (t *Testbed) Now() world.Time { return t.now() }
@@ -82,10 +83,10 @@ func (t *Testbed) AddNode(n world.Node) error {
 	if err := t.sim.AddNode(n); err != nil {
 		return err
 	}
-	t.sim.add(nemesis.Node{ID: n.ID, Name: n.Name})
+	t.sim.add(target.Node{ID: n.ID, Name: n.Name})
 	return nil
 }
 
 // GoFault starts a proc of the nemesis, which runs in parallel with all others. It lets a system
-// implement nemesis.Concurrent, and requires Config.Wall.
+// set target.Traits.Go, and requires Config.Wall.
 func (t *Testbed) GoFault(f func(world.Proc)) { t.spawn(f) }

@@ -2,6 +2,7 @@ package harness
 
 import (
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -9,7 +10,7 @@ import (
 // remaining ones after healing. Upgrades are skipped during other faults, but the final reads should
 // test the new version.
 func (in *injector) hasBegunUpgrade() bool {
-	_, ok := nemesis.As[nemesis.Upgrades](in.env.target)
+	_, ok := target.As[target.Upgrades](in.env.target)
 	return ok && in.record.plan.Schedule.HasUpgrade()
 }
 
@@ -17,15 +18,15 @@ func (in *injector) hasBegunUpgrade() bool {
 // the given position, or of the schedule if that is 0, with indexes from firstIndex. If a node of the
 // healed system does not serve, it fails the run and returns ErrViolated.
 func (in *injector) finishUpgrade(step, firstIndex int) error {
-	u, ok := nemesis.As[nemesis.Upgrades](in.env.target)
+	u, ok := target.As[target.Upgrades](in.env.target)
 	if !ok {
 		return Inapplicable("the system has no new version")
 	}
 	done := false
 	var err error
 	in.env.GoBlocking(in.env.nodes.Helper, "upgrade", func(p world.Proc, locked func(func())) {
-		target := nemesis.With(in.env.target, nemesis.StepPosition(step))
-		result := nemesis.FinishUpgrade(p, target, in.cfg.recoveryLimit(), firstIndex, in.beginBurst)
+		system := target.With(in.env.target, nemesis.StepPosition(step))
+		result := nemesis.FinishUpgrade(p, system, in.cfg.recoveryLimit(), firstIndex, in.beginBurst)
 		locked(func() {
 			done = true
 			err = result
@@ -50,7 +51,7 @@ func (in *injector) finishUpgrade(step, firstIndex int) error {
 
 // missedUpgrade reports whether the system has a new version that no node has received.
 func (rec *record) missedUpgrade() bool {
-	if _, ok := nemesis.As[nemesis.Upgrades](rec.env.target); !ok {
+	if _, ok := target.As[target.Upgrades](rec.env.target); !ok {
 		return false
 	}
 	for fault, r := range rec.env.table.All {

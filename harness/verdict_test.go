@@ -12,6 +12,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness/known"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -47,8 +48,8 @@ func addWorkload(r *results, name string, ops ...[]checker.Op) {
 
 // upgradable is a target that can be upgraded.
 type upgradable struct {
-	nemesis.Target
-	nemesis.Upgrades
+	target.Target
+	target.Upgrades
 }
 
 func TestConclusionOfARun(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"sync" //tidy:sync clients read the clock while the runner stops it
 	"time"
 
+	"ordeal/internal/phrase"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -31,7 +33,7 @@ type Await struct {
 }
 
 // apply implements Fault. It is [Run] that waits.
-func (Await) apply(world.Proc, Target) (Evidence, error) {
+func (Await) apply(world.Proc, target.Target) (Evidence, error) {
 	return Evidence{Skipped: "only a schedule can wait"}, nil
 }
 
@@ -150,8 +152,8 @@ func (c *Clock) start(now world.Time) time.Duration {
 
 // stopClock performs the Await of an entry. It blocks the event loop until the wait is over.
 func (r *runner) stopClock(entry *row, f Await) {
-	cond := Condition{State: f.State}
-	if why := cond.UnsupportedReason(r.t); why != "" {
+	cond := target.Condition{State: f.State}
+	if why := UnsupportedCondition(cond, r.t); why != "" {
 		r.skip(entry, why)
 		return
 	}
@@ -163,7 +165,7 @@ func (r *runner) stopClock(entry *row, f Await) {
 
 	due := r.p.Now().Add(f.Within)
 	poll := clockPoll
-	if has[Concurrent](r.t) {
+	if isConcurrent(r.t) {
 		poll = concurrentClockPoll
 	}
 	r.clock.stop(r.p.Now(), poll)
@@ -173,7 +175,7 @@ func (r *runner) stopClock(entry *row, f Await) {
 	if !w.over {
 		w.cancel()
 		w.end(r.p.Now())
-		r.skip(entry, fmt.Sprintf("waited %s for %s, which did not occur", formatSeconds(f.Within), f.State))
+		r.skip(entry, fmt.Sprintf("waited %s for %s, which did not occur", phrase.Seconds(f.Within), f.State))
 	}
 }
 
@@ -190,12 +192,12 @@ type clockWait struct {
 
 // watch makes the target report the next occurrence of the state.
 func (w *clockWait) watch() (err error) {
-	w.cancel, err = capability[StateWatch](w.t).Await(Condition{State: w.await.State}, 0 /* region */, w.onState)
+	w.cancel, err = capability[target.StateWatch](w.t).Await(target.Condition{State: w.await.State}, 0 /* region */, w.onState)
 	return err
 }
 
 // onState runs in its own proc when a store has reached the state.
-func (w *clockWait) onState(p world.Proc, seen Match) {
+func (w *clockWait) onState(p world.Proc, seen target.Match) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
@@ -204,7 +206,7 @@ func (w *clockWait) onState(p world.Proc, seen Match) {
 		_ = w.watch() // the target has accepted this condition before
 	default:
 		waited := w.end(p.Now())
-		w.row.conclude(withEffect("occurred after %s", formatSeconds(waited.Truncate(time.Microsecond))))
+		w.row.conclude(withEffect("occurred after %s", phrase.Seconds(waited.Truncate(time.Microsecond))))
 		w.log(w.row.snapshot())
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -39,15 +40,15 @@ type batchSplit struct {
 const batchSplitMin = 2
 
 // apply requests the split and waits briefly for the region's version to increase.
-func (f batchSplit) apply(p world.Proc, t Target) (Evidence, error) {
+func (f batchSplit) apply(p world.Proc, t target.Target) (Evidence, error) {
 	regions := regionsFrom(t, f.Region)
 	for _, before := range regions[:min(splitTries, len(regions))] {
-		keys := capability[BatchSplits](t).SplitKeys(p, before.ID, int(f.Keys))
+		keys := capability[target.BatchSplits](t).SplitKeys(p, before.ID, int(f.Keys))
 		if len(keys) < min(batchSplitMin, max(1, int(f.Keys))) {
 			continue
 		}
 		attractClients(t, before)
-		err := capability[BatchSplits](t).BatchSplit(p, keys, f.Right)
+		err := capability[target.BatchSplits](t).BatchSplit(p, keys, f.Right)
 		return splitOutcome(p, t, before, fmt.Sprintf("%d keys", len(keys)), len(regions), err)
 	}
 	why := fmt.Sprintf("no region at index %d or later has enough keys for a batch split", f.Region)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/internal/phrase"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -109,7 +110,7 @@ type bitRotFault struct {
 const corruptionVotersMin = 3
 
 // apply cuts the power of the first selected store, corrupts its disk, and restarts it.
-func (f bitRotFault) apply(p world.Proc, t Target) (Evidence, error) {
+func (f bitRotFault) apply(p world.Proc, t target.Target) (Evidence, error) {
 	on := f.Nodes.narrow(t, f.Nodes.resolve(t)[0])
 	requireAllReplicas(t)
 	if f.Merged {
@@ -123,7 +124,7 @@ func (f bitRotFault) apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	riskData(t, on)
 	afterHeal(t, func(p world.Proc) (Evidence, error) { return healBitRot(p, t) })
-	what, err := capability[DiskDamage](t).CorruptBlock(on, regions, ordinalOrLast(f.Block, f.Last))
+	what, err := capability[target.Losses](t).CorruptBlock(on, regions, ordinalOrLast(f.Block, f.Last))
 	err = wrapf(err, "corrupt %s", NameOf(t, on))
 	if what == "" {
 		return withoutEffect("%s has no block that holds only data of healthy regions", NameOf(t, on)), err
@@ -142,13 +143,13 @@ func (f bitRotFault) apply(p world.Proc, t Target) (Evidence, error) {
 }
 
 // eligibleRegions returns the IDs of the regions whose replicas on a store may be corrupted.
-func (f bitRotFault) eligibleRegions(t Target, on world.NodeID) (ids []uint64) {
-	unhealthy := capability[Health](t).Unhealthy()
+func (f bitRotFault) eligibleRegions(t target.Target, on world.NodeID) (ids []uint64) {
+	unhealthy := capability[target.Losses](t).Unhealthy()
 	all := regionsOf(t)
 	for _, r := range all {
-		healthy := !r.Joint && len(r.voters()) >= corruptionVotersMin && unhealthy[r.ID] == ""
+		healthy := !r.Joint && len(r.Voters()) >= corruptionVotersMin && unhealthy[r.ID] == ""
 		_, _, mergeable := colocatedNeighbor(all, r.ID)
-		if healthy && slices.Contains(r.stores(), on) && (mergeable || !f.Merged) {
+		if healthy && slices.Contains(r.Stores(), on) && (mergeable || !f.Merged) {
 			ids = append(ids, r.ID)
 		}
 	}
@@ -161,7 +162,7 @@ const rejoinTimeout = time.Second
 
 // forceSnapshotSend adds a learner that needs the corrupted data. The store may detect the
 // corruption first, or may never become leader.
-func forceSnapshotSend(p world.Proc, t Target, on world.NodeID) Evidence {
+func forceSnapshotSend(p world.Proc, t target.Target, on world.NodeID) Evidence {
 	damages := damagesOf(t)
 	regions := damages[len(damages)-1].Undetected
 	for end := p.Now().Add(rejoinTimeout); len(regions) > 0 && p.Now() < end; p.Sleep(settleInterval) {
@@ -172,11 +173,11 @@ func forceSnapshotSend(p world.Proc, t Target, on world.NodeID) Evidence {
 		}
 		if r.Leader != on {
 			// fails until the store has caught up
-			_ = capability[Transfers](t).TransferLeader(p, r.ID, on)
+			_ = capability[target.Transfers](t).TransferLeader(p, r.ID, on)
 			continue
 		}
-		addLearner := []PeerChange{{Kind: MakeLearner, Store: free[0]}}
-		if err := capability[JointMembers](t).ChangePeers(p, r.ID, addLearner, false); err == nil {
+		addLearner := []target.PeerChange{{Kind: target.MakeLearner, Store: free[0]}}
+		if err := capability[target.JointMembers](t).ChangePeers(p, r.ID, addLearner, false); err == nil {
 			return withoutEffect("%s must receive a snapshot of %s from the corrupted store",
 				NameOf(t, free[0]), phrase.Region(r.ID))
 		}
@@ -188,7 +189,7 @@ func forceSnapshotSend(p world.Proc, t Target, on world.NodeID) Evidence {
 // modulo the number of records selects the record, and the quotient selects the bit to flip.
 const logRecordOrdinalLimit = 1 << 20
 
-// ordinalOrLast encodes an ordinal for the methods of DiskDamage.
+// ordinalOrLast encodes an ordinal for the methods of Losses.
 func ordinalOrLast(n uint64, last bool) uint64 {
 	if last {
 		return n | world.LastOrdinal
@@ -241,12 +242,12 @@ type corruptLog struct {
 }
 
 // apply cuts the power of the first selected store, corrupts its log, and tries to restart it.
-func (f corruptLog) apply(p world.Proc, t Target) (Evidence, error) {
+func (f corruptLog) apply(p world.Proc, t target.Target) (Evidence, error) {
 	on := selectStoreToLose(t, f.Nodes)
 	replicas := replicasOn(t, on)
 	riskData(t, on)
 	afterHeal(t, func(p world.Proc) (Evidence, error) { return healBitRot(p, t) })
-	what, refused, err := capability[DiskDamage](t).CorruptLog(on, ordinalOrLast(f.Record, f.Last))
+	what, refused, err := capability[target.Losses](t).CorruptLog(on, ordinalOrLast(f.Record, f.Last))
 	switch {
 	case err != nil:
 		return Evidence{TookEffect: what != "", Text: what}, fmt.Errorf("corrupt the log of %s: %w",
@@ -268,28 +269,28 @@ const frozenSyncDelay = 200 * time.Millisecond
 
 // colocatedNeighbor returns the region with the given ID and a neighbor whose replicas are on the
 // same stores, and reports whether there is such a neighbor.
-func colocatedNeighbor(regions []Region, id uint64) (source, target Region, ok bool) {
-	at := slices.IndexFunc(regions, func(r Region) bool { return r.ID == id })
+func colocatedNeighbor(regions []target.Region, id uint64) (source, into target.Region, ok bool) {
+	at := slices.IndexFunc(regions, func(r target.Region) bool { return r.ID == id })
 	for _, i := range []int{at - 1, at + 1} {
-		if at >= 0 && i >= 0 && i < len(regions) && slices.Equal(regions[at].stores(), regions[i].stores()) {
+		if at >= 0 && i >= 0 && i < len(regions) && slices.Equal(regions[at].Stores(), regions[i].Stores()) {
 			return regions[at], regions[i], true
 		}
 	}
-	return Region{}, Region{}, false
+	return target.Region{}, target.Region{}, false
 }
 
 // mergeCorruptedRegion merges the most recently corrupted region right after starting a consistency
 // check, so that the replicas apply the check, freeze, and only then read their data.
-func mergeCorruptedRegion(p world.Proc, t Target) Evidence {
+func mergeCorruptedRegion(p world.Proc, t target.Target) Evidence {
 	damages := damagesOf(t)
 	hit := damages[len(damages)-1].Undetected
 	if len(hit) == 0 {
 		return Evidence{Text: "no replica uses the corrupted data anymore"}
 	}
-	cancel, err := capability[StateWatch](t).Await(Condition{State: "merging"}, hit[0], func(world.Proc, Match) {
+	cancel, err := capability[target.StateWatch](t).Await(target.Condition{State: "merging"}, hit[0], func(world.Proc, target.Match) {
 		for _, n := range upOnly(t, storesOf(t)) {
 			// on failure the region is just frozen for a shorter time
-			_ = impairDisk(t, n, DiskFault{Slow: frozenSyncDelay})
+			_ = impairDisk(t, n, world.DiskFault{Slow: frozenSyncDelay})
 		}
 	})
 	if err != nil {
@@ -298,16 +299,16 @@ func mergeCorruptedRegion(p world.Proc, t Target) Evidence {
 	defer undoKind(t, world.DiskImpaired)
 	defer cancel()
 	for end := p.Now().Add(rejoinTimeout); p.Now() < end; p.Sleep(settleInterval) {
-		source, target, ok := colocatedNeighbor(regionsOf(t), hit[0])
+		source, into, ok := colocatedNeighbor(regionsOf(t), hit[0])
 		if !ok {
 			break
 		}
-		if source.Leader == 0 || capability[Health](t).Check(p, source.ID) != nil ||
-			capability[Merges](t).Merge(p, source.ID, target.ID) != nil {
+		if source.Leader == 0 || capability[target.Losses](t).Check(p, source.ID) != nil ||
+			capability[target.Merges](t).Merge(p, source.ID, into.ID) != nil {
 			continue // the store has just restarted, and others may not know yet
 		}
 		p.Sleep(2 * frozenSyncDelay)
-		return withoutEffect("requested a merge of %s into %s", phrase.Region(source.ID), phrase.Region(target.ID))
+		return withoutEffect("requested a merge of %s into %s", phrase.Region(source.ID), phrase.Region(into.ID))
 	}
 	return withoutEffect("%s was not merged", phrase.Region(hit[0]))
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -14,24 +15,24 @@ const repairAllTimeout = 20 * time.Second
 
 // healBitRot runs consistency checks on stores with undetected corruption and waits briefly for the
 // repair. It also reports lost stores to PD.
-func healBitRot(p world.Proc, t Target) (Evidence, error) {
+func healBitRot(p world.Proc, t target.Target) (Evidence, error) {
 	reported, err := decommissionLost(p, t, healTimeout)
 	return repair(p, t, healTimeout).merge(reported), err
 }
 
 // unrepairedDamages returns the corruptions that have not been repaired.
-func unrepairedDamages(t Target) []Damage {
-	return slices.DeleteFunc(damagesOf(t), func(d Damage) bool { return d.Repaired })
+func unrepairedDamages(t target.Target) []target.Damage {
+	return slices.DeleteFunc(damagesOf(t), func(d target.Damage) bool { return d.Repaired })
 }
 
 // repair makes stores detect their corruption, and returns the status of the most recent
 // corruption. The store and PD do the actual repair. A block may hold the data of a hundred
 // regions, all of which may be unresponsive during faults, so no new check is started after the
 // timeout.
-func repair(p world.Proc, t Target, within time.Duration) Evidence {
+func repair(p world.Proc, t target.Target, within time.Duration) Evidence {
 	for end := p.Now().Add(within); ; p.Sleep(healPause) {
 		// Hidden corruption cannot be read, and lost stores need no check.
-		left := slices.DeleteFunc(unrepairedDamages(t), func(d Damage) bool {
+		left := slices.DeleteFunc(unrepairedDamages(t), func(d target.Damage) bool {
 			return d.Hidden || d.Lost && len(d.Undetected) == 0
 		})
 		if len(left) == 0 || p.Now() >= end {
@@ -41,7 +42,7 @@ func repair(p world.Proc, t Target, within time.Duration) Evidence {
 			for _, region := range d.Undetected {
 				if p.Now() < end {
 					// failures are retried in the next round
-					_ = capability[Health](t).Check(p, region)
+					_ = capability[target.Losses](t).Check(p, region)
 				}
 			}
 		}
@@ -50,11 +51,11 @@ func repair(p world.Proc, t Target, within time.Duration) Evidence {
 	if len(all) == 0 {
 		return Evidence{}
 	}
-	return Evidence{Text: all[len(all)-1].status(t)}
+	return Evidence{Text: damageStatus(all[len(all)-1], t)}
 }
 
-// status describes the current state of the corruption.
-func (d Damage) status(t Target) string {
+// damageStatus describes the current state of the corruption.
+func damageStatus(d target.Damage, t target.Target) string {
 	switch {
 	case d.Lost && d.Repaired:
 		return fmt.Sprintf("%s was lost, and all of its replicas have been replaced", NameOf(t, d.Store))
@@ -80,14 +81,14 @@ func (d Damage) status(t Target) string {
 // happens if the data that hid a corrupted block was removed, or if new keys were written next to
 // the block. A store detects corruption only by reading the block. Repair returns an error if any
 // corruption remains undetected.
-func Repair(p world.Proc, t Target) error {
+func Repair(p world.Proc, t target.Target) error {
 	repair(p, t, repairAllTimeout)
 	return undetectedCorruption(t)
 }
 
 // undetectedCorruption returns an error for each corruption that is still undetected after all
 // replicas were checked.
-func undetectedCorruption(t Target) (err error) {
+func undetectedCorruption(t target.Target) (err error) {
 	for _, d := range unrepairedDamages(t) {
 		if len(d.Undetected) > 0 && !d.AwaitingSnapshot {
 			err = joinErrors(err, fmt.Errorf("%s has not detected the corruption of regions %d (%s)",

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/nemesis/target"
 )
 
 // TestBitRot checks that only well-replicated blocks are corrupted, that healing forces detection,
@@ -61,11 +63,11 @@ func TestCorruptionOfManyRegions(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
 	f.adminErr, f.adminTime = errors.New("no leader"), 300*time.Millisecond
-	d := Damage{Store: 3, Description: "block 7"}
+	d := target.Damage{Store: 3, Description: "block 7"}
 	for id := range uint64(100) {
 		d.Undetected = append(d.Undetected, 1001+id)
 	}
-	f.damages = []Damage{d}
+	f.damages = []target.Damage{d}
 	before := f.p.now
 	repair(f.p, f, healTimeout)
 	require.Equal(t, []string{"check 1001", "check 1002", "check 1003", "check 1004"}, f.calls)

@@ -9,6 +9,7 @@ import (
 
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -17,56 +18,56 @@ import (
 // injected, and its description has those names instead.
 
 // NameOf returns the name by which all texts call a node; see Node.Name. t may be nil.
-func NameOf(t Target, id world.NodeID) string {
-	if names, ok := As[interface{ NameOf(world.NodeID) string }](t); ok {
+func NameOf(t target.Target, id world.NodeID) string {
+	if names, ok := target.As[interface{ NameOf(world.NodeID) string }](t); ok {
 		return names.NameOf(id)
 	}
 	switch n := nodeOf(t, id); {
 	case n.Name != "":
 		return n.Name
-	case n.Role == RolePD:
+	case n.Role == target.RolePD:
 		return fmt.Sprintf("pd%d", slices.Index(pdsOf(t), id)+1)
-	case n.Role == RoleClient:
+	case n.Role == target.RoleClient:
 		return fmt.Sprintf("c%d", slices.Index(clientsOf(t), id))
 	}
 	return phrase.Store(id).String()
 }
 
 // nodeOf returns the node with an ID, or the zero value if t is nil or does not list it.
-func nodeOf(t Target, id world.NodeID) Node {
+func nodeOf(t target.Target, id world.NodeID) target.Node {
 	if t == nil {
-		return Node{}
+		return target.Node{}
 	}
-	return xslices.Find(t.Nodes(), func(n Node) bool { return n.ID == id })
+	return xslices.Find(t.Nodes(), func(n target.Node) bool { return n.ID == id })
 }
 
 // storeName returns the name of the store that a schedule calls store(id). t may be nil, and the ID may
 // be that of a service, which the schedule does not mean.
-func storeName(t Target, id uint64) string {
-	if t == nil || nodeOf(t, world.NodeID(id)).Role != RoleStore {
+func storeName(t target.Target, id uint64) string {
+	if t == nil || nodeOf(t, world.NodeID(id)).Role != target.RoleStore {
 		return fmt.Sprintf("node %d", id)
 	}
 	return NameOf(t, world.NodeID(id))
 }
 
 // formatNodes returns the names of nodes, separated by spaces.
-func formatNodes(t Target, nodes []world.NodeID) string {
+func formatNodes(t target.Target, nodes []world.NodeID) string {
 	return xslices.Join(nodes, " ", func(id world.NodeID) string { return NameOf(t, id) })
 }
 
 // serviceName names the services of the nodes with RolePD, as in "scheduler" or "etcd+proxy". Schedules
 // call them all "pd", so that one syntax serves all systems. It returns "" if t is nil or has none.
-func serviceName(t Target) string {
+func serviceName(t target.Target) string {
 	if t == nil {
 		return ""
 	}
-	isService := func(n Node) bool { return n.Role == RolePD && n.Service != "" }
-	names := xslices.Select(t.Nodes(), isService, func(n Node) string { return n.Service })
+	isService := func(n target.Node) bool { return n.Role == target.RolePD && n.Service != "" }
+	names := xslices.Select(t.Nodes(), isService, func(n target.Node) string { return n.Service })
 	return strings.Join(xslices.SortedSet(names), "+")
 }
 
 // pdName returns the name by which a sentence calls the nodes with RolePD as a whole.
-func pdName(t Target) string { return cmp.Or(serviceName(t), "PD") }
+func pdName(t target.Target) string { return cmp.Or(serviceName(t), "PD") }
 
 // choices holds the names of the nodes and the region that one fault has chosen. The runner adds it to
 // the fault's target as a capability.
@@ -93,8 +94,8 @@ func (c *choices) get(key string) string {
 }
 
 // note replaces the names under a key. It does nothing if t does not record choices.
-func note(t Target, key, names string) {
-	c, ok := As[*choices](t)
+func note(t target.Target, key, names string) {
+	c, ok := target.As[*choices](t)
 	if !ok {
 		return
 	}
@@ -107,12 +108,12 @@ func note(t Target, key, names string) {
 }
 
 // withNestedChoices returns the target for a fault within the fault that was given t.
-func withNestedChoices(t Target) Target {
+func withNestedChoices(t target.Target) target.Target {
 	nested := new(choices)
-	if c, ok := As[*choices](t); ok {
+	if c, ok := target.As[*choices](t); ok {
 		c.nested = nested
 	}
-	return With(t, nested)
+	return target.With(t, nested)
 }
 
 // regionField is the field with which faults select their region.
@@ -120,17 +121,17 @@ const regionField = "Region"
 
 // noteRegion notes the region of a fault, unless it is the implicit one of a target without regions.
 // It also sends the clients there.
-func noteRegion(t Target, r Region) {
+func noteRegion(t target.Target, r target.Region) {
 	attractClients(t, r)
-	if has[RegionMap](t) {
+	if has[target.RegionMap](t) {
 		note(t, regionField, fmt.Sprintf("region %d", r.ID))
 	}
 }
 
 // noteNodes notes the nodes that a field has selected.
-func noteNodes(t Target, field string, nodes ...world.NodeID) {
+func noteNodes(t target.Target, field string, nodes ...world.NodeID) {
 	note(t, field, xslices.Join(nodes, ", ", func(id world.NodeID) string { return NameOf(t, id) }))
-	if c, ok := As[*choices](t); ok {
+	if c, ok := target.As[*choices](t); ok {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.nodes = append(c.nodes, nodes...)
@@ -150,7 +151,7 @@ func (c *choices) allNodes() []world.NodeID {
 // disturbedNodes returns the servers that an injected fault may have disturbed as a whole, in the order
 // of t.Nodes. There are none if the fault was only a command to some regions. If the fault has selected
 // no server, it may have disturbed any.
-func disturbedNodes(t Target, f Fault, e Evidence, chosen *choices) []world.NodeID {
+func disturbedNodes(t target.Target, f Fault, e Evidence, chosen *choices) []world.NodeID {
 	if _, ok := unwrapWhen(f).(clientFault); ok {
 		return clientsOf(t)
 	}
@@ -158,8 +159,8 @@ func disturbedNodes(t Target, f Fault, e Evidence, chosen *choices) []world.Node
 	if len(e.Regions) > 0 && traitsOf(f)&disturbs == 0 && !hasDuration(f) {
 		return nil
 	}
-	isServer := func(n Node) bool { return n.Role != RoleClient }
-	servers := xslices.Select(t.Nodes(), isServer, func(n Node) world.NodeID { return n.ID })
+	isServer := func(n target.Node) bool { return n.Role != target.RoleClient }
+	servers := xslices.Select(t.Nodes(), isServer, func(n target.Node) world.NodeID { return n.ID })
 	noted := chosen.allNodes()
 	if some := xslices.Filter(servers, func(id world.NodeID) bool { return slices.Contains(noted, id) }); len(some) > 0 {
 		return some
@@ -171,14 +172,14 @@ func disturbedNodes(t Target, f Fault, e Evidence, chosen *choices) []world.Node
 }
 
 // chooseNode returns the k-th of the nodes, wrapping around, and notes it as the choice of a field.
-func chooseNode(t Target, field string, nodes []world.NodeID, k uint64) world.NodeID {
+func chooseNode(t target.Target, field string, nodes []world.NodeID, k uint64) world.NodeID {
 	n := nth(nodes, k)
 	noteNodes(t, field, n)
 	return n
 }
 
 // narrow notes that a fault affects only node n of those that the selector has selected, and returns n.
-func (sel Selector) narrow(t Target, n world.NodeID) world.NodeID {
+func (sel Selector) narrow(t target.Target, n world.NodeID) world.NodeID {
 	noteNodes(t, sel.String(), n)
 	return n
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -12,25 +13,7 @@ import (
 // enough to break it. The families partition, pause, kill and net therefore each have a variant that
 // affects a single client.
 
-// ClientFaults is implemented by targets that can disturb single clients.
-type ClientFaults interface {
-	// DisturbClient injects a fault into a client that has none of that kind. Clients count from 0.
-	DisturbClient(client int, f world.ClientFault) error
-	// HealClient ends that fault, and returns the number of requests, messages and processes that it has
-	// affected.
-	HealClient(client int, kind world.ClientFaultKind) (affected uint64)
-}
-
-// ClientRoster describes the recorded clients. It is provided by the harness rather than by the system under
-// test.
-type ClientRoster interface {
-	// ClientCount returns the number of clients.
-	ClientCount() int
-	// Holders returns the clients that hold a lock or a leadership now, in ascending order.
-	Holders() []int
-}
-
-var needClientFaults = requirementOf[ClientFaults]("faults of single clients")
+var needClientFaults = requirementOf[target.ClientFaults]("faults of single clients")
 
 // clientSelector is the part of a form that selects a client.
 const clientSelector = "{Holder:client|holder}({Client})"
@@ -101,8 +84,8 @@ type clientFault struct {
 }
 
 // apply injects the fault. Its heal has the evidence.
-func (f clientFault) apply(_ world.Proc, t Target) (Evidence, error) {
-	roster, ok := As[ClientRoster](t)
+func (f clientFault) apply(_ world.Proc, t target.Target) (Evidence, error) {
+	roster, ok := target.As[target.ClientRoster](t)
 	if !ok || roster.ClientCount() == 0 {
 		skipf("no recorded client is running")
 	}
@@ -117,7 +100,7 @@ func (f clientFault) apply(_ world.Proc, t Target) (Evidence, error) {
 		evidence = withoutEffect("c%d held a lock", client)
 	}
 	note(t, "Client", fmt.Sprintf("c%d", client))
-	clients := capability[ClientFaults](t)
+	clients := capability[target.ClientFaults](t)
 	disturb := func() error { return clients.DisturbClient(client, world.ClientFault{Kind: f.Kind, Nth: f.Nth}) }
 	heal := func(isLast bool) Evidence {
 		if !isLast {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"ordeal/internal/phrase"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -42,9 +44,9 @@ const (
 )
 
 // apply strobes the clocks of the selected nodes that are up.
-func (f clockStrobe) apply(p world.Proc, t Target) (Evidence, error) {
+func (f clockStrobe) apply(p world.Proc, t target.Target) (Evidence, error) {
 	nodes := f.Nodes.resolveUp(t)
-	clocks := capability[WallClocks](t)
+	clocks := capability[target.WallClocks](t)
 	ahead := map[world.NodeID]time.Duration{}
 	impair(t, world.ClockChanged, nodes, func() Evidence {
 		for _, n := range nodes {
@@ -71,10 +73,10 @@ func (f clockStrobe) apply(p world.Proc, t Target) (Evidence, error) {
 	}
 
 	if len(reached) == 0 {
-		return withoutEffect("%v", ErrClockUnreachable), nil
+		return withoutEffect("%v", target.ErrClockUnreachable), nil
 	}
 	return withEffect("clock of %s jumped by %s and back, %d times",
-		formatNodes(t, reached), formatSeconds(f.By), f.Times), nil
+		formatNodes(t, reached), phrase.Seconds(f.By), f.Times), nil
 }
 
 func randomClockStrobe(g *generator) Fault {

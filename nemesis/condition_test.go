@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"ordeal/nemesis/target"
 )
 
 func anyPoint(t *rapid.T) string {
@@ -21,7 +23,7 @@ func anyEntryFault(t *rapid.T) Fault {
 	if rapid.Bool().Draw(t, "seen") {
 		f = killFault{Selector{Kind: SelectorKind(rapid.IntRange(int(SelectMatchedStore), int(SelectOtherLeader)).Draw(t, "nodes"))}}
 	}
-	c := Condition{AtFailpoint: rapid.Bool().Draw(t, "at"), SingleRegion: rapid.Bool().Draw(t, "one")}
+	c := target.Condition{AtFailpoint: rapid.Bool().Draw(t, "at"), SingleRegion: rapid.Bool().Draw(t, "one")}
 	if c.State = anyPoint(t); !c.AtFailpoint {
 		c.State += "-seen"
 	}
@@ -35,16 +37,16 @@ func TestConditionText(t *testing.T) {
 	t.Parallel()
 	rest := Selector{Kind: SelectRest}
 	for text, f := range map[string]Fault{
-		"delay-at crashAfterApply all by 0.080s": crashAt{Point: "crashAfterApply", Nodes: Selector{Kind: SelectAll}, Act: Act{Kind: ActDelay, By: 80 * time.Millisecond}},
-		"error-at errorRead store(2)":            crashAt{Point: "errorRead", Nodes: Store(2), Act: Act{Kind: ActError}},
+		"delay-at crashAfterApply all by 0.080s": crashAt{Point: "crashAfterApply", Nodes: Selector{Kind: SelectAll}, Act: target.Act{Kind: target.ActDelay, By: 80 * time.Millisecond}},
+		"error-at errorRead store(2)":            crashAt{Point: "errorRead", Nodes: Store(2), Act: target.Act{Kind: target.ActError}},
 		"when merging within 2.000s: kill other-leader": When{
-			Cond: Condition{State: "merging"}, Within: 2 * time.Second, Fault: killFault{Selector{Kind: SelectOtherLeader}}},
+			Cond: target.Condition{State: "merging"}, Within: 2 * time.Second, Fault: killFault{Selector{Kind: SelectOtherLeader}}},
 		"when snapshot-receiving region(3) within 0.500s: partition isolate(matched-store)": When{
-			Cond: Condition{State: "snapshot-receiving", SingleRegion: true, Region: 3}, Within: 500 * time.Millisecond,
+			Cond: target.Condition{State: "snapshot-receiving", SingleRegion: true, Region: 3}, Within: 500 * time.Millisecond,
 			Fault: Partition{First: Selector{Kind: SelectMatchedStore}, Second: rest, PD: SideBoth, Clients: SideBoth}},
 		"when at crashAfterSplit within 1.000s: delay-at crashAfterCommit its-leader by 0.100s": When{
-			Cond: Condition{State: "crashAfterSplit", AtFailpoint: true}, Within: time.Second,
-			Fault: crashAt{Point: "crashAfterCommit", Nodes: Selector{Kind: SelectItsLeader}, Act: Act{Kind: ActDelay, By: 100 * time.Millisecond}}},
+			Cond: target.Condition{State: "crashAfterSplit", AtFailpoint: true}, Within: time.Second,
+			Fault: crashAt{Point: "crashAfterCommit", Nodes: Selector{Kind: SelectItsLeader}, Act: target.Act{Kind: target.ActDelay, By: 100 * time.Millisecond}}},
 	} {
 		require.Equal(t, text, Text(f))
 		got, err := ParseFault(text)

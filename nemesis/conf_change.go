@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -71,13 +72,13 @@ type ConfChange struct {
 }
 
 // apply requests the change and waits briefly for the epoch to increase.
-func (f ConfChange) apply(p world.Proc, t Target) (Evidence, error) {
+func (f ConfChange) apply(p world.Proc, t target.Target) (Evidence, error) {
 	before := selectRegion(t, f.Region)
 	if f.Kind == ShrinkRegion {
 		return shrink(p, t, before)
 	}
-	from := chooseNode(t, "From", before.stores(), f.From)
-	voters := before.voters() // after an addition, and before a removal
+	from := chooseNode(t, "From", before.Stores(), f.From)
+	voters := before.Voters() // after an addition, and before a removal
 	var to world.NodeID
 	if f.Kind != RemoveReplica {
 		to = selectSpareStore(t, "To", before, f.To)
@@ -93,10 +94,10 @@ func (f ConfChange) apply(p world.Proc, t Target) (Evidence, error) {
 
 // request adds the replica on to and removes the one on from, as far as f.Kind includes either. It
 // stops at the first failure, and returns the number of changes that it has requested.
-func (f ConfChange) request(p world.Proc, t Target, region uint64, from, to world.NodeID) (steps uint64, err error) {
+func (f ConfChange) request(p world.Proc, t target.Target, region uint64, from, to world.NodeID) (steps uint64, err error) {
 	if f.Kind != RemoveReplica {
 		steps++
-		if err := capability[Members](t).AddPeer(p, region, to); err != nil {
+		if err := capability[target.Members](t).AddPeer(p, region, to); err != nil {
 			return steps, wrapf(err, "add a peer of region %d on %s", region, NameOf(t, to))
 		}
 	}
@@ -110,30 +111,30 @@ func (f ConfChange) request(p world.Proc, t Target, region uint64, from, to worl
 }
 
 // removePeer removes a replica, unless the region needs it as a voter.
-func removePeer(p world.Proc, t Target, region uint64, from world.NodeID) error {
+func removePeer(p world.Proc, t target.Target, region uint64, from world.NodeID) error {
 	if err := checkDemotion(t, region, from); err != nil {
 		return err
 	}
-	return capability[Members](t).RemovePeer(p, region, from)
+	return capability[target.Members](t).RemovePeer(p, region, from)
 }
 
 // shrink removes all replicas except the leader's, one at a time. In the change from two voters to
 // one, the removed voter is still needed until the remaining voter has durably applied the change.
 // shrink skips the fault if a disk is corrupted, because the corrupted replica could be the one
 // that remains.
-func shrink(p world.Proc, t Target, before Region) (Evidence, error) {
+func shrink(p world.Proc, t target.Target, before target.Region) (Evidence, error) {
 	if before.Leader == 0 {
 		skipf("region %d has no known leader", before.ID)
 	}
-	skipFor(corruptedStoreReason(t, before.ID, before.stores()))
-	followers := before.followers()
+	skipFor(corruptedStoreReason(t, before.ID, before.Stores()))
+	followers := before.Followers()
 	var err error
 	for _, from := range followers {
 		err = retryChange(p, func() error {
-			if why := corruptedStoreReason(t, before.ID, before.stores()); why != "" {
+			if why := corruptedStoreReason(t, before.ID, before.Stores()); why != "" {
 				return errors.New(why)
 			}
-			return capability[Members](t).RemovePeer(p, before.ID, from)
+			return capability[target.Members](t).RemovePeer(p, before.ID, from)
 		})
 		if err != nil {
 			err = wrapf(err, "remove the peer of region %d from %s", before.ID, NameOf(t, from))

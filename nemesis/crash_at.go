@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -30,14 +31,14 @@ var failpointFaults = Variant{
 		},
 		{
 			text:      fmt.Sprintf("delay-at {Point} {Nodes} by {By:1ns..%v} [skip({Skip})]", delayMax),
-			prototype: crashAt{Act: Act{Kind: ActDelay}},
+			prototype: crashAt{Act: target.Act{Kind: target.ActDelay}},
 			traits:    takesPoint | needsSpareStore,
 			about:     "the store stalls at the failpoint",
 			step:      "stalls {Nodes} for {By} at the failpoint {Point}[, after {Skip} earlier hits]",
 		},
 		{
 			text:      "error-at {Point} {Nodes}",
-			prototype: crashAt{Act: Act{Kind: ActError}},
+			prototype: crashAt{Act: target.Act{Kind: target.ActError}},
 			traits:    takesPoint | needsSpareStore,
 			about:     "the operation fails at the failpoint, whose name must start with error",
 			step:      "makes the operation at the failpoint {Point} fail on {Nodes}",
@@ -54,7 +55,7 @@ var failpointFaults = Variant{
 		{
 			text: fmt.Sprintf("delay-at points({Points:0x1..}) {Nodes} rare({Rare:1ms..1h}) by {By:1ns..%v}",
 				delayMax),
-			prototype: crashAt{Act: Act{Kind: ActDelay}},
+			prototype: crashAt{Act: target.Act{Kind: target.ActDelay}},
 			traits:    outlastsTimeouts,
 			about:     "stalls a real server repeatedly and at random at those failpoints instead",
 			step:      "stalls {Nodes} for up to {By} at rarely reached failpoints",
@@ -64,53 +65,16 @@ var failpointFaults = Variant{
 	preconditionText: "crash points",
 }
 
-// Act is the action of an armed failpoint.
-type Act struct {
-	Kind ActKind
-	// By is the duration of an ActDelay.
-	By time.Duration
-
-	// The remaining fields require ServerFailpoints.
-
-	// Process makes an ActCrash kill only the process, so that unsynced writes survive.
-	Process bool
-	// Skip is the number of hits to ignore in each process.
-	Skip uint64
-	// Rare, if not 0, makes the failpoint fire at random hits. It always fires if the node has not
-	// reached it before, or reaches it at mean intervals of at least Rare. The more frequent it is
-	// beyond that, the fewer times per second it fires, so that it does not mask the rare ones.
-	// Delays then repeat, and have random durations up to By.
-	Rare time.Duration
-}
-
-// needs returns the capabilities that the fields in use require. needsOf calls it.
-func (a Act) needs() []requirement {
+// needsOfAct returns the capabilities that the fields in use require. needsOf calls it.
+func needsOfAct(a target.Act) []requirement {
 	if a.Process || a.Skip > 0 || a.Rare > 0 {
 		return []requirement{needServerFailpoints}
 	}
 	return nil
 }
 
-// ServerFailpoints is implemented by targets that control the failpoints of a real server. Any of
-// these can crash or delay a node, whatever its name. They stay armed across restarts, and a node
-// that crashes at one restarts immediately.
-type ServerFailpoints interface {
-	FailpointControl
-	RestartsAtOnce()
-}
-
-var needServerFailpoints = processOnly(requirementOf[ServerFailpoints]("gofail failpoints"))
-
-// ActKind is a kind of Act.
-type ActKind uint8
-
-// The kinds of Act. A crash or delay happens once; operations keep failing while the failpoint is
-// armed.
-const (
-	ActCrash ActKind = iota
-	ActDelay
-	ActError
-)
+var needServerFailpoints = processOnly(traitRequirement("gofail failpoints",
+	func(t target.Traits) bool { return t.ServerFailpoints }))
 
 // Failpoints at which an operation can fail have names that start with errorPrefix. All others
 // start with crashPrefix.
@@ -131,25 +95,25 @@ type crashAt struct {
 	// Points selects several failpoints instead: bit i%64 selects the i-th of those names.
 	Points uint64
 	Nodes  Selector
-	Act
+	target.Act
 }
 
 // maxDelays implements latencyFault.
 func (f crashAt) maxDelays() (stall, network time.Duration) { return f.Act.By, 0 }
 
 // apply arms the failpoint. Whether it was hit is only known when it is disarmed.
-func (f crashAt) apply(_ world.Proc, t Target) (Evidence, error) {
+func (f crashAt) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	if f.Points == 0 {
 		requireFailpoint(t, f.Point)
 	}
-	if f.Act.Kind == ActError && !strings.HasPrefix(f.Point, errorPrefix) {
+	if f.Act.Kind == target.ActError && !strings.HasPrefix(f.Point, errorPrefix) {
 		skipf("failpoint %s cannot inject errors (valid: %s)", f.Point,
 			strings.Join(withPrefix(failpointsOf(t), errorPrefix), ", "))
 	}
 	up := f.Nodes.resolveUp(t)
 	n, where := up[0], formatNodes(t, up[:1])
 	if f.Nodes.Kind == SelectAll {
-		n, where = AnyNode, "all"
+		n, where = target.AnyNode, "all"
 	} else {
 		f.Nodes.narrow(t, n)
 	}
@@ -174,15 +138,15 @@ func withPrefix(names []string, prefix string) []string {
 }
 
 // arm arms failpoints until the fault ends. A simulated store that crashes at one stays down until then.
-func (f crashAt) arm(t Target, points []string, n world.NodeID) error {
+func (f crashAt) arm(t target.Target, points []string, n world.NodeID) error {
 	nodes := []world.NodeID{n}
-	if f.Kind == ActCrash {
+	if f.Kind == target.ActCrash {
 		keepsDown := !needServerFailpoints.supportedBy(t)
 		for _, point := range points {
-			addRisk(t, risk{nodes: nodes, causes: []StopCause{StopAtFailpoint(point)}, keepsDown: keepsDown, once: true})
+			addRisk(t, risk{nodes: nodes, causes: []target.StopCause{target.StopAtFailpoint(point)}, keepsDown: keepsDown, once: true})
 		}
 	}
-	disarm, err := capability[FailpointControl](t).Arm(points, n, f.Act)
+	disarm, err := capability[target.FailpointControl](t).Arm(points, n, f.Act)
 	if err != nil {
 		return err
 	}
@@ -225,13 +189,13 @@ const (
 // chooseAct chooses a failpoint's action. Power loss is the most frequent, because it finds the
 // most bugs.
 func (g *generator) chooseAct(f *crashAt) {
-	switch choose(g, weighted(4, ActCrash), weighted(1, ActDelay), weighted(1, ActError)) {
-	case ActDelay:
-		f.Act = Act{Kind: ActDelay, By: min(delayMax, g.logUniform(g.scaleRange(stallMin, stallMax)))}
-	case ActError:
+	switch choose(g, weighted(4, target.ActCrash), weighted(1, target.ActDelay), weighted(1, target.ActError)) {
+	case target.ActDelay:
+		f.Act = target.Act{Kind: target.ActDelay, By: min(delayMax, g.logUniform(g.scaleRange(stallMin, stallMax)))}
+	case target.ActError:
 		if n := len(g.opts.ErrorPoints); n > 0 {
 			f.Point = g.opts.ErrorPoints[g.rng.IntN(n)]
-			f.Act = Act{Kind: ActError}
+			f.Act = target.Act{Kind: target.ActError}
 		}
 	}
 }
@@ -254,7 +218,7 @@ func (g *generator) randomServerPoints() Fault {
 		return f
 	}
 	// With a shorter Rare, the frequent failpoints would stall the store permanently.
-	f.Kind = ActDelay
+	f.Kind = target.ActDelay
 	f.By = min(delayMax, g.logUniform(g.election()/8, g.election()))
 	f.Rare = g.logUniform(f.By/2, 4*f.By)
 	return f
@@ -279,6 +243,6 @@ func randomCrashAt(g *generator) Fault {
 }
 
 // requireFailpoint skips the fault unless t has the given failpoint.
-func requireFailpoint(t Target, point string) {
-	skipFor(Condition{State: point, AtFailpoint: true}.UnsupportedReason(t))
+func requireFailpoint(t target.Target, point string) {
+	skipFor(UnsupportedCondition(target.Condition{State: point, AtFailpoint: true}, t))
 }

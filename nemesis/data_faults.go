@@ -3,60 +3,29 @@ package nemesis
 import (
 	"slices"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
-// DataFault is a way in which a real server loses data that it has synced.
-type DataFault uint8
-
-// The ways in which a server loses data.
-const (
-	// FlipBit flips some bits of a file.
-	FlipBit DataFault = iota + 1
-	// TruncateFile removes the end of a file's data.
-	TruncateFile
-	// ZeroBlock overwrites one block of a file with zeros.
-	ZeroBlock
-	// WipeInPlace restarts the node with an empty directory, under its old identity.
-	WipeInPlace
-	// LoseDisk stops the node permanently. It is then removed from the cluster, and a new member is
-	// added.
-	LoseDisk
-)
-
-// DataFaults is implemented by targets that can damage the files of unmodified servers. The target
-// repairs a node that stops serving afterward, in the background, as an operator would.
-type DataFaults interface {
-	// Tolerates reports whether the system claims to survive the fault on one of its nodes.
-	Tolerates(DataFault) bool
-	// InjectDataFault stops a node, injects the fault and restarts the node. choice selects the
-	// file and the position. It describes the damage, or returns "" if no file is eligible.
-	InjectDataFault(n world.NodeID, f DataFault, choice uint64) (what string, err error)
-	// Impaired returns the nodes that may lack data which they have acknowledged.
-	Impaired() []world.NodeID
-	// RepairStatus describes the state of the impaired nodes and the latest repair.
-	RepairStatus() string
-}
-
 // needTolerance returns the capability of a system that tolerates any of the faults.
-func needTolerance(description string, faults ...DataFault) requirement {
-	return processOnly(requirement{description: description, supportedBy: func(t Target) bool {
-		system, ok := As[DataFaults](t)
+func needTolerance(description string, faults ...target.DataFault) requirement {
+	return processOnly(requirement{description: description, supportedBy: func(t target.Target) bool {
+		system, ok := target.As[target.DataFaults](t)
 		return ok && slices.ContainsFunc(faults, system.Tolerates)
 	}})
 }
 
-// needs restricts a fault to systems that claim to survive it. Any other system may lose data
+// needsOfDataFault restricts a fault to systems that claim to survive it. Any other system may lose data
 // without being wrong.
-func (f DataFault) needs() []requirement {
+func needsOfDataFault(f target.DataFault) []requirement {
 	return []requirement{needTolerance("this kind of data loss (see tolerates in ordeal.yaml)", f)}
 }
 
 // The requirements of the forms for real servers, which must opt into them.
 var (
-	needFileDamage = needTolerance("damaged files, unless tolerates in ordeal.yaml lists them", FlipBit, TruncateFile)
+	needFileDamage = needTolerance("damaged files, unless tolerates in ordeal.yaml lists them", target.FlipBit, target.TruncateFile)
 	needNodeWipes  = needTolerance("member replacement, and tolerates in ordeal.yaml does not allow a wipe",
-		WipeInPlace, LoseDisk)
+		target.WipeInPlace, target.LoseDisk)
 )
 
 // damageFile restarts a real server with a damaged file.
@@ -64,7 +33,7 @@ type damageFile struct {
 	// Nodes selects the store, unless another one is already impaired; see selectNodeToImpair.
 	Nodes Selector
 	// How is FlipBit, TruncateFile or ZeroBlock.
-	How DataFault
+	How target.DataFault
 	// Choice selects the file and the position in it.
 	Choice uint64
 }
@@ -74,24 +43,24 @@ type wipeNode struct {
 	// Nodes selects the store, unless another one is already impaired; see selectNodeToImpair.
 	Nodes Selector
 	// How is WipeInPlace or LoseDisk.
-	How DataFault
+	How target.DataFault
 }
 
 // apply delegates to damageFile, because the target injects all kinds of DataFault alike.
-func (f wipeNode) apply(p world.Proc, t Target) (Evidence, error) {
+func (f wipeNode) apply(p world.Proc, t target.Target) (Evidence, error) {
 	return damageFile{Nodes: f.Nodes, How: f.How}.apply(p, t)
 }
 
 // apply injects the fault, and does not wait for the store to serve again. It takes effect if any
 // data was damaged.
-func (f damageFile) apply(p world.Proc, t Target) (Evidence, error) {
+func (f damageFile) apply(p world.Proc, t target.Target) (Evidence, error) {
 	n := f.Nodes.narrow(t, selectNodeToImpair(p, t, f.Nodes))
 	riskData(t, n)
 	// There is nothing to undo, because the target repairs nodes in the background.
 	afterHeal(t, func(world.Proc) (Evidence, error) {
-		return Evidence{Text: capability[DataFaults](t).RepairStatus()}, nil
+		return Evidence{Text: capability[target.DataFaults](t).RepairStatus()}, nil
 	})
-	what, err := capability[DataFaults](t).InjectDataFault(n, f.How, f.Choice)
+	what, err := capability[target.DataFaults](t).InjectDataFault(n, f.How, f.Choice)
 	err = wrapf(err, "damage %s", NameOf(t, n))
 	if what == "" {
 		return withoutEffect("%s was restarted, but has no eligible file", NameOf(t, n)).onlyIf(err == nil), err
@@ -102,7 +71,7 @@ func (f damageFile) apply(p world.Proc, t Target) (Evidence, error) {
 // selectNodeToImpair returns the first selected store that is up. If a store is already impaired,
 // it returns that one, because two stores may be a majority of some data's replicas however large
 // the cluster is. It skips the fault unless all stores are serving.
-func selectNodeToImpair(p world.Proc, t Target, sel Selector) world.NodeID {
+func selectNodeToImpair(p world.Proc, t target.Target, sel Selector) world.NodeID {
 	n := sel.resolveUp(t)[0]
 	stores := len(storesOf(t))
 	if stores < replaceMemberMin {
@@ -112,7 +81,7 @@ func selectNodeToImpair(p world.Proc, t Target, sel Selector) world.NodeID {
 		skipf("cannot risk the data of %s: %s is not serving", NameOf(t, n), NameOf(t, other))
 	}
 
-	impaired := callOptional(t, DataFaults.Impaired)
+	impaired := callOptional(t, target.DataFaults.Impaired)
 	if len(impaired) > 0 && !slices.Contains(impaired, n) {
 		return impaired[0]
 	}
@@ -126,7 +95,7 @@ const choiceLimit = 1 << 20
 func randomFileDamage(g *generator) Fault {
 	return damageFile{
 		Nodes:  g.leaderOrStore(2),
-		How:    choose(g, weighted(3, FlipBit), weighted(2, TruncateFile), weighted(1, ZeroBlock)),
+		How:    choose(g, weighted(3, target.FlipBit), weighted(2, target.TruncateFile), weighted(1, target.ZeroBlock)),
 		Choice: g.rng.Uint64N(choiceLimit),
 	}
 }

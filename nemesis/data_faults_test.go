@@ -6,21 +6,22 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
 // damageTarget is a processTarget that tolerates some data faults, and never repairs a node.
 type damageTarget struct {
 	*processTarget
-	tolerated []DataFault
+	tolerated []target.DataFault
 	impaired  []world.NodeID
 }
 
-func (d *damageTarget) Tolerates(f DataFault) bool { return slices.Contains(d.tolerated, f) }
-func (d *damageTarget) Impaired() []world.NodeID   { return d.impaired }
-func (d *damageTarget) RepairStatus() string       { return "" }
+func (d *damageTarget) Tolerates(f target.DataFault) bool { return slices.Contains(d.tolerated, f) }
+func (d *damageTarget) Impaired() []world.NodeID          { return d.impaired }
+func (d *damageTarget) RepairStatus() string              { return "" }
 
-func (d *damageTarget) InjectDataFault(n world.NodeID, _ DataFault, _ uint64) (string, error) {
+func (d *damageTarget) InjectDataFault(n world.NodeID, _ target.DataFault, _ uint64) (string, error) {
 	if !slices.Contains(d.impaired, n) {
 		d.impaired = append(d.impaired, n)
 	}
@@ -32,7 +33,7 @@ func TestDataFaultsSpareAMajority(t *testing.T) {
 	const schedule = "+1s for 1s bit-rot store(2) flip(7)\n+3s for 1s wipe store(3) in-place\n+5s for 1s bit-rot store(1) flip(7)\n" +
 		"+7s for 1s bit-rot store(1) truncate(7)\n+9s replace-member store(1)"
 	for stores, want := range map[int][]world.NodeID{2: nil, 3: {2}, 4: {2}, 5: {2}} {
-		d := &damageTarget{processTarget: newProcessTarget(stores), tolerated: []DataFault{FlipBit, WipeInPlace}}
+		d := &damageTarget{processTarget: newProcessTarget(stores), tolerated: []target.DataFault{target.FlipBit, target.WipeInPlace}}
 		records := runOn(t, d.f, schedule, d)
 		require.Equal(t, want, d.impaired)
 		require.Contains(t, records[3].Skipped, "see tolerates in ordeal.yaml")
@@ -48,6 +49,6 @@ func TestDataFaultsAreOptIn(t *testing.T) {
 	for _, f := range families.Variants() {
 		require.Contains(t, f.Unavailable(3, OptionsFor(d)), "tolerates in ordeal.yaml")
 	}
-	d.tolerated = []DataFault{TruncateFile, LoseDisk}
+	d.tolerated = []target.DataFault{target.TruncateFile, target.LoseDisk}
 	require.Subset(t, availableVariants(d), []string{"corrupt/bit-rot", "corrupt/wipe"})
 }

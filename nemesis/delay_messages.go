@@ -6,6 +6,7 @@ import (
 
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -22,7 +23,7 @@ var delayedMessages = Variant{
 	forms: []form{
 		{
 			text:      "delay-messages log region({Region}) on({On}): {Fault:instant}",
-			prototype: delayMessages{What: HeldLog},
+			prototype: delayMessages{What: target.HeldLog},
 			about: "delays log replication to one of the region's followers while FAULT is injected. " +
 				"FAULT must be instantaneous, such as split region(0); region indexes in FAULT are " +
 				"relative to this region",
@@ -30,7 +31,7 @@ var delayedMessages = Variant{
 		},
 		{
 			text:      "delay-messages snapshot region({Region}) on({On}) [renew]: {Fault:instant}",
-			prototype: delayMessages{What: HeldSnapshot},
+			prototype: delayMessages{What: target.HeldSnapshot},
 			about: "delays the snapshot for a new replica instead, and drops other snapshots to that " +
 				"store. With renew, that store's replicas of any regions created by FAULT are also " +
 				"replaced",
@@ -39,7 +40,7 @@ var delayedMessages = Variant{
 		},
 		{
 			text:      "delay-messages removal region({Region}) on({On})",
-			prototype: delayMessages{What: HeldVotes},
+			prototype: delayMessages{What: target.HeldVotes},
 			needs:     []requirement{needStates, needMembers},
 			about: "isolates and removes a replica, and delays its vote requests until another replica " +
 				"has applied the removal",
@@ -55,7 +56,7 @@ var delayedMessages = Variant{
 // obsolete state of the region.
 type delayMessages struct {
 	// What is the kind of messages to hold.
-	What HeldKind
+	What target.HeldKind
 	// Region is an index into the list of regions, modulo its length.
 	Region uint64
 	// On is an index into the region's running followers, modulo their number. For HeldSnapshot,
@@ -75,26 +76,26 @@ const (
 )
 
 // apply changes the region and returns with the messages still held.
-func (f delayMessages) apply(p world.Proc, t Target) (Evidence, error) {
+func (f delayMessages) apply(p world.Proc, t target.Target) (Evidence, error) {
 	r := selectRegionWithLeader(t, f.Region)
-	stores := nonEmpty(upOnly(t, r.followers()),
+	stores := nonEmpty(upOnly(t, r.Followers()),
 		"region %d has no running follower", r.ID)
 	on := chooseNode(t, "On", stores, f.On)
 	switch f.What {
-	case HeldVotes:
+	case target.HeldVotes:
 		return f.removeReplica(p, t, r, on)
-	case HeldSnapshot:
+	case target.HeldSnapshot:
 		var err error
 		on, err = f.moveReplica(p, t, r, on)
 		if err != nil || on == 0 {
 			return withoutEffect("no replica was added to %s", phrase.Region(r.ID)), err
 		}
 	default:
-		holdMessages(t, MessageSelector{Kind: f.What, Region: r.ID, Store: on})
+		holdMessages(t, target.MessageSelector{Kind: f.What, Region: r.ID, Store: on})
 	}
 	before := regionsOf(t)
 	// The match makes region(0) in the inner fault refer to this region.
-	done, err := attempt(p, matchTarget{withNestedChoices(t), Match{Store: on, Region: r.ID}}, f.Fault)
+	done, err := attempt(p, matchTarget{withNestedChoices(t), target.Match{Store: on, Region: r.ID}}, f.Fault)
 	if f.Renew {
 		err = joinErrors(err, recreateNewReplicas(p, t, before, on))
 	}
@@ -103,9 +104,9 @@ func (f delayMessages) apply(p world.Proc, t Target) (Evidence, error) {
 
 // moveReplica removes a replica and holds the snapshot for the replacement that PD creates, on the
 // same store or another.
-func (f delayMessages) moveReplica(p world.Proc, t Target, r Region, from world.NodeID) (to world.NodeID, err error) {
-	hold := holdMessages(t, MessageSelector{Kind: f.What, Region: r.ID})
-	if err := changePeer(p, t, r.ID, from, Drop); err != nil {
+func (f delayMessages) moveReplica(p world.Proc, t target.Target, r target.Region, from world.NodeID) (to world.NodeID, err error) {
+	hold := holdMessages(t, target.MessageSelector{Kind: f.What, Region: r.ID})
+	if err := changePeer(p, t, r.ID, from, target.Drop); err != nil {
 		return 0, err
 	}
 	awaitHeld(p, hold)
@@ -115,13 +116,13 @@ func (f delayMessages) moveReplica(p world.Proc, t Target, r Region, from world.
 
 // recreateNewReplicas removes the store's replicas of all regions that are missing from the earlier
 // list of regions, so that PD recreates those replicas.
-func recreateNewReplicas(p world.Proc, t Target, before []Region, on world.NodeID) (err error) {
+func recreateNewReplicas(p world.Proc, t target.Target, before []target.Region, on world.NodeID) (err error) {
 	for _, r := range regionsOf(t) {
-		old := slices.ContainsFunc(before, func(o Region) bool { return o.ID == r.ID })
-		if !old && slices.Contains(r.stores(), on) {
-			err = joinErrors(err, changePeer(p, t, r.ID, on, Drop))
+		old := slices.ContainsFunc(before, func(o target.Region) bool { return o.ID == r.ID })
+		if !old && slices.Contains(r.Stores(), on) {
+			err = joinErrors(err, changePeer(p, t, r.ID, on, target.Drop))
 			// The removal and the addition by PD each increase ConfVer.
-			awaitRegion(p, t, r.ID, err == nil, func(now Region) bool { return now.ConfVer >= r.ConfVer+2 })
+			awaitRegion(p, t, r.ID, err == nil, func(now target.Region) bool { return now.ConfVer >= r.ConfVer+2 })
 		}
 	}
 	return err
@@ -133,8 +134,8 @@ const removalApplied = "removal-applied"
 
 // removeReplica removes an isolated replica that is campaigning. Its vote requests are delivered
 // right after another replica has applied the removal, which may not be durable yet.
-func (f delayMessages) removeReplica(p world.Proc, t Target, r Region, on world.NodeID) (Evidence, error) {
-	hold := holdMessages(t, MessageSelector{Kind: f.What, Region: r.ID, Store: on})
+func (f delayMessages) removeReplica(p world.Proc, t target.Target, r target.Region, on world.NodeID) (Evidence, error) {
+	hold := holdMessages(t, target.MessageSelector{Kind: f.What, Region: r.ID, Store: on})
 	awaitHeld(p, hold)
 	caught, _ := hold.Caught()
 	if caught == 0 {
@@ -143,8 +144,8 @@ func (f delayMessages) removeReplica(p world.Proc, t Target, r Region, on world.
 	}
 	evidence := withoutEffect("removed the replica of %s from %s; %s delayed",
 		phrase.Region(r.ID), NameOf(t, on), Plural(caught, "vote request"))
-	release := func(world.Proc, Match) { hold.Release() }
-	if _, err := capability[StateWatch](t).Await(Condition{State: removalApplied}, r.ID, release); err != nil {
+	release := func(world.Proc, target.Match) { hold.Release() }
+	if _, err := capability[target.StateWatch](t).Await(target.Condition{State: removalApplied}, r.ID, release); err != nil {
 		return evidence, err
 	}
 	if err := removePeer(p, t, r.ID, on); err != nil {
@@ -155,7 +156,7 @@ func (f delayMessages) removeReplica(p world.Proc, t Target, r Region, on world.
 }
 
 // awaitHeld waits up to holdTimeout for a message to be held.
-func awaitHeld(p world.Proc, hold MessageHold) {
+func awaitHeld(p world.Proc, hold target.MessageHold) {
 	waitUntil(p, holdTimeout, heldPoll, func() bool {
 		n, _ := hold.Caught()
 		return n > 0
@@ -169,10 +170,10 @@ func randomDelayMessages(g *generator) Fault {
 	if len(g.selection.Intersect(Selection{splits.Name, batchSplits.Name, merges.Name, confChanges.Name})) == 0 {
 		return MessageDrop{Type: LogMessages, To: g.storeAt(g.rng.IntN(g.stores)).N}
 	}
-	what := choose(g, weighted(2, HeldLog), weighted(3, HeldSnapshot), weighted(1, HeldVotes))
+	what := choose(g, weighted(2, target.HeldLog), weighted(3, target.HeldSnapshot), weighted(1, target.HeldVotes))
 	f := delayMessages{What: what, Region: g.region(), On: g.ordinal()}
 	switch f.What {
-	case HeldLog:
+	case target.HeldLog:
 		f.Fault = xrand.Pick[Fault](g.rng,
 			batchSplit{Keys: 2},
 			splitFault{},
@@ -180,7 +181,7 @@ func randomDelayMessages(g *generator) Fault {
 			absorbFault{},
 			ConfChange{Kind: AddReplica},
 		)
-	case HeldSnapshot:
+	case target.HeldSnapshot:
 		f.Renew = g.rng.IntN(2) == 0
 		if f.Renew {
 			f.Fault = batchSplit{Keys: 2, Right: g.rng.IntN(2) == 0}

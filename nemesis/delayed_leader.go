@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -37,7 +38,7 @@ var delayedLeaders = Variant{
 //
 // To expose this bug, the old leader's clients must stay idle until the new leader has accepted a
 // write, and must then read the written key. A harness that can control its clients in this way
-// implements [ClientControl].
+// implements [target.ClientControl].
 type delayedLeader struct {
 	// First is the delay from one follower to the leader.
 	First time.Duration
@@ -74,7 +75,7 @@ const (
 func (f delayedLeader) round() time.Duration { return (f.Heard * 3 / 4).Truncate(time.Millisecond) }
 
 // apply runs all rounds and returns with the last leader still delayed.
-func (f delayedLeader) apply(p world.Proc, t Target) (Evidence, error) {
+func (f delayedLeader) apply(p world.Proc, t target.Target) (Evidence, error) {
 	_, why := awaitHealthy(p, t)
 	skipFor(why)
 	markBegin(p)
@@ -103,14 +104,14 @@ func (f delayedLeader) apply(p world.Proc, t Target) (Evidence, error) {
 
 // flushDelayed immediately delivers all delayed messages to and from the leader, without breaking
 // connections.
-func flushDelayed(p world.Proc, t Target, r Region) {
+func flushDelayed(p world.Proc, t target.Target, r target.Region) {
 	flush := func(from, to []world.NodeID) {
 		forEachPair(from, to, func(a, b world.NodeID) { delayLink(t, a, b, 0) })
 		p.Sleep(delayOnsetGap)
 		forEachPair(from, to, func(a, b world.NodeID) { delayLink(t, a, b, idleLinkDelay) })
 	}
 	leader := []world.NodeID{r.Leader}
-	followers := r.followers()
+	followers := r.Followers()
 	flush(leader, followers)
 	flush(followers, leader)
 }
@@ -118,7 +119,7 @@ func flushDelayed(p world.Proc, t Target, r Region) {
 // awaitHealthy waits until the region has a leader and all stores are serving, and returns the
 // region. After a timeout, it also accepts stores that are up but not serving. If the system
 // is still not healthy by then, it returns the reason.
-func awaitHealthy(p world.Proc, t Target) (r Region, why string) {
+func awaitHealthy(p world.Proc, t target.Target) (r target.Region, why string) {
 	for end := p.Now().Add(reconnectTime + recoveryElections*ElectionOf(t)); ; p.Sleep(servingPoll) {
 		r, led := regionWithLeader(t, 0)
 		down := firstNotServing(p, t)
@@ -141,9 +142,9 @@ func awaitHealthy(p world.Proc, t Target) (r Region, why string) {
 }
 
 // delay delays the leader's messages, applying First to the k-th follower.
-func (f delayedLeader) delay(p world.Proc, t Target, r Region, k uint64) {
-	followers := r.followers()
-	clients, controlsClients := As[ClientControl](t)
+func (f delayedLeader) delay(p world.Proc, t target.Target, r target.Region, k uint64) {
+	followers := r.Followers()
+	clients, controlsClients := target.As[target.ClientControl](t)
 	if controlsClients {
 		holdClients(t, clients, r.Leader)
 		p.Sleep(clientDrainTime)
@@ -169,7 +170,7 @@ func (f delayedLeader) delay(p world.Proc, t Target, r Region, k uint64) {
 var heldClients = subject{aspect: "held clients"}
 
 // holdClients suspends the clients of a node. There is only one such hold, which the latest fault aims.
-func holdClients(t Target, clients ClientControl, of world.NodeID) {
+func holdClients(t target.Target, clients target.ClientControl, of world.NodeID) {
 	_ = shareSwitch(t, heldClients, noChange, func(isLast bool) Evidence {
 		if !isLast {
 			return Evidence{}
@@ -181,7 +182,7 @@ func holdClients(t Target, clients ClientControl, of world.NodeID) {
 }
 
 // resumeClients undoes holdClients.
-func resumeClients(t Target) Evidence {
+func resumeClients(t target.Target) Evidence {
 	evidence, _ := rowOf(t).undo(func(s subject) bool { return s == heldClients })
 	return evidence
 }

@@ -8,6 +8,7 @@ import (
 
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -162,7 +163,7 @@ func (f deposedLeader) maxDelays() (stall, network time.Duration) { return 0, f.
 
 // apply deposes the leader, which is still cut off when apply returns. PD stays connected to all
 // stores.
-func (f deposedLeader) apply(p world.Proc, t Target) (Evidence, error) {
+func (f deposedLeader) apply(p world.Proc, t target.Target) (Evidence, error) {
 	if f.Merge {
 		return f.merge(p, t)
 	}
@@ -173,7 +174,7 @@ func (f deposedLeader) apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	next := others[0]
 	if f.Transfer {
-		if err := capability[Transfers](t).TransferLeader(p, r.ID, next); err != nil {
+		if err := capability[target.Transfers](t).TransferLeader(p, r.ID, next); err != nil {
 			err = fmt.Errorf("transfer region %d from %s to %s: %w", r.ID, NameOf(t, r.Leader), NameOf(t, next), err)
 			return Evidence{Text: "the leader rejected the request"}, err
 		}
@@ -196,8 +197,8 @@ func (f deposedLeader) apply(p world.Proc, t Target) (Evidence, error) {
 
 // selectTwoFollowers returns the region's running followers. It skips the fault if there are fewer
 // than two.
-func selectTwoFollowers(t Target, r Region) []world.NodeID {
-	followers := upOnly(t, r.followers())
+func selectTwoFollowers(t target.Target, r target.Region) []world.NodeID {
+	followers := upOnly(t, r.Followers())
 	if len(followers) < 2 {
 		skipf("region %d has fewer than two running followers", r.ID)
 	}
@@ -206,51 +207,51 @@ func selectTwoFollowers(t Target, r Region) []world.NodeID {
 
 // merge merges a region, and drops messages to its leader once the leader has confirmed that the
 // region is frozen.
-func (f deposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
+func (f deposedLeader) merge(p world.Proc, t target.Target) (Evidence, error) {
 	m := Merge{Region: f.Region, Right: f.Right}
 	if prepared, err := m.prepare(p, t); !prepared.TookEffect {
 		return prepared, err
 	}
-	source, target, ok := m.colocatedPair(regionsOf(t))
+	source, into, ok := m.colocatedPair(regionsOf(t))
 	if !ok || source.Leader == 0 || !t.Up(source.Leader) {
 		skipf("no region with a known leader has its replicas on the same stores as its neighbor on that side")
 	}
 	noteRegion(t, source)
 	others := selectTwoFollowers(t, source)
 	if f.After > 0 {
-		return f.mergeWithIsolatedFollower(p, t, source, target)
+		return f.mergeWithIsolatedFollower(p, t, source, into)
 	}
 	// The store that is cut off below must not lead the target, which has to commit the merge.
-	if target.Leader == source.Leader {
-		if err := capability[Transfers](t).TransferLeader(p, target.ID, others[0]); err != nil {
-			err = fmt.Errorf("transfer region %d to %s: %w", target.ID, NameOf(t, others[0]), err)
+	if into.Leader == source.Leader {
+		if err := capability[target.Transfers](t).TransferLeader(p, into.ID, others[0]); err != nil {
+			err = fmt.Errorf("transfer region %d to %s: %w", into.ID, NameOf(t, others[0]), err)
 			return Evidence{Text: "the leadership transfer in the target region was rejected"}, err
 		}
 		p.Sleep(replicationWait)
 	}
-	if err := requestMerge(p, t, source, target); err != nil {
+	if err := requestMerge(p, t, source, into); err != nil {
 		return Evidence{Text: "the leader rejected the request"}, err
 	}
 	cutLinks(t, storesOf(t), []world.NodeID{source.Leader}, true /* oneWay */)
 	return withoutEffect("merging %s into %s; dropping all messages to %s",
-		phrase.Region(source.ID), phrase.Region(target.ID), NameOf(t, source.Leader)), nil
+		phrase.Region(source.ID), phrase.Region(into.ID), NameOf(t, source.Leader)), nil
 }
 
 // mergeWithIsolatedFollower merges a region while a store that leads neither the source nor the
 // target has been isolated for a while.
-func (f deposedLeader) mergeWithIsolatedFollower(p world.Proc, t Target, source, target Region) (Evidence, error) {
-	away := nonEmpty(without(upOnly(t, source.stores()), []world.NodeID{source.Leader, target.Leader}),
-		"no store is a follower of both region %d and region %d", source.ID, target.ID)
+func (f deposedLeader) mergeWithIsolatedFollower(p world.Proc, t target.Target, source, into target.Region) (Evidence, error) {
+	away := nonEmpty(without(upOnly(t, source.Stores()), []world.NodeID{source.Leader, into.Leader}),
+		"no store is a follower of both region %d and region %d", source.ID, into.ID)
 	cutAll(t, storesOf(t), away[:1])
 	p.Sleep(f.After)
 	merging := withoutEffect("merging %s into %s after isolating %s for %s",
-		phrase.Region(source.ID), phrase.Region(target.ID),
-		NameOf(t, away[0]), formatSeconds(f.After))
-	if err := retryChange(p, func() error { return requestMerge(p, t, source, target) }); err != nil {
+		phrase.Region(source.ID), phrase.Region(into.ID),
+		NameOf(t, away[0]), phrase.Seconds(f.After))
+	if err := retryChange(p, func() error { return requestMerge(p, t, source, into) }); err != nil {
 		return merging, err
 	}
-	if merged, _ := awaitMerge(p, t, source, target, len(regionsOf(t)), nil); merged.TookEffect && f.Long {
-		growLog(p, t, target.ID)
+	if merged, _ := awaitMerge(p, t, source, into, len(regionsOf(t)), nil); merged.TookEffect && f.Long {
+		growLog(p, t, into.ID)
 	}
 	return merging, nil
 }
@@ -263,10 +264,10 @@ const (
 )
 
 // growLog appends entries without side effects to a region's log.
-func growLog(p world.Proc, t Target, region uint64) {
+func growLog(p world.Proc, t target.Target, region uint64) {
 	end := p.Now().Add(growLogTimeout)
 	for i := 0; i < growLogEntriesMax && p.Now() < end; i++ {
-		if capability[Health](t).Check(p, region) != nil {
+		if capability[target.Losses](t).Check(p, region) != nil {
 			return
 		}
 	}
@@ -277,10 +278,10 @@ const delayRampSteps = 10
 
 // delayLeaderMessages delays all of the leader's messages. Clients that are cut off from it write
 // to the new leader.
-func (f deposedLeader) delayLeaderMessages(p world.Proc, t Target, r Region) (Evidence, error) {
+func (f deposedLeader) delayLeaderMessages(p world.Proc, t target.Target, r target.Region) (Evidence, error) {
 	// Applying the whole delay at once would cause a silence long enough to trigger an election.
 	for i := time.Duration(1); i <= delayRampSteps; i++ {
-		if err := degradeLinks(t, []world.NodeID{r.Leader}, LinkFault{Delay: f.Late * i / delayRampSteps}); err != nil {
+		if err := degradeLinks(t, []world.NodeID{r.Leader}, world.LinkFault{Delay: f.Late * i / delayRampSteps}); err != nil {
 			return Evidence{}, err
 		}
 		p.Sleep(f.After / delayRampSteps)
@@ -295,7 +296,7 @@ func (f deposedLeader) delayLeaderMessages(p world.Proc, t Target, r Region) (Ev
 }
 
 // cutClients cuts a node off from the clients that are not in the mask.
-func cutClients(t Target, mask uint64, from world.NodeID) {
+func cutClients(t target.Target, mask uint64, from world.NodeID) {
 	connected, others := splitByMask(mask, clientsOf(t))
 	noteNodes(t, "Clients", connected...)
 	cutAll(t, others, []world.NodeID{from})

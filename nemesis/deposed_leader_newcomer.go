@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"ordeal/internal/phrase"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -17,11 +18,11 @@ type isolatedNewVoter struct {
 
 // apply injects the fault. The former leader's side of the partition is still cut off when apply
 // returns.
-func (f isolatedNewVoter) apply(p world.Proc, t Target) (Evidence, error) {
+func (f isolatedNewVoter) apply(p world.Proc, t target.Target) (Evidence, error) {
 	r := selectRegionWithLeader(t, f.Region)
 	free := spareStores(t, r)
-	others := upOnly(t, without(r.voters(), []world.NodeID{r.Leader}))
-	quorum := len(r.voters())/2 + 1
+	others := upOnly(t, without(r.Voters(), []world.NodeID{r.Leader}))
+	quorum := len(r.Voters())/2 + 1
 	if len(free) == 0 || r.Joint || len(others) < quorum {
 		skipf("cannot add a voter to region %d (joint: %v): %s running besides the leader, %s available", r.ID, r.Joint,
 			Plural(uint64(len(others)), "voter"), Plural(uint64(len(free)), "store"))
@@ -30,13 +31,13 @@ func (f isolatedNewVoter) apply(p world.Proc, t Target) (Evidence, error) {
 	behind := others[:quorum-1]
 	leaving := others[quorum-1]
 	joining := free[0]
-	skipFor(unsafeVotersReason(t, r, append(without(r.voters(), []world.NodeID{leaving}), joining)))
+	skipFor(unsafeVotersReason(t, r, append(without(r.Voters(), []world.NodeID{leaving}), joining)))
 	cutAll(t, behind, storesOf(t))
-	swap := []PeerChange{{Kind: MakeVoter, Store: joining}, {Kind: MakeLearner, Store: leaving}}
+	swap := []target.PeerChange{{Kind: target.MakeVoter, Store: joining}, {Kind: target.MakeLearner, Store: leaving}}
 	if err := enterJoint(p, t, r.ID, swap, false /* explicit */); err != nil {
 		return Evidence{Text: formatNodes(t, behind) + " isolated"}, err
 	}
-	now, changed := awaitRegion(p, t, r.ID, true, func(r Region) bool { return !r.Joint && r.Leader != 0 })
+	now, changed := awaitRegion(p, t, r.ID, true, func(r target.Region) bool { return !r.Joint && r.Leader != 0 })
 	if !changed {
 		return withoutEffect("%s isolated; %s has not left its joint configuration",
 			formatNodes(t, behind), phrase.Region(r.ID)), nil
@@ -44,7 +45,7 @@ func (f isolatedNewVoter) apply(p world.Proc, t Target) (Evidence, error) {
 	p.Sleep(replicationWait) // until the new peer learns that it is a voter
 	newSide := append(behind, joining)
 	uncutAll(t, newSide, storesOf(t))
-	cutAll(t, newSide, without(now.stores(), newSide))
+	cutAll(t, newSide, without(now.Stores(), newSide))
 	return withoutEffect("%s: partitioned %s from the other replicas; %s missed the addition of %s",
 		phrase.Region(r.ID), formatNodes(t, newSide), formatNodes(t, behind), NameOf(t, joining)), nil
 }

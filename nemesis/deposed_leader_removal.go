@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"ordeal/internal/phrase"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -16,15 +17,15 @@ type inheritedRemoval struct {
 }
 
 // apply injects the fault. The former leader is still cut off when apply returns.
-func (f inheritedRemoval) apply(p world.Proc, t Target) (Evidence, error) {
+func (f inheritedRemoval) apply(p world.Proc, t target.Target) (Evidence, error) {
 	r := selectRegionWithLeader(t, f.Region)
 	leader := []world.NodeID{r.Leader}
-	followers := upOnly(t, without(r.voters(), leader))
+	followers := upOnly(t, without(r.Voters(), leader))
 	if r.Joint || len(followers) < 2 {
 		skipf("region %d is joint, or has fewer than two running followers that vote", r.ID)
 	}
 	heir := []world.NodeID{chooseNode(t, "On", followers, f.On)}
-	skipFor(unsafeVotersReason(t, r, without(r.voters(), heir)))
+	skipFor(unsafeVotersReason(t, r, without(r.Voters(), heir)))
 
 	cutAll(t, leader, without(storesOf(t), heir))
 	cutLinks(t, heir, leader, true /* oneWay */)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/internal/phrase"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -41,7 +42,7 @@ const (
 )
 
 // apply isolates, reconnects and restarts the leader.
-func (f divergentLog) apply(p world.Proc, t Target) (Evidence, error) {
+func (f divergentLog) apply(p world.Proc, t target.Target) (Evidence, error) {
 	r := selectRegionWithLeader(t, f.Region)
 	old := r.Leader
 	others := without(storesOf(t), []world.NodeID{old})
@@ -87,7 +88,7 @@ func (f divergentLog) apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	lost, err := powerCycle(t, old)
 	return withoutEffect("leadership of %s moved to %s; %s restarted%s",
-		phrase.Region(r.ID), NameOf(t, next), NameOf(t, old), lost.evidence()), err
+		phrase.Region(r.ID), NameOf(t, next), NameOf(t, old), lossEvidence(lost)), err
 }
 
 // unreplicatedEntries is the number of unreplicated entries added to the leader's log. Client
@@ -96,17 +97,17 @@ const unreplicatedEntries = 2
 
 // appendUnreplicated appends entries to the leader's log while replication, but not heartbeats, is
 // held.
-func (f divergentLog) appendUnreplicated(p world.Proc, t Target, region uint64) {
-	hold := holdMessages(t, MessageSelector{Kind: HeldLog, Region: region})
+func (f divergentLog) appendUnreplicated(p world.Proc, t target.Target, region uint64) {
+	hold := holdMessages(t, target.MessageSelector{Kind: target.HeldLog, Region: region})
 	for range unreplicatedEntries {
-		_ = capability[Health](t).Check(p, region) // always times out
+		_ = capability[target.Losses](t).Check(p, region) // always times out
 	}
 	hold.Release() // the links are cut before anything is delivered
 }
 
 // campaign lets the old leader campaign and then cuts off the new leader, so that the old leader
 // and the remaining followers must hold an election.
-func (f divergentLog) campaign(p world.Proc, t Target, region uint64, old, next world.NodeID) (Evidence, error) {
+func (f divergentLog) campaign(p world.Proc, t target.Target, region uint64, old, next world.NodeID) (Evidence, error) {
 	p.Sleep(f.After)
 	others := without(storesOf(t), []world.NodeID{old, next})
 	awaitState(p, t, "longer-stale-log", region, campaignTimeout, func() {
@@ -121,14 +122,14 @@ func (f divergentLog) campaign(p world.Proc, t Target, region uint64, old, next 
 
 // awaitState runs the given function, and then waits until the region reaches the state or the
 // timeout expires.
-func awaitState(p world.Proc, t Target, state string, region uint64, within time.Duration, do func()) {
-	states, ok := As[StateWatch](t)
+func awaitState(p world.Proc, t target.Target, state string, region uint64, within time.Duration, do func()) {
+	states, ok := target.As[target.StateWatch](t)
 	if !ok {
 		do()
 		return
 	}
 	seen := false
-	cancel, err := states.Await(Condition{State: state}, region, func(world.Proc, Match) { seen = true })
+	cancel, err := states.Await(target.Condition{State: state}, region, func(world.Proc, target.Match) { seen = true })
 	do()
 	// After an error, the target does not report this state.
 	if err == nil && !waitUntil(p, within, conflictPoll, func() bool { return seen }) {

@@ -6,16 +6,18 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"ordeal/nemesis/target"
 )
 
 // Describe explains a fault that has not been injected, to a reader who does not know the syntax of
 // schedules. The results are those of FaultRecord.Named and FaultRecord.Description, with phrases such as
 // "the leader" in place of the names that only an injection determines. t names the nodes, and may be nil.
-func Describe(t Target, f Fault) (title, description string) { return describe(t, f, nil) }
+func Describe(t target.Target, f Fault) (title, description string) { return describe(t, f, nil) }
 
 // describe returns the title and the description of a fault that has made the given choices, which
 // may be nil.
-func describe(t Target, f Fault, chosen *choices) (title, description string) {
+func describe(t target.Target, f Fault, chosen *choices) (title, description string) {
 	m := formOf(f)
 	d := describer{
 		target:    t,
@@ -35,7 +37,7 @@ func describe(t Target, f Fault, chosen *choices) (title, description string) {
 // describer describes one fault.
 type describer struct {
 	// target names the nodes, and may be nil.
-	target    Target
+	target    target.Target
 	fault     reflect.Value
 	prototype reflect.Value
 	// chosen is nil if the fault has not been injected.
@@ -87,7 +89,7 @@ func (d *describer) valueOf(p formToken) fieldValue {
 		return d.selectorValue(x, selectorScope(p.valid))
 	case endpoint:
 		return fieldValue{short: x.name(d.target), long: x.name(d.target)}
-	case Condition:
+	case target.Condition:
 		x.SingleRegion = false // the evidence names the region of the match
 		return fieldValue{short: x.String(), long: x.String()}
 	case Fault:

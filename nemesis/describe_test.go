@@ -14,6 +14,8 @@ import (
 	"ordeal/world"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/nemesis/target"
 )
 
 func TestRecordsNameTheirChoices(t *testing.T) {
@@ -73,11 +75,11 @@ func TestStepsOfAllFamilies(t *testing.T) {
 	injected := map[reflect.Type]bool{}
 	for _, v := range Usages(rand.New(rand.NewPCG(1, 1)), 5, Options{PDs: 3, Clients: 2}) {
 		for i, example := range slices.Repeat(v.Examples, 2) {
-			target := newFakeWithPD()
+			system := newFakeWithPD()
 			if i >= len(v.Examples) {
-				target.regions = newFake(3).regions // all on the same stores, so that they can merge
+				system.regions = newFake(3).regions // all on the same stores, so that they can merge
 			}
-			r := runOn(t, target, example, With(target, &fakeMessages{}))[0]
+			r := runOn(t, system, example, target.With(system, &fakeMessages{}))[0]
 			require.NotRegexp(t, scheduleSyntax, r.Named, example)
 			require.NotRegexp(t, scheduleSyntax, r.Description, example)
 			if r.Skipped == "" {
@@ -95,9 +97,9 @@ func TestStepsOfAllFamilies(t *testing.T) {
 // renamedFake is a target whose stores are called n1, n2 and so on, and whose service is called meta.
 type renamedFake struct{ *fakeTarget }
 
-func (f renamedFake) Nodes() []Node {
-	return xslices.Map(f.fakeTarget.Nodes(), func(n Node) Node {
-		if n.Role == RolePD {
+func (f renamedFake) Nodes() []target.Node {
+	return xslices.Map(f.fakeTarget.Nodes(), func(n target.Node) target.Node {
+		if n.Role == target.RolePD {
 			n.Service = "meta"
 		}
 		return n
@@ -115,7 +117,7 @@ func TestRecordsUseTheNamesOfTheTarget(t *testing.T) {
 			if i >= len(v.Examples) {
 				f.regions = newFake(3).regions
 			}
-			r := runOn(t, f, example, With(renamedFake{f}, &fakeMessages{}))[0]
+			r := runOn(t, f, example, target.With(renamedFake{f}, &fakeMessages{}))[0]
 			for _, text := range []string{r.Named, r.Description, r.Evidence, r.Skipped} {
 				require.NotRegexp(t, `\b(s|pd|store )\d`, text, example)
 			}

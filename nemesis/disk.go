@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -47,21 +48,21 @@ var diskFaults = Variant{
 		},
 		{
 			text:      "disk {Nodes:nodes} erratic({Slow})",
-			prototype: diskFault{DiskFault: DiskFault{HeavyTail: true}},
+			prototype: diskFault{DiskFault: world.DiskFault{HeavyTail: true}},
 			needs:     []requirement{needDelayPatterns},
 			about:     "adds a random delay of up to TIME to each fsync, with a heavy tail",
 			step:      "adds a random delay of up to {Slow} to each fsync of {Nodes}",
 		},
 		{
 			text:      "disk {Nodes:nodes} stalls",
-			prototype: diskFault{DiskFault: DiskFault{Stalls: true}},
+			prototype: diskFault{DiskFault: world.DiskFault{Stalls: true}},
 			traits:    outlastsTimeouts,
 			about:     "blocks every fsync until the fault ends, including those of background tasks",
 			step:      "blocks every fsync of {Nodes}",
 		},
 		{
 			text:      "disk {Nodes:nodes} fails",
-			prototype: diskFault{DiskFault: DiskFault{Fails: true}},
+			prototype: diskFault{DiskFault: world.DiskFault{Fails: true}},
 			traits:    takesStore,
 			about: "the next fsync fails, and the node may exit. As on Linux, the unwritten data " +
 				"stays readable until a power loss, and no later fsync writes it",
@@ -69,7 +70,7 @@ var diskFaults = Variant{
 		},
 		{
 			text:      "disk {Nodes:nodes} keeps-failing",
-			prototype: diskFault{DiskFault: DiskFault{Fails: true, KeepsFailing: true}},
+			prototype: diskFault{DiskFault: world.DiskFault{Fails: true, KeepsFailing: true}},
 			needs:     []requirement{needProcesses},
 			traits:    takesStore,
 			about:     "like `fails`, for every fsync until the fault ends, including those of a recovery",
@@ -77,14 +78,14 @@ var diskFaults = Variant{
 		},
 		{
 			text:      "disk {Nodes:nodes} low",
-			prototype: diskFault{DiskFault: DiskFault{Low: true}},
+			prototype: diskFault{DiskFault: world.DiskFault{Low: true}},
 			needs:     []requirement{needStorage},
 			about:     "fills the disk up to its reserved space; stores must reject further writes",
 			step:      "fills the disk of {Nodes} up to its reserved space",
 		},
 		{
 			text:      "disk {Nodes:nodes} full",
-			prototype: diskFault{DiskFault: DiskFault{Full: true}},
+			prototype: diskFault{DiskFault: world.DiskFault{Full: true}},
 			needs:     []requirement{needStorage},
 			traits:    takesStore,
 			about: "a write stores what fits into the last block of its file, and then fails. The node may " +
@@ -93,7 +94,7 @@ var diskFaults = Variant{
 		},
 		{
 			text:      "disk {Nodes:nodes} unreadable",
-			prototype: diskFault{DiskFault: DiskFault{Unreadable: true}},
+			prototype: diskFault{DiskFault: world.DiskFault{Unreadable: true}},
 			needs:     []requirement{needStorage},
 			traits:    takesStore,
 			about:     "restarts the nodes and makes all tables unreadable: a node exits when it first reads a table",
@@ -101,7 +102,7 @@ var diskFaults = Variant{
 		},
 		{
 			text:      "disk {Nodes:nodes} exhausted",
-			prototype: diskFault{DiskFault: DiskFault{NoDescriptors: true}},
+			prototype: diskFault{DiskFault: world.DiskFault{NoDescriptors: true}},
 			needs:     []requirement{needStorage},
 			traits:    takesStore,
 			about:     "the node has no file descriptors left, so that it cannot open files. It may exit",
@@ -113,11 +114,11 @@ var diskFaults = Variant{
 // diskFault injects a fault into the disks of some nodes.
 type diskFault struct {
 	Nodes Selector
-	DiskFault
+	world.DiskFault
 }
 
 // apply injects the fault, which lasts until it is healed.
-func (f diskFault) apply(_ world.Proc, t Target) (Evidence, error) {
+func (f diskFault) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	nodes := f.Nodes.resolveUp(t)
 	for _, n := range nodes {
 		if f.Unreadable {
@@ -146,20 +147,20 @@ const diskPDOdds = 4
 // has a store to spare, or has only one store.
 func randomDisk(g *generator) Fault {
 	nodes := g.randomNodeSelector(diskPDOdds)
-	options := []option[DiskFault]{
-		weighted(3, DiskFault{Slow: fsyncMin}),
-		weighted(2, DiskFault{Stalls: true}),
-		weighted(2, DiskFault{Low: true}),
+	options := []option[world.DiskFault]{
+		weighted(3, world.DiskFault{Slow: fsyncMin}),
+		weighted(2, world.DiskFault{Stalls: true}),
+		weighted(2, world.DiskFault{Low: true}),
 	}
 	if g.stoppedMax() != 0 {
 		options = append(options,
-			weighted(2, DiskFault{Fails: true}),
-			weighted(1, DiskFault{Full: true}),
-			weighted(1, DiskFault{Unreadable: true}),
-			weighted(1, DiskFault{NoDescriptors: true}),
+			weighted(2, world.DiskFault{Fails: true}),
+			weighted(1, world.DiskFault{Full: true}),
+			weighted(1, world.DiskFault{Unreadable: true}),
+			weighted(1, world.DiskFault{NoDescriptors: true}),
 		)
 		if g.opts.supports(needProcesses) {
-			options = append(options, weighted(2, DiskFault{Fails: true, KeepsFailing: true}))
+			options = append(options, weighted(2, world.DiskFault{Fails: true, KeepsFailing: true}))
 		}
 	}
 	f := diskFault{Nodes: nodes, DiskFault: choose(g, options...)}
@@ -181,14 +182,14 @@ const (
 
 // randomDelays returns a slow disk with a random pattern of delays of up to peak. Its bursts and its growth
 // last for a few units of time. The bursts cover at least a third of the time.
-func randomDelays(rng *rand.Rand, peak, unit time.Duration) DiskFault {
+func randomDelays(rng *rand.Rand, peak, unit time.Duration) world.DiskFault {
 	phase := xrand.Between(rng, unit, phaseUnitsMax*unit).Round(time.Millisecond)
 	return xrand.Pick(rng,
-		DiskFault{Slow: peak},
-		DiskFault{Slow: peak, Every: xrand.Between[uint64](rng, 2, stutterSyncsMax)},
-		DiskFault{Slow: peak, Burst: phase, Calm: xrand.Pick(rng, phase, 2*phase)},
-		DiskFault{Slow: peak, Ramp: 2 * phase},
-		DiskFault{Slow: peak, HeavyTail: true},
+		world.DiskFault{Slow: peak},
+		world.DiskFault{Slow: peak, Every: xrand.Between[uint64](rng, 2, stutterSyncsMax)},
+		world.DiskFault{Slow: peak, Burst: phase, Calm: xrand.Pick(rng, phase, 2*phase)},
+		world.DiskFault{Slow: peak, Ramp: 2 * phase},
+		world.DiskFault{Slow: peak, HeavyTail: true},
 	)
 }
 

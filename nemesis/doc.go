@@ -3,14 +3,12 @@
 //
 // # Targets
 //
-// A system becomes a [Target] by implementing four methods, which list its nodes, report whether
-// one is up, and crash and restart them. Optional capabilities, such as [Links], enable further
-// faults. A fault that needs a capability which the target lacks is skipped, and the reason is
-// recorded.
+// Package [ordeal/nemesis/target] describes a system by its nodes and its optional capabilities. A fault
+// that needs a capability which the target lacks is skipped, and the reason is recorded.
 //
-//	schedule := nemesis.Generate(rng, nemesis.All(), 30*time.Second, stores, nemesis.OptionsFor(target))
-//	records := nemesis.Run(p, target, schedule, 30*time.Second, nil)
-//	_, err := nemesis.HealAll(p, target)
+//	schedule := nemesis.Generate(rng, nemesis.All(), 30*time.Second, stores, nemesis.OptionsFor(system))
+//	records := nemesis.Run(p, system, schedule, 30*time.Second, nil)
+//	_, err := nemesis.HealAll(p, system)
 //
 // # Families and variants
 //
@@ -25,6 +23,11 @@
 // schedule is generated, and appear in its text as literal numbers. Executing a schedule uses no
 // randomness.
 //
+// # Faults own their effects
+//
+// A fault undoes what it did, and nothing else. One [Table] per run holds the effects of all faults, and is
+// their record.
+//
 // # Plans
 //
 // A [Plan] combines a schedule with steps, such as a disaster, which the system under test defines.
@@ -36,8 +39,8 @@
 //
 // Each fault has a file, such as pause.go, and families.go lists them. The other files are named
 // after their role: generate*.go turns a seed into a schedule, schedule*.go and plan.go print and
-// parse schedules and plans, runner*.go executes schedules, injector*.go and step*.go perform
-// steps, and target*.go describes and queries the system under test.
+// parse schedules and plans, runner.go executes schedules, injector*.go and step*.go perform
+// steps, queries.go inspects the system under test, and effects.go and outages.go change it.
 //
 // docs/reference/faults.md describes the schedule syntax and all faults.
 package nemesis

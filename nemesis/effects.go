@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -39,7 +40,7 @@ type effect struct {
 }
 
 // rowOf returns the fault whose apply has received t.
-func rowOf(t Target) *row { return capability[*row](t) }
+func rowOf(t target.Target) *row { return capability[*row](t) }
 
 // enter adds an effect to the table.
 func (w *row) enter(e *effect) {
@@ -95,13 +96,13 @@ func (tb *Table) undo(e *effect) (evidence Evidence, err error) {
 }
 
 // undoKind undoes all effects of a kind that the fault has had so far.
-func undoKind(t Target, kind world.ImpairmentKind) {
+func undoKind(t target.Target, kind world.ImpairmentKind) {
 	_, _ = rowOf(t).undo(func(s subject) bool { return s.kind == kind }) // fails only for a node that is gone
 }
 
 // impair records an effect on some nodes, which may be AnyNode. undo, unless it is nil, is called once
 // when the fault ends, and returns the effect's evidence. The fault may call end to do that earlier.
-func impair(t Target, kind world.ImpairmentKind, nodes []world.NodeID, undo func() Evidence) (end func() Evidence) {
+func impair(t target.Target, kind world.ImpairmentKind, nodes []world.NodeID, undo func() Evidence) (end func() Evidence) {
 	w := rowOf(t)
 	own := new(int) // no other effect has these subjects
 	for i, n := range nodes {
@@ -118,7 +119,7 @@ func impair(t Target, kind world.ImpairmentKind, nodes []world.NodeID, undo func
 }
 
 // impairNode is like impair, for one node and an effect whose evidence is the count that stop returns.
-func impairNode(t Target, kind world.ImpairmentKind, n world.NodeID, u unit, stop func() uint64) (end func() Evidence) {
+func impairNode(t target.Target, kind world.ImpairmentKind, n world.NodeID, u unit, stop func() uint64) (end func() Evidence) {
 	return impair(t, kind, []world.NodeID{n}, func() Evidence {
 		rowOf(t).count(u, stop())
 		return Evidence{}
@@ -127,14 +128,14 @@ func impairNode(t Target, kind world.ImpairmentKind, n world.NodeID, u unit, sto
 
 // afterHeal registers a function that runs when the fault ends, after its effects are undone. Unlike an
 // undo, it may send commands and wait. If it fails, HealAll must be able to repair the cluster.
-func afterHeal(t Target, sequel func(world.Proc) (Evidence, error)) {
+func afterHeal(t target.Target, sequel func(world.Proc) (Evidence, error)) {
 	w := rowOf(t)
 	w.sequels = append(w.sequels, sequel)
 }
 
 // share makes v the fault's contribution to the state of a subject. It calls set with the contributions
 // of all faults, now and when that of this fault ends. done is called after the latter.
-func share[V any](t Target, s subject, v V, set func(all []V) error, done func()) error {
+func share[V any](t target.Target, s subject, v V, set func(all []V) error, done func()) error {
 	w := rowOf(t)
 	defer w.table.lock(s)()
 	update := func() error {
@@ -154,7 +155,7 @@ func share[V any](t Target, s subject, v V, set func(all []V) error, done func()
 // shareSwitch is like share, for a subject that is either impaired or not. It calls begin unless another
 // fault has impaired the subject. When the fault ends, it calls end, whose argument reports whether the
 // subject must recover.
-func shareSwitch(t Target, s subject, begin func() error, end func(isLast bool) Evidence) error {
+func shareSwitch(t target.Target, s subject, begin func() error, end func(isLast bool) Evidence) error {
 	w := rowOf(t)
 	defer w.table.lock(s)()
 	earlier := w.table.effectsOn(s)
@@ -198,7 +199,7 @@ func (w *row) count(u unit, n uint64) uint64 {
 }
 
 // meter reads a counter of the target, and returns a function that adds its growth to the fault's tally.
-func meter(t Target, u unit, read func() uint64) (done func()) {
+func meter(t target.Target, u unit, read func() uint64) (done func()) {
 	before := read()
 	return func() { rowOf(t).count(u, max(before, read())-before) } // a counter vanishes with its node
 }
@@ -214,8 +215,8 @@ func (w *row) talliedEvidence() (all Evidence) {
 }
 
 // cutLink cuts the link from one node to another.
-func cutLink(t Target, from, to world.NodeID) {
-	links := capability[Links](t)
+func cutLink(t target.Target, from, to world.NodeID) {
+	links := capability[target.Links](t)
 	done := meter(t, droppedMessages, func() uint64 { return links.MessagesCut(from, to) })
 	cut := func() error {
 		links.Cut(from, to)
@@ -231,7 +232,7 @@ func cutLink(t Target, from, to world.NodeID) {
 }
 
 // uncutAll undoes the fault's cuts between first and second, in both directions.
-func uncutAll(t Target, first, second []world.NodeID) {
+func uncutAll(t target.Target, first, second []world.NodeID) {
 	joins := func(a, b world.NodeID) bool { return slices.Contains(first, a) && slices.Contains(second, b) }
 	_, _ = rowOf(t).undo(func(s subject) bool {
 		return s.kind == world.LinksCut && (joins(s.node, s.peer) || joins(s.peer, s.node))
@@ -240,8 +241,8 @@ func uncutAll(t Target, first, second []world.NodeID) {
 
 // delayLink sets the fault's delay of the link from one node to another. The longest delay of all faults
 // applies.
-func delayLink(t Target, from, to world.NodeID, late time.Duration) {
-	links := capability[Latencies](t)
+func delayLink(t target.Target, from, to world.NodeID, late time.Duration) {
+	links := capability[target.Latencies](t)
 	set := func(all []time.Duration) error {
 		links.Delay(from, to, slices.Max(append(all, 0)))
 		return nil
@@ -252,13 +253,13 @@ func delayLink(t Target, from, to world.NodeID, late time.Duration) {
 
 // degradeLinks degrades all links of some nodes. It replaces an earlier call for the same nodes, and the
 // fault must not make one for others before restoreLinks.
-func degradeLinks(t Target, nodes []world.NodeID, f LinkFault) error {
-	links := capability[LinkQuality](t)
+func degradeLinks(t target.Target, nodes []world.NodeID, f world.LinkFault) error {
+	links := capability[target.LinkQuality](t)
 	owner := linkOwner(strconv.Itoa(rowOf(t).id))
 	restore := func(bool) Evidence {
 		done := links.RestoreLinks(string(owner)) // has no more effects after the first node
 		return withEffect("%d messages lost, %d duplicated, %d reordered, %d replayed, %d delayed",
-			done.Lost, done.Duplicated, done.Reordered, done.Replayed, done.Delayed).onlyIf(done != LinkEffects{})
+			done.Lost, done.Duplicated, done.Reordered, done.Replayed, done.Delayed).onlyIf(done != world.LinkEffects{})
 	}
 	for _, n := range nodes {
 		_ = shareSwitch(t, subject{kind: world.LinksDegraded, node: n, aspect: owner}, noChange, restore)
@@ -276,7 +277,7 @@ type linkOwner string
 func noChange() error { return nil }
 
 // restoreLinks undoes degradeLinks, and returns its evidence.
-func restoreLinks(t Target) Evidence {
+func restoreLinks(t target.Target) Evidence {
 	evidence, _ := rowOf(t).undo(func(s subject) bool {
 		_, ok := s.aspect.(linkOwner)
 		return ok
@@ -285,25 +286,25 @@ func restoreLinks(t Target) Evidence {
 }
 
 // holdMessages holds the selected messages until the hold is released or the fault ends.
-func holdMessages(t Target, what MessageSelector) MessageHold {
-	hold := capability[HeldMessages](t).HoldMessages(what)
+func holdMessages(t target.Target, what target.MessageSelector) target.MessageHold {
+	hold := capability[target.Messages](t).HoldMessages(what)
 	end := impairNode(t, world.LinksDegraded, what.Store, heldPackets, func() uint64 {
 		caught, _ := hold.Caught()
 		hold.Release()
 		return caught
 	})
-	return MessageHold{Caught: hold.Caught, Release: func() { end() }}
+	return target.MessageHold{Caught: hold.Caught, Release: func() { end() }}
 }
 
 // impairDisk adds a fault to the disk of a node. A node that stops because of it stays down until the fault
 // ends.
-func impairDisk(t Target, n world.NodeID, f DiskFault) error {
-	disks := capability[Disks](t)
-	if f.CausesErrors() || (f.Stalls && has[Processes](t)) {
-		addRisk(t, risk{nodes: []world.NodeID{n}, causes: []StopCause{StopByItself}, keepsDown: true})
+func impairDisk(t target.Target, n world.NodeID, f world.DiskFault) error {
+	disks := capability[target.Disks](t)
+	if f.CausesErrors() || (f.Stalls && has[target.Processes](t)) {
+		addRisk(t, risk{nodes: []world.NodeID{n}, causes: []target.StopCause{target.StopByItself}, keepsDown: true})
 	}
-	set := func(all []DiskFault) error {
-		var combined DiskFault
+	set := func(all []world.DiskFault) error {
+		var combined world.DiskFault
 		for _, f := range all {
 			combined = combined.With(f)
 		}

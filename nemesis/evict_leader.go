@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -34,11 +35,11 @@ type evictLeader struct {
 }
 
 // apply sends the request to PD. PD's acceptance counts as the effect.
-func (f evictLeader) apply(p world.Proc, t Target) (Evidence, error) {
+func (f evictLeader) apply(p world.Proc, t target.Target) (Evidence, error) {
 	store := f.Nodes.resolveInService(t)
-	led := countRegions(t, func(r Region) bool { return r.Leader == store })
+	led := countRegions(t, func(r target.Region) bool { return r.Leader == store })
 	enterEviction(t, store) // PD may accept a request whose response is lost
-	err := retryChange(p, func() error { return capability[PDOperators](t).EvictLeaders(p, store) })
+	err := retryChange(p, func() error { return capability[target.PDOperators](t).EvictLeaders(p, store) })
 	if err != nil {
 		return Evidence{}, fmt.Errorf("evict leaders from %s: %w", NameOf(t, store), err)
 	}
@@ -46,7 +47,7 @@ func (f evictLeader) apply(p world.Proc, t Target) (Evidence, error) {
 }
 
 // enterEviction arranges for the eviction of a store to end with the last fault that has requested it.
-func enterEviction(t Target, store world.NodeID) {
+func enterEviction(t target.Target, store world.NodeID) {
 	tb := rowOf(t).table
 	tb.locked(func() { tb.evicted = xslices.SortedSet(append(tb.evicted, store)) })
 	eviction := subject{node: store, aspect: "eviction"}
@@ -68,12 +69,12 @@ func (tb *Table) everEvicted() []world.NodeID {
 }
 
 // allowLeaders ends the evictions of some stores.
-func allowLeaders(p world.Proc, t Target, stores []world.NodeID, within time.Duration) (Evidence, error) {
+func allowLeaders(p world.Proc, t target.Target, stores []world.NodeID, within time.Duration) (Evidence, error) {
 	// PD may have no leader yet, so each request is repeated until it succeeds or time runs out.
 	end := p.Now().Add(within)
 	allowed, err := forEachNode(t, stores, "stop evicting leaders from", func(n world.NodeID) (err error) {
 		waitUntil(p, end.Sub(p.Now()), healPause, func() bool {
-			err = capability[PDOperators](t).AllowLeaders(p, n)
+			err = capability[target.PDOperators](t).AllowLeaders(p, n)
 			return err == nil
 		})
 		return err

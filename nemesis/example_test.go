@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 	"ordeal/world/sim"
 )
@@ -28,15 +29,15 @@ func ExampleParseSchedule() {
 // lamps is a Target whose nodes are either on or off. It has no further capability.
 type lamps map[world.NodeID]bool
 
-func (l lamps) Nodes() []nemesis.Node {
-	return []nemesis.Node{{ID: 1, Role: nemesis.RoleStore}, {ID: 2, Role: nemesis.RoleStore}}
+func (l lamps) Nodes() []target.Node {
+	return []target.Node{{ID: 1, Role: target.RoleStore}, {ID: 2, Role: target.RoleStore}}
 }
 
 func (l lamps) Up(n world.NodeID) bool { return l[n] }
 
-func (l lamps) Crash(n world.NodeID) (nemesis.LostWrites, error) {
+func (l lamps) Crash(n world.NodeID) (target.LostWrites, error) {
 	l[n] = false
-	return nemesis.LostWrites{}, nil
+	return target.LostWrites{}, nil
 }
 
 func (l lamps) Restart(n world.NodeID) error {

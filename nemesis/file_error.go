@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -23,14 +24,6 @@ var fileErrors = Variant{
 	}},
 }
 
-// FileErrors is implemented by targets that can make single file operations of a node fail.
-type FileErrors interface {
-	// StartFileErrors makes random file operations of the nodes fail, one at a time. A node that stops
-	// because of such an error restarts immediately. stop ends the errors, and returns their number and a
-	// description of the last one.
-	StartFileErrors(nodes []world.NodeID) (stop func() (failed uint64, last string))
-}
-
 // fileErrorFault makes single file operations fail. Unlike the lasting faults of a disk, it reaches
 // the error paths in the middle of an update, and shows whether an error is ignored.
 type fileErrorFault struct {
@@ -39,10 +32,10 @@ type fileErrorFault struct {
 }
 
 // apply starts the errors. The evidence is collected when the fault is healed.
-func (f fileErrorFault) apply(_ world.Proc, t Target) (Evidence, error) {
+func (f fileErrorFault) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	nodes := f.Nodes.resolve(t)
-	addRisk(t, risk{nodes: nodes, causes: []StopCause{StopAtFileError}})
-	stop := capability[FileErrors](t).StartFileErrors(nodes)
+	addRisk(t, risk{nodes: nodes, causes: []target.StopCause{target.StopAtFileError}})
+	stop := capability[target.Internals](t).StartFileErrors(nodes)
 	impair(t, world.NodeDisturbed, nodes, func() Evidence {
 		failed, last := stop()
 		if failed == 0 {

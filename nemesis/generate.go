@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
 )
 
 // Every system gets its schedules from this generator. A schedule is built in four steps:
@@ -136,7 +137,7 @@ func (g *generator) isEpisodic(v Variant) bool {
 // selected.
 func newGenerator(rng *rand.Rand, selection Selection, duration time.Duration, stores int, opts Options) *generator {
 	opts.CrashPoints = slices.Sorted(slices.Values(opts.CrashPoints))
-	opts.States = filter(opts.States, func(s TriggerState) bool {
+	opts.States = filter(opts.States, func(s target.TriggerState) bool {
 		cause := causeVariant(s.By)
 		return !includes(allVariants, cause) || selection.Includes(cause)
 	})
@@ -200,7 +201,7 @@ func (g *generator) omitExits(all []Variant) []Variant {
 func endsProcess(f Fault) bool {
 	switch f := unwrapWhen(f).(type) {
 	case crashAt:
-		return f.Act.Kind == ActCrash
+		return f.Act.Kind == target.ActCrash
 	case deposedLeader:
 		return !f.Transfer
 	case restartFault, reconfigureFault, replaceMember:
@@ -263,7 +264,7 @@ type Options struct {
 	// target is the system that the schedule is for. Faults that need a capability it lacks are not
 	// generated. Nil means a target with all capabilities of a simulated system and store IDs
 	// starting at 1.
-	target Target
+	target target.Target
 	// Clients is the number of clients, for partitions that divide them. Zero selects a default of
 	// 8.
 	Clients int
@@ -297,37 +298,27 @@ type Options struct {
 	// ErrorPoints lists the failpoints at which operations can fail.
 	ErrorPoints []string
 	// States lists the states that can trigger faults.
-	States []TriggerState
-}
-
-// TriggerState is a state that can trigger a fault.
-type TriggerState struct {
-	// State is the state's name, as in StateWatch.States.
-	State string
-	// By is the name of the variant that can cause the state, or "" if it occurs in normal
-	// operation. If only one form of the variant causes it, By continues as the text of that form does
-	// after its verb, as in "conf-change/simple shrink".
-	By string
+	States []target.TriggerState
 }
 
 // OptionsFor returns the options that describe t in its current state.
-func OptionsFor(t Target) Options {
+func OptionsFor(t target.Target) Options {
 	o := Options{target: t, Clients: len(clientsOf(t)), PDs: len(pdsOf(t)), FullyReplicated: isFullyReplicated(t)}
 	o.CrashPoints, o.ErrorPoints = SplitPoints(failpointsOf(t))
-	if server, ok := As[ServerStates](t); ok {
-		o.States = server.Triggers()
+	if triggers := target.TraitsOf(t).Triggers; triggers != nil {
+		o.States = triggers()
 		return o
 	}
 	for _, s := range statesOf(t) {
-		o.States = append(o.States, TriggerState{State: s})
+		o.States = append(o.States, target.TriggerState{State: s})
 	}
 	return o
 }
 
 // isFullyReplicated reports whether every store holds every region.
-func isFullyReplicated(t Target) bool {
+func isFullyReplicated(t target.Target) bool {
 	stores := storesOf(t)
-	return !slices.ContainsFunc(regionsOf(t), func(r Region) bool { return len(without(stores, r.stores())) > 0 })
+	return !slices.ContainsFunc(regionsOf(t), func(r target.Region) bool { return len(without(stores, r.Stores())) > 0 })
 }
 
 // unsupportedReason describes a capability that f needs and the target lacks, or returns "".
@@ -355,7 +346,9 @@ func (o Options) supports(p requirement) bool {
 }
 
 // hasRole reports whether the target has nodes of a role.
-func (o Options) hasRole(role Role) bool { return o.target == nil || len(NodesOf(o.target, role)) > 0 }
+func (o Options) hasRole(role target.Role) bool {
+	return o.target == nil || len(target.NodesOf(o.target, role)) > 0
+}
 
 // FromBytes reads one fault from every faultBytes bytes: the gap since the previous fault, the
 // duration, the variant, and then the variant's random choices. The size is fixed, so that mutating

@@ -259,7 +259,7 @@ func (g *generator) downMax() int { return (g.stores - 1) / 2 }
 // would lose their timing, and the last faults would be due after the end of the run. dropLate
 // estimates the delays from Variant.busy, and drops the entries that would be over one election
 // time late. It also drops those that should have ended by then, because the faults of a repetition
-// would otherwise pile up. On a Concurrent target, all of this applies to each lane separately.
+// would otherwise pile up. On a concurrent target, all of this applies to each lane separately.
 func (g *generator) dropLate(s Schedule) (kept Schedule) {
 	slices.SortStableFunc(s, func(a, b Entry) int { return cmp.Compare(a.At, b.At) })
 	// idleAt is when the runner will have dealt with all entries kept so far, by lane.

@@ -8,14 +8,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
 // shortSchedules returns the schedules of 300 short runs of a real system.
 func shortSchedules(stores int) (all []Schedule) {
 	for seed := range uint64(300) {
-		target := slowTarget{newProcessTarget(stores), 2 * time.Second}
-		all = append(all, GenerateFor(rand.New(rand.NewPCG(seed, 1)), All(), 10*time.Second, target))
+		system := slowTarget{newProcessTarget(stores), 2 * time.Second}
+		all = append(all, GenerateFor(rand.New(rand.NewPCG(seed, 1)), All(), 10*time.Second, system))
 	}
 	return all
 }
@@ -112,17 +113,20 @@ func TestChain(t *testing.T) {
 // manyRunsTarget is a target whose processes run in simulated time, on simulated disks.
 type manyRunsTarget struct {
 	*processTarget
-	Disks
+	target.Disks
 }
 
-func (manyRunsTarget) ManyRuns() {}
+func (m manyRunsTarget) SetTraits(traits *target.Traits) {
+	m.processTarget.SetTraits(traits)
+	traits.ManyRuns = true
+}
 
 func TestPowerLossFollowsFailedSync(t *testing.T) {
 	t.Parallel()
 	var withFailedSync, withoutBlackout int
 	for seed := range uint64(300) {
-		target := manyRunsTarget{processTarget: newProcessTarget(1)}
-		s := GenerateFor(rand.New(rand.NewPCG(seed, 1)), All(), 10*time.Second, target)
+		system := manyRunsTarget{processTarget: newProcessTarget(1)}
+		s := GenerateFor(rand.New(rand.NewPCG(seed, 1)), All(), 10*time.Second, system)
 		last := s[len(s)-1]
 		endsInBlackout := last.Fault == killFault{Nodes: everyStore} && last.At > 8*time.Second
 		if slices.ContainsFunc(s, func(e Entry) bool { return failsSyncs(e.Fault) }) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/world"
 )
 
 // A pattern arranges faults so that they produce a situation which independent faults rarely do.
@@ -389,7 +390,7 @@ func (g *generator) aimedFaults(all []Variant, w window) (s Schedule) {
 // windowHold returns a fault that holds a window open on a replica of a region, or on PD. node
 // selects the held node in later faults. hold is nil if the target supports no such fault.
 func (g *generator) windowHold(all []Variant, region uint64) (hold Fault, node Selector) {
-	stall := func(node Selector) Fault { return diskFault{Nodes: node, DiskFault: DiskFault{Stalls: true}} }
+	stall := func(node Selector) Fault { return diskFault{Nodes: node, DiskFault: world.DiskFault{Stalls: true}} }
 	holdsDisk := !includes(all, holds.Name) || includes(all, diskFaults.Name) && xrand.OneIn(g.rng, heldDiskOdds)
 	switch {
 	case !holdsDisk:

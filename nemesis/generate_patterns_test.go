@@ -7,13 +7,15 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/nemesis/target"
 )
 
 // storeOptions describes a cluster like the simulated store.
 var storeOptions = Options{
 	PDs:         3,
 	CrashPoints: []string{"crashInSnapshot"},
-	States:      []TriggerState{{State: "second-voter-removing", By: "conf-change/simple shrink"}},
+	States:      []target.TriggerState{{State: "second-voter-removing", By: "conf-change/simple shrink"}},
 }
 
 // mustParseSelection is like ParseSelection, but fails the test on an error.

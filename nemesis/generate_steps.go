@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
+	"ordeal/world"
 )
 
 // Under load, faults follow each other so closely that a later one often repairs what an earlier one
@@ -98,7 +100,7 @@ func (g *generator) races(all []Variant, from time.Duration) (s Schedule) {
 // operation that leads to one of the target's states.
 func (g *generator) race(all []Variant, region uint64, at time.Duration) (s Schedule) {
 	operations := filter(all, func(v Variant) bool { return !v.lasts })
-	states := filter(g.opts.States, func(s TriggerState) bool { return includes(operations, causeVariant(s.By)) })
+	states := filter(g.opts.States, func(s target.TriggerState) bool { return includes(operations, causeVariant(s.By)) })
 	if len(states) == 0 {
 		return nil
 	}
@@ -111,7 +113,7 @@ func (g *generator) race(all []Variant, region uint64, at time.Duration) (s Sche
 
 	add(g.raceBackground(all), at, length-time.Millisecond) // the next race must not overlap it
 	if !xrand.OneIn(g.rng, raceUninterruptedOdds) && conditions.Unavailable(g.stores, g.opts) == "" {
-		interruption := When{Cond: Condition{State: state.State}, Within: length, Fault: g.triggeredFault()}
+		interruption := When{Cond: target.Condition{State: state.State}, Within: length, Fault: g.triggeredFault()}
 		longest := raceInterruptionMax * g.election()
 		if isPaced(g.opts.target) {
 			longest = length // a server's time is not cheap
@@ -121,7 +123,7 @@ func (g *generator) race(all []Variant, region uint64, at time.Duration) (s Sche
 	start := at + g.pace.scale(raceLead)
 	accompanying := len(s)
 	if state.By == merges.Name && xrand.OneIn(g.rng, raceLagOdds) {
-		lagging := delayMessages{What: HeldLog, Region: region, On: g.ordinal(), Fault: absorbFault{}}
+		lagging := delayMessages{What: target.HeldLog, Region: region, On: g.ordinal(), Fault: absorbFault{}}
 		add(lagging, start, raceLagElections*g.election())
 	}
 	if len(s) == accompanying {
@@ -146,7 +148,7 @@ func (g *generator) raceBackground(all []Variant) Fault {
 		return g.faultOn(all, g.rng.IntN(g.stores), isAbsence)
 	case xrand.OneIn(g.rng, raceSlowOdds):
 		slow := g.logUniform(g.scaleRange(raceSyncMin, raceSyncMax))
-		return diskFault{Nodes: everyStore, DiskFault: DiskFault{Slow: slow}}
+		return diskFault{Nodes: everyStore, DiskFault: world.DiskFault{Slow: slow}}
 	case xrand.OneIn(g.rng, raceHoldOdds):
 		return g.fault(holds)
 	}
@@ -156,16 +158,16 @@ func (g *generator) raceBackground(all []Variant) Fault {
 // neglectedFault returns one of the faults that seldom reach their goal among the many of a schedule, because
 // they need a cluster that is otherwise healthy. It may return nil.
 func (g *generator) neglectedFault() Fault {
-	lagging := func(held HeldKind, during Fault) Fault {
+	lagging := func(held target.HeldKind, during Fault) Fault {
 		return delayMessages{What: held, Region: g.region(), On: g.ordinal(), Fault: during}
 	}
 	return xrand.Pick(g.rng,
 		func() Fault { return g.fault(evictions) },
 		func() Fault { return pauseFault{Nodes: g.randomPDSelector(pdWeights{leader: 3, all: 1})} },
 		func() Fault { return wipePD{Nodes: g.randomPDSelector(pdWeights{leader: 1, one: 1})} },
-		func() Fault { return lagging(HeldVotes, nil) },
-		func() Fault { return lagging(HeldSnapshot, batchSplit{Keys: 2}) },
-		func() Fault { return lagging(HeldLog, Merge{Right: xrand.OneIn(g.rng, 2)}) },
+		func() Fault { return lagging(target.HeldVotes, nil) },
+		func() Fault { return lagging(target.HeldSnapshot, batchSplit{Keys: 2}) },
+		func() Fault { return lagging(target.HeldLog, Merge{Right: xrand.OneIn(g.rng, 2)}) },
 		func() Fault {
 			return divergentLog{Region: g.region(), Clients: g.mask(g.opts.Clients), After: deposedTailMax, Campaigns: true}
 		},

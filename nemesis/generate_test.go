@@ -10,11 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/testutil"
+	"ordeal/nemesis/target"
 )
 
 func generateSeed(seed uint64, stores int, points ...string) Schedule {
 	rng := rand.New(rand.NewPCG(seed, 1))
-	return Generate(rng, All(), 20*time.Second, stores, Options{CrashPoints: points, ErrorPoints: []string{"errorA"}, States: []TriggerState{{"merging", "merge"}, {State: "hibernating"}}, PDs: 3})
+	return Generate(rng, All(), 20*time.Second, stores, Options{CrashPoints: points, ErrorPoints: []string{"errorA"}, States: []target.TriggerState{{"merging", "merge"}, {State: "hibernating"}}, PDs: 3})
 }
 
 func TestGenerateIsDeterministic(t *testing.T) {
@@ -158,7 +159,7 @@ func TestGenerateForShortRuns(t *testing.T) {
 	for _, f := range families {
 		for seed := range uint64(20) {
 			rng := rand.New(rand.NewPCG(seed, 2))
-			s := Generate(rng, Selection{f.Name}, 20*time.Millisecond, 3, Options{CrashPoints: []string{"crashA", "crashInSnapshot"}, States: []TriggerState{{"merging", "merge"}}, PDs: 3})
+			s := Generate(rng, Selection{f.Name}, 20*time.Millisecond, 3, Options{CrashPoints: []string{"crashA", "crashInSnapshot"}, States: []target.TriggerState{{"merging", "merge"}}, PDs: 3})
 			require.NotEmpty(t, s, "%s seed %d", f.Name, seed)
 			require.LessOrEqual(t, s.Duration(), 20*time.Millisecond)
 		}
@@ -294,6 +295,6 @@ func TestGenerateForLongRuns(t *testing.T) {
 }
 
 // GenerateFor is like [Generate], but derives the store count and options from t.
-func GenerateFor(rng *rand.Rand, families Selection, duration time.Duration, t Target) Schedule {
+func GenerateFor(rng *rand.Rand, families Selection, duration time.Duration, t target.Target) Schedule {
 	return Generate(rng, families, duration, len(storesOf(t)), OptionsFor(t))
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
+	"ordeal/world"
 )
 
 // blackout returns the power losses of all stores that a run includes whatever its episodes are. All
@@ -57,7 +59,7 @@ func (g *generator) withLeaseFaults(variants []Variant, generated Schedule) (s S
 	}
 	leader := g.leader()
 	faults := slices.DeleteFunc([]Fault{
-		diskFault{Nodes: leader, DiskFault: DiskFault{Stalls: true}},
+		diskFault{Nodes: leader, DiskFault: world.DiskFault{Stalls: true}},
 		Partition{First: leader, Second: rest, Clients: SideBoth},
 		pauseFault{Nodes: leader},
 	}, func(f Fault) bool {
@@ -105,7 +107,7 @@ const (
 
 // WithUnreliableNetwork returns a generated plan with an unreliable network for its whole chaos phase, and
 // perhaps for the start of the system. It returns p itself unless net/link is selected and the target
-// has [Interception]. The choices depend only on the seed, so the other faults are the same without them.
+// has [target.Interception]. The choices depend only on the seed, so the other faults are the same without them.
 func (p Plan) WithUnreliableNetwork(seed uint64, selection Selection, duration time.Duration, opts Options) Plan {
 	if !selection.Permits(usualNetwork) || !opts.supports(needInterception) || duration <= 0 {
 		return p
@@ -152,10 +154,10 @@ func (g *generator) fileCrashes(enabled []Variant) Schedule {
 	hasManyRegions := len(g.opts.BusyRegions) > 0
 	switch {
 	case hasFewFamilies(enabled):
-		f.Event = OnFileOp
+		f.Event = target.OnFileOp
 	case g.opts.Light || hasManyRegions:
 		return nil
-	case f.Event == OnSnapshot && xrand.OneIn(g.rng, noFileCrashOdds):
+	case f.Event == target.OnSnapshot && xrand.OneIn(g.rng, noFileCrashOdds):
 		return nil
 	}
 	return Schedule{{At: 0, For: g.end, Fault: f}}
@@ -172,7 +174,7 @@ func (g *generator) snapshotFaultsDuring(race Schedule) (s Schedule) {
 	length := min(raceElections*g.election(), g.end)
 	if includes(g.enabled(), targetedCrashes.Name) {
 		f := g.randomFileCrashes()
-		f.Event = OnSnapshot
+		f.Event = target.OnSnapshot
 		s = append(s, Entry{At: 0, For: length, Fault: f})
 	}
 	if includes(g.enabled(), fileErrors.Name) {
@@ -183,9 +185,9 @@ func (g *generator) snapshotFaultsDuring(race Schedule) (s Schedule) {
 
 // randomFileCrashes returns a fault that crashes all stores of a simulated system.
 func (g *generator) randomFileCrashes() CrashOn {
-	f := CrashOn{Event: OnSnapshot, Nodes: everyStore, Process: xrand.OneIn(g.rng, processCrashOdds)}
+	f := CrashOn{Event: target.OnSnapshot, Nodes: everyStore, Process: xrand.OneIn(g.rng, processCrashOdds)}
 	if xrand.OneIn(g.rng, fileCrashOdds) {
-		f.Event = OnFileOp
+		f.Event = target.OnFileOp
 	}
 	return f
 }
@@ -239,12 +241,12 @@ func randomInterruption(g *generator) Fault {
 	if f.Event == noEvent || f.Call == lateRequest || xrand.OneIn(g.rng, interruptionWaitOdds) {
 		f.Wait = g.logUniform(time.Millisecond, interruptionWaitMax)
 	}
-	step := AnyState
+	step := target.AnyState
 	changesRange := f.Event == eventSplit || f.Event == eventMerge
 	if changesRange && !xrand.OneIn(g.rng, singleKeyOdds) {
-		step = MultiKeyStep
+		step = target.MultiKeyStep
 	}
-	return When{Cond: Condition{State: step, AtClient: true}, Within: interruptionWithin, Fault: f}
+	return When{Cond: target.Condition{State: step, AtClient: true}, Within: interruptionWithin, Fault: f}
 }
 
 const (
@@ -315,10 +317,10 @@ func withoutLastStore(steps []upgradeFault) []upgradeFault {
 // upgraded nodes, which it then upgrades again.
 func (g *generator) rolloutSteps() (steps []upgradeFault) {
 	t := g.opts.target
-	u := capability[Upgrades](t)
+	u := capability[target.Upgrades](t)
 	nodes := slices.Clone(u.Versions())
 	g.rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
-	add := func(nodes []NodeVersion, rollback bool) {
+	add := func(nodes []target.NodeVersion, rollback bool) {
 		for _, n := range nodes {
 			steps = append(steps, upgradeFault{Nodes: selectorFor(t, n.Node), Rollback: rollback})
 		}
@@ -330,15 +332,15 @@ func (g *generator) rolloutSteps() (steps []upgradeFault) {
 	// turn is the number of nodes that are upgraded before the rollbacks, at least half of those
 	// that may be.
 	turn := len(nodes)
-	if u.Rollbacks() == RollbackMixed {
+	if u.Rollbacks() == target.RollbackMixed {
 		turn--
 	}
 	turn -= xrand.Between(g.rng, 0, turn/2)
 	early, late := nodes[:turn], nodes[turn:]
 	// With RollbackMixed, a node can return only while another of its role has not been upgraded.
-	back := filter(early, func(n NodeVersion) bool {
-		return u.Rollbacks() == RollbackAlways ||
-			slices.ContainsFunc(late, func(o NodeVersion) bool { return o.Role == n.Role })
+	back := filter(early, func(n target.NodeVersion) bool {
+		return u.Rollbacks() == target.RollbackAlways ||
+			slices.ContainsFunc(late, func(o target.NodeVersion) bool { return o.Role == n.Role })
 	})
 	if len(back) > 0 {
 		back = back[g.rng.IntN(len(back)):]

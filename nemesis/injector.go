@@ -8,6 +8,7 @@ import (
 
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -42,9 +43,9 @@ type Injector struct {
 	Note func(action int, what phrase.Text)
 
 	// target receives the faults.
-	target Target
+	target target.Target
 	table  *Table
-	// changingReplicas is set while a fault of the replicasLane is being injected into a Concurrent target.
+	// changingReplicas is set while a fault of the replicasLane is being injected into a concurrent target.
 	changingReplicas atomic.Bool
 
 	// mu guards lasting.
@@ -54,7 +55,7 @@ type Injector struct {
 }
 
 // NewInjector returns an injector whose caller must set Go, Failed and Note. now reads the run's clock.
-func NewInjector(t Target, step Step, now func() world.Time) *Injector {
+func NewInjector(t target.Target, step Step, now func() world.Time) *Injector {
 	return &Injector{Step: step, Election: ElectionOf(t), target: t, table: tableOf(t, now)}
 }
 
@@ -94,7 +95,7 @@ func (in *Injector) Inject(p world.Proc, action int, f Fault) Injection {
 		return Injection{Evidence: Evidence{Skipped: "the fault is not possible in this step"}}
 	}
 	// Two faults that each leave enough replicas may not do so together; see replicasLane.
-	if has[Concurrent](in.target) && laneOf(f) == replicasLane {
+	if isConcurrent(in.target) && laneOf(f) == replicasLane {
 		if in.changingReplicas.Swap(true) {
 			return Injection{Evidence: Evidence{Skipped: "another change of replicas is in progress"}}
 		}
@@ -126,7 +127,7 @@ func (in *Injector) HealAll(p world.Proc) (err error) {
 // Supervise restarts the nodes that exit on their own until stop is called, as [Run] does during a schedule.
 // It does nothing unless the nodes are processes.
 func (in *Injector) Supervise() (stop func()) {
-	if !has[Processes](in.target) {
+	if !has[target.Processes](in.target) {
 		return func() {}
 	}
 	var stopped atomic.Bool
@@ -140,9 +141,9 @@ func (in *Injector) Supervise() (stop func()) {
 
 // Visit makes the recorded clients use the keys of some adjacent regions until leave is called. It sets
 // the keys of v. It does nothing if the step runs without clients.
-func (in *Injector) Visit(v Visit, regions ...Region) (leave func()) {
-	visitors, hasVisitors := As[Visitors](in.target)
-	feed, hasFeed := As[ChangeFeed](in.target)
+func (in *Injector) Visit(v target.Visit, regions ...target.Region) (leave func()) {
+	visitors, hasVisitors := target.As[target.Visitors](in.target)
+	feed, hasFeed := target.As[target.ChangeFeed](in.target)
 	if !hasVisitors || !hasFeed || len(regions) == 0 {
 		return func() {}
 	}
@@ -151,36 +152,36 @@ func (in *Injector) Visit(v Visit, regions ...Region) (leave func()) {
 	if first.Holds != nil {
 		parts := xslices.Map(regions, feed.KeysOf)
 		v.Holds = func(key string) bool {
-			return slices.ContainsFunc(parts, func(part Change) bool { return part.Affects(key) })
+			return slices.ContainsFunc(parts, func(part target.Change) bool { return part.Affects(key) })
 		}
 	}
 	return visitors.Visit(v)
 }
 
 // Regions returns the target's current regions, sorted by start key.
-func (in *Injector) Regions() []Region { return regionsOf(in.target) }
+func (in *Injector) Regions() []target.Region { return regionsOf(in.target) }
 
 // RegionByIndex returns the region that a fault selects with the given index, or the zero Region if there
 // is none.
-func (in *Injector) RegionByIndex(index uint64) Region { return regionAt(in.target, index) }
+func (in *Injector) RegionByIndex(index uint64) target.Region { return regionAt(in.target, index) }
 
 // RegionAt returns the region that now contains a boundary. Its ID is 0 if there is none, as between the
 // halves of a split.
-func (in *Injector) RegionAt(key []byte) Region {
+func (in *Injector) RegionAt(key []byte) target.Region {
 	for _, r := range in.Regions() {
-		if r.contains(key) {
+		if r.Contains(key) {
 			return r
 		}
 	}
-	return Region{}
+	return target.Region{}
 }
 
 // RegionsWithSpareReplica returns the regions that have a leader, and can continue without any one of
 // their replicas. It omits the idle ones if there are others.
-func (in *Injector) RegionsWithSpareReplica() []Region {
-	hasSpare := func(r Region) bool { return r.Leader != 0 && !r.Joint && len(r.voters()) > replicasMin }
+func (in *Injector) RegionsWithSpareReplica() []target.Region {
+	hasSpare := func(r target.Region) bool { return r.Leader != 0 && !r.Joint && len(r.Voters()) > replicasMin }
 	regions := filter(in.Regions(), hasSpare)
-	if busy := filter(regions, func(r Region) bool { return !r.Idle }); len(busy) > 0 {
+	if busy := filter(regions, func(r target.Region) bool { return !r.Idle }); len(busy) > 0 {
 		return busy
 	}
 	return regions
@@ -188,9 +189,9 @@ func (in *Injector) RegionsWithSpareReplica() []Region {
 
 // regionsIn returns the current regions that overlap a range of boundaries. An empty end is the end of
 // the key space.
-func (in *Injector) regionsIn(start, end []byte) []Region {
+func (in *Injector) regionsIn(start, end []byte) []target.Region {
 	wanted := world.KeyRange{Start: string(start), End: string(end)}
-	return filter(in.Regions(), func(r Region) bool {
+	return filter(in.Regions(), func(r target.Region) bool {
 		return wanted.Overlaps(world.KeyRange{Start: string(r.Start), End: string(r.End)})
 	})
 }

@@ -10,19 +10,19 @@ import (
 
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 	"ordeal/world/sim"
 )
 
-// fakeMessages has the capabilities that drop, delay and damage messages. Each fault affects one message.
+// fakeMessages delays messages. Each fault affects one message.
 type fakeMessages struct {
-	drops   []MessageDrop
 	delays  map[[2]world.NodeID]time.Duration
 	delayed map[[2]world.NodeID]uint64
-	garbles bool
 }
 
-func (m *fakeMessages) DropMessages(d MessageDrop) func() uint64 {
+func (m *fakeTarget) DropMessages(selector target.DropSelector) func() uint64 {
+	d := MessageDrop(selector)
 	m.drops = append(m.drops, d)
 	return func() uint64 {
 		m.drops = xslices.Without(m.drops, d)
@@ -45,7 +45,7 @@ func (m *fakeMessages) MessagesDelayed(from, to world.NodeID) uint64 {
 	return m.delayed[[2]world.NodeID{from, to}]
 }
 
-func (m *fakeMessages) GarbleMessages(*rand.Rand) func() uint64 {
+func (m *fakeTarget) GarbleMessages(*rand.Rand) func() uint64 {
 	m.garbles = true
 	return func() uint64 {
 		m.garbles = false
@@ -63,9 +63,9 @@ type stepBed struct {
 	// noted holds the numbers of the actions that have called Injector.Note.
 	noted []int
 	// notify is the watcher of the changes, or nil.
-	notify func(Change)
+	notify func(target.Change)
 	// visits holds all visits so far, and visiting counts those that have not ended.
-	visits   []Visit
+	visits   []target.Visit
 	visiting int
 }
 
@@ -74,7 +74,7 @@ func newStepBed(t *testing.T, step Step, parts ...any) *stepBed {
 	b := &stepBed{fakeTarget: newFake(5), fakeMessages: &fakeMessages{}, w: sim.New(sim.Config{})}
 	t.Cleanup(func() { require.NoError(t, b.w.Close()) })
 	b.regions = newFake(3).regions
-	b.in = NewInjector(With(b, parts...), step, func() world.Time { return max(b.w.Now(), b.p.Now()) })
+	b.in = NewInjector(target.With(b, parts...), step, func() world.Time { return max(b.w.Now(), b.p.Now()) })
 	b.in.Go = func(f func(world.Proc)) { b.w.Go(1, "action", f) }
 	b.in.Failed = func() bool { return false }
 	b.in.Note = func(action int, _ phrase.Text) { b.noted = append(b.noted, action) }
@@ -96,22 +96,27 @@ func (b *stepBed) perform(t *testing.T, f func(world.Proc)) {
 	require.True(t, b.w.RunWhile(func() bool { return running }, b.w.Now().Add(time.Hour)))
 }
 
-func (b *stepBed) WatchChanges(notify func(Change)) (cancel func()) {
+func (b *stepBed) WatchChanges(notify func(target.Change)) (cancel func()) {
 	b.notify = notify
 	return func() { b.notify = nil }
 }
 
-func (*stepBed) KeysOf(r Region) Change {
-	return Change{Region: r.ID, Keys: world.KeyRange{Start: string(r.Start), End: string(r.End)}}
+func (*stepBed) KeysOf(r target.Region) target.Change {
+	return target.Change{Region: r.ID, Keys: world.KeyRange{Start: string(r.Start), End: string(r.End)}}
 }
 
-func (*stepBed) Attract(Change) {}
+func (*stepBed) Attract(target.Change) {}
 
-func (b *stepBed) Visit(v Visit) (leave func()) {
+func (b *stepBed) Visit(v target.Visit) (leave func()) {
 	b.visits = append(b.visits, v)
 	b.visiting++
 	return func() { b.visiting-- }
 }
+
+func (*stepBed) HoldApply(world.NodeID, uint64) func() uint64           { return func() uint64 { return 1 } }
+func (*stepBed) HoldTasks(world.NodeID) func() uint64                   { return func() uint64 { return 1 } }
+func (*stepBed) StartFileErrors([]world.NodeID) func() (uint64, string) { panic("no step needs it") }
+func (*stepBed) ClientSteps() []string                                  { return nil }
 
 func (b *stepBed) ForceCompaction(region uint64) error {
 	b.recordCall("compact %d", region)
@@ -135,9 +140,9 @@ func TestInjectorRefusesOtherFamilies(t *testing.T) {
 }
 
 // fatalTarget panics when a node crashes.
-type fatalTarget struct{ Target }
+type fatalTarget struct{ target.Target }
 
-func (fatalTarget) Crash(world.NodeID) (LostWrites, error) { panic("the system is broken") }
+func (fatalTarget) Crash(world.NodeID) (target.LostWrites, error) { panic("the system is broken") }
 
 func TestInjectorRecordsBeforeItInjects(t *testing.T) {
 	t.Parallel()
@@ -157,7 +162,7 @@ func TestInjectorHeals(t *testing.T) {
 	b := newStepBed(t, Step{})
 	loss := b.in.Inject(b.p, 1, PowerLoss(b, 2))
 	b.in.Inject(b.p, 2, Isolation(b, 3))
-	b.in.Inject(b.p, 3, DiskFaultOn(1, DiskFault{Slow: time.Millisecond}))
+	b.in.Inject(b.p, 3, DiskFaultOn(1, world.DiskFault{Slow: time.Millisecond}))
 	require.False(t, b.Up(2))
 
 	b.p.Sleep(time.Second)
@@ -177,11 +182,12 @@ func TestInjectorHeals(t *testing.T) {
 	}
 }
 
-// slowMembers makes a target Concurrent, and each removal of a replica take a second.
+// slowMembers makes a target concurrent, and each removal of a replica take a second.
 type slowMembers struct {
-	Members
-	Concurrent
+	target.Members
 }
+
+func (*slowMembers) SetTraits(traits *target.Traits) { traits.Go = func(func(world.Proc)) {} }
 
 func (m *slowMembers) RemovePeer(p world.Proc, region uint64, from world.NodeID) error {
 	p.Sleep(time.Second)
@@ -241,7 +247,7 @@ func TestFormsOfSteps(t *testing.T) {
 		{
 			text:     "hold-messages log of(1002) to(3)",
 			effect:   func(b *stepBed) any { return b.held },
-			want:     []MessageSelector{{Kind: HeldLog, Region: 1002, Store: 3}},
+			want:     []target.MessageSelector{{Kind: target.HeldLog, Region: 1002, Store: 3}},
 			evidence: "1 packet delayed",
 		},
 		{
@@ -293,7 +299,7 @@ func TestOrderedMove(t *testing.T) {
 
 	withoutSpare := newFake(3)
 	run(t, withoutSpare, "+1s pd-operator-burst move region(0) 1->0")
-	order := func(r OperatorRequest) string { return fmt.Sprintf("order %+v", r) }
-	require.Equal(t, order(OperatorRequest{Kind: OperatorMovePeer, Region: 1001, From: 2, To: 4}), f.calls[0])
-	require.Equal(t, order(OperatorRequest{Kind: OperatorTransferLeader, Region: 1001, To: 2}), withoutSpare.calls[0])
+	order := func(r target.OperatorRequest) string { return fmt.Sprintf("order %+v", r) }
+	require.Equal(t, order(target.OperatorRequest{Kind: target.OperatorMovePeer, Region: 1001, From: 2, To: 4}), f.calls[0])
+	require.Equal(t, order(target.OperatorRequest{Kind: target.OperatorTransferLeader, Region: 1001, To: 2}), withoutSpare.calls[0])
 }

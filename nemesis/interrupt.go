@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -48,36 +49,7 @@ var interruptions = Variant{
 // interruptForm is the start of both forms.
 var interruptForm = "interrupt {Call:" + strings.Join(callFaultNames, "|") + "}"
 
-// ClientCalls is implemented by targets whose StateWatch accepts conditions on the steps of clients.
-type ClientCalls interface {
-	// ClientSteps returns the names of the steps, including AnyState and MultiKeyStep.
-	ClientSteps() []string
-}
-
-// MultiKeyStep matches the calls that have several keys or a range, which a split can divide.
-const MultiKeyStep = "multi-key"
-
-var needClientCalls = requirementOf[ClientCalls]("holding the calls of clients")
-
-// HeldCall is a call whose client is blocked until Release. The target may limit that time.
-type HeldCall interface {
-	// Keys returns the keys that the client is working on, sorted and encoded like region
-	// boundaries. There is at least one. If isRange is true, they are the bounds of a range, of
-	// which the upper one may be missing.
-	Keys() (keys [][]byte, isRange bool)
-	// Send makes the client send the request, and waits for the response, which the client does not
-	// see yet. It reports whether there was one.
-	Send() bool
-	// SendCopy sends the request from p, and reports whether there was a response.
-	SendCopy(p world.Proc) bool
-	// Expire ends the time limit of the client's operation.
-	Expire()
-	// Release lets the client continue, and reports whether it was still blocked. If err is nil, the
-	// call proceeds normally. Otherwise it returns err.
-	Release(err error) bool
-	// Count records that one of InterruptionNames has happened at this call's step.
-	Count(name string)
-}
+var needClientCalls = requirementOf[target.Internals]("holding the calls of clients")
 
 // callFault is the fate of an interrupted call. None duplicates a request without the client's
 // knowledge, because no transport does. It is the client's retry that repeats the request.
@@ -138,8 +110,8 @@ func IsInterruption(f Fault) bool {
 }
 
 // apply disturbs the call even if the event is impossible.
-func (f interruptFault) apply(p world.Proc, t Target) (Evidence, error) {
-	matched, _ := As[matchTarget](t)
+func (f interruptFault) apply(p world.Proc, t target.Target) (Evidence, error) {
+	matched, _ := target.As[matchTarget](t)
 	call := matched.match.Call
 	if call == nil {
 		skipf("interrupt is only valid with a \"when client\" condition")
@@ -164,7 +136,7 @@ func (f interruptFault) apply(p world.Proc, t Target) (Evidence, error) {
 }
 
 // finishCall releases the client, and delivers its request if that is late.
-func (f interruptFault) finishCall(p world.Proc, call HeldCall) Evidence {
+func (f interruptFault) finishCall(p world.Proc, call target.HeldCall) Evidence {
 	var result error
 	switch f.Call {
 	case loseResponse:
@@ -193,11 +165,11 @@ type eventAtCall struct {
 	// event may be noEvent.
 	event clientEvent
 	// match holds the call.
-	match Match
+	match target.Match
 }
 
 // apply aims the event at the region that currently holds the call's first key.
-func (f eventAtCall) apply(p world.Proc, t Target) (Evidence, error) {
+func (f eventAtCall) apply(p world.Proc, t target.Target) (Evidence, error) {
 	call := f.match.Call
 	switch {
 	case f.event == noEvent:
@@ -212,7 +184,7 @@ func (f eventAtCall) apply(p world.Proc, t Target) (Evidence, error) {
 
 	keys, _ := call.Keys()
 	regions := regionsOf(t)
-	i := slices.IndexFunc(regions, func(r Region) bool { return r.contains(keys[0]) })
+	i := slices.IndexFunc(regions, func(r target.Region) bool { return r.Contains(keys[0]) })
 	if i < 0 {
 		skipf("no known region holds the call's key")
 	}
@@ -225,7 +197,7 @@ func (f eventAtCall) apply(p world.Proc, t Target) (Evidence, error) {
 	case eventMerge:
 		return mergeWithNeighbor(p, t, regions, i)
 	}
-	if called := slices.Index(r.stores(), f.match.Store); called >= 0 && len(r.voters()) > replicasMin {
+	if called := slices.Index(r.Stores(), f.match.Store); called >= 0 && len(r.Voters()) > replicasMin {
 		return ConfChange{Kind: RemoveReplica, Region: uint64(i), From: uint64(called)}.apply(p, t)
 	}
 	return ConfChange{Kind: AddReplica, Region: uint64(i), To: r.Term}.apply(p, t)
@@ -237,19 +209,19 @@ const rangeSplitChoices = 4
 
 // splitKeyOfCall returns a key of r that divides the call's keys, or the data in its range. A single
 // key becomes the boundary itself.
-func splitKeyOfCall(p world.Proc, t Target, r Region, call HeldCall) []byte {
+func splitKeyOfCall(p world.Proc, t target.Target, r target.Region, call target.HeldCall) []byte {
 	keys, isRange := call.Keys()
 	if isRange {
-		span := Region{Start: keys[0]}
+		span := target.Region{Start: keys[0]}
 		if len(keys) > 1 {
 			span.End = keys[1]
 		}
 		// A bound is no candidate. It may be the immediate successor of a key, and a region of that one
 		// key would have no unused key for a probe.
-		keys = filter(capability[BatchSplits](t).SplitKeys(p, r.ID, splitChoices), span.contains)
+		keys = filter(capability[target.BatchSplits](t).SplitKeys(p, r.ID, splitChoices), span.Contains)
 		keys = keys[:min(len(keys), rangeSplitChoices)]
 	}
-	keys = filter(keys, func(key []byte) bool { return r.contains(key) && !bytes.Equal(key, r.Start) })
+	keys = filter(keys, func(key []byte) bool { return r.Contains(key) && !bytes.Equal(key, r.Start) })
 	if len(keys) == 0 {
 		skipf("region %d has no split key among the call's keys", r.ID)
 	}
@@ -258,18 +230,18 @@ func splitKeyOfCall(p world.Proc, t Target, r Region, call HeldCall) []byte {
 
 // mergeWithNeighbor merges the i-th region with a neighbor on the same stores. The side and the
 // direction vary with the region's term and version.
-func mergeWithNeighbor(p world.Proc, t Target, regions []Region, i int) (Evidence, error) {
+func mergeWithNeighbor(p world.Proc, t target.Target, regions []target.Region, i int) (Evidence, error) {
 	source := regions[i]
-	neighbors := filter(regions[max(i-1, 0):min(i+2, len(regions))], func(r Region) bool {
-		return r.ID != source.ID && slices.Equal(r.stores(), source.stores())
+	neighbors := filter(regions[max(i-1, 0):min(i+2, len(regions))], func(r target.Region) bool {
+		return r.ID != source.ID && slices.Equal(r.Stores(), source.Stores())
 	})
 	if len(neighbors) == 0 {
 		skipf("region %d has no neighbor on the same stores", source.ID)
 	}
-	target := nth(neighbors, source.Term)
+	into := nth(neighbors, source.Term)
 	if source.Version%2 == 0 {
-		source, target = target, source
+		source, into = into, source
 	}
-	err := requestMerge(p, t, source, target)
-	return awaitMerge(p, t, source, target, len(regions), err)
+	err := requestMerge(p, t, source, into)
+	return awaitMerge(p, t, source, into, len(regions), err)
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -15,21 +16,7 @@ import (
 // [MessageInjector] performs them instead of the runner, so no other fault can delay or heal them. They
 // are mild enough for a system to make progress, so its links do not count as degraded.
 
-// Interception is implemented by targets whose network lets an interceptor see each packet.
-type Interception interface {
-	// SetInterceptor installs the only interceptor, or removes it if i is nil.
-	SetInterceptor(i world.Interceptor)
-}
-
-// MessageTypes is implemented by targets that can name the messages in a packet. Without it, a plan can
-// select packets only by their world.PacketKind.
-type MessageTypes interface {
-	// MessageTypesOf returns the types of the messages in a packet. Each consists of letters, digits,
-	// underscores and inner hyphens.
-	MessageTypesOf(p world.Packet) []string
-}
-
-var needInterception = requirementOf[Interception]("faults of single messages")
+var needInterception = requirementOf[target.Interception]("faults of single messages")
 
 // messageForms lists the forms of the message faults.
 var messageForms = []form{
@@ -101,10 +88,10 @@ type singleMessage struct {
 var notByRunner = Evidence{Skipped: "only a MessageInjector can perform this fault"}
 
 // apply implements Fault.
-func (unreliableNet) apply(world.Proc, Target) (Evidence, error) { return notByRunner, nil }
+func (unreliableNet) apply(world.Proc, target.Target) (Evidence, error) { return notByRunner, nil }
 
 // apply implements Fault.
-func (singleMessage) apply(world.Proc, Target) (Evidence, error) { return notByRunner, nil }
+func (singleMessage) apply(world.Proc, target.Target) (Evidence, error) { return notByRunner, nil }
 
 // IsMessageFault reports whether a [MessageInjector] performs f, instead of [Run].
 func IsMessageFault(f Fault) bool {
@@ -216,7 +203,7 @@ type endpoint struct {
 var endpointWords = []string{"store", "pd", "client", "node"}
 
 // endpointOf returns the name of a node.
-func endpointOf(t Target, id world.NodeID) endpoint {
+func endpointOf(t target.Target, id world.NodeID) endpoint {
 	if slices.Contains(storesOf(t), id) {
 		return endpoint{Word: "store", N: uint64(id)}
 	}
@@ -233,7 +220,7 @@ func endpointOf(t Target, id world.NodeID) endpoint {
 func (e endpoint) String() string { return fmt.Sprintf("%s(%d)", e.Word, e.N) }
 
 // name returns the name of the endpoint's node. t may be nil.
-func (e endpoint) name(t Target) string {
+func (e endpoint) name(t target.Target) string {
 	if e.Word == "store" {
 		return storeName(t, e.N)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -43,9 +44,12 @@ func TestTextOfMessageFaults(t *testing.T) {
 }
 
 // typedNetwork is a target whose packets hold one message, of the type that their payload spells.
-type typedNetwork struct{ Target }
+type typedNetwork struct {
+	target.Target
+	target.Messages
+}
 
-func (typedNetwork) Nodes() []Node                    { return []Node{{ID: 1}, {ID: 2}} }
+func (typedNetwork) Nodes() []target.Node             { return []target.Node{{ID: 1}, {ID: 2}} }
 func (typedNetwork) SetInterceptor(world.Interceptor) {}
 
 func (typedNetwork) MessageTypesOf(p world.Packet) []string { return []string{string(p.Payload)} }

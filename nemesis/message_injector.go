@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -21,7 +22,7 @@ const StartStep = -1
 // The entries of Plan.Start count from time 0, and end with EndStart or when the clock begins. Those of
 // Plan.Schedule follow the clock until the chaos phase ends.
 type MessageInjector struct {
-	t Target
+	t target.Target
 	// clock is the one that the runner of Plan.Schedule uses.
 	clock *Clock
 	// ended returns the end of the chaos phase, or 0 until then.
@@ -54,7 +55,7 @@ type messageFault struct {
 	// record lacks its texts. It is Active until the fault has ended.
 	record world.FaultRecord
 	// effects counts the affected packets.
-	effects LinkEffects
+	effects world.LinkEffects
 	// others lists the other types in the packet that a single message has affected.
 	others []string
 }
@@ -63,9 +64,9 @@ type messageFault struct {
 func (f *messageFault) end(at world.Time) { f.record.Active, f.record.HealS = false, at.Seconds() }
 
 // NewMessageInjector returns the injector for a plan, and installs it if the plan has message faults and
-// t has [Interception]. Without that capability, the faults are recorded as skipped. clock is that of the
+// t has [target.Interception]. Without that capability, the faults are recorded as skipped. clock is that of the
 // runner of Plan.Schedule, and ended returns the end of the chaos phase, or 0 until then.
-func NewMessageInjector(t Target, plan Plan, clock *Clock, ended func() world.Time) *MessageInjector {
+func NewMessageInjector(t target.Target, plan Plan, clock *Clock, ended func() world.Time) *MessageInjector {
 	in := &MessageInjector{t: t, clock: clock, ended: ended, endpoints: map[world.NodeID]endpoint{}}
 	in.start.add(StartStep, plan.Start)
 	in.chaos.add(0 /* step */, plan.Schedule)
@@ -77,7 +78,7 @@ func NewMessageInjector(t Target, plan Plan, clock *Clock, ended func() world.Ti
 
 // install makes the injector the target's interceptor, if it can have one.
 func (in *MessageInjector) install() {
-	if network, ok := As[Interception](in.t); ok {
+	if network, ok := target.As[target.Interception](in.t); ok {
 		network.SetInterceptor(in)
 	}
 }
@@ -242,7 +243,7 @@ func (p *namedPacket) types() []string {
 	if p.names != nil {
 		return p.names
 	}
-	if t, ok := As[MessageTypes](p.in.t); ok {
+	if t, ok := target.As[target.Messages](p.in.t); ok {
 		p.names = slices.Compact(slices.Sorted(slices.Values(t.MessageTypesOf(p.Packet))))
 	}
 	p.names = append(p.names, string(p.Kind))
@@ -268,14 +269,14 @@ func (in *MessageInjector) Records(now world.Time) (all []world.FaultRecord) {
 }
 
 // evidence returns the effect of the fault so far.
-func (f *messageFault) evidence(t Target) Evidence {
+func (f *messageFault) evidence(t target.Target) Evidence {
 	switch {
-	case !has[Interception](t):
+	case !has[target.Interception](t):
 		return Evidence{Skipped: Missing(f.Fault, t)}
 	case !IsSingleMessage(f.Fault):
 		text := fmt.Sprintf("%d messages lost, %d duplicated, %d reordered",
 			f.effects.Lost, f.effects.Duplicated, f.effects.Reordered)
-		return Evidence{Text: text, TookEffect: f.effects != LinkEffects{}}
+		return Evidence{Text: text, TookEffect: f.effects != world.LinkEffects{}}
 	case !f.record.TookEffect:
 		return Evidence{Skipped: "no message that it can affect was sent in time"}
 	case len(f.others) > 0:

@@ -5,40 +5,11 @@ import (
 	"time"
 
 	"ordeal/internal/phrase"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
-// Moves is implemented by targets that move hash slots between regions, or that move replicas in several
-// steps. At most one move is in progress.
-type Moves interface {
-	// MovesSlots reports whether a move takes a slot to another region. Otherwise it takes a replica to
-	// another store.
-	MovesSlots() bool
-	// BeginMove reserves the regions of m until its last step has succeeded, and returns m with Subject
-	// and Steps. pick selects the slot among those that clients use, modulo their number.
-	BeginMove(p world.Proc, m Move, pick uint64) (Move, error)
-	// UnfinishedMove returns the move that is in progress, with its remaining steps.
-	UnfinishedMove() (m Move, ok bool)
-	// ContinueMove performs the next step of that move. After an error, the same step is next.
-	ContinueMove() error
-	// EndMove waits a bounded time until the regions show the result of a move whose steps have all
-	// succeeded, and reports whether they do. It gives up a move that has certainly changed nothing.
-	EndMove(p world.Proc) (moved bool)
-}
-
-// Move describes a move of a slot or a replica.
-type Move struct {
-	// Region loses the slot to Other. Other is 0 if a replica moves.
-	Region, Other uint64
-	// From and To are the leaders of the two regions, or the stores that lose and gain the replica.
-	From, To world.NodeID
-	// Subject names the slot or the replica, as in `slot 866 (key "k12")`.
-	Subject string
-	// Steps names the steps that remain, in order.
-	Steps []string
-}
-
-var needMoves = processOnly(requirementOf[Moves]("moves of slots, or moves in steps"))
+var needMoves = processOnly(requirementOf[target.Moves]("moves of slots, or moves in steps"))
 
 var moves = Variant{
 	Name:      "conf-change/move",
@@ -73,15 +44,15 @@ type moveFault struct {
 
 // apply performs the steps in order, and stops at one that keeps failing. The next move then resumes
 // there, because a second move of a region that is half moved would be an operator's error.
-func (f moveFault) apply(p world.Proc, t Target) (e Evidence, err error) {
-	mover := capability[Moves](t)
+func (f moveFault) apply(p world.Proc, t target.Target) (e Evidence, err error) {
+	mover := capability[target.Moves](t)
 	m, resumed := mover.UnfinishedMove()
 	if resumed {
 		e = withoutEffect("resumed an unfinished move")
 	} else if m, err = mover.BeginMove(p, f.choose(t), f.Pick); err != nil {
 		skipf("%v", err)
 	}
-	m.note(t)
+	noteMove(m, t)
 
 	for i, step := range m.Steps {
 		if i > 0 {
@@ -89,35 +60,35 @@ func (f moveFault) apply(p world.Proc, t Target) (e Evidence, err error) {
 		}
 		if err := retryChange(p, mover.ContinueMove); err != nil {
 			mover.EndMove(p)
-			stopped := withoutEffect("the move of %s stopped at the step %s", m.describe(t), step)
+			stopped := withoutEffect("the move of %s stopped at the step %s", describeMove(m, t), step)
 			stopped.TookEffect = i > 0
 			return e.merge(stopped), err
 		}
 	}
 	if mover.EndMove(p) {
-		return e.merge(withEffect("moved %s", m.describe(t))), nil
+		return e.merge(withEffect("moved %s", describeMove(m, t))), nil
 	}
-	return e.merge(withoutEffect("requested the move of %s, which the regions do not show yet", m.describe(t))), nil
+	return e.merge(withoutEffect("requested the move of %s, which the regions do not show yet", describeMove(m, t))), nil
 }
 
 // choose selects the regions and the stores of a new move.
-func (f moveFault) choose(t Target) Move {
+func (f moveFault) choose(t target.Target) target.Move {
 	r := selectRegionWithLeader(t, f.Region)
-	if !capability[Moves](t).MovesSlots() {
+	if !capability[target.Moves](t).MovesSlots() {
 		from, to := selectReplicaMove(t, r, f.Pick, f.To)
-		return Move{Region: r.ID, From: from, To: to}
+		return target.Move{Region: r.ID, From: from, To: to}
 	}
-	others := filter(regionsOf(t), func(o Region) bool { return o.ID != r.ID && o.Leader != 0 && t.Up(o.Leader) })
+	others := filter(regionsOf(t), func(o target.Region) bool { return o.ID != r.ID && o.Leader != 0 && t.Up(o.Leader) })
 	if len(others) == 0 {
 		skipf("no region other than %d has a running leader", r.ID)
 	}
 	other := nth(others, f.To)
-	return Move{Region: r.ID, Other: other.ID, From: r.Leader, To: other.Leader}
+	return target.Move{Region: r.ID, Other: other.ID, From: r.Leader, To: other.Leader}
 }
 
-// note records the move for the fault's description.
-func (m Move) note(t Target) {
-	noteRegion(t, Region{ID: m.Region})
+// noteMove records the move for the fault's description.
+func noteMove(m target.Move, t target.Target) {
+	noteRegion(t, target.Region{ID: m.Region})
 	note(t, "Pick", m.Subject)
 	if m.Other == 0 {
 		note(t, "To", NameOf(t, m.To))
@@ -126,8 +97,8 @@ func (m Move) note(t Target) {
 	note(t, "To", fmt.Sprintf("region %d", m.Other))
 }
 
-// describe names the subject, the source and the destination of the move.
-func (m Move) describe(t Target) phrase.Text {
+// describeMove names the subject, the source and the destination of the move.
+func describeMove(m target.Move, t target.Target) phrase.Text {
 	if m.Other == 0 {
 		return phrase.Format("the replica of %s from %s to %s",
 			phrase.Region(m.Region), NameOf(t, m.From), NameOf(t, m.To))

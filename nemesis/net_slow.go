@@ -4,11 +4,12 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
 // needLinkDelays is the capability that slowLinks needs.
-var needLinkDelays = requirementOf[Latencies]("slow links")
+var needLinkDelays = requirementOf[target.Latencies]("slow links")
 
 // slowLinksForm is the form of slowLinks. Only steps generate it.
 var slowLinksForm = form{
@@ -32,22 +33,14 @@ type slowLinks struct {
 func (f slowLinks) maxDelays() (stall, network time.Duration) { return 0, f.By }
 
 // apply slows the links until the fault is healed.
-func (f slowLinks) apply(_ world.Proc, t Target) (Evidence, error) {
+func (f slowLinks) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	nodes := f.Nodes.resolveUp(t)
 	forEachPair(f.From.resolve(t), nodes, func(from, to world.NodeID) { delayLink(t, from, to, f.By) })
 	return Evidence{Text: "slowed the links to " + formatNodes(t, nodes)}, nil
 }
 
-// GarbledMessages is implemented by targets that can damage messages in ways that their receivers must
-// detect.
-type GarbledMessages interface {
-	// GarbleMessages damages some of the messages between stores, which rng chooses. stop ends that,
-	// and returns the number of damaged messages.
-	GarbleMessages(rng *rand.Rand) (stop func() (garbled uint64))
-}
-
 // needGarbledMessages is the capability that garbleFault needs.
-var needGarbledMessages = requirementOf[GarbledMessages]("damaged messages")
+var needGarbledMessages = requirementOf[target.Messages]("damaged messages")
 
 // garbleForm is the form of garbleFault. Only steps generate it.
 var garbleForm = form{
@@ -66,8 +59,8 @@ type garbleFault struct {
 }
 
 // apply damages messages until the fault is healed.
-func (f garbleFault) apply(_ world.Proc, t Target) (Evidence, error) {
-	stop := capability[GarbledMessages](t).GarbleMessages(rand.New(rand.NewPCG(f.Pick, 0)))
-	impairNode(t, world.LinksDegraded, AnyNode, unit{"packet", "garbled"}, stop)
+func (f garbleFault) apply(_ world.Proc, t target.Target) (Evidence, error) {
+	stop := capability[target.Messages](t).GarbleMessages(rand.New(rand.NewPCG(f.Pick, 0)))
+	impairNode(t, world.LinksDegraded, target.AnyNode, unit{"packet", "garbled"}, stop)
 	return Evidence{}, nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -147,24 +148,24 @@ func TestFlapsTakeTime(t *testing.T) {
 }
 
 // delayedCrashTarget loses power 200 ms after the call, and returns 100 ms later.
-type delayedCrashTarget struct{ *fakeTarget }
+type delayedCrashTarget struct{ *processTarget }
 
-func (t delayedCrashTarget) Crash(n world.NodeID) (LostWrites, error) {
-	t.p.Sleep(300 * time.Millisecond)
-	lost, err := t.fakeTarget.Crash(n)
+func (t delayedCrashTarget) Crash(n world.NodeID) (target.LostWrites, error) {
+	t.f.p.Sleep(300 * time.Millisecond)
+	lost, err := t.f.Crash(n)
 	lost.Delay = 200 * time.Millisecond
 	return lost, err
 }
 
-func (t delayedCrashTarget) Blackout(nodes []world.NodeID) (LostWrites, error) {
+func (t delayedCrashTarget) Blackout(nodes []world.NodeID) (target.LostWrites, error) {
 	return t.Crash(nodes[0])
 }
 
 func TestCrashIsDatedByThePowerLoss(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"+1s for 1s kill store(2)", "+1s restart rolling all"} {
-		f := newFake(3)
-		r := runOn(t, f, text, delayedCrashTarget{f})[0]
+		s := newProcessTarget(3)
+		r := runOn(t, s.f, text, delayedCrashTarget{s})[0]
 		require.Equal(t, at(1200*time.Millisecond), r.From(), text)
 	}
 }

@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"ordeal/internal/phrase"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -21,14 +22,6 @@ var otherClusters = Variant{
 	}},
 }
 
-// OtherClusters is implemented by targets that can send the messages of a foreign node which was
-// misconfigured with this cluster's addresses.
-type OtherClusters interface {
-	// SendAsOtherCluster sends messages about a region from its leader's address, and returns the
-	// number sent.
-	SendAsOtherCluster(r Region) int
-}
-
 // otherCluster sends messages from another cluster to a region's stores and to PD, which must
 // ignore them.
 type otherCluster struct {
@@ -37,8 +30,8 @@ type otherCluster struct {
 }
 
 // apply sends the messages.
-func (f otherCluster) apply(_ world.Proc, t Target) (Evidence, error) {
+func (f otherCluster) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	r := selectRegionWithLeader(t, f.Region)
-	sent := capability[OtherClusters](t).SendAsOtherCluster(r)
+	sent := capability[target.Messages](t).SendAsOtherCluster(r)
 	return withEffect("%s from another cluster about %s", Plural(uint64(sent), "message"), phrase.Region(r.ID)), nil
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -30,7 +31,7 @@ type risk struct {
 	// nodes lists the nodes at risk. It may contain AnyNode.
 	nodes []world.NodeID
 	// causes lists the causes that the fault explains.
-	causes []StopCause
+	causes []target.StopCause
 	// keepsDown keeps such a node down until the fault ends.
 	keepsDown bool
 	// once makes the risk explain a single stop.
@@ -41,7 +42,7 @@ type risk struct {
 }
 
 // addRisk declares that the fault may stop nodes.
-func addRisk(t Target, r risk) {
+func addRisk(t target.Target, r risk) {
 	r.owner = rowOf(t)
 	tb := r.owner.table
 	tb.locked(func() { tb.risks = append(tb.risks, &r) })
@@ -49,17 +50,17 @@ func addRisk(t Target, r risk) {
 
 // riskData declares that the fault makes the target damage or remove the data of a node. The target stops
 // the node for that, and the node may refuse to run until it has been repaired.
-func riskData(t Target, n world.NodeID) {
+func riskData(t target.Target, n world.NodeID) {
 	nodes := []world.NodeID{n}
-	addRisk(t, risk{nodes: nodes, causes: []StopCause{StopRequested, StopByItself}})
-	if has[Processes](t) {
-		addRisk(t, risk{nodes: nodes, causes: []StopCause{StopForRepair}, outlasts: true})
+	addRisk(t, risk{nodes: nodes, causes: []target.StopCause{target.StopRequested, target.StopByItself}})
+	if has[target.Processes](t) {
+		addRisk(t, risk{nodes: nodes, causes: []target.StopCause{target.StopForRepair}, outlasts: true})
 	}
 }
 
 // takeDown keeps nodes down until the fault ends, or calls bringUp. It calls stop for those that are up,
 // if there are any, and returns its results.
-func takeDown(t Target, nodes []world.NodeID, stop func(up []world.NodeID) (Evidence, error)) (e Evidence, err error) {
+func takeDown(t target.Target, nodes []world.NodeID, stop func(up []world.NodeID) (Evidence, error)) (e Evidence, err error) {
 	w := rowOf(t)
 	tb := w.table
 	for _, n := range nodes {
@@ -70,7 +71,7 @@ func takeDown(t Target, nodes []world.NodeID, stop func(up []world.NodeID) (Evid
 	// The target reports no stop of a node that is already down, and some targets report none at all.
 	noteStops := func() {
 		for _, n := range without(nodes, upOnly(t, nodes)) {
-			tb.stopped(n, StopRequested)
+			tb.stopped(n, target.StopRequested)
 		}
 	}
 	noteStops()
@@ -84,7 +85,7 @@ func takeDown(t Target, nodes []world.NodeID, stop func(up []world.NodeID) (Evid
 }
 
 // crashNode cuts the power of one node, as takeDown does.
-func crashNode(t Target, n world.NodeID) (lost LostWrites, err error) {
+func crashNode(t target.Target, n world.NodeID) (lost target.LostWrites, err error) {
 	_, err = takeDown(t, []world.NodeID{n}, func([]world.NodeID) (_ Evidence, err error) {
 		lost, err = t.Crash(n)
 		return Evidence{}, wrapf(err, "crash %s", NameOf(t, n))
@@ -93,13 +94,13 @@ func crashNode(t Target, n world.NodeID) (lost LostWrites, err error) {
 }
 
 // powerCycle cuts the power of a node, and brings it up at once.
-func powerCycle(t Target, n world.NodeID) (LostWrites, error) {
+func powerCycle(t target.Target, n world.NodeID) (target.LostWrites, error) {
 	lost, err := crashNode(t, n)
 	return lost, joinErrors(err, bringUp(t, n))
 }
 
 // bringUp ends the fault's outages of some nodes, and starts those that no other fault keeps down.
-func bringUp(t Target, nodes ...world.NodeID) error {
+func bringUp(t target.Target, nodes ...world.NodeID) error {
 	_, err := rowOf(t).release(func(o *outage) bool { return slices.Contains(nodes, o.node) })
 	return err
 }
@@ -171,7 +172,7 @@ func (tb *Table) start(n world.NodeID) (started bool, err error) {
 // them down. The target must implement Processes.
 func (tb *Table) supervise() {
 	tb.pollNodes()
-	nodes := capability[Processes](tb.target).Exited()
+	nodes := capability[target.Processes](tb.target).Exited()
 	tb.locked(func() { nodes = xslices.SortedSet(slices.Concat(nodes, tb.failedStarts)) })
 	_, _ = tb.startUnheld(nodes) // failures are retried
 }
@@ -189,15 +190,15 @@ func (tb *Table) started(n world.NodeID) {
 }
 
 // stopUnknown is the cause of a stop that the table has only noticed later. Every risk explains it.
-const stopUnknown StopCause = "unknown"
+const stopUnknown target.StopCause = "unknown"
 
 // stopped implements NodeWatcher.Stopped.
-func (tb *Table) stopped(n world.NodeID, cause StopCause) {
+func (tb *Table) stopped(n world.NodeID, cause target.StopCause) {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
 	tb.endPauses(n)
 	isKeptDown := slices.ContainsFunc(tb.outages, func(o *outage) bool { return o.node == n && o.keepsDown })
-	isExplained := isKeptDown && (cause == StopRequested || cause == StopForRepair || cause == stopUnknown)
+	isExplained := isKeptDown && (cause == target.StopRequested || cause == target.StopForRepair || cause == stopUnknown)
 	if !isExplained {
 		tb.blame(n, cause)
 	}
@@ -210,9 +211,9 @@ func (tb *Table) stopped(n world.NodeID, cause StopCause) {
 
 // blame gives the outage of a node to the newest risk that explains its cause, if there is one. It prefers
 // a risk that keeps the node down. tb.mu must be held.
-func (tb *Table) blame(n world.NodeID, cause StopCause) {
+func (tb *Table) blame(n world.NodeID, cause target.StopCause) {
 	risks := filter(tb.risks, func(r *risk) bool {
-		isAtRisk := slices.Contains(r.nodes, n) || slices.Contains(r.nodes, AnyNode)
+		isAtRisk := slices.Contains(r.nodes, n) || slices.Contains(r.nodes, target.AnyNode)
 		return isAtRisk && (slices.Contains(r.causes, cause) || (cause == stopUnknown && !r.outlasts))
 	})
 	if keeping := filter(risks, func(r *risk) bool { return r.keepsDown }); len(keeping) > 0 {
@@ -263,6 +264,6 @@ func (tb *Table) pollNodes() {
 }
 
 // isListed reports whether a node is still a part of the target.
-func isListed(t Target, id world.NodeID) bool {
-	return slices.ContainsFunc(t.Nodes(), func(n Node) bool { return n.ID == id })
+func isListed(t target.Target, id world.NodeID) bool {
+	return slices.ContainsFunc(t.Nodes(), func(n target.Node) bool { return n.ID == id })
 }

@@ -1,6 +1,9 @@
 package nemesis
 
-import "ordeal/world"
+import (
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
 
 // outsiderCut cuts servers off from a node that the target does not list.
 type outsiderCut struct {
@@ -32,7 +35,7 @@ var (
 )
 
 // apply cuts the links.
-func (f outsiderCut) apply(_ world.Proc, t Target) (Evidence, error) {
+func (f outsiderCut) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	nodes := f.Nodes.resolve(t)
 	cutLinks(t, nodes, []world.NodeID{world.NodeID(f.Node)}, f.OneWay)
 	return withoutEffect("%s | node %d", formatNodes(t, nodes), f.Node), nil

@@ -3,6 +3,7 @@ package nemesis
 import (
 	"time"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -45,7 +46,7 @@ const (
 )
 
 // apply cuts the links. The fault takes effect only if messages are dropped.
-func (f shapeFault) apply(p world.Proc, t Target) (Evidence, error) {
+func (f shapeFault) apply(p world.Proc, t target.Target) (Evidence, error) {
 	switch f.Kind {
 	case shapeBridge:
 		return f.bridge(t)
@@ -59,7 +60,7 @@ func (f shapeFault) apply(p world.Proc, t Target) (Evidence, error) {
 }
 
 // bridge separates two groups of stores, and leaves all links of the bridge store intact.
-func (f shapeFault) bridge(t Target) (Evidence, error) {
+func (f shapeFault) bridge(t target.Target) (Evidence, error) {
 	all := everyStore.resolve(t)
 	over := chooseNode(t, "Over", all, f.Over)
 	first, second := splitByMask(f.Mask, all)
@@ -77,7 +78,7 @@ func (f shapeFault) bridge(t Target) (Evidence, error) {
 const ringMin = 4
 
 // partitionRing cuts all links between stores that are not neighbors in ID order.
-func partitionRing(t Target) (Evidence, error) {
+func partitionRing(t target.Target) (Evidence, error) {
 	all := storesOf(t)
 	n := len(all)
 	if n < ringMin {
@@ -94,7 +95,7 @@ func partitionRing(t Target) (Evidence, error) {
 }
 
 // flap returns with the stores isolated. They stay so until the fault is healed.
-func (f shapeFault) flap(p world.Proc, t Target) (Evidence, error) {
+func (f shapeFault) flap(p world.Proc, t target.Target) (Evidence, error) {
 	nodes := f.Nodes.resolve(t)
 	others := without(storesOf(t), nodes)
 	interval := timeScaleOf(t).scale(flapInterval)
@@ -110,7 +111,7 @@ func (f shapeFault) flap(p world.Proc, t Target) (Evidence, error) {
 }
 
 // swizzle returns with the last selected store still isolated.
-func (f shapeFault) swizzle(p world.Proc, t Target) (Evidence, error) {
+func (f shapeFault) swizzle(p world.Proc, t target.Target) (Evidence, error) {
 	nodes := Stores(f.Mask).resolve(t)
 	interval := timeScaleOf(t).scale(flapInterval)
 	for _, n := range nodes {

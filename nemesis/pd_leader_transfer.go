@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -83,7 +84,7 @@ type transferPDFault struct {
 const transferCutDuration = 400 * time.Millisecond
 
 // apply requests the transfer and waits briefly for the new leader.
-func (f transferPDFault) apply(p world.Proc, t Target) (Evidence, error) {
+func (f transferPDFault) apply(p world.Proc, t target.Target) (Evidence, error) {
 	before := selectPDLeader(t)
 	isPeer := func(n world.NodeID) bool { return n != before && nodeOf(t, n).Service == nodeOf(t, before).Service }
 	others := nonEmpty(upOnly(t, filter(pdsOf(t), isPeer)), "%s has no other running member", pdName(t))
@@ -105,13 +106,13 @@ func (f transferPDFault) apply(p world.Proc, t Target) (Evidence, error) {
 }
 
 // transferPD requests the transfer, and does not wait for it. from appears only in the error.
-func transferPD(p world.Proc, t Target, from, to world.NodeID) error {
-	return wrapf(capability[PDMembers](t).TransferPD(p, to), "transfer the leadership from %s to %s",
+func transferPD(p world.Proc, t target.Target, from, to world.NodeID) error {
+	return wrapf(capability[target.PDMembers](t).TransferPD(p, to), "transfer the leadership from %s to %s",
 		NameOf(t, from), NameOf(t, to))
 }
 
 // transferWithDroppedRequest cuts the link from the leader to the transferee during a transfer.
-func transferWithDroppedRequest(p world.Proc, t Target, from, to world.NodeID) (Evidence, error) {
+func transferWithDroppedRequest(p world.Proc, t target.Target, from, to world.NodeID) (Evidence, error) {
 	cutLink(t, from, to)
 	err := transferPD(p, t, from, to)
 	p.Sleep(transferCutDuration)
@@ -144,10 +145,10 @@ type replacePDMember struct {
 
 // apply starts the replacement and waits briefly for it to finish. If other faults prevent
 // consensus, it finishes after all faults are healed.
-func (f replacePDMember) apply(p world.Proc, t Target) (Evidence, error) {
+func (f replacePDMember) apply(p world.Proc, t target.Target) (Evidence, error) {
 	nodes := f.Nodes.resolve(t)
 	oldName := NameOf(t, nodes[0])
-	added, why, err := capability[PDFaults](t).ReplacePDMember(p, f.Nodes.narrow(t, nodes[0]))
+	added, why, err := capability[target.Losses](t).ReplacePDMember(p, f.Nodes.narrow(t, nodes[0]))
 	switch {
 	case err != nil:
 		return Evidence{}, fmt.Errorf("replace %s: %w", oldName, err)
@@ -171,7 +172,7 @@ type removePDMembers struct {
 }
 
 // apply requests the removal. The fault takes effect if a member is removed.
-func (f removePDMembers) apply(p world.Proc, t Target) (Evidence, error) {
+func (f removePDMembers) apply(p world.Proc, t target.Target) (Evidence, error) {
 	nodes := f.Nodes.resolve(t)[:1]
 	f.Nodes.note(t, nodes)
 	all := pdsOf(t)
@@ -179,7 +180,7 @@ func (f removePDMembers) apply(p world.Proc, t Target) (Evidence, error) {
 		nodes = []world.NodeID{nodes[0], all[(slices.Index(all, nodes[0])+1)%len(all)]}
 	}
 	who := formatNodes(t, nodes)
-	removed, why := capability[PDFaults](t).RemovePDMembers(p, nodes)
+	removed, why := capability[target.Losses](t).RemovePDMembers(p, nodes)
 	if removed == 0 {
 		return withoutEffect("removal of %s from the placement driver failed: %s", who, why), nil
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/internal/phrase"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -34,34 +35,6 @@ var pdOperatorBursts = Variant{
 	}},
 }
 
-// OperatorKind is a kind of PD operator.
-type OperatorKind uint8
-
-// The kinds of operators.
-const (
-	OperatorTransferLeader OperatorKind = iota
-	OperatorMovePeer
-	OperatorSplit
-	OperatorMerge
-	OperatorScatter
-	OperatorCancel
-	operatorKindCount
-)
-
-// OperatorRequest is a request for a PD operator on a region. Which other fields are used depends
-// on Kind.
-type OperatorRequest struct {
-	Kind OperatorKind
-	// Region is the ID of the region, not an index.
-	Region uint64
-	// From is the store whose peer should move.
-	From world.NodeID
-	// To is the store that should become leader, or receive the peer.
-	To world.NodeID
-	// Into is the target region of a merge.
-	Into uint64
-}
-
 // pdOperatorBurst requests many PD operators at once.
 type pdOperatorBurst struct {
 	// Orders is the number of requests, at most burstMax.
@@ -80,7 +53,7 @@ const (
 
 // apply sends the requests. PD rejects those that are unsafe or conflict with others. The fault
 // takes effect if PD starts any operator.
-func (f pdOperatorBurst) apply(p world.Proc, t Target) (Evidence, error) {
+func (f pdOperatorBurst) apply(p world.Proc, t target.Target) (Evidence, error) {
 	if damages := unrepairedDamages(t); len(damages) > 0 {
 		skipf("the corruption on %s has not been repaired yet", NameOf(t, damages[0].Store))
 	}
@@ -92,7 +65,7 @@ func (f pdOperatorBurst) apply(p world.Proc, t Target) (Evidence, error) {
 	for i := range f.Orders {
 		req := f.requestAt(t, i)
 		sentAt := p.Now()
-		what, err := capability[PDOperators](t).Order(p, req)
+		what, err := capability[target.PDOperators](t).Order(p, req)
 		switch {
 		case err == nil && what != "":
 			started++
@@ -116,7 +89,7 @@ func (f pdOperatorBurst) apply(p world.Proc, t Target) (Evidence, error) {
 }
 
 // requestAt returns the i-th request of the burst. It skips the fault if there can be none.
-func (f pdOperatorBurst) requestAt(t Target, i uint64) OperatorRequest {
+func (f pdOperatorBurst) requestAt(t target.Target, i uint64) target.OperatorRequest {
 	regions := regionsOf(t)
 	stores := without(storesOf(t), decommissionedStores(t))
 	if len(regions) == 0 || len(stores) == 0 {
@@ -127,26 +100,26 @@ func (f pdOperatorBurst) requestAt(t Target, i uint64) OperatorRequest {
 	rng := splitMix64{state: f.Pick<<8 + i}
 	at := rng.intN(len(regions))
 	r := regions[at]
-	req := OperatorRequest{
-		Kind:   OperatorKind(rng.intN(int(operatorKindCount))),
+	req := target.OperatorRequest{
+		Kind:   target.OperatorKind(rng.intN(int(target.OperatorKindCount))),
 		Region: r.ID,
 		To:     stores[rng.intN(len(stores))],
 	}
 
 	// Make the request plausible for its kind, so that PD has fewer reasons to reject it.
 	switch req.Kind {
-	case OperatorTransferLeader:
+	case target.OperatorTransferLeader:
 		if len(r.Peers) > 0 {
 			req.To = r.Peers[rng.intN(len(r.Peers))].Store
 		}
-	case OperatorMovePeer:
+	case target.OperatorMovePeer:
 		if len(r.Peers) > 0 {
 			req.From = r.Peers[rng.intN(len(r.Peers))].Store
 		}
-		if free := without(stores, r.stores()); len(free) > 0 {
+		if free := without(stores, r.Stores()); len(free) > 0 {
 			req.To = free[rng.intN(len(free))]
 		}
-	case OperatorMerge:
+	case target.OperatorMerge:
 		req.Into = regions[(at+1)%len(regions)].ID
 	}
 	return req
@@ -164,14 +137,14 @@ type pdMove struct {
 
 // apply sends the request. PD may refuse it for good reasons, such as a store that it considers slow, so a
 // refusal is no error.
-func (f pdMove) apply(p world.Proc, t Target) (Evidence, error) {
+func (f pdMove) apply(p world.Proc, t target.Target) (Evidence, error) {
 	r := selectRegion(t, f.Region)
-	from := chooseNode(t, "From", r.stores(), f.From)
-	req := OperatorRequest{Kind: OperatorTransferLeader, Region: r.ID, To: from}
+	from := chooseNode(t, "From", r.Stores(), f.From)
+	req := target.OperatorRequest{Kind: target.OperatorTransferLeader, Region: r.ID, To: from}
 	if spare := spareStores(t, r); len(spare) > 0 {
-		req = OperatorRequest{Kind: OperatorMovePeer, Region: r.ID, From: from, To: chooseNode(t, "To", spare, f.To)}
+		req = target.OperatorRequest{Kind: target.OperatorMovePeer, Region: r.ID, From: from, To: chooseNode(t, "To", spare, f.To)}
 	}
-	what, err := capability[PDOperators](t).Order(p, req)
+	what, err := capability[target.PDOperators](t).Order(p, req)
 	switch {
 	case err != nil:
 		return withoutEffect("no operator was started for %s: %v", phrase.Region(r.ID), err), nil
@@ -183,8 +156,8 @@ func (f pdMove) apply(p world.Proc, t Target) (Evidence, error) {
 
 // OrderMove is the Operation.Request that has PD move the victim's replica or, without a spare store, make
 // it the leader.
-func OrderMove(a *Administrator, r Region) Injection {
-	return a.Do(aimAtStore(a.target, r, a.Victim, r.stores(), func(region, store uint64) Fault {
+func OrderMove(a *Administrator, r target.Region) Injection {
+	return a.Do(aimAtStore(a.target, r, a.Victim, r.Stores(), func(region, store uint64) Fault {
 		return pdMove{Region: region, From: store, To: a.Rand.Uint64N(ordinalLimit)}
 	}))
 }

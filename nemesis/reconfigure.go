@@ -1,11 +1,11 @@
 package nemesis
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -34,48 +34,24 @@ var reconfigurations = Variant{
 	},
 }
 
-// Reconfigurations is implemented by targets with settings that an operator may change between two
-// starts of a node.
-type Reconfigurations interface {
-	// Changeable reports whether nodes of a role have settings that each can change alone, and settings
-	// that all must change together. The results are constant during a run.
-	Changeable(role Role) (alone, together bool)
-	// Reconfigure changes settings of those of the nodes that are down, for all their later starts, and
-	// returns the changes in the order of the nodes. pick is its only source of randomness. A setting
-	// that must change together does so only if the nodes include all that have it, and none is up.
-	Reconfigure(nodes []world.NodeID, pick uint64) []SettingChange
-}
-
-// SettingChange is a change of one setting of one node.
-type SettingChange struct {
-	Node world.NodeID
-	// Name is the name of the setting.
-	Name string
-	// From and To are its old and its new value.
-	From, To string
-}
-
-// String describes the change without its node, as in "cipher from aes to chacha".
-func (c SettingChange) String() string { return fmt.Sprintf("%s from %s to %s", c.Name, c.From, c.To) }
-
 var needReconfigurations = requirement{
 	description: "changes of settings, unless one is changeable and not fixed by -set",
-	supportedBy: func(t Target) bool { return isChangeable(t, RoleStore) || isChangeable(t, RolePD) },
+	supportedBy: func(t target.Target) bool { return isChangeable(t, target.RoleStore) || isChangeable(t, target.RolePD) },
 }
 
-// changeable is [Reconfigurations.Changeable] for any target. A nil target is the simulated store.
-func changeable(t Target, role Role) (alone, together bool) {
+// changeable is [target.Reconfigurations.Changeable] for any target. A nil target is the simulated store.
+func changeable(t target.Target, role target.Role) (alone, together bool) {
 	if t == nil {
 		return true, false
 	}
-	if r, ok := As[Reconfigurations](t); ok {
+	if r, ok := target.As[target.Reconfigurations](t); ok {
 		return r.Changeable(role)
 	}
 	return false, false
 }
 
 // isChangeable reports whether nodes of a role have any setting that can change.
-func isChangeable(t Target, role Role) bool {
+func isChangeable(t target.Target, role target.Role) bool {
 	alone, together := changeable(t, role)
 	return alone || together
 }
@@ -95,7 +71,7 @@ type reconfigureFault struct {
 
 // apply does not wait for the last node to serve, so that other faults can hit its first start, in
 // which a server may convert its data.
-func (f reconfigureFault) apply(p world.Proc, t Target) (all Evidence, errs error) {
+func (f reconfigureFault) apply(p world.Proc, t target.Target) (all Evidence, errs error) {
 	nodes := f.Nodes.resolve(t)
 	if !f.Rolling {
 		return f.restart(p, t, nodes, true /* isFirst */)
@@ -118,7 +94,7 @@ func (f reconfigureFault) apply(p world.Proc, t Target) (all Evidence, errs erro
 
 // restart stops the nodes that are up, changes the settings of all nodes, and starts the former
 // again. isFirst is set if the fault begins with this restart.
-func (f reconfigureFault) restart(p world.Proc, t Target, nodes []world.NodeID, isFirst bool) (Evidence, error) {
+func (f reconfigureFault) restart(p world.Proc, t target.Target, nodes []world.NodeID, isFirst bool) (Evidence, error) {
 	up := upOnly(t, nodes)
 	var stopped Evidence
 	var stopErr error
@@ -132,7 +108,7 @@ func (f reconfigureFault) restart(p world.Proc, t Target, nodes []world.NodeID, 
 		stopped, stopErr = crash(laterProc{p}, t, up)
 	}
 
-	changes := capability[Reconfigurations](t).Reconfigure(nodes, f.Pick)
+	changes := capability[target.Reconfigurations](t).Reconfigure(nodes, f.Pick)
 	if len(up) > 0 {
 		p.Sleep(timeScaleOf(t).scale(restartDown))
 	}
@@ -145,7 +121,7 @@ type laterProc struct{ world.Proc }
 
 // describeChanges returns the evidence for the changes of the nodes. Nodes with equal changes are
 // listed together.
-func describeChanges(t Target, nodes []world.NodeID, changes []SettingChange) (all Evidence) {
+func describeChanges(t target.Target, nodes []world.NodeID, changes []target.SettingChange) (all Evidence) {
 	var texts []string
 	nodesByText := map[string][]world.NodeID{}
 	for _, n := range nodes {
@@ -216,9 +192,9 @@ func randomReconfiguration(g *generator) Fault {
 		Graceful: g.opts.supports(needProcesses) && xrand.OneIn(g.rng, 2),
 	}
 	t := g.opts.target
-	role, count := RoleStore, g.stores
-	if !isChangeable(t, RoleStore) || isChangeable(t, RolePD) && xrand.OneIn(g.rng, reconfigurePDOdds) {
-		role, count = RolePD, g.opts.PDs
+	role, count := target.RoleStore, g.stores
+	if !isChangeable(t, target.RoleStore) || isChangeable(t, target.RolePD) && xrand.OneIn(g.rng, reconfigurePDOdds) {
+		role, count = target.RolePD, g.opts.PDs
 		f.Nodes = everyPDMember
 	}
 	if alone, _ := changeable(t, role); !alone || count <= 1 {
@@ -232,14 +208,14 @@ func randomReconfiguration(g *generator) Fault {
 	)
 	switch choose(g, weighted(2, oneNode), weighted(1, inTurn), weighted(1, atOnce)) {
 	case oneNode:
-		if role == RolePD {
+		if role == target.RolePD {
 			f.Nodes = g.randomPDSelector(pdWeights{leader: 1, one: 1})
 		} else {
 			f.Nodes = g.leaderOrStore(2)
 		}
 	case inTurn:
 		f.Rolling = true
-		if role == RoleStore && count > restartMax { // see randomRestart
+		if role == target.RoleStore && count > restartMax { // see randomRestart
 			f.Nodes = Stores(g.mask(restartMax))
 		}
 	}

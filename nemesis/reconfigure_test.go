@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -17,14 +18,14 @@ type fakeSettings struct {
 	together bool
 }
 
-func (s fakeSettings) Changeable(role Role) (alone, together bool) {
-	return role == RoleStore && !s.together, role == RoleStore && s.together
+func (s fakeSettings) Changeable(role target.Role) (alone, together bool) {
+	return role == target.RoleStore && !s.together, role == target.RoleStore && s.together
 }
 
-func (s fakeSettings) Reconfigure(nodes []world.NodeID, pick uint64) (all []SettingChange) {
+func (s fakeSettings) Reconfigure(nodes []world.NodeID, pick uint64) (all []target.SettingChange) {
 	for _, n := range without(nodes, upOnly(s.target, nodes)) {
 		s.target.calls = append(s.target.calls, fmt.Sprint("change ", n))
-		all = append(all, SettingChange{Node: n, Name: "size", From: "1", To: fmt.Sprint(pick)})
+		all = append(all, target.SettingChange{Node: n, Name: "size", From: "1", To: fmt.Sprint(pick)})
 	}
 	return all
 }
@@ -54,7 +55,7 @@ func TestReconfigure(t *testing.T) {
 		},
 	} {
 		f := newFake(5)
-		records := runOn(t, f, c.text, With(f, fakeSettings{target: f}))
+		records := runOn(t, f, c.text, target.With(f, fakeSettings{target: f}))
 		last := records[len(records)-1]
 		require.Equal(t, c.calls, f.calls, c.text)
 		require.Contains(t, last.Evidence, c.want)
@@ -67,8 +68,8 @@ func TestReconfigure(t *testing.T) {
 func TestSharedSettingsRestartAllNodes(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
-	target := With(f, fakeSettings{target: f, together: true})
-	schedule := GenerateFor(rand.New(rand.NewPCG(1, 1)), Selection{reconfigurations.Name}, time.Minute, target)
+	system := target.With(f, fakeSettings{target: f, together: true})
+	schedule := GenerateFor(rand.New(rand.NewPCG(1, 1)), Selection{reconfigurations.Name}, time.Minute, system)
 	require.NotEmpty(t, schedule)
 	for _, e := range schedule {
 		require.Regexp(t, `^reconfigure all pick\(\d+\)$`, Text(e.Fault))

@@ -3,6 +3,7 @@ package nemesis
 import (
 	"fmt"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -42,7 +43,7 @@ const (
 )
 
 // apply replaces the member and waits until it is serving.
-func (f replaceMember) apply(p world.Proc, t Target) (e Evidence, err error) {
+func (f replaceMember) apply(p world.Proc, t target.Target) (e Evidence, err error) {
 	waitUntil(p, patience(p, t, replaceElections), ElectionOf(t)/replaceTriesPerElection, func() bool {
 		latest, latestErr := attempt(p, t, replacementAttempt(f))
 		// A request that has failed may yet take effect, so the fault no longer counts as skipped.
@@ -57,10 +58,10 @@ func (f replaceMember) apply(p world.Proc, t Target) (e Evidence, err error) {
 // replacementAttempt is one attempt at a replaceMember. Each checks anew that it is safe.
 type replacementAttempt replaceMember
 
-func (f replacementAttempt) apply(p world.Proc, t Target) (Evidence, error) {
+func (f replacementAttempt) apply(p world.Proc, t target.Target) (Evidence, error) {
 	n := f.Nodes.narrow(t, selectNodeToImpair(p, t, f.Nodes))
 	riskData(t, n)
-	if err := capability[MemberReplacements](t).ReplaceMember(p, n); err != nil {
+	if err := capability[target.MemberReplacements](t).ReplaceMember(p, n); err != nil {
 		return Evidence{}, fmt.Errorf("replace %s with an empty member: %w", NameOf(t, n), err)
 	}
 	evidence := withEffect("%s was wiped and added back as a new member", NameOf(t, n))

@@ -5,26 +5,11 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
-// Resizes is implemented by targets with spare machines, which can join the cluster. Target.Nodes omits
-// the machines that are no members.
-type Resizes interface {
-	// Spares returns the machines that can join.
-	Spares() []Node
-	// StoresMin returns the number of stores below which the cluster must not shrink.
-	StoresMin() int
-	// Grow adds a spare machine to the cluster as an empty store, and starts it.
-	Grow(n world.NodeID) error
-	// Shrink removes a store from the cluster, stops it and deletes its data. Its machine becomes a spare.
-	Shrink(n world.NodeID) error
-	// FinishResize retries a call of Grow or Shrink whose outcome is unknown. It returns a description of
-	// that change, or "" if there is none.
-	FinishResize() (change string, err error)
-}
-
-var needResizes = processOnly(requirementOf[Resizes]("adding and removing nodes"))
+var needResizes = processOnly(requirementOf[target.Resizes]("adding and removing nodes"))
 
 var resizes = Variant{
 	Name:      "member/resize",
@@ -56,8 +41,8 @@ var resizes = Variant{
 type growFault struct{}
 
 // apply does not wait for the new store to serve, so that other faults can meet its first start.
-func (growFault) apply(p world.Proc, t Target) (Evidence, error) {
-	resizer := capability[Resizes](t)
+func (growFault) apply(p world.Proc, t target.Target) (Evidence, error) {
+	resizer := capability[target.Resizes](t)
 	if change, err := resizer.FinishResize(); change != "" {
 		return resumedResize(change, err)
 	}
@@ -74,7 +59,7 @@ func (growFault) apply(p world.Proc, t Target) (Evidence, error) {
 
 // retryResize calls change until it succeeds, for as long as a replacement of a member is attempted. It
 // returns the last result.
-func retryResize(p world.Proc, t Target, change func() error) (err error) {
+func retryResize(p world.Proc, t target.Target, change func() error) (err error) {
 	waitUntil(p, patience(p, t, replaceElections), ElectionOf(t)/replaceTriesPerElection, func() bool {
 		err = change()
 		return err == nil
@@ -95,8 +80,8 @@ type shrinkFault struct {
 }
 
 // apply removes the store, and adds another one first if too few would remain.
-func (f shrinkFault) apply(p world.Proc, t Target) (e Evidence, err error) {
-	resizer := capability[Resizes](t)
+func (f shrinkFault) apply(p world.Proc, t target.Target) (e Evidence, err error) {
+	resizer := capability[target.Resizes](t)
 	if change, err := resizer.FinishResize(); change != "" {
 		return resumedResize(change, err)
 	}
@@ -123,8 +108,8 @@ func (f shrinkFault) apply(p world.Proc, t Target) (e Evidence, err error) {
 }
 
 // checkStoresIntact returns an error unless all stores have their data and are serving.
-func checkStoresIntact(p world.Proc, t Target) error {
-	if impaired := callOptional(t, DataFaults.Impaired); len(impaired) > 0 {
+func checkStoresIntact(p world.Proc, t target.Target) error {
+	if impaired := callOptional(t, target.DataFaults.Impaired); len(impaired) > 0 {
 		return fmt.Errorf("%s may lack data", NameOf(t, impaired[0]))
 	}
 	if n := firstNotServing(p, t); n != 0 {

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"ordeal/internal/phrase"
 )
 
 // entriesMax is the maximum number of entries in a plan. A generated schedule has at most half as
@@ -28,9 +30,9 @@ type Entry struct {
 // String returns the entry in schedule syntax.
 func (e Entry) String() string {
 	if e.For == 0 {
-		return fmt.Sprintf("+%s %s", formatSeconds(e.At), Text(e.Fault))
+		return fmt.Sprintf("+%s %s", phrase.Seconds(e.At), Text(e.Fault))
 	}
-	return fmt.Sprintf("+%s for %s %s", formatSeconds(e.At), formatSeconds(e.For), Text(e.Fault))
+	return fmt.Sprintf("+%s for %s %s", phrase.Seconds(e.At), phrase.Seconds(e.For), Text(e.Fault))
 }
 
 // end returns the latest time at which the fault ends.
@@ -52,14 +54,6 @@ func (s Schedule) String() string {
 		fmt.Fprintln(&b, e)
 	}
 	return b.String()
-}
-
-// formatSeconds formats a duration in seconds, with at least millisecond precision and without
-// rounding.
-func formatSeconds(d time.Duration) string {
-	text := fmt.Sprintf("%d.%09d", d/time.Second, d%time.Second)
-	millis := len(text) - 6
-	return text[:millis] + strings.TrimRight(text[millis:], "0") + "s"
 }
 
 // ParseSchedule parses the output of [Schedule.String]. It is [ParsePlan] for a text without steps.

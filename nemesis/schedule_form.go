@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"ordeal/internal/phrase"
+	"ordeal/nemesis/target"
 )
 
 // form is one syntactic form of a fault. Its text is a template that is used to print, parse and
@@ -139,6 +142,14 @@ func needsOf(f Fault) (needs []requirement) {
 		switch part := v.Field(i).Interface().(type) {
 		case Fault:
 			needs = append(needs, needsOf(part)...)
+		case target.Condition:
+			needs = append(needs, needsOfCondition(part)...)
+		case target.Act:
+			needs = append(needs, needsOfAct(part)...)
+		case target.CrashEvent:
+			needs = append(needs, needsOfCrashEvent(part)...)
+		case target.DataFault:
+			needs = append(needs, needsOfDataFault(part)...)
 		case interface{ needs() []requirement }:
 			needs = append(needs, part.needs()...)
 		}
@@ -210,7 +221,7 @@ func fieldText(v reflect.Value, valid string) string {
 	words := strings.Split(valid, "|")
 	switch x := v.Interface().(type) {
 	case time.Duration:
-		return formatSeconds(x)
+		return phrase.Seconds(x)
 	case Fault:
 		return Text(x)
 	case Selector:
@@ -306,6 +317,10 @@ func (s *scanner) field(v reflect.Value, valid string) bool {
 		return true
 	case *Selector:
 		return s.selector(to, selectorScope(valid))
+	case *target.Condition:
+		return readCondition(to, s)
+	case *target.Site:
+		return readSite(to, s)
 	case interface{ read(*scanner) bool }:
 		return to.read(s)
 	case *Fault:

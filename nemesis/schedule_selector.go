@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -91,17 +92,17 @@ func (sel Selector) needs() []requirement {
 }
 
 // resolve returns the selected nodes in ascending order. It skips the fault if there are none.
-func (sel Selector) resolve(t Target) []world.NodeID {
+func (sel Selector) resolve(t target.Target) []world.NodeID {
 	nodes := sel.selectNodes(t)
 	sel.note(t, nodes)
 	return nodes
 }
 
 // note records the selected nodes for the fault's description, unless the selector stands for all.
-func (sel Selector) note(t Target, nodes []world.NodeID) {
+func (sel Selector) note(t target.Target, nodes []world.NodeID) {
 	if sel != everyStore && sel != everyPDMember && sel != rest {
 		noteNodes(t, sel.String(), nodes...)
-	} else if c, ok := As[*choices](t); ok && sel != rest {
+	} else if c, ok := target.As[*choices](t); ok && sel != rest {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.group = nodes
@@ -109,7 +110,7 @@ func (sel Selector) note(t Target, nodes []world.NodeID) {
 }
 
 // selectNodes implements resolve.
-func (sel Selector) selectNodes(t Target) []world.NodeID {
+func (sel Selector) selectNodes(t target.Target) []world.NodeID {
 	stores := storesOf(t)
 	switch sel.Kind {
 	case SelectStore:
@@ -126,17 +127,17 @@ func (sel Selector) selectNodes(t Target) []world.NodeID {
 		return []world.NodeID{selectRegionWithLeader(t, sel.N).Leader}
 	case SelectFollower:
 		r := selectRegionWithLeader(t, sel.N)
-		followers := nonEmpty(upOnly(t, r.followers()), "region %d has no running follower", r.ID)
+		followers := nonEmpty(upOnly(t, r.Followers()), "region %d has no running follower", r.ID)
 		return []world.NodeID{nth(followers, sel.N)}
 	case SelectHeldStore:
-		held, _ := As[heldNode](t)
+		held, _ := target.As[heldNode](t)
 		if !slices.Contains(stores, world.NodeID(held)) {
 			skipf("no node has been held")
 		}
 		return []world.NodeID{world.NodeID(held)}
 	case SelectMajority:
 		r := selectRegion(t, sel.N)
-		followers := nonEmpty(r.followers(), "region %d has no replica besides its leader", r.ID)
+		followers := nonEmpty(r.Followers(), "region %d has no replica besides its leader", r.ID)
 		quorum := len(r.Peers)/2 + 1
 		return followers[:min(len(followers), quorum)]
 	case SelectStores:
@@ -159,7 +160,7 @@ func (sel Selector) selectNodes(t Target) []world.NodeID {
 }
 
 // resolveUp is like resolve, but returns only the nodes that are up.
-func (sel Selector) resolveUp(t Target) []world.NodeID {
+func (sel Selector) resolveUp(t target.Target) []world.NodeID {
 	nodes := sel.resolve(t)
 	up := nonEmpty(upOnly(t, nodes), "%s already down", formatNodes(t, nodes))
 	sel.note(t, up)
@@ -168,7 +169,7 @@ func (sel Selector) resolveUp(t Target) []world.NodeID {
 
 // resolveInService returns the first selected store that is not being decommissioned. It skips the
 // fault if there is none.
-func (sel Selector) resolveInService(t Target) world.NodeID {
+func (sel Selector) resolveInService(t target.Target) world.NodeID {
 	nodes := sel.resolve(t)
 	inService := without(nodes, decommissionedStores(t))
 	return sel.narrow(t, nonEmpty(inService, "%s is already being decommissioned", formatNodes(t, nodes))[0])
@@ -183,7 +184,7 @@ func nonEmpty(nodes []world.NodeID, format string, args ...any) []world.NodeID {
 }
 
 // selectPDLeader returns PD's leader. It skips the fault if the leader is unknown.
-func selectPDLeader(t Target) world.NodeID {
+func selectPDLeader(t target.Target) world.NodeID {
 	leader := pdLeader(t)
 	if leader == 0 {
 		skipf("%s has no known leader", pdName(t))

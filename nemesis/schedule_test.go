@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -86,7 +87,7 @@ func anyFault(t *rapid.T) Fault {
 	case 19:
 		percent := func(label string) uint64 { return rapid.Uint64Range(0, 100).Draw(t, label) }
 		slow := time.Duration(rapid.IntRange(0, 5000).Draw(t, "slow")) * time.Millisecond
-		return netFault{anyNodeSelector(t), LinkFault{
+		return netFault{anyNodeSelector(t), world.LinkFault{
 			Loss: percent("loss"), Duplicate: percent("duplicate"), Reorder: percent("reorder"), Replay: percent("replay"), Delay: slow,
 		}}
 	case 20:
@@ -133,8 +134,8 @@ func anyFault(t *rapid.T) Fault {
 	case 16:
 		return decommissionFault{anySelector(t, "nodes")}
 	case 3:
-		f := crashAt{Point: anyPoint(t), Nodes: anySelector(t, "nodes"), Act: Act{Kind: ActKind(rapid.IntRange(0, 2).Draw(t, "act"))}}
-		if f.Act.Kind == ActDelay {
+		f := crashAt{Point: anyPoint(t), Nodes: anySelector(t, "nodes"), Act: target.Act{Kind: target.ActKind(rapid.IntRange(0, 2).Draw(t, "act"))}}
+		if f.Act.Kind == target.ActDelay {
 			f.Act.By = time.Duration(rapid.Int64Range(1, int64(delayMax)).Draw(t, "by"))
 		}
 		return f
@@ -181,9 +182,9 @@ func anyFault(t *rapid.T) Fault {
 		after := time.Duration(rapid.IntRange(0, 5000).Draw(t, "after")) * time.Millisecond
 		return divergentLog{n("region"), rapid.Uint64().Draw(t, "clients"), after, rapid.Bool().Draw(t, "asks")}
 	case 31:
-		f := delayMessages{What: HeldKind(rapid.IntRange(int(HeldLog), int(HeldVotes)).Draw(t, "what")), Region: n("region"), On: n("on")}
-		if f.What != HeldVotes {
-			f.Renew = f.What == HeldSnapshot && rapid.Bool().Draw(t, "replace-member")
+		f := delayMessages{What: target.HeldKind(rapid.IntRange(int(target.HeldLog), int(target.HeldVotes)).Draw(t, "what")), Region: n("region"), On: n("on")}
+		if f.What != target.HeldVotes {
+			f.Renew = f.What == target.HeldSnapshot && rapid.Bool().Draw(t, "replace-member")
 			f.Fault = rapid.SampledFrom([]Fault{splitFault{Region: n("of")}, transferLeaderFault{n("of"), n("to")}, Merge{Region: n("of")}}).Draw(t, "change")
 		}
 		return f
@@ -192,11 +193,11 @@ func anyFault(t *rapid.T) Fault {
 	case 28:
 		return adminCommand{What: rapid.StringMatching(`[a-z]+(-[a-z]+)?`).Draw(t, "what"), Nodes: anySelector(t, "nodes")}
 	case 32:
-		return damageFile{anySelector(t, "nodes"), DataFault(rapid.IntRange(int(FlipBit), int(ZeroBlock)).Draw(t, "how")), n("choice")}
+		return damageFile{anySelector(t, "nodes"), target.DataFault(rapid.IntRange(int(target.FlipBit), int(target.ZeroBlock)).Draw(t, "how")), n("choice")}
 	case 17:
 		nodes := anySelector(t, "nodes")
-		return rapid.SampledFrom([]Fault{wipeNode{nodes, WipeInPlace}, wipeNode{nodes, LoseDisk}, stopFault{nodes},
-			adminCommandAt{"compact", nodes, AtElection}, CrashOn{OnAdminCommand, nodes, true}}).Draw(t, "of processes")
+		return rapid.SampledFrom([]Fault{wipeNode{nodes, target.WipeInPlace}, wipeNode{nodes, target.LoseDisk}, stopFault{nodes},
+			adminCommandAt{"compact", nodes, target.AtElection}, CrashOn{target.OnAdminCommand, nodes, true}}).Draw(t, "of processes")
 	case 29:
 		return replaceMember{anySelector(t, "nodes")}
 	case 30:
@@ -270,10 +271,10 @@ func TestFaultText(t *testing.T) {
 		"deposed-leader newcomer region(3)":                           isolatedNewVoter{3},
 		"deposed-leader tail region(3) clients=0x5 after 0.020s":      divergentLog{3, 5, 20 * time.Millisecond, false},
 		"deposed-leader tail region(3) clients=0x5 after 0.020s asks": divergentLog{3, 5, 20 * time.Millisecond, true},
-		"delay-messages log region(3) on(1): split region(0)":         delayMessages{What: HeldLog, Region: 3, On: 1, Fault: splitFault{}},
-		"delay-messages snapshot region(3) on(1): conf-change add region(0) on(2)": delayMessages{What: HeldSnapshot, Region: 3, On: 1, Fault: ConfChange{Kind: AddReplica, To: 2}},
-		"delay-messages snapshot region(3) on(1) renew: split region(0)":           delayMessages{What: HeldSnapshot, Region: 3, On: 1, Renew: true, Fault: splitFault{}},
-		"delay-messages removal region(3) on(1)":                                   delayMessages{What: HeldVotes, Region: 3, On: 1},
+		"delay-messages log region(3) on(1): split region(0)":         delayMessages{What: target.HeldLog, Region: 3, On: 1, Fault: splitFault{}},
+		"delay-messages snapshot region(3) on(1): conf-change add region(0) on(2)": delayMessages{What: target.HeldSnapshot, Region: 3, On: 1, Fault: ConfChange{Kind: AddReplica, To: 2}},
+		"delay-messages snapshot region(3) on(1) renew: split region(0)":           delayMessages{What: target.HeldSnapshot, Region: 3, On: 1, Renew: true, Fault: splitFault{}},
+		"delay-messages removal region(3) on(1)":                                   delayMessages{What: target.HeldVotes, Region: 3, On: 1},
 		"bit-rot any(3) log(99)":                                                   corruptLog{Nodes: Selector{Kind: SelectAny, N: 3}, Record: 99},
 		"decommission store(2)":                                                    decommissionFault{Store(2)},
 		"decommission leader(3)":                                                   decommissionFault{leaderSelector(3)},
@@ -286,14 +287,14 @@ func TestFaultText(t *testing.T) {
 		"restart rolling all":                                                      restartFault{Rolling: true, Nodes: Selector{Kind: SelectAll}},
 		"restart loop leader(1) times(4)":                                          restartFault{Nodes: leaderSelector(1), Times: 4},
 		"restart loop leader(1) times(4) late(0.250s)":                             restartFault{Nodes: leaderSelector(1), Times: 4, Late: 250 * time.Millisecond},
-		"net store(2) loss(5) duplicate(6) reorder(7) delay(0.080s)":               netFault{Store(2), LinkFault{Loss: 5, Duplicate: 6, Reorder: 7, Delay: 80 * time.Millisecond}},
-		"net store(2) loss(5) duplicate(6) reorder(7) replay(8) delay(0.000s)":     netFault{Store(2), LinkFault{Loss: 5, Duplicate: 6, Reorder: 7, Replay: 8}},
-		"disk store(2) slow(0.080s)":                                               diskFault{Store(2), DiskFault{Slow: 80 * time.Millisecond}},
-		"disk store(1) full":                                                       diskFault{Store(1), DiskFault{Full: true}},
-		"disk leader(1) low":                                                       diskFault{leaderSelector(1), DiskFault{Low: true}},
-		"disk store(1) unreadable":                                                 diskFault{Store(1), DiskFault{Unreadable: true}},
-		"disk pd any(1) stalls":                                                    diskFault{pdMemberSelector(1), DiskFault{Stalls: true}},
-		"disk leader(2) fails":                                                     diskFault{leaderSelector(2), DiskFault{Fails: true}},
+		"net store(2) loss(5) duplicate(6) reorder(7) delay(0.080s)":               netFault{Store(2), world.LinkFault{Loss: 5, Duplicate: 6, Reorder: 7, Delay: 80 * time.Millisecond}},
+		"net store(2) loss(5) duplicate(6) reorder(7) replay(8) delay(0.000s)":     netFault{Store(2), world.LinkFault{Loss: 5, Duplicate: 6, Reorder: 7, Replay: 8}},
+		"disk store(2) slow(0.080s)":                                               diskFault{Store(2), world.DiskFault{Slow: 80 * time.Millisecond}},
+		"disk store(1) full":                                                       diskFault{Store(1), world.DiskFault{Full: true}},
+		"disk leader(1) low":                                                       diskFault{leaderSelector(1), world.DiskFault{Low: true}},
+		"disk store(1) unreadable":                                                 diskFault{Store(1), world.DiskFault{Unreadable: true}},
+		"disk pd any(1) stalls":                                                    diskFault{pdMemberSelector(1), world.DiskFault{Stalls: true}},
+		"disk leader(2) fails":                                                     diskFault{leaderSelector(2), world.DiskFault{Fails: true}},
 		"clock store(2) jump(1.200s)":                                              clockFault{Nodes: Store(2), Jump: 1200 * time.Millisecond},
 		"clock pd all speed(50)":                                                   clockFault{Nodes: everyPDMember, Speed: 50},
 		"clock all back(3600.000s)":                                                clockFault{Nodes: Selector{Kind: SelectAll}, Back: time.Hour},
@@ -304,8 +305,8 @@ func TestFaultText(t *testing.T) {
 		"hold tasks all":                                                           holdTasks{everyStore},
 		"kill majority(1) process":                                                 killProcess{Selector{SelectMajority, 1}},
 		"admin-command compact leader(0)":                                          adminCommand{"compact", leaderSelector(0)},
-		"crash-on rename store(2) process":                                         CrashOn{OnRename, Store(2), true},
-		"crash-on new-leader all":                                                  CrashOn{OnNewLeader, Selector{Kind: SelectAll}, false},
+		"crash-on rename store(2) process":                                         CrashOn{target.OnRename, Store(2), true},
+		"crash-on new-leader all":                                                  CrashOn{target.OnNewLeader, Selector{Kind: SelectAll}, false},
 		"replace-member store(2)":                                                  replaceMember{Store(2)},
 		"delayed-leader first(0.900s) others(1.500s) heard(4.000s) times(3)":       delayedLeader{900 * time.Millisecond, 1500 * time.Millisecond, 4 * time.Second, 3},
 		"split region(9)":                                                          splitFault{Region: 9},
@@ -456,7 +457,7 @@ func FuzzParseSchedule(f *testing.F) {
 }
 
 var _ world.Proc = (*fakeProc)(nil)
-var _ Target = (*fakeTarget)(nil)
+var _ target.Target = (*fakeTarget)(nil)
 
 // ParseFault parses the output of [Text]. An error gives the column and the expected input.
 func ParseFault(text string) (Fault, error) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
 )
 
 // Selection is a set of variants, and an upper bound on the faults of a run or a step. Each element
@@ -203,7 +204,7 @@ func partsOf(f Fault) (parts []Fault) {
 	case transferPDFault:
 		addIf(f.DropRequest, pdPartition(everyPDMember, true /* fromOthers */, 0 /* stores */))
 	case delayMessages:
-		addIf(f.What != HeldLog, confChange)
+		addIf(f.What != target.HeldLog, confChange)
 		addIf(f.Fault != nil, f.Fault)
 	case interruptFault:
 		addIf(f.Event == eventTransfer, transferLeaderFault{}, transferPDFault{})

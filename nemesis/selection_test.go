@@ -12,6 +12,7 @@ import (
 
 	"ordeal/internal/testutil"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
 )
 
 func TestParseSelection(t *testing.T) {
@@ -76,7 +77,7 @@ func TestOnlyNamedVariantsAreMissed(t *testing.T) {
 func generateAll(seed uint64, s Selection) (all Schedule) {
 	store := storeOptions
 	store.LossyStart = true
-	store.States = append([]TriggerState{{State: "pd-reserved"}, {State: "merging", By: "merge"}}, store.States...)
+	store.States = append([]target.TriggerState{{State: "pd-reserved"}, {State: "merging", By: "merge"}}, store.States...)
 	leased := store
 	leased.Lease = time.Second
 	for _, opts := range []Options{store, leased, OptionsFor(newProcessTarget(5))} {

@@ -10,6 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -114,7 +115,7 @@ func RunContention(p world.Proc, in *Injector, newContender NewContender) (unfit
 	rng := in.Step.Rand(0)
 	count := min(contentionRegions, len(regions))
 	busy := regionAt(in.target, rng.Uint64N(uint64(len(regions))))
-	first := slices.IndexFunc(regions, func(r Region) bool { return r.ID == busy.ID }) - rng.IntN(count)
+	first := slices.IndexFunc(regions, func(r target.Region) bool { return r.ID == busy.ID }) - rng.IntN(count)
 	regions = regions[max(0, min(first, len(regions)-count)):][:count]
 	c := &contention{
 		Injector:      in,
@@ -131,9 +132,9 @@ func RunContention(p world.Proc, in *Injector, newContender NewContender) (unfit
 	if newContender != nil {
 		c.contender = newContender(rng, c.start, c.end)
 	}
-	defer in.Visit(Visit{Pause: in.Election / contentionVisitsPerElection}, regions...)()
-	if feed, ok := As[ChangeFeed](in.target); ok {
-		defer feed.WatchChanges(func(change Change) { c.react(p.Now(), change) })()
+	defer in.Visit(target.Visit{Pause: in.Election / contentionVisitsPerElection}, regions...)()
+	if feed, ok := target.As[target.ChangeFeed](in.target); ok {
+		defer feed.WatchChanges(func(change target.Change) { c.react(p.Now(), change) })()
 	}
 	c.finish(p, c.follow(p, plan)+1)
 	return ""
@@ -224,10 +225,10 @@ func (c *contention) finish(p world.Proc, interruption int) {
 // interruptChange crashes the leader of a region that is in the middle of a change, if there is one.
 // The store stays down until the others have completed the change.
 func (c *contention) interruptChange(p world.Proc, action int) {
-	changing := func() []Region {
-		return filter(c.regionsIn(c.start, c.end), func(r Region) bool { return r.Merging || r.Joint })
+	changing := func() []target.Region {
+		return filter(c.regionsIn(c.start, c.end), func(r target.Region) bool { return r.Merging || r.Joint })
 	}
-	led := filter(changing(), func(r Region) bool { return r.Leader != 0 })
+	led := filter(changing(), func(r target.Region) bool { return r.Leader != 0 })
 	if len(led) == 0 {
 		return
 	}
@@ -261,8 +262,8 @@ func (c *contention) reactionNumber(now world.Time, kind string) int {
 
 // react may follow an event with an admin request for one of the regions involved. If a change is under
 // way, it may also make one of their replicas miss the rest of it.
-func (c *contention) react(now world.Time, change Change) {
-	if change.Kind != Activity && !change.Done {
+func (c *contention) react(now world.Time, change target.Change) {
+	if change.Kind != target.Activity && !change.Done {
 		return
 	}
 	regions := []uint64{change.Region, change.Other}
@@ -276,7 +277,7 @@ func (c *contention) react(now world.Time, change Change) {
 	number = c.reactionNumber(now, "lag")
 	if rng := c.Step.Rand(number); xrand.OneIn(rng, lagOdds) && c.Step.Performs(number) {
 		c.startAction(number, rng, func(a *Administrator) {
-			isInvolved := func(r Region) bool { return slices.Contains(regions, r.ID) }
+			isInvolved := func(r target.Region) bool { return slices.Contains(regions, r.ID) }
 			delayLog(a, filter(c.regionsIn(c.start, c.end), isInvolved))
 		})
 	}

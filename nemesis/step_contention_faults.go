@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -26,31 +27,31 @@ const (
 // of the region r on the store n.
 var periodFaults = []struct {
 	odds   int
-	inject func(a *Administrator, r Region, n world.NodeID)
+	inject func(a *Administrator, r target.Region, n world.NodeID)
 }{
 	{odds: 1, inject: delayLogTo},
-	{odds: 1, inject: func(a *Administrator, _ Region, n world.NodeID) {
-		if has[HeldMessages](a.target) { // only a simulated network knows its old messages
-			a.Do(netFault{Nodes: Store(n), LinkFault: LinkFault{Replay: contentionReplayPercent}})
+	{odds: 1, inject: func(a *Administrator, _ target.Region, n world.NodeID) {
+		if has[target.Messages](a.target) { // only a simulated network knows its old messages
+			a.Do(netFault{Nodes: Store(n), LinkFault: world.LinkFault{Replay: contentionReplayPercent}})
 		}
 	}},
-	{odds: rareFaultOdds, inject: func(a *Administrator, _ Region, _ world.NodeID) {
+	{odds: rareFaultOdds, inject: func(a *Administrator, _ target.Region, _ world.NodeID) {
 		a.Do(garbleFault{Pick: a.Rand.Uint64N(ordinalLimit)})
 	}},
-	{odds: rareFaultOdds, inject: func(a *Administrator, r Region, _ world.NodeID) {
-		a.Do(heldMessages{What: HeldSnapshot, Region: r.ID})
+	{odds: rareFaultOdds, inject: func(a *Administrator, r target.Region, _ world.NodeID) {
+		a.Do(heldMessages{What: target.HeldSnapshot, Region: r.ID})
 	}},
-	{odds: rareFaultOdds, inject: func(a *Administrator, _ Region, n world.NodeID) {
+	{odds: rareFaultOdds, inject: func(a *Administrator, _ target.Region, n world.NodeID) {
 		if _, points := SplitPoints(failpointsOf(a.target)); len(points) > 0 {
 			a.Do(ErrorsAt(xrand.Pick(a.Rand, points...), n))
 		}
 	}},
-	{odds: rareFaultOdds, inject: func(a *Administrator, _ Region, n world.NodeID) {
+	{odds: rareFaultOdds, inject: func(a *Administrator, _ target.Region, n world.NodeID) {
 		a.Do(PowerLoss(a.target, n)).Heal(a.Proc)
 	}},
-	{odds: rareFaultOdds, inject: func(a *Administrator, _ Region, n world.NodeID) { a.Do(Isolation(a.target, n)) }},
-	{odds: rareFaultOdds, inject: func(a *Administrator, _ Region, n world.NodeID) {
-		a.Do(DiskFaultOn(n, DiskFault{Slow: contentionSyncDelay}))
+	{odds: rareFaultOdds, inject: func(a *Administrator, _ target.Region, n world.NodeID) { a.Do(Isolation(a.target, n)) }},
+	{odds: rareFaultOdds, inject: func(a *Administrator, _ target.Region, n world.NodeID) {
+		a.Do(DiskFaultOn(n, world.DiskFault{Slow: contentionSyncDelay}))
 	}},
 }
 
@@ -76,24 +77,24 @@ func (c *contention) planPeriods(rng *rand.Rand) (plan []plannedAction) {
 
 // randomReplica returns one of the regions, and the store of one of its replicas. The store is 0 if there
 // is none.
-func randomReplica(rng *rand.Rand, regions []Region) (Region, world.NodeID) {
-	regions = filter(regions, func(r Region) bool { return len(r.Peers) > 0 })
+func randomReplica(rng *rand.Rand, regions []target.Region) (target.Region, world.NodeID) {
+	regions = filter(regions, func(r target.Region) bool { return len(r.Peers) > 0 })
 	if len(regions) == 0 {
-		return Region{}, 0
+		return target.Region{}, 0
 	}
 	r := xrand.Pick(rng, regions...)
-	return r, xrand.Pick(rng, r.stores()...)
+	return r, xrand.Pick(rng, r.Stores()...)
 }
 
 // delayFollower makes a random follower of the step's regions lag.
 func (c *contention) delayFollower(a *Administrator) {
-	if r, _ := randomReplica(a.Rand, c.regionsIn(c.start, c.end)); len(r.followers()) > 0 {
-		delayLogTo(a, r, xrand.Pick(a.Rand, r.followers()...))
+	if r, _ := randomReplica(a.Rand, c.regionsIn(c.start, c.end)); len(r.Followers()) > 0 {
+		delayLogTo(a, r, xrand.Pick(a.Rand, r.Followers()...))
 	}
 }
 
 // delayLog calls delayLogTo for a random replica of the regions, if there is one.
-func delayLog(a *Administrator, regions []Region) {
+func delayLog(a *Administrator, regions []target.Region) {
 	if r, n := randomReplica(a.Rand, regions); n != 0 {
 		delayLogTo(a, r, n)
 	}
@@ -105,14 +106,14 @@ const lagDivisor = 3
 // delayLogTo holds back the log of a region from a store. For the leader's store, it holds back the log from
 // all followers, so that proposals accumulate. If the target cannot hold single messages, all messages to
 // the store arrive late instead.
-func delayLogTo(a *Administrator, r Region, n world.NodeID) {
+func delayLogTo(a *Administrator, r target.Region, n world.NodeID) {
 	switch {
-	case !has[HeldMessages](a.target):
+	case !has[target.Messages](a.target):
 		a.Do(slowLinks{From: everyStore, Nodes: Store(n), By: (a.Election / lagDivisor).Truncate(time.Millisecond)})
 	case n == r.Leader:
-		a.Do(heldMessages{What: HeldLog, Region: r.ID})
+		a.Do(heldMessages{What: target.HeldLog, Region: r.ID})
 	default:
-		a.Do(heldMessages{What: HeldLog, Region: r.ID, To: uint64(n)})
+		a.Do(heldMessages{What: target.HeldLog, Region: r.ID, To: uint64(n)})
 	}
 }
 
@@ -141,7 +142,7 @@ func (c *faultContender) Request(a *Administrator, preferred ...uint64) {
 		return
 	}
 	regions := a.regionsIn(c.start, c.end)
-	if some := filter(regions, func(r Region) bool { return slices.Contains(preferred, r.ID) }); len(some) > 0 {
+	if some := filter(regions, func(r target.Region) bool { return slices.Contains(preferred, r.ID) }); len(some) > 0 {
 		regions = some
 	}
 	r, victim := randomReplica(a.Rand, regions)

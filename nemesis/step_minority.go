@@ -9,6 +9,7 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -85,8 +86,8 @@ func ChooseMinority(p world.Proc, in *Injector, rng *rand.Rand, syncDelay time.D
 }
 
 // participatingPDs returns the members of PD that can vote.
-func participatingPDs(t Target) []world.NodeID {
-	faults, ok := As[PDFaults](t)
+func participatingPDs(t target.Target) []world.NodeID {
+	faults, ok := target.As[target.Losses](t)
 	return filter(pdsOf(t), func(n world.NodeID) bool { return !ok || !faults.IsFenced(n) })
 }
 
@@ -102,7 +103,7 @@ func (m *Minority) chooseStores() (chosen []world.NodeID) {
 	size := xrand.Between(m.rng, 1, max(1, (len(stores)-1)/2))
 	for _, n := range candidates {
 		more := append(slices.Clone(chosen), n)
-		lacksQuorum := func(r Region) bool { return !r.hasQuorumWithout(more) }
+		lacksQuorum := func(r target.Region) bool { return !hasQuorumWithout(r, more) }
 		if len(chosen) < size && len(regions) > 0 && !slices.ContainsFunc(regions, lacksQuorum) {
 			chosen = more
 		}
@@ -112,8 +113,8 @@ func (m *Minority) chooseStores() (chosen []world.NodeID) {
 }
 
 // hasQuorumWithout reports whether the region can certainly commit entries without some stores.
-func (r Region) hasQuorumWithout(stores []world.NodeID) bool {
-	return !r.Joint && 2*len(without(r.voters(), stores)) > len(r.voters())
+func hasQuorumWithout(r target.Region, stores []world.NodeID) bool {
+	return !r.Joint && 2*len(without(r.Voters(), stores)) > len(r.Voters())
 }
 
 // minorityOption is a possible minority, with its relative frequency.
@@ -147,21 +148,21 @@ func (m *Minority) storeFaults(stores []world.NodeID, syncDelay time.Duration) (
 	add(1, MinorityDeaf, Partition{First: rest, Second: nodes, OneWay: true, PD: SideBoth, Clients: SideBoth})
 	add(1, MinorityBridged, shapeFault{Kind: shapeBridge, Mask: maskOf(t, stores), Over: uint64(bridge)})
 	add(1, MinorityRestarting, restartFault{Nodes: nodes, Times: 1})
-	if has[Processes](t) {
+	if has[target.Processes](t) {
 		// A server with a full disk may well keep its leadership, and one without its coordinator its shards.
-		add(1, MinoritySlowDisk, diskFault{Nodes: nodes, DiskFault: DiskFault{Slow: syncDelay}})
+		add(1, MinoritySlowDisk, diskFault{Nodes: nodes, DiskFault: world.DiskFault{Slow: syncDelay}})
 		return options
 	}
 	add(3, MinoritySlowDisk, m.slowDisks(nodes, syncDelay))
-	add(1, MinorityFullDisk, diskFault{Nodes: nodes, DiskFault: DiskFault{Low: true}})
+	add(1, MinorityFullDisk, diskFault{Nodes: nodes, DiskFault: world.DiskFault{Low: true}})
 	add(3, MinorityWithoutPD, SeparationFromPD(t, stores...))
 	return options
 }
 
 // slowDisks returns a fault that delays syncs by up to syncDelay, in a random pattern if the system has any.
 func (m *Minority) slowDisks(nodes Selector, syncDelay time.Duration) Fault {
-	if !has[DelayPatterns](m.in.target) {
-		return diskFault{Nodes: nodes, DiskFault: DiskFault{Slow: syncDelay}}
+	if !target.TraitsOf(m.in.target).DelayPatterns {
+		return diskFault{Nodes: nodes, DiskFault: world.DiskFault{Slow: syncDelay}}
 	}
 	return diskFault{Nodes: nodes, DiskFault: randomDelays(m.rng, syncDelay, m.in.Election)}
 }
@@ -173,7 +174,7 @@ func (m *Minority) pdFaults(member world.NodeID, syncDelay time.Duration) []mino
 		{weight: 1, kind: MinorityDown, nodes: nodes, fault: PowerLoss(m.in.target, member)},
 		{weight: 1, kind: MinorityIsolated, nodes: nodes, fault: Isolation(m.in.target, member)},
 	}
-	if t := m.in.target; !has[Processes](t) {
+	if t := m.in.target; !has[target.Processes](t) {
 		leader := cmp.Or(pdLeader(t), member)
 		slow := m.slowDisks(selectorOf(t, leader), syncDelay)
 		nodes = []world.NodeID{leader}
@@ -184,8 +185,8 @@ func (m *Minority) pdFaults(member world.NodeID, syncDelay time.Duration) []mino
 
 // stoppage returns the fault that keeps stores down. It spares the unsynced writes of a process, whose
 // loss is a test of durability and not of availability.
-func stoppage(t Target, stores Selector) Fault {
-	if has[Processes](t) {
+func stoppage(t target.Target, stores Selector) Fault {
+	if has[target.Processes](t) {
 		return killProcess{Nodes: stores}
 	}
 	return killFault{Nodes: stores}
@@ -216,23 +217,23 @@ func (m *Minority) IsUnreachable() bool {
 // LeavesQuorums reports whether all regions still have a quorum without the minority. The system may have
 // moved replicas since the minority was chosen.
 func (m *Minority) LeavesQuorums() bool {
-	return !slices.ContainsFunc(m.in.Regions(), func(r Region) bool { return !r.hasQuorumWithout(m.Nodes) })
+	return !slices.ContainsFunc(m.in.Regions(), func(r target.Region) bool { return !hasQuorumWithout(r, m.Nodes) })
 }
 
 // Regions returns up to n regions to observe: first those that the minority leads, and then those of which
 // it has replicas.
-func (m *Minority) Regions(n int) []Region {
-	rank := func(r Region) int {
+func (m *Minority) Regions(n int) []target.Region {
+	rank := func(r target.Region) int {
 		switch {
 		case slices.Contains(m.Nodes, r.Leader):
 			return 0
-		case len(without(r.stores(), m.Nodes)) < len(r.Peers):
+		case len(without(r.Stores(), m.Nodes)) < len(r.Peers):
 			return 1
 		}
 		return 2
 	}
 	regions := regionsFrom(m.in.target, m.rng.Uint64N(ordinalLimit))
-	slices.SortStableFunc(regions, func(a, b Region) int { return rank(a) - rank(b) })
+	slices.SortStableFunc(regions, func(a, b target.Region) int { return rank(a) - rank(b) })
 	return regions[:min(len(regions), n)]
 }
 
@@ -266,7 +267,7 @@ func (m *Minority) DisturbQuorum(p world.Proc, action int, d time.Duration) (res
 		pauseFault{Nodes: victim},
 		Partition{First: victim, Second: rest, PD: SideBoth, Clients: SideBoth},
 	}
-	if !has[Processes](t) {
+	if !has[target.Processes](t) {
 		faults = append(faults, SeparationFromPD(t, storesOf(t)...))
 	}
 	faults = filter(faults, m.in.CanInject)
@@ -284,7 +285,7 @@ func (m *Minority) DisturbQuorum(p world.Proc, action int, d time.Duration) (res
 // widens the races of what follows.
 func (m *Minority) SlowQuorumDisks(p world.Proc, action int, delay time.Duration) {
 	others := selectorOfStores(m.in.target, without(storesOf(m.in.target), m.Nodes))
-	m.in.Inject(p, action, diskFault{Nodes: others, DiskFault: DiskFault{Slow: delay}})
+	m.in.Inject(p, action, diskFault{Nodes: others, DiskFault: world.DiskFault{Slow: delay}})
 }
 
 // Transfer asks the leader of the region at a key to hand over to a voter outside the minority. It repeats
@@ -309,7 +310,7 @@ func (m *Minority) Transfer(
 	for attempts < transferAttemptsMin || p.Now().Sub(began) < limit {
 		before()
 		r := in.RegionAt(key)
-		targets := upOnly(in.target, without(r.voters(), append([]world.NodeID{first.Leader}, m.Nodes...)))
+		targets := upOnly(in.target, without(r.Voters(), append([]world.NodeID{first.Leader}, m.Nodes...)))
 		if hasChanged() || len(targets) == 0 || in.Failed() || p.Now().Sub(began) > transferAttemptsMin*limit {
 			return failure, attempts > 0
 		}
@@ -332,7 +333,7 @@ func (m *Minority) Transfer(
 		result = "failed: " + last.Err.Error()
 	}
 	leader := phrase.Node(first.Leader, NameOf(in.target, first.Leader))
-	if has[RegionMap](in.target) {
+	if has[target.RegionMap](in.target) {
 		leader = phrase.Format("%s, the leader of %s,", leader, phrase.Region(first.ID))
 	}
 	return phrase.Format("%s has kept its leadership through %d consecutive transfers to healthy nodes in %v; "+

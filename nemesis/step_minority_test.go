@@ -16,13 +16,13 @@ import (
 func TestMinorityLeavesPDAQuorum(t *testing.T) {
 	t.Parallel()
 	chosenMembers := func(pds, wiped []world.NodeID) (chosen []world.NodeID) {
-		target := newFake(5)
-		target.pds, target.fenced = pds, wiped
-		in := NewInjector(target, Step{}, target.p.Now)
+		system := newFake(5)
+		system.pds, system.fenced = pds, wiped
+		in := NewInjector(system, Step{}, system.p.Now)
 		for seed := range uint64(50 * pdMinorityOdds) {
-			m, unfit := ChooseMinority(target.p, in, rand.New(rand.NewPCG(seed, 0)), time.Second)
+			m, unfit := ChooseMinority(system.p, in, rand.New(rand.NewPCG(seed, 0)), time.Second)
 			require.Empty(t, unfit)
-			chosen = append(chosen, without(m.Nodes, target.stores)...)
+			chosen = append(chosen, without(m.Nodes, system.stores)...)
 		}
 		slices.Sort(chosen)
 		return slices.Compact(chosen)

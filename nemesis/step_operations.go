@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -16,7 +17,7 @@ type Operation struct {
 	Name string
 	// Request makes one attempt. The system may still be working on a request that it has accepted. The
 	// result is skipped if the region's state or the step rules the operation out.
-	Request func(*Administrator, Region) Injection
+	Request func(*Administrator, target.Region) Injection
 }
 
 // The operations. Those that concern a follower choose the administrator's victim.
@@ -57,15 +58,15 @@ func (a *Administrator) Perform(op Operation, key []byte) Injection {
 }
 
 // split splits a region in two.
-func (a *Administrator) split(r Region) Injection {
-	if has[BatchSplits](a.target) {
+func (a *Administrator) split(r target.Region) Injection {
+	if has[target.BatchSplits](a.target) {
 		return a.splitInto(r, 2)
 	}
 	return a.Do(aimAt(a.target, r, func(region uint64) Fault { return splitFault{Region: region} }))
 }
 
 // splitInto splits a region into up to n parts. Either the first or the last keeps its ID.
-func (a *Administrator) splitInto(r Region, n int) Injection {
+func (a *Administrator) splitInto(r target.Region, n int) Injection {
 	right := xrand.OneIn(a.Rand, 2)
 	return a.Do(aimAt(a.target, r, func(region uint64) Fault {
 		batch := batchSplit{Region: region, Keys: uint64(n - 1), Right: right}
@@ -77,29 +78,29 @@ func (a *Administrator) splitInto(r Region, n int) Injection {
 }
 
 // neighbor returns a random neighbor with which r can merge, if there is one.
-func (a *Administrator) neighbor(r Region) (neighbor Region, ok bool) {
-	precedes := func(x, y Region) bool { return len(x.End) > 0 && bytes.Equal(x.End, y.Start) }
-	hasOnlyVoters := func(x Region) bool { return !x.Joint && len(x.voters()) == len(x.Peers) }
-	candidates := filter(a.Regions(), func(n Region) bool {
-		return (precedes(r, n) || precedes(n, r)) && hasOnlyVoters(n) && slices.Equal(r.voters(), n.voters())
+func (a *Administrator) neighbor(r target.Region) (neighbor target.Region, ok bool) {
+	precedes := func(x, y target.Region) bool { return len(x.End) > 0 && bytes.Equal(x.End, y.Start) }
+	hasOnlyVoters := func(x target.Region) bool { return !x.Joint && len(x.Voters()) == len(x.Peers) }
+	candidates := filter(a.Regions(), func(n target.Region) bool {
+		return (precedes(r, n) || precedes(n, r)) && hasOnlyVoters(n) && slices.Equal(r.Voters(), n.Voters())
 	})
 	if len(candidates) == 0 || !hasOnlyVoters(r) {
-		return Region{}, false
+		return target.Region{}, false
 	}
 	return xrand.Pick(a.Rand, candidates...), true
 }
 
 // mergeOut merges a region into a neighbor.
-func (a *Administrator) mergeOut(r Region) Injection {
-	target, ok := a.neighbor(r)
+func (a *Administrator) mergeOut(r target.Region) Injection {
+	system, ok := a.neighbor(r)
 	if !ok {
 		return a.Do(nil)
 	}
-	return a.Do(mergeInto(a.target, r, target))
+	return a.Do(mergeInto(a.target, r, system))
 }
 
 // mergeIn merges a neighbor into a region.
-func (a *Administrator) mergeIn(r Region) Injection {
+func (a *Administrator) mergeIn(r target.Region) Injection {
 	source, ok := a.neighbor(r)
 	if !ok {
 		return a.Do(nil)
@@ -109,22 +110,22 @@ func (a *Administrator) mergeIn(r Region) Injection {
 
 // mergeIntoChangingTarget merges a region into a neighbor whose log holds an uncommitted split, so
 // that the merge must be rolled back.
-func (a *Administrator) mergeIntoChangingTarget(r Region) Injection {
-	target, ok := a.neighbor(r)
+func (a *Administrator) mergeIntoChangingTarget(r target.Region) Injection {
+	into, ok := a.neighbor(r)
 	if !ok || !a.CanInject(Merge{}) {
 		return a.Do(nil)
 	}
-	drop := a.Do(MessageDrop{Type: LogMessages, Region: target.ID})
+	drop := a.Do(MessageDrop{Type: LogMessages, Region: into.ID})
 	if !drop.Accepted() {
 		return drop
 	}
 	defer drop.Heal(a.Proc)
-	a.split(target) // it times out
-	return a.Do(mergeInto(a.target, r, target))
+	a.split(into) // it times out
+	return a.Do(mergeInto(a.target, r, into))
 }
 
 // addLearner adds a learner on a random spare store. The system later promotes or removes it.
-func (a *Administrator) addLearner(r Region) Injection {
+func (a *Administrator) addLearner(r target.Region) Injection {
 	spare := spareStores(a.target, r)
 	if len(spare) == 0 {
 		return a.Do(nil)
@@ -133,7 +134,7 @@ func (a *Administrator) addLearner(r Region) Injection {
 }
 
 // addReplica adds a learner on a store, or a voter if the target or the step has no learners.
-func (a *Administrator) addReplica(r Region, n world.NodeID) Injection {
+func (a *Administrator) addReplica(r target.Region, n world.NodeID) Injection {
 	if learner := addLearnerOn(a.target, r, n); a.CanInject(learner) {
 		return a.Do(learner)
 	}
@@ -141,13 +142,17 @@ func (a *Administrator) addReplica(r Region, n world.NodeID) Injection {
 }
 
 // demote makes the victim a learner.
-func (a *Administrator) demote(r Region) Injection { return a.Do(demoteOn(a.target, r, a.Victim)) }
+func (a *Administrator) demote(r target.Region) Injection {
+	return a.Do(demoteOn(a.target, r, a.Victim))
+}
 
 // remove removes the victim's replica.
-func (a *Administrator) remove(r Region) Injection { return a.Do(RemoveFrom(a.target, r, a.Victim)) }
+func (a *Administrator) remove(r target.Region) Injection {
+	return a.Do(RemoveFrom(a.target, r, a.Victim))
+}
 
 // replace removes the victim's replica, and adds a new one on the same store.
-func (a *Administrator) replace(r Region) Injection {
+func (a *Administrator) replace(r target.Region) Injection {
 	removal := a.remove(r)
 	if now, exists := regionByID(a.target, r.ID); exists && removal.Accepted() {
 		a.addReplica(now, a.Victim)
@@ -156,8 +161,8 @@ func (a *Administrator) replace(r Region) Injection {
 }
 
 // transfer transfers the leadership to a random follower other than the victim.
-func (a *Administrator) transfer(r Region) Injection {
-	candidates := without(r.voters(), []world.NodeID{r.Leader, a.Victim})
+func (a *Administrator) transfer(r target.Region) Injection {
+	candidates := without(r.Voters(), []world.NodeID{r.Leader, a.Victim})
 	if len(candidates) == 0 {
 		return a.Do(nil)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -45,12 +46,6 @@ const (
 	// In one of allRegionsOdds cases, the store gets the log of no region.
 	allRegionsOdds = 3
 )
-
-// LogCompactions is implemented by targets that can make a lagging replica need a snapshot.
-type LogCompactions interface {
-	// ForceCompaction makes the leader of a region drop its applied entries soon.
-	ForceCompaction(region uint64) error
-}
 
 // missedChanges lists the changes that the store may miss. Merges are frequent, because they fail
 // once the store has missed another change of the source.
@@ -99,9 +94,9 @@ func RunStraggler(p world.Proc, in *Injector) (unfit string) {
 	}
 	rng := in.Step.Rand(0)
 	r := xrand.Pick(rng, candidates...)
-	s := &straggler{Injector: in, p: p, rng: rng, victim: xrand.Pick(rng, r.voters()...), start: r.Start, end: r.End}
+	s := &straggler{Injector: in, p: p, rng: rng, victim: xrand.Pick(rng, r.Voters()...), start: r.Start, end: r.End}
 	absence, victimLeads := s.chooseAbsence()
-	visit := Visit{Change: Change{Nodes: []world.NodeID{s.victim}}, Pause: in.Election / stragglerVisitsPerElection}
+	visit := target.Visit{Change: target.Change{Nodes: []world.NodeID{s.victim}}, Pause: in.Election / stragglerVisitsPerElection}
 	defer in.Visit(visit, r)()
 
 	s.prepare(r, victimLeads)
@@ -169,7 +164,7 @@ func (s *straggler) injectAll(faults ...Fault) (heal func()) {
 }
 
 // regions returns the current regions in the step's range.
-func (s *straggler) regions() []Region {
+func (s *straggler) regions() []target.Region {
 	regions := s.regionsIn(s.start, s.end)
 	for _, r := range regions {
 		if !slices.Contains(s.known, r.ID) {
@@ -211,11 +206,11 @@ func (s *straggler) perform(operations []Operation) {
 
 // prepare splits r, so that it yields neighbors on the same stores. The victim then leads one part if
 // victimLeads is set, and none otherwise.
-func (s *straggler) prepare(r Region, victimLeads bool) {
+func (s *straggler) prepare(r target.Region, victimLeads bool) {
 	s.run(func(a *Administrator) {
 		a.splitInto(r, stragglerRegions)
 		s.await(s.p, stragglerWaitElections, func() bool {
-			return !slices.ContainsFunc(s.regions(), func(part Region) bool { return part.Leader == 0 })
+			return !slices.ContainsFunc(s.regions(), func(part target.Region) bool { return part.Leader == 0 })
 		})
 		for i, part := range s.regions() {
 			switch part = s.RegionAt(part.Start); {
@@ -246,7 +241,7 @@ func (s *straggler) dropLogs() (end func()) {
 // awaitOthers waits until each region has a leader other than the victim, and has completed its merge
 // or joint change.
 func (s *straggler) awaitOthers() {
-	isUnsettled := func(r Region) bool { return r.Leader == 0 || r.Leader == s.victim || r.Merging || r.Joint }
+	isUnsettled := func(r target.Region) bool { return r.Leader == 0 || r.Leader == s.victim || r.Merging || r.Joint }
 	s.await(s.p, stragglerWaitElections, func() bool { return !slices.ContainsFunc(s.regions(), isUnsettled) })
 }
 
@@ -254,7 +249,7 @@ func (s *straggler) awaitOthers() {
 func (s *straggler) compactLogs() {
 	s.run(func(a *Administrator) {
 		percent := xrand.Pick(a.Rand, 0, 50, 100)
-		a.CompactLogs(filter(s.regions(), func(Region) bool { return a.Rand.IntN(100) < percent })...)
+		a.CompactLogs(filter(s.regions(), func(target.Region) bool { return a.Rand.IntN(100) < percent })...)
 	})
 }
 
@@ -267,14 +262,14 @@ const (
 
 // CompactLogs makes the lagging replicas of some regions need snapshots, if the target can do that. The
 // clients wake the regions, and write the entries that those replicas miss.
-func (a *Administrator) CompactLogs(regions ...Region) {
-	logs, ok := As[LogCompactions](a.target)
+func (a *Administrator) CompactLogs(regions ...target.Region) {
+	logs, ok := target.As[target.Internals](a.target)
 	if !ok || len(regions) == 0 {
 		return
 	}
 	period := a.Election / compactionDivisor
 	for _, r := range regions {
-		defer a.Visit(Visit{Pause: period / compactionVisits}, r)()
+		defer a.Visit(target.Visit{Pause: period / compactionVisits}, r)()
 	}
 	a.Proc.Sleep(period)
 	for _, r := range regions {
@@ -307,19 +302,19 @@ func (s *straggler) useRecoveredReplicas() {
 }
 
 // makeVictimLead transfers the leadership of a region to the victim.
-func (a *Administrator) makeVictimLead(r Region) Injection {
+func (a *Administrator) makeVictimLead(r target.Region) Injection {
 	return a.Do(transferTo(a.target, r, a.Victim))
 }
 
 // restartVictim briefly cuts the victim's power.
-func (a *Administrator) restartVictim(Region) Injection {
+func (a *Administrator) restartVictim(target.Region) Injection {
 	loss := a.Do(PowerLoss(a.target, a.Victim))
 	loss.Heal(a.Proc)
 	return loss
 }
 
 // neglectVictim only waits.
-func (a *Administrator) neglectVictim(Region) Injection {
+func (a *Administrator) neglectVictim(target.Region) Injection {
 	wait := time.Duration(1+a.Rand.IntN(staleElectionsMax)) * a.Election
 	a.Note(a.Action, phrase.Format("waits for %v", wait))
 	a.Proc.Sleep(wait)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -137,8 +138,8 @@ func TestContentionReactsToEvents(t *testing.T) {
 	b.in.Go(func(p world.Proc) {
 		for range 10 * reactionsMax {
 			p.Sleep(time.Microsecond)
-			b.notify(Change{Kind: RegionSplit, Region: 1001}) // it has not taken effect
-			b.notify(Change{Kind: RegionMerge, Done: true, Region: 1002, Other: 1003})
+			b.notify(target.Change{Kind: target.RegionSplit, Region: 1001}) // it has not taken effect
+			b.notify(target.Change{Kind: target.RegionMerge, Done: true, Region: 1002, Other: 1003})
 		}
 	})
 	b.perform(t, func(p world.Proc) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -14,13 +15,13 @@ import (
 // the function that undoes it; see effects.go and outages.go. A node, link, disk or client recovers when
 // the last fault that affects it ends. The table dates each effect, and so is also the run's record.
 //
-// Add the table to the target with [With], so that [Run], [HealAll] and every [Injector] share it. Each
+// Add the table to the target with [target.With], so that [Run], [HealAll] and every [Injector] share it. Each
 // of them otherwise uses one of its own. A Table is safe for concurrent use.
 type Table struct {
 	// Go, if not nil, starts a proc. A fault then ends on time even while another one blocks the runner.
 	Go func(func(world.Proc))
 
-	target Target
+	target target.Target
 	now    func() world.Time
 	// watched is set if the target reports the starts and stops of its nodes.
 	watched bool
@@ -44,29 +45,29 @@ type Table struct {
 }
 
 // NewTable returns an empty table for a target. now reads the clock of the run.
-func NewTable(t Target, now func() world.Time) *Table {
+func NewTable(t target.Target, now func() world.Time) *Table {
 	tb := newUnwatchedTable(t, now)
-	if events, ok := As[NodeEvents](t); ok {
+	if events, ok := target.As[target.NodeEvents](t); ok {
 		tb.watched = true
-		events.WatchNodes(&NodeWatcher{Started: tb.started, Stopped: tb.stopped, KeptDown: tb.isKeptDown})
+		events.WatchNodes(&target.NodeWatcher{Started: tb.started, Stopped: tb.stopped, KeptDown: tb.isKeptDown})
 	}
 	return tb
 }
 
 // newUnwatchedTable returns a table that polls the nodes.
-func newUnwatchedTable(t Target, now func() world.Time) *Table {
+func newUnwatchedTable(t target.Target, now func() world.Time) *Table {
 	return &Table{target: t, now: now, shared: map[subject][]*effect{}, locks: map[subject]*sync.Mutex{}}
 }
 
 // tableOf returns the table of a target, or else a new one.
-func tableOf(t Target, now func() world.Time) *Table {
-	if tb, ok := As[*Table](t); ok {
+func tableOf(t target.Target, now func() world.Time) *Table {
+	if tb, ok := target.As[*Table](t); ok {
 		return tb
 	}
 	return newUnwatchedTable(t, now)
 }
 
-// StepPosition becomes [world.FaultRecord.Step] of the faults of a target to which [With] has added it.
+// StepPosition becomes [world.FaultRecord.Step] of the faults of a target to which [target.With] has added it.
 type StepPosition int
 
 // rowState is the progress of a fault.
@@ -110,8 +111,8 @@ func newRecord(f Fault, step, entry int) world.FaultRecord {
 }
 
 // add adds a pending fault of the target t. index and action are as in world.FaultRecord.
-func (tb *Table) add(t Target, e Entry, index, action int) *row {
-	step, _ := As[StepPosition](t)
+func (tb *Table) add(t target.Target, e Entry, index, action int) *row {
+	step, _ := target.As[StepPosition](t)
 	w := &row{Entry: e, table: tb, record: newRecord(e.Fault, int(step), index)}
 	w.record.Action = action
 	w.record.Named, w.record.Description = Describe(t, e.Fault)
@@ -238,7 +239,7 @@ func addEvidence(r *world.FaultRecord, e Evidence, err error) {
 // apply injects the fault, without waiting for its condition, and reports whether it remains active. A
 // fault that has failed halfway does so like any other. known is the evidence of the condition. The fault
 // is interrupted if it still waits at the deadline.
-func (w *row) apply(p world.Proc, t Target, known Evidence, deadline world.Time) (_ Injection, lasts bool) {
+func (w *row) apply(p world.Proc, t target.Target, known Evidence, deadline world.Time) (_ Injection, lasts bool) {
 	called := p.Now()
 	w.table.locked(func() {
 		w.state = rowApplying
@@ -247,7 +248,7 @@ func (w *row) apply(p world.Proc, t Target, known Evidence, deadline world.Time)
 	f := unwrapWhen(w.Fault)
 	bounded := &faultProc{Proc: p, began: called, deadline: deadline}
 	chosen := new(choices)
-	applied, err := bounded.apply(f, With(t, w, chosen))
+	applied, err := bounded.apply(f, target.With(t, w, chosen))
 	nodes := disturbedNodes(t, f, applied, chosen)
 	lasts = applied.Skipped == "" && w.For > 0
 	named, description := describe(t, w.Fault, chosen)
@@ -328,14 +329,14 @@ const (
 // out of its joint configuration. Finally it waits until all disk corruption is detected and repaired.
 // Steps for which the target lacks the capability are skipped. HealAll is idempotent, and continues after
 // a step fails.
-func HealAll(p world.Proc, t Target) (Evidence, error) {
+func HealAll(p world.Proc, t target.Target) (Evidence, error) {
 	tb := tableOf(t, p.Now)
 	// The records have the errors. The repairs below repeat whatever has failed.
 	for _, w := range tb.begun() {
 		_ = w.heal(p)
 		_, _ = w.undoAll() // its apply may not have returned
 	}
-	if processes, ok := As[Processes](t); ok {
+	if processes, ok := target.As[target.Processes](t); ok {
 		processes.RestartSurvivors()
 	}
 	// Start PD first, because stores contact it as soon as they are up.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -33,11 +34,11 @@ func TestSubjectRecoversWithItsLastFault(t *testing.T) {
 func TestDiskFaultsCombine(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
-	slow, _ := inject(f, DiskFaultOn(1, DiskFault{Slow: time.Second}))
-	low := NewInjector(With(f, slow.row.table), Step{}, f.p.Now).Inject(f.p, 0, DiskFaultOn(1, DiskFault{Low: true}))
-	require.Equal(t, DiskFault{Slow: time.Second, Low: true}, f.diskFaults[1])
+	slow, _ := inject(f, DiskFaultOn(1, world.DiskFault{Slow: time.Second}))
+	low := NewInjector(target.With(f, slow.row.table), Step{}, f.p.Now).Inject(f.p, 0, DiskFaultOn(1, world.DiskFault{Low: true}))
+	require.Equal(t, world.DiskFault{Slow: time.Second, Low: true}, f.diskFaults[1])
 	require.NoError(t, low.Heal(f.p))
-	require.Equal(t, DiskFault{Slow: time.Second}, f.diskFaults[1])
+	require.Equal(t, world.DiskFault{Slow: time.Second}, f.diskFaults[1])
 }
 
 func TestKillEndsPause(t *testing.T) {

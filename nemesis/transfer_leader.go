@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/internal/phrase"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -34,18 +35,18 @@ type transferLeaderFault struct {
 }
 
 // apply requests the transfer and waits briefly for the new leader.
-func (f transferLeaderFault) apply(p world.Proc, t Target) (Evidence, error) {
+func (f transferLeaderFault) apply(p world.Proc, t target.Target) (Evidence, error) {
 	before := selectRegionWithLeader(t, f.Region)
-	others := nonEmpty(upOnly(t, before.followers()),
+	others := nonEmpty(upOnly(t, before.Followers()),
 		"region %d has no other replica that is up", before.ID)
 	return transferLeader(p, t, before, chooseNode(t, "To", others, f.To))
 }
 
 // transferLeader transfers a region's leadership to a store, and waits briefly for the new leader.
-func transferLeader(p world.Proc, t Target, before Region, to world.NodeID) (Evidence, error) {
-	err := capability[Transfers](t).TransferLeader(p, before.ID, to)
+func transferLeader(p world.Proc, t target.Target, before target.Region, to world.NodeID) (Evidence, error) {
+	err := capability[target.Transfers](t).TransferLeader(p, before.ID, to)
 	err = wrapf(err, "transfer region %d from %s to %s", before.ID, NameOf(t, before.Leader), NameOf(t, to))
-	now, moved := awaitRegion(p, t, before.ID, err == nil, func(r Region) bool {
+	now, moved := awaitRegion(p, t, before.ID, err == nil, func(r target.Region) bool {
 		return r.Leader != 0 && r.Leader != before.Leader && r.Term >= before.Term
 	})
 	if !moved {

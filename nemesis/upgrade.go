@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -53,57 +54,13 @@ var upgrades = Variant{
 	},
 }
 
-// Rollbacks specifies when a system allows a node to return to the old version.
-type Rollbacks string
-
-// The values of Rollbacks. The zero value is equivalent to RollbackNever.
-const (
-	// RollbackNever is for a system whose old version may be unable to read the new version's data.
-	RollbackNever Rollbacks = "never"
-	// RollbackMixed is for a system that enables new formats once all members run the new version.
-	// A node is rolled back only while another one with its role is [NodeVersion.Original].
-	RollbackMixed Rollbacks = "mixed"
-	// RollbackAlways also allows rollbacks after all nodes have run the new version.
-	RollbackAlways Rollbacks = "always"
-)
-
-// NodeVersion describes the version of a node.
-type NodeVersion struct {
-	Node
-	// New is set if the node runs the new version, or will at its next start.
-	New bool
-	// Original is set if the node has been a member with the old version since the start of the
-	// run. Only such a node is certain to keep the system from enabling new formats. The system may
-	// have stale information about a node that was rolled back, and ignores one that is being
-	// replaced.
-	Original bool
-	// Unproven is set from a change of the node's version until the node serves with that version.
-	Unproven bool
-	// Failing is set if the node's process has exited on its own, and the node has not served
-	// since.
-	Failing bool
-}
-
-// Upgrades is implemented by targets that have an old and a new version of their system. All nodes
-// start with the old version. Such a target should be [Concurrent], or slow faults delay upgrades.
-type Upgrades interface {
-	Processes
-	Serving
-	// Versions returns the nodes that can be upgraded, in ascending order.
-	Versions() []NodeVersion
-	// Rollbacks returns the system's rule for rollbacks.
-	Rollbacks() Rollbacks
-	// Install selects the version for a node's later starts, and returns the version's name.
-	Install(n world.NodeID, isNew bool) (version string)
-}
-
 var (
-	needUpgrades  = processOnly(requirementOf[Upgrades]("upgrades without -upgrade-to"))
+	needUpgrades  = processOnly(requirementOf[target.Upgrades]("upgrades without -upgrade-to"))
 	needRollbacks = processOnly(requirement{
 		description: "rollbacks, unless rollback in ordeal.yaml allows them",
-		supportedBy: func(t Target) bool {
-			rule := callOptional(t, Upgrades.Rollbacks)
-			return rule == RollbackMixed || rule == RollbackAlways
+		supportedBy: func(t target.Target) bool {
+			rule := callOptional(t, target.Upgrades.Rollbacks)
+			return rule == target.RollbackMixed || rule == target.RollbackAlways
 		},
 	})
 )
@@ -140,10 +97,10 @@ type upgradeFault struct {
 const upgradeWait = 2 * simElectionTime
 
 // apply does not wait for the new process, so that other faults can hit its first start.
-func (f upgradeFault) apply(p world.Proc, t Target) (Evidence, error) {
-	u := capability[Upgrades](t)
+func (f upgradeFault) apply(p world.Proc, t target.Target) (Evidence, error) {
+	u := capability[target.Upgrades](t)
 	// The wait only gives the nodes time to settle. The loop below decides whether they have.
-	unsettled := func(v NodeVersion) bool { return (v.Unproven || v.Failing) && !u.Serves(p, v.ID) }
+	unsettled := func(v target.NodeVersion) bool { return (v.Unproven || v.Failing) && !u.Serves(p, v.ID) }
 	waitUntil(p, timeScaleOf(t).scale(upgradeWait), servingPoll, func() bool {
 		return !slices.ContainsFunc(u.Versions(), unsettled)
 	})
@@ -162,10 +119,10 @@ func (f upgradeFault) apply(p world.Proc, t Target) (Evidence, error) {
 }
 
 // selectNode returns the node whose version changes, or skips the fault.
-func (f upgradeFault) selectNode(t Target, u Upgrades) world.NodeID {
+func (f upgradeFault) selectNode(t target.Target, u target.Upgrades) world.NodeID {
 	selected := f.Nodes.resolve(t)
 	all := u.Versions()
-	i := slices.IndexFunc(all, func(v NodeVersion) bool {
+	i := slices.IndexFunc(all, func(v target.NodeVersion) bool {
 		hasOtherVersion := v.New == f.Rollback
 		return hasOtherVersion && slices.Contains(selected, v.ID)
 	})
@@ -176,18 +133,18 @@ func (f upgradeFault) selectNode(t Target, u Upgrades) world.NodeID {
 
 	// The change is harmless if the system can always go back, or another node keeps it from
 	// enabling new formats.
-	if u.Rollbacks() == RollbackAlways {
+	if u.Rollbacks() == target.RollbackAlways {
 		return n.ID
 	}
-	others := filter(all, func(v NodeVersion) bool { return v.Role == n.Role && v.ID != n.ID })
-	if slices.ContainsFunc(others, func(v NodeVersion) bool { return v.Original }) {
+	others := filter(all, func(v target.NodeVersion) bool { return v.Role == n.Role && v.ID != n.ID })
+	if slices.ContainsFunc(others, func(v target.NodeVersion) bool { return v.Original }) {
 		return n.ID
 	}
 	if f.Rollback {
 		skipf("no other node has only ever run the old version, so the upgrade may be final")
 	}
 	// The upgrade of the last original node may be final, so other old nodes must precede it.
-	old := filter(others, func(v NodeVersion) bool { return !v.New })
+	old := filter(others, func(v target.NodeVersion) bool { return !v.New })
 	if n.Original && len(old) > 0 {
 		return old[0].ID
 	}
@@ -195,7 +152,7 @@ func (f upgradeFault) selectNode(t Target, u Upgrades) world.NodeID {
 }
 
 // replace installs the version on a node, and restarts the node if it is up.
-func (f upgradeFault) replace(t Target, u Upgrades, n world.NodeID) (Evidence, error) {
+func (f upgradeFault) replace(t target.Target, u target.Upgrades, n world.NodeID) (Evidence, error) {
 	verb := "upgraded"
 	if f.Rollback {
 		verb = "rolled back"
@@ -214,9 +171,9 @@ func (f upgradeFault) replace(t Target, u Upgrades, n world.NodeID) (Evidence, e
 		case endProcess:
 			err = u.Kill(n)
 		case endPower:
-			var lost LostWrites
+			var lost target.LostWrites
 			lost, err = t.Crash(n)
-			evidence.Text += lost.evidence()
+			evidence.Text += lossEvidence(lost)
 		}
 		return Evidence{}, err
 	})
@@ -232,13 +189,13 @@ func (s Schedule) HasUpgrade() bool {
 	})
 }
 
-// FinishUpgrade upgrades the remaining nodes of a healed target that implements [Upgrades], one at
+// FinishUpgrade upgrades the remaining nodes of a healed target that implements [target.Upgrades], one at
 // a time. Before and after each upgrade, it waits until all nodes serve, and returns an error if
 // that takes longer than timeout. While versions are mixed, it also switches the leaders there and
 // back. It records its faults as entries from firstIndex on, and calls injected after each. The
 // caller must restart nodes that exit.
-func FinishUpgrade(p world.Proc, t Target, timeout time.Duration, firstIndex int, injected func()) error {
-	u := capability[Upgrades](t)
+func FinishUpgrade(p world.Proc, t target.Target, timeout time.Duration, firstIndex int, injected func()) error {
+	u := capability[target.Upgrades](t)
 	table := tableOf(t, p.Now)
 	index := firstIndex
 	inject := func(f Fault) {
@@ -253,7 +210,7 @@ func FinishUpgrade(p world.Proc, t Target, timeout time.Duration, firstIndex int
 		if err := awaitUpgradable(p, t, timeout); err != nil {
 			return err
 		}
-		old := filter(u.Versions(), func(v NodeVersion) bool { return !v.New })
+		old := filter(u.Versions(), func(v target.NodeVersion) bool { return !v.New })
 		if len(old) == 0 {
 			return nil
 		}
@@ -282,8 +239,8 @@ const (
 )
 
 // awaitUpgradable waits until all nodes that take part in upgrades serve.
-func awaitUpgradable(p world.Proc, t Target, timeout time.Duration) (err error) {
-	u := capability[Upgrades](t)
+func awaitUpgradable(p world.Proc, t target.Target, timeout time.Duration) (err error) {
+	u := capability[target.Upgrades](t)
 	waitUntil(p, timeout, servingPoll, func() bool {
 		err = nil
 		for _, v := range u.Versions() {
@@ -298,8 +255,8 @@ func awaitUpgradable(p world.Proc, t Target, timeout time.Duration) (err error) 
 }
 
 // selectorFor returns a selector for exactly the given store or PD member.
-func selectorFor(t Target, n Node) Selector {
-	if n.Role == RolePD {
+func selectorFor(t target.Target, n target.Node) Selector {
+	if n.Role == target.RolePD {
 		index := slices.Index(pdsOf(t), n.ID)
 		return pdMemberSelector(uint64(index))
 	}

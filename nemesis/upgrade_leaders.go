@@ -4,15 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
-
-// ConsistencyChecks is implemented by targets that can make the replicas of a region compare their
-// data. The target reports a difference by its own means.
-type ConsistencyChecks interface {
-	// Check starts a comparison, and does not wait for its result.
-	Check(p world.Proc, region uint64) error
-}
 
 // switchLeaders moves leaders to nodes that run the other version. Each version then has to apply
 // entries that the other one has proposed, and serves reads of the result before clients overwrite
@@ -28,8 +22,8 @@ const switchedRegionsMax = 4
 
 // apply moves the leaders of up to switchedRegionsMax regions, and then PD's leader. It stops at
 // the first error.
-func (f switchLeaders) apply(p world.Proc, t Target) (evidence Evidence, err error) {
-	u := capability[Upgrades](t)
+func (f switchLeaders) apply(p world.Proc, t target.Target) (evidence Evidence, err error) {
+	u := capability[target.Upgrades](t)
 	var newNodes, oldNodes []world.NodeID
 	for _, v := range u.Versions() {
 		if v.New {
@@ -52,12 +46,12 @@ func (f switchLeaders) apply(p world.Proc, t Target) (evidence Evidence, err err
 		})
 	}
 
-	regions := filter(regionsOf(t), func(r Region) bool {
-		return slices.Contains(serving, r.Leader) && len(successors(r.Leader, r.voters())) > 0
+	regions := filter(regionsOf(t), func(r target.Region) bool {
+		return slices.Contains(serving, r.Leader) && len(successors(r.Leader, r.Voters())) > 0
 	})
 	for i := range uint64(min(len(regions), switchedRegionsMax)) {
 		region := nth(regions, f.To+i)
-		to := nth(successors(region.Leader, region.voters()), f.To)
+		to := nth(successors(region.Leader, region.Voters()), f.To)
 		moved, err := switchLeader(p, t, region, to)
 		evidence = evidence.merge(moved)
 		if err != nil {
@@ -65,10 +59,10 @@ func (f switchLeaders) apply(p world.Proc, t Target) (evidence Evidence, err err
 		}
 	}
 
-	if leader := pdLeader(t); leader != 0 && has[PDMembers](t) {
+	if leader := pdLeader(t); leader != 0 && has[target.PDMembers](t) {
 		if candidates := successors(leader, pdsOf(t)); len(candidates) > 0 {
 			to := nth(candidates, f.To)
-			if err := capability[PDMembers](t).TransferPD(p, to); err != nil {
+			if err := capability[target.PDMembers](t).TransferPD(p, to); err != nil {
 				return evidence, fmt.Errorf("transfer %s's leadership: %w", pdName(t), err)
 			}
 			evidence = evidence.merge(withEffect("%s's leadership is moving to %s", pdName(t), NameOf(t, to)))
@@ -82,13 +76,8 @@ func (f switchLeaders) apply(p world.Proc, t Target) (evidence Evidence, err err
 
 // switchLeader moves a region's leadership to a follower. If the target cannot transfer leadership,
 // it stops the leader until any other node has taken over, for at most one election time.
-func switchLeader(p world.Proc, t Target, region Region, to world.NodeID) (Evidence, error) {
-	if c, ok := As[ConsistencyChecks](t); ok {
-		if err := c.Check(p, region.ID); err != nil {
-			return Evidence{}, fmt.Errorf("check region %d: %w", region.ID, err)
-		}
-	}
-	if has[Transfers](t) {
+func switchLeader(p world.Proc, t target.Target, region target.Region, to world.NodeID) (Evidence, error) {
+	if has[target.Transfers](t) {
 		return transferLeader(p, t, region, to)
 	}
 

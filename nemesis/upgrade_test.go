@@ -8,33 +8,34 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
 // upgradeTarget is a fake target of three stores with two versions.
 type upgradeTarget struct {
 	*processTarget
-	rule     Rollbacks
-	versions []NodeVersion
+	rule     target.Rollbacks
+	versions []target.NodeVersion
 	leader   world.NodeID
 	// brokenNew keeps the new version from serving.
 	brokenNew bool
 }
 
-func newUpgradeTarget(rule Rollbacks) *upgradeTarget {
+func newUpgradeTarget(rule target.Rollbacks) *upgradeTarget {
 	u := &upgradeTarget{processTarget: newProcessTarget(3), rule: rule, leader: 1}
 	for _, n := range storesOf(u) {
-		u.versions = append(u.versions, NodeVersion{Node: Node{ID: n}, Original: true})
+		u.versions = append(u.versions, target.NodeVersion{Node: target.Node{ID: n}, Original: true})
 	}
 	return u
 }
 
-func (u *upgradeTarget) Versions() []NodeVersion { return slices.Clone(u.versions) }
-func (u *upgradeTarget) Rollbacks() Rollbacks    { return u.rule }
-func (u *upgradeTarget) Leader() world.NodeID    { return u.leader }
+func (u *upgradeTarget) Versions() []target.NodeVersion { return slices.Clone(u.versions) }
+func (u *upgradeTarget) Rollbacks() target.Rollbacks    { return u.rule }
+func (u *upgradeTarget) Leader() world.NodeID           { return u.leader }
 
 func (u *upgradeTarget) Install(n world.NodeID, isNew bool) string {
-	u.versions[n-1] = NodeVersion{Node: Node{ID: n}, New: isNew, Unproven: true}
+	u.versions[n-1] = target.NodeVersion{Node: target.Node{ID: n}, New: isNew, Unproven: true}
 	if isNew {
 		return "v2"
 	}
@@ -80,7 +81,7 @@ func TestUpgrade(t *testing.T) {
 	const final = "no other node has only ever run the old version, so the upgrade may be final"
 	for _, c := range []struct {
 		name     string
-		rule     Rollbacks
+		rule     target.Rollbacks
 		prepare  func(*upgradeTarget)
 		schedule string
 		want     []string
@@ -106,14 +107,14 @@ func TestUpgrade(t *testing.T) {
 			"not available here: this system does not support rollbacks, unless rollback in ordeal.yaml allows them"},
 	}, {
 		name: "the last original node is upgraded last and ends rollbacks",
-		rule: RollbackMixed,
+		rule: target.RollbackMixed,
 		schedule: "+1s upgrade all\n+3s upgrade all\n+5s rollback all\n" +
 			"+7s upgrade store(3)\n+9s upgrade all\n+11s rollback all",
 		want: []string{"node1 upgraded to v2", "node2 upgraded to v2", "node1 rolled back to v1", "node1 upgraded to v2",
 			"node3 upgraded to v2", final},
 	}, {
 		name:     "rollback of a complete upgrade",
-		rule:     RollbackAlways,
+		rule:     target.RollbackAlways,
 		schedule: "+1s upgrade all\n+3s upgrade all\n+5s upgrade all\n+7s rollback store(2) process",
 		want: []string{"node1 upgraded to v2", "node2 upgraded to v2", "node3 upgraded to v2",
 			"node2 rolled back to v1"},
@@ -136,7 +137,7 @@ func TestUpgrade(t *testing.T) {
 
 func TestSwitchLeadersAlternatesVersions(t *testing.T) {
 	t.Parallel()
-	u := transferringTarget{newUpgradeTarget(RollbackNever)}
+	u := transferringTarget{newUpgradeTarget(target.RollbackNever)}
 	runOn(t, u.f, "+1s upgrade store(3)\n+3s switch-leaders to(0)", u)
 	require.Equal(t, world.NodeID(3), u.leader)
 	runOn(t, u.f, "+1s switch-leaders to(1)", u)
@@ -145,10 +146,10 @@ func TestSwitchLeadersAlternatesVersions(t *testing.T) {
 
 func TestFinishUpgrade(t *testing.T) {
 	t.Parallel()
-	u := transferringTarget{newUpgradeTarget(RollbackNever)}
+	u := transferringTarget{newUpgradeTarget(target.RollbackNever)}
 	var faults []string
 	table := NewTable(u, u.f.p.Now)
-	require.NoError(t, FinishUpgrade(u.f.p, With(u, table), time.Minute, 0 /* firstIndex */, func() {}))
+	require.NoError(t, FinishUpgrade(u.f.p, target.With(u, table), time.Minute, 0 /* firstIndex */, func() {}))
 	for _, r := range table.All {
 		require.True(t, r.TookEffect, "%v", r)
 		faults = append(faults, r.Fault)
@@ -156,7 +157,7 @@ func TestFinishUpgrade(t *testing.T) {
 	require.Equal(t, []string{"upgrade store(1)", "switch-leaders to(1)", "switch-leaders to(1)", "upgrade store(2)",
 		"switch-leaders to(2)", "switch-leaders to(2)", "upgrade store(3)"}, faults)
 
-	broken := newUpgradeTarget(RollbackNever)
+	broken := newUpgradeTarget(target.RollbackNever)
 	broken.brokenNew = true
 	err := FinishUpgrade(broken.f.p, broken, time.Minute, 0 /* firstIndex */, func() {})
 	require.EqualError(t, err, "node1 is not serving after 1m0s")
@@ -168,7 +169,7 @@ func TestFinishUpgrade(t *testing.T) {
 func TestRollout(t *testing.T) {
 	t.Parallel()
 	others := All().Filter(func(f Variant) bool { return f.Name != upgrades.Name })
-	for _, rule := range []Rollbacks{RollbackNever, RollbackMixed, RollbackAlways} {
+	for _, rule := range []target.Rollbacks{target.RollbackNever, target.RollbackMixed, target.RollbackAlways} {
 		rollbacks, complete := 0, 0
 		for seed := range uint64(40) {
 			u := transferringTarget{newUpgradeTarget(rule)}
@@ -187,11 +188,11 @@ func TestRollout(t *testing.T) {
 					}
 				}
 			}
-			if !slices.ContainsFunc(u.versions, func(v NodeVersion) bool { return !v.New }) {
+			if !slices.ContainsFunc(u.versions, func(v target.NodeVersion) bool { return !v.New }) {
 				complete++
 			}
 		}
-		require.Equal(t, rule != RollbackNever, rollbacks > 0, rule)
+		require.Equal(t, rule != target.RollbackNever, rollbacks > 0, rule)
 		require.InDelta(t, 20, complete, 12, rule)
 	}
 }

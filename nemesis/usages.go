@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"ordeal/nemesis/target"
 )
 
 // Usage is a form of a fault with one choice of its words. Its faults differ only in their nodes,
@@ -111,7 +113,7 @@ func (g *generator) examplesOf(plain Fault, generated []string) (examples []stri
 	// Schedules for real servers select failpoints by a mask, but a user may also name one.
 	canCrash := func(name string) bool { return !strings.HasPrefix(name, errorPrefix) }
 	points := filter(failpointsOf(g.opts.target), canCrash)
-	if crash.Act.Kind == ActError {
+	if crash.Act.Kind == target.ActError {
 		points = g.opts.ErrorPoints
 	}
 	if len(points) == 0 {
@@ -172,10 +174,10 @@ func (g *generator) plainValues(of reflect.Type, p formToken) (values []any) {
 		return []any{Selector{Kind: SelectAny}}
 	case of == reflect.TypeFor[time.Duration]():
 		return []any{g.election() / 2}
-	case of == reflect.TypeFor[Condition]():
-		return []any{Condition{State: AnyState}}
-	case of == reflect.TypeFor[Site]():
-		return []any{Site{Function: "main.main"}}
+	case of == reflect.TypeFor[target.Condition]():
+		return []any{target.Condition{State: target.AnyState}}
+	case of == reflect.TypeFor[target.Site]():
+		return []any{target.Site{Function: "main.main"}}
 	case of == reflect.TypeFor[endpoint]():
 		return []any{endpoint{Word: "store", N: 1}}
 	case of == reflect.TypeFor[Fault]():
@@ -215,9 +217,9 @@ func placeholder(of reflect.Type, p formToken) string {
 		return strings.ToUpper(cmp.Or(p.valid, "stores"))
 	case field.Type == reflect.TypeFor[Side]():
 		return "SIDE"
-	case field.Type == reflect.TypeFor[Condition]():
+	case field.Type == reflect.TypeFor[target.Condition]():
 		return "STATE"
-	case field.Type == reflect.TypeFor[Site]():
+	case field.Type == reflect.TypeFor[target.Site]():
 		return "FUNCTION"
 	case field.Type == reflect.TypeFor[time.Duration]():
 		return "TIME"

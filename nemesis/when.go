@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -37,57 +38,14 @@ var conditions = Variant{
 	preconditionText: "observable states, but there are none",
 }
 
-// Condition is the trigger of a conditional fault: a state that a store reaches in one of its
-// regions, a failpoint, or a step of a client.
-type Condition struct {
-	// State is one of StateWatch.States or, if AtFailpoint is set, one of
-	// FailpointControl.Failpoints.
-	State string
-	// AtFailpoint makes State the name of a failpoint.
-	AtFailpoint bool
-	// AtClient makes State one of ClientCalls.ClientSteps. The client that takes the step is held
-	// until the fault has been injected.
-	AtClient bool
-	// SingleRegion restricts the condition to one region.
-	SingleRegion bool
-	// Region is the index of that region, in order of start key, at the time when the wait begins.
-	Region uint64
-	// Then, unless it is "", is a second state that some store must reach afterward. The Match is that
-	// of the second state.
-	Then string
-	// After is the time from the match to the fault.
-	After time.Duration
-}
-
-// String returns the condition in schedule syntax.
-func (c Condition) String() string {
-	text := c.State
-	if c.AtFailpoint {
-		text = "at " + text
-	}
-	if c.AtClient {
-		text = "client " + text
-	}
-	if c.SingleRegion {
-		text += fmt.Sprintf(" region(%d)", c.Region)
-	}
-	if c.Then != "" {
-		text += " then " + c.Then
-	}
-	if c.After > 0 {
-		text += " after " + formatSeconds(c.After)
-	}
-	return text
-}
-
-// read parses a condition such as "merging", "merging region(2)", "at POINT" or "client STEP".
-func (c *Condition) read(s *scanner) bool {
+// readCondition parses a condition such as "merging", "merging region(2)", "at POINT" or "client STEP".
+func readCondition(c *target.Condition, s *scanner) bool {
 	start := s.pos
 	c.State = s.word()
 	if kind := c.State; kind == "at" || kind == "client" {
 		s.skipSpace()
 		start = s.pos
-		*c = Condition{State: s.word(), AtFailpoint: kind == "at", AtClient: kind == "client"}
+		*c = target.Condition{State: s.word(), AtFailpoint: kind == "at", AtClient: kind == "client"}
 	}
 	if c.State == "" || c.State == "within" || c.AtFailpoint && strings.Contains(c.State, "-") {
 		s.pos = start
@@ -100,11 +58,11 @@ func (c *Condition) read(s *scanner) bool {
 			return false
 		}
 	}
-	return c.readSequel(s)
+	return readSequel(c, s)
 }
 
 // readSequel parses the optional end of a condition, such as "then joint after 0.010s".
-func (c *Condition) readSequel(s *scanner) bool {
+func readSequel(c *target.Condition, s *scanner) bool {
 	s.skipSpace()
 	if s.literal("then") {
 		s.skipSpace()
@@ -123,8 +81,8 @@ func (c *Condition) readSequel(s *scanner) bool {
 	return true
 }
 
-// needs returns the capabilities required to wait for the condition.
-func (c Condition) needs() []requirement {
+// needsOfCondition returns the capabilities required to wait for the condition.
+func needsOfCondition(c target.Condition) []requirement {
 	if c.AtFailpoint {
 		return []requirement{needFailpoints}
 	}
@@ -134,24 +92,9 @@ func (c Condition) needs() []requirement {
 	return nil
 }
 
-// Match identifies where a condition became true.
-type Match struct {
-	// Store is the store that reached the state, or 0 if it was not a store.
-	Store world.NodeID
-	// Region is the ID of the region that reached the state, or 0 if there is none.
-	Region uint64
-	// Other is the ID of a second region involved, such as the target of a merge or the child of a
-	// split, or 0 if there is none.
-	Other uint64
-	// Detail is more specific than the awaited state, such as the name of an operation. It may be "".
-	Detail string
-	// Call is the call at which a client is held, or nil if the condition is not a client's step.
-	Call HeldCall
-}
-
 // describeMatch returns a phrase to follow the state's name, such as "of region 7 on s2", or "" for the
 // zero Match.
-func describeMatch(t Target, m Match) string {
+func describeMatch(t target.Target, m target.Match) string {
 	var words []string
 	if m.Detail != "" {
 		words = append(words, "("+m.Detail+")")
@@ -170,10 +113,10 @@ func describeMatch(t Target, m Match) string {
 
 // When is a conditional fault. It injects Fault at the moment Cond becomes true, regardless of what
 // else the nemesis is doing, and is skipped if that does not happen in time. Within Fault, the
-// selectors matched-store, its-leader and other-leader refer to the [Match], and region ordinals
+// selectors matched-store, its-leader and other-leader refer to the [target.Match], and region ordinals
 // count from the matched region.
 type When struct {
-	Cond Condition
+	Cond target.Condition
 	// Within is the maximum time to wait.
 	Within time.Duration
 	// Fault must not be a When. Its duration starts when the condition becomes true.
@@ -191,20 +134,20 @@ const whenMax = time.Hour
 
 // apply injects the inner fault immediately, without a match. It is [Run] that waits for the
 // condition.
-func (f When) apply(p world.Proc, t Target) (Evidence, error) { return f.Fault.apply(p, t) }
+func (f When) apply(p world.Proc, t target.Target) (Evidence, error) { return f.Fault.apply(p, t) }
 
-// UnsupportedReason returns the reason why t cannot wait for the condition, or "" if it can.
-func (c Condition) UnsupportedReason(t Target) string {
+// UnsupportedCondition returns the reason why t cannot wait for the condition, or "" if it can.
+func UnsupportedCondition(c target.Condition, t target.Target) string {
 	names, what := statesOf(t), "state"
 	if c.AtFailpoint {
 		names, what = failpointsOf(t), "failpoint"
 	}
 	if c.AtClient {
-		names, what = callOptional(t, ClientCalls.ClientSteps), "client step"
+		names, what = callOptional(t, target.Internals.ClientSteps), "client step"
 	}
 	switch {
 	case slices.Contains(names, c.State) && c.Then != "":
-		return Condition{State: c.Then}.UnsupportedReason(t)
+		return UnsupportedCondition(target.Condition{State: c.Then}, t)
 	case slices.Contains(names, c.State):
 		return ""
 	case len(names) == 0 && c.AtFailpoint:
@@ -218,23 +161,23 @@ func (c Condition) UnsupportedReason(t Target) string {
 // matchTarget wraps the target of a conditional fault. It carries the match, and lists regions
 // starting at the matched one.
 type matchTarget struct {
-	Target
-	match Match
+	target.Target
+	match target.Match
 }
 
 // Unwrap lets As find the underlying target's capabilities.
-func (t matchTarget) Unwrap() Target { return t.Target }
+func (t matchTarget) Unwrap() target.Target { return t.Target }
 
 // Regions implements RegionMap.
-func (t matchTarget) Regions() []Region {
+func (t matchTarget) Regions() []target.Region {
 	regions := regionsOf(t.Target)
-	i := max(0, slices.IndexFunc(regions, func(r Region) bool { return r.ID == t.match.Region }))
+	i := max(0, slices.IndexFunc(regions, func(r target.Region) bool { return r.ID == t.match.Region }))
 	return slices.Concat(regions[i:], regions[:i])
 }
 
 // resolveMatch resolves a selector that refers to the match.
-func (sel Selector) resolveMatch(t Target) world.NodeID {
-	s, ok := As[matchTarget](t)
+func (sel Selector) resolveMatch(t target.Target) world.NodeID {
+	s, ok := target.As[matchTarget](t)
 	if !ok {
 		skipf("%v is only valid in a fault with a \"when\" condition", sel)
 	}
@@ -292,10 +235,10 @@ func randomWhen(g *generator) Fault {
 	f := When{Fault: g.triggeredFault()}
 	points := len(g.opts.CrashPoints)
 	if points > 0 && g.rng.IntN(4) == 0 && !armsFailpoint(f.Fault) {
-		f.Cond = Condition{State: g.opts.CrashPoints[g.rng.IntN(points)], AtFailpoint: true}
+		f.Cond = target.Condition{State: g.opts.CrashPoints[g.rng.IntN(points)], AtFailpoint: true}
 		return f
 	}
-	f.Cond = Condition{State: g.randomState().State}
+	f.Cond = target.Condition{State: g.randomState().State}
 	if strings.HasPrefix(f.Cond.State, pdStatePrefix) && g.rng.IntN(4) > 0 {
 		f.Fault = killFault{g.randomPDSelector(pdWeights{leader: 3, one: 1, all: 2})}
 	}
@@ -326,10 +269,10 @@ func causeOfState(g *generator, fault Fault) string {
 	if f.Cond.AtFailpoint {
 		return causeOfFailpoint(f.Cond.State)
 	}
-	if f.Cond.State == AnyState {
+	if f.Cond.State == target.AnyState {
 		return g.randomState().By
 	}
-	ways := filter(g.opts.States, func(s TriggerState) bool { return s.State == f.Cond.State })
+	ways := filter(g.opts.States, func(s target.TriggerState) bool { return s.State == f.Cond.State })
 	return ways[g.rng.IntN(len(ways))].By
 }
 

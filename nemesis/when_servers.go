@@ -4,24 +4,16 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
+	"ordeal/world"
 )
 
 // This file generates the conditional faults of real servers. Their states are observed from the
 // outside, and the vulnerable moment follows at an unknown distance. Most conditions therefore have
 // a random delay.
 
-// AnyState is a state that a ServerStates target reaches together with any other. It prefers those
-// that have been rare in the run.
-const AnyState = "any"
-
-// ServerStates is the StateWatch of a real server.
-type ServerStates interface {
-	StateWatch
-	// Triggers returns each state except AnyState, once for each fault that may cause it.
-	Triggers() []TriggerState
-}
-
-var needServerStates = processOnly(requirementOf[ServerStates]("state-triggered faults"))
+var needServerStates = processOnly(traitRequirement("state-triggered faults",
+	func(t target.Traits) bool { return t.Triggers != nil }))
 
 const (
 	// One in anyStateOdds conditions begins with AnyState.
@@ -36,13 +28,13 @@ const (
 
 // serverCondition returns a condition that usually begins with the given state. Each of its states
 // may be AnyState instead, because many particular ones cannot occur with a run's settings.
-func (g *generator) serverCondition(state string) Condition {
-	c := Condition{State: state}
+func (g *generator) serverCondition(state string) target.Condition {
+	c := target.Condition{State: state}
 	if xrand.OneIn(g.rng, anyStateOdds) {
-		c.State = AnyState
+		c.State = target.AnyState
 	}
 	if xrand.OneIn(g.rng, pairOdds) {
-		c.Then = AnyState
+		c.Then = target.AnyState
 		if xrand.OneIn(g.rng, 2) {
 			c.Then = g.randomState().State
 		}
@@ -54,7 +46,9 @@ func (g *generator) serverCondition(state string) Condition {
 }
 
 // randomState returns one of the target's states, of which there must be at least one.
-func (g *generator) randomState() TriggerState { return g.opts.States[g.rng.IntN(len(g.opts.States))] }
+func (g *generator) randomState() target.TriggerState {
+	return g.opts.States[g.rng.IntN(len(g.opts.States))]
+}
 
 // serverInterruption generates the fault to inject when a server reaches a state. The target need
 // not support it.
@@ -64,11 +58,11 @@ func (g *generator) serverInterruption() Fault {
 		return Partition{First: matched, Second: rest, Clients: SideBoth, OneWay: xrand.OneIn(g.rng, 2)}
 	}
 	diskFailure := func() Fault {
-		failure := xrand.Pick(g.rng, DiskFault{Fails: true}, DiskFault{Full: true}, DiskFault{NoDescriptors: true})
+		failure := xrand.Pick(g.rng, world.DiskFault{Fails: true}, world.DiskFault{Full: true}, world.DiskFault{NoDescriptors: true})
 		return diskFault{Nodes: matched, DiskFault: failure}
 	}
 	command := func() Fault {
-		commands := callOptional(g.opts.target, AdminCommands.AdminCommands)
+		commands := callOptional(g.opts.target, target.AdminCommands.AdminCommands)
 		if len(commands) == 0 {
 			return pauseFault{Nodes: matched}
 		}
@@ -81,7 +75,7 @@ func (g *generator) serverInterruption() Fault {
 		weighted(2, func() Fault { return stopFault{Nodes: matched} }),
 		weighted(1, func() Fault { return pauseFault{Nodes: matched} }),
 		weighted(2, partition),
-		weighted(1, func() Fault { return diskFault{Nodes: matched, DiskFault: DiskFault{Stalls: true}} }),
+		weighted(1, func() Fault { return diskFault{Nodes: matched, DiskFault: world.DiskFault{Stalls: true}} }),
 		weighted(1, func() Fault { return transferLeaderFault{To: g.ordinal()} }),
 		weighted(3, diskFailure),
 		weighted(2, command),

@@ -15,7 +15,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/internal/testutil"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 )
 
@@ -28,7 +28,7 @@ const (
 // scriptedSystem is an in-memory system.
 type scriptedSystem interface {
 	harness.System
-	nemesis.Target
+	target.Target
 }
 
 // failsLast fails a check after the final reads, because only a failed run returns its script.

@@ -15,7 +15,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/internal/xrand"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -57,11 +57,11 @@ func (s *service) Start(*harness.Testbed) error {
 	return nil
 }
 
-func (*service) Nodes() []nemesis.Node { return []nemesis.Node{{ID: 1}} }
-func (*service) Up(world.NodeID) bool  { return true }
+func (*service) Nodes() []target.Node { return []target.Node{{ID: 1}} }
+func (*service) Up(world.NodeID) bool { return true }
 
-func (*service) Crash(world.NodeID) (nemesis.LostWrites, error) { return nemesis.LostWrites{}, nil }
-func (*service) Restart(world.NodeID) error                     { return nil }
+func (*service) Crash(world.NodeID) (target.LostWrites, error) { return target.LostWrites{}, nil }
+func (*service) Restart(world.NodeID) error                    { return nil }
 
 func (s *service) Client(p world.Proc, i int) workloads.KV {
 	return serviceClient{service: s, p: p, id: i}
@@ -295,7 +295,7 @@ func TestServices(t *testing.T) {
 	}
 }
 
-// JumpWallClock implements nemesis.WallClocks.
+// JumpWallClock implements target.WallClocks.
 func (*service) JumpWallClock(world.NodeID, time.Duration) error { return nil }
 
 // TestClockFaultExplainsAStuckMessage checks that a clock fault excuses a message that remains in

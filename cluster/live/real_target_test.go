@@ -2,7 +2,7 @@ package live
 
 import (
 	"ordeal/cluster/internal/view"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -13,21 +13,21 @@ import (
 // fixed, so no store can be replaced. Faults cannot wait for coverage states, because a node leaves
 // such a state before a fault could react.
 var (
-	_ nemesis.Target       = (*Real)(nil)
-	_ nemesis.Links        = (*Real)(nil)
-	_ nemesis.RegionMap    = (*Real)(nil)
-	_ nemesis.Transfers    = (*Real)(nil)
-	_ nemesis.Members      = (*Real)(nil)
-	_ nemesis.JointMembers = (*Real)(nil)
-	_ nemesis.Splits       = (*Real)(nil)
-	_ nemesis.BatchSplits  = (*Real)(nil)
-	_ nemesis.Merges       = (*Real)(nil)
-	_ nemesis.PDMembers    = (*Real)(nil)
-	_ nemesis.PDOperators  = (*Real)(nil)
+	_ target.Target       = (*Real)(nil)
+	_ target.Links        = (*Real)(nil)
+	_ target.RegionMap    = (*Real)(nil)
+	_ target.Transfers    = (*Real)(nil)
+	_ target.Members      = (*Real)(nil)
+	_ target.JointMembers = (*Real)(nil)
+	_ target.Splits       = (*Real)(nil)
+	_ target.BatchSplits  = (*Real)(nil)
+	_ target.Merges       = (*Real)(nil)
+	_ target.PDMembers    = (*Real)(nil)
+	_ target.PDOperators  = (*Real)(nil)
 )
 
-// Nodes implements nemesis.Target.
-func (c *Real) Nodes() []nemesis.Node { return view.TargetNodes(c.cfg, c.Stores()) }
+// Nodes implements target.Target.
+func (c *Real) Nodes() []target.Node { return view.TargetNodes(c.cfg, c.Stores()) }
 
 // Stores returns the store nodes in ascending order.
 func (c *Real) Stores() []world.NodeID { return c.cfg.StoreIDs() }
@@ -38,23 +38,23 @@ func (c *Real) Procs() []world.NodeID { return c.cfg.ClientIDs() }
 // PDs returns the PD nodes in ascending order.
 func (c *Real) PDs() []world.NodeID { return c.cfg.PDIDs() }
 
-// Up implements nemesis.Target. It waits for any crash or restart of the node that is in progress.
+// Up implements target.Target. It waits for any crash or restart of the node that is in progress.
 func (c *Real) Up(n world.NodeID) bool { return c.World.Up(n) }
 
-// Cut implements nemesis.Links.
+// Cut implements target.Links.
 func (c *Real) Cut(from, to world.NodeID) { c.World.Cut(from, to) }
 
-// Uncut implements nemesis.Links.
+// Uncut implements target.Links.
 func (c *Real) Uncut(from, to world.NodeID) { c.World.Uncut(from, to) }
 
-// MessagesCut implements nemesis.Links. The world counts all links together.
+// MessagesCut implements target.Links. The world counts all links together.
 func (c *Real) MessagesCut(_, _ world.NodeID) uint64 { return c.World.Stats().Cut }
 
-// Crash implements nemesis.Target. The node stops immediately and abandons its work in progress,
+// Crash implements target.Target. The node stops immediately and abandons its work in progress,
 // but its disk is closed cleanly, so no commit is lost.
-func (c *Real) Crash(n world.NodeID) (nemesis.LostWrites, error) {
-	return nemesis.LostWrites{Unit: "commit"}, c.World.Crash(n)
+func (c *Real) Crash(n world.NodeID) (target.LostWrites, error) {
+	return target.LostWrites{Unit: "commit"}, c.World.Crash(n)
 }
 
-// Restart implements nemesis.Target.
+// Restart implements target.Target.
 func (c *Real) Restart(n world.NodeID) error { return c.World.Restart(n) }

@@ -14,7 +14,7 @@ import (
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )
@@ -140,9 +140,9 @@ func (c *Remote) region(p world.Proc, id uint64) *metapb.Region {
 	return view.Find(view.Regions(all), id)
 }
 
-// Regions implements nemesis.RegionMap. It queries the cluster, so it blocks, especially when nodes
+// Regions implements target.RegionMap. It queries the cluster, so it blocks, especially when nodes
 // are unresponsive. While PD is unreachable, it returns the previous result.
-func (c *Remote) Regions() []nemesis.Region {
+func (c *Remote) Regions() []target.Region {
 	var all []view.Store
 	err := c.Do(cluster.ProbeNode, "look", func(p world.Proc) error {
 		all, _ = c.poll(p)
@@ -154,7 +154,7 @@ func (c *Remote) Regions() []nemesis.Region {
 	return view.ForNemesis(view.Regions(all), c.StaysJoint)
 }
 
-// PDLeader implements nemesis.PDMembers. It blocks while it queries the members in turn, until one
+// PDLeader implements target.PDMembers. It blocks while it queries the members in turn, until one
 // names a leader. It returns 0 if none does.
 func (c *Remote) PDLeader() world.NodeID {
 	opts := kvclient.Options{CallTimeout: realAdminTimeout, OpTimeout: realAdminTimeout}

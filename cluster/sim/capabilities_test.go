@@ -2,43 +2,37 @@ package sim
 
 import (
 	"ordeal/internal/event"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
-// A simulated cluster has every nemesis capability except nemesis.Leaders, because its leaders are
+// A simulated cluster has every nemesis capability except target.Leaders, because its leaders are
 // per region.
 var (
-	_ event.View               = (*Sim)(nil)
-	_ nemesis.Target           = (*Sim)(nil)
-	_ nemesis.Links            = (*Sim)(nil)
-	_ nemesis.LinkQuality      = (*Sim)(nil)
-	_ nemesis.Pauses           = (*Sim)(nil)
-	_ nemesis.Disks            = (*Sim)(nil)
-	_ nemesis.Storage          = (*Sim)(nil)
-	_ nemesis.Clocks           = (*Sim)(nil)
-	_ nemesis.FailpointControl = (*Sim)(nil)
-	_ nemesis.FileErrors       = (*Sim)(nil)
-	_ nemesis.TargetedCrashes  = (*Sim)(nil)
-	_ nemesis.StateWatch       = (*Sim)(nil)
-	_ nemesis.HeldMessages     = (*Sim)(nil)
-	_ nemesis.HeldWork         = (*Sim)(nil)
-	_ nemesis.RegionMap        = (*Sim)(nil)
-	_ nemesis.Transfers        = (*Sim)(nil)
-	_ nemesis.Members          = (*Sim)(nil)
-	_ nemesis.JointMembers     = (*Sim)(nil)
-	_ nemesis.Splits           = (*Sim)(nil)
-	_ nemesis.BatchSplits      = (*Sim)(nil)
-	_ nemesis.Merges           = (*Sim)(nil)
-	_ nemesis.Decommissions    = (*Sim)(nil)
-	_ nemesis.Health           = (*Sim)(nil)
-	_ nemesis.DiskDamage       = (*Sim)(nil)
-	_ nemesis.PDMembers        = (*Sim)(nil)
-	_ nemesis.PDFaults         = (*Sim)(nil)
-	_ nemesis.PDOperators      = (*Sim)(nil)
-	_ nemesis.ClientCalls      = (*Sim)(nil)
-	_ nemesis.Reconfigurations = (*Sim)(nil)
-	_ nemesis.OtherClusters    = (*Sim)(nil)
+	_ event.View              = (*Sim)(nil)
+	_ target.Target           = (*Sim)(nil)
+	_ target.Links            = (*Sim)(nil)
+	_ target.LinkQuality      = (*Sim)(nil)
+	_ target.Pauses           = (*Sim)(nil)
+	_ target.Disks            = (*Sim)(nil)
+	_ target.Described        = (*Sim)(nil)
+	_ target.Clocks           = (*Sim)(nil)
+	_ target.FailpointControl = (*Sim)(nil)
+	_ target.Internals        = (*Sim)(nil)
+	_ target.TargetedCrashes  = (*Sim)(nil)
+	_ target.StateWatch       = (*Sim)(nil)
+	_ target.Messages         = (*Sim)(nil)
+	_ target.RegionMap        = (*Sim)(nil)
+	_ target.Transfers        = (*Sim)(nil)
+	_ target.Members          = (*Sim)(nil)
+	_ target.JointMembers     = (*Sim)(nil)
+	_ target.Splits           = (*Sim)(nil)
+	_ target.BatchSplits      = (*Sim)(nil)
+	_ target.Merges           = (*Sim)(nil)
+	_ target.Losses           = (*Sim)(nil)
+	_ target.PDMembers        = (*Sim)(nil)
+	_ target.PDOperators      = (*Sim)(nil)
+	_ target.Reconfigurations = (*Sim)(nil)
 )
 
 // Procs returns the client nodes in ascending order.

@@ -8,6 +8,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/pd"
 	"ordeal/world"
 )
@@ -22,7 +23,7 @@ type changeFeed struct {
 	started   world.NodeID
 	startedAt world.Time
 	// watchers holds the arguments of WatchChanges, in the order of their calls.
-	watchers []*func(nemesis.Change)
+	watchers []*func(target.Change)
 }
 
 // regionChanges is the knowledge about one region from which its next change is recognized.
@@ -39,26 +40,26 @@ type regionChanges struct {
 	merged bool
 }
 
-// WatchChanges implements nemesis.ChangeFeed.
-func (cf *changeFeed) WatchChanges(notify func(nemesis.Change)) (cancel func()) {
+// WatchChanges implements target.ChangeFeed.
+func (cf *changeFeed) WatchChanges(notify func(target.Change)) (cancel func()) {
 	cf.watchers = append(cf.watchers, &notify)
-	isOwn := func(w *func(nemesis.Change)) bool { return w == &notify }
+	isOwn := func(w *func(target.Change)) bool { return w == &notify }
 	return func() { cf.watchers = slices.DeleteFunc(slices.Clone(cf.watchers), isOwn) }
 }
 
-// KeysOf implements nemesis.ChangeFeed.
-func (cf *changeFeed) KeysOf(r nemesis.Region) nemesis.Change {
-	return nemesis.Change{Region: r.ID, Keys: cf.sim.KeysBetween(r.Start, r.End)}
+// KeysOf implements target.ChangeFeed.
+func (cf *changeFeed) KeysOf(r target.Region) target.Change {
+	return target.Change{Region: r.ID, Keys: cf.sim.KeysBetween(r.Start, r.End)}
 }
 
 // subscribeChanges subscribes to the events that precede, accompany and complete changes.
 func (cf *changeFeed) subscribeChanges(stores *event.Bus, pds *pd.Events) {
 	pds.OperatorStarted.On(func(e pd.OperatorStarted) {
-		cf.report(nemesis.Change{Kind: nemesis.Disturbance}, cf.changesOf(e.Operator.Region).newest)
+		cf.report(target.Change{Kind: target.Disturbance}, cf.changesOf(e.Operator.Region).newest)
 	})
 	stores.Proposed.On(cf.onProposed)
 	stores.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
-		cf.report(nemesis.Change{Kind: nemesis.MembershipChange, Nodes: []world.NodeID{e.Store}}, e.Before)
+		cf.report(target.Change{Kind: target.MembershipChange, Nodes: []world.NodeID{e.Store}}, e.Before)
 	})
 	stores.LeaderTransferStarted.On(cf.onTransferStarted)
 	stores.Elected.On(cf.onElected)
@@ -67,7 +68,7 @@ func (cf *changeFeed) subscribeChanges(stores *event.Bus, pds *pd.Events) {
 	stores.MergeCommitted.On(cf.onMerge)
 	stores.Started.On(cf.onStarted)
 	stores.SnapshotApplied.On(func(e event.SnapshotApplied) {
-		cf.report(nemesis.Change{Kind: nemesis.Recovery, Nodes: []world.NodeID{e.Store}}, e.Region)
+		cf.report(target.Change{Kind: target.Recovery, Nodes: []world.NodeID{e.Store}}, e.Region)
 	})
 	stores.Reached.On(func(e event.Reached) { cf.reportActivity(e.State, e.Region, e.Other) })
 }
@@ -81,7 +82,7 @@ func (cf *changeFeed) changesOf(id uint64) *regionChanges {
 }
 
 // report notifies the watchers of a change of the keys of r, unless r is nil.
-func (cf *changeFeed) report(c nemesis.Change, r *metapb.Region) {
+func (cf *changeFeed) report(c target.Change, r *metapb.Region) {
 	if r != nil && len(cf.watchers) > 0 {
 		c.Region = r.GetId()
 		c.Keys = cf.sim.KeysBetween(r.GetStartKey(), r.GetEndKey())
@@ -93,12 +94,12 @@ func (cf *changeFeed) report(c nemesis.Change, r *metapb.Region) {
 // reportActivity notifies the watchers of any other event of a region.
 func (cf *changeFeed) reportActivity(detail string, region, other uint64) {
 	if len(cf.watchers) > 0 {
-		cf.notify(nemesis.Change{Kind: nemesis.Activity, Detail: detail, Region: region, Other: other})
+		cf.notify(target.Change{Kind: target.Activity, Detail: detail, Region: region, Other: other})
 	}
 }
 
 // notify calls the watchers once the step that has published the event has ended.
-func (cf *changeFeed) notify(c nemesis.Change) {
+func (cf *changeFeed) notify(c target.Change) {
 	cf.sim.World.RunAfterStep(func() {
 		for _, notify := range cf.watchers {
 			(*notify)(c)
@@ -112,20 +113,20 @@ func (cf *changeFeed) onStarted(e event.Started) {
 	now := cf.sim.World.Now()
 	if now == cf.sim.store(e.Store).upSince && (e.Store != cf.started || now != cf.startedAt) {
 		cf.started, cf.startedAt = e.Store, now
-		cf.report(nemesis.Change{Kind: nemesis.Recovery, Nodes: []world.NodeID{e.Store}}, &metapb.Region{})
+		cf.report(target.Change{Kind: target.Recovery, Nodes: []world.NodeID{e.Store}}, &metapb.Region{})
 	}
 }
 
 // onProposed announces the split or the merge that a leader has proposed.
 func (cf *changeFeed) onProposed(e event.Proposed) {
-	target := e.Command.GetPrepareMerge().GetTarget().GetId()
-	cf.reportActivity(nemesis.Proposal, e.Region.GetId(), target)
-	c := nemesis.Change{Other: target, Nodes: []world.NodeID{e.Store}}
+	system := e.Command.GetPrepareMerge().GetTarget().GetId()
+	cf.reportActivity(nemesis.Proposal, e.Region.GetId(), system)
+	c := target.Change{Other: system, Nodes: []world.NodeID{e.Store}}
 	switch e.Command.GetBody().(type) {
 	case *ordealpb.AdminCommand_Split:
-		c.Kind = nemesis.RegionSplit
+		c.Kind = target.RegionSplit
 	case *ordealpb.AdminCommand_PrepareMerge, *ordealpb.AdminCommand_CommitMerge, *ordealpb.AdminCommand_RollbackMerge:
-		c.Kind = nemesis.RegionMerge
+		c.Kind = target.RegionMerge
 	default:
 		return
 	}
@@ -137,17 +138,17 @@ func (cf *changeFeed) onTransferStarted(e event.LeaderTransferStarted) {
 	known := cf.changesOf(e.Region)
 	known.transfer = e
 	cf.reportActivity("transfer", e.Region, 0 /* other */)
-	cf.report(nemesis.Change{Kind: nemesis.LeaderTransfer, Nodes: []world.NodeID{e.Store}}, known.newest)
+	cf.report(target.Change{Kind: target.LeaderTransfer, Nodes: []world.NodeID{e.Store}}, known.newest)
 }
 
 // onElected reports a transfer if its transferee has won the very next term, and otherwise an election.
 func (cf *changeFeed) onElected(e event.Elected) {
 	known := cf.changesOf(e.Region)
-	c := nemesis.Change{Kind: nemesis.Election, Done: true, Nodes: []world.NodeID{known.leader, e.Store}}
+	c := target.Change{Kind: target.Election, Done: true, Nodes: []world.NodeID{known.leader, e.Store}}
 	if t := known.transfer; t.Term != 0 && e.Term > t.Term {
 		known.transfer = event.LeaderTransferStarted{}
 		if e.Term == t.Term+1 && region.FindPeerByID(known.newest, t.Peer).GetStoreId() == uint64(e.Store) {
-			c.Kind = nemesis.LeaderTransfer
+			c.Kind = target.LeaderTransfer
 		}
 	}
 	known.leader = e.Store
@@ -175,7 +176,7 @@ func (cf *changeFeed) onRegion(store world.NodeID, r *metapb.Region) {
 		}
 	}
 	if len(nodes) > 0 {
-		cf.report(nemesis.Change{Kind: nemesis.MembershipChange, Done: true, Nodes: append(nodes, store)}, r)
+		cf.report(target.Change{Kind: target.MembershipChange, Done: true, Nodes: append(nodes, store)}, r)
 	}
 }
 
@@ -198,17 +199,17 @@ func (cf *changeFeed) onSplit(e event.Split) {
 		EndKey:   e.Parts[len(e.Parts)-1].GetEndKey(),
 	}
 	nodes := []world.NodeID{known.leader, e.Store}
-	cf.report(nemesis.Change{Kind: nemesis.RegionSplit, Done: true, Nodes: nodes}, whole)
+	cf.report(target.Change{Kind: target.RegionSplit, Done: true, Nodes: nodes}, whole)
 }
 
 // onMerge reports a merge as a change of the source, whose keys have a new owner.
 func (cf *changeFeed) onMerge(e event.MergeCommitted) {
-	source, target := cf.changesOf(e.Source.GetId()), cf.changesOf(e.Region.GetId())
+	source, into := cf.changesOf(e.Source.GetId()), cf.changesOf(e.Region.GetId())
 	if source.merged {
 		return
 	}
 	source.merged = true
 	cf.onRegion(e.Store, e.Region)
-	nodes := []world.NodeID{source.leader, target.leader}
-	cf.report(nemesis.Change{Kind: nemesis.RegionMerge, Done: true, Other: e.Region.GetId(), Nodes: nodes}, e.Source)
+	nodes := []world.NodeID{source.leader, into.leader}
+	cf.report(target.Change{Kind: target.RegionMerge, Done: true, Other: e.Region.GetId(), Nodes: nodes}, e.Source)
 }

@@ -8,7 +8,7 @@ import (
 
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/pd"
 	"ordeal/world"
 	worldsim "ordeal/world/sim"
@@ -23,8 +23,8 @@ func TestChangesTakeEffectOnce(t *testing.T) {
 	feed := &changeFeed{sim: &Sim{base: base{World: w}}, regions: map[uint64]*regionChanges{}}
 	bus := &event.Bus{}
 	feed.subscribeChanges(bus, &pd.Events{})
-	var done []nemesis.Change
-	cancel := feed.WatchChanges(func(c nemesis.Change) {
+	var done []target.Change
+	cancel := feed.WatchChanges(func(c target.Change) {
 		if c.Done {
 			c.Done = false
 			done = append(done, c)
@@ -65,13 +65,13 @@ func TestChangesTakeEffectOnce(t *testing.T) {
 
 	type nodes = []world.NodeID
 	all, upper := world.KeyRange{Start: "a", End: "z"}, world.KeyRange{Start: "m", End: "z"}
-	require.Equal(t, []nemesis.Change{
-		{Kind: nemesis.Election, Region: 1, Keys: all, Nodes: nodes{1}},
-		{Kind: nemesis.MembershipChange, Region: 1, Keys: all, Nodes: nodes{3, 2}},
-		{Kind: nemesis.RegionSplit, Region: 1, Keys: all, Nodes: nodes{1, 2}},
-		{Kind: nemesis.RegionMerge, Region: 2, Other: 1, Keys: upper, Nodes: nodes{1, 1}},
-		{Kind: nemesis.LeaderTransfer, Region: 1, Keys: all, Nodes: nodes{1, 2}},
-		{Kind: nemesis.Election, Region: 1, Keys: all, Nodes: nodes{2, 1}},
-		{Kind: nemesis.Election, Region: 1, Keys: all, Nodes: nodes{1, 3}},
+	require.Equal(t, []target.Change{
+		{Kind: target.Election, Region: 1, Keys: all, Nodes: nodes{1}},
+		{Kind: target.MembershipChange, Region: 1, Keys: all, Nodes: nodes{3, 2}},
+		{Kind: target.RegionSplit, Region: 1, Keys: all, Nodes: nodes{1, 2}},
+		{Kind: target.RegionMerge, Region: 2, Other: 1, Keys: upper, Nodes: nodes{1, 1}},
+		{Kind: target.LeaderTransfer, Region: 1, Keys: all, Nodes: nodes{1, 2}},
+		{Kind: target.Election, Region: 1, Keys: all, Nodes: nodes{2, 1}},
+		{Kind: target.Election, Region: 1, Keys: all, Nodes: nodes{1, 3}},
 	}, done)
 }

@@ -12,7 +12,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )
@@ -42,7 +42,7 @@ type stepCaller struct {
 func (s *stepCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
 	s.lastStoreCall = call
 	var resp *ordealpb.Response
-	match := nemesis.Match{Store: to.Node, Region: call.GetContext().GetRegionId()}
+	match := target.Match{Store: to.Node, Region: call.GetContext().GetRegionId()}
 	err := s.step(to, call, match, func() (err error) {
 		resp, err = s.Caller.CallStore(to, call, timeout)
 		return err
@@ -62,7 +62,7 @@ func (s *stepCaller) CallPD(
 ) (*ordealpb.PDResponse, error) {
 	var resp *ordealpb.PDResponse
 	body := wire.Inner(req)
-	err := s.step(to, body, nemesis.Match{}, func() (err error) {
+	err := s.step(to, body, target.Match{}, func() (err error) {
 		resp, err = s.Caller.CallPD(to, req, timeout)
 		return err
 	})
@@ -76,7 +76,7 @@ func (s *stepCaller) CallPD(
 }
 
 // step makes a call with send, under the control of a fault if one is waiting for it.
-func (s *stepCaller) step(to world.Addr, request proto.Message, match nemesis.Match, send func() error) error {
+func (s *stepCaller) step(to world.Addr, request proto.Message, match target.Match, send func() error) error {
 	// During an operation, Took is the time since its start.
 	if start := s.Now().Add(-s.client.LastOpStats().Took); start != s.opStart {
 		s.opStart = start
@@ -101,7 +101,7 @@ func (s *stepCaller) step(to world.Addr, request proto.Message, match nemesis.Ma
 	return held.block(send)
 }
 
-// heldCall implements nemesis.HeldCall. The client's proc runs block, and the fault's proc calls the
+// heldCall implements target.HeldCall. The client's proc runs block, and the fault's proc calls the
 // other methods. The two take turns:
 //
 //  1. The client parks before its request. If the fault releases it now, or clientHoldMax passes, it
@@ -158,7 +158,7 @@ func (h *heldCall) block(send func() error) error {
 	return h.err
 }
 
-// Send implements nemesis.HeldCall. Without a response, it releases the client.
+// Send implements target.HeldCall. Without a response, it releases the client.
 func (h *heldCall) Send() bool {
 	if h.released {
 		return false
@@ -172,7 +172,7 @@ func (h *heldCall) Send() bool {
 	return h.responded
 }
 
-// SendCopy implements nemesis.HeldCall.
+// SendCopy implements target.HeldCall.
 func (h *heldCall) SendCopy(p world.Proc) bool {
 	var err error
 	if call, ok := h.request.(wire.Call); ok {
@@ -183,14 +183,14 @@ func (h *heldCall) SendCopy(p world.Proc) bool {
 	return err == nil
 }
 
-// Expire implements nemesis.HeldCall.
+// Expire implements target.HeldCall.
 func (h *heldCall) Expire() {
 	if !h.released {
 		h.caller.client.Abandon()
 	}
 }
 
-// Release implements nemesis.HeldCall.
+// Release implements target.HeldCall.
 func (h *heldCall) Release(err error) bool {
 	if h.released {
 		return false
@@ -201,10 +201,10 @@ func (h *heldCall) Release(err error) bool {
 	return true
 }
 
-// Count implements nemesis.HeldCall.
+// Count implements target.HeldCall.
 func (h *heldCall) Count(name string) { h.caller.sim.countPair(h.step, name, 1) }
 
-// Keys implements nemesis.HeldCall.
+// Keys implements target.HeldCall.
 func (h *heldCall) Keys() (keys [][]byte, isRange bool) {
 	if lookup, ok := h.request.(interface{ GetRegionKey() []byte }); ok {
 		return [][]byte{lookup.GetRegionKey()}, true

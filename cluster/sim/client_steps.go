@@ -13,6 +13,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -103,7 +104,7 @@ type clientSteps struct {
 	pairs map[string]uint64
 }
 
-// ClientSteps implements nemesis.ClientCalls.
+// ClientSteps implements target.Internals.
 func (cs *clientSteps) ClientSteps() []string { return stepNames }
 
 // stepNames lists the steps of all requests to stores and to PD.
@@ -118,7 +119,7 @@ func listSteps() []string {
 	for i := range bodies.Len() {
 		requests = append(requests, bodies.Get(i).Message().Name())
 	}
-	names := []string{nemesis.AnyState, nemesis.MultiKeyStep}
+	names := []string{target.AnyState, target.MultiKeyStep}
 	for _, request := range requests {
 		for _, pos := range []position{firstCall, retryCall, nextCall} {
 			names = append(names, callShape{request: request, position: pos}.step())
@@ -153,7 +154,7 @@ func (cs *clientSteps) takeWaiter(shape callShape, region uint64) *conditionWait
 		switch {
 		case !w.cond.AtClient || w.region != 0 && w.region != region:
 			return false
-		case w.cond.State == nemesis.AnyState, w.cond.State == nemesis.MultiKeyStep && (shape.multiple || shape.isRange):
+		case w.cond.State == target.AnyState, w.cond.State == target.MultiKeyStep && (shape.multiple || shape.isRange):
 			return time.Duration(p.Rand().Int64N(int64(period))) < gap
 		}
 		return w.cond.State == shape.step()

@@ -3,7 +3,7 @@ package sim
 import (
 	"ordeal/cluster/internal/simrpc"
 	"ordeal/cluster/workloadkv"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -79,7 +79,7 @@ func (c *Sim) NewApp(node world.NodeID, seed uint64, faults simrpc.Faults, heale
 
 // FirstKey returns the smallest key after the region's start key, or the start key if the region
 // has no other. Only in that case may a workload use it.
-func (c *Sim) FirstKey(r nemesis.Region) string {
+func (c *Sim) FirstKey(r target.Region) string {
 	start := string(c.UserKey(r.Start))
 	next := start + "\x00"
 	if next == string(c.UserKey(r.End)) {

@@ -6,7 +6,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/internal/coverage"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/pd"
 	"ordeal/system/store"
 	"ordeal/world"
@@ -26,22 +26,22 @@ type conditions struct {
 // conditionWaiter is a condition that a fault is waiting for.
 type conditionWaiter struct {
 	// cond is the coverage state or failpoint to wait for.
-	cond nemesis.Condition
+	cond target.Condition
 	// region restricts the wait to one region. Zero matches any region.
 	region uint64
 	// onMatch is called at most once, in a proc of its own.
-	onMatch func(world.Proc, nemesis.Match)
+	onMatch func(world.Proc, target.Match)
 }
 
-// States implements nemesis.StateWatch.
+// States implements target.StateWatch.
 func (cs *conditions) States() []string {
 	return xslices.Map(States(), func(s coverage.State) string { return s.Name })
 }
 
-// Await implements nemesis.StateWatch. States are observed in the middle of a scheduler step. The
+// Await implements target.StateWatch. States are observed in the middle of a scheduler step. The
 // callback runs in a new proc right after that step, before any event that the step caused.
 func (cs *conditions) Await(
-	cond nemesis.Condition, region uint64, onMatch func(world.Proc, nemesis.Match),
+	cond target.Condition, region uint64, onMatch func(world.Proc, target.Match),
 ) (cancel func(), err error) {
 	if cond.AtFailpoint {
 		if err := enableFailpoint(cond.State); err != nil {
@@ -58,7 +58,7 @@ func (cs *conditions) removeWaiter(w *conditionWaiter) {
 }
 
 // notifyWaiters notifies the waiters of a condition that it holds.
-func (cs *conditions) notifyWaiters(cond nemesis.Condition, seen nemesis.Match) {
+func (cs *conditions) notifyWaiters(cond target.Condition, seen target.Match) {
 	// The loop removes waiters, so it runs over a copy.
 	for _, w := range slices.Clone(cs.waiters) {
 		sameState := !w.cond.AtClient && w.cond.AtFailpoint == cond.AtFailpoint && w.cond.State == cond.State

@@ -9,7 +9,7 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -23,7 +23,7 @@ type damage struct {
 	// destroyed lists every store that has lost its disk, oldest first.
 	destroyed []*destroyedStore
 	// wiped lists the stores that were restarted with an empty disk and are not yet marked as lost.
-	wiped []nemesis.WipedStore
+	wiped []target.WipedStore
 }
 
 // corruption records a corrupted block on a store's disk.
@@ -41,7 +41,7 @@ type corruption struct {
 	repaired bool
 }
 
-// CorruptBlock implements nemesis.DiskDamage. It crashes the store, corrupts a block that holds
+// CorruptBlock implements target.Losses. It crashes the store, corrupts a block that holds
 // data of the given regions only, and restarts the store. If no block qualifies, description is
 // empty.
 func (dm *damage) CorruptBlock(n world.NodeID, regions []uint64, block uint64) (description string, err error) {
@@ -80,9 +80,9 @@ func (dm *damage) CorruptBlock(n world.NodeID, regions []uint64, block uint64) (
 // overlapsFragileRegion reports whether a block overlaps a region with fewer than three voters. The
 // store may later receive a replica of that region and would have to quarantine it, and a region
 // that loses one of two voters cannot recover.
-func overlapsFragileRegion(regions []nemesis.Region, b *engine.Block) bool {
-	return slices.ContainsFunc(regions, func(r nemesis.Region) bool {
-		voters := xslices.Count(r.Peers, func(m nemesis.Peer) bool { return !m.Learner })
+func overlapsFragileRegion(regions []target.Region, b *engine.Block) bool {
+	return slices.ContainsFunc(regions, func(r target.Region) bool {
+		voters := xslices.Count(r.Peers, func(m target.Peer) bool { return !m.Learner })
 		return voters < 3 && b.Overlaps(engine.DataRange(r.Start, r.End))
 	})
 }
@@ -95,12 +95,12 @@ func overlappingRegions(peers []event.Peer, b *engine.Block) []uint64 {
 	return xslices.Select(peers, overlaps, func(p event.Peer) uint64 { return p.Region.GetId() })
 }
 
-// Damages implements nemesis.Health. It lists the lost stores and then the corrupted blocks. Damage
+// Damages implements target.Losses. It lists the lost stores and then the corrupted blocks. Damage
 // that was once found repaired stays repaired.
-func (dm *damage) Damages() []nemesis.Damage {
+func (dm *damage) Damages() []target.Damage {
 	out := dm.lossDamages()
 	for _, c := range dm.corruptions {
-		d := nemesis.Damage{Store: c.storeID, Description: c.description, Quarantined: c.quarantined}
+		d := target.Damage{Store: c.storeID, Description: c.description, Quarantined: c.quarantined}
 		s := dm.sim.store(c.storeID)
 		c.repaired = c.repaired || s.lost // lossDamages reports the lost disk
 		if !c.repaired && dm.sim.World.Up(c.storeID) {

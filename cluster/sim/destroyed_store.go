@@ -10,7 +10,7 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -26,7 +26,7 @@ type destroyedStore struct {
 	replaced bool
 }
 
-// DestroyStore implements nemesis.DiskDamage.
+// DestroyStore implements target.Losses.
 // The store stays down permanently.
 func (dm *damage) DestroyStore(n world.NodeID) error {
 	if err := dm.wipeStore(n); err != nil {
@@ -38,7 +38,7 @@ func (dm *damage) DestroyStore(n world.NodeID) error {
 
 // markLost marks a stopped store as permanently lost, and removes it from the list of wiped stores.
 func (dm *damage) markLost(s *simStore, description string) {
-	dm.wiped = slices.DeleteFunc(dm.wiped, func(w nemesis.WipedStore) bool { return w.Store == s.id })
+	dm.wiped = slices.DeleteFunc(dm.wiped, func(w target.WipedStore) bool { return w.Store == s.id })
 	s.lost = true
 	s.lastPeers = nil
 	if !slices.ContainsFunc(dm.destroyed, func(loss *destroyedStore) bool { return loss.storeID == s.id }) {
@@ -63,21 +63,21 @@ func (dm *damage) wipeStore(n world.NodeID) error {
 	return dm.sim.wipe(n)
 }
 
-// DestroyedStores implements nemesis.DiskDamage.
+// DestroyedStores implements target.Losses.
 func (dm *damage) DestroyedStores() []world.NodeID { return dm.sim.storeIDs(true /* lost */) }
 
-// WipeAndRestart implements nemesis.DiskDamage. The store's replicas count as lost from then on.
+// WipeAndRestart implements target.Losses. The store's replicas count as lost from then on.
 func (dm *damage) WipeAndRestart(n world.NodeID) error {
 	if err := dm.wipeStore(n); err != nil {
 		return err
 	}
-	dm.wiped = append(dm.wiped, nemesis.WipedStore{Store: n})
+	dm.wiped = append(dm.wiped, target.WipedStore{Store: n})
 	dm.destroyed = append(dm.destroyed, &destroyedStore{storeID: n, cause: "disk lost"})
 	return dm.sim.Restart(n)
 }
 
-// WipedStores implements nemesis.DiskDamage.
-func (dm *damage) WipedStores() []nemesis.WipedStore { return slices.Clone(dm.wiped) }
+// WipedStores implements target.Losses.
+func (dm *damage) WipedStores() []target.WipedStore { return slices.Clone(dm.wiped) }
 
 // onRegistrationRefused records why PD rejected a store with an empty disk.
 func (dm *damage) onRegistrationRefused(e event.RegistrationRefused) {
@@ -88,7 +88,7 @@ func (dm *damage) onRegistrationRefused(e event.RegistrationRefused) {
 	}
 }
 
-// FailDisk implements nemesis.DiskDamage.
+// FailDisk implements target.Losses.
 // The store keeps running until it notices the failure.
 func (dm *damage) FailDisk(n world.NodeID) error {
 	s, err := dm.storeWithDisk(n)
@@ -105,7 +105,7 @@ func (dm *damage) FailDisk(n world.NodeID) error {
 // causeDiskFailed is the cause of a store's loss after FailDisk.
 const causeDiskFailed = "disk failed permanently"
 
-// RestartFailed implements nemesis.DiskDamage. It must follow FailDisk. If the store refuses to
+// RestartFailed implements target.Losses. It must follow FailDisk. If the store refuses to
 // start, as it should, the store becomes lost and refused holds its error.
 func (dm *damage) RestartFailed(n world.NodeID) (refused string, err error) {
 	s, err := dm.storeWithDisk(n)
@@ -139,7 +139,7 @@ func (dm *damage) RestartFailed(n world.NodeID) (refused string, err error) {
 	return err.Error(), wipeErr
 }
 
-// CorruptLog implements nemesis.DiskDamage. It crashes the store, corrupts its log and restarts it.
+// CorruptLog implements target.Losses. It crashes the store, corrupts its log and restarts it.
 // If nothing could be corrupted, description is empty. Otherwise the store must refuse to start: it
 // becomes lost, and refused holds its error.
 func (dm *damage) CorruptLog(n world.NodeID, record uint64) (description, refused string, err error) {
@@ -174,13 +174,13 @@ func (dm *damage) CorruptLog(n world.NodeID, record uint64) (description, refuse
 }
 
 // lossDamages returns a Damage for each lost store.
-func (dm *damage) lossDamages() (out []nemesis.Damage) {
+func (dm *damage) lossDamages() (out []target.Damage) {
 	if len(dm.destroyed) == 0 {
 		return nil
 	}
 	all := view.Regions(dm.sim.storeViews())
 	for _, loss := range dm.destroyed {
-		d := nemesis.Damage{Store: loss.storeID, Description: loss.cause, Lost: true}
+		d := target.Damage{Store: loss.storeID, Description: loss.cause, Lost: true}
 		held := xslices.Filter(all, func(r view.Region) bool {
 			return region.FindPeer(r.Region, uint64(loss.storeID)) != nil
 		})

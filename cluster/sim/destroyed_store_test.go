@@ -11,6 +11,7 @@ import (
 	"ordeal/internal/engine"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 	worldsim "ordeal/world/sim"
 )
@@ -88,7 +89,7 @@ func TestWipedStoreIsRejected(t *testing.T) {
 	t.Parallel()
 	c := newLoadedCluster(t)
 	require.NoError(t, c.WipeAndRestart(2))
-	require.Equal(t, []nemesis.WipedStore{{Store: 2}}, c.WipedStores())
+	require.Equal(t, []target.WipedStore{{Store: 2}}, c.WipedStores())
 	c.World.Run(c.World.Now().Add(20 * time.Second))
 	require.True(t, c.Up(2))
 	require.Contains(t, c.WipedStores()[0].Refused, "store 2 is registered with disk")
@@ -162,7 +163,7 @@ func TestFailedDiskCountsAsLost(t *testing.T) {
 // reason, and restarts with all its data once the disk is healed.
 func TestDiskFailures(t *testing.T) {
 	t.Parallel()
-	for fault, point := range map[nemesis.DiskFault]string{
+	for fault, point := range map[world.DiskFault]string{
 		{Full: true}:       engine.DiskFull,
 		{Unreadable: true}: engine.DiskUnreadable,
 	} {
@@ -187,7 +188,7 @@ func TestDiskFailures(t *testing.T) {
 			require.ErrorContains(t, c.Restart(1), "no space left on device")
 			require.False(t, c.Healthy())
 		}
-		require.NoError(t, c.InjectDiskFault(1, nemesis.DiskFault{}))
+		require.NoError(t, c.InjectDiskFault(1, world.DiskFault{}))
 		touched := c.DiskOperationsAffected(1)
 		if !c.Up(1) {
 			require.NoError(t, c.Restart(1))
@@ -196,7 +197,7 @@ func TestDiskFailures(t *testing.T) {
 		}
 		require.Empty(t, c.WaitQuiescent(time.Minute))
 	}
-	require.ErrorContains(t, newLoadedCluster(t).InjectDiskFault(77, nemesis.DiskFault{Full: true}), "has no disk")
+	require.ErrorContains(t, newLoadedCluster(t).InjectDiskFault(77, world.DiskFault{Full: true}), "has no disk")
 }
 
 // TestDiskNearlyFull checks that a store that is low on space rejects writes, reports this to PD,
@@ -205,7 +206,7 @@ func TestDiskNearlyFull(t *testing.T) {
 	t.Parallel()
 	c := newLoadedCluster(t)
 	for _, n := range c.Stores() {
-		require.NoError(t, c.InjectDiskFault(n, nemesis.DiskFault{Low: true}))
+		require.NoError(t, c.InjectDiskFault(n, world.DiskFault{Low: true}))
 	}
 	c.World.Run(c.World.Now().Add(3 * time.Second))
 	for _, s := range c.PD().Stores() {
@@ -224,7 +225,7 @@ func TestDiskNearlyFull(t *testing.T) {
 	})
 	require.Positive(t, xslices.Sum(c.Stores(), c.DiskOperationsAffected))
 	for _, n := range c.Stores() {
-		require.NoError(t, c.InjectDiskFault(n, nemesis.DiskFault{}))
+		require.NoError(t, c.InjectDiskFault(n, world.DiskFault{}))
 	}
 	c.World.Run(c.World.Now().Add(3 * time.Second))
 	do(t, c, func(p world.Proc) {
@@ -261,6 +262,6 @@ func TestInspectUnreadableDisk(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, c.Restart(1))
 	}
-	require.NoError(t, c.InjectDiskFault(1, nemesis.DiskFault{Unreadable: true}))
+	require.NoError(t, c.InjectDiskFault(1, world.DiskFault{Unreadable: true}))
 	require.Contains(t, c.removalBlocker(1, nil), "has 2 peers")
 }

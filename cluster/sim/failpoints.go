@@ -8,6 +8,7 @@ import (
 
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -32,18 +33,18 @@ type failpoints struct {
 type armedFailpoint struct {
 	// point is the name of the failpoint.
 	point string
-	// node is the affected store, or nemesis.AnyNode.
+	// node is the affected store, or target.AnyNode.
 	node world.NodeID
 	// act is a crash, a delay or an error.
-	act nemesis.Act
+	act target.Act
 	// fired is set once the action has occurred.
 	fired bool
 }
 
 // affects reports whether the failpoint is armed for store n.
-func (a armedFailpoint) affects(n world.NodeID) bool { return a.node == nemesis.AnyNode || a.node == n }
+func (a armedFailpoint) affects(n world.NodeID) bool { return a.node == target.AnyNode || a.node == n }
 
-// Failpoints implements nemesis.FailpointControl.
+// Failpoints implements target.FailpointControl.
 func (fp *failpoints) Failpoints() []string { return Failpoints() }
 
 // Failpoints returns the sorted names of the store's failpoints, which exclude planted bugs.
@@ -84,8 +85,8 @@ func (fp *failpoints) takeCompaction(region uint64) bool {
 // CancelCompactions forgets the requests of ForceCompaction.
 func (fp *failpoints) CancelCompactions() { fp.compacting = nil }
 
-// Arm implements nemesis.FailpointControl.
-func (fp *failpoints) Arm(points []string, n world.NodeID, act nemesis.Act) (disarm func() []string, err error) {
+// Arm implements target.FailpointControl.
+func (fp *failpoints) Arm(points []string, n world.NodeID, act target.Act) (disarm func() []string, err error) {
 	var own []*armedFailpoint
 	for _, point := range points {
 		if err := enableFailpoint(point); err != nil {
@@ -120,7 +121,7 @@ func (fp *failpoints) onFailpoint(n world.NodeID, point string, region uint64) (
 	if point == compactFailpoint {
 		return fp.takeCompaction(region)
 	}
-	fp.sim.notifyWaiters(nemesis.Condition{State: point, AtFailpoint: true}, nemesis.Match{Store: n, Region: region})
+	fp.sim.notifyWaiters(target.Condition{State: point, AtFailpoint: true}, target.Match{Store: n, Region: region})
 	i := slices.IndexFunc(fp.armed, func(a *armedFailpoint) bool { return a.point == point && a.affects(n) })
 	if i < 0 {
 		if point != snapshotFailpoint || fp.refuseSnapshot == nil {
@@ -131,15 +132,15 @@ func (fp *failpoints) onFailpoint(n world.NodeID, point string, region uint64) (
 
 	fp.armed[i].fired = true
 	act := fp.armed[i].act
-	if act.Kind != nemesis.ActError {
+	if act.Kind != target.ActError {
 		fp.armed = slices.Delete(fp.armed, i, i+1)
 	}
 	switch act.Kind {
-	case nemesis.ActCrash:
+	case target.ActCrash:
 		panic(world.Crash{Node: n, Point: point}) // Sim.onCrash does the rest
-	case nemesis.ActDelay:
+	case target.ActDelay:
 		fp.sim.World.Stall(n, act.By)
-	case nemesis.ActError:
+	case target.ActError:
 		return true
 	}
 	return false
@@ -148,6 +149,6 @@ func (fp *failpoints) onFailpoint(n world.NodeID, point string, region uint64) (
 // hasErrorFailpoint reports whether a failpoint is armed to return errors on store n.
 func (fp *failpoints) hasErrorFailpoint(n world.NodeID) bool {
 	return slices.ContainsFunc(fp.armed, func(a *armedFailpoint) bool {
-		return a.act.Kind == nemesis.ActError && a.affects(n)
+		return a.act.Kind == target.ActError && a.affects(n)
 	})
 }

@@ -12,7 +12,7 @@ import (
 	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -46,19 +46,19 @@ type crashLoop struct {
 	last    string
 }
 
-// StartTargetedCrashes implements nemesis.TargetedCrashes. The event must be a file operation. Of several
+// StartTargetedCrashes implements target.TargetedCrashes. The event must be a file operation. Of several
 // faults on one disk, the newest applies.
 func (fc *fileCrashes) StartTargetedCrashes(
-	nodes []world.NodeID, on nemesis.CrashEvent, powerLoss bool,
+	nodes []world.NodeID, on target.CrashEvent, powerLoss bool,
 ) (stop func() (crashes uint64, last string)) {
 	c := simdisk.FileCrashes{PowerLoss: powerLoss, Hits: fc.hits}
 	switch on {
-	case nemesis.OnFileOp:
-	case nemesis.OnSync:
+	case target.OnFileOp:
+	case target.OnSync:
 		c.Op = engine.OpSyncFile
-	case nemesis.OnRename:
+	case target.OnRename:
 		c.Op = engine.OpRenameFile
-	case nemesis.OnSnapshot:
+	case target.OnSnapshot:
 		c.SnapshotsOnly = true
 	default:
 		panic(fmt.Sprintf("cluster: unsupported crash event %d", on))

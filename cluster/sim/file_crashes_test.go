@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -30,7 +30,7 @@ func TestFileCrashes(t *testing.T) {
 	t.Parallel()
 	c := newLoadedCluster(t)
 	write := writer(c)
-	stop := c.StartTargetedCrashes(c.Stores(), nemesis.OnSync, false /* powerLoss */)
+	stop := c.StartTargetedCrashes(c.Stores(), target.OnSync, false /* powerLoss */)
 	do(t, c, write)
 	crashes, last := stop()
 	require.Positive(t, crashes)
@@ -55,9 +55,9 @@ func TestNewStoreJoinsFileCrashes(t *testing.T) {
 		require.NoError(t, err)
 		return c.crashLoopOf(c.disk(id)) != nil
 	}
-	c.StartTargetedCrashes(stores[:1], nemesis.OnSnapshot, true /* powerLoss */)
+	c.StartTargetedCrashes(stores[:1], target.OnSnapshot, true /* powerLoss */)
 	require.False(t, add(), "only one store crashes")
-	stop := c.StartTargetedCrashes(c.Stores(), nemesis.OnSnapshot, true /* powerLoss */)
+	stop := c.StartTargetedCrashes(c.Stores(), target.OnSnapshot, true /* powerLoss */)
 	require.True(t, add(), "all stores crash")
 	stop()
 	require.False(t, add(), "the fault has ended")

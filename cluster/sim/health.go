@@ -15,7 +15,7 @@ import (
 // A fault that destroys a replica must not cost a region its quorum. The checks in this file tell a
 // nemesis whether the regions can afford such a loss now.
 
-// Unhealthy implements nemesis.Health. It maps the ID of each region that cannot afford to lose a
+// Unhealthy implements target.Losses. It maps the ID of each region that cannot afford to lose a
 // replica to the reason. It reads all data of the replicas that it checks.
 func (c *Sim) Unhealthy() map[uint64]string {
 	unhealthy := map[uint64]string{}
@@ -27,7 +27,7 @@ func (c *Sim) Unhealthy() map[uint64]string {
 	return unhealthy
 }
 
-// UnhealthyOn implements nemesis.Health. It returns the reason why the cluster cannot afford to
+// UnhealthyOn implements target.Losses. It returns the reason why the cluster cannot afford to
 // lose store n now, or "" if it can.
 func (c *Sim) UnhealthyOn(n world.NodeID) string {
 	registered := slices.ContainsFunc(c.PD().Stores(), func(s core.StoreInfo) bool { return s.ID() == uint64(n) })

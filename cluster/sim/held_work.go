@@ -2,7 +2,7 @@ package sim
 
 import (
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -15,7 +15,7 @@ type heldWork struct {
 	holdCounts map[world.NodeID]int
 }
 
-// applyHold keeps a store from applying the entries of one region, or of nemesis.AllRegions.
+// applyHold keeps a store from applying the entries of one region, or of target.AllRegions.
 type applyHold struct {
 	store  world.NodeID
 	region uint64
@@ -23,7 +23,7 @@ type applyHold struct {
 	waiting map[uint64]int
 }
 
-// HoldApply implements nemesis.HeldWork. After the release, replicas apply their entries by their next
+// HoldApply implements target.Internals. After the release, replicas apply their entries by their next
 // tick.
 func (hw *heldWork) HoldApply(store world.NodeID, region uint64) (release func() (entries uint64)) {
 	h := &applyHold{store: store, region: region, waiting: map[uint64]int{}}
@@ -40,7 +40,7 @@ func (hw *heldWork) HoldApply(store world.NodeID, region uint64) (release func()
 	}
 }
 
-// HoldTasks implements nemesis.HeldWork.
+// HoldTasks implements target.Internals.
 func (hw *heldWork) HoldTasks(store world.NodeID) (release func() (tasks uint64)) {
 	releaseTasks := hw.sim.World.HoldTasks(store)
 	hw.countHolds(store, +1)
@@ -59,7 +59,7 @@ func (hw *heldWork) countHolds(store world.NodeID, change int) {
 // holdsApply implements store.Config.HoldsApply for one store.
 func (hw *heldWork) holdsApply(store world.NodeID, region uint64, entries int) (held bool) {
 	for _, h := range hw.applyHolds {
-		if h.store == store && (h.region == region || h.region == nemesis.AllRegions) {
+		if h.store == store && (h.region == region || h.region == target.AllRegions) {
 			h.waiting[region] = max(h.waiting[region], entries)
 			held = true
 		}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -103,13 +103,13 @@ func (mf *machineFaults) isHealthy(n world.NodeID) bool {
 	return mf.faults[n].isOver(mf.sim.World.Now())
 }
 
-// Pause implements nemesis.Pauses.
+// Pause implements target.Pauses.
 func (mf *machineFaults) Pause(n world.NodeID) error {
 	mf.setFault(n, faultPause, mf.sim.World.Up(n))
 	return mf.sim.World.Pause(n)
 }
 
-// Resume implements nemesis.Pauses.
+// Resume implements target.Pauses.
 func (mf *machineFaults) Resume(n world.NodeID) (waiting uint64) {
 	mf.endPause(n)
 	return mf.sim.World.Resume(n)
@@ -123,9 +123,9 @@ func (mf *machineFaults) endPause(n world.NodeID) {
 	mf.setFault(n, faultPause, false)
 }
 
-// InjectDiskFault implements nemesis.Disks.
-func (mf *machineFaults) InjectDiskFault(n world.NodeID, d nemesis.DiskFault) error {
-	mf.setFault(n, faultDisk, d != nemesis.DiskFault{})
+// InjectDiskFault implements target.Disks.
+func (mf *machineFaults) InjectDiskFault(n world.NodeID, d world.DiskFault) error {
+	mf.setFault(n, faultDisk, d != world.DiskFault{})
 	disk := mf.sim.disk(n)
 	if disk == nil {
 		return fmt.Errorf("node %d has no disk", n)
@@ -138,13 +138,15 @@ func (mf *machineFaults) InjectDiskFault(n world.NodeID, d nemesis.DiskFault) er
 	return mf.sim.World.InjectDiskFault(n, d)
 }
 
-// SupportsStorageFaults implements nemesis.Storage.
-func (mf *machineFaults) SupportsStorageFaults() {}
+// SetTraits implements target.Described.
+func (c *Sim) SetTraits(t *target.Traits) {
+	t.StorageFaults = true
+	t.DelayPatterns = true
+	t.Disasters = true
+	t.KeysBetween = c.KeysBetween
+}
 
-// SupportsDelayPatterns implements nemesis.DelayPatterns.
-func (mf *machineFaults) SupportsDelayPatterns() {}
-
-// DiskOperationsAffected implements nemesis.Disks.
+// DiskOperationsAffected implements target.Disks.
 func (mf *machineFaults) DiskOperationsAffected(n world.NodeID) uint64 {
 	sum := mf.failedOps[n] + mf.sim.World.DiskOperationsAffected(n)
 	if disk := mf.sim.disk(n); disk != nil {
@@ -153,28 +155,28 @@ func (mf *machineFaults) DiskOperationsAffected(n world.NodeID) uint64 {
 	return sum
 }
 
-// JumpClock implements nemesis.Clocks.
+// JumpClock implements target.Clocks.
 // A jump has no end to wait for, so the machine counts as unhealthy for healthyAfter.
 func (mf *machineFaults) JumpClock(n world.NodeID, delta time.Duration) error {
 	mf.markUnhealthy(n, healthyAfter)
 	return mf.sim.World.JumpClock(n, delta)
 }
 
-// DegradeLinks implements nemesis.LinkQuality.
-func (mf *machineFaults) DegradeLinks(owner string, n world.NodeID, f nemesis.LinkFault) error {
+// DegradeLinks implements target.LinkQuality.
+func (mf *machineFaults) DegradeLinks(owner string, n world.NodeID, f world.LinkFault) error {
 	mf.setFault(allLinks, faultLinks, true)
 	return mf.sim.World.DegradeLinks(owner, n, f)
 }
 
-// RestoreLinks implements nemesis.LinkQuality.
+// RestoreLinks implements target.LinkQuality.
 // The links count as degraded until every owner has restored its own.
-func (mf *machineFaults) RestoreLinks(owner string) nemesis.LinkEffects {
+func (mf *machineFaults) RestoreLinks(owner string) world.LinkEffects {
 	done := mf.sim.World.RestoreLinks(owner)
 	mf.setFault(allLinks, faultLinks, mf.sim.World.LinksDegraded())
 	return done
 }
 
-// Delay implements nemesis.Latencies. The links count as degraded until the last late message has
+// Delay implements target.Latencies. The links count as degraded until the last late message has
 // arrived.
 func (mf *machineFaults) Delay(from, to world.NodeID, late time.Duration) {
 	link := [2]world.NodeID{from, to}

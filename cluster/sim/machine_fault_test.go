@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // TestLinkFaultsOfTwoFamilies checks that one family's link fault stays active when another
@@ -17,18 +17,18 @@ func TestLinkFaultsOfTwoFamilies(t *testing.T) {
 	pass := func(d time.Duration) { c.World.Run(c.World.Now().Add(d)) }
 	pass(healthyAfter)
 	require.True(t, c.Healthy())
-	require.NoError(t, c.DegradeLinks("net", 2, nemesis.LinkFault{Duplicate: 50}))
-	require.NoError(t, c.DegradeLinks("restart", 2, nemesis.LinkFault{Delay: time.Millisecond}))
+	require.NoError(t, c.DegradeLinks("net", 2, world.LinkFault{Duplicate: 50}))
+	require.NoError(t, c.DegradeLinks("restart", 2, world.LinkFault{Delay: time.Millisecond}))
 	pass(time.Second)
-	require.NoError(t, c.DegradeLinks("restart", 2, nemesis.LinkFault{Delay: 2 * time.Millisecond}))
+	require.NoError(t, c.DegradeLinks("restart", 2, world.LinkFault{Delay: 2 * time.Millisecond}))
 	done := c.RestoreLinks("restart")
 	require.Positive(t, done.Delayed, "effects of the replaced fault are counted too")
-	require.Equal(t, nemesis.LinkEffects{Delayed: done.Delayed}, done)
+	require.Equal(t, world.LinkEffects{Delayed: done.Delayed}, done)
 	pass(healthyAfter)
 	require.False(t, c.Healthy(), "the other family's fault is still active")
 	done = c.RestoreLinks("net")
 	require.Positive(t, done.Duplicated)
-	require.Equal(t, nemesis.LinkEffects{Duplicated: done.Duplicated}, done)
+	require.Equal(t, world.LinkEffects{Duplicated: done.Duplicated}, done)
 	pass(healthyAfter)
 	require.True(t, c.Healthy())
 	require.Zero(t, c.RestoreLinks("net"))

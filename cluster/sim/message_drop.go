@@ -10,7 +10,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/raft"
 	"ordeal/world"
 )
@@ -36,7 +36,7 @@ func PDRequest(field string) MessageType { return MessageType(field + " request"
 // PDResponse returns the type of PD's response or command, given its field in ordealpb.PDResponse.
 func PDResponse(field string) MessageType { return MessageType(field + " response") }
 
-// Name returns the type as nemesis.MessageDrop names it, such as "snapshot-chunk".
+// Name returns the type as target.DropSelector names it, such as "snapshot-chunk".
 func (t MessageType) Name() string { return typeNames.Replace(string(t)) }
 
 // typeNames implements MessageType.Name.
@@ -44,15 +44,15 @@ var typeNames = strings.NewReplacer(" ", "-", "_", "-")
 
 // activeDrop is a drop that is in effect.
 type activeDrop struct {
-	nemesis.MessageDrop
+	target.DropSelector
 	// count is the number of messages that it has dropped.
 	count uint64
 }
 
-// DropMessages implements nemesis.DroppedMessages. A merge query and its answer belong to the source. The
+// DropMessages implements target.Messages. A merge query and its answer belong to the source. The
 // links count as degraded meanwhile, so that no invariant expects progress.
-func (mh *messageHolds) DropMessages(selector nemesis.MessageDrop) (stop func() (dropped uint64)) {
-	d := &activeDrop{MessageDrop: selector}
+func (mh *messageHolds) DropMessages(selector target.DropSelector) (stop func() (dropped uint64)) {
+	d := &activeDrop{DropSelector: selector}
 	mh.drops = append(mh.drops, d)
 	mh.updateFilter()
 	return func() uint64 {

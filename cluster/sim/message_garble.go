@@ -23,7 +23,7 @@ type garbler struct {
 	count uint64
 }
 
-// GarbleMessages implements nemesis.GarbledMessages.
+// GarbleMessages implements target.Messages.
 func (mh *messageHolds) GarbleMessages(rng *rand.Rand) (stop func() (garbled uint64)) {
 	g := &garbler{rng: rng}
 	mh.garblers = append(mh.garblers, g)

@@ -5,7 +5,7 @@ import (
 
 	"ordeal/internal/event"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/system/store"
 	"ordeal/world"
 )
@@ -26,7 +26,7 @@ type messageHolds struct {
 type messageHold struct {
 	// spec selects the messages. A hold on a snapshot learns its store from the first snapshot
 	// seen.
-	spec nemesis.MessageSelector
+	spec target.MessageSelector
 	// stream identifies the first snapshot seen.
 	stream uint64
 	// packets holds the caught packets, in the order in which they were sent.
@@ -43,12 +43,12 @@ type heldPacket struct {
 	payload []byte
 }
 
-// HoldMessages implements nemesis.HeldMessages.
-func (mh *messageHolds) HoldMessages(selector nemesis.MessageSelector) nemesis.MessageHold {
+// HoldMessages implements target.Messages.
+func (mh *messageHolds) HoldMessages(selector target.MessageSelector) target.MessageHold {
 	h := &messageHold{spec: selector}
 	mh.holds = append(mh.holds, h)
 	mh.updateFilter()
-	return nemesis.MessageHold{Caught: h.caught, Release: func() { mh.releaseHold(h) }}
+	return target.MessageHold{Caught: h.caught, Release: func() { mh.releaseHold(h) }}
 }
 
 // caught returns the number of held packets, and the receiver of the last one.
@@ -115,7 +115,7 @@ func (mh *messageHolds) holdFromPacket(from, to world.Addr, payload []byte) []by
 			break
 		}
 		sent, kept := store.FilterPacket(payload, func(m event.Message) store.FilterAction {
-			awaitsSnapshot := h.spec.Kind == nemesis.HeldSnapshot && h.stream == 0
+			awaitsSnapshot := h.spec.Kind == target.HeldSnapshot && h.stream == 0
 			if awaitsSnapshot && m.Region == h.spec.Region && m.Kind == event.MessageSnapshot {
 				h.stream = m.Stream
 				h.spec.Store = to.Node
@@ -134,19 +134,19 @@ func (mh *messageHolds) holdFromPacket(from, to world.Addr, payload []byte) []by
 func (h *messageHold) action(from, to world.NodeID, m event.Message) store.FilterAction {
 	inRegion := m.Region == h.spec.Region
 	switch h.spec.Kind {
-	case nemesis.HeldLog:
+	case target.HeldLog:
 		toStore := h.spec.Store == 0 || to == h.spec.Store // 0 selects all stores
 		if inRegion && toStore && m.Kind == event.MessageLog {
 			return store.FilterHold
 		}
-	case nemesis.HeldVotes:
+	case target.HeldVotes:
 		switch {
 		case inRegion && from == h.spec.Store && m.Kind == event.MessageVote:
 			return store.FilterHold
 		case inRegion && to == h.spec.Store:
 			return store.FilterDrop
 		}
-	case nemesis.HeldSnapshot:
+	case target.HeldSnapshot:
 		switch {
 		case to != h.spec.Store || m.Kind != event.MessageSnapshot:
 			return store.FilterPass

@@ -7,7 +7,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/internal/event"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	worldsim "ordeal/world/sim"
 )
 
@@ -26,7 +26,7 @@ func TestDelivers(t *testing.T) {
 	require.True(t, c.CanDeliver(2, 1, vote))
 	w.HealNetwork()
 
-	hold := c.HoldMessages(nemesis.MessageSelector{Kind: nemesis.HeldVotes, Region: 7, Store: 1})
+	hold := c.HoldMessages(target.MessageSelector{Kind: target.HeldVotes, Region: 7, Store: 1})
 	require.False(t, c.CanDeliver(1, 2, vote), "held")
 	require.False(t, c.CanDeliver(2, 1, entries), "dropped")
 	require.True(t, c.CanDeliver(1, 2, entries))

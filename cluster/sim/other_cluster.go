@@ -7,7 +7,7 @@ import (
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/raft"
 	"ordeal/world"
 )
@@ -16,9 +16,9 @@ import (
 // higher.
 const otherClusterOffset = 1 << 20
 
-// SendAsOtherCluster implements nemesis.OtherClusters. If the messages came from this cluster, each
+// SendAsOtherCluster implements target.Messages. If the messages came from this cluster, each
 // of them would destroy a replica or replace the region in PD.
-func (c *Sim) SendAsOtherCluster(r nemesis.Region) (sent int) {
+func (c *Sim) SendAsOtherCluster(r target.Region) (sent int) {
 	// The other cluster has a region with the same ID and range, on stores with the same IDs. It is
 	// ahead in every respect, so only the cluster ID is a reason to ignore its messages.
 	id := c.cfg.Store.ClusterID + 1

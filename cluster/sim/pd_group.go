@@ -141,7 +141,7 @@ func (g *pdGroup) PDReserved(n world.NodeID) (id uint64, ms int64) {
 	return id, ms
 }
 
-// PDLeader implements nemesis.PDMembers. It returns the running member that leads in the highest
+// PDLeader implements target.PDMembers. It returns the running member that leads in the highest
 // term, or 0 if none leads.
 func (g *pdGroup) PDLeader() world.NodeID {
 	var leader world.NodeID
@@ -165,7 +165,7 @@ func (g *pdGroup) pdMembersLeaderFirst() []world.Addr {
 	return all
 }
 
-// WipePD implements nemesis.PDFaults. It refuses, with a reason, if PD's membership is changing or
+// WipePD implements target.Losses. It refuses, with a reason, if PD's membership is changing or
 // the members that keep their disks would not be a majority.
 func (g *pdGroup) WipePD(n world.NodeID) (reason string, err error) {
 	all := g.PDs()

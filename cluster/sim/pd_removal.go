@@ -22,7 +22,7 @@ const (
 	noWaitTimeout = time.Millisecond
 )
 
-// RemovePDMembers implements nemesis.PDFaults. It awaits only the response for the first member, so
+// RemovePDMembers implements target.Losses. It awaits only the response for the first member, so
 // that the removals race with each other. left is the number of members that have left PD within
 // pdRemovalTimeout, and reason is the text of the last response for the first member.
 func (g *pdGroup) RemovePDMembers(p world.Proc, members []world.NodeID) (left int, reason string) {

@@ -29,7 +29,7 @@ type memberReplacement struct {
 	next world.NodeID
 }
 
-// ReplacePDMember implements nemesis.PDFaults. The new member counts as a member immediately.
+// ReplacePDMember implements target.Losses. The new member counts as a member immediately.
 // The old member keeps counting as one until its removal is confirmed. If PD has too few members,
 // the old member is not removed.
 //

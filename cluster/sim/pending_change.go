@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -40,20 +40,20 @@ func (cc *confChanges) hasPendingConfChange(region uint64) bool {
 	return cc.inFlight[region] > 0 || cc.sim.World.Now() < cc.expires[region]
 }
 
-// AddPeer implements nemesis.Members. Like RemovePeer and ChangePeers, it overrides the method of
+// AddPeer implements target.Members. Like RemovePeer and ChangePeers, it overrides the method of
 // admin.Admin in order to track the command.
 func (cc *confChanges) AddPeer(p world.Proc, region uint64, storeID world.NodeID) error {
 	return cc.trackConfChange(p, region, func() error { return cc.sim.Admin.AddPeer(p, region, storeID) })
 }
 
-// RemovePeer implements nemesis.Members.
+// RemovePeer implements target.Members.
 func (cc *confChanges) RemovePeer(p world.Proc, region uint64, from world.NodeID) error {
 	return cc.trackConfChange(p, region, func() error { return cc.sim.Admin.RemovePeer(p, region, from) })
 }
 
-// ChangePeers implements nemesis.JointMembers.
+// ChangePeers implements target.JointMembers.
 func (cc *confChanges) ChangePeers(
-	p world.Proc, region uint64, changes []nemesis.PeerChange, explicitLeave bool,
+	p world.Proc, region uint64, changes []target.PeerChange, explicitLeave bool,
 ) error {
 	return cc.trackConfChange(p, region, func() error {
 		return cc.sim.Admin.ChangePeers(p, region, changes, explicitLeave)

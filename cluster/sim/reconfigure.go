@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"ordeal/cluster"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -17,13 +17,13 @@ type reconfigurations struct {
 	changes map[world.NodeID][]cluster.Change
 }
 
-// Changeable implements nemesis.Reconfigurations. No setting must change on all nodes together.
-func (rc *reconfigurations) Changeable(nemesis.Role) (alone, together bool) {
+// Changeable implements target.Reconfigurations. No setting must change on all nodes together.
+func (rc *reconfigurations) Changeable(target.Role) (alone, together bool) {
 	return rc.sim.cfg.Changes != nil, false
 }
 
-// Reconfigure implements nemesis.Reconfigurations.
-func (rc *reconfigurations) Reconfigure(nodes []world.NodeID, pick uint64) (all []nemesis.SettingChange) {
+// Reconfigure implements target.Reconfigurations.
+func (rc *reconfigurations) Reconfigure(nodes []world.NodeID, pick uint64) (all []target.SettingChange) {
 	for _, n := range nodes {
 		if rc.sim.World.Up(n) {
 			continue
@@ -41,7 +41,7 @@ func (rc *reconfigurations) Reconfigure(nodes []world.NodeID, pick uint64) (all 
 			}
 			isReplaced := func(old cluster.Change) bool { return old.Name == c.Name }
 			rc.changes[n] = append(slices.DeleteFunc(rc.changes[n], isReplaced), c)
-			all = append(all, nemesis.SettingChange{Node: n, Name: c.Name, From: fmt.Sprint(from), To: fmt.Sprint(to)})
+			all = append(all, target.SettingChange{Node: n, Name: c.Name, From: fmt.Sprint(from), To: fmt.Sprint(to)})
 		}
 	}
 	return all

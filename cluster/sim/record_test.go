@@ -13,6 +13,7 @@ import (
 	"ordeal/internal/testutil"
 	"ordeal/nemesis"
 	"ordeal/nemesis/nemesistest"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 	worldsim "ordeal/world/sim"
 )
@@ -61,7 +62,7 @@ func trueState(c *Sim) nemesistest.Sample {
 func runObserved(t *testing.T, c *Sim, s nemesis.Schedule) (records []world.FaultRecord, samples []nemesistest.Sample) {
 	table := nemesis.NewTable(c, c.Now)
 	table.Go = func(f func(world.Proc)) { c.Go(cluster.NemesisNode, "nemesis", f) }
-	table.Go(func(p world.Proc) { records = nemesis.Run(p, nemesis.With(c, table), s, time.Hour, nil) })
+	table.Go(func(p world.Proc) { records = nemesis.Run(p, target.With(c, table), s, time.Hour, nil) })
 	for records == nil {
 		c.World.Run(c.Now().Add(13 * time.Millisecond))
 		samples = append(samples, trueState(c))

@@ -10,7 +10,7 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // storeViews returns the state of every store that is not lost. For a store that is down, it
@@ -30,9 +30,9 @@ func (c *Sim) storeViews() []view.Store {
 	return all
 }
 
-// Regions implements nemesis.RegionMap. It reads the stores directly, so the result may be ahead of
+// Regions implements target.RegionMap. It reads the stores directly, so the result may be ahead of
 // PD's. It is sorted by start key. A region whose stores are all down is listed without a leader.
-func (c *Sim) Regions() []nemesis.Region {
+func (c *Sim) Regions() []target.Region {
 	regions := view.ForNemesis(view.Regions(c.storeViews()), c.StaysJoint)
 	for i, r := range regions {
 		regions[i].Idle = c.UsedKeys != nil && !c.UsedKeys.Overlaps(c.KeysBetween(r.Start, r.End))

@@ -20,7 +20,7 @@ type replacements struct {
 	joined []world.NodeID
 }
 
-// Decommission implements nemesis.Decommissions, and records the store if PD accepts the request.
+// Decommission implements target.Losses, and records the store if PD accepts the request.
 func (rp *replacements) Decommission(p world.Proc, n world.NodeID) error {
 	if err := rp.sim.AdminClient(p).RemoveStore(uint64(n), false /* cancel */); err != nil {
 		return err
@@ -31,7 +31,7 @@ func (rp *replacements) Decommission(p world.Proc, n world.NodeID) error {
 	return nil
 }
 
-// Decommissioning implements nemesis.Decommissions. It includes stores whose removal PD accepted
+// Decommissioning implements target.Losses. It includes stores whose removal PD accepted
 // even though the response was lost.
 func (rp *replacements) Decommissioning() []world.NodeID {
 	out := slices.Clone(rp.decommissioned)
@@ -45,7 +45,7 @@ func (rp *replacements) Decommissioning() []world.NodeID {
 	return out
 }
 
-// Join implements nemesis.Decommissions.
+// Join implements target.Losses.
 func (rp *replacements) Join(world.Proc) (world.NodeID, error) {
 	n, err := rp.sim.AddEmptyStore()
 	if err != nil {
@@ -55,14 +55,14 @@ func (rp *replacements) Join(world.Proc) (world.NodeID, error) {
 	return n, nil
 }
 
-// Joined implements nemesis.Decommissions.
+// Joined implements target.Losses.
 func (rp *replacements) Joined() int { return len(rp.joined) }
 
 // keptTombstonesMax is the number of removed stores that keep running, to test that delayed
 // messages do not revive them.
 const keptTombstonesMax = 3
 
-// DiscardOldStores implements nemesis.Decommissions. It keeps a long run from accumulating unused
+// DiscardOldStores implements target.Losses. It keeps a long run from accumulating unused
 // machines.
 // It returns the number of stores that can still be added.
 func (rp *replacements) DiscardOldStores() int {
@@ -94,7 +94,7 @@ func (rp *replacements) removeMachine(n world.NodeID) {
 	rp.sim.markCorruptionsRepaired(n)
 }
 
-// ReplacementOf implements nemesis.Decommissions.
+// ReplacementOf implements target.Losses.
 func (rp *replacements) ReplacementOf(n world.NodeID) world.NodeID {
 	// A new store has a higher ID than all existing ones, so chains of replacements have no cycles.
 	for i := slices.Index(rp.decommissioned, n); i >= 0 && i < len(rp.joined); i++ {
@@ -105,7 +105,7 @@ func (rp *replacements) ReplacementOf(n world.NodeID) world.NodeID {
 	return 0
 }
 
-// ReplicasWanted implements nemesis.Decommissions.
+// ReplicasWanted implements target.Losses.
 func (rp *replacements) ReplicasWanted() int { return rp.sim.cfg.Replicas }
 
 // UnfinishedRemovals describes the first decommissioned store whose removal is incomplete, or

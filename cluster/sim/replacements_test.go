@@ -9,7 +9,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/internal/proto/ordealpb"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
 	"ordeal/world"
@@ -133,12 +133,12 @@ func TestMoveLeaderReplica(t *testing.T) {
 	r := c.Regions()[0]
 	ends = nil
 	free := slices.DeleteFunc(c.Stores(), func(n world.NodeID) bool {
-		return slices.ContainsFunc(r.Peers, func(p nemesis.Peer) bool { return p.Store == n })
+		return slices.ContainsFunc(r.Peers, func(p target.Peer) bool { return p.Store == n })
 	})
 	do(t, c, func(p world.Proc) {
-		_, err := c.Order(p, nemesis.OperatorRequest{
+		_, err := c.Order(p, target.OperatorRequest{
 			Region: r.ID,
-			Kind:   nemesis.OperatorMovePeer,
+			Kind:   target.OperatorMovePeer,
 			From:   r.Leader,
 			To:     free[0],
 		})

@@ -12,7 +12,7 @@ import (
 	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/pd"
 	"ordeal/world"
 	worldsim "ordeal/world/sim"
@@ -43,7 +43,7 @@ type Sim struct {
 	// crash or an error at a file operation. crash describes that operation.
 	OnFailedRestart func(node world.NodeID, crash string, err error)
 	// watcher is the argument of WatchNodes, or nil.
-	watcher *nemesis.NodeWatcher
+	watcher *target.NodeWatcher
 
 	// storeSet holds the stores, with their disks and engines.
 	storeSet
@@ -174,11 +174,11 @@ func (c *Sim) subscribe() {
 	c.subscribeChanges(stores, pds)
 	stores.RegistrationRefused.On(c.onRegistrationRefused)
 	stores.Reached.On(func(e event.Reached) {
-		match := nemesis.Match{Store: e.Store, Region: e.Region, Other: e.Other}
-		c.notifyWaiters(nemesis.Condition{State: e.State}, match)
+		match := target.Match{Store: e.Store, Region: e.Region, Other: e.Other}
+		c.notifyWaiters(target.Condition{State: e.State}, match)
 	})
 	pds.Reached.On(func(e event.Reached) {
-		c.notifyWaiters(nemesis.Condition{State: e.State}, nemesis.Match{Region: e.Region})
+		c.notifyWaiters(target.Condition{State: e.State}, target.Match{Region: e.Region})
 	})
 }
 

@@ -10,7 +10,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/internal/event"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 	worldsim "ordeal/world/sim"
 )
@@ -69,7 +69,7 @@ func (d *diskTrial) inject(fault world.DiskFault, nodes ...world.NodeID) {
 }
 
 func (d *diskTrial) leadersOn(store world.NodeID) int {
-	return xslices.Count(d.Regions(), func(r nemesis.Region) bool { return r.Leader == store })
+	return xslices.Count(d.Regions(), func(r target.Region) bool { return r.Leader == store })
 }
 
 // TestLeadersLeaveBadDisk checks that a store and PD's leader hand over, that no leader returns while the

@@ -12,7 +12,6 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/version"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
 	"ordeal/system/store"
 	"ordeal/world"
 	"ordeal/world/raftjitter"
@@ -53,7 +52,7 @@ type simStore struct {
 	// responsiveSince is when the last such stall ended.
 	responsiveSince world.Time
 	// diskFault is the active fault of the store's disk.
-	diskFault nemesis.DiskFault
+	diskFault world.DiskFault
 	// inspectedAt is the commit count at the last inspection of the store's data.
 	inspectedAt uint64
 	// inspectIn counts the calls of InspectData down to the next inspection.

@@ -8,32 +8,32 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/internal/view"
 	"ordeal/internal/engine/simdisk"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
-// Nodes implements nemesis.Target.
-func (c *Sim) Nodes() []nemesis.Node { return view.TargetNodes(c.cfg, c.Stores()) }
+// Nodes implements target.Target.
+func (c *Sim) Nodes() []target.Node { return view.TargetNodes(c.cfg, c.Stores()) }
 
-// NameOf returns the name of a node, even if it has left the cluster; see nemesis.Node.
+// NameOf returns the name of a node, even if it has left the cluster; see target.Node.
 func (c *Sim) NameOf(id world.NodeID) string {
 	name, _ := cluster.NodeName(id)
 	return name
 }
 
-// Crash implements nemesis.Target. It cuts the power of a store or a PD member, which may lose the
+// Crash implements target.Target. It cuts the power of a store or a PD member, which may lose the
 // commits that are not durable. The last state of a store's peers stays visible in Regions and
 // Describe.
-func (c *Sim) Crash(n world.NodeID) (nemesis.LostWrites, error) {
+func (c *Sim) Crash(n world.NodeID) (target.LostWrites, error) {
 	if s := c.store(n); s != nil && c.World.Up(n) {
 		s.lastPeers = s.store.Peers()
 		s.downSince = c.World.Now()
 	}
 	lost, err := c.World.CrashNode(n)
-	return nemesis.LostWrites{Count: lost, Unit: "commit", File: "the write-ahead log"}, err
+	return target.LostWrites{Count: lost, Unit: "commit", File: "the write-ahead log"}, err
 }
 
-// Restart implements nemesis.Target.
+// Restart implements target.Target.
 // It fails for a store that is lost.
 func (c *Sim) Restart(n world.NodeID) error {
 	if s := c.store(n); s != nil && s.lost {
@@ -52,8 +52,8 @@ func (c *Sim) wipe(n world.NodeID) error {
 	return c.disk(n).Wipe()
 }
 
-// WatchNodes implements nemesis.NodeEvents.
-func (c *Sim) WatchNodes(w *nemesis.NodeWatcher) { c.watcher = w }
+// WatchNodes implements target.NodeEvents.
+func (c *Sim) WatchNodes(w *target.NodeWatcher) { c.watcher = w }
 
 // onPower is called when a node has started, has stopped or has failed to start.
 func (c *Sim) onPower(n world.NodeID, up bool, crash *world.Crash) {
@@ -68,16 +68,16 @@ func (c *Sim) onPower(n world.NodeID, up bool, crash *world.Crash) {
 }
 
 // stopCause classifies a crash, which is nil if a caller has requested it.
-func stopCause(crash *world.Crash) nemesis.StopCause {
+func stopCause(crash *world.Crash) target.StopCause {
 	switch {
 	case crash == nil:
-		return nemesis.StopRequested
+		return target.StopRequested
 	case strings.HasPrefix(crash.Point, simdisk.FileCrash):
-		return nemesis.StopAtEvent
+		return target.StopAtEvent
 	case strings.HasPrefix(crash.Point, simdisk.FileError):
-		return nemesis.StopAtFileError
+		return target.StopAtFileError
 	case slices.Contains(Failpoints(), crash.Point):
-		return nemesis.StopAtFailpoint(crash.Point)
+		return target.StopAtFailpoint(crash.Point)
 	}
-	return nemesis.StopByItself
+	return target.StopByItself
 }

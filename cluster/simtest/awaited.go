@@ -3,7 +3,7 @@ package simtest
 import (
 	"slices"
 
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // awaitedStates lists the coverage states that random conditional faults wait for, with the fault
@@ -13,7 +13,7 @@ import (
 //
 // PD reserves IDs and timestamps constantly. A fault that waits for pd-reserved therefore always
 // triggers, and it does so at a critical moment.
-var awaitedStates = append(slices.Repeat([]nemesis.TriggerState{{State: "pd-reserved"}}, 8), []nemesis.TriggerState{
+var awaitedStates = append(slices.Repeat([]target.TriggerState{{State: "pd-reserved"}}, 8), []target.TriggerState{
 	{State: "merging", By: "merge"},
 	{State: "merging", By: "merge"},
 	{State: "merging", By: "merge"},

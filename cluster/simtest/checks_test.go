@@ -15,7 +15,7 @@ import (
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/pd"
 	"ordeal/pd/core"
 	"ordeal/system/kvclient"
@@ -171,7 +171,7 @@ func TestChecksOfPD(t *testing.T) {
 		}},
 		{check: "PD operator never finishes", before: load, do: func(r saboteur) {
 			g := r.Cluster.Regions()[0]
-			transfer := nemesis.OperatorRequest{Kind: nemesis.OperatorTransferLeader, Region: g.ID, To: g.Leader%3 + 1}
+			transfer := target.OperatorRequest{Kind: target.OperatorTransferLeader, Region: g.ID, To: g.Leader%3 + 1}
 			r.dropType("region_heartbeat-response")
 			r.every(time.Second, func(p world.Proc) { _, _ = r.Cluster.Order(p, transfer) })
 			r.every(10*time.Millisecond, func(world.Proc) {

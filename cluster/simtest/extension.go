@@ -139,7 +139,7 @@ func (r *run) revise(draft *harness.Draft) error {
 func (r *run) checkConditions() error {
 	for _, e := range r.Plan.Entries() {
 		if w, ok := e.Fault.(nemesis.When); ok {
-			if why := w.Cond.UnsupportedReason(r.Cluster); why != "" {
+			if why := nemesis.UnsupportedCondition(w.Cond, r.Cluster); why != "" {
 				return fmt.Errorf("schedule: %v: %s", e, why)
 			}
 		}

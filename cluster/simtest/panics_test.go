@@ -13,7 +13,6 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/driver/cli"
 	"ordeal/internal/event"
-	"ordeal/nemesis"
 	"ordeal/pd"
 	"ordeal/world"
 )
@@ -64,7 +63,7 @@ func TestOnlyPDMemberDoesNotRestart(t *testing.T) {
 	})
 	r.tune = func(k *knobs.Knobs) { k.PDs = 1 }
 	r.playStep(t, func() {
-		require.NoError(t, r.Cluster.InjectDiskFault(r.Cluster.PDs()[0], nemesis.DiskFault{Unreadable: true}))
+		require.NoError(t, r.Cluster.InjectDiskFault(r.Cluster.PDs()[0], world.DiskFault{Unreadable: true}))
 		require.NotPanics(t, r.PD.RotatePDLeader)
 	})
 	require.Equal(t, checker.FAIL, r.Verdict())

@@ -13,7 +13,7 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -62,8 +62,8 @@ func (sys system) PastLeaders() []report.Leader {
 }
 
 // storesOf returns the stores of a region's peers.
-func storesOf(g nemesis.Region) []world.NodeID {
-	return xslices.Map(g.Peers, func(p nemesis.Peer) world.NodeID { return p.Store })
+func storesOf(g target.Region) []world.NodeID {
+	return xslices.Map(g.Peers, func(p target.Peer) world.NodeID { return p.Store })
 }
 
 // describer names the nodes of a cluster, and explains their packets.

@@ -12,7 +12,7 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -30,7 +30,7 @@ func TestUnreadableRangeIsNamed(t *testing.T) {
 	})
 	defer r.Close()
 	require.NoError(t, r.Prepare())
-	var lost nemesis.Region
+	var lost target.Region
 	var lostAt world.Time
 	r.onProgress = func() {
 		if !r.Handle.Stopped() || lostAt != 0 {

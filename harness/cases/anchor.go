@@ -7,6 +7,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -144,11 +145,11 @@ const (
 // firstOdds holds the initial odds of a pause at each point. A function has several such operations, of
 // which the first is not always the one that matters.
 var firstOdds = [...]uint64{
-	nemesis.AtAllocation: 4,
-	nemesis.AtLock:       2,
-	nemesis.AtChannel:    2,
-	nemesis.AtSync:       1,
-	nemesis.AtFile:       2,
+	target.AtAllocation: 4,
+	target.AtLock:       2,
+	target.AtChannel:    2,
+	target.AtSync:       1,
+	target.AtFile:       2,
 }
 
 // dependingOn returns timelines that bring about a moment and wait for it.
@@ -159,7 +160,7 @@ func (w *witness) dependingOn(m harness.Moment) (all []Timeline) {
 		length := max(pauseLengthMin, 2*m.Length).Round(time.Millisecond)
 		a.pause = nemesis.PauseGoroutine{
 			Nodes:          nemesis.Store(m.Node),
-			GoroutinePause: nemesis.GoroutinePause{Site: m.Site, Point: m.Point, Length: length, Odds: firstOdds[m.Point]},
+			GoroutinePause: target.GoroutinePause{Site: m.Site, Point: m.Point, Length: length, Odds: firstOdds[m.Point]},
 		}
 	}
 
@@ -275,7 +276,7 @@ func (a anchor) awaitedAfter(t Timeline, earlier []time.Duration) Timeline {
 	within := max(waitMin, 2*time.Duration(a.moment.At)).Round(time.Second)
 	wait := nemesis.Await{State: a.moment.State, Store: uint64(a.moment.Node), Within: within}
 	if a.pause.Length > 0 {
-		wait.State = nemesis.GoroutinePaused
+		wait.State = target.GoroutinePaused
 		t = t.With(nemesis.Entry{At: begin, For: armingTime + time.Millisecond, Fault: a.pause})
 	}
 	return t.With(nemesis.Entry{At: armingTime + begin, Fault: wait})

@@ -5,7 +5,7 @@ import (
 	"flag"
 	"os/exec"
 
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 )
 
@@ -96,16 +96,16 @@ type Helper struct {
 	// Name is the node's name in logs and reports, and the name of its directory.
 	Name string
 	// Role decides which faults select the node.
-	Role nemesis.Role
+	Role target.Role
 	// Service is the name that the nodes of one service share, such as "scheduler". Faults of nodes with
-	// nemesis.RolePD then use this name and those of the nodes, instead of "pd".
+	// target.RolePD then use this name and those of the nodes, instead of "pd".
 	Service string
 	// RunsServer is set if the helper runs the same executable as the stores, and is therefore
 	// upgraded with them.
 	RunsServer bool
 }
 
-// Coordinator is implemented by an adapter with a service whose nodes have nemesis.RolePD and elect a
+// Coordinator is implemented by an adapter with a service whose nodes have target.RolePD and elect a
 // leader. Faults can then target that leader. At most one service may report a leader.
 type Coordinator interface {
 	// LeadsService reports whether the helper n considers itself the leader of its service, and returns
@@ -181,4 +181,4 @@ const Server = ""
 // depend on its configuration can provide Setup, LeaderReporter, Transfer, Members, Maintenance,
 // Shards, Coordinator, CoordinatorTransfer, Generated, Views and harness.Isolated through a method
 // Unwrap() []any. Its own methods take precedence.
-func As[I any](a Adapter) (I, bool) { return nemesis.As[I](nemesis.With(nil, a)) }
+func As[I any](a Adapter) (I, bool) { return target.As[I](target.With(nil, a)) }

@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 )
 
@@ -17,7 +17,7 @@ const ShortWait = 100 * time.Millisecond
 
 // WithClient calls f with a new client of the store n. The client must implement C.
 func WithClient[C any](ctx context.Context, a Adapter, n *Node, f func(C) error) error {
-	if n.Role != nemesis.RoleStore {
+	if n.Role != target.RoleStore {
 		return fmt.Errorf("%s is a service and has no client", n.Name)
 	}
 	c, err := a.Dial(ctx, n)
@@ -32,7 +32,7 @@ func WithClient[C any](ctx context.Context, a Adapter, n *Node, f func(C) error)
 // for frequent queries, for which a new connection would cost far more than the query. The first
 // call after a restart of the node may fail.
 func PollClient[C any](ctx context.Context, a Adapter, n *Node, f func(C) error) (err error) {
-	if n.shared().Run.Resources == nil || n.Role != nemesis.RoleStore {
+	if n.shared().Run.Resources == nil || n.Role != target.RoleStore {
 		return WithClient(ctx, a, n, f)
 	}
 	c := n.state.TakePoller()
@@ -55,7 +55,7 @@ const readyKey = "ordeal-ready"
 // ProbeClient performs the default readiness check. It calls a new client's method Ready, if there
 // is one, and otherwise ProbeRead. A helper is always ready.
 func ProbeClient(ctx context.Context, a Adapter, n *Node) error {
-	if n.Role != nemesis.RoleStore {
+	if n.Role != target.RoleStore {
 		return nil
 	}
 	return WithClient(ctx, a, n, func(c Client) error {

@@ -7,7 +7,7 @@ import (
 
 	"ordeal/harness/internal/network"
 	"ordeal/harness/process/internal/live"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // Node describes one node to an adapter.
@@ -16,8 +16,8 @@ type Node struct {
 	ID int
 	// Name is the display name, such as n1 or the name of a Helper.
 	Name string
-	// Role is nemesis.RoleStore, except for helpers.
-	Role nemesis.Role
+	// Role is target.RoleStore, except for helpers.
+	Role target.Role
 	// Service is Helper.Service, and "" for a store.
 	Service string
 	// Dir is the absolute path of the node's data directory.
@@ -125,7 +125,7 @@ func (n *Node) Addr(port int) string { return n.shared().Run.Net.Addr(n.ID, port
 
 // Stores returns the nodes that store data.
 func (n *Node) Stores() []*Node {
-	return slices.DeleteFunc(slices.Clone(n.All), func(m *Node) bool { return m.Role != nemesis.RoleStore })
+	return slices.DeleteFunc(slices.Clone(n.All), func(m *Node) bool { return m.Role != target.RoleStore })
 }
 
 // lastChange returns the latest change of one of the node's settings, and whether there is one.

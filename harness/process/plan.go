@@ -6,7 +6,7 @@ import (
 
 	"ordeal/harness/internal/network"
 	"ordeal/harness/process/internal/live"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // ExampleNodes returns the stores and helpers of a cluster that is never started. They have
@@ -19,7 +19,7 @@ func ExampleNodes(a Adapter, stores int, settings Settings) []*Node {
 // IDs. Their directories are in dir. Only Ordeal can create a run; adapters use ExampleNodes.
 func PlanNodes(a Adapter, stores int, settings Settings, dir string, run *live.Run) []*Node {
 	var all []*Node
-	add := func(name string, role nemesis.Role, service string) {
+	add := func(name string, role target.Role, service string) {
 		all = append(all, &Node{
 			ID:       len(all) + 1,
 			Name:     name,
@@ -32,7 +32,7 @@ func PlanNodes(a Adapter, stores int, settings Settings, dir string, run *live.R
 		})
 	}
 	for i := range stores {
-		add(fmt.Sprintf("n%d", i+1), nemesis.RoleStore, "" /* service */)
+		add(fmt.Sprintf("n%d", i+1), target.RoleStore, "" /* service */)
 	}
 	if h, ok := a.(Helpers); ok {
 		for _, helper := range h.Helpers(stores) {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ordeal/harness/known"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // Describer is implemented by an adapter whose system differs from the zero value of [Traits].
@@ -52,8 +52,8 @@ type Traits struct {
 	// Without such a claim, no file is damaged and no node is wiped in place.
 	Tolerances Tolerances
 	// Rollbacks is the rule that the system documents for the rollback of an upgrade. "" selects
-	// nemesis.RollbackNever.
-	Rollbacks nemesis.Rollbacks
+	// target.RollbackNever.
+	Rollbacks target.Rollbacks
 
 	// Alarms is for a server that detects violations of its own invariants, but only logs them. It
 	// holds a pattern for each kind of violation, by name. A run fails if a pattern matches a line

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // checkDelays checks that observing a process does not change it, and that a pause falls exactly at its
@@ -14,7 +14,7 @@ import (
 func checkDelays(t *testing.T, program string) {
 	t.Helper()
 	dir := t.TempDir()
-	run := func(observes bool, pauses ...nemesis.GoroutinePause) (trace uint64, delays []Delay) {
+	run := func(observes bool, pauses ...target.GoroutinePause) (trace uint64, delays []Delay) {
 		w, err := New(Config{Seed: 1, Dir: dir, Latency: 10 * time.Millisecond})
 		require.NoError(t, err)
 		defer w.Close()
@@ -36,17 +36,17 @@ func checkDelays(t *testing.T, program string) {
 	require.Empty(t, none)
 	observed, all := run(true /* observes */)
 	require.Equal(t, plain, observed)
-	seen := map[nemesis.Point]bool{}
+	seen := map[target.Point]bool{}
 	for _, d := range all {
 		if stack := d.Stack(); len(stack) > 0 && stack[0] == "main.flush" {
 			seen[d.Point] = true
 		}
 	}
-	require.Equal(t, map[nemesis.Point]bool{nemesis.AtAllocation: true, nemesis.AtLock: true, nemesis.AtSync: true}, seen)
+	require.Equal(t, map[target.Point]bool{target.AtAllocation: true, target.AtLock: true, target.AtSync: true}, seen)
 
 	for point := range seen {
-		site := nemesis.Site{Function: "main.flush", Caller: "main.checkpoint"}
-		_, chosen := run(false /* observes */, nemesis.GoroutinePause{Site: site, Point: point, Length: time.Millisecond})
+		site := target.Site{Function: "main.flush", Caller: "main.checkpoint"}
+		_, chosen := run(false /* observes */, target.GoroutinePause{Site: site, Point: point, Length: time.Millisecond})
 		require.NotEmpty(t, chosen)
 		for _, d := range chosen {
 			require.True(t, d.Chosen)
@@ -55,7 +55,7 @@ func checkDelays(t *testing.T, program string) {
 			require.Contains(t, d.Stack(), site.Caller)
 		}
 	}
-	elsewhere := nemesis.Site{Function: "main.checkpoint"}
-	_, none = run(false /* observes */, nemesis.GoroutinePause{Site: elsewhere, Point: nemesis.AtSync, Length: 1})
+	elsewhere := target.Site{Function: "main.checkpoint"}
+	_, none = run(false /* observes */, target.GoroutinePause{Site: elsewhere, Point: target.AtSync, Length: 1})
 	require.Empty(t, none)
 }

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -67,7 +67,7 @@ type Node struct {
 	// trapped describes where trap has triggered in the current turn, or is "".
 	trapped string
 	// pauses holds the argument of SetPauses.
-	pauses []nemesis.GoroutinePause
+	pauses []target.GoroutinePause
 }
 
 // hostIP is the address at which a process reaches the simulation itself.

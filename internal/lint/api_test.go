@@ -39,7 +39,7 @@ func supportedPackages(t *testing.T, repo *typedRepository) (dirs []string) {
 
 // partlySupported lists the packages of which only the names of borrowedNames are supported. Their other
 // exported names connect Ordeal's own packages.
-var partlySupported = []string{"harness", "harness/driver", "harness/driver/cli", "nemesis", "world"}
+var partlySupported = []string{"harness", "harness/driver", "harness/driver/cli", "nemesis", "nemesis/target", "world"}
 
 // borrowedNames returns the names of the partly supported packages that a user needs: those that occur in
 // a supported name's signature, in a guide, in an example or in a bundled adapter.

@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"ordeal/world"
 )
@@ -134,4 +135,12 @@ func Clip(text string, width int) string {
 func FirstLines(text string, n int) string {
 	lines := slices.Collect(strings.Lines(text))
 	return strings.Join(lines[:min(n, len(lines))], "")
+}
+
+// Seconds formats a duration in seconds, with at least millisecond precision and without
+// rounding.
+func Seconds(d time.Duration) string {
+	text := fmt.Sprintf("%d.%09d", d/time.Second, d%time.Second)
+	millis := len(text) - 6
+	return text[:millis] + strings.TrimRight(text[millis:], "0") + "s"
 }

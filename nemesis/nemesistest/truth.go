@@ -8,15 +8,16 @@ import (
 
 	"ordeal/internal/xrand"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
 // Overlapping returns a schedule of n random faults that start within length. It takes them evenly from
 // all variants that the target supports. Unlike a generated schedule, it spares no majority.
-func Overlapping(rng *rand.Rand, t nemesis.Target, n int, length time.Duration) (s nemesis.Schedule) {
+func Overlapping(rng *rand.Rand, t target.Target, n int, length time.Duration) (s nemesis.Schedule) {
 	var variants []string
 	examples := map[string][]string{}
-	for _, u := range nemesis.Usages(rng, len(nemesis.NodesOf(t, nemesis.RoleStore)), nemesis.OptionsFor(t)) {
+	for _, u := range nemesis.Usages(rng, len(target.NodesOf(t, target.RoleStore)), nemesis.OptionsFor(t)) {
 		if len(u.Examples) > 0 && examples[u.Variant] == nil {
 			variants = append(variants, u.Variant)
 		}

@@ -12,7 +12,7 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/system/kvclient"
 	"ordeal/system/mvcc"
 	"ordeal/world"
@@ -62,7 +62,7 @@ func (a *Admin) UserKey(boundary []byte) []byte {
 	return boundary
 }
 
-// KeysBetween implements nemesis.EncodedBoundaries. It describes failures, so it accepts a boundary that
+// KeysBetween implements target.Traits.KeysBetween. It describes failures, so it accepts a boundary that
 // a broken store has not encoded.
 func (a *Admin) KeysBetween(start, end []byte) world.KeyRange {
 	decode := func(boundary []byte) string {
@@ -95,12 +95,12 @@ func (a *Admin) publishRegion(r *metapb.Region) {
 	}
 }
 
-// TransferPD implements nemesis.PDMembers.
+// TransferPD implements target.PDMembers.
 func (a *Admin) TransferPD(p world.Proc, to world.NodeID) error {
 	return a.AdminClient(p).TransferPDLeader(uint64(to))
 }
 
-// TransferLeader implements nemesis.Transfers.
+// TransferLeader implements target.Transfers.
 func (a *Admin) TransferLeader(p world.Proc, id uint64, to world.NodeID) error {
 	r := a.cfg.FindRegion(p, id)
 	m := region.FindPeer(r, uint64(to))
@@ -110,7 +110,7 @@ func (a *Admin) TransferLeader(p world.Proc, id uint64, to world.NodeID) error {
 	return a.AdminClient(p).TransferLeader(r, m)
 }
 
-// AddPeer implements nemesis.Members.
+// AddPeer implements target.Members.
 // It allocates a peer ID from PD, and adds the peer as a voter.
 func (a *Admin) AddPeer(p world.Proc, id uint64, storeID world.NodeID) error {
 	r := a.cfg.FindRegion(p, id)
@@ -131,7 +131,7 @@ func (a *Admin) AddPeer(p world.Proc, id uint64, storeID world.NodeID) error {
 	return nil
 }
 
-// RemovePeer implements nemesis.Members.
+// RemovePeer implements target.Members.
 func (a *Admin) RemovePeer(p world.Proc, id uint64, from world.NodeID) error {
 	r := a.cfg.FindRegion(p, id)
 	m := region.FindPeer(r, uint64(from))
@@ -146,10 +146,10 @@ func (a *Admin) RemovePeer(p world.Proc, id uint64, from world.NodeID) error {
 	return nil
 }
 
-// ChangePeers implements nemesis.JointMembers. A change for a store without a peer gets a new peer
+// ChangePeers implements target.JointMembers. A change for a store without a peer gets a new peer
 // ID. If explicitLeave is true, the region is recorded as staying joint even if the call fails,
 // because the request may still take effect.
-func (a *Admin) ChangePeers(p world.Proc, id uint64, changes []nemesis.PeerChange, explicitLeave bool) error {
+func (a *Admin) ChangePeers(p world.Proc, id uint64, changes []target.PeerChange, explicitLeave bool) error {
 	r := a.cfg.FindRegion(p, id)
 	if r == nil {
 		return fmt.Errorf("region %d not found", id)
@@ -179,13 +179,13 @@ func (a *Admin) ChangePeers(p world.Proc, id uint64, changes []nemesis.PeerChang
 }
 
 // changeTypes maps each kind of peer change to its wire type.
-var changeTypes = map[nemesis.PeerChangeKind]pdpb.ConfChangeType{
-	nemesis.MakeVoter:   pdpb.ConfChangeType_AddNode,
-	nemesis.MakeLearner: pdpb.ConfChangeType_AddLearnerNode,
-	nemesis.Drop:        pdpb.ConfChangeType_RemoveNode,
+var changeTypes = map[target.PeerChangeKind]pdpb.ConfChangeType{
+	target.MakeVoter:   pdpb.ConfChangeType_AddNode,
+	target.MakeLearner: pdpb.ConfChangeType_AddLearnerNode,
+	target.Drop:        pdpb.ConfChangeType_RemoveNode,
 }
 
-// LeaveJoint implements nemesis.JointMembers.
+// LeaveJoint implements target.JointMembers.
 func (a *Admin) LeaveJoint(p world.Proc, id uint64) error {
 	r := a.cfg.FindRegion(p, id)
 	if r == nil {
@@ -200,7 +200,7 @@ func (a *Admin) LeaveJoint(p world.Proc, id uint64) error {
 	return nil
 }
 
-// Merge implements nemesis.Merges.
+// Merge implements target.Merges.
 func (a *Admin) Merge(p world.Proc, source, target uint64) error {
 	from := a.cfg.FindRegion(p, source)
 	to := a.cfg.FindRegion(p, target)
@@ -210,7 +210,7 @@ func (a *Admin) Merge(p world.Proc, source, target uint64) error {
 	return a.AdminClient(p).Merge(from, to)
 }
 
-// Check implements nemesis.Health.
+// Check implements target.Losses.
 func (a *Admin) Check(p world.Proc, id uint64) error {
 	r := a.cfg.FindRegion(p, id)
 	if r == nil {
@@ -219,12 +219,12 @@ func (a *Admin) Check(p world.Proc, id uint64) error {
 	return a.AdminClient(p).CheckConsistency(r)
 }
 
-// Split implements nemesis.Splits.
+// Split implements target.Splits.
 func (a *Admin) Split(p world.Proc, key []byte) error {
 	return a.BatchSplit(p, [][]byte{key}, false /* right */)
 }
 
-// BatchSplit implements nemesis.BatchSplits.
+// BatchSplit implements target.BatchSplits.
 func (a *Admin) BatchSplit(p world.Proc, keys [][]byte, right bool) error {
 	parts, err := a.AdminClient(p).BatchSplit(keys, right)
 	for _, r := range parts {
@@ -244,7 +244,7 @@ const (
 	splitScanTimeout = 50 * time.Millisecond
 )
 
-// SplitKey implements nemesis.Splits. It returns the median of the region's first pairs, or nil if
+// SplitKey implements target.Splits. It returns the median of the region's first pairs, or nil if
 // the region has too little data and Config.SplitEmpty is false.
 func (a *Admin) SplitKey(p world.Proc, id uint64) []byte {
 	r := a.cfg.FindRegion(p, id)
@@ -258,7 +258,7 @@ func (a *Admin) SplitKey(p world.Proc, id uint64) []byte {
 	return keys[0]
 }
 
-// SplitKeys implements nemesis.BatchSplits. If the region has too little data, it adds unused keys,
+// SplitKeys implements target.BatchSplits. If the region has too little data, it adds unused keys,
 // which produces empty regions.
 func (a *Admin) SplitKeys(p world.Proc, id uint64, n int) [][]byte {
 	n = min(n, region.SplitKeysMax)

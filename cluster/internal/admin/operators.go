@@ -5,32 +5,32 @@ import (
 	"time"
 
 	"ordeal/internal/proto/ordealpb"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
-// Order implements nemesis.PDOperators.
-func (a *Admin) Order(p world.Proc, o nemesis.OperatorRequest) (string, error) {
+// Order implements target.PDOperators.
+func (a *Admin) Order(p world.Proc, o target.OperatorRequest) (string, error) {
 	req := &ordealpb.OperatorRequest{RegionId: o.Region}
 	switch o.Kind {
-	case nemesis.OperatorTransferLeader:
+	case target.OperatorTransferLeader:
 		req.What = &ordealpb.OperatorRequest_LeadFrom{LeadFrom: uint64(o.To)}
-	case nemesis.OperatorMovePeer:
+	case target.OperatorMovePeer:
 		move := &ordealpb.PeerMove{FromStore: uint64(o.From), ToStore: uint64(o.To)}
 		req.What = &ordealpb.OperatorRequest_Move{Move: move}
-	case nemesis.OperatorSplit:
+	case target.OperatorSplit:
 		req.What = &ordealpb.OperatorRequest_Split{Split: true}
-	case nemesis.OperatorMerge:
+	case target.OperatorMerge:
 		req.What = &ordealpb.OperatorRequest_MergeInto{MergeInto: o.Into}
-	case nemesis.OperatorScatter:
+	case target.OperatorScatter:
 		req.What = &ordealpb.OperatorRequest_Scatter{Scatter: true}
-	case nemesis.OperatorCancel:
+	case target.OperatorCancel:
 		req.What = &ordealpb.OperatorRequest_Cancel{Cancel: true}
 	}
 	return a.AdminClient(p).AddOperator(req)
 }
 
-// EvictLeaders implements nemesis.PDOperators.
+// EvictLeaders implements target.PDOperators.
 func (a *Admin) EvictLeaders(p world.Proc, n world.NodeID) error {
 	add := &ordealpb.PolicyRequest_Add{Add: evictSchedulerName(n)}
 	_, err := a.AdminClient(p).Policy(&ordealpb.PolicyRequest{Change: add})
@@ -40,7 +40,7 @@ func (a *Admin) EvictLeaders(p world.Proc, n world.NodeID) error {
 // evictPause is how long a scheduler is paused before it is removed.
 const evictPause = time.Minute
 
-// AllowLeaders implements nemesis.PDOperators. It pauses the scheduler before removing it, as a
+// AllowLeaders implements target.PDOperators. It pauses the scheduler before removing it, as a
 // cautious operator would.
 func (a *Admin) AllowLeaders(p world.Proc, n world.NodeID) error {
 	name := evictSchedulerName(n)

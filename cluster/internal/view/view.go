@@ -14,7 +14,7 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -90,9 +90,9 @@ func Regions(all []Store) []Region {
 
 // ForNemesis converts regions to the form that a nemesis uses. staysJoint reports whether a
 // region must stay in a joint configuration until it is explicitly taken out of it.
-func ForNemesis(all []Region, staysJoint func(id uint64) bool) []nemesis.Region {
-	return xslices.Map(all, func(r Region) nemesis.Region {
-		n := nemesis.Region{
+func ForNemesis(all []Region, staysJoint func(id uint64) bool) []target.Region {
+	return xslices.Map(all, func(r Region) target.Region {
+		n := target.Region{
 			ID:            r.Region.GetId(),
 			Start:         r.Region.GetStartKey(),
 			End:           r.Region.GetEndKey(),
@@ -105,7 +105,7 @@ func ForNemesis(all []Region, staysJoint func(id uint64) bool) []nemesis.Region 
 			Merging:       r.Frozen,
 		}
 		for _, m := range r.Region.GetPeers() {
-			n.Peers = append(n.Peers, nemesis.Peer{
+			n.Peers = append(n.Peers, target.Peer{
 				ID:       m.GetId(),
 				Store:    world.NodeID(m.GetStoreId()),
 				Learner:  m.GetRole() == metapb.PeerRole_Learner,
@@ -193,16 +193,16 @@ func mention(r *metapb.Region) phrase.Text {
 }
 
 // TargetNodes describes the given stores, the PD members and the clients for a nemesis.
-func TargetNodes(c cluster.Config, stores []world.NodeID) []nemesis.Node {
-	all := xslices.Map(stores, func(n world.NodeID) nemesis.Node {
-		return nemesis.Node{ID: n, Name: cluster.StoreName(n)}
+func TargetNodes(c cluster.Config, stores []world.NodeID) []target.Node {
+	all := xslices.Map(stores, func(n world.NodeID) target.Node {
+		return target.Node{ID: n, Name: cluster.StoreName(n)}
 	})
 	for _, n := range c.PDIDs() {
-		all = append(all, nemesis.Node{ID: n, Name: cluster.PDName(n), Role: nemesis.RolePD})
+		all = append(all, target.Node{ID: n, Name: cluster.PDName(n), Role: target.RolePD})
 	}
 	for _, n := range c.ClientIDs() {
-		all = append(all, nemesis.Node{ID: n, Name: fmt.Sprintf("c%d", n-cluster.FirstClient), Role: nemesis.RoleClient})
+		all = append(all, target.Node{ID: n, Name: fmt.Sprintf("c%d", n-cluster.FirstClient), Role: target.RoleClient})
 	}
-	slices.SortFunc(all, func(a, b nemesis.Node) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(all, func(a, b target.Node) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }

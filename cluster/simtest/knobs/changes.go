@@ -9,7 +9,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xrand"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/system/store"
 	"ordeal/world"
 )
@@ -17,8 +17,8 @@ import (
 // changeableKnobs names the knobs that the fault reconfigure changes on single nodes, by role. It omits
 // the knobs on which all nodes must agree, such as those of leases, and those from which a check derives
 // one bound for the whole cluster, such as the tick.
-var changeableKnobs = map[nemesis.Role][]string{
-	nemesis.RoleStore: {
+var changeableKnobs = map[target.Role][]string{
+	target.RoleStore: {
 		"snapshots.chunk", "snapshots.window", "snapshots.sending", "snapshots.receiving", "snapshots.ingest",
 		"snapshots.table", "check-ticks", "sizes.right-derive", "sizes.log-bytes", "sizes.cache-bytes",
 		"sizes.waiting-max", "sizes.promote-lag", "sizes.check-bytes", "buffers.compact-entries",
@@ -27,7 +27,7 @@ var changeableKnobs = map[nemesis.Role][]string{
 		"buffers.garbage-bytes", "buffers.hash-bytes", "buffers.split-candidates", "buffers.messages",
 		"buffers.votes", "buffers.uncommitted", "buffers.reads", "sizes.scan-keys", "sizes.inline-bytes",
 	},
-	nemesis.RolePD: {
+	target.RolePD: {
 		"buffers.ids", "buffers.regions-per-tick", "pd.log-entries", "pd.log-bytes", "pd.cache-bytes",
 		"pd.region-flush",
 	},
@@ -50,9 +50,9 @@ const (
 // changes implements cluster.Config.Changes for the run that cfg describes. All nodes of a role get the
 // same knobs from one pick, as when an operator rolls out a new configuration.
 func (k *Knobs) changes(cfg Params, id world.NodeID, pick uint64) (all []cluster.Change) {
-	role := nemesis.RoleStore
+	role := target.RoleStore
 	if cluster.IsPD(id) {
-		role = nemesis.RolePD
+		role = target.RolePD
 	}
 	if !k.RealSize.Enabled { // the bounds of such a run hold only for the production values
 		rng := rand.New(rand.NewPCG(pick, changeStream))
@@ -66,7 +66,7 @@ func (k *Knobs) changes(cfg Params, id world.NodeID, pick uint64) (all []cluster
 			}
 		}
 	}
-	if role == nemesis.RoleStore {
+	if role == target.RoleStore {
 		all = append(all, k.labelChanges(id, rand.New(rand.NewPCG(pick, changeStream+uint64(id))))...)
 	}
 	return all
@@ -74,8 +74,8 @@ func (k *Knobs) changes(cfg Params, id world.NodeID, pick uint64) (all []cluster
 
 // isChangeable reports whether the fault reconfigure may change the row's knob.
 func (r row) isChangeable() bool {
-	return slices.Contains(changeableKnobs[nemesis.RoleStore], r.name) ||
-		slices.Contains(changeableKnobs[nemesis.RolePD], r.name)
+	return slices.Contains(changeableKnobs[target.RoleStore], r.name) ||
+		slices.Contains(changeableKnobs[target.RolePD], r.name)
 }
 
 // knobChange returns the change that gives a knob a value.

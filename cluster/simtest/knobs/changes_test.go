@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // TestChangesAreValid checks that every changeable knob and label changes, and that no sequence of changes
@@ -32,7 +32,7 @@ func TestChangesAreValid(t *testing.T) {
 		}
 	}
 	labels := []string{"address", zoneLabel, rackLabel}
-	for _, name := range slices.Concat(changeableKnobs[nemesis.RoleStore], changeableKnobs[nemesis.RolePD], labels) {
+	for _, name := range slices.Concat(changeableKnobs[target.RoleStore], changeableKnobs[target.RolePD], labels) {
 		require.True(t, changed[name], name)
 	}
 }

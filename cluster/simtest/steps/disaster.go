@@ -21,6 +21,7 @@ import (
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )
@@ -199,7 +200,7 @@ func (d *disaster) reshape(sc state.Script, p world.Proc) {
 		}
 		inject(merge)
 	case 5:
-		move := nemesis.OperatorRequest{Kind: nemesis.OperatorMovePeer, Region: g.ID, From: member, To: store}
+		move := target.OperatorRequest{Kind: target.OperatorMovePeer, Region: g.ID, From: member, To: store}
 		what := phrase.Format("has PD move %s from %s to %s", phrase.Region(g.ID), phrase.Store(member), phrase.Store(store))
 		_ = sc.Request("conf-change/replace", what, func() error {
 			_, err := d.Cluster.Order(p, move)
@@ -231,7 +232,7 @@ func (d *disaster) awaitMoment() {
 
 	reached := false
 	awaited := disasterStates[d.rng.IntN(len(disasterStates))]
-	cancel := d.OnState(awaited, 0 /* region */, func(world.Proc, nemesis.Match) { reached = true })
+	cancel := d.OnState(awaited, 0 /* region */, func(world.Proc, target.Match) { reached = true })
 	d.World.RunWhile(func() bool { return !reached }, d.World.Now().Add(disasterDelayMax))
 	cancel()
 	d.ledger.beforeDisaster = false
@@ -306,7 +307,7 @@ func (d *disaster) describe() phrase.Text {
 
 // gapOrOverlap describes the first key that does not belong to exactly one of the regions, which
 // are sorted by start key. It returns "" if there is none.
-func gapOrOverlap(regions []nemesis.Region) string {
+func gapOrOverlap(regions []target.Region) string {
 	var next []byte // the first key that is not covered yet
 	for i, g := range regions {
 		order := bytes.Compare(g.Start, next)

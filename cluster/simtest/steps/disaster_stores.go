@@ -16,6 +16,7 @@ import (
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
 	"ordeal/system/kvclient"
@@ -115,7 +116,7 @@ func (d *disaster) spreadRegion() {
 	}
 	g := regions[rng.IntN(len(regions))]
 	hasPeer := func(n world.NodeID) bool {
-		return slices.ContainsFunc(g.Peers, func(m nemesis.Peer) bool { return m.Store == n })
+		return slices.ContainsFunc(g.Peers, func(m target.Peer) bool { return m.Store == n })
 	}
 	missingOn := func(stores []world.NodeID) []world.NodeID {
 		free := slices.DeleteFunc(slices.Clone(stores), hasPeer)

@@ -8,7 +8,7 @@ import (
 
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // TestDisasterLimitCoversItsOwnWrites checks that slow snapshots get the time to copy the ledger.
@@ -25,23 +25,23 @@ func TestDisasterLimitCoversItsOwnWrites(t *testing.T) {
 
 func TestGapOrOverlap(t *testing.T) {
 	t.Parallel()
-	span := func(start, end string) nemesis.Region { return nemesis.Region{Start: []byte(start), End: []byte(end)} }
+	span := func(start, end string) target.Region { return target.Region{Start: []byte(start), End: []byte(end)} }
 	for _, tc := range []struct {
 		name    string
-		regions []nemesis.Region
+		regions []target.Region
 		want    string
 	}{
-		{name: "complete", regions: []nemesis.Region{span("", "m"), span("m", "")}},
-		{name: "gap", regions: []nemesis.Region{span("", "m"), span("n", "")}, want: "no region contains the key m"},
-		{name: "no end", regions: []nemesis.Region{span("", "m")}, want: "no region contains the key m"},
+		{name: "complete", regions: []target.Region{span("", "m"), span("m", "")}},
+		{name: "gap", regions: []target.Region{span("", "m"), span("n", "")}, want: "no region contains the key m"},
+		{name: "no end", regions: []target.Region{span("", "m")}, want: "no region contains the key m"},
 		{
 			name:    "overlap",
-			regions: []nemesis.Region{span("", "n"), span("m", "")},
+			regions: []target.Region{span("", "n"), span("m", "")},
 			want:    "two regions contain the key m",
 		},
 		{
 			name:    "after the end",
-			regions: []nemesis.Region{span("", ""), span("m", "")},
+			regions: []target.Region{span("", ""), span("m", "")},
 			want:    "two regions contain the key m",
 		},
 	} {

@@ -15,7 +15,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/calls"
 	"ordeal/internal/xrand"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -88,7 +88,7 @@ func callAPIDuringFaults(cs *checks.Clients, step *harness.StepRun) {
 // callHealedAPI makes calls in the first, the last and a random region, without pauses.
 func callHealedAPI(sc state.Script) {
 	all := sc.Cluster.Regions()
-	regions := [healedRegions]nemesis.Region{all[0], all[len(all)-1], xrand.Pick(sc.Step.Rand(0), all...)}
+	regions := [healedRegions]target.Region{all[0], all[len(all)-1], xrand.Pick(sc.Step.Rand(0), all...)}
 	runner := newRunner(sc.Run, sc.Step.StepRun)
 	deadline := sc.World.Now().Add(healedCallsTimeout)
 	wait := sc.Spawn(cluster.ProbeNode, "api", 1, func(p world.Proc, _ int) {

@@ -12,7 +12,7 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/system/kvclient"
 	"ordeal/system/mvcc"
 	"ordeal/world"
@@ -68,7 +68,7 @@ func startLateCommits(tx *checks.Transactions, step *harness.StepRun) {
 // commitLate sends the one-phase commit of an old transaction to a region's leader. The transaction
 // writes nothing, and any response is allowed. An invariant checks the timestamp that the leader
 // chooses.
-func commitLate(tx *checks.Transactions, p world.Proc, step *harness.StepRun, number int, g nemesis.Region) {
+func commitLate(tx *checks.Transactions, p world.Proc, step *harness.StepRun, number int, g target.Region) {
 	ctx := checks.ContextOf(g, 0, 0)
 	if ctx.Peer.Id == 0 || tx.LastRead <= lateCommitAge {
 		return

@@ -10,6 +10,7 @@ import (
 	"ordeal/internal/diskhealth"
 	"ordeal/internal/phrase"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -53,7 +54,7 @@ func (r *Set) healPartially(step *harness.StepRun) error {
 		Limit:     k.Late + k.WakeUpMax() + k.Elections(failoverElections) + clientDelayMax + r.SnapshotTime(),
 		SyncDelay: max(k.Ticks(slowDiskTicks), slowDiskTicks*k.PD.Tick, slowDiskFactor*threshold),
 		Prolonged: true,
-		Meanwhile: func(p world.Proc, m *nemesis.Minority, regions []nemesis.Region, suspend func()) error {
+		Meanwhile: func(p world.Proc, m *nemesis.Minority, regions []target.Region, suspend func()) error {
 			r.checkHandover(p, m, regions)
 			if m.Fault != "" && !r.HasViolation() {
 				suspend()
@@ -65,7 +66,7 @@ func (r *Set) healPartially(step *harness.StepRun) error {
 }
 
 // checkHandover checks that a minority that would be a bad leader gives up the regions that the clients use.
-func (r *Set) checkHandover(p world.Proc, m *nemesis.Minority, regions []nemesis.Region) {
+func (r *Set) checkHandover(p world.Proc, m *nemesis.Minority, regions []target.Region) {
 	if m.Fault != nemesis.MinoritySlowDisk && m.Fault != nemesis.MinorityWithoutPD {
 		return
 	}

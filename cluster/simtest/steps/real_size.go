@@ -20,6 +20,7 @@ import (
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )
@@ -272,8 +273,8 @@ func (rs *realSize) findLagging(a *absence, committed map[uint64]uint64) uint64 
 			applied[p.Region.GetId()] = p.Applied
 		}
 	}
-	isVoter := func(m nemesis.Peer) bool { return m.Store == a.store && !m.Learner }
-	lags := func(g nemesis.Region) bool {
+	isVoter := func(m target.Peer) bool { return m.Store == a.store && !m.Learner }
+	lags := func(g target.Region) bool {
 		return slices.ContainsFunc(g.Peers, isVoter) && applied[g.ID] < committed[g.ID]
 	}
 	return xslices.Find(rs.Cluster.Regions(), lags).ID
@@ -482,7 +483,7 @@ func randomBytes(rng *rand.Rand, n int) string {
 }
 
 // bytesIn returns the size of the acknowledged pairs in a region.
-func (l *steadyLoad) bytesIn(g nemesis.Region) (bytes uint64) {
+func (l *steadyLoad) bytesIn(g target.Region) (bytes uint64) {
 	end := string(l.Cluster.UserKey(g.End))
 	l.sizes.Ascend(string(l.Cluster.UserKey(g.Start)), func(key string, size uint64) bool {
 		if end != "" && key >= end {
@@ -495,8 +496,8 @@ func (l *steadyLoad) bytesIn(g nemesis.Region) (bytes uint64) {
 }
 
 // hotRegion returns the region of the latest acknowledged put.
-func (l *steadyLoad) hotRegion() nemesis.Region {
-	return xslices.Find(l.Cluster.Regions(), func(g nemesis.Region) bool {
+func (l *steadyLoad) hotRegion() target.Region {
+	return xslices.Find(l.Cluster.Regions(), func(g target.Region) bool {
 		return len(g.End) == 0 || l.lastKey < string(l.Cluster.UserKey(g.End))
 	})
 }

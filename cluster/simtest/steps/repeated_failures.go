@@ -12,6 +12,7 @@ import (
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -51,14 +52,14 @@ type repeatedFailure struct {
 
 // An obstacle returns the faults that affect one stage of an operation on a region. victim is the store of
 // one of its followers.
-type obstacle func(g nemesis.Region, victim world.NodeID) []nemesis.Fault
+type obstacle func(g target.Region, victim world.NodeID) []nemesis.Fault
 
 // The operations that only this step has.
 var (
 	// clientRequests leaves the demand to the recorded clients.
 	clientRequests = nemesis.Operation{
 		Name:    "request",
-		Request: func(*nemesis.Administrator, nemesis.Region) nemesis.Injection { return nemesis.Injection{} },
+		Request: func(*nemesis.Administrator, target.Region) nemesis.Injection { return nemesis.Injection{} },
 	}
 	snapshotOperation = nemesis.Operation{Name: "snapshot", Request: outrunVictim}
 	operatorOperation = nemesis.Operation{Name: "operator", Request: nemesis.OrderMove}
@@ -97,13 +98,13 @@ var repeatedFailures = []repeatedFailure{
 
 // dropped returns the obstacle that drops a region's messages of one type.
 func dropped(t clustersim.MessageType) obstacle {
-	return func(g nemesis.Region, _ world.NodeID) []nemesis.Fault {
+	return func(g target.Region, _ world.NodeID) []nemesis.Fault {
 		return []nemesis.Fault{nemesis.MessageDrop{Type: t.Name(), Region: g.ID}}
 	}
 }
 
 // hideRemoval drops all messages from which the victim could learn that its peer was removed.
-func hideRemoval(g nemesis.Region, victim world.NodeID) []nemesis.Fault {
+func hideRemoval(g target.Region, victim world.NodeID) []nemesis.Fault {
 	types := []clustersim.MessageType{"MsgApp", clustersim.RemovalNotice, clustersim.PDResponse("get_region_by_id")}
 	return xslices.Map(types, func(t clustersim.MessageType) nemesis.Fault {
 		return nemesis.MessageDrop{Type: t.Name(), Region: g.ID, To: uint64(victim)}
@@ -112,23 +113,23 @@ func hideRemoval(g nemesis.Region, victim world.NodeID) []nemesis.Fault {
 
 // failing returns the obstacle that makes a failpoint return errors on the store of a region's leader.
 func failing(point string) obstacle {
-	return func(g nemesis.Region, _ world.NodeID) []nemesis.Fault {
+	return func(g target.Region, _ world.NodeID) []nemesis.Fault {
 		return []nemesis.Fault{nemesis.ErrorsAt(point, g.Leader)}
 	}
 }
 
 // stallLeaderDisk blocks the syncs on the store of a region's leader.
-func stallLeaderDisk(g nemesis.Region, _ world.NodeID) []nemesis.Fault {
-	return []nemesis.Fault{nemesis.DiskFaultOn(g.Leader, nemesis.DiskFault{Stalls: true})}
+func stallLeaderDisk(g target.Region, _ world.NodeID) []nemesis.Fault {
+	return []nemesis.Fault{nemesis.DiskFaultOn(g.Leader, world.DiskFault{Stalls: true})}
 }
 
 // fillVictimDisk leaves the victim with only its reserve.
-func fillVictimDisk(_ nemesis.Region, victim world.NodeID) []nemesis.Fault {
-	return []nemesis.Fault{nemesis.DiskFaultOn(victim, nemesis.DiskFault{Low: true})}
+func fillVictimDisk(_ target.Region, victim world.NodeID) []nemesis.Fault {
+	return []nemesis.Fault{nemesis.DiskFaultOn(victim, world.DiskFault{Low: true})}
 }
 
 // outrunVictim makes the victim need a snapshot: the leader drops entries that the victim lacks.
-func outrunVictim(a *nemesis.Administrator, g nemesis.Region) nemesis.Injection {
+func outrunVictim(a *nemesis.Administrator, g target.Region) nemesis.Injection {
 	drop := a.Do(nemesis.MessageDrop{Type: nemesis.LogMessages, Region: g.ID, To: uint64(a.Victim)})
 	if drop.Accepted() {
 		a.CompactLogs(g)
@@ -217,7 +218,7 @@ func (f *failingRegion) demandUntil(end world.Time) {
 	if g.Leader == 0 {
 		return
 	}
-	defer f.Visit(nemesis.Visit{Pause: f.Election}, g)()
+	defer f.Visit(target.Visit{Pause: f.Election}, g)()
 	for _, fault := range f.obstacle(g, f.Victim) {
 		f.Do(fault)
 	}

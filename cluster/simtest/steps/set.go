@@ -10,6 +10,7 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // Set holds the steps of one run, and the checks on which they rely.
@@ -260,7 +261,7 @@ func generatedBy(
 // deleted data counts: a compaction may find it at any time and quarantine a second replica.
 func (r *Set) Outage(run func()) func() {
 	return func() {
-		if slices.ContainsFunc(r.Cluster.Damages(), func(d nemesis.Damage) bool { return !d.Repaired }) {
+		if slices.ContainsFunc(r.Cluster.Damages(), func(d target.Damage) bool { return !d.Repaired }) {
 			r.Skip("a damaged or lost store leaves no replica to spare")
 			return
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/process"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -52,7 +52,7 @@ func checkAdminOperations(t *testing.T, c cluster) {
 		c.awaitKept(nodes[0])
 	}
 
-	if r, ok := nemesis.As[nemesis.MemberReplacements](c.System); ok {
+	if r, ok := target.As[target.MemberReplacements](c.System); ok {
 		last := nodes[len(nodes)-1]
 		// A system may reject the change until it considers its current members healthy.
 		retry(t, func(context.Context) error {

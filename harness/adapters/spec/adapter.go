@@ -15,7 +15,7 @@ import (
 
 	"ordeal/harness/adapters/program"
 	"ordeal/harness/process"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // Adapter is the process.Adapter that a file describes. Use [process.As] to find the optional
@@ -233,7 +233,7 @@ func (a *Adapter) render(n *process.Node) (*exec.Cmd, map[string]string, error) 
 		return nil, nil, err
 	}
 	cmd.Dir = n.Dir
-	if n.Role == nemesis.RoleStore {
+	if n.Role == target.RoleStore {
 		cmd.Args = append(cmd.Args, n.Settings.Args...)
 	} else {
 		cmd.Args = append(cmd.Args, in.serviceFlags()...)

@@ -22,7 +22,7 @@ import (
 
 	"ordeal/harness/known"
 	"ordeal/harness/process"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // file is the content of an ordeal.yaml.
@@ -140,7 +140,7 @@ type file struct {
 	//
 	// Default: never
 	// Example: mixed
-	Rollback nemesis.Rollbacks `yaml:"rollback" jsonschema:"enum=never,enum=mixed,enum=always"`
+	Rollback target.Rollbacks `yaml:"rollback" jsonschema:"enum=never,enum=mixed,enum=always"`
 	// Client specifies how Ordeal reads and writes data: with a stock client, which is built in and
 	// selected by `protocol`, or with a client program of your own.
 	//
@@ -262,7 +262,7 @@ func (f *file) checkTopLevel(root *yaml.Node, m *mistakes) {
 		"faults applies only to services; use -nemesis for the server")
 	m.require(f.Server.Transfer == nil, child(root, "transfer"),
 		"transfer applies only to services; move it under operations")
-	rules := []nemesis.Rollbacks{"", nemesis.RollbackNever, nemesis.RollbackMixed, nemesis.RollbackAlways}
+	rules := []target.Rollbacks{"", target.RollbackNever, target.RollbackMixed, target.RollbackAlways}
 	m.require(slices.Contains(rules, f.Rollback), child(root, "rollback"),
 		"rollback: want never, mixed (until the last node is upgraded) or always")
 	m.require(!f.Client.IsZero(), root, "missing key client")

@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"ordeal/harness/process"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // service describes a program that nodes run: the server itself, or one of its services.
@@ -203,7 +203,7 @@ func isValidName(name string) bool {
 const allFaults = "all"
 
 // faultRoles maps the values of a service's faults key to the role that receives those faults.
-var faultRoles = map[string]nemesis.Role{allFaults: nemesis.RolePD, "network": nemesis.RoleClient}
+var faultRoles = map[string]target.Role{allFaults: target.RolePD, "network": target.RoleClient}
 
 // binPattern matches a use of $BIN.
 var binPattern = usePattern("BIN")

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/process"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 func TestServiceWithSeveralNodes(t *testing.T) {
@@ -21,7 +21,7 @@ services:
     settings: {all: {values: 1, flag: --all}}
 `)
 	require.NoError(t, err)
-	require.Equal(t, process.Helper{Name: "meta2", Service: "meta", Role: nemesis.RolePD, RunsServer: true},
+	require.Equal(t, process.Helper{Name: "meta2", Service: "meta", Role: target.RolePD, RunsServer: true},
 		a.Helpers(2)[1])
 
 	settings := process.Settings{Tunables: a.Tunables(process.Settings{}), Values: map[string]string{"all": "1"}}

@@ -17,7 +17,7 @@ import (
 
 	"ordeal/harness/internal/network"
 	"ordeal/harness/process"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // fakeOptions holds the client options of the protocol "fake".
@@ -179,7 +179,7 @@ client: {protocol: fake, port: 10, peer: "$FIRST:20", nodes: $NODES, read: a}
 	cmd, err = a.Command(nodes[2])
 	require.NoError(t, err)
 	require.Equal(t, []string{"/bin/db", "s3", "in3:13"}, cmd.Args)
-	require.Equal(t, []process.Helper{{Name: "s3", Service: "s3", Role: nemesis.RoleClient, RunsServer: true}},
+	require.Equal(t, []process.Helper{{Name: "s3", Service: "s3", Role: target.RoleClient, RunsServer: true}},
 		a.Helpers(2))
 
 	c, err := a.Dial(t.Context(), n)

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ordeal/harness/internal/sandbox"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // Wall is the adjustable wall clock of a process in any language, and of children that it
@@ -155,7 +155,7 @@ func awaitStop(pid int) (syscall.WaitStatus, error) {
 
 // Set sets the offset of the wall clock from the true time, which must not move it before 1970. It
 // also updates the clock's copies in any relatives that were forked from the process. It returns
-// nemesis.ErrClockUnreachable if the process currently has no such clock, because it is a shell or
+// target.ErrClockUnreachable if the process currently has no such clock, because it is a shell or
 // has executed another program.
 func (w *Wall) Set(ahead time.Duration, relatives ...int) error {
 	w.mu.Lock()
@@ -165,7 +165,7 @@ func (w *Wall) Set(ahead time.Duration, relatives ...int) error {
 	}
 	w.offset = ahead
 	if w.memFile == nil {
-		return nemesis.ErrClockUnreachable
+		return target.ErrClockUnreachable
 	}
 	err := w.write(w.memFile)
 	for _, pid := range relatives {
@@ -183,7 +183,7 @@ func (w *Wall) write(memory *os.File) error {
 	found := make([]byte, len(clockCode))
 	header := binary.Size(clockHeader{})
 	if _, err := memory.ReadAt(found, w.codeAddress); err != nil || !bytes.Equal(found[header:], clockCode[header:]) {
-		return nemesis.ErrClockUnreachable
+		return target.ErrClockUnreachable
 	}
 
 	// The process may read concurrently, so write the inactive slot first and then switch to it.
@@ -195,7 +195,7 @@ func (w *Wall) write(memory *os.File) error {
 	for _, word := range writes {
 		b := binary.LittleEndian.AppendUint64(nil, uint64(word.value))
 		if _, err := memory.WriteAt(b, w.codeAddress+word.position); err != nil {
-			return fmt.Errorf("%w: %w", nemesis.ErrClockUnreachable, err) // the process has just exited
+			return fmt.Errorf("%w: %w", target.ErrClockUnreachable, err) // the process has just exited
 		}
 	}
 	return nil

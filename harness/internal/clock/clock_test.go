@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // clockVariable makes the test binary print its clocks instead of running the tests.
@@ -116,7 +116,7 @@ func TestClockThroughShell(t *testing.T) {
 	c.Env = append(os.Environ(), clockVariable+"=1")
 	a, k := startClockProcess(t, c, 0)
 	require.True(t, a.lines.Scan())
-	require.ErrorIs(t, k.Set(time.Hour), nemesis.ErrClockUnreachable)
+	require.ErrorIs(t, k.Set(time.Hour), target.ErrClockUnreachable)
 	require.NoError(t, c.Process.Signal(syscall.SIGSTOP))
 	fmt.Fprintln(a.in)
 	require.NoError(t, c.Process.Signal(syscall.SIGCONT))

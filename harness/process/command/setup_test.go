@@ -14,7 +14,7 @@ import (
 	"ordeal/harness/driver/cli"
 	"ordeal/harness/process"
 	"ordeal/internal/testutil"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 )
 
@@ -33,7 +33,7 @@ func (a checkedAdapter) Traits() process.Traits {
 
 func (a checkedAdapter) Helpers(int) []process.Helper {
 	if a.flaw == "service exits" {
-		return []process.Helper{{Name: "s3", Role: nemesis.RoleClient}}
+		return []process.Helper{{Name: "s3", Role: target.RoleClient}}
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ import (
 	"ordeal/harness/process/internal/shards"
 	"ordeal/harness/process/internal/violations"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -488,7 +488,7 @@ type coordinatedSystem struct{ *shardedSystem }
 
 func (coordinatedSystem) Helpers(int) (all []process.Helper) {
 	for i := range 3 {
-		all = append(all, process.Helper{Name: fmt.Sprint("scheduler", i+1), Role: nemesis.RolePD, Service: "scheduler"})
+		all = append(all, process.Helper{Name: fmt.Sprint("scheduler", i+1), Role: target.RolePD, Service: "scheduler"})
 	}
 	return all
 }
@@ -504,7 +504,7 @@ func (ledSystem) LeadsService(_ context.Context, n *process.Node) (bool, error) 
 type systemWithS3 struct{ *shardedSystem }
 
 func (systemWithS3) Helpers(int) []process.Helper {
-	return []process.Helper{{Name: "s3", Role: nemesis.RolePD, Service: "s3"}}
+	return []process.Helper{{Name: "s3", Role: target.RolePD, Service: "s3"}}
 }
 
 func TestServiceNamedLikeANode(t *testing.T) {

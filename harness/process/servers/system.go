@@ -18,6 +18,7 @@ import (
 	"ordeal/harness/process/internal/shards"
 	"ordeal/harness/process/internal/violations"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -55,7 +56,7 @@ var _ interface {
 	known.Documenter
 	known.Circumstantial
 	harness.Reporter
-	nemesis.Target
+	target.Target
 } = (*System)(nil)
 
 // New returns a system that has not started.

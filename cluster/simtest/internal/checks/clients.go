@@ -9,7 +9,7 @@ import (
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/internal/proto/region"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )
@@ -33,7 +33,7 @@ type Clients struct {
 	// app is shared by all clients that use TiKV's protocol. It is nil until the first one starts.
 	app *simrpc.App
 	// Cold is the region whose key range the workload no longer uses, or nil.
-	Cold *nemesis.Region
+	Cold *target.Region
 	// tooManyAttempts is true once a violation of checkAttempts has been reported.
 	tooManyAttempts bool
 	// keepsAddress is the same for checkAddresses.

@@ -12,7 +12,7 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/engine"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )
@@ -485,8 +485,8 @@ func (cm *CostMeter) MeasureIdle() {
 // finishing its operation do not.
 func (cm *CostMeter) MeasureIdleTraffic(situation string, wait func(time.Duration)) {
 	meter := cm.meterTraffic()
-	isClient := func(n nemesis.Node) bool { return n.Role == nemesis.RoleClient }
-	clients := xslices.Select(cm.Cluster.Nodes(), isClient, func(n nemesis.Node) world.NodeID { return n.ID })
+	isClient := func(n target.Node) bool { return n.Role == target.RoleClient }
+	clients := xslices.Select(cm.Cluster.Nodes(), isClient, func(n target.Node) world.NodeID { return n.ID })
 	idle := 0  // the windows without requests
 	quiet := 0 // those of them without operators
 	isDecided := func() bool {

@@ -8,7 +8,7 @@ import (
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 var checkIdleReports = state.NewCheck("idle region sends no heartbeats to PD",
@@ -100,9 +100,9 @@ func (h *hibernation) AwaitIdleReports() {
 	limit := knobs.ReportsMax * interval
 	h.CountChecks(checkIdleReports, len(h.Cluster.Regions()))
 
-	var silent []nemesis.Region
+	var silent []target.Region
 	allReported := func() bool {
-		silent = slices.DeleteFunc(h.Cluster.Regions(), func(g nemesis.Region) bool { return reported[g.ID] })
+		silent = slices.DeleteFunc(h.Cluster.Regions(), func(g target.Region) bool { return reported[g.ID] })
 		return len(silent) == 0
 	}
 	if ok := h.Poll(limit, state.IdlePollInterval, allReported); !ok {

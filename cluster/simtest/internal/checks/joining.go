@@ -12,6 +12,7 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -114,7 +115,7 @@ func (j *joining) CheckPlacement() {
 
 // countPeers returns the number of peers and of leaders on each store.
 // Store n has index n-1, and stores is the highest store ID.
-func countPeers(regions []nemesis.Region, stores int) (peers, leaders []int) {
+func countPeers(regions []target.Region, stores int) (peers, leaders []int) {
 	peers, leaders = make([]int, stores), make([]int, stores)
 	for _, g := range regions {
 		for _, m := range g.Peers {

@@ -23,7 +23,7 @@ import (
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -47,9 +47,9 @@ const (
 // partitionRegions divides regions among concurrent probers. Each prober has one time limit for all
 // of its regions.
 // It returns at least one share, and each share is a run of adjacent regions.
-func partitionRegions(regions []nemesis.Region) [][]nemesis.Region {
+func partitionRegions(regions []target.Region) [][]target.Region {
 	n := min(max(len(regions)/probeShare, 1), knobs.ProbersMax)
-	shares := make([][]nemesis.Region, n)
+	shares := make([][]target.Region, n)
 	for i := range shares {
 		shares[i] = regions[i*len(regions)/n : (i+1)*len(regions)/n]
 	}
@@ -153,7 +153,7 @@ type ProbeStep struct {
 
 // probeRegion writes and reads a key of a region, and uses the keys at both of its ends, retrying
 // until deadline. It returns a description of the step that failed, or "".
-func (pr *Prober) probeRegion(p world.Proc, kv workloads.KV, g nemesis.Region, deadline world.Time) phrase.Text {
+func (pr *Prober) probeRegion(p world.Proc, kv workloads.KV, g target.Region, deadline world.Time) phrase.Text {
 	key := pr.Cluster.FirstKey(g)
 	// Each attempt writes a new value, because an invariant treats a repeated value as a repeated
 	// write.
@@ -254,7 +254,7 @@ type misdirected struct {
 func Successor(key []byte) []byte { return append(slices.Clip(key), 0) }
 
 // misdirectedRequests returns admin requests that r's leader must reject.
-func misdirectedRequests(r nemesis.Region) (all []misdirected) {
+func misdirectedRequests(r target.Region) (all []misdirected) {
 	nonMember := ContextOf(r, 0, 0).GetPeer()
 	nonMember.Id += FarFuture
 	current := ContextOf(r, 0, 0)
@@ -276,7 +276,7 @@ func misdirectedRequests(r nemesis.Region) (all []misdirected) {
 	otherStore.Peer.StoreId += FarFuture
 	add(otherStore, "that was addressed to another store", &ordealpb.StatusRequest{})
 
-	follower := slices.IndexFunc(r.Peers, func(p nemesis.Peer) bool { return p.Store != r.Leader })
+	follower := slices.IndexFunc(r.Peers, func(p target.Peer) bool { return p.Store != r.Leader })
 	if follower < 0 {
 		return all
 	}
@@ -290,9 +290,9 @@ func misdirectedRequests(r nemesis.Region) (all []misdirected) {
 
 // ContextOf returns the context of a request to r's leader, with offsets added to r's epoch.
 // If r has no leader, the peer's ID is 0.
-func ContextOf(r nemesis.Region, confVer, version int) *kvrpcpb.Context {
+func ContextOf(r target.Region, confVer, version int) *kvrpcpb.Context {
 	epoch := &metapb.RegionEpoch{ConfVer: r.ConfVer + uint64(confVer), Version: r.Version + uint64(version)}
-	leader := xslices.Find(r.Peers, func(p nemesis.Peer) bool { return p.Store == r.Leader })
+	leader := xslices.Find(r.Peers, func(p target.Peer) bool { return p.Store == r.Leader })
 	return &kvrpcpb.Context{
 		RegionId:    r.ID,
 		RegionEpoch: epoch,
@@ -302,7 +302,7 @@ func ContextOf(r nemesis.Region, confVer, version int) *kvrpcpb.Context {
 
 // sendMisdirected sends the regions' leaders requests that they must reject. A missing response is
 // not a violation.
-func sendMisdirected(p world.Proc, regions []nemesis.Region, inv *invariants.Observer) {
+func sendMisdirected(p world.Proc, regions []target.Region, inv *invariants.Observer) {
 	for _, r := range regions[:min(len(regions), misdirectedMax)] {
 		for _, m := range misdirectedRequests(r) {
 			resp, err := kvclient.ProcCaller(p).CallStore(world.Addr{Node: r.Leader}, m.call, misdirectedTimeout)

@@ -11,6 +11,7 @@ import (
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/pd"
 	"ordeal/world"
 )
@@ -87,10 +88,10 @@ func (q *Quiescence) SettleAndCompare() {
 // repairDamage waits up to limit for the damaged replicas to receive their snapshots, and then
 // repairs the damage that no store has noticed.
 func (q *Quiescence) repairDamage(limit time.Duration) {
-	awaitsSnapshot := func(d nemesis.Damage) bool { return d.AwaitingSnapshot }
+	awaitsSnapshot := func(d target.Damage) bool { return d.AwaitingSnapshot }
 	q.Poll(limit, state.IdlePollInterval, func() bool { return !slices.ContainsFunc(q.Cluster.Damages(), awaitsSnapshot) })
 
-	undetected := func(d nemesis.Damage) bool { return len(d.Undetected) > 0 }
+	undetected := func(d target.Damage) bool { return len(d.Undetected) > 0 }
 	if slices.ContainsFunc(q.Cluster.Damages(), undetected) {
 		q.Do("repair", state.DrainTimeout, func(p world.Proc) { q.Must(nemesis.Repair(p, q.Cluster), "healing") })
 	}

@@ -21,7 +21,7 @@ import (
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )
@@ -393,7 +393,7 @@ func (tx *Transactions) callBelowSafePoints(bucket int) {
 	key := fmt.Appendf(nil, "k%02x/garbage%sexpired", bucket, apimodel.Marker)
 	encoded := tx.Cluster.Boundary(key)
 	safePoint := tx.trackSafePoint(encoded)
-	hasKey := func(r nemesis.Region) bool { return region.Overlaps(r.Start, r.End, encoded, Successor(encoded)) }
+	hasKey := func(r target.Region) bool { return region.Overlaps(r.Start, r.End, encoded, Successor(encoded)) }
 
 	tx.Handle.Go(cluster.ProbeNode, "expired transaction", func(p world.Proc) {
 		for n := 0; !tx.Handle.FaultsEnded(); p.Sleep(expiredCallPause) {

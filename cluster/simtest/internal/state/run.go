@@ -11,6 +11,7 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/pd/core"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -82,13 +83,13 @@ func (rs *Run) SendTime(bytes uint64) time.Duration {
 
 // FindRegion returns the current state of a region and its index, or the zero region and -1.
 // The index is the position in key order, by which faults address regions.
-func (rs *Run) FindRegion(id uint64) (nemesis.Region, int) {
+func (rs *Run) FindRegion(id uint64) (target.Region, int) {
 	for i, g := range rs.Cluster.Regions() {
 		if g.ID == id {
 			return g, i
 		}
 	}
-	return nemesis.Region{}, -1
+	return target.Region{}, -1
 }
 
 // BusiestStore returns the store that leads the most regions, or 0 if no region has a leader.
@@ -110,9 +111,9 @@ type PeerKey struct {
 }
 
 // VoterStores returns the stores of a region's voters, in ascending order.
-func VoterStores(g nemesis.Region) []world.NodeID {
-	isVoter := func(m nemesis.Peer) bool { return !m.Learner }
-	stores := xslices.Select(g.Peers, isVoter, func(m nemesis.Peer) world.NodeID { return m.Store })
+func VoterStores(g target.Region) []world.NodeID {
+	isVoter := func(m target.Peer) bool { return !m.Learner }
+	stores := xslices.Select(g.Peers, isVoter, func(m target.Peer) world.NodeID { return m.Store })
 	slices.Sort(stores)
 	return stores
 }

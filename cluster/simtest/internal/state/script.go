@@ -14,6 +14,7 @@ import (
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 	"ordeal/world/sim"
 )
@@ -85,8 +86,8 @@ func (sc Script) Settle(c *Check, format string, args ...any) {
 
 // OnState runs f in a proc when the region reaches the declared state.
 // Region 0 means any region.
-func (sc Script) OnState(state string, region uint64, f func(world.Proc, nemesis.Match)) (cancel func()) {
-	cancel, err := sc.Cluster.Await(nemesis.Condition{State: state}, region, f)
+func (sc Script) OnState(state string, region uint64, f func(world.Proc, target.Match)) (cancel func()) {
+	cancel, err := sc.Cluster.Await(target.Condition{State: state}, region, f)
 	if !sc.Must(err, "wait for state %s of %s", state, phrase.Region(region)) {
 		return func() {}
 	}

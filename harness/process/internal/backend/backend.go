@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ordeal/harness/simproc"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -24,7 +24,7 @@ type Backend interface {
 	CutPower(p Program, f world.DiskFault, acked func() time.Time)
 	// Settle reverts the writes that were unsynced when the power was cut, and restores the disk's
 	// fault f. The program must have exited.
-	Settle(f world.DiskFault) (nemesis.LostWrites, error)
+	Settle(f world.DiskFault) (target.LostWrites, error)
 	// AwaitTrap sets a trap and returns where it has stopped the program, or "" if ctx ends first.
 	// Unless the trap only holds the program, the caller must then kill it and call Settle.
 	AwaitTrap(ctx context.Context, t simproc.Trap) (location string)

@@ -19,7 +19,7 @@ import (
 	"ordeal/harness/internal/sandbox"
 	"ordeal/harness/process/internal/serverlog"
 	"ordeal/harness/simproc"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -202,7 +202,7 @@ func (b *Local) startWithClock(p *localProgram, wrappers int) (err error) {
 	}
 
 	err = p.clock.Set(b.clockOffset)
-	if errors.Is(err, nemesis.ErrClockUnreachable) {
+	if errors.Is(err, target.ErrClockUnreachable) {
 		return nil // a shell's server gets the offset when it starts
 	}
 	if err != nil { // the caller takes the process for one that has not started
@@ -266,9 +266,9 @@ func (b *Local) AwaitTrap(ctx context.Context, t simproc.Trap) (location string)
 
 // Settle implements Backend. It counts each lost page and directory change as a write, and logs the
 // writes that the disk could not intercept.
-func (b *Local) Settle(f world.DiskFault) (nemesis.LostWrites, error) {
+func (b *Local) Settle(f world.DiskFault) (target.LostWrites, error) {
 	if b.disk == nil {
-		return nemesis.LostWrites{}, nil
+		return target.LostWrites{}, nil
 	}
 	lost, err := b.disk.Settle()
 	for _, note := range b.disk.Notes() {
@@ -276,7 +276,7 @@ func (b *Local) Settle(f world.DiskFault) (nemesis.LostWrites, error) {
 	}
 	b.log.NotePowerLoss(uint64(lost.Count()), lost.Files)
 	b.disk.Inject(f)
-	return nemesis.LostWrites{Count: uint64(lost.Count()), Unit: "write"}, err
+	return target.LostWrites{Count: uint64(lost.Count()), Unit: "write"}, err
 }
 
 // InjectDiskFault implements Backend. Like TakeAffectedCalls and AwaitTrap, it requires LocalConfig.Disks.
@@ -285,7 +285,7 @@ func (b *Local) InjectDiskFault(f world.DiskFault) { b.disk.Inject(f) }
 // TakeAffectedCalls implements Backend.
 func (b *Local) TakeAffectedCalls() uint64 { return b.disk.TakeAffectedCalls() }
 
-// SetClock implements Backend. It returns nemesis.ErrClockUnreachable if no running process
+// SetClock implements Backend. It returns target.ErrClockUnreachable if no running process
 // observes the change.
 func (b *Local) SetClock(p Program, ahead time.Duration) error {
 	b.clockOffset = ahead
@@ -293,7 +293,7 @@ func (b *Local) SetClock(p Program, ahead time.Duration) error {
 		return p.clock.Set(ahead, p.family.Members()...)
 	}
 	// No process observes the jump now, and a later process might not observe it either.
-	return nemesis.ErrClockUnreachable
+	return target.ErrClockUnreachable
 }
 
 // Close implements Backend.

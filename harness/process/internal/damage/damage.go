@@ -17,11 +17,12 @@ import (
 	"ordeal/harness/process/internal/serverlog"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // Patterns returns the patterns of the files that may suffer a fault.
-func Patterns(t process.Tolerances, f nemesis.DataFault) []string {
-	if f == nemesis.FlipBit {
+func Patterns(t process.Tolerances, f target.DataFault) []string {
+	if f == target.FlipBit {
 		return t.Corruption
 	}
 	return t.Truncation
@@ -50,7 +51,7 @@ var numberPattern = regexp.MustCompile(`[0-9a-f]+`)
 // orders, each kind of file is equally likely to come first, however many files it has and however
 // large they are. The others favor large files instead, because dozens of kinds of metadata would
 // hide the data.
-func eligibleFiles(t process.Tolerances, dir string, f nemesis.DataFault, rng *rand.Rand) (names []string, err error) {
+func eligibleFiles(t process.Tolerances, dir string, f target.DataFault, rng *rand.Rand) (names []string, err error) {
 	logs := serverlog.Files(dir, serverlog.TailBytes)
 	bySize := rng.IntN(bySizeOdds) == 0
 	// Files are sorted by a random rank. Its integer part belongs to the kind, and its fraction to
@@ -144,7 +145,7 @@ func writeAt(name string, data []byte, offset int) error {
 
 // chooseFile returns the relative path and the data of a random file in dir that may suffer a
 // fault. data is empty if no such file has any.
-func chooseFile(t process.Tolerances, dir string, f nemesis.DataFault, rng *rand.Rand) (name string, data []byte, err error) {
+func chooseFile(t process.Tolerances, dir string, f target.DataFault, rng *rand.Rand) (name string, data []byte, err error) {
 	names, err := eligibleFiles(t, dir, f, rng)
 	if err != nil {
 		return "", nil, err
@@ -164,7 +165,7 @@ func chooseFile(t process.Tolerances, dir string, f nemesis.DataFault, rng *rand
 //
 // choice seeds the selection of the file and of the position. The server must not be running.
 func File(
-	t process.Tolerances, dir string, f nemesis.DataFault, choice uint64,
+	t process.Tolerances, dir string, f target.DataFault, choice uint64,
 ) (description, name string, undo func(refuses bool) error, err error) {
 	rng := rand.New(rand.NewPCG(choice, 0))
 	name, data, err := chooseFile(t, dir, f, rng)
@@ -183,7 +184,7 @@ func File(
 	damaged := slices.Clone(data)
 	to := from + 1
 	switch f {
-	case nemesis.FlipBit:
+	case target.FlipBit:
 		// A single flip would mostly hit a record that has since been overwritten.
 		flips := 1 << xrand.Between(rng, 0, flipsBits-1)
 		at := from
@@ -195,7 +196,7 @@ func File(
 		}
 		description = "flipped up to " + nemesis.Plural(uint64(flips), "bit")
 		err = writeAt(file, damaged[from:to], from)
-	case nemesis.ZeroBlock:
+	case target.ZeroBlock:
 		from -= from % diskBlock
 		to = min(from+diskBlock, len(data))
 		clear(damaged[from:to])

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/process"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // TestDamageFile checks that only the data of eligible files is damaged, that a small file is not
@@ -46,7 +46,7 @@ func TestDamageFile(t *testing.T) {
 	tolerances := process.Tolerances{Corruption: []string{"db"}, Truncation: []string{"d?/*"}, Except: []string{"conf"}}
 	hits := map[string]int{}
 	for choice := range uint64(90) {
-		description, _, undo, err := File(tolerances, dir, nemesis.FlipBit+nemesis.DataFault(choice%3), choice)
+		description, _, undo, err := File(tolerances, dir, target.FlipBit+target.DataFault(choice%3), choice)
 		require.NoError(t, err)
 		require.Regexp(t, `of (5000 in db/\d.log|1 in db/meta)$`, description)
 		require.Equal(t, []string{description[strings.Index(description, "db/"):]}, changed())
@@ -59,7 +59,7 @@ func TestDamageFile(t *testing.T) {
 
 	// An undo keeps what the server has appended, and does not revive a file that it has removed.
 	meta := filepath.Join(dir, "db/meta")
-	_, _, undo, err := File(process.Tolerances{Corruption: []string{"meta"}}, dir, nemesis.FlipBit, 1)
+	_, _, undo, err := File(process.Tolerances{Corruption: []string{"meta"}}, dir, target.FlipBit, 1)
 	require.NoError(t, err)
 	require.NoError(t, writeAt(meta, []byte("ore"), 1))
 	require.NoError(t, undo(true))

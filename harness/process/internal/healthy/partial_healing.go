@@ -12,6 +12,7 @@ import (
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -78,7 +79,7 @@ func (qs *quietSteps) healPartially(step *harness.StepRun) error {
 		promise.Undeclared = undeclaredElection
 	}
 	if s.operations.generator != nil {
-		promise.Meanwhile = func(_ world.Proc, m *nemesis.Minority, _ []nemesis.Region, suspend func()) error {
+		promise.Meanwhile = func(_ world.Proc, m *nemesis.Minority, _ []target.Region, suspend func()) error {
 			if m.Fault != nemesis.MinorityDown || len(m.Nodes) != 1 {
 				return nil
 			}

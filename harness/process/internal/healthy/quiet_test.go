@@ -20,7 +20,7 @@ import (
 	"ordeal/harness/process/internal/violations"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // startInMemory starts a system without processes, and performs operations for some seconds. It
@@ -141,8 +141,8 @@ func TestSuspectIsRepairedForQuietChecks(t *testing.T) {
 		s := startInMemory(t, corruptible{&fake.Counter{Quirk: "applies rejected requests"}})
 		suspect := s.cluster.Stores()[1]
 		require.NoError(t, os.WriteFile(filepath.Join(suspect.Dir, "data"), []byte("intact"), 0o644))
-		faults, _ := nemesis.As[nemesis.DataFaults](clusterOf(s).Cluster)
-		_, err := faults.InjectDataFault(2, nemesis.FlipBit, 0 /* choice */)
+		faults, _ := target.As[target.DataFaults](clusterOf(s).Cluster)
+		_, err := faults.InjectDataFault(2, target.FlipBit, 0 /* choice */)
 		require.NoError(t, err)
 		require.True(t, suspect.IsSuspect())
 		require.ErrorIs(t, checkQuiet(s, (*quietChecks).checkOperations), harness.ErrViolated)

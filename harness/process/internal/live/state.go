@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"ordeal/harness/internal/network"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -81,7 +81,7 @@ type Membership struct {
 
 // SettingChange is a change of a node's setting, and its time.
 type SettingChange struct {
-	nemesis.SettingChange
+	target.SettingChange
 	// At is the time on the run's clock.
 	At world.Time
 }

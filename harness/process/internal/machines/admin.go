@@ -19,7 +19,7 @@ type adminCommander struct {
 // cannot end meanwhile.
 const adminCommandTimeout = 3 * time.Second
 
-// RunAdminCommand implements nemesis.AdminCommands.
+// RunAdminCommand implements target.AdminCommands.
 func (s adminCommander) RunAdminCommand(_ world.Proc, n world.NodeID, name string) error {
 	return runAdminCommand(context.Background(), s.cluster.node(n), s, name)
 }

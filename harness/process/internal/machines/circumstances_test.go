@@ -11,7 +11,7 @@ import (
 	"ordeal/harness/known"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -125,7 +125,7 @@ func TestCircumstancesAreThoseOfTheFailuresNodes(t *testing.T) {
 		s.leaders = &leaderTracker{history: c.leaders, stopPolling: func() {}}
 		n2 := s.nodes[1]
 		n2.Service = c.service
-		changeSetting(n2, nemesis.SettingChange{Node: 2, Name: "cipher", To: "aes"})
+		changeSetting(n2, target.SettingChange{Node: 2, Name: "cipher", To: "aes"})
 		o := known.Circumstances{Violation: checker.Violation{Message: "n1 is empty", At: 20 * second}, Seen: 20 * second}
 		o.Faults = []world.FaultRecord{{Fault: "pause store(2)", Nodes: []world.NodeID{2}, AtS: 19, HealS: 21}}
 		s.Reporter.AddCircumstances(&o)

@@ -8,7 +8,7 @@ import (
 	"ordeal/world"
 )
 
-// clientFaults implements nemesis.ClientFaults.
+// clientFaults implements target.ClientFaults.
 type clientFaults struct {
 	cluster *Cluster
 
@@ -29,13 +29,13 @@ func (s *clientFaults) client(i int) *live.Client {
 	return s.clients[i]
 }
 
-// DisturbClient implements nemesis.ClientFaults.
+// DisturbClient implements target.ClientFaults.
 func (s *clientFaults) DisturbClient(i int, f world.ClientFault) error {
 	s.client(i).Disturb(f)
 	return s.cluster.links.disturbClient(world.NodeID(network.Client(i)), f)
 }
 
-// HealClient implements nemesis.ClientFaults.
+// HealClient implements target.ClientFaults.
 func (s *clientFaults) HealClient(i int, kind world.ClientFaultKind) (affected uint64) {
 	return s.client(i).Heal(kind) + s.cluster.links.healClient(world.NodeID(network.Client(i)), kind)
 }

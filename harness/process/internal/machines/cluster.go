@@ -23,7 +23,7 @@ import (
 	"ordeal/harness/process/internal/simulated"
 	"ordeal/harness/process/internal/tuning"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -76,20 +76,20 @@ type Run struct {
 
 // ShardMap is the knowledge of a sharded system on which its cluster depends.
 type ShardMap interface {
-	nemesis.RegionMap
+	target.RegionMap
 	// CheckReady returns nil once every key has a shard that can serve it.
 	CheckReady() error
 	// Capabilities returns the faults of the shards, as capabilities of package nemesis.
 	Capabilities() []any
 	// Triggers returns the states that changes of the shards make a store reach.
-	Triggers() []nemesis.TriggerState
+	Triggers() []target.TriggerState
 	// PastLeaders returns the leaders of all regions so far, sorted by time.
 	PastLeaders() []report.Leader
 	// AddToReport adds the regions to a page.
 	AddToReport(page *report.Data)
 }
 
-// Cluster is the set of machines of one run. It implements nemesis.Target, with the capabilities of its
+// Cluster is the set of machines of one run. It implements target.Target, with the capabilities of its
 // machines and its adapter. Call Prepare, Start and Stop once each, in that order.
 type Cluster struct {
 	// Startup decides when the nodes have become ready, and explains why they have not.
@@ -125,7 +125,7 @@ type Cluster struct {
 	// ready is set once all nodes have served for the first time. Faults do not clear it.
 	ready atomic.Bool
 	// watcher is the argument of WatchNodes, or nil.
-	watcher atomic.Pointer[nemesis.NodeWatcher]
+	watcher atomic.Pointer[target.NodeWatcher]
 	// lastAck is the time at which a client last received an acknowledgment of a write, in Unix
 	// nanoseconds.
 	lastAck atomic.Int64
@@ -147,7 +147,7 @@ type Cluster struct {
 	commands wait.Repeater
 }
 
-var _ nemesis.Target = (*Cluster)(nil)
+var _ target.Target = (*Cluster)(nil)
 
 // New returns a cluster without machines.
 func New(cfg Config) *Cluster {
@@ -261,7 +261,7 @@ func (s *Cluster) Start() error {
 		delay = process.TraitsOf(s.cfg.Adapter).JoinDelay
 	}
 	for _, m := range slices.Concat(s.services(), s.AllStores()) {
-		if isSecondStore := m.Role == nemesis.RoleStore && m.ID == 2; isSecondStore {
+		if isSecondStore := m.Role == target.RoleStore && m.ID == 2; isSecondStore {
 			time.Sleep(delay)
 		}
 		m.retired = s.cfg.DryRun // a retired machine starts no process

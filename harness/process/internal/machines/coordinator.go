@@ -7,14 +7,14 @@ import (
 	"ordeal/harness/internal/wait"
 	"ordeal/harness/process"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
 // watchCoordinator starts polling for the leader of the coordinator, if the adapter can report it.
 func (s *Cluster) watchCoordinator(now func() world.Time) {
 	adapter, ok := process.As[process.Coordinator](s.cfg.Adapter)
-	members := xslices.Filter(s.services(), func(m *Machine) bool { return m.Role == nemesis.RolePD })
+	members := xslices.Filter(s.services(), func(m *Machine) bool { return m.Role == target.RolePD })
 	if !ok || len(members) == 0 {
 		return
 	}
@@ -36,7 +36,7 @@ func (s *Cluster) coordinatorCapabilities() []any {
 // coordinatorLeader lets faults target the leader of the coordinator.
 type coordinatorLeader struct{ cluster *Cluster }
 
-// PDLeader implements nemesis.PDLeaders.
+// PDLeader implements target.PDLeaders.
 func (c coordinatorLeader) PDLeader() world.NodeID { return c.cluster.coordinator.Leader() }
 
 // coordinatorTransferer also provides transfers of that leadership.
@@ -45,7 +45,7 @@ type coordinatorTransferer struct {
 	adapter process.CoordinatorTransfer
 }
 
-// TransferPD implements nemesis.PDMembers.
+// TransferPD implements target.PDMembers.
 func (c coordinatorTransferer) TransferPD(_ world.Proc, to world.NodeID) error {
 	from := c.PDLeader()
 	if from == 0 {

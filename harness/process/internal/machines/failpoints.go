@@ -9,7 +9,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -24,7 +24,7 @@ const (
 	hookCrash = "crash"
 )
 
-// failpoints implements nemesis.ServerFailpoints for a server into which package build has compiled
+// failpoints implements target.FailpointControl for a server into which package build has compiled
 // its hook. The hook decides when a failpoint fires. For a crash, it blocks its goroutine until the
 // harness has ended the process, so the exit is that of any other injected crash.
 type failpoints struct {
@@ -48,13 +48,13 @@ type nodePoint struct {
 
 // arming is the action of one call of Arm.
 type arming struct {
-	nemesis.Act
+	target.Act
 	// serial lets the hook distinguish a new arming, whose hits it counts from zero, from one that
 	// is merely written to the file again.
 	serial int
 	// points lists the failpoints that are still armed.
 	points []string
-	// node is the affected store, or nemesis.AnyNode.
+	// node is the affected store, or target.AnyNode.
 	node world.NodeID
 	// fired lists the failpoints that have fired.
 	fired []string
@@ -64,12 +64,12 @@ func newFailpoints(s *Cluster) *failpoints {
 	return &failpoints{cluster: s, reached: map[nodePoint]uint64{}}
 }
 
-// Failpoints implements nemesis.FailpointControl.
+// Failpoints implements target.FailpointControl.
 func (f *failpoints) Failpoints() []string { return f.cluster.cfg.Settings.Failpoints }
 
-// Arm implements nemesis.FailpointControl.
-func (f *failpoints) Arm(points []string, n world.NodeID, act nemesis.Act) (disarm func() []string, err error) {
-	if act.Kind == nemesis.ActError {
+// Arm implements target.FailpointControl.
+func (f *failpoints) Arm(points []string, n world.NodeID, act target.Act) (disarm func() []string, err error) {
+	if act.Kind == target.ActError {
 		return nil, errors.New("a server's failpoints cannot inject errors: use crash-at or delay-at")
 	}
 	f.mu.Lock()
@@ -91,13 +91,10 @@ func (f *failpoints) Arm(points []string, n world.NodeID, act nemesis.Act) (disa
 	}, nil
 }
 
-// RestartsAtOnce implements nemesis.ServerFailpoints.
-func (*failpoints) RestartsAtOnce() {}
-
 // armingOf returns the newest arming of a failpoint, or nil. f.mu must be held.
 func (f *failpoints) armingOf(key nodePoint) *arming {
 	for _, a := range slices.Backward(f.armings) {
-		if (a.node == nemesis.AnyNode || int(a.node) == key.node.ID) && slices.Contains(a.points, key.point) {
+		if (a.node == target.AnyNode || int(a.node) == key.node.ID) && slices.Contains(a.points, key.point) {
 			return a
 		}
 	}
@@ -179,7 +176,7 @@ func (f *failpoints) handleEvent(key nodePoint, event string, incarnation int64)
 
 	crash := event == hookCrash
 	if crash {
-		replaced := a.Kind != nemesis.ActCrash
+		replaced := a.Kind != target.ActCrash
 		restarted := incarnation != m.log.Incarnation()
 		if replaced || restarted || m.paused.Load() || !m.IsUp() {
 			return // another fault came first
@@ -195,7 +192,7 @@ func (f *failpoints) handleEvent(key nodePoint, event string, incarnation int64)
 	if crash {
 		m.log.NoteAction("crash at failpoint " + key.point)
 		powerLoss := !a.Process
-		if err := m.crashAndRestart(nemesis.StopAtFailpoint(key.point), powerLoss); err != nil {
+		if err := m.crashAndRestart(target.StopAtFailpoint(key.point), powerLoss); err != nil {
 			f.noteError(err)
 		}
 	}

@@ -19,7 +19,7 @@ import (
 	"ordeal/harness/internal/build"
 	"ordeal/harness/internal/network"
 	"ordeal/harness/process"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -146,16 +146,16 @@ func TestFailpointsOfBranch(t *testing.T) {
 			return len(rest) == 0
 		}, time.Minute, time.Millisecond, "%q", want)
 	}
-	arm := func(point string, n world.NodeID, act nemesis.Act) func() []string {
+	arm := func(point string, n world.NodeID, act target.Act) func() []string {
 		disarm, err := s.failpoints.Arm([]string{point}, n, act)
 		require.NoError(t, err)
 		return disarm
 	}
-	arm("step", 1, nemesis.Act{Kind: nemesis.ActDelay, By: time.Hour, Skip: 2})
+	arm("step", 1, target.Act{Kind: target.ActDelay, By: time.Hour, Skip: 2})
 	require.NoError(t, m.Start())
 	awaitLines("delay of 1h0m0s at failpoint step", "passed", "passed", "passed") // later goroutines overtake
-	disarmStart := arm("atStart", nemesis.AnyNode, nemesis.Act{Process: true})
-	disarmStep := arm("step", 1, nemesis.Act{Process: true})
+	disarmStart := arm("atStart", target.AnyNode, target.Act{Process: true})
+	disarmStep := arm("step", 1, target.Act{Process: true})
 	awaitLines("crash at failpoint step", "started", "crash at failpoint atStart", "started")
 	require.Equal(t, []string{"atStart"}, disarmStart())
 	require.Equal(t, []string{"step"}, disarmStep())

@@ -3,11 +3,11 @@ package machines
 import (
 	"sync"
 
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
-// goroutinePauses implements nemesis.GoroutinePauses in the harness process. It is safe for concurrent
+// goroutinePauses implements target.GoroutinePauses in the harness process. It is safe for concurrent
 // use.
 type goroutinePauses struct {
 	cluster *Cluster
@@ -21,7 +21,7 @@ type goroutinePauses struct {
 // nodePause is a pause of one node.
 type nodePause struct {
 	node int
-	nemesis.GoroutinePause
+	target.GoroutinePause
 }
 
 // newGoroutinePauses returns the pauses of one run, and subscribes them to the simulation.
@@ -33,8 +33,8 @@ func newGoroutinePauses(sys *Cluster) *goroutinePauses {
 	return g
 }
 
-// PauseGoroutines implements nemesis.GoroutinePauses.
-func (g *goroutinePauses) PauseGoroutines(id world.NodeID, p nemesis.GoroutinePause) (stop func() (times uint64)) {
+// PauseGoroutines implements target.GoroutinePauses.
+func (g *goroutinePauses) PauseGoroutines(id world.NodeID, p target.GoroutinePause) (stop func() (times uint64)) {
 	count := func() uint64 {
 		g.mu.Lock()
 		defer g.mu.Unlock()
@@ -49,9 +49,9 @@ func (g *goroutinePauses) PauseGoroutines(id world.NodeID, p nemesis.GoroutinePa
 }
 
 // onPause is called when a goroutine of a node begins a pause. It does not block.
-func (g *goroutinePauses) onPause(node int, p nemesis.GoroutinePause) {
+func (g *goroutinePauses) onPause(node int, p target.GoroutinePause) {
 	g.mu.Lock()
 	g.counts[nodePause{node, p}]++
 	g.mu.Unlock()
-	g.cluster.states.observe(g.cluster.node(world.NodeID(node)), nemesis.GoroutinePaused, "" /* kind */)
+	g.cluster.states.observe(g.cluster.node(world.NodeID(node)), target.GoroutinePaused, "" /* kind */)
 }

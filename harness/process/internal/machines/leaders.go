@@ -124,7 +124,7 @@ func (l *leaderTracker) record(leader int, claims []bool) {
 	})
 }
 
-// Leader implements nemesis.Leaders. It waits up to leaderTimeout for an election to finish.
+// Leader implements target.Leaders. It waits up to leaderTimeout for an election to finish.
 func (l *leaderTracker) Leader() world.NodeID {
 	deadline := time.Now().Add(leaderTimeout)
 	for {
@@ -151,7 +151,7 @@ type leaderTransferer struct {
 	adapter process.Transfer
 }
 
-// TransferLeader implements nemesis.Transfers.
+// TransferLeader implements target.Transfers.
 func (s leaderTransferer) TransferLeader(_ world.Proc, _ uint64, to world.NodeID) error {
 	from := s.cluster.leaders.current.Load()
 	if from == 0 {

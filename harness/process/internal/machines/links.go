@@ -9,7 +9,7 @@ import (
 
 	"ordeal/harness/internal/network"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -21,7 +21,7 @@ import (
 type links struct {
 	net network.Network
 	// nodes includes the node that stands for all clients.
-	nodes []nemesis.Node
+	nodes []target.Node
 
 	// mu guards the fields below, and is held during calls of net.Set.
 	mu sync.Mutex
@@ -61,7 +61,7 @@ type siteFault struct {
 	since world.LinkEffects
 }
 
-func newLinks(net network.Network, nodes []nemesis.Node) *links {
+func newLinks(net network.Network, nodes []target.Node) *links {
 	return &links{
 		net:     net,
 		nodes:   nodes,
@@ -194,24 +194,24 @@ func (s *links) combined(l directedLink) world.Link {
 	return link
 }
 
-// Cut implements nemesis.Links.
+// Cut implements target.Links.
 func (s *links) Cut(from, to world.NodeID) {
 	_ = s.change(func() { s.cut[directedLink{from: from, to: to}] = true })
 }
 
-// Uncut implements nemesis.Links.
+// Uncut implements target.Links.
 func (s *links) Uncut(from, to world.NodeID) {
 	_ = s.change(func() { delete(s.cut, directedLink{from: from, to: to}) })
 }
 
-// MessagesCut implements nemesis.Links. It counts packets, or segments of a stream.
+// MessagesCut implements target.Links. It counts packets, or segments of a stream.
 func (s *links) MessagesCut(from, to world.NodeID) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.effects(from, to).Cut
 }
 
-// DegradeLinks implements nemesis.LinkQuality.
+// DegradeLinks implements target.LinkQuality.
 func (s *links) DegradeLinks(owner string, n world.NodeID, f world.LinkFault) error {
 	return s.change(func() {
 		var earlier []world.NodeID
@@ -229,7 +229,7 @@ func (s *links) DegradeLinks(owner string, n world.NodeID, f world.LinkFault) er
 	})
 }
 
-// RestoreLinks implements nemesis.LinkQuality. It returns the effects on the owner's links, including
+// RestoreLinks implements target.LinkQuality. It returns the effects on the owner's links, including
 // those of a newer fault of the same links.
 func (s *links) RestoreLinks(owner string) world.LinkEffects {
 	var since, now world.LinkEffects
@@ -251,12 +251,12 @@ func (s *links) RestoreLinks(owner string) world.LinkEffects {
 	}
 }
 
-// Delay implements nemesis.Latencies.
+// Delay implements target.Latencies.
 func (s *links) Delay(from, to world.NodeID, late time.Duration) {
 	_ = s.change(func() { s.latency[directedLink{from: from, to: to}] = late })
 }
 
-// MessagesDelayed implements nemesis.Latencies.
+// MessagesDelayed implements target.Latencies.
 func (s *links) MessagesDelayed(from, to world.NodeID) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/internal/network"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -35,7 +35,7 @@ func (n *recordingNetwork) Effects(from, to int) world.LinkEffects {
 func TestLinksCombineFaults(t *testing.T) {
 	t.Parallel()
 	net := &recordingNetwork{state: map[[2]int]world.Link{}, done: world.LinkEffects{Lost: 5, Late: 1}}
-	s := newLinks(net, []nemesis.Node{{ID: 1}, {ID: 2}, {ID: 3}})
+	s := newLinks(net, []target.Node{{ID: 1}, {ID: 2}, {ID: 3}})
 	lossy := world.LinkFault{Loss: 10}
 	slow := world.LinkFault{Delay: time.Second}
 	s.Cut(1, 2)

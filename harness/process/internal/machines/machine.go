@@ -17,7 +17,7 @@ import (
 	"ordeal/harness/process/internal/live"
 	"ordeal/harness/process/internal/serverlog"
 	"ordeal/harness/simproc"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -93,7 +93,7 @@ type incarnation struct {
 	status string
 	// killed is set if Ordeal ends the process, so that its exit is expected.
 	killed atomic.Bool
-	// cause holds a nemesis.StopCause if the caller that ends the process has specified one.
+	// cause holds a target.StopCause if the caller that ends the process has specified one.
 	cause atomic.Value
 }
 
@@ -105,7 +105,7 @@ const killTimeout = 10 * time.Second
 // data as a service.
 func (m *Machine) Title() string {
 	name := m.Name + m.cluster.rollout.describe(m)
-	if m.Role != nemesis.RoleStore {
+	if m.Role != target.RoleStore {
 		return "service " + name
 	}
 	return name
@@ -129,7 +129,7 @@ func (m *Machine) startLocked() error {
 		return nil
 	}
 	if m.lost.Load() || m.removed.Load() {
-		m.reportStop(nemesis.StopForRepair)
+		m.reportStop(target.StopForRepair)
 		return nil
 	}
 	m.paused.Store(false)
@@ -180,7 +180,7 @@ func (m *Machine) awaitExit(run *incarnation, started world.Time, assertions *as
 	// In simulated time, a trap ends the process itself, before the harness can kill it.
 	if strings.HasPrefix(run.status, simproc.TrapStatus) {
 		run.killed.Store(true)
-		run.cause.Store(nemesis.StopAtEvent)
+		run.cause.Store(target.StopAtEvent)
 	}
 	m.reportStop(m.stopCause(run))
 	killed := run.killed.Load()
@@ -193,25 +193,25 @@ func (m *Machine) awaitExit(run *incarnation, started world.Time, assertions *as
 }
 
 // stopCause returns the reason why a process has exited.
-func (m *Machine) stopCause(run *incarnation) nemesis.StopCause {
+func (m *Machine) stopCause(run *incarnation) target.StopCause {
 	m.causesMu.Lock()
 	defer m.causesMu.Unlock()
-	cause, isSpecified := run.cause.Load().(nemesis.StopCause)
+	cause, isSpecified := run.cause.Load().(target.StopCause)
 	switch {
 	case isSpecified:
 		return cause
 	case m.diskFails && !run.killed.Load():
-		return nemesis.StopByItself
+		return target.StopByItself
 	case m.suspect.Load() || m.removed.Load():
-		return nemesis.StopForRepair
+		return target.StopForRepair
 	case run.killed.Load():
-		return nemesis.StopRequested
+		return target.StopRequested
 	}
-	return nemesis.StopByItself
+	return target.StopByItself
 }
 
 // reportStop notifies the cluster's watcher, if there is one, that the node is down.
-func (m *Machine) reportStop(cause nemesis.StopCause) {
+func (m *Machine) reportStop(cause target.StopCause) {
 	if watcher := m.cluster.watcher.Load(); watcher != nil {
 		watcher.Stopped(world.NodeID(m.ID), cause)
 	}
@@ -308,11 +308,11 @@ func (m *Machine) cutPower(acked func() time.Time) {
 }
 
 // settle kills a node whose power was cut, and reverts its unsynced writes.
-func (m *Machine) settle() (nemesis.LostWrites, error) {
+func (m *Machine) settle() (target.LostWrites, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := m.killLocked(); err != nil {
-		return nemesis.LostWrites{}, err
+		return target.LostWrites{}, err
 	}
 	return m.backend.Settle(m.diskFault)
 }
@@ -321,7 +321,7 @@ func (m *Machine) settle() (nemesis.LostWrites, error) {
 //
 // With powerLoss, the node's unsynced writes are reverted. Unlike in Cluster.Crash, the power is cut
 // immediately, because the caller has already chosen the moment.
-func (m *Machine) crashAndRestart(cause nemesis.StopCause, powerLoss bool) error {
+func (m *Machine) crashAndRestart(cause target.StopCause, powerLoss bool) error {
 	m.powerMu.Lock()
 	defer m.powerMu.Unlock()
 	m.mu.Lock()
@@ -405,7 +405,7 @@ func (m *Machine) restartAfterDiskErrors(touched bool) {
 		return
 	}
 
-	m.run.cause.Store(nemesis.StopByItself) // the fault of the disk explains it
+	m.run.cause.Store(target.StopByItself) // the fault of the disk explains it
 	killErr := m.killLocked()
 	startErr := m.startLocked()
 	if err := cmp.Or(killErr, startErr); err != nil {

@@ -81,7 +81,7 @@ const ReplaceMinNodes = 3
 // memberReplacer replaces members through an adapter that implements process.Members.
 type memberReplacer struct{ cluster *Cluster }
 
-// ReplaceMember implements nemesis.MemberReplacements. After an error, the node's operator
+// ReplaceMember implements target.MemberReplacements. After an error, the node's operator
 // completes the replacement if the node stops serving, because a request that timed out may still
 // take effect.
 func (s memberReplacer) ReplaceMember(_ world.Proc, id world.NodeID) error {

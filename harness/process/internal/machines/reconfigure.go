@@ -9,7 +9,7 @@ import (
 	"ordeal/harness/process/internal/tuning"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -49,7 +49,7 @@ func changedValues(nodes []*Machine, until world.Time) (values map[string][]stri
 	return values
 }
 
-// reconfigurations implements nemesis.Reconfigurations.
+// reconfigurations implements target.Reconfigurations.
 type reconfigurations struct{ cluster *Cluster }
 
 // changeable returns the settings that faults may change. With an upgrade, both versions must allow it.
@@ -64,12 +64,12 @@ func (r reconfigurations) changeable() []process.Tunable {
 // owners returns the machines that have a setting, including spares.
 func (r reconfigurations) owners(t process.Tunable) []*Machine {
 	return xslices.Filter(r.cluster.nodes, func(m *Machine) bool {
-		return m.Service == t.Service && (t.Service != "" || m.Role == nemesis.RoleStore)
+		return m.Service == t.Service && (t.Service != "" || m.Role == target.RoleStore)
 	})
 }
 
-// Changeable implements nemesis.Reconfigurations.
-func (r reconfigurations) Changeable(role nemesis.Role) (alone, together bool) {
+// Changeable implements target.Reconfigurations.
+func (r reconfigurations) Changeable(role target.Role) (alone, together bool) {
 	for _, t := range r.changeable() {
 		if slices.ContainsFunc(r.owners(t), func(m *Machine) bool { return m.Role == role }) {
 			alone = alone || !t.ChangeTogether
@@ -79,11 +79,11 @@ func (r reconfigurations) Changeable(role nemesis.Role) (alone, together bool) {
 	return alone, together
 }
 
-// Reconfigure implements nemesis.Reconfigurations.
+// Reconfigure implements target.Reconfigurations.
 //
 // Each setting changes with a probability of one half, whatever the others are, so that shrinking can
 // fix those that do not matter. If none would change, one is chosen.
-func (r reconfigurations) Reconfigure(ids []world.NodeID, pick uint64) (all []nemesis.SettingChange) {
+func (r reconfigurations) Reconfigure(ids []world.NodeID, pick uint64) (all []target.SettingChange) {
 	for _, m := range r.cluster.nodes { // in the order of Blackout; no node can start meanwhile
 		m.powerMu.Lock()
 		defer m.powerMu.Unlock()
@@ -94,7 +94,7 @@ func (r reconfigurations) Reconfigure(ids []world.NodeID, pick uint64) (all []ne
 		return slices.Contains(ids, world.NodeID(m.ID)) && !m.IsUp() && !m.reconfigured.Load()
 	})
 
-	var possible [][]nemesis.SettingChange
+	var possible [][]target.SettingChange
 	for _, t := range r.changeable() {
 		changes := r.changesOf(t, ready, pick)
 		if len(changes) == 0 {
@@ -109,7 +109,7 @@ func (r reconfigurations) Reconfigure(ids []world.NodeID, pick uint64) (all []ne
 		all = possible[pick%uint64(len(possible))]
 	}
 
-	slices.SortStableFunc(all, func(a, b nemesis.SettingChange) int { return int(a.Node) - int(b.Node) })
+	slices.SortStableFunc(all, func(a, b target.SettingChange) int { return int(a.Node) - int(b.Node) })
 	for _, c := range all {
 		changeSetting(r.cluster.node(c.Node), c)
 	}
@@ -117,7 +117,7 @@ func (r reconfigurations) Reconfigure(ids []world.NodeID, pick uint64) (all []ne
 }
 
 // changesOf returns the changes of one setting that pick determines for the machines that are ready.
-func (r reconfigurations) changesOf(t process.Tunable, ready []*Machine, pick uint64) (changes []nemesis.SettingChange) {
+func (r reconfigurations) changesOf(t process.Tunable, ready []*Machine, pick uint64) (changes []target.SettingChange) {
 	owners := r.owners(t)
 	nodes := xslices.Filter(owners, func(m *Machine) bool {
 		// A spare must have the others' value when it joins.
@@ -129,14 +129,14 @@ func (r reconfigurations) changesOf(t process.Tunable, ready []*Machine, pick ui
 	for _, m := range nodes {
 		from, _ := m.Setting(t.Name)
 		if to := tuning.OtherValue(t, from, tuning.Rand(pick, "value", t.Name)); to != from {
-			changes = append(changes, nemesis.SettingChange{Node: world.NodeID(m.ID), Name: t.Name, From: from, To: to})
+			changes = append(changes, target.SettingChange{Node: world.NodeID(m.ID), Name: t.Name, From: from, To: to})
 		}
 	}
 	return changes
 }
 
 // changeSetting records a change for the later starts of a node that is down. m.powerMu must be held.
-func changeSetting(m *Machine, c nemesis.SettingChange) {
+func changeSetting(m *Machine, c target.SettingChange) {
 	m.state.ChangeSetting(live.SettingChange{SettingChange: c, At: m.log.Now()})
 	m.reconfigured.Store(true)
 	m.log.Note("setting changed: " + c.String())

@@ -9,7 +9,7 @@ import (
 	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/tuning"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -32,7 +32,7 @@ func cipherSettings() process.Settings {
 func TestChangedSettingReachesOnlyItsNode(t *testing.T) {
 	t.Parallel()
 	s := stoppedSystem(t, cipherSettings())
-	want := []nemesis.SettingChange{{Node: 1, Name: "cipher", From: process.Default, To: "aes"}}
+	want := []target.SettingChange{{Node: 1, Name: "cipher", From: process.Default, To: "aes"}}
 	require.Equal(t, want, reconfigurations{s}.Reconfigure([]world.NodeID{1}, 0))
 
 	nextArgs := func(m *Machine) []string { return withChangedSettings(m.Node, m.state.SettingChanges()).Settings.Args }
@@ -76,7 +76,7 @@ func TestSharedSettingChangesOnAllNodesOrNone(t *testing.T) {
 // TestOnlyPinsPreventChanges checks that -set fixes a setting, whereas a case prescribes only its first value.
 func TestOnlyPinsPreventChanges(t *testing.T) {
 	t.Parallel()
-	changes := func(s process.Settings) []nemesis.SettingChange {
+	changes := func(s process.Settings) []target.SettingChange {
 		return reconfigurations{stoppedSystem(t, s)}.Reconfigure([]world.NodeID{1}, 0)
 	}
 	prescribed := harness.Config{Settings: map[string]string{"cipher": "chacha"}}

@@ -24,6 +24,7 @@ import (
 	"ordeal/internal/testutil"
 	"ordeal/nemesis"
 	"ordeal/nemesis/nemesistest"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -155,7 +156,7 @@ func checkRecord(t *testing.T, seed uint64) {
 		}
 	})
 	schedule := nemesistest.Overlapping(rand.New(rand.NewPCG(seed, 0)), s, 10+int(seed%4)*10, 30*time.Second)
-	records := nemesis.Run(p, nemesis.With(s, nemesis.NewTable(s, p.now)), schedule, time.Hour, nil)
+	records := nemesis.Run(p, target.With(s, nemesis.NewTable(s, p.now)), schedule, time.Hour, nil)
 	stop()
 	require.NoError(t, nemesistest.Compare(records, samples), "%v", schedule)
 	// A graceful stop of several nodes may wait for one of them.

@@ -15,7 +15,7 @@ import (
 	"ordeal/harness/internal/wait"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/damage"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -51,7 +51,7 @@ type repairState struct {
 	attempts int
 }
 
-// dataFaults implements nemesis.DataFaults. Its repeater runs the operators.
+// dataFaults implements target.DataFaults. Its repeater runs the operators.
 type dataFaults struct {
 	cluster *Cluster
 	wait.Repeater
@@ -62,24 +62,24 @@ func (d *dataFaults) tolerances() process.Tolerances {
 	return process.TraitsOf(d.cluster.cfg.Adapter).Tolerances
 }
 
-// Tolerates implements nemesis.DataFaults.
-func (d *dataFaults) Tolerates(f nemesis.DataFault) bool {
+// Tolerates implements target.DataFaults.
+func (d *dataFaults) Tolerates(f target.DataFault) bool {
 	switch f {
-	case nemesis.LoseDisk:
+	case target.LoseDisk:
 		_, ok := process.As[process.Members](d.cluster.cfg.Adapter)
 		return ok
-	case nemesis.WipeInPlace:
+	case target.WipeInPlace:
 		return d.tolerances().Wipe
 	}
 	return len(damage.Patterns(d.tolerances(), f)) > 0
 }
 
-// InjectDataFault implements nemesis.DataFaults.
+// InjectDataFault implements target.DataFaults.
 //
 // A node that has lost its disk stays down until its operator replaces it. After the other faults,
 // the node restarts immediately. description is "" if no eligible file has data.
 func (d *dataFaults) InjectDataFault(
-	id world.NodeID, f nemesis.DataFault, choice uint64,
+	id world.NodeID, f target.DataFault, choice uint64,
 ) (description string, err error) {
 	m := d.cluster.node(id)
 	m.repairMu.Lock()
@@ -88,12 +88,12 @@ func (d *dataFaults) InjectDataFault(
 		return "", err
 	}
 	switch f {
-	case nemesis.LoseDisk:
+	case target.LoseDisk:
 		m.lost.Store(true)
 		d.markSuspect(m)
 		err = m.Kill()
 		return "lost its disk", err
-	case nemesis.WipeInPlace:
+	case target.WipeInPlace:
 		err = d.wipeInPlace(m)
 		return "restarted with an empty directory", err
 	}
@@ -157,7 +157,7 @@ func (m *Machine) whileStopped(change func() error) error {
 	return cmp.Or(changeErr, startErr)
 }
 
-// Impaired implements nemesis.DataFaults.
+// Impaired implements target.DataFaults.
 func (d *dataFaults) Impaired() (ids []world.NodeID) {
 	for _, m := range d.cluster.Stores() {
 		if m.impaired.Load() || m.CheckMember() != nil || d.cluster.resizer.isChanging(m) {
@@ -167,7 +167,7 @@ func (d *dataFaults) Impaired() (ids []world.NodeID) {
 	return ids
 }
 
-// RepairStatus implements nemesis.DataFaults.
+// RepairStatus implements target.DataFaults.
 //
 // It describes the latest repair since the previous call, and the suspect nodes that keep exiting.
 func (d *dataFaults) RepairStatus() string {
@@ -246,7 +246,7 @@ func (d *dataFaults) repair(m *Machine) (method string, err error) {
 
 	// Once the member has been removed, only adding it again can bring the node back.
 	keepTrying := m.attempts < removalAttemptsMax || m.removed.Load()
-	if d.Tolerates(nemesis.LoseDisk) && keepTrying {
+	if d.Tolerates(target.LoseDisk) && keepTrying {
 		m.attempts++
 		m.lost.Store(true)
 		killErr := m.Kill()
@@ -256,12 +256,12 @@ func (d *dataFaults) repair(m *Machine) (method string, err error) {
 
 	m.attempts = 0
 	m.lost.Store(false) // its files are kept until the removal
-	if d.Tolerates(nemesis.WipeInPlace) {
+	if d.Tolerates(target.WipeInPlace) {
 		err = d.wipeInPlace(m)
 		return "was wiped", err
 	}
 
-	m.suspect.Store(d.Tolerates(nemesis.LoseDisk)) // a removal may yet take effect
+	m.suspect.Store(d.Tolerates(target.LoseDisk)) // a removal may yet take effect
 	refuses := m.Exits().consecutive > 0
 	err = m.whileStopped(func() (first error) {
 		for _, undo := range m.undo {

@@ -13,7 +13,7 @@ import (
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/backend"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -103,7 +103,7 @@ func (r *reporter) AddToReport(page *report.Data) {
 	page.Groups = r.cluster.state.Groups.All()
 	page.Nodes = nil // the harness lists only those that are still members
 	for _, m := range r.cluster.nodes {
-		if m.Role != nemesis.RoleClient {
+		if m.Role != target.RoleClient {
 			page.Nodes = append(page.Nodes, report.Node{ID: world.NodeID(m.ID), Name: m.Name})
 		}
 		page.Logs = append(page.Logs, m.log.Since(0)...)

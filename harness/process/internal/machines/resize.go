@@ -11,7 +11,7 @@ import (
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/serverlog"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -28,7 +28,7 @@ func present(all []*Machine) []*Machine {
 // foundersOf returns the number of stores with which a cluster of the given size starts.
 func foundersOf(a process.Adapter, nodes int) int { return nodes - process.TraitsOf(a).Spares }
 
-// resizer implements nemesis.Resizes. Its changes must not overlap.
+// resizer implements target.Resizes. Its changes must not overlap.
 type resizer struct {
 	cluster *Cluster
 	// unfinished is the change whose outcome is unknown, or nil.
@@ -70,20 +70,20 @@ func newResizer(s *Cluster) (*resizer, error) {
 	return &resizer{cluster: s}, nil
 }
 
-// Spares implements nemesis.Resizes.
-func (r *resizer) Spares() []nemesis.Node {
+// Spares implements target.Resizes.
+func (r *resizer) Spares() []target.Node {
 	return xslices.Select(r.cluster.AllStores(), (*Machine).IsAbsent, asTarget)
 }
 
-// StoresMin implements nemesis.Resizes. A cluster never becomes smaller than it was at its start.
+// StoresMin implements target.Resizes. A cluster never becomes smaller than it was at its start.
 func (r *resizer) StoresMin() int { return foundersOf(r.cluster.cfg.Adapter, r.cluster.cfg.Nodes) }
 
-// Grow implements nemesis.Resizes.
+// Grow implements target.Resizes.
 func (r *resizer) Grow(id world.NodeID) error {
 	return r.perform(&resize{node: r.cluster.node(id), joins: true})
 }
 
-// Shrink implements nemesis.Resizes.
+// Shrink implements target.Resizes.
 func (r *resizer) Shrink(id world.NodeID) error {
 	if err := r.cluster.Members.checkReplicasIntact(); err != nil {
 		return err
@@ -91,7 +91,7 @@ func (r *resizer) Shrink(id world.NodeID) error {
 	return r.perform(&resize{node: r.cluster.node(id)})
 }
 
-// FinishResize implements nemesis.Resizes.
+// FinishResize implements target.Resizes.
 func (r *resizer) FinishResize() (change string, err error) {
 	c := r.unfinished.Load()
 	if c == nil {

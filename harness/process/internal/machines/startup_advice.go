@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ordeal/harness/process/internal/serverlog"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // SlowStart is how long the check waits for the nodes before it prints why they are not ready.
@@ -99,7 +99,7 @@ type StartFacts struct {
 func (u *Startup) Facts() (facts StartFacts) {
 	facts.Served = u.cluster.ready.Load() // the nodes may have exited since
 	for _, m := range u.cluster.nodes {
-		if m.Role == nemesis.RoleStore && m.served.Load() {
+		if m.Role == target.RoleStore && m.served.Load() {
 			facts.Served = true
 		}
 		if e := m.Exits(); e.consecutive > 0 || (e.recent > 1 && e.isRecent()) {

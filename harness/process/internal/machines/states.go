@@ -12,7 +12,7 @@ import (
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/serverlog"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -57,10 +57,10 @@ type stateWaiter struct {
 	// node restricts the wait to one store, unless it is nil.
 	node *Machine
 	// notify is called at most once, and must not block.
-	notify func(nemesis.Match)
+	notify func(target.Match)
 }
 
-// states implements nemesis.ServerStates. It is safe for concurrent use.
+// states implements target.StateWatch. It is safe for concurrent use.
 type states struct {
 	cluster *Cluster
 	// logged does not change after newStates.
@@ -113,41 +113,41 @@ func mentions(stems ...string) func(line string) bool {
 	}
 }
 
-// Triggers implements nemesis.ServerStates.
-func (s *states) Triggers() []nemesis.TriggerState {
+// Triggers implements target.Traits.Triggers.
+func (s *states) Triggers() []target.TriggerState {
 	a := s.cluster.cfg.Adapter
-	all := []nemesis.TriggerState{{State: stateStart, By: KillVariant}}
+	all := []target.TriggerState{{State: stateStart, By: KillVariant}}
 	if _, ok := process.As[process.Generated](a); ok {
-		all = append(all, nemesis.TriggerState{State: StateOperation})
+		all = append(all, target.TriggerState{State: StateOperation})
 	}
 	if s.cluster.shards != nil {
 		all = append(all, s.cluster.shards.Triggers()...)
 	} else if _, ok := process.As[process.Transfer](a); ok {
-		all = append(all, nemesis.TriggerState{State: StateTransfer, By: process.TransferVariant})
+		all = append(all, target.TriggerState{State: StateTransfer, By: process.TransferVariant})
 	}
 	if _, ok := process.As[process.Members](a); ok {
-		all = append(all, nemesis.TriggerState{State: stateMemberChange, By: process.ReplaceVariant})
+		all = append(all, target.TriggerState{State: stateMemberChange, By: process.ReplaceVariant})
 	}
 	var commands []string
 	if admin, ok := process.As[process.Maintenance](a); ok {
 		commands = admin.AdminCommands()
 	}
 	for _, name := range commands {
-		all = append(all, nemesis.TriggerState{State: commandPrefix + name, By: commandCause(name)})
+		all = append(all, target.TriggerState{State: commandPrefix + name, By: commandCause(name)})
 	}
 	if s.cluster.cfg.Disks {
-		all = append(all, nemesis.TriggerState{State: stateRareFileOp})
+		all = append(all, target.TriggerState{State: stateRareFileOp})
 		for _, name := range commands {
-			all = append(all, nemesis.TriggerState{State: stateRareFileOp, By: commandCause(name)})
+			all = append(all, target.TriggerState{State: stateRareFileOp, By: commandCause(name)})
 		}
 	}
 	for _, l := range s.logged {
 		// The isolation of a store leads to an election, or to catching up. A command probably causes
 		// the states that are named after it.
-		all = append(all, nemesis.TriggerState{State: l.name, By: "partition/store isolate"})
+		all = append(all, target.TriggerState{State: l.name, By: "partition/store isolate"})
 		for _, name := range commands {
 			if strings.Contains(l.name, name) {
-				all = append(all, nemesis.TriggerState{State: l.name, By: commandCause(name)})
+				all = append(all, target.TriggerState{State: l.name, By: commandCause(name)})
 			}
 		}
 	}
@@ -157,11 +157,11 @@ func (s *states) Triggers() []nemesis.TriggerState {
 // commandCause describes the faults that run an admin command at once.
 func commandCause(name string) string { return "admin/command " + name + " store" }
 
-// States implements nemesis.StateWatch.
+// States implements target.StateWatch.
 func (s *states) States() []string {
-	names := []string{nemesis.AnyState}
+	names := []string{target.AnyState}
 	if s.cluster.cfg.Simulation != nil {
-		names = append(names, nemesis.GoroutinePaused)
+		names = append(names, target.GoroutinePaused)
 	}
 	for _, t := range s.Triggers() {
 		names = append(names, t.State)
@@ -169,15 +169,15 @@ func (s *states) States() []string {
 	return xslices.SortedSet(names)
 }
 
-// Await implements nemesis.StateWatch.
-func (s *states) Await(c nemesis.Condition, _ uint64, then func(world.Proc, nemesis.Match)) (func(), error) {
+// Await implements target.StateWatch.
+func (s *states) Await(c target.Condition, _ uint64, then func(world.Proc, target.Match)) (func(), error) {
 	if c.AtFailpoint {
 		return nil, errors.New("a server's failpoints cannot trigger other faults: use crash-at or delay-at")
 	}
 	if c.SingleRegion {
 		return nil, errors.New("a server's states belong to no region: omit region(N)")
 	}
-	notify := func(seen nemesis.Match) {
+	notify := func(seen target.Match) {
 		s.cluster.run.GoFault(func(p world.Proc) { then(p, seen) })
 	}
 	stopWaiting := s.watch(&stateWaiter{state: c.State, notify: notify})
@@ -192,7 +192,7 @@ func (s *states) Await(c nemesis.Condition, _ uint64, then func(world.Proc, neme
 }
 
 // notify ends the waits for exactly one state, which a node has reached.
-func (s *states) notify(m *Machine, state string, seen nemesis.Match) {
+func (s *states) notify(m *Machine, state string, seen target.Match) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.waiters = slices.DeleteFunc(s.waiters, func(w *stateWaiter) bool {
@@ -231,19 +231,19 @@ func (s *states) isAwaited(state string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.ContainsFunc(s.waiters, func(w *stateWaiter) bool {
-		return w.state == state || w.state == nemesis.AnyState
+		return w.state == state || w.state == target.AnyState
 	})
 }
 
 // observe notifies the waiters that a node has reached a state. It does not block. kind is the name
 // of an operation, or "". Frequent kinds are mostly passed over, so that they do not hide the others.
 func (s *states) observe(m *Machine, state, kind string) {
-	if m.Role != nemesis.RoleStore {
+	if m.Role != target.RoleStore {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	seen := nemesis.Match{Store: world.NodeID(m.ID), Detail: kind}
+	seen := target.Match{Store: world.NodeID(m.ID), Detail: kind}
 	if kind != "" && !s.sample(state+" "+kind) {
 		return
 	}
@@ -253,8 +253,8 @@ func (s *states) observe(m *Machine, state, kind string) {
 		switch onNode := w.node == nil || w.node == m; {
 		case onNode && w.state == state:
 			w.notify(seen)
-		case onNode && w.state == nemesis.AnyState && isRare:
-			w.notify(nemesis.Match{Store: seen.Store, Detail: strings.TrimSpace(state + " " + kind)})
+		case onNode && w.state == target.AnyState && isRare:
+			w.notify(target.Match{Store: seen.Store, Detail: strings.TrimSpace(state + " " + kind)})
 		default:
 			remaining = append(remaining, w)
 		}

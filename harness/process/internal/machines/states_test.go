@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/process"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // compactingAdapter has one milestone in its output, and one in its files.
@@ -33,7 +33,7 @@ func TestLoggedStates(t *testing.T) {
 		m := &Machine{Node: &process.Node{ID: 2}}
 		var got []string
 		for _, state := range s.States() {
-			notify := func(nemesis.Match) { got = append(got, state) }
+			notify := func(target.Match) { got = append(got, state) }
 			s.watch(&stateWaiter{state: state, notify: notify})
 			// Neither a wait for another node nor a canceled one is notified.
 			s.watch(&stateWaiter{state: state, node: new(Machine), notify: notify})

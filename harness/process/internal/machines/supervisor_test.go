@@ -20,7 +20,7 @@ import (
 	"ordeal/harness/process/internal/backend"
 	"ordeal/harness/process/internal/fake"
 	"ordeal/harness/process/internal/serverlog"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -55,7 +55,7 @@ func newScriptSystem(t *testing.T, a *scriptAdapter) (*Cluster, *Machine) {
 }
 
 // oneService is a service named s3.
-var oneService = []process.Helper{{Name: "s3", Role: nemesis.RolePD}}
+var oneService = []process.Helper{{Name: "s3", Role: target.RolePD}}
 
 func TestDiagnoseShowsFirstFailedStart(t *testing.T) {
 	a := &scriptAdapter{}

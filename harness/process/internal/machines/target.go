@@ -13,53 +13,53 @@ import (
 	"ordeal/harness/internal/wait"
 	"ordeal/harness/process"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
 // Package nemesis selects the faults of a run by the interfaces that its target implements. Which
 // faults are possible here depends on the machine and on the adapter, so Cluster itself implements
-// only nemesis.Target. Each group of capabilities is a separate small type, which Unwrap returns
+// only target.Target. Each group of capabilities is a separate small type, which Unwrap returns
 // only if it is available.
 
 // clientsNode is the node ID that all clients share.
 const clientsNode world.NodeID = network.Clients
 
-// Nodes implements nemesis.Target.
-func (s *Cluster) Nodes() []nemesis.Node { return targetNodes(present(s.nodes)) }
+// Nodes implements target.Target.
+func (s *Cluster) Nodes() []target.Node { return targetNodes(present(s.nodes)) }
 
-// NameOf returns the name of a node, even if it has left the cluster; see nemesis.Node.
+// NameOf returns the name of a node, even if it has left the cluster; see target.Node.
 func (s *Cluster) NameOf(id world.NodeID) string {
-	node := xslices.Find(targetNodes(s.nodes), func(n nemesis.Node) bool { return n.ID == id })
+	node := xslices.Find(targetNodes(s.nodes), func(n target.Node) bool { return n.ID == id })
 	return cmp.Or(node.Name, fmt.Sprintf("node %d", id))
 }
 
 // targetNodes describes the machines and the clients to package nemesis.
-func targetNodes(machines []*Machine) []nemesis.Node {
-	clients := nemesis.Node{ID: clientsNode, Name: "clients", Role: nemesis.RoleClient}
+func targetNodes(machines []*Machine) []target.Node {
+	clients := target.Node{ID: clientsNode, Name: "clients", Role: target.RoleClient}
 	return append(xslices.Map(machines, asTarget), clients)
 }
 
 // asTarget describes the machine to package nemesis.
-func asTarget(m *Machine) nemesis.Node {
-	return nemesis.Node{ID: world.NodeID(m.ID), Name: m.Name, Role: m.Role, Service: m.Service}
+func asTarget(m *Machine) target.Node {
+	return target.Node{ID: world.NodeID(m.ID), Name: m.Name, Role: m.Role, Service: m.Service}
 }
 
 // node returns the machine with the given ID, which must be valid.
 func (s *Cluster) node(id world.NodeID) *Machine { return s.nodes[id-1] }
 
-// Up implements nemesis.Target. A node whose process has exited is not up.
+// Up implements target.Target. A node whose process has exited is not up.
 func (s *Cluster) Up(id world.NodeID) bool { return id == clientsNode || s.node(id).IsUp() }
 
-// Crash implements nemesis.Target.
-func (s *Cluster) Crash(id world.NodeID) (nemesis.LostWrites, error) {
+// Crash implements target.Target.
+func (s *Cluster) Crash(id world.NodeID) (target.LostWrites, error) {
 	return processes{s}.Blackout([]world.NodeID{id})
 }
 
-// Restart implements nemesis.Target.
+// Restart implements target.Target.
 func (s *Cluster) Restart(id world.NodeID) error { return s.node(id).Start() }
 
-// Unwrap returns the values in which nemesis.As searches for capabilities: those that this machine
+// Unwrap returns the values in which target.As searches for capabilities: those that this machine
 // supports, and those of the adapter.
 func (s *Cluster) Unwrap() []any {
 	parts := []any{processes{s}, reconfigurations{s}, s.data, s.states, s.clientFaults}
@@ -70,7 +70,7 @@ func (s *Cluster) Unwrap() []any {
 		parts = append(parts, disks{s}, s.crashes)
 	}
 	if s.cfg.Simulation != nil {
-		parts = append(parts, manyRuns{}, s.pauses)
+		parts = append(parts, s.pauses)
 	}
 	if s.cfg.Clocks {
 		parts = append(parts, clocks{s})
@@ -109,21 +109,21 @@ func (s *Cluster) adapterCapabilities() (parts []any) {
 	return parts
 }
 
-// manyRuns marks a system in simulated time, where a search performs many short runs rather than
-// one long run.
-type manyRuns struct{}
-
-// ManyRuns implements nemesis.ManyRuns.
-func (manyRuns) ManyRuns() {}
+// SetTraits implements target.Described.
+func (s *Cluster) SetTraits(t *target.Traits) {
+	t.Election = s.params.Election
+	t.Go = func(f func(world.Proc)) { s.run.GoFault(f) }
+	t.ManyRuns = s.cfg.Simulation != nil
+	t.StorageFaults = s.cfg.Disks
+	t.ServerFailpoints = len(s.cfg.Settings.Failpoints) > 0
+	t.Triggers = s.states.Triggers
+}
 
 // processes provides the capabilities that need only signals, and are therefore always available.
 type processes struct{ cluster *Cluster }
 
-// Go implements nemesis.Concurrent.
-func (s processes) Go(f func(world.Proc)) { s.cluster.run.GoFault(f) }
-
-// Blackout implements nemesis.Blackouts. All nodes are frozen before the first is killed.
-func (s processes) Blackout(ids []world.NodeID) (sum nemesis.LostWrites, errs error) {
+// Blackout implements target.Processes. All nodes are frozen before the first is killed.
+func (s processes) Blackout(ids []world.NodeID) (sum target.LostWrites, errs error) {
 	s.cluster.state.PowerLoss.Store(true)
 	called := time.Now()
 	for _, m := range s.cluster.nodes { // in a fixed order, because blackouts may overlap
@@ -149,10 +149,10 @@ func (s processes) Blackout(ids []world.NodeID) (sum nemesis.LostWrites, errs er
 	return sum, errs
 }
 
-// Kill implements nemesis.Processes.
+// Kill implements target.Processes.
 func (s processes) Kill(id world.NodeID) error { return s.cluster.node(id).Kill() }
 
-// StopGracefully implements nemesis.Processes.
+// StopGracefully implements target.Processes.
 //
 // It sends SIGTERM to all nodes at once, and kills those that are still running after an election
 // time.
@@ -161,7 +161,7 @@ func (s processes) StopGracefully(ids []world.NodeID) (killed []world.NodeID, er
 	late := make([]bool, len(s.cluster.nodes)+1)
 	err = wait.Each(ids, func(id world.NodeID) error {
 		m := s.cluster.node(id)
-		exited := terminate(m, s.ElectionMax())
+		exited := terminate(m, s.cluster.params.Election)
 		late[id] = !exited
 		// After an exit, the kill only marks the node as stopped, so that Supervise leaves it down.
 		return m.Kill()
@@ -183,7 +183,7 @@ func terminate(m *Machine, limit time.Duration) (exited bool) {
 	history := m.lastExits.Load()
 	defer m.lastExits.Store(history)
 	m.log.Note("process stopped by a fault")
-	run.cause.Store(nemesis.StopRequested)
+	run.cause.Store(target.StopRequested)
 	run.Signal(syscall.SIGTERM)
 	m.mu.Unlock()
 	select {
@@ -194,7 +194,7 @@ func terminate(m *Machine, limit time.Duration) (exited bool) {
 	}
 }
 
-// Exited implements nemesis.Processes.
+// Exited implements target.Processes.
 func (s processes) Exited() (ids []world.NodeID) {
 	for _, m := range s.cluster.nodes {
 		if !m.powerMu.TryLock() {
@@ -208,15 +208,12 @@ func (s processes) Exited() (ids []world.NodeID) {
 	return ids
 }
 
-// Serves implements nemesis.Serving.
+// Serves implements target.Processes.
 func (s processes) Serves(_ world.Proc, id world.NodeID) bool {
 	return s.cluster.node(id).CheckServing() == nil
 }
 
-// ElectionMax implements nemesis.Pace.
-func (s processes) ElectionMax() time.Duration { return s.cluster.params.Election }
-
-// Pause implements nemesis.Pauses.
+// Pause implements target.Pauses.
 func (s processes) Pause(id world.NodeID) error {
 	m := s.cluster.node(id)
 	m.mu.Lock()
@@ -228,7 +225,7 @@ func (s processes) Pause(id world.NodeID) error {
 	return nil
 }
 
-// Resume implements nemesis.Pauses. It counts one event, because the number of queued messages is
+// Resume implements target.Pauses. It counts one event, because the number of queued messages is
 // unknown.
 func (s processes) Resume(id world.NodeID) (waiting uint64) {
 	m := s.cluster.node(id)
@@ -237,10 +234,10 @@ func (s processes) Resume(id world.NodeID) (waiting uint64) {
 	return 1
 }
 
-// WatchNodes implements nemesis.NodeEvents.
-func (s processes) WatchNodes(w *nemesis.NodeWatcher) { s.cluster.watcher.Store(w) }
+// WatchNodes implements target.NodeEvents.
+func (s processes) WatchNodes(w *target.NodeWatcher) { s.cluster.watcher.Store(w) }
 
-// RestartSurvivors implements nemesis.Processes.
+// RestartSurvivors implements target.Processes.
 func (s processes) RestartSurvivors() {
 	s.cluster.Supervisor.keepsSurvivors.Store(false)
 	for _, m := range s.cluster.nodes {
@@ -251,16 +248,13 @@ func (s processes) RestartSurvivors() {
 // disks provides the capabilities that require Config.Disks.
 type disks struct{ cluster *Cluster }
 
-// InjectDiskFault implements nemesis.Disks.
-func (s disks) InjectDiskFault(id world.NodeID, d nemesis.DiskFault) error {
+// InjectDiskFault implements target.Disks.
+func (s disks) InjectDiskFault(id world.NodeID, d world.DiskFault) error {
 	s.cluster.node(id).injectDiskFault(d)
 	return nil
 }
 
-// SupportsStorageFaults implements nemesis.Storage.
-func (disks) SupportsStorageFaults() {}
-
-// DiskOperationsAffected implements nemesis.Disks.
+// DiskOperationsAffected implements target.Disks.
 func (s disks) DiskOperationsAffected(id world.NodeID) uint64 {
 	m := s.cluster.node(id)
 	m.mu.Lock()
@@ -272,7 +266,7 @@ func (s disks) DiskOperationsAffected(id world.NodeID) uint64 {
 // clocks provides the capability that requires Config.Clocks.
 type clocks struct{ cluster *Cluster }
 
-// JumpWallClock implements nemesis.WallClocks.
+// JumpWallClock implements target.WallClocks.
 func (s clocks) JumpWallClock(id world.NodeID, delta time.Duration) error {
 	return jumpClock(s.cluster.node(id), delta)
 }
@@ -289,8 +283,8 @@ func jumpClock(m *Machine, delta time.Duration) error {
 
 // Signals is the set of faults that every cluster supports.
 type Signals interface {
-	nemesis.Processes
-	nemesis.Pauses
+	target.Processes
+	target.Pauses
 }
 
 // Signals returns those faults, for a step or a check that injects them itself.

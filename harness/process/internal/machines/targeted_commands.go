@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ordeal/harness/internal/wait"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -13,22 +13,22 @@ import (
 // accepts it.
 const commandPollInterval = 10 * time.Millisecond
 
-// An election time divided by these numbers bounds the delay of a command at nemesis.AtRandom.
+// An election time divided by these numbers bounds the delay of a command at target.AtRandom.
 const (
 	randomDelayMinDivisor = 32
 	randomDelayMaxDivisor = 2
 )
 
-// eventStates holds the state that each event other than nemesis.AtRandom stands for.
-var eventStates = map[nemesis.CommandEvent]string{
-	nemesis.AtRestart:  stateStart,
-	nemesis.AtElection: stateElection,
-	nemesis.AtSnapshot: stateSnapshot,
+// eventStates holds the state that each event other than target.AtRandom stands for.
+var eventStates = map[target.CommandEvent]string{
+	target.AtRestart:  stateStart,
+	target.AtElection: stateElection,
+	target.AtSnapshot: stateSnapshot,
 }
 
-// StartTargetedCommands implements nemesis.TargetedCommands.
+// StartTargetedCommands implements target.AdminCommands.
 func (s adminCommander) StartTargetedCommands(
-	ids []world.NodeID, name string, at nemesis.CommandEvent,
+	ids []world.NodeID, name string, at target.CommandEvent,
 ) (stop func() (commands uint64, last string)) {
 	group := s.cluster.commands.Group()
 	for _, id := range ids {
@@ -39,7 +39,7 @@ func (s adminCommander) StartTargetedCommands(
 
 // sendAt sends a command at the next occurrence of an event on a node. It returns the node's name, or ""
 // if the node has not accepted the command.
-func (s adminCommander) sendAt(ctx context.Context, m *Machine, name string, at nemesis.CommandEvent) string {
+func (s adminCommander) sendAt(ctx context.Context, m *Machine, name string, at target.CommandEvent) string {
 	if !s.awaitEvent(ctx, m, at) {
 		return ""
 	}
@@ -63,13 +63,13 @@ func (s adminCommander) sendAt(ctx context.Context, m *Machine, name string, at 
 
 // awaitEvent waits for the next occurrence of an event on a node. It returns false if ctx ends
 // first. AtRandom occurs after a random part of an election time.
-func (s adminCommander) awaitEvent(ctx context.Context, m *Machine, at nemesis.CommandEvent) bool {
-	if at == nemesis.AtRandom {
+func (s adminCommander) awaitEvent(ctx context.Context, m *Machine, at target.CommandEvent) bool {
+	if at == target.AtRandom {
 		election := s.cluster.params.Election
 		return wait.Sleep(ctx, logUniform(election/randomDelayMinDivisor, election/randomDelayMaxDivisor))
 	}
 	reached := make(chan struct{})
-	notify := func(nemesis.Match) { close(reached) }
+	notify := func(target.Match) { close(reached) }
 	cancel := s.cluster.states.watch(&stateWaiter{state: eventStates[at], node: m, notify: notify})
 	defer cancel()
 	select {

@@ -12,11 +12,11 @@ import (
 	"ordeal/harness/simproc"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
-// targetedCrashes implements nemesis.TargetedCrashes for processes whose system calls are
+// targetedCrashes implements target.TargetedCrashes for processes whose system calls are
 // intercepted or simulated.
 //
 // A crash at a random time rarely hits the short windows in which recovery bugs hide, such as that
@@ -76,17 +76,17 @@ const (
 const newLeaderPollInterval = 20 * time.Millisecond
 
 // traps holds the operations and files of each event. Words are common in the names of snapshots.
-var traps = map[nemesis.CrashEvent]simproc.Trap{
-	nemesis.OnSync:         {Ops: simproc.Syncs},
-	nemesis.OnRename:       {Ops: simproc.Renames},
-	nemesis.OnSnapshot:     {Ops: simproc.AllFileOps, Words: []string{"snap", ".rdb", "checkpoint"}},
-	nemesis.OnFileOp:       {Ops: simproc.AllFileOps},
-	nemesis.OnAdminCommand: {Ops: simproc.AllFileOps},
+var traps = map[target.CrashEvent]simproc.Trap{
+	target.OnSync:         {Ops: simproc.Syncs},
+	target.OnRename:       {Ops: simproc.Renames},
+	target.OnSnapshot:     {Ops: simproc.AllFileOps, Words: []string{"snap", ".rdb", "checkpoint"}},
+	target.OnFileOp:       {Ops: simproc.AllFileOps},
+	target.OnAdminCommand: {Ops: simproc.AllFileOps},
 }
 
-// StartTargetedCrashes implements nemesis.TargetedCrashes.
+// StartTargetedCrashes implements target.TargetedCrashes.
 func (c *targetedCrashes) StartTargetedCrashes(
-	ids []world.NodeID, trigger nemesis.CrashEvent, powerLoss bool,
+	ids []world.NodeID, trigger target.CrashEvent, powerLoss bool,
 ) (stop func() (crashes uint64, last string)) {
 	group := c.Group()
 	for _, m := range xslices.Map(ids, c.cluster.node) {
@@ -96,7 +96,7 @@ func (c *targetedCrashes) StartTargetedCrashes(
 				return ""
 			}
 			m.log.NoteAction("crash " + location)
-			if err := m.crashAndRestart(nemesis.StopAtEvent, powerLoss); err != nil {
+			if err := m.crashAndRestart(target.StopAtEvent, powerLoss); err != nil {
 				m.log.Note(err.Error()) // healing restarts the node and reports any error
 			}
 			return m.Name + " " + location
@@ -108,15 +108,15 @@ func (c *targetedCrashes) StartTargetedCrashes(
 // awaitEvent waits for an event and describes it, or returns "" if it has not occurred. It usually
 // waits until the node serves; the remaining crashes hit its recovery.
 func (c *targetedCrashes) awaitEvent(
-	ctx context.Context, m *Machine, trigger nemesis.CrashEvent, powerLoss bool,
+	ctx context.Context, m *Machine, trigger target.CrashEvent, powerLoss bool,
 ) (location string) {
-	if trigger == nemesis.OnNewLeader {
+	if trigger == target.OnNewLeader {
 		return c.awaitLeader(ctx, m)
 	}
-	frequent := trigger == nemesis.OnSync || trigger == nemesis.OnFileOp
+	frequent := trigger == target.OnSync || trigger == target.OnFileOp
 	trap := traps[trigger]
 	trap.CutsPower = powerLoss
-	waitsUntilServing := trigger == nemesis.OnAdminCommand || rand.IntN(recoveryOdds) > 0
+	waitsUntilServing := trigger == target.OnAdminCommand || rand.IntN(recoveryOdds) > 0
 	group := servingCrashes
 	if waitsUntilServing {
 		c.awaitServing(ctx, m)
@@ -126,7 +126,7 @@ func (c *targetedCrashes) awaitEvent(
 
 	admin, hasAdmin := process.As[process.Maintenance](c.cluster.cfg.Adapter)
 	switch {
-	case trigger == nemesis.OnAdminCommand:
+	case trigger == target.OnAdminCommand:
 		return awaitTrapInCommand(ctx, m, admin, trap)
 	case !frequent && hasAdmin && len(admin.AdminCommands()) > 0:
 		// Without a request to compact, defragment or save, most servers rename files and take
@@ -135,7 +135,7 @@ func (c *targetedCrashes) awaitEvent(
 		defer stop()
 	}
 
-	if trigger == nemesis.OnFileOp && rand.IntN(newPointOdds) == 0 {
+	if trigger == target.OnFileOp && rand.IntN(newPointOdds) == 0 {
 		trap.Odds = 2 // so that a short recovery is not always interrupted at its first operation
 		return awaitNewPoint(ctx, m, trap, group)
 	}
@@ -242,8 +242,8 @@ func (c *targetedCrashes) awaitLeader(ctx context.Context, m *Machine) (location
 // leads reports whether the node is the leader of the system or, if the system has regions, of any
 // of them.
 func (c *targetedCrashes) leads(m *Machine) bool {
-	if regions, ok := nemesis.As[nemesis.RegionMap](c.cluster); ok {
-		isLed := func(r nemesis.Region) bool { return r.Leader == world.NodeID(m.ID) }
+	if regions, ok := target.As[target.RegionMap](c.cluster); ok {
+		isLed := func(r target.Region) bool { return r.Leader == world.NodeID(m.ID) }
 		return slices.ContainsFunc(regions.Regions(), isLed)
 	}
 	leads, err := QueryNode(c.cluster.leaders.leads, m.Node)

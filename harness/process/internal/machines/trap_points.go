@@ -10,7 +10,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/internal/wait"
 	"ordeal/harness/simproc"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -138,7 +138,7 @@ func (s *states) watchFileOps() (cancel func()) {
 		go func() {
 			if location := awaitTrap(ctx, m, trap, heldOperations); location != "" {
 				m.log.Note("held " + location)
-				s.notify(m, stateRareFileOp, nemesis.Match{Store: world.NodeID(m.ID), Detail: location})
+				s.notify(m, stateRareFileOp, target.Match{Store: world.NodeID(m.ID), Detail: location})
 			}
 		}()
 	}

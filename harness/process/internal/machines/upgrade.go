@@ -10,7 +10,7 @@ import (
 
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/tuning"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -25,7 +25,7 @@ type Upgrade struct {
 	Settings process.Settings
 }
 
-// rollout implements nemesis.Upgrades. It is nil in a run without an upgrade, and its unexported
+// rollout implements target.Upgrades. It is nil in a run without an upgrade, and its unexported
 // methods then have no effect. They may be called with or without Machine.mu.
 //
 // Package nemesis decides which node changes its version, and when. Install only records that
@@ -48,7 +48,7 @@ type rollout struct {
 
 // nodeVersion is the state of a node in a rollout.
 type nodeVersion struct {
-	nemesis.NodeVersion
+	target.NodeVersion
 	// startedNew is set if the node's latest process has the new version.
 	startedNew bool
 	// changed is set once the node has had the new version.
@@ -65,9 +65,9 @@ func newRollout(s *Cluster, seed uint64, workload string) *rollout {
 	r := &rollout{processes: processes{s}, plan: *s.cfg.Upgrade, nodes: map[*Machine]*nodeVersion{}}
 	r.plan.Settings = tuning.Choose(r.plan.Settings, seed, workload)
 	for _, m := range s.nodes {
-		if runsServer(m) && m.Role != nemesis.RoleClient { // a node with that role must never stop
-			node := nemesis.Node{ID: world.NodeID(m.ID), Name: m.Name, Role: m.Role}
-			r.nodes[m] = &nodeVersion{NodeVersion: nemesis.NodeVersion{Node: node, Original: true}}
+		if runsServer(m) && m.Role != target.RoleClient { // a node with that role must never stop
+			node := target.Node{ID: world.NodeID(m.ID), Name: m.Name, Role: m.Role}
+			r.nodes[m] = &nodeVersion{NodeVersion: target.NodeVersion{Node: node, Original: true}}
 		}
 	}
 	return r
@@ -82,8 +82,8 @@ func runsServer(m *Machine) bool {
 	return cfg.Adapter.(process.Helpers).Helpers(cfg.Nodes)[m.ID-cfg.Nodes-1].RunsServer
 }
 
-// Versions implements nemesis.Upgrades.
-func (r *rollout) Versions() (all []nemesis.NodeVersion) {
+// Versions implements target.Upgrades.
+func (r *rollout) Versions() (all []target.NodeVersion) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, m := range present(r.cluster.nodes) {
@@ -95,12 +95,12 @@ func (r *rollout) Versions() (all []nemesis.NodeVersion) {
 	return all
 }
 
-// Rollbacks implements nemesis.Upgrades.
-func (r *rollout) Rollbacks() nemesis.Rollbacks {
-	return cmp.Or(process.TraitsOf(r.cluster.cfg.Adapter).Rollbacks, nemesis.RollbackNever)
+// Rollbacks implements target.Upgrades.
+func (r *rollout) Rollbacks() target.Rollbacks {
+	return cmp.Or(process.TraitsOf(r.cluster.cfg.Adapter).Rollbacks, target.RollbackNever)
 }
 
-// Install implements nemesis.Upgrades.
+// Install implements target.Upgrades.
 func (r *rollout) Install(id world.NodeID, isNew bool) (version string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -166,8 +166,8 @@ func (r *rollout) command(m *Machine) (*exec.Cmd, error) {
 
 // mayBeFinalLocked reports whether the system may refuse the old version on nodes with the role. A
 // member that is replaced at such a time must return with the new version.
-func (r *rollout) mayBeFinalLocked(role nemesis.Role) bool {
-	if r.Rollbacks() == nemesis.RollbackAlways {
+func (r *rollout) mayBeFinalLocked(role target.Role) bool {
+	if r.Rollbacks() == target.RollbackAlways {
 		return false
 	}
 	var anyNew, anyOriginal bool
@@ -233,7 +233,7 @@ func (r *rollout) addReached(reached map[string]uint64) {
 	}
 	const completed = "upgrade completed"
 	reached[completed] = 0
-	pending := func(v nemesis.NodeVersion) bool { return !v.New || v.Unproven }
+	pending := func(v target.NodeVersion) bool { return !v.New || v.Unproven }
 	if !slices.ContainsFunc(r.Versions(), pending) {
 		reached[completed] = 1
 	}
@@ -241,7 +241,7 @@ func (r *rollout) addReached(reached map[string]uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	reached["upgrade begun"] = r.upgrades
-	if r.Rollbacks() != nemesis.RollbackNever {
+	if r.Rollbacks() != target.RollbackNever {
 		reached["upgrade rolled back"] = r.rollbacks
 	}
 }

@@ -8,13 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/process"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // versionedAdapter has a command that names the node's executable, unless ignoresBin is set.
 type versionedAdapter struct {
 	process.Adapter
-	rule       nemesis.Rollbacks
+	rule       target.Rollbacks
 	ignoresBin bool
 }
 
@@ -48,7 +48,7 @@ func nextExecutable(t *testing.T, m *Machine) string {
 
 func TestVersionOfNextStart(t *testing.T) {
 	t.Parallel()
-	s := newUpgradeSystem(t, versionedAdapter{rule: nemesis.RollbackMixed})
+	s := newUpgradeSystem(t, versionedAdapter{rule: target.RollbackMixed})
 	first, second := s.nodes[0], s.nodes[1]
 	require.Equal(t, "/old", nextExecutable(t, first))
 	require.Equal(t, "n1", first.Title())
@@ -73,8 +73,8 @@ func TestVersionOfNextStart(t *testing.T) {
 // others may have left behind.
 func TestReplacementOfLastOldMember(t *testing.T) {
 	t.Parallel()
-	for rule, want := range map[nemesis.Rollbacks]string{
-		nemesis.RollbackNever: "/new", nemesis.RollbackMixed: "/new", nemesis.RollbackAlways: "/old",
+	for rule, want := range map[target.Rollbacks]string{
+		target.RollbackNever: "/new", target.RollbackMixed: "/new", target.RollbackAlways: "/old",
 	} {
 		s := newUpgradeSystem(t, versionedAdapter{rule: rule})
 		s.rollout.noteRemoval(s.nodes[1])

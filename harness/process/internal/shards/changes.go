@@ -13,7 +13,7 @@ import (
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -32,7 +32,7 @@ const (
 
 // shardStates maps each role to the state that a store reaches when such a change is requested, and to
 // the fault family that causes the state.
-var shardStates = map[process.ShardRole]nemesis.TriggerState{
+var shardStates = map[process.ShardRole]target.TriggerState{
 	process.TransferShard:   {State: machines.StateTransfer, By: process.TransferVariant},
 	process.AddReplica:      {State: "adding-replica", By: "conf-change/simple add"},
 	process.RemoveReplica:   {State: "removing-replica", By: "conf-change/simple remove"},
@@ -50,7 +50,7 @@ var replicaRoles = []process.ShardRole{
 }
 
 // Triggers returns the states of the system's roles.
-func (t *Tracker) Triggers() (all []nemesis.TriggerState) {
+func (t *Tracker) Triggers() (all []target.TriggerState) {
 	g := t.sharding
 	for _, role := range g.Roles {
 		trigger, ok := shardStates[role]
@@ -256,7 +256,7 @@ func (t *changer) await(p world.Proc, id string, isDone func(process.Shard) bool
 // shardTransfers provides the role TransferShard.
 type shardTransfers struct{ changer *changer }
 
-// TransferLeader implements nemesis.Transfers.
+// TransferLeader implements target.Transfers.
 func (s shardTransfers) TransferLeader(p world.Proc, region uint64, to world.NodeID) error {
 	t := s.changer
 	c := process.ShardChange{Role: process.TransferShard, To: t.node(to)}
@@ -274,13 +274,13 @@ func (s shardTransfers) TransferLeader(p world.Proc, region uint64, to world.Nod
 // shardMembers provides the roles AddReplica and RemoveReplica.
 type shardMembers struct{ changer *changer }
 
-// AddPeer implements nemesis.Members.
+// AddPeer implements target.Members.
 func (s shardMembers) AddPeer(p world.Proc, region uint64, on world.NodeID) error {
 	c := process.ShardChange{Role: process.AddReplica, To: s.changer.node(on)}
 	return s.changer.change(p, region, c, func(now process.Shard) bool { return hasReplica(now, c.To) })
 }
 
-// RemovePeer implements nemesis.Members.
+// RemovePeer implements target.Members.
 func (s shardMembers) RemovePeer(p world.Proc, region uint64, from world.NodeID) error {
 	c := process.ShardChange{Role: process.RemoveReplica, From: s.changer.node(from)}
 	return s.changer.change(p, region, c, func(now process.Shard) bool { return !hasReplica(now, c.From) })
@@ -289,7 +289,7 @@ func (s shardMembers) RemovePeer(p world.Proc, region uint64, from world.NodeID)
 // replicaMoves provides the role MoveShard for a replica that moves in one call.
 type replicaMoves struct{ changer *changer }
 
-// MoveReplica implements nemesis.ReplicaMoves.
+// MoveReplica implements target.ReplicaMoves.
 func (s replicaMoves) MoveReplica(p world.Proc, region uint64, from, to world.NodeID) error {
 	c := process.ShardChange{Role: process.MoveShard, From: s.changer.node(from), To: s.changer.node(to)}
 	return s.changer.change(p, region, c, func(now process.Shard) bool { return hasMoved(c, now) })
@@ -298,7 +298,7 @@ func (s replicaMoves) MoveReplica(p world.Proc, region uint64, from, to world.No
 // shardSplits provides the role SplitShard.
 type shardSplits struct{ changer *changer }
 
-// SplitKey implements nemesis.Splits. It returns the median of the shard's keys in use.
+// SplitKey implements target.Splits. It returns the median of the shard's keys in use.
 func (s shardSplits) SplitKey(_ world.Proc, region uint64) []byte {
 	shard, err := s.changer.shardOf(region)
 	if err != nil {
@@ -312,7 +312,7 @@ func (s shardSplits) SplitKey(_ world.Proc, region uint64) []byte {
 	return []byte(keys[len(keys)/2])
 }
 
-// Split implements nemesis.Splits.
+// Split implements target.Splits.
 func (s shardSplits) Split(p world.Proc, key []byte) error {
 	return s.changer.split(p, string(key), process.ShardChange{Role: process.SplitShard})
 }
@@ -334,7 +334,7 @@ func (t *changer) split(p world.Proc, key string, c process.ShardChange) error {
 // batchSplits provides the role BatchSplitShard.
 type batchSplits struct{ changer *changer }
 
-// SplitKeys implements nemesis.BatchSplits.
+// SplitKeys implements target.BatchSplits.
 func (s batchSplits) SplitKeys(_ world.Proc, region uint64, n int) [][]byte {
 	shard, err := s.changer.shardOf(region)
 	if err != nil {
@@ -343,7 +343,7 @@ func (s batchSplits) SplitKeys(_ world.Proc, region uint64, n int) [][]byte {
 	return xslices.Map(s.changer.splitKeys(shard, n), func(key string) []byte { return []byte(key) })
 }
 
-// BatchSplit implements nemesis.BatchSplits.
+// BatchSplit implements target.BatchSplits.
 func (s batchSplits) BatchSplit(p world.Proc, keys [][]byte, right bool) error {
 	c := process.ShardChange{Role: process.BatchSplitShard, KeepsRight: right}
 	c.Keys = xslices.Map(keys, func(key []byte) string { return string(key) })
@@ -353,7 +353,7 @@ func (s batchSplits) BatchSplit(p world.Proc, keys [][]byte, right bool) error {
 // shardMerges provides the role MergeShard.
 type shardMerges struct{ changer *changer }
 
-// Merge implements nemesis.Merges.
+// Merge implements target.Merges.
 func (s shardMerges) Merge(p world.Proc, source, target uint64) error {
 	other, err := s.changer.shardOf(target)
 	if err != nil {

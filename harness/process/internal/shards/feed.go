@@ -6,54 +6,54 @@ import (
 
 	"ordeal/harness/process"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
-// This file implements nemesis.ChangeFeed. A change is announced when Ordeal requests it, and is done when
+// This file implements target.ChangeFeed. A change is announced when Ordeal requests it, and is done when
 // the list of shards shows it. One that the system starts by itself is only seen in that list, so up to one
 // interval of the polling late.
 
 // requestedKinds maps the roles to the kinds of the changes that they request.
-var requestedKinds = map[process.ShardRole]nemesis.ChangeKind{
-	process.TransferShard:   nemesis.LeaderTransfer,
-	process.SplitShard:      nemesis.RegionSplit,
-	process.BatchSplitShard: nemesis.RegionSplit,
-	process.MergeShard:      nemesis.RegionMerge,
-	process.MoveShard:       nemesis.KeyMove,
+var requestedKinds = map[process.ShardRole]target.ChangeKind{
+	process.TransferShard:   target.LeaderTransfer,
+	process.SplitShard:      target.RegionSplit,
+	process.BatchSplitShard: target.RegionSplit,
+	process.MergeShard:      target.RegionMerge,
+	process.MoveShard:       target.KeyMove,
 }
 
-// WatchChanges implements nemesis.ChangeFeed.
-func (t *Tracker) WatchChanges(notify func(nemesis.Change)) (cancel func()) {
+// WatchChanges implements target.ChangeFeed.
+func (t *Tracker) WatchChanges(notify func(target.Change)) (cancel func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.watchers = append(t.watchers, &notify)
 	return func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		t.watchers = slices.DeleteFunc(t.watchers, func(w *func(nemesis.Change)) bool { return w == &notify })
+		t.watchers = slices.DeleteFunc(t.watchers, func(w *func(target.Change)) bool { return w == &notify })
 	}
 }
 
-// KeysOf implements nemesis.ChangeFeed. A region that no longer exists has no keys.
-func (t *Tracker) KeysOf(r nemesis.Region) nemesis.Change {
+// KeysOf implements target.ChangeFeed. A region that no longer exists has no keys.
+func (t *Tracker) KeysOf(r target.Region) target.Change {
 	s, err := t.shardOf(r.ID)
 	if err != nil {
-		return nemesis.Change{Region: r.ID, Holds: func(string) bool { return false }}
+		return target.Change{Region: r.ID, Holds: func(string) bool { return false }}
 	}
 	return t.changeOf(r.ID, s)
 }
 
 // changeOf returns a change of the keys of a shard, which has the given ID as a region.
-func (t *Tracker) changeOf(region uint64, s process.Shard) nemesis.Change {
+func (t *Tracker) changeOf(region uint64, s process.Shard) target.Change {
 	if t.sharding.Slots > 0 {
-		return nemesis.Change{Region: region, Holds: func(key string) bool { return t.sharding.holds(s, key) }}
+		return target.Change{Region: region, Holds: func(key string) bool { return t.sharding.holds(s, key) }}
 	}
-	return nemesis.Change{Region: region, Keys: world.KeyRange{Start: s.Start, End: s.End}}
+	return target.Change{Region: region, Keys: world.KeyRange{Start: s.Start, End: s.End}}
 }
 
 // report notifies the watchers of a change of a listed shard. The nodes may be nil. t.mu must be held.
-func (t *Tracker) report(kind nemesis.ChangeKind, done bool, s process.Shard, nodes ...*process.Node) {
+func (t *Tracker) report(kind target.ChangeKind, done bool, s process.Shard, nodes ...*process.Node) {
 	c := t.changeOf(t.records[s.ID].region, s)
 	c.Kind = kind
 	c.Done = done
@@ -75,7 +75,7 @@ func (t *Tracker) announce(c process.ShardChange) {
 		record.transferee = idOf(c.To)
 		record.transferDeadline = t.findings.Now().Add(changeTimeoutMax + changeElections*t.params.Election)
 	}
-	t.report(cmp.Or(requestedKinds[c.Role], nemesis.MembershipChange), false /* done */, c.Shard, c.From, c.To)
+	t.report(cmp.Or(requestedKinds[c.Role], target.MembershipChange), false /* done */, c.Shard, c.From, c.To)
 }
 
 // reportDifferences reports how the next list of shards differs from the current one. t.mu must be held.
@@ -87,16 +87,16 @@ func (t *Tracker) reportDifferences(next []process.Shard) {
 			continue
 		}
 		if lostKeys(old, now) {
-			kind := nemesis.RegionSplit
+			kind := target.RegionSplit
 			if t.sharding.Slots > 0 {
-				kind = nemesis.KeyMove
+				kind = target.KeyMove
 			}
 			t.report(kind, true /* done */, old, old.Leader)
 		}
 		// During a failover, a system with slots may list the old leader as a shard of its own.
 		hasMembers := t.sharding.Slots == 0 || t.sharding.can(process.AddReplica)
 		if hasMembers && replicaNames(old) != replicaNames(now) {
-			t.report(nemesis.MembershipChange, true /* done */, now, now.Leader)
+			t.report(target.MembershipChange, true /* done */, now, now.Leader)
 		}
 		t.reportLeader(now, old.Leader)
 	}
@@ -108,9 +108,9 @@ func (t *Tracker) reportVanished(old process.Shard, next []process.Shard) {
 	if t.sharding.Slots > 0 {
 		return // a shard disappears only after its slots have moved
 	}
-	kind := nemesis.RegionSplit
+	kind := target.RegionSplit
 	if slices.ContainsFunc(next, func(s process.Shard) bool { return !lostKeys(old, s) }) {
-		kind = nemesis.RegionMerge
+		kind = target.RegionMerge
 	}
 	t.report(kind, true /* done */, old, old.Leader)
 }
@@ -122,9 +122,9 @@ func (t *Tracker) reportLeader(s process.Shard, previous *process.Node) {
 	if s.Leader == nil || idOf(s.Leader) == idOf(previous) {
 		return
 	}
-	kind := nemesis.Election
+	kind := target.Election
 	if idOf(s.Leader) == record.transferee && t.findings.Now() <= record.transferDeadline {
-		kind = nemesis.LeaderTransfer
+		kind = target.LeaderTransfer
 	}
 	record.transferee = 0
 	t.report(kind, true /* done */, s, previous, s.Leader)

@@ -12,7 +12,7 @@ import (
 	"ordeal/harness/process/internal/live"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/violations"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -20,7 +20,7 @@ import (
 type watchedTracker struct {
 	*Tracker
 	now     world.Time
-	changes []nemesis.Change
+	changes []target.Change
 	// cancel ends the collection.
 	cancel func()
 }
@@ -34,7 +34,7 @@ func watchTracker(t *testing.T, g scheme) *watchedTracker {
 	w.Tracker, err = NewTracker(readyCluster{}, machines.Params{Election: time.Second}, new(scriptedSystem), stores, log)
 	require.NoError(t, err)
 	w.sharding = g
-	w.cancel = w.WatchChanges(func(c nemesis.Change) { w.changes = append(w.changes, c) })
+	w.cancel = w.WatchChanges(func(c target.Change) { w.changes = append(w.changes, c) })
 	return w
 }
 
@@ -48,16 +48,16 @@ func (w *watchedTracker) shard(id, start, end string, stores ...world.NodeID) pr
 }
 
 // list makes the first store return a list, and returns the changes since the previous call.
-func (w *watchedTracker) list(shards ...process.Shard) (changes []nemesis.Change) {
+func (w *watchedTracker) list(shards ...process.Shard) (changes []target.Change) {
 	w.update(listing{node: w.node(1), shards: shards})
 	changes, w.changes = w.changes, nil
 	return changes
 }
 
 // doneChange returns the report of a change that has taken effect.
-func doneChange(kind nemesis.ChangeKind, region uint64, start, end string, nodes ...world.NodeID) nemesis.Change {
+func doneChange(kind target.ChangeKind, region uint64, start, end string, nodes ...world.NodeID) target.Change {
 	keys := world.KeyRange{Start: start, End: end}
-	return nemesis.Change{Kind: kind, Done: true, Region: region, Keys: keys, Nodes: nodes}
+	return target.Change{Kind: kind, Done: true, Region: region, Keys: keys, Nodes: nodes}
 }
 
 func TestFeedReportsChangesOfRanges(t *testing.T) {
@@ -65,14 +65,14 @@ func TestFeedReportsChangesOfRanges(t *testing.T) {
 	w := watchTracker(t, scheme{})
 	require.Empty(t, w.list(w.shard("1", "", "", 1, 2)), "the first list changes nothing")
 
-	require.Equal(t, []nemesis.Change{doneChange(nemesis.RegionSplit, 1, "", "", 1)},
+	require.Equal(t, []target.Change{doneChange(target.RegionSplit, 1, "", "", 1)},
 		w.list(w.shard("1", "", "m", 1, 2), w.shard("2", "m", "", 1, 2)))
-	require.Equal(t, []nemesis.Change{doneChange(nemesis.MembershipChange, 2, "m", "", 1)},
+	require.Equal(t, []target.Change{doneChange(target.MembershipChange, 2, "m", "", 1)},
 		w.list(w.shard("1", "", "m", 1, 2), w.shard("2", "m", "", 1, 2, 3)))
 	require.Empty(t, w.list(w.shard("1", "", "m", 1, 2)), "an incomplete list shows no merge")
-	require.Equal(t, []nemesis.Change{doneChange(nemesis.RegionMerge, 2, "m", "", 1)},
+	require.Equal(t, []target.Change{doneChange(target.RegionMerge, 2, "m", "", 1)},
 		w.list(w.shard("1", "", "", 1, 2)))
-	require.Equal(t, []nemesis.Change{doneChange(nemesis.RegionSplit, 1, "", "", 1)},
+	require.Equal(t, []target.Change{doneChange(target.RegionSplit, 1, "", "", 1)},
 		w.list(w.shard("3", "", "m", 1, 2), w.shard("4", "m", "", 1, 2)), "both parts have new IDs")
 
 	w.cancel()
@@ -84,16 +84,16 @@ func TestFeedTellsTransfersFromElections(t *testing.T) {
 	w := watchTracker(t, scheme{})
 	ledByFirst, ledBySecond := w.shard("1", "", "", 1, 2), w.shard("1", "", "", 2, 1)
 	transfer := process.ShardChange{Role: process.TransferShard, Shard: ledByFirst, From: w.node(1), To: w.node(2)}
-	announced := nemesis.Change{Kind: nemesis.LeaderTransfer, Region: 1, Nodes: []world.NodeID{1, 2}}
+	announced := target.Change{Kind: target.LeaderTransfer, Region: 1, Nodes: []world.NodeID{1, 2}}
 	w.list(ledByFirst)
 
 	w.announce(transfer)
-	require.Equal(t, []nemesis.Change{announced, doneChange(nemesis.LeaderTransfer, 1, "", "", 1, 2)}, w.list(ledBySecond))
-	require.Equal(t, []nemesis.Change{doneChange(nemesis.Election, 1, "", "", 2, 1)}, w.list(ledByFirst))
+	require.Equal(t, []target.Change{announced, doneChange(target.LeaderTransfer, 1, "", "", 1, 2)}, w.list(ledBySecond))
+	require.Equal(t, []target.Change{doneChange(target.Election, 1, "", "", 2, 1)}, w.list(ledByFirst))
 
 	w.announce(transfer)
 	w.now = w.now.Add(time.Minute)
-	require.Equal(t, []nemesis.Change{announced, doneChange(nemesis.Election, 1, "", "", 1, 2)}, w.list(ledBySecond),
+	require.Equal(t, []target.Change{announced, doneChange(target.Election, 1, "", "", 1, 2)}, w.list(ledBySecond),
 		"the transfer failed long ago")
 }
 
@@ -113,11 +113,11 @@ func TestFeedSelectsTheKeysOfSlots(t *testing.T) {
 
 	changes := w.list(dividedAt(4)...)
 	require.Len(t, changes, 1)
-	require.Equal(t, nemesis.KeyMove, changes[0].Kind)
+	require.Equal(t, target.KeyMove, changes[0].Kind)
 	require.True(t, changes[0].Affects("4"))
 	require.False(t, changes[0].Affects("5"))
-	require.True(t, w.KeysOf(nemesis.Region{ID: 2}).Affects("4"))
-	require.False(t, w.KeysOf(nemesis.Region{ID: 3}).Affects("4"), "the region does not exist")
+	require.True(t, w.KeysOf(target.Region{ID: 2}).Affects("4"))
+	require.False(t, w.KeysOf(target.Region{ID: 3}).Affects("4"), "the region does not exist")
 
 	flickering := dividedAt(4)
 	flickering[0].Replicas = append(flickering[0].Replicas, w.node(3))

@@ -6,15 +6,15 @@ import (
 
 	"ordeal/harness/process"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
 // jointMembers provides the roles AddLearner, ChangeVoters and LeaveJoint.
 type jointMembers struct{ members shardMembers }
 
-// ChangePeers implements nemesis.JointMembers. Only a sole change can add or remove a replica.
-func (j jointMembers) ChangePeers(p world.Proc, region uint64, changes []nemesis.PeerChange, explicitLeave bool) error {
+// ChangePeers implements target.JointMembers. Only a sole change can add or remove a replica.
+func (j jointMembers) ChangePeers(p world.Proc, region uint64, changes []target.PeerChange, explicitLeave bool) error {
 	t := j.members.changer
 	shard, err := t.shardOf(region)
 	if err != nil {
@@ -23,14 +23,14 @@ func (j jointMembers) ChangePeers(p world.Proc, region uint64, changes []nemesis
 	c := process.ShardChange{Role: process.ChangeVoters, ExplicitLeave: explicitLeave}
 	for _, change := range changes {
 		n := t.node(change.Store)
-		addsOrRemoves := change.Kind == nemesis.Drop || !hasReplica(shard, n)
+		addsOrRemoves := change.Kind == target.Drop || !hasReplica(shard, n)
 		switch {
 		case addsOrRemoves && len(changes) == 1:
 			return j.addOrRemove(p, region, change)
 		case addsOrRemoves:
 			return fmt.Errorf("%v on %s: a joint change can only promote and demote the replicas on %s",
 				change.Kind, n.Name, replicaNames(shard))
-		case change.Kind == nemesis.MakeVoter:
+		case change.Kind == target.MakeVoter:
 			c.Promote = append(c.Promote, n)
 		default:
 			c.Demote = append(c.Demote, n)
@@ -48,11 +48,11 @@ func (j jointMembers) ChangePeers(p world.Proc, region uint64, changes []nemesis
 }
 
 // addOrRemove removes a replica, or adds one on a store that has none.
-func (j jointMembers) addOrRemove(p world.Proc, region uint64, change nemesis.PeerChange) error {
+func (j jointMembers) addOrRemove(p world.Proc, region uint64, change target.PeerChange) error {
 	switch change.Kind {
-	case nemesis.Drop:
+	case target.Drop:
 		return j.members.RemovePeer(p, region, change.Store)
-	case nemesis.MakeVoter:
+	case target.MakeVoter:
 		return j.members.AddPeer(p, region, change.Store)
 	}
 	t := j.members.changer
@@ -68,7 +68,7 @@ func hasChangedVoters(c process.ShardChange, now process.Shard) bool {
 	return !slices.ContainsFunc(c.Promote, lacksVote) && !slices.ContainsFunc(c.Demote, keepsVote)
 }
 
-// LeaveJoint implements nemesis.JointMembers. The list decides the result, because a system refuses the
+// LeaveJoint implements target.JointMembers. The list decides the result, because a system refuses the
 // request if the shard has just left the configuration by itself.
 func (j jointMembers) LeaveJoint(p world.Proc, region uint64) error {
 	t := j.members.changer

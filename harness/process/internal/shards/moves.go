@@ -8,7 +8,7 @@ import (
 
 	"ordeal/harness/internal/wait"
 	"ordeal/harness/process"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -17,7 +17,7 @@ import (
 // the repair once the faults have ended.
 type shardMove struct {
 	// move has the steps that remain.
-	move nemesis.Move
+	move target.Move
 	// change is the request for the next step.
 	change process.ShardChange
 	// started is set once a step may have taken effect.
@@ -32,14 +32,14 @@ func hasMoved(c process.ShardChange, now process.Shard) bool {
 	return hasReplica(now, c.To) && !hasReplica(now, c.From)
 }
 
-// shardMoves implements nemesis.Moves with the role MoveShard.
+// shardMoves implements target.Moves with the role MoveShard.
 type shardMoves struct{ changer *changer }
 
-// MovesSlots implements nemesis.Moves.
+// MovesSlots implements target.Moves.
 func (s shardMoves) MovesSlots() bool { return s.changer.sharding.Slots > 0 }
 
-// BeginMove implements nemesis.Moves.
-func (s shardMoves) BeginMove(p world.Proc, m nemesis.Move, pick uint64) (_ nemesis.Move, err error) {
+// BeginMove implements target.Moves.
+func (s shardMoves) BeginMove(p world.Proc, m target.Move, pick uint64) (_ target.Move, err error) {
 	t := s.changer
 	c := process.ShardChange{Role: process.MoveShard, From: t.node(m.From), To: t.node(m.To)}
 	if s.MovesSlots() {
@@ -72,15 +72,15 @@ func (s shardMoves) BeginMove(p world.Proc, m nemesis.Move, pick uint64) (_ neme
 	return m, nil
 }
 
-// UnfinishedMove implements nemesis.Moves.
-func (s shardMoves) UnfinishedMove() (nemesis.Move, bool) {
+// UnfinishedMove implements target.Moves.
+func (s shardMoves) UnfinishedMove() (target.Move, bool) {
 	if m := s.changer.currentMove(); m != nil {
 		return m.move, true
 	}
-	return nemesis.Move{}, false
+	return target.Move{}, false
 }
 
-// ContinueMove implements nemesis.Moves. Each attempt is an action in the report.
+// ContinueMove implements target.Moves. Each attempt is an action in the report.
 func (s shardMoves) ContinueMove() error {
 	t := s.changer
 	m := t.currentMove()
@@ -105,7 +105,7 @@ func (s shardMoves) ContinueMove() error {
 	return nil
 }
 
-// EndMove implements nemesis.Moves. A move of one call has no state that could be resumed, and so ends
+// EndMove implements target.Moves. A move of one call has no state that could be resumed, and so ends
 // even if that call has failed.
 func (s shardMoves) EndMove(p world.Proc) (moved bool) {
 	t := s.changer

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"ordeal/checker/report"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -27,7 +27,7 @@ type shardTimeline struct {
 }
 
 // record adds the changes that have led to the given regions.
-func (l *shardTimeline) record(now world.Time, regions []nemesis.Region) {
+func (l *shardTimeline) record(now world.Time, regions []target.Region) {
 	if len(l.ranges) >= timelineEntriesMax || len(l.leaders) >= timelineEntriesMax {
 		return
 	}

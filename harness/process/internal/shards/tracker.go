@@ -13,7 +13,7 @@ import (
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/violations"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -77,7 +77,7 @@ type Cluster interface {
 	NoteReplicaRemoval() error
 }
 
-// Tracker implements nemesis.RegionMap for an adapter that implements Shards. It is safe for
+// Tracker implements target.RegionMap for an adapter that implements Shards. It is safe for
 // concurrent use.
 type Tracker struct {
 	cluster  Cluster
@@ -108,7 +108,7 @@ type Tracker struct {
 	keys     []string
 	timeline shardTimeline
 	// watchers holds the arguments of WatchChanges.
-	watchers []*func(nemesis.Change)
+	watchers []*func(target.Change)
 	// listsLeaders is set if the system transfers leaders, or once any list has named one.
 	listsLeaders bool
 }
@@ -315,18 +315,18 @@ func (t *Tracker) adopt(l listing) {
 	t.timeline.record(t.findings.Now(), t.regionsLocked())
 }
 
-// Regions implements nemesis.RegionMap. There are none before the stores serve.
-func (t *Tracker) Regions() []nemesis.Region {
+// Regions implements target.RegionMap. There are none before the stores serve.
+func (t *Tracker) Regions() []target.Region {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.regionsLocked()
 }
 
 // regionsLocked is Regions for a caller that holds t.mu.
-func (t *Tracker) regionsLocked() (regions []nemesis.Region) {
+func (t *Tracker) regionsLocked() (regions []target.Region) {
 	for _, s := range t.current {
 		record := t.records[s.ID]
-		r := nemesis.Region{
+		r := target.Region{
 			ID:      record.region,
 			Start:   []byte(s.Start),
 			End:     []byte(s.End),
@@ -344,7 +344,7 @@ func (t *Tracker) regionsLocked() (regions []nemesis.Region) {
 			r.Start, r.End = slotBoundary(r.ID), slotBoundary(r.ID+1)
 		}
 		for _, n := range s.Replicas {
-			r.Peers = append(r.Peers, nemesis.Peer{
+			r.Peers = append(r.Peers, target.Peer{
 				ID:       uint64(n.ID),
 				Store:    idOf(n),
 				Learner:  hasNode(s.Learners, n),
@@ -353,7 +353,7 @@ func (t *Tracker) regionsLocked() (regions []nemesis.Region) {
 		}
 		regions = append(regions, r)
 	}
-	slices.SortFunc(regions, func(a, b nemesis.Region) int { return slices.Compare(a.Start, b.Start) })
+	slices.SortFunc(regions, func(a, b target.Region) int { return slices.Compare(a.Start, b.Start) })
 	return regions
 }
 

@@ -14,7 +14,7 @@ import (
 	"ordeal/harness/process/internal/backend"
 	"ordeal/harness/process/internal/serverlog"
 	"ordeal/harness/simproc"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -136,12 +136,12 @@ func (b *simulatedBackend) AwaitTrap(ctx context.Context, t simproc.Trap) (locat
 }
 
 // Settle implements backend.Backend. The host has already reverted the writes in CutPower.
-func (b *simulatedBackend) Settle(f world.DiskFault) (nemesis.LostWrites, error) {
+func (b *simulatedBackend) Settle(f world.DiskFault) (target.LostWrites, error) {
 	lost := uint64(b.lost)
 	b.lost = 0
 	b.log.NotePowerLoss(lost, b.lostFiles)
 	b.InjectDiskFault(f)
-	return nemesis.LostWrites{Count: lost, Unit: "write"}, nil
+	return target.LostWrites{Count: lost, Unit: "write"}, nil
 }
 
 func (b *simulatedBackend) InjectDiskFault(f world.DiskFault) {

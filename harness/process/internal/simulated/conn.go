@@ -13,7 +13,7 @@ import (
 
 	"ordeal/harness/process/internal/serverlog"
 	"ordeal/harness/simproc"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // Conn is the harness process's connection to the simulation. With the zero value, which serves a
@@ -39,7 +39,7 @@ type Conn struct {
 	// usages holds, by node, the channel that awaits the next report of its usage.
 	usages map[int]chan simproc.Usage
 	// onPause receives the notifications of pauses. It must not block.
-	onPause func(node int, p nemesis.GoroutinePause)
+	onPause func(node int, p target.GoroutinePause)
 }
 
 // responseMax bounds a datagram from the simulation.
@@ -182,19 +182,19 @@ func (s *Conn) EndTrace() error {
 
 // OnPause sets the function that is called whenever a goroutine of a node begins a pause of AddPause. It
 // must not block.
-func (s *Conn) OnPause(f func(node int, p nemesis.GoroutinePause)) {
+func (s *Conn) OnPause(f func(node int, p target.GoroutinePause)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.onPause = f
 }
 
 // AddPause makes the goroutines of a node pause at a site.
-func (s *Conn) AddPause(node int, p nemesis.GoroutinePause) {
+func (s *Conn) AddPause(node int, p target.GoroutinePause) {
 	_, _ = s.call(request{Do: doAddPause, Node: node, Pause: p}) // cannot fail
 }
 
 // RemovePause undoes one call of AddPause.
-func (s *Conn) RemovePause(node int, p nemesis.GoroutinePause) {
+func (s *Conn) RemovePause(node int, p target.GoroutinePause) {
 	_, _ = s.call(request{Do: doRemovePause, Node: node, Pause: p}) // cannot fail
 }
 

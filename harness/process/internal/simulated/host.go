@@ -16,7 +16,7 @@ import (
 	"ordeal/harness/process/internal/serverlog"
 	"ordeal/harness/simproc"
 	"ordeal/harness/simproc/toolchain"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 )
 
 // HostConfig specifies the host of one run.
@@ -57,7 +57,7 @@ type Host struct {
 	// delays holds the latest delays of the system's nodes if cfg.Observe is set.
 	delays []nodeDelay
 	// chosenPauses holds the pauses that the harness process has added, by node ID.
-	chosenPauses map[int][]nemesis.GoroutinePause
+	chosenPauses map[int][]target.GoroutinePause
 	// started is set once a process of the system has been started.
 	started bool
 	// ready is set once the system has become ready.
@@ -86,7 +86,7 @@ func (h *Host) noteExit(path, status string) {
 // NewHost adds the system's nodes to w in ID order, followed by the node of the harness.
 // simproc.IP then gives each node's address by its ID.
 func NewHost(w *simproc.World, cfg HostConfig) *Host {
-	h := &Host{cfg: cfg, world: w, sites: map[int]*simproc.Node{}, chosenPauses: map[int][]nemesis.GoroutinePause{}}
+	h := &Host{cfg: cfg, world: w, sites: map[int]*simproc.Node{}, chosenPauses: map[int][]target.GoroutinePause{}}
 	for _, name := range cfg.Nodes {
 		h.nodes = append(h.nodes, w.AddNode(name))
 	}

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"ordeal/harness/simproc"
-	"ordeal/nemesis"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -41,7 +41,7 @@ type request struct {
 	// Trap replaces the node's trap. The zero value removes it.
 	Trap simproc.Trap `json:",omitzero"`
 	// Pause is the pause to add or remove.
-	Pause nemesis.GoroutinePause `json:",omitzero"`
+	Pause target.GoroutinePause `json:",omitzero"`
 	// Offset is a position in the file Path.
 	Offset int64 `json:",omitempty"`
 	// Ahead is the offset of the wall clock.
@@ -108,7 +108,7 @@ type response struct {
 	// Output is a part of the node's output, or the result of doReadFile.
 	Output []byte `json:",omitempty"`
 	// Paused is set in the notification that a goroutine has begun a pause.
-	Paused *nemesis.GoroutinePause `json:",omitempty"`
+	Paused *target.GoroutinePause `json:",omitempty"`
 	// Held is the location in the notification that a trap holds a goroutine.
 	Held string `json:",omitempty"`
 	// Usage is set in the notification that follows doUsage.

@@ -1,8 +1,6 @@
-package nemesis
+package target
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -69,24 +67,8 @@ type LostWrites struct {
 	Delay time.Duration
 }
 
-// plus returns the sum of two losses.
-func (l LostWrites) plus(o LostWrites) LostWrites {
-	l.Unit = cmp.Or(l.Unit, o.Unit)
-	l.File = cmp.Or(l.File, o.File)
-	l.Count += o.Count
-	return l
-}
-
-// evidence returns a suffix for the evidence text, or "" if the loss is unknown.
-func (l LostWrites) evidence() string {
-	if l.Unit == "" {
-		return ""
-	}
-	if l.File != "" && l.Count > 0 {
-		return fmt.Sprintf(", %s lost from %s", Plural(l.Count, l.Unit), l.File)
-	}
-	return fmt.Sprintf(", %s lost", Plural(l.Count, l.Unit))
-}
+// AnyNode selects whichever node reaches a failpoint first.
+const AnyNode world.NodeID = 0
 
 // As returns t's implementation of the capability P, an interface such as [Links]. Like errors.As,
 // it checks t itself and then the values that t wraps, using an Unwrap() Target or Unwrap() []any
@@ -121,6 +103,73 @@ func find[P any](part any) (impl P, ok bool) {
 		}
 	}
 	return impl, false
+}
+
+// NodesOf returns the nodes with the given role in ascending order.
+func NodesOf(t Target, role Role) (ids []world.NodeID) {
+	for _, n := range t.Nodes() {
+		if n.Role == role {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
+}
+
+// Traits holds the facts about a target that need no capability of their own. The zero value describes a
+// simple simulated system.
+type Traits struct {
+	// Election is the usual upper bound on the time from losing a leader to serving again. Every system
+	// of real processes sets it. If it exceeds 300 ms, gaps, downtimes and fault durations are scaled up
+	// to match. Its size never affects the choice of faults.
+	Election time.Duration
+	// Go, if not nil, starts a proc. The target is then concurrent: several procs may call it at once.
+	Go func(func(world.Proc))
+	// ManyRuns is set in simulated time. Runs are cheap, so no fault needs to be part of each one.
+	ManyRuns bool
+	// StorageFaults is set if Disks also supports the faults Full, Low, Unreadable and NoDescriptors.
+	StorageFaults bool
+	// DelayPatterns is set if Disks also supports the patterns Every, Burst, Ramp and HeavyTail.
+	DelayPatterns bool
+	// Disasters is set if an operator can recover the cluster after the loss of a majority.
+	Disasters bool
+	// ServerFailpoints is set if the failpoints are those of a real server. Any of these can crash or delay
+	// a node, whatever its name. They stay armed across restarts, and a node that crashes at one restarts
+	// immediately.
+	ServerFailpoints bool
+	// Triggers is set by the StateWatch of a real server. It returns each state except AnyState, once for
+	// each fault that may cause it.
+	Triggers func() []TriggerState
+	// KeysBetween is set by a RegionMap whose boundaries are not the keys that clients use. It returns the
+	// range of the clients' keys between two boundaries.
+	KeysBetween func(start, end []byte) world.KeyRange
+}
+
+// Described is implemented by a target, or by any of its parts, that has [Traits].
+type Described interface {
+	// SetTraits sets the fields that the part knows, and leaves the others alone.
+	SetTraits(*Traits)
+}
+
+// TraitsOf returns the traits of a target, which may be nil. As in [As], a wrapper takes precedence over
+// what it wraps.
+func TraitsOf(t Target) (traits Traits) {
+	collectTraits(t, &traits)
+	return traits
+}
+
+// collectTraits visits the parts in the reverse order of find.
+func collectTraits(part any, traits *Traits) {
+	switch w := part.(type) {
+	case interface{ Unwrap() Target }:
+		collectTraits(w.Unwrap(), traits)
+	case interface{ Unwrap() []any }:
+		for _, part := range slices.Backward(w.Unwrap()) {
+			collectTraits(part, traits)
+		}
+	}
+	if d, ok := part.(Described); ok {
+		d.SetTraits(traits)
+	}
 }
 
 // NodeEvents is implemented by targets that report when their nodes start and stop. Without it, a node that

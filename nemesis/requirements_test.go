@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -14,40 +15,42 @@ import (
 // third-party system's would.
 type bareTarget struct{ f *fakeTarget }
 
-func (b bareTarget) Nodes() (all []Node) {
+func (b bareTarget) Nodes() (all []target.Node) {
 	for _, n := range b.f.stores {
-		all = append(all, Node{ID: n, Name: "node" + string('0'+rune(n))})
+		all = append(all, target.Node{ID: n, Name: "node" + string('0'+rune(n))})
 	}
 	return all
 }
-func (b bareTarget) Up(n world.NodeID) bool                   { return b.f.Up(n) }
-func (b bareTarget) Crash(n world.NodeID) (LostWrites, error) { return b.f.Crash(n) }
-func (b bareTarget) Restart(n world.NodeID) error             { return b.f.Restart(n) }
+func (b bareTarget) Up(n world.NodeID) bool                          { return b.f.Up(n) }
+func (b bareTarget) Crash(n world.NodeID) (target.LostWrites, error) { return b.f.Crash(n) }
+func (b bareTarget) Restart(n world.NodeID) error                    { return b.f.Restart(n) }
 
 // offsetIDTarget has node IDs that do not start at 1.
 type offsetIDTarget struct{ bareTarget }
 
-func (a offsetIDTarget) Nodes() []Node {
+func (a offsetIDTarget) Nodes() []target.Node {
 	all := a.bareTarget.Nodes()
 	for i := range all {
 		all[i].ID += 40
 	}
 	return all
 }
-func (a offsetIDTarget) Up(n world.NodeID) bool                   { return a.bareTarget.Up(n - 40) }
-func (a offsetIDTarget) Crash(n world.NodeID) (LostWrites, error) { return a.bareTarget.Crash(n - 40) }
-func (a offsetIDTarget) Restart(n world.NodeID) error             { return a.bareTarget.Restart(n - 40) }
+func (a offsetIDTarget) Up(n world.NodeID) bool { return a.bareTarget.Up(n - 40) }
+func (a offsetIDTarget) Crash(n world.NodeID) (target.LostWrites, error) {
+	return a.bareTarget.Crash(n - 40)
+}
+func (a offsetIDTarget) Restart(n world.NodeID) error { return a.bareTarget.Restart(n - 40) }
 
 // pdTarget adds a PD node, but no PD capabilities.
 type pdTarget struct{ bareTarget }
 
-func (w pdTarget) Nodes() []Node {
-	return append(w.bareTarget.Nodes(), Node{ID: 100, Name: "pd", Role: RolePD})
+func (w pdTarget) Nodes() []target.Node {
+	return append(w.bareTarget.Nodes(), target.Node{ID: 100, Name: "pd", Role: target.RolePD})
 }
 
 // leaderTarget implements Leaders.
 type leaderTarget struct {
-	Target
+	target.Target
 	leader *world.NodeID
 }
 
@@ -64,34 +67,34 @@ func (h transferTarget) TransferLeader(_ world.Proc, _ uint64, to world.NodeID) 
 // regionMapTarget and the following types forward their methods explicitly, because embedding the
 // interfaces would cause name conflicts.
 type regionMapTarget struct {
-	Target
+	target.Target
 	f *fakeTarget
 }
 
-func (r regionMapTarget) Regions() []Region { return r.f.Regions() }
+func (r regionMapTarget) Regions() []target.Region { return r.f.Regions() }
 
 type failpoints struct {
-	Target
+	target.Target
 	f *fakeTarget
 }
 
 func (r failpoints) Failpoints() []string { return r.f.Failpoints() }
-func (r failpoints) Arm(points []string, n world.NodeID, what Act) (func() []string, error) {
+func (r failpoints) Arm(points []string, n world.NodeID, what target.Act) (func() []string, error) {
 	return r.f.Arm(points, n, what)
 }
 
 type stateWatchTarget struct {
-	Target
+	target.Target
 	f *fakeTarget
 }
 
 func (r stateWatchTarget) States() []string { return r.f.States() }
-func (r stateWatchTarget) Await(c Condition, region uint64, then func(world.Proc, Match)) (func(), error) {
+func (r stateWatchTarget) Await(c target.Condition, region uint64, then func(world.Proc, target.Match)) (func(), error) {
 	return r.f.Await(c, region, then)
 }
 
 // availableVariants returns the names of the families that are available for a target.
-func availableVariants(t Target) (names []string) {
+func availableVariants(t target.Target) (names []string) {
 	for _, f := range allVariants {
 		if f.Unavailable(len(storesOf(t)), OptionsFor(t)) == "" {
 			names = append(names, f.Name)
@@ -107,88 +110,90 @@ func TestTargetsWithFewCapabilities(t *testing.T) {
 	t.Parallel()
 	cases := []struct {
 		name string
-		with func(bare Target, f *fakeTarget) Target
+		with func(bare target.Target, f *fakeTarget) target.Target
 		want []string
 	}{
-		{"minimal", func(b Target, _ *fakeTarget) Target { return b }, nil},
-		{"minimal with other IDs", func(b Target, _ *fakeTarget) Target { return offsetIDTarget{b.(bareTarget)} }, nil},
-		{"links", func(b Target, f *fakeTarget) Target {
+		{"minimal", func(b target.Target, _ *fakeTarget) target.Target { return b }, nil},
+		{"minimal with other IDs", func(b target.Target, _ *fakeTarget) target.Target { return offsetIDTarget{b.(bareTarget)} }, nil},
+		{"links", func(b target.Target, f *fakeTarget) target.Target {
 			return struct {
-				Target
-				Links
+				target.Target
+				target.Links
 			}{b, f}
 		}, []string{"partition/store"}},
-		{"link quality", func(b Target, f *fakeTarget) Target {
+		{"link quality", func(b target.Target, f *fakeTarget) target.Target {
 			return struct {
-				Target
-				LinkQuality
+				target.Target
+				target.LinkQuality
 			}{b, f}
 		}, []string{"net/link"}},
-		{"pauses", func(b Target, f *fakeTarget) Target {
+		{"pauses", func(b target.Target, f *fakeTarget) target.Target {
 			return struct {
-				Target
-				Pauses
+				target.Target
+				target.Pauses
 			}{b, f}
 		}, []string{"pause/node"}},
-		{"disks", func(b Target, f *fakeTarget) Target {
+		{"disks", func(b target.Target, f *fakeTarget) target.Target {
 			return struct {
-				Target
-				Disks
+				target.Target
+				target.Disks
 			}{b, f}
 		}, []string{"disk/device"}},
-		{"clocks", func(b Target, f *fakeTarget) Target {
+		{"clocks", func(b target.Target, f *fakeTarget) target.Target {
 			return struct {
-				Target
-				Clocks
+				target.Target
+				target.Clocks
 			}{b, f}
 		}, []string{"clock/skew"}},
-		{"a placement driver", func(b Target, _ *fakeTarget) Target { return pdTarget{b.(bareTarget)} }, []string{"kill/pd"}},
-		{"a leader", func(b Target, _ *fakeTarget) Target { return leaderTarget{b, new(world.NodeID(2))} }, nil},
-		{"transfers", func(b Target, _ *fakeTarget) Target { return transferTarget{leaderTarget{b, new(world.NodeID(2))}} },
+		{"a placement driver", func(b target.Target, _ *fakeTarget) target.Target { return pdTarget{b.(bareTarget)} }, []string{"kill/pd"}},
+		{"a leader", func(b target.Target, _ *fakeTarget) target.Target { return leaderTarget{b, new(world.NodeID(2))} }, nil},
+		{"transfers", func(b target.Target, _ *fakeTarget) target.Target {
+			return transferTarget{leaderTarget{b, new(world.NodeID(2))}}
+		},
 			[]string{"transfer-leader/store"}},
-		{"failpoints", func(b Target, f *fakeTarget) Target { return failpoints{b, f} }, []string{"crash/at"}},
-		{"states", func(b Target, f *fakeTarget) Target { return stateWatchTarget{b, f} }, nil},
-		{"regions and members", func(b Target, f *fakeTarget) Target {
+		{"failpoints", func(b target.Target, f *fakeTarget) target.Target { return failpoints{b, f} }, []string{"crash/at"}},
+		{"states", func(b target.Target, f *fakeTarget) target.Target { return stateWatchTarget{b, f} }, nil},
+		{"regions and members", func(b target.Target, f *fakeTarget) target.Target {
 			return struct {
 				regionMapTarget
-				Members
+				target.Members
 			}{regionMapTarget{b, f}, f}
 		}, []string{"conf-change/simple", "conf-change/replace"}},
-		{"regions and joint members", func(b Target, f *fakeTarget) Target {
+		{"regions and joint members", func(b target.Target, f *fakeTarget) target.Target {
 			return struct {
 				regionMapTarget
-				JointMembers
+				target.JointMembers
 			}{regionMapTarget{b, f}, f}
 		}, []string{"conf-change/joint", "conf-change/learner", "conf-change/replace"}},
-		{"regions and splits", func(b Target, f *fakeTarget) Target {
+		{"regions and splits", func(b target.Target, f *fakeTarget) target.Target {
 			return struct {
 				regionMapTarget
-				Splits
+				target.Splits
 			}{regionMapTarget{b, f}, f}
 		}, []string{"split/single"}},
-		{"regions and batch splits", func(b Target, f *fakeTarget) Target {
+		{"regions and batch splits", func(b target.Target, f *fakeTarget) target.Target {
 			return struct {
 				regionMapTarget
-				BatchSplits
+				target.BatchSplits
 			}{regionMapTarget{b, f}, f}
 		}, []string{"split/batch"}},
-		{"regions, splits and merges", func(b Target, f *fakeTarget) Target {
+		{"regions, splits and merges", func(b target.Target, f *fakeTarget) target.Target {
 			return struct {
 				regionMapTarget
-				Splits
-				Merges
+				target.Splits
+				target.Merges
 			}{regionMapTarget{b, f}, f, f}
 		}, []string{"split/single", "merge"}},
-		{"orders", func(b Target, f *fakeTarget) Target {
+		{"orders", func(b target.Target, f *fakeTarget) target.Target {
 			return struct {
-				Target
-				PDOperators
+				target.Target
+				target.PDOperators
 			}{b, f}
 		}, []string{"admin/pd-operators", "transfer-leader/evict"}},
-		{"PD faults", func(b Target, f *fakeTarget) Target {
+		{"PD faults", func(b target.Target, f *fakeTarget) target.Target {
 			return struct {
-				Target
-				PDFaults
+				target.Target
+				target.Losses
 			}{b, f}
 		}, nil},
 	}
@@ -200,32 +205,32 @@ func TestTargetsWithFewCapabilities(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			fresh := func() (Target, *fakeTarget) {
+			fresh := func() (target.Target, *fakeTarget) {
 				f := newFake(5)
 				f.points, f.states = []string{"crashA"}, []string{"merging"}
 				return c.with(bareTarget{f}, f), f
 			}
-			target, _ := fresh()
-			require.ElementsMatch(t, c.want, filter(availableVariants(target), listed.Includes))
+			system, _ := fresh()
+			require.ElementsMatch(t, c.want, filter(availableVariants(system), listed.Includes))
 			took := map[string]bool{}
 			for seed := range uint64(60) {
-				target, f := fresh()
-				own := GenerateFor(rand.New(rand.NewPCG(seed, 1)), All(), 10*time.Second, target)
+				system, f := fresh()
+				own := GenerateFor(rand.New(rand.NewPCG(seed, 1)), All(), 10*time.Second, system)
 				require.NotEmpty(t, own)
-				for _, r := range Run(f.p, target, own, time.Minute, nil) {
+				for _, r := range Run(f.p, system, own, time.Minute, nil) {
 					require.NotContains(t, r.Skipped, "not available", "generated %v", r.Fault)
 					require.NotContains(t, r.Skipped, "does not exist", "generated %v", r.Fault)
 					took[r.Variant] = took[r.Variant] || r.TookEffect
 				}
 				foreign := generateSeed(seed, 5, "crashA", "crashInSnapshot")
-				for _, r := range Run(f.p, target, foreign, time.Minute, nil) {
-					if why := Missing(foreign[r.Entry].Fault, target); why != "" {
+				for _, r := range Run(f.p, system, foreign, time.Minute, nil) {
+					if why := Missing(foreign[r.Entry].Fault, system); why != "" {
 						require.Equal(t, why, r.Skipped)
 					}
 				}
-				_, err := HealAll(f.p, target)
+				_, err := HealAll(f.p, system)
 				require.NoError(t, err)
-				require.NoError(t, Repair(f.p, target))
+				require.NoError(t, Repair(f.p, system))
 				require.Empty(t, f.down)
 				require.Empty(t, f.cuts)
 				require.Empty(t, f.paused)
@@ -240,10 +245,10 @@ func TestTargetsWithFewCapabilities(t *testing.T) {
 // code.
 func TestUnavailableReasons(t *testing.T) {
 	t.Parallel()
-	target := bareTarget{newFake(3)}
+	system := bareTarget{newFake(3)}
 	why := map[string]string{}
 	for _, f := range allVariants {
-		why[f.Name] = f.Unavailable(3, OptionsFor(target))
+		why[f.Name] = f.Unavailable(3, OptionsFor(system))
 	}
 	require.Equal(t, "is not available here: this system does not support network partitions", why["partition/store"])
 	require.Equal(t, "is not available here: this system does not support PD faults", why["kill/pd"])
@@ -269,12 +274,12 @@ func TestSelectorsWithoutRegionMap(t *testing.T) {
 }
 
 // wrapper and compositeTarget exercise the two ways to compose targets.
-type wrapper struct{ Target }
+type wrapper struct{ target.Target }
 
-func (w wrapper) Unwrap() Target { return w.Target }
+func (w wrapper) Unwrap() target.Target { return w.Target }
 
 type compositeTarget struct {
-	Target
+	target.Target
 	more []any
 }
 
@@ -284,22 +289,22 @@ func TestAs(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
 	bare := bareTarget{f}
-	_, ok := As[Links](bare)
+	_, ok := target.As[target.Links](bare)
 	require.False(t, ok)
-	_, ok = As[Links](wrapper{wrapper{bare}})
+	_, ok = target.As[target.Links](wrapper{wrapper{bare}})
 	require.False(t, ok)
-	_, ok = As[Links](nil)
+	_, ok = target.As[target.Links](nil)
 	require.False(t, ok)
 
-	links, ok := As[Links](wrapper{wrapper{f}})
+	links, ok := target.As[target.Links](wrapper{wrapper{f}})
 	require.True(t, ok)
 	require.Same(t, f, links)
-	links, ok = As[Links](compositeTarget{bare, []any{bare, wrapper{f}}})
+	links, ok = target.As[target.Links](compositeTarget{bare, []any{bare, wrapper{f}}})
 	require.True(t, ok)
 	require.Same(t, f, links)
 
 	// The outermost implementation takes precedence.
-	outer, ok := As[Leaders](wrapper{leaderTarget{wrapper{leaderTarget{bare, new(world.NodeID(1))}}, new(world.NodeID(2))}})
+	outer, ok := target.As[target.Leaders](wrapper{leaderTarget{wrapper{leaderTarget{bare, new(world.NodeID(1))}}, new(world.NodeID(2))}})
 	require.True(t, ok)
 	require.Equal(t, world.NodeID(2), outer.Leader())
 }
@@ -307,11 +312,11 @@ func TestAs(t *testing.T) {
 func TestWith(t *testing.T) {
 	t.Parallel()
 	f, other := newFake(3), newFake(5)
-	target := With(f, leaderTarget{bareTarget{other}, new(world.NodeID(2))})
-	require.Equal(t, f.Nodes(), target.Nodes())
-	leaders, ok := As[Leaders](target)
+	system := target.With(f, leaderTarget{bareTarget{other}, new(world.NodeID(2))})
+	require.Equal(t, f.Nodes(), system.Nodes())
+	leaders, ok := target.As[target.Leaders](system)
 	require.True(t, ok)
 	require.Equal(t, world.NodeID(2), leaders.Leader())
-	require.Same(t, f, capability[Links](target), "the target keeps its capabilities")
-	require.Same(t, other, capability[Links](With(f, other)), "parts take precedence")
+	require.Same(t, f, capability[target.Links](system), "the target keeps its capabilities")
+	require.Same(t, other, capability[target.Links](target.With(f, other)), "parts take precedence")
 }

@@ -7,19 +7,39 @@ import (
 	"testing"
 	"time"
 
-	"ordeal/world"
-
 	"github.com/stretchr/testify/require"
+
+	"ordeal/nemesis/target"
+	"ordeal/world"
 )
+
+// exitingTarget is a target whose nodes exit as soon as they are restarted.
+type exitingTarget struct {
+	*processTarget
+	restarts int
+}
+
+func (e *exitingTarget) Restart(world.NodeID) error {
+	e.restarts++
+	return nil
+}
+
+func TestRestartsBackOff(t *testing.T) {
+	t.Parallel()
+	system := &exitingTarget{processTarget: newProcessTarget(3)}
+	require.NoError(t, system.Kill(2))
+	require.Contains(t, awaitAllServing(system.f.p, system).Text, "is not serving after 20s")
+	require.Equal(t, 15, system.restarts)
+}
 
 // slowTarget is a target that elects leaders as slowly as real systems do.
 type slowTarget struct {
-	Target
+	target.Target
 	election time.Duration
 }
 
-func (s slowTarget) Unwrap() Target             { return s.Target }
-func (s slowTarget) ElectionMax() time.Duration { return s.election }
+func (s slowTarget) Unwrap() target.Target           { return s.Target }
+func (s slowTarget) SetTraits(traits *target.Traits) { traits.Election = s.election }
 
 // TestSchedulesScaleWithElectionTime checks that a slow system gets fewer but longer faults, that no
 // schedule is empty, and that all faults end in time.
@@ -65,11 +85,11 @@ func TestFastElectionsGetTheSameFaults(t *testing.T) {
 	for _, election := range []time.Duration{100 * time.Millisecond, 300 * time.Millisecond, 301 * time.Millisecond} {
 		t.Run(election.String(), func(t *testing.T) {
 			t.Parallel()
-			target := slowTarget{newProcessTarget(3), election}
+			system := slowTarget{newProcessTarget(3), election}
 			families := map[string]bool{}
 			withRepetition := 0
 			for seed := range uint64(schedules) {
-				s := GenerateFor(rand.New(rand.NewPCG(seed, 1)), All(), length, target)
+				s := GenerateFor(rand.New(rand.NewPCG(seed, 1)), All(), length, system)
 				last := s[len(s)-1]
 				require.Equal(t, killFault{everyStore}, last.Fault, "seed %d has no final power loss", seed)
 				require.Greater(t, last.At, length-quietMax, "seed %d", seed)
@@ -82,7 +102,7 @@ func TestFastElectionsGetTheSameFaults(t *testing.T) {
 				}
 			}
 			require.Greater(t, withRepetition, schedules/4)
-			require.ElementsMatch(t, availableVariants(target), slices.Collect(maps.Keys(families)))
+			require.ElementsMatch(t, availableVariants(system), slices.Collect(maps.Keys(families)))
 		})
 	}
 }

@@ -1,0 +1,359 @@
+package nemesis
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
+
+// The helpers in this file work on any target. If it lacks a capability, they return the result for
+// a system in which the corresponding faults never happen.
+
+// callOptional calls a capability's method, or returns the zero value if the target lacks the
+// capability.
+func callOptional[P, R any](t target.Target, method func(P) R) (result R) {
+	if p, ok := target.As[P](t); ok {
+		return method(p)
+	}
+	return result
+}
+
+func storesOf(t target.Target) []world.NodeID  { return target.NodesOf(t, target.RoleStore) }
+func pdsOf(t target.Target) []world.NodeID     { return target.NodesOf(t, target.RolePD) }
+func clientsOf(t target.Target) []world.NodeID { return target.NodesOf(t, target.RoleClient) }
+
+// implicitRegionID is the ID of the single implicit region of a target without a RegionMap.
+const implicitRegionID = 1
+
+// regionsOf returns the target's regions. A target without a RegionMap is treated as one region.
+func regionsOf(t target.Target) []target.Region {
+	if r, ok := target.As[target.RegionMap](t); ok {
+		return r.Regions()
+	}
+	whole := target.Region{ID: implicitRegionID, Leader: callOptional(t, target.Leaders.Leader)}
+	for _, n := range storesOf(t) {
+		whole.Peers = append(whole.Peers, target.Peer{ID: uint64(n), Store: n})
+	}
+	return []target.Region{whole}
+}
+
+func pdLeader(t target.Target) world.NodeID { return callOptional(t, target.PDLeaders.PDLeader) }
+
+func failpointsOf(t target.Target) []string {
+	return callOptional(t, target.FailpointControl.Failpoints)
+}
+
+func statesOf(t target.Target) []string { return callOptional(t, target.StateWatch.States) }
+
+// decommissionedStores returns the stores that are being or have been decommissioned.
+func decommissionedStores(t target.Target) []world.NodeID {
+	return callOptional(t, target.Losses.Decommissioning)
+}
+
+// lostStores returns the stores that lost their disks.
+func lostStores(t target.Target) []world.NodeID {
+	return callOptional(t, target.Losses.DestroyedStores)
+}
+
+func wipedStores(t target.Target) []target.WipedStore {
+	return callOptional(t, target.Losses.WipedStores)
+}
+
+func damagesOf(t target.Target) []target.Damage { return callOptional(t, target.Losses.Damages) }
+
+// joinedCount returns the number of replacement stores that have joined.
+func joinedCount(t target.Target) int { return callOptional(t, target.Losses.Joined) }
+
+// replacementOf returns the store that replaced a discarded one, or 0.
+func replacementOf(t target.Target, n world.NodeID) world.NodeID {
+	return callOptional(t, func(r target.Losses) world.NodeID { return r.ReplacementOf(n) })
+}
+
+// upOnly returns the nodes that are up.
+func upOnly(t target.Target, nodes []world.NodeID) []world.NodeID { return filter(nodes, t.Up) }
+
+// canLoseStore reports whether a majority of stores stays up if one more goes down.
+func canLoseStore(t target.Target) bool { return len(upOnly(t, storesOf(t)))-1 > len(storesOf(t))/2 }
+
+// The following helpers query regions. Each call takes a new snapshot from the target, and a
+// region may split, merge or move during any call that blocks. A fault therefore resolves its index
+// once, and refers to the region by ID from then on.
+
+// regionsFrom returns the regions in the order in which a fault with the index k tries them. It starts at
+// the k-th by start key and wraps around, but idle regions come last.
+func regionsFrom(t target.Target, k uint64) []target.Region {
+	regions := regionsOf(t)
+	var busy, idle []target.Region
+	for i := range regions {
+		if r := nth(regions, k+uint64(i)); r.Idle {
+			idle = append(idle, r)
+		} else {
+			busy = append(busy, r)
+		}
+	}
+	return append(busy, idle...)
+}
+
+// regionAt returns the first of regionsFrom, or the zero Region if there is none.
+func regionAt(t target.Target, k uint64) target.Region {
+	if regions := regionsFrom(t, k); len(regions) > 0 {
+		return regions[0]
+	}
+	return target.Region{}
+}
+
+// selectRegion is like regionAt, but skips the fault if the region or its replicas are unknown.
+func selectRegion(t target.Target, k uint64) target.Region {
+	r := regionAt(t, k)
+	if len(r.Peers) == 0 {
+		skipf("no region is known")
+	}
+	noteRegion(t, r)
+	return r
+}
+
+// selectRegionWithLeader is like regionWithLeader, but skips the fault if there is no such region.
+func selectRegionWithLeader(t target.Target, k uint64) target.Region {
+	r, ok := regionWithLeader(t, k)
+	if !ok {
+		skipf("no region has a known leader")
+	}
+	noteRegion(t, r)
+	return r
+}
+
+// regionWithLeader returns the first of regionsFrom whose leader is known and up.
+func regionWithLeader(t target.Target, k uint64) (target.Region, bool) {
+	for _, r := range regionsFrom(t, k) {
+		if r.Leader != 0 && t.Up(r.Leader) {
+			return r, true
+		}
+	}
+	return target.Region{}, false
+}
+
+// regionByID returns the region with the given ID and whether it exists.
+func regionByID(t target.Target, id uint64) (target.Region, bool) {
+	for _, r := range regionsOf(t) {
+		if r.ID == id {
+			return r, true
+		}
+	}
+	return target.Region{}, false
+}
+
+// spareStores returns the stores that can take a new replica of r: those that are up, are not being
+// decommissioned, and have none.
+func spareStores(t target.Target, r target.Region) []world.NodeID {
+	inService := without(storesOf(t), decommissionedStores(t))
+	return upOnly(t, without(inService, r.Stores()))
+}
+
+// selectSpareStore returns the k-th spare store, wrapping around, as the choice of a field. It skips
+// the fault if there is none.
+func selectSpareStore(t target.Target, field string, r target.Region, k uint64) world.NodeID {
+	spare := nonEmpty(spareStores(t, r), "every running store already has a replica of region %d", r.ID)
+	return chooseNode(t, field, spare, k)
+}
+
+// attractClients announces to the clients that a fault is about to affect a region.
+func attractClients(t target.Target, r target.Region) {
+	visitors, hasVisitors := target.As[target.Visitors](t)
+	feed, hasFeed := target.As[target.ChangeFeed](t)
+	if hasVisitors && hasFeed {
+		c := feed.KeysOf(r)
+		c.Kind = target.Disturbance
+		visitors.Attract(c)
+	}
+}
+
+// After an admin command is accepted, a fault polls for its effect settlePolls times, at intervals
+// of settleInterval scaled by the target's pace. This also bounds the delay of a fault that waits
+// for it.
+const (
+	settlePolls    = 10
+	settleInterval = 20 * time.Millisecond
+)
+
+// waitUntil calls done at the given interval until it reports true, or until the time limit has
+// passed. It returns the last result.
+func waitUntil(p world.Proc, limit, every time.Duration, done func() bool) bool {
+	for end := p.Now().Add(limit); !done(); p.Sleep(every) {
+		if p.Now() >= end {
+			return false
+		}
+	}
+	return true
+}
+
+// awaitRegion polls the region until the changed function returns true, at most settlePolls times,
+// and returns the region's last state. ok is false if the change was not observed. Callers pass
+// wait=false after a failed command. The region is then still checked once, because a failed
+// command may have had an effect.
+func awaitRegion(p world.Proc, t target.Target, id uint64, wait bool, changed func(target.Region) bool) (now target.Region, ok bool) {
+	every := timeScaleOf(t).scale(settleInterval)
+	for poll := 0; ; poll++ {
+		if r, exists := regionByID(t, id); exists {
+			now = r
+			if changed(r) {
+				return now, true
+			}
+		}
+		if !wait || poll == settlePolls {
+			return now, false
+		}
+		p.Sleep(every)
+	}
+}
+
+// servingTimeout is the time to wait for a restarted node to serve, both within a fault and after
+// HealAll, and servingPoll is the polling interval. Java programs take ten seconds to start on a
+// busy machine.
+const (
+	servingTimeout = 20 * time.Second
+	servingPoll    = 50 * time.Millisecond
+)
+
+// awaitServing waits until a restarted node is serving, and returns false on timeout. If the target
+// does not implement Processes, it waits for the usual startup time.
+func awaitServing(p world.Proc, t target.Target, n world.NodeID) bool {
+	s, ok := target.As[target.Processes](t)
+	if !ok {
+		p.Sleep(timeScaleOf(t).scale(restartUp))
+		return true
+	}
+	return waitUntil(p, servingTimeout, servingPoll, func() bool { return s.Serves(p, n) })
+}
+
+// Before all nodes of a real system lose power, the nemesis waits up to workloadWaitTimeout for the
+// system to serve, and then lets it run for workloadDuration. A system with no recent writes has
+// nothing to lose.
+const (
+	workloadWaitTimeout = 5 * time.Second
+	workloadDuration    = 500 * time.Millisecond
+)
+
+// awaitWorkload lets the clients of a real system write before a blackout, and dates the fault to
+// the end of that wait.
+func awaitWorkload(p world.Proc, t target.Target) {
+	if !isPaced(t) {
+		return
+	}
+	// Stores that are down stay down meanwhile, and without a majority the others cannot serve.
+	up := upOnly(t, storesOf(t))
+	if 2*len(up) <= len(storesOf(t)) {
+		return
+	}
+	s, ok := target.As[target.Processes](t)
+	idle := func(n world.NodeID) bool { return ok && !s.Serves(p, n) }
+	waitUntil(p, workloadWaitTimeout, servingPoll, func() bool { return !slices.ContainsFunc(up, idle) })
+	p.Sleep(workloadDuration)
+	markBegin(p)
+}
+
+// firstNotServing returns the first store that is down or known not to be serving, or 0.
+func firstNotServing(p world.Proc, t target.Target) world.NodeID {
+	s, ok := target.As[target.Processes](t)
+	for _, n := range storesOf(t) {
+		if !t.Up(n) || ok && !s.Serves(p, n) {
+			return n
+		}
+	}
+	return 0
+}
+
+// restartPauseMax bounds the pause between the restarts of awaitAllServing, which doubles each time.
+// The starts of a store that keeps exiting would otherwise cost more than the rest of the run.
+const restartPauseMax = 2 * time.Second
+
+// awaitAllServing waits until all stores are serving, and restarts any that exit meanwhile, because
+// a process may only now notice a disk fault. A store that never recovers is not an error here; the
+// clients and checkers detect that.
+func awaitAllServing(p world.Proc, t target.Target) (evidence Evidence) {
+	if !has[target.Processes](t) {
+		return evidence
+	}
+	pause := servingPoll
+	nextRestart := p.Now()
+	for end := p.Now().Add(servingTimeout); firstNotServing(p, t) != 0; p.Sleep(servingPoll) {
+		if p.Now() >= end {
+			name := NameOf(t, firstNotServing(p, t))
+			return evidence.merge(withoutEffect("%s is not serving after %v", name, servingTimeout))
+		}
+		allUp := len(upOnly(t, storesOf(t))) == len(storesOf(t))
+		if allUp || p.Now() < nextRestart {
+			continue
+		}
+		again, _ := tableOf(t, p.Now).startUnheld(storesOf(t)) // failures are retried
+		evidence = evidence.merge(again)
+		nextRestart = p.Now().Add(pause)
+		pause = min(2*pause, restartPauseMax)
+	}
+	return evidence
+}
+
+// simElectionTime is the time that a simulated system needs to elect a leader. All durations in
+// this package that depend on a system's reaction time assume it, and are scaled up for slower
+// systems.
+const simElectionTime = 300 * time.Millisecond
+
+// timeScale is the factor by which a system is slower than a simulated one. It only stretches
+// durations. Never branch on it: a real server may elect as quickly as a simulated one, and must
+// get the same kinds of faults as a slow one. Use a capability instead, as isPaced does.
+type timeScale float64
+
+// timeScaleOf returns the target's time scale, which is at least 1. Durations do not shrink for a
+// server with faster elections, because its processes need as long to start, and its commands as
+// long to complete. Shorter episodes would also have no room for faults of a fixed length.
+func timeScaleOf(t target.Target) timeScale {
+	return max(1, timeScale(target.TraitsOf(t).Election)/timeScale(simElectionTime))
+}
+
+// ElectionOf returns the time that t needs to elect a leader, which is at least 300 ms.
+func ElectionOf(t target.Target) time.Duration { return timeScaleOf(t).scale(simElectionTime) }
+
+// isPaced reports whether t has an election time, as every system of real processes does. The runner then
+// allows for slow injections and restarts. It returns false for a nil Target.
+func isPaced(t target.Target) bool { return target.TraitsOf(t).Election > 0 }
+
+// scale returns d multiplied by the time scale and truncated to milliseconds.
+func (s timeScale) scale(d time.Duration) time.Duration {
+	return time.Duration(float64(d) * float64(s)).Truncate(time.Millisecond)
+}
+
+// scaledFaultsMin is the minimum number of faults that must fit in a slow system's schedule. It
+// limits the scaling of gaps and durations.
+const scaledFaultsMin = 6
+
+// spreadMin is the smallest ratio of the bounds of a scaled range. Without it, the limit on the upper
+// bound would leave a slow system with a single value.
+const spreadMin = 5
+
+// scaleRange scales a range of durations to the target's time scale.
+func (g *generator) scaleRange(low, high time.Duration) (time.Duration, time.Duration) {
+	high = max(time.Millisecond, min(g.pace.scale(high), max(high, g.end/scaledFaultsMin)))
+	return min(g.pace.scale(low), high/spreadMin), high
+}
+
+// Nothing is known about a real server's timeouts except its election time. Its durations range from
+// that time divided by belowElection to that time multiplied by aboveElection.
+const (
+	belowElection = 32
+	aboveElection = 4
+)
+
+// electionRange returns those bounds.
+func (g *generator) electionRange() (low, high time.Duration) {
+	return (g.election() / belowElection).Truncate(time.Millisecond), g.election() * aboveElection
+}
+
+// aroundElection returns a duration in electionRange for a fault that needs several durations to fit
+// at once. It is the geometric mean of two log-uniform ones, which makes the extremes rare.
+func (g *generator) aroundElection() time.Duration {
+	first := g.logUniform(g.electionRange())
+	second := g.logUniform(g.electionRange())
+	return time.Duration(math.Sqrt(float64(first) * float64(second))).Truncate(time.Millisecond)
+}

@@ -1,0 +1,126 @@
+package nemesis
+
+import (
+	"fmt"
+
+	"ordeal/nemesis/target"
+)
+
+// requirement is a feature that a fault requires of a target, beyond crashing and restarting nodes.
+type requirement struct {
+	// description completes the sentence "this system does not support ...".
+	description string
+	// supportedBy reports whether a target, which is not nil, has the capability.
+	supportedBy func(target.Target) bool
+	// processOnly is true if only real processes have the capability.
+	processOnly bool
+}
+
+// requirementOf returns the capability that a target has if it implements the interface P. The
+// argument completes the sentence "this system does not support ...", for example "network
+// partitions".
+func requirementOf[P any](words string) requirement {
+	return requirement{description: words, supportedBy: has[P]}
+}
+
+// traitRequirement is like requirementOf, for a trait.
+func traitRequirement(words string, holds func(target.Traits) bool) requirement {
+	return requirement{description: words, supportedBy: func(t target.Target) bool { return holds(target.TraitsOf(t)) }}
+}
+
+// isConcurrent reports whether several procs may call a target at once.
+func isConcurrent(t target.Target) bool { return target.TraitsOf(t).Go != nil }
+
+// processOnly marks a capability as unavailable in simulated systems.
+func processOnly(p requirement) requirement {
+	p.processOnly = true
+	return p
+}
+
+// String returns the capability's description.
+func (c requirement) String() string { return c.description }
+
+// The capabilities that faults can require.
+var (
+	needLinks       = requirementOf[target.Links]("network partitions")
+	needLinkQuality = requirementOf[target.LinkQuality]("link degradation")
+	needPauses      = requirementOf[target.Pauses]("node pauses")
+	needDisks       = requirementOf[target.Disks]("disk fault injection")
+	needStorage     = traitRequirement("disk space limits",
+		func(t target.Traits) bool { return t.StorageFaults })
+	needDelayPatterns = traitRequirement("patterns of disk delays",
+		func(t target.Traits) bool { return t.DelayPatterns })
+	needClocks        = requirementOf[target.Clocks]("clock rate changes")
+	needFailpoints    = requirementOf[target.FailpointControl]("failpoints")
+	needStates        = requirementOf[target.StateWatch]("state-triggered faults")
+	needHeldMessages  = requirementOf[target.Messages]("holding individual messages")
+	needHeldWork      = requirementOf[target.Internals]("holding the work of a store")
+	needRegions       = requirementOf[target.RegionMap]("region lookup")
+	needTransfers     = requirementOf[target.Transfers]("leader transfers")
+	needMembers       = requirementOf[target.Members]("membership changes")
+	needJointMembers  = requirementOf[target.JointMembers]("joint configurations and learners")
+	needSplits        = requirementOf[target.Splits]("region splits")
+	needBatchSplits   = requirementOf[target.BatchSplits]("batch splits")
+	needMerges        = requirementOf[target.Merges]("region merges")
+	needDecommissions = requirementOf[target.Losses]("store decommissioning")
+	needHealth        = requirementOf[target.Losses]("consistency checks")
+	needDiskDamage    = requirementOf[target.Losses]("disk corruption and loss")
+	needPDLeader      = requirementOf[target.PDLeaders]("PD leader detection")
+	needPDMembers     = requirementOf[target.PDMembers]("PD leader transfers")
+	needPDFaults      = requirementOf[target.Losses]("faults of PD's disks and members")
+	needPDOperators   = requirementOf[target.PDOperators]("PD operators and leader eviction")
+	needOtherClusters = requirementOf[target.Messages]("messages from another cluster")
+	needManyRuns      = traitRequirement("simulated time",
+		func(t target.Traits) bool { return t.ManyRuns })
+
+	needTargetedCrashes = requirementOf[target.TargetedCrashes]("crashes triggered by syncs")
+	needFileErrors      = requirementOf[target.Internals]("errors of single file operations")
+
+	needProcesses          = processOnly(requirementOf[target.Processes]("killing and stopping processes"))
+	needDataFaults         = processOnly(requirementOf[target.DataFaults]("damaged files"))
+	needTargetedCommands   = processOnly(requirementOf[target.AdminCommands]("maintenance commands"))
+	needLatencies          = processOnly(requirementOf[target.Latencies]("message delay injection"))
+	needMemberReplacements = processOnly(requirementOf[target.MemberReplacements]("member replacement"))
+	needWallClock          = processOnly(requirementOf[target.WallClocks]("wall clock changes"))
+	needAdminCommands      = processOnly(requirement{
+		description: "maintenance commands",
+		supportedBy: func(t target.Target) bool { return len(callOptional(t, target.AdminCommands.AdminCommands)) > 0 },
+	})
+
+	needClockJumps = requirement{
+		description: "clock jumps",
+		supportedBy: func(t target.Target) bool { return has[target.Clocks](t) || has[target.WallClocks](t) },
+	}
+	needReplicaMoves = requirement{
+		description: "moves of replicas",
+		supportedBy: func(t target.Target) bool { return has[target.JointMembers](t) || has[target.ReplicaMoves](t) },
+	}
+	needPD = requirement{
+		description: "PD faults",
+		supportedBy: func(t target.Target) bool { return len(pdsOf(t)) > 0 },
+	}
+	needLeader = requirement{
+		description: "leader detection",
+		supportedBy: func(t target.Target) bool { return has[target.Leaders](t) || has[target.RegionMap](t) },
+	}
+)
+
+// Missing describes a capability that f needs and t lacks. It returns "" if t has them all.
+func Missing(f Fault, t target.Target) string { return Options{target: t}.unsupportedReason(f) }
+
+// capability returns t's implementation of P. It panics if there is none, so a fault must declare P
+// among its needs.
+func capability[P any](t target.Target) P {
+	p, ok := target.As[P](t)
+	if !ok {
+		panic(fmt.Sprintf("nemesis: fault uses undeclared capability %T, which the target lacks",
+			(*P)(nil)))
+	}
+	return p
+}
+
+// has reports whether t has the capability P.
+func has[P any](t target.Target) bool {
+	_, ok := target.As[P](t)
+	return ok
+}

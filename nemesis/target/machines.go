@@ -1,0 +1,249 @@
+package target
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"ordeal/internal/phrase"
+	"ordeal/world"
+)
+
+// Pauses is implemented by targets whose nodes can be paused. A paused node processes nothing, but
+// its clock keeps running.
+type Pauses interface {
+	// Pause pauses a node, until it is resumed or stops.
+	Pause(n world.NodeID) error
+	// Resume resumes a node. It returns the number of events that were queued for it, as
+	// evidence that the pause had an effect.
+	Resume(n world.NodeID) (waiting uint64)
+}
+
+// Disks is implemented by targets whose fsyncs can be made to slow down, stall or fail.
+type Disks interface {
+	// InjectDiskFault replaces the fault of a node's disk, which outlasts restarts. The zero value
+	// heals the disk.
+	InjectDiskFault(n world.NodeID, d world.DiskFault) error
+	// DiskOperationsAffected returns the number of operations of a node's disk that faults have affected
+	// so far.
+	DiskOperationsAffected(n world.NodeID) uint64
+}
+
+// Clocks is implemented by targets whose nodes' clocks can be manipulated.
+type Clocks interface {
+	// JumpClock moves a node's clock forward.
+	JumpClock(n world.NodeID, by time.Duration) error
+	// SpeedClock sets a node's clock rate, as a percentage of the maximum drift that the system
+	// must tolerate.
+	SpeedClock(n world.NodeID, percent uint64) error
+}
+
+// WallClocks is implemented by targets that can move their nodes' wall clocks without affecting
+// their monotonic clocks.
+type WallClocks interface {
+	// JumpWallClock moves a node's wall clock, backward if by is negative. Jumps accumulate,
+	// including those that return ErrClockUnreachable.
+	JumpWallClock(n world.NodeID, by time.Duration) error
+}
+
+// ErrClockUnreachable is returned by JumpWallClock if no running server observes the jump.
+var ErrClockUnreachable = errors.New("no server process observed the clock jump: " +
+	"the server is down, or its start script does not use exec")
+
+// TargetedCrashes is implemented by targets that can crash a node at a chosen event.
+type TargetedCrashes interface {
+	// StartTargetedCrashes repeatedly crashes each node at an event and restarts it immediately, so
+	// crashes hit recovery as well as normal operation. In the meantime the node may be throttled,
+	// or sent admin commands that provoke the event. stop ends that, and returns the number of crashes
+	// and the location of the last one.
+	StartTargetedCrashes(nodes []world.NodeID, on CrashEvent, powerLoss bool) (stop func() (crashes uint64, last string))
+}
+
+// CrashEvent is an event that triggers a crash.
+type CrashEvent uint8
+
+// The events that can trigger a crash.
+const (
+	// OnSync triggers at the start of a sync, when the data is written but not yet durable. In
+	// simulated time, every event that is a file operation triggers either before or after the
+	// operation.
+	OnSync CrashEvent = iota + 1
+	// OnRename triggers before or after a rename.
+	OnRename
+	// OnSnapshot triggers at an operation on a file whose name suggests a snapshot.
+	OnSnapshot
+	// OnNewLeader triggers when a store reports that it is the leader.
+	OnNewLeader
+	// OnFileOp triggers at a sync, rename, creation, write, truncation or removal. It prefers the kinds
+	// of files and operations at which the run has not crashed yet.
+	OnFileOp
+	// OnAdminCommand runs admin commands on the store, and triggers at a file operation during one.
+	OnAdminCommand
+)
+
+// FailpointControl is implemented by targets that can inject faults at named points in their code.
+type FailpointControl interface {
+	// Failpoints returns the failpoints that are compiled in.
+	Failpoints() []string
+	// Arm makes a node perform an action when it reaches any of the failpoints. With AnyNode, each
+	// affects the first node to reach it. If several calls have armed a failpoint, the latest one
+	// applies. disarm undoes the call, and returns the failpoints at which its action has occurred.
+	Arm(points []string, n world.NodeID, what Act) (disarm func() (fired []string), err error)
+}
+
+// Act is the action of an armed failpoint.
+type Act struct {
+	Kind ActKind
+	// By is the duration of an ActDelay.
+	By time.Duration
+
+	// The remaining fields require Traits.ServerFailpoints.
+
+	// Process makes an ActCrash kill only the process, so that unsynced writes survive.
+	Process bool
+	// Skip is the number of hits to ignore in each process.
+	Skip uint64
+	// Rare, if not 0, makes the failpoint fire at random hits. It always fires if the node has not
+	// reached it before, or reaches it at mean intervals of at least Rare. The more frequent it is
+	// beyond that, the fewer times per second it fires, so that it does not mask the rare ones.
+	// Delays then repeat, and have random durations up to By.
+	Rare time.Duration
+}
+
+// ActKind is a kind of Act.
+type ActKind uint8
+
+// The kinds of Act. A crash or delay happens once; operations keep failing while the failpoint is
+// armed.
+const (
+	ActCrash ActKind = iota
+	ActDelay
+	ActError
+)
+
+// Reconfigurations is implemented by targets with settings that an operator may change between two
+// starts of a node.
+type Reconfigurations interface {
+	// Changeable reports whether nodes of a role have settings that each can change alone, and settings
+	// that all must change together. The results are constant during a run.
+	Changeable(role Role) (alone, together bool)
+	// Reconfigure changes settings of those of the nodes that are down, for all their later starts, and
+	// returns the changes in the order of the nodes. pick is its only source of randomness. A setting
+	// that must change together does so only if the nodes include all that have it, and none is up.
+	Reconfigure(nodes []world.NodeID, pick uint64) []SettingChange
+}
+
+// SettingChange is a change of one setting of one node.
+type SettingChange struct {
+	Node world.NodeID
+	// Name is the name of the setting.
+	Name string
+	// From and To are its old and its new value.
+	From, To string
+}
+
+// String describes the change without its node, as in "cipher from aes to chacha".
+func (c SettingChange) String() string { return fmt.Sprintf("%s from %s to %s", c.Name, c.From, c.To) }
+
+// StateWatch is implemented by targets that can report immediately when a node reaches a state or a
+// failpoint.
+type StateWatch interface {
+	// States returns the state names that Await accepts.
+	States() []string
+	// Await registers a callback that runs once, in its own proc, at the moment the condition
+	// becomes true. If the condition is restricted to one region, region is the ID of that region.
+	// Calling the returned function cancels the wait.
+	Await(c Condition, region uint64, then func(world.Proc, Match)) (cancel func(), err error)
+}
+
+// AnyState is a state that a ServerStates target reaches together with any other. It prefers those
+// that have been rare in the run.
+const AnyState = "any"
+
+// TriggerState is a state that can trigger a fault.
+type TriggerState struct {
+	// State is the state's name, as in StateWatch.States.
+	State string
+	// By is the name of the variant that can cause the state, or "" if it occurs in normal
+	// operation. If only one form of the variant causes it, By continues as the text of that form does
+	// after its verb, as in "conf-change/simple shrink".
+	By string
+}
+
+// Condition is the trigger of a conditional fault: a state that a store reaches in one of its
+// regions, a failpoint, or a step of a client.
+type Condition struct {
+	// State is one of StateWatch.States or, if AtFailpoint is set, one of
+	// FailpointControl.Failpoints.
+	State string
+	// AtFailpoint makes State the name of a failpoint.
+	AtFailpoint bool
+	// AtClient makes State one of Internals.ClientSteps. The client that takes the step is held
+	// until the fault has been injected.
+	AtClient bool
+	// SingleRegion restricts the condition to one region.
+	SingleRegion bool
+	// Region is the index of that region, in order of start key, at the time when the wait begins.
+	Region uint64
+	// Then, unless it is "", is a second state that some store must reach afterward. The Match is that
+	// of the second state.
+	Then string
+	// After is the time from the match to the fault.
+	After time.Duration
+}
+
+// String returns the condition in schedule syntax.
+func (c Condition) String() string {
+	text := c.State
+	if c.AtFailpoint {
+		text = "at " + text
+	}
+	if c.AtClient {
+		text = "client " + text
+	}
+	if c.SingleRegion {
+		text += fmt.Sprintf(" region(%d)", c.Region)
+	}
+	if c.Then != "" {
+		text += " then " + c.Then
+	}
+	if c.After > 0 {
+		text += " after " + phrase.Seconds(c.After)
+	}
+	return text
+}
+
+// Match identifies where a condition became true.
+type Match struct {
+	// Store is the store that reached the state, or 0 if it was not a store.
+	Store world.NodeID
+	// Region is the ID of the region that reached the state, or 0 if there is none.
+	Region uint64
+	// Other is the ID of a second region involved, such as the target of a merge or the child of a
+	// split, or 0 if there is none.
+	Other uint64
+	// Detail is more specific than the awaited state, such as the name of an operation. It may be "".
+	Detail string
+	// Call is the call at which a client is held, or nil if the condition is not a client's step.
+	Call HeldCall
+}
+
+// HeldCall is a call whose client is blocked until Release. The target may limit that time.
+type HeldCall interface {
+	// Keys returns the keys that the client is working on, sorted and encoded like region
+	// boundaries. There is at least one. If isRange is true, they are the bounds of a range, of
+	// which the upper one may be missing.
+	Keys() (keys [][]byte, isRange bool)
+	// Send makes the client send the request, and waits for the response, which the client does not
+	// see yet. It reports whether there was one.
+	Send() bool
+	// SendCopy sends the request from p, and reports whether there was a response.
+	SendCopy(p world.Proc) bool
+	// Expire ends the time limit of the client's operation.
+	Expire()
+	// Release lets the client continue, and reports whether it was still blocked. If err is nil, the
+	// call proceeds normally. Otherwise it returns err.
+	Release(err error) bool
+	// Count records that one of InterruptionNames has happened at this call's step.
+	Count(name string)
+}

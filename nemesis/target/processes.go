@@ -1,0 +1,226 @@
+package target
+
+import (
+	"fmt"
+	"time"
+
+	"ordeal/world"
+)
+
+// Processes is implemented by targets whose nodes are processes, which can end while their machines
+// keep running, and need time to serve after a start.
+type Processes interface {
+	// Kill kills a node's process without crashing its machine, so that unsynced writes survive.
+	Kill(n world.NodeID) error
+	// StopGracefully sends SIGTERM to the nodes and waits a bounded time for their exits. It then
+	// kills and returns those that are still running.
+	StopGracefully(nodes []world.NodeID) (killed []world.NodeID, err error)
+	// Exited returns the nodes that exited on their own, for example after a disk failure, in
+	// ascending order. They are restarted no later than the end of the fault that caused the exit.
+	Exited() []world.NodeID
+	// RestartSurvivors restarts each process that has survived errors of its disk, as an operator would.
+	// It is called once all disks are healthy.
+	RestartSurvivors()
+
+	// Serves probes the node. It blocks until the node responds or the target's own timeout
+	// expires.
+	Serves(p world.Proc, n world.NodeID) bool
+
+	// Blackout cuts the power of several nodes simultaneously.
+	Blackout(nodes []world.NodeID) (LostWrites, error)
+}
+
+// AdminCommands is implemented by targets whose nodes accept maintenance commands, such as compact
+// or defragment.
+type AdminCommands interface {
+	// AdminCommands returns the command names, which consist of letters, digits and inner hyphens.
+	AdminCommands() []string
+	// RunAdminCommand runs a command on a node and waits for it to finish.
+	RunAdminCommand(p world.Proc, n world.NodeID, name string) error
+
+	// StartTargetedCommands runs a command on a node each time that the event occurs there. stop ends
+	// that. It returns the number of commands that were not rejected at once, and the node of the last.
+	StartTargetedCommands(nodes []world.NodeID, name string, at CommandEvent) (stop func() (commands uint64, last string))
+}
+
+// CommandEvent is an event that triggers an admin command.
+type CommandEvent uint8
+
+// The events that can trigger an admin command. Elections and snapshots are recognized in the log.
+const (
+	AtRestart CommandEvent = iota + 1
+	AtElection
+	AtSnapshot
+	// AtRandom occurs a few times per election time.
+	AtRandom
+)
+
+// MemberReplacements is implemented by targets that can replace a member with an empty one.
+type MemberReplacements interface {
+	// ReplaceMember removes a node from the cluster, wipes its disk, and adds it back as a new
+	// member.
+	ReplaceMember(p world.Proc, n world.NodeID) error
+}
+
+// Resizes is implemented by targets with spare machines, which can join the cluster. Target.Nodes omits
+// the machines that are no members.
+type Resizes interface {
+	// Spares returns the machines that can join.
+	Spares() []Node
+	// StoresMin returns the number of stores below which the cluster must not shrink.
+	StoresMin() int
+	// Grow adds a spare machine to the cluster as an empty store, and starts it.
+	Grow(n world.NodeID) error
+	// Shrink removes a store from the cluster, stops it and deletes its data. Its machine becomes a spare.
+	Shrink(n world.NodeID) error
+	// FinishResize retries a call of Grow or Shrink whose outcome is unknown. It returns a description of
+	// that change, or "" if there is none.
+	FinishResize() (change string, err error)
+}
+
+// DataFaults is implemented by targets that can damage the files of unmodified servers. The target
+// repairs a node that stops serving afterward, in the background, as an operator would.
+type DataFaults interface {
+	// Tolerates reports whether the system claims to survive the fault on one of its nodes.
+	Tolerates(DataFault) bool
+	// InjectDataFault stops a node, injects the fault and restarts the node. choice selects the
+	// file and the position. It describes the damage, or returns "" if no file is eligible.
+	InjectDataFault(n world.NodeID, f DataFault, choice uint64) (what string, err error)
+	// Impaired returns the nodes that may lack data which they have acknowledged.
+	Impaired() []world.NodeID
+	// RepairStatus describes the state of the impaired nodes and the latest repair.
+	RepairStatus() string
+}
+
+// DataFault is a way in which a real server loses data that it has synced.
+type DataFault uint8
+
+// The ways in which a server loses data.
+const (
+	// FlipBit flips some bits of a file.
+	FlipBit DataFault = iota + 1
+	// TruncateFile removes the end of a file's data.
+	TruncateFile
+	// ZeroBlock overwrites one block of a file with zeros.
+	ZeroBlock
+	// WipeInPlace restarts the node with an empty directory, under its old identity.
+	WipeInPlace
+	// LoseDisk stops the node permanently. It is then removed from the cluster, and a new member is
+	// added.
+	LoseDisk
+)
+
+// Upgrades is implemented by targets that have an old and a new version of their system. All nodes
+// start with the old version. Such a target should be concurrent, or slow faults delay upgrades.
+type Upgrades interface {
+	Processes
+	// Versions returns the nodes that can be upgraded, in ascending order.
+	Versions() []NodeVersion
+	// Rollbacks returns the system's rule for rollbacks.
+	Rollbacks() Rollbacks
+	// Install selects the version for a node's later starts, and returns the version's name.
+	Install(n world.NodeID, isNew bool) (version string)
+}
+
+// Rollbacks specifies when a system allows a node to return to the old version.
+type Rollbacks string
+
+// The values of Rollbacks. The zero value is equivalent to RollbackNever.
+const (
+	// RollbackNever is for a system whose old version may be unable to read the new version's data.
+	RollbackNever Rollbacks = "never"
+	// RollbackMixed is for a system that enables new formats once all members run the new version.
+	// A node is rolled back only while another one with its role is [NodeVersion.Original].
+	RollbackMixed Rollbacks = "mixed"
+	// RollbackAlways also allows rollbacks after all nodes have run the new version.
+	RollbackAlways Rollbacks = "always"
+)
+
+// NodeVersion describes the version of a node.
+type NodeVersion struct {
+	Node
+	// New is set if the node runs the new version, or will at its next start.
+	New bool
+	// Original is set if the node has been a member with the old version since the start of the
+	// run. Only such a node is certain to keep the system from enabling new formats. The system may
+	// have stale information about a node that was rolled back, and ignores one that is being
+	// replaced.
+	Original bool
+	// Unproven is set from a change of the node's version until the node serves with that version.
+	Unproven bool
+	// Failing is set if the node's process has exited on its own, and the node has not served
+	// since.
+	Failing bool
+}
+
+// GoroutinePauses is implemented by targets that can pause single goroutines of a node.
+type GoroutinePauses interface {
+	// PauseGoroutines adds a pause to a node. It also applies to the node's later processes.
+	// stop removes the pause, and returns how often it has occurred.
+	PauseGoroutines(n world.NodeID, p GoroutinePause) (stop func() (times uint64))
+}
+
+// GoroutinePaused is the state that a store reaches when a [GoroutinePause] begins.
+const GoroutinePaused = "goroutine-paused"
+
+// GoroutinePause describes where and for how long goroutines are paused.
+type GoroutinePause struct {
+	Site
+	// Point is the kind of operation before which a goroutine pauses.
+	Point Point
+	// Length is the duration of each pause. The next one begins at least as long after its end.
+	Length time.Duration
+	// Odds is at least 1. One in that many of the operations at the site is preceded by a pause.
+	Odds uint64
+}
+
+// String returns a phrase such as "a pause of 60ms in main.snapshot, before a sync".
+func (p GoroutinePause) String() string {
+	operations := [...]string{
+		AtAllocation: "an allocation",
+		AtLock:       "acquiring a lock",
+		AtChannel:    "a channel operation",
+		AtSync:       "a sync",
+		AtFile:       "changing a file",
+	}
+	place := p.Function
+	if p.Caller != "" {
+		place += ", called by " + p.Caller
+	}
+	return fmt.Sprintf("a pause of %v in %s, before %s", p.Length, place, operations[p.Point])
+}
+
+// Site is a place in the code of a Go server. Unlike an address or a line, it survives a rebuild.
+type Site struct {
+	// Function is the innermost function outside the standard library. Its name has the last element of
+	// its package's path, and ends before any type arguments, as in "mvcc.(*store).Compact". A closure or
+	// an inlined function counts as the function that contains it.
+	Function string `json:"function"`
+	// Caller, if not "", is a function that must be further up the stack.
+	Caller string `json:"caller,omitempty"`
+}
+
+// String returns the site in schedule syntax.
+func (s Site) String() string {
+	if s.Caller == "" {
+		return s.Function
+	}
+	return s.Function + " under " + s.Caller
+}
+
+// Point is a kind of operation before which a goroutine can be paused.
+type Point uint8
+
+// The kinds of operations.
+const (
+	// AtAllocation is an allocation on the heap.
+	AtAllocation Point = iota + 1
+	// AtLock is the acquisition of a mutex.
+	AtLock
+	// AtChannel is a send, a receive, a close or a select.
+	AtChannel
+	// AtSync is the sync of a file or a directory.
+	AtSync
+	// AtFile is any other change of a file or a directory.
+	AtFile
+)
