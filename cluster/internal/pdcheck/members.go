@@ -100,8 +100,16 @@ func newGroupModel(report func(*checker.Violation)) *groupModel {
 // fail reports a violation.
 func (g *groupModel) fail(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
-	members := xslices.Join(g.list.GetPeers(), ",", region.FormatPeer)
+	members := xslices.Join(g.list.GetPeers(), ",", formatMember)
 	g.report(Membership.Violation("%s (members: %s)", text, members))
+}
+
+// formatMember returns the name of a member, and its role unless it is a voter.
+func formatMember(p *metapb.Peer) string {
+	if p.GetRole() == metapb.PeerRole_Voter {
+		return mention(p.GetId()).String()
+	}
+	return fmt.Sprintf("%s(%s)", mention(p.GetId()), p.GetRole())
 }
 
 // contact returns the record of a member, which it creates if necessary.
@@ -185,13 +193,13 @@ func (g *groupModel) onSent(to uint64, p *ordealpb.PDPacket) {
 	hasRaft := len(p.GetRaft()) > 0
 	switch {
 	case hasRaft && c.removedAt != 0 && c.removedAt < g.step:
-		g.fail("PD sent a Raft message to the removed member %d", to)
+		g.fail("PD sent a Raft message to the removed member %s", mention(to))
 	case p.GetAnswer() != 0 && g.list == nil:
-		g.fail("a PD member with an empty disk responded to a query of member %d", to)
+		g.fail("a PD member with an empty disk responded to a query of member %s", mention(to))
 	case !hasRaft && p.GetQuestion() == 0 && c.solicitedAt != g.step:
-		g.fail("PD responded to member %d, which had sent no query", to)
+		g.fail("PD responded to member %s, which had sent no query", mention(to))
 	case p.GetAnswer() != 0 && c.outdatedAt == g.step && p.GetMembers() == nil:
-		g.fail("PD responded without the member list to member %d, which has an older one", to)
+		g.fail("PD responded without the member list to member %s, which has an older one", mention(to))
 	}
 	if p.GetQuestion() != 0 {
 		g.queriedAt[p.GetQuestion()] = g.step
@@ -317,15 +325,15 @@ func (g *groupModel) onAllocated(id, reserved uint64) {
 // String describes the requested change.
 func (r *changeRequest) String() string {
 	if add := r.GetAdd(); add != nil {
-		return fmt.Sprintf("add member %d", add.GetId())
+		return fmt.Sprintf("add member %s", mention(add.GetId()))
 	}
-	return fmt.Sprintf("remove member %d", r.GetRemove())
+	return fmt.Sprintf("remove member %s", mention(r.GetRemove()))
 }
 
 // onProposed checks the preconditions of a membership change.
 func (g *groupModel) onProposed(e event.ConfChangeProposed) {
 	if problem := g.proposalProblem(e); problem != "" {
-		g.fail("PD proposed the members %s: %s", xslices.Join(e.After.GetPeers(), ",", region.FormatPeer), problem)
+		g.fail("PD proposed the members %s: %s", xslices.Join(e.After.GetPeers(), ",", formatMember), problem)
 	}
 }
 

@@ -146,9 +146,9 @@ func (g *mockGroup) nextRequests() (calls []world.Event) {
 	g.request = xrand.Pick(g.rng, add, remove, retry)
 
 	if added := g.request.GetAdd(); added != nil {
-		g.note("requests the addition of %s (member %d)", mention(added.GetId()), added.GetId())
+		g.note("requests the addition of %s", mention(added.GetId()))
 	} else {
-		g.note("requests the removal of %s (member %d)", mention(g.request.GetRemove()), g.request.GetRemove())
+		g.note("requests the removal of %s", mention(g.request.GetRemove()))
 	}
 	copies := 1
 	if g.rng.IntN(burstOdds) == 0 {

@@ -176,7 +176,7 @@ func TestUpgradeStep(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, kind, s.Kind, s.Reasons)
 			require.Equal(t, 3, s.TookEffect(), "each node is upgraded")
-			require.Equal(t, 2, s.Faults[0].Step)
+			require.Equal(t, 2, xslices.Find(s.Faults, world.FaultRecord.IsFault).Step)
 		})
 	}
 }
