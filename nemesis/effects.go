@@ -3,6 +3,7 @@ package nemesis
 import (
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"ordeal/internal/xslices"
@@ -255,7 +256,7 @@ func delayLink(t target.Target, from, to world.NodeID, late time.Duration) {
 // fault must not make one for others before restoreLinks.
 func degradeLinks(t target.Target, nodes []world.NodeID, f world.LinkFault) error {
 	links := capability[target.LinkQuality](t)
-	owner := linkOwner(strconv.Itoa(rowOf(t).id))
+	owner := linkOwner(VariantOf(rowOf(t).Fault) + " " + strconv.Itoa(rowOf(t).id))
 	restore := func(bool) Evidence {
 		done := links.RestoreLinks(string(owner)) // has no more effects after the first node
 		return withEffect("%d messages lost, %d duplicated, %d reordered, %d replayed, %d delayed",
@@ -270,8 +271,15 @@ func degradeLinks(t target.Target, nodes []world.NodeID, f world.LinkFault) erro
 	return nil
 }
 
-// linkOwner is the aspect of the effects of degradeLinks.
+// linkOwner is the aspect of the effects of degradeLinks. It consists of the variant of their fault
+// and the ID of its row.
 type linkOwner string
+
+// variant returns the variant of the fault.
+func (o linkOwner) variant() string {
+	variant, _, _ := strings.Cut(string(o), " ")
+	return variant
+}
 
 // noChange is the begin of a shareSwitch whose caller changes the target itself.
 func noChange() error { return nil }

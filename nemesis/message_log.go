@@ -67,7 +67,7 @@ func (in *MessageInjector) Affected() []AffectedMessage {
 
 // Degraded implements world.Interceptor.
 func (in *MessageInjector) Degraded(owner string, f world.Fate) {
-	if owner == linkFaults.Name {
+	if linkOwner(owner).variant() == linkFaults.Name {
 		in.log.add(0 /* step */, DegradedLinks, f)
 	}
 }
