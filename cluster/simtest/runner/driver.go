@@ -75,9 +75,6 @@ func NewDriver(fs *flag.FlagSet) *cli.Command {
 			printBugs(d.Stdout)
 			return cli.Exit(cli.ExitOK)
 		}
-		if d.Nemesis == cli.ListValue {
-			return nil // nothing will run, so no pool is needed
-		}
 		notePDFlags(d)
 		return startWorkers(ctx, d, options.Bug, *cover)
 	}
