@@ -73,7 +73,7 @@ func TestGeneratedPlanFollowsTheFamilies(t *testing.T) {
 	s, err = runSteps("pause", "")
 	require.NoError(t, err)
 	require.NoError(t, s.Err())
-	require.Regexp(t, `\nduring calls .*\n(then pauses seed\(\d+\)\n){2}then finale .* nemesis\(pause\)\n$`, s.Schedule)
+	require.Regexp(t, `\nduring calls .*\n(then pauses seed\(\d+\) nemesis\(pause\)\n){2}then finale .* nemesis\(pause\)\n$`, s.Schedule)
 	require.Contains(t, s.String(), ", 8 of 8 faults took effect", "two of the schedule, and six of the steps")
 
 	given, err := runSteps("none", s.Schedule)

@@ -55,7 +55,7 @@ func serverNeeds() map[string]string {
 		needMemberReplacements.String(): replacement,
 		needRegions.String():            "the key `shards`",
 		needMembers.String():            replicaChanges,
-		needReplicaMoves.String():       "the operations for learners, or a `move` of one call",
+		needReplicaMoves.String():       replicaChanges + ", or a `move` of one call",
 		needSplits.String():             "a `split` operation",
 		needJointMembers.String():       "the operations `add-learner`, `change-voters` and `leave-joint`",
 		needBatchSplits.String():        "a `batch-split` operation",

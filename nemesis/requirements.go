@@ -93,7 +93,9 @@ var (
 	}
 	needReplicaMoves = requirement{
 		description: "moves of replicas",
-		supportedBy: func(t target.Target) bool { return has[target.JointMembers](t) || has[target.ReplicaMoves](t) },
+		supportedBy: func(t target.Target) bool {
+			return has[target.Members](t) || has[target.JointMembers](t) || has[target.ReplicaMoves](t)
+		},
 	}
 	needPD = requirement{
 		description: "PD faults",

@@ -72,8 +72,8 @@ func TestExplain(t *testing.T) {
 	alone := cfg
 	alone.Stores = 1
 	alone.Replicas = 1
-	alone.Nemesis = []string{"kill", "transfer-leader"}
-	require.Contains(t, explain(alone), "transfer-leader needs 2 stores, but the cluster has 1")
+	alone.Nemesis = []string{"kill", "transfer-leader/store"}
+	require.Contains(t, explain(alone), "transfer-leader/store needs 2 stores, but the cluster has 1")
 	require.Regexp(t, `\n  buffers.inflight +[0-9]+\n`, text)
 	require.Regexp(t, `\n  tick +[0-9.]+ms\n`, text)
 	require.Regexp(t, `\nchecks of the quiescent cluster:\n(  [a-z -]+\n)*  idle-memory\n`, text)
