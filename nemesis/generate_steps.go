@@ -242,7 +242,7 @@ func GenerateHandover(rng *rand.Rand, selection Selection, region uint64, stores
 	return append(append(s, successor...), Entry{At: start, Fault: cause})
 }
 
-// overlappingEntry returns the entry of a fault that may overlap others of its variant, or nil if the fault
+// overlappingEntry returns the entry of a fault that need not fit beside the others, or nil if the fault
 // is not possible.
 func (g *generator) overlappingEntry(variants []Variant, f Fault, from, to time.Duration) Schedule {
 	if !includes(variants, VariantOf(f)) || !g.allows(f) {

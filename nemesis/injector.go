@@ -112,6 +112,25 @@ func (in *Injector) Inject(p world.Proc, action int, f Fault) Injection {
 	return result
 }
 
+// RecordStop records an action with which the step is about to stop nodes by itself, as a disaster does.
+// Nothing undoes it, and each node counts as down until it starts again. r needs a Variant and a
+// Description.
+func (in *Injector) RecordStop(r world.FaultRecord, nodes ...world.NodeID) {
+	tb := in.table
+	step, _ := target.As[StepPosition](in.target)
+	r.Kind, r.Step, r.Entry = FamilyOf(r.Variant), int(step), NoEntry
+	r.AtS = tb.now().Seconds()
+	w := &row{table: tb, record: r}
+	tb.locked(func() {
+		w.end(Evidence{TookEffect: true}, nil)
+		tb.rows = append(tb.rows, w)
+		for _, n := range nodes {
+			down := w.beginImpairment(subject{kind: world.NodeDown, node: n})
+			tb.outages = append(tb.outages, &outage{owner: w, node: n, outlasts: true, impairment: down})
+		}
+	})
+}
+
 // HealAll ends the active faults of the injector, the oldest first. Its error is like that of Heal.
 func (in *Injector) HealAll(p world.Proc) (err error) {
 	in.mu.Lock()

@@ -190,7 +190,7 @@ func TestTargetsWithFewCapabilities(t *testing.T) {
 				target.PDOperators
 			}{b, f}
 		}, []string{"admin/pd-operators", "transfer-leader/evict"}},
-		{"PD faults", func(b target.Target, f *fakeTarget) target.Target {
+		{"losses", func(b target.Target, f *fakeTarget) target.Target {
 			return struct {
 				target.Target
 				target.Losses
@@ -231,7 +231,8 @@ func TestTargetsWithFewCapabilities(t *testing.T) {
 				_, err := HealAll(f.p, system)
 				require.NoError(t, err)
 				require.NoError(t, Repair(f.p, system))
-				require.Empty(t, f.down)
+				require.Equal(t, f.stores, upOnly(f, f.stores), "only a lost store stays down")
+				require.Equal(t, f.pds, upOnly(f, f.pds))
 				require.Empty(t, f.cuts)
 				require.Empty(t, f.paused)
 				require.Empty(t, f.linkFaults)

@@ -143,7 +143,8 @@ func (tb *Table) lock(s subject) (unlock func()) {
 	return mu.Unlock
 }
 
-// All yields each fault that has begun or was skipped, with its record. tb may be nil.
+// All yields each fault that has begun or was skipped, with its record. The fault is nil for a record
+// of [Injector.RecordStop]. tb may be nil.
 func (tb *Table) All(yield func(Fault, world.FaultRecord) bool) {
 	for _, w := range tb.begun() {
 		if !yield(w.Fault, w.snapshot()) {

@@ -246,7 +246,8 @@ func (d *disaster) failStores() {
 		d.Observer.Placement.Disabled = true
 	}
 	for _, n := range d.failed {
-		d.Act(DisasterVariant, "permanently cuts the power of %s", phrase.Store(n))
+		what := phrase.Format("permanently cuts the power of %s", phrase.Store(n))
+		d.Step.Injector().RecordStop(state.NewAction(DisasterVariant, d.Action, what), n)
 		err := d.Cluster.FailStore(n)
 		d.Must(err, "fail %s", phrase.Store(n))
 	}

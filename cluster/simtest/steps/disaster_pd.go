@@ -12,6 +12,7 @@ import (
 	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/state"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/xslices"
@@ -126,7 +127,8 @@ func (l *pdLoss) strike() {
 		}
 	}
 	wiped := xslices.Filter(members, func(n world.NodeID) bool { return n != l.spared })
-	l.Act(DisasterVariant, "stops PD, and wipes the disks of %s", l.Mention(wiped...))
+	what := phrase.Format("stops PD, and wipes the disks of %s", l.Mention(wiped...))
+	l.Step.Injector().RecordStop(state.NewAction(DisasterVariant, l.Action, what), members...)
 	l.Observer.Members.AllowRestartedGroups()
 	err := l.Cluster.LosePD(l.spared)
 	l.Must(err, "lose PD's data")

@@ -196,7 +196,7 @@ func TestFaultExplainsOrderlyExitWithServices(t *testing.T) {
 	m.classifyExit("exit status 1", false)
 	m.classifyExit("signal: aborted", false)
 	quiet := s.Supervisor.incidentsOfNodes(nil)
-	faulted := s.Supervisor.incidentsOfNodes([]world.FaultRecord{{}})
+	faulted := s.Supervisor.incidentsOfNodes([]world.FaultRecord{{Fault: "kill store(2)"}})
 	upgraded := s.Supervisor.incidentsOfNodes([]world.FaultRecord{{Variant: UpgradeVariant, Fault: "upgrade store(2)"}})
 	require.Empty(t, upgraded[0].cause)
 	require.Empty(t, quiet[0].cause)

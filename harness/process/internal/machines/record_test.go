@@ -132,7 +132,7 @@ func TestRecordMatchesTrueState(t *testing.T) {
 func checkRecord(t *testing.T, seed uint64) {
 	idle, _ := fake.NewNetwork()
 	net := &observedNetwork{Network: idle}
-	p := goroutineProc{now: fake.Clock()}
+	p := &goroutineProc{now: fake.Clock()}
 	s := prepare(t, Config{
 		Adapter: &replaceableAdapter{},
 		Nodes:   3,
@@ -144,7 +144,7 @@ func checkRecord(t *testing.T, seed uint64) {
 		},
 	}, p.now)
 	s.cfg.Disks = true // only now, so that no real disk is created
-	s.run.GoFault = func(f func(world.Proc)) { go f(p) }
+	s.run.GoFault = func(f func(world.Proc)) { go f(&goroutineProc{now: p.now}) }
 	s.Supervisor.keepsSurvivors.Store(seed%2 == 0)
 	s.ready.Store(true)
 	require.NoError(t, s.Start())
