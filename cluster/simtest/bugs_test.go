@@ -44,16 +44,26 @@ func TestEveryBugIsDescribed(t *testing.T) {
 func TestBugsPage(t *testing.T) {
 	t.Parallel()
 	tables := map[string]string{}
+	missed := "| bug | reason |\n|-|-|\n"
 	for _, b := range bugs.All() {
-		tables[path.Dir(b.Files[0])] += fmt.Sprintf("| `%s` | %s | `-workload=%s -nemesis=%s` | %s | %s |\n",
-			b.Name, b.Defect, b.Workload, b.Nemesis, path.Base(b.Files[0]), linkifyIssues(b.Origin))
+		finder := fmt.Sprintf("`%s`", strings.Join(b.Checks, "` or `"))
+		if b.Test != "" {
+			finder = fmt.Sprintf("the test `%s`", b.Test)
+		} else if b.Missed != "" {
+			finder = "[nothing](#bugs-that-nothing-finds)"
+			missed += fmt.Sprintf("| `%s` | %s |\n", b.Name, testutil.Sentence(b.Missed))
+		}
+		tables[path.Dir(b.Files[0])] += fmt.Sprintf("| `%s` | %s | `-workload=%s -nemesis=%s` | %s | %s | %s |\n",
+			b.Name, b.Defect, b.Workload, b.Nemesis, finder, path.Base(b.Files[0]), linkifyIssues(b.Origin))
 	}
+	const page = "../../docs/reference/planted-bugs.md"
+	testutil.CheckSection(t, page, "missed", missed, *rewrite)
 	var text strings.Builder
 	for _, dir := range slices.Sorted(maps.Keys(tables)) {
-		fmt.Fprintf(&text, "### %s\n\n| bug | defect | flags that find it | file | origin |\n|-|-|-|-|-|\n%s\n",
+		fmt.Fprintf(&text, "### %s\n\n| bug | defect | flags | found by | file | origin |\n|-|-|-|-|-|-|\n%s\n",
 			dir, tables[dir])
 	}
-	testutil.CheckSection(t, "../../docs/reference/planted-bugs.md", "bugs", text.String(), *rewrite)
+	testutil.CheckSection(t, page, "bugs", text.String(), *rewrite)
 }
 
 var issueRef = regexp.MustCompile(`([\w.-]+/([\w.-]+))#(\d+)`)

@@ -24,6 +24,14 @@ type Bug struct {
 	Workload string
 	// Nemesis is the corresponding value of -nemesis.
 	Nemesis string
+	// Checks names the checks that find the bug in runs with those flags. At least one of them fails.
+	// A bug has exactly one of Checks, Test and Missed.
+	Checks []string
+	// Test names a test that finds a bug which runs seldom or never find: a directory and a function,
+	// as in "system/store TestScripts". It may select a subtest.
+	Test string
+	// Missed explains why neither runs nor tests reliably find the bug.
+	Missed string
 	// Origin lists public reports of similar bugs, as owner/repository#number or as URLs. It is ""
 	// if none is known.
 	Origin string
@@ -46,7 +54,7 @@ func All() (all []Bug) {
 }
 
 // parseBug parses the header and file names of a bug file. The worker's build validates the rest.
-// A header line has the form "key: value", such as "workload: txn".
+// A header line has the form "key: value", such as "workload: txn". Only "check" may be repeated.
 func parseBug(name, text string) Bug {
 	b := Bug{Name: name}
 	fields := map[string]*string{
@@ -54,6 +62,8 @@ func parseBug(name, text string) Bug {
 		"symptom":  &b.Symptom,
 		"workload": &b.Workload,
 		"nemesis":  &b.Nemesis,
+		"test":     &b.Test,
+		"missed":   &b.Missed,
 		"origin":   &b.Origin,
 	}
 	for line := range strings.Lines(text) {
@@ -61,6 +71,10 @@ func parseBug(name, text string) Bug {
 		key, value, _ := strings.Cut(line, ": ")
 		if field := fields[key]; field != nil {
 			*field = value
+			continue
+		}
+		if key == "check" {
+			b.Checks = append(b.Checks, value)
 			continue
 		}
 		// The lines of a code change are indented or marked, so any other line names a file.
