@@ -153,7 +153,7 @@ func (r saboteur) repeatIDs(client world.NodeID) {
 func TestChecksOfPD(t *testing.T) {
 	// The step only marks the start of the clients.
 	const load = "generated-calls"
-	runSabotages(t, scenario{duration: 2 * time.Second, plan: "during " + load + " only()"}, []sabotage{
+	runSabotages(t, scenario{duration: time.Second, plan: "during " + load + " only()"}, []sabotage{
 		{check: "PD allocates an ID twice", do: func(r saboteur) { r.repeatIDs(cluster.ProbeNode) }},
 		{check: "PD's timestamps regress", do: func(r saboteur) { r.forgeTimestamps(1) }},
 		{check: "PD's timestamps run ahead of the clock", before: load, do: func(r saboteur) {
@@ -176,7 +176,7 @@ func TestChecksOfPD(t *testing.T) {
 			r.every(time.Second, func(p world.Proc) { _, _ = r.Cluster.Order(p, transfer) })
 			r.every(10*time.Millisecond, func(world.Proc) {
 				for _, o := range r.Cluster.PD().Operators() {
-					o.Timeout = 24 * time.Hour
+					o.Timeout = 365 * 24 * time.Hour
 				}
 			})
 		}},

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -134,4 +136,43 @@ func TestRunsReachEveryFault(t *testing.T) {
 		// The store's clients get the more precise net/interrupt in place of net/client.
 		require.True(t, runsWith[v.Name] > 0 || v.Name == "net/client", "%s never took effect", v.Name)
 	}
+}
+
+// checkRow matches the name in a row of the reference of the checks.
+var checkRow = regexp.MustCompile("(?m)^\\| `(.+?)` \\|")
+
+// TestRunsReachEveryCheck checks that some run evaluates each check of the built-in store. It takes their
+// names from the reference, because a summary may omit a check that was not evaluated.
+func TestRunsReachEveryCheck(t *testing.T) {
+	testutil.OnlyLong(t)
+	page, err := os.ReadFile("../../docs/reference/checks.md")
+	require.NoError(t, err)
+	_, section, _ := strings.Cut(string(page), "\n## The built-in store\n")
+	evaluations := map[string]uint64{}
+	for _, row := range checkRow.FindAllStringSubmatch(section, -1) {
+		evaluations[row[1]] = 0
+	}
+	require.NotEmpty(t, evaluations)
+
+	runs := 0
+	search := func(flags ...string) (unreached []string) {
+		code, stdout, stderr := ordeal(t, t.TempDir(), append([]string{"run", "-json", "-keep=0", "-shrink=0"}, flags...)...)
+		require.Equal(t, cli.ExitOK, code, stderr)
+		for line := range strings.Lines(stdout) {
+			runs++
+			var s harness.Summary
+			require.NoError(t, json.Unmarshal([]byte(line), &s))
+			for _, c := range s.Checks {
+				evaluations[c.Title] += c.Times
+			}
+		}
+		return xslices.Filter(slices.Sorted(maps.Keys(evaluations)), func(name string) bool { return evaluations[name] == 0 })
+	}
+	// The checks of balancing need stores that join, which no seed chooses.
+	unreached := search("-workload=register", "-nodes=5", "-joining-nodes=2", "-regions=16", "-seeds=3")
+	const seeds = 5
+	for seed := 1; len(unreached) > 0 && runs < reachRunsMax; seed += seeds {
+		unreached = search(fmt.Sprint("-seed=", seed), fmt.Sprint("-seeds=", seeds))
+	}
+	require.Empty(t, unreached, "none of %d runs has evaluated these checks", runs)
 }

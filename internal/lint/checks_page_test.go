@@ -189,23 +189,25 @@ func namedAndBreaks(n ast.Node) (name, description ast.Expr) {
 	return nil, nil
 }
 
-// TestChecksPage checks that the tables of docs/reference/checks.md match the source.
-func TestChecksPage(t *testing.T) {
-	t.Parallel()
-	s := newStringSource(t)
-	properties := fields("Title", "Text")
+// checksSection is a generated table of the reference of the checks.
+type checksSection struct {
+	name   string
+	column string
+	rows   descriptions
+}
+
+// properties matches the literals of checker.Property.
+var properties = fields("Title", "Text")
+
+// checksSections returns the tables that list checks and their anomalies.
+func checksSections(s stringSource) []checksSection {
 	const means, guarantee = "meaning", "guarantee that is violated"
-	for _, section := range []struct {
-		name   string
-		column string
-		rows   descriptions
-	}{
+	return []checksSection{
 		{"keys", means, s.documented("checker/anomaly/anomaly.go")},
 		{"objects", guarantee, s.collect(namedAndBreaks, "checker/objects")},
 		{"watches", guarantee, s.collect(calls("report"), "checker/objects")},
 		{"revisions", means, revisionAnomalies(s)},
 		{"runs", guarantee, s.collect(properties, "harness", "workloads")},
-		{"results", means, runResults(s)},
 		{"views", guarantee, s.collect(properties, "harness/process/...")},
 		{"etcd", guarantee, s.collect(properties, "harness/adapters/etcd")},
 		{"nats", guarantee, s.collect(properties, "harness/adapters/nats")},
@@ -213,7 +215,14 @@ func TestChecksPage(t *testing.T) {
 		{"pd", guarantee, s.collect(properties, "cluster/internal/pdcheck")},
 		{"phases", guarantee, s.collect(calls("NewCheck", "LivenessCheck"), "cluster/simtest/...")},
 		{"costs", "what is measured", s.collect(fields("title", "unit"), "cluster/simtest/...")},
-	} {
+	}
+}
+
+// TestChecksPage checks that the tables of docs/reference/checks.md match the source.
+func TestChecksPage(t *testing.T) {
+	t.Parallel()
+	s := newStringSource(t)
+	for _, section := range append(checksSections(s), checksSection{"results", "meaning", runResults(s)}) {
 		require.NotEmpty(t, section.rows, section.name)
 		testutil.CheckSection(t, checksPage, section.name, section.rows.table("name", section.column), *rewrite)
 	}
