@@ -49,7 +49,7 @@ func TestIssueFollowsShrinking(t *testing.T) {
 	sum.Schedule = small.Schedule
 	require.NoError(t, Runner{}.Record(small, sum))
 	require.NoError(t, UpdateReport(c.Out, func(d *report.Data) { d.Shrunk = &report.Link{} }))
-	for _, want := range []string{"power of all stores at once", "-seed=7", "shrunk/summary.json", "ordeal replay ."} {
+	for _, want := range []string{"power of all nodes at once", "-seed=7", "shrunk/summary.json", "ordeal replay ."} {
 		require.Contains(t, read(IssueFile), want)
 		require.Contains(t, read(ReportFile), want)
 	}

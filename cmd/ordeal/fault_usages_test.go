@@ -96,7 +96,7 @@ func TestCrashOnNewLeaderOfRegions(t *testing.T) {
 	schedule, err := nemesis.ParseSchedule("+0.000s for 1.000s crash-on new-leader all process")
 	require.NoError(t, err)
 	summary := matrix.run(schedule, time.Second)
-	require.Len(t, summary.Faults, 1)
+	require.Equal(t, 1, summary.Attempted())
 	require.Empty(t, summary.Faults[0].Skipped)
 }
 

@@ -23,7 +23,9 @@ import (
 	"ordeal/harness/process"
 	"ordeal/harness/process/command"
 	"ordeal/internal/testutil"
+	"ordeal/internal/xslices"
 	"ordeal/workloads"
+	"ordeal/world"
 )
 
 // The test binary acts as the test, the user's command or the system under test, depending on these
@@ -367,8 +369,9 @@ func TestStopsAndDamage(t *testing.T) {
 	require.Equal(t, cli.ExitOK, code, "%s", text)
 	s, err := harness.ReadSummary(filepath.Join(out, "register-1"))
 	require.NoError(t, err)
-	require.Equal(t, "sent 1 command, most recently to n1", s.Faults[1].Evidence)
-	require.Regexp(t, "^n1 stopped(; n.*)?$", s.Faults[2].Evidence)
+	injected := xslices.Filter(s.Faults, world.FaultRecord.IsFault)
+	require.Equal(t, "sent 1 command, most recently to n1", injected[1].Evidence)
+	require.Regexp(t, "^n1 stopped(; n.*)?$", injected[2].Evidence)
 	log, err := os.ReadFile(filepath.Join(out, "register-1", "n2.log"))
 	require.NoError(t, err)
 	require.Regexp(t, `(?s)flipped up to \d+ bits? at byte \d of 6 in log.meta`+
