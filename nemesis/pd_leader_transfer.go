@@ -36,7 +36,7 @@ var pdTransfers = Variant{
 		},
 	},
 	precondition:     func(o Options) bool { return o.PDs > 1 },
-	preconditionText: "2 members of the placement driver, but there is only 1",
+	preconditionText: "2 members of PD or another service, but there is only 1",
 }
 
 var pdMemberChanges = Variant{
