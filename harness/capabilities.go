@@ -23,6 +23,8 @@ var capabilities = []reflect.Type{
 	reflect.TypeFor[target.Disks](),
 	reflect.TypeFor[target.Clocks](),
 	reflect.TypeFor[target.PDMembers](),
+	reflect.TypeFor[target.AdminCommands](),
+	reflect.TypeFor[target.Described](),
 	reflect.TypeFor[known.Documenter](),
 	reflect.TypeFor[Reporter](),
 	reflect.TypeFor[Aborter](),

@@ -99,7 +99,7 @@ func TestCorruptRunDirectories(t *testing.T) {
 func TestReportCountsSkippedFaults(t *testing.T) {
 	t.Parallel()
 	c := harness.Config{System: toy{}, Duration: time.Second, Clients: 1, Out: t.TempDir()}
-	s, err := harness.Run(c.WithSchedule("+0.1s for 0.5s kill store(2)\n+0.2s for 0.1s kill store(2)"))
+	s, err := harness.Run(c.WithSchedule("+0.1s for 0.5s kill store(2)\n+0.2s for 0.1s pause store(2)"))
 	require.NoError(t, err)
 	require.Contains(t, s.String(), "1 of 1 faults took effect")
 	page, err := os.ReadFile(filepath.Join(c.Out, harness.ReportFile))

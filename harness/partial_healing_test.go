@@ -176,7 +176,7 @@ func TestPartialHealing(t *testing.T) {
 func TestMissedLimitOnlyWarnsUnlessDeclared(t *testing.T) {
 	t.Parallel()
 	s := healPartially(t, &replicated{quirk: writesNeedAll, undeclared: "Declare election."}, "" /* out */)
-	require.Equal(t, checker.OK, s.Verdict)
+	require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
 	require.Regexp(t, `^healthy majority does not serve: no writes succeeded .* n\d was down.* Declare election\.$`, s.Warnings[0])
 }
 

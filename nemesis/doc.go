@@ -3,7 +3,7 @@
 //
 // # Targets
 //
-// Package [ordeal/nemesis/target] describes a system by its nodes and its optional capabilities. A fault
+// Package nemesis/target describes a system by its nodes and its optional capabilities. A fault
 // that needs a capability which the target lacks is skipped, and the reason is recorded.
 //
 //	schedule := nemesis.Generate(rng, nemesis.All(), 30*time.Second, stores, nemesis.OptionsFor(system))

@@ -308,7 +308,11 @@ func holdMessages(t target.Target, what target.MessageSelector) target.MessageHo
 // ends.
 func impairDisk(t target.Target, n world.NodeID, f world.DiskFault) error {
 	disks := capability[target.Disks](t)
-	if f.CausesErrors() || (f.Stalls && has[target.Processes](t)) {
+	mayStop := f.CausesErrors() && !f.Low
+	if has[target.Processes](t) { // a process has no reserved space, and may give up on a stalled disk
+		mayStop = f.CausesErrors() || f.Stalls
+	}
+	if mayStop {
 		addRisk(t, risk{nodes: []world.NodeID{n}, causes: []target.StopCause{target.StopByItself}, keepsDown: true})
 	}
 	set := func(all []world.DiskFault) error {
