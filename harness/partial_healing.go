@@ -15,7 +15,7 @@ import (
 	"ordeal/world"
 )
 
-// The step partial-healing checks that a healthy majority serves; see docs/decisions/partial-healing.md.
+// The step partial-healing checks that a healthy majority serves; see docs/decisions/verdicts.md.
 //
 //  1. The clients show which requests succeed without any fault.
 //  2. A minority gets a fault, which it keeps until the end of the step. It may have had that fault before.

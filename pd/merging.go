@@ -11,7 +11,7 @@ import (
 // The zero value disables merging.
 //
 // Merging is never persisted. The leader's configuration applies, whatever policy an earlier leader
-// has stored. See docs/decisions/merges.md.
+// has stored. See docs/decisions/regions.md.
 type Merging struct {
 	// RegionBytesMax is the size, in bytes of keys and values, up to which a region is merged into
 	// a neighbor. Zero disables merging.

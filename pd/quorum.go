@@ -18,7 +18,7 @@ import (
 //     raft a change takes effect when it is applied, so members with different lists could
 //     otherwise deny each other their votes forever.
 //
-// docs/decisions/pd-group.md explains why a majority that has kept its disks always elects a
+// docs/decisions/pd.md explains why a majority that has kept its disks always elects a
 // leader.
 
 // queryAfterElections is the number of election timeouts without a leader after which a member

@@ -12,7 +12,7 @@ import (
 // A store that skips a precondition often does damage only after further faults. The files
 // precondition*.go therefore check each decision when it is made. They keep their own model of the
 // replicas, and share no logic with the store's guards. Where the model cannot know what a leader
-// knows, it assumes the best case. See docs/decisions/preconditions.md.
+// knows, it assumes the best case. See docs/decisions/invariants.md.
 
 // preconditions is the model against which decisions are checked.
 type preconditions struct {

@@ -1,5 +1,5 @@
 // Package diskhealth decides whether a node's disk is much slower than those of its peers. Stores and
-// PD's members use it to give up their leadership; see docs/decisions/disk-failures.md.
+// PD's members use it to give up their leadership; see docs/decisions/storage.md.
 //
 // # The measure
 //

@@ -13,7 +13,7 @@ import (
 // or compaction without a pause, and it cannot continue after a failed write of its manifest.
 //
 // The node therefore stops inside the failed operation, before Pebble sees the error. To Pebble
-// that is a crash, from which it recovers. See docs/decisions/file-errors.md.
+// that is a crash, from which it recovers. See docs/decisions/storage.md.
 
 // failStopFS is the file system of Pebble. It stops the node when the disk fails an operation.
 //

@@ -13,7 +13,7 @@
 // version at different log positions, so the entry itself must select the behavior.
 //
 // The file testdata/vN.txt freezes the formats of version N. CONTRIBUTING.md lists the steps of a
-// change, and docs/decisions/cluster-versions.md gives the reasons for the design.
+// change, and docs/decisions/regions.md gives the reasons for the design.
 package version
 
 import (

@@ -6,8 +6,8 @@ import (
 )
 
 // Bugs cluster at the ends of a range, which a uniform choice from a large range almost never
-// yields. The functions in this file make the ends frequent. docs/decisions/extremes.md lists their
-// uses.
+// yields. The functions in this file make the ends frequent. docs/decisions/faults.md gives the
+// reasons.
 
 // The relative frequencies of the results of Fraction.
 const (

@@ -1,6 +1,6 @@
 // Package recovery removes failed stores from a cluster, and makes the regions that have lost their
 // majority serve again. Like TiKV's online unsafe recovery, it gives up the writes that only the
-// failed stores had. docs/decisions/disaster-recovery.md gives the reasons for the design.
+// failed stores had. docs/decisions/pd.md gives the reasons for the design.
 //
 // # Protocol
 //

@@ -14,7 +14,7 @@ import (
 )
 
 // One budget covers a store's calls, from before a request is read until its response has been
-// written to the socket; see docs/decisions/memory-budget.md. Only the goroutines of streams and
+// written to the socket; see docs/decisions/server.md. Only the goroutines of streams and
 // calls wait for it, never the store's actor.
 
 // poolID identifies a part of the budget. The holder of bytes in one pool waits only for later

@@ -23,7 +23,7 @@ import (
 //
 // No key is confirmed if the load is on a single key, or if it moves, as with ascending keys. The
 // number of splits is bounded under any load: once a store has two equally busy regions, neither
-// has most of its load. See docs/decisions/splits.md.
+// has most of its load. See docs/decisions/regions.md.
 
 const (
 	// loadSamples is the number of keys in a sample.

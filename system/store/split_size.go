@@ -315,7 +315,7 @@ func (s *splits) splitBySize(p *peer) {
 //  3. The turn that completes the scan requests the split.
 //  4. If the region still reaches one and a half times its limit, it rejects writes for a while.
 //
-// See docs/decisions/splits.md.
+// See docs/decisions/regions.md.
 
 // scanPace is the number of bytes that a scan may read for each byte written to its region.
 const scanPace = 16
