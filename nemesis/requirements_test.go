@@ -219,7 +219,9 @@ func TestTargetsWithFewCapabilities(t *testing.T) {
 				require.NotEmpty(t, own)
 				for _, r := range Run(f.p, system, own, time.Minute, nil) {
 					require.NotContains(t, r.Skipped, "not available", "generated %v", r.Fault)
-					require.NotContains(t, r.Skipped, "does not exist", "generated %v", r.Fault)
+					if len(f.lost) == 0 {
+						require.NotContains(t, r.Skipped, "does not exist", "generated %v", r.Fault)
+					}
 					took[r.Variant] = took[r.Variant] || r.TookEffect
 				}
 				foreign := generateSeed(seed, 5, "crashA", "crashInSnapshot")

@@ -270,7 +270,10 @@ func (m *Minority) DisturbQuorum(p world.Proc, action int, d time.Duration) (res
 	if !has[target.Processes](t) {
 		faults = append(faults, SeparationFromPD(t, storesOf(t)...))
 	}
-	faults = filter(faults, m.in.CanInject)
+	// A fault of another kind than the minority's tests more, and adds no recovery to the limit after a kill.
+	faults = filter(faults, func(f Fault) bool {
+		return m.in.CanInject(f) && (m.fault == nil || FamilyOf(VariantOf(f)) != FamilyOf(VariantOf(m.fault)))
+	})
 	if len(faults) == 0 {
 		return false
 	}
