@@ -108,7 +108,7 @@ func (g *generator) fault(v Variant) Fault {
 // allows reports whether the selection permits f, the target supports it, and the run does not omit it.
 func (g *generator) allows(f Fault) bool {
 	omitted := g.noExits && endsProcess(f)
-	return !omitted && g.selection.Permits(f) && g.opts.unsupportedReason(f) == ""
+	return !omitted && g.selection.permits(f) && g.opts.unsupportedReason(f) == ""
 }
 
 // durationRange returns the range of durations for a fault.

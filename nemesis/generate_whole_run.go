@@ -109,7 +109,7 @@ const (
 // perhaps for the start of the system. It returns p itself unless net/link is selected and the target
 // has [target.Interception]. The choices depend only on the seed, so the other faults are the same without them.
 func (p Plan) WithUnreliableNetwork(seed uint64, selection Selection, duration time.Duration, opts Options) Plan {
-	if !selection.Permits(usualNetwork) || !opts.supports(needInterception) || duration <= 0 {
+	if !selection.permits(usualNetwork) || !opts.supports(needInterception) || duration <= 0 {
 		return p
 	}
 	rng := rand.New(rand.NewPCG(seed, unreliableStream))
@@ -236,7 +236,7 @@ func randomInterruption(g *generator) Fault {
 	if !g.opts.Light {
 		events = append(events, eventTransfer, eventSplit, eventSplit, eventSplit, eventMerge, eventMerge, eventConfChange)
 	}
-	events = filter(events, func(e clientEvent) bool { return g.selection.Permits(interruptFault{Call: f.Call, Event: e}) })
+	events = filter(events, func(e clientEvent) bool { return g.selection.permits(interruptFault{Call: f.Call, Event: e}) })
 	f.Event = events[g.rng.IntN(len(events))]
 	if f.Event == noEvent || f.Call == lateRequest || xrand.OneIn(g.rng, interruptionWaitOdds) {
 		f.Wait = g.logUniform(time.Millisecond, interruptionWaitMax)

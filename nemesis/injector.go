@@ -84,7 +84,7 @@ func (i Injection) Heal(p world.Proc) error {
 
 // CanInject reports whether the step permits f, and the target supports f. f may be nil.
 func (in *Injector) CanInject(f Fault) bool {
-	return f != nil && in.Step.selection().Permits(f) && Missing(f, in.target) == ""
+	return f != nil && in.Step.selection().permits(f) && Missing(f, in.target) == ""
 }
 
 // Inject injects a fault as the step's action with the given number, which may be 0. A fault with a

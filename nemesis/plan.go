@@ -144,7 +144,7 @@ func (p Plan) Without(omitted Selection) Plan {
 	isKept := func(e Entry) bool { return !omitted.Includes(VariantOf(e.Fault)) }
 	less := Plan{Start: filter(p.Start, isKept), Schedule: filter(p.Schedule, isKept)}
 	for _, step := range p.Steps {
-		step.Nemesis = step.selection().Filter(func(v Variant) bool { return !omitted.has(v) })
+		step.Nemesis = step.selection().filter(func(v Variant) bool { return !omitted.has(v) })
 		step.Schedule = filter(step.Schedule, isKept)
 		less.Steps = append(less.Steps, step)
 	}

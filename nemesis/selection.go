@@ -13,7 +13,7 @@ import (
 // Selection is a set of variants, and an upper bound on the faults of a run or a step. Each element
 // names a variant, or a family with all of its variants.
 //
-// [Selection.Permits] defines the bound. The generator of schedules and the [Injector] of steps ask it
+// The method permits defines the bound. The generator of schedules and the [Injector] of steps ask it
 // about each fault.
 type Selection []string
 
@@ -24,7 +24,7 @@ const allWord = "all"
 func All() Selection { return xslices.Map(allFamilies, func(f Family) string { return f.Name }) }
 
 // ParseSelection parses "all", "none" or a comma-separated list of families and variants. The result is
-// like that of Filter, so the order of the list does not affect a seed's schedule.
+// like that of filter, so the order of the list does not affect a seed's schedule.
 func ParseSelection(list string) (Selection, error) {
 	switch strings.TrimSpace(list) {
 	case allWord:
@@ -43,7 +43,7 @@ func ParseSelection(list string) (Selection, error) {
 	if err := named.Check(); err != nil {
 		return nil, err
 	}
-	return All().Filter(named.has), nil
+	return All().filter(named.has), nil
 }
 
 // replacements maps the families of earlier builds to what replaces them.
@@ -125,9 +125,9 @@ func (s Selection) Includes(name string) bool {
 	return includes(allVariants, name) && s.has(Variant{Name: name})
 }
 
-// Filter returns the selected variants that satisfy keep. The result is not nil, is in the order of
+// filter returns the selected variants that satisfy keep. The result is not nil, is in the order of
 // [Families], and has the name of a family in place of all of its variants.
-func (s Selection) Filter(keep func(Variant) bool) Selection {
+func (s Selection) filter(keep func(Variant) bool) Selection {
 	kept := Selection{}
 	isKept := func(v Variant) bool { return s.has(v) && keep(v) }
 	for _, f := range allFamilies {
@@ -140,8 +140,8 @@ func (s Selection) Filter(keep func(Variant) bool) Selection {
 	return kept
 }
 
-// Intersect returns the variants that both selections have, as Filter does.
-func (s Selection) Intersect(other Selection) Selection { return s.Filter(other.has) }
+// Intersect returns the variants that both selections have, as filter does.
+func (s Selection) Intersect(other Selection) Selection { return s.filter(other.has) }
 
 // NameFor returns the name under which a variant's faults are counted: its own if the selection lists
 // it separately, and otherwise that of its family.
@@ -161,15 +161,15 @@ func (s Selection) Available(stores int, o Options) (available Selection, reason
 			reasons = append(reasons, name+" "+variants[0].Unavailable(stores, o))
 		}
 	}
-	return s.Filter(isAvailable), reasons
+	return s.filter(isAvailable), reasons
 }
 
-// Permits reports whether the variant of a fault is selected, and so are those of all of its parts.
-func (s Selection) Permits(f Fault) bool {
+// permits reports whether the variant of a fault is selected, and so are those of all of its parts.
+func (s Selection) permits(f Fault) bool {
 	f = unwrapWhen(f)
 	v := formOf(f).variant
 	isAwait := v.Name == conditionsName // it injects nothing
-	return (isAwait || s.has(*v)) && !slices.ContainsFunc(partsOf(f), func(part Fault) bool { return !s.Permits(part) })
+	return (isAwait || s.has(*v)) && !slices.ContainsFunc(partsOf(f), func(part Fault) bool { return !s.permits(part) })
 }
 
 // partsOf returns an example of each fault that a composite fault adds to what its own variant does.

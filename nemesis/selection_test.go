@@ -89,7 +89,7 @@ func generateAll(seed uint64, s Selection) (all Schedule) {
 }
 
 // TestSelectionIsAnUpperBound tests each family and each variant alone, and random sets of them. It also
-// examines the texts of the faults, so that it does not rely on Permits alone.
+// examines the texts of the faults, so that it does not rely on permits alone.
 func TestSelectionIsAnUpperBound(t *testing.T) {
 	t.Parallel()
 	evidence := map[string]*regexp.Regexp{
@@ -108,7 +108,7 @@ func TestSelectionIsAnUpperBound(t *testing.T) {
 				s = append(s, names[rng.IntN(len(names))])
 			}
 			for _, e := range generateAll(rng.Uint64(), s) {
-				require.True(t, s.Includes(VariantOf(e.Fault)) && s.Permits(e.Fault), "%v: %v", s, e)
+				require.True(t, s.Includes(VariantOf(e.Fault)) && s.permits(e.Fault), "%v: %v", s, e)
 				text := Text(e.Fault)
 				for family, pattern := range evidence {
 					require.False(t, pattern.MatchString(text) && len(s.Intersect(Selection{family})) == 0, "%v: %v", s, e)

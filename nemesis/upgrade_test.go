@@ -168,7 +168,7 @@ func TestFinishUpgrade(t *testing.T) {
 // performs every generated step.
 func TestRollout(t *testing.T) {
 	t.Parallel()
-	others := All().Filter(func(f Variant) bool { return f.Name != upgrades.Name })
+	others := All().filter(func(f Variant) bool { return f.Name != upgrades.Name })
 	for _, rule := range []target.Rollbacks{target.RollbackNever, target.RollbackMixed, target.RollbackAlways} {
 		rollbacks, complete := 0, 0
 		for seed := range uint64(40) {

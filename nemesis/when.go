@@ -316,7 +316,7 @@ func (g *generator) triggeredFault() Fault {
 // chooseSelected generates a fault with one of the options. It prefers one that the selection permits.
 func (g *generator) chooseSelected(options ...option[func() Fault]) (f Fault) {
 	for range faultTries {
-		if f = choose(g, options...)(); g.selection.Permits(f) {
+		if f = choose(g, options...)(); g.selection.permits(f) {
 			break
 		}
 	}
