@@ -40,6 +40,14 @@ func (r *StepRun) Record(f world.FaultRecord) (end func(outcome checker.Outcome,
 	return r.log.add(r.attribute(f))
 }
 
+// RecordStop is like Record, for an action that is about to stop nodes. The record shows for how long each
+// of them is down.
+func (r *StepRun) RecordStop(f world.FaultRecord, nodes ...world.NodeID) {
+	if r.injector != nil {
+		r.Injector().RecordStop(f, nodes...)
+	}
+}
+
 // RecordLater is for a step with so many actions that describing all of them would slow down each
 // run. list returns them with their times. It is called after the system has stopped, and only if the
 // run is not OK or writes a report. These actions must not be faults, because they are not counted.

@@ -113,8 +113,8 @@ func (in *Injector) Inject(p world.Proc, action int, f Fault) Injection {
 }
 
 // RecordStop records an action with which the step is about to stop nodes by itself, as a disaster does.
-// Nothing undoes it, and each node counts as down until it starts again. r needs a Variant and a
-// Description.
+// Nothing undoes it, and each node counts as down from its next stop until it starts again. r needs a
+// Description, and a Variant if it is a fault.
 func (in *Injector) RecordStop(r world.FaultRecord, nodes ...world.NodeID) {
 	tb := in.table
 	step, _ := target.As[StepPosition](in.target)
@@ -125,10 +125,12 @@ func (in *Injector) RecordStop(r world.FaultRecord, nodes ...world.NodeID) {
 		w.end(Evidence{TookEffect: true}, nil)
 		tb.rows = append(tb.rows, w)
 		for _, n := range nodes {
-			down := w.beginImpairment(subject{kind: world.NodeDown, node: n})
-			tb.outages = append(tb.outages, &outage{owner: w, node: n, outlasts: true, impairment: down})
+			tb.outages = append(tb.outages, &outage{owner: w, node: n, outlasts: true})
 		}
 	})
+	for _, n := range without(nodes, upOnly(in.target, nodes)) {
+		tb.stopped(n, target.StopRequested)
+	}
 }
 
 // HealAll ends the active faults of the injector, the oldest first. Its error is like that of Heal.

@@ -67,5 +67,5 @@ func TestOnlyPDMemberDoesNotRestart(t *testing.T) {
 		require.NotPanics(t, r.PD.RotatePDLeader)
 	})
 	require.Equal(t, checker.FAIL, r.Verdict())
-	require.Contains(t, strings.Join(r.Summary().Reasons, "\n"), "restart node")
+	require.Contains(t, strings.Join(r.Summary().Reasons, "\n"), "restart pd1")
 }

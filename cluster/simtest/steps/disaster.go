@@ -247,7 +247,7 @@ func (d *disaster) failStores() {
 	}
 	for _, n := range d.failed {
 		what := phrase.Format("permanently cuts the power of %s", phrase.Store(n))
-		d.Step.Injector().RecordStop(state.NewAction(DisasterVariant, d.Action, what), n)
+		d.Step.RecordStop(state.NewAction(DisasterVariant, d.Action, what), n)
 		err := d.Cluster.FailStore(n)
 		d.Must(err, "fail %s", phrase.Store(n))
 	}

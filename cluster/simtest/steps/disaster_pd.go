@@ -128,7 +128,7 @@ func (l *pdLoss) strike() {
 	}
 	wiped := xslices.Filter(members, func(n world.NodeID) bool { return n != l.spared })
 	what := phrase.Format("stops PD, and wipes the disks of %s", l.Mention(wiped...))
-	l.Step.Injector().RecordStop(state.NewAction(DisasterVariant, l.Action, what), members...)
+	l.Step.RecordStop(state.NewAction(DisasterVariant, l.Action, what), members...)
 	l.Observer.Members.AllowRestartedGroups()
 	err := l.Cluster.LosePD(l.spared)
 	l.Must(err, "lose PD's data")

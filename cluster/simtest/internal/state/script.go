@@ -340,9 +340,7 @@ func (sc Script) Heal() { sc.Must(sc.Step.Injector().HealAll(instant{world: sc.W
 func (sc Script) PowerCycle(n world.NodeID) {
 	p := instant{world: sc.World}
 	err := sc.Step.Injector().Inject(p, sc.Action, nemesis.PowerLoss(sc.Cluster, n)).Heal(p)
-	if !sc.Cluster.Up(n) { // otherwise the error concerns another node that was down
-		sc.Must(err, "restart %s", sc.Mention(n))
-	}
+	sc.Must(err, "power cycle")
 }
 
 // instant is the proc of a fault that takes no time. Its other methods panic.

@@ -291,10 +291,11 @@ func (q *quietChecks) notRecovered(text string, err error) error {
 // noVariant is the variant of an action that is no fault, such as a repair.
 const noVariant = ""
 
-// note records that the step is about to stop or start nodes. text begins with a verb.
+// note records that the step is about to stop nodes. text begins with a verb.
 func (q *quietChecks) note(variant, text string, nodes ...*machines.Machine) {
 	q.suite.cluster.NoteDisturbance()
-	q.step.Record(world.FaultRecord{Variant: variant, Description: text, Nodes: machines.IDsOf(nodes)})
+	ids := machines.IDsOf(nodes)
+	q.step.RecordStop(world.FaultRecord{Variant: variant, Description: text, Nodes: ids}, ids...)
 }
 
 // stopVariant returns the variant in whose name the step stops nodes.
