@@ -69,7 +69,7 @@ func TestWrongResultsFailTheirChecks(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ workload, bug, check, anomaly string }{
 		{workload: "scan", bug: "reverses scans", check: checker.ScanForm, anomaly: anomaly.MalformedScan},
-		{workload: "churn", bug: "rejects a deletion halfway", check: "a rejected range deletion partly takes effect"},
+		{workload: "scan", bug: "rejects a deletion halfway", check: "a rejected range deletion partly takes effect"},
 		{workload: "txn", bug: "omits values", check: "incomplete response to a transaction"},
 		{workload: "pipeline", bug: "reorders commands", check: "the commands of a pipeline take effect out of order"},
 	} {

@@ -338,8 +338,6 @@ func TestAnomalies(t *testing.T) {
 	next := func(kind checker.OpKind, revision int64) checker.Op {
 		return checker.Op{ID: 2, Kind: kind, Key: "y", Revision: revision, Invoke: 3, Return: 4, Outcome: checker.Ok}
 	}
-	refused := next(checker.Get, 0)
-	refused.Outcome = checker.Failed
 	for _, c := range []struct {
 		anomaly string
 		next    Op
@@ -347,7 +345,7 @@ func TestAnomalies(t *testing.T) {
 		{next: Op{Op: next(checker.Put, 6), HasRevision: true}},
 		{anomaly: "revision reused", next: Op{Op: next(checker.Put, 5), HasRevision: true}},
 		{anomaly: "inconsistent revisions", next: Op{Op: next(checker.Get, 5), HasRevision: true, AsOf: 6}},
-		{anomaly: "revision wrongly refused", next: Op{Op: refused, AsOf: 5, Compacted: true}},
+		{anomaly: "revision wrongly refused", next: Op{Op: next(checker.Get, 0), AsOf: 5, Compacted: true}},
 	} {
 		result := Check([]Op{{Op: first, HasRevision: true}, c.next}, Store, checker.Options{})
 		if c.anomaly == "" {
