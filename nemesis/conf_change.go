@@ -2,9 +2,11 @@ package nemesis
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
+	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis/target"
 	"ordeal/world"
@@ -155,5 +157,391 @@ func randomConfChange(g *generator) Fault {
 	if f.Kind == AddReplica {
 		f.To = g.ordinal()
 	}
+	return f
+}
+
+// Retry parameters for changes that the cluster may not be ready for: a learner must catch up
+// before it is promoted, and a leader must step down before it is removed. Each attempt can take as
+// long as the target's command timeout.
+const (
+	changeTries = 3
+	changePause = 100 * time.Millisecond
+)
+
+// retryChange calls change until it succeeds, at most changeTries times.
+func retryChange(p world.Proc, change func() error) error {
+	err := change()
+	for try := 1; err != nil && try < changeTries; try++ {
+		p.Sleep(changePause)
+		err = change()
+	}
+	return err
+}
+
+// changePeer requests changes of the replica on one store in order, with retries, and stops at the
+// first failure. Each attempt rechecks that the change is safe, because PD may have changed the
+// region or a disk may have been corrupted in between.
+func changePeer(p world.Proc, t target.Target, region uint64, on world.NodeID, kinds ...target.PeerChangeKind) error {
+	for _, kind := range kinds {
+		err := retryChange(p, func() error {
+			if kind != target.MakeVoter {
+				if err := checkDemotion(t, region, on); err != nil {
+					return err
+				}
+			}
+			return capability[target.JointMembers](t).ChangePeers(p, region, []target.PeerChange{{Kind: kind, Store: on}}, false)
+		})
+		if err != nil {
+			return fmt.Errorf("%s of region %d on %s: %w", kind, region, NameOf(t, on), err)
+		}
+	}
+	return nil
+}
+
+// unsafeVotersReason returns the reason why a region must not be left with the given voters, or "".
+// A nemesis may make a region unavailable, but must not lose its data. Voters that are being
+// demoted do not count.
+func unsafeVotersReason(t target.Target, before target.Region, left []world.NodeID) string {
+	if why := corruptedStoreReason(t, before.ID, append(before.Stores(), left...)); why != "" {
+		return why
+	}
+	gone := without(before.Voters(), left)
+	left = without(left, before.StoresWhere(func(p target.Peer) bool { return p.Demoting }))
+	if len(left) < replicasMin {
+		return fmt.Sprintf("region %d has only %s", before.ID, Plural(uint64(len(before.Voters())), "replica"))
+	}
+	if up, quorum := len(upOnly(t, left)), len(left)/2+1; up < quorum {
+		why := fmt.Sprintf("region %d would lose its quorum, with only %d of %d replicas up", before.ID, up, len(left))
+		if len(gone) > 0 { // no voter is removed when a learner is replaced
+			why = fmt.Sprintf("without %s, %s", NameOf(t, gone[0]), why)
+		}
+		return why
+	}
+	return ""
+}
+
+// corruptedStoreReason returns a message that names a corrupted store among the given stores, or ""
+// if there is none. The stores are those that have or will get a replica of the region. A region
+// with such a store must not be changed, because it is unknown which replicas are lost until the
+// corruption is repaired.
+func corruptedStoreReason(t target.Target, region uint64, stores []world.NodeID) string {
+	for _, d := range unrepairedDamages(t) {
+		if slices.Contains(stores, d.Store) {
+			return fmt.Sprintf("the corruption on %s, which has or will get a replica of region %d, "+
+				"has not been repaired yet", NameOf(t, d.Store), region)
+		}
+	}
+	return ""
+}
+
+// checkDemotion returns an error if the region's replica on a store must remain a voter. It checks
+// the region's current state, which PD may have changed since the fault began.
+func checkDemotion(t target.Target, region uint64, on world.NodeID) error {
+	if r, ok := regionByID(t, region); ok && slices.Contains(r.Voters(), on) {
+		if why := unsafeVotersReason(t, r, without(r.Voters(), []world.NodeID{on})); why != "" {
+			return errors.New(why)
+		}
+	}
+	return nil
+}
+
+// membershipEvidence returns the evidence for a membership change. If wait is set, it waits for
+// conf_ver to increase by steps.
+func membershipEvidence(p world.Proc, t target.Target, before target.Region, steps uint64, wait bool) Evidence {
+	now, _ := awaitRegion(p, t, before.ID, wait, func(r target.Region) bool { return r.ConfVer >= before.ConfVer+steps })
+	if now.ConfVer <= before.ConfVer {
+		return withoutEffect("membership of %s did not change (still at conf_ver %d)",
+			phrase.Region(before.ID), before.ConfVer)
+	}
+	return withEffect("%s changed from %s to %s (conf_ver %d to %d)",
+		phrase.Region(before.ID), formatMembers(before, t), formatMembers(now, t), before.ConfVer, now.ConfVer)
+}
+
+// formatMembers formats the stores of the voters, followed by "+" and those of the learners.
+func formatMembers(r target.Region, t target.Target) string {
+	text := formatNodes(t, r.Voters())
+	if learners := without(r.Stores(), r.Voters()); len(learners) > 0 {
+		text += " + " + formatNodes(t, learners)
+	}
+	if r.Joint {
+		text += ", joint"
+	}
+	return text
+}
+
+var learners = Variant{
+	Name:      "conf-change/learner",
+	About:     "learners are added, promoted, demoted and removed",
+	weight:    2,
+	busy:      400 * time.Millisecond,
+	storesMin: 2,
+	traits:    needsSpareStore | changesReplicas,
+	needs:     []requirement{needRegions, needJointMembers},
+	generate:  randomLearner,
+	forms: []form{{
+		text:      "learner region({Region}) on({On}) {End:stays|removed|promoted|demoted}",
+		prototype: learnerFault{},
+		about:     "adds a learner and then keeps it, removes it, promotes it, or promotes, demotes and removes it",
+		step:      "adds a learner of {Region} on {On}; its fate: {End}",
+	}},
+}
+
+// learnerEnd is the last step in a learner's life cycle.
+type learnerEnd uint8
+
+// The possible life cycles. Each starts with the addition of the learner.
+const (
+	// learnerStays leaves the learner in the region.
+	learnerStays learnerEnd = iota + 1
+	// learnerRemoved removes it again.
+	learnerRemoved
+	// learnerPromoted makes it a voter.
+	learnerPromoted
+	// learnerDemoted makes it a voter, demotes it, and then removes it.
+	learnerDemoted
+)
+
+// learnerSteps lists the changes of each life cycle.
+var learnerSteps = map[learnerEnd][]target.PeerChangeKind{
+	learnerStays:    {target.MakeLearner},
+	learnerRemoved:  {target.MakeLearner, target.Drop},
+	learnerPromoted: {target.MakeLearner, target.MakeVoter},
+	learnerDemoted:  {target.MakeLearner, target.MakeVoter, target.MakeLearner, target.Drop},
+}
+
+// learnerFault adds a non-voting replica to a region.
+type learnerFault struct {
+	// Region is an index into the list of regions, modulo its length.
+	Region uint64
+	// On is an index into the running stores that have no replica of the region, modulo their
+	// number.
+	On uint64
+	// End selects the learner's life cycle.
+	End learnerEnd
+}
+
+// apply issues the commands in order and stops at the first failure. PD may undo any of them.
+func (f learnerFault) apply(p world.Proc, t target.Target) (Evidence, error) {
+	before := selectRegion(t, f.Region)
+	on := selectSpareStore(t, "On", before, f.On)
+	steps := learnerSteps[f.End]
+	err := changePeer(p, t, before.ID, on, steps...)
+	evidence := membershipEvidence(p, t, before, uint64(len(steps)), err == nil)
+	if evidence.TookEffect {
+		evidence.Text = fmt.Sprintf("learner on %s, %s", NameOf(t, on), evidence.Text)
+	}
+	return evidence, err
+}
+
+// randomLearner chooses among the life cycles uniformly.
+func randomLearner(g *generator) Fault {
+	end := learnerStays + learnerEnd(g.rng.IntN(len(learnerSteps)))
+	return learnerFault{Region: g.region(), On: g.ordinal(), End: end}
+}
+
+var jointChanges = Variant{
+	Name:      "conf-change/joint",
+	About:     "voters are replaced through a joint configuration",
+	weight:    3,
+	busy:      700 * time.Millisecond,
+	storesMin: 2,
+	traits:    needsSpareStore | changesReplicas,
+	lasts:     true,
+	needs:     []requirement{needRegions, needJointMembers},
+	generate:  randomJoint,
+	forms: []form{
+		{
+			text:      "joint region({Region}) {From}->{To} swaps({Swaps}) [explicit]",
+			prototype: jointFault{},
+			about: "atomically replaces SWAPS voters, starting at index FROM, with replicas on other " +
+				"stores, starting at index TO. With explicit, the region stays in the joint " +
+				"configuration until the fault ends",
+			step: "demotes {From}[ and promotes {To}] in {Region}, through a joint configuration[ that lasts " +
+				"until the fault ends{Explicit}]",
+		},
+		{
+			text:      "joint region({Region}) {From}->{To} swaps({Swaps}) [explicit] kill",
+			prototype: jointFault{Kill: true},
+			traits:    takesStore,
+			about:     "also cuts the leader's power during the joint configuration",
+			step: "demotes {From}[ and promotes {To}] in {Region}, and cuts the leader's power during the " +
+				"joint configuration",
+		},
+	},
+}
+
+// jointFault atomically replaces voters of a region through a joint configuration, in which
+// decisions need a majority of both the old and the new voters. If Explicit is set, the region
+// stays in the joint configuration until the fault ends; otherwise the leader ends that
+// configuration as soon as possible. Demoted voters remain as learners. If no store is available
+// for new voters, the old voters are demoted anyway, as long as two voters remain.
+type jointFault struct {
+	// Region is an index into the list of regions, modulo its length.
+	Region uint64
+	// From is an index into the stores of the region's voters, modulo their number. Each further
+	// swap uses the next index.
+	From uint64
+	// To is an index into the running stores that have no replica of the region, modulo their
+	// number. Each further swap uses the next index.
+	To uint64
+	// Swaps is the number of voters to replace or demote.
+	Swaps uint64
+	// Explicit keeps the region in the joint configuration until the fault is healed.
+	Explicit bool
+	// Kill cuts the leader's power as soon as the region has entered the joint configuration, so
+	// that its successor must finish the change.
+	Kill bool
+}
+
+// apply adds learners on the new stores, and swaps them with the voters once they have caught up.
+func (f jointFault) apply(p world.Proc, t target.Target) (Evidence, error) {
+	before := selectRegion(t, f.Region)
+	if before.Joint {
+		skipf("region %d is already in a joint configuration", before.ID)
+	}
+	changes := f.planChanges(t, before)
+
+	if f.Explicit {
+		afterHeal(t, func(p world.Proc) (Evidence, error) { return leaveJoints(p, t, before.ID, healTimeout) })
+	}
+	err := enterJoint(p, t, before.ID, changes, f.Explicit)
+	evidence := membershipEvidence(p, t, before, uint64(len(changes)), err == nil)
+	if err != nil || !f.Kill {
+		return evidence, err
+	}
+
+	hasLiveLeader := func(r target.Region) bool { return r.Leader != 0 && t.Up(r.Leader) }
+	now, led := awaitRegion(p, t, before.ID, false /* wait */, hasLiveLeader)
+	if !led {
+		return evidence.merge(Evidence{Text: "no leader to kill"}), nil
+	}
+	killed, err := attempt(p, t, killFault{Nodes: Store(now.Leader)})
+	return evidence.merge(killed), err
+}
+
+// planChanges returns the promotions and demotions that make up the change of r. It skips the fault
+// if there are none, or if the resulting set of voters would be unsafe.
+func (f jointFault) planChanges(t target.Target, r target.Region) []target.PeerChange {
+	voters := r.Voters()
+	spare := spareStores(t, r)
+	swaps := min(f.Swaps, uint64(len(voters)), uint64(len(spare)))
+	if len(spare) == 0 {
+		// Voters are only demoted, down to the minimum.
+		surplus := max(len(voters)-replicasMin, 0)
+		swaps = min(f.Swaps, uint64(surplus))
+	}
+	if swaps == 0 {
+		skipf("no running store can take a replica of region %d, which has %s", r.ID,
+			Plural(uint64(len(voters)), "voter"))
+	}
+
+	var changes []target.PeerChange
+	newVoters := voters
+	for i := range swaps {
+		from := nth(voters, f.From+i)
+		newVoters = without(newVoters, []world.NodeID{from})
+		if len(spare) > 0 {
+			to := nth(spare, f.To+i)
+			changes = append(changes, target.PeerChange{Kind: target.MakeVoter, Store: to})
+			newVoters = append(newVoters, to)
+		}
+		changes = append(changes, target.PeerChange{Kind: target.MakeLearner, Store: from})
+	}
+	skipFor(unsafeVotersReason(t, r, newVoters))
+	noteNodes(t, "From", without(voters, newVoters)...)
+	noteNodes(t, "To", without(newVoters, voters)...)
+	return changes
+}
+
+// enterJoint issues the admin commands. Each new voter starts as a learner, because a peer without
+// data cannot be promoted. explicit is as in jointFault.
+func enterJoint(p world.Proc, t target.Target, region uint64, changes []target.PeerChange, explicit bool) error {
+	for _, c := range changes {
+		if c.Kind != target.MakeVoter {
+			continue
+		}
+		if err := changePeer(p, t, region, c.Store, target.MakeLearner); err != nil {
+			return err
+		}
+	}
+	err := retryChange(p, func() error {
+		return capability[target.JointMembers](t).ChangePeers(p, region, changes, explicit)
+	})
+	return wrapf(err, "joint change of region %d", region)
+}
+
+const (
+	// leavePoll is the interval at which HealAll checks that every region has a leader.
+	leavePoll = 500 * time.Millisecond
+	// ledPollsMin is the number of consecutive checks that must succeed.
+	ledPollsMin = 2
+)
+
+// leaveJoints takes a region, or AllRegions, out of its explicit joint configuration. Once the
+// timeout has expired, it stops issuing commands at the first failure.
+func leaveJoints(p world.Proc, t target.Target, region uint64, within time.Duration) (Evidence, error) {
+	var left []uint64
+	end := p.Now().Add(within)
+	for {
+		var err error // the failures of this pass
+		for _, r := range regionsOf(t) {
+			if region != target.AllRegions && r.ID != region {
+				continue
+			}
+			if !r.Joint || !r.ExplicitLeave {
+				continue // the region must leave an implicit one on its own
+			}
+			if err != nil && p.Now() >= end {
+				err = joinErrors(err, fmt.Errorf("region %d is still in its joint configuration: timed out", r.ID))
+				continue
+			}
+			if leaveErr := capability[target.JointMembers](t).LeaveJoint(p, r.ID); leaveErr != nil {
+				err = joinErrors(err, fmt.Errorf("region %d is still in its joint configuration: %w", r.ID, leaveErr))
+				continue
+			}
+			left = append(left, r.ID)
+		}
+		if err == nil || p.Now() >= end {
+			return withoutEffect("regions %d left their joint configurations", left).onlyIf(len(left) > 0), err
+		}
+		p.Sleep(healPause)
+	}
+}
+
+// leaveAllJoints repeats leaveJoints until every region has had a leader for a while, because a new
+// leader may still commit a change that enters a joint configuration.
+func leaveAllJoints(p world.Proc, t target.Target) (Evidence, error) {
+	if !has[target.JointMembers](t) {
+		return Evidence{}, nil
+	}
+	var evidence Evidence
+	ledPolls := 0 // consecutive polls at which every region had a leader
+	for end := p.Now().Add(healAllTimeout); ; p.Sleep(leavePoll) {
+		left, err := leaveJoints(p, t, target.AllRegions, max(end.Sub(p.Now()), 0))
+		evidence = evidence.merge(left)
+		if slices.ContainsFunc(regionsOf(t), func(r target.Region) bool { return r.Leader == 0 }) {
+			ledPolls = 0
+		} else {
+			ledPolls++
+		}
+		if err != nil || ledPolls >= ledPollsMin || p.Now() >= end {
+			return evidence, err
+		}
+	}
+}
+
+// jointSwapsMax bounds the generated swaps. A region with three replicas on five stores allows two.
+const jointSwapsMax = 2
+
+// randomJoint makes half of the changes explicit, and kills the leader in a third.
+func randomJoint(g *generator) Fault {
+	f := jointFault{
+		Region: g.region(),
+		From:   g.ordinal(),
+		To:     g.ordinal(),
+		Swaps:  1 + g.rng.Uint64N(jointSwapsMax),
+	}
+	f.Explicit = g.rng.IntN(2) == 0
+	f.Kill = g.rng.IntN(3) == 0 && g.downMax() > 0
 	return f
 }

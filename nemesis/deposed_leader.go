@@ -362,3 +362,204 @@ func randomDeposedLeader(g *generator) Fault {
 		restarting, restarting, restarting)
 	return generate()
 }
+
+// isolatedNewVoter makes a region depend on a voter that half of the other replicas do not know
+// about. Those replicas are cut off while the new voter joins, and are then placed on the same side
+// of a partition as the new voter. On that side only the new voter has all entries, so no other
+// replica can be elected. The others must therefore vote for a peer that is not in their
+// configuration.
+type isolatedNewVoter struct {
+	// Region is an index into the list of regions, modulo its length.
+	Region uint64
+}
+
+// apply injects the fault. The former leader's side of the partition is still cut off when apply
+// returns.
+func (f isolatedNewVoter) apply(p world.Proc, t target.Target) (Evidence, error) {
+	r := selectRegionWithLeader(t, f.Region)
+	free := spareStores(t, r)
+	others := upOnly(t, without(r.Voters(), []world.NodeID{r.Leader}))
+	quorum := len(r.Voters())/2 + 1
+	if len(free) == 0 || r.Joint || len(others) < quorum {
+		skipf("cannot add a voter to region %d (joint: %v): %s running besides the leader, %s available", r.ID, r.Joint,
+			Plural(uint64(len(others)), "voter"), Plural(uint64(len(free)), "store"))
+	}
+	// The voters that stay behind form a quorum once the new voter is added to them.
+	behind := others[:quorum-1]
+	leaving := others[quorum-1]
+	joining := free[0]
+	skipFor(unsafeVotersReason(t, r, append(without(r.Voters(), []world.NodeID{leaving}), joining)))
+	cutAll(t, behind, storesOf(t))
+	swap := []target.PeerChange{{Kind: target.MakeVoter, Store: joining}, {Kind: target.MakeLearner, Store: leaving}}
+	if err := enterJoint(p, t, r.ID, swap, false /* explicit */); err != nil {
+		return Evidence{Text: formatNodes(t, behind) + " isolated"}, err
+	}
+	now, changed := awaitRegion(p, t, r.ID, true, func(r target.Region) bool { return !r.Joint && r.Leader != 0 })
+	if !changed {
+		return withoutEffect("%s isolated; %s has not left its joint configuration",
+			formatNodes(t, behind), phrase.Region(r.ID)), nil
+	}
+	p.Sleep(replicationWait) // until the new peer learns that it is a voter
+	newSide := append(behind, joining)
+	uncutAll(t, newSide, storesOf(t))
+	cutAll(t, newSide, without(now.Stores(), newSide))
+	return withoutEffect("%s: partitioned %s from the other replicas; %s missed the addition of %s",
+		phrase.Region(r.ID), formatNodes(t, newSide), formatNodes(t, behind), NameOf(t, joining)), nil
+}
+
+// inheritedRemoval leaves a voter with its own removal as the last entry of its log. No other follower has
+// that entry, so the voter is likely to win the next election. It must then commit its own removal, which
+// a leader never proposes.
+type inheritedRemoval struct {
+	// Region is an index into the list of regions, modulo its length.
+	Region uint64
+	// On is an index into the region's running followers that vote, modulo their number.
+	On uint64
+}
+
+// apply injects the fault. The former leader is still cut off when apply returns.
+func (f inheritedRemoval) apply(p world.Proc, t target.Target) (Evidence, error) {
+	r := selectRegionWithLeader(t, f.Region)
+	leader := []world.NodeID{r.Leader}
+	followers := upOnly(t, without(r.Voters(), leader))
+	if r.Joint || len(followers) < 2 {
+		skipf("region %d is joint, or has fewer than two running followers that vote", r.ID)
+	}
+	heir := []world.NodeID{chooseNode(t, "On", followers, f.On)}
+	skipFor(unsafeVotersReason(t, r, without(r.Voters(), heir)))
+
+	cutAll(t, leader, without(storesOf(t), heir))
+	cutLinks(t, heir, leader, true /* oneWay */)
+	_ = removePeer(p, t, r.ID, heir[0]) // the leader cannot commit the request
+	cutAll(t, leader, heir)
+	return withoutEffect("%s: %s could send the removal of %s only to that store, and is now isolated",
+		phrase.Region(r.ID), NameOf(t, r.Leader), NameOf(t, heir[0])), nil
+}
+
+// divergentLog isolates a leader together with some clients. The leader keeps appending those
+// clients' writes to its log until a new leader is elected. The old leader is then reconnected, and
+// must truncate more entries than it receives as replacements. It loses power immediately
+// afterward.
+type divergentLog struct {
+	// Region is an index into the list of regions, modulo its length.
+	Region uint64
+	// Clients is a bit mask of the clients that can reach only the old leader. The others reach no
+	// store, so the new leader has little to write.
+	Clients uint64
+	// After is the time between the truncation and the power loss.
+	After time.Duration
+	// Campaigns selects a form in which the old leader is reconnected to all stores except the
+	// new leader. The old leader then campaigns with the longest log, but with the oldest last
+	// term. After that, the new leader is cut off, so the remaining replicas must hold an election.
+	Campaigns bool
+}
+
+const (
+	// The wait for a new leader lasts newLeaderTimeout or newLeaderElections of the target's
+	// election times, whichever is longer. newLeaderPoll is the polling interval.
+	newLeaderTimeout   = 4 * time.Second
+	newLeaderElections = 4
+	newLeaderPoll      = 5 * time.Millisecond
+	// conflictTimeout is the time to wait for the old leader's log conflict, and conflictPoll is
+	// the polling interval.
+	conflictTimeout = time.Second
+	conflictPoll    = 500 * time.Microsecond
+	// campaignTimeout is the time to wait for the old leader to campaign.
+	campaignTimeout = 2 * time.Second
+)
+
+// apply isolates, reconnects and restarts the leader.
+func (f divergentLog) apply(p world.Proc, t target.Target) (Evidence, error) {
+	r := selectRegionWithLeader(t, f.Region)
+	old := r.Leader
+	others := without(storesOf(t), []world.NodeID{old})
+	if !canLoseStore(t) {
+		skipf("cannot isolate %s, the leader of region %d, without losing a quorum", NameOf(t, old), r.ID)
+	}
+	if f.Campaigns {
+		f.appendUnreplicated(p, t, r.ID)
+	}
+	cutAll(t, others, []world.NodeID{old})
+	clients := clientsOf(t)
+	if isPaced(t) {
+		clients = nil // the harness finds the new leader through the clients' links
+	}
+	withLeader, cutOff := splitByMask(f.Clients, clients)
+	noteNodes(t, "Clients", withLeader...)
+	for _, c := range clients {
+		cutAll(t, []world.NodeID{c}, others)
+		if slices.Contains(cutOff, c) {
+			cutAll(t, []world.NodeID{c}, []world.NodeID{old})
+		}
+	}
+	next := world.NodeID(0)
+	timeout := max(newLeaderTimeout, newLeaderElections*ElectionOf(t))
+	for end := p.Now().Add(timeout); next == 0 && p.Now() < end; p.Sleep(newLeaderPoll) {
+		if now, ok := regionByID(t, r.ID); ok && now.Leader != old {
+			next = now.Leader
+		}
+	}
+	if next == 0 {
+		undoKind(t, world.LinksCut)
+		return withoutEffect("no new leader was elected for %s after isolating %s",
+			phrase.Region(r.ID), NameOf(t, old)), nil
+	}
+	if f.Campaigns {
+		return f.campaign(p, t, r.ID, old, next)
+	}
+	awaitState(p, t, "log-conflict", r.ID, conflictTimeout, func() { undoKind(t, world.LinksCut) })
+	p.Sleep(f.After)
+	if !t.Up(old) {
+		return withoutEffect("leadership of %s moved to %s; %s is already down",
+			phrase.Region(r.ID), NameOf(t, next), NameOf(t, old)), nil
+	}
+	lost, err := powerCycle(t, old)
+	return withoutEffect("leadership of %s moved to %s; %s restarted%s",
+		phrase.Region(r.ID), NameOf(t, next), NameOf(t, old), lossEvidence(lost)), err
+}
+
+// unreplicatedEntries is the number of unreplicated entries added to the leader's log. Client
+// writes would not suffice, because they wait for each other.
+const unreplicatedEntries = 2
+
+// appendUnreplicated appends entries to the leader's log while replication, but not heartbeats, is
+// held.
+func (f divergentLog) appendUnreplicated(p world.Proc, t target.Target, region uint64) {
+	hold := holdMessages(t, target.MessageSelector{Kind: target.HeldLog, Region: region})
+	for range unreplicatedEntries {
+		_ = capability[target.Losses](t).Check(p, region) // always times out
+	}
+	hold.Release() // the links are cut before anything is delivered
+}
+
+// campaign lets the old leader campaign and then cuts off the new leader, so that the old leader
+// and the remaining followers must hold an election.
+func (f divergentLog) campaign(p world.Proc, t target.Target, region uint64, old, next world.NodeID) (Evidence, error) {
+	p.Sleep(f.After)
+	others := without(storesOf(t), []world.NodeID{old, next})
+	awaitState(p, t, "longer-stale-log", region, campaignTimeout, func() {
+		// clients still write only to the old leader
+		uncutAll(t, []world.NodeID{old}, others)
+	})
+	undoKind(t, world.LinksCut)
+	cutAll(t, []world.NodeID{next}, append(others, old))
+	return withoutEffect("leadership of %s moved to %s, which is now isolated; %s is campaigning",
+		phrase.Region(region), NameOf(t, next), NameOf(t, old)), nil
+}
+
+// awaitState runs the given function, and then waits until the region reaches the state or the
+// timeout expires.
+func awaitState(p world.Proc, t target.Target, state string, region uint64, within time.Duration, do func()) {
+	states, ok := target.As[target.StateWatch](t)
+	if !ok {
+		do()
+		return
+	}
+	seen := false
+	cancel, err := states.Await(target.Condition{State: state}, region, func(world.Proc, target.Match) { seen = true })
+	do()
+	// After an error, the target does not report this state.
+	if err == nil && !waitUntil(p, within, conflictPoll, func() bool { return seen }) {
+		cancel()
+	}
+}

@@ -1,4 +1,5 @@
-// Package workloadkv adapts a client of the store to the interfaces of package workloads.
+// Package workloadkv adapts a client of the store to the interfaces of package workloads. It is
+// separate from package cluster so that the daemon does not depend on the harness.
 package workloadkv
 
 import (

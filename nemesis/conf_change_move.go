@@ -1,8 +1,10 @@
 package nemesis
 
 import (
+	"fmt"
 	"time"
 
+	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis/target"
 	"ordeal/world"
@@ -111,4 +113,110 @@ func randomReplace(g *generator) Fault {
 		return ConfChange{Kind: ReplaceReplica, Region: g.region(), From: g.ordinal(), To: g.ordinal()}
 	}
 	return replaceFault{Region: g.region(), From: g.ordinal(), To: g.ordinal(), Joint: g.rng.IntN(2) == 0}
+}
+
+var needMoves = processOnly(requirementOf[target.Moves]("moves of slots, or moves in steps"))
+
+var moves = Variant{
+	Name:      "conf-change/move",
+	About:     "a hash slot or a replica moves in steps, with requests and faults between them",
+	weight:    8,
+	busy:      150 * time.Millisecond,
+	storesMin: 2,
+	traits:    changesReplicas,
+	needs:     []requirement{needRegions, needMoves},
+	generate:  randomMove,
+	forms: []form{{
+		text:      "move region({Region}) pick({Pick}) to({To}) hold({Hold:1ns..1h})",
+		prototype: moveFault{},
+		about: "moves a slot that clients use to another region, or a replica to another store, and waits " +
+			"for TIME between the steps. If an earlier move is unfinished, it resumes that one instead",
+		step: "moves [{Pick} from ]{Region} to {To}, and waits for {Hold} between the steps",
+	}},
+}
+
+// moveFault moves a slot or a replica. It stays at each intermediate state for a while, because clients
+// and other faults would otherwise rarely meet that state.
+type moveFault struct {
+	// Region is an index into the list of regions, modulo its length.
+	Region uint64
+	// Pick is an index into the region's slots that clients use, or into its voters.
+	Pick uint64
+	// To is an index into the other regions that have a running leader, or into the spare stores.
+	To uint64
+	// Hold is the time between two steps.
+	Hold time.Duration
+}
+
+// apply performs the steps in order, and stops at one that keeps failing. The next move then resumes
+// there, because a second move of a region that is half moved would be an operator's error.
+func (f moveFault) apply(p world.Proc, t target.Target) (e Evidence, err error) {
+	mover := capability[target.Moves](t)
+	m, resumed := mover.UnfinishedMove()
+	if resumed {
+		e = withoutEffect("resumed an unfinished move")
+	} else if m, err = mover.BeginMove(p, f.choose(t), f.Pick); err != nil {
+		skipf("%v", err)
+	}
+	noteMove(m, t)
+
+	for i, step := range m.Steps {
+		if i > 0 {
+			p.Sleep(f.Hold)
+		}
+		if err := retryChange(p, mover.ContinueMove); err != nil {
+			mover.EndMove(p)
+			stopped := withoutEffect("the move of %s stopped at the step %s", describeMove(m, t), step)
+			stopped.TookEffect = i > 0
+			return e.merge(stopped), err
+		}
+	}
+	if mover.EndMove(p) {
+		return e.merge(withEffect("moved %s", describeMove(m, t))), nil
+	}
+	return e.merge(withoutEffect("requested the move of %s, which the regions do not show yet", describeMove(m, t))), nil
+}
+
+// choose selects the regions and the stores of a new move.
+func (f moveFault) choose(t target.Target) target.Move {
+	r := selectRegionWithLeader(t, f.Region)
+	if !capability[target.Moves](t).MovesSlots() {
+		from, to := selectReplicaMove(t, r, f.Pick, f.To)
+		return target.Move{Region: r.ID, From: from, To: to}
+	}
+	others := filter(regionsOf(t), func(o target.Region) bool { return o.ID != r.ID && o.Leader != 0 && t.Up(o.Leader) })
+	if len(others) == 0 {
+		skipf("no region other than %d has a running leader", r.ID)
+	}
+	other := nth(others, f.To)
+	return target.Move{Region: r.ID, Other: other.ID, From: r.Leader, To: other.Leader}
+}
+
+// noteMove records the move for the fault's description.
+func noteMove(m target.Move, t target.Target) {
+	noteRegion(t, target.Region{ID: m.Region})
+	note(t, "Pick", m.Subject)
+	if m.Other == 0 {
+		note(t, "To", NameOf(t, m.To))
+		return
+	}
+	note(t, "To", fmt.Sprintf("region %d", m.Other))
+}
+
+// describeMove names the subject, the source and the destination of the move.
+func describeMove(m target.Move, t target.Target) phrase.Text {
+	if m.Other == 0 {
+		return phrase.Format("the replica of %s from %s to %s",
+			phrase.Region(m.Region), NameOf(t, m.From), NameOf(t, m.To))
+	}
+	return phrase.Format("%s from %s on %s to %s on %s",
+		m.Subject, phrase.Region(m.Region), NameOf(t, m.From), phrase.Region(m.Other), NameOf(t, m.To))
+}
+
+// randomMove holds each step for up to an election time. Short holds suffice for requests, and long ones
+// let a failover happen between two steps.
+func randomMove(g *generator) Fault {
+	shortest, _ := g.electionRange()
+	hold := g.logUniform(shortest, g.election())
+	return moveFault{Region: g.region(), Pick: g.ordinal(), To: g.ordinal(), Hold: hold}
 }

@@ -3,12 +3,127 @@ package nemesis
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"ordeal/internal/phrase"
+	"ordeal/internal/xrand"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
+
+var adminCommands = Variant{
+	Name:      "admin/command",
+	About:     "maintenance commands such as compact and defragment",
+	weight:    1,
+	storesMin: 1,
+	needs:     []requirement{needAdminCommands},
+	generate:  randomAdminCommand,
+	forms: []form{{
+		text:      "admin-command {What} {Nodes}",
+		prototype: adminCommand{},
+		about:     "runs the command on each store in turn",
+		step:      "runs the command {What} on {Nodes}",
+	}},
+}
+
+// targetedCommands repeats the commands of adminCommands for a duration.
+var targetedCommands = Variant{
+	Name:      "admin/background",
+	About:     "maintenance commands run whenever an event occurs",
+	weight:    1,
+	generate:  randomTargetedCommand,
+	storesMin: 1,
+	traits:    outlastsTimeouts,
+	needs:     []requirement{needAdminCommands, needTargetedCommands},
+	forms: []form{{
+		text:      "admin-command {What} {Nodes} at {Event:restart|election|snapshot|random}",
+		prototype: adminCommandAt{},
+		about:     "runs the command in the background whenever a store restarts or logs the event, or at random times",
+		step:      "runs the command {What} on {Nodes} in the background, each time after this event: {Event}",
+	}},
+	// A pause forces an election, or makes a follower need a snapshot. A kill would not suit a
+	// server that keeps its data in memory.
+	cause: func(*generator, Fault) string { return pauses.Name },
+	lasts: true,
+}
+
+// adminCommandAt runs a maintenance command on a store as soon as possible after each event there,
+// so that the command races with recovery, a change of leader or a snapshot. Other faults continue.
+type adminCommandAt struct {
+	// What is one of the target's commands.
+	What string
+	// Nodes selects the stores to watch, including those that are down.
+	Nodes Selector
+	// Event triggers the command on the store where it occurs.
+	Event target.CommandEvent
+}
+
+// apply starts waiting for the event. The evidence is collected when the fault is healed.
+func (f adminCommandAt) apply(_ world.Proc, t target.Target) (Evidence, error) {
+	requireAdminCommand(t, f.What)
+	nodes := f.Nodes.resolve(t)
+	stop := capability[target.AdminCommands](t).StartTargetedCommands(nodes, f.What, f.Event)
+	impair(t, world.NodeDisturbed, nodes, func() Evidence {
+		commands, last := stop()
+		if commands == 0 {
+			return withoutEffect("the event did not occur, or the command was rejected")
+		}
+		return withEffect("sent %s, most recently to %s", Plural(commands, "command"), last)
+	})
+	return Evidence{}, nil
+}
+
+// requireAdminCommand skips the fault unless the target has the named command. A stored schedule
+// may name a command that the system no longer declares.
+func requireAdminCommand(t target.Target, name string) {
+	all := capability[target.AdminCommands](t).AdminCommands()
+	if !slices.Contains(all, name) {
+		skipf("unknown command %s (valid: %s)", name, strings.Join(all, ", "))
+	}
+}
+
+// adminCommand runs a maintenance command, such as compact or defragment, on each node in turn.
+type adminCommand struct {
+	// What is one of the target's commands.
+	What string
+	// Nodes selects the stores. Those that are down are left out.
+	Nodes Selector
+}
+
+// apply runs the command on the selected nodes that are up.
+func (f adminCommand) apply(p world.Proc, t target.Target) (Evidence, error) {
+	commands := capability[target.AdminCommands](t)
+	requireAdminCommand(t, f.What)
+	nodes := f.Nodes.resolveUp(t)
+	run := func(n world.NodeID) error { return commands.RunAdminCommand(p, n, f.What) }
+	done, errs := forEachNode(t, nodes, f.What+" on", run)
+	return withEffect("ran %s on %s", f.What, formatNodes(t, done)).onlyIf(len(done) > 0), errs
+}
+
+// randomTargetedCommand runs half of the commands at random times.
+func randomTargetedCommand(g *generator) Fault {
+	what := xrand.Pick(g.rng, capability[target.AdminCommands](g.opts.target).AdminCommands()...)
+	event := choose(g, weighted(1, target.AtRestart), weighted(1, target.AtElection), weighted(1, target.AtSnapshot), weighted(3, target.AtRandom))
+	return adminCommandAt{What: what, Nodes: everyStore, Event: event}
+}
+
+// randomAdminCommand usually selects a single node, as an operator would.
+func randomAdminCommand(g *generator) Fault {
+	all := capability[target.AdminCommands](g.opts.target).AdminCommands()
+	f := adminCommand{What: all[g.rng.IntN(len(all))], Nodes: g.store()}
+
+	// A quarter of the commands go to all stores, a quarter to a leader, and the rest to any store.
+	choice := g.rng.IntN(4)
+	switch choice {
+	case 0:
+		f.Nodes = everyStore
+	case 1:
+		f.Nodes = g.leader()
+	}
+	return f
+}
 
 var pdOperatorBursts = Variant{
 	Name:      "admin/pd-operators",

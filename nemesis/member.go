@@ -1,0 +1,405 @@
+package nemesis
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
+
+var memberReplacements = Variant{
+	Name:      "member/replace",
+	About:     "a member is removed, wiped, and added back as a new member",
+	weight:    1,
+	storesMin: replaceMemberMin,
+	needs:     []requirement{needMemberReplacements},
+	generate:  randomReplaceMember,
+	traits:    changesReplicas,
+	forms: []form{{
+		text:      "replace-member {Nodes}",
+		prototype: replaceMember{},
+		about:     "replaces the first of STORES that is up",
+		step:      "removes {Nodes} from the cluster, and adds it again without its data",
+	}},
+}
+
+// replaceMember removes a member, wipes its disk, and adds it back as a new member. No system
+// guarantees to survive this while another copy of its data is missing, so the fault is injected
+// only when all other members are serving.
+type replaceMember struct {
+	// Nodes selects the member: the first selected one that is up.
+	Nodes Selector
+}
+
+// replaceMemberMin is the minimum cluster size for a member replacement. In a smaller cluster, the
+// remaining stores have no majority without the new member.
+const replaceMemberMin = 3
+
+// A system may refuse to change its members for a while after any disturbance. A replacement is
+// therefore attempted for replaceElections election times, replaceTriesPerElection times in each.
+const (
+	replaceElections        = 5
+	replaceTriesPerElection = 4
+)
+
+// apply replaces the member and waits until it is serving.
+func (f replaceMember) apply(p world.Proc, t target.Target) (e Evidence, err error) {
+	waitUntil(p, patience(p, t, replaceElections), ElectionOf(t)/replaceTriesPerElection, func() bool {
+		latest, latestErr := attempt(p, t, replacementAttempt(f))
+		// A request that has failed may yet take effect, so the fault no longer counts as skipped.
+		if err == nil || latest.Skipped == "" {
+			e, err = latest, latestErr
+		}
+		return e.TookEffect
+	})
+	return e, err
+}
+
+// replacementAttempt is one attempt at a replaceMember. Each checks anew that it is safe.
+type replacementAttempt replaceMember
+
+func (f replacementAttempt) apply(p world.Proc, t target.Target) (Evidence, error) {
+	n := f.Nodes.narrow(t, selectNodeToImpair(p, t, f.Nodes))
+	riskData(t, n)
+	if err := capability[target.MemberReplacements](t).ReplaceMember(p, n); err != nil {
+		return Evidence{}, fmt.Errorf("replace %s with an empty member: %w", NameOf(t, n), err)
+	}
+	evidence := withEffect("%s was wiped and added back as a new member", NameOf(t, n))
+	serving := awaitServing(p, t, n)
+	if !serving {
+		evidence.Text += fmt.Sprintf(", but is not serving after %v", servingTimeout)
+	}
+	return evidence, nil
+}
+
+// randomReplaceMember aims half of the faults at a leader.
+func randomReplaceMember(g *generator) Fault {
+	return replaceMember{Nodes: g.leaderOrStore(2)}
+}
+
+var needResizes = processOnly(requirementOf[target.Resizes]("adding and removing nodes"))
+
+var resizes = Variant{
+	Name:      "member/resize",
+	About:     "a new store joins the cluster, or a store leaves it permanently",
+	weight:    2,
+	busy:      300 * time.Millisecond,
+	storesMin: 1,
+	traits:    changesReplicas,
+	needs:     []requirement{needResizes},
+	generate:  randomResize,
+	forms: []form{
+		{
+			text:      "resize grow",
+			prototype: growFault{},
+			about:     "adds a spare node to the cluster",
+			step:      "adds an empty node to the cluster",
+		},
+		{
+			text:      "resize shrink {Nodes}",
+			prototype: shrinkFault{},
+			about: "removes the first of STORES that is up, and deletes its data. If the cluster has only " +
+				"its initial size, it adds a spare node first",
+			step: "permanently removes {Nodes} from the cluster",
+		},
+	},
+}
+
+// growFault adds a store to the cluster.
+type growFault struct{}
+
+// apply does not wait for the new store to serve, so that other faults can meet its first start.
+func (growFault) apply(p world.Proc, t target.Target) (Evidence, error) {
+	resizer := capability[target.Resizes](t)
+	if change, err := resizer.FinishResize(); change != "" {
+		return resumedResize(change, err)
+	}
+	spares := resizer.Spares()
+	if len(spares) == 0 {
+		skipf("all nodes are members already")
+	}
+	if err := retryResize(p, t, func() error { return resizer.Grow(spares[0].ID) }); err != nil {
+		return Evidence{}, err
+	}
+	noteNodes(t, "Nodes", spares[0].ID)
+	return withEffect("%s joined, which makes %d nodes", spares[0].Name, len(storesOf(t))), nil
+}
+
+// retryResize calls change until it succeeds, for as long as a replacement of a member is attempted. It
+// returns the last result.
+func retryResize(p world.Proc, t target.Target, change func() error) (err error) {
+	waitUntil(p, patience(p, t, replaceElections), ElectionOf(t)/replaceTriesPerElection, func() bool {
+		err = change()
+		return err == nil
+	})
+	return err
+}
+
+// resumedResize returns the result of a fault that has only retried the change of an earlier one.
+func resumedResize(change string, err error) (Evidence, error) {
+	return withEffect("completed %s", change).onlyIf(err == nil), wrapf(err, "complete %s", change)
+}
+
+// shrinkFault removes a store from the cluster. No system guarantees to survive this while another copy
+// of its data is missing, so the fault is injected only when all stores are serving.
+type shrinkFault struct {
+	// Nodes selects the store: the first selected one that is up.
+	Nodes Selector
+}
+
+// apply removes the store, and adds another one first if too few would remain.
+func (f shrinkFault) apply(p world.Proc, t target.Target) (e Evidence, err error) {
+	resizer := capability[target.Resizes](t)
+	if change, err := resizer.FinishResize(); change != "" {
+		return resumedResize(change, err)
+	}
+	n := f.Nodes.narrow(t, f.Nodes.resolveUp(t)[0])
+	name := NameOf(t, n)
+	if len(storesOf(t)) <= resizer.StoresMin() {
+		if e, err = (growFault{}).apply(p, t); err != nil {
+			return e, err
+		}
+	}
+
+	// A store that has just joined is impaired until it is a full member.
+	if unfit := retryResize(p, t, func() error { return checkStoresIntact(p, t) }); unfit != nil {
+		if !e.TookEffect {
+			skipf("cannot remove %s: %v", name, unfit)
+		}
+		return e.merge(withoutEffect("%s stays, because %v", name, unfit)), nil
+	}
+	riskData(t, n)
+	if err := resizer.Shrink(n); err != nil {
+		return e, err
+	}
+	return e.merge(withEffect("%s left, which makes %d nodes", name, len(storesOf(t)))), nil
+}
+
+// checkStoresIntact returns an error unless all stores have their data and are serving.
+func checkStoresIntact(p world.Proc, t target.Target) error {
+	if impaired := callOptional(t, target.DataFaults.Impaired); len(impaired) > 0 {
+		return fmt.Errorf("%s may lack data", NameOf(t, impaired[0]))
+	}
+	if n := firstNotServing(p, t); n != 0 {
+		return fmt.Errorf("%s is not serving", NameOf(t, n))
+	}
+	return nil
+}
+
+// randomResize aims half of the removals at a leader. The others select a store by its position among the
+// running ones, which include those that join during the run.
+func randomResize(g *generator) Fault {
+	if xrand.OneIn(g.rng, 2) {
+		return growFault{}
+	}
+	return shrinkFault{Nodes: g.maybeLeader(2, Selector{Kind: SelectAny, N: g.ordinal()})}
+}
+
+var decommissions = Variant{
+	Name:      "member/decommission",
+	About:     "a store is drained and removed, and another one joins",
+	weight:    1,
+	busy:      300 * time.Millisecond,
+	traits:    losesReplicas,
+	storesMin: 2,
+	lasts:     true,
+	needs:     []requirement{needDecommissions},
+	generate:  randomDecommission,
+	forms: []form{{
+		text:      "decommission {Nodes}",
+		prototype: decommissionFault{},
+		about: "decommissions the store. A replacement joins when the fault ends, or earlier if too few " +
+			"stores would remain",
+		step: "decommissions {Nodes}, and later adds a replacement",
+	}},
+}
+
+// decommissionFault drains a store that is in use. Its replicas move away, and it is then removed
+// permanently. A new store replaces it when the fault ends, or earlier if too few stores would
+// remain.
+type decommissionFault struct {
+	// Nodes selects the store: the first selected one that is not already being decommissioned.
+	Nodes Selector
+}
+
+// apply sends the request to PD. PD's acceptance counts as the effect: the decision is durable, and
+// the store must be empty some time after all faults are healed.
+func (f decommissionFault) apply(p world.Proc, t target.Target) (Evidence, error) {
+	store := f.Nodes.resolveInService(t)
+	requireReplaceable(t, store)
+	afterHeal(t, func(p world.Proc) (Evidence, error) { return replaceLeaving(p, t) })
+
+	var evidence Evidence
+	leaving := append(decommissionedStores(t), store)
+	remaining := upOnly(t, without(storesOf(t), leaving))
+	// PD rejects the request if too few stores would remain, so the replacement must join first.
+	if len(remaining) < capability[target.Losses](t).ReplicasWanted() {
+		joined, err := capability[target.Losses](t).Join(p)
+		if err != nil {
+			return Evidence{}, fmt.Errorf("start a store that replaces %s: %w", NameOf(t, store), err)
+		}
+		evidence.Text = fmt.Sprintf("%s joined", NameOf(t, joined))
+	}
+
+	held := replicasOn(t, store) // counted before PD starts to move them
+	err := retryChange(p, func() error { return capability[target.Losses](t).Decommission(p, store) })
+	if err != nil {
+		return evidence, fmt.Errorf("decommission %s: %w", NameOf(t, store), err)
+	}
+	return evidence.merge(withEffect("decommissioning %s with %s", NameOf(t, store), Plural(held, "replica"))), nil
+}
+
+// replacedReplicasMax is the maximum number of replicas on a store that is removed permanently. PD
+// replaces a few dozen per second, so more would dominate the run.
+const replacedReplicasMax = 1000
+
+// requireReplaceable skips the fault if store cannot be replaced.
+func requireReplaceable(t target.Target, store world.NodeID) {
+	if held := replicasOn(t, store); held > replacedReplicasMax {
+		skipf("%s has %s; replacing more than %d would take too long", NameOf(t, store),
+			Plural(held, "replica"), replacedReplicasMax)
+	}
+
+	freeSlots := capability[target.Losses](t).DiscardOldStores()
+	// Stores that have departed earlier need their replacements too.
+	owed := len(departedStores(t)) - joinedCount(t)
+	if freeSlots <= owed {
+		skipf("the cluster has %s and cannot add a replacement for %s",
+			Plural(uint64(len(storesOf(t))), "store"), NameOf(t, store))
+	}
+}
+
+// replaceLeaving adds a store for each departing one. Its evidence also gives the replicas that
+// remain on the decommissioned stores, since a drain may outlast the fault.
+func replaceLeaving(p world.Proc, t target.Target) (Evidence, error) {
+	evidence, err := addReplacementStores(p, t)
+	stores := storesOf(t)
+	for _, n := range decommissionedStores(t) {
+		left := withoutEffect("%s has %s", NameOf(t, n), Plural(replicasOn(t, n), "replica"))
+		evidence = evidence.merge(left.onlyIf(slices.Contains(stores, n)))
+	}
+	return evidence, err
+}
+
+// addReplacementStores adds a store for each departing or lost one, and reports which stores
+// joined.
+func addReplacementStores(p world.Proc, t target.Target) (Evidence, error) {
+	var joined []world.NodeID
+	for len(departedStores(t)) > joinedCount(t) {
+		n, err := capability[target.Losses](t).Join(p)
+		if err != nil {
+			return Evidence{}, fmt.Errorf("start a replacement store: %w", err)
+		}
+		joined = append(joined, n)
+	}
+	return withoutEffect("%s joined", formatNodes(t, joined)).onlyIf(len(joined) > 0), nil
+}
+
+// replicasOn returns the number of regions that have a replica on a store.
+func replicasOn(t target.Target, store world.NodeID) uint64 {
+	return countRegions(t, func(r target.Region) bool { return slices.Contains(r.Stores(), store) })
+}
+
+// countRegions returns the number of regions that satisfy match.
+func countRegions(t target.Target, match func(target.Region) bool) uint64 {
+	return uint64(len(filter(regionsOf(t), match)))
+}
+
+// randomDecommission aims a third of the faults at a leader.
+func randomDecommission(g *generator) Fault {
+	return decommissionFault{Nodes: g.leaderOrStore(3)}
+}
+
+var pdMemberChanges = Variant{
+	Name:      "member/pd",
+	About:     "a PD member is replaced or removed",
+	weight:    1.5,
+	busy:      350 * time.Millisecond,
+	storesMin: 1,
+	needs:     []requirement{needPD},
+	generate:  randomPDMemberChange,
+	traits:    changesReplicas,
+	forms: []form{
+		{
+			text:      "replace-member pd {Nodes:members}",
+			prototype: replacePDMember{},
+			needs:     []requirement{needPDFaults},
+			about:     "adds a new member, then permanently removes the first of MEMBERS",
+			step:      "adds a new {Service} member, and then permanently removes {Nodes}",
+		},
+		{
+			text:      "decommission pd {Nodes:members} [twice]",
+			prototype: removePDMembers{},
+			needs:     []requirement{needPDFaults},
+			about: "requests the removal of the first of MEMBERS even if others are down, and adds no " +
+				"replacement until all faults are healed. With twice, also requests the removal of " +
+				"the next member",
+			step: "requests the removal of {Nodes}[ and of the next {Service} member{Twice}]",
+		},
+	},
+	precondition:     hasSparePDMember,
+	preconditionText: sparePDMemberText,
+}
+
+// randomPDMemberChange replaces a member twice as often as it removes one.
+func randomPDMemberChange(g *generator) Fault {
+	if xrand.OneIn(g.rng, 3) {
+		members := g.randomPDSelector(pdWeights{leader: 1, one: 4})
+		return removePDMembers{Nodes: members, Twice: xrand.OneIn(g.rng, 4)}
+	}
+	return replacePDMember{g.randomPDSelector(pdWeights{leader: 1, one: 2})}
+}
+
+// replacePDMember adds a new PD member and, once it is a voter, permanently removes an old one.
+type replacePDMember struct {
+	// Nodes selects the member to remove. If it selects several, the first is used.
+	Nodes Selector
+}
+
+// apply starts the replacement and waits briefly for it to finish. If other faults prevent
+// consensus, it finishes after all faults are healed.
+func (f replacePDMember) apply(p world.Proc, t target.Target) (Evidence, error) {
+	nodes := f.Nodes.resolve(t)
+	oldName := NameOf(t, nodes[0])
+	added, why, err := capability[target.Losses](t).ReplacePDMember(p, f.Nodes.narrow(t, nodes[0]))
+	switch {
+	case err != nil:
+		return Evidence{}, fmt.Errorf("replace %s: %w", oldName, err)
+	case added == 0:
+		skipf("%s", why)
+	case why != "":
+		return withEffect("the replacement of %s has started but not finished: %s", oldName, why), nil
+	case slices.Contains(pdsOf(t), nodes[0]):
+		return withEffect("a new member joined the placement driver to replace a previously removed member"), nil
+	}
+	return withEffect("%s was replaced by a new member of the placement driver", oldName), nil
+}
+
+// removePDMembers simulates a careless administrator, who requests the permanent removal of a PD
+// member even if others are down, and adds no replacement. PD may reject the request.
+type removePDMembers struct {
+	// Nodes selects the member. If it selects several, the first is used.
+	Nodes Selector
+	// Twice also requests the removal of the next member, without waiting for the first response.
+	Twice bool
+}
+
+// apply requests the removal. The fault takes effect if a member is removed.
+func (f removePDMembers) apply(p world.Proc, t target.Target) (Evidence, error) {
+	nodes := f.Nodes.resolve(t)[:1]
+	f.Nodes.note(t, nodes)
+	all := pdsOf(t)
+	if f.Twice && len(all) > 1 {
+		nodes = []world.NodeID{nodes[0], all[(slices.Index(all, nodes[0])+1)%len(all)]}
+	}
+	who := formatNodes(t, nodes)
+	removed, why := capability[target.Losses](t).RemovePDMembers(p, nodes)
+	if removed == 0 {
+		return withoutEffect("removal of %s from the placement driver failed: %s", who, why), nil
+	}
+	return withEffect("requested the removal of %s from the placement driver; %s removed",
+		who, Plural(uint64(removed), "member")), nil
+}
