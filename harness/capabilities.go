@@ -21,7 +21,7 @@ var capabilities = []reflect.Type{
 	reflect.TypeFor[target.Links](),
 	reflect.TypeFor[target.Pauses](),
 	reflect.TypeFor[target.Disks](),
-	reflect.TypeFor[target.Clocks](),
+	reflect.TypeFor[target.Simulator](),
 	reflect.TypeFor[target.PDMembers](),
 	reflect.TypeFor[target.AdminCommands](),
 	reflect.TypeFor[target.Described](),

@@ -6,22 +6,24 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
-// roster implements target.ClientRoster.
-type roster struct {
-	env    *environment
-	record *record
+// clientControl implements target.Clients.
+type clientControl struct {
+	injector *injector
+	// locked runs a function with access to the run; see scheduler.GoBlocking. It is nil in a step.
+	locked func(func())
 }
 
-// ClientCount implements target.ClientRoster.
-func (r roster) ClientCount() int { return r.record.cfg.Clients }
+// ClientCount implements target.Clients.
+func (c clientControl) ClientCount() int { return c.injector.record.cfg.Clients }
 
-// Holders implements target.ClientRoster. A holder has recorded its release in advance.
-func (r roster) Holders() (clients []int) {
-	r.env.Locked(func() {
-		for _, t := range r.record.traffic {
+// Holders implements target.Clients. A holder has recorded its release in advance.
+func (c clientControl) Holders() (clients []int) {
+	c.injector.env.Locked(func() {
+		for _, t := range c.injector.record.traffic {
 			for client, recorder := range t.recs {
 				last := recorder.Since(max(0, recorder.Len()-1))
 				if len(last) > 0 && last[0].Kind == checker.Release && last[0].Return == checker.Never {
@@ -32,6 +34,56 @@ func (r roster) Holders() (clients []int) {
 	})
 	slices.Sort(clients)
 	return slices.Compact(clients)
+}
+
+// Attract implements target.Clients.
+func (c clientControl) Attract(change target.Change) {
+	if v := c.injector.clients.visitors; v != nil {
+		v.attract(change)
+	}
+}
+
+// Visit implements target.Clients.
+func (c clientControl) Visit(visit target.Visit) (leave func()) {
+	v := c.injector.clients.visitors
+	if v == nil || v.undirected {
+		return func() {}
+	}
+	spot := spotOf(visit.Change)
+	spot.Patient = visit.Patient
+	return v.attention.Visit(v.env.Now(), spot, visit.Pause, visit.ReadOnly)
+}
+
+// CanHold implements target.Clients.
+func (c clientControl) CanHold() bool { return c.locked != nil }
+
+// Hold implements target.Clients.
+func (c clientControl) Hold(node world.NodeID) {
+	c.holdCalls(node)
+	stores := target.NodesOf(c.injector.env.target, target.RoleStore)
+	index := slices.Index(stores, node)
+	c.locked(func() {
+		c.injector.clients.hold.Begin(func(client int) bool { return nodeOfClient(client, len(stores)) == index })
+	})
+}
+
+// Follow implements target.Clients.
+func (c clientControl) Follow() {
+	c.locked(func() { c.injector.clients.hold.Follow(c.injector.env.Now()) })
+}
+
+// Release implements target.Clients.
+func (c clientControl) Release() (reads uint64) {
+	c.holdCalls(0)
+	c.locked(func() { reads = c.injector.clients.hold.End() })
+	return reads
+}
+
+// holdCalls applies the hold to the calls of the system's steps.
+func (c clientControl) holdCalls(node world.NodeID) {
+	if c.injector.holdCalls != nil {
+		c.injector.holdCalls(node)
+	}
 }
 
 // procClients implements target.ClientFaults for a simulated world of actors. Its clients reach the nodes only

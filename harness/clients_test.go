@@ -43,7 +43,7 @@ func TestClientsLeaveAStormOfChanges(t *testing.T) {
 	require.Zero(t, spotsOf(reportsFollowed, target.Activity, v.follow), "which also does not count")
 	require.Equal(t, reportsFollowed, spotsOf(reportsFollowed, target.LeaderTransfer, v.follow))
 	require.Equal(t, 10, spotsOf(10*stormDivisor, target.LeaderTransfer, v.follow))
-	require.Equal(t, 10, spotsOf(10, target.RegionSplit, v.Attract), "the changes that a fault announces")
+	require.Equal(t, 10, spotsOf(10, target.RegionSplit, v.attract), "the changes that a fault announces")
 	v.beginStep()
 	require.Equal(t, reportsFollowed, spotsOf(reportsFollowed, target.LeaderTransfer, v.follow))
 }

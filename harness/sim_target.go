@@ -19,14 +19,16 @@ type simTarget struct {
 
 var _ interface {
 	target.Links
-	target.LinkQuality
 	target.Pauses
 	target.Disks
-	target.Clocks
+	target.Simulator
 } = (*sim.World)(nil)
 
 // SetTraits implements target.Described.
-func (*simTarget) SetTraits(t *target.Traits) { t.ManyRuns = true }
+func (t *simTarget) SetTraits(traits *target.Traits) {
+	traits.ManyRuns = true
+	traits.WatchNodes = t.watchNodes
+}
 
 // add makes a node visible to faults.
 func (t *simTarget) add(n target.Node) {
@@ -43,8 +45,8 @@ func (t *simTarget) Crash(n world.NodeID) (target.LostWrites, error) {
 	return target.LostWrites{Count: lost, Unit: "commit"}, err
 }
 
-// WatchNodes implements target.NodeEvents.
-func (t *simTarget) WatchNodes(w *target.NodeWatcher) {
+// watchNodes implements target.Traits.WatchNodes.
+func (t *simTarget) watchNodes(w *target.NodeWatcher) {
 	t.OnPower(func(n world.NodeID, up bool, crash *world.Crash) {
 		switch {
 		case up:

@@ -85,7 +85,7 @@ type clientFault struct {
 
 // apply injects the fault. Its heal has the evidence.
 func (f clientFault) apply(_ world.Proc, t target.Target) (Evidence, error) {
-	roster, ok := target.As[target.ClientRoster](t)
+	roster, ok := target.As[target.Clients](t)
 	if !ok || roster.ClientCount() == 0 {
 		skipf("no recorded client is running")
 	}

@@ -10,7 +10,7 @@ import (
 // needTolerance returns the capability of a system that tolerates any of the faults.
 func needTolerance(description string, faults ...target.DataFault) requirement {
 	return processOnly(requirement{description: description, supportedBy: func(t target.Target) bool {
-		system, ok := target.As[target.DataFaults](t)
+		system, ok := target.As[target.Processes](t)
 		return ok && slices.ContainsFunc(faults, system.Tolerates)
 	}})
 }
@@ -58,9 +58,9 @@ func (f damageFile) apply(p world.Proc, t target.Target) (Evidence, error) {
 	riskData(t, n)
 	// There is nothing to undo, because the target repairs nodes in the background.
 	afterHeal(t, func(world.Proc) (Evidence, error) {
-		return Evidence{Text: capability[target.DataFaults](t).RepairStatus()}, nil
+		return Evidence{Text: capability[target.Processes](t).RepairStatus()}, nil
 	})
-	what, err := capability[target.DataFaults](t).InjectDataFault(n, f.How, f.Choice)
+	what, err := capability[target.Processes](t).InjectDataFault(n, f.How, f.Choice)
 	err = wrapf(err, "damage %s", NameOf(t, n))
 	if what == "" {
 		return withoutEffect("%s was restarted, but has no eligible file", NameOf(t, n)).onlyIf(err == nil), err
@@ -81,7 +81,7 @@ func selectNodeToImpair(p world.Proc, t target.Target, sel Selector) world.NodeI
 		skipf("cannot risk the data of %s: %s is not serving", NameOf(t, n), NameOf(t, other))
 	}
 
-	impaired := callOptional(t, target.DataFaults.Impaired)
+	impaired := callOptional(t, target.Processes.Impaired)
 	if len(impaired) > 0 && !slices.Contains(impaired, n) {
 		return impaired[0]
 	}

@@ -10,18 +10,17 @@ import (
 	"ordeal/world"
 )
 
-// damageTarget is a processTarget that tolerates some data faults, and never repairs a node.
-type damageTarget struct {
-	*processTarget
+// fakeDamage is the part of a processTarget that tolerates some data faults, and never repairs a node.
+type fakeDamage struct {
 	tolerated []target.DataFault
 	impaired  []world.NodeID
 }
 
-func (d *damageTarget) Tolerates(f target.DataFault) bool { return slices.Contains(d.tolerated, f) }
-func (d *damageTarget) Impaired() []world.NodeID          { return d.impaired }
-func (d *damageTarget) RepairStatus() string              { return "" }
+func (d *fakeDamage) Tolerates(f target.DataFault) bool { return slices.Contains(d.tolerated, f) }
+func (d *fakeDamage) Impaired() []world.NodeID          { return d.impaired }
+func (d *fakeDamage) RepairStatus() string              { return "" }
 
-func (d *damageTarget) InjectDataFault(n world.NodeID, _ target.DataFault, _ uint64) (string, error) {
+func (d *fakeDamage) InjectDataFault(n world.NodeID, _ target.DataFault, _ uint64) (string, error) {
 	if !slices.Contains(d.impaired, n) {
 		d.impaired = append(d.impaired, n)
 	}
@@ -33,7 +32,8 @@ func TestDataFaultsSpareAMajority(t *testing.T) {
 	const schedule = "+1s for 1s bit-rot store(2) flip(7)\n+3s for 1s wipe store(3) in-place\n+5s for 1s bit-rot store(1) flip(7)\n" +
 		"+7s for 1s bit-rot store(1) truncate(7)\n+9s replace-member store(1)"
 	for stores, want := range map[int][]world.NodeID{2: nil, 3: {2}, 4: {2}, 5: {2}} {
-		d := &damageTarget{processTarget: newProcessTarget(stores), tolerated: []target.DataFault{target.FlipBit, target.WipeInPlace}}
+		d := newProcessTarget(stores)
+		d.tolerated = []target.DataFault{target.FlipBit, target.WipeInPlace}
 		records := runOn(t, d.f, schedule, d)
 		require.Equal(t, want, d.impaired)
 		require.Contains(t, records[3].Skipped, "see tolerates in ordeal.yaml")
@@ -43,7 +43,7 @@ func TestDataFaultsSpareAMajority(t *testing.T) {
 
 func TestDataFaultsAreOptIn(t *testing.T) {
 	t.Parallel()
-	d := &damageTarget{processTarget: newProcessTarget(3)}
+	d := newProcessTarget(3)
 	families, err := ParseSelection("corrupt/bit-rot,corrupt/wipe")
 	require.NoError(t, err)
 	for _, f := range families.Variants() {

@@ -38,7 +38,7 @@ var delayedLeaders = Variant{
 //
 // To expose this bug, the old leader's clients must stay idle until the new leader has accepted a
 // write, and must then read the written key. A harness that can control its clients in this way
-// implements [target.ClientControl].
+// implements [target.Clients].
 type delayedLeader struct {
 	// First is the delay from one follower to the leader.
 	First time.Duration
@@ -144,7 +144,8 @@ func awaitHealthy(p world.Proc, t target.Target) (r target.Region, why string) {
 // delay delays the leader's messages, applying First to the k-th follower.
 func (f delayedLeader) delay(p world.Proc, t target.Target, r target.Region, k uint64) {
 	followers := r.Followers()
-	clients, controlsClients := target.As[target.ClientControl](t)
+	clients, ok := target.As[target.Clients](t)
+	controlsClients := ok && clients.CanHold()
 	if controlsClients {
 		holdClients(t, clients, r.Leader)
 		p.Sleep(clientDrainTime)
@@ -170,7 +171,7 @@ func (f delayedLeader) delay(p world.Proc, t target.Target, r target.Region, k u
 var heldClients = subject{aspect: "held clients"}
 
 // holdClients suspends the clients of a node. There is only one such hold, which the latest fault aims.
-func holdClients(t target.Target, clients target.ClientControl, of world.NodeID) {
+func holdClients(t target.Target, clients target.Clients, of world.NodeID) {
 	_ = shareSwitch(t, heldClients, noChange, func(isLast bool) Evidence {
 		if !isLast {
 			return Evidence{}

@@ -255,7 +255,7 @@ func delayLink(t target.Target, from, to world.NodeID, late time.Duration) {
 // degradeLinks degrades all links of some nodes. It replaces an earlier call for the same nodes, and the
 // fault must not make one for others before restoreLinks.
 func degradeLinks(t target.Target, nodes []world.NodeID, f world.LinkFault) error {
-	links := capability[target.LinkQuality](t)
+	links := capability[target.Links](t)
 	owner := linkOwner(VariantOf(rowOf(t).Fault) + " " + strconv.Itoa(rowOf(t).id))
 	restore := func(bool) Evidence {
 		done := links.RestoreLinks(string(owner)) // has no more effects after the first node
@@ -295,7 +295,7 @@ func restoreLinks(t target.Target) Evidence {
 
 // holdMessages holds the selected messages until the hold is released or the fault ends.
 func holdMessages(t target.Target, what target.MessageSelector) target.MessageHold {
-	hold := capability[target.Messages](t).HoldMessages(what)
+	hold := capability[target.Internals](t).HoldMessages(what)
 	end := impairNode(t, world.LinksDegraded, what.Store, heldPackets, func() uint64 {
 		caught, _ := hold.Caught()
 		hold.Release()

@@ -107,7 +107,7 @@ const (
 
 // WithUnreliableNetwork returns a generated plan with an unreliable network for its whole chaos phase, and
 // perhaps for the start of the system. It returns p itself unless net/link is selected and the target
-// has [target.Interception]. The choices depend only on the seed, so the other faults are the same without them.
+// has [target.Simulator]. The choices depend only on the seed, so the other faults are the same without them.
 func (p Plan) WithUnreliableNetwork(seed uint64, selection Selection, duration time.Duration, opts Options) Plan {
 	if !selection.permits(usualNetwork) || !opts.supports(needInterception) || duration <= 0 {
 		return p

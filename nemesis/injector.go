@@ -164,9 +164,9 @@ func (in *Injector) Supervise() (stop func()) {
 // Visit makes the recorded clients use the keys of some adjacent regions until leave is called. It sets
 // the keys of v. It does nothing if the step runs without clients.
 func (in *Injector) Visit(v target.Visit, regions ...target.Region) (leave func()) {
-	visitors, hasVisitors := target.As[target.Visitors](in.target)
+	clients, hasClients := target.As[target.Clients](in.target)
 	feed, hasFeed := target.As[target.ChangeFeed](in.target)
-	if !hasVisitors || !hasFeed || len(regions) == 0 {
+	if !hasClients || !hasFeed || len(regions) == 0 {
 		return func() {}
 	}
 	first, last := feed.KeysOf(regions[0]), feed.KeysOf(regions[len(regions)-1])
@@ -177,7 +177,7 @@ func (in *Injector) Visit(v target.Visit, regions ...target.Region) (leave func(
 			return slices.ContainsFunc(parts, func(part target.Change) bool { return part.Affects(key) })
 		}
 	}
-	return visitors.Visit(v)
+	return clients.Visit(v)
 }
 
 // Regions returns the target's current regions, sorted by start key.

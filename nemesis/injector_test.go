@@ -53,11 +53,19 @@ func (m *fakeTarget) GarbleMessages(*rand.Rand) func() uint64 {
 	}
 }
 
+// idleClients is a target.Clients without any client. A fake overrides the methods that it observes.
+type idleClients struct{ target.Clients }
+
+func (idleClients) ClientCount() int      { return 0 }
+func (idleClients) CanHold() bool         { return false }
+func (idleClients) Attract(target.Change) {}
+
 // stepBed is a target for steps, in a simulated world of its own. Its three regions are on the first three
 // of its five stores.
 type stepBed struct {
 	*fakeTarget
 	*fakeMessages
+	idleClients
 	w  *sim.World
 	in *Injector
 	// noted holds the numbers of the actions that have called Injector.Note.
@@ -105,21 +113,21 @@ func (*stepBed) KeysOf(r target.Region) target.Change {
 	return target.Change{Region: r.ID, Keys: world.KeyRange{Start: string(r.Start), End: string(r.End)}}
 }
 
-func (*stepBed) Attract(target.Change) {}
-
 func (b *stepBed) Visit(v target.Visit) (leave func()) {
 	b.visits = append(b.visits, v)
 	b.visiting++
 	return func() { b.visiting-- }
 }
 
-func (*stepBed) HoldApply(world.NodeID, uint64) func() uint64           { return func() uint64 { return 1 } }
-func (*stepBed) HoldTasks(world.NodeID) func() uint64                   { return func() uint64 { return 1 } }
-func (*stepBed) StartFileErrors([]world.NodeID) func() (uint64, string) { panic("no step needs it") }
-func (*stepBed) ClientSteps() []string                                  { return nil }
+func (*fakeTarget) HoldApply(world.NodeID, uint64) func() uint64 { return func() uint64 { return 1 } }
+func (*fakeTarget) HoldTasks(world.NodeID) func() uint64         { return func() uint64 { return 1 } }
+func (*fakeTarget) StartFileErrors([]world.NodeID) func() (uint64, string) {
+	return func() (uint64, string) { return 1, "a sync" }
+}
+func (*fakeTarget) ClientSteps() []string { return nil }
 
-func (b *stepBed) ForceCompaction(region uint64) error {
-	b.recordCall("compact %d", region)
+func (m *fakeTarget) ForceCompaction(region uint64) error {
+	m.recordCall("compact %d", region)
 	return nil
 }
 

@@ -180,7 +180,7 @@ func (f shrinkFault) apply(p world.Proc, t target.Target) (e Evidence, err error
 
 // checkStoresIntact returns an error unless all stores have their data and are serving.
 func checkStoresIntact(p world.Proc, t target.Target) error {
-	if impaired := callOptional(t, target.DataFaults.Impaired); len(impaired) > 0 {
+	if impaired := callOptional(t, target.Processes.Impaired); len(impaired) > 0 {
 		return fmt.Errorf("%s may lack data", NameOf(t, impaired[0]))
 	}
 	if n := firstNotServing(p, t); n != 0 {

@@ -16,7 +16,7 @@ import (
 // [MessageInjector] performs them instead of the runner, so no other fault can delay or heal them. They
 // are mild enough for a system to make progress, so its links do not count as degraded.
 
-var needInterception = requirementOf[target.Interception]("faults of single messages")
+var needInterception = requirementOf[target.Simulator]("faults of single messages")
 
 // messageForms lists the forms of the message faults.
 var messageForms = []form{

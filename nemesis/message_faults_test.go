@@ -46,7 +46,8 @@ func TestTextOfMessageFaults(t *testing.T) {
 // typedNetwork is a target whose packets hold one message, of the type that their payload spells.
 type typedNetwork struct {
 	target.Target
-	target.Messages
+	target.Internals
+	target.Simulator
 }
 
 func (typedNetwork) Nodes() []target.Node             { return []target.Node{{ID: 1}, {ID: 2}} }

@@ -64,7 +64,7 @@ type messageFault struct {
 func (f *messageFault) end(at world.Time) { f.record.Active, f.record.HealS = false, at.Seconds() }
 
 // NewMessageInjector returns the injector for a plan, and installs it if the plan has message faults and
-// t has [target.Interception]. Without that capability, the faults are recorded as skipped. clock is that of the
+// t has [target.Simulator]. Without that capability, the faults are recorded as skipped. clock is that of the
 // runner of Plan.Schedule, and ended returns the end of the chaos phase, or 0 until then.
 func NewMessageInjector(t target.Target, plan Plan, clock *Clock, ended func() world.Time) *MessageInjector {
 	in := &MessageInjector{t: t, clock: clock, ended: ended, endpoints: map[world.NodeID]endpoint{}}
@@ -78,7 +78,7 @@ func NewMessageInjector(t target.Target, plan Plan, clock *Clock, ended func() w
 
 // install makes the injector the target's interceptor, if it can have one.
 func (in *MessageInjector) install() {
-	if network, ok := target.As[target.Interception](in.t); ok {
+	if network, ok := target.As[target.Simulator](in.t); ok {
 		network.SetInterceptor(in)
 	}
 }
@@ -243,7 +243,7 @@ func (p *namedPacket) types() []string {
 	if p.names != nil {
 		return p.names
 	}
-	if t, ok := target.As[target.Messages](p.in.t); ok {
+	if t, ok := target.As[target.Internals](p.in.t); ok {
 		p.names = slices.Compact(slices.Sorted(slices.Values(t.MessageTypesOf(p.Packet))))
 	}
 	p.names = append(p.names, string(p.Kind))
@@ -271,7 +271,7 @@ func (in *MessageInjector) Records(now world.Time) (all []world.FaultRecord) {
 // evidence returns the effect of the fault so far.
 func (f *messageFault) evidence(t target.Target) Evidence {
 	switch {
-	case !has[target.Interception](t):
+	case !has[target.Simulator](t):
 		return Evidence{Skipped: Missing(f.Fault, t)}
 	case !IsSingleMessage(f.Fault):
 		text := fmt.Sprintf("%d messages lost, %d duplicated, %d reordered",

@@ -210,7 +210,7 @@ const (
 )
 
 // needDroppedMessages is the capability that MessageDrop needs.
-var needDroppedMessages = requirementOf[target.Messages]("dropping messages by their type")
+var needDroppedMessages = requirementOf[target.Internals]("dropping messages by their type")
 
 // The forms of MessageDrop and heldMessages.
 var (
@@ -235,7 +235,7 @@ var (
 
 // apply drops the messages until the fault is healed.
 func (f MessageDrop) apply(_ world.Proc, t target.Target) (Evidence, error) {
-	stop := capability[target.Messages](t).DropMessages(target.DropSelector(f))
+	stop := capability[target.Internals](t).DropMessages(target.DropSelector(f))
 	impairNode(t, world.LinksDegraded, world.NodeID(f.To), droppedMessages, stop)
 	return noteAddressees(t, f.Region, f.To), nil
 }

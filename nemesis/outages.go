@@ -249,7 +249,7 @@ func (tb *Table) endPauses(n world.NodeID) {
 	}
 }
 
-// pollNodes replaces the events of a target that lacks NodeEvents.
+// pollNodes replaces the events of a target that lacks Traits.WatchNodes.
 func (tb *Table) pollNodes() {
 	if tb.watched {
 		return

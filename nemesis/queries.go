@@ -161,12 +161,12 @@ func selectSpareStore(t target.Target, field string, r target.Region, k uint64) 
 
 // attractClients announces to the clients that a fault is about to affect a region.
 func attractClients(t target.Target, r target.Region) {
-	visitors, hasVisitors := target.As[target.Visitors](t)
+	clients, hasClients := target.As[target.Clients](t)
 	feed, hasFeed := target.As[target.ChangeFeed](t)
-	if hasVisitors && hasFeed {
+	if hasClients && hasFeed {
 		c := feed.KeysOf(r)
 		c.Kind = target.Disturbance
-		visitors.Attract(c)
+		clients.Attract(c)
 	}
 }
 

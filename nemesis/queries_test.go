@@ -41,6 +41,12 @@ type slowTarget struct {
 func (s slowTarget) Unwrap() target.Target           { return s.Target }
 func (s slowTarget) SetTraits(traits *target.Traits) { traits.Election = s.election }
 
+// withoutInterruptions removes the interruptions of calls, which are spread over the whole run. A
+// fakeTarget gets them, but no slow system does.
+func withoutInterruptions(s Schedule) Schedule {
+	return filter(s, func(e Entry) bool { return !IsInterruption(e.Fault) })
+}
+
 // TestSchedulesScaleWithElectionTime checks that a slow system gets fewer but longer faults, that no
 // schedule is empty, and that all faults end in time.
 func TestSchedulesScaleWithElectionTime(t *testing.T) {
@@ -50,7 +56,7 @@ func TestSchedulesScaleWithElectionTime(t *testing.T) {
 	measure := func(election time.Duration, schedules int) (faults int, lasts time.Duration) {
 		for seed := range uint64(schedules) {
 			rng := rand.New(rand.NewPCG(seed, 1))
-			s := GenerateFor(rng, All(), length, slowTarget{newFake(5), election})
+			s := withoutInterruptions(GenerateFor(rng, All(), length, slowTarget{newFake(5), election}))
 			require.NotEmpty(t, s)
 			require.LessOrEqual(t, s.Duration(), length)
 			require.LessOrEqual(t, s[:len(s)-1].Duration(), length-quietMax, "only the final power loss is later")

@@ -43,17 +43,17 @@ func (c requirement) String() string { return c.description }
 // The capabilities that faults can require.
 var (
 	needLinks       = requirementOf[target.Links]("network partitions")
-	needLinkQuality = requirementOf[target.LinkQuality]("link degradation")
+	needLinkQuality = requirementOf[target.Links]("link degradation")
 	needPauses      = requirementOf[target.Pauses]("node pauses")
 	needDisks       = requirementOf[target.Disks]("disk fault injection")
 	needStorage     = traitRequirement("disk space limits",
 		func(t target.Traits) bool { return t.StorageFaults })
 	needDelayPatterns = traitRequirement("patterns of disk delays",
 		func(t target.Traits) bool { return t.DelayPatterns })
-	needClocks        = requirementOf[target.Clocks]("clock rate changes")
+	needClocks        = requirementOf[target.Simulator]("clock rate changes")
 	needFailpoints    = requirementOf[target.FailpointControl]("failpoints")
 	needStates        = requirementOf[target.StateWatch]("state-triggered faults")
-	needHeldMessages  = requirementOf[target.Messages]("holding individual messages")
+	needHeldMessages  = requirementOf[target.Internals]("holding individual messages")
 	needHeldWork      = requirementOf[target.Internals]("holding the work of a store")
 	needRegions       = requirementOf[target.RegionMap]("region lookup")
 	needTransfers     = requirementOf[target.Transfers]("leader transfers")
@@ -69,7 +69,7 @@ var (
 	needPDMembers     = requirementOf[target.PDMembers]("leader transfers in a service")
 	needPDFaults      = requirementOf[target.Losses]("faults of PD's disks and members")
 	needPDOperators   = requirementOf[target.PDOperators]("PD operators and leader eviction")
-	needOtherClusters = requirementOf[target.Messages]("messages from another cluster")
+	needOtherClusters = requirementOf[target.Internals]("messages from another cluster")
 	needManyRuns      = traitRequirement("simulated time",
 		func(t target.Traits) bool { return t.ManyRuns })
 
@@ -77,7 +77,7 @@ var (
 	needFileErrors      = requirementOf[target.Internals]("errors of single file operations")
 
 	needProcesses          = processOnly(requirementOf[target.Processes]("killing and stopping processes"))
-	needDataFaults         = processOnly(requirementOf[target.DataFaults]("damaged files"))
+	needDataFaults         = processOnly(requirementOf[target.Processes]("damaged files"))
 	needTargetedCommands   = processOnly(requirementOf[target.AdminCommands]("maintenance commands"))
 	needLatencies          = processOnly(requirementOf[target.Latencies]("message delay injection"))
 	needMemberReplacements = processOnly(requirementOf[target.MemberReplacements]("member replacement"))
@@ -89,7 +89,7 @@ var (
 
 	needClockJumps = requirement{
 		description: "clock jumps",
-		supportedBy: func(t target.Target) bool { return has[target.Clocks](t) || has[target.WallClocks](t) },
+		supportedBy: func(t target.Target) bool { return has[target.Simulator](t) || has[target.WallClocks](t) },
 	}
 	needReplicaMoves = requirement{
 		description: "moves of replicas",

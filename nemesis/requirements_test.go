@@ -120,13 +120,7 @@ func TestTargetsWithFewCapabilities(t *testing.T) {
 				target.Target
 				target.Links
 			}{b, f}
-		}, []string{"partition/store"}},
-		{"link quality", func(b target.Target, f *fakeTarget) target.Target {
-			return struct {
-				target.Target
-				target.LinkQuality
-			}{b, f}
-		}, []string{"net/link"}},
+		}, []string{"partition/store", "net/link"}},
 		{"pauses", func(b target.Target, f *fakeTarget) target.Target {
 			return struct {
 				target.Target
@@ -142,7 +136,7 @@ func TestTargetsWithFewCapabilities(t *testing.T) {
 		{"clocks", func(b target.Target, f *fakeTarget) target.Target {
 			return struct {
 				target.Target
-				target.Clocks
+				target.Simulator
 			}{b, f}
 		}, []string{"clock/skew"}},
 		{"a placement driver", func(b target.Target, _ *fakeTarget) target.Target { return pdTarget{b.(bareTarget)} }, []string{"kill/pd"}},

@@ -315,7 +315,7 @@ var periodFaults = []struct {
 }{
 	{odds: 1, inject: delayLogTo},
 	{odds: 1, inject: func(a *Administrator, _ target.Region, n world.NodeID) {
-		if has[target.Messages](a.target) { // only a simulated network knows its old messages
+		if has[target.Internals](a.target) { // only a simulated network knows its old messages
 			a.Do(netFault{Nodes: Store(n), LinkFault: world.LinkFault{Replay: contentionReplayPercent}})
 		}
 	}},
@@ -392,7 +392,7 @@ const lagDivisor = 3
 // the store arrive late instead.
 func delayLogTo(a *Administrator, r target.Region, n world.NodeID) {
 	switch {
-	case !has[target.Messages](a.target):
+	case !has[target.Internals](a.target):
 		a.Do(slowLinks{From: everyStore, Nodes: Store(n), By: (a.Election / lagDivisor).Truncate(time.Millisecond)})
 	case n == r.Leader:
 		a.Do(heldMessages{What: target.HeldLog, Region: r.ID})

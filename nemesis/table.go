@@ -47,9 +47,9 @@ type Table struct {
 // NewTable returns an empty table for a target. now reads the clock of the run.
 func NewTable(t target.Target, now func() world.Time) *Table {
 	tb := newUnwatchedTable(t, now)
-	if events, ok := target.As[target.NodeEvents](t); ok {
+	if watch := target.TraitsOf(t).WatchNodes; watch != nil {
 		tb.watched = true
-		events.WatchNodes(&target.NodeWatcher{Started: tb.started, Stopped: tb.stopped, KeptDown: tb.isKeptDown})
+		watch(&target.NodeWatcher{Started: tb.started, Stopped: tb.stopped, KeptDown: tb.isKeptDown})
 	}
 	return tb
 }

@@ -1,6 +1,8 @@
 package live
 
 import (
+	"errors"
+
 	"ordeal/cluster/internal/view"
 	"ordeal/nemesis/target"
 	"ordeal/world"
@@ -49,6 +51,12 @@ func (c *Real) Uncut(from, to world.NodeID) { c.World.Uncut(from, to) }
 
 // MessagesCut implements target.Links. The world counts all links together.
 func (c *Real) MessagesCut(_, _ world.NodeID) uint64 { return c.World.Stats().Cut }
+
+// DegradeLinks implements target.Links. The schedules of these tests only cut links.
+func (*Real) DegradeLinks(string, world.NodeID, world.LinkFault) error { return errors.ErrUnsupported }
+
+// RestoreLinks implements target.Links.
+func (*Real) RestoreLinks(string) world.LinkEffects { return world.LinkEffects{} }
 
 // Crash implements target.Target. The node stops immediately and abandons its work in progress,
 // but its disk is closed cleanly, so no commit is lost.

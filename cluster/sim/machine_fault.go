@@ -144,6 +144,7 @@ func (c *Sim) SetTraits(t *target.Traits) {
 	t.DelayPatterns = true
 	t.Disasters = true
 	t.KeysBetween = c.KeysBetween
+	t.WatchNodes = func(w *target.NodeWatcher) { c.watcher = w }
 }
 
 // DiskOperationsAffected implements target.Disks.
@@ -155,20 +156,20 @@ func (mf *machineFaults) DiskOperationsAffected(n world.NodeID) uint64 {
 	return sum
 }
 
-// JumpClock implements target.Clocks.
+// JumpClock implements target.Simulator.
 // A jump has no end to wait for, so the machine counts as unhealthy for healthyAfter.
 func (mf *machineFaults) JumpClock(n world.NodeID, delta time.Duration) error {
 	mf.markUnhealthy(n, healthyAfter)
 	return mf.sim.World.JumpClock(n, delta)
 }
 
-// DegradeLinks implements target.LinkQuality.
+// DegradeLinks implements target.Links.
 func (mf *machineFaults) DegradeLinks(owner string, n world.NodeID, f world.LinkFault) error {
 	mf.setFault(allLinks, faultLinks, true)
 	return mf.sim.World.DegradeLinks(owner, n, f)
 }
 
-// RestoreLinks implements target.LinkQuality.
+// RestoreLinks implements target.Links.
 // The links count as degraded until every owner has restored its own.
 func (mf *machineFaults) RestoreLinks(owner string) world.LinkEffects {
 	done := mf.sim.World.RestoreLinks(owner)

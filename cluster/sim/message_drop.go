@@ -49,7 +49,7 @@ type activeDrop struct {
 	count uint64
 }
 
-// DropMessages implements target.Messages. A merge query and its answer belong to the source. The
+// DropMessages implements target.Internals. A merge query and its answer belong to the source. The
 // links count as degraded meanwhile, so that no invariant expects progress.
 func (mh *messageHolds) DropMessages(selector target.DropSelector) (stop func() (dropped uint64)) {
 	d := &activeDrop{DropSelector: selector}

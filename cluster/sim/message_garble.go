@@ -23,7 +23,7 @@ type garbler struct {
 	count uint64
 }
 
-// GarbleMessages implements target.Messages.
+// GarbleMessages implements target.Internals.
 func (mh *messageHolds) GarbleMessages(rng *rand.Rand) (stop func() (garbled uint64)) {
 	g := &garbler{rng: rng}
 	mh.garblers = append(mh.garblers, g)

@@ -43,7 +43,7 @@ type heldPacket struct {
 	payload []byte
 }
 
-// HoldMessages implements target.Messages.
+// HoldMessages implements target.Internals.
 func (mh *messageHolds) HoldMessages(selector target.MessageSelector) target.MessageHold {
 	h := &messageHold{spec: selector}
 	mh.holds = append(mh.holds, h)

@@ -7,17 +7,11 @@ import (
 
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
-	"ordeal/nemesis/target"
 	"ordeal/raft"
 	"ordeal/world"
 )
 
-var _ interface {
-	target.Interception
-	target.Messages
-} = (*Sim)(nil)
-
-// MessageTypesOf implements target.Messages. The names are those of [MessageType], with hyphens
+// MessageTypesOf implements target.Internals. The names are those of [MessageType], with hyphens
 // instead of spaces. A call to a store is named after its field in ordealpb.Request, as in "put-request" and
 // "put-response".
 func (c *Sim) MessageTypesOf(p world.Packet) (names []string) {

@@ -16,7 +16,7 @@ import (
 // higher.
 const otherClusterOffset = 1 << 20
 
-// SendAsOtherCluster implements target.Messages. If the messages came from this cluster, each
+// SendAsOtherCluster implements target.Internals. If the messages came from this cluster, each
 // of them would destroy a replica or replace the region in PD.
 func (c *Sim) SendAsOtherCluster(r target.Region) (sent int) {
 	// The other cluster has a region with the same ID and range, on stores with the same IDs. It is

@@ -42,7 +42,7 @@ type Sim struct {
 	// OnFailedRestart, if not nil, is called if a node with a sound disk does not start after a
 	// crash or an error at a file operation. crash describes that operation.
 	OnFailedRestart func(node world.NodeID, crash string, err error)
-	// watcher is the argument of WatchNodes, or nil.
+	// watcher is the argument of target.Traits.WatchNodes, or nil.
 	watcher *target.NodeWatcher
 
 	// storeSet holds the stores, with their disks and engines.

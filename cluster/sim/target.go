@@ -52,9 +52,6 @@ func (c *Sim) wipe(n world.NodeID) error {
 	return c.disk(n).Wipe()
 }
 
-// WatchNodes implements target.NodeEvents.
-func (c *Sim) WatchNodes(w *target.NodeWatcher) { c.watcher = w }
-
 // onPower is called when a node has started, has stopped or has failed to start.
 func (c *Sim) onPower(n world.NodeID, up bool, crash *world.Crash) {
 	c.endPause(n)

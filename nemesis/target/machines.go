@@ -29,13 +29,17 @@ type Disks interface {
 	DiskOperationsAffected(n world.NodeID) uint64
 }
 
-// Clocks is implemented by targets whose nodes' clocks can be manipulated.
-type Clocks interface {
+// Simulator is implemented by targets in a simulated world of actors, which controls every clock and
+// every packet.
+type Simulator interface {
 	// JumpClock moves a node's clock forward.
 	JumpClock(n world.NodeID, by time.Duration) error
 	// SpeedClock sets a node's clock rate, as a percentage of the maximum drift that the system
 	// must tolerate.
 	SpeedClock(n world.NodeID, percent uint64) error
+
+	// SetInterceptor installs the only interceptor, which sees each packet. nil removes it.
+	SetInterceptor(i world.Interceptor)
 }
 
 // WallClocks is implemented by targets that can move their nodes' wall clocks without affecting
@@ -156,8 +160,8 @@ type StateWatch interface {
 	Await(c Condition, region uint64, then func(world.Proc, Match)) (cancel func(), err error)
 }
 
-// AnyState is a state that a ServerStates target reaches together with any other. It prefers those
-// that have been rare in the run.
+// AnyState is a state that a target with Traits.Triggers reaches together with any other. It prefers
+// those that have been rare in the run.
 const AnyState = "any"
 
 // TriggerState is a state that can trigger a fault.

@@ -7,8 +7,8 @@ import (
 	"ordeal/world"
 )
 
-// Processes is implemented by targets whose nodes are processes, which can end while their machines
-// keep running, and need time to serve after a start.
+// Processes is implemented by targets whose nodes are processes. These can end while their machines
+// keep running, need time to serve after a start, and have files that can be damaged.
 type Processes interface {
 	// Kill kills a node's process without crashing its machine, so that unsynced writes survive.
 	Kill(n world.NodeID) error
@@ -28,6 +28,17 @@ type Processes interface {
 
 	// Blackout cuts the power of several nodes simultaneously.
 	Blackout(nodes []world.NodeID) (LostWrites, error)
+
+	// Tolerates reports whether the system claims to survive the fault on one of its nodes.
+	Tolerates(DataFault) bool
+	// InjectDataFault stops a node, injects the fault and restarts the node. choice selects the
+	// file and the position. It describes the damage, or returns "" if no file is eligible. If the
+	// node stops serving afterward, the target repairs it in the background, as an operator would.
+	InjectDataFault(n world.NodeID, f DataFault, choice uint64) (what string, err error)
+	// Impaired returns the nodes that may lack data which they have acknowledged.
+	Impaired() []world.NodeID
+	// RepairStatus describes the state of the impaired nodes and the latest repair.
+	RepairStatus() string
 }
 
 // AdminCommands is implemented by targets whose nodes accept maintenance commands, such as compact
@@ -76,20 +87,6 @@ type Resizes interface {
 	// FinishResize retries a call of Grow or Shrink whose outcome is unknown. It returns a description of
 	// that change, or "" if there is none.
 	FinishResize() (change string, err error)
-}
-
-// DataFaults is implemented by targets that can damage the files of unmodified servers. The target
-// repairs a node that stops serving afterward, in the background, as an operator would.
-type DataFaults interface {
-	// Tolerates reports whether the system claims to survive the fault on one of its nodes.
-	Tolerates(DataFault) bool
-	// InjectDataFault stops a node, injects the fault and restarts the node. choice selects the
-	// file and the position. It describes the damage, or returns "" if no file is eligible.
-	InjectDataFault(n world.NodeID, f DataFault, choice uint64) (what string, err error)
-	// Impaired returns the nodes that may lack data which they have acknowledged.
-	Impaired() []world.NodeID
-	// RepairStatus describes the state of the impaired nodes and the latest repair.
-	RepairStatus() string
 }
 
 // DataFault is a way in which a real server loses data that it has synced.

@@ -3,7 +3,6 @@ package target
 import (
 	"bytes"
 	"slices"
-	"time"
 
 	"ordeal/world"
 )
@@ -260,25 +259,3 @@ const (
 // Activity is any other event of a region. Steps may react to it, but clients do not, because their own
 // requests may have caused it.
 const Activity ChangeKind = "activity"
-
-// Visitors directs the recorded clients. It is provided by the harness rather than by the system under
-// test, and is safe for concurrent use.
-type Visitors interface {
-	// Attract makes the clients use the keys of a change now, and less often as time passes.
-	Attract(Change)
-	// Visit makes them use the keys until leave is called.
-	Visit(Visit) (leave func())
-}
-
-// Visit is a request that the clients use some keys steadily for a while.
-type Visit struct {
-	// Change selects the keys, and the nodes to which requests go in addition to the leader.
-	Change
-	// Pause is the mean time between two requests.
-	Pause time.Duration
-	// ReadOnly keeps the clients from writing the keys, except after a change has taken effect. A replica
-	// that is cut off then still has the whole log, and can be elected.
-	ReadOnly bool
-	// Patient makes the clients choose their nodes and timeouts themselves, as an application would.
-	Patient bool
-}

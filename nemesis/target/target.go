@@ -142,6 +142,9 @@ type Traits struct {
 	// KeysBetween is set by a RegionMap whose boundaries are not the keys that clients use. It returns the
 	// range of the clients' keys between two boundaries.
 	KeysBetween func(start, end []byte) world.KeyRange
+	// WatchNodes is set by a target that reports when its nodes start and stop. It is called once, before
+	// the first fault. Without it, a node that stops by itself is noticed only when some fault ends.
+	WatchNodes func(*NodeWatcher)
 }
 
 // Described is implemented by a target, or by any of its parts, that has [Traits].
@@ -172,14 +175,8 @@ func collectTraits(part any, traits *Traits) {
 	}
 }
 
-// NodeEvents is implemented by targets that report when their nodes start and stop. Without it, a node that
-// stops by itself is noticed only when some fault ends.
-type NodeEvents interface {
-	// WatchNodes is called once, before the first fault.
-	WatchNodes(w *NodeWatcher)
-}
-
-// NodeWatcher receives those reports. Its functions are safe for concurrent use, and never call the target.
+// NodeWatcher receives the reports of Traits.WatchNodes. Its functions are safe for concurrent use,
+// and never call the target.
 type NodeWatcher struct {
 	// Started reports that a node has started.
 	Started func(n world.NodeID)

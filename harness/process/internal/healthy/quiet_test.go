@@ -141,7 +141,7 @@ func TestSuspectIsRepairedForQuietChecks(t *testing.T) {
 		s := startInMemory(t, corruptible{&fake.Counter{Quirk: "applies rejected requests"}})
 		suspect := s.cluster.Stores()[1]
 		require.NoError(t, os.WriteFile(filepath.Join(suspect.Dir, "data"), []byte("intact"), 0o644))
-		faults, _ := target.As[target.DataFaults](clusterOf(s).Cluster)
+		faults, _ := target.As[target.Processes](clusterOf(s).Cluster)
 		_, err := faults.InjectDataFault(2, target.FlipBit, 0 /* choice */)
 		require.NoError(t, err)
 		require.True(t, suspect.IsSuspect())

@@ -124,7 +124,7 @@ type Cluster struct {
 	resizer *resizer
 	// ready is set once all nodes have served for the first time. Faults do not clear it.
 	ready atomic.Bool
-	// watcher is the argument of WatchNodes, or nil.
+	// watcher is the argument of target.Traits.WatchNodes, or nil.
 	watcher atomic.Pointer[target.NodeWatcher]
 	// lastAck is the time at which a client last received an acknowledgment of a write, in Unix
 	// nanoseconds.
@@ -139,8 +139,8 @@ type Cluster struct {
 	states *states
 	// pauses pauses single goroutines, in simulated time.
 	pauses *goroutinePauses
-	// data damages files and repairs the affected nodes.
-	data *dataFaults
+	// processes stops the nodes, damages their files and repairs them.
+	processes *processes
 	// rollout is nil unless the run has an upgrade.
 	rollout *rollout
 	// commands repeats the admin commands that wait for an event.
@@ -170,7 +170,7 @@ func New(cfg Config) *Cluster {
 	s.failpoints = newFailpoints(s)
 	s.states = newStates(s)
 	s.pauses = newGoroutinePauses(s)
-	s.data = &dataFaults{cluster: s}
+	s.processes = &processes{cluster: s}
 	return s
 }
 
@@ -334,7 +334,7 @@ func (s *Cluster) Stop() error {
 	}
 	s.crashes.End()
 	s.commands.End()
-	s.data.End()
+	s.processes.operators.End()
 	s.failpoints.end()
 	for _, m := range s.nodes {
 		if poller := m.state.TakePoller(); poller != nil {

@@ -211,7 +211,7 @@ func (s *links) MessagesCut(from, to world.NodeID) uint64 {
 	return s.effects(from, to).Cut
 }
 
-// DegradeLinks implements target.LinkQuality.
+// DegradeLinks implements target.Links.
 func (s *links) DegradeLinks(owner string, n world.NodeID, f world.LinkFault) error {
 	return s.change(func() {
 		var earlier []world.NodeID
@@ -229,7 +229,7 @@ func (s *links) DegradeLinks(owner string, n world.NodeID, f world.LinkFault) er
 	})
 }
 
-// RestoreLinks implements target.LinkQuality. It returns the effects on the owner's links, including
+// RestoreLinks implements target.Links. It returns the effects on the owner's links, including
 // those of a newer fault of the same links.
 func (s *links) RestoreLinks(owner string) world.LinkEffects {
 	var since, now world.LinkEffects

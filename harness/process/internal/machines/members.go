@@ -40,7 +40,7 @@ func (c *Members) completeReplacements() {
 		return
 	}
 	for _, m := range c.cluster.AllStores() {
-		c.cluster.data.Repeat(func(ctx context.Context) string {
+		c.cluster.processes.operators.Repeat(func(ctx context.Context) string {
 			if !wait.Sleep(ctx, repairInterval) {
 				return ""
 			}
@@ -102,7 +102,7 @@ func (s memberReplacer) ReplaceMember(_ world.Proc, id world.NodeID) error {
 	if errors.Is(err, workloads.ErrNoEffect) && !m.removed.Load() {
 		return err // the node is still an intact member
 	}
-	s.cluster.data.markSuspect(m)
+	s.cluster.processes.markSuspect(m)
 	if m.removed.Load() {
 		// Removing the leader leaves the cluster without one for a while, so the addition is
 		// expected to fail at first.
@@ -194,7 +194,7 @@ func (c *Members) ReplaceOnce(m *Machine, removals int) error {
 // Repair repairs a suspect node without waiting for it to fail. It returns nil once the node is no longer
 // suspect.
 func (c *Members) Repair(m *Machine) error {
-	method, err := c.cluster.data.repair(m)
+	method, err := c.cluster.processes.repair(m)
 	if err != nil {
 		return err
 	}
@@ -212,7 +212,7 @@ func (c *Members) Repair(m *Machine) error {
 // NoteReplicaRemoval records that a replica of a shard is about to be removed, or returns an error if it
 // must not be.
 func (c *Members) NoteReplicaRemoval() error {
-	if len(c.cluster.data.Impaired()) > 0 {
+	if len(c.cluster.processes.Impaired()) > 0 {
 		return workloads.NoEffect(errors.New("a node may lack data, so all other replicas are needed"))
 	}
 	c.removedReplicas.Store(true)

@@ -51,50 +51,44 @@ type repairState struct {
 	attempts int
 }
 
-// dataFaults implements target.DataFaults. Its repeater runs the operators.
-type dataFaults struct {
-	cluster *Cluster
-	wait.Repeater
-}
-
 // tolerances returns the adapter's claims, or the zero value if it makes none.
-func (d *dataFaults) tolerances() process.Tolerances {
-	return process.TraitsOf(d.cluster.cfg.Adapter).Tolerances
+func (s *processes) tolerances() process.Tolerances {
+	return process.TraitsOf(s.cluster.cfg.Adapter).Tolerances
 }
 
-// Tolerates implements target.DataFaults.
-func (d *dataFaults) Tolerates(f target.DataFault) bool {
+// Tolerates implements target.Processes.
+func (s *processes) Tolerates(f target.DataFault) bool {
 	switch f {
 	case target.LoseDisk:
-		_, ok := process.As[process.Members](d.cluster.cfg.Adapter)
+		_, ok := process.As[process.Members](s.cluster.cfg.Adapter)
 		return ok
 	case target.WipeInPlace:
-		return d.tolerances().Wipe
+		return s.tolerances().Wipe
 	}
-	return len(damage.Patterns(d.tolerances(), f)) > 0
+	return len(damage.Patterns(s.tolerances(), f)) > 0
 }
 
-// InjectDataFault implements target.DataFaults.
+// InjectDataFault implements target.Processes.
 //
 // A node that has lost its disk stays down until its operator replaces it. After the other faults,
 // the node restarts immediately. description is "" if no eligible file has data.
-func (d *dataFaults) InjectDataFault(
+func (s *processes) InjectDataFault(
 	id world.NodeID, f target.DataFault, choice uint64,
 ) (description string, err error) {
-	m := d.cluster.node(id)
+	m := s.cluster.node(id)
 	m.repairMu.Lock()
 	defer m.repairMu.Unlock()
-	if err := d.cluster.Members.checkReplicasIntact(); err != nil {
+	if err := s.cluster.Members.checkReplicasIntact(); err != nil {
 		return "", err
 	}
 	switch f {
 	case target.LoseDisk:
 		m.lost.Store(true)
-		d.markSuspect(m)
+		s.markSuspect(m)
 		err = m.Kill()
 		return "lost its disk", err
 	case target.WipeInPlace:
-		err = d.wipeInPlace(m)
+		err = s.wipeInPlace(m)
 		return "restarted with an empty directory", err
 	}
 
@@ -102,13 +96,13 @@ func (d *dataFaults) InjectDataFault(
 		var file string
 		var undo func(bool) error
 		choice += uint64(len(m.undo)) // a repeated fault hits other files
-		description, file, undo, err = damage.File(d.tolerances(), m.Dir, f, choice)
+		description, file, undo, err = damage.File(s.tolerances(), m.Dir, f, choice)
 		if description != "" {
 			m.undo = slices.Insert(m.undo, 0, undo)
 			m.log.NoteLoss(world.PartOfFile, description, file)
 			m.expectExitsUntilWiped("damaged file")
-			d.cluster.state.Damage.Store(true)
-			d.markSuspect(m)
+			s.cluster.state.Damage.Store(true)
+			s.markSuspect(m)
 		}
 		return err
 	})
@@ -117,8 +111,8 @@ func (d *dataFaults) InjectDataFault(
 
 // wipeInPlace restarts a node with an empty directory under its old identity. The node is no longer
 // suspect, because the system claims to recover from this by itself. m.repairMu must be held.
-func (d *dataFaults) wipeInPlace(m *Machine) error {
-	d.cluster.state.Damage.Store(true)
+func (s *processes) wipeInPlace(m *Machine) error {
+	s.cluster.state.Damage.Store(true)
 	m.impaired.Store(true)
 	m.suspect.Store(false)
 	m.undo = nil
@@ -157,25 +151,25 @@ func (m *Machine) whileStopped(change func() error) error {
 	return cmp.Or(changeErr, startErr)
 }
 
-// Impaired implements target.DataFaults.
-func (d *dataFaults) Impaired() (ids []world.NodeID) {
-	for _, m := range d.cluster.Stores() {
-		if m.impaired.Load() || m.CheckMember() != nil || d.cluster.resizer.isChanging(m) {
+// Impaired implements target.Processes.
+func (s *processes) Impaired() (ids []world.NodeID) {
+	for _, m := range s.cluster.Stores() {
+		if m.impaired.Load() || m.CheckMember() != nil || s.cluster.resizer.isChanging(m) {
 			ids = append(ids, world.NodeID(m.ID))
 		}
 	}
 	return ids
 }
 
-// RepairStatus implements target.DataFaults.
+// RepairStatus implements target.Processes.
 //
 // It describes the latest repair since the previous call, and the suspect nodes that keep exiting.
-func (d *dataFaults) RepairStatus() string {
+func (s *processes) RepairStatus() string {
 	var all []string
-	if repairs, last := d.Take(); repairs > 0 {
+	if repairs, last := s.operators.Take(); repairs > 0 {
 		all = append(all, last)
 	}
-	for _, m := range d.cluster.Stores() {
+	for _, m := range s.cluster.Stores() {
 		if e := m.Exits(); m.suspect.Load() && e.consecutive > 0 {
 			all = append(all, fmt.Sprintf("%s %v", m.Name, e))
 		}
@@ -194,7 +188,7 @@ const (
 
 // markSuspect marks a node as impaired and suspect, and starts its operator. Repairs wait until all
 // nodes that are not impaired serve, and are retried until the end of the run.
-func (d *dataFaults) markSuspect(m *Machine) {
+func (s *processes) markSuspect(m *Machine) {
 	m.impaired.Store(true)
 	m.suspect.Store(true)
 	hasOperator := m.operated.Swap(true)
@@ -202,11 +196,10 @@ func (d *dataFaults) markSuspect(m *Machine) {
 		return
 	}
 
-	s := d.cluster
 	healthyAt := time.Now() // when the node last gave no reason for a repair
 	// A repair could otherwise remove the last copy of some data.
 	intactButDown := func(o *Machine) bool { return !o.impaired.Load() && o.CheckServing() != nil }
-	d.Repeat(func(ctx context.Context) string {
+	s.operators.Repeat(func(ctx context.Context) string {
 		if !wait.Sleep(ctx, repairInterval) {
 			return ""
 		}
@@ -215,14 +208,14 @@ func (d *dataFaults) markSuspect(m *Machine) {
 		if !m.suspect.Load() || killed || m.CheckServing() == nil {
 			healthyAt = time.Now()
 		}
-		stalled := time.Since(healthyAt) > repairElections*s.params.Election
+		stalled := time.Since(healthyAt) > repairElections*s.cluster.params.Election
 		awaitsReplacement := m.lost.Load() || m.removed.Load()
 		broken := awaitsReplacement || stalled || m.Exits().recent >= repairExits
-		if !broken || !m.suspect.Load() || slices.ContainsFunc(s.Stores(), intactButDown) {
+		if !broken || !m.suspect.Load() || slices.ContainsFunc(s.cluster.Stores(), intactButDown) {
 			return ""
 		}
 
-		method, err := d.repair(m)
+		method, err := s.repair(m)
 		if err != nil {
 			m.log.Note("repair: " + err.Error())
 			return ""
@@ -237,7 +230,7 @@ func (d *dataFaults) markSuspect(m *Machine) {
 const removalAttemptsMax = 3
 
 // repair repairs a node in the best way that the system supports.
-func (d *dataFaults) repair(m *Machine) (method string, err error) {
+func (s *processes) repair(m *Machine) (method string, err error) {
 	m.repairMu.Lock()
 	defer m.repairMu.Unlock()
 	if !m.suspect.Load() {
@@ -246,22 +239,22 @@ func (d *dataFaults) repair(m *Machine) (method string, err error) {
 
 	// Once the member has been removed, only adding it again can bring the node back.
 	keepTrying := m.attempts < removalAttemptsMax || m.removed.Load()
-	if d.Tolerates(target.LoseDisk) && keepTrying {
+	if s.Tolerates(target.LoseDisk) && keepTrying {
 		m.attempts++
 		m.lost.Store(true)
 		killErr := m.Kill()
-		replaceErr := d.cluster.Members.replace(m)
+		replaceErr := s.cluster.Members.replace(m)
 		return "was replaced by a new member", cmp.Or(killErr, replaceErr)
 	}
 
 	m.attempts = 0
 	m.lost.Store(false) // its files are kept until the removal
-	if d.Tolerates(target.WipeInPlace) {
-		err = d.wipeInPlace(m)
+	if s.Tolerates(target.WipeInPlace) {
+		err = s.wipeInPlace(m)
 		return "was wiped", err
 	}
 
-	m.suspect.Store(d.Tolerates(target.LoseDisk)) // a removal may yet take effect
+	m.suspect.Store(s.Tolerates(target.LoseDisk)) // a removal may yet take effect
 	refuses := m.Exits().consecutive > 0
 	err = m.whileStopped(func() (first error) {
 		for _, undo := range m.undo {

@@ -53,7 +53,7 @@ func (s *Cluster) Up(id world.NodeID) bool { return id == clientsNode || s.node(
 
 // Crash implements target.Target.
 func (s *Cluster) Crash(id world.NodeID) (target.LostWrites, error) {
-	return processes{s}.Blackout([]world.NodeID{id})
+	return s.processes.Blackout([]world.NodeID{id})
 }
 
 // Restart implements target.Target.
@@ -62,7 +62,7 @@ func (s *Cluster) Restart(id world.NodeID) error { return s.node(id).Start() }
 // Unwrap returns the values in which target.As searches for capabilities: those that this machine
 // supports, and those of the adapter.
 func (s *Cluster) Unwrap() []any {
-	parts := []any{processes{s}, reconfigurations{s}, s.data, s.states, s.clientFaults}
+	parts := []any{s.processes, reconfigurations{s}, s.states, s.clientFaults}
 	if _, plain := s.state.Net.(*network.NoFaults); !plain {
 		parts = append(parts, s.links)
 	}
@@ -117,13 +117,18 @@ func (s *Cluster) SetTraits(t *target.Traits) {
 	t.StorageFaults = s.cfg.Disks
 	t.ServerFailpoints = len(s.cfg.Settings.Failpoints) > 0
 	t.Triggers = s.states.Triggers
+	t.WatchNodes = s.watcher.Store
 }
 
-// processes provides the capabilities that need only signals, and are therefore always available.
-type processes struct{ cluster *Cluster }
+// processes provides the capabilities that need only signals and files, and so are always available.
+type processes struct {
+	cluster *Cluster
+	// operators runs the repairs of nodes in the background.
+	operators wait.Repeater
+}
 
 // Blackout implements target.Processes. All nodes are frozen before the first is killed.
-func (s processes) Blackout(ids []world.NodeID) (sum target.LostWrites, errs error) {
+func (s *processes) Blackout(ids []world.NodeID) (sum target.LostWrites, errs error) {
 	s.cluster.state.PowerLoss.Store(true)
 	called := time.Now()
 	for _, m := range s.cluster.nodes { // in a fixed order, because blackouts may overlap
@@ -150,13 +155,13 @@ func (s processes) Blackout(ids []world.NodeID) (sum target.LostWrites, errs err
 }
 
 // Kill implements target.Processes.
-func (s processes) Kill(id world.NodeID) error { return s.cluster.node(id).Kill() }
+func (s *processes) Kill(id world.NodeID) error { return s.cluster.node(id).Kill() }
 
 // StopGracefully implements target.Processes.
 //
 // It sends SIGTERM to all nodes at once, and kills those that are still running after an election
 // time.
-func (s processes) StopGracefully(ids []world.NodeID) (killed []world.NodeID, err error) {
+func (s *processes) StopGracefully(ids []world.NodeID) (killed []world.NodeID, err error) {
 	// late is indexed by ID, so that each goroutine writes its own element.
 	late := make([]bool, len(s.cluster.nodes)+1)
 	err = wait.Each(ids, func(id world.NodeID) error {
@@ -195,7 +200,7 @@ func terminate(m *Machine, limit time.Duration) (exited bool) {
 }
 
 // Exited implements target.Processes.
-func (s processes) Exited() (ids []world.NodeID) {
+func (s *processes) Exited() (ids []world.NodeID) {
 	for _, m := range s.cluster.nodes {
 		if !m.powerMu.TryLock() {
 			continue // a fault is stopping or starting the node
@@ -209,12 +214,12 @@ func (s processes) Exited() (ids []world.NodeID) {
 }
 
 // Serves implements target.Processes.
-func (s processes) Serves(_ world.Proc, id world.NodeID) bool {
+func (s *processes) Serves(_ world.Proc, id world.NodeID) bool {
 	return s.cluster.node(id).CheckServing() == nil
 }
 
 // Pause implements target.Pauses.
-func (s processes) Pause(id world.NodeID) error {
+func (s *processes) Pause(id world.NodeID) error {
 	m := s.cluster.node(id)
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -227,18 +232,15 @@ func (s processes) Pause(id world.NodeID) error {
 
 // Resume implements target.Pauses. It counts one event, because the number of queued messages is
 // unknown.
-func (s processes) Resume(id world.NodeID) (waiting uint64) {
+func (s *processes) Resume(id world.NodeID) (waiting uint64) {
 	m := s.cluster.node(id)
 	m.paused.Store(false)
 	m.signal(syscall.SIGCONT)
 	return 1
 }
 
-// WatchNodes implements target.NodeEvents.
-func (s processes) WatchNodes(w *target.NodeWatcher) { s.cluster.watcher.Store(w) }
-
 // RestartSurvivors implements target.Processes.
-func (s processes) RestartSurvivors() {
+func (s *processes) RestartSurvivors() {
 	s.cluster.Supervisor.keepsSurvivors.Store(false)
 	for _, m := range s.cluster.nodes {
 		m.restartSurvivor()
@@ -288,4 +290,4 @@ type Signals interface {
 }
 
 // Signals returns those faults, for a step or a check that injects them itself.
-func (s *Cluster) Signals() Signals { return processes{s} }
+func (s *Cluster) Signals() Signals { return s.processes }

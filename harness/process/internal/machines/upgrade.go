@@ -31,7 +31,7 @@ type Upgrade struct {
 // Package nemesis decides which node changes its version, and when. Install only records that
 // decision, which takes effect when the node next starts a process.
 type rollout struct {
-	processes
+	*processes
 	// plan has the settings that the seed has chosen.
 	plan Upgrade
 
@@ -62,7 +62,7 @@ func newRollout(s *Cluster, seed uint64, workload string) *rollout {
 	if s.cfg.Upgrade == nil {
 		return nil
 	}
-	r := &rollout{processes: processes{s}, plan: *s.cfg.Upgrade, nodes: map[*Machine]*nodeVersion{}}
+	r := &rollout{processes: s.processes, plan: *s.cfg.Upgrade, nodes: map[*Machine]*nodeVersion{}}
 	r.plan.Settings = tuning.Choose(r.plan.Settings, seed, workload)
 	for _, m := range s.nodes {
 		if runsServer(m) && m.Role != target.RoleClient { // a node with that role must never stop
