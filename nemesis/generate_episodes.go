@@ -48,8 +48,8 @@ const (
 
 // Episode describes a part of a generated schedule.
 type Episode struct {
-	// From and To are offsets from the start of the chaos phase.
-	From, To time.Duration
+	// From is the offset from the start of the chaos phase.
+	From time.Duration
 	// Pattern is "independent", "chain", "repetition", "outage", "race" or "window".
 	Pattern string
 	// Variants names the variants from which the episode's independent faults were chosen. It is
@@ -75,7 +75,7 @@ func (g *generator) episodes(all []Variant) (schedule Schedule, episodes []Episo
 
 // episode generates faults between from and g.episodeEnd.
 func (g *generator) episode(all []Variant, from time.Duration) (Episode, Schedule) {
-	episode := Episode{From: from, To: g.episodeEnd, Pattern: independentPattern}
+	episode := Episode{From: from, Pattern: independentPattern}
 	var s Schedule
 	background := true
 	if !g.opts.Light {

@@ -50,8 +50,6 @@ type queryResponse struct {
 	query uint64
 	// version is the version of the member list on the sender's disk.
 	version uint64
-	// receivedTick is the tick at which the response arrived.
-	receivedTick uint64
 }
 
 // newQuorum numbers queries from a random start, so that delayed responses to an earlier
@@ -127,9 +125,8 @@ func (r *replica) redirect(from uint64, p *ordealpb.PDPacket) {
 func (r *replica) recordResponse(from uint64, p *ordealpb.PDPacket) {
 	if n := p.GetAnswer(); n > r.quorum.queryBase && n <= r.quorum.lastQuery {
 		r.quorum.responses[from] = queryResponse{
-			query:        max(n, r.quorum.responses[from].query),
-			version:      p.GetMembersVersion(),
-			receivedTick: r.ticks,
+			query:   max(n, r.quorum.responses[from].query),
+			version: p.GetMembersVersion(),
 		}
 	}
 	if p.GetMembers().GetVersion() > r.quorum.received.GetVersion() {

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"ordeal/nemesis/target"
@@ -24,12 +23,6 @@ type machineFaults struct {
 	linkDelays map[[2]world.NodeID]time.Duration
 	// failedOps counts the operations of each disk that its earlier faults have failed.
 	failedOps map[world.NodeID]uint64
-}
-
-// machines returns all nodes that have their own power and disk: stores and PD members. It includes
-// removed PD members, which keep running and may still have active faults.
-func (mf *machineFaults) machines() []world.NodeID {
-	return slices.Concat(mf.sim.Stores(), mf.sim.pdMachines())
 }
 
 // lastResume returns the time at which paused nodes were last resumed.

@@ -97,12 +97,6 @@ func (g *pdGroup) createdPDs() []world.NodeID {
 	return nodes
 }
 
-// pdMachines returns the current members, followed by the retired ones.
-func (g *pdGroup) pdMachines() []world.NodeID {
-	current := g.PDs() // may retire members
-	return slices.Concat(current, g.retired)
-}
-
 // pdDisk returns the disk of a PD member, or nil if n never was one.
 func (g *pdGroup) pdDisk(n world.NodeID) *simdisk.Disk {
 	if n < cluster.PDNode || int(n-cluster.PDNode) >= len(g.pdDisks) {

@@ -60,9 +60,6 @@ func (c *Sim) PDRegions() (leader world.NodeID, regions []uint64) {
 	return leader, xslices.Map(c.PDMember(leader).Regions(), (*core.RegionInfo).ID)
 }
 
-// Merging reports whether any running peer of a region is frozen for a merge.
-func (c *Sim) Merging(id uint64) bool { return len(c.MergingOn(id)) > 0 }
-
 // MergingOn returns the running stores on which a region is frozen for a merge.
 func (c *Sim) MergingOn(id uint64) []world.NodeID {
 	merging := xslices.Filter(c.Peers(nil), func(p event.Peer) bool { return p.Merging && p.Region.GetId() == id })

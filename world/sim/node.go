@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
-	"slices"
 	"sync/atomic" //tidy:sync a watchdog outside of the simulation finds turns that do not end
 	"time"
 
@@ -181,9 +179,6 @@ func (w *World) ReplaceNode(spec world.Node) error {
 
 // isRemoved reports whether RemoveNode has removed the machine.
 func (n *node) isRemoved() bool { return n.added && n.spec.Boot == nil }
-
-// nodeIDs returns the IDs of all nodes in ascending order.
-func (w *World) nodeIDs() []world.NodeID { return slices.Sorted(maps.Keys(w.nodesByID)) }
 
 // Up reports whether a node exists and is running.
 func (w *World) Up(id world.NodeID) bool { return w.node(id).up }
