@@ -72,7 +72,7 @@ type Config struct {
 	CutAt world.Time `json:"cut_at_ns,omitempty"`
 	// Future, if not zero, makes a simulated run continue differently from some time on.
 	Future Future `json:"future,omitzero"`
-	// Known lists known failures. A run with only such failures is still a FAIL, but its signature
+	// Known lists known failures. A run with only such failures is still a FAIL, but its cause
 	// has known.StatusKnown.
 	Known []known.Rule `json:"rules,omitempty"`
 	// Refuted names the failures that are not documented, because they have also occurred without

@@ -9,7 +9,7 @@
 // world, where a seed determines the run exactly. A system that provides other nodes, such as
 // processes, implements target.Target itself and may run in real time ([Config.Wall]).
 //
-// Everything else is optional. A System may implement capabilities of package nemesis: Leader lets
+// Everything else is optional. A System may implement capabilities of package target: Leader lets
 // faults target the leader, and TransferLeader, AddPeer and others let them use the system's own
 // commands.
 //

@@ -77,7 +77,7 @@ func (res *results) completePage(sum *Summary) report.Data {
 		warning := "requested faults that never took effect: " + strings.Join(sum.Ineffective, ", ")
 		page.Warnings = append(slices.Clone(page.Warnings), warning)
 	}
-	page.NeedsNoFault = sum.needsNoFault()
+	page.NeedsNoFault = len(res.triage.Violations()) > 0 && res.record.hadNoFaults()
 	page.Conditions = sum.Conditions
 	page.Requests = requestsOf(res.recordedScript())
 	page.Outages = res.record.outages

@@ -17,6 +17,7 @@ import (
 func (res *results) summary() *Summary {
 	res.sortViolations()
 	failures := res.triage.Failures()
+	background := res.background()
 	times := Times{
 		FaultsStart: res.record.faultsStart,
 		FaultsEnd:   res.record.faultsEnd,
@@ -27,7 +28,8 @@ func (res *results) summary() *Summary {
 		Seed:        res.cfg.Seed,
 		Config:      res.cfg,
 		Verdict:     res.verdict.worst,
-		Reasons:     res.reasons(failures),
+		Reasons:     res.reasons(failures, background),
+		Background:  background,
 		Due:         slices.Clone(res.verdict.due),
 		Checks:      res.verdict.checkCounts(),
 		Kind:        res.kind(),
@@ -162,7 +164,7 @@ func (res *results) kind() string {
 // reasons explains a verdict other than OK. It starts with a one-line description of the main
 // failure, the check that detected it and the faults active at the time, followed by all other
 // findings.
-func (res *results) reasons(failures known.Failures) []string {
+func (res *results) reasons(failures known.Failures, background []string) []string {
 	violations := res.triage.Violations()
 	if len(violations) == 0 {
 		return append([]string{}, res.verdict.reasons...)
@@ -175,12 +177,7 @@ func (res *results) reasons(failures known.Failures) []string {
 		detected += "; first detected by: " + cause.Check
 	}
 	all = append(all, detected)
-	if around := res.activeFaults(first); around != "" {
-		all = append(all, activePrefix+around)
-	}
-	if res.record.hadNoFaults() {
-		all = append(all, withoutFaults)
-	}
+	all = append(all, background...)
 
 	// Add the details that the lines above do not already contain.
 	if first.Headline != "" && !strings.Contains(first.Headline, first.Message) {
@@ -194,12 +191,23 @@ func (res *results) reasons(failures known.Failures) []string {
 	return all
 }
 
-const (
-	// activeFaultsMax is the maximum number of faults, and of leader changes, that a reason lists.
-	activeFaultsMax = 3
-	// activePrefix begins the reason that lists them.
-	activePrefix = "active at the time: "
-)
+// background describes the faults at the time of the main failure, if there is one.
+func (res *results) background() (lines []string) {
+	violations := res.triage.Violations()
+	if len(violations) == 0 {
+		return nil
+	}
+	if around := res.activeFaults(&violations[0]); around != "" {
+		lines = append(lines, "active at the time: "+around)
+	}
+	if res.record.hadNoFaults() {
+		lines = append(lines, "this failure needs no fault: none was injected")
+	}
+	return lines
+}
+
+// activeFaultsMax is the maximum number of faults, and of leader changes, that a reason lists.
+const activeFaultsMax = 3
 
 // activeFaults returns a short list of the faults and leader changes during a violation.
 func (res *results) activeFaults(v *checker.Violation) string {

@@ -38,7 +38,7 @@ type Case struct {
 	// Needs lists what has happened in every failed attempt, as Happenings names it. An attempt that
 	// lacks any of it says nothing about a fix.
 	Needs []string
-	// Also holds the names of the signatures of the attempts that have neither passed nor had a new failure.
+	// Also holds the names of the causes of the attempts that have neither passed nor had a new failure.
 	Also []string
 	// Rate was measured with attempts that played no part in choosing the timeline.
 	Rate Rate

@@ -35,7 +35,7 @@ const (
 // failed, that takes one exact replay. Otherwise it performs the attempts of the run's case, which it first
 // makes on the kept build if necessary. Answer.Run is written to the subdirectory ReplayDir.
 //
-// Unlike a replay, it answers for the run's signature: the outcome is not Fixed if the case tests only another
+// Unlike a replay, it answers for the run's cause: the outcome is not Fixed if the case tests only another
 // failure of the run.
 //
 // It returns a usage error if dir does not hold a failed run, or if its case is damaged.

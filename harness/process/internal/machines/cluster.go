@@ -79,7 +79,7 @@ type ShardMap interface {
 	target.RegionMap
 	// CheckReady returns nil once every key has a shard that can serve it.
 	CheckReady() error
-	// Capabilities returns the faults of the shards, as capabilities of package nemesis.
+	// Capabilities returns the faults of the shards, as capabilities of package target.
 	Capabilities() []any
 	// Triggers returns the states that changes of the shards make a store reach.
 	Triggers() []target.TriggerState

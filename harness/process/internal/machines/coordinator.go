@@ -21,7 +21,7 @@ func (s *Cluster) watchCoordinator(now func() world.Time) {
 	s.coordinator = startLeaderTracker(adapter.LeadsService, members, now, func(int) {})
 }
 
-// coordinatorCapabilities returns the capabilities of package nemesis that concern the coordinator's
+// coordinatorCapabilities returns the capabilities of package target that concern the coordinator's
 // leader.
 func (s *Cluster) coordinatorCapabilities() []any {
 	if s.coordinator == nil {

@@ -27,7 +27,7 @@ func describeOwnIDs(nodes []*Machine) string {
 		return ""
 	}
 	describe := func(m *Machine) string { return m.Name + " is " + *m.state.OwnID.Load() }
-	return harness.OwnIDsPrefix + xslices.Join(known, ", ", describe)
+	return "IDs in the system's own logs: " + xslices.Join(known, ", ", describe)
 }
 
 // diskWarnings returns a warning if the power losses of a run could not undo some writes.
@@ -62,6 +62,7 @@ func (r *reporter) AddToSummary(sum *harness.Summary) {
 	sum.Warnings = append(sum.Warnings, r.diskWarnings()...)
 	if ids := describeOwnIDs(r.cluster.nodes); ids != "" && sum.Verdict == checker.FAIL {
 		sum.Reasons = append(sum.Reasons, ids)
+		sum.Background = append(sum.Background, ids)
 	}
 	sum.Reached = r.cluster.failpoints.countReached()
 	r.cluster.rollout.addReached(sum.Reached)

@@ -17,7 +17,7 @@ import (
 	"ordeal/world"
 )
 
-// This file presents the roles of Shards.ChangeShard as capabilities of package nemesis. The faults are
+// This file presents the roles of Shards.ChangeShard as capabilities of package target. The faults are
 // therefore those of the built-in store.
 
 const (
