@@ -77,7 +77,7 @@ const (
 // that has a message of a type. The other messages of that packet share its fate.
 type singleMessage struct {
 	Action messageAction
-	// Type is one of MessageTypes, or a world.PacketKind.
+	// Type is a result of target.Internals.MessageTypesOf, or a world.PacketKind.
 	Type             string
 	Sender, Receiver endpoint
 	// Delay is the additional latency of the duplicate, or of the reordered packet.

@@ -60,12 +60,6 @@ func (c *Sim) PDRegions() (leader world.NodeID, regions []uint64) {
 	return leader, xslices.Map(c.PDMember(leader).Regions(), (*core.RegionInfo).ID)
 }
 
-// MergingOn returns the running stores on which a region is frozen for a merge.
-func (c *Sim) MergingOn(id uint64) []world.NodeID {
-	merging := xslices.Filter(c.Peers(nil), func(p event.Peer) bool { return p.Merging && p.Region.GetId() == id })
-	return xslices.Map(merging, func(p event.Peer) world.NodeID { return p.Store })
-}
-
 // CanVote implements event.View.
 func (c *Sim) CanVote(region uint64, peer *metapb.Peer) bool {
 	s := c.store(world.NodeID(peer.GetStoreId()))
