@@ -18,6 +18,7 @@ import (
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/internal/phrase"
+	"ordeal/workloads"
 	"ordeal/world"
 )
 
@@ -154,7 +155,7 @@ func (o *operations) callOf(m *machines.Machine, op process.Operation) calls.Cal
 		sent := time.Now()
 		err = wait.WithTimeout(cmp.Or(op.Timeout, o.suite.params.Election), op.Do)
 		took := time.Since(sent).Round(time.Microsecond)
-		m.NoteOperation(request, took, calls.Outcome(nil, err))
+		m.NoteOperation(request, took, calls.Outcome(nil, err), errors.Is(err, workloads.ErrNoEffect))
 		o.count(op.Name, err == nil)
 		if err == nil && op.Response != nil {
 			response = phrase.Format("%s", op.Response())

@@ -5,12 +5,12 @@ import (
 	"maps"
 	"regexp"
 	"slices"
-	"strings"
+	"sync"
 	"time"
 
 	"ordeal/checker"
 	"ordeal/harness/known"
-	"ordeal/harness/process/internal/serverlog"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -90,16 +90,34 @@ func concerns(c *known.Circumstances, m *Machine) bool {
 	return wasLeader || len(c.Involved) == 0 || slices.Contains(c.Involved, world.NodeID(m.ID)) || m.Service != ""
 }
 
-const (
-	// operationNote begins the note on a generated operation in a node's log.
-	operationNote = "operation "
-	// rejectedNote is the part of such a note that marks the operation as rejected.
-	rejectedNote = " ago: rejected"
-)
+// NoteOperation adds a generated operation that has just ended to the log of its node. Unless it was
+// rejected, it also becomes a circumstance of later failures.
+func (m *Machine) NoteOperation(request string, took time.Duration, outcome string, rejected bool) {
+	text := fmt.Sprintf("%s, sent %v ago: %s", request, took, outcome)
+	m.log.Note("operation " + text)
+	if !rejected {
+		m.operations.add(checker.Event{At: m.log.Now(), Text: text})
+	}
+}
 
-// NoteOperation adds a generated operation that has just ended to the log of its node.
-func (m *Machine) NoteOperation(request string, took time.Duration, outcome string) {
-	m.log.Note(fmt.Sprintf(operationNote+"%s, sent %v ago: %s", request, took, outcome))
+// eventList is a list of events that is safe for concurrent use.
+type eventList struct {
+	mu     sync.Mutex
+	events []checker.Event
+}
+
+// add appends an event.
+func (l *eventList) add(e checker.Event) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.events = append(l.events, e)
+}
+
+// until returns the events up to a time.
+func (l *eventList) until(end world.Time) []checker.Event {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return xslices.Filter(l.events, func(e checker.Event) bool { return e.At <= end })
 }
 
 // operationsOn returns a line for each generated operation that precedes a failure, and shares the
@@ -114,11 +132,9 @@ func (r *reporter) operationsOn(c *known.Circumstances) (lines []string) {
 	}
 	isObject := func(name string) bool { return objects[name] }
 	for _, m := range r.cluster.nodes {
-		for _, line := range m.log.Since(0) {
-			text, ok := strings.CutPrefix(line.Text, serverlog.NotePrefix+operationNote)
-			isEarlier := ok && line.At <= c.Seen && !strings.Contains(text, rejectedNote)
-			if isEarlier && slices.ContainsFunc(namePattern.FindAllString(text, -1), isObject) {
-				lines = append(lines, text)
+		for _, op := range m.operations.until(c.Seen) {
+			if slices.ContainsFunc(namePattern.FindAllString(op.Text, -1), isObject) {
+				lines = append(lines, op.Text)
 			}
 		}
 	}

@@ -43,6 +43,8 @@ type Machine struct {
 	incidents []incident
 	// assertions counts how often each of the server's assertions was reported, by message.
 	assertions map[string]uint64
+	// operations lists the generated operations that may have taken effect on the node.
+	operations eventList
 
 	// powerMu is held from cutPower to settle, and by all that starts a process or changes the disk.
 	// A process that started in between would lose its disk without being marked as killed.
