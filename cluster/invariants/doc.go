@@ -7,7 +7,7 @@
 // whereas a client history may reveal it much later or never. CheckLogOrder links the two by
 // comparing the log positions of responses with each other and with the stores' events.
 //
-// Each invariant has a file that declares it with newCheck, and registers a watch function that
+// Each invariant is declared with newCheck, and registers a watch function that
 // subscribes to the events that it needs. Subscribers run synchronously, inside the step of the node
 // that publishes the event. They see the shared state of peers.go as it was before the event. Liveness
 // invariants have no event to wait for, and subscribe to the polls of poll.go instead.

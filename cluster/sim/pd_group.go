@@ -16,7 +16,7 @@ import (
 
 // pdGroup is the component of [Sim] that creates the PD members and tracks their membership. It
 // keeps Config.PDNodes equal to the current members. Replacements are in pd_replacement.go, and
-// removals in pd_removal.go.
+// removals in pd_replacement.go.
 type pdGroup struct {
 	sim *Sim
 	// pds holds the latest incarnation of every member ever created, including removed ones. The

@@ -1,11 +1,19 @@
 package sim
 
 import (
+	"bytes"
+	"fmt"
+	"slices"
+
 	"ordeal/internal/audit"
 	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/pd"
+	"ordeal/pd/core"
+	"ordeal/system/store"
 	"ordeal/world"
 )
 
@@ -63,4 +71,67 @@ func isLeaderResponse(payload []byte) bool {
 		return false
 	}
 	return resp.GetNotLeader() == nil && resp.GetGetMembers() == nil && resp.GetTransferPdLeader() == nil
+}
+
+// PDViewDiff describes the first difference between PD's view and the actual regions, or returns ""
+// if there is none. It compares the set of regions and their ranges, epochs, peers and leaders, and
+// the addresses and labels of the stores. PD may lag, but must converge eventually.
+func (c *Sim) PDViewDiff() string {
+	if c.PDLeader() == 0 {
+		return "PD has no leader"
+	}
+	// Both lists are sorted by start key.
+	actual := c.Regions()
+	inPD := c.PD().Regions()
+	if len(actual) != len(inPD) {
+		return fmt.Sprintf("PD has %d regions, want %d", len(inPD), len(actual))
+	}
+	for i, want := range actual {
+		got := inPD[i]
+		epoch := got.Region.GetRegionEpoch()
+		sameStart := bytes.Equal(want.Start, got.Region.GetStartKey())
+		sameEnd := bytes.Equal(want.End, got.Region.GetEndKey())
+		switch {
+		case want.ID != got.ID() || !sameStart || !sameEnd:
+			return fmt.Sprintf("PD has %s, want region %d [%s,%s)",
+				got, want.ID, region.FormatKey(want.Start), region.FormatKey(want.End))
+		case want.Version != epoch.GetVersion() || want.ConfVer != epoch.GetConfVer():
+			return fmt.Sprintf("PD has %s, want version %d and conf_ver %d", got, want.Version, want.ConfVer)
+		case uint64(want.Leader) != got.LeaderStore():
+			return fmt.Sprintf("PD has %s, want the leader on s%d", got, want.Leader)
+		}
+		for _, p := range want.Peers {
+			known := region.FindPeerByID(got.Region, p.ID)
+			if known == nil || known.GetStoreId() != uint64(p.Store) {
+				return fmt.Sprintf("PD has %s, want peer %d on s%d", got, p.ID, p.Store)
+			}
+		}
+	}
+	return c.storeLabelsDiff()
+}
+
+// storeLabelsDiff describes the first running store whose labels differ in PD, or returns "". They
+// include its address. PD accepts no changes from a store that is lost or removed.
+func (c *Sim) storeLabelsDiff() string {
+	for _, inPD := range c.PD().Stores() {
+		s := c.store(world.NodeID(inPD.ID()))
+		if s == nil || s.lost || !c.World.Up(s.id) || inPD.State == core.StoreTombstone {
+			continue
+		}
+		var got []store.Label
+		for _, l := range inPD.Meta.GetLabels() {
+			if !IsReservedLabel(l) {
+				got = append(got, store.Label{Key: l.GetKey(), Value: l.GetValue()})
+			}
+		}
+		if !slices.Equal(got, s.labels) {
+			return fmt.Sprintf("PD has the labels %v of s%d, want %v", got, s.id, s.labels)
+		}
+	}
+	return ""
+}
+
+// IsReservedLabel reports whether a store sets a label itself, so that no operator can change it.
+func IsReservedLabel(l *metapb.StoreLabel) bool {
+	return l.GetKey() == region.DiskLabel || l.GetKey() == region.APILabel
 }

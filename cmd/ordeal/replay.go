@@ -243,3 +243,56 @@ func replayAnywhere(dir string) string {
 	}
 	return command
 }
+
+// debugCommand is `ordeal debug`, which is a replay with a debugger.
+var debugCommand = subcommand{
+	name:       "debug",
+	args:       "DIR [SYSTEM]",
+	ownSignals: true,
+	short:      "Replay a simulated run until its point of no return, and open a node in the debugger Delve",
+	details: `The point of no return is the time from which on the run fails whatever happens next. Unless
+shrinking has found it, that takes up to 30 replays. -at=failure stops at the failure instead.
+
+The whole cluster stands still while the node is stopped, and no watchdog fires. When you quit, the
+run continues to its end, and is compared with the recorded one.
+
+Expressions and the conditions of breakpoints can use sim.Seconds, the simulated time. The nodes of
+the built-in store share one process, in which sim.Node names the current one. To go back in time,
+quit and start again with an earlier -at.
+
+With -listen, Delve serves editors through the Debug Adapter Protocol. SYSTEM is as for a replay.`,
+	examples: `  ordeal debug out/register-7
+  ordeal debug out/register-7 -at=5
+  ordeal debug out/register-7 -at=11.3s -node=n2 -break=raft.go:120
+  ordeal debug out/register-7 -listen=127.0.0.1:2345`,
+}
+
+// buildDebug returns the command for package urfave.
+func buildDebug() *urfave.Command {
+	c := debugCommand
+	c.load = func(args []string, _ bool) (*urfave.Command, []string, error) {
+		all := storeDriver().DebugFlagList()
+		list := cli.FlagList{FlagSet: flag.NewFlagSet(c.name, flag.ContinueOnError), Groups: all.Groups}
+		for _, name := range all.Names() {
+			list.FlagSet.String(name, "", all.FlagSet.Lookup(name).Usage)
+		}
+		run := func(_ context.Context, args []string) error { return replayRun(c.name, args, list.FlagSet) }
+		return debugCommand.bind(list, run), args, nil
+	}
+	return c.build()
+}
+
+// storyCommand is `ordeal story`.
+var storyCommand = subcommand{
+	name:  "story",
+	args:  "DIR [OBJECT]",
+	short: "Print the requests, faults, messages and log lines of the object that has failed, in order",
+	details: `OBJECT is a key, a stream, region=ID or node=NAME. The default is what the failure concerns. The
+story of a key includes its region or its Raft group, and ends just after the failure. A run in real
+time has no messages.`,
+	examples: `  ordeal story out/register-7 | tail -100
+  ordeal story out/register-7 region=12`,
+	flags: noFlags(func(_ context.Context, args []string) error {
+		return cli.PrintStory(os.Stdout, driver.NewConsole(os.Stderr), args)
+	}),
+}

@@ -4,9 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
+	"net"
+	"os/exec"
+	"slices"
+	"sync"
 	"time"
 
+	"ordeal/harness/process/internal/live"
 	"ordeal/nemesis/target"
 	"ordeal/workloads"
 )
@@ -120,3 +126,135 @@ func TrickyValues() []string {
 		string(make([]byte, 5000)), // exceeds a buffer of 4 KiB
 	}
 }
+
+// ClientPool lends clients of the type C to the concurrent operations of a Generator. It holds at
+// most as many clients of a node as were in use at once. It is safe for concurrent use.
+type ClientPool[C Client] struct {
+	// Dial returns a new client of a node. It must be set before the first use.
+	Dial func(context.Context, *Node) (Client, error)
+
+	// mu guards idle.
+	mu sync.Mutex
+	// idle holds the clients that are not in use, the most recently used last.
+	idle []idleClient[C]
+}
+
+// idleClient is a client in a ClientPool.
+type idleClient[C Client] struct {
+	// node is the ID of the client's node.
+	node   int
+	client C
+}
+
+// With calls f with a client of n that nothing else uses meanwhile, and returns the error of f. If
+// there can be no such client, the error wraps workloads.ErrNoEffect.
+func (p *ClientPool[C]) With(ctx context.Context, n *Node, f func(C) error) error {
+	c, ok := p.take(n)
+	if !ok {
+		var err error
+		if c, err = p.dial(ctx, n); err != nil {
+			return workloads.NoEffect(err)
+		}
+	}
+	defer func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.idle = append(p.idle, idleClient[C]{node: n.ID, client: c})
+	}()
+	return f(c)
+}
+
+// take removes the most recently used client of n from the idle ones, if there is one.
+func (p *ClientPool[C]) take(n *Node) (c C, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i, idle := range slices.Backward(p.idle) {
+		if idle.node == n.ID {
+			p.idle = slices.Delete(p.idle, i, i+1)
+			return idle.client, true
+		}
+	}
+	return c, false
+}
+
+// dial returns a new client of n.
+func (p *ClientPool[C]) dial(ctx context.Context, n *Node) (c C, err error) {
+	dialed, err := p.Dial(ctx, n)
+	if err != nil {
+		return c, err
+	}
+	c, ok := dialed.(C)
+	if !ok {
+		dialed.Close()
+		return c, fmt.Errorf("generated operations need a client of type %T, not %T", c, dialed)
+	}
+	return c, nil
+}
+
+// Close closes the idle clients. The pool remains usable.
+func (p *ClientPool[C]) Close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, idle := range p.idle {
+		idle.client.Close()
+	}
+	p.idle = nil
+}
+
+// ClientProcess is a process that runs on behalf of a client. The faults of that client affect it,
+// and so do those of all clients.
+type ClientProcess struct {
+	// Stdin is connected to the process's standard input.
+	Stdin io.WriteCloser
+	// Stdout is connected to its standard output, and ends when the process exits.
+	Stdout io.Reader
+
+	process *live.Process
+	// owner is nil unless the process belongs to a recorded client.
+	owner *live.Client
+}
+
+// StartClient starts a process for a client of n, and stops it at the end of the run. In simulated
+// time, cmd must name an executable that was built by package toolchain. ctx is the context of the
+// call that needs the process; it identifies the client, and does not bound the life of the process.
+func (n *Node) StartClient(ctx context.Context, cmd *exec.Cmd) (*ClientProcess, error) {
+	run := n.shared().Run
+	p, err := run.Clients.Start(cmd, run.Net, len(n.All), live.ClientOf(ctx))
+	if err != nil {
+		return nil, err
+	}
+	return &ClientProcess{Stdin: p.Stdin, Stdout: p.Stdout, process: p, owner: live.ClientOf(ctx)}, nil
+}
+
+// Stop kills the process unless it has exited, and returns its exit status and the end of its
+// standard error. It may be called repeatedly and concurrently.
+func (p *ClientProcess) Stop() (status, stderr string) { return p.process.Stop() }
+
+// WasKilled reports whether a fault has killed the process. Its exit is then no mistake, and the client must
+// start another for its next call.
+func (p *ClientProcess) WasKilled() bool { return p.process.WasKilled() }
+
+// CanServe reports whether the process has been started for the client that makes a call. A process must not
+// serve any other, whose faults would miss it.
+func (p *ClientProcess) CanServe(ctx context.Context) bool { return p.owner == live.ClientOf(ctx) }
+
+// Dialer opens a connection, like net.Dialer.DialContext.
+type Dialer = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// DialerOf returns the dialer for a [Client], given the context of Adapter.Dial or of any of the client's
+// calls. Faults of single clients affect only the connections that it has opened.
+func DialerOf(ctx context.Context) Dialer {
+	if c := live.ClientOf(ctx); c != nil {
+		return c.Dial
+	}
+	return new(net.Dialer).DialContext
+}
+
+// Dial opens a connection with DialerOf(ctx).
+func Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return DialerOf(ctx)(ctx, network, address)
+}
+
+// Abort ends the run with err instead of a verdict. An adapter calls it when the test setup is at
+// fault rather than the system. Only the first call has an effect.
+func (n *Node) Abort(err error) { n.shared().Run.Clients.Abort(err) }

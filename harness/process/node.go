@@ -2,12 +2,18 @@ package process
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net"
+	"path/filepath"
 	"slices"
+	"strconv"
 
 	"ordeal/harness/internal/network"
 	"ordeal/harness/process/internal/live"
+	"ordeal/harness/simproc"
 	"ordeal/nemesis/target"
+	"ordeal/world"
 )
 
 // Node describes one node to an adapter.
@@ -178,3 +184,78 @@ func (n *Node) Members() []*Node {
 
 // IsAbsent reports whether the node is a store that has not joined the cluster, or has left it.
 func (n *Node) IsAbsent() bool { return n.shared().Member.Absent.Load() }
+
+// ExampleNodes returns the stores and helpers of a cluster that is never started. They have
+// loopback addresses, and their directories do not exist.
+func ExampleNodes(a Adapter, stores int, settings Settings) []*Node {
+	return PlanNodes(a, stores, settings, "/", &live.Run{Net: new(network.NoFaults)})
+}
+
+// PlanNodes adds the stores and helpers of a cluster to a run, and returns them in the order of their
+// IDs. Their directories are in dir. Only Ordeal can create a run; adapters use ExampleNodes.
+func PlanNodes(a Adapter, stores int, settings Settings, dir string, run *live.Run) []*Node {
+	var all []*Node
+	add := func(name string, role target.Role, service string) {
+		all = append(all, &Node{
+			ID:       len(all) + 1,
+			Name:     name,
+			Role:     role,
+			Service:  service,
+			Dir:      filepath.Join(dir, name),
+			Settings: settings,
+			adapter:  a,
+			state:    run.AddNode(),
+		})
+	}
+	for i := range stores {
+		add(fmt.Sprintf("n%d", i+1), target.RoleStore, "" /* service */)
+	}
+	if h, ok := a.(Helpers); ok {
+		for _, helper := range h.Helpers(stores) {
+			add(helper.Name, helper.Role, helper.Service)
+		}
+	}
+	for _, n := range all {
+		n.All = all
+	}
+	return all
+}
+
+// ErrNoRun is the error for a node that is not part of a run in progress, such as one of
+// ExampleNodes.
+var ErrNoRun = errors.New("the node is not part of a run in progress")
+
+// Resource returns the value of type T that belongs to n's run, such as a proxy that all nodes share.
+// The first call in a run creates it, and the end of the run closes it. The error is ErrNoRun or nil.
+func Resource[T interface{ Close() }](n *Node, create func() T) (T, error) {
+	value, ok := live.FindResource(n.shared().Run.Resources, create)
+	if !ok {
+		return value, ErrNoRun
+	}
+	return value, nil
+}
+
+// ListenAs returns a listener in the harness's process, and the address at which n reaches it. It is
+// for a proxy between n and the node other. The caller must close the listener by the end of the run.
+//
+// Its connections stall while a partition separates n from other. They also suffer the faults of the
+// links between n and the clients.
+func (n *Node) ListenAs(other *Node) (listener net.Listener, address string, err error) {
+	run := n.shared().Run
+	r := run.Resources
+	if r == nil {
+		return nil, "", ErrNoRun
+	}
+	port := r.NewProxyPort()
+	bind := net.JoinHostPort(simproc.IP(len(n.All)+1), strconv.Itoa(port))
+	address = bind
+	if !n.Settings.Simulated {
+		bind = run.Net.Listen(network.Clients, port)
+		address = run.Net.Addr(network.Clients, port)
+	}
+	listener, err = net.Listen("tcp", bind)
+	if err != nil {
+		return nil, "", err
+	}
+	return r.ObeyPartitions(listener, world.NodeID(n.ID), world.NodeID(other.ID)), address, nil
+}

@@ -5,7 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"time"
 
+	"github.com/gomodule/redigo/redis"
+
+	"ordeal/checker"
 	"ordeal/harness/adapters/spec"
 	"ordeal/harness/process"
 	"ordeal/workloads"
@@ -150,4 +155,113 @@ func (c *client) swap(ctx context.Context, script, key string, args ...any) (wor
 		return workloads.Swap{Seen: &seen}, nil
 	}
 	return workloads.Swap{}, fmt.Errorf("redis: unexpected script result %v", resp)
+}
+
+// Transact implements workloads.Transactions with WATCH, MULTI and EXEC. An error closes the
+// connection, which discards the transaction. After a redirect, it starts again on the named server.
+func (c *client) Transact(
+	ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV,
+) (seen []workloads.Value, err error) {
+	if change == nil {
+		err = c.reads.follow(keys[0], func(l *link) (err error) {
+			seen, err = getAll(ctx, l, keys)
+			return err
+		})
+		return seen, err
+	}
+	err = c.master.follow(keys[0], func(l *link) (err error) {
+		seen, err = transact(ctx, l, keys, change)
+		return err
+	})
+	return seen, err
+}
+
+// transact performs a transaction that writes, on one connection.
+func transact(
+	ctx context.Context, l *link, keys []string, change func([]workloads.Value) []checker.KV,
+) ([]workloads.Value, error) {
+	// Nothing is written before EXEC, so all errors until then have no effect.
+	watch := redis.Args{"WATCH"}.AddFlat(keys)
+	if err := l.expect(ctx, "OK", watch...); err != nil {
+		return nil, workloads.NoEffect(err)
+	}
+	seen, err := getAll(ctx, l, keys)
+	if err != nil {
+		return nil, workloads.NoEffect(err)
+	}
+	if err := l.expect(ctx, "OK", "MULTI"); err != nil {
+		return nil, workloads.NoEffect(err)
+	}
+	l.asking = false // the ASKING before MULTI lasts until EXEC
+	for _, w := range change(seen) {
+		if err := l.expect(ctx, "QUEUED", "SET", w.Key, w.Value); err != nil {
+			return nil, workloads.NoEffect(err)
+		}
+	}
+
+	replies, err := redis.Values(l.do(ctx, "EXEC"))
+	// EXEC returns nil, and executes nothing, if a watched key has changed.
+	if errors.Is(err, redis.ErrNil) {
+		return nil, workloads.NoEffect(errors.New("redis: transaction conflict"))
+	}
+	for _, reply := range replies {
+		if reply != "OK" {
+			return nil, fmt.Errorf("redis: unexpected result %v for a write in a transaction", reply)
+		}
+	}
+	return seen, err
+}
+
+// getAll reads the keys atomically with one MGET.
+func getAll(ctx context.Context, l *link, keys []string) (seen []workloads.Value, err error) {
+	command := redis.Args{"MGET"}.AddFlat(keys)
+	values, err := redis.Values(l.do(ctx, command...))
+	for _, v := range values {
+		seen = append(seen, decodeValue(v))
+	}
+	return seen, err
+}
+
+// The lock follows the common Redis pattern: a key that is set if absent, expires by the server's
+// wall clock, and holds its owner's random token. A separate counter generates fencing tokens.
+const (
+	lockScript = `if redis.call('EXISTS', KEYS[1]) == 1 then return 0 end
+local fence = redis.call('INCR', KEYS[2])
+redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2]) return fence`
+	ifOwner      = "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end "
+	renewScript  = ifOwner + "return redis.call('PEXPIRE', KEYS[1], ARGV[2])"
+	unlockScript = ifOwner + "return redis.call('DEL', KEYS[1])"
+)
+
+// Lock implements workloads.Locks.
+func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fence int64, err error) {
+	c.token = fmt.Sprint(rand.Uint64())
+	return c.runLockScript(ctx, lockScript, name, ttl)
+}
+
+// Renew implements workloads.Locks.
+func (c *client) Renew(ctx context.Context, name string, ttl time.Duration) error {
+	_, err := c.runLockScript(ctx, renewScript, name, ttl)
+	return err
+}
+
+// Unlock implements workloads.Locks.
+func (c *client) Unlock(ctx context.Context, name string) error {
+	_, err := c.runLockScript(ctx, unlockScript, name, 0)
+	return err
+}
+
+// runLockScript runs a lock script, which returns 0 if the client does not own the lock.
+func (c *client) runLockScript(ctx context.Context, script, name string, ttl time.Duration) (int64, error) {
+	counter := "{" + name + "}-fence" // the hash tag puts it in the slot of the lock
+	n, err := c.evalInt(ctx, script, []string{name, counter}, c.token, ttl.Milliseconds())
+	if err == nil && n == 0 {
+		err = errors.New("lock is not held by this client")
+	}
+	return n, err
+}
+
+// evalInt runs a script that returns an integer.
+func (c *client) evalInt(ctx context.Context, script string, keys []string, args ...any) (int64, error) {
+	return redis.Int64(c.master.eval(ctx, script, keys, args...))
 }

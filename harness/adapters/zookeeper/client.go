@@ -9,7 +9,9 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+	"time"
 
+	"ordeal/checker"
 	"ordeal/harness/adapters/spec"
 	"ordeal/harness/process"
 	"ordeal/workloads"
@@ -209,4 +211,176 @@ func (s *session) create(ctx context.Context, key, data string, kind int32) (*de
 	body = body.int32(aclEntries).int32(allPermissions).bytes("world").bytes("anyone")
 	body = body.int32(kind)
 	return s.call(ctx, opCreate, body)
+}
+
+// errConflict is the error of a transaction that the server has not applied because a check failed.
+var errConflict = workloads.NoEffect(errors.New("zookeeper: transaction conflict"))
+
+// Transact implements workloads.Transactions. It reads the keys and then sends one multi that
+// checks each key's version and applies the writes. A read-only transaction also sends the checks,
+// because its reads are local and not atomic.
+func (c *client) Transact(
+	ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV,
+) ([]workloads.Value, error) {
+	var body frame
+	seen := make([]workloads.Value, len(keys))
+	for i, key := range keys {
+		v, version, err := c.readExisting(ctx, key)
+		if err != nil {
+			return nil, workloads.NoEffect(err)
+		}
+		seen[i] = v
+		body = body.multiHeader(opCheck, false /* done */)
+		body = body.bytes(znodePath(key)).int32(version)
+	}
+	if change != nil {
+		for _, w := range change(seen) {
+			body = body.multiHeader(opSetData, false /* done */)
+			body = body.bytes(znodePath(w.Key)).bytes(presentPrefix + w.Value).int32(anyVersion)
+		}
+	}
+	body = body.multiHeader(none, true /* done */)
+
+	resp, err := c.call(ctx, opMulti, body)
+	if err == badVersion {
+		return nil, errConflict
+	}
+	if err != nil {
+		return nil, err
+	}
+	// If any operation fails, every result has the error type, so the first one suffices.
+	if firstType := resp.int32(); firstType == none {
+		return nil, errConflict
+	}
+	return seen, resp.err
+}
+
+// multiHeader appends the header that precedes each operation of a multi: its opcode, a done flag
+// and an error code. A header with the flag set ends the list.
+func (f frame) multiHeader(opcode int32, done bool) frame {
+	return f.int32(opcode).bool(done).int32(none)
+}
+
+// readExisting is like read but first creates a missing znode, because a multi cannot check for
+// absence.
+func (c *client) readExisting(ctx context.Context, key string) (workloads.Value, int32, error) {
+	for {
+		v, version, err := c.read(ctx, key)
+		if err != nil || version != noVersion {
+			return v, version, err
+		}
+		_, err = c.create(ctx, key, absent, persistent)
+		if err != nil && err != nodeExists {
+			return v, 0, err
+		}
+	}
+}
+
+// A lock is an ephemeral znode in a dedicated session, which acts as the lease. Followers report
+// session activity to the leader only with their next ping, so a request can succeed without
+// extending the session. The session timeout is therefore sessionPerTTL times the lease, and a
+// client that was idle for a whole lease gives up the lock.
+const sessionPerTTL = 3
+
+// Lock implements workloads.Locks. The fence is the zxid that created the znode.
+func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fence int64, err error) {
+	c.lock.close()
+	c.lock = session{addr: c.addr, timeout: sessionPerTTL * ttl}
+	resp, err := c.lock.create(ctx, name, absent, ephemeral)
+	if err != nil {
+		_ = c.Unlock(ctx, name) // otherwise the session expires eventually
+		return 0, err
+	}
+	resp.bytes() // the path
+	fence = resp.int64()
+	return fence, resp.err
+}
+
+var errSessionLost = errors.New("lock session was lost")
+
+// Renew implements workloads.Locks with a write, which the leader rejects if the session has
+// expired.
+func (c *client) Renew(ctx context.Context, name string, ttl time.Duration) error {
+	if c.lock.conn == nil || time.Since(c.lock.last) > ttl {
+		c.lock.close()
+		return errSessionLost
+	}
+	_, err := c.lock.set(ctx, name, absent, anyVersion)
+	return err
+}
+
+// Unlock implements workloads.Locks. Closing the session deletes the znode.
+func (c *client) Unlock(ctx context.Context, _ string) error {
+	if c.lock.conn == nil {
+		return errSessionLost
+	}
+	defer c.lock.close()
+	_, err := c.lock.exchange(ctx, opCloseSession, nil)
+	return err
+}
+
+// A ZooKeeper watch fires once and carries no data, so the client rereads the znode and sees only
+// the latest change. The revision of a change is the znode's version. Missed versions are reported
+// as compacted.
+
+// Change implements workloads.Watches. A write that finds no znode was rejected, so repeating it is
+// safe. The loop ends because znodes are never deleted.
+func (c *client) Change(ctx context.Context, key, value string) (int64, error) {
+	for {
+		version, err := c.set(ctx, key, presentPrefix+value, anyVersion)
+		if err != noNode {
+			return int64(version), err
+		}
+		_, err = c.create(ctx, key, absent, persistent)
+		if err != nil && err != nodeExists {
+			return 0, workloads.NoEffect(err)
+		}
+	}
+}
+
+// watchPollInterval is the pause before each check for the notification of a watch that is set.
+const watchPollInterval = process.ShortWait / 10
+
+// activeWatch is a watch that is set and has not fired.
+type activeWatch struct {
+	key string
+	// after is the last version that the watcher has seen.
+	after int64
+}
+
+// Watch implements workloads.Watches. It does not read the znode while a watch is set, so that a
+// lost notification is detected.
+func (c *client) Watch(ctx context.Context, key string, after int64, _ int) ([]workloads.Record, error) {
+	want := activeWatch{key: key, after: after}
+	if c.watch == want {
+		time.Sleep(watchPollInterval)
+		// A notification precedes the response to any later request.
+		if _, err := c.call(ctx, opExists, readRequest("/", false /* watch */)); err != nil {
+			return nil, err
+		}
+		if c.watch == want {
+			return nil, nil // the watch has not fired
+		}
+	}
+
+	// The watch is set before the read, so that no change can fall between the two.
+	c.watch = want // a notification or the end of the session clears it
+	_, err := c.call(ctx, opExists, readRequest(znodePath(key), true /* watch */))
+	if err != nil && err != noNode {
+		c.watch = activeWatch{}
+		return nil, err
+	}
+	v, version, err := c.read(ctx, key)
+	if err != nil {
+		c.watch = activeWatch{}
+		return nil, err
+	}
+	if int64(version) <= after {
+		return nil, nil
+	}
+	c.watch = activeWatch{}
+	if int64(version) > after+1 {
+		return nil, workloads.ErrCompacted
+	}
+	return []workloads.Record{{Offset: int64(version), Value: v.Value}}, nil
 }

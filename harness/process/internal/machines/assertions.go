@@ -14,10 +14,13 @@ import (
 	"ordeal/checker"
 	"ordeal/harness/internal/wait"
 	"ordeal/harness/known"
+	"ordeal/harness/process"
+	"ordeal/harness/process/internal/serverlog"
 	"ordeal/harness/process/internal/simulated"
 	"ordeal/harness/process/internal/violations"
 	"ordeal/harness/simproc"
 	"ordeal/internal/phrase"
+	"ordeal/world"
 )
 
 // assertionsVariable names the file to which the Antithesis SDKs of all languages write assertions,
@@ -175,6 +178,31 @@ func assertionChecks(reached map[string]uint64) (all []checker.CheckCount) {
 	for _, message := range slices.Sorted(maps.Keys(reached)) {
 		p := checker.Property{Title: assertionKind(message), Text: "An assertion of the server: " + message}
 		all = append(all, checker.CheckCount{Property: p, Times: reached[message]})
+	}
+	return all
+}
+
+// alarms returns a violation for each line of output that raises an alarm.
+func (v *Supervisor) alarms() (all []checker.Violation) {
+	patterns := process.TraitsOf(v.cluster.cfg.Adapter).Alarms
+	for _, name := range slices.Sorted(maps.Keys(patterns)) {
+		for _, m := range v.cluster.nodes {
+			for _, line := range m.log.Since(0) {
+				if !patterns[name].MatchString(line.Text) {
+					continue
+				}
+				quote := serverlog.Quote(phrase.Clip(line.Text, violations.HeadlineMax))
+				headline := fmt.Sprintf("Alarm on %s: %s%s", m.Name, name, quote)
+				all = append(all, checker.Violation{
+					Check:     known.KindAssertion + ": " + name,
+					Guarantee: assertionText,
+					Headline:  headline,
+					Message:   headline,
+					Concerns:  world.Objects{Nodes: []world.NodeID{world.NodeID(m.ID)}},
+					At:        line.At,
+				})
+			}
+		}
 	}
 	return all
 }

@@ -3,8 +3,7 @@
 //
 // Once the nodes have started, a [Check] has four parts:
 //
-//  1. Each call of the client must return the right result without faults (calls.go, multi_key.go
-//     and updates.go).
+//  1. Each call of the client must return the right result without faults (calls.go).
 //  2. A node must report that it is the leader (leader.go).
 //  3. The user's operations must work, and the user's views must be stable (declared.go and
 //     views.go).

@@ -5,9 +5,59 @@ import (
 
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
+	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
+
+var checkStaleHibernation = newCheck("peer hibernates although its leader is down",
+	"A hibernating peer wakes up when its leader's store is down.")
+
+func init() { register(watchStaleHibernation) }
+
+// watchStaleHibernation checks that a peer does not keep hibernating while a store on which it
+// depends is down. Only the time for which the peer's own store was responsive counts.
+func watchStaleHibernation(ob *Observer) {
+	var peers []event.Peer // reused
+	ob.anyPolled.On(func(ps *pollState) {
+		down := ps.Down()
+		if len(down) == 0 {
+			return
+		}
+		peers = ps.Peers(peers[:0])
+		for _, p := range peers {
+			if !p.Hibernating {
+				continue
+			}
+			for _, required := range requiredStores(p) {
+				downFor, isDown := down[required]
+				if !isDown {
+					continue
+				}
+				ob.countCheck(checkStaleHibernation)
+				elapsed := min(downFor, ps.Machine(p.Store).ResponsiveFor)
+				if elapsed > ob.Limits.WakeUp {
+					ob.fail(checkStaleHibernation,
+						eventAt(ob.timeAgo(elapsed), "%s, which hosts the leader or a follower of %s, went down",
+							phrase.Store(required), phrase.Region(p.Region.GetId())),
+						ob.eventNow("the peer on %s is still hibernating and has not started an election",
+							phrase.Store(p.Store)))
+				}
+			}
+		}
+	})
+}
+
+// requiredStores returns the stores that a hibernating peer depends on: the leader's store for a
+// follower, and the followers' stores for a leader.
+func requiredStores(p event.Peer) []world.NodeID {
+	if !p.Leader {
+		return []world.NodeID{p.LeaderStore}
+	}
+	followers := xslices.Filter(p.Region.GetPeers(), func(m *metapb.Peer) bool { return m.GetId() != p.Peer })
+	return storesOf(followers)
+}
 
 var checkStaleView = newCheck("store missed a merge or removal",
 	"Stores and PD promptly learn of merges and peer removals that they missed.")
@@ -87,4 +137,30 @@ func (ob *Observer) lastMergeTarget(id uint64) uint64 {
 		id = next
 	}
 	return id
+}
+
+var checkStaleWaiters = newCheck("write still pending after a snapshot",
+	"When a snapshot replaces a log, writes that wait for its entries complete with an unknown outcome.")
+
+// The snapshot may include the entries that clients are waiting for. The store cannot know whether
+// it does, and later log entries reveal nothing about those entries. PD members are exempt, because
+// they fail all waiters at the end of the step in which they lose leadership.
+
+func init() { register(watchStaleWaiters) }
+
+// watchStaleWaiters checks that a peer has no pending writes once it has applied a snapshot.
+func watchStaleWaiters(ob *Observer) {
+	ob.SnapshotApplied.On(func(e event.SnapshotApplied) {
+		if ob.View == nil || ob.parent != nil {
+			return
+		}
+		ob.countCheck(checkStaleWaiters)
+		id := e.Region.GetId()
+		if writes := ob.View.PendingWrites(e.Store, id); writes > 0 {
+			ob.fail(checkStaleWaiters,
+				untimedEvent("%s accepted writes as leader of %s", phrase.Store(e.Store), phrase.Region(id)),
+				ob.eventNow("a snapshot replaced the region's log, but %d writes are still waiting for their entries",
+					writes))
+		}
+	})
 }
