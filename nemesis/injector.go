@@ -126,7 +126,7 @@ func (in *Injector) RecordStop(r world.FaultRecord, nodes ...world.NodeID) {
 		w.end(Evidence{TookEffect: true}, nil)
 		tb.rows = append(tb.rows, w)
 		for _, n := range nodes {
-			tb.outages = append(tb.outages, &outage{owner: w, node: n, outlasts: true})
+			tb.outages = append(tb.outages, &outage{owner: w, node: n, outlasts: true, announced: true})
 		}
 	})
 	for _, n := range without(nodes, upOnly(in.target, nodes)) {

@@ -311,3 +311,27 @@ func TestOrderedMove(t *testing.T) {
 	require.Equal(t, order(target.OperatorRequest{Kind: target.OperatorMovePeer, Region: 1001, From: 2, To: 4}), f.calls[0])
 	require.Equal(t, order(target.OperatorRequest{Kind: target.OperatorTransferLeader, Region: 1001, To: 2}), withoutSpare.calls[0])
 }
+
+// TestStopOfAStepIsNotBlamedOnEarlierDamage replaces a node whose files an earlier fault has damaged.
+func TestStopOfAStepIsNotBlamedOnEarlierDamage(t *testing.T) {
+	t.Parallel()
+	f := newFake(3)
+	in := NewInjector(f, Step{}, f.p.Now)
+	damage := &row{table: in.table}
+	repair := risk{nodes: []world.NodeID{2}, causes: []target.StopCause{target.StopForRepair}, outlasts: true}
+	addRisk(target.With(f, damage), repair)
+
+	in.RecordStop(world.FaultRecord{Description: "replaces s2"}, 2)
+	down := world.Impairment{Kind: world.NodeDown, Node: 2, FromS: f.p.Now().Seconds()}
+	for range 2 { // a start that is refused counts as another stop
+		in.table.stopped(2, target.StopForRepair)
+		f.p.Sleep(time.Second)
+	}
+	in.table.started(2)
+	down.ToS = f.p.Now().Seconds()
+	require.Equal(t, []world.Impairment{down}, in.table.rows[0].snapshot().Impairments)
+	require.Empty(t, damage.impairments)
+
+	in.table.stopped(2, target.StopForRepair)
+	require.Len(t, damage.impairments, 1, "the step explains only its own outage")
+}

@@ -21,6 +21,8 @@ type outage struct {
 	keepsDown bool
 	// outlasts is that of the outage's risk.
 	outlasts bool
+	// announced marks an outage of [Injector.RecordStop]. It explains the stop, but allows starts.
+	announced bool
 	// impairment is nil until the node is down.
 	impairment *world.Impairment
 }
@@ -197,8 +199,10 @@ func (tb *Table) stopped(n world.NodeID, cause target.StopCause) {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
 	tb.endPauses(n)
-	isKeptDown := slices.ContainsFunc(tb.outages, func(o *outage) bool { return o.node == n && o.keepsDown })
-	isExplained := isKeptDown && (cause == target.StopRequested || cause == target.StopForRepair || cause == stopUnknown)
+	isExpected := slices.ContainsFunc(tb.outages, func(o *outage) bool {
+		return o.node == n && (o.keepsDown || o.announced)
+	})
+	isExplained := isExpected && (cause == target.StopRequested || cause == target.StopForRepair || cause == stopUnknown)
 	if !isExplained {
 		tb.blame(n, cause)
 	}
