@@ -81,7 +81,8 @@ func (rec *record) changes() []datedChange {
 	}
 	var all []datedChange
 	for _, r := range rec.env.table.All {
-		if kind, ok := changeByVariant[r.Variant]; ok && r.TookEffect {
+		// A step that replaces a node by itself does so after the clients have stopped.
+		if kind, ok := changeByVariant[r.Variant]; ok && r.TookEffect && r.HasSource() {
 			all = append(all, datedChange{Change: target.Change{Kind: kind}, from: r.From(), to: r.To()})
 		}
 	}

@@ -131,6 +131,7 @@ func TestQuietStepsReportTheirActions(t *testing.T) {
 		require.Equal(t, violations.NewMember.Title, s.Kind)
 		require.Equal(t, "new-member", s.FailedIn.Name)
 		require.Equal(t, 2, s.Attempted(), "no step begins after a violation")
+		require.Empty(t, s.Unobserved, "no client is meant to observe the new member")
 		require.Contains(t, xslices.Find(s.Faults, world.FaultRecord.IsFault).Description, "all nodes with SIG")
 		issue, err := os.ReadFile(filepath.Join(cfg.Out, harness.IssueFile))
 		require.NoError(t, err)
