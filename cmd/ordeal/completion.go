@@ -131,7 +131,8 @@ func flagCompletions(p *page, word string) (lines []string) {
 		switch {
 		case hasValue && name == typed:
 			prefix := word[:strings.LastIndexAny(word, "=,")+1]
-			lines = xslices.Map(flagValues(name), func(value string) string { return prefix + value })
+			values := flagValues(name, strings.TrimPrefix(word, prefix))
+			lines = xslices.Map(values, func(value string) string { return prefix + value })
 		case hasValue || !strings.HasPrefix(name, typed):
 		case isBoolFlag(f):
 			lines = append(lines, dashes+name+":"+usage)
@@ -142,14 +143,17 @@ func flagCompletions(p *page, word string) (lines []string) {
 	return lines
 }
 
-// flagValues returns the values of a flag, or nil if they are no fixed list.
-func flagValues(name string) []string {
+// flagValues returns the values of a flag, or nil if they are no fixed list. typed is the
+// beginning of the value.
+func flagValues(name, typed string) []string {
 	switch name {
 	case "workload", "with":
 		return append(workloads.Names(), "all")
 	case "nemesis":
-		variants := xslices.Map(nemesis.All().Variants(), func(v nemesis.Variant) string { return v.Name })
-		return append(xslices.SortedSet(append(variants, nemesis.All()...)), "all", "none", cli.ListValue)
+		if strings.Contains(typed, "/") {
+			return xslices.Map(nemesis.All().Variants(), func(v nemesis.Variant) string { return v.Name })
+		}
+		return append(nemesis.All(), "all", "none", cli.ListValue)
 	case "bug":
 		return append(xslices.Map(bugs.All(), func(b bugs.Bug) string { return b.Name }), cli.ListValue)
 	case "model":

@@ -33,6 +33,7 @@ func TestBashCompletion(t *testing.T) {
 		"ordeal run -seeds=3 --until":            "--until-fail",
 		"ordeal run -workload=reg":               "register",
 		"ordeal run -nemesis=kill,transfer-lead": "kill,transfer-leader",
+		"ordeal run -nemesis=conf-change/j":      "conf-change/joint",
 		"ordeal replay out/register-7 -shr":      "-shrink=",
 		"ordeal explain mer":                     "merge",
 		"ordeal completion f":                    "fish",
