@@ -100,6 +100,17 @@ type LinkFault struct {
 	Delay time.Duration
 }
 
+// With returns the fault of a link that has both f and o: the stronger of each effect.
+func (f LinkFault) With(o LinkFault) LinkFault {
+	return LinkFault{
+		Loss:      max(f.Loss, o.Loss),
+		Duplicate: max(f.Duplicate, o.Duplicate),
+		Reorder:   max(f.Reorder, o.Reorder),
+		Replay:    max(f.Replay, o.Replay),
+		Delay:     max(f.Delay, o.Delay),
+	}
+}
+
 // ConnectionDelay returns the maximum additional latency of one connection between two processes.
 // Half of the connections get Delay, and the others a half to a 256th of it, so that a request can
 // overtake those on another connection. id is any number that is constant for the connection.

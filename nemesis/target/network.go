@@ -18,7 +18,7 @@ type Links interface {
 	MessagesCut(from, to world.NodeID) uint64
 
 	// DegradeLinks applies w to a node's links on behalf of an owner, whose earlier fault of that node
-	// it replaces. If several owners degrade the same node, the latest one that remains applies.
+	// it replaces. Several faults of a link combine as in [world.LinkFault.With].
 	DegradeLinks(owner string, n world.NodeID, w world.LinkFault) error
 	// RestoreLinks ends the faults of an owner, and returns the counts of affected messages.
 	RestoreLinks(owner string) world.LinkEffects

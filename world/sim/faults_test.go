@@ -204,21 +204,23 @@ func TestDegradeLinksRejectsInvalidFaults(t *testing.T) {
 	require.False(t, w.LinksDegraded())
 }
 
-// TestDegradeLinksOfTwoOwners checks that the newest fault on a node applies, and that the previous
-// one applies again when it ends.
+// TestDegradeLinksOfTwoOwners checks that a fault on either end of a link does not suspend another.
 func TestDegradeLinksOfTwoOwners(t *testing.T) {
 	t.Parallel()
-	var older, newer world.LinkEffects
-	w, _ := sendNumbered(t, fixedLatency(), 4000, time.Millisecond, func(w *World) {
-		require.NoError(t, w.DegradeLinks("older", 2, world.LinkFault{Loss: 100}))
-		w.After(time.Second, func() { require.NoError(t, w.DegradeLinks("newer", 2, world.LinkFault{Duplicate: 100})) })
-		w.After(2*time.Second, func() { newer = w.RestoreLinks("newer") })
-		w.After(3*time.Second, func() { older = w.RestoreLinks("older") })
-	})
-	require.InDelta(t, 2000, older.Lost, 3)
-	require.InDelta(t, 1000, newer.Duplicated, 3)
-	require.Zero(t, older.Duplicated+newer.Lost)
-	require.False(t, w.LinksDegraded())
+	for _, end := range []world.NodeID{1, 2} {
+		var older, newer world.LinkEffects
+		w, _ := sendNumbered(t, fixedLatency(), 4000, time.Millisecond, func(w *World) {
+			require.NoError(t, w.DegradeLinks("older", 2, world.LinkFault{Duplicate: 100}))
+			slow := world.LinkFault{Duplicate: 1, Delay: time.Millisecond}
+			w.After(time.Second, func() { require.NoError(t, w.DegradeLinks("newer", end, slow)) })
+			w.After(2*time.Second, func() { newer = w.RestoreLinks("newer") })
+			w.After(3*time.Second, func() { older = w.RestoreLinks("older") })
+		})
+		require.InDelta(t, 3000, older.Duplicated, 3)
+		require.InDelta(t, 2000, newer.Delayed, 6, "the messages of one second, and their copies")
+		require.Zero(t, older.Delayed+newer.Duplicated)
+		require.False(t, w.LinksDegraded())
+	}
 }
 
 func isIncreasing(got []uint64) bool {

@@ -16,16 +16,15 @@ type linkFault struct {
 	node *node
 	// owner is the name given to DegradeLinks.
 	owner string
-	// rng is nil until the fault first becomes active.
+	// rng is the linkRand of the node.
 	rng *rand.Rand
 	// effects includes those of the earlier faults that this one has replaced.
 	effects world.LinkEffects
 }
 
 // DegradeLinks injects a fault into the links of a node, in addition to Config.Net. The fault
-// replaces an earlier one of the same owner on that node. If several owners degrade one node, the
-// newest fault applies, and the previous one applies again when it ends. Replay needs
-// Config.KindOf.
+// replaces an earlier one of the same owner on that node. Several faults of a link combine as in
+// [world.LinkFault.With]. Replay needs Config.KindOf.
 func (w *World) DegradeLinks(owner string, id world.NodeID, f world.LinkFault) error {
 	w.mustNotStep("DegradeLinks")
 	if max(f.Loss, f.Duplicate, f.Reorder, f.Replay) > 100 || f.Delay < 0 {
@@ -33,9 +32,12 @@ func (w *World) DegradeLinks(owner string, id world.NodeID, f world.LinkFault) e
 	}
 	n := w.node(id)
 	earlier := w.endLinkFault(owner, n)
-	fault := &linkFault{LinkFault: f, node: n, owner: owner, effects: earlier}
+	if n.linkRand == nil {
+		n.linkRand = w.newStream("weather", uint64(n.id))
+	}
+	fault := &linkFault{LinkFault: f, node: n, owner: owner, rng: n.linkRand, effects: earlier}
 	w.linkFaults = append(w.linkFaults, fault)
-	w.activate(fault)
+	w.traceNet(n)
 	return nil
 }
 
@@ -54,43 +56,56 @@ func (w *World) RestoreLinks(owner string) (total world.LinkEffects) {
 // LinksDegraded reports whether any fault of DegradeLinks is in force.
 func (w *World) LinksDegraded() bool { return len(w.linkFaults) > 0 }
 
-// activate makes f the fault that applies to its node.
-func (w *World) activate(f *linkFault) {
-	n := f.node
-	if n.linkRand == nil {
-		n.linkRand = w.newStream("weather", uint64(n.id))
-	}
-	n.degraded = f
-	f.rng = n.linkRand
-	w.traceNet(n)
-}
-
-// endLinkFault removes an owner's fault from a node, if there is one, and returns its effects. The
-// newest of the node's remaining faults becomes active.
+// endLinkFault removes an owner's fault from a node, if there is one, and returns its effects.
 func (w *World) endLinkFault(owner string, n *node) (effects world.LinkEffects) {
-	if n.degraded.isActive() {
-		w.traceNet(n)
-	}
-	n.degraded = nil
 	owned := func(f *linkFault) bool { return f.node == n && f.owner == owner }
 	if i := slices.IndexFunc(w.linkFaults, owned); i >= 0 {
+		if w.linkFaults[i].isActive() {
+			w.traceNet(n)
+		}
 		effects = w.linkFaults[i].effects
 		w.linkFaults = slices.Delete(w.linkFaults, i, i+1)
 	}
-	for _, f := range slices.Backward(w.linkFaults) {
-		if f.node == n {
-			w.activate(f)
-			break
+	return effects
+}
+
+// degradation holds, for each effect on a link, the fault that applies and counts it.
+type degradation struct{ loss, duplicate, reorder, replay, delay *linkFault }
+
+// degradationOf returns the strongest faults of a link, and reports whether it has any. Among equals,
+// it prefers that of the sender, and then the newest.
+func (w *World) degradationOf(from, to *node) (d degradation, ok bool) {
+	for _, n := range []*node{from, to} {
+		for _, f := range slices.Backward(w.linkFaults) {
+			if f.node != n || !f.isActive() {
+				continue
+			}
+			if !ok || f.Loss > d.loss.Loss {
+				d.loss = f
+			}
+			if !ok || f.Duplicate > d.duplicate.Duplicate {
+				d.duplicate = f
+			}
+			if !ok || f.Reorder > d.reorder.Reorder {
+				d.reorder = f
+			}
+			if !ok || f.Replay > d.replay.Replay {
+				d.replay = f
+			}
+			if !ok || f.Delay > d.delay.Delay {
+				d.delay = f
+			}
+			ok = true
 		}
 	}
-	return effects
+	return d, ok
 }
 
 // traceNet records that the faults on the links of a node have changed.
 func (w *World) traceNet(n *node) { w.tracer.add(TraceEvent{Time: w.now, Kind: KindNet, Node: n.id}) }
 
-// isActive reports whether f, which may be nil, affects any message.
-func (f *linkFault) isActive() bool { return f != nil && f.LinkFault != world.LinkFault{} }
+// isActive reports whether f affects any message.
+func (f *linkFault) isActive() bool { return !f.node.isRemoved() && f.LinkFault != world.LinkFault{} }
 
 // sampleAndCount returns true in the given percentage of calls, and counts those calls.
 func (f *linkFault) sampleAndCount(percent uint64, count *uint64) bool {
@@ -101,8 +116,8 @@ func (f *linkFault) sampleAndCount(percent uint64, count *uint64) bool {
 	return true
 }
 
-// delay samples the additional latency of one message.
-func (f *linkFault) delay() time.Duration {
+// sampleDelay samples the additional latency of one message.
+func (f *linkFault) sampleDelay() time.Duration {
 	if f.Delay == 0 {
 		return 0
 	}
@@ -139,10 +154,12 @@ func (w *World) MessagesDelayed(from, to world.NodeID) uint64 {
 	return w.link(w.node(from), w.node(to)).messagesDelayed
 }
 
-// LinkFault returns the fault of DegradeLinks that currently applies to a node.
-func (w *World) LinkFault(id world.NodeID) world.LinkFault {
-	if f := w.node(id).degraded; f != nil {
-		return f.LinkFault
+// LinkFault returns the combination of a node's faults of DegradeLinks.
+func (w *World) LinkFault(id world.NodeID) (all world.LinkFault) {
+	for _, f := range w.linkFaults {
+		if f.node.id == id {
+			all = all.With(f.LinkFault)
+		}
 	}
-	return world.LinkFault{}
+	return all
 }

@@ -18,8 +18,6 @@ import (
 type node struct {
 	id    world.NodeID
 	index int // index in World.nodes
-	// degraded is the active fault from DegradeLinks, or nil.
-	degraded *linkFault
 	// linkRand is the random source that all of the node's DegradeLinks faults share.
 	linkRand *rand.Rand
 	links    []*link // by index of the destination; nil if never used
@@ -158,7 +156,6 @@ func (w *World) RemoveNode(id world.NodeID) error {
 	n.disk = nil
 	n.syncs = syncQueue{}
 	n.links = nil
-	n.degraded = nil
 	n.linkRand = nil
 	for _, o := range w.nodes {
 		if n.index < len(o.links) {

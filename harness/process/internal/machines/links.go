@@ -29,7 +29,7 @@ type links struct {
 	cut map[directedLink]bool
 	// latency holds the delays that Delay has added.
 	latency map[directedLink]time.Duration
-	// degraded is ordered oldest first. The newest fault on either end of a link applies.
+	// degraded is ordered oldest first. The faults on both ends of a link combine.
 	degraded []degradation
 	// sites lists the clients whose processes have links of their own. They also have the faults of the node
 	// that stands for all clients.
@@ -187,7 +187,7 @@ func (s *links) combined(l directedLink) world.Link {
 	link := world.Link{Cut: s.cut[l], Latency: s.latency[l]}
 	for _, d := range s.degraded {
 		if d.node == l.from || d.node == l.to {
-			link.LinkFault = d.fault
+			link.LinkFault = link.With(d.fault)
 		}
 	}
 	link.Replay = 0 // unsupported: it must not make a link count as faulty
@@ -230,7 +230,7 @@ func (s *links) DegradeLinks(owner string, n world.NodeID, f world.LinkFault) er
 }
 
 // RestoreLinks implements target.Links. It returns the effects on the owner's links, including
-// those of a newer fault of the same links.
+// those of other faults of the same links.
 func (s *links) RestoreLinks(owner string) world.LinkEffects {
 	var since, now world.LinkEffects
 	ends := func(d degradation) bool { return d.owner == owner }

@@ -42,7 +42,8 @@ func TestLinksCombineFaults(t *testing.T) {
 	s.Delay(1, 2, time.Minute)
 	require.NoError(t, s.DegradeLinks("older", 1, world.LinkFault{Loss: 10, Replay: 50}))
 	require.NoError(t, s.DegradeLinks("newer", 2, slow))
-	require.Equal(t, world.Link{LinkFault: slow, Cut: true, Latency: time.Minute}, net.state[[2]int{1, 2}])
+	both := world.LinkFault{Loss: 10, Delay: time.Second}
+	require.Equal(t, world.Link{LinkFault: both, Cut: true, Latency: time.Minute}, net.state[[2]int{1, 2}])
 	require.Equal(t, world.Link{LinkFault: lossy}, net.state[[2]int{3, 1}])
 
 	net.done = world.LinkEffects{Lost: 7, Late: 4}
