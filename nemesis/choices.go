@@ -148,9 +148,9 @@ func (c *choices) allNodes() []world.NodeID {
 	return slices.Concat(c.nodes, c.nested.allNodes())
 }
 
-// disturbedNodes returns the servers that an injected fault may have disturbed as a whole, in the order
-// of t.Nodes. There are none if the fault was only a command to some regions. If the fault has selected
-// no server, it may have disturbed any.
+// disturbedNodes returns the servers that an injected fault may have disturbed as a whole, including
+// any that it has removed. There are none if the fault was only a command to some regions. If the fault
+// has selected no server, it may have disturbed any.
 func disturbedNodes(t target.Target, f Fault, e Evidence, chosen *choices) []world.NodeID {
 	if _, ok := unwrapWhen(f).(clientFault); ok {
 		return clientsOf(t)
@@ -161,9 +161,8 @@ func disturbedNodes(t target.Target, f Fault, e Evidence, chosen *choices) []wor
 	}
 	isServer := func(n target.Node) bool { return n.Role != target.RoleClient }
 	servers := xslices.Select(t.Nodes(), isServer, func(n target.Node) world.NodeID { return n.ID })
-	noted := chosen.allNodes()
-	if some := xslices.Filter(servers, func(id world.NodeID) bool { return slices.Contains(noted, id) }); len(some) > 0 {
-		return some
+	if noted := without(chosen.allNodes(), clientsOf(t)); len(noted) > 0 {
+		return xslices.SortedSet(noted)
 	}
 	if len(chosen.group) > 0 {
 		return chosen.group

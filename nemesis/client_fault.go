@@ -100,6 +100,10 @@ func (f clientFault) apply(_ world.Proc, t target.Target) (Evidence, error) {
 		evidence = withoutEffect("c%d held a lock", client)
 	}
 	note(t, "Client", fmt.Sprintf("c%d", client))
+	s := subject{kind: world.ClientImpaired, client: client, aspect: f.Kind}
+	if VariantOf(f) == clientInterruptions.Name && len(rowOf(t).table.effectsOn(s)) > 0 {
+		skipf("c%d already has such an interruption", client) // the target counts for only one
+	}
 	clients := capability[target.ClientFaults](t)
 	disturb := func() error { return clients.DisturbClient(client, world.ClientFault{Kind: f.Kind, Nth: f.Nth}) }
 	heal := func(isLast bool) Evidence {
@@ -109,7 +113,7 @@ func (f clientFault) apply(_ world.Proc, t target.Target) (Evidence, error) {
 		rowOf(t).count(clientUnits[f.Kind], clients.HealClient(client, f.Kind))
 		return Evidence{}
 	}
-	return evidence, shareSwitch(t, subject{kind: world.ClientImpaired, client: client, aspect: f.Kind}, disturb, heal)
+	return evidence, shareSwitch(t, s, disturb, heal)
 }
 
 // clientUnits holds the evidence of each kind.

@@ -314,6 +314,7 @@ func impairDisk(t target.Target, n world.NodeID, f world.DiskFault) error {
 	}
 	if mayStop {
 		addRisk(t, risk{nodes: []world.NodeID{n}, causes: []target.StopCause{target.StopByItself}, keepsDown: true})
+		addRisk(t, risk{nodes: []world.NodeID{n}, causes: []target.StopCause{target.StopOfSurvivor}, outlasts: true})
 	}
 	set := func(all []world.DiskFault) error {
 		var combined world.DiskFault

@@ -188,7 +188,12 @@ func (tb *Table) isKeptDown(n world.NodeID) bool {
 
 // started implements NodeWatcher.Started.
 func (tb *Table) started(n world.NodeID) {
-	tb.locked(func() { tb.dropOutages(func(o *outage) bool { return o.node == n && o.impairment != nil }) })
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	tb.dropOutages(func(o *outage) bool { return o.node == n && o.impairment != nil })
+	if tb.watched {
+		tb.endPauses(n) // one may have begun just after the stop
+	}
 }
 
 // stopUnknown is the cause of a stop that the table has only noticed later. Every risk explains it.

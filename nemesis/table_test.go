@@ -47,3 +47,44 @@ func TestKillEndsPause(t *testing.T) {
 	require.Equal(t, at(2*time.Second), records[0].To())
 	require.Empty(t, world.ImpairedAt(records, at(4*time.Second)))
 }
+
+// racingTarget calls beforePause at the last moment, as a parallel fault might.
+type racingTarget struct {
+	*fakeTarget
+	watcher     *target.NodeWatcher
+	beforePause func(world.NodeID)
+}
+
+func (r *racingTarget) SetTraits(traits *target.Traits) {
+	traits.WatchNodes = func(w *target.NodeWatcher) { r.watcher = w }
+}
+
+func (r *racingTarget) Pause(n world.NodeID) error {
+	r.beforePause(n)
+	return r.fakeTarget.Pause(n)
+}
+
+func TestPauseThatRacesWithARestartEnds(t *testing.T) {
+	t.Parallel()
+	s, err := ParseSchedule("+1s for 9s pause store(1)")
+	require.NoError(t, err)
+	for _, stoppedEarlier := range []bool{false, true} {
+		r := &racingTarget{fakeTarget: newFake(3)}
+		r.beforePause = func(n world.NodeID) {
+			if !stoppedEarlier {
+				r.watcher.Stopped(n, target.StopAtEvent)
+			}
+			r.watcher.Started(n)
+		}
+		records := Run(r.p, target.With(r, NewTable(r, r.p.Now)), s, time.Hour, nil)
+		require.False(t, r.paused[1])
+		require.Empty(t, world.ImpairedAt(records, at(2*time.Second)))
+	}
+}
+
+func TestRecordNamesTheNodeThatItsFaultHasRemoved(t *testing.T) {
+	t.Parallel()
+	records := run(t, newFake(5), "+1s for 1s wipe store(1)")
+	require.True(t, records[0].TookEffect)
+	require.Equal(t, []world.NodeID{1}, records[0].Nodes)
+}

@@ -55,6 +55,9 @@ func trueState(c *Sim) nemesistest.Sample {
 			s.Observe(world.LinksCut, n, peer, !w.Delivers(n, peer))
 		}
 	}
+	for _, a := range c.armed {
+		s.Observe(world.NodeDisturbed, a.node, 0, true)
+	}
 	return s
 }
 

@@ -220,7 +220,11 @@ func (c Circumstances) activeFaults() (texts []string) {
 	active := xslices.Filter(c.Faults, func(fault world.FaultRecord) bool {
 		return fault.IsFault() && fault.During(from, to)
 	})
-	if len(active) == 0 {
+	// A node may stay down after the end of its fault, as during a repair.
+	isImpairing := func(fault world.FaultRecord) bool {
+		return slices.ContainsFunc(fault.Impairments, func(i world.Impairment) bool { return i.During(from, to) })
+	}
+	if len(active) == 0 && !slices.ContainsFunc(c.Faults, isImpairing) {
 		return []string{noFaultWord}
 	}
 	for _, fault := range active {

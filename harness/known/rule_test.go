@@ -123,6 +123,16 @@ func TestEachFieldOfARuleMustMatch(t *testing.T) {
 	require.True(t, Rule{MajorityLostPower: true, Fault: "loss"}.Matches(o), "a fault without nodes concerns all")
 }
 
+func TestOutageAfterItsFaultMatchesNoRule(t *testing.T) {
+	t.Parallel()
+	down := world.Impairment{Kind: world.NodeDown, Node: 1, FromS: 1, ToS: 60}
+	wipe := world.FaultRecord{Fault: "wipe store(1) replace", AtS: 1, HealS: 2, Impairments: []world.Impairment{down}}
+	c := Circumstances{Violation: checker.Violation{At: down.To()}, Faults: []world.FaultRecord{wipe}}
+	require.False(t, Rule{Fault: "none|wipe"}.Matches(c))
+	c.At *= 2
+	require.True(t, Rule{Fault: "none"}.Matches(c))
+}
+
 func TestEdgesOfVersions(t *testing.T) {
 	t.Parallel()
 	for _, item := range []string{"", "..", "main..v1.2", "v1.2..main", "v1.x"} {

@@ -46,10 +46,11 @@ func Overlapping(rng *rand.Rand, t target.Target, n int, length time.Duration) (
 	return s
 }
 
-// State is one way in which a node, or its link to a peer, is impaired.
+// State is one way in which a node, its link to a peer, or a client is impaired.
 type State struct {
 	Kind       world.ImpairmentKind
 	Node, Peer world.NodeID
+	Client     int
 }
 
 // Sample is the true state of a target at one time.
@@ -61,10 +62,19 @@ type Sample struct {
 
 // Observe adds a state to the sample. peer is 0 unless the state is that of a link.
 func (s *Sample) Observe(kind world.ImpairmentKind, node, peer world.NodeID, holds bool) {
+	s.add(State{Kind: kind, Node: node, Peer: peer}, holds)
+}
+
+// ObserveClient adds the state of a client to the sample.
+func (s *Sample) ObserveClient(client int, isImpaired bool) {
+	s.add(State{Kind: world.ClientImpaired, Client: client}, isImpaired)
+}
+
+func (s *Sample) add(state State, holds bool) {
 	if holds {
-		s.Impaired = append(s.Impaired, State{kind, node, peer})
+		s.Impaired = append(s.Impaired, state)
 	} else {
-		s.Intact = append(s.Intact, State{kind, node, peer})
+		s.Intact = append(s.Intact, state)
 	}
 }
 
@@ -89,7 +99,8 @@ func Compare(records []world.FaultRecord, samples []Sample) error {
 }
 
 func (s State) isPartOf(i world.Impairment) bool {
-	return i.Kind == s.Kind && i.Node == s.Node && (s.Peer == 0 || slices.Contains(i.Peers, s.Peer))
+	return i.Kind == s.Kind && i.Node == s.Node && i.Client == s.Client &&
+		(s.Peer == 0 || slices.Contains(i.Peers, s.Peer))
 }
 
 // CheckDurations returns an error if a fault of the schedule has ended early, or if a kill has not kept its

@@ -201,6 +201,8 @@ const (
 	StopAtFileError StopCause = "file error"
 	// StopForRepair is any stop of a node whose data is damaged, or that is being replaced.
 	StopForRepair StopCause = "repair"
+	// StopOfSurvivor is a stop by [Processes.RestartSurvivors].
+	StopOfSurvivor StopCause = "survivor"
 )
 
 // StopAtFailpoint returns the cause of a crash at a failpoint.

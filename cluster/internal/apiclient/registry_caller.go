@@ -257,12 +257,16 @@ func (c *registryCaller) act(number int, variant, format string) bool {
 	if variant != "" && !c.step.Allows(variant) {
 		return false
 	}
-	c.step.Record(world.FaultRecord{
+	r := world.FaultRecord{
 		Variant:     variant,
 		Action:      number,
 		Description: fmt.Sprintf(format, cluster.PDName(cluster.PDNode)),
 		Nodes:       []world.NodeID{cluster.PDNode},
-	})
+	}
+	if variant == crashVariant {
+		r.Impairments = []world.Impairment{{Kind: world.NodeDown, Node: cluster.PDNode}}
+	}
+	c.step.Record(r)
 	return true
 }
 

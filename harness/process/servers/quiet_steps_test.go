@@ -132,7 +132,13 @@ func TestQuietStepsReportTheirActions(t *testing.T) {
 		require.Equal(t, "new-member", s.FailedIn.Name)
 		require.Equal(t, 2, s.Attempted(), "no step begins after a violation")
 		require.Empty(t, s.Unobserved, "no client is meant to observe the new member")
-		require.Contains(t, xslices.Find(s.Faults, world.FaultRecord.IsFault).Description, "all nodes with SIG")
+		restart := xslices.Find(s.Faults, world.FaultRecord.IsFault)
+		require.Contains(t, restart.Description, "all nodes with SIG")
+		require.Len(t, restart.Impairments, len(restart.Nodes))
+		for _, i := range restart.Impairments {
+			require.Equal(t, world.NodeDown, i.Kind)
+			require.Less(t, i.To(), s.Times.Failure)
+		}
 		issue, err := os.ReadFile(filepath.Join(cfg.Out, harness.IssueFile))
 		require.NoError(t, err)
 		require.Regexp(t, `(?s)then new-member.*removes n\d, wipes its data.*FAILURE`, string(issue))

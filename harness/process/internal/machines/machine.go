@@ -368,7 +368,7 @@ func (m *Machine) injectDiskFault(f world.DiskFault) {
 	m.diskCalls += m.backend.TakeAffectedCalls() // a call may have failed at the last moment
 	m.diskFault = f
 	if hadErrors && !f.CausesErrors() {
-		m.restartAfterDiskErrors(m.diskCalls > m.diskCallsHealed)
+		m.restartAfterDiskErrors(m.diskCalls > m.diskCallsHealed, target.StopByItself)
 	}
 }
 
@@ -386,18 +386,18 @@ func (m *Machine) restartSurvivor() {
 	defer m.powerMu.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.restartAfterDiskErrors(false /* touched */)
+	m.restartAfterDiskErrors(false /* touched */, target.StopOfSurvivor)
 }
 
 // restartAfterDiskErrors restarts a process that has survived errors of its disk, as an operator
 // would. Such a server may have shut down a part of itself, which a readiness probe need not
 // notice. While Supervisor.keepsSurvivors is set, the process keeps running instead, with whatever the errors
-// have left in its buffers. touched reports whether the disk's fault has affected any call. m.mu must be
-// held.
-func (m *Machine) restartAfterDiskErrors(touched bool) {
+// have left in its buffers. A paused process is spared too, because a restart would end its pause. touched
+// reports whether the disk's fault has affected any call. m.mu must be held.
+func (m *Machine) restartAfterDiskErrors(touched bool, cause target.StopCause) {
 	m.causesMu.Lock()
 	m.survived = m.diskFails && (touched || m.survived) && m.isRunningLocked()
-	restart := m.survived && !m.cluster.Supervisor.keepsSurvivors.Load()
+	restart := m.survived && !m.cluster.Supervisor.keepsSurvivors.Load() && !m.paused.Load()
 	if restart {
 		m.recordIncident(incident{Violation: checker.Violation{Check: "restart", At: m.log.Now()}, cause: m.diskError})
 	}
@@ -407,7 +407,7 @@ func (m *Machine) restartAfterDiskErrors(touched bool) {
 		return
 	}
 
-	m.run.cause.Store(target.StopByItself) // the fault of the disk explains it
+	m.run.cause.Store(cause)
 	killErr := m.killLocked()
 	startErr := m.startLocked()
 	if err := cmp.Or(killErr, startErr); err != nil {

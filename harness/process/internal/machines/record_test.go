@@ -33,6 +33,8 @@ type observedBackend struct {
 	backend.Backend
 	disk            atomic.Value
 	running, paused atomic.Bool
+	// onSetClock is called at each change of the clock.
+	onSetClock func()
 }
 
 // observedProgram is a program of an observedBackend.
@@ -50,6 +52,11 @@ func (b *observedBackend) Start(*exec.Cmd) (backend.Program, error) {
 
 func (b *observedBackend) InjectDiskFault(f world.DiskFault) { b.disk.Store(f) }
 func (b *observedBackend) TakeAffectedCalls() uint64         { return 1 }
+
+func (b *observedBackend) SetClock(backend.Program, time.Duration) error {
+	b.onSetClock()
+	return nil
+}
 
 func (b *observedBackend) AwaitTrap(ctx context.Context, t simproc.Trap) string {
 	if wait.Sleep(ctx, 300*time.Millisecond) && b.running.Load() {
@@ -118,8 +125,21 @@ func trueState(s *Cluster, net *observedNetwork) nemesistest.Sample {
 			sample.Observe(world.LinksCut, n, world.NodeID(peer.ID), cut == true)
 		}
 	}
+	for i := range (twoClients{}).ClientCount() {
+		isImpaired := false
+		for kind := world.ClientCut; kind <= world.ClientLostResponse; kind++ {
+			isImpaired = isImpaired || s.clientFaults.client(i).Has(kind)
+		}
+		sample.ObserveClient(i, isImpaired)
+	}
 	return sample
 }
+
+// twoClients implements target.ClientRoster.
+type twoClients struct{}
+
+func (twoClients) ClientCount() int { return 2 }
+func (twoClients) Holders() []int   { return []int{1} }
 
 func TestRecordMatchesTrueState(t *testing.T) {
 	t.Parallel()
@@ -128,8 +148,48 @@ func TestRecordMatchesTrueState(t *testing.T) {
 	}
 }
 
-// checkRecord injects random faults from parallel procs, and compares their record with the true state.
+// checkRecord injects random faults.
 func checkRecord(t *testing.T, seed uint64) {
+	runObserved(t, seed%2 == 0, func(system target.Target) nemesis.Schedule {
+		return nemesistest.Overlapping(rand.New(rand.NewPCG(seed, 0)), system, 10+int(seed%4)*10, 30*time.Second)
+	})
+}
+
+// runWritten is like runObserved, for the text of a schedule.
+func runWritten(t *testing.T, text string) (records []world.FaultRecord) {
+	schedule, err := nemesis.ParseSchedule(text)
+	require.NoError(t, err)
+	synctest.Test(t, func(t *testing.T) {
+		records = runObserved(t, false /* keepsSurvivors */, func(target.Target) nemesis.Schedule { return schedule })
+	})
+	return records
+}
+
+func TestEndOfDiskErrorsKeepsAPause(t *testing.T) {
+	t.Parallel()
+	records := runWritten(t, "+0.01s for 0.1s disk store(1) full\n+0.05s for 9s pause store(1)")
+	disk, pause := records[0], records[1]
+	require.Equal(t, 9*time.Second, pause.To().Sub(pause.From()))
+	require.Len(t, disk.Impairments, 2, "the survivor is restarted after the faults")
+	require.GreaterOrEqual(t, disk.Impairments[1].From(), pause.To())
+}
+
+func TestSecondInterruptionOfAClientIsSkipped(t *testing.T) {
+	t.Parallel()
+	records := runWritten(t, "+1s for 9s interrupt client(0) lose-response(9)\n+2s for 1s interrupt client(0) lose-response(1)")
+	require.NotEmpty(t, records[1].Skipped)
+}
+
+// runObserved injects faults from parallel procs, and compares their record with the true state. It then
+// heals the cluster, and returns the final record.
+func runObserved(t *testing.T, keepsSurvivors bool, plan func(target.Target) nemesis.Schedule) (final []world.FaultRecord) {
+	var mu sync.Mutex
+	var samples []nemesistest.Sample
+	add := func(sample nemesistest.Sample) {
+		mu.Lock()
+		defer mu.Unlock()
+		samples = append(samples, sample)
+	}
 	idle, _ := fake.NewNetwork()
 	net := &observedNetwork{Network: idle}
 	p := &goroutineProc{now: fake.Clock()}
@@ -137,28 +197,41 @@ func checkRecord(t *testing.T, seed uint64) {
 		Adapter: &replaceableAdapter{},
 		Nodes:   3,
 		Network: func() (network.Network, error) { return net, nil },
-		WrapBackend: func(b backend.Backend, _ *process.Node, _ *serverlog.Log) backend.Backend {
-			observed := &observedBackend{Backend: b}
+		WrapBackend: func(b backend.Backend, n *process.Node, _ *serverlog.Log) backend.Backend {
+			observed := &observedBackend{Backend: b, onSetClock: func() {
+				sample := nemesistest.Sample{At: p.now()}
+				sample.Observe(world.ClockChanged, world.NodeID(n.ID), 0, true)
+				add(sample)
+			}}
 			observed.InjectDiskFault(world.DiskFault{})
 			return observed
 		},
 	}, p.now)
 	s.cfg.Disks = true // only now, so that no real disk is created
+	s.cfg.Clocks = true
 	s.run.GoFault = func(f func(world.Proc)) { go f(&goroutineProc{now: p.now}) }
-	s.Supervisor.keepsSurvivors.Store(seed%2 == 0)
+	s.Supervisor.keepsSurvivors.Store(keepsSurvivors)
 	s.ready.Store(true)
 	require.NoError(t, s.Start())
 
-	var samples []nemesistest.Sample
 	stop := wait.Background(t.Context(), func(ctx context.Context) {
 		for wait.Sleep(ctx, 47*time.Millisecond+time.Nanosecond) {
-			samples = append(samples, trueState(s, net))
+			add(trueState(s, net))
 		}
 	})
-	schedule := nemesistest.Overlapping(rand.New(rand.NewPCG(seed, 0)), s, 10+int(seed%4)*10, 30*time.Second)
-	records := nemesis.Run(p, target.With(s, nemesis.NewTable(s, p.now)), schedule, time.Hour, nil)
+	table := nemesis.NewTable(s, p.now)
+	system := target.With(s, table, twoClients{})
+	schedule := plan(system)
+	records := nemesis.Run(p, system, schedule, time.Hour, nil)
 	stop()
 	require.NoError(t, nemesistest.Compare(records, samples), "%v", schedule)
 	// A graceful stop of several nodes may wait for one of them.
 	require.NoError(t, nemesistest.CheckDurations(schedule, records, s.params.Election), "%v", schedule)
+
+	_, err := nemesis.HealAll(p, system)
+	require.NoError(t, err)
+	for _, r := range table.All {
+		final = append(final, r)
+	}
+	return final
 }

@@ -220,8 +220,10 @@ func throttle(ctx context.Context, m *Machine) {
 
 // signalUnlessPaused sends a signal, unless another fault has paused the node.
 func signalUnlessPaused(m *Machine, s syscall.Signal) {
-	if !m.paused.Load() {
-		m.signal(s)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.isRunningLocked() && !m.paused.Load() {
+		m.run.Signal(s)
 	}
 }
 
