@@ -33,9 +33,11 @@ type diskTrial struct {
 	t *testing.T
 	// elections counts the elections of regions and of PD.
 	elections int
+	// isIdle ends the load.
+	isIdle bool
 }
 
-func newDiskTrial(t *testing.T) *diskTrial {
+func newDiskTrial(t *testing.T, options ...func(*cluster.Config)) *diskTrial {
 	w := worldsim.New(worldsim.Config{Seed: 1, Net: worldsim.ReliableNet(), Disk: worldsim.DefaultDisk()})
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
 	cfg := cluster.DefaultConfig()
@@ -44,16 +46,19 @@ func newDiskTrial(t *testing.T) *diskTrial {
 	for _, key := range "bcdef" {
 		cfg.SplitKeys = append(cfg.SplitKeys, []byte{byte(key)})
 	}
+	for _, apply := range options {
+		apply(&cfg)
+	}
 	c, err := New(w, cfg)
 	require.NoError(t, err)
 	require.NoError(t, c.Start())
+	trial := &diskTrial{Sim: c, t: t}
 	w.Go(cluster.FirstClient, "load", func(p world.Proc) {
-		for client := c.Client(p); ; p.Sleep(time.Second) {
+		for client := c.Client(p); !trial.isIdle; p.Sleep(time.Second) {
 			_, _ = client.Put([]byte("a"), []byte("1"))
 			_, _ = client.Timestamp()
 		}
 	})
-	trial := &diskTrial{Sim: c, t: t}
 	trial.wait(15 * time.Second) // for PD to balance the leaders
 	c.cfg.Store.Events.Elected.On(func(event.Elected) { trial.elections++ })
 	c.cfg.PD.Events.Elected.On(func(event.Elected) { trial.elections++ })
@@ -113,6 +118,21 @@ func TestLeadersStayOnEquallyBadDisks(t *testing.T) {
 			require.Zero(t, d.elections)
 		})
 	}
+}
+
+// TestProbesEndInIdleCluster checks that probes do not sustain themselves. A report to PD waits for a
+// pending probe with a barrier of its own, which must not count as a use of the disk.
+func TestProbesEndInIdleCluster(t *testing.T) {
+	t.Parallel()
+	d := newDiskTrial(t, func(cfg *cluster.Config) { cfg.Store.HibernateReportTicks = 50 })
+	d.inject(delayPatterns["constant"], d.Stores()...)
+	d.wait(5 * time.Second)
+	d.isIdle = true
+	d.wait(2 * time.Minute)
+
+	before := xslices.Sum(d.Stores(), d.DiskOperationsAffected)
+	d.wait(5 * time.Second)
+	require.Equal(t, before, xslices.Sum(d.Stores(), d.DiskOperationsAffected))
 }
 
 func TestLeadersStayAfterHiccup(t *testing.T) {
