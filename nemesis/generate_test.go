@@ -15,7 +15,7 @@ import (
 
 func generateSeed(seed uint64, stores int, points ...string) Schedule {
 	rng := rand.New(rand.NewPCG(seed, 1))
-	return Generate(rng, All(), 20*time.Second, stores, Options{CrashPoints: points, ErrorPoints: []string{"errorA"}, States: []target.TriggerState{{"merging", "merge"}, {State: "hibernating"}}, PDs: 3})
+	return Generate(rng, All(), 20*time.Second, stores, Options{CrashPoints: points, ErrorPoints: []string{"errorA"}, States: []target.TriggerState{{State: "merging", By: "merge"}, {State: "hibernating"}}, PDs: 3})
 }
 
 func TestGenerateIsDeterministic(t *testing.T) {
@@ -159,7 +159,7 @@ func TestGenerateForShortRuns(t *testing.T) {
 	for _, f := range families {
 		for seed := range uint64(20) {
 			rng := rand.New(rand.NewPCG(seed, 2))
-			s := Generate(rng, Selection{f.Name}, 20*time.Millisecond, 3, Options{CrashPoints: []string{"crashA", "crashInSnapshot"}, States: []target.TriggerState{{"merging", "merge"}}, PDs: 3})
+			s := Generate(rng, Selection{f.Name}, 20*time.Millisecond, 3, Options{CrashPoints: []string{"crashA", "crashInSnapshot"}, States: []target.TriggerState{{State: "merging", By: "merge"}}, PDs: 3})
 			require.NotEmpty(t, s, "%s seed %d", f.Name, seed)
 			require.LessOrEqual(t, s.Duration(), 20*time.Millisecond)
 		}
