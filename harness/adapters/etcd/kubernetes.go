@@ -66,13 +66,16 @@ func (c kubernetesClient) write(
 	if old != nil && seen != *old {
 		return workloads.Swap{Seen: &seen}, nil
 	}
+	if !seen.Found && do.GetRequestDeleteRange() != nil {
+		// Kubernetes stops here too, and kine v0.17.6 would report a conflict for a deleted key.
+		return workloads.Swap{Swapped: true}, nil
+	}
 
 	txn := &pb.TxnRequest{
 		Compare: []*pb.Compare{modifiedAt(key, revision)},
 		Success: []*pb.RequestOp{do},
 	}
-	creates := !seen.Found && do.GetRequestPut() != nil
-	if !creates {
+	if seen.Found {
 		// kine recognizes an update or a delete by this read.
 		txn.Failure = []*pb.RequestOp{getOp(key, false /* serializable */)}
 	}
