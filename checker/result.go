@@ -135,20 +135,23 @@ type DueCheck struct {
 	Name string `json:"name"`
 	// State is Unfinished until the check has reported otherwise.
 	State CheckState `json:"state"`
-	// Reason explains a state other than Finished.
+	// Reason explains the states NotExercised and Unfinished.
 	Reason string `json:"reason,omitempty"`
 }
 
-// CheckState is the progress of a DueCheck.
+// CheckState is the result of a DueCheck. Files of earlier builds have "finished" for both Passed and
+// Violated, and "inapplicable" for NotExercised.
 type CheckState string
 
-// The states of a check.
+// A check has three results, and is Unfinished until it has one.
 const (
+	// Passed means that the check was exercised and enforced, and has found no violation.
+	Passed CheckState = "passed"
+	// Violated means that the check has found a violation.
+	Violated CheckState = "failed"
+	// NotExercised means that the run lacked a precondition, without which a correct system need not
+	// pass the check, or that the check was muted. The run is no evidence about that check.
+	NotExercised CheckState = "not exercised"
 	// Unfinished means that the check was skipped or cut short. A run with such a check is not OK.
 	Unfinished CheckState = "unfinished"
-	// Finished means that the check has reached a result, which may be a violation.
-	Finished CheckState = "finished"
-	// Inapplicable means that the run lacked a precondition, without which a correct system need
-	// not pass the check.
-	Inapplicable CheckState = "inapplicable"
 )

@@ -31,8 +31,9 @@ const notReached = "the run ended before it"
 // later reports a result for that name.
 func (vd *verdict) expect(name string) { vd.endCheck(name, errors.New(notReached)) }
 
-// endCheck records the result of a check, and replaces any earlier one. The check has finished if err
-// is nil or wraps ErrViolated. Any other error, except Inapplicable, is the reason why it has not.
+// endCheck records the result of a check, and replaces any earlier one. The check has passed if err
+// is nil, has failed if err wraps ErrViolated, and was not exercised if err is an Inapplicable. Any
+// other error is the reason why it has not finished.
 func (vd *verdict) endCheck(name string, err error) {
 	c := dueCheck(name, err)
 	if i := slices.IndexFunc(vd.due, func(old checker.DueCheck) bool { return old.Name == name }); i >= 0 {
@@ -44,19 +45,25 @@ func (vd *verdict) endCheck(name string, err error) {
 
 // dueCheck returns the record of a check with the given result.
 func dueCheck(name string, err error) checker.DueCheck {
-	if err == nil || errors.Is(err, ErrViolated) {
-		return checker.DueCheck{Name: name, State: checker.Finished}
+	if err == nil {
+		return checker.DueCheck{Name: name, State: checker.Passed}
+	}
+	if errors.Is(err, ErrViolated) {
+		return checker.DueCheck{Name: name, State: checker.Violated}
 	}
 	if _, ok := errors.AsType[Inapplicable](err); ok {
-		return checker.DueCheck{Name: name, State: checker.Inapplicable, Reason: err.Error()}
+		return checker.DueCheck{Name: name, State: checker.NotExercised, Reason: err.Error()}
 	}
 	return checker.DueCheck{Name: name, State: checker.Unfinished, Reason: err.Error()}
 }
 
-// endHistoryCheck records whether the checkers have decided the histories.
+// endHistoryCheck records the result of the checkers of the histories.
 func (vd *verdict) endHistoryCheck(r checker.Result) {
 	var err error
-	if r.Verdict == checker.INCONCLUSIVE {
+	switch r.Verdict {
+	case checker.FAIL:
+		err = ErrViolated
+	case checker.INCONCLUSIVE:
 		err = errors.New(strings.Join(r.Reasons, "; "))
 	}
 	vd.endCheck(historyCheck, err)
@@ -85,19 +92,22 @@ func (vd *verdict) requireChecks() {
 	}
 }
 
-// DescribeChecks returns a line that names the finished checks, and one line for each other check
-// that was due.
+// DescribeChecks returns a line that names the checks that have passed, and one line for each other
+// check that was due.
 func (s *Summary) DescribeChecks() (lines []string) {
-	var finished []string
+	var passed []string
 	for _, c := range s.Due {
-		if c.State == checker.Finished {
-			finished = append(finished, c.Name)
-		} else {
+		switch {
+		case c.State == checker.Passed:
+			passed = append(passed, c.Name)
+		case c.Reason == "":
+			lines = append(lines, fmt.Sprintf("%s: %s", c.State, c.Name))
+		default:
 			lines = append(lines, fmt.Sprintf("%s: %s (%s)", c.State, c.Name, c.Reason))
 		}
 	}
-	if len(finished) == 0 {
+	if len(passed) == 0 {
 		return lines
 	}
-	return slices.Insert(lines, 0, fmt.Sprintf("%s: %s", checker.Finished, strings.Join(finished, ", ")))
+	return slices.Insert(lines, 0, fmt.Sprintf("%s: %s", checker.Passed, strings.Join(passed, ", ")))
 }

@@ -94,11 +94,11 @@ func TestUnfinishedCheckIsInconclusive(t *testing.T) {
 
 func TestCheckThatDoesNotApplyIsNotDue(t *testing.T) {
 	t.Parallel()
-	const early = "finished: history, healing, audit, final reads, comparison"
+	const early = "passed: history, healing, audit, final reads, comparison"
 	for flaw, want := range map[string]string{
 		"none":         early + ", own",
-		"inapplicable": early + "\ninapplicable: own (no spare node)",
-		"comparison":   "finished: history", // without healing
+		"inapplicable": early + "\nnot exercised: own (no spare node)",
+		"comparison":   "passed: history", // without healing
 	} {
 		s := runWithFlaw(t, flaw, harness.Config{Unhealed: flaw == "comparison"})
 		require.Equal(t, checker.OK, s.Verdict, flaw)

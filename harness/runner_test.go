@@ -48,10 +48,10 @@ func TestResultsOfControlRuns(t *testing.T) {
 		refuted []string
 		state   checker.CheckState
 	}{
-		"passes":          {control: &Summary{Verdict: checker.OK}, state: checker.Finished},
-		"same failure":    {failing(known.Failure{Symptom: "gap"}), []string{"gap"}, checker.Finished},
-		"another failure": {control: failing(known.Failure{Symptom: "panic"}), state: checker.Finished},
-		"another excuse":  {control: failing(known.Failure{Symptom: "gap", Excuse: new(known.Excuse)}), state: checker.Finished},
+		"passes":          {control: &Summary{Verdict: checker.OK}, state: checker.Passed},
+		"same failure":    {failing(known.Failure{Symptom: "gap"}), []string{"gap"}, checker.Passed},
+		"another failure": {control: failing(known.Failure{Symptom: "panic"}), state: checker.Passed},
+		"another excuse":  {control: failing(known.Failure{Symptom: "gap", Excuse: new(known.Excuse)}), state: checker.Passed},
 		"no result":       {control: Unfinished(checker.INCONCLUSIVE, "too slow"), state: checker.Unfinished},
 	} {
 		s, runs, err := runWithControl(t.Context(), t, func(Config) (*Summary, error) { return c.control, nil })

@@ -94,7 +94,7 @@ func TestGivenPlanIsTheWholePlan(t *testing.T) {
 	require.Len(t, s.Faults, 1)
 	require.Equal(t, []int{3, 2}, []int{s.Faults[0].Step, s.Faults[0].Action})
 	require.Len(t, s.Warnings, 2)
-	require.Contains(t, s.DescribeChecks(), "inapplicable: exotic (it needs a PD)")
+	require.Contains(t, s.DescribeChecks(), "not exercised: exotic (it needs a PD)")
 	require.Contains(t, s.String(), ", 1 of 1 faults took effect")
 }
 
@@ -134,7 +134,7 @@ func TestStepOfHealedPhasePrecedesTheFinalReads(t *testing.T) {
 	t.Parallel()
 	s, err := runSteps("none", "then prelude\nthen finale")
 	require.NoError(t, err)
-	require.Equal(t, []string{"finished: history, healing, prelude, final reads, finale"}, s.DescribeChecks())
+	require.Equal(t, []string{"passed: history, healing, prelude, final reads, finale"}, s.DescribeChecks())
 
 	_, err = runSteps("none", "then pauses\nthen prelude")
 	require.ErrorContains(t, err, "it cannot follow pauses")

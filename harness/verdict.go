@@ -288,6 +288,7 @@ func (vd *verdict) addIncidents(system Supervised, faults []world.FaultRecord) {
 			continue
 		}
 		found = append(found, v)
+		vd.endCheck(incidentsCheck, ErrViolated)
 		vd.merge(checker.Result{Verdict: checker.FAIL, Reasons: []string{v.Message}})
 		vd.notes += fmt.Sprintf("at %s: %s\n%s\n", checker.Clock(v.At), v.Message, v.Stack)
 	}

@@ -175,8 +175,8 @@ func TestWhosePanicItIs(t *testing.T) {
 func TestOnlyADecidedHistoryCounts(t *testing.T) {
 	t.Parallel()
 	for result, want := range map[checker.Verdict]checker.DueCheck{
-		checker.OK:           {Name: historyCheck, State: checker.Finished},
-		checker.FAIL:         {Name: historyCheck, State: checker.Finished},
+		checker.OK:           {Name: historyCheck, State: checker.Passed},
+		checker.FAIL:         {Name: historyCheck, State: checker.Violated},
 		checker.INCONCLUSIVE: {Name: historyCheck, State: checker.Unfinished, Reason: "why"},
 	} {
 		vd := passingRun(t).verdict
@@ -277,7 +277,7 @@ func TestChecksThatFollowAViolation(t *testing.T) {
 	p.ended = true
 	p.extension.Stopped = []Check{{Name: "stopped", Run: pass}}
 	p.checkStopped()
-	require.Contains(t, p.verdict.due, checker.DueCheck{Name: "stopped", State: checker.Finished})
+	require.Contains(t, p.verdict.due, checker.DueCheck{Name: "stopped", State: checker.Passed})
 }
 
 func TestMisplacedSteps(t *testing.T) {
@@ -313,7 +313,7 @@ func TestStartOfSteps(t *testing.T) {
 	p.expect(nil)
 	want := []checker.DueCheck{
 		{Name: "does not start", State: checker.Unfinished, Reason: "busy"},
-		{Name: "needs healing", State: checker.Inapplicable, Reason: "the run ends without healing"},
+		{Name: "needs healing", State: checker.NotExercised, Reason: "the run ends without healing"},
 	}
 	require.Equal(t, want, p.verdict.due)
 

@@ -165,8 +165,8 @@ func TestEveryShardNeedsOneLeader(t *testing.T) {
 func TestShardsNeedNoLeadersUnlessTheListHasAny(t *testing.T) {
 	t.Parallel()
 	for quirk, want := range map[string]checker.DueCheck{
-		"has no leaders":     {State: checker.Inapplicable, Reason: "the list of shards has no leaders"},
-		"has an empty shard": {State: checker.Finished},
+		"has no leaders":     {State: checker.NotExercised, Reason: "the list of shards has no leaders"},
+		"has an empty shard": {State: checker.Passed},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := execute(t, shardedConfig(slotSystem(quirk), ""))

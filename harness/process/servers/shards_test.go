@@ -590,7 +590,7 @@ func TestShardsThatAreNotRepairedAreNotChecked(t *testing.T) {
 		states := dueStates(execute(t, shardedConfig(a, "")))
 		require.Equal(t, checker.Unfinished, states["repair of shards"])
 		require.Equal(t, checker.Unfinished, states["owners of keys"])
-		require.NotEqual(t, checker.Finished, states["final reads"], states)
+		require.NotEqual(t, checker.Passed, states["final reads"], states)
 		require.NotContains(t, states, "replicas of shards")
 	})
 }
