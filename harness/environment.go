@@ -124,6 +124,8 @@ type environment struct {
 	table *nemesis.Table
 	// procClients injects the faults of single clients in a simulated world of actors, and is otherwise nil.
 	procClients *procClients
+	// stallMeter is nil in simulated time, and until the system has started.
+	stallMeter *stallMeter
 	// inspector is nil unless a simulated world performs Config.Inspection.
 	inspector *actorInspector
 	// cutAt is Config.CutAt.
@@ -214,6 +216,8 @@ func (e *environment) start(system System) error {
 	if e.sim != nil {
 		e.procClients = &procClients{spawn: spawn}
 		e.target = target.With(e.target, e.procClients)
+	} else if isSimulated := target.TraitsOf(e.target).ManyRuns; !isSimulated {
+		e.measureStalls()
 	}
 	e.table = nemesis.NewTable(e.target, e.Now)
 	e.table.Go = spawn

@@ -132,13 +132,6 @@ func (rec *record) ineffectiveFaults() (names []string) {
 	return slices.Compact(names)
 }
 
-// hadClockFault reports whether a fault of the family clock has been active since a time.
-func (rec *record) hadClockFault(since world.Time) bool {
-	return slices.ContainsFunc(rec.faults(), func(r world.FaultRecord) bool {
-		return r.To() >= since && r.Skipped == "" && r.Kind == "clock" && r.HasSource()
-	})
-}
-
 // hadNoFaults reports whether the system has run undisturbed. That is never so in a simulated world
 // of actors, whose latencies and disks are erratic even without a fault, nor in a check of the setup, whose
 // faults are not recorded.

@@ -122,7 +122,7 @@ func (res *results) page() report.Data {
 		Checked:      res.verdict.checkCounts(),
 		Virtual:      res.env.Now().Sub(0),
 		History:      t.history,
-		Explained:    FormatCounts(res.verdict.explained),
+		Excused:      FormatCounts(res.verdict.excused),
 		Linearizable: !t.Load.Transactions && res.verdict.histories.reads == "" && objects.ByName(t.Load.Model) == nil,
 	}
 	d.Linearizable = d.Linearizable && t.Load.HasClients()

@@ -50,7 +50,7 @@ func (res *results) summary() *Summary {
 		Ineffective: res.record.ineffectiveFaults(),
 		Available:   res.record.plan.available,
 		Warnings:    slices.Concat(res.verdict.warnings, res.record.actions.warnings()),
-		Explained:   res.verdict.explained,
+		Excused:     res.verdict.excused,
 		Reads:       res.verdict.histories.reads,
 	}
 	if sum.Verdict != checker.OK {

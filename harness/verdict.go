@@ -46,8 +46,8 @@ type verdict struct {
 	announced bool
 	// repeatedIncidents holds the incidents that recorded omits, because it has one of their kind.
 	repeatedIncidents []checker.Violation
-	// explained counts the incidents that faults explain, by kind and cause.
-	explained map[string]int
+	// excused becomes Summary.Excused.
+	excused map[string]int
 	// assertions lists the assertions of the nodes.
 	assertions []checker.CheckCount
 	// counted lists the properties that steps of the harness have checked.
@@ -265,10 +265,12 @@ var digits = regexp.MustCompile(`\d+`)
 
 // addIncidents fails the run for each kind of incident that no fault explains, and counts the others.
 func (vd *verdict) addIncidents(system Supervised, faults []world.FaultRecord) {
-	all, explained := system.Incidents(faults)
+	all, excused := system.Incidents(faults)
 	vd.endCheck(incidentsCheck, nil)
 	vd.assertions = system.Assertions()
-	vd.explained = explained
+	for _, reason := range slices.Sorted(maps.Keys(excused)) {
+		vd.excuse(reason, excused[reason])
+	}
 	slices.SortStableFunc(all, func(a, b checker.Violation) int { return cmp.Compare(a.At, b.At) })
 
 	var found []checker.Violation

@@ -51,8 +51,9 @@ type Ctx struct {
 	Final func(c *Ctx, key string) bool
 	// Fail reports a violation that the history cannot show.
 	Fail func(p checker.Property, format string, args ...any)
-	// ClockFault reports whether a fault has changed the clock of any node since a time.
-	ClockFault func(since world.Time) bool
+	// Excuse reports whether the run's record shows one of the causes at any moment since a time. If
+	// so, the summary counts an excuse for what, which names an observation that the caller then ignores.
+	Excuse func(what string, since world.Time, causes ...Cause) bool
 	// Transcript, if not nil, records the calls.
 	Transcript *Transcript
 
@@ -64,13 +65,22 @@ type Ctx struct {
 	currentRoute Route
 	// lacks has the kinds of calls that have failed with errors.ErrUnsupported.
 	lacks map[CallKind]bool
-	// stalledAt is when a candidate of an election was last found to have been paused, or 0.
-	stalledAt world.Time
-	// hasCampaigned is set once such a candidate has begun its first campaign.
-	hasCampaigned bool
 	// timeout limits each request of a Wrapper; 0 selects its default.
 	timeout time.Duration
 }
+
+// Cause is a circumstance that can excuse misbehavior, because the tested code cannot produce it.
+type Cause string
+
+// The causes that a run records.
+const (
+	// ClockFault is an injected change of any node's clock.
+	ClockFault Cause = "clock fault"
+	// ClientPause is an injected pause of this client.
+	ClientPause Cause = "client pause"
+	// MachineStall is a period in which the machine did not run the harness. It needs real time.
+	MachineStall Cause = "machine stall"
+)
 
 // isReadOnly reports whether this client is read-only.
 func (c *Ctx) isReadOnly() bool { return c.ID < c.Knobs.Readers }

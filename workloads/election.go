@@ -25,8 +25,6 @@ const (
 	// long ones let a fault outlast the lease.
 	leadMin = 200 * time.Millisecond
 	leadMax = 8 * lockTTL
-	// stallMin is the delay of a poll from which on the candidate counts as having been paused.
-	stallMin = 100 * time.Millisecond
 )
 
 // electionWorkload returns the workload of elections.
@@ -64,22 +62,23 @@ type candidate struct {
 	period string
 	// sent and returned are the times of that poll.
 	sent, returned world.Time
+	// isExcused is set if that poll has found a leader that may have been unable to notice the end of its
+	// lease.
+	isExcused bool
 }
 
-// poll updates the view. It notes a pause in Ctx.stalledAt, whether a fault or the machine has caused it.
+// poll updates the view. A late response excuses nothing, because the elector itself may have blocked.
 func (v *candidate) poll() {
 	v.sent = v.Proc.Now()
 	period, err := request(v.Ctx, reading, func(ctx context.Context, e Elections) (string, error) {
 		return e.Campaign(ctx, v.name, lockTTL)
 	})
-	due := v.sent
-	if v.returned != 0 {
-		due = v.returned.Add(campaignPollInterval)
+	if err != nil {
+		period = ""
 	}
 	v.period, v.returned = period, v.Proc.Now()
-	if err != nil || v.returned.Sub(due) > stallMin {
-		v.stalledAt = v.returned
-	}
+	v.isExcused = period != "" &&
+		v.Excuse("poll of a leader", v.sent.Add(-lockTTL), ClientPause, ClockFault, MachineStall)
 }
 
 // pollAgain polls after the usual pause.
@@ -88,24 +87,11 @@ func (v *candidate) pollAgain() {
 	v.poll()
 }
 
-// isExcused reports whether a recent pause or clock fault may have kept the client from noticing the end of its
-// lease.
-func (v *candidate) isExcused() bool {
-	since := v.sent.Add(-lockTTL)
-	return (v.stalledAt != 0 && v.stalledAt > since) || v.ClockFault(since)
-}
-
 // lead campaigns, leads for some time, and resigns. It reports whether the client was elected. Unless isFinal is
 // set, it returns soon after Stop, and leaves a campaign without success running.
 func (c *Ctx) lead(name string, hold time.Duration, isFinal bool) (elected bool) {
 	defer c.endCall(c.beginCall(Call{Kind: callLead, Key: name, For: hold}))
 	c.Keys.use(name)
-	resign := func(ctx context.Context, e Elections) error { return e.Resign(ctx, name) }
-	if !c.hasCampaigned {
-		// The first request starts the client and connects it, which must not be taken for a pause.
-		c.hasCampaigned = true
-		_ = write(c, resign) // there is no campaign yet
-	}
 	v := &candidate{Ctx: c, name: name}
 	isStopped := func() bool { return !isFinal && c.Stop() }
 	giveUp := c.Proc.Now().Add(campaignMax)
@@ -118,7 +104,7 @@ func (c *Ctx) lead(name string, hold time.Duration, isFinal bool) (elected bool)
 	}
 	if elected || isFinal {
 		// If this fails, the next call finds the campaign running.
-		_ = write(c, resign)
+		_ = write(c, func(ctx context.Context, e Elections) error { return e.Resign(ctx, name) })
 	}
 	return elected
 }
@@ -130,7 +116,7 @@ func (v *candidate) follow(hold time.Duration, isStopped func() bool) {
 		return v.period == first.period && v.returned.Sub(first.returned) < hold && !isStopped()
 	}
 	for {
-		if v.isExcused() {
+		if v.isExcused {
 			v.pollAgain()
 		} else {
 			v.recordUntilExcused(continues)
@@ -147,7 +133,7 @@ func (v *candidate) recordUntilExcused(continues func() bool) {
 	first := *v
 	var release *checker.Op
 	for more := true; more; more = continues() {
-		if v.pollAgain(); v.period != first.period || v.isExcused() {
+		if v.pollAgain(); v.period != first.period || v.isExcused {
 			break
 		}
 		if release == nil {

@@ -344,7 +344,7 @@ func drainQueue(c *Ctx, queue string) bool {
 		empty := left == 0 && outstanding == 0
 		done := empty || polls >= c.drainPolls()
 		awaitsRedelivery := outstanding > 0 && (left > 0 || !hasBacklog(c.Client))
-		if !done || (awaitsRedelivery && c.ClockFault(0 /* since */)) {
+		if !done || (awaitsRedelivery && c.Excuse("missing redelivery", 0 /* since */, ClockFault)) {
 			err = fmt.Errorf("%d messages were never acknowledged, and the client counts %d in the queue",
 				outstanding, left)
 		} else if left > 0 {

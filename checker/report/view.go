@@ -319,7 +319,7 @@ func (v *view) addRunSummary(d *Data) {
 	add(d.Wall > 0 && d.Events > 0, "wall time",
 		fmt.Sprintf("%.3f s (%.0f times faster than real time)",
 			d.Wall.Seconds(), d.Virtual.Seconds()/d.Wall.Seconds()))
-	add(d.Explained != "", "explained by faults", d.Explained)
+	add(d.Excused != "", "excused", d.Excused)
 	add(len(d.Hibernating) > 0, "hibernating", strings.Join(d.Hibernating, ", "))
 }
 

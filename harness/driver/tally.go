@@ -51,8 +51,8 @@ type Tally struct {
 	Reached map[string]int `json:"reached"`
 	// Coverage is the sum of Summary.Coverage.
 	Coverage harness.Coverage `json:"coverage,omitzero"`
-	// Explained is the sum of Summary.Explained.
-	Explained map[string]int `json:"explained,omitempty"`
+	// Excused is the sum of Summary.Excused.
+	Excused map[string]int `json:"excused,omitempty"`
 	// Warnings counts the runs with warnings by their topic, which is the text before the first
 	// colon.
 	Warnings map[string]WarningCount `json:"warnings,omitempty"`
@@ -97,7 +97,7 @@ func (t *Tally) Add(s *harness.Summary) {
 		Runs:       map[string]map[checker.Verdict]int{s.Workload: {s.Verdict: 1}},
 		Ops:        s.Ops,
 		VirtualS:   s.VirtualS,
-		Explained:  s.Explained,
+		Excused:    s.Excused,
 		Warnings:   warnings,
 		Coverage:   s.Coverage,
 
@@ -148,7 +148,7 @@ func (t *Tally) Merge(o Tally) {
 	t.System = cmp.Or(o.System, t.System)
 	t.Changes = addCounts(t.Changes, o.Changes)
 	t.Unobserved = addCounts(t.Unobserved, o.Unobserved)
-	t.Explained = addCounts(t.Explained, o.Explained)
+	t.Excused = addCounts(t.Excused, o.Excused)
 	t.Outage = t.Outage.longer(o.Outage)
 	t.MajorityOutage = t.MajorityOutage.longer(o.MajorityOutage)
 	t.Ops.OK += o.Ops.OK
@@ -274,6 +274,9 @@ func (d printer) describeTally(t *Tally) (lines []string) {
 		}
 		lines = append(lines, line)
 	}
+	if len(t.Excused) > 0 {
+		lines = append(lines, d.describeExcuses(t.Excused))
+	}
 
 	for _, p := range t.Coverage.Packages() {
 		lines = append(lines, fmt.Sprintf("coverage: %s of %d statements in %s", p.Percent(), p.Statements, p.Path))
@@ -286,6 +289,25 @@ func (d printer) describeTally(t *Tally) (lines []string) {
 		lines = append(lines, "warning in "+plural(n.Runs, "run")+": "+n.Example)
 	}
 	return lines
+}
+
+// describeExcuses returns a line with the counts of the excuses. Without -v, it omits the rarest reasons
+// until the line fits.
+func (d printer) describeExcuses(counts map[string]int) string {
+	rarestFirst := slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
+		return cmp.Or(cmp.Compare(counts[a], counts[b]), cmp.Compare(a, b))
+	})
+	shown, omitted := maps.Clone(counts), 0
+	line := "excused: " + harness.FormatCounts(shown)
+	for _, reason := range rarestFirst[:len(counts)-1] {
+		if d.Verbose || len(line) <= LineWidth {
+			break
+		}
+		omitted += counts[reason]
+		delete(shown, reason)
+		line = fmt.Sprintf("excused: %s, and %d more (-v lists them)", harness.FormatCounts(shown), omitted)
+	}
+	return line
 }
 
 // describeFaults returns a line with the number of faults that took effect, and with the families of
@@ -325,9 +347,6 @@ func (d printer) printDetails(w io.Writer, t *Tally) {
 	d.printStates(w, t)
 	if g := t.Coverage.Guards(); len(g.Blocks) > 0 {
 		fmt.Fprintf(w, "guards: %d of %d refused something\n", g.Refused, len(g.Blocks))
-	}
-	if len(t.Explained) > 0 {
-		fmt.Fprintln(w, Wrap("explained: "+harness.FormatCounts(t.Explained), LineWidth, 2))
 	}
 }
 

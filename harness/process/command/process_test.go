@@ -416,7 +416,7 @@ func TestNodeIsRestartedAfterItsFirstStart(t *testing.T) {
 	t.Parallel()
 	code, text, _ := runCommand(t, "flaky", "-nemesis=none", "-duration=200ms", "-rate=200", "-v")
 	require.Equal(t, cli.ExitOK, code, "%s", text)
-	require.Contains(t, text, "explained: 1× exit (first start)")
+	require.Contains(t, text, "excused: 1× exit (first start)")
 }
 
 // TestPanicFailsTheRun checks that a panic is reported with its stack, although the node recovers.
