@@ -1,0 +1,3 @@
+module paxoskv
+
+go 1.26.0
