@@ -1,0 +1,132 @@
+package availability
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
+	"ordeal/world"
+)
+
+// namedMax bounds the keys, and the nodes, that a message names.
+const namedMax = 3
+
+// violation returns the violation for outages, which must be sorted by the end of their evidence. One
+// defect causes outages of many classes, so it describes the broadest one that overlaps the first.
+func (j *judge) violation(outages []outage) *checker.Violation {
+	first := outages[0].last()
+	p := j.timeline.at(first.invoked)
+	concurrent := xslices.Filter(outages, func(o outage) bool {
+		return o.requests[0].invoked <= first.invoked && j.timeline.at(o.last().invoked).property() == p.property()
+	})
+	o := slices.MinFunc(concurrent, func(a, b outage) int { return cmp.Compare(a.narrowness(), b.narrowness()) })
+
+	from, last := o.requests[0].invoked, o.last()
+	failures := xslices.Filter(o.requests, func(r *request) bool { return !r.succeeded })
+	amount := "no"
+	if o.isTrickle {
+		amount = "almost no"
+	}
+	subject := phrase.Format("%s %s%s", amount, o.kind, j.describeScope(failures))
+	limit := j.limitOf(o.class).Round(time.Millisecond)
+	v := p.property().Violation(
+		"%s succeeded for %v, although %s and the limit is %v; %d of %d requests failed, the last one with: %s%s",
+		subject, last.returned.Sub(from).Round(time.Millisecond), j.describeHealth(j.timeline.at(last.invoked)), limit,
+		len(failures), len(o.requests), cmp.Or(last.err, "no response"), describeOtherKinds(o, concurrent))
+	v.Workload = o.history.Workload
+	v.Since, v.At = from, last.returned
+	v.Events = []checker.Event{
+		{At: from, Text: fmt.Sprintf("from now on, %s succeeds, although a majority is healthy", subject)},
+		{At: v.At, Text: fmt.Sprintf("the requests have failed for longer than %v", limit)},
+	}
+	return v
+}
+
+// narrowness orders classes from the one that tells a reader the most.
+func (c class) narrowness() int {
+	switch {
+	case c.isTrickle:
+		return 4
+	case c.key != nil && c.node != 0:
+		return 3
+	case c.key != nil:
+		return 2
+	case c.node != 0:
+		return 1
+	}
+	return 0
+}
+
+// describeScope returns a phrase such as " of k1, k2 through n3". It names the keys and nodes that
+// were really tried, which may be far fewer than those of the class.
+func (j *judge) describeScope(failures []*request) (scope phrase.Text) {
+	keys := xslices.SortedSet(xslices.Map(failures, func(r *request) string { return r.key }))
+	if keys = xslices.Without(keys, ""); len(keys) > 0 {
+		scope = phrase.Format(" of %s", listFirst(xslices.Map(keys, phrase.Key)))
+	}
+	nodes := xslices.SortedSet(xslices.Map(failures, func(r *request) world.NodeID { return r.through }))
+	if nodes = xslices.Without(nodes, 0); len(nodes) > 0 {
+		mention := func(id world.NodeID) phrase.Text { return phrase.Node(id, j.timeline.node(id).Name) }
+		scope = phrase.Format("%s through %s", scope, listFirst(xslices.Map(nodes, mention)))
+	}
+	return scope
+}
+
+// listFirst joins the first namedMax items, and counts the others.
+func listFirst(items []phrase.Text) phrase.Text {
+	if more := len(items) - namedMax; more > 0 {
+		return phrase.Format("%s and %d more", phrase.Join(items[:namedMax], ", "), more)
+	}
+	return phrase.Join(items, ", ")
+}
+
+// describeHealth returns a clause such as "only n2 was paused".
+func (j *judge) describeHealth(p *period) phrase.Text {
+	if !p.wasImpaired {
+		return phrase.Format("all nodes were healthy")
+	}
+	var clauses []phrase.Text
+	for _, n := range j.record.Nodes {
+		if h := p.nodes[n.ID]; h.condition != healthy && p.from < h.cause.to {
+			clauses = append(clauses, phrase.Format("%s %s", phrase.Node(n.ID, n.Name), h.describe()))
+		}
+	}
+	switch {
+	case !p.isImpaired:
+		return phrase.Format("all faults were healed")
+	case len(clauses) == 0:
+		return phrase.Format("a majority was healthy")
+	}
+	return phrase.Format("only %s", phrase.Join(clauses, " and "))
+}
+
+// describe returns a predicate such as "was paused".
+func (h nodeHealth) describe() string {
+	switch h.cause.Kind {
+	case world.LinksCut:
+		if h.condition == absent {
+			return "was cut off"
+		}
+		return "had lost some links"
+	case world.LinksDegraded:
+		return "had unreliable links"
+	case world.DiskImpaired:
+		return "had a faulty disk"
+	case world.ClockChanged:
+		return "had a wrong clock"
+	}
+	return "was " + string(h.cause.Kind)
+}
+
+// describeOtherKinds names the kinds of requests that have had outages at the time of o, or returns "".
+func describeOtherKinds(o outage, concurrent []outage) string {
+	kinds := xslices.SortedSet(xslices.Map(concurrent, func(other outage) checker.OpKind { return other.kind }))
+	if kinds = xslices.Without(kinds, o.kind); len(kinds) == 0 {
+		return ""
+	}
+	return " (also failing: " + xslices.Join(kinds, ", ", checker.OpKind.String) + ")"
+}

@@ -1,0 +1,336 @@
+package availability
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/internal/xslices"
+	"ordeal/world"
+)
+
+// ErrUndeclared is wrapped by Result.Unexercised if a system whose failover is Undeclared has not
+// served during a fault of a minority.
+var ErrUndeclared = errors.New("the system does not declare whether it fails over")
+
+const (
+	// idleDivisor divides the limit to give the longest time without a waiting request within an outage.
+	// The system may have served unnoticed during a longer one.
+	idleDivisor = 3
+	// An outage needs failuresMin failures if the clients have waited for most of it. Prompt errors can
+	// coincide by chance, for example in conflicts, so it otherwise needs promptFailuresMin.
+	failuresMin       = 3
+	promptFailuresMin = 16
+	// A trickle needs trickleFailuresMin failures after the limit has passed.
+	trickleFailuresMin = 40
+)
+
+// judge compares streaks with the record of faults.
+type judge struct {
+	record   *Record
+	promise  Promise
+	timeline *timeline
+	groups   []Group
+
+	// outages lists the streaks that have violated the promise.
+	outages []outage
+	// excused lists the excused outages by their reasons.
+	excused map[string][]Outage
+	longest Outage
+	pending []Request
+	// successes has the number of successes for each period of the timeline. current is the index of the
+	// period of the latest one.
+	successes []uint64
+	current   int
+}
+
+// outage is the evidence for a violation.
+type outage struct {
+	class
+	// requests begins with a failure, and ends with the one that has completed the evidence.
+	requests []*request
+}
+
+// last returns the request that has completed the evidence.
+func (o outage) last() *request { return o.requests[len(o.requests)-1] }
+
+// newJudge returns a judge that has seen no streak.
+func newJudge(record *Record, promise Promise) *judge {
+	tl := newTimeline(record, promise)
+	return &judge{
+		record:    record,
+		promise:   promise,
+		timeline:  tl,
+		groups:    groupsOf(record),
+		excused:   map[string][]Outage{},
+		successes: make([]uint64, len(tl.periods)),
+	}
+}
+
+// limitOf returns the longest outage of a class.
+func (j *judge) limitOf(c class) time.Duration { return j.promise.Limit + c.history.Lease }
+
+// isPromised reports whether the system must serve a class, as far as the history shows. It must
+// respond to the requests of any class.
+func (c class) isPromised() bool {
+	return c.hasSucceeded && (c.node == 0 || c.symmetry.holds)
+}
+
+// isUnanswered reports whether a request has failed without a timely response. Many servers give up
+// before a client does. A client may rightly wait for a lock.
+func (j *judge) isUnanswered(r *request) bool {
+	return !r.succeeded && j.promise.Timeout > 0 && r.duration() >= j.promise.Timeout/2 && r.kind != checker.Acquire
+}
+
+// examine adds a streak to the outages or to the excused ones, if it has outlasted the limit.
+func (j *judge) examine(st *streak) {
+	from, to := st.requests[0].invoked, st.last().invoked+1
+	isOfAll := st.class == class{service: st.service}
+	mayBeLongest := isOfAll && st.hasSucceeded && to.Sub(from) > j.longest.Length()
+	needsExcuse := j.findEvidence(st.class, st.requests, nil /* candidates */) != nil
+	if !needsExcuse && !mayBeLongest {
+		return
+	}
+
+	d := j.dutyOf(st, from)
+	var excuse string
+	rest := st.requests
+	for _, sp := range d.spans(from, to) {
+		excuse = cmp.Or(excuse, sp.excuse, sp.loss)
+		var counted []*request
+		for ; len(rest) > 0 && rest[0].invoked < sp.to; rest = rest[1:] {
+			if reason := cmp.Or(sp.excuse, d.excuseFor(rest[0])); reason == "" {
+				counted = append(counted, rest[0])
+			} else {
+				excuse = cmp.Or(excuse, reason)
+			}
+		}
+		if mayBeLongest {
+			j.measure(st.class, counted)
+		}
+		if evidence := j.findEvidence(st.class, counted, d.candidates); evidence != nil {
+			j.outages = append(j.outages, outage{class: st.class, requests: evidence})
+			needsExcuse = false
+		}
+	}
+	// That a node does not serve while it is impaired itself is no news.
+	if needsExcuse && excuse != "" && st.node == 0 {
+		j.excused[excuse] = append(j.excused[excuse], Outage{From: from, To: to})
+	}
+}
+
+// continuousParts splits requests wherever none has been waiting for a while, and wherever the
+// system has responded to a request that it does not promise to serve.
+func (j *judge) continuousParts(c class, requests []*request) (parts [][]*request) {
+	idleMax := j.limitOf(c) / idleDivisor
+	start := 0
+	waitedUntil := checker.Beginning
+	for i, r := range requests {
+		if r.invoked.Sub(waitedUntil) > idleMax {
+			parts = append(parts, requests[start:i])
+			start = i
+		}
+		waitedUntil = max(waitedUntil, r.returned)
+		if (r.succeeded && i == start) || (!c.isPromised() && !j.isUnanswered(r)) {
+			parts = append(parts, requests[start:i])
+			start = i + 1
+		}
+	}
+	parts = append(parts, requests[start:])
+	return slices.DeleteFunc(parts, func(part []*request) bool { return len(part) < failuresMin })
+}
+
+// findEvidence returns the first sequence of the requests that shows an outage beyond the limit, or
+// nil. candidates returns the nodes that may lead at a time, and may be nil.
+func (j *judge) findEvidence(c class, requests []*request, candidates func(world.Time) []world.NodeID) []*request {
+	limit := j.limitOf(c)
+	if len(requests) < failuresMin || requests[len(requests)-1].invoked.Sub(requests[0].invoked) <= limit {
+		return nil
+	}
+	for _, part := range j.continuousParts(c, requests) {
+		e := evidence{start: part[0].invoked, limit: limit}
+		for i, r := range part {
+			if e.add(r); r.succeeded || !e.suffices(c) {
+				continue
+			}
+			// If any node may serve the class, the refusals of followers alone prove nothing.
+			if c.node != 0 || r.through == 0 || candidates == nil || e.hasTriedAll(candidates(r.invoked)) {
+				return part[:i+1]
+			}
+		}
+	}
+	return nil
+}
+
+// evidence sums up the requests of an outage.
+type evidence struct {
+	start world.Time
+	limit time.Duration
+
+	failures int
+	// waited is the sum of the durations of the failures.
+	waited time.Duration
+	// lateFailures and lateSuccesses count the requests that were invoked after the limit.
+	lateFailures, lateSuccesses int
+	// tried lists the nodes of those failures.
+	tried []world.NodeID
+}
+
+// add counts a request.
+func (e *evidence) add(r *request) {
+	isLate := r.invoked.Sub(e.start) > e.limit
+	if r.succeeded {
+		if isLate {
+			e.lateSuccesses++
+		}
+		return
+	}
+	e.failures++
+	e.waited += r.duration()
+	if isLate {
+		e.lateFailures++
+		if !slices.Contains(e.tried, r.through) {
+			e.tried = append(e.tried, r.through)
+		}
+	}
+}
+
+// suffices reports whether the requests are numerous enough, and have outlasted the limit.
+func (e *evidence) suffices(c class) bool {
+	if c.isTrickle {
+		return e.lateFailures >= trickleFailuresMin && e.lateFailures > successWeight*e.lateSuccesses
+	}
+	hasWaited := e.failures >= failuresMin && e.waited >= e.limit/2
+	return e.lateFailures > 0 && (hasWaited || e.failures >= promptFailuresMin)
+}
+
+// hasTriedAll reports whether a request has failed through each of the nodes after the limit.
+func (e *evidence) hasTriedAll(nodes []world.NodeID) bool {
+	return !slices.ContainsFunc(nodes, func(n world.NodeID) bool { return !slices.Contains(e.tried, n) })
+}
+
+// measure updates the longest outage with failures that have no excuse.
+func (j *judge) measure(c class, failures []*request) {
+	for _, part := range j.continuousParts(c, failures) {
+		o := Outage{From: part[0].invoked, To: part[len(part)-1].invoked, Kind: c.kind}
+		if o.Length() > j.longest.Length() {
+			j.longest = o
+		}
+	}
+}
+
+// addPending lists the request of an open streak if it has to succeed eventually. A streak on all
+// keys needs no entry, because the key of its last failure has one.
+func (j *judge) addPending(st *streak) {
+	r := st.recentFailure()
+	if r == nil || (st.key == nil && !st.isTrickle) {
+		return
+	}
+	if !st.isPromised() && (st.isTrickle || !j.isUnanswered(r)) {
+		return
+	}
+	if j.dutyOf(st, checker.Never).excuseAt(checker.Never) != "" {
+		return
+	}
+	// Clients keep failing at a node that is still absent, which gives no reason to try the others.
+	absences := j.timeline.at(checker.Never).nodes
+	if !slices.ContainsFunc(st.requests, func(r *request) bool { return absences[r.through].condition != absent }) {
+		return
+	}
+	j.pending = append(j.pending, Request{
+		Workload: st.history.Workload,
+		Kind:     st.kind,
+		Key:      r.key,
+		Node:     st.node,
+		FailedAt: r.invoked,
+		Failures: xslices.Count(st.requests, func(r *request) bool { return !r.succeeded }),
+	})
+}
+
+// countSuccess counts a successful request for the period that includes it, if one does.
+func (j *judge) countSuccess(r *request) {
+	if r.invoked < j.timeline.periods[j.current].from || r.invoked >= j.timeline.endOf(j.current) {
+		j.current = j.timeline.indexAt(r.invoked)
+	}
+	if r.returned <= j.timeline.endOf(j.current) {
+		j.successes[j.current]++
+	}
+}
+
+// result returns the result for all streaks.
+func (j *judge) result() Result {
+	result := Result{Longest: j.longest, Pending: distinctRequests(j.pending), Excused: map[string]int{}}
+	for _, reason := range slices.Sorted(maps.Keys(j.excused)) {
+		result.Excused[reason] = countDisjoint(j.excused[reason])
+	}
+
+	slices.SortStableFunc(j.outages, func(a, b outage) int { return cmp.Compare(a.last().invoked, b.last().invoked) })
+	var enforced []outage
+	for _, o := range j.outages {
+		if j.promise.Failover != Undeclared || !j.timeline.at(o.last().invoked).isImpaired {
+			enforced = append(enforced, o)
+		} else if result.Unexercised == nil {
+			result.Unexercised = fmt.Errorf("%w, and %s", ErrUndeclared, j.violation([]outage{o}).Message)
+		}
+	}
+	if len(enforced) > 0 {
+		result.Violations = []checker.Violation{*j.violation(enforced)}
+	}
+
+	for _, property := range []*checker.Property{&Majority, &Recovery} {
+		violations := xslices.Count(result.Violations, func(v checker.Violation) bool { return v.Check == property.Title })
+		if times := j.countEnforced(property) + uint64(violations); times > 0 {
+			result.Checks = append(result.Checks, checker.CheckCount{Property: *property, Times: times})
+		}
+	}
+	return result
+}
+
+// countEnforced returns the number of successes whose failure could have violated a property. If
+// there were impairments, Majority counts only during them, so that the count shows a tested failover.
+func (j *judge) countEnforced(property *checker.Property) (times uint64) {
+	periods := j.timeline.periods
+	hadImpairments := periods[len(periods)-1].wasImpaired
+	d := duty{timeline: j.timeline, failover: j.promise.Failover, groups: j.groups}
+	for i, successes := range j.successes {
+		switch p := &periods[i]; {
+		case successes == 0 || p.property() != property:
+		case property == &Recovery || !hadImpairments:
+			times += successes
+		case p.isImpaired && j.promise.Failover == Promised && d.excuseAt(p.from) == "":
+			times += successes
+		}
+	}
+	return times
+}
+
+// distinctRequests sorts requests for Result.Pending, and removes the duplicates.
+func distinctRequests(requests []Request) []Request {
+	slices.SortStableFunc(requests, func(a, b Request) int {
+		return cmp.Or(cmp.Compare(b.Failures, a.Failures), cmp.Compare(b.FailedAt, a.FailedAt))
+	})
+	seen := map[Request]bool{}
+	return slices.DeleteFunc(requests, func(r Request) bool {
+		r.FailedAt, r.Failures = 0, 0
+		isDuplicate := seen[r]
+		seen[r] = true
+		return isDuplicate
+	})
+}
+
+// countDisjoint returns the number of outages once those that overlap are joined. It sorts them.
+func countDisjoint(outages []Outage) (n int) {
+	slices.SortFunc(outages, func(a, b Outage) int { return cmp.Compare(a.From, b.From) })
+	end := checker.Beginning
+	for _, o := range outages {
+		if o.From > end {
+			n++
+		}
+		end = max(end, o.To)
+	}
+	return n
+}
