@@ -47,6 +47,22 @@ type Redirected interface {
 	Redirected() bool
 }
 
+// Router is implemented by a client that chooses among nodes by itself. A failed request otherwise
+// counts against the client's own node.
+type Router interface {
+	// Asked returns the address of the node that is responsible for the failure of the last request,
+	// or "" if no single node is. A node that redirects the client remains responsible, even if it
+	// names a node that is down. ok is false for the client's own node.
+	Asked() (address string, ok bool)
+}
+
+// Gateways is implemented by an adapter whose Dial may return a client of another node than the
+// given one, such as a proxy or a fixed primary.
+type Gateways interface {
+	// Gateway returns the node to which the clients of the store n connect, which may be n.
+	Gateway(n *Node) *Node
+}
+
 // LeaderReporter is implemented by an adapter that can report whether a node is the leader. Faults
 // can then target the leader.
 type LeaderReporter interface {

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
+	"unicode"
 
 	"ordeal/harness/internal/network"
 	"ordeal/harness/process/internal/live"
@@ -128,6 +130,23 @@ func (n *Node) Listen(port int) string { return n.shared().Run.Net.Listen(n.ID, 
 // Addr returns the host:port that the node advertises and clients dial for the given port. It
 // differs from Listen if a fault-injecting proxy is in between.
 func (n *Node) Addr(port int) string { return n.shared().Run.Net.Addr(n.ID, port) }
+
+// anyPort stands in for the port where only the host of an address is needed.
+const anyPort = 19999
+
+// NodeAt returns the first node of n's cluster whose host occurs in an address, or nil. The address
+// may also be a URL or a connection string.
+func (n *Node) NodeAt(address string) *Node {
+	isSeparator := func(r rune) bool { return r != '.' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	for word := range strings.FieldsFuncSeq(address, isSeparator) {
+		for _, other := range n.All {
+			if host, _ := HostPort(other.Addr(anyPort)); host == word {
+				return other
+			}
+		}
+	}
+	return nil
+}
 
 // Stores returns the nodes that store data.
 func (n *Node) Stores() []*Node {

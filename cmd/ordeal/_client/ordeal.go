@@ -509,7 +509,9 @@ func (p *program) perform(op operation) fields {
 	if p.connectCluster != nil {
 		return p.performInCluster(ctx, op)
 	}
-	return p.performOnNodes(ctx, op)
+	response := p.performOnNodes(ctx, op)
+	response["asked"] = p.addrs[0]
+	return response
 }
 
 // campaign is one call of client.lead.

@@ -399,5 +399,5 @@ def serve(functions):
         if "connect_cluster" in functions:
             response = perform_in_cluster(next(iter(nodes.values())), nodes, op)
         else:
-            response = perform_on_nodes(nodes, op)
+            response = {"asked": next(iter(nodes)), **perform_on_nodes(nodes, op)}
         respond({"id": op["id"], **response})

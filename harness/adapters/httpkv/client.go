@@ -9,7 +9,9 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
+	"time"
 
 	"ordeal/harness/adapters/spec"
 	"ordeal/harness/process"
@@ -44,6 +46,10 @@ type client struct {
 	conns map[string]*http.ClientConn
 	// target is the URL of the last request.
 	target string
+	// failing is the set of the further addresses whose latest request has failed without a rejection.
+	failing map[string]bool
+	// asked is the further address that is responsible for the last operation, or "".
+	asked string
 }
 
 // Protocol is the client of [NewClient] for an ordeal.yaml, whose keys are those of [Templates].
@@ -54,7 +60,8 @@ var Protocol = spec.NewProtocol("http", NewClient).Verbatim()
 //
 // For a server whose followers neither forward nor redirect, addr may be a comma-separated list. If
 // the response of the first address matches t.NoEffect, the operation goes to the others in turn,
-// for as long as it has no effect.
+// for as long as it has no effect. One of those that fails in another way, as by a timeout, is
+// tried last from then on.
 //
 // Otherwise, a write is sent again only to follow a redirect that has status 307 or 308 or matches
 // t.NoEffect; any other redirect may be the response to an executed write. A read follows all
@@ -68,7 +75,7 @@ func NewClient(addr string, t Templates) (process.Client, error) {
 		return nil, errors.New("a list of addresses needs no_effect, the pattern of a follower's response")
 	}
 
-	c := &client{addrs: addrs, headers: t.Headers, conns: map[string]*http.ClientConn{}}
+	c := &client{addrs: addrs, headers: t.Headers, conns: map[string]*http.ClientConn{}, failing: map[string]bool{}}
 	absent := cmp.Or(t.Absent, "404")
 	notSwapped := cmp.Or(t.NotSwapped, "412")
 	var getErr, putErr, deleteErr, swapErr, createErr, appendErr, incrementErr error
@@ -95,6 +102,9 @@ func (c *client) Close() {
 // Redirected implements process.Redirected. It reports whether the last request went to another
 // node than the client's own.
 func (c *client) Redirected() bool { return !strings.HasPrefix(c.target, "http://"+c.addrs[0]+"/") }
+
+// Asked implements process.Router.
+func (c *client) Asked() (address string, ok bool) { return c.asked, c.asked != "" }
 
 func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 	match, err := c.do(ctx, c.get, key, "", "")
@@ -175,17 +185,47 @@ func (c *client) do(ctx context.Context, op operation, key, value, old string) (
 	path := os.Expand(op.Path, lookup)
 	body := os.Expand(op.Body, lookup)
 
+	c.asked = ""
 	match, err := c.follow(ctx, op, "http://"+c.addrs[0]+path, body)
 	if !errors.Is(err, errRejected) {
 		return match, err // other nodes must not hide that this one is down
 	}
-	for _, addr := range c.addrs[1:] {
-		match, err := c.follow(ctx, op, "http://"+addr+path, body)
-		if !errors.Is(err, workloads.ErrNoEffect) {
-			return match, err
+	for _, addr := range slices.Clone(c.addrs[1:]) {
+		if hasExpired(ctx) {
+			break
 		}
+		match, err := c.follow(ctx, op, "http://"+addr+path, body)
+		isNewFailure := c.noteResult(addr, err)
+		if errors.Is(err, workloads.ErrNoEffect) && !hasExpired(ctx) {
+			continue
+		}
+		// An address that had failed before is reached only after all others have rejected the
+		// operation. It must not excuse them.
+		if isNewFailure {
+			c.asked = addr
+		}
+		return match, err
 	}
 	return nil, err
+}
+
+// hasExpired reports whether no time is left. A dial may time out just before ctx.Err reports that.
+func hasExpired(ctx context.Context) bool {
+	deadline, ok := ctx.Deadline()
+	return ctx.Err() != nil || (ok && !time.Now().Before(deadline))
+}
+
+// noteResult moves a further address to the end of the list if its request has failed without a
+// rejection. It reports whether that failure is the first in a row.
+func (c *client) noteResult(addr string, err error) (isNewFailure bool) {
+	hadFailed := c.failing[addr]
+	c.failing[addr] = err != nil && !errors.Is(err, errRejected)
+	if !c.failing[addr] {
+		return false
+	}
+	i := 1 + slices.Index(c.addrs[1:], addr)
+	c.addrs = append(slices.Delete(c.addrs, i, i+1), addr)
+	return !hadFailed
 }
 
 // errRejected marks a response that matches Templates.NoEffect.

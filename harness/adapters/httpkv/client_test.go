@@ -258,6 +258,44 @@ func TestOtherAddresses(t *testing.T) {
 	}
 }
 
+// TestListAvoidsAnAddressThatHangs also checks which node is responsible for each failure.
+func TestListAvoidsAnAddressThatHangs(t *testing.T) {
+	t.Parallel()
+	api := templates()
+	api.NoEffect = "503"
+	start := func(handler http.HandlerFunc) string {
+		server, _ := serve(t, api, handler)
+		return server.Listener.Addr().String()
+	}
+	var expire atomic.Value
+	var status atomic.Int32
+	follower := start(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
+	paused := start(func(http.ResponseWriter, *http.Request) {
+		expire.Load().(context.CancelFunc)()
+		<-t.Context().Done()
+	})
+	leader := start(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(int(status.Load())) })
+	c, err := NewClient(follower+","+paused+","+leader, api)
+	require.NoError(t, err)
+	defer c.Close()
+
+	for i, step := range []struct {
+		status         int32
+		outcome, asked string
+	}{
+		{status: http.StatusOK, outcome: "unknown", asked: paused},
+		{status: http.StatusOK, outcome: "ok"},
+		{status: http.StatusServiceUnavailable, outcome: "unknown"}, // all healthy nodes reject it
+	} {
+		ctx, cancel := context.WithCancel(t.Context())
+		expire.Store(cancel)
+		status.Store(step.status)
+		require.Equal(t, step.outcome, outcome(c.Put(ctx, "k", "v")), i)
+		asked, _ := c.(*client).Asked()
+		require.Equal(t, step.asked, asked, i)
+	}
+}
+
 // TestWorkloadsFollowTheTemplates adds the templates of conditional writes one at a time.
 func TestWorkloadsFollowTheTemplates(t *testing.T) {
 	t.Parallel()

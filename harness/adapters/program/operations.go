@@ -21,6 +21,7 @@ var _ interface {
 	process.Client
 	process.Ready
 	process.Redirected
+	process.Router
 	workloads.Partial
 	workloads.Appender
 	workloads.Incrementer
@@ -46,6 +47,9 @@ func (c *client) Ready(ctx context.Context, _ *process.Node) error {
 
 // Pin implements harness.Pinner.
 func (c *client) Pin() { c.pinned = true }
+
+// Asked implements process.Router.
+func (c *client) Asked() (address string, ok bool) { return c.asked, c.asked != "" }
 
 // Redirected implements process.Redirected.
 func (c *client) Redirected() bool { return c.redirected }

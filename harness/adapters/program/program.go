@@ -168,6 +168,8 @@ type client struct {
 	pinned bool
 	// redirected is the field of that name in the last response.
 	redirected bool
+	// asked is the field of that name in the latest response that has had it.
+	asked string
 }
 
 // Close returns the worker to the pool and leaves its process running, unless the process may hold
@@ -262,6 +264,7 @@ func (c *client) do(ctx context.Context, op request) (response, error) {
 
 	r, err := w.await(ctx)
 	c.redirected = r.Redirected
+	c.asked = cmp.Or(r.Asked, c.asked)
 	if err != nil {
 		return response{}, err
 	}

@@ -136,6 +136,11 @@ func (c clusterClient) Ready(ctx context.Context, n *process.Node) error {
 	return c.client.Ready(ctx, n)
 }
 
+// Asked implements process.Router. A request goes directly to the owner that the client remembers.
+func (c clusterClient) Asked() (address string, ok bool) {
+	return c.master.first.addr, c.master.first != c.master.home
+}
+
 // Redirected implements process.Redirected.
 func (c clusterClient) Redirected() bool { return c.master.last != c.master.home }
 

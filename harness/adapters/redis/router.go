@@ -30,12 +30,12 @@ type router struct {
 	links map[string]*link
 	// owners holds the links of the slots for which a server has replied MOVED.
 	owners map[int]*link
-	// last is the link of the latest request.
-	last *link
+	// first and last are the links of the latest request before and after its redirects.
+	first, last *link
 }
 
 func newRouter(home *link) *router {
-	return &router{home: home, links: map[string]*link{}, owners: map[int]*link{}, last: home}
+	return &router{home: home, links: map[string]*link{}, owners: map[int]*link{}, first: home, last: home}
 }
 
 // close closes all connections.
@@ -55,6 +55,7 @@ func (r *router) follow(key string, attempt func(*link) error) error {
 	if l == nil {
 		l = r.home
 	}
+	r.first = l
 	for redirects := 0; ; redirects++ {
 		r.last = l
 		err := attempt(l)

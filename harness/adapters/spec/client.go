@@ -1,11 +1,13 @@
 package spec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
 	"os/exec"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -90,7 +92,7 @@ type client struct {
 	Port string `yaml:"port"`
 	// Address is the address of the client's node. For `sql`, it is a connection string. For
 	// `http`, it may be a list with commas, which the client tries in turn while the responses
-	// match `no_effect`.
+	// match `no_effect`. It begins with its own node.
 	//
 	// Example: $HOST:8080,${others $HOST:8080}
 	Address template `yaml:"address"`
@@ -322,7 +324,7 @@ func (a *Adapter) Dial(_ context.Context, n *process.Node) (process.Client, erro
 
 	in := a.newScope(n)
 	keys := yaml.Node{Kind: yaml.MappingNode, Line: a.file.Client.Line}
-	address := in.expand(a.client.Address)
+	address := a.clientAddress(in)
 	// The content of a mapping alternates between keys and values.
 	for pair := range slices.Chunk(a.file.Client.Content, 2) {
 		key, value := pair[0], pair[1]
@@ -346,6 +348,33 @@ func (a *Adapter) Dial(_ context.Context, n *process.Node) (process.Client, erro
 		return nil, *in.errs
 	}
 	return a.protocol.dial(address, &keys)
+}
+
+// addressList matches several addresses with commas, but no connection string.
+var addressList = regexp.MustCompile(`^[\w.]+:\d+(,+[\w.]+:\d+)+,*$`)
+
+// clientAddress returns the address for the stock client of the scope's node. A list is rotated to
+// begin with that node, so that each node has clients whatever the order in the file.
+func (a *Adapter) clientAddress(in scope) string {
+	address := in.expand(a.client.Address)
+	if !addressList.MatchString(address) {
+		return address
+	}
+	list := strings.Split(address, ",")
+	for i, one := range list {
+		if n := in.node.NodeAt(one); n != nil && n.ID == in.node.ID {
+			return strings.Join(slices.Concat(list[i:], list[:i]), ",")
+		}
+	}
+	return address
+}
+
+// Gateway implements process.Gateways.
+func (a *Adapter) Gateway(n *process.Node) *process.Node {
+	if a.clientProgram != nil || a.client.Port != "" {
+		return n
+	}
+	return cmp.Or(n.NodeAt(a.clientAddress(a.newScope(n))), n)
 }
 
 // forward adds an implementation of the optional interface I, provided that the client has one. The

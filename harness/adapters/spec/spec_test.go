@@ -136,6 +136,25 @@ func proxiedNodes(t *testing.T, a *Adapter, s process.Settings) (all []*process.
 	return all
 }
 
+func TestClientsBelongToTheNodeThatTheyAsk(t *testing.T) {
+	t.Parallel()
+	for template, want := range map[string]struct{ address, gateway string }{
+		"${each $HOST:10}":            {"out2:12,out1:11", "n2"},
+		"$HOST:10,${others $HOST:10}": {"out2:12,out1:11", "n2"},
+		"${others $HOST:10}":          {"out1:11", "n1"},
+		"sql://me@$FIRST:10/db":       {"sql://me@out1:11/db", "n1"},
+		"elsewhere:10":                {"elsewhere:10", "n2"},
+	} {
+		a, err := load(t, "start: db\nclient: {protocol: fake, address: '"+template+"'}\n")
+		require.NoError(t, err)
+		n := proxiedNodes(t, a, process.Settings{})[1]
+		c, err := a.Dial(t.Context(), n)
+		require.NoError(t, err)
+		require.Equal(t, want.address, c.(fakeClient).address)
+		require.Equal(t, want.gateway, a.Gateway(n).Name, template)
+	}
+}
+
 // TestCommand checks the expansion of variables and functions in a node's command line,
 // environment, files and client options.
 func TestCommand(t *testing.T) {

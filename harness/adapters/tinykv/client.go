@@ -41,6 +41,8 @@ type client struct {
 	routes []*route
 	// lastAddress is the address to which the last request was sent.
 	lastAddress string
+	// requests counts the requests of the last operation.
+	requests int
 }
 
 // route is a region, and the replica that gets its next request.
@@ -112,6 +114,15 @@ func (*client) Supports(method string) bool { return method != "CompareAndSwap" 
 // Redirected implements process.Redirected.
 func (c *client) Redirected() bool { return c.lastAddress != c.address }
 
+// Asked implements process.Router. No single store is responsible for an operation that has tried
+// several, or for which the scheduler has named none.
+func (c *client) Asked() (address string, ok bool) {
+	if c.requests != 1 {
+		return "", true
+	}
+	return c.lastAddress, true
+}
+
 // Close implements process.Client.
 func (c *client) Close() { c.conns.close() }
 
@@ -132,6 +143,7 @@ func (c *client) Ready(ctx context.Context, _ *process.Node) error {
 // have had no effect, and its error wraps workloads.ErrNoEffect in that case. The error quotes the
 // earlier responses, since each of them may be the one that wrongly denied an effect.
 func (c *client) send(ctx context.Context, method, key, value string) (_ rawResponse, err error) {
+	c.requests = 0
 	var earlier []string
 	defer func() {
 		if err != nil && len(earlier) > 0 {
@@ -177,6 +189,7 @@ func (c *client) sendOnce(ctx context.Context, r *route, method, key, value stri
 		return rawResponse{}, workloads.NoEffect(err)
 	}
 	c.lastAddress = address
+	c.requests++
 
 	var request any = keyRequest{To: to, Key: key, Family: columnFamily}
 	if method == rawPut {

@@ -12,6 +12,7 @@ import (
 	"ordeal/harness/internal/wait"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/live"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -42,6 +43,8 @@ type client struct {
 	faults *live.Client
 	// node is the store that the client dials. It changes only if that store is no member.
 	node *process.Node
+	// gateway is the node to which the adapter's client connects. It is usually node.
+	gateway *process.Node
 	// failingSince is the time of the first of the current series of errors, or 0.
 	failingSince world.Time
 }
@@ -70,6 +73,7 @@ func (c *client) Request(timeout time.Duration, f func(context.Context) (bool, e
 				return workloads.NoEffect(live.ErrKilled)
 			}
 			if !c.connected {
+				c.gateway = gatewayOf(c.cluster.cfg.Adapter, c.node)
 				conn, err := c.cluster.cfg.Adapter.Dial(ctx, c.node)
 				if err != nil {
 					return workloads.NoEffect(err)
@@ -121,13 +125,30 @@ func (c *client) Disconnect() {
 // Pin implements harness.Pinner.
 func (c *client) Pin() { c.pinned = true }
 
-// Node returns the ID of the node that the client dials, or 0 if it may use any node.
-func (c *client) Node() uint64 {
-	if _, routes := c.Client.(workloads.LogPositions); routes {
+// gatewayOf returns the node to which the clients of a store connect.
+func gatewayOf(a process.Adapter, store *process.Node) *process.Node {
+	if g, ok := process.As[process.Gateways](a); ok {
+		return g.Gateway(store)
+	}
+	return store
+}
+
+// AskedNode returns the ID of the node that is responsible if the last request of a client has
+// failed, or 0 if no single node is. own is the node to which the client connects. c may be nil.
+func AskedNode(c process.Client, own *process.Node) uint64 {
+	if r, ok := c.(process.Router); ok {
+		if address, ok := r.Asked(); ok {
+			return uint64(cmp.Or(own.NodeAt(address), new(process.Node)).ID)
+		}
+	}
+	if _, routes := c.(workloads.LogPositions); routes {
 		return 0
 	}
-	return uint64(c.node.ID)
+	return uint64(own.ID)
 }
+
+// Node returns the result of AskedNode for the last request.
+func (c *client) Node() uint64 { return AskedNode(c.Client, c.gateway) }
 
 // Positions implements workloads.LogPositions. Unless the adapter's client reports positions, only
 // the node and the revision are known.
@@ -135,8 +156,8 @@ func (c *client) Positions() []workloads.LogPosition {
 	if own, ok := c.Client.(workloads.LogPositions); ok {
 		return own.Positions()
 	}
-	position := workloads.LogPosition{Store: uint64(c.node.ID)}
-	if r, ok := c.Client.(process.Redirected); ok && r.Redirected() {
+	position := workloads.LogPosition{Store: uint64(c.gateway.ID)}
+	if r, ok := c.Client.(process.Redirected); (ok && r.Redirected()) || c.gateway.Role != target.RoleStore {
 		position.Store = 0
 	}
 	if r, ok := c.Client.(workloads.Revisions); ok {
