@@ -36,5 +36,5 @@ rollback: always
 known:
   - name: a follower never catches up after a compaction
     link: https://github.com/hashicorp/raft/issues/86
-    check: replicas diverged
+    check: replica does not catch up
     log: "failed to get log entry: .*log not found"

@@ -171,9 +171,9 @@ func (c Circumstances) isCrash() bool {
 		strings.HasPrefix(c.Name, KindAssertion)
 }
 
-// IsDivergence reports whether the failure is a lasting difference between replicas.
+// IsDivergence reports whether the failure is a lasting difference between replicas, for any reason.
 func (c Circumstances) IsDivergence() bool {
-	return c.Name == KindDiverged || c.Name == KindNewMemberDiffers
+	return slices.Contains([]string{KindDiverged, KindLagging, KindDiffering, KindNewMemberDiffers}, c.Name)
 }
 
 // IsLoss reports whether the loss of acknowledged writes can explain the failure. A lost write

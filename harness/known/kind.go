@@ -5,8 +5,12 @@ package known
 const (
 	// KindNoRecovery is a failure to recover after the faults were healed.
 	KindNoRecovery = "the system does not recover"
-	// KindDiverged is a permanent difference between replicas.
+	// KindDiverged is a permanent difference between replicas that have applied the same writes.
 	KindDiverged = "replicas diverged"
+	// KindLagging is a replica that has stopped applying writes.
+	KindLagging = "replica does not catch up"
+	// KindDiffering is a lasting difference between replicas, one of which may merely lag.
+	KindDiffering = "replicas differ"
 	// KindVanished is the loss of a whole object, such as a stream or a consumer.
 	KindVanished = "created object vanished"
 	// KindUnclassified is a failure that a system's own code has reported without naming a check.

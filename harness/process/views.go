@@ -25,6 +25,9 @@ type View struct {
 	Fields map[string]string
 	// Lifetime decides which events may change the view.
 	Lifetime Lifetime
+	// Current is set if the node has confirmed that it has applied all committed writes. If such views
+	// differ, the replicas have diverged. Otherwise Ordeal makes a write to see whether one only lags.
+	Current bool
 }
 
 // Lifetime describes how long a view stays the same without requests.

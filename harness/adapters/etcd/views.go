@@ -23,6 +23,8 @@ type viewReader struct {
 	views []process.View
 	// lasting holds the IDs of the leases that cannot expire within a run.
 	lasting map[int64]bool
+	// isCurrent is set once the member has applied a request that has passed through Raft.
+	isCurrent bool
 }
 
 // Views implements process.Views. A view is missing or empty if the server does not implement its call.
@@ -43,7 +45,7 @@ func (c *client) Views(ctx context.Context, n *process.Node) ([]process.View, er
 
 // add adds an empty view, and returns its fields. The view is Expiring unless durable is set.
 func (r *viewReader) add(name string, durable bool) map[string]string {
-	v := process.View{Name: name, Fields: map[string]string{}, Lifetime: process.Expiring}
+	v := process.View{Name: name, Fields: map[string]string{}, Lifetime: process.Expiring, Current: r.isCurrent}
 	if durable {
 		v.Lifetime = process.Durable
 	}
@@ -54,6 +56,7 @@ func (r *viewReader) add(name string, durable bool) map[string]string {
 // readAlarms adds the alarms. A member that is near its quota may raise one as it replays its log.
 func (r *viewReader) readAlarms(ctx context.Context) error {
 	active, err := r.admin().maintenance().Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_GET})
+	r.isCurrent = err == nil
 	fields := r.add("alarms", isDefault(r.node, "quota"))
 	for _, a := range active.GetAlarms() {
 		fields[fmt.Sprintf("%v of %x", a.Alarm, a.MemberID)] = "active"
@@ -118,7 +121,7 @@ func (r *viewReader) readKeys(ctx context.Context) error {
 // readMembers adds the members.
 func (r *viewReader) readMembers(ctx context.Context) error {
 	members, err := r.admin().members(ctx, false /* linearizable */)
-	r.views = append(r.views, process.View{Name: "members", Fields: memberFields(members)})
+	r.views = append(r.views, process.View{Name: "members", Fields: memberFields(members), Current: r.isCurrent})
 	return err
 }
 

@@ -106,6 +106,9 @@ func (c *client) Views(ctx context.Context, n *process.Node) (all []process.View
 			all = append(all, v.ofStream(s)...)
 		}
 	}
+	for i := range all {
+		all[i].Current = true // according to the health check
+	}
 	return all, nil
 }
 

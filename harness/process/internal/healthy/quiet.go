@@ -25,10 +25,6 @@ import (
 
 // The properties of the quiet checks.
 var (
-	agreementProperty = checker.Property{
-		Title: known.KindDiverged,
-		Text:  "In a quiet system, all nodes have the same views.",
-	}
 	restartProperty = checker.Property{
 		Title: "restart changed a view",
 		Text:  "A restart of all nodes changes no durable view.",
@@ -181,11 +177,16 @@ func (q *quietChecks) checkNewMember() error {
 	return err
 }
 
-// awaitAgreedViews returns the views once the nodes agree on them. A lasting difference violates p.
-// event describes what has preceded it.
+// awaitAgreedViews returns the views once the nodes agree on them. A lasting difference violates p,
+// unless a replica lags, or p would claim a divergence without evidence. event describes what has
+// preceded the difference.
 func (q *quietChecks) awaitAgreedViews(p checker.Property, event string) (viewSet, error) {
 	views, err := q.suite.awaitAgreement()
 	if difference, ok := errors.AsType[*checker.Violation](err); ok {
+		if difference.Check == catchUpProperty.Title || p.Title == agreementProperty.Title {
+			difference.Message += ", after " + event
+			return nil, difference
+		}
 		return nil, differenceAfter(event, difference, p)
 	}
 	if violated, ok := propertyViolatedBy(err); ok {

@@ -97,7 +97,7 @@ func TestQuietChecks(t *testing.T) {
 		"sends empty snapshots":     {violations.NewMember.Title},
 		"applies rejected requests": {rejectionProperty.Title},
 		"needs all nodes":           {validityProperty.Title},
-		"never catches up":          {agreementProperty.Title},
+		"never catches up":          {sameViewsProperty.Title},
 		"responds wrongly":          {"wrong response"},
 	} {
 		t.Run(quirk, func(t *testing.T) {

@@ -70,51 +70,81 @@ func (s *Suite) awaitAgreement() (viewSet, error) {
 			deadline = time.Now().Add(ConvergenceTimeout)
 			continue
 		}
-		_, differ := errors.AsType[*checker.Violation](err)
+		d, differ := errors.AsType[*difference](err)
 		lags := differ || errors.Is(err, harness.ErrCatchingUp)
 		if lags && time.Since(began) < catchUpTimeout {
 			deadline = time.Now().Add(ConvergenceTimeout)
 		}
 		if err == nil || time.Now().After(deadline) {
-			s.findings.Count(agreementProperty, len(views))
+			for _, p := range []checker.Property{agreementProperty, catchUpProperty, sameViewsProperty} {
+				s.findings.Count(p, len(views))
+			}
+			if differ {
+				return nil, s.explain(d, source, timeout)
+			}
 			return views, err
 		}
 		time.Sleep(pause)
 	}
 }
 
-// readViews reads the views of the nodes once. The error is a violation if two nodes differ, and
-// wraps harness.ErrNoResponse if one has used up the timeout.
+// readViews reads the views of the nodes once. The error is a *difference if two nodes differ, or
+// else that of readStore.
 func readViews(source process.Views, nodes []*machines.Machine, timeout time.Duration) (viewSet, error) {
 	agreed := viewSet{}
-	holders := map[string]string{} // the name of the first node that has each view
+	holders := map[string]*machines.Machine{} // the first node that has each view
 	for _, n := range nodes {
-		if err := n.CheckMember(); err != nil {
+		views, err := readStore(source, n, timeout)
+		if err != nil {
 			return nil, err
 		}
-		var views []process.View
-		began := time.Now()
-		err := wait.WithTimeout(timeout, func(ctx context.Context) (err error) {
-			views, err = source.Views(ctx, n.Node)
-			return err
-		})
-		if err != nil && time.Since(began) >= timeout {
-			err = fmt.Errorf("%w within %v: %w", harness.ErrNoResponse, timeout, err)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("views of %s: %w", n.Name, err)
-		}
 		for _, v := range views {
-			first, seen := agreed[v.Name]
-			if !seen {
+			first, holder := agreed[v.Name], holders[v.Name]
+			if holder == nil {
 				agreed[v.Name] = v
-				holders[v.Name] = n.Name
-			} else if differ := compareViews(first, v, "on "+holders[v.Name], "on "+n.Name); differ != nil {
-				return nil, differ
+				holders[v.Name] = n
+			} else if differ := compareViews(first, v, "on "+holder.Name, "on "+n.Name); differ != nil {
+				return nil, &difference{violation: differ, view: v.Name, a: holder, b: n, areCurrent: first.Current && v.Current}
 			}
 		}
 	}
 	return agreed, nil
+}
+
+// readReplicas is like readViews, but does not compare the nodes.
+func readReplicas(source process.Views, nodes []*machines.Machine, timeout time.Duration) (replicaViews, error) {
+	all := replicaViews{}
+	for _, n := range nodes {
+		views, err := readStore(source, n, timeout)
+		if err != nil {
+			return nil, err
+		}
+		all[n] = viewSet{}
+		for _, v := range views {
+			all[n][v.Name] = v
+		}
+	}
+	return all, nil
+}
+
+// readStore returns the views of one node. The error wraps harness.ErrNoResponse if the node has used
+// up the timeout.
+func readStore(source process.Views, n *machines.Machine, timeout time.Duration) (views []process.View, err error) {
+	if err := n.CheckMember(); err != nil {
+		return nil, err
+	}
+	began := time.Now()
+	err = wait.WithTimeout(timeout, func(ctx context.Context) (err error) {
+		views, err = source.Views(ctx, n.Node)
+		return err
+	})
+	if err != nil && time.Since(began) >= timeout {
+		err = fmt.Errorf("%w within %v: %w", harness.ErrNoResponse, timeout, err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("views of %s: %w", n.Name, err)
+	}
+	return views, nil
 }
 
 // changeSince returns the violation for the first view that has changed, or nil. It ignores the views
@@ -144,7 +174,7 @@ func (after viewSet) dropAdditions(before viewSet) {
 }
 
 // compareViews returns nil if two views have the same fields, and otherwise a violation of
-// agreementProperty with a message such as `view members: n2.learner is "false" on n1 but "true" on n3`.
+// sameViewsProperty with a message such as `view members: n2.learner is "false" on n1 but "true" on n3`.
 func compareViews(a, b process.View, whereA, whereB string) *checker.Violation {
 	var all []string
 	for _, field := range KeysOfBoth(a.Fields, b.Fields) {
@@ -158,7 +188,7 @@ func compareViews(a, b process.View, whereA, whereB string) *checker.Violation {
 	if omitted := len(all) - quotedFieldsMax; omitted > 0 {
 		all = append(all[:quotedFieldsMax], fmt.Sprintf("and %d more", omitted))
 	}
-	v := agreementProperty.Violation("view %s: %s", a.Name, strings.Join(all, "; "))
+	v := sameViewsProperty.Violation("view %s: %s", a.Name, strings.Join(all, "; "))
 	v.Part = kindOfView(a)
 	v.Concerns.Keys = xslices.Filter(strings.Fields(a.Name), namesObject)
 	return v

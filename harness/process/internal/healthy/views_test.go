@@ -30,7 +30,7 @@ func TestOnlyNodesWithAReplicaAreCompared(t *testing.T) {
 		_, err := readViews(fixedViews{"n1": "a", "n3": "a"}, nodes, viewsTimeout)
 		require.NoError(t, err)
 		_, err = readViews(fixedViews{"n1": "a", "n3": "b"}, nodes, viewsTimeout)
-		require.EqualError(t, err, `replicas diverged: view data: k is "a" on n1 but "b" on n3`)
+		require.EqualError(t, err, `view data: k is "a" on n1 but "b" on n3`)
 	})
 }
 
