@@ -242,8 +242,9 @@ func (p *player) setupError() error {
 	return nil
 }
 
-// poll reports the progress, and polls the Monitor.
+// poll updates the record, reports the progress, and polls the Monitor.
 func (p *player) poll() {
+	p.env.table.Poll()
 	p.reportProgress()
 	if p.extension.Monitor == nil {
 		return

@@ -97,7 +97,12 @@ func (f adminCommand) apply(p world.Proc, t target.Target) (Evidence, error) {
 	commands := capability[target.AdminCommands](t)
 	requireAdminCommand(t, f.What)
 	nodes := f.Nodes.resolveUp(t)
-	run := func(n world.NodeID) error { return commands.RunAdminCommand(p, n, f.What) }
+	run := func(n world.NodeID) error {
+		// A command such as defragment may block its node.
+		end := impair(t, world.NodeDisturbed, []world.NodeID{n}, nil /* undo */)
+		defer end()
+		return commands.RunAdminCommand(p, n, f.What)
+	}
 	done, errs := forEachNode(t, nodes, f.What+" on", run)
 	return withEffect("ran %s on %s", f.What, formatNodes(t, done)).onlyIf(len(done) > 0), errs
 }

@@ -148,6 +148,9 @@ type moveFault struct {
 	Hold time.Duration
 }
 
+// halfMoved is the impairment between the steps of a move, in which any node may refuse its keys.
+var halfMoved = subject{kind: world.NodeDisturbed, node: target.AnyNode, aspect: moveFault{}}
+
 // apply performs the steps in order, and stops at one that keeps failing. The next move then resumes
 // there, because a second move of a region that is half moved would be an operator's error.
 func (f moveFault) apply(p world.Proc, t target.Target) (e Evidence, err error) {
@@ -159,6 +162,12 @@ func (f moveFault) apply(p world.Proc, t target.Target) (e Evidence, err error) 
 		skipf("%v", err)
 	}
 	noteMove(m, t)
+	addAftereffect(t, aftereffect{subject: halfMoved, untilHealed: true})
+	defer func() {
+		if _, isUnfinished := mover.UnfinishedMove(); !isUnfinished {
+			rowOf(t).table.endAftereffects(func(a *aftereffect) bool { return a.subject == halfMoved })
+		}
+	}()
 
 	for i, step := range m.Steps {
 		if i > 0 {

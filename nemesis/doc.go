@@ -40,8 +40,8 @@
 // The files of faults are named after their families, such as pause.go, and families.go lists them.
 // The other files are named after their role: generate*.go turns a seed into a schedule,
 // schedule*.go and plan.go print and parse schedules and plans, runner.go executes schedules,
-// injector.go and step*.go perform steps, queries.go inspects the system under test, and effects.go
-// and outages.go change it.
+// injector.go and step*.go perform steps, queries.go inspects the system under test, effects.go and
+// outages.go change it, and aftereffects.go records the changes that outlast their faults.
 //
 // docs/reference/faults.md describes the schedule syntax and all faults.
 package nemesis

@@ -25,6 +25,8 @@ type subject struct {
 	// node is 0 if the effect has none, or may hit any. peer is the receiver of a link, or 0.
 	node, peer world.NodeID
 	client     int
+	// mild becomes world.Impairment.Mild.
+	mild bool
 	// aspect, which must be comparable, distinguishes subjects whose other fields are equal.
 	aspect any
 }

@@ -121,6 +121,7 @@ func (growFault) apply(p world.Proc, t target.Target) (Evidence, error) {
 	if len(spares) == 0 {
 		skipf("all nodes are members already")
 	}
+	watchData(t, spares[0].ID) // it may count as a voter before it can vote
 	if err := retryResize(p, t, func() error { return resizer.Grow(spares[0].ID) }); err != nil {
 		return Evidence{}, err
 	}

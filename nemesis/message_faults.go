@@ -14,7 +14,7 @@ import (
 
 // Message faults are the forms of the family net that decide the fates of single packets. A
 // [MessageInjector] performs them instead of the runner, so no other fault can delay or heal them. They
-// are mild enough for a system to make progress, so its links do not count as degraded.
+// are mild enough for a system to make progress, and are recorded as world.Impairment.Mild.
 
 var needInterception = requirementOf[target.Simulator]("faults of single messages")
 

@@ -58,6 +58,8 @@ type messageFault struct {
 	effects world.LinkEffects
 	// others lists the other types in the packet that a single message has affected.
 	others []string
+	// sender and receiver are those of that packet.
+	sender, receiver world.NodeID
 }
 
 // end records the end of the fault.
@@ -217,6 +219,7 @@ func (f *messageFault) match(m singleMessage, p *namedPacket, fate *world.Fate) 
 	f.record.TookEffect = true
 	f.record.AtS = p.At.Seconds()
 	f.end(p.At)
+	f.sender, f.receiver = p.From, p.To
 	f.others = filter(p.types(), func(t string) bool { return t != m.Type && t != string(p.Kind) })
 }
 
@@ -250,8 +253,7 @@ func (p *namedPacket) types() []string {
 	return p.names
 }
 
-// Records returns a record for each message fault that has come due. They list no impairments, because a
-// system must make progress in spite of them.
+// Records returns a record for each message fault that has come due.
 func (in *MessageInjector) Records(now world.Time) (all []world.FaultRecord) {
 	in.advance(now)
 	for _, f := range slices.Concat(in.start.due, in.chaos.due) {
@@ -263,9 +265,24 @@ func (in *MessageInjector) Records(now world.Time) (all []world.FaultRecord) {
 			r.HealS = now.Seconds()
 		}
 		addEvidence(&r, f.evidence(in.t), nil)
+		if r.TookEffect {
+			r.Impairments = []world.Impairment{f.impairment(r)}
+		}
 		all = append(all, r)
 	}
 	return all
+}
+
+// impairment returns the impairment of a fault that has taken effect, and has the record r. It is mild,
+// except for the heavy losses that a system's start may have.
+func (f *messageFault) impairment(r world.FaultRecord) world.Impairment {
+	i := world.Impairment{Kind: world.LinksDegraded, Mild: true, FromS: r.AtS, ToS: r.HealS}
+	if unreliable, ok := f.Fault.(unreliableNet); ok {
+		i.Mild = unreliable.Loss <= mildLossMax
+	} else {
+		i.Node, i.Peers = f.sender, []world.NodeID{f.receiver}
+	}
+	return i
 }
 
 // evidence returns the effect of the fault so far.

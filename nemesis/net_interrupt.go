@@ -116,6 +116,8 @@ func (f interruptFault) apply(p world.Proc, t target.Target) (Evidence, error) {
 	if call == nil {
 		skipf("interrupt is only valid with a \"when client\" condition")
 	}
+	// The fault affects a single call, like one of a single message.
+	rowOf(t).enter(&effect{subject: subject{kind: world.LinksDegraded, node: matched.match.Store, mild: true}})
 	if f.Call == holdResponse || f.Call == loseResponse {
 		if !call.Send() {
 			return withoutEffect("the call failed by itself"), nil

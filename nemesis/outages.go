@@ -58,6 +58,17 @@ func riskData(t target.Target, n world.NodeID) {
 	if has[target.Processes](t) {
 		addRisk(t, risk{nodes: nodes, causes: []target.StopCause{target.StopForRepair}, outlasts: true})
 	}
+	watchData(t, n)
+}
+
+// watchData records a node as damaged whenever it lacks data, in the name of the latest fault that
+// has called watchData for it.
+func watchData(t target.Target, n world.NodeID) {
+	if lacksData := target.TraitsOf(t).LacksData; lacksData != nil {
+		damage := subject{kind: world.DataDamaged, node: n}
+		rowOf(t).table.endAftereffects(func(a *aftereffect) bool { return a.subject == damage })
+		addAftereffect(t, aftereffect{subject: damage, holds: func() bool { return lacksData(n) }})
+	}
 }
 
 // takeDown keeps nodes down until the fault ends, or calls bringUp. It calls stop for those that are up,

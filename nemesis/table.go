@@ -38,6 +38,8 @@ type Table struct {
 	risks []*risk
 	// outages holds the nodes that are down because of a fault, or are about to be.
 	outages []*outage
+	// aftereffects holds the impairments that may outlast their faults.
+	aftereffects []*aftereffect
 	// failedStarts lists the nodes that have not started at the end of their last outage.
 	failedStarts []world.NodeID
 	// evicted lists every store whose eviction was ever requested.
@@ -211,7 +213,8 @@ func appendImpairment(all []world.Impairment, i world.Impairment) []world.Impair
 
 // beginImpairment records an impairment from now on, and returns it. Table.mu must be held.
 func (w *row) beginImpairment(s subject) *world.Impairment {
-	i := &world.Impairment{Kind: s.kind, Node: s.node, Client: s.client, FromS: w.table.now().Seconds(), ToS: notEnded}
+	i := &world.Impairment{Kind: s.kind, Node: s.node, Client: s.client, Mild: s.mild}
+	i.FromS, i.ToS = w.table.now().Seconds(), notEnded
 	if s.peer != 0 {
 		i.Peers = []world.NodeID{s.peer}
 	}
@@ -265,6 +268,7 @@ func (w *row) apply(p world.Proc, t target.Target, known Evidence, deadline worl
 		w.record.Nodes = nodes
 		addEvidence(&w.record, known.merge(applied), err)
 	})
+	w.table.Poll()
 	if !lasts {
 		err = joinErrors(err, w.heal(p))
 	}
@@ -337,6 +341,7 @@ func HealAll(p world.Proc, t target.Target) (Evidence, error) {
 		_ = w.heal(p)
 		_, _ = w.undoAll() // its apply may not have returned
 	}
+	tb.endAftereffects(func(a *aftereffect) bool { return a.untilHealed })
 	if processes, ok := target.As[target.Processes](t); ok {
 		processes.RestartSurvivors()
 	}

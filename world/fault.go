@@ -254,8 +254,9 @@ type FaultRecord struct {
 	// empty if the fault has affected only Regions, as a split does.
 	Nodes []NodeID `json:"nodes,omitempty"`
 	// Impairments lists what the fault has impaired, and when. It is empty if the fault has only sent
-	// requests, as a split does. A node whose data the fault has damaged may be down after HealS, until
-	// its repair. So may one that is restarted because it has survived errors of its disk.
+	// requests, as a split does. A node whose data the fault has damaged stays impaired after
+	// HealS, until its repair. So does a changed clock, and a node may be restarted later because it has
+	// survived errors of its disk.
 	Impairments []Impairment `json:"impairments,omitempty"`
 	// TookEffect reports whether the fault had an effect on the system.
 	TookEffect bool `json:"took_effect"`

@@ -25,7 +25,10 @@ const (
 	LinksDegraded ImpairmentKind = "degraded"
 	// DiskImpaired is a node whose disk is slow, is full or fails.
 	DiskImpaired ImpairmentKind = "disk"
-	// ClockChanged is a node whose clock jumps or changes its rate. A single change has no duration.
+	// DataDamaged is a node whose data is corrupted or lost, and has not been repaired. It may run,
+	// but cannot be counted on for a quorum.
+	DataDamaged ImpairmentKind = "damaged"
+	// ClockChanged is a node whose clock has jumped, or has changed its rate.
 	ClockChanged ImpairmentKind = "clock"
 	// ClientImpaired is a client with a [ClientFault].
 	ClientImpaired ImpairmentKind = "client"
@@ -40,6 +43,9 @@ type Impairment struct {
 	Peers []NodeID `json:"peers,omitempty"`
 	// Client is the number of the client, if Kind is ClientImpaired.
 	Client int `json:"client,omitempty"`
+	// Mild is set if every system must serve in spite of the impairment, which therefore excuses
+	// nothing. An example is the loss of a few percent of all messages.
+	Mild bool `json:"mild,omitempty"`
 	// FromS is when the impairment began, in seconds on the clock of the world.
 	FromS float64 `json:"from_s"`
 	// ToS is when it ended, on the same clock.

@@ -104,7 +104,8 @@ func (p *timelineData) addRecord(d *Data, f world.FaultRecord, item laneItem) {
 // rolling restart. If the record lists none, it returns the time of the whole fault.
 func impairedIntervals(f world.FaultRecord, node world.NodeID) (all []timeRange) {
 	for _, i := range f.Impairments {
-		if during := (timeRange{from: i.From(), to: i.To()}); i.Node == node && !slices.Contains(all, during) {
+		during := timeRange{from: i.From(), to: i.To()}
+		if i.Node == node && !i.Mild && !slices.Contains(all, during) {
 			all = append(all, during)
 		}
 	}

@@ -39,6 +39,8 @@ type corruption struct {
 	// repaired is set once all of the store's replicas are readable and no table contains the
 	// block.
 	repaired bool
+	// contained is set if Damages has last found no unreadable replica in service.
+	contained bool
 }
 
 // CorruptBlock implements target.Losses. It crashes the store, corrupts a block that holds
@@ -105,6 +107,7 @@ func (dm *damage) Damages() []target.Damage {
 		c.repaired = c.repaired || s.lost // lossDamages reports the lost disk
 		if !c.repaired && dm.sim.World.Up(c.storeID) {
 			d.Undetected = s.unreadableRegions()
+			c.contained = len(d.Undetected) == 0
 			needsSnapshot := func(id uint64) bool { return dm.needsSnapshot(s, id) }
 			d.AwaitingSnapshot = slices.ContainsFunc(d.Undetected, needsSnapshot)
 			intact := len(d.Undetected) == 0 && len(s.store.Quarantined()) == 0
@@ -116,6 +119,20 @@ func (dm *damage) Damages() []target.Damage {
 		out = append(out, d)
 	}
 	return out
+}
+
+// lacksData implements target.Traits.LacksData. Unlike Damages, it reads no disk.
+func (dm *damage) lacksData(n world.NodeID) bool {
+	isLost := func(loss *destroyedStore) bool { return loss.storeID == n }
+	if dm.sim.IsFenced(n) || slices.ContainsFunc(dm.destroyed, isLost) {
+		return true
+	}
+	return slices.ContainsFunc(dm.corruptions, func(c *corruption) bool {
+		if c.storeID != n || c.repaired {
+			return false
+		}
+		return !c.contained || (dm.sim.World.Up(n) && len(dm.sim.store(n).store.Quarantined()) > 0)
+	})
 }
 
 // needsSnapshot reports whether a store's replica of a region is too far behind to catch up from

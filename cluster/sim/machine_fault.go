@@ -136,6 +136,7 @@ func (c *Sim) SetTraits(t *target.Traits) {
 	t.StorageFaults = true
 	t.DelayPatterns = true
 	t.Disasters = true
+	t.LacksData = c.lacksData
 	t.KeysBetween = c.KeysBetween
 	t.WatchNodes = func(w *target.NodeWatcher) { c.watcher = w }
 }

@@ -10,6 +10,7 @@ import (
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/internal/testutil"
 	"ordeal/nemesis/nemesistest"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -28,9 +29,15 @@ func TestRecordOfWholeRunsIsTrue(t *testing.T) {
 			for _, n := range servers {
 				s.Observe(world.NodeDown, n, 0, !r.World.Up(n))
 				s.Observe(world.NodePaused, n, 0, r.World.Paused(n))
-				for _, peer := range servers {
+				for _, peer := range append(target.NodesOf(r.Cluster, target.RoleClient), servers...) {
 					s.Observe(world.LinksCut, n, peer, !r.World.Delivers(n, peer))
 				}
+			}
+			for _, n := range r.Cluster.PDs() {
+				s.Observe(world.DataDamaged, n, 0, r.Cluster.IsFenced(n))
+			}
+			for _, wiped := range r.Cluster.WipedStores() {
+				s.Observe(world.DataDamaged, wiped.Store, 0, true)
 			}
 			samples = append(samples, s)
 		}

@@ -222,7 +222,9 @@ func (c Circumstances) activeFaults() (texts []string) {
 	})
 	// A node may stay down after the end of its fault, as during a repair.
 	isImpairing := func(fault world.FaultRecord) bool {
-		return slices.ContainsFunc(fault.Impairments, func(i world.Impairment) bool { return i.During(from, to) })
+		return slices.ContainsFunc(fault.Impairments, func(i world.Impairment) bool {
+			return !i.Mild && i.During(from, to)
+		})
 	}
 	if len(active) == 0 && !slices.ContainsFunc(c.Faults, isImpairing) {
 		return []string{noFaultWord}

@@ -161,6 +161,15 @@ func (s *processes) Impaired() (ids []world.NodeID) {
 	return ids
 }
 
+// lacksData implements target.Traits.LacksData. Unlike Impaired, it omits a node that was wiped in
+// place, from which the system claims to recover by itself.
+func (s *Cluster) lacksData(id world.NodeID) bool {
+	m := s.node(id)
+	isSpare := !slices.Contains(s.Stores(), m)
+	awaitsRepair := !isSpare && (m.suspect.Load() || m.lost.Load() || m.removed.Load())
+	return awaitsRepair || m.CheckMember() != nil || s.resizer.isChanging(m)
+}
+
 // RepairStatus implements target.Processes.
 //
 // It describes the latest repair since the previous call, and the suspect nodes that keep exiting.

@@ -118,6 +118,7 @@ func (s *Cluster) SetTraits(t *target.Traits) {
 	t.ServerFailpoints = len(s.cfg.Settings.Failpoints) > 0
 	t.Triggers = s.states.Triggers
 	t.WatchNodes = s.watcher.Store
+	t.LacksData = s.lacksData
 }
 
 // processes provides the capabilities that need only signals and files, and so are always available.

@@ -1,0 +1,65 @@
+package nemesis
+
+import (
+	"slices"
+
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
+
+// An aftereffect is an impairment that the end of its fault does not undo, such as a lost disk or a
+// changed clock. The table records it for as long as a condition holds.
+type aftereffect struct {
+	subject
+	owner *row
+	// holds reports whether the subject is impaired now. It may call the target, but must not block.
+	// It may become true again, as when a store finds a corrupted block late. nil means always.
+	holds func() bool
+	// untilHealed makes HealAll end the aftereffect, because a healed system must serve in spite of it.
+	untilHealed bool
+	// impairment is nil while the subject is not impaired.
+	impairment *world.Impairment
+}
+
+// addAftereffect adds an aftereffect of the fault whose apply has received t.
+func addAftereffect(t target.Target, a aftereffect) {
+	a.owner = rowOf(t)
+	tb := a.owner.table
+	tb.locked(func() { tb.aftereffects = append(tb.aftereffects, &a) })
+	tb.Poll()
+}
+
+// Poll updates the record of the impairments that outlast their faults. The table calls it after
+// each injection, and the owner of the table should call it regularly. tb may be nil.
+func (tb *Table) Poll() {
+	if tb == nil {
+		return
+	}
+	var all []*aftereffect
+	tb.locked(func() { all = slices.Clone(tb.aftereffects) })
+	for _, a := range all {
+		holds := a.holds == nil || a.holds()
+		tb.locked(func() { a.set(holds && slices.Contains(tb.aftereffects, a)) })
+	}
+}
+
+// set begins or ends the impairment. Table.mu must be held.
+func (a *aftereffect) set(isImpaired bool) {
+	switch {
+	case !isImpaired:
+		a.owner.table.endImpairment(a.impairment)
+		a.impairment = nil
+	case a.impairment == nil:
+		a.impairment = a.owner.beginImpairment(a.subject)
+	}
+}
+
+// endAftereffects ends the matching aftereffects permanently.
+func (tb *Table) endAftereffects(match func(*aftereffect) bool) {
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	for _, a := range filter(tb.aftereffects, match) {
+		a.set(false)
+	}
+	tb.aftereffects = slices.DeleteFunc(tb.aftereffects, match)
+}

@@ -1,0 +1,68 @@
+package nemesis
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
+
+// impairedAfter waits for d, and returns the impairments that hold from then on.
+func impairedAfter(p world.Proc, tb *Table, d time.Duration) (held []world.Impairment) {
+	p.Sleep(d)
+	tb.Poll()
+	p.Sleep(time.Millisecond)
+	for _, r := range tb.All {
+		for _, i := range world.ImpairedAt([]world.FaultRecord{r}, p.Now()) {
+			held = append(held, world.Impairment{Kind: i.Kind, Node: i.Node, Mild: i.Mild})
+		}
+	}
+	return held
+}
+
+// damagedNodes implements Traits.LacksData.
+type damagedNodes map[world.NodeID]bool
+
+func (d damagedNodes) SetTraits(t *target.Traits) {
+	t.LacksData = func(n world.NodeID) bool { return d[n] }
+}
+
+func TestDamageLastsUntilItsRepair(t *testing.T) {
+	t.Parallel()
+	f := newFake(3)
+	tb := NewTable(f, f.p.Now)
+	damaged := damagedNodes{2: true, 3: true} // no fault explains the damage of s2
+	system := target.With(f, tb, damaged)
+	_, err := Apply(f.p, system, Wipe{Nodes: Store(3)})
+	require.NoError(t, err)
+	_, err = HealAll(f.p, system)
+	require.NoError(t, err)
+	require.Equal(t, []world.Impairment{{Kind: world.DataDamaged, Node: 3}}, impairedAfter(f.p, tb, time.Minute))
+
+	damaged[3] = false
+	require.Empty(t, impairedAfter(f.p, tb, time.Second))
+}
+
+func TestJumpOfWallClockLasts(t *testing.T) {
+	t.Parallel()
+	s := newProcessTarget(3)
+	p := s.f.p
+	tb := NewTable(s, p.Now)
+	system := target.With(s, tb)
+	offset := world.Impairment{Kind: world.ClockChanged, Node: 2, Mild: true}
+	jump := world.Impairment{Kind: world.ClockChanged, Node: 2}
+
+	_, err := Apply(p, system, clockFault{Nodes: Store(2), Back: time.Minute})
+	require.NoError(t, err)
+	require.Equal(t, []world.Impairment{offset, jump}, impairedAfter(p, tb, time.Second))
+	require.Equal(t, []world.Impairment{offset}, impairedAfter(p, tb, time.Minute))
+
+	_, err = Apply(p, system, clockFault{Nodes: Store(2), Back: time.Hour})
+	require.NoError(t, err)
+	_, err = HealAll(p, system)
+	require.NoError(t, err)
+	require.NotContains(t, impairedAfter(p, tb, time.Second), jump, "a healed system must serve")
+}
