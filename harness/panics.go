@@ -37,13 +37,13 @@ var modulePrefix = path.Dir(reflect.TypeFor[Config]().PkgPath()) + "/"
 // regionInPanic matches the usual ways to name a region, "region 7" and "r7 [a,b)", and captures its ID.
 var regionInPanic = regexp.MustCompile(`\bregion (\d+)\b|\br(\d+) \[`)
 
-// panicText returns the message of a panic with its objects: the node that w was stepping, and the
-// regions in the message. Unlike the message of a check, it comes from the system under test, which
-// provides nothing but text. w is nil in real time.
-func panicText(message string, w *sim.World) phrase.Text {
+// panicText returns the message of a panic with its objects: the node whose code has panicked, unless
+// that is 0, and the regions in the message. Unlike the message of a check, it comes from the system
+// under test, which provides nothing but text.
+func panicText(message string, node world.NodeID) phrase.Text {
 	var objects world.Objects
-	if w != nil && w.Stepping() != 0 {
-		objects.Nodes = []world.NodeID{w.Stepping()}
+	if node != 0 {
+		objects.Nodes = []world.NodeID{node}
 	}
 	for _, match := range regionInPanic.FindAllStringSubmatch(message, -1) {
 		if id, err := strconv.ParseUint(match[1]+match[2], 10, 64); err == nil {
@@ -143,16 +143,41 @@ var crashedGoroutine = regexp.MustCompile(`(?ms)^goroutine [1-9].*?(\n\n|\z)`)
 
 // SystemCrashed reports whether the system under test has crashed the process that simulated it, given
 // the output of that process. It is false if the output has no stack.
-func SystemCrashed(output string) bool { return systemPanicked(crashedGoroutine.FindString(output)) }
+func SystemCrashed(output string) bool {
+	stack := crashedGoroutine.FindString(output)
+	return systemPanicked(sim.WasExecuting(stack), stack)
+}
 
 // systemPanicked reports whether the system under test, rather than the harness, caused the panic
-// with the given stack. The innermost frame decides, ignoring libraries and packages that only
-// forward calls. Server code counts only within a node's step or boot. Outside of those, it runs
-// because the harness inspects the node, and may panic because the harness passed a nil receiver.
-func systemPanicked(stack string) bool {
-	// A check may also call the Step method of an actor itself, without a simulator.
-	inStep := strings.Contains(stack, ").stepGuarded(") || strings.Contains(stack, ").Step(")
-	inTurn := inStep || strings.Contains(stack, ").bootGuarded(")
+// with the given stack. inNode reports whether the simulator was running the code of a node.
+func systemPanicked(inNode bool, stack string) bool {
+	if inNode {
+		return !observerPanicked(stack)
+	}
+	return libraryPanicked(stack)
+}
+
+// observerPanicked reports whether a panic comes from a check that a node has called back, for
+// example with an event. The innermost frame of Ordeal decides, if it does not only forward calls.
+func observerPanicked(stack string) bool {
+	for _, f := range panicFrames(stack) {
+		dir, inModule := strings.CutPrefix(f.pkg, modulePrefix)
+		switch {
+		case sim.WasExecuting(f.Function + "("):
+			return false // the remaining frames have called the node
+		case inModule && !inPackages(dir, "world", "internal/event"):
+			return inPackages(dir, "harness", "workloads", "nemesis", "checker", "cluster") &&
+				!strings.HasSuffix(dir, "_test")
+		}
+	}
+	return false
+}
+
+// libraryPanicked reports whether a panic outside of all nodes comes from tested code that the
+// simulator does not run: a client library, or a goroutine of the storage engine. The innermost frame
+// decides, ignoring packages that only forward calls. Any other code of a server runs there because the
+// harness inspects a node, and may panic because the harness has passed a nil receiver.
+func libraryPanicked(stack string) bool {
 	// The storage engine also has goroutines of its own, which the harness never calls.
 	calledByHarness := strings.Contains(stack, modulePrefix+"harness") ||
 		strings.Contains(stack, modulePrefix+"cluster")
@@ -166,8 +191,6 @@ func systemPanicked(stack string) bool {
 		top, _, _ := strings.Cut(f.pkg, "/")
 		thirdParty := !inModule && strings.Contains(top, ".")
 		switch {
-		case f.function == "stepGuarded" || f.function == "bootGuarded":
-			return true
 		case top == "main" || thirdParty || strings.HasSuffix(f.pkg, "_test"):
 			external = true
 		case !inModule || inPackages(dir, "world", "internal/event"):
@@ -180,7 +203,7 @@ func systemPanicked(stack string) bool {
 		default:
 			// The clients of Ordeal's own store are under test too, and run outside of any step.
 			isClient := inPackages(dir, "system/kvclient", "system/tikvrpc", "system/client")
-			return inTurn || isClient || (inPackages(dir, "internal/engine") && !calledByHarness)
+			return isClient || (inPackages(dir, "internal/engine") && !calledByHarness)
 		}
 	}
 	return external

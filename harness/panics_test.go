@@ -9,14 +9,14 @@ import (
 
 func TestSystemPanicked(t *testing.T) {
 	t.Parallel()
-	const turn = "@world/sim.(*node).stepGuarded @world/sim.(*World).Run @harness.(*environment).waitWhile"
+	const turn = "@world/sim.(*World).Execute @world/sim.(*World).Run @harness.(*environment).waitWhile"
 	// Functions are listed from the innermost. An @ stands for the module's path.
 	for functions, want := range map[string]bool{
 		"@system/store.(*Store).apply " + turn:                                                    true,
 		"go.etcd.io/raft/v3.(*raftLog).commitTo @raft.(*Group).Step " + turn:                      true,
 		"main.(*server).Step " + turn:                                                             true,
 		"@world/sim.(*World).mustNotStep main.(*server).Step " + turn:                             true,
-		"@pd.load @cluster.(*Sim).addPD @world/sim.(*node).bootGuarded @cluster.(*Sim).Restart":   true,
+		"@pd.load @cluster.(*Sim).addPD @world/sim.(*World).Execute @cluster.(*Sim).Restart":      true,
 		"@system/kvclient.(*Client).Get @cluster.kv.Get @workloads.register":                      true,
 		"example.com/kv.(*Client).Get @workloads.register":                                        true,
 		"github.com/cockroachdb/pebble.(*DB).flush @internal/engine.fatal":                        true,
@@ -34,7 +34,7 @@ func TestSystemPanicked(t *testing.T) {
 		for _, f := range strings.Fields(functions) {
 			stack += strings.Replace(f, "@", modulePrefix, 1) + "(0x1)\n\t/src/a.go:1 +0x1\n"
 		}
-		require.Equal(t, want, systemPanicked(stack), functions)
+		require.Equal(t, want, SystemCrashed(stack), functions)
 	}
 }
 

@@ -124,8 +124,12 @@ func (vd *verdict) recordPanic(recovered any, stack string) {
 
 	vd.panicked = true
 	vd.stack = stack
-	if systemPanicked(stack) {
-		v := NoPanic.Violation("%s", panicText(message, vd.env.sim))
+	var node world.NodeID
+	if vd.env.sim != nil {
+		node = vd.env.sim.Executing()
+	}
+	if systemPanicked(node != 0, stack) {
+		v := NoPanic.Violation("%s", panicText(message, node))
 		v.Stack = stack
 		vd.addUnmuted(v)
 	} else {

@@ -165,6 +165,7 @@ func TestWhosePanicItIs(t *testing.T) {
 	require.True(t, vd.panicked)
 
 	r := passingRun(t)
+	require.Panics(t, func() { r.env.sim.Execute(1, func() { panic("boom") }) })
 	r.verdict.recordPanic(sim.ProcPanic{Proc: "c1", Value: "boom", Stack: theirs}, ours)
 	require.Equal(t, checker.FAIL, r.verdict.worst)
 	require.Equal(t, theirs, r.verdict.recorded[0].Stack)

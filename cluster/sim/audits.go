@@ -185,7 +185,9 @@ func (cm *comparisons) withTwin(n world.NodeID, f func(*restart.Twin, *event.Bus
 		bus = &cm.sim.cfg.PD.Events.Bus
 	}
 	cm.sim.disk(n).WithoutFaults(func() {
-		t, err := load()
+		var t *restart.Twin
+		var err error
+		cm.sim.World.Execute(n, func() { t, err = load() })
 		if err != nil {
 			bus.MemoryCompared.Publish(event.MemoryCompared{Store: n, Diff: "a restart would fail: " + err.Error()})
 			return

@@ -40,15 +40,34 @@ func TestHarnessPanicIsNotBlamedOnStore(t *testing.T) {
 	}
 }
 
-// TestPanicInStepWithoutSimulator checks that PD is blamed for a panic in a step, even if a check
-// has called the step directly.
-func TestPanicInStepWithoutSimulator(t *testing.T) {
-	r := shortRun(t, 3)
-	r.onProgress = func() { new(pd.Member).Step(0, nil, &world.Effects{}) }
-	r.Play()
-	_, err := r.Finish()
-	require.NoError(t, err)
-	require.Equal(t, checker.FAIL, r.Verdict())
+// taskStarter is an actor that starts one task in each step.
+type taskStarter func()
+
+func (run taskStarter) Step(_ world.Time, _ []world.Event, out *world.Effects) {
+	out.Tasks = append(out.Tasks, world.Task{Run: run})
+}
+
+// TestPanicInCodeOfNode checks that a node is blamed for a panic in its code, whoever has called that.
+// TestHarnessPanicIsNotBlamedOnStore is the control: it has the same panic outside of any node.
+func TestPanicInCodeOfNode(t *testing.T) {
+	const id = 77
+	var down *pd.Member
+	bug := func() { down.Counters() }
+	for name, plant := range map[string]func(r *testRun){
+		"called by a check": func(r *testRun) { r.onProgress = func() { r.World.Execute(id, bug) } },
+		"in a task": func(r *testRun) {
+			boot := func([]world.Env) ([]world.Actor, error) { return []world.Actor{taskStarter(bug)}, nil }
+			require.NoError(t, r.World.AddNode(world.Node{ID: id, Actors: 1, Boot: boot}))
+		},
+	} {
+		r := shortRun(t, 3)
+		plant(r)
+		r.Play()
+		s, err := r.Finish()
+		require.NoError(t, err, name)
+		require.Equal(t, checker.FAIL, s.Verdict, name)
+		require.Contains(t, s.Kind, "panic in pd/", name)
+	}
 }
 
 func TestOnlyPDMemberDoesNotRestart(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"sync/atomic" //tidy:sync a watchdog outside of the simulation finds turns that do not end
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -214,7 +213,9 @@ func (w *World) boot(n *node) error {
 	// If Boot panics, w.stepping stays set for DumpState; see World.unwinding.
 	returned := false
 	defer func() { w.unwinding = !returned }()
-	impls, failpoint, err := n.bootGuarded(envs)
+	var impls []world.Actor
+	var err error
+	failpoint := w.executeOrCrash(n, func() { impls, err = n.spec.Boot(envs) })
 	w.stepping = nil
 	returned = true
 	if failpoint != nil {
@@ -240,22 +241,6 @@ func (w *World) boot(n *node) error {
 		w.scheduleTurn(n, uint16(i))
 	}
 	w.notifyPower(n, nil)
-	return nil
-}
-
-// bootGuarded runs Boot and returns the crash, if a failpoint crashed this node.
-func (n *node) bootGuarded(envs []world.Env) (impls []world.Actor, failpoint *world.Crash, err error) {
-	defer func() { failpoint = n.crashFromPanic(recover()) }()
-	impls, err = n.spec.Boot(envs)
-	return impls, nil, err
-}
-
-// stepGuarded runs Step and returns the crash, if a failpoint crashed this node.
-func (n *node) stepGuarded(a *actor, now world.Time, out *world.Effects) (failpoint *world.Crash) {
-	turns.Add(1)
-	defer turns.Add(1) // a panic ends the turn too, and the process may continue with another world
-	defer func() { failpoint = n.crashFromPanic(recover()) }()
-	a.impl.Step(now, a.inbox, out)
 	return nil
 }
 
@@ -295,14 +280,6 @@ func (w *World) scheduleTurn(n *node, to uint16) {
 	w.queue.pushMonotonic(w.timeAfter(w.cfg.TurnDelay), &ev)
 }
 
-// turns is incremented at the start and at the end of every turn in this process.
-var turns atomic.Uint64
-
-// Turns returns a counter that is incremented at the start and at the end of every turn in this
-// process. If it stays at the same odd value, an actor is stuck in a loop. Turns is safe for
-// concurrent use.
-func Turns() uint64 { return turns.Load() }
-
 // Stepping returns the node whose actor is taking a turn, or has panicked during one. It returns 0
 // between turns.
 func (w *World) Stepping() world.NodeID {
@@ -320,7 +297,7 @@ func (w *World) runTurn(n *node, actorID uint16) {
 	out := &w.effects
 	w.stepping = n
 	w.steppingActor = actorID
-	failpoint := n.stepGuarded(a, n.clock.read(w.now), out)
+	failpoint := w.executeOrCrash(n, func() { a.impl.Step(n.clock.read(w.now), a.inbox, out) })
 	w.stepping = nil
 	if failpoint != nil {
 		out.Reset()

@@ -69,7 +69,7 @@ func (w *World) runDueTasks(n *node) {
 	for len(q.due) > 0 && q.holds == 0 && !n.isBlockedByDisk(q.due[0].Task) {
 		t := q.due[0]
 		q.due = slices.Delete(q.due, 0, 1)
-		if failure := n.runTaskGuarded(t.Task); failure != nil {
+		if failure := w.executeOrCrash(n, t.Run); failure != nil {
 			w.failpointCrash(n, failure)
 			return
 		}
@@ -96,11 +96,4 @@ func (w *World) HoldTasks(id world.NodeID) (release func() (delayed uint64)) {
 		w.resumeTasks(n)
 		return n.tasks.affected - before
 	}
-}
-
-// runTaskGuarded runs a task and returns the crash, if the node's disk has failed.
-func (n *node) runTaskGuarded(t world.Task) (failure *world.Crash) {
-	defer func() { failure = n.crashFromPanic(recover()) }()
-	t.Run()
-	return nil
 }

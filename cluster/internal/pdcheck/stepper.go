@@ -76,7 +76,7 @@ func (st *stepper) restart() (err error) {
 		}
 	}
 	env := world.Env{Addr: world.Addr{Node: memberNode}, Rand: st.rng, Nonce: st.rng.Uint64()}
-	st.member, err = pd.New(st.cfg, env, st.engine)
+	st.World.Execute(memberNode, func() { st.member, err = pd.New(st.cfg, env, st.engine) })
 	if err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func (st *stepper) step(events []world.Event) {
 		}
 		var out world.Effects
 		st.traceInputs(events)
-		st.member.Step(st.now, events, &out)
+		st.World.Execute(memberNode, func() { st.member.Step(st.now, events, &out) })
 		if r := st.pacer.AfterStep(st.member, auditWorkPerStep); r != nil {
 			st.Checked(invariants.SelfConsistent)
 			if r.Mismatch != nil {
