@@ -189,7 +189,7 @@ func (w *row) snapshot() world.FaultRecord {
 	for _, own := range w.impairments {
 		i := *own
 		if i.ToS == notEnded {
-			i.ToS = now
+			i.ToS, i.Lasting = now, !r.Active
 		}
 		r.Impairments = appendImpairment(r.Impairments, i)
 	}

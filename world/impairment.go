@@ -50,6 +50,9 @@ type Impairment struct {
 	FromS float64 `json:"from_s"`
 	// ToS is when it ended, on the same clock.
 	ToS float64 `json:"to_s"`
+	// Lasting is set if it has outlasted its fault, and still held when the record was taken. ToS is
+	// then that time.
+	Lasting bool `json:"lasting,omitempty"`
 }
 
 // From returns FromS as a Time.

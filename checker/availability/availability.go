@@ -28,7 +28,8 @@ type Record struct {
 	// Histories are judged separately, so a success in one does not make up for a failure in another.
 	Histories []History
 	// Faults excuse failures by their impairments. An impairment whose Node is 0 affects all nodes. A
-	// cut between a node and an ID that is not in Nodes separates that node from the clients.
+	// cut between a node and an ID that is not in Nodes separates that node from the clients. Mild
+	// impairments are ignored.
 	Faults []world.FaultRecord
 	// Nodes lists all nodes that the system has had. If it is empty, any impairment is an excuse.
 	Nodes []Node

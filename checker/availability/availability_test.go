@@ -144,6 +144,9 @@ func TestTheRecordDecides(t *testing.T) {
 		"leader may lack clients":   {faults: faults{cut(1, client)}},
 		"clients may lack a leader": {faults: faults{cut(client, 1)}},
 		"leader may have slow disk": {faults: faults{impaired(world.DiskImpaired, 1, 10, 50)}},
+		"damaged minority":          {faults{impaired(world.DataDamaged, 1, 10, 50)}, majority},
+		"damaged and down":          {faults: faults{impaired(world.DataDamaged, 2, 10, 50), down(1, 10, 50)}},
+		"mild":                      {faults{{Kind: world.LinksDegraded, Mild: true, FromS: 10, ToS: 50}}, majority},
 		"disk of a dead node":       {faults{impaired(world.DiskImpaired, 1, 10, 50), down(1, 10, 50)}, majority},
 	} {
 		result := Check(recordOf(outageDuring(10, 50), c.faults...), testPromise)
@@ -155,6 +158,19 @@ func TestTheRecordDecides(t *testing.T) {
 			require.Equal(t, c.want, result.Violations[0].Check, name)
 		}
 	}
+}
+
+func TestLostNodeIsHealedByItsReplacement(t *testing.T) {
+	t.Parallel()
+	r := recordOf(outageDuring(60, 80))
+	lost := world.Impairment{Kind: world.DataDamaged, Node: 1, FromS: 10, ToS: 100, Lasting: true}
+	r.Faults = []world.FaultRecord{{AtS: 10, HealS: 11, Impairments: []world.Impairment{lost}}}
+	r.Groups = []Group{{Voters: []world.NodeID{1, 2, 3}}}
+	require.Contains(t, verdictOf(r, testPromise), "only n1 was damaged")
+
+	r.Groups[0].To = seconds(20)
+	r.Groups = append(r.Groups, Group{Voters: []world.NodeID{2, 3}, From: seconds(20)})
+	require.Contains(t, verdictOf(r, testPromise), "all faults were healed")
 }
 
 func TestEachLostVoterRenewsTheLimit(t *testing.T) {

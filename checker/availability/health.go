@@ -26,19 +26,40 @@ type effect struct {
 	isTolerated         bool
 	// isInjected is set unless the effect is an Excuse.
 	isInjected bool
+	// healed is to, unless the system has replaced a node that stays impaired. It is then that time.
+	healed world.Time
+}
+
+// newEffect returns the effect of an impairment of a fault.
+func newEffect(f world.FaultRecord, i world.Impairment, groups []Group, promise Promise) *effect {
+	e := &effect{Impairment: i, reason: cmp.Or(f.Kind, "fault"), from: i.From(), to: i.To(), isInjected: true}
+	e.isTolerated = promise.Tolerates != nil && promise.Tolerates(f, i)
+	e.recovered = e.to.Add(aftermath(i, promise))
+	if i.Lasting || (f.Active && i.ToS >= f.HealS) {
+		e.to, e.recovered = checker.Never, checker.Never
+	}
+	e.healed = e.to
+	if i.Lasting && i.Node != 0 && len(groups) > 0 {
+		e.healed = max(f.To(), votesUntil(groups, i.Node))
+	}
+	return e
+}
+
+// votesUntil returns the time from which a node is in none of the groups, or checker.Never.
+func votesUntil(groups []Group, n world.NodeID) (until world.Time) {
+	for _, g := range groups {
+		if slices.Contains(g.Voters, n) {
+			until = max(until, cmp.Or(g.To, checker.Never))
+		}
+	}
+	return until
 }
 
 // effectsOf returns the effects of a record.
 func effectsOf(record *Record, promise Promise) (effects []*effect) {
 	for _, f := range record.Faults {
 		for _, i := range f.Impairments {
-			e := &effect{Impairment: i, reason: cmp.Or(f.Kind, "fault"), from: i.From(), to: i.To(), isInjected: true}
-			e.isTolerated = promise.Tolerates != nil && promise.Tolerates(f, i)
-			e.recovered = e.to.Add(aftermath(i, promise))
-			if f.Active && i.ToS >= f.HealS {
-				e.to, e.recovered = checker.Never, checker.Never
-			}
-			if !e.isTolerated || e.Node != 0 {
+			if e := newEffect(f, i, record.Groups, promise); !e.Mild && (!e.isTolerated || e.Node != 0) {
 				effects = append(effects, e)
 			}
 		}
@@ -74,7 +95,7 @@ const (
 	dispensable
 	// obstructive nodes may keep their leadership without being able to serve.
 	obstructive
-	// absent nodes cannot reach any healthy node.
+	// absent nodes cannot reach any healthy node, or lack their data.
 	absent
 )
 
@@ -116,7 +137,7 @@ func newTimeline(record *Record, promise Promise) *timeline {
 			continue
 		}
 		upcoming = append(upcoming, e)
-		times = append(times, e.from, e.to, e.recovered)
+		times = append(times, e.from, e.to, e.recovered, max(e.from, e.healed))
 	}
 	slices.SortStableFunc(upcoming, func(a, b *effect) int { return cmp.Compare(a.from, b.from) })
 
@@ -128,7 +149,7 @@ func newTimeline(record *Record, promise Promise) *timeline {
 			p.wasImpaired = p.wasImpaired || upcoming[0].isInjected
 		}
 		p.effects = xslices.Filter(p.effects, func(e *effect) bool { return now < e.recovered })
-		p.isImpaired = slices.ContainsFunc(p.effects, func(e *effect) bool { return e.isInjected && now < e.to })
+		p.isImpaired = slices.ContainsFunc(p.effects, func(e *effect) bool { return e.isInjected && now < e.healed })
 		tl.periods = append(tl.periods, p)
 	}
 	return tl
@@ -174,7 +195,7 @@ func (tl *timeline) assess(p *period) {
 	p.nodes = map[world.NodeID]nodeHealth{}
 	cuts := map[link]*effect{}
 	for _, e := range p.effects {
-		isStop := e.Kind == world.NodeDown || e.Kind == world.NodePaused
+		isStop := e.Kind == world.NodeDown || e.Kind == world.NodePaused || e.Kind == world.DataDamaged
 		switch {
 		case e.Node == 0 || len(tl.nodes) == 0:
 			p.ofAll = e
