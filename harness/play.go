@@ -245,6 +245,7 @@ func (p *player) setupError() error {
 // poll updates the record, reports the progress, and polls the Monitor.
 func (p *player) poll() {
 	p.env.table.Poll()
+	p.record.quorums.poll(p.env.target, p.env.Now())
 	p.reportProgress()
 	if p.extension.Monitor == nil {
 		return

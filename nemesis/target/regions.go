@@ -75,6 +75,18 @@ func (r Region) Voters() []world.NodeID {
 	return r.StoresWhere(func(p Peer) bool { return !p.Learner })
 }
 
+// VoterSets returns the sets of stores of which the region needs a majority each: its voters or, in a
+// joint configuration, the old and the new ones.
+func (r Region) VoterSets() [][]world.NodeID {
+	if !r.Joint {
+		return [][]world.NodeID{r.Voters()}
+	}
+	return [][]world.NodeID{
+		r.StoresWhere(func(p Peer) bool { return !p.Learner && !p.Promoting }),
+		r.StoresWhere(func(p Peer) bool { return !p.Learner && !p.Demoting }),
+	}
+}
+
 // Followers returns the stores of all replicas except the leader's.
 func (r Region) Followers() []world.NodeID {
 	return r.StoresWhere(func(p Peer) bool { return p.Store != r.Leader })
@@ -88,6 +100,8 @@ type Peer struct {
 	Learner bool
 	// Demoting is true if the peer loses its vote when the region leaves the joint configuration.
 	Demoting bool
+	// Promoting is true if the peer has gained its vote when the region entered that configuration.
+	Promoting bool
 }
 
 // Transfers is implemented by targets that can transfer leadership.

@@ -106,10 +106,11 @@ func ForNemesis(all []Region, staysJoint func(id uint64) bool) []target.Region {
 		}
 		for _, m := range r.Region.GetPeers() {
 			n.Peers = append(n.Peers, target.Peer{
-				ID:       m.GetId(),
-				Store:    world.NodeID(m.GetStoreId()),
-				Learner:  m.GetRole() == metapb.PeerRole_Learner,
-				Demoting: m.GetRole() == metapb.PeerRole_DemotingVoter,
+				ID:        m.GetId(),
+				Store:     world.NodeID(m.GetStoreId()),
+				Learner:   m.GetRole() == metapb.PeerRole_Learner,
+				Demoting:  m.GetRole() == metapb.PeerRole_DemotingVoter,
+				Promoting: m.GetRole() == metapb.PeerRole_IncomingVoter,
 			})
 		}
 		return n

@@ -345,10 +345,11 @@ func (t *Tracker) regionsLocked() (regions []target.Region) {
 		}
 		for _, n := range s.Replicas {
 			r.Peers = append(r.Peers, target.Peer{
-				ID:       uint64(n.ID),
-				Store:    idOf(n),
-				Learner:  hasNode(s.Learners, n),
-				Demoting: hasNode(s.Demoting, n),
+				ID:        uint64(n.ID),
+				Store:     idOf(n),
+				Learner:   hasNode(s.Learners, n),
+				Demoting:  hasNode(s.Demoting, n),
+				Promoting: hasNode(s.Promoting, n),
 			})
 		}
 		regions = append(regions, r)

@@ -1,0 +1,67 @@
+package harness
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
+
+// listedNodes is a target that only lists its nodes.
+type listedNodes struct {
+	target.Target
+	nodes []target.Node
+}
+
+func (l *listedNodes) Nodes() []target.Node { return l.nodes }
+
+// listedRegions implements target.RegionMap.
+type listedRegions []target.Region
+
+func (l listedRegions) Regions() []target.Region { return l }
+
+// votersFor returns the voters of each group that a key needs at a time.
+func votersFor(l *quorumLog, key string, at world.Time) (all [][]world.NodeID) {
+	for _, g := range l.groups() {
+		if g.From <= at && (g.To == 0 || at < g.To) && (g.Holds == nil || g.Holds(key)) {
+			all = append(all, g.Voters)
+		}
+	}
+	return all
+}
+
+func TestQuorumsOfMembers(t *testing.T) {
+	t.Parallel()
+	system := &listedNodes{nodes: []target.Node{
+		{ID: 1}, {ID: 2}, {ID: 3},
+		{ID: 4, Role: target.RolePD}, {ID: 5, Role: target.RolePD}, {ID: 6, Role: target.RolePD, Service: "s3"},
+		{ID: 7, Role: target.RoleClient},
+	}}
+	var l quorumLog
+	l.poll(system, second)
+	system.nodes = system.nodes[1:]
+	l.poll(system, 2*second)
+	require.Len(t, l.nodes, 6)
+	require.Equal(t, [][]world.NodeID{{1, 2, 3}, {4, 5}, {6}}, votersFor(&l, "a", 0))
+	require.Equal(t, [][]world.NodeID{{1, 2, 3}, {4, 5}, {6}, {2, 3}}, votersFor(&l, "a", second), "between samples")
+	require.Equal(t, [][]world.NodeID{{4, 5}, {6}, {2, 3}}, votersFor(&l, "a", 2*second))
+}
+
+func TestQuorumsOfRegions(t *testing.T) {
+	t.Parallel()
+	joint := []target.Peer{{Store: 3}, {Store: 4, Demoting: true}, {Store: 5, Promoting: true}}
+	regions := listedRegions{
+		{ID: 1, End: []byte("m"), Peers: []target.Peer{{Store: 1}, {Store: 2, Learner: true}}},
+		{ID: 2, Start: []byte("m"), Joint: true, Peers: joint},
+	}
+	system := target.With(new(listedNodes), regions)
+	var l quorumLog
+	l.poll(system, second)
+	regions[0].Merging = true
+	l.poll(system, 2*second)
+	require.Equal(t, [][]world.NodeID{{1}}, votersFor(&l, "a", 0))
+	require.Equal(t, [][]world.NodeID{{3, 4}, {3, 5}}, votersFor(&l, "z", 2*second))
+	require.Equal(t, [][]world.NodeID{{1}, {3, 4}, {3, 5}}, votersFor(&l, "a", 2*second), "a merge needs the neighbor")
+}
