@@ -3,6 +3,7 @@ package harness
 import (
 	"encoding/json"
 	"slices"
+	"time"
 )
 
 // Build identifies the code that has performed a run. A seed repeats its run only on the same build.
@@ -11,6 +12,26 @@ type Build struct {
 	Files []BuildFile `json:"files"`
 	// Setup holds whatever else the system needs to use the files again, in a format of its own.
 	Setup json.RawMessage `json:"setup,omitempty"`
+	// Terms is nil if they are unknown.
+	Terms *Terms `json:"terms,omitempty"`
+}
+
+// Terms describes a system and its test, so that a fix of the former can be distinguished from a
+// weakening of the latter. The keys of the maps are names for the user, such as "views.members". The
+// strings are hashes.
+type Terms struct {
+	// System holds all that determines the behavior of the system and its client.
+	System map[string]string `json:"system,omitempty"`
+	// Incomplete is set if the system also depends on something else, such as a script.
+	Incomplete bool `json:"incomplete,omitempty"`
+	// Checks holds the declarations that enable checks. Changing or removing one may weaken the test.
+	Checks map[string]string `json:"checks,omitempty"`
+	// Limits holds the times from which time limits are derived. Raising one weakens the test.
+	Limits map[string]time.Duration `json:"limits_ns,omitempty"`
+	// Stress holds measures of the load. Lowering or removing one weakens the test.
+	Stress map[string]int `json:"stress,omitempty"`
+	// Other holds the remaining declarations, whose effect the summary of a run shows.
+	Other map[string]string `json:"other,omitempty"`
 }
 
 // BuildFile is a file of a Build.
@@ -22,6 +43,8 @@ type BuildFile struct {
 	// Needed is set if the runs of the build cannot be performed without the file. Such files are kept
 	// in the user's cache.
 	Needed bool `json:"needed,omitempty"`
+	// OfTest is set if the file is no executable of the system under test, such as Ordeal's own.
+	OfTest bool `json:"of_test,omitempty"`
 }
 
 // SameAs reports whether two builds are known, and have files with the same contents.

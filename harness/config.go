@@ -168,7 +168,8 @@ const DurationMin = 20 * time.Millisecond
 const DurationMax = 24 * time.Hour
 
 // HistoryChecks is the value of Config.Checks that mutes everything but the checks of histories and of
-// panics. The run then finds only what it would find in a system without invariants.
+// panics. The run then finds only what it would find in a system without invariants. It is also the name
+// of the check of the histories in Summary.Due.
 const HistoryChecks = "history"
 
 // mutedWarning is the warning of such a run.

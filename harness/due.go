@@ -16,7 +16,7 @@ import (
 
 // Names of the checks that the harness performs for every system to which they apply.
 const (
-	historyCheck    = "history"
+	historyCheck    = HistoryChecks
 	incidentsCheck  = "crashes and assertions"
 	recoveryCheck   = "healing before the steps"
 	healingCheck    = "healing"

@@ -76,7 +76,7 @@ func (c Check) perform(p *player) {
 	if c.Name != "" {
 		p.record.stages.begin(c.Name, 0 /* step */)
 	}
-	p.conclude(c.Name, c.Run())
+	p.runCheck(c.Name, c.Run)
 }
 
 func (s Steps) expect(p *player) {
@@ -103,14 +103,29 @@ func (s Steps) perform(p *player) {
 			p.conclude(step.label, Inapplicable("a future omits the remaining steps"))
 		default:
 			p.record.stages.begin(step.label, step.position)
-			p.conclude(step.label, p.runStep(step))
+			p.runCheck(step.label, func() error { return p.runStep(step) })
 		}
 	}
 }
 
+// runCheck performs a check or a step, and records its result. A named one that returns nil has not
+// passed if it has reported a violation through Handle.Violate.
+func (p *player) runCheck(name string, run func() error) {
+	before := p.verdict.reports
+	result := run()
+	if result == nil && name != "" && p.verdict.reports > before {
+		result = ErrViolated
+	}
+	p.conclude(name, result)
+}
+
 // conclude records the result of a check or a step, whose name may be "".
 func (p *player) conclude(name string, result error) {
-	if err := p.recordViolation(result); err != nil || name != "" {
+	err := p.recordViolation(result)
+	if p.verdict.muted && errors.Is(err, ErrViolated) {
+		err = Inapplicable("only histories are checked")
+	}
+	if err != nil || name != "" {
 		p.verdict.endCheck(cmp.Or(name, unnamedCheck), err)
 	}
 }

@@ -168,7 +168,7 @@ func (p *player) checkStopped() {
 		p.verdict.addIncidents(system, p.record.faults())
 	}
 	for _, c := range p.extension.Stopped {
-		p.conclude(c.Name, c.Run())
+		p.runCheck(c.Name, c.Run)
 	}
 }
 

@@ -36,6 +36,7 @@ func (res *results) summary() *Summary {
 		Failures:    failures,
 		Times:       times,
 		Ops:         res.record.counts(),
+		Successes:   res.record.successesByKind(),
 		Faults:      res.record.faults(),
 		Messages:    res.record.affectedMessages(),
 		Stages:      res.record.stages.list(),

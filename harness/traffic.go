@@ -77,6 +77,27 @@ func (rec *record) counts() (all Ops) {
 	return all
 }
 
+// successesByKind returns Summary.Successes for the histories that have been checked.
+func (rec *record) successesByKind() map[checker.OpKind]int {
+	counts := map[checker.OpKind]int{}
+	for _, t := range rec.traffic {
+		if t.history == nil {
+			continue
+		}
+		for _, op := range checker.Each(t.history) {
+			if op.Outcome == checker.Ok {
+				counts[op.Kind]++
+			} else {
+				counts[op.Kind] += 0
+			}
+		}
+	}
+	if len(counts) == 0 {
+		return nil
+	}
+	return counts
+}
+
 // trafficOf returns the workload whose clients observed a violation. Any other violation, such as a
 // crash, belongs to the main workload.
 func (rec *record) trafficOf(v checker.Violation) *traffic {

@@ -41,6 +41,8 @@ type verdict struct {
 
 	// recorded lists the violations other than those of histories and monitor, in order.
 	recorded []checker.Violation
+	// reports counts the calls of add, including the muted ones.
+	reports int
 	// announced is set once a check has returned ErrViolated. The violation may be an incident, which
 	// arrives only after the system has stopped.
 	announced bool
@@ -68,6 +70,7 @@ func newVerdict(env *environment, histories *historyChecker) *verdict {
 
 // add calls addUnmuted, unless only histories and panics count.
 func (vd *verdict) add(v *checker.Violation) {
+	vd.reports++
 	if !vd.muted {
 		vd.addUnmuted(v)
 	}

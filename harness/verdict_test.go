@@ -281,6 +281,22 @@ func TestChecksThatFollowAViolation(t *testing.T) {
 	require.Contains(t, p.verdict.due, checker.DueCheck{Name: "stopped", State: checker.Passed})
 }
 
+func TestCheckThatReportsAViolationHasNotPassed(t *testing.T) {
+	t.Parallel()
+	for muted, want := range map[bool]checker.CheckState{false: checker.Violated, true: checker.NotExercised} {
+		p := idlePlayer(t)
+		p.verdict.muted = muted
+		p.verdict.due = nil
+		p.runCheck("reports", func() error {
+			p.verdict.violate(Recovery, "no leader")
+			return nil
+		})
+		p.runCheck("control", func() error { return nil })
+		require.Equal(t, want, p.verdict.due[0].State)
+		require.Equal(t, checker.Passed, p.verdict.due[1].State)
+	}
+}
+
 func TestMisplacedSteps(t *testing.T) {
 	t.Parallel()
 	during, then := StepKind{Name: "a", Concurrent: true}, StepKind{Name: "b"}

@@ -2,13 +2,11 @@ package cases
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math"
-	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"ordeal/checker"
@@ -48,11 +46,17 @@ type Answer struct {
 	Outcome Outcome `json:"outcome"`
 	// Reason gives the evidence, or what is missing.
 	Reason string `json:"reason"`
-	// Attempts is the number of runs that were performed on the build.
+	// Attempts is the number of attempts of the case's timeline that were performed on the build.
 	Attempts int `json:"attempts"`
-	// Passes counts those among them that have finished all checks, and could have had the failure.
+	// Passes counts those among them that could have had the failure, and have passed its check.
 	Passes int `json:"passes"`
-	// ProcessorS is the processor time of those runs in seconds, or their duration in real time.
+	// OriginalPasses counts the further runs with the original load and plan that have passed it.
+	OriginalPasses int `json:"original_passes"`
+	// Changed is Changes.Names.
+	Changed []string `json:"changed,omitempty"`
+	// Caveat states what the outcome Fixed does not cover, or is "". Reason includes it.
+	Caveat string `json:"caveat,omitempty"`
+	// ProcessorS is the processor time of all runs in seconds, or their duration in real time.
 	ProcessorS float64 `json:"processor_s"`
 	// NowKnown is the status of a failure that was new, if a rule or an excuse now explains it; otherwise "".
 	NowKnown known.Status `json:"now_known,omitempty"`
@@ -100,165 +104,94 @@ const (
 	serialAttempts = 6
 	// firstAnswerAttempt keeps the numbers of the attempts apart from those that made the case.
 	firstAnswerAttempt = 1 << 32
+	// originalPassesMin runs with the original load must pass, or one for each originalOdds passes of the
+	// timeline if that is more. Their rate is unknown, so they add nothing to the confidence of an answer.
+	// They find the failure that a change has only moved to a higher load.
+	originalPassesMin = 3
+	originalOdds      = 40
+	// originalTries bounds the runs with the original load, for each one that must pass.
+	originalTries = 5
+	// wasteReasonsMax bounds the reasons that an answer lists for the attempts that did not count.
+	wasteReasonsMax = 3
 )
 
-// inquiry is the state of the attempts of a case on one build.
+// tally counts runs on the build under test.
+type tally struct {
+	attempts int
+	spent    time.Duration
+	// passes counts the runs that are evidence of a fix.
+	passes int
+	// wasted counts the other runs, by their reasons.
+	wasted map[string]int
+}
+
+// add counts a run. flaw is the reason why it is no evidence of a fix, or "".
+func (t *tally) add(s *harness.Summary, flaw string) {
+	t.attempts++
+	t.spent += s.Cost()
+	if flaw == "" {
+		t.passes++
+	} else {
+		t.wasted[flaw]++
+	}
+}
+
+// describeWasted lists the runs that did not count, by their most frequent reasons.
+func (t *tally) describeWasted() string {
+	reasons := slices.Sorted(maps.Keys(t.wasted))
+	slices.SortStableFunc(reasons, func(x, y string) int { return t.wasted[y] - t.wasted[x] })
+	counts := xslices.Map(reasons, func(reason string) string { return fmt.Sprint(t.wasted[reason], " ", reason) })
+	if len(counts) > wasteReasonsMax {
+		counts = append(counts[:wasteReasonsMax], "and others")
+	}
+	return strings.Join(counts, ", ")
+}
+
+// inquiry is the state of the runs of a case on one build.
 type inquiry struct {
 	*Case
+	changes Changes
+	// whyUnmeasured is the reason why the case has no rate, if Question.Improve has given one.
+	whyUnmeasured error
 	// needed is the number of passes after which the failure is fixed.
 	needed int
 	// attemptsMax and budget end the attempts.
 	attemptsMax int
 	budget      time.Duration
 
-	attempts int
-	spent    time.Duration
-	// passes counts the attempts that have passed, and had all needs.
-	passes int
-	// wasted counts the other attempts without the failure, by their reasons.
-	wasted map[string]int
+	// tally counts the attempts of the timeline.
+	tally
 	// unfinished counts those among them that were INCONCLUSIVE.
 	unfinished int
 	// undecided counts the unfinished attempts whose reason the recorded build did not have.
 	undecided int
-	// failed is the first attempt with the failure, and other the first with a failure that the recorded
-	// build did not have, or did not have as a known one.
+	// original counts the runs with the original load and plan.
+	original tally
+	// requests holds the results of requestsOf for those runs.
+	requests []string
+
+	// failed is a run with the failure, and other the first with a failure that the recorded build did
+	// not have, or did not have as a known one.
 	failed, other *harness.Summary
+	// failedName names the run in failed, such as "attempt 3".
+	failedName string
+	// isExact is set if that run has repeated a recorded one.
+	isExact bool
 }
 
-// take adds the result of an attempt.
-func (q *inquiry) take(s *harness.Summary) {
-	q.attempts++
-	q.spent += s.Cost()
-	name := s.Cause().Name
-	switch lacking := q.Lacks(Happenings(s)); {
-	case q.Failure.In(s):
-		q.failed = s
-	case s.Verdict == checker.FAIL:
-		q.wasted["failed with "+name]++
-		// A rule that was added since may explain the very failure of the case.
-		maybeSame := s.MainFailure().Symptom == q.Failure.Symptom && !slices.Contains(q.Also, name)
-		if q.other == nil && (s.HasNewFailure() || maybeSame) {
-			q.other = s
-		}
-	case s.Verdict != checker.OK:
-		q.unfinished++
-		mayHideFailure := s.Undecided() || lacking == ""
-		if mayHideFailure && !slices.Contains(q.Also, name) {
-			q.undecided++
-		}
-		q.wasted[fmt.Sprintf("ended %s (%s)", s.Verdict, name)]++
-	case lacking != "":
-		q.wasted[fmt.Sprintf("lacked %q", lacking)]++
-	default:
-		q.passes++
-	}
-}
-
-// isOver reports whether further attempts are useless or too expensive.
-func (q *inquiry) isOver() bool {
-	isWasteful := q.attempts >= wasteMin && q.passes*wasteMax < q.attempts
-	return q.failed != nil || q.passes >= q.needed || q.attempts >= q.attemptsMax || q.spent >= q.budget || isWasteful
-}
-
-// answer returns the result of the attempts so far.
-func (q *inquiry) answer() Answer {
-	a := Answer{
-		Outcome:    CannotTell,
-		Attempts:   q.attempts,
-		Passes:     q.passes,
-		ProcessorS: q.spent.Seconds(),
-		Run:        cmp.Or(q.failed, q.other),
-	}
-	passed := nemesis.Plural(q.passes, "attempt") + " passed"
-	if len(q.wasted) > 0 {
-		passed += fmt.Sprintf(" (not counted: %s)", q.describeWasted())
-	}
-	switch {
-	case q.failed != nil:
-		a.Outcome = StillFails
-		a.Reason = fmt.Sprintf("attempt %d had the same failure", q.attempts)
-	case q.other != nil:
-		a.Reason = fmt.Sprintf("the failure did not recur in %s, but one had another: %s (%s)",
-			nemesis.Plural(q.attempts, "attempt"), q.other.Cause().Name, q.other.Cause().Status)
-	case q.undecided > undecidedMax || q.unfinished*unfinishedOdds > q.attempts:
-		a.Reason = fmt.Sprintf("%d of %d attempts did not finish their checks, and may hide the failure: %s",
-			q.unfinished, q.attempts, q.describeWasted())
-	case q.passes >= q.needed:
-		a.Outcome = Fixed
-		a.Reason = fmt.Sprintf("%s; the unfixed build failed %v, and would pass that many with a chance below %g%%",
-			passed, q.Rate, 100*ErrorMax)
-	case 2*q.passes < q.attempts:
-		a.Reason = fmt.Sprintf("only %d of %d attempts tested the failure: %s", q.passes, q.attempts, q.describeWasted())
-	case q.Rate.Failures == 0:
-		a.Reason = fmt.Sprintf("%s, but the unfixed build also passed all %d; on that build, "+
-			"`ordeal replay -shrink=10m DIR` searches longer for a case that fails", passed, q.Rate.Attempts)
-	default:
-		a.Reason = fmt.Sprintf("%s, but the unfixed build failed only %v, so %d must pass; -repeat=%d allows more",
-			passed, q.Rate, q.needed, min(AttemptsMax, 2*q.needed))
-	}
-	return a
-}
-
-// describeWasted lists the attempts that have neither passed nor had the failure, by their reasons. The
-// most frequent reason comes first.
-func (q *inquiry) describeWasted() string {
-	reasons := slices.Sorted(maps.Keys(q.wasted))
-	slices.SortStableFunc(reasons, func(x, y string) int { return q.wasted[y] - q.wasted[x] })
-	return xslices.Join(reasons, ", ", func(reason string) string { return fmt.Sprint(q.wasted[reason], " ", reason) })
-}
-
-// Ask performs the attempts of a case until they give an answer. attemptsMax, if not 0, replaces the
-// usual bounds on their number and cost. Ask writes Answer.Run to the directory out, unless that is
-// "". The error is that of a run, or of ctx.
-func (t Tester) Ask(ctx context.Context, c *Case, attemptsMax int, out string) (Answer, error) {
-	q := newInquiry(c, attemptsMax)
-	take := func(s *harness.Summary) {
-		t.Status(fmt.Sprintf("attempt %d: %d of %d passes", q.attempts+1, q.passes, min(q.needed, q.attemptsMax)))
-		q.take(s)
-	}
-	started := uint64(0)
-	next := func() harness.Config {
-		started++
-		return c.Attempt(firstAnswerAttempt + started).Run()
-	}
-
-	// A run in real time cannot be repeated, so each writes its files.
-	for !q.isOver() && (started < serialAttempts || c.Wall) {
-		attempt := next()
-		attempt.Out = out
-		attempt.FailedOnly = true
-		s, err := t.Runner.Run(ctx, attempt)
-		if err != nil {
-			return Answer{}, err
-		}
-		take(s)
-	}
-	rest := func(yield func(harness.Config) bool) {
-		for !q.isOver() && yield(next()) {
-		}
-	}
-	err := t.Runner.Each(ctx, rest, func(_ int, s *harness.Summary) bool {
-		take(s)
-		return q.failed == nil // attempts that have begun must end, because a failure may take longer than a pass
-	})
-	if err := cmp.Or(err, ctx.Err()); err != nil {
-		return Answer{}, err
-	}
-	a := q.answer()
-	err = t.saveAttempt(ctx, &a, out)
-	return a, err
-}
-
-// newInquiry returns an inquiry without attempts. attemptsMax is that of Ask.
+// newInquiry returns an inquiry without runs. attemptsMax is that of a Question.
 func newInquiry(c *Case, attemptsMax int) *inquiry {
-	q := &inquiry{
-		Case:        c,
-		needed:      c.Rate.PassesNeeded(),
-		attemptsMax: answerAttemptsMax,
-		budget:      answerBudget,
-		wasted:      map[string]int{},
-	}
+	q := &inquiry{tally: tally{wasted: map[string]int{}}, original: tally{wasted: map[string]int{}}}
+	q.setCase(c, attemptsMax)
+	return q
+}
+
+// setCase sets the case, and the bounds that follow from its rate. It must precede the first attempt.
+func (q *inquiry) setCase(c *Case, attemptsMax int) {
+	q.Case = c
+	q.needed = c.Rate.PassesNeeded()
+	q.attemptsMax = answerAttemptsMax
+	q.budget = answerBudget
 	switch {
 	case attemptsMax > 0:
 		q.attemptsMax = attemptsMax
@@ -268,34 +201,201 @@ func newInquiry(c *Case, attemptsMax int) *inquiry {
 	case c.Rate.Failures == 0:
 		q.attemptsMax = unmeasuredAttempts
 	}
-	return q
 }
 
-// saveAttempt makes the directory out hold a.Run, or nothing if that is nil.
-func (t Tester) saveAttempt(ctx context.Context, a *Answer, out string) error {
-	if out == "" {
-		return nil
+// noteFailure keeps a run that has the failure, or one that may be the same bug in another form.
+func (q *inquiry) noteFailure(s *harness.Summary, name string) {
+	isSuspect := func(f known.Failure) bool {
+		if f.Status == known.StatusNew {
+			return !slices.Contains(q.Untested, f.Name)
+		}
+		// A rule that was added since may explain the very failure of the case.
+		return f.Symptom == q.Failure.Symptom && !slices.Contains(q.Also, f.Name)
 	}
-	if a.Run == nil {
-		return harness.RemoveRun(out)
+	if q.Failure.In(s) {
+		q.failed, q.failedName, q.isExact = s, name, false
+	} else if q.other == nil && slices.ContainsFunc(failuresOf(s), isSuspect) {
+		q.other = s
 	}
-	if saved, err := harness.ReadSummary(out); err == nil && saved.Config.SecondSeed == a.Run.Config.SecondSeed {
-		return nil
+}
+
+// flawOf returns the reason why a run's verdict is no evidence of a fix, or "" if it is OK.
+func flawOf(s *harness.Summary) string {
+	switch s.Verdict {
+	case checker.OK:
+		return ""
+	case checker.FAIL:
+		return "failed with " + s.Cause().Name
 	}
-	c := a.Run.Config
-	c.Out = out
-	c.FailedOnly = false
-	if c.Wall { // a later attempt has replaced the files
-		return errors.Join(harness.RemoveRun(out), os.MkdirAll(out, 0o755), t.Runner.Record(c, a.Run))
+	return fmt.Sprintf("ended %s (%s)", s.Verdict, s.Cause().Name)
+}
+
+// take adds the result of an attempt of the timeline.
+func (q *inquiry) take(s *harness.Summary) {
+	lacking := q.Lacks(Happenings(s))
+	if lacking != "" {
+		lacking = fmt.Sprintf("lacked %q", lacking)
 	}
-	again, err := t.Runner.Run(ctx, c)
-	if err != nil {
-		return err
+	q.add(s, cmp.Or(flawOf(s), lacking, q.demandOf(s, q.Check).missedBy(s)))
+	q.noteFailure(s, fmt.Sprint("attempt ", q.attempts))
+	if s.Verdict != checker.INCONCLUSIVE {
+		return
 	}
-	if again.Verdict != checker.FAIL {
-		a.Run.Divergence = fmt.Sprintf("the verdict was %s when the attempt was repeated", again.Verdict)
-		return t.Runner.Record(c, a.Run)
+	q.unfinished++
+	mayHideFailure := s.Undecided() || lacking == ""
+	if mayHideFailure && !slices.Contains(q.Also, s.Cause().Name) {
+		q.undecided++
 	}
-	a.Run = again
-	return nil
+}
+
+// takeOriginal adds the result of a run with the original load and plan. It returns "" if the run is
+// OK and has passed the check, and otherwise a phrase about its result.
+func (q *inquiry) takeOriginal(s *harness.Summary, name string) (flaw string) {
+	r := q.Recorded[0]
+	check := q.demandOf(s, r.Check)
+	flaw = cmp.Or(flawOf(s), check.missedBy(s))
+	if r.isOutlastedBy(s) && check.commonWith(q.Check).missedBy(s) == "" {
+		q.original.add(s, "" /* flaw */)
+	} else {
+		q.original.add(s, flaw)
+	}
+	q.requests = append(q.requests, requestsOf(s)...)
+	q.noteFailure(s, name)
+	return flaw
+}
+
+// missingRequest returns a request of the original run that no run with its load has had, or "".
+//
+// The attempts of the timeline cannot show that. They may have a single read during a partition, which
+// a fixed system rightly refuses.
+func (q *inquiry) missingRequest() string {
+	if len(q.Recorded) == 0 {
+		return ""
+	}
+	return xslices.Find(q.Recorded[0].Requests, func(name string) bool { return !slices.Contains(q.requests, name) })
+}
+
+// originalsNeeded returns the number of runs with the original load that must pass.
+func (q *inquiry) originalsNeeded() int {
+	if len(q.Recorded) == 0 {
+		return 0
+	}
+	return max(originalPassesMin, q.needed/originalOdds)
+}
+
+// isOver reports whether further attempts of the timeline are useless or too expensive.
+func (q *inquiry) isOver() bool {
+	isWasteful := q.attempts >= wasteMin && q.passes*wasteMax < q.attempts
+	isPointless := q.attempts >= serialAttempts && len(q.changes.Weakened) > 0
+	isSpent := q.attempts >= q.attemptsMax || q.spent >= q.budget
+	return q.failed != nil || q.passes >= q.needed || isSpent || isWasteful || isPointless
+}
+
+// needsOriginal reports whether the answer depends on a further run with the original load.
+func (q *inquiry) needsOriginal() bool {
+	isOpen := q.failed == nil && q.other == nil && q.passes >= q.needed
+	isLacking := q.original.passes < q.originalsNeeded() || q.missingRequest() != ""
+	return isOpen && isLacking && q.original.attempts < originalTries*q.originalsNeeded()
+}
+
+// answer returns the result of the runs so far. No other function decides that a failure is fixed.
+func (q *inquiry) answer() Answer {
+	a := Answer{
+		Attempts:       q.attempts,
+		Passes:         q.passes,
+		OriginalPasses: q.original.passes,
+		Changed:        q.changes.Names,
+		ProcessorS:     (q.spent + q.original.spent).Seconds(),
+		Run:            cmp.Or(q.failed, q.other),
+		IsExact:        q.isExact,
+	}
+	switch doubt := q.doubt(); {
+	case q.failed != nil:
+		a.Outcome = StillFails
+		a.Reason = q.failedName + " had the same failure"
+	case doubt != "":
+		a.Outcome = CannotTell
+		a.Reason = doubt
+	default:
+		a.Outcome = Fixed
+		a.Untested = q.Untested
+		a.Caveat = q.caveat()
+		a.Reason = fmt.Sprintf("%s; the unfixed build failed %v, and would pass that many with a chance below %g%%",
+			q.describePassed(), q.Rate, 100*ErrorMax)
+		if a.OriginalPasses > 0 {
+			a.Reason += fmt.Sprintf("; %d runs with the original load passed the check too", a.OriginalPasses)
+		}
+		if a.Caveat != "" {
+			a.Reason += "; " + a.Caveat
+		}
+	}
+	return a
+}
+
+// doubt returns the first reason why runs without the failure do not show a fix, or "".
+func (q *inquiry) doubt() string {
+	switch {
+	case q.other != nil:
+		return fmt.Sprintf("the failure did not recur in %s, but one had another: %s (%s)",
+			nemesis.Plural(q.attempts+q.original.attempts, "attempt"), q.other.Cause().Name, q.other.Cause().Status)
+	case len(q.changes.Weakened) > 0:
+		return "the failure did not recur, but the test may have become weaker: " + strings.Join(q.changes.Weakened, "; ")
+	case q.changes.SameSystem:
+		return "the failure did not recur, but the system's executables and settings are unchanged"
+	case q.undecided > undecidedMax || q.unfinished*unfinishedOdds > q.attempts:
+		return fmt.Sprintf("%d of %d attempts did not finish their checks, and may hide the failure: %s",
+			q.unfinished, q.attempts, q.describeWasted())
+	case q.passes < q.needed:
+		return q.describeShortfall()
+	case q.original.passes < q.originalsNeeded():
+		return fmt.Sprintf("%s, but only %d of %d runs with the original load tested the failure: %s",
+			q.describePassed(), q.original.passes, q.original.attempts, q.original.describeWasted())
+	case q.missingRequest() != "":
+		return fmt.Sprintf("%s, but unlike the run that failed, %d runs with its load had no %s",
+			q.describePassed(), q.original.attempts, q.missingRequest())
+	}
+	return ""
+}
+
+// describeShortfall explains why too few attempts of the timeline have passed.
+func (q *inquiry) describeShortfall() string {
+	switch {
+	case q.whyUnmeasured != nil:
+		return fmt.Sprintf("%s did not fail, but the run has no case, and %v; on that build, "+
+			"`ordeal replay -shrink=10m DIR` searches for one", nemesis.Plural(q.attempts, "attempt"), q.whyUnmeasured)
+	case 2*q.passes < q.attempts:
+		return fmt.Sprintf("only %d of %d attempts tested the failure: %s", q.passes, q.attempts, q.describeWasted())
+	case q.Rate.Failures == 0:
+		return fmt.Sprintf("%s, but the unfixed build also passed all %d; on that build, "+
+			"`ordeal replay -shrink=10m DIR` searches longer for a case that fails", q.describePassed(), q.Rate.Attempts)
+	}
+	return fmt.Sprintf("%s, but the unfixed build failed only %v, so %d must pass; -repeat=%d allows more",
+		q.describePassed(), q.Rate, q.needed, min(AttemptsMax, 2*q.needed))
+}
+
+// describePassed returns a phrase such as "20 attempts passed", and lists those that did not count.
+func (q *inquiry) describePassed() string {
+	passed := nemesis.Plural(q.passes, "attempt") + " passed"
+	if len(q.wasted) > 0 {
+		passed += fmt.Sprintf(" (not counted: %s)", q.describeWasted())
+	}
+	return passed
+}
+
+// caveat returns Answer.Caveat.
+func (q *inquiry) caveat() string {
+	var all []string
+	switch {
+	case len(q.Recorded) == 0:
+		all = append(all, "this case of version 1 lacks the original run, its check and its build, "+
+			"so it may miss a moved threshold or a weaker test")
+	case q.Terms == nil:
+		all = append(all, "the case does not describe the build that failed, so it may miss a weaker test")
+	case len(q.changes.Names) == 0:
+		all = append(all, "Ordeal has seen no change, and assumes one in a script or another file")
+	}
+	if len(q.Untested) > 0 {
+		all = append(all, "the case does not test the run's other failures: "+strings.Join(q.Untested, ", "))
+	}
+	return strings.Join(all, "; ")
 }

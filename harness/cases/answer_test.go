@@ -210,7 +210,7 @@ func TestFailedAttemptIsSaved(t *testing.T) {
 		asked := lossCase()
 		asked.Wall = c.wall
 		out := filepath.Join(t.TempDir(), "replay")
-		a, err := tester.Ask(t.Context(), asked, 0 /* attemptsMax */, out)
+		a, err := tester.Ask(t.Context(), Question{Case: asked, Out: out})
 		require.NoError(t, err)
 		require.Len(t, c.build.runs, c.runs, name)
 		require.Len(t, xslices.Filter(c.build.runs, func(c harness.Config) bool { return c.Out == out }), c.written, name)
@@ -235,14 +235,14 @@ func TestEarlierFailureDoesNotStandForALaterOne(t *testing.T) {
 		return "loss"
 	}
 	out := t.TempDir()
-	_, err := testerOf(b).Ask(t.Context(), lossCase(), 0 /* attemptsMax */, out)
+	_, err := testerOf(b).Ask(t.Context(), Question{Case: lossCase(), Out: out})
 	require.NoError(t, err)
 	saved, err := harness.ReadSummary(out)
 	require.NoError(t, err)
 	require.Equal(t, "loss", saved.Kind)
 
 	b = failsInAttempt(1, 1, "loss")
-	a, err := testerOf(b).Ask(t.Context(), lossCase(), 0 /* attemptsMax */, "" /* out */)
+	a, err := testerOf(b).Ask(t.Context(), Question{Case: lossCase()})
 	require.NoError(t, err)
 	require.Equal(t, StillFails, a.Outcome)
 	require.Len(t, b.runs, 1, "no files are needed")
@@ -273,7 +273,7 @@ func TestFailureOrSignalCancelsOtherAttempts(t *testing.T) {
 	tester := testerOf(nil)
 	tester.Runner.Workers = 2
 	tester.Runner.Executor = waitingBuild{new(atomic.Int64), func() checker.Verdict { return checker.FAIL }}
-	a, err := tester.Ask(t.Context(), lossCase(), 0 /* attemptsMax */, "" /* out */)
+	a, err := tester.Ask(t.Context(), Question{Case: lossCase()})
 	require.NoError(t, err)
 	require.Equal(t, StillFails, a.Outcome)
 
@@ -282,6 +282,6 @@ func TestFailureOrSignalCancelsOtherAttempts(t *testing.T) {
 		cancel()
 		return checker.OK
 	}}
-	_, err = tester.Ask(ctx, lossCase(), 0 /* attemptsMax */, "" /* out */)
+	_, err = tester.Ask(ctx, Question{Case: lossCase()})
 	require.ErrorIs(t, err, context.Canceled)
 }

@@ -6,6 +6,9 @@
 // random choices. The case records how often its attempts failed on the build that had the failure.
 // From that [Rate] follows how many attempts must pass before another build may be called fixed.
 //
+// Shrinking leaves just enough load for the failure, so a case also has the original run. An attempt
+// counts only if it has passed the [Check] that failed, and only if no [Changes] have weakened the test.
+//
 // A [Tester] makes cases and performs their attempts.
 package cases
 
@@ -33,12 +36,23 @@ type Case struct {
 	Program string
 	// Failure identifies the failure.
 	Failure FailureID
+	// Check is the check that the failed attempts have violated.
+	Check Check
+	// Recorded lists runs that have had the failure, beginning with the one that was not shrunk. It is
+	// empty in a case of version 1.
+	Recorded []Recorded
+	// Terms are those of the build that had the failure, or nil if they are unknown.
+	Terms *harness.Terms
+	// Untested names the new failures of the original run that shrinking has lost. They may be
+	// consequences of the failure, or other bugs.
+	Untested []string
 	// Timeline is the run from which the attempts are derived.
 	Timeline
 	// Needs lists what has happened in every failed attempt, as Happenings names it. An attempt that
 	// lacks any of it says nothing about a fix.
 	Needs []string
-	// Also holds the names of the causes of the attempts that have neither passed nor had a new failure.
+	// Also holds the names of the causes of the attempts that have neither passed nor had a new failure,
+	// and those of the known failures of the original run.
 	Also []string
 	// Rate was measured with attempts that played no part in choosing the timeline.
 	Rate Rate
@@ -52,6 +66,8 @@ type Tester struct {
 	Runner harness.Runner
 	// Status receives the progress.
 	Status func(text string)
+	// Announce, if not nil, receives the result of the original seed as soon as it is known.
+	Announce func(text string)
 }
 
 // FailureID identifies a failure across runs and builds.
@@ -77,21 +93,41 @@ func IDOf(s *harness.Summary) FailureID {
 // In reports whether a run has the failure. One that a different rule explains is another bug with the
 // same symptom.
 func (f FailureID) In(s *harness.Summary) bool {
-	if s.Verdict != checker.FAIL {
-		return false
-	}
-	return slices.ContainsFunc(append([]known.Failure{s.MainFailure()}, s.Failures...), func(g known.Failure) bool {
-		alike := g.Symptom == f.Symptom || (f.Stuck && IDOf(s).Stuck)
-		return alike && (g.Status == known.StatusNew || g.Name == f.Known)
-	})
+	_, found := f.find(s)
+	return found
 }
+
+// find returns the failure of a run for which In is true.
+func (f FailureID) find(s *harness.Summary) (_ known.Failure, found bool) {
+	for _, g := range failuresOf(s) {
+		alike := g.Symptom == f.Symptom || (f.Stuck && IDOf(s).Stuck)
+		if alike && (g.Status == known.StatusNew || g.Name == f.Known) {
+			return g, true
+		}
+	}
+	return known.Failure{}, false
+}
+
+// failuresOf returns all failures of a run, even if its Executor has listed none.
+func failuresOf(s *harness.Summary) known.Failures {
+	switch {
+	case s.Verdict != checker.FAIL:
+		return nil
+	case len(s.Failures) == 0:
+		return known.Failures{s.MainFailure()}
+	}
+	return s.Failures
+}
+
+// anySuccess is the only one of the Happenings that is no fault.
+const anySuccess = "a successful operation"
 
 // Happenings names the faults that took effect before a run's failure or end, and whether any
 // operation has succeeded. The names are sorted, and do not say when something has happened.
 func Happenings(s *harness.Summary) (names []string) {
 	inTime := func(seconds float64) bool { return s.Times.Failure == 0 || seconds <= s.Times.Failure.Seconds() }
 	if s.Ops.OK > 0 {
-		names = append(names, "a successful operation")
+		names = append(names, anySuccess)
 	}
 	for _, f := range s.Faults {
 		if f.IsFault() && !f.Inert() && inTime(f.AtS) {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,22 +22,27 @@ import (
 )
 
 // Version is the version of the format of a case's file, and of the meaning of its attempts.
-const Version = 1
+// Version 2 has added the check, the terms and the recorded runs.
+const Version = 2
 
 // file is the content of a case's file. The file is YAML, but the types of calls and knobs have only JSON
 // names, so both directions pass through JSON.
 type file struct {
-	Version  int       `json:"version"`
-	Program  string    `json:"program,omitempty"`
-	RealTime bool      `json:"real_time,omitempty"`
-	Failure  FailureID `json:"failure"`
-	Rate     Rate      `json:"rate"`
-	Effort   duration  `json:"effort"`
-	Run      run       `json:"run"`
-	Plan     string    `json:"plan"`
-	Calls    *[]call   `json:"calls,omitempty"`
-	Needs    []string  `json:"needs,omitempty"`
-	Also     []string  `json:"also,omitempty"`
+	Version  int            `json:"version"`
+	Program  string         `json:"program,omitempty"`
+	RealTime bool           `json:"real_time,omitempty"`
+	Failure  FailureID      `json:"failure"`
+	Check    Check          `json:"check,omitzero"`
+	Rate     Rate           `json:"rate"`
+	Effort   duration       `json:"effort"`
+	Run      run            `json:"run"`
+	Plan     string         `json:"plan"`
+	Calls    *[]call        `json:"calls,omitempty"`
+	Needs    []string       `json:"needs,omitempty"`
+	Also     []string       `json:"also,omitempty"`
+	Untested []string       `json:"untested,omitempty"`
+	Terms    *harness.Terms `json:"terms,omitempty"`
+	Recorded []Recorded     `json:"recorded,omitempty"`
 	// Checksum covers all other values, but neither comments nor the layout. It protects the rate, which
 	// would be wrong for a case that has been cut off or edited.
 	Checksum string `json:"checksum,omitempty"`
@@ -101,7 +107,7 @@ func (c *Case) Write(path string) error {
 	if err := yaml.Unmarshal(text, &doc); err != nil {
 		return err
 	}
-	setStyles(doc.Content[0], "" /* key */, 0 /* depth */)
+	setStyles(doc.Content[0], "" /* path */)
 	doc.HeadComment = strings.Join(strings.Fields(c.Headline), " ") +
 		"\nThis is a case of Ordeal. `ordeal replay FILE` tells whether the failure is fixed."
 	return harness.ReplaceFile(path, func(w io.Writer) error {
@@ -111,23 +117,28 @@ func (c *Case) Write(path string) error {
 	})
 }
 
-// setStyles replaces the layout of JSON with one line for each call, fault and need. key is the key of
-// the top-level value that contains n.
-func setStyles(n *yaml.Node, key string, depth int) {
+// blockPaths lists the collections that have a line for each element. A "-" stands for any index.
+var blockPaths = []string{
+	"", "/run", "/calls", "/needs", "/also", "/untested", "/terms", "/recorded", "/recorded/-",
+	"/recorded/-/config", "/recorded/-/config/script", "/recorded/-/config/script/lines",
+}
+
+// setStyles replaces the layout of JSON with one line for each call, fault and need. path leads from
+// the top of the file to n.
+func setStyles(n *yaml.Node, path string) {
 	n.Style = 0
 	switch {
-	case depth == 1 && key == "plan":
+	case path == "/plan" || path == "/recorded/-/config/schedule":
 		n.Style = yaml.LiteralStyle
-	case n.Kind != yaml.ScalarNode && (depth > 1 || key == "rate" || key == "failure"):
+	case n.Kind != yaml.ScalarNode && !slices.Contains(blockPaths, path):
 		n.Style = yaml.FlowStyle
 	}
 	for i, child := range n.Content {
-		if depth == 0 && i%2 == 0 {
-			key = child.Value
-			child.Style = 0
-			continue
+		key := "-"
+		if n.Kind == yaml.MappingNode && i%2 == 1 {
+			key = n.Content[i-1].Value
 		}
-		setStyles(child, key, depth+1)
+		setStyles(child, path+"/"+key)
 	}
 }
 
@@ -200,6 +211,10 @@ func (c *Case) toFile() file {
 		Plan:     c.Plan.String(),
 		Needs:    c.Needs,
 		Also:     c.Also,
+		Check:    c.Check,
+		Untested: c.Untested,
+		Terms:    c.Terms,
+		Recorded: c.Recorded,
 		Run: run{
 			Workload:     c.Workload,
 			Companions:   c.Companions,
@@ -219,6 +234,9 @@ func (c *Case) toFile() file {
 			Refuted:      c.Refuted,
 		},
 	}
+	if len(c.Recorded) == 0 {
+		f.Version = 1 // it is a copy of such a case
+	}
 	if c.Script != nil {
 		calls := []call{} // an empty script differs from none
 		for _, l := range c.Script.Lines {
@@ -233,6 +251,10 @@ func (c *Case) toFile() file {
 func (f file) toCase() (c *Case, err error) {
 	c = &Case{Program: f.Program, Failure: f.Failure, Needs: f.Needs, Also: f.Also, Rate: f.Rate}
 	c.Effort = time.Duration(f.Effort)
+	c.Check = f.Check
+	c.Untested = f.Untested
+	c.Terms = f.Terms
+	c.Recorded = f.Recorded
 	c.Config = harness.Config{
 		Wall:         f.RealTime,
 		Workload:     f.Run.Workload,
@@ -260,6 +282,11 @@ func (f file) toCase() (c *Case, err error) {
 	}
 	if c.Plan, err = nemesis.ParsePlan(f.Plan); err != nil {
 		return nil, fmt.Errorf("plan: %w", err)
+	}
+	for _, r := range c.Recorded {
+		if _, err := r.timeline(); err != nil {
+			return nil, fmt.Errorf("plan of a recorded run: %w", err)
+		}
 	}
 	if f.Calls == nil {
 		return c, nil

@@ -91,6 +91,31 @@ type maker struct {
 	err error
 }
 
+// Unmeasured returns a case without a rate, which can only show that a failure remains. The
+// arguments are those of Make. It returns an error if the plan of small is invalid.
+func Unmeasured(original, small *harness.Summary) (c *Case, err error) {
+	c = &Case{
+		Headline: small.Headline,
+		Failure:  IDOf(small),
+		Check:    checkOf(small, IDOf(small)),
+		Recorded: []Recorded{RecordOf(original)},
+		Terms:    original.Build.Terms,
+	}
+	if script := small.Config.Script; script == nil || len(script.Lines) <= caseCallsMax {
+		c.Include(RecordOf(small))
+	}
+	for _, f := range original.Failures {
+		if f.Status != known.StatusNew {
+			c.Also = append(c.Also, f.Name)
+		} else if !f.Follows && !(FailureID{Symptom: f.Symptom}).In(small) {
+			c.Untested = append(c.Untested, f.Name)
+		}
+	}
+	c.Untested = slices.Compact(c.Untested)
+	c.Timeline, err = TimelineOf(small)
+	return c, err
+}
+
 // Make returns the case of a failure, and the cost of making it. small is the result of shrinking
 // original, or original itself. The rate of the case may be 0. The caller must set its Program.
 func (t Tester) Make(
@@ -98,6 +123,10 @@ func (t Tester) Make(
 ) (_ *Case, spent time.Duration, err error) {
 	defer harness.RecoverInternal(&err)
 	m := &maker{Tester: t, failure: IDOf(small), budget: budget, challenged: map[uint64]bool{}}
+	c, err := Unmeasured(original, small)
+	if err != nil {
+		return nil, 0, err
+	}
 	starts, err := startingTimelines(original, small)
 	if err != nil {
 		return nil, 0, err
@@ -107,11 +136,7 @@ func (t Tester) Make(
 		m.search(ctx, small, starts[1:])
 	}
 
-	c := &Case{
-		Headline: small.Headline,
-		Failure:  m.failure,
-		Timeline: m.best.Timeline,
-	}
+	c.Timeline = m.best.Timeline
 	m.measure(ctx, c)
 	if m.err == nil {
 		m.err = ctx.Err()
@@ -283,7 +308,7 @@ func (m *maker) attempt(
 	m.Status("making a case: " + nemesis.Plural(int(m.attempts), "attempt"))
 }
 
-// measure sets the fields Rate, Needs and Also of a case.
+// measure sets the fields Rate, Check, Needs and Also of a case.
 func (m *maker) measure(ctx context.Context, c *Case) {
 	var missed [][]string // the happenings of each attempt without the failure
 	hasNeeds := false
@@ -305,8 +330,10 @@ func (m *maker) measure(ctx context.Context, c *Case) {
 		}
 		if !hasNeeds {
 			c.Needs = happened
+			c.Check = checkOf(result, c.Failure)
 			hasNeeds = true
 		}
+		c.Check = c.Check.commonWith(checkOf(result, c.Failure))
 		c.Needs = slices.DeleteFunc(c.Needs, func(need string) bool { return !slices.Contains(happened, need) })
 	}
 	// The first batch is performed even if the budget is spent.

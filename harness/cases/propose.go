@@ -34,7 +34,7 @@ func TimelineOf(s *harness.Summary) (Timeline, error) {
 	t.Schedule = ""
 	t.SecondSeed = 0
 	t.Observe = false
-	t.Settings = s.Settings // the seed chooses others once the system offers other choices
+	pinChoices(&t.Config, s)
 	if t.Unhealed {
 		t.Duration += caseTail
 	}

@@ -40,7 +40,7 @@ func TestOptionsOfACase(t *testing.T) {
 	} {
 		d := driverOf(fixedBuild())
 		d.Options = c.inDriver
-		d.overrides = c.overrides
+		d.given = c.overrides
 		if c.perRun {
 			d.RunOptions = []string{"sync"}
 		}

@@ -194,6 +194,9 @@ func (q *baseQuestion) find(ctx context.Context, f known.Failure, isMain bool) (
 		return cases.Answer{}, err
 	}
 	c.Options = q.verifier().caseOptions(c.Options)
+	// The twin has had the original load, and the base has the same test. Its other bugs do not matter.
+	c.Recorded = nil
+	c.Terms = nil
 	a, err := q.onBase().verifier().ask(ctx, c, "" /* out */)
 	if err != nil || a.Outcome != cases.StillFails {
 		return a, err

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync" //tidy:sync runs that fail at the same time share one copy of their build
 	"time"
 
@@ -71,7 +73,27 @@ func (d verifier) identifyBuild() harness.Build {
 		}
 		b.Files[i].Hash = d.files.hashes[f.Path]
 	}
+	// In real time, a system that does not describe itself may run any other program.
+	b.Terms = cmp.Or(b.Terms, &harness.Terms{Incomplete: d.Wall})
+	b.Terms = termsOf(b)
 	return b
+}
+
+// termsOf returns the terms of a build whose files have been hashed, with the system's executables.
+func termsOf(b harness.Build) *harness.Terms {
+	terms := *b.Terms
+	var hashes []string
+	for _, f := range b.Files {
+		if !f.OfTest {
+			hashes = append(hashes, f.Hash)
+		}
+	}
+	system := map[string]string{}
+	maps.Copy(system, terms.System)
+	system["executable"] = strings.Join(hashes, " ")
+	terms.System = system
+	terms.Incomplete = terms.Incomplete || slices.Contains(hashes, "")
+	return &terms
 }
 
 // keepBuild returns the build under test, after keeping its executables.
@@ -209,5 +231,6 @@ func (d *Driver) withExecutor(executor harness.Executor, subject harness.Subject
 	other.Subject = cmp.Or(subject, d.Subject)
 	other.Base = nil
 	other.overrides = nil
+	other.given = nil
 	return &other
 }

@@ -119,20 +119,19 @@ func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err erro
 	if a.Outcome == cases.Fixed {
 		s.casesPassed++
 		s.caseNotes = append(s.caseNotes, fmt.Sprintf("case %s: passed %s", c.path, a.DescribePasses()))
+		if a.Caveat != "" {
+			s.Console.Line("%s", Wrap(fmt.Sprintf("warning: case %s: %s", c.path, a.Caveat), LineWidth, 2 /* indent */))
+		}
 		return false, nil
 	}
 	note := fmt.Sprintf("case %s: %v", c.path, a)
 	s.caseNotes = append(s.caseNotes, note)
 
 	sum := a.Run
-	switch {
-	case a.Outcome == cases.CannotTell && (sum == nil || !sum.HasNewFailure()): // a test that has not run is not a pass
-		sum, err = s.recordUnanswered(c, dir, note)
-	case a.Outcome == cases.StillFails && dir != "":
-		err = c.Write(filepath.Join(dir, harness.CaseFile))
-	}
-	if err != nil {
-		return false, err
+	if a.Outcome == cases.CannotTell && (sum == nil || !sum.HasNewFailure()) { // a test that has not run is not a pass
+		if sum, err = s.recordUnanswered(c, dir, note); err != nil {
+			return false, err
+		}
 	}
 	s.planned++
 	s.compareWithBase(ctx, sum)

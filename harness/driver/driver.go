@@ -81,6 +81,9 @@ type Driver struct {
 	Defaults map[string]string
 	// BuildOptions names the system's options that select a build, and so do not belong to a case.
 	BuildOptions []string
+	// TestOptions names the system's options that change only how hard it is tested, such as a timeout.
+	// A replay that overrides one cannot show a fix.
+	TestOptions []string
 	// RunOptions names the system's options that the Executor takes from each run's Config.Options. The
 	// others are fixed before the first run.
 	RunOptions []string
@@ -89,6 +92,8 @@ type Driver struct {
 
 	// overrides names the options to which the user has given other values than a replayed run had.
 	overrides []string
+	// given names all options that the user has given to a replay. The runs of a case may differ in them.
+	given []string
 	// corpus holds the cases of -cases.
 	corpus []corpusCase
 	// files is nil unless New has made the driver.

@@ -34,6 +34,8 @@ const (
 	labelRegression = "regression"
 	// labelFixed marks a finding that no longer occurs.
 	labelFixed = "fixed"
+	// labelClosed replaces it if no case has shown a fix.
+	labelClosed = "closed"
 )
 
 // A Finding is a group of runs with one verdict and one cause; see harness.Summary.Cause.
@@ -98,6 +100,8 @@ type History struct {
 	Gap int `json:"gap"`
 	// Fixed is the reason why the finding counts as fixed, or "" if it does not.
 	Fixed string `json:"fixed,omitempty"`
+	// Unproven is set if that reason is not the answer of a case, but a new rule or a long absence.
+	Unproven bool `json:"unproven,omitempty"`
 	// Unsure is the reason why the latest nightly run could not tell whether the finding is fixed, or "".
 	Unsure string `json:"unsure,omitempty"`
 	// Regressed is set if the finding has returned after it was fixed.
@@ -136,9 +140,11 @@ func (f *Finding) IsFixed() bool { return f.History.Fixed != "" }
 // affectsVerdict reports whether the finding is neither known, documented nor fixed.
 func (f *Finding) affectsVerdict() bool { return f.Status == known.StatusNew && !f.IsFixed() }
 
-// Label returns the status of the finding, "seen before", "regression" or "fixed".
+// Label returns the status of the finding, "seen before", "regression", "fixed" or "closed".
 func (f *Finding) Label() string {
 	switch {
+	case f.IsFixed() && f.History.Unproven:
+		return labelClosed
 	case f.IsFixed():
 		return labelFixed
 	case f.Status == known.StatusNew && f.History.Regressed:
@@ -200,7 +206,7 @@ func (all Findings) Find(other *Finding) *Finding {
 // labelOrder lists the labels by their importance to the reader.
 var labelOrder = []string{
 	labelRegression, string(known.StatusNew), labelSeenBefore, string(known.StatusOnBase), string(known.StatusKnown),
-	string(known.StatusDocumented), labelFixed,
+	string(known.StatusDocumented), labelClosed, labelFixed,
 }
 
 // Sorted returns the findings in the order in which they are shown. Those that affect the verdict come

@@ -61,7 +61,8 @@ func (d *Replayer) loadRecorded(given map[string]string) (err error) {
 	}
 
 	c := d.recorded.Config
-	for _, name := range slices.Sorted(maps.Keys(given)) {
+	d.given = slices.Sorted(maps.Keys(given))
+	for _, name := range d.given {
 		value, isRecorded := c.Options[name]
 		if !isRecorded {
 			value = d.Defaults[name]
@@ -288,8 +289,8 @@ func (d *Replayer) reportAnswer(ctx context.Context, a cases.Answer) (checker.Ve
 	if d.JSON {
 		return verdict, harness.WriteJSON(d.Stdout, Comparison{Recorded: d.recorded, Replayed: a.Run, Answer: &a})
 	}
-	if d.recordedCase == nil && d.verifier().hasChanged(d.recorded) {
-		fmt.Fprintln(d.Stdout, "the build or its options have changed, so the seed alone cannot show a fix")
+	if len(a.Changed) > 0 {
+		fmt.Fprintln(d.Stdout, Wrap("changed since the failure: "+strings.Join(a.Changed, ", "), LineWidth, 2))
 	}
 	fmt.Fprintln(d.Stdout, Wrap(a.String(), LineWidth, 2))
 	if a.Run == nil {
@@ -305,7 +306,7 @@ func (d *Replayer) reportAnswer(ctx context.Context, a cases.Answer) (checker.Ve
 	d.printer().printReplay(example)
 	d.printer().printPage(example)
 	if a.Outcome == cases.StillFails && d.recordedCase == nil && d.ShrinkBudget > 0 {
-		return verdict, copyCase(a.Run.RunDir, d.ReplayPath) // the next replay removes the new run
+		return verdict, copyCase(a.Run.RunDir, lineageOf(d.ReplayPath)...) // the next replay removes the new run
 	}
 	return verdict, nil
 }

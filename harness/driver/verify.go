@@ -1,14 +1,11 @@
 package driver
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"ordeal/checker"
@@ -98,90 +95,58 @@ func (d verifier) hasChanged(recorded *harness.Summary) bool {
 	return len(d.overrides) > 0 || !recorded.Build.SameAs(d.identifyBuild())
 }
 
-// answerFor implements Verify.
-//
-// A recorded run that fails again settles the question, and costs little if it was shrunk. The whole run is
-// repeated only as a last resort, since it costs more than most attempts.
-func (d verifier) answerFor(ctx context.Context, dir string, recorded *harness.Summary) (a cases.Answer, err error) {
-	out := filepath.Join(dir, harness.ReplayDir)
-	smallest := recorded
-	if shrunk, err := harness.ReadSummary(filepath.Join(dir, harness.ShrunkDir)); err == nil && !shrunk.Edited {
-		smallest = shrunk
+// lineageOf returns the directory of the original run from which the run in dir was shrunk, followed by
+// those of all its shrunk runs. They share one case. The result includes dir.
+func lineageOf(dir string) []string {
+	isRun := func(dir string) bool { return exists(filepath.Join(dir, harness.SummaryFile)) }
+	for filepath.Base(harness.Absolute(dir)) == harness.ShrunkDir && isRun(filepath.Join(dir, "..")) {
+		dir = filepath.Join(dir, "..")
 	}
-	if a, err = d.repeatSeed(ctx, smallest, out); err != nil || a.Outcome == cases.StillFails {
-		return a, errors.Join(err, copyCase(dir, out))
+	dirs := []string{dir}
+	for dir = filepath.Join(dir, harness.ShrunkDir); isRun(dir); dir = filepath.Join(dir, harness.ShrunkDir) {
+		dirs = append(dirs, dir)
 	}
-
-	c, whyMissing, err := d.caseOf(ctx, dir, recorded)
-	if err != nil {
-		return cases.Answer{}, err
-	}
-	if a, err = d.ask(ctx, c, out); err != nil {
-		return cases.Answer{}, err
-	}
-	if a.Run == nil && smallest != recorded {
-		last, err := d.repeatSeed(ctx, recorded, out)
-		if err != nil {
-			return cases.Answer{}, err
-		}
-		if last.Outcome == cases.StillFails {
-			a = last
-		}
-	}
-	switch {
-	case a.Outcome == cases.StillFails:
-		err = copyCase(dir, out)
-	case whyMissing != nil && a.Run == nil:
-		a.Reason = fmt.Sprintf("%s did not fail, but the run has no case, and %v; "+
-			"on that build, `ordeal replay -shrink=10m DIR` searches for one", plural(a.Attempts, "attempt"), whyMissing)
-	case a.Outcome == cases.Fixed && !d.Wall && !d.hasChanged(recorded):
-		a.Outcome = cases.CannotTell
-		a.Reason = "the failure did not recur, but the build is unchanged"
-	case a.Outcome == cases.Fixed:
-		if a.Untested = lostInShrinking(dir, recorded); len(a.Untested) > 0 {
-			a.Reason += "; the case does not test the run's other failures: " + strings.Join(a.Untested, ", ")
-		}
-	}
-	return a, err
+	return dirs
 }
 
-// lostInShrinking returns the names of the new failures of the run in dir that its shrunk run lacks. They
-// may be consequences of the main failure, or other bugs.
-func lostInShrinking(dir string, recorded *harness.Summary) (names []string) {
-	shrunk, err := harness.ReadSummary(filepath.Join(dir, harness.ShrunkDir))
-	if err != nil {
-		return nil
-	}
-	for _, f := range recorded.Failures {
-		if f.Status == known.StatusNew && !f.Follows && !(cases.FailureID{Symptom: f.Symptom}).In(shrunk) {
-			names = append(names, f.Name)
+// failedRunsOf returns the failed runs of lineageOf(dir) whose plans were not edited, and in any case
+// recorded, which is the run in dir. It sets their RunDir, since the directories may have been moved.
+func failedRunsOf(dir string, recorded *harness.Summary) (runs []*harness.Summary) {
+	for _, other := range lineageOf(dir) {
+		s, err := harness.ReadSummary(other)
+		if harness.Absolute(other) == harness.Absolute(dir) {
+			s = new(*recorded)
+		} else if err != nil || s.Edited || s.Verdict != checker.FAIL {
+			continue
 		}
+		s.RunDir = other
+		runs = append(runs, s)
 	}
-	return slices.Compact(names)
+	return runs
 }
 
-// repeatSeed performs a recorded run in simulated time on the build under test. The answer is StillFails if
-// that run has the same failure, and is then in the directory out. Otherwise the answer is zero.
-func (d verifier) repeatSeed(ctx context.Context, recorded *harness.Summary, out string) (cases.Answer, error) {
-	s, err := d.runSeedOf(ctx, recorded, out)
+// answerFor implements Verify. It only finds the case, so that the answer is that for the case's file.
+func (d verifier) answerFor(ctx context.Context, dir string, recorded *harness.Summary) (cases.Answer, error) {
+	runs := failedRunsOf(dir, recorded)
+	c, err := d.caseOf(runs)
 	if err != nil {
 		return cases.Answer{}, err
 	}
-	if s == nil {
-		return cases.Answer{}, nil
+	question := cases.Question{Case: c, Out: filepath.Join(dir, harness.ReplayDir)}
+	passesMax := usefulPassesMax
+	if d.Wall {
+		passesMax = usefulWallPassesMax
 	}
-	isExact := s.TraceHash != "" && s.Reproduces(recorded)
-	if !isExact && !cases.IDOf(recorded).In(s) {
-		return cases.Answer{}, harness.RemoveRun(out)
+	if c.Rate.PassesNeeded() > passesMax && c.Effort < lateCaseBudget {
+		question.Improve = func() (*cases.Case, error) {
+			better, err := d.makeCaseLate(ctx, runs[0].RunDir, runs[0], lateCaseBudget)
+			if err != nil && c.Rate.Failures > 0 && ctx.Err() == nil {
+				d.Console.Line("warning: the run's case seldom fails, and no better one can be made: %v", err)
+			}
+			return better, err
+		}
 	}
-	return cases.Answer{
-		Outcome:    cases.StillFails,
-		Reason:     "the recorded seed had the same failure",
-		Attempts:   1,
-		ProcessorS: s.ProcessorS,
-		Run:        s,
-		IsExact:    isExact,
-	}, nil
+	return d.answer(ctx, question)
 }
 
 // runSeedOf performs a recorded run on the build under test, and writes it to the directory out if it is not
@@ -198,65 +163,83 @@ func (d verifier) runSeedOf(ctx context.Context, recorded *harness.Summary, out 
 	return d.Run(ctx, t.Config)
 }
 
-// copyCase copies the case in one run's directory to another, unless there is none or the other has one
-// that needs no more passes.
-func copyCase(from, to string) error {
+// copyCase saves the case in one run's directory to others, if they and the case exist.
+func copyCase(from string, to ...string) error {
 	path := filepath.Join(from, harness.CaseFile)
-	if !exists(path) || !exists(to) {
+	if !exists(path) {
 		return nil
 	}
 	c, err := cases.Read(path)
-	if err != nil {
-		return err
+	for _, dir := range to {
+		if err == nil && exists(dir) {
+			c, err = saveCase(c, dir)
+		}
 	}
-	_, err = saveCase(c, to)
 	return err
 }
 
-// saveCase writes a case to a run's directory, unless the one that is there needs fewer passes. It returns
-// the case that the directory then has.
+// saveCase writes a case to a run's directory, unless the one that is there needs fewer passes, and does
+// not lack the recorded runs. It returns the case that the directory then has.
 func saveCase(c *cases.Case, dir string) (*cases.Case, error) {
 	path := filepath.Join(dir, harness.CaseFile)
-	if earlier, err := cases.Read(path); err == nil && earlier.Rate.PassesNeeded() < c.Rate.PassesNeeded() {
+	earlier, err := cases.Read(path)
+	isUsable := err == nil && (len(earlier.Recorded) > 0 || len(c.Recorded) == 0)
+	if isUsable && earlier.Rate.PassesNeeded() < c.Rate.PassesNeeded() {
 		earlier.Effort = max(earlier.Effort, c.Effort)
 		c = earlier
 	}
 	return c, c.Write(path)
 }
 
-// caseOf returns the case of the failed run in dir. If it has none or a weak one, caseOf makes it on the
-// recorded build, and saves it. If there is no case and none can be made, it returns the reason as whyMissing,
-// and a case without a rate, which can at least show that the failure remains.
-func (d verifier) caseOf(
-	ctx context.Context, dir string, recorded *harness.Summary,
-) (c *cases.Case, whyMissing, err error) {
-	if path := filepath.Join(dir, harness.CaseFile); exists(path) {
-		if c, err = cases.Read(path); err != nil {
-			return nil, nil, err
-		}
-		passesMax := usefulPassesMax
-		if d.Wall {
-			passesMax = usefulWallPassesMax
-		}
-		if c.Rate.PassesNeeded() <= passesMax || c.Effort >= lateCaseBudget {
-			return c, nil, nil
-		}
+// caseOf returns the case of the runs of failedRunsOf, or a case without a rate if they have none. It
+// adds the runs that the file lacks.
+func (d verifier) caseOf(runs []*harness.Summary) (*cases.Case, error) {
+	c, err := cases.Unmeasured(runs[0], runs[len(runs)-1])
+	if err != nil {
+		return nil, err
 	}
+	d.makePortable(c)
+	for _, s := range runs {
+		path := filepath.Join(s.RunDir, harness.CaseFile)
+		if !exists(path) {
+			continue
+		}
+		saved, err := cases.Read(path)
+		if err != nil {
+			return nil, err
+		}
+		if len(saved.Recorded) == 0 {
+			saved.Terms = c.Terms
+			saved.Untested = c.Untested
+		}
+		for _, r := range c.Recorded {
+			saved.Include(r)
+		}
+		return saved, nil
+	}
+	return c, nil
+}
 
-	made, whyMissing := d.makeCaseLate(ctx, dir, recorded, lateCaseBudget)
-	switch {
-	case ctx.Err() != nil:
-		return nil, nil, ctx.Err()
-	case whyMissing == nil:
-		return made, nil, nil
-	case c != nil:
-		d.Console.Line("warning: the run's case seldom fails, and no better one can be made: %v", whyMissing)
-		return c, nil, nil
-	}
-	c = &cases.Case{Headline: recorded.Headline, Program: builtinSystem(d.Name), Failure: cases.IDOf(recorded)}
-	c.Timeline, err = cases.TimelineOf(recorded)
+// makePortable names the system of a new case, and removes the options that select its build.
+func (d verifier) makePortable(c *cases.Case) {
+	c.Program = builtinSystem(d.Name)
 	c.Wall = d.Wall
-	return c, whyMissing, err
+	c.Options = d.caseOptions(c.Options)
+	for i := range c.Recorded {
+		c.Recorded[i].Config.Options = d.caseOptions(c.Recorded[i].Config.Options)
+	}
+}
+
+// inheritOriginal puts the true original first among the recorded runs of a new case. The run from which
+// the case was made may itself be shrunk, or an attempt of an earlier case.
+func (d verifier) inheritOriginal(c *cases.Case, from *harness.Summary) {
+	earlier, err := d.caseOf(failedRunsOf(from.RunDir, from))
+	if err != nil {
+		return // the new case replaces a damaged one
+	}
+	smallest := c.Recorded[len(c.Recorded)-1]
+	c.Recorded = earlier.Recorded[:1]
+	c.Include(smallest)
 }
 
 // makeCaseLate shrinks the run in dir on its own build unless that has been done, and makes and saves its
@@ -291,6 +274,7 @@ func (d verifier) makeCaseLate(
 			return nil, errors.New("the build that failed no longer repeats the run")
 		}
 		again.Schedule = s.Schedule // a process that has died leaves none
+		again.Build = s.Build
 		return again, nil
 	}
 	original, err := repeat(recorded)
@@ -346,16 +330,17 @@ func (d verifier) makeAndSaveCase(
 			errNoCase, plural(c.Rate.Attempts, "attempt"))
 		return nil, errors.Join(err, noteFruitlessEffort(original.RunDir, budget))
 	}
-	c.Program = builtinSystem(d.Name)
-	c.Options = d.caseOptions(c.Options)
+	d.makePortable(c)
 	c.Effort = budget
-	// The issue of the original run is built from the other, and either may have a better case.
-	dirs := slices.Compact([]string{original.RunDir, small.RunDir, original.RunDir})
+	var dirs []string
+	if original.RunDir != "" {
+		d.inheritOriginal(c, original)
+		// The issue of the original run is built from the others, and any of them may have a better case.
+		dirs = lineageOf(original.RunDir)
+		dirs = slices.Compact(append(dirs, dirs[0]))
+	}
 	d.Console.Line("made a case in %.1fs that fails %v", spent.Seconds(), c.Rate)
 	for _, dir := range dirs {
-		if dir == "" {
-			continue
-		}
 		if c, err = saveCase(c, dir); err != nil {
 			return nil, err
 		}
@@ -370,78 +355,4 @@ func (d verifier) makeAndSaveCase(
 		d.Console.Line("%s", Wrap("the failure depends on "+pause, LineWidth, 2))
 	}
 	return c, nil
-}
-
-// tester returns the tester of cases on the build under test.
-func (d verifier) tester() cases.Tester {
-	return cases.Tester{Runner: d.Runner(), Status: d.Console.Status}
-}
-
-// ask performs the attempts of a case on the build under test; see [cases.Tester.Ask].
-func (d verifier) ask(ctx context.Context, c *cases.Case, out string) (cases.Answer, error) {
-	defer d.Console.Done()
-	timeline, unusable := d.timelineFor(c)
-	if unusable != "" {
-		return cannotTell("%s", unusable), nil
-	}
-	adapted := *c
-	adapted.Timeline = timeline
-	attemptsMax := 0
-	if d.ReplayPath != "" && d.RepeatGiven {
-		attemptsMax = d.Repetitions
-	}
-	return d.tester().Ask(ctx, &adapted, attemptsMax, out)
-}
-
-// cannotTell returns an answer with the outcome CannotTell.
-func cannotTell(format string, args ...any) cases.Answer {
-	return cases.Answer{Outcome: cases.CannotTell, Reason: fmt.Sprintf(format, args...)}
-}
-
-// caseOptions returns the options of a run without those that select a build.
-func (d verifier) caseOptions(options map[string]string) map[string]string {
-	options = maps.Clone(options)
-	maps.DeleteFunc(options, func(name, _ string) bool { return slices.Contains(d.BuildOptions, name) })
-	return options
-}
-
-// timelineFor returns the timeline of a case on the build under test, with the options that the user has
-// overridden. If this driver cannot perform it, timelineFor returns the reason instead.
-func (d verifier) timelineFor(c *cases.Case) (_ cases.Timeline, unusable string) {
-	t := c.Timeline
-	t.Config = d.withUnrecorded(t.Config)
-	t.Known = d.Known
-	t.Options = map[string]string{}
-	maps.Copy(t.Options, c.Options)
-	if c.Wall != d.Wall {
-		kind := "simulated"
-		if c.Wall {
-			kind = "real"
-		}
-		return t, "the case needs " + kind + " time; run it with `ordeal replay`"
-	}
-	for name := range c.Options {
-		if _, isKnown := d.Defaults[name]; !isKnown {
-			return t, "the case uses the unknown option -" + name
-		}
-	}
-
-	for _, name := range slices.Sorted(maps.Keys(d.Defaults)) {
-		want, inCase := c.Options[name]
-		have, inDriver := d.Options[name]
-		isPerRun := d.Executor != nil && slices.Contains(d.RunOptions, name)
-		switch {
-		case slices.Contains(d.BuildOptions, name) || slices.Contains(d.overrides, name):
-			t.Options[name] = have
-			if !inDriver {
-				delete(t.Options, name)
-			}
-		case inCase == inDriver && want == have:
-		case !isPerRun:
-			return t, fmt.Sprintf("the case needs -%s=%s; run it with `ordeal replay`", name, cmp.Or(want, d.Defaults[name]))
-		case !inCase:
-			t.Options[name] = d.Defaults[name]
-		}
-	}
-	return t, ""
 }

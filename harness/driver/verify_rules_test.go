@@ -181,14 +181,14 @@ func TestWhichRunsShowThatAFailureRemains(t *testing.T) {
 		want  string
 		runs  int
 	}{
-		"shrunk run":                {failsWhen("new", isShrunk, "loss"), "still fails: the recorded seed", 1},
-		"attempt":                   {failsWhen("new", isAttempt, "loss"), "still fails: attempt 1", 2},
-		"whole run":                 {failsWhen("new", isWhole, "loss"), "still fails: the recorded seed", 22},
-		"none":                      {fixedBuild(), "fixed: 20 attempts passed", 22},
-		"another":                   {failsWhen("new", isShrunk, "panic"), "fixed", 22},
-		"another, in the whole run": {failsWhen("new", isWhole, "panic"), "fixed", 22},
+		"shrunk run":                {failsWhen("new", isShrunk, "loss"), "still fails: the recorded seed", 2},
+		"attempt":                   {failsWhen("new", isAttempt, "loss"), "still fails: attempt 1", 3},
+		"whole run":                 {failsWhen("new", isWhole, "loss"), "still fails: the recorded seed", 2},
+		"none":                      {fixedBuild(), "fixed: 20 attempts passed", 24},
+		"another":                   {failsWhen("new", isShrunk, "panic"), "had another: panic", 23},
+		"another, in the whole run": {failsWhen("new", isWhole, "panic"), "had another: panic", 23},
 		"another, same build":       {failsWhen("old", isAttempt, "panic"), "cannot tell: the failure did not recur in", 0},
-		"same build":                {failsWhen("old", anyRun), "but the build is unchanged", 22},
+		"same build":                {failsWhen("old", anyRun), "executables and settings are unchanged", 24},
 	} {
 		dir := recordFailure(t, nil, "loss").shrunkTo("old", "loss").withCase(lossCase(40))
 		a := dir.verify(c.build, nil /* old */)
@@ -198,7 +198,7 @@ func TestWhichRunsShowThatAFailureRemains(t *testing.T) {
 		if c.runs > 0 {
 			require.Len(t, c.build.runs, c.runs, name)
 		}
-		require.Equal(t, c.build.name == "old", a.Outcome == cases.CannotTell, name)
+		require.Equal(t, name == "none", a.Outcome == cases.Fixed, name)
 		require.True(t, c.build.runs[0].FailedOnly)
 		require.Equal(t, a.Run != nil, exists(filepath.Join(dir.path, harness.ReplayDir)), name)
 		require.NotEqual(t, "old", c.build.runs[0].Options["bin"], "the recorded build is not selected")
@@ -212,15 +212,22 @@ func TestWhenABuildCountsAsChanged(t *testing.T) {
 	dir := recordFailure(t, nil, "loss").withCase(lossCase(40))
 	same := failsWhen("old", anyRun)
 	d := dir.driver(same, nil /* old */)
-	d.overrides = []string{"sync"}
+	d.given = []string{"sync"}
+	d.Options = map[string]string{"sync": "never"}
 	a, err := d.Verify(t.Context(), dir.path)
 	require.NoError(t, err)
 	require.Equal(t, cases.Fixed, a.Outcome)
-	require.Len(t, same.runs, 21, "the whole run is repeated only once")
+	require.Len(t, same.runs, 23, "three runs have the original load")
 
 	same = failsWhen("old", anyRun)
-	require.Equal(t, cases.Fixed, recordFailure(t, inRealTime, "loss").withCase(lossCase(40)).verify(same, nil).Outcome)
-	require.Len(t, same.runs, 20, "a seed means little in real time")
+	wall := recordFailure(t, inRealTime, "loss").shrunkTo("old", "loss").withCase(lossCase(40))
+	require.Regexp(t, "^fixed: .*assumes one in a script", wall.verify(same, nil /* old */).String())
+	require.Len(t, same.runs, 23, "a shrunk seed means little in real time")
+	d = wall.driver(same, nil /* old */)
+	d.Build.Terms = new(harness.Terms) // the system depends on nothing else
+	a, err = d.Verify(t.Context(), wall.path)
+	require.NoError(t, err)
+	require.Equal(t, cases.CannotTell, a.Outcome)
 	require.Equal(t, cases.StillFails, dir.verify(failsWhen("old", isAttempt, "loss"), nil /* old */).Outcome)
 }
 
@@ -430,9 +437,9 @@ func TestSeedProvesNothingWithoutATrace(t *testing.T) {
 	require.NoError(t, err)
 	recorded.TraceHash = "" // the process has died
 	d := driverOf(failsWhen("new", anyRun, "panic"))
-	a, err := d.verifier().repeatSeed(t.Context(), recorded, t.TempDir())
+	a, err := d.verifier().answerFor(t.Context(), recorded.RunDir, recorded)
 	require.NoError(t, err)
-	require.Zero(t, a)
+	require.Equal(t, cases.CannotTell, a.Outcome)
 
 	d.Wall = true
 	recorded.Config.Wall = true
@@ -457,4 +464,46 @@ func TestCaseHasTheRecordedPlanAndIsInTheReport(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(dir.path, harness.ReportFile))
 	require.NoError(t, err)
 	require.Contains(t, string(page), made.Rate.String())
+}
+
+func TestAllPathsGiveOneAnswer(t *testing.T) {
+	t.Parallel()
+	dir := recordFailure(t, nil, "loss").shrunkTo("old", "loss")
+	shrunk := filepath.Join(dir.path, harness.ShrunkDir)
+	// The case has the original run even if it is made of the shrunk one.
+	require.NoError(t, driverOf(failsWhen("old", anyRun, "loss")).EnsureCase(t.Context(), shrunk))
+	alone := t.TempDir()
+	require.NoError(t, os.CopyFS(alone, os.DirFS(shrunk)))
+	isLargeAttempt := func(c harness.Config) bool { return isAttempt(c) && c.Clients > 1 }
+	for _, c := range []struct {
+		build *scriptedBuild
+		// option is overridden, unless it is "".
+		option string
+		want   string
+	}{
+		{fixedBuild(), "", "^fixed"},
+		{failsWhen("new", isWhole, "loss"), "", "^still fails"},
+		{failsWhen("new", isShrunk, "loss"), "", "^still fails"},
+		{failsWhen("new", isLargeAttempt, "loss"), "", "^still fails"},
+		{failsWhen("old", anyRun), "", "^cannot tell.* unchanged"},
+		{failsWhen("old", anyRun), "bin", "^cannot tell.* unchanged"},
+		{failsWhen("old", anyRun), "sync", "^fixed"},
+		{fixedBuild(), "size", "^cannot tell.* -size differs"},
+	} {
+		d := driverOf(c.build)
+		d.TestOptions = []string{"size"}
+		if c.option != "" {
+			d.given = []string{c.option}
+			d.Options = map[string]string{c.option: "other"}
+		}
+		ofFile, err := d.verifier().ask(t.Context(), dir.readCase(""), "" /* out */)
+		require.NoError(t, err)
+		require.Regexp(t, c.want, ofFile.String())
+		for _, path := range []string{dir.path, shrunk, alone} {
+			a, err := d.Verify(t.Context(), path)
+			require.NoError(t, err)
+			require.Equal(t, ofFile.String(), a.String(), path)
+			require.True(t, path == alone || ofFile.ProcessorS == a.ProcessorS, "no run is repeated twice")
+		}
+	}
 }

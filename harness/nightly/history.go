@@ -17,9 +17,9 @@ import (
 )
 
 // A finding is new in the nightly run in which it first occurs, and seen before in later ones. It
-// is marked fixed when its case no longer fails (verifyExamples), or when it has not occurred for long
-// enough (expireFindings). One replay that passes shows nothing, because any change of the code can make a
-// seed miss its bug. A fixed failure that occurs again is a regression.
+// is marked fixed when its case no longer fails (verifyExamples), and closed when it has not occurred
+// for long enough (expireFindings). One replay that passes shows nothing, because any change of the
+// code can make a seed miss its bug. A fixed failure that occurs again is a regression.
 
 const (
 	// verifiedMax bounds the number of examples that are checked when a nightly run starts.
@@ -72,7 +72,7 @@ func (s *shard) reopen(f *driver.Finding, revision string) {
 	h.Fixed = ""
 }
 
-// expireFindings marks the findings that have not occurred for long enough as fixed.
+// expireFindings marks the findings that have not occurred for long enough as closed.
 func (s *shard) expireFindings() {
 	for _, f := range s.Findings {
 		h := &f.History
@@ -85,6 +85,7 @@ func (s *shard) expireFindings() {
 		rate := cases.Rate{Failures: f.Runs, Attempts: f.Runs * h.Gap}
 		if !isBug(f) || since >= rate.PassesNeeded() {
 			h.Fixed = fmt.Sprintf("not seen in the last %d runs (it took %d runs to find)", since, h.Gap)
+			h.Unproven = true
 			h.Unsure = ""
 		}
 	}
@@ -131,6 +132,7 @@ func (s *shard) applyAnswer(f *driver.Finding, a cases.Answer) {
 	switch {
 	case a.NowKnown != "":
 		h.Fixed = cmp.Or(h.Fixed, fmt.Sprintf("the failure of its saved run is now %s", a.NowKnown))
+		h.Unproven = true
 	case a.Outcome == cases.StillFails:
 		if f.IsFixed() {
 			s.reopen(f, a.Run.Revision)
@@ -139,6 +141,7 @@ func (s *shard) applyAnswer(f *driver.Finding, a cases.Answer) {
 	case f.IsFixed():
 	case a.Outcome == cases.Fixed:
 		h.Fixed = a.Reason
+		h.Unproven = false
 	default:
 		h.Unsure = a.Reason
 	}

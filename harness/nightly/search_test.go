@@ -54,6 +54,7 @@ func TestFindingThatBecomesKnownNoLongerFails(t *testing.T) {
 	s.main(cli.ExitFail, "-runs=1")
 	s.main(cli.ExitOK, "-runs=1 -known=stale")
 	require.Equal(t, "the failure of its saved run is now known", s.report().Findings[0].History.Fixed)
+	require.Equal(t, "closed", s.report().Findings[0].Label())
 }
 
 // TestRunWithoutFaultsComesFirst checks that its failure ends a nightly run, and that the next one

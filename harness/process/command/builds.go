@@ -37,7 +37,7 @@ type buildSetup struct {
 
 // describeBuild returns the files and settings that are needed to repeat a run of the command later.
 func (c *command) describeBuild() harness.Build {
-	var b harness.Build
+	b := harness.Build{Terms: c.describeTerms()}
 	add := func(path string, needed bool) {
 		// A system may be installed in a directory, or have no executable of its own.
 		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
@@ -54,11 +54,15 @@ func (c *command) describeBuild() harness.Build {
 	if c.Upgrade != nil {
 		addAll(c.Upgrade.Settings)
 	}
+	ofSystem := len(b.Files)
 	if c.simulated {
 		add(c.guest, true /* needed */)
 	}
 	add(driver.OwnExecutable(), false /* needed */)
 	add(c.invocation.File, false /* needed */)
+	for i := ofSystem; i < len(b.Files); i++ {
+		b.Files[i].OfTest = c.invocation.File != "" // otherwise this program configures the system
+	}
 
 	b.Setup, _ = json.Marshal(buildSetup{ // cannot fail
 		Settings:  c.Settings,

@@ -155,6 +155,7 @@ func (c *command) offerBuilds(d *cli.Command, box *sandbox.Sandbox) {
 		return c.openBuild(box, b, paths)
 	}
 	d.BuildOptions = []string{"bin"}
+	d.TestOptions = testOptions
 	if c.simulated {
 		d.RunOptions = simrun.RunOptions
 		d.Captures = true

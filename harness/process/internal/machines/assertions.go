@@ -145,11 +145,14 @@ func (f *assertionsFile) read() {
 // held.
 //
 // A Sometimes assertion counts only when its condition holds, because its purpose is to show that a
-// run has reached a state.
+// run has reached a state. An Unreachable assertion has no count, because no correct run exercises it.
 func recordAssertion(m *Machine, a *assertion) {
-	m.assertions[a.Message] += 0 // a declared assertion is listed even if it is never reached
-	if a.Hit && (a.Condition || a.Type != "sometimes") {
+	switch {
+	case a.Display == "Unreachable":
+	case a.Hit && (a.Condition || a.Type != "sometimes"):
 		m.assertions[a.Message]++
+	default:
+		m.assertions[a.Message] += 0 // a declared assertion is listed even if it is never reached
 	}
 	if !a.failed() {
 		return

@@ -292,9 +292,7 @@ func TestAssertions(t *testing.T) {
 	}
 	require.Equal(t, []count{
 		{title: `assertion "broken"`, times: 2},
-		{title: `assertion "declared"`, times: 0},
 		{title: `assertion "held"`, times: 2},
 		{title: `assertion "not yet"`, times: 0},
-		{title: `assertion "reached"`, times: 2},
 	}, counts)
 }

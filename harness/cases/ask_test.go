@@ -1,0 +1,192 @@
+package cases
+
+import (
+	"context"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/checker/availability"
+	"ordeal/harness"
+	"ordeal/harness/known"
+	"ordeal/world"
+)
+
+// auditedRun returns a run that has passed the check "audit", with its property "loss".
+func auditedRun(c harness.Config) *harness.Summary {
+	return &harness.Summary{
+		Config:    c,
+		Verdict:   checker.OK,
+		VirtualS:  10,
+		Stages:    []harness.Stage{{Name: "audit"}},
+		Due:       []checker.DueCheck{{Name: "audit", State: checker.Passed}},
+		Checks:    []checker.CheckCount{{Property: checker.Property{Title: "loss"}, Times: 1}},
+		Successes: map[checker.OpKind]int{checker.Put: 9, checker.Delete: 1, checker.Scan: 0},
+	}
+}
+
+// addFailure fails a run.
+func addFailure(s *harness.Summary, name string, status known.Status) {
+	s.Verdict = checker.FAIL
+	s.Failures = append(s.Failures, known.Failure{Name: name, Symptom: name, Check: name, Status: status})
+}
+
+// lose fails the audit of a run.
+func lose(s *harness.Summary) {
+	addFailure(s, "loss", known.StatusNew)
+	s.Due[0].State = checker.Violated
+	s.Times.Failure = world.Time(5 * time.Second)
+}
+
+// auditedBuild is an Executor that changes the result of auditedRun.
+type auditedBuild func(*harness.Summary)
+
+// Run implements harness.Executor.
+func (change auditedBuild) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+	s := auditedRun(c)
+	change(s)
+	return s, nil
+}
+
+// when returns a build that changes only some runs.
+func (change auditedBuild) when(condition func(harness.Config) bool) auditedBuild {
+	return func(s *harness.Summary) {
+		if condition(s.Config) {
+			change(s)
+		}
+	}
+}
+
+// auditedCase returns a case that was read from its file. Its run was shrunk to one client, and has
+// lost a second failure.
+func auditedCase(t *testing.T) *Case {
+	original := auditedRun(harness.Config{}.WithDefaults())
+	small := auditedRun(harness.Config{Clients: 1}.WithDefaults())
+	for _, s := range []*harness.Summary{original, small} {
+		lose(s)
+		s.Consistency = "serializable"
+	}
+	addFailure(original, "leak", known.StatusNew)
+	c, _, err := testerOf(auditedBuild(lose)).Make(t.Context(), original, small, time.Minute)
+	require.NoError(t, err)
+	path := filepath.Join(t.TempDir(), "case.yaml")
+	require.NoError(t, c.Write(path))
+	c, err = Read(path)
+	require.NoError(t, err)
+	return c
+}
+
+func TestFixedNeedsTheCheckAndTheOriginalLoad(t *testing.T) {
+	t.Parallel()
+	type run = *harness.Summary
+	isLarge := func(c harness.Config) bool { return c.Clients > 1 }
+	isSmall := func(c harness.Config) bool { return c.Clients == 1 }
+	isLargeAttempt := func(c harness.Config) bool { return c.Clients > 1 && c.SecondSeed != 0 }
+	isStrict := func(c harness.Config) bool { return c.Consistency == "serializable" }
+	skip := func(s run) { s.Due[0] = checker.DueCheck{Name: "audit", State: checker.NotExercised, Reason: "why"} }
+	refuse := func(s run) { s.Successes[checker.Delete] = 0 }
+	leak := func(s run) { addFailure(s, "leak", known.StatusNew) }
+	cutShort := func(s run) { s.Due = append(s.Due, checker.DueCheck{State: checker.Unfinished}) }
+	asked := auditedCase(t)
+	for name, c := range map[string]struct {
+		change auditedBuild
+		when   func(harness.Config) bool
+		want   string
+	}{
+		"fix":               {func(run) {}, isLarge, "^fixed: 20 attempts .* 3 runs with the original load .*: leak$"},
+		"moved threshold":   {lose, isLarge, "^still fails: the recorded seed"},
+		"lucky seed":        {lose, isLargeAttempt, "^still fails: an attempt with the original load"},
+		"weaker isolation":  {lose, isStrict, "^still fails"},
+		"muted property":    {func(s run) { s.Checks = nil }, isSmall, `^cannot.* 60 did not exercise the check "loss"`},
+		"idle property":     {func(s run) { s.Checks[0].Times = 0 }, isSmall, `^cannot.* exercise the check "loss"`},
+		"removed check":     {func(s run) { s.Due = nil }, isSmall, `^cannot.* did not pass the check "audit"`},
+		"skipped check":     {skip, isSmall, `^cannot.* "audit" \(why\)`},
+		"skipped with load": {skip, isLarge, "^cannot.* only 0 of 15 runs with the original load"},
+		"refused request":   {refuse, isLarge, "^cannot.* had no successful delete"},
+		"rightly refused":   {refuse, isSmall, "^fixed"},
+		"lost request":      {func(s run) { delete(s.Successes, checker.Scan) }, isLarge, "^cannot.* had no scan"},
+		"new rule":          {func(s run) { addFailure(s, "loss", known.StatusKnown) }, isLarge, `^cannot.*loss \(known`},
+		"new failure":       {func(s run) { addFailure(s, "gap", known.StatusNew) }, isLarge, "^cannot.* another: gap"},
+		"second bug":        {leak, isLarge, "^fixed"},
+		"early end":         {func(s run) { leak(s); s.VirtualS = 4 }, isLarge, "^cannot.* 15 failed with leak"},
+		"omitted checks":    {func(s run) { leak(s); cutShort(s) }, isLarge, "^cannot.* 15 failed with leak"},
+	} {
+		a, err := testerOf(c.change.when(c.when)).Ask(t.Context(), Question{Case: asked})
+		require.NoError(t, err, name)
+		require.Regexp(t, c.want, a.String(), name)
+	}
+}
+
+func TestOnlyAnOutageUnderAFaultNeedsATestedFailover(t *testing.T) {
+	t.Parallel()
+	s := &harness.Summary{Checks: []checker.CheckCount{{Property: availability.Recovery, Times: 1}}}
+	outage := Check{Property: availability.Majority.Title, Counted: true}
+	c := lossCase()
+	c.Needs = []string{anySuccess}
+	require.Empty(t, c.demandOf(s, outage).missedBy(s))
+	c.Needs = append(c.Needs, "kill store(1)")
+	require.NotEmpty(t, c.demandOf(s, outage).missedBy(s))
+}
+
+func TestOriginalSeedIsAnnouncedFirst(t *testing.T) {
+	t.Parallel()
+	var events []string
+	tester := testerOf(auditedBuild(func(*harness.Summary) { events = append(events, "run") }))
+	tester.Announce = func(text string) { events = append(events, text) }
+	_, err := tester.Ask(t.Context(), Question{Case: auditedCase(t)})
+	require.NoError(t, err)
+	require.Equal(t, []string{"run", "the original run, register seed 1, passed"}, events[:2])
+}
+
+func TestOldCaseSaysWhatItLacks(t *testing.T) {
+	t.Parallel()
+	a, err := testerOf(auditedBuild(func(*harness.Summary) {})).Ask(t.Context(), Question{Case: lossCase()})
+	require.NoError(t, err)
+	require.Regexp(t, "^fixed: .* version 1 lacks the original run", a.String())
+
+	idle := auditedBuild(func(s *harness.Summary) { s.Checks[0].Times = 0 })
+	a, err = testerOf(idle).Ask(t.Context(), Question{Case: lossCase()})
+	require.NoError(t, err)
+	require.Equal(t, CannotTell, a.Outcome)
+}
+
+func TestWeakerTestShowsNoFix(t *testing.T) {
+	t.Parallel()
+	type terms = *harness.Terms
+	termsOf := func(executable string) terms {
+		return &harness.Terms{
+			System: map[string]string{"executable": executable},
+			Checks: map[string]string{"views.a": "1"},
+			Limits: map[string]time.Duration{"election": time.Second},
+			Stress: map[string]int{"value_bytes": 100},
+		}
+	}
+	asked := auditedCase(t)
+	asked.Terms = termsOf("old")
+	for _, c := range []struct {
+		change     func(terms)
+		isAbsolute bool
+		want       string
+	}{
+		{func(terms) {}, false, "^fixed"},
+		{func(t terms) { t.System["executable"] = "old" }, false, "^cannot.* are unchanged"},
+		{func(t terms) { t.Checks["views.b"] = "1" }, false, "^fixed"},
+		{func(t terms) { t.Checks["views.a"] = "2" }, false, "^cannot.* views.a no longer declares"},
+		{func(t terms) { t.Checks = nil }, true, "^fixed"},
+		{func(t terms) { t.Limits["election"] /= 2 }, false, "^fixed"},
+		{func(t terms) { t.Limits["election"] *= 2 }, false, "^cannot.* election was raised from 1s to 2s"},
+		{func(t terms) { t.Stress["value_bytes"]++ }, true, "^fixed"},
+		{func(t terms) { t.Stress["value_bytes"]-- }, true, "^cannot.* value_bytes was removed or lowered"},
+	} {
+		now := termsOf("new")
+		c.change(now)
+		asked.Check.Absolute = c.isAbsolute
+		question := Question{Case: asked, Changes: asked.ChangesTo(now)}
+		a, err := testerOf(auditedBuild(func(*harness.Summary) {})).Ask(t.Context(), question)
+		require.NoError(t, err)
+		require.Regexp(t, c.want, a.String())
+	}
+}

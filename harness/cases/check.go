@@ -1,0 +1,94 @@
+package cases
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"ordeal/checker"
+	"ordeal/checker/availability"
+	"ordeal/harness"
+	"ordeal/internal/xslices"
+)
+
+// Check identifies the check that has found a failure. A run without that failure is evidence of a
+// fix only if it has exercised, enforced and passed this check.
+type Check struct {
+	// Property is the title of the violated property, or known.Failure.Check if there is none.
+	Property string `json:"property,omitempty"`
+	// Counted is set if Summary.Checks has listed Property. Some properties, such as the absence of
+	// crashes, are watched throughout a run and have no count.
+	Counted bool `json:"counted,omitempty"`
+	// Due names the entries of Summary.Due that have failed.
+	Due []string `json:"due,omitempty"`
+	// Absolute is set for a crash and for an anomaly of a history. No time limit and no declared
+	// check has a part in such a verdict.
+	Absolute bool `json:"absolute,omitempty"`
+}
+
+// checkOf returns the check that has found one of the failures of a run.
+func checkOf(s *harness.Summary, id FailureID) Check {
+	f, _ := id.find(s)
+	c := Check{Property: f.Check}
+	_, c.Counted = timesChecked(s, f.Check)
+	for _, due := range s.Due {
+		// Some checks without a stage are listed only if they fail.
+		hasStage := slices.ContainsFunc(s.Stages, func(stage harness.Stage) bool { return stage.Name == due.Name })
+		if due.State == checker.Violated && (hasStage || due.Name == harness.HistoryChecks) {
+			c.Due = append(c.Due, due.Name)
+		}
+	}
+	c.Absolute = !id.Stuck && (s.Stack != "" || slices.Contains(c.Due, harness.HistoryChecks))
+	return c
+}
+
+// commonWith returns the demands that the checks of two failed runs share.
+func (c Check) commonWith(other Check) Check {
+	c.Due = xslices.Filter(c.Due, func(name string) bool { return slices.Contains(other.Due, name) })
+	c.Absolute = c.Absolute && other.Absolute
+	return c
+}
+
+// timesChecked returns how often a run has evaluated a property, and whether it lists the property.
+func timesChecked(s *harness.Summary, title string) (times uint64, isListed bool) {
+	for _, count := range s.Checks {
+		if count.Title == title {
+			times += count.Times
+			isListed = true
+		}
+	}
+	return times, isListed
+}
+
+// demandOf returns what a run must pass, given the check that has failed in runs like it.
+//
+// In a run with faults, availability.Majority counts only the requests that have tested a failover. An
+// outage that needs no fault is also ruled out by the requests that were served after the faults.
+func (c *Case) demandOf(s *harness.Summary, failed Check) Check {
+	failed.Property = cmp.Or(failed.Property, c.Failure.Symptom) // version 1 has only the symptom
+	needsFault := slices.ContainsFunc(c.Needs, func(need string) bool { return need != anySuccess })
+	served, _ := timesChecked(s, availability.Recovery.Title)
+	if failed.Property == availability.Majority.Title && !needsFault && c.Rate.Failures > 0 && served > 0 {
+		failed.Property = availability.Recovery.Title
+	}
+	return failed
+}
+
+// missedBy returns "" if a run has passed the check. Otherwise it returns a phrase that can follow a
+// number of attempts, such as `did not exercise the check "replicas diverged"`.
+func (c Check) missedBy(s *harness.Summary) string {
+	for _, name := range c.Due {
+		due := xslices.Find(s.Due, func(due checker.DueCheck) bool { return due.Name == name })
+		switch {
+		case due.State == checker.Passed:
+		case due.Reason != "":
+			return fmt.Sprintf("did not exercise the check %q (%s)", name, due.Reason)
+		default:
+			return fmt.Sprintf("did not pass the check %q", name)
+		}
+	}
+	if times, isListed := timesChecked(s, c.Property); times == 0 && (isListed || c.Counted) {
+		return fmt.Sprintf("did not exercise the check %q", c.Property)
+	}
+	return ""
+}

@@ -1,0 +1,118 @@
+package cases
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/known"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+)
+
+// Recorded is a run that has had the failure of a case. Unlike a Timeline, it is complete, and
+// repeats exactly on a build that behaves like its own.
+type Recorded struct {
+	// Config has the run's plan and settings, because a seed may generate others on another build.
+	Config harness.Config `json:"config"`
+	// Check is the check that has failed.
+	Check Check `json:"check"`
+	// Requests is the result of requestsOf.
+	Requests []string `json:"requests,omitempty"`
+	// FailedAtS is the time of the failure on the run's clock, in seconds.
+	FailedAtS float64 `json:"failed_at_s,omitempty"`
+	// Unfinished is the number of checks that the failure has prevented.
+	Unfinished int `json:"unfinished,omitempty"`
+	// TraceHash, HistoryHash and Kind are those of the run's summary.
+	TraceHash   string `json:"trace_hash,omitempty"`
+	HistoryHash string `json:"history_hash,omitempty"`
+	Kind        string `json:"kind,omitempty"`
+}
+
+// RecordOf returns the record of a failed run.
+func RecordOf(s *harness.Summary) Recorded {
+	c := s.Config.WithoutFiles()
+	if s.Schedule != "" { // a process that has died may leave none
+		c = c.WithSchedule(s.Schedule)
+	}
+	c.Known = nil
+	c.Observe = false
+	c.ListMessages = false
+	pinChoices(&c, s)
+	if c.Script != nil {
+		script := *c.Script
+		script.Lines = slices.Clone(script.Lines)
+		for i := range script.Lines {
+			script.Lines[i].Result = workloads.CallResult{}
+		}
+		c.Script = &script
+	}
+	return Recorded{
+		Config:      c,
+		Check:       checkOf(s, IDOf(s)),
+		Requests:    requestsOf(s),
+		FailedAtS:   s.FailureTime().Seconds(),
+		Unfinished:  countUnfinished(s),
+		TraceHash:   s.TraceHash,
+		HistoryHash: s.HistoryHash,
+		Kind:        s.Kind,
+	}
+}
+
+// pinChoices adds to c what the run s has left to its system. Another build may offer other settings,
+// or declare a weaker isolation level.
+func pinChoices(c *harness.Config, s *harness.Summary) {
+	c.Settings = s.Settings
+	c.Consistency = cmp.Or(c.Consistency, s.Consistency)
+}
+
+// requestsOf names the kinds of operations that a run has sent, and those that have succeeded.
+func requestsOf(s *harness.Summary) (names []string) {
+	for _, kind := range slices.Sorted(maps.Keys(s.Successes)) {
+		names = append(names, string(kind))
+		if s.Successes[kind] > 0 {
+			names = append(names, "successful "+string(kind))
+		}
+	}
+	return names
+}
+
+// countUnfinished returns the number of checks without a result.
+func countUnfinished(s *harness.Summary) int {
+	return xslices.Count(s.Due, func(c checker.DueCheck) bool { return c.State == checker.Unfinished })
+}
+
+// isOutlastedBy reports whether s has failed only other checks, and has got at least as far as the
+// recorded run. A system with two bugs may fail every run with the original load.
+func (r Recorded) isOutlastedBy(s *harness.Summary) bool {
+	isOwn := func(f known.Failure) bool { return f.Check == r.Check.Property }
+	isAsLong := s.VirtualS > r.FailedAtS && countUnfinished(s) <= r.Unfinished
+	return s.Verdict == checker.FAIL && isAsLong && !slices.ContainsFunc(failuresOf(s), isOwn)
+}
+
+// isRepeatedBy reports whether s has taken the same course as the recorded run, and has failed.
+func (r Recorded) isRepeatedBy(s *harness.Summary) bool {
+	recorded := harness.Summary{Verdict: checker.FAIL, TraceHash: r.TraceHash, HistoryHash: r.HistoryHash, Kind: r.Kind}
+	return s.TraceHash != "" && s.Reproduces(&recorded)
+}
+
+// timeline returns the whole run, including what has followed its failure. A change may only have
+// postponed that failure.
+func (r Recorded) timeline() (Timeline, error) {
+	plan, err := nemesis.ParsePlan(r.Config.Schedule)
+	t := Timeline{Config: r.Config, Plan: plan}
+	t.Schedule = ""
+	t.CutAt = 0
+	return t, err
+}
+
+// Include appends a run to c.Recorded, unless it is there.
+func (c *Case) Include(r Recorded) {
+	isSame := func(other Recorded) bool { return other.Config.Fingerprint() == r.Config.Fingerprint() }
+	if !slices.ContainsFunc(c.Recorded, isSame) {
+		c.Recorded = append(slices.Clip(c.Recorded), r)
+	}
+}
