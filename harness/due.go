@@ -16,12 +16,14 @@ import (
 
 // Names of the checks that the harness performs for every system to which they apply.
 const (
-	historyCheck    = HistoryChecks
-	incidentsCheck  = "crashes and assertions"
-	recoveryCheck   = "healing before the steps"
-	healingCheck    = "healing"
-	upgradeCheck    = "completion of the upgrade"
-	finalReadsCheck = "final reads"
+	historyCheck      = HistoryChecks
+	incidentsCheck    = "crashes and assertions"
+	recoveryCheck     = "healing before the steps"
+	healingCheck      = "healing"
+	upgradeCheck      = "completion of the upgrade"
+	finalReadsCheck   = "final reads"
+	finalProbesCheck  = "final probes"
+	availabilityCheck = "availability"
 )
 
 // notReached is the reason of a check that has not begun.

@@ -83,7 +83,7 @@ func TestUnfinishedCheckIsInconclusive(t *testing.T) {
 		"comparison":         "comparison: out of luck",
 		"hangs":              "comparison: no result within 1m0s",
 		"claims a violation": "own: the run ended before it",
-		"ends early":         "final reads, comparison, own: the run ended before it",
+		"ends early":         "final reads, final probes, comparison, own: the run ended before it",
 	} {
 		s := runWithFlaw(t, flaw, harness.Config{})
 		require.Equal(t, checker.INCONCLUSIVE, s.Verdict, flaw)
@@ -94,11 +94,11 @@ func TestUnfinishedCheckIsInconclusive(t *testing.T) {
 
 func TestCheckThatDoesNotApplyIsNotDue(t *testing.T) {
 	t.Parallel()
-	const early = "passed: history, healing, audit, final reads, comparison"
+	const early = "passed: history, availability, healing, audit, final reads, final probes, comparison"
 	for flaw, want := range map[string]string{
 		"none":         early + ", own",
 		"inapplicable": early + "\nnot exercised: own (no spare node)",
-		"comparison":   "passed: history", // without healing
+		"comparison":   "passed: history, availability", // without healing
 	} {
 		s := runWithFlaw(t, flaw, harness.Config{Unhealed: flaw == "comparison"})
 		require.Equal(t, checker.OK, s.Verdict, flaw)

@@ -78,5 +78,5 @@ func ExampleExtender() {
 	// Output:
 	// OK
 	// power-cycle: briefly cuts the power of a server
-	// passed: history, healing, final reads, power-cycle, all servers are up
+	// passed: history, availability, healing, final reads, final probes, power-cycle, all servers are up
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/checker/availability"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -36,7 +37,7 @@ type Extension struct {
 	// design, or needs a silent system.
 	Load Phase
 	// Healed begins once all faults have been healed. The clients continue to its end, unless
-	// Handle.StopClients stops them. The final reads follow, and so test the effect of its steps.
+	// Handle.StopClients stops them. The final reads and probes follow, and so test its steps.
 	Healed Phase
 	// Quiet follows the final reads. Its checks are skipped once the run has a violation, because
 	// they would mostly find its consequences.
@@ -44,6 +45,9 @@ type Extension struct {
 	// Stopped follows the stop of the system and the check of the history. Every run reaches it.
 	Stopped []Check
 
+	// Availability returns what the system promises, and its excuses so far. It must not block, and is
+	// also called after the system has stopped. Without it, the system promises only to recover.
+	Availability func() Availability
 	// Monitor checks the system continuously.
 	Monitor Monitor
 	// Revise is called once the plan has been generated or parsed, and may change a generated one. An
@@ -218,16 +222,14 @@ func (h *Handle) Upgrade(step *StepRun) error {
 // Violate fails the run. If v.At is 0, the violation occurs at the current time.
 func (h *Handle) Violate(v *checker.Violation) { h.player.verdict.add(v) }
 
-// NameOutages is for a check of the system that has found it unavailable, and has then tried to read
-// keys throughout the key space. It puts the unreadable ranges at the start of v's message, in the words
-// of the final reads. began is the time at which the check began.
-func (h *Handle) NameOutages(v *checker.Violation, began world.Time, reads workloads.FinalProgress) {
-	reader := &finalReader{began: began, progress: reads, history: h.player.record.main().recs}
-	if outages := findOutages([]*finalReader{reader}, keyRegionsOf(h.player.env.target)); len(outages) > 0 {
-		v.Prefix("%s; ", describeOutages(outages))
-		dateOutages(v, outages)
-	}
-}
+// Probe is for the phase Quiet. It sends each kind of request of the workloads through each node and to each
+// shard, as the run does after its final reads, and repeats those that fail. The requests are recorded, and
+// use new keys, so the system may have lost data by design. The result is that of a check.
+func (h *Handle) Probe() error { return h.player.judge.probeQuietSystem() }
+
+// JudgeAvailability checks the availability in the run so far, and reports a violation. It is for a check
+// that repeats the requests of Availability.Histories, and must not be called from a proc.
+func (h *Handle) JudgeAvailability() availability.Result { return h.player.judge.checkSoFar() }
 
 // Violated reports whether the run has a violation so far.
 func (h *Handle) Violated() bool { return h.player.verdict.violated() }

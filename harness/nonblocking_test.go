@@ -3,6 +3,7 @@ package harness_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,8 +40,8 @@ func TestNonblockingClientsStop(t *testing.T) {
 		cfg.Knobs.FinalWithin = 100 * time.Millisecond
 		r, err := harness.Run(cfg)
 		require.NoError(t, err)
-		require.Equal(t, checker.FAIL, r.Verdict)
-		require.Contains(t, r.Err().Error(), "cannot be read")
-		require.Regexp(t, `unreadable: .*key.* since [\d.]+ .?s \(never served\)`, r.Headline)
+		require.Equal(t, checker.INCONCLUSIVE, r.Verdict, "nothing shows that the requests are valid")
+		require.Contains(t, strings.Join(r.Reasons, "\n"), "cannot be read")
+		require.Regexp(t, `only 0 of .* "out of order"`, r.Reasons)
 	}
 }

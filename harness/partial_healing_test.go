@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/checker/availability"
 	"ordeal/harness"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -34,9 +35,8 @@ const (
 
 // replicated is a system whose servers share their data in memory. Any of them serves while it is up.
 type replicated struct {
-	quirk quirk
-	// undeclared is Availability.Undeclared.
-	undeclared string
+	quirk    quirk
+	failover availability.Failover
 
 	world *sim.World
 	data  map[string]string
@@ -74,10 +74,13 @@ func (s *replicated) Start(testbed *harness.Testbed) error {
 func (s *replicated) Extend(*harness.Handle) harness.Extension {
 	kind := harness.PartialHealingStep
 	kind.Run = func(step *harness.StepRun) error {
-		promise := harness.Availability{Limit: 2 * time.Second, SyncDelay: 40 * time.Millisecond, Undeclared: s.undeclared}
-		return step.HealPartially(promise)
+		return step.HealPartially(harness.PartialHealing{SyncDelay: 40 * time.Millisecond})
 	}
-	return harness.Extension{Load: harness.Phase{harness.Steps{kind}}}
+	declare := func() harness.Availability {
+		promise := availability.Promise{Limit: 2 * time.Second, Recovery: 3 * time.Second, Failover: s.failover}
+		return harness.Availability{Promise: promise, Advice: "Declare election."}
+	}
+	return harness.Extension{Load: harness.Phase{harness.Steps{kind}}, Availability: declare}
 }
 
 func (s *replicated) Leader() world.NodeID {
@@ -166,18 +169,18 @@ func TestPartialHealing(t *testing.T) {
 		writesNeedAll:    "healthy majority does not serve",
 		noticesLate:      "healthy majority does not serve",
 		ignoresTransfers: "leader transfers keep failing",
-		fillsUpForever:   "almost no operation succeeded", // the minority is not the cause
+		fillsUpForever:   "healthy majority does not serve",
 	} {
 		s := healPartially(t, &replicated{quirk: q}, "" /* out */)
 		require.Equal(t, want, s.Kind, "%s: %v", q, s.Reasons)
 	}
 }
 
-func TestMissedLimitOnlyWarnsUnlessDeclared(t *testing.T) {
+func TestMissedLimitIsInconclusiveUnlessDeclared(t *testing.T) {
 	t.Parallel()
-	s := healPartially(t, &replicated{quirk: writesNeedAll, undeclared: "Declare election."}, "" /* out */)
-	require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
-	require.Regexp(t, `^healthy majority does not serve: no writes succeeded .* n\d was down.* Declare election\.$`, s.Warnings[0])
+	s := healPartially(t, &replicated{quirk: writesNeedAll, failover: availability.Undeclared}, "" /* out */)
+	require.Equal(t, checker.INCONCLUSIVE, s.Verdict, "%v", s.Reasons)
+	require.Regexp(t, `no put .* succeeded .* n\d was down.* Declare election\.$`, s.Reasons[0])
 }
 
 func TestOutagesAreReportedWithTheirFaults(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 // Time limits for a healed system, on the run's clock.
 const (
-	// RecoveryTimeout is the time after healing within which every key must be readable.
+	// RecoveryTimeout is the time after healing within which a system must serve again.
 	RecoveryTimeout = 30 * time.Second
 	// drainTimeout bounds the wait for the clients, and for the nemesis, to finish.
 	drainTimeout = 30 * time.Second
@@ -44,6 +44,7 @@ type player struct {
 	clients    *clients
 	injector   *injector
 	supervisor *supervisor
+	judge      *judge
 	// extension is zero unless the system is an Extender.
 	extension Extension
 
@@ -68,12 +69,13 @@ func newPlayer(c Config, params Parameters, env *environment, rec *record, vd *v
 		env:        env,
 		record:     rec,
 		verdict:    vd,
-		supervisor: p.supervisor,
 		knobs:      params.Knobs,
 		burst:      params.Burst,
 		undirected: params.Undirected,
 	}
 	p.injector = &injector{cfg: c, env: env, record: rec, verdict: vd, clients: p.clients, supervisor: p.supervisor}
+	p.judge = &judge{env: env, record: rec, verdict: vd, clients: p.clients, supervisor: p.supervisor}
+	p.injector.judge = p.judge
 	if params.FaultOptions != nil {
 		p.injector.election = params.FaultOptions.Election
 	}
@@ -89,6 +91,7 @@ func (p *player) extend(system Extender) {
 		p.extension.Monitor = nil
 	}
 	p.verdict.monitor = p.extension.Monitor
+	p.judge.declare = p.extension.Availability
 	p.injector.holdCalls = p.extension.Hold
 }
 
@@ -111,6 +114,9 @@ func (p *player) play() (err error) {
 	}
 	p.expect(slices.Concat(load, healed, quiet))
 	p.perform(load)
+	if p.judge.hasReported && !p.verdict.muted {
+		p.ended, p.stoppedEarly = true, true // the remaining checks would wait for the same outage
+	}
 	p.perform(healed)
 	p.performUntilViolated(quiet)
 	p.record.measureOutages(p.injector.electionTime())
@@ -146,7 +152,8 @@ func (p *player) healed() Phase {
 	}
 	return append(phase,
 		Check{Run: p.clients.drain},
-		Check{Name: finalReadsCheck, Run: p.clients.finalReads},
+		Check{Name: finalReadsCheck, Run: p.finalReads},
+		Check{Name: finalProbesCheck, Run: p.judge.probeQuietSystem},
 	)
 }
 

@@ -43,6 +43,10 @@ type record struct {
 	faultsStart world.Time
 	// faultsEnd is the end of the fault phase, or 0 until then.
 	faultsEnd world.Time
+	// finalReadsStart is when the final reads have begun, or 0.
+	finalReadsStart world.Time
+	// homes lists the nodes to which the clients are bound round-robin. It is empty if they may use any.
+	homes []world.NodeID
 	// futureStart is when Config.Future has begun, or 0.
 	futureStart world.Time
 	// startUsage is the processor time that this process had used before the run.

@@ -76,12 +76,18 @@ func (sv *supervisor) failRecovery(format string, args ...any) {
 	sv.verdict.add(sv.recoveryViolation(format, args...))
 }
 
-// recoveryViolation returns a failure to recover with the system's diagnosis. It is dated to the first
-// failed start, if there is one, so that reports show the faults and log lines of that time.
+// recoveryViolation returns a failure to recover with the system's diagnosis.
 func (sv *supervisor) recoveryViolation(format string, args ...any) *checker.Violation {
 	v := Recovery.Violation(format, args...)
+	sv.diagnose(v)
+	return v
+}
+
+// diagnose adds the diagnosis of a healed system to v. It dates v to the first failed start, if there is
+// one, so that reports show the faults and log lines of that time.
+func (sv *supervisor) diagnose(v *checker.Violation) {
 	if sv.system == nil {
-		return v
+		return
 	}
 	d := sv.system.Diagnose()
 	if d.Cause != "" {
@@ -91,6 +97,6 @@ func (sv *supervisor) recoveryViolation(format string, args ...any) *checker.Vio
 	if len(d.Events) > 0 {
 		v.Events = d.Events
 		v.At = d.Events[len(d.Events)-1].At
+		v.Since = 0
 	}
-	return v
 }

@@ -133,6 +133,7 @@ func (r *Prepared) Play() {
 	defer r.recoverPanic()
 	if !r.record.checksSetup() && r.record.main().Load.HasClients() {
 		r.verdict.expect(historyCheck)
+		r.verdict.expect(availabilityCheck)
 	}
 	defer r.record.stages.end()
 	defer r.env.armInterruptions()()
@@ -208,6 +209,9 @@ func (r *Prepared) check() error {
 	}
 	if hadClients {
 		vd.conclude(r.record, r.player.stoppedEarly)
+	}
+	if hadClients && !vd.panicked && !r.record.checksSetup() {
+		r.player.judge.conclude(!r.player.stoppedEarly)
 	}
 	vd.requireChecks()
 	return nil

@@ -13,9 +13,9 @@ import (
 	"ordeal/world"
 )
 
-// Availability is measured in the recorded history, so it needs no clients of its own, and works with
-// any workload. A gap is a period in which the clients kept making requests of one kind, and none
-// succeeded. Time without requests proves nothing, and ends a gap.
+// This file measures the outages that a report shows, whether or not faults explain them. No verdict
+// depends on it. A gap is a period in which the clients kept making requests of one kind, and none
+// succeeded. Time without requests ends a gap.
 
 // Outage is a period in which a system has served no reads or no writes.
 type Outage = report.Outage
@@ -51,13 +51,7 @@ func serviceOf(op *checker.Op) service {
 }
 
 // gap is a period without service.
-type gap struct {
-	from, to world.Time
-	// failures counts the requests that have failed in it.
-	failures int
-	// lastFailure is the one of them that was invoked last, or nil.
-	lastFailure *checker.Op
-}
+type gap struct{ from, to world.Time }
 
 // length returns the duration of the gap.
 func (g gap) length() time.Duration { return g.to.Sub(g.from) }
@@ -90,10 +84,6 @@ func mergeWaits(ops []*checker.Op, from, to world.Time, idleMax time.Duration) (
 		}
 		g := &gaps[len(gaps)-1]
 		g.to = max(g.to, min(op.Return, to))
-		if op.Outcome != checker.Ok && op.Return <= to {
-			g.failures++
-			g.lastFailure = op
-		}
 	}
 	return gaps
 }
@@ -121,17 +111,11 @@ func regionScope(feed target.ChangeFeed, r target.Region) scope {
 	}
 }
 
-// requestsSince returns the operations of all workloads that need a service, and have not returned before a
-// time.
-func (rec *record) requestsSince(from world.Time) (ops []*checker.Op) {
+// requests returns the operations of all workloads that need a service.
+func (rec *record) requests() (ops []*checker.Op) {
 	for _, t := range rec.traffic {
 		for _, recorder := range t.recs {
-			all := recorder.Since(0)
-			first := len(all)
-			for first > 0 && all[first-1].Return >= from {
-				first--
-			}
-			ops = append(ops, xslices.Filter(all[first:], func(op *checker.Op) bool { return serviceOf(op) != noService })...)
+			ops = append(ops, xslices.Filter(recorder.Since(0), func(op *checker.Op) bool { return serviceOf(op) != noService })...)
 		}
 	}
 	return ops
@@ -143,7 +127,7 @@ const outagesKeptMax = 50
 // measureOutages sets rec.outages to the gaps of the whole run that have lasted for an election time. In a
 // sharded system, it measures the keys of each region that exists now.
 func (rec *record) measureOutages(election time.Duration) {
-	ops := rec.requestsSince(0)
+	ops := rec.requests()
 	scopes := []scope{wholeSystem}
 	feed, hasFeed := target.As[target.ChangeFeed](rec.env.target)
 	if regions, isSharded := target.As[target.RegionMap](rec.env.target); hasFeed && isSharded {
@@ -173,6 +157,12 @@ func (rec *record) measureOutages(election time.Duration) {
 	slices.SortStableFunc(rec.outages, func(a, b Outage) int { return cmp.Compare(b.Length(), a.Length()) })
 	rec.outages = rec.outages[:min(len(rec.outages), outagesKeptMax)]
 	slices.SortStableFunc(rec.outages, func(a, b Outage) int { return cmp.Compare(a.From, b.From) })
+}
+
+// addOutage adds an outage to those of measureOutages.
+func (rec *record) addOutage(o Outage) {
+	earlier := xslices.Count(rec.outages, func(other Outage) bool { return other.From <= o.From })
+	rec.outages = slices.Insert(rec.outages, earlier, o)
 }
 
 // longestOutages returns the longest outage of the run, and the longest one of a healthy majority. Either

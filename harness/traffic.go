@@ -16,6 +16,8 @@ type traffic struct {
 	// Keys holds the keys that the clients have used, for the final reads.
 	Keys *workloads.KeySet
 
+	// client is the first of the clients, or nil. It serves only to query their capabilities.
+	client workloads.KV
 	// rate replaces Knobs.Rate for the workload's clients.
 	rate int
 	// limiter enforces rate. It is nil if the rate is unlimited.

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/checker/availability"
 	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/workloads"
@@ -101,6 +102,6 @@ func TestFinalReadsBackOff(t *testing.T) {
 		},
 	})
 	require.NoError(t, err)
-	require.Equal(t, known.KindNoRecovery, r.Kind)
+	require.Equal(t, availability.Majority.Title, r.Kind)
 	require.Less(t, r.Ops.All()-before, 100)
 }

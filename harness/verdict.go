@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/checker/availability"
 	"ordeal/harness/known"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -173,7 +174,7 @@ func (vd *verdict) markInconclusive(kind string, cause error) {
 	vd.reasons = append(vd.reasons, reason)
 }
 
-// conclude makes the run INCONCLUSIVE if almost no operation succeeded, no fault took effect or a
+// conclude makes the run INCONCLUSIVE if no operation succeeded, no fault took effect or a
 // requested upgrade did not begin. stoppedEarly is set if the run was stopped at its first violation.
 func (vd *verdict) conclude(rec *record, stoppedEarly bool) {
 	if stoppedEarly && vd.worst == checker.FAIL {
@@ -191,9 +192,6 @@ func (vd *verdict) conclude(rec *record, stoppedEarly bool) {
 	}
 	for _, t := range rec.traffic {
 		vd.checkProgress(rec, t)
-	}
-	if err := rec.successes().CheckEnough(); err != nil && rec.cfg.Script == nil {
-		vd.markInconclusive(known.KindFewOperations, err)
 	}
 	if rec.missedUpgrade() {
 		vd.markInconclusive(known.KindNoUpgrade, nil)
@@ -217,14 +215,8 @@ func (vd *verdict) checkProgress(rec *record, t *traffic) {
 		vd.markInconclusive(known.KindInvalidSetup, fmt.Errorf("workload %s: %w; implement workloads.Partial, "+
 			"so that -workload=all omits it", t.Load.Name, workloads.ErrNoUpdates))
 	}
-	var successes checker.Successes
-	successes.AddHistory(t.history)
-	warning := successes.Warning()
 	if rec.counts().OK > 0 && t.history.Count().Ok == 0 {
-		warning = "one of the workloads had no successful operation: " + t.Load.Name
-	}
-	if warning != "" {
-		vd.warn(warning)
+		vd.warn("one of the workloads had no successful operation: " + t.Load.Name)
 	}
 }
 
@@ -254,17 +246,6 @@ func neverSucceeded(h *checker.History) error {
 		}
 	}
 	return nil
-}
-
-// successes counts the operations of all workloads whose histories have been checked.
-func (rec *record) successes() *checker.Successes {
-	var all checker.Successes
-	for _, t := range rec.traffic {
-		if t.history != nil {
-			all.AddHistory(t.history)
-		}
-	}
-	return &all
 }
 
 // digits matches the parts of a headline that vary between occurrences, such as ports.
@@ -332,11 +313,7 @@ var (
 // Properties of a system whose faults have been healed.
 var (
 	// Recovery is the property that a system violates if it does not serve again.
-	Recovery = checker.Property{
-		Title:   known.KindNoRecovery,
-		Text:    "Once all faults are healed, the system serves requests again within a time limit.",
-		Follows: true,
-	}
+	Recovery          = availability.Recovery
 	existenceProperty = checker.Property{
 		Title: known.KindVanished,
 		Text:  "An object exists from its acknowledged creation until its deletion.",

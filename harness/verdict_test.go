@@ -110,6 +110,7 @@ func TestConclusionOfARun(t *testing.T) {
 			change(r)
 		}
 		r.verdict.conclude(r.record, c.stoppedEarly)
+		(&judge{env: r.env, record: r.record, verdict: r.verdict}).conclude(!c.stoppedEarly)
 		require.Len(t, r.verdict.reasons, len(c.reasons), name)
 		for i, want := range c.reasons {
 			require.True(t, strings.HasPrefix(r.verdict.reasons[i], want), "%s: %v", name, r.verdict.reasons)

@@ -214,12 +214,6 @@ func (m *Minority) IsUnreachable() bool {
 	return slices.Contains([]MinorityFault{MinorityDown, MinorityPaused, MinorityIsolated, MinorityMute}, m.Fault)
 }
 
-// LeavesQuorums reports whether all regions still have a quorum without the minority. The system may have
-// moved replicas since the minority was chosen.
-func (m *Minority) LeavesQuorums() bool {
-	return !slices.ContainsFunc(m.in.Regions(), func(r target.Region) bool { return !hasQuorumWithout(r, m.Nodes) })
-}
-
 // Regions returns up to n regions to observe: first those that the minority leads, and then those of which
 // it has replicas.
 func (m *Minority) Regions(n int) []target.Region {
@@ -258,8 +252,8 @@ func (m *Minority) Sustain(p world.Proc) {
 }
 
 // DisturbQuorum injects a fault into one of the other stores or into PD, and heals it after d. That usually
-// leaves no quorum for a while. It reports whether a node had to restart.
-func (m *Minority) DisturbQuorum(p world.Proc, action int, d time.Duration) (restarted bool) {
+// leaves no quorum for a while.
+func (m *Minority) DisturbQuorum(p world.Proc, action int, d time.Duration) {
 	t := m.in.target
 	victim := Store(xrand.Pick(m.rng, without(storesOf(t), m.Nodes)...))
 	faults := []Fault{
@@ -275,70 +269,115 @@ func (m *Minority) DisturbQuorum(p world.Proc, action int, d time.Duration) (res
 		return m.in.CanInject(f) && (m.fault == nil || FamilyOf(VariantOf(f)) != FamilyOf(VariantOf(m.fault)))
 	})
 	if len(faults) == 0 {
-		return false
+		return
 	}
-	f := xrand.Pick(m.rng, faults...)
-	injection := m.in.Inject(p, action, f)
+	injection := m.in.Inject(p, action, xrand.Pick(m.rng, faults...))
 	p.Sleep(d)
 	injection.Heal(p)
-	return endsProcess(f)
 }
 
 // SlowQuorumDisks delays each sync of the other stores, which stay healthy if the delay is short. That
 // widens the races of what follows.
-func (m *Minority) SlowQuorumDisks(p world.Proc, action int, delay time.Duration) {
+func (m *Minority) SlowQuorumDisks(p world.Proc, action int, delay time.Duration) (heal func()) {
 	others := selectorOfStores(m.in.target, without(storesOf(m.in.target), m.Nodes))
-	m.in.Inject(p, action, diskFault{Nodes: others, DiskFault: world.DiskFault{Slow: delay}})
+	injection := m.in.Inject(p, action, diskFault{Nodes: others, DiskFault: world.DiskFault{Slow: delay}})
+	return func() { injection.Heal(p) }
+}
+
+// TransferResult is the result of [Minority.Transfer].
+type TransferResult struct {
+	// Attempts is the number of requests.
+	Attempts int
+	// Moved is set if another node has taken over.
+	Moved bool
+	// Leaderless is set if no healthy node has been known to lead for the whole limit.
+	Leaderless bool
+	// Failure is empty unless the same healthy node still leads after all attempts.
+	Failure phrase.Text
 }
 
 // Transfer asks the leader of the region at a key to hand over to a voter outside the minority. It repeats
-// that until another node leads, for at least limit. before precedes each request. The result describes the
-// failure if the same healthy node has led throughout, and is empty otherwise. tried reports whether there
-// was a request.
+// that until another node leads, for at least limit. before precedes each request.
+//
+// A system without a map of regions does not list its voters, and may rightly refuse a transfer to a
+// learner. The healthy nodes are a quorum, so one of the candidates votes, and each gets all attempts.
 func (m *Minority) Transfer(
 	p world.Proc, action int, key []byte, limit time.Duration, before func(),
-) (failure phrase.Text, tried bool) {
+) (result TransferResult) {
 	in := m.in
-	first := in.RegionAt(key)
-	if first.Leader == 0 || slices.Contains(m.Nodes, first.Leader) || !in.CanInject(transferLeaderFault{}) {
-		return failure, false
+	if !in.CanInject(transferLeaderFault{}) {
+		return result
 	}
-	hasChanged := func() bool {
-		r := in.RegionAt(key)
-		return r.ID != first.ID || (r.Leader != 0 && r.Leader != first.Leader)
-	}
+	first, isLed := m.awaitLeader(p, key, limit)
 	var last Injection
-	attempts := 0
-	began := p.Now()
-	for attempts < transferAttemptsMin || p.Now().Sub(began) < limit {
+	began, next := p.Now(), m.rng.IntN(len(storesOf(in.target)))
+	for isLed {
 		before()
-		r := in.RegionAt(key)
-		targets := upOnly(in.target, without(r.Voters(), append([]world.NodeID{first.Leader}, m.Nodes...)))
-		if hasChanged() || len(targets) == 0 || in.Failed() || p.Now().Sub(began) > transferAttemptsMin*limit {
-			return failure, attempts > 0
+		var r target.Region
+		if r, isLed = m.awaitLeader(p, key, limit); !isLed {
+			break
 		}
-		attempt := in.Inject(p, action, transferTo(in.target, r, xrand.Pick(m.rng, targets...)))
+		targets := upOnly(in.target, without(r.Voters(), append([]world.NodeID{r.Leader}, m.Nodes...)))
+		needed, took := transferAttemptsMin, p.Now().Sub(began)
+		if !has[target.RegionMap](in.target) {
+			needed *= len(targets)
+		}
+		switch result.Moved = r.Leader != first.Leader; {
+		case result.Moved || r.ID != first.ID || len(targets) == 0 || in.Failed():
+			return result
+		case result.Attempts >= needed && took >= limit:
+			result.Failure = m.describeTransfers(first, result.Attempts, took, last.Err)
+			return result
+		case took > time.Duration(needed)*limit:
+			return result // the requests were skipped, which their records show
+		}
+		attempt := in.Inject(p, action, transferTo(in.target, r, targets[(next+result.Attempts)%len(targets)]))
 		if attempt.Skipped == "" {
 			last = attempt
-			attempts++
+			result.Attempts++
 		}
-		moved := attempt.TookEffect
-		in.await(p, 1 /* election */, func() bool {
-			moved = moved || hasChanged()
-			return moved
-		})
-		if moved {
-			return failure, true
+		if result.Moved = attempt.TookEffect || m.awaitSuccessor(p, key, first.Leader); result.Moved {
+			return result
 		}
 	}
+	result.Leaderless = !in.Failed()
+	return result
+}
+
+// leads reports whether a node outside the minority leads a region.
+func (m *Minority) leads(r target.Region) bool {
+	return r.Leader != 0 && !slices.Contains(m.Nodes, r.Leader)
+}
+
+// awaitLeader waits for at most limit until a node outside the minority leads the region at a key.
+func (m *Minority) awaitLeader(p world.Proc, key []byte, limit time.Duration) (r target.Region, isLed bool) {
+	waitUntil(p, limit, m.in.Election/minorityPollsPerElection, func() bool {
+		r = m.in.RegionAt(key)
+		return m.leads(r) || m.in.Failed()
+	})
+	return r, m.leads(r)
+}
+
+// awaitSuccessor reports whether another node than old leads the region at a key within an election time.
+func (m *Minority) awaitSuccessor(p world.Proc, key []byte, old world.NodeID) (moved bool) {
+	m.in.await(p, 1 /* election */, func() bool {
+		leader := m.in.RegionAt(key).Leader
+		moved = leader != 0 && leader != old
+		return moved
+	})
+	return moved
+}
+
+// describeTransfers returns TransferResult.Failure. err is the error of the last attempt.
+func (m *Minority) describeTransfers(r target.Region, attempts int, took time.Duration, err error) phrase.Text {
 	result := "was accepted"
-	if last.Err != nil {
-		result = "failed: " + last.Err.Error()
+	if err != nil {
+		result = "failed: " + err.Error()
 	}
-	leader := phrase.Node(first.Leader, NameOf(in.target, first.Leader))
-	if has[target.RegionMap](in.target) {
-		leader = phrase.Format("%s, the leader of %s,", leader, phrase.Region(first.ID))
+	leader := phrase.Node(r.Leader, NameOf(m.in.target, r.Leader))
+	if has[target.RegionMap](m.in.target) {
+		leader = phrase.Format("%s, the leader of %s,", leader, phrase.Region(r.ID))
 	}
 	return phrase.Format("%s has kept its leadership through %d consecutive transfers to healthy nodes in %v; "+
-		"the last one %s", leader, attempts, p.Now().Sub(began).Round(time.Millisecond), result), true
+		"the last one %s", leader, attempts, took.Round(time.Millisecond), result)
 }

@@ -212,8 +212,12 @@ func (a *Attention) release(s *spot) {
 }
 
 // attend lets the time d pass, and meanwhile takes the turns that are due at any spot. With a d of 0, it
-// takes at most one. It returns early once the client is stopped, or the calm has begun or ended.
+// takes at most one. It returns early once the client is stopped or has a probe, or the calm has begun or
+// ended.
 func (c *Ctx) attend(d time.Duration) {
+	if c.hasProbe() {
+		return
+	}
 	a := c.Attention
 	if a == nil || c.spotCalls.read == nil {
 		if d > 0 {
@@ -233,7 +237,7 @@ func (c *Ctx) attend(d time.Duration) {
 		case wait > 0:
 			c.Proc.Sleep(min(wait, a.Span/spotPollsPerSpan))
 		}
-		if c.Proc.Now() >= end || a.calmPause() != calm || c.Hold.holds(c.ID) || c.Stop() {
+		if c.Proc.Now() >= end || a.calmPause() != calm || c.Hold.holds(c.ID) || c.hasProbe() || c.Stop() {
 			return
 		}
 	}

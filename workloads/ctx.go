@@ -40,6 +40,8 @@ type Ctx struct {
 	Throttle func() time.Duration
 	// Suspended, if not nil, reports whether the client must wait before it begins another operation.
 	Suspended func() bool
+	// Prober, if not nil, has requests that precede the client's own, even while it is suspended.
+	Prober Prober
 	// Hold, if not nil, lets a fault pause some of the clients.
 	Hold *Hold
 	// OtherHold, if not nil, is the Hold of another workload on the same cluster. A client that it
@@ -59,6 +61,8 @@ type Ctx struct {
 
 	// current is the call in progress, if it is recorded.
 	current *recordedCall
+	// isProbing is set during Workload.SendProbe.
+	isProbing bool
 	// spotCalls is set by the workloads that follow Attention.
 	spotCalls spotCalls
 	// currentRoute is the argument of the latest call of Routable.Route.
@@ -106,6 +110,7 @@ func (c *Ctx) loop(step func()) {
 		c.sharedPause()
 		c.attend(c.pauseBetweenBursts())
 		c.throttle()
+		c.sendProbes()
 		if c.Suspended != nil && c.Suspended() {
 			c.Proc.Sleep(suspendedPause)
 			continue
@@ -114,7 +119,7 @@ func (c *Ctx) loop(step func()) {
 			continue
 		}
 		c.waitForRateLimit()
-		if (c.Pace != nil || c.Attention != nil) && c.Stop() {
+		if (c.Pace != nil || c.Attention != nil || c.Prober != nil) && c.Stop() {
 			return
 		}
 

@@ -2,6 +2,7 @@ package workloads
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -95,8 +96,12 @@ func (c *Ctx) lead(name string, hold time.Duration, isFinal bool) (elected bool)
 	v := &candidate{Ctx: c, name: name}
 	isStopped := func() bool { return !isFinal && c.Stop() }
 	giveUp := c.Proc.Now().Add(campaignMax)
+	nextRecord := c.Proc.Now().Add(lockTTL) // an earlier lease may last until then
 	for v.poll(); v.period == "" && c.Proc.Now() < giveUp && !isStopped(); {
-		v.pollAgain()
+		if v.pollAgain(); isFinal && v.period == "" && v.sent >= nextRecord {
+			v.recordDefeat()
+			nextRecord = v.sent.Add(lockRenewEvery)
+		}
 	}
 	elected = v.period != ""
 	if elected {
@@ -108,6 +113,15 @@ func (c *Ctx) lead(name string, hold time.Duration, isFinal bool) (elected bool)
 	}
 	return elected
 }
+
+// recordDefeat records that the latest poll has not found the client elected. That matters only after the
+// faults, when no leader keeps its role.
+func (v *candidate) recordDefeat() {
+	v.endAs(v.Rec.Begin(checker.Op{Kind: checker.Acquire, Key: v.name}, v.sent), errNotElected)
+}
+
+// errNotElected is the error of recordDefeat.
+var errNotElected = NoEffect(errors.New("not elected"))
 
 // follow records the period that the latest poll has returned, until it ends or has lasted for hold.
 func (v *candidate) follow(hold time.Duration, isStopped func() bool) {

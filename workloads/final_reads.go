@@ -27,8 +27,7 @@ type FinalProgress map[string]bool
 
 // FinalReads reads keys one by one, retrying each until it succeeds, and gives up if none has for
 // Knobs.FinalWithin. It returns the keys that it could not read, and updates progress meanwhile, which must
-// not be nil. Call it at the end of a run after all faults have healed, when an unreadable key is a
-// failure.
+// not be nil. Call it at the end of a run after all faults have healed.
 func FinalReads(c *Ctx, keys []string, progress FinalProgress) (unread []string) {
 	start := c.Proc.Now()
 	patience := c.Knobs.withDefaults().FinalWithin

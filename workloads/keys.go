@@ -85,6 +85,8 @@ type KeySet struct {
 	revisions *revisionRun
 	// largeBytes is the total size of the values that Knobs.LargeValueMax has caused.
 	largeBytes int64
+	// probeValues counts the values that probes have written.
+	probeValues int
 	// batches counts the atomicity checks of groups.
 	batches uint64
 	// partialReads counts the multi-key reads that were served in parts.

@@ -190,6 +190,18 @@ func (e noEffect) Unwrap() error { return e.error }
 // Is reports whether target is ErrNoEffect.
 func (e noEffect) Is(target error) bool { return target == ErrNoEffect }
 
+// Declined is like NoEffect, for a request that a healthy system refuses by design. Its failure is no
+// sign of an outage.
+func Declined(err error) error {
+	if err == nil {
+		return nil
+	}
+	return declined{noEffect{err}}
+}
+
+// declined is the result of Declined.
+type declined struct{ noEffect }
+
 // ErrClientCrashed is the error of a transaction whose client the test has crashed on purpose, so
 // that other clients find its locks. Such errors do not count toward the warning that most
 // operations failed.

@@ -90,7 +90,7 @@ func (c *Ctx) holdLock(name string, hold time.Duration, abandon bool) bool {
 			renewals, checker.Clock(trusted))
 	})
 	end := c.Proc.Now().Add(hold)
-	for c.Proc.Now() < end && !c.Stop() {
+	for c.Proc.Now() < end && !c.mayBlockProbes() && !c.Stop() {
 		c.Proc.Sleep(min(lockRenewEvery, end.Sub(c.Proc.Now())))
 		began := c.Proc.Now()
 		if began >= end {

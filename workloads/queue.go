@@ -351,7 +351,7 @@ func drainQueue(c *Ctx, queue string) bool {
 			op.Found = true
 			op.Read = fmt.Sprint("a backlog of ", left)
 		}
-		c.end(op, NoEffect(err))
+		c.end(op, Declined(err))
 		if done {
 			return true
 		}

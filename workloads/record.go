@@ -115,6 +115,12 @@ func kindOfError(err error) checker.ErrKind {
 		return checker.Unconfirmed
 	case errors.Is(err, ErrNoUpdates):
 		return checker.NoUpdates
+	case errors.Is(err, errors.ErrUnsupported):
+		return checker.Unsupported
+	case errors.Is(err, ErrClientCrashed), errors.Is(err, ErrWithheld):
+		return checker.Withheld
+	case errors.Is(err, ErrCompacted), errors.Is(err, ErrFutureRevision), errors.As(err, new(declined)):
+		return checker.Declined
 	}
 	return ""
 }
@@ -157,7 +163,7 @@ func (c *Ctx) put(key, value string) keyState {
 
 // delete deletes the key, or reads it if the client cannot delete.
 func (c *Ctx) delete(key string) keyState {
-	if !Supports(c.Client, "Delete") || c.lacks[callDelete] {
+	if !c.canDelete() {
 		return c.get(key)
 	}
 	defer c.endCall(c.beginCall(Call{Kind: callDelete, Key: key}))
@@ -166,6 +172,9 @@ func (c *Ctx) delete(key string) keyState {
 	c.noteUnsupported(callDelete, err)
 	return c.endIn(absent, op, err)
 }
+
+// canDelete reports whether the client supports Delete.
+func (c *Ctx) canDelete() bool { return Supports(c.Client, "Delete") && !c.lacks[callDelete] }
 
 // cas writes value if the key is as expected, or unconditionally if the client cannot compare.
 func (c *Ctx) cas(key string, expect keyState, value string) keyState {

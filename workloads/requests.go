@@ -152,7 +152,7 @@ func (c *Ctx) execute(r Request, keys []string) (Response, error) {
 		rec.base.Store = pos.Store
 	}
 	for _, op := range slices.Concat(others...) {
-		c.endAs(op, NoEffect(errors.New("the transaction took the other branch")))
+		c.endAs(op, Declined(errors.New("the transaction took the other branch")))
 	}
 
 	// Conditions, the first reads and the previous entries of writes show the revision before.

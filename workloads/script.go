@@ -35,7 +35,8 @@ const (
 	SetupPhase Phase = "setup"
 	// MainPhase lasts from the first fault until the system is healed.
 	MainPhase Phase = ""
-	// FinalPhase checks the healed system. A scripted run generates these calls as usual.
+	// FinalPhase checks the healed system, and also has the probes of earlier steps. A scripted run
+	// generates these calls as usual.
 	FinalPhase Phase = "final"
 )
 

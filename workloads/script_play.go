@@ -26,7 +26,8 @@ type player struct {
 
 // Play makes the client's calls of the current phase in the transcript's script, until Stop returns
 // true. until returns the time that is left before a call with the given Line.At is due, or a part of
-// it. Play calls done after the last call, and may then keep watches open until the client is stopped.
+// it. Play calls done after the last call, and may then keep watches open and send probes until the
+// client is stopped.
 func Play(c *Ctx, until func(at time.Duration) time.Duration, done func()) {
 	t := c.Transcript
 	if c.Keys.feed == nil {
@@ -44,8 +45,10 @@ func Play(c *Ctx, until func(at time.Duration) time.Duration, done func()) {
 		p.perform(l)
 	}
 	done()
-	if len(p.feeds.watches) > 0 {
+	if len(p.feeds.watches) > 0 || c.Prober != nil {
 		p.sleep(func() time.Duration { return idlePollInterval })
+	}
+	if len(p.feeds.watches) > 0 {
 		p.feeds.catchUp(0 /* from */)
 	}
 }
@@ -53,6 +56,7 @@ func Play(c *Ctx, until func(at time.Duration) time.Duration, done func()) {
 // sleep waits until no time is left. It returns false as soon as the client is stopped.
 func (p *player) sleep(timeLeft func() time.Duration) bool {
 	for !p.Stop() {
+		p.sendProbes()
 		left := timeLeft()
 		if left <= 0 {
 			return true

@@ -74,6 +74,9 @@ func (c *Ctx) beginCall(call Call) *recordedCall {
 		rec:     c.Rec,
 		firstOp: c.Rec.Len(),
 	}
+	if c.isProbing {
+		c.current.line.Phase = FinalPhase
+	}
 	if p, ok := c.Proc.(rewindable); ok {
 		c.current.random = *p.RandSource()
 	}

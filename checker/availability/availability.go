@@ -110,6 +110,18 @@ type Promise struct {
 	Tolerates func(world.FaultRecord, world.Impairment) bool
 }
 
+// OutageMax returns the longest time after the end of the faults for which a system may fail to serve,
+// apart from leases.
+func (p Promise) OutageMax(faults []world.FaultRecord) time.Duration {
+	var longest time.Duration
+	for _, f := range faults {
+		for _, i := range f.Impairments {
+			longest = max(longest, aftermath(i, p))
+		}
+	}
+	return max(longest+p.Limit, p.Recovery)
+}
+
 // Failover specifies whether a system serves while a minority of its nodes is impaired.
 type Failover int
 
@@ -168,6 +180,9 @@ type Request struct {
 	FailedAt world.Time
 	// Failures is the number of attempts that have failed.
 	Failures int
+	// Trickle is set if most requests of the kind fail, on any key. It then takes SuccessesToSettle
+	// consecutive successes to settle them, and many more failures to show a violation.
+	Trickle bool
 }
 
 // Check judges the availability of a system. It takes time linear in the number of operations, and

@@ -247,6 +247,7 @@ func (j *judge) addPending(st *streak) {
 		Key:      r.key,
 		Node:     st.node,
 		FailedAt: r.invoked,
+		Trickle:  st.isTrickle,
 		Failures: xslices.Count(st.requests, func(r *request) bool { return !r.succeeded }),
 	})
 }
@@ -315,7 +316,7 @@ func distinctRequests(requests []Request) []Request {
 	})
 	seen := map[Request]bool{}
 	return slices.DeleteFunc(requests, func(r Request) bool {
-		r.FailedAt, r.Failures = 0, 0
+		r.FailedAt, r.Failures, r.Trickle = 0, 0, false
 		isDuplicate := seen[r]
 		seen[r] = true
 		return isDuplicate

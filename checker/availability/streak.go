@@ -14,8 +14,8 @@ const (
 	successWeight = 3
 	// scoreMax bounds the score, so that a trickle ends soon after a long outage.
 	scoreMax = 60
-	// successesToSettle is the number of consecutive successes after which a trickle is not pending.
-	successesToSettle = 3
+	// SuccessesToSettle is the number of consecutive successes after which a trickle is not pending.
+	SuccessesToSettle = 3
 )
 
 // class is a set of requests of which some must succeed.
@@ -194,9 +194,9 @@ func (t *tracker) finish() {
 // last returns the latest request of the streak.
 func (st *streak) last() *request { return st.requests[len(st.requests)-1] }
 
-// recentFailure returns the latest failure, or nil if successesToSettle successes have followed it.
+// recentFailure returns the latest failure, or nil if SuccessesToSettle successes have followed it.
 func (st *streak) recentFailure() *request {
-	for _, r := range slices.Backward(st.requests[max(0, len(st.requests)-successesToSettle):]) {
+	for _, r := range slices.Backward(st.requests[max(0, len(st.requests)-SuccessesToSettle):]) {
 		if !r.succeeded {
 			return r
 		}

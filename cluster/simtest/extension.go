@@ -39,10 +39,11 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 			onlyIf(transactions && r.Knobs.GCFinishes, r.check("garbage collection", r.Txns.FinishGarbage)),
 			harness.Check{Name: probeCheck, Run: r.probeEarly},
 		),
-		Quiet:   phaseOf(r.quietParts()...),
-		Stopped: []harness.Check{unnamed(r.checkHistory), unnamed(r.ReportPlacement)},
-		Monitor: monitor{r},
-		Revise:  r.revise,
+		Quiet:        phaseOf(r.quietParts()...),
+		Stopped:      []harness.Check{unnamed(r.checkHistory), unnamed(r.ReportPlacement)},
+		Availability: r.Availability,
+		Monitor:      monitor{r},
+		Revise:       r.revise,
 	}
 }
 

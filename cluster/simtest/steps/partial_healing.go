@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/checker/availability"
 	"ordeal/cluster/invariants"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
@@ -46,12 +47,18 @@ const (
 	handoverHeartbeats = 12
 )
 
+// Availability implements harness.Extension.Availability.
+func (r *Set) Availability() harness.Availability {
+	k := r.Knobs
+	limit := k.Late + k.WakeUpMax() + k.Elections(failoverElections) + clientDelayMax + r.SnapshotTime()
+	return harness.Availability{Promise: availability.Promise{Limit: limit}}
+}
+
 // healPartially performs the step partial-healing.
 func (r *Set) healPartially(step *harness.StepRun) error {
 	k := r.Knobs
 	threshold := max(diskhealth.NoticeableDelay, diskhealth.SlowFactor*k.Disk.SyncMax)
-	return step.HealPartially(harness.Availability{
-		Limit:     k.Late + k.WakeUpMax() + k.Elections(failoverElections) + clientDelayMax + r.SnapshotTime(),
+	return step.HealPartially(harness.PartialHealing{
 		SyncDelay: max(k.Ticks(slowDiskTicks), slowDiskTicks*k.PD.Tick, slowDiskFactor*threshold),
 		Prolonged: true,
 		Meanwhile: func(p world.Proc, m *nemesis.Minority, regions []target.Region, suspend func()) error {

@@ -143,8 +143,9 @@ func (s *System) Extend(run *harness.Handle) harness.Extension {
 			sharded.Leaders,
 			harness.Phase{suite.QuietSteps},
 		),
-		Revise: suite.Revise,
-		Hold:   suite.Hold,
+		Availability: s.suite.Availability,
+		Revise:       suite.Revise,
+		Hold:         suite.Hold,
 	}
 }
 

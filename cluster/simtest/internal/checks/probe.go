@@ -36,12 +36,6 @@ var Serves = state.LivenessCheck("region unavailable after healing",
 const (
 	// probeShare is the minimum number of regions per prober.
 	probeShare = 256
-	// surveyReadersMax bounds the concurrent readers of a survey.
-	surveyReadersMax = 64
-	// surveyPatience is how long a survey retries the read of one region.
-	surveyPatience = 2 * time.Second
-	// surveyTimeout bounds a survey.
-	surveyTimeout = 20 * time.Second
 )
 
 // partitionRegions divides regions among concurrent probers. Each prober has one time limit for all
@@ -97,30 +91,8 @@ func (pr *Prober) Probe() bool {
 		return true
 	}
 	failed.At = pr.World.Now()
-	pr.Handle.NameOutages(failed, began, pr.survey())
 	pr.ReportViolation(failed, "%v"+harness.AfterHealing, limit)
 	return false
-}
-
-// survey reads the first key of each region, because a prober stops at the first region that fails.
-// The result lacks the regions that it has not reached within surveyTimeout.
-func (pr *Prober) survey() workloads.FinalProgress {
-	regions := pr.Cluster.Regions()
-	reads := workloads.FinalProgress{}
-	readers := min(len(regions), surveyReadersMax)
-	wait := pr.SpawnOverlapping(cluster.ProbeNode, "survey", readers, func(p world.Proc, first int) {
-		kv := pr.Cluster.KV(p, kvclient.Leader)
-		for i := first; i < len(regions); i += readers {
-			key := pr.Cluster.FirstKey(regions[i])
-			err := state.RetryUntil(p, p.Now().Add(surveyPatience), func() error {
-				_, err := kv.Get(context.Background(), key)
-				return err
-			})
-			reads[key] = err == nil
-		}
-	})
-	wait(surveyTimeout)
-	return reads
 }
 
 // QuorumNeedsSnapshot reports whether some leader cannot commit until a voter has received a

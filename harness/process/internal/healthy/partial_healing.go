@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/checker/availability"
 	"ordeal/harness"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
@@ -35,6 +36,20 @@ const (
 const undeclaredElection = "To make this a failure, declare the server's `election` in its file; " +
 	"if the server does not promise a failover, add `failover: false`"
 
+// Availability implements harness.Extension.Availability.
+func (s *Suite) Availability() harness.Availability {
+	promise := availability.Promise{
+		Limit:   failoverElections*s.params.Election + failoverRequests*s.params.RequestTimeout,
+		Timeout: s.params.RequestTimeout,
+	}
+	if traits := process.TraitsOf(s.params.Adapter); traits.NoFailover {
+		promise.Failover = availability.NoFailover
+	} else if traits.ElectionMax == 0 {
+		promise.Failover = availability.Undeclared
+	}
+	return harness.Availability{Promise: promise, Advice: undeclaredElection}
+}
+
 // partialHealingKind declares the step partial-healing.
 func (qs *quietSteps) partialHealingKind() harness.StepKind {
 	s := qs.checks.suite
@@ -51,8 +66,8 @@ func (qs *quietSteps) partialHealingKind() harness.StepKind {
 		kind.Unavailable = "the system promises no failover"
 	case len(s.cluster.Stores()) < machines.ReplaceMinNodes:
 		kind.Unavailable = fmt.Sprintf("it needs at least %d nodes", machines.ReplaceMinNodes)
-	case !slices.ContainsFunc(loads, func(w workloads.Workload) bool { return w.Lease == 0 }):
-		kind.Unavailable = "it needs a workload with reads or writes"
+	case !slices.ContainsFunc(loads, func(w workloads.Workload) bool { return w.Name != "election" }):
+		kind.Unavailable = "a campaign cannot show whether the system serves"
 	}
 	return kind
 }
@@ -71,12 +86,8 @@ func (qs *quietSteps) healPartially(step *harness.StepRun) error {
 		return harness.Inapplicable(errUnrestored.Error()) // the audit after the healing reports that
 	}
 
-	promise := harness.Availability{
-		Limit:     failoverElections*s.params.Election + failoverRequests*s.params.RequestTimeout,
+	promise := harness.PartialHealing{
 		SyncDelay: min(cmp.Or(s.params.RequestTimeout, s.params.Election), s.params.Election) / syncsPerRequest,
-	}
-	if process.TraitsOf(s.params.Adapter).ElectionMax == 0 {
-		promise.Undeclared = undeclaredElection
 	}
 	if s.operations.generator != nil {
 		promise.Meanwhile = func(_ world.Proc, m *nemesis.Minority, _ []target.Region, suspend func()) error {
