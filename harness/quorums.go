@@ -114,6 +114,10 @@ func storeQuorums(t target.Target) (all []quorum) {
 		return []quorum{{voters: target.NodesOf(t, target.RoleStore)}}
 	}
 	regions := sharded.Regions()
+	if target.TraitsOf(t).LeadersVote {
+		leaders := xslices.Map(regions, func(r target.Region) world.NodeID { return r.Leader })
+		all = append(all, quorum{voters: xslices.Without(xslices.SortedSet(leaders), 0)})
+	}
 	for i := range regions {
 		needed := regions[i : i+1]
 		if regions[i].Merging { // it stays frozen until one of its neighbors has decided

@@ -9,6 +9,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/anomaly"
+	"ordeal/checker/availability"
 	"ordeal/checker/report"
 	"ordeal/internal/xslices"
 	"ordeal/world"
@@ -171,6 +172,11 @@ func (c Circumstances) isCrash() bool {
 		strings.HasPrefix(c.Name, KindAssertion)
 }
 
+// IsOutage reports whether the failure is that the system does not serve, during or after the faults.
+func (c Circumstances) IsOutage() bool {
+	return c.Name == KindNoRecovery || c.Name == availability.Majority.Title
+}
+
 // IsDivergence reports whether the failure is a lasting difference between replicas, for any reason.
 func (c Circumstances) IsDivergence() bool {
 	return slices.Contains([]string{KindDiverged, KindLagging, KindDiffering, KindNewMemberDiffers}, c.Name)
@@ -178,13 +184,13 @@ func (c Circumstances) IsDivergence() bool {
 
 // IsLoss reports whether the loss of acknowledged writes can explain the failure. A lost write
 // appears as various anomalies in lists and transactions. It cannot explain a value that was never
-// written, nor a crash.
+// written, a crash or an outage.
 func (c Circumstances) IsLoss() bool {
 	switch c.Name {
-	case KindNoRecovery, anomaly.FromNowhere, anomaly.FromFuture, anomaly.AbortedRead:
+	case anomaly.FromNowhere, anomaly.FromFuture, anomaly.AbortedRead:
 		return false
 	}
-	return !c.isCrash()
+	return !c.isCrash() && !c.IsOutage()
 }
 
 // losses returns the records of the selected losses of data between Since and Seen.

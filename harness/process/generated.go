@@ -20,7 +20,8 @@ type Generated interface {
 }
 
 // Generator chooses the operations of one run. It must be safe for concurrent use. Its operations
-// must not change the data of the workloads, but may make their requests fail until Restore.
+// must not change the data of the workloads, and must not make their requests fail unless they have
+// Operation.Suspends.
 type Generator interface {
 	// Next returns an operation without performing it. It may read the system's state. After an
 	// error, the turn is skipped. The operation may be discarded, so the objects that it creates
@@ -67,6 +68,9 @@ type Operation struct {
 	// Valid is set if the operation must succeed while a quorum is healthy. It is checked in quiet
 	// turns, where Do is repeated after an error.
 	Valid bool
+	// Suspends is set if a correct system may refuse the requests of the workloads from this operation
+	// until the next Restore, as after an alarm. An outage in that time is excused.
+	Suspends bool
 	// Timeout bounds each call of Do. The default is an election time.
 	Timeout time.Duration
 	// Do performs the operation. An error that wraps workloads.ErrNoEffect is a rejection, which

@@ -47,6 +47,9 @@ type Sharding struct {
 	// MoveSteps names the steps of a move, in order. It is empty if a move takes one call. A step is
 	// retried after an error, and must be idempotent.
 	MoveSteps []string
+	// LeadersVote is set if no shard need serve without a majority of the leaders of all shards, as in
+	// Redis Cluster.
+	LeadersVote bool
 }
 
 // ShardRole is a kind of change of a shard.

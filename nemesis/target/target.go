@@ -145,6 +145,8 @@ type Traits struct {
 	// WatchNodes is set by a target that reports when its nodes start and stop. It is called once, before
 	// the first fault. Without it, a node that stops by itself is noticed only when some fault ends.
 	WatchNodes func(*NodeWatcher)
+	// LeadersVote is set if each region also needs a majority of the leaders of all regions.
+	LeadersVote bool
 	// LacksData is set by a target whose nodes can lose data. It reports whether the damage that a fault
 	// has done to a node awaits its repair, which for a lost node is always so. It is called often, also
 	// for nodes that have left, and must neither block nor affect the system.

@@ -103,7 +103,7 @@ func (*adapter) Documented(c known.Circumstances) *known.Excuse {
 		}
 	}
 	hasQuota := c.Settings["quota"] != process.Default
-	if strings.Contains(c.Message, "database space exceeded") && hasQuota && c.Name == known.KindNoRecovery {
+	if strings.Contains(c.Message, "database space exceeded") && hasQuota && c.IsOutage() {
 		return &known.Excuse{
 			Name: "quota exceeded",
 			Note: "a cluster whose data exceeds its quota refuses writes " +

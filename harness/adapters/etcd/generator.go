@@ -103,6 +103,12 @@ type call struct {
 // request returns the first request.
 func (c *call) request() proto.Message { return c.requests[0] }
 
+// raisesAlarm reports whether the call activates an alarm, during which etcd refuses requests.
+func (c *call) raisesAlarm() bool {
+	r, ok := c.request().(*pb.AlarmRequest)
+	return ok && r.Action == pb.AlarmRequest_ACTIVATE
+}
+
 // parameters describes the requests and the account.
 func (c *call) parameters() string {
 	var all []string
@@ -205,6 +211,7 @@ func (g *generator) Next(ctx context.Context, turn process.Turn) (process.Operat
 		Objects:    c.objects(),
 		Variant:    c.variant(),
 		Valid:      valid,
+		Suspends:   c.raisesAlarm(),
 		Do:         do,
 		Response:   func() string { return apigen.Text{Message: c.response}.String() },
 	}, nil

@@ -141,7 +141,7 @@ func (g *generator) constrain(c *call) bool {
 			r.TTL = lastingTTL
 		}
 	case *pb.AlarmRequest:
-		g.leftovers.alarms = g.leftovers.alarms || r.Action == pb.AlarmRequest_ACTIVATE
+		g.leftovers.alarms = g.leftovers.alarms || c.raisesAlarm()
 	case *pb.DowngradeRequest:
 		g.constrainDowngrade(c, r)
 	default:

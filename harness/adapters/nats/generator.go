@@ -139,6 +139,7 @@ func (g *generator) Next(ctx context.Context, turn process.Turn) (process.Operat
 		Objects:    d.objects(),
 		Variant:    k.variant,
 		Valid:      chosen.valid && g.storeBytes == 0,
+		Suspends:   g.storeBytes > 0, // generated streams may use up the storage
 		Do:         func(ctx context.Context) error { return g.withClient(ctx, turn.Node, chosen.do) },
 	}
 	if !turn.Quiet {

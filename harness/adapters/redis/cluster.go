@@ -147,10 +147,11 @@ func (c clusterClient) Redirected() bool { return c.master.last != c.master.home
 // Sharding implements process.Shards. Redis replaces no lost replica, so their number may vary.
 func (clusterClient) Sharding() process.Sharding {
 	return process.Sharding{
-		Slots:     slotCount,
-		SlotOf:    slotOf,
-		Roles:     []process.ShardRole{process.TransferShard, process.MoveShard, process.RepairShards},
-		MoveSteps: []string{"open", "migrate-half", "migrate-rest", "assign"},
+		Slots:       slotCount,
+		SlotOf:      slotOf,
+		Roles:       []process.ShardRole{process.TransferShard, process.MoveShard, process.RepairShards},
+		MoveSteps:   []string{"open", "migrate-half", "migrate-rest", "assign"},
+		LeadersVote: true,
 	}
 }
 

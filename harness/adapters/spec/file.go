@@ -78,7 +78,8 @@ type file struct {
 	// Election is the longest time that the server needs to replace a failed leader. Ordeal paces
 	// its faults by it, so that a slow server has time to elect a leader between them. If you declare it, a
 	// run fails unless a healthy majority serves within four such times and two timeouts of a request.
-	// Otherwise that is only a warning. `failover: false` turns the check off.
+	// Otherwise the limit is that of a recovery, and a missed failover makes the run INCONCLUSIVE.
+	// `failover: false` excuses any outage during a fault.
 	//
 	// Default: 2s
 	// Example: 5s

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,36 +15,156 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/checker/availability"
 	"ordeal/harness"
-	"ordeal/harness/known"
+	"ordeal/harness/internal/wait"
 	"ordeal/harness/process"
+	"ordeal/harness/process/internal/fake"
 	"ordeal/workloads"
 )
 
-// keyedClient passes its puts to a function.
-type keyedClient struct {
-	workloads.NoKV
-	put func(key string) error
+// request describes a call of a flakyClient.
+type request struct {
+	method, key string
+	node        int
+	// age is the time since the start of the system.
+	age time.Duration
 }
 
-func (keyedClient) Supports(method string) bool { return method == "Put" }
-func (keyedClient) Close()                      {}
-
-func (c keyedClient) Put(_ context.Context, key, _ string) error { return c.put(key) }
-
-// refusingSystem is a shardedSystem whose clients cannot write some keys.
-type refusingSystem struct {
+// flakySystem is a shardedSystem with one copy of its data, whose requests may fail.
+type flakySystem struct {
 	*shardedSystem
-	refuses func(n *process.Node, key string) bool
+	data sync.Map
+	// fails selects the requests that end with err after delay, once the system has served for a while.
+	fails func(request) bool
+	err   error
+	delay time.Duration
 }
 
-func (s refusingSystem) Dial(_ context.Context, n *process.Node) (process.Client, error) {
-	return keyedClient{put: func(key string) error {
-		if s.refuses(n, key) {
-			return errors.New("read-only")
+func (s *flakySystem) Dial(_ context.Context, n *process.Node) (process.Client, error) {
+	return flakyClient{system: s, node: n.ID}, nil
+}
+
+// flakyClient is the client of a flakySystem. The workload register makes no increments.
+type flakyClient struct {
+	workloads.NoKV
+	system *flakySystem
+	node   int
+}
+
+func (flakyClient) Supports(method string) bool { return method != "CompareAndSwap" }
+func (flakyClient) Close()                      {}
+
+// do calls apply, unless the request fails.
+func (c flakyClient) do(ctx context.Context, method, key string, apply func()) error {
+	time.Sleep(time.Millisecond)
+	s := c.system
+	if age := time.Since(s.began); age > faultsTime/2 && s.fails(request{method, key, c.node, age}) {
+		if wait.Sleep(ctx, s.delay); s.err != nil {
+			return s.err
 		}
-		return nil
-	}}, nil
+	}
+	apply()
+	return nil
+}
+
+func (c flakyClient) Get(ctx context.Context, key string) (v workloads.Value, err error) {
+	err = c.do(ctx, "Get", key, func() {
+		if value, ok := c.system.data.Load(key); ok {
+			v = workloads.Some(value.(string))
+		}
+	})
+	return v, err
+}
+
+func (c flakyClient) Put(ctx context.Context, key, value string) error {
+	return c.do(ctx, "Put", key, func() { c.system.data.Store(key, value) })
+}
+
+func (c flakyClient) Delete(ctx context.Context, key string) error {
+	return c.do(ctx, "Delete", key, func() { c.system.data.Delete(key) })
+}
+
+func (c flakyClient) Increment(ctx context.Context, key string) error {
+	return c.do(ctx, "Increment", key, func() {})
+}
+
+// errReadOnly is a refusal.
+var errReadOnly = workloads.NoEffect(errors.New("read-only"))
+
+// requireOutage performs a run with the adapter's own clients. want is a pattern for its outage, or "" if
+// the run must pass.
+func requireOutage(t *testing.T, a process.Adapter, want string) *harness.Summary {
+	t.Helper()
+	cfg := shardedConfig(a, "")
+	cfg.System = New(Config{Adapter: a, Nodes: 5, Network: fake.NewNetwork, WrapBackend: fake.Idle, Timeout: time.Second})
+	cfg.Clients = 5
+	s := execute(t, cfg)
+	if want == "" {
+		require.Equal(t, checker.OK, s.Verdict, s.Reasons)
+		return s
+	}
+	require.Equal(t, availability.Majority.Title, s.Kind, s.Reasons)
+	require.Regexp(t, want, s.Reason())
+	return s
+}
+
+func TestEachCallMustBeServed(t *testing.T) {
+	t.Parallel()
+	var deletes atomic.Int32 // only a kind that has succeeded is promised
+	isIncrement := func(r request) bool { return r.method == "Increment" && r.node == 2 }
+	isEarlyIncrement := func(r request) bool { return isIncrement(r) && r.age < 2*faultsTime }
+	for name, c := range map[string]struct {
+		fails func(request) bool
+		err   error
+		delay time.Duration
+		want  string
+	}{
+		"refused puts":    {func(r request) bool { return r.method == "Put" }, errReadOnly, 0, "no put "},
+		"refused deletes": {func(r request) bool { return r.method == "Delete" && deletes.Add(1) > 1 }, errReadOnly, 0, "no delete "},
+		"one node hangs": {
+			func(r request) bool { return r.method == "Put" && r.node == 2 }, errReadOnly, time.Hour, "no put .*through n2",
+		},
+		"other call hangs":          {isIncrement, errReadOnly, time.Hour, "no increment .*through n2"},
+		"other call hangs at first": {isEarlyIncrement, errReadOnly, time.Hour, ""},
+		"other call succeeds late":  {isIncrement, nil, time.Hour, ""},
+		"other call is refused":     {isIncrement, errReadOnly, 0, ""},
+		"other call is unsupported": {isIncrement, errors.ErrUnsupported, time.Hour, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				a := &flakySystem{shardedSystem: rangeSystem("none"), fails: c.fails, err: c.err, delay: c.delay}
+				requireOutage(t, a, c.want)
+			})
+		})
+	}
+}
+
+// refusingPuts returns a system that refuses some puts.
+func refusingPuts(s *shardedSystem, refuses func(request) bool) *flakySystem {
+	fails := func(r request) bool { return r.method == "Put" && refuses(r) }
+	return &flakySystem{shardedSystem: s, fails: fails, err: errReadOnly}
+}
+
+func TestEveryShardMustAcceptWrites(t *testing.T) {
+	t.Parallel()
+	const unused = "has an unused range"
+	slots := slotSystem("none").sharding
+	for name, c := range map[string]struct {
+		system  *shardedSystem
+		refuses func(request) bool
+		want    string
+	}{
+		"first range":           {rangeSystem("none"), func(r request) bool { return r.key < "k80" }, "region 10"},
+		"slots":                 {slotSystem("none"), func(r request) bool { return slots.SlotOf(r.key) >= 32 }, "region 2.*read-only"},
+		"unused range":          {rangeSystem(unused), func(r request) bool { return r.key >= "x" }, "region 30.*xprogress"},
+		"only one node accepts": {rangeSystem(unused), func(r request) bool { return r.key >= "x" && r.node != 3 }, ""},
+		"late":                  {rangeSystem("none"), func(r request) bool { return r.key < "k80" && r.age < 2*faultsTime }, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { requireOutage(t, refusingPuts(c.system, c.refuses), c.want) })
+		})
+	}
 }
 
 // unlistedSystem hides the list of shards of an adapter.
@@ -51,61 +174,53 @@ type unlistedSystem struct {
 
 func (unlistedSystem) Ready(context.Context, *process.Node) error { return nil }
 
-func TestEveryShardMustAcceptWrites(t *testing.T) {
-	t.Parallel()
-	slots := slotSystem("none").sharding
-	for name, c := range map[string]struct {
-		system  *shardedSystem
-		refuses func(n *process.Node, key string) bool
-		// want is a part of the failure's reason, or "" if the run must pass.
-		want string
-	}{
-		"only one node accepts": {rangeSystem("none"), func(n *process.Node, _ string) bool { return n.ID != 4 }, ""},
-		"first range":           {rangeSystem("none"), func(_ *process.Node, key string) bool { return key < "k80" }, "in shard 10"},
-		"unused range": {
-			rangeSystem("has an unused range"), func(_ *process.Node, key string) bool { return key >= "x" }, `"xprogress" in shard 30`,
-		},
-		"slots": {
-			slotSystem("none"),
-			func(_ *process.Node, key string) bool { return slots.SlotOf(key) >= 32 && key != "progress/n1" },
-			"in shard b fails through all nodes 30s after all faults were healed: read-only",
-		},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			s := execute(t, shardedConfig(refusingSystem{c.system, c.refuses}, ""))
-			if c.want == "" {
-				require.Equal(t, checker.OK, s.Verdict, "%s: %v", name, s.Reasons)
-				return
-			}
-			require.Equal(t, known.KindNoRecovery, s.Kind, "%s: %v", name, s.Reasons)
-			require.Contains(t, s.Reason(), c.want, name)
-		})
-	}
-}
-
 func TestUnlistedShardMustAcceptWrites(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		refuses := func(_ *process.Node, key string) bool { return key < "k80" }
-		s := execute(t, shardedConfig(unlistedSystem{refusingSystem{rangeSystem("none"), refuses}}, ""))
-		require.Equal(t, known.KindNoRecovery, s.Kind, s.Reasons)
-		require.Regexp(t, `Put of the key "[^"]+" fails through all nodes`, s.Reason())
+		a := refusingPuts(rangeSystem("none"), func(r request) bool { return r.key < "k80" })
+		a.began = time.Now()
+		requireOutage(t, unlistedSystem{a}, "no put of ")
 	})
 }
 
-func TestShardMayAcceptWritesLate(t *testing.T) {
+// alarmedSystem refuses puts from some time on, and its Restore takes longer than any limit.
+type alarmedSystem struct {
+	*flakySystem
+	suspends   bool
+	isRestored atomic.Bool
+}
+
+func (s *alarmedSystem) NewGenerator([]*process.Node, *rand.Rand) process.Generator { return s }
+func (*alarmedSystem) Close()                                                       {}
+
+func (s *alarmedSystem) Next(context.Context, process.Turn) (process.Operation, error) {
+	return process.Operation{Name: "alarm", Suspends: s.suspends, Do: func(context.Context) error { return nil }}, nil
+}
+
+func (s *alarmedSystem) Restore(context.Context, *process.Node) error {
+	time.Sleep(2 * harness.RecoveryTimeout)
+	s.isRestored.Store(true)
+	return nil
+}
+
+func TestOnlyADeclaredSuspensionExcusesAnOutage(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var first time.Time
-		refuses := func(_ *process.Node, key string) bool {
-			if key < "k80" && first.IsZero() {
-				first = time.Now()
+	for _, c := range []struct {
+		suspends, isPermanent bool
+		want                  string
+	}{
+		{suspends: true},
+		{suspends: true, isPermanent: true, want: "no put "},
+		{want: "no put "},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			a := &alarmedSystem{suspends: c.suspends}
+			a.flakySystem = refusingPuts(rangeSystem("none"), func(request) bool { return c.isPermanent || !a.isRestored.Load() })
+			if s := requireOutage(t, a, c.want); c.want == "" {
+				require.Contains(t, s.Excused, "outage (generated operation)")
 			}
-			return key < "k80" && time.Since(first) < harness.RecoveryTimeout/2
-		}
-		s := execute(t, shardedConfig(refusingSystem{rangeSystem("none"), refuses}, ""))
-		require.Equal(t, checker.OK, s.Verdict, s.Reasons)
-	})
+		})
+	}
 }
 
 // misledSystem is a shardedSystem that lists other leaders for its first shard once the faults have begun.

@@ -152,6 +152,9 @@ func (o *operations) callOf(m *machines.Machine, op process.Operation) calls.Cal
 	}
 	do := func() (response fmt.Stringer, err error) {
 		o.suite.cluster.Observe(m.Node, machines.StateOperation, op.Name)
+		if op.Suspends {
+			o.suite.cluster.NoteSuspension()
+		}
 		sent := time.Now()
 		err = wait.WithTimeout(cmp.Or(op.Timeout, o.suite.params.Election), op.Do)
 		took := time.Since(sent).Round(time.Microsecond)

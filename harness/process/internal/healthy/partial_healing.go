@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/checker/availability"
 	"ordeal/harness"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
@@ -19,10 +18,6 @@ import (
 )
 
 const (
-	// A healthy majority must serve within failoverElections election times, which allows for split votes,
-	// and failoverRequests timeouts of the requests that wait for the old leader.
-	failoverElections = 4
-	failoverRequests  = 2
 	// syncsPerRequest divides the timeout of a request to give the delay of a slow disk. A leader may keep
 	// its role with such a disk, so requests must still have time to succeed.
 	syncsPerRequest = 16
@@ -31,24 +26,6 @@ const (
 	// degradedOperations is the number of generated operations while a store is down.
 	degradedOperations = 24
 )
-
-// undeclaredElection ends the warning for a system that has missed the limit, which derives from a default.
-const undeclaredElection = "To make this a failure, declare the server's `election` in its file; " +
-	"if the server does not promise a failover, add `failover: false`"
-
-// Availability implements harness.Extension.Availability.
-func (s *Suite) Availability() harness.Availability {
-	promise := availability.Promise{
-		Limit:   failoverElections*s.params.Election + failoverRequests*s.params.RequestTimeout,
-		Timeout: s.params.RequestTimeout,
-	}
-	if traits := process.TraitsOf(s.params.Adapter); traits.NoFailover {
-		promise.Failover = availability.NoFailover
-	} else if traits.ElectionMax == 0 {
-		promise.Failover = availability.Undeclared
-	}
-	return harness.Availability{Promise: promise, Advice: undeclaredElection}
-}
 
 // partialHealingKind declares the step partial-healing.
 func (qs *quietSteps) partialHealingKind() harness.StepKind {

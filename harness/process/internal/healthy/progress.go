@@ -1,39 +1,33 @@
 package healthy
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"ordeal/checker"
+	"ordeal/checker/availability"
 	"ordeal/harness"
 	"ordeal/harness/internal/wait"
-	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
+	"ordeal/internal/xslices"
 	"ordeal/workloads"
 	"ordeal/world"
 )
 
-// During the faults, a timeout is an unknown outcome, which no checker can object to. A call that always
-// times out would thus go unnoticed. Once the system is healthy, each kind of call is therefore sent
-// through each node. Any prompt response counts as an answer, even an error, because most generated
-// requests may be refused.
+// The harness repeats only the requests of the run's workloads. A healthy system also gets the calls
+// that these may have omitted: each call that its client supports through each store, and a put in each
+// shard that they have not written. Those that fail are recorded and repeated, and the check of
+// availability decides.
 
-// The properties of progress.
-var (
-	answerProperty = checker.Property{
-		Title:  "call not answered",
-		Stalls: true,
-		Text:   "In a healthy cluster, each kind of call is answered through each node.",
-	}
-	successProperty = checker.Property{
-		Title:  known.KindNoRecovery,
-		Stalls: true,
-		Text:   "Once all faults are healed, a system that has accepted writes accepts them again.",
-	}
+const (
+	// A call is repeated attemptsPerLimit times within the promised limit.
+	attemptsPerLimit = 16
+	// repeatLimits bounds the repeats, as a multiple of the time that the system may take to serve.
+	repeatLimits = 4
 )
 
 // unansweredMin is the time after which an error is no answer. Many servers give up before a client does.
@@ -59,16 +53,14 @@ func (s *Suite) isUnanswered(began time.Time, err error) bool {
 type keyCall struct {
 	// method is the name of the method.
 	method string
-	// kind, if not "", is the kind of the operations whose success shows that the server accepts the call.
+	// kind is the kind of operation as which the call is recorded.
 	kind checker.OpKind
-	// storesValue is set if the call may store a value.
-	storesValue bool
-	do          func(ctx context.Context, c process.Client, key string) error
+	do   func(ctx context.Context, c process.Client, key string) error
 }
 
 // optionalCall returns a call of an interface that a client need not implement.
-func optionalCall[I any](method string, do func(ctx context.Context, c I, key string) error) keyCall {
-	return keyCall{method: method, do: func(ctx context.Context, c process.Client, key string) error {
+func optionalCall[I any](method string, kind checker.OpKind, do func(ctx context.Context, c I, key string) error) keyCall {
+	return keyCall{method: method, kind: kind, do: func(ctx context.Context, c process.Client, key string) error {
 		if implementation, ok := c.(I); ok {
 			return do(ctx, implementation, key)
 		}
@@ -76,23 +68,19 @@ func optionalCall[I any](method string, do func(ctx context.Context, c I, key st
 	}}
 }
 
-// storing returns the call with the field storesValue set, and with the given kind.
-func (c keyCall) storing(kind checker.OpKind) keyCall {
-	c.storesValue = true
-	c.kind = kind
-	return c
-}
-
 // keyCalls returns the calls of the key-value workloads. The final reads have covered Get.
 func keyCalls() []keyCall { return slices.Concat(basicKeyCalls(), optionalKeyCalls()) }
+
+// putCall is the call of workloads.KV.Put.
+var putCall = keyCall{method: "Put", kind: checker.Put, do: func(ctx context.Context, c process.Client, key string) error {
+	return c.Put(ctx, key, firstValue)
+}}
 
 // basicKeyCalls returns the writes of workloads.KV.
 func basicKeyCalls() []keyCall {
 	return []keyCall{
-		keyCall{method: "Put", do: func(ctx context.Context, c process.Client, key string) error {
-			return c.Put(ctx, key, firstValue)
-		}}.storing(checker.Put),
-		{method: "CompareAndSwap", storesValue: true, do: func(ctx context.Context, c process.Client, key string) error {
+		putCall,
+		{method: "CompareAndSwap", kind: checker.CAS, do: func(ctx context.Context, c process.Client, key string) error {
 			if !workloads.CanSwap(c, workloads.Some(firstValue)) {
 				return errors.ErrUnsupported
 			}
@@ -108,139 +96,142 @@ func basicKeyCalls() []keyCall {
 // optionalKeyCalls returns the calls that only some clients have.
 func optionalKeyCalls() []keyCall {
 	return []keyCall{
-		optionalCall("Increment", func(ctx context.Context, c workloads.Incrementer, key string) error {
+		optionalCall("Increment", checker.Increment, func(ctx context.Context, c workloads.Incrementer, key string) error {
 			return c.Increment(ctx, key+"/counter")
-		}).storing(checker.Increment),
-		optionalCall("AppendValue", func(ctx context.Context, c workloads.Appender, key string) error {
+		}),
+		optionalCall("AppendValue", checker.Append, func(ctx context.Context, c workloads.Appender, key string) error {
 			return c.AppendValue(ctx, key, firstValue)
-		}).storing("" /* kind */),
-		optionalCall("CompareAndDelete", func(ctx context.Context, c workloads.CompareAndDeleter, key string) error {
+		}),
+		optionalCall("CompareAndDelete", checker.CAD, func(ctx context.Context, c workloads.CompareAndDeleter, key string) error {
 			_, err := c.CompareAndDelete(ctx, key, firstValue)
 			return err
 		}),
-		optionalCall("BatchPut", func(ctx context.Context, c workloads.Batches, key string) error {
+		optionalCall("BatchPut", checker.Put, func(ctx context.Context, c workloads.Batches, key string) error {
 			return c.BatchPut(ctx, []checker.KV{{Key: key, Value: firstValue}})
-		}).storing("" /* kind */),
-		optionalCall("BatchGet", func(ctx context.Context, c workloads.Batches, key string) error {
+		}),
+		optionalCall("BatchGet", checker.Get, func(ctx context.Context, c workloads.Batches, key string) error {
 			_, err := c.BatchGet(ctx, []string{key})
 			return err
 		}),
-		optionalCall("Scan", func(ctx context.Context, c workloads.Ranges, key string) error {
+		optionalCall("Scan", checker.Scan, func(ctx context.Context, c workloads.Ranges, key string) error {
 			_, err := c.Scan(ctx, key, key+"/", 1, false /* reverse */)
 			return err
 		}),
-		optionalCall("DeleteRange", func(ctx context.Context, c workloads.Ranges, key string) error {
+		optionalCall("DeleteRange", checker.Delete, func(ctx context.Context, c workloads.Ranges, key string) error {
 			_, err := c.DeleteRange(ctx, key, key+"/")
 			return err
 		}),
-		optionalCall("Transact", func(ctx context.Context, c workloads.Transactions, key string) error {
+		optionalCall("Transact", checker.Put, func(ctx context.Context, c workloads.Transactions, key string) error {
 			write := func([]workloads.Value) []checker.KV { return []checker.KV{{Key: key, Value: firstValue}} }
 			_, err := c.Transact(ctx, []string{key}, write)
 			return err
-		}).storing("" /* kind */),
+		}),
 	}
 }
 
-// acknowledgedWrites returns the set of the kinds of writes that have succeeded in h, which may be nil.
-func acknowledgedWrites(h *checker.History) map[checker.OpKind]bool {
-	kinds := map[checker.OpKind]bool{}
-	if h == nil {
-		return kinds
-	}
-	for _, op := range checker.Each(h) {
-		if op.Kind.Writes() && op.Outcome == checker.Ok {
-			kinds[op.Kind] = true
+// callSeries is a call that is repeated until it is settled.
+type callSeries struct {
+	keyCall
+	key string
+	// stores receive the call in turn.
+	stores []*machines.Machine
+	// needsSuccess is set if a prompt error does not settle the call.
+	needsSuccess bool
+	// ops holds the failed attempts. With needsSuccess, they follow a success of the same kind, which
+	// shows that the system offers the call.
+	ops []checker.Op
+}
+
+// checkOtherCalls makes the calls that the workloads may have omitted. Its result is that of a check.
+func (s *Suite) checkOtherCalls(run *harness.Handle) error {
+	clients := &process.ClientPool[process.Client]{Dial: s.params.Adapter.Dial}
+	defer clients.Close()
+	var open []*callSeries
+	for _, call := range keyCalls() {
+		for _, m := range s.cluster.Stores() {
+			open = append(open, &callSeries{keyCall: call, key: "progress/" + m.Name, stores: []*machines.Machine{m}})
 		}
 	}
-	return kinds
-}
-
-// checkProgress checks that each kind of call is answered through each store. A kind of write that the
-// system has acknowledged must also succeed through at least one store. The result is that of a
-// harness.Check.
-//
-// Other writes do not show that a system accepts puts: it may be configured to serve only transactions,
-// for example. But it must then accept some write.
-func (s *Suite) checkProgress(acknowledged map[checker.OpKind]bool) error {
-	clients := process.ClientPool[process.Client]{Dial: s.params.Adapter.Dial}
-	defer clients.Close()
-	persist := func(f func() error) error { return wait.Retry(s.params.RecoveryLimit, s.retryInterval(), f) }
-	for _, call := range keyCalls() {
-		err := persist(func() error { return s.callAll(&clients, call, acknowledged[call.kind]) })
-		s.findings.Count(answerProperty, len(s.cluster.Stores()))
-		if err != nil {
+	if s.shards != nil {
+		open = append(open, s.putsOfOtherShards(run.History())...)
+	}
+	for len(open) > 0 {
+		err := run.Await("calls", machines.StepTimeout, func(world.Proc) error {
+			for len(open) > 0 && s.attempt(clients, open[0]) {
+				open = open[1:]
+			}
+			return nil
+		})
+		if err != nil || len(open) == 0 {
 			return err
 		}
+		if err := s.repeat(run, clients, open[0]); err != nil {
+			return err
+		}
+		open = open[1:]
 	}
-	if len(acknowledged) == 0 || acknowledged[checker.Put] {
+	return nil
+}
+
+// putsOfOtherShards returns a put for each shard in which no put of h has succeeded, provided that any
+// has. h may be nil.
+func (s *Suite) putsOfOtherShards(h *checker.History) []*callSeries {
+	if h == nil {
 		return nil
 	}
-	return persist(func() error { return s.tryAnyWrite(&clients) })
-}
-
-// tryAnyWrite returns nil once any call that stores a value has succeeded through any store, or if the
-// client has no such call.
-func (s *Suite) tryAnyWrite(clients *process.ClientPool[process.Client]) error {
-	var first error
-	for _, call := range keyCalls() {
-		if !call.storesValue {
-			continue
-		}
-		for _, m := range s.cluster.Stores() {
-			err := s.callThrough(clients, m, call)
-			if err == nil {
-				return nil
-			}
-			if first == nil && !errors.Is(err, errors.ErrUnsupported) {
-				first = successProperty.Violation("every write fails through all nodes %v"+harness.AfterHealing+": %s: %v",
-					s.params.RecoveryLimit, call.method, err)
-			}
-		}
+	puts := xslices.Filter(h.Ops, func(op checker.Op) bool { return op.Kind == checker.Put && op.Outcome == checker.Ok })
+	if len(puts) == 0 {
+		return nil
 	}
-	return first
+	written := xslices.SortedSet(xslices.Map(puts, func(op checker.Op) string { return op.Key }))
+	return xslices.Map(s.shards.KeysOfOtherShards(written), func(key string) *callSeries {
+		return &callSeries{keyCall: putCall, key: key, stores: s.cluster.Stores(), needsSuccess: true, ops: []checker.Op{puts[0]}}
+	})
 }
 
-// callThrough makes a call through a store, on a key of that store.
-func (s *Suite) callThrough(clients *process.ClientPool[process.Client], m *machines.Machine, call keyCall) error {
-	return wait.WithTimeout(s.answerTimeout(), func(ctx context.Context) error {
-		return clients.With(ctx, m.Node, func(c process.Client) error {
-			if !workloads.Supports(c, call.method) {
-				return errors.ErrUnsupported
-			}
-			return call.do(ctx, c, "progress/"+m.Name)
+// repeat repeats a call that has failed until it is settled, or the run has a violation. Its result is
+// that of a check.
+func (s *Suite) repeat(run *harness.Handle, clients *process.ClientPool[process.Client], c *callSeries) error {
+	promise := s.promise()
+	deadline := s.findings.Now().Add(repeatLimits * max(promise.Limit, promise.Recovery))
+	for s.findings.Now() < deadline {
+		var isSettled bool
+		err := run.Await("calls", machines.StepTimeout, func(world.Proc) error {
+			time.Sleep(promise.Limit / attemptsPerLimit)
+			isSettled = s.attempt(clients, c)
+			return nil
 		})
-	})
-}
-
-// callAll makes a call through all stores at once, and returns a violation or nil.
-func (s *Suite) callAll(clients *process.ClientPool[process.Client], call keyCall, mustSucceed bool) error {
-	stores := s.cluster.Stores()
-	results := make([]error, len(stores))
-	err := wait.Each(stores, func(m *machines.Machine) error {
-		began := time.Now()
-		err := s.callThrough(clients, m, call)
-		results[slices.Index(stores, m)] = err
-		if s.isUnanswered(began, err) {
-			return unanswered(call.method, m, err)
+		if err != nil || isSettled {
+			s.unserved = nil
+			return err
 		}
-		return nil
-	})
-	if v, ok := errors.AsType[*checker.Violation](err); ok {
-		return v
+		s.unserved = []availability.History{{Ops: &checker.History{Ops: c.ops}}}
+		if len(run.JudgeAvailability().Violations) > 0 {
+			return harness.ErrViolated
+		}
 	}
-	isFine := func(err error) bool { return err == nil || errors.Is(err, errors.ErrUnsupported) }
-	if !mustSucceed || slices.ContainsFunc(results, isFine) {
-		return nil
-	}
-	return successProperty.Violation("%s fails through all nodes %v"+harness.AfterHealing+": %v",
-		call.method, s.params.RecoveryLimit, cmp.Or(results...))
+	return fmt.Errorf("the calls have not shown in time whether the system serves %s of %q", c.method, c.key)
 }
 
-// unanswered returns the violation for a kind of call that a node keeps leaving without an answer. err is
-// the error of the last attempt.
-func unanswered(kind string, m *machines.Machine, err error) *checker.Violation {
-	v := answerProperty.Violation("%s on %s keeps timing out with %q, although the cluster is healthy", kind, m.Name, err)
-	v.Part = kind
-	v.Concerns.Nodes = []world.NodeID{world.NodeID(m.ID)}
-	return v
+// attempt makes a call through its stores until it is settled, and reports whether it is. It records
+// the failures.
+func (s *Suite) attempt(clients *process.ClientPool[process.Client], c *callSeries) (isSettled bool) {
+	for _, m := range c.stores {
+		op := checker.Op{Kind: c.kind, Key: c.key, Client: m.ID - 1, Invoke: s.findings.Now(), Outcome: checker.Unknown}
+		began := time.Now()
+		err := wait.WithTimeout(s.answerTimeout(), func(ctx context.Context) error {
+			return clients.With(ctx, m.Node, func(client process.Client) error {
+				if !workloads.Supports(client, c.method) {
+					return errors.ErrUnsupported
+				}
+				return c.do(ctx, client, c.key)
+			})
+		})
+		if err == nil || errors.Is(err, errors.ErrUnsupported) || (!c.needsSuccess && !s.isUnanswered(began, err)) {
+			return true
+		}
+		op.Store, op.Return, op.Err = uint64(m.ID), s.findings.Now(), fmt.Sprintf("%s: %v", c.method, err)
+		c.ops = append(c.ops, op)
+	}
+	return false
 }

@@ -17,6 +17,24 @@ import (
 	"ordeal/workloads"
 )
 
+func TestEveryCallIsAnswered(t *testing.T) {
+	t.Parallel()
+	for quirk, want := range map[string][]string{
+		"none":                     nil,
+		"answers late once":        nil,
+		"leaves a call unanswered": {answerProperty.Title},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &fake.Counter{Quirk: quirk}
+			s := startInMemory(t, c)
+			err := checkQuiet(s, (*quietChecks).checkEveryCall)
+			require.Equal(t, want, violatedKinds(s), quirk)
+			require.Equal(t, want != nil, errors.Is(err, harness.ErrViolated), err)
+			require.Equal(t, quirk != "none", c.Hung.Load())
+		})
+	}
+}
+
 // scriptedGenerator is a Counter whose quiet operations follow a script. These are never concurrent.
 type scriptedGenerator struct {
 	*fake.Counter

@@ -6,12 +6,22 @@ import (
 	"fmt"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/violations"
 	"ordeal/workloads"
+	"ordeal/world"
 )
+
+// answerProperty is for the generated operations. They are in no history, and any prompt response counts
+// as an answer, because most of them may be refused.
+var answerProperty = checker.Property{
+	Title:  "call not answered",
+	Stalls: true,
+	Text:   "In a healthy cluster, each kind of generated operation is answered through each node.",
+}
 
 const (
 	// A node must leave timeoutsMax generated requests of one kind unanswered, among answerAttemptsMax of
@@ -125,4 +135,13 @@ func (q *quietChecks) nextNamed(turn quietTurn, name string) (op process.Operati
 		}
 	}
 	return op, false
+}
+
+// unanswered returns the violation for a kind of call that a node keeps leaving without an answer. err is
+// the error of the last attempt.
+func unanswered(kind string, m *machines.Machine, err error) *checker.Violation {
+	v := answerProperty.Violation("%s on %s keeps timing out with %q, although the cluster is healthy", kind, m.Name, err)
+	v.Part = kind
+	v.Concerns.Nodes = []world.NodeID{world.NodeID(m.ID)}
+	return v
 }

@@ -54,14 +54,14 @@ func (qs *quietSteps) kinds() []harness.StepKind {
 			About:       "all nodes are stopped and restarted, which must change no durable view",
 			Needs:       stopping,
 			Unavailable: views,
-			Run:         qs.asStep(q.checkRestart),
+			Run:         qs.withProbes(q.checkRestart),
 		},
 		{
 			Name:        "new-member",
 			About:       "an empty member replaces a node, and must arrive at the views of the others",
 			Needs:       []string{process.ReplaceVariant},
 			Unavailable: cmp.Or(views, members, nodes),
-			Run:         qs.asStep(q.checkNewMember),
+			Run:         qs.withProbes(q.checkNewMember),
 		},
 		{
 			Name:        "quiet-calls",
@@ -149,6 +149,16 @@ func (qs *quietSteps) revise(draft *harness.Draft) error {
 // asStep returns the harness.StepKind.Run of a step that consists of one check.
 func (qs *quietSteps) asStep(check func() error) func(*harness.StepRun) error {
 	return func(step *harness.StepRun) error { return qs.await(step, check) }
+}
+
+// withProbes is like asStep, for a check that stops nodes. The clients must then be served again.
+func (qs *quietSteps) withProbes(check func() error) func(*harness.StepRun) error {
+	return func(step *harness.StepRun) error {
+		if err := qs.await(step, check); err != nil {
+			return err
+		}
+		return qs.run.Probe()
+	}
 }
 
 // unlessFailed is like asStep, for a check that can take minutes of the run's time. It first checks the

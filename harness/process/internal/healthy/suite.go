@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/checker"
+	"ordeal/checker/availability"
 	"ordeal/harness"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
@@ -23,6 +23,10 @@ type Cluster interface {
 	Observe(n *process.Node, state, kind string)
 	// NoteDisturbance announces that a step is about to stop nodes.
 	NoteDisturbance()
+	// Excuses returns harness.Availability.Excuses.
+	Excuses() []availability.Excuse
+	// NoteSuspension announces an operation that may keep the system from serving until NoteRestore.
+	NoteSuspension()
 	// NoteRestore records the result of an attempt to undo the generated operations.
 	NoteRestore(err error)
 	// HasCrashLoop reports whether a node keeps exiting.
@@ -38,11 +42,8 @@ type Cluster interface {
 
 // ShardKeys is what the check of progress needs to know about the shards of a system.
 type ShardKeys interface {
-	// KeysOfOtherShards returns a key for each shard that holds none of the covered keys. It prefers the
-	// written ones.
-	KeysOfOtherShards(covered, written []string) []string
-	// DescribeOwner returns a phrase such as " in shard 7", or "" if the shard of the key is unknown.
-	DescribeOwner(key string) string
+	// KeysOfOtherShards returns a key for each shard that holds none of the covered keys.
+	KeysOfOtherShards(covered []string) []string
 }
 
 // Suite holds the steps and checks of one run.
@@ -57,6 +58,8 @@ type Suite struct {
 	operations *operations
 	// quiet is nil until Extend is called.
 	quiet *quietSteps
+	// unserved holds the attempts at the call that checkOtherCalls is repeating. The run's lock guards it.
+	unserved []availability.History
 }
 
 // NewSuite returns the suite of a run. shards may be nil. seed is the result of harness.WorkloadSeed.
@@ -118,16 +121,7 @@ func (s *Suite) Parts(run *harness.Handle) Parts {
 	}
 	loads, _ := run.Config().Loads() // the harness has reported the error
 	if slices.ContainsFunc(loads, workloads.Workload.IsKeyValue) {
-		progress := func() error {
-			history := run.History()
-			acknowledged := acknowledgedWrites(history)
-			return run.Await("progress", machines.StepTimeout, func(world.Proc) error {
-				if err := s.checkProgress(acknowledged); err != nil || !acknowledged[checker.Put] {
-					return err
-				}
-				return s.checkWritesEverywhere(writtenKeys(history))
-			})
-		}
+		progress := func() error { return s.checkOtherCalls(run) }
 		parts.Progress = harness.Phase{harness.Check{Name: "calls through each node", Run: progress}}
 	}
 	return parts

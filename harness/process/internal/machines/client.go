@@ -133,9 +133,9 @@ func gatewayOf(a process.Adapter, store *process.Node) *process.Node {
 	return store
 }
 
-// AskedNode returns the ID of the node that is responsible if the last request of a client has
+// askedNode returns the ID of the node that is responsible if the last request of a client has
 // failed, or 0 if no single node is. own is the node to which the client connects. c may be nil.
-func AskedNode(c process.Client, own *process.Node) uint64 {
+func askedNode(c process.Client, own *process.Node) uint64 {
 	if r, ok := c.(process.Router); ok {
 		if address, ok := r.Asked(); ok {
 			return uint64(cmp.Or(own.NodeAt(address), new(process.Node)).ID)
@@ -147,8 +147,8 @@ func AskedNode(c process.Client, own *process.Node) uint64 {
 	return uint64(own.ID)
 }
 
-// Node returns the result of AskedNode for the last request.
-func (c *client) Node() uint64 { return AskedNode(c.Client, c.gateway) }
+// Node returns the result of askedNode for the last request.
+func (c *client) Node() uint64 { return askedNode(c.Client, c.gateway) }
 
 // Positions implements workloads.LogPositions. Unless the adapter's client reports positions, only
 // the node and the revision are known.

@@ -145,6 +145,8 @@ type Cluster struct {
 	rollout *rollout
 	// commands repeats the admin commands that wait for an event.
 	commands wait.Repeater
+	// excuses holds the periods without a fault in which the system need not serve.
+	excuses excuseLog
 }
 
 var _ target.Target = (*Cluster)(nil)
@@ -283,9 +285,6 @@ func (s *Cluster) Machines() []*Machine { return s.nodes }
 
 // Aborted implements harness.Aborter.
 func (s *Cluster) Aborted() error { return s.state.Clients.Aborted() }
-
-// NoteRestore records the result of an attempt to undo the generated operations, for Past.Unrestored.
-func (s *Cluster) NoteRestore(err error) { s.state.Unrestored.Store(err != nil) }
 
 // NoteAction adds an action on a node to its log, and to the steps that a report lists.
 func (s *Cluster) NoteAction(n *process.Node, text string) { s.nodes[n.ID-1].log.NoteAction(text) }

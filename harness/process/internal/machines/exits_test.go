@@ -229,9 +229,12 @@ func TestSurvivorOfDiskErrorsMayKeepRunning(t *testing.T) {
 	m.injectDiskFault(world.DiskFault{NoDescriptors: true})
 	m.injectDiskFault(world.DiskFault{})
 	require.Same(t, before, m.run)
+	require.Len(t, s.Excuses(), 1)
+	require.Zero(t, s.Excuses()[0].To)
 
 	s.Signals().RestartSurvivors()
 	require.NotSame(t, before, m.run, "it is restarted when the faults end")
+	require.Positive(t, s.Excuses()[0].To, "the restart ends its excuse")
 }
 
 // TestAssertions checks which records of the Antithesis SDK become incidents, and how often each

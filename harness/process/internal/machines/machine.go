@@ -141,6 +141,7 @@ func (m *Machine) startLocked() error {
 		m.cluster.state.Restart.Store(true)
 	}
 	m.resetCauses()
+	m.noteSurvivor(false /* isSurvivor */)
 	m.expectDiskFault(m.diskFault)
 	started := m.log.Now()
 
@@ -402,6 +403,7 @@ func (m *Machine) restartAfterDiskErrors(touched bool, cause target.StopCause) {
 		m.recordIncident(incident{Violation: checker.Violation{Check: "restart", At: m.log.Now()}, cause: m.diskError})
 	}
 	m.diskFails = m.survived
+	m.noteSurvivor(m.survived)
 	m.causesMu.Unlock()
 	if !restart {
 		return

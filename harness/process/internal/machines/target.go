@@ -119,6 +119,9 @@ func (s *Cluster) SetTraits(t *target.Traits) {
 	t.Triggers = s.states.Triggers
 	t.WatchNodes = s.watcher.Store
 	t.LacksData = s.lacksData
+	if shards, ok := process.As[process.Shards](s.cfg.Adapter); ok {
+		t.LeadersVote = shards.Sharding().LeadersVote
+	}
 }
 
 // processes provides the capabilities that need only signals and files, and so are always available.

@@ -9,7 +9,6 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/internal/network"
 	"ordeal/harness/process"
-	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -22,17 +21,9 @@ const (
 	hotKeysMax = 8
 )
 
-// DescribeOwner returns a phrase such as " in shard 7", or "" if the shard of the key is unknown.
-func (t *Tracker) DescribeOwner(key string) string {
-	if s, ok := t.currentShard(func(s process.Shard) bool { return t.sharding.holds(s, key) }); ok {
-		return " in shard " + s.ID
-	}
-	return ""
-}
-
-// KeysOfOtherShards returns a key for each current shard that holds none of the covered keys. It prefers
-// the written ones, and omits a shard for which it finds no key.
-func (t *Tracker) KeysOfOtherShards(covered, written []string) (keys []string) {
+// KeysOfOtherShards returns a key for each current shard that holds none of the covered keys. It omits
+// a shard for which it finds no key.
+func (t *Tracker) KeysOfOtherShards(covered []string) (keys []string) {
 	t.mu.Lock()
 	shards := t.current
 	t.mu.Unlock()
@@ -41,9 +32,7 @@ func (t *Tracker) KeysOfOtherShards(covered, written []string) (keys []string) {
 		if slices.ContainsFunc(covered, holds) {
 			continue
 		}
-		if key := xslices.Find(written, holds); key != "" {
-			keys = append(keys, key)
-		} else if key, ok := t.sharding.inventKey(s); ok {
+		if key, ok := t.sharding.inventKey(s); ok {
 			keys = append(keys, key)
 		}
 	}

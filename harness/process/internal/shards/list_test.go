@@ -54,9 +54,8 @@ func TestKeysOfOtherShards(t *testing.T) {
 		{Start: "e", End: "\xff"},
 		{Start: "\xff"},
 	}}
-	require.Empty(t, new(Tracker).DescribeOwner("a"))
-	keys := tracker.KeysOfOtherShards([]string{"a"}, []string{"a", "c1", "c2"})
-	require.Equal(t, []string{"c1", "d0progress", "da", "da!progress", "eprogress"}, keys)
+	keys := tracker.KeysOfOtherShards([]string{"a"})
+	require.Equal(t, []string{"cprogress", "d0progress", "da", "da!progress", "eprogress"}, keys)
 	for _, s := range []process.Shard{{End: "!"}, {Start: "a\x00"}} {
 		_, ok := scheme{}.inventKey(s)
 		require.False(t, ok, s)
