@@ -141,6 +141,20 @@ func TestOriginalSeedIsAnnouncedFirst(t *testing.T) {
 	require.Equal(t, []string{"run", "the original run, register seed 1, passed"}, events[:2])
 }
 
+func TestInternalErrorsUseUpTheBudgetOfACase(t *testing.T) {
+	t.Parallel()
+	failed := auditedRun(harness.Config{}.WithDefaults())
+	lose(failed)
+	runs := 0
+	broken := auditedBuild(func(s *harness.Summary) {
+		runs++
+		s.Verdict, s.Kind = checker.INCONCLUSIVE, known.KindInternal
+	})
+	_, _, err := testerOf(broken).Make(t.Context(), failed, failed, time.Minute)
+	require.NoError(t, err)
+	require.InDelta(t, internalErrorsMax, runs, attemptsPerBatch)
+}
+
 func TestOldCaseSaysWhatItLacks(t *testing.T) {
 	t.Parallel()
 	a, err := testerOf(auditedBuild(func(*harness.Summary) {})).Ask(t.Context(), Question{Case: lossCase()})

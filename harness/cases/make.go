@@ -51,6 +51,8 @@ const (
 	// overtimeShare bounds the cost of a case whose measurement has had no failure yet, as a multiple of the
 	// budget.
 	overtimeShare = 2
+	// internalErrorsMax attempts that end with an internal error use up the budget, since they report no cost.
+	internalErrorsMax = 20
 )
 
 // A contender is a timeline with the results of some of its attempts.
@@ -302,6 +304,9 @@ func (m *maker) attempt(
 	for i, result := range results {
 		if result != nil {
 			m.spent += result.Cost()
+			if result.Kind == known.KindInternal {
+				m.spent += m.budget / internalErrorsMax
+			}
 			take(attempts[i], result)
 		}
 	}
