@@ -89,7 +89,7 @@ func (rec *record) successesByKind() map[checker.OpKind]int {
 		for _, op := range checker.Each(t.history) {
 			if op.Outcome == checker.Ok {
 				counts[op.Kind]++
-			} else {
+			} else if op.ErrKind != checker.Unsupported && op.ErrKind != checker.Withheld {
 				counts[op.Kind] += 0
 			}
 		}

@@ -58,7 +58,7 @@ func (c *Case) ChangesTo(now *harness.Terms) Changes {
 
 // differing returns the sorted keys whose values differ. A missing key has the zero value.
 func differing[V comparable](a, b map[string]V) []string {
-	keys := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
+	keys := slices.Concat(slices.Sorted(maps.Keys(a)), slices.Sorted(maps.Keys(b)))
 	slices.Sort(keys)
 	return slices.DeleteFunc(slices.Compact(keys), func(key string) bool { return a[key] == b[key] })
 }
