@@ -77,7 +77,7 @@ func (j *judge) check() availability.Result {
 		Faults:  j.record.faults(),
 		Nodes:   j.record.quorums.nodes,
 		Groups:  j.record.quorums.groups(),
-		Excuses: slices.Clone(declared.Excuses),
+		Excuses: slices.Concat(declared.Excuses, excusesOf(j.record.stalls(), declared.Promise.Limit)),
 		End:     j.env.Now(),
 		Repeats: true,
 	}
@@ -90,14 +90,29 @@ func (j *judge) check() availability.Result {
 		})
 	}
 	record.Histories = append(record.Histories, declared.Histories...)
-	for _, s := range j.record.stalls() {
-		excuse := availability.Excuse{Reason: string(workloads.MachineStall), From: s.from, To: s.to}
-		record.Excuses = append(record.Excuses, excuse)
-	}
 	if len(j.record.homes) > 0 {
 		record.NodeOf = func(op *checker.Op) world.NodeID { return j.record.homeOf(op.Client) }
 	}
 	return availability.Check(record, declared.Promise)
+}
+
+// stallDivisor divides the limit to give the time for which the machine must stall within one limit.
+const stallDivisor = 10
+
+// excusesOf returns the excuses for the stalls of the machine. An excuse restarts the limit, so if each
+// short stall were one, a busy machine would hide every outage.
+func excusesOf(stalls []stall, limit time.Duration) (excuses []availability.Excuse) {
+	var total time.Duration
+	first := 0
+	for _, s := range stalls {
+		for total += s.to.Sub(s.from); s.to.Sub(stalls[first].to) > limit; first++ {
+			total -= stalls[first].to.Sub(stalls[first].from)
+		}
+		if total >= limit/stallDivisor {
+			excuses = append(excuses, availability.Excuse{Reason: string(workloads.MachineStall), From: s.from, To: s.to})
+		}
+	}
+	return excuses
 }
 
 // checkSoFar calls check while the system runs, and reports a violation with the system's diagnosis.

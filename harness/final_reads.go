@@ -2,7 +2,8 @@ package harness
 
 import (
 	"cmp"
-	"errors"
+	"fmt"
+	"slices"
 	"time"
 
 	"ordeal/workloads"
@@ -10,10 +11,6 @@ import (
 
 // crashLoopWait is how long the final reads may continue once a node is in a crash loop.
 const crashLoopWait = 3 * time.Second
-
-// errUnread is the result of final reads that have not read all keys. Whether the system had to serve them
-// is left to the check of availability.
-var errUnread = errors.New("some keys cannot be read, so their last writes were not checked")
 
 // finalReads reads every key that the run used, and returns the result of a check. If clients are bound to
 // nodes, it reads each key from every node, because replicas may have diverged permanently. The clients must
@@ -34,8 +31,10 @@ func (p *player) finalReads() error {
 	switch {
 	case p.supervisor.crashLoopDuration > 0 && !p.verdict.muted && !p.judge.hasReported:
 		return p.supervisor.recoveryViolation(nodeNotStarted)
-	case unread > 0 || p.clients.activeProcs > 0:
-		return errUnread
+	case len(unread) > 0: // whether the system had to serve them is left to the check of availability
+		return fmt.Errorf("some keys cannot be read, such as %q, so their last writes were not checked", slices.Min(unread))
+	case p.clients.activeProcs > 0:
+		return fmt.Errorf("%d clients have not finished", p.clients.activeProcs)
 	}
 	return nil
 }
@@ -58,15 +57,16 @@ func (p *player) awaitFinalReads(progress []workloads.FinalProgress, patience ti
 	}
 }
 
-// countRead returns the number of keys that have been read, and of those that have only been tried.
-func countRead(progress []workloads.FinalProgress) (read, unread int) {
+// countRead returns the number of keys that have been read, and those that have only been tried, in
+// any order.
+func countRead(progress []workloads.FinalProgress) (read int, unread []string) {
 	for _, keys := range progress {
-		//tidy:maporder only counts
-		for _, done := range keys {
+		//tidy:maporder the caller ignores the order
+		for key, done := range keys {
 			if done {
 				read++
 			} else {
-				unread++
+				unread = append(unread, key)
 			}
 		}
 	}

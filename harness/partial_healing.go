@@ -72,7 +72,7 @@ const (
 	transferVisitsPerElection = 50
 	// clientPausesPerElection slows the clients of a real server down, which would otherwise make the step
 	// cost as much as the faults.
-	clientPausesPerElection = 8
+	clientPausesPerElection = 4
 	// The quorum is disturbed for between an election time divided by disturbanceDivisor, and
 	// disturbanceElectionsMax election times.
 	disturbanceDivisor      = 8
@@ -280,7 +280,7 @@ func (s *partialHealing) transferUnderLoad(region target.Region) nemesis.Transfe
 }
 
 // concludeTransfer returns the result of the step for transfers that began at the given time. A missed
-// limit is only a warning if it rests on a guess.
+// limit that rests on a guess makes the run INCONCLUSIVE.
 func (s *partialHealing) concludeTransfer(result nemesis.TransferResult, began world.Time) error {
 	switch {
 	case result.Leaderless:
@@ -292,8 +292,7 @@ func (s *partialHealing) concludeTransfer(result nemesis.TransferResult, began w
 		v := transferProperty.Violation("%s; meanwhile, %s", result.Failure, s.minority.Describe())
 		v.Since = began
 		if s.declared.Promise.Failover == availability.Undeclared {
-			s.verdict.warn(fmt.Sprintf("%s: %s. %s", v.Check, v.Message, s.declared.Advice))
-			return Inapplicable("the system has missed a limit that it does not declare")
+			return fmt.Errorf("%w, and %s. %s", availability.ErrUndeclared, v.Message, s.declared.Advice)
 		}
 		s.verdict.count(transferProperty, 1)
 		return v

@@ -30,6 +30,14 @@ const (
 	ignoresTransfers  quirk = "ignores transfers"
 	fillsUpForever    quirk = "rejects writes from the first crash on"
 	failsOverSlowly   quirk = "needs a second after each crash"
+	deletesNeedAll    quirk = "deletes need all nodes"
+	rangeNeedsAll     quirk = "some keys need all nodes"
+	rangeHangs        quirk = "some keys time out while a node is down"
+	trickles          quirk = "serves one request in eight while a node is down"
+	isFlaky           quirk = "always rejects one request in four"
+	stopsAtTransfer   quirk = "neither serves nor leads after a transfer"
+	hidesLeader       quirk = "serves without a leader after a transfer"
+	hasLearner        quirk = "refuses transfers to n2"
 	replicatedServers       = 3
 )
 
@@ -42,6 +50,8 @@ type replicated struct {
 	data  map[string]string
 	// leader only matters to transfers.
 	leader world.NodeID
+	// transfers counts the requested transfers.
+	transfers int
 	// crashedAt is when a request has first found a server down, or 0.
 	crashedAt world.Time
 }
@@ -84,6 +94,9 @@ func (s *replicated) Extend(*harness.Handle) harness.Extension {
 }
 
 func (s *replicated) Leader() world.NodeID {
+	if s.transfers > 0 && (s.quirk == stopsAtTransfer || s.quirk == hidesLeader) {
+		return 0
+	}
 	for !s.world.Up(s.leader) {
 		s.leader = s.leader%replicatedServers + 1
 	}
@@ -91,7 +104,8 @@ func (s *replicated) Leader() world.NodeID {
 }
 
 func (s *replicated) TransferLeader(_ world.Proc, _ uint64, to world.NodeID) error {
-	if s.quirk != ignoresTransfers {
+	s.transfers++
+	if s.quirk != ignoresTransfers && (s.quirk != hasLearner || to != 2) {
 		s.leader = to
 	}
 	return nil
@@ -107,11 +121,13 @@ type replicatedClient struct {
 	p      world.Proc
 }
 
-func (*replicatedClient) Supports(method string) bool { return method == "Get" || method == "Put" }
+func (*replicatedClient) Supports(method string) bool {
+	return slices.Contains([]string{"Get", "Put", "Delete"}, method)
+}
 
 // reach calls a random server, and returns an error unless the system serves the request.
-func (c *replicatedClient) reach(writes bool) error {
-	s := c.system
+func (c *replicatedClient) reach(kind checker.OpKind, key string) error {
+	s, writes := c.system, kind.Writes()
 	c.p.Sleep(20 * time.Millisecond)
 	server := world.Addr{Node: 1 + world.NodeID(c.p.Rand().IntN(replicatedServers))}
 	if _, err := c.p.Call(server, nil, time.Second); err != nil {
@@ -126,23 +142,40 @@ func (c *replicatedClient) reach(writes bool) error {
 		noticesLate:     writes && isDegraded && c.p.Now().Sub(s.crashedAt) > 200*time.Millisecond,
 		fillsUpForever:  writes && s.crashedAt != 0,
 		failsOverSlowly: s.crashedAt != 0 && c.p.Now().Sub(s.crashedAt) < time.Second,
+		deletesNeedAll:  kind == checker.Delete && isDegraded,
+		rangeNeedsAll:   key >= "kc" && isDegraded,
+		rangeHangs:      key >= "kc" && isDegraded,
+		trickles:        isDegraded && c.p.Rand().IntN(8) > 0,
+		isFlaky:         c.p.Rand().IntN(4) == 0,
+		stopsAtTransfer: s.transfers > 0,
 	}
 	if rejects[s.quirk] {
+		if s.quirk == rangeHangs {
+			c.p.Sleep(time.Second)
+		}
 		return workloads.NoEffect(errors.New("not now"))
 	}
 	return nil
 }
 
 func (c *replicatedClient) Get(_ context.Context, key string) (workloads.Value, error) {
-	err := c.reach(false /* writes */)
+	err := c.reach(checker.Get, key)
 	value, found := c.system.data[key]
 	return workloads.Value{Found: found, Value: value}, err
 }
 
 func (c *replicatedClient) Put(_ context.Context, key, value string) error {
-	err := c.reach(true /* writes */)
+	err := c.reach(checker.Put, key)
 	if err == nil {
 		c.system.data[key] = value
+	}
+	return err
+}
+
+func (c *replicatedClient) Delete(_ context.Context, key string) error {
+	err := c.reach(checker.Delete, key)
+	if err == nil {
+		delete(c.system.data, key)
 	}
 	return err
 }
@@ -168,12 +201,71 @@ func TestPartialHealing(t *testing.T) {
 		failsOverSlowly:  "",
 		writesNeedAll:    "healthy majority does not serve",
 		noticesLate:      "healthy majority does not serve",
+		isFlaky:          "",
+		deletesNeedAll:   "healthy majority does not serve",
+		rangeNeedsAll:    "healthy majority does not serve",
+		rangeHangs:       "healthy majority does not serve",
+		trickles:         "healthy majority does not serve",
+		stopsAtTransfer:  "healthy majority does not serve",
 		ignoresTransfers: "leader transfers keep failing",
 		fillsUpForever:   "healthy majority does not serve",
 	} {
 		s := healPartially(t, &replicated{quirk: q}, "" /* out */)
 		require.Equal(t, want, s.Kind, "%s: %v", q, s.Reasons)
+		require.LessOrEqual(t, len(s.Failures), 1, q)
 	}
+}
+
+func TestProbesNeedNoOtherOperations(t *testing.T) {
+	t.Parallel()
+	const step = "then partial-healing seed(1) nemesis(kill)"
+	for _, c := range []struct {
+		quirk        quirk
+		checks, want string
+	}{
+		{quirk: noQuirk},
+		{quirk: deletesNeedAll, want: availability.Majority.Title},
+		{quirk: deletesNeedAll, checks: harness.HistoryChecks},
+	} {
+		s, err := harness.Run(harness.Config{
+			System:   &replicated{quirk: c.quirk},
+			Duration: time.Millisecond,
+			Schedule: step,
+			Script:   &workloads.Script{Version: workloads.ScriptVersion},
+			Checks:   c.checks,
+		})
+		require.NoError(t, err)
+		require.Equal(t, c.want, s.Kind, "%v: %v", c, s.Reasons)
+	}
+}
+
+func TestFinalProbesRepeatWrites(t *testing.T) {
+	t.Parallel()
+	for q, want := range map[quirk]string{failsOverSlowly: "", fillsUpForever: availability.Recovery.Title} {
+		c := harness.Config{System: &replicated{quirk: q}, Duration: 500 * time.Millisecond}
+		s, err := harness.Run(c.WithSchedule("+0.3s for 0.1s kill store(1)"))
+		require.NoError(t, err)
+		require.Equal(t, want, s.Kind, "%s: %v", q, s.Reasons)
+	}
+}
+
+func TestTransfersTryEachCandidate(t *testing.T) {
+	t.Parallel()
+	for seed := range 4 {
+		system := &replicated{quirk: hasLearner}
+		c := harness.Config{System: system, Clients: 1, Duration: time.Millisecond}
+		s, err := harness.Run(c.WithSchedule(fmt.Sprintf("then partial-healing seed(%d) nemesis(transfer-leader)", seed)))
+		require.NoError(t, err)
+		require.Equal(t, checker.OK, s.Verdict, s.Reasons)
+		require.Contains(t, []int{1, 2}, system.transfers)
+	}
+}
+
+func TestTransferWithoutAKnownLeaderWarns(t *testing.T) {
+	t.Parallel()
+	s := healPartially(t, &replicated{quirk: hidesLeader}, "" /* out */)
+	require.Equal(t, checker.OK, s.Verdict, s.Reasons)
+	require.Regexp(t, "leader transfers were not checked", s.Warnings)
 }
 
 func TestMissedLimitIsInconclusiveUnlessDeclared(t *testing.T) {

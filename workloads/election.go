@@ -39,6 +39,7 @@ func electionWorkload() Workload {
 		Paced:  true,
 		domain: electionDomain,
 		needs:  []capability{electionsCapability},
+		probes: probesOf(probeElection, checker.Acquire).on(named()),
 	}
 }
 

@@ -21,6 +21,7 @@ import (
 	"strings"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/workloads/internal/keyspace"
 )
 
@@ -56,6 +57,8 @@ type Workload struct {
 	domain domain
 	// initialBuckets returns the buckets that clients use first.
 	initialBuckets func(Knobs) []int
+	// probes describes the requests that the harness may choose. Without it, none is repeated.
+	probes probing
 	// needs lists the interfaces that the client must implement in addition to KV.
 	needs []capability
 	// isNative, if not nil, reports whether a client updates the workload's objects in one request.
@@ -97,7 +100,12 @@ func allWorkloads() []Workload {
 // keyValueWorkloads returns the workloads that the built-in store can run.
 func keyValueWorkloads() []Workload {
 	return []Workload{
-		{Name: "register", Client: register, initialBuckets: hotBuckets},
+		{
+			Name:           "register",
+			Client:         register,
+			initialBuckets: hotBuckets,
+			probes:         registerProbes(probeRegister),
+		},
 		{
 			Name:           "scan",
 			Setup:          scanSetup,
@@ -105,17 +113,45 @@ func keyValueWorkloads() []Workload {
 			initialBuckets: windowBuckets,
 			domain:         allDomains,
 			needs:          []capability{rangesCapability},
+			probes:         registerProbes(probeRegister, checker.Scan),
 		},
-		{Name: ManyKeys, Setup: fillWaveKeys, Client: churn, initialBuckets: churnBuckets},
+		{
+			Name:           ManyKeys,
+			Setup:          fillWaveKeys,
+			Client:         churn,
+			initialBuckets: churnBuckets,
+			probes:         registerProbes(probeRegister),
+		},
 		{
 			Name:           "batch",
 			Client:         batch,
 			initialBuckets: hotBuckets,
 			needs:          []capability{rangesCapability, batchesCapability},
+			probes:         registerProbes(probeGroup, checker.Scan),
 		},
-		{Name: "append", Client: lists, Model: modelAppend, initialBuckets: hotBuckets, isNative: canAppend},
-		{Name: "set", Client: sets, Model: modelSet, initialBuckets: hotBuckets},
-		{Name: "counter", Client: counters, Model: modelCounter, initialBuckets: hotBuckets, isNative: canIncrement},
+		{
+			Name:           "append",
+			Client:         lists,
+			Model:          modelAppend,
+			initialBuckets: hotBuckets,
+			isNative:       canAppend,
+			probes:         probesOf(probeObject, checker.Append, checker.Get),
+		},
+		{
+			Name:           "set",
+			Client:         sets,
+			Model:          modelSet,
+			initialBuckets: hotBuckets,
+			probes:         probesOf(probeObject, checker.Add, checker.Get),
+		},
+		{
+			Name:           "counter",
+			Client:         counters,
+			Model:          modelCounter,
+			initialBuckets: hotBuckets,
+			isNative:       canIncrement,
+			probes:         probesOf(probeObject, checker.Increment, checker.Get),
+		},
 		{
 			Name:           "txn",
 			Client:         accounts,
@@ -123,6 +159,7 @@ func keyValueWorkloads() []Workload {
 			Transactions:   true,
 			initialBuckets: hotBuckets,
 			needs:          []capability{txnCapability},
+			probes:         probesOf(probeAccount, checker.Append, checker.Get),
 		},
 	}
 }
@@ -154,6 +191,7 @@ func serviceWorkloads() []Workload {
 			Paced:     true,
 			domain:    queueDomain,
 			needs:     []capability{queuesCapability},
+			probes:    probesOf(probeQueue, checker.Enqueue, checker.Dequeue).on(named(QueueNames()...)),
 		},
 		{
 			Name:   "stream",
@@ -163,6 +201,7 @@ func serviceWorkloads() []Workload {
 			Paced:  true,
 			domain: streamDomain,
 			needs:  []capability{streamsCapability},
+			probes: probesOf(probeStream, checker.Send, checker.Poll).on(streamKeys),
 		},
 		{
 			Name:   watchWorkload,
@@ -173,6 +212,7 @@ func serviceWorkloads() []Workload {
 			Paced:  true,
 			domain: historyDomain,
 			needs:  []capability{watchesCapability},
+			probes: probesOf(probeWatch, checker.Send, checker.Commit, checker.Poll).on(watchKeys),
 		},
 		{
 			Name:   "lock",
@@ -183,6 +223,7 @@ func serviceWorkloads() []Workload {
 			Paced:  true,
 			domain: lockDomain,
 			needs:  []capability{locksCapability},
+			probes: probesOf(probeLock, checker.Acquire).on(named("lock-probe")),
 		},
 		{
 			Name:   "revisions",
@@ -191,6 +232,7 @@ func serviceWorkloads() []Workload {
 			Model:  "revisions",
 			domain: historyDomain,
 			needs:  []capability{requestsCapability},
+			probes: probesOf(probeRevision, checker.Put, checker.Get, checker.Delete),
 		},
 	}
 }
@@ -205,6 +247,7 @@ func libraryWorkloads() []Workload {
 			testsLibrary:   true,
 			initialBuckets: hotBuckets,
 			needs:          []capability{pipelinesCapability},
+			probes:         probesOf(probeCommand(callPipeline), checker.Append, checker.Get),
 		},
 		{
 			Name:           "concurrent",
@@ -213,6 +256,7 @@ func libraryWorkloads() []Workload {
 			testsLibrary:   true,
 			initialBuckets: hotBuckets,
 			needs:          []capability{concurrentCapability},
+			probes:         probesOf(probeCommand(callConcurrently), checker.Append, checker.Get),
 		},
 	}
 }

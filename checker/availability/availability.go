@@ -116,7 +116,9 @@ func (p Promise) OutageMax(faults []world.FaultRecord) time.Duration {
 	var longest time.Duration
 	for _, f := range faults {
 		for _, i := range f.Impairments {
-			longest = max(longest, aftermath(i, p))
+			if !i.Mild {
+				longest = max(longest, aftermath(i, p))
+			}
 		}
 	}
 	return max(longest+p.Limit, p.Recovery)

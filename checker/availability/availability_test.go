@@ -118,6 +118,21 @@ func TestEachClassMustBeServed(t *testing.T) {
 	}
 }
 
+func TestOutageAfterTheFaultOfAClient(t *testing.T) {
+	t.Parallel()
+	fault := impaired(world.ClientImpaired, 0, 1, 2)
+	require.Regexp(t, "^The system does not recover", verdictOf(recordOf(outageDuring(10, 50), fault), testPromise))
+	require.Regexp(t, "^Healthy majority", verdictOf(recordOf(outageDuring(10, 50)), testPromise))
+}
+
+func TestOutageMax(t *testing.T) {
+	t.Parallel()
+	faults := []world.FaultRecord{{Impairments: []world.Impairment{impaired(world.LinksDegraded, 0, 0, 60)}}}
+	require.Equal(t, 70*time.Second, testPromise.OutageMax(faults))
+	faults[0].Impairments[0].Mild = true
+	require.Equal(t, testPromise.Recovery, testPromise.OutageMax(faults))
+}
+
 func TestTheRecordDecides(t *testing.T) {
 	t.Parallel()
 	const majority, recovery, client = "healthy majority does not serve", "the system does not recover", 1000

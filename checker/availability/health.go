@@ -130,20 +130,24 @@ type timeline struct {
 func newTimeline(record *Record, promise Promise) *timeline {
 	tl := &timeline{nodes: record.Nodes, ofClients: map[int][]*effect{}}
 	var upcoming []*effect
+	clientHealed := checker.Never // a system must also recover from the faults of its clients
 	times := []world.Time{checker.Beginning}
 	for _, e := range effectsOf(record, promise) {
 		if e.Kind == world.ClientImpaired {
 			tl.ofClients[e.Client] = append(tl.ofClients[e.Client], e)
+			clientHealed = min(clientHealed, e.to)
 			continue
 		}
 		upcoming = append(upcoming, e)
 		times = append(times, e.from, e.to, e.recovered, max(e.from, e.healed))
 	}
+	times = append(times, clientHealed)
 	slices.SortStableFunc(upcoming, func(a, b *effect) int { return cmp.Compare(a.from, b.from) })
 
 	var p period
 	for _, now := range xslices.Without(xslices.SortedSet(times), checker.Never) {
 		p.from = now
+		p.wasImpaired = p.wasImpaired || now >= clientHealed
 		for ; len(upcoming) > 0 && upcoming[0].from <= now; upcoming = upcoming[1:] {
 			p.effects = append(p.effects, upcoming[0])
 			p.wasImpaired = p.wasImpaired || upcoming[0].isInjected
