@@ -52,15 +52,19 @@ func (c *Sim) WorkloadKV(
 	if app != nil {
 		caller = wholeRegionCaller{Caller: app.Caller(p)}
 	}
+	var intent *workloadkv.Intent
+	habits.onWithheld = func() { intent.NoteWithheld() }
 	cl := c.ClientWith(caller, opts, habits)
 	routes := &router{sim: c, client: cl}
 	if c.cfg.Store.Txn {
 		kv := workloadkv.NewTxnKV(cl, p.Rand(), true /* mayCrash */, onStats)
 		kv.OnReadBack = c.OnReadBack
+		intent = &kv.Intent
 		return routedTxnKV{TxnKV: kv, router: routes}
 	}
 	kv := workloadkv.NewKV(cl, onStats)
 	kv.PageBytes = c.cfg.Store.ScanBytesMax
+	intent = &kv.Intent
 	return routedKV{KV: kv, router: routes}
 }
 

@@ -20,7 +20,7 @@ import (
 )
 
 // Habits makes a client leave work unfinished. Otherwise the response, a retry or the next write
-// repairs most wrong states before anything observes them. Both fields may be nil.
+// repairs most wrong states before anything observes them. All fields may be nil.
 type Habits struct {
 	// Deadline returns the timeout of the next call, given the timeout that the client asked for.
 	// If the call times out and abandon is true, the client also gives up its operation.
@@ -28,6 +28,8 @@ type Habits struct {
 	// Cold reports whether a key, encoded like a region boundary, must receive no calls. Such calls
 	// are rejected without being sent, even in the middle of a transaction.
 	Cold func(key []byte) bool
+	// onWithheld is called for each call that Cold rejects.
+	onWithheld func()
 }
 
 // ClientWith returns a client of the cluster that has the given habits. Faults may hold it at any
@@ -67,6 +69,9 @@ type habitCaller struct {
 func (h *habitCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
 	isCold := func(key []byte) bool { return h.Cold(h.admin.Boundary(key)) }
 	if h.Cold != nil && slices.ContainsFunc(keysOfCall(call), isCold) {
+		if h.onWithheld != nil {
+			h.onWithheld()
+		}
 		resp := multiplex.Result(call, wire.KindOf(call).Response.New().Interface())
 		resp.Error = workloads.ErrWithheld.Error()
 		return resp, nil

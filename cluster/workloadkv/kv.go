@@ -19,6 +19,7 @@ import (
 // its tests. KV ignores contexts. Instead, the client's options bound each call, using the clock of
 // the client's proc.
 type KV struct {
+	Intent
 	// PageBytes, if not 0, is the size at which a store truncates a scan response.
 	PageBytes int
 
@@ -58,13 +59,17 @@ func (k *KV) recordResponse(err error, positions ...*ordealpb.ServedAt) error {
 	if len(k.positions) == 1 {
 		k.positions[0].Store = k.c.ServedBy()
 	}
-	return Classify(err)
+	return k.explain(Classify(err))
 }
 
 // Classify marks an error as having had no effect, unless the outcome of the operation is unknown.
+// It marks a batch across regions as refused by design.
 func Classify(err error) error {
-	if errors.Is(err, kvclient.ErrOutcomeUnknown) {
+	switch {
+	case errors.Is(err, kvclient.ErrOutcomeUnknown):
 		return err
+	case errors.Is(err, kvclient.ErrSpansRegions):
+		return workloads.Declined(err)
 	}
 	return workloads.NoEffect(err)
 }

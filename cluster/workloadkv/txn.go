@@ -20,6 +20,7 @@ import (
 // It randomizes how each transaction runs: whether it locks its keys first, and how it reads them.
 // After a simulated crash, it continues as a new client.
 type TxnKV struct {
+	Intent
 	// OnReadBack, if not nil, makes the client read back some of its writes. It is called after each
 	// such read; missed is set if the read has returned the value that the write had replaced.
 	OnReadBack func(key []byte, missed bool)
@@ -69,6 +70,7 @@ const (
 func (k *TxnKV) Transact(
 	_ context.Context, keys []string, change func([]workloads.Value) []checker.KV,
 ) (seen []workloads.Value, err error) {
+	defer func() { err = k.explain(err) }()
 	if k.onStats != nil {
 		defer func() { k.onStats(k.c.LastOpStats()) }()
 	}
@@ -204,7 +206,7 @@ func (k *TxnKV) Delete(_ context.Context, key string) error {
 		return workloads.NoEffect(err)
 	}
 	err = t.Commit([]*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Del, Key: []byte(key)}})
-	return Classify(err)
+	return k.explain(Classify(err))
 }
 
 // CompareAndSwap implements workloads.KV.
