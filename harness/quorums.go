@@ -148,11 +148,5 @@ func keysOfRegion(t target.Target, r *target.Region) func(key string) bool {
 	if r == nil {
 		return nil
 	}
-	if feed, ok := target.As[target.ChangeFeed](t); ok {
-		return feed.KeysOf(*r).Affects
-	}
-	if keysBetween := target.TraitsOf(t).KeysBetween; keysBetween != nil {
-		return keysBetween(r.Start, r.End).Contains
-	}
-	return world.KeyRange{Start: string(r.Start), End: string(r.End)}.Contains
+	return keysOf(t, *r).Affects
 }

@@ -56,6 +56,9 @@ type History struct {
 	// Ops must be sorted by invocation. Adjacent operations of one client with the same time of
 	// invocation are one request.
 	Ops checker.Operations
+	// Promised is set if the system is known to support every kind of request in Ops. Otherwise it may
+	// refuse a kind that it has never served.
+	Promised bool
 	// Lease is the time for which a failed client may block others. It extends the limit.
 	Lease time.Duration
 	// UncontendedFrom, unless it is 0, is the time from which no client keeps a lock. Until then, a lock

@@ -188,6 +188,14 @@ func TestLostNodeIsHealedByItsReplacement(t *testing.T) {
 	require.Contains(t, verdictOf(r, testPromise), "all faults were healed")
 }
 
+func TestPromisedKindNeedsNoEarlierSuccess(t *testing.T) {
+	t.Parallel()
+	r := recordOf(func(c call) bool { return c.kind == checker.Delete })
+	require.Empty(t, Check(r, testPromise).Violations)
+	r.Histories[0].Promised = true
+	require.Len(t, Check(r, testPromise).Violations, 1)
+}
+
 func TestEachLostVoterRenewsTheLimit(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, verdictOf(recordOf(outageDuring(10, 27), down(1, 18, 50)), testPromise))

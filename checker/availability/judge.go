@@ -77,7 +77,7 @@ func (j *judge) limitOf(c class) time.Duration { return j.promise.Limit + c.hist
 // isPromised reports whether the system must serve a class, as far as the history shows. It must
 // respond to the requests of any class.
 func (c class) isPromised() bool {
-	return c.hasSucceeded && (c.node == 0 || c.symmetry.holds)
+	return (c.hasSucceeded || c.history.Promised) && (c.node == 0 || c.symmetry.holds)
 }
 
 // isUnanswered reports whether a request has failed without a timely response. Many servers give up

@@ -28,9 +28,10 @@ func TestChecksOfRecovery(t *testing.T) {
 	tune := func(k *knobs.Knobs) { k.Store.RegionSplitBytes = 256 << 10 }
 	runSabotages(t, scenario{stores: 4, tune: tune}, []sabotage{
 		{check: "cluster does not start", do: func(r saboteur) { r.drop(func(world.Packet) bool { return true }) }},
-		{check: "region unavailable after healing", before: probeCheck, do: func(r saboteur) {
+		{check: "healthy majority does not serve", before: probeCheck, do: func(r saboteur) {
 			r.dropType("put-response")
 		}},
+		{check: "probe misses its own write", before: probeCheck, do: func(r saboteur) { r.forgeReads(nil) }},
 		{check: "cluster does not become quiescent", before: "quiescence", do: func(r saboteur) {
 			for _, n := range r.Cluster.Stores() {
 				_, _ = r.Cluster.Crash(n)
@@ -327,8 +328,9 @@ func TestChecksOfDisasters(t *testing.T) {
 	const step = "disaster"
 	runSabotages(t, scenario{plan: "then disaster seed(SEED) nemesis(disaster,partition)"}, []sabotage{
 		{check: "cluster does not recover from a disaster", before: step, do: func(r saboteur) {
-			r.dropType("get-request")
+			r.dropType("snapshot-chunk")
 		}},
+		{check: "the system does not recover", before: step, do: func(r saboteur) { r.dropType("get-request") }},
 		{check: "recovery changes a range outside its plan", before: step, do: func(r saboteur) {
 			r.forgeReads([]byte("forged"))
 		}},

@@ -41,7 +41,7 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 		),
 		Quiet:        phaseOf(r.quietParts()...),
 		Stopped:      []harness.Check{unnamed(r.checkHistory), unnamed(r.ReportPlacement)},
-		Availability: r.Availability,
+		Availability: r.Service.Availability,
 		Monitor:      monitor{r},
 		Revise:       r.revise,
 	}
@@ -181,7 +181,7 @@ func (r *run) probeEarly() error {
 		return r.probeResult
 	}
 	r.probeResult = r.Perform(func() {
-		if serves := r.Prober.Probe(); !serves && !isMuted {
+		if serves := r.Service.Probe(); !serves && !isMuted {
 			r.Handle.End()
 		}
 	})
@@ -191,7 +191,7 @@ func (r *run) probeEarly() error {
 // probeLate performs a postponed probe, and returns the result of the probe in any case.
 func (r *run) probeLate() error {
 	if errors.Is(r.probeResult, errProbePostponed) {
-		r.probeResult = r.Perform(func() { r.Prober.Probe() })
+		r.probeResult = r.Perform(func() { r.Service.Probe() })
 	}
 	return r.probeResult
 }

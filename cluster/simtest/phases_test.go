@@ -163,7 +163,7 @@ func TestRunsEndSoonAfterAViolation(t *testing.T) {
 	})
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	require.NoError(t, r.Prepare())
-	r.World.After(time.Second, func() { r.Violate(checks.Serves, "injected violation") })
+	r.World.After(time.Second, func() { r.Violate(checks.Settles, "injected violation") })
 	r.Play()
 	s := r.Summary()
 	require.Equal(t, checker.FAIL, s.Verdict)

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/checker/availability"
 	"ordeal/checker/report"
-	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
@@ -16,8 +16,9 @@ import (
 	"ordeal/world"
 )
 
-// TestUnreadableRangeIsNamed takes the majority of a region away once the clients have stopped.
-func TestUnreadableRangeIsNamed(t *testing.T) {
+// TestUnavailableRegionIsNamed takes the majority of a region away once the clients have stopped, and does
+// not record that.
+func TestUnavailableRegionIsNamed(t *testing.T) {
 	t.Parallel()
 	r := newRun(Config{
 		Workload: "register",
@@ -47,10 +48,9 @@ func TestUnreadableRangeIsNamed(t *testing.T) {
 	s, err := r.Finish()
 	require.NoError(t, err)
 
-	require.Equal(t, checks.Serves.Title, s.Kind, s.Reasons)
-	require.Contains(t, s.Headline, "unreadable: [start, ")
-	require.Contains(t, s.Headline, fmt.Sprint("(", phrase.Region(lost.ID)))
-	require.Regexp(t, `since [\d.]+ s \(last served at [\d.]+ s\)`, s.Headline)
+	require.Equal(t, availability.Majority.Title, s.Kind, s.Reasons)
+	require.Contains(t, s.Headline, fmt.Sprint("in ", phrase.Region(lost.ID), ", no put of "))
+	require.Regexp(t, `succeeded for [\d.]+s`, s.Headline)
 	require.Contains(t, s.Focus.Failed.Regions, lost.ID)
 }
 

@@ -33,7 +33,7 @@ import (
 
 var (
 	checkRecovers = state.NewCheck("cluster does not recover from a disaster",
-		"After failed stores are removed and PD is rebuilt, every key is served and every region regains its replicas.")
+		"Failed stores can be removed and PD can be rebuilt, after which every region regains its replicas.")
 	checkRecoveredKeySpace = state.NewCheck("gap or overlap after a disaster",
 		"After a recovery, every key belongs to exactly one region.")
 )
@@ -118,7 +118,7 @@ func (r *Set) runDisaster(step *harness.StepRun) {
 		d.awaitRepairs,
 		func() { stopClients() },
 		d.settleAfterDisaster,
-		d.ledger.readAll,
+		func() { d.ledger.readAll(r.Service) },
 	)
 	d.stopped = true
 }

@@ -9,10 +9,8 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/cluster"
 	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/harness"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/ordealpb"
@@ -170,29 +168,27 @@ func (l *ledger) recordPlan(store world.NodeID, plan *ordealpb.RecoveryPlan) {
 }
 
 // readAll reads every key, and compares the result with what the recovery may have done.
-func (l *ledger) readAll() {
-	limit := harness.RecoveryTimeout + checks.LockTTLMax + checks.TimestampStallMax
-	wait := l.Spawn(cluster.ProbeNode, disasterProc, ledgerWriters, func(p world.Proc, reader int) {
-		kv := l.Cluster.KV(p, kvclient.Leader)
-		end := p.Now().Add(limit)
+func (l *ledger) readAll(service *checks.Service) {
+	var lockTime time.Duration
+	if l.Workload.Transactions {
+		lockTime = checks.LockTTLMax + checks.TimestampStallMax
+	}
+	service.Demand(disasterProc, ledgerWriters, lockTime, func(d *checks.Demander, reader int) {
 		for i := reader; i < len(l.entries) && !l.HasViolation(); i += ledgerWriters {
 			e := l.entries[i]
 			var got workloads.Value
-			err := state.RetryUntil(p, end, func() (err error) {
-				got, err = kv.Get(context.Background(), e.key)
+			err := d.Repeat(checker.Get, e.key, func() (err error) {
+				got, err = d.KV.Get(context.Background(), e.key)
 				return err
 			})
 			if err != nil {
-				l.Violate(checkRecovers, "key %q cannot be read after the loss of %s: %v",
-					phrase.Key(e.key), l.describe(), err)
-				return
+				return // the harness has judged the outage
 			}
 			if bad := l.checkValue(e, got); bad != nil {
 				l.Handle.Violate(bad.Prefix("after the loss of %s, key %q ", l.describe(), phrase.Key(e.key)))
 			}
 		}
 	})
-	wait(limit + state.DrainTimeout)
 }
 
 // checkValue checks the value that was read for an entry.

@@ -4,8 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/checker/availability"
-	"ordeal/cluster/invariants"
+	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/internal/diskhealth"
@@ -25,12 +24,6 @@ var CheckPDHandover = state.NewCheck("PD's leader stays on a slow disk",
 	"PD's leader hands over if its disk is much slower than those of the other members.")
 
 const (
-	// failoverElections bounds the time until a healthy majority serves, in election timeouts. It covers a
-	// handover, an election, and the transfers of the new leader.
-	failoverElections = 2 * invariants.LeaderlessMax
-	// clientDelayMax is what a client adds to that time. It may wait for several timeouts of its calls, and
-	// for the locks of a transaction to expire.
-	clientDelayMax = 10 * time.Second
 	// The longest syncs of a slow disk take at least slowDiskTicks, and slowDiskFactor times the delay at
 	// which a disk counts as slow. The mildest pattern has a mean delay of a fifth of that.
 	slowDiskTicks  = 4
@@ -46,13 +39,6 @@ const (
 	// lost PD. It waits for four of its own, and for four of a follower.
 	handoverHeartbeats = 12
 )
-
-// Availability implements harness.Extension.Availability.
-func (r *Set) Availability() harness.Availability {
-	k := r.Knobs
-	limit := k.Late + k.WakeUpMax() + k.Elections(failoverElections) + clientDelayMax + r.SnapshotTime()
-	return harness.Availability{Promise: availability.Promise{Limit: limit}}
-}
 
 // healPartially performs the step partial-healing.
 func (r *Set) healPartially(step *harness.StepRun) error {
@@ -82,7 +68,7 @@ func (r *Set) checkHandover(p world.Proc, m *nemesis.Minority, regions []target.
 		return
 	}
 	k := r.Knobs
-	limit := k.Late + k.Elections(failoverElections) + k.Ticks(handoverHeartbeats*k.Store.StoreHeartbeatTicks) +
+	limit := k.Late + k.Elections(checks.FailoverElections) + k.Ticks(handoverHeartbeats*k.Store.StoreHeartbeatTicks) +
 		r.SnapshotTime()
 	if m.Fault == nemesis.MinoritySlowDisk {
 		limit += k.Elections(handoverWindows * diskhealth.WindowPeriods)
@@ -114,7 +100,7 @@ func (r *Set) checkHandover(p world.Proc, m *nemesis.Minority, regions []target.
 func (r *Set) checkPDHandover(p world.Proc, m *nemesis.Minority) {
 	r.CountChecks(CheckPDHandover, 1)
 	election := pdElectionTicks * r.Knobs.PD.Tick
-	limit := r.Knobs.Late + (handoverWindows*diskhealth.WindowPeriods+failoverElections)*election
+	limit := r.Knobs.Late + (handoverWindows*diskhealth.WindowPeriods+checks.FailoverElections)*election
 	client := r.Cluster.AdminClient(p)
 	began, applied := p.Now(), r.Cluster.PD().Applied()
 	for end := began.Add(limit + state.SettleTimeout); p.Now() < end; p.Sleep(election) {

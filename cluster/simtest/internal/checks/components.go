@@ -13,8 +13,8 @@ type Suite struct {
 	Txns *Transactions
 	// Joining adds empty stores and checks how PD fills them.
 	Joining *joining
-	// Prober checks that the healed cluster serves requests.
-	Prober *Prober
+	// Service sends the requests that the healed cluster must serve.
+	Service *Service
 	// Quiescence waits for background work to end, and compares the replicas.
 	Quiescence *Quiescence
 	// Hibernation checks that idle regions hibernate.
@@ -29,7 +29,7 @@ func NewSuite(sc state.Script) *Suite {
 		Script:      sc,
 		Clients:     &Clients{Script: sc},
 		Joining:     &joining{Script: sc},
-		Prober:      &Prober{Script: sc},
+		Service:     &Service{Script: sc},
 		Quiescence:  &Quiescence{Script: sc},
 		Hibernation: &hibernation{Script: sc},
 		Costs:       &CostMeter{Script: sc, Highest: map[string]float64{}},

@@ -2,6 +2,7 @@ package checks
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -9,11 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/checker"
-	"ordeal/cluster"
 	"ordeal/cluster/invariants"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
-	"ordeal/harness"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"
@@ -29,17 +28,14 @@ import (
 	"ordeal/world"
 )
 
-// Serves is violated by a region that does not serve after the faults.
-var Serves = state.LivenessCheck("region unavailable after healing",
-	"Every region serves reads and writes soon after all faults have ended.")
+// ProbeResults is violated by a region that serves the probe incorrectly.
+var ProbeResults = state.NewCheck("probe misses its own write",
+	"After all faults have ended, gets and scans in every region return a key that was just written there.")
 
-const (
-	// probeShare is the minimum number of regions per prober.
-	probeShare = 256
-)
+// probeShare is the minimum number of regions per prober.
+const probeShare = 256
 
-// partitionRegions divides regions among concurrent probers. Each prober has one time limit for all
-// of its regions.
+// partitionRegions divides regions among concurrent probers.
 // It returns at least one share, and each share is a run of adjacent regions.
 func partitionRegions(regions []target.Region) [][]target.Region {
 	n := min(max(len(regions)/probeShare, 1), knobs.ProbersMax)
@@ -50,49 +46,22 @@ func partitionRegions(regions []target.Region) [][]target.Region {
 	return shares
 }
 
-// Prober checks liveness: once all faults have healed, every region must serve requests within a
-// time limit. The history cannot show this, because operations that fail are always consistent.
-type Prober struct{ state.Script }
-
-// Probe writes and reads in every region of the healed cluster, and reports whether all regions
-// responded correctly within the time limit.
-// The limit grows with the number of regions. The probers then send requests
-// that must be rejected.
-func (pr *Prober) Probe() bool {
-	var failed *checker.Violation
-	regions := pr.Cluster.Regions()
-	shares := partitionRegions(regions)
-	excused := time.Duration(0)
-	if QuorumNeedsSnapshot(pr.Cluster.Peers(nil)) {
-		excused = pr.SnapshotTime() // some runs send only a few kB per second
-	}
-	limit := harness.RecoveryTimeout + time.Duration(pr.Config.Regions)*state.RecoverTimePerRegion + excused
-	began := pr.World.Now()
-	deadline := began.Add(limit)
-
-	wait := pr.Spawn(cluster.ProbeNode, "probe", len(shares), func(p world.Proc, i int) {
-		share := shares[i]
-		kv := pr.Cluster.KV(p, kvclient.Leader)
-		pr.CountChecks(Serves, len(share))
-		for _, g := range share {
-			why := pr.probeRegion(p, kv, g, deadline)
-			if why.String() != "" {
-				failed = Serves.Violation("%s", why)
+// Probe writes and reads at both ends of every region of the healed cluster, including those that hold no
+// key of the workload. It reports whether all regions have responded correctly. The probers then send
+// requests that must be rejected.
+func (s *Service) Probe() bool {
+	shares := partitionRegions(s.Cluster.Regions())
+	isCorrect := true
+	returned := s.Demand("probe", len(shares), 0 /* lockTime */, func(d *Demander, i int) {
+		for _, g := range shares[i] {
+			if !s.probeRegion(d, g) {
+				isCorrect = false
 				return
 			}
 		}
-		sendMisdirected(p, share, pr.Observer.Invariants)
+		sendMisdirected(d.Proc, shares[i], s.Observer.Invariants)
 	})
-	finished := wait(limit + state.DrainTimeout)
-	if !finished {
-		failed = Serves.Violation("not every region served reads and writes")
-	}
-	if failed == nil {
-		return true
-	}
-	failed.At = pr.World.Now()
-	pr.ReportViolation(failed, "%v"+harness.AfterHealing, limit)
-	return false
+	return returned && isCorrect
 }
 
 // QuorumNeedsSnapshot reports whether some leader cannot commit until a voter has received a
@@ -115,31 +84,31 @@ func QuorumNeedsSnapshot(peers []event.Peer) bool {
 	})
 }
 
-// ProbeStep is one operation that a region must serve.
-type ProbeStep struct {
-	// What names the operation in a violation, as in "region 7 does not serve reads".
-	What string
-	// Do makes one attempt.
-	Do func() error
+// probeStep is one operation that a region must serve.
+type probeStep struct {
+	kind checker.OpKind
+	// do makes one attempt.
+	do func() error
 }
 
-// probeRegion writes and reads a key of a region, and uses the keys at both of its ends, retrying
-// until deadline. It returns a description of the step that failed, or "".
-func (pr *Prober) probeRegion(p world.Proc, kv workloads.KV, g target.Region, deadline world.Time) phrase.Text {
-	key := pr.Cluster.FirstKey(g)
+// probeRegion writes and reads a key of a region, and uses the keys at both of its ends. It reports whether
+// the region has responded correctly.
+func (s *Service) probeRegion(d *Demander, g target.Region) bool {
+	kv := d.KV
+	key := s.Cluster.FirstKey(g)
 	// Each attempt writes a new value, because an invariant treats a repeated value as a repeated
 	// write.
 	value := ""
 	tries := 0
-	steps := []ProbeStep{
-		{What: "writes", Do: func() error {
+	steps := []probeStep{
+		{kind: checker.Put, do: func() error {
 			tries++
 			value = fmt.Sprintf("probe %d of region %d", tries, g.ID)
 			return kv.Put(context.Background(), key, value)
 		}},
-		{What: "reads", Do: func() error {
+		{kind: checker.Get, do: func() error {
 			got, err := kv.Get(context.Background(), key)
-			return expectResult(err, got == workloads.Some(value), "wrote %q and read %q (found: %v)",
+			return expectResult(err, got == workloads.Some(value), "the probe wrote %q and read %q (found: %v)",
 				value, got.Value, got.Found)
 		}},
 	}
@@ -147,40 +116,45 @@ func (pr *Prober) probeRegion(p world.Proc, kv workloads.KV, g target.Region, de
 		steps = append(steps, probeRanges(ranges, key, string(g.End))...)
 	}
 	// The only key of such a region may belong to the workload, whose final reads are still to come.
-	if hasOneKey := key == string(pr.Cluster.UserKey(g.Start)); hasOneKey {
-		steps = []ProbeStep{{What: "reads", Do: func() error {
+	if hasOneKey := key == string(s.Cluster.UserKey(g.Start)); hasOneKey {
+		steps = []probeStep{{kind: checker.Get, do: func() error {
 			_, err := kv.Get(context.Background(), key)
 			return err
 		}}}
 	}
+	s.CountChecks(ProbeResults, 1)
 	for _, step := range steps {
 		// The steps are idempotent, so they are also retried after an unknown outcome.
-		if err := state.RetryUntil(p, deadline, step.Do); err != nil {
-			return phrase.Format("%s does not serve %s: %v (%s)",
-				phrase.Region(g.ID), step.What, err, pr.Cluster.Describe(g.ID))
+		err := d.Repeat(step.kind, key, step.do)
+		if errors.As(err, new(*wrongResult)) {
+			s.Violate(ProbeResults, "at the key %q of %s, %v (%s)",
+				phrase.Key(key), phrase.Region(g.ID), err, s.Cluster.Describe(g.ID))
+		}
+		if err != nil {
+			return false
 		}
 	}
-	return phrase.Text{}
+	return true
 }
 
 // probeRanges returns the steps that run range operations from a region's first key to its end.
 // They must run in order, after the key first has been written. An empty end means the end of the
 // key space.
-func probeRanges(kv workloads.Ranges, first, end string) []ProbeStep {
+func probeRanges(kv workloads.Ranges, first, end string) []probeStep {
 	last := ""
-	return []ProbeStep{
-		{What: "scans from its first key", Do: func() error {
+	return []probeStep{
+		{kind: checker.Scan, do: func() error {
 			kvs, err := kv.Scan(context.Background(), first, end, 1, false /* reverse */)
-			return expectResult(err, len(kvs) == 1 && kvs[0].Key == first, "got %q", kvs)
+			return expectResult(err, len(kvs) == 1 && kvs[0].Key == first, "a scan returned %q", kvs)
 		}},
-		{What: "reverse scans from its end", Do: func() error {
+		{kind: checker.Scan, do: func() error {
 			kvs, err := kv.Scan(context.Background(), first, end, 1, true /* reverse */)
 			if err == nil && len(kvs) == 1 {
 				last = kvs[0].Key
 			}
-			return expectResult(err, last >= first, "got %q", kvs)
+			return expectResult(err, last >= first, "a reverse scan from the end returned %q", kvs)
 		}},
-		{What: "deletions up to its end", Do: func() error {
+		{kind: checker.Delete, do: func() error {
 			after := last + "\x00" // the range from here on is empty
 			if after == end {
 				return nil
@@ -191,13 +165,13 @@ func probeRanges(kv workloads.Ranges, first, end string) []ProbeStep {
 	}
 }
 
-// expectResult returns err if it is not nil. Otherwise it returns a state.WrongResult with the formatted
+// expectResult returns err if it is not nil. Otherwise it returns a wrongResult with the formatted
 // text, unless correct is true.
 func expectResult(err error, correct bool, format string, args ...any) error {
 	if err != nil || correct {
 		return err
 	}
-	return &state.WrongResult{Text: fmt.Sprintf(format, args...)}
+	return &wrongResult{text: fmt.Sprintf(format, args...)}
 }
 
 // A store that does not validate admin requests would appear healthy, because PD and the faults

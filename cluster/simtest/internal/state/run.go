@@ -192,8 +192,8 @@ func (rs *Run) ReportPlacement() {
 
 // Time limits for a healed cluster, in virtual time.
 const (
-	// RecoverTimePerRegion is added to harness.RecoveryTimeout for each region, since regions are
-	// probed one after another.
+	// RecoverTimePerRegion is added to the longest permitted outage for each region, since all regions
+	// may have to elect leaders and report to PD at once.
 	RecoverTimePerRegion = 2 * time.Millisecond
 	// SettleTimeout bounds the time until every region is fully replicated and its replicas agree.
 	SettleTimeout = 120 * time.Second

@@ -161,13 +161,12 @@ func (sc Script) Retry(name string, limit time.Duration, f func(world.Proc) erro
 	return err
 }
 
-// RetryUntil repeats an operation until it succeeds, returns a WrongResult, or the time is past
-// end.
+// RetryUntil repeats an operation until it succeeds, or the time is past end.
 // It makes at least one attempt, and returns the last error. Unlike the primitives above, it must be
 // called from the proc p.
 func RetryUntil(p world.Proc, end world.Time, do func() error) error {
 	for ; ; p.Sleep(ProbePause) {
-		if err := do(); err == nil || errors.As(err, new(*WrongResult)) || p.Now() >= end {
+		if err := do(); err == nil || p.Now() >= end {
 			return err
 		}
 	}
@@ -200,12 +199,6 @@ func (sc Script) AwaitResolved(c *Check, limit func() time.Duration, problem fun
 		sc.Handle.ReportProgress()
 	}
 }
-
-// WrongResult is an incorrect result, which must not be retried.
-// A retry could return the right result and hide the violation.
-type WrongResult struct{ Text string }
-
-func (w *WrongResult) Error() string { return w.Text }
 
 // Only a step after the schedule may disturb the cluster. It injects a fault with Inject, and records
 // whatever else it does with Act or Request. Each of them does nothing if the step does not allow the
