@@ -80,7 +80,23 @@ type Watch struct {
 	Progress bool `json:"progress,omitempty"`
 	// Fragment allows the server to send a large response in parts, which the client joins.
 	Fragment bool `json:"fragment,omitempty"`
+	// Versions specifies how much of the versions of the events was recorded.
+	Versions RecordedVersions `json:"versions,omitempty"`
 }
+
+// RecordedVersions describes the fields Version and Created in the events of a watch. Unless it is
+// AllVersions, Created is 0, and so is the Version of a previous value if it is unknown.
+type RecordedVersions string
+
+// The forms of recorded versions.
+const (
+	// AllVersions means that both fields are as the store has reported them.
+	AllVersions RecordedVersions = ""
+	// CreationsOnly means that Version is 1 in an event that has created its key, and 0 in the others.
+	CreationsOnly RecordedVersions = "creations"
+	// NoVersions means that Version is 0 in all events.
+	NoVersions RecordedVersions = "none"
+)
 
 // Matches reports whether c is in the span of w and passes its filters.
 func (w Watch) Matches(c Change) bool {

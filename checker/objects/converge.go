@@ -63,19 +63,30 @@ func isEarlier(a, b *violation) bool {
 	return returned(a) < returned(b)
 }
 
-// checkElementOrigins returns the first read of a set with an element whose addition had not been invoked.
+// checkElementOrigins returns the first read of a set that no subset of the additions explains. Such
+// a read has an element twice, or one whose addition had not been invoked.
 func (k *keyHistory) checkElementOrigins() *violation {
-	addedAt := map[string]world.Time{}
+	type origin struct {
+		added world.Time
+		// reader is the latest read that has returned the element.
+		reader *checker.Op
+	}
+	origins := map[string]*origin{}
 	for _, o := range slices.Backward(k.ops) {
 		if o.Kind == checker.Add {
-			addedAt[o.Value] = o.Invoke
+			origins[o.Value] = &origin{added: o.Invoke}
 		}
 	}
 	for _, o := range xslices.Filter(k.ops, isGet) {
 		for _, element := range o.Items {
-			if at, added := addedAt[element]; !added || at > o.Return {
+			from := origins[element]
+			switch {
+			case from == nil || from.added > o.Return:
 				return k.unwritten(o, element)
+			case from.reader == o:
+				return checker.NewViolation(o, nil, ": a set cannot hold %q twice", element).Named("duplicate write")
 			}
+			from.reader = o
 		}
 	}
 	return nil

@@ -113,7 +113,7 @@ func referenceAccepts(name, start string, ops []checker.Op) bool {
 // modeledObjects lists the objects that refStep models. IDs, streams, work queues and collections have
 // their own tests.
 var modeledObjects = slices.DeleteFunc(slices.Clone(All), func(o *Object) bool {
-	return o.Name == "ids" || o.Name == "stream" || o.Name == "work-queue" || o.Name == "watch" || o.IsCollection()
+	return slices.Contains([]string{"ids", "timestamps", "stream", "work-queue", "watch"}, o.Name) || o.IsCollection()
 })
 
 // initialState returns the initial state of the reference model.

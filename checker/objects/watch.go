@@ -32,6 +32,9 @@ const (
 	faithful = "An event matches its watch, and describes a change that a client made."
 )
 
+// wrongVersionName is the anomaly of an event whose version contradicts other changes of its key.
+const wrongVersionName = "event with the wrong version"
+
 // changeID identifies a change. A commit changes each key at most once.
 type changeID struct {
 	revision int64
@@ -55,8 +58,8 @@ type changeLog struct {
 	changes map[changeID]knownChange
 	// sorted holds the changes in the order of their revisions, once all are known.
 	sorted []knownChange
-	// writers maps each put to its commit.
-	writers map[checker.KV]*checker.Op
+	// writers maps each put to the commits that have requested it.
+	writers map[checker.KV][]*checker.Op
 	// commits maps a revision to the commit that is known to have created it.
 	commits map[int64]*checker.Op
 	// revisions is the inverse of commits.
@@ -78,7 +81,7 @@ func checkWatches(k *keyHistory) *violation {
 	l := &changeLog{
 		keyHistory: k,
 		changes:    map[changeID]knownChange{},
-		writers:    map[checker.KV]*checker.Op{},
+		writers:    map[checker.KV][]*checker.Op{},
 		commits:    map[int64]*checker.Op{},
 		revisions:  map[*checker.Op]int64{},
 	}
@@ -115,6 +118,7 @@ func checkWatches(k *keyHistory) *violation {
 		return cmp.Or(cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.Key, b.Key))
 	})
 	l.checkPredecessors(responses)
+	l.checkPartialVersions(responses)
 	byFirstResponse := func(a, b []*checker.Op) int { return a[0].ID - b[0].ID }
 	for _, ops := range slices.SortedFunc(maps.Values(watches), byFirstResponse) {
 		l.checkWatch(ops)
@@ -141,7 +145,8 @@ func (l *changeLog) report(name, guarantee string, wrong, other *checker.Op, for
 func (l *changeLog) addCommit(o *checker.Op) {
 	for _, w := range o.Feed.Writes {
 		if !w.Deleted {
-			l.writers[checker.KV{Key: w.Key, Value: w.Value}] = o
+			put := checker.KV{Key: w.Key, Value: w.Value}
+			l.writers[put] = append(l.writers[put], o)
 		}
 	}
 	if o.Outcome == checker.Unknown {
@@ -158,12 +163,34 @@ func (l *changeLog) addCommit(o *checker.Op) {
 	}
 }
 
+// writerOf returns the commit that best explains a put that o has reported, or nil if none has its
+// value. ambiguous is set if several commits of unknown outcome explain it.
+func (l *changeLog) writerOf(o *checker.Op, c checker.Change) (writer *checker.Op, ambiguous bool) {
+	all := l.writers[checker.KV{Key: c.Key, Value: c.Value}]
+	if len(all) == 0 {
+		return nil, false
+	}
+	if creator := l.commits[c.Revision]; slices.Contains(all, creator) {
+		return creator, false
+	}
+	possible := xslices.Filter(all, func(w *checker.Op) bool {
+		return w.Outcome == checker.Unknown && w.Invoke <= o.Return && l.revisions[w] == 0
+	})
+	if len(possible) == 0 {
+		return all[len(all)-1], false
+	}
+	return possible[0], len(possible) > 1
+}
+
 // observe checks a change that o reported against the commits and the earlier reports, and adds it
 // to the known changes if it is possible.
 func (l *changeLog) observe(o *checker.Op, c checker.Change) {
 	had, isKnown := l.changes[idOf(c)]
 	creator := l.commits[c.Revision]
-	writer := l.writers[checker.KV{Key: c.Key, Value: c.Value}]
+	writer, ambiguous := l.writerOf(o, c)
+	if o.Feed.Watch.Versions != checker.AllVersions {
+		c.Version, c.Created = had.Version, had.Created // left to checkPartialVersions
+	}
 	// A delete has no value that identifies its commit, so any commit of unknown outcome that
 	// covers the key and was invoked in time may explain it.
 	mayHaveDeleted := func(w *checker.Op) bool {
@@ -185,10 +212,12 @@ func (l *changeLog) observe(o *checker.Op, c checker.Change) {
 			"%s was written by %s, which did not create that revision", c, writer)
 	case isKnown && had.Deleted != c.Deleted,
 		had.Version != 0 && (had.Version != c.Version || had.Created != c.Created):
-		l.report("event with the wrong version", faithful, o, had.observer,
+		l.report(wrongVersionName, faithful, o, had.observer,
 			"%s has version %d and create revision %d, but had %d and %d in another response",
 			c, c.Version, c.Created, had.Version, had.Created)
-	case !isKnown && !c.Deleted:
+	case isKnown && !c.Deleted && had.Value != c.Value:
+		l.report("event at the wrong revision", faithful, o, had.observer, "%s contradicts %s", c, had.Change)
+	case !isKnown && !c.Deleted && !ambiguous:
 		// The commit took effect, and so did its other puts. Their versions remain unknown.
 		l.commits[c.Revision] = writer
 		l.revisions[writer] = c.Revision
@@ -220,7 +249,7 @@ func (l *changeLog) checkPredecessors(responses []*checker.Op) {
 	for _, o := range responses {
 		for _, e := range o.Feed.Events {
 			p, isKnown := before[idOf(e)]
-			wrongVersion := e.Prev != nil && !e.Deleted &&
+			wrongVersion := e.Prev != nil && !e.Deleted && o.Feed.Watch.Versions == checker.AllVersions &&
 				(e.Version != e.Prev.Version+1 || e.Created != e.Prev.Created)
 			switch {
 			case !isKnown:
@@ -262,9 +291,10 @@ func (l *changeLog) checkWatch(ops []*checker.Op) {
 	var event, progress position
 	for _, o := range ops {
 		n := o.Feed
-		switch {
-		case n.Started && w.From == 0:
+		if w.From == 0 && (n.Started || (o == ops[0] && n.IsProgress())) {
 			from = min(from, n.Revision+1)
+		}
+		switch {
 		case n.Compacted != 0 && n.Compacted <= max(w.From, event.revision+1):
 			// Progress notifications do not count: a server need not remember them.
 			l.report("needless cancellation of a watch", resumable, o, event.op,
