@@ -221,13 +221,7 @@ func (res *results) activeFaults(v *checker.Violation) string {
 	} else if v.Check == known.KindNoRecovery && len(v.Events) > 0 {
 		from, _ = report.Span(&checker.Violation{At: v.Events[0].At}) // a start can take long to fail
 	}
-	var all []string
-	for _, f := range res.record.faults() {
-		if f.IsFault() && f.During(from, to) && (f.HasSource() || !f.Inert()) {
-			all = append(all, f.Title())
-		}
-	}
-	all = truncateList(all)
+	all := truncateList(report.ActiveFaults(res.record.faults(), from, to))
 	if system, ok := res.cfg.System.(LeaderHistory); ok {
 		changes := res.describeLeaderChanges(v, system, from, to)
 		all = append(all, truncateList(changes)...)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/checker/availability"
 	"ordeal/harness/known"
 	"ordeal/nemesis"
 	"ordeal/nemesis/target"
@@ -75,7 +76,7 @@ func TestConclusionOfARun(t *testing.T) {
 		"no operations": {reasons: []string{known.KindNoOperations}},
 		"only timeouts": {
 			ops: [][]checker.Op{timeouts(attemptsMin)}, changes: changes{inRealTime},
-			reasons: []string{known.KindNoOperations}, warning: checker.MostFailed,
+			reasons: []string{known.KindNoOperations}, warning: availability.MostFailed,
 		},
 		"no writes":     {ops: [][]checker.Op{reads, timeouts(20)}, reasons: []string{known.KindFewOperations}},
 		"some timeouts": {ops: [][]checker.Op{reads, timeouts(attemptsMin)}},
@@ -87,7 +88,7 @@ func TestConclusionOfARun(t *testing.T) {
 		"no faults":        {ops: [][]checker.Op{reads}, changes: changes{withFaults}, reasons: []string{known.KindNoFaults}},
 		"no upgrade":       {ops: [][]checker.Op{reads}, changes: changes{withUpgrade}, reasons: []string{known.KindNoUpgrade}},
 		"script": {
-			ops: [][]checker.Op{timeouts(20)}, changes: changes{withScript}, warning: checker.MostFailed,
+			ops: [][]checker.Op{timeouts(20)}, changes: changes{withScript}, warning: availability.MostFailed,
 		},
 		"script without fault": {changes: changes{withScript, withFaults}, reasons: []string{known.KindNoFaults}},
 		"failed script":        {changes: changes{withScript, withFaults, failed}},

@@ -3,7 +3,6 @@ package world
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"strings"
 	"time"
 )
@@ -233,6 +232,9 @@ type FaultRecord struct {
 	Named string `json:"named,omitempty"`
 	// Description explains the record in words, as in "cuts the power of s2".
 	Description string `json:"description,omitempty"`
+	// Origin is the time from which the seconds of the record count. It is 0, except in an imported
+	// history whose times stand for positions in a file, and are too large for a float.
+	Origin Time `json:"-"`
 	// AtS is when the fault began, in seconds on the clock of the world.
 	AtS float64 `json:"at_s"`
 	// WaitedS is the time before AtS for which the fault has waited for its opportunity, as a power loss does
@@ -323,14 +325,14 @@ func (r FaultRecord) DelayedTitle() string {
 
 // Armed returns the time from which the fault was certain to strike.
 func (r FaultRecord) Armed() Time {
-	return Time(math.Round((r.AtS - r.WaitedS) * float64(time.Second)))
+	return r.Origin + timeOfSeconds(r.AtS-r.WaitedS)
 }
 
 // From returns AtS as a Time.
-func (r FaultRecord) From() Time { return Time(math.Round(r.AtS * float64(time.Second))) }
+func (r FaultRecord) From() Time { return r.Origin + timeOfSeconds(r.AtS) }
 
 // To returns HealS as a Time.
-func (r FaultRecord) To() Time { return Time(math.Round(r.HealS * float64(time.Second))) }
+func (r FaultRecord) To() Time { return r.Origin + timeOfSeconds(r.HealS) }
 
 // During reports whether the fault was in force at any moment of [from, to].
 func (r FaultRecord) During(from, to Time) bool {

@@ -46,6 +46,8 @@ type Impairment struct {
 	// Mild is set if every system must serve in spite of the impairment, which therefore excuses
 	// nothing. An example is the loss of a few percent of all messages.
 	Mild bool `json:"mild,omitempty"`
+	// Origin is that of the impairment's FaultRecord.
+	Origin Time `json:"-"`
 	// FromS is when the impairment began, in seconds on the clock of the world.
 	FromS float64 `json:"from_s"`
 	// ToS is when it ended, on the same clock.
@@ -56,10 +58,10 @@ type Impairment struct {
 }
 
 // From returns FromS as a Time.
-func (i Impairment) From() Time { return timeOfSeconds(i.FromS) }
+func (i Impairment) From() Time { return i.Origin + timeOfSeconds(i.FromS) }
 
 // To returns ToS as a Time.
-func (i Impairment) To() Time { return timeOfSeconds(i.ToS) }
+func (i Impairment) To() Time { return i.Origin + timeOfSeconds(i.ToS) }
 
 // During reports whether the impairment held at any moment of [from, to].
 func (i Impairment) During(from, to Time) bool { return i.From() <= to && i.To() >= from }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sort"
 
 	"ordeal/checker"
 	"ordeal/internal/xslices"
@@ -25,6 +26,9 @@ const (
 	// keyFailuresMin have failed without a fault. Fewer than one in untestedKeysOdds only cause a warning.
 	keyFailuresMin   = 4
 	untestedKeysOdds = 5
+	// Whatever the faults, something must succeed on one in servedKeysOdds keys, or on servedKeysEnough.
+	servedKeysOdds   = 4
+	servedKeysEnough = 20
 	// A history ends in an outage if its last failures without a fault span one in finalOutageOdds parts
 	// of its time.
 	finalOutageOdds = 5
@@ -120,6 +124,11 @@ type successes struct {
 	faultsFrom, faultsTo world.Time
 	// underFaults and writesUnderFaults count the requests between them.
 	underFaults, writesUnderFaults tally
+	// duringFaults and writesDuringFaults count the requests while a majority of the nodes was running
+	// despite a fault. Successes between the faults do not show that the system tolerates any.
+	duringFaults, writesDuringFaults tally
+	// faulty holds the times of all faults, and stopped those of the faults that stop a majority.
+	faulty, stopped intervals
 	// keys holds the tallies of each key, and keyOrder lists them.
 	keys     map[string]*keyTallies
 	keyOrder []*keyTallies
@@ -129,9 +138,51 @@ type successes struct {
 func newSuccesses(record *Record) *successes {
 	s := &successes{record: record, start: checker.Never, faultsFrom: checker.Never, keys: map[string]*keyTallies{}}
 	for _, f := range record.Faults {
-		s.faultsFrom, s.faultsTo = min(s.faultsFrom, f.From()), max(s.faultsTo, f.To())
+		to := f.To()
+		if f.Active && len(f.Nodes) == 0 {
+			to = f.From() // a fault of unknown effect may really be the repair of an earlier one
+		}
+		s.faultsFrom, s.faultsTo = min(s.faultsFrom, f.From()), max(s.faultsTo, to)
+	}
+	if !record.Repeats {
+		s.faulty = intervalsOf(record.Faults)
+		s.stopped = intervalsOf(xslices.Filter(record.Faults, record.stopsMajority))
 	}
 	return s
+}
+
+// stopsMajority reports whether a fault leaves no majority of the nodes running.
+func (record *Record) stopsMajority(f world.FaultRecord) bool {
+	stops := xslices.Count(f.Impairments, func(i world.Impairment) bool {
+		return i.Kind == world.NodeDown || i.Kind == world.NodePaused
+	})
+	return stops > 0 && 2*stops >= len(record.Nodes)
+}
+
+// interval is a closed interval of time.
+type interval struct{ from, to world.Time }
+
+// intervals is sorted, and has no overlaps.
+type intervals []interval
+
+// intervalsOf returns the times at which any of the faults was active.
+func intervalsOf(faults []world.FaultRecord) (all intervals) {
+	faults = xslices.Filter(faults, func(f world.FaultRecord) bool { return f.Skipped == "" })
+	slices.SortFunc(faults, func(a, b world.FaultRecord) int { return cmp.Compare(a.From(), b.From()) })
+	for _, f := range faults {
+		if last := len(all) - 1; last >= 0 && f.From() <= all[last].to {
+			all[last].to = max(all[last].to, f.To())
+		} else {
+			all = append(all, interval{from: f.From(), to: f.To()})
+		}
+	}
+	return all
+}
+
+// cover reports whether one interval includes [from, to].
+func (all intervals) cover(from, to world.Time) bool {
+	i := sort.Search(len(all), func(i int) bool { return all[i].to >= to })
+	return i < len(all) && all[i].from <= from
 }
 
 // add counts a request.
@@ -162,11 +213,12 @@ func (s *successes) add(r *request) {
 			s.writesUnderFaults.add(r)
 		}
 	}
+	s.addDuringFaults(r)
 	key := s.tallyOfKey(r.key, reads)
 	if r.succeeded {
 		key.hasSucceeded = true
 		kind.final = tally{}
-	} else if !s.isDuringFault(r) {
+	} else if !s.faulty.cover(r.invoked, r.invoked) {
 		key.failures++
 		kind.addFinal(r)
 	}
@@ -181,14 +233,19 @@ func (k *kindTally) addFinal(r *request) {
 	k.final.add(r)
 }
 
-// isDuringFault reports whether a fault was active when a request was invoked.
-func (s *successes) isDuringFault(r *request) bool {
-	for i := range s.record.Faults {
-		if s.record.Faults[i].During(r.invoked, r.invoked) {
-			return true
-		}
+// addDuringFaults counts a failure that began during a fault, and a success that also ended during it.
+func (s *successes) addDuringFaults(r *request) {
+	end := r.invoked
+	if r.succeeded {
+		end = r.returned
 	}
-	return false
+	if !s.faulty.cover(r.invoked, end) || s.stopped.cover(r.invoked, r.invoked) {
+		return
+	}
+	s.duringFaults.add(r)
+	if r.stores() {
+		s.writesDuringFaults.add(r)
+	}
 }
 
 // tallyOfKind returns the tally of a kind, which it creates if necessary.
@@ -242,7 +299,19 @@ func (s *successes) checkEnough() error {
 		err,
 		s.underFaults.checkAny("requests between the first and the last fault"),
 		s.writesUnderFaults.checkAny("writes between the first and the last fault"),
+		s.duringFaults.checkEnough("requests during faults"),
+		s.writesDuringFaults.checkAny("writes during faults"),
+		s.checkServedKeys(),
 	)
+}
+
+// checkServedKeys returns an error if nothing has succeeded on most keys, be it during faults.
+func (s *successes) checkServedKeys() error {
+	served := xslices.Count(s.keyOrder, func(k *keyTallies) bool { return k.reads.hasSucceeded || k.writes.hasSucceeded })
+	if len(s.all.errs) < attemptsMin || served >= servedKeysEnough || served*servedKeysOdds >= len(s.keys) {
+		return nil
+	}
+	return fmt.Errorf("requests succeeded on only %d of %d keys", served, len(s.keys))
 }
 
 // untestedKeys returns the keys whose reads or writes are untested.

@@ -76,12 +76,14 @@ func (c *userCase) check(t *testing.T) (verdict, output string) {
 	level := fs.String("consistency", "", "")
 	ops := fs.String("ops", "", "")
 	separator := fs.String("separator", "", "")
+	limit := fs.Duration("max-outage", 0, "")
 	require.NoError(t, fs.Parse(strings.Fields(c.args)))
 	opts := Options{
 		Initial:   *initial,
 		Flags:     strings.Fields(c.args),
 		Ops:       *ops,
 		Separator: *separator,
+		Limit:     *limit,
 		Values:    Values(*values),
 		Order:     Order(*order),
 		Fields:    *fields,

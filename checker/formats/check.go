@@ -31,6 +31,7 @@ func Check(f *File, m *Model, opts checker.Options) (checker.Result, error) {
 			opts.Reads, applies, m.Name)
 	}
 
+	opts.NodeName = f.NodeName
 	h, err := f.history(m)
 	if err != nil {
 		return checker.Result{}, err
@@ -43,16 +44,17 @@ func Check(f *File, m *Model, opts checker.Options) (checker.Result, error) {
 	if result.Verdict != checker.FAIL {
 		f.checkSuspects(m, h, opts)
 	}
-	f.locate(&result)
+	locate(&result, f.position)
+	if err := f.checkWatches(&result, opts); err != nil {
+		return result, err
+	}
 	// The initial values are not operations of the file.
 	result.OpsChecked -= f.initialOps
-	hasResult := f.countUnconstrained(h)
+	hasResult := f.countUnconstrained(h) || f.watches.responses != nil
 	if result.Verdict == checker.OK && !hasResult {
 		result.Lower(checker.INCONCLUSIVE, "no read or compare-and-set completed, so there was no result to check")
 	}
-	var successes checker.Successes
-	successes.AddHistory(f.withOwnOutcomes(h))
-	requireSuccesses(&result, &successes)
+	f.checkAvailability(&result, f.requestsOf(h))
 	f.skipRest(&result, f.unsorted)
 	err = f.adjustVerdict(&result, h)
 	return result, err

@@ -36,10 +36,10 @@ type client struct {
 func (r *reader) clientOf(process *value, typ string, op *word, line int) *client {
 	name := process.text
 	c := r.clientsByName[clientName{file: r.file, name: name}]
-	// A process without a number whose first line is :info is a nemesis under another name. Process
-	// -1 is the nemesis in jepsen.history.
+	// A process without a number whose first line is :info only reports events. Process -1 is
+	// reserved in jepsen.history.
 	onlyReports := typ == typeInfo && !process.isNumber()
-	notClient := name == "nemesis" || name == "-1" || name == "" || onlyReports
+	notClient := name == "-1" || name == "" || onlyReports
 	switch {
 	case op.f == ignored:
 		r.skip(line, Unchecked{Text: "lines of ignored operations", Reason: "ignored as specified by -ops"})
@@ -47,7 +47,7 @@ func (r *reader) clientOf(process *value, typ string, op *word, line int) *clien
 	case c != nil:
 	case notClient:
 		u := Unchecked{Text: "lines of process " + process.String(), Reason: "not client operations"}
-		if op.kind != "" && name != "nemesis" {
+		if op.kind != "" {
 			u.Reason = "they look like operations but have no client ID"
 			u.CouldHide = true
 			u.CouldExplain = true

@@ -12,7 +12,9 @@
 //  3. order.go pairs the events and orders them by index, else by time, else by line.
 //  4. shape.go splits values into keys and versions, based on the form of the invocations.
 //  5. operations.go, streams.go and transactions.go build the history for a Model or for package
-//     txn.
+//     txn. etcd_watch.go builds a second one for the watches in a report of etcd's tests.
+//  6. nemesis.go and faults.go turn the lines of a nemesis into a record of faults, with which
+//     availability.go has the outages judged.
 //
 // A Jepsen operation that failed had no effect. One that completed with :info, or never completed,
 // may take effect at any later time.
@@ -21,7 +23,9 @@
 // that input could hide or explain a violation. File.adjustVerdict (unchecked.go) then keeps an OK
 // only if nothing could hide a violation, and a FAIL only if nothing could explain it. An operation
 // that is not in the tables is refused with a NotUnderstoodError, as is an unknown field or an
-// undeclared initial value that could change the verdict.
+// undeclared initial value that could change the verdict. Input is unchecked unless a reader claims it:
+// directory.go lists the files that were not read, layout.go the fields that no reader uses, and
+// agreement.go the completions that do not answer their invocations.
 //
 // A malformed file is read up to the error (see Broken), and the rest is reported as unchecked. A
 // truncated last line, as left by a crashed writer, does not prevent OK.

@@ -37,16 +37,9 @@ func isEtcd(input *value) bool { return slices.Contains(etcdRequestTypes, input.
 // etcdLeases maps a lease ID to the puts attached to that lease.
 type etcdLeases map[string][]*value
 
-// addEtcd converts the requests to operations on single keys, with their revisions. It returns the
-// position of the first request that it cannot convert, or nil.
-func (r *reader) addEtcd() *Broken {
-	if r.etcd == nil {
-		return nil
-	}
-	r.hasRevisions = true
+// etcdLeases collects the leases of all files, since a revocation deletes the keys of any client.
+func (r *reader) etcdLeases() etcdLeases {
 	leases := etcdLeases{}
-
-	// A revocation deletes the keys of puts in any file, so the leases are collected first.
 	for _, request := range r.etcd {
 		branch, _ := request.branch()
 		for n := range branch {
@@ -56,6 +49,95 @@ func (r *reader) addEtcd() *Broken {
 			}
 		}
 	}
+	return leases
+}
+
+// The types of the writes in transactions and in the events of watches.
+const (
+	etcdPut    = "put-operation"
+	etcdDelete = "delete-operation"
+)
+
+// The layouts of requests and responses.
+var (
+	etcdValueLayout = layout{}.with("Value Hash")
+	etcdPairLayout  = layout{"Value": etcdValueLayout}.with("Key ModRevision Version")
+	etcdOpLayout    = layout{
+		"Range":  layout{}.with("Start End Limit KeysOnly"),
+		"Put":    layout{"Value": etcdValueLayout}.with("Key LeaseID"),
+		"Delete": layout{}.with("Key"),
+	}.with("Type")
+	etcdRequestLayout = layout{
+		"Range": layout{}.with("Start End Limit KeysOnly Revision"),
+		"Txn": {
+			"Conditions":          layout{}.with("Key ExpectedRevision ExpectedVersion"),
+			"OperationsOnSuccess": etcdOpLayout,
+			"OperationsOnFailure": etcdOpLayout,
+		},
+		"LeaseGrant":  layout{}.with("LeaseID"),
+		"LeaseRevoke": layout{}.with("LeaseID"),
+		"Compact":     layout{}.with("Revision"),
+	}.with("Type Defragment")
+	etcdResponseLayout = layout{
+		"Range": layout{"KVs": etcdPairLayout}.with("Count"),
+		"Txn":   layout{"Results": layout{"KVs": etcdPairLayout}.with("Count Deleted")}.with("Failure"),
+	}.with("LeaseGrant LeaseRevoke Defragment Compact ClientError Error Revision member-id Persisted PersistedRevision")
+)
+
+// keepEtcdRequest sets the request of a row aside until all files have been read. c has its client
+// and its times.
+func (r *reader) keepEtcdRequest(c *call, w *row) {
+	request := &etcdRecord{
+		call:     c,
+		in:       r.intern(w.values[fieldInput]),
+		response: r.intern(orNilValue(w.values[fieldOutput])),
+	}
+	r.etcd = append(r.etcd, request)
+	c.node = r.nodeOf(cmp.Or(request.response.get("member-id"), w.values[fieldNode]), c.line())
+	c.hasUnchecked = r.skipOutside(etcdRequestLayout, request.in, c.line(), w.source) || c.hasUnchecked
+	c.hasUnchecked = r.skipOutside(etcdResponseLayout, request.response, c.line(), w.source) || c.hasUnchecked
+	c.word = newWord(request.in.at("Type").text)
+	if request.response.at("Persisted").text == "true" {
+		r.skipPart(c, "Persisted", Unchecked{Reason: "no client observed it, so the outcome counts as unknown"})
+	}
+	if !request.isIndeterminate() && !request.isAnswered() {
+		r.skipDisagreement(c)
+	}
+}
+
+// isAnswered reports whether the response has the form that the request calls for.
+func (r *etcdRecord) isAnswered() bool {
+	typ := r.in.at("Type").text
+	ops, failed := r.branch()
+	results := r.response.at("Txn", "Results")
+	switch {
+	case typ != "range" && !r.response.at("Range").isZero(), typ != "txn" && !r.response.at("Txn").isZero():
+		return false
+	case failed && r.in.at("Txn", "Conditions").isEmpty():
+		return false
+	}
+	return results.kind == kindNil || slices.EqualFunc(ops, results.items, func(op, result value) bool {
+		typ := op.at("Type").text
+		return (typ == "range-operation" || result.at("KVs").isEmpty()) && (typ == etcdDelete || result.at("Deleted").isZero())
+	})
+}
+
+// revision returns the revision of the response, or 0 if it is unknown.
+func (r *etcdRecord) revision() int64 {
+	if r.isIndeterminate() {
+		return 0
+	}
+	return max(0, r.response.at("Revision").integer())
+}
+
+// addEtcd converts the requests to operations on single keys, with their revisions. It returns the
+// position of the first request that it cannot convert, or nil.
+func (r *reader) addEtcd() *Broken {
+	if r.etcd == nil {
+		return nil
+	}
+	r.hasRevisions = true
+	leases := r.etcdLeases()
 
 	// counted is set once any read has returned a version above 1.
 	counted := false
@@ -83,7 +165,9 @@ func (r *reader) addEtcd() *Broken {
 		}
 	}
 
-	if !r.applyDeclared("Version", fieldVersion) && !counted {
+	if r.applyDeclared("Version", fieldVersion) || counted {
+		r.watches.countsVersions = true
+	} else {
 		r.dropPlaceholderVersions()
 	}
 	return nil
@@ -92,16 +176,21 @@ func (r *reader) addEtcd() *Broken {
 // dropPlaceholderVersions excludes all versions from the check. Histories that are built with
 // etcd's test helpers have 1 as a placeholder for every version.
 func (r *reader) dropPlaceholderVersions() {
-	const reason = "it is always 1 and is treated as a placeholder; to check it: "
 	for _, c := range r.calls {
 		if c.revision == nil {
 			continue
 		}
 		dropped := dropVersions(c.revision.Seen)
 		if dropped {
-			r.skip(c.line(), Unchecked{Text: `field "Version"`, Reason: reason + r.command("-fields=version=Version")})
+			r.skipPlaceholderVersion(c.line())
 		}
 	}
+}
+
+// skipPlaceholderVersion counts a version that is not checked.
+func (r *reader) skipPlaceholderVersion(line int) {
+	const reason = "it is always 1 and is treated as a placeholder; to check it: "
+	r.skip(line, Unchecked{Text: `field "Version"`, Reason: reason + r.command("-fields=version=Version")})
 }
 
 // etcdValue returns the text of a value, or the hash that replaces a long value. If both are
@@ -154,7 +243,7 @@ func (r *etcdRecord) newCall(op *word, key, in *value) *call {
 	if r.isIndeterminate() {
 		c.outcome = checker.Unknown
 		c.errValue = r.response.at("Error")
-	} else if n := r.response.at("Revision").integer(); n > 0 {
+	} else if n := r.revision(); n > 0 {
 		c.revision.Revision = n
 		c.revision.HasRevision = true
 	}
@@ -223,10 +312,10 @@ func (r *etcdRecord) txnCalls() (all []*call, err error) {
 		switch op.at("Type").text {
 		case "range-operation":
 			c = r.newReadCall(op.at("Range"), &results[i])
-		case "put-operation":
+		case etcdPut:
 			c = r.newCall(writeWord, op.at("Put", "Key"), etcdValue(op.at("Put", "Value")))
 			c.revision.Lease = op.at("Put", "LeaseID").integer()
-		case "delete-operation":
+		case etcdDelete:
 			c = r.newCall(deleteWord, op.at("Delete", "Key"), nil)
 			if deleted == "0" && !r.isIndeterminate() {
 				c.word = readWord // it found the key absent
@@ -323,6 +412,10 @@ func (r *etcdRecord) newReadCall(request, result *value) *call {
 	}
 	start := request.at("Start")
 	end := request.at("End")
+	isOther := func(pair value) bool { return pair.item(0).text != "" && pair.item(0).text != start.text }
+	if end.text == "" && (len(pairs) > 1 || slices.ContainsFunc(pairs, isOther)) {
+		end = new(stringOf(start.text + "\x00")) // the check of scans reports the other keys
+	}
 	if end.text == "" {
 		c.key = start
 		if len(pairs) > 0 {

@@ -24,6 +24,8 @@ const (
 	fieldClient
 	// fieldThread identifies the client if there is no client field.
 	fieldThread
+	// fieldNode is the node to which the client has sent its request.
+	fieldNode
 	// fieldKind is the name of the operation, such as Jepsen's :f.
 	fieldKind
 	fieldKey
@@ -106,7 +108,7 @@ var revisionKinds = []checker.OpKind{checker.Get, checker.Put, checker.Delete, c
 var fieldTable = [fieldCount]fieldRow{
 	fieldIgnored: {
 		name: "ignore",
-		aliases: "id opid opindex requestid uuid host node server store region zone dc addr address ip port pid " +
+		aliases: "id opid opindex requestid uuid region zone dc addr address ip port pid " +
 			"run test trace traceid span spanid latency duration elapsed took attempt attempts retry retries " +
 			"message msg logger source debug comment metadata confver applyindex",
 	},
@@ -116,6 +118,7 @@ var fieldTable = [fieldCount]fieldRow{
 	},
 	fieldClient:   {name: "client", aliases: "process proc p clientid worker session"},
 	fieldThread:   {name: "thread", aliases: "goroutine"},
+	fieldNode:     {name: "node", aliases: "host server store"},
 	fieldKind:     {name: "kind", aliases: "f op operation method command cmd action function fn name"},
 	fieldKey:      {name: "key", aliases: "k register topic lock resource"},
 	fieldValue:    {name: "value", aliases: "val v arg argument body data payload content"},
@@ -214,6 +217,8 @@ func fieldOf(name string) fieldName {
 		if short, hasSuffix := strings.CutSuffix(name, u.end); hasSuffix && short != "" {
 			f := fieldOf(short)
 			switch f.field {
+			case fieldNode: // such as server_time
+				return fieldName{field: fieldIgnored}
 			case fieldTime, fieldCall, fieldReturn, fieldExpiry, fieldIgnored:
 				return fieldName{field: f.field, unit: max(f.unit, u.unit)}
 			}

@@ -7,30 +7,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
-
-	"ordeal/internal/xslices"
 )
-
-// historyNames lists the file name patterns under which a history is searched for in the directory
-// of a run or a test, in order of preference. The last pattern is for etcd's robustness tests. Each
-// name may also end in .gz or .zst.
-var historyNames = []string{
-	"history.jsonl", "history.edn", "history.json", "history.txt", "jepsen.log", "client-*/operations.json",
-}
 
 // stdinName is the name of standard input in messages.
 const stdinName = "standard input"
 
 // ReadFiles reads one history like ReadAll. Each name is a file, a run or test directory that
-// contains history files, or "-" for stdin.
+// contains history files, or "-" for stdin. The other files of a directory count as unchecked.
 func ReadFiles(names []string, stdin io.Reader, opts Options) (*File, error) {
 	open := opts.Open
 	if open == nil {
@@ -60,36 +49,14 @@ func ReadFiles(names []string, stdin io.Reader, opts Options) (*File, error) {
 			sources = append(sources, Source{Name: path, Reader: file})
 		}
 	}
-	return ReadAll(sources, opts)
-}
-
-// findHistoryFiles returns name if it is a file, or the history files in it if it is a directory.
-// Only the first pattern that matches is used, so a directory with the same history in several
-// formats is read once.
-func findHistoryFiles(name string) ([]string, error) {
-	if name == "-" {
-		return []string{name}, nil
-	}
-	info, err := os.Stat(name)
+	f, err := ReadAll(sources, opts)
 	if err != nil {
-		return nil, err
+		return f, err
 	}
-	if !info.IsDir() {
-		return []string{name}, nil
+	for _, name := range names {
+		f.skipOtherFiles(name)
 	}
-	for _, pattern := range historyNames {
-		for _, suffix := range []string{"", ".gz", ".zst"} {
-			found, _ := fs.Glob(os.DirFS(name), pattern+suffix) // the patterns are valid
-			found = xslices.Map(found, func(path string) string { return filepath.Join(name, path) })
-			// Shorter names come first, so that client-9 precedes client-10.
-			slices.SortStableFunc(found, func(a, b string) int { return len(a) - len(b) })
-			if found != nil {
-				return found, nil
-			}
-		}
-	}
-	return nil, fmt.Errorf("no history in directory %s: want one of %s (optionally .gz or .zst)",
-		name, strings.Join(historyNames, ", "))
+	return f, nil
 }
 
 // byteOrderMark is the prefix that some editors add to UTF-8 files.
@@ -147,6 +114,17 @@ func openAndDetect(r io.Reader, format Format) (*bufio.Reader, Format, error) {
 // detect returns the format of a file that begins with head. Headers may have any form, so the
 // first line that is clearly an operation decides, or else the text after the leading comments.
 func detect(head string) Format {
+	if format := formatOfFirstOperation(head); format != "" {
+		return format
+	}
+	for commentPattern.MatchString(head) && !dataPattern.MatchString(head) {
+		_, head, _ = strings.Cut(head, "\n")
+	}
+	return matchSignature(head)
+}
+
+// formatOfFirstOperation returns the format of the first line that is clearly an operation, or "".
+func formatOfFirstOperation(head string) Format {
 	for line := range strings.Lines(head) {
 		line = strings.TrimSpace(line)
 		format := matchSignature(line)
@@ -159,10 +137,7 @@ func detect(head string) Format {
 			return format
 		}
 	}
-	for commentPattern.MatchString(head) && !dataPattern.MatchString(head) {
-		_, head, _ = strings.Cut(head, "\n")
-	}
-	return matchSignature(head)
+	return ""
 }
 
 // isOperationLine reports whether a line starts with a map that has a request, and either a call

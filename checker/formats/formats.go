@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"ordeal/checker"
 	"ordeal/checker/txn"
@@ -68,6 +69,11 @@ type Options struct {
 	Fields string
 	// Ops maps nonstandard operation names to their meanings, as in publish=append,0=get.
 	Ops string
+	// Limit is the longest time for which a healthy majority may fail requests, or 0 if the system
+	// declares none. It requires a history with real times.
+	Limit time.Duration
+	// Run describes the run of Ordeal that has recorded the history, or is nil.
+	Run *Run
 	// Flags are the flags of `ordeal check` to include in suggested commands.
 	Flags []string
 	// Try, if set, is called once with the flags of each command before the command is suggested. It
@@ -75,6 +81,14 @@ type Options struct {
 	Try func(flags []string) ([]string, error)
 	// Open, if set, opens the inputs of ReadFiles, including "-".
 	Open func(name string) (io.ReadCloser, error)
+}
+
+// Run holds what the summary of one of Ordeal's runs adds to its history.
+type Run struct {
+	// Faults is the run's record of faults.
+	Faults []world.FaultRecord
+	// Passed is set if the run's verdict is OK.
+	Passed bool
 }
 
 // oneOf returns an error unless the value of a flag is empty or valid.
@@ -151,6 +165,13 @@ type File struct {
 	// ones that were read.
 	unsorted bool
 
+	// nodes is the result of Nodes.
+	nodes []string
+	// faults holds the faults that the lines of the nemesis describe.
+	faults []world.FaultRecord
+	// watches holds the watches in a report of etcd's robustness tests.
+	watches etcdWatches
+
 	// names converts the file's values to the strings of the history.
 	names interner
 	// prefixes lets the list reads of transactions share memory.
@@ -202,6 +223,10 @@ type reader struct {
 	scalarCache
 	// etcd holds the requests of all files, since one client may depend on another's writes.
 	etcd []*etcdRecord
+	// nemesis holds the lines of the nemesis, before they are paired.
+	nemesis []nemesisOp
+	// nodeIDs maps the names of nodes in the file to their IDs. It is never iterated.
+	nodeIDs map[string]world.NodeID
 	// packed holds the operations of a JSONL file.
 	packed checker.Packer
 	// op is the operation being parsed.
@@ -240,6 +265,7 @@ func ReadAll(sources []Source, opts Options) (*File, error) {
 
 	r := &reader{
 		File:          f,
+		nodeIDs:       map[string]world.NodeID{},
 		causeCache:    map[string]cause{},
 		fieldCache:    map[string]*fieldName{},
 		wordCache:     map[string]*word{},
@@ -252,9 +278,10 @@ func ReadAll(sources []Source, opts Options) (*File, error) {
 			return nil, fmt.Errorf("read history%s: %w", f.ofFile(r.file), err)
 		}
 	}
+	f.skipFiles(slices.Clone(f.files[r.file:]), Unchecked{Reason: "an earlier file could not be read", CouldHide: true})
 	err = r.finish()
 	f.model = f.findModel()
-	return f, err
+	return f, cmp.Or(err, f.validateLimit())
 }
 
 // ofFile returns " of " and the name of a file if the history has several, and "" otherwise.
@@ -271,6 +298,12 @@ func (r *reader) read(s Source, requested Format) error {
 	if err != nil {
 		return err
 	}
+	head, _ := buf.Peek(quotedBytesMax)
+	begin := string(head)
+	if len(r.files) > 1 && len(begin) < quotedBytesMax && strings.Trim(begin, "[] \t\r\n") == "" {
+		r.skip(0, Unchecked{Text: "empty files", Reason: "they hold no operations"})
+		return nil
+	}
 	// The fast reader of Ordeal's own format supports neither renaming nor merging.
 	needsTables := format == JSONL && (r.renames() || len(r.files) > 1)
 	if format == Records || needsTables {
@@ -282,9 +315,7 @@ func (r *reader) read(s Source, requested Format) error {
 	}
 
 	r.Format = format
-	head, _ := buf.Peek(quotedBytesMax)
-	begin := string(head)
-	before := r.events
+	before := r.consumed()
 	switch {
 	case format == JSONL:
 		r.opFields = nativeFields(&r.op)
@@ -298,14 +329,20 @@ func (r *reader) read(s Source, requested Format) error {
 	default:
 		r.Broken = eachLine(buf, r.parseLogEvent)
 		// Detection falls back to Log, so a detected log without events is an unknown format.
-		if requested != Log && r.events == before && (r.Broken == nil || r.Broken.Truncated) {
+		if requested != Log && r.consumed() == before && (r.Broken == nil || r.Broken.Truncated) {
 			return fmt.Errorf("unrecognized history format: file begins with %q; "+
 				"want Ordeal's JSON lines, EDN or JSON events, operations with Call and Return, "+
 				"or a Jepsen log with :invoke and :ok; specify it with -format=", begin)
 		}
 	}
+	if len(r.files) > 1 && r.consumed() == before && r.Broken == nil {
+		r.skipFiles([]string{s.Name}, Unchecked{Reason: "no operation was recognized in them", CouldHide: true})
+	}
 	return nil
 }
+
+// consumed returns a number that grows with each line that a check uses.
+func (r *reader) consumed() int { return r.events + r.rows + len(r.nemesis) }
 
 // finish pairs and orders the operations after all input has been read.
 func (r *reader) finish() error {
@@ -316,12 +353,17 @@ func (r *reader) finish() error {
 		return nil
 	}
 
+	if r.Broken != nil && (r.etcd != nil || r.watches.count > 0) {
+		r.Broken.Truncated = false // one line may hold a whole watch, and no crash interrupts such a report
+	}
 	broken := r.addEtcd()
 	r.Broken = cmp.Or(r.Broken, broken)
 	if err := r.orderCalls(); err != nil {
 		return err
 	}
-	r.count = len(r.calls)
+	r.recordFaults()
+	r.finishWatches()
+	r.count = len(r.calls) + len(r.watches.responses)
 	if r.wholeOps && r.Format == JSON {
 		r.Format = Records
 	}

@@ -121,7 +121,8 @@ func TestForeignHistories(t *testing.T) {
 		require.Equal(t, c.want, r.Verdict, "%s: %v", c.name, r.Reasons)
 	}
 	f := read(t, logOf("3"))
-	require.Equal(t, 2, f.Unchecked()[0].Count, "the first line and the nemesis")
+	require.Equal(t, 1, f.Unchecked()[0].Count, "the first line")
+	require.Len(t, f.Faults(), 1)
 	h, err := read(t, ednOf("1")).History(Registers)
 	require.NoError(t, err)
 	require.EqualValues(t, 4000, h.At(0, nil).Return, "times must come from the file")
@@ -245,7 +246,7 @@ func TestMalformedFiles(t *testing.T) {
 	}
 }
 
-// TestJepsenConventions checks that nemesis events are skipped and that alternative spellings of
+// TestJepsenConventions checks that nemesis events are no requests, and that alternative spellings of
 // values are equal.
 func TestJepsenConventions(t *testing.T) {
 	t.Parallel()

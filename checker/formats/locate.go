@@ -10,7 +10,7 @@ import (
 
 // locate annotates violations with the positions of their operations in the file. It modifies r in
 // place. Initial values have no position and are left alone.
-func (f *File) locate(r *checker.Result) {
+func locate(r *checker.Result, position func(*checker.Op) string) {
 	for i := range r.Violations {
 		v := &r.Violations[i]
 		// The message also appears among the reasons, which must be kept in sync.
@@ -23,7 +23,7 @@ func (f *File) locate(r *checker.Result) {
 			if o.Client == checker.Start {
 				continue
 			}
-			at := f.position(&o)
+			at := position(&o)
 			v.Notes[n] = strings.TrimPrefix(v.Notes[n]+"; "+at, "; ")
 			if o.Outcome != checker.Ok && o.Err != "" {
 				v.Notes[n] += "; error: " + o.Err
@@ -47,7 +47,11 @@ func (f *File) position(o *checker.Op) string {
 	if f.native != nil {
 		return f.nativePosition(o)
 	}
-	last := f.calls[o.ID-1].lastPos()
+	return f.formatPosition(f.calls[o.ID-1].lastPos())
+}
+
+// formatPosition formats the line, the file and the index of an event.
+func (f *File) formatPosition(last eventPos) string {
 	if last.index == none {
 		return fmt.Sprintf("line %d%s", last.line, f.ofFile(last.file))
 	}

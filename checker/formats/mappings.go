@@ -58,7 +58,10 @@ func (f *File) renaming(v *value) (name, means string) {
 	if len(f.renamed) > 0 && f.renamed[name] == "" {
 		name = plainWord(v)
 	}
-	return name, f.renamed[name]
+	if means = f.renamed[name]; means != "" {
+		name = strings.Clone(name) // File.applied outlives the input buffer
+	}
+	return name, means
 }
 
 // failureMapping returns the pair of -ops for the failures of an operation, which the pair may name

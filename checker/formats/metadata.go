@@ -56,7 +56,8 @@ func describesRun(name string) bool {
 	return slices.Contains(runFields, name) || slices.Contains(labelWords, name)
 }
 
-// namesOperation reports whether v is the name of an operation, taking -ops into account.
+// namesOperation reports whether v is the name of an operation, taking -ops into account. The
+// names for timestamps do not count, because headers use them for other purposes.
 func (r *reader) namesOperation(v *value) bool {
 	w := r.wordCache[v.text]
 	if w == nil {
@@ -65,7 +66,7 @@ func (r *reader) namesOperation(v *value) bool {
 			w = newWord(means)
 		}
 	}
-	return w.kind != "" || w.f == txnCall || w.f == ignored
+	return (w.kind != "" && !w.isTimestamp()) || w.f == txnCall || w.f == ignored
 }
 
 // skipText reports whether line n is a comment or prose, and counts it if so.
@@ -111,7 +112,7 @@ const headersMax = 1000
 // skipMetadata reports whether v is a map that is not an operation. The maps before the first
 // operation are kept for reviewHeaders, and the others are counted.
 func (r *reader) skipMetadata(v *value, source string, line int) bool {
-	if v.kind != kindMap || (r.Format == JSONL && v.get("invoke_ns") != nil) {
+	if v.kind != kindMap || (r.Format == JSONL && v.get("invoke_ns") != nil) || isEtcdWatch(v) {
 		return false
 	}
 	if !r.declaresMetadata(v) && r.hasOperation(v, false /* nested */) {
@@ -182,7 +183,9 @@ func (r *reader) hasOperation(v *value, nested bool) bool {
 		named = named || (f == fieldKind && v.items[i].text != "name")
 		isWhole := has[fieldCall] && hasData && (has[fieldKind] || has[fieldInput] || has[fieldReturn])
 		isWhole = isWhole && (!nested || hasClient || has[fieldKey] || has[fieldInput])
-		if isWhole || (hasClient && (has[fieldOutcome] || (named && (hasData || has[fieldCall])))) {
+		isTimestamp := f == fieldKind && named && slices.Contains(timestampOps, v.items[i+1].text)
+		isFault := f == fieldClient && !nested && r.Format != JSONL && v.items[i+1].text == "nemesis"
+		if isWhole || isTimestamp || isFault || (hasClient && (has[fieldOutcome] || (named && (hasData || has[fieldCall])))) {
 			return true
 		}
 	}
@@ -205,6 +208,9 @@ func (r *reader) hasOperation(v *value, nested bool) bool {
 func (r *reader) resemblesOperations(v *value) bool {
 	if r.declaresMetadata(v) {
 		return false
+	}
+	if r.etcd != nil || r.watches.count > 0 {
+		return true // the reports of etcd's tests have no headers
 	}
 	shared := 0
 	hasData := false

@@ -16,13 +16,16 @@ type Model = objects.Object
 // The names of the models that reading or writing treats specially.
 const (
 	// kvModel has strings with get, put and append, as in porcupine's key-value example.
-	kvModel        = "kv"
-	listModel      = "append"
-	setModel       = "set"
-	counterModel   = "counter"
-	semaphoreModel = "semaphore"
-	streamModel    = "stream"
-	bankModel      = "bank"
+	kvModel         = "kv"
+	listModel       = "append"
+	setModel        = "set"
+	counterModel    = "counter"
+	semaphoreModel  = "semaphore"
+	streamModel     = "stream"
+	bankModel       = "bank"
+	idsModel        = "ids"
+	timestampsModel = "timestamps"
+	watchModel      = "watch"
 )
 
 // Models lists all models in the order in which messages name them.
@@ -99,6 +102,8 @@ func (f *File) findModel() *Model {
 		return lookupModel(listModel)
 	case m == lookupModel(setModel) && scalars:
 		return lookupModel(counterModel)
+	case m == lookupModel(idsModel) && !slices.ContainsFunc(f.calls, func(c *call) bool { return !c.isTimestamp() }):
+		return lookupModel(timestampsModel)
 	}
 	return cmp.Or(m, Registers)
 }

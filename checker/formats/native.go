@@ -74,12 +74,11 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 			}
 			o.Feed = whole.Feed
 			o.Detail = whole.Detail
+		case to == nil && r.lookupField(name).field == fieldNode && v.get("store") == nil && o.Store == 0:
+			o.Store = uint64(r.nodeOf(val, line))
 		case to == nil || r.declared[name.text] == fieldIgnored:
-			known := *r.useField(name)
-			if known.field > fieldExpiry { // an alias of a field that the line may have as well
-				known.field = fieldUnknown
-			}
-			r.skipField(known.name, known.field, val, line, source)
+			r.useField(name)
+			r.skipMisplaced(name, val, line, source)
 		default:
 			ok := decode(val, to)
 			if !ok {
@@ -87,6 +86,14 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 					name.text, val, strings.TrimLeft(fmt.Sprintf("%T", to), "*"))
 			}
 		}
+	}
+
+	// A run may keep notes for its own checks in the fields that an operation does not need.
+	if name := unusedNativeField(o); name != "" && r.Run == nil {
+		r.skipPartAt(line, &call{word: newWord(string(o.Kind))}, name, skipUnused)
+	}
+	if len(o.Pairs) > 0 {
+		r.skipOutside(pairsLayout, v.at("pairs"), line, source)
 	}
 
 	// A refused swap without "found" did not report the value that it saw.

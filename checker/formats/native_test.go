@@ -37,7 +37,9 @@ func TestNativeFormatAgreesWithEncodingJSON(t *testing.T) {
 		f, err := Read(bytes.NewReader(text.Bytes()), JSONL)
 		require.NoError(t, err)
 		require.Nil(t, f.Broken)
-		require.Empty(t, f.Unchecked())
+		for _, u := range f.Unchecked() {
+			require.Regexp(t, `\.end$`, u.Text, "only a scan uses the end")
+		}
 		want, err := checker.ReadJSONL(&text)
 		require.NoError(t, err)
 		require.Equal(t, want, f.native)

@@ -229,7 +229,11 @@ func (cv *converter) parseValues(c *call, in, out *value, op *checker.Op) (err e
 		if hasResult {
 			op.Items, err = cv.parseElements(out)
 		}
-	case checker.Dequeue, checker.Pop, checker.Generate:
+	case checker.Generate:
+		if op.Outcome == checker.Ok {
+			cv.parseGenerated(c, out, op)
+		}
+	case checker.Dequeue, checker.Pop:
 		if hasResult && !out.isEmptyMarker() {
 			op.Found = true
 			op.Read = text(out)
@@ -307,7 +311,11 @@ func (cv *converter) splitKey(c *call) (key string, in, out *value, err error) {
 				return "", nil, nil, fmt.Errorf(
 					"invalid result %.60s: want [key value] with key %.60s, as in the invocation", out, from)
 			}
-			out = &out.items[1]
+			if out.isTriple() {
+				out = &value{kind: kindList, items: out.items[1:]}
+			} else {
+				out = &out.items[1]
+			}
 		}
 	}
 	return cv.f.names.key(from), in, out, nil
@@ -365,6 +373,9 @@ func (cv *converter) parseScan(c *call, op *checker.Op) error {
 	op.Start = cv.f.names.key(c.in.at("start"))
 	op.End = cv.f.names.key(c.in.at("end"))
 	op.Limit = int(limit)
+	if c.outcome == checker.Ok && c.out.kind != kindMap && !c.out.isEmpty() {
+		cv.f.skipPart(c, "result", skipUnused)
+	}
 	for _, p := range c.out.at("pairs").items {
 		if !p.isPair() {
 			return fmt.Errorf("invalid pair %.60s in result: want [key value]", &p)

@@ -34,15 +34,11 @@ func (r *reader) parseOperation(w *row) error {
 
 	end.revisions = w.revisions()
 	end.hasUnchecked = r.countRow(w)
-	if in := w.values[fieldInput]; in != nil && isEtcd(in) {
+	if w.ofEtcd {
 		c := newCall(&began)
 		c.returnPos = end.eventPos
 		c.hasUnchecked = end.hasUnchecked
-		r.etcd = append(r.etcd, &etcdRecord{
-			call:     c,
-			in:       r.intern(in),
-			response: r.intern(orNilValue(w.values[fieldOutput])),
-		})
+		r.keepEtcdRequest(c, w)
 		return nil
 	}
 
@@ -63,7 +59,11 @@ func (r *reader) parseOperation(w *row) error {
 	// Both events come from one row, and call.complete discards an observed value that they share.
 	began.observed = nil
 	c := newCall(&began)
-	c.complete(&end)
+	if len(c.ops) > 0 { // only a transaction has its request in both the input and the output
+		r.complete(c, &end)
+	} else {
+		c.complete(&end)
+	}
 	r.record(c)
 	return nil
 }

@@ -17,7 +17,14 @@ func (r *reader) parseRow(v *value, source string, line int) error {
 	if v.kind != kindMap {
 		return fmt.Errorf("invalid event: want a map, got %.60s", v)
 	}
+	if isEtcdWatch(v) {
+		return r.readEtcdWatch(v, source, line)
+	}
 	w := r.readRow(v, source, line)
+	if isNemesis(orNilValue(w.values[fieldClient]), w.word) {
+		r.readNemesis(v, w)
+		return nil
+	}
 	typ := r.wordOf(w.values[fieldOutcome]).eventType
 
 	// A read that reports "not found" as its status or error has succeeded, and found the key
@@ -51,8 +58,7 @@ func (r *reader) parseRow(v *value, source string, line int) error {
 }
 
 // parseEvent reads the invocation or the completion of an operation. typ is the event type, or ""
-// if the row has none that is known. An event that does not belong to a client, such as one of the
-// nemesis, is dropped without an error.
+// if the row has none that is known. An event that does not belong to a client counts as unchecked.
 func (r *reader) parseEvent(w *row, typ string) error {
 	if w.values[fieldClient] == nil {
 		return r.missingFieldError(w, fieldClient, (*value).isName, "missing :process")
@@ -111,7 +117,7 @@ func (r *reader) parseEvent(w *row, typ string) error {
 			w.extra[i].meaning = fieldIgnored
 		}
 	}
-	e.hasUnchecked = r.countRow(w)
+	e.hasUnchecked = r.countRow(w) || e.hasUnchecked
 	return r.add(&e)
 }
 
@@ -162,6 +168,9 @@ func (r *reader) parseBody(w *row, e *event) error {
 		e.noValue = from == nil || to == nil
 	}
 	if found := w.values[fieldRead]; found != nil && e.typ != typeInvoke {
+		if slices.Contains(argumentKinds, w.kind) && !e.noValue {
+			e.echo = r.intern(e.value)
+		}
 		e.value = found
 		e.noValue = false
 	}
@@ -180,6 +189,10 @@ func (r *reader) parseBody(w *row, e *event) error {
 	}
 
 	e.final = w.hasText(fieldFinal, "true")
+	e.node = r.nodeOf(w.values[fieldNode], int(w.line))
+	if e.typ == typeInvoke || e.typ == typeOK { // the value of a failure may be an error
+		e.hasUnchecked = r.skipOutside(w.valueLayout(), e.value, int(w.line), w.source) || e.hasUnchecked
+	}
 
 	// The values point into the input buffer, so those that the event keeps are cloned.
 	err := r.parseMicroOps(e)

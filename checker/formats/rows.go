@@ -31,6 +31,8 @@ type row struct {
 	padding []extraField
 	// word is the name of the operation.
 	*word
+	// ofEtcd is set if the input is a request of etcd's robustness tests.
+	ofEtcd bool
 	// inRequest is set while the fields of the input are read.
 	inRequest bool
 	// source is the text that the row was parsed from.
@@ -79,6 +81,7 @@ func (r *reader) readRow(v *value, source string, line int) *row {
 	w.values[fieldClient] = cmp.Or(w.values[fieldClient], w.values[fieldThread])
 	in := w.values[fieldInput]
 	if in != nil && isEtcd(in) {
+		w.ofEtcd = true
 		return w // etcd.go interprets the request
 	}
 	if in != nil && in.kind == kindMap {
@@ -256,6 +259,8 @@ func (w *row) set(f field, name *fieldName, v *value) {
 			w.fieldNames[f] = name
 		}
 	case w.values[f].equal(v):
+	case f == fieldNode: // a node may have both a name and a host
+		w.extra = append(w.extra, extraField{name: name.name, meaning: fieldIgnored, value: v})
 	case name.declared && !w.isDeclared(f) && w.values[f].isZero():
 		w.dropZero(f)
 		w.set(f, name, v)
@@ -271,6 +276,7 @@ func (w *row) set(f field, name *fieldName, v *value) {
 func (r *reader) countRow(w *row) (doubtful bool) {
 	r.rows++
 	r.skipPadding(w)
+	w.collectUnused()
 	r.hasUnknownOps = r.hasUnknownOps || w.kind == ""
 	for _, x := range w.extra {
 		keyless := w.values[fieldKey] == nil && w.kind != ""

@@ -87,10 +87,27 @@ func (c *call) addMicroOp(wrote bool, key, val string) {
 	c.ops = append(c.ops, op)
 }
 
+// sessionsLayout lists the fields of dbcop's transactions.
+var sessionsLayout = layout{
+	"events": layout{
+		"Read":  layout{}.with(accessFields),
+		"Write": layout{}.with(accessFields),
+	}.with("write " + accessFields),
+}.with("committed success")
+
+// accessFields lists the fields of one of dbcop's reads or writes.
+const accessFields = "variable version value success"
+
 // readSessions reads dbcop's list of sessions, each of which is a list of transactions with their
 // events. The sessions are named by their indexes. An event with "success": false had no effect and
 // is omitted.
-func (r *reader) readSessions(v *value, _ string, line int) error {
+func (r *reader) readSessions(v *value, source string, line int) error {
+	for i := 0; v.kind == kindMap && i < len(v.items); i += 2 {
+		if name := v.items[i].text; name != "data" {
+			r.skip(line, Unchecked{Text: "the fields next to the sessions", Reason: "they describe the run"})
+		}
+	}
+	r.skipOutside(sessionsLayout, v.at("data"), line, source)
 	for s, session := range v.at("data").items {
 		for _, t := range session.items {
 			committed := cmp.Or(t.get("committed"), t.at("success"))
@@ -110,6 +127,8 @@ func (r *reader) readSessions(v *value, _ string, line int) error {
 				if access.at("success").text != "false" {
 					wrote := e.get("Write") != nil || e.at("write").text == "true"
 					c.addMicroOp(wrote, r.names.text(key), r.names.key(val))
+				} else {
+					r.skip(line, Unchecked{Text: "failed operations", Reason: "they had no effect"})
 				}
 			}
 		}

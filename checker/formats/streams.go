@@ -98,20 +98,30 @@ func (cv *converter) convertStreams() (checker.Operations, error) {
 func (cv *converter) convertStreamCall(c *call, base checker.Op) (ops []checker.Op, err error) {
 	if !c.in.isStreamOps() {
 		key := orNilValue(c.key)
-		in := c.in
+		in, out := c.in, c.out
 		if c.key == nil && in.isPair() && c.kind == checker.Send {
 			key = &in.items[0]
 			in = &in.items[1]
+			// The result is [offset value], unless it repeats the key.
+			if out.isPair() && out.item(0).equal(key) && (out.item(1).isPair() || !key.isNumber() || !cv.offsets) {
+				out = out.item(1)
+			}
 		}
-		return cv.convertRecords(c.kind, key, in, c.out, base)
+		if c.kind == checker.Send && c.outcome == checker.Ok && !answersSend(in, out) {
+			cv.f.skipDisagreement(c)
+			out = nilValue
+		}
+		return cv.convertRecords(c.kind, key, in, out, base)
 	}
 
+	answered := c.outcome == checker.Ok && slices.EqualFunc(c.in.items, c.out.items, answersStep)
+	if c.outcome == checker.Ok && !answered {
+		cv.f.skipDisagreement(c)
+	}
 	for i := range c.in.items {
 		in := &c.in.items[i]
 		out := nilValue
-		// The results are matched to the steps by position, so they are used only if every step has
-		// one.
-		if c.outcome == checker.Ok && len(c.out.items) == len(c.in.items) {
+		if answered {
 			out = &c.out.items[i]
 		}
 		key := nilValue

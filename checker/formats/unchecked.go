@@ -248,12 +248,16 @@ func (cv *converter) skipUncheckedParts(c *call, kind checker.OpKind, in, out *v
 	}
 	if cv.hasUnusedArgument(c, kind, in, out) {
 		cv.f.skipPart(c, "argument", skipUnused)
+	} else if !in.isZero() && !in.equal(out) && (kind == checker.Generate || slices.Contains(observerKinds, kind)) {
+		// The argument of a generator may name one of several sequences.
+		cv.f.skipPart(c, "argument", Unchecked{Reason: skipUnused.Reason, CouldExplain: kind == checker.Generate})
 	}
 
 	// A result that only repeats the argument or confirms success carries no information.
-	echo := out.isEmpty() || out.equal(in) || c.out.equal(c.in) || out.text == "true"
 	switch {
-	case c.outcome != checker.Ok || kind == checker.Get || echo || outcomeWords[plainWord(out)] == typeOK:
+	case c.outcome != checker.Ok || kind == checker.Get || out.equal(in) || c.out.equal(c.in) || out.isConfirmation():
+	case namesOtherLock(kind, in, out):
+		cv.f.skipPart(c, "result", skipUnused)
 	case kind == checker.Acquire && out.kind == kindMap, kind == checker.Delete && out.text != "1", c.needsArgument():
 		cv.f.skipPart(c, "result", skipUnused)
 	case (kind == checker.Acquire || kind == checker.Release) && !out.isNumber(): // such as :busy
@@ -290,7 +294,10 @@ var (
 // skipPart counts an unchecked part of an operation. The user can declare it irrelevant by its
 // name, as in -fields=ignore=write.result. skipPart overwrites the name and the flag of u, and
 // marks c if the part could explain a violation on its key.
-func (f *File) skipPart(c *call, part string, u Unchecked) {
+func (f *File) skipPart(c *call, part string, u Unchecked) { f.skipPartAt(c.line(), c, part, u) }
+
+// skipPartAt is like skipPart for a part in the given line.
+func (f *File) skipPartAt(line int, c *call, part string, u Unchecked) {
 	name := c.f + "." + part
 	u.Text = name
 	u.Flag = "-fields=ignore=" + name
@@ -299,34 +306,5 @@ func (f *File) skipPart(c *call, part string, u Unchecked) {
 		u = Unchecked{Text: name, Reason: "irrelevant"}
 	}
 	c.hasUnchecked = c.hasUnchecked || u.CouldExplain
-	f.skip(c.line(), u)
-}
-
-// requireSuccesses lowers a verdict of OK if almost nothing has succeeded, and otherwise adds a remark if
-// most operations have failed.
-func requireSuccesses(r *checker.Result, successes *checker.Successes) {
-	if r.Verdict != checker.OK {
-		return
-	}
-	if err := successes.CheckEnough(); err != nil {
-		r.Lower(checker.INCONCLUSIVE, "%v", err)
-	} else if warning := successes.Warning(); warning != "" {
-		r.Reasons = append(r.Reasons, warning)
-	}
-}
-
-// withOwnOutcomes returns h, in which the calls with a revision have the outcome that the file records.
-func (f *File) withOwnOutcomes(h checker.Operations) checker.Operations {
-	if f.native != nil || !f.hasRevisions {
-		return h
-	}
-	var all checker.Packer
-	for _, o := range checker.Each(h) {
-		own := *o
-		if f.succeededWithRevision(o) {
-			own.Outcome = checker.Ok
-		}
-		all.Add(&own)
-	}
-	return all.Packed()
+	f.skip(line, u)
 }

@@ -51,19 +51,25 @@ func (f *File) namesWithResults() map[string]bool {
 	return names
 }
 
-// mappingAdvice returns the lines that suggest values of -ops. A file does not show whether an operation of
-// a counter adds or subtracts, and the wrong guess reverses the verdict, so the user gets both.
+// mappingAdvice returns the lines that suggest values of -ops. A file does not show whether an
+// operation adds to a counter or subtracts from it, nor whether generated numbers must grow. The wrong
+// guess reverses the verdict, so the user gets both.
 func (f *File) mappingAdvice(flags []string) string {
-	subtracting := xslices.Map(flags, func(flag string) string {
-		if prefix, ok := strings.CutSuffix(flag, "="+string(checker.Increment)); ok {
-			return prefix + "=decrement"
-		}
-		return flag
-	})
-	if slices.Equal(flags, subtracting) {
-		return "if the suggested mapping is correct: " + f.command(flags...)
+	replace := func(kind checker.OpKind, other string) []string {
+		return xslices.Map(flags, func(flag string) string {
+			if prefix, ok := strings.CutSuffix(flag, "="+string(kind)); ok {
+				return prefix + "=" + other
+			}
+			return flag
+		})
 	}
-	return "if it raises the counter: " + f.command(flags...) + "\nif it lowers the counter: " + f.command(subtracting...)
+	if other := replace(checker.Increment, "decrement"); !slices.Equal(flags, other) {
+		return "if it raises the counter: " + f.command(flags...) + "\nif it lowers the counter: " + f.command(other...)
+	}
+	if other := replace(checker.Generate, timestampCall); !slices.Equal(flags, other) {
+		return "if its results must grow: " + f.command(other...) + "\nif they need only differ: " + f.command(flags...)
+	}
+	return "if the suggested mapping is correct: " + f.command(flags...)
 }
 
 // proposeKind returns a likely meaning of an operation, from the arguments and results in the file.
@@ -99,7 +105,11 @@ func (f *File) proposeKind(name string, hasResults bool) checker.OpKind {
 	}
 
 	hasCounter := slices.ContainsFunc(f.calls, func(c *call) bool { return c.kind == checker.Increment })
+	// Without any other operation, no write can explain that the results of a read differ.
+	isAlone := !slices.ContainsFunc(f.calls, func(c *call) bool { return c.f != name })
 	switch {
+	case isAlone && arg == nil && hasResults && !appends && len(f.calls) > 1:
+		return checker.Generate
 	case advances && arg == nil:
 		return checker.Poll
 	case advances:

@@ -13,7 +13,7 @@ import (
 
 // opKindsByName maps operation names, in lower case and without _ and -, to their kinds. Add is
 // used by both sets and counters.
-var opKindsByName = map[string]checker.OpKind{
+var opKindsByName = withTimestampOps(map[string]checker.OpKind{
 	"read":           checker.Get,
 	"get":            checker.Get,
 	"r":              checker.Get,
@@ -62,7 +62,7 @@ var opKindsByName = map[string]checker.OpKind{
 	"poll":           checker.Poll,
 	"consume":        checker.Poll,
 	"fetch":          checker.Poll,
-}
+})
 
 // decrementOps are the increments whose argument is subtracted.
 var decrementOps = []string{"decrement", "dec", "decr", "decrby", "subtract", "sub"}

@@ -7,6 +7,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/revision"
+	"ordeal/internal/xslices"
 )
 
 // A recorder that serializes one struct for all operations writes 0, "", false or null in the fields
@@ -111,6 +112,9 @@ type fieldUsage struct {
 func (r *reader) tallyResults(w *row) {
 	for _, f := range [...]field{fieldFound, fieldFence, fieldOffset} {
 		v := w.values[f]
+		if f == fieldFound && w.kind == checker.Delete && v == nil {
+			v = xslices.Find(w.padding, func(x extraField) bool { return x.meaning == fieldFound }).value
+		}
 		if v == nil || v == falseValue {
 			continue
 		}
@@ -133,7 +137,11 @@ func (r *reader) resolveZeroResults() {
 		return
 	}
 	r.restoreDeniedResults()
+	deletes := r.usage[kindField{kind: checker.Delete, field: fieldFound}]
 	for _, c := range r.calls {
+		if c.kind == checker.Delete && deletes.nonzero && deletes.zeros > 0 { // it varies, so it is a result
+			r.skipPart(c, deletes.name, Unchecked{Reason: skipUnused.Reason, CouldHide: true})
+		}
 		f := fieldOffset
 		if c.kind == checker.Acquire {
 			f = fieldFence

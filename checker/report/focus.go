@@ -160,6 +160,9 @@ const (
 // time is unknown.
 func Span(v *checker.Violation) (from, to world.Time) {
 	s := span(v)
+	if _, timeless := checker.FilePosition(s.to); timeless {
+		return s.from, s.to
+	}
 	return max(0, s.from.Add(-contextWindow)), s.to
 }
 
@@ -247,13 +250,24 @@ func violationContext(d *Data, v *checker.Violation) []string {
 // faultsAround describes the faults that were in force at any time in [from, to].
 func faultsAround(d *Data, from, to world.Time) []string {
 	during := func(f world.FaultRecord) bool { return f.During(from, to) }
-	return xslices.Select(d.countedFaults(), during, func(f world.FaultRecord) string {
-		s := fmt.Sprintf("Fault %s, %s to %s", f.Title(), checker.Clock(f.From()), checker.Clock(f.To()))
-		if f.Evidence != "" {
-			s += ": " + f.Evidence
-		}
-		return clip(s + ".")
-	})
+	return xslices.Select(d.countedFaults(), during, DescribeFault)
+}
+
+// DescribeFault returns a sentence with the title, the times and the evidence of a fault.
+func DescribeFault(f world.FaultRecord) string {
+	s := fmt.Sprintf("Fault %s, %s to %s", f.Title(), checker.Clock(f.From()), checker.Clock(f.To()))
+	if f.Evidence != "" {
+		s += ": " + f.Evidence
+	}
+	return clip(s + ".")
+}
+
+// ActiveFaults returns the titles of the faults that may have had an effect during [from, to].
+func ActiveFaults(faults []world.FaultRecord, from, to world.Time) []string {
+	isActive := func(f world.FaultRecord) bool {
+		return f.IsFault() && f.During(from, to) && (f.HasSource() || !f.Inert())
+	}
+	return xslices.Select(faults, isActive, world.FaultRecord.Title)
 }
 
 // describeRegions returns a line for each of the splits, merges, elections and operators in the lineage

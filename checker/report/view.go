@@ -268,8 +268,8 @@ func faultRows(d *Data, limit int) (rows []faultRow) {
 	return nearestToFailure(d, rows, limit, func(row faultRow) timeRange { return intervalOf(row.FaultRecord) })
 }
 
-// addRunSummary fills in v.Run and v.Chips. An imported history has no seed, faults or clock, so
-// only its source and model are listed.
+// addRunSummary fills in v.Run and v.Chips. An imported history has no seed or clock, and its
+// faults have no measured effects.
 func (v *view) addRunSummary(d *Data) {
 	var counts []pair
 	if d.History != nil {
@@ -282,6 +282,13 @@ func (v *view) addRunSummary(d *Data) {
 	if d.Source != "" {
 		v.Run = []pair{{Name: "history", Text: clip(d.Source)}, {Name: "checked as", Text: d.Workload}}
 		v.Chips = slices.Concat(v.Run, counts)
+		if len(d.Nodes) > 0 {
+			names := xslices.Join(d.Nodes, ", ", func(n Node) string { return n.Name })
+			v.Chips = append(v.Chips, pair{Name: "nodes", Text: clip(names)})
+		}
+		if n := len(d.countedFaults()); n > 0 {
+			v.Chips = append(v.Chips, pair{Name: "faults", Text: formatCount(n)})
+		}
 		return
 	}
 

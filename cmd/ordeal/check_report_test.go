@@ -111,3 +111,17 @@ func TestCheckNotesFailedRun(t *testing.T) {
 	require.Zero(t, code, stderr)
 	require.Regexp(t, "Checking only the history.*Two leaders in one term", stderr)
 }
+
+// TestCheckShowsFaults checks that the lines of a nemesis reach the output and the report.
+func TestCheckShowsFaults(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	const pause = `{:type :info, :process :nemesis, :f :pause, :value ["n2"], :time 0}` + "\n"
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "h.edn"), []byte(pause+staleRead), 0o644))
+	code, stdout, stderr := ordeal(t, dir, "check", "-report=report.html", "h.edn")
+	require.Equal(t, 1, code, stderr)
+	require.Contains(t, stdout, "active at the time: pause n2")
+	html, err := os.ReadFile(filepath.Join(dir, "report.html"))
+	require.NoError(t, err)
+	require.Contains(t, string(html), "<code>pause n2</code>")
+}

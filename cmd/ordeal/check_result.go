@@ -19,6 +19,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/internal/xslices"
+	"ordeal/world"
 )
 
 // checkJSON is the result of a check, and the output of -json.
@@ -45,6 +46,11 @@ type checkJSON struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// Violations holds the violations with their counterexamples.
 	Violations []checker.Violation `json:"violations,omitempty"`
+	// Nodes names the nodes of the operations and faults. Node n has the index n-1.
+	Nodes []string `json:"nodes,omitempty"`
+	// Faults holds the faults of the nemesis. If the history has no times, a nanosecond of theirs stands
+	// for a line or an index.
+	Faults []world.FaultRecord `json:"faults,omitempty"`
 	// Consistency is the required isolation level, or "" without transactions.
 	Consistency string `json:"consistency,omitempty"`
 	// Holds lists the strongest levels that the history satisfies.
@@ -79,19 +85,54 @@ func (r *checkJSON) print(w io.Writer) {
 		}
 	}
 
-	for _, v := range r.Violations {
-		fmt.Fprintf(w, "\n%s", cmp.Or(v.Anomaly, v.Check))
-		if v.Key != "" {
-			fmt.Fprintf(w, " of key %q", v.Key)
+	r.printFaults(w)
+	for i := range r.Violations {
+		r.printViolation(w, &r.Violations[i])
+	}
+}
+
+// faultsPrintedMax bounds the faults in one list. The report and -json have the others.
+const faultsPrintedMax = 5
+
+// printFaults prints the nodes and the first faults, if the history has any.
+func (r *checkJSON) printFaults(w io.Writer) {
+	if len(r.Nodes) > 0 {
+		fmt.Fprintln(w, "nodes:", strings.Join(xslices.SortedSet(slices.Clone(r.Nodes)), ", "))
+	}
+	if len(r.Faults) == 0 {
+		return
+	}
+	kinds := xslices.SortedSet(xslices.Map(r.Faults, func(f world.FaultRecord) string { return f.Kind }))
+	fmt.Fprintf(w, "faults: %d (%s)\n", len(r.Faults), strings.Join(kinds, ", "))
+	for _, f := range r.Faults[:min(len(r.Faults), faultsPrintedMax)] {
+		f.Evidence = ""
+		fmt.Fprintf(w, "  %s\n", report.DescribeFault(f))
+	}
+	if more := len(r.Faults) - faultsPrintedMax; more > 0 {
+		fmt.Fprintf(w, "  and %d more; see -report or -json\n", more)
+	}
+}
+
+// printViolation prints a violation, its operations, and the latest faults that were active then.
+func (r *checkJSON) printViolation(w io.Writer, v *checker.Violation) {
+	fmt.Fprintf(w, "\n%s", cmp.Or(v.Anomaly, v.Check))
+	if v.Key != "" {
+		fmt.Fprintf(w, " of key %q", v.Key)
+	}
+	fmt.Fprintf(w, ": %s\n", v.Message)
+	for i := range v.Ops {
+		fmt.Fprintf(w, "  %s", v.Ops[i].String())
+		if node := v.Ops[i].Store; node > 0 && node <= uint64(len(r.Nodes)) {
+			fmt.Fprintf(w, " on %s", r.Nodes[node-1])
 		}
-		fmt.Fprintf(w, ": %s\n", v.Message)
-		for i := range v.Ops {
-			fmt.Fprintf(w, "  %s", v.Ops[i].String())
-			if i < len(v.Notes) && v.Notes[i] != "" {
-				fmt.Fprintf(w, " (%s)", v.Notes[i])
-			}
-			fmt.Fprintln(w)
+		if i < len(v.Notes) && v.Notes[i] != "" {
+			fmt.Fprintf(w, " (%s)", v.Notes[i])
 		}
+		fmt.Fprintln(w)
+	}
+	from, to := report.Span(v)
+	if active := report.ActiveFaults(r.Faults, from, to); len(active) > 0 {
+		fmt.Fprintln(w, "  active at the time:", strings.Join(active[max(0, len(active)-faultsPrintedMax):], "; "))
 	}
 }
 
@@ -174,14 +215,21 @@ func (c *checkArgs) writeReport(f *formats.File, r *checkJSON) error {
 		Reasons:    r.remarks(),
 		Violations: r.Violations,
 		History:    c.timeline(f),
+		Faults:     r.Faults,
 		Replay:     formats.Command(c.read.Flags, c.files),
 	}
+	for i, name := range r.Nodes {
+		d.Nodes = append(d.Nodes, report.Node{ID: world.NodeID(i + 1), Name: name})
+	}
+	slices.SortFunc(d.Nodes, func(a, b report.Node) int { return strings.Compare(a.Name, b.Name) })
 	d.Linearizable = c.model == formats.Registers && c.opts.Reads == ""
 	if r.Verdict == checker.OK && d.Linearizable {
 		d.Order = f.Linearization(d.History)
 		d.OrderLost = max(0, len(d.Order)-linearizationOpsMax)
 		d.Order = d.Order[:len(d.Order)-d.OrderLost]
 	}
+	// The writes of initial values have no time, and would stretch the timeline over decades.
+	d.History.Ops = slices.DeleteFunc(d.History.Ops, func(o checker.Op) bool { return o.Client == checker.Start })
 
 	if err := os.MkdirAll(filepath.Dir(c.report), 0o755); err != nil {
 		return harness.Usagef("-report=%s: %v", c.report, err)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/checker/availability"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/nemesis"
@@ -283,7 +284,7 @@ func (d printer) describeTally(t *Tally) (lines []string) {
 	}
 	for _, topic := range slices.Sorted(maps.Keys(t.Warnings)) {
 		n := t.Warnings[topic]
-		if isRare := n.Runs*outageOdds < t.Count(); isRare && topic == checker.MostFailed && !d.Verbose {
+		if isRare := n.Runs*outageOdds < t.Count(); isRare && topic == availability.MostFailed && !d.Verbose {
 			continue
 		}
 		lines = append(lines, "warning in "+plural(n.Runs, "run")+": "+n.Example)

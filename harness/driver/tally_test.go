@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/checker/availability"
 	"ordeal/harness"
 )
 
@@ -17,14 +18,14 @@ func TestRareOutagesAreLeftToVerbose(t *testing.T) {
 	var d Driver
 	var tally Tally
 	printed := func() string { return strings.Join(d.printer().describeTally(&tally), "\n") }
-	tally.Add(&harness.Summary{Verdict: checker.OK, Warnings: []string{checker.MostFailed + ": 3 of 4", "another"}})
+	tally.Add(&harness.Summary{Verdict: checker.OK, Warnings: []string{availability.MostFailed + ": 3 of 4", "another"}})
 	for range outageOdds {
-		require.Contains(t, printed(), checker.MostFailed)
+		require.Contains(t, printed(), availability.MostFailed)
 		tally.Add(&harness.Summary{Verdict: checker.OK})
 	}
-	require.NotContains(t, printed(), checker.MostFailed)
+	require.NotContains(t, printed(), availability.MostFailed)
 	require.Contains(t, printed(), "another")
 
 	d.Verbose = true
-	require.Contains(t, printed(), checker.MostFailed)
+	require.Contains(t, printed(), availability.MostFailed)
 }
