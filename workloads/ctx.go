@@ -67,7 +67,8 @@ type Ctx struct {
 	spotCalls spotCalls
 	// currentRoute is the argument of the latest call of Routable.Route.
 	currentRoute Route
-	// lacks has the kinds of calls that have failed with errors.ErrUnsupported.
+	// lacks is true for the kinds of calls that have failed with errors.ErrUnsupported, and false for
+	// those that have succeeded.
 	lacks map[CallKind]bool
 	// timeout limits each request of a Wrapper; 0 selects its default.
 	timeout time.Duration

@@ -178,6 +178,16 @@ func TestMissingCallsAreNotIssued(t *testing.T) {
 	require.Equal(t, []string{"register", "churn"}, workloads.Supported(&getPutKV{declares: true}))
 }
 
+func TestCallThatHasSucceededIsNotGivenUp(t *testing.T) {
+	t.Parallel()
+	kv := &getPutKV{minimalKV: &minimalKV{data: map[string]string{}}}
+	ctx, deletion := newCtx(kv.minimalKV), workloads.Call{Kind: "delete", Key: "a"}
+	play(ctx, deletion)
+	ctx.Client = kv
+	play(ctx, deletion, deletion)
+	require.Equal(t, 2, kv.refused)
+}
+
 // play makes the calls as the client of c, and returns their operations.
 func play(c *workloads.Ctx, calls ...workloads.Call) []checker.Op {
 	script := &workloads.Script{Version: workloads.ScriptVersion}

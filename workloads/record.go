@@ -206,15 +206,15 @@ func swapCall(old Value) CallKind {
 func maySwap(c *Ctx, old Value) bool { return CanSwap(c.Client, old) && !c.lacks[swapCall(old)] }
 
 // noteUnsupported keeps the client from repeating a kind of call if err shows that the system lacks
-// it, although the client has not declared so.
+// it, although the client has not declared so. A system that has performed such a call cannot lack it.
 func (c *Ctx) noteUnsupported(kind CallKind, err error) {
-	if !errors.Is(err, errors.ErrUnsupported) {
+	if _, isKnown := c.lacks[kind]; isKnown || (err != nil && !errors.Is(err, errors.ErrUnsupported)) {
 		return
 	}
 	if c.lacks == nil {
 		c.lacks = map[CallKind]bool{}
 	}
-	c.lacks[kind] = true
+	c.lacks[kind] = err != nil
 }
 
 // canCompareAndDelete reports whether the client supports CompareAndDeleter.

@@ -173,7 +173,8 @@ func (c serviceClient) Read(
 	_ context.Context, stream string, after int64, limit int,
 ) (records []workloads.Record, err error) {
 	err = c.do(func() error {
-		if after < c.compacted-1 && c.bug != "hides compaction" {
+		dropsStart := c.bug == "drops the start" && after == 0 && len(c.records[stream]) > 20
+		if dropsStart || (after < c.compacted-1 && c.bug != "hides compaction") {
 			return workloads.ErrCompacted
 		}
 		if c.triggers("repeats") {
@@ -310,6 +311,17 @@ func TestClockFaultExplainsAStuckMessage(t *testing.T) {
 			Schedule: "+1s clock all back(60s)"})
 		require.NoError(t, err)
 		require.Equal(t, want, r.Verdict, "%s: %v", bug, r.Reasons)
+	}
+}
+
+func TestCompactionExcusesOnlyWatches(t *testing.T) {
+	t.Parallel()
+	for workload, passes := range map[string]bool{"watch": true, "stream": false} {
+		r, err := harness.Run(harness.Config{
+			System: &service{bug: "drops the start"}, Workload: workload, Nemesis: "none", Duration: 3 * time.Second,
+		})
+		require.NoError(t, err)
+		require.Equal(t, passes, r.Verdict == checker.OK, "%s: %v", workload, r.Reasons)
 	}
 }
 

@@ -48,6 +48,8 @@ type streamClient[A any] struct {
 	send func(to A, ctx context.Context, key, value string) (int64, error)
 	// poll is the method of A that reads records.
 	poll func(to A, ctx context.Context, key string, after int64, limit int) ([]Record, error)
+	// mayCompact is set for a watch. A stream must keep its records, whatever its server claims.
+	mayCompact bool
 	// after is the offset of the last consumed record.
 	after int64
 	// rewindOffset is the offset that the next rewind returns to.
@@ -73,6 +75,7 @@ func newWatchClient(c *Ctx) *streamClient[Watches] {
 		valueBytes: watchValueBytes,
 		send:       Watches.Change,
 		poll:       Watches.Watch,
+		mayCompact: true,
 	}
 }
 
@@ -183,7 +186,7 @@ func (s *streamClient[A]) consume(key string, limit int) bool {
 			op.Pairs = append(op.Pairs, checker.KV{Key: fmt.Sprint(r.Offset), Value: padding.Abbreviate(r.Value)})
 			s.after = r.Offset
 		}
-	case errors.Is(err, ErrCompacted):
+	case s.mayCompact && errors.Is(err, ErrCompacted):
 		s.after = max(s.after, s.Keys.acked[key])
 		s.rewindOffset = s.after
 	}
