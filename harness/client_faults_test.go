@@ -21,7 +21,9 @@ import (
 type leaseService struct {
 	// overstay is how long the library keeps leading after its lease has expired.
 	overstay time.Duration
-	leases   map[string]lease
+	// blocks is added to the time for which a poll waits for an unreachable server.
+	blocks time.Duration
+	leases map[string]lease
 }
 
 type lease struct {
@@ -51,7 +53,7 @@ func (*elector) Supports(method string) bool { return method == "Campaign" }
 func (e *elector) Campaign(_ context.Context, name string, ttl time.Duration) (string, error) {
 	sent := e.p.Now()
 	wasLeading := sent < e.until
-	_, err := e.p.Call(world.Addr{Node: 1}, nil, 10*time.Millisecond)
+	_, err := e.p.Call(world.Addr{Node: 1}, nil, 10*time.Millisecond+e.service.blocks)
 	switch l := e.service.leases[name]; {
 	case err == nil && (l.holder == e || e.p.Now() >= l.until):
 		if l.holder != e || !wasLeading {
@@ -78,6 +80,7 @@ func TestOverlappingLeadership(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		overstay time.Duration
+		blocks   time.Duration
 		families string
 		fails    bool
 	}{
@@ -85,11 +88,14 @@ func TestOverlappingLeadership(t *testing.T) {
 		{families: "pause"},
 		{families: "net/client"},
 		{families: "partition", overstay: time.Second, fails: true},
+		{families: "partition", blocks: 200 * time.Millisecond},
+		{families: "partition", blocks: 200 * time.Millisecond, overstay: time.Second, fails: true},
 	} {
 		var kinds []string
+		excused := 0
 		for seed := range uint64(5) {
 			s, err := harness.Run(harness.Config{
-				System:   &leaseService{overstay: c.overstay},
+				System:   &leaseService{overstay: c.overstay, blocks: c.blocks},
 				Workload: "election",
 				Nemesis:  c.families,
 				Seed:     1 + seed,
@@ -98,11 +104,13 @@ func TestOverlappingLeadership(t *testing.T) {
 			})
 			require.NoError(t, err)
 			require.Contains(t, []checker.Verdict{checker.OK, checker.FAIL}, s.Verdict, "%+v: %v", c, s.Reasons)
+			excused += s.Excused["poll of a leader (client pause)"]
 			if s.Verdict == checker.FAIL {
 				kinds = append(kinds, s.Cause().Name)
 			}
 		}
 		require.Equal(t, c.fails, len(kinds) > 0, "%+v: %v", c, kinds)
+		require.Equal(t, c.families == "pause", excused > 0, "%+v", c)
 	}
 }
 

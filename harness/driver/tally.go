@@ -52,8 +52,8 @@ type Tally struct {
 	Reached map[string]int `json:"reached"`
 	// Coverage is the sum of Summary.Coverage.
 	Coverage harness.Coverage `json:"coverage,omitzero"`
-	// Excused is the sum of Summary.Excused.
-	Excused map[string]int `json:"excused,omitempty"`
+	// Excused is the sum of Summary.Excused. Stored results use an earlier name.
+	Excused map[string]int `json:"explained,omitempty"`
 	// Warnings counts the runs with warnings by their topic, which is the text before the first
 	// colon.
 	Warnings map[string]WarningCount `json:"warnings,omitempty"`

@@ -1,0 +1,28 @@
+package harness
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+func TestOnlyMeasuredStallsExcuse(t *testing.T) {
+	t.Parallel()
+	var now world.Time
+	meter := &stallMeter{now: func() world.Time { return now }}
+	rec := &record{env: &environment{stallMeter: meter}}
+	hasStalled := func(since world.Time) bool { return rec.shows(workloads.MachineStall, 0 /* client */, since) }
+	for range 100 {
+		now = now.Add(stallTick)
+		meter.tick()
+	}
+	require.False(t, hasStalled(0))
+
+	now = now.Add(time.Second)
+	require.True(t, hasStalled(now), "the stall counts before the next tick")
+	require.False(t, hasStalled(now+1))
+}
