@@ -29,7 +29,8 @@ type Extender interface {
 type Extension struct {
 	// Start begins once the system is Ready. A step in this phase tests the test itself, such as the
 	// client that a user has written. It must be all of its plan, and replaces the workload. If it
-	// returns an error, the run is INCONCLUSIVE with known.KindInvalidSetup.
+	// returns an error other than Inapplicable, a run without a violation is INCONCLUSIVE with
+	// known.KindInvalidSetup.
 	Start Phase
 	// Load begins once the clients have started. The schedule is injected after the list or, if that
 	// has steps that are not Concurrent, before them. During those steps, the clients go to the
@@ -167,6 +168,19 @@ func (h *Handle) History() *checker.History {
 		return nil
 	}
 	return h.player.record.main().history
+}
+
+// RecordHistory is for a step that replaces the workload. It adds operations that have returned to the
+// history of the main workload, which the run then checks as usual.
+func (h *Handle) RecordHistory(ops []checker.Op) {
+	t := h.player.record.main()
+	for _, op := range ops {
+		for len(t.recs) <= op.Client {
+			t.recs = append(t.recs, checker.NewRecorder(len(t.recs)))
+		}
+		rec := t.recs[op.Client]
+		rec.End(rec.Begin(op, op.Invoke), op.Outcome, op.Return)
+	}
 }
 
 // Go starts a proc that runs like a client. The run waits for it when it stops the clients, so it must

@@ -121,13 +121,14 @@ func PanicSite(stack string) string {
 	return known.KindPanic + " in " + path.Join(dir, path.Base(f.File)) + ":" + f.function
 }
 
-// panickedFrame returns the frame that PanicSite names, and reports whether there is one.
-func panickedFrame(stack string) (_ report.Frame, found bool) {
+// BlamedFrame returns the frame that PanicSite names, and reports whether there is one. In stacks without
+// a panic, that is the first frame of the tested code.
+func BlamedFrame(stack string) (_ report.Frame, found bool) {
 	f, found := blamedFrame(stack)
 	return f.Frame, found
 }
 
-// blamedFrame implements PanicSite and panicFrame.
+// blamedFrame implements PanicSite and BlamedFrame.
 func blamedFrame(stack string) (_ stackFrame, found bool) {
 	for _, f := range panicFrames(stack) {
 		isHelper := path.Base(f.File) == "logger.go" || helperPattern.MatchString(f.function)

@@ -180,7 +180,10 @@ func (p *player) omitStep(step *StepRun, reason string) error {
 // checkSetup performs a step that checks the setup. Its failure is no evidence against the system.
 func (p *player) checkSetup(step *StepRun) {
 	p.record.stages.begin(step.label, step.position)
-	if err := step.kind.Run(step); err != nil {
+	p.env.cutAt = 0 // only the finished step knows which of its calls count
+	if err := p.runStep(step); isUnfinished(err) {
 		p.verdict.markInconclusive(known.KindInvalidSetup, err)
+	} else {
+		p.verdict.endCheck(step.label, err)
 	}
 }

@@ -139,12 +139,8 @@ func (rec *record) ineffectiveFaults() (names []string) {
 }
 
 // hadNoFaults reports whether the system has run undisturbed. That is never so in a simulated world
-// of actors, whose latencies and disks are erratic even without a fault, nor in a check of the setup, whose
-// faults are not recorded.
+// of actors, whose latencies and disks are erratic even without a fault.
 func (rec *record) hadNoFaults() bool {
-	if rec.checksSetup() {
-		return false
-	}
 	return rec.cfg.Wall && len(rec.plan.Schedule) == 0 && !slices.ContainsFunc(rec.faults(), world.FaultRecord.IsFault)
 }
 

@@ -193,7 +193,7 @@ func (r *Prepared) check() error {
 	if err != nil {
 		return err
 	}
-	if result.Verdict == checker.INCONCLUSIVE && !result.Undecided && r.cfg.Script != nil {
+	if result.Verdict == checker.INCONCLUSIVE && !result.Undecided && (r.cfg.Script != nil || r.record.checksSetup()) {
 		// A script may leave a workload without operations. A case that needs one lists that need.
 		result.Verdict = checker.OK
 		result.Reasons = nil
@@ -207,7 +207,7 @@ func (r *Prepared) check() error {
 	if vd.monitor != nil {
 		vd.merge(vd.monitor.Result())
 	}
-	if hadClients {
+	if hadClients && !r.record.checksSetup() { // that check leaves outages to the runs
 		vd.conclude(r.record, r.player.stoppedEarly)
 	}
 	if hadClients && !vd.panicked && !r.record.checksSetup() {

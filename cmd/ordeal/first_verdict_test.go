@@ -143,10 +143,10 @@ func TestLayerThatMattersIsNamed(t *testing.T) {
 	code, stdout, stderr := ordeal(t, dir, "test", "-nemesis=none", "-duration=200ms", "-clients=1")
 	require.Equal(t, cli.ExitOK, code, stdout+stderr)
 	require.Contains(t, stderr, "checking again without simulated time")
-	if strings.Contains(stderr, "the check passes without simulated time") {
+	if strings.Contains(stderr, "the check passes without simulated time, so") {
 		t.Skip("this machine has no disk layer")
 	}
-	require.Contains(t, stderr, "the check passes without the disk layer")
+	require.Contains(t, stderr, "the check passes without simulated time and the disk layer,")
 	summary, err := harness.ReadSummary(filepath.Join(dir, "out", "register-1"))
 	require.NoError(t, err)
 	require.Equal(t, "true", summary.Config.Options["no-disk"], "a replay must omit the layer too")

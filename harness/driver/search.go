@@ -127,9 +127,12 @@ func (s *search) run(ctx context.Context) error {
 				s.verdicts.Count()+1, p.VirtualS, p.Ops, p.Faults, p.Fault))
 		}
 	}
-	if s.Failed != nil && s.Failed.HasNewFailure() { // without a working setup, nothing can be compared
+	if s.Failed != nil && s.Failed.Ops.OK > 0 { // without a working setup, nothing can be compared
+		s.compareWithBase(ctx, s.Failed)
+	}
+	if s.Failed != nil && s.Failed.HasNewFailure() {
 		s.planned = 1
-		return s.add(ctx, s.Failed)
+		return s.add(ctx, s.clearestFailure(ctx))
 	}
 	if ends, err := s.runCorpus(ctx); err != nil || ends || s.Seeds == 0 {
 		return err
@@ -145,6 +148,25 @@ func (s *search) run(ctx context.Context) error {
 	}
 	s.comparison.notes = s.compareRates(ctx)
 	return nil
+}
+
+// clearestFailure returns Failed or, if that has a wrong result without any fault, a run of Baseline that
+// fails too. Such a run has calls that can be shrunk, and enough load to tell a fix from a higher threshold.
+func (s *search) clearestFailure(ctx context.Context) *harness.Summary {
+	if s.Baseline == 0 || s.Failed.Ops.OK == 0 || s.Failed.Attempted() > 0 || s.Failed.Stack != "" {
+		return s.Failed
+	}
+	c := baselineFor(s.Driver, s.Failed.Workload)
+	c.Schedule, c.Companions, c.Reads = "", nil, s.Failed.Config.Reads
+	if preserveFailure(s.Driver, c.Out) != nil {
+		return s.Failed
+	}
+	sum, err := s.Run(ctx, c)
+	if err != nil || !sum.HasNewFailure() || sum.Kind != s.Failed.Kind {
+		return s.Failed
+	}
+	sum.Warnings = append(sum.Warnings, s.Failed.Warnings...) // they may name a mistake in the client
+	return sum
 }
 
 // runOpening performs the run of Opening, and reports whether the search ends with it.

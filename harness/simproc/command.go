@@ -33,6 +33,9 @@ type Command struct {
 	OnExit func(status string)
 	// TurnMax, if not 0, overrides Config.TurnMax.
 	TurnMax time.Duration
+	// WindowMax, if not 0, is the processor time that the process may use within one Window
+	// before it counts as hung. It detects a loop that polls even if pauses let the clock creep.
+	WindowMax time.Duration
 	// GoroutinePauses, if not 0, delays a goroutine at one in this many allocations, lock
 	// acquisitions and channel operations, which exposes races within the process. Most delays are
 	// below 2 ms. The longest, in code that runs rarely, are 256 ms.

@@ -156,7 +156,7 @@ func (n *Node) Start(c Command) error {
 	if err != nil {
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
-	run.watch(cmp.Or(c.TurnMax, w.cfg.TurnMax))
+	run.watch(cmp.Or(c.TurnMax, w.cfg.TurnMax), c.WindowMax, &w.window)
 	n.run = run
 	n.command = c
 	n.exitStatus = ""

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"sync/atomic"
 	"time"
 )
 
@@ -37,7 +38,7 @@ func (*process) pid() int { return 0 }
 
 func (*process) processorTime() time.Duration { return 0 }
 
-func (*process) watch(time.Duration) {}
+func (*process) watch(_, _ time.Duration, _ *atomic.Uint64) {}
 
 func (*process) readDump() string { return "" }
 

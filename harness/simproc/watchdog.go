@@ -10,6 +10,9 @@ import (
 // HungStatus is the exit status of a process that did not end its turn within Config.TurnMax.
 const HungStatus = "hung without ending its turn; see the goroutine dump in its output"
 
+// Window is the length of the consecutive periods of simulated time to which Command.WindowMax applies.
+const Window = 5 * time.Second
+
 // watchdogInterval is the watchdog's polling interval.
 const watchdogInterval = time.Second
 
@@ -91,6 +94,9 @@ func extractDump(output string) string {
 // dumpRank returns the sort key of a section of a dump. Sections such as the registers come last.
 func dumpRank(section string) int {
 	header, _, _ := strings.Cut(section, "\n")
+	if strings.Contains(section, "\nruntime.simDelay(") {
+		header += "[runnable" // only the simulation has paused it
+	}
 	markers := []string{"[running", "[syscall", "[runnable", "goroutine "}
 	for rank, marker := range markers {
 		if strings.Contains(header, marker) {

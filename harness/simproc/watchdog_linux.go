@@ -7,6 +7,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -37,16 +38,18 @@ type dumpLocation struct {
 	offset int64
 }
 
-// watch ends the process once a turn exceeds limit; see Config.TurnMax.
-func (p *process) watch(limit time.Duration) {
-	var meter turnMeter
+// watch ends the process once it exceeds Config.TurnMax or Command.WindowMax. window is World.window.
+func (p *process) watch(turnMax, windowMax time.Duration, window *atomic.Uint64) {
+	var turn, pace turnMeter
 	p.poll(func() bool {
 		phase := p.phase.Load()
 		now, ok := p.readActivity()
-		if !ok || p.phase.Load() != phase {
+		if !ok {
 			return false
 		}
-		if spent := meter.add(phase, now); spent < limit {
+		pace.add(2*window.Load()+1, now) // it measures each window like one turn
+		isCreeping := windowMax > 0 && pace.used >= windowMax && !now.asleep
+		if !isCreeping && (p.phase.Load() != phase || turn.add(phase, now) < turnMax) {
 			return false
 		}
 		p.endHung()

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -57,6 +58,8 @@ type World struct {
 	rng *rand.Rand
 	// now is the simulated Unix time in nanoseconds, like all times of type int64.
 	now int64
+	// window numbers the current Window, for the watchdogs, which run on other goroutines.
+	window atomic.Uint64
 	// nodes holds the nodes in the order in which they were added, which is the order of their
 	// turns.
 	nodes []*Node
@@ -206,6 +209,7 @@ func (w *World) step(limit int64) {
 		next = min(next, w.queue[0].Key)
 	}
 	w.now = max(w.now, next)
+	w.window.Store(uint64(w.Now() / Window))
 
 	// A packet that is sent in this turn arrives after until, so the processes are independent.
 	// Their reports are read in the order of the nodes, whichever finishes first.

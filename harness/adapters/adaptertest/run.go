@@ -10,11 +10,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/internal/network"
 	"ordeal/harness/process"
 	"ordeal/harness/process/servers"
-	"ordeal/nemesis"
 )
 
 const (
@@ -53,9 +53,15 @@ func Run(t *testing.T, a process.Adapter, s process.Settings) {
 				checkOptionalInterfaces(t, first, second)
 				checkAdminOperations(t, c)
 			}
-			warnings, err := c.CheckSetup(nemesis.Step{} /* with all faults */)
+			c.run.Play()
+			s, err := c.run.Finish()
 			require.NoError(t, err)
-			require.Empty(t, warnings)
+			if cfg.Nodes > 1 && s.Verdict == checker.FAIL && s.Stack == "" {
+				t.Skipf("the check has ended at a violation of the system: %s", s.Headline)
+			}
+			require.NoError(t, s.Err())
+			require.Len(t, s.DescribeChecks(), 1, "all checks pass")
+			require.Empty(t, s.Warnings)
 		})
 	}
 }
@@ -78,6 +84,8 @@ type cluster struct {
 	*servers.System
 	t       *testing.T
 	adapter process.Adapter
+	// run checks the setup once it is played.
+	run *harness.Prepared
 }
 
 // start starts a cluster and waits until it is ready.
@@ -89,9 +97,11 @@ func start(t *testing.T, cfg servers.Config) cluster {
 		Wall:     true,
 		Workload: harness.DefaultWorkload,
 		Nemesis:  "none",
+		Schedule: "then check-setup",
 		Out:      out,
 	})
 	require.NoError(t, err)
+	c.run = run
 	t.Cleanup(func() {
 		require.NoError(t, run.Close())
 		if !t.Failed() {

@@ -8,8 +8,9 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"ordeal/checker"
@@ -19,12 +20,14 @@ import (
 	"ordeal/harness/known"
 	"ordeal/harness/process/internal/setup"
 	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
+	"ordeal/workloads"
 )
 
 // Ordeal puts layers between a server and the kernel: the simulation or, in real time, its disks,
 // clocks and network namespaces. A server that fails the check because of a layer is not at fault.
-// The check is therefore repeated with one layer removed at a time, and the runs do without the
-// layer that matters.
+// The check is therefore repeated once without the layers. Only if that helps are they removed one at a
+// time, and the runs do without the layer that matters.
 
 // layer is a part of Ordeal's environment that a flag removes.
 type layer struct {
@@ -52,15 +55,16 @@ var pausesLayer = layer{
 	inUse: func(c *command) bool { return c.simulated && c.pauses != 0 },
 }
 
-// simulationLayer replaces all of realTimeLayers.
+// simulationLayer replaces realTimeLayers and networkLayer.
 var simulationLayer = layer{
-	name: "simulated time",
-	flag: "simulated",
-	off:  "false",
-	loss: "running in real time, so failures cannot be replayed exactly",
+	name:  "simulated time",
+	flag:  "simulated",
+	off:   "false",
+	loss:  "running in real time, so failures cannot be replayed exactly",
+	inUse: func(c *command) bool { return c.simulated },
 }
 
-// realTimeLayers lists the layers of real time, the most intrusive first.
+// realTimeLayers lists the layers that intercept a process in real time, the most intrusive first.
 var realTimeLayers = []layer{
 	{
 		name:  "the disk layer",
@@ -76,13 +80,15 @@ var realTimeLayers = []layer{
 		loss:  "running without clock jumps",
 		inUse: func(c *command) bool { return c.Clocks },
 	},
-	{
-		name:  "network namespaces",
-		flag:  "net",
-		off:   netProxies,
-		loss:  "running with proxies, which cannot lose or reorder packets",
-		inUse: func(c *command) bool { return c.selectedNet == netNamespaces },
-	},
+}
+
+// networkLayer is removed last, because its replacement does not suit every server either.
+var networkLayer = layer{
+	name:  "network namespaces",
+	flag:  "net",
+	off:   netProxies,
+	loss:  "running with proxies, which cannot lose or reorder packets",
+	inUse: func(c *command) bool { return c.selectedNet == netNamespaces },
 }
 
 const (
@@ -101,8 +107,13 @@ type checkFailure struct {
 	// crashed is set if a node has exited or could not be simulated. Otherwise all nodes ran, but
 	// none served.
 	crashed bool
-	// summary is that of the check if a panic or an assertion of a node has failed it, and otherwise nil.
+	// summary is that of the check.
 	summary *harness.Summary
+}
+
+// recursIn reports whether another attempt has failed in the same way.
+func (f *checkFailure) recursIn(other *checkFailure) bool {
+	return f.crashed == other.crashed && f.summary.Kind == other.summary.Kind
 }
 
 // layerCheck performs the check with varying layers.
@@ -125,83 +136,95 @@ func (c layerCheck) run(ctx context.Context) error {
 		return err
 	}
 	fmt.Fprintln(c.status, err)
+	return c.suspectLayers(ctx, failure)
+}
 
+// suspectLayers repeats a failed check without the layers. It returns nil if the runs can do without those
+// that matter, or if the driver has a failure to report.
+func (c layerCheck) suspectLayers(ctx context.Context, failure *checkFailure) error {
 	wasSimulated := c.simulated
-	err = c.removeLayers(ctx, failure)
-	last, ok := errors.AsType[*checkFailure](err)
-	if !ok || last.summary == nil {
-		return err
-	}
-	if failure.summary == nil || failure.summary.Cause().Status != known.StatusNew {
-		return err
-	}
-	c.set(simulationLayer, strconv.FormatBool(wasSimulated))
-	c.driver.Failed = failure.summary
-	return nil
-}
-
-// removeLayers repeats a failed check with one layer removed at a time. It returns nil if the runs
-// can do without the layer that matters.
-func (c layerCheck) removeLayers(ctx context.Context, failure *checkFailure) error {
+	removed, restore := c.remove(append([]layer{simulationLayer}, realTimeLayers...))
 	var err error = failure
-	var tried []string
+	if len(removed) > 0 {
+		err = c.attemptWithout(ctx, removed, failure)
+	}
+	// The two kinds of time have different networks, so a failure in both is due to neither.
+	last, failed := errors.AsType[*checkFailure](err)
+	if failed && !(wasSimulated && failure.recursIn(last)) && networkLayer.inUse(c.command) {
+		_, restoreNetwork := c.remove([]layer{networkLayer})
+		if all := append(removed, networkLayer); c.attemptWithout(ctx, all, last) == nil {
+			removed, err = all, nil
+		}
+		restoreNetwork()
+	}
+	restore()
+
+	switch {
+	case err == nil:
+		return c.removeFewest(ctx, removed, failure)
+	case !failed || (failure.summary.Kind == known.KindInternal && !failure.recursIn(last)):
+		return fmt.Errorf("without %s, %w", namesOf(removed), err) // this diagnosis is more precise
+	case failure.summary.HasNewFailure() && last.summary.Verdict == checker.FAIL:
+		c.driver.Failed = failure.summary
+		return nil
+	case len(removed) == 0:
+		return failure
+	}
+	return fmt.Errorf("it also fails without %s, so the first diagnosis stands:\n%w", namesOf(removed), failure)
+}
+
+// removeFewest removes as few as possible of the layers without which the check has just passed.
+func (c layerCheck) removeFewest(ctx context.Context, sufficient []layer, failure *checkFailure) error {
+	var candidates [][]layer
 	if pausesLayer.inUse(c.command) {
-		if matters, err := c.tryWithout(ctx, pausesLayer, failure); matters {
-			return err
+		candidates = append(candidates, []layer{pausesLayer})
+	}
+	for i, l := range sufficient {
+		candidate := []layer{l}
+		if c.simulated && i > 0 {
+			candidate = []layer{simulationLayer, l}
+		}
+		if len(candidate) < len(sufficient) {
+			candidates = append(candidates, candidate)
 		}
 	}
-	if c.simulated {
-		tried = append(tried, simulationLayer.name)
-		err = c.attemptWithout(ctx, simulationLayer, failure)
-		if err == nil {
-			return c.continueWithout(simulationLayer)
+	failed := c.driver.Failed
+	for _, layers := range candidates {
+		_, restore := c.remove(layers)
+		if c.attemptWithout(ctx, layers, failure) == nil {
+			return c.continueWithout(layers)
 		}
-		inRealTime, ok := errors.AsType[*checkFailure](err)
-		if !ok || c.requires(simulationLayer) {
-			return fmt.Errorf("in real time too, %w", err)
-		}
-		if !failure.crashed && !inRealTime.crashed {
-			return withTriedLayers(err, tried) // the two kinds of time have no layer in common
-		}
-		failure = inRealTime
+		restore()
 	}
-
-	for _, l := range realTimeLayers {
-		if !l.inUse(c.command) {
-			continue
-		}
-		if matters, err := c.tryWithout(ctx, l, failure); matters {
-			return err
-		}
-		tried = append(tried, l.name)
-	}
-	if !failure.crashed && len(tried) > 0 {
-		return fmt.Errorf("%w (each within %v)", withTriedLayers(err, tried), c.driver.StartLimit()/retryShare)
-	}
-	return withTriedLayers(err, tried)
+	c.remove(sufficient)
+	c.driver.Failed = failed
+	return c.continueWithout(sufficient)
 }
 
-// tryWithout repeats a failed check without a layer. If the layer matters, err is the result of the
-// whole check. Otherwise tryWithout restores the layer.
-func (c layerCheck) tryWithout(ctx context.Context, l layer, failure *checkFailure) (matters bool, err error) {
-	before := c.flags.Lookup(l.flag).Value.String()
-	err = c.attemptWithout(ctx, l, failure)
-	if err == nil {
-		return true, c.continueWithout(l)
+// remove removes those of the layers that are in use, in order, and returns them.
+func (c layerCheck) remove(layers []layer) (removed []layer, restore func()) {
+	var values []string
+	for _, l := range layers {
+		if l.inUse(c.command) {
+			removed = append(removed, l)
+			values = append(values, c.flags.Lookup(l.flag).Value.String())
+			c.set(l, l.off)
+		}
 	}
-	if _, ok := errors.AsType[*checkFailure](err); !ok {
-		return true, fmt.Errorf("the nodes get further without %s (-%s=%s), but %w", l.name, l.flag, l.off, err)
+	return removed, func() {
+		for i, value := range slices.Backward(values) {
+			c.set(removed[i], value)
+		}
 	}
-	c.set(l, before)
-	return false, nil
 }
 
-// withTriedLayers adds the layers whose removal did not help to the error of a check.
-func withTriedLayers(err error, tried []string) error {
-	if len(tried) == 0 {
-		return err
+// namesOf completes the phrase "without ..." for several layers.
+func namesOf(layers []layer) string {
+	names := xslices.Map(layers, func(l layer) string { return l.name })
+	if last := len(names) - 1; last > 1 {
+		names = []string{strings.Join(names[:last], ", "), names[last]}
 	}
-	return fmt.Errorf("%w\nit also fails without %s", err, strings.Join(tried, ", without "))
+	return strings.Join(names, " and ")
 }
 
 // set changes the flag of a layer, without marking it as the user's choice.
@@ -218,37 +241,53 @@ func (c layerCheck) requires(l layer) bool {
 	return cli.IsSet(c.flags, l.flag)
 }
 
-// attemptWithout removes a layer, and repeats a check that has failed.
-func (c layerCheck) attemptWithout(ctx context.Context, l layer, failure *checkFailure) error {
+// attemptWithout repeats a check that has failed, after layers have been removed.
+func (c layerCheck) attemptWithout(ctx context.Context, layers []layer, failure *checkFailure) error {
+	c.driver.Failed = nil
 	limit := c.driver.StartLimit()
 	if !failure.crashed {
 		limit /= retryShare
 	}
-	fmt.Fprintf(c.status, "checking again without %s, in case Ordeal is the cause\n", l.name)
-	c.set(l, l.off)
-	facts, err := c.attempt(ctx, checkDir+"-"+l.flag+"-"+l.off, limit)
-	if err == nil && facts.Incomplete && c.driver.Failed == nil {
-		return &checkFailure{error: errors.New("the check is incomplete"), crashed: facts.Exited}
+	fmt.Fprintf(c.status, "checking again without %s, in case Ordeal is the cause\n", namesOf(layers))
+	dir := checkDir + xslices.Join(layers, "", func(l layer) string { return "-" + l.flag + "-" + l.off })
+	facts, err := c.attempt(ctx, dir, limit)
+	if err == nil && facts.Incomplete && facts.Exited && c.driver.Failed == nil {
+		return failure
 	}
 	return err
 }
 
-// continueWithout names the layer that has made the check fail, and records its removal for
-// replays. It returns an error if the user has requested the layer.
-func (c layerCheck) continueWithout(l layer) error {
-	cause := fmt.Sprintf("the check passes without %s, so this is a limit of Ordeal and no fault of the server", l.name)
-	if l.doubt != "" {
-		cause = fmt.Sprintf("the check passes without %s, so this is a limit of Ordeal or %s", l.name, l.doubt)
+// continueWithout names the layers that have made the check fail, and records their removal for
+// replays. It returns an error if the user has requested one of them.
+func (c layerCheck) continueWithout(layers []layer) error {
+	names := namesOf(layers)
+	cause := fmt.Sprintf("the check passes without %s, so this is a limit of Ordeal and no fault of the server", names)
+	if doubt := layers[0].doubt; doubt != "" {
+		cause = fmt.Sprintf("the check passes without %s, so this is a limit of Ordeal or %s", names, doubt)
 	}
 	if c.driver.Failed != nil {
-		cause = fmt.Sprintf("the nodes serve without %s, but then fail", l.name)
+		cause = fmt.Sprintf("the nodes serve without %s, but then fail", names)
 	}
-	if c.requires(l) {
-		return fmt.Errorf("%s: use -%s=%s", cause, l.flag, l.off)
+	if slices.ContainsFunc(layers, c.requires) {
+		return fmt.Errorf("%s: use %s", cause, xslices.Join(layers, " ", func(l layer) string { return "-" + l.flag + "=" + l.off }))
 	}
-	fmt.Fprintf(c.status, "%s\n%s (-%s=%s skips these attempts)\n", cause, l.loss, l.flag, l.off)
-	c.driver.Options[l.flag] = l.off
+	fmt.Fprintln(c.status, cause)
+	for _, l := range layers {
+		fmt.Fprintf(c.status, "%s (-%s=%s skips these attempts)\n", l.loss, l.flag, l.off)
+		c.driver.Options[l.flag] = l.off
+	}
 	return nil
+}
+
+// promisedReads returns the guarantee against which the check's reads are judged. It is the weakest one
+// unless the runs check registers too.
+func (c layerCheck) promisedReads() checker.Reads {
+	for _, name := range c.driver.Workloads() {
+		if load, err := workloads.ByName(name); err != nil || (load.Model == "" && !load.Transactions) {
+			return c.driver.Reads
+		}
+	}
+	return checker.StaleReads
 }
 
 // attempt starts the system, checks the setup and prints its warnings. dir is the directory, below
@@ -266,6 +305,8 @@ func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Dur
 		Seed:         d.Seed,
 		Duration:     time.Millisecond,
 		Clients:      1,
+		Reads:        c.promisedReads(),
+		Checks:       d.Checks,
 		Schedule:     setup.Plan(d.Config),
 		StartTimeout: startLimit,
 		FailedOnly:   true,
@@ -284,35 +325,59 @@ func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Dur
 		return setup.Facts{}, err
 	}
 	facts := factsOf(s)
-	if isServerFailure(s, facts) {
-		cause := s.Cause()
-		if cause.Status == known.StatusNew {
-			d.Failed = s
-			return facts, nil
-		}
-		if !facts.Passed {
-			fmt.Fprintf(c.status, "warning: the check is incomplete, because of the %s failure %q\n",
-				cause.Status, cause.Name)
-			return facts, nil
-		}
+	isServers := isServerFailure(s, facts)
+	if isServers && s.HasNewFailure() {
+		d.Failed = s // the driver prints its warnings
+		return facts, nil
 	}
-	for _, warning := range s.Warnings {
-		fmt.Fprintln(c.status, "warning:", warning)
-	}
-	if err := checkError(s); err != nil && !(s.Verdict == checker.FAIL && facts.Passed) {
+	c.printWarnings(s, facts)
+	if err := checkError(s); err != nil && !isServers {
 		return facts, err
 	}
 	return facts, c.dropWorkloads(facts.Lacks)
 }
 
+// printWarnings prints the warnings of a check, and why the server has cut it short.
+func (c layerCheck) printWarnings(s *harness.Summary, facts setup.Facts) {
+	if cause := s.Cause(); isServerFailure(s, facts) && (facts.Incomplete || !facts.Passed) {
+		fmt.Fprintf(c.status, "warning: the check is incomplete, because of the %s failure %q\n", cause.Status, cause.Name)
+		return
+	}
+	for _, warning := range s.Warnings {
+		fmt.Fprintln(c.status, "warning:", warning)
+	}
+	for _, due := range s.Due {
+		if due.State == checker.NotExercised && facts.Incomplete {
+			fmt.Fprintln(c.status, "warning: the check is incomplete, and leaves the verdict to the runs:", due.Reason)
+		}
+	}
+}
+
 // isServerFailure reports whether a check has a failure that needs no further attempts, because the
-// layers evidently let the server run. An orderly exit may still be the response to a mistake in the setup,
+// layers evidently let the server run, or it has panicked by itself.
+// An orderly exit may still be the response to a mistake in the setup,
 // unless the check has passed.
 func isServerFailure(s *harness.Summary, facts setup.Facts) bool {
 	if s.Verdict != checker.FAIL {
 		return false
 	}
-	return facts.Passed || (facts.Served && !strings.HasPrefix(s.Kind, known.KindExit))
+	return facts.Passed || (facts.Served && !strings.HasPrefix(s.Kind, known.KindExit)) ||
+		(!facts.Mistake && s.HasNewFailure() && isOwnPanic(s.Stack))
+}
+
+// errnoMax is the highest error number of Linux.
+const errnoMax = 133
+
+// isOwnPanic reports whether a stack is that of a panic in the server's own code. A panic that quotes the
+// error of a system call does not count, because a layer may have caused that error.
+func isOwnPanic(stack string) bool {
+	message, _, _ := strings.Cut(stack, "\n")
+	for errno := range syscall.Errno(errnoMax + 1) {
+		if strings.Contains(message, errno.Error()) {
+			return false
+		}
+	}
+	return strings.HasPrefix(message, "panic: ") && harness.PanicSite(stack) != ""
 }
 
 // factsOf returns the facts in the summary of a check.
@@ -327,7 +392,7 @@ func checkError(s *harness.Summary) error {
 		return nil
 	}
 	if s.Kind == known.KindInternal {
-		return &checkFailure{error: describeInternal(s), crashed: true}
+		return &checkFailure{error: describeInternal(s), crashed: true, summary: s}
 	}
 	facts := factsOf(s)
 	text := "the check failed: " + strings.Join(s.Reasons, "; ") + facts.Advice
@@ -344,11 +409,7 @@ func checkError(s *harness.Summary) error {
 	if facts.Served && !facts.Exited && s.Verdict != checker.FAIL {
 		return err // the server works, so the errors are those of the client
 	}
-	failure := &checkFailure{error: err, crashed: facts.Exited || s.Verdict == checker.FAIL}
-	if s.Verdict == checker.FAIL {
-		failure.summary = s
-	}
-	return failure
+	return &checkFailure{error: err, crashed: facts.Exited || s.Verdict == checker.FAIL, summary: s}
 }
 
 // describeInternal returns the error for a check that has ended with an internal error.

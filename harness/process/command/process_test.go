@@ -84,6 +84,9 @@ func serve(mode, listen, path string) {
 			panic("corrupt metadata")
 		}
 	}
+	if mode == "forgets" {
+		_ = os.Remove(path) // there is none at the first start
+	}
 	log, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
 		panic(err)

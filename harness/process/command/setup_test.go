@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/harness"
 	"ordeal/harness/driver/cli"
 	"ordeal/harness/process"
 	"ordeal/internal/testutil"
@@ -42,7 +43,7 @@ func (a checkedAdapter) Command(n *process.Node) (*exec.Cmd, error) {
 	if a.flaw == "service exits" {
 		return exec.Command("/bin/sh", "-c", "echo fatal: $0 is unhappy; exit 1", n.Name), nil
 	}
-	if strings.HasPrefix(a.flaw, "panics") {
+	if strings.HasPrefix(a.flaw, "panics") || a.flaw == "forgets" {
 		return adapter{a.flaw}.Command(n)
 	}
 	if a.flaw == "server crashes" {
@@ -66,6 +67,7 @@ func (a checkedAdapter) Dial(_ context.Context, n *process.Node) (process.Client
 type flawedClient struct {
 	client
 	flaw string
+	puts int
 }
 
 func (c *flawedClient) Put(ctx context.Context, key, value string) error {
@@ -73,10 +75,11 @@ func (c *flawedClient) Put(ctx context.Context, key, value string) error {
 		ctx = context.WithoutCancel(ctx)
 	}
 	err := c.client.Put(ctx, key, value)
+	c.puts++
 	switch {
 	case err != nil && c.flaw == "timeouts have no effect":
 		return workloads.NoEffect(err)
-	case err == nil && c.flaw == "server rejects a write" && key == "check/7":
+	case err == nil && c.flaw == "server rejects a write" && c.puts == 3:
 		return workloads.NoEffect(errors.New("not the leader"))
 	case err != nil && c.flaw == "always unknown":
 		return errors.New(err.Error())
@@ -101,9 +104,9 @@ func (c *flawedClient) CompareAndSwap(
 func TestSetupCheck(t *testing.T) {
 	testutil.OnlySlow(t)
 	t.Parallel()
-	// The check has faults only if the runs do.
+	// The check has only the faults that the runs have. They end before the kill is due.
 	faults := filepath.Join(t.TempDir(), "faults")
-	require.NoError(t, os.WriteFile(faults, []byte("+0.000s for 0.010s pause all"), 0o644))
+	require.NoError(t, os.WriteFile(faults, []byte("+0.000s for 0.010s pause all\n+9s for 1s kill all process"), 0o644))
 	for _, c := range []struct {
 		flaw string
 		code int
@@ -118,17 +121,17 @@ func TestSetupCheck(t *testing.T) {
 		{
 			flaw: "timeouts have no effect",
 			code: cli.ExitUsage,
-			want: "after the nodes were paused: client of n1: wrong result: a put took effect",
+			want: "after the nodes were paused: client of n1: a put took effect",
 		},
 		{
 			flaw: "server rejects a write",
-			code: cli.ExitOK,
-			want: "warning: a put took effect, but its error (not the leader",
+			code: cli.ExitFail,
+			want: "a put took effect, but its error (not the leader",
 		},
 		{flaw: "server crashes", code: cli.ExitFail, want: "Unexpected exit of n1 with exit status 3"},
 		{flaw: "always unknown", code: cli.ExitOK, want: "warning: a write whose connection was refused"},
 		{flaw: "always unknown", code: cli.ExitOK, want: `a client program should report it as rejected ("failed")`},
-		{flaw: "no swap", code: cli.ExitOK, want: "always fails, so the runs cannot test it: bad request"},
+		{flaw: "no swap", code: cli.ExitInconclusive, want: "always fails, so the runs cannot test it: bad request"},
 		{
 			flaw: "no views",
 			code: cli.ExitInconclusive,
@@ -164,6 +167,44 @@ func TestSetupCheckObeysNone(t *testing.T) {
 	code, text, _ := runCommand(t, "check:timeouts have no effect",
 		"-net=plain", "-nemesis=none", "-duration=100ms", "-rate=200")
 	require.Equal(t, cli.ExitOK, code, "%s", text)
+}
+
+// TestSetupCheckReportsLostWrite uses a server that deletes its data at each start.
+func TestSetupCheckReportsLostWrite(t *testing.T) {
+	testutil.OnlySlow(t)
+	t.Parallel()
+	for fault, want := range map[string]int{"kill": cli.ExitFail, "pause": cli.ExitOK} {
+		t.Run(fault, func(t *testing.T) {
+			t.Parallel()
+			faults := filepath.Join(t.TempDir(), "faults")
+			require.NoError(t, os.WriteFile(faults, []byte("+0s for 0.01s "+fault+" all"), 0o644))
+			code, text, out := runCommand(t, "check:forgets", "-net=plain", "-schedule="+faults, "-duration=100ms", "-rate=200")
+			require.Equal(t, want, code, "%s", text)
+			if want == cli.ExitOK {
+				require.NotContains(t, text, "warning")
+				return
+			}
+			s, err := harness.ReadSummary(filepath.Join(out, "check"))
+			require.NoError(t, err)
+			require.Equal(t, "lost write or stale read", s.Cause().Name)
+			require.Equal(t, "kill all process", s.Faults[0].Fault)
+		})
+	}
+}
+
+// TestFailedCheckIsRepeatedOnce verifies that a failure that recurs without the layers ends the check, and
+// that a server's own panic needs no repetition.
+func TestFailedCheckIsRepeatedOnce(t *testing.T) {
+	testutil.OnlySlow(t)
+	t.Parallel()
+	for flaw, repetitionsMax := range map[string]int{"service exits": 1, "panics always": 0} {
+		t.Run(flaw, func(t *testing.T) {
+			t.Parallel()
+			code, text, _ := runCommand(t, "check:"+flaw, "-net=plain")
+			require.NotEqual(t, cli.ExitOK, code, "%s", text)
+			require.LessOrEqual(t, strings.Count(text, "checking again"), repetitionsMax, "%s", text)
+		})
+	}
 }
 
 // TestPanicBeforeReadiness verifies that a panic at the first start fails the command, whether or not

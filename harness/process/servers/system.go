@@ -17,7 +17,6 @@ import (
 	"ordeal/harness/process/internal/setup"
 	"ordeal/harness/process/internal/shards"
 	"ordeal/harness/process/internal/violations"
-	"ordeal/nemesis"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -97,7 +96,7 @@ func (s *System) Start(testbed *harness.Testbed) error {
 		keys = s.shards
 	}
 	s.suite = healthy.NewSuite(parts, s.Params(), keys, s.findings, harness.WorkloadSeed(testbed.Seed, testbed.Workload.Name))
-	s.check = setup.NewCheck(parts, s.Members, s.Params(), s.suite)
+	s.check = setup.NewCheck(parts, s.Members, s.Params(), s.suite, testbed.Now)
 	return s.Cluster.Start()
 }
 
@@ -143,6 +142,7 @@ func (s *System) Extend(run *harness.Handle) harness.Extension {
 			sharded.Leaders,
 			harness.Phase{suite.QuietSteps},
 		),
+		Stopped:      []harness.Check{{Run: s.Supervisor.CheckHangs}},
 		Availability: s.suite.Availability,
 		Revise:       suite.Revise,
 		Hold:         suite.Hold,
@@ -158,11 +158,6 @@ func (s *System) setupStep(run *harness.Handle) harness.StepKind {
 		return check(step)
 	}
 	return kind
-}
-
-// CheckSetup performs the check of the setup outside of a plan; see setup.Check.Run.
-func (s *System) CheckSetup(step nemesis.Step) (warnings []string, err error) {
-	return s.check.Run(step)
 }
 
 // CompareReplicas waits until all stores have the same views. Its result is that of a harness.Check.
@@ -198,8 +193,8 @@ func (s *System) Incidents(faults []world.FaultRecord) ([]checker.Violation, map
 		return ofNodes, explained
 	}
 	found, _ := s.findings.Results()
-	if s.setupCheckedAt > 0 {
-		// The check of the setup takes a wrong response for a mistake in the client, and reports it itself.
+	if s.setupCheckedAt > 0 && !s.check.HasPassed() {
+		// The mistake in the setup may have caused these violations.
 		found = slices.DeleteFunc(found, func(v checker.Violation) bool { return v.At > s.setupCheckedAt })
 	}
 	return append(ofNodes, found...), explained

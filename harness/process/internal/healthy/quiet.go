@@ -294,7 +294,6 @@ const noVariant = ""
 
 // note records that the step is about to stop nodes. text begins with a verb.
 func (q *quietChecks) note(variant, text string, nodes ...*machines.Machine) {
-	q.suite.cluster.NoteDisturbance()
 	ids := machines.IDsOf(nodes)
 	q.step.RecordStop(world.FaultRecord{Variant: variant, Description: text, Nodes: ids}, ids...)
 }

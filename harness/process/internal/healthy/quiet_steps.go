@@ -201,7 +201,6 @@ func (qs *quietSteps) upgrade(step *harness.StepRun) error {
 	if errors.Is(readErr, harness.ErrViolated) {
 		return readErr
 	}
-	q.suite.cluster.NoteDisturbance()
 	if err := cmp.Or(qs.run.Upgrade(step), readErr); err != nil {
 		return err
 	}

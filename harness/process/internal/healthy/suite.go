@@ -21,8 +21,6 @@ type Cluster interface {
 	Signals() machines.Signals
 	// Observe notifies the faults that wait for a state of a store. kind is the name of an operation.
 	Observe(n *process.Node, state, kind string)
-	// NoteDisturbance announces that a step is about to stop nodes.
-	NoteDisturbance()
 	// Excuses returns harness.Availability.Excuses.
 	Excuses() []availability.Excuse
 	// NoteSuspension announces an operation that may keep the system from serving until NoteRestore.

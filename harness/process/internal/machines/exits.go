@@ -2,6 +2,7 @@ package machines
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -170,7 +171,7 @@ func (m *Machine) classifyExit(status string, killed bool) {
 	case !crashed && !m.cluster.ready.Load(): // the server may give up while its peers are not up yet
 		in.cause = "first start"
 	case status == simproc.HungStatus: // in real time, a loop that polls is harmless
-		in.cause = "watchdog of the simulation"
+		in.cause = hangCause
 	case crashed: // the remaining causes explain only an orderly exit
 	case m.served.Load():
 		in.cause = cmp.Or(m.removal, m.orderlyExit, m.clockJump)
@@ -295,21 +296,46 @@ func (v *Supervisor) incidentsOfNodes(faults []world.FaultRecord) (all []inciden
 		m.causesMu.Unlock()
 	}
 
-	disturbedAt := v.disturbedAt.Load()
 	window := recentFaultElections * v.cluster.params.Election
 	for i, in := range all {
 		recent := func(f world.FaultRecord) bool {
-			return f.HasSource() && !isStoreRollout(f) && f.During(in.At.Add(-window), in.At)
+			return !isStoreRollout(f) && disturbsNodes(f, in.At.Add(-window), in.At)
 		}
 		unexplainedExit := in.cause == "" && strings.HasPrefix(in.Check, known.KindExit)
-		afterQuietFault := disturbedAt != 0 && int64(in.At) >= disturbedAt
-		afterFault := afterQuietFault || slices.ContainsFunc(faults, recent)
-		if unexplainedExit && len(v.cluster.services()) > 0 && afterFault {
+		if unexplainedExit && len(v.cluster.services()) > 0 && slices.ContainsFunc(faults, recent) {
 			all[i].Check = known.KindExit
 			all[i].cause = "fault in a system with services"
 		}
 	}
 	return all
+}
+
+// disturbsNodes reports whether a fault may have disturbed the nodes at any moment of [from, to].
+func disturbsNodes(f world.FaultRecord, from, to world.Time) bool {
+	if slices.ContainsFunc(f.Impairments, func(i world.Impairment) bool { return i.Kind == world.ClientImpaired }) {
+		return false
+	}
+	holds := func(i world.Impairment) bool { return i.During(from, to) }
+	return (f.HasSource() && f.During(from, to)) || slices.ContainsFunc(f.Impairments, holds)
+}
+
+// hangCause is the cause of an exit that the watchdog of the simulation has forced.
+const hangCause = "watchdog of the simulation"
+
+// CheckHangs returns an error if a node has kept simulated time from passing. That may be an endless
+// loop as well as harmless polling, so the run can neither fail nor pass.
+func (v *Supervisor) CheckHangs() error {
+	if slices.ContainsFunc(v.incidentsOfNodes(nil), func(in incident) bool { return in.cause == hangCause }) {
+		return errors.New("a node kept simulated time from passing, and was ended; its log has the goroutines")
+	}
+	return nil
+}
+
+// HasCrashed reports whether a panic or an assertion of a node has failed the run.
+func (v *Supervisor) HasCrashed() bool {
+	return slices.ContainsFunc(v.incidentsOfNodes(nil), func(in incident) bool {
+		return in.cause == "" && !strings.HasPrefix(in.Check, known.KindExit)
+	})
 }
 
 // isStoreRollout reports whether a fault is a step of an upgrade that restarts no service. It must

@@ -10,6 +10,7 @@ import (
 
 	"ordeal/harness/known"
 	"ordeal/harness/process/internal/backend"
+	"ordeal/harness/simproc"
 	"ordeal/world"
 )
 
@@ -202,6 +203,28 @@ func TestFaultExplainsOrderlyExitWithServices(t *testing.T) {
 	require.Empty(t, quiet[0].cause)
 	require.NotEmpty(t, faulted[0].cause)
 	require.Empty(t, faulted[1].cause)
+
+	for _, c := range []struct {
+		fault      string
+		impairment world.Impairment
+		excuses    bool
+	}{
+		{impairment: world.Impairment{Kind: world.NodeDown}, excuses: true}, // by a step
+		{impairment: world.Impairment{Kind: world.NodeDown, FromS: -60, ToS: -59}},
+		{fault: "kill client(1)", impairment: world.Impairment{Kind: world.ClientImpaired}},
+	} {
+		all := s.Supervisor.incidentsOfNodes([]world.FaultRecord{{Fault: c.fault, Impairments: []world.Impairment{c.impairment}}})
+		require.Equal(t, c.excuses, all[0].cause != "", "%+v", c)
+	}
+}
+
+func TestHungNodeIsNoPass(t *testing.T) {
+	t.Parallel()
+	s, m := newScriptSystem(t, &scriptAdapter{})
+	m.classifyExit("exit status 1", false /* killed */)
+	require.NoError(t, s.Supervisor.CheckHangs())
+	m.classifyExit(simproc.HungStatus, false /* killed */)
+	require.Error(t, s.Supervisor.CheckHangs())
 }
 
 func TestSurvivorOfDiskErrorsIsRestarted(t *testing.T) {

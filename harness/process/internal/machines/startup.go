@@ -33,6 +33,8 @@ type Startup struct {
 	unreadySince atomic.Pointer[time.Time]
 	// ports is the latest result of examinePorts, or nil.
 	ports atomic.Pointer[portDiagnosis]
+	// isSlow is set if a successful probe at the first start has taken longer than a status query may.
+	isSlow atomic.Bool
 	// isSetUp is set once the adapter's Setup has succeeded.
 	isSetUp bool
 }
@@ -152,14 +154,15 @@ func (m *Machine) CheckServing() error {
 	before := m.lastExits.Load()
 	after := m.Exits()
 	after.consecutive = 0
-	timeout := queryTimeout
-	startsInRealTime := !s.ready.Load() && s.cfg.Simulation == nil
-	if startsInRealTime || s.settings.Operations != nil {
-		timeout = max(timeout, s.cfg.Timeout) // a user's client may need longer to connect
-	}
-	err := wait.WithTimeout(timeout, func(ctx context.Context) error { return probeReady(ctx, s.cfg.Adapter, m.Node) })
+	began := time.Now()
+	err := wait.WithTimeout(s.Startup.probeTimeout(), func(ctx context.Context) error {
+		return probeReady(ctx, s.cfg.Adapter, m.Node)
+	})
 	if err != nil {
 		return err
+	}
+	if !s.ready.Load() && time.Since(began) > queryTimeout {
+		s.Startup.isSlow.Store(true)
 	}
 	if !m.IsUp() {
 		return nil // the client has used another node, which proves nothing about this one
@@ -170,6 +173,17 @@ func (m *Machine) CheckServing() error {
 		s.rollout.noteServing(m)
 	}
 	return nil
+}
+
+// probeTimeout returns the timeout of a readiness probe. It is that of a request if the server may be
+// slow, or a user's client may need long to connect.
+func (u *Startup) probeTimeout() time.Duration {
+	s := u.cluster
+	mayBeSlow := !s.ready.Load() && (s.cfg.Simulation == nil || s.run.Now().Sub(0) > SlowStart)
+	if mayBeSlow || u.isSlow.Load() || s.settings.Operations != nil {
+		return max(queryTimeout, s.cfg.Timeout)
+	}
+	return queryTimeout
 }
 
 // probeReady calls the adapter's readiness check, or else the default one.
@@ -218,21 +232,25 @@ func (u *Startup) startAdvice() (advice string, isMistake bool) {
 	m := u.cluster.nodes[max(0, slices.IndexFunc(u.cluster.nodes, func(m *Machine) bool { return !m.served.Load() }))]
 	advice = serverlog.QuoteErrors(m.Name, serverlog.ErrorLines(m.recentOutput())) +
 		fmt.Sprintf("\nthe command of %s was %q", m.Name, m.args)
-	if d := u.ports.Load(); d != nil && d.text != "" {
+	d := u.ports.Load()
+	if d != nil && d.text != "" {
 		advice += "\n" + d.text
 		if d.isMistake {
 			return advice, true
 		}
 	}
 	if reason := u.notReady.Load(); reason != nil && strings.Contains(fmt.Sprint(*reason), "connection refused") {
-		return advice + "\nthe server must listen on $HOST instead of localhost, and on the client's port" +
-			"\nif the nodes are merely slow, raise start_timeout", false
+		if d == nil { // otherwise the ports are known, and a guess could contradict them
+			advice += "\nthe server must listen on $HOST instead of localhost, and on the client's port"
+		}
+		return advice + "\nif the nodes are merely slow, raise start_timeout", false
 	}
 	return advice + "\nby default, each node, even a follower, must answer a read of an absent key without an error" +
 		"\nif the error comes from the server, check its configuration, " +
 		"and whether the client should report it as an absent key" +
 		"\nif the client cannot connect, check that the node listens on its own address and the client's port" +
 		"\nif only the leader serves, the client must report the others' responses as rejections" +
+		"\nif the server refuses that read although it has started, declare another probe with the key ready" +
 		"\nif the nodes are merely slow, raise start_timeout", false
 }
 

@@ -31,13 +31,7 @@ type Supervisor struct {
 	// keepsSurvivors postpones the restart of a process that has survived errors of its disk. In half of
 	// the runs, it is set until the faults end.
 	keepsSurvivors atomic.Bool
-	// disturbedAt is the world.Time of the first call of NoteDisturbance, or 0.
-	disturbedAt atomic.Int64
 }
-
-// NoteDisturbance records that nodes may be stopped from now on without a fault of the schedule, which
-// explains some exits of others.
-func (v *Supervisor) NoteDisturbance() { v.disturbedAt.CompareAndSwap(0, int64(v.cluster.run.Now())) }
 
 // watch follows a process until it serves or exits, so that a later exit is not mistaken for a
 // failed start. Until the system is ready, Ready does the probing, and watch restarts the node if

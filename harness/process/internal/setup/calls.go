@@ -6,27 +6,37 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/internal/wait"
 	"ordeal/harness/process"
+	"ordeal/harness/process/internal/machines"
 	"ordeal/workloads"
 )
 
 const (
 	// staleMax is how long the check waits for a stale read to catch up.
 	staleMax = 2 * time.Second
-	// stalePollInterval is the pause between its reads.
+	// stalePollInterval is the first pause between its reads.
 	stalePollInterval = 20 * time.Millisecond
 	// conditionalTries is how often a conditional write is attempted if it has no effect.
 	conditionalTries = 3
 )
 
-// wrongResult returns the permanent error for a call that succeeded with the wrong result.
+var (
+	// errWrongResult marks a call that has succeeded with the wrong result.
+	errWrongResult = harness.Permanent(errors.New("wrong result"))
+	// errNeverWritten also marks a read of a value that the key never had. A client that misreads
+	// responses is its usual cause.
+	errNeverWritten = errors.New("that value was never written to the key")
+)
+
+// wrongResult returns an error that wraps errWrongResult.
 func wrongResult(format string, args ...any) error {
-	return harness.Permanent(fmt.Errorf("wrong result: "+format, args...))
+	return fmt.Errorf("%w: %s", errWrongResult, fmt.Sprintf(format, args...))
 }
 
 // errEmptyIsAbsent is only a warning, because many APIs cannot represent an empty value.
@@ -36,14 +46,14 @@ var errEmptyIsAbsent = errors.New("an empty value was read as no value; no workl
 // first read had another value.
 func awaitValue(ctx context.Context, c process.Client, key string, want workloads.Value) (stale bool, err error) {
 	deadline := time.Now().Add(staleMax)
-	for {
+	for pause := stalePollInterval; ; pause *= 2 {
 		got, err := c.Get(ctx, key)
 		if err != nil || got == want {
 			return stale, err
 		}
 		stale = true
 		if time.Now().Before(deadline) {
-			time.Sleep(stalePollInterval)
+			time.Sleep(min(pause, time.Until(deadline)))
 			continue
 		}
 		if got == absent && want == empty {
@@ -55,10 +65,10 @@ func awaitValue(ctx context.Context, c process.Client, key string, want workload
 
 // callCheck tests the calls of a client on one key. After the first error, its methods do nothing.
 type callCheck struct {
-	process.Client
+	*recorder
 	// ctx bounds the whole sequence of calls, not each one.
 	ctx context.Context
-	// key is the key under test. If the client cannot delete, set moves on to a new one.
+	// key is the key under test, which is new.
 	key string
 	// warn reports a result that a correct client may have.
 	warn func(format string, args ...any)
@@ -66,39 +76,66 @@ type callCheck struct {
 	err error
 }
 
-// checkCalls tests the methods of a client with a fixed sequence of calls, and returns the first
-// error. It uses keys that start with key, which must be new, and reads key without its last two
-// bytes. Its values are cut to valueBytesMax. It only warns of stale reads and of operations that the
-// client does not support.
-func checkCalls(ctx context.Context, client process.Client, key string, valueBytesMax int, warn func(string, ...any)) error {
-	c := &callCheck{Client: client, ctx: ctx, key: key, warn: warn}
-	c.expect(key, absent)
-	c.set(absent) // deleting an absent key is not an error
+// probes returns the probes of the check, the simplest first. Their values are cut to valueBytesMax. They
+// only warn of operations that the client does not support.
+func (c *Check) probes(valueBytesMax int) []probe {
+	all := []probe{
+		{run: func(c *callCheck) { c.expect(c.key, absent) }, isBasic: true, isEssential: true},
+		{run: setting(one), isBasic: true, isEssential: true},
+		{run: setting(one, two), isBasic: true},
+		{run: setting(one, absent), isBasic: true},
+		{run: setting(absent)}, // deleting an absent key is not an error
+		{run: (*callCheck).checkPrefix},
+		conditional(one, one, three),
+	}
 	for _, value := range process.TrickyValues() {
-		c.set(workloads.Some(value[:min(len(value), valueBytesMax)]))
+		value = value[:min(len(value), valueBytesMax)]
+		all = append(all, probe{run: setting(workloads.Some(value)), isUnrecorded: value == ""})
 	}
-	// A client that looks keys up by prefix would find the longer key here.
-	c.expect(key[:len(key)-2], absent)
-
 	for _, swap := range swaps {
-		c.conditionally("compare-and-swap", swap.actual, swap.expected, three, func() (workloads.Swap, error) {
-			return c.CompareAndSwap(ctx, c.key, swap.expected, three.Value)
-		})
+		all = append(all, conditional(swap.actual, swap.expected, three))
 	}
-	swapEmpty := func() (workloads.Swap, error) { return c.CompareAndSwap(ctx, c.key, one, "") }
-	c.conditionally("compare-and-swap", one, one, empty, swapEmpty)
+	all = append(all, conditional(one, one, empty))
+	for _, before := range []workloads.Value{two, one, absent} {
+		all = append(all, conditional(before, one, absent))
+	}
+	return append(all,
+		probe{run: func(c *callCheck) { c.err = c.checkTransactions() }, isUnrecorded: true},
+		unrecorded(c.checkLargeValue),
+		unrecorded(c.checkMultiKeyCalls),
+		unrecorded(c.checkUpdates),
+	)
+}
 
-	if d, ok := client.(workloads.CompareAndDeleter); ok && workloads.Supports(client, "CompareAndDelete") {
-		for _, before := range []workloads.Value{two, one, absent} {
-			c.conditionally("compare-and-delete", before, one, absent, func() (workloads.Swap, error) {
-				return d.CompareAndDelete(ctx, c.key, one.Value)
-			})
+// setting returns the calls that give a key one value after another.
+func setting(values ...workloads.Value) func(*callCheck) {
+	return func(c *callCheck) {
+		for _, v := range values {
+			c.set(v)
 		}
 	}
-	if x, ok := client.(workloads.Transactions); ok && c.err == nil && workloads.Supports(client, "Transact") {
-		return c.checkTransactions(x)
+}
+
+// conditional returns the probe of callCheck.conditionally.
+func conditional(before, old, after workloads.Value) probe {
+	return probe{
+		run: func(c *callCheck) { c.conditionally(before, old, after) },
+		// A client may report that it has observed an empty value in an absent key.
+		isUnrecorded: before == empty || old == empty || after == empty || (before == absent && old != absent),
 	}
-	return c.err
+}
+
+// unrecorded returns a probe that uses the adapter's client directly.
+func unrecorded(calls func(context.Context, process.Client) error) probe {
+	return probe{run: func(c *callCheck) { c.err = calls(c.ctx, c.Client) }, isUnrecorded: true}
+}
+
+// checkPrefix checks that the client does not look keys up by their prefix.
+func (c *callCheck) checkPrefix() {
+	prefix := c.key
+	c.key += "/2"
+	c.set(one)
+	c.expect(prefix, absent)
 }
 
 // Values that the check writes. Clients often confuse absent and empty.
@@ -132,9 +169,11 @@ func (c *callCheck) expect(key string, want workloads.Value) {
 		return
 	}
 	stale, err := awaitValue(c.ctx, c, key, want)
-	switch {
+	switch last := c.ops[len(c.ops)-1]; {
 	case errors.Is(err, errEmptyIsAbsent):
 		c.warn("%v", err)
+	case errors.Is(err, errWrongResult) && last.Found && !c.hasWritten(key, last.Read):
+		c.err = fmt.Errorf("%w; %w", err, errNeverWritten)
 	case err != nil:
 		c.err = err
 	case stale:
@@ -168,17 +207,24 @@ func (c *callCheck) makeAbsent() error {
 		c.key += "0"
 		return nil
 	}
-	return err
+	if err != nil {
+		return fmt.Errorf("delete: %w", err)
+	}
+	return nil
 }
 
 // conditionally sets the key to before, and checks a write that changes it from old to after.
 //
-// The write must succeed exactly if before equals old. name describes the operation in messages.
+// The write must succeed exactly if before equals old.
 // Confusing an absent with an empty value is only a warning.
-func (c *callCheck) conditionally(
-	name string, before, old, after workloads.Value, write func() (workloads.Swap, error),
-) {
-	if !workloads.CanSwap(c.Client, old) {
+func (c *callCheck) conditionally(before, old, after workloads.Value) {
+	name, isSupported := "compare-and-swap", workloads.CanSwap(c.Client, old)
+	if !after.Found {
+		_, deletes := c.Client.(workloads.CompareAndDeleter)
+		name = "compare-and-delete"
+		isSupported = isSupported && deletes && workloads.Supports(c.Client, "CompareAndDelete")
+	}
+	if !isSupported {
 		return
 	}
 	matches := before == old
@@ -188,16 +234,16 @@ func (c *callCheck) conditionally(
 	if matches {
 		tries = conditionalTries
 	}
+	if before.Found {
+		c.set(before)
+	}
+	if c.err != nil {
+		return
+	}
 	var got workloads.Swap
 	var err error
 	for range tries {
-		// Each attempt follows a successful write, so that an outage is not taken for a missing
-		// operation.
-		c.set(before)
-		if c.err != nil {
-			return
-		}
-		got, err = write()
+		got, err = c.replace(c.ctx, c.key, old, after)
 		if !errors.Is(err, workloads.ErrNoEffect) {
 			break
 		}
@@ -208,7 +254,9 @@ func (c *callCheck) conditionally(
 	case errors.Is(err, errors.ErrUnsupported):
 		c.warn("%s is not tested: %v", name, err)
 	case errors.Is(err, workloads.ErrNoEffect) && matches:
-		c.warn("%s always fails, so the runs cannot test it: %v", call, err)
+		if c.set(two); c.err == nil { // otherwise this is an outage, and not a missing operation
+			c.warn("%s always fails, so the runs cannot test it: %v", call, err)
+		}
 	case err != nil && !errors.Is(err, workloads.ErrNoEffect):
 		c.err = fmt.Errorf("%s failed: %w", call, err)
 	case got.Swapped && !matches && before.Value == old.Value:
@@ -236,7 +284,11 @@ func describe(v workloads.Value) string {
 
 // checkTransactions checks read-modify-write transactions on two keys. The last one only reads, and
 // may be stale.
-func (c *callCheck) checkTransactions(x workloads.Transactions) error {
+func (c *callCheck) checkTransactions() error {
+	x, ok := c.Client.(workloads.Transactions)
+	if !ok || !workloads.Supports(c.Client, "Transact") {
+		return nil
+	}
 	keys := []string{c.key + "/a", c.key + "/b"}
 	change := func(old []workloads.Value) []checker.KV {
 		return []checker.KV{
@@ -411,9 +463,9 @@ func (u update) check(ctx context.Context, c process.Client, key string) error {
 	return wrongResult("after two %ss, a new key has %s, want %q", u.name, describe(got), u.want)
 }
 
-// checkUpdates tests the client's appends and increments. One that always fails is only a warning,
-// because a server may implement a part of a stock protocol. The same holds for the compare-and-swap
-// with which the other objects are updated.
+// checkUpdates tests the client's appends and increments. One that always fails is only a warning
+// unless the client declares it, because a server may implement a part of a stock protocol. The same holds
+// for the compare-and-swap with which the other objects are updated.
 func (c *Check) checkUpdates(ctx context.Context, client process.Client) error {
 	if workloads.Supports(client, "CompareAndSwap") {
 		_, err := client.CompareAndSwap(ctx, c.newKey(), absent, one.Value)
@@ -428,13 +480,32 @@ func (c *Check) checkUpdates(ctx context.Context, client process.Client) error {
 		err := wait.Retry(c.params.Election, checkRetryInterval, func() error {
 			return u.check(ctx, client, c.newKey())
 		})
-		if harness.IsPermanent(err) {
-			return err
+		_, isDeclared := client.(workloads.Partial)
+		if harness.IsPermanent(err) || (err != nil && isDeclared && !errors.Is(err, errors.ErrUnsupported)) {
+			return fmt.Errorf("%s: %w", u.name, err)
 		}
 		if err != nil {
 			c.warn("every "+u.name+" fails, so the workload %s is not run by default: %v", workload, err)
 			c.unusable.Store(workload, fmt.Sprintf("every %s fails: %v", u.name, err))
 		}
+	}
+	return nil
+}
+
+// checkLargeValue tests the largest value that the runs will write. A refusal only makes them test less,
+// but a value that comes back cut short would later look like corruption.
+func (c *Check) checkLargeValue(ctx context.Context, client process.Client) error {
+	const advice = "if the server or the client has a limit, declare it with the key value_bytes"
+	size := machines.ValueBytesMax(c.params.Adapter)
+	key := c.newKey()
+	value := strings.Repeat("v", size)
+	err := wait.WithTimeout(machines.CommandTimeout, func(ctx context.Context) error { return client.Put(ctx, key, value) })
+	if err != nil {
+		c.warn("a value of %d bytes cannot be written; "+advice+": %v", size, err)
+		return nil
+	}
+	if _, err := awaitValue(ctx, client, key, workloads.Some(value)); err != nil {
+		return fmt.Errorf("a value of %d bytes: %w; "+advice, size, err)
 	}
 	return nil
 }

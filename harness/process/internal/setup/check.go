@@ -7,18 +7,17 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/internal/wait"
-	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/healthy"
 	"ordeal/harness/process/internal/machines"
-	"ordeal/harness/process/internal/serverlog"
+	"ordeal/harness/simproc"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -27,8 +26,11 @@ import (
 const (
 	// deadlineGrace is how long after its deadline a call must have returned.
 	deadlineGrace = 2 * time.Second
-	// callsTimeout bounds one attempt of checkCalls.
-	callsTimeout = 30 * time.Second
+	// attemptCalls bounds one attempt of a probe, as a multiple of the timeout of a call.
+	attemptCalls = 6
+	// A failed call is repeated for patientElections election times, and at least attemptsMin times.
+	patientElections = 4
+	attemptsMin      = 4
 	// checkRetryInterval is the pause before a failed step of the check is repeated.
 	checkRetryInterval = 100 * time.Millisecond
 	// patientStarts is the time after which the check repeats no failed call, as a multiple of the start limit.
@@ -42,10 +44,8 @@ type Cluster interface {
 	Machines() []*machines.Machine
 	// Stores returns the members that store data.
 	Stores() []*machines.Machine
-	// Signals returns the faults that pause and stop nodes.
-	Signals() machines.Signals
-	// NoteDisturbance announces that the check is about to stop nodes.
-	NoteDisturbance()
+	// HasCrashed reports whether a panic or an assertion of a node has failed the run.
+	HasCrashed() bool
 	// Supervise restarts the nodes that have exited.
 	Supervise() (crashLoop bool)
 	// Ready returns nil if all nodes serve.
@@ -71,134 +71,86 @@ type Check struct {
 	params  machines.Params
 	// suite performs operations as the runs do.
 	suite *healthy.Suite
+	// now reads the clock of the run.
+	now func() world.Time
 	// keys is the number of keys that newKey has returned.
 	keys atomic.Int64
 
-	// step limits the faults of the check.
-	step nemesis.Step
+	// step limits and records the faults of the check.
+	step *harness.StepRun
+	// proc injects those faults.
+	proc world.Proc
+	// hasOutage is set once the server has kept refusing a call.
+	hasOutage bool
 	// began is the time at which the check has begun.
 	began time.Time
-	// mu guards warnings, to which abandoned calls may add even after the check has ended.
+	// mu guards warnings and history, because the check may outlast its step.
 	mu sync.Mutex
 	// warnings holds the first warning of each format.
 	warnings map[string]string
+	// history holds the arguments of submit.
+	history []checker.Op
 
 	// passed is set if the check has found no error.
 	passed atomic.Bool
-	// incomplete is set if the check has ended early, because the system did not recover.
+	// incomplete is set if the check has ended early because of the server.
 	incomplete atomic.Bool
 	// unusable maps the name of each workload that cannot work to the reason.
 	unusable sync.Map
 }
 
 // NewCheck returns a check that has not begun.
-func NewCheck(cluster Cluster, members Members, params machines.Params, suite *healthy.Suite) *Check {
-	return &Check{cluster: cluster, members: members, params: params, suite: suite, warnings: map[string]string{}}
+func NewCheck(cluster Cluster, members Members, params machines.Params, suite *healthy.Suite, now func() world.Time) *Check {
+	return &Check{cluster: cluster, members: members, params: params, suite: suite, now: now, warnings: map[string]string{}}
 }
 
 // stores returns the members that store data.
 func (c *Check) stores() []*process.Node { return machines.NodesOf(c.cluster.Stores()) }
 
-// Run tests each call of every store's client with unusual values. It then pauses and kills the
-// nodes during writes, as far as the step allows those faults; the zero step allows both. The system
-// must be ready.
-//
-// An error describes a client that would falsify verdicts. A warning describes a result that a
-// correct client may have: a missing operation, an imprecise error, or an anomaly of the server.
-func (c *Check) Run(step nemesis.Step) (warnings []string, err error) {
-	c.step = step
+// run tests the client and the user's operations, with the faults that the step allows. The system must
+// be ready. An error other than harness.Inapplicable describes a setup that would falsify verdicts.
+func (c *Check) run() error {
 	c.began = time.Now()
-	err = c.run()
-	if errors.Is(err, errNoRecovery) {
-		c.warn("the check is incomplete, probably because of the server, which the runs will test: %v", err)
-		c.incomplete.Store(true)
-		err = nil // the runs will report the server
+	err := c.runParts()
+	if err == nil && c.params.Simulated {
+		time.Sleep(simproc.Window - c.now().Sub(0)) // the watchdog needs that long to find a loop that polls
 	}
-	c.passed.Store(err == nil)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.Sorted(maps.Values(c.warnings)), err
+	c.incomplete.Store(errors.Is(err, errServer))
+	c.passed.Store(err == nil || c.incomplete.Load())
+	if c.incomplete.Load() {
+		return harness.Inapplicable(err.Error())
+	}
+	return err
 }
 
-// run performs the steps of the check, up to the first error.
-func (c *Check) run() error {
-	if err := c.members.AddSpares(); err != nil {
-		return err
+// runParts performs the parts of the check, up to the first error.
+func (c *Check) runParts() error {
+	if c.step.Allows(resizeVariant) {
+		if err := c.addSpares(); err != nil {
+			return err
+		}
 	}
 	if !c.hasKeys() {
 		// The run without faults tests the client's calls instead.
 		return c.checkAdmin()
 	}
-	// The stores are checked one at a time, because concurrent transactions could conflict even on
-	// different keys.
-	for _, n := range c.stores() {
-		if err := c.checkStore(n); err != nil {
-			return err
-		}
-	}
-	if err := c.checkAdmin(); err != nil {
+	if err := c.checkCalls(); err != nil {
 		return err
 	}
-
-	if c.step.Allows(machines.PauseVariant) {
-		if err := c.checkFault("paused", c.pauseAll); err != nil {
-			return err
-		}
+	err := c.checkAdmin()
+	if err == nil || errors.Is(err, errUnstableViews) {
+		// The views of a server that loses its data change too, and the history must show that.
+		return cmp.Or(err, c.checkFaults())
 	}
-	if !c.step.Allows(machines.KillVariant) {
-		return nil
-	}
-	return c.checkFault("killed", c.killStores)
+	return err
 }
 
-// checkStore tests the calls of a store's client without faults. Large values, calls on several keys and
-// updates are tested only on the first store.
-func (c *Check) checkStore(n *process.Node) error {
-	isFirst := n.ID == 1
-	err := c.retry(callsTimeout, n, func(ctx context.Context) error {
-		return process.WithClient(ctx, c.params.Adapter, n, func(client process.Client) error {
-			key := c.newKey() + "/2" // a key's value is unknown after an error, so each attempt has its own
-			if err := checkCalls(ctx, client, key, machines.ValueBytesMax(c.params.Adapter), c.warn); err != nil {
-				return err
-			}
-			if !isFirst {
-				return nil
-			}
-			if err := c.checkLargeValue(ctx, client); err != nil {
-				return err
-			}
-			if err := c.checkMultiKeyCalls(ctx, client); err != nil {
-				return err
-			}
-			return c.checkUpdates(ctx, client)
-		})
-	})
-	if err == nil {
-		return nil
+// addSpares adds the spare nodes to the cluster, so that the check tests them too.
+func (c *Check) addSpares() error {
+	if slices.ContainsFunc(c.cluster.Machines(), (*machines.Machine).IsAbsent) {
+		c.step.Record(world.FaultRecord{Variant: resizeVariant, Description: "adds all spare nodes"})
 	}
-	if !isFirst && !harness.IsPermanent(err) {
-		err = fmt.Errorf("%w (the client of n1 works; if followers reject requests, give the client all "+
-			"nodes, and mark that response with no_effect, Rejected or errRejected)", err)
-	}
-	return fmt.Errorf("%w%s", err, serverlog.Quote(c.cluster.Machines()[n.ID-1].LikelyCause()))
-}
-
-// checkLargeValue tests the largest value that the runs will write. A refusal only makes them test less,
-// but a value that comes back cut short would later look like corruption.
-func (c *Check) checkLargeValue(ctx context.Context, client process.Client) error {
-	const advice = "if the server or the client has a limit, declare it with the key value_bytes"
-	size := machines.ValueBytesMax(c.params.Adapter)
-	key := c.newKey()
-	value := strings.Repeat("v", size)
-	err := wait.WithTimeout(machines.CommandTimeout, func(ctx context.Context) error { return client.Put(ctx, key, value) })
-	if err != nil {
-		c.warn("a value of %d bytes cannot be written; "+advice+": %v", size, err)
-		return nil
-	}
-	if _, err := awaitValue(ctx, client, key, workloads.Some(value)); err != nil {
-		return fmt.Errorf("a value of %d bytes: %w; "+advice, size, err)
-	}
-	return nil
+	return c.members.AddSpares()
 }
 
 // checkAdmin tests the calls that no workload makes.
@@ -206,7 +158,11 @@ func (c *Check) checkAdmin() error {
 	if err := checkLeader(c.params.Adapter, c.stores(), leaderCheckTimeout); err != nil {
 		return err
 	}
-	return c.checkDeclared()
+	err := c.checkDeclared()
+	if c.hasOutage && !errors.Is(err, errUnstableViews) {
+		return blameServer(err)
+	}
+	return err
 }
 
 // hasKeys reports whether the client reads and writes keys.
@@ -229,50 +185,55 @@ func (c *Check) warn(format string, args ...any) {
 
 // newKey returns a key that has never been written. Keys that start with it have the same hash tag, if
 // the system has those.
-func (c *Check) newKey() string {
-	key := fmt.Sprint("check/", c.keys.Add(1))
+func (c *Check) newKey() string { return c.newKeyAfter("") }
+
+// newKeyAfter is like newKey, for a key with a prefix.
+func (c *Check) newKeyAfter(prefix string) string {
+	key := fmt.Sprint(prefix, "check/", c.keys.Add(1))
 	if machines.HasHashTags(c.params.Adapter) {
 		return "{" + key + "}"
 	}
 	return key
 }
 
-// retry repeats f, which uses a client of n, until it succeeds or fails permanently, for at most
-// the start limit. timeout applies to each attempt. Nodes that have exited are restarted,
-// because a crash of the server is no flaw of the client.
-//
-// If so many calls have needed repetitions that the check is running out of time, the error wraps
-// errNoRecovery. The client evidently works then, but the server is unreliable.
-func (c *Check) retry(timeout time.Duration, n *process.Node, f func(context.Context) error) error {
-	var first error
-	left := patientStarts*c.timeUnit() - time.Since(c.began)
-	err := wait.Retry(min(left, c.params.StartTimeout), checkRetryInterval, func() error {
-		for _, m := range c.cluster.Machines() {
-			if m.UnexpectedExit() != "" {
-				c.warn("during the check, %s %v", m.Title(), m.Exits())
-			}
-		}
-		c.cluster.Supervise()
+// withClient calls f with a new client of n, and adds the name of n to an error.
+func (c *Check) withClient(ctx context.Context, n *process.Node, f func(process.Client) error) error {
+	if err := process.WithClient(ctx, c.params.Adapter, n, f); err != nil {
+		return fmt.Errorf("client of %s: %w", n.Name, err)
+	}
+	return nil
+}
 
-		aborted := c.cluster.Aborted()
-		err := callWithin(timeout, f)
-		if aborted != nil {
+// patience returns the time for which a failed call is repeated once the cluster has formed.
+func (c *Check) patience() time.Duration {
+	return min(patientElections*c.params.Election, c.params.StartTimeout)
+}
+
+// retry repeats f until it succeeds or fails permanently, or else returns its first error after the given
+// time and attemptsMin attempts. It restarts the nodes that exit.
+//
+// The error wraps errServer if a node has crashed, or if so many calls have needed repetitions that the
+// check is running out of time.
+func (c *Check) retry(patience time.Duration, f func(context.Context) error) error {
+	var first error
+	for began, attempts := time.Now(), 1; ; attempts++ {
+		c.cluster.Supervise()
+		err := callWithin(attemptCalls*c.callTimeout(), f)
+		if aborted := c.cluster.Aborted(); aborted != nil {
 			err = harness.Permanent(aborted)
 		}
-		first = cmp.Or(first, err)
-		return err
-	})
-	if err == nil {
-		return nil
+		switch first = cmp.Or(first, err); {
+		case harness.IsPermanent(err) && attempts > 1:
+			return fmt.Errorf("%w (the first attempt failed with: %v)", err, first)
+		case err == nil || harness.IsPermanent(err):
+			return err
+		case c.cluster.HasCrashed() || time.Since(c.began) > patientStarts*c.timeUnit():
+			return blameServer(first)
+		case attempts >= attemptsMin && time.Since(began) >= patience:
+			return first
+		}
+		time.Sleep(checkRetryInterval)
 	}
-	if err.Error() != first.Error() {
-		err = fmt.Errorf("%w (the first attempt failed with: %v)", err, first)
-	}
-	err = fmt.Errorf("client of %s: %w", n.Name, err)
-	if left < c.params.StartTimeout {
-		return blameServer(err)
-	}
-	return err
 }
 
 // timeUnit returns the start limit of which the limits of the whole check are multiples.
@@ -284,9 +245,8 @@ var (
 	// errIgnoresDeadline is permanent, because such a client would hold up the end of each run.
 	errIgnoresDeadline = harness.Permanent(
 		fmt.Errorf("a call did not return within %v after the deadline of its context", deadlineGrace))
-	// errNoRecovery marks a failure of the server rather than of the client. Run turns it
-	// into a warning.
-	errNoRecovery = errors.New(known.KindNoRecovery)
+	// errServer ends the check without blaming the setup. The verdict is left to the checkers and the runs.
+	errServer = harness.Permanent(errors.New("the server misbehaves"))
 )
 
 // callWithin is like wait.WithTimeout, but abandons f and returns errIgnoresDeadline if f is late.
@@ -304,24 +264,42 @@ func callWithin(limit time.Duration, f func(context.Context) error) error {
 	return errIgnoresDeadline
 }
 
-// setupStep is the name of the step that performs Check.Run.
+// setupStep is the name of the step that performs Check.run.
 const setupStep = "check-setup"
 
-// setupCheckStarts bounds Check.Run, as a multiple of the start limit.
+// setupCheckStarts bounds Check.run, as a multiple of the start limit.
 const setupCheckStarts = 5
 
-// Plan returns the text of the plan that only checks the setup for runs like c. Any fault can make
-// a call time out or be refused, so the check pauses and kills nodes unless those runs have no faults.
+// resizeVariant is the fault that adds spare nodes.
+const resizeVariant = "member/resize"
+
+// Plan returns the text of the plan that only checks the setup for runs like c. It allows only the faults
+// that those runs may have.
 func Plan(c harness.Config) string {
 	step := nemesis.Step{Name: setupStep}
-	families, _ := nemesis.ParseSelection(c.Nemesis) // the driver has reported the error
-	switch {
-	case len(families) == 0 && c.Schedule == "":
-		step.Nemesis = []string{} // nil would allow all families
-	case c.Unhealed:
-		step.Nemesis = []string{process.TransferVariant, machines.PauseVariant}
+	if allowed := faultsOf(c); !allowed.IsAll() {
+		step.Nemesis = allowed
 	}
-	return nemesis.Plan{Steps: []nemesis.Step{step}}.String()
+	plan := nemesis.Plan{Steps: []nemesis.Step{step}}
+	if c.Unhealed { // the nodes need not recover
+		plan = plan.Without(nemesis.Selection{machines.KillVariant, process.ReplaceVariant})
+	}
+	return plan.String()
+}
+
+// faultsOf returns the variants that c selects or, if it has a plan, those of its schedules. The driver
+// has reported any errors in c.
+func faultsOf(c harness.Config) nemesis.Selection {
+	if c.Schedule == "" {
+		selected, _ := nemesis.ParseSelection(c.Nemesis)
+		return selected
+	}
+	plan, _ := nemesis.ParsePlan(c.Schedule)
+	var planned nemesis.Selection
+	for _, e := range plan.Entries() {
+		planned = append(planned, nemesis.VariantOf(e.Fault))
+	}
+	return nemesis.All().Intersect(planned)
 }
 
 // IsPlanned reports whether the plan of a run begins with the check of the setup.
@@ -330,37 +308,42 @@ func IsPlanned(c harness.Config) bool {
 	return len(plan.Steps) > 0 && plan.Steps[0].Name == setupStep
 }
 
-// Step declares the step that performs Run.
+// Step declares the step that performs the check.
 func (c *Check) Step(run *harness.Handle) harness.StepKind {
 	return harness.StepKind{
 		Name:  setupStep,
 		About: "each call of the client is tested, also while the nodes are paused or killed",
-		Uses:  []string{machines.KillVariant, process.TransferVariant, machines.PauseVariant},
+		Uses: []string{
+			machines.KillVariant, machines.PauseVariant, process.TransferVariant, process.ReplaceVariant, resizeVariant,
+		},
 		Run: func(step *harness.StepRun) error {
-			c.cluster.NoteDisturbance()        // no record shows the faults of the check
-			warnings := make(chan []string, 1) // the check may outlast its limit
-			limit := setupCheckStarts * c.timeUnit()
-			err := run.Await("check", limit, func(world.Proc) error {
-				found, err := c.Run(step.Step)
-				warnings <- found
-				return err
+			c.step = step
+			defer c.report(run)
+			return run.Await("check", setupCheckStarts*c.timeUnit(), func(p world.Proc) error {
+				c.proc = p
+				return c.run()
 			})
-			select {
-			case found := <-warnings:
-				run.Warn(found...)
-			default:
-			}
-			return err
 		},
 	}
 }
+
+// report passes the warnings and the history so far to the run.
+func (c *Check) report(run *harness.Handle) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	run.Warn(slices.Sorted(maps.Values(c.warnings))...)
+	run.RecordHistory(c.history)
+}
+
+// HasPassed reports whether the check has ended without blaming the setup.
+func (c *Check) HasPassed() bool { return c.passed.Load() }
 
 // Facts is Summary.Details of a run. It shows who may be at fault if the check fails.
 type Facts struct {
 	machines.StartFacts
 	// Passed is set if the system became ready, and the check found no error.
 	Passed bool `json:"passed,omitempty"`
-	// Incomplete is set together with Passed if the system did not recover from a fault of the check.
+	// Incomplete is set together with Passed if the check has ended early because of the server.
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Lacks has the reason for each workload whose writes have always failed in the check.
 	Lacks map[string]string `json:"lacks,omitempty"`

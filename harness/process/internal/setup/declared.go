@@ -14,6 +14,7 @@ import (
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/serverlog"
 	"ordeal/workloads"
+	"ordeal/world"
 )
 
 // checkSamples is the number of times that the check sends each operation to each store.
@@ -44,7 +45,10 @@ func (c *Check) checkDeclared() error {
 		steps = append(steps, d.checkTransfer)
 	}
 	if c.step.Allows(machines.KillVariant) {
-		steps = append(steps, d.checkRestartedViews, d.checkMembers)
+		steps = append(steps, d.checkRestartedViews)
+	}
+	if c.step.Allows(process.ReplaceVariant) {
+		steps = append(steps, d.checkMembers)
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -126,6 +130,7 @@ func (d *declaredCheck) checkTransfer() error {
 	if !ok || !hasLeader || len(stores) == 1 {
 		return nil
 	}
+	d.step.Record(world.FaultRecord{Variant: process.TransferVariant, Description: "transfers the leadership"})
 	err := d.persist(func(ctx context.Context) error {
 		from := stores[0].Leader()
 		if from == nil {
@@ -159,6 +164,9 @@ func (d *declaredCheck) checkMembers() error {
 		targets = slices.Insert(targets, 0, d.cluster.Machines()[leader-1])
 	}
 	for _, m := range targets {
+		ids := []world.NodeID{world.NodeID(m.ID)}
+		text := "removes " + m.Name + ", wipes its data, and adds it as a new member"
+		d.step.RecordStop(world.FaultRecord{Variant: process.ReplaceVariant, Description: text, Nodes: ids}, ids...)
 		if err := d.checkReplacement(admitter, m); err != nil {
 			return fmt.Errorf("the replacement of %s fails without faults: %w%s",
 				m.Name, err, serverlog.Quote(m.LikelyCause()))

@@ -13,6 +13,7 @@ import (
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/healthy"
 	"ordeal/harness/process/internal/machines"
+	"ordeal/nemesis"
 	"ordeal/workloads"
 )
 
@@ -27,6 +28,9 @@ const (
 	// examplesMax bounds the unstable fields of a view whose values the message quotes.
 	examplesMax = 8
 )
+
+// errUnstableViews indicates that views need exceptions.
+var errUnstableViews = errors.New("some fields of views differ even without faults")
 
 // unstableField describes a field of a view that has differed without faults.
 type unstableField struct {
@@ -114,18 +118,19 @@ func (d *declaredCheck) checkRestartedViews() error {
 	leader := d.cluster.Machines()[0].Leader()
 	// Each round stops one store that may be the leader, and the last round stops all.
 	for round := range len(all) + 1 {
-		stopped := all
+		stopped, downtime := "all", time.Duration(0)
 		if round < len(all) {
 			if len(all) < machines.ReplaceMinNodes || (leader != nil && leader.ID != int(all[round])) {
 				continue
 			}
-			stopped = all[round : round+1]
+			stopped, downtime = nemesis.Store(all[round]).String(), 2*d.params.Election
 		}
-		if _, err := d.cluster.Signals().StopGracefully(stopped); err != nil {
+		err := d.during("kill "+stopped+" graceful", func() error {
+			time.Sleep(downtime)
+			return nil
+		})
+		if err != nil {
 			return err
-		}
-		if len(stopped) < len(all) {
-			time.Sleep(2 * d.params.Election)
 		}
 		if err := d.awaitReady(); err != nil {
 			return blameServer(err)
@@ -212,6 +217,6 @@ func (d *declaredCheck) unstableError() error {
 	for _, view := range slices.Sorted(maps.Keys(exceptions)) {
 		fmt.Fprintf(&text, "\nview %s needs except: [%s]%s", view, strings.Join(exceptions[view], ", "), evidence[view])
 	}
-	return fmt.Errorf("some fields of views differ even without faults%s\n"+
-		"if such a field must not differ, the server has a bug, which the runs report without this check", &text)
+	return fmt.Errorf("%w%s\n"+
+		"if such a field must not differ, the server has a bug, which the runs report without this check", errUnstableViews, &text)
 }

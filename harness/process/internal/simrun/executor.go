@@ -19,6 +19,7 @@ import (
 	"ordeal/harness/internal/sandbox"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
+	"ordeal/harness/process/internal/setup"
 	"ordeal/harness/process/internal/simulated"
 	"ordeal/harness/simproc"
 	"ordeal/harness/simproc/toolchain"
@@ -217,12 +218,26 @@ func (s *Executor) newHost(w *simproc.World, p runPlan, dir string, t harness.Co
 		Seed:       p.worldSeed(),
 		FutureSeed: t.Future.Seed,
 		Pauses:     p.Pauses,
+		WindowMax:  windowMax(t),
 		Observe:    t.Observe,
 		Inspection: t.Inspection,
 		Locations:  s.Locations,
 		Server:     s.Settings.Bin,
 		BlocksPath: blocksPath,
 	}), nil
+}
+
+// standstillShare divides the start limit into the processor time that a node may use within one
+// simproc.Window of the setup check. That is 4 s by default.
+const standstillShare = 15
+
+// windowMax returns simproc.Command.WindowMax for a run. Only the setup check has that limit, so that it
+// soon names a loop that polls.
+func windowMax(c harness.Config) time.Duration {
+	if !setup.IsPlanned(c) {
+		return 0
+	}
+	return max(harness.DefaultStartTimeout, c.StartTimeout) / standstillShare
 }
 
 // simulate runs the simulation to completion. If the run has no summary, simulate returns the

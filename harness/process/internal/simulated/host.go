@@ -29,6 +29,8 @@ type HostConfig struct {
 	FutureSeed uint64
 	// Pauses is simproc.Command.GoroutinePauses for nodes.
 	Pauses int
+	// WindowMax is simproc.Command.WindowMax for nodes. If it is set, any hang ends the run.
+	WindowMax time.Duration
 	// Observe is the run's harness.Config.Observe.
 	Observe bool
 	// Inspection is the run's harness.Config.Inspection.
@@ -77,10 +79,15 @@ type Host struct {
 // noteExit ends the run if a process hangs before the system is ready. Such a program cannot be
 // simulated, and each restart would waste the watchdog's time again.
 func (h *Host) noteExit(path, status string) {
-	if status == simproc.HungStatus && !h.ready {
-		h.hung = fmt.Errorf("%s hung at its start, so simulated time cannot pass: it polls without blocking, "+
-			"or waits for something that is not simulated", filepath.Base(path))
+	if status != simproc.HungStatus || (h.ready && h.cfg.WindowMax == 0) || h.hung != nil {
+		return
 	}
+	place := ""
+	if frame, found := harness.BlamedFrame(h.dump); found {
+		place = " in " + frame.String()
+	}
+	h.hung = fmt.Errorf("%s hung%s, so simulated time cannot pass: it polls without blocking, or waits for "+
+		"something that is not simulated; if it merely computes for long, raise start_timeout", filepath.Base(path), place)
 }
 
 // NewHost adds the system's nodes to w in ID order, followed by the node of the harness.
@@ -212,6 +219,7 @@ func (h *Host) doOnNode(r request, resp *response) error {
 			Env:              r.Env,
 			Dir:              r.Dir,
 			Stdio:            r.Stdio,
+			WindowMax:        h.cfg.WindowMax,
 			GoroutinePauses:  h.cfg.Pauses,
 			Output:           outputForwarder{host: h, node: r.Node},
 			ReportsAllDelays: h.cfg.Observe && r.Stdio == "",
