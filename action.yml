@@ -61,4 +61,8 @@ runs:
       if: ${{ !cancelled() }}
       with:
         name: ${{ inputs.artifact }}
-        path: ${{ runner.temp }}/${{ inputs.artifact }}
+        # The excluded files may hold secrets.
+        path: |
+          ${{ runner.temp }}/${{ inputs.artifact }}
+          !${{ runner.temp }}/${{ inputs.artifact }}/**/private.json
+          !${{ runner.temp }}/${{ inputs.artifact }}/**/nodes/**

@@ -10,7 +10,8 @@ import (
 type Build struct {
 	// Files lists the executables and the files that describe the system, in a fixed order.
 	Files []BuildFile `json:"files"`
-	// Setup holds whatever else the system needs to use the files again, in a format of its own.
+	// Setup holds whatever else the system needs to use the files again, in a format of its own. It may
+	// have secrets, so only PrivateFile stores it.
 	Setup json.RawMessage `json:"setup,omitempty"`
 	// Terms is nil if they are unknown.
 	Terms *Terms `json:"terms,omitempty"`

@@ -217,7 +217,7 @@ func (c Config) WithSchedule(text string) Config {
 }
 
 // Args returns the flags that select this run, apart from its schedule and script, quoted for a
-// shell.
+// shell. The options have their public values; see PublicOption.
 func (c Config) Args() (args []string) {
 	// add appends a flag unless its value equals omit, which must then have the same type. With an
 	// omit of nil, the flag is always present.
@@ -240,7 +240,7 @@ func (c Config) Args() (args []string) {
 	add("readers", c.Knobs.Readers, 0)
 	add("consistency", strings.Trim(string(c.Reads)+","+c.Consistency, ","), "")
 	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
-		add(name, c.Options[name], nil)
+		add(name, PublicOption(name, c.Options[name]), nil)
 	}
 	return args
 }

@@ -20,6 +20,9 @@ import (
 const (
 	// SummaryFile holds the Summary, and marks a directory as that of a run.
 	SummaryFile = "summary.json"
+	// PrivateFile holds what SummaryFile omits because it may be secret: the text of the system's file,
+	// and the values of the server's arguments. Only its owner can read it, and it must not be posted.
+	PrivateFile = "private.json"
 	// ScheduleFile holds the plan as text. The user may edit it before a replay.
 	ScheduleFile = "schedule.txt"
 	// HistoryFile holds the operations of the clients, one per line.
@@ -64,7 +67,7 @@ const partSuffix = ".part"
 // runFiles are the names that a run writes, in addition to logs.
 var runFiles = []string{
 	SummaryFile, ScheduleFile, HistoryFile, ReportFile, ReportDataFile, IssueFile, CaseFile, CrashFile,
-	MessagesFile, GoroutinesFile, ClientsFile, NodesDir,
+	MessagesFile, GoroutinesFile, ClientsFile, NodesDir, PrivateFile,
 }
 
 // IsNestedRun reports whether name is that of a subdirectory in which a run keeps its shrunk run or
@@ -108,12 +111,17 @@ func RemoveRun(dir string) error {
 // either the old or the new contents. The file is not synced, so it may be lost if the machine
 // loses power.
 func ReplaceFile(name string, write func(io.Writer) error) error {
+	return replaceFile(name, 0o644, write)
+}
+
+// replaceFile is ReplaceFile for a file with the given permissions.
+func replaceFile(name string, mode fs.FileMode, write func(io.Writer) error) error {
 	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*"+partSuffix)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
 	}
 	writeErr := write(f)
-	chmodErr := f.Chmod(0o644) // a temporary file is readable only by its owner
+	chmodErr := f.Chmod(mode) // a temporary file is readable only by its owner
 	closeErr := f.Close()
 	discard := func(cause error) error {
 		return errors.Join(fmt.Errorf("write %s: %w", name, cause), os.Remove(f.Name()))
@@ -127,9 +135,13 @@ func ReplaceFile(name string, write func(io.Writer) error) error {
 	return nil
 }
 
-// WriteSummary replaces summary.json in dir.
+// WriteSummary replaces SummaryFile in dir, and PrivateFile if the run needs one.
 func WriteSummary(dir string, s *Summary) error {
-	return ReplaceFile(filepath.Join(dir, SummaryFile), func(w io.Writer) error { return writeJSON(w, s, "  ") })
+	err := ReplaceFile(filepath.Join(dir, SummaryFile), func(w io.Writer) error { return writeJSON(w, s, "  ") })
+	if err != nil {
+		return err
+	}
+	return writePrivate(dir, s)
 }
 
 // WriteJSON writes v as one line of JSON.
@@ -164,6 +176,9 @@ func ReadSummary(dir string) (*Summary, error) {
 	}
 	if err := s.Config.check(); err != nil {
 		return nil, Usagef("%s: %w", file, err)
+	}
+	if err := s.restorePrivate(dir); err != nil {
+		return nil, err
 	}
 	scheduleFile := filepath.Join(dir, ScheduleFile)
 	if err := s.readSchedule(scheduleFile); err != nil {

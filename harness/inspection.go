@@ -14,6 +14,7 @@ import (
 
 	"ordeal/checker/report"
 	"ordeal/internal/nodelog"
+	"ordeal/internal/secret"
 	"ordeal/world"
 )
 
@@ -94,7 +95,7 @@ func AddMessages(dir string, page *report.Data, messages []report.Message) error
 	page.Inspected = cmp.Or(page.Inspected, new(report.Inspected))
 	page.Inspected.Messages = report.SelectMessages(page, messages)
 	return ReplaceFile(filepath.Join(dir, MessagesFile), func(w io.Writer) error {
-		return report.WriteMessages(w, messages)
+		return report.WriteMessages(w, secret.Value(messages))
 	})
 }
 

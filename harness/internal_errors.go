@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness/known"
+	"ordeal/internal/secret"
 	"ordeal/world"
 )
 
@@ -60,7 +61,7 @@ func (r Runner) recordInternal(c Config, s *Summary, cause error) (_ *Summary, e
 			return nil, errors.Join(cause, err)
 		}
 		earlier, _ := os.ReadFile(filepath.Join(c.Out, CrashFile)) // most runs have none
-		if err := c.writeFile(CrashFile, string(earlier)+cause.Error()+"\n"); err != nil {
+		if err := c.writeFile(CrashFile, string(earlier)+secret.Text(cause.Error())+"\n"); err != nil {
 			return nil, errors.Join(cause, err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/internal/secret"
 	"ordeal/world"
 )
 
@@ -82,7 +83,7 @@ func (j *journal) write(ops []checker.Op) {
 		j.total++
 		ops[i].ID = j.total
 		if j.err == nil {
-			j.err = j.out.Write(&ops[i])
+			j.err = j.out.Write(secret.Value(&ops[i]))
 		}
 	}
 	if j.err == nil {

@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
@@ -10,9 +11,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"unicode/utf8"
 
 	"ordeal/checker"
 	"ordeal/harness/known"
+	"ordeal/internal/secret"
 )
 
 const (
@@ -25,6 +28,8 @@ const (
 	nodeFileBlockBytes = 64 << 10
 	// omittedFile, in NodesDir, lists the files that were not kept.
 	omittedFile = "omitted.txt"
+	// maskedSuffix marks a file in NodesDir whose secrets have been masked.
+	maskedSuffix = ".masked"
 )
 
 // NodeFiles yields the files of all nodes. A path begins with the name of its node, as in "n1/wal/0.log".
@@ -72,6 +77,7 @@ func KeepNodeFiles(dir string, s *Summary, files NodeFiles) error {
 		used, err := 0, errNoRoom
 		path := filepath.Join(dir, NodesDir, name)
 		if content != nil {
+			path, content = maskTextFile(path, content)
 			used, err = copySparsely(path, content, left)
 		}
 		if errors.Is(err, errNoRoom) {
@@ -90,6 +96,20 @@ func KeepNodeFiles(dir string, s *Summary, files NodeFiles) error {
 		nodeFilesBytesMax>>20, strings.Join(omitted, "\n"))
 	_, err := copySparsely(filepath.Join(dir, NodesDir, omittedFile), strings.NewReader(text), len(text))
 	return err
+}
+
+// maskTextFile returns the path and the content with which a node's file is kept. A text of less than one
+// block that has secrets, such as a configuration, is masked and gets maskedSuffix. Other files are
+// evidence, and stay as they are.
+func maskTextFile(path string, content io.Reader) (string, io.Reader) {
+	buffered := bufio.NewReaderSize(content, nodeFileBlockBytes)
+	text, err := buffered.Peek(nodeFileBlockBytes)
+	if errors.Is(err, io.EOF) && utf8.Valid(text) && bytes.IndexByte(text, 0) < 0 {
+		if masked := secret.Bytes(text); !bytes.Equal(masked, text) {
+			return path + maskedSuffix, bytes.NewReader(masked)
+		}
+	}
+	return path, buffered
 }
 
 // errNoRoom means that a file has more data than may be kept.

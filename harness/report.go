@@ -19,6 +19,7 @@ import (
 	"ordeal/checker/objects"
 	"ordeal/checker/report"
 	"ordeal/harness/known"
+	"ordeal/internal/secret"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -43,10 +44,10 @@ type results struct {
 func (res *results) write(sum *Summary) error {
 	var errs []error
 	if res.verdict.notes != "" {
-		errs = append(errs, res.cfg.writeFile(CrashFile, res.verdict.notes))
+		errs = append(errs, res.cfg.writeFile(CrashFile, secret.Text(res.verdict.notes)))
 	}
 	err := ReplaceFile(filepath.Join(res.cfg.Out, HistoryFile), func(w io.Writer) error {
-		return checker.WriteJSONL(w, res.reported().history)
+		return checker.WriteJSONL(w, maskedOperations{res.reported().history})
 	})
 	errs = append(errs, err, res.keepNodeFiles(sum))
 
@@ -59,7 +60,7 @@ func (res *results) write(sum *Summary) error {
 		sum.Locations = page.Locations()
 	}
 	if res.cfg.DeferReport {
-		errs = append(errs, writeReportData(res.cfg.Out, page))
+		errs = append(errs, writeReportData(res.cfg.Out, maskReport(page)))
 	} else {
 		errs = append(errs, writeReport(res.cfg.Out, page))
 	}
@@ -92,7 +93,7 @@ func (res *results) completePage(sum *Summary) report.Data {
 	page.Wall = time.Duration(sum.WallS * float64(time.Second))
 	page.Events = sum.Events
 	page.TraceHash = sum.TraceHash
-	for _, name := range slices.Sorted(maps.Keys(sum.Settings)) {
+	for _, name := range slices.Sorted(maps.Keys(publicSettings(sum.Settings))) {
 		page.Settings = append(page.Settings, name+"="+sum.Settings[name])
 	}
 	if r, ok := res.cfg.System.(Reporter); ok {
@@ -144,6 +145,7 @@ func (res *results) page() report.Data {
 // writeReport renders the report and the issue in dir. It keeps the data only for a run that is not
 // OK.
 func writeReport(dir string, d report.Data) error {
+	d = maskReport(d)
 	issue, issueErr := issueOf(dir, d)
 	page := d
 	page.Issue = issue
@@ -158,7 +160,7 @@ func writeReport(dir string, d report.Data) error {
 	return errors.Join(err, dataErr)
 }
 
-// writeReportData replaces the ReportDataFile in dir.
+// writeReportData replaces the ReportDataFile in dir with a result of maskReport.
 func writeReportData(dir string, d report.Data) error {
 	return ReplaceFile(filepath.Join(dir, ReportDataFile), func(w io.Writer) error { return report.Encode(w, d) })
 }
@@ -270,7 +272,7 @@ func (c Config) Reproduction() report.Reproduction {
 	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
 		// A report lists the values of the settings anyway.
 		if name != "set" || !strings.Contains(c.Options[name], "=") {
-			r.Options = append(r.Options, name+"="+c.Options[name])
+			r.Options = append(r.Options, name+"="+PublicOption(name, c.Options[name]))
 		}
 	}
 	if c.Program == "" {
@@ -356,5 +358,6 @@ func writeMissingIssue(c Config, s *Summary) error {
 		planned.Named, planned.Description = nemesis.Describe(nil /* target */, e.Fault)
 		d.Faults = append(d.Faults, planned)
 	}
+	d = maskReport(d)
 	return errors.Join(writeIssue(c.Out, report.Issue(d)), writeReportData(c.Out, d))
 }

@@ -16,6 +16,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness/known"
+	"ordeal/internal/secret"
 	"ordeal/nemesis"
 )
 
@@ -57,7 +58,7 @@ type Runner struct {
 func (r Runner) Run(ctx context.Context, c Config) (*Summary, error) {
 	s, err := r.runAndConfirm(ctx, c)
 	if !isInternal(ctx, err) {
-		return s, err
+		return s, maskUsage(err)
 	}
 	c.ConfirmExcuses = false
 	c.Program = r.Name
@@ -159,6 +160,7 @@ func (r Runner) Record(c Config, s *Summary) error {
 	if s.Verdict == checker.FAIL && s.Failures == nil {
 		c.classifySummary(s)
 	}
+	*s = secret.Value(*s) // after the verdict, and before anything is printed or compared
 
 	if c.Out == "" {
 		return nil

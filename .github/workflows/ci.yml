@@ -23,3 +23,4 @@ jobs:
           path: |
             out
             !out/bin
+            !out/**/private.json

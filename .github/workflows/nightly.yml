@@ -95,7 +95,9 @@ jobs:
         if: always()
         with:
           name: bug-bench
-          path: out/bug-bench
+          path: |
+            out/bug-bench
+            !out/bug-bench/**/private.json
   # The artifact is the page with the new table, to be committed. The runs are not uploaded, because
   # some of them crash the server.
   real-bugs:
@@ -131,7 +133,9 @@ jobs:
         if: failure()
         with:
           name: upgrade
-          path: out/upgrade*
+          path: |
+            out/upgrade*
+            !out/upgrade*/**/private.json
   # Transactions through TiKV's Go client; see docs/systems/ordeal.md.
   client-go:
     runs-on: ubuntu-latest
@@ -150,7 +154,9 @@ jobs:
         if: failure()
         with:
           name: client-go-${{ strategy.job-index }}
-          path: out/client-go
+          path: |
+            out/client-go
+            !out/client-go/**/private.json
   # Real processes with the default settings and regions of real size; see tools/bench/README.md.
   real-size:
     runs-on: ubuntu-latest

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/internal/secret"
 	"ordeal/internal/xslices"
 )
 
@@ -283,6 +284,10 @@ func (w *issueWriter) writeReproduction() {
 		w.add("To replay the steps above, save %s (attach it to this issue) in a directory, and run there:",
 			code(r.Summary))
 		w.addCode(r.Replay)
+	}
+	if strings.Contains(strings.Join(r.Options, " "), secret.Hidden) {
+		w.add("In the test options, %s stands for a value that may be secret. Give that flag with your own values.",
+			code(secret.Hidden))
 	}
 	if len(w.files) > 0 {
 		w.add("The working directory needs a copy of the reporter's %s.", xslices.Join(newDictionary(w.files), ", ", code))

@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -91,9 +92,21 @@ func (d *duration) UnmarshalText(text []byte) error {
 	return err
 }
 
-// Write replaces a file with the case.
+// public returns a copy of the case as it may be posted; see harness.Config.Public.
+func (c *Case) public() *Case {
+	public := *c
+	public.Config = c.Config.Public()
+	public.Recorded = slices.Clone(c.Recorded)
+	for i, r := range c.Recorded {
+		public.Recorded[i].Config = r.Config.Public()
+	}
+	return &public
+}
+
+// Write replaces a file with the case, without the values that may be secret. Read restores them while the
+// file is in the directory of its run.
 func (c *Case) Write(path string) error {
-	f := c.toFile()
+	f := c.public().toFile()
 	text, err := json.Marshal(f)
 	if err != nil {
 		return err
@@ -166,7 +179,11 @@ func Read(path string) (*Case, error) {
 	if comment, ok := strings.CutPrefix(string(text), "# "); ok {
 		c.Headline, _, _ = strings.Cut(comment, "\n")
 	}
-	return c, nil
+	options := []map[string]string{c.Options}
+	for _, r := range c.Recorded {
+		options = append(options, r.Config.Options)
+	}
+	return c, harness.RestoreOptions(filepath.Dir(path), options...)
 }
 
 // restoreAdvice ends the errors for damaged files.

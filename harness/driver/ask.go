@@ -90,8 +90,9 @@ func (d verifier) changesSince(c *cases.Case) cases.Changes {
 		return d.Defaults[name]
 	}
 	for _, name := range d.given {
+		before, now := valueIn(recorded, name), valueIn(d.Options, name)
 		// Another path may lead to the same executable, so only its hash counts.
-		if slices.Contains(d.BuildOptions, name) || valueIn(recorded, name) == valueIn(d.Options, name) {
+		if slices.Contains(d.BuildOptions, name) || before == now || completes(name, now, before) {
 			continue
 		}
 		changes.Names = append(changes.Names, "-"+name)
@@ -100,6 +101,10 @@ func (d verifier) changesSince(c *cases.Case) cases.Changes {
 		} else {
 			changes.SameSystem = false
 		}
+	}
+	timeline, _ := d.timelineFor(c) // adapt has reported why it is unusable
+	if advice := describeWithheld(timeline.Options); advice != "" {
+		changes.Weakened = append(changes.Weakened, advice)
 	}
 	return changes
 }
@@ -142,14 +147,15 @@ func (d verifier) timelineFor(c *cases.Case) (_ cases.Timeline, unusable string)
 		have, inDriver := d.Options[name]
 		isPerRun := d.Executor != nil && slices.Contains(d.RunOptions, name)
 		switch {
-		case slices.Contains(slices.Concat(d.BuildOptions, d.given), name):
+		case slices.Contains(slices.Concat(d.BuildOptions, d.given), name) || completes(name, have, want):
 			t.Options[name] = have
 			if !inDriver {
 				delete(t.Options, name)
 			}
 		case inCase == inDriver && want == have:
 		case !isPerRun:
-			return t, fmt.Sprintf("the case needs -%s=%s; run it with `ordeal replay`", name, cmp.Or(want, d.Defaults[name]))
+			want = harness.PublicOption(name, cmp.Or(want, d.Defaults[name]))
+			return t, fmt.Sprintf("the case needs -%s=%s; run it with `ordeal replay`", name, want)
 		case !inCase:
 			t.Options[name] = d.Defaults[name]
 		}

@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/phrase"
+	"ordeal/internal/secret"
 	"ordeal/nemesis"
 )
 
@@ -48,9 +49,9 @@ type Console struct {
 	interval time.Duration
 }
 
-// NewConsole returns a console that prints to w.
+// NewConsole returns a console that prints to w, with secrets masked.
 func NewConsole(w io.Writer) *Console {
-	return &Console{w: w, terminal: IsTerminal(w), last: time.Now(), interval: statusInterval}
+	return &Console{w: secret.Writer(w), terminal: IsTerminal(w), last: time.Now(), interval: statusInterval}
 }
 
 // IsTerminal reports whether w is a terminal that supports overwriting a line.

@@ -19,6 +19,7 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/delve"
 	"ordeal/internal/nodelog"
+	"ordeal/internal/secret"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -269,7 +270,7 @@ func (d *Replayer) runWithPrints(ctx context.Context, on *Driver, c harness.Conf
 
 	lines := xslices.Map(printed, func(p delve.Printed) nodelog.Line {
 		at := world.Time(math.Round(p.Seconds * float64(time.Second)))
-		return nodelog.Line{At: at, Node: p.Node, Event: report.PrintEvent, Text: p.Text}
+		return nodelog.Line{At: at, Node: p.Node, Event: report.PrintEvent, Text: secret.Text(p.Text)}
 	})
 	if !d.JSON {
 		d.printLines(lines, s.Times.Failure)

@@ -67,11 +67,14 @@ func (d *Replayer) loadRecorded(given map[string]string) (err error) {
 		if !isRecorded {
 			value = d.Defaults[name]
 		}
-		if given[name] != value {
+		if given[name] != value && !completes(name, given[name], value) {
 			d.overrides = append(d.overrides, name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
+		if isWithheld(c.Options[name]) && !slices.Contains(d.given, name) {
+			d.overrides = append(d.overrides, name) // the placeholders replace the recorded values
+		}
 		if _, isKnown := d.Defaults[name]; !isKnown {
 			return harness.Usagef("%s uses the unknown option -%s; it was recorded by %q",
 				d.ReplayPath, name, d.recorded.Program)
@@ -194,6 +197,9 @@ type Comparison struct {
 // verdict is that of the new run, or INCONCLUSIVE if it has diverged. A failure that cannot be repeated exactly
 // gets an answer instead; see answerReplay.
 func (d *Replayer) Perform(ctx context.Context) (checker.Verdict, error) {
+	if advice := describeWithheld(d.Options); advice != "" {
+		d.Console.Line("warning: %s", advice)
+	}
 	if d.inspect.IsRequested() {
 		return d.replayObserved(ctx)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
+	"ordeal/internal/secret"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -384,8 +385,8 @@ var plainWordPattern = regexp.MustCompile(`^[A-Za-z][A-Za-z_-]*[:,;]?$`)
 // wordingPattern returns a regular expression for the plain words of the first clause of a text.
 // For example, "store 3 lacks entry 7" yields "store.*lacks entry".
 func wordingPattern(text string, wordsMax int) string {
-	line, _, _ := strings.Cut(text, "\n")
-	line, _, _ = strings.Cut(line, "; ") // the length of a list varies
+	line, _, _ := strings.Cut(secret.Text(text), "\n") // a mask is no plain word
+	line, _, _ = strings.Cut(line, "; ")               // the length of a list varies
 	var pattern strings.Builder
 	words := 0
 	gap := ""

@@ -14,6 +14,7 @@ import (
 	"ordeal/harness/internal/network"
 	"ordeal/harness/process/internal/live"
 	"ordeal/harness/simproc"
+	"ordeal/internal/secret"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -168,17 +169,17 @@ func (n *Node) lastChange(name string) (live.SettingChange, bool) {
 // Tunable.Changeable, it is equivalent to Settings.Values.
 func (n *Node) Setting(name string) (value string, ok bool) {
 	if c, changed := n.lastChange(name); changed {
-		return c.To, true
+		return secret.Expand(c.To), true
 	}
 	value, ok = n.Settings.Values[name]
-	return value, ok
+	return secret.Expand(value), ok
 }
 
 // PreviousSetting returns the value that one of the node's settings had before its latest change, for
 // a server that needs that value to convert its data. ok is false if the setting has never changed.
 func (n *Node) PreviousSetting(name string) (value string, ok bool) {
 	c, ok := n.lastChange(name)
-	return c.From, ok
+	return secret.Expand(c.From), ok
 }
 
 // Removals returns how often the node has been removed from the cluster. An adapter can derive a

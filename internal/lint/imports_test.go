@@ -83,9 +83,10 @@ var sharedPackages = []sharedPackage{
 	{
 		pkg:       "internal/nodelog",
 		importers: []string{"checker", "harness", "cluster", "cmd"},
-		imports:   []string{"world"},
+		imports:   []string{"world", "internal/secret"},
 		why:       "it holds the log lines that reports show",
 	},
+	{pkg: "internal/secret", why: "each layer that writes output uses it"},
 	{
 		pkg:       "internal/delve",
 		importers: []string{"harness"},

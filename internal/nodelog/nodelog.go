@@ -13,6 +13,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"ordeal/internal/secret"
 	"ordeal/world"
 )
 
@@ -129,7 +130,8 @@ func Create(path string, keep int) (*Writer, error) {
 
 // Add logs a line. An event is buffered and written in the format of Line.String. Unstructured
 // output is written immediately as time and text, so that it survives if the run is killed. Close
-// reports write errors.
+// reports write errors. The secrets in such output are masked in the file, but not in memory, where checks
+// read it.
 func (w *Writer) Add(l Line) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -139,7 +141,7 @@ func (w *Writer) Add(l Line) {
 		line := append(l.appendTo(w.out.AvailableBuffer()), '\n')
 		_, _ = w.out.Write(line) // the buffer keeps the error for Close
 	default:
-		fmt.Fprintf(w.out, "%10.3f %s\n", l.At.Seconds(), l.Text)
+		fmt.Fprintf(w.out, "%10.3f %s\n", l.At.Seconds(), secret.Text(l.Text))
 		_ = w.out.Flush() // the buffer keeps the error for Close
 	}
 	l.Text = clip(l.Text)

@@ -22,6 +22,7 @@ import (
 	"ordeal/harness/adapters/program"
 	"ordeal/harness/internal/sandbox"
 	"ordeal/harness/process"
+	"ordeal/internal/secret"
 	"ordeal/workloads"
 )
 
@@ -270,7 +271,7 @@ func (c *call) sendToNode(ctx context.Context, s scope, redirects int) (r respon
 	default:
 		r, err = c.sendHTTP(ctx, s, text, redirects)
 	}
-	r.request = fmt.Sprintf("%s %s on %s", c.kind, text, s.node.Name)
+	r.request = fmt.Sprintf("%s %s on %s", c.kind, c.describe(s, text), s.node.Name)
 	if err != nil {
 		return r, fmt.Errorf("%s: %w", r.request, err)
 	}
@@ -278,6 +279,18 @@ func (c *call) sendToNode(ctx context.Context, s scope, redirects int) (r respon
 		r.ok = c.OK.matches(r)
 	}
 	return r, nil
+}
+
+// describe returns the expanded text of the call for errors, without the values that may be credentials.
+func (c *call) describe(s scope, text string) string {
+	if c.isHTTP() {
+		return secret.WithholdURL(text)
+	}
+	words, err := s.words(c.text)
+	if err != nil {
+		return secret.Hidden
+	}
+	return strings.Join(append(words[:1], secret.Withhold(words[1:])...), " ")
 }
 
 // newRequest returns the call's HTTP request to the given URL. A JSON body gets its content type.

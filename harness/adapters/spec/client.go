@@ -331,7 +331,7 @@ func (a *Adapter) Dial(_ context.Context, n *process.Node) (process.Client, erro
 		verbatim := a.protocol.verbatim != nil && a.protocol.verbatim(key.Value)
 		if value.Kind == yaml.ScalarNode && !verbatim {
 			// The new node has no tag, so that a value such as $NODES can be decoded as a number.
-			text := in.expand(template{text: value.Value, line: value.Line})
+			text := in.expand(template{text: writtenText(value), line: value.Line})
 			if text != value.Value {
 				value = &yaml.Node{Kind: yaml.ScalarNode, Value: text, Line: value.Line}
 			}

@@ -205,7 +205,7 @@ func (a *Adapter) loader() loader { return loader{a} }
 func (a loader) parse(text string, protocols []Protocol) error {
 	var document yaml.Node
 	if err := yaml.Unmarshal([]byte(text), &document); err != nil {
-		return err
+		return explainSyntax(text, err)
 	}
 	if len(document.Content) == 0 {
 		return errorAt(1, "the file is empty; `ordeal init` writes a template")
@@ -215,6 +215,12 @@ func (a loader) parse(text string, protocols []Protocol) error {
 	if isComposeFile(root) {
 		return errorAt(1, "this is a Compose file, and Ordeal does not run containers; "+
 			"`ordeal init` writes a template, into which you can copy the server's command")
+	}
+	if err := resolveEnvironment(root); err != nil {
+		return err
+	}
+	if !a.embedded {
+		protectLiterals(root)
 	}
 	if err := a.applyDefaults(root, protocols); err != nil {
 		return err

@@ -43,7 +43,8 @@ type service struct {
 	//
 	// Example: {server.conf: "listen = $HOST:7000"}
 	Files map[string]template `yaml:"files"`
-	// Env holds environment variables for the program. Their values may use variables.
+	// Env holds environment variables for the program. Their values may use variables. Write a
+	// secret as `${env NAME}`, which Ordeal takes from its own environment and masks in its output.
 	//
 	// Example: {NODE_ID: $ID}
 	Env map[string]template `yaml:"env"`

@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"ordeal/harness/process"
+	"ordeal/internal/secret"
 )
 
 // setting describes a setting of the server or of a service that each seed chooses.
@@ -252,7 +253,7 @@ func (s scope) serviceFlags() (args []string) {
 	for _, t := range s.node.Settings.Tunables {
 		value := s.node.Settings.Values[t.Name]
 		if t.Service == s.node.Service && t.Flag != "" && value != process.Default {
-			args = append(args, t.Flag+"="+value)
+			args = append(args, t.Flag+"="+secret.Expand(value))
 		}
 	}
 	return args
@@ -263,7 +264,7 @@ func (s scope) serviceFlags() (args []string) {
 // parameters of an operation count as settings.
 func (s scope) setting(variable string) (string, bool) {
 	if value, ok := s.parameters[variable]; ok {
-		return value, true
+		return secret.Expand(value), true
 	}
 	name := strings.ToLower(variable)
 	declared, ok := s.settings[name]
@@ -276,6 +277,7 @@ func (s scope) setting(variable string) (string, bool) {
 	value, chosen := s.node.Setting(name)
 	if !chosen {
 		value, _ = process.Sample(declared.Values[0], 0) // parseSettings has checked it
+		value = secret.Expand(value)
 	}
 	if value == process.Default {
 		return "", true

@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"ordeal/harness/process"
+	"ordeal/internal/secret"
 	"ordeal/workloads"
 )
 
@@ -35,7 +36,7 @@ func (t *template) UnmarshalYAML(node *yaml.Node) error {
 	if node.Kind != yaml.ScalarNode {
 		return errorAt(node.Line, "want a string")
 	}
-	*t = template{text: node.Value, line: node.Line}
+	*t = template{text: writtenText(node), line: node.Line}
 	return nil
 }
 
@@ -43,9 +44,9 @@ func (t *template) UnmarshalYAML(node *yaml.Node) error {
 // searches for a mistake.
 func (t template) withText(text string) template { return template{text: text, line: t.line} }
 
-// isURL reports whether the template starts with "http://". It inspects the unexpanded text, so the
-// scheme cannot come from a variable.
-func (t template) isURL() bool { return strings.HasPrefix(t.text, "http://") }
+// isURL reports whether the template starts with "http://". The scheme may come from the
+// environment, but not from a variable.
+func (t template) isURL() bool { return strings.HasPrefix(secret.Expand(t.text), "http://") }
 
 // usePattern returns an expression that matches a use of the given variable or function.
 func usePattern(name string) *regexp.Regexp {
@@ -138,7 +139,7 @@ var reference = regexp.MustCompile(`^(?:(\w+)|\{(\w+)\})(?::(\d+))?|^\{(\w+)\s`)
 // recorded in s.errs, which the caller must check. The values of variables are not expanded again.
 func (s scope) expand(t template) string {
 	var out strings.Builder
-	rest := t.text
+	rest := expandPorts(t.text)
 	for {
 		before, after, found := strings.Cut(rest, "$")
 		out.WriteString(before)
@@ -176,6 +177,23 @@ func (s scope) expand(t template) string {
 		out.WriteString(value)
 		rest = after[end+1:]
 	}
+}
+
+// portFromEnvironment matches a variable whose port is a reference, as in $HOST:${env PORT}.
+var portFromEnvironment = regexp.MustCompile(`\$\{?\w+\}?:\$\{env \w+\}`)
+
+// expandPorts expands such references first, because an address and its port are replaced together.
+func expandPorts(text string) string {
+	if !strings.Contains(text, ":${env") {
+		return text
+	}
+	return portFromEnvironment.ReplaceAllStringFunc(text, func(address string) string {
+		variable, port, _ := strings.Cut(secret.Expand(address), ":")
+		if _, err := parsePort(port); err != nil {
+			return address
+		}
+		return variable + ":" + port
+	})
 }
 
 // fail records a mistake at the line of t that contains the reference, and returns "". It records
@@ -240,13 +258,19 @@ func (s scope) variable(name, port string) (string, error) {
 		}
 		return "", fmt.Errorf("unknown variable (valid: %s); write $$ for a dollar sign", valid)
 	}
-	if s.command {
-		value = specialPattern.ReplaceAllString(value, string(escapeByte)+"$0")
-	}
+	value = s.protect(value)
 	if port != "" {
 		value += ":" + port // after any other variable, the port is plain text
 	}
 	return value, err
+}
+
+// protect returns the value of a variable in a form that stays within one word of a command.
+func (s scope) protect(value string) string {
+	if !s.command {
+		return value
+	}
+	return specialPattern.ReplaceAllString(value, string(escapeByte)+"$0")
 }
 
 // parsePort parses a port from 1 to 65535. With an error it returns anyPort, so that the caller can
@@ -261,11 +285,12 @@ func parsePort(text string) (int, error) {
 
 // functions lists the functions of scope.evaluate, other than those of services.
 var functions = []string{
-	"demoted", "each", "first", "if", "keys", "others", "port", "promoted", "source", "target", "unless",
+	"demoted", "each", "env", "first", "if", "keys", "others", "port", "promoted", "source", "target", "unless",
 }
 
 // evaluate returns the value of ${function argument}. The functions are:
 //
+//	${env NAME}         the value of a variable of Ordeal's environment
 //	${port 8080}        the port that the node binds in place of 8080
 //	${if COND TEXT}     TEXT if COND is true, or is a setting that is neither default nor false
 //	${unless COND TEXT} TEXT otherwise
@@ -285,8 +310,14 @@ func (s scope) evaluate(function string, argument template) string {
 	fail := func(err error) string { return s.fail(argument, "${"+function, err) }
 	stores := s.node.Members()
 	switch function {
+	case "env":
+		reference := "${env " + argument.text + "}"
+		if !slices.Equal(secret.References(reference), []string{strings.TrimSpace(argument.text)}) {
+			return fail(errors.New("want the name of an environment variable, as in ${env API_TOKEN}"))
+		}
+		return s.protect(secret.Expand(reference))
 	case "port":
-		port, err := parsePort(argument.text)
+		port, err := parsePort(secret.Expand(argument.text))
 		if err != nil {
 			return fail(err)
 		}

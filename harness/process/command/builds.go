@@ -19,6 +19,7 @@ import (
 	"ordeal/harness/process/internal/simrun"
 	"ordeal/harness/process/internal/tuning"
 	"ordeal/harness/simproc/toolchain"
+	"ordeal/internal/secret"
 )
 
 // buildSetup holds the fields of a command on which its runs depend, apart from their
@@ -81,12 +82,23 @@ func (c *command) describeBuild() harness.Build {
 // openBuild returns an executor for a build that describeBuild has described. paths maps the
 // recorded path of each file to its kept copy.
 func (c *command) openBuild(box *sandbox.Sandbox, b harness.Build, paths map[string]string) (harness.Executor, error) {
+	if len(b.Setup) == 0 {
+		return nil, fmt.Errorf("the directory of its run has no %s", harness.PrivateFile)
+	}
 	var setup buildSetup
 	if err := json.Unmarshal(b.Setup, &setup); err != nil {
 		return nil, err
 	}
 	if setup.Simulated != c.simulated {
 		return nil, fmt.Errorf("it needs -simulated=%t", setup.Simulated)
+	}
+	// The secrets of that time may differ from the current ones.
+	if setup.FileText != c.invocation.FileText {
+		_ = secret.Resolve(setup.FileText) // a comment may name an unset variable; the guest reports any other
+		secret.AddCredentials(setup.FileText)
+	}
+	if err := tuning.ProtectSecrets(setup.Settings); err != nil {
+		return nil, err
 	}
 	old := *c
 	old.Settings = setup.Settings

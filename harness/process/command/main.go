@@ -21,6 +21,7 @@ import (
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/simrun"
 	"ordeal/harness/process/internal/tuning"
+	"ordeal/internal/secret"
 )
 
 // CommandVariable is the environment variable with the shell command that replays the runs of the
@@ -170,7 +171,7 @@ func NewDriver(a process.Adapter, in Invocation) *cli.Command {
 		source:     source{version: in.Version},
 		flags:      flag.NewFlagSet(in.Name, flag.ContinueOnError),
 		invocation: in,
-		status:     os.Stderr,
+		status:     secret.Writer(os.Stderr),
 	}
 	if own, ok := a.(process.Flags); ok {
 		own.Flags(c.flags)
@@ -214,7 +215,8 @@ func (c *command) defineFlags(fs *flag.FlagSet) {
 	fs.StringVar(&c.bin, "bin", "", "`path` of the system's executable")
 	fs.StringVar(&c.upgradeTo, upgradeFlag, "", "upgrade the nodes one at a time to this `version`: a release, "+
 		"a commit or a branch, or the path of a checkout or an executable; adds upgrade to -nemesis")
-	fs.StringVar(&c.args, "args", "", "additional `arguments` for each node, separated by spaces")
+	fs.StringVar(&c.args, "args", "", "additional `arguments` for each node, separated by spaces; "+
+		"write a secret as ${env NAME}")
 	fs.StringVar(&c.pins, tuning.Option, "", "comma-separated `name=value` pairs for settings that seeds otherwise "+
 		"choose; \"default\" selects the first choice of all others")
 	fs.StringVar(&c.Settings.Read, simrun.ReadModeOption, "", "read `mode` of the clients; list prints the valid modes")
@@ -246,7 +248,10 @@ func (c *command) inapplicableFlags() (names []string) {
 
 // checkFlags validates the flags. It returns a cli.Exit if they only request a list.
 func (c *command) checkFlags() error {
-	c.Settings.Args = strings.Fields(c.args)
+	if err := secret.Resolve(c.args + " " + c.pins); err != nil {
+		return err
+	}
+	c.Settings.Args = secret.Fields(c.args)
 	listsReads := c.Settings.Read == cli.ListValue
 	if err := cmp.Or(
 		cli.RejectFlags(c.flags, listsReads, "with -read-mode=list",

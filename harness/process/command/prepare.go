@@ -23,6 +23,7 @@ import (
 	"ordeal/harness/process/internal/simulated"
 	"ordeal/harness/process/internal/tuning"
 	"ordeal/harness/process/servers"
+	"ordeal/internal/secret"
 )
 
 // The lengths of runs.
@@ -97,6 +98,9 @@ func (c *command) prepare(ctx context.Context, d *cli.Command) (err error) {
 	if err := c.loadBlocks(); err != nil {
 		return harness.Usagef("%w", err)
 	}
+	if err := c.protectSecrets(); err != nil {
+		return harness.Usagef("%w", err)
+	}
 	c.recordVersion(d, requested)
 	c.enableUpgrades(d)
 
@@ -112,6 +116,21 @@ func (c *command) prepare(ctx context.Context, d *cli.Command) (err error) {
 		return cmp.Or(err, error(cli.Exit(code)))
 	}
 	return c.prepareInSandbox(ctx, d, box)
+}
+
+// protectSecrets makes secrets of what the flags pass to the system, and warns of those that cannot be
+// masked.
+func (c *command) protectSecrets() error {
+	for _, name := range c.adapterFlags {
+		if cli.IsSet(c.flags, name) {
+			secret.AddSetting(name, c.flags.Lookup(name).Value.String())
+		}
+	}
+	if short := secret.TooShort(); len(short) > 0 && !sandbox.Inside() {
+		fmt.Fprintf(c.status, "warning: values of fewer than %d bytes cannot be masked everywhere: %s\n",
+			secret.LengthMin, strings.Join(short, ", "))
+	}
+	return tuning.ProtectSecrets(c.Settings)
 }
 
 // prepareInSandbox is the part of prepare that only the processes in the sandbox reach.

@@ -16,6 +16,7 @@ import (
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/simrun"
+	"ordeal/internal/secret"
 )
 
 // testOptions is the value of driver.Driver.TestOptions.
@@ -83,9 +84,10 @@ func addFileTerms(t *harness.Terms, text string) {
 }
 
 // shortHash returns a hash of a value's text, in which maps are sorted. It has only 16 bits, which
-// show a change, but cannot confirm a guess at a secret.
+// show a change, but cannot confirm a guess at a secret. They could still rule out most guesses at a weak
+// password, so they do not cover credentials.
 func shortHash(value any) string {
-	return fmt.Sprintf("%04x", uint16(crc32.ChecksumIEEE(fmt.Append(nil, value))))
+	return fmt.Sprintf("%04x", uint16(crc32.ChecksumIEEE([]byte(secret.WithoutCredentials(fmt.Sprint(value))))))
 }
 
 // isCompiled reports whether a path names a readable file that is no script.

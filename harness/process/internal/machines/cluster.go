@@ -22,6 +22,7 @@ import (
 	"ordeal/harness/process/internal/serverlog"
 	"ordeal/harness/process/internal/simulated"
 	"ordeal/harness/process/internal/tuning"
+	"ordeal/internal/secret"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/workloads"
@@ -329,7 +330,7 @@ func (s *Cluster) Stop() error {
 	s.state.Clients.Stop()
 	s.clientFaults.end()
 	if stderr := s.state.Clients.Stderr(); s.run.Out != "" && len(stderr) > 0 {
-		errs = append(errs, os.WriteFile(filepath.Join(s.run.Out, harness.ClientsFile), stderr, 0o644))
+		errs = append(errs, os.WriteFile(filepath.Join(s.run.Out, harness.ClientsFile), secret.Bytes(stderr), 0o644))
 	}
 	s.crashes.End()
 	s.commands.End()

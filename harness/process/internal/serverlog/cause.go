@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"ordeal/internal/secret"
 )
 
 // Quote returns the suffix with which a message quotes a log line, or "" if there is no line.
@@ -94,8 +96,9 @@ var (
 // PlainWords returns the part of a log line that is likely to be the same in each run.
 //
 // Failures are grouped by their kind, which therefore must not contain times, addresses or IDs. For
-// example, "12:00:01 cannot open /data/7.wal" becomes "cannot open".
+// example, "12:00:01 cannot open /data/7.wal" becomes "cannot open". Secrets are omitted too.
 func PlainWords(line string) string {
+	line = secret.Text(line)
 	if m := messagePattern.FindStringSubmatch(line); m != nil {
 		line = m[1]
 	}

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"ordeal/internal/secret"
 )
 
 // logName matches the names of server log files. It also matches write-ahead logs, which are
@@ -60,14 +62,14 @@ func ReadPart(path string, offset int64, whence int, n int64) []byte {
 	return text
 }
 
-// CopyFiles copies a server's log files to a directory.
+// CopyFiles copies a server's log files to a directory, with secrets masked.
 func CopyFiles(dir, to string) error {
 	for name, text := range Files(dir, serverLogBytesMax) {
 		path := filepath.Join(to, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			return err
 		}
-		if err := os.WriteFile(path, text, 0o644); err != nil {
+		if err := os.WriteFile(path, secret.Bytes(text), 0o644); err != nil {
 			return err
 		}
 	}

@@ -25,6 +25,7 @@ import (
 	"ordeal/harness/simproc/toolchain"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/phrase"
+	"ordeal/internal/secret"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -120,7 +121,7 @@ func (s *Executor) Run(ctx context.Context, t harness.Config) (*harness.Summary,
 	if err != nil {
 		return nil, err
 	}
-	console, err := s.simulate(ctx, w, host, p, dir, simulatedSetting(t))
+	console, err := s.simulate(ctx, w, host, p, dir, s.guestEnv(t, plan))
 	if usage, ok := strings.CutPrefix(console, usagePrefix); ok && err == nil {
 		return nil, harness.Usagef("%s", usage)
 	}
@@ -158,6 +159,13 @@ func (s *Executor) Run(ctx context.Context, t harness.Config) (*harness.Summary,
 	copyErr := copyResults(results, t, r, func(page *report.Data) error { return in.addTo(page, host, results, r) })
 	keepErr := harness.KeepNodeFiles(t.Out, r, harness.FilesBelow(filepath.Join(dir, dataDir, nodesDir)))
 	return r, errors.Join(renameErr, copyErr, keepErr)
+}
+
+// guestEnv returns the environment of a run's guest, with the variables to which the system's file and the
+// plan refer. The plan of a case may add secrets to those of this process.
+func (s *Executor) guestEnv(t harness.Config, plan []byte) []string {
+	_ = secret.Resolve(string(plan)) // the guest reports a variable that is not set
+	return append(secret.Forward(s.FileText+string(plan)), simulatedSetting(t))
 }
 
 // newWorld returns the empty world of a plan. dir is the working directory of the run.
@@ -241,9 +249,9 @@ func windowMax(c harness.Config) time.Duration {
 }
 
 // simulate runs the simulation to completion. If the run has no summary, simulate returns the
-// reason. setting is the result of simulatedSetting.
+// reason. env is the result of guestEnv.
 func (s *Executor) simulate(
-	ctx context.Context, w *simproc.World, host *simulated.Host, p runPlan, dir string, setting string,
+	ctx context.Context, w *simproc.World, host *simulated.Host, p runPlan, dir string, env []string,
 ) (console string, err error) {
 	var out bytes.Buffer
 	err = host.Guest().Start(simproc.Command{
@@ -253,7 +261,7 @@ func (s *Executor) simulate(
 		Dir:     dir,
 		Output:  &out,
 		TurnMax: checkTimeout,
-		Env:     []string{setting, "TMPDIR=" + filepath.Join(dir, dataDir)},
+		Env:     append(env, "TMPDIR="+filepath.Join(dir, dataDir)),
 	})
 	if err != nil {
 		return "", err
@@ -291,7 +299,7 @@ func saveDump(runDir, dump string) string {
 		return ""
 	}
 	path := runDir + "-goroutines.txt"
-	if err := os.WriteFile(path, []byte(dump), 0o644); err != nil {
+	if err := os.WriteFile(path, []byte(secret.Text(dump)), 0o644); err != nil {
 		return "the goroutines were not saved: " + err.Error()
 	}
 	return "all goroutines are in " + path
@@ -337,7 +345,7 @@ func (s *Executor) fillRunDir(dir string, plan []byte) error {
 	}
 	return errors.Join(
 		os.WriteFile(filepath.Join(dir, planFile), plan, 0o644),
-		os.WriteFile(filepath.Join(dir, simulated.SystemFile), []byte(s.FileText), 0o644),
+		os.WriteFile(filepath.Join(dir, simulated.SystemFile), []byte(s.FileText), 0o600),
 		os.Mkdir(filepath.Join(dir, dataDir), 0o755),
 	)
 }

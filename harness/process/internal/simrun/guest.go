@@ -14,6 +14,7 @@ import (
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/simulated"
+	"ordeal/harness/process/internal/tuning"
 	"ordeal/harness/process/servers"
 	"ordeal/harness/simproc"
 	"ordeal/workloads"
@@ -63,6 +64,9 @@ func runSimulated(a process.Adapter) error {
 	var p runPlan
 	if err := json.Unmarshal(b, &p); err != nil {
 		return err
+	}
+	if err := tuning.ProtectSecrets(p.Settings); err != nil {
+		return harness.Usagef("%w", err)
 	}
 	host, err := simulated.Join()
 	if err != nil {

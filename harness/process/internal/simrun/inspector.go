@@ -14,6 +14,7 @@ import (
 	"ordeal/harness/process/internal/simulated"
 	"ordeal/harness/process/internal/traffic"
 	"ordeal/harness/simproc"
+	"ordeal/internal/secret"
 )
 
 // inspector collects the results of a harness.Inspection. Its methods do nothing if it is nil.
@@ -80,7 +81,7 @@ func (in *inspector) addTo(page *report.Data, host *simulated.Host, dir string, 
 	r.Locations = page.Locations()
 	var text strings.Builder
 	for _, dump := range dumps {
-		fmt.Fprintf(&text, "# %s at %.3f s\n\n%s", dump.Node, in.FailedAt.Seconds(), dump.Text)
+		fmt.Fprintf(&text, "# %s at %.3f s\n\n%s", dump.Node, in.FailedAt.Seconds(), secret.Text(dump.Text))
 	}
 	return os.WriteFile(filepath.Join(dir, harness.GoroutinesFile), []byte(text.String()), 0o644)
 }

@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker/report"
 	"ordeal/internal/phrase"
+	"ordeal/internal/secret"
 )
 
 const (
@@ -59,9 +60,10 @@ var namePattern = regexp.MustCompile(`[\w$/.:-]+`)
 
 // newMessage returns a message whose text is a name and some parts, and that is about the names in the parts.
 func newMessage(name string, parts []string) report.Message {
-	text := strings.TrimSpace(name + " " + strings.Join(parts, " "))
+	content := secret.Text(strings.Join(parts, " ")) // before a secret is split into names
+	text := strings.TrimSpace(name + " " + content)
 	var names []string
-	for _, word := range namePattern.FindAllString(strings.Join(parts, " "), aboutMax) {
+	for _, word := range namePattern.FindAllString(content, aboutMax) {
 		if len(word) <= wordMax && !slices.Contains(names, word) {
 			names = append(names, word)
 		}

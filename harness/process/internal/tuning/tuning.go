@@ -10,7 +10,9 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/process"
+	"ordeal/internal/secret"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 )
 
 // Option is the flag, and the key of harness.Config.Options, that fixes settings.
@@ -31,13 +33,14 @@ func fix(t *process.Tunable, choice string) {
 }
 
 // Choose returns the settings of one run. Each value depends only on the seed, the workload and its
-// own Tunable, so it survives shrinking and changes to other settings.
+// own Tunable, so it survives shrinking and changes to other settings. References to the environment
+// are expanded in Args, but not in Values, which runs record.
 func Choose(s process.Settings, seed uint64, workload string) process.Settings {
 	s.Values = map[string]string{}
 	for _, t := range s.Tunables {
 		s.Values[t.Name] = sampleAny(t.Choices, Rand(seed, workload, t.Name))
 	}
-	s.Args = append(Flags(s), s.Args...)
+	s.Args = append(Flags(s), xslices.Map(s.Args, secret.Expand)...)
 	return s
 }
 
@@ -59,7 +62,7 @@ func sampleAny(choices []string, r *rand.Rand) string {
 func Flags(s process.Settings) (flags []string) {
 	for _, t := range s.Tunables {
 		if value := s.Values[t.Name]; t.Flag != "" && t.Service == "" && value != process.Default {
-			flags = append(flags, t.Flag+"="+value)
+			flags = append(flags, t.Flag+"="+secret.Expand(value))
 		}
 	}
 	return flags
@@ -106,10 +109,23 @@ func Tune(a process.Adapter, s *process.Settings, set string, warnings io.Writer
 	return nil
 }
 
-// SplitPins splits the value of -set.
-func SplitPins(list string) []string {
-	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
+// ProtectSecrets makes secrets of the values in the arguments of s, of the credentials among its fixed
+// settings, and of the variables to which either refer. It returns an error if one of those is not set.
+func ProtectSecrets(s process.Settings) error {
+	texts := slices.Clone(s.Args)
+	for _, t := range s.Tunables {
+		texts = slices.Concat(texts, t.Choices, t.ChangeTo)
+		if len(t.Choices) == 1 {
+			secret.AddSetting(t.Name, t.Choices[0])
+		}
+	}
+	err := secret.Resolve(strings.Join(texts, " "))
+	secret.AddLiterals(strings.Join(s.Args, " "))
+	return err
 }
+
+// SplitPins splits the value of -set.
+func SplitPins(list string) []string { return secret.Items(list) }
 
 // ApplyPins restricts the choices of the settings in all, whose names are given in the same order.
 // A pin is NAME=VALUE, or Default to select the first choice of each setting that no pin names.
@@ -157,6 +173,7 @@ func PinnedFor(s process.Settings, c harness.Config) process.Settings {
 	s.Tunables = slices.Clone(s.Tunables)
 	for i, t := range s.Tunables {
 		value, isPrescribed := c.Settings[t.Name]
+		isPrescribed = isPrescribed && !secret.IsSetting(t.Name, value) // as in a replay, whose summary omits it
 		if t.Missing != "" || (!isPrescribed && len(t.Choices) == 1 && !t.Changeable) {
 			continue
 		}
