@@ -146,7 +146,7 @@ func (k *asker) attemptOriginal(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		k.Status(fmt.Sprintf("with the original load: %d of %d passes", q.original.passes, q.originalsNeeded()))
+		k.Status(fmt.Sprintf("run %d with the original load", q.original.attempts+1))
 		s, err := k.run(ctx, whole.Attempt(2*firstAnswerAttempt+uint64(q.original.attempts)).Run())
 		if err != nil {
 			return err
