@@ -2,7 +2,6 @@ package simtest
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -37,7 +36,6 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 			unnamed(r.PD.UndoPDCalls),
 			onlyIf(transactions, r.check("expiry of locks", r.Txns.AwaitLocks)),
 			onlyIf(transactions && r.Knobs.GCFinishes, r.check("garbage collection", r.Txns.FinishGarbage)),
-			harness.Check{Name: probeCheck, Run: r.probeEarly},
 		),
 		Quiet:        phaseOf(r.quietParts()...),
 		Stopped:      []harness.Check{unnamed(r.checkHistory), unnamed(r.ReportPlacement)},
@@ -65,7 +63,8 @@ func (r *run) quietParts() []harness.Part {
 	// short.
 	reclaimsSoon := r.Knobs.Store.ReclaimTicks < store.DefaultConfig().ReclaimTicks
 	return []harness.Part{
-		harness.Check{Name: probeCheck, Run: r.probeLate},
+		// It follows all requests of the workload, whose scans would otherwise find its keys.
+		r.check(probeCheck, r.Service.Probe),
 		unnamed(r.checkHistory),
 		r.check("quiescence", r.Quiescence.SettleAndCompare),
 		onlyIf(r.Config.Join > 0, r.check("balance", r.Joining.CheckPlacement)),
@@ -161,40 +160,6 @@ func (r *run) bootstrap() {
 
 // probeCheck is the name of the probe among the due checks.
 const probeCheck = "probe of all regions"
-
-// errProbePostponed is the result of a probe that has yet to run.
-var errProbePostponed = errors.New("the run ended before it")
-
-// probeEarly performs the probe before the final reads, and ends the run unless all regions serve.
-//
-// It postpones the probe if its writes could repair a cold region before that is read. It cannot do so
-// if a region waits for a snapshot, because only the probe allows for slow ones.
-//
-// With -checks=history, the probe only waits for the regions, and the final reads follow in any case.
-func (r *run) probeEarly() error {
-	isMuted := r.Handle.Config().Checks == harness.HistoryChecks
-	r.probeResult = errProbePostponed
-	if r.Clients.Cold != nil && !checks.QuorumNeedsSnapshot(r.Cluster.Peers(nil)) {
-		if isMuted {
-			return harness.Inapplicable("only histories are checked")
-		}
-		return r.probeResult
-	}
-	r.probeResult = r.Perform(func() {
-		if serves := r.Service.Probe(); !serves && !isMuted {
-			r.Handle.End()
-		}
-	})
-	return r.probeResult
-}
-
-// probeLate performs a postponed probe, and returns the result of the probe in any case.
-func (r *run) probeLate() error {
-	if errors.Is(r.probeResult, errProbePostponed) {
-		r.probeResult = r.Perform(func() { r.Service.Probe() })
-	}
-	return r.probeResult
-}
 
 // checkHistory checks the history and the log positions of its responses, once.
 func (r *run) checkHistory() {

@@ -34,8 +34,6 @@ type run struct {
 	stacks *stackRecorder
 	// tune, if not nil, modifies the generated knobs. Benchmarks and tests use it.
 	tune func(*knobs.Knobs)
-	// probeResult is the result of the probe, or errProbePostponed.
-	probeResult error
 	// episodes describes how the schedule was generated. It is empty for a given plan.
 	episodes []nemesis.Episode
 	// logOrder is the result of checking the log positions of responses.

@@ -81,9 +81,9 @@ func isTolerated(f world.FaultRecord, _ world.Impairment) bool {
 }
 
 // Demand runs f in n procs, each with its index and a client. It waits until they have returned or the
-// harness has found an outage, and reports whether they have returned. lockTime is the time for which
-// the locks of earlier clients may block the requests.
-func (s *Service) Demand(name string, n int, lockTime time.Duration, f func(d *Demander, index int)) bool {
+// harness has found an outage. lockTime is the time for which the locks of earlier clients may
+// block the requests.
+func (s *Service) Demand(name string, n int, lockTime time.Duration, f func(d *Demander, index int)) {
 	current := &demand{lockTime: lockTime}
 	s.demands = append(s.demands, current)
 	defer func() { current.stopped = true }()
@@ -94,15 +94,11 @@ func (s *Service) Demand(name string, n int, lockTime time.Duration, f func(d *D
 		f(&Demander{Proc: p, KV: s.Cluster.KV(p, kvclient.Leader), recorder: recorder, demand: current}, i)
 	})
 	for range demandRoundsMax {
-		if wait(s.limit() / roundsPerLimit) {
-			return true
-		}
-		if len(s.Handle.JudgeAvailability().Violations) > 0 {
-			return false
+		if wait(s.limit()/roundsPerLimit) || len(s.Handle.JudgeAvailability().Violations) > 0 {
+			return
 		}
 	}
 	s.CutShort("the requests of %s keep failing, but the record of faults excuses that", name)
-	return false
 }
 
 // Demander is a client whose requests a healthy cluster must serve.

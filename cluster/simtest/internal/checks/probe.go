@@ -13,13 +13,11 @@ import (
 	"ordeal/cluster/invariants"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
-	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
@@ -47,40 +45,16 @@ func partitionRegions(regions []target.Region) [][]target.Region {
 }
 
 // Probe writes and reads at both ends of every region of the healed cluster, including those that hold no
-// key of the workload. It reports whether all regions have responded correctly. The probers then send
-// requests that must be rejected.
-func (s *Service) Probe() bool {
+// key of the workload. The probers then send requests that must be rejected.
+func (s *Service) Probe() {
 	shares := partitionRegions(s.Cluster.Regions())
-	isCorrect := true
-	returned := s.Demand("probe", len(shares), 0 /* lockTime */, func(d *Demander, i int) {
+	s.Demand("probe", len(shares), 0 /* lockTime */, func(d *Demander, i int) {
 		for _, g := range shares[i] {
 			if !s.probeRegion(d, g) {
-				isCorrect = false
 				return
 			}
 		}
 		sendMisdirected(d.Proc, shares[i], s.Observer.Invariants)
-	})
-	return returned && isCorrect
-}
-
-// QuorumNeedsSnapshot reports whether some leader cannot commit until a voter has received a
-// snapshot.
-func QuorumNeedsSnapshot(peers []event.Peer) bool {
-	byID := map[uint64]event.Peer{}
-	for _, p := range peers {
-		byID[p.Peer] = p
-	}
-	return slices.ContainsFunc(peers, func(leader event.Peer) bool {
-		if !leader.Leader {
-			return false
-		}
-		// A voter can catch up from the log if its own log reaches the leader's truncation point.
-		current := xslices.Count(leader.Region.GetPeers(), func(m *metapb.Peer) bool {
-			p := byID[m.GetId()]
-			return region.IsVoter(m) && p.Initialized && p.Last >= leader.Truncated
-		})
-		return 2*current <= region.CountVoters(leader.Region)
 	})
 }
 
@@ -115,8 +89,7 @@ func (s *Service) probeRegion(d *Demander, g target.Region) bool {
 	if ranges, ok := kv.(workloads.Ranges); ok {
 		steps = append(steps, probeRanges(ranges, key, string(g.End))...)
 	}
-	// The only key of such a region may belong to the workload, whose final reads are still to come.
-	if hasOneKey := key == string(s.Cluster.UserKey(g.Start)); hasOneKey {
+	if key == "" { // the only key of its region, which a transaction cannot write
 		steps = []probeStep{{kind: checker.Get, do: func() error {
 			_, err := kv.Get(context.Background(), key)
 			return err
