@@ -28,6 +28,11 @@ func (p *player) finalReads() error {
 	p.awaitFinalReads(progress, patience)
 
 	_, unread := countRead(progress)
+	if len(unread) > 0 && p.hasReadEachKey(progress) {
+		// Followers may reject requests. The check of availability decides whether they had to serve.
+		p.verdict.warn("some nodes have not served the final reads, so only the responses of the others were checked")
+		unread = nil
+	}
 	switch {
 	case p.supervisor.crashLoopDuration > 0 && !p.verdict.muted && !p.judge.hasReported:
 		return p.supervisor.recoveryViolation(nodeNotStarted)
@@ -37,6 +42,20 @@ func (p *player) finalReads() error {
 		return fmt.Errorf("%d clients have not finished", p.clients.activeProcs)
 	}
 	return nil
+}
+
+// hasReadEachKey reports whether each key has been read through at least one node. progress has the clients
+// of one workload after another.
+func (p *player) hasReadEachKey(progress []workloads.FinalProgress) bool {
+	for i, t := range p.record.traffic {
+		own := progress[i*p.cfg.Clients:][:p.cfg.Clients]
+		for _, key := range t.Keys.Used() {
+			if !slices.ContainsFunc(own, func(read workloads.FinalProgress) bool { return read[key] }) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // awaitFinalReads waits until the final reads have ended, the system has failed to serve them, or a node is

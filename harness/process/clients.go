@@ -55,6 +55,10 @@ func PollClient[C any](ctx context.Context, a Adapter, n *Node, f func(C) error)
 	return nil
 }
 
+// ErrRejected may be wrapped by the error of a request that a running node has rejected, as a follower
+// may. A system can then become ready although only some of its stores serve.
+var ErrRejected = errors.New("rejected")
+
 // readyKey is read to check that a node responds. No workload writes it.
 const readyKey = "ordeal-ready"
 

@@ -187,9 +187,10 @@ func (c *client) do(ctx context.Context, op operation, key, value, old string) (
 
 	c.asked = ""
 	match, err := c.follow(ctx, op, "http://"+c.addrs[0]+path, body)
-	if !errors.Is(err, errRejected) {
+	if !errors.Is(err, process.ErrRejected) {
 		return match, err // other nodes must not hide that this one is down
 	}
+	rejection := err
 	for _, addr := range slices.Clone(c.addrs[1:]) {
 		if hasExpired(ctx) {
 			break
@@ -203,10 +204,12 @@ func (c *client) do(ctx context.Context, op operation, key, value, old string) (
 		// operation. It must not excuse them.
 		if isNewFailure {
 			c.asked = addr
+		} else if err != nil {
+			err = fmt.Errorf("%v; then %s: %w", rejection, addr, err) // only err decides the outcome
 		}
 		return match, err
 	}
-	return nil, err
+	return nil, rejection
 }
 
 // hasExpired reports whether no time is left. A dial may time out just before ctx.Err reports that.
@@ -219,7 +222,7 @@ func hasExpired(ctx context.Context) bool {
 // rejection. It reports whether that failure is the first in a row.
 func (c *client) noteResult(addr string, err error) (isNewFailure bool) {
 	hadFailed := c.failing[addr]
-	c.failing[addr] = err != nil && !errors.Is(err, errRejected)
+	c.failing[addr] = err != nil && !errors.Is(err, process.ErrRejected)
 	if !c.failing[addr] {
 		return false
 	}
@@ -227,9 +230,6 @@ func (c *client) noteResult(addr string, err error) (isNewFailure bool) {
 	c.addrs = append(slices.Delete(c.addrs, i, i+1), addr)
 	return !hadFailed
 }
-
-// errRejected marks a response that matches Templates.NoEffect.
-var errRejected = errors.New("rejected")
 
 // follow sends an operation to the URL target and follows redirects. Its results are those of do.
 // Exceeding redirectsMax has no effect, because every response so far was a rejection.
@@ -251,7 +251,7 @@ func (c *client) follow(ctx context.Context, op operation, target, body string) 
 		unexpected := fmt.Errorf("%s: response %.200q", op.name, text)
 		switch {
 		case op.isRejection(text):
-			return nil, workloads.NoEffect(fmt.Errorf("%w: %w", errRejected, unexpected))
+			return nil, workloads.NoEffect(fmt.Errorf("%w: %w", process.ErrRejected, unexpected))
 		case op.negative.MatchString(text):
 			return nil, nil
 		case !op.ok.MatchString(text):

@@ -140,6 +140,22 @@ func TestEachCallMustBeServed(t *testing.T) {
 	}
 }
 
+// rejectingSystem is ready once its client can read.
+type rejectingSystem struct{ process.Adapter }
+
+func TestOnlyFollowersMayRejectEverything(t *testing.T) {
+	t.Parallel()
+	for want, rejects := range map[string]func(request) bool{
+		"":           func(r request) bool { return r.node != 2 },
+		"through n2": func(r request) bool { return r.node == 2 },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			a := &flakySystem{shardedSystem: rangeSystem("none"), fails: rejects, err: workloads.NoEffect(process.ErrRejected)}
+			requireOutage(t, rejectingSystem{a}, want)
+		})
+	}
+}
+
 // refusingPuts returns a system that refuses some puts.
 func refusingPuts(s *shardedSystem, refuses func(request) bool) *flakySystem {
 	fails := func(r request) bool { return r.method == "Put" && refuses(r) }

@@ -41,6 +41,8 @@ func (qs *quietSteps) partialHealingKind() harness.StepKind {
 	switch {
 	case process.TraitsOf(s.params.Adapter).NoFailover:
 		kind.Unavailable = "the system promises no failover"
+	case machines.SharesGateway(s.params.Adapter, s.cluster.Stores()):
+		kind.Unavailable = "the clients of some nodes connect to another node, and cannot fail over"
 	case len(s.cluster.Stores()) < machines.ReplaceMinNodes:
 		kind.Unavailable = fmt.Sprintf("it needs at least %d nodes", machines.ReplaceMinNodes)
 	case !slices.ContainsFunc(loads, func(w workloads.Workload) bool { return w.Name != "election" }):

@@ -137,8 +137,7 @@ type callSeries struct {
 	stores []*machines.Machine
 	// needsSuccess is set if a prompt error does not settle the call.
 	needsSuccess bool
-	// ops holds the failed attempts. With needsSuccess, they follow a success of the same kind, which
-	// shows that the system offers the call.
+	// ops holds the failed attempts.
 	ops []checker.Op
 }
 
@@ -185,7 +184,7 @@ func (s *Suite) putsOfOtherShards(h *checker.History) []*callSeries {
 	}
 	written := xslices.SortedSet(xslices.Map(puts, func(op checker.Op) string { return op.Key }))
 	return xslices.Map(s.shards.KeysOfOtherShards(written), func(key string) *callSeries {
-		return &callSeries{keyCall: putCall, key: key, stores: s.cluster.Stores(), needsSuccess: true, ops: []checker.Op{puts[0]}}
+		return &callSeries{keyCall: putCall, key: key, stores: s.cluster.Stores(), needsSuccess: true}
 	})
 }
 
@@ -205,7 +204,7 @@ func (s *Suite) repeat(run *harness.Handle, clients *process.ClientPool[process.
 			s.unserved = nil
 			return err
 		}
-		s.unserved = []availability.History{{Ops: &checker.History{Ops: c.ops}}}
+		s.unserved = []availability.History{{Ops: &checker.History{Ops: c.ops}, Promised: c.needsSuccess}}
 		if len(run.JudgeAvailability().Violations) > 0 {
 			return harness.ErrViolated
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -131,6 +132,14 @@ func gatewayOf(a process.Adapter, store *process.Node) *process.Node {
 		return g.Gateway(store)
 	}
 	return store
+}
+
+// SharesGateway reports whether the clients of any of the stores connect to another store.
+func SharesGateway(a process.Adapter, stores []*Machine) bool {
+	return slices.ContainsFunc(stores, func(m *Machine) bool {
+		gateway := gatewayOf(a, m.Node)
+		return gateway.ID != m.ID && gateway.Role == target.RoleStore
+	})
 }
 
 // askedNode returns the ID of the node that is responsible if the last request of a client has

@@ -3,6 +3,7 @@ package machines
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"net/netip"
@@ -35,6 +36,10 @@ type Startup struct {
 	ports atomic.Pointer[portDiagnosis]
 	// isSlow is set if a successful probe at the first start has taken longer than a status query may.
 	isSlow atomic.Bool
+	// partlyReadyAt is the time at which some stores first served while another rejected its probe.
+	partlyReadyAt time.Time
+	// acceptsRejections is set once that has lasted too long for a start; see noteRejection.
+	acceptsRejections atomic.Bool
 	// isSetUp is set once the adapter's Setup has succeeded.
 	isSetUp bool
 }
@@ -119,6 +124,9 @@ func (u *Startup) probeAll() error {
 		return err
 	}
 	hasServed := func(m *Machine) bool { return m.served.Load() }
+	if errors.Is(err, process.ErrRejected) && slices.ContainsFunc(u.cluster.Stores(), hasServed) {
+		u.noteRejection()
+	}
 	if time.Since(began) < queryTimeout || !slices.ContainsFunc(u.cluster.Stores(), hasServed) {
 		return err
 	}
@@ -128,6 +136,31 @@ func (u *Startup) probeAll() error {
 		}
 	}
 	return nil
+}
+
+// noteRejection is called at the first start while some stores serve and another rejects its probe.
+// After half of the time for a start, such a store counts as ready whenever another one serves. It may
+// be a follower, and the check of availability decides whether it had to serve.
+func (u *Startup) noteRejection() {
+	if u.partlyReadyAt.IsZero() {
+		u.partlyReadyAt = time.Now()
+	}
+	u.acceptsRejections.Store(time.Since(u.partlyReadyAt) >= u.cluster.params.StartTimeout/2)
+}
+
+// probe returns nil if a node is ready.
+func (u *Startup) probe(m *Machine) error {
+	try := func(m *Machine) error {
+		return wait.WithTimeout(u.probeTimeout(), func(ctx context.Context) error {
+			return probeReady(ctx, u.cluster.cfg.Adapter, m.Node)
+		})
+	}
+	err := try(m)
+	servesInstead := func(other *Machine) bool { return other != m && try(other) == nil }
+	if errors.Is(err, process.ErrRejected) && u.acceptsRejections.Load() && slices.ContainsFunc(u.cluster.Stores(), servesInstead) {
+		return nil
+	}
+	return err
 }
 
 // explainNotServing describes a failed readiness probe. It quotes the log only if the node is down,
@@ -155,10 +188,7 @@ func (m *Machine) CheckServing() error {
 	after := m.Exits()
 	after.consecutive = 0
 	began := time.Now()
-	err := wait.WithTimeout(s.Startup.probeTimeout(), func(ctx context.Context) error {
-		return probeReady(ctx, s.cfg.Adapter, m.Node)
-	})
-	if err != nil {
+	if err := s.Startup.probe(m); err != nil {
 		return err
 	}
 	if !s.ready.Load() && time.Since(began) > queryTimeout {
