@@ -237,8 +237,9 @@ func (h *Handle) Upgrade(step *StepRun) error {
 func (h *Handle) Violate(v *checker.Violation) { h.player.verdict.add(v) }
 
 // Probe is for the phase Quiet. It sends each kind of request of the workloads through each node and to each
-// shard, as the run does after its final reads, and repeats those that fail. The requests are recorded, and
-// use new keys, so the system may have lost data by design. The result is that of a check.
+// shard, as the run does after its final reads, and repeats those that fail. The requests are recorded. Those
+// of key-value workloads use new keys, so the system may have lost their data by design.
+// The result is that of a check.
 func (h *Handle) Probe() error { return h.player.judge.probeQuietSystem() }
 
 // JudgeAvailability checks the availability in the run so far, and reports a violation. It is for a check

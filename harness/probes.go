@@ -387,10 +387,13 @@ func (j *judge) probeQuietSystem() error {
 		return Inapplicable("only the history is checked")
 	}
 	pending := j.checkSoFar().Pending
-	if j.hasReported {
+	switch {
+	case j.hasReported:
 		return ErrViolated
-	} else if j.verdict.violated() || cl.activeProcs > 0 {
-		return Inapplicable("the run has failed, or its clients have not stopped")
+	case j.verdict.violated():
+		return Inapplicable("the run has already failed")
+	case cl.activeProcs > 0:
+		return errors.New("the earlier clients have not stopped")
 	}
 	var since world.Time
 	if cl.probeGeneration > 0 {
@@ -398,7 +401,7 @@ func (j *judge) probeQuietSystem() error {
 	}
 	pr := cl.newProbing(j.declared().Promise.Limit, since, nil /* faulty */)
 	for _, t := range j.record.traffic {
-		if !t.Load.HasFixedKeys() { // the final reads have covered those
+		if cl.probeGeneration > 0 || !t.Load.HasFixedKeys() { // the final reads have just covered fixed keys
 			pr.cover(t, cl.probeKeys(t, regionsOf(j.env.target)))
 		}
 	}

@@ -207,7 +207,7 @@ func checksSections(s stringSource) []checksSection {
 		{"objects", guarantee, s.collect(namedAndBreaks, "checker/objects")},
 		{"watches", guarantee, s.collect(calls("report"), "checker/objects")},
 		{"revisions", means, revisionAnomalies(s)},
-		{"runs", guarantee, s.collect(properties, "harness", "workloads")},
+		{"runs", guarantee, s.collect(properties, "checker/availability", "harness", "workloads")},
 		{"views", guarantee, s.collect(properties, "harness/process/...")},
 		{"etcd", guarantee, s.collect(properties, "harness/adapters/etcd")},
 		{"nats", guarantee, s.collect(properties, "harness/adapters/nats")},

@@ -112,7 +112,7 @@ func Size(s *harness.Summary) string {
 		duration = min(duration, s.Config.CutAt.Sub(s.Times.FaultsStart))
 	}
 	text := fmt.Sprintf("%s of %s and %s in %v", nemesis.Plural(s.Ops.All(), "operation"),
-		nemesis.Plural(clientsOf(s.Config), "client"), nemesis.Plural(s.Attempted(), "fault"),
+		nemesis.Plural(clientsOf(s), "client"), nemesis.Plural(s.Attempted(), "fault"),
 		duration.Round(time.Millisecond))
 	if load, _ := workloads.ByName(s.Workload); !load.HasClients() {
 		text = nemesis.Plural(s.Attempted(), "fault")
@@ -127,8 +127,10 @@ func Size(s *harness.Summary) string {
 	return text
 }
 
-// clientsOf returns the number of clients that make calls.
-func clientsOf(c harness.Config) int {
+// clientsOf returns the number of clients that make calls. Those that only send probes and final reads
+// count only if there are no others.
+func clientsOf(s *harness.Summary) int {
+	c := s.Config
 	if c.Script == nil {
 		return c.Clients
 	}
@@ -137,7 +139,11 @@ func clientsOf(c harness.Config) int {
 		index    int
 	}
 	active := map[client]bool{}
-	for _, l := range c.Script.Lines {
+	lines := c.Script.Lines
+	if len(lines) == 0 && s.Script != nil {
+		lines = s.Script.Lines
+	}
+	for _, l := range lines {
 		active[client{workload: l.Workload, index: l.Client}] = true
 	}
 	return len(active)

@@ -22,7 +22,7 @@ const (
 	// its role with such a disk, so requests must still have time to succeed.
 	syncsPerRequest = 16
 	// simulatedPartialHealings is the mean number of steps in a simulated run. A run in real time has one.
-	simulatedPartialHealings = 0.5
+	simulatedPartialHealings = 0.4
 	// degradedOperations is the number of generated operations while a store is down.
 	degradedOperations = 24
 )
