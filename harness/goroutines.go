@@ -73,8 +73,9 @@ func GroupWaiting(dumps []GoroutineDump) (groups []report.WaitingGroup) {
 	return groups
 }
 
-// parseGoroutines returns a group for each goroutine that is blocked in the server's own code. age is the
-// longest wait of any goroutine, which stands for the age of the process.
+// parseGoroutines returns a group for each goroutine that is blocked in the server's own code, or is stuck
+// in a library, such as that of Raft. age is the longest wait of any goroutine, which stands for the age of
+// the process.
 func parseGoroutines(dump GoroutineDump) (all []report.WaitingGroup, age time.Duration) {
 	for goroutine := range strings.SplitSeq(dump.Text, "\n\n") {
 		header := goroutineHeader.FindStringSubmatch(goroutine)
@@ -85,11 +86,26 @@ func parseGoroutines(dump GoroutineDump) (all []report.WaitingGroup, age time.Du
 		g := report.WaitingGroup{Reason: header[1], Longest: time.Duration(milliseconds) * time.Millisecond}
 		g.Stuck = g.Longest >= briefWait && briefReasons.MatchString(g.Reason)
 		age = max(age, g.Longest)
-		if g.Frames = ownFrames(goroutine, dump.Main); len(g.Frames) > 0 {
+		if g.Frames = ownFrames(goroutine, dump.Main); len(g.Frames) == 0 && g.Stuck {
+			g.Frames = libraryFrames(goroutine)
+		}
+		if len(g.Frames) > 0 {
 			all = append(all, g)
 		}
 	}
 	return all, age
+}
+
+// libraryFrames returns the frames of a stack from the innermost one of a module with a domain, which
+// excludes the standard library.
+func libraryFrames(stack string) []report.Frame {
+	frames := parseFrames(stack)
+	for i, f := range frames {
+		if domain, _, _ := strings.Cut(f.pkg, "/"); strings.Contains(domain, ".") {
+			return xslices.Map(frames[i:], func(f stackFrame) report.Frame { return f.Frame })
+		}
+	}
+	return nil
 }
 
 // ownFrames returns the frames of a stack from the innermost one that belongs to the same project as the
