@@ -171,7 +171,7 @@ func (dg *diagnoser) diagnose() diagnosis {
 	// by.
 	rules := []func(*Op) diagnosis{
 		dg.matchUnwrittenValue, dg.matchMissedWrite, dg.matchLogRegression, dg.matchLostUpdate, dg.matchWrongRefusal,
-		dg.matchMissingInLog, dg.matchOutdatedRead, dg.matchUnorderedStates,
+		dg.matchMissingInLog, dg.matchOutdatedRead, dg.matchUnorderedStates, dg.matchBlindRefusal,
 	}
 	switch {
 	case dg.Check == ScanForm:
@@ -275,6 +275,19 @@ func (dg *diagnoser) matchLostUpdate(o *Op) diagnosis {
 // matchWrongRefusal matches a conditional write that observed its expected value and did not swap.
 func (dg *diagnoser) matchWrongRefusal(o *Op) diagnosis {
 	if !o.Refused() || o.ReadUnknown || dg.observedContent(o) != o.expectedContent() {
+		return diagnosis{}
+	}
+	return diagnosis{anomaly: anomaly.WrongRefusal, guarantee: atomicCompare, wrong: o}
+}
+
+// matchBlindRefusal matches a refusal without the current value, if it is the only one of the
+// counterexample and the other operations are linearizable. In each of their orders, its condition held.
+func (dg *diagnoser) matchBlindRefusal(o *Op) diagnosis {
+	others := xslices.Filter(dg.Ops, func(other Op) bool { return !other.ReadUnknown })
+	if !dg.shrunk || !o.ReadUnknown || len(others) != len(dg.Ops)-1 {
+		return diagnosis{}
+	}
+	if len(others) > 0 && Check(&History{Ops: others}, Options{Repeats: true}).Verdict != OK {
 		return diagnosis{}
 	}
 	return diagnosis{anomaly: anomaly.WrongRefusal, guarantee: atomicCompare, wrong: o}

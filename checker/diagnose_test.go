@@ -447,3 +447,25 @@ func TestPersists(t *testing.T) {
 		require.Equal(t, want, v.Persists)
 	}
 }
+
+// TestBlindRefusalIsNamed checks the diagnosis of refusals that do not return the current value.
+func TestBlindRefusalIsNamed(t *testing.T) {
+	t.Parallel()
+	refusal := func(expect string) Op { return Op{Kind: CAS, Expect: &expect, Value: "9" + expect, ReadUnknown: true} }
+	for name, c := range map[string]struct {
+		ops  []Op
+		want string
+	}{
+		"after a put": {[]Op{opAt(1, 0, put("1")), opAt(9, 2, refusal("1"))}, anomaly.WrongRefusal},
+		"absent key":  {[]Op{opAt(9, 2, Op{Kind: CAS, Value: "9", ReadUnknown: true})}, anomaly.WrongRefusal},
+		"either of two": {
+			[]Op{opAt(1, 0, put("1")), opAt(2, 0, put("2")), opAt(8, 2, refusal("1")), opAt(9, 4, refusal("2"))},
+			anomaly.Contradiction,
+		},
+	} {
+		for i := range c.ops {
+			c.ops[i].ID = i + 1
+		}
+		require.Equal(t, c.want, Check(&History{Ops: c.ops}, Options{}).Violations[0].Anomaly, name)
+	}
+}

@@ -72,7 +72,7 @@ func NewUnwrittenValue(wrong *Op, value string, write *Op) *Violation {
 func (v *Violation) Named(name string) *Violation {
 	v.Anomaly = name
 	v.Headline = Capitalize(name) + ": " + v.Message
-	if name == anomaly.AbortedRead {
+	if name == anomaly.AbortedRead || name == anomaly.DuplicateWrite || name == anomaly.Overcount {
 		v.Guarantee = atMostOnce
 	}
 	return v
@@ -185,6 +185,9 @@ func (dg *diagnoser) formatMessage(d diagnosis, detailed bool) string {
 		reason = fmt.Sprintf("before %s was invoked at %s", d.other.label(), Clock(d.other.Invoke))
 	case anomaly.WrongRefusal:
 		reason = "but that is the expected value, so the swap should have succeeded"
+		if d.wrong.ReadUnknown {
+			reason = "but the other responses show that the key held the expected value"
+		}
 	case anomaly.LostUpdate:
 		reason = fmt.Sprintf("and %s: both replaced %s, which was written once",
 			describe(d.other), dg.formatContent(dg.observedContent(d.wrong)))

@@ -250,6 +250,8 @@ var expectations = map[string]string{
 	anomaly.LostOrStale:    "The read reflects the acknowledged write.",
 	anomaly.LostUpdate:     "At most one of the conditional writes succeeds.",
 	anomaly.AbortedRead:    "The request that failed has no effect, so no read returns its value.",
+	anomaly.DuplicateWrite: "The write takes effect at most once.",
+	anomaly.Overcount:      "Each increment counts at most once, and not at all if it has failed.",
 	anomaly.Resurrected:    "The deleted value is never returned again.",
 	anomaly.FromNowhere:    "The read returns a value that was written to its key.",
 	anomaly.FromFuture:     "The read returns a value whose write had been sent.",

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"ordeal/checker"
+	"ordeal/checker/anomaly"
 	"ordeal/internal/xslices"
 )
 
@@ -61,7 +62,7 @@ func (c *chain) check() *violation {
 			}
 			if seen[e] {
 				v := checker.NewViolation(r, c.writers(e), " contains %q twice, although it was written once", e)
-				return c.confirm(v, e)
+				return c.confirm(v.Named(anomaly.DuplicateWrite), e)
 			}
 			seen[e] = true
 		}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"ordeal/checker"
+	"ordeal/checker/anomaly"
 	"ordeal/internal/xslices"
 )
 
@@ -64,11 +65,6 @@ func checkCounter(k *keyHistory) *violation {
 	if slices.ContainsFunc(begun, func(o *checker.Op) bool { return uint64(parseValidatedInt(o.Value)) > incrementMax }) {
 		return k.searchCollection(m)
 	}
-	outOfBounds := func(o *checker.Op, increments []*checker.Op, format string, facts ...any) *violation {
-		v := checker.NewViolation(o, increments, format, facts...)
-		ops := append(slices.Clone(increments), o)
-		return m.confirm(k, v, ops)
-	}
 
 	acknowledged := completed(begun)
 	// upper[i] is the sum of the first i increments by invocation, and lower[i] the sum of the
@@ -83,11 +79,13 @@ func checkCounter(k *keyHistory) *violation {
 		switch {
 		case !valid: // the search reports the value
 		case n < lower[done]:
-			return outOfBounds(o, acknowledged[:done],
+			v := checker.NewViolation(o, acknowledged[:done],
 				", although increments totaling %d had been acknowledged before %s", lower[done], o.Invoke)
+			return m.confirm(k, v, append(slices.Clone(acknowledged[:done]), o))
 		case n > upper[tried]:
-			return outOfBounds(o, begun[:tried], ", although the increments invoked by %s total only %d",
+			v := checker.NewViolation(o, begun[:tried], ", although the increments invoked by %s total only %d",
 				o.Return, upper[tried])
+			return m.confirm(k, v.Named(anomaly.Overcount), append(slices.Clone(begun[:tried]), o))
 		}
 	}
 	return k.searchCollection(m)

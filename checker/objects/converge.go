@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"ordeal/checker"
+	"ordeal/checker/anomaly"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -84,7 +85,7 @@ func (k *keyHistory) checkElementOrigins() *violation {
 			case from == nil || from.added > o.Return:
 				return k.unwritten(o, element)
 			case from.reader == o:
-				return checker.NewViolation(o, nil, ": a set cannot hold %q twice", element).Named("duplicate write")
+				return checker.NewViolation(o, nil, ": a set cannot hold %q twice", element).Named(anomaly.DuplicateWrite)
 			}
 			from.reader = o
 		}

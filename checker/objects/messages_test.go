@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/checker/anomaly"
 	"ordeal/world"
 )
 
@@ -142,6 +143,34 @@ func TestViolationMessages(t *testing.T) {
 		require.Contains(t, r.Violations[0].Message, c.words)
 		require.Equal(t, c.wrong, r.Violations[0].Wrong, r.Violations[0].Message)
 		require.Len(t, r.Violations[0].Ops, c.shown, r.Violations[0].Message)
+	}
+}
+
+func TestRepeatedWritesAreNamed(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		object string
+		write  checker.OpKind
+		items  []string
+		count  string
+		// want is "" if the history is valid.
+		want string
+	}{
+		{object: "append", write: checker.Append, items: []string{"1"}},
+		{object: "append", write: checker.Append, items: []string{"1", "1"}, want: anomaly.DuplicateWrite},
+		{object: "counter", write: checker.Increment, count: "1"},
+		{object: "counter", write: checker.Increment, count: "2", want: anomaly.Overcount},
+	} {
+		read := op(1, checker.Get, "", 3, 4)
+		read.ID, read.Found, read.Read, read.Items = 1, true, c.count, c.items
+		h := &checker.History{Ops: []checker.Op{op(0, c.write, "1", 1, 2), read}}
+		r, err := ByName(c.object).Check(h, "", checker.Options{})
+		require.NoError(t, err)
+		if c.want == "" {
+			require.Equal(t, checker.OK, r.Verdict)
+		} else {
+			require.Equal(t, c.want, r.Violations[0].Anomaly)
+		}
 	}
 }
 

@@ -94,7 +94,7 @@ func natsOutages() []ruleCase {
 
 func natsLosses() []ruleCase {
 	aborted := failure(anomaly.AbortedRead, "c1's cas failed").refused("nats: wrong last sequence: 7")
-	excess := failure(anomaly.Contradiction, `c2 read "2", although the increments invoked by 1 s total only 1`)
+	excess := failure(anomaly.Overcount, `c2 read "2", although the increments invoked by 1 s total only 1`)
 	excess.Workload = "counter"
 	limits := divergence("contents of limits stream GEN1", "messages")
 	interest := divergence("contents of interest stream GEN1", "first_seq")

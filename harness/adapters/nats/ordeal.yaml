@@ -126,9 +126,8 @@ known:
   - name: a refused write takes effect
     link: findings/nats-refused-write-takes-effect.sh
     versions: *tested
-    check: contradictory responses
+    check: overcount
     workload: counter
-    message: increments invoked by .* total only
     log: *deposed
   - name: a restart corrupts a compressed stream
     link: findings/nats-compressed-stream-is-corrupted-by-a-restart.sh
