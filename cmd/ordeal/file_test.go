@@ -108,30 +108,14 @@ func TestFile(t *testing.T) {
 	require.Contains(t, stderr, "only one read mode")
 }
 
-// TestRepeatedWriteFails checks that an append or an increment in the file is used by default, and
-// reveals a server that applies it twice.
+// TestRepeatedWriteFails checks that an append or an increment in the file is used even by a single
+// seed, and reveals a server that applies it twice.
 func TestRepeatedWriteFails(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
-	const updates = `
-		if r.Method == "POST" {
-			old, _ := os.ReadFile("key-" + r.URL.Path[1:])
-			n, _ := strconv.Atoi(string(old))
-			times, _ := strconv.Atoi(os.Args[2])
-			if len(value) == 0 {
-				value = []byte(strconv.Itoa(n + times))
-			} else {
-				value = append(old, bytes.Repeat(value, times)...)
-			}
-		}
-	`
-	dir := writeTinyServer(t,
-		`"io";`, `"bytes"; "io"; "strconv";`,
-		"defer mu.Unlock()", "defer mu.Unlock()"+updates,
-		"delete: {", "append: {path: /$KEY, body: $VALUE}, increment: {path: /$KEY}, delete: {")
-	for times, verdict := range map[string]string{"1": "OK", "2": "FAIL"} {
-		_, stdout, stderr := ordeal(t, dir, "test", "-args="+times, "-v", "-net=plain", "-no-disk", "-check=false",
-			"-nemesis=none", "-shrink=0", "-duration=400ms", "-rate=100", "-clients=2", "-readers=-1")
+	for defect, verdict := range map[string]string{"none": "OK", "repeats": "FAIL"} {
+		_, stdout, stderr := ordeal(t, paxoskvDir, "test", "-set=defect="+defect, "-v", "-check=false",
+			"-nemesis=none", "-shrink=0", "-duration=1s", "-out="+t.TempDir())
 		require.Contains(t, stdout+stderr, "register seed 1: OK")
 		require.Contains(t, stdout+stderr, "append seed 1: "+verdict)
 		require.Contains(t, stdout+stderr, "counter seed 1: "+verdict)

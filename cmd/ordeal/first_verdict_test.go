@@ -115,14 +115,6 @@ func requireCutKeepsHistory(t *testing.T, dir, runDir string) {
 	}
 }
 
-func TestViolationWithoutFaultComesFirst(t *testing.T) {
-	t.Parallel()
-	dir := writeTinyServer(t, "nodes: 1", "nodes: 2") // they do not replicate
-	code, stdout, stderr := ordeal(t, dir, "test", "-shrink=0")
-	require.Equal(t, cli.ExitFail, code, stdout+stderr)
-	require.Contains(t, stdout, "this failure needs no fault")
-}
-
 func TestErrorOfClientKeepsSimulatedTime(t *testing.T) {
 	t.Parallel()
 	follower := `err != nil || os.Args[1] != "10.0.0.1:8080" {`
