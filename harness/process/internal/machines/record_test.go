@@ -45,6 +45,7 @@ type observedProgram struct {
 }
 
 func (b *observedBackend) Start(*exec.Cmd) (backend.Program, error) {
+	b.paused.Store(false) // a signal may have raced with the exit of the previous program
 	b.running.Store(true)
 	life, end := context.WithCancel(context.Background())
 	return observedProgram{b, life, end}, nil
@@ -115,10 +116,11 @@ func trueState(s *Cluster, net *observedNetwork) nemesistest.Sample {
 		n, b := world.NodeID(m.ID), m.backend.(*observedBackend)
 		sample.Observe(world.NodeDown, n, 0, !b.running.Load())
 		sample.Observe(world.DiskImpaired, n, 0, b.disk.Load() != world.DiskFault{})
-		if b.paused.Load() && !m.paused.Load() {
+		isStopped := b.running.Load() && b.paused.Load()
+		if isStopped && !m.paused.Load() {
 			sample.Observe(world.NodeDisturbed, n, 0, true) // it is throttled
 		} else {
-			sample.Observe(world.NodePaused, n, 0, b.paused.Load())
+			sample.Observe(world.NodePaused, n, 0, isStopped)
 		}
 		for _, peer := range s.nodes {
 			cut, _ := net.cut.Load([2]int{m.ID, peer.ID})
