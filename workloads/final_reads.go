@@ -21,13 +21,18 @@ const (
 	finalSkipPercent = 38
 )
 
+// The clients together may exceed a system's rate limit, so that some of them never get a turn. One that
+// has failed for finalYieldAfter therefore waits until no other has succeeded for finalIntervalMax.
+const finalYieldAfter = 2 * time.Second
+
 // FinalProgress has an entry for each key that [FinalReads] has begun to read, which is true once
 // the read has succeeded.
 type FinalProgress map[string]bool
 
 // FinalReads reads keys one by one, retrying each until it succeeds, and gives up if none has for
-// Knobs.FinalWithin. It returns the keys that it could not read, and updates progress meanwhile, which must
-// not be nil. Call it at the end of a run after all faults have healed.
+// Knobs.FinalWithin, not counting the time for which it has yielded to other clients. It returns the
+// keys that it could not read, and updates progress meanwhile, which must not be nil. Call it at the
+// end of a run after all faults have healed.
 func FinalReads(c *Ctx, keys []string, progress FinalProgress) (unread []string) {
 	start := c.Proc.Now()
 	patience := c.Knobs.withDefaults().FinalWithin
@@ -44,6 +49,7 @@ func FinalReads(c *Ctx, keys []string, progress FinalProgress) (unread []string)
 			progress[key] = true
 			keys = keys[1:]
 			lastSuccess = c.Proc.Now()
+			c.Keys.lastFinalRead = lastSuccess
 			continue
 		}
 		if c.Proc.Now().Sub(lastSuccess) >= patience {
@@ -53,10 +59,23 @@ func FinalReads(c *Ctx, keys []string, progress FinalProgress) (unread []string)
 		if c.Proc.Now().Sub(began) < interval {
 			c.Proc.Sleep(interval)
 		}
+		if began.Sub(lastSuccess) >= finalYieldAfter {
+			lastSuccess = lastSuccess.Add(c.yieldToFinalReads())
+		}
 		if began.Sub(start) > finalPatience {
 			skipped := 1 + (len(keys)-1)*finalSkipPercent/100
 			keys = slices.Concat(keys[skipped:], keys[:skipped])
 		}
 	}
 	return nil
+}
+
+// yieldToFinalReads waits while the final reads of other clients succeed, and returns for how long. The
+// number of their keys bounds that time.
+func (c *Ctx) yieldToFinalReads() time.Duration {
+	began := c.Proc.Now()
+	for c.Proc.Now().Sub(c.Keys.lastFinalRead) < finalIntervalMax {
+		c.Proc.Sleep(finalIntervalMax)
+	}
+	return c.Proc.Now().Sub(began)
 }

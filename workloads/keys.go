@@ -87,6 +87,8 @@ type KeySet struct {
 	largeBytes int64
 	// probeValues counts the values that probes have written.
 	probeValues int
+	// lastFinalRead is when a final read of any client has last succeeded, or 0.
+	lastFinalRead world.Time
 	// batches counts the atomicity checks of groups.
 	batches uint64
 	// partialReads counts the multi-key reads that were served in parts.
