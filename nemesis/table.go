@@ -104,6 +104,14 @@ type row struct {
 	tallies []tally
 }
 
+// hasStoppedNode reports whether the fault has taken any node down so far.
+func (w *row) hasStoppedNode() (stopped bool) {
+	w.table.locked(func() {
+		stopped = slices.ContainsFunc(w.impairments, func(i *world.Impairment) bool { return i.Kind == world.NodeDown })
+	})
+	return stopped
+}
+
 // notEnded is the end of an impairment that lasts.
 const notEnded = -1
 
