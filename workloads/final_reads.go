@@ -12,7 +12,7 @@ const (
 	finalIntervalMax    = time.Second
 )
 
-// After finalPatience, a client no longer waits for one key, but tries others in between. A failed
+// Once one key has failed for finalPatience, a client tries other keys after each failure. A failed
 // run then shows which keys are unreadable, instead of only the first. Neighboring keys tend to
 // fail together, so the client skips finalSkipPercent of the remaining ones. That is the golden
 // section, which spreads the attempts evenly.
@@ -34,13 +34,12 @@ type FinalProgress map[string]bool
 // keys that it could not read, and updates progress meanwhile, which must not be nil. Call it at the
 // end of a run after all faults have healed.
 func FinalReads(c *Ctx, keys []string, progress FinalProgress) (unread []string) {
-	start := c.Proc.Now()
 	patience := c.Knobs.withDefaults().FinalWithin
 	final := c.Final
 	if final == nil {
 		final = func(c *Ctx, key string) bool { return c.get(key).known }
 	}
-	lastSuccess := start
+	lastSuccess, skips := c.Proc.Now(), false
 	for len(keys) > 0 {
 		began := c.Proc.Now()
 		key := keys[0]
@@ -62,7 +61,7 @@ func FinalReads(c *Ctx, keys []string, progress FinalProgress) (unread []string)
 		if began.Sub(lastSuccess) >= finalYieldAfter {
 			lastSuccess = lastSuccess.Add(c.yieldToFinalReads())
 		}
-		if began.Sub(start) > finalPatience {
+		if skips = skips || began.Sub(lastSuccess) > finalPatience; skips {
 			skipped := 1 + (len(keys)-1)*finalSkipPercent/100
 			keys = slices.Concat(keys[skipped:], keys[:skipped])
 		}

@@ -44,3 +44,23 @@ func TestFinalReadsShareARateLimit(t *testing.T) {
 	require.True(t, sw.RunWhile(func() bool { return reading > 0 }, sw.Now().Add(time.Hour)))
 	require.Equal(t, []string{"broken"}, unread)
 }
+
+func TestFinalReadsRepeatARefusedKey(t *testing.T) {
+	t.Parallel()
+	sw := sim.New(sim.Config{Seed: 1, Net: sim.DefaultNet()})
+	defer sw.Close()
+	var asked string
+	read := func(c *workloads.Ctx, key string) bool {
+		c.Proc.Sleep(time.Second)
+		asked += key
+		return len(asked)%2 == 0
+	}
+	reading := true
+	startCluster(t, sw, nil).Go(0, func(p world.Proc, _ workloads.KV) {
+		c := &workloads.Ctx{Proc: p, Keys: workloads.NewKeySet(), Final: read}
+		workloads.FinalReads(c, []string{"a", "b", "c", "d", "e", "f"}, workloads.FinalProgress{})
+		reading = false
+	})
+	require.True(t, sw.RunWhile(func() bool { return reading }, sw.Now().Add(time.Hour)))
+	require.Equal(t, "aabbccddeeff", asked)
+}
