@@ -210,11 +210,7 @@ func describeExit(node, status string, output, recent []string) (in incident, cr
 	stack := panicLines(output)
 	mayHavePanicked := crashed || status == goPanicStatus || status == rustPanicStatus
 	if stack != nil && mayHavePanicked {
-		in.Stack = filePattern.ReplaceAllString(strings.Join(stack, "\n"), "\t$0") + "\n"
-		in.Check = cmp.Or(harness.PanicSite(in.Stack), known.KindPanic+": "+serverlog.PlainWords(stack[0]))
-		message := strings.TrimPrefix(stack[0], "panic: ")
-		in.Headline = fmt.Sprintf("Panic on %s: %s", node, phrase.Clip(message, violations.HeadlineMax))
-		return in, true
+		return describePanic(node, stack), true
 	}
 
 	line := serverlog.LikelyCause(serverlog.WithoutUsage(recent))
@@ -227,6 +223,15 @@ func describeExit(node, status string, output, recent []string) (in incident, cr
 	in.Headline = fmt.Sprintf("Unexpected exit of %s with %s%s", node, status, quote)
 	in.Stack = "last output:\n" + strings.Join(serverlog.LastN(output, stackLinesMax), "\n") + "\n"
 	return in, crashed
+}
+
+// describePanic returns the incident for the lines of a panic, the first of which has its message.
+func describePanic(node string, stack []string) (in incident) {
+	in.Stack = filePattern.ReplaceAllString(strings.Join(stack, "\n"), "\t$0") + "\n"
+	in.Check = cmp.Or(harness.PanicSite(in.Stack), known.KindPanic+": "+serverlog.PlainWords(stack[0]))
+	message := strings.TrimPrefix(stack[0], "panic: ")
+	in.Headline = fmt.Sprintf("Panic on %s: %s", node, phrase.Clip(message, violations.HeadlineMax))
+	return in
 }
 
 // panicLines returns the last panic in a process's output with the stack of the first goroutine, or
@@ -263,7 +268,7 @@ const recentFaultElections = 2
 // Incidents implements harness.Supervised.
 func (v *Supervisor) Incidents(faults []world.FaultRecord) (found []checker.Violation, explained map[string]int) {
 	explained = map[string]int{}
-	for _, in := range v.incidentsOfNodes(faults) {
+	for _, in := range slices.Concat(v.incidentsOfNodes(faults), v.handlerPanics(faults)) {
 		if in.cause == "" {
 			found = append(found, in.Violation)
 		} else {
