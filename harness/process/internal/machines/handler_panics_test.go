@@ -23,7 +23,8 @@ func logOfPanic(t *testing.T, value any) (lines []nodelog.Line) {
 	_, err := server.Client().Get(server.URL)
 	require.Error(t, err)
 	server.Close()
-	for line := range strings.Lines(output.String() + "later output") {
+	text := strings.ReplaceAll(output.String(), "ordeal/harness", "example.com") // the harness is never blamed
+	for line := range strings.Lines(text + "later output") {
 		lines = append(lines, nodelog.Line{Text: strings.TrimSpace(line)})
 	}
 	return lines
