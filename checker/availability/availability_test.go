@@ -315,6 +315,13 @@ func TestPending(t *testing.T) {
 	require.InDelta(t, 5, result.Longest.Length().Seconds(), 0.2)
 }
 
+func TestWritesThatNeverSucceededArePendingForOneLimit(t *testing.T) {
+	t.Parallel()
+	r := recordOf(func(c call) bool { return c.kind == checker.Put })
+	require.Empty(t, Check(r, testPromise).Pending)
+	require.NotEmpty(t, Check(r, Promise{Limit: 2 * time.Minute}).Pending)
+}
+
 func TestSignsOfOutagesWithoutALimit(t *testing.T) {
 	t.Parallel()
 	for want, fails := range map[string]func(call) bool{

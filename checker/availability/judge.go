@@ -230,7 +230,7 @@ func (j *judge) addPending(st *streak) {
 	if r == nil || (st.key == nil && !st.isTrickle) {
 		return
 	}
-	if !st.isPromised() && (st.isTrickle || !j.isUnanswered(r)) {
+	if !st.isPromised() && (st.isTrickle || !(j.isUnanswered(r) || j.mayBeWarmingUp(st))) {
 		return
 	}
 	if j.dutyOf(st, checker.Never).excuseAt(checker.Never) != "" {
@@ -250,6 +250,16 @@ func (j *judge) addPending(st *streak) {
 		Trickle:  st.isTrickle,
 		Failures: xslices.Count(st.requests, func(r *request) bool { return !r.succeeded }),
 	})
+}
+
+// mayBeWarmingUp reports whether it is too early to conclude that the system never serves the writes of
+// a streak. A new cluster may serve reads first.
+func (j *judge) mayBeWarmingUp(st *streak) bool {
+	if r := st.last(); st.hasSucceeded || st.node != 0 || !r.stores() || r.mayConflict() {
+		return false
+	}
+	firstFailure := st.service.open[0].requests[0] // without a success, no streak has ended
+	return j.record.End.Sub(firstFailure.invoked) <= j.promise.Limit
 }
 
 // countSuccess counts a successful request for the period that includes it, if one does.
