@@ -142,6 +142,14 @@ func (c layerCheck) run(ctx context.Context) error {
 // suspectLayers repeats a failed check without the layers. It returns nil if the runs can do without those
 // that matter, or if the driver has a failure to report.
 func (c layerCheck) suspectLayers(ctx context.Context, failure *checkFailure) error {
+	// Real time has pauses too, so only this attempt shows whether they make a node exit.
+	if pauses := []layer{pausesLayer}; failure.crashed && pausesLayer.inUse(c.command) {
+		_, restore := c.remove(pauses)
+		if c.attemptWithout(ctx, pauses, failure) == nil {
+			return c.continueWithout(pauses)
+		}
+		restore()
+	}
 	wasSimulated := c.simulated
 	removed, restore := c.remove(append([]layer{simulationLayer}, realTimeLayers...))
 	var err error = failure
@@ -176,7 +184,7 @@ func (c layerCheck) suspectLayers(ctx context.Context, failure *checkFailure) er
 // removeFewest removes as few as possible of the layers without which the check has just passed.
 func (c layerCheck) removeFewest(ctx context.Context, sufficient []layer, failure *checkFailure) error {
 	var candidates [][]layer
-	if pausesLayer.inUse(c.command) {
+	if !failure.crashed && pausesLayer.inUse(c.command) { // suspectLayers tries this after an exit
 		candidates = append(candidates, []layer{pausesLayer})
 	}
 	for i, l := range sufficient {
