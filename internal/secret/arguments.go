@@ -17,6 +17,8 @@ var (
 	// quantity matches a number with an optional unit, an IP address, or the name of a node.
 	quantity = regexp.MustCompile(
 		`(?i)^((-?\d{1,11}(\.\d+)?([nuµm]?s|h|%|[kmgt]?i?b?))|(\d+[hms]){2,3}|(\d+\.){3}\d+(:\d+)?|n\d{1,2})$`)
+	// version matches the version of a program.
+	version = regexp.MustCompile(`^v?\d{1,4}(\.\d{1,4}){1,2}$`)
 )
 
 // Fields splits arguments at white space, except within references.
@@ -25,8 +27,10 @@ func Fields(text string) []string { return argumentPattern.FindAllString(text, -
 // Items is like Fields, but also splits at commas.
 func Items(text string) []string { return itemPattern.FindAllString(text, -1) }
 
-// isPlain reports whether a value is a quantity or a switch.
-func isPlain(value string) bool { return quantity.MatchString(value) || switchValue.MatchString(value) }
+// isPlain reports whether a value is a quantity, a version or a switch.
+func isPlain(value string) bool {
+	return quantity.MatchString(value) || version.MatchString(value) || switchValue.MatchString(value)
+}
 
 // Withhold returns arguments with Hidden in place of their values. It keeps only the names of flags,
 // switches such as "true", quantities that are not named like credentials, and values that consist of
