@@ -49,7 +49,7 @@ func TestUnavailableRegionIsNamed(t *testing.T) {
 	require.NoError(t, err)
 
 	require.Equal(t, availability.Majority.Title, s.Kind, s.Reasons)
-	require.Contains(t, s.Headline, fmt.Sprint("in ", phrase.Region(lost.ID), ", no put of "))
+	require.Contains(t, s.Headline, fmt.Sprint("in ", phrase.Region(lost.ID), ", no get of "))
 	require.Regexp(t, `succeeded for [\d.]+s`, s.Headline)
 	require.Contains(t, s.Focus.Failed.Regions, lost.ID)
 }

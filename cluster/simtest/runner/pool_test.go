@@ -20,6 +20,7 @@ import (
 	"ordeal/harness/known"
 	"ordeal/pd"
 	"ordeal/world"
+	"ordeal/world/sim"
 )
 
 func TestMain(m *testing.M) {
@@ -54,7 +55,7 @@ func fakeRun(c harness.Config) (*harness.Summary, error) {
 		fmt.Fprintln(os.Stderr, "printed before")
 		panic("the harness broke")
 	case seedStorePanic:
-		new(pd.Member).Step(0, nil, &world.Effects{})
+		new(sim.World).Execute(1, func() { new(pd.Member).Step(0, nil, &world.Effects{}) })
 	case seedExit:
 		os.Exit(7)
 	case seedError:
