@@ -246,7 +246,7 @@ var (
 	errIgnoresDeadline = harness.Permanent(
 		fmt.Errorf("a call did not return within %v after the deadline of its context", deadlineGrace))
 	// errServer ends the check without blaming the setup. The verdict is left to the checkers and the runs.
-	errServer = harness.Permanent(errors.New("the server misbehaves"))
+	errServer = harness.Permanent(errors.New("the server has not served the check"))
 )
 
 // callWithin is like wait.WithTimeout, but abandons f and returns errIgnoresDeadline if f is late.
