@@ -287,7 +287,7 @@ func (s *successes) checkEnough() error {
 		return err
 	}
 
-	if untested := s.untestedKeys(); len(untested) > 0 && len(untested)*untestedKeysOdds >= len(s.keys) {
+	if untested := s.untestedKeys(); s.areTooMany(untested) {
 		return s.untestedKeysError(untested)
 	}
 	for _, k := range s.kinds {
@@ -321,6 +321,12 @@ func (s *successes) untestedKeys() []*keyTallies {
 	})
 }
 
+// areTooMany reports whether untested keys make the result unexercised. In a history with only a few
+// failures, those may have met one key by chance.
+func (s *successes) areTooMany(untested []*keyTallies) bool {
+	return len(untested) > 0 && len(untested)*untestedKeysOdds >= len(s.keys) && len(s.all.errs) >= attemptsMin
+}
+
 // untestedKeysError describes some untested keys.
 func (s *successes) untestedKeysError(untested []*keyTallies) error {
 	return fmt.Errorf("all reads or all writes failed on %d of %d keys, such as %q",
@@ -332,7 +338,7 @@ func (s *successes) warnings() (warnings []string) {
 	if failed, total := len(s.all.errs), s.all.total(); 2*failed > total {
 		warnings = append(warnings, fmt.Sprintf("%s: %d of %d%s", MostFailed, failed, total, s.all.describeErrors(",")))
 	}
-	if untested := s.untestedKeys(); len(untested) > 0 && len(untested)*untestedKeysOdds < len(s.keys) {
+	if untested := s.untestedKeys(); len(untested) > 0 && !s.areTooMany(untested) {
 		warnings = append(warnings, s.untestedKeysError(untested).Error())
 	}
 	return warnings
