@@ -4,6 +4,7 @@ import (
 	"log"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -23,7 +24,8 @@ func logOfPanic(t *testing.T, value any) (lines []nodelog.Line) {
 	_, err := server.Client().Get(server.URL)
 	require.Error(t, err)
 	server.Close()
-	text := strings.ReplaceAll(output.String(), "ordeal/harness", "example.com") // the harness is never blamed
+	// The harness is never blamed, so the handler needs another package.
+	text := strings.ReplaceAll(output.String(), reflect.TypeFor[incident]().PkgPath(), "example.com/server")
 	for line := range strings.Lines(text + "later output") {
 		lines = append(lines, nodelog.Line{Text: strings.TrimSpace(line)})
 	}
