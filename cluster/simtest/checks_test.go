@@ -298,11 +298,16 @@ func TestChecksOfTransactions(t *testing.T) {
 	})
 }
 
-// hideSlowDisks heals all disks at once, so that their nodes act as if they did not notice a slow disk.
+// hideSlowDisks heals each disk after its first delayed sync, so that its node acts as if it did not notice
+// a slow disk.
 func (r saboteur) hideSlowDisks() {
+	delayed := map[world.NodeID]uint64{}
 	r.every(10*time.Millisecond, func(world.Proc) {
 		for _, n := range slices.Concat(r.Cluster.Stores(), r.Cluster.PDs()) {
-			_ = r.World.InjectDiskFault(n, world.DiskFault{})
+			if count := r.World.DiskOperationsAffected(n); count > delayed[n] {
+				delayed[n] = count
+				_ = r.World.InjectDiskFault(n, world.DiskFault{})
+			}
 		}
 	})
 }

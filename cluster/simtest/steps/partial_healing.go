@@ -9,6 +9,7 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/diskhealth"
 	"ordeal/internal/phrase"
+	"ordeal/internal/xrand"
 	"ordeal/nemesis"
 	"ordeal/nemesis/target"
 	"ordeal/world"
@@ -96,16 +97,22 @@ func (r *Set) checkHandover(p world.Proc, m *nemesis.Minority, regions []target.
 }
 
 // checkPDHandover checks that a member of PD with a slow disk does not remain the leader. It requests
-// timestamps, because only a member that writes can know that its disk is slow.
+// timestamps, because a member knows of a slow disk only once a sync has been delayed. The limit begins
+// then. The requests have random intervals, or all writes could fall between the bursts of a fault.
 func (r *Set) checkPDHandover(p world.Proc, m *nemesis.Minority) {
 	r.CountChecks(CheckPDHandover, 1)
 	election := pdElectionTicks * r.Knobs.PD.Tick
 	limit := r.Knobs.Late + (handoverWindows*diskhealth.WindowPeriods+checks.FailoverElections)*election
 	client := r.Cluster.AdminClient(p)
 	began, applied := p.Now(), r.Cluster.PD().Applied()
-	for end := began.Add(limit + state.SettleTimeout); p.Now() < end; p.Sleep(election) {
+	delayedSyncs := r.Cluster.DiskOperationsAffected(m.Nodes[0])
+	rng := r.Step.Rand(0)
+	for end := began.Add(limit + state.SettleTimeout); p.Now() < end; p.Sleep(xrand.Between(rng, 0, 2*election)) {
 		if r.Cluster.PDLeader() != m.Nodes[0] || r.HasViolation() {
 			return
+		}
+		if r.Cluster.DiskOperationsAffected(m.Nodes[0]) == delayedSyncs {
+			began = p.Now()
 		}
 		if led, writes := p.Now().Sub(began), r.Cluster.PD().Applied()-applied; led > limit && writes > pdWritesMax {
 			r.Violate(CheckPDHandover, "PD has kept its leader for %v and %d writes, although only %s",
