@@ -30,6 +30,9 @@ func startServer(t *testing.T, replies map[string]string) fakeserver.Server {
 				args = append(args, lines.Text())
 			}
 			command := strings.ToUpper(args[0])
+			if whole := strings.Join(args, " "); replies[whole] != "" {
+				command = whole // a reply to these very arguments takes precedence
+			}
 			if replies[command] == "" {
 				record(command)
 				return

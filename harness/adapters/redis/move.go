@@ -84,6 +84,14 @@ func (m move) open(ctx context.Context) error {
 	if other := source.migrating[m.slot]; other != "" && !m.source.migratesTo(m.slot, target) {
 		return fmt.Errorf("redis: slot %d is already moving to %s", m.slot, m.source.view.find(other).addr)
 	}
+	// A node ignores all claims to a slot that it imports. After a failover of the source, it
+	// therefore knows no owner, and refuses every request for the slot, including those of MIGRATE.
+	hasOwner := slices.ContainsFunc(m.target.view, func(n member) bool { return n.owns(m.slot) })
+	if !hasOwner {
+		if err := m.target.cluster(ctx, "SETSLOT", m.slot, "NODE", source.id); err != nil {
+			return err
+		}
+	}
 	if err := m.target.cluster(ctx, "SETSLOT", m.slot, "IMPORTING", source.id); err != nil {
 		return err
 	}
