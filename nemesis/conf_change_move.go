@@ -149,6 +149,7 @@ type moveFault struct {
 }
 
 // halfMoved is the impairment between the steps of a move, in which any node may refuse its keys.
+// HealAll completes no move, so it lasts until a later move or the target's own repair has done so.
 var halfMoved = subject{kind: world.NodeDisturbed, node: target.AnyNode, aspect: moveFault{}}
 
 // apply performs the steps in order, and stops at one that keeps failing. The next move then resumes
@@ -158,16 +159,18 @@ func (f moveFault) apply(p world.Proc, t target.Target) (e Evidence, err error) 
 	m, resumed := mover.UnfinishedMove()
 	if resumed {
 		e = withoutEffect("resumed an unfinished move")
-	} else if m, err = mover.BeginMove(p, f.choose(t), f.Pick); err != nil {
-		skipf("%v", err)
+	} else {
+		// The aftereffects of earlier moves would hold again during this one.
+		rowOf(t).table.endAftereffects(func(a *aftereffect) bool { return a.subject == halfMoved })
+		if m, err = mover.BeginMove(p, f.choose(t), f.Pick); err != nil {
+			skipf("%v", err)
+		}
 	}
 	noteMove(m, t)
-	addAftereffect(t, aftereffect{subject: halfMoved, untilHealed: true})
-	defer func() {
-		if _, isUnfinished := mover.UnfinishedMove(); !isUnfinished {
-			rowOf(t).table.endAftereffects(func(a *aftereffect) bool { return a.subject == halfMoved })
-		}
-	}()
+	addAftereffect(t, aftereffect{subject: halfMoved, holds: func() bool {
+		_, isUnfinished := mover.UnfinishedMove()
+		return isUnfinished
+	}})
 
 	for i, step := range m.Steps {
 		if i > 0 {

@@ -84,7 +84,8 @@ const (
 	// that of Key, to the shard Other. With ranges, it moves the replica on From.
 	MoveShard ShardRole = "move"
 	// RepairShards completes or undoes whatever faults have interrupted. It follows the healing, is retried
-	// until it succeeds, and has no other field than From, which is any running node.
+	// until it succeeds, and has no other field than From, which is any running node. If a move is
+	// unfinished, it also precedes the step partial-healing.
 	RepairShards ShardRole = "repair"
 )
 

@@ -168,7 +168,8 @@ type Moves interface {
 	// BeginMove reserves the regions of m until its last step has succeeded, and returns m with Subject
 	// and Steps. pick selects the slot among those that clients use, modulo their number.
 	BeginMove(p world.Proc, m Move, pick uint64) (Move, error)
-	// UnfinishedMove returns the move that is in progress, with its remaining steps.
+	// UnfinishedMove returns the move that is in progress, with its remaining steps. It must not
+	// block, and may be called concurrently with the other methods.
 	UnfinishedMove() (m Move, ok bool)
 	// ContinueMove performs the next step of that move. After an error, the same step is next.
 	ContinueMove() error

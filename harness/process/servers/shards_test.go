@@ -483,6 +483,33 @@ func TestInterruptedMoves(t *testing.T) {
 	}
 }
 
+// interruptedMove is a move that stays unfinished in a system that cannot copy.
+const interruptedMove = "+1s move region(0) pick(0) to(0) hold(0.1s)\n"
+
+func TestInterruptedMoveImpairsUntilItsRepair(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		a := slotSystem("cannot copy", process.TransferShard)
+		s := execute(t, shardedConfig(a, interruptedMove+"then contention seed(1)"))
+		require.Equal(t, checker.OK, s.Verdict, s.Reasons)
+		repair := xslices.Find(s.Stages, func(s harness.Stage) bool { return s.Name == "repair of shards" })
+		require.Len(t, s.Faults[0].Impairments, 1)
+		require.InDelta(t, repair.EndS, s.Faults[0].Impairments[0].ToS, 0.2)
+	})
+}
+
+func TestPartialHealingFollowsTheRepairOfAMove(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		a := slotSystem("cannot copy", process.TransferShard)
+		s := execute(t, shardedConfig(a, interruptedMove+"then partial-healing seed(1)"))
+		require.Equal(t, checker.OK, s.Verdict, s.Reasons)
+		require.Contains(t, s.Due, checker.DueCheck{Name: "partial-healing", State: checker.Passed})
+		require.Equal(t, []int{0, 1, 2}, a.steps())
+		require.Equal(t, process.TransferShard, a.requests[len(a.requests)-1].Role)
+	})
+}
+
 // coordinatedSystem adds a service with three nodes.
 type coordinatedSystem struct{ *shardedSystem }
 

@@ -119,6 +119,7 @@ func (s *System) Extend(run *harness.Handle) harness.Extension {
 	var sharded shards.Parts
 	if s.shards != nil {
 		sharded = s.shards.Parts(run)
+		suite.PartialHealing = s.shards.AfterRepair(run, suite.PartialHealing)
 	}
 	starts := harness.Check{Name: "start of each node", Run: func() error {
 		return run.Await("starts", machines.StepTimeout, func(world.Proc) error { return s.Supervisor.CheckStarts() })

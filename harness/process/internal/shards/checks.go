@@ -65,6 +65,9 @@ func (t *Tracker) patience() time.Duration {
 	return max(t.params.RecoveryLimit, patienceElections*t.params.Election)
 }
 
+// awaitLimit bounds the wait for a repair, and for the shards to settle.
+func (t *Tracker) awaitLimit() time.Duration { return (settlePatiences + 1) * t.patience() }
+
 // shardResults holds the result of each check of the shards, as harness.Check.Run returns it.
 type shardResults struct{ balancing, ownership, epochs, replicas error }
 
@@ -98,10 +101,9 @@ func (t *Tracker) Parts(run *harness.Handle) Parts {
 		Steps:      run.RegionSteps(),
 		Leaders:    harness.Phase{t.leadersCheck(run)},
 	}
-	limit := (settlePatiences + 1) * t.patience()
 	if t.sharding.can(process.RepairShards) || len(t.sharding.MoveSteps) > 1 {
 		parts.Repair = append(parts.Repair, harness.Check{Name: "repair of shards", Run: func() error {
-			err := run.Await("repair", limit, func(world.Proc) error { return t.changer.repair() })
+			err := t.awaitRepair(run)
 			if err != nil {
 				run.End() // the keys of a shard that is half moved need not be readable
 			}
@@ -111,7 +113,7 @@ func (t *Tracker) Parts(run *harness.Handle) Parts {
 
 	observe := sync.OnceValues(func() (shardResults, error) {
 		results := make(chan shardResults, 1) // the proc may outlast its limit
-		err := run.Await("settle", limit, func(world.Proc) error {
+		err := run.Await("settle", t.awaitLimit(), func(world.Proc) error {
 			settled := inspector{t}.settle()
 			if errors.Is(settled.ownership, process.ErrMalformedShards) {
 				t.stores[0].Abort(settled.ownership)
@@ -144,6 +146,30 @@ func (t *Tracker) Parts(run *harness.Handle) Parts {
 		add("replicas of shards", replicationProperty, func(r shardResults) error { return r.replicas })
 	}
 	return parts
+}
+
+// awaitRepair completes the changes that faults have interrupted.
+func (t *Tracker) awaitRepair(run *harness.Handle) error {
+	return run.Await("repair", t.awaitLimit(), func(world.Proc) error { return t.changer.repair() })
+}
+
+// AfterRepair returns steps that first complete an unfinished move. It is for steps that need a
+// healthy system: such a move excuses every outage, and blocks all other changes of its shards.
+func (t *Tracker) AfterRepair(run *harness.Handle, steps harness.Steps) (repairing harness.Steps) {
+	for _, kind := range steps {
+		perform := kind.Run
+		kind.Run = func(step *harness.StepRun) error {
+			if t.changer.currentMove() != nil {
+				if err := t.awaitRepair(run); err != nil {
+					// Parts.Repair tries again, and its result counts for the verdict.
+					return harness.Inapplicable("a move is unfinished: " + err.Error())
+				}
+			}
+			return perform(step)
+		}
+		repairing = append(repairing, kind)
+	}
+	return repairing
 }
 
 // inspector checks the lists of a tracker after the faults.

@@ -16,7 +16,7 @@ import (
 // shardMove is a move that has begun and not ended. Only the fault that performs it uses its fields, or
 // the repair once the faults have ended.
 type shardMove struct {
-	// move has the steps that remain.
+	// move has the steps that remain. UnfinishedMove reads it at any time, so a write needs changesMu.
 	move target.Move
 	// change is the request for the next step.
 	change process.ShardChange
@@ -74,7 +74,9 @@ func (s shardMoves) BeginMove(p world.Proc, m target.Move, pick uint64) (_ targe
 
 // UnfinishedMove implements target.Moves.
 func (s shardMoves) UnfinishedMove() (target.Move, bool) {
-	if m := s.changer.currentMove(); m != nil {
+	s.changer.changesMu.Lock()
+	defer s.changer.changesMu.Unlock()
+	if m := s.changer.move; m != nil {
 		return m.move, true
 	}
 	return target.Move{}, false
@@ -100,6 +102,8 @@ func (s shardMoves) ContinueMove() error {
 		return err
 	}
 	t.cluster.NoteAction(c.From, action)
+	t.changesMu.Lock()
+	defer t.changesMu.Unlock()
 	m.change.Step++
 	m.move.Steps = m.move.Steps[1:]
 	return nil
@@ -151,9 +155,9 @@ func (t *changer) forgetMove() {
 
 // repair completes the changes that faults have interrupted, as an operator would. It uses the role
 // RepairShards if the system has it, and otherwise performs the remaining steps of the last move. Both
-// are retried for the time that the system may take to recover.
+// are retried for the time that the system may take to recover. After an error, the move remains
+// unfinished.
 func (t *changer) repair() error {
-	defer t.forgetMove()
 	attempt := t.finishMove
 	if t.sharding.can(process.RepairShards) {
 		attempts := 0
@@ -163,7 +167,11 @@ func (t *changer) repair() error {
 			return t.repairThrough(stores[(attempts-1)%len(stores)])
 		}
 	}
-	return wait.Retry(t.patience(), t.pollInterval(), attempt)
+	if err := wait.Retry(t.patience(), t.pollInterval(), attempt); err != nil {
+		return err
+	}
+	t.forgetMove()
+	return nil
 }
 
 // finishMove performs the remaining steps of the move in progress, if there is one.
