@@ -100,6 +100,9 @@ func natsLosses() []ruleCase {
 	interest := divergence("contents of interest stream GEN1", "first_seq")
 	reset := failure("assertion", `Reset clustered state {"err":"last sequence mismatch","stream":"GEN3"}`)
 	reset.Settings = map[string]string{"sync_interval": "default"}
+	resetting := outage(`n2 is not serving (group node unhealthy), log: "[ERR] Error applying ` +
+		`stream entries to '$G > KV_ordeal': last sequence mismatch"`)
+	resetting.Settings = reset.Settings
 	const reverted = "ordeal: the power loss reverted unsynced changes of jetstream/"
 	end := divergence("end of stream KV_ordeal", "last_seq")
 	converted := limits
@@ -114,6 +117,11 @@ func natsLosses() []ruleCase {
 			name:    "a replica skips new messages after a power loss",
 			bug:     reset.beforePowerLoss("[INF] Server is ready"),
 			similar: reset,
+		},
+		{
+			name:    "a replica skips new messages after a power loss",
+			bug:     resetting.beforePowerLoss(reverted + "$SYS/_js_/S-R3F-eOv2GfyN/msgs/2.blk"),
+			similar: resetting.beforePowerLoss(reverted + "$G/streams/KV_ordeal/msgs/8.blk"),
 		},
 		{
 			name:    "a refused write takes effect",

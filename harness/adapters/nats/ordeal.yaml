@@ -111,6 +111,14 @@ known:
     message: Reset clustered state.*"err":"last sequence mismatch"
     setting: {sync_interval: [default, 2s]}
     log_before_power_loss: .
+  # If that node leads, a follower resets itself at each write, and the stream may lack a quorum.
+  - name: a replica skips new messages after a power loss
+    link: findings/nats-replica-skips-new-messages-after-a-power-loss.sh
+    versions: v2.15.3
+    check: the system does not recover
+    message: 'group node unhealthy.*Error applying stream entries .*: last sequence mismatch'
+    setting: {sync_interval: [default, 2s]}
+    log_before_power_loss: reverted unsynced changes of .*/S-R\d\w-\w+/msgs/
   - name: a refused write takes effect
     link: findings/nats-refused-write-takes-effect.sh
     versions: *tested
