@@ -22,7 +22,7 @@ type Circumstances struct {
 	// Name is the name of the anomaly or the check in lower case, such as "lost write".
 	Name string
 	// Since is the start of the earliest operation that the wrong response contradicts, or 0 if that
-	// is unknown. An earlier loss of data cannot have affected these operations.
+	// is unknown. An earlier loss of data cannot have undone these operations.
 	Since world.Time
 	// Seen is the time at which the violation became observable, or else the end of the run.
 	Seen world.Time
@@ -56,6 +56,8 @@ type Circumstances struct {
 	// Operations describes the earlier generated operations on the objects that the failure names.
 	Operations []string
 
+	// diverged is set if the run has found that replicas have diverged.
+	diverged bool
 	// refuted is set if a control run has had a failure with this Name, which then has no excuse.
 	refuted bool
 	// documented is set once a rule has given an excuse that is not refuted.
@@ -289,8 +291,12 @@ func (c Circumstances) recentLog() []string {
 }
 
 // logBeforePowerLoss returns the lines that a node has logged just before a power loss that can have
-// reached the failure.
+// reached the failure. If replicas have diverged, that includes the losses before Since, because a
+// replica with another state also executes later operations differently.
 func (c Circumstances) logBeforePowerLoss() (lines []string) {
+	if c.diverged {
+		c.Since = 0
+	}
 	for _, l := range xslices.Filter(c.losses(IsPowerLoss), c.reaches) {
 		lines = append(lines, c.logOf(l.Nodes, l.From().Add(-lossLogWindow), l.From())...)
 	}

@@ -183,6 +183,7 @@ func (tr *Triage) circumstances(v checker.Violation) Circumstances {
 		c.Since = slices.Min(starts)
 	}
 	c.Faults = xslices.Filter(tr.Faults, func(f world.FaultRecord) bool { return f.During(0, c.Seen) })
+	c.diverged = slices.ContainsFunc(tr.Direct, func(v checker.Violation) bool { return v.Check == KindDiverged })
 	c.refuted = slices.Contains(tr.Refuted, c.Name)
 	if system, ok := tr.System.(Circumstantial); ok {
 		system.AddCircumstances(&c)

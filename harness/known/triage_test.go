@@ -50,6 +50,41 @@ func TestCircumstancesOfAViolation(t *testing.T) {
 	}
 }
 
+// compactingSystem involves node 1 in each failure. All of its nodes always log one line.
+type compactingSystem struct{}
+
+func (compactingSystem) AddCircumstances(c *Circumstances) {
+	c.Involved = []world.NodeID{1}
+	c.Log = func(world.NodeID, world.Time, world.Time) []string { return []string{"compacting"} }
+}
+
+func TestEarlierPowerLossCountsOnlyAfterDivergence(t *testing.T) {
+	t.Parallel()
+	stale := checker.Violation{Check: anomaly.StaleRead, Ops: []checker.Op{
+		{ID: 1, Invoke: 5 * second, Return: 6 * second},
+		{ID: 2, Invoke: 7 * second, Return: 8 * second},
+	}}
+	for _, c := range []struct {
+		node  world.NodeID
+		at    world.Time
+		found string
+		isNew bool
+	}{
+		{node: 1, at: second, found: KindDiverged},
+		{node: 1, at: second, found: KindLagging, isNew: true},
+		{node: 2, at: second, found: KindDiverged, isNew: true},
+		{node: 1, at: 9 * second, found: KindDiverged, isNew: true},
+	} {
+		tr := Triage{
+			System: compactingSystem{},
+			Rules:  []Rule{{Check: List{anomaly.StaleRead}, LogBeforePowerLoss: "compacting"}},
+			Faults: []world.FaultRecord{{Lost: world.UnsyncedWrites, Nodes: []world.NodeID{c.node}, Origin: c.at}},
+			Direct: []checker.Violation{{Check: c.found}},
+		}
+		require.Equal(t, c.isNew, tr.IsNew(stale), c)
+	}
+}
+
 func TestEachExcuseIsGivenOnce(t *testing.T) {
 	t.Parallel()
 	var tr Triage
