@@ -58,6 +58,7 @@ func etcdCrashes() []ruleCase {
 
 func etcdAnomalies() []ruleCase {
 	const reverted = "a power loss reverted unsynced changes of "
+	const rejected = `MemberAdd on n1 failed for 15s with "etcd: unhealthy cluster", although `
 	twoHolders := failure("lock held by two clients", "c1 and c2 hold lock-0")
 	unanswered := failure("call not answered", "MemberPromote on n2 keeps timing out")
 	diverged := failure(known.KindDiverged, `view keys: hash is "1" on n1 but "2" on n2`)
@@ -96,6 +97,11 @@ func etcdAnomalies() []ruleCase {
 			name:    "a promotion times out with a token that the leader has forgotten",
 			bug:     unanswered.logging(`"failed to promote a member","error":"auth: invalid auth token"`),
 			similar: unanswered.logging(`"failed to promote a member","error":"auth: user name is empty"`),
+		},
+		{
+			name:    "a connected peer stays inactive",
+			bug:     failure("valid operation failed", rejected+"all nodes were healthy"),
+			similar: failure("valid operation failed", rejected+"only n2 is down"),
 		},
 	}
 }

@@ -149,6 +149,11 @@ known:
     check: call not answered
     message: MemberPromote
     log: failed to promote a member.*invalid auth token
+  - name: a connected peer stays inactive
+    link: https://github.com/etcd-io/etcd/issues/14523
+    versions: *tested
+    check: valid operation failed
+    message: MemberAdd .*unhealthy cluster.*all nodes were healthy
 reached:
   snapshot taken: '"saved snapshot'
   snapshot sent: '"sent database snapshot"'
