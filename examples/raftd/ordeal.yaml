@@ -37,4 +37,4 @@ known:
   - name: a follower never catches up after a compaction
     link: https://github.com/hashicorp/raft/issues/86
     check: replica does not catch up
-    log: "failed to get log entry: .*log not found"
+    log: "failed to get (log entry|previous log): .*log not found"
