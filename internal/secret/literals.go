@@ -45,6 +45,8 @@ var (
 	literalWord = regexp.MustCompile(`[^\s\x00"'=:,;&?@{}\[\]()<>]+`)
 	// assignment matches the start of the text after a name.
 	assignment = regexp.MustCompile(`^["']? *[=:][ \t]*[^\s=]`)
+	// portAndPath matches the port of a URL with a path of ordinary words.
+	portAndPath = regexp.MustCompile(`^:\d{1,5}/[a-z_/-]*$`)
 	// shellVariable matches a variable in a script.
 	shellVariable = regexp.MustCompile(`^\$(\d?|[A-Z_]+|[a-z_]+)$`)
 	// switchValue matches the values that turn something on or off.
@@ -87,7 +89,8 @@ func (s *set) addLiterals(text string) {
 			word := line[at[0]:at[1]]
 			isName := flagName.MatchString(word) || assignment.MatchString(line[at[1]:])
 			startsLine := i == 0 && strings.TrimSpace(line[:at[0]]) == ""
-			if !isName && !isPlain(word) && !isPath(word) && !shellVariable.MatchString(word) {
+			isRoute := portAndPath.MatchString(line[max(0, at[0]-1):at[1]])
+			if !isName && !isRoute && !isPlain(word) && !isPath(word) && !shellVariable.MatchString(word) {
 				isLong := len(word) >= longWordMin && !strings.ContainsAny(word, "./")
 				if isDistinctive(word) || (isLong && (!startsLine || word == strings.TrimSpace(line))) {
 					s.add(word, Hidden)

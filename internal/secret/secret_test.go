@@ -91,7 +91,9 @@ func TestEchoedLiterals(t *testing.T) {
 		{literal: "root:fish@tcp(host)/db", echo: "root fish", want: "root ***"},
 		{literal: "/get?token=fish&n=1", echo: "fish n=1", want: "*** n=1"},
 		{literal: "LEVEL=info", echo: "info LEVEL=info", want: "info LEVEL=***"},
+		{literal: "http://host:8080/Xy12abc", echo: "host:8080/Xy12abc", want: "host:***"},
 		// These must stay readable.
+		{literal: "http://host:8080/limits/", echo: "host:8080/limits/ttl", want: "host:8080/limits/ttl"},
 		{literal: "--auth true --key ./a.pem --wait 1500ms", echo: "true ./a.pem 1500ms", want: "true ./a.pem 1500ms"},
 		{literal: "# the key that we use", echo: "that key", want: "that key"},
 	} {
