@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"ordeal/checker/anomaly"
 	"ordeal/checker/report"
 )
 
@@ -116,8 +117,15 @@ func (all Failures) Cause() Failure {
 		}
 		return 3
 	}
-	return slices.MinFunc(all, func(a, b Failure) int {
+	return slices.MinFunc(slices.DeleteFunc(slices.Clone(all), all.namesBetter), func(a, b Failure) int {
 		return cmp.Or(rank(a)-rank(b), cmp.Compare(a.AtS, b.AtS))
+	})
+}
+
+// namesBetter reports whether f is a mere contradiction, while its check has named another anomaly.
+func (all Failures) namesBetter(f Failure) bool {
+	return f.Symptom == anomaly.Contradiction && slices.ContainsFunc(all, func(other Failure) bool {
+		return other.Check == f.Check && other.Status == f.Status && other.Symptom != f.Symptom
 	})
 }
 
