@@ -19,6 +19,8 @@ type Violation struct {
 	// Headline is a one-line diagnosis: "Stale read: store 4 served a read from term 5 after store
 	// 2 had acknowledged a delete in term 6". It is "" if the violation was not diagnosed.
 	Headline string `json:"headline,omitempty"`
+	// Heading is the start of Headline if that is neither Anomaly nor Check: "Panic on n2".
+	Heading string `json:"-"`
 	// Anomaly is the name at the start of Headline, or "".
 	Anomaly string `json:"anomaly,omitempty"`
 	// Guarantee is the text of the violated Property, or "" if the property is unknown.
@@ -58,6 +60,14 @@ type Violation struct {
 	Requests []string `json:"requests,omitempty"`
 	// Wrong is the ID of the operation with the first wrong response, or 0 if it is unknown.
 	Wrong int `json:"wrong,omitempty"`
+	// Legal lists the responses that the operation Wrong could have had, in the form of [Op.Response].
+	// It is empty if they are unknown.
+	Legal []string `json:"legal,omitempty"`
+	// Witnesses holds requests that illustrate a violation without Ops, sorted by invocation: the last
+	// success and some failures of an outage, or the requests that were in progress at a panic.
+	Witnesses []Op `json:"witnesses,omitempty"`
+	// Call is the request with the wrong response if it is no operation of a history, or nil.
+	Call *Call `json:"call,omitempty"`
 	// Count is the number of wrong responses on this key, or 0 if it is unknown. In the first
 	// violation of an invariant, it is the total number of that invariant's violations.
 	Count int `json:"count,omitempty"`
@@ -68,6 +78,20 @@ type Violation struct {
 	Arrows []Arrow `json:"arrows,omitempty"`
 	// Picture is porcupine's visualization of Ops as a complete HTML page, or nil.
 	Picture []byte `json:"-"`
+}
+
+// Call is a request that a check has sent itself, such as a generated call.
+type Call struct {
+	// Client names the sender.
+	Client string `json:"client,omitempty"`
+	// Node is the receiver, or 0 if it is unknown.
+	Node     world.NodeID `json:"node,omitempty"`
+	Sent     world.Time   `json:"sent_ns"`
+	Returned world.Time   `json:"returned_ns"`
+	// Text describes the request.
+	Text string `json:"text"`
+	// Response describes the response or the error.
+	Response string `json:"response,omitempty"`
 }
 
 // Arrow requires one operation to precede another. From and To are indexes into Violation.Ops.
@@ -156,6 +180,8 @@ type Event struct {
 	At world.Time `json:"at_ns,omitempty"`
 	// Text describes the event: "s3 became leader of region 7 in term 5".
 	Text string `json:"text"`
+	// Node is the node on which the event happened, or 0 if it is unknown.
+	Node world.NodeID `json:"node,omitempty"`
 }
 
 // String returns the description of the event, preceded by its time if known.
@@ -201,6 +227,17 @@ func (v *Violation) Title() string {
 	}
 	return Capitalize(v.Check) + ": " + v.Detail()
 }
+
+// Name returns the few words with which the title begins: "Stale read".
+func (v *Violation) Name() string {
+	if v.Headline == "" {
+		return Capitalize(v.Check)
+	}
+	return Capitalize(cmp.Or(v.Heading, v.Anomaly, v.Check))
+}
+
+// Sentence returns the title without the name.
+func (v *Violation) Sentence() string { return strings.TrimPrefix(v.Title(), v.Name()+": ") }
 
 // Detail returns the message without its leading time and trailing period.
 func (v *Violation) Detail() string {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -41,14 +43,16 @@ var countedKinds = []target.ChangeKind{
 	target.LeaderTransfer, target.MembershipChange, target.RegionSplit, target.RegionMerge, target.KeyMove,
 }
 
-// datedChange is a change that has taken effect between two times.
+// datedChange is a change that has taken effect between two times, or a proposal of one.
 type datedChange struct {
 	target.Change
 	from, to world.Time
+	// isOfGroup is set if the system has no regions.
+	isOfGroup bool
 }
 
 // changesMax bounds the changes that a run records. It counts no later ones.
-const changesMax = 100_000
+const changesMax = 300_000
 
 // changeLog holds the changes that a target.ChangeFeed has reported since the clients started. It is safe
 // for concurrent use.
@@ -57,11 +61,12 @@ type changeLog struct {
 	changes []datedChange
 }
 
-// add records a change if it has just taken effect, and is of a counted kind.
+// add records a change if it has just been proposed or has taken effect.
 func (l *changeLog) add(now world.Time, c target.Change) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if c.Done && slices.Contains(countedKinds, c.Kind) && len(l.changes) < changesMax {
+	isSnapshot := c.Kind == target.Recovery && c.Region != 0
+	if (c.Done || c.Proposed || isSnapshot) && len(l.changes) < changesMax {
 		l.changes = append(l.changes, datedChange{Change: c, from: now, to: now})
 	}
 }
@@ -77,13 +82,16 @@ func (l *changeLog) list() []datedChange {
 // a target.ChangeFeed are the ones that faults have requested and then observed.
 func (rec *record) changes() []datedChange {
 	if _, hasFeed := target.As[target.ChangeFeed](rec.env.target); hasFeed {
-		return rec.changeLog.list()
+		isCounted := func(c datedChange) bool { return c.Done && slices.Contains(countedKinds, c.Kind) }
+		return xslices.Filter(rec.changeLog.list(), isCounted)
 	}
+	_, hasRegions := target.As[target.RegionMap](rec.env.target)
 	var all []datedChange
 	for _, r := range rec.env.table.All {
 		// A step that replaces a node by itself does so after the clients have stopped.
 		if kind, ok := changeByVariant[r.Variant]; ok && r.TookEffect && r.HasSource() {
-			all = append(all, datedChange{Change: target.Change{Kind: kind}, from: r.From(), to: r.To()})
+			c := target.Change{Kind: kind, Region: cmp.Or(cmp.Or(r.Regions...), report.SingleRegion), Nodes: r.Nodes}
+			all = append(all, datedChange{Change: c, from: r.From(), to: r.To(), isOfGroup: !hasRegions})
 		}
 	}
 	return all

@@ -99,6 +99,8 @@ func (res *results) completePage(sum *Summary) report.Data {
 	if r, ok := res.cfg.System.(Reporter); ok {
 		r.AddToReport(&page)
 	}
+	page.ReconcileRoles()
+	page.Changes = res.record.reportedChanges(&page)
 	return page
 }
 

@@ -224,6 +224,8 @@ func (r *replica) publishReady(rd *raft.Ready) {
 	}
 	if rd.LeaderChanged && r.group.IsLeader() {
 		events.Elected.Publish(event.Elected{Store: r.id(), Region: GroupID, Term: r.group.Term()})
+	} else if rd.LeaderChanged {
+		events.LeaderChanged.Publish(event.LeaderChanged{Store: r.id(), Region: GroupID, Term: r.group.Term()})
 	}
 }
 

@@ -3,6 +3,7 @@ package sim
 import (
 	"slices"
 
+	"ordeal/cluster/internal/view"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
@@ -59,7 +60,7 @@ func (cf *changeFeed) subscribeChanges(stores *event.Bus, pds *pd.Events) {
 	})
 	stores.Proposed.On(cf.onProposed)
 	stores.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
-		cf.report(target.Change{Kind: target.MembershipChange, Nodes: []world.NodeID{e.Store}}, e.Before)
+		cf.report(target.Change{Kind: target.MembershipChange, Proposed: true, Nodes: []world.NodeID{e.Store}}, e.Before)
 	})
 	stores.LeaderTransferStarted.On(cf.onTransferStarted)
 	stores.Elected.On(cf.onElected)
@@ -124,9 +125,9 @@ func (cf *changeFeed) onProposed(e event.Proposed) {
 	c := target.Change{Other: system, Nodes: []world.NodeID{e.Store}}
 	switch e.Command.GetBody().(type) {
 	case *ordealpb.AdminCommand_Split:
-		c.Kind = target.RegionSplit
+		c.Kind, c.Proposed = target.RegionSplit, true
 	case *ordealpb.AdminCommand_PrepareMerge, *ordealpb.AdminCommand_CommitMerge, *ordealpb.AdminCommand_RollbackMerge:
-		c.Kind = target.RegionMerge
+		c.Kind, c.Proposed = target.RegionMerge, e.Command.GetPrepareMerge() != nil
 	default:
 		return
 	}
@@ -138,7 +139,7 @@ func (cf *changeFeed) onTransferStarted(e event.LeaderTransferStarted) {
 	known := cf.changesOf(e.Region)
 	known.transfer = e
 	cf.reportActivity("transfer", e.Region, 0 /* other */)
-	cf.report(target.Change{Kind: target.LeaderTransfer, Nodes: []world.NodeID{e.Store}}, known.newest)
+	cf.report(target.Change{Kind: target.LeaderTransfer, Proposed: true, Nodes: []world.NodeID{e.Store}}, known.newest)
 }
 
 // onElected reports a transfer if its transferee has won the very next term, and otherwise an election.
@@ -176,7 +177,9 @@ func (cf *changeFeed) onRegion(store world.NodeID, r *metapb.Region) {
 		}
 	}
 	if len(nodes) > 0 {
-		cf.report(target.Change{Kind: target.MembershipChange, Done: true, Nodes: append(nodes, store)}, r)
+		c := target.Change{Kind: target.MembershipChange, Done: true, Nodes: append(nodes, store)}
+		c.Before, c.After = view.PeersOf(old), view.PeersOf(r)
+		cf.report(c, r)
 	}
 }
 
@@ -188,7 +191,10 @@ func (cf *changeFeed) onSplit(e event.Split) {
 		return
 	}
 	known.splitAt = version
+	var parts []target.Part
 	for _, part := range e.Parts {
+		keys := cf.sim.KeysBetween(part.GetStartKey(), part.GetEndKey())
+		parts = append(parts, target.Part{Region: part.GetId(), Start: keys.Start})
 		// Until it applies the split, the leader of the whole range is the old owner of each part.
 		cf.changesOf(part.GetId()).leader = known.leader
 		cf.onRegion(e.Store, part)
@@ -199,7 +205,7 @@ func (cf *changeFeed) onSplit(e event.Split) {
 		EndKey:   e.Parts[len(e.Parts)-1].GetEndKey(),
 	}
 	nodes := []world.NodeID{known.leader, e.Store}
-	cf.report(target.Change{Kind: target.RegionSplit, Done: true, Nodes: nodes}, whole)
+	cf.report(target.Change{Kind: target.RegionSplit, Done: true, Nodes: nodes, Parts: parts}, whole)
 }
 
 // onMerge reports a merge as a change of the source, whose keys have a new owner.

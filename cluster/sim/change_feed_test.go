@@ -65,10 +65,12 @@ func TestChangesTakeEffectOnce(t *testing.T) {
 
 	type nodes = []world.NodeID
 	all, upper := world.KeyRange{Start: "a", End: "z"}, world.KeyRange{Start: "m", End: "z"}
+	peers := []target.Peer{{ID: 11, Store: 1}, {ID: 12, Store: 2}, {ID: 13, Store: 3}}
+	parts := []target.Part{{Region: 1, Start: "a"}, {Region: 2, Start: "m"}}
 	require.Equal(t, []target.Change{
 		{Kind: target.Election, Region: 1, Keys: all, Nodes: nodes{1}},
-		{Kind: target.MembershipChange, Region: 1, Keys: all, Nodes: nodes{3, 2}},
-		{Kind: target.RegionSplit, Region: 1, Keys: all, Nodes: nodes{1, 2}},
+		{Kind: target.MembershipChange, Region: 1, Keys: all, Nodes: nodes{3, 2}, Before: peers[:2], After: peers},
+		{Kind: target.RegionSplit, Region: 1, Keys: all, Nodes: nodes{1, 2}, Parts: parts},
 		{Kind: target.RegionMerge, Region: 2, Other: 1, Keys: upper, Nodes: nodes{1, 1}},
 		{Kind: target.LeaderTransfer, Region: 1, Keys: all, Nodes: nodes{1, 2}},
 		{Kind: target.Election, Region: 1, Keys: all, Nodes: nodes{2, 1}},

@@ -36,7 +36,14 @@ func (sys system) AddToReport(d *report.Data) {
 	for _, n := range r.Hibernation.Samples {
 		d.Hibernating = append(d.Hibernating, fmt.Sprintf("%d of %d peers (%s)", n.Hibernating, n.Peers, n.When))
 	}
-	d.Leaders = sys.PastLeaders()
+	for _, role := range r.Observer.Roles.Roles() {
+		role.Keys = r.Cluster.KeysBetween([]byte(role.Keys.Start), []byte(role.Keys.End))
+		d.Roles = append(d.Roles, role)
+	}
+	for _, role := range r.Observer.PDRoles.Roles() {
+		role.Region = report.CoordinatorGroup
+		d.Roles = append(d.Roles, role)
+	}
 	// These are the regions at the end of the run. d.Ranges holds their history.
 	for _, g := range r.Cluster.Regions() {
 		keys := r.Cluster.KeysBetween(g.Start, g.End)

@@ -11,6 +11,7 @@ import (
 type GroupTopics struct {
 	Campaigned            Topic[Campaigned]
 	Elected               Topic[Elected]
+	LeaderChanged         Topic[LeaderChanged]
 	LastEntryAtElection   Topic[LastEntryAtElection]
 	LeaderTransferStarted Topic[LeaderTransferStarted]
 	LeaderMessage         Topic[LeaderMessage]
@@ -36,6 +37,10 @@ type Campaigned struct {
 
 // Elected reports that the store's peer became the region's leader in Term.
 type Elected Campaigned
+
+// LeaderChanged reports that a peer has lost its leader, which may have been itself, or has learned of
+// a new one. The peer does not lead.
+type LeaderChanged Campaigned
 
 // LastEntryAtElection reports the last entry from an earlier term in a newly elected leader's log.
 type LastEntryAtElection struct {

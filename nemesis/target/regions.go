@@ -242,6 +242,22 @@ type Change struct {
 	// Nodes lists the stores that lose or gain the keys or the leadership, as far as they are known. The
 	// new owner comes last.
 	Nodes []world.NodeID
+
+	// The remaining fields are optional, and serve only to describe the change in a report.
+
+	// Proposed is set in the report with which a leader has begun the change.
+	Proposed bool
+	// Parts lists the regions that hold Keys after a split or a merge, in the order of their keys.
+	Parts []Part
+	// Before and After list the replicas around a conf change.
+	Before, After []Peer
+}
+
+// Part is a region that results from a change.
+type Part struct {
+	Region uint64
+	// Start is the first key of the region, as clients see it.
+	Start string
 }
 
 // Affects reports whether the change affects a key of the clients.
@@ -265,7 +281,7 @@ const (
 const (
 	// Election is a new leader to which its predecessor has not transferred the leadership.
 	Election ChangeKind = "election"
-	// Recovery is a replica that has restarted, or has installed a snapshot.
+	// Recovery is a replica that has installed a snapshot or, without a region, a store that has restarted.
 	Recovery ChangeKind = "recovery"
 	// Disturbance is a fault or a plan that is about to affect the region in any way.
 	Disturbance ChangeKind = "disturbance"

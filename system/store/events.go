@@ -29,6 +29,9 @@ func (s *Store) id() world.NodeID { return world.NodeID(s.cfg.StoreID) }
 func (s *Store) publishPersisting(p *peer, rd *raft.Ready) {
 	id := p.region.GetId()
 	bus := s.cfg.Events
+	if rd.LeaderChanged && !p.group.IsLeader() {
+		bus.LeaderChanged.Publish(event.LeaderChanged{Store: s.id(), Region: id, Term: p.group.Term()})
+	}
 	if bus.Appended.HasSubscribers() {
 		for _, e := range rd.Appended {
 			bus.Appended.Publish(event.Appended{

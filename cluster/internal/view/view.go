@@ -104,17 +104,23 @@ func ForNemesis(all []Region, staysJoint func(id uint64) bool) []target.Region {
 			ExplicitLeave: staysJoint(r.Region.GetId()),
 			Merging:       r.Frozen,
 		}
-		for _, m := range r.Region.GetPeers() {
-			n.Peers = append(n.Peers, target.Peer{
-				ID:        m.GetId(),
-				Store:     world.NodeID(m.GetStoreId()),
-				Learner:   m.GetRole() == metapb.PeerRole_Learner,
-				Demoting:  m.GetRole() == metapb.PeerRole_DemotingVoter,
-				Promoting: m.GetRole() == metapb.PeerRole_IncomingVoter,
-			})
-		}
+		n.Peers = PeersOf(r.Region)
 		return n
 	})
+}
+
+// PeersOf returns the replicas of a region as the nemesis sees them.
+func PeersOf(r *metapb.Region) (peers []target.Peer) {
+	for _, m := range r.GetPeers() {
+		peers = append(peers, target.Peer{
+			ID:        m.GetId(),
+			Store:     world.NodeID(m.GetStoreId()),
+			Learner:   m.GetRole() == metapb.PeerRole_Learner,
+			Demoting:  m.GetRole() == metapb.PeerRole_DemotingVoter,
+			Promoting: m.GetRole() == metapb.PeerRole_IncomingVoter,
+		})
+	}
+	return peers
 }
 
 // Find returns the descriptor of the region with the given ID, or nil.

@@ -49,6 +49,8 @@ type Observer struct {
 	Leaders []report.Leader
 	// leadersMax bounds the length of Leaders.
 	leadersMax int
+	// Roles records the roles of the stores' replicas, and PDRoles those of PD's members.
+	Roles, PDRoles *report.RoleLog
 	// Waiting counts the pending client requests in each store.
 	Waiting map[world.NodeID]uint64
 	// Placement checks PD's operators and counts peer moves.
@@ -93,6 +95,7 @@ func NewObserver(w *sim.World, regions int) *Observer {
 	ob.Invariants.WatchDisks(w.Commits)
 	ob.Members = ob.Invariants.NewChild(pdNames, &ob.PDs.Bus)
 	ob.subscribe()
+	ob.Roles, ob.PDRoles = watchRoles(w, ob.Stores), watchRoles(w, &ob.PDs.Bus)
 	ob.counts = countEvents(ob.Stores, ob.PDs)
 	return ob
 }

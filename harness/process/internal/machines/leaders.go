@@ -34,6 +34,8 @@ type leaderTracker struct {
 	current atomic.Int64
 	// history lists the leaders in time order. It may be read once the polling has ended.
 	history []report.Leader
+	// roles records what each node has claimed. It may be read once the polling has ended.
+	roles report.RoleLog
 	// claimed holds the nodes' claims of leadership in the previous poll.
 	claimed []bool
 }
@@ -46,10 +48,6 @@ const leaderTimeout = time.Second
 
 // leaderWaitInterval is the interval at which such a fault checks the result of the latest poll.
 const leaderWaitInterval = leaderPollInterval / 4
-
-// singleRegion is the region ID that reports use for the whole system, which is treated as one
-// group.
-const singleRegion = 1
 
 // watchLeaders starts polling for the leader of the system and that of its coordinator, if the adapter
 // can report them.
@@ -91,9 +89,12 @@ func (l *leaderTracker) stop() {
 // partition.
 func (l *leaderTracker) poll() {
 	isLeader := make([]bool, len(l.nodes))
+	responded := make([]bool, len(l.nodes))
 	_ = wait.Each(l.nodes, func(m *Machine) (err error) { // a failing node is not the leader
 		if m.IsUp() {
-			isLeader[slices.Index(l.nodes, m)], err = QueryNode(l.leads, m.Node)
+			i := slices.Index(l.nodes, m)
+			isLeader[i], err = QueryNode(l.leads, m.Node)
+			responded[i] = err == nil
 		}
 		return err
 	})
@@ -108,6 +109,24 @@ func (l *leaderTracker) poll() {
 	l.publish(leader)
 	l.current.Store(int64(leader))
 	l.record(leader, isLeader)
+	l.recordRoles(isLeader, responded)
+}
+
+// recordRoles adds the result of a poll to the roles. A node that runs but does not respond keeps its role,
+// as a paused leader does.
+func (l *leaderTracker) recordRoles(claims, responded []bool) {
+	now := l.now()
+	for i, m := range l.nodes {
+		role := report.Role{Region: report.SingleRegion, Node: world.NodeID(m.ID), Kind: report.Following}
+		if claims[i] {
+			role.Kind = report.Leading
+		}
+		if !m.IsUp() {
+			l.roles.EndNode(now, role.Node)
+		} else if responded[i] {
+			l.roles.Set(now, role)
+		}
+	}
 }
 
 // record adds the result of a poll to the history. While a deposed leader keeps its claim, polls
@@ -119,7 +138,7 @@ func (l *leaderTracker) record(leader int, claims []bool) {
 		return
 	}
 	l.history = append(l.history, report.Leader{
-		Region: singleRegion,
+		Region: report.SingleRegion,
 		Store:  world.NodeID(leader),
 		From:   l.now(),
 		Term:   uint64(len(l.history) + 1), // the real term is unknown

@@ -103,8 +103,15 @@ func (r *reporter) AddToReport(page *report.Data) {
 	if r.cluster.shards != nil {
 		r.cluster.shards.AddToReport(page)
 	} else if r.cluster.leaders != nil {
-		page.Ranges = []report.Range{{Region: singleRegion, To: report.Open}}
-		page.Leaders = r.cluster.leaders.history
+		page.Ranges = []report.Range{{Region: report.SingleRegion, To: report.Open}}
+		isStore := func(role report.Role) bool { return r.cluster.node(role.Node).Role == target.RoleStore }
+		page.Roles = xslices.Filter(r.cluster.leaders.roles.Roles(), isStore)
+	}
+	if r.cluster.coordinator != nil {
+		for _, role := range r.cluster.coordinator.roles.Roles() {
+			role.Region = report.CoordinatorGroup
+			page.Roles = append(page.Roles, role)
+		}
 	}
 	page.Groups = r.cluster.state.Groups.All()
 	page.Nodes = nil // the harness lists only those that are still members

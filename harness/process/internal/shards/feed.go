@@ -52,11 +52,11 @@ func (t *Tracker) changeOf(region uint64, s process.Shard) target.Change {
 	return target.Change{Region: region, Keys: world.KeyRange{Start: s.Start, End: s.End}}
 }
 
-// report notifies the watchers of a change of a listed shard. The nodes may be nil. t.mu must be held.
-func (t *Tracker) report(kind target.ChangeKind, done bool, s process.Shard, nodes ...*process.Node) {
-	c := t.changeOf(t.records[s.ID].region, s)
-	c.Kind = kind
-	c.Done = done
+// report completes c with the keys of a listed shard and with nodes, which may be nil, and notifies the
+// watchers. t.mu must be held.
+func (t *Tracker) report(c target.Change, s process.Shard, nodes ...*process.Node) {
+	keys := t.changeOf(t.records[s.ID].region, s)
+	c.Region, c.Keys, c.Holds = keys.Region, keys.Keys, keys.Holds
 	c.Nodes = xslices.Select(nodes, func(n *process.Node) bool { return n != nil }, idOf)
 	for _, notify := range t.watchers {
 		(*notify)(c)
@@ -75,7 +75,7 @@ func (t *Tracker) announce(c process.ShardChange) {
 		record.transferee = idOf(c.To)
 		record.transferDeadline = t.findings.Now().Add(changeTimeoutMax + changeElections*t.params.Election)
 	}
-	t.report(cmp.Or(requestedKinds[c.Role], target.MembershipChange), false /* done */, c.Shard, c.From, c.To)
+	t.report(target.Change{Kind: cmp.Or(requestedKinds[c.Role], target.MembershipChange)}, c.Shard, c.From, c.To)
 }
 
 // reportDifferences reports how the next list of shards differs from the current one. t.mu must be held.
@@ -91,12 +91,13 @@ func (t *Tracker) reportDifferences(next []process.Shard) {
 			if t.sharding.Slots > 0 {
 				kind = target.KeyMove
 			}
-			t.report(kind, true /* done */, old, old.Leader)
+			t.report(target.Change{Kind: kind, Done: true, Parts: t.partsOf(old, next)}, old, old.Leader)
 		}
 		// During a failover, a system with slots may list the old leader as a shard of its own.
 		hasMembers := t.sharding.Slots == 0 || t.sharding.can(process.AddReplica)
 		if hasMembers && replicaNames(old) != replicaNames(now) {
-			t.report(target.MembershipChange, true /* done */, now, now.Leader)
+			c := target.Change{Kind: target.MembershipChange, Done: true, Before: peersOf(old), After: peersOf(now)}
+			t.report(c, now, now.Leader)
 		}
 		t.reportLeader(now, old.Leader)
 	}
@@ -112,7 +113,23 @@ func (t *Tracker) reportVanished(old process.Shard, next []process.Shard) {
 	if slices.ContainsFunc(next, func(s process.Shard) bool { return !lostKeys(old, s) }) {
 		kind = target.RegionMerge
 	}
-	t.report(kind, true /* done */, old, old.Leader)
+	t.report(target.Change{Kind: kind, Done: true, Parts: t.partsOf(old, next)}, old, old.Leader)
+}
+
+// partsOf returns the shards of the next list that hold keys or slots of old. t.mu must be held.
+func (t *Tracker) partsOf(old process.Shard, next []process.Shard) (parts []target.Part) {
+	wasOwned := func(a process.SlotRange) bool {
+		return slices.ContainsFunc(old.Slots, func(b process.SlotRange) bool { return a.First <= b.Last && b.First <= a.Last })
+	}
+	keys := world.KeyRange{Start: old.Start, End: old.End}
+	for _, s := range next {
+		sharesKeys := t.sharding.Slots == 0 && keys.Overlaps(world.KeyRange{Start: s.Start, End: s.End})
+		if sharesKeys || slices.ContainsFunc(s.Slots, wasOwned) {
+			parts = append(parts, target.Part{Region: t.records[s.ID].region, Start: s.Start})
+		}
+	}
+	slices.SortStableFunc(parts, func(a, b target.Part) int { return cmp.Compare(a.Start, b.Start) })
+	return parts
 }
 
 // reportLeader reports the leader of a shard if it is new. previous is that of the previous list, or nil.
@@ -127,7 +144,7 @@ func (t *Tracker) reportLeader(s process.Shard, previous *process.Node) {
 		kind = target.LeaderTransfer
 	}
 	record.transferee = 0
-	t.report(kind, true /* done */, s, previous, s.Leader)
+	t.report(target.Change{Kind: kind, Done: true}, s, previous, s.Leader)
 }
 
 // lostKeys reports whether a shard has fewer slots than before, or a narrower range.

@@ -8,10 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/checker"
+	"ordeal/checker/report"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/live"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/violations"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -65,14 +68,19 @@ func TestFeedReportsChangesOfRanges(t *testing.T) {
 	w := watchTracker(t, scheme{})
 	require.Empty(t, w.list(w.shard("1", "", "", 1, 2)), "the first list changes nothing")
 
-	require.Equal(t, []target.Change{doneChange(target.RegionSplit, 1, "", "", 1)},
-		w.list(w.shard("1", "", "m", 1, 2), w.shard("2", "m", "", 1, 2)))
-	require.Equal(t, []target.Change{doneChange(target.MembershipChange, 2, "m", "", 1)},
-		w.list(w.shard("1", "", "m", 1, 2), w.shard("2", "m", "", 1, 2, 3)))
+	split := doneChange(target.RegionSplit, 1, "", "", 1)
+	split.Parts = []target.Part{{Region: 1}, {Region: 2, Start: "m"}}
+	require.Equal(t, []target.Change{split}, w.list(w.shard("1", "", "m", 1, 2), w.shard("2", "m", "", 1, 2)))
+	growth := doneChange(target.MembershipChange, 2, "m", "", 1)
+	growth.After = []target.Peer{{ID: 1, Store: 1}, {ID: 2, Store: 2}, {ID: 3, Store: 3}}
+	growth.Before = growth.After[:2]
+	require.Equal(t, []target.Change{growth}, w.list(w.shard("1", "", "m", 1, 2), w.shard("2", "m", "", 1, 2, 3)))
 	require.Empty(t, w.list(w.shard("1", "", "m", 1, 2)), "an incomplete list shows no merge")
-	require.Equal(t, []target.Change{doneChange(target.RegionMerge, 2, "m", "", 1)},
-		w.list(w.shard("1", "", "", 1, 2)))
-	require.Equal(t, []target.Change{doneChange(target.RegionSplit, 1, "", "", 1)},
+	merge := doneChange(target.RegionMerge, 2, "m", "", 1)
+	merge.Parts = []target.Part{{Region: 1}}
+	require.Equal(t, []target.Change{merge}, w.list(w.shard("1", "", "", 1, 2)))
+	split.Parts = []target.Part{{Region: 3}, {Region: 4, Start: "m"}}
+	require.Equal(t, []target.Change{split},
 		w.list(w.shard("3", "", "m", 1, 2), w.shard("4", "m", "", 1, 2)), "both parts have new IDs")
 
 	w.cancel()
@@ -111,6 +119,7 @@ func TestFeedSelectsTheKeysOfSlots(t *testing.T) {
 	}
 	w.list(dividedAt(5)...)
 
+	w.now++
 	changes := w.list(dividedAt(4)...)
 	require.Len(t, changes, 1)
 	require.Equal(t, target.KeyMove, changes[0].Kind)
@@ -118,6 +127,11 @@ func TestFeedSelectsTheKeysOfSlots(t *testing.T) {
 	require.False(t, changes[0].Affects("5"))
 	require.True(t, w.KeysOf(target.Region{ID: 2}).Affects("4"))
 	require.False(t, w.KeysOf(target.Region{ID: 3}).Affects("4"), "the region does not exist")
+
+	page := report.Data{Violations: []checker.Violation{{Key: "4"}}}
+	w.AddToReport(&page)
+	owners := xslices.Map(page.RolesOfKey("4"), func(r report.Role) world.NodeID { return r.Node })
+	require.Equal(t, []world.NodeID{1, 2}, owners)
 
 	flickering := dividedAt(4)
 	flickering[0].Replicas = append(flickering[0].Replicas, w.node(3))

@@ -2,10 +2,10 @@ package shards
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
 
 	"ordeal/checker/report"
+	"ordeal/harness/process"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -24,6 +24,43 @@ type shardTimeline struct {
 	open map[uint64]int
 	// leaderOf maps each region to its latest leader.
 	leaderOf map[uint64]world.NodeID
+	// roles records the roles as the lists show them. The replicas' own views are unknown.
+	roles report.RoleLog
+	// slots holds the hash slots that each region had at each version of its roles.
+	slots map[regionVersion][]process.SlotRange
+}
+
+// regionVersion identifies the keys of a region at some time.
+type regionVersion struct{ region, version uint64 }
+
+// recordRoles records the roles in the next list of shards. t.mu must be held.
+func (t *Tracker) recordRoles(next []process.Shard) {
+	l, now := &t.timeline, t.findings.Now()
+	for _, old := range t.current {
+		s, _ := findShard(next, old.ID)
+		for _, n := range old.Replicas {
+			if !hasNode(s.Replicas, n) {
+				l.roles.End(now, idOf(n), t.records[old.ID].region)
+			}
+		}
+	}
+	if l.slots == nil {
+		l.slots = map[regionVersion][]process.SlotRange{}
+	}
+	for _, s := range next {
+		record := t.records[s.ID]
+		l.slots[regionVersion{region: record.region, version: record.keyChanges}] = s.Slots
+		for _, p := range peersOf(s) {
+			role := report.Role{Region: record.region, Node: p.Store, Kind: report.Following, Version: record.keyChanges}
+			role.Keys = world.KeyRange{Start: s.Start, End: s.End}
+			if p.Store == idOf(s.Leader) {
+				role.Kind = report.Leading
+			} else if p.Learner {
+				role.Kind = report.Learning
+			}
+			l.roles.Set(now, role)
+		}
+	}
 }
 
 // record adds the changes that have led to the given regions.
@@ -71,8 +108,13 @@ func (t *Tracker) AddToReport(page *report.Data) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	page.Ranges = slices.Clone(t.timeline.ranges)
-	page.Leaders = slices.Clone(t.timeline.leaders)
-	slices.SortStableFunc(page.Leaders, func(a, b report.Leader) int { return cmp.Compare(a.Region, b.Region) })
+	for _, role := range t.timeline.roles.Roles() {
+		if t.sharding.Slots > 0 {
+			s := process.Shard{Slots: t.timeline.slots[regionVersion{region: role.Region, version: role.Version}]}
+			role.Except = page.KeysOutside(t.changeOf(role.Region, s).Holds)
+		}
+		page.Roles = append(page.Roles, role)
+	}
 	for _, r := range t.regionsLocked() {
 		final := report.Region{ID: r.ID, Start: r.Start, End: r.End, ConfVer: r.ConfVer, Version: r.Version}
 		for _, p := range r.Peers {

@@ -311,6 +311,7 @@ func (t *Tracker) adopt(l listing) {
 		}
 	}
 	t.reportDifferences(next)
+	t.recordRoles(next)
 	t.current = next
 	t.timeline.record(t.findings.Now(), t.regionsLocked())
 }
@@ -343,19 +344,25 @@ func (t *Tracker) regionsLocked() (regions []target.Region) {
 		if t.sharding.Slots > 0 {
 			r.Start, r.End = slotBoundary(r.ID), slotBoundary(r.ID+1)
 		}
-		for _, n := range s.Replicas {
-			r.Peers = append(r.Peers, target.Peer{
-				ID:        uint64(n.ID),
-				Store:     idOf(n),
-				Learner:   hasNode(s.Learners, n),
-				Demoting:  hasNode(s.Demoting, n),
-				Promoting: hasNode(s.Promoting, n),
-			})
-		}
+		r.Peers = peersOf(s)
 		regions = append(regions, r)
 	}
 	slices.SortFunc(regions, func(a, b target.Region) int { return slices.Compare(a.Start, b.Start) })
 	return regions
+}
+
+// peersOf returns the replicas of a shard.
+func peersOf(s process.Shard) (peers []target.Peer) {
+	for _, n := range s.Replicas {
+		peers = append(peers, target.Peer{
+			ID:        uint64(n.ID),
+			Store:     idOf(n),
+			Learner:   hasNode(s.Learners, n),
+			Demoting:  hasNode(s.Demoting, n),
+			Promoting: hasNode(s.Promoting, n),
+		})
+	}
+	return peers
 }
 
 // slotBoundary returns the start key of a region that consists of slots. Its real keys form no range, so
