@@ -52,9 +52,8 @@ func TestDiagnosis(t *testing.T) {
 		ops                       []Op
 	}{
 		{
-			name: "read from a deposed leader",
-			headline: "Stale read: s4 served a read from term 5 " +
-				"after s2 had acknowledged a delete in term 6",
+			name:      "read from a deposed leader",
+			headline:  `Stale read: a get at s4 found x = "1", although s2 had already acknowledged delete x`,
 			guarantee: leaderReads,
 			ops: []Op{
 				opAt(1, 0, put("1"), 4, 7, 5, 10), opAt(2, 2, deleteOp, 2, 7, 6, 12),
@@ -62,9 +61,8 @@ func TestDiagnosis(t *testing.T) {
 			},
 		},
 		{
-			name: "read from a follower",
-			headline: "Stale read: s3 served a read as of index 10 " +
-				"after s2 had acknowledged a put at index 12",
+			name:      "read from a follower",
+			headline:  `Stale read: a get at s3 found x = "1", although s2 had already acknowledged put x = "2"`,
 			guarantee: followerReads,
 			ops: []Op{
 				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 5, 12),
@@ -73,7 +71,7 @@ func TestDiagnosis(t *testing.T) {
 		},
 		{
 			name:      "stale response between fresh ones",
-			headline:  "Stale read: s4 served a read from term 5 after s2 had acknowledged a put in term 6",
+			headline:  `Stale read: a get at s4 found x = "1", although s2 had already acknowledged put x = "2"`,
 			guarantee: leaderReads,
 			ops: []Op{
 				opAt(1, 0, put("1"), 4, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 6, 12),
@@ -82,9 +80,8 @@ func TestDiagnosis(t *testing.T) {
 			},
 		},
 		{
-			name: "read from the former region",
-			headline: "Stale read: s1 served a read from region 7 " +
-				"after s2 had acknowledged a put in region 8",
+			name:      "read from the former region",
+			headline:  `Stale read: a get at s1 found x = "1", although s2 had already acknowledged put x = "2"`,
 			guarantee: regionHandover,
 			ops: []Op{
 				opAt(1, 0, put("1"), 1, 7, 5, 10, 1), opAt(2, 2, put("2"), 2, 8, 6, 6, 2),
@@ -92,9 +89,8 @@ func TestDiagnosis(t *testing.T) {
 			},
 		},
 		{
-			name: "lost write",
-			headline: `Lost write: s3 found x = "1" as of index 14, ` +
-				`after s2 had acknowledged a put at index 12`,
+			name:      "lost write",
+			headline:  `Lost write: a get at s3 found x = "1", although s2 had already acknowledged put x = "2"`,
 			guarantee: durability,
 			ops: []Op{
 				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 5, 12),
@@ -102,9 +98,8 @@ func TestDiagnosis(t *testing.T) {
 			},
 		},
 		{
-			name: "resurrected value",
-			headline: `Resurrected value: s3 found x = "1" as of index 14, ` +
-				`after s2 had acknowledged a delete at index 12`,
+			name:      "resurrected value",
+			headline:  `Resurrected value: a get at s3 found x = "1", although s2 had already acknowledged delete x`,
 			guarantee: durability,
 			ops: []Op{
 				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, deleteOp, 2, 7, 5, 12),
@@ -152,7 +147,7 @@ func TestDiagnosis(t *testing.T) {
 
 		{
 			name:      "scan omits a key",
-			headline:  `Incomplete scan: c9's scan omitted x, after s2 had acknowledged a put`,
+			headline:  `Incomplete scan: a scan found x absent, although s2 had already acknowledged put x = "1"`,
 			guarantee: completeScans,
 			ops: []Op{
 				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(9, 4, Op{Kind: Scan, Start: "a"}),
@@ -162,13 +157,13 @@ func TestDiagnosis(t *testing.T) {
 
 		{
 			name:      "no log positions, newer value still observed",
-			headline:  `Stale read: c9 found x = "1" after a put had been acknowledged`,
+			headline:  `Stale read: a get found x = "1", although put x = "2" had already been acknowledged`,
 			guarantee: linearizability,
 			ops:       []Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("2"))},
 		},
 		{
 			name:      "newer value observed concurrently, then overwritten",
-			headline:  `Stale read: c9 found x = "1" after a put had been acknowledged`,
+			headline:  `Stale read: a get found x = "1", although put x = "2" had already been acknowledged`,
 			guarantee: linearizability,
 			ops: []Op{
 				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 4, getOp("2")),
@@ -177,8 +172,8 @@ func TestDiagnosis(t *testing.T) {
 		},
 		{
 			name: "newer value overwritten before it is read",
-			headline: `Lost write or stale read: c9 found x = "1", after a put had been acknowledged; ` +
-				`no later read shows that it survived`,
+			headline: `Lost write or stale read: a get found x = "1", ` +
+				`although put x = "2" had already been acknowledged`,
 			guarantee: linearizability,
 			ops: []Op{
 				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(2, 6, put("3")),
@@ -187,8 +182,8 @@ func TestDiagnosis(t *testing.T) {
 		},
 		{
 			name: "older value persists until it is overwritten",
-			headline: `Lost write or stale read: c9 found x = "1", after a put had been acknowledged; ` +
-				`no later read shows that it survived`,
+			headline: `Lost write or stale read: a get found x = "1", ` +
+				`although put x = "2" had already been acknowledged`,
 			guarantee: linearizability,
 			ops: []Op{
 				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("1")),
@@ -197,7 +192,7 @@ func TestDiagnosis(t *testing.T) {
 		},
 		{
 			name:      "older value persists, then the newer one appears",
-			headline:  `Stale read: c9 found x = "1" after a put had been acknowledged`,
+			headline:  `Stale read: a get found x = "1", although put x = "2" had already been acknowledged`,
 			guarantee: linearizability,
 			ops: []Op{
 				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("1")),
@@ -206,8 +201,8 @@ func TestDiagnosis(t *testing.T) {
 		},
 		{
 			name: "a second delete explains the later absence",
-			headline: `Lost write or stale read: c9 found x = "1", after a delete had been acknowledged; ` +
-				`no later read shows that it survived`,
+			headline: `Lost write or stale read: a get found x = "1", ` +
+				`although delete x had already been acknowledged`,
 			guarantee: linearizability,
 			ops: []Op{
 				opAt(1, 0, put("1")), opAt(2, 2, deleteOp), opAt(9, 4, getOp("1")), opAt(2, 6, deleteOp),
@@ -216,7 +211,7 @@ func TestDiagnosis(t *testing.T) {
 		},
 		{
 			name:      "one of two concurrent writes still observed",
-			headline:  `Stale read: c9 found x = "1" after a put had been acknowledged`,
+			headline:  `Stale read: a get found x = "1", although put x = "2" had already been acknowledged`,
 			guarantee: linearizability,
 			ops: []Op{
 				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(3, 2, put("3")), opAt(9, 4, getOp("1")),
@@ -225,7 +220,7 @@ func TestDiagnosis(t *testing.T) {
 		},
 		{
 			name:      "a swap replaces the old value",
-			headline:  `Lost write: c9 found x = "1", after a put had been acknowledged`,
+			headline:  `Lost write: a cas found x = "1", although put x = "2" had already been acknowledged`,
 			guarantee: linearizability,
 			ops: []Op{
 				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, casOp("1", "3")),
@@ -234,8 +229,8 @@ func TestDiagnosis(t *testing.T) {
 		},
 		{
 			name: "an indeterminate delete cannot explain the absence",
-			headline: `Lost write or stale read: c9 found x absent, after a put had been acknowledged; ` +
-				`no later read shows that it survived`,
+			headline: `Lost write or stale read: a get found x absent, ` +
+				`although put x = "1" had already been acknowledged`,
 			guarantee: linearizability,
 			ops: []Op{
 				opAt(2, 0, Op{Kind: CAD, Expect: new("0"), Outcome: Unknown}), opAt(1, 2, put("1")),
@@ -244,8 +239,8 @@ func TestDiagnosis(t *testing.T) {
 		},
 		{
 			name: "no log positions, value never observed again",
-			headline: `Lost write or stale read: c9 found x absent, after a put had been acknowledged; ` +
-				`no later read shows that it survived`,
+			headline: `Lost write or stale read: a get found x absent, ` +
+				`although put x = "1" had already been acknowledged`,
 			guarantee: linearizability,
 			ops:       []Op{opAt(1, 0, put("1")), opAt(9, 4, getOp("")), opAt(4, 6, getOp(""))},
 		},
@@ -290,7 +285,9 @@ func TestMissingElement(t *testing.T) {
 		}
 		v := Violation{Key: "x", Ops: slices.Clone(h.Ops[1:3])}
 		Explain(&v, h, Options{})
-		require.Regexp(t, "^"+want+": c9 returned a result without c2's append", v.Headline)
+		require.Equal(t, want+`: a get found x without "2", although append "2" to x had already been acknowledged`,
+			v.Headline)
+		require.Equal(t, []string{`a result with "2"`}, v.Legal)
 	}
 }
 
@@ -308,9 +305,9 @@ func TestMissingIncrement(t *testing.T) {
 	}{
 		"counted later":   {later: []Op{opAt(3, 4, read("1"))}, want: "Stale read"},
 		"never read":      {want: "Lost write or stale read"},
-		"lost":            {later: []Op{opAt(2, 4, increment), opAt(3, 6, read("1"))}, want: "Lost write: c9"},
+		"lost":            {later: []Op{opAt(2, 4, increment), opAt(3, 6, read("1"))}, want: "Lost write: .*absent"},
 		"perhaps lost":    {later: []Op{unknown, opAt(3, 6, read("1"))}, want: "Lost write or stale read"},
-		"lost afterwards": {later: []Op{opAt(2, 4, read("1")), opAt(3, 6, read("0"))}, want: "Lost write: c3"},
+		"lost afterwards": {later: []Op{opAt(2, 4, read("1")), opAt(3, 6, read("0"))}, want: `Lost write: .*"0".* at least 1$`},
 	} {
 		h := &History{Ops: append([]Op{opAt(1, 0, increment), opAt(9, 2, Op{Kind: Get})}, c.later...)}
 		for i := range h.Ops {
@@ -361,7 +358,7 @@ func TestReadsThatGoBack(t *testing.T) {
 			v := Violation{Key: "x", Ops: slices.Clone(h.Ops[:3])}
 			Explain(&v, &History{Ops: h.Ops[:n]}, Options{})
 			require.Equal(t, want, v.Anomaly, name)
-			require.Contains(t, v.Headline, "c9 returned an older result than c2's get", name)
+			require.Contains(t, v.Headline, "although a get had already", name)
 		}
 	}
 }
@@ -380,7 +377,8 @@ func TestReadsThatDisagreeOnConcurrentWrites(t *testing.T) {
 	v := Violation{Key: "x", Ops: slices.Clone(h.Ops[:4])}
 	Explain(&v, h, Options{})
 	require.Equal(t, anomaly.LostOrStale, v.Anomaly)
-	require.Contains(t, v.Headline, `c4 found x = "1"`)
+	require.Contains(t, v.Headline, `a get found x = "1"`)
+	require.Equal(t, 4, h.Ops[v.Wrong-1].Client)
 
 	// A read may overlap the write that it observes.
 	h.Ops[2].Invoke = h.Ops[0].Return + 1

@@ -153,7 +153,7 @@ func (r *Result) merge(found []*Result, opts Options, name func(i int) string) {
 		r.Abridged = n > len(r.Violations) || len(last.Ops) == 0 || keys[skippedKey] != nil
 		r.Lower(FAIL, "%s", r.Violations[0].Message)
 		if n > 1 {
-			r.Lower(FAIL, "%d violations in total", n)
+			r.AddTotal(n, "violations")
 		}
 	}
 	for _, text := range reasons {

@@ -36,9 +36,9 @@ func NewViolation(wrong *Op, evidence []*Op, format string, facts ...any) *Viola
 		}
 	}
 
-	message := fmt.Sprintf("%s → %s %s%s",
-		wrong.label(), wrong.Response(), wrong.formatInterval(), fmt.Sprintf(format, words...))
-	v := &Violation{Check: checkLinear, Key: wrong.Key, Wrong: wrong.ID, Message: message}
+	v := &Violation{Check: checkLinear, Key: wrong.Key, Wrong: wrong.ID}
+	v.setText(phrase.Format("%s → %s%s%s",
+		wrong.label(), wrong.Response(), phrase.Detail(" %s", wrong.formatInterval()), fmt.Sprintf(format, words...)))
 	slices.SortStableFunc(ops, func(a, b *Op) int {
 		return cmp.Or(cmp.Compare(a.Invoke, b.Invoke), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Client, b.Client))
 	})
@@ -71,7 +71,7 @@ func NewUnwrittenValue(wrong *Op, value string, write *Op) *Violation {
 // Named sets the anomaly of v, derives the headline from it and from the message, and returns v.
 func (v *Violation) Named(name string) *Violation {
 	v.Anomaly = name
-	v.Headline = Capitalize(name) + ": " + v.Message
+	v.Headline = Capitalize(name) + ": " + cmp.Or(v.Brief, v.Message)
 	if name == anomaly.AbortedRead || name == anomaly.DuplicateWrite || name == anomaly.Overcount {
 		v.Guarantee = atMostOnce
 	}
@@ -98,7 +98,7 @@ func describeViolation(v *Violation, h Operations, opts Options) {
 		diagnose = dg.diagnoseSession
 	}
 	d := diagnose()
-	v.Message = dg.formatMessage(d, true /* detailed */)
+	v.Message, v.Brief = dg.formatMessage(d, true /* detailed */), dg.formatMessage(d, false /* detailed */)
 	if opts.Reads == linearizableReads {
 		dg.annotate(d)
 	}
@@ -113,6 +113,9 @@ func noLinearization(key string, ops int) string {
 func (dg *diagnoser) annotate(d diagnosis) {
 	dg.Anomaly = d.anomaly
 	dg.Persists = d.persists
+	if d.wrong != nil {
+		dg.Legal = dg.legalResponses(d.wrong)
+	}
 	dg.Headline = Capitalize(d.anomaly) + ": " + dg.formatHeadline(d)
 	dg.Guarantee = linearizability
 	if dg.hasLogPositions {
@@ -137,7 +140,7 @@ func (dg *diagnoser) annotate(d diagnosis) {
 
 	var events []Event
 	for _, o := range ops {
-		events = append(events, Event{At: o.Return, Text: dg.formatEvent(o) + dg.servedBy(o)})
+		events = append(events, Event{At: o.Return, Text: dg.formatEvent(o) + dg.servedBy(o), Node: world.NodeID(o.Store)})
 		dg.addOp(o)
 	}
 	dg.Wrong = d.wrong.ID
@@ -175,7 +178,10 @@ func (dg *diagnoser) formatMessage(d diagnosis, detailed bool) string {
 	var reason string
 	switch d.anomaly {
 	case anomaly.Contradiction, anomaly.MalformedScan:
-		return dg.Message
+		if detailed {
+			return dg.Message
+		}
+		return cmp.Or(dg.Brief, dg.Message)
 	case anomaly.FromNowhere:
 		reason = "but that value was never written to the key"
 		if d.other != nil {
@@ -212,8 +218,8 @@ func (dg *diagnoser) formatMessage(d diagnosis, detailed bool) string {
 }
 
 // formatHeadline is like formatMessage, but omits the details. If a response does not reflect an
-// earlier operation, the headline names the servers of both operations and their log positions, if
-// those are known.
+// earlier operation, the headline names both results and their servers. The clients are not to blame,
+// and log positions mean nothing to most readers.
 func (dg *diagnoser) formatHeadline(d diagnosis) string {
 	earlier := d.other
 	o := d.wrong
@@ -224,34 +230,53 @@ func (dg *diagnoser) formatHeadline(d diagnosis) string {
 		return dg.formatMessage(d, false /* detailed */)
 	}
 
-	kind := withArticle(earlier.Kind.String())
-	verb := "served"
-	if earlier.wrote() {
-		verb = "acknowledged"
-	}
-	in, from := logPositions(earlier, o)
-	after := fmt.Sprintf("after %s had been %s", kind, verb)
-	if server := dg.serverName(earlier); server != "" {
-		after = fmt.Sprintf("after %s had %s %s%s", server, verb, kind, in)
-	}
-	if d.anomaly == anomaly.LostOrStale {
-		after += "; no later read shows that it survived"
+	found := dg.formatFinding(o, "" /* adverb */)
+	if dg.isObject {
+		if source, element := dg.missedElement(o); source != nil {
+			earlier = source
+			found = fmt.Sprintf("%s found %s without %s", dg.formatRequest(o), objectName(dg.Key), quote(element))
+			if !source.wrote() {
+				return fmt.Sprintf("%s, although %s had already found that element", found, dg.formatRequest(source))
+			}
+		} else if len(dg.Legal) > 0 {
+			return fmt.Sprintf("%s, although the acknowledged increments amount to %s", found, dg.Legal[0])
+		}
+	} else if !dg.differsFrom(earlier, o) {
+		// Only its log position shows that the earlier operation was newer, so a value is better evidence.
+		writers := xslices.Filter(dg.writers(dg.observedContent(o)), dg.containsOp)
+		earlier = cmp.Or(dg.lastNewerOp(o, dg.shown, writers), earlier)
 	}
 
-	responder := cmp.Or(dg.serverName(o), o.ClientName())
-	switch {
-	case d.anomaly == anomaly.StaleRead && dg.serverName(o) != "":
-		return fmt.Sprintf("%s served a read%s %s", responder, from, after)
-	case dg.isObject && !earlier.wrote():
-		return fmt.Sprintf("%s returned an older result than %s, %s", responder, earlier.label(), after)
-	case dg.isObject:
-		return fmt.Sprintf("%s returned a result without %s, %s", responder, earlier.label(), after)
-	case d.anomaly == anomaly.StaleRead:
-		return fmt.Sprintf("%s found %s %s", responder, dg.formatContent(dg.observedContent(o)), after)
-	case d.anomaly == anomaly.IncompleteScan:
-		return fmt.Sprintf("%s omitted %s, %s", cmp.Or(dg.serverName(o), responder+"'s scan"), objectName(dg.Key), after)
+	switch server := dg.serverName(earlier); {
+	case !dg.differsFrom(earlier, o):
+		return fmt.Sprintf("%s, in an older state than %s had already seen", found, dg.formatRequest(earlier))
+	case earlier.wrote() && server == "":
+		return fmt.Sprintf("%s, although %s had already been acknowledged", found, earlier.Call())
+	case earlier.wrote():
+		return fmt.Sprintf("%s, although %s had already acknowledged %s", found, server, earlier.Call())
 	}
-	return fmt.Sprintf("%s found %s%s, %s", responder, dg.formatContent(dg.observedContent(o)), from, after)
+	return found + ", although " + dg.formatFinding(earlier, "had already ")
+}
+
+// differsFrom reports whether earlier has left the key with another content than o has found.
+func (dg *diagnoser) differsFrom(earlier, o *Op) bool {
+	return earlier.covers(dg.Key) && (dg.isObject || dg.contentAfter(earlier) != dg.observedContent(o))
+}
+
+// formatRequest names an operation by its kind and its server: "a get at s4".
+func (dg *diagnoser) formatRequest(o *Op) string {
+	if server := dg.serverName(o); server != "" {
+		return withArticle(o.Kind.String()) + " at " + server
+	}
+	return withArticle(o.Kind.String())
+}
+
+// formatFinding states what o has observed: `a get at s4 found x = "7"`. The adverb precedes the verb.
+func (dg *diagnoser) formatFinding(o *Op, adverb string) string {
+	if dg.isObject || o.ReadUnknown {
+		return fmt.Sprintf("%s %sreturned %s for %s", dg.formatRequest(o), adverb, o.Response(), objectName(dg.Key))
+	}
+	return fmt.Sprintf("%s %sfound %s", dg.formatRequest(o), adverb, dg.formatContent(dg.observedContent(o)))
 }
 
 // withArticle returns a non-empty noun with its indefinite article.
@@ -318,20 +343,6 @@ func (dg *diagnoser) servedBy(o *Op) (s string) {
 		s += fmt.Sprintf(" (region %d, term %d, index %d)", o.Region, o.Term, o.ApplyIndex)
 	}
 	return s
-}
-
-// logPositions formats the log positions of two responses. It shows only the first component in
-// which they differ: region, term or index.
-func logPositions(earlier, later *Op) (in, from string) {
-	switch {
-	case earlier.Region == 0 || later.Region == 0:
-		return "", ""
-	case earlier.Region != later.Region:
-		return fmt.Sprintf(" in region %d", earlier.Region), fmt.Sprintf(" from region %d", later.Region)
-	case earlier.Term != later.Term:
-		return fmt.Sprintf(" in term %d", earlier.Term), fmt.Sprintf(" from term %d", later.Term)
-	}
-	return fmt.Sprintf(" at index %d", earlier.ApplyIndex), fmt.Sprintf(" as of index %d", later.ApplyIndex)
 }
 
 // note returns a remark about which part of o matters in a counterexample, or "" if the whole

@@ -63,6 +63,9 @@ type Result struct {
 	Verdict Verdict
 	// Reasons explains why the verdict is not OK. It may also hold remarks.
 	Reasons []string
+	// Totals lists those of the reasons that only count violations. Several checks may see one failure
+	// and count it in their own units, so a report omits them.
+	Totals []string
 	// Violations holds a bounded number of violations, the smallest counterexample first.
 	Violations []Violation
 	// Undecided reports that a part of the history could not be checked, and may have a violation. An
@@ -88,6 +91,12 @@ func (r Result) String() string {
 func (r *Result) Lower(v Verdict, format string, args ...any) {
 	r.Verdict = Worst(r.Verdict, v)
 	r.Reasons = append(r.Reasons, fmt.Sprintf(format, args...))
+}
+
+// AddTotal appends a reason such as "3 violations in total".
+func (r *Result) AddTotal(n int, plural string) {
+	total := fmt.Sprintf("%d %s in total", n, plural)
+	r.Reasons, r.Totals = append(r.Reasons, total), append(r.Totals, total)
 }
 
 // MarkUndecided sets Undecided, and lowers the verdict to INCONCLUSIVE with a formatted reason.

@@ -16,8 +16,8 @@ import (
 type Violation struct {
 	// Check names the property or its violation: "linearizability", "two leaders in one term".
 	Check string `json:"check"`
-	// Headline is a one-line diagnosis: "Stale read: store 4 served a read from term 5 after store
-	// 2 had acknowledged a delete in term 6". It is "" if the violation was not diagnosed.
+	// Headline is a one-line diagnosis: `Stale read: a get at s4 found x = "1", although s2 had
+	// already acknowledged delete x`. It is "" if the violation was not diagnosed.
 	Headline string `json:"headline,omitempty"`
 	// Heading is the start of Headline if that is neither Anomaly nor Check: "Panic on n2".
 	Heading string `json:"-"`
@@ -39,6 +39,8 @@ type Violation struct {
 	Part string `json:"part,omitempty"`
 	// Message describes the violation.
 	Message string `json:"message"`
+	// Brief is Message without the details that a title omits, or "" if it has none.
+	Brief string `json:"-"`
 	// Concerns lists the keys, regions and nodes that have failed, in addition to Key and to those of
 	// Ops. [Violation.Objects] returns all of them.
 	Concerns world.Objects `json:"concerns,omitzero"`
@@ -61,7 +63,7 @@ type Violation struct {
 	// Wrong is the ID of the operation with the first wrong response, or 0 if it is unknown.
 	Wrong int `json:"wrong,omitempty"`
 	// Legal lists the responses that the operation Wrong could have had, in the form of [Op.Response].
-	// It is empty if they are unknown.
+	// For a list, a set or a counter, it states a condition instead. It is empty if they are unknown.
 	Legal []string `json:"legal,omitempty"`
 	// Witnesses holds requests that illustrate a violation without Ops, sorted by invocation: the last
 	// success and some failures of an outage, or the requests that were in progress at a panic.
@@ -90,7 +92,7 @@ type Call struct {
 	Returned world.Time   `json:"returned_ns"`
 	// Text describes the request.
 	Text string `json:"text"`
-	// Response describes the response or the error.
+	// Response describes what is wrong with the response.
 	Response string `json:"response,omitempty"`
 }
 
@@ -123,8 +125,7 @@ type Property struct {
 // Violation returns a violation of p with a formatted message. The violation concerns the objects
 // that the arguments mention; see package phrase.
 func (p Property) Violation(format string, args ...any) *Violation {
-	message := phrase.Format(format, args...)
-	v := &Violation{Message: message.String(), Concerns: message.Objects()}
+	v := new(Violation).setText(phrase.Format(format, args...))
 	v.SetProperty(p)
 	return v
 }
@@ -132,9 +133,25 @@ func (p Property) Violation(format string, args ...any) *Violation {
 // Prefix puts a formatted text before the message of v, and returns v. The objects that the
 // arguments mention also come first.
 func (v *Violation) Prefix(format string, args ...any) *Violation {
-	prefix := phrase.Format(format, args...)
-	v.Message = prefix.String() + v.Message
-	v.Concerns = prefix.Objects().Union(v.Concerns)
+	return v.setText(phrase.Format("%s%s", phrase.Format(format, args...), v.text()))
+}
+
+// Suffix is like Prefix, and puts the text after the message.
+func (v *Violation) Suffix(format string, args ...any) *Violation {
+	return v.setText(phrase.Format("%s%s", v.text(), phrase.Format(format, args...)))
+}
+
+// text returns Message, Brief and Concerns as one value.
+func (v *Violation) text() phrase.Text {
+	return phrase.Mention(v.Message, v.Concerns).Briefly("%s", cmp.Or(v.Brief, v.Message))
+}
+
+// setText is the reverse of text, and returns v.
+func (v *Violation) setText(t phrase.Text) *Violation {
+	v.Message, v.Brief, v.Concerns = t.String(), t.Brief(), t.Objects()
+	if v.Brief == v.Message {
+		v.Brief = ""
+	}
 	return v
 }
 
@@ -216,16 +233,13 @@ func Capitalize(s string) string {
 	return strings.ToUpper(s[:size]) + s[size:]
 }
 
-// InFull separates an abbreviated headline from the complete description in a violation's message.
-const InFull = " In full: "
-
 // Title returns a one-line summary: the headline if there is one, otherwise the name of the check
-// followed by the message.
+// followed by the brief message.
 func (v *Violation) Title() string {
 	if v.Headline != "" {
 		return v.Headline
 	}
-	return Capitalize(v.Check) + ": " + v.Detail()
+	return Capitalize(v.Check) + ": " + cmp.Or(v.Brief, v.Detail())
 }
 
 // Name returns the few words with which the title begins: "Stale read".

@@ -64,6 +64,7 @@ func (hc *historyChecker) check() (checker.Result, error) {
 		all.Undecided = all.Undecided || result.Undecided
 		all.Violations = append(all.Violations, result.Violations...)
 		all.Reasons = append(all.Reasons, result.Reasons...)
+		all.Totals = append(all.Totals, result.Totals...)
 		all.KeysChecked += result.KeysChecked
 		all.OpsChecked += result.OpsChecked
 	}

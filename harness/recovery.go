@@ -91,7 +91,7 @@ func (sv *supervisor) diagnose(v *checker.Violation) {
 	}
 	d := sv.system.Diagnose()
 	if d.Cause != "" {
-		v.Message += ": " + d.Cause
+		v.Suffix(": %s", d.Cause)
 	}
 	v.Concerns = v.Concerns.Union(world.Objects{Nodes: d.Nodes})
 	if len(d.Events) > 0 {

@@ -100,6 +100,7 @@ func (res *results) completePage(sum *Summary) report.Data {
 		r.AddToReport(&page)
 	}
 	page.ReconcileRoles()
+	addCrashWitnesses(&page)
 	page.Changes = res.record.reportedChanges(&page)
 	return page
 }
@@ -120,6 +121,7 @@ func (res *results) page() report.Data {
 		Workload:     t.Load.Name,
 		Verdict:      res.verdict.worst,
 		Reasons:      res.verdict.reasons,
+		Totals:       res.verdict.totals,
 		Violations:   res.reportedFailures(),
 		Due:          res.verdict.due,
 		Checked:      res.verdict.checkCounts(),

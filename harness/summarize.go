@@ -181,7 +181,7 @@ func (res *results) reasons(failures known.Failures, background []string) []stri
 	all = append(all, background...)
 
 	// Add the details that the lines above do not already contain.
-	if first.Headline != "" && !strings.Contains(first.Headline, first.Message) {
+	if !strings.Contains(first.Title(), first.Detail()) {
 		all = append(all, first.Message)
 	}
 	for _, r := range res.verdict.reasons {

@@ -33,6 +33,8 @@ type verdict struct {
 	worst checker.Verdict
 	// reasons explains worst, in the order of discovery.
 	reasons []string
+	// totals is as in checker.Result.
+	totals []string
 	// kind is the first cause of a verdict of INCONCLUSIVE.
 	kind string
 	// warnings become Summary.Warnings.
@@ -135,6 +137,9 @@ func (vd *verdict) recordPanic(recovered any, stack string) {
 	if systemPanicked(node != 0, stack) {
 		v := NoPanic.Violation("%s", panicText(message, node))
 		v.Stack = stack
+		if node != 0 {
+			v.Brief = vd.env.nodeName(node) + " crashed with: " + message
+		}
 		vd.addUnmuted(v)
 	} else {
 		vd.markInternal(fmt.Sprintf("panic: %s (see %s for the stack trace)", message, CrashFile))
@@ -150,6 +155,7 @@ func (vd *verdict) merge(results ...checker.Result) {
 	for _, r := range results {
 		vd.worst = checker.Worst(vd.worst, r.Verdict)
 		vd.reasons = append(vd.reasons, r.Reasons...)
+		vd.totals = append(vd.totals, r.Totals...)
 	}
 }
 
@@ -264,7 +270,7 @@ func (vd *verdict) addIncidents(system Supervised, faults []world.FaultRecord) {
 	var found []checker.Violation
 	worded := map[string]bool{}
 	for _, v := range all {
-		v.SetEvents(checker.Event{At: v.At, Text: v.Message})
+		v.SetEvents(checker.Event{At: v.At, Text: v.Message, Node: cmp.Or(v.Concerns.Nodes...)})
 		// Incidents whose headlines differ only in numbers are repetitions of one failure.
 		wording := v.Check + digits.ReplaceAllString(v.Headline, "")
 		isRepetition := worded[wording]

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/workloads/internal/groups"
 )
@@ -180,8 +181,9 @@ func (c *Ctx) checkAppendOrder(read *checker.Op) {
 // shows. At most one violation is reported for all clients.
 func (c *Ctx) reportDisorder(earlier *checker.Op, later string, read *checker.Op) {
 	if !c.Keys.reportedDisorder {
+		call := phrase.Mention(earlier.Call(), phrase.Key(earlier.Key).Objects())
 		c.Fail(pipelineOrder, "the pipeline of client %d at %s had %s before %s, but client %d read %q at %s",
-			earlier.Client, earlier.Invoke, earlier.Call(), later, read.Client, read.Items, c.Proc.Now())
+			earlier.Client, earlier.Invoke, call, later, read.Client, read.Items, c.Proc.Now())
 	}
 	c.Keys.reportedDisorder = true
 }

@@ -8,6 +8,7 @@ import (
 	"ordeal/checker"
 	"ordeal/internal/phrase"
 	"ordeal/workloads/internal/padding"
+	"ordeal/world"
 )
 
 // keyState is the last known state of a key.
@@ -304,9 +305,10 @@ func (c *Ctx) deleteRange(start, end string) (done string, err error) {
 	})
 	if errors.Is(err, ErrNoEffect) && done > start && !c.Keys.reportedRejectedDelete {
 		c.Keys.reportedRejectedDelete = true
+		deleted := phrase.Range(world.KeyRange{Start: start, End: done})
 		c.Fail(rejectedDeletions,
 			"range deletion by client %d at %s was reported as not executed, but deleted the keys before %q: %v",
-			c.ID, c.Proc.Now(), done, err)
+			c.ID, c.Proc.Now(), phrase.Mention(done, deleted.Objects()), err)
 	}
 	return done, err
 }

@@ -87,11 +87,11 @@ func editOps(r Record, edit func(*checker.Op)) Record {
 	return r
 }
 
-// verdictOf returns the title of the violation, the reason why the check is unexercised, or "".
+// verdictOf returns the name and the message of the violation, the reason why the check is unexercised, or "".
 func verdictOf(r Record, p Promise) string {
 	switch result := Check(r, p); {
 	case len(result.Violations) > 0:
-		return result.Violations[0].Title()
+		return checker.Capitalize(result.Violations[0].Error())
 	case result.Unexercised != nil:
 		return result.Unexercised.Error()
 	}
@@ -378,4 +378,17 @@ func BenchmarkMillion(b *testing.B) {
 			require.Equal(b, checker.OK, checker.Check(h, checker.Options{}).Verdict)
 		}
 	})
+}
+
+func TestOutageCarriesItsRequests(t *testing.T) {
+	t.Parallel()
+	result := Check(recordOf(outageDuring(10, 50)), testPromise)
+	v := result.Violations[0]
+	require.Regexp(t, `succeeded within the limit of \w+, although all nodes were healthy$`, v.Title())
+	require.Len(t, v.Witnesses, 4)
+	for i, o := range v.Witnesses {
+		require.Equal(t, i == 0, o.Outcome == checker.Ok)
+	}
+	require.Equal(t, v.Since, v.Witnesses[1].Invoke)
+	require.Equal(t, v.At, v.Witnesses[3].Return)
 }

@@ -33,10 +33,15 @@ func (j *judge) violation(outages []outage) *checker.Violation {
 	}
 	subject := phrase.Format("%s %s%s", amount, o.kind, j.describeScope(failures))
 	limit := j.limitOf(o.class).Round(time.Millisecond)
-	v := p.property().Violation(
-		"%s succeeded for %v, although %s and the limit is %v; %d of %d requests failed, the last one with: %s%s",
-		subject, last.returned.Sub(from).Round(time.Millisecond), j.describeHealth(j.timeline.at(last.invoked)), limit,
-		len(failures), len(o.requests), cmp.Or(last.err, "no response"), describeOtherKinds(o, concurrent))
+	// The length is measured as in Result.Longest, which also covers the requests after the evidence.
+	length := last.invoked.Sub(from).Round(time.Millisecond)
+	health, lastError := j.describeHealth(j.timeline.at(last.invoked)), cmp.Or(last.err, "no response")
+	text := phrase.Format(
+		"%s succeeded for at least %v, although %s and the limit is %v; %d of %d requests failed, the last one with: %s%s",
+		subject, length, health, limit, len(failures), len(o.requests), lastError, describeOtherKinds(o, concurrent))
+	text = text.Briefly("%s succeeded within the limit of %v, although %s", subject, limit, health)
+	v := p.property().Violation("%s", text)
+	v.Witnesses = witnessesOf(o, failures)
 	v.Workload = o.history.Workload
 	v.Since, v.At = from, last.returned
 	v.Events = []checker.Event{
@@ -44,6 +49,33 @@ func (j *judge) violation(outages []outage) *checker.Violation {
 		{At: v.At, Text: fmt.Sprintf("the requests have failed for longer than %v", limit)},
 	}
 	return v
+}
+
+// witnessesOf returns the last success before an outage, and its first, middle and last failure.
+func witnessesOf(o outage, failures []*request) (witnesses []checker.Op) {
+	shown := slices.Compact([]*request{failures[0], failures[len(failures)/2], failures[len(failures)-1]})
+	success := -1
+	for i, op := range checker.Each(o.history.Ops) {
+		key := cmp.Or(op.Key, op.Start)
+		isSame := func(r *request) bool { return r.client == op.Client && r.invoked == op.Invoke && r.key == key }
+		switch {
+		case op.Kind != o.kind:
+		case op.Outcome == checker.Ok && op.Invoke < failures[0].invoked:
+			isOfClass := (o.key == nil || o.key.name == key) && (o.node == 0 || o.node == world.NodeID(op.Store))
+			if isOfClass && op.Client != checker.Start {
+				success = i
+			}
+		case slices.ContainsFunc(shown, isSame):
+			failure := *o.history.Ops.At(i, nil)
+			failure.Store = cmp.Or(failure.Store, uint64(xslices.Find(shown, isSame).through))
+			witnesses = append(witnesses, failure)
+			shown = slices.DeleteFunc(shown, isSame)
+		}
+	}
+	if success >= 0 {
+		witnesses = slices.Insert(witnesses, 0, *o.history.Ops.At(success, nil))
+	}
+	return witnesses
 }
 
 // narrowness orders classes from the one that tells a reader the most.

@@ -187,6 +187,7 @@ func (r *Result) WriteReport(path string) error {
 		Linearizable: true,
 		Verdict:      r.Verdict,
 		Reasons:      r.Reasons,
+		Totals:       r.Totals,
 		Violations:   r.Violations,
 		History:      h,
 	})

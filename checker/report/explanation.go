@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -66,22 +65,12 @@ func (s *explanation) GuaranteeLabel() string {
 	return "Guarantee"
 }
 
-// intervalPattern matches the times of an operation in a message, which the steps already show.
-var intervalPattern = regexp.MustCompile(` at \[[\d.]+ s, [\d.]+ s\]`)
-
-// observed describes a violation without the words of its headline.
+// observed describes a violation without its name. It omits the details that its operations show.
 func observed(v *checker.Violation) string {
-	name, detail := splitTitle(v)
-	// The title of a long message is abbreviated, and the message then has both forms.
-	if _, full, ok := strings.Cut(v.Message, checker.InFull); ok {
-		detail = full
-	} else if len(v.Ops) == 0 && v.Message != "" {
-		detail = strings.TrimPrefix(v.Detail(), name+": ")
+	if len(v.Ops) == 0 && v.Message != "" {
+		return clipTo(strings.TrimPrefix(v.Detail(), v.Name()+": "), requestMax)
 	}
-	if len(v.Ops) > 0 {
-		detail = intervalPattern.ReplaceAllString(detail, "")
-	}
-	return clipTo(cmp.Or(detail, v.Detail()), requestMax)
+	return clipTo(v.Sentence(), requestMax)
 }
 
 // isToldByEvents reports whether the message of v merely joins several events.
@@ -115,18 +104,13 @@ func describeShrinking(d *Data) string {
 	}
 }
 
-// totalPattern matches a reason that counts the violations of one checker.
-var totalPattern = regexp.MustCompile(`^\d+ [a-z ]+ in total$`)
-
-// isRedundantReason reports whether a reason repeats one of the violations, or counts them. Several
-// checkers may see one failure and count it in their own units, such as keys or responses.
+// isRedundantReason reports whether a reason repeats one of the violations, or counts them.
 func isRedundantReason(d *Data, reason string) bool {
-	if len(d.Violations) > 0 && totalPattern.MatchString(reason) {
+	if len(d.Violations) > 0 && slices.Contains(d.Totals, reason) {
 		return true
 	}
 	return slices.ContainsFunc(d.Violations, func(v checker.Violation) bool {
-		return (v.Message != "" && strings.Contains(reason, v.Detail())) ||
-			(v.Headline != "" && strings.Contains(reason, v.Headline))
+		return (v.Message != "" && strings.Contains(reason, v.Detail())) || strings.Contains(reason, v.Title())
 	})
 }
 
@@ -145,8 +129,7 @@ func headline(d *Data) string {
 		if len(d.Violations) == 0 {
 			return genericFailure
 		}
-		name, _ := splitTitle(&d.Violations[0])
-		return name
+		return clip(d.Violations[0].Name())
 	default:
 		return "No violation was found, but too little was checked for a pass."
 	}
@@ -154,9 +137,3 @@ func headline(d *Data) string {
 
 // genericFailure is the headline of a failed run about which nothing more specific is known.
 const genericFailure = "The system violated a property."
-
-// splitTitle returns the anomaly of a violation in a few words, and the rest of its title.
-func splitTitle(v *checker.Violation) (name, detail string) {
-	name, detail, _ = strings.Cut(v.Title(), ": ")
-	return clip(name), detail
-}

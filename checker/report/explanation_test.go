@@ -48,13 +48,13 @@ func TestHeadlines(t *testing.T) {
 	}{
 		{
 			ops: []checker.Op{one, two, found("1")},
-			want: `Lost write or stale read: c2 found x = "1", after a put had been acknowledged; ` +
-				`no later read shows that it survived`,
+			want: `Lost write or stale read: a get found x = "1", ` +
+				`although put x = "2" had already been acknowledged`,
 		},
 		{
 			ops: []checker.Op{one, get},
-			want: "Lost write or stale read: c2 found x absent, after a put had been acknowledged; " +
-				"no later read shows that it survived",
+			want: "Lost write or stale read: a get found x absent, " +
+				`although put x = "1" had already been acknowledged`,
 		},
 		{
 			ops:  []checker.Op{one, found("3")},

@@ -103,7 +103,7 @@ func (w *issueWriter) addCode(lines ...string) {
 
 // writeSummary writes the title, and the observed and the expected result.
 func (w *issueWriter) writeSummary() {
-	title, _ := splitTitle(w.v)
+	title := clip(w.v.Name())
 	if w.d.System != "" {
 		title = w.d.System + ": " + title
 	}

@@ -209,11 +209,11 @@ func TestViolationContext(t *testing.T) {
 	put.ID = 1
 	get.ID = 2
 	require.Contains(t, describe(),
-		"Stale read: region 5 served a read as of index 8 after region 5 had acknowledged a put at index 9")
+		"Stale read: a get at region 5 found x absent, although region 5 had already acknowledged put x")
 	require.Contains(t, describe(), "Fault kill(s1), 2 ns to 3 ns: down.")
 	require.NotContains(t, describe(), "nightfall")
 	get.Term = 6
-	require.Contains(t, describe(), "Stale read: region 5 served a read from term 6")
+	require.Contains(t, describe(), "Stale read: a get at region 5")
 	get.Term = 7
 	get.ApplyIndex = 9
 	require.NotContains(t, describe(), "Stale read")

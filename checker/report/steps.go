@@ -256,7 +256,7 @@ func (l *stepList) addOutage() {
 // addEvents adds the events of a violation that has no operations, and the failure itself.
 func (l *stepList) addEvents() {
 	events := l.v.Events
-	failure, _ := splitTitle(l.v)
+	failure := clip(l.v.Name())
 	if isToldByEvents(l.v) {
 		failure = events[len(events)-1].Text
 		events = events[:len(events)-1]

@@ -36,7 +36,7 @@ func (an *analysis) explain(l Level, p *proof) anomaly {
 
 	an.nameCycle(&a)
 	d := describer{analysis: an}
-	a.Message = d.describeAnomaly(&a)
+	a.Message, a.Brief = d.describeAnomaly(&a), an.summarizeCycle(a.Cycle)
 	if p.missed != nil && !an.h.Lists {
 		d.addOlder(&a, p)
 	}
@@ -97,10 +97,12 @@ func (an *analysis) explainConflict(l Level, p *proof) anomaly {
 		a.Name = "write conflict"
 		a.Elle = ""
 		a.Message = d.describeConflict(p)
+		a.Brief = "two transactions wrote " + checker.KeyName(an.keys[c.second.key]) +
+			", although neither can have ended before the other took its snapshot"
 		return a
 	}
 
-	a.Message = d.describeAnomaly(&a)
+	a.Message, a.Brief = d.describeAnomaly(&a), an.summarizeCycle(a.Cycle)
 	if c.first.from != none && a.Name != lostUpdate {
 		a.Message += d.describeVersions(c.first.key, p.txnOf(c.first.to), p.txnOf(c.first.from),
 			an.edges(p.graph, c.firstPath))

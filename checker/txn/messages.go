@@ -63,19 +63,23 @@ const incompatibleOrder = "incompatible-order"
 func (an *analysis) describe(d defect) anomaly {
 	o := &an.h.Txns[d.txn].Ops[d.op]
 	words := defectTemplates[d.kind]
-	replacer := strings.NewReplacer(
-		"OTHER", an.txnLabel(int(d.other)),
-		"VALUE", d.value,
-		"WRITE", an.writeLabel(d.value),
-		"CONFLICT", d.conflict,
-	)
-	reason := replacer.Replace(words.template)
+	format := func(label func(txn int) string) string {
+		replacer := strings.NewReplacer(
+			"OTHER", label(int(d.other)),
+			"VALUE", d.value,
+			"WRITE", an.writeLabel(d.value),
+			"CONFLICT", d.conflict,
+		)
+		reason := replacer.Replace(words.template)
+		return fmt.Sprintf("%s read %s, %s", label(int(d.txn)), an.formatRead(o.Key, o.Saw), reason)
+	}
 	return anomaly{
 		Name:    words.name,
 		Elle:    words.elle,
 		Txns:    []int{int(d.txn), int(d.other)},
 		Keys:    []string{o.Key},
-		Message: fmt.Sprintf("%s read %s, %s", an.txnLabel(int(d.txn)), an.formatRead(o.Key, o.Saw), reason),
+		Message: format(an.txnLabel),
+		Brief:   format(an.briefLabels([]int{int(d.txn), int(d.other)})),
 	}
 }
 
@@ -85,6 +89,9 @@ func (an *analysis) describe(d defect) anomaly {
 func (an *analysis) tornWriteAnomaly(key, writer, found, own int32) anomaly {
 	l := &an.lists[key]
 	a := anomaly{Breaks: ReadCommitted, Txns: []int{int(writer), int(l.reader)}, Keys: []string{an.keys[key]}}
+	label := an.briefLabels(a.Txns)
+	a.Brief = fmt.Sprintf("%s read %s, where the appends of one transaction of %s are incomplete, apart or out of order",
+		label(int(l.reader)), an.formatRead(an.keys[key], l.longest), label(int(writer)))
 	text := fmt.Sprintf("%s read %s, but %s appended",
 		an.txnLabel(int(l.reader)), an.formatRead(an.keys[key], l.longest), an.txnLabel(int(writer)))
 	for _, o := range an.txnOps(writer) {
@@ -193,6 +200,47 @@ func (d *describer) describeAnomaly(a *anomaly) string {
 	// Rotate the cycle so that edge i comes last. If there is no such edge, i is -1 and the order
 	// is unchanged.
 	return d.describePath(slices.Concat(a.Cycle[i+1:], a.Cycle[:i+1]), "; but ")
+}
+
+// briefLabels returns a function that names each of the transactions by its client, if that is unambiguous.
+func (an *analysis) briefLabels(txns []int) func(txn int) string {
+	return func(t int) string {
+		x := &an.h.Txns[t]
+		sharesClient := func(other int) bool { return other != t && an.h.Txns[other].Client == x.Client }
+		if x.Client == "" || slices.ContainsFunc(txns, sharesClient) {
+			return an.clientName(t) + " at " + checker.Clock(x.Invoke)
+		}
+		return an.clientName(t)
+	}
+}
+
+// briefEdgesMax is the longest cycle whose edges a headline lists.
+const briefEdgesMax = 3
+
+// summarizeCycle describes a cycle for a headline.
+func (an *analysis) summarizeCycle(cycle []edge) string {
+	text := fmt.Sprintf("no order of %d transactions explains their results", len(cycle))
+	if len(cycle) > briefEdgesMax {
+		return text
+	}
+	label := an.briefLabels(xslices.Map(cycle, func(e edge) int { return e.From }))
+	clauses := xslices.Map(cycle, func(e edge) string {
+		writeBy := func(t int) string {
+			write := an.writeLabel(an.lastWrittenValue(t, e.Key))
+			return fmt.Sprintf("the %s to %s by %s", write, checker.KeyName(e.Key), label(t))
+		}
+		switch e.Kind {
+		case realTime:
+			return fmt.Sprintf("%s had ended before %s began", label(e.From), label(e.To))
+		case writeRead:
+			return fmt.Sprintf("%s saw %s", label(e.To), writeBy(e.From))
+		case writeWrite:
+			return fmt.Sprintf("%s wrote %s after %s did", label(e.To), checker.KeyName(e.Key), label(e.From))
+		}
+		return fmt.Sprintf("%s did not see %s", label(e.From), writeBy(e.To))
+	})
+	last := len(clauses) - 1
+	return fmt.Sprintf("%s, since %s, but %s", text, strings.Join(clauses[:last], " and "), clauses[last])
 }
 
 // describeVersions explains why the version of a register that transaction older wrote precedes the

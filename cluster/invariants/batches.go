@@ -1,11 +1,13 @@
 package invariants
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/cluster/internal/names"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
@@ -49,7 +51,7 @@ func watchBatches(ob *Observer) {
 		if r, problem := disk.findTorn(e); r != nil && !e.Suspended {
 			ob.fail(checkAtomic,
 				untimedEvent("%s had %s on its disk as %s at applied index %d", phrase.Store(e.Store),
-					phrase.Region(r.region.GetId()), region.Format(r.region), r.applied),
+					phrase.Region(r.region.GetId()), names.Region(r.region), r.applied),
 				ob.eventNow("the store committed a batch that %s", problem))
 		}
 		disk.apply(e)
@@ -73,7 +75,7 @@ func (disk storedReplicas) findTorn(e event.BatchCommitted) (*storedReplica, str
 		case st.GetState() == ordealpb.PeerState_TOMBSTONE && !disposesOfData:
 			return r, "destroys the replica, but neither deletes its data nor gives it to another region"
 		case !slices.Contains(changeable, r) && !proto.Equal(st.GetRegion(), r.region):
-			return r, "changes the region to " + region.Format(st.GetRegion()) + " at the same applied index"
+			return r, "changes the region to " + names.Describe(st.GetRegion()) + " at the same applied index"
 		}
 	}
 
@@ -85,7 +87,7 @@ func (disk storedReplicas) findTorn(e event.BatchCommitted) (*storedReplica, str
 			continue // replicas do not overlap, so the search is needless
 		}
 		if r := disk.findOverlap(keys, changeable); r != nil {
-			return r, "changes its data from key " + region.FormatKey(keys.Start) + " at the same applied index"
+			return r, fmt.Sprintf("changes its data from key %q at the same applied index", names.Key(keys.Start))
 		}
 	}
 	return nil, ""

@@ -95,7 +95,7 @@ func (lo *logOrder) checkAgainstStores(o *checker.Op) {
 
 	m := lo.observer.region(o.Region).merge
 	if m.target != 0 && o.ApplyIndex >= m.commit {
-		summary := fmt.Sprintf("it had been merged into region %d", m.target)
+		summary := fmt.Sprintf("had been merged into region %d", m.target)
 		message := fmt.Sprintf("%s's %s was served at index %d of region %d, which had been frozen at index %d for "+
 			"a merge into region %d", o.ClientName(), o.Kind, o.ApplyIndex, o.Region, m.commit, m.target)
 		lo.add(o, m.mergedEvent(o.Region), summary, message, *o)
@@ -112,7 +112,7 @@ func isStale(o *checker.Op, index uint64) bool {
 // already reached that index. cause is the event at which it did, and moment describes its time in
 // the message. The violation shows the given operations.
 func (lo *logOrder) fail(o *checker.Op, index uint64, moment string, cause step, shown ...checker.Op) {
-	summary := fmt.Sprintf("index %d had been reached", index)
+	summary := "lacked log entries that had taken effect before the request was sent"
 	message := fmt.Sprintf("%s's %s was served at index %d of region %d, although index %d had been reached "+
 		"in that region %s the operation was invoked at %s",
 		o.ClientName(), o.Kind, o.ApplyIndex, o.Region, index, moment, checker.Clock(o.Invoke))
@@ -127,8 +127,8 @@ func (lo *logOrder) add(o *checker.Op, cause step, summary, message string, show
 		return
 	}
 	v := checker.Violation{Key: o.Key, Message: message, Ops: shown, Wrong: o.ID}
-	v.Headline = fmt.Sprintf("Stale read: %s served index %d of region %d after %s",
-		serverName(o), o.ApplyIndex, o.Region, summary)
+	v.Headline = fmt.Sprintf("Stale read: %s served %s from an outdated copy of %s, which %s",
+		serverName(o), o.Call(), phrase.Region(o.Region), summary)
 	v.SetProperty(checkLogOrder.Property)
 	v.Anomaly = "stale read"
 	served := eventAt(o.Return, "%s served %s's %s, which was invoked at %s (%s, term %d, index %d)",

@@ -286,7 +286,7 @@ func checkRegistration(m *sentMessage, f codec.Field) {
 	}
 	accepted := decode[pdpb.PutStoreResponse](f.Content).GetHeader().GetError() == nil
 	if accepted && !slices.Contains(m.pd.stores, store) {
-		m.fail(phrase.Format("PD had not committed the registration of s%d", store),
+		m.fail(phrase.Format("PD had not committed the registration of %s", phrase.Store(store)),
 			phrase.Format("that registration"))
 	}
 }

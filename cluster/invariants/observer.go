@@ -1,7 +1,7 @@
 package invariants
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -161,7 +161,7 @@ func newResult(kept []checker.Violation, total int, plural string) checker.Resul
 		r.Lower(checker.FAIL, "%s", kept[0].Title())
 	}
 	if total > 1 {
-		r.Reasons = append(r.Reasons, fmt.Sprintf("%d %s in total", total, plural))
+		r.AddTotal(total, plural)
 	}
 	return r
 }
@@ -190,7 +190,9 @@ func (ob *Observer) fail(c *check, events ...step) {
 	if ob.parent != nil {
 		to = ob.parent
 		for i := range events {
-			events[i].text = events[i].text.Rename(ob.names)
+			// The members of PD's group are nodes too, but the group is no region.
+			nodes := phrase.Mention("", world.Objects{Nodes: events[i].text.Objects().Nodes})
+			events[i].text = phrase.Format("%s%s", events[i].text.Rename(ob.names), nodes)
 		}
 	}
 
@@ -212,7 +214,16 @@ func (ob *Observer) fail(c *check, events ...step) {
 		prefix = "at " + checker.Clock(found.At) + ": "
 	}
 	found.Message = prefix + strings.Join(texts, "; ")
+	found.Brief = summarize(events)
 	to.violations = append(to.violations, found)
+}
+
+// summarize joins the brief forms of the events that have one.
+func summarize(events []step) string {
+	if !slices.ContainsFunc(events, func(s step) bool { return s.at == 0 }) {
+		slices.SortStableFunc(events, func(a, b step) int { return cmp.Compare(a.at, b.at) })
+	}
+	return strings.Join(xslices.Without(xslices.Map(events, func(s step) string { return s.text.Brief() }), ""), "; ")
 }
 
 // clock returns the current time, or 0 if the observer has no clock.
@@ -234,12 +245,20 @@ type step struct {
 	text phrase.Text
 }
 
-// setEvents sets the events of v, and the objects that they mention.
+// asDetail returns an event that the headline omits.
+func (s step) asDetail() step { return step{at: s.at, text: phrase.Detail("%s", s.text)} }
+
+// setEvents sets the events of v, and the objects that they mention. An event has happened on the first
+// node that it mentions. The last one may also refer to the only node of the others.
 func setEvents(v *checker.Violation, steps ...step) {
-	events := xslices.Map(steps, func(s step) checker.Event { return checker.Event{At: s.at, Text: s.text.String()} })
+	v.Concerns = phrase.Join(xslices.Map(steps, func(s step) phrase.Text { return s.text }), "").Objects()
+	events := xslices.Map(steps, func(s step) checker.Event {
+		return checker.Event{At: s.at, Text: s.text.String(), Node: cmp.Or(s.text.Objects().Nodes...)}
+	})
+	if len(v.Concerns.Nodes) == 1 {
+		events[len(events)-1].Node = v.Concerns.Nodes[0]
+	}
 	v.SetEvents(events...)
-	all := phrase.Join(xslices.Map(steps, func(s step) phrase.Text { return s.text }), "")
-	v.Concerns = all.Objects()
 }
 
 // eventAt returns an event at the given time. A time of 0 means unknown. Pass keys, regions and

@@ -11,8 +11,8 @@ import (
 	"ordeal/world"
 )
 
-// TestViolationMentions checks that a violation lists its regions and stores, unless they stand for
-// the group and the members of a child observer.
+// TestViolationMentions checks that a violation lists its regions and nodes. The group of a child
+// observer is no region, but its members are nodes.
 func TestViolationMentions(t *testing.T) {
 	t.Parallel()
 	v := New(nil, &event.Bus{})
@@ -34,5 +34,6 @@ func TestViolationMentions(t *testing.T) {
 	renamed := v.Violations()[1]
 	require.Contains(t, renamed.Message, "member 1 was elected leader of the group")
 	require.Empty(t, renamed.Concerns.Regions)
-	require.Empty(t, renamed.Concerns.Nodes)
+	require.Equal(t, []world.NodeID{1, 2}, renamed.Concerns.Nodes)
+	require.Equal(t, world.NodeID(2), renamed.Events[1].Node)
 }

@@ -177,10 +177,11 @@ func (pc *preconditions) verify(c *check, r *replica, decision, objection string
 	if objection == "" {
 		return
 	}
+	actor := phrase.Format("the store").Briefly("in %s, %s", phrase.Region(r.region.GetId()), phrase.Store(r.store.Store))
 	pc.fail(c,
 		untimedEvent("%s had %s as %s at applied index %d", phrase.Store(r.store.Store),
-			phrase.Region(r.region.GetId()), region.Format(r.region), r.applied.index),
-		pc.eventNow("the store %s, although %s", decision, objection))
+			phrase.Region(r.region.GetId()), region.Format(r.region), r.applied.index).asDetail(),
+		pc.eventNow("%s %s, although %s", actor, decision, objection))
 }
 
 // verifyStore is like verify, for a decision that needs no initialized replica.
@@ -189,9 +190,10 @@ func (pc *preconditions) verifyStore(c *check, s *storeModel, decision, objectio
 	if objection == "" {
 		return
 	}
+	actor := phrase.Format("the store").Briefly("%s", phrase.Store(s.Store))
 	pc.fail(c,
-		untimedEvent("%s was in recovery generation %d", phrase.Store(s.Store), s.Generation),
-		pc.eventNow("the store %s, although %s", decision, objection))
+		untimedEvent("%s was in recovery generation %d", phrase.Store(s.Store), s.Generation).asDetail(),
+		pc.eventNow("%s %s, although %s", actor, decision, objection))
 }
 
 // replica returns a region's replica on a store, or nil.

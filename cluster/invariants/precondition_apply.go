@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/cluster/internal/names"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
@@ -146,7 +147,7 @@ func (r *replica) objectToOutcome(e event.EntryFinished) string {
 	case want.void != "":
 		return "the entry must have no effect: " + want.void
 	}
-	return "the entry must result in " + region.Format(want.region)
+	return "the entry must result in " + names.Describe(want.region)
 }
 
 // predict applies an entry to the model, before the store applies it.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"ordeal/cluster/internal/names"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
@@ -144,7 +145,7 @@ func (pc *preconditions) objectToVoters(r *replica, next *metapb.Region) string 
 	// A sole voter may add a second one, which cannot have any data yet.
 	soleVoter := region.CountVoters(r.region) == 1 && !region.IsJoint(next)
 	if !soleVoter && !hasQuorum(next, mayBeHealthy) {
-		return "no healthy quorum would remain in " + region.Format(next)
+		return "no healthy quorum would remain in " + names.Describe(next)
 	}
 	return ""
 }

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/cluster/internal/names"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
@@ -84,17 +85,17 @@ func (pc *preconditions) objectToPrepare(r *replica, c *ordealpb.PrepareMergeCom
 	local := r.store.replicas[target.GetId()]
 	switch {
 	case local == nil || !proto.Equal(local.region, target):
-		return "it has no replica of the target " + region.Format(target)
+		return "it has no replica of the target " + names.Describe(target)
 	case r.store.staleTarget != nil:
-		return "the request was for the target " + region.Format(r.store.staleTarget)
+		return "the request was for the target " + names.Describe(r.store.staleTarget)
 	case local.frozen() != nil:
 		return "the target is itself frozen"
 	case !directlyPrecedes(r.region, target) && !directlyPrecedes(target, r.region):
-		return "the region is not adjacent to " + region.Format(target)
+		return "the region is not adjacent to " + names.Describe(target)
 	case region.IsJoint(r.region):
 		return "the region is in a joint configuration"
 	case len(target.GetPeers()) != len(r.region.GetPeers()):
-		return "the number of peers differs from that of " + region.Format(target)
+		return "the number of peers differs from that of " + names.Describe(target)
 	case c.GetMinIndex() < r.truncated:
 		return fmt.Sprintf("entry %d, which a peer may lack, is compacted", r.truncated)
 	case pc.bytesAfter(r, c.GetMinIndex()) > r.store.MergeBytesMax:
@@ -102,7 +103,7 @@ func (pc *preconditions) objectToPrepare(r *replica, c *ordealpb.PrepareMergeCom
 	}
 	for _, m := range r.region.GetPeers() {
 		if other := region.FindPeer(target, m.GetStoreId()); other == nil || other.GetRole() != m.GetRole() {
-			return fmt.Sprintf("peer %d has no counterpart with its role in %s", m.GetId(), region.Format(target))
+			return fmt.Sprintf("peer %d has no counterpart with its role in %s", m.GetId(), names.Describe(target))
 		}
 		if getOrCreate(r.contacts, m.GetId()).quarantined {
 			return fmt.Sprintf("peer %d has reported its quarantine", m.GetId())
@@ -148,9 +149,9 @@ func (pc *preconditions) objectToCommit(r *replica, c *ordealpb.CommitMergeComma
 	f := getOrCreate(pc.lineages, c.GetSource().GetId()).freezeAt(c.GetCommitIndex())
 	switch {
 	case f == nil || !proto.Equal(f.source, c.GetSource()):
-		return fmt.Sprintf("entry %d did not freeze %s", c.GetCommitIndex(), region.Format(c.GetSource()))
+		return fmt.Sprintf("entry %d did not freeze %s", c.GetCommitIndex(), names.Describe(c.GetSource()))
 	case !proto.Equal(f.target, r.region):
-		return "the merge was prepared for " + region.Format(f.target)
+		return "the merge was prepared for " + names.Describe(f.target)
 	}
 	index := f.index - uint64(len(c.GetEntries()))
 	size := uint64(0)
@@ -177,7 +178,7 @@ func (pc *preconditions) objectToRollback(source *lineage, index uint64) string 
 	case f == source.merged:
 		return "the merge has committed"
 	case epochOf(getOrCreate(pc.lineages, f.target.GetId()).latest) == epochOf(f.target):
-		return "the merge can still commit in " + region.Format(f.target)
+		return "the merge can still commit in " + names.Describe(f.target)
 	}
 	return ""
 }
@@ -238,7 +239,7 @@ func (pc *preconditions) objectToMergeOutcome(a *ordealpb.MergeAnswer) string {
 		}
 		if want := source.merged.record(); !proto.Equal(a.GetEnd(), want) {
 			return fmt.Sprintf("its record differs from the merge of version %d into %s",
-				want.GetSourceVersion(), region.Format(source.merged.target))
+				want.GetSourceVersion(), names.Describe(source.merged.target))
 		}
 	}
 	return ""

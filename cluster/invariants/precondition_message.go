@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ordeal/cluster/internal/names"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/ordealpb"
@@ -144,7 +145,7 @@ func (pc *preconditions) objectToAccepting(e event.PeerMessage, msg *raft.Messag
 		return "" // the candidate may have been added since
 	}
 	if region.FindPeerByID(r.region, m.GetFromPeer().GetId()) == nil {
-		return "the candidate was removed from " + region.Format(r.region)
+		return "the candidate was removed from " + names.Describe(r.region)
 	}
 	return ""
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"ordeal/cluster/internal/names"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/region"
@@ -37,7 +38,7 @@ func (pc *preconditions) watchDestruction() {
 		case m == nil || e.Peer <= pc.extentOf(e.Region, m).removed: // the peer was removed
 		case l.merged == nil:
 			pc.fail(checkDestruction,
-				untimedEvent("the latest committed state of %s is %s", phrase.Region(e.Region), region.Format(l.latest)),
+				untimedEvent("the latest committed state of %s is %s", phrase.Region(e.Region), names.Region(l.latest)),
 				pc.eventNow("%s destroyed peer %d, which is a member", phrase.Store(e.Store), e.Peer))
 		case r != nil:
 			s.droppedSources = append(s.droppedSources, r)
@@ -66,7 +67,7 @@ func (r *replica) objectToDroppedSource() string {
 	if region.FindPeerByID(target, local.self().GetId()) == nil {
 		return "" // the local peer was removed before the merge
 	}
-	return fmt.Sprintf("its replica %s has yet to absorb the data", region.Format(local.region))
+	return fmt.Sprintf("its replica %s has yet to absorb the data", names.Describe(local.region))
 }
 
 // watchService checks the decisions that do not go through the log.

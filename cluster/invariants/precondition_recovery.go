@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ordeal/cluster/internal/names"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
@@ -78,7 +79,7 @@ func objectToSalvage(e event.EntrySalvaged) string {
 	holdsRange := region.Contains(e.Region, e.Projected.GetStartKey()) && region.EndsIn(e.Region, e.Projected.GetEndKey())
 	switch {
 	case region.FindPeer(e.Region, uint64(e.Store)) == nil:
-		return "its peer was removed from " + region.Format(e.Region)
+		return "its peer was removed from " + names.Describe(e.Region)
 	case !holdsRange:
 		return fmt.Sprintf("entry %d is for %s, and it holds only %s", e.Index, keysOf(e.Projected), keysOf(e.Region))
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"ordeal/cluster/internal/names"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
@@ -234,7 +235,7 @@ func (r *regionModel) checksumAt(index uint64) (sum uint64, known bool) {
 //
 // Only the newest pairs are tracked. If the copy is older, later writes also make keys differ, and a
 // key is certainly wrong only if it accounts for the whole difference of the checksums.
-func (ob *Observer) describeDifference(e event.Data, got, want uint64) string {
+func (ob *Observer) describeDifference(e event.Data, got, want uint64) phrase.Text {
 	// The hash of an absent pair is 0.
 	found := map[string]uint64{}
 	keys, newestSum := ob.pairsIn(ob.region(e.Region).data.keys)
@@ -243,10 +244,10 @@ func (ob *Observer) describeDifference(e event.Data, got, want uint64) string {
 	}
 	checksums := fmt.Sprintf("its hash is %016x, want %016x", got, want)
 	if err := e.Pairs(func(key, value []byte) { found[string(key)] = hashPair(key, value) }); err != nil {
-		return fmt.Sprintf("%s, and it cannot be read again: %v", checksums, err)
+		return phrase.Format("%s, and it cannot be read again: %v", checksums, err)
 	}
 
-	var differences []string
+	var differences []phrase.Text
 	for _, key := range slices.Sorted(maps.Keys(found)) {
 		tracked, _ := ob.pairs.Get(key)
 		if found[key] == got-want {
@@ -260,22 +261,24 @@ func (ob *Observer) describeDifference(e event.Data, got, want uint64) string {
 		}
 	}
 	if len(differences) == 0 {
-		return checksums + ", and its pairs are those of a later index or of another region"
+		return phrase.Format("%sits pairs are those of a later index or of another region",
+			phrase.Detail("%s, and ", checksums))
 	}
-	first := fmt.Sprintf("%s (differing keys: %d)", differences[0], len(differences))
+	first := phrase.Format("%s (differing keys: %d)", differences[0], len(differences))
 	if newestSum != want {
-		return checksums + "; compared with the region's newest data, " + first
+		return phrase.Format("%scompared with the region's newest data, %s", phrase.Detail("%s; ", checksums), first)
 	}
 	return first
 }
 
 // describeKey describes a key whose pair has the wrong hash. A hash of 0 stands for an absent pair.
-func describeKey(key string, got, want uint64) string {
+func describeKey(key string, got, want uint64) phrase.Text {
+	name := phrase.Format("%s", key).Briefly("%s", names.Key([]byte(key)))
 	switch {
 	case got == 0:
-		return fmt.Sprintf("key %.100q is missing", key)
+		return phrase.Format("key %.100q is missing", name)
 	case want == 0:
-		return fmt.Sprintf("key %.100q should not exist", key)
+		return phrase.Format("key %.100q should not exist", name)
 	}
-	return fmt.Sprintf("key %.100q has a wrong value", key)
+	return phrase.Format("key %.100q has a wrong value", name)
 }

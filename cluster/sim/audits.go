@@ -1,13 +1,13 @@
 package sim
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
 	"ordeal/cluster"
 	"ordeal/internal/audit"
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/restart"
 	"ordeal/internal/xslices"
 	"ordeal/world"
@@ -154,13 +154,13 @@ func (cm *comparisons) CompareMemory(all bool) {
 }
 
 // FindLeak describes memory that a node of an idle cluster should have released, or returns "".
-func (cm *comparisons) FindLeak() (leak string) {
+func (cm *comparisons) FindLeak() (leak phrase.Text) {
 	for _, n := range cm.runningNodes() {
 		cm.withTwin(n, func(t *restart.Twin, _ *event.Bus) {
 			nodes := cm.sim.createdStores() + len(cm.sim.createdPDs())
 			if reason := t.Leak(nodes); reason != "" {
 				name, _ := cluster.NodeName(n)
-				leak = fmt.Sprintf("on %s, %s", name, reason)
+				leak = phrase.Format("on %s, %s", phrase.Node(n, name), reason)
 			}
 		})
 	}

@@ -58,9 +58,9 @@ func replaceLostStore(t *testing.T, c *Sim, n world.NodeID) {
 		p.Sleep(time.Second)
 		require.NoError(t, c.Decommission(p, n))
 	})
-	require.Contains(t, c.UnfinishedRemovals(), "has state offline in PD")
+	require.Contains(t, c.UnfinishedRemovals().String(), "has state offline in PD")
 	end := c.World.Now().Add(2 * time.Minute)
-	for c.UnfinishedRemovals() != "" && c.World.Now() < end {
+	for !c.UnfinishedRemovals().IsEmpty() && c.World.Now() < end {
 		c.World.Run(c.World.Now().Add(time.Second))
 	}
 	require.Empty(t, c.UnfinishedRemovals())

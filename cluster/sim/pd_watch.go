@@ -2,11 +2,12 @@ package sim
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
 
+	"ordeal/cluster/internal/names"
 	"ordeal/internal/audit"
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
@@ -76,16 +77,17 @@ func isLeaderResponse(payload []byte) bool {
 // PDViewDiff describes the first difference between PD's view and the actual regions, or returns ""
 // if there is none. It compares the set of regions and their ranges, epochs, peers and leaders, and
 // the addresses and labels of the stores. PD may lag, but must converge eventually.
-func (c *Sim) PDViewDiff() string {
+func (c *Sim) PDViewDiff() phrase.Text {
 	if c.PDLeader() == 0 {
-		return "PD has no leader"
+		return phrase.Format("PD has no leader")
 	}
 	// Both lists are sorted by start key.
 	actual := c.Regions()
 	inPD := c.PD().Regions()
 	if len(actual) != len(inPD) {
-		return fmt.Sprintf("PD has %d regions, want %d", len(inPD), len(actual))
+		return phrase.Format("PD has %d regions, want %d", len(inPD), len(actual))
 	}
+	mention := func(r *core.RegionInfo) phrase.Text { return names.RegionAs(r.String(), r.Region) }
 	for i, want := range actual {
 		got := inPD[i]
 		epoch := got.Region.GetRegionEpoch()
@@ -93,17 +95,16 @@ func (c *Sim) PDViewDiff() string {
 		sameEnd := bytes.Equal(want.End, got.Region.GetEndKey())
 		switch {
 		case want.ID != got.ID() || !sameStart || !sameEnd:
-			return fmt.Sprintf("PD has %s, want region %d [%s,%s)",
-				got, want.ID, region.FormatKey(want.Start), region.FormatKey(want.End))
+			return phrase.Format("PD has %s, want %s %s", mention(got), phrase.Region(want.ID), c.KeysBetween(want.Start, want.End))
 		case want.Version != epoch.GetVersion() || want.ConfVer != epoch.GetConfVer():
-			return fmt.Sprintf("PD has %s, want version %d and conf_ver %d", got, want.Version, want.ConfVer)
+			return phrase.Format("PD has %s, want version %d and conf_ver %d", mention(got), want.Version, want.ConfVer)
 		case uint64(want.Leader) != got.LeaderStore():
-			return fmt.Sprintf("PD has %s, want the leader on s%d", got, want.Leader)
+			return phrase.Format("PD has %s, want the leader on %s", mention(got), phrase.Store(want.Leader))
 		}
 		for _, p := range want.Peers {
 			known := region.FindPeerByID(got.Region, p.ID)
 			if known == nil || known.GetStoreId() != uint64(p.Store) {
-				return fmt.Sprintf("PD has %s, want peer %d on s%d", got, p.ID, p.Store)
+				return phrase.Format("PD has %s, want peer %d on %s", mention(got), p.ID, phrase.Store(p.Store))
 			}
 		}
 	}
@@ -112,7 +113,7 @@ func (c *Sim) PDViewDiff() string {
 
 // storeLabelsDiff describes the first running store whose labels differ in PD, or returns "". They
 // include its address. PD accepts no changes from a store that is lost or removed.
-func (c *Sim) storeLabelsDiff() string {
+func (c *Sim) storeLabelsDiff() phrase.Text {
 	for _, inPD := range c.PD().Stores() {
 		s := c.store(world.NodeID(inPD.ID()))
 		if s == nil || s.lost || !c.World.Up(s.id) || inPD.State == core.StoreTombstone {
@@ -125,10 +126,10 @@ func (c *Sim) storeLabelsDiff() string {
 			}
 		}
 		if !slices.Equal(got, s.labels) {
-			return fmt.Sprintf("PD has the labels %v of s%d, want %v", got, s.id, s.labels)
+			return phrase.Format("PD has the labels %v of %s, want %v", got, phrase.Store(s.id), s.labels)
 		}
 	}
-	return ""
+	return phrase.Text{}
 }
 
 // IsReservedLabel reports whether a store sets a label itself, so that no operator can change it.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ordeal/cluster"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/pd/core"
 	"ordeal/world"
@@ -111,14 +112,14 @@ func (rp *replacements) ReplicasWanted() int { return rp.sim.cfg.Replicas }
 // UnfinishedRemovals describes the first decommissioned store whose removal is incomplete, or
 // returns "" if there is none. A removal is complete when PD lists the store as a tombstone and the
 // store holds no peers or data.
-func (rp *replacements) UnfinishedRemovals() string {
+func (rp *replacements) UnfinishedRemovals() phrase.Text {
 	pdStores := rp.sim.PD().Stores()
 	for _, n := range rp.Decommissioning() {
 		if reason := rp.removalBlocker(n, pdStores); reason != "" {
-			return reason
+			return phrase.Mention(reason, phrase.Store(n).Objects())
 		}
 	}
-	return ""
+	return phrase.Text{}
 }
 
 // removalBlocker returns the reason why the removal of store n is incomplete, or "". pdStores is

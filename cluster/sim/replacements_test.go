@@ -49,7 +49,9 @@ func TestAdminCommandsSurvivePDCrash(t *testing.T) {
 		require.NoError(t, c.Restart(n))
 	}
 	end := w.Now().Add(time.Minute)
-	gone := func() bool { return c.PDLeader() != 0 && len(c.Decommissioning()) == 1 && c.UnfinishedRemovals() == "" }
+	gone := func() bool {
+		return c.PDLeader() != 0 && len(c.Decommissioning()) == 1 && c.UnfinishedRemovals().IsEmpty()
+	}
 	for !gone() && w.Now() < end {
 		w.Run(w.Now().Add(time.Second))
 	}
@@ -98,7 +100,7 @@ func TestDiscardOldStores(t *testing.T) {
 			require.NoError(t, c.Decommission(p, leaves))
 		})
 		require.Equal(t, i+1, c.Joined())
-		for end := w.Now().Add(time.Minute); c.UnfinishedRemovals() != "" && w.Now() < end; {
+		for end := w.Now().Add(time.Minute); !c.UnfinishedRemovals().IsEmpty() && w.Now() < end; {
 			w.Run(w.Now().Add(time.Second))
 		}
 		require.Empty(t, c.UnfinishedRemovals())

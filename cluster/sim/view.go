@@ -95,13 +95,13 @@ func (c *Sim) CountHibernating() (hibernating, all int) {
 // UnfinishedSizeChecks describes a region that its leader still has to measure, split or merge
 // because of its size, or returns "". In an idle cluster, every region must eventually finish this
 // work.
-func (c *Sim) UnfinishedSizeChecks() string {
+func (c *Sim) UnfinishedSizeChecks() phrase.Text {
 	for _, p := range c.Peers(nil) {
 		if p.SizeCheckPending {
-			return fmt.Sprintf("region %d still has a pending size check, split or merge", p.Region.GetId())
+			return phrase.Format("%s still has a pending size check, split or merge", phrase.Region(p.Region.GetId()))
 		}
 	}
-	return ""
+	return phrase.Text{}
 }
 
 // storeViews returns the state of every store that is not lost. For a store that is down, it

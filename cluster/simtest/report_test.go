@@ -50,8 +50,15 @@ func TestUnavailableRegionIsNamed(t *testing.T) {
 
 	require.Equal(t, availability.Majority.Title, s.Kind, s.Reasons)
 	require.Contains(t, s.Headline, fmt.Sprint("in ", phrase.Region(lost.ID), ", no get of "))
-	require.Regexp(t, `succeeded for [\d.]+s`, s.Headline)
+	require.Regexp(t, `succeeded within the limit of [\d.]+s`, s.Headline)
 	require.Contains(t, s.Focus.Failed.Regions, lost.ID)
+
+	// The crashed stores have no role, and the survivor cannot lead without them.
+	for i, p := range lost.Peers {
+		role, hasRole := r.Observer.Roles.Current(p.Store, lost.ID)
+		require.Equal(t, i == 0, hasRole)
+		require.NotEqual(t, report.Leading, role.Kind)
+	}
 }
 
 // TestInspectionFindsStacksAndKeepsTheTrace cites the election of a correct run, as a violation would.

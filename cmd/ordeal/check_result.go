@@ -42,6 +42,8 @@ type checkJSON struct {
 	BrokenLine int `json:"broken_line,omitempty"`
 	// Reasons explains the verdict.
 	Reasons []string `json:"reasons,omitempty"`
+	// totals is as in checker.Result.
+	totals []string
 	// Warnings holds warnings about how the file was interpreted.
 	Warnings []string `json:"warnings,omitempty"`
 	// Violations holds the violations with their counterexamples.
@@ -213,6 +215,7 @@ func (c *checkArgs) writeReport(f *formats.File, r *checkJSON) error {
 		Source:     strings.Join(c.files, ", "),
 		Verdict:    r.Verdict,
 		Reasons:    r.remarks(),
+		Totals:     r.totals,
 		Violations: r.Violations,
 		History:    c.timeline(f),
 		Faults:     r.Faults,

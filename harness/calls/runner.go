@@ -1,12 +1,14 @@
 package calls
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync" //tidy:sync the callers of a real system are goroutines
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -70,7 +72,7 @@ func (r *Runner) Take(turn Turn, generate Generator) error {
 }
 
 // Perform performs a call of a turn, and returns the error of Call.Do. It reports a violation, to which
-// it adds the objects of the call. A turn may have several calls, such as retries. A call whose variant
+// it adds the call and its objects. A turn may have several calls, such as retries. A call whose variant
 // the step does not allow is not sent, and counts as rejected.
 func (r *Runner) Perform(turn Turn, call Call) error {
 	if call.Variant != "" && !r.step.Allows(call.Variant) {
@@ -83,7 +85,17 @@ func (r *Runner) Perform(turn Turn, call Call) error {
 	response, err := call.Do()
 	end(response, err)
 	if v, ok := errors.AsType[*checker.Violation](err); ok {
-		v.Concerns = v.Concerns.Union(call.Describe().Objects()).Union(call.Objects)
+		text := call.Describe()
+		objects := text.Objects().Union(call.Objects)
+		v.Concerns = v.Concerns.Union(objects)
+		v.Call = &checker.Call{
+			Client:   r.step.Name,
+			Node:     cmp.Or(objects.Union(v.Concerns).Nodes...),
+			Sent:     rec.began,
+			Returned: r.now(),
+			Text:     text.String(),
+			Response: phrase.Clip(v.Sentence(), resultMax),
+		}
 		r.violate(v)
 	}
 	return err

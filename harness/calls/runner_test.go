@@ -128,6 +128,8 @@ func TestOutcomes(t *testing.T) {
 	}
 	require.Equal(t, []*checker.Violation{wrong}, run.violations)
 	require.Equal(t, []string{"k"}, wrong.Concerns.Keys)
+	require.Equal(t, actions[3].Description, wrong.Call.Text)
+	require.Equal(t, "got 2", wrong.Call.Response)
 }
 
 func TestViolationOfGenerator(t *testing.T) {

@@ -162,11 +162,16 @@ func (r Rule) matchesSymptom(c Circumstances) bool {
 	if !r.Check.allows(isCheck) || !r.Crash.allows(c.crashedIn) {
 		return false
 	}
-	lines := []string{c.Check, c.Name, c.Name + " in " + c.Workload, c.Title(), c.Message}
+	// A rule may also cite the details that the title omits.
+	texts := []string{c.Title(), c.Message}
+	if c.Headline == "" && c.Brief != "" {
+		texts = slices.Insert(texts, 1, checker.Capitalize(c.Check)+": "+c.Detail())
+	}
+	lines := append([]string{c.Check, c.Name, c.Name + " in " + c.Workload}, texts...)
 	if c.documented {
 		lines = append(lines, documentedWord)
 	}
-	return matchesAny(r.Message, c.Title(), c.Message) && matchesAny(r.Pattern, strings.Join(lines, "\n"))
+	return matchesAny(r.Message, texts...) && matchesAny(r.Pattern, strings.Join(lines, "\n"))
 }
 
 // matchesCircumstances checks the fields other than the symptom and the versions.

@@ -22,7 +22,9 @@ import (
 // Text is a formatted message and the objects that it mentions. It is immutable. The zero value is
 // the empty message.
 type Text struct {
-	text    string
+	text string
+	// brief is the form for a headline.
+	brief   string
 	objects world.Objects
 	// rename formats the message again with other names. It is nil if the message has no name to
 	// replace.
@@ -38,7 +40,40 @@ type Names struct {
 }
 
 // Mention returns a text that mentions the given objects, whatever its words.
-func Mention(text string, objects world.Objects) Text { return Text{text: text, objects: objects} }
+func Mention(text string, objects world.Objects) Text {
+	return Text{text: text, brief: text, objects: objects}
+}
+
+// Mentioner is implemented by values that stand for keys, regions or nodes. [Format] uses their mention,
+// so that its callers cannot forget it.
+type Mentioner interface{ Mention() Text }
+
+// Detail is like [Format], for a part of a message that its headline omits.
+func Detail(format string, args ...any) Text { return Format(format, args...).Briefly("") }
+
+// Briefly returns t with another form for headlines. It also mentions the objects of that form.
+func (t Text) Briefly(format string, args ...any) Text {
+	brief := Format(format, args...)
+	return Text{
+		text:    t.text,
+		brief:   brief.brief,
+		objects: t.objects.Union(brief.objects),
+		rename:  func(n Names) Text { return t.Rename(n).Briefly("%s", brief.Rename(n)) },
+	}
+}
+
+// Brief returns the form for a headline, which has rounded durations and lacks the details.
+func (t Text) Brief() string { return t.brief }
+
+// round rounds a duration to three significant digits, or to seconds if that is more precise.
+func round(d time.Duration) time.Duration {
+	const digitsLimit = 1000
+	unit := time.Nanosecond
+	for unit < time.Second && d.Abs() >= digitsLimit*unit {
+		unit *= 10
+	}
+	return d.Round(unit)
+}
 
 // Key returns a mention of a key, or of the name of an object such as a stream. It prints as the
 // bare key, so the verb %q quotes it.
@@ -58,11 +93,9 @@ func Node(id world.NodeID, name string) Text {
 
 // Region returns a mention of a region, which prints as "region 7".
 func Region(id uint64) Text {
-	return Text{
-		text:    fmt.Sprintf("region %d", id),
-		objects: world.Objects{Regions: []uint64{id}},
-		rename:  func(n Names) Text { return Format("%s", n.Region(id)) },
-	}
+	t := Mention(fmt.Sprintf("region %d", id), world.Objects{Regions: []uint64{id}})
+	t.rename = func(n Names) Text { return Format("%s", n.Region(id)) }
+	return t
 }
 
 // Store returns a mention of a store, which prints as "s2". That is also the name of any node that has
@@ -73,14 +106,34 @@ func Store[ID ~uint64](id ID) Text {
 	return t
 }
 
-// Format is like [fmt.Sprintf]. The result mentions everything that its arguments of type Text
-// mention. Other arguments contribute only their text, whatever it contains.
+// Format is like [fmt.Sprintf]. The result mentions everything that its arguments of type Text or
+// Mentioner mention. Other arguments contribute only their text, whatever it contains.
 func Format(format string, args ...any) Text {
 	t := Text{text: fmt.Sprintf(format, args...)}
-	for _, arg := range args {
-		if part, ok := arg.(Text); ok {
-			t.objects = t.objects.Union(part.objects)
+	var briefArgs []any // nil while no argument has a brief form
+	abbreviate := func(i int, brief any) {
+		if briefArgs == nil {
+			briefArgs = slices.Clone(args)
 		}
+		briefArgs[i] = brief
+	}
+	for i, arg := range args {
+		if m, ok := arg.(Mentioner); ok {
+			arg = m.Mention()
+		}
+		switch arg := arg.(type) {
+		case Text:
+			t.objects = t.objects.Union(arg.objects)
+			if arg.brief != arg.text {
+				abbreviate(i, arg.brief)
+			}
+		case time.Duration:
+			abbreviate(i, round(arg))
+		}
+	}
+	t.brief = t.text
+	if briefArgs != nil {
+		t.brief = fmt.Sprintf(format, briefArgs...)
 	}
 	t.rename = func(n Names) Text {
 		renamed := slices.Clone(args)
@@ -107,6 +160,9 @@ func Join(parts []Text, sep string) Text {
 
 // String returns the message.
 func (t Text) String() string { return t.text }
+
+// IsEmpty reports whether the message is "".
+func (t Text) IsEmpty() bool { return t.text == "" }
 
 // Objects returns the mentioned objects. The caller must not modify their lists.
 func (t Text) Objects() world.Objects { return t.objects }

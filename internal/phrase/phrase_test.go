@@ -3,6 +3,7 @@ package phrase
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -36,4 +37,18 @@ func TestText(t *testing.T) {
 	t.Run("zero value", func(t *testing.T) {
 		require.Empty(t, Text{}.Rename(Names{}).String())
 	})
+}
+
+// storeState is a value that mentions a store.
+type storeState struct{}
+
+func (storeState) String() string  { return "s2 alive=true" }
+func (s storeState) Mention() Text { return Format("%s", s.String()).Briefly("%s", Store(uint64(2))) }
+
+func TestBriefOmitsDetailsButKeepsTheirObjects(t *testing.T) {
+	t.Parallel()
+	text := Format("%s waited %v%s", storeState{}, 91395410900*time.Nanosecond, Detail(" in %s", Region(7)))
+	require.Equal(t, "s2 alive=true waited 1m31.3954109s in region 7", text.String())
+	require.Equal(t, "s2 waited 1m31.4s", text.Brief())
+	require.Equal(t, world.Objects{Regions: []uint64{7}, Nodes: []world.NodeID{2}}, text.Objects())
 }

@@ -11,8 +11,8 @@ import (
 // Any other string may be a name that Ordeal reads back, such as "admin-command", which the password
 // "admin" must not change. A field that is missing here still loses its distinctive secrets.
 var freeTextFields = []string{
-	"About", "Background", "Description", "Divergence", "Err", "Evidence", "Headline", "Message", "Notes",
-	"Reason", "Reasons", "Requests", "Response", "Skipped", "Stack", "Text", "Warnings",
+	"About", "Background", "Brief", "Description", "Divergence", "Err", "Evidence", "Headline", "Message",
+	"Notes", "Reason", "Reasons", "Requests", "Response", "Skipped", "Stack", "Text", "Warnings",
 }
 
 // Value returns v with the secrets masked in all strings that its exported fields lead to. It copies

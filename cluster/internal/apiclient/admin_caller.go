@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"ordeal/cluster/internal/names"
 	"ordeal/harness/calls"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
@@ -181,9 +182,9 @@ func (c *AdminCaller) send(p world.Proc, to event.Peer, req *ordealpb.AdminReque
 	if isStaleRequest(req, to.Region.GetRegionEpoch()) {
 		epoch := req.GetContext().GetRegionEpoch()
 		return c.Env.Property.Violation(
-			"s%d executed a %s for conf_ver %d and version %d, although it already had %s",
-			to.Store, wire.Inner(req).ProtoReflect().Descriptor().Name(),
-			epoch.GetConfVer(), epoch.GetVersion(), region.Format(to.Region))
+			"%s executed a %s for conf_ver %d and version %d, although it already had %s",
+			phrase.Store(to.Store), wire.Inner(req).ProtoReflect().Descriptor().Name(),
+			epoch.GetConfVer(), epoch.GetVersion(), names.Region(to.Region))
 	}
 	for _, r := range resp.GetAdmin().GetRegions() {
 		c.Env.StoreEvents.AdminReplied.Publish(event.AdminReplied{Region: r})

@@ -163,8 +163,10 @@ func (c *PDCaller) send(p world.Proc, to world.NodeID, req *ordealpb.PDRequest) 
 	c.env.OnCheck()
 	c.served = resp.GetBody() != nil
 	if problem := c.step(req, resp); problem != "" {
-		return nil, c.env.Property.Violation("%s; request to %s: {%v}; response: {%v}",
-			problem, cluster.PDName(to), req, resp)
+		member := phrase.Node(to, cluster.PDName(to))
+		call := phrase.Format("; request to %s: {%v}; response: {%v}", member, req, resp).
+			Briefly(", in the response of %s to %s", member, wire.BodyName(req))
+		return nil, c.env.Property.Violation("%s%s", problem, call)
 	}
 	if !c.served {
 		return nil, errors.New("no response from a leader")

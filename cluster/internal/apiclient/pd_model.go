@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/cluster/internal/names"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
@@ -275,7 +276,7 @@ func (m *pdModel) checkRegions(req *ordealpb.PDRequest, resp *ordealpb.PDRespons
 		outOfOrder := i > 0 && bytes.Compare(r.GetStartKey(), found[i-1].GetEndKey()) < 0
 		overLimit := scan.GetLimit() > 0 && i >= int(scan.GetLimit())
 		if beforeStart || afterEnd || outOfOrder || overLimit {
-			return fmt.Sprintf("%s is outside the scan or out of order", region.Format(r))
+			return fmt.Sprintf("%s is outside the scan or out of order", names.Describe(r))
 		}
 	}
 	if len(found) > 0 {

@@ -181,7 +181,9 @@ func (c *registryCaller) violation(difference error) error {
 	if difference == nil {
 		return nil
 	}
-	return c.env.Property.Violation("%v", difference)
+	v := c.env.Property.Violation("%v", difference)
+	v.Concerns.Nodes = []world.NodeID{cluster.PDNode}
+	return v
 }
 
 // storeID returns the ID of a store that may be registered.

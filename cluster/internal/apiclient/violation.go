@@ -5,6 +5,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/internal/apimodel"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/world"
@@ -34,12 +35,16 @@ func (c *Client) violation(step *apimodel.Step, difference error) *checker.Viola
 	events = events[max(0, len(events)-earlierCallsMax):]
 
 	to := "kvclient"
+	var receiver world.Objects
 	if !c.library {
-		to = fmt.Sprintf("%s, with the context {%.300v}", region.Format(c.region), c.call.GetContext())
+		context := c.call.GetContext()
+		receiver = phrase.Region(context.GetRegionId()).Objects()
+		to = fmt.Sprintf("%s, with the context {%.300v}", region.Format(c.region), context)
 	}
 	text := fmt.Sprintf("the call with the wrong response: %s to %s", describe(c.call), to)
 	events = append(events, checker.Event{At: c.p.Now(), Text: text})
 	v := c.env.Property.Violation("%v, for %s", difference, c.call.ProtoReflect().Descriptor().Name())
 	v.SetEvents(events...)
+	v.Concerns = v.Concerns.Union(receiver)
 	return v
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
@@ -22,7 +23,7 @@ func (l *leader) onDispatched(e pd.Dispatched) {
 	o := l.operatorOn(e.Region)
 	switch {
 	case r == nil:
-		l.verify(View, "the region was superseded", "PD scheduled region %d", e.Region)
+		l.verify(View, "the region was superseded", "PD scheduled %s", phrase.Region(e.Region))
 	case e.Command != nil && o == nil:
 		l.verify(Operator, "no operator is running", "PD sent a command to %s", r)
 	case e.Command != nil:

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"ordeal/cluster/internal/names"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
@@ -33,6 +35,9 @@ type operator struct {
 	// progress bounds the time of the operator's last progress.
 	progress progressBounds
 }
+
+// Mention implements phrase.Mentioner.
+func (o *operator) Mention() phrase.Text { return names.Operator(o.Operator) }
 
 // newOperator returns the record of an operator that starts on r.
 func newOperator(planned *schedule.Operator, r *regionState, rules schedule.Rules) *operator {
@@ -141,7 +146,7 @@ func (l *leader) onStarted(e pd.OperatorStarted) {
 	l.adoptStores(e.Input.Snapshot.Stores())
 	r := l.regions[e.Operator.Region]
 	if r == nil {
-		l.verify(Operator, "unknown region", "operator %s", e.Operator)
+		l.verify(Operator, "unknown region", "operator %s", names.Operator(e.Operator))
 		return
 	}
 	o := newOperator(e.Operator, r, e.Input.Rules)
@@ -203,10 +208,11 @@ func (l *leader) onEnded(e schedule.OperatorRecord) {
 	}
 	i := slices.IndexFunc(l.running, hasEnded)
 	if i < 0 {
-		l.verify(Operator, "it is not running", "operator %s has ended", e.Operator)
+		l.verify(Operator, "it is not running", "operator %s has ended", names.Operator(e.Operator))
 		return
 	}
-	l.verify(Operator, l.outcomeProblem(l.running[i], e.Outcome), "operator %s has %s", e.Operator, e.Outcome)
+	l.verify(Operator, l.outcomeProblem(l.running[i], e.Outcome),
+		"operator %s has %s", names.Operator(e.Operator), e.Outcome)
 	l.recordEnd(l.running[i], e.Outcome)
 	l.running = slices.Delete(l.running, i, i+1)
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"ordeal/cluster/internal/names"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
@@ -41,6 +43,9 @@ func (r *regionState) String() string {
 	return fmt.Sprintf("%s leader=%d term=%d lagging=%v",
 		region.Format(r.Region), r.leaderStore(), r.heartbeat.GetTerm(), lagging)
 }
+
+// Mention implements phrase.Mentioner.
+func (r *regionState) Mention() phrase.Text { return names.RegionAs(r.String(), r.Region) }
 
 func (r *regionState) version() uint64 { return r.GetRegionEpoch().GetVersion() }
 

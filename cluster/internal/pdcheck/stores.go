@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/xslices"
@@ -69,7 +70,10 @@ func (l *leader) onPaused(d time.Duration) {
 func (l *leader) adoptStores(view []core.StoreInfo) {
 	l.view = view
 	for i := range view {
-		l.verify(View, l.storeProblem(&view[i]), "PD sees %s", &view[i])
+		if problem := l.storeProblem(&view[i]); problem != "" {
+			store := phrase.Format("%s", &view[i]).Briefly("%s wrongly", phrase.Store(view[i].ID()))
+			l.verify(View, problem, "PD sees %s", store)
+		}
 	}
 }
 
@@ -140,7 +144,7 @@ func (l *leader) onStoreChanged(e pd.StoreChanged) {
 	l.view = e.Cluster.Stores(e.Now)
 	id := e.Store.ID()
 	next := e.Store.Meta.GetState()
-	l.verify(StoreRemoval, l.transitionProblem(id, next, e.Failed), "s%d entered the state %s", id, next)
+	l.verify(StoreRemoval, l.transitionProblem(id, next, e.Failed), "%s entered the state %s", phrase.Store(id), next)
 	l.store(id).admin = next
 	l.store(id).adminSince = e.Now
 }

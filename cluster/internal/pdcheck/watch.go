@@ -11,8 +11,6 @@
 package pdcheck
 
 import (
-	"fmt"
-
 	"ordeal/checker"
 	"ordeal/internal/ordered"
 	"ordeal/pd"
@@ -62,7 +60,8 @@ var (
 
 // leader records what one PD member was told, and has decided, since it became the leader.
 type leader struct {
-	cfg pd.Config
+	member world.NodeID
+	cfg    pd.Config
 	// report receives the violations.
 	report func(*checker.Violation)
 	// rules are the placement rules at the last response to a region heartbeat.
@@ -97,6 +96,7 @@ type leader struct {
 // newLeader returns the record of a leader that knows only the regions on its disk.
 func newLeader(e pd.TookOver, report func(*checker.Violation)) *leader {
 	l := &leader{
+		member:     e.Member,
 		cfg:        e.Config,
 		report:     report,
 		regions:    map[uint64]*regionState{},
@@ -145,6 +145,8 @@ func Watch(events *pd.Events, report func(*checker.Violation)) {
 // verify reports a violation unless problem is empty. The format describes the decision.
 func (l *leader) verify(p checker.Property, problem, format string, args ...any) {
 	if problem != "" {
-		l.report(p.Violation("%s: %s", fmt.Sprintf(format, args...), problem))
+		v := p.Violation(format, args...).Suffix(": %s", problem)
+		v.Concerns = mention(l.member).Objects().Union(v.Concerns)
+		l.report(v)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"ordeal/cluster"
+	"ordeal/cluster/internal/names"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
@@ -143,14 +144,14 @@ func QuiescenceBlocker(all []Store, replicas int) phrase.Text {
 	regions := map[uint64]*metapb.Region{}
 	for _, r := range current {
 		if r.Leader == 0 {
-			return phrase.Format("%s has no leader", mention(r.Region))
+			return phrase.Format("%s has no leader", names.Region(r.Region))
 		}
 		replicated := len(r.Region.GetPeers()) == replicas && region.CountVoters(r.Region) == replicas
 		if !replicated || region.IsJoint(r.Region) {
-			return phrase.Format("%s does not have the configured replicas", mention(r.Region))
+			return phrase.Format("%s does not have the configured replicas", names.Region(r.Region))
 		}
 		if r.Frozen {
-			return phrase.Format("%s is being merged", mention(r.Region))
+			return phrase.Format("%s is being merged", names.Region(r.Region))
 		}
 		regions[r.Region.GetId()] = r.Region
 	}
@@ -172,15 +173,15 @@ func QuiescenceBlocker(all []Store, replicas int) phrase.Text {
 			switch {
 			case !peer.Initialized:
 				return phrase.Format("%s has uninitialized peer %d of %s, %s",
-					name, peer.Peer, phrase.Region(id), region.Format(r))
+					name, peer.Peer, phrase.Region(id), names.Region(r))
 			case region.FindPeerByID(r, peer.Peer) == nil:
-				return phrase.Format("%s has peer %d, which was removed from %s", name, peer.Peer, mention(cmp.Or(r, peer.Region)))
+				return phrase.Format("%s has peer %d, which was removed from %s", name, peer.Peer, names.Region(cmp.Or(r, peer.Region)))
 			case !region.SameEpoch(peer.Region.GetRegionEpoch(), r.GetRegionEpoch()):
-				return phrase.Format("peer %d on %s lags behind %s", peer.Peer, name, mention(r))
+				return phrase.Format("peer %d on %s lags behind %s", peer.Peer, name, names.Region(r))
 			}
 			count[id]++
 			if count[id] > 1 && applied[id] != peer.Applied {
-				return phrase.Format("peers have different applied indexes in %s", mention(r))
+				return phrase.Format("peers have different applied indexes in %s", names.Region(r))
 			}
 			applied[id] = peer.Applied
 		}
@@ -188,15 +189,10 @@ func QuiescenceBlocker(all []Store, replicas int) phrase.Text {
 
 	for _, r := range current {
 		if count[r.Region.GetId()] != replicas {
-			return phrase.Format("a store is missing its peer of %s", mention(r.Region))
+			return phrase.Format("a store is missing its peer of %s", names.Region(r.Region))
 		}
 	}
 	return phrase.Text{}
-}
-
-// mention returns the descriptor of a region as a text that mentions the region.
-func mention(r *metapb.Region) phrase.Text {
-	return phrase.Mention(region.Format(r), phrase.Region(r.GetId()).Objects())
 }
 
 // TargetNodes describes the given stores, the PD members and the clients for a nemesis.

@@ -2,7 +2,6 @@ package steps
 
 import (
 	"bytes"
-	"cmp"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -280,15 +279,17 @@ func (d *disaster) awaitRepairs() {
 // settleAfterDisaster waits until the cluster is quiescent, and checks its regions.
 func (d *disaster) settleAfterDisaster() {
 	limit := d.settleLimit()
-	blocker := ""
+	var blocker phrase.Text
 	d.Poll(limit, state.IdlePollInterval, func() bool {
-		blocker = cmp.Or(d.Cluster.QuiescenceBlocker(), d.Cluster.PDViewDiff())
-		return blocker == ""
+		if blocker = d.Cluster.ExplainQuiescence(); blocker.IsEmpty() {
+			blocker = d.Cluster.PDViewDiff()
+		}
+		return blocker.IsEmpty()
 	})
 
 	d.CountChecks(checkRecoveredKeySpace, 1)
 	d.Verify(checkRecoveredKeySpace, gapOrOverlap(d.Cluster.Regions()), "after the loss of %s", d.describe())
-	d.Verify(checkRecovers, blocker, "the cluster is not quiescent %v after the loss of %s", limit, d.describe())
+	d.VerifyText(checkRecovers, blocker, "the cluster is not quiescent %v after the loss of %s", limit, d.describe())
 	d.Observer.Invariants.CheckHashes(d.Cluster.Replicas())
 	d.Observer.ComparePDMembers(d.Cluster)
 	d.Cluster.CompareMemory(true /* all */)
@@ -422,7 +423,7 @@ func (d *disaster) newPlanMutator(p world.Proc) planMutator {
 		d.CountChecks(checkInvalidPlan, len(m.sent[e.Store]))
 		i := slices.IndexFunc(m.sent[e.Store], func(plan *ordealpb.RecoveryPlan) bool { return proto.Equal(plan, e.Plan) })
 		if i >= 0 {
-			d.Violate(checkInvalidPlan, "s%d voted for variant %d of invalidPlans", e.Store, i)
+			d.Violate(checkInvalidPlan, "%s voted for variant %d of invalidPlans", phrase.Store(e.Store), i)
 		}
 	})
 	return m

@@ -212,9 +212,9 @@ func (rs *realSize) restartStore(rng *rand.Rand) {
 		limit := rs.Knobs.Elections(catchUpElections) + link.timeFor(missed+rs.transfers.neededBy(a.store, began))
 		rs.costs.RecordRatio("catch-up-time", took.Seconds(), limit.Seconds())
 		if lagging != 0 && took > limit {
-			rs.Violate(CheckCatchesUp, "%s was down for %v and missed %s, but still lags in %s after %v (%s)",
+			rs.Violate(CheckCatchesUp, "%s was down for %v and missed %s, but still lags in %s after %v%s",
 				phrase.Store(a.store), k.Downtime, realBytes(missed), phrase.Region(lagging), took,
-				rs.Cluster.Describe(lagging))
+				phrase.Detail(" (%s)", rs.Cluster.Describe(lagging)))
 		}
 		return lagging == 0
 	})

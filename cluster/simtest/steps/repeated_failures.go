@@ -243,8 +243,8 @@ func (r *Set) requireProgress(f *failingRegion, limit time.Duration) {
 			return
 		}
 		if id := f.RegionAt(f.key).ID; f.Proc.Now() >= end {
-			r.Violate(checkAfterRepeatedFailures, "a %s of %s still fails %v after its repeated failures: %v (%s)",
-				f.operation.Name, phrase.Region(id), limit, err, r.Cluster.Describe(id))
+			r.Violate(checkAfterRepeatedFailures, "a %s of %s still fails %v after its repeated failures: %v%s",
+				f.operation.Name, phrase.Region(id), limit, err, phrase.Detail(" (%s)", r.Cluster.Describe(id)))
 			return
 		}
 	}

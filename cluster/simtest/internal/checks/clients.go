@@ -8,6 +8,7 @@ import (
 	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/region"
 	"ordeal/nemesis/target"
 	"ordeal/system/kvclient"
@@ -110,8 +111,8 @@ func (cs *Clients) CheckOutdatedCalls(store world.NodeID, calls int) {
 		return
 	}
 	cs.keepsAddress = true
-	cs.Violate(checkAddresses, "a client has sent %d calls to a former address of s%d, "+
-		"and has not asked PD for the current one", calls, store)
+	cs.Violate(checkAddresses, "a client has sent %d calls to a former address of %s, "+
+		"and has not asked PD for the current one", calls, phrase.Store(store))
 }
 
 var checkAttempts = state.NewCheck("client retries without backoff",

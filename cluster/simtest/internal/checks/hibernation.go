@@ -107,7 +107,7 @@ func (h *hibernation) AwaitIdleReports() {
 	}
 	if ok := h.Poll(limit, state.IdlePollInterval, allReported); !ok {
 		id := silent[0].ID
-		h.Violate(checkIdleReports, "PD has received no heartbeat from %s for %v (%s)",
-			phrase.Region(id), limit, h.Cluster.Describe(id))
+		h.Violate(checkIdleReports, "PD has received no heartbeat from %s for %v%s",
+			phrase.Region(id), limit, phrase.Detail(" (%s)", h.Cluster.Describe(id)))
 	}
 }

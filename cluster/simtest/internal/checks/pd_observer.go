@@ -1,22 +1,21 @@
 package checks
 
 import (
-	"fmt"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/checker"
 	"ordeal/cluster"
+	"ordeal/cluster/internal/names"
 	"ordeal/cluster/internal/pdcheck"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
-	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
 	"ordeal/system/kvclient"
@@ -88,6 +87,7 @@ func ObservePD(rs *state.Run) {
 		po := &pdObserver{Run: rs}
 		for !rs.Handle.FaultsEnded() {
 			if bad := po.observe(p); bad != nil {
+				bad.Concerns.Nodes = xslices.Without([]world.NodeID{rs.Cluster.PDLeader()}, 0)
 				rs.Handle.Violate(bad)
 				return
 			}
@@ -200,21 +200,16 @@ func callMember(p world.Proc, member world.NodeID, req proto.Message) *ordealpb.
 // usual is PD's configured timeout, which an operator may exceed by schedule.TimeoutFactorMax.
 func overdueOperator(m *pd.Member, usual time.Duration) *checker.Violation {
 	if o, by := m.Overdue(); by > overdueMax {
-		return checkOperatorEnds.Violation("an operator has exceeded its timeout by %v: %s", by, aboutRegion(o.Region, o))
+		return checkOperatorEnds.Violation("an operator has exceeded its timeout by %v: %s", by, names.Operator(o))
 	}
 	limit := schedule.TimeoutFactorMax * usual
 	for _, o := range m.Operators() {
 		if o.Timeout > limit {
 			return checkOperatorEnds.Violation("an operator has a timeout of %v, above the limit of %v: %s",
-				o.Timeout, limit, aboutRegion(o.Region, o))
+				o.Timeout, limit, names.Operator(o))
 		}
 	}
 	return nil
-}
-
-// aboutRegion returns the text of a value as a mention of the region that it describes.
-func aboutRegion(id uint64, value any) phrase.Text {
-	return phrase.Mention(fmt.Sprint(value), phrase.Region(id).Objects())
 }
 
 // checkView compares PD's view of each region with the previous observation.
@@ -237,13 +232,13 @@ func (po *pdObserver) checkView(m *pd.Member) *checker.Violation {
 		last := po.known[r.ID()]
 		if epoch.Before(last.epoch) || r.Term < last.term {
 			return checkPDView.Violation("PD's view of a region regressed to %s from %s of term %d",
-				aboutRegion(r.ID(), r), last.epoch, last.term)
+				names.RegionAs(r.String(), r.Region), last.epoch, last.term)
 		}
 		po.known[r.ID()] = pdRegion{epoch: epoch, term: r.Term}
 
 		if left != nil && extendsPast(left, r.Region.GetStartKey()) {
 			return checkPDOverlap.Violation("two regions overlap in PD's view: %s and %s",
-				aboutRegion(left.GetId(), region.Format(left)), aboutRegion(r.ID(), r))
+				names.Region(left), names.RegionAs(r.String(), r.Region))
 		}
 		left = r.Region
 	}

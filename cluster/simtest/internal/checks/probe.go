@@ -100,8 +100,8 @@ func (s *Service) probeRegion(d *Demander, g target.Region) bool {
 		// The steps are idempotent, so they are also retried after an unknown outcome.
 		err := d.Repeat(step.kind, key, step.do)
 		if errors.As(err, new(*wrongResult)) {
-			s.Violate(ProbeResults, "at the key %q of %s, %v (%s)",
-				phrase.Key(key), phrase.Region(g.ID), err, s.Cluster.Describe(g.ID))
+			s.Violate(ProbeResults, "at the key %q of %s, %v%s",
+				phrase.Key(key), phrase.Region(g.ID), err, phrase.Detail(" (%s)", s.Cluster.Describe(g.ID)))
 		}
 		if err != nil {
 			return false

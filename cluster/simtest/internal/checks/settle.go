@@ -6,10 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/cluster/internal/names"
 	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 	"ordeal/nemesis"
 	"ordeal/nemesis/target"
 	"ordeal/pd"
@@ -170,21 +172,21 @@ func (q *Quiescence) awaitPDIdle() bool {
 	for idle < idleFor {
 		m := q.Cluster.PD()
 		why := q.Cluster.PDViewDiff()
-		if why == "" && m.Counters().OperatorsStarted != started {
+		if why.IsEmpty() && m.Counters().OperatorsStarted != started {
 			started = m.Counters().OperatorsStarted
-			why = "PD keeps scheduling operators" + describeRecentOperators(m)
+			why = phrase.Format("PD keeps scheduling operators%s", describeRecentOperators(m))
 		}
-		if why == "" {
+		if why.IsEmpty() {
 			why = q.remainingPDWork(m)
 		}
 
 		idle += state.IdlePollInterval
 		ticks := m.Counters().ScheduleTicks
 		// A PD that does nothing at all would look idle too.
-		if why == "" && idle >= idleFor && ticks == lastTicks {
-			why = "PD's schedulers have stopped running"
+		if why.IsEmpty() && idle >= idleFor && ticks == lastTicks {
+			why = phrase.Format("PD's schedulers have stopped running")
 		}
-		if why != "" {
+		if !why.IsEmpty() {
 			idle = 0
 			lastTicks = ticks
 		}
@@ -213,16 +215,16 @@ func describeRecentOperators(m *pd.Member) (text string) {
 }
 
 // remainingPDWork describes work that m is doing or should be doing, or returns "".
-func (q *Quiescence) remainingPDWork(m *pd.Member) string {
+func (q *Quiescence) remainingPDWork(m *pd.Member) phrase.Text {
 	if running := m.Operators(); len(running) > 0 {
-		return "an operator is running: " + running[0].String()
+		return phrase.Format("an operator is running: %s", names.Operator(running[0]))
 	}
 	labels := q.Knobs.PD.Rules.LocationLabels
 	if why := clustersim.PoorlyIsolated(m, labels); why != "" {
-		return why
+		return phrase.Format("%s", why)
 	}
 	if uneven := clustersim.Unbalanced(m, BalanceTolerancePercent, labels); uneven != "" {
-		return "stores are unbalanced: " + uneven
+		return phrase.Format("stores are unbalanced: %s", uneven)
 	}
-	return ""
+	return phrase.Text{}
 }

@@ -213,7 +213,8 @@ var checkReadBack = state.NewCheck("latest read misses a committed write",
 func (tx *Transactions) CheckReadBack(key []byte, missed bool) {
 	tx.CountChecks(checkReadBack, 1)
 	if missed {
-		tx.Violate(checkReadBack, "a read of %q at the maximum timestamp has missed a committed write", key)
+		tx.Violate(checkReadBack, "a read of %q at the maximum timestamp has missed a committed write",
+			phrase.Key(key))
 	}
 }
 

@@ -190,11 +190,11 @@ func (sc Script) UntilViolated(parts ...func()) {
 // "". If the limit passes first, AwaitResolved reports a violation of c. It returns whether the
 // problem was resolved. Unlike Poll, it does not poll the invariants while it waits.
 // limit is a function because the time that a cluster needs may become known only while it works.
-func (sc Script) AwaitResolved(c *Check, limit func() time.Duration, problem func() string) bool {
+func (sc Script) AwaitResolved(c *Check, limit func() time.Duration, problem func() phrase.Text) bool {
 	for began := sc.World.Now(); ; sc.World.Run(sc.World.Now().Add(IdlePollInterval)) {
-		if why := problem(); why == "" || sc.World.Now().Sub(began) >= limit() {
-			sc.Verify(c, why, "%v"+harness.AfterHealing, limit())
-			return why == ""
+		if why := problem(); why.IsEmpty() || sc.World.Now().Sub(began) >= limit() {
+			sc.VerifyText(c, why, "%v"+harness.AfterHealing, limit())
+			return why.IsEmpty()
 		}
 		sc.Handle.ReportProgress()
 	}

@@ -3,7 +3,6 @@ package healthy
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -80,7 +79,7 @@ func (s *Suite) explain(d *difference, source process.Views, timeout time.Durati
 	}
 	switch {
 	case err != nil:
-		v.Message += fmt.Sprintf(" (a replica may merely lag: %v)", err)
+		v.Suffix(" (a replica may merely lag: %v)", err)
 	case lagging != nil:
 		v.SetProperty(catchUpProperty)
 		v.Prefix("%s does not apply new writes; ", phrase.Node(world.NodeID(lagging.ID), lagging.Name))

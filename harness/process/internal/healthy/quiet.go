@@ -184,8 +184,7 @@ func (q *quietChecks) awaitAgreedViews(p checker.Property, event string) (viewSe
 	views, err := q.suite.awaitAgreement()
 	if difference, ok := errors.AsType[*checker.Violation](err); ok {
 		if difference.Check == catchUpProperty.Title || p.Title == agreementProperty.Title {
-			difference.Message += ", after " + event
-			return nil, difference
+			return nil, difference.Suffix(", after %s", event)
 		}
 		return nil, differenceAfter(event, difference, p)
 	}

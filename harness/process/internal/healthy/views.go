@@ -104,6 +104,7 @@ func readViews(source process.Views, nodes []*machines.Machine, timeout time.Dur
 				agreed[v.Name] = v
 				holders[v.Name] = n
 			} else if differ := compareViews(first, v, "on "+holder.Name, "on "+n.Name); differ != nil {
+				differ.Concerns.Nodes = []world.NodeID{world.NodeID(holder.ID), world.NodeID(n.ID)}
 				return nil, &difference{violation: differ, view: v.Name, a: holder, b: n, areCurrent: first.Current && v.Current}
 			}
 		}

@@ -159,10 +159,12 @@ func recordAssertion(m *Machine, a *assertion) {
 	}
 	details := fmt.Sprintf(", at %s:%d %s", path.Base(a.Location.File), a.Location.Line, a.Details)
 	m.log.Note("assertion failed: " + a.Message + details)
-	headline := fmt.Sprintf("Failed assertion on %s: %s", m.Title(), a.Message)
+	heading := "Failed assertion on " + m.Title()
+	headline := heading + ": " + a.Message
 	v := checker.Violation{
 		Check:     assertionKind(a.Message),
 		Guarantee: assertionText,
+		Heading:   heading,
 		Headline:  headline,
 		Message:   headline + phrase.Clip(details, violations.HeadlineMax),
 		At:        m.log.Now(),
@@ -195,10 +197,12 @@ func (v *Supervisor) alarms() (all []checker.Violation) {
 					continue
 				}
 				quote := serverlog.Quote(phrase.Clip(line.Text, violations.HeadlineMax))
-				headline := fmt.Sprintf("Alarm on %s: %s%s", m.Name, name, quote)
+				heading := "Alarm on " + m.Name
+				headline := heading + ": " + name + quote
 				all = append(all, checker.Violation{
 					Check:     known.KindAssertion + ": " + name,
 					Guarantee: assertionText,
+					Heading:   heading,
 					Headline:  headline,
 					Message:   headline,
 					Concerns:  world.Objects{Nodes: []world.NodeID{world.NodeID(m.ID)}},

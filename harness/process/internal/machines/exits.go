@@ -220,7 +220,8 @@ func describeExit(node, status string, output, recent []string) (in incident, cr
 	}
 	in.Check = strings.TrimSpace(fmt.Sprintf("%s: %s %s", prefix, status, serverlog.PlainWords(line)))
 	quote := serverlog.Quote(phrase.Clip(line, violations.HeadlineMax))
-	in.Headline = fmt.Sprintf("Unexpected exit of %s with %s%s", node, status, quote)
+	in.Heading = fmt.Sprintf("Unexpected exit of %s with %s", node, status)
+	in.Headline = in.Heading + quote
 	in.Stack = "last output:\n" + strings.Join(serverlog.LastN(output, stackLinesMax), "\n") + "\n"
 	return in, crashed
 }
@@ -230,7 +231,8 @@ func describePanic(node string, stack []string) (in incident) {
 	in.Stack = filePattern.ReplaceAllString(strings.Join(stack, "\n"), "\t$0") + "\n"
 	in.Check = cmp.Or(harness.PanicSite(in.Stack), known.KindPanic+": "+serverlog.PlainWords(stack[0]))
 	message := strings.TrimPrefix(stack[0], "panic: ")
-	in.Headline = fmt.Sprintf("Panic on %s: %s", node, phrase.Clip(message, violations.HeadlineMax))
+	in.Heading = "Panic on " + node
+	in.Headline = in.Heading + ": " + phrase.Clip(message, violations.HeadlineMax)
 	return in
 }
 

@@ -13,6 +13,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/violations"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -221,6 +222,7 @@ func (t inspector) violation(p checker.Property, s process.Shard, format string,
 func (t inspector) violationLocked(p checker.Property, s process.Shard, format string, args ...any) *checker.Violation {
 	v := p.Violation(format, args...)
 	v.Concerns.Regions = []uint64{t.records[s.ID].region}
+	v.Concerns.Nodes = xslices.Map(s.Replicas, idOf)
 	return v
 }
 
@@ -253,7 +255,8 @@ func (t inspector) inspect(history *placementHistory) shardResults {
 // about itself. t.mu must be held.
 func (t inspector) checkOwnership(best listing) error {
 	if best.ownersErr != nil {
-		return ownershipProperty.Violation("%v"+harness.AfterHealing+", according to %s", best.ownersErr, best.node.Name)
+		return ownershipProperty.Violation("%v"+harness.AfterHealing+", according to %s",
+			best.ownersErr, phrase.Node(idOf(best.node), best.node.Name))
 	}
 	var claims []process.Shard
 	for _, l := range t.listings {

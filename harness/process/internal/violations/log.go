@@ -39,14 +39,11 @@ func (f *Log) Count(p checker.Property, n int) {
 func (f *Log) Add(v *checker.Violation) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	text := checker.Capitalize(v.Error())
 	recorded := *v
 	recorded.At = f.Now()
-	recorded.Headline = phrase.Clip(text, HeadlineMax)
-	recorded.Message = recorded.Headline
-	if recorded.Headline != text {
-		recorded.Message += checker.InFull + v.Message
-	}
+	recorded.Heading = v.Name()
+	recorded.Headline = phrase.Clip(v.Title(), HeadlineMax)
+	recorded.Message = checker.Capitalize(v.Error())
 	f.violations = append(f.violations, recorded)
 }
 
