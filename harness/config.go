@@ -67,6 +67,9 @@ type Config struct {
 	Script *workloads.Script `json:"script,omitempty"`
 	// Unhealed ends the run after the fault phase, without healing or final reads.
 	Unhealed bool `json:"unhealed,omitempty"`
+	// LastStage, if not "", is the Stage.Name after which the run omits all steps and the checks of the
+	// phase Quiet. They count as not exercised. The run is still healed, and has its final reads.
+	LastStage string `json:"last_stage,omitempty"`
 	// CutAt, if not 0, ends the run at that time of its clock, and changes nothing before it. The
 	// history is still checked. Later checks stay unfinished, so a run that passes is INCONCLUSIVE.
 	CutAt world.Time `json:"cut_at_ns,omitempty"`

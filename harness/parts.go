@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"ordeal/checker"
 	"ordeal/harness/known"
@@ -40,13 +41,27 @@ func (p *player) perform(phase Phase) {
 	}
 }
 
-// performUntilViolated is like perform, but only diagnostic checks follow a violation.
+// performUntilViolated is like perform, but only diagnostic checks follow a violation, and none
+// follows Config.LastStage.
 func (p *player) performUntilViolated(phase Phase) {
 	for _, part := range phase {
-		if !isSkippable(part) || !p.verdict.violated() {
+		switch c, isCheck := part.(Check); {
+		case isSkippable(part) && p.verdict.violated():
+		case !isCheck || !p.isPastLastStage():
 			p.perform(Phase{part})
+		case c.Name != "":
+			p.conclude(c.Name, pastLastStage)
 		}
 	}
+}
+
+// pastLastStage is the result of the steps and checks that follow Config.LastStage.
+const pastLastStage = Inapplicable("it follows the stage in which the case's failure arose")
+
+// isPastLastStage reports whether Config.LastStage has begun, so that any new stage would follow it.
+func (p *player) isPastLastStage() bool {
+	isLast := func(s stageStart) bool { return s.name == p.cfg.LastStage }
+	return p.cfg.LastStage != "" && slices.ContainsFunc(p.record.stages.starts, isLast)
 }
 
 // isSkippable reports whether a part is a check that is not Diagnostic.
@@ -101,6 +116,8 @@ func (s Steps) perform(p *player) {
 			return
 		case p.record.futureStart > 0:
 			p.conclude(step.label, Inapplicable("a future omits the remaining steps"))
+		case p.isPastLastStage():
+			p.conclude(step.label, pastLastStage)
 		default:
 			p.record.stages.begin(step.label, step.position)
 			p.runCheck(step.label, func() error { return p.runStep(step) })

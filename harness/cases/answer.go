@@ -119,6 +119,10 @@ const (
 type tally struct {
 	attempts int
 	spent    time.Duration
+	// wallS is the sum of the runs' durations, in seconds.
+	wallS float64
+	// failures counts the runs with any failure.
+	failures int
 	// passes counts the runs that are evidence of a fix.
 	passes int
 	// wasted counts the other runs, by their reasons.
@@ -129,6 +133,10 @@ type tally struct {
 func (t *tally) add(s *harness.Summary, flaw string) {
 	t.attempts++
 	t.spent += s.Cost()
+	t.wallS += s.WallS
+	if s.Verdict == checker.FAIL {
+		t.failures++
+	}
 	if flaw == "" {
 		t.passes++
 	} else {

@@ -106,12 +106,21 @@ func (k *asker) repeatRecorded(ctx context.Context) error {
 	return nil
 }
 
+// estimateAttempts is the number of attempts after which the time left is announced.
+const estimateAttempts = 2
+
 // attemptTimeline performs the attempts on which the confidence of the answer rests.
 func (k *asker) attemptTimeline(ctx context.Context) error {
 	q := k.q
 	take := func(s *harness.Summary) {
-		k.Status(fmt.Sprintf("attempt %d: %d of %d passes", q.attempts+1, q.passes, min(q.needed, q.attemptsMax)))
 		q.take(s)
+		show := k.Status
+		if q.attempts == estimateAttempts && k.Announce != nil {
+			show = k.Announce
+		}
+		if !q.isOver() {
+			show(q.progress(k.Runner.Workers))
+		}
 	}
 	started := uint64(0)
 	next := func() harness.Config {
@@ -138,7 +147,9 @@ func (k *asker) attemptTimeline(ctx context.Context) error {
 	return cmp.Or(err, ctx.Err())
 }
 
-// attemptOriginal performs the attempts with the load and the plan of the original run.
+// attemptOriginal performs the attempts with the load and the plan of the original run. They
+// omit what follows the stage of its failure, unless an earlier one has lacked a check or a request. The
+// recorded seed has covered the rest.
 func (k *asker) attemptOriginal(ctx context.Context) error {
 	q := k.q
 	for q.needsOriginal() {
@@ -146,7 +157,10 @@ func (k *asker) attemptOriginal(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		k.Status(fmt.Sprintf("run %d with the original load", q.original.attempts+1))
+		if q.original.passes == q.original.attempts && q.missingRequest() == "" {
+			whole.LastStage = q.Recorded[0].LastStage
+		}
+		k.Status(q.progress(k.Runner.Workers))
 		s, err := k.run(ctx, whole.Attempt(2*firstAnswerAttempt+uint64(q.original.attempts)).Run())
 		if err != nil {
 			return err

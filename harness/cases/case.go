@@ -54,7 +54,7 @@ type Case struct {
 	// Also holds the names of the causes of the attempts that have neither passed nor had a new failure,
 	// and those of the known failures of the original run.
 	Also []string
-	// Rate was measured with attempts that played no part in choosing the timeline.
+	// Rate was measured with the attempts that followed the choice of the timeline.
 	Rate Rate
 	// Effort is the processor time that was allowed for making the case. More might yield a higher rate.
 	Effort time.Duration
@@ -66,7 +66,8 @@ type Tester struct {
 	Runner harness.Runner
 	// Status receives the progress.
 	Status func(text string)
-	// Announce, if not nil, receives the result of the original seed as soon as it is known.
+	// Announce, if not nil, receives the result of the original seed as soon as it is known, and later
+	// the first estimate of the time left.
 	Announce func(text string)
 }
 
@@ -164,8 +165,11 @@ func (c *Case) checkFaultNames() error {
 }
 
 // Lacks returns the first of the case's needs that is not among the Happenings of a run, or "".
-func (c *Case) Lacks(happened []string) string {
-	for _, need := range c.Needs {
+func (c *Case) Lacks(happened []string) string { return firstLacking(c.Needs, happened) }
+
+// firstLacking returns the first of the needs that has not happened, or "".
+func firstLacking(needs, happened []string) string {
+	for _, need := range needs {
 		if !slices.Contains(happened, need) {
 			return need
 		}

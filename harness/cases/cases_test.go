@@ -71,7 +71,7 @@ func TestDamagedOrNewerFileIsAnError(t *testing.T) {
 		}
 		return err
 	}
-	require.ErrorContains(t, errorOf(strings.Replace(text, "version: 1", "version: 3", 1)), "upgrade Ordeal")
+	require.ErrorContains(t, errorOf(strings.Replace(text, "version: 1", fmt.Sprint("version: ", Version+1), 1)), "upgrade Ordeal")
 	require.ErrorContains(t, errorOf(strings.Replace(text, "kill all", "pause all", 1)), "wrong checksum")
 	require.ErrorContains(t, errorOf("nodes: 3\n"), "is not a case")
 	require.NoError(t, errorOf("# See issue 12.\n"+strings.ReplaceAll(text, "\n", "\r\n")))

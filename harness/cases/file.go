@@ -23,8 +23,8 @@ import (
 )
 
 // Version is the version of the format of a case's file, and of the meaning of its attempts.
-// Version 2 has added the check, the terms and the recorded runs.
-const Version = 2
+// Version 2 has added the check, the terms and the recorded runs, and version 3 the last stages.
+const Version = 3
 
 // file is the content of a case's file. The file is YAML, but the types of calls and knobs have only JSON
 // names, so both directions pass through JSON.
@@ -63,6 +63,7 @@ type run struct {
 	Consistency  string            `json:"consistency,omitempty"`
 	Checks       string            `json:"checks,omitempty"`
 	Unhealed     bool              `json:"no_heal,omitempty"`
+	LastStage    string            `json:"last_stage,omitempty"`
 	StartTimeout duration          `json:"start_timeout,omitempty"`
 	Options      map[string]string `json:"options,omitempty"`
 	Settings     map[string]string `json:"settings,omitempty"`
@@ -245,6 +246,7 @@ func (c *Case) toFile() file {
 			Consistency:  c.Consistency,
 			Checks:       c.Checks,
 			Unhealed:     c.Unhealed,
+			LastStage:    c.LastStage,
 			StartTimeout: duration(c.StartTimeout),
 			Options:      c.Options,
 			Settings:     c.Settings,
@@ -286,6 +288,7 @@ func (f file) toCase() (c *Case, err error) {
 		Consistency:  f.Run.Consistency,
 		Checks:       f.Run.Checks,
 		Unhealed:     f.Run.Unhealed,
+		LastStage:    f.Run.LastStage,
 		StartTimeout: time.Duration(f.Run.StartTimeout),
 		Options:      f.Run.Options,
 		Settings:     f.Run.Settings,

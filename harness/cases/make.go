@@ -1,14 +1,16 @@
 package cases
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"math"
 	"slices"
 	"time"
 
-	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 )
 
@@ -19,11 +21,17 @@ import (
 // propose.go. A challenge is a sequential probability ratio test (Wald, 1945), so most wrong guesses
 // cost four attempts. Later rounds aim at lower rates, and are more patient.
 //
-// The winner of many challenges has been lucky, so its rate is then measured again with new attempts.
+// A better timeline only makes the answer "fixed" cheaper. The search therefore ends once its fruitless
+// challenges have cost a part of what even a perfect timeline would save.
+//
+// The winner of many challenges has been lucky, so only its later attempts count for its rate; see
+// measure.go. The first timeline has won nothing, so all of its attempts count.
 
 const (
-	// goodRate is the rate at which the search ends.
-	goodRate = 0.55
+	// perfectRate is the rate beyond which an answer gets hardly any cheaper, because of passesMin.
+	perfectRate = 0.75
+	// startEvents is added to the events of each attempt, because a start costs time but few events.
+	startEvents = 4000
 	// firstGoal is the rate that a proposal of the first round is expected to have if it is right. Each
 	// round without a gain divides it by goalDivisor.
 	firstGoal   = 0.3
@@ -35,15 +43,19 @@ const (
 	acceptRatio          = 10.0
 	rejectRatio          = 1.0 / 3
 	challengeAttemptsMax = 200
+	// gainMin is the factor by which a right proposal is expected to raise the rate at least. A smaller
+	// gain would take more attempts to detect than it saves.
+	gainMin = 3
 	// acceptFailuresMin keeps a single failure, which may be luck, from winning a challenge.
 	acceptFailuresMin = 2
 	// attemptsPerBatch is the number of attempts that are performed at a time. It does not depend on the
 	// machine, so neither does the case.
 	attemptsPerBatch = 2
-	// measuredFailures is the number of failures after which a rate is precise enough.
-	measuredFailures = 12
-	// measuredAttemptsMax bounds the attempts of the measurement.
-	measuredAttemptsMax = 2000
+	// answerFailures is about the number of failures that the unfixed build would have in the attempts of
+	// a measurement and an answer together.
+	answerFailures = 20
+	// stakeShare is the part of the possible saving that the search may spend without a gain.
+	stakeShare = 0.25
 	// searchShare is the part of the budget that the search may use. While the best timeline has never
 	// failed, a measurement would be wasted, so the search may use blindSearchShare.
 	searchShare      = 0.6
@@ -58,12 +70,16 @@ const (
 // A contender is a timeline with the results of some of its attempts.
 type contender struct {
 	Timeline
+	// fingerprint identifies the timeline of a proposal.
+	fingerprint uint64
 	// rate counts all attempts, whether or not they had the needs of the case.
 	rate Rate
 	// events is the sum of Summary.Events, which measures cost without depending on the machine.
 	events uint64
 	// failed is the latest attempt that had the failure, or nil.
 	failed *witness
+	// measured holds the attempts that were performed while the timeline was the best one.
+	measured measurement
 }
 
 // estimate returns the probable rate. It is neither 0 nor 1.
@@ -72,7 +88,14 @@ func (c *contender) estimate() float64 {
 }
 
 // cost returns the mean cost of an attempt, which is positive.
-func (c *contender) cost() float64 { return float64(c.events+1) / float64(max(1, c.rate.Attempts)) }
+func (c *contender) cost() float64 {
+	return startEvents + float64(c.events)/float64(max(1, c.rate.Attempts))
+}
+
+// answerCost returns the probable cost of a measurement and of the answer "fixed", at a rate.
+func (c *contender) answerCost(rate float64) float64 {
+	return answerFailures / min(rate, perfectRate) * c.cost()
+}
 
 // A maker makes the case of one failure.
 type maker struct {
@@ -82,6 +105,10 @@ type maker struct {
 	best *contender
 	// challenged holds the fingerprints of the proposals that have had a challenge at the current goal.
 	challenged map[uint64]bool
+	// losers holds the proposals that have lost a challenge. Their attempts count in the next one too.
+	losers []*contender
+	// staked is the cost of the challenges since the latest that was won, in events.
+	staked float64
 
 	// budget is the total cost of the attempts after which no more are made; see Summary.Cost.
 	budget time.Duration
@@ -89,6 +116,8 @@ type maker struct {
 	spent time.Duration
 	// attempts counts the attempts, and numbers them.
 	attempts uint64
+	// failures counts those that have had the failure.
+	failures int
 	// err is the first error of a run. No runs follow it.
 	err error
 }
@@ -138,7 +167,6 @@ func (t Tester) Make(
 		m.search(ctx, small, starts[1:])
 	}
 
-	c.Timeline = m.best.Timeline
 	m.measure(ctx, c)
 	if m.err == nil {
 		m.err = ctx.Err()
@@ -155,8 +183,8 @@ func (t Tester) MeasureWhole(
 		return nil, err
 	}
 	c := &Case{Failure: FailureID{Symptom: f.Symptom}}
-	c.Timeline = Timeline{Config: s.Config.WithoutFiles(), Plan: plan}
 	m := &maker{Tester: t, failure: c.Failure, budget: budget}
+	m.best = &contender{Timeline: Timeline{Config: s.Config.WithoutFiles(), Plan: plan}}
 	m.measure(ctx, c)
 	return c, m.err
 }
@@ -174,17 +202,22 @@ func (m *maker) maySearch(ctx context.Context) bool {
 	return m.mayContinue(ctx, searchShare)
 }
 
+// isGoodEnough reports whether a further challenge would probably cost more than it saves.
+func (m *maker) isGoodEnough() bool {
+	saving := m.best.answerCost(m.best.estimate()) - m.best.answerCost(perfectRate)
+	// No challenge is won with fewer than two batches.
+	stake := m.staked + 2*attemptsPerBatch*m.best.cost()
+	return m.best.rate.Failures > 0 && stake >= stakeShare*saving
+}
+
 // search improves m.best. others holds further timelines to start from.
 func (m *maker) search(ctx context.Context, small *harness.Summary, others []Timeline) {
 	goal := firstGoal
 	var first *witness
 	for fruitless := 0; fruitless < fruitlessGoalsMax && m.maySearch(ctx); {
 		m.refine(ctx, goal)
-		if m.best.estimate() >= goodRate {
+		if m.isGoodEnough() {
 			return
-		}
-		if first == nil {
-			first = m.observe(ctx, small)
 		}
 
 		// The original failure is the only one whose timing is known until an attempt fails too.
@@ -193,13 +226,28 @@ func (m *maker) search(ctx context.Context, small *harness.Summary, others []Tim
 			proposals = m.best.failed.propose(fruitless)
 		}
 		if m.best.estimate() < firstGoal/goalDivisor {
-			proposals = append(interleave(proposals, first.proposeAnchors(fruitless), others), first.widened()...)
+			if first == nil {
+				first = m.observe(ctx, small)
+			}
+			proposals = append(interleave(proposals, first.proposeAnchors(fruitless)), first.widened()...)
 		}
+		proposals = interleave(others, proposals)
 		if !slices.ContainsFunc(proposals, func(t Timeline) bool { return m.challenge(ctx, t, goal) }) {
 			fruitless++
 			goal /= goalDivisor
 			clear(m.challenged)
 		}
+	}
+	m.settleForLoser()
+}
+
+// settleForLoser replaces a best timeline that has never failed with the cheapest loser that has.
+func (m *maker) settleForLoser() {
+	failed := xslices.Filter(m.losers, func(c *contender) bool { return c.rate.Failures > 0 })
+	if m.best.rate.Failures == 0 && len(failed) > 0 {
+		m.best = slices.MinFunc(failed, func(a, b *contender) int {
+			return cmp.Compare(a.answerCost(a.estimate()), b.answerCost(b.estimate()))
+		})
 	}
 }
 
@@ -220,17 +268,14 @@ func (m *maker) observe(ctx context.Context, failed *harness.Summary) *witness {
 
 // refine adds attempts to the best timeline, so that its rate can be compared with goal.
 func (m *maker) refine(ctx context.Context, goal float64) {
-	const (
-		failuresWanted = 6
-		// failuresAtGoal is the mean number of failures in attemptsWanted attempts with the rate goal.
-		failuresAtGoal = 2.5
-	)
+	// failuresAtGoal is the mean number of failures in attemptsWanted attempts with the rate goal.
+	const failuresAtGoal = 2.5
 	attemptsWanted := int(failuresAtGoal / goal)
-	for m.best.rate.Failures < failuresWanted && m.best.rate.Attempts < attemptsWanted {
+	for m.best.rate.Failures < measuredFailuresMin && m.best.rate.Attempts < attemptsWanted {
 		if !m.maySearch(ctx) {
 			return
 		}
-		m.extend(ctx, m.best)
+		m.extend(ctx, m.best, true /* observe */)
 	}
 }
 
@@ -238,21 +283,42 @@ func (m *maker) refine(ctx context.Context, goal float64) {
 // replaces. goal is the rate that the proposal would have if it were right.
 func (m *maker) challenge(ctx context.Context, proposal Timeline, goal float64) bool {
 	fingerprint := proposal.Run().Fingerprint()
-	if m.challenged[fingerprint] || !m.maySearch(ctx) {
+	isTried := m.challenged[fingerprint] || fingerprint == m.best.fingerprint
+	if isTried || !m.maySearch(ctx) || m.isGoodEnough() {
 		return false
 	}
 	m.challenged[fingerprint] = true
 
-	challenger := &contender{Timeline: proposal}
+	challenger := &contender{Timeline: proposal, fingerprint: fingerprint}
+	if i := slices.IndexFunc(m.losers, func(c *contender) bool { return c.fingerprint == fingerprint }); i >= 0 {
+		challenger = m.losers[i]
+		m.losers = slices.Delete(m.losers, i, i+1)
+	}
+	if !m.beatsBest(ctx, challenger, goal) {
+		m.losers = append(m.losers, challenger)
+		return false
+	}
+	m.best = challenger
+	m.staked = 0
+	return true
+}
+
+// beatsBest adds attempts to a challenger until it has won or lost, and reports whether it has won.
+func (m *maker) beatsBest(ctx context.Context, challenger *contender, goal float64) bool {
 	for challenger.rate.Attempts < challengeAttemptsMax && m.maySearch(ctx) {
-		m.extend(ctx, challenger)
+		m.extend(ctx, challenger, true /* observe */)
+		m.staked += attemptsPerBatch * challenger.cost()
+		m.keepUpWith(ctx, challenger)
 		// The proposal is as good as the best timeline at the rate even, and clearly better at the rate
-		// better. A start costs time but few events, so only a part of the difference in events counts.
-		even := min(m.best.estimate()*math.Sqrt(challenger.cost()/m.best.cost()), goodRate)
+		// better.
+		even := m.best.estimate() * challenger.cost() / m.best.cost()
 		if m.best.rate.Failures == 0 { // a timeline that never fails is not cheap
 			even = min(even, m.best.estimate())
 		}
-		better := min(max(2*even, goal), (1+even)/2)
+		if even >= perfectRate {
+			return false
+		}
+		better := min(max(gainMin*even, goal), (1+even)/2)
 		failures := challenger.rate.Failures
 		passes := challenger.rate.Attempts - failures
 		ratio := math.Pow(better/even, float64(failures)) * math.Pow((1-better)/(1-even), float64(passes))
@@ -260,114 +326,85 @@ func (m *maker) challenge(ctx context.Context, proposal Timeline, goal float64) 
 		case ratio < rejectRatio:
 			return false
 		case failures >= acceptFailuresMin && ratio > acceptRatio:
-			m.best = challenger
 			return true
 		}
 	}
 	return false
 }
 
-// extend adds a batch of attempts to a contender.
-func (m *maker) extend(ctx context.Context, c *contender) {
-	m.attempt(ctx, c.Timeline, true /* observe */, func(performed Timeline, result *harness.Summary) {
-		c.rate.Attempts++
-		c.events += result.Events
-		if m.failure.In(result) {
-			c.rate.Failures++
-			c.failed = &witness{timeline: c.Timeline, performed: performed, summary: result}
-		}
-	})
+// keepUpWith adds attempts to a best timeline whose rate is vague, until they have cost about as much as
+// those of a challenger. A small timeline may fail seldom, and yet give the quickest answer.
+func (m *maker) keepUpWith(ctx context.Context, challenger *contender) {
+	total := func(c *contender) float64 { return float64(c.rate.Attempts) * c.cost() }
+	for m.best.rate.Failures < acceptFailuresMin && total(m.best) < total(challenger) && m.maySearch(ctx) {
+		m.extend(ctx, m.best, true /* observe */)
+	}
 }
 
-// attempt performs the next batch of attempts of a timeline, and passes their results to take in order.
-func (m *maker) attempt(
-	ctx context.Context, t Timeline, observe bool, take func(Timeline, *harness.Summary),
-) {
+// extend adds a batch of attempts to a contender. observe is Config.Observe.
+func (m *maker) extend(ctx context.Context, c *contender, observe bool) {
 	size := attemptsPerBatch
-	if t.Wall {
+	if c.Wall {
 		size = 1
 	}
 	var attempts []Timeline
-	var configs []harness.Config
 	for range size {
 		m.attempts++
-		attempt := t.Attempt(m.attempts)
+		attempt := c.Attempt(m.attempts)
 		attempt.Observe = observe
 		attempts = append(attempts, attempt)
-		configs = append(configs, attempt.Run())
 	}
 	results := make([]*harness.Summary, size)
-	m.err = m.Runner.Each(ctx, slices.Values(configs), func(i int, result *harness.Summary) bool {
+	configs := slices.Values(xslices.Map(attempts, Timeline.Run))
+	m.err = m.Runner.Each(ctx, configs, func(i int, result *harness.Summary) bool {
 		results[i] = result
 		return true
 	})
 	for i, result := range results {
 		if result != nil {
-			m.spent += result.Cost()
-			if result.Kind == known.KindInternal {
-				m.spent += m.budget / internalErrorsMax
-			}
-			take(attempts[i], result)
+			m.take(c, attempts[i], result)
 		}
 	}
-	m.Status("making a case: " + nemesis.Plural(int(m.attempts), "attempt"))
+	m.Status(fmt.Sprintf("making a case: %d of %s failed; %v of its %v are left", m.failures,
+		nemesis.Plural(m.attempts, "attempt"), max(0, m.budget-m.spent).Round(time.Second), m.budget))
 }
 
-// measure sets the fields Rate, Check, Needs and Also of a case.
-func (m *maker) measure(ctx context.Context, c *Case) {
-	var missed [][]string // the happenings of each attempt without the failure
-	hasNeeds := false
-	take := func(_ Timeline, result *harness.Summary) {
-		happened := Happenings(result)
-		if !c.Failure.In(result) {
-			// An attempt without a verdict or with another failure lowers the rate too, because it might
-			// pass on a changed build.
-			missed = append(missed, happened)
-			name := result.Cause().Name
-			if result.Verdict != checker.OK && !result.HasNewFailure() && !slices.Contains(c.Also, name) {
-				c.Also = append(c.Also, name)
-			}
-			return
-		}
-		c.Rate.Failures++
-		if !result.HasRecords() {
-			return
-		}
-		if !hasNeeds {
-			c.Needs = happened
-			c.Check = checkOf(result, c.Failure)
-			hasNeeds = true
-		}
-		c.Check = c.Check.commonWith(checkOf(result, c.Failure))
-		c.Needs = slices.DeleteFunc(c.Needs, func(need string) bool { return !slices.Contains(happened, need) })
+// take adds the result of an attempt to its contender.
+func (m *maker) take(c *contender, attempt Timeline, result *harness.Summary) {
+	m.spent += result.Cost()
+	if result.Kind == known.KindInternal {
+		m.spent += m.budget / internalErrorsMax
 	}
-	// The first batch is performed even if the budget is spent.
+	c.rate.Attempts++
+	c.events += result.Events
+	if m.failure.In(result) {
+		m.failures++
+		c.rate.Failures++
+		c.failed = &witness{timeline: c.Timeline, performed: attempt, summary: result}
+	}
+	if c == m.best {
+		c.measured.add(result, m.failure)
+	}
+}
+
+// measure completes the measurement of the best timeline, and makes it that of a case.
+func (m *maker) measure(ctx context.Context, c *Case) {
+	measured := &m.best.measured
 	// A timeline that has failed during the search gets more time to do so again, since it would be lost.
 	share := func() float64 {
-		if c.Rate.Failures == 0 && m.best != nil && m.best.rate.Failures > 0 {
+		if measured.failures == 0 && m.best.rate.Failures > 0 {
 			return overtimeShare
 		}
 		return 1
 	}
-	for first := m.attempts; m.attempts == first || m.mayContinue(ctx, share()); {
-		m.attempt(ctx, c.Timeline, false /* observe */, take)
-		if c.Rate.Failures >= measuredFailures || m.attempts-first >= measuredAttemptsMax {
-			break
-		}
+	if measured.attempts() == 0 && m.err == nil { // even if the budget is spent
+		m.extend(ctx, m.best, false /* observe */)
 	}
-
-	// An event that the plan waits for is needed even if no failed attempt has shown that.
-	for _, need := range awaitedBy(c.Plan) {
-		if !hasNeeds && !slices.Contains(c.Needs, need) {
-			c.Needs = append(c.Needs, need)
-		}
+	for !measured.isEnough() && m.mayContinue(ctx, share()) {
+		m.extend(ctx, m.best, false /* observe */)
 	}
-	c.Rate.Attempts = c.Rate.Failures
-	for _, happened := range missed {
-		if c.Lacks(happened) == "" {
-			c.Rate.Attempts++
-		}
-	}
+	c.Timeline = m.best.Timeline
+	measured.applyTo(c)
 }
 
 // interleave returns the first elements of all lists, then the second ones, and so on.

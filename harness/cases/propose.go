@@ -35,6 +35,9 @@ func TimelineOf(s *harness.Summary) (Timeline, error) {
 	t.SecondSeed = 0
 	t.Observe = false
 	pinChoices(&t.Config, s)
+	if !t.Wall { // only a search could find out that the later stages fail more often
+		t.LastStage = lastStageOf(s)
+	}
 	if t.Unhealed {
 		t.Duration += caseTail
 	}
@@ -161,19 +164,20 @@ const (
 	paceFactor = 3
 )
 
-// widened returns the timeline with more time for what it sets in motion: with healing and final reads,
+// widened returns the timeline with more time for what it sets in motion: with healing and all checks,
 // with a longer end, at another pace, and with each gap wider. A gap may also have to be narrower, if a
 // fault must interrupt an activity.
 func (w *witness) widened() (all []Timeline) {
 	t := w.timeline
 	times := t.Times()
-	if len(times) == 0 {
-		return nil
+	if t.Unhealed || t.LastStage != "" {
+		complete := t
+		complete.Unhealed = false
+		complete.LastStage = ""
+		all = append(all, complete)
 	}
-	if t.Unhealed {
-		healed := t
-		healed.Unhealed = false
-		all = append(all, healed)
+	if len(times) == 0 {
+		return all
 	}
 	all = append(all,
 		t.Retimed(func(at time.Duration) time.Duration { return at * paceFactor }),

@@ -9,7 +9,7 @@ import (
 type Rate struct {
 	// Failures is the number of attempts that had the failure.
 	Failures int `json:"failures"`
-	// Attempts also includes those without it, unless they lacked one of Case.Needs.
+	// Attempts also includes those without it, unless they lacked something that it evidently needs.
 	Attempts int `json:"attempts"`
 }
 

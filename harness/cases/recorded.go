@@ -24,6 +24,8 @@ type Recorded struct {
 	Requests []string `json:"requests,omitempty"`
 	// FailedAtS is the time of the failure on the run's clock, in seconds.
 	FailedAtS float64 `json:"failed_at_s,omitempty"`
+	// LastStage is the result of lastStageOf.
+	LastStage string `json:"last_stage,omitempty"`
 	// Unfinished is the number of checks that the failure has prevented.
 	Unfinished int `json:"unfinished,omitempty"`
 	// TraceHash, HistoryHash and Kind are those of the run's summary.
@@ -55,6 +57,7 @@ func RecordOf(s *harness.Summary) Recorded {
 		Check:       checkOf(s, IDOf(s)),
 		Requests:    requestsOf(s),
 		FailedAtS:   s.FailureTime().Seconds(),
+		LastStage:   lastStageOf(s),
 		Unfinished:  countUnfinished(s),
 		TraceHash:   s.TraceHash,
 		HistoryHash: s.HistoryHash,
@@ -78,6 +81,18 @@ func requestsOf(s *harness.Summary) (names []string) {
 		}
 	}
 	return names
+}
+
+// lastStageOf returns the name of the last stage that a failed run has needed to show its failure, or ""
+// if that is unknown. A passing run spends most of its time on the later ones.
+func lastStageOf(s *harness.Summary) string {
+	violated := checkOf(s, IDOf(s)).Due
+	for _, stage := range slices.Backward(s.Stages) {
+		if stage.StartS <= s.FailureTime().Seconds() || slices.Contains(violated, stage.Name) {
+			return stage.Name
+		}
+	}
+	return ""
 }
 
 // countUnfinished returns the number of checks without a result.

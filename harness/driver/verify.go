@@ -23,7 +23,11 @@ const (
 	// ensuredCaseBudget replaces lateCaseBudget for a simulated failure that no user is asking about yet.
 	ensuredCaseBudget = 2 * time.Minute
 	// usefulPassesMax is the number of passes beyond which a case is worth making again.
-	usefulPassesMax = 300
+	usefulPassesMax = 1000
+	// usefulVaguePassesMax replaces it for a rate with at most vagueFailuresMax failures. Only then does
+	// a new measurement pay for itself, even if no better timeline is found.
+	usefulVaguePassesMax = 100
+	vagueFailuresMax     = 2
 	// usefulWallPassesMax replaces it in real time, where about that many attempts fit in one answer.
 	usefulWallPassesMax = 30
 )
@@ -133,11 +137,7 @@ func (d verifier) answerFor(ctx context.Context, dir string, recorded *harness.S
 		return cases.Answer{}, err
 	}
 	question := cases.Question{Case: c, Out: filepath.Join(dir, harness.ReplayDir)}
-	passesMax := usefulPassesMax
-	if d.Wall {
-		passesMax = usefulWallPassesMax
-	}
-	if c.Rate.PassesNeeded() > passesMax && c.Effort < lateCaseBudget {
+	if d.isWorthImproving(c) {
 		question.Improve = func() (*cases.Case, error) {
 			better, err := d.makeCaseLate(ctx, runs[0].RunDir, runs[0], lateCaseBudget)
 			if err != nil && c.Rate.Failures > 0 && ctx.Err() == nil {
@@ -147,6 +147,18 @@ func (d verifier) answerFor(ctx context.Context, dir string, recorded *harness.S
 		}
 	}
 	return d.answer(ctx, question)
+}
+
+// isWorthImproving reports whether making a case again would probably save more time than it takes.
+func (d verifier) isWorthImproving(c *cases.Case) bool {
+	passesMax := usefulPassesMax
+	switch {
+	case d.Wall:
+		passesMax = usefulWallPassesMax
+	case c.Rate.Failures <= vagueFailuresMax:
+		passesMax = usefulVaguePassesMax
+	}
+	return c.Rate.PassesNeeded() > passesMax && c.Effort < lateCaseBudget
 }
 
 // runSeedOf performs a recorded run on the build under test, and writes it to the directory out if it is not
@@ -178,17 +190,22 @@ func copyCase(from string, to ...string) error {
 	return err
 }
 
-// saveCase writes a case to a run's directory, unless the one that is there needs fewer passes, and does
-// not lack the recorded runs. It returns the case that the directory then has.
+// saveCase writes the result of betterCase to a run's directory, and returns it.
 func saveCase(c *cases.Case, dir string) (*cases.Case, error) {
-	path := filepath.Join(dir, harness.CaseFile)
-	earlier, err := cases.Read(path)
+	c = betterCase(c, dir)
+	return c, c.Write(filepath.Join(dir, harness.CaseFile))
+}
+
+// betterCase returns c, unless the case in a run's directory needs fewer passes, and does not lack the
+// recorded runs.
+func betterCase(c *cases.Case, dir string) *cases.Case {
+	earlier, err := cases.Read(filepath.Join(dir, harness.CaseFile))
 	isUsable := err == nil && (len(earlier.Recorded) > 0 || len(c.Recorded) == 0)
 	if isUsable && earlier.Rate.PassesNeeded() < c.Rate.PassesNeeded() {
 		earlier.Effort = max(earlier.Effort, c.Effort)
-		c = earlier
+		return earlier
 	}
-	return c, c.Write(path)
+	return c
 }
 
 // caseOf returns the case of the runs of failedRunsOf, or a case without a rate if they have none. It
@@ -335,12 +352,14 @@ func (d verifier) makeAndSaveCase(
 	var dirs []string
 	if original.RunDir != "" {
 		d.inheritOriginal(c, original)
-		// The issue of the original run is built from the others, and any of them may have a better case.
 		dirs = lineageOf(original.RunDir)
-		dirs = slices.Compact(append(dirs, dirs[0]))
 	}
 	d.Console.Line("made a case in %.1fs that fails %v", spent.Seconds(), c.Rate)
-	for _, dir := range dirs {
+	for _, dir := range dirs { // any of them may have a better case
+		c = betterCase(c, dir)
+	}
+	// The issue of the original run is built from the others.
+	for _, dir := range slices.Backward(dirs) {
 		if c, err = saveCase(c, dir); err != nil {
 			return nil, err
 		}

@@ -343,7 +343,7 @@ func TestFailureInRealTimeIsFixedByItsRate(t *testing.T) {
 	s.main(cli.ExitFail, "-runs=200")
 	s.kinds = nil
 	s.main(cli.ExitOK, "-runs=1")
-	require.Contains(t, s.report().Findings[0].History.Fixed, "the unfixed build failed 12 of 12 attempts")
+	require.Contains(t, s.report().Findings[0].History.Fixed, "the unfixed build failed 4 of 4 attempts")
 }
 
 func TestFixOfEarlierFormatIsReopened(t *testing.T) {

@@ -1,0 +1,162 @@
+package cases
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness"
+	"ordeal/world"
+)
+
+// TestEarlyEndsKeepTheConfidence follows every course of a measurement. It ends as isEnough decides, or at
+// a bound that stands for the budget. The failure then becomes rarer by the margin.
+func TestEarlyEndsKeepTheConfidence(t *testing.T) {
+	t.Parallel()
+	for _, p := range []float64{0.02, 0.1, 0.2, 0.3, 0.4, 0.5, 0.7, 0.9} {
+		// open holds the probability of each number of failures in the measurements that continue.
+		open := [measuredFailuresMax + 1]float64{1}
+		wrong := 0.0
+		for attempts := 1; attempts <= int(15/p); attempts++ {
+			for k := measuredFailuresMax; k > 0; k-- {
+				open[k] = open[k]*(1-p) + open[k-1]*p
+			}
+			open[0] *= 1 - p
+			wrongAtBound := 0.0
+			for k := 1; k <= min(attempts, measuredFailuresMax); k++ {
+				m := measurement{failures: k, missed: make([][]string, attempts-k)}
+				passesAll := open[k] * math.Pow(1-p/margin, float64(m.rate().PassesNeeded()))
+				if m.isEnough() {
+					wrong += passesAll
+					open[k] = 0
+				} else {
+					wrongAtBound += passesAll
+				}
+			}
+			require.Less(t, wrong+wrongAtBound, ErrorMax, "rate %v, %d attempts", p, attempts)
+		}
+	}
+}
+
+func TestAccidentalNeedsDoNotRaiseTheRate(t *testing.T) {
+	t.Parallel()
+	const (
+		p            = 0.2
+		measurements = 300
+		faults       = 20
+	)
+	rng := rand.New(rand.NewPCG(1, 1))
+	wrong := 0.0
+	for range measurements {
+		var m measurement
+		for !m.isEnough() {
+			s := auditedRun(harness.Config{})
+			for i := range faults {
+				s.Faults = append(s.Faults, world.FaultRecord{Fault: fmt.Sprint(i), TookEffect: rng.IntN(5) > 0})
+			}
+			if rng.Float64() < p {
+				lose(s)
+			}
+			m.add(s, FailureID{Symptom: "loss"})
+		}
+		wrong += math.Pow(1-p/margin, float64(m.rate().PassesNeeded()))
+	}
+	require.Less(t, wrong/measurements, ErrorMax)
+
+	cause := measurement{failures: 4, recorded: 4, needs: []string{"kill"}, missed: make([][]string, 12)}
+	require.Equal(t, Rate{Failures: 4, Attempts: 4}, cause.rate())
+}
+
+// A load describes the runs of the original or of the shrunk timeline.
+type load struct {
+	rate   float64
+	events uint64
+}
+
+// makeWith makes the case of a run that was shrunk to one client, and counts the runs.
+func makeWith(t *testing.T, seed uint64, shrunk, whole load) (c *Case, runs int) {
+	original := auditedRun(harness.Config{}.WithDefaults())
+	small := auditedRun(harness.Config{Clients: 1}.WithDefaults())
+	for _, s := range []*harness.Summary{original, small} {
+		s.Schedule = "+1s for 1s kill all\n"
+		lose(s)
+	}
+	rng := rand.New(rand.NewPCG(seed, 1))
+	build := auditedBuild(func(s *harness.Summary) {
+		runs++
+		l := whole
+		if s.Config.Clients == 1 {
+			l = shrunk
+		}
+		s.Events = l.events
+		if rng.Float64() < l.rate {
+			lose(s)
+		}
+	})
+	c, _, err := testerOf(build).Make(t.Context(), original, small, time.Minute)
+	require.NoError(t, err)
+	return c, runs
+}
+
+// TestSearchDoesNotFlatterTheRate lets all timelines fail equally often, so that each winner was only lucky.
+func TestSearchDoesNotFlatterTheRate(t *testing.T) {
+	t.Parallel()
+	const searches = 200
+	for _, p := range []float64{0.1, 0.3} {
+		wrong := 0.0
+		for seed := range uint64(searches) {
+			c, _ := makeWith(t, seed, load{rate: p}, load{rate: p})
+			wrong += math.Pow(1-p/margin, float64(c.Rate.PassesNeeded()))
+		}
+		t.Logf("at the rate %v, the error is %.4f", p, wrong/searches)
+		require.Less(t, wrong/searches, ErrorMax)
+	}
+}
+
+func TestCaseIsChosenByTheCostOfItsAnswer(t *testing.T) {
+	t.Parallel()
+	c, runs := makeWith(t, 1, load{rate: 1}, load{rate: 1})
+	require.Equal(t, measuredFailuresMin, runs)
+	require.Equal(t, passesMin, c.Rate.PassesNeeded())
+
+	for seed := range uint64(10) {
+		c, _ = makeWith(t, seed, load{rate: 0.05}, load{rate: 1, events: 100 * startEvents})
+		require.Equal(t, 1, c.Clients, "the shrunk run seldom fails, but is cheap")
+		c, _ = makeWith(t, seed, load{rate: 0.005}, load{rate: 1, events: startEvents})
+		require.Greater(t, c.Clients, 1)
+	}
+}
+
+func TestOnlyAttemptsEndWithTheStageOfTheFailure(t *testing.T) {
+	t.Parallel()
+	var lastStages []string
+	build := auditedBuild(func(s *harness.Summary) { lastStages = append(lastStages, s.Config.LastStage) })
+	_, err := testerOf(build).Ask(t.Context(), Question{Case: auditedCase(t)})
+	require.NoError(t, err)
+	require.Equal(t, []string{"", "", "audit"}, lastStages[:3])
+	require.NotContains(t, lastStages[2:], "")
+
+	isShortOriginal := func(c harness.Config) bool { return c.Clients > 1 && c.LastStage != "" }
+	idle := auditedBuild(func(s *harness.Summary) { s.Checks[0].Times = 0 })
+	a, err := testerOf(idle.when(isShortOriginal)).Ask(t.Context(), Question{Case: auditedCase(t)})
+	require.NoError(t, err)
+	require.Equal(t, Fixed, a.Outcome, "whole runs replace those that are too short for the check")
+}
+
+func TestProgressHasTheFailuresAndTheTimeLeft(t *testing.T) {
+	t.Parallel()
+	var announced []string
+	tester := testerOf(auditedBuild(func(s *harness.Summary) { s.WallS = 2 }))
+	tester.Announce = func(text string) { announced = append(announced, text) }
+	_, err := tester.Ask(t.Context(), Question{Case: auditedCase(t)})
+	require.NoError(t, err)
+	require.Equal(t, []string{"3 of 23 runs passed, 0 failed; about 40 seconds left"}, announced[1:])
+
+	q := newTestInquiry(knownAttempts(1, "old panic", "panic"))
+	q.wallS = 60
+	require.Equal(t, "0 of 20 runs passed, 1 failed; about 10 minutes left", q.progress(4 /* workers */))
+}
