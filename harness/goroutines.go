@@ -29,6 +29,8 @@ var goroutineHeader = regexp.MustCompile(`^goroutine \d+ \[(.*?)(?: \(durable\))
 var briefReasons = regexp.MustCompile(`Mutex|WaitGroup|^chan send|^semacquire`)
 
 const (
+	// inputReason is the reason of a goroutine that waits for a connection or for its next bytes.
+	inputReason = "IO wait"
 	// briefWait is the time below which a wait is normal, whatever its reason.
 	briefWait = time.Second
 	// startupTime is the time within which a server starts its permanent goroutines.
@@ -38,9 +40,9 @@ const (
 // GroupWaiting groups the goroutines that are blocked in a server's own code by its innermost line.
 //
 // The goroutines that have waited longest of all are usually loops that have had no work since the start of
-// their process, which is no failure. The groups therefore come in three classes, and within each the longest
-// wait comes first: long waits for a lock, a send or a wait group, which should be brief; the other waits that
-// began after the start; and the rest.
+// their process, which is no failure. The groups therefore come in four classes, and within each the longest
+// wait comes first: long waits for a lock, a send or a wait group, which should be brief; the other long waits that
+// began after the start; the brief ones, and those for input; and the rest.
 func GroupWaiting(dumps []GoroutineDump) (groups []report.WaitingGroup) {
 	// hasWorked holds the innermost lines at which all goroutines began to wait after the start of their process.
 	hasWorked := map[report.Frame]bool{}
@@ -63,8 +65,11 @@ func GroupWaiting(dumps []GoroutineDump) (groups []report.WaitingGroup) {
 			}
 		}
 	}
+	for i, g := range groups {
+		groups[i].Idle = !g.Stuck && (g.Longest < briefWait || !hasWorked[g.Frames[0]] || g.Reason == inputReason)
+	}
 	classOf := func(g report.WaitingGroup) int {
-		return slices.Index([]bool{g.Stuck, hasWorked[g.Frames[0]], true}, true)
+		return slices.Index([]bool{g.Stuck, !g.Idle, hasWorked[g.Frames[0]], true}, true)
 	}
 	slices.SortFunc(groups, func(a, b report.WaitingGroup) int {
 		return cmp.Or(classOf(a)-classOf(b), cmp.Compare(b.Longest, a.Longest), b.Count-a.Count,

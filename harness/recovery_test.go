@@ -61,16 +61,13 @@ func TestCrashLoopShowsTheFaultsBeforeIt(t *testing.T) {
 		{At: 2 * second, Text: "n2 started"},
 		{At: 3 * second, Text: "n2 exited"},
 	}}
-	c := harness.Config{System: system, Duration: 6 * time.Second, Clients: 1}
+	c := harness.Config{System: system, Duration: 6 * time.Second, Clients: 1, Out: t.TempDir()}
 	r, err := harness.Run(c.WithSchedule("+1s for 1s kill store(2)\n+5s for 1s kill store(3)"))
 	require.NoError(t, err)
 	require.Equal(t, known.KindNoRecovery, r.Kind)
-	require.Contains(t, r.Reasons, "active at the time: kill second")
-	var printed strings.Builder
-	var findings driver.Findings
-	findings.Add(r)
-	findings.Print(&printed, false /* verbose */)
-	require.Contains(t, printed.String(), "active at the time: kill second\n")
+	page, err := harness.ReadReportData(c.Out)
+	require.NoError(t, err)
+	require.Regexp(t, `fault: .*second`, page.StepLines(driver.LineWidth)[0])
 }
 
 func TestSystemThatDoesNotStartIsNotBlamed(t *testing.T) {

@@ -7,10 +7,8 @@ import (
 	"strings"
 
 	"ordeal/checker"
-	"ordeal/checker/report"
 	"ordeal/harness/known"
 	"ordeal/internal/cputime"
-	"ordeal/world"
 )
 
 // summary returns the outcome of the run so far.
@@ -163,7 +161,7 @@ func (res *results) kind() string {
 }
 
 // reasons explains a verdict other than OK. It starts with a one-line description of the main
-// failure, the check that detected it and the faults active at the time, followed by all other
+// failure, the check that detected it and its circumstances, followed by all other
 // findings.
 func (res *results) reasons(failures known.Failures, background []string) []string {
 	violations := res.triage.Violations()
@@ -192,62 +190,10 @@ func (res *results) reasons(failures known.Failures, background []string) []stri
 	return all
 }
 
-// background describes the faults at the time of the main failure, if there is one.
-func (res *results) background() (lines []string) {
-	violations := res.triage.Violations()
-	if len(violations) == 0 {
-		return nil
+// background describes the circumstances of the main failure that its steps do not show.
+func (res *results) background() []string {
+	if len(res.triage.Violations()) > 0 && res.record.hadNoFaults() {
+		return []string{"this failure needs no fault: none was injected"}
 	}
-	if around := res.activeFaults(&violations[0]); around != "" {
-		lines = append(lines, "active at the time: "+around)
-	}
-	if res.record.hadNoFaults() {
-		lines = append(lines, "this failure needs no fault: none was injected")
-	}
-	return lines
-}
-
-// activeFaultsMax is the maximum number of faults, and of leader changes, that a reason lists.
-const activeFaultsMax = 3
-
-// activeFaults returns a short list of the faults and leader changes during a violation.
-func (res *results) activeFaults(v *checker.Violation) string {
-	from, to := report.Span(v)
-	if to == 0 {
-		return ""
-	}
-	if v.Since != 0 {
-		from, to = report.Span(&checker.Violation{At: v.Since})
-	} else if v.Check == known.KindNoRecovery && len(v.Events) > 0 {
-		from, _ = report.Span(&checker.Violation{At: v.Events[0].At}) // a start can take long to fail
-	}
-	all := truncateList(report.ActiveFaults(res.record.faults(), from, to))
-	if system, ok := res.cfg.System.(LeaderHistory); ok {
-		changes := res.describeLeaderChanges(v, system, from, to)
-		all = append(all, truncateList(changes)...)
-	}
-	return strings.Join(all, "; ")
-}
-
-// describeLeaderChanges describes the leader changes during [from, to] in the regions of a
-// violation's operations.
-func (res *results) describeLeaderChanges(v *checker.Violation, h LeaderHistory, from, to world.Time) (all []string) {
-	for _, l := range h.PastLeaders() {
-		inRegion := func(o checker.Op) bool { return o.Region == l.Region && o.Region != 0 }
-		during := l.From >= from && l.From <= to
-		if l.Store != 0 && during && slices.ContainsFunc(v.Ops, inRegion) {
-			name := res.env.nodeName(l.Store)
-			all = append(all, fmt.Sprintf("%s became leader of region %d in term %d", name, l.Region, l.Term))
-		}
-	}
-	return all
-}
-
-// truncateList returns the last few items of a list, followed by a count of the omitted ones.
-func truncateList(all []string) []string {
-	omitted := len(all) - activeFaultsMax
-	if omitted <= 0 {
-		return all
-	}
-	return append(slices.Clone(all[omitted:]), fmt.Sprintf("%d more", omitted))
+	return nil
 }

@@ -152,7 +152,7 @@ func (f Focus) hasRegion(id uint64, during timeRange) bool {
 const (
 	// contextWindow is how long before a violation a fault still counts as context.
 	contextWindow = 500 * time.Millisecond
-	// contextEventsMax is the maximum number of context events of each kind.
+	// contextEventsMax is the maximum number of such faults that are described.
 	contextEventsMax = 4
 )
 
@@ -234,7 +234,7 @@ func spanOfOps(ops []checker.Op) (s timeRange) {
 	return s
 }
 
-// violationContext describes the faults during a violation, and the history of its regions.
+// violationContext describes the faults during a violation other than the first.
 func violationContext(d *Data, v *checker.Violation) []string {
 	var faults []string
 	// The steps already list the faults of the first violation.
@@ -244,17 +244,17 @@ func violationContext(d *Data, v *checker.Violation) []string {
 	if more := len(faults) - contextEventsMax; more > 0 {
 		faults = append(faults[:contextEventsMax], "and "+plural(more, "more fault"))
 	}
-	return append(faults, describeRegions(d, v)...)
+	return faults
 }
 
 // faultsAround describes the faults that were in force at any time in [from, to].
 func faultsAround(d *Data, from, to world.Time) []string {
 	during := func(f world.FaultRecord) bool { return f.During(from, to) }
-	return xslices.Select(d.countedFaults(), during, DescribeFault)
+	return xslices.Select(d.countedFaults(), during, describeFault)
 }
 
-// DescribeFault returns a sentence with the title, the times and the evidence of a fault.
-func DescribeFault(f world.FaultRecord) string {
+// describeFault returns a sentence with the title, the times and the evidence of a fault.
+func describeFault(f world.FaultRecord) string {
 	s := fmt.Sprintf("Fault %s, %s to %s", f.Title(), checker.Clock(f.From()), checker.Clock(f.To()))
 	if f.Evidence != "" {
 		s += ": " + f.Evidence
@@ -262,109 +262,10 @@ func DescribeFault(f world.FaultRecord) string {
 	return clip(s + ".")
 }
 
-// ActiveFaults returns the titles of the faults that may have had an effect during [from, to].
-func ActiveFaults(faults []world.FaultRecord, from, to world.Time) []string {
-	isActive := func(f world.FaultRecord) bool {
-		return f.IsFault() && f.During(from, to) && (f.HasSource() || !f.Inert())
-	}
-	return xslices.Select(faults, isActive, world.FaultRecord.Title)
-}
-
-// describeRegions returns a line for each of the splits, merges, elections and operators in the lineage
-// of a violation that are nearest to it, in the order of time. These are what the system did by itself,
-// or in response to the steps. There are none unless the system has several regions.
-func describeRegions(d *Data, v *checker.Violation) []string {
-	if !isTimed(v) || !d.hasSeveralRegions() {
-		return nil
-	}
-	focus := NewFocus(v, d.Ranges)
-	isLater := func(e checker.Event) bool { return e.At > span(v).to }
-	timeOf := func(e checker.Event) timeRange { return instant(e.At) }
-	var chosen []checker.Event
-	omitted := 0
-	for _, events := range [][]checker.Event{rangeChanges(d, focus), elections(d, focus), operatorStarts(d, focus)} {
-		events = slices.DeleteFunc(events, isLater)
-		near := nearest(events, contextEventsMax, onset(v), timeOf)
-		slices.Reverse(near) // simultaneous events keep their order
-		chosen = append(chosen, near...)
-		omitted += len(events) - len(near)
-	}
-	slices.SortStableFunc(chosen, func(a, b checker.Event) int { return cmp.Compare(a.At, b.At) })
-	lines := xslices.Map(chosen, func(e checker.Event) string {
-		return clip(step{timeRange: instant(knownTime(e.At))}.When() + ": " + e.Text)
-	})
-	if omitted > 0 {
-		lines = append(lines, "and "+plural(omitted, "more event")+" further from the failure")
-	}
-	return lines
-}
-
 // hasSeveralRegions reports whether the system divides its keys among regions.
 func (d *Data) hasSeveralRegions() bool {
 	inOtherRegion := func(l Leader) bool { return l.Region != d.Leaders[0].Region }
 	return isSharded(d.Ranges) || slices.ContainsFunc(d.Leaders, inOtherRegion)
-}
-
-// rangeChanges returns an event for each key range that a region of the lineage has taken on.
-func rangeChanges(d *Data, focus Focus) (events []checker.Event) {
-	for i, r := range d.Ranges {
-		if !focus.covers(r) {
-			continue
-		}
-		text := fmt.Sprintf("region %d %s the keys %s", r.Region, describeOrigin(r, d.Ranges[:i]), r.keys())
-		if len(r.Stores) > 0 {
-			text += ", on " + xslices.Join(newDictionary(slices.Clone(r.Stores)), ", ", d.nodeName)
-		}
-		events = append(events, checker.Event{At: r.From, Text: text})
-	}
-	return events
-}
-
-// describeOrigin returns the words between a region and the keys that it has taken on, given all
-// earlier ranges.
-func describeOrigin(r Range, earlier []Range) string {
-	var before *Range // the region's previous range
-	var donor uint64  // the last other region that had keys of r
-	for i, e := range earlier {
-		if e.Region == r.Region {
-			before = &earlier[i]
-		}
-	}
-	for _, e := range earlier {
-		gained := e.keys().Overlaps(r.keys()) && (before == nil || !e.keys().Overlaps(before.keys()))
-		if gained {
-			donor = e.Region
-		}
-	}
-	switch {
-	case before == nil && donor == 0:
-		return "starts with"
-	case before == nil:
-		return fmt.Sprintf("is created from region %d, with", donor)
-	case donor == 0:
-		return "is split, and keeps"
-	}
-	return fmt.Sprintf("absorbs region %d, and now has", donor)
-}
-
-// elections returns an event for each leader of a region of the lineage.
-func elections(d *Data, focus Focus) []checker.Event {
-	inLineage := func(l Leader) bool { return l.Store != 0 && focus.hasRegion(l.Region, instant(l.From)) }
-	return xslices.Select(d.Leaders, inLineage, func(l Leader) checker.Event {
-		text := fmt.Sprintf("%s becomes the leader of region %d", d.nodeName(l.Store), l.Region)
-		if l.Term != 0 {
-			text += fmt.Sprintf(" in term %d", l.Term)
-		}
-		return checker.Event{At: l.From, Text: text}
-	})
-}
-
-// operatorStarts returns an event for each of PD's operators on a region of the lineage.
-func operatorStarts(d *Data, focus Focus) []checker.Event {
-	inLineage := func(o Operator) bool { return focus.hasRegion(o.Region, instant(o.From)) }
-	return xslices.Select(d.Operators, inLineage, func(o Operator) checker.Event {
-		return checker.Event{At: o.From, Text: "PD starts " + o.describe()}
-	})
 }
 
 // objectsNamedMax bounds the objects of one kind that describeFocus names.

@@ -239,7 +239,7 @@ func (c *futuresChart) addJump(d *Data, before, after plateau) {
 func Causes(faults []world.FaultRecord, from, to world.Time) (all []string) {
 	isWithin := func(t world.Time) bool { return from <= t && t <= to }
 	for _, f := range faults {
-		if f.Skipped == "" && (isWithin(f.From()) || isWithin(f.Armed())) {
+		if f.Skipped == "" && (f.HasSource() || !f.Inert()) && (isWithin(f.From()) || isWithin(f.Armed())) {
 			all = append(all, f.DelayedTitle())
 		}
 	}

@@ -84,6 +84,8 @@ type WaitingGroup struct {
 	Longest time.Duration
 	// Stuck is set if such a wait should have been brief, as one for a lock.
 	Stuck bool
+	// Idle is set if the wait is no clue, because it is brief or began with the process.
+	Idle bool
 	// Frames is the stack of that goroutine, from the server's innermost line. It is not empty.
 	Frames []Frame
 }
@@ -98,9 +100,9 @@ const (
 	// waitingShownMax and waitingPrintedMax bound the groups of goroutines in a report and in a terminal.
 	waitingShownMax   = 12
 	waitingPrintedMax = 3
-	// stacksPrintedMax bounds the stacks in a terminal, and callersPrinted the callers of each.
+	// stacksPrintedMax bounds the stacks in a terminal and an issue. Only an issue names their callers.
 	stacksPrintedMax = 3
-	callersPrinted   = 2
+	callersInIssue   = 2
 )
 
 // stacks returns Inspected.Stacks, if the run was inspected.
@@ -122,15 +124,18 @@ func (d *Data) waiting(limit int) []WaitingGroup {
 
 // Locations returns a few lines that tell where the code was at the first violation. It returns nil
 // unless the run was inspected.
-func (d *Data) Locations() (lines []string) {
+func (d *Data) Locations() []string { return d.locations(0 /* callersMax */) }
+
+// locations is like Locations, and also names some callers of each function.
+func (d *Data) locations(callersMax int) (lines []string) {
 	for _, s := range tail(d.stacks(), stacksPrintedMax) {
-		line := fmt.Sprintf("%s on %s at %s: %v", s.Event, s.Node, checker.Clock(s.At), s.Frames[0])
-		if callers := head(s.Frames[1:], callersPrinted); len(callers) > 0 {
+		line := fmt.Sprintf("%s at %.3f s: %v", s.Node, s.At.Seconds(), s.Frames[0])
+		if callers := head(s.Frames[1:], callersMax); len(callers) > 0 {
 			line += ", called by " + xslices.Join(callers, ", ", Frame.Name)
 		}
 		lines = append(lines, line)
 	}
-	waiting := d.waiting(waitingPrintedMax)
+	waiting := xslices.Filter(d.waiting(waitingPrintedMax), func(g WaitingGroup) bool { return !g.Idle })
 	if len(waiting) > 0 && waiting[0].Stuck {
 		waiting = xslices.Filter(waiting, func(g WaitingGroup) bool { return g.Stuck })
 	}

@@ -52,7 +52,6 @@ func Issue(d Data) string {
 	w.writeSummary()
 	w.writeSetup()
 	w.writeSteps()
-	w.writeRegions()
 	w.writeOutput()
 	w.writeReproduction()
 	text := strings.ToValidUTF8(w.paths.hide(strings.Join(w.blocks, "\n\n")), "�")
@@ -218,14 +217,6 @@ func formatStep(s step) string {
 	return marker + text
 }
 
-// writeRegions writes the history of the failed regions.
-func (w *issueWriter) writeRegions() {
-	if lines := describeRegions(w.d, w.v); len(lines) > 0 {
-		w.add("## History of the regions")
-		w.add("%s", xslices.Join(lines, "\n", func(line string) string { return "- " + prose(line) }))
-	}
-}
-
 // writeOutput writes the stack trace and the relevant log lines.
 func (w *issueWriter) writeOutput() {
 	shorten := func(line string) string { return clip(w.paths.hide(line)) }
@@ -237,7 +228,7 @@ func (w *issueWriter) writeOutput() {
 		w.add("## Last output")
 		w.addCode(xslices.Map(lines, shorten)...)
 	}
-	if lines := w.d.Locations(); len(lines) > 0 {
+	if lines := w.d.locations(callersInIssue); len(lines) > 0 {
 		w.add("## Where the code was")
 		w.addCode(lines...)
 	}

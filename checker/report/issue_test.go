@@ -69,7 +69,7 @@ func TestIssueOfALargeRun(t *testing.T) {
 	d := abortedRead()
 	d.Requests = append(slices.Repeat([]Request{{Text: "unrelated"}}, 100), d.Requests...)
 	require.NotContains(t, Issue(d), "unrelated")
-	require.Contains(t, Issue(d), "100 requests outside the counterexample")
+	require.Contains(t, Issue(d), "100 requests")
 }
 
 func TestStackStartsAtThePanic(t *testing.T) {

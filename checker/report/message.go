@@ -140,9 +140,14 @@ func SelectMessages(d *Data, all []Message) (kept []Message) {
 			needed[i] = true
 		}
 	}
-	steps, _ := listSteps(d)
-	for _, s := range steps {
-		keepAround(s.from)
+	// The run may turn out to be the result of shrinking, which changes its steps.
+	shrunk := *d
+	shrunk.Shrinking = &Shrinking{}
+	for _, page := range []*Data{d, &shrunk} {
+		steps, _ := listSteps(page)
+		for _, s := range steps {
+			keepAround(s.from)
+		}
 	}
 	keepAround(subject.end)
 	for i, m := range related {

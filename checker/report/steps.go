@@ -13,24 +13,26 @@ import (
 	"ordeal/world"
 )
 
-// The steps of a failure are one numbered sequence of requests, faults, actions and events, with the
-// steps of the plan to which they belong. A small run is listed completely. Of a large one, the steps
-// are the counterexample and what concerns the failed objects, which are likely causes, not proven ones.
+// The steps of a failure are one short, numbered sequence, which the picture, the page, the issue, the
+// terminal and the debugger share. It has the counterexample, and the likeliest of its causes;
+// steps_causes.go ranks those.
 
 const (
-	// leaderStepsMax bounds the elections among the steps.
-	leaderStepsMax = 4
+	// stepsMax bounds the steps.
+	stepsMax = 12
+	// citedStepsMax bounds the requests and events of the violation itself, to leave room for causes.
+	citedStepsMax = 8
 	// overlapsMax bounds the concurrent steps that one step names.
 	overlapsMax = 5
+	// requestMax bounds the text of a request or a response, in bytes.
+	requestMax = 1500
 )
-
-// outageMin is the minimum time without a successful operation that counts as an outage.
-const outageMin = time.Second
 
 // Kinds of steps.
 const (
 	stepRequest   = "request"
 	stepFault     = "fault"
+	stepChange    = "change"
 	stepAction    = "action"
 	stepPlan      = "plan"
 	stepStage     = "stage"
@@ -39,21 +41,34 @@ const (
 	stepFailure   = "failure"
 )
 
-// step is a request, a fault, an action, a stage or an event on the way to a violation.
+// step is a request, a fault, a change, an action, a stage or an event on the way to a violation.
 type step struct {
 	// timeRange starts at 0 if the time is unknown, and ends at Open if no response arrived.
 	timeRange
-	// node has received the request, or is the first target of the fault. It is 0 if it is unknown, and in
-	// other kinds of steps.
+	// node is the one of nodes that is most concerned, or 0.
 	node world.NodeID
-	// position is that of the plan's step to which a fault or an action belongs, or 0.
-	position int
+	// nodes lists the receiver of a request, the targets of a fault, or the nodes of a change or an event.
+	nodes []world.NodeID
+	// regions lists those of a fault, an action or a change.
+	regions []uint64
+	// impairments lists those of a fault.
+	impairments []world.Impairment
+	// client has sent the request.
+	client string
+	// ops holds the indexes of a request's operations in the violation's Ops.
+	ops []int
+	// essence describes those operations if they are only a part of the request, and is "" otherwise.
+	essence string
+	// remark is the checker's note on the first of them, such as its line in a file, or "".
+	remark string
 
 	// Number counts from 1.
 	Number int
 	// Kind is one of the kinds of steps above.
 	Kind string
-	// Actor names the client and the node of a request, or the step of the plan at position.
+	// Label names the step in a few words, such as "partition".
+	Label string
+	// Actor names the client and the node of a request, or the step of the plan that has acted.
 	Actor string
 	// Code is the request, the title of the fault, or the line of the plan.
 	Code string
@@ -86,6 +101,8 @@ func (s step) When() string {
 		return checker.Clock(s.from)
 	case s.timeRange == timeRange{}:
 		return ""
+	case s.Kind == stepRequest && s.from < world.Time(time.Millisecond): // a history may count in any unit
+		return checker.Clock(s.from)
 	case s.to == Open || s.to < s.from || from == to:
 		return from + " s"
 	}
@@ -98,13 +115,8 @@ type stepList struct {
 	v *checker.Violation
 	// end is the time of the violation, or Open if it is unknown.
 	end world.Time
-	// onset is the result of the function of that name.
-	onset timeRange
 	// stage is the stage of the violation, or zero if that is unknown.
 	stage Stage
-	focus Focus
-	// omitsRequests is set if steps lacks requests that preceded the violation.
-	omitsRequests bool
 	// steps is in no particular order.
 	steps []step
 	// omissions describes what was left out.
@@ -114,25 +126,20 @@ type stepList struct {
 // listSteps returns the steps of the first violation, and phrases that describe what they omit.
 func listSteps(d *Data) (steps []step, omissions []string) {
 	v := &d.Violations[0]
-	l := &stepList{
-		d:     d,
-		v:     v,
-		end:   endOf(v),
-		onset: onset(v),
-		stage: d.stageOf(v),
-		focus: NewFocus(v, d.Ranges),
-	}
-	l.addFaults()
-	l.addRequests()
-	l.addStages()
-	l.addLeaders()
+	l := &stepList{d: d, v: v, end: endOf(v), stage: d.stageOf(v)}
+	l.addCounterexample()
+	causes := newRanking(l).causes()
 	if d.Cause != nil {
-		l.steps = append(l.steps, eventStep(stepInvariant, d.Cause.At, describeCause(d.Cause)))
+		l.steps = append(l.steps, eventStep(stepInvariant, d.Cause.At, describeCause(d.Cause), d.Cause.Objects().Nodes...))
 	}
-	if len(v.Ops) == 0 {
-		l.addOutage()
-		l.addEvents()
+	stages := l.stageSteps()
+	chosen := chooseCauses(causes, stepsMax-len(l.steps)-len(stages))
+	if len(v.Ops) == 0 && len(stages)+len(chosen)+len(l.steps) == 1 && l.stage != (Stage{}) {
+		stages = []step{stageStep(l.stage)} // the failure would be the only step
 	}
+	// Within one instant, a stage precedes its actions, and a cause its effect.
+	l.steps = slices.Concat(stages, chosen, l.steps)
+	l.countOmissions()
 
 	// Events and steps of the plan without a time directly precede the failure.
 	sortTime := func(s step) world.Time {
@@ -159,9 +166,12 @@ func describeCause(v *checker.Violation) string {
 	return v.Title()
 }
 
-// eventStep returns a step without a duration.
-func eventStep(kind string, at world.Time, text string) step {
-	return step{timeRange: instant(at), Kind: kind, Text: clipTo(text, requestMax)}
+// eventStep returns a step without a duration. It ignores a node that is 0.
+func eventStep(kind string, at world.Time, text string, nodes ...world.NodeID) step {
+	s := step{timeRange: instant(at), Kind: kind, Label: kind, Text: clipTo(text, requestMax)}
+	s.nodes = xslices.Filter(nodes, func(n world.NodeID) bool { return n != 0 })
+	s.node = itemAt(s.nodes, 0)
+	return s
 }
 
 // overlaps names the earlier steps that had not ended when s began.
@@ -216,83 +226,113 @@ func relevantLeaderships(d *Data) (all []step) {
 	return all
 }
 
-// addLeaders adds the elections that preceded the violation. Those of a system with several regions
-// appear in describeRegions instead.
-func (l *stepList) addLeaders() {
-	if l.d.hasSeveralRegions() {
-		return
+// countOmissions records how much of the run the steps leave out.
+func (l *stepList) countOmissions() {
+	listed := map[string]int{}
+	for _, s := range l.steps {
+		listed[s.Kind]++
 	}
-	all := xslices.Filter(relevantLeaderships(l.d), func(s step) bool { return s.from <= l.end })
-	for _, s := range nearest(all, leaderStepsMax, l.onset, func(s step) timeRange { return s.timeRange }) {
-		l.steps = append(l.steps, eventStep(stepEvent, knownTime(s.from), s.Text))
-	}
-	l.omit(len(all)-leaderStepsMax, "leader change", "further from the failure")
+	faults := len(l.d.countedFaults())
+	l.omit(faults-listed[stepFault], stepFault, "")
+	l.omit(len(l.d.Changes)-listed[stepChange], stepChange, "")
+	l.omit(len(l.d.Faults)-faults-listed[stepAction], stepAction, "")
+	l.omit(len(l.d.Requests)-listed[stepRequest], stepRequest, "")
 }
 
-// addOutage adds the last successful operation on the failed keys, or else on any key, if clients kept
-// trying long after it. A violation with the field Since has events of its own for that.
-func (l *stepList) addOutage() {
-	keys := l.focus.keys()
-	var lastSuccess, lastAttempt world.Time
-	for _, o := range l.d.ops() {
-		if o.Invoke > l.end || (keys.HasKeys() && !keys.HasKey(o.Key)) {
-			continue
-		}
-		lastAttempt = max(lastAttempt, o.Invoke)
-		if o.Outcome == checker.Ok {
-			lastSuccess = max(lastSuccess, o.Return)
-		}
+// stageSteps returns the step of the plan in which the violation has occurred, unless a counterexample
+// explains more. If the time is unknown, every step of the plan is a suspect, and they get half the room.
+func (l *stepList) stageSteps() []step {
+	if !isTimed(l.v) {
+		all := xslices.Select(l.d.Stages, func(s Stage) bool { return s.Step != 0 || s.Kind == WorkloadStage }, stageStep)
+		room := (stepsMax - len(l.steps)) / 2
+		l.omit(len(all)-room, "step", "of the plan")
+		return head(all, room)
 	}
-	if l.v.Since != 0 || lastSuccess == 0 || lastAttempt <= lastSuccess || l.v.At.Sub(lastSuccess) <= outageMin {
-		return
+	if l.stage.Kind == AfterStage && len(l.v.Ops) == 0 {
+		return []step{stageStep(l.stage)}
 	}
-	text := "last successful operation"
-	if keys.HasKeys() {
-		text += " on the failed keys"
-	}
-	l.steps = append(l.steps, eventStep(stepEvent, lastSuccess, text))
+	return nil
 }
 
-// addEvents adds the events of a violation that has no operations, and the failure itself.
-func (l *stepList) addEvents() {
+// stageStep returns the step that introduces a stage.
+func stageStep(s Stage) step {
+	introduction := step{timeRange: timeRange{from: s.From, to: s.To}, Kind: stepStage, Label: s.Name, Text: s.About}
+	switch {
+	case s.Step != 0:
+		introduction.Kind = stepPlan
+		introduction.Code = clip(s.Line)
+	case s.Kind == CheckStage:
+		introduction.Text = "the faults have ended, and the test begins its stage “" + s.Name + "”"
+	}
+	return introduction
+}
+
+// addCounterexample adds what the violation itself cites. Without operations, that ends with the failure.
+func (l *stepList) addCounterexample() {
+	if len(l.v.Ops) > 0 {
+		l.steps = l.abridge(l.operationSteps())
+		return
+	}
 	events := l.v.Events
-	failure := clip(l.v.Name())
+	failure := eventStep(stepFailure, l.v.At, clip(l.v.Name()), l.v.Objects().Nodes...)
 	if isToldByEvents(l.v) {
-		failure = events[len(events)-1].Text
+		last := events[len(events)-1]
 		events = events[:len(events)-1]
+		failure = eventStep(stepFailure, l.v.At, last.Text, cmp.Or(last.Node, failure.node))
 	}
-	for _, e := range head(events, opsMax) {
+	cited := l.witnessSteps()
+	for _, e := range events {
 		if !strings.Contains(e.Text, l.v.Detail()) {
-			l.steps = append(l.steps, eventStep(stepEvent, e.At, e.Text))
+			cited = append(cited, eventStep(stepEvent, e.At, e.Text, e.Node))
 		}
 	}
-	l.omit(len(events)-opsMax, "event", "")
-	l.steps = append(l.steps, eventStep(stepFailure, l.v.At, failure))
+	l.steps = append(l.abridge(cited), failure)
 }
 
-const (
-	// requestStepsMax is the number of requests up to which all are listed.
-	requestStepsMax = 15
-	// shrunkRequestStepsMax is that number for a shrunk run, whose requests are all likely to matter.
-	shrunkRequestStepsMax = 50
-	// relatedRequestsMax is the number of requests that are listed from a larger run whose violation
-	// has no counterexample.
-	relatedRequestsMax = 5
-	// requestMax bounds the text of a request or a response, in bytes.
-	requestMax = 1500
-)
+// abridge removes steps from the middle of a long counterexample, but never the wrong response.
+func (l *stepList) abridge(cited []step) []step {
+	l.omit(len(cited)-citedStepsMax, "more step", "of the counterexample")
+	for len(cited) > citedStepsMax {
+		i := citedStepsMax / 2
+		if cited[i].Wrong {
+			i--
+		}
+		cited = slices.Delete(cited, i, i+1)
+	}
+	return cited
+}
 
-// addRequests adds the requests, and the operations of the counterexample that belong to none of
-// them, such as those of an imported history.
-func (l *stepList) addRequests() {
-	requests := l.selectRequests()
+// witnessSteps returns the requests that a violation without a counterexample cites.
+func (l *stepList) witnessSteps() (steps []step) {
+	for i := range l.v.Witnesses {
+		steps = append(steps, l.requestStep(requestOf(&l.v.Witnesses[i])))
+	}
+	if c := l.v.Call; c != nil {
+		s := l.requestStep(Request{
+			Client:   c.Client,
+			Node:     c.Node,
+			Sent:     c.Sent,
+			Returned: c.Returned,
+			Text:     c.Text,
+			Response: c.Response,
+			Involved: true,
+		})
+		s.Wrong = true
+		steps = append(steps, s)
+	}
+	if len(steps) == 0 {
+		return xslices.Select(l.d.Requests, func(r Request) bool { return r.Involved }, l.requestStep)
+	}
+	return steps
+}
+
+// operationSteps returns the requests of the counterexample in the order of sending. An operation that
+// belongs to no request, such as one of an imported history, is a step of its own.
+func (l *stepList) operationSteps() []step {
+	requests := xslices.Filter(l.d.Requests, func(r Request) bool { return r.Involved })
 	steps := xslices.Map(requests, l.requestStep)
 	for i := range l.v.Ops {
 		o := &l.v.Ops[i]
-		wrong := isWrong(l.v, o)
-		if i >= opsMax && !wrong {
-			continue
-		}
 		index := enclosingRequest(requests, o)
 		if index < 0 {
 			index = len(steps)
@@ -303,64 +343,27 @@ func (l *stepList) addRequests() {
 		}
 
 		s := &steps[index]
-		s.Wrong = s.Wrong || wrong
+		if len(s.ops) >= opsMax && !isWrong(l.v, o) {
+			continue
+		}
+		s.ops = append(s.ops, i)
+		s.Wrong = s.Wrong || isWrong(l.v, o)
+		if s.node == 0 {
+			l.setReceiver(s, world.NodeID(o.Store))
+		}
 		if !strings.HasPrefix(s.Code, clipTo(o.Call(), requestMax)) {
-			s.addNote("the part that matters: " + o.Call() + " → " + o.Response())
+			part := o.Call() + " → " + o.Response()
+			s.addNote("the part that matters: " + part)
+			s.essence = strings.TrimPrefix(s.essence+"; "+part, "; ")
 		}
 		s.addNote(itemAt(l.v.Notes, i))
+		s.remark = cmp.Or(s.remark, itemAt(l.v.Notes, i))
 		if o.Region != 0 {
 			s.addNote(fmt.Sprintf("region %d, term %d, index %d", o.Region, o.Term, o.ApplyIndex))
 		}
 	}
-	l.omit(len(l.v.Ops)-opsMax, "more operation", "of the counterexample")
-	l.steps = append(l.steps, steps...)
-}
-
-// selectRequests returns the requests to list, and records the omission of the others.
-func (l *stepList) selectRequests() []Request {
-	all := l.d.Requests
-	limit := requestStepsMax
-	if l.d.isShrunk() {
-		limit = shrunkRequestStepsMax
-	}
-	before := xslices.Filter(all, func(r Request) bool { return r.Involved || r.Sent <= l.end })
-	// Without a counterexample, a request of the final checks may be the cause.
-	if len(l.v.Ops) > 0 || len(before) > limit {
-		before = slices.DeleteFunc(before, func(r Request) bool { return r.Final && !r.Involved })
-	}
-	if len(before) <= limit {
-		l.omit(len(all)-len(before), "request", "after the failure or of the final checks")
-		return before
-	}
-	l.omitsRequests = true
-	chosen := tail(xslices.Filter(before, func(r Request) bool { return r.Involved }), opsMax)
-	if len(l.v.Ops) > 0 || len(chosen) > 0 {
-		l.omit(len(all)-len(chosen), "request", "outside the counterexample")
-		return chosen
-	}
-	chosen = l.relatedRequests(before)
-	l.omit(len(all)-len(chosen), "request", "of the workload")
-	return chosen
-}
-
-// relatedRequests returns a few requests for a violation without a counterexample: those nearest to it
-// that concern its keys. Single requests of the workload explain neither a failure on the healed system
-// nor, unless it is a crash, a failure of a region as a whole.
-func (l *stepList) relatedRequests(all []Request) []Request {
-	isOfRegions := l.d.hasSeveralRegions() && !l.focus.Failed.HasKeys() && l.v.Stack == ""
-	if l.stage.Kind == AfterStage || isOfRegions {
-		return nil
-	}
-	interval := func(r Request) timeRange { return timeRange{from: r.Sent, to: r.Returned} }
-	related := xslices.Filter(all, func(r Request) bool {
-		return l.focus.Rate(world.Objects{Keys: r.Keys}, r.Sent, r.Returned) != Unrelated
-	})
-	if onKeys := xslices.Filter(related, func(r Request) bool { return len(r.Keys) > 0 }); len(onKeys) > 0 {
-		related = onKeys
-	}
-	related = nearest(related, relatedRequestsMax, l.onset, interval)
-	slices.Reverse(related) // simultaneous requests keep their order
-	return related
+	slices.SortStableFunc(steps, func(a, b step) int { return cmp.Compare(a.from, b.from) })
+	return steps
 }
 
 // enclosingRequest returns the index of the request that an operation of the counterexample is a part
@@ -401,20 +404,28 @@ func responseOf(o *checker.Op) string {
 func (l *stepList) requestStep(r Request) step {
 	s := step{
 		timeRange: timeRange{from: r.Sent, to: r.Returned},
-		node:      r.Node,
+		client:    r.Client,
 		Kind:      stepRequest,
+		Label:     clip(r.Text),
 		Actor:     r.Client,
 		Code:      clipTo(r.Text, requestMax),
 		Result:    clipTo(cmp.Or(r.Response, "no response"), requestMax),
 		Involved:  r.Involved,
 	}
-	if r.Node != 0 {
-		s.Actor += " to " + l.d.nodeName(r.Node)
-	}
+	l.setReceiver(&s, r.Node)
 	if r.Final {
 		s.addNote("a final check, after all faults were healed")
 	}
 	return s
+}
+
+// setReceiver names the node that has received a request, unless it is 0.
+func (l *stepList) setReceiver(s *step, node world.NodeID) {
+	if node != 0 {
+		s.node = node
+		s.nodes = []world.NodeID{node}
+		s.Actor += " to " + l.d.nodeName(node)
+	}
 }
 
 // addNote adds a note, unless it is empty or the step already has its text.

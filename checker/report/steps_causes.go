@@ -3,219 +3,392 @@ package report
 import (
 	"cmp"
 	"slices"
+	"time"
 
+	"ordeal/checker"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
-// A run that was not shrunk has hundreds of faults and actions. The steps list those that concern the
-// violation's Focus, and of these the ones nearest in time. The page's tables have the others.
+// A run has hundreds of faults, changes, actions and requests. One score ranks them as causes of the
+// violation. It is the product of three ratings: what the thing is, which objects it has touched, and
+// when it happened. Having survived shrinking adds to the score.
 
-// causeLimits bounds the faults, or the actions, among the steps.
-type causeLimits struct {
-	// total bounds them all.
-	total int
-	// direct bounds those of the relevance Direct. It leaves room for disturbances of the nodes.
-	direct int
-}
-
-var (
-	faultLimits  = causeLimits{total: 8, direct: 6}
-	actionLimits = causeLimits{total: 16, direct: 12}
-	// shrunkLimits applies to what has survived shrinking. If no more than total have, all are listed.
-	shrunkLimits = causeLimits{total: 30, direct: 24}
+// The ratings. Only their proportions matter.
+const (
+	likely    = 1.0
+	plausible = 0.7
+	possible  = 0.45
+	unlikely  = 0.15
 )
 
 const (
-	// inertStepsMax bounds the actions without an effect, which can reveal a bug but hardly cause one.
-	inertStepsMax = 2
-	// remoteStepsMax bounds the faults, or the actions, that precede the step of the plan in which the
-	// violation occurred. That step began on a healthy system.
-	remoteStepsMax = 2
-	// equalStepsMax bounds the steps with the same words, such as the attempts of one request.
-	equalStepsMax = 2
-	// familyTurn is the number of steps of one family that are chosen before the next family's turn.
-	familyTurn = 3
+	// halfRatingDistance is the distance from the counterexample that halves the rating of a time.
+	halfRatingDistance = 500 * time.Millisecond
+	// repetitionFactor lowers the other scores of a family whenever one of its members is chosen, so
+	// that a series of transfers cannot crowd out the one crash before it.
+	repetitionFactor = 0.6
+	// sharePerCause is the share of the best score that a cause needs for each one chosen before it. The
+	// longer the list, the better the reason that it takes to extend it.
+	sharePerCause = 0.11
+	// fewSurvivors is the number of things of one kind up to which all that survive shrinking are
+	// likely to be needed.
+	fewSurvivors = 6
+	// sameInstant is the precision with which the seconds of a record match a time.
+	sameInstant = time.Microsecond
 )
 
-// cause is a fault or an action that may have led to the violation.
+// cause is something that may have led to the violation.
 type cause struct {
 	step
-	// index is the position among the faults, or among the actions.
-	index int
-	// family is the fault family, or "".
-	family    string
-	relevance Relevance
-	// onData is set if it concerns the failed keys or their regions, rather than only nodes.
-	onData bool
-	// inert is set if it has certainly changed nothing.
-	inert bool
+	// family groups the causes that resemble each other.
+	family string
+	// rating is the product of the three ratings.
+	rating float64
+	// survival is the evidence from shrinking that the failure needs it, from 0 to likely.
+	survival float64
 }
 
-// addFaults adds the faults and actions that may have caused the violation. Those of the nemesis have
-// limits of their own, because the requests of a step would crowd them out.
-func (l *stepList) addFaults() {
-	var injected, actions []cause
-	removed := 0
-	for i, f := range l.d.Faults {
-		switch {
-		case l.d.isRemoved(i):
-			removed++
-		case f.HasSource():
-			injected = append(injected, l.causeOf(f))
-		default:
-			actions = append(actions, l.causeOf(f))
+// score returns the value by which the causes are ranked.
+func (c cause) score() float64 { return c.rating + c.survival }
+
+// chooseCauses returns the steps of the best causes, at most limit, in the order of the argument.
+func chooseCauses(all []cause, limit int) []step {
+	var chosen []int
+	bestScore := 0.0
+	for len(chosen) < min(limit, len(all)) {
+		next := 0
+		for i := range all {
+			if all[i].score() >= all[next].score() {
+				next = i
+			}
+		}
+		c := all[next]
+		bestScore = max(bestScore, min(c.score(), likely))
+		if c.score() <= bestScore*min(sharePerCause*float64(len(chosen)), plausible) {
+			break
+		}
+		chosen = append(chosen, next)
+		all[next].rating, all[next].survival = 0, 0
+		for i := range all {
+			if other := &all[i]; other.Code == c.Code && other.Text == c.Text {
+				other.rating = 0
+			} else if other.family == c.family {
+				other.rating *= repetitionFactor
+			}
 		}
 	}
-	l.omit(removed, "fault", "that shrinking removed")
-	l.addCauses(injected, "fault", faultLimits, l.d.Shrinking != nil)
-	l.addCauses(actions, "action", actionLimits, l.d.isShrunk())
+	slices.Sort(chosen)
+	return xslices.Map(chosen, func(i int) step { return all[i].step })
 }
 
-// causeOf returns a record as a possible cause.
-func (l *stepList) causeOf(f world.FaultRecord) cause {
-	data := f.Objects()
-	data.Nodes = nil
-	c := cause{family: cmp.Or(f.Variant, f.Kind), relevance: l.focus.RateFault(f), onData: l.focus.Rate(data, f.From(), f.To()) == Direct}
-	c.step = step{
-		timeRange: intervalOf(f),
-		node:      itemAt(f.Nodes, 0),
-		position:  f.Step,
-		Kind:      stepAction,
-		Actor:     cmp.Or(l.d.stageOfStep(f.Step).Name, f.StepName),
-		Text:      clipTo(f.Description, requestMax),
-		Result:    clipTo(f.Evidence, requestMax),
-	}
-	if f.IsFault() {
-		c.Kind = stepFault
-		c.Code = clip(cmp.Or(f.Named, f.Fault, f.Kind))
-	}
-	// Of overlapping faults, only one may be credited with the effect.
-	inForce := f.Evidence != "" && f.To() >= l.onset.from
-	if !f.HasSource() {
-		c.inert = f.Inert()
-	} else if f.Inert() && !inForce {
-		c.relevance = Unrelated
-	}
-	return c
+// ranking rates the possible causes of a violation.
+type ranking struct {
+	*stepList
+	focus Focus
+	// serving lists the nodes that have failed, or have served the counterexample.
+	serving []world.NodeID
+	// holders lists the nodes that have held the failed keys. It is empty if they are unknown.
+	holders []world.NodeID
+	// moments holds the times near which a cause is likeliest.
+	moments []timeRange
+	// period extends from the first step of the counterexample to the onset of the violation.
+	period timeRange
+	// inevitable is the time after which the failure has needed no further fault, or Open.
+	inevitable world.Time
 }
 
-// addCauses adds the likeliest of the causes, and records how many it omits and why. thing names one
-// of them. shrunk is set if they have survived shrinking.
-func (l *stepList) addCauses(all []cause, thing string, limits causeLimits, shrunk bool) {
-	for i := range all {
-		all[i].index = i
-	}
-	earlier := xslices.Filter(all, func(c cause) bool { return c.from <= l.end })
-	chosen := earlier
-	if shrunk {
-		limits = shrunkLimits
-	}
-	if !shrunk || len(earlier) > limits.total {
-		related := xslices.Filter(earlier, func(c cause) bool { return c.relevance != Unrelated })
-		chosen = l.chooseCauses(related, limits)
-		l.omit(len(related)-len(chosen), thing, "further from the failure")
-		l.omit(len(earlier)-len(related), thing, "without an effect on what failed")
-	}
-	l.omit(len(all)-len(earlier), thing, "after the failure")
-	for _, c := range chosen {
-		l.steps = append(l.steps, c.step)
-	}
-}
-
-// chooseCauses returns those of the related causes that the limits admit, in their order.
-func (l *stepList) chooseCauses(related []cause, limits causeLimits) []cause {
-	var direct, indirect, inert, remote []cause
-	for _, c := range related {
-		isRemote := l.stage.Kind == AfterStage && c.position != l.stage.Step && c.to <= l.stage.From
-		// Even a read can be the call whose response has revealed the violation.
-		isCurrent := l.onset.distance(c.timeRange) == 0
-		switch {
-		case (isRemote || c.inert) && !c.onData && !isCurrent:
-		case c.inert:
-			inert = append(inert, c)
-		case isRemote:
-			remote = append(remote, c)
-		case c.relevance == Direct:
-			direct = append(direct, c)
-		default:
-			indirect = append(indirect, c)
-		}
-	}
-
-	var chosen []cause
-	choose := func(causes []cause, limit int) {
-		chosen = append(chosen, head(l.rank(causes), min(limit, limits.total-len(chosen)))...)
-	}
-	choose(inert, inertStepsMax)
-	choose(direct, limits.direct)
-	choose(indirect, limits.total)
-	choose(remote, remoteStepsMax)
-	slices.SortFunc(chosen, func(a, b cause) int { return a.index - b.index })
-	return chosen
-}
-
-// rank orders causes by their distance from the violation, and drops repetitions. The families take
-// turns, so that a stream of requests cannot crowd out the one crash that preceded it.
-func (l *stepList) rank(causes []cause) (ranked []cause) {
-	equal := map[string]int{}
-	inFamily := map[string]int{}
-	turn := map[int]int{} // by cause.index
-	for _, c := range nearest(causes, len(causes), l.onset, func(c cause) timeRange { return c.timeRange }) {
-		words := c.Code + c.Text
-		if equal[words] == equalStepsMax {
+// newRanking returns the ranking for a list that has only the steps of the counterexample.
+func newRanking(l *stepList) *ranking {
+	r := &ranking{stepList: l, focus: NewFocus(l.v, l.d.Ranges), period: onset(l.v), inevitable: Open}
+	r.serving = slices.Clone(r.focus.Failed.Nodes)
+	r.moments = []timeRange{instant(r.period.to)}
+	for _, s := range l.steps {
+		r.serving = append(r.serving, s.nodes...)
+		if s.from == 0 || s.from > r.period.to {
 			continue
 		}
-		equal[words]++
-		turn[c.index] = inFamily[c.family] / familyTurn
-		inFamily[c.family]++
-		ranked = append(ranked, c)
-	}
-	slices.SortStableFunc(ranked, func(a, b cause) int { return turn[a.index] - turn[b.index] })
-	return ranked
-}
-
-// addStages adds the stages that explain the other steps, which must have been added: the steps of the
-// plan to which they belong, the workload unless all its requests are listed, and the stage of the
-// violation. In a shrunk run, or if the time of the violation is unknown, every step of the plan counts.
-func (l *stepList) addStages() {
-	var steps []step
-	omitted := 0
-	isAlone := len(l.steps) == 0
-	listsAll := l.d.isShrunk() || !isTimed(l.v)
-	// Without objects, nothing rules out a concurrent step.
-	isUnexplained := l.stage.Kind == WorkloadStage && l.focus.Failed.IsZero()
-	for _, s := range l.d.Stages {
-		hasListed := slices.ContainsFunc(l.steps, func(listed step) bool { return listed.position == s.Step })
-		var needed bool
-		switch s.Kind {
-		case DuringStage, AfterStage:
-			isSuspect := s.Kind == DuringStage && isUnexplained
-			needed = hasListed || s == l.stage || isSuspect || (listsAll && s.From <= l.end)
-		case WorkloadStage:
-			needed = s.From <= l.end && (l.omitsRequests || (s == l.stage && isAlone) || !isTimed(l.v))
-		default:
-			needed = s == l.stage && len(l.v.Ops) == 0
+		r.period.from = min(r.period.from, s.from)
+		if s.to == Open {
+			s.to = s.from
 		}
-		if needed {
-			steps = append(steps, stageStep(s))
-		} else if s.Step != 0 {
-			omitted++
+		r.moments = append(r.moments, s.timeRange)
+	}
+	for _, held := range l.d.Ranges {
+		if r.focus.covers(held) && held.From <= l.end {
+			r.holders = append(r.holders, held.Stores...)
 		}
 	}
-	l.omit(omitted, "other step", "of the plan")
-	l.steps = append(steps, l.steps...) // a stage precedes what begins in the same instant
+	if l.d.Futures != nil {
+		if from, to := l.d.Futures.NoReturn(); from != 0 {
+			r.moments = append(r.moments, timeRange{from: from, to: to})
+			r.inevitable = to
+		}
+	}
+	return r
 }
 
-// stageStep returns the step that introduces a stage.
-func stageStep(s Stage) step {
-	introduction := step{timeRange: timeRange{from: s.From, to: s.To}, Kind: stepStage, Text: s.About}
+// causes returns everything that may have led to the violation.
+func (r *ranking) causes() []cause {
+	changes := r.changeCauses()
+	records := slices.DeleteFunc(r.recordCauses(), func(c cause) bool { return creditChange(changes, c) })
+	return slices.Concat(records, changes, r.requestCauses())
+}
+
+// rateTime rates the interval of a cause.
+func (r *ranking) rateTime(during timeRange) (rating float64) {
+	if !isTimed(r.v) {
+		return likely
+	}
+	if r.period.distance(during) == 0 {
+		rating = plausible
+	}
+	for _, moment := range r.moments {
+		distance := moment.distance(during).Seconds() / halfRatingDistance.Seconds()
+		rating = max(rating, likely/(1+distance))
+	}
+	return rating
+}
+
+// rateObjects rates the objects that a cause has touched during an interval.
+func (r *ranking) rateObjects(o world.Objects, during timeRange) float64 {
+	touches := func(nodes []world.NodeID) bool {
+		return slices.ContainsFunc(o.Nodes, func(n world.NodeID) bool { return slices.Contains(nodes, n) })
+	}
 	switch {
-	case s.Step != 0:
-		introduction.Kind = stepPlan
-		introduction.Code = clip(s.Line)
-	case s.Kind == CheckStage:
-		introduction.Text = "the faults have ended, and the test begins its stage “" + s.Name + "”"
+	case r.rateData(o, during) == Direct:
+		return likely
+	case r.stage.Kind == AfterStage && during.to < r.stage.From:
+		return unlikely * unlikely // that step began on a healthy system
+	case touches(r.serving):
+		return likely
+	case r.focus.Rate(o, during.from, during.to) == Unrelated:
+		return 0
+	case len(r.holders) > 0 && !touches(r.holders):
+		return unlikely
 	}
-	return introduction
+	return possible
+}
+
+// rateData returns the relevance of the keys and regions among some objects.
+func (r *ranking) rateData(o world.Objects, during timeRange) Relevance {
+	o.Nodes = nil
+	return r.focus.Rate(o, during.from, during.to)
+}
+
+// creditSurvivors sets the survival of causes of one kind that shrinking has left. If it has left many,
+// it has shown little about any of them.
+func creditSurvivors(survivors []cause) {
+	share := min(1, fewSurvivors/float64(len(survivors)))
+	for i := range survivors {
+		survivors[i].survival = likely * share * share
+	}
+}
+
+// changeCauses returns the changes that began before the violation.
+func (r *ranking) changeCauses() (all []cause) {
+	for _, change := range r.d.Changes {
+		during := timeRange{from: knownTime(cmp.Or(change.Began, change.At)), to: knownTime(change.At)}
+		if during.from > r.end {
+			continue
+		}
+		c := cause{family: string(change.Kind), step: step{
+			timeRange: during,
+			node:      itemAt(change.Nodes, len(change.Nodes)-1),
+			nodes:     change.Nodes,
+			regions:   change.Objects().Regions,
+			Kind:      stepChange,
+			Label:     string(change.Kind),
+			Text:      clip(change.Text),
+		}}
+		c.rating = r.rateChange(change, during) * r.rateTime(during)
+		if change.Kind == Election { // it mostly follows from another cause
+			c.rating *= plausible
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// rateChange rates the objects of a change. Its nodes count only if no key or region has failed.
+func (r *ranking) rateChange(c Change, during timeRange) float64 {
+	objects := c.Objects()
+	keys := r.focus.Failed.Keys
+	isExcepted := func(key string) bool { return slices.Contains(c.Except, key) }
+	switch {
+	case len(keys) > 0 && xslices.Count(keys, isExcepted) == len(keys):
+		return 0
+	case !r.d.hasSeveralRegions(), slices.ContainsFunc(keys, c.Affects):
+		return likely
+	case r.rateData(objects, during) == Indirect:
+		objects.Nodes = c.Nodes
+	}
+	return r.rateObjects(objects, during)
+}
+
+// changeByFamily has the kind of change that the faults of a family request.
+var changeByFamily = map[string]ChangeKind{
+	"transfer-leader": LeaderTransfer,
+	"conf-change":     ConfChange,
+	"split":           Split,
+	"batch-split":     Split,
+	"merge":           Merge,
+}
+
+// creditChange reports whether a fault has done nothing but request one of the changes. The last such
+// change then stands for both.
+func creditChange(changes []cause, fault cause) bool {
+	if len(fault.impairments) > 0 {
+		return false
+	}
+	isOfFault := func(region uint64) bool { return slices.Contains(fault.regions, region) }
+	for i, c := range slices.Backward(changes) {
+		isSameKind := c.family == string(changeByFamily[fault.family])
+		if isSameKind && c.distance(fault.timeRange) == 0 && slices.ContainsFunc(c.regions, isOfFault) {
+			changes[i].survival = max(c.survival, fault.survival)
+			changes[i].addNote("requested by " + cmp.Or(fault.Actor, "the fault "+fault.Code))
+			return true
+		}
+	}
+	return false
+}
+
+// recordCauses returns the faults and actions that may have had an effect before the violation.
+func (r *ranking) recordCauses() []cause {
+	var faults, actions []cause
+	for i, f := range r.d.Faults {
+		if r.d.isRemoved(i) || f.From() > r.end || r.isFailedCall(f) || !r.mayMatter(f) {
+			continue
+		}
+		c := cause{step: r.recordStep(f), family: cmp.Or(f.Kind, f.Fault, f.StepName)}
+		c.rating = r.rateRecord(f) * r.rateObjects(f.Objects(), c.timeRange) * r.rateTime(c.timeRange)
+		if f.HasSource() {
+			faults = append(faults, c)
+		} else {
+			actions = append(actions, c)
+		}
+	}
+	if r.d.Shrinking != nil {
+		creditSurvivors(faults)
+	}
+	if r.d.isShrunk() {
+		creditSurvivors(actions)
+	}
+	return append(faults, actions...)
+}
+
+// isFailedCall reports whether a record is that of the violation's call, which is a step already.
+func (r *ranking) isFailedCall(f world.FaultRecord) bool {
+	return r.v.Call != nil && !f.HasSource() && f.From().Sub(r.v.Call.Sent).Abs() < sameInstant
+}
+
+// reveals reports whether a record is that of an action whose result has revealed the violation.
+func (r *ranking) reveals(f world.FaultRecord) bool {
+	return !f.HasSource() && len(r.v.Ops) == 0 && r.v.Call == nil && f.To().Sub(r.end).Abs() < sameInstant
+}
+
+// mayMatter reports whether a record may have had an effect, or has revealed the violation.
+func (r *ranking) mayMatter(f world.FaultRecord) bool {
+	if !f.Inert() || r.reveals(f) {
+		return true
+	}
+	// Of overlapping impairments, only one may be credited with the effect. A fault that the failure has
+	// interrupted lacks its evidence.
+	mayLackCredit := len(f.Impairments) > 0 && (f.To() >= r.period.from || r.d.isShrunk())
+	return f.HasSource() && (mayLackCredit || f.Active || (f.Evidence != "" && f.To() >= r.end))
+}
+
+// rateRecord rates what a fault or an action is.
+func (r *ranking) rateRecord(f world.FaultRecord) float64 {
+	isSevere := func(i world.Impairment) bool { return !i.Mild }
+	isMild := len(f.Impairments) > 0 && !slices.ContainsFunc(f.Impairments, isSevere)
+	switch {
+	case r.reveals(f):
+		return likely
+	case f.HasSource() && f.Armed() > r.inevitable:
+		return unlikely
+	case f.Inert():
+		return possible
+	case isMild:
+		return plausible
+	case f.IsFault():
+		return likely
+	case f.Step == 0, f.Step == r.stage.Step: // an event of a node, or an action of the failed step
+		return plausible
+	case r.focus.Failed.SharesKeys(f.Objects()), f.Unknown && r.v.Stack != "":
+		return plausible
+	}
+	return unlikely
+}
+
+// recordStep returns the step of a fault or an action. The page's tables have the responses to actions.
+func (r *ranking) recordStep(f world.FaultRecord) step {
+	s := step{
+		timeRange:   intervalOf(f),
+		node:        itemAt(f.Nodes, 0),
+		nodes:       f.Nodes,
+		regions:     f.Regions,
+		impairments: f.Impairments,
+		Kind:        stepAction,
+		Label:       cmp.Or(f.Kind, f.Fault, f.StepName, stepEvent),
+		Actor:       cmp.Or(r.d.stageOfStep(f.Step).Name, f.StepName),
+		Text:        clip(f.Description),
+	}
+	if f.IsFault() {
+		s.Kind = stepFault
+		s.Code = clip(cmp.Or(f.Named, f.Fault, f.Kind))
+	}
+	if f.HasSource() || r.reveals(f) {
+		s.Result = clip(f.Evidence)
+	} else if f.Unknown {
+		s.Result = "unknown outcome"
+	}
+	return s
+}
+
+// requestCauses returns the requests outside the counterexample that may matter: those that have
+// survived shrinking and, if the violation cites none, those on its keys.
+func (r *ranking) requestCauses() (all []cause) {
+	citesRequests := slices.ContainsFunc(r.steps, func(s step) bool { return s.Kind == stepRequest })
+	if citesRequests && !r.d.isShrunk() {
+		return nil
+	}
+	isInert := r.d.inertRequests()
+	for _, request := range r.d.Requests {
+		during := timeRange{from: request.Sent, to: request.Returned}
+		isListed := func(s step) bool { return s.client == request.Client && s.from == request.Sent }
+		mayBeFailure := !citesRequests && request.Returned >= r.end
+		changesNothing := request.Final || isInert(request)
+		if request.Sent > r.end || (changesNothing && !mayBeFailure) || slices.ContainsFunc(r.steps, isListed) {
+			continue
+		}
+		c := cause{step: r.requestStep(request), family: stepRequest}
+		if !citesRequests && r.focus.Failed.SharesKeys(world.Objects{Keys: request.Keys}) {
+			c.rating = possible * r.rateTime(during)
+		}
+		all = append(all, c)
+	}
+	if r.d.isShrunk() {
+		creditSurvivors(all)
+	}
+	return all
+}
+
+// inertRequests returns a function that reports whether the history shows that a request has changed
+// nothing, because all its operations were reads or were rejected.
+func (d *Data) inertRequests() func(Request) bool {
+	type invocation struct {
+		client string
+		at     world.Time
+	}
+	mayWrite := map[invocation]bool{}
+	for _, o := range d.ops() {
+		id := invocation{client: o.ClientName(), at: o.Invoke}
+		isRead := o.Kind == checker.Get || o.Kind == checker.Scan
+		mayWrite[id] = mayWrite[id] || (!isRead && o.Outcome != checker.Failed)
+	}
+	return func(r Request) bool {
+		writes, isKnown := mayWrite[invocation{client: r.Client, at: r.Sent}]
+		return isKnown && !writes
+	}
 }

@@ -53,7 +53,7 @@ func TestSteps(t *testing.T) {
 		"6.000–7.000 s request get x",
 	}, got)
 	require.Equal(t, "during steps 1, 2, 3", steps[4].During)
-	require.Equal(t, []string{"2 faults without an effect on what failed", "1 fault after the failure"}, omissions)
+	require.Equal(t, []string{"3 faults"}, omissions)
 }
 
 // action returns the record of an action of the second step, at the given second.
@@ -108,19 +108,13 @@ func TestIssueFollowsTheFailedRegion(t *testing.T) {
 	require.Contains(t, issue, `
 1. (1.000–6.000 s) **Plan** 'then contention seed(2)': requests compete
 2. (2.000 s) contention: merges region 2
-   - result: ok
 3. (3.000 s) contention: cuts the power of s1
 4. (4.000 s) contention: splits region 4
 5. (6.000 s) **FAILURE:** Two leaders
 `)
 	for _, want := range []string{
-		"502 actions without an effect on what failed",
-		"1 action after the failure",
-		"1 fault further from the failure",
-		"1 other step of the plan",
+		"Not listed: 1 fault; 503 actions.",
 		"**Concerns:** region 9; the keys were in regions 4, 2\n",
-		`- 2.000 s: region 4 absorbs region 2, and now has the keys [start, "p"), on s1, s2, s3`,
-		`- 4.000 s: region 9 is created from region 4, with the keys ["j", "p")`,
 		"s2 region 9 elected",
 	} {
 		require.Contains(t, issue, want)
@@ -143,12 +137,12 @@ func TestPageKeepsAllActions(t *testing.T) {
 	require.Equal(t, map[string]int{planLane: 4, "s1": 3, "s5": 1, clusterLane: 503}, items)
 }
 
-func TestShrunkRunIsListedCompletely(t *testing.T) {
+func TestFewSurvivorsOfShrinkingAreListed(t *testing.T) {
 	t.Parallel()
 	d := contendedRun()
-	d.Faults = d.Faults[:9]
+	d.Faults = d.Faults[:8]
 	d.Shrinking = &Shrinking{}
-	for _, want := range []string{"pause s1", "during pd-calls", "cuts the power of s5", "request 1\n"} {
+	for _, want := range []string{"pause s1", "cuts the power of s5", "request 0\n"} {
 		require.Contains(t, Issue(d), want)
 	}
 }
@@ -177,7 +171,7 @@ func TestRequestsDoNotCrowdOutACrash(t *testing.T) {
 		d.Faults = append(d.Faults, action(6, "tries again"))
 	}
 	require.Contains(t, Issue(d), "cuts the power of s1")
-	require.Equal(t, equalStepsMax, strings.Count(Issue(d), "tries again"))
+	require.Equal(t, 1, strings.Count(Issue(d), "tries again"))
 }
 
 func TestFailingReadIsListed(t *testing.T) {
@@ -200,4 +194,70 @@ func TestOutageShowsTheFaultsAtItsStart(t *testing.T) {
 	}
 	require.Contains(t, Issue(d), "fault-3.")
 	require.NotContains(t, Issue(d), "fault-49.")
+}
+
+// staleAfterSplit returns a busy run in which s1 serves a stale read of key k, whose region has split.
+func staleAfterSplit() Data {
+	put := checker.Op{ID: 1, Client: 1, Kind: checker.Put, Key: "k", Value: "new", Store: 2,
+		Invoke: at(4100), Return: at(4110), Outcome: checker.Ok}
+	get := checker.Op{ID: 2, Client: 2, Kind: checker.Get, Key: "k", Found: true, Read: "old", Store: 1,
+		Invoke: at(4200), Return: at(4210), Outcome: checker.Ok}
+	d := Data{
+		Verdict:    checker.FAIL,
+		Ranges:     regionHistory(),
+		Violations: []checker.Violation{{Check: "linearizability", Key: "k", Ops: []checker.Op{put, get}, Wrong: get.ID}},
+		Changes: []Change{
+			{Kind: Split, At: at(4000), Region: 4, Others: []uint64{9}, Keys: world.KeyRange{End: "p"}, Text: "region 4 splits"},
+			{Kind: Snapshot, At: at(4150), Region: 5, Keys: world.KeyRange{Start: "p"}, Nodes: []world.NodeID{1}},
+		},
+		Faults: []world.FaultRecord{
+			{Kind: "kill", Fault: "kill s1", AtS: 0.5, HealS: 0.6, Nodes: []world.NodeID{1}, TookEffect: true},
+			{Kind: "split", Fault: "split", AtS: 3.9, HealS: 4.1, Regions: []uint64{4}, TookEffect: true},
+			{Kind: "partition", Fault: "isolate s1", AtS: 3.95, HealS: 5, Nodes: []world.NodeID{1}, TookEffect: true},
+		},
+	}
+	for i := range 100 {
+		rejected := action(4.15, fmt.Sprint("is rejected ", i)).Concerning(world.Objects{Keys: []string{"k"}})
+		rejected.TookEffect = false
+		d.Faults = append(d.Faults, rejected, action(4.15, fmt.Sprint("calls PD ", i)))
+	}
+	return d
+}
+
+func TestStepsAreChosenByCause(t *testing.T) {
+	t.Parallel()
+	d := staleAfterSplit()
+	require.Equal(t, []string{
+		` 1. 3.950–5.000 s  fault: isolate s1`,
+		` 2. 4.000 s        region 4 splits`,
+		` 3. 4.100–4.110 s  c1 to s2: put k = "new" → ok`,
+		` 4. 4.200–4.210 s  c2 to s1: get k → "old"  ← WRONG`,
+	}, d.StepLines(100))
+
+	d.Shrinking = &Shrinking{TimedOut: true}
+	require.NotRegexp(t, "calls PD|is rejected", Issue(d), "surviving among many is no evidence")
+}
+
+func TestPointOfNoReturnAddsAnEarlyCause(t *testing.T) {
+	t.Parallel()
+	d := staleAfterSplit()
+	d.Futures = &Futures{FailedAt: at(4210), Tried: []Future{{At: at(450)}, {At: at(550), Fails: true}}}
+	require.Contains(t, Issue(d), "kill s1")
+	require.NotContains(t, Issue(d), "isolate s1")
+}
+
+func TestLongCounterexampleKeepsTheWrongResponse(t *testing.T) {
+	t.Parallel()
+	d := staleAfterSplit()
+	v := &d.Violations[0]
+	for i := range 100 {
+		v.Ops = append(v.Ops, checker.Op{Kind: checker.Put, Key: "k", Value: strings.Repeat("v", 200), Invoke: at(4150 + i)})
+		d.Faults = append(d.Faults, world.FaultRecord{Fault: fmt.Sprint(i), AtS: 4, HealS: 5, Keys: []string{"k"}, TookEffect: true})
+	}
+	lines := d.StepLines(80)
+	require.Len(t, lines, stepsMax)
+	require.Contains(t, strings.Join(lines, "\n"), wrongMark)
+	for _, line := range lines {
+		require.LessOrEqual(t, len([]rune(line)), 80, line)
+	}
 }

@@ -54,17 +54,17 @@ type story struct {
 	// Subject names the objects, or is "".
 	Subject string
 	Entries []storyEntry
-	// Omitted is the number of the earlier entries that Entries lacks.
+	// Omitted is the number of the entries that Entries lacks.
 	Omitted int
 }
 
 // epilogue is the time for which a story continues after the failure. A log line may take that long to be read.
 const epilogue = 15 * time.Millisecond
 
-// storyEntriesPerKind bounds the entries of each kind in a page.
+// storyEntriesPerKind bounds the entries of each kind in the story of a failure.
 const storyEntriesPerKind = 120
 
-// newStory returns the end of the story of the first violation, which d must have.
+// newStory returns the abridged story of the first violation, which d must have.
 func newStory(d *Data) *story {
 	subject := d.failedSubject()
 	var messages []Message
@@ -74,18 +74,36 @@ func newStory(d *Data) *story {
 		messages = tail(messages[:firstSentFrom(messages, subject.end)], messagesPerStep)
 	}
 	s := &story{Subject: describeFocus(d, subject.focus)}
-	counts := map[string]int{}
-	for _, e := range slices.Backward(subject.entries(messages)) {
-		counts[e.Kind]++
-		if counts[e.Kind] > storyEntriesPerKind {
-			s.Omitted++
-			continue
-		}
-		e.Text = clipTo(e.Text, logLineMax)
-		s.Entries = append(s.Entries, e)
+	s.Entries, s.Omitted = abridgeStory(d, subject.entries(messages))
+	for i := range s.Entries {
+		s.Entries[i].Text = clipTo(s.Entries[i].Text, logLineMax)
 	}
-	slices.Reverse(s.Entries)
 	return s
+}
+
+// abridgeStory keeps the entries of each kind that are nearest to the start of a step, in their order.
+func abridgeStory(d *Data, all []storyEntry) (kept []storyEntry, omitted int) {
+	steps, _ := listSteps(d)
+	end := endOf(&d.Violations[0])
+	distances := make([]time.Duration, len(all))
+	order := make([]int, len(all))
+	for i, e := range all {
+		order[i] = i
+		distances[i] = end.Sub(e.at).Abs()
+		for _, s := range steps {
+			if s.from != 0 {
+				distances[i] = min(distances[i], s.from.Sub(e.at).Abs())
+			}
+		}
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(distances[a], distances[b]) })
+	counts := map[string]int{}
+	order = xslices.Filter(order, func(i int) bool {
+		counts[all[i].Kind]++
+		return counts[all[i].Kind] <= storyEntriesPerKind
+	})
+	slices.Sort(order)
+	return xslices.Map(order, func(i int) storyEntry { return all[i] }), len(all) - len(order)
 }
 
 // WriteStory writes the requests, faults, actions, messages and log lines that concern an object, one per
@@ -93,7 +111,8 @@ func newStory(d *Data) *story {
 // sorted by the time of sending.
 //
 // object is "region=7", "node=s2", a key or a stream. If it is "", the objects are those of the first
-// violation. WriteStory returns an error that names the nearest choice if the run has no such object.
+// violation, and a long story keeps only the entries near its steps. WriteStory returns an error
+// that names the nearest choice if the run has no such object.
 func WriteStory(w io.Writer, d Data, messages []Message, object string) (err error) {
 	var s *subject
 	switch {
@@ -107,8 +126,16 @@ func WriteStory(w io.Writer, d Data, messages []Message, object string) (err err
 		return errors.New("the run has no violation, so name a key, a stream, region=ID or node=NAME")
 	}
 	out := bufio.NewWriter(w)
-	fmt.Fprintln(out, "the story of", cmp.Or(describeFocus(&d, s.focus), "the whole run"))
-	for _, e := range s.entries(messages) {
+	fmt.Fprintln(out, "the story of", cmp.Or(describeFocus(&d, s.focus), object, "the steps of the failure"))
+	entries, omitted := s.entries(messages), 0
+	if object == "" {
+		entries, omitted = abridgeStory(&d, entries)
+	}
+	if omitted > 0 {
+		fmt.Fprintf(out, "without %s far from the steps; for all lines, name a key, a stream, region=ID or node=NAME\n",
+			plural(omitted, "line"))
+	}
+	for _, e := range entries {
 		fmt.Fprintf(out, "%13s  %-7s  %-13s  %s\n", e.When(), e.Kind, e.Actor, escapeControls(e.Text))
 	}
 	return out.Flush()

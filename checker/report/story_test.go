@@ -81,6 +81,19 @@ func TestStoryHasOnlyTheFailedRegion(t *testing.T) {
 	}, storyOf(t, d, messages, ""))
 }
 
+func TestLongStoryKeepsTheLinesNearTheSteps(t *testing.T) {
+	t.Parallel()
+	d, _ := twoLeaders()
+	for i := range 900 {
+		d.Logs = append(d.Logs, nodelog.Line{At: at(i), Node: "s2", Region: 7, Event: "ticked"})
+	}
+	story := storyOf(t, d, nil, "")
+	require.Less(t, len(story), 2*storyEntriesPerKind)
+	require.Contains(t, story[1], "without 781 lines")
+	require.Contains(t, story, "0.301000 s log s2 region 7: ticked")
+	require.Greater(t, len(storyOf(t, d, nil, "region=7")), 900)
+}
+
 func TestStoryEscapesControlCharacters(t *testing.T) {
 	t.Parallel()
 	d, _ := twoLeaders()
@@ -160,8 +173,8 @@ func TestMoments(t *testing.T) {
 	require.Equal(t, Moment{At: at(300), Node: "s1"}, first)
 	_, err = d.StepMoment(99)
 	require.ErrorContains(t, err, "which has steps 1 to")
-	require.Equal(t, []string{"Elected on s2 at 0.900 s: raft/group.go:41 in raft.(*Group).elect, called by main.step"},
-		d.Locations())
+	require.Equal(t, []string{"s2 at 0.900 s: raft/group.go:41 in raft.(*Group).elect"}, d.Locations())
+	require.Contains(t, Issue(d), "elect, called by main.step")
 }
 
 func TestOnlyFailuresOfProgressShowGoroutines(t *testing.T) {
@@ -183,7 +196,8 @@ func TestBrowserDrawsTheMessages(t *testing.T) {
 	d, _ := twoLeaders()
 	b := openReport(t, render(t, d))
 	// Each arrow is described by the lanes at its ends, as the browser has laid them out.
-	const arrows = `[...document.querySelectorAll('.failure .diagram[open] .message')].map((row) => {
+	const arrows = `document.querySelector('.failure .diagram summary').click(),
+	[...document.querySelectorAll('.failure .diagram[open] .message')].map((row) => {
 		const lanes = [...row.ownerSVGElement.querySelectorAll('.who')];
 		const middle = (e) => { const box = e.getBoundingClientRect(); return (box.left + box.right) / 2; };
 		const laneAt = (x) => lanes.find((lane) => Math.abs(middle(lane) - x) < 6)?.textContent ?? 'nowhere';

@@ -16,9 +16,6 @@ import (
 // sizeMax is the maximum size of a report, in bytes.
 const sizeMax = 10 << 20
 
-// diagramsMax bounds the diagrams of messages in a report.
-const diagramsMax = 100
-
 //go:embed page uplot
 var files embed.FS
 
@@ -93,8 +90,8 @@ func BaseCSS() string { return webstyle.CSS }
 func Write(w io.Writer, d Data) error {
 	d.Issue = Issue(d)
 	sizes := []pageLimits{
-		{pictures: picturesMax, operations: opsDrawnMax, logs: logLinesMax, actions: actionRowsMax, diagrams: diagramsMax},
-		{pictures: 0, operations: opsDrawnMax, logs: logLinesMax / 4, actions: actionRowsMax / 4, diagrams: diagramsMax / 4},
+		{pictures: picturesMax, operations: opsDrawnMax, logs: logLinesMax, actions: actionRowsMax, diagrams: stepsMax},
+		{pictures: 0, operations: opsDrawnMax, logs: logLinesMax / 4, actions: actionRowsMax / 4, diagrams: stepsMax},
 		{pictures: 0, operations: opsDrawnMax / 10, logs: logLinesMax / 40, actions: actionRowsMax / 40, diagrams: 1},
 	}
 

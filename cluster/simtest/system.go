@@ -66,7 +66,6 @@ var _ interface {
 	harness.Configurer
 	harness.Extender
 	harness.FileOwner
-	harness.LeaderHistory
 	harness.MessageDescriber
 	harness.Reporter
 	harness.Stopper

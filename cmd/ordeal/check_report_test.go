@@ -120,7 +120,7 @@ func TestCheckShowsFaults(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "h.edn"), []byte(pause+staleRead), 0o644))
 	code, stdout, stderr := ordeal(t, dir, "check", "-report=report.html", "h.edn")
 	require.Equal(t, 1, code, stderr)
-	require.Contains(t, stdout, "active at the time: pause n2")
+	require.Contains(t, stdout, "fault: pause n2")
 	html, err := os.ReadFile(filepath.Join(dir, "report.html"))
 	require.NoError(t, err)
 	require.Contains(t, string(html), "<code>pause n2</code>")

@@ -18,6 +18,7 @@ import (
 	"ordeal/checker/txn"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -88,15 +89,10 @@ func (r *checkJSON) print(w io.Writer) {
 	}
 
 	r.printFaults(w)
-	for i := range r.Violations {
-		r.printViolation(w, &r.Violations[i])
-	}
+	r.printViolations(w)
 }
 
-// faultsPrintedMax bounds the faults in one list. The report and -json have the others.
-const faultsPrintedMax = 5
-
-// printFaults prints the nodes and the first faults, if the history has any.
+// printFaults prints the nodes and the kinds of faults, if the history has any.
 func (r *checkJSON) printFaults(w io.Writer) {
 	if len(r.Nodes) > 0 {
 		fmt.Fprintln(w, "nodes:", strings.Join(xslices.SortedSet(slices.Clone(r.Nodes)), ", "))
@@ -106,36 +102,56 @@ func (r *checkJSON) printFaults(w io.Writer) {
 	}
 	kinds := xslices.SortedSet(xslices.Map(r.Faults, func(f world.FaultRecord) string { return f.Kind }))
 	fmt.Fprintf(w, "faults: %d (%s)\n", len(r.Faults), strings.Join(kinds, ", "))
-	for _, f := range r.Faults[:min(len(r.Faults), faultsPrintedMax)] {
-		f.Evidence = ""
-		fmt.Fprintf(w, "  %s\n", report.DescribeFault(f))
+}
+
+// furtherViolationsMax bounds the violations that are named after the first.
+const furtherViolationsMax = 3
+
+// printViolations prints the first violation with its steps, and a line for each of the next few.
+func (r *checkJSON) printViolations(w io.Writer) {
+	if len(r.Violations) == 0 {
+		return
 	}
-	if more := len(r.Faults) - faultsPrintedMax; more > 0 {
-		fmt.Fprintf(w, "  and %d more; see -report or -json\n", more)
+	const indent = "  "
+	fmt.Fprintf(w, "\n%s\n", describeViolation(&r.Violations[0]))
+	page := r.page()
+	for _, line := range page.StepLines(driver.LineWidth - len(indent)) {
+		fmt.Fprintln(w, indent+line)
+	}
+	further := r.Violations[1:]
+	for i := range min(len(further), furtherViolationsMax) {
+		fmt.Fprintln(w, phrase.Clip("also: "+describeViolation(&further[i]), driver.LineWidth))
+	}
+	if more := len(further) - furtherViolationsMax; more > 0 {
+		fmt.Fprintf(w, "and %d more; see -report or -json\n", more)
 	}
 }
 
-// printViolation prints a violation, its operations, and the latest faults that were active then.
-func (r *checkJSON) printViolation(w io.Writer, v *checker.Violation) {
-	fmt.Fprintf(w, "\n%s", cmp.Or(v.Anomaly, v.Check))
+// describeViolation returns the anomaly, the key and the message of a violation. Unlike its title, the
+// message has the times or the lines by which the operations can be found in their file.
+func describeViolation(v *checker.Violation) string {
+	name := cmp.Or(v.Anomaly, v.Check)
 	if v.Key != "" {
-		fmt.Fprintf(w, " of key %q", v.Key)
+		name += fmt.Sprintf(" of key %q", v.Key)
 	}
-	fmt.Fprintf(w, ": %s\n", v.Message)
-	for i := range v.Ops {
-		fmt.Fprintf(w, "  %s", v.Ops[i].String())
-		if node := v.Ops[i].Store; node > 0 && node <= uint64(len(r.Nodes)) {
-			fmt.Fprintf(w, " on %s", r.Nodes[node-1])
-		}
-		if i < len(v.Notes) && v.Notes[i] != "" {
-			fmt.Fprintf(w, " (%s)", v.Notes[i])
-		}
-		fmt.Fprintln(w)
+	return name + ": " + v.Message
+}
+
+// page returns the part of the report that the result determines, which suffices for its steps.
+func (r *checkJSON) page() report.Data {
+	d := report.Data{
+		Workload:   cmp.Or(r.Consistency, r.Model),
+		Verdict:    r.Verdict,
+		Reasons:    r.remarks(),
+		Totals:     r.totals,
+		Violations: r.Violations,
+		Faults:     r.Faults,
 	}
-	from, to := report.Span(v)
-	if active := report.ActiveFaults(r.Faults, from, to); len(active) > 0 {
-		fmt.Fprintln(w, "  active at the time:", strings.Join(active[max(0, len(active)-faultsPrintedMax):], "; "))
+	for i, name := range r.Nodes {
+		d.Nodes = append(d.Nodes, report.Node{ID: world.NodeID(i + 1), Name: name})
 	}
+	slices.SortFunc(d.Nodes, func(a, b report.Node) int { return strings.Compare(a.Name, b.Name) })
+	return d
 }
 
 // linearizationOpsMax is the maximum number of operations of a linearization that a report shows.
@@ -210,21 +226,10 @@ func (c *checkArgs) writeReport(f *formats.File, r *checkJSON) error {
 		return harness.Usagef("-report=%s: want a file name ending in .html", c.report)
 	}
 
-	d := report.Data{
-		Workload:   cmp.Or(r.Consistency, r.Model),
-		Source:     strings.Join(c.files, ", "),
-		Verdict:    r.Verdict,
-		Reasons:    r.remarks(),
-		Totals:     r.totals,
-		Violations: r.Violations,
-		History:    c.timeline(f),
-		Faults:     r.Faults,
-		Replay:     formats.Command(c.read.Flags, c.files),
-	}
-	for i, name := range r.Nodes {
-		d.Nodes = append(d.Nodes, report.Node{ID: world.NodeID(i + 1), Name: name})
-	}
-	slices.SortFunc(d.Nodes, func(a, b report.Node) int { return strings.Compare(a.Name, b.Name) })
+	d := r.page()
+	d.Source = strings.Join(c.files, ", ")
+	d.History = c.timeline(f)
+	d.Replay = formats.Command(c.read.Flags, c.files)
 	d.Linearizable = c.model == formats.Registers && c.opts.Reads == ""
 	if r.Verdict == checker.OK && d.Linearizable {
 		d.Order = f.Linearization(d.History)

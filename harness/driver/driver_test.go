@@ -134,16 +134,17 @@ func TestOutputOfFailures(t *testing.T) {
     3  FAIL          new     register-4  linearizability
     1  FAIL          new     register-2  the run has not finished
     1  INCONCLUSIVE  new     register-3  the run has not finished
-verdict: FAIL
-
-FAIL in register seed 4 and 2 more runs:
-  c4 read an old value .*…
 
 FAIL in register seed 2:
   c4 read "x" < y; two; three; and 2 more
 
 INCONCLUSIVE in register seed 3:
   too long
+verdict: FAIL
+
+FAIL in register seed 4 and 2 more runs:
+  c4 read an old value .*…
+.* FAILURE: .*
 
 replay: toy replay out/register-4
 report: out/register-4/issue.md

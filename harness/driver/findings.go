@@ -2,8 +2,11 @@ package driver
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -241,6 +244,11 @@ const (
 	findingsPrinted = 20
 	// headlineMax bounds the description of a failure, in characters.
 	headlineMax = 4 * LineWidth
+	// findingLinesMax bounds the description of a finding without -v. With the verdict, the heading, the
+	// replay command and the report, it then fits a terminal of 25 lines.
+	findingLinesMax = 19
+	// findingIndent precedes each line of that description.
+	findingIndent = "  "
 )
 
 // PrintResults prints what was tested, the notes, the verdict and the findings that affect the
@@ -249,7 +257,10 @@ const (
 func (d *Driver) PrintResults(
 	r *Results, elapsed time.Duration, verdict checker.Verdict, page string, notes ...string,
 ) {
-	if open := d.printer().printVerdict(r, elapsed, verdict, notes); len(open) > 0 {
+	open := d.printer().printTally(r, elapsed, notes)
+	d.printer().printVerdict(verdict)
+	open.Print(d.Stdout, d.Verbose)
+	if len(open) > 0 {
 		d.printer().printReplay(open[0].Example)
 	}
 	fmt.Fprintln(d.Stdout, "report:", page)
@@ -261,9 +272,9 @@ type printer struct{ *Driver }
 // printer returns that part of the driver.
 func (d *Driver) printer() printer { return printer{d} }
 
-// printVerdict prints the part of the results that precedes the replay command. It returns the
+// printTally prints the part of the results that precedes the verdict. It returns the
 // findings that affect the verdict, the most important first.
-func (d printer) printVerdict(r *Results, elapsed time.Duration, verdict checker.Verdict, notes []string) Findings {
+func (d printer) printTally(r *Results, elapsed time.Duration, notes []string) Findings {
 	w := d.Stdout
 	if d.Verbose {
 		d.printDetails(w, &r.Tally)
@@ -286,9 +297,45 @@ func (d printer) printVerdict(r *Results, elapsed time.Duration, verdict checker
 		}
 		fmt.Fprintln(w, excused, "do not affect the verdict")
 	}
-	fmt.Fprintf(w, "verdict: %s\n", Colored(w, verdict))
-	open.Print(w, d.Verbose)
 	return open
+}
+
+// printVerdict prints the line with the verdict.
+func (d printer) printVerdict(verdict checker.Verdict) {
+	fmt.Fprintf(d.Stdout, "verdict: %s\n", Colored(d.Stdout, verdict))
+}
+
+// shrinkExample shrinks s, which is the example of f, and returns a copy of f that describes the result.
+func (d *Driver) shrinkExample(ctx context.Context, f Finding, s *harness.Summary) Finding {
+	if small := d.ShrinkAndPrint(ctx, s); small != s {
+		original := f.Example
+		f.Example = exampleOf(small)
+		f.Example.Title = original.Title
+		f.Example.Related = original.Related
+		f.Example.Advice = original.Advice
+		f.Example.Divergence = cmp.Or(small.Divergence, original.Divergence)
+	}
+	return f
+}
+
+// printEnding prints the last lines of the results: a finding with the steps of its report, the command
+// that replays it, and the path of that report.
+func (d printer) printEnding(f Finding) {
+	f.print(d.Stdout, stepLines(f.Example.Dir), d.Verbose)
+	d.printReplay(f.Example)
+	d.printPage(f.Example)
+}
+
+// stepLines returns the steps of the report in a run's directory, which may be "".
+func stepLines(dir string) []string {
+	if dir == "" {
+		return nil
+	}
+	page, err := harness.ReadReportData(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return []string{fmt.Sprintf("cannot list the steps: %v", err)}
+	}
+	return page.StepLines(LineWidth - len(findingIndent))
 }
 
 // printTable prints a row for each finding. With verbose, each link follows on a line of its own.
@@ -314,7 +361,7 @@ func (all Findings) printTable(w io.Writer, verbose bool) {
 // annotation.
 func (all Findings) Print(w io.Writer, verbose bool) {
 	for _, f := range all[:min(len(all), findingsPrinted)] {
-		f.print(w, verbose)
+		f.print(w, nil /* steps */, verbose)
 	}
 	if more := len(all) - findingsPrinted; more > 0 {
 		fmt.Fprintf(w, "\nand %d more\n", more)
@@ -329,8 +376,8 @@ func describeFailure(e Example) string {
 	return phrase.Clip(intervalPattern.ReplaceAllString(e.Reason, ""), headlineMax)
 }
 
-// print describes the example of a finding.
-func (f *Finding) print(w io.Writer, verbose bool) {
+// print describes the example of a finding, whose steps may be nil.
+func (f *Finding) print(w io.Writer, steps []string, verbose bool) {
 	e := f.Example
 	where := e.Title
 	if f.Runs > 1 {
@@ -338,7 +385,31 @@ func (f *Finding) print(w io.Writer, verbose bool) {
 	}
 	fmt.Fprintf(w, "\n%s in %s:\n", Colored(w, f.Verdict), where)
 
-	lines := append([]string{describeFailure(e)}, e.Context...)
+	lines := slices.Concat(wrapLines(describeFailure(e)), steps, wrapLines(f.remarks(verbose)...))
+	if verbose {
+		lines = append(lines, e.Advice...)
+	} else if len(lines) > findingLinesMax {
+		kept := findingLinesMax - 1
+		lines = append(lines[:kept], fmt.Sprintf("(-v prints %d more lines)", len(lines)-kept))
+	}
+	for _, line := range lines {
+		fmt.Fprintln(w, findingIndent+line)
+	}
+	annotate(w, f)
+}
+
+// wrapLines breaks paragraphs into the lines of a finding's description.
+func wrapLines(paragraphs ...string) (lines []string) {
+	const indent = len(findingIndent)
+	for _, text := range paragraphs {
+		lines = append(lines, strings.Split(Wrap(text, LineWidth-2*indent, indent), "\n")...)
+	}
+	return lines
+}
+
+// remarks returns the sentences that follow the steps of a finding, the most important first.
+func (f *Finding) remarks(verbose bool) (lines []string) {
+	e := f.Example
 	if e.Divergence != "" {
 		lines = append(lines, harness.DivergenceWarning(e.Divergence))
 	}
@@ -348,21 +419,14 @@ func (f *Finding) print(w io.Writer, verbose bool) {
 	if f.History.Unsure != "" {
 		lines = append(lines, "It may have been fixed, but "+f.History.Unsure+".")
 	}
+	lines = append(lines, e.Context...)
 	if verbose || f.Status != known.StatusNew {
 		lines = append(lines, e.Related...)
 	}
 	if verbose && f.Verdict == checker.FAIL && e.Kind != known.KindUnfinished {
 		lines = append(lines, "detected by: "+e.Kind)
 	}
-	for _, line := range lines {
-		fmt.Fprintln(w, "  "+Wrap(line, LineWidth-4, 4))
-	}
-	if verbose {
-		for _, line := range e.Advice {
-			fmt.Fprintln(w, "  "+line)
-		}
-	}
-	annotate(w, f)
+	return lines
 }
 
 // annotate prints a finding as a workflow command when the program runs in GitHub Actions.

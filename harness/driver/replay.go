@@ -255,16 +255,22 @@ func (d *Replayer) reportReplay(ctx context.Context, s *harness.Summary) (checke
 		return "", err
 	}
 
-	example := exampleOf(s)
-	example.Replay = d.ReplayCommand(d.ReplayPath) // not a replay of the replay
-	s.RunDir = d.ReplayPath                        // store the shrunk run under the recorded one
-	if small := d.ShrinkAndPrint(ctx, s); small != s {
-		example = exampleOf(small)
+	f := new(Findings).Add(s)
+	if f == nil {
+		d.printer().printVerdict(s.Verdict)
+		d.printer().printPage(exampleOf(s))
+		return verdict, nil
 	}
-	if s.Verdict != checker.OK {
-		d.printer().printReplay(example)
+	f.Example.Replay = d.ReplayCommand(d.ReplayPath) // not a replay of the replay
+	isSameRun := result.Agree && d.recorded.TraceHash != "" && !d.recorded.Edited
+	if isSameRun && exists(filepath.Join(d.ReplayPath, harness.ReportFile)) {
+		// Only the recorded report knows what shrinking has shown, and a debugger uses its steps.
+		f.Example.Dir = d.ReplayPath
 	}
-	d.printer().printPage(example)
+	s.RunDir = d.ReplayPath // store the shrunk run under the recorded one
+	shrunk := d.shrinkExample(ctx, *f, s)
+	d.printer().printVerdict(s.Verdict)
+	d.printer().printEnding(shrunk)
 	return verdict, nil
 }
 
@@ -305,12 +311,12 @@ func (d *Replayer) reportAnswer(ctx context.Context, a cases.Answer) (checker.Ve
 	if err := d.printLogs(a.Run); err != nil {
 		return "", err
 	}
-	var findings Findings
-	findings.Add(a.Run)
-	findings.Print(d.Stdout, d.Verbose)
-	example := exampleOf(d.ShrinkAndPrint(ctx, a.Run))
-	d.printer().printReplay(example)
-	d.printer().printPage(example)
+	if f := new(Findings).Add(a.Run); f != nil {
+		d.printer().printEnding(d.shrinkExample(ctx, *f, a.Run))
+	} else {
+		d.printer().printReplay(exampleOf(a.Run))
+		d.printer().printPage(exampleOf(a.Run))
+	}
 	if a.Outcome == cases.StillFails && d.recordedCase == nil && d.ShrinkBudget > 0 {
 		return verdict, copyCase(a.Run.RunDir, lineageOf(d.ReplayPath)...) // the next replay removes the new run
 	}
@@ -396,10 +402,6 @@ func (d *Replayer) printComparison(c Comparison) error {
 		fmt.Fprintln(w, Wrap(line, LineWidth, 2))
 	}
 	d.printAgreement(c)
-	fmt.Fprintf(w, "verdict: %s\n", Colored(w, s.Verdict))
-	var findings Findings
-	findings.Add(s)
-	findings.Print(w, d.Verbose)
 	return nil
 }
 

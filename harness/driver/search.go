@@ -54,8 +54,9 @@ type Hooks struct {
 	AroundRun func(c harness.Config, perform func())
 	// AroundCase is called with the name of each case, and with a function that runs it.
 	AroundCase func(name string, perform func())
-	// OnFailure is called with each run that keeps the verdict of the search from being OK.
-	OnFailure func(s *harness.Summary, description string)
+	// OnFailure is called with each run that keeps the verdict of the search from being OK, and with the
+	// name of its finding. The results of the search describe that finding.
+	OnFailure func(s *harness.Summary, name string)
 }
 
 // search is the state of the loop over seeds, which commands, Go tests and nightly runs share.
@@ -317,7 +318,7 @@ func (s *search) add(ctx context.Context, sum *harness.Summary) error {
 	}
 
 	if s.hooks.OnFailure != nil && f != nil && f.affectsVerdict() {
-		s.hooks.OnFailure(sum, describeFailure(exampleOf(sum)))
+		s.hooks.OnFailure(sum, f.Name)
 	}
 	recordErr := s.series.Record(ctx, sum, f)
 	knownErr := s.noteKnown(sum, f)

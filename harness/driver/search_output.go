@@ -80,14 +80,19 @@ func (s *search) printOutcome(
 	if s.results.Tally.Coverage.Runs > 0 && s.Out != "" {
 		notes = append(notes, "coverage: "+filepath.Join(s.Out, harness.CoveragePage))
 	}
-	switch open := s.printer().printVerdict(s.results, elapsed, verdict, notes); {
-	case len(open) > 0:
-		example := open[0].Example
+	open := s.printer().printTally(s.results, elapsed, notes)
+	if len(open) > 0 {
+		open[1:].Print(s.Stdout, s.Verbose)
+		first := *open[0]
 		if mayShrink {
-			example = exampleOf(s.ShrinkAndPrint(ctx, s.examples[open[0]]))
+			first = s.shrinkExample(ctx, first, s.examples[open[0]])
 		}
-		s.printer().printReplay(example)
-		s.printer().printPage(example)
+		s.printer().printVerdict(verdict)
+		s.printer().printEnding(first)
+		return
+	}
+	s.printer().printVerdict(verdict)
+	switch {
 	case page != "":
 		fmt.Fprintln(s.Stdout, "report:", page)
 	case len(s.kept) == 1:

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"strings"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/internal/shrink"
-	"ordeal/internal/phrase"
 )
 
 // DefaultShrink is the processor time for shrinking a simulated run. It is doubled for real-time
@@ -43,7 +41,7 @@ func (d *Driver) shrink(
 // retryFactor multiplies a budget that was too short, for the suggested next one.
 const retryFactor = 4
 
-// ShrinkAndPrint shrinks a failed run with the budget of -shrink, and prints the size and the steps of
+// ShrinkAndPrint shrinks a failed run with the budget of -shrink, and prints the size of
 // the result. It searches the point of no return, and makes the case of the failure with the same budget
 // again. It returns the smaller run, or else s.
 //
@@ -69,9 +67,10 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harnes
 		fmt.Fprintf(w, "shrinking failed: %v\n", err)
 	case small == s:
 		fmt.Fprintf(w, "found no smaller run with the same failure in %s\n", plural(effort.Attempts, "attempt"))
+	case small.Ops.All() == s.Ops.All() && len(small.Faults) == len(s.Faults):
+		fmt.Fprintf(w, "shrinking simplified the run, which still has %s\n", shrink.Size(small))
 	default:
 		fmt.Fprintf(w, "shrunk to %s, from %s\n", shrink.Size(small), shrink.Size(s))
-		printSteps(w, small)
 		if len(small.Conditions) > 0 {
 			note := "settings that are not counted as faults, but may matter: " + strings.Join(small.Conditions, ", ")
 			fmt.Fprintln(w, Wrap(note, LineWidth, 2 /* indent */))
@@ -100,13 +99,4 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harnes
 		fmt.Fprintf(w, "making a case failed: %v\n", err)
 	}
 	return small
-}
-
-// printSteps prints the steps of a shrunk run, and then its failure.
-func printSteps(w io.Writer, s *harness.Summary) {
-	const indent = shrink.TimeWidth
-	for _, line := range shrink.Steps(s) {
-		fmt.Fprintln(w, phrase.Clip(line, LineWidth))
-	}
-	fmt.Fprintf(w, "%*s%s\n", indent, "failure  ", Wrap(describeFailure(exampleOf(s)), LineWidth-indent, indent))
 }

@@ -123,6 +123,15 @@ func TestMainShrinksFirstFailure(t *testing.T) {
 	replayed := run(append(strings.Fields(commands[0][1])[1:], "-v")...)
 	require.Contains(t, string(small), traceHashPattern.FindStringSubmatch(replayed)[1])
 	require.NotContains(t, replayed, "shrunk to")
+
+	page, err := harness.ReadReportData(filepath.Join(out, "register-1", harness.ShrunkDir))
+	require.NoError(t, err)
+	steps := strings.Join(page.StepLines(driver.LineWidth-2), "\n  ")
+	_, ending, _ := strings.Cut(text, "verdict: FAIL")
+	require.Contains(t, ending, steps)
+	require.Contains(t, replayed, steps)
+	require.Equal(t, 1, strings.Count(text, "← WRONG"))
+	require.LessOrEqual(t, strings.Count(ending, "\n"), 25)
 }
 
 func TestShrinkReportsTimeout(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/nemesis"
+	"ordeal/workloads"
 )
 
 // FaultCount counts the faults of a family.
@@ -251,9 +252,10 @@ func (d printer) describeTally(t *Tally) (lines []string) {
 	if len(t.Runs) > 0 {
 		lines = append(lines, "workloads: "+strings.Join(slices.Sorted(maps.Keys(t.Runs)), ", "))
 	}
-	lines = append(lines,
-		fmt.Sprintf("operations: %d ok, %d failed, %d unknown", t.Ops.OK, t.Ops.Failed, t.Ops.Unknown),
-		d.describeFaults(t))
+	if t.Ops.All() > 0 || slices.ContainsFunc(slices.Sorted(maps.Keys(t.Runs)), hasClients) {
+		lines = append(lines, fmt.Sprintf("operations: %d ok, %d failed, %d unknown", t.Ops.OK, t.Ops.Failed, t.Ops.Unknown))
+	}
+	lines = append(lines, d.describeFaults(t))
 
 	var changes []string
 	for _, kind := range changeKinds {
@@ -290,6 +292,12 @@ func (d printer) describeTally(t *Tally) (lines []string) {
 		lines = append(lines, "warning in "+plural(n.Runs, "run")+": "+n.Example)
 	}
 	return lines
+}
+
+// hasClients reports whether the runs of a workload are expected to have operations.
+func hasClients(workload string) bool {
+	load, _ := workloads.ByName(workload) // a run has used it
+	return load.HasClients()
 }
 
 // describeExcuses returns a line with the counts of the excuses. Without -v, it omits the rarest reasons

@@ -116,7 +116,7 @@ func (s *subtests) runCase(name string, perform func()) {
 
 // fail fails a run's subtest. A run outside of a subtest, such as one without faults that precedes the
 // search, is reported in the parent test.
-func (s *subtests) fail(sum *harness.Summary, description string) {
+func (s *subtests) fail(sum *harness.Summary, name string) {
 	t := cmp.Or(s.runningCase, s.running[runID{workload: sum.Workload, seed: sum.Seed}], s.parent)
-	t.Errorf("%s: %s", sum.Verdict, description)
+	t.Errorf("%s: %s", sum.Verdict, name)
 }

@@ -1,10 +1,7 @@
 package shrink
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"ordeal/harness"
@@ -14,94 +11,21 @@ import (
 	"ordeal/world"
 )
 
-// timedLine is a line of Steps.
-type timedLine struct {
-	at   world.Time
-	text string
-	// involved is set for a request of the counterexample.
-	involved bool
-}
-
-// TimeWidth is the width of the time at the start of each line of Steps.
-const TimeWidth = len("  10.000 s  ")
-
-// Steps returns a line for each step of a shrunk run. Of a large run, it returns the lines of the
-// plan's steps, and the last faults, actions and requests of the counterexample.
-func Steps(s *harness.Summary) (texts []string) {
-	const stepsMax = 20
-	lines := disturbancesOf(s)
-	requests := requestsOf(s)
-	if len(lines)+len(requests) > stepsMax {
-		requests = xslices.Filter(requests, func(l timedLine) bool { return l.involved })
-	}
-	lines = append(lines, requests...)
-	byTime := func(a, b timedLine) int { return cmp.Compare(a.at, b.at) }
-	slices.SortStableFunc(lines, byTime)
-	lines = lines[max(0, len(lines)-stepsMax):]
-	if omitted := countSteps(s) - len(lines); omitted > 0 {
-		texts = append(texts, fmt.Sprintf("%*s(%s omitted)", TimeWidth, "", nemesis.Plural(omitted, "step")))
-	}
-
-	lines = append(planStepsOf(s), lines...)
-	slices.SortStableFunc(lines, byTime)
-	for _, l := range lines {
-		texts = append(texts, fmt.Sprintf("  %6.3f s  %s", l.at.Seconds(), l.text))
-	}
-	return texts
-}
-
-// planStepsOf returns the line of each step of the plan that began before the failure.
-func planStepsOf(s *harness.Summary) (lines []timedLine) {
-	plan, _ := nemesis.ParsePlan(s.Schedule) // the run has printed it
-	for _, step := range plan.Steps {
-		if step.Concurrent {
-			lines = append(lines, timedLine{at: s.Times.FaultsStart, text: step.String()})
-		}
-	}
-	for _, stage := range s.Stages {
-		if stage.Step > 0 && stage.StartS <= s.FailureTime().Seconds() {
-			lines = append(lines, timedLine{at: secondsToTime(stage.StartS), text: plan.Steps[stage.Step-1].String()})
-		}
-	}
-	return lines
-}
-
-// disturbancesOf returns a line for each fault and each action up to the failure.
-func disturbancesOf(s *harness.Summary) (lines []timedLine) {
-	for _, f := range s.Faults {
-		if (f.IsFault() || f.Step > 0) && f.Skipped == "" && f.From() <= s.FailureTime() {
-			lines = append(lines, timedLine{at: f.From(), text: withResult(f.Title(), f.Evidence)})
-		}
-	}
-	return lines
-}
-
-// requestsOf returns a line for each request of the clients up to the failure. Of the final reads, it
-// includes only those that the violation cites.
-func requestsOf(s *harness.Summary) (lines []timedLine) {
+// countSteps returns the number of faults, actions and requests up to the failure of a run. Of the
+// final reads, it counts only those that the violation cites.
+func countSteps(s *harness.Summary) int {
+	steps := xslices.Count(s.Faults, func(f world.FaultRecord) bool {
+		return (f.IsFault() || f.Step > 0) && f.Skipped == "" && f.From() <= s.FailureTime()
+	})
 	if s.Script == nil {
-		return nil
+		return steps + s.Ops.All()
 	}
 	for _, l := range s.Script.Lines {
-		at := s.Script.Origin.Add(l.At)
-		if l.Result.Involved || (l.Phase != workloads.FinalPhase && at <= s.FailureTime()) {
-			request := fmt.Sprintf("c%d %s", l.Client, l.Result.Request)
-			text := withResult(request, l.Result.Response)
-			lines = append(lines, timedLine{at: at, text: text, involved: l.Result.Involved})
+		if l.Result.Involved || (l.Phase != workloads.FinalPhase && s.Script.Origin.Add(l.At) <= s.FailureTime()) {
+			steps++
 		}
 	}
-	return lines
-}
-
-// withResult appends a result to the description of a step, unless it is "".
-func withResult(step, result string) string { return strings.TrimSuffix(step+": "+result, ": ") }
-
-// countSteps returns the number of faults, actions and requests up to the failure of a run.
-func countSteps(s *harness.Summary) int {
-	if s.Script == nil {
-		return len(disturbancesOf(s)) + s.Ops.All()
-	}
-	return len(disturbancesOf(s)) + len(requestsOf(s))
+	return steps
 }
 
 // Size describes the size of a run, such as "40 operations of 1 client and 2 faults in 300ms, and 5
