@@ -37,11 +37,20 @@ func (p *player) finalReads() error {
 	case p.supervisor.crashLoopDuration > 0 && !p.verdict.muted && !p.judge.hasReported:
 		return p.supervisor.recoveryViolation(nodeNotStarted)
 	case len(unread) > 0: // whether the system had to serve them is left to the check of availability
-		return fmt.Errorf("some keys cannot be read, such as %q, so their last writes were not checked", slices.Min(unread))
+		return p.unreadError(slices.Min(unread))
 	case p.clients.activeProcs > 0:
 		return fmt.Errorf("%d clients have not finished", p.clients.activeProcs)
 	}
 	return nil
+}
+
+// unreadError returns the error for a key whose final read has failed. That of a lock is an attempt to take it.
+func (p *player) unreadError(key string) error {
+	isLeased := func(t *traffic) bool { return t.Load.Lease > 0 && slices.Contains(t.Keys.Used(), key) }
+	if slices.ContainsFunc(p.record.traffic, isLeased) {
+		return fmt.Errorf("no client could acquire %q after the faults; the lease of its last holder may never expire", key)
+	}
+	return fmt.Errorf("some keys cannot be read, such as %q, so their last writes were not checked", key)
 }
 
 // hasReadEachKey reports whether each key has been read through at least one node. progress has the clients

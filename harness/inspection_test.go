@@ -86,6 +86,7 @@ func TestWaitsForLocksComeFirstAndIdleLoopsLast(t *testing.T) {
 		"1 goroutine on n1 waited up to 10ms in sync.Mutex.Lock at db/x.go:7 in store.brief",
 		"1 goroutine on n1 waited up to 1m0s in select at db/x.go:7 in store.idle",
 	}, xslices.Map(groups, report.WaitingGroup.String))
+	require.Equal(t, []bool{false, false, true, true}, xslices.Map(groups, func(g report.WaitingGroup) bool { return g.Idle }))
 }
 
 func TestPanicNamesItsLine(t *testing.T) {

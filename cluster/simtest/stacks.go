@@ -195,7 +195,7 @@ func executesKey(e any, key string) bool {
 	return strings.Contains(fmt.Sprint(request), key+`"`)
 }
 
-// nodeFrames returns the calls of the running node, from the one that has published the current event.
+// nodeFrames returns the calls of the running node, from the one that has caused the current event.
 func nodeFrames() (frames []report.Frame) {
 	var addresses [stackDepthMax]uintptr
 	all := runtime.CallersFrames(addresses[:runtime.Callers(0, addresses[:])])
@@ -210,6 +210,18 @@ func nodeFrames() (frames []report.Frame) {
 		case !strings.Contains(f.Function, "/cluster/") && !strings.HasPrefix(f.Function, "runtime."):
 			frames = append(frames, report.Frame{Function: f.Function, File: f.File, Line: f.Line})
 		}
+	}
+	return withoutPublishers(frames)
+}
+
+// publisherPattern matches the functions that only report what their callers have done. By convention, their
+// names begin with "publish". The simulated disk reports the writes of the engine.
+var publisherPattern = regexp.MustCompile(`\.publish|/simdisk\.`)
+
+// withoutPublishers removes such functions from the top of a stack.
+func withoutPublishers(frames []report.Frame) []report.Frame {
+	for len(frames) > 0 && publisherPattern.MatchString(frames[0].Function) {
+		frames = frames[1:]
 	}
 	return frames
 }

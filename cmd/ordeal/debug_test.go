@@ -83,7 +83,7 @@ func TestDelveOnASimulatedServer(t *testing.T) {
 
 	// The second statement runs before each process has blocked for the first time.
 	_, stdout, stderr = ordeal(t, source, "replay", dir, "-print="+put+" key, len(values)", "-print="+load+" f.file.name")
-	require.Regexp(t, `n1 .* key="k.*" len\(values\)=\d+`, stdout, stderr)
+	require.Regexp(t, `key +len\(values\)\n.* n1 .* "k.*" +\d+`, stdout, stderr)
 	log, err := os.ReadFile(filepath.Join(dir, harness.ReplayDir, "n1.log"))
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, strings.Count(string(log), `name="snapshot"`), 2, "one for each start: %s", stdout)
@@ -162,7 +162,7 @@ func TestDelveOnTheStore(t *testing.T) {
 	require.Regexp(t, `(?s)point of no return: .*stopped s\d+ at`, debugWith(t, "quit\n", dir))
 
 	_, stdout, stderr = ordeal(t, "", "replay", dir, "-print=applySplit p.region.Id")
-	require.Regexp(t, `s\d+ +applySplit p.region.Id=\d+`, stdout, stderr)
+	require.Regexp(t, `p.region.Id\n.* s\d+ +applySplit +\d+`, stdout, stderr)
 	requireSameTrace(t, dir)
 }
 

@@ -270,26 +270,17 @@ func (d *Replayer) runWithPrints(ctx context.Context, on *Driver, c harness.Conf
 
 	lines := xslices.Map(printed, func(p delve.Printed) nodelog.Line {
 		at := world.Time(math.Round(p.Seconds * float64(time.Second)))
-		return nodelog.Line{At: at, Node: p.Node, Event: report.PrintEvent, Text: secret.Text(p.Text)}
+		return nodelog.Line{At: at, Node: p.Node, Event: report.PrintEvent, Text: secret.Text(p.Text())}
 	})
 	if !d.JSON {
-		d.printLines(lines, s.Times.Failure)
+		for _, row := range delve.Table(printed, s.Times.Failure.Seconds()) {
+			fmt.Fprintln(d.Stdout, secret.Text(row))
+		}
 	}
 	for _, remark := range remarks {
 		d.Console.Line("%s", remark)
 	}
 	return s, harness.AddLogLines(c.Out, lines)
-}
-
-// printLines prints the output of print statements, with a mark at the time of the failure unless that is 0.
-func (d *Replayer) printLines(lines []nodelog.Line, failedAt world.Time) {
-	for _, l := range lines {
-		if failedAt != 0 && l.At > failedAt {
-			fmt.Fprintf(d.Stdout, "%11.6f ---- the failure\n", failedAt.Seconds())
-			failedAt = 0
-		}
-		fmt.Fprintf(d.Stdout, "%11.6f %-4s %s\n", l.At.Seconds(), l.Node, l.Text)
-	}
 }
 
 // asUsage returns an error of a debugger as a usage error about a flag or a command, or nil for nil.
@@ -353,6 +344,7 @@ func (d *Replayer) printWelcome(moment string, session delve.Session, p harness.
 	switch {
 	case session.AtCrash && d.inspect.BreakAt == "":
 		fmt.Fprintln(w, "the node is crashing; `bt` lists the frames, and `frame N` selects one")
+		fmt.Fprintln(w, "if arguments are unreadable, quit and add -break=FILE:LINE of the caller, or replay with -print")
 	case session.Break == "" && p.Node != "":
 		fmt.Fprintln(w, "all its goroutines are waiting; list them with `goroutines`, or set a breakpoint and `continue`")
 	}

@@ -48,8 +48,21 @@ type Printed struct {
 	// Seconds is the time on the run's clock.
 	Seconds float64
 	Node    string
-	// Text has the location, and each expression with its value.
-	Text string
+	// Location is that of the Print.
+	Location string
+	// Expressions lists those of the Print, after its condition if that could not be evaluated.
+	Expressions []string
+	// Values has the value of each expression.
+	Values []string
+}
+
+// Text returns the location, and each expression with its value.
+func (p Printed) Text() string {
+	text := p.Location
+	for i, expression := range p.Expressions {
+		text += " " + expression + "=" + p.Values[i]
+	}
+	return text
 }
 
 // reachedMax bounds the executions of one Print. Each takes Delve about 3 ms, even if its condition is false.
@@ -207,7 +220,7 @@ func (p *Printer) perform(s *server, process Process, goroutine int64, st *state
 		}
 		return "(" + evaluateErr.Error() + ")"
 	}
-	text := st.Location
+	line := Printed{Node: process.Node, Seconds: st.last, Location: st.Location}
 	if st.Condition != "" {
 		switch result := evaluate(st.Condition); {
 		case err != nil || result == "false":
@@ -218,13 +231,14 @@ func (p *Printer) perform(s *server, process Process, goroutine int64, st *state
 		case isInvalidCondition(result):
 			return fmt.Errorf("invalid condition %s %s", st.Condition, result)
 		default:
-			text += " (if " + st.Condition + ")=" + result
+			line.Expressions = []string{"(if " + st.Condition + ")"}
+			line.Values = []string{result}
 		}
 	}
 	for _, expression := range st.Expressions {
-		text += " " + expression + "=" + evaluate(expression)
+		line.Expressions = append(line.Expressions, expression)
+		line.Values = append(line.Values, evaluate(expression))
 	}
-	line := Printed{Node: process.Node, Seconds: st.last, Text: text}
 	if line.Node == "" {
 		line.Node = strings.Trim(evaluate("sim.Node"), `"`)
 	}

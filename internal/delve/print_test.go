@@ -53,3 +53,16 @@ func TestOnlyARunningProcessIsHalted(t *testing.T) {
 	p.forwardResponses(strings.NewReader(`{"id": 2}`), io.Discard)
 	require.Equal(t, "RPCServer.State", p.replace(command("4", "halt")).Method)
 }
+
+func TestTableNamesEachExpressionOnce(t *testing.T) {
+	t.Parallel()
+	line := func(seconds float64, values ...string) Printed {
+		return Printed{Seconds: seconds, Node: "n1", Location: "a.go:7", Expressions: []string{"key", "term"}, Values: values}
+	}
+	require.Equal(t, []string{
+		`                 a.go:7  key     term`,
+		`   1.000000  n1  a.go:7  "long"  5`,
+		`   1.500000  ---- the failure`,
+		`   2.000000  n1  a.go:7  "k"     6`,
+	}, Table([]Printed{line(1, `"long"`, "5"), line(2, `"k"`, "6")}, 1.5))
+}

@@ -8,6 +8,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"ordeal/internal/xslices"
@@ -15,7 +16,7 @@ import (
 
 var (
 	// skippedDir matches the names of directories that hold none of the project's own programs.
-	skippedDir = regexp.MustCompile(`^([._].*|venv|vendor|node_modules|testdata)$`)
+	skippedDir = regexp.MustCompile(`^(\..*|venv|vendor|node_modules|testdata)$`)
 	// ignoredGoFile matches the build constraints of generators and tool lists.
 	ignoredGoFile = regexp.MustCompile(`(?m)^//(go:build| \+build) (ignore|tools|mage)\b`)
 	// moduleLine matches the line of a go.mod that names the module, and captures the path.
@@ -23,7 +24,8 @@ var (
 )
 
 // mainPackages returns the sorted directories of the main packages below root, as "." or "./PATH". Unlike
-// `go list`, it includes nested modules and needs no Go. It skips whatever it cannot read.
+// `go list`, it includes nested modules and needs no Go. It skips whatever it cannot read. Directories
+// that the go command hides, such as _examples, count only if no other has a server.
 func mainPackages(root string) (dirs []string) {
 	_ = fs.WalkDir(os.DirFS(root), ".", func(file string, entry fs.DirEntry, err error) error {
 		switch {
@@ -35,7 +37,11 @@ func mainPackages(root string) (dirs []string) {
 		}
 		return nil
 	})
-	return xslices.SortedSet(dirs)
+	dirs = slices.DeleteFunc(xslices.SortedSet(dirs), func(dir string) bool { return dir == "./testclient" })
+	if visible := xslices.Filter(dirs, func(dir string) bool { return !strings.Contains(dir, "/_") }); len(visible) > 0 {
+		return visible
+	}
+	return dirs
 }
 
 // isMainFile reports whether the go command would compile a file into a program.

@@ -93,7 +93,7 @@ func Generate(dir string, client Client) (Result, error) {
 // chooseProgram returns the lines that select the server of the project in the absolute directory root,
 // and notes for the user.
 func chooseProgram(root string) (lines string, notes []string) {
-	packages := slices.DeleteFunc(mainPackages(root), func(dir string) bool { return dir == "./testclient" })
+	packages := mainPackages(root)
 	for _, dir := range packages {
 		if !isInModule(filepath.Join(root, dir)) {
 			notes = append(notes, dir+" is not in a Go module; run `go mod init`")

@@ -52,6 +52,7 @@ func TestProgramOfAProject(t *testing.T) {
 		"root":          {files: map[string]string{"go.mod": "module db", "a.go": program}, lines: "\nbuild: {package: .}\n"},
 		"no module":     {files: map[string]string{"db/a.go": program}, lines: "{package: ./db}", note: "go mod init"},
 		"nested module": {files: map[string]string{"a b/go.mod": "module db", "a b/a.go": program}, lines: `"./a b"}`},
+		"example":       {files: map[string]string{"go.mod": "module db", "_examples/a.go": program}, lines: "./_examples}"},
 		"several": {
 			files: map[string]string{"go.mod": "module db", "cli/a.go": program, "db/a.go": program},
 			lines: "\n# build: {package: ./cli}\n# build: {package: ./db}\n",

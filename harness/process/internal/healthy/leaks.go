@@ -86,15 +86,15 @@ func (q *quietChecks) checkLeaks() error {
 		last = now
 	}
 
+	var idle map[resource]int // the counts without clients
 	for waited := time.Duration(0); waited < leakPatience; waited += leakPollInterval {
 		time.Sleep(leakPollInterval)
-		now, err := q.countResources()
-		if err != nil {
+		if idle, err = q.countResources(); err != nil {
 			return err
 		}
 		// A server that has released half of the growth will release the rest. A smaller decline may be
 		// unrelated to the clients.
-		growing = slices.DeleteFunc(growing, func(r resource) bool { return now[r] <= (first[r]+last[r])/2 })
+		growing = slices.DeleteFunc(growing, func(r resource) bool { return idle[r] <= (first[r]+last[r])/2 })
 		if len(growing) == 0 {
 			return nil
 		}
@@ -108,6 +108,10 @@ func (q *quietChecks) checkLeaks() error {
 	})
 	v := leakProperty.Violation("the %s of %s grew with each of %d rounds of clients, from %d to %d, "+
 		"and mostly remain %v after the clients have left", r.name, r.store.Name, leakRounds, first[r], last[r], leakPatience)
+	if idle[r]-last[r] >= leakRounds {
+		v = leakProperty.Violation("the %s of %s keep growing even without clients, from %d to %d in %v",
+			r.name, r.store.Name, last[r], idle[r], leakPatience)
+	}
 	v.Part = r.name
 	v.Concerns.Nodes = []world.NodeID{world.NodeID(r.store.ID)}
 	return v

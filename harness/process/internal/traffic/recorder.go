@@ -83,6 +83,13 @@ type emitter func(*packet, report.Message)
 func (r *Recorder) Messages(origin time.Duration, party func(*simproc.Node) string) (all []report.Message) {
 	emit := func(p *packet, m report.Message) {
 		m.From, m.To = party(p.From), party(p.To)
+		accepting := &m.From
+		if p.FromDialer {
+			accepting = &m.To
+		}
+		if p.Kind == simproc.Data && *accepting == report.Clients && m.From != m.To {
+			*accepting = proxyParty
+		}
 		m.Sent = world.Time(max(0, p.At-origin))
 		if p.arrived == 0 {
 			m.Loss = "the link is cut, or the receiver is down"
@@ -119,6 +126,10 @@ func (r *Recorder) Messages(origin time.Duration, party func(*simproc.Node) stri
 	}
 	return all
 }
+
+// proxyParty names the harness in the connections that it accepts. Clients accept none, so those belong to
+// an adapter's proxy, such as the one in front of TinyKV's scheduler.
+const proxyParty = "proxy"
 
 // decode emits the messages of a connection. A decoder ends silently at data that is cut short or invalid.
 func (c *connection) decode(emit emitter) {

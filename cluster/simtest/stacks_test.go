@@ -1,0 +1,19 @@
+package simtest
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker/report"
+)
+
+func TestStackBeginsBelowThePublishers(t *testing.T) {
+	t.Parallel()
+	frames := []report.Frame{
+		{Function: "ordeal/system/store.(*Store).publishReads.func1"},
+		{Function: "ordeal/system/store.(*Store).publishReads"},
+		{Function: "ordeal/system/store.(*turn).handleReady"},
+	}
+	require.Equal(t, frames[2:], withoutPublishers(frames))
+}
