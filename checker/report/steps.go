@@ -61,6 +61,8 @@ type step struct {
 	essence string
 	// remark is the checker's note on the first of them, such as its line in a file, or "".
 	remark string
+	// excerpt replaces remark for a scan. It is the part of the response that matters.
+	excerpt string
 
 	// Number counts from 1.
 	Number int
@@ -289,18 +291,38 @@ func (l *stepList) addCounterexample() {
 	l.steps = append(l.abridge(cited), failure)
 }
 
-// abridge removes steps from the middle of a long counterexample, but never the wrong response.
+// abridge shortens a long counterexample. It prefers the wrong response, the last write that was
+// acknowledged before it, the members of a cycle, and then the steps at both ends.
 func (l *stepList) abridge(cited []step) []step {
 	l.omit(len(cited)-citedStepsMax, "more step", "of the counterexample")
-	for len(cited) > citedStepsMax {
-		i := citedStepsMax / 2
-		if cited[i].Wrong {
-			i--
-		}
-		cited = slices.Delete(cited, i, i+1)
+	wrong := slices.IndexFunc(cited, func(s step) bool { return s.Wrong })
+	isWrite := func(op int) bool { return l.v.Ops[op].Outcome == checker.Ok && !isRead(&l.v.Ops[op]) }
+	isInCycle := func(op int) bool {
+		return slices.ContainsFunc(l.v.Arrows, func(a checker.Arrow) bool { return a.From == op || a.To == op })
 	}
-	return cited
+	lastWrite := -1
+	var cycle, ends []int
+	for i, s := range cited {
+		if s.to <= itemAt(cited, wrong).from && slices.ContainsFunc(s.ops, isWrite) {
+			lastWrite = i
+		}
+		if slices.ContainsFunc(s.ops, isInCycle) {
+			cycle = append(cycle, i)
+		}
+		ends = append(ends, len(cited)-1-i, i)
+	}
+	var kept []int
+	for _, i := range slices.Concat([]int{wrong, lastWrite}, cycle, ends) {
+		if i >= 0 && len(kept) < citedStepsMax && !slices.Contains(kept, i) {
+			kept = append(kept, i)
+		}
+	}
+	slices.Sort(kept)
+	return xslices.Map(kept, func(i int) step { return cited[i] })
 }
+
+// isRead reports whether an operation is known to change nothing.
+func isRead(o *checker.Op) bool { return o.Kind == checker.Get || o.Kind == checker.Scan }
 
 // witnessSteps returns the requests that a violation without a counterexample cites.
 func (l *stepList) witnessSteps() (steps []step) {
@@ -326,8 +348,8 @@ func (l *stepList) witnessSteps() (steps []step) {
 	return steps
 }
 
-// operationSteps returns the requests of the counterexample in the order of sending. An operation that
-// belongs to no request, such as one of an imported history, is a step of its own.
+// operationSteps returns the requests of the counterexample in the order of sending. An operation or a
+// transaction that belongs to no request, such as one of an imported history, is a step of its own.
 func (l *stepList) operationSteps() []step {
 	requests := xslices.Filter(l.d.Requests, func(r Request) bool { return r.Involved })
 	steps := xslices.Map(requests, l.requestStep)
@@ -335,8 +357,13 @@ func (l *stepList) operationSteps() []step {
 		o := &l.v.Ops[i]
 		index := enclosingRequest(requests, o)
 		if index < 0 {
+			index = slices.IndexFunc(steps, func(s step) bool {
+				return len(s.ops) > 0 && isSameTransaction(&l.v.Ops[s.ops[0]], o)
+			})
+		}
+		if index < 0 {
 			index = len(steps)
-			steps = append(steps, l.requestStep(requestOf(o)))
+			steps = append(steps, l.requestStep(l.transactionOf(o)))
 			if whole := itemAt(l.v.Requests, i); whole != "" {
 				steps[index].addNote("part of " + whole)
 			}
@@ -351,19 +378,39 @@ func (l *stepList) operationSteps() []step {
 		if s.node == 0 {
 			l.setReceiver(s, world.NodeID(o.Store))
 		}
-		if !strings.HasPrefix(s.Code, clipTo(o.Call(), requestMax)) {
+		if index < len(requests) && !strings.HasPrefix(s.Code, clipTo(o.Call(), requestMax)) {
 			part := o.Call() + " → " + o.Response()
 			s.addNote("the part that matters: " + part)
 			s.essence = strings.TrimPrefix(s.essence+"; "+part, "; ")
 		}
 		s.addNote(itemAt(l.v.Notes, i))
-		s.remark = cmp.Or(s.remark, itemAt(l.v.Notes, i))
+		if o.Kind == checker.Scan {
+			s.excerpt = cmp.Or(s.excerpt, itemAt(l.v.Notes, i))
+		} else {
+			s.remark = cmp.Or(s.remark, itemAt(l.v.Notes, i))
+		}
 		if o.Region != 0 {
 			s.addNote(fmt.Sprintf("region %d, term %d, index %d", o.Region, o.Term, o.ApplyIndex))
 		}
 	}
 	slices.SortStableFunc(steps, func(a, b step) int { return cmp.Compare(a.from, b.from) })
 	return steps
+}
+
+// isSameTransaction reports whether two operations are parts of one transaction.
+func isSameTransaction(a, b *checker.Op) bool {
+	return a.ID != 0 && a.ID == b.ID && a.Client == b.Client && a.Invoke == b.Invoke
+}
+
+// transactionOf returns a request with all the operations that the counterexample has of o's transaction.
+func (l *stepList) transactionOf(o *checker.Op) Request {
+	r := requestOf(o)
+	parts := xslices.Filter(l.v.Ops, func(other checker.Op) bool { return isSameTransaction(o, &other) })
+	if len(parts) > 1 {
+		r.Text = xslices.Join(parts, "; ", func(part checker.Op) string { return part.Call() })
+		r.Response = xslices.Join(parts, "; ", func(part checker.Op) string { return responseOf(&part) })
+	}
+	return r
 }
 
 // enclosingRequest returns the index of the request that an operation of the counterexample is a part

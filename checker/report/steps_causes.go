@@ -2,6 +2,7 @@ package report
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -142,10 +143,15 @@ func (r *ranking) rateTime(during timeRange) (rating float64) {
 	}
 	if r.period.distance(during) == 0 {
 		rating = plausible
+	} else if r.stage.Kind == AfterStage && during.from >= r.stage.From {
+		rating = possible // that step began on a healthy system
 	}
 	for _, moment := range r.moments {
 		distance := moment.distance(during).Seconds() / halfRatingDistance.Seconds()
 		rating = max(rating, likely/(1+distance))
+	}
+	if len(r.v.Ops) > 1 && during.to < r.period.from && during.to < r.inevitable.Add(-halfRatingDistance) {
+		rating *= plausible // it was over before the counterexample began
 	}
 	return rating
 }
@@ -261,6 +267,9 @@ func (r *ranking) recordCauses() []cause {
 			continue
 		}
 		c := cause{step: r.recordStep(f), family: cmp.Or(f.Kind, f.Fault, f.StepName)}
+		if !f.IsFault() { // the actions of a step resemble each other only if they have the same targets
+			c.family += fmt.Sprint(f.Nodes)
+		}
 		c.rating = r.rateRecord(f) * r.rateObjects(f.Objects(), c.timeRange) * r.rateTime(c.timeRange)
 		if f.HasSource() {
 			faults = append(faults, c)
@@ -292,10 +301,21 @@ func (r *ranking) mayMatter(f world.FaultRecord) bool {
 	if !f.Inert() || r.reveals(f) {
 		return true
 	}
-	// Of overlapping impairments, only one may be credited with the effect. A fault that the failure has
-	// interrupted lacks its evidence.
-	mayLackCredit := len(f.Impairments) > 0 && (f.To() >= r.period.from || r.d.isShrunk())
-	return f.HasSource() && (mayLackCredit || f.Active || (f.Evidence != "" && f.To() >= r.end))
+	if !f.HasSource() {
+		return false
+	}
+	if len(f.Impairments) == 0 { // a request that the failure has interrupted lacks its evidence
+		return f.Active || (f.Evidence != "" && f.To() >= r.end)
+	}
+	// Of overlapping impairments, only one may be credited with the effect. A crash that is merely armed has none.
+	isInForce := func(i world.Impairment) bool { return i.Kind != world.NodeDisturbed && i.To() >= r.period.from }
+	return r.d.isShrunk() || slices.ContainsFunc(f.Impairments, isInForce)
+}
+
+// isOfOtherClient reports whether an impairment is that of a client outside the counterexample.
+func (r *ranking) isOfOtherClient(i world.Impairment) bool {
+	isOwn := func(o checker.Op) bool { return o.Client == i.Client }
+	return i.Kind == world.ClientImpaired && len(r.v.Ops) > 0 && !slices.ContainsFunc(r.v.Ops, isOwn)
 }
 
 // rateRecord rates what a fault or an action is.
@@ -306,6 +326,8 @@ func (r *ranking) rateRecord(f world.FaultRecord) float64 {
 	case r.reveals(f):
 		return likely
 	case f.HasSource() && f.Armed() > r.inevitable:
+		return unlikely
+	case len(f.Impairments) == 1 && r.isOfOtherClient(f.Impairments[0]):
 		return unlikely
 	case f.Inert():
 		return possible
@@ -384,8 +406,7 @@ func (d *Data) inertRequests() func(Request) bool {
 	mayWrite := map[invocation]bool{}
 	for _, o := range d.ops() {
 		id := invocation{client: o.ClientName(), at: o.Invoke}
-		isRead := o.Kind == checker.Get || o.Kind == checker.Scan
-		mayWrite[id] = mayWrite[id] || (!isRead && o.Outcome != checker.Failed)
+		mayWrite[id] = mayWrite[id] || (!isRead(&o) && o.Outcome != checker.Failed)
 	}
 	return func(r Request) bool {
 		writes, isKnown := mayWrite[invocation{client: r.Client, at: r.Sent}]

@@ -216,6 +216,11 @@ func staleAfterSplit() Data {
 			{Kind: "partition", Fault: "isolate s1", AtS: 3.95, HealS: 5, Nodes: []world.NodeID{1}, TookEffect: true},
 		},
 	}
+	armed := world.Impairment{Kind: world.NodeDisturbed, Node: 1, FromS: 4, ToS: 5}
+	bystander := world.Impairment{Kind: world.ClientImpaired, Client: 7, FromS: 4, ToS: 5}
+	d.Faults = append(d.Faults,
+		world.FaultRecord{Fault: "crash-on", AtS: 4, HealS: 5, Nodes: []world.NodeID{1}, Impairments: []world.Impairment{armed}},
+		world.FaultRecord{Fault: "pause c7", AtS: 4, HealS: 5, Impairments: []world.Impairment{bystander}, TookEffect: true})
 	for i := range 100 {
 		rejected := action(4.15, fmt.Sprint("is rejected ", i)).Concerning(world.Objects{Keys: []string{"k"}})
 		rejected.TookEffect = false

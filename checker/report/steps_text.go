@@ -61,7 +61,7 @@ func (s step) requestLine(width int) string {
 	}
 	width -= utf8.RuneCountInString(mark)
 	call := printable(s.Actor + ": " + s.Code)
-	response := " → " + printable(s.Result)
+	response := " → " + printable(cmp.Or(s.excerpt, s.Result))
 	if s.essence != "" && utf8.RuneCountInString(call+response) > width {
 		return phrase.Clip(printable(s.Actor+": … "+s.essence), width) + mark
 	}

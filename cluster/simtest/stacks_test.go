@@ -11,9 +11,9 @@ import (
 func TestStackBeginsBelowThePublishers(t *testing.T) {
 	t.Parallel()
 	frames := []report.Frame{
-		{Function: "ordeal/system/store.(*Store).publishReads.func1"},
-		{Function: "ordeal/system/store.(*Store).publishReads"},
-		{Function: "ordeal/system/store.(*turn).handleReady"},
+		{Function: "store.(*Store).publishReads.func1"},
+		{Function: "store.(*Store).publishReads"},
+		{Function: "store.(*turn).handleReady"},
 	}
 	require.Equal(t, frames[2:], withoutPublishers(frames))
 }

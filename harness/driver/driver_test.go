@@ -192,7 +192,7 @@ func TestAnnotationsAreOneLine(t *testing.T) {
 	}
 	var findings driver.Findings
 	findings.Add(s)
-	findings.Print(&out, false /* verbose */)
+	driver.PrintFindings(findings, &out, false /* verbose */)
 	require.Contains(t, out.String(), "\n::error title=stale read%3A c4%2C c5::100 %25%0Areplay\n")
 }
 

@@ -2,3 +2,6 @@ package driver
 
 // FindingsMax is for the external tests.
 const FindingsMax = findingsMax
+
+// PrintFindings exposes Findings.print.
+var PrintFindings = Findings.print

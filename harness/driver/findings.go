@@ -259,7 +259,7 @@ func (d *Driver) PrintResults(
 ) {
 	open := d.printer().printTally(r, elapsed, notes)
 	d.printer().printVerdict(verdict)
-	open.Print(d.Stdout, d.Verbose)
+	open.print(d.Stdout, d.Verbose)
 	if len(open) > 0 {
 		d.printer().printReplay(open[0].Example)
 	}
@@ -355,11 +355,11 @@ func (all Findings) printTable(w io.Writer, verbose bool) {
 	_ = table.Flush() // terminal write errors are ignored
 }
 
-// Print describes the examples of the first 20 findings, each after an empty line. With verbose, it
+// print describes the examples of the first 20 findings, each after an empty line. With verbose, it
 // adds the check that has detected a failure, the known and documented failures of the same run, and
 // the rules that would make the failure known. In GitHub Actions, each finding also becomes an
 // annotation.
-func (all Findings) Print(w io.Writer, verbose bool) {
+func (all Findings) print(w io.Writer, verbose bool) {
 	for _, f := range all[:min(len(all), findingsPrinted)] {
 		f.print(w, nil /* steps */, verbose)
 	}

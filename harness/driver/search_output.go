@@ -82,7 +82,7 @@ func (s *search) printOutcome(
 	}
 	open := s.printer().printTally(s.results, elapsed, notes)
 	if len(open) > 0 {
-		open[1:].Print(s.Stdout, s.Verbose)
+		open[1:].print(s.Stdout, s.Verbose)
 		first := *open[0]
 		if mayShrink {
 			first = s.shrinkExample(ctx, first, s.examples[open[0]])

@@ -177,7 +177,7 @@ func TestShrinkToSingleMessage(t *testing.T) {
 			t.Log(text)
 			require.Equal(t, cli.ExitFail, code)
 			require.Regexp(t, `shrunk to \d+ operations of \d clients? and 1 fault in`, text)
-			require.Regexp(t, `s  net lose reply first->c\d\n`, text)
+			require.Regexp(t, `fault: drops the next reply from first to c\d\n`, text)
 
 			dir := filepath.Join(out, "register-1")
 			page, err := os.ReadFile(filepath.Join(dir, harness.ShrunkDir, harness.ReportFile))

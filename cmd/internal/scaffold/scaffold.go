@@ -6,7 +6,6 @@ import (
 	_ "embed"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"text/template"

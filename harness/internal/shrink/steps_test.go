@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -128,9 +127,7 @@ func TestShrinkKeepsNeededActions(t *testing.T) {
 	small, _ := shrinkStorm(t, harness.Runner{Executor: steppingSystem(needsThreeActions)}, time.Hour)
 	require.Equal(t, "then storm seed(3) only(17,92,147)\n", small.Schedule)
 	require.Empty(t, small.Config.Script.Lines)
-
-	require.Regexp(t, `^ +1.020 s  then storm seed\(3\) only\(17,92,147\)\n +1.037 s  storm sends request 17\n`,
-		strings.Join(Steps(small), "\n"))
+	require.Equal(t, 3, countSteps(small))
 }
 
 func TestShrinkFollowsTheFailingRegion(t *testing.T) {

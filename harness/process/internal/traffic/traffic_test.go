@@ -218,3 +218,14 @@ func TestCaptureHasWhatHasArrived(t *testing.T) {
 		"3 10.0.0.2:2380 seq 1 ack 60002, 2 bytes",
 	}, segments)
 }
+
+func TestHarnessIsAProxyIfANodeDialsIt(t *testing.T) {
+	t.Parallel()
+	w := openEtcdStream(t, "message")
+	w.respond(chunk(sized(encode(fieldType, 8))))
+	messages := w.Messages(0, func(n *simproc.Node) string { return map[string]string{"a": "n1", "b": report.Clients}[n.Name()] })
+	require.NotEmpty(t, messages)
+	for _, m := range messages {
+		require.ElementsMatch(t, []string{"n1", proxyParty}, []string{m.From, m.To})
+	}
+}
