@@ -23,5 +23,6 @@ install
 if [[ ${1-} == install ]]; then
 	exit 0
 fi
-CI=true ORDEAL_SCREENSHOTS="$PWD/out/screenshots" go test -tags=long ./checker/report ./cmd/internal/serve ./harness/nightly ./cluster/daemon -run=Browser -count=1 "$@"
+CI=true ORDEAL_SCREENSHOTS="$PWD/out/screenshots" go test -tags=long ./checker/report ./cmd/internal/serve ./harness/nightly ./cluster/daemon ./cmd/ordeal \
+	-run=Browser -count=1 "$@"
 echo "screenshots: out/screenshots"

@@ -28,7 +28,7 @@ const splitWordsScript = `(() => {
 })()`
 
 // clippedDrawingsScript is a script that counts the drawings and canvases that are clipped.
-const clippedDrawingsScript = `[...document.querySelectorAll('.drawn svg, canvas')].filter((n) => {
+const clippedDrawingsScript = `[...document.querySelectorAll('.drawn .scroll, canvas')].filter((n) => {
 	const box = n.getBoundingClientRect(), around = n.closest('.card, .bar').getBoundingClientRect();
 	return n.checkVisibility() && box.width > 0 && (box.right > around.right + 1 || box.left < around.left - 1);
 }).length`

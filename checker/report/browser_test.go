@@ -195,11 +195,10 @@ func TestBrowserShowsAFailure(t *testing.T) {
 	b := openReport(t, render(t, d))
 	b.waitDrawn()
 	require.Equal(t,
-		[]string{"header", "violations", "story", "timeline", "latency", "moves", "faults", "regions", "checks", "run"},
+		[]string{"header", "violations", "about", "story", "timeline", "latency", "moves", "faults", "regions", "checks", "run"},
 		b.visibleSections())
 	require.Equal(t, "FAIL", b.text(".badge"))
-	require.Equal(t, len(d.Violations[0].Ops), evaluate[int](b, "document.querySelectorAll('.first .drawn g').length"))
-	require.Equal(t, 1, evaluate[int](b, "document.querySelectorAll('.first .drawn g.subject').length"))
+	require.Contains(t, browsertest.FirstScreen(t, b.ctx), "wrong response")
 	for _, panel := range []string{"nodes", "river", "clients", "moves"} {
 		require.Greater(t, b.countColors("#panel-"+panel+" canvas"), 4, panel)
 	}

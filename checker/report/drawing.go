@@ -1,165 +1,307 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
+	"html/template"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"ordeal/checker"
+	"ordeal/checker/internal/figure"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
-// Dimensions of a drawing, in pixels.
+// The picture of a failure shows its steps, with the same numbers. This file puts them into words and
+// drawing_lanes.go adds the nodes. Package figure does the layout.
+
 const (
-	leftMargin     = 52 // margin for the client names
-	laneHeight     = 78 // the height of a client's lane
-	boxHeight      = 60
-	instantGap     = 16  // the minimum distance between two instants
-	charWidth      = 7.3 // the width of a character
-	smallCharWidth = 6.2 // the width of a small character
-	boxPadding     = 22
-	// centerToBaseline is the offset of a baseline that centers text vertically.
-	centerToBaseline = 4
-	// labelGap is the distance between a looping arrow and its label.
-	labelGap = 4
-	// The baselines of the lines of text, from the top of a box.
-	callBaseline     = 20
-	responseBaseline = 37
-	clockBaseline    = 52
-	// The widest drawings of the classes "narrow" and "medium".
-	narrowWidthMax = 440
-	mediumWidthMax = 900
+	// cardOpsMax bounds the operations in the card of one request, apart from the essential ones.
+	cardOpsMax = 3
+	// legalShownMax bounds the legal responses in a card.
+	legalShownMax = 4
 )
 
-// boxTextMax bounds a line of text in a box, in bytes.
-const boxTextMax = 43
+// CSS classes of cards. The other cards have the kind of their step as their class.
+const (
+	// classWrong marks the wrong request, or the failure itself.
+	classWrong = "wrong"
+	// classConflict marks requests that contradict each other, if no single one can be blamed.
+	classConflict = "conflict"
+)
 
-// responsePrefix precedes the response in a box.
-const responsePrefix = "→ "
-
-// drawing is a counterexample drawn as one lane per client. The time axis is not to scale: instants
-// keep their order and are spaced as the text requires, and each box is labeled with its times.
+// drawing is the picture of a failure.
 type drawing struct {
-	Width  int
-	Height int
-	// Class is the CSS class for the page width that the drawing needs.
-	Class  string
-	Lanes  []drawingLane
-	Boxes  []drawingBox
-	Arrows []drawingArrow
+	SVG template.HTML
+	// Legend explains the colors that the picture has. Each name is a CSS class.
+	Legend []pair
+	// Notes has sentences that explain the axis and the terms.
+	Notes []string
 }
 
-// drawingLane is a row of a drawing.
-type drawingLane struct {
-	// Name is the name of the client. It is "" in the additional rows of a client.
-	Name string
-	// Y is the vertical center of the row.
-	Y int
-	// Text is the baseline of the name.
-	Text int
+// legend lists the entries that a drawing's legend can have.
+var legend = []pair{
+	{Name: classWrong, Text: "what went wrong"},
+	{Name: classConflict, Text: "requests that cannot all be right"},
+	{Name: stepRequest, Text: "request, from sending to response"},
+	{Name: stepFault, Text: "injected fault"},
+	{Name: stepChange, Text: "change in the cluster"},
+	{Name: roleClasses[Deposed], Text: "deposed: acts as the leader, but has a successor"},
 }
 
-// drawingBox is the box of an operation. Coordinates are in pixels from the top left.
-type drawingBox struct {
-	// X is the left edge.
-	X int
-	// Y is the top edge.
-	Y      int
-	Width  int
-	Height int
-	// Call is the first line of text: the request.
-	Call string
-	// Response is the second line.
-	Response string
-	// Clock is the third line: the times.
-	Clock string
-	// TextX is the left edge of the text.
-	TextX int
-	// CallY is the baseline of Call.
-	CallY int
-	// ResponseY is the baseline of Response.
-	ResponseY int
-	// ClockY is the baseline of Clock.
-	ClockY int
-	// Class holds the CSS classes. The wrong operation has the class "subject".
-	Class string
-	// Open reports that the operation has no end, so the box extends to the right edge.
-	Open bool
+// illustrator turns the steps of the first violation into a figure.
+type illustrator struct {
+	d *Data
+	v *checker.Violation
+	// steps holds the steps that are drawn. All have a time.
+	steps []step
+	// invented lists the times that were given to steps without one.
+	invented []world.Time
+	// nodes holds the node of each lane.
+	nodes []world.NodeID
+	// endpoints locates the drawn operations, by their index in v.Ops.
+	endpoints map[int]figure.Endpoint
+	figure    figure.Figure
 }
 
-// drawingArrow is an ordering constraint between two operations.
-type drawingArrow struct {
-	// Line is SVG path data.
-	Line string
-	// Label is the text at TextX and TextY.
-	Label string
-	// TextX is the horizontal position of the label.
-	TextX int
-	// TextY is the baseline of the label.
-	TextY int
+// newDrawing draws the steps of the first violation, of which there is at least one.
+func newDrawing(d *Data, steps []step) *drawing {
+	il := illustrate(d, steps)
+	return &drawing{SVG: template.HTML(il.figure.SVG()), Legend: xslices.Filter(legend, il.uses), Notes: il.notes()}
 }
 
-// newDrawing lays out a violation. It returns nil if the violation has no operations or more than
-// opsMax.
-func newDrawing(v *checker.Violation) *drawing {
-	if len(v.Ops) == 0 || len(v.Ops) > opsMax {
-		return nil
-	}
-	rows, lanes := lanesOf(v)
-	g := &drawing{Lanes: lanes, Height: laneHeight * len(lanes)}
-	x, right := layoutInstants(v)
-	g.Width = right + instantGap
-	for i := range v.Ops {
-		o := &v.Ops[i]
-		top := laneHeight*rows[i] + (laneHeight-boxHeight)/2
-		b := drawingBox{
-			X:         x[o.Invoke],
-			Y:         top,
-			Height:    boxHeight,
-			Call:      clipTo(o.Call(), boxTextMax),
-			Response:  responsePrefix + clipTo(o.Response(), boxTextMax),
-			Clock:     formatOpTimes(o),
-			TextX:     x[o.Invoke] + boxPadding/2,
-			CallY:     top + callBaseline,
-			ResponseY: top + responseBaseline,
-			ClockY:    top + clockBaseline,
-			Class:     opClass(o),
-			Open:      isOpenEnded(o),
+// uses reports whether the figure has something that an entry of the legend explains.
+func (il *illustrator) uses(entry pair) bool {
+	isCard := func(c figure.Card) bool { return slices.Contains(strings.Fields(c.Class), entry.Name) }
+	isRole := func(s figure.Span) bool { return s.Class == entry.Name }
+	hasRole := func(l figure.Lane) bool { return slices.ContainsFunc(l.Roles, isRole) }
+	f := &il.figure
+	return slices.ContainsFunc(slices.Concat(f.Evidence, f.Causes), isCard) || slices.ContainsFunc(f.Lanes, hasRole)
+}
+
+// notes returns the sentences below the picture.
+func (il *illustrator) notes() []string {
+	notes := []string{"Time runs to the right, not to scale."}
+	add := func(applies bool, note string) {
+		if applies {
+			notes = append(notes, note)
 		}
-		if b.Open {
-			b.Width = right + instantGap - b.X
-		} else if o.Invoke == o.Return {
-			b.Width = textWidth(o)
-		} else {
-			b.Width = x[o.Return] - b.X
-		}
-		if isWrong(v, o) {
-			b.Class += " subject"
-		}
-		g.Boxes = append(g.Boxes, b)
 	}
-
-	for i, a := range v.Arrows {
-		arrow := newArrow(&g.Boxes[a.From], &g.Boxes[a.To], i, a.Why)
-		g.Arrows = append(g.Arrows, arrow)
-		g.Width = max(g.Width, arrow.TextX+int(smallCharWidth*float64(len(a.Why)))+boxPadding)
-	}
-	g.Class = widthClass(g.Width)
-	return g
+	isOfPD := func(r Role) bool { return r.Region == CoordinatorGroup && slices.Contains(il.nodes, r.Node) }
+	isUntimed := func(s step) bool { return slices.Contains(il.invented, s.from) }
+	untimed := xslices.Select(il.steps, isUntimed, func(s step) string { return fmt.Sprint("step ", s.Number) })
+	add(len(untimed) > 0, "The time of "+strings.Join(untimed, ", ")+" is unknown.")
+	add(il.d.hasSeveralRegions(), "A region is a shard of the keys, with its own leader.")
+	add(slices.ContainsFunc(il.d.Roles, isOfPD), "PD assigns the regions to the nodes.")
+	add(len(il.figure.Causes) > 0 && !il.d.isShrunk(), "The boxes below the nodes are likely causes, not proven ones.")
+	add(il.d.NeedsNoFault, "No fault was injected.")
+	return notes
 }
 
-// widthClass returns the CSS class of the pages on which a drawing of this width is legible,
-// allowing for slight scaling. Narrower pages show only the table.
-func widthClass(width int) string {
+// illustrate returns an illustrator whose figure is complete.
+func illustrate(d *Data, steps []step) *illustrator {
+	il := &illustrator{d: d, v: &d.Violations[0], endpoints: map[int]figure.Endpoint{}}
+	il.figure.FormatTime = il.formatTime
+	il.setSteps(steps)
+	il.addLanes()
+	for _, s := range il.steps {
+		switch {
+		case s.Kind == stepRequest:
+			il.addRequest(s)
+		case isEvidence(s):
+			il.addEvent(s)
+		default:
+			il.addCause(s)
+		}
+	}
+	il.addArrows()
+	return il
+}
+
+// isEvidence reports whether a step shows the violation, as opposed to a possible cause.
+func isEvidence(s step) bool {
+	return s.Kind == stepRequest || s.Kind == stepEvent || s.Kind == stepFailure
+}
+
+// setSteps gives each step its place in time. One without a time directly precedes the failure, and
+// a lasting failure, such as an outage, extends back to its beginning.
+func (il *illustrator) setSteps(steps []step) {
+	end := il.v.At
+	if end == 0 {
+		for _, s := range steps {
+			end = max(end, s.from+stepsMax)
+		}
+	}
+	for i, s := range steps {
+		switch {
+		case s.timeRange == timeRange{} && len(il.v.Ops) == 0:
+			s.timeRange = instant(end - world.Time(len(steps)-1-i))
+			il.invented = append(il.invented, s.from)
+		case s.Kind == stepFailure && il.v.Since != 0:
+			s.from = min(s.from, il.v.Since)
+		}
+		il.steps = append(il.steps, s)
+	}
+	slices.SortStableFunc(il.steps, func(a, b step) int { return cmp.Compare(a.from, b.from) })
+}
+
+// formatTime returns the label of a time on the axis.
+func (il *illustrator) formatTime(t world.Time) string {
 	switch {
-	case width <= narrowWidthMax:
-		return "narrow"
-	case width <= mediumWidthMax:
-		return "medium"
-	default:
-		return "wide"
+	case slices.Contains(il.invented, t):
+		return ""
+	case il.d.Source != "" || t <= 0:
+		return checker.Clock(t)
 	}
+	return step{timeRange: instant(t)}.When()
+}
+
+// newCard returns the card of a step, with its title.
+func (il *illustrator) newCard(s step, title string) figure.Card {
+	return figure.Card{
+		Number:     s.Number,
+		Class:      s.Kind,
+		From:       s.from,
+		To:         s.to,
+		Open:       s.to == Open,
+		Paragraphs: []figure.Paragraph{{Text: escapeControls(title), Font: figure.Bold, Class: "title"}},
+		Lanes:      il.lanesOf(s),
+	}
+}
+
+// write adds a paragraph to a card, unless the text is empty.
+func write(c *figure.Card, font figure.Font, class, text string) {
+	if text != "" {
+		text = escapeControls(oneLine(clipTo(text, requestMax)))
+		c.Paragraphs = append(c.Paragraphs, figure.Paragraph{Text: text, Font: font, Class: class})
+	}
+}
+
+// addRequest adds the card of a request. Of a request in the counterexample, it shows the parts that
+// matter.
+func (il *illustrator) addRequest(s step) {
+	c := il.newCard(s, "Client "+s.Actor)
+	if s.from <= checker.Beginning {
+		c = il.newCard(s, "Initial state")
+	}
+	responseClass := ""
+	switch {
+	case s.Wrong:
+		c.Class, c.Essential = classWrong, true
+		responseClass = "bad"
+	case len(s.ops) > 0 && il.v.Wrong == 0:
+		c.Class = classConflict
+	}
+
+	if len(s.ops) == 0 {
+		write(&c, figure.Code, "", s.Code)
+		write(&c, figure.Code, responseClass, "→ "+s.Result)
+	}
+	il.writeOps(&c, s.ops)
+	if s.Wrong {
+		c.Paragraphs[0].Text += ": wrong response"
+		write(&c, figure.Bold, "legal", describeLegal(il.v.Legal))
+	}
+	if c.Open {
+		c.Class += " open"
+	}
+	il.figure.Evidence = append(il.figure.Evidence, c)
+}
+
+// writeOps adds operations of the counterexample to the next card of the evidence.
+func (il *illustrator) writeOps(c *figure.Card, indexes []int) {
+	omitted := 0
+	for position, i := range indexes {
+		o := &il.v.Ops[i]
+		hasArrow := slices.ContainsFunc(il.v.Arrows, func(a checker.Arrow) bool { return a.From == i || a.To == i })
+		if position >= cardOpsMax && !hasArrow && !isWrong(il.v, o) {
+			omitted++
+			continue
+		}
+		il.endpoints[i] = figure.Endpoint{Card: len(il.figure.Evidence), Paragraph: len(c.Paragraphs)}
+		c.Open = c.Open || isOpenEnded(o)
+		class := ""
+		if isWrong(il.v, o) {
+			class = "bad"
+		}
+		if len(indexes) > 1 || len(il.v.Arrows) > 0 {
+			write(c, figure.Code, class, o.Call()+" → "+o.Response())
+			continue
+		}
+		write(c, figure.Code, "", o.Call())
+		write(c, figure.Code, class, "→ "+responseOf(o))
+		write(c, figure.Plain, "", itemAt(il.v.Notes, i))
+	}
+	if omitted > 0 {
+		write(c, figure.Plain, "note", "and "+plural(omitted, "more operation"))
+	}
+}
+
+// describeLegal lists the responses that would have been right. It returns "" if they are unknown.
+func describeLegal(legal []string) string {
+	if len(legal) == 0 {
+		return ""
+	}
+	text := "Should be: " + strings.Join(head(legal, legalShownMax), " or ")
+	if more := len(legal) - legalShownMax; more > 0 {
+		text += fmt.Sprintf(", or %d more", more)
+	}
+	return text
+}
+
+// addArrows adds the edges of a cycle between the drawn operations.
+func (il *illustrator) addArrows() {
+	for _, a := range il.v.Arrows {
+		from, hasFrom := il.endpoints[a.From]
+		to, hasTo := il.endpoints[a.To]
+		if hasFrom && hasTo {
+			label := fmt.Sprint(a.Why, " step ", il.figure.Evidence[to.Card].Number)
+			il.figure.Arrows = append(il.figure.Arrows, figure.Arrow{From: from, To: to, Label: label})
+		}
+	}
+}
+
+// addEvent adds the card of one of the violation's events, or of the failure itself.
+func (il *illustrator) addEvent(s step) {
+	c := il.newCard(s, il.v.Name())
+	if s.Kind == stepEvent {
+		c.Paragraphs = nil
+	}
+	if s.Text == il.v.Name() {
+		s.Text = il.v.Sentence()
+	}
+	write(&c, figure.Plain, "", s.Text)
+	if s.Kind == stepFailure {
+		c.Class, c.Essential = classWrong, true
+		if guarantee := guaranteeOf(il.d, il.v); guarantee != "" {
+			write(&c, figure.Plain, "legal", "Expected: "+guarantee)
+		}
+	}
+	il.figure.Evidence = append(il.figure.Evidence, c)
+}
+
+// addCause adds the card of a fault, an action, a change or an earlier violation.
+func (il *illustrator) addCause(s step) {
+	s.to = s.from // the lanes show the duration
+	c := il.newCard(s, causeTitle(s))
+	write(&c, figure.Plain, "", cmp.Or(s.Text, s.Result))
+	il.figure.Causes = append(il.figure.Causes, c)
+}
+
+// causeTitle returns the title of the card of a cause.
+func causeTitle(s step) string {
+	switch s.Kind {
+	case stepFault:
+		return "Fault: " + s.Label
+	case stepPlan, stepStage:
+		return "Test phase: " + s.Label
+	case stepAction:
+		return "Action: " + s.Label
+	case stepInvariant:
+		return "Earlier violation"
+	}
+	return checker.Capitalize(s.Label)
 }
 
 // clientsOf returns the clients of ops, in order of their first operation.
@@ -167,125 +309,7 @@ func clientsOf(ops []checker.Op) []int {
 	return distinct(ops, func(o *checker.Op) int { return o.Client })
 }
 
-// lanesOf assigns each operation a row. A client's operations share a row unless they overlap, as
-// those of one transaction do. Clients are ordered by their first operation, so that time runs down
-// as well as to the right.
-func lanesOf(v *checker.Violation) (rows []int, lanes []drawingLane) {
-	rows = make([]int, len(v.Ops))
-	var last []*checker.Op // the last operation in each row
-	for _, c := range clientsOf(v.Ops) {
-		first := len(last)
-		for i := range v.Ops {
-			o := &v.Ops[i]
-			if o.Client != c {
-				continue
-			}
-			free := func(l *checker.Op) bool { return !isOpenEnded(l) && l.Return <= o.Invoke && l.Invoke < o.Invoke }
-			row := first + slices.IndexFunc(last[first:], free)
-			if row < first { // none of the client's rows is free
-				row = len(last)
-				last = append(last, nil)
-				lanes = append(lanes, drawingLane{
-					Y:    laneHeight*row + laneHeight/2,
-					Text: laneHeight*row + laneHeight/2 + centerToBaseline,
-				})
-			}
-			rows[i] = row
-			last[row] = o
-		}
-		lanes[first].Name = (&checker.Op{Client: c}).ClientName()
-	}
-	return rows, lanes
-}
-
-// newArrow returns the i-th arrow. It runs directly to a box that starts later, and otherwise loops
-// around on the right, further out for larger i.
-func newArrow(from, to *drawingBox, i int, label string) drawingArrow {
-	x1 := from.X + from.Width
-	y1 := from.Y + from.Height/2
-	x2 := to.X
-	y2 := to.Y + to.Height/2
-	bend1 := x1 + instantGap
-	bend2 := x2 - instantGap
-	a := drawingArrow{TextX: (x1 + x2) / 2, TextY: (y1+y2)/2 + centerToBaseline, Label: label}
-	if x2 < x1+instantGap {
-		x2 = to.X + to.Width
-		bend1 = max(x1, x2) + laneHeight*(i+1)
-		bend2 = bend1
-		// The midpoint of a cubic curve weighs each end with 1/8, and each control point with 3/8.
-		a.TextX = (x1+x2)/8 + bend1*3/4 + labelGap
-	}
-	// The path is a cubic Bézier curve that leaves and enters the boxes horizontally.
-	a.Line = fmt.Sprintf("M%d %dC%d %d %d %d %d %d", x1, y1, bend1, y1, bend2, y2, x2, y2)
-	return a
-}
-
-// layoutInstants assigns an x coordinate to each instant: the smallest coordinate that leaves
-// enough space for the text of every operation that ends at that instant. It also returns the right
-// edge of the drawing.
-func layoutInstants(v *checker.Violation) (x map[world.Time]int, right int) {
-	var instants []world.Time
-	for i := range v.Ops {
-		instants = append(instants, v.Ops[i].Invoke)
-		if !isOpenEnded(&v.Ops[i]) {
-			instants = append(instants, v.Ops[i].Return)
-		}
-	}
-
-	slices.Sort(instants)
-	x = map[world.Time]int{}
-	at := leftMargin
-	for _, t := range slices.Compact(instants) {
-		for i := range v.Ops {
-			if o := &v.Ops[i]; !isOpenEnded(o) && o.Return == t && o.Invoke < t {
-				at = max(at, x[o.Invoke]+textWidth(o))
-			}
-		}
-		x[t] = at
-		at += instantGap
-	}
-
-	right = at - instantGap
-	for i := range v.Ops {
-		if o := &v.Ops[i]; isOpenEnded(o) || o.Invoke == o.Return {
-			right = max(right, x[o.Invoke]+textWidth(o))
-		}
-	}
-	return x, right
-}
-
 // isOpenEnded reports whether an operation may take effect at any later time.
 func isOpenEnded(o *checker.Op) bool {
 	return o.Outcome == checker.Unknown || o.Return == checker.Never
-}
-
-// textWidth returns the width of an operation's text.
-func textWidth(o *checker.Op) int {
-	call := utf8.RuneCountInString(clipTo(o.Call(), boxTextMax))
-	response := utf8.RuneCountInString(responsePrefix + clipTo(o.Response(), boxTextMax))
-	clock := utf8.RuneCountInString(formatOpTimes(o))
-	width := max(float64(max(call, response))*charWidth, float64(clock)*smallCharWidth)
-	return int(width) + boxPadding
-}
-
-// formatOpTimes formats the interval of an operation, as in "4.210 – 4.215 s".
-func formatOpTimes(o *checker.Op) string {
-	from := strings.TrimSuffix(checker.Clock(o.Invoke), " s")
-	if o.Return == checker.Never {
-		return from + " s, still open"
-	}
-	return from + " – " + checker.Clock(o.Return)
-}
-
-// opClass returns the CSS class of an operation: its outcome unless it succeeded, and otherwise
-// "read" or "write".
-func opClass(o *checker.Op) string {
-	switch {
-	case o.Outcome != checker.Ok:
-		return string(o.Outcome)
-	case o.Kind == checker.Get || o.Kind == checker.Scan:
-		return "read"
-	default:
-		return "write"
-	}
 }

@@ -1,8 +1,6 @@
 package report
 
 import (
-	"bytes"
-	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -35,26 +33,16 @@ func writeSkewViolation() checker.Violation {
 	}
 }
 
-// TestTransactionsAreDrawn checks that each operation of a transaction has its own row, and that
-// arrows connect the boxes.
+// TestTransactionsAreDrawn checks that the arrows of a cycle lead from the reads to the writes that
+// they have missed.
 func TestTransactionsAreDrawn(t *testing.T) {
 	t.Parallel()
-	v := writeSkewViolation()
-	g := newDrawing(&v)
-	require.Len(t, g.Lanes, 4)
-	require.Equal(t, []string{"c1", "", "c2", ""},
-		[]string{g.Lanes[0].Name, g.Lanes[1].Name, g.Lanes[2].Name, g.Lanes[3].Name})
-	for i := range g.Boxes {
-		for k := range i {
-			require.NotEqual(t, g.Boxes[i].Y, g.Boxes[k].Y)
-		}
-	}
-	require.Len(t, g.Arrows, 2)
-	require.Greater(t, g.Width, g.Arrows[1].TextX, "the arrow labels must fit")
-	var page bytes.Buffer
-	require.NoError(t, Write(&page, Data{Verdict: checker.FAIL, Violations: []checker.Violation{v}}))
-	require.Contains(t, page.String(), `<path class="arrow"`)
-	if file := os.Getenv("TMP_PAGE"); file != "" {
-		_ = os.WriteFile(file, page.Bytes(), 0o600)
-	}
+	d := Data{Verdict: checker.FAIL, Violations: []checker.Violation{writeSkewViolation()}}
+	f := figureOf(d)
+	require.Len(t, f.Evidence, 2, "a transaction has one card")
+	require.Len(t, f.Arrows, 2)
+	from, to := f.Arrows[0].From, f.Arrows[0].To
+	require.Equal(t, "get y → absent", f.Evidence[from.Card].Paragraphs[from.Paragraph].Text)
+	require.Equal(t, `append "1" to y → ok`, f.Evidence[to.Card].Paragraphs[to.Paragraph].Text)
+	require.Contains(t, render(t, d), `<path class="arrow"`)
 }

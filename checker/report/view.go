@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -20,6 +21,8 @@ const (
 	faultRowsMax = 400
 	// regionRowsMax bounds the table of regions.
 	regionRowsMax = 400
+	// sentenceMax bounds the sentence above the picture to three lines, in characters.
+	sentenceMax = 330
 	// reasonsMax bounds the reasons below the headline.
 	reasonsMax = 20
 	// regionChoicesMax is the maximum number of regions in the filter.
@@ -43,6 +46,9 @@ type view struct {
 	Class string
 	// Headline summarizes the outcome in one line.
 	Headline string
+	// Sentence states the first violation, and Drawing is its picture.
+	Sentence string
+	Drawing  *drawing
 	// Explanation explains the first violation, or is nil.
 	Explanation *explanation
 	// Story is nil unless a run has failed.
@@ -172,6 +178,8 @@ func (v *view) addFailure(d *Data) {
 		return
 	}
 	v.Explanation = newExplanation(d)
+	v.Sentence = phrase.Clip(d.Violations[0].Sentence(), sentenceMax)
+	v.Drawing = newDrawing(d, v.Explanation.Steps)
 	if check := cmp.Or(d.DetectedBy, d.Violations[0].Check); !strings.EqualFold(check, v.Headline) {
 		v.DetectedBy = check
 	}
@@ -361,8 +369,6 @@ type violation struct {
 	Times string
 	// Guarantee states the violated property.
 	Guarantee string
-	// Drawing is nil if there are no operations, or too many.
-	Drawing *drawing
 	// Rows lists the operations of the counterexample.
 	Rows []opRow
 	// More is the number of operations that Rows omits.
@@ -461,7 +467,6 @@ func newViolation(d *Data, from *checker.Violation, picture bool) violation {
 	v := violation{
 		Check:     propertyName(from),
 		Message:   clip(from.Message),
-		Drawing:   newDrawing(from),
 		Rows:      opRows(d, from),
 		Guarantee: guaranteeOf(d, from),
 		Stack:     clipTo(from.Stack, stackMax),

@@ -35,14 +35,14 @@ func parseTemplate() *template.Template {
 		"place":    func(i int) int { return i + 1 },
 		"plural":   plural,
 		"isOpen":   func(t world.Time) bool { return t == Open },
-	}).ParseFS(files, "page/report.html.tmpl"))
+	}).ParseFS(files, "page/*.tmpl"))
 }
 
 // styles, library and scripts are the assets of the page, in load order. The scripts in page/ share
 // one scope.
 var (
 	styles = readAssets("uplot/uPlot.min.css") + webstyle.CSS +
-		readAssets("page/report.css", "page/plots.css", "page/logs.css", "page/diagnosis.css")
+		readAssets("page/report.css", "page/failure.css", "page/plots.css", "page/logs.css", "page/diagnosis.css")
 	library = readAssets("uplot/uPlot.iife.min.js")
 	scripts = "(() => {\n'use strict';\n" +
 		readAssets("page/data.js", "page/view.js", "page/canvas.js", "page/lanes.js", "page/river.js",

@@ -18,6 +18,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/harness/driver/cli"
+	"ordeal/internal/browsertest"
 )
 
 // binary is the path of the ordeal executable that TestMain builds.
@@ -34,6 +35,7 @@ func TestMain(m *testing.M) {
 		panic(string(out))
 	}
 	code := m.Run()
+	browsertest.Close()
 	if err := os.RemoveAll(dir); err != nil {
 		panic(err)
 	}
