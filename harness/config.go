@@ -73,6 +73,8 @@ type Config struct {
 	// CutAt, if not 0, ends the run at that time of its clock, and changes nothing before it. The
 	// history is still checked. Later checks stay unfinished, so a run that passes is INCONCLUSIVE.
 	CutAt world.Time `json:"cut_at_ns,omitempty"`
+	// Unprobed omits the probes of the healed system, whose check then counts as not exercised.
+	Unprobed bool `json:"unprobed,omitempty"`
 	// Future, if not zero, makes a simulated run continue differently from some time on.
 	Future Future `json:"future,omitzero"`
 	// Known lists known failures. A run with only such failures is still a FAIL, but its cause
@@ -322,4 +324,7 @@ type ShrinkPass struct {
 	Parts func(Config) int
 	// Smaller returns configurations with n parts removed. It must not modify c.
 	Smaller func(c Config, n int) []Config
+	// Small, if not nil, returns one or more configurations with the few parts that suffice for most
+	// failures, such as three nodes. None has more parts than c, which it must not modify.
+	Small func(c Config) []Config
 }

@@ -44,6 +44,16 @@ func TestCutRunIsPrefix(t *testing.T) {
 	require.Equal(t, checker.INCONCLUSIVE, early.Verdict, "the checks after the cut have not passed")
 }
 
+func TestUnprobedRunDoesNotPassTheProbes(t *testing.T) {
+	t.Parallel()
+	c := harness.Config{System: toy{}, Nemesis: "none", Duration: 100 * time.Millisecond}
+	whole, _ := runWithTrace(t, c)
+	c.Unprobed = true
+	unprobed, _ := runWithTrace(t, c)
+	require.Less(t, unprobed.Ops.All(), whole.Ops.All())
+	require.Contains(t, strings.Join(unprobed.DescribeChecks(), "\n"), "not exercised: final probes")
+}
+
 // flooding is a toy that sends large messages without end once its monitor has failed the run.
 type flooding struct{ alarmed }
 

@@ -53,6 +53,8 @@ const (
 const (
 	// ShrunkDir holds the shrunk run.
 	ShrunkDir = "shrunk"
+	// OtherFailureDir holds a run that has failed another check during shrinking.
+	OtherFailureDir = "other-failure"
 	// ReplayDir holds the latest replay.
 	ReplayDir = "replay"
 	// NodesDir holds the files that the nodes had at the end of a failed run; see KeepNodeFiles.
@@ -70,10 +72,10 @@ var runFiles = []string{
 	MessagesFile, GoroutinesFile, ClientsFile, NodesDir, PrivateFile,
 }
 
-// IsNestedRun reports whether name is that of a subdirectory in which a run keeps its shrunk run or
-// its replay.
+// IsNestedRun reports whether name is that of a subdirectory in which a run keeps its replay, or a
+// result of shrinking.
 func IsNestedRun(name string) bool {
-	return name == ShrunkDir || name == ReplayDir
+	return name == ShrunkDir || name == OtherFailureDir || name == ReplayDir
 }
 
 // isRunFile reports whether a run may have written an entry of its directory.

@@ -392,6 +392,8 @@ func (j *judge) probeQuietSystem() error {
 		return ErrViolated
 	case j.verdict.violated():
 		return Inapplicable("the run has already failed")
+	case cl.cfg.Unprobed:
+		return Inapplicable("shrinking has removed the probes")
 	case cl.activeProcs > 0:
 		return errors.New("the earlier clients have not stopped")
 	}

@@ -266,15 +266,19 @@ func (r *StepRun) performWithin(limit time.Duration, f func(world.Proc) error) e
 	return result
 }
 
+// StageOfLast returns the Stage.Name of the last of the steps that have the given name.
+func StageOfLast(name string, steps []nemesis.Step) string {
+	if n := xslices.Count(steps, func(step nemesis.Step) bool { return step.Name == name }); n > 1 {
+		return fmt.Sprintf("%s #%d", name, n)
+	}
+	return name
+}
+
 // newStepRuns returns the runs of steps that fit the kinds.
 func newStepRuns(steps []nemesis.Step, kinds []StepKind, log *actionLog) (runs []*StepRun) {
-	seen := map[string]int{}
 	for i, step := range steps {
-		seen[step.Name]++
-		run := &StepRun{Step: step, position: i + 1, kind: kinds[kindIndex(step.Name, kinds)], label: step.Name, log: log}
-		if n := seen[step.Name]; n > 1 {
-			run.label = fmt.Sprintf("%s #%d", step.Name, n)
-		}
+		run := &StepRun{Step: step, position: i + 1, kind: kinds[kindIndex(step.Name, kinds)], log: log}
+		run.label = StageOfLast(step.Name, steps[:i+1])
 		runs = append(runs, run)
 	}
 	return runs

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ordeal/internal/phrase"
+	"ordeal/world"
 )
 
 // entriesMax is the maximum number of entries in a plan. A generated schedule has at most half as
@@ -66,6 +67,21 @@ func ParseSchedule(text string) (Schedule, error) {
 		return nil, fmt.Errorf("schedule: unexpected fault of the start %q", plan.Start[0])
 	}
 	return plan.Schedule, err
+}
+
+// EntryOf returns the entry that repeats a recorded fault, in a schedule that begins at start. It
+// returns an error unless the record has the source text of a fault.
+func EntryOf(r world.FaultRecord, start world.Time) (Entry, error) {
+	s := &scanner{text: r.Fault}
+	f, ok := s.fault()
+	if !ok {
+		return Entry{}, s.parseError()
+	}
+	e := Entry{At: max(0, r.Armed().Sub(start)).Truncate(time.Millisecond), Fault: f}
+	if hasDuration(f) {
+		e.For = max(time.Millisecond, r.To().Sub(r.From()).Truncate(time.Millisecond))
+	}
+	return e, nil
 }
 
 // entry parses a line from its plus sign on.

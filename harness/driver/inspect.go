@@ -208,7 +208,7 @@ func (d *Replayer) locateNoReturn(ctx context.Context) error {
 		d.Console.Line("searching the point of no return in up to %d runs (-at=%s skips this)", futuresMax, AtFailure)
 		s.Config = d.withUnrecorded(s.Config)
 		s.RunDir = d.ReplayPath
-		if err := d.findNoReturn(ctx, s); err != nil {
+		if err := d.findNoReturn(ctx, s, futuresMax); err != nil {
 			return err
 		}
 	}

@@ -36,6 +36,10 @@ import (
 const (
 	// futuresMax bounds the runs of one search.
 	futuresMax = 30
+	// The search that follows shrinking gets as many runs as have futureEventsMax events together, judging
+	// by the failed run. It does not begin with fewer than futuresMin.
+	futureEventsMax = 500_000
+	futuresMin      = 12
 	// futuresPerBatch is the number of futures that are performed at a time. It does not depend on the
 	// machine, so neither does the result.
 	futuresPerBatch = 2
@@ -108,14 +112,15 @@ func hasFutures(s *harness.Summary) bool {
 	return s.Verdict == checker.FAIL && isExact && s.Times.Failure > earliestFuture
 }
 
-// searchFutures returns futures of a run that show its point of no return. hasFutures must hold for the run.
-func (d *Driver) searchFutures(ctx context.Context, s *harness.Summary) (_ *report.Futures, err error) {
+// searchFutures returns at most runsMax futures of a run, which show its point of no return. hasFutures
+// must hold for the run.
+func (d *Driver) searchFutures(ctx context.Context, s *harness.Summary, runsMax int) (_ *report.Futures, err error) {
 	defer harness.RecoverInternal(&err)
 	defer d.Console.Done()
 	f := &report.Futures{FailedAt: s.Times.Failure}
 	runs := 0 // including those without a verdict
 	try := func(times []world.Time) {
-		times = times[:min(len(times), futuresMax-runs)]
+		times = times[:min(len(times), runsMax-runs)]
 		var results []report.Future
 		results, err = d.tryFutures(ctx, s, times, uint64(runs+1))
 		runs += len(times)
@@ -125,7 +130,7 @@ func (d *Driver) searchFutures(ctx context.Context, s *harness.Summary) (_ *repo
 		}
 		d.Console.Status("searching the point of no return: " + plural(runs, "run"))
 	}
-	for times := nextFutures(f); len(times) > 0 && runs < futuresMax && err == nil; times = nextFutures(f) {
+	for times := nextFutures(f); len(times) > 0 && runs < runsMax && err == nil; times = nextFutures(f) {
 		try(times[:min(len(times), futuresPerBatch)])
 	}
 	if err == nil {
@@ -174,8 +179,8 @@ func (d *Driver) tryFutures(
 
 // findNoReturn searches the point of no return of a run for which hasFutures holds, and adds it to the run's
 // summary and files.
-func (d *Driver) findNoReturn(ctx context.Context, s *harness.Summary) error {
-	futures, err := d.searchFutures(ctx, s)
+func (d *Driver) findNoReturn(ctx context.Context, s *harness.Summary, runsMax int) error {
+	futures, err := d.searchFutures(ctx, s, runsMax)
 	if err != nil {
 		return fmt.Errorf("search the point of no return: %w", err)
 	}
@@ -192,7 +197,12 @@ func (d *Driver) printNoReturn(ctx context.Context, s *harness.Summary) {
 	if !hasFutures(s) {
 		return
 	}
-	if err := d.findNoReturn(ctx, s); err == nil {
+	runsMax := min(futuresMax, int(futureEventsMax/max(1, s.Events)))
+	if runsMax < futuresMin {
+		fmt.Fprintln(d.Stdout, "point of no return: not searched in so long a run; `ordeal debug` does that")
+		return
+	}
+	if err := d.findNoReturn(ctx, s, runsMax); err == nil {
 		fmt.Fprintln(d.Stdout, describeNoReturn(s))
 	} else if ctx.Err() == nil {
 		fmt.Fprintln(d.Stdout, err)
@@ -203,7 +213,8 @@ func (d *Driver) printNoReturn(ctx context.Context, s *harness.Summary) {
 func describeNoReturn(s *harness.Summary) string {
 	lines := []string{Wrap("point of no return: "+s.Futures.String(), LineWidth, 2 /* indent */)}
 	if len(nextFutures(s.Futures)) > 0 {
-		lines = append(lines, fmt.Sprintf("  %d runs were too few to confirm this; the point may be later", futuresMax))
+		runs := len(s.Futures.Tried)
+		lines = append(lines, fmt.Sprintf("  %d runs were too few to confirm this; the point may be later", runs))
 	}
 	if from, to := s.Futures.NoReturn(); from != 0 {
 		for _, cause := range report.Causes(s.Faults, from, to) {

@@ -46,10 +46,28 @@ func searchFuturesOf(t *testing.T, system harness.Executor, seed uint64, workers
 	d := &Driver{Executor: system, Workers: workers, Console: NewConsole(io.Discard)}
 	failed := failureAt(fatalAt)
 	failed.Config = harness.Config{Seed: seed}.WithDefaults()
-	futures, err := d.searchFutures(t.Context(), failed)
+	futures, err := d.searchFutures(t.Context(), failed, futuresMax)
 	require.NoError(t, err)
 	require.LessOrEqual(t, len(futures.Tried), futuresMax)
 	return futures
+}
+
+func TestLongRunsGetFewerFutures(t *testing.T) {
+	t.Parallel()
+	for events, want := range map[uint64]int{futureEventsMax / futuresMin: futuresMin, futureEventsMax: 0} {
+		runs := 0
+		system := fate(func(at time.Duration) float64 {
+			runs++
+			return doomedFrom(time.Second, 0)(at)
+		})
+		d := &Driver{Executor: system, Workers: 1, Stdout: io.Discard, Console: NewConsole(io.Discard)}
+		failed := failureAt(fatalAt)
+		failed.Config = harness.Config{}.WithDefaults()
+		failed.TraceHash = "1"
+		failed.Events = events
+		d.printNoReturn(t.Context(), failed)
+		require.Equal(t, want, runs)
+	}
 }
 
 // doomedFrom returns a fate that is certain from a time on, and has the given probability before.

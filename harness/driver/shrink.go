@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/internal/shrink"
 )
@@ -76,6 +77,10 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harnes
 			fmt.Fprintln(w, Wrap(note, LineWidth, 2 /* indent */))
 		}
 	}
+	if other := effort.Other; other != nil {
+		line := "separate finding: an attempt failed another check: " + other.Cause().Name
+		fmt.Fprintf(w, "%s\n  to see it: %s\n", Wrap(line, LineWidth, 2 /* indent */), other.Replay)
+	}
 	if effort.InternalError != "" {
 		fmt.Fprintf(w, "an attempt to shrink ended with an %s\n%s\n", effort.InternalError, harness.InternalAdvice)
 	}
@@ -95,6 +100,10 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harnes
 		fmt.Fprintln(w, "case:", filepath.Join(s.RunDir, harness.CaseFile))
 	case errors.Is(err, errNoCase):
 		fmt.Fprintf(w, "%v; add -shrink=%v to the replay command to search longer\n", err, retryFactor*d.ShrinkBudget)
+		// The steps in the issue depend on the point of no return. Saving a case would have updated them.
+		if err := harness.UpdateReport(s.RunDir, func(*report.Data) {}); err != nil {
+			fmt.Fprintf(w, "updating the report failed: %v\n", err)
+		}
 	case ctx.Err() == nil:
 		fmt.Fprintf(w, "making a case failed: %v\n", err)
 	}

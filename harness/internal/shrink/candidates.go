@@ -7,6 +7,7 @@ import (
 
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -161,6 +162,26 @@ func (r failedRun) withoutIdleClients() []candidate {
 	return []candidate{c.withCalls(lines)}
 }
 
+// withoutProbes returns the run without the probes of the healed system, or nil if it has none before
+// its failure or needs them.
+func (r failedRun) withoutProbes() []candidate {
+	isProbe := func(l workloads.Line) bool {
+		return l.Phase == workloads.FinalPhase && r.summary.Script.Origin.Add(l.At) < r.failedAt
+	}
+	if r.Unprobed || r.mayNeedProbes() || !slices.ContainsFunc(r.summary.Script.Lines, isProbe) {
+		return nil
+	}
+	c := r.trimmed()
+	c.Unprobed = true
+	return []candidate{c}
+}
+
+// mayNeedProbes reports whether the evidence for the failure may include probes.
+func (r failedRun) mayNeedProbes() bool {
+	isCitedProbe := func(l workloads.Line) bool { return l.Phase == workloads.FinalPhase && l.Result.Involved }
+	return !r.canScript() || r.summary.Kind == known.KindNoRecovery || slices.ContainsFunc(r.summary.Script.Lines, isCitedProbe)
+}
+
 // withPlainCalls returns the run without the options of its calls, or nil if its script has none.
 func (r failedRun) withPlainCalls() []candidate {
 	c := r.trimmed()
@@ -205,6 +226,7 @@ func (r failedRun) cuts() (all []candidate) {
 	}
 	for _, delay := range cutDelays {
 		c := r.candidate
+		c.keepsSchedule = true // even a generated plan must stay a generated one
 		c.CutAt = r.summary.Times.Failure.Add(delay)
 		if c.CutAt.Seconds() < r.summary.VirtualS && (r.CutAt == 0 || c.CutAt < r.CutAt) {
 			all = append(all, c)

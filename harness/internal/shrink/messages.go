@@ -122,7 +122,7 @@ func (s *shrinker) replaceByMessages(ctx context.Context, f world.FaultRecord, a
 			}
 		}
 	}
-	if len(kept) > singleMessagesMax {
+	if len(kept) > singleMessagesMax || (before.size.isSmall() && !s.best.size.isSmall()) {
 		s.best = before
 		return false
 	}

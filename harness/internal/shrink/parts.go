@@ -158,16 +158,23 @@ func (r failedRun) entryParts(step int, schedule nemesis.Schedule) (parts []part
 			continue
 		}
 		f, recorded := records[i]
-		parts = append(parts, part{
-			partID:    partID{step: step, entry: i + 1},
-			class:     nemesis.VariantOf(e.Fault),
-			relevance: r.summary.Focus.RateFault(f),
-			distance:  max(0, r.failedAt.Sub(f.To())),
-			inert:     recorded && !f.TookEffect && f.To() < r.failedAt, // an active fault lacks its evidence
-			idle:      r.summary.HasRecords() && (!recorded || f.Skipped != "" || f.From() > r.failedAt),
-		})
+		p := r.partOfFault(partID{step: step, entry: i + 1}, nemesis.VariantOf(e.Fault), f)
+		p.inert = p.inert && recorded
+		p.idle = r.summary.HasRecords() && (!recorded || f.Skipped != "" || f.From() > r.failedAt)
+		parts = append(parts, p)
 	}
 	return parts
+}
+
+// partOfFault returns the part for a fault, given its record.
+func (r failedRun) partOfFault(id partID, variant string, f world.FaultRecord) part {
+	return part{
+		partID:    id,
+		class:     variant,
+		relevance: r.summary.Focus.RateFault(f),
+		distance:  max(0, r.failedAt.Sub(f.To())),
+		inert:     !f.TookEffect && f.To() < r.failedAt, // an active fault lacks its evidence
+	}
 }
 
 // actionParts returns the parts that the actions of the step at a position form.

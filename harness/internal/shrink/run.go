@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -15,16 +16,19 @@ import (
 // A candidate is a run to attempt.
 type candidate struct {
 	harness.Config
-	// plan replaces Config.Schedule, unless the run has a cut.
+	// plan replaces Config.Schedule, unless keepsSchedule is set.
 	plan nemesis.Plan
+	// keepsSchedule is set for a cut, and for a run that generates its plan.
+	keepsSchedule bool
 }
 
 // config returns the configuration of the run.
 func (c candidate) config() harness.Config {
 	config := c.Config.WithoutFiles() // shrinker.confirm repeats the best candidate to write its files
-	if c.CutAt > 0 {
-		return config // even a generated plan must stay a generated one
+	if c.keepsSchedule {
+		return config
 	}
+	config.LastStage = harness.StageOfLast(c.LastStage, c.plan.Steps)
 	return config.WithSchedule(c.plan.String())
 }
 
@@ -51,6 +55,7 @@ type failedRun struct {
 	failedAt world.Time
 	// steps counts the faults, actions and requests up to the failure.
 	steps int
+	size  size
 	// parts holds the result of listParts.
 	parts [partKinds][]part
 }
@@ -68,6 +73,7 @@ func newFailedRun(s *harness.Summary, lag time.Duration) (failedRun, error) {
 		summary:   s,
 		failedAt:  s.FailureTime().Add(lag),
 		steps:     countSteps(s),
+		size:      sizeOf(s),
 	}
 	if lag > 0 {
 		r.failedAt = min(r.failedAt, secondsToTime(s.VirtualS))
@@ -97,6 +103,13 @@ func (r failedRun) failsDuringFaults() bool {
 	// A run without clients has steps, but no schedule that could end.
 	hasSteps := slices.ContainsFunc(r.summary.Stages, func(s harness.Stage) bool { return s.Step > 0 })
 	return t.Failure > 0 && ((t.FaultsEnd == 0 && !hasSteps) || r.failedAt <= t.FaultsEnd)
+}
+
+// actsAfterFailure reports whether a call, a fault or an action follows the failure.
+func (r failedRun) actsAfterFailure() bool {
+	whole := *r.summary
+	whole.Times.Failure = 0 // sizeOf then counts to the end
+	return !sizeOf(&whole).isWithin(r.size)
 }
 
 // endsAtStart reports whether a simulated run has ended while its system was starting, so that neither its
@@ -129,6 +142,12 @@ func (r failedRun) faultsNeeded() time.Duration {
 	return max(failed, min(r.Duration, withSlack))
 }
 
+// deadlineSlack is added to each deadline, since even the start of a system varies in length.
+const deadlineSlack = 2 * time.Second
+
+// deadlineFor returns the time at which to cut an attempt whose failure is due at the given time.
+func deadlineFor(due world.Time) world.Time { return (due + due/4).Add(deadlineSlack) }
+
 // stageOf returns the stage of the step at a position, if that step has begun on the healed system.
 func (r failedRun) stageOf(step int) (_ harness.Stage, found bool) {
 	i := slices.IndexFunc(r.summary.Stages, func(s harness.Stage) bool { return s.Step == step })
@@ -146,6 +165,23 @@ func (r failedRun) failingStep() int {
 	}
 	isRevealingCall := func(f world.FaultRecord) bool { return !f.HasSource() && r.revealsFailure(f) }
 	return xslices.Find(r.summary.Faults, isRevealingCall).Step
+}
+
+// lastStageNeeded returns the check or the kind of step after which the candidates may end. It is "" if
+// they may well fail later than the run, as they do if only the passing of time has revealed the failure.
+func (r failedRun) lastStageNeeded() string {
+	stage := r.summary.FailedIn
+	if stage == nil || r.Wall || r.failsDuringFaults() || r.failedAt > secondsToTime(stage.EndS).Add(time.Millisecond) {
+		return ""
+	}
+	hasFailed := func(c checker.DueCheck) bool { return c.Name == stage.Name && c.State == checker.Violated }
+	switch {
+	case stage.Step > 0:
+		return r.plan.Steps[stage.Step-1].Name
+	case !isStuck(r.summary) && (citesCalls(r.summary) || slices.ContainsFunc(r.summary.Due, hasFailed)):
+		return stage.Name
+	}
+	return ""
 }
 
 // revealsFailure reports whether an action has ended at the very moment of the failure, as a call with
@@ -182,6 +218,7 @@ func (r failedRun) without(parts []part) candidate {
 	}
 	c := candidate{Config: r.Config}
 	c.CutAt = 0
+	c.LastStage = r.lastStageNeeded()
 	c.plan.Start = withoutEntries(r.plan.Start, nemesis.StartStep, removed)
 	c.plan.Schedule = withoutEntries(r.plan.Schedule, 0, removed)
 	for _, position := range r.stepsBegun() {

@@ -3,6 +3,7 @@ package shrink
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis"
 	"ordeal/workloads"
 )
 
@@ -27,6 +29,10 @@ const (
 	// chunksPerRound bounds the number of chunks into which more parts are divided. Each round
 	// without a gain adds as many.
 	chunksPerRound = 8
+	// A run that is already small gets one further attempt for each budgetPerPolish of the budget, and
+	// half as many to simplify it. An attempt with more than eventsPerPolish events counts as several.
+	budgetPerPolish = 1200 * time.Millisecond
+	eventsPerPolish = 6000
 )
 
 // A shrinker minimizes a failing run of any system.
@@ -35,6 +41,22 @@ type shrinker struct {
 	Effort
 	// best is the smallest failing run so far.
 	best failedRun
+	// original is the run with which the search has begun.
+	original failedRun
+	// leads holds failed attempts from which small worlds can be derived; see noteLead.
+	leads []failedRun
+	// reserves holds larger runs with the same failure, from which the sampling can restart.
+	reserves []failedRun
+	// masked holds the cuts that may show the failure, of attempts in which a later one has outranked it.
+	masked []candidate
+	// shown is the size in the status.
+	shown size
+	// rng makes the random choices. It depends only on the original run.
+	rng *rand.Rand
+	// sampling is set while sample runs.
+	sampling bool
+	// polishLeft is the number of attempts that remain for a small run.
+	polishLeft float64
 	// lag is the time for which a run must continue after its failure, for the checks to recognize it.
 	lag time.Duration
 	// round counts the rounds that have ended.
@@ -49,6 +71,8 @@ type shrinker struct {
 
 	// spent is the cost of the attempts so far.
 	spent time.Duration
+	// events is the sum of their Summary.Events.
+	events uint64
 	// overhead is the time that a run in real time takes in addition to its fault phase.
 	overhead time.Duration
 	// repetitions counts the attempts of each candidate, by its fingerprint.
@@ -60,6 +84,9 @@ type shrinker struct {
 
 // shrink improves s.best until it finds no further reduction, the budget is spent or ctx ends.
 func (s *shrinker) shrink(ctx context.Context) {
+	s.polishLeft = float64(s.Budget) / float64(budgetPerPolish)
+	simplifyLeft := s.polishLeft / 2
+	s.sample(ctx)
 	s.cut(ctx)
 
 	simplified := false
@@ -67,18 +94,25 @@ func (s *shrinker) shrink(ctx context.Context) {
 		before := s.best
 		s.removeSteps(ctx)
 		// Simpler settings may make the failure rarer, so they wait until removal stalls.
-		if !simplified && !s.best.isSmallerThan(before) {
+		if !simplified && (!s.best.isSmallerThan(before) || s.polishLeft <= 0) {
+			s.polishLeft += simplifyLeft
 			s.simplify(ctx)
 			simplified = true
 		}
 		s.fruitlessRounds++
 		if s.best.isSmallerThan(before) {
 			s.fruitlessRounds = 0
+			s.sample(ctx)
 		}
 	}
 
 	// Faults and steps that did nothing would only puzzle the reader of the plan.
-	s.adoptFirstAtAnyCost(ctx, s.best.withoutIdleParts())
+	if !s.needsSampling() {
+		s.adoptFirstAtAnyCost(ctx, s.best.withoutIdleParts())
+	}
+	if s.lag < harness.DurationMax && s.best.actsAfterFailure() {
+		s.cut(ctx)
+	}
 }
 
 // cut ends the best run after its failure. If the earliest cut hides the failure, all later candidates
@@ -205,7 +239,7 @@ const wallTries = 3
 // mayContinue reports whether further attempts may be made.
 func (s *shrinker) mayContinue(ctx context.Context) bool {
 	s.TimedOut = s.TimedOut || s.spent >= s.Budget
-	return s.spent < s.Budget && s.err == nil && ctx.Err() == nil
+	return s.spent < s.Budget && s.polishLeft > 0 && s.err == nil && ctx.Err() == nil
 }
 
 // canAfford reports whether a candidate may be attempted. A run in real time may take minutes, so the
@@ -271,6 +305,9 @@ func (s *shrinker) attemptAll(ctx context.Context, batch []candidate) (adopted i
 		configs[i] = c.config()
 		fingerprint := configs[i].Fingerprint()
 		configs[i].SecondSeed += s.repetitions[fingerprint] + inBatch[fingerprint]
+		if c.CutAt == 0 && !c.Unhealed && s.best.size.events > 0 {
+			configs[i].CutAt = deadlineFor(s.best.failedAt)
+		}
 		fingerprints[i] = fingerprint
 		inBatch[fingerprint]++
 	}
@@ -278,16 +315,23 @@ func (s *shrinker) attemptAll(ctx context.Context, batch []candidate) (adopted i
 	adopted = noCandidate
 	results := make([]*harness.Summary, len(batch))
 	next := 0
-	s.err = s.Runner.Each(ctx, slices.Values(configs), func(i int, result *harness.Summary) bool {
+	isDone := false
+	// Runs that have begun are not canceled, since replacing their workers would cost more.
+	needed := func(yield func(harness.Config) bool) {
+		for _, c := range configs {
+			if isDone || !yield(c) {
+				return
+			}
+		}
+	}
+	s.err = s.Runner.Each(ctx, needed, func(i int, result *harness.Summary) bool {
 		results[i] = result
-		for ; next < len(batch) && results[next] != nil; next++ {
+		for ; !isDone && next < len(batch) && results[next] != nil; next++ {
 			s.repetitions[fingerprints[next]]++
 			if s.take(results[next]) {
 				adopted = next
 			}
-			if adopted != noCandidate || s.spent >= s.Budget {
-				return false
-			}
+			isDone = adopted != noCandidate || s.spent >= s.Budget
 		}
 		return true
 	})
@@ -298,21 +342,66 @@ func (s *shrinker) attemptAll(ctx context.Context, batch []candidate) (adopted i
 func (s *shrinker) take(result *harness.Summary) (adopted bool) {
 	s.Attempts++
 	s.spent += result.Cost()
+	s.events += result.Events
+	if s.best.size.isSmall() && result.Events > 0 {
+		s.polishLeft -= max(1, float64(result.Events)/eventsPerPolish)
+	}
 	if result.Kind == known.KindInternal {
 		s.InternalError = result.Reasons[0]
 	}
+	if result.HasRecords() && secondsToTime(result.VirtualS).Add(time.Millisecond) < result.Config.CutAt {
+		result.Config.CutAt = 0 // the run has ended before its deadline
+	}
+	s.noteLead(result)
 	if failsAlike(result, s.best.summary) {
 		run, err := newFailedRun(result, s.lag)
-		// While clients generate their calls, the number of those varies from run to run.
-		adopted = err == nil && (s.best.Script == nil || run.steps <= s.best.steps+s.growthAllowed)
-		if adopted {
+		if adopted = err == nil && s.isGain(run); adopted {
 			s.best = run
+		} else if err == nil && s.sampling {
+			s.reserve(run)
 		}
+	} else {
+		s.noteOtherFailure(result)
+	}
+	s.reportProgress()
+	return adopted
+}
+
+// isGain reports whether a run with the same failure should replace the best one.
+func (s *shrinker) isGain(run failedRun) bool {
+	switch {
+	case s.sampling:
+		return run.size.isBetterThan(s.best.size)
+	case s.growthAllowed == 0 && s.best.size.isSmall() && s.best.size.events > 0:
+		return run.size.isWithin(s.best.size) || run.size.isBetterThan(s.best.size)
+	}
+	// While clients generate their calls, the number of those varies from run to run.
+	return s.best.Script == nil || run.steps <= s.best.steps+s.growthAllowed
+}
+
+// reportProgress calls Status. The search may pass through runs with more faults or operations, but the
+// status never shows those.
+func (s *shrinker) reportProgress() {
+	if s.best.size.isWithin(s.shown) {
+		s.shown = s.best.size
 	}
 	if s.Status != nil {
-		s.Status(fmt.Sprintf("shrinking, %d runs: %s", s.Attempts, Size(s.best.summary)))
+		s.Status(fmt.Sprintf("shrinking, %s: %s and %s left", nemesis.Plural(s.Attempts, "run"),
+			nemesis.Plural(s.shown.operations, "operation"), nemesis.Plural(s.shown.faults, "fault")))
 	}
-	return adopted
+}
+
+// noteOtherFailure keeps the smallest run with a new failure of a check that the original run has not
+// failed. It may show another bug.
+func (s *shrinker) noteOtherFailure(result *harness.Summary) {
+	isSame := func(f known.Failure) bool { return f.Check == result.MainFailure().Check }
+	original := s.original.summary
+	if !result.HasNewFailure() || result.Kind == original.Kind || slices.ContainsFunc(original.Failures, isSame) {
+		return
+	}
+	if s.Other == nil || sizeOf(result).isBetterThan(sizeOf(s.Other)) {
+		s.Other = result
+	}
 }
 
 // failsAlike reports whether run a has failed in the same way as the failed run b. A new

@@ -112,7 +112,7 @@ func TestShrinkKeepsRequiredParts(t *testing.T) {
 	require.Equal(t, 3, got.shards)
 	require.Equal(t, harness.DurationMin, got.Duration)
 	require.Zero(t, got.SecondSeed, "the second seed is unchanged")
-	require.Regexp(t, `1 runs: .* 5 clients .* in 6s.* 2 clients .* in 20ms`, progress.String(), "progress is reported")
+	require.Regexp(t, `1 run: 30000 operations .* runs: 40 operations`, progress.String(), "progress is reported")
 }
 
 // TestShrinkTriesSecondSeeds checks that a run that fails only with some second seeds keeps one of

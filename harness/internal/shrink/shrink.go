@@ -3,18 +3,20 @@
 // Shrinking keeps the smallest failing run so far, and tries smaller candidates that it derives from
 // that run. It adopts the first candidate that fails in the same way, and continues from there.
 //
-//  1. It cuts the run right after the failure. This changes nothing before the failure, so a
+//  1. While a simulated run is large, it samples random reductions (sample.go). Most of them look for
+//     the same failure in a small world (small_world.go).
+//  2. It cuts the run right after the failure. This changes nothing before the failure, so a
 //     simulated run fails again.
-//  2. It removes steps, in rounds. A round begins with guesses whose runs are cheap, such as the
+//  3. It removes steps, in rounds. A round begins with guesses whose runs are cheap, such as the
 //     failing step alone. It then applies delta debugging (Zeller and Hildebrandt, "Simplifying and
 //     Isolating Failure-Inducing Input", 2002) to each kind of part. The failing keys, regions and
 //     nodes decide which parts are removed first. Faults that affect a percentage of the messages
 //     give way to single messages; see messages.go.
-//  3. It simplifies the remaining calls and faults, and the system's settings.
+//  4. It simplifies the remaining calls and faults, and the system's settings.
 //
 // Any removal changes the timing of all that follows, so a candidate may pass although it has all
 // that the failure needs. A candidate that is proposed again therefore gets another second seed, and
-// a large run gets several rounds even if they gain nothing.
+// a large run gets several rounds even if they gain nothing. A small one gets few further attempts.
 //
 // search.go has the order of the attempts, and performs them. parts.go ranks the parts of a run,
 // run.go removes them, and candidates.go proposes the candidates.
@@ -24,6 +26,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -59,6 +62,9 @@ type Effort struct {
 	TimedOut bool
 	// InternalError is the reason of the latest attempt that has ended with an internal error, or "".
 	InternalError string
+	// Other is the smallest attempt that has failed a check which the original run has not, or nil. It
+	// may show another bug. Its files are in the subdirectory OtherFailureDir of the original run.
+	Other *harness.Summary
 }
 
 // Run searches for the smallest run that fails in the same way as original, which a Runner must have
@@ -82,6 +88,8 @@ func Trim(s *harness.Summary, lag time.Duration) (harness.Config, nemesis.Plan, 
 		return harness.Config{}, nemesis.Plan{}, err
 	}
 	c := r.trimmed()
+	c.LastStage = ""
+	c.Unprobed = false
 	return c.Config, c.plan, nil
 }
 
@@ -95,8 +103,14 @@ func (s *shrinker) run(ctx context.Context, original *harness.Summary) (_ *harne
 	if err != nil {
 		return nil, err
 	}
+	s.original = s.best
+	s.shown = s.best.size
+	s.rng = rand.New(rand.NewPCG(original.Seed, original.Config.SecondSeed))
 	s.overhead = max(0, original.Cost()-original.Config.Duration)
 	s.shrink(ctx)
+	if s.Other != nil && original.RunDir != "" && s.err == nil && ctx.Err() == nil {
+		s.err = s.saveOther(ctx, filepath.Join(original.RunDir, harness.OtherFailureDir))
+	}
 	if s.err != nil || s.best.summary == original || ctx.Err() != nil {
 		return original, s.err
 	}
@@ -116,6 +130,20 @@ func (s *shrinker) run(ctx context.Context, original *harness.Summary) (_ *harne
 		}
 	}
 	return small, s.updateReports(original, small)
+}
+
+// saveOther writes the files of s.Other to dir. A run in real time is not repeated for that.
+func (s *shrinker) saveOther(ctx context.Context, dir string) error {
+	c := s.Other.Config
+	c.Out = dir
+	if !c.Wall {
+		again, err := s.Runner.Run(ctx, c)
+		if err != nil || again.Verdict == checker.FAIL {
+			s.Other = again
+			return err
+		}
+	}
+	return s.saveSummary(c, s.Other)
 }
 
 // confirm repeats the smallest run to write its files. In real time the failure may not recur
@@ -141,12 +169,16 @@ func (s *shrinker) confirm(ctx context.Context, c harness.Config) (*harness.Summ
 	if c.Out == "" {
 		return best, nil
 	}
+	return best, s.saveSummary(c, best)
+}
 
+// saveSummary makes c.Out the directory of an attempt, with only the files that a replay needs.
+func (s *shrinker) saveSummary(c harness.Config, attempt *harness.Summary) error {
 	removeErr := harness.RemoveRun(c.Out)
 	mkdirErr := os.MkdirAll(c.Out, 0o755)
 	scheduleErr := os.WriteFile(filepath.Join(c.Out, harness.ScheduleFile), []byte(c.Schedule), 0o644)
-	recordErr := s.Runner.Record(c, best)
-	return best, errors.Join(removeErr, mkdirErr, scheduleErr, recordErr)
+	recordErr := s.Runner.Record(c, attempt)
+	return errors.Join(removeErr, mkdirErr, scheduleErr, recordErr)
 }
 
 // updateReports describes the search in the reports and issues of the original and the shrunk run.

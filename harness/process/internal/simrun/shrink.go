@@ -32,7 +32,7 @@ func withSetting(c harness.Config, name, value string) harness.Config {
 func (s *Executor) ShrinkPasses() []harness.ShrinkPass {
 	return []harness.ShrinkPass{
 		{Parts: func(c harness.Config) int { return len(s.variedSettings(c)) }, Smaller: s.withFewerSettings},
-		{Parts: func(c harness.Config) int { return s.nodesOf(c) / 2 }, Smaller: s.withFewerNodes},
+		{Parts: func(c harness.Config) int { return s.nodesOf(c) / 2 }, Smaller: s.withFewerNodes, Small: s.withFewNodes},
 	}
 }
 
@@ -61,6 +61,17 @@ func (s *Executor) withFewerSettings(c harness.Config, n int) (all []harness.Con
 		all = append(all, simpler)
 	}
 	return all
+}
+
+// fewNodes is the size of the smallest cluster that survives the loss of a node.
+const fewNodes = 3
+
+// withFewNodes returns c with at most fewNodes nodes, in addition to the spare ones.
+func (s *Executor) withFewNodes(c harness.Config) []harness.Config {
+	if nodes := fewNodes + process.TraitsOf(s.Adapter).Spares; nodes < s.nodesOf(c) {
+		c = withOption(c, NodesOption, strconv.Itoa(nodes))
+	}
+	return []harness.Config{c}
 }
 
 // withFewerNodes removes pairs of nodes, so that the size of a cluster stays odd.

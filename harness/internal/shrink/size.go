@@ -1,0 +1,74 @@
+package shrink
+
+import (
+	"math"
+
+	"ordeal/harness"
+)
+
+// A run is small if it has at most this many operations and faults.
+const (
+	smallOperations = 20
+	smallFaults     = 5
+)
+
+// size measures a run up to its failure, including what its steps and checks have done.
+type size struct {
+	// operations counts the operations of the clients, and the actions of steps that are no faults.
+	operations int
+	faults     int
+	// events estimates the simulation's events. It is 0 if the run does not count them.
+	events uint64
+}
+
+// sizeOf returns the size of a failed run.
+func sizeOf(s *harness.Summary) (z size) {
+	end := s.FailureTime()
+	for _, f := range s.Faults {
+		switch {
+		case f.Skipped != "" || f.From() > end:
+		case f.IsFault():
+			z.faults++
+		case f.Step > 0:
+			z.operations++
+		}
+	}
+	operations := s.Ops.All()
+	if s.Script != nil {
+		for _, l := range s.Script.Lines {
+			if s.Script.Origin.Add(l.At) > end {
+				operations -= l.Result.Ops
+			}
+		}
+	}
+	z.operations += max(0, operations)
+	if s.HasRecords() {
+		z.events = uint64(float64(s.Events) * min(1, end.Seconds()/s.VirtualS))
+	}
+	return z
+}
+
+// isSmall reports whether a reader can follow the whole run.
+func (z size) isSmall() bool { return z.operations <= smallOperations && z.faults <= smallFaults }
+
+// isWithin reports whether z has neither more operations nor more faults than other.
+func (z size) isWithin(other size) bool {
+	return z.operations <= other.operations && z.faults <= other.faults
+}
+
+// isBetterThan reports whether a search should prefer z to other.
+func (z size) isBetterThan(other size) bool {
+	if z.isSmall() != other.isSmall() {
+		return z.isSmall()
+	}
+	return z.weight() < other.weight()
+}
+
+// weight combines the numbers in a product, because the search reduces each of them by factors. The
+// events count too, since a cheaper run allows more attempts. The offsets keep a number that is
+// already small from outweighing the others.
+func (z size) weight() float64 {
+	operations := float64(z.operations + smallOperations/2)
+	faults := float64(z.faults + smallFaults)
+	return operations * faults * math.Sqrt(float64(z.events))
+}
