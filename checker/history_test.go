@@ -194,7 +194,7 @@ func TestDescribe(t *testing.T) {
 			Found:  true,
 			Read:   "7",
 		},
-		`c3 scan [a, end) limit 5 → 1 pairs at [4.210 s, 4.215 s]`: {
+		`c3 scan [a, end) limit 5 → 1 pair at [4.210 s, 4.215 s]`: {
 			Client: 3,
 			Kind:   Scan,
 			Start:  "a",

@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -79,8 +80,8 @@ func (dg *diagnoser) tryResponses(wrong *Op, known []Op) (legal []string) {
 		case result == keyNotLinearizable:
 		case result != keyLinearizable || c == dg.observedContent(wrong):
 			return nil
-		case wrong.Kind == Scan:
-			legal = append(legal, dg.formatContent(c))
+		case wrong.Kind == Scan && len(legal) == 0:
+			legal = append(legal, dg.formatContent(c)) // the first one names the key
 		default:
 			legal = append(legal, op.Response())
 		}
@@ -89,7 +90,7 @@ func (dg *diagnoser) tryResponses(wrong *Op, known []Op) (legal []string) {
 }
 
 // candidateContents returns the absence of the key, and the contents that were not certainly overwritten
-// when wrong was invoked.
+// when wrong was invoked. Those of acknowledged writes come first.
 func candidateContents(wrong *Op, known []Op) []content {
 	overwritten := Beginning
 	for i := range known {
@@ -97,11 +98,14 @@ func candidateContents(wrong *Op, known []Op) []content {
 			overwritten = max(overwritten, w.Invoke)
 		}
 	}
-	candidates := []content{{}}
-	for i := range known {
-		w := &known[i]
-		if w.mayWrite() && w.latestEffectTime() >= overwritten && !slices.Contains(candidates, w.writtenContent()) {
-			candidates = append(candidates, w.writtenContent())
+	writes := xslices.Filter(known, func(w Op) bool { return w.mayWrite() && w.latestEffectTime() >= overwritten })
+	slices.SortStableFunc(writes, func(a, b Op) int {
+		return cmp.Or(cmp.Compare(a.latestEffectTime(), b.latestEffectTime()), cmp.Compare(b.Invoke, a.Invoke))
+	})
+	var candidates []content
+	for _, c := range append(xslices.Map(writes, func(w Op) content { return w.writtenContent() }), content{}) {
+		if !slices.Contains(candidates, c) {
+			candidates = append(candidates, c)
 		}
 	}
 	return candidates

@@ -140,7 +140,8 @@ func (dg *diagnoser) annotate(d diagnosis) {
 
 	var events []Event
 	for _, o := range ops {
-		events = append(events, Event{At: o.Return, Text: dg.formatEvent(o) + dg.servedBy(o), Node: world.NodeID(o.Store)})
+		node := world.NodeID(o.NodeFor(dg.Key))
+		events = append(events, Event{At: o.Return, Text: dg.formatEvent(o) + dg.servedBy(o), Node: node})
 		dg.addOp(o)
 	}
 	dg.Wrong = d.wrong.ID
@@ -319,11 +320,12 @@ func (v content) format(key string) string {
 
 // serverName names the store or the region that responded, or returns "" if neither is known.
 func (dg *diagnoser) serverName(o *Op) string {
-	if o.Store != 0 && dg.nodeName != nil {
-		return dg.nodeName(world.NodeID(o.Store))
+	node := world.NodeID(o.NodeFor(dg.Key))
+	if node != 0 && dg.nodeName != nil {
+		return dg.nodeName(node)
 	}
-	if o.Store != 0 {
-		return phrase.Store(o.Store).String()
+	if node != 0 {
+		return phrase.Store(node).String()
 	}
 	if o.Region != 0 {
 		return fmt.Sprintf("region %d", o.Region)

@@ -56,25 +56,3 @@ func TestChangesOfOneGroupAreReported(t *testing.T) {
 		"6-6 n3 is elected leader of the cluster, in place of n2",
 	}, formatChanges(joinLeaders([]datedChange{transfer}, leaders)))
 }
-
-func TestCrashCarriesTheRequestsInProgress(t *testing.T) {
-	t.Parallel()
-	ops := []checker.Op{
-		{Store: 1, Invoke: 1, Return: 2, Outcome: checker.Ok},
-		{Store: 2, Invoke: 3, Return: 9, Outcome: checker.Unknown},
-		{Store: 1, Invoke: 4, Return: 9, Outcome: checker.Unknown},
-		{Store: 1, Invoke: 8, Return: 9, Outcome: checker.Failed},
-	}
-	crash := checker.Violation{At: 5, Stack: "panic", Concerns: world.Objects{Nodes: []world.NodeID{1}}}
-	page := report.Data{History: &checker.History{Ops: ops}, Violations: []checker.Violation{crash}}
-	addCrashWitnesses(&page)
-	require.Equal(t, ops[2:3], page.Violations[0].Witnesses)
-}
-
-func TestViolationOfAClientCarriesItsLastCall(t *testing.T) {
-	t.Parallel()
-	var v checker.Violation
-	addLastCall(&v, []*checker.Op{{Key: "a", Invoke: 1}, {Key: "b", Invoke: 2}, {Key: "c", Invoke: 2}})
-	require.Len(t, v.Witnesses, 2)
-	require.Equal(t, []string{"b", "c"}, v.Objects().Keys)
-}

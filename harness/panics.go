@@ -1,7 +1,6 @@
 package harness
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"path"
@@ -11,13 +10,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness/known"
 	"ordeal/internal/phrase"
-	"ordeal/internal/xslices"
 	"ordeal/world"
 	"ordeal/world/sim"
 )
@@ -54,6 +51,14 @@ func panicText(message string, node world.NodeID) phrase.Text {
 		}
 	}
 	return phrase.Mention(message, objects)
+}
+
+// descriptorInPanic matches a region with its keys, epoch and peers, and captures its ID.
+var descriptorInPanic = regexp.MustCompile(`(?:^store \d+ )?\br(\d+) \[.*?\) v\d+ c\d+ \{.*?}`)
+
+// summarizePanic returns the first line of a panic for a headline, with only the IDs of its regions.
+func summarizePanic(message string) string {
+	return descriptorInPanic.ReplaceAllString(strings.TrimSpace(phrase.FirstLines(message, 1)), "region $1")
 }
 
 // framePattern matches the two lines of a stack frame and captures its package, function, file and line.
@@ -215,28 +220,3 @@ func libraryPanicked(stack string) bool {
 
 // NoPanic is the property that a panic violates.
 var NoPanic = checker.Property{Title: known.KindPanic, Text: "No node panics under any fault."}
-
-const (
-	// crashWitnessesMax bounds the requests that illustrate a crash.
-	crashWitnessesMax = 3
-	// exitLagMax is the time by which a client may notice a crash earlier than the harness does.
-	exitLagMax = 100 * time.Millisecond
-)
-
-// addCrashWitnesses adds to each crash the first requests that were in progress on its node or in its region,
-// and have not succeeded.
-func addCrashWitnesses(page *report.Data) {
-	for i := range page.Violations {
-		v := &page.Violations[i]
-		if v.Stack == "" || v.ConcernsProgress() || len(v.Ops)+len(v.Witnesses) > 0 || page.History == nil {
-			continue
-		}
-		keys := world.Objects{Ranges: report.NewFocus(v, page.Ranges).Ranges}
-		pending := xslices.Filter(page.History.Ops, func(o checker.Op) bool {
-			isPending := o.Outcome != checker.Ok && o.Invoke <= v.At && o.Return >= v.At.Add(-exitLagMax)
-			isOnNode := slices.Contains(v.Concerns.Nodes, world.NodeID(o.Store))
-			return isPending && (isOnNode || (o.Return >= v.At && keys.HasKey(cmp.Or(o.Key, o.Start))))
-		})
-		v.Witnesses = pending[:min(len(pending), crashWitnessesMax)]
-	}
-}

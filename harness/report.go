@@ -101,6 +101,7 @@ func (res *results) completePage(sum *Summary) report.Data {
 	}
 	page.ReconcileRoles()
 	addCrashWitnesses(&page)
+	locateRequests(&page)
 	page.Changes = res.record.reportedChanges(&page)
 	return page
 }

@@ -138,7 +138,7 @@ func (vd *verdict) recordPanic(recovered any, stack string) {
 		v := NoPanic.Violation("%s", panicText(message, node))
 		v.Stack = stack
 		if node != 0 {
-			v.Brief = vd.env.nodeName(node) + " crashed with: " + message
+			v.Brief = vd.env.nodeName(node) + " crashed with: " + summarizePanic(message)
 		}
 		vd.addUnmuted(v)
 	} else {

@@ -67,6 +67,8 @@ type Ctx struct {
 	spotCalls spotCalls
 	// currentRoute is the argument of the latest call of Routable.Route.
 	currentRoute Route
+	// routes holds those of the last request, if the client implements Routes.
+	routes []checker.Route
 	// lacks is true for the kinds of calls that have failed with errors.ErrUnsupported, and false for
 	// those that have succeeded.
 	lacks map[CallKind]bool
@@ -221,6 +223,9 @@ const (
 // request makes one request through the client's interface A. Workloads make all their requests
 // this way.
 func request[A, R any](c *Ctx, a access, f func(context.Context, A) (R, error)) (R, error) {
+	if r, ok := c.Client.(Routes); ok {
+		defer func() { c.routes = r.TakeRoutes() }()
+	}
 	w, ok := c.Client.(Wrapper)
 	if !ok {
 		return f(context.Background(), c.Client.(A))

@@ -147,6 +147,13 @@ type LogPositions interface {
 	Positions() []LogPosition
 }
 
+// Routes is implemented by clients that choose nodes by keys. A report can then show the node of an operation
+// that has failed, or that has involved several nodes.
+type Routes interface {
+	// TakeRoutes returns the requests to nodes since it was last called, in order.
+	TakeRoutes() []checker.Route
+}
+
 // LogPosition is a position in the log of a region, or Raft group.
 type LogPosition struct {
 	// Region is the ID of the region, or 0 if the system has none.

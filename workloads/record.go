@@ -92,6 +92,9 @@ func (c *Ctx) endIn(after keyState, op *checker.Op, err error) keyState {
 // endAs records the outcome of an operation: ok, failed or, for writes only, indeterminate. It
 // reports whether the operation succeeded.
 func (c *Ctx) endAs(op *checker.Op, err error) bool {
+	if op.Store == 0 {
+		op.Routes = c.routes
+	}
 	mutates := op.Kind.Writes() || op.Kind == checker.Compact
 	switch {
 	case err == nil:

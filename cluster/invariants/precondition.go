@@ -1,6 +1,7 @@
 package invariants
 
 import (
+	"ordeal/cluster/internal/names"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
@@ -179,8 +180,8 @@ func (pc *preconditions) verify(c *check, r *replica, decision, objection string
 	}
 	actor := phrase.Format("the store").Briefly("in %s, %s", phrase.Region(r.region.GetId()), phrase.Store(r.store.Store))
 	pc.fail(c,
-		untimedEvent("%s had %s as %s at applied index %d", phrase.Store(r.store.Store),
-			phrase.Region(r.region.GetId()), region.Format(r.region), r.applied.index).asDetail(),
+		untimedEvent("%s had %s at applied index %d", phrase.Store(r.store.Store),
+			names.Describe(r.region), r.applied.index).asDetail(),
 		pc.eventNow("%s %s, although %s", actor, decision, objection))
 }
 

@@ -103,7 +103,7 @@ func (pc *preconditions) watchService() {
 		}
 		objection := r.objectToService()
 		if version := wire.Context(e.Request).GetRegionEpoch().GetVersion(); version != epochOf(r.region).Version {
-			objection = fmt.Sprintf("the request is for version %d", version)
+			objection = fmt.Sprintf("the request is for version %d of its key range", version)
 		}
 		pc.verify(checkReadable, r, "served a read", objection)
 	})

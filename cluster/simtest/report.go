@@ -1,10 +1,8 @@
 package simtest
 
 import (
-	"cmp"
 	"fmt"
 	"path/filepath"
-	"slices"
 
 	"ordeal/checker/report"
 	"ordeal/cluster"
@@ -58,14 +56,6 @@ func (sys system) AddToReport(d *report.Data) {
 			Peers:   storesOf(g),
 		})
 	}
-}
-
-// PastLeaders implements harness.LeaderHistory.
-func (sys system) PastLeaders() []report.Leader {
-	// The observer lists them by time, which a stable sort preserves.
-	leaders := slices.Clone(sys.r.Observer.Leaders)
-	slices.SortStableFunc(leaders, func(a, b report.Leader) int { return cmp.Compare(a.Region, b.Region) })
-	return leaders
 }
 
 // storesOf returns the stores of a region's peers.

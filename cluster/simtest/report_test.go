@@ -82,15 +82,15 @@ func TestInspectionFindsStacksAndKeepsTheTrace(t *testing.T) {
 		return r, s
 	}
 	r, recorded := execute(nil)
-	leader := r.Observer.Leaders[0]
-	text := fmt.Sprintf("s%d was elected leader of region %d in term %d", leader.Store, leader.Region, leader.Term)
+	leader := xslices.Find(r.Observer.Roles.Roles(), func(role report.Role) bool { return role.Kind == report.Leading })
+	text := fmt.Sprintf("s%d was elected leader of region %d in term %d", leader.Node, leader.Region, leader.Term)
 	r, replayed := execute(&harness.Inspection{Citations: []report.Citation{{Text: text, From: leader.From, To: leader.From}}})
 	require.Equal(t, recorded.TraceHash, replayed.TraceHash)
 
 	stacks := r.stacks.stacks()
 	require.Len(t, stacks, 1)
 	require.Contains(t, stacks[0].Event, "Elect")
-	require.Equal(t, fmt.Sprint("s", leader.Store), stacks[0].Node)
+	require.Equal(t, fmt.Sprint("s", leader.Node), stacks[0].Node)
 	require.Regexp(t, `^(store|raft)\..* store\.\(\*Store\)\.Step$`, xslices.Join(stacks[0].Frames, " ", report.Frame.Name))
 }
 

@@ -137,6 +137,8 @@ type Client struct {
 	stores map[uint64]storeAddr
 	// servedBy is the store that sent the last successful response.
 	servedBy uint64
+	// contacts is the result of the next TakeContacts.
+	contacts []Contact
 	// patience is set by SetPatience.
 	patience time.Duration
 	// follower is the argument of ReadFromFollower.
@@ -161,6 +163,35 @@ func NewCaller(p Caller, pd []world.Addr, opts Options) *Client {
 // ServedBy returns the ID of the store that sent the last successful response, or 0 if there was
 // none.
 func (c *Client) ServedBy() uint64 { return c.servedBy }
+
+// Contact is a call to a store.
+type Contact struct {
+	// Region is the region of the call, as the client knew it. It must not be modified.
+	Region *metapb.Region
+	Store  uint64
+	// Served is set if the store has executed the call and responded.
+	Served bool
+}
+
+// contactsMax bounds the contacts that a client remembers.
+const contactsMax = 64
+
+// TakeContacts returns the latest calls to stores since it was last called, in order. The result is valid
+// until the client's next call.
+func (c *Client) TakeContacts() []Contact {
+	all := c.contacts
+	c.contacts = c.contacts[:0]
+	return all
+}
+
+// addContact remembers a call that was not served, and returns its record.
+func (c *Client) addContact(r *metapb.Region, store uint64) *Contact {
+	if len(c.contacts) == contactsMax {
+		c.contacts = slices.Delete(c.contacts, 0, contactsMax/2)
+	}
+	c.contacts = append(c.contacts, Contact{Region: r, Store: store})
+	return &c.contacts[len(c.contacts)-1]
+}
 
 // SetOpTimeout sets the timeout of subsequent operations, overriding Options.OpTimeout. d must be
 // positive.

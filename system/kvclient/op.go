@@ -287,6 +287,7 @@ func (o *op) receive(e *entry, storeID uint64, done StoreCall) (*ordealpb.Respon
 		err = fmt.Errorf("store %d at %s, region %d: %w", storeID, done.To, e.region.GetId(), err)
 		return nil, &failure{cause: c, err: err, entry: e}
 	}
+	contact := o.c.addContact(e.region, storeID)
 	o.c.recordResponse(storeID, err == nil)
 	if err != nil {
 		return fail(transportCause(err), err)
@@ -310,6 +311,7 @@ func (o *op) receive(e *entry, storeID uint64, done StoreCall) (*ordealpb.Respon
 		e.busyErrors = 0
 	}
 	o.c.servedBy = storeID
+	contact.Served = true
 	return resp, nil
 }
 

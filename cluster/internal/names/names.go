@@ -15,13 +15,21 @@ import (
 )
 
 // Key mentions the client's key of a boundary or a record, which may be encoded.
-func Key(key []byte) phrase.Text {
-	for end := range len(key) + 1 {
+func Key(key []byte) phrase.Text { return phrase.Key(decode(key)) }
+
+// KeysOf returns the clients' keys in a region.
+func KeysOf(r *metapb.Region) world.KeyRange {
+	return world.KeyRange{Start: decode(r.GetStartKey()), End: decode(r.GetEndKey())}
+}
+
+// decode returns the client's key if key begins with an encoded one, and otherwise key itself.
+func decode(key []byte) string {
+	for end := len(key); end > 0; end-- {
 		if mvcc.IsEncodedKey(key[:end]) {
-			return phrase.Key(mvcc.Decode(key))
+			return string(mvcc.Decode(key))
 		}
 	}
-	return phrase.Key(key)
+	return string(key)
 }
 
 // Describe returns a descriptor in words: region 7 (keys ["a", "m"), version 2, conf_ver 3, on s1, s2).
@@ -29,13 +37,12 @@ func Describe(r *metapb.Region) string {
 	if r == nil {
 		return region.Format(r)
 	}
-	keys := world.KeyRange{Start: Key(r.GetStartKey()).String(), End: Key(r.GetEndKey()).String()}
 	stores := xslices.Join(r.GetPeers(), ", ", func(p *metapb.Peer) string {
 		return phrase.Store(p.GetStoreId()).String() + roleSuffixes[p.GetRole()]
 	})
 	epoch := r.GetRegionEpoch()
 	return fmt.Sprintf("%s (keys %s, version %d, conf_ver %d, on %s)",
-		phrase.Region(r.GetId()), keys, epoch.GetVersion(), epoch.GetConfVer(), stores)
+		phrase.Region(r.GetId()), KeysOf(r), epoch.GetVersion(), epoch.GetConfVer(), stores)
 }
 
 // roleSuffixes holds the words after the store of a peer that is no plain voter.

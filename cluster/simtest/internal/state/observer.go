@@ -25,13 +25,6 @@ import (
 	"ordeal/world/sim"
 )
 
-// A report holds at most leadersMax leader changes, plus leadersPerRegion for each initial region.
-// Each initial region has one leader at first, and another after leaders are balanced.
-const (
-	leadersMax       = 5000
-	leadersPerRegion = 2
-)
-
 // Observer observes a running cluster. It checks the invariants and records the data that the
 // report shows in addition to the history.
 type Observer struct {
@@ -45,10 +38,6 @@ type Observer struct {
 	// Members checks the invariants of PD's own Raft group.
 	Members *invariants.Observer
 
-	// Leaders lists the elections of all regions, in the order in which they happened.
-	Leaders []report.Leader
-	// leadersMax bounds the length of Leaders.
-	leadersMax int
 	// Roles records the roles of the stores' replicas, and PDRoles those of PD's members.
 	Roles, PDRoles *report.RoleLog
 	// Waiting counts the pending client requests in each store.
@@ -82,14 +71,13 @@ var pdNames = phrase.Names{
 // cluster must be configured to publish on the observer's buses.
 func NewObserver(w *sim.World, regions int) *Observer {
 	ob := &Observer{
-		w:          w,
-		Stores:     &event.Bus{},
-		PDs:        &pd.Events{},
-		Reached:    map[string]uint64{},
-		Placement:  newPlacement(w.Now),
-		Timeline:   newTimeline(w.Now, regions),
-		Waiting:    map[world.NodeID]uint64{},
-		leadersMax: leadersMax + leadersPerRegion*regions,
+		w:         w,
+		Stores:    &event.Bus{},
+		PDs:       &pd.Events{},
+		Reached:   map[string]uint64{},
+		Placement: newPlacement(w.Now),
+		Timeline:  newTimeline(w.Now, regions),
+		Waiting:   map[world.NodeID]uint64{},
 	}
 	ob.Invariants = invariants.New(w.Now, ob.Stores)
 	ob.Invariants.WatchDisks(w.Commits)
@@ -107,16 +95,6 @@ func (ob *Observer) subscribe() {
 	ob.PDs.RegionHeartbeat.On(func(e event.RegionReported) {
 		if e.Store != apiclient.UnknownID { // such a heartbeat is forged by apiclient.PDCaller
 			ob.Stores.RegionReported.Publish(e)
-		}
-	})
-	ob.Stores.Elected.On(func(e event.Elected) {
-		if len(ob.Leaders) < ob.leadersMax {
-			ob.Leaders = append(ob.Leaders, report.Leader{
-				Region: e.Region,
-				Store:  e.Store,
-				From:   ob.w.Now(),
-				Term:   e.Term,
-			})
 		}
 	})
 	ob.Stores.Load.On(func(e event.Load) { ob.Waiting[e.Store] = e.Requests })
