@@ -59,6 +59,8 @@ const changesMax = 300_000
 type changeLog struct {
 	mu      sync.Mutex
 	changes []datedChange
+	// since is the time from which the feed has been watched, or 0. Only the run itself accesses it.
+	since world.Time
 }
 
 // add records a change if it has just been proposed or has taken effect.

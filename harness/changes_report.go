@@ -37,6 +37,9 @@ func (rec *record) reportedChanges(page *report.Data) (all []report.Change) {
 	var changes []datedChange
 	if _, hasFeed := target.As[target.ChangeFeed](rec.env.target); hasFeed {
 		changes = joinProposals(rec.changeLog.list(), page.Violations)
+		if len(page.Violations) > 0 {
+			changes = append(changes, splitsBefore(cmp.Or(rec.changeLog.since, report.Open), page.Ranges)...)
+		}
 	} else {
 		changes = joinLeaders(rec.changes(), page.Leaders)
 	}
@@ -47,6 +50,23 @@ func (rec *record) reportedChanges(page *report.Data) (all []report.Change) {
 			reported.Except = page.KeysOutside(c.Holds)
 		}
 		all = append(all, reported)
+	}
+	return all
+}
+
+// splitsBefore returns the splits that the ranges of the regions show before a time.
+// The feed is not watched while a system starts, but the system may already fail then.
+func splitsBefore(end world.Time, ranges []report.Range) (all []datedChange) {
+	previous := map[uint64]world.KeyRange{}
+	for _, r := range ranges {
+		keys := world.KeyRange{Start: string(r.Start), End: string(r.End)}
+		old, existed := previous[r.Region]
+		previous[r.Region] = keys
+		hasShrunk := keys.Start > old.Start || (keys.End != "" && old.Contains(keys.End))
+		if existed && hasShrunk && r.From < end {
+			split := target.Change{Kind: target.RegionSplit, Region: r.Region, Keys: old}
+			all = append(all, datedChange{Change: split, from: r.From, to: r.From})
+		}
 	}
 	return all
 }

@@ -56,3 +56,15 @@ func TestChangesOfOneGroupAreReported(t *testing.T) {
 		"6-6 n3 is elected leader of the cluster, in place of n2",
 	}, formatChanges(joinLeaders([]datedChange{transfer}, leaders)))
 }
+
+func TestChangesOfTheStartAreReported(t *testing.T) {
+	t.Parallel()
+	ranges := []report.Range{
+		{Region: 1},
+		{Region: 1, End: []byte("m"), From: 2},
+		{Region: 2, Start: []byte("m"), From: 2},
+		{Region: 1, From: 3},
+		{Region: 1, End: []byte("c"), From: 9},
+	}
+	require.Equal(t, []string{"2-2 region 1 splits"}, formatChanges(splitsBefore(5, ranges)))
+}

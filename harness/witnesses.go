@@ -29,7 +29,8 @@ func addCrashWitnesses(page *report.Data) {
 			continue
 		}
 		pending := xslices.Filter(page.History.Ops, func(o checker.Op) bool {
-			isPending := o.Outcome != checker.Ok && o.Invoke <= v.At && o.Return >= v.At.Add(-exitLagMax)
+			wasCutOff := o.Outcome == checker.Unknown && o.Return >= v.At.Add(-exitLagMax)
+			isPending := o.Outcome != checker.Ok && o.Invoke <= v.At && (o.Return >= v.At || wasCutOff)
 			return isPending && slices.Contains(v.Concerns.Nodes, world.NodeID(o.Store))
 		})
 		v.Witnesses = pending[:min(len(pending), crashWitnessesMax)]

@@ -13,7 +13,7 @@ import (
 func TestCrashCarriesTheRequestsInProgress(t *testing.T) {
 	t.Parallel()
 	ops := []checker.Op{
-		{Store: 1, Invoke: 1, Return: 2, Outcome: checker.Ok},
+		{Store: 1, Invoke: 1, Return: 2, Outcome: checker.Failed},
 		{Store: 2, Invoke: 3, Return: 9, Outcome: checker.Unknown},
 		{Store: 1, Invoke: 4, Return: 9, Outcome: checker.Unknown},
 		{Store: 1, Invoke: 8, Return: 9, Outcome: checker.Failed},

@@ -103,7 +103,8 @@ func (pc *preconditions) watchService() {
 		}
 		objection := r.objectToService()
 		if version := wire.Context(e.Request).GetRegionEpoch().GetVersion(); version != epochOf(r.region).Version {
-			objection = fmt.Sprintf("the request is for version %d of its key range", version)
+			objection = fmt.Sprintf("the request is for version %d of the key range, not %d",
+				version, epochOf(r.region).Version)
 		}
 		pc.verify(checkReadable, r, "served a read", objection)
 	})

@@ -62,7 +62,7 @@ func (pc *preconditions) objectToRequest(r *replica, e event.RequestStarted) str
 	case e.Request.GetAdmin() != nil:
 		return "" // each command has its own preconditions
 	case version != epochOf(r.region).Version:
-		return fmt.Sprintf("the request is for version %d of its key range", version)
+		return fmt.Sprintf("the request is for version %d of the key range, not %d", version, epochOf(r.region).Version)
 	case r.store.diskLow && storesValues(e.Request):
 		return "the request adds data to a nearly full disk"
 	}
