@@ -29,7 +29,7 @@ import (
 // files rather than directories, in which runs may have left their output.
 //
 //go:embed go.mod go.sum source.go
-//go:embed checker/*.go checker/*/*.go checker/*/*/*.go checker/report/page checker/report/uplot
+//go:embed checker/*.go checker/*/*.go checker/*/*/*.go checker/report/page
 //go:embed cluster/*.go cluster/*/*.go cluster/*/*/*.go cluster/daemon/page.* cluster/simtest/bugs
 //go:embed cluster/ordealkv/ordeal.yaml cluster/simtest/internal/*/*.go
 //go:embed cmd/*/*.go cmd/internal/*/*.* cmd/ordeal/_client/*.*

@@ -180,10 +180,34 @@ func TestBrowserShowsAnOKRun(t *testing.T) {
 	t.Parallel()
 	b := openReport(t, render(t, sampleRun(checker.OK)))
 	b.waitDrawn()
-	require.Equal(t, []string{"header", "timeline", "latency", "moves", "faults", "regions", "checks", "run"},
+	require.Equal(t, []string{"header", "summary", "timeline", "latency", "moves", "faults", "regions", "checks", "run"},
 		b.visibleSections())
 	require.Equal(t, "OK", b.text(".badge"))
 	b.requireFits("report-ok")
+	require.Empty(t, b.consoleErrors())
+}
+
+// TestBrowserBeginsAnOKRunWithItsPlots checks that the plots fit on the first screen, and that a long wait
+// leaves most of their width to the load.
+func TestBrowserBeginsAnOKRunWithItsPlots(t *testing.T) {
+	t.Parallel()
+	const width, height = 1280, 900
+	b := openReport(t, render(t, waitingRun()))
+	b.do(chromedp.EmulateViewport(width, height))
+	b.waitDrawn()
+	b.await(`(() => {
+		const canvas = document.querySelector('#panel-latency canvas');
+		return canvas.width === canvas.clientWidth })()`)
+	require.Equal(t, []string{"panel-river", "panel-changes", "panel-faults", "panel-throughput", "panel-latency"},
+		evaluate[[]string](b, `[...document.querySelectorAll('.panel')]
+			.filter((n) => n.getBoundingClientRect().bottom <= innerHeight).map((n) => n.id)`))
+
+	opening := b.text("#stretch")
+	b.drag("#panel-throughput canvas", .5, .9)
+	b.await(fmt.Sprintf("document.querySelector('#stretch').textContent !== %q", opening))
+	from, to := b.visibleRange()
+	require.InDelta(t, 9.5, from, .5)
+	require.InDelta(t, 19, to, .5)
 	require.Empty(t, b.consoleErrors())
 }
 
@@ -195,15 +219,15 @@ func TestBrowserShowsAFailure(t *testing.T) {
 	b := openReport(t, render(t, d))
 	b.waitDrawn()
 	require.Equal(t,
-		[]string{"header", "violations", "about", "story", "timeline", "latency", "moves", "faults", "regions", "checks", "run"},
+		[]string{
+			"header", "violations", "about", "story", "summary",
+			"timeline", "latency", "moves", "faults", "regions", "checks", "run",
+		},
 		b.visibleSections())
 	require.Equal(t, "FAIL", b.text(".badge"))
 	require.Contains(t, browsertest.FirstScreen(t, b.ctx), "wrong response")
-	for _, panel := range []string{"nodes", "river", "clients", "moves"} {
+	for _, panel := range []string{"nodes", "river", "faults", "throughput", "latency", "clients", "moves"} {
 		require.Greater(t, b.countColors("#panel-"+panel+" canvas"), 4, panel)
-	}
-	for _, plot := range []string{"latency", "throughput"} {
-		require.Greater(t, b.countColors("#plot-"+plot+" canvas"), 4, plot)
 	}
 	b.requireFits("report-fail")
 	require.Empty(t, b.consoleErrors())
@@ -272,7 +296,7 @@ func TestBrowserZooms(t *testing.T) {
 	b.do(runScript("scrollTo(0, document.querySelector('#timeline').offsetTop - 300)"),
 		chromedp.DoubleClick(chromedp.CSS("#panel-nodes canvas")))
 	requireRange(0, 20)
-	b.drag("#plot-latency .u-over", .5, .75)
+	b.drag("#panel-latency canvas", .546, .768) // a half and three quarters of the part beside the gutter
 	requireRange(10, 15)
 	b.do(chromedp.Click(chromedp.CSS("#fit")))
 	requireRange(0, 20)
@@ -350,7 +374,7 @@ func TestBrowserFilters(t *testing.T) {
 	requireShown(func(o *checker.Op) bool { return o.Region == 1003 })
 	b.do(selectOption("kind", "put"))
 	requireShown(func(o *checker.Op) bool { return o.Region == 1003 && o.Kind == checker.Put })
-	require.Equal(t, "get okput okcas okfailedunknown", b.text("#rates"))
+	require.Equal(t, "writereadfailedunknownunder faults", b.text("#rates"))
 	require.Empty(t, b.consoleErrors())
 }
 

@@ -196,6 +196,9 @@ func newLeaderMap(d *Data, regions dictionary[uint64], end world.Time) leaderMap
 			return Range{Region: r.ID, Start: r.Start, End: r.End, To: Open}
 		})
 	}
+	if len(ranges) == 0 && len(regions) == 1 && len(d.Leaders) > 0 { // the system has no shards
+		ranges = []Range{{Region: regions[0], To: Open}}
+	}
 
 	var keys []string
 	for _, r := range ranges {

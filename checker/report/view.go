@@ -37,8 +37,6 @@ type view struct {
 	*Data
 	// CSS holds the style sheets.
 	CSS template.CSS
-	// Library is the charting library.
-	Library template.JS
 	// JS holds the page's own scripts.
 	JS template.JS
 
@@ -78,6 +76,8 @@ type view struct {
 	Timeline string
 	// Drawn is a note on sampling, if operations were omitted.
 	Drawn string
+	// NotDrawn is a note on the faults, changes and leaderships that the plots omit, if any.
+	NotDrawn string
 	// Clients holds the choices of the timeline's client filter.
 	Clients []int
 	// Regions holds the choices of the timeline's region filter.
@@ -140,7 +140,6 @@ func newView(d *Data, size pageLimits) (*view, error) {
 	v := &view{
 		Data:             d,
 		CSS:              template.CSS(styles),
-		Library:          template.JS(library),
 		JS:               template.JS(scripts),
 		Class:            strings.ToLower(string(d.Verdict)),
 		Headline:         headline(d),
@@ -234,6 +233,9 @@ func (v *view) addTimeline(d *Data, size pageLimits) (err error) {
 	if drawn := len(p.Ops.At); drawn < all {
 		v.Drawn = fmt.Sprintf("%s of %s operations are shown: all unsuccessful ones, those in counterexamples, "+
 			"those near the first violation, and a sample of the others.", formatCount(drawn), formatCount(all))
+	}
+	if p.omitted > 0 {
+		v.NotDrawn = fmt.Sprintf("The plots omit %s later faults, changes and leaderships.", formatCount(p.omitted))
 	}
 	v.Timeline, err = p.pack()
 	return err

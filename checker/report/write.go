@@ -16,7 +16,7 @@ import (
 // sizeMax is the maximum size of a report, in bytes.
 const sizeMax = 10 << 20
 
-//go:embed page uplot
+//go:embed page
 var files embed.FS
 
 // tmpl renders a view as a page.
@@ -38,12 +38,11 @@ func parseTemplate() *template.Template {
 	}).ParseFS(files, "page/*.tmpl"))
 }
 
-// styles, library and scripts are the assets of the page, in load order. The scripts in page/ share
+// styles and scripts are the assets of the page, in load order. The scripts in page/ share
 // one scope.
 var (
-	styles = readAssets("uplot/uPlot.min.css") + webstyle.CSS +
+	styles = webstyle.CSS +
 		readAssets("page/report.css", "page/failure.css", "page/plots.css", "page/logs.css", "page/diagnosis.css")
-	library = readAssets("uplot/uPlot.iife.min.js")
 	scripts = "(() => {\n'use strict';\n" +
 		readAssets("page/data.js", "page/view.js", "page/canvas.js", "page/lanes.js", "page/river.js",
 			"page/charts.js", "page/tip.js", "page/logs.js", "page/main.js") + "})();\n"

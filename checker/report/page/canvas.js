@@ -4,7 +4,7 @@
 const AXIS = 20;  // the height of the time axis
 const RIGHT = 10; // the right margin
 
-const gutter = () => innerWidth <= 640 ? 62 : 104;
+const gutter = () => innerWidth <= 640 ? 62 : 112;
 
 // color returns a color from the style sheet for the current light or dark theme.
 let palette = {};
@@ -12,7 +12,9 @@ const color = (name) => palette[name] ??= getComputedStyle(document.documentElem
 
 class Panel {
   // draw(panel) paints the panel. hit(panel, x, y) returns the tooltip for a point, or null.
-  constructor(view, canvas, {height, draw, hit, axis = true}) {
+  constructor(view, canvas, {height, draw, hit}) {
+    // The panels of a stack share the axis of the last one.
+    const axis = !canvas.closest('.stack .panel:not(:last-of-type)');
     Object.assign(this, {view, canvas, heightOf: height, draw, hit, axis});
     this.g = canvas.getContext('2d');
     canvas.tabIndex = 0;
@@ -28,8 +30,14 @@ class Panel {
     this.listen();
   }
 
-  x(t) { return this.left + (t - this.view.from) / (this.view.to - this.view.from) * this.width; }
-  time(x) { return this.view.from + (x - this.left) / this.width * (this.view.to - this.view.from); }
+  x(t) { return this.left + this.view.shareOf(t) * this.width; }
+  time(x) { return this.view.timeAt((x - this.left) / this.width); }
+
+  // extent returns the left edge and the width of an interval, which is at least widthMin.
+  extent({from, to}, widthMin) {
+    const x = this.x(from);
+    return {x, w: Math.max(this.x(to) - x, widthMin)};
+  }
 
   paint() {
     const {canvas, g, view} = this;
@@ -45,12 +53,13 @@ class Panel {
     g.setTransform(ratio, 0, 0, ratio, 0, 0);
     g.font = '11.5px ' + color('sans');
     g.textBaseline = 'middle';
-    if (this.axis) this.ticks();
+    this.ticks();
     g.save();
     g.beginPath();
     g.rect(this.left, 0, this.width, this.height);
     g.clip();
     this.draw(this);
+    this.drawFolds();
     for (const m of view.run.marks) {
       if (m.to < view.from || m.from > view.to) continue;
       g.fillStyle = color('bad');
@@ -60,18 +69,49 @@ class Panel {
     if (this.labels) this.labels();
   }
 
+  // folds returns the visible parts of the folds. A range within a single fold has only one scale, and so none.
+  folds() {
+    const {from, to, run} = this.view;
+    return run.folds.filter((f) => f.to > from && f.from < to && (f.from > from || f.to < to))
+      .map((f) => ({from: Math.max(f.from, from), to: Math.min(f.to, to)}));
+  }
+
+  // drawFolds fades the folds, and marks their edges.
+  drawFolds() {
+    const {g} = this;
+    for (const fold of this.folds()) {
+      const {x, w} = this.extent(fold, 0);
+      g.fillStyle = color('card');
+      g.globalAlpha = .4;
+      g.fillRect(x, 0, w, this.height);
+      g.globalAlpha = 1;
+      g.strokeStyle = color('soft');
+      g.setLineDash([2, 3]);
+      g.strokeRect(Math.round(x) + .5, -1, Math.round(w), this.height + 2);
+      g.setLineDash([]);
+    }
+  }
+
+  // ticks draws the grid. On a panel with an axis, it also writes the times, and the length of each fold.
   ticks() {
-    const {g, view} = this;
-    const step = niceStep((view.to - view.from) / Math.max(this.width / 90, 2));
-    g.textAlign = 'center';
-    for (let t = Math.ceil(view.from / step) * step; t <= view.to; t += step) {
-      const x = Math.round(this.x(t)) + .5;
-      g.fillStyle = color('line');
-      g.fillRect(x - .5, 0, 1, this.height + 4);
-      g.fillStyle = color('soft');
-      const text = seconds(t, step);
-      const half = g.measureText(text).width / 2;
-      g.fillText(text, Math.min(Math.max(x, half), this.full - half), this.height + 13);
+    const {g, view} = this, folds = this.folds(), written = [];
+    const write = (text, x, hue) => {
+      const half = g.measureText(text).width / 2, middle = Math.min(Math.max(x, half), this.full - half);
+      if (!this.axis || written.some((other) => Math.abs(other.middle - middle) < other.half + half + 6)) return;
+      written.push({middle, half});
+      g.fillStyle = color(hue);
+      g.textAlign = 'center';
+      g.fillText(text, middle, this.height + 13);
+    };
+    for (const f of folds) write(`‹${formatDuration(f.to - f.from)}›`, (this.x(f.from) + this.x(f.to)) / 2, 'ink');
+    const step = niceStep((folds.length > 0 ? view.length : view.to - view.from) / Math.max(this.width / 70, 2));
+    for (let i = 0; i <= folds.length; i++) {
+      const from = folds[i - 1]?.to ?? view.from, to = folds[i]?.from ?? view.to;
+      for (let t = Math.ceil(from / step) * step; t <= to; t += step) {
+        g.fillStyle = color('line');
+        g.fillRect(Math.round(this.x(t)), 0, 1, this.height + 4);
+        write(seconds(t, step), this.x(t), 'soft');
+      }
     }
   }
 

@@ -1,142 +1,139 @@
-// The uPlot charts: latency percentiles over a heat map of operations, and throughput.
+// The charts of throughput and latency, over the shaded faults.
 
-// slices divides the time range into buckets and counts the matching operations by return time.
-function slices(view, n) {
-  const ops = view.run.Ops, width = (view.to - view.from) / n;
-  const at = Array.from({length: n}, (_, i) => view.from + (i + .5) * width);
-  // There is one row per kind of successful operation, one for failures and one for unknown outcomes.
-  const counts = [...ops.used, 'failed', 'unknown'].map(() => new Float64Array(n));
-  const took = Array.from({length: n}, () => []);
-  view.visible((i) => {
-    const s = Math.floor((ops.end[i] - view.from) / width);
-    if (s < 0 || s >= n) return;
-    const ok = ops.outcome[i] === ops.isOk;
-    counts.at(ok ? ops.used.indexOf(ops.kind[i]) : ops.outcome[i] === ops.isFailed ? -2 : -1)[s] += ops.weightOf(i);
-    if (ok) took[s].push(ops.took[i]);
+const BUCKET = 5; // the width in pixels over which operations are aggregated
+
+// buckets returns the visible operations for each BUCKET pixels of a panel, by the time of their return.
+function buckets(panel) {
+  const ops = panel.view.run.Ops, n = Math.ceil(panel.width / BUCKET), w = panel.width / n;
+  const all = Array.from({length: n}, (_, i) => {
+    const x = panel.left + i * w;
+    return {x, w, from: panel.time(x), to: panel.time(x + w), ops: []};
   });
-  for (const t of took) t.sort((a, b) => a - b);
-  const percentile = (p) => took.map((t) => t.length ? Math.max(t[Math.min(Math.floor(p * t.length), t.length - 1)], 1) : null);
-  const sums = new Float64Array(n), stacked = counts.map((a) => Array.from(a, (v, i) => sums[i] += v / width * 1e6));
-  return {at, stacked, p50: percentile(.5), p99: percentile(.99)};
+  panel.view.visible((i) => all[Math.floor((panel.x(ops.end[i]) - panel.left) / w)]?.ops.push(i));
+  return all;
 }
 
-function chart(view, box, {height, series, y, under, splits, words}) {
-  const axis = {stroke: () => color('soft'), grid: {stroke: () => color('line'), width: 1}, ticks: {show: false}, font: '11.5px system-ui, sans-serif'};
-  const plot = new uPlot({
-    width: Math.max(box.clientWidth, 200), height, legend: {show: false}, padding: [8, RIGHT, 0, 0],
-    scales: {x: {time: false, range: () => [view.from, view.to]}, y},
-    axes: [
-      {...axis, size: 26, space: 90, incrs: increments(), values: (_, ts) => ts.map((t) => seconds(t, ts.length > 1 ? ts[1] - ts[0] : 1e6))},
-      {...axis, size: () => gutter(), gap: 8, splits, filter: (_, vs) => vs, values: words, space: 28},
-    ],
-    series: [{}, ...series],
-    cursor: {points: {show: false}, y: false, drag: {x: true, y: false, setScale: false}},
-    hooks: {
-      drawClear: [(u) => { bands(view, u); under(u); }],
-      setSelect: [(u) => {
-        if (u.select.width < 5) return;
-        const from = u.posToVal(u.select.left, 'x'), to = u.posToVal(u.select.left + u.select.width, 'x');
-        u.setSelect({left: 0, top: 0, width: 0, height: 0}, false);
-        view.zoom(from, to);
-      }],
-    },
-  }, [[0], ...series.map(() => [null])], box);
-  plot.over.addEventListener('pointermove', (e) => {
-    view.hover(plot.posToVal(e.clientX - plot.over.getBoundingClientRect().left, 'x'));
-  });
-  plot.over.addEventListener('pointerleave', () => view.hover(null));
-  plot.over.addEventListener('dblclick', () => view.reset());
-  view.hoverers.push((t) => plot.setCursor(t === null ? {left: -10, top: -10} : {left: plot.valToPos(t, 'x'), top: 0}, false));
-  return plot;
+// bucketTooltip returns the tooltip for the bucket at x: its own lines, its time and the active faults.
+function bucketTooltip(view, all, x, linesOf) {
+  const FAULTS_MAX = 6;
+  const b = all.findLast((b) => b.x <= x);
+  const faults = view.run.faults.filter((f) => f.from <= b.to && f.to >= b.from).map((f) => 'fault: ' + f.name);
+  if (faults.length > FAULTS_MAX) faults.splice(FAULTS_MAX, Infinity, `and ${faults.length - FAULTS_MAX} more`);
+  return [`${seconds(b.from)} to ${seconds(b.to)}`, ...linesOf(b), ...faults].join('\n');
 }
 
-const increments = () => [1, 2, 5].flatMap((n) => Array.from({length: 12}, (_, p) => n * 10 ** p)).sort((a, b) => a - b);
+// shadeFaults shades the periods with a fault. The more families are active, the darker is the shade.
+function shadeFaults(panel) {
+  const {g} = panel, {faults} = panel.view.run;
+  const shade = (some, alpha) => {
+    g.beginPath();
+    for (const f of some) {
+      const {x, w} = panel.extent(f, 1);
+      g.rect(x, 0, w, panel.height);
+    }
+    g.globalAlpha = alpha;
+    g.fill();
+  };
+  g.fillStyle = color('bad');
+  shade(faults, .06);
+  for (const kind of new Set(faults.map((f) => f.kind))) shade(faults.filter((f) => f.kind === kind), .025);
+  g.globalAlpha = 1;
+}
+
+// drawScale draws a grid line and a label for each value of the vertical axis.
+function drawScale(panel, values, y, format) {
+  panel.g.fillStyle = color('line');
+  for (const v of values) panel.g.fillRect(panel.left, Math.min(Math.round(y(v)), panel.height - 1), panel.width, 1);
+  panel.labels = () => values.forEach((v) => panel.label(format(v), Math.min(Math.max(y(v), 6), panel.height - 6)));
+}
+
+const formatRate = (v) => (+v.toPrecision(3)).toLocaleString('en-US') + '/s';
+
+// throughputPanel stacks the rates of the operations by their style.
+function throughputPanel(view, canvas) {
+  const ops = view.run.Ops;
+  let all = [];
+  const draw = (panel) => {
+    all = buckets(panel);
+    for (const b of all) {
+      b.rates = STYLES.map(() => 0);
+      for (const i of b.ops) b.rates[ops.style[i]] += ops.weightOf(i) / (b.to - b.from) * 1e6;
+      b.total = b.rates.reduce((sum, rate) => sum + rate);
+    }
+    // A few bursts must not flatten the rest. They are cut off, and marked with an arrowhead.
+    const totals = all.map((b) => b.total).filter((total) => total > 0).sort((a, b) => a - b);
+    const top = totals.length > 0 ? Math.min(totals.at(-1) * 1.05, percentile(totals, .9) * 2) : 1;
+    const y = (v) => panel.height * (1 - v / top), step = niceStep(top / 3.5), {g} = panel;
+    shadeFaults(panel);
+    drawScale(panel, [0, 1, 2, 3].map((n) => n * step).filter((v) => v <= top), y, formatRate);
+    for (const b of all) {
+      const x = Math.round(b.x), w = Math.round(b.x + b.w) - x;
+      let sum = 0;
+      b.rates.forEach((rate, style) => {
+        sum += rate * Math.min(top / b.total, 1);
+        g.fillStyle = color(STYLES[style]);
+        g.fillRect(x, y(sum), w, panel.height * rate / Math.max(top, b.total));
+      });
+      g.fillStyle = color('ink');
+      if (b.total > top) g.fill(new Path2D(`M${x + w / 2} 0l4 6h-8z`));
+    }
+  };
+  const linesOf = (b) => STYLES.flatMap((name, style) => b.rates[style] > 0 ? `${name}: ${formatRate(b.rates[style])}` : []);
+  return new Panel(view, canvas, {height: () => 88, draw, hit: (_, x) => bucketTooltip(view, all, x, linesOf)});
+}
+
+const percentile = (sorted, p) => sorted[Math.min(Math.floor(p * sorted.length), sorted.length - 1)];
 
 // decades returns the ticks of a logarithmic axis: powers of ten, and 2 and 5 times each if they fit.
-function decades(_, __, low, high) {
-  const marks = (factors) => Array.from({length: 10}, (_, p) => factors.map((f) => f * 10 ** p)).flat().filter((v) => v >= low && v <= high);
-  const fine = marks([1, 2, 5]);
-  return fine.length <= 7 ? fine : marks([1]);
+function decades(low, high) {
+  const ticks = (factors) => Array.from({length: 10}, (_, p) => factors.map((f) => f * 10 ** p)).flat().filter((v) => v >= low && v <= high);
+  const fine = ticks([1, 2, 5]);
+  return fine.length <= 6 ? fine : ticks([1]);
 }
 
-// bands shades the intervals with an active fault, and marks the violations.
-function bands(view, u) {
-  const {left, top, width, height} = u.bbox, g = u.ctx;
-  const x = (t) => Math.min(Math.max(u.valToPos(t, 'x', true), left), left + width);
-  g.save();
-  g.globalAlpha = .07;
-  g.fillStyle = color('bad');
-  for (const f of view.run.faults) {
-    if (f.took_effect && f.to > view.from && f.from < view.to) g.fillRect(x(f.from), top, Math.max(x(f.to) - x(f.from), 1), height);
-  }
-  g.globalAlpha = 1;
-  for (const m of view.run.marks) {
-    if (m.to >= view.from && m.to <= view.to) g.fillRect(x(m.to), top, 1, height);
-  }
-  g.restore();
-}
-
-// raster draws a heat map of the operations, in which darker cells hold more operations.
-function raster(view, u) {
-  const ops = view.run.Ops, g = u.ctx, {left, top, width, height} = u.bbox;
-  let n = 0;
-  view.visible(() => { n++; });
-  const cell = (n < 1000 ? 4 : 2) * (devicePixelRatio || 1), columns = Math.ceil(width / cell), rows = Math.ceil(height / cell);
-  const hits = STYLES.map(() => new Uint16Array(columns * rows));
-  const span = view.to - view.from, low = Math.log(u.scales.y.min), high = Math.log(u.scales.y.max);
-  view.visible((i) => {
-    if (ops.took[i] < 0) return;
-    const c = Math.floor((ops.end[i] - view.from) / span * columns);
-    const r = Math.floor((high - Math.log(Math.max(ops.took[i], 1))) / (high - low) * rows);
-    if (c >= 0 && c < columns && r >= 0 && r < rows) hits[ops.style[i]][r * columns + c]++;
-  });
-  g.save();
-  [1, 0, 2, 3].forEach((style) => {
-    g.fillStyle = color(STYLES[style]);
-    const cells = hits[style], size = style > 1 ? Math.max(cell, 3) : cell;
-    for (let k = 0; k < cells.length; k++) {
-      if (cells[k] === 0) continue;
-      g.globalAlpha = style > 1 ? 1 : Math.min(.45 + .12 * cells[k], 1);
-      g.fillRect(left + (k % columns) * cell, top + Math.floor(k / columns) * cell, size, size);
+// drawLatencies draws a dot for each of the given operations, at most one for each place and style.
+function drawLatencies(panel, returned, y) {
+  const {g} = panel, ops = panel.view.run.Ops, size = returned.length < 1000 ? 3 : 2;
+  for (const name of ['read', 'write', 'failed', 'unknown']) {
+    const drawn = new Set();
+    g.fillStyle = color(name);
+    g.globalAlpha = name === 'unknown' ? 1 : .7;
+    for (const i of returned.filter((i) => STYLES[ops.style[i]] === name)) {
+      const left = Math.round(panel.x(ops.end[i]) - size / 2), top = Math.round(y(ops.took[i]) - size / 2);
+      const place = left * panel.height + top;
+      if (!drawn.has(place)) g.fillRect(left, top, size, size);
+      drawn.add(place);
     }
-  });
-  g.restore();
+  }
 }
 
-function charts(view) {
-  const latencyBox = document.getElementById('plot-latency'), rateBox = document.getElementById('plot-throughput');
-  const line = (name, width) => ({stroke: () => color(name), width, points: {show: false}, spanGaps: false});
-  const steps = uPlot.paths.stepped({align: 1});
-  const area = (name) => ({stroke: () => color(name), fill: () => color(name), width: 0, points: {show: false}, paths: steps});
-  // Avoid the colors that resemble those of failed and unknown operations.
-  const ops = view.run.Ops, hues = ['c0', 'c2', 'c5', 'c4', 'c6', 'c8'];
-  const layers = [...ops.used.map((k, i) => [hues[i % hues.length], ops.kinds[k] + ' ok']), ['failed', 'failed'], ['unknown', 'unknown']];
-  document.getElementById('rates').append(...layers.map(([hue, text]) => key(hue, text)));
-  let limits = [100, 1e6];
-  const latency = chart(view, latencyBox, {
-    height: 220, series: [line('p99', 1.3), line('p50', 1.8)], under: (u) => raster(view, u),
-    y: {distr: 3, log: 10, range: () => limits}, splits: decades,
-    words: (_, vs) => vs.map(formatDuration),
-  });
-  const rate = chart(view, rateBox, {
-    height: 150, series: layers.map(([hue]) => area(hue)).reverse(), under: () => {},
-    y: {range: (_, __, max) => [0, Math.max(max * 1.05, 1)]},
-    words: (_, vs) => vs.map((v) => v === 0 ? '0' : (v >= 1000 ? +(v / 1000).toFixed(1) + ' k' : v) + '/s'),
-  });
-  view.listeners.push(() => {
-    const s = slices(view, Math.max(20, Math.floor(latencyBox.clientWidth / 6)));
-    let low = Infinity, high = 1;
-    view.visible((i) => {
-      if (ops.took[i] < 0) return;
-      low = Math.min(low, Math.max(ops.took[i], 1));
-      high = Math.max(high, ops.took[i]);
+// latencyPanel draws the latency of each operation on a logarithmic scale, and the median of the successful ones.
+function latencyPanel(view, canvas) {
+  const ops = view.run.Ops;
+  const sortedLatencies = (some) => Float64Array.from(some, (i) => ops.took[i]).sort();
+  let all = [];
+  const draw = (panel) => {
+    all = buckets(panel);
+    const returned = all.flatMap((b) => b.ops).filter((i) => ops.took[i] >= 0);
+    // An operation that took no time has no place on the scale, and is drawn at its bottom.
+    const took = sortedLatencies(returned).filter((t) => t > 0), least = took[0] ?? 100;
+    const low = least / 1.3, high = Math.max(took.at(-1) ?? 1e6, least * 3) * 1.3;
+    const y = (v) => panel.height * Math.log(high / Math.max(v, least)) / Math.log(high / low), {g} = panel;
+    shadeFaults(panel);
+    drawScale(panel, decades(low, high), y, formatDuration);
+    drawLatencies(panel, returned, y);
+    g.beginPath();
+    all.forEach((b, i) => {
+      b.took = sortedLatencies(b.ops.filter((op) => ops.outcome[op] === ops.isOk));
+      if (b.took.length === 0) return;
+      const point = [b.x + b.w / 2, y(percentile(b.took, .5))];
+      if (all[i - 1]?.took.length > 0) g.lineTo(...point); else g.moveTo(...point);
     });
-    limits = low === Infinity ? [100, 1e6] : [low / 1.3, Math.max(high, low * 3) * 1.3];
-    for (const [plot, box] of [[latency, latencyBox], [rate, rateBox]]) {
-      if (plot.width !== box.clientWidth) plot.setSize({width: box.clientWidth, height: plot.height});
-    }
-    latency.setData([s.at, s.p99, s.p50]);
-    const width = s.at[1] - s.at[0], edges = s.at.map((t) => t - width / 2);
-    rate.setData([edges, ...s.stacked.reverse()]);
-  });
+    g.strokeStyle = color('p50');
+    g.lineJoin = 'round';
+    g.stroke();
+  };
+  const linesOf = ({took}) => took.length === 0 ? ['no successful operation'] :
+    [`median ${formatDuration(percentile(took, .5))}, p99 ${formatDuration(percentile(took, .99))}`];
+  return new Panel(view, canvas, {height: () => 112, draw, hit: (_, x) => bucketTooltip(view, all, x, linesOf)});
 }

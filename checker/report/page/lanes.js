@@ -1,4 +1,4 @@
-// The panels that draw intervals in lanes: nodes, client operations and PD's operators.
+// The panels that draw intervals in lanes: faults, changes, nodes, client operations and PD's operators.
 
 // lanesOf assigns items to lanes by kind. Overlapping items share the height of their lane.
 function lanesOf(things, kind) {
@@ -53,6 +53,46 @@ function lanesPanel(view, canvas, rows, {paint, words}) {
   });
   panel.labels = () => rows.forEach((row, r) => panel.label(row.name, r * LANE + LANE / 2));
   return panel;
+}
+
+// stripsPanel creates a panel with a thin strip for each kind of item, in the order of their first items.
+function stripsPanel(view, canvas, items, {hue, words}) {
+  const kinds = [...new Set(items.map((item) => item.kind))];
+  const ITEMS_NAMED_MAX = 4, strip = view.run.Ops.n > 0 ? 12 : 24;
+  const panel = new Panel(view, canvas, {
+    height: () => kinds.length * strip + 1,
+    draw: ({g, left, width}) => {
+      g.fillStyle = color('track');
+      kinds.forEach((_, row) => g.fillRect(left, row * strip + 2, width, strip - 3));
+      g.fillStyle = color(hue);
+      for (const item of items) {
+        const {x, w} = panel.extent(item, 2);
+        g.globalAlpha = view.region >= 0 && item.region !== undefined && item.region !== view.region ? .12 : .62;
+        g.fillRect(x, kinds.indexOf(item.kind) * strip + 2, w, strip - 3);
+      }
+      g.globalAlpha = 1;
+    },
+    hit: (_, x, y) => {
+      const kind = kinds[Math.floor(y / strip)], from = panel.time(x - 4), to = panel.time(x + 2);
+      const found = items.filter((item) => item.kind === kind && item.from <= to && item.to >= from);
+      const more = found.splice(ITEMS_NAMED_MAX).length;
+      return found.map(words).join('\n\n') + (more > 0 ? `\n\nand ${more} more` : '');
+    },
+  });
+  panel.labels = () => kinds.forEach((kind, row) => panel.label(kind, (row + .5) * strip + 1));
+  return panel;
+}
+
+function faultsPanel(view, canvas) {
+  return stripsPanel(view, canvas, view.run.faults, {
+    hue: 'bad',
+    words: (f) => [f.name, f.evidence, `${seconds(f.from)} to ${seconds(f.to)}`].filter(Boolean).join('\n'),
+  });
+}
+
+function changesPanel(view, canvas) {
+  const items = view.run.changes.map((c) => ({...c, from: c.at, to: c.at}));
+  return stripsPanel(view, canvas, items, {hue: 'ink', words: (c) => `${c.text}\nat ${seconds(c.at)}`});
 }
 
 const hueOf = (i) => color('c' + i % 9);
@@ -159,7 +199,7 @@ function clientsPanel(view, canvas) {
     height: () => ops.clients.length * lane(),
     draw: (panel) => drawOps(panel, lane()),
     hit: (panel, x, y) => {
-      const c = Math.floor(y / lane()), t = panel.time(x), near = (view.to - view.from) / panel.width * 3;
+      const c = Math.floor(y / lane()), t = panel.time(x), near = panel.time(x + 3) - t;
       let best = -1, far = near;
       view.visible((i) => {
         if (ops.client[i] !== c) return;

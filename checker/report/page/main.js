@@ -39,7 +39,7 @@ function overview(view) {
     g.fillStyle = color('read');
     counts.forEach((c, i) => { const h = c / most * (height - 8); g.fillRect(i * 2, height - h, 1.5, h); });
     g.fillStyle = color('soft');
-    for (const f of view.run.faults) if (f.took_effect) g.fillRect(f.from / end * width, 0, Math.max((f.to - f.from) / end * width, 1.5), 3);
+    for (const f of view.run.faults) g.fillRect(f.from / end * width, 0, Math.max((f.to - f.from) / end * width, 1.5), 3);
     g.fillStyle = color('bad');
     for (const m of view.run.marks) g.fillRect(m.to / end * width - .5, 0, 2, height);
     const a = view.from / end * width, b = view.to / end * width;
@@ -126,17 +126,21 @@ async function start() {
   const view = new View(run);
   tools(view);
   overview(view);
-  const panel = (id, make, shown) => {
-    const box = $('panel-' + id);
-    if (box && shown) make(view, box.querySelector('canvas'));
-    else box?.remove();
-  };
-  panel('nodes', nodesPanel, run.lanes.length > 0);
-  // The lanes of the nodes show the leaders of a single region.
-  panel('river', riverPanel, run.river.region.length > 0 && run.regions.length > 1);
-  panel('clients', clientsPanel, run.Ops.n > 0);
-  panel('moves', movesPanel, run.moves.length > 0);
-  if (run.Ops.n > 0) charts(view);
+  const panels = [
+    ['river', riverPanel, run.river.region.length],
+    ['changes', changesPanel, run.changes.length],
+    ['faults', faultsPanel, run.faults.length],
+    ['throughput', throughputPanel, run.Ops.n],
+    ['latency', latencyPanel, run.Ops.n],
+    ['clients', clientsPanel, run.Ops.n],
+    ['nodes', nodesPanel, run.lanes.length],
+    ['moves', movesPanel, run.moves.length],
+  ];
+  // The empty panels go first, because the last of the others gets the axis.
+  for (const [id, , items] of panels) if (items === 0) $('panel-' + id)?.remove();
+  for (const [id, make, items] of panels) if (items > 0) make(view, $('panel-' + id).querySelector('canvas'));
+  $('summary').hidden = !$('summary').querySelector('.panel');
+  $('folds').hidden = run.folds.length === 0;
   if (run.logs.at.length > 0) logsSection(view);
   let width = 0;
   new ResizeObserver(() => {

@@ -27,8 +27,8 @@ function riverPanel(view, canvas) {
     return {x, w: panel.x(r.to[i]) - x, y: y(r.low[i]), h: y(r.high[i]) - y(r.low[i])};
   };
 
-  return new Panel(view, canvas, {
-    height: () => Math.max(72, Math.min(300, strips * 26)),
+  const panel = new Panel(view, canvas, {
+    height: () => Math.min(150, strips * 30),
     draw: (panel) => {
       const span = range(), {g} = panel;
       const shown = [];
@@ -56,12 +56,25 @@ function riverPanel(view, canvas) {
       return null;
     },
   });
+  // The gutter names as many boundaries as fit.
+  panel.labels = () => {
+    const SPACING = 16, {low, high} = range();
+    if (strips === 1) panel.label('all keys', panel.height / 2);
+    let free = SPACING / 2;
+    r.borders.forEach((border, i) => {
+      const y = (i + 1 - low) / (high - low) * panel.height;
+      if (y < free || y > panel.height - SPACING / 2) return;
+      panel.label(border, y);
+      free = y + SPACING;
+    });
+  };
+  return panel;
 }
 
 // drawBounds draws the boundaries of a rectangle, a line at a leader change, and its label.
 function drawBounds(panel, r, i, b) {
   const {g, view} = panel;
-  const bank = Math.min(2, b.h / 4), mouth = Math.min(10, Math.max(b.w / 2, 0));
+  const bank = Math.min(1, b.h / 6), mouth = Math.min(10, Math.max(b.w / 2, 0));
   g.fillStyle = color('card');
   for (const [y, inward] of [[b.y, 1], [b.y + b.h, -1]]) {
     g.beginPath();
@@ -73,12 +86,12 @@ function drawBounds(panel, r, i, b) {
   }
   if (b.w > 3) g.fillRect(b.x, b.y, r.first[i] ? 1.5 : .8, b.h);
   const from = Math.max(b.x, panel.left), room = Math.min(b.x + b.w, panel.left + panel.width) - from;
-  if (b.h < 15 || room < 30) return;
-  const name = view.run.regions[r.region[i]], text = `${name}  s${r.store[i]}`;
-  g.font = '600 11px ' + color('sans');
+  if (b.h < 13 || room < 24) return;
+  const name = r.names[r.store[i]], text = view.run.regions.length > 1 ? `${name} · region ${view.run.regions[r.region[i]]}` : name;
+  g.font = '11px ' + color('sans');
   g.textAlign = 'left';
   g.fillStyle = inkOn(hueOf(Math.max(r.store[i] - 1, 0)));
-  const fits = [text, name].find((s) => g.measureText(s).width < room - 12);
+  const fits = [text, name].find((s) => g.measureText(s).width < room - 9);
   if (fits && r.store[i] > 0) g.fillText(fits, from + 6, b.y + b.h / 2 + .5);
 }
 

@@ -30,17 +30,41 @@ class View {
     const middle = (from + to) / 2;
     this.from = Math.min(Math.max(middle - width / 2, 0), end - width);
     this.to = this.from + width;
+    this.start = this.position(this.from);
+    this.length = this.position(this.to) - this.start;
     this.changed();
   }
 
+  // position returns the place of a time on the axis, on which the folds of axis.go take less space.
+  position(t) {
+    let place = t;
+    for (const f of this.run.folds) {
+      if (t > f.from) place -= (Math.min(t, f.to) - f.from) * (1 - f.width / (f.to - f.from));
+    }
+    return place;
+  }
+
+  // timeAt returns the time at a share of the visible axis: 0 is its left end, and 1 its right end.
+  timeAt(share) {
+    let t = this.start + share * this.length;
+    for (const f of this.run.folds) {
+      if (t > f.from) t += Math.min(t - f.from, f.width) * ((f.to - f.from) / f.width - 1);
+    }
+    return t;
+  }
+
+  // shareOf is the inverse of timeAt.
+  shareOf(t) { return (this.position(t) - this.start) / this.length; }
+
   // by zooms by a factor around the given time.
-  by(factor, around = (this.from + this.to) / 2) {
-    this.zoom(around - (around - this.from) * factor, around + (this.to - around) * factor);
+  by(factor, around = this.timeAt(.5)) {
+    const share = this.shareOf(around);
+    this.zoom(this.timeAt(share - share * factor), this.timeAt(share + (1 - share) * factor));
   }
 
   pan(share) {
-    const d = (this.to - this.from) * share;
-    this.zoom(this.from + Math.max(-this.from, d), this.to + Math.max(-this.from, d));
+    const shift = Math.min(Math.max(share, this.shareOf(0)), this.shareOf(this.run.end) - 1);
+    this.zoom(this.timeAt(shift), this.timeAt(1 + shift));
   }
 
   // reset shows the workload and the violations. Zooming out shows the rest of the run.
