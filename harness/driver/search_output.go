@@ -269,6 +269,7 @@ func (s *search) writePage(verdict checker.Verdict, notes []string) (path string
 			"Began":       s.began.UTC().Format("2006-01-02 15:04 UTC"),
 			"Lines":       append(s.printer().describeTally(tally), notes...),
 			"Findings":    s.results.Findings.Sorted(),
+			"Tally":       tally,
 			"Runs":        s.kept,
 			"Unlisted":    s.verdicts.Count() - len(s.kept),
 			"Details":     strings.TrimSpace(details.String()),

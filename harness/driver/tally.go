@@ -46,6 +46,8 @@ type Tally struct {
 	Changes map[string]int `json:"changes,omitempty"`
 	// Unobserved is the sum of Summary.Unobserved.
 	Unobserved map[string]int `json:"unobserved_changes,omitempty"`
+	// Overlaps is the sum of Summary.Overlaps.
+	Overlaps map[string]harness.Overlap `json:"overlaps,omitempty"`
 	// Outage is the longest of Summary.Outage, and MajorityOutage that of Summary.MajorityOutage.
 	Outage         LongestOutage `json:"outage,omitzero"`
 	MajorityOutage LongestOutage `json:"majority_outage,omitzero"`
@@ -96,6 +98,7 @@ func (t *Tally) Add(s *harness.Summary) {
 		System:     s.System,
 		Changes:    s.Changes,
 		Unobserved: s.Unobserved,
+		Overlaps:   s.Overlaps,
 		Runs:       map[string]map[checker.Verdict]int{s.Workload: {s.Verdict: 1}},
 		Ops:        s.Ops,
 		VirtualS:   s.VirtualS,
@@ -150,6 +153,7 @@ func (t *Tally) Merge(o Tally) {
 	t.System = cmp.Or(o.System, t.System)
 	t.Changes = addCounts(t.Changes, o.Changes)
 	t.Unobserved = addCounts(t.Unobserved, o.Unobserved)
+	t.mergeOverlaps(o.Overlaps)
 	t.Excused = addCounts(t.Excused, o.Excused)
 	t.Outage = t.Outage.longer(o.Outage)
 	t.MajorityOutage = t.MajorityOutage.longer(o.MajorityOutage)
