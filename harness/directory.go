@@ -70,6 +70,7 @@ const partSuffix = ".part"
 var runFiles = []string{
 	SummaryFile, ScheduleFile, HistoryFile, ReportFile, ReportDataFile, IssueFile, CaseFile, CrashFile,
 	MessagesFile, GoroutinesFile, ClientsFile, NodesDir, PrivateFile,
+	HistoryFile + CompressedSuffix, EventsFile + CompressedSuffix,
 }
 
 // IsNestedRun reports whether name is that of a subdirectory in which a run keeps its replay, or a
@@ -139,7 +140,11 @@ func replaceFile(name string, mode fs.FileMode, write func(io.Writer) error) err
 
 // WriteSummary replaces SummaryFile in dir, and PrivateFile if the run needs one.
 func WriteSummary(dir string, s *Summary) error {
-	err := ReplaceFile(filepath.Join(dir, SummaryFile), func(w io.Writer) error { return writeJSON(w, s, "  ") })
+	indent := "  "
+	if s.Config.isCompact(s.Verdict) {
+		indent = ""
+	}
+	err := ReplaceFile(filepath.Join(dir, SummaryFile), func(w io.Writer) error { return writeJSON(w, s, indent) })
 	if err != nil {
 		return err
 	}

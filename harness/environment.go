@@ -156,6 +156,7 @@ func openEnvironment(c Config, params Parameters, load workloads.Workload) (*env
 	}
 	e.testbed.Seed = c.Seed
 	e.testbed.Out = c.Out
+	e.testbed.Events = c.eventsPath()
 	e.testbed.Workload = load
 	e.testbed.StartTimeout = c.StartLimit()
 	e.testbed.RecoveryTimeout = c.recoveryLimit()

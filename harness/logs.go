@@ -13,8 +13,11 @@ import (
 // belongs to the node NAME, while the lines of EventsFile name their own nodes.
 func ReadLogs(dir fs.FS) (all []nodelog.Line, err error) {
 	files, _ := fs.Glob(dir, "*.log") // the pattern is valid
+	if _, err := fs.Stat(dir, EventsFile+CompressedSuffix); err == nil && !slices.Contains(files, EventsFile) {
+		files = append(files, EventsFile)
+	}
 	for _, name := range files {
-		log, err := fs.ReadFile(dir, name)
+		log, err := readLog(dir, name)
 		if err != nil {
 			return nil, err
 		}

@@ -46,9 +46,7 @@ func (res *results) write(sum *Summary) error {
 	if res.verdict.notes != "" {
 		errs = append(errs, res.cfg.writeFile(CrashFile, secret.Text(res.verdict.notes)))
 	}
-	err := ReplaceFile(filepath.Join(res.cfg.Out, HistoryFile), func(w io.Writer) error {
-		return checker.WriteJSONL(w, maskedOperations{res.reported().history})
-	})
+	err := res.cfg.writeHistory(sum.Verdict, maskedOperations{res.reported().history})
 	errs = append(errs, err, res.keepNodeFiles(sum))
 
 	page := res.completePage(sum)
@@ -90,6 +88,13 @@ func (res *results) completePage(sum *Summary) report.Data {
 	page.Replay = res.cfg.Replay
 	page.Reproduction = sum.Config.Reproduction()
 	page.Nodes = res.env.serverNodes(page.Faults)
+	if describer, ok := res.cfg.System.(MessageDescriber); ok {
+		for i, n := range page.Nodes { // the target no longer knows the nodes that were removed
+			if name, isServer := describer.NodeName(n.ID); isServer {
+				page.Nodes[i].Name = name
+			}
+		}
+	}
 	page.Wall = time.Duration(sum.WallS * float64(time.Second))
 	page.Events = sum.Events
 	page.TraceHash = sum.TraceHash

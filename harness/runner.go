@@ -105,6 +105,9 @@ func (r Runner) runOnce(ctx context.Context, c Config) (*Summary, error) {
 		err = errors.Join(err, RemoveRun(c.Out))
 		c.Out = "" // so that Record writes no summary
 	}
+	if c.Out != "" && c.Compact && (s == nil || s.Verdict != checker.OK) {
+		err = errors.Join(err, expandEvents(c.Out))
+	}
 	if s == nil {
 		return nil, err
 	}

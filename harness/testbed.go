@@ -29,6 +29,9 @@ type Testbed struct {
 	Dir string
 	// Out is the run's directory, or "". Files that the system writes there are kept.
 	Out string
+	// Events is the path for the run's EventsFile, or "". If it ends in CompressedSuffix, a system that
+	// writes the file must compress it.
+	Events string
 	// Workload is the workload that the clients will run. Some systems must be configured for
 	// transactions at startup.
 	Workload workloads.Workload

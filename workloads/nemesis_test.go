@@ -42,6 +42,7 @@ func TestMain(m *testing.M) {
 	runner.Child()
 	debug.SetGCPercent(400) // simulations allocate much and keep little
 	storeDriver.SetDefault("out", testOut)
+	storeDriver.SetDefault("keep", 0) // like the Go tests of other systems
 	flagsSet := false
 	for _, name := range cli.FlagsExcept(storeDriver.FlagSet, notInTests...) {
 		set := func(value string) error { flagsSet = true; return storeDriver.FlagSet.Set(name, value) }

@@ -55,6 +55,9 @@ func findHistoryFiles(name string) ([]string, error) {
 	}
 	info, err := os.Stat(name)
 	if err != nil {
+		if _, compressedErr := os.Stat(name + ".gz"); compressedErr == nil {
+			return []string{name + ".gz"}, nil // a search compresses the histories of passing runs
+		}
 		return nil, err
 	}
 	if !info.IsDir() {

@@ -85,7 +85,7 @@ func (*pdSystem) Configure(p *harness.Parameters) {
 // Start implements harness.System.
 func (s *pdSystem) Start(testbed *harness.Testbed) (err error) {
 	s.world = testbed.World()
-	s.log, err = createLog(testbed.Out)
+	s.log, err = nodelog.Create(testbed.Events, journalMax)
 	if err := cmp.Or(enableBug(s.bug), err); err != nil {
 		return harness.Usagef("%w", err)
 	}

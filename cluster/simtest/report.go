@@ -2,7 +2,6 @@ package simtest
 
 import (
 	"fmt"
-	"path/filepath"
 
 	"ordeal/checker/report"
 	"ordeal/cluster"
@@ -81,18 +80,9 @@ func (sys system) NodeFiles() harness.NodeFiles { return sys.r.Cluster.NodeFiles
 // bytes.
 const journalMax = 50_000
 
-// createLog creates the log of a run. Unless out is "", it is also written to a file in that directory.
-func createLog(out string) (*nodelog.Writer, error) {
-	path := ""
-	if out != "" {
-		path = filepath.Join(out, harness.EventsFile)
-	}
-	return nodelog.Create(path, journalMax)
-}
-
 // openLog creates the run's log, and returns the journal that writes to it.
-func (r *run) openLog(out string) (_ *journal.Journal, err error) {
-	r.log, err = createLog(out)
+func (r *run) openLog(path string) (_ *journal.Journal, err error) {
+	r.log, err = nodelog.Create(path, journalMax)
 	if err != nil {
 		return nil, err
 	}

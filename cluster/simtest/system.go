@@ -154,7 +154,7 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 	r.Observer.KeepsMoments = r.Config.Observe
 	r.Observer.WatchSituations(&r.Knobs)
 	r.CountDecisions()
-	journal, logErr := r.openLog(testbed.Out)
+	journal, logErr := r.openLog(testbed.Events)
 	bugErr := enableBug(r.Config.Bug)
 	if err := cmp.Or(bugErr, logErr); err != nil {
 		return harness.Usagef("%w", err)

@@ -56,7 +56,7 @@ func readEvents(dir fs.FS) (all []nodelog.Line, err error) {
 		all = append(all, nodelog.Line{At: f.From(), Text: "fault " + f.Title()})
 	}
 
-	history, err := dir.Open(harness.HistoryFile)
+	history, err := harness.OpenRunFile(dir, harness.HistoryFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return all, nil
 	} else if err != nil {

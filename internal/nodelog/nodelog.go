@@ -4,8 +4,10 @@ package nodelog
 
 import (
 	"bufio"
+	"compress/gzip"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strconv"
 	"strings"
@@ -105,7 +107,7 @@ type Writer struct {
 	// mu guards all fields but keep.
 	mu sync.Mutex
 	// file is nil if there is no file, or after Close.
-	file *os.File
+	file io.WriteCloser
 	out  *bufio.Writer
 	// ring is a ring buffer of the newest lines. Line number i is stored at index i % keep.
 	ring []Line
@@ -116,7 +118,7 @@ type Writer struct {
 }
 
 // Create returns a Writer that keeps the newest keep lines in memory; keep must be positive. If
-// path is empty, it writes no file.
+// path is empty, it writes no file. If path ends in CompressedSuffix, it compresses the file.
 func Create(path string, keep int) (*Writer, error) {
 	if path == "" {
 		return &Writer{keep: keep}, nil
@@ -125,8 +127,34 @@ func Create(path string, keep int) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Writer{file: f, out: bufio.NewWriter(f), keep: keep}, nil
+	var file io.WriteCloser = f
+	if strings.HasSuffix(path, CompressedSuffix) {
+		zip, _ := gzip.NewWriterLevel(f, gzip.BestSpeed) // the level is valid
+		file = compressedFile{zip: zip, file: f}
+	}
+	return &Writer{file: file, out: bufio.NewWriter(file), keep: keep}, nil
 }
+
+// CompressedSuffix ends the name of a file that is compressed with gzip.
+const CompressedSuffix = ".gz"
+
+// compressedFile compresses a log. Each write reaches the file, so that it survives the process.
+type compressedFile struct {
+	zip  *gzip.Writer
+	file *os.File
+}
+
+// Write implements io.Writer.
+func (f compressedFile) Write(text []byte) (int, error) {
+	n, err := f.zip.Write(text)
+	if err != nil {
+		return n, err
+	}
+	return n, f.zip.Flush()
+}
+
+// Close implements io.Closer.
+func (f compressedFile) Close() error { return errors.Join(f.zip.Close(), f.file.Close()) }
 
 // Add logs a line. An event is buffered and written in the format of Line.String. Unstructured
 // output is written immediately as time and text, so that it survives if the run is killed. Close

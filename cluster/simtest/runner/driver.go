@@ -44,6 +44,7 @@ func NewDriver(fs *flag.FlagSet) *cli.Command {
 		Workload: strings.Join(defaultWorkloads(), ","),
 		Clients:  defaultClients,
 		Duration: defaultDuration,
+		Compact:  true,
 		Subject:  harness.Subject{Name: "ordeal", Version: harness.Revision()},
 	})
 	d.SetDefault("seeds", defaultSeeds)

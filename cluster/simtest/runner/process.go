@@ -112,6 +112,7 @@ func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.D
 		Program:    c.Program,
 		Subject:    c.Subject,
 		FailedOnly: c.FailedOnly,
+		Compact:    c.Compact,
 		Inspection: c.Inspection,
 	}
 	if err := json.NewEncoder(p.stdin).Encode(j); err != nil {

@@ -47,6 +47,7 @@ type job struct {
 	Program    string
 	Subject    harness.Subject
 	FailedOnly bool
+	Compact    bool
 	Inspection *harness.Inspection
 }
 
@@ -139,6 +140,7 @@ func runJob(j job, run executeFunc, enc *json.Encoder) report {
 	c.Program = j.Program
 	c.Subject = j.Subject
 	c.FailedOnly = j.FailedOnly
+	c.Compact = j.Compact
 	c.Inspection = j.Inspection
 	if c.Inspection != nil {
 		c.Inspection.Attach = func(harness.HeldProcess) error {

@@ -77,6 +77,20 @@ func (s *runServer) serveList(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// serveCompressed serves the text of a compressed artifact, and reports whether there is one.
+func (s *runServer) serveCompressed(w http.ResponseWriter, name, contentType string) bool {
+	f, err := harness.OpenRunFile(s.root.FS(), name)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	w.Header().Set("Content-Type", contentType)
+	if _, err := io.Copy(w, f); err != nil {
+		panic(http.ErrAbortHandler) // the client must not take a part for the whole
+	}
+	return true
+}
+
 // serveFile serves one artifact of a run.
 func (s *runServer) serveFile(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("path")
@@ -87,6 +101,9 @@ func (s *runServer) serveFile(w http.ResponseWriter, r *http.Request) {
 	}
 
 	f, err := s.root.Open(name)
+	if errors.Is(err, fs.ErrNotExist) && s.serveCompressed(w, name, contentType) {
+		return
+	}
 	if err != nil {
 		status := http.StatusNotFound // whether the path is inside or outside the directory
 		if errors.Is(err, fs.ErrPermission) {

@@ -14,6 +14,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/internal/nodelog"
 	"ordeal/world"
 )
 
@@ -183,4 +184,16 @@ func TestOnlyRunArtifactsAreServed(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, resp.Body.Close())
 	require.Equal(t, http.StatusMethodNotAllowed, resp.StatusCode)
+}
+
+func TestCompressedFileIsServedAsText(t *testing.T) {
+	t.Parallel()
+	s, dir := serveRuns(t)
+	log, err := nodelog.Create(filepath.Join(dir, "scan-8", harness.EventsFile+harness.CompressedSuffix), 1 /* keep */)
+	require.NoError(t, err)
+	log.Add(nodelog.Line{Text: "started"})
+	require.NoError(t, log.Close())
+	code, body := get(t, s, "/run/scan-8/"+harness.EventsFile)
+	require.Equal(t, http.StatusOK, code)
+	require.Equal(t, "     0.000 started\n", body)
 }

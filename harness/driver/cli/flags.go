@@ -29,7 +29,7 @@ const (
 	SeedsMax = 1_000_000
 	// searchMax bounds -for and -shrink.
 	searchMax = 1000 * time.Hour
-	// defaultKeep limits the directories of passing runs, which take about 2 MB each.
+	// defaultKeep limits the directories of passing runs, which take 1 to 2 MB each.
 	defaultKeep = 100
 )
 
