@@ -118,8 +118,8 @@ type Config struct {
 	Out string `json:"-"`
 	// FailedOnly removes the directory if the verdict is OK.
 	FailedOnly bool `json:"-"`
-	// Compact saves space if a simulated run is OK: HistoryFile and Testbed.Events are compressed, and
-	// SummaryFile is not indented.
+	// Compact saves space if a simulated run is OK: HistoryFile and Testbed.Events are compressed,
+	// SummaryFile is not indented, and the report is brief.
 	Compact bool `json:"-"`
 	// DeferReport writes the data of the report but does not render it. The caller completes the
 	// data with UpdateReport.

@@ -13,7 +13,7 @@ import (
 const AnyFamily = "any"
 
 // Overlap counts the changes that the faults of one family have met. A fault meets a change if it impairs
-// one of the change's nodes, or a link of such a node, between the start of the change and its effect.
+// a node of the change's region, or a link of that node, between the start of the change and its effect.
 type Overlap struct {
 	// Faults counts the faults of the family that took effect, and have impaired something.
 	Faults int `json:"faults"`
@@ -37,7 +37,8 @@ func (rec *record) completedChanges() []datedChange {
 func countOverlaps(faults []world.FaultRecord, changes []datedChange) map[string]Overlap {
 	byFamily := map[string][]world.FaultRecord{}
 	for _, f := range faults {
-		if f.Kind != "" && f.TookEffect && len(f.Impairments) > 0 {
+		_, isChange := changeByVariant[f.Variant] // it would always meet itself
+		if f.Kind != "" && !isChange && f.TookEffect && len(f.Impairments) > 0 {
 			byFamily[f.Kind] = append(byFamily[f.Kind], f)
 			byFamily[AnyFamily] = append(byFamily[AnyFamily], f)
 		}
@@ -57,14 +58,15 @@ func countOverlaps(faults []world.FaultRecord, changes []datedChange) map[string
 }
 
 // meets reports whether a fault has met the change; see Overlap. A change concerns all nodes if it lists
-// none, or if the system has no shards. A fault does not meet the kind of change that it requests.
+// none, or if the system has no shards.
 func (c datedChange) meets(f world.FaultRecord) bool {
+	concernsAll := c.isOfGroup || len(c.Nodes)+len(c.Replicas) == 0
 	concerns := func(node world.NodeID) bool {
-		return node == 0 || c.isOfGroup || len(c.Nodes) == 0 || slices.Contains(c.Nodes, node)
+		return concernsAll || node == 0 || slices.Contains(c.Nodes, node) || slices.Contains(c.Replicas, node)
 	}
 	hits := func(i world.Impairment) bool {
 		return i.During(c.from, c.to) && i.Kind != world.ClientImpaired &&
 			(concerns(i.Node) || slices.ContainsFunc(i.Peers, concerns))
 	}
-	return slices.ContainsFunc(f.Impairments, hits) && changeByVariant[f.Variant] != c.Kind
+	return slices.ContainsFunc(f.Impairments, hits)
 }

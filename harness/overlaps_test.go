@@ -28,8 +28,9 @@ func TestFaultsMeetChangesAtTheirTimeAndOnTheirNodes(t *testing.T) {
 		change(target.Election, 2)       // of a kind that is not counted
 		change(target.LeaderTransfer, 1, 2)
 		change(target.MembershipChange) // on all nodes
+		s.notify(target.Change{Kind: target.LeaderTransfer, Done: true, Nodes: []world.NodeID{1}, Replicas: []world.NodeID{1, 2}})
 	})
 	require.NoError(t, s.Err())
-	want := harness.Overlap{Faults: 1, Changes: map[string]int{harness.LeaderTransfer: 1, harness.ConfChange: 1}}
+	want := harness.Overlap{Faults: 1, Changes: map[string]int{harness.LeaderTransfer: 2, harness.ConfChange: 1}}
 	require.Equal(t, map[string]harness.Overlap{"pause": want, harness.AnyFamily: want}, s.Overlaps)
 }

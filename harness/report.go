@@ -83,6 +83,7 @@ func (res *results) completePage(sum *Summary) report.Data {
 	page.Stages = reportStages(sum, res.record.steps)
 	page.Known = sum.Failures.ForReport()
 	page.Advice = sum.Advice()
+	page.Brief = res.cfg.isCompact(sum.Verdict)
 	page.Seed = res.cfg.Seed
 	page.Flags = strings.Join(sum.Config.Args(), " ")
 	page.Replay = res.cfg.Replay

@@ -19,7 +19,7 @@ const (
 	// foldsMax bounds the folds of a timeline.
 	foldsMax = 6
 	// A period is folded if it would otherwise take more than one in foldThresholdDivisor parts of the axis.
-	foldThresholdDivisor = 6
+	foldThresholdDivisor = 5
 	// foldWidthDivisor is the ratio of all unfolded time to the width of a fold.
 	foldWidthDivisor = 16
 	// unfoldedMin is the least time that remains unfolded, so that a few events keep a linear axis.

@@ -1,6 +1,8 @@
 package report
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -50,4 +52,15 @@ func TestLeaderMapWithoutShards(t *testing.T) {
 	t.Parallel()
 	d := Data{Virtual: 2 * time.Second, Leaders: []Leader{{Region: 1, Store: 2}, {Region: 1, Store: 3, From: second}}}
 	require.Equal(t, []int{2, 3}, packAndDecode(t, d, opsDrawnMax).LeaderMap.Store)
+}
+
+func TestBriefPageOmitsActions(t *testing.T) {
+	t.Parallel()
+	d := sampleRun(checker.OK)
+	d.Faults = slices.Repeat([]world.FaultRecord{{Description: "pokes s1"}}, 2*briefLimits.actions)
+	require.Equal(t, len(d.Faults), strings.Count(render(t, d), "pokes s1"))
+	d.Brief = true
+	page := render(t, d)
+	require.Equal(t, briefLimits.actions, strings.Count(page, "pokes s1"))
+	require.Contains(t, page, "This report is abridged")
 }

@@ -374,7 +374,7 @@ func TestBrowserFilters(t *testing.T) {
 	requireShown(func(o *checker.Op) bool { return o.Region == 1003 })
 	b.do(selectOption("kind", "put"))
 	requireShown(func(o *checker.Op) bool { return o.Region == 1003 && o.Kind == checker.Put })
-	require.Equal(t, "writereadfailedunknownunder faults", b.text("#rates"))
+	require.Equal(t, "writereadfailedunknownunder faultsno requests", b.text("#rates"))
 	require.Empty(t, b.consoleErrors())
 }
 

@@ -93,6 +93,9 @@ func Write(w io.Writer, d Data) error {
 		{pictures: 0, operations: opsDrawnMax, logs: logLinesMax / 4, actions: actionRowsMax / 4, diagrams: stepsMax},
 		{pictures: 0, operations: opsDrawnMax / 10, logs: logLinesMax / 40, actions: actionRowsMax / 40, diagrams: 1},
 	}
+	if d.Brief {
+		sizes = []pageLimits{briefLimits}
+	}
 
 	for _, size := range sizes {
 		v, err := newView(&d, size)
@@ -114,6 +117,9 @@ func Write(w io.Writer, d Data) error {
 	return fmt.Errorf("report of %s, seed %d: larger than %d bytes even without visualizations",
 		d.Workload, d.Seed, sizeMax)
 }
+
+// briefLimits are the limits of a page with Data.Brief.
+var briefLimits = pageLimits{operations: 5000, logs: 500, actions: 100}
 
 // pageLimits bounds the bulky parts of the page.
 type pageLimits struct {

@@ -88,6 +88,11 @@ func (cf *changeFeed) report(c target.Change, r *metapb.Region) {
 		c.Region = r.GetId()
 		c.Keys = cf.sim.KeysBetween(r.GetStartKey(), r.GetEndKey())
 		c.Nodes = slices.DeleteFunc(c.Nodes, func(n world.NodeID) bool { return n == 0 })
+		if c.Done {
+			for _, p := range r.GetPeers() {
+				c.Replicas = append(c.Replicas, world.NodeID(p.GetStoreId()))
+			}
+		}
 		cf.notify(c)
 	}
 }
@@ -203,6 +208,7 @@ func (cf *changeFeed) onSplit(e event.Split) {
 		Id:       e.Region.GetId(),
 		StartKey: e.Parts[0].GetStartKey(),
 		EndKey:   e.Parts[len(e.Parts)-1].GetEndKey(),
+		Peers:    e.Region.GetPeers(),
 	}
 	nodes := []world.NodeID{known.leader, e.Store}
 	cf.report(target.Change{Kind: target.RegionSplit, Done: true, Nodes: nodes, Parts: parts}, whole)

@@ -67,13 +67,17 @@ func TestChangesTakeEffectOnce(t *testing.T) {
 	all, upper := world.KeyRange{Start: "a", End: "z"}, world.KeyRange{Start: "m", End: "z"}
 	peers := []target.Peer{{ID: 11, Store: 1}, {ID: 12, Store: 2}, {ID: 13, Store: 3}}
 	parts := []target.Part{{Region: 1, Start: "a"}, {Region: 2, Start: "m"}}
+	three := nodes{1, 2, 3}
 	require.Equal(t, []target.Change{
-		{Kind: target.Election, Region: 1, Keys: all, Nodes: nodes{1}},
-		{Kind: target.MembershipChange, Region: 1, Keys: all, Nodes: nodes{3, 2}, Before: peers[:2], After: peers},
-		{Kind: target.RegionSplit, Region: 1, Keys: all, Nodes: nodes{1, 2}, Parts: parts},
-		{Kind: target.RegionMerge, Region: 2, Other: 1, Keys: upper, Nodes: nodes{1, 1}},
-		{Kind: target.LeaderTransfer, Region: 1, Keys: all, Nodes: nodes{1, 2}},
-		{Kind: target.Election, Region: 1, Keys: all, Nodes: nodes{2, 1}},
-		{Kind: target.Election, Region: 1, Keys: all, Nodes: nodes{1, 3}},
+		{Kind: target.Election, Region: 1, Keys: all, Nodes: nodes{1}, Replicas: three[:2]},
+		{
+			Kind: target.MembershipChange, Region: 1, Keys: all, Nodes: nodes{3, 2},
+			Before: peers[:2], After: peers, Replicas: three,
+		},
+		{Kind: target.RegionSplit, Region: 1, Keys: all, Nodes: nodes{1, 2}, Parts: parts, Replicas: three},
+		{Kind: target.RegionMerge, Region: 2, Other: 1, Keys: upper, Nodes: nodes{1, 1}, Replicas: three},
+		{Kind: target.LeaderTransfer, Region: 1, Keys: all, Nodes: nodes{1, 2}, Replicas: three},
+		{Kind: target.Election, Region: 1, Keys: all, Nodes: nodes{2, 1}, Replicas: three},
+		{Kind: target.Election, Region: 1, Keys: all, Nodes: nodes{1, 3}, Replicas: three},
 	}, done)
 }

@@ -251,6 +251,8 @@ type Change struct {
 	Parts []Part
 	// Before and After list the replicas around a conf change.
 	Before, After []Peer
+	// Replicas lists the stores that have a replica of the region, in the report that is Done.
+	Replicas []world.NodeID
 }
 
 // Part is a region that results from a change.

@@ -49,6 +49,15 @@ function drawScale(panel, values, y, format) {
 
 const formatRate = (v) => (+v.toPrecision(3)).toLocaleString('en-US') + '/s';
 
+// drawIdle marks the buckets without an operation in progress, so that resting clients do not look like an outage.
+function drawIdle(panel, all) {
+  const ops = panel.view.run.Ops, busy = new Uint8Array(all.length);
+  const bucketAt = (t) => Math.max(Math.floor(panel.view.shareOf(t) * all.length), 0);
+  panel.view.visible((i) => busy.fill(1, bucketAt(ops.at[i]), ops.took[i] < 0 ? all.length : bucketAt(ops.end[i]) + 1));
+  panel.g.fillStyle = color('soft');
+  all.forEach((b, i) => { if (!busy[i]) panel.g.fillRect(Math.round(b.x) + 1, panel.height - 2, 2, 2); });
+}
+
 // throughputPanel stacks the rates of the operations by their style.
 function throughputPanel(view, canvas) {
   const ops = view.run.Ops;
@@ -77,6 +86,7 @@ function throughputPanel(view, canvas) {
       g.fillStyle = color('ink');
       if (b.total > top) g.fill(new Path2D(`M${x + w / 2} 0l4 6h-8z`));
     }
+    drawIdle(panel, all);
   };
   const linesOf = (b) => STYLES.flatMap((name, style) => b.rates[style] > 0 ? `${name}: ${formatRate(b.rates[style])}` : []);
   return new Panel(view, canvas, {height: () => 88, draw, hit: (_, x) => bucketTooltip(view, all, x, linesOf)});

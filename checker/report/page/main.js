@@ -82,6 +82,7 @@ function overview(view) {
 function tools(view) {
   const {run} = view, ops = run.Ops;
   const inputs = ['key', 'client', 'region', 'kind', 'outcome'];
+  for (const name of inputs) $(name).parentNode.hidden = name === 'region' ? !(run.regions?.length > 0) : ops.n === 0;
   $('kind').append(...ops.used.map((k) => new Option(ops.kinds[k])));
   const show = (mark) => {
     view.show(mark);
@@ -103,7 +104,7 @@ function tools(view) {
     button.hidden = false;
     button.addEventListener('click', () => {
       show(run.marks[+button.dataset.mark]);
-      $('bar').scrollIntoView({behavior: 'smooth', block: 'start'});
+      $('bar').scrollIntoView({block: 'start'});
     });
   }
   const grouped = (n) => n.toString().replace(/\B(?=(\d{3})+$)/g, '\u202f');

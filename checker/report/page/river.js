@@ -28,7 +28,7 @@ function riverPanel(view, canvas) {
   };
 
   const panel = new Panel(view, canvas, {
-    height: () => Math.min(150, strips * 30),
+    height: () => Math.min(170, strips * 30),
     draw: (panel) => {
       const span = range(), {g} = panel;
       const shown = [];
@@ -56,17 +56,10 @@ function riverPanel(view, canvas) {
       return null;
     },
   });
-  // The gutter names as many boundaries as fit.
   panel.labels = () => {
-    const SPACING = 16, {low, high} = range();
-    if (strips === 1) panel.label('all keys', panel.height / 2);
-    let free = SPACING / 2;
-    r.borders.forEach((border, i) => {
-      const y = (i + 1 - low) / (high - low) * panel.height;
-      if (y < free || y > panel.height - SPACING / 2) return;
-      panel.label(border, y);
-      free = y + SPACING;
-    });
+    if (strips === 1) return panel.label('all keys', panel.height / 2);
+    panel.label('low keys', 8);
+    panel.label('high keys', panel.height - 8);
   };
   return panel;
 }

@@ -58,6 +58,9 @@ func (t *Tracker) report(c target.Change, s process.Shard, nodes ...*process.Nod
 	keys := t.changeOf(t.records[s.ID].region, s)
 	c.Region, c.Keys, c.Holds = keys.Region, keys.Keys, keys.Holds
 	c.Nodes = xslices.Select(nodes, func(n *process.Node) bool { return n != nil }, idOf)
+	if c.Done {
+		c.Replicas = xslices.Map(peersOf(s), func(p target.Peer) world.NodeID { return p.Store })
+	}
 	for _, notify := range t.watchers {
 		(*notify)(c)
 	}
