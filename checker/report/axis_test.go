@@ -16,6 +16,7 @@ import (
 func waitingRun() Data {
 	d := sampleRun(checker.OK)
 	d.Virtual = 200 * time.Second
+	d.Order = d.History.Ops[:30]
 	d.Stages = []Stage{{Kind: WorkloadStage, Name: "workload", To: 20 * second}}
 	last := &d.History.Ops[len(d.History.Ops)-1]
 	last.Invoke, last.Return = 199*second, 200*second
