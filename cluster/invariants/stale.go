@@ -1,6 +1,7 @@
 package invariants
 
 import (
+	"slices"
 	"time"
 
 	"ordeal/internal/event"
@@ -121,12 +122,26 @@ func watchStaleViews(ob *Observer) {
 			if !obsolete || !isAvailable(g) || !ps.Machine(p.Store).Healthy {
 				continue
 			}
+			if target != id && awaitsSnapshot(g, p.Store) {
+				continue
+			}
 			// The store may need both PD and the leader to learn what it has missed.
 			reachesPD := ps.canRoundTrip(p.Store, pd, id, event.MessageOther)
 			if reachesPD && ps.canRoundTrip(p.Store, leader.Store, id, event.MessageVote) {
 				check(staleView{node: p.Store, region: id, target: target}, ob.Limits.StalePeer)
 			}
 		}
+	})
+}
+
+// awaitsSnapshot reports whether a store has a current replica of a region that only a snapshot can bring
+// up to date. The store must keep the source of a merge until then, which may take long with a limited
+// rate. The checks of the healed cluster demand that the replica catches up.
+func awaitsSnapshot(g group, store world.NodeID) bool {
+	leader, _ := g.leader()
+	return slices.ContainsFunc(g.peers, func(p event.Peer) bool {
+		isMember := region.FindPeerByID(leader.Region, p.Peer) != nil
+		return p.Store == store && isMember && p.Initialized && p.Last < leader.Truncated
 	})
 }
 

@@ -45,6 +45,17 @@ func TestStaleViews(t *testing.T) {
 			},
 		},
 		{
+			name:  "store keeps a merged region until the target has its snapshot",
+			check: nil,
+			do: func(v *Observer) {
+				merge(v)
+				targets := threePeers(8, 1)
+				targets[0].Truncated = 5
+				targets[0].Last, targets[1].Last, targets[2].Last = 6, 6, 4
+				pollView(v, func(int) fakeView { return fakeView{peers: append(targets, threePeers(7, 0)[2])} })
+			},
+		},
+		{
 			name:  "PD learns of a merge in time",
 			check: nil,
 			do: func(v *Observer) {
