@@ -41,10 +41,11 @@ func addCrashWitnesses(page *report.Data) {
 const callWitnessesMax = 4
 
 // addLastCall adds the last call among a client's operations to a violation that this client has found. Its
-// keys become those of the violation, unless that mentions any.
+// keys become those of the violation, unless that mentions any; operations on other keys are then omitted.
 func addLastCall(v *checker.Violation, ops []*checker.Op) {
 	for _, o := range ops[max(0, len(ops)-callWitnessesMax):] {
-		if o.Invoke == ops[len(ops)-1].Invoke {
+		isUnrelated := o.Key != "" && v.Concerns.HasKeys() && !v.Concerns.HasKey(o.Key)
+		if o.Invoke == ops[len(ops)-1].Invoke && !isUnrelated {
 			v.Witnesses = append(v.Witnesses, *o)
 		}
 	}

@@ -30,6 +30,9 @@ func TestViolationOfAClientCarriesItsLastCall(t *testing.T) {
 	addLastCall(&v, []*checker.Op{{Key: "a", Invoke: 1}, {Key: "b", Invoke: 2}, {Key: "c", Invoke: 2}})
 	require.Len(t, v.Witnesses, 2)
 	require.Equal(t, []string{"b", "c"}, v.Objects().Keys)
+
+	addLastCall(&v, []*checker.Op{{Key: "unrelated"}})
+	require.Len(t, v.Witnesses, 2)
 }
 
 func TestReportCarriesTheNodeOfTheFailedKey(t *testing.T) {

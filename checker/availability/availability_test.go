@@ -384,7 +384,7 @@ func TestOutageCarriesItsRequests(t *testing.T) {
 	t.Parallel()
 	result := Check(recordOf(outageDuring(10, 50)), testPromise)
 	v := result.Violations[0]
-	require.Regexp(t, `succeeded within the limit of \w+, although all nodes were healthy$`, v.Title())
+	require.Regexp(t, `succeeded within the limit of \w+, although all nodes were healthy \(last error: `, v.Title())
 	require.Len(t, v.Witnesses, 4)
 	for i, o := range v.Witnesses {
 		require.Equal(t, i == 0, o.Outcome == checker.Ok)

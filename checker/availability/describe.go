@@ -39,7 +39,8 @@ func (j *judge) violation(outages []outage) *checker.Violation {
 	text := phrase.Format(
 		"%s succeeded for at least %v, although %s and the limit is %v; %d of %d requests failed, the last one with: %s%s",
 		subject, length, health, limit, len(failures), len(o.requests), lastError, describeOtherKinds(o, concurrent))
-	text = text.Briefly("%s succeeded within the limit of %v, although %s", subject, limit, health)
+	text = text.Briefly("%s succeeded within the limit of %v, although %s (last error: %s)",
+		subject, limit, health, lastError)
 	v := p.property().Violation("%s", text)
 	v.Witnesses = witnessesOf(o, failures)
 	v.Workload = o.history.Workload
