@@ -169,7 +169,7 @@ type inquiry struct {
 
 	// tally counts the attempts of the timeline.
 	tally
-	// unfinished counts those among them that were INCONCLUSIVE.
+	// unfinished counts those among them that were INCONCLUSIVE, other than for a lack of faults.
 	unfinished int
 	// undecided counts the unfinished attempts whose reason the recorded build did not have.
 	undecided int
@@ -246,7 +246,9 @@ func (q *inquiry) take(s *harness.Summary) {
 	}
 	q.add(s, cmp.Or(flawOf(s), lacking, q.demandOf(s, q.Check).missedBy(s)))
 	q.noteFailure(s, fmt.Sprint("attempt ", q.attempts))
-	if s.Verdict != checker.INCONCLUSIVE {
+	// The only fault of a small plan often has no effect. That hides nothing if all checks have finished.
+	isOnlyIdle := s.Kind == known.KindNoFaults && countUnfinished(s) == 0
+	if s.Verdict != checker.INCONCLUSIVE || isOnlyIdle {
 		return
 	}
 	q.unfinished++

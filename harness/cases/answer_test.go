@@ -68,6 +68,7 @@ func TestAnswers(t *testing.T) {
 		{attemptsOf(6, checker.INCONCLUSIVE, "usual"), "fixed: 20 attempts passed (not counted: 6 ended"},
 		{attemptsOf(7, checker.INCONCLUSIVE, "usual"), "cannot tell: 7 of 27 attempts did not finish their checks"},
 		{attemptsOf(80, checker.INCONCLUSIVE, "usual"), "may hide the failure: 80 ended INCONCLUSIVE (usual)"},
+		{attemptsOf(20, checker.INCONCLUSIVE, known.KindNoFaults), "fixed: 20 attempts passed (not counted: 20 ended"},
 		{idleAttempts(2, checker.INCONCLUSIVE), "fixed: 20 attempts passed (not counted: 2 ended"},
 		{
 			[]*harness.Summary{

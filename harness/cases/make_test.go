@@ -131,6 +131,16 @@ func TestCaseIsChosenByTheCostOfItsAnswer(t *testing.T) {
 	}
 }
 
+func TestShrunkPlanIsTriedWithTheOriginalLoad(t *testing.T) {
+	t.Parallel()
+	original := auditedRun(harness.Config{Clients: 8}.WithDefaults())
+	small := auditedRun(harness.Config{Clients: 1, Duration: time.Second}.WithDefaults())
+	starts, err := startingTimelines(original, small)
+	require.NoError(t, err)
+	require.Equal(t, 8, starts[1].Clients)
+	require.Equal(t, time.Second, starts[1].Duration)
+}
+
 func TestOnlyAttemptsEndWithTheStageOfTheFailure(t *testing.T) {
 	t.Parallel()
 	var lastStages []string

@@ -84,7 +84,8 @@ func (m *measurement) rate() Rate {
 		}
 	}
 	uncertain := 0
-	for _, n := range occurrences { //tidy:maporder it only counts
+	//tidy:maporder it only counts
+	for _, n := range occurrences {
 		if n <= len(m.missed) {
 			uncertain++
 		}

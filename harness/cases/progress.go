@@ -26,6 +26,9 @@ func (q *inquiry) progress(workers int) string {
 // timeLeft estimates the duration of the remaining runs from that of the earlier ones.
 func (q *inquiry) timeLeft(workers int) time.Duration {
 	attempts := min(q.attemptsUntil(q.needed), float64(q.attemptsMax-q.attempts))
+	if len(q.changes.Weakened) > 0 { // see isOver
+		attempts = min(attempts, float64(serialAttempts-q.attempts))
+	}
 	if q.spent > 0 {
 		attempts = min(attempts, float64(q.attempts)*float64(q.budget-q.spent)/float64(q.spent))
 	}

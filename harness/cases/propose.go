@@ -68,6 +68,13 @@ func startingTimelines(original, small *harness.Summary) ([]Timeline, error) {
 		generated.Script = nil
 		all = append(all, generated)
 	}
+	if smallest.Clients < whole.Clients || smallest.Knobs.Rate != whole.Knobs.Rate {
+		loaded := smallest
+		loaded.Script = nil
+		loaded.Clients = whole.Clients
+		loaded.Knobs.Rate = whole.Knobs.Rate
+		all = append(all, loaded)
+	}
 	if small != original {
 		all = append(all, whole)
 	}
