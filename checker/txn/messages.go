@@ -90,7 +90,7 @@ func (an *analysis) tornWriteAnomaly(key, writer, found, own int32) anomaly {
 	l := &an.lists[key]
 	a := anomaly{Breaks: ReadCommitted, Txns: []int{int(writer), int(l.reader)}, Keys: []string{an.keys[key]}}
 	label := an.briefLabels(a.Txns)
-	a.Brief = fmt.Sprintf("%s read %s, where the appends of one transaction of %s are incomplete, apart or out of order",
+	a.Brief = fmt.Sprintf("%s read %s, where the appends by %s are incomplete, apart or out of order",
 		label(int(l.reader)), an.formatRead(an.keys[key], l.longest), label(int(writer)))
 	text := fmt.Sprintf("%s read %s, but %s appended",
 		an.txnLabel(int(l.reader)), an.formatRead(an.keys[key], l.longest), an.txnLabel(int(writer)))
@@ -202,15 +202,21 @@ func (d *describer) describeAnomaly(a *anomaly) string {
 	return d.describePath(slices.Concat(a.Cycle[i+1:], a.Cycle[:i+1]), "; but ")
 }
 
-// briefLabels returns a function that names each of the transactions by its client, if that is unambiguous.
+// briefLabels returns a function that names each of the transactions by its client, and if necessary
+// by its time.
 func (an *analysis) briefLabels(txns []int) func(txn int) string {
 	return func(t int) string {
 		x := &an.h.Txns[t]
-		sharesClient := func(other int) bool { return other != t && an.h.Txns[other].Client == x.Client }
-		if x.Client == "" || slices.ContainsFunc(txns, sharesClient) {
-			return an.clientName(t) + " at " + checker.Clock(x.Invoke)
+		others := xslices.Filter(txns, func(other int) bool { return other != t && an.h.Txns[other].Client == x.Client })
+		switch {
+		case x.Client == "" || len(others) > 1:
+			return "the transaction at " + checker.Clock(x.Invoke)
+		case len(others) == 0:
+			return an.clientName(t)
+		case x.Invoke < an.h.Txns[others[0]].Invoke:
+			return an.clientName(t) + "'s earlier transaction"
 		}
-		return an.clientName(t)
+		return an.clientName(t) + "'s later transaction"
 	}
 }
 

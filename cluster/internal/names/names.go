@@ -62,5 +62,5 @@ func RegionAs(exact string, r *metapb.Region) phrase.Text {
 
 // Operator mentions an operator and its region.
 func Operator(o *schedule.Operator) phrase.Text {
-	return phrase.Format("%s", o).Briefly("%s of %s (%s)", o.Kind, phrase.Region(o.Region), o.StepsText())
+	return phrase.Format("%s", o).Briefly("%q for %s", o.Kind, phrase.Region(o.Region))
 }

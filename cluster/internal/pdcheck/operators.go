@@ -150,7 +150,10 @@ func (l *leader) onStarted(e pd.OperatorStarted) {
 		return
 	}
 	o := newOperator(e.Operator, r, e.Input.Rules)
-	l.verify(Operator, l.planProblem(o), "operator %s, for %s", o, r)
+	if problem := l.planProblem(o); problem != "" {
+		decision := phrase.Format("operator %s, for %s", o, r).Briefly("PD should not have started the operator %s", o)
+		l.verify(Operator, problem, "%s", decision)
+	}
 	for _, preempted := range xslices.Filter(l.running, o.conflictsWith) {
 		l.recordEnd(preempted, schedule.OutcomeCanceled)
 		l.preempted = append(l.preempted, preempted)
