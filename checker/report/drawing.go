@@ -17,7 +17,8 @@ import (
 // drawing_lanes.go adds the nodes. Package figure does the layout.
 
 const (
-	// cardOpsMax bounds the operations in the card of one request, apart from the essential ones.
+	// cardOpsMax bounds the operations in the card of one request. As many more may be wrong ones,
+	// and those with an arrow are always shown.
 	cardOpsMax = 3
 	// legalShownMax bounds the legal responses in a card.
 	legalShownMax = 4
@@ -91,6 +92,8 @@ func (il *illustrator) notes() []string {
 	isOfPD := func(r Role) bool { return r.Region == CoordinatorGroup && slices.Contains(il.nodes, r.Node) }
 	isUntimed := func(s step) bool { return slices.Contains(il.invented, s.from) }
 	untimed := xslices.Select(il.steps, isUntimed, func(s step) string { return fmt.Sprint("step ", s.Number) })
+	omitted := len(il.v.Ops) - len(il.endpoints)
+	add(omitted > 0, "The counterexample has "+plural(omitted, "more operation")+".")
 	add(len(untimed) > 0, "The time of "+strings.Join(untimed, ", ")+" is unknown.")
 	add(il.d.hasSeveralRegions(), "A region is a shard of the keys, with its own leader.")
 	add(slices.ContainsFunc(il.d.Roles, isOfPD), "PD assigns the regions to the nodes.")
@@ -138,6 +141,8 @@ func (il *illustrator) setSteps(steps []step) {
 		case s.timeRange == timeRange{} && len(il.v.Ops) == 0:
 			s.timeRange = instant(end - world.Time(len(steps)-1-i))
 			il.invented = append(il.invented, s.from)
+		case s.Kind == stepEvent && il.v.Since != 0 && s.node == 0 && (s.from == il.v.Since || s.from == end):
+			continue // the bar of the failure already shows its beginning and its end
 		case s.Kind == stepFailure && il.v.Since != 0:
 			s.from = min(s.from, il.v.Since)
 		}
@@ -202,6 +207,12 @@ func (il *illustrator) addRequest(s step) {
 	if s.Wrong {
 		c.Paragraphs[0].Text += ": wrong response"
 		write(&c, figure.Bold, "legal", describeLegal(il.v.Legal))
+		if len(il.v.Legal) > 1 {
+			write(&c, figure.Plain, "note", "(counting writes that are not shown)")
+		}
+		if len(il.v.Legal) == 0 && len(s.ops) > 0 {
+			il.writeExpected(&c)
+		}
 	}
 	if c.Open {
 		c.Class += " open"
@@ -215,7 +226,9 @@ func (il *illustrator) writeOps(c *figure.Card, indexes []int) {
 	for position, i := range indexes {
 		o := &il.v.Ops[i]
 		hasArrow := slices.ContainsFunc(il.v.Arrows, func(a checker.Arrow) bool { return a.From == i || a.To == i })
-		if position >= cardOpsMax && !hasArrow && !isWrong(il.v, o) {
+		// The operations of a transaction share their ID, so all of them may count as wrong.
+		isCrowded := position >= cardOpsMax && (!isWrong(il.v, o) || len(c.Paragraphs) > 2*cardOpsMax)
+		if isCrowded && !hasArrow {
 			omitted++
 			continue
 		}
@@ -224,6 +237,8 @@ func (il *illustrator) writeOps(c *figure.Card, indexes []int) {
 		class := ""
 		if isWrong(il.v, o) {
 			class = "bad"
+		} else if len(il.v.Arrows) > 0 && !hasArrow {
+			class = "note"
 		}
 		if len(indexes) > 1 || len(il.v.Arrows) > 0 {
 			write(c, figure.Code, class, o.Call()+" → "+o.Response())
@@ -231,10 +246,17 @@ func (il *illustrator) writeOps(c *figure.Card, indexes []int) {
 		}
 		write(c, figure.Code, "", o.Call())
 		write(c, figure.Code, class, "→ "+responseOf(o))
-		write(c, figure.Plain, "", itemAt(il.v.Notes, i))
+		write(c, figure.Plain, "note", itemAt(il.v.Notes, i))
 	}
 	if omitted > 0 {
 		write(c, figure.Plain, "note", "and "+plural(omitted, "more operation"))
+	}
+}
+
+// writeExpected adds the behavior of a correct system to a card, if it is known.
+func (il *illustrator) writeExpected(c *figure.Card) {
+	if expected := cmp.Or(il.v.Expected(), guaranteeOf(il.d, il.v)); expected != "" {
+		write(c, figure.Plain, "legal", "Expected: "+expected)
 	}
 }
 
@@ -274,9 +296,7 @@ func (il *illustrator) addEvent(s step) {
 	write(&c, figure.Plain, "", s.Text)
 	if s.Kind == stepFailure {
 		c.Class, c.Essential = classWrong, true
-		if guarantee := guaranteeOf(il.d, il.v); guarantee != "" {
-			write(&c, figure.Plain, "legal", "Expected: "+guarantee)
-		}
+		il.writeExpected(&c)
 	}
 	il.figure.Evidence = append(il.figure.Evidence, c)
 }
@@ -289,15 +309,33 @@ func (il *illustrator) addCause(s step) {
 	il.figure.Causes = append(il.figure.Causes, c)
 }
 
+// faultTitles names the faults that have only one kind of impairment.
+var faultTitles = map[world.ImpairmentKind]string{
+	world.NodeDown:       "Node stopped",
+	world.NodePaused:     "Node paused",
+	world.LinksCut:       "Network partition",
+	world.LinksDegraded:  "Network fault",
+	world.DiskImpaired:   "Disk fault",
+	world.DataDamaged:    "Data damaged",
+	world.ClockChanged:   "Clock fault",
+	world.ClientImpaired: "Fault of a client",
+}
+
 // causeTitle returns the title of the card of a cause.
 func causeTitle(s step) string {
 	switch s.Kind {
 	case stepFault:
-		return "Fault: " + s.Label
+		kinds := distinct(s.impairments, func(i *world.Impairment) world.ImpairmentKind { return i.Kind })
+		if len(kinds) == 1 && faultTitles[kinds[0]] != "" {
+			return faultTitles[kinds[0]]
+		}
+		return "Fault: " + strings.ReplaceAll(s.Label, "-", " ")
 	case stepPlan, stepStage:
-		return "Test phase: " + s.Label
+		return "Phase of the test"
 	case stepAction:
-		return "Action: " + s.Label
+		if s.Actor != "" {
+			return "Test action"
+		}
 	case stepInvariant:
 		return "Earlier violation"
 	}

@@ -76,12 +76,23 @@ func TestPictureShowsTheWrongRequestOnItsNode(t *testing.T) {
 		require.Equal(t, []string{"leader, term 1", "deposed leader, term 1"}, xslices.Map(lane.Roles, label))
 		require.Equal(t, []string{"cut off from s2, s3"}, xslices.Map(lane.Faults, label))
 		require.Equal(t, card.Lanes, f.Causes[0].Lanes, "the partition belongs to the isolated node")
+		require.Equal(t, "Network partition", f.Causes[0].Paragraphs[0].Text)
 	}
+}
+
+func TestPictureAdmitsOmittedOperations(t *testing.T) {
+	t.Parallel()
+	require.NotContains(t, render(t, readFromDeposedLeader(1)), "The counterexample has")
+	require.Contains(t, render(t, readFromDeposedLeader(citedStepsMax+1)), "The counterexample has 2 more operations.")
 }
 
 func TestPictureShowsTheLengthOfAnOutage(t *testing.T) {
 	t.Parallel()
-	card, _ := wrongCard(figureOf(Data{Violations: []checker.Violation{{Check: "outage", Since: 2e9, At: 9e9}}}))
+	v := checker.Violation{Check: "outage", Message: "no put succeeded", Since: 2e9, At: 9e9}
+	v.SetEvents(checker.Event{At: v.Since, Text: "the outage begins"})
+	f := figureOf(Data{Violations: []checker.Violation{v}})
+	require.Len(t, f.Evidence, 1)
+	card, _ := wrongCard(f)
 	require.Equal(t, []world.Time{2e9, 9e9}, []world.Time{card.From, card.To})
 }
 

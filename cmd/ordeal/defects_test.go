@@ -172,6 +172,9 @@ func findsDefect(t *testing.T, d serverDefect) bool {
 		if d.when == "always" && d.scope == "range" { // the runs without faults must come first
 			require.Contains(t, result.last.Reason(), "this failure needs no fault")
 		}
+		if slices.Contains(sampledDefects, d.name()) {
+			requireFirstScreens(t, result.out)
+		}
 		return true
 	}
 	return blamesSetup(result.last)
@@ -199,6 +202,8 @@ type searchResult struct {
 	last   *harness.Summary
 	code   int
 	stderr string
+	// out is the directory of the runs.
+	out string
 }
 
 // searchPaxoskv performs the runs of a plain `ordeal test` until one fails or satisfies ends. It
@@ -206,7 +211,8 @@ type searchResult struct {
 // time limit would make the result depend on the machine.
 func searchPaxoskv(t *testing.T, settings string, runsMax int, ends func(*harness.Summary) bool) (result searchResult) {
 	args := []string{"test", "-until-fail", fmt.Sprint("-seed=", *searchSeed), "-set=" + settings}
-	cmd := exec.CommandContext(t.Context(), binary, append(args, "-json", "-keep=0", "-out="+t.TempDir())...)
+	result.out = t.TempDir()
+	cmd := exec.CommandContext(t.Context(), binary, append(args, "-json", "-keep=0", "-out="+result.out)...)
 	cmd.Dir = paxoskvDir
 	cmd.Env = append(cmd.Environ(), "GOMAXPROCS=1") // the searches run in parallel instead
 	var stderr strings.Builder

@@ -48,37 +48,37 @@ func requireFirstScreen(t *testing.T, dir string) bool {
 	return true
 }
 
+// requireFirstScreens calls requireFirstScreen for the runs of a search, of which one must have failed.
+func requireFirstScreens(t *testing.T, out string) {
+	t.Helper()
+	records, err := filepath.Glob(filepath.Join(out, "*", harness.ReportDataFile))
+	require.NoError(t, err)
+	found := false
+	for _, record := range records {
+		found = requireFirstScreen(t, filepath.Dir(record)) || found
+	}
+	require.True(t, found, "no failed run in %s", out)
+}
+
 // TestBrowserFindsFailuresOfSearches checks the first screens of whatever searches find with their
-// default workloads, faults and clusters. The runs are not shrunk, which is the harder case.
+// default workloads, faults and clusters. The runs are not shrunk, which is the harder case. The tests
+// of shrinking and of the defects of a server also check their first screens.
 func TestBrowserFindsFailuresOfSearches(t *testing.T) {
 	testutil.OnlySlow(t)
 	t.Parallel()
 	searches := []string{
-		"run -bug=stale-read -checks=history",
-		"run -bug=read-after-split -checks=history",
-		"run -bug=read-before-apply",
-		"run -bug=store-skips-key-check -checks=history",
-		"test -check=false -set=defect=stale,scope=all,when=during-fault",
+		"-bug=stale-read -checks=history",
+		"-bug=read-after-split",
+		"-bug=read-before-apply -checks=history",
+		"-bug=store-skips-key-check -checks=history",
 	}
 	for _, search := range searches[:testutil.Size(1, len(searches))] {
-		t.Run(strings.Fields(search)[1], func(t *testing.T) {
+		t.Run(search, func(t *testing.T) {
 			t.Parallel()
-			out := t.TempDir()
-			args := append(strings.Fields(search), "-until-fail", "-seed=1", "-shrink=0", "-out="+out)
 			dir := t.TempDir()
-			if args[0] == "test" {
-				dir = paxoskvDir
-			}
-			code, stdout, stderr := ordeal(t, dir, args...)
+			code, stdout, stderr := ordeal(t, dir, strings.Fields("run -until-fail -seed=1 -shrink=0 "+search)...)
 			require.Equal(t, cli.ExitFail, code, "%s%s", stdout, stderr)
-
-			records, err := filepath.Glob(filepath.Join(out, "*", harness.ReportDataFile))
-			require.NoError(t, err)
-			found := false
-			for _, record := range records {
-				found = requireFirstScreen(t, filepath.Dir(record)) || found
-			}
-			require.True(t, found, stdout)
+			requireFirstScreens(t, filepath.Join(dir, "out"))
 		})
 	}
 }

@@ -31,8 +31,8 @@ func TestShrunkRunLeavesNoGoFile(t *testing.T) {
 	require.Len(t, replays, 1, out)
 	small := replays[0][1]
 	require.Equal(t, harness.ShrunkDir, filepath.Base(small))
-	require.True(t, requireFirstScreen(t, filepath.Join(dir, small)))
-	require.True(t, requireFirstScreen(t, filepath.Join(dir, filepath.Dir(small))))
+	require.True(t, requireFirstScreen(t, small))
+	require.True(t, requireFirstScreen(t, filepath.Dir(small)))
 	code, out, stderr = ordeal(t, dir, "replay", small)
 	require.Equal(t, cli.ExitFail, code, "%s%s", out, stderr)
 	require.Contains(t, out, "the traces agree")

@@ -11,6 +11,9 @@ const (
 	bendHeight = 26
 )
 
+// causeLettersMin keeps a cause intelligible, however crowded the evidence is.
+const causeLettersMin = 90
+
 // arrangeCauses returns the boxes of the causes, each as near to its time as the others permit. Their
 // y coordinates count from the top of the band.
 //
@@ -27,7 +30,7 @@ func arrangeCauses(cards []Card, s style, a *axis) []*box {
 	}
 	pitch := min(available/(len(cards)+rows-1), (causeWidthMax+boxGap)/rows)
 	size := pitch*rows - boxGap
-	boxes := newBoxes(cards, style{lettersMax: s.lettersMax}, size)
+	boxes := newBoxes(cards, style{lettersMax: max(s.lettersMax, causeLettersMin)}, size)
 
 	leftmost := margin
 	upperHeight := 0

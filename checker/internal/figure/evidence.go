@@ -96,7 +96,7 @@ func (c *canvas) drawEvidence(boxes []*box, a *axis, centers []int) {
 // trackGap is the distance between the vertical parts of two arrows, in pixels.
 const trackGap = 12
 
-// arrowsWidth returns the width of the column that has the labels and the vertical parts of arrows.
+// arrowsWidth returns the width of the column that is reserved for the labels and tracks of arrows.
 func arrowsWidth(arrows []Arrow) int {
 	labels := 0
 	for _, r := range arrows {
@@ -107,7 +107,7 @@ func arrowsWidth(arrows []Arrow) int {
 
 // drawArrows leads each arrow out of the right side of its box, through its label, along a vertical
 // track of its own, and back to the other box. At most one arrow may leave a box, as in a cycle.
-func (c *canvas) drawArrows(boxes []*box, a *axis, arrows []Arrow) {
+func (c *canvas) drawArrows(boxes []*box, arrows []Arrow) {
 	lineOf := func(e Endpoint) int { return boxes[e.Card].lineOf(e.Paragraph) }
 	for i, r := range arrows {
 		source, target := boxes[r.From.Card], boxes[r.To.Card]
@@ -120,7 +120,7 @@ func (c *canvas) drawArrows(boxes []*box, a *axis, arrows []Arrow) {
 				toY = target.lineOf(0)
 			}
 		}
-		labelX := a.right + boxGap
+		labelX := source.right() + boxGap
 		track := width - margin - trackGap*(len(arrows)-1-i)
 		c.links.path("arrow", "M%d %dH%dM%d %dH%dV%dH%dm8 -5l-8 5l8 5",
 			source.right(), fromY, labelX-2*margin,

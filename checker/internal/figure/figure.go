@@ -26,7 +26,7 @@ import (
 const (
 	width = 1110
 	// heightMax is exceeded only if even the briefest cards need more. The page then scales the figure.
-	heightMax = 580
+	heightMax = 620
 )
 
 // Figure is the content of a picture.
@@ -100,8 +100,13 @@ type style struct {
 }
 
 // styles is ordered from the most detailed to the briefest.
-var styles = []style{{lettersMax: 200}, {lettersMax: 110}, {lettersMax: 70}, {lettersMax: 70, joined: true},
-	{lettersMax: 40, joined: true}}
+var styles = []style{
+	{lettersMax: 200},
+	{lettersMax: 200, joined: true},
+	{lettersMax: 110, joined: true},
+	{lettersMax: 70, joined: true},
+	{lettersMax: 40, joined: true},
+}
 
 // cardWidths lists the widths at which the evidence may be wrapped, in the order of preference.
 var cardWidths = []int{460, 360, 290, 230, 180}
@@ -131,7 +136,7 @@ func (f *Figure) draw(s style, cardWidth int) *canvas {
 	c.drawAxis(axis, f.FormatTime)
 	c.placeEvidence(evidence, axis, f.Arrows)
 	anchorEvidence(evidence, axis, f.Lanes)
-	c.drawArrows(evidence, axis, f.Arrows)
+	c.drawArrows(evidence, f.Arrows)
 
 	causes := arrangeCauses(f.Causes, s, axis)
 	centers := c.drawLanes(f.Lanes, axis, append(causes, evidence...))
