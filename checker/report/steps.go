@@ -236,7 +236,7 @@ func (l *stepList) countOmissions() {
 	}
 	faults := len(l.d.countedFaults())
 	l.omit(faults-listed[stepFault], stepFault, "")
-	l.omit(len(l.d.Changes)-listed[stepChange], stepChange, "")
+	l.omit(len(l.d.Changes)+len(l.d.Operators)-listed[stepChange], stepChange, "")
 	l.omit(len(l.d.Faults)-faults-listed[stepAction], stepAction, "")
 	l.omit(len(l.d.Requests)-listed[stepRequest], stepRequest, "")
 }

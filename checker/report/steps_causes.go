@@ -133,7 +133,7 @@ func newRanking(l *stepList) *ranking {
 func (r *ranking) causes() []cause {
 	changes := r.changeCauses()
 	records := slices.DeleteFunc(r.recordCauses(), func(c cause) bool { return creditChange(changes, c) })
-	return slices.Concat(records, changes, r.requestCauses())
+	return slices.Concat(records, r.operatorCauses(), changes, r.requestCauses())
 }
 
 // rateTime rates the interval of a cause.
@@ -230,6 +230,31 @@ func (r *ranking) rateChange(c Change, during timeRange) float64 {
 		objects.Nodes = c.Nodes
 	}
 	return r.rateObjects(objects, during)
+}
+
+// operatorCauses returns PD's operators on the failed regions that had not finished by the violation. The
+// changes show the others. An attempt explains a wrong response less often than it explains an outage.
+func (r *ranking) operatorCauses() (all []cause) {
+	for _, o := range r.d.Operators {
+		during := timeRange{from: o.From, to: min(o.To, r.end)}
+		hasFinished := o.Outcome == Finished && o.To < r.end
+		if o.From > r.end || hasFinished || !r.focus.hasRegion(o.Region, during) {
+			continue
+		}
+		c := cause{family: "operator", rating: plausible * r.rateTime(during), step: step{
+			timeRange: during,
+			regions:   []uint64{o.Region},
+			Kind:      stepChange,
+			Label:     o.Kind,
+			Text:      clip(fmt.Sprintf("PD tries to change region %d: %s", o.Region, o.Steps)),
+		}}
+		if len(r.v.Ops) > 0 {
+			c.rating *= possible
+		}
+		c.addNote(o.Why)
+		all = append(all, c)
+	}
+	return all
 }
 
 // changeByFamily has the kind of change that the faults of a family request.

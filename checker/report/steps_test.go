@@ -266,3 +266,15 @@ func TestLongCounterexampleKeepsTheWrongResponse(t *testing.T) {
 		require.LessOrEqual(t, len([]rune(line)), 80, line)
 	}
 }
+
+func TestOperatorIsAStepUnlessItHasFinished(t *testing.T) {
+	t.Parallel()
+	d := contendedRun()
+	d.Operators = []Operator{
+		{Region: 9, Steps: "transfer s1 to s2", From: at(5000), To: at(5100), Outcome: Finished},
+		{Region: 9, Steps: "transfer s2 to s3", From: at(5200), To: Open},
+		{Region: 5, Steps: "transfer s1 to s5", From: at(5200), To: Open},
+	}
+	require.Contains(t, Issue(d), "transfer s2 to s3")
+	require.NotContains(t, Issue(d), "transfer s1")
+}

@@ -126,7 +126,7 @@ func WriteStory(w io.Writer, d Data, messages []Message, object string) (err err
 		return errors.New("the run has no violation, so name a key, a stream, region=ID or node=NAME")
 	}
 	out := bufio.NewWriter(w)
-	fmt.Fprintln(out, "the story of", cmp.Or(describeFocus(&d, s.focus), object, "the steps of the failure"))
+	fmt.Fprintln(out, "the story of", cmp.Or(describeFocus(&d, s.focus), object, "the failure"))
 	entries, omitted := s.entries(messages), 0
 	if object == "" {
 		entries, omitted = abridgeStory(&d, entries)

@@ -24,6 +24,7 @@ func TestLeaksAreReported(t *testing.T) {
 		"goroutine":  "the goroutines started by main.keep of n1 grew",
 		"descriptor": "the descriptors of n1 grew",
 		"most":       "the goroutines started by main.keep of n1 grew",
+		"timer":      "keep growing even without clients",
 		"session":    "",
 		"worker":     "",
 	} {

@@ -257,7 +257,7 @@ func TestCheckRegisters(t *testing.T) {
 	require.Equal(t, cli.ExitFail, code, stderr)
 	require.Contains(t, stdout, "verdict: FAIL")
 	require.Contains(t, stdout, `of key "k"`)
-	require.Contains(t, stdout, `  c1 put k = "v1" → ok at`)
+	require.Contains(t, stdout, `1 ns  c1: put k = "v1" → ok (line 1)`)
 
 	code, stdout, stderr = ordeal(t, dir, "check", "-json", "-out=history.edn", file)
 	require.Equal(t, cli.ExitFail, code, stderr)

@@ -29,3 +29,26 @@ func TestRareOutagesAreLeftToVerbose(t *testing.T) {
 	d.Verbose = true
 	require.Contains(t, printed(), availability.MostFailed)
 }
+
+func TestWorkloadWithoutClientsCountsNoOperations(t *testing.T) {
+	t.Parallel()
+	var d Driver
+	for workload, want := range map[string]bool{"pd": false, "register": true} {
+		var tally Tally
+		tally.Add(&harness.Summary{Verdict: checker.OK, Workload: workload})
+		printed := strings.Join(d.printer().describeTally(&tally), "\n")
+		require.Equal(t, want, strings.Contains(printed, "operations: 0 ok"), workload)
+	}
+}
+
+func TestEndingFitsATerminal(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	d := Driver{Stdout: &out}
+	long := strings.Repeat("word ", 1000)
+	d.printer().printVerdict(checker.FAIL)
+	d.printer().printEnding(Finding{Verdict: checker.FAIL, Example: Example{Reason: long, Context: []string{long}, Dir: t.TempDir()}})
+	annotations := strings.Count(out.String(), "::error") // GitHub Actions hides these lines
+	require.Equal(t, 25, strings.Count(out.String(), "\n")-annotations)
+	require.Contains(t, out.String(), "-v prints")
+}

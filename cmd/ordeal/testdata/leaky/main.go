@@ -72,6 +72,9 @@ func keep(resource string) {
 			}
 			select {}
 		}()
+	case "timer":
+		go func() { select {} }()
+		time.AfterFunc(time.Minute, func() { keep(resource) })
 	case "session":
 		go time.Sleep(5 * time.Minute)
 	case "worker":
