@@ -32,6 +32,9 @@ const (
 	// sharePerCause is the share of the best score that a cause needs for each one chosen before it. The
 	// longer the list, the better the reason that it takes to extend it.
 	sharePerCause = 0.11
+	// changeScoreMin is the score below which a change cannot explain a wrong response, even if nothing
+	// else does. Every region has had a split and an election at some time.
+	changeScoreMin = 0.1
 	// fewSurvivors is the number of things of one kind up to which all that survive shrinking are
 	// likely to be needed.
 	fewSurvivors = 6
@@ -133,6 +136,7 @@ func newRanking(l *stepList) *ranking {
 func (r *ranking) causes() []cause {
 	changes := r.changeCauses()
 	records := slices.DeleteFunc(r.recordCauses(), func(c cause) bool { return creditChange(changes, c) })
+	changes = slices.DeleteFunc(changes, func(c cause) bool { return len(r.v.Ops) > 0 && c.score() < changeScoreMin })
 	return slices.Concat(records, r.operatorCauses(), changes, r.requestCauses())
 }
 

@@ -278,3 +278,11 @@ func TestOperatorIsAStepUnlessItHasFinished(t *testing.T) {
 	require.Contains(t, Issue(d), "transfer s2 to s3")
 	require.NotContains(t, Issue(d), "transfer s1")
 }
+
+func TestOldChangeIsNoPadding(t *testing.T) {
+	t.Parallel()
+	d := staleAfterSplit()
+	d.Faults = nil
+	d.Changes[0].At = at(100)
+	require.Len(t, d.StepLines(100), len(d.Violations[0].Ops))
+}
