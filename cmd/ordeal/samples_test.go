@@ -183,7 +183,7 @@ func (r *reader) edit(t *testing.T, s sample) {
 }
 
 // progressLine matches the lines that a search prints only if it is slow, as on a busy machine.
-var progressLine = regexp.MustCompile(`(?m)^(\[[# ]+\] |run \d+, \d+ s: |replaying |replay \d+ of |shrinking, |measuring the code).*\n`)
+var progressLine = regexp.MustCompile(`(?m)^(\[[# ]+\] |run \d+, \d+ s: |replaying |replay \d+ of |shrinking, |measuring the code|repeating the ).*\n`)
 
 // replayedRun matches a replay command. Its group is the directory of the run.
 var replayedRun = regexp.MustCompile(`ordeal replay (out/[\w+-]+)`)
