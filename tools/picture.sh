@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
 # Regenerates the screenshots in the README and docs. It takes two minutes and needs Chromium.
 #
-#   docs/run.png            the top of the report of a shrunk run with a planted bug
+#   docs/run.png            the top of the report of a shrunk run with a planted bug of a split
 #   docs/store/cluster.png  the page of a local cluster whose load spreads over more keys
+#
+# With the argument "run", it makes only the first.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -12,12 +14,20 @@ go build -o "$out/ordeal" ./cmd/ordeal
 PATH=$PWD/$out:$PATH
 shoot() { chromium --headless --no-sandbox --hide-scrollbars --screenshot="$1" --window-size="$2" "${@:3}" 2>/dev/null; }
 
-# In this small cluster, the run shrinks to one partition, one put and one get.
-ordeal run -bug=stale-read -workload=register -nemesis=partition -nodes=3 -regions=1 -clients=3 -duration=3s \
-	-until-fail -cases= -shrink=2m -out="$out" >/dev/null || (($? == 1))
+# The search has its default workloads, faults and clusters. An invariant would stop the run before a
+# client sees the bug, so only the history is checked. Other seeds may show another symptom.
+ordeal run -bug=read-after-split -checks=history -until-fail -cases= -seed=31120003 \
+	-out="$out" >"$out/run.log" || (($? == 1))
 reports=("$out"/*/shrunk/report.html)
 sed "s|$PWD/||g; s|$out/|out/|g" "${reports[0]}" >"$out/run.html" # hides this machine's paths
-shoot docs/run.png 1280,1060 --virtual-time-budget=5000 "file://$PWD/$out/run.html"
+echo '<style>main > :not(header) { display: none; }</style>' >>"$out/run.html"
+# The picture's height varies. The text above and below it needs this many pixels.
+text_height=270
+picture_height=$(grep -om1 '<svg viewBox="[0-9 ]*' "$out/run.html" | awk '{print $NF}')
+shoot docs/run.png "1280,$((picture_height + text_height))" "file://$PWD/$out/run.html"
+if [[ ${1-} == run ]]; then
+	exit 0
+fi
 
 ordeal up -data="$out/data" -port=0 >"$out/up.log" &
 trap 'kill $!; wait' EXIT

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/driver/cli"
 	"ordeal/internal/browsertest"
@@ -21,10 +19,7 @@ import (
 // request, or else for the name of the violation, in its first screen. It reports whether it has failed.
 func requireFirstScreen(t *testing.T, dir string) bool {
 	t.Helper()
-	file, err := os.Open(filepath.Join(dir, harness.ReportDataFile))
-	require.NoError(t, err)
-	defer file.Close()
-	d, err := report.Decode(file)
+	d, err := harness.ReadReportData(dir)
 	require.NoError(t, err)
 	if d.Verdict != checker.FAIL {
 		return false
