@@ -73,11 +73,11 @@ func newFailedRun(s *harness.Summary, lag time.Duration) (failedRun, error) {
 		summary:   s,
 		failedAt:  s.FailureTime().Add(lag),
 		steps:     countSteps(s),
-		size:      sizeOf(s),
 	}
 	if lag > 0 {
 		r.failedAt = min(r.failedAt, secondsToTime(s.VirtualS))
 	}
+	r.size = sizeUntil(s, r.failedAt)
 	r.parts = r.listParts()
 	return r, nil
 }
@@ -107,9 +107,7 @@ func (r failedRun) failsDuringFaults() bool {
 
 // actsAfterFailure reports whether a call, a fault or an action follows the failure.
 func (r failedRun) actsAfterFailure() bool {
-	whole := *r.summary
-	whole.Times.Failure = 0 // sizeOf then counts to the end
-	return !sizeOf(&whole).isWithin(r.size)
+	return !sizeUntil(r.summary, secondsToTime(r.summary.VirtualS)).isWithin(r.size)
 }
 
 // endsAtStart reports whether a simulated run has ended while its system was starting, so that neither its

@@ -86,8 +86,7 @@ type shrinker struct {
 func (s *shrinker) shrink(ctx context.Context) {
 	s.polishLeft = float64(s.Budget) / float64(budgetPerPolish)
 	simplifyLeft := s.polishLeft / 2
-	s.sample(ctx)
-	s.cut(ctx)
+	s.sampleAndCut(ctx)
 
 	simplified := false
 	for ; s.mayContinue(ctx) && s.fruitlessRounds < s.patience(); s.round++ {
@@ -110,8 +109,22 @@ func (s *shrinker) shrink(ctx context.Context) {
 	if !s.needsSampling() {
 		s.adoptFirstAtAnyCost(ctx, s.best.withoutIdleParts())
 	}
-	if s.lag < harness.DurationMax && s.best.actsAfterFailure() {
+	if s.best.actsAfterFailure() {
+		s.sampleAndCut(ctx)
+	}
+}
+
+// sampleAndCut calls sample and cut. If the failure turns out to need later responses, those count toward
+// the size, so it begins again.
+func (s *shrinker) sampleAndCut(ctx context.Context) {
+	for {
+		lag := s.lag
+		s.sample(ctx)
 		s.cut(ctx)
+		if s.lag <= lag || !s.needsSampling() {
+			return
+		}
+		s.reserves = nil // their sizes omit those responses
 	}
 }
 
@@ -239,7 +252,8 @@ const wallTries = 3
 // mayContinue reports whether further attempts may be made.
 func (s *shrinker) mayContinue(ctx context.Context) bool {
 	s.TimedOut = s.TimedOut || s.spent >= s.Budget
-	return s.spent < s.Budget && s.polishLeft > 0 && s.err == nil && ctx.Err() == nil
+	isPolished := s.best.size.isSmall() && s.polishLeft <= 0
+	return s.spent < s.Budget && !isPolished && s.err == nil && ctx.Err() == nil
 }
 
 // canAfford reports whether a candidate may be attempted. A run in real time may take minutes, so the

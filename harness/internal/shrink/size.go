@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"ordeal/harness"
+	"ordeal/world"
 )
 
 // A run is small if it has at most this many operations and faults.
@@ -22,8 +23,10 @@ type size struct {
 }
 
 // sizeOf returns the size of a failed run.
-func sizeOf(s *harness.Summary) (z size) {
-	end := s.FailureTime()
+func sizeOf(s *harness.Summary) size { return sizeUntil(s, s.FailureTime()) }
+
+// sizeUntil returns the size of a run up to a time.
+func sizeUntil(s *harness.Summary, end world.Time) (z size) {
 	for _, f := range s.Faults {
 		switch {
 		case f.Skipped != "" || f.From() > end:

@@ -13,6 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/nemesis"
+	"ordeal/workloads"
 )
 
 // shardedSystem is a steppingSystem that counts events and operations. The function returns the check
@@ -101,6 +102,19 @@ func TestFaultsOfStepsJoinTheSchedule(t *testing.T) {
 +10.100s for 0.100s kill store(1)
 +10.200s merge region(0) left
 `, entries.String())
+}
+
+func TestSizeIncludesWhatTheFailureNeedsLater(t *testing.T) {
+	t.Parallel()
+	s := &harness.Summary{VirtualS: 3, Ops: harness.Ops{OK: 30}}
+	s.Times.Failure = secondsToTime(1)
+	late := workloads.Line{At: 2 * time.Second, Result: workloads.CallResult{Ops: 25}}
+	s.Script = &workloads.Script{Lines: []workloads.Line{late}}
+	for lag, want := range map[time.Duration]int{0: 5, harness.DurationMax: 30} {
+		r, err := newFailedRun(s, lag)
+		require.NoError(t, err)
+		require.Equal(t, want, r.size.operations)
+	}
 }
 
 func TestProgressNeverGrows(t *testing.T) {
