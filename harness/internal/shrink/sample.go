@@ -58,10 +58,10 @@ func (s *shrinker) strategies() []*strategy {
 	return []*strategy{
 		{share: 2, propose: s.inSmallWorld(failedRun.withLatestFaults)},
 		{share: 2, propose: s.inSmallWorld(failedRun.withLatestStep)},
-		{share: 2, debt: run / 2, thins: true, propose: failedRun.withThinnerPlan},
-		{share: 2, debt: run / 2, thins: true, propose: failedRun.withThinnerLoad},
-		{share: 0.5, debt: run, propose: failedRun.withLessTime},
-		{share: 1, debt: run, propose: s.inSmallWorld(failedRun.withNewCalls)},
+		{share: 2, debt: run, thins: true, propose: failedRun.withThinnerPlan},
+		{share: 2, debt: 2 * run, thins: true, propose: failedRun.withThinnerLoad},
+		{share: 0.5, debt: 3 * run, propose: failedRun.withLessTime},
+		{share: 1, debt: 2 * run, propose: s.inSmallWorld(failedRun.withNewCalls)},
 		{share: 1.5, debt: run, propose: s.inSmallWorld(s.withNewFaults)},
 	}
 }

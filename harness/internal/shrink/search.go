@@ -33,6 +33,8 @@ const (
 	// half as many to simplify it. An attempt with more than eventsPerPolish events counts as several.
 	budgetPerPolish = 1200 * time.Millisecond
 	eventsPerPolish = 6000
+	// An attempt with simulated processes, whose events are far more expensive, counts as processPolishCost.
+	processPolishCost = 2
 )
 
 // A shrinker minimizes a failing run of any system.
@@ -357,8 +359,8 @@ func (s *shrinker) take(result *harness.Summary) (adopted bool) {
 	s.Attempts++
 	s.spent += result.Cost()
 	s.events += result.Events
-	if s.best.size.isSmall() && result.Events > 0 {
-		s.polishLeft -= max(1, float64(result.Events)/eventsPerPolish)
+	if s.best.size.isSmall() {
+		s.polishLeft -= polishCost(result)
 	}
 	if result.Kind == known.KindInternal {
 		s.InternalError = result.Reasons[0]
@@ -379,6 +381,18 @@ func (s *shrinker) take(result *harness.Summary) (adopted bool) {
 	}
 	s.reportProgress()
 	return adopted
+}
+
+// polishCost returns the number of attempts as which one on a small run counts. It is 0 for a run
+// without events, such as one in real time, which only the budget limits.
+func polishCost(result *harness.Summary) float64 {
+	switch hasProcesses := result.HistoryHash != ""; {
+	case result.Events == 0:
+		return 0
+	case hasProcesses:
+		return processPolishCost
+	}
+	return max(1, float64(result.Events)/eventsPerPolish)
 }
 
 // isGain reports whether a run with the same failure should replace the best one.
