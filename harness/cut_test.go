@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/workloads"
 	"ordeal/world"
 )
 
@@ -52,6 +53,13 @@ func TestUnprobedRunDoesNotPassTheProbes(t *testing.T) {
 	unprobed, _ := runWithTrace(t, c)
 	require.Less(t, unprobed.Ops.All(), whole.Ops.All())
 	require.Contains(t, strings.Join(unprobed.DescribeChecks(), "\n"), "not exercised: final probes")
+}
+
+func TestScriptWaitsForItsOrigin(t *testing.T) {
+	t.Parallel()
+	script := &workloads.Script{Version: workloads.ScriptVersion, Origin: world.Time(1234567 * time.Microsecond)}
+	s, _ := runWithTrace(t, harness.Config{System: toy{}, Duration: harness.DurationMin, Script: script})
+	require.Equal(t, script.Origin, s.Times.FaultsStart)
 }
 
 // flooding is a toy that sends large messages without end once its monitor has failed the run.

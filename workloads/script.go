@@ -21,7 +21,8 @@ const ScriptVersion = 1
 type Script struct {
 	// Version is ScriptVersion.
 	Version int `json:"version"`
-	// Origin is the start of the fault phase in the recorded run.
+	// Origin is the start of the fault phase in the recorded run, or 0. A run that follows the script
+	// waits for that time, so that a shorter setup does not shift the rest against the system's timers.
 	Origin world.Time `json:"origin_ns,omitempty"`
 	// Lines is sorted by time.
 	Lines []Line `json:"lines"`

@@ -58,6 +58,8 @@ type part struct {
 	distance time.Duration
 	// inert is set if the part has changed nothing, as a read or a rejected request does.
 	inert bool
+	// inFlight is set for a call that is in progress at a failure which cites no calls.
+	inFlight bool
 	// idle is set if the part has not even begun before the failure.
 	idle bool
 	// essential is set for the calls that the violation cites, and for the step and the action in which
@@ -74,6 +76,7 @@ const (
 	indirectFactor  = 0.15
 	unrelatedFactor = 0.02
 	inertFactor     = 0.05
+	inFlightFactor  = 1.9
 	// sourceFactor derives the suspicion of a call from that of a later call which refers to it.
 	sourceFactor = 0.7
 	// halvingDistance is the distance at which the suspicion of a part is half that of a close one.
@@ -120,6 +123,9 @@ func (p part) factor() float64 {
 	}
 	if p.inert {
 		factor *= inertFactor
+	}
+	if p.inFlight {
+		factor *= inFlightFactor
 	}
 	return factor
 }
@@ -263,6 +269,7 @@ func (r failedRun) callParts() []part {
 			distance:  distanceToClosest(l.At, evidenceTimes),
 			inert:     l.Result.Inert && len(evidenceTimes) > 1, // otherwise a read may have caused the failure
 			idle:      sent > r.failedAt || l.Phase == workloads.FinalPhase,
+			inFlight:  len(evidenceTimes) == 1 && script.Origin.Add(l.End()) >= r.failedAt,
 			essential: l.Result.Involved,
 		}
 		if cited.SharesKeys(objects) {

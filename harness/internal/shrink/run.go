@@ -38,7 +38,11 @@ func (c candidate) withCalls(lines []workloads.Line) candidate {
 	for i := range lines {
 		lines[i].Result = workloads.CallResult{}
 	}
-	c.Script = &workloads.Script{Version: workloads.ScriptVersion, Lines: lines}
+	script := &workloads.Script{Version: workloads.ScriptVersion, Lines: lines}
+	if c.Script != nil {
+		script.Origin = c.Script.Origin
+	}
+	c.Script = script
 	c.Companions = slices.DeleteFunc(slices.Clone(c.Companions), func(name string) bool {
 		return !slices.ContainsFunc(lines, func(l workloads.Line) bool { return l.Workload == name })
 	})
@@ -226,12 +230,20 @@ func (r failedRun) without(parts []part) candidate {
 	}
 	if slices.ContainsFunc(parts, func(p part) bool { return p.call > 0 }) {
 		c = c.withCalls(r.callsWithout(removed))
+		if slices.ContainsFunc(parts, r.isSetup) {
+			c.Script.Origin = r.summary.Script.Origin
+		}
 	}
 	if r.failsDuringFaults() {
 		c = c.window(0, r.faultsNeeded())
 		c.Unhealed = true
 	}
 	return c
+}
+
+// isSetup reports whether a part is a call of the workload's setup.
+func (r failedRun) isSetup(p part) bool {
+	return p.call > 0 && r.summary.Script.Lines[p.call-1].Phase == workloads.SetupPhase
 }
 
 // withoutEntries returns a copy of a schedule without the removed entries. step is the position of the

@@ -230,9 +230,13 @@ func (r failedRun) withThinnerLoad(rng *rand.Rand) []candidate {
 	if r.size.operations <= smallOperations/2 {
 		return nil
 	}
-	isRead := func(p part) bool { return !p.essential && r.summary.Script.Lines[p.call-1].Result.Inert }
+	isRead := func(p part) bool {
+		return !p.essential && !p.inFlight && r.summary.Script.Lines[p.call-1].Result.Inert
+	}
+	isSetup := func(p part) bool { return !p.essential && r.isSetup(p) }
 	return slices.Concat(
 		r.withInvolvedGroups(byWorkload, byKey),
+		r.withoutManyCalls(xslices.Filter(calls, isSetup)),
 		r.thinned(calls, rng),
 		r.withoutManyCalls(xslices.Filter(calls, isRead)),
 		r.withHalfOfGroups(xrand.Pick(rng, byKey, byClient)),
