@@ -106,10 +106,10 @@ func earlierFutures(f *report.Futures) (times []world.Time) {
 }
 
 // hasFutures reports whether the point of no return of a run can be searched: it has failed at a known time,
-// and can be repeated exactly.
+// later than the precision of the search, and can be repeated exactly.
 func hasFutures(s *harness.Summary) bool {
 	isExact := !s.Config.Wall && s.TraceHash != "" && s.Divergence == ""
-	return s.Verdict == checker.FAIL && isExact && s.Times.Failure > earliestFuture
+	return s.Verdict == checker.FAIL && isExact && s.Times.Failure > world.Time(noReturnPrecision)
 }
 
 // searchFutures returns at most runsMax futures of a run, which show its point of no return. hasFutures

@@ -419,10 +419,13 @@ func (s *shrinker) reportProgress() {
 	}
 }
 
-// noteOtherFailure keeps the smallest run with a new failure of a check that the original run has not
-// failed. It may show another bug.
+// noteOtherFailure keeps the smallest run with a new failure whose check and name the original run
+// does not have. It may show another bug.
 func (s *shrinker) noteOtherFailure(result *harness.Summary) {
-	isSame := func(f known.Failure) bool { return f.Check == result.MainFailure().Check }
+	isSame := func(f known.Failure) bool {
+		main := result.MainFailure()
+		return f.Check == main.Check || f.Name == main.Name || f.Name == result.Cause().Name
+	}
 	original := s.original.summary
 	if !result.HasNewFailure() || result.Kind == original.Kind || slices.ContainsFunc(original.Failures, isSame) {
 		return

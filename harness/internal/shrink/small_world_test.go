@@ -12,6 +12,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 )
@@ -86,6 +87,17 @@ func TestFailureOfOtherCheckIsSeparate(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, other.Verdict)
 	require.Equal(t, "two leaders", other.Kind)
+}
+
+func TestFailureWithSameNameIsNotSeparate(t *testing.T) {
+	t.Parallel()
+	staleRead := func(check string) *harness.Summary {
+		failure := known.Failure{Name: "stale read", Check: check, Status: known.StatusNew}
+		return &harness.Summary{Verdict: checker.FAIL, Kind: check, Failures: known.Failures{failure}}
+	}
+	s := &shrinker{original: failedRun{summary: staleRead("linearizability")}}
+	s.noteOtherFailure(staleRead("log order"))
+	require.Nil(t, s.Other)
 }
 
 func TestFaultsOfStepsJoinTheSchedule(t *testing.T) {
