@@ -255,6 +255,9 @@ func (s *Summary) readSchedule(file string) error {
 		s.Edited = s.Schedule != ""
 		s.Schedule = schedule
 	}
+	if s.Edited {
+		s.Config.LastStage = "" // it would omit the steps that the user has appended
+	}
 	return nil
 }
 

@@ -1,6 +1,8 @@
 package harness_test
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -33,5 +35,26 @@ func TestStepsAndChecksAfterTheLastStageAreNotExercised(t *testing.T) {
 			}
 		}
 		require.Equal(t, want, omitted, last)
+	}
+}
+
+func TestEditedPlanHasNoLastStage(t *testing.T) {
+	t.Parallel()
+	const step = "then power-cycle seed(7)\n"
+	s, err := harness.Run(harness.Config{
+		System:    new(powerCycled),
+		Schedule:  step,
+		Duration:  100 * time.Millisecond,
+		LastStage: "power-cycle",
+	})
+	require.NoError(t, err)
+	dir := t.TempDir()
+	require.NoError(t, harness.WriteSummary(dir, s))
+
+	for plan, want := range map[string]string{s.Schedule: "power-cycle", step + step: ""} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, harness.ScheduleFile), []byte(plan), 0o644))
+		recorded, err := harness.ReadSummary(dir)
+		require.NoError(t, err)
+		require.Equal(t, want, recorded.Config.LastStage, plan)
 	}
 }

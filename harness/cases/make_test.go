@@ -170,3 +170,12 @@ func TestProgressHasTheFailuresAndTheTimeLeft(t *testing.T) {
 	q.wallS = 60
 	require.Equal(t, "0 of 20 runs passed, 1 failed; about 10 minutes left", q.progress(4 /* workers */))
 }
+
+// A case may lack the true original, as that of another failure during shrinking does.
+func TestTimelineOfAShrunkRecordOmitsNoStage(t *testing.T) {
+	t.Parallel()
+	shrunk := Recorded{Config: harness.Config{CutAt: 1, LastStage: "race", Unprobed: true}}
+	whole, err := shrunk.timeline()
+	require.NoError(t, err)
+	require.Zero(t, whole.Config)
+}

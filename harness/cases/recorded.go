@@ -121,6 +121,8 @@ func (r Recorded) timeline() (Timeline, error) {
 	t := Timeline{Config: r.Config, Plan: plan}
 	t.Schedule = ""
 	t.CutAt = 0
+	t.LastStage = ""
+	t.Unprobed = false
 	return t, err
 }
 
