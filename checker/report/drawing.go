@@ -208,7 +208,7 @@ func (il *illustrator) addRequest(s step) {
 		c.Paragraphs[0].Text += ": wrong response"
 		write(&c, figure.Bold, "legal", describeLegal(il.v.Legal))
 		if len(il.v.Legal) > 1 {
-			write(&c, figure.Plain, "note", "(counting writes that are not shown)")
+			write(&c, figure.Plain, "note", "(counting all writes, shown or not)")
 		}
 		if len(il.v.Legal) == 0 && len(s.ops) > 0 {
 			il.writeExpected(&c)

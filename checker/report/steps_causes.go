@@ -426,7 +426,7 @@ func (r *ranking) requestCauses() (all []cause) {
 }
 
 // inertRequests returns a function that reports whether the history shows that a request has changed
-// nothing, because all its operations were reads or were rejected.
+// nothing, because all its operations were reads, were rejected, or did not swap.
 func (d *Data) inertRequests() func(Request) bool {
 	type invocation struct {
 		client string
@@ -435,7 +435,7 @@ func (d *Data) inertRequests() func(Request) bool {
 	mayWrite := map[invocation]bool{}
 	for _, o := range d.ops() {
 		id := invocation{client: o.ClientName(), at: o.Invoke}
-		mayWrite[id] = mayWrite[id] || (!isRead(&o) && o.Outcome != checker.Failed)
+		mayWrite[id] = mayWrite[id] || (!isRead(&o) && o.Outcome != checker.Failed && !o.Refused())
 	}
 	return func(r Request) bool {
 		writes, isKnown := mayWrite[invocation{client: r.Client, at: r.Sent}]

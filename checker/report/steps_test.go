@@ -286,3 +286,27 @@ func TestOldChangeIsNoPadding(t *testing.T) {
 	d.Changes[0].At = at(100)
 	require.Len(t, d.StepLines(100), len(d.Violations[0].Ops))
 }
+
+func TestLongRequestLineKeepsWhatMatters(t *testing.T) {
+	t.Parallel()
+	s := step{Kind: stepRequest, Actor: "c1", Code: `cas k from "old" to "new"`, Result: "swapped"}
+	s.remark = "its condition is irrelevant to the violation"
+	require.Equal(t, `c1: cas k from "old" to "new" → swapped`, s.line(60))
+	require.Contains(t, s.line(100), s.remark)
+
+	s.remark = "line 7"
+	s.Result = "failed: " + strings.Repeat("retried; ", 20) + "no leader"
+	require.Regexp(t, `"new" → failed.*….*no leader \(line 7\)$`, s.line(80))
+	require.Len(t, []rune(s.line(80)), 80)
+}
+
+func TestSwapIsInertUnlessItMayHaveHappened(t *testing.T) {
+	t.Parallel()
+	isInert := func(o checker.Op) bool {
+		d := Data{History: &checker.History{Ops: []checker.Op{o}}}
+		return d.inertRequests()(requestOf(&o))
+	}
+	require.True(t, isInert(checker.Op{Kind: checker.CAS, Outcome: checker.Ok}))
+	require.False(t, isInert(checker.Op{Kind: checker.CAS, Outcome: checker.Ok, Swapped: true}))
+	require.False(t, isInert(checker.Op{Kind: checker.CAS, Outcome: checker.Unknown}))
+}

@@ -12,6 +12,9 @@ import (
 // wrongMark follows the wrong response in a line of text.
 const wrongMark = "  ← WRONG"
 
+// shortRemarkMax is the length up to which a remark, such as a line number, is never omitted.
+const shortRemarkMax = 24
+
 // StepLines returns the steps of the first violation for a terminal, with the numbers that they have in
 // the page. Each is one line of at most width characters. It returns nil if there is no violation.
 func (d *Data) StepLines(width int) (lines []string) {
@@ -51,22 +54,37 @@ func (s step) line(width int) string {
 }
 
 // requestLine is like line, for a request. A long call leaves half of the width to the response.
+// A remark that is longer than shortRemarkMax appears only if it displaces neither of them.
 func (s step) requestLine(width int) string {
 	mark := ""
-	if !strings.Contains(s.Result, s.remark) {
-		mark = " (" + phrase.Clip(printable(s.remark), width/3) + ")"
-	}
 	if s.Wrong {
-		mark += wrongMark
+		mark = wrongMark
 	}
 	width -= utf8.RuneCountInString(mark)
 	call := printable(s.Actor + ": " + s.Code)
 	response := " → " + printable(cmp.Or(s.excerpt, s.Result))
+	remark := " (" + printable(s.remark) + ")"
+	hasRoom := len(s.remark) <= shortRemarkMax || utf8.RuneCountInString(call+response+remark) <= width
+	if hasRoom && !strings.Contains(s.Result, s.remark) {
+		mark = remark + mark
+		width -= utf8.RuneCountInString(remark)
+	}
 	if s.essence != "" && utf8.RuneCountInString(call+response) > width {
 		return phrase.Clip(printable(s.Actor+": … "+s.essence), width) + mark
 	}
 	call = phrase.Clip(call, max(width/2, width-utf8.RuneCountInString(response)))
-	return phrase.Clip(call+response, width) + mark
+	return call + clipMiddle(response, width-utf8.RuneCountInString(call)) + mark
+}
+
+// clipMiddle shortens a response to width characters. It keeps more of the end than of the start,
+// because an error ends with its cause, and a list with its latest elements.
+func clipMiddle(response string, width int) string {
+	letters := []rune(response)
+	if len(letters) <= width {
+		return response
+	}
+	start := width / 4
+	return string(letters[:start]) + "…" + string(tail(letters, width-start-1))
 }
 
 // printable returns text as one line that cannot control a terminal.
