@@ -171,10 +171,15 @@ func (d *Data) Citations() (all []Citation) {
 			all = append(all, Citation{Text: text, From: o.Invoke, To: o.Return, Node: world.NodeID(o.Store), Key: o.Key})
 		}
 	}
+	// An event at the time of a response only retells that operation, whose key finds a better stack.
+	responses := xslices.Map(all, func(c Citation) world.Time { return c.To })
 	for _, e := range v.Events {
-		all = append(all, Citation{Text: e.Text, From: e.At, To: cmp.Or(e.At, v.At)})
+		if !slices.Contains(responses, e.At) {
+			all = append(all, Citation{Text: e.Text, From: e.At, To: cmp.Or(e.At, v.At)})
+		}
 	}
-	citesDetection := slices.ContainsFunc(all, func(c Citation) bool { return c.From == v.At })
+	citesDetection := slices.Contains(responses, v.At) ||
+		slices.ContainsFunc(all, func(c Citation) bool { return c.From == v.At })
 	if v.At != 0 && !citesDetection && v.Stack == "" {
 		all = append(all, Citation{Text: v.Detail(), From: v.At, To: v.At})
 	}

@@ -310,3 +310,14 @@ func TestSwapIsInertUnlessItMayHaveHappened(t *testing.T) {
 	require.False(t, isInert(checker.Op{Kind: checker.CAS, Outcome: checker.Ok, Swapped: true}))
 	require.False(t, isInert(checker.Op{Kind: checker.CAS, Outcome: checker.Unknown}))
 }
+
+func TestResponseIsCitedOnce(t *testing.T) {
+	t.Parallel()
+	d := staleAfterSplit()
+	v := &d.Violations[0]
+	v.At = v.Ops[1].Return
+	v.Events = []checker.Event{{At: at(4000), Text: "region 4 splits"}, {At: v.At, Text: "c2 found k"}}
+	cited := d.Citations()
+	require.Len(t, cited, len(v.Ops)+1)
+	require.Equal(t, "region 4 splits", cited[len(v.Ops)].Text)
+}
