@@ -269,7 +269,7 @@ func (v *Violation) ConcernsProgress() bool { return v.Follows || v.Stalls }
 const (
 	leaderReads = "A leader serves reads only after a majority has confirmed its leadership, " +
 		"or while its lease is valid."
-	followerReads = "A follower serves a read only after it has applied all entries that its leader had committed " +
+	followerReads = "A replica serves a read only after it has applied all entries that the leader had committed " +
 		"when the read arrived."
 	appliedReads = "A store serves a read only after it has applied all entries that were committed when the " +
 		"read arrived."
