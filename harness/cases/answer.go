@@ -185,6 +185,8 @@ type inquiry struct {
 	failedName string
 	// isExact is set if that run has repeated a recorded one.
 	isExact bool
+	// passesWith counts the flawless attempts that have had each of Case.Doubtful.
+	passesWith map[string]int
 }
 
 // newInquiry returns an inquiry without runs. attemptsMax is that of a Question.
@@ -240,11 +242,16 @@ func flawOf(s *harness.Summary) string {
 
 // take adds the result of an attempt of the timeline.
 func (q *inquiry) take(s *harness.Summary) {
-	lacking := q.Lacks(Happenings(s))
+	happened := Happenings(s)
+	lacking := q.Lacks(slices.Concat(happened, q.Doubtful))
 	if lacking != "" {
 		lacking = fmt.Sprintf("lacked %q", lacking)
 	}
-	q.add(s, cmp.Or(flawOf(s), lacking, q.demandOf(s, q.Check).missedBy(s)))
+	flaw := cmp.Or(flawOf(s), lacking, q.demandOf(s, q.Check).missedBy(s))
+	if flaw == "" {
+		flaw = q.countDoubtful(happened)
+	}
+	q.add(s, flaw)
 	q.noteFailure(s, fmt.Sprint("attempt ", q.attempts))
 	// The only fault of a small plan often has no effect. That hides nothing if all checks have finished.
 	isOnlyIdle := s.Kind == known.KindNoFaults && countUnfinished(s) == 0
@@ -252,10 +259,27 @@ func (q *inquiry) take(s *harness.Summary) {
 		return
 	}
 	q.unfinished++
-	mayHideFailure := s.Undecided() || lacking == ""
+	mayHideFailure := s.Undecided() || q.Lacks(happened) == ""
 	if mayHideFailure && !slices.Contains(q.Also, s.Cause().Name) {
 		q.undecided++
 	}
+}
+
+// countDoubtful notes the doubtful needs of an attempt that has passed. It returns a flaw unless the
+// number of passes can grow without exceeding the count of any such need.
+func (q *inquiry) countDoubtful(happened []string) (flaw string) {
+	if q.passesWith == nil {
+		q.passesWith = map[string]int{}
+	}
+	for _, need := range q.Doubtful {
+		if slices.Contains(happened, need) {
+			q.passesWith[need]++
+		}
+		if q.passesWith[need] <= q.passes {
+			flaw = fmt.Sprintf("lacked %q", need)
+		}
+	}
+	return flaw
 }
 
 // takeOriginal adds the result of a run with the original load and plan. It returns "" if the run is

@@ -51,6 +51,9 @@ type Case struct {
 	// Needs lists what has happened in every failed attempt, as Happenings names it. An attempt that
 	// lacks any of it says nothing about a fix.
 	Needs []string
+	// Doubtful lists those of Needs that the failed attempts may have shared by accident. Rate includes
+	// the attempts without them. An answer needs enough passes with each, but not with all at once.
+	Doubtful []string
 	// Also holds the names of the causes of the attempts that have neither passed nor had a new failure,
 	// and those of the known failures of the original run.
 	Also []string

@@ -23,7 +23,8 @@ import (
 )
 
 // Version is the version of the format of a case's file, and of the meaning of its attempts.
-// Version 2 has added the check, the terms and the recorded runs, and version 3 the last stages.
+// Version 2 has added the check, the terms and the recorded runs, and version 3 the last stages and
+// the doubtful needs.
 const Version = 3
 
 // file is the content of a case's file. The file is YAML, but the types of calls and knobs have only JSON
@@ -40,6 +41,7 @@ type file struct {
 	Plan     string         `json:"plan"`
 	Calls    *[]call        `json:"calls,omitempty"`
 	Needs    []string       `json:"needs,omitempty"`
+	Doubtful []string       `json:"doubtful,omitempty"`
 	Also     []string       `json:"also,omitempty"`
 	Untested []string       `json:"untested,omitempty"`
 	Terms    *harness.Terms `json:"terms,omitempty"`
@@ -228,6 +230,7 @@ func (c *Case) toFile() file {
 		Effort:   duration(c.Effort),
 		Plan:     c.Plan.String(),
 		Needs:    c.Needs,
+		Doubtful: c.Doubtful,
 		Also:     c.Also,
 		Check:    c.Check,
 		Untested: c.Untested,
@@ -268,7 +271,7 @@ func (c *Case) toFile() file {
 
 // toCase is the inverse of toFile. It returns an error for an invalid plan, script or rate.
 func (f file) toCase() (c *Case, err error) {
-	c = &Case{Program: f.Program, Failure: f.Failure, Needs: f.Needs, Also: f.Also, Rate: f.Rate}
+	c = &Case{Program: f.Program, Failure: f.Failure, Needs: f.Needs, Doubtful: f.Doubtful, Also: f.Also, Rate: f.Rate}
 	c.Effort = time.Duration(f.Effort)
 	c.Check = f.Check
 	c.Untested = f.Untested

@@ -179,3 +179,19 @@ func TestTimelineOfAShrunkRecordOmitsNoStage(t *testing.T) {
 	require.NoError(t, err)
 	require.Zero(t, whole.Config)
 }
+
+func TestEachDoubtfulNeedIsCountedByItself(t *testing.T) {
+	t.Parallel()
+	passes := func(attempts ...string) int {
+		q := &inquiry{}
+		q.Case = &Case{Doubtful: []string{"kill", "pause"}}
+		for _, happened := range attempts {
+			if q.countDoubtful([]string{happened}) == "" {
+				q.passes++
+			}
+		}
+		return q.passes
+	}
+	require.Equal(t, 2, passes("kill", "pause", "pause", "kill"))
+	require.Zero(t, passes("kill", "kill", "kill"), "the build may have escaped the cause")
+}

@@ -73,10 +73,22 @@ func (m *measurement) attemptsWith(needs ...string) int {
 	})
 }
 
-// rate returns the rate among the attempts that could have failed. It omits an attempt only for the lack
-// of a need that is evidently no accident. A few failures of a plan with many faults always have some
-// faults in common, and hardly any other attempt has exactly those.
+// rate returns the rate among the attempts that could have failed.
 func (m *measurement) rate() Rate {
+	return Rate{Failures: m.failures, Attempts: m.attemptsWith(m.causes()...)}
+}
+
+// doubtful returns Case.Doubtful.
+func (m *measurement) doubtful() []string {
+	causes := m.causes()
+	return xslices.Filter(m.needs, func(need string) bool {
+		return m.attemptsWith(need) < m.attempts() && !slices.Contains(causes, need)
+	})
+}
+
+// causes returns the needs that are evidently no accident. A few failures of a plan with many faults
+// always have some faults in common, and hardly any other attempt has exactly those.
+func (m *measurement) causes() []string {
 	occurrences := map[string]int{}
 	for _, happened := range append(slices.Clip(m.missed), m.needs) {
 		for _, name := range happened {
@@ -90,11 +102,10 @@ func (m *measurement) rate() Rate {
 			uncertain++
 		}
 	}
-	causes := xslices.Filter(m.needs, func(need string) bool {
+	return xslices.Filter(m.needs, func(need string) bool {
 		accident := math.Exp(logChoose(m.attemptsWith(need), m.recorded) - logChoose(m.attempts(), m.recorded))
 		return float64(uncertain)*accident < accidentMax
 	})
-	return Rate{Failures: m.failures, Attempts: m.attemptsWith(causes...)}
 }
 
 // isEnough reports whether further attempts would cost more than they save.
@@ -107,11 +118,10 @@ func (m *measurement) isEnough() bool {
 	}
 	now := m.rate()
 	next := Rate{Failures: now.Failures + 1, Attempts: now.Attempts + now.Attempts/now.Failures}
-	// Both sides count only attempts with all needs, since an answer discards the others.
-	return now.PassesNeeded()-next.PassesNeeded() <= m.attemptsWith(m.needs...)/m.failures
+	return now.PassesNeeded()-next.PassesNeeded() <= next.Attempts-now.Attempts
 }
 
-// applyTo sets the fields Rate, Check, Needs and Also of the case whose timeline was measured.
+// applyTo sets the fields Rate, Check, Needs, Doubtful and Also of the case whose timeline was measured.
 func (m *measurement) applyTo(c *Case) {
 	for _, name := range m.also {
 		if !slices.Contains(c.Also, name) {
@@ -121,6 +131,7 @@ func (m *measurement) applyTo(c *Case) {
 	if m.recorded > 0 {
 		c.Rate = m.rate()
 		c.Needs = m.needs
+		c.Doubtful = m.doubtful()
 		c.Check = m.check
 		return
 	}
