@@ -57,10 +57,11 @@ func (w *watchedTracker) list(shards ...process.Shard) (changes []target.Change)
 	return changes
 }
 
-// doneChange returns the report of a change that has taken effect.
+// doneChange returns the report of a change that has taken effect on nodes 1 and 2.
 func doneChange(kind target.ChangeKind, region uint64, start, end string, nodes ...world.NodeID) target.Change {
 	keys := world.KeyRange{Start: start, End: end}
-	return target.Change{Kind: kind, Done: true, Region: region, Keys: keys, Nodes: nodes}
+	replicas := []world.NodeID{1, 2}
+	return target.Change{Kind: kind, Done: true, Region: region, Keys: keys, Nodes: nodes, Replicas: replicas}
 }
 
 func TestFeedReportsChangesOfRanges(t *testing.T) {
@@ -74,10 +75,12 @@ func TestFeedReportsChangesOfRanges(t *testing.T) {
 	growth := doneChange(target.MembershipChange, 2, "m", "", 1)
 	growth.After = []target.Peer{{ID: 1, Store: 1}, {ID: 2, Store: 2}, {ID: 3, Store: 3}}
 	growth.Before = growth.After[:2]
+	growth.Replicas = []world.NodeID{1, 2, 3}
 	require.Equal(t, []target.Change{growth}, w.list(w.shard("1", "", "m", 1, 2), w.shard("2", "m", "", 1, 2, 3)))
 	require.Empty(t, w.list(w.shard("1", "", "m", 1, 2)), "an incomplete list shows no merge")
 	merge := doneChange(target.RegionMerge, 2, "m", "", 1)
 	merge.Parts = []target.Part{{Region: 1}}
+	merge.Replicas = growth.Replicas
 	require.Equal(t, []target.Change{merge}, w.list(w.shard("1", "", "", 1, 2)))
 	split.Parts = []target.Part{{Region: 3}, {Region: 4, Start: "m"}}
 	require.Equal(t, []target.Change{split},
