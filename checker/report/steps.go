@@ -374,6 +374,11 @@ func (l *stepList) operationSteps() []step {
 			continue
 		}
 		s.ops = append(s.ops, i)
+		if index < len(requests) && requests[index].Returned == Open && !isOpenEnded(o) {
+			// A lasting request, such as a campaign, may have begun long before the responses that matter.
+			s.timeRange = spanOfOps(xslices.Map(s.ops, func(op int) checker.Op { return l.v.Ops[op] }))
+			s.Result = clipTo(responseOf(o), requestMax)
+		}
 		s.Wrong = s.Wrong || isWrong(l.v, o)
 		if s.node == 0 {
 			l.setReceiver(s, world.NodeID(o.Store))

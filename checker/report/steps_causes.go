@@ -187,9 +187,12 @@ func (r *ranking) rateData(o world.Objects, during timeRange) Relevance {
 }
 
 // creditSurvivors sets the survival of causes of one kind that shrinking has left. If it has left many,
-// it has shown little about any of them.
-func creditSurvivors(survivors []cause) {
+// or has run out of time, it has shown little about any of them.
+func (r *ranking) creditSurvivors(survivors []cause) {
 	share := min(1, fewSurvivors/float64(len(survivors)))
+	if r.d.Shrinking.TimedOut {
+		share *= possible
+	}
 	for i := range survivors {
 		survivors[i].survival = likely * share * share
 	}
@@ -307,10 +310,10 @@ func (r *ranking) recordCauses() []cause {
 		}
 	}
 	if r.d.Shrinking != nil {
-		creditSurvivors(faults)
+		r.creditSurvivors(faults)
 	}
 	if r.d.isShrunk() {
-		creditSurvivors(actions)
+		r.creditSurvivors(actions)
 	}
 	return append(faults, actions...)
 }
@@ -420,7 +423,7 @@ func (r *ranking) requestCauses() (all []cause) {
 		all = append(all, c)
 	}
 	if r.d.isShrunk() {
-		creditSurvivors(all)
+		r.creditSurvivors(all)
 	}
 	return all
 }

@@ -321,3 +321,22 @@ func TestResponseIsCitedOnce(t *testing.T) {
 	require.Len(t, cited, len(v.Ops)+1)
 	require.Equal(t, "region 4 splits", cited[len(v.Ops)].Text)
 }
+
+func TestLastingRequestHasTheTimeOfItsResponse(t *testing.T) {
+	t.Parallel()
+	acquire := checker.Op{Client: 1, Kind: checker.Acquire, Key: "x", Invoke: 5 * second, Return: 6 * second, Outcome: checker.Ok}
+	steps, _ := listSteps(&Data{
+		Requests:   []Request{{Client: "c1", Text: "campaign", Sent: second, Returned: Open, Involved: true}},
+		Violations: []checker.Violation{{Check: "linearizability", Ops: []checker.Op{acquire}}},
+	})
+	require.Equal(t, "5.000–6.000 s", steps[0].When())
+	require.Equal(t, "ok", steps[0].Result)
+}
+
+func TestUnfinishedShrinkingProvesLittle(t *testing.T) {
+	t.Parallel()
+	r := &ranking{stepList: &stepList{d: &Data{Shrinking: &Shrinking{TimedOut: true}}}}
+	survivors := make([]cause, 3)
+	r.creditSurvivors(survivors)
+	require.Less(t, survivors[0].score(), possible, "it would displace a change of the failed key")
+}
