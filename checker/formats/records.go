@@ -115,6 +115,8 @@ func (r *reader) completionType(w *row, called eventPos, end *event) (string, er
 	// An error such as a timeout overrides the status "failed".
 	failed := typ == typeFail && outcomeWords[plainWord(orNilValue(w.values[fieldError]))] != typeInfo
 	hasResult := w.kind == checker.Get && !orNilValue(cmp.Or(w.values[fieldRead], w.values[fieldValue])).isEmpty()
+	// Other kinds have results too, such as the token of a lock. A zero may be padding.
+	hasResult = hasResult || (w.values[fieldRead] != nil && !w.values[fieldRead].isZero())
 
 	switch {
 	case w.kind == checker.CAS && returned && typ != "" && !w.hasError() && notSwapped:
