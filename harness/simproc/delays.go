@@ -25,8 +25,11 @@ type Delay struct {
 
 // Stack returns the functions of the goroutine, innermost first, in the form of target.Site.Function.
 // It omits the standard library.
-func (d Delay) Stack() []string {
-	return strings.FieldsFunc(d.stack, func(r rune) bool { return r == 0 })
+func (d Delay) Stack() []string { return splitStack(d.stack) }
+
+// splitStack splits names that each end in a zero byte.
+func splitStack(names string) []string {
+	return strings.FieldsFunc(names, func(r rune) bool { return r == 0 })
 }
 
 // noteDelay passes the report of a delay to Command.OnDelay. Its data is:

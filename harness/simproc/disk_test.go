@@ -36,6 +36,7 @@ func TestPowerLoss(t *testing.T) {
 		"stopped":         checkPausedPowerLoss,
 		"traps":           checkTraps,
 		"delays":          checkDelays,
+		"visits":          checkVisits,
 		"random":          checkRandomSequences,
 		"affected calls":  checkAffectedCalls,
 		"frame pointers":  checkFramePointers,

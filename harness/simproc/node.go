@@ -62,6 +62,8 @@ type Node struct {
 	outputOffset int64
 	// out receives the output of all of the node's processes. It is nil before the first Start.
 	out *os.File
+	// watch holds the argument of SetWatch.
+	watch Watch
 	// trap is the trap that is set, or zero.
 	trap Trap
 	// trapped describes where trap has triggered in the current turn, or is "".
@@ -186,6 +188,9 @@ func (n *Node) Start(c Command) error {
 	n.finishTurn()
 	if n.trap.Ops != 0 {
 		n.SetTrap(n.trap)
+	}
+	if n.watch.OnVisit != nil {
+		n.SetWatch(n.watch)
 	}
 	if len(n.pauses) > 0 {
 		n.SetPauses(n.pauses)

@@ -37,6 +37,8 @@ const (
 	kindSeed     = 'X' // data: [8] new random seed
 	kindTrap     = 'A' // data: see Node.SetTrap
 	kindPauses   = 'G' // data: see Node.SetPauses
+	kindWatch    = 'B' // data: see Node.SetWatch
+	kindEndHold  = 'b' // data: [8] ID of the hold
 	kindAffected = 'E' // the disk's fault has delayed or failed a call
 	kindTrapped  = 'Y' // the trap has triggered; data: a description
 	kindHeld     = 'H' // the trap holds a goroutine; data: a description

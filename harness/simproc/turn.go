@@ -23,6 +23,8 @@ const (
 	timerCrashed = 2
 	// timerDelay marks a report that describes a delay instead of ending the turn.
 	timerDelay = 3
+	// timerVisit marks a report that describes a Visit, and needs a response.
+	timerVisit = 5
 )
 
 // The sizes of the headers of a turn and of a report, in bytes. In both, the second word is the
@@ -61,11 +63,7 @@ func (n *Node) startTurn(until int64) {
 func (n *Node) finishTurn() {
 	w := n.w
 	var head [reportHeaderSize]byte
-	packets, err := n.run.readReport(head[:])
-	for err == nil && binary.LittleEndian.Uint64(head[:]) == timerDelay {
-		n.noteDelay(packets)
-		packets, err = n.run.readReport(head[:])
-	}
+	packets, err := n.awaitEndOfTurn(head[:])
 	if err != nil {
 		n.stop("")
 		return
@@ -91,6 +89,24 @@ func (n *Node) finishTurn() {
 		n.forwardOutput()
 	}
 	n.stopIfTrapped()
+}
+
+// awaitEndOfTurn is like process.readReport, but first handles the reports within the turn.
+func (n *Node) awaitEndOfTurn(head []byte) ([]byte, error) {
+	for {
+		data, err := n.run.readReport(head)
+		if err != nil {
+			return nil, err
+		}
+		switch binary.LittleEndian.Uint64(head) {
+		case timerDelay:
+			n.noteDelay(data)
+		case timerVisit:
+			n.respondToVisit(data)
+		default:
+			return data, nil
+		}
+	}
 }
 
 // Bounds on the output that the error for a crash in the overlay quotes.

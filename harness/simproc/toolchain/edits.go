@@ -16,6 +16,9 @@ var edits = []edit{
 		code:   "if simOn { *seed = [32]byte{1} }",
 		effect: "addresses",
 	},
+	// A second processor would run goroutines in parallel.
+	{file: "runtime/debug.go", decl: "GOMAXPROCS", at: entry, code: "if simOn { return 1 }", effect: "processors"},
+	{file: "runtime/debug.go", decl: "SetDefaultGOMAXPROCS", at: entry, code: "if simOn { return }", effect: "processors"},
 	// The collector occasionally starts a thread, which must not consume randomness.
 	{
 		file: "runtime/rand.go", decl: "mrandinit", at: after, anchor: "chacha8 Init64", code: "if simOn { return }",
@@ -101,7 +104,7 @@ var edits = []edit{
 	},
 
 	// A dump shows how long each goroutine has waited, and a debugger sees the simulated time.
-	{file: "runtime/runtime2.go", decl: "g", at: field, code: "simRanAt int64", effect: "run-times"},
+	{file: "runtime/runtime2.go", decl: "g", at: field, code: "simRanAt int64; simBirth simBirth", effect: "run-times"},
 	{file: "runtime/proc.go", decl: "execute", at: entry, code: "if simOn { simNoteRun(gp) }", effect: "run-times"},
 
 	// The runtime's own clocks, which many programs use too.
@@ -181,7 +184,7 @@ var edits = []edit{
 	},
 	{
 		file: "runtime/malloc.go", decl: "mallocgc", at: before, anchor: "gcBlackenEnabled deductAssistCredit",
-		code:   "if simArgs.pause != 0 || simChosenPoints != 0 { simPause() }",
+		code:   "if simArgs.pause != 0 || simHasFaults { simPause() }",
 		effect: "allocation-pauses",
 	},
 	{

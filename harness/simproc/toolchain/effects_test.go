@@ -53,7 +53,7 @@ var effects = map[string]effect{
 	"overlay-panic":     {output: "fatal error: .*nil", blamesOverlay: true},
 	"overlay-signal":    {output: "SIGSEGV", blamesOverlay: true},
 	"preemption":        {output: "preempted: false\n$"},
-	"processors":        {output: "processors: 1\n$"},
+	"processors":        {output: "processors: 1\nafter a request: 1\nby default: 1\n$"},
 	"randomness":        {output: `random: \d+ \w+\n$`, random: true},
 	"run-times":         {output: "seconds: 90\n$"},
 	"scavenger":         {output: "released: false\n$"},

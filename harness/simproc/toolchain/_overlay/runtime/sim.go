@@ -3,8 +3,8 @@
 // and random numbers are derived from the seed. Every edit follows one rule: no allocation or
 // random draw may depend on real time, because map order depends on addresses.
 //
-// The trace of a seed also depends on the machine code of the patched packages, since simVisit
-// hashes return addresses. A change that alters the code may therefore alter traces, even if it
+// The trace of a seed also depends on the machine code of the patched packages, since sites are
+// hashes of return addresses. A change that alters the code may therefore alter traces, even if it
 // preserves all allocations and draws.
 package runtime
 
@@ -276,21 +276,29 @@ func simPause() {
 		return
 	}
 	simPauseIfChosen(simAtAllocation)
-	if simArgs.pause == 0 {
+	site := simHashCallers(sys.GetCallerPC(), sys.GetCallerSP(), simSiteFrames)
+	simReach(simAtAllocation, site, simSiteFrames)
+	odds := simPauseOdds()
+	if odds == 0 {
 		return
 	}
 	// Bit 1 of the seed selects the processes that have long pauses.
-	cold := simArgs.seed&2 != 0 && simVisit(sys.GetCallerPC(), sys.GetCallerSP()) > simColdMs
-	if simDraw()%simArgs.pause != 0 {
+	cold := (simArgs.seed&2 != 0 || simPauseMax > 0) && simVisit(site) > simColdMs
+	if simDraw()%odds != 0 {
 		return
 	}
 	if now := simNow(); cold && now >= simNextLongPause {
 		long := int64(2e6) << (simDraw() % 8) // 2 to 256 ms
+		if simPauseMax > 0 {
+			long = simDelayUpTo(simPauseMax)
+		}
 		simNextLongPause = now + simLongPauseShare*long
 		simDelay(simAtAllocation, long)
 		return
 	}
-	simDelay(simAtAllocation, 1000<<(simDraw()%12)) // 1 µs to 2 ms
+	if simArgs.pause != 0 {
+		simDelay(simAtAllocation, 1000<<(simDraw()%12)) // 1 µs to 2 ms
+	}
 }
 
 // Code that runs rarely, such as the installation of a snapshot, needs pauses that outlast a round
@@ -315,22 +323,31 @@ var (
 	simNextLongPause int64
 )
 
-// simVisit records a visit to the site whose innermost frame is at pc and sp, and returns the
-// milliseconds since the previous one.
+// simHashCallers returns a hash of the return addresses of some frames, of which the innermost is at
+// pc and sp.
 //
 //go:nosplit
-func simVisit(pc, sp uintptr) uint32 {
+func simHashCallers(pc, sp uintptr, frames int) uint64 {
 	frame := simFrame{pc: pc, sp: sp, top: getg().stack.hi}
 	hash := uint64(0)
 	for i := 1; frame.pc != 0; i++ {
 		hash = (hash + uint64(frame.pc)) * 0x9e3779b97f4a7c15
-		if i == simSiteFrames {
+		if i == frames {
 			break
 		}
 		frame = frame.caller()
 	}
-	last := &simSites[hash>>49]
-	now := uint32((simNow() - int64(simArgs.time)) / 1e6)
+	return hash
+}
+
+// simUptimeMs returns the milliseconds since the start of the process.
+func simUptimeMs() uint32 { return uint32((simNow() - int64(simArgs.time)) / 1e6) }
+
+// simVisit records a visit to the site with a hash, and returns the milliseconds since the previous
+// one.
+func simVisit(site uint64) uint32 {
+	last := &simSites[site>>49]
+	now := simUptimeMs()
 	idle := now - *last
 	*last = now
 	return idle

@@ -40,6 +40,7 @@ var simReleased bool
 
 // simNoteRun is called whenever a goroutine begins to run. No time passes until it blocks again.
 func simNoteRun(gp *g) {
+	simNoteBirth(gp)
 	gp.simRanAt = simNow()
 	simSeconds = float64(gp.simRanAt-simOrigin) / 1e9
 }

@@ -118,6 +118,7 @@ func simAddPause(point int, function, caller string, odds uint64, length int64) 
 	pause := simChosenPause{point: point, function: function, caller: caller, odds: odds, length: length}
 	simChosen = append(simChosen, pause)
 	simChosenPoints |= 1 << point
+	simHasFaults = true
 }
 
 // simRemovePauses empties simChosen. Pauses that have begun last their full length.
@@ -174,9 +175,25 @@ var simDelayReport struct {
 	timer, size, draw uint64
 	time, length      int64
 	point, chosen     uint64
-	// names holds the functions on the stack that are not primitive, innermost first. Each ends in a
-	// zero byte.
-	names [4000]byte
+	names             [simNamesSize]byte
+}
+
+// simNamesSize bounds the names in a report.
+const simNamesSize = 4000
+
+// simCopyNames stores the functions on a stack that are not primitive, innermost first, and returns
+// their size. Each ends in a zero byte. It must run on the system stack.
+func simCopyNames(names *[simNamesSize]byte, frame simFrame) uintptr {
+	used := 0
+	for depth := 0; depth < simSiteDepth && frame.pc != 0; depth++ {
+		if f := simFunctionAt(frame.pc); !f.primitive && used+len(f.name) < len(names) {
+			used += copy(names[used:], f.name)
+			names[used] = 0
+			used++
+		}
+		frame = frame.caller()
+	}
+	return uintptr(used)
 }
 
 // simReportDelay tells the scheduler that the calling goroutine is about to be delayed for length
@@ -190,16 +207,7 @@ func simReportDelay(point int, length int64, chosen bool) {
 	frame := simFrame{pc: sys.GetCallerPC(), sp: sys.GetCallerSP(), top: getg().stack.hi}
 	systemstack(func() {
 		r := &simDelayReport
-		used := 0
-		for depth := 0; depth < simSiteDepth && frame.pc != 0; depth++ {
-			if f := simFunctionAt(frame.pc); !f.primitive && used+len(f.name) < len(r.names) {
-				used += copy(r.names[used:], f.name)
-				r.names[used] = 0
-				used++
-			}
-			frame = frame.caller()
-		}
-		size := unsafe.Offsetof(r.names) + uintptr(used)
+		size := unsafe.Offsetof(r.names) + simCopyNames(&r.names, frame)
 		r.timer = simTimerDelay
 		r.size = uint64(size - unsafe.Offsetof(r.time))
 		r.time = simNow()
@@ -220,6 +228,7 @@ func simDelay(point int, length int64) {
 func simBeforeSync() {
 	if simMayPause() {
 		simPauseIfChosen(simAtSync)
+		simReach(simAtSync, simHashCallers(sys.GetCallerPC(), sys.GetCallerSP(), simFileFrames), simFileFrames)
 	}
 }
 
@@ -231,6 +240,7 @@ func simAwaitSync(length int64) { simDelay(simAtSync, length) }
 func simBeforeFileChange() {
 	if simMayPause() {
 		simPauseIfChosen(simAtFile)
+		simReach(simAtFile, simHashCallers(sys.GetCallerPC(), sys.GetCallerSP(), simFileFrames), simFileFrames)
 		simReportDelay(simAtFile, 0, false /* chosen */)
 	}
 }

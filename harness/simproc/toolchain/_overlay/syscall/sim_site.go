@@ -19,6 +19,18 @@ func simAwaitSync(length int64)
 //go:linkname simBeforeFileChange runtime.simBeforeFileChange
 func simBeforeFileChange()
 
+//go:linkname simSetWatch runtime.simSetWatch
+func simSetWatch(isOn bool, idleMin int64)
+
+//go:linkname simEndHold runtime.simEndHold
+func simEndHold(id uint64)
+
+//go:linkname simSetPauseMax runtime.simSetPauseMax
+func simSetPauseMax(ns int64)
+
+//go:linkname simDelayUpTo runtime.simDelayUpTo
+func simDelayUpTo(limit int64) int64
+
 // simSetPauses decodes the data of a simPausesAre packet, which simproc.Node.SetPauses encodes.
 func simSetPauses(b []byte) {
 	takeName := func() string {

@@ -45,6 +45,9 @@ func simSyncAll() (err Errno) {
 	return err
 }
 
+// simSyncDelayMax bounds a random time that is added to each sync, in nanoseconds.
+var simSyncDelayMax int64
+
 // simDiskSyncs waits for the duration of a sync, which is 0.1 to 13 ms on a healthy disk, and
 // applies disk faults.
 func simDiskSyncs() Errno {
@@ -58,7 +61,11 @@ func simDiskSyncs() Errno {
 	if simDisk.slow > 0 {
 		affect()
 	}
-	simAwaitSync(100_000<<(simDraw()%8) + int64(simDraw()%100_000) + simDisk.slow)
+	length := 100_000<<(simDraw()%8) + int64(simDraw()%100_000) + simDisk.slow
+	if simSyncDelayMax > 0 {
+		length += simDelayUpTo(simSyncDelayMax)
+	}
+	simAwaitSync(length)
 	for simDisk.faults&simSyncsHang != 0 {
 		affect()
 		simSleep(10e6)

@@ -61,6 +61,10 @@ const (
 	simTrapped   = 'Y' // the trap has triggered; data: a description
 	simTrapHolds = 'H' // the trap holds a goroutine; data: a description
 	simUsage     = 'N' // a request for the resources in use, or its response; see simReportUsage
+
+	simWatchIs    = 'B' // data: [8] minimum idle time in ns, [1] whether visits are reported
+	simHoldEnds   = 'b' // data: [8] ID of the hold
+	simSlownessIs = 'V' // data: [8] simSyncDelayMax, [8] longest pause of a goroutine in ns, or 0
 )
 
 // simPacket is [4]length kind side [8]time [8]connection [4]ip [2]port [2]port2 data.
@@ -320,6 +324,13 @@ func simArrive(p simPacket) {
 		simSetTrap(p.data())
 	case simPausesAre:
 		simSetPauses(p.data())
+	case simWatchIs:
+		simSetWatch(p.data()[8] != 0, int64(simGet64(p.data())))
+	case simHoldEnds:
+		simEndHold(simGet64(p.data()))
+	case simSlownessIs:
+		simSyncDelayMax = int64(simGet64(p.data()))
+		simSetPauseMax(int64(simGet64(p.data()[8:])))
 	case simUsage:
 		simReportUsage()
 	case simGone:

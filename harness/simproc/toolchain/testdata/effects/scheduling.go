@@ -21,7 +21,13 @@ var stackDuringInit = func() string {
 
 func mainThread() { show("locked", strings.Contains(stackDuringInit, "locked to thread")) }
 
-func processors() { show("processors", runtime.NumCPU()) }
+func processors() {
+	show("processors", runtime.NumCPU())
+	runtime.GOMAXPROCS(4)
+	show("after a request", runtime.GOMAXPROCS(0))
+	runtime.SetDefaultGOMAXPROCS()
+	show("by default", runtime.GOMAXPROCS(0))
+}
 
 func clocks() {
 	simHold(true)
