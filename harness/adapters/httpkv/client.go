@@ -248,18 +248,23 @@ func (c *client) follow(ctx context.Context, op operation, target, body string) 
 			continue
 		}
 
-		unexpected := fmt.Errorf("%s: response %.200q", op.name, text)
 		switch {
 		case op.isRejection(text):
-			return nil, workloads.NoEffect(fmt.Errorf("%w: %w", process.ErrRejected, unexpected))
+			return nil, workloads.NoEffect(fmt.Errorf("%w: %w", process.ErrRejected, op.responseError(text)))
 		case op.negative.MatchString(text):
 			return nil, nil
-		case !op.ok.MatchString(text):
-			return nil, unexpected
 		}
-		return op.ok.FindStringSubmatch(text), nil
+		if match := op.matchOK(text); match != nil {
+			return match, nil
+		}
+		return nil, op.responseError(text)
 	}
 	return nil, workloads.NoEffect(fmt.Errorf("%s: more than %d redirects", op.name, redirectsMax))
+}
+
+// responseError returns the error for a response that is no result of the operation.
+func (op operation) responseError(text string) error {
+	return fmt.Errorf("%s: response %.200q", op.name, text)
 }
 
 // isRejection reports whether a response means that the request had no effect. If it also matches

@@ -7,6 +7,7 @@ package httpkv
 
 import (
 	"cmp"
+	"encoding/hex"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -104,7 +105,7 @@ type operation struct {
 	Request
 	// name is the operation's key in the file, such as "get".
 	name string
-	// ok matches a successful response.
+	// ok matches a successful response. It is nil if the request has no pattern of its own.
 	ok *regexp.Regexp
 	// negative matches the response for an absent key or a failed condition.
 	negative *regexp.Regexp
@@ -115,8 +116,18 @@ type operation struct {
 // never is a pattern that matches no response.
 const never = `$`
 
-// defaultOK is the default of Request.OK.
-const defaultOK = `2.. (.*?)\s*$`
+// matchOK returns the text and the submatches of a successful response, or nil for any other. The
+// default needs no regular expression, which would be slow for long values.
+func (op operation) matchOK(text string) []string {
+	if op.ok != nil {
+		return op.ok.FindStringSubmatch(text)
+	}
+	status, body, _ := strings.Cut(text, " ")
+	if len(status) != len("200") || status[0] != '2' {
+		return nil
+	}
+	return []string{text, strings.TrimRight(body, " \t\n\f\r")}
+}
 
 // compile validates a request, which must use exactly the given variables. method is the default
 // method, and negative is the pattern of an absent key or a failed condition. It returns only the
@@ -142,9 +153,11 @@ func (t Templates) compile(
 	op = operation{
 		Request:  r,
 		name:     name,
-		ok:       pattern(cmp.Or(r.OK, defaultOK)),
 		negative: pattern(negative),
 		noEffect: pattern(cmp.Or(t.NoEffect, never)),
+	}
+	if r.OK != "" {
+		op.ok = pattern(r.OK)
 	}
 	if name == "get" && op.ok != nil {
 		check(op.ok.NumSubexp() == 1, "ok needs exactly one group, which matches the value")
@@ -167,8 +180,10 @@ func (t Templates) compile(
 	return op, err
 }
 
-// escaped matches the characters that encode replaces.
-var escaped = regexp.MustCompile(`[^A-Za-z0-9-]`)
+// isPlain reports whether a byte stands for itself in an encoded key or value.
+func isPlain(c byte) bool {
+	return ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9') || c == '-'
+}
 
 // encode converts a key or value to the alphabet that the package comment describes. For example,
 // "a/b" becomes "a_2fb".
@@ -176,10 +191,15 @@ func encode(s string) string {
 	if s == "" {
 		return "_"
 	}
-	return escaped.ReplaceAllStringFunc(s, func(r string) string {
-		// The format puts a space before each byte of the character.
-		return strings.ReplaceAll(fmt.Sprintf(" % x", r), " ", "_")
-	})
+	encoded := make([]byte, 0, len(s))
+	for _, c := range []byte(s) {
+		if isPlain(c) {
+			encoded = append(encoded, c)
+		} else {
+			encoded = hex.AppendEncode(append(encoded, '_'), []byte{c})
+		}
+	}
+	return string(encoded)
 }
 
 // decode reverses encode. It returns other text unchanged, so that the checker sees a corrupt
