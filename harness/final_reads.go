@@ -13,8 +13,8 @@ import (
 const crashLoopWait = 3 * time.Second
 
 // finalReads reads every key that the run used, and returns the result of a check. If clients are bound to
-// nodes, it reads each key from every node, because replicas may have diverged permanently. The clients must
-// have been drained.
+// nodes, it reads each key from every node, because replicas may have diverged permanently. A node that only
+// redirects to the leader gets a sample of the keys. The clients must have been drained.
 func (p *player) finalReads() error {
 	p.record.finalReadsStart = p.env.Now()
 	patience := p.judge.outageMax()

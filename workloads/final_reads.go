@@ -3,6 +3,8 @@ package workloads
 import (
 	"slices"
 	"time"
+
+	"ordeal/world"
 )
 
 // Attempts are spaced by a fraction of the time since the last success. A system that refuses
@@ -37,7 +39,7 @@ func FinalReads(c *Ctx, keys []string, progress FinalProgress) (unread []string)
 	patience := c.Knobs.withDefaults().FinalWithin
 	final := c.Final
 	if final == nil {
-		final = func(c *Ctx, key string) bool { return c.get(key).known }
+		final = new(finalGetter).read
 	}
 	lastSuccess, skips := c.Proc.Now(), false
 	for len(keys) > 0 {
@@ -67,6 +69,86 @@ func FinalReads(c *Ctx, keys []string, progress FinalProgress) (unread []string)
 		}
 	}
 	return nil
+}
+
+// A follower that redirects every read to the leader would only make the leader repeat its responses.
+// Once the first redirectedReadsMin final reads of a client have all been redirected, it therefore omits
+// the keys that the leader has served to its own clients. It still reads one in redirectedSampleGap of
+// them, and reads all remaining keys as soon as one read fails or is not redirected.
+const (
+	redirectedReadsMin  = 8
+	redirectedSampleGap = 16
+	// directReadPause is the interval at which such a client checks the progress of the leader's clients.
+	directReadPause = 50 * time.Millisecond
+)
+
+// leaderClient is implemented by the client of a real server.
+type leaderClient interface {
+	// RedirectedToLeader reports whether the system has no shards, and another node than the client's
+	// own has served the last request.
+	RedirectedToLeader() bool
+}
+
+// directReads records the final reads that were not redirected.
+type directReads struct {
+	// keys is the set of their keys, and nodes that of the nodes that have served them.
+	keys  map[string]bool
+	nodes map[uint64]bool
+	// last is the time of the latest one.
+	last world.Time
+}
+
+// add records that a node has served a key.
+func (d *directReads) add(node uint64, key string, now world.Time) {
+	if d.keys == nil {
+		d.keys = map[string]bool{}
+		d.nodes = map[uint64]bool{}
+	}
+	d.keys[key] = true
+	d.nodes[node] = true
+	d.last = now
+}
+
+// await waits for a key while a single node keeps serving reads, and reports whether that node has served
+// the key. Several such nodes indicate undeclared shards or a change of the leader.
+func (d *directReads) await(p world.Proc, key string) bool {
+	for len(d.nodes) == 1 && !d.keys[key] && p.Now().Sub(d.last) < finalIntervalMax {
+		p.Sleep(directReadPause)
+	}
+	return len(d.nodes) == 1 && d.keys[key]
+}
+
+// finalGetter performs one client's final reads for a workload without Workload.Final.
+type finalGetter struct {
+	// redirected counts the keys that were redirected or omitted.
+	redirected int
+	// readsAll is set once the client may omit no more keys.
+	readsAll bool
+}
+
+// read reports whether the key has been read, or need not be.
+func (g *finalGetter) read(c *Ctx, key string) bool {
+	client, mayRedirect := c.Client.(leaderClient)
+	if !mayRedirect {
+		return c.get(key).known
+	}
+	mayOmit := !g.readsAll && g.redirected >= redirectedReadsMin && g.redirected%redirectedSampleGap != 0
+	if mayOmit && c.Keys.directReads.await(c.Proc, key) {
+		g.redirected++
+		return true
+	}
+
+	if !c.get(key).known {
+		g.readsAll = g.readsAll || g.redirected > 0 // an election may precede the first success
+		return false
+	}
+	if client.RedirectedToLeader() {
+		g.redirected++
+	} else {
+		g.readsAll = true
+		c.Keys.directReads.add(c.boundNode(), key, c.Proc.Now())
+	}
+	return true
 }
 
 // yieldToFinalReads waits while the final reads of other clients succeed, and returns for how long. The

@@ -89,6 +89,8 @@ type KeySet struct {
 	probeValues int
 	// lastFinalRead is when a final read of any client has last succeeded, or 0.
 	lastFinalRead world.Time
+	// directReads records the final reads that nodes have served without a redirect.
+	directReads directReads
 	// batches counts the atomicity checks of groups.
 	batches uint64
 	// partialReads counts the multi-key reads that were served in parts.

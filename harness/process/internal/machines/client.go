@@ -159,6 +159,13 @@ func askedNode(c process.Client, own *process.Node) uint64 {
 // Node returns the result of askedNode for the last request.
 func (c *client) Node() uint64 { return askedNode(c.Client, c.gateway) }
 
+// RedirectedToLeader reports whether the system has no shards, and the last request went to another node
+// than the client's own. workloads.FinalReads then omits reads that would only be repeated.
+func (c *client) RedirectedToLeader() bool {
+	r, ok := c.Client.(process.Redirected)
+	return ok && c.cluster.shards == nil && r.Redirected()
+}
+
 // Positions implements workloads.LogPositions. Unless the adapter's client reports positions, only
 // the node and the revision are known.
 func (c *client) Positions() []workloads.LogPosition {
