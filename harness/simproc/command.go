@@ -49,6 +49,9 @@ type Command struct {
 	// OnHold, if not nil, is called when a trap begins to hold a goroutine. location is a phrase such as
 	// "after the creation of /dir/backup".
 	OnHold func(location string)
+	// OnFileError, if not nil, is called when an ErrorTrap has made an operation fail, before the process's
+	// reaction can be observed. location is a phrase such as "at the read of wal/1.log".
+	OnFileError func(location string)
 	// OnUsage, if not nil, receives the response to Node.RequestUsage.
 	OnUsage func(Usage)
 	// Attach, if not nil, makes Start hold the process before any of its packages is initialized; see
@@ -93,6 +96,7 @@ func (n *Node) environment(c Command) []string {
 		fmt.Sprint("SIM_DISK=", int64(n.disk.Slow), " ", diskFlags(n)),
 		// The name has the version of the file's format, so that an older program ignores the file.
 		"SIM_KEPT_V2=" + keptPath(n),
+		fmt.Sprintf("SIM_ERROR_TRAP=%x", n.errorTrap),
 		"SIM_HOSTS=" + n.w.hostsPath(),
 		"SIM_STDIO=" + c.Stdio,
 	}

@@ -115,6 +115,9 @@ func (w *World) send(from *Node, b []byte) {
 		from.lost = int(binary.LittleEndian.Uint64(data))
 		from.lostPaths = string(data[8:])
 		return
+	case kindFailed:
+		from.noteFileError(string(data))
+		return
 	case kindAffected:
 		from.affectedCalls++
 		return

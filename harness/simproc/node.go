@@ -66,6 +66,8 @@ type Node struct {
 	watch Watch
 	// trap is the trap that is set, or zero.
 	trap Trap
+	// errorTrap is the encoded ErrorTrap that is set, or nil.
+	errorTrap []byte
 	// trapped describes where trap has triggered in the current turn, or is "".
 	trapped string
 	// pauses holds the argument of SetPauses.

@@ -31,6 +31,8 @@ const (
 	kindPowerCut = 'P'
 	kindKill     = 'Q' // exit immediately and save the unsynced state
 	kindLost     = 'L' // response to a power cut; data: [8] lost writes, and paths that each end with NUL
+	kindError    = 'O' // data: see ErrorTrap.encode
+	kindFailed   = 'M' // that trap has made an operation fail; data: a description
 	kindJump     = 'J' // advance the clock to the packet's time after a pause
 	kindClock    = 'C' // data: [8] wall clock offset in ns
 	kindDisk     = 'I' // data: [8] extra sync latency in ns, [1] flags

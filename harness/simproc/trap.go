@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -24,6 +25,10 @@ const (
 	Creations
 	Truncations
 	Writes
+	// Reads and Openings, which are those of existing files and directories, trigger only an ErrorTrap.
+	Reads
+	Openings
+	// AllFileOps holds the operations that change files or make them durable.
 	AllFileOps = Writes<<1 - 1
 )
 
@@ -71,9 +76,11 @@ const TrapStatus = "crashed "
 // processes too, from their second turn, until it has triggered once.
 func (n *Node) SetTrap(t Trap) {
 	n.trap = t
-	if n.run == nil {
-		return
-	}
+	n.sendTrap(kindTrap, t.encode())
+}
+
+// encode returns the trap in the format of the simulated runtime.
+func (t Trap) encode() []byte {
 	// The data is: [1] operations [1] cuts power [8] odds [8] interval in ns [8] hold in ns [8] number
 	// of skipped points. The points and the words follow, each with a zero byte.
 	data := []byte{byte(t.Ops), 0}
@@ -88,16 +95,61 @@ func (n *Node) SetTrap(t Trap) {
 		data = append(data, word...)
 		data = append(data, 0)
 	}
+	return data
+}
 
+// sendTrap sends an encoded trap to the process, if there is one.
+func (n *Node) sendTrap(kind byte, data []byte) {
+	if n.run == nil {
+		return
+	}
 	// The packet follows only earlier traps. Its time is 0, so that no time passes before it
 	// arrives.
 	position := 0
 	for i, b := range n.inbox {
-		if b[offsetKind] == kindTrap {
+		if b[offsetKind] == kind {
 			position = i + 1
 		}
 	}
-	n.inbox = slices.Insert(n.inbox, position, newPacket(kindTrap, 0, n.ip, data...))
+	n.inbox = slices.Insert(n.inbox, position, newPacket(kind, 0, n.ip, data...))
+}
+
+// ErrorTrap makes one file operation fail, and calls Command.OnFileError. The operation has no effect,
+// except that a write may store a prefix. The data of a failed sync stays dirty, so that a later sync can
+// still make it durable. The zero value never triggers.
+type ErrorTrap struct {
+	// Trap selects the operation. Its CutsPower and Hold do not apply.
+	Trap
+	// Errno is the error.
+	Errno syscall.Errno
+	// Dir is the absolute path of the directory within which an operation can fail. The path in a location
+	// is relative to it.
+	Dir string
+}
+
+// encode returns the trap in the format of the simulated runtime: [1] error, the directory with a zero
+// byte, and the Trap.
+func (t ErrorTrap) encode() []byte {
+	dir := t.Dir
+	if resolved, err := filepath.EvalSymlinks(dir); err == nil { // the directory may not exist yet
+		dir = resolved
+	}
+	return slices.Concat([]byte{byte(t.Errno)}, []byte(dir), []byte{0}, t.Trap.encode())
+}
+
+// SetErrorTrap replaces the node's ErrorTrap, which is independent of its Trap. It applies to later
+// processes too, from their start, until it has triggered once.
+func (n *Node) SetErrorTrap(t ErrorTrap) {
+	n.errorTrap = t.encode()
+	n.sendTrap(kindError, n.errorTrap)
+}
+
+// noteFileError handles the report of an ErrorTrap.
+func (n *Node) noteFileError(location string) {
+	n.errorTrap = nil
+	if n.command.OnFileError != nil {
+		n.command.OnFileError(location)
+	}
 }
 
 // noteHold handles the report of a trap that holds a goroutine.

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -66,6 +67,30 @@ func checkTraps(t *testing.T, program string) {
 	}
 	require.InDelta(t, 10, rare, 8)
 	checkHold(t, program)
+	checkErrorTraps(t, program)
+}
+
+// checkErrorTraps checks that exactly the reported operation fails, even in the first turn of a process.
+func checkErrorTraps(t *testing.T, program string) {
+	t.Helper()
+	for ops, want := range map[FileOps]string{
+		Creations:   "at the creation of f; open f",
+		Writes:      "at the write to f; write f",
+		Syncs:       "at the sync of f; sync f",
+		Truncations: "at the truncation of f; truncate f",
+		Openings:    "at the opening of f; open f",
+		Reads:       "at the read of f; read f",
+		Renames:     "at the rename to g; rename f g",
+		Removals:    "at the removal of g; remove g",
+	} {
+		n := newNode(t, uint64(ops))
+		var output strings.Builder
+		note := func(location string) { output.WriteString(location + "; ") }
+		n.SetErrorTrap(ErrorTrap{Trap: Trap{Ops: ops}, Errno: syscall.EIO, Dir: n.Dir()})
+		require.NoError(t, n.Start(Command{Path: program, Args: []string{"retry"}, Output: &output, OnFileError: note}))
+		require.NoError(t, n.w.Run(time.Second))
+		require.Equal(t, want+": input/output error\ndone\n", output.String())
+	}
 }
 
 // checkHold checks that a fault which follows a hold meets the next operation.

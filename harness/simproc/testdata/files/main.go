@@ -85,6 +85,23 @@ var ways = map[string]func(){
 		for { // the turn never ends
 		}
 	},
+	// Each type of file operation is repeated until it succeeds, and each error is printed.
+	"retry": func() {
+		var f *os.File
+		for _, operation := range []func() error{
+			func() (err error) { f, err = os.Create("f"); return err },
+			func() error { _, err := f.WriteString("content"); return err },
+			func() error { _, err := os.ReadFile("f"); return err },
+			func() error { return f.Truncate(1) },
+			func() error { return f.Sync() },
+			func() error { return os.Rename("f", "g") },
+			func() error { return os.Remove("g") },
+		} {
+			for err := operation(); err != nil; err = operation() {
+				fmt.Println(err)
+			}
+		}
+	},
 	"replace": func() {
 		disktest.Run("create f old")
 		time.Sleep(time.Second)

@@ -4,10 +4,9 @@ import "unsafe"
 
 // simCollect runs the garbage collector at a deterministic point if the heap has grown.
 func simCollect() {
-	const heapMin = 4 << 20 // as without the simulation
-	percent := uint64(100)
-	if simGCPercent >= 0 {
-		percent = min(percent, uint64(simGCPercent))
+	percent, heapMin := uint64(100), uint64(simHeapMin)
+	if 0 <= simGCPercent && simGCPercent < 100 {
+		percent, heapMin = uint64(simGCPercent), defaultHeapMinimum
 	}
 	if gcController.heapLive.Load() < max(simLive+simLive*percent/100, heapMin) {
 		return
@@ -19,6 +18,10 @@ func simCollect() {
 	synctestWait()
 	simLive = gcController.heapLive.Load()
 }
+
+// simHeapMin is the size below which the heap is not collected, unless the program has asked for frequent
+// collections. With Go's 4 MiB, they took 7% of the time of a run of a small server.
+const simHeapMin = 16 << 20
 
 // simLive is the size of the live heap after the last collection, in bytes.
 var simLive uint64

@@ -61,6 +61,8 @@ type simFile struct {
 	lost    []simLostPage
 	listed  bool // in simWritten
 	resized bool // a change resized it without writing
+	// nextWriteError is set after a write that failWrite has cut short.
+	nextWriteError Errno
 }
 
 // simChange is an unsynced write.
@@ -92,6 +94,10 @@ func simWriteFile(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno
 	d := simDescribed(fd)
 	f := d.file
 	if f != nil && n > 0 {
+		var err Errno
+		if n, err = f.failWrite(n); err != 0 {
+			return 0, err
+		}
 		defer simAfter(simBefore(simOpWrite, f.path))
 		at := offset
 		if d.flags&O_APPEND != 0 {
@@ -218,6 +224,11 @@ func simTruncate(fd int, size int64) (uintptr, Errno) {
 		return 0, EINVAL
 	}
 	f := simDescribed(fd).file
+	if f != nil && size != f.size {
+		if err := simFail(simOpTruncate, f.path); err != 0 {
+			return 0, err
+		}
+	}
 	if f != nil && size < f.size {
 		defer simAfter(simBefore(simOpTruncate, f.path))
 		if err := f.change(size, f.size-size, f.size); err != 0 {

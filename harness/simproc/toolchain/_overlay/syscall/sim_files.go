@@ -42,6 +42,9 @@ func simOpen(dir int, path *byte, flags int, mode uintptr) (uintptr, Errno) {
 		}
 		return fd, err
 	}
+	if err := simFailOpen(dir, path); err != 0 {
+		return 0, err
+	}
 	if flags&(O_WRONLY|O_RDWR|O_CREAT) == 0 || simIsOutput(name) {
 		fd, _, err := simKernel(SYS_OPENAT, uintptr(dir), uintptr(unsafe.Pointer(path)), uintptr(flags), mode, 0, 0)
 		return fd, err
@@ -67,7 +70,11 @@ func simOpenToChange(dir int, path *byte, flags int, mode uintptr) (uintptr, Err
 	if flags&O_CREAT != 0 {
 		_, _, err := simKernel(SYS_FACCESSAT, uintptr(dir), uintptr(unsafe.Pointer(path)), 0, 0, 0, 0)
 		if creates = err == ENOENT; creates {
-			defer simAfter(simBefore(simOpCreate, simResolve(dir, path)))
+			resolved := simResolve(dir, path)
+			if err := simFail(simOpCreate, resolved); err != 0 {
+				return 0, err
+			}
+			defer simAfter(simBefore(simOpCreate, resolved))
 		}
 	}
 	// The kernel must not truncate the file before its content is saved, so simTruncate does it

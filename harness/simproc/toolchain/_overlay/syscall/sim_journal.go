@@ -105,6 +105,10 @@ func simUnlink(dir int, name *byte, flags uintptr) Errno {
 	c := simNameChange{kind: simRemoval, path: simResolve(dir, name)}
 	c.old = simKeepEntry(c.path)
 	if c.old.mode != 0 {
+		if err := simFail(simOpRemove, c.path); err != 0 {
+			c.old.release()
+			return err
+		}
 		defer simAfter(simBefore(simOpRemove, c.path))
 	}
 	_, _, err := simKernel(SYS_UNLINKAT, uintptr(dir), uintptr(unsafe.Pointer(name)), flags, 0, 0, 0)
@@ -127,6 +131,9 @@ func simRename(dir int, name *byte, newDir int, newName *byte, flags uintptr) Er
 	c := simNameChange{kind: simExchange, old: simNoEntry}
 	c.path = simResolve(dir, name)
 	c.new = simResolve(newDir, newName)
+	if err := simFail(simOpRename, c.new); err != 0 {
+		return err
+	}
 	defer simAfter(simBefore(simOpRename, c.new))
 	if flags&simRenameExchange == 0 {
 		c.kind = simRenaming

@@ -143,6 +143,9 @@ func simPrepareBuffer(p unsafe.Pointer, n int) {
 
 // simPread implements pread64.
 func simPread(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno) {
+	if err := simFailDescriptor(simOpRead, fd); err != 0 {
+		return 0, err
+	}
 	simPrepareBuffer(p, n)
 	got, _, err := simKernel(SYS_PREAD64, uintptr(fd), uintptr(p), uintptr(n), uintptr(offset), 0, 0)
 	return got, err
@@ -150,6 +153,9 @@ func simPread(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno) {
 
 // simPreadVector implements preadv and preadv2, which trap distinguishes.
 func simPreadVector(trap uintptr, fd int, p *Iovec, parts int, offset, flags uintptr) (uintptr, Errno) {
+	if err := simFailDescriptor(simOpRead, fd); err != 0 {
+		return 0, err
+	}
 	for _, part := range unsafe.Slice(p, parts) {
 		simPrepareBuffer(unsafe.Pointer(part.Base), int(part.Len))
 	}

@@ -144,6 +144,9 @@ func (s *simSocket) connectLocally(to simAddress) Errno {
 func simRead(fd int, p unsafe.Pointer, n int) (uintptr, Errno) {
 	s := simSocketOf(fd)
 	if s == nil {
+		if err := simFailDescriptor(simOpRead, fd); err != 0 {
+			return 0, err
+		}
 		simMoved(fd)
 		simPrepareBuffer(p, n)
 		n, _, err := simKernel(SYS_READ, uintptr(fd), uintptr(p), uintptr(n), 0, 0, 0)

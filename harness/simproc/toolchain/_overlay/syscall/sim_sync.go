@@ -6,6 +6,9 @@ import "unsafe"
 // changes.
 func simSync(fd int, onlyData bool) Errno {
 	simBeforeSync()
+	if err := simFailDescriptor(simOpSync, fd); err != 0 {
+		return err
+	}
 	simHold(true)
 	f := simDescribed(fd).file
 	if f == nil { // a read-only descriptor can sync too

@@ -1,7 +1,7 @@
 package syscall
 
 // A trap crashes the process immediately before or after a file operation, or holds a goroutine after
-// one. See simproc.Trap.
+// one. A second trap makes an operation fail; see sim_errors.go. See simproc.Trap for both.
 
 // File operations, in the order of the bits of simproc.FileOps.
 const (
@@ -11,13 +11,20 @@ const (
 	simOpCreate
 	simOpTruncate
 	simOpWrite
+	simOpRead
+	simOpOpen
 )
 
 // simOpNames holds the start of the description of each operation, which the path completes.
-var simOpNames = [...]string{"sync of ", "rename to ", "removal of ", "creation of ", "truncation of ", "write to "}
+var simOpNames = [...]string{
+	"sync of ", "rename to ", "removal of ", "creation of ", "truncation of ", "write to ", "read of ", "opening of ",
+}
 
-// simTrap is the data of the latest simTrapIs packet. No operation matches if ops is 0.
-var simTrap struct {
+// simTrap is the data of the latest simTrapIs packet.
+var simTrap simTrapData
+
+// simTrapData is a simproc.Trap. No operation matches if ops is 0.
+type simTrapData struct {
 	ops       byte
 	cutsPower bool
 	odds      uint64
@@ -31,14 +38,19 @@ var simTrap struct {
 const (
 	simPointBefore = "before the "
 	simPointAfter  = "after the "
+	simPointAt     = "at the " // the operation fails
 )
 
 // simLastOps holds the time of the latest operation of each kind, by hash.
 var simLastOps [1 << 10]int64
 
-// simSetTrap decodes the data of a simTrapIs packet, which simproc.Node.SetTrap encodes.
-func simSetTrap(b []byte) {
-	t := &simTrap
+// simLastOp returns the element of simLastOps for an operation.
+func simLastOp(op int, path string) *int64 {
+	return &simLastOps[simHashPoint(uint(op), path)%uint(len(simLastOps))]
+}
+
+// decode is the inverse of simproc.Trap.encode.
+func (t *simTrapData) decode(b []byte) {
 	t.ops = b[0]
 	t.cutsPower = b[1] != 0
 	t.odds = simGet64(b[2:])
@@ -65,19 +77,26 @@ func simHashPoint(hash uint, text string) uint {
 	return hash
 }
 
-// simSkips reports whether the trap passes over one side of an operation.
-func simSkips(side string, op int, path string) bool {
+// skips reports whether the trap passes over one side of an operation.
+func (t *simTrapData) skips(side string, op int, path string) bool {
 	base := len(path)
 	for base > 0 && path[base-1] != '/' {
 		base--
 	}
 	point := simHashPoint(simHashPoint(simHashPoint(0, side), simOpNames[op]), path[base:])
-	for _, skipped := range simTrap.skipped {
+	for _, skipped := range t.skipped {
 		if skipped == point {
 			return true
 		}
 	}
 	return false
+}
+
+// selects reports whether an operation matches the trap and beats its odds. idle is the time since the last
+// one of its kind. Within the interval, the operation is selected with a probability of idle/interval.
+func (t *simTrapData) selects(op int, path string, idle int64) bool {
+	return t.ops&(1<<op) != 0 && simHasWord(path, t.words) && simDraw()%t.odds == 0 &&
+		(idle >= t.interval || int64(simDraw()%uint64(t.interval)) < idle)
 }
 
 // simBefore is called before a file operation, and may crash the process. The caller must pass the
@@ -88,22 +107,17 @@ func simSkips(side string, op int, path string) bool {
 //
 //	defer simAfter(simBefore(simOpWrite, path))
 func simBefore(op int, path string) (after string) {
-	kind := simHashPoint(uint(op), path)
-	t, last := &simTrap, &simLastOps[kind%uint(len(simLastOps))]
+	t, last := &simTrap, simLastOp(op, path)
 	idle := simNow() - *last
 	*last = simNow()
-
-	// The operation must match the trap and beat its odds. Within the interval, it then triggers
-	// with a probability of idle/interval.
-	if t.ops&(1<<op) == 0 || !simHasWord(path, t.words) || simDraw()%t.odds != 0 ||
-		(idle < t.interval && int64(simDraw()%uint64(t.interval)) >= idle) {
+	if !t.selects(op, path, idle) {
 		return ""
 	}
 
 	simHold(true) // a delay here would let other goroutines see the caller's state
 	defer simHold(false)
-	skipsBefore := t.hold > 0 || simSkips(simPointBefore, op, path)
-	skipsAfter := simSkips(simPointAfter, op, path)
+	skipsBefore := t.hold > 0 || t.skips(simPointBefore, op, path)
+	skipsAfter := t.skips(simPointAfter, op, path)
 	if !skipsBefore && (skipsAfter || simDraw()%2 == 0) {
 		simSpring(simPointBefore, simOpNames[op]+path)
 	}

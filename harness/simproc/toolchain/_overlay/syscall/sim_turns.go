@@ -50,6 +50,8 @@ const (
 	simPower     = 'P' // power loss
 	simKilled    = 'Q' // exit as on SIGKILL
 	simLost      = 'L' // response to a power loss; data: [8] lost writes
+	simErrorIs   = 'O' // data: see simproc.ErrorTrap.encode
+	simFailed    = 'M' // that trap has made an operation fail; data: a description
 	simSignaled  = 'T' // port: a signal
 	simJumps     = 'J' // the process was paused until now
 	simAhead     = 'C' // data: [8] wall clock offset
@@ -174,6 +176,7 @@ func init() {
 	if simKeptFile != "" {
 		simLoadUnsynced()
 	}
+	simLoadErrorTrap()
 
 	simAtEnd(simEnd)
 	simAtStore(simStore)
@@ -312,6 +315,8 @@ func simArrive(p simPacket) {
 	case simKilled:
 		simEnd()
 		Exit(simExitKilled)
+	case simErrorIs:
+		simSetErrorTrap(p.data())
 	case simSignaled:
 		simSignal(p.port())
 	case simAhead:
@@ -321,7 +326,7 @@ func simArrive(p simPacket) {
 	case simDiskIs:
 		simDisk.slow, simDisk.faults = int64(simGet64(p.data())), p.data()[8]
 	case simTrapIs:
-		simSetTrap(p.data())
+		simTrap.decode(p.data())
 	case simPausesAre:
 		simSetPauses(p.data())
 	case simWatchIs:
