@@ -33,6 +33,8 @@ type record struct {
 	actions actionLog
 	// changeLog holds the changes that the system has reported.
 	changeLog changeLog
+	// leaderChanges counts the changes of leader of a system that has target.Traits.WatchLeaders.
+	leaderChanges int
 	// quorums holds the nodes of the system, and the quorums that its requests have needed.
 	quorums quorumLog
 	// outages holds the periods without service. It is complete once the plan has been played.

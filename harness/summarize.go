@@ -56,6 +56,7 @@ func (res *results) summary() *Summary {
 		sum.Faults = res.record.actions.withDeferred(sum.Faults)
 	}
 	sum.Changes, sum.Unobserved = res.record.countChanges()
+	sum.LeaderChanges = res.record.countLeaderChanges()
 	sum.Overlaps = countOverlaps(sum.Faults, res.record.completedChanges())
 	sum.Outage, sum.MajorityOutage = res.record.longestOutages()
 	sum.FailedIn = sum.failedStage()

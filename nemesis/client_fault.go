@@ -140,6 +140,8 @@ const (
 	clientKindOdds = 2
 	// clientFaultsMax bounds the faults of one kind.
 	clientFaultsMax = 40
+	// longRunClientFaults is about the number of times that a long run without leases has each kind.
+	longRunClientFaults = 3
 	// A client is absent for between a lease divided by belowLease, and a lease multiplied by aboveLease.
 	// Half of the absences outlast the lease.
 	belowLease = 8
@@ -188,6 +190,9 @@ func (g *generator) clientFaultsOf(kind world.ClientFaultKind) (s Schedule) {
 	gap := max(lease, g.end/clientFaultsMax)
 	if isInterruption {
 		gap = max(latenessMin, g.end/clientFaultsMax)
+	}
+	if g.opts.Lease == 0 && g.isLongRun() {
+		gap = g.end / longRunClientFaults
 	}
 	for at := min(g.gap(gap), g.end/2).Truncate(time.Millisecond); at < g.end && len(s) < clientFaultsMax; {
 		clients := uint64(1)

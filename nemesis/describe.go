@@ -91,7 +91,7 @@ func (d *describer) valueOf(p formToken) fieldValue {
 		return fieldValue{short: x.name(d.target), long: x.name(d.target)}
 	case target.Condition:
 		x.SingleRegion = false // the evidence names the region of the match
-		return fieldValue{short: x.String(), long: x.String()}
+		return fieldValue{short: x.String(), long: x.String(), absent: x.State == ""}
 	case Fault:
 		chosen := d.chosen
 		if _, isWhen := d.fault.Interface().(When); !isWhen && chosen != nil {

@@ -144,7 +144,7 @@ func newGenerator(rng *rand.Rand, selection Selection, duration time.Duration, s
 	opts.Clients = cmp.Or(opts.Clients, clientsDefault)
 	pace := timeScaleOf(opts.target)
 	quiet := min(duration/quietShare, pace.scale(quietMax))
-	return &generator{
+	g := &generator{
 		rng:               rng,
 		selection:         selection,
 		stores:            stores,
@@ -155,6 +155,11 @@ func newGenerator(rng *rand.Rand, selection Selection, duration time.Duration, s
 		episodeEntriesMax: expectedEntriesMax,
 		quiet:             quiet,
 	}
+	if g.isLongRun() { // its last faults mostly end long before their limits
+		g.quiet = g.election()
+		g.end, g.episodeEnd = duration-g.quiet, duration-g.quiet
+	}
+	return g
 }
 
 // enabled returns the selected variants that are available, and generate faults of nodes.

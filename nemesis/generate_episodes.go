@@ -50,7 +50,7 @@ const (
 type Episode struct {
 	// From is the offset from the start of the chaos phase.
 	From time.Duration
-	// Pattern is "independent", "chain", "repetition", "outage", "race" or "window".
+	// Pattern is "independent", "chain", "repetition", "outage", "race", "window" or "succession".
 	Pattern string
 	// Variants names the variants from which the episode's independent faults were chosen. It is
 	// empty if the episode has none.
@@ -60,6 +60,9 @@ type Episode struct {
 // episodes divides the run into episodes of equal length, and generates their faults.
 func (g *generator) episodes(all []Variant) (schedule Schedule, episodes []Episode) {
 	length := g.logUniform(episodeElectionsMin*g.election(), episodeElectionsMax*g.election())
+	if g.isLongRun() {
+		length = min(length, longRunEpisodeElectionsMax*g.election())
+	}
 	n := min(max(1, g.end/length), generatedMax/episodeEntriesMin)
 	// All episodes get equal shares of the entries, so that faults continue to the end.
 	g.episodeEntriesMax = expectedEntriesMax / int(n)

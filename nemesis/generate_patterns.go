@@ -62,6 +62,10 @@ func (g *generator) randomPattern(all []Variant, from time.Duration) (pattern, S
 			weights = append(weights, p.weight)
 		}
 	}
+	if p := g.successionPattern(); g.hasElections() {
+		possible = append(possible, p)
+		weights = append(weights, p.weight)
+	}
 	if g.isSharded() {
 		weights = append(weights, shardedIndependentWeight)
 	} else {

@@ -27,12 +27,13 @@ var conditions = Variant{
 	generate:  randomWhen,
 	cause:     causeOfState,
 	forms: []form{{
-		text:      fmt.Sprintf("when {Cond} within {Within:1ns..%v}: {Fault}", whenMax),
+		text:      fmt.Sprintf("when {Cond} [until {Until}] within {Within:1ns..%v}: {Fault}", whenMax),
 		prototype: When{},
 		about: "injects FAULT when a store reaches the given state (such as merging) in any region, or, " +
 			"with \"at\", the given failpoint. Append region(N) to the state to restrict it to one " +
-			"region, `then STATE` to wait for a second state, and `after TIME` to delay the fault",
-		step: "waits for \"{Cond}\", and then {Fault}",
+			"region, `then STATE` to wait for a second state, `skip(N)` to pass over N occurrences of that one, " +
+			"and `after TIME` to delay the fault. With `until`, the fault ends early at a further condition",
+		step: "waits for \"{Cond}\", and then {Fault}[, until \"{Until}\"]",
 	}, awaitForm},
 	precondition:     func(o Options) bool { return len(o.States) > 0 },
 	preconditionText: "observable states, but there are none",
@@ -71,6 +72,10 @@ func readSequel(c *target.Condition, s *scanner) bool {
 		if c.Then == "" || c.Then == "within" {
 			s.pos = start
 			return s.recordExpected(start, "a state name")
+		}
+		s.skipSpace()
+		if s.literal("skip") && !s.argument(&c.Skip, ordinalRange) {
+			return false
 		}
 		s.skipSpace()
 	}
@@ -117,6 +122,9 @@ func describeMatch(t target.Target, m target.Match) string {
 // count from the matched region.
 type When struct {
 	Cond target.Condition
+	// Until, unless it is zero, ends the fault before its duration is over. Its wait begins once the fault
+	// has been injected.
+	Until target.Condition
 	// Within is the maximum time to wait.
 	Within time.Duration
 	// Fault must not be a When. Its duration starts when the condition becomes true.
@@ -156,6 +164,17 @@ func UnsupportedCondition(c target.Condition, t target.Target) string {
 		return "states can only be observed in simulation"
 	}
 	return fmt.Sprintf("unknown %s %s (valid: %s)", what, c.State, strings.Join(names, ", "))
+}
+
+// unsupportedEnd returns the reason why Until cannot end the fault on t, or "".
+func (f When) unsupportedEnd(t target.Target) string {
+	switch {
+	case f.Until.State == "":
+		return ""
+	case f.Until != target.Condition{State: f.Until.State, After: f.Until.After} || !hasDuration(f):
+		return "until needs a fault with a duration, and takes only a state and a delay"
+	}
+	return UnsupportedCondition(f.Until, t)
 }
 
 // matchTarget wraps the target of a conditional fault. It carries the match, and lists regions

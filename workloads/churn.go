@@ -160,9 +160,12 @@ type waveCall struct {
 	key  string
 }
 
-// waves runs a client. It ignores the bursts, between which a wave would hardly advance.
+// waves runs a client. Unless it is sparse, it ignores the bursts, between which a wave would hardly
+// advance.
 func waves(c *Ctx) {
-	c.Burst = nil
+	if !c.isSparse() {
+		c.Burst = nil
+	}
 	w := &waveClient{Ctx: c, keys: c.waveKeys()}
 	c.loop(w.step)
 }

@@ -36,6 +36,8 @@ type Ctx struct {
 	Burst *Burst
 	// Attention, if not nil, sends the client to the keys of the regions that change.
 	Attention *Attention
+	// Transitions, if not nil, makes the client react to the changes of leader of a single group.
+	Transitions *Transitions
 	// Throttle, if not nil, returns the longest additional pause before the next operation.
 	Throttle func() time.Duration
 	// Suspended, if not nil, reports whether the client must wait before it begins another operation.
@@ -65,6 +67,8 @@ type Ctx struct {
 	isProbing bool
 	// spotCalls is set by the workloads that follow Attention.
 	spotCalls spotCalls
+	// seenEvents is the number of the latest event of Transitions to which the client has reacted.
+	seenEvents int
 	// currentRoute is the argument of the latest call of Routable.Route.
 	currentRoute Route
 	// routes holds those of the last request, if the client implements Routes.
@@ -111,7 +115,11 @@ func (c *Ctx) loop(step func()) {
 			continue
 		}
 		c.sharedPause()
-		c.attend(c.pauseBetweenBursts())
+		if c.Transitions != nil && !c.hasProbe() {
+			c.followTransitions(c.pauseBetweenBursts())
+		} else {
+			c.attend(c.pauseBetweenBursts())
+		}
 		c.throttle()
 		c.sendProbes()
 		if c.Suspended != nil && c.Suspended() {
@@ -158,7 +166,7 @@ func (c *Ctx) percent(pct int) bool { return c.Rand.IntN(100) < pct }
 // sharedPause sleeps until the end of the current shared pause, if there is one. A client makes its first
 // operation without it, because one pause may outlast a short run.
 func (c *Ctx) sharedPause() {
-	if c.Knobs.PauseEvery <= 0 || c.Rec.Len() == 0 {
+	if c.Knobs.PauseEvery <= 0 || c.isSparse() || c.Rec.Len() == 0 {
 		return
 	}
 	since := time.Duration(c.Proc.Now()) % c.Knobs.PauseEvery

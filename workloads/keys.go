@@ -66,6 +66,9 @@ type KeySet struct {
 	spotWrites map[string]int
 	// spotStates holds the last state in which any client has seen a register at such a spot.
 	spotStates map[string]keyState
+	// lastWritten is the key of the latest acknowledged write, which was sent at lastWriteSent.
+	lastWritten   string
+	lastWriteSent world.Time
 	// groups holds the tracker of each group of the batch workload, by prefix.
 	groups map[string]*groups.Tracker
 	// acked has the highest acknowledged offset of each stream, or revision of each watched key.

@@ -60,6 +60,9 @@ func (c *Ctx) pauseBetweenBursts() time.Duration {
 	if calm := c.Attention.calmPause(); calm > 0 {
 		return c.randomDuration(calm)
 	}
+	if c.isSparse() {
+		return c.randomDuration(sparsePauseElections * c.Transitions.Election)
+	}
 	if c.Burst == nil {
 		return 0
 	}

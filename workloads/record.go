@@ -100,6 +100,9 @@ func (c *Ctx) endAs(op *checker.Op, err error) bool {
 	case err == nil:
 		c.Rec.End(op, checker.Ok, c.Proc.Now())
 		c.Hold.recordWrite(c.ID, op)
+		if c.Transitions != nil && !c.isProbing && hasChanged(op) {
+			c.Keys.lastWritten, c.Keys.lastWriteSent = op.Key, op.Invoke
+		}
 		return true
 	case mutates && !errors.Is(err, ErrNoEffect):
 		c.Rec.End(op, checker.Unknown, c.Proc.Now())
@@ -108,6 +111,9 @@ func (c *Ctx) endAs(op *checker.Op, err error) bool {
 	}
 	op.Err = err.Error()
 	op.ErrKind = kindOfError(err)
+	if c.timeout == hastyTimeout && op.ErrKind == "" {
+		op.ErrKind = checker.Withheld
+	}
 	op.Store = c.boundNode()
 	return false
 }

@@ -44,6 +44,8 @@ type Driver struct {
 	// Baseline, if not 0, is the duration of a run without faults that precedes a search, for each
 	// workload. If that run fails, the search ends with it.
 	Baseline time.Duration
+	// DurationOf, if not nil, replaces the duration of each run of a seed.
+	DurationOf func(harness.Config) time.Duration
 	// Optional lists workloads that the user has not asked for, and whose calls the server may lack. The
 	// search leaves such a workload out, and says so, if its calls fail in its run of Baseline.
 	Optional []string
@@ -169,6 +171,9 @@ func (d *Driver) ConfigFor(workload string, seed uint64) harness.Config {
 	c := d.Config
 	c.Workload = workload
 	c.Seed = seed
+	if d.DurationOf != nil {
+		c.Duration = d.DurationOf(c)
+	}
 	c.ConfirmExcuses = true
 	c.FailedOnly = (seed-d.Seed)/max(1, d.Stride) >= uint64(d.Keep)
 	if c.Out != "" {

@@ -46,6 +46,8 @@ type Tally struct {
 	Changes map[string]int `json:"changes,omitempty"`
 	// Unobserved is the sum of Summary.Unobserved.
 	Unobserved map[string]int `json:"unobserved_changes,omitempty"`
+	// LeaderChanges is the sum of Summary.LeaderChanges, or nil if all are.
+	LeaderChanges *int `json:"leader_changes,omitempty"`
 	// Overlaps is the sum of Summary.Overlaps.
 	Overlaps map[string]harness.Overlap `json:"overlaps,omitempty"`
 	// Outage is the longest of Summary.Outage, and MajorityOutage that of Summary.MajorityOutage.
@@ -106,6 +108,7 @@ func (t *Tally) Add(s *harness.Summary) {
 		Warnings:   warnings,
 		Coverage:   s.Coverage,
 
+		LeaderChanges:  s.LeaderChanges,
 		Outage:         LongestOutage{Length: s.Outage.Length(), Run: s.Title()},
 		MajorityOutage: LongestOutage{Length: s.MajorityOutage.Length(), Run: s.Title()},
 	})
@@ -153,6 +156,9 @@ func (t *Tally) Merge(o Tally) {
 	t.System = cmp.Or(o.System, t.System)
 	t.Changes = addCounts(t.Changes, o.Changes)
 	t.Unobserved = addCounts(t.Unobserved, o.Unobserved)
+	if o.LeaderChanges != nil {
+		t.LeaderChanges = new(*cmp.Or(t.LeaderChanges, new(0)) + *o.LeaderChanges)
+	}
 	t.mergeOverlaps(o.Overlaps)
 	t.Excused = addCounts(t.Excused, o.Excused)
 	t.Outage = t.Outage.longer(o.Outage)
@@ -288,6 +294,9 @@ func (d printer) describeTally(t *Tally) (lines []string) {
 	for _, p := range t.Coverage.Packages() {
 		lines = append(lines, fmt.Sprintf("coverage: %s of %d statements in %s", p.Percent(), p.Statements, p.Path))
 	}
+	if t.LeaderChanges != nil && *t.LeaderChanges == 0 && t.Count(checker.OK) > 1 {
+		lines = append(lines, "warning: no run saw a change of leader, so failover was not tested")
+	}
 	for _, topic := range slices.Sorted(maps.Keys(t.Warnings)) {
 		n := t.Warnings[topic]
 		if isRare := n.Runs*outageOdds < t.Count(); isRare && topic == availability.MostFailed && !d.Verbose {
@@ -357,6 +366,9 @@ func (d printer) describeFaults(t *Tally) string {
 func (d printer) printDetails(w io.Writer, t *Tally) {
 	d.printTables(w, t)
 	fmt.Fprintf(w, "test time: %.0f s\n", t.VirtualS)
+	if t.LeaderChanges != nil {
+		fmt.Fprintf(w, "changes of leader: %d\n", *t.LeaderChanges)
+	}
 	d.printStates(w, t)
 	if g := t.Coverage.Guards(); len(g.Blocks) > 0 {
 		fmt.Fprintf(w, "guards: %d of %d refused something\n", g.Refused, len(g.Blocks))

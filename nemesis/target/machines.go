@@ -192,6 +192,8 @@ type Condition struct {
 	// Then, unless it is "", is a second state that some store must reach afterward. The Match is that
 	// of the second state.
 	Then string
+	// Skip is the number of occurrences of Then that are passed over.
+	Skip uint64
 	// After is the time from the match to the fault.
 	After time.Duration
 }
@@ -210,6 +212,9 @@ func (c Condition) String() string {
 	}
 	if c.Then != "" {
 		text += " then " + c.Then
+	}
+	if c.Skip > 0 {
+		text += fmt.Sprintf(" skip(%d)", c.Skip)
 	}
 	if c.After > 0 {
 		text += " after " + phrase.Seconds(c.After)

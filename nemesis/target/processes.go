@@ -157,6 +157,18 @@ type GoroutinePauses interface {
 	PauseGoroutines(n world.NodeID, p GoroutinePause) (stop func() (times uint64))
 }
 
+// The states of a server on which generated schedules rely.
+const (
+	// Elected is the state that a store reaches when it becomes the leader.
+	Elected = "elected"
+	// Leading is like Elected, but a wait for it ends at once if a store leads already.
+	Leading = "leading"
+	// MemberChange is reached just before a request that adds or removes a member.
+	MemberChange = "member-change"
+	// MentionsSnapshot is reached when a store logs a message about a snapshot.
+	MentionsSnapshot = "mentions-snapshot"
+)
+
 // GoroutinePaused is the state that a store reaches when a [GoroutinePause] begins.
 const GoroutinePaused = "goroutine-paused"
 

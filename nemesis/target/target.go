@@ -145,6 +145,9 @@ type Traits struct {
 	// WatchNodes is set by a target that reports when its nodes start and stop. It is called once, before
 	// the first fault. Without it, a node that stops by itself is noticed only when some fault ends.
 	WatchNodes func(*NodeWatcher)
+	// WatchLeaders is set by a concurrent target with a single group that reports its elections. It calls
+	// notify for the current leader and for each later one, in a proc of Go.
+	WatchLeaders func(notify func(leader world.NodeID))
 	// LeadersVote is set if each region also needs a majority of the leaders of all regions.
 	LeadersVote bool
 	// LacksData is set by a target whose nodes can lose data. It reports whether the damage that a fault

@@ -189,7 +189,8 @@ func NewDriver(a process.Adapter, in Invocation) *cli.Command {
 	})
 	c.flags.Lookup("workload").Usage += "; the default adds append and counter if the client has those calls, " +
 		"and is all in a simulated search of a bundled system"
-	c.flags.Lookup("duration").Usage += "; the default is 10s in simulated time; in real time, it is 15s for an " +
+	c.flags.Lookup("duration").Usage += "; the default is 10s in simulated time, or 24 election times for most " +
+		"seeds of a server with a leader; in real time, it is 15s for an " +
 		"ordeal.yaml or a search of a minute, and otherwise 1m"
 	d.DefaultSearch = searchDefault
 	d.SharesCluster = c.traits.SharesCluster

@@ -196,6 +196,9 @@ func (c *command) setDefaults(d *cli.Command) {
 	}
 	switch {
 	case c.simulated:
+		if executor, ok := d.Executor.(*simrun.Executor); ok && !cli.IsSet(c.flags, "duration") {
+			d.DurationOf = executor.DefaultDuration
+		}
 		d.SetDefault("duration", c.scaleDuration(simulatedDuration))
 	case d.SearchesByDefault() || c.traits.Check:
 		// For a user's file, -seed then selects the same run as the search has performed.

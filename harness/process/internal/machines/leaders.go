@@ -1,10 +1,14 @@
 package machines
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
+	"regexp"
 	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,59 +25,105 @@ import (
 type leaderTracker struct {
 	// leads reports whether a node claims to be the leader.
 	leads func(context.Context, *process.Node) (bool, error)
-	// nodes lists the candidates.
-	nodes []*Machine
+	// candidates has an element for each node that may lead.
+	candidates []*candidate
 	// now returns the time of the run, on the scale of its history.
 	now func() world.Time
 	// stopPolling ends the polling.
 	stopPolling func()
-	// publish is called with the result of each poll.
+	// publish is called with the result of each poll, and elected once for each election. They must not block.
 	publish func(leader int)
+	elected func(*Machine)
 
 	// current is the ID of the leader, or 0 if none is known.
 	current atomic.Int64
+
+	// mu guards the fields below, and those of the candidates.
+	mu sync.Mutex
 	// history lists the leaders in time order. It may be read once the polling has ended.
 	history []report.Leader
 	// roles records what each node has claimed. It may be read once the polling has ended.
 	roles report.RoleLog
-	// claimed holds the nodes' claims of leadership in the previous poll.
-	claimed []bool
+	// claims counts the claims of leadership that have begun.
+	claims int
+	// logsElections is set if the log of its node has announced the latest of them.
+	logsElections bool
 }
 
-// leaderPollInterval is the interval for polling the nodes for leadership.
-const leaderPollInterval = 200 * time.Millisecond
+// candidate is a node that a leaderTracker polls.
+type candidate struct {
+	*Machine
+	// wake ends the pause before the next poll.
+	wake chan struct{}
+	// claim is the number of the node's current claim of leadership, or 0. A node that runs but does not
+	// respond keeps its claim, as a paused leader does.
+	claim int
+	// responds is set if the latest poll has had a response.
+	responds bool
+	// announcedAt is when the node has logged an election that no poll has confirmed, or zero.
+	announcedAt time.Time
+}
 
-// leaderTimeout is how long a fault that targets the leader waits for one.
-const leaderTimeout = time.Second
+const (
+	// leaderPollInterval is the interval for polling the nodes for leadership.
+	leaderPollInterval = 200 * time.Millisecond
+	// followerPollInterval replaces it for the followers of a leader, if the nodes log their elections.
+	followerPollInterval = time.Second
+	// leaderWaitInterval replaces it just after such a line. It is also the interval at which a fault that
+	// waits for a leader checks the result.
+	leaderWaitInterval = 10 * time.Millisecond
+	// leaderTimeout is how long a fault that targets the leader waits for one.
+	leaderTimeout = time.Second
+)
 
-// leaderWaitInterval is the interval at which such a fault checks the result of the latest poll.
-const leaderWaitInterval = leaderPollInterval / 4
+// announcementPattern matches the usual ways in which a node logs its own election. A poll would notice that
+// only after the leader's first commit. The line times faults and requests, but only polls name the leader.
+var announcementPattern = regexp.MustCompile(`\b(bec[ao]m\w+|enter\w*|(switch|transition)\w* to|am|now) (the )?leader\b`)
 
 // watchLeaders starts polling for the leader of the system and that of its coordinator, if the adapter
 // can report them.
 func (s *Cluster) watchLeaders(now func() world.Time) {
 	if reporter, ok := process.As[process.LeaderReporter](s.cfg.Adapter); ok {
-		s.leaders = startLeaderTracker(reporter.Leads, s.nodes, now, func(leader int) {
+		s.leaders = newLeaderTracker(reporter.Leads, s.nodes, now)
+		s.leaders.publish = func(leader int) {
 			for _, m := range s.nodes {
 				m.member.Leads.Store(m.ID == leader)
 			}
-		})
+		}
+		s.leaders.elected = s.states.observeElection
+		s.leaders.start()
+		s.states.leaders.Store(s.leaders)
 	}
 	s.watchCoordinator(now)
 }
 
-// startLeaderTracker starts polling the nodes.
-func startLeaderTracker(
-	leads func(context.Context, *process.Node) (bool, error), nodes []*Machine, now func() world.Time, publish func(int),
-) *leaderTracker {
-	l := &leaderTracker{leads: leads, nodes: nodes, now: now, publish: publish}
-	l.stopPolling = wait.Background(context.Background(), func(ctx context.Context) {
-		l.poll()
-		for wait.Sleep(ctx, leaderPollInterval) {
-			l.poll()
-		}
-	})
+// newLeaderTracker returns a tracker that has not started.
+func newLeaderTracker(leads func(context.Context, *process.Node) (bool, error), nodes []*Machine, now func() world.Time) *leaderTracker {
+	l := &leaderTracker{leads: leads, now: now, publish: func(int) {}, elected: func(*Machine) {}}
+	for _, m := range nodes {
+		l.candidates = append(l.candidates, &candidate{Machine: m, wake: make(chan struct{}, 1)})
+	}
 	return l
+}
+
+// start polls each node separately, so that one that does not respond delays no other.
+func (l *leaderTracker) start() {
+	l.stopPolling = wait.Background(context.Background(), func(ctx context.Context) {
+		var all sync.WaitGroup
+		for _, c := range l.candidates {
+			all.Go(func() {
+				for ctx.Err() == nil {
+					pause := l.poll(c)
+					select {
+					case <-ctx.Done():
+					case <-c.wake:
+					case <-time.After(pause):
+					}
+				}
+			})
+		}
+		all.Wait()
+	})
 }
 
 // stop ends the polling. l may be nil.
@@ -83,58 +133,88 @@ func (l *leaderTracker) stop() {
 	}
 }
 
-// poll polls all nodes concurrently. If several claim to be the leader, it prefers the new one.
-//
-// A deposed leader may keep its claim until it learns of the new term, as it does behind a
-// partition.
-func (l *leaderTracker) poll() {
-	isLeader := make([]bool, len(l.nodes))
-	responded := make([]bool, len(l.nodes))
-	_ = wait.Each(l.nodes, func(m *Machine) (err error) { // a failing node is not the leader
-		if m.IsUp() {
-			i := slices.Index(l.nodes, m)
-			isLeader[i], err = QueryNode(l.leads, m.Node)
-			responded[i] = err == nil
-		}
-		return err
-	})
+// observeLine looks for an election in a line of a node's output. l may be nil.
+func (l *leaderTracker) observeLine(m *Machine, line string) {
+	if l == nil {
+		return
+	}
+	if line = strings.ToLower(line); !strings.Contains(line, " leader") || !announcementPattern.MatchString(line) {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := l.candidates[m.ID-1]
+	if c.isAnnounced() {
+		return
+	}
+	c.announcedAt = time.Now()
+	l.elected(m)
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
 
-	last := int(l.current.Load())
-	leader := 0
-	for i, m := range l.nodes {
-		if isLeader[i] && (leader == 0 || m.ID != last) {
-			leader = m.ID
+// isAnnounced reports whether a poll is about to confirm the node's election.
+func (c *candidate) isAnnounced() bool { return time.Since(c.announcedAt) < leaderPollInterval }
+
+// poll polls a node, and returns the time until its next poll.
+func (l *leaderTracker) poll(c *candidate) time.Duration {
+	var claims, responds bool
+	if c.IsUp() {
+		leads, err := QueryNode(l.leads, c.Node)
+		claims, responds = leads && err == nil, err == nil
+	}
+	isUp := c.IsUp()
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c.responds = responds
+	role := report.Role{Region: report.SingleRegion, Node: world.NodeID(c.ID), Kind: report.Following}
+	wasAnnounced := !c.announcedAt.IsZero()
+	isNew := isUp && claims && (c.claim == 0 || wasAnnounced)
+	switch {
+	case !isUp:
+		c.claim, c.announcedAt = 0, time.Time{}
+		l.roles.EndNode(l.now(), role.Node)
+	case isNew:
+		l.claims++
+		c.claim, c.announcedAt, l.logsElections = l.claims, time.Time{}, wasAnnounced
+		role.Kind = report.Leading
+		l.roles.Set(l.now(), role)
+	case responds && !claims:
+		c.claim = 0
+		if !c.isAnnounced() {
+			c.announcedAt = time.Time{}
+		}
+		l.roles.Set(l.now(), role)
+	}
+	l.chooseLeader()
+	if isNew && !wasAnnounced {
+		l.elected(c.Machine)
+	}
+
+	switch {
+	case c.isAnnounced():
+		return leaderWaitInterval
+	case l.logsElections && responds && !claims:
+		return followerPollInterval
+	}
+	return leaderPollInterval
+}
+
+// chooseLeader publishes and records the node with the newest claim. A deposed leader may keep its claim
+// until it learns of the new term, as it does behind a partition. l.mu must be held.
+func (l *leaderTracker) chooseLeader() {
+	leader, newest := 0, 0
+	for _, c := range l.candidates {
+		if c.responds && c.claim > newest {
+			leader, newest = c.ID, c.claim
 		}
 	}
 	l.publish(leader)
 	l.current.Store(int64(leader))
-	l.record(leader, isLeader)
-	l.recordRoles(isLeader, responded)
-}
-
-// recordRoles adds the result of a poll to the roles. A node that runs but does not respond keeps its role,
-// as a paused leader does.
-func (l *leaderTracker) recordRoles(claims, responded []bool) {
-	now := l.now()
-	for i, m := range l.nodes {
-		role := report.Role{Region: report.SingleRegion, Node: world.NodeID(m.ID), Kind: report.Following}
-		if claims[i] {
-			role.Kind = report.Leading
-		}
-		if !m.IsUp() {
-			l.roles.EndNode(now, role.Node)
-		} else if responded[i] {
-			l.roles.Set(now, role)
-		}
-	}
-}
-
-// record adds the result of a poll to the history. While a deposed leader keeps its claim, polls
-// alternate between it and its successor, which is not a change of leadership.
-func (l *leaderTracker) record(leader int, claims []bool) {
-	sameClaims := slices.Equal(claims, l.claimed)
-	l.claimed = claims
-	if n := len(l.history); n > 0 && (sameClaims || l.history[n-1].Store == world.NodeID(leader)) {
+	if n := len(l.history); n > 0 && l.history[n-1].Store == world.NodeID(leader) {
 		return
 	}
 	l.history = append(l.history, report.Leader{
@@ -148,13 +228,25 @@ func (l *leaderTracker) record(leader int, claims []bool) {
 // Leader implements target.Leaders. It waits up to leaderTimeout for an election to finish.
 func (l *leaderTracker) Leader() world.NodeID {
 	deadline := time.Now().Add(leaderTimeout)
-	for {
-		leader := l.current.Load()
-		if leader != 0 || time.Now().After(deadline) {
-			return world.NodeID(leader)
-		}
+	for (l.current.Load() == 0 || l.announced() != 0) && time.Now().Before(deadline) {
 		time.Sleep(leaderWaitInterval)
 	}
+	return world.NodeID(l.current.Load())
+}
+
+// announced returns a node whose election a poll is about to confirm, or 0.
+func (l *leaderTracker) announced() world.NodeID {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if i := slices.IndexFunc(l.candidates, (*candidate).isAnnounced); i >= 0 {
+		return world.NodeID(l.candidates[i].ID)
+	}
+	return 0
+}
+
+// likelyLeader returns the node that is known to lead or has just announced so, or 0. It does not wait.
+func (l *leaderTracker) likelyLeader() world.NodeID {
+	return cmp.Or(l.announced(), world.NodeID(l.current.Load()))
 }
 
 // AwaitLeader returns the ID of the leader, or 0 if the adapter reports none within leaderTimeout.
@@ -194,7 +286,8 @@ func (s *Cluster) watchCoordinator(now func() world.Time) {
 	if !ok || len(members) == 0 {
 		return
 	}
-	s.coordinator = startLeaderTracker(adapter.LeadsService, members, now, func(int) {})
+	s.coordinator = newLeaderTracker(adapter.LeadsService, members, now)
+	s.coordinator.start()
 }
 
 // coordinatorCapabilities returns the capabilities of package target that concern the coordinator's

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/serverlog"
@@ -23,18 +24,19 @@ import (
 //   - The store logs a message that mentions a topic. A milestone usually marks the end of an
 //     activity, when it is too late to interrupt it. The first word of its name is therefore a topic:
 //     "compaction finished" yields the state mentions-compaction, which "compacting index" reaches.
+//   - The store becomes the leader; see leaderTracker.
 //   - The store performs a file operation that it seldom does; see stateRareFileOp.
 const (
 	stateStart        = "start"
 	StateOperation    = "operation"
 	StateTransfer     = "transfer"
-	stateMemberChange = "member-change"
+	stateMemberChange = target.MemberChange
 	// commandPrefix precedes the name of an admin command, and topicPrefix a topic.
 	commandPrefix = "command-"
 	topicPrefix   = "mentions-"
 	// All servers have these two topics.
 	stateElection = topicPrefix + "election"
-	stateSnapshot = topicPrefix + "snapshot"
+	stateSnapshot = target.MentionsSnapshot
 )
 
 // stemLength is the number of leading letters in which the forms of a word agree. A shorter word is
@@ -65,6 +67,10 @@ type states struct {
 	cluster *Cluster
 	// logged does not change after newStates.
 	logged []loggedState
+	// leaders is Cluster.leaders, which is set only after the nodes have begun to log.
+	leaders atomic.Pointer[leaderTracker]
+	// onElection is the argument of watchLeaders.
+	onElection atomic.Pointer[func(world.NodeID)]
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -128,6 +134,9 @@ func (s *states) Triggers() []target.TriggerState {
 	if _, ok := process.As[process.Members](a); ok {
 		all = append(all, target.TriggerState{State: stateMemberChange, By: process.ReplaceVariant})
 	}
+	if s.hasElections() {
+		all = append(all, target.TriggerState{State: target.Elected, By: "partition/store isolate(leader"})
+	}
 	var commands []string
 	if admin, ok := process.As[process.Maintenance](a); ok {
 		commands = admin.AdminCommands()
@@ -163,6 +172,9 @@ func (s *states) States() []string {
 	if s.cluster.cfg.Simulation != nil {
 		names = append(names, target.GoroutinePaused)
 	}
+	if s.hasElections() {
+		names = append(names, target.Leading)
+	}
 	for _, t := range s.Triggers() {
 		names = append(names, t.State)
 	}
@@ -181,6 +193,11 @@ func (s *states) Await(c target.Condition, _ uint64, then func(world.Proc, targe
 		s.cluster.run.GoFault(func(p world.Proc) { then(p, seen) })
 	}
 	stopWaiting := s.watch(&stateWaiter{state: c.State, notify: notify})
+	if l := s.leaders.Load(); l != nil && c.State == target.Leading {
+		if leader := l.likelyLeader(); leader != 0 {
+			s.notify(s.cluster.node(leader), target.Leading, target.Match{Store: leader})
+		}
+	}
 	if c.State != stateRareFileOp {
 		return stopWaiting, nil
 	}
@@ -219,10 +236,39 @@ func (s *states) watch(w *stateWaiter) (cancel func()) {
 // observeLine looks for states in a line of a node's output. To save time, it looks only for those
 // that are awaited.
 func (s *states) observeLine(m *Machine, line string) {
+	s.leaders.Load().observeLine(m, line)
 	for _, l := range s.logged {
 		if s.isAwaited(l.name) && l.matches(line) {
 			s.observe(m, l.name, "" /* kind */)
 		}
+	}
+}
+
+// hasElections reports whether the system is a single group that reports its leader.
+func (s *states) hasElections() bool {
+	_, hasLeader := process.As[process.LeaderReporter](s.cluster.cfg.Adapter)
+	return hasLeader && s.cluster.shards == nil
+}
+
+// observeElection notifies the faults and the clients of a new leader.
+func (s *states) observeElection(m *Machine) {
+	s.reportLeader(world.NodeID(m.ID))
+	s.observe(m, target.Elected, "" /* kind */)
+	s.notify(m, target.Leading, target.Match{Store: world.NodeID(m.ID)})
+}
+
+// watchLeaders implements target.Traits.WatchLeaders.
+func (s *states) watchLeaders(notify func(world.NodeID)) {
+	s.onElection.Store(&notify)
+	if l := s.leaders.Load(); l != nil {
+		s.reportLeader(l.likelyLeader())
+	}
+}
+
+// reportLeader passes a leader, unless it is 0, to the argument of watchLeaders.
+func (s *states) reportLeader(leader world.NodeID) {
+	if notify := s.onElection.Load(); notify != nil && leader != 0 {
+		s.cluster.run.GoFault(func(world.Proc) { (*notify)(leader) })
 	}
 }
 

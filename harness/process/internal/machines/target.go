@@ -118,6 +118,9 @@ func (s *Cluster) SetTraits(t *target.Traits) {
 	t.ServerFailpoints = len(s.cfg.Settings.Failpoints) > 0
 	t.Triggers = s.states.Triggers
 	t.WatchNodes = s.watcher.Store
+	if s.states.hasElections() {
+		t.WatchLeaders = s.states.watchLeaders
+	}
 	t.LacksData = s.lacksData
 	if shards, ok := process.As[process.Shards](s.cfg.Adapter); ok {
 		t.LeadersVote = shards.Sharding().LeadersVote

@@ -12,6 +12,8 @@ import (
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/simulated"
 	"ordeal/harness/process/internal/tuning"
+	"ordeal/nemesis"
+	"ordeal/workloads"
 )
 
 // simulatedSetting returns the guest's setting of simulated.Variable.
@@ -39,7 +41,44 @@ func (p runPlan) seed() uint64 { return harness.WorkloadSeed(p.Seed, p.Workload)
 
 // One in steadyOdds seeds has a steady load. The others concentrate it around the faults, which is
 // cheaper and also leaves the system idle at times.
-const steadyOdds = 3
+// If these others are devoted to changes of leader, only one in electingSteadyOdds seeds is steady.
+const (
+	steadyOdds         = 3
+	electingSteadyOdds = 6
+)
+
+// electingRunElections is the default length of such a run, in election times. Its clients are mostly idle,
+// so it costs about as much as a short run under full load.
+const electingRunElections = 2 * nemesis.LongRunElections
+
+// testsElections reports whether a run has a key-value workload on a single group that can replace its leader.
+func (s *Executor) testsElections(c harness.Config) bool {
+	_, hasLeader := process.As[process.LeaderReporter](s.Adapter)
+	_, isSharded := process.As[process.Shards](s.Adapter)
+	load, err := workloads.ByName(c.Workload)
+	return hasLeader && !isSharded && s.nodesOf(c) >= machines.ReplaceMinNodes && err == nil && load.IsKeyValue()
+}
+
+// hasBursts returns harness.Config.Bursts.
+func (s *Executor) hasBursts(c harness.Config) bool {
+	odds := uint64(steadyOdds)
+	if s.testsElections(c) {
+		odds = electingSteadyOdds
+	}
+	return harness.WorkloadSeed(c.Seed, c.Workload)%odds != 0 && c.Knobs.Rate == 0 && c.Nemesis != "none"
+}
+
+// DefaultDuration returns the length of a run for which the user has chosen none. A given plan gets a long
+// run only if it needs one, as that of such a run does.
+func (s *Executor) DefaultDuration(c harness.Config) time.Duration {
+	plan, _ := nemesis.ParsePlan(c.Schedule) // the run reports the error
+	isLate := func(e nemesis.Entry) bool { return e.At > c.Duration }
+	mayBeLong := s.Upgrade == nil && (c.Schedule == "" || slices.ContainsFunc(plan.Schedule, isLate))
+	if mayBeLong && s.testsElections(c) && s.hasBursts(c) {
+		return max(c.Duration, electingRunElections*machines.ElectionMax(s.Adapter))
+	}
+	return c.Duration
+}
 
 // plan returns the guest's configuration for a run.
 func (s *Executor) plan(t harness.Config) runPlan {
@@ -48,15 +87,13 @@ func (s *Executor) plan(t harness.Config) runPlan {
 	nodes := s.nodesOf(t)
 	timeout := s.timeoutOf(t)
 	pauses := s.pausesOf(t)
+	t.Bursts = s.hasBursts(t)
 	t.Future = harness.Future{} // see simulated.Timing
 	t.Settings = nil
 	t.Options = nil   // the other fields hold the parsed values
 	t.CutAt = 0       // see simulated.Timing
 	t.Observe = false // only the host observes
 	knownFailures{}.applyTo(&t)
-	steadySeed := harness.WorkloadSeed(t.Seed, t.Workload)%steadyOdds == 0
-	fixedRate := t.Knobs.Rate != 0
-	t.Bursts = !steadySeed && !fixedRate && t.Nemesis != "none"
 	return runPlan{
 		Config:   t,
 		Settings: settings,

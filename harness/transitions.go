@@ -1,0 +1,150 @@
+package harness
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/nemesis/target"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+const (
+	// backlogStream separates the random numbers of the backlogs from others of the same seed.
+	backlogStream = 0x6c6167
+	// backlogMin and backlogMax bound the operations that the clients make at once while a node is absent.
+	backlogMin = 12
+	backlogMax = 160
+	// sparseWaveDivisor divides the number of keys that sparse clients fill. They would never use most.
+	sparseWaveDivisor = 16
+)
+
+// transitions passes the elections and faults of a server with a single group to its clients. Its methods
+// need the run's lock.
+type transitions struct {
+	workloads.Transitions
+	env *environment
+	rng *rand.Rand
+	// lastFault is the fault that has begun last.
+	lastFault world.FaultRecord
+	// woken is closed and replaced to wake the clients.
+	woken chan struct{}
+}
+
+// followLeaders counts the changes of leader, and makes the clients react to them, if the system reports
+// them.
+func (cl *clients) followLeaders() {
+	watch := target.TraitsOf(cl.env.target).WatchLeaders
+	if watch == nil || len(cl.record.homes) < 2 {
+		return
+	}
+	t := &transitions{env: cl.env, woken: make(chan struct{})}
+	t.rng = rand.New(rand.NewPCG(WorkloadSeed(cl.cfg.Seed, cl.cfg.Workload), backlogStream))
+	t.Election, t.NodeOf, t.Sleep, t.Wake = nemesis.ElectionOf(cl.env.target), cl.record.homeOf, t.sleep, t.wake
+	isLong := cl.cfg.Duration >= nemesis.LongRunElections*t.Election || cl.record.plan.Schedule.FollowsLeaders()
+	if t.Sparse = isLong && cl.cfg.Bursts && cl.record.main().Load.IsKeyValue(); t.Sparse {
+		cl.knobs.WaveKeys /= sparseWaveDivisor
+	}
+	cl.transitions = t
+	watch(func(leader world.NodeID) {
+		cl.env.Locked(func() {
+			if t.Leader() != 0 && t.Leader() != leader {
+				cl.record.leaderChanges++
+			}
+			t.Elected(cl.env.Now(), leader, t.backlog())
+			if cl.env.Now().Sub(t.lastFault.From()) < time.Millisecond && t.cutsOff(t.lastFault) {
+				t.CutOff(cl.env.Now()) // the fault that this election has triggered was reported first
+			}
+		})
+	})
+}
+
+// backlog returns a random number of operations that an absent node should miss.
+func (t *transitions) backlog() int { return xrand.LogBetween(t.rng, backlogMin, backlogMax) }
+
+// sleep implements workloads.Transitions.Sleep.
+func (t *transitions) sleep(p world.Proc, d time.Duration) {
+	woken := t.woken
+	Outside(p, func() { sleepUnless(woken, d) })
+}
+
+// wake implements workloads.Transitions.Wake.
+func (t *transitions) wake() {
+	close(t.woken)
+	t.woken = make(chan struct{})
+}
+
+// forClients returns workloads.Ctx.Transitions. t may be nil.
+func (t *transitions) forClients() *workloads.Transitions {
+	if t == nil {
+		return nil
+	}
+	return &t.Transitions
+}
+
+// endSchedule restores the clients' usual pace, on which the steps rely. t may be nil.
+func (t *transitions) endSchedule() {
+	if t != nil {
+		t.Sparse = false
+		t.wake()
+	}
+}
+
+// noteFault reports that the fault of an entry has begun or ended. t may be nil.
+func (t *transitions) noteFault(e nemesis.Entry, r world.FaultRecord) {
+	isOfNode := func(i world.Impairment) bool { return i.Kind != world.ClientImpaired }
+	if t == nil || e.For == 0 || r.Skipped != "" || (len(r.Impairments) > 0 && !slices.ContainsFunc(r.Impairments, isOfNode)) {
+		return
+	}
+	if r.Active {
+		t.lastFault = r
+	}
+	stores := target.NodesOf(t.env.target, target.RoleStore)
+	switch {
+	case r.Active && t.cutsOff(r):
+		t.CutOff(t.env.Now())
+	case r.Active && len(r.Nodes) < len(stores) && e.For >= t.Election/4:
+		t.Disturbed(t.env.Now(), t.backlog())
+	default:
+		t.Disturbed(t.env.Now(), 0 /* backlog */)
+	}
+}
+
+// cutsOff reports whether a fault takes the quorum from the leader.
+func (t *transitions) cutsOff(r world.FaultRecord) bool {
+	stores := target.NodesOf(t.env.target, target.RoleStore)
+	lost := xslices.Count(stores, func(n world.NodeID) bool { return n != t.Leader() && separates(r, t.Leader(), n) })
+	return 2*lost >= len(stores)
+}
+
+// separates reports whether a fault keeps two nodes from exchanging messages.
+func separates(r world.FaultRecord, a, b world.NodeID) bool {
+	return slices.ContainsFunc(r.Impairments, func(i world.Impairment) bool {
+		if i.Kind == world.LinksCut {
+			return (i.Node == a && slices.Contains(i.Peers, b)) || (i.Node == b && slices.Contains(i.Peers, a))
+		}
+		return (i.Kind == world.NodeDown || i.Kind == world.NodePaused) && (i.Node == a || i.Node == b)
+	})
+}
+
+// deposingVariants lists the variants of faults from which a change of leader is expected.
+var deposingVariants = []string{
+	"kill/store", "pause/node", "partition/store", "transfer-leader/store", "deposed-leader/isolated",
+}
+
+// countLeaderChanges returns Summary.LeaderChanges.
+func (rec *record) countLeaderChanges() *int {
+	n := rec.leaderChanges + xslices.Count(rec.changeLog.list(), func(c datedChange) bool {
+		return c.Done && (c.Kind == target.Election || c.Kind == target.LeaderTransfer)
+	})
+	isWatched := rec.changeLog.since != 0 || target.TraitsOf(rec.env.target).WatchLeaders != nil
+	deposes := func(v nemesis.Variant) bool { return slices.Contains(deposingVariants, v.Name) }
+	if n == 0 && !(isWatched && len(rec.homes) > 1 && slices.ContainsFunc(rec.plan.variants(), deposes)) {
+		return nil
+	}
+	return &n
+}

@@ -1,0 +1,432 @@
+package nemesis
+
+import (
+	"slices"
+	"time"
+
+	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
+
+// Most bugs of consensus need a fault soon after a change of leader, whose time no schedule knows. The
+// faults of a succession therefore count the elections. This is figure 8 of the Raft paper:
+//
+//	+1s for 4s when leading until elected within 6s: partition isolate(matched-store)
+//	+1s for 4s when leading then elected until elected within 6s: partition isolate(matched-store)
+//	+1s for 4s when leading then elected skip(1) after 0.010s within 6s: kill matched-store
+//
+// An episode consists of rounds. Each counts from the leader that it finds, so a fault that fails to depose
+// a leader wastes only the rest of its round.
+
+// LongRunElections is the length of a fault phase, in election times, from which most of its episodes are
+// successions.
+const LongRunElections = 12
+
+const (
+	// successionWeight is the weight of the pattern in a long run, and shortSuccessionWeight in any other.
+	successionWeight      = 18
+	shortSuccessionWeight = 2
+	// longRunEpisodeElectionsMax bounds the episodes of a long run, so that it has several patterns.
+	longRunEpisodeElectionsMax = 7
+	// depositionsMax bounds the leaders that one round deposes by any means, and transfersMax those that
+	// it deposes by transfers alone.
+	depositionsMax = 4
+	transfersMax   = 10
+	// absenceElections bounds an absence that lasts until the next election, in election times.
+	absenceElections = 2
+	// A transfer is expected to take an election time divided by transferDivisor.
+	transferDivisor = 16
+	// A fault that follows an event closely does so within an election time divided by soonDivisor.
+	soonDivisor = 16
+	// The clients need an election time divided by backlogDivisor to leave an absent store far behind.
+	backlogDivisor = 4
+	// compactionCommandsMax bounds the kinds of admin commands during one absence.
+	compactionCommandsMax = 2
+	// memberChangeElections is the length of a round with a change of members, in election times.
+	memberChangeElections = 2
+	// One in optionOdds rounds or terms has each of the optional faults.
+	optionOdds = 3
+)
+
+// matchedStore selects the store that has reached the state of a condition.
+var matchedStore = Selector{Kind: SelectMatchedStore}
+
+// FollowsLeaders reports whether some faults of the schedule wait for a leader.
+func (s Schedule) FollowsLeaders() bool {
+	return slices.ContainsFunc(s, func(e Entry) bool {
+		w, waits := e.Fault.(When)
+		return waits && w.Cond.State == target.Leading
+	})
+}
+
+// hasElections reports whether the target reports its elections, and can spare a store.
+func (g *generator) hasElections() bool {
+	return g.downMax() > 0 && slices.Contains(statesOf(g.opts.target), target.Leading)
+}
+
+// isLongRun reports whether most episodes are successions.
+func (g *generator) isLongRun() bool {
+	return g.hasElections() && g.end+g.quiet >= LongRunElections*g.election()
+}
+
+// successionPattern returns the pattern with its weight for this run.
+func (g *generator) successionPattern() pattern {
+	p := pattern{name: "succession", weight: shortSuccessionWeight, excludesBackground: true}
+	p.generate = (*generator).successions
+	if g.isLongRun() {
+		p.weight = successionWeight
+	}
+	return p
+}
+
+// successions generates one round after another. The last one may outlast the episode.
+func (g *generator) successions(all []Variant, at time.Duration) (s Schedule) {
+	for misses := 0; misses < faultTries && at+g.election()/2 < g.episodeEnd && len(s) < g.episodeEntriesMax; {
+		r := &round{generator: g, variants: all, from: at}
+		choose(g,
+			weighted(5, r.depositions),
+			weighted(5, r.transfers),
+			weighted(3, r.laggingFollower),
+			weighted(2, r.laggingLeader),
+			weighted(2, r.disturbedTransfer),
+			weighted(2, r.disturbedMemberChange),
+		)()
+		entries := r.finish()
+		if len(entries) == 0 {
+			misses++
+			continue
+		}
+		s = append(s, entries...)
+		at += r.length
+	}
+	return s
+}
+
+// round generates the faults of one round. Each kind of round leaves its length at 0 if the variants or
+// the target do not allow it.
+type round struct {
+	*generator
+	variants []Variant
+	// from is the start of the round, and length the time that its faults so far are expected to take.
+	from, length time.Duration
+	// term counts the leaders that these faults depose.
+	term uint64
+	// entries holds the faults. Their times count from the start of the round, and they lack When.Within.
+	entries Schedule
+}
+
+// finish returns the entries of the round, which it shortens to fit into the run.
+func (r *round) finish() (s Schedule) {
+	if r.length = r.length.Truncate(time.Millisecond); r.length == 0 {
+		return nil
+	}
+	for _, e := range r.entries {
+		e.At = (r.from + e.At).Truncate(time.Millisecond)
+		if w, waits := e.Fault.(When); waits {
+			room := r.end - e.At - w.Cond.After
+			w.Within = min(r.from+r.length-e.At, room-min(e.For, room/2)).Truncate(time.Millisecond)
+			if w.Within <= 0 {
+				continue
+			}
+			e.Fault = w
+		}
+		if room := r.end - e.At - startDelayOf(e.Fault); room > 0 || (room == 0 && e.For == 0) {
+			e.For = min(e.For.Truncate(time.Millisecond), room)
+			s = append(s, e)
+		}
+	}
+	return s
+}
+
+// can reports whether the round may have a fault, which may be nil.
+func (r *round) can(f Fault) bool {
+	return f != nil && includes(r.variants, VariantOf(f)) && r.allows(f)
+}
+
+// pick returns one of the faults that the round may have, or nil.
+func (r *round) pick(options ...option[Fault]) Fault {
+	options = filter(options, func(o option[Fault]) bool { return r.can(o.value) })
+	if len(options) == 0 {
+		return nil
+	}
+	return choose(r.generator, options...)
+}
+
+// add adds a fault if the round may have it. lasts applies only if the fault has a duration.
+func (r *round) add(at, lasts time.Duration, f Fault) {
+	if !r.can(unwrapWhen(f)) {
+		return
+	}
+	if !hasDuration(f) {
+		lasts = 0
+	}
+	r.entries = append(r.entries, Entry{At: at, For: lasts, Fault: f})
+}
+
+// sometimes decides whether to add an optional fault.
+func (r *round) sometimes() bool { return xrand.OneIn(r.rng, optionOdds) }
+
+// upTo returns a delay of any order of magnitude up to limit, which is often 0.
+func (r *round) upTo(limit time.Duration) time.Duration {
+	if r.sometimes() {
+		return 0
+	}
+	return r.logUniform(time.Millisecond, limit)
+}
+
+// soon returns the delay of a fault that follows an event closely.
+func (r *round) soon() time.Duration { return r.upTo(r.election() / soonDivisor) }
+
+// briefly returns a duration of up to an election time.
+func (r *round) briefly() time.Duration { return r.logUniform(faultDurationMin, r.election()) }
+
+// inTerm returns a fault that follows the election of the current term's leader after a delay.
+func (r *round) inTerm(after time.Duration, f Fault) When {
+	c := target.Condition{State: target.Leading, After: after.Truncate(time.Millisecond)}
+	if r.term > 0 {
+		c.Then, c.Skip = target.Elected, r.term-1
+	}
+	return When{Cond: c, Fault: f}
+}
+
+// follower returns the selector of a random follower.
+func (r *round) follower() Selector { return Selector{Kind: SelectFollower, N: r.ordinal()} }
+
+// separation returns a partition between stores, all of which the clients still reach.
+func separation(first, second Selector, oneWay bool) Fault {
+	return Partition{First: first, Second: second, OneWay: oneWay, PD: SideBoth, Clients: SideBoth}
+}
+
+// absence returns a fault that keeps a store from taking part, or nil.
+func (r *round) absence(store Selector) Fault {
+	return r.pick(
+		weighted(10, separation(store, rest, false /* oneWay */)),
+		weighted(1, separation(store, rest, true /* oneWay */)),
+		weighted(2, separation(rest, store, true /* oneWay */)),
+		weighted[Fault](2, pauseFault{Nodes: store}),
+		weighted(4, r.crash(store)),
+	)
+}
+
+// crash returns a fault that stops stores, or nil.
+func (r *round) crash(stores Selector) Fault {
+	return r.pick(weighted[Fault](2, killFault{Nodes: stores}), weighted[Fault](1, killProcess{Nodes: stores}))
+}
+
+// anyFaultOn returns a fault of any variant that is aimed at a store, or nil.
+func (r *round) anyFaultOn(store Selector) Fault {
+	r.pinned = store
+	defer func() { r.pinned = Selector{} }()
+	return r.matchingFault(r.variants, func(f Fault) bool { return isRepeatable(f) && targets(f, store) })
+}
+
+// depose ends the current term with an absence of its leader, which begins after reign. The leader returns
+// when its successor has led for the time overlap. depose reports whether the round may have an absence.
+func (r *round) depose(reign, overlap time.Duration) bool {
+	f := r.inTerm(reign, r.absence(matchedStore))
+	if f.Fault == nil {
+		return false
+	}
+	f.Until = target.Condition{State: target.Elected, After: overlap.Truncate(time.Millisecond)}
+	r.add(0, absenceElections*r.election()+overlap, f)
+	r.length += reign + r.election()
+	r.term++
+	return true
+}
+
+// transfer ends the current term with a transfer after reign, and reports whether the round may have one.
+func (r *round) transfer(reign time.Duration) bool {
+	f := transferLeaderFault{To: r.ordinal()}
+	if !r.can(f) {
+		return false
+	}
+	r.add(0, 0, r.inTerm(reign, f))
+	r.length += reign + r.election()/transferDivisor
+	r.term++
+	return true
+}
+
+// disturbTerm may add a fault at the beginning of the current term.
+func (r *round) disturbTerm() {
+	if !r.sometimes() {
+		return
+	}
+	add := func(lasts time.Duration, f Fault) { r.add(0, lasts, r.inTerm(r.soon(), f)) }
+	xrand.Pick(r.rng,
+		// Voters must remember their votes, and the entries that they have just replaced.
+		func() {
+			add(faultDurationMin, r.crash(xrand.Pick(r.rng, r.follower(), Selector{Kind: SelectMajority})))
+		},
+		// The leader's entries reach only some followers.
+		func() { add(r.briefly(), separation(matchedStore, r.follower(), true /* oneWay */)) },
+		// Its messages, or the responses, arrive in a later term.
+		func() { add(r.briefly(), slowLinks{From: matchedStore, Nodes: r.follower(), By: r.aroundElection()}) },
+		func() { add(r.briefly(), slowLinks{From: r.follower(), Nodes: matchedStore, By: r.aroundElection()}) },
+		func() { add(r.briefly(), r.anyFaultOn(xrand.Pick(r.rng, matchedStore, r.follower()))) },
+	)()
+}
+
+// widen may slow down all links or disks during the round. Requests and faults then fit between the
+// election of a leader and its first commit.
+func (r *round) widen() {
+	if r.length == 0 || !r.sometimes() {
+		return
+	}
+	by := r.logUniform(raceSyncMin, ambientDelayMax)
+	r.length += time.Duration(r.term) * 4 * by // an election and a commit take a round trip each
+	r.add(0, r.length, r.pick(
+		weighted[Fault](1, slowLinks{From: everyStore, Nodes: everyStore, By: by}),
+		weighted[Fault](1, diskFault{Nodes: everyStore, DiskFault: world.DiskFault{Slow: by}}),
+	))
+}
+
+// depositions deposes several leaders in a row, mostly by absences and before they have achieved much.
+func (r *round) depositions() {
+	for range r.between(2, depositionsMax) {
+		r.disturbTerm()
+		reign := r.upTo(r.election() / backlogDivisor)
+		// A transfer to the previous leader may fail, so only the first term can end with one.
+		if r.term > 0 || !r.sometimes() || !r.transfer(reign) {
+			r.depose(reign, r.upTo(r.election()/backlogDivisor))
+		}
+	}
+	r.disturbTerm()
+	r.widen()
+	if r.length > 0 {
+		r.length += r.election() / backlogDivisor
+	}
+	// With a bare quorum, each successor needs the vote of the leader before the last.
+	for _, i := range r.rng.Perm(r.stores)[:r.rng.IntN(r.downMax())] {
+		r.add(0, r.length, r.absence(r.storeAt(i)))
+	}
+}
+
+// transfers passes the leadership on several times, which is the cheapest way to many terms.
+func (r *round) transfers() {
+	for range r.between(transfersMax/2, transfersMax) {
+		r.transfer(r.soon())
+	}
+	r.disturbTerm()
+	r.widen()
+}
+
+// compact runs admin commands on each store, because any of them may truncate the log. wrap returns the
+// fault of an entry.
+func (r *round) compact(at time.Duration, wrap func(Fault) Fault) {
+	commands := callOptional(r.opts.target, target.AdminCommands.AdminCommands)
+	for _, k := range r.rng.Perm(len(commands))[:min(len(commands), compactionCommandsMax)] {
+		for i := range r.stores { // one entry for all would wait for the absent store
+			r.add(at, 0, wrap(adminCommand{What: commands[k], Nodes: r.storeAt(i)}))
+		}
+	}
+}
+
+// laggingFollower leaves a follower behind until it may need a snapshot.
+func (r *round) laggingFollower() {
+	f := r.absence(r.follower())
+	if f == nil {
+		return
+	}
+	backlog := r.election() / backlogDivisor
+	r.length = backlog + r.logUniform(backlog/2, 2*backlog)
+	r.add(0, r.length, r.inTerm(0, f))
+	r.compact(0, func(f Fault) Fault { return r.inTerm(backlog, f) })
+	r.catchUp(r.length)
+}
+
+// laggingLeader does the same to a leader, whose log then has a tail that the snapshot contradicts.
+func (r *round) laggingLeader() {
+	backlog := r.election() / backlogDivisor
+	overlap := backlog + r.logUniform(backlog/2, backlog)
+	if !r.depose(r.soon(), overlap) {
+		return
+	}
+	r.compact(0, func(f Fault) Fault { return r.inTerm(backlog, f) })
+	r.length += overlap
+	r.catchUp(overlap)
+}
+
+// catchUp disturbs a store that returns at the given time of the current term, which is about the end of
+// the round so far. It then changes the leader, because clients may see a store's state only if it leads.
+func (r *round) catchUp(returns time.Duration) {
+	snapshot := target.Condition{State: target.MentionsSnapshot, After: r.soon()}
+	r.add(r.length, r.briefly(), When{Cond: snapshot, Fault: r.pick(
+		weighted(4, r.crash(matchedStore)),
+		weighted(1, r.absence(leaderSelector(0))),
+		weighted[Fault](2, transferLeaderFault{To: r.ordinal()}),
+		weighted(2, r.anyFaultOn(matchedStore)),
+	)})
+	reign := returns + r.logUniform(r.election()/backlogDivisor, r.election())
+	if r.sometimes() { // the followers must recover from their snapshots, and from what remains of their logs
+		r.add(0, faultDurationMin, r.inTerm(reign, r.crash(Selector{Kind: SelectMajority})))
+		reign += r.election() / backlogDivisor
+	}
+	r.length -= returns // reign includes it
+	if !r.transfer(reign) {
+		r.depose(reign, 0 /* overlap */)
+	}
+	r.transfer(r.election() / soonDivisor)
+}
+
+// disturbedTransfer requests a transfer to a follower that hears of it late or never, or whose election the
+// leader misses. A second transfer may compete with it.
+func (r *round) disturbedTransfer() {
+	to := r.follower()
+	transfer := transferLeaderFault{To: to.N}
+	if !r.can(transfer) {
+		return
+	}
+	other := Selector{Kind: SelectFollower, N: to.N + 1}
+	lasts := r.logUniform(r.election()/backlogDivisor, r.election())
+	request := r.soon() + time.Millisecond
+	during := request + r.soon()
+	r.add(0, lasts, xrand.Pick(r.rng,
+		r.inTerm(0, slowLinks{From: matchedStore, Nodes: to, By: r.briefly()}),
+		r.inTerm(0, slowLinks{From: everyStore, Nodes: matchedStore, By: r.briefly()}),
+		r.inTerm(0, separation(to, other, true /* oneWay */)),
+		r.inTerm(during, r.absence(matchedStore)),
+		r.inTerm(during, r.absence(to)),
+	))
+	r.add(0, 0, r.inTerm(request, transfer))
+	if r.sometimes() {
+		r.add(0, 0, r.inTerm(request+r.upTo(lasts), transferLeaderFault{To: other.N}))
+	}
+	r.term++
+	r.disturbTerm()
+	r.length = during + lasts + r.election()/backlogDivisor
+}
+
+// disturbedMemberChange changes the members, and disturbs one of the requests. The change is repeated until
+// it succeeds, so the next leader receives it while it may have inherited the first attempt.
+func (r *round) disturbedMemberChange() {
+	member := xrand.Pick(r.rng, leaderSelector(0), r.follower())
+	change := r.pick(
+		weighted[Fault](2, replaceMember{Nodes: member}),
+		weighted[Fault](1, shrinkFault{Nodes: member}),
+		weighted[Fault](1, growFault{}),
+	)
+	if change == nil {
+		return
+	}
+	request := target.Condition{State: target.MemberChange, After: r.soon()}
+	if r.sometimes() {
+		request.Then = target.MemberChange
+	}
+	r.add(0, r.logUniform(r.election()/2, absenceElections*r.election()), When{Cond: request, Fault: r.pick(
+		weighted(3, r.absence(leaderSelector(0))),
+		weighted(2, r.absence(r.follower())),
+		weighted[Fault](1, transferLeaderFault{To: r.ordinal()}),
+	)})
+	if r.sometimes() {
+		r.transfer(0 /* reign */)
+	}
+	r.add(0, 0, r.inTerm(time.Millisecond, change))
+	if r.sometimes() { // a snapshot must have the members as of its index
+		request.After += r.soon()
+		r.compact(0, func(f Fault) Fault { return When{Cond: request, Fault: f} })
+	}
+	r.term++
+	r.disturbTerm()
+	r.length += memberChangeElections * r.election()
+}
