@@ -70,12 +70,14 @@ func serverNeeds() map[string]string {
 		needRollbacks.String():          "the key `rollback`",
 		needManyRuns.String():           "simulated time",
 		needGoroutinePauses.String():    "simulated time",
+		needRandomPauses.String():       "simulated time",
 		needFileDamage.String():         "file patterns under `tolerates`",
 		needNodeWipes.String():          "`wipe` under `tolerates`, or " + replacement,
 	}
 	for _, c := range []requirement{
 		needLinks, needLinkQuality, needLatencies, needLinkDelays, needPauses, needDisks, needStorage, needStates,
 		needProcesses, needTargetedCrashes, needWallClock, needClockJumps, needClientFaults,
+		needSlowdowns, needHeldConnections,
 	} {
 		needs[c.String()] = always
 	}

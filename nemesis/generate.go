@@ -19,7 +19,8 @@ import (
 //  2. Faults for which the runner would have no time are dropped (generate_entries.go).
 //  3. Power losses of all stores, and faults that outlast leases, are added (generate_whole_run.go).
 //  4. So are the other faults that belong to no episode: a rolling upgrade, interruptions of clients,
-//     crashes at file operations, restarts with other settings, and faults of single clients.
+//     crashes at file operations, restarts with other settings, late connections, slowdowns, and faults
+//     of single clients.
 //
 // The target's capabilities decide which faults are generated. Its election time only stretches
 // durations.
@@ -69,6 +70,8 @@ type generator struct {
 	// timedEntries holds the entries so far that have a duration. New entries must be compatible
 	// with those that they overlap.
 	timedEntries []Entry
+	// slow holds the slowdowns of the run. They are chosen first, so that patterns can allow for them.
+	slow Schedule
 	// noExits is set if the run omits the faults that end a process.
 	noExits bool
 }
@@ -92,6 +95,7 @@ func GenerateEpisodes(
 		return nil, nil
 	}
 	enabled := g.enabled()
+	g.slow = g.slowdowns(enabled)
 	s, episodes := g.schedule(filter(enabled, g.isEpisodic))
 	// These variants come last, so that the other faults are the same as without them.
 	if includes(enabled, upgrades.Name) {
@@ -109,6 +113,8 @@ func GenerateEpisodes(
 	if includes(enabled, fileErrors.Name) {
 		s = append(g.fileErrors(enabled), s...)
 	}
+	s = append(s, g.lateConnections(enabled, s)...)
+	s = append(g.slow, s...)
 	// A user who names few families expects all their faults, and so does one who has no others.
 	isCertain := len(s) == 0 || (g.opts.supports(needProcesses) && hasFewFamilies(selection.Variants()))
 	ofClients := g.clientFaults(enabled, isCertain)
@@ -129,7 +135,7 @@ func (g *generator) isEpisodic(v Variant) bool {
 		return !g.hasSimulatedDisks()
 	}
 	return v.isGenerated() && v.Name != upgrades.Name && v.Name != interruptions.Name &&
-		v.Name != reconfigurations.Name && v.Name != fileErrors.Name
+		v.Name != reconfigurations.Name && v.Name != fileErrors.Name && !v.slowsDown()
 }
 
 // newGenerator returns a generator for a chaos phase of the given duration. It sorts the crash

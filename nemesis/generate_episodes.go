@@ -42,8 +42,8 @@ const (
 	openingTries = 24
 	// In one of ambientOdds episodes, a variant that has ambient faults contributes one.
 	ambientOdds = 3
-	// ambientDelayMax bounds the delay of each sync or message in an ambient fault.
-	ambientDelayMax = 50 * time.Millisecond
+	// ambientDelayDivisor divides the election time to bound each delay of an ambient fault.
+	ambientDelayDivisor = 6
 )
 
 // Episode describes a part of a generated schedule.
@@ -122,7 +122,7 @@ func (g *generator) ambientFaults(all []Variant, from time.Duration) (s Schedule
 		if !xrand.OneIn(g.rng, ambientOdds) {
 			continue
 		}
-		if f := g.matchingFault([]Variant{variant}, isAmbient); f != nil {
+		if f := g.matchingFault([]Variant{variant}, g.isAmbient); f != nil {
 			s = append(s, Entry{At: from, For: g.episodeEnd - from, Fault: f})
 		}
 	}
@@ -130,17 +130,21 @@ func (g *generator) ambientFaults(all []Variant, from time.Duration) (s Schedule
 }
 
 // isAmbient reports whether stores can serve during a fault. Such a fault may last for a whole
-// episode, and so widens the races that the other faults start.
-func isAmbient(f Fault) bool {
+// episode, and so widens the races that the other faults start. A target with slowdowns gets its delays
+// from those instead.
+func (g *generator) isAmbient(f Fault) bool {
+	isShort := func(delay time.Duration) bool {
+		return delay < g.election()/ambientDelayDivisor && !g.opts.supports(needSlowdowns)
+	}
 	switch f := f.(type) {
 	case crashAt:
 		return f.Points != 0
 	case adminCommandAt:
 		return true
 	case diskFault:
-		return f.Slow > 0 && f.Slow < ambientDelayMax
+		return f.Slow > 0 && isShort(f.Slow)
 	case netFault:
-		return f.Loss == 0 && f.Delay < ambientDelayMax
+		return f.Loss == 0 && isShort(f.Delay)
 	}
 	return false
 }

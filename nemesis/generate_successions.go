@@ -91,6 +91,7 @@ func (g *generator) successions(all []Variant, at time.Duration) (s Schedule) {
 			weighted(2, r.laggingLeader),
 			weighted(2, r.disturbedTransfer),
 			weighted(2, r.disturbedMemberChange),
+			weighted(4, r.lateConnection),
 		)()
 		entries := r.finish()
 		if len(entries) == 0 {
@@ -121,6 +122,7 @@ func (r *round) finish() (s Schedule) {
 	if r.length = r.length.Truncate(time.Millisecond); r.length == 0 {
 		return nil
 	}
+	r.length += time.Duration(r.term) * r.termDelayAt(r.from)
 	for _, e := range r.entries {
 		e.At = (r.from + e.At).Truncate(time.Millisecond)
 		if w, waits := e.Fault.(When); waits {
@@ -273,7 +275,7 @@ func (r *round) widen() {
 	if r.length == 0 || !r.sometimes() {
 		return
 	}
-	by := r.logUniform(raceSyncMin, ambientDelayMax)
+	by := r.logUniform(raceSyncMin, r.election()/belowElection)
 	r.length += time.Duration(r.term) * 4 * by // an election and a commit take a round trip each
 	r.add(0, r.length, r.pick(
 		weighted[Fault](1, slowLinks{From: everyStore, Nodes: everyStore, By: by}),

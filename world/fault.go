@@ -3,6 +3,7 @@ package world
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -130,6 +131,8 @@ type Link struct {
 	// Latency delays a stream's bytes by a fixed time. They keep their order, and the sender's TCP
 	// does not notice. Connections may be reset when Latency changes from or to zero.
 	Latency time.Duration
+	// Slowness, if it is positive, delays each packet by a [TailDelay] with that limit.
+	Slowness time.Duration
 	// Interruption disturbs one connection of the link.
 	Interruption Interruption
 }
@@ -139,10 +142,38 @@ type Link struct {
 type Interruption struct {
 	// Segment is the number of that segment, counting from 1. For a small message, a segment is one write.
 	Segment uint64
+	// Connection, unless it is 0, makes only the segments of one connection count. Connections are numbered
+	// from 1 in the order in which they next carry data, so busy ones come first, and idle or new ones last.
+	Connection uint64
 	// Reset loses the segment, and resets its connection. Otherwise the segment, and all that follows it on its
 	// connection, is held back until the link loses the interruption, even if the sender has closed the
 	// connection by then.
 	Reset bool
+}
+
+// InterruptionProgress finds the segment that an Interruption chooses. The zero value has seen no segment.
+type InterruptionProgress struct {
+	// connections lists the first connections that have carried data, up to Interruption.Connection.
+	connections []uint64
+	segments    uint64
+}
+
+// Count counts a segment of data on the connection with an ID, and reports whether i chooses that segment.
+func (p *InterruptionProgress) Count(i Interruption, connection uint64) (chosen bool) {
+	if uint64(len(p.connections)) < i.Connection && !slices.Contains(p.connections, connection) {
+		p.connections = append(p.connections, connection)
+	}
+	if uint64(slices.Index(p.connections, connection)+1) != i.Connection {
+		return false
+	}
+	p.segments++
+	return p.segments == i.Segment
+}
+
+// Ports names one direction of a connection on a link.
+type Ports struct {
+	// From is the port of the sender, and To that of the receiver.
+	From, To uint16
 }
 
 // ClientFaultKind is a way in which one client fails.
@@ -189,6 +220,8 @@ type LinkEffects struct {
 	Late uint64
 	// Interrupted counts the effects of Link.Interruption.
 	Interrupted uint64
+	// LastInterrupted names the connection of the latest such effect. Add ignores it.
+	LastInterrupted Ports `json:",omitzero"`
 }
 
 // Add adds the counts of o to e.

@@ -18,6 +18,8 @@ const (
 	// NodeDisturbed is a node that runs, but has an armed failpoint, held work or the like. It may
 	// stall, or crash and restart at once.
 	NodeDisturbed ImpairmentKind = "disturbed"
+	// NodeSlowed is a node whose packets, syncs or goroutines are slow. Nothing is lost or fails.
+	NodeSlowed ImpairmentKind = "slow"
 	// LinksCut drops all messages from a node to its Peers.
 	LinksCut ImpairmentKind = "cut"
 	// LinksDegraded loses, delays, holds or damages some messages from a node to its Peers or, if
@@ -46,6 +48,8 @@ type Impairment struct {
 	// Mild is set if every system must serve in spite of the impairment, which therefore excuses
 	// nothing. An example is the loss of a few percent of all messages.
 	Mild bool `json:"mild,omitempty"`
+	// DelayS is the longest single delay in seconds, if Kind is NodeSlowed.
+	DelayS float64 `json:"delay_s,omitempty"`
 	// Origin is that of the impairment's FaultRecord.
 	Origin Time `json:"-"`
 	// FromS is when the impairment began, in seconds on the clock of the world.
@@ -62,6 +66,9 @@ func (i Impairment) From() Time { return i.Origin + timeOfSeconds(i.FromS) }
 
 // To returns ToS as a Time.
 func (i Impairment) To() Time { return i.Origin + timeOfSeconds(i.ToS) }
+
+// Delay returns DelayS as a duration.
+func (i Impairment) Delay() time.Duration { return timeOfSeconds(i.DelayS).Sub(0) }
 
 // During reports whether the impairment held at any moment of [from, to].
 func (i Impairment) During(from, to Time) bool { return i.From() <= to && i.To() >= from }

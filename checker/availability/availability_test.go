@@ -162,6 +162,8 @@ func TestTheRecordDecides(t *testing.T) {
 		"damaged minority":          {faults{impaired(world.DataDamaged, 1, 10, 50)}, majority},
 		"damaged and down":          {faults: faults{impaired(world.DataDamaged, 2, 10, 50), down(1, 10, 50)}},
 		"mild":                      {faults{{Kind: world.LinksDegraded, Mild: true, FromS: 10, ToS: 50}}, majority},
+		"slow":                      {faults: faults{{Kind: world.NodeSlowed, Node: 1, DelayS: 2, FromS: 10, ToS: 37}}},
+		"no backoff after slowness": {faults{{Kind: world.NodeSlowed, Node: 1, DelayS: 1, FromS: 10, ToS: 37}}, recovery},
 		"disk of a dead node":       {faults{impaired(world.DiskImpaired, 1, 10, 50), down(1, 10, 50)}, majority},
 	} {
 		result := Check(recordOf(outageDuring(10, 50), c.faults...), testPromise)

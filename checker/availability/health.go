@@ -15,6 +15,9 @@ import (
 // longest interval between two retransmissions of TCP.
 const backoffMax = 2 * time.Minute
 
+// pendingDelays is the number of its longest delays that a node gets to catch up after a slowdown.
+const pendingDelays = 2
+
 // effect is an impairment, or an Excuse, with the time that a system gets to recover from it.
 type effect struct {
 	world.Impairment
@@ -79,6 +82,8 @@ func aftermath(i world.Impairment, promise Promise) time.Duration {
 	switch i.Kind {
 	case world.LinksCut, world.LinksDegraded, world.NodePaused, world.ClientImpaired:
 		return backoff
+	case world.NodeSlowed: // nothing was lost, so only the delays that have begun remain
+		return pendingDelays * i.Delay()
 	}
 	return max(backoff, promise.Recovery-promise.Limit) // the node may have to restart
 }

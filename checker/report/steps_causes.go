@@ -352,7 +352,7 @@ func (r *ranking) isOfOtherClient(i world.Impairment) bool {
 
 // rateRecord rates what a fault or an action is.
 func (r *ranking) rateRecord(f world.FaultRecord) float64 {
-	isSevere := func(i world.Impairment) bool { return !i.Mild }
+	isSevere := func(i world.Impairment) bool { return !i.Mild && i.Kind != world.NodeSlowed }
 	isMild := len(f.Impairments) > 0 && !slices.ContainsFunc(f.Impairments, isSevere)
 	switch {
 	case r.reveals(f):

@@ -89,6 +89,9 @@ type Driver struct {
 	// RunOptions names the system's options that the Executor takes from each run's Config.Options. The
 	// others are fixed before the first run.
 	RunOptions []string
+	// Measured names the flags whose values follow from a measurement of the system. Each run records them,
+	// but they may differ between the shards and the nights of one series.
+	Measured []string
 	// Base performs runs on the revision of -base. Close closes it if it is an io.Closer.
 	Base harness.Executor
 

@@ -55,8 +55,10 @@ type shard struct {
 
 // newState returns the state of a shard that has not run yet.
 func (c *command) newState() *results.Shard {
-	isSeed := func(arg string) bool { return strings.HasPrefix(arg, "-seed=") || strings.HasPrefix(arg, "-seeds=") }
-	args := slices.DeleteFunc(c.Config.Args(), isSeed)
+	args := slices.DeleteFunc(c.Config.Args(), func(arg string) bool {
+		name, _, _ := strings.Cut(strings.TrimPrefix(arg, "-"), "=")
+		return name == "seed" || name == "seeds" || slices.Contains(c.Measured, name)
+	})
 	// The remainder of a seed decides its shard, so shards with different first seeds do not overlap.
 	count := uint64(c.count)
 	fresh := &results.Shard{

@@ -36,7 +36,8 @@ type Traits struct {
 	JoinDelay time.Duration
 	// ElectionMax is the usual maximum time that the system needs to recover from the loss of its
 	// leader. Fault durations and intervals are scaled to match, and a healthy majority must serve within a few
-	// such times. 0 selects 2 s, and makes a run without a failover only INCONCLUSIVE.
+	// such times. 0 selects a measured time if Check is set, or else 2 s, and makes a run without a failover
+	// only INCONCLUSIVE.
 	ElectionMax time.Duration
 	// NoFailover is set if the system does not promise to serve while a minority of its nodes is faulty.
 	NoFailover bool

@@ -25,12 +25,14 @@ type link struct {
 	counts world.LinkEffects
 	// held buffers stream packets while the link is cut.
 	held []packet
-	// segments counts the packets with data since the link got its Interruption.
-	segments uint64
+	// progress counts the packets with data since the link got its Interruption.
+	progress world.InterruptionProgress
 	// interrupted is the stream that the Interruption has chosen, or zero.
 	interrupted streamID
 	// late buffers that stream's packets.
 	late []packet
+	// underway is the number of those that had left before the link's cut, which cannot stop them.
+	underway int
 	// last holds the arrival time of the newest packet of each stream, which keeps the stream in
 	// order. It is cleared whenever no packet is in flight.
 	last map[streamID]int64
@@ -76,15 +78,13 @@ func (w *World) SetLink(from, to *Node, state world.Link) {
 		return
 	}
 	w.logEvent("link from %s to %s: %+v", from.name, to.name, state)
-	var late []packet
+	if !l.Cut {
+		l.underway = len(l.late)
+	}
 	if state.Interruption != l.Interruption {
-		late = l.late
-		l.segments, l.interrupted, l.late = 0, streamID{}, nil
+		w.endInterruption(l)
 	}
 	l.Link = state
-	for _, p := range late {
-		w.scheduleArrival(l, p, w.now)
-	}
 	// When a cut ends, TCP retransmits what the link has held back.
 	if !state.Cut && len(l.held) > 0 {
 		held := l.held
@@ -100,6 +100,18 @@ func (w *World) SetLink(from, to *Node, state world.Link) {
 			w.scheduleArrival(l, p, retransmitAt[p.stream()])
 		}
 	}
+}
+
+// endInterruption releases the packets that a link's Interruption has held back.
+func (w *World) endInterruption(l *link) {
+	for _, p := range l.late[:l.underway] {
+		w.transmit(l, p, w.now)
+	}
+	for _, p := range l.late[l.underway:] {
+		w.scheduleArrival(l, p, w.now)
+	}
+	l.progress, l.interrupted = world.InterruptionProgress{}, streamID{}
+	l.late, l.underway = nil, 0
 }
 
 // PacketCounts returns the cumulative effects of the faults of a link.
@@ -149,6 +161,12 @@ func (w *World) send(from *Node, b []byte) {
 		// The receiver sees the source address in place of the destination.
 		copy(b[offsetIP:], from.ip[:])
 	}
+	if p.kind() == kindConnect {
+		w.dialed[p.stream().connection] = world.Ports{
+			From: binary.LittleEndian.Uint16(b[offsetSourcePort:]),
+			To:   binary.LittleEndian.Uint16(b[offsetPort:]),
+		}
+	}
 	if w.cfg.Tap != nil {
 		w.tapSent(p, at)
 	}
@@ -159,11 +177,10 @@ func (w *World) send(from *Node, b []byte) {
 
 // interrupt applies a link's Interruption to a packet, and reports whether it has consumed the packet.
 func (w *World) interrupt(l *link, p packet) (consumed bool) {
-	if p.kind() == kindData {
-		if l.segments++; l.segments == l.Interruption.Segment {
-			l.interrupted = p.stream()
-			l.counts.Interrupted++
-		}
+	if p.kind() == kindData && l.progress.Count(l.Interruption, p.stream().connection) {
+		l.interrupted = p.stream()
+		l.counts.Interrupted++
+		l.counts.LastInterrupted = w.portsOf(p.stream())
 	}
 	if p.kind() == kindDatagram || p.kind() == kindGone || l.interrupted == (streamID{}) || p.stream() != l.interrupted {
 		return false
@@ -183,6 +200,15 @@ func (w *World) interrupt(l *link, p packet) (consumed bool) {
 	return true
 }
 
+// portsOf returns the ports of a stream.
+func (w *World) portsOf(s streamID) world.Ports {
+	ports := w.dialed[s.connection]
+	if isToDialer := s.side == 0; isToDialer {
+		ports.From, ports.To = ports.To, ports.From
+	}
+	return ports
+}
+
 // refuse resets the connection of a packet at its sender.
 func (w *World) refuse(p packet) {
 	// The reset names the same connection, and is addressed to its other side.
@@ -196,15 +222,20 @@ func (w *World) refuse(p packet) {
 // link's faults. A stream packet is never dropped, duplicated or overtaken by a later one on its
 // connection; faults only delay it.
 func (w *World) scheduleArrival(l *link, p packet, at int64) {
-	stream := p.kind() != kindDatagram
-	switch {
-	case l.Cut:
-		l.counts.Cut++
-		if stream {
-			l.held = append(l.held, p)
-		}
+	if !l.Cut {
+		w.transmit(l, p, at)
 		return
-	case w.withProbability(l.Loss):
+	}
+	l.counts.Cut++
+	if p.kind() != kindDatagram {
+		l.held = append(l.held, p)
+	}
+}
+
+// transmit is scheduleArrival for a packet that no cut stops.
+func (w *World) transmit(l *link, p packet, at int64) {
+	stream := p.kind() != kindDatagram
+	if w.withProbability(l.Loss) {
 		l.counts.Lost++
 		if !stream {
 			return
@@ -218,6 +249,9 @@ func (w *World) scheduleArrival(l *link, p packet, at int64) {
 	if l.Latency > 0 {
 		l.counts.Late++
 		at += int64(l.Latency)
+	}
+	if l.Slowness > 0 {
+		at += int64(world.TailDelay(l.Slowness, w.rng.Uint64()))
 	}
 	if l.Delay > 0 {
 		l.counts.Delayed++

@@ -16,7 +16,9 @@ import (
 func TestConnectionsAreIndependent(t *testing.T) {
 	t.Parallel()
 	const packets, connections, gone = 100, 4, 50
-	for _, link := range []world.Link{{}, {Cut: true}, {LinkFault: world.LinkFault{Delay: time.Second, Loss: 10}}} {
+	for _, link := range []world.Link{
+		{}, {Cut: true}, {Slowness: time.Second}, {LinkFault: world.LinkFault{Delay: time.Second, Loss: 10}},
+	} {
 		w, err := New(Config{Dir: t.TempDir()})
 		require.NoError(t, err)
 		from, to := w.AddNode("from"), w.AddNode("to")
@@ -74,4 +76,15 @@ func TestInterruptions(t *testing.T) {
 	require.Equal(t, []string{"D1 at to", "D1 at to"}, send())
 	require.ElementsMatch(t, []string{"R3 at to", "R3 at from", "D4 at to"}, send(3, 4))
 	require.EqualValues(t, 2, w.PacketCounts(from, to).Interrupted)
+
+	// A cut stops only those of the held packets that are sent after it.
+	third := world.Interruption{Connection: 3, Segment: 2}
+	w.SetLink(from, to, world.Link{Interruption: third})
+	require.ElementsMatch(t, []string{"D5 at to", "D5 at to", "D6 at to", "D7 at to", "D8 at to"}, send(5, 5, 6, 7, 8, 7, 7))
+	w.SetLink(from, to, world.Link{Interruption: third, Cut: true})
+	require.Empty(t, send(7))
+	w.SetLink(from, to, world.Link{Cut: true})
+	require.Equal(t, []string{"D7 at to", "D7 at to"}, send())
+	w.SetLink(from, to, world.Link{})
+	require.Equal(t, []string{"D7 at to"}, send())
 }

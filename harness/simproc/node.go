@@ -46,6 +46,8 @@ type Node struct {
 	poweredOff bool
 	// disk is the fault of the node's disk. It outlives a process, as does clockOffset.
 	disk world.DiskFault
+	// syncDelayMax and pauseMax hold the arguments of SlowDown.
+	syncDelayMax, pauseMax time.Duration
 	// affectedCalls is the result of TakeAffectedCalls.
 	affectedCalls uint64
 	// clockOffset is how far the node's wall clock is ahead of simulated time.
@@ -196,6 +198,9 @@ func (n *Node) Start(c Command) error {
 	}
 	if len(n.pauses) > 0 {
 		n.SetPauses(n.pauses)
+	}
+	if n.syncDelayMax > 0 || n.pauseMax > 0 {
+		n.sendSlowness()
 	}
 	return nil
 }
@@ -388,6 +393,31 @@ func (n *Node) TakeAffectedCalls() (calls uint64) {
 	calls = n.affectedCalls
 	n.affectedCalls = 0
 	return calls
+}
+
+// SlowDown sets the longest additional delay of the node's syncs, or the longest random pause of its
+// goroutines. A limit of 0 restores the default. It applies to later processes too, from their second turn.
+// It panics for packets, whose speed belongs to their world.Link.
+func (n *Node) SlowDown(part world.SlowPart, limit time.Duration) {
+	switch part {
+	case world.SlowSyncs:
+		n.syncDelayMax = limit
+	case world.SlowGoroutines:
+		n.pauseMax = limit
+	default:
+		panic(fmt.Sprintf("simproc: unsupported slow part %d", part))
+	}
+	n.sendSlowness()
+}
+
+// sendSlowness sends the arguments of SlowDown to the process.
+func (n *Node) sendSlowness() {
+	if n.run == nil {
+		return
+	}
+	data := binary.LittleEndian.AppendUint64(nil, uint64(n.syncDelayMax))
+	data = binary.LittleEndian.AppendUint64(data, uint64(n.pauseMax))
+	n.inbox = append(n.inbox, newPacket(kindSlowness, n.w.now, n.ip, data...))
 }
 
 // SetClock sets the offset of the node's wall clock from simulated time, for this process and later

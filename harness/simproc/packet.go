@@ -36,6 +36,7 @@ const (
 	kindJump     = 'J' // advance the clock to the packet's time after a pause
 	kindClock    = 'C' // data: [8] wall clock offset in ns
 	kindDisk     = 'I' // data: [8] extra sync latency in ns, [1] flags
+	kindSlowness = 'V' // data: [8] longest extra delay of a sync, [8] longest pause, both in ns
 	kindSeed     = 'X' // data: [8] new random seed
 	kindTrap     = 'A' // data: see Node.SetTrap
 	kindPauses   = 'G' // data: see Node.SetPauses

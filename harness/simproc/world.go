@@ -14,6 +14,7 @@ import (
 
 	"ordeal/internal/cputime"
 	"ordeal/internal/heap"
+	"ordeal/world"
 )
 
 const (
@@ -70,6 +71,8 @@ type World struct {
 	sent uint64
 	// links holds the paths that were used or configured.
 	links map[path]*link
+	// dialed holds the ports of each connection so far, as its dialer sees them.
+	dialed map[uint64]world.Ports
 	// serve is the handler that Serve has registered, or nil.
 	serve func(from *Node, port int, request []byte)
 	// appointments holds the pending calls of Before.
@@ -113,13 +116,14 @@ func New(cfg Config) (*World, error) {
 	cfg.TurnMax = cmp.Or(cfg.TurnMax, turnMaxDefault)
 	cfg.Latency = cmp.Or(cfg.Latency, time.Millisecond)
 	return &World{
-		cfg:   cfg,
-		rng:   rand.New(rand.NewPCG(cfg.Seed, 0)),
-		now:   epoch,
-		trace: xxhash.New(),
-		byIP:  map[[4]byte]*Node{},
-		links: map[path]*link{},
-		core:  newCore(),
+		cfg:    cfg,
+		rng:    rand.New(rand.NewPCG(cfg.Seed, 0)),
+		now:    epoch,
+		trace:  xxhash.New(),
+		byIP:   map[[4]byte]*Node{},
+		links:  map[path]*link{},
+		dialed: map[uint64]world.Ports{},
+		core:   newCore(),
 	}, nil
 }
 

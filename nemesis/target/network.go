@@ -35,6 +35,21 @@ type Latencies interface {
 	MessagesDelayed(from, to world.NodeID) uint64
 }
 
+// ConnectionHolds is implemented by targets whose nodes communicate through connections.
+type ConnectionHolds interface {
+	// HoldConnection gives a link an interruption until release is called, which reports the connection
+	// that it has chosen, if any. release is nil if the link already has an interruption.
+	HoldConnection(from, to world.NodeID, i world.Interruption) (release func() (_ world.Ports, wasHeld bool))
+}
+
+// Slowdowns is implemented by targets whose nodes can be slow. Slow packets also need [Links], slow syncs
+// [Disks], and slow goroutines Traits.RandomPauses.
+type Slowdowns interface {
+	// SlowDown sets the longest random delay of a part of a node's work, which outlasts restarts. A limit of
+	// 0 restores the normal speed.
+	SlowDown(n world.NodeID, part world.SlowPart, limit time.Duration) error
+}
+
 // ClientFaults is implemented by targets that can disturb single clients.
 type ClientFaults interface {
 	// DisturbClient injects a fault into a client that has none of that kind. Clients count from 0.

@@ -122,6 +122,10 @@ type Traits struct {
 	// of real processes sets it. If it exceeds 300 ms, gaps, downtimes and fault durations are scaled up
 	// to match. Its size never affects the choice of faults.
 	Election time.Duration
+	// RequestTimeout is the time after which clients give up, or 0 if it is unknown.
+	RequestTimeout time.Duration
+	// RandomPauses is set if the goroutines of the nodes pause at random.
+	RandomPauses bool
 	// Go, if not nil, starts a proc. The target is then concurrent: several procs may call it at once.
 	Go func(func(world.Proc))
 	// ManyRuns is set in simulated time. Runs are cheap, so no fault needs to be part of each one.

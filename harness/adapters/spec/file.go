@@ -81,7 +81,7 @@ type file struct {
 	// Otherwise the limit is that of a recovery, and a missed failover makes the run INCONCLUSIVE.
 	// `failover: false` excuses any outage during a fault.
 	//
-	// Default: 2s
+	// Default: the time that the check measures, or else 2s
 	// Example: 5s
 	Election time.Duration `yaml:"election"`
 	// Failover is false for a server that does not promise to serve while a minority of its nodes is faulty,

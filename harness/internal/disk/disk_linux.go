@@ -30,6 +30,8 @@ type Disk struct {
 	durableWrites map[uint32]durableWrite
 	// fault is the current fault. Its field Fails is cleared once the last sync has failed.
 	fault world.DiskFault
+	// slowness is the argument of SlowDown.
+	slowness time.Duration
 	// affectedCalls counts the calls that a fault has delayed or failed since the last Heal.
 	affectedCalls uint64
 	// trap is nil unless Await is waiting.
@@ -89,6 +91,13 @@ func (d *Disk) Inject(f world.DiskFault) {
 	defer d.mu.Unlock()
 	d.fault = f
 	d.changed.Broadcast()
+}
+
+// SlowDown delays each later sync by a world.TailDelay with the given limit, in addition to any fault.
+func (d *Disk) SlowDown(limit time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.slowness = limit
 }
 
 // TakeAffectedCalls returns the number of system calls that faults have affected since it was last

@@ -29,6 +29,9 @@ func (*Disk) Await(context.Context, Trap) string { return "" }
 // Inject does nothing on this platform.
 func (*Disk) Inject(world.DiskFault) {}
 
+// SlowDown does nothing on this platform.
+func (*Disk) SlowDown(time.Duration) {}
+
 // TakeAffectedCalls returns 0 on this platform.
 func (*Disk) TakeAffectedCalls() uint64 { return 0 }
 

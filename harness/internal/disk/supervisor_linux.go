@@ -3,9 +3,12 @@
 package disk
 
 import (
+	"math/rand/v2"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ordeal/world"
 )
 
 // supervisor handles the calls of one process and its descendants. Its fields are guarded by the
@@ -98,8 +101,11 @@ func (s *supervisor) handle(c call) {
 	}
 	v := s.decide(&c)
 	if v.kind == actionSync || v.kind == actionSyncThenContinue {
-		if d.fault.Slow > 0 || d.fault.Stalls {
+		isFaulty := d.fault.Slow > 0 || d.fault.Stalls
+		if isFaulty {
 			d.affectedCalls++
+		}
+		if isFaulty || d.slowness > 0 {
 			go s.delaySync(c, v)
 			v.kind = actionResponded
 		} else {
@@ -134,10 +140,11 @@ func (s *supervisor) delaySync(c call, v verdict) {
 		d.delayedSince = begin
 	}
 	defer func() { d.delayedSyncs-- }()
+	usual := world.TailDelay(d.slowness, rand.Uint64())
 	for !d.poweredOff && !s.exited {
 		if d.fault.Stalls {
 			d.changed.Wait()
-		} else if rest := d.fault.Slow - time.Since(begin); rest > 0 {
+		} else if rest := usual + d.fault.Slow - time.Since(begin); rest > 0 {
 			d.wait(rest)
 		} else {
 			result := s.sync(v)

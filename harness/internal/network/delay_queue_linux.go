@@ -96,8 +96,8 @@ func (q *delayQueue) add(p path, data []byte, delay time.Duration, reorder bool)
 }
 
 // flush sends a link's queued packets. It is called when the link changes, because later packets
-// may take another route.
-func (q *delayQueue) flush(p path) {
+// may take another route. The connections for whose ports isHeld returns true keep their packets.
+func (q *delayQueue) flush(p path, isHeld func(ports uint64) bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	all := q.queue
@@ -105,7 +105,7 @@ func (q *delayQueue) flush(p path) {
 	for len(all) > 0 {
 		next := all[0]
 		all.Pop()
-		if next.Value.path == p {
+		if next.Value.path == p && !isHeld(portsOf(next.Value.data)) {
 			q.send(next.Value.data)
 		} else {
 			q.queue = append(q.queue, next) // a sorted slice is a valid heap

@@ -23,6 +23,17 @@ func checkInterruptions(t *testing.T, n Network, client, node int, dial func() n
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 	_, err = roundTrip(dial(), patience)
 	require.NoError(t, err, "another connection overtakes the late request")
+	require.EqualValues(t, delayed.RemoteAddr().(*net.TCPAddr).Port, n.Effects(client, node).LastInterrupted.To)
+
+	slow := world.Link{Interruption: world.Interruption{Segment: 2}, Slowness: 32 * time.Millisecond}
+	require.NoError(t, n.Set(client, node, slow))
+	took, err := roundTrip(dial(), patience)
+	require.NoError(t, err)
+	require.GreaterOrEqual(t, took, slow.Slowness/16)
+	require.NoError(t, delayed.SetDeadline(time.Now().Add(10*time.Millisecond)))
+	_, err = delayed.Read(make([]byte, 1))
+	require.ErrorIs(t, err, os.ErrDeadlineExceeded, "another fault of the link does not release the request")
+
 	require.NoError(t, n.Set(client, node, world.Link{}))
 	require.NoError(t, delayed.SetDeadline(time.Now().Add(patience)))
 	_, err = io.ReadFull(delayed, make([]byte, 1))

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 
@@ -14,7 +15,8 @@ func (p path) reverse() path { return path{from: p.to, to: p.from} }
 
 // affectsPackets reports whether the link has a packet-level fault.
 func affectsPackets(l world.Link) bool {
-	return l.Cut || l.Loss > 0 || l.Duplicate > 0 || l.Reorder > 0 || l.Delay > 0 || l.Interruption.Segment > 0
+	return l.Cut || l.Loss > 0 || l.Duplicate > 0 || l.Reorder > 0 || l.Delay > 0 || l.Slowness > 0 ||
+		l.Interruption.Segment > 0
 }
 
 // links holds the state of all faulty links. To wait for a change, receive from the channel that
@@ -66,9 +68,8 @@ func (s *links) hasLatency(p path) bool {
 
 // interruption is the progress of a world.Interruption.
 type interruption struct {
-	// segments counts the segments so far.
-	segments uint64
-	// connection identifies the connection that has carried the chosen one, or is 0.
+	world.InterruptionProgress
+	// connection identifies the connection that has carried the chosen segment, or is 0.
 	connection uint64
 }
 
@@ -81,7 +82,7 @@ func (s *links) countSegment(p path, connection uint64) (chosen bool) {
 		s.interruptions[p] = new(interruption)
 	}
 	progress := s.interruptions[p]
-	if progress.segments++; progress.segments != s.faulty[p].Interruption.Segment {
+	if !progress.Count(s.faulty[p].Interruption, connection) {
 		return false
 	}
 	progress.connection = connection
@@ -118,17 +119,26 @@ type counters struct {
 	delayed     atomic.Uint64
 	late        atomic.Uint64
 	interrupted atomic.Uint64
+	// lastInterrupted is nil at first.
+	lastInterrupted atomic.Pointer[world.Ports]
+}
+
+// countInterruption records that an interruption has chosen a connection.
+func (c *counters) countInterruption(ports world.Ports) {
+	c.lastInterrupted.Store(&ports)
+	c.interrupted.Add(1)
 }
 
 // snapshot reads the counters one by one, so a concurrent packet may be counted in only some.
 func (c *counters) snapshot() world.LinkEffects {
 	return world.LinkEffects{
-		Cut:         c.cut.Load(),
-		Lost:        c.lost.Load(),
-		Duplicated:  c.duplicated.Load(),
-		Reordered:   c.reordered.Load(),
-		Delayed:     c.delayed.Load(),
-		Late:        c.late.Load(),
-		Interrupted: c.interrupted.Load(),
+		Cut:             c.cut.Load(),
+		Lost:            c.lost.Load(),
+		Duplicated:      c.duplicated.Load(),
+		Reordered:       c.reordered.Load(),
+		Delayed:         c.delayed.Load(),
+		Late:            c.late.Load(),
+		Interrupted:     c.interrupted.Load(),
+		LastInterrupted: *cmp.Or(c.lastInterrupted.Load(), new(world.Ports)),
 	}
 }

@@ -314,7 +314,7 @@ func (n *namespaces) Set(from, to int, l world.Link) error {
 		}
 	}
 	n.links.set(p, l)
-	n.sw.queue.flush(p)
+	n.sw.queue.flush(p, func(ports uint64) bool { return n.links.isInterrupted(p, ports) })
 	err := n.updateRoutes(p) // latency in one direction reroutes both
 	if hadLatency && !n.links.hasLatency(p) {
 		n.mirrors.disable(p)

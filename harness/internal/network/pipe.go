@@ -195,7 +195,8 @@ func (s *stream) losesSegment() bool {
 	if !s.pipes.emulateAll || l.Interruption.Segment == 0 || !s.pipes.links.countSegment(s.path, s.id) {
 		return false
 	}
-	s.pipes.effects.of(s.path).interrupted.Add(1)
+	portOf := func(c *net.TCPConn) uint16 { return c.RemoteAddr().(*net.TCPAddr).AddrPort().Port() }
+	s.pipes.effects.of(s.path).countInterruption(world.Ports{From: portOf(s.from), To: portOf(s.to)})
 	return l.Interruption.Reset
 }
 
@@ -263,6 +264,7 @@ func (s *stream) delay() time.Duration {
 	if !s.pipes.emulateAll {
 		return wait
 	}
+	wait += world.TailDelay(l.Slowness, rand.Uint64())
 	if l.Delay > 0 {
 		s.pipes.effects.of(s.path).delayed.Add(1)
 		wait += rand.N(l.ConnectionDelay(s.id))

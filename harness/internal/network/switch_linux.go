@@ -148,14 +148,14 @@ func (s *faultySwitch) applyFaults(p path, packet []byte) {
 	if l.Interruption.Segment > 0 && s.interrupt(p, l.Interruption, packet) {
 		return
 	}
-	var delay time.Duration
+	delay := world.TailDelay(l.Slowness, rand.Uint64())
 	if l.Delay > 0 {
 		effects.delayed.Add(1)
 		limit := l.Delay
 		if ports := portsOf(packet); ports != 0 {
 			limit = l.ConnectionDelay(ports)
 		}
-		delay = rand.N(limit)
+		delay += rand.N(limit)
 	}
 	overtaken := withProbability(l.Reorder)
 	if overtaken {
@@ -181,7 +181,7 @@ const heldDelay = 24 * time.Hour
 func (s *faultySwitch) interrupt(p path, i world.Interruption, packet []byte) (consumed bool) {
 	connection := portsOf(packet)
 	if connection != 0 && hasPayload(packet) && s.net.links.countSegment(p, connection) {
-		s.net.effects.of(p).interrupted.Add(1)
+		s.net.effects.of(p).countInterruption(world.Ports{From: uint16(connection >> 16), To: uint16(connection)})
 	}
 	switch {
 	case !s.net.links.isInterrupted(p, connection):

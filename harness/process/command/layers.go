@@ -303,27 +303,7 @@ func (c layerCheck) promisedReads() checker.Reads {
 // is evidently at fault.
 func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Duration) (setup.Facts, error) {
 	d := c.driver
-	// The plan of this run replaces its workload, which is only nominal.
-	run := harness.Config{
-		System:       d.System,
-		Subject:      d.Subject,
-		Wall:         d.Wall,
-		Workload:     harness.DefaultWorkload,
-		Nemesis:      "none",
-		Seed:         d.Seed,
-		Duration:     time.Millisecond,
-		Clients:      1,
-		Reads:        c.promisedReads(),
-		Checks:       d.Checks,
-		Schedule:     setup.Plan(d.Config),
-		StartTimeout: startLimit,
-		FailedOnly:   true,
-		Options:      maps.Clone(d.Options),
-		Known:        d.Known,
-	}
-	if c.simulated {
-		run.Options["simulated"] = "true"
-	}
+	run := c.runOf(setup.Plan(d.Config), startLimit)
 	if d.Out != "" {
 		run.Out = filepath.Join(d.Out, dir)
 	}
@@ -343,6 +323,33 @@ func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Dur
 		return facts, err
 	}
 	return facts, c.dropWorkloads(facts.Lacks)
+}
+
+// runOf returns the run that performs a plan of package setup.
+func (c layerCheck) runOf(plan string, startLimit time.Duration) harness.Config {
+	d := c.driver
+	// The plan of this run replaces its workload, which is only nominal.
+	run := harness.Config{
+		System:       d.System,
+		Subject:      d.Subject,
+		Wall:         d.Wall,
+		Workload:     harness.DefaultWorkload,
+		Nemesis:      "none",
+		Seed:         d.Seed,
+		Duration:     time.Millisecond,
+		Clients:      1,
+		Reads:        c.promisedReads(),
+		Checks:       d.Checks,
+		Schedule:     plan,
+		StartTimeout: startLimit,
+		FailedOnly:   true,
+		Options:      maps.Clone(d.Options),
+		Known:        d.Known,
+	}
+	if c.simulated {
+		run.Options["simulated"] = "true"
+	}
+	return run
 }
 
 // printWarnings prints the warnings of a check, and why the server has cut it short.

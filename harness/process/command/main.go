@@ -222,6 +222,8 @@ func (c *command) defineFlags(fs *flag.FlagSet) {
 		"choose; \"default\" selects the first choice of all others")
 	fs.StringVar(&c.Settings.Read, simrun.ReadModeOption, "", "read `mode` of the clients; list prints the valid modes")
 	fs.DurationVar(&c.Timeout, simrun.TimeoutOption, c.Timeout, "maximum `duration` of each request")
+	fs.DurationVar(&c.Election, simrun.ElectionOption, 0, "`duration` of an election, which sets the pace of the "+
+		"faults; the default is the declared one, or else the one that -check measures")
 	fs.StringVar(&c.net, "net", netAuto, "network `type` in real time: namespaces, proxies, or plain (loopback "+
 		"without link faults); auto selects the first that this machine supports")
 	fs.BoolVar(&c.noDisk, "no-disk", false, "in real time, disable disk faults and the loss of unsynced writes")
@@ -269,6 +271,8 @@ func (c *command) checkFlags() error {
 		return fmt.Errorf("-nodes=%d: want 1 to %d", c.Nodes, process.NodesMax)
 	case c.Timeout <= 0:
 		return fmt.Errorf("-timeout=%v: want a positive duration", c.Timeout)
+	case c.Election < 0:
+		return fmt.Errorf("-election=%v: want a positive duration", c.Election)
 	case !slices.Contains(netKinds, c.net):
 		return fmt.Errorf("-net=%s: want %s", c.net, strings.Join(netKinds, ", "))
 	}

@@ -156,11 +156,14 @@ func (c *command) prepareInSandbox(ctx context.Context, d *cli.Command, box *san
 		if err := check.run(ctx); err != nil {
 			return harness.Usagef("%w", err)
 		}
+		if err := check.measureElection(ctx); err != nil {
+			return err
+		}
 		if c.Upgrade == nil { // a run without faults would not upgrade
 			d.Baseline = baselineDuration
 		}
 		if sharded, ok := process.As[process.Shards](c.Adapter); ok && d.SearchesByDefault() && d.Nemesis == harness.DefaultNemesis {
-			d.Opening = shards.OpeningPlan(sharded.Sharding(), machines.ElectionMax(c.Adapter))
+			d.Opening = shards.OpeningPlan(sharded.Sharding(), c.ElectionTime())
 		}
 	}
 	c.setDefaults(d)
@@ -175,6 +178,7 @@ func (c *command) offerBuilds(d *cli.Command, box *sandbox.Sandbox) {
 	}
 	d.BuildOptions = []string{"bin"}
 	d.TestOptions = testOptions
+	d.RunOptions = []string{simrun.ElectionOption}
 	if c.simulated {
 		d.RunOptions = simrun.RunOptions
 		d.Captures = true
@@ -249,7 +253,7 @@ func (c *command) undeclaredFaults() (faults []string) {
 
 // scaleDuration extends the length of a fault phase for a slow system, and for an upgrade.
 func (c *command) scaleDuration(duration time.Duration) time.Duration {
-	duration = max(duration, electionsMin*machines.ElectionMax(c.Adapter))
+	duration = max(duration, electionsMin*c.ElectionTime())
 	if c.Upgrade != nil {
 		duration *= upgradeDurationFactor
 	}
@@ -289,6 +293,7 @@ func (c *command) install(d *cli.Command, box *sandbox.Sandbox) {
 		c.Network = networks[netProxies]
 		c.Disks = true
 		c.Clocks = true
+		c.RandomPauses = c.pauses > 0
 		c.Simulation = new(simulated.Conn)
 		d.System = servers.New(c.Config)
 		d.Executor = nil

@@ -19,6 +19,7 @@ import (
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/setup"
+	"ordeal/harness/process/internal/simrun"
 	"ordeal/harness/process/internal/tuning"
 	"ordeal/harness/process/servers"
 	"ordeal/workloads"
@@ -165,6 +166,7 @@ func (c *command) performJob(ctx context.Context, dir string, box *sandbox.Sandb
 
 	c.Settings = job.Settings
 	c.Upgrade = job.Upgrade
+	c.Election = simrun.ElectionOf(job.Config, c.Election)
 	c.net = job.Net
 	c.noDisk = job.NoDisk
 	c.noClock = job.NoClock

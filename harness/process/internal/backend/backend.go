@@ -30,6 +30,9 @@ type Backend interface {
 	AwaitTrap(ctx context.Context, t simproc.Trap) (location string)
 	// InjectDiskFault sets the disk's fault, which outlives the program.
 	InjectDiskFault(f world.DiskFault)
+	// SlowDown sets the longest delay of the syncs or, in simulated time, of the goroutines. It outlives the
+	// program, and may be called concurrently with the other methods.
+	SlowDown(part world.SlowPart, limit time.Duration)
 	// TakeAffectedCalls returns the number of calls that faults have affected since it was last called.
 	TakeAffectedCalls() uint64
 	// SetClock sets the clock's offset from the true time, for p and for later programs.

@@ -282,6 +282,9 @@ func (b *Local) Settle(f world.DiskFault) (target.LostWrites, error) {
 // InjectDiskFault implements Backend. Like TakeAffectedCalls and AwaitTrap, it requires LocalConfig.Disks.
 func (b *Local) InjectDiskFault(f world.DiskFault) { b.disk.Inject(f) }
 
+// SlowDown implements Backend. Only the syncs of a real process can be slow.
+func (b *Local) SlowDown(_ world.SlowPart, limit time.Duration) { b.disk.SlowDown(limit) }
+
 // TakeAffectedCalls implements Backend.
 func (b *Local) TakeAffectedCalls() uint64 { return b.disk.TakeAffectedCalls() }
 

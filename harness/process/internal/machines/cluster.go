@@ -49,11 +49,18 @@ type Config struct {
 	Simulation *simulated.Conn
 	// Timeout bounds each client request.
 	Timeout time.Duration
+	// Election, unless it is 0, replaces the adapter's election time as the pace of the faults.
+	Election time.Duration
+	// RandomPauses is set if the simulation pauses the nodes' goroutines at random.
+	RandomPauses bool
 	// DryRun starts no processes. It is used to list the supported faults.
 	DryRun bool
 	// WrapBackend, if not nil, replaces the backend of each node. It is for tests.
 	WrapBackend func(backend.Backend, *process.Node, *serverlog.Log) backend.Backend
 }
+
+// ElectionTime returns the election time to which faults and the lengths of runs are relative.
+func (c Config) ElectionTime() time.Duration { return cmp.Or(c.Election, ElectionMax(c.Adapter)) }
 
 // Run describes the run for which a cluster is prepared.
 type Run struct {
@@ -157,7 +164,7 @@ func New(cfg Config) *Cluster {
 	s := &Cluster{cfg: cfg, state: new(live.Run)}
 	s.params = Params{
 		Adapter:        cfg.Adapter,
-		Election:       ElectionMax(cfg.Adapter),
+		Election:       max(ElectionMax(cfg.Adapter), cfg.Election),
 		RequestTimeout: cfg.Timeout,
 		Simulated:      cfg.Simulation != nil,
 		HasUpgrade:     cfg.Upgrade != nil,
@@ -379,7 +386,8 @@ func (s *Cluster) Parts() Parts {
 type Params struct {
 	// Adapter starts the nodes and connects to them.
 	Adapter process.Adapter
-	// Election is the result of ElectionMax.
+	// Election is the result of ElectionMax, from which the limits of checks derive. A measurement is
+	// no promise, so Config.Election can only raise it.
 	Election time.Duration
 	// StartTimeout is how long the nodes may take to become ready.
 	StartTimeout time.Duration

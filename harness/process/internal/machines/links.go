@@ -16,7 +16,7 @@ import (
 // links implements the nemesis capabilities for links. Different faults may cut, degrade and delay
 // a link at the same time; links combines them into one world.Link for the network.
 //
-// Only DegradeLinks can return the network's errors. If another change fails, its fault is left
+// Only DegradeLinks and slowDown can return the network's errors. If another change fails, its fault is left
 // without evidence.
 type links struct {
 	net network.Network
@@ -29,6 +29,10 @@ type links struct {
 	cut map[directedLink]bool
 	// latency holds the delays that Delay has added.
 	latency map[directedLink]time.Duration
+	// slowness holds the limit of the delays of the packets that each node sends to other nodes.
+	slowness map[world.NodeID]time.Duration
+	// holds holds the arguments of HoldConnection.
+	holds map[directedLink]world.Interruption
 	// degraded is ordered oldest first. The faults on both ends of a link combine.
 	degraded []degradation
 	// sites lists the clients whose processes have links of their own. They also have the faults of the node
@@ -63,11 +67,13 @@ type siteFault struct {
 
 func newLinks(net network.Network, nodes []target.Node) *links {
 	return &links{
-		net:     net,
-		nodes:   nodes,
-		cut:     map[directedLink]bool{},
-		latency: map[directedLink]time.Duration{},
-		applied: map[directedLink]world.Link{},
+		net:      net,
+		nodes:    nodes,
+		cut:      map[directedLink]bool{},
+		latency:  map[directedLink]time.Duration{},
+		slowness: map[world.NodeID]time.Duration{},
+		holds:    map[directedLink]world.Interruption{},
+		applied:  map[directedLink]world.Link{},
 	}
 }
 
@@ -184,7 +190,10 @@ func (s *links) effectsAround(n world.NodeID, excluded ...world.NodeID) (sum wor
 
 // combined returns the effect of all faults on a link. s.mu must be held.
 func (s *links) combined(l directedLink) world.Link {
-	link := world.Link{Cut: s.cut[l], Latency: s.latency[l]}
+	link := world.Link{Cut: s.cut[l], Latency: s.latency[l], Interruption: s.holds[l]}
+	if l.to != clientsNode {
+		link.Slowness = s.slowness[l.from]
+	}
 	for _, d := range s.degraded {
 		if d.node == l.from || d.node == l.to {
 			link.LinkFault = link.With(d.fault)
@@ -261,6 +270,35 @@ func (s *links) MessagesDelayed(from, to world.NodeID) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.effects(from, to).Late
+}
+
+// slowDown sets the slowness of the links from a node to the other nodes.
+func (s *links) slowDown(n world.NodeID, limit time.Duration) error {
+	return s.change(func() { s.slowness[n] = limit })
+}
+
+// HoldConnection implements target.ConnectionHolds.
+func (s *links) HoldConnection(from, to world.NodeID, i world.Interruption) (release func() (world.Ports, bool)) {
+	l := directedLink{from: from, to: to}
+	var isTaken bool
+	var before world.LinkEffects
+	_ = s.change(func() {
+		if _, isTaken = s.holds[l]; !isTaken {
+			before = s.effects(from, to)
+			s.holds[l] = i
+		}
+	})
+	if isTaken {
+		return nil
+	}
+	return func() (world.Ports, bool) {
+		var after world.LinkEffects
+		_ = s.change(func() {
+			after = s.effects(from, to)
+			delete(s.holds, l)
+		})
+		return after.LastInterrupted, after.Interrupted > before.Interrupted
+	}
 }
 
 // isCut reports whether a partition has cut a link.

@@ -61,3 +61,18 @@ func TestLinksCombineFaults(t *testing.T) {
 	net.err = errors.New("no such device")
 	require.ErrorIs(t, s.DegradeLinks("older", 1, lossy), net.err)
 }
+
+func TestLinksAreSlowOnlyBetweenNodesAndHaveOneHold(t *testing.T) {
+	t.Parallel()
+	net := &recordingNetwork{state: map[[2]int]world.Link{}}
+	s := newLinks(net, []target.Node{{ID: 1}, {ID: 2}, {ID: clientsNode}})
+	require.NoError(t, s.slowDown(1, time.Second))
+	choice := world.Interruption{Connection: 2, Segment: 1}
+	release := s.HoldConnection(1, 2, choice)
+	require.Nil(t, s.HoldConnection(1, 2, world.Interruption{Segment: 5}))
+	require.Equal(t, map[[2]int]world.Link{{1, 2}: {Slowness: time.Second, Interruption: choice}}, net.state)
+
+	_, wasHeld := release()
+	require.False(t, wasHeld)
+	require.Equal(t, world.Link{Slowness: time.Second}, net.state[[2]int{1, 2}])
+}

@@ -62,7 +62,7 @@ func (s *Cluster) Restart(id world.NodeID) error { return s.node(id).Start() }
 // Unwrap returns the values in which target.As searches for capabilities: those that this machine
 // supports, and those of the adapter.
 func (s *Cluster) Unwrap() []any {
-	parts := []any{s.processes, reconfigurations{s}, s.states, s.clientFaults}
+	parts := []any{s.processes, reconfigurations{s}, s.states, s.clientFaults, slowdowns{s}}
 	if _, plain := s.state.Net.(*network.NoFaults); !plain {
 		parts = append(parts, s.links)
 	}
@@ -111,7 +111,9 @@ func (s *Cluster) adapterCapabilities() (parts []any) {
 
 // SetTraits implements target.Described.
 func (s *Cluster) SetTraits(t *target.Traits) {
-	t.Election = s.params.Election
+	t.Election = s.cfg.ElectionTime()
+	t.RequestTimeout = s.cfg.Timeout
+	t.RandomPauses = s.cfg.RandomPauses
 	t.Go = func(f func(world.Proc)) { s.run.GoFault(f) }
 	t.ManyRuns = s.cfg.Simulation != nil
 	t.StorageFaults = s.cfg.Disks

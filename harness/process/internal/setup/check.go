@@ -95,6 +95,8 @@ type Check struct {
 	passed atomic.Bool
 	// incomplete is set if the check has ended early because of the server.
 	incomplete atomic.Bool
+	// election is Facts.Election.
+	election atomic.Int64
 	// unusable maps the name of each workload that cannot work to the reason.
 	unusable sync.Map
 }
@@ -302,10 +304,11 @@ func faultsOf(c harness.Config) nemesis.Selection {
 	return nemesis.All().Intersect(planned)
 }
 
-// IsPlanned reports whether the plan of a run begins with the check of the setup.
+// IsPlanned reports whether the plan of a run begins with the check of the setup, or with the
+// measurement of an election.
 func IsPlanned(c harness.Config) bool {
 	plan, _ := nemesis.ParsePlan(c.Schedule) // the harness reports the error
-	return len(plan.Steps) > 0 && plan.Steps[0].Name == setupStep
+	return len(plan.Steps) > 0 && (plan.Steps[0].Name == setupStep || plan.Steps[0].Name == electionStep)
 }
 
 // Step declares the step that performs the check.
@@ -347,11 +350,14 @@ type Facts struct {
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Lacks has the reason for each workload whose writes have always failed in the check.
 	Lacks map[string]string `json:"lacks,omitempty"`
+	// Election is the time that the plan of ElectionPlan has measured, or 0.
+	Election time.Duration `json:"election,omitempty"`
 }
 
 // Facts adds the results of the check, which need not have run, to the facts about the start.
 func (c *Check) Facts(start machines.StartFacts) Facts {
 	facts := Facts{StartFacts: start, Passed: c.passed.Load(), Incomplete: c.incomplete.Load()}
+	facts.Election = time.Duration(c.election.Load())
 	facts.Lacks = map[string]string{}
 	for workload, reason := range c.unusable.Range {
 		facts.Lacks[workload.(string)] = reason.(string)

@@ -58,6 +58,56 @@ func TestCheckHasOnlyTheFaultsOfItsRuns(t *testing.T) {
 	}
 }
 
+func TestElectionIsMeasuredOnlyWithTheFaultsOfItsRuns(t *testing.T) {
+	t.Parallel()
+	plan := ElectionPlan(harness.Config{Nemesis: "kill,net"})
+	require.Equal(t, "then measure-election seed(0) nemesis(kill/store)\n", plan)
+	require.True(t, IsPlanned(harness.Config{Schedule: plan}))
+	require.Empty(t, ElectionPlan(harness.Config{Nemesis: "net"}))
+	require.Empty(t, ElectionPlan(harness.Config{Nemesis: "all", Schedule: "+1s for 1s pause all"}))
+}
+
+// electingAdapter has clients whose writes hang if they begin before a time, and otherwise succeed.
+type electingAdapter struct {
+	fake.Counter
+	client electingClient
+}
+
+func (a *electingAdapter) Dial(context.Context, *process.Node) (process.Client, error) {
+	return a.client, nil
+}
+
+type electingClient struct {
+	process.Client
+	elected time.Time
+}
+
+func (electingClient) Close() {}
+
+func (c electingClient) Put(ctx context.Context, _, _ string) error {
+	if time.Now().Before(c.elected) {
+		<-ctx.Done()
+	}
+	return ctx.Err()
+}
+
+func TestOutageOfWritesIsMeasured(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		a := new(electingAdapter)
+		c := newCheckOf(t, a)
+		for _, want := range []time.Duration{0, 1200 * time.Millisecond} {
+			a.client.elected = time.Now().Add(want)
+			_, outage, err := c.awaitWrite("key", c.stores(), attemptMin)
+			require.NoError(t, err)
+			require.Equal(t, want, outage)
+		}
+		a.client.elected = time.Now().Add(time.Hour)
+		_, _, err := c.awaitWrite("key", c.stores(), attemptMin)
+		require.EqualError(t, err, "no write succeeded within 15s")
+	})
+}
+
 // newCheck returns a check of three nodes in memory that has just begun. It must be called within
 // synctest.Test.
 func newCheck(t *testing.T) *Check { return newCheckOf(t, new(fake.Counter)) }

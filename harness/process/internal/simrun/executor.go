@@ -2,6 +2,7 @@ package simrun
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -171,7 +172,7 @@ func (s *Executor) guestEnv(t harness.Config, plan []byte) []string {
 // newWorld returns the empty world of a plan. dir is the working directory of the run.
 func (s *Executor) newWorld(p runPlan, dir string, events *nodelog.Writer, tap simproc.Tap) (*simproc.World, error) {
 	logEvent := func(at time.Duration, text string) { events.Add(nodelog.Line{At: world.Time(at), Text: text}) }
-	slowness := min(max(1, machines.ElectionMax(s.Adapter)/machines.DefaultElectionMax), slownessMax)
+	slowness := min(max(1, cmp.Or(p.Election, machines.ElectionMax(s.Adapter))/machines.DefaultElectionMax), slownessMax)
 	latency := latencies[p.seed()%uint64(len(latencies))]
 	return simproc.New(simproc.Config{
 		Seed:      p.worldSeed(),
@@ -268,7 +269,7 @@ func (s *Executor) simulate(
 	}
 
 	running := func() bool { return host.Guest().Up() && ctx.Err() == nil && host.Hung() == nil }
-	steps := stepsElectionsMax * machines.ElectionMax(s.Adapter)
+	steps := stepsElectionsMax * max(p.Election, machines.ElectionMax(s.Adapter))
 	ended, err := w.RunWhile(running, p.Duration+steps+overheadMax+startsMax*p.StartTimeout)
 	if ctx.Err() != nil {
 		return "", ctx.Err()

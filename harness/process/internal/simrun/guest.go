@@ -75,15 +75,17 @@ func runSimulated(a process.Adapter) error {
 	host.Reseed()
 
 	cfg := machines.Config{
-		Adapter:    a,
-		Settings:   p.Settings,
-		Upgrade:    p.Upgrade,
-		Nodes:      p.Nodes,
-		Timeout:    p.Timeout,
-		Simulation: host,
-		Disks:      true,
-		Clocks:     true,
-		Network:    func() (network.Network, error) { return host.Network(), nil },
+		Adapter:      a,
+		Settings:     p.Settings,
+		Upgrade:      p.Upgrade,
+		Nodes:        p.Nodes,
+		Timeout:      p.Timeout,
+		Election:     p.Election,
+		RandomPauses: p.Pauses > 0,
+		Simulation:   host,
+		Disks:        true,
+		Clocks:       true,
+		Network:      func() (network.Network, error) { return host.Network(), nil },
 	}
 	t := p.Config
 	t.System = servers.New(cfg)

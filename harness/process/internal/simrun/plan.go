@@ -24,12 +24,13 @@ func simulatedSetting(t harness.Config) string {
 // runPlan is the configuration passed to a simulated run. Equal plans produce identical runs.
 type runPlan struct {
 	harness.Config
-	// The next four fields are those of the same name in machines.Config.
+	// The next five fields are those of the same name in machines.Config.
 	Settings process.Settings
 	Upgrade  *machines.Upgrade `json:",omitempty"`
 	Nodes    int
 	Timeout  time.Duration
-	// Pauses is the value of -pauses. Only the host uses that, but it distinguishes plans.
+	Election time.Duration `json:",omitempty"`
+	// Pauses is the value of -pauses.
 	Pauses int
 }
 
@@ -86,6 +87,7 @@ func (s *Executor) plan(t harness.Config) runPlan {
 	upgrade := s.upgradeOf(t)
 	nodes := s.nodesOf(t)
 	timeout := s.timeoutOf(t)
+	election := ElectionOf(t, s.Election)
 	pauses := s.pausesOf(t)
 	t.Bursts = s.hasBursts(t)
 	t.Future = harness.Future{} // see simulated.Timing
@@ -100,6 +102,7 @@ func (s *Executor) plan(t harness.Config) runPlan {
 		Upgrade:  upgrade,
 		Nodes:    nodes,
 		Timeout:  timeout,
+		Election: election,
 		Pauses:   pauses,
 	}
 }
@@ -146,12 +149,13 @@ func applyFlag(s *process.Settings, name, value string) error {
 const (
 	NodesOption    = "nodes"
 	TimeoutOption  = "timeout"
+	ElectionOption = "election"
 	PausesOption   = "pauses"
 	ReadModeOption = "read-mode"
 )
 
 // RunOptions lists the options in which the runs of one Executor may differ.
-var RunOptions = []string{NodesOption, tuning.Option, TimeoutOption, PausesOption, ReadModeOption}
+var RunOptions = []string{NodesOption, tuning.Option, TimeoutOption, ElectionOption, PausesOption, ReadModeOption}
 
 // nodesOf returns the number of data nodes in a run.
 func (s *Executor) nodesOf(c harness.Config) int {
@@ -186,6 +190,14 @@ func (s *Executor) timeoutOf(c harness.Config) time.Duration {
 		return timeout
 	}
 	return s.Timeout
+}
+
+// ElectionOf returns machines.Config.Election for a run, or fallback if the run lacks that option.
+func ElectionOf(c harness.Config, fallback time.Duration) time.Duration {
+	if election, err := time.ParseDuration(c.Options[ElectionOption]); err == nil {
+		return election
+	}
+	return fallback
 }
 
 // pausesOf returns the odds of the random pauses in a run.

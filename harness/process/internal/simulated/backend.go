@@ -149,6 +149,11 @@ func (b *simulatedBackend) InjectDiskFault(f world.DiskFault) {
 	_, _ = b.call(request{Do: doDisk, Node: b.id, Disk: f}) // cannot fail
 }
 
+// SlowDown implements backend.Backend.
+func (b *simulatedBackend) SlowDown(part world.SlowPart, limit time.Duration) {
+	_, _ = b.call(request{Do: doSlowDown, Node: b.id, Part: part, Limit: limit}) // cannot fail
+}
+
 // TakeAffectedCalls implements backend.Backend.
 func (b *simulatedBackend) TakeAffectedCalls() (touched uint64) {
 	resp, _ := b.call(request{Do: doCountCalls, Node: b.id}) // cannot fail

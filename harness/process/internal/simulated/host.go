@@ -248,6 +248,8 @@ func (h *Host) doOnNode(r request, resp *response) error {
 		n.SetDisk(r.Disk)
 	case doCountCalls:
 		resp.AffectedCalls = n.TakeAffectedCalls()
+	case doSlowDown:
+		n.SlowDown(r.Part, r.Limit)
 	case doClock:
 		n.SetClock(r.Ahead)
 	case doSignal:

@@ -42,6 +42,9 @@ type request struct {
 	Trap simproc.Trap `json:",omitzero"`
 	// Pause is the pause to add or remove.
 	Pause target.GoroutinePause `json:",omitzero"`
+	// Part is the part of the node whose longest delay becomes Limit.
+	Part  world.SlowPart `json:",omitempty"`
+	Limit time.Duration  `json:",omitempty"`
 	// Offset is a position in the file Path.
 	Offset int64 `json:",omitempty"`
 	// Ahead is the offset of the wall clock.
@@ -70,6 +73,8 @@ const (
 	doAddPause = "add-pause"
 	// doRemovePause removes Pause from Node.
 	doRemovePause = "remove-pause"
+	// doSlowDown sets the speed of a Part of Node.
+	doSlowDown = "slow-down"
 	// doClock sets the offset of Node's clock to Ahead.
 	doClock = "clock"
 	// doReseed resets the randomness of the harness process.

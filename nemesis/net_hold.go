@@ -1,0 +1,181 @@
+package nemesis
+
+import (
+	"time"
+
+	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
+
+var connectionHolds = Variant{
+	Name:      "net/hold",
+	About:     "one connection between two nodes delivers its data late, while others work",
+	weight:    2,
+	storesMin: 2,
+	traits:    outlastsTimeouts,
+	lasts:     true,
+	needs:     []requirement{needHeldConnections},
+	generate:  randomConnectionHold,
+	forms: []form{{
+		text: "hold-connection from {From:nodes} to {Nodes:nodes} [nth({Connection:1..1000})] " +
+			"[segment({Segment:1..1000000})]",
+		prototype: holdConnection{Connection: 1, Segment: 1},
+		about: "on each link from the first NODES to the second, holds back the next connection that carries " +
+			"data, or the `nth` different one, from its next or a later `segment` on. The data arrives in order " +
+			"when the fault ends, even if its sender has closed the connection or is cut off by then",
+		step: "holds back the data of one connection from {From} to {Nodes}, and then delivers it",
+	}},
+}
+
+var needHeldConnections = processOnly(requirementOf[target.ConnectionHolds]("holding single connections"))
+
+// holdConnection is the counterpart of delayMessages for a server whose messages are unknown. The sender
+// usually times out, and repeats its request on another connection, which overtakes the first.
+type holdConnection struct {
+	// From selects the senders, and Nodes the receivers.
+	From, Nodes Selector
+	// Connection and Segment are those of world.Interruption.
+	Connection, Segment uint64
+}
+
+// apply holds one connection of each link on which no other fault does so.
+func (f holdConnection) apply(_ world.Proc, t target.Target) (Evidence, error) {
+	choice := world.Interruption{Connection: f.Connection, Segment: f.Segment}
+	links := 0
+	forEachPair(f.From.resolveUp(t), f.Nodes.resolve(t), func(from, to world.NodeID) {
+		if from != to && holdConnectionOf(t, from, to, choice) {
+			links++
+		}
+	})
+	if links == 0 {
+		skipf("there is no such link without a held connection")
+	}
+	return Evidence{}, nil
+}
+
+// holdConnectionOf holds a connection of a link until the fault ends. It returns false if the link has a hold.
+func holdConnectionOf(t target.Target, from, to world.NodeID, choice world.Interruption) bool {
+	release := capability[target.ConnectionHolds](t).HoldConnection(from, to, choice)
+	if release == nil {
+		return false
+	}
+	undo := func() (Evidence, error) {
+		ports, wasHeld := release()
+		if !wasHeld {
+			return withoutEffect("no such connection from %s to %s", NameOf(t, from), NameOf(t, to)), nil
+		}
+		return withEffect("held %s:%d -> %s:%d", NameOf(t, from), ports.From, NameOf(t, to), ports.To), nil
+	}
+	rowOf(t).enter(&effect{subject: subject{kind: world.LinksDegraded, node: from, peer: to, aspect: choice}, undo: undo})
+	return true
+}
+
+const (
+	// One in rareConnectionOdds holds passes over the busiest connections, up to heldConnectionMax. It then
+	// catches one that is new or seldom used, as for a vote or a snapshot.
+	rareConnectionOdds = 3
+	heldConnectionMax  = 4
+	// One in laterSegmentOdds holds begins at a later segment, up to heldSegmentMax, and so may fall between
+	// a handshake and its request, or within a transfer.
+	laterSegmentOdds = 3
+	heldSegmentMax   = 4
+)
+
+// randomConnectionHold returns a hold of the connections from or to a node, which is most often the leader.
+func randomConnectionHold(g *generator) Fault {
+	leader, store := g.leader(), g.store()
+	follower := Selector{Kind: SelectFollower, N: leader.N}
+	if leader.Kind != SelectLeader {
+		follower = Selector{Kind: SelectAny, N: leader.N + 1}
+	}
+	return g.withRandomConnection(choose(g,
+		weighted(3, holdConnection{From: leader, Nodes: everyStore}),
+		weighted(2, holdConnection{From: leader, Nodes: follower}),
+		weighted(1, holdConnection{From: everyStore, Nodes: leader}),
+		weighted(1, holdConnection{From: store, Nodes: everyStore}),
+		weighted(1, holdConnection{From: everyStore, Nodes: store}),
+	))
+}
+
+// withRandomConnection chooses the connection and the segment of a hold.
+func (g *generator) withRandomConnection(f holdConnection) holdConnection {
+	f.Connection, f.Segment = 1, 1
+	if xrand.OneIn(g.rng, rareConnectionOdds) {
+		f.Connection = g.between(2, heldConnectionMax)
+	}
+	if xrand.OneIn(g.rng, laterSegmentOdds) {
+		f.Segment = g.between(2, heldSegmentMax)
+	}
+	return f
+}
+
+// As long as a node is present, it soon repairs whatever its stale messages have damaged. A late connection
+// is therefore held for long enough to be replaced, and released only after the loss of its node.
+
+const (
+	// If the target does not report its elections, one in lateConnectionOdds runs has late connections, and
+	// at most lateConnectionsMax of them.
+	lateConnectionOdds = 2
+	lateConnectionsMax = 16
+	// A late connection is held for up to lateElectionsMax election times before the loss, and after it.
+	lateElectionsMax = 2
+	// In one of lateResponseOdds of these holds, the data is for the lost node instead of from it.
+	lateResponseOdds = 4
+)
+
+// lateHold returns the hold of a node's late connections, with its times before and after the node's loss.
+func (g *generator) lateHold(node Selector) (f holdConnection, before, after time.Duration) {
+	f = g.withRandomConnection(holdConnection{From: node, Nodes: everyStore})
+	if xrand.OneIn(g.rng, lateResponseOdds) {
+		f.From, f.Nodes = f.Nodes, f.From
+	}
+	longest := lateElectionsMax * g.election()
+	return f, g.logUniform(g.election()*2/3, longest), g.logUniform(g.election()/belowElection, longest)
+}
+
+// lateConnection generates a round that deposes a leader with late connections.
+func (r *round) lateConnection() {
+	hold, before, after := r.lateHold(matchedStore)
+	start := r.soon()
+	held := r.inTerm(start, hold)
+	if r.can(hold) && r.depose(start+before, r.upTo(r.election()/backlogDivisor)) {
+		r.add(0, before+after, held)
+		r.length += r.election() / backlogDivisor
+	}
+}
+
+// lateConnections gives late connections to some of the nodes that s takes away, in a run without rounds.
+func (g *generator) lateConnections(enabled []Variant, s Schedule) (holds Schedule) {
+	isPossible := includes(enabled, connectionHolds.Name) && !g.hasElections() && !g.opts.Light
+	if !isPossible || !xrand.OneIn(g.rng, lateConnectionOdds) {
+		return nil
+	}
+	var free time.Duration // the end of the previous hold
+	for _, loss := range s {
+		node, ok := lostNode(loss.Fault)
+		if !ok || len(holds) == lateConnectionsMax {
+			continue
+		}
+		if f, before, after := g.lateHold(node); loss.At-before >= free {
+			holds = append(holds, g.plannedEntry(enabled, f, loss.At-before, before+after)...)
+			free = loss.At + after
+		}
+	}
+	return holds
+}
+
+// lostNode returns the selector of the store that a fault takes away as soon as it is due.
+func lostNode(f Fault) (node Selector, ok bool) {
+	switch f := f.(type) {
+	case killFault:
+		node = f.Nodes
+	case killProcess:
+		node = f.Nodes
+	case pauseFault:
+		node = f.Nodes
+	case Partition:
+		node = f.First
+	}
+	return node, node.Kind == SelectLeader || node.Kind == SelectStore
+}

@@ -1,0 +1,99 @@
+package nemesis
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
+
+// slowableTarget is a server with slowdowns and holds of connections, which it records as calls.
+type slowableTarget struct {
+	*processTarget
+	target.Links
+	target.Disks
+	election time.Duration
+}
+
+func newSlowableTarget(election time.Duration) slowableTarget {
+	s := newProcessTarget(3)
+	return slowableTarget{processTarget: s, Links: s.f, Disks: s.f, election: election}
+}
+
+func (s slowableTarget) SetTraits(traits *target.Traits) {
+	traits.Election, traits.RequestTimeout, traits.RandomPauses = s.election, 2*time.Second, true
+}
+
+func (s slowableTarget) SlowDown(n world.NodeID, _ world.SlowPart, limit time.Duration) error {
+	s.f.recordCall("slow %d by %v", n, limit)
+	return nil
+}
+
+func (s slowableTarget) HoldConnection(from, to world.NodeID, i world.Interruption) func() (world.Ports, bool) {
+	s.f.recordCall("hold %d of %d->%d", i.Connection, from, to)
+	return func() (world.Ports, bool) { return world.Ports{From: 40000, To: 80}, to == 1 }
+}
+
+func TestSlowdownsOverlap(t *testing.T) {
+	t.Parallel()
+	s := newSlowableTarget(2 * time.Second)
+	records := runOn(t, s.f, "+0s for 2s slow syncs store(1) by 0.1s\n+1s for 2s slow syncs store(1) by 0.02s", s)
+	require.Equal(t, []string{"slow 1 by 100ms", "slow 1 by 100ms", "slow 1 by 20ms", "slow 1 by 0s"}, s.f.calls)
+	require.Equal(t, 100*time.Millisecond, records[0].Impairments[0].Delay())
+	require.False(t, records[0].Impairments[0].Mild)
+	require.True(t, records[1].Impairments[0].Mild)
+}
+
+func TestSlowdownsFollowElectionAndTimeout(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for election, want := range map[time.Duration]map[world.SlowPart]time.Duration{
+		600 * ms:  {world.SlowPackets: 150 * ms, world.SlowSyncs: 50 * ms, world.SlowGoroutines: 600 * ms},
+		6000 * ms: {world.SlowPackets: 500 * ms, world.SlowSyncs: 166 * ms, world.SlowGoroutines: 6000 * ms},
+	} {
+		opts := OptionsFor(newSlowableTarget(election))
+		longest := map[world.SlowPart]time.Duration{}
+		fastRuns := 0
+		for seed := range uint64(60) {
+			g := newGenerator(rand.New(rand.NewPCG(seed, 0)), All(), 20*election, 3, opts)
+			s := g.slowdowns(g.enabled())
+			if len(s) == 0 {
+				fastRuns++
+			}
+			for _, e := range s {
+				f := e.Fault.(slowdown)
+				longest[f.Part] = max(longest[f.Part], f.By)
+				require.LessOrEqual(t, e.end(), g.end)
+			}
+		}
+		require.Equal(t, want, longest)
+		require.InDelta(t, 60/fastRunOdds, fastRuns, 8)
+	}
+}
+
+func TestRecordNamesHeldConnection(t *testing.T) {
+	t.Parallel()
+	s := newSlowableTarget(2 * time.Second)
+	records := runOn(t, s.f, "+0s for 2s hold-connection from leader(0) to all nth(3)", s)
+	require.Equal(t, []string{"hold 3 of 2->1", "hold 3 of 2->3"}, s.f.calls)
+	require.Equal(t, "held node2:40000 -> node1:80; no such connection from node2 to node3", records[0].Evidence)
+	require.Equal(t, []world.NodeID{1, 3}, records[0].Impairments[0].Peers)
+}
+
+func TestLateConnectionsOutlastTheirNode(t *testing.T) {
+	t.Parallel()
+	opts := OptionsFor(newSlowableTarget(2 * time.Second))
+	loss := Entry{At: 5 * time.Second, For: time.Second, Fault: killFault{Nodes: leaderSelector(0)}}
+	var holds Schedule
+	for seed := range uint64(20) {
+		g := newGenerator(rand.New(rand.NewPCG(seed, 0)), All(), 20*time.Second, 3, opts)
+		holds = append(holds, g.lateConnections(g.enabled(), Schedule{loss})...)
+	}
+	require.NotEmpty(t, holds)
+	require.False(t, slices.ContainsFunc(holds, func(e Entry) bool { return e.At >= loss.At || e.end() <= loss.At }))
+}
