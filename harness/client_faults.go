@@ -41,6 +41,9 @@ func (c clientControl) Attract(change target.Change) {
 	if v := c.injector.clients.visitors; v != nil {
 		v.attract(change)
 	}
+	if t := c.injector.clients.transitions; t != nil {
+		t.env.Locked(func() { t.Disturbed(t.env.Now(), 0 /* backlog */) })
+	}
 }
 
 // Visit implements target.Clients.
@@ -64,6 +67,10 @@ func (c clientControl) Hold(node world.NodeID) {
 	index := slices.Index(stores, node)
 	c.locked(func() {
 		c.injector.clients.hold.Begin(func(client int) bool { return nodeOfClient(client, len(stores)) == index })
+		c.injector.clients.burst.Begin(c.injector.env.Now()) // the fault needs requests in flight
+		if t := c.injector.clients.transitions; t != nil {
+			t.wake()
+		}
 	})
 }
 

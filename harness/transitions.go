@@ -86,11 +86,30 @@ func (t *transitions) forClients() *workloads.Transitions {
 	return &t.Transitions
 }
 
+// beginSchedule announces the lasting faults of a schedule that begins now. t may be nil.
+func (t *transitions) beginSchedule(s nemesis.Schedule) {
+	if t == nil {
+		return
+	}
+	t.setPatient(t.Sparse)
+	lasts := func(e nemesis.Entry) bool { return e.For > 0 }
+	t.Planned.Before = nemesis.RequestLead
+	t.Planned.Expect(xslices.Select(s, lasts, func(e nemesis.Entry) world.Time { return t.env.Now().Add(e.At) }))
+}
+
 // endSchedule restores the clients' usual pace, on which the steps rely. t may be nil.
 func (t *transitions) endSchedule() {
 	if t != nil {
 		t.Sparse = false
+		t.setPatient(false)
 		t.wake()
+	}
+}
+
+// setPatient sets wallScheduler.isPatient. Its polls would be a quarter of the turns of a sparse run.
+func (t *transitions) setPatient(isPatient bool) {
+	if wall, ok := t.env.scheduler.(*wallScheduler); ok {
+		wall.isPatient = isPatient
 	}
 }
 

@@ -28,7 +28,7 @@ const (
 	successionWeight      = 18
 	shortSuccessionWeight = 2
 	// longRunEpisodeElectionsMax bounds the episodes of a long run, so that it has several patterns.
-	longRunEpisodeElectionsMax = 7
+	longRunEpisodeElectionsMax = 5
 	// depositionsMax bounds the leaders that one round deposes by any means, and transfersMax those that
 	// it deposes by transfers alone.
 	depositionsMax = 4
@@ -36,15 +36,19 @@ const (
 	// absenceElections bounds an absence that lasts until the next election, in election times.
 	absenceElections = 2
 	// A transfer is expected to take an election time divided by transferDivisor.
-	transferDivisor = 16
+	transferDivisor = 24
 	// A fault that follows an event closely does so within an election time divided by soonDivisor.
 	soonDivisor = 16
 	// The clients need an election time divided by backlogDivisor to leave an absent store far behind.
 	backlogDivisor = 4
 	// compactionCommandsMax bounds the kinds of admin commands during one absence.
 	compactionCommandsMax = 2
+	// A fault during a catch-up follows one of the first snapshotLinesMax lines that mention a snapshot.
+	snapshotLinesMax = 6
 	// memberChangeElections is the length of a round with a change of members, in election times.
 	memberChangeElections = 2
+	// memberRequests counts the requests of a replacement: a removal, an addition and a promotion.
+	memberRequests = 3
 	// One in optionOdds rounds or terms has each of the optional faults.
 	optionOdds = 3
 )
@@ -85,13 +89,15 @@ func (g *generator) successions(all []Variant, at time.Duration) (s Schedule) {
 	for misses := 0; misses < faultTries && at+g.election()/2 < g.episodeEnd && len(s) < g.episodeEntriesMax; {
 		r := &round{generator: g, variants: all, from: at}
 		choose(g,
-			weighted(5, r.depositions),
-			weighted(5, r.transfers),
+			weighted(3, r.depositions),
+			weighted(7, r.transfers),
 			weighted(3, r.laggingFollower),
 			weighted(2, r.laggingLeader),
 			weighted(2, r.disturbedTransfer),
-			weighted(2, r.disturbedMemberChange),
 			weighted(4, r.lateConnection),
+			weighted(3, r.disturbedMemberChange),
+			weighted(2, r.contestedElection),
+			weighted(1, r.unnoticedElection),
 		)()
 		entries := r.finish()
 		if len(entries) == 0 {
@@ -304,6 +310,36 @@ func (r *round) depositions() {
 	}
 }
 
+// contestedElection makes several stores campaign at once. Slow links let their requests cross, and a pause
+// lets their timeouts expire together.
+func (r *round) contestedElection() {
+	pause := pauseFault{Nodes: Selector{Kind: SelectMajority}}
+	slow := slowLinks{From: everyStore, Nodes: everyStore}
+	slow.By = r.logUniform(raceSyncMin, r.election()/backlogDivisor/2)
+	if !r.can(slow) {
+		return
+	}
+	reign := r.election() / soonDivisor
+	if !r.sometimes() {
+		r.add(0, r.election(), r.inTerm(reign, pause))
+	}
+	if !r.depose(reign+time.Millisecond, r.upTo(r.election()/backlogDivisor)) {
+		return
+	}
+	r.disturbTerm()
+	r.length += r.election()/2 + 4*slow.By
+	r.add(r.election()/2, r.length-r.election()/2, slow)
+}
+
+// unnoticedElection deposes a leader that keeps receiving old responses.
+func (r *round) unnoticedElection() {
+	f := randomDelayedLeader(r.generator).(delayedLeader)
+	if f.Times = 1; r.can(f) {
+		r.add(0, f.round(), f)
+		r.length = f.startDelay() + f.round() + r.election()/backlogDivisor
+	}
+}
+
 // transfers passes the leadership on several times, which is the cheapest way to many terms.
 func (r *round) transfers() {
 	for range r.between(transfersMax/2, transfersMax) {
@@ -353,6 +389,9 @@ func (r *round) laggingLeader() {
 // the round so far. It then changes the leader, because clients may see a store's state only if it leads.
 func (r *round) catchUp(returns time.Duration) {
 	snapshot := target.Condition{State: target.MentionsSnapshot, After: r.soon()}
+	if earlier := r.rng.Uint64N(snapshotLinesMax); earlier > 0 {
+		snapshot.Then, snapshot.Skip = target.MentionsSnapshot, earlier-1
+	}
 	r.add(r.length, r.briefly(), When{Cond: snapshot, Fault: r.pick(
 		weighted(4, r.crash(matchedStore)),
 		weighted(1, r.absence(leaderSelector(0))),
@@ -412,8 +451,8 @@ func (r *round) disturbedMemberChange() {
 		return
 	}
 	request := target.Condition{State: target.MemberChange, After: r.soon()}
-	if r.sometimes() {
-		request.Then = target.MemberChange
+	if earlier := r.rng.Uint64N(memberRequests); earlier > 0 {
+		request.Then, request.Skip = target.MemberChange, earlier-1
 	}
 	r.add(0, r.logUniform(r.election()/2, absenceElections*r.election()), When{Cond: request, Fault: r.pick(
 		weighted(3, r.absence(leaderSelector(0))),
@@ -424,6 +463,9 @@ func (r *round) disturbedMemberChange() {
 		r.transfer(0 /* reign */)
 	}
 	r.add(0, 0, r.inTerm(time.Millisecond, change))
+	if r.sometimes() { // the new member then needs a snapshot
+		r.compact(0, func(f Fault) Fault { return f })
+	}
 	if r.sometimes() { // a snapshot must have the members as of its index
 		request.After += r.soon()
 		r.compact(0, func(f Fault) Fault { return When{Cond: request, Fault: f} })

@@ -195,6 +195,10 @@ func waitUntil(p world.Proc, limit, every time.Duration, done func() bool) bool 
 // command may have had an effect.
 func awaitRegion(p world.Proc, t target.Target, id uint64, wait bool, changed func(target.Region) bool) (now target.Region, ok bool) {
 	every := timeScaleOf(t).scale(settleInterval)
+	polls := settlePolls
+	if target.TraitsOf(t).WatchLeaders != nil { // a poll is free, and the next leader may follow soon
+		every, polls = settleInterval, int(settlePolls*every/settleInterval)
+	}
 	for poll := 0; ; poll++ {
 		if r, exists := regionByID(t, id); exists {
 			now = r
@@ -202,7 +206,7 @@ func awaitRegion(p world.Proc, t target.Target, id uint64, wait bool, changed fu
 				return now, true
 			}
 		}
-		if !wait || poll == settlePolls {
+		if !wait || poll == polls {
 			return now, false
 		}
 		p.Sleep(every)

@@ -61,7 +61,7 @@ func (c *Ctx) pauseBetweenBursts() time.Duration {
 		return c.randomDuration(calm)
 	}
 	if c.isSparse() {
-		return c.randomDuration(sparsePauseElections * c.Transitions.Election)
+		return c.sparsePause()
 	}
 	if c.Burst == nil {
 		return 0

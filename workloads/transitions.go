@@ -31,6 +31,8 @@ type Transitions struct {
 	Wake func()
 	// Sparse makes the clients nearly idle, except in a surge. It replaces Ctx.Burst.
 	Sparse bool
+	// Planned holds the times of the faults, around which one in plannedOdds sparse clients is busy.
+	Planned Burst
 
 	// leader is the latest leader, which was elected at electedAt.
 	leader    world.NodeID
@@ -52,11 +54,15 @@ const (
 	surgeDivisor = 2
 	// sparsePauseElections bounds the pause of a client outside of a surge, in election times.
 	sparsePauseElections = 2
+	// plannedOdds leaves most clients free for the requests that follow a fault.
+	plannedOdds = 4
 	// electionSurge is the number of operations after an election, and faultSurge that after a fault.
 	electionSurge = 6
 	faultSurge    = 6
 	// standbyElections bounds the time for which a client waits for an election, in election times.
 	standbyElections = 2
+	// One in restlessOdds sparse writers does not wait.
+	restlessOdds = 3
 	// tailWritesMax bounds the writes that one client sends to a leader that is cut off.
 	tailWritesMax = 24
 	// hastyTimeout is the timeout of these writes. It suffices to connect and to send a request. Their
@@ -106,6 +112,15 @@ func (t *Transitions) surge(now world.Time, n int) {
 // isSparse reports whether the client is nearly idle outside of surges. A Hold needs busy clients.
 func (c *Ctx) isSparse() bool {
 	return c.Transitions != nil && c.Transitions.Sparse && (c.Hold == nil || c.Hold.isHeld == nil)
+}
+
+// sparsePause returns the pause of a sparse client before its next ordinary operation.
+func (c *Ctx) sparsePause() time.Duration {
+	pause := c.randomDuration(sparsePauseElections * c.Transitions.Election)
+	if (c.ID+1)%plannedOdds == 0 {
+		return c.Transitions.Planned.untilNext(c.Proc.Now(), pause)
+	}
+	return pause
 }
 
 // followTransitions lets the time d pass, and meanwhile reacts to the changes of leader. If the client is
@@ -158,9 +173,12 @@ func (c *Ctx) react() {
 	switch {
 	case t.isCutOff && node == t.leader && !c.isReadOnly():
 		c.growTail(end)
+		if c.isSparse() {
+			c.awaitElection()
+		}
 	case t.isCutOff:
-		if c.isReadOnly() || (c.isSparse() && xrand.OneIn(c.Rand, 2)) {
-			c.standBy(t.eventAt.Add(standbyElections*t.Election), t.Election/surgeDivisor, t.eventAt)
+		if c.isReadOnly() || (c.isSparse() && !xrand.OneIn(c.Rand, restlessOdds)) {
+			c.awaitElection()
 		}
 	case c.Proc.Now() >= end:
 	case node == t.leader && c.isReadOnly():
@@ -171,6 +189,12 @@ func (c *Ctx) react() {
 		c.standBy(end, successorPollInterval, t.electedAt)
 		c.readLastWrite()
 	}
+}
+
+// awaitElection stands by while the leader is cut off.
+func (c *Ctx) awaitElection() {
+	t := c.Transitions
+	c.standBy(t.eventAt.Add(standbyElections*t.Election), t.Election/surgeDivisor, t.eventAt)
 }
 
 // standBy waits for the next event, or for the acknowledgment of a write that was sent after since. It looks

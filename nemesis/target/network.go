@@ -68,7 +68,7 @@ type Clients interface {
 	Holders() []int
 
 	// Attract makes the clients use the keys of a change now, and less often as time passes. Like
-	// Visit, it requires a [ChangeFeed].
+	// Visit, it requires a [ChangeFeed]. With Traits.WatchLeaders, it makes idle clients use any keys.
 	Attract(Change)
 	// Visit makes them use the keys until leave is called.
 	Visit(Visit) (leave func())

@@ -66,6 +66,7 @@ func (c *Members) ContinueReplacement(admitter process.Admitter, m *Machine) err
 	case !m.IsUp():
 		return fmt.Errorf("the new member %s is not running", m.Name)
 	}
+	c.cluster.states.observe(m, stateMemberChange, "" /* kind */)
 	err := wait.WithTimeout(memberChangeTimeout, func(ctx context.Context) error { return admitter.Admit(ctx, m.Node) })
 	if err != nil {
 		return err
