@@ -94,7 +94,7 @@ func (g *generator) successions(all []Variant, at time.Duration) (s Schedule) {
 			weighted(3, r.laggingFollower),
 			weighted(2, r.laggingLeader),
 			weighted(2, r.disturbedTransfer),
-			weighted(4, r.lateConnection),
+			weighted(6, r.lateConnection),
 			weighted(3, r.disturbedMemberChange),
 			weighted(2, r.contestedElection),
 			weighted(1, r.unnoticedElection),

@@ -19,11 +19,12 @@ var connectionHolds = Variant{
 	generate:  randomConnectionHold,
 	forms: []form{{
 		text: "hold-connection from {From:nodes} to {Nodes:nodes} [nth({Connection:1..1000})] " +
-			"[segment({Segment:1..1000000})]",
+			"[segment({Segment:1..1000000})] [large]",
 		prototype: holdConnection{Connection: 1, Segment: 1},
 		about: "on each link from the first NODES to the second, holds back the next connection that carries " +
-			"data, or the `nth` different one, from its next or a later `segment` on. The data arrives in order " +
-			"when the fault ends, even if its sender has closed the connection or is cut off by then",
+			"data, or the `nth` different one, from its next or a later `segment` on. With `large`, only " +
+			"segments count that are clearly larger than an earlier one, unlike heartbeats. The data arrives " +
+			"in order when the fault ends, even if its sender has closed the connection or is cut off by then",
 		step: "holds back the data of one connection from {From} to {Nodes}, and then delivers it",
 	}},
 }
@@ -35,13 +36,14 @@ var needHeldConnections = processOnly(requirementOf[target.ConnectionHolds]("hol
 type holdConnection struct {
 	// From selects the senders, and Nodes the receivers.
 	From, Nodes Selector
-	// Connection and Segment are those of world.Interruption.
+	// The remaining fields are those of world.Interruption.
 	Connection, Segment uint64
+	Large               bool
 }
 
 // apply holds one connection of each link on which no other fault does so.
 func (f holdConnection) apply(_ world.Proc, t target.Target) (Evidence, error) {
-	choice := world.Interruption{Connection: f.Connection, Segment: f.Segment}
+	choice := world.Interruption{Connection: f.Connection, Segment: f.Segment, Large: f.Large}
 	links := 0
 	forEachPair(f.From.resolveUp(t), f.Nodes.resolve(t), func(from, to world.NodeID) {
 		if from != to && holdConnectionOf(t, from, to, choice) {
@@ -71,15 +73,10 @@ func holdConnectionOf(t target.Target, from, to world.NodeID, choice world.Inter
 	return true
 }
 
+// The bounds of the generated values of holdConnection.Connection and holdConnection.Segment.
 const (
-	// One in rareConnectionOdds holds passes over the busiest connections, up to heldConnectionMax. It then
-	// catches one that is new or seldom used, as for a vote or a snapshot.
-	rareConnectionOdds = 3
-	heldConnectionMax  = 4
-	// One in laterSegmentOdds holds begins at a later segment, up to heldSegmentMax, and so may fall between
-	// a handshake and its request, or within a transfer.
-	laterSegmentOdds = 3
-	heldSegmentMax   = 4
+	heldConnectionMax = 4
+	heldSegmentMax    = 4
 )
 
 // randomConnectionHold returns a hold of the connections from or to a node, which is most often the leader.
@@ -101,12 +98,14 @@ func randomConnectionHold(g *generator) Fault {
 // withRandomConnection chooses the connection and the segment of a hold.
 func (g *generator) withRandomConnection(f holdConnection) holdConnection {
 	f.Connection, f.Segment = 1, 1
-	if xrand.OneIn(g.rng, rareConnectionOdds) {
-		f.Connection = g.between(2, heldConnectionMax)
-	}
-	if xrand.OneIn(g.rng, laterSegmentOdds) {
-		f.Segment = g.between(2, heldSegmentMax)
-	}
+	choose(g,
+		// Entries or a snapshot.
+		weighted(6, func() { f.Large = true }),
+		// Any message, perhaps between a handshake and its request.
+		weighted(2, func() { f.Segment = g.between(1, heldSegmentMax) }),
+		// A connection that is new or seldom used, as for a vote.
+		weighted(2, func() { f.Connection = g.between(2, heldConnectionMax) }),
+	)()
 	return f
 }
 
@@ -118,31 +117,45 @@ const (
 	// at most lateConnectionsMax of them.
 	lateConnectionOdds = 2
 	lateConnectionsMax = 16
-	// A late connection is held for up to lateElectionsMax election times before the loss, and after it.
-	lateElectionsMax = 2
-	// In one of lateResponseOdds of these holds, the data is for the lost node instead of from it.
-	lateResponseOdds = 4
+	// A late connection is held for up to lateElectionsMax election times before the loss, because the
+	// timeout of a transport may be that long.
+	lateElectionsMax = 6
+	// In one of lateResponseOdds holds of small segments, the data is for the lost node instead of from it.
+	lateResponseOdds = 2
 )
 
 // lateHold returns the hold of a node's late connections, with its times before and after the node's loss.
 func (g *generator) lateHold(node Selector) (f holdConnection, before, after time.Duration) {
 	f = g.withRandomConnection(holdConnection{From: node, Nodes: everyStore})
-	if xrand.OneIn(g.rng, lateResponseOdds) {
+	if !f.Large && xrand.OneIn(g.rng, lateResponseOdds) {
 		f.From, f.Nodes = f.Nodes, f.From
 	}
-	longest := lateElectionsMax * g.election()
-	return f, g.logUniform(g.election()*2/3, longest), g.logUniform(g.election()/belowElection, longest)
+	election := g.election()
+	before = choose(g,
+		weighted(7, g.logUniform(election*3/4, election*5/4)),
+		weighted(1, g.logUniform(2*election, lateElectionsMax*election)),
+	)
+	after = choose(g,
+		weighted(3, g.logUniform(election/belowElection, election/4)), // in the same term
+		weighted(1, g.logUniform(election/2, 2*election)),             // during or after the election
+	)
+	return f, before, after
 }
 
 // lateConnection generates a round that deposes a leader with late connections.
 func (r *round) lateConnection() {
 	hold, before, after := r.lateHold(matchedStore)
-	start := r.soon()
-	held := r.inTerm(start, hold)
-	if r.can(hold) && r.depose(start+before, r.upTo(r.election()/backlogDivisor)) {
-		r.add(0, before+after, held)
-		r.length += r.election() / backlogDivisor
+	held := r.inTerm(0, hold)
+	if !r.can(hold) || !r.depose(before, r.upTo(r.election()/backlogDivisor)) {
+		return
 	}
+	r.add(0, before+after, held)
+	// The leader must last, so the previous round gets time to finish.
+	delay := r.election() / backlogDivisor
+	for i := range r.entries {
+		r.entries[i].At += delay
+	}
+	r.length += delay
 }
 
 // lateConnections gives late connections to some of the nodes that s takes away, in a run without rounds.

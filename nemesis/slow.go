@@ -134,13 +134,13 @@ const (
 	fastPartOdds = 3
 	// stretchElectionsMin and stretchElectionsMax bound the length of a stretch, in election times.
 	stretchElectionsMin = 4
-	stretchElectionsMax = 16
+	stretchElectionsMax = 8
 	// stretchesMax bounds the stretches of a run. It makes those of a very long run longer.
 	stretchesMax = 16
 )
 
 // slowdowns divides the run into stretches, and chooses the speed of each part in each of them. A slow
-// system completes fewer requests, and so costs less per election. Its stretches are therefore longer.
+// system needs longer for the same number of requests and elections, so its stretches are longer.
 func (g *generator) slowdowns(enabled []Variant) (s Schedule) {
 	variants := filter(enabled, Variant.slowsDown)
 	isCertain := len(variants) == len(enabled) // the run has no other faults

@@ -145,6 +145,9 @@ type Interruption struct {
 	// Connection, unless it is 0, makes only the segments of one connection count. Connections are numbered
 	// from 1 in the order in which they next carry data, so busy ones come first, and idle or new ones last.
 	Connection uint64
+	// Large makes only those segments count that are clearly larger than an earlier one. They carry entries
+	// or a snapshot rather than a heartbeat.
+	Large bool `json:",omitempty"`
 	// Reset loses the segment, and resets its connection. Otherwise the segment, and all that follows it on its
 	// connection, is held back until the link loses the interruption, even if the sender has closed the
 	// connection by then.
@@ -156,10 +159,20 @@ type InterruptionProgress struct {
 	// connections lists the first connections that have carried data, up to Interruption.Connection.
 	connections []uint64
 	segments    uint64
+	// smallest is the size of the smallest segment so far, in bytes.
+	smallest int
 }
 
-// Count counts a segment of data on the connection with an ID, and reports whether i chooses that segment.
-func (p *InterruptionProgress) Count(i Interruption, connection uint64) (chosen bool) {
+// largeMargin is the number of bytes by which a large segment exceeds the smallest one. It allows for
+// heartbeats whose numbers have encodings of different lengths.
+const largeMargin = 24
+
+// Count counts a segment of size bytes on the connection with an ID, and reports whether i chooses it.
+func (p *InterruptionProgress) Count(i Interruption, connection uint64, size int) (chosen bool) {
+	p.smallest = min(cmp.Or(p.smallest, size), size)
+	if i.Large && size < p.smallest+largeMargin {
+		return false
+	}
 	if uint64(len(p.connections)) < i.Connection && !slices.Contains(p.connections, connection) {
 		p.connections = append(p.connections, connection)
 	}

@@ -177,7 +177,7 @@ func (w *World) send(from *Node, b []byte) {
 
 // interrupt applies a link's Interruption to a packet, and reports whether it has consumed the packet.
 func (w *World) interrupt(l *link, p packet) (consumed bool) {
-	if p.kind() == kindData && l.progress.Count(l.Interruption, p.stream().connection) {
+	if p.kind() == kindData && l.progress.Count(l.Interruption, p.stream().connection, len(p.b)) {
 		l.interrupted = p.stream()
 		l.counts.Interrupted++
 		l.counts.LastInterrupted = w.portsOf(p.stream())

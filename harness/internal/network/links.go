@@ -75,14 +75,14 @@ type interruption struct {
 
 // countSegment counts a segment of data on a connection, whose ID must not be 0. It reports whether the link's
 // interruption has chosen this segment.
-func (s *links) countSegment(p path, connection uint64) (chosen bool) {
+func (s *links) countSegment(p path, connection uint64, size int) (chosen bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.interruptions[p] == nil {
 		s.interruptions[p] = new(interruption)
 	}
 	progress := s.interruptions[p]
-	if !progress.Count(s.faulty[p].Interruption, connection) {
+	if !progress.Count(s.faulty[p].Interruption, connection, size) {
 		return false
 	}
 	progress.connection = connection

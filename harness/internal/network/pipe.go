@@ -174,7 +174,7 @@ func (s *stream) run() {
 	buffer := make([]byte, chunkSize)
 	for {
 		n, err := s.from.Read(buffer)
-		if n > 0 && s.losesSegment() {
+		if n > 0 && s.losesSegment(n) {
 			s.abort()
 		} else if n > 0 {
 			if forwarded := s.tryForward(buffer[:n]); !forwarded {
@@ -190,9 +190,9 @@ func (s *stream) run() {
 }
 
 // losesSegment counts a chunk of data for the link's interruption, and reports whether that loses the chunk.
-func (s *stream) losesSegment() bool {
+func (s *stream) losesSegment(size int) bool {
 	l, _ := s.pipes.links.get(s.path)
-	if !s.pipes.emulateAll || l.Interruption.Segment == 0 || !s.pipes.links.countSegment(s.path, s.id) {
+	if !s.pipes.emulateAll || l.Interruption.Segment == 0 || !s.pipes.links.countSegment(s.path, s.id, size) {
 		return false
 	}
 	portOf := func(c *net.TCPConn) uint16 { return c.RemoteAddr().(*net.TCPAddr).AddrPort().Port() }

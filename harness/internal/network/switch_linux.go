@@ -180,7 +180,7 @@ const heldDelay = 24 * time.Hour
 // interrupt applies a link's interruption to a packet, and reports whether it has consumed the packet.
 func (s *faultySwitch) interrupt(p path, i world.Interruption, packet []byte) (consumed bool) {
 	connection := portsOf(packet)
-	if connection != 0 && hasPayload(packet) && s.net.links.countSegment(p, connection) {
+	if connection != 0 && hasPayload(packet) && s.net.links.countSegment(p, connection, len(packet)) {
 		s.net.effects.of(p).countInterruption(world.Ports{From: uint16(connection >> 16), To: uint16(connection)})
 	}
 	switch {
