@@ -150,6 +150,7 @@ func (d *Driver) checkReplay(ctx context.Context, s *harness.Summary) (err error
 			return err
 		}
 		c.Out = filepath.Join(c.Out, harness.ReplayDir)
+		c.DeferReport = true // the directory is removed unless the replay diverges
 	}
 
 	d.Console.Status("replaying " + s.Title())
@@ -176,7 +177,8 @@ func (d *Driver) checkReplay(ctx context.Context, s *harness.Summary) (err error
 	reportErr := harness.UpdateReport(s.RunDir, func(page *report.Data) {
 		page.Divergence = harness.DivergenceWarning(s.Divergence)
 	})
-	return errors.Join(summaryErr, reportErr)
+	deferredErr := harness.UpdateReport(c.Out, func(*report.Data) {})
+	return errors.Join(summaryErr, reportErr, deferredErr)
 }
 
 // Comparison is the output of a replay with -json.

@@ -50,6 +50,7 @@ func NewDriver(fs *flag.FlagSet) *cli.Command {
 	d.SetDefault("seeds", defaultSeeds)
 	fs.Lookup("workload").Usage = "comma-separated workload `names` (" + strings.Join(state.Workloads(), ", ") +
 		"), or \"all\""
+	fs.Lookup("keep").Usage += "; with -until-fail, none by default"
 	d.ReplayCommand = ReplayCommand
 	d.Passes = simtest.Passes
 	d.BuildOptions = []string{"bug"}
@@ -69,6 +70,9 @@ func NewDriver(fs *flag.FlagSet) *cli.Command {
 	d.ShortHelp = append(d.ShortHelp, "nodes", "bug")
 	d.Validate = func() error {
 		selectWorkloads(d)
+		if d.UntilFail && !cli.IsSet(fs, "keep") {
+			d.Keep = 0 // the user is after a failure, and any seed can be repeated
+		}
 		return checkFlags(d, options.Bug, *cover)
 	}
 	d.Prepare = func(ctx context.Context) error {

@@ -31,7 +31,6 @@ func prepareHeap() {
 	runtime.MemProfileRate = 0 // Pebble links the profiler, which otherwise samples allocations
 	ballast = make([]byte, ballastBytes)
 	runtime.KeepAlive(ballast)
-	// The advice applies to the address range, which Go reuses once the slice is collected.
+	// The advice applies to the address range, which Go reuses once serve has collected the slice.
 	adviseHugePages(make([]byte, hugeHeapBytes))
-	runtime.GC()
 }

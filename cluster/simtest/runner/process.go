@@ -104,16 +104,17 @@ func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.D
 	p.jobs++
 	p.stderr.reset()
 	j := job{
-		ID:         p.jobs,
-		Config:     c,
-		Out:        c.Out,
-		Trace:      c.Trace,
-		Replay:     c.Replay,
-		Program:    c.Program,
-		Subject:    c.Subject,
-		FailedOnly: c.FailedOnly,
-		Compact:    c.Compact,
-		Inspection: c.Inspection,
+		ID:          p.jobs,
+		Config:      c,
+		Out:         c.Out,
+		Trace:       c.Trace,
+		Replay:      c.Replay,
+		Program:     c.Program,
+		Subject:     c.Subject,
+		FailedOnly:  c.FailedOnly,
+		Compact:     c.Compact,
+		DeferReport: c.DeferReport,
+		Inspection:  c.Inspection,
 	}
 	if err := json.NewEncoder(p.stdin).Encode(j); err != nil {
 		return nil, p.waitForCrash("before accepting the job")

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 	"time"
 
@@ -41,14 +42,15 @@ type job struct {
 	Config harness.Config `json:"config"`
 
 	// The JSON of a Config omits its fields with these names.
-	Out        string
-	Trace      string
-	Replay     string
-	Program    string
-	Subject    harness.Subject
-	FailedOnly bool
-	Compact    bool
-	Inspection *harness.Inspection
+	Out         string
+	Trace       string
+	Replay      string
+	Program     string
+	Subject     harness.Subject
+	FailedOnly  bool
+	Compact     bool
+	DeferReport bool
+	Inspection  *harness.Inspection
 }
 
 // report is a worker's message about a job. A job yields any number of progress reports, followed
@@ -123,6 +125,9 @@ func serve(in io.Reader, out io.Writer, run executeFunc, onEOF func()) error {
 	go watchSteps()
 	enc := json.NewEncoder(out)
 	for j := range jobs {
+		// Little is live between two runs, so this is cheap. The run then reuses the pages of its
+		// predecessor, and the kernel need not clear new ones.
+		runtime.GC()
 		result := runJob(j, run, enc)
 		if err := enc.Encode(result); err != nil {
 			return fmt.Errorf("report job %d: %w", j.ID, err)
@@ -141,6 +146,7 @@ func runJob(j job, run executeFunc, enc *json.Encoder) report {
 	c.Subject = j.Subject
 	c.FailedOnly = j.FailedOnly
 	c.Compact = j.Compact
+	c.DeferReport = j.DeferReport
 	c.Inspection = j.Inspection
 	if c.Inspection != nil {
 		c.Inspection.Attach = func(harness.HeldProcess) error {
@@ -162,6 +168,9 @@ func runJob(j job, run executeFunc, enc *json.Encoder) report {
 	}
 	if summary == nil {
 		return report{ID: j.ID, Err: "no summary returned"}
+	}
+	if j.Inspection != nil && j.DeferReport {
+		summary.Script = nil // the driver has that of the recorded run
 	}
 	return report{ID: j.ID, Summary: summary, Script: summary.Script}
 }
