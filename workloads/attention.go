@@ -62,7 +62,9 @@ type spot struct {
 	// needsRead is set from the announcement of a change until its first turn. That turn only reads, because
 	// a write may well have to wait until the change is over.
 	needsRead bool
-	// since is the time of the event.
+	// isSample is set if the turns only read one key, and end with the first success.
+	isSample bool
+	// since is the time of the event, or the start of the visit.
 	since world.Time
 	// turns counts the turns since the event.
 	turns int
@@ -90,6 +92,10 @@ type Attention struct {
 	visits []*spot
 	// calm is the argument of Calm.
 	calm time.Duration
+	// busy counts the turns in progress at all spots.
+	busy int
+	// changedAt is the time of the latest call of Attract.
+	changedAt world.Time
 }
 
 // Attract sends clients to the spot of an event at once, and less and less often until Span has passed.
@@ -97,6 +103,7 @@ type Attention struct {
 // visit.
 func (a *Attention) Attract(now world.Time, s Spot, done bool) {
 	a.mu.Lock()
+	a.changedAt = now
 	next := &spot{Spot: s, due: now, since: now, needsWrite: done, needsRead: !done}
 	forbidsWrites := func(visit *spot) bool { return visit.readOnly && visit.Keys.Overlaps(s.Keys) }
 	next.readOnly = !done && slices.ContainsFunc(a.visits, forbidsWrites)
@@ -113,9 +120,21 @@ func (a *Attention) Attract(now world.Time, s Spot, done bool) {
 	a.wake()
 }
 
+// Sample makes a client read one key of a spot at once, and try again until a read has succeeded
+// or Span has passed. It adds much less load than Attract.
+func (a *Attention) Sample(now world.Time, s Spot) {
+	a.mu.Lock()
+	isSame := func(old *spot) bool { return old.isSample && old.Keys == s.Keys && s.Holds == nil }
+	a.events = slices.DeleteFunc(a.events, isSame)
+	next := &spot{Spot: s, due: now, since: now, isSample: true}
+	a.events = append(a.events[max(0, len(a.events)+1-spotsMax):], next)
+	a.mu.Unlock()
+	a.wake()
+}
+
 // Visit sends a client to a spot at the given mean interval, which must be positive, until leave is called.
 func (a *Attention) Visit(now world.Time, s Spot, pause time.Duration, readOnly bool) (leave func()) {
-	visit := &spot{Spot: s, due: now, pause: pause, readOnly: readOnly}
+	visit := &spot{Spot: s, due: now, since: now, pause: pause, readOnly: readOnly}
 	a.mu.Lock()
 	a.visits = append(a.visits, visit)
 	a.mu.Unlock()
@@ -162,13 +181,18 @@ func (a *Attention) hasUntended() bool {
 
 // take returns a spot whose turn is due, and schedules its next turn. It prefers the event that has had the
 // fewest. If none is due, it returns the time until the next turn, or limit if that is shorter. random
-// returns a number in [0, 1).
-func (a *Attention) take(now world.Time, limit time.Duration, random func() float64) (_ *spot, wait time.Duration) {
+// returns a number in [0, 1). A client in reserve takes only the first turn after an event.
+func (a *Attention) take(
+	now world.Time, limit time.Duration, inReserve bool, random func() float64,
+) (_ *spot, wait time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.events = slices.DeleteFunc(a.events, func(s *spot) bool { return max(now, s.due).Sub(s.since) > a.Span })
 	var next *spot
 	for _, s := range slices.Backward(a.events) {
+		if inReserve && s.turns > 0 {
+			continue
+		}
 		if wait := s.untilDue(now, a.Span); wait > 0 {
 			limit = min(limit, wait)
 		} else if next == nil || s.turns < next.turns {
@@ -176,18 +200,23 @@ func (a *Attention) take(now world.Time, limit time.Duration, random func() floa
 		}
 	}
 	if next != nil {
+		a.busy++
 		next.busy++
-		if next.turns++; next.turns >= firstTurns {
+		if next.turns++; next.turns >= firstTurns || next.isSample {
 			age := max(now.Sub(next.since), a.Span/spanDivisor)
 			next.due = now.Add(time.Duration(2 * random() * (spotGrowth - 1) * float64(age)))
 		}
 		return next, 0
+	}
+	if inReserve {
+		return nil, limit
 	}
 	for _, s := range a.visits {
 		if wait := s.untilDue(now, a.Span); wait > 0 {
 			limit = min(limit, wait)
 			continue
 		}
+		a.busy++
 		s.busy++
 		s.due = now.Add(time.Duration(2 * random() * float64(s.pause)))
 		return s, 0
@@ -198,7 +227,7 @@ func (a *Attention) take(now world.Time, limit time.Duration, random func() floa
 // untilDue returns the time until the spot may have a turn, or busyWait if it has too many in progress. The
 // client that ends one of those looks again.
 func (s *spot) untilDue(now world.Time, busyWait time.Duration) time.Duration {
-	if s.busy >= busyTurnsMax {
+	if s.busy >= busyTurnsMax || (s.isSample && s.busy > 0) {
 		return busyWait
 	}
 	return s.due.Sub(now)
@@ -208,12 +237,27 @@ func (s *spot) untilDue(now world.Time, busyWait time.Duration) time.Duration {
 func (a *Attention) release(s *spot) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.busy--
 	s.busy--
 }
 
+// finish ends the turns at the spot of an event.
+func (a *Attention) finish(s *spot) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.events = slices.DeleteFunc(a.events, func(other *spot) bool { return other == s })
+}
+
+// isUneventful reports whether a visit has lasted for a while, and nothing has changed meanwhile.
+func (a *Attention) isUneventful(now world.Time, s *spot) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return now.Sub(max(s.since, a.changedAt)) > uneventfulSpans*a.Span
+}
+
 // attend lets the time d pass, and meanwhile takes the turns that are due at any spot. With a d of 0, it
-// takes at most one. It returns early once the client is stopped or has a probe, or the calm has begun or
-// ended.
+// takes at most one. It returns early once the client is stopped or suspended or has a probe, or the
+// calm has begun or ended.
 func (c *Ctx) attend(d time.Duration) {
 	if c.hasProbe() {
 		return
@@ -226,11 +270,12 @@ func (c *Ctx) attend(d time.Duration) {
 		return
 	}
 	calm := a.calmPause()
-	for end := c.Proc.Now().Add(d); ; {
-		s, wait := a.take(c.Proc.Now(), end.Sub(c.Proc.Now()), c.Rand.Float64)
+	for end := c.Proc.Now().Add(d); !c.isSuspended(); {
+		inReserve := a.isShortOfClients(c.Clients)
+		s, wait := a.take(c.Proc.Now(), end.Sub(c.Proc.Now()), inReserve, c.Rand.Float64)
 		switch {
 		case s != nil:
-			c.takeTurn(s)
+			c.takeTurn(s, inReserve)
 			a.release(s)
 		case wait > 0 && a.Sleep != nil:
 			a.Sleep(c.Proc, wait)
@@ -241,6 +286,26 @@ func (c *Ctx) attend(d time.Duration) {
 			return
 		}
 	}
+}
+
+// sleepUntilEvent lets the time d pass. It returns at the next event if the client can be woken.
+func (c *Ctx) sleepUntilEvent(d time.Duration) {
+	if a := c.Attention; a != nil && a.Sleep != nil {
+		a.Sleep(c.Proc, d)
+	} else {
+		c.Proc.Sleep(d)
+	}
+}
+
+// reserveRatio keeps one in that many clients free for new events. The others may all be waiting for
+// regions that do not respond.
+const reserveRatio = 4
+
+// isShortOfClients reports whether only the reserve of the given number of clients is left.
+func (a *Attention) isShortOfClients(clients int) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return clients >= reserveRatio && clients-a.busy <= clients/reserveRatio
 }
 
 // spotPollsPerSpan is how often a client that cannot be woken looks for new spots.
@@ -293,11 +358,18 @@ func (c *Ctx) newKeysIn(s Spot) []string {
 		return []string{key}
 	}
 	// The range is narrower than a bucket. Other keys than the workloads' may be reserved.
-	key := s.Keys.Start + "+" + name + "/0"
 	isUnprintable := func(r rune) bool { return r < ' ' || r > '~' }
-	isOrdinary := keyspace.All().Contains(key) && !strings.ContainsFunc(key, isUnprintable)
-	if isOrdinary && s.Keys.Contains(key) && (c.spotCalls.accepts == nil || c.spotCalls.accepts(key)) {
-		return []string{key}
+	start := s.Keys.Start
+	prefixes := []string{start + "+", start + "!"}
+	for end := len(start); end > 0; end-- {
+		prefixes = append(prefixes, start[:end]+"~")
+	}
+	for _, prefix := range prefixes {
+		key := prefix + name + "/0"
+		isOrdinary := keyspace.All().Contains(key) && !strings.ContainsFunc(key, isUnprintable)
+		if isOrdinary && s.Keys.Contains(key) && (c.spotCalls.accepts == nil || c.spotCalls.accepts(key)) {
+			return []string{key}
+		}
 	}
 	return nil
 }
@@ -398,17 +470,22 @@ const (
 const (
 	// spotReadsMax bounds the reads of a turn.
 	spotReadsMax = 10
+	// Once nothing has changed for uneventfulSpans times Attention.Span, a turn has only one read.
+	// Further ones would meet the same state.
+	uneventfulSpans = 2
 	// A turn ends after a read that takes longer than Attention.Span divided by slowReadDivisor.
 	slowReadDivisor = 16
 	// One client in patientOdds waits for its writes for patientSpans times Attention.Span, so that it
 	// receives even a node's latest verdict on them.
 	patientOdds  = 3
 	patientSpans = 40
+	// The read that spans a change waits for patientReadSpans times Attention.Span.
+	patientReadSpans = 2
 )
 
 // takeTurn usually writes a key of the spot, and then reads it. The read has to see the write, whichever
-// node serves it.
-func (c *Ctx) takeTurn(s *spot) {
+// node serves it. A client of the reserve only reads once.
+func (c *Ctx) takeTurn(s *spot, inReserve bool) {
 	began := c.Proc.Now()
 	defer c.route(c.usualRoute())
 	c.waitForRateLimit()
@@ -416,8 +493,35 @@ func (c *Ctx) takeTurn(s *spot) {
 	if key == "" {
 		return
 	}
+	if !s.isSample && !inReserve {
+		c.writeAndRead(s, key)
+	} else if succeeded := c.readPatiently(Route{}, key); succeeded && s.isSample {
+		c.Attention.finish(s)
+	}
+	if c.Proc.Now() == began {
+		c.Proc.Sleep(instantPause)
+	}
+}
+
+// readPatiently reads a key with enough patience to outlast a change, and reports whether that has
+// succeeded.
+func (c *Ctx) readPatiently(r Route, key string) bool {
+	r.Key, r.Patience = key, patientReadSpans*c.Attention.Span
+	c.route(r)
+	first := c.Rec.Len()
+	c.get(key) // a scan or a transaction may need other regions too
+	return slices.ContainsFunc(c.Rec.Since(first), func(op *checker.Op) bool { return op.Outcome == checker.Ok })
+}
+
+// writeAndRead makes the calls of an ordinary turn, beginning with the given key.
+func (c *Ctx) writeAndRead(s *spot, key string) {
 	mayWrite := !s.readOnly && !s.needsRead && !c.isReadOnly()
-	s.needsRead = false
+	if s.needsRead {
+		s.needsRead = false
+		if succeeded := c.readPatiently(c.readRoute(s, key), key); !succeeded || c.Attention.hasUntended() {
+			return
+		}
+	}
 	if mayWrite && (s.needsWrite || c.percent(spotWritePct)) {
 		c.Keys.spotWrites[key]++
 		c.route(c.writeRoute(s, key))
@@ -433,12 +537,9 @@ func (c *Ctx) takeTurn(s *spot) {
 			key = xrand.Pick(c.Rand, all...)
 		}
 		isSlow := c.Proc.Now().Sub(sent) > c.Attention.Span/slowReadDivisor
-		if isSlow || c.Pace != nil || c.Attention.hasUntended() {
+		if isSlow || c.Pace != nil || c.Attention.hasUntended() || c.Attention.isUneventful(sent, s) {
 			break
 		}
-	}
-	if c.Proc.Now() == began {
-		c.Proc.Sleep(instantPause)
 	}
 }
 
@@ -477,7 +578,7 @@ func (c *Ctx) writeRoute(s *spot, key string) Route {
 	case !c.percent(cachedWritePct):
 		r.Node = xrand.Pick(c.Rand, s.Nodes...)
 	}
-	if (c.ID+1)%patientOdds == 0 {
+	if (c.ID+1)%patientOdds == 0 && !c.Keys.isSequel { // a sequel must be able to stop soon
 		r.Patience = patientSpans * c.Attention.Span
 	}
 	return r

@@ -32,6 +32,8 @@ type attendedRun struct {
 	parked []world.Proc
 	// clients holds the clients of the latest call of start.
 	clients []*routedClient
+	// suspended is the result of Ctx.Suspended.
+	suspended bool
 }
 
 // routedClient is a Routable client of a memoryStore.
@@ -88,8 +90,9 @@ func (r *attendedRun) start(keys *workloads.KeySet) {
 			r.load.Client(&workloads.Ctx{
 				Proc: p, Client: c, Rec: c.rec, ID: id, Clients: clients, Rand: p.Rand(), Keys: keys,
 				Knobs: workloads.Knobs{Regions: regions}, Model: r.load.Model, Attention: r.attention,
-				Stop: func() bool { return c.stopped },
-				Fail: func(_ checker.Property, format string, args ...any) { r.t.Errorf(format, args...) },
+				Stop:      func() bool { return c.stopped },
+				Suspended: func() bool { return r.suspended },
+				Fail:      func(_ checker.Property, format string, args ...any) { r.t.Errorf(format, args...) },
 			})
 		})
 	}
@@ -185,6 +188,27 @@ func TestReadOnlyVisitWritesOnlyAfterAChange(t *testing.T) {
 	leave()
 	r.advance(10 * eventSpan)
 	require.Empty(t, r.advance(10*eventSpan))
+}
+
+func TestSampleEndsWithItsFirstSuccess(t *testing.T) {
+	t.Parallel()
+	r := newAttendedRun(t, "scan")
+	r.startCalm()
+	r.attention.Sample(r.w.Now(), movingKeys)
+	ops := r.advance(10 * eventSpan)
+	require.Equal(t, 1, xslices.Count(ops, func(op routedOp) bool { return op.Outcome == checker.Ok }))
+	require.False(t, slices.ContainsFunc(ops, isWrite))
+}
+
+func TestSuspendedClientsTakeNoTurns(t *testing.T) {
+	t.Parallel()
+	r := newAttendedRun(t, "register")
+	r.startCalm()
+	r.suspended = true
+	r.attention.Visit(r.w.Now(), movingKeys, 50*time.Millisecond, false /* readOnly */)
+	require.Empty(t, r.advance(eventSpan))
+	r.suspended = false
+	require.NotEmpty(t, r.advance(eventSpan))
 }
 
 // inventKeys runs a workload, and then attracts its clients to an empty range behind each key, and to one

@@ -96,6 +96,9 @@ const (
 // isReadOnly reports whether this client is read-only.
 func (c *Ctx) isReadOnly() bool { return c.ID < c.Knobs.Readers }
 
+// isSuspended reports whether the client must not begin an operation.
+func (c *Ctx) isSuspended() bool { return c.Suspended != nil && c.Suspended() }
+
 // instantPause is the pause after a step that took no time, so that virtual time advances.
 const instantPause = time.Millisecond
 
@@ -122,8 +125,8 @@ func (c *Ctx) loop(step func()) {
 		}
 		c.throttle()
 		c.sendProbes()
-		if c.Suspended != nil && c.Suspended() {
-			c.Proc.Sleep(suspendedPause)
+		if c.isSuspended() {
+			c.sleepUntilEvent(suspendedPause)
 			continue
 		}
 		if c.stepIfHeld() {

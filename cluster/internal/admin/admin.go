@@ -273,7 +273,10 @@ func (a *Admin) SplitKeys(p world.Proc, id uint64, n int) [][]byte {
 	}
 	for i := len(keys); i < n; i++ {
 		key := append(bytes.Clone(a.UserKey(last)), emptySplitSuffix...)
-		key = a.Boundary(append(key, byte('a'+i)))
+		// The keys stay printable, or no workload could have a key in the new regions.
+		const letters = 'z' - 'a'
+		key = append(key, bytes.Repeat([]byte{'z'}, i/letters)...)
+		key = a.Boundary(append(key, byte('a'+i%letters)))
 		if region.Contains(r, key) {
 			keys = append(keys, key)
 		}

@@ -99,17 +99,20 @@ func (r *Set) runDisaster(step *harness.StepRun) {
 		func() { sc.Settle(nil, "before a disaster") },
 		d.checkRefusesLiveStores,
 		loss.prepare,
+		func() { stopClients = sc.Handle.ResumeClients() },
 		d.spreadRegion,
 		func() { awaitLoad = d.startLoad() },
 		d.awaitMoment,
 		// The disaster strikes PD and the stores at the same instant, while the load continues.
 		loss.strike,
 		d.failStores,
+		// No recorded request may see the recovery, which can lose its key's writes.
+		func() { stopClients() },
 		// The operator recovers. PD comes first, because the removal of stores goes through PD.
 		loss.restartMembers,
 		d.removeFailedStores,
 		loss.checkRebuild,
-		// The recorded clients accompany the repairs.
+		// The recorded clients accompany the repairs, with other keys.
 		func() { stopClients = sc.Handle.ResumeClients() },
 		func() { awaitLoad() },
 		d.reviveFailedStores,

@@ -16,6 +16,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -50,7 +51,7 @@ const (
 // once, with itself as the value, so that no later write can hide a loss.
 type ledger struct {
 	*disaster
-	// prefixes holds the first key of each region at the start of the step.
+	// prefixes holds an early key of each region at the start of the step.
 	prefixes []string
 	// entries lists all writes, including those in progress.
 	entries []*ledgerEntry
@@ -89,7 +90,7 @@ type plannedLoss struct {
 func newLedger(d *disaster) *ledger {
 	l := &ledger{
 		disaster:       d,
-		prefixes:       xslices.Map(d.Cluster.Regions(), d.Cluster.FirstKey),
+		prefixes:       xslices.Map(d.Cluster.Regions(), d.ledgerPrefix),
 		beforeDisaster: true,
 		committed:      map[uint64]bool{},
 	}
@@ -102,6 +103,17 @@ func newLedger(d *disaster) *ledger {
 		}
 	})
 	return l
+}
+
+// ledgerPrefix returns the start of the ledger's keys in a region. The step splits regions at those
+// keys, so they leave room for the workload's keys before them, unless the region is too narrow.
+func (d *disaster) ledgerPrefix(r target.Region) string {
+	keys := d.Cluster.KeysBetween(r.Start, r.End)
+	prefix := max(keys.Start, workloads.KeyRange().Start+"00") + "-"
+	if keys.Contains(prefix + "~") {
+		return prefix
+	}
+	return d.Cluster.FirstKey(r)
 }
 
 // newKey returns an unused key in a random region.
