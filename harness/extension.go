@@ -200,10 +200,21 @@ func (h *Handle) FaultsEnded() bool { return h.player.clients.stopping || h.play
 // if they do not stop in time.
 func (h *Handle) StopClients() { _ = h.player.clients.drain() }
 
-// ResumeClients is for a step of a simulated system that has lost data by design, and has recovered. The
+// SuspendClients keeps the clients from beginning operations, other than probes, until resume is
+// called. Unlike the other methods, both are for a proc that may block, as that of StepRun.Perform.
+func (h *Handle) SuspendClients() (resume func()) {
+	p := h.player
+	p.env.Locked(func() { p.clients.suspended = true })
+	return func() { p.env.Locked(func() { p.clients.suspended = false }) }
+}
+
+// Faults returns the run's record of faults and other actions so far, sorted by their start.
+func (h *Handle) Faults() []world.FaultRecord { return h.player.record.faults() }
+
+// ResumeClients is for a step of a simulated system that loses data by design, before or after that. The
 // recorded clients follow the changes of regions again, with new keys, until stop is called. Their operations
 // are checked against the workload's model with the rest of the history. A system's own check of the history
-// covers them only if it runs afterwards. It may be called once.
+// covers them only if it runs afterwards. It may be called again after stop.
 func (h *Handle) ResumeClients() (stop func()) { return h.player.clients.resume() }
 
 // WaitWhile advances time while cond holds, for at most limit. It reports whether cond stopped

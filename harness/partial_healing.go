@@ -32,9 +32,8 @@ type PartialHealing struct {
 	// minority recover and fail again. It is for a system whose idle time is cheap.
 	Prolonged bool
 	// Meanwhile, unless it is nil, makes further checks once the majority has served. The minority still has
-	// its fault, and the clients visit the regions. suspend makes them wait until the step ends. Its result
-	// is that of a check.
-	Meanwhile func(p world.Proc, m *nemesis.Minority, regions []target.Region, suspend func()) error
+	// its fault, and the clients visit the regions. Its result is that of a check.
+	Meanwhile func(p world.Proc, m *nemesis.Minority, regions []target.Region) error
 }
 
 // PartialHealingStep keeps the faults of a minority. Its Run must call StepRun.HealPartially.
@@ -131,7 +130,7 @@ func (r *StepRun) HealPartially(options PartialHealing) error {
 	}
 	return r.performWithin(stepElectionsMax*s.in.Election+partialHealingLimits*outageMax, func(p world.Proc) error {
 		s.p, s.began = p, p.Now()
-		defer s.env.Locked(func() { s.clients.pauseMax, s.clients.suspended = 0, false })
+		defer s.env.Locked(func() { s.clients.pauseMax = 0 })
 		return s.run()
 	})
 }
@@ -165,8 +164,7 @@ func (s *partialHealing) run() error {
 		return err
 	}
 	began := s.p.Now()
-	suspend := func() { s.env.Locked(func() { s.clients.suspended = true }) }
-	err := s.options.Meanwhile(s.p, s.minority, regions, suspend)
+	err := s.options.Meanwhile(s.p, s.minority, regions)
 	if err != nil || s.in.Failed() || s.p.Now().Sub(began) < probePollInterval {
 		return err
 	}

@@ -329,6 +329,18 @@ func TestCheckOfPDHandover(t *testing.T) {
 	})
 }
 
+func TestCheckOfRest(t *testing.T) {
+	runSabotages(t, scenario{plan: "then lasting-faults seed(SEED) nemesis(partition/pd)"}, []sabotage{
+		{check: "reactions do not come to rest", before: "lasting-faults", do: func(r saboteur) {
+			r.every(r.Knobs.Elections(1), func(p world.Proc) {
+				if g := r.Cluster.Regions()[0]; g.Leader != 0 {
+					_ = r.Cluster.TransferLeader(p, g.ID, g.Followers()[0])
+				}
+			})
+		}},
+	})
+}
+
 func TestChecksOfDisasters(t *testing.T) {
 	const step = "disaster"
 	runSabotages(t, scenario{plan: "then disaster seed(SEED) nemesis(disaster,partition)"}, []sabotage{

@@ -23,6 +23,7 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 	return harness.Extension{
 		Start: harness.Phase{unnamed(r.bootstrap)},
 		Load: harness.Phase{
+			unnamed(r.Rest.Watch),
 			unnamed(func() { checks.ObservePD(r.Run) }),
 			unnamed(r.Clients.CoolRegion),
 			r.Concurrently(steps.DuringSchedule...),
@@ -37,8 +38,12 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 			onlyIf(transactions, r.check("expiry of locks", r.Txns.AwaitLocks)),
 			onlyIf(transactions && r.Knobs.GCFinishes, r.check("garbage collection", r.Txns.FinishGarbage)),
 		),
-		Quiet:        phaseOf(r.quietParts()...),
-		Stopped:      []harness.Check{unnamed(r.checkHistory), unnamed(r.ReportPlacement)},
+		Quiet: phaseOf(r.quietParts()...),
+		Stopped: []harness.Check{
+			unnamed(r.checkHistory),
+			unnamed(r.ReportPlacement),
+			unnamed(func() { r.Rest.Check(0 /* recent */) }),
+		},
 		Availability: r.Service.Availability,
 		Monitor:      monitor{r},
 		Revise:       r.revise,

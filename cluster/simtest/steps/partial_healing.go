@@ -44,19 +44,23 @@ const (
 // healPartially performs the step partial-healing.
 func (r *Set) healPartially(step *harness.StepRun) error {
 	k := r.Knobs
-	threshold := max(diskhealth.NoticeableDelay, diskhealth.SlowFactor*k.Disk.SyncMax)
 	return step.HealPartially(harness.PartialHealing{
-		SyncDelay: max(k.Ticks(slowDiskTicks), slowDiskTicks*k.PD.Tick, slowDiskFactor*threshold),
+		SyncDelay: max(k.Ticks(slowDiskTicks), slowDiskTicks*k.PD.Tick, slowDiskFactor*r.slowDiskThreshold()),
 		Prolonged: true,
-		Meanwhile: func(p world.Proc, m *nemesis.Minority, regions []target.Region, suspend func()) error {
+		Meanwhile: func(p world.Proc, m *nemesis.Minority, regions []target.Region) error {
 			r.checkHandover(p, m, regions)
 			if m.Fault != "" && !r.HasViolation() {
-				suspend()
+				defer r.Handle.SuspendClients()()
 				r.Costs.MeasureIdleTraffic("while "+m.Describe().String(), p.Sleep)
 			}
 			return nil
 		},
 	})
+}
+
+// slowDiskThreshold returns the delay of syncs from which a disk certainly counts as slow.
+func (r *Set) slowDiskThreshold() time.Duration {
+	return max(diskhealth.NoticeableDelay, diskhealth.SlowFactor*r.Knobs.Disk.SyncMax)
 }
 
 // checkHandover checks that a minority that would be a bad leader gives up the regions that the clients use.

@@ -21,6 +21,8 @@ type Suite struct {
 	Hibernation *hibernation
 	// Costs measures the use of disks, network and memory.
 	Costs *CostMeter
+	// Rest checks that automatic reactions end.
+	Rest *Rest
 }
 
 // NewSuite returns the checks of a run.
@@ -33,6 +35,7 @@ func NewSuite(sc state.Script) *Suite {
 		Quiescence:  &Quiescence{Script: sc},
 		Hibernation: &hibernation{Script: sc},
 		Costs:       &CostMeter{Script: sc, Highest: map[string]float64{}},
+		Rest:        &Rest{Script: sc},
 	}
 	c.Txns = &Transactions{Script: sc, clients: c.Clients}
 	return c

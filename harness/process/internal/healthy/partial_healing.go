@@ -69,11 +69,11 @@ func (qs *quietSteps) healPartially(step *harness.StepRun) error {
 		SyncDelay: min(cmp.Or(s.params.RequestTimeout, s.params.Election), s.params.Election) / syncsPerRequest,
 	}
 	if s.operations.generator != nil {
-		promise.Meanwhile = func(_ world.Proc, m *nemesis.Minority, _ []target.Region, suspend func()) error {
+		promise.Meanwhile = func(_ world.Proc, m *nemesis.Minority, _ []target.Region) error {
 			if m.Fault != nemesis.MinorityDown || len(m.Nodes) != 1 {
 				return nil
 			}
-			suspend()
+			defer qs.run.SuspendClients()()
 			time.Sleep(s.params.RequestTimeout) // the requests in progress end
 			return qs.checks.checkDegraded(step, m.Describe().String())
 		}
