@@ -54,6 +54,8 @@ type generator struct {
 	end time.Duration
 	// episodeEnd is the end of the current episode. No fault of the episode starts later.
 	episodeEnd time.Duration
+	// heldUntil is the end of the latest round with a hold, which delays the next episode.
+	heldUntil time.Duration
 	// episodeEntriesMax is the number of entries that each episode may have.
 	episodeEntriesMax int
 	// quiet is the length of the quiet period at the end of the chaos phase.

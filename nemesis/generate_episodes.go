@@ -69,6 +69,11 @@ func (g *generator) episodes(all []Variant) (schedule Schedule, episodes []Episo
 	for i := range n {
 		from := (g.end * i / n).Truncate(time.Millisecond)
 		g.episodeEnd = (g.end * (i + 1) / n).Truncate(time.Millisecond)
+		if g.heldUntil > from { // other faults would end the hold, or take its leader away
+			if from = g.heldUntil; from+g.election() > g.episodeEnd {
+				continue
+			}
+		}
 		episode, s := g.episode(all, from)
 		episodes = append(episodes, episode)
 		schedule = append(schedule, s[:min(len(s), g.episodeEntriesMax)]...)

@@ -38,13 +38,15 @@ func patterns() []pattern {
 		{name: "repetition", weight: 2, generate: (*generator).repetition},
 		{name: "outage", weight: 1, needsBackground: true, generate: (*generator).outage},
 		{name: "race", needsConditions: true, weight: 2, generate: (*generator).races},
-		{name: "window", weight: 2, excludesBackground: true, generate: (*generator).windows},
+		{name: windowPattern, weight: 2, excludesBackground: true, generate: (*generator).windows},
 	}
 }
 
 const (
 	// independentPattern is the name for an episode that has only independent faults.
 	independentPattern = "independent"
+	// windowPattern is the name for one that holds parts of nodes.
+	windowPattern = "window"
 	// independentWeight is the weight of such episodes, and shardedIndependentWeight replaces it for
 	// a sharded system.
 	independentWeight        = 2
@@ -57,6 +59,9 @@ func (g *generator) randomPattern(all []Variant, from time.Duration) (pattern, S
 	var possible []pattern
 	var weights []float64
 	for _, p := range patterns() {
+		if p.name == windowPattern && includes(all, goroutinePauses.Name) {
+			p.weight = g.heldGoroutinesWeight()
+		}
 		if !p.needsConditions || includes(all, conditionsName) {
 			possible = append(possible, p)
 			weights = append(weights, p.weight)
@@ -311,6 +316,8 @@ const (
 	heldPDOdds = 4
 	// One in heldDiskOdds windows holds a disk although the target can also hold other work.
 	heldDiskOdds = 2
+	// One in heldDeviceOdds windows holds no goroutine although the target can.
+	heldDeviceOdds = 3
 	// One in heldNodeOdds of the other faults aims at the held store, and the rest at its region.
 	heldNodeOdds = 3
 )
@@ -344,6 +351,9 @@ type window struct {
 
 // windows generates one window after another, each on a random node and region.
 func (g *generator) windows(all []Variant, at time.Duration) (s Schedule) {
+	if g.hasElections() {
+		return g.rounds(all, at, (*round).heldRound)
+	}
 	shortest := windowElectionsMin * g.election()
 	for at+shortest+faultDurationMin < g.episodeEnd && len(s) < g.episodeEntriesMax {
 		longest := min(windowElectionsMax*g.election(), g.faultsEnd()-at-faultDurationMin)
@@ -397,6 +407,8 @@ func (g *generator) windowHold(all []Variant, region uint64) (hold Fault, node S
 	stall := func(node Selector) Fault { return diskFault{Nodes: node, DiskFault: world.DiskFault{Stalls: true}} }
 	holdsDisk := !includes(all, holds.Name) || includes(all, diskFaults.Name) && xrand.OneIn(g.rng, heldDiskOdds)
 	switch {
+	case includes(all, goroutinePauses.Name) && !xrand.OneIn(g.rng, heldDeviceOdds):
+		return g.fault(goroutinePauses), heldStore
 	case !holdsDisk:
 		return g.fault(holds), heldStore
 	case g.opts.PDs > 0 && xrand.OneIn(g.rng, heldPDOdds):

@@ -84,10 +84,9 @@ func (g *generator) successionPattern() pattern {
 	return p
 }
 
-// successions generates one round after another. The last one may outlast the episode.
-func (g *generator) successions(all []Variant, at time.Duration) (s Schedule) {
-	for misses := 0; misses < faultTries && at+g.election()/2 < g.episodeEnd && len(s) < g.episodeEntriesMax; {
-		r := &round{generator: g, variants: all, from: at}
+// successions generates the rounds of an episode.
+func (g *generator) successions(all []Variant, at time.Duration) Schedule {
+	return g.rounds(all, at, func(r *round) {
 		choose(g,
 			weighted(3, r.depositions),
 			weighted(7, r.transfers),
@@ -99,6 +98,14 @@ func (g *generator) successions(all []Variant, at time.Duration) (s Schedule) {
 			weighted(2, r.contestedElection),
 			weighted(1, r.unnoticedElection),
 		)()
+	})
+}
+
+// rounds generates one round after another. The last one may outlast the episode.
+func (g *generator) rounds(all []Variant, at time.Duration, fill func(*round)) (s Schedule) {
+	for misses := 0; misses < faultTries && at+g.election()/2 < g.episodeEnd && len(s) < g.episodeEntriesMax; {
+		r := &round{generator: g, variants: all, from: at}
+		fill(r)
 		entries := r.finish()
 		if len(entries) == 0 {
 			misses++

@@ -257,10 +257,10 @@ func (tb *Table) blame(n world.NodeID, cause target.StopCause) {
 	tb.outages = append(tb.outages, &outage{owner: r.owner, node: n, keepsDown: r.keepsDown, outlasts: r.outlasts})
 }
 
-// endPauses ends the pauses of a node that has stopped, and each fault that has no other effect. tb.mu must
-// be held.
+// endPauses ends the pauses and the holds of goroutines of a node that has stopped, and each fault that
+// has no other effect. tb.mu must be held.
 func (tb *Table) endPauses(n world.NodeID) {
-	for _, e := range tb.shared[subject{kind: world.NodePaused, node: n}] {
+	for _, e := range slices.Concat(tb.shared[subject{kind: world.NodePaused, node: n}], tb.shared[heldGoroutine(n)]) {
 		tb.remove(e)
 		tb.endImpairment(e.impairment)
 		if len(e.owner.effects) == 0 && e.owner.state == rowActive {

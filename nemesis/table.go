@@ -102,6 +102,8 @@ type row struct {
 	sequels []func(world.Proc) (Evidence, error)
 	// tallies counts what the undone effects have affected.
 	tallies []tally
+	// resolved, if apply sets it, is the fault with the choice that it has made, and without its condition.
+	resolved Fault
 }
 
 // hasStoppedNode reports whether the fault has taken any node down so far.
@@ -263,7 +265,8 @@ func (w *row) apply(p world.Proc, t target.Target, known Evidence, deadline worl
 	applied, err := bounded.apply(f, target.With(t, w, chosen))
 	nodes := disturbedNodes(t, f, applied, chosen)
 	lasts = applied.Skipped == "" && w.For > 0
-	named, description := describe(t, w.Fault, chosen)
+	resolved := w.resolvedFault()
+	named, description := describe(t, resolved, chosen)
 
 	w.table.locked(func() {
 		if applied.Skipped != "" && len(w.impairments) > 0 {
@@ -274,6 +277,9 @@ func (w *row) apply(p world.Proc, t target.Target, known Evidence, deadline worl
 		w.record.AtS = bounded.began.Seconds()
 		w.record.WaitedS = bounded.began.Sub(called).Seconds()
 		w.record.Nodes = nodes
+		if w.resolved != nil {
+			w.record.Resolved = Text(resolved)
+		}
 		addEvidence(&w.record, known.merge(applied), err)
 	})
 	w.table.Poll()
@@ -281,6 +287,26 @@ func (w *row) apply(p world.Proc, t target.Target, known Evidence, deadline worl
 		err = joinErrors(err, w.heal(p))
 	}
 	return Injection{Evidence: applied, Err: err, row: w}, lasts
+}
+
+// resolvedFault returns the fault of the entry, with the choice that it has made.
+func (w *row) resolvedFault() Fault {
+	if w.resolved == nil {
+		return w.Fault
+	}
+	if conditional, waits := w.Fault.(When); waits {
+		conditional.Fault = w.resolved
+		return conditional
+	}
+	return w.resolved
+}
+
+// length returns the time from the return of apply until the fault is due to be healed.
+func (w *row) length() time.Duration {
+	if _, isHold := unwrapWhen(w.Fault).(HoldGoroutine); isHold {
+		return max(0, w.For-time.Duration(w.snapshot().WaitedS*float64(time.Second)))
+	}
+	return w.For
 }
 
 // heal ends an active fault. It undoes the effects, starts the nodes that no other fault keeps down, and

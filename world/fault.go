@@ -273,6 +273,9 @@ type FaultRecord struct {
 	Action int `json:"action,omitempty"`
 	// Fault is the fault's source text, as in a schedule. It is "" unless the nemesis has injected it.
 	Fault string `json:"fault"`
+	// Resolved, if not "", is a source text that names the place which the fault has chosen at run time.
+	// It would choose that place in a similar run too.
+	Resolved string `json:"resolved,omitempty"`
 	// Named is Fault with the names of the nodes and the region that it has chosen, or "" if they are
 	// unknown. It cannot be parsed.
 	Named string `json:"named,omitempty"`

@@ -212,7 +212,11 @@ func (w *witness) withLateFaultsAfter(after time.Duration) Timeline {
 			continue
 		}
 		struck := w.planTime(f.From())
-		if _, waits := planned.Fault.(nemesis.When); waits || struck <= after || struck < planned.At+lateMin {
+		switch planned.Fault.(type) {
+		case nemesis.When, nemesis.HoldGoroutine:
+			continue // it must be waiting before its event
+		}
+		if struck <= after || struck < planned.At+lateMin {
 			continue
 		}
 		t = delayedAfter(t, struck+planned.For, lateMax)

@@ -155,6 +155,9 @@ type GoroutinePauses interface {
 	// PauseGoroutines adds a pause to a node. It also applies to the node's later processes.
 	// stop removes the pause, and returns how often it has occurred.
 	PauseGoroutines(n world.NodeID, p GoroutinePause) (stop func() (times uint64))
+	// HoldGoroutine requests a hold of one goroutine on any of the nodes, including their later
+	// processes. It returns an error if too many holds have not been ended.
+	HoldGoroutine(nodes []world.NodeID, h GoroutineHold) (PendingHold, error)
 }
 
 // The states of a server on which generated schedules rely.

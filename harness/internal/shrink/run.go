@@ -73,7 +73,7 @@ func newFailedRun(s *harness.Summary, lag time.Duration) (failedRun, error) {
 		return failedRun{}, err
 	}
 	r := failedRun{
-		candidate: candidate{Config: s.Config, plan: plan},
+		candidate: candidate{Config: s.Config, plan: plan.Resolved(s.Faults)},
 		summary:   s,
 		failedAt:  s.FailureTime().Add(lag),
 		steps:     countSteps(s),

@@ -23,6 +23,7 @@
 package shrink
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -203,11 +204,11 @@ func (s *shrinker) updateReports(original, small *harness.Summary) error {
 func removedFaults(original, kept []world.FaultRecord, failedS float64) (removed []int) {
 	left := map[string]int{}
 	for _, f := range kept {
-		left[f.Fault]++
+		left[cmp.Or(f.Resolved, f.Fault)]++
 	}
 	for i, f := range slices.Backward(original) {
-		if f.AtS <= failedS && left[f.Fault] > 0 {
-			left[f.Fault]--
+		if text := cmp.Or(f.Resolved, f.Fault); f.AtS <= failedS && left[text] > 0 {
+			left[text]--
 		} else if f.HasSource() {
 			removed = append(removed, i)
 		}

@@ -2,6 +2,7 @@ package machines
 
 import (
 	"sync"
+	"time"
 
 	"ordeal/nemesis/target"
 	"ordeal/world"
@@ -46,6 +47,23 @@ func (g *goroutinePauses) PauseGoroutines(id world.NodeID, p target.GoroutinePau
 		g.cluster.cfg.Simulation.RemovePause(int(id), p)
 		return count() - before
 	}
+}
+
+// HoldGoroutine implements target.GoroutinePauses.
+func (g *goroutinePauses) HoldGoroutine(nodes []world.NodeID, h target.GoroutineHold) (target.PendingHold, error) {
+	caught, end, err := g.cluster.cfg.Simulation.HoldGoroutine(nodes, h, g.cluster.params.Election)
+	wait := func(timeout time.Duration) (target.HeldGoroutine, bool) {
+		select {
+		case held := <-caught:
+			return held, true
+		case <-time.After(timeout):
+			return target.HeldGoroutine{}, false
+		}
+	}
+	announce := func(n world.NodeID) {
+		g.cluster.states.observe(g.cluster.node(n), target.GoroutineHeld, "" /* kind */)
+	}
+	return target.PendingHold{Wait: wait, Announce: announce, End: end}, err
 }
 
 // onPause is called when a goroutine of a node begins a pause. It does not block.

@@ -170,7 +170,7 @@ func commandCause(name string) string { return "admin/command " + name + " store
 func (s *states) States() []string {
 	names := []string{target.AnyState}
 	if s.cluster.cfg.Simulation != nil {
-		names = append(names, target.GoroutinePaused)
+		names = append(names, target.GoroutinePaused, target.GoroutineHeld)
 	}
 	if s.hasElections() {
 		names = append(names, target.Leading)

@@ -38,6 +38,8 @@ type Conn struct {
 	holdingTraps map[int]chan string
 	// usages holds, by node, the channel that awaits the next report of its usage.
 	usages map[int]chan simproc.Usage
+	// holds has the channel of each hold, at its ID-1.
+	holds []chan target.HeldGoroutine
 	// onPause receives the notifications of pauses. It must not block.
 	onPause func(node int, p target.GoroutinePause)
 }
@@ -90,6 +92,9 @@ func (s *Conn) receive() {
 		if r.Held != "" && s.holdingTraps[r.Node] != nil {
 			s.holdingTraps[r.Node] <- r.Held
 			delete(s.holdingTraps, r.Node)
+		}
+		if r.Caught != nil {
+			s.holds[r.Caught.ID-1] <- r.Caught.Held
 		}
 		if r.Usage != nil && s.usages[r.Node] != nil {
 			s.usages[r.Node] <- *r.Usage

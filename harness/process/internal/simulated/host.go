@@ -60,6 +60,12 @@ type Host struct {
 	delays []nodeDelay
 	// chosenPauses holds the pauses that the harness process has added, by node ID.
 	chosenPauses map[int][]target.GoroutinePause
+	// holds lists the holds of goroutines that have not been ended, oldest first.
+	holds []*hold
+	// packages is shared by their finders.
+	packages concurrentPackages
+	// startedAt holds the start of each node's latest process, by node ID.
+	startedAt map[int]time.Duration
 	// started is set once a process of the system has been started.
 	started bool
 	// ready is set once the system has become ready.
@@ -94,6 +100,8 @@ func (h *Host) noteExit(path, status string) {
 // simproc.IP then gives each node's address by its ID.
 func NewHost(w *simproc.World, cfg HostConfig) *Host {
 	h := &Host{cfg: cfg, world: w, sites: map[int]*simproc.Node{}, chosenPauses: map[int][]target.GoroutinePause{}}
+	h.packages = concurrentPackages{}
+	h.startedAt = map[int]time.Duration{}
 	for _, name := range cfg.Nodes {
 		h.nodes = append(h.nodes, w.AddNode(name))
 	}
@@ -176,6 +184,11 @@ func (h *Host) do(r request, resp *response) error {
 	case doLink:
 		h.world.SetLink(h.site(r.Node), h.site(r.To), r.Link)
 		return nil
+	case doHold:
+		return h.addHold(*r.Hold)
+	case doEndHold:
+		h.endHold(r.Hold.ID)
+		return nil
 	case doReplaceFile:
 		return os.WriteFile(r.Path, []byte(r.Args[0]), 0o644)
 	case doReadFile:
@@ -206,6 +219,7 @@ func (h *Host) doOnNode(r request, resp *response) error {
 			return fmt.Errorf("%w: test it in real time, with -simulated=false", err)
 		}
 		h.started = true
+		h.startedAt[r.Node] = h.world.Now()
 		if r.Site != 0 {
 			n.ShareLinks(h.site(r.Site))
 		}

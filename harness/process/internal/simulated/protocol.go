@@ -45,6 +45,8 @@ type request struct {
 	// Part is the part of the node whose longest delay becomes Limit.
 	Part  world.SlowPart `json:",omitempty"`
 	Limit time.Duration  `json:",omitempty"`
+	// Hold is the hold to add or end.
+	Hold *holdRequest `json:",omitempty"`
 	// Offset is a position in the file Path.
 	Offset int64 `json:",omitempty"`
 	// Ahead is the offset of the wall clock.
@@ -75,6 +77,10 @@ const (
 	doRemovePause = "remove-pause"
 	// doSlowDown sets the speed of a Part of Node.
 	doSlowDown = "slow-down"
+	// doHold adds Hold. The goroutine that it catches arrives as a notification.
+	doHold = "hold"
+	// doEndHold ends or cancels Hold.
+	doEndHold = "end-hold"
 	// doClock sets the offset of Node's clock to Ahead.
 	doClock = "clock"
 	// doReseed resets the randomness of the harness process.
@@ -116,6 +122,8 @@ type response struct {
 	Paused *target.GoroutinePause `json:",omitempty"`
 	// Held is the location in the notification that a trap holds a goroutine.
 	Held string `json:",omitempty"`
+	// Caught is set in the notification that a hold has caught a goroutine.
+	Caught *holdNotice `json:",omitempty"`
 	// Usage is set in the notification that follows doUsage.
 	Usage *simproc.Usage `json:",omitempty"`
 	// Ended is the exit status in the last notification of a process.

@@ -1,0 +1,200 @@
+package nemesis
+
+import (
+	"time"
+
+	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
+
+// On a server that reports its elections, each window is a round like those of a succession, during which
+// one part of a node is held. Either a transition runs the rare code in which a goroutine is held, and
+// further transitions overtake it:
+//
+//	+1s for 6s hold-goroutine all in rare code pick(312)
+//	+1s for 4s when leading until elected within 6s: partition isolate(matched-store)
+//
+// Or a busy part falls behind, and a transition overtakes its backlog:
+//
+//	+1s for 3s hold-goroutine store(2) in busy code pick(75)
+//	+1s for 1s when goroutine-held after 0.1s within 3s: partition isolate(held-store)
+//	+1s when goroutine-held after 0.6s within 3s: admin-command snapshot store(1)
+
+const (
+	// longRunWindowWeight is the weight of the pattern in a long run that can hold goroutines, and
+	// shortRunWindowWeight in a short one.
+	longRunWindowWeight  = 18
+	shortRunWindowWeight = 5
+	// heldElectionsMax bounds the time for which a hold outlasts the transition of its round, in election
+	// times.
+	heldElectionsMax = 4
+	// One in overtakenElectionOdds holds in a change of leader meets a further transition.
+	overtakenElectionOdds = 5
+	// One in earlyHoldOdds holds in an election precedes the votes, when nodes have decided nothing yet.
+	earlyHoldOdds = 4
+	// One in fastReleaseOdds holds ends without slow syncs on its node.
+	fastReleaseOdds = 4
+)
+
+// heldGoroutinesWeight returns the weight of the pattern "window" in a run that can hold goroutines.
+func (g *generator) heldGoroutinesWeight() float64 {
+	if g.isLongRun() {
+		return longRunWindowWeight
+	}
+	return shortRunWindowWeight
+}
+
+// heldRound generates a round with a hold.
+func (r *round) heldRound() {
+	choose(r.generator, weighted(5, r.heldTransition), weighted(4, r.heldLoop), weighted(1, r.heldDevice))()
+	r.heldUntil = (r.from + r.length).Truncate(time.Millisecond)
+}
+
+// heldTransition holds a goroutine in the code that a transition runs.
+func (r *round) heldTransition() {
+	hold := r.holdIn(target.RareCode, everyStore)
+	if !r.can(hold) {
+		return
+	}
+	armed := r.election() / soonDivisor
+	var from time.Duration
+	choose(r.generator,
+		weighted(12, func() {
+			r.depose(armed, r.soon())
+			hold.Synced = !xrand.OneIn(r.rng, earlyHoldOdds)
+			r.length += r.election() / 3 // the hold may begin only after a second attempt at the election
+		}),
+		weighted(2, func() { r.transfer(armed) }),
+		weighted(1, func() { r.add(armed, r.briefly(), r.matchingFault(r.variants, isRepeatable)) }),
+		weighted(1, func() { r.compact(armed, func(f Fault) Fault { return f }) }),
+		weighted(1, r.disturbedMemberChange),
+		weighted(3, func() {
+			follower, backlog := r.follower(), r.election()/backlogDivisor
+			r.length = 2 * backlog
+			r.add(0, r.length, separation(follower, rest, false /* oneWay */))
+			r.compact(backlog, func(f Fault) Fault { return f })
+			from = r.length - armed // the hold begins when the follower catches up
+			hold.Nodes = r.maybeLeader(heldLeaderOdds, follower)
+		}),
+	)()
+	if r.term == 0 { // other transitions run less code than an election
+		hold.Pick /= 2
+	}
+	r.length += r.heldTime()
+	if r.term == 0 || xrand.OneIn(r.rng, overtakenElectionOdds) { // a held leader needs no further fault to be deposed
+		r.overtake(r.onceHeld)
+	}
+	r.add(from, r.length-from, hold)
+	r.release(releaseWeights{lostLeader: 6, transfers: 1})
+}
+
+// heldLoop holds a goroutine in busy code.
+func (r *round) heldLoop() {
+	hold := r.holdIn(target.BusyCode, r.store())
+	if !r.can(hold) {
+		return
+	}
+	r.overtake(r.onceHeld)
+	r.length += r.election() / backlogDivisor // the loop may be idle at first
+	r.add(0, r.length, hold)
+	r.release(releaseWeights{lostLeader: 2, transfers: 5})
+}
+
+// heldDevice holds any other part of a node, such as its disk.
+func (r *round) heldDevice() {
+	hold := r.matchingFault(r.variants, func(f Fault) bool {
+		return holdsWindow(f) && VariantOf(f) != goroutinePauses.Name
+	})
+	if hold == nil {
+		return
+	}
+	r.overtake(r.inTerm)
+	r.add(0, r.length, hold)
+	r.release(releaseWeights{lostLeader: 6, transfers: 1})
+}
+
+// onceHeld returns a fault that follows the start of a goroutine's hold.
+func (r *round) onceHeld(after time.Duration, f Fault) When {
+	return When{Cond: target.Condition{State: target.GoroutineHeld, After: after.Truncate(time.Millisecond)}, Fault: f}
+}
+
+// heldTime returns a time for which a hold continues. It mostly suffices for an election.
+func (r *round) heldTime() time.Duration {
+	election := r.election()
+	return choose(r.generator,
+		weighted(1, r.logUniform(election/2, election)),
+		weighted(6, r.logUniform(election*5/4, 2*election)),
+		weighted(1, r.logUniform(2*election, heldElectionsMax*election)),
+	)
+}
+
+// overtake adds a transition during a hold, and makes the round long enough for it. during returns a fault
+// that follows the start of the hold.
+func (r *round) overtake(during func(after time.Duration, f Fault) When) {
+	backlog := r.election() / backlogDivisor
+	start := r.logUniform(backlog/16, backlog/2) // some work must queue up first
+	add := func(after, lasts time.Duration, f Fault) { r.add(0, lasts, during(start+after, f)) }
+	length := r.heldTime()
+	choose(r.generator,
+		// The held node needs a snapshot. A crash would end the hold.
+		weighted(9, func() {
+			absent := backlog + r.logUniform(backlog/2, backlog)
+			add(0, absent, separation(heldStore, rest, false /* oneWay */))
+			r.compact(0, func(f Fault) Fault { return during(start+backlog, f) })
+			length = absent + r.logUniform(r.election()/2, r.election()*3/2)
+		}),
+		// It gains or loses the leadership.
+		weighted(2, func() {
+			for i := range time.Duration(r.between(1, depositionsMax)) {
+				add(i*backlog/2, 0, transferLeaderFault{To: r.ordinal()})
+			}
+			length /= 2
+		}),
+		weighted(2, func() { add(0, length*3/4, r.absence(leaderSelector(0))) }),
+		weighted(2, func() {
+			add(0, r.briefly(), r.anyFaultOn(heldStore))
+			add(r.upTo(length/2), r.briefly(), r.matchingFault(r.variants, isRepeatable))
+		}),
+	)()
+	r.length = max(r.length, start+length)
+}
+
+// release adds the faults around the end of the round's hold, and gives the clients time to see the result.
+// It cancels a round whose hold does not fit into the run.
+func (r *round) release(weights releaseWeights) {
+	end := r.length
+	if r.from+end > r.end {
+		r.length = 0
+		return
+	}
+	margin := r.election() / soonDivisor
+	if !xrand.OneIn(r.rng, fastReleaseOdds) {
+		// The node would notice at once that its work is obsolete, unless round trips fit into its syncs.
+		slow := world.DiskFault{Slow: r.logUniform(margin/8, margin/2)}
+		r.add(end-margin, 2*margin, diskFault{Nodes: heldStore, DiskFault: slow})
+	}
+	choose(r.generator,
+		weighted(1, func() {}),
+		// The held work is lost, or interrupted.
+		weighted(1, func() { r.add(end-r.soon()+r.soon(), faultDurationMin, r.crash(heldStore)) }),
+		// The leader cannot repair what the late work destroys.
+		weighted(weights.lostLeader, func() {
+			loss := When{Cond: target.Condition{State: target.Leading}, Fault: r.absence(matchedStore)}
+			loss.Until = target.Condition{State: target.Elected, After: margin.Truncate(time.Millisecond)}
+			r.add(max(0, end-r.upTo(r.election()/2)), absenceElections*r.election(), loss)
+			r.length += r.election() * 5 / 4
+		}),
+		// Clients may see a node's state only if it leads.
+		weighted(weights.transfers, func() {
+			for range r.stores - 1 {
+				r.length += 2 * margin
+				r.add(r.length, 0, transferLeaderFault{To: r.ordinal()})
+			}
+		}),
+	)()
+	r.length += r.election() / backlogDivisor
+}
+
+// releaseWeights holds the frequencies of two ends of a hold, relative to that of a crash.
+type releaseWeights struct{ lostLeader, transfers float64 }
