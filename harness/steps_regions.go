@@ -46,18 +46,18 @@ var ContentionStep = StepKind{
 	},
 }
 
-// StragglerStep makes a store miss changes.
-var StragglerStep = StepKind{
-	Name:  "straggler",
-	About: "a store misses several changes of a few regions, and is used while and after it catches up",
-	Needs: []string{"net/delay", "partition/store", "kill/store"},
+// PairsStep makes the changes of a region meet the unusual states of a replica.
+var PairsStep = StepKind{
+	Name:  "pairs",
+	About: "a replica is brought into an unusual state, its region changes, and the replica is then used",
+	Needs: []string{"net/delay", "partition/store", "kill/store", "pause/hold", "disk/device"},
 	Uses: []string{
 		"split/single", "split/batch", "merge", "conf-change/simple", "conf-change/learner",
-		"conf-change/joint", "transfer-leader/store",
+		"conf-change/joint", "transfer-leader/store", "pause/node",
 	},
 	Selective: true,
 	Run: func(step *StepRun) error {
-		return step.Perform(func(p world.Proc) string { return nemesis.RunStraggler(p, step.Injector()) })
+		return step.Perform(func(p world.Proc) string { return nemesis.RunPairs(p, step.Injector()) })
 	},
 }
 
@@ -122,6 +122,6 @@ func (h *Handle) RegionSteps() Steps {
 		kind(RaceStep, 1, GenerateRace),
 		kind(HandoverStep, 0.5, GenerateHandover),
 		kind(ContentionStep, 1, nil),
-		kind(StragglerStep, 0.25, nil),
+		kind(PairsStep, 0.5, nil),
 	}
 }

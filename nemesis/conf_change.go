@@ -260,7 +260,7 @@ func membershipEvidence(p world.Proc, t target.Target, before target.Region, ste
 // formatMembers formats the stores of the voters, followed by "+" and those of the learners.
 func formatMembers(r target.Region, t target.Target) string {
 	text := formatNodes(t, r.Voters())
-	if learners := without(r.Stores(), r.Voters()); len(learners) > 0 {
+	if learners := learnersOf(r); len(learners) > 0 {
 		text += " + " + formatNodes(t, learners)
 	}
 	if r.Joint {
@@ -283,8 +283,42 @@ var learners = Variant{
 		prototype: learnerFault{},
 		about:     "adds a learner and then keeps it, removes it, promotes it, or promotes, demotes and removes it",
 		step:      "adds a learner of {Region} on {On}; its fate: {End}",
+	}, {
+		text:      "role region({Region}) on({On}) {Kind:voter|learner}",
+		prototype: roleChange{},
+		written:   true,
+		about:     "promotes or demotes the region's replica at index ON",
+		step:      "makes the replica of {Region} on {On} a {Kind}",
 	}},
 }
+
+// roleChange promotes a learner or demotes a voter.
+type roleChange struct {
+	// Region is an index into the list of regions, modulo its length.
+	Region uint64
+	// On is an index into the stores that hold the region, modulo their number.
+	On uint64
+	// Kind is MakeVoter or MakeLearner.
+	Kind target.PeerChangeKind
+}
+
+// apply requests the change once, and waits briefly for the epoch to increase.
+func (f roleChange) apply(p world.Proc, t target.Target) (Evidence, error) {
+	before := selectRegion(t, f.Region)
+	on := chooseNode(t, "On", before.Stores(), f.On)
+	if slices.Contains(before.Voters(), on) == (f.Kind == target.MakeVoter) {
+		skipf("the replica of region %d on %s is already a %s", before.ID, NameOf(t, on), f.Kind)
+	}
+	if f.Kind == target.MakeLearner {
+		skipFor(unsafeVotersReason(t, before, without(before.Voters(), []world.NodeID{on})))
+	}
+	change := []target.PeerChange{{Kind: f.Kind, Store: on}}
+	err := capability[target.JointMembers](t).ChangePeers(p, before.ID, change, false /* explicitLeave */)
+	return membershipEvidence(p, t, before, 1 /* steps */, err == nil), err
+}
+
+// learnersOf returns the stores of a region's learners.
+func learnersOf(r target.Region) []world.NodeID { return without(r.Stores(), r.Voters()) }
 
 // learnerEnd is the last step in a learner's life cycle.
 type learnerEnd uint8
@@ -367,6 +401,14 @@ var jointChanges = Variant{
 			step: "demotes {From}[ and promotes {To}] in {Region}, and cuts the leader's power during the " +
 				"joint configuration",
 		},
+		{
+			text:      "joint region({Region}) {From}->{To} swaps({Swaps}) [explicit] learners",
+			prototype: jointFault{Learners: true},
+			written:   true,
+			about:     "promotes existing learners, starting at index TO, instead of new replicas",
+			step: "demotes {From}[ and promotes the learner on {To}] in {Region}, through a joint " +
+				"configuration",
+		},
 	},
 }
 
@@ -391,6 +433,8 @@ type jointFault struct {
 	// Kill cuts the leader's power as soon as the region has entered the joint configuration, so
 	// that its successor must finish the change.
 	Kill bool
+	// Learners makes To an index into the region's learners, so that no replica is added.
+	Learners bool
 }
 
 // apply adds learners on the new stores, and swaps them with the voters once they have caught up.
@@ -404,7 +448,12 @@ func (f jointFault) apply(p world.Proc, t target.Target) (Evidence, error) {
 	if f.Explicit {
 		afterHeal(t, func(p world.Proc) (Evidence, error) { return leaveJoints(p, t, before.ID, healTimeout) })
 	}
-	err := enterJoint(p, t, before.ID, changes, f.Explicit)
+	var err error
+	if f.Learners {
+		err = capability[target.JointMembers](t).ChangePeers(p, before.ID, changes, f.Explicit)
+	} else {
+		err = enterJoint(p, t, before.ID, changes, f.Explicit)
+	}
 	evidence := membershipEvidence(p, t, before, uint64(len(changes)), err == nil)
 	if err != nil || !f.Kill {
 		return evidence, err
@@ -424,6 +473,9 @@ func (f jointFault) apply(p world.Proc, t target.Target) (Evidence, error) {
 func (f jointFault) planChanges(t target.Target, r target.Region) []target.PeerChange {
 	voters := r.Voters()
 	spare := spareStores(t, r)
+	if f.Learners {
+		spare = learnersOf(r)
+	}
 	swaps := min(f.Swaps, uint64(len(voters)), uint64(len(spare)))
 	if len(spare) == 0 {
 		// Voters are only demoted, down to the minimum.

@@ -209,6 +209,17 @@ const (
 	SnapshotMessages = "snapshot-chunk"
 )
 
+// The types of the other messages that steps drop.
+const (
+	logAckMessages       = "MsgAppResp"
+	heartbeatMessages    = "MsgHeartbeat"
+	heartbeatAckMessages = "MsgHeartbeatResp"
+	campaignMessages     = "MsgTimeoutNow"
+	readIndexMessages    = "MsgReadIndexResp"
+	snapshotAckMessages  = "snapshot-acknowledgment"
+	operatorMessages     = "region-heartbeat-response"
+)
+
 // needDroppedMessages is the capability that MessageDrop needs.
 var needDroppedMessages = requirementOf[target.Internals]("dropping messages by their type")
 
@@ -224,11 +235,12 @@ var (
 		step: "drops every {Type}[ of {Region}][ to {To}]",
 	}
 	heldMessagesForm = form{
-		text:      "hold-messages {What:log|snapshot} of({Region:0..1000000000}) [to({To:0..1000000})]",
+		text:      "hold-messages {What:log|snapshot|votes} of({Region:0..1000000000}) [to({To:0..1000000})]",
 		prototype: heldMessages{},
 		written:   true,
 		about: "holds back the log or the next snapshot of the region with the given ID until the fault " +
-			"ends; optionally only the log to the store with the given ID",
+			"ends; optionally only the log to the store with the given ID. With votes, it holds that " +
+			"store's vote requests, and drops the region's messages to it",
 		step: "holds back the {What} of {Region}[ from {To}]",
 	}
 )
@@ -240,13 +252,13 @@ func (f MessageDrop) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	return noteAddressees(t, f.Region, f.To), nil
 }
 
-// heldMessages holds back the log or the next snapshot of a region.
+// heldMessages holds back the log, the next snapshot or the vote requests of a region.
 type heldMessages struct {
-	// What is HeldLog or HeldSnapshot.
+	// What is the kind of the messages.
 	What target.HeldKind
 	// Region is the ID of the region.
 	Region uint64
-	// To is the ID of the store that gets no log, or 0 for all followers.
+	// To is the ID of the store of target.MessageSelector.
 	To uint64
 }
 

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis/target"
 	"ordeal/world"
@@ -79,12 +80,10 @@ func (a *Administrator) splitInto(r target.Region, n int) Injection {
 
 // neighbor returns a random neighbor with which r can merge, if there is one.
 func (a *Administrator) neighbor(r target.Region) (neighbor target.Region, ok bool) {
-	precedes := func(x, y target.Region) bool { return len(x.End) > 0 && bytes.Equal(x.End, y.Start) }
-	hasOnlyVoters := func(x target.Region) bool { return !x.Joint && len(x.Voters()) == len(x.Peers) }
 	candidates := filter(a.Regions(), func(n target.Region) bool {
-		return (precedes(r, n) || precedes(n, r)) && hasOnlyVoters(n) && slices.Equal(r.Voters(), n.Voters())
+		return areAdjacent(r, n) && !n.Joint && slices.Equal(r.Stores(), n.Stores()) && slices.Equal(r.Voters(), n.Voters())
 	})
-	if len(candidates) == 0 || !hasOnlyVoters(r) {
+	if len(candidates) == 0 || r.Joint {
 		return target.Region{}, false
 	}
 	return xrand.Pick(a.Rand, candidates...), true
@@ -167,4 +166,54 @@ func (a *Administrator) transfer(r target.Region) Injection {
 		return a.Do(nil)
 	}
 	return a.Do(transferTo(a.target, r, xrand.Pick(a.Rand, candidates...)))
+}
+
+// The clients write to a region for an election time divided by compactionDivisor, compactionVisits times,
+// while it compacts its log.
+const (
+	compactionDivisor = 4
+	compactionVisits  = 4
+)
+
+// CompactLogs makes the lagging replicas of some regions need snapshots, if the target can do that. The
+// clients wake the regions, and write the entries that those replicas miss.
+func (a *Administrator) CompactLogs(regions ...target.Region) {
+	logs, ok := target.As[target.Internals](a.target)
+	if !ok || len(regions) == 0 {
+		return
+	}
+	period := a.Election / compactionDivisor
+	for _, r := range regions {
+		defer a.Visit(target.Visit{Pause: period / compactionVisits}, r)()
+	}
+	a.Proc.Sleep(period)
+	for _, r := range regions {
+		if err := logs.ForceCompaction(r.ID); err != nil {
+			a.Note(a.Action, phrase.Format("fails to make %s compact its log: %v", phrase.Region(r.ID), err))
+			return // the replicas then catch up from the log
+		}
+		a.Note(a.Action, phrase.Format("makes %s compact its log", phrase.Region(r.ID)))
+	}
+	a.Proc.Sleep(period)
+}
+
+// transferToVictim transfers the leadership to the victim.
+func (a *Administrator) transferToVictim(r target.Region) Injection {
+	return a.Do(transferTo(a.target, r, a.Victim))
+}
+
+// leaveJoint makes one attempt to take a region out of its explicit joint configuration.
+func (a *Administrator) leaveJoint(r target.Region) Injection {
+	if !r.Joint || !r.ExplicitLeave {
+		return a.Do(nil)
+	}
+	a.Note(a.Action, phrase.Format("ends the joint configuration of %s", phrase.Region(r.ID)))
+	evidence, err := leaveJoints(a.Proc, a.target, r.ID, 0 /* within */)
+	return Injection{Evidence: evidence, Err: err}
+}
+
+// areAdjacent reports whether one of two regions ends where the other starts.
+func areAdjacent(a, b target.Region) bool {
+	precedes := func(x, y target.Region) bool { return len(x.End) > 0 && bytes.Equal(x.End, y.Start) }
+	return precedes(a, b) || precedes(b, a)
 }

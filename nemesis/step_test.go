@@ -20,7 +20,7 @@ const stepSeeds = 20
 // portableSteps holds the functions that perform steps, by the steps' names.
 var portableSteps = map[string]func(world.Proc, *Injector) (unfit string){
 	"contention": func(p world.Proc, in *Injector) string { return RunContention(p, in, nil) },
-	"straggler":  RunStraggler,
+	"pairs":      RunPairs,
 }
 
 // performStep performs one of the portableSteps on a new bed, and heals its faults.
@@ -105,11 +105,11 @@ func TestStepsNeedRegions(t *testing.T) {
 	}
 }
 
-func TestStragglerIsVisitedWhileItIsAbsent(t *testing.T) {
+func TestVictimOfPairsIsVisited(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(stepSeeds) {
-		b := performStep(t, Step{Name: "straggler", Seed: seed, Nemesis: []string{"kill/store"}, Only: []int{}})
-		victim := b.visits[0].Nodes[0]
+		b := performStep(t, Step{Name: "pairs", Seed: seed, Nemesis: []string{"kill/store"}, Only: []int{stateAction}})
+		victim := b.visits[len(b.visits)-1].Nodes[0]
 		require.Equal(t, []string{fmt.Sprint("crash ", victim), fmt.Sprint("restart ", victim)}, b.calls)
 	}
 }

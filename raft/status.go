@@ -14,6 +14,11 @@ import (
 // Leader returns the ID of the current leader, or 0 if the leader is unknown.
 func (g *Group) Leader() uint64 { return g.lead }
 
+// IsCandidate reports whether this peer is requesting pre-votes or votes.
+func (g *Group) IsCandidate() bool {
+	return g.role == etcd.StatePreCandidate || g.role == etcd.StateCandidate
+}
+
 // IsLeader reports whether this peer is in the leader state.
 func (g *Group) IsLeader() bool { return g.role == etcd.StateLeader }
 

@@ -249,7 +249,7 @@ func (mh *messageHolds) dropFromPacket(from, to world.NodeID, payload []byte) []
 	switch {
 	case mh.sim.store(to) != nil:
 		packet := &ordealpb.StorePacket{}
-		if proto.Unmarshal(payload, packet) == nil {
+		if wire.Unmarshal(payload, packet) == nil {
 			dropFromStorePacket(packet, shouldDrop)
 		}
 		if dropped {
@@ -257,7 +257,7 @@ func (mh *messageHolds) dropFromPacket(from, to world.NodeID, payload []byte) []
 		}
 	case mh.sim.store(from) != nil:
 		req := &ordealpb.PDRequest{}
-		isValid := proto.Unmarshal(payload, req) == nil
+		isValid := wire.Unmarshal(payload, req) == nil
 		if isValid && shouldDrop(PDRequest(wire.BodyName(req)), req.GetRegionHeartbeat().GetRegion().GetId()) {
 			return nil
 		}
@@ -296,7 +296,7 @@ func typeOfPeerMessage(m *ordealpb.RaftMessage) MessageType {
 		return MessageType(wire.BodyName(m.GetExtra()))
 	}
 	msg := &raft.Message{}
-	if proto.Unmarshal(m.GetMessage(), msg) != nil {
+	if wire.Unmarshal(m.GetMessage(), msg) != nil {
 		return ""
 	}
 	return MessageType(msg.GetType().String())

@@ -9,6 +9,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/internal/admin"
+	"ordeal/cluster/internal/situations"
 	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
@@ -44,6 +45,8 @@ type Sim struct {
 	OnFailedRestart func(node world.NodeID, crash string, err error)
 	// watcher is the argument of target.Traits.WatchNodes, or nil.
 	watcher *target.NodeWatcher
+	// pairs recognizes the unusual states of replicas.
+	pairs *situations.Pairs
 
 	// storeSet holds the stores, with their disks and engines.
 	storeSet
@@ -170,6 +173,7 @@ func (c *Sim) subscribe() {
 	pds.Applied.On(func(e event.Applied) { c.markChanged(e.Store) })
 
 	stores.Load.On(c.recordDiskStall)
+	c.pairs = situations.WatchPairs(stores, c)
 	c.subscribeAudits(stores)
 	c.subscribeChanges(stores, pds)
 	stores.RegistrationRefused.On(c.onRegistrationRefused)

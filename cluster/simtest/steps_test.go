@@ -238,7 +238,7 @@ func TestDisasterWithoutCircumstances(t *testing.T) {
 func TestClientsRunDuringStepsUnderLoad(t *testing.T) {
 	t.Parallel()
 	r := shortRunWith(t, 4, "then race seed(1)\n+0.1s transfer-leader region(0) to(0)\n"+
-		"then straggler seed(1)\nthen contention seed(1)")
+		"then pairs seed(1)\nthen contention seed(1)")
 	r.Play()
 	s := r.Summary()
 	require.NoError(t, s.Err())

@@ -223,7 +223,7 @@ func (sys system) AddToSummary(s *harness.Summary) {
 		s.SetMoments(slices.Clone(r.Observer.Moments))
 	}
 	addSituations(s, "client interruptions", r.Cluster.InterruptedSteps())
-	addSituations(s, "catch-ups", r.Observer.CatchUps.Counts)
+	addSituations(s, "pairs", r.Cluster.Pairs())
 	addSituations(s, "repeated failures", r.Observer.Retries.Counts)
 	addSituations(s, "crashes at file operations", r.Cluster.FileCrashes())
 	addSituations(s, "errors of file operations", r.Cluster.FileErrors())

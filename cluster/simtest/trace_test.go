@@ -102,7 +102,7 @@ func TestFutureInStepKeepsPrefix(t *testing.T) {
 		Replicas: 3,
 		Regions:  3,
 		Clients:  2,
-		Schedule: "then contention seed(1)\nthen straggler seed(1)\n",
+		Schedule: "then contention seed(1)\nthen pairs seed(1)\n",
 	}
 	whole, wholeTrace := traceOf(t, cfg)
 	execute := func(future, cut world.Time) (*harness.Summary, []byte) {

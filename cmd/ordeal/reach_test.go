@@ -105,6 +105,37 @@ func TestRunsReachEveryKindOfEvent(t *testing.T) {
 	}
 }
 
+// pairsPercentMin is the share of the possible pairs that the first reachBatch runs must reach.
+const pairsPercentMin = 95
+
+// TestRunsReachEveryPair checks that each change of a region finds a replica in each unusual state, unless
+// the store prevents that. If a pair is missing, improve its construction in the step pairs.
+func TestRunsReachEveryPair(t *testing.T) {
+	testutil.OnlyLong(t)
+	workloads := []string{"register", "scan", "churn", "batch"}
+	counts := map[string]uint64{}
+	var missing []string
+	for runs := 0; runs == 0 || (len(missing) > 0 && runs < reachRunsMax); runs += reachBatch {
+		code, stdout, stderr := ordeal(t, t.TempDir(), "run", "-json", "-keep=0", "-shrink=0",
+			"-workload="+strings.Join(workloads, ","),
+			fmt.Sprint("-seed=", 1+runs/len(workloads)), fmt.Sprint("-seeds=", reachBatch/len(workloads)))
+		require.Equal(t, cli.ExitOK, code, stderr)
+		for line := range strings.Lines(stdout) {
+			var s harness.Summary
+			require.NoError(t, json.Unmarshal([]byte(line), &s))
+			for name, n := range s.Reached {
+				if pair, ok := strings.CutPrefix(name, "pairs"+harness.SituationSeparator); ok {
+					counts[pair] += n
+				}
+			}
+		}
+		require.NotEmpty(t, counts)
+		missing = xslices.Filter(slices.Sorted(maps.Keys(counts)), func(pair string) bool { return counts[pair] == 0 })
+		require.LessOrEqual(t, 100*len(missing), (100-pairsPercentMin)*len(counts), missing)
+	}
+	require.Empty(t, missing)
+}
+
 // familyPercentMin is the share of default runs in which each fault family must take effect.
 const familyPercentMin = 10
 

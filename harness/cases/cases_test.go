@@ -198,11 +198,11 @@ func TestChosenFaultsHappenByFamily(t *testing.T) {
 	s := &harness.Summary{
 		Faults: []world.FaultRecord{
 			{Kind: "split", Fault: "split region(3)", Step: 1, Entry: 0, TookEffect: true},
-			{Kind: "kill", Fault: "kill store(1)", StepName: "straggler", Entry: nemesis.NoEntry, TookEffect: true},
-			{Kind: "kill", Fault: "kill store(2)", StepName: "straggler", Entry: nemesis.NoEntry, TookEffect: true},
+			{Kind: "kill", Fault: "kill store(1)", StepName: "pairs", Entry: nemesis.NoEntry, TookEffect: true},
+			{Kind: "kill", Fault: "kill store(2)", StepName: "pairs", Entry: nemesis.NoEntry, TookEffect: true},
 		},
 	}
-	require.Equal(t, []string{"kill in step straggler", "split region(3)"}, Happenings(s))
+	require.Equal(t, []string{"kill in step pairs", "split region(3)"}, Happenings(s))
 }
 
 func TestAttemptsVaryOnlyWhatIsFree(t *testing.T) {

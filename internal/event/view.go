@@ -115,3 +115,32 @@ type Peer struct {
 	// awaits a size-based split or merge.
 	SizeCheckPending bool
 }
+
+// PeerStatus describes what a peer and its store are doing. Unlike a [Peer], it can be read in the
+// middle of a turn.
+type PeerStatus struct {
+	// Region is the peer's descriptor, which has no members if the peer is uninitialized.
+	Region *metapb.Region
+	// Peer is the peer's ID.
+	Peer uint64
+	// Truncated, Commit and Last are indexes of the log, and LastTerm is the term of its last entry.
+	Truncated, Commit, Last, LastTerm uint64
+	// Candidate is set during a pre-vote or a vote.
+	Candidate bool
+	// NewLeader is set if the peer leads, and has applied no entry of its term.
+	NewLeader bool
+	// Transferring is set while the peer transfers its leadership.
+	Transferring bool
+	// Sending and Receiving are set while the peer has such a stream of a snapshot.
+	Sending, Receiving bool
+	// Frozen is like Peer.Merging, and the other two are as in Peer.
+	Frozen, Hibernating, ApplyHeld bool
+	// Reading is set if a read waits for its confirmation or its index.
+	Reading bool
+	// Restarted is set if the store has run for less than an election timeout.
+	Restarted bool
+	// SlowSync is set if a sync of the store has been pending for more than a tick.
+	SlowSync bool
+	// DiskLow is set if the store has noticed that it is short of space.
+	DiskLow bool
+}

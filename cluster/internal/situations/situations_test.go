@@ -13,10 +13,18 @@ import (
 	"ordeal/world"
 )
 
-// fixture holds a bus and a clock.
+// fixture holds a bus and a clock, and is a Cluster of two running stores.
 type fixture struct {
 	event.Bus
-	now world.Time
+	now   world.Time
+	peers [3]event.PeerStatus
+}
+
+func (f *fixture) Stores() []world.NodeID { return []world.NodeID{1, 2} }
+func (f *fixture) Up(world.NodeID) bool   { return true }
+
+func (f *fixture) PeerStatus(store world.NodeID, _ uint64) (event.PeerStatus, bool) {
+	return f.peers[store], true
 }
 
 func (f *fixture) clock() world.Time       { return f.now }
@@ -34,14 +42,14 @@ func descriptor(end string, version uint64) *metapb.Region {
 
 // apply publishes that a store has applied an entry that results in r.
 func (f *fixture) apply(store world.NodeID, r *metapb.Region) {
+	f.peers[store].Region, f.peers[store].Peer = r, 10+uint64(store)
 	f.RegionChanged.Publish(event.RegionChanged{Store: store, Region: r})
-	f.RegionState.Publish(event.RegionState{Store: store, Region: r.GetId(), Changed: true})
 }
 
-// newLagFixture returns a fixture whose stores both have the first descriptor.
-func newLagFixture() (*fixture, *CatchUps) {
+// newPairsFixture returns a fixture whose stores both have the first descriptor.
+func newPairsFixture() (*fixture, *Pairs) {
 	f := &fixture{}
-	c := WatchCatchUps(&f.Bus, f.clock, time.Second)
+	c := WatchPairs(&f.Bus, f)
 	f.apply(1, descriptor("m", 1))
 	f.apply(2, descriptor("m", 1))
 	return f, c
@@ -54,42 +62,45 @@ func reached(counts map[string]uint64) map[string]uint64 {
 	return counts
 }
 
-func TestCatchUpCountsEachMissedChange(t *testing.T) {
+func TestChangeCountsOnceWithTheStatesThatItFinds(t *testing.T) {
 	t.Parallel()
-	f, c := newLagFixture()
+	f, p := newPairsFixture()
 	f.apply(1, descriptor("z", 3))
-	last := descriptor("f", 4)
-	f.apply(1, last)
-	f.advance(time.Second)
-	f.ReadReceived.Publish(event.ReadReceived{Store: 2, Region: 1})
-	f.RegionChanged.Publish(event.RegionChanged{Store: 2, Region: last})
-	f.SnapshotApplied.Publish(event.SnapshotApplied{Store: 2, Region: last})
+	f.peers[2].Reading = true
+	f.apply(1, descriptor("f", 4))
+	f.apply(2, descriptor("z", 3))
+	f.apply(2, descriptor("f", 4))
 
-	require.Equal(t, map[string]uint64{"merge-in/snapshot/read": 1, "split/snapshot/read": 1}, reached(c.Counts))
-	require.Contains(t, c.Counts, "split/snapshot/vote", "a triple that is missing must be listed")
+	require.Equal(t, map[string]uint64{"missed-merge/split": 1, "pending-reads/split": 1}, reached(p.Counts()))
+	require.Contains(t, p.Counts(), "learner/split", "a pair that is missing must be listed")
+	require.NotContains(t, p.Counts(), "uninitialized/freeze", "the store prevents it")
 }
 
-func TestBriefLagDoesNotCount(t *testing.T) {
+func TestResultOfAChangeIsNotItsState(t *testing.T) {
 	t.Parallel()
-	f, c := newLagFixture()
-	f.apply(1, descriptor("f", 2))
-	f.advance(time.Millisecond)
-	f.apply(2, descriptor("f", 2))
-	require.Empty(t, c.Counts)
-}
-
-func TestMergedReplicaLagsUntilItIsAbsorbed(t *testing.T) {
-	t.Parallel()
-	f, c := newLagFixture()
+	f, p := newPairsFixture()
 	frozen := descriptor("m", 2)
 	frozen.RegionEpoch.ConfVer++
+	f.peers[1].Frozen = true
 	f.apply(1, frozen)
-	f.MergeCommitted.Publish(event.MergeCommitted{Store: 1, Source: frozen})
-	f.advance(time.Second)
-	f.apply(2, frozen)
-	f.MergeCommitted.Publish(event.MergeCommitted{Store: 2, Source: frozen})
+	require.Empty(t, reached(p.Counts()))
 
-	require.Equal(t, map[string]uint64{"freeze/merge/nothing": 1, "merge-out/merge/nothing": 1}, reached(c.Counts))
+	f.MergeCommitted.Publish(event.MergeCommitted{Store: 1, Source: frozen})
+	f.MergeCommitted.Publish(event.MergeCommitted{Store: 2, Source: frozen})
+	require.Equal(t, map[string]uint64{"frozen/merge-out": 1}, reached(p.Counts()))
+}
+
+func TestTransferCountsOnlyIfItSucceeds(t *testing.T) {
+	t.Parallel()
+	f, p := newPairsFixture()
+	f.Elected.Publish(event.Elected{Store: 1, Region: 1, Term: 6})
+	f.peers[1].Sending = true
+	f.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 1, Region: 1, Term: 6, Peer: 12})
+	require.Empty(t, reached(p.Counts()))
+
+	f.peers[1].Sending, f.peers[2].NewLeader = false, true
+	f.Elected.Publish(event.Elected{Store: 2, Region: 1, Term: 7})
+	require.Equal(t, map[string]uint64{"sending-snapshot/transfer": 1}, reached(p.Counts()))
 }
 
 func TestRetriesCountConsecutiveFailures(t *testing.T) {

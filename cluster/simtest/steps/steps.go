@@ -93,25 +93,25 @@ var DuringSchedule = []Kind{
 // AfterSchedule lists the kinds of the steps under load, which run in a random order.
 var AfterSchedule = []Kind{
 	{
-		StepKind:     shared(harness.ContentionStep, 0.7),
+		StepKind:     shared(harness.ContentionStep, 0.4),
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
 		perform:      (*Set).runContention,
 	},
 	{
-		StepKind:     shared(harness.RaceStep, 2.5),
+		StepKind:     shared(harness.RaceStep, 1.5),
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
 		faults:       generatedBy(harness.GenerateRace),
 	},
 	{
-		StepKind:     shared(harness.HandoverStep, 4.5),
+		StepKind:     shared(harness.HandoverStep, 2),
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
 		faults:       generatedBy(harness.GenerateHandover),
 	},
 	{
-		StepKind:     shared(harness.StragglerStep, 0.4),
+		StepKind:     shared(harness.PairsStep, 1),
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
 	},

@@ -54,9 +54,7 @@ type Observer struct {
 	KeepsMoments bool
 	// Moments holds the latest times at which states were reached, if KeepsMoments is set.
 	Moments []harness.Moment
-	// CatchUps counts what lagging replicas have missed. It is nil until WatchSituations is called.
-	CatchUps *situations.CatchUps
-	// Retries counts consecutive failures. It is set together with CatchUps.
+	// Retries counts consecutive failures. It is nil until WatchSituations is called.
 	Retries *situations.Retries
 }
 
@@ -143,10 +141,9 @@ func (ob *Observer) subscribe() {
 	})
 }
 
-// WatchSituations starts to count situations. A lag counts once the replica has missed a heartbeat,
-// and a retry if it follows the previous attempt by half an election timeout.
+// WatchSituations starts to count situations. A retry counts if it follows the previous attempt by
+// half an election timeout.
 func (ob *Observer) WatchSituations(k *knobs.Knobs) {
-	ob.CatchUps = situations.WatchCatchUps(ob.Stores, ob.w.Now, k.Ticks(k.Store.HeartbeatTicks))
 	ob.Retries = situations.WatchRetries(ob.Stores, ob.PDs, ob.w.Now, k.Elections(1)/2)
 }
 
