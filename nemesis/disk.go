@@ -212,7 +212,8 @@ var fileErrors = Variant{
 		prototype: fileErrorFault{},
 		about: "now and then, one read, write, sync or other file operation of a node fails, and the next " +
 			"one succeeds again. The node may continue or stop. If it stops, it restarts immediately. A power " +
-			"loss follows some of the failed writes",
+			"loss follows some of the failed writes. Rare operations are preferred, and a server is restarted " +
+			"or sent admin commands to provoke them. In real time, reads do not fail",
 		step: "makes single file operations of {Nodes} fail",
 	}},
 }
@@ -228,7 +229,11 @@ type fileErrorFault struct {
 func (f fileErrorFault) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	nodes := f.Nodes.resolve(t)
 	addRisk(t, risk{nodes: nodes, causes: []target.StopCause{target.StopAtFileError}})
-	stop := capability[target.Internals](t).StartFileErrors(nodes)
+	if has[target.Processes](t) { // a process that has survived an error may stop much later
+		causes := []target.StopCause{target.StopAtFileError, target.StopOfSurvivor}
+		addRisk(t, risk{nodes: nodes, causes: causes, outlasts: true})
+	}
+	stop := capability[target.FileErrors](t).StartFileErrors(nodes)
 	impair(t, world.NodeDisturbed, nodes, func() Evidence {
 		failed, last := stop()
 		if failed == 0 {
@@ -251,10 +256,15 @@ const (
 // operations, they belong to no episode.
 func (g *generator) fileErrors(enabled []Variant) Schedule {
 	hasManyRegions := len(g.opts.BusyRegions) > 0
-	if !hasFewFamilies(enabled) && (g.opts.Light || hasManyRegions || !xrand.OneIn(g.rng, fileErrorOdds)) {
+	if !hasFewFamilies(enabled) && (g.opts.Light || hasManyRegions || g.noExits || !xrand.OneIn(g.rng, fileErrorOdds)) {
 		return nil
 	}
-	s := Schedule{{At: 0, For: g.end, Fault: fileErrorFault{Nodes: everyStore}}}
+	nodes := everyStore
+	if g.opts.supports(needProcesses) && !hasFewFamilies(enabled) {
+		// Servers recover slowly. Errors on all of them would leave the other faults no quorum to disturb.
+		nodes = g.store()
+	}
+	s := Schedule{{At: 0, For: g.end, Fault: fileErrorFault{Nodes: nodes}}}
 	if g.opts.supports(needPD) && xrand.OneIn(g.rng, pdFileErrorOdds) {
 		s = append(s, Entry{At: 0, For: g.end, Fault: fileErrorFault{Nodes: everyPDMember}})
 	}

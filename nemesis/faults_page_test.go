@@ -77,14 +77,14 @@ func serverNeeds() map[string]string {
 	for _, c := range []requirement{
 		needLinks, needLinkQuality, needLatencies, needLinkDelays, needPauses, needDisks, needStorage, needStates,
 		needProcesses, needTargetedCrashes, needWallClock, needClockJumps, needClientFaults,
-		needSlowdowns, needHeldConnections,
+		needSlowdowns, needHeldConnections, needFileErrors,
 	} {
 		needs[c.String()] = always
 	}
 	for _, c := range []requirement{
 		needClocks, needHeldMessages, needDecommissions, needHealth,
 		needDiskDamage, needPDFaults, needPDOperators, needOtherClusters, needClientCalls, needDisasters,
-		needFileErrors, needDelayPatterns,
+		needDelayPatterns,
 		needHeldWork,
 		needInterception, needDroppedMessages, needGarbledMessages,
 	} {

@@ -74,7 +74,7 @@ var (
 		func(t target.Traits) bool { return t.ManyRuns })
 
 	needTargetedCrashes = requirementOf[target.TargetedCrashes]("crashes triggered by syncs")
-	needFileErrors      = requirementOf[target.Internals]("errors of single file operations")
+	needFileErrors      = requirementOf[target.FileErrors]("errors of single file operations")
 
 	needProcesses          = processOnly(requirementOf[target.Processes]("killing and stopping processes"))
 	needDataFaults         = processOnly(requirementOf[target.Processes]("damaged files"))

@@ -17,6 +17,7 @@ var (
 	_ target.Described        = (*Sim)(nil)
 	_ target.Simulator        = (*Sim)(nil)
 	_ target.FailpointControl = (*Sim)(nil)
+	_ target.FileErrors       = (*Sim)(nil)
 	_ target.Internals        = (*Sim)(nil)
 	_ target.TargetedCrashes  = (*Sim)(nil)
 	_ target.StateWatch       = (*Sim)(nil)

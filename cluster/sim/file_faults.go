@@ -191,7 +191,7 @@ type errorSource struct {
 	log   simdisk.FileErrors
 }
 
-// StartFileErrors implements target.Internals. An error counts for the newest fault of its disk.
+// StartFileErrors implements target.FileErrors. An error counts for the newest fault of its disk.
 func (fe *fileErrors) StartFileErrors(nodes []world.NodeID) (stop func() (failed uint64, last string)) {
 	if fe.rng == nil {
 		fe.rng = fe.sim.World.NewRand("error requests", cluster.NemesisNode)

@@ -29,6 +29,15 @@ type Disks interface {
 	DiskOperationsAffected(n world.NodeID) uint64
 }
 
+// FileErrors is implemented by targets that can make single file operations fail. To provoke rare
+// operations, the target may restart a node or send it admin commands.
+type FileErrors interface {
+	// StartFileErrors makes random file operations of the nodes fail, one at a time. A node that stops
+	// because of such an error restarts immediately. stop ends the errors, and returns their number and a
+	// description of the last one.
+	StartFileErrors(nodes []world.NodeID) (stop func() (failed uint64, last string))
+}
+
 // Simulator is implemented by targets in a simulated world of actors, which controls every clock and
 // every packet.
 type Simulator interface {

@@ -176,11 +176,6 @@ type Internals interface {
 	// ForceCompaction makes the leader of a region drop its applied entries soon.
 	ForceCompaction(region uint64) error
 
-	// StartFileErrors makes random file operations of the nodes fail, one at a time. A node that stops
-	// because of such an error restarts immediately. stop ends the errors, and returns their number and a
-	// description of the last one.
-	StartFileErrors(nodes []world.NodeID) (stop func() (failed uint64, last string))
-
 	// ClientSteps returns the steps of clients that StateWatch accepts as conditions,
 	// including AnyState and MultiKeyStep.
 	ClientSteps() []string

@@ -210,7 +210,7 @@ const (
 	StopByItself StopCause = "exit"
 	// StopAtEvent is a crash of [TargetedCrashes].
 	StopAtEvent StopCause = "event"
-	// StopAtFileError follows the failure of a single file operation.
+	// StopAtFileError follows the failure of a single file operation, or provokes one.
 	StopAtFileError StopCause = "file error"
 	// StopForRepair is any stop of a node whose data is damaged, or that is being replaced.
 	StopForRepair StopCause = "repair"

@@ -63,6 +63,9 @@ func (s *supervisor) handleWrite(c *call, fd uint32) verdict {
 	if c.nr == unix.SYS_FTRUNCATE {
 		kind = trapTruncation
 	}
+	if err := s.injectErrorOnDescriptor(c, fd, kind); err != nil {
+		return emulated(err)
+	}
 	if s.fireTrapOnDescriptor(c, fd, kind) {
 		return verdict{kind: actionHang}
 	}

@@ -117,6 +117,9 @@ func (s *supervisor) handleSync(c *call, fd uint32) verdict {
 	if isRegular(&st) && !s.fds.intercepts(fd) {
 		s.untrackCallerFD(c, fd) // if it is writable, it may have arrived over a socket
 	}
+	if err := s.injectErrorOnDescriptor(c, fd, trapSync); err != nil {
+		return emulated(err)
+	}
 	if s.fireTrapOnDescriptor(c, fd, trapSync) {
 		return verdict{kind: actionHang}
 	}

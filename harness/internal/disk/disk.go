@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Trap selects the system calls at which a process is stopped. See Disk.Await.
+// Trap selects the system calls at which a process is stopped, or of which one fails. See Disk.Await and
+// Disk.SetErrorTrap.
 type Trap struct {
 	// Syncs selects syncs, which are stopped before they have any effect.
 	Syncs bool
@@ -13,6 +14,8 @@ type Trap struct {
 	Renames bool
 	// Creations selects the creation of files, which is stopped as a rename is.
 	Creations bool
+	// Openings selects the opening of existing files for writing, which can only fail.
+	Openings bool
 	// Removals selects the removal of files and directories, which is stopped before it has any effect.
 	Removals bool
 	// Changes selects writes and changes of a file's size, which are stopped before they have any effect.

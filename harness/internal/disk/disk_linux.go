@@ -36,6 +36,8 @@ type Disk struct {
 	affectedCalls uint64
 	// trap is nil unless Await is waiting.
 	trap *activeTrap
+	// errorTrap is nil unless a call may fail because of SetErrorTrap.
+	errorTrap *errorTrap
 	// heldUntil is the end of the latest Trap.Hold.
 	heldUntil time.Time
 	// keepsPartOfAppends is set from KeepPartOfAppends until Settle.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"syscall"
 	"time"
 
 	"ordeal/world"
@@ -25,6 +26,9 @@ func (*Disk) Wrap(*exec.Cmd) (func() error, error) { return nil, errOther }
 
 // Await returns "" on this platform.
 func (*Disk) Await(context.Context, Trap) string { return "" }
+
+// SetErrorTrap does nothing on this platform.
+func (*Disk) SetErrorTrap(Trap, syscall.Errno, func(string)) {}
 
 // Inject does nothing on this platform.
 func (*Disk) Inject(world.DiskFault) {}

@@ -43,10 +43,7 @@ func (s *supervisor) handleDirChange(c *call) verdict {
 	case unix.SYS_RENAMEAT2:
 		return d.rename(paths[0], paths[1], uint(a[4]))
 	case unix.SYS_UNLINKAT:
-		if unix.Lstat(paths[0], new(unix.Stat_t)) == nil && d.fireTrap(beforeCall, trapRemoval, paths[0]) {
-			return verdict{kind: actionHang}
-		}
-		return emulated(d.undo.remove(paths[0], int(a[2])))
+		return d.remove(paths[0], int(a[2]))
 	case unix.SYS_MKDIRAT:
 		return emulated(d.mkdir(paths[0], uint32(a[2]), c.tid))
 	case unix.SYS_LINKAT:
@@ -89,8 +86,24 @@ func (s *supervisor) changedPaths(c *call) []string {
 	}
 }
 
+// remove performs a removal. If that triggers the trap, the call never returns.
+func (d *Disk) remove(path string, flags int) verdict {
+	if exists := unix.Lstat(path, new(unix.Stat_t)) == nil; exists {
+		if err := d.injectError(trapRemoval, path); err != nil {
+			return emulated(err)
+		}
+		if d.fireTrap(beforeCall, trapRemoval, path) {
+			return verdict{kind: actionHang}
+		}
+	}
+	return emulated(d.undo.remove(path, flags))
+}
+
 // rename performs a rename. If that triggers the trap, the call never returns.
 func (d *Disk) rename(from, to string, flags uint) verdict {
+	if err := d.injectError(trapRename, to); err != nil {
+		return emulated(err)
+	}
 	if d.fireTrap(beforeCall, trapRename, to) {
 		return verdict{kind: actionHang}
 	}

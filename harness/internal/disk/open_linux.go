@@ -33,11 +33,10 @@ func (s *supervisor) handleOpen(c *call, flags int, mode uint32) verdict {
 	if existed && !isRegular(&st) {
 		return passThrough
 	}
-	if d.fault.NoDescriptors && !d.poweredOff {
-		d.affectedCalls++
-		return emulated(unix.EMFILE)
-	}
 	creates := !existed && !unnamed && flags&unix.O_CREAT != 0
+	if err := d.openError(path, existed, creates); err != nil {
+		return emulated(err)
+	}
 	if d.poweredOff || (creates && d.fireTrap(beforeCall, trapCreation, path)) {
 		return verdict{kind: actionHang}
 	}
@@ -209,4 +208,18 @@ func (s *supervisor) handleDupTo(c *call, from, to uint32) {
 	if _, ok := s.statDataFile(c, from); ok {
 		s.untrackCallerFD(c, from)
 	}
+}
+
+// openError returns the error that a fault or a trap gives to the opening of a data file, or nil.
+func (d *Disk) openError(path string, existed, creates bool) error {
+	switch {
+	case d.fault.NoDescriptors && !d.poweredOff:
+		d.affectedCalls++
+		return unix.EMFILE
+	case existed:
+		return d.injectError(trapOpening, path)
+	case creates:
+		return d.injectError(trapCreation, path)
+	}
+	return nil
 }

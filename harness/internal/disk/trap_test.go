@@ -7,6 +7,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -14,6 +15,28 @@ import (
 )
 
 func init() {
+	// This program repeats each type of operation until it succeeds, and prints the errors.
+	testPrograms["retries"] = func() {
+		var f *os.File
+		open := func() (err error) {
+			f, err = os.OpenFile("f", os.O_RDWR|os.O_CREATE, 0o644)
+			return err
+		}
+		var errs []error
+		for _, operation := range []func() error{
+			open,
+			open,
+			func() error { return f.Truncate(1) },
+			func() error { return f.Sync() },
+			func() error { return os.Rename("f", "g") },
+			func() error { return os.Remove("g") },
+		} {
+			for err := operation(); err != nil; err = operation() {
+				errs = append(errs, err)
+			}
+		}
+		fmt.Println(errs)
+	}
 	// This program replaces two files forever, one of which has the name of a snapshot.
 	testPrograms["replaces files"] = func() {
 		for {
@@ -58,6 +81,27 @@ func TestTrapStopsAtSelectedCall(t *testing.T) {
 				require.FileExists(t, dir+"/"+test.file, "the change of the name must be durable")
 			}
 		})
+	}
+}
+
+func TestErrorTrapFailsOneCall(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		trap           Trap
+		location, call string
+	}{
+		{Trap{Creations: true}, "at the creation of f", "open f"},
+		{Trap{Openings: true}, "at the opening of f", "open f"},
+		{Trap{Changes: true}, "at the truncation of f", "truncate f"},
+		{Trap{Syncs: true}, "at the sync of f", "sync f"},
+		{Trap{Renames: true}, "at the rename to g", "rename f g"},
+		{Trap{Removals: true}, "at the removal of g", "remove g"},
+	} {
+		d, _ := newDisk(t)
+		locations := make(chan string, 1)
+		d.SetErrorTrap(test.trap, syscall.EIO, func(location string) { locations <- location })
+		startOnDisk(t, d, "retries").awaitLine("[" + test.call + ": input/output error]")
+		require.Equal(t, test.location, <-locations)
 	}
 }
 

@@ -4,6 +4,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"io"
 	"log"
@@ -43,7 +44,9 @@ func load() {
 	for _, name := range []string{"snapshot", "journal"} {
 		f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o644)
 		check(err)
-		for records := json.NewDecoder(f); records.Decode(&values) == nil; {
+		data, readErr := io.ReadAll(f)
+		check(readErr)
+		for records := json.NewDecoder(bytes.NewReader(data)); records.Decode(&values) == nil; {
 		}
 		journal = f
 	}

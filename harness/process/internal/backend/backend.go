@@ -28,6 +28,10 @@ type Backend interface {
 	// AwaitTrap sets a trap and returns where it has stopped the program, or "" if ctx ends first.
 	// Unless the trap only holds the program, the caller must then kill it and call Settle.
 	AwaitTrap(ctx context.Context, t simproc.Trap) (location string)
+	// SetErrorTrap replaces the trap that makes one file operation fail, which outlives the program. If it
+	// triggers, onError receives its location before the program's exit can be observed. onError must not
+	// call the backend.
+	SetErrorTrap(t simproc.ErrorTrap, onError func(location string))
 	// InjectDiskFault sets the disk's fault, which outlives the program.
 	InjectDiskFault(f world.DiskFault)
 	// SlowDown sets the longest delay of the syncs or, in simulated time, of the goroutines. It outlives the

@@ -240,9 +240,19 @@ func (b *Local) CutPower(p Program, f world.DiskFault, acked func() time.Time) {
 // trapWarmUp is the time within which a server under load touches each of its busy files.
 const trapWarmUp = 100 * time.Millisecond
 
-// AwaitTrap implements Backend. The disk keeps no history of calls, so a trap with an Interval only avoids
-// the files that are busy when it is set.
+// AwaitTrap implements Backend.
 func (b *Local) AwaitTrap(ctx context.Context, t simproc.Trap) (location string) {
+	return b.disk.Await(ctx, diskTrap(t))
+}
+
+// SetErrorTrap implements Backend. The disk intercepts no reads, and only the openings for writing.
+func (b *Local) SetErrorTrap(t simproc.ErrorTrap, onError func(location string)) {
+	b.disk.SetErrorTrap(diskTrap(t.Trap), t.Errno, onError)
+}
+
+// diskTrap converts a trap. The disk keeps no history of calls, so a trap with an Interval only avoids the
+// files that are busy when it is set.
+func diskTrap(t simproc.Trap) disk.Trap {
 	// A file's name cannot contain a slash, so it can separate the words while they are quoted.
 	quoted := regexp.QuoteMeta(strings.Join(t.Words, "/"))
 	words := strings.ReplaceAll(quoted, "/", "|")
@@ -250,6 +260,7 @@ func (b *Local) AwaitTrap(ctx context.Context, t simproc.Trap) (location string)
 		Syncs:     t.Ops&simproc.Syncs != 0,
 		Renames:   t.Ops&simproc.Renames != 0,
 		Creations: t.Ops&simproc.Creations != 0,
+		Openings:  t.Ops&simproc.Openings != 0,
 		Removals:  t.Ops&simproc.Removals != 0,
 		Changes:   t.Ops&(simproc.Writes|simproc.Truncations) != 0,
 		Name:      regexp.MustCompile("(?i)" + words),
@@ -261,7 +272,7 @@ func (b *Local) AwaitTrap(ctx context.Context, t simproc.Trap) (location string)
 	if t.Interval > 0 {
 		trap.WarmUp = trapWarmUp
 	}
-	return b.disk.Await(ctx, trap)
+	return trap
 }
 
 // Settle implements Backend. It counts each lost page and directory change as a write, and logs the

@@ -58,3 +58,10 @@ func (s *Cluster) NoteRestore(err error) {
 func (m *Machine) noteSurvivor(isSurvivor bool) {
 	m.cluster.excuses.set(survivorReason, world.NodeID(m.ID), isSurvivor, m.log.Now())
 }
+
+// wasSurvivor reports whether a node ran such a process at some time.
+func (s *Cluster) wasSurvivor(node world.NodeID, at world.Time) bool {
+	return slices.ContainsFunc(s.Excuses(), func(e availability.Excuse) bool {
+		return e.Reason == survivorReason && e.Node == node && e.From <= at && (e.To == 0 || at <= e.To)
+	})
+}

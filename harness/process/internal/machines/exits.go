@@ -50,7 +50,12 @@ type exitCauses struct {
 	diskFails bool
 	// survived is set if such an error has actually occurred.
 	survived bool
+	// hadFileError is set if a single file operation of the current process has failed.
+	hadFileError bool
 }
+
+// diskErrorCause is the value of exitCauses.diskError.
+const diskErrorCause = "disk error"
 
 // setCause sets a field of c under its lock. An empty reason clears the cause.
 func (c *exitCauses) setCause(field *string, reason string) {
@@ -73,7 +78,7 @@ func (c *exitCauses) expectDiskFault(f world.DiskFault) {
 	defer c.causesMu.Unlock()
 	if f.CausesErrors() {
 		c.diskFails = true
-		c.diskError = "disk error"
+		c.diskError = diskErrorCause
 	}
 	if f.Fails {
 		c.failedSync = "failed sync and power loss"
@@ -90,6 +95,7 @@ func (c *exitCauses) resetCauses() {
 	c.orderlyExit = ""
 	c.diskFails = false
 	c.survived = false
+	c.hadFileError = false
 }
 
 // recordPowerLoss records that a power loss has discarded the data of the node's failed syncs.

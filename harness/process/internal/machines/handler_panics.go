@@ -29,7 +29,7 @@ func (v *Supervisor) handlerPanics(faults []world.FaultRecord) (all []incident) 
 		}
 		node := world.NodeID(m.ID)
 		in.Concerns.Nodes = []world.NodeID{node}
-		if hadBadDisk(faults, node, in.At) {
+		if hadBadDisk(faults, node, in.At) || v.cluster.wasSurvivor(node, in.At) {
 			in.Check, in.cause = known.KindPanic, "disk fault"
 		}
 		all = append(all, in)

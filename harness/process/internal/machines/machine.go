@@ -80,6 +80,8 @@ type Machine struct {
 	paused atomic.Bool
 	// hasTrap is set while a fault waits for a trap of the backend.
 	hasTrap atomic.Bool
+	// hasErrorTrap is set during an attempt to make a file operation fail.
+	hasErrorTrap atomic.Bool
 	// served is set once the current or last process has been seen serving.
 	served atomic.Bool
 	// reconfigured is set from a change of the node's settings until the node is next seen serving.
@@ -203,6 +205,8 @@ func (m *Machine) stopCause(run *incarnation) target.StopCause {
 	switch {
 	case isSpecified:
 		return cause
+	case m.hadFileError && !run.killed.Load():
+		return target.StopAtFileError
 	case m.diskFails && !run.killed.Load():
 		return target.StopByItself
 	case m.suspect.Load() || m.removed.Load():

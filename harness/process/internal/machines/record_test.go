@@ -31,8 +31,8 @@ import (
 // observedBackend runs idle programs, which exit soon on a disk with errors. Its traps always trigger.
 type observedBackend struct {
 	backend.Backend
-	disk            atomic.Value
-	running, paused atomic.Bool
+	disk                   atomic.Value
+	running, paused, exits atomic.Bool
 	// onSetClock is called at each change of the clock.
 	onSetClock func()
 }
@@ -46,6 +46,7 @@ type observedProgram struct {
 
 func (b *observedBackend) Start(*exec.Cmd) (backend.Program, error) {
 	b.paused.Store(false) // a signal may have raced with the exit of the previous program
+	b.exits.Store(false)
 	b.running.Store(true)
 	life, end := context.WithCancel(context.Background())
 	return observedProgram{b, life, end}, nil
@@ -66,6 +67,14 @@ func (b *observedBackend) AwaitTrap(ctx context.Context, t simproc.Trap) string 
 	return ""
 }
 
+// SetErrorTrap fails an operation at once. The program survives EIO, but not ENOSPC.
+func (b *observedBackend) SetErrorTrap(t simproc.ErrorTrap, onError func(string)) {
+	if t.Errno != 0 && b.running.Load() {
+		onError("at the write to log")
+		b.exits.Store(t.Errno == syscall.ENOSPC)
+	}
+}
+
 func (p observedProgram) Signal(s syscall.Signal) {
 	if s == syscall.SIGSTOP || s == syscall.SIGCONT {
 		p.paused.Store(s == syscall.SIGSTOP)
@@ -75,7 +84,7 @@ func (p observedProgram) Signal(s syscall.Signal) {
 }
 
 func (p observedProgram) Wait() string {
-	for wait.Sleep(p.life, 200*time.Millisecond) && !p.disk.Load().(world.DiskFault).CausesErrors() {
+	for wait.Sleep(p.life, 200*time.Millisecond) && !p.disk.Load().(world.DiskFault).CausesErrors() && !p.exits.Load() {
 	}
 	p.running.Store(false)
 	p.paused.Store(false)

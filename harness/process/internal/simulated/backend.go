@@ -136,6 +136,14 @@ func (b *simulatedBackend) AwaitTrap(ctx context.Context, t simproc.Trap) (locat
 	return strings.Replace(location, b.dir+"/", "", 1)
 }
 
+// SetErrorTrap implements backend.Backend.
+func (b *simulatedBackend) SetErrorTrap(t simproc.ErrorTrap, onError func(location string)) {
+	b.mu.Lock()
+	b.onFileError[b.id] = onError
+	b.mu.Unlock()
+	_, _ = b.call(request{Do: doErrorTrap, Node: b.id, ErrorTrap: t}) // cannot fail
+}
+
 // Settle implements backend.Backend. The host has already reverted the writes in CutPower.
 func (b *simulatedBackend) Settle(f world.DiskFault) (target.LostWrites, error) {
 	lost := uint64(b.lost)

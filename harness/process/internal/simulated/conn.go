@@ -34,6 +34,8 @@ type Conn struct {
 	// traps holds, by node, the channel that receives the location at which its trap triggers. A
 	// trap triggers at most once.
 	traps map[int]chan string
+	// onFileError holds, by node, the function that receives the locations of its failed file operations.
+	onFileError map[int]func(location string)
 	// holdingTraps is like traps, for the traps that only hold a goroutine.
 	holdingTraps map[int]chan string
 	// usages holds, by node, the channel that awaits the next report of its usage.
@@ -58,6 +60,7 @@ func Join() (*Conn, error) {
 		waiting:      map[uint64]chan response{},
 		running:      map[int]*simulatedProgram{},
 		traps:        map[int]chan string{},
+		onFileError:  map[int]func(string){},
 		holdingTraps: map[int]chan string{},
 		usages:       map[int]chan simproc.Usage{},
 	}
@@ -80,6 +83,7 @@ func (s *Conn) receive() {
 
 		s.mu.Lock()
 		waiter := s.waiting[r.ID]
+		onFileError := s.onFileError[r.Node]
 		p := s.running[r.Node]
 		onPause := s.onPause
 		delete(s.waiting, r.ID)
@@ -106,6 +110,8 @@ func (s *Conn) receive() {
 		switch {
 		case waiter != nil:
 			waiter <- r
+		case r.FileError != "":
+			onFileError(r.FileError)
 		case r.Paused != nil:
 			onPause(r.Node, *r.Paused)
 		case p != nil && r.Held == "" && r.Usage == nil:

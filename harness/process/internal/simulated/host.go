@@ -240,6 +240,7 @@ func (h *Host) doOnNode(r request, resp *response) error {
 			OnDelay:          func(d simproc.Delay) { h.noteDelay(r.Node, d) },
 			OnHold:           func(location string) { h.send(response{Node: r.Node, Held: location}) },
 			OnUsage:          func(u simproc.Usage) { h.send(response{Node: r.Node, Usage: &u}) },
+			OnFileError:      func(location string) { h.send(response{Node: r.Node, FileError: location}) },
 			Attach:           h.nextAttacher(n),
 			OnExit: func(status string) {
 				h.dump = cmp.Or(h.dump, n.HangDump())
@@ -250,6 +251,8 @@ func (h *Host) doOnNode(r request, resp *response) error {
 	case doCutPower:
 		resp.Lost = n.CutPower()
 		resp.LostFiles = n.TakeLostFiles()
+	case doErrorTrap:
+		n.SetErrorTrap(r.ErrorTrap)
 	case doTrap:
 		n.SetTrap(r.Trap)
 	case doUsage:

@@ -38,6 +38,8 @@ type request struct {
 	Link world.Link
 	// Disk is the new fault of the node's disk. The zero value heals it.
 	Disk world.DiskFault
+	// ErrorTrap replaces the node's trap for errors. The zero value removes it.
+	ErrorTrap simproc.ErrorTrap `json:",omitzero"`
 	// Trap replaces the node's trap. The zero value removes it.
 	Trap simproc.Trap `json:",omitzero"`
 	// Pause is the pause to add or remove.
@@ -67,6 +69,8 @@ const (
 	doDisk = "disk"
 	// doCountCalls returns the number of calls that such faults have affected since the last request.
 	doCountCalls = "count-calls"
+	// doErrorTrap sets ErrorTrap on Node. Its error arrives as a notification.
+	doErrorTrap = "error-trap"
 	// doTrap sets Trap on Node.
 	doTrap = "trap"
 	// doUsage requests the resources that the process of Node uses. They arrive as a notification.
@@ -126,6 +130,8 @@ type response struct {
 	Caught *holdNotice `json:",omitempty"`
 	// Usage is set in the notification that follows doUsage.
 	Usage *simproc.Usage `json:",omitempty"`
+	// FileError is the location in the notification that a trap has made a file operation fail.
+	FileError string `json:",omitempty"`
 	// Ended is the exit status in the last notification of a process.
 	Ended string `json:",omitempty"`
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"maps"
@@ -41,9 +42,9 @@ type scheduler struct {
 // openScheduler reads the journal up to a torn record, and replaces it with one record.
 func openScheduler(url string) *scheduler {
 	s := &scheduler{url: url, values: map[string]string{}}
-	if old, err := os.Open("journal"); !errors.Is(err, os.ErrNotExist) {
+	if old, err := os.ReadFile("journal"); !errors.Is(err, os.ErrNotExist) {
 		check(err)
-		for records := json.NewDecoder(old); ; {
+		for records := json.NewDecoder(bytes.NewReader(old)); ; {
 			var r record
 			if records.Decode(&r) != nil {
 				break
