@@ -195,6 +195,36 @@ type mutant struct {
 	native bool
 	// removed is set once a mutation has removed part of the violation.
 	removed bool
+	// lost lists the fields that a reader can no longer find, and foreign those whose names other data
+	// has received.
+	lost, foreign []operationField
+}
+
+// operationField is a field of one operation.
+type operationField struct {
+	op      int
+	meaning string
+}
+
+// meanings holds the elements of unknownFields that a reader does know, and their synonyms.
+var meanings = map[string]string{
+	"result": "value", "value": "value",
+	"state": "outcome", "status": "outcome", "type": "outcome",
+	"ts": "time", "time": "time",
+	"id": "ignored",
+}
+
+// isForged reports whether other data has replaced a field, as if the client's number were the result. That
+// takes two mutations. It yields a well-formed history with another meaning, so any verdict may be right.
+func (m *mutant) isForged() bool {
+	isReplacement := func(f operationField) bool { return f.meaning != "" && slices.Contains(m.lost, f) }
+	return slices.ContainsFunc(m.foreign, isReplacement)
+}
+
+// noteIfOpen sets m.removed if l no longer shows that its operation has ended, and the violation needs that.
+func (m *mutant) noteIfOpen(l jsonLine, op int) {
+	open := len(m.ops[op]) == 1 && !strings.Contains(l.String(), `"return"`) && !strings.Contains(l.String(), `"status"`)
+	m.removed = m.removed || open && (op >= m.violationStart || removesElement(l))
 }
 
 var (
@@ -239,7 +269,17 @@ func (m *mutant) mutate(t *rapid.T) {
 	switch rapid.SampledFrom(mutations).Draw(t, "mutation") {
 	case "rename field":
 		to := rapid.SampledFrom(unknownFields).Draw(t, "to")
-		m.forEachField(t, []string{name}, func(l *jsonLine, at, _ int) { (*l)[at].name = to })
+		m.forEachField(t, []string{name}, func(l *jsonLine, at, op int) {
+			(*l)[at].name = to
+			if meanings[to] == "" || meanings[to] == meanings[name] {
+				return
+			}
+			m.foreign = append(m.foreign, operationField{op: op, meaning: meanings[to]})
+			m.lost = append(m.lost, operationField{op: op, meaning: meanings[name]})
+			if name == "return" || name == "status" {
+				m.noteIfOpen(*l, op)
+			}
+		})
 	case "drop field":
 		if m.native || name == "key" || slices.Contains(unknownFields, name) {
 			// without keys, it is a history of one register
@@ -247,15 +287,17 @@ func (m *mutant) mutate(t *rapid.T) {
 		}
 		m.forEachField(t, []string{name}, func(l *jsonLine, at, op int) {
 			*l = slices.Delete(slices.Clone(*l), at, at+1)
-			open := len(m.ops[op]) == 1 && !strings.Contains(l.String(), `"return"`) &&
-				!strings.Contains(l.String(), `"status"`)
-			m.removed = m.removed || (name == "value" || open) && op >= m.violationStart || open && removesElement(*l)
+			m.removed = m.removed || name == "value" && op >= m.violationStart
+			m.lost = append(m.lost, operationField{op: op, meaning: meanings[name]})
+			m.noteIfOpen(*l, op)
 		})
 	case "add field":
 		added := rapid.SampledFrom(unknownFields).Draw(t, "name")
 		kind := rapid.IntRange(0, 2).Draw(t, "values")
-		m.forEachField(t, opFields,
-			func(l *jsonLine, _, op int) { l.add(added, []any{op, "same", fmt.Sprint("v", op)}[kind]) })
+		m.forEachField(t, opFields, func(l *jsonLine, _, op int) {
+			l.add(added, []any{op, "same", fmt.Sprint("v", op)}[kind])
+			m.foreign = append(m.foreign, operationField{op: op, meaning: meanings[added]})
+		})
 	case "rename op":
 		to := rapid.SampledFrom(unknownOps).Draw(t, "to")
 		m.forEachField(t, opFields, func(l *jsonLine, at, _ int) { (*l)[at].v = to })
@@ -320,9 +362,11 @@ func TestMutationsNeverFlipTheVerdict(t *testing.T) {
 				for range rapid.IntRange(1, 2).Draw(rt, "mutations") {
 					m.mutate(rt)
 				}
-				if verdict, details := m.verdict(t); valid {
+				switch verdict, details := m.verdict(t); {
+				case m.isForged():
+				case valid:
 					require.NotEqual(rt, checker.FAIL, verdict, details)
-				} else if !m.removed {
+				case !m.removed:
 					require.NotEqual(rt, checker.OK, verdict, details)
 				}
 			})

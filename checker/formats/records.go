@@ -114,7 +114,8 @@ func (r *reader) completionType(w *row, called eventPos, end *event) (string, er
 	notSwapped := w.hasText(fieldOk, "false") || (w.values[fieldOk] == nil && w.values[fieldFound] != nil)
 	// An error such as a timeout overrides the status "failed".
 	failed := typ == typeFail && outcomeWords[plainWord(orNilValue(w.values[fieldError]))] != typeInfo
-	hasResult := w.kind == checker.Get && !orNilValue(cmp.Or(w.values[fieldRead], w.values[fieldValue])).isEmpty()
+	observed := orNilValue(cmp.Or(w.values[fieldRead], w.values[fieldValue]))
+	hasResult := slices.Contains(observerKinds, w.kind) && !observed.isEmpty()
 	// Other kinds have results too, such as the token of a lock. A zero may be padding.
 	hasResult = hasResult || (w.values[fieldRead] != nil && !w.values[fieldRead].isZero())
 
