@@ -67,7 +67,7 @@ func TestMalformedConditions(t *testing.T) {
 		"+1s when within 2s: split region(0)":                     `line 1, column 10: want a state name, or "at" followed by a failpoint name, found "within`,
 		"+1s when at within 2s: split region(0)":                  `line 1, column 13: want a state name, or "at" followed by a failpoint name, found "within`,
 		"+1s when at a-b within 2s: split region(0)":              `line 1, column 13: want a state name, or`,
-		"+1s when merging: split region(0)":                       `want region, then, after or within, found ": split`,
+		"+1s when merging: split region(0)":                       `want region, then, after, until or within, found ": split`,
 		"+1s when merging within : split region(0)":               `want a time in 1ns..1h0m0s, found ": split`,
 		"+1s when merging within 0s: split region(0)":             `want a time in 1ns..1h0m0s`,
 		"+1s when merging within 2s split region(0)":              `want ":", found " split`,

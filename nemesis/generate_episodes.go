@@ -160,6 +160,9 @@ func (g *generator) openingFault(all []Variant, from time.Duration) (e Entry, ok
 		return Entry{}, false
 	}
 	f := g.sampleFault(all, openingTries, needsHealth)
+	if _, isDelayed := f.(delayedLeader); isDelayed && g.isLongRun() {
+		return Entry{}, false // it would take the whole episode, and successions have it too
+	}
 	// The delay lets the system recover from the previous episode.
 	delay := min(g.logUniform(g.election()/4, g.election()), (g.episodeEnd-from)/2)
 	shortest := func(low, _, remaining time.Duration) time.Duration { return min(low, remaining) }

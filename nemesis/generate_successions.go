@@ -44,7 +44,7 @@ const (
 	// compactionCommandsMax bounds the kinds of admin commands during one absence.
 	compactionCommandsMax = 2
 	// A fault during a catch-up follows one of the first snapshotLinesMax lines that mention a snapshot.
-	snapshotLinesMax = 6
+	snapshotLinesMax = 4
 	// memberChangeElections is the length of a round with a change of members, in election times.
 	memberChangeElections = 2
 	// memberRequests counts the requests of a replacement: a removal, an addition and a promotion.
@@ -89,14 +89,14 @@ func (g *generator) successions(all []Variant, at time.Duration) Schedule {
 	return g.rounds(all, at, func(r *round) {
 		choose(g,
 			weighted(3, r.depositions),
-			weighted(7, r.transfers),
-			weighted(3, r.laggingFollower),
+			weighted(12, r.transfers),
+			weighted(4, r.laggingFollower),
 			weighted(2, r.laggingLeader),
 			weighted(2, r.disturbedTransfer),
 			weighted(6, r.lateConnection),
 			weighted(3, r.disturbedMemberChange),
 			weighted(2, r.contestedElection),
-			weighted(1, r.unnoticedElection),
+			weighted(3, r.unnoticedElection),
 		)()
 	})
 }
@@ -343,7 +343,7 @@ func (r *round) unnoticedElection() {
 	f := randomDelayedLeader(r.generator).(delayedLeader)
 	if f.Times = 1; r.can(f) {
 		r.add(0, f.round(), f)
-		r.length = f.startDelay() + f.round() + r.election()/backlogDivisor
+		r.length = f.startDelay() + f.round() + r.election()/2
 	}
 }
 
@@ -399,13 +399,22 @@ func (r *round) catchUp(returns time.Duration) {
 	if earlier := r.rng.Uint64N(snapshotLinesMax); earlier > 0 {
 		snapshot.Then, snapshot.Skip = target.MentionsSnapshot, earlier-1
 	}
-	r.add(r.length, r.briefly(), When{Cond: snapshot, Fault: r.pick(
-		weighted(4, r.crash(matchedStore)),
-		weighted(1, r.absence(leaderSelector(0))),
-		weighted[Fault](2, transferLeaderFault{To: r.ordinal()}),
-		weighted(2, r.anyFaultOn(matchedStore)),
-	)})
 	reign := returns + r.logUniform(r.election()/backlogDivisor, r.election())
+	if r.sometimes() { // the store's timeouts expire while it saves the snapshot
+		snapshot.After = 0
+		lasts := r.logUniform(r.election(), absenceElections*r.election())
+		stall := diskFault{Nodes: matchedStore, DiskFault: world.DiskFault{Stalls: true}}
+		r.add(r.length, lasts, When{Cond: snapshot, Fault: stall})
+		r.add(r.length, lasts, When{Cond: snapshot, Fault: separation(matchedStore, rest, false /* oneWay */)})
+		reign += lasts
+	} else {
+		r.add(r.length, r.briefly(), When{Cond: snapshot, Fault: r.pick(
+			weighted(4, r.crash(matchedStore)),
+			weighted(1, r.absence(leaderSelector(0))),
+			weighted[Fault](2, transferLeaderFault{To: r.ordinal()}),
+			weighted(2, r.anyFaultOn(matchedStore)),
+		)})
+	}
 	if r.sometimes() { // the followers must recover from their snapshots, and from what remains of their logs
 		r.add(0, faultDurationMin, r.inTerm(reign, r.crash(Selector{Kind: SelectMajority})))
 		reign += r.election() / backlogDivisor

@@ -140,7 +140,7 @@ func (c *Ctx) waitForRateLimit() {
 
 // Hold pauses the clients of a node, for faults that need the node to receive no requests. All
 // clients share one Hold. It is designed to expose stale reads: no client contacts the node until
-// another node has accepted a write, and then the held clients read that key. The other clients use
+// another node has accepted a write, and then the held clients read that key. The other writers use
 // a short timeout, so that the write happens as early as possible.
 type Hold struct {
 	// isHeld reports whether a client is held. It is nil if no client is held.
@@ -214,6 +214,9 @@ func (c *Ctx) stepIfHeld() bool {
 		return false
 	case !h.isHeld(c.ID):
 		c.timeout = unheldTimeout
+		if c.isReadOnly() {
+			c.timeout = 0 // a server may repeat a read only while its client waits
+		}
 		return false
 	}
 	c.timeout = heldTimeout
