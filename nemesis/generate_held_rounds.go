@@ -17,9 +17,9 @@ import (
 //
 // Or a busy part falls behind, and a transition overtakes its backlog:
 //
-//	+1s for 3s hold-goroutine store(2) in busy code pick(75)
+//	+1s for 2s when leading within 3s: hold-goroutine follower(0) in busy code pick(75)
 //	+1s for 1s when goroutine-held after 0.1s within 3s: partition isolate(held-store)
-//	+1s when goroutine-held after 0.6s within 3s: admin-command snapshot store(1)
+//	+1s when goroutine-held after 0.6s within 3s: admin-command snapshot leader(0)
 
 const (
 	// longRunWindowWeight is the weight of the pattern in a long run that can hold goroutines, and
@@ -33,6 +33,10 @@ const (
 	overtakenElectionOdds = 5
 	// One in earlyHoldOdds holds in an election precedes the votes, when nodes have decided nothing yet.
 	earlyHoldOdds = 4
+	// One in lateReleaseOdds holds continues for long after its node has returned from an absence.
+	lateReleaseOdds = 6
+	// One in heldCommandOdds commands that may compact the log also waits on the held node.
+	heldCommandOdds = 5
 	// One in fastReleaseOdds holds ends without slow syncs on its node.
 	fastReleaseOdds = 4
 )
@@ -47,7 +51,12 @@ func (g *generator) heldGoroutinesWeight() float64 {
 
 // heldRound generates a round with a hold.
 func (r *round) heldRound() {
-	choose(r.generator, weighted(5, r.heldTransition), weighted(4, r.heldLoop), weighted(1, r.heldDevice))()
+	choose(r.generator,
+		weighted(11, r.heldTransition),
+		weighted(8, r.heldLaggard),
+		weighted(3, r.heldLoop),
+		weighted(1, r.heldDevice),
+	)()
 	r.heldUntil = (r.from + r.length).Truncate(time.Millisecond)
 }
 
@@ -98,7 +107,42 @@ func (r *round) heldLoop() {
 	r.overtake(r.onceHeld)
 	r.length += r.election() / backlogDivisor // the loop may be idle at first
 	r.add(0, r.length, hold)
-	r.release(releaseWeights{lostLeader: 2, transfers: 5})
+	r.release(releaseWeights{lostLeader: 3, transfers: 3})
+}
+
+// heldLaggard holds busy code of a follower, and isolates that follower until it may need a snapshot. A crash
+// would end the hold.
+func (r *round) heldLaggard() {
+	hold := r.holdIn(target.BusyCode, r.follower())
+	isolation := separation(heldStore, rest, false /* oneWay */)
+	if !r.can(hold) || !r.can(isolation) {
+		return
+	}
+	backlog := r.election() / backlogDivisor
+	start := r.queuingTime()
+	absent := backlog + r.logUniform(backlog/4, backlog)
+	r.add(0, absent, r.onceHeld(start, isolation))
+	commands := callOptional(r.opts.target, target.AdminCommands.AdminCommands)
+	for _, k := range r.rng.Perm(len(commands))[:min(len(commands), compactionCommandsMax)] {
+		r.add(0, 0, r.onceHeld(start+backlog, adminCommand{What: commands[k], Nodes: leaderSelector(0)}))
+		if xrand.OneIn(r.rng, heldCommandOdds) {
+			r.add(0, 0, r.onceHeld(start+backlog, adminCommand{What: commands[k], Nodes: heldStore}))
+		}
+	}
+	// After a timeout, the leader would send another snapshot, which repairs the damage of the first.
+	present := xrand.Between(r.rng, backlog, 2*backlog)
+	if xrand.OneIn(r.rng, lateReleaseOdds) {
+		present = r.heldTime()
+	}
+	r.length = start + absent + present
+	r.add(0, r.length, r.inTerm(0, hold))
+	r.release(releaseWeights{lostLeader: 1, transfers: 10})
+}
+
+// queuingTime returns the time for which work queues up behind a hold, before a fault follows.
+func (r *round) queuingTime() time.Duration {
+	backlog := r.election() / backlogDivisor
+	return r.logUniform(backlog/8, backlog/2)
 }
 
 // heldDevice holds any other part of a node, such as its disk.
@@ -133,18 +177,11 @@ func (r *round) heldTime() time.Duration {
 // that follows the start of the hold.
 func (r *round) overtake(during func(after time.Duration, f Fault) When) {
 	backlog := r.election() / backlogDivisor
-	start := r.logUniform(backlog/16, backlog/2) // some work must queue up first
+	start := r.queuingTime()
 	add := func(after, lasts time.Duration, f Fault) { r.add(0, lasts, during(start+after, f)) }
 	length := r.heldTime()
 	choose(r.generator,
-		// The held node needs a snapshot. A crash would end the hold.
-		weighted(9, func() {
-			absent := backlog + r.logUniform(backlog/2, backlog)
-			add(0, absent, separation(heldStore, rest, false /* oneWay */))
-			r.compact(0, func(f Fault) Fault { return during(start+backlog, f) })
-			length = absent + r.logUniform(r.election()/2, r.election()*3/2)
-		}),
-		// It gains or loses the leadership.
+		// The held node gains or loses the leadership.
 		weighted(2, func() {
 			for i := range time.Duration(r.between(1, depositionsMax)) {
 				add(i*backlog/2, 0, transferLeaderFault{To: r.ordinal()})
@@ -152,6 +189,7 @@ func (r *round) overtake(during func(after time.Duration, f Fault) When) {
 			length /= 2
 		}),
 		weighted(2, func() { add(0, length*3/4, r.absence(leaderSelector(0))) }),
+		weighted(2, func() { add(0, length*3/4, separation(heldStore, rest, false /* oneWay */)) }),
 		weighted(2, func() {
 			add(0, r.briefly(), r.anyFaultOn(heldStore))
 			add(r.upTo(length/2), r.briefly(), r.matchingFault(r.variants, isRepeatable))
@@ -185,8 +223,9 @@ func (r *round) release(weights releaseWeights) {
 			r.add(max(0, end-r.upTo(r.election()/2)), absenceElections*r.election(), loss)
 			r.length += r.election() * 5 / 4
 		}),
-		// Clients may see a node's state only if it leads.
+		// Clients may see a node's state only if it leads. A snapshot saves that state from later crashes.
 		weighted(weights.transfers, func() {
+			r.compact(end+3*margin, func(f Fault) Fault { return f })
 			for range r.stores - 1 {
 				r.length += 2 * margin
 				r.add(r.length, 0, transferLeaderFault{To: r.ordinal()})

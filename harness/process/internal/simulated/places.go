@@ -194,11 +194,16 @@ func (f *placeFinder) survey(c candidate) time.Duration {
 }
 
 // chooseBusy chooses a goroutine, and then one of its places. A short loop is thus held as often as a
-// long one.
+// long one. A loop that syncs files gets no preference, because a stalled disk holds it too.
 func chooseBusy(all []candidate, pick uint64) target.Place {
 	var goroutines []visit
 	for _, c := range all {
-		if !slices.ContainsFunc(goroutines, c.hasGoroutineOf) {
+		isOwnSync := func(other candidate) bool { return other.Point == target.AtSync && c.hasGoroutineOf(other.visit) }
+		switch {
+		case slices.ContainsFunc(goroutines, c.hasGoroutineOf):
+		case slices.ContainsFunc(all, isOwnSync):
+			goroutines = append(goroutines, c.visit)
+		default:
 			goroutines = append(goroutines, slices.Repeat([]visit{c.visit}, int(c.weight()))...)
 		}
 	}
