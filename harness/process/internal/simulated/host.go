@@ -214,40 +214,7 @@ func (h *Host) doOnNode(r request, resp *response) error {
 	n := h.node(r.Node)
 	switch r.Do {
 	case doStart:
-		if err := toolchain.Check(cmp.Or(h.cfg.Locations[r.Path], r.Path)); err != nil {
-			resp.Unsupported = true
-			return fmt.Errorf("%w: test it in real time, with -simulated=false", err)
-		}
-		h.started = true
-		h.startedAt[r.Node] = h.world.Now()
-		if r.Site != 0 {
-			n.ShareLinks(h.site(r.Site))
-		}
-		if r.Path == h.cfg.Server { // another version numbers its blocks differently
-			r.Env = append(r.Env, build.BlocksVariable+"="+h.cfg.BlocksPath)
-		}
-		return n.Start(simproc.Command{
-			Path:             r.Path,
-			File:             h.cfg.Locations[r.Path],
-			Args:             r.Args,
-			Env:              r.Env,
-			Dir:              r.Dir,
-			Stdio:            r.Stdio,
-			WindowMax:        h.cfg.WindowMax,
-			GoroutinePauses:  h.cfg.Pauses,
-			Output:           outputForwarder{host: h, node: r.Node},
-			ReportsAllDelays: h.cfg.Observe && r.Stdio == "",
-			OnDelay:          func(d simproc.Delay) { h.noteDelay(r.Node, d) },
-			OnHold:           func(location string) { h.send(response{Node: r.Node, Held: location}) },
-			OnUsage:          func(u simproc.Usage) { h.send(response{Node: r.Node, Usage: &u}) },
-			OnFileError:      func(location string) { h.send(response{Node: r.Node, FileError: location}) },
-			Attach:           h.nextAttacher(n),
-			OnExit: func(status string) {
-				h.dump = cmp.Or(h.dump, n.HangDump())
-				h.noteExit(r.Path, status)
-				h.send(response{Node: r.Node, Ended: status})
-			},
-		})
+		return h.start(n, r, resp)
 	case doCutPower:
 		resp.Lost = n.CutPower()
 		resp.LostFiles = n.TakeLostFiles()
@@ -284,6 +251,44 @@ func (h *Host) doOnNode(r request, resp *response) error {
 		return fmt.Errorf("unknown simulation request %s", r.Do)
 	}
 	return nil
+}
+
+// start performs the request doStart.
+func (h *Host) start(n *simproc.Node, r request, resp *response) error {
+	if err := toolchain.Check(cmp.Or(h.cfg.Locations[r.Path], r.Path)); err != nil {
+		resp.Unsupported = true
+		return fmt.Errorf("%w: test it in real time, with -simulated=false", err)
+	}
+	h.started = true
+	h.startedAt[r.Node] = h.world.Now()
+	if r.Site != 0 {
+		n.ShareLinks(h.site(r.Site))
+	}
+	if r.Path == h.cfg.Server { // another version numbers its blocks differently
+		r.Env = append(r.Env, build.BlocksVariable+"="+h.cfg.BlocksPath)
+	}
+	return n.Start(simproc.Command{
+		Path:             r.Path,
+		File:             h.cfg.Locations[r.Path],
+		Args:             r.Args,
+		Env:              r.Env,
+		Dir:              r.Dir,
+		Stdio:            r.Stdio,
+		WindowMax:        h.cfg.WindowMax,
+		GoroutinePauses:  h.cfg.Pauses,
+		Output:           outputForwarder{host: h, node: r.Node},
+		ReportsAllDelays: h.cfg.Observe && r.Stdio == "",
+		OnDelay:          func(d simproc.Delay) { h.noteDelay(r.Node, d) },
+		OnHold:           func(location string) { h.send(response{Node: r.Node, Held: location}) },
+		OnUsage:          func(u simproc.Usage) { h.send(response{Node: r.Node, Usage: &u}) },
+		OnFileError:      func(location string) { h.send(response{Node: r.Node, FileError: location}) },
+		Attach:           h.nextAttacher(n),
+		OnExit: func(status string) {
+			h.dump = cmp.Or(h.dump, n.HangDump())
+			h.noteExit(r.Path, status)
+			h.send(response{Node: r.Node, Ended: status})
+		},
+	})
 }
 
 // outputForwarder forwards a node's output to the harness process.
