@@ -140,6 +140,12 @@ func (s *health) reportOf(store uint64) *reportedHealth {
 	return nil
 }
 
+// isReportedWithoutPD reports whether another store has recently reported no contact with PD.
+func (s *health) isReportedWithoutPD(store uint64) bool {
+	r := s.reportOf(store)
+	return r != nil && !r.reachesPD
+}
+
 // lacksPD reports whether PD has not acknowledged this store's heartbeats for a long time.
 func (s *health) lacksPD() bool { return s.pd.unacknowledgedHeartbeats() > pdContactHeartbeats }
 

@@ -107,7 +107,7 @@ func (s *pdClient) onCommand(hb *pdpb.RegionHeartbeatResponse) {
 	case hb.GetSplitRegion() != nil:
 		s.splits.splitByPDCommand(p, hb.GetSplitRegion().GetKeys())
 	case hb.GetTransferLeader() != nil:
-		_ = s.membership.transferLeader(p, hb.GetTransferLeader().GetPeer())
+		s.membership.transferForPD(p, hb.GetTransferLeader().GetPeer())
 	}
 }
 

@@ -61,6 +61,17 @@ func (s *membership) transferLeader(p *peer, to *metapb.Peer) error {
 	return nil
 }
 
+// transferForPD starts a transfer that PD has commanded. PD repeats a command that has no effect.
+//
+// A store that cannot reach PD hands the leadership back at once, and PD never learns that it has led.
+// Each new leader therefore waits before it transfers to such a store.
+func (s *membership) transferForPD(p *peer, to *metapb.Peer) {
+	isNew := s.ticks-p.electedTick < uint64(transferBackoffElections*s.cfg.ElectionTicks)
+	if !isNew || !s.health.isReportedWithoutPD(to.GetStoreId()) {
+		_ = s.transferLeader(p, to)
+	}
+}
+
 // transferBackoffElections is the number of election timeouts that a leader waits before it again
 // transfers leadership to a peer whose last transfer failed. In a partial partition, that peer may
 // be able to reach PD but not this leader or a majority. PD would immediately request the same
