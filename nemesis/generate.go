@@ -97,6 +97,9 @@ func GenerateEpisodes(
 		return nil, nil
 	}
 	enabled := g.enabled()
+	if s := g.heldRun(enabled); len(s) > 0 {
+		return s, []Episode{{Pattern: windowPattern}}
+	}
 	g.slow = g.slowdowns(enabled)
 	s, episodes := g.schedule(filter(enabled, g.isEpisodic))
 	// These variants come last, so that the other faults are the same as without them.

@@ -22,10 +22,13 @@ import (
 //	+1s when goroutine-held after 0.6s within 3s: admin-command snapshot leader(0)
 
 const (
-	// longRunWindowWeight is the weight of the pattern in a long run that can hold goroutines, and
-	// shortRunWindowWeight in a short one.
-	longRunWindowWeight  = 18
-	shortRunWindowWeight = 5
+	// heldRunShare is the share of the long runs that consist of such rounds alone, if they can hold
+	// goroutines. Each round needs a sequence of events, which independent faults mostly prevent.
+	heldRunShare = 0.4
+	// heldRunElectionsMax bounds the length of those runs, whose entries must last until their end.
+	heldRunElectionsMax = 60
+	// heldGoroutinesWeight is the weight of the pattern in the other runs that can hold goroutines.
+	heldGoroutinesWeight = 4
 	// heldElectionsMax bounds the time for which a hold outlasts the transition of its round, in election
 	// times.
 	heldElectionsMax = 4
@@ -41,12 +44,15 @@ const (
 	fastReleaseOdds = 4
 )
 
-// heldGoroutinesWeight returns the weight of the pattern "window" in a run that can hold goroutines.
-func (g *generator) heldGoroutinesWeight() float64 {
-	if g.isLongRun() {
-		return longRunWindowWeight
+// heldRun returns the schedule of a run that has only rounds with holds, or nil for any other run. A user who
+// names few families, or who tests an upgrade or leases, expects those faults in each run.
+func (g *generator) heldRun(enabled []Variant) Schedule {
+	isPossible := includes(enabled, goroutinePauses.Name) && g.isLongRun() && g.end <= heldRunElectionsMax*g.election()
+	needsOthers := hasFewFamilies(enabled) || includes(enabled, upgrades.Name) || g.opts.Lease > 0
+	if !isPossible || needsOthers || g.opts.Light || g.rng.Float64() >= heldRunShare {
+		return nil
 	}
-	return shortRunWindowWeight
+	return g.dropLate(g.windows(g.omitExits(filter(enabled, g.isEpisodic)), 0 /* at */))
 }
 
 // heldRound generates a round with a hold.
@@ -71,7 +77,10 @@ func (r *round) heldTransition() {
 	choose(r.generator,
 		weighted(12, func() {
 			r.depose(armed, r.soon())
-			hold.Synced = !xrand.OneIn(r.rng, earlyHoldOdds)
+			if !xrand.OneIn(r.rng, earlyHoldOdds) {
+				hold.Synced = true
+				from = r.election() / backlogDivisor // after the syncs of the old term
+			}
 			r.length += r.election() / 3 // the hold may begin only after a second attempt at the election
 		}),
 		weighted(2, func() { r.transfer(armed) }),

@@ -60,7 +60,7 @@ func (g *generator) randomPattern(all []Variant, from time.Duration) (pattern, S
 	var weights []float64
 	for _, p := range patterns() {
 		if p.name == windowPattern && includes(all, goroutinePauses.Name) {
-			p.weight = g.heldGoroutinesWeight()
+			p.weight = heldGoroutinesWeight
 		}
 		if !p.needsConditions || includes(all, conditionsName) {
 			possible = append(possible, p)
