@@ -62,6 +62,7 @@ func (r *round) heldRound() {
 		weighted(8, r.heldLaggard),
 		weighted(3, r.heldLoop),
 		weighted(1, r.heldDevice),
+		weighted(1, r.lateConnection),
 	)()
 	r.heldUntil = (r.from + r.length).Truncate(time.Millisecond)
 }

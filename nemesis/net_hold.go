@@ -122,6 +122,8 @@ const (
 	lateElectionsMax = 6
 	// In one of lateResponseOdds holds of small segments, the data is for the lost node instead of from it.
 	lateResponseOdds = 2
+	// In one of lateRestartOdds rounds, the followers then restart. Their memory may hide damage to their logs.
+	lateRestartOdds = 2
 )
 
 // lateHold returns the hold of a node's late connections, with its times before and after the node's loss.
@@ -146,10 +148,14 @@ func (g *generator) lateHold(node Selector) (f holdConnection, before, after tim
 func (r *round) lateConnection() {
 	hold, before, after := r.lateHold(matchedStore)
 	held := r.inTerm(0, hold)
+	restart := r.inTerm(before+after+r.election()/soonDivisor, r.crash(Selector{Kind: SelectMajority}))
 	if !r.can(hold) || !r.depose(before, r.upTo(r.election()/backlogDivisor)) {
 		return
 	}
 	r.add(0, before+after, held)
+	if xrand.OneIn(r.rng, lateRestartOdds) {
+		r.add(0, faultDurationMin, restart)
+	}
 	// The leader must last, so the previous round gets time to finish.
 	delay := r.election() / backlogDivisor
 	for i := range r.entries {

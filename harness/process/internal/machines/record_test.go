@@ -55,6 +55,8 @@ func (b *observedBackend) Start(*exec.Cmd) (backend.Program, error) {
 func (b *observedBackend) InjectDiskFault(f world.DiskFault) { b.disk.Store(f) }
 func (b *observedBackend) TakeAffectedCalls() uint64         { return 1 }
 
+func (*observedBackend) SlowDown(world.SlowPart, time.Duration) {}
+
 func (b *observedBackend) SetClock(backend.Program, time.Duration) error {
 	b.onSetClock()
 	return nil
