@@ -31,10 +31,18 @@ func TestClientsLeaveAStormOfChanges(t *testing.T) {
 	w := sim.New(sim.Config{})
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
 	v := newVisitors(&environment{scheduler: simScheduler{w}}, false /* undirected */)
-	// spotsOf returns the number of the spots that n changes create.
+	samples := 0
+	// spotsOf returns the number of the spots that n changes create, apart from samples.
 	spotsOf := func(n int, kind target.ChangeKind, report func(target.Change)) (spots int) {
-		v.attention.Wake = func() { spots++ }
 		for range n {
+			before := v.reports.Load()
+			v.attention.Wake = func() {
+				if now := v.reports.Load(); now == before || isFollowed(now) {
+					spots++
+				} else {
+					samples++
+				}
+			}
 			report(target.Change{Kind: kind})
 		}
 		return spots
@@ -43,6 +51,7 @@ func TestClientsLeaveAStormOfChanges(t *testing.T) {
 	require.Zero(t, spotsOf(reportsFollowed, target.Activity, v.follow), "which also does not count")
 	require.Equal(t, reportsFollowed, spotsOf(reportsFollowed, target.LeaderTransfer, v.follow))
 	require.Equal(t, 10, spotsOf(10*stormDivisor, target.LeaderTransfer, v.follow))
+	require.Equal(t, 10*(stormDivisor-1), samples)
 	require.Equal(t, 10, spotsOf(10, target.RegionSplit, v.attract), "the changes that a fault announces")
 	v.beginStep()
 	require.Equal(t, reportsFollowed, spotsOf(reportsFollowed, target.LeaderTransfer, v.follow))
