@@ -16,11 +16,6 @@ func (res *results) summary() *Summary {
 	res.sortViolations()
 	failures := res.triage.Failures()
 	background := res.background()
-	times := Times{
-		FaultsStart: res.record.faultsStart,
-		FaultsEnd:   res.record.faultsEnd,
-		Failure:     res.triage.FailureTime(),
-	}
 	sum := &Summary{
 		Workload:    res.record.main().Load.Name,
 		Seed:        res.cfg.Seed,
@@ -32,7 +27,7 @@ func (res *results) summary() *Summary {
 		Checks:      res.verdict.checkCounts(),
 		Kind:        res.kind(),
 		Failures:    failures,
-		Times:       times,
+		Times:       res.times(),
 		Ops:         res.record.counts(),
 		Successes:   res.record.successesByKind(),
 		Faults:      res.record.faults(),
@@ -82,6 +77,11 @@ func (res *results) summary() *Summary {
 		own.AddToSummary(sum)
 	}
 	return sum
+}
+
+// times returns Summary.Times.
+func (res *results) times() Times {
+	return Times{FaultsStart: res.record.faultsStart, FaultsEnd: res.record.faultsEnd, Failure: res.triage.FailureTime()}
 }
 
 // newTriage returns the triage of the run so far, before its violations are sorted.

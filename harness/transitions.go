@@ -31,8 +31,8 @@ type transitions struct {
 	rng *rand.Rand
 	// lastFault is the fault that has begun last.
 	lastFault world.FaultRecord
-	// woken is closed and replaced to wake the clients.
-	woken chan struct{}
+	// alarm wakes the clients.
+	alarm
 }
 
 // followLeaders counts the changes of leader, and makes the clients react to them, if the system reports
@@ -42,7 +42,7 @@ func (cl *clients) followLeaders() {
 	if watch == nil || len(cl.record.homes) < 2 {
 		return
 	}
-	t := &transitions{env: cl.env, woken: make(chan struct{})}
+	t := &transitions{env: cl.env}
 	t.rng = rand.New(rand.NewPCG(WorkloadSeed(cl.cfg.Seed, cl.cfg.Workload), backlogStream))
 	t.Election, t.NodeOf, t.Sleep, t.Wake = nemesis.ElectionOf(cl.env.target), cl.record.homeOf, t.sleep, t.wake
 	isLong := cl.cfg.Duration >= nemesis.LongRunElections*t.Election || cl.record.plan.Schedule.FollowsLeaders()
@@ -65,18 +65,6 @@ func (cl *clients) followLeaders() {
 
 // backlog returns a random number of operations that an absent node should miss.
 func (t *transitions) backlog() int { return xrand.LogBetween(t.rng, backlogMin, backlogMax) }
-
-// sleep implements workloads.Transitions.Sleep.
-func (t *transitions) sleep(p world.Proc, d time.Duration) {
-	woken := t.woken
-	Outside(p, func() { sleepUnless(woken, d) })
-}
-
-// wake implements workloads.Transitions.Wake.
-func (t *transitions) wake() {
-	close(t.woken)
-	t.woken = make(chan struct{})
-}
 
 // forClients returns workloads.Ctx.Transitions. t may be nil.
 func (t *transitions) forClients() *workloads.Transitions {
