@@ -35,13 +35,13 @@ const (
 	// One in overtakenElectionOdds holds in a change of leader meets a further transition.
 	overtakenElectionOdds = 5
 	// One in earlyHoldOdds holds in an election precedes the votes, when nodes have decided nothing yet.
-	earlyHoldOdds = 4
+	earlyHoldOdds = 5
 	// One in lateReleaseOdds holds continues for long after its node has returned from an absence.
 	lateReleaseOdds = 6
 	// One in heldCommandOdds commands that may compact the log also waits on the held node.
 	heldCommandOdds = 5
 	// One in fastReleaseOdds holds ends without slow syncs on its node.
-	fastReleaseOdds = 4
+	fastReleaseOdds = 8
 )
 
 // heldRun returns the schedule of a run that has only rounds with holds, or nil for any other run. A user who
@@ -60,7 +60,7 @@ func (r *round) heldRound() {
 	choose(r.generator,
 		weighted(11, r.heldTransition),
 		weighted(8, r.heldLaggard),
-		weighted(3, r.heldLoop),
+		weighted(2, r.heldLoop),
 		weighted(1, r.heldDevice),
 		weighted(1, r.lateConnection),
 	)()
@@ -76,13 +76,13 @@ func (r *round) heldTransition() {
 	armed := r.election() / soonDivisor
 	var from time.Duration
 	choose(r.generator,
-		weighted(12, func() {
+		weighted(17, func() {
 			r.depose(armed, r.soon())
 			if !xrand.OneIn(r.rng, earlyHoldOdds) {
 				hold.Synced = true
 				from = r.election() / backlogDivisor // after the syncs of the old term
 			}
-			r.length += r.election() / 3 // the hold may begin only after a second attempt at the election
+			r.length += r.election() * 2 / 3 // either election may need a second attempt
 		}),
 		weighted(2, func() { r.transfer(armed) }),
 		weighted(1, func() { r.add(armed, r.briefly(), r.matchingFault(r.variants, isRepeatable)) }),
@@ -105,7 +105,7 @@ func (r *round) heldTransition() {
 		r.overtake(r.onceHeld)
 	}
 	r.add(from, r.length-from, hold)
-	r.release(releaseWeights{lostLeader: 6, transfers: 1})
+	r.release(releaseWeights{lostLeader: 12, transfers: 1})
 }
 
 // heldLoop holds a goroutine in busy code.

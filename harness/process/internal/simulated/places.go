@@ -29,9 +29,9 @@ const (
 	operationsPerSite = 3
 	// The picks up to evenPicks are spread over rare places with a total of evenWeight, which is about half
 	// of an election in a small server. Each further pick passes over latePickWeight, for larger servers.
-	evenPicks      = 850
-	evenWeight     = 170
-	latePickWeight = 4
+	evenPicks      = 900
+	evenWeight     = 135
+	latePickWeight = 6
 	// A sync counts for GoroutineHold.Synced after an election time divided by idleDiskDivisor without one.
 	idleDiskDivisor = 4
 	// Busy places are collected for an election time divided by surveyDivisor.
