@@ -190,7 +190,7 @@ func (g *generator) schedule(variants []Variant) (Schedule, []Episode) {
 	}
 	remaining := g.omitExits(variants)
 	s, episodes := g.episodes(g.withConditions(remaining))
-	s = g.dropLate(s)
+	s = g.dropLate(append(s, g.installationFaults(remaining, episodes)...))
 	s = g.ensureEffect(remaining, s)
 	s = append(s, g.blackout(variants, s)...)
 	return g.withLeaseFaults(variants, s), episodes

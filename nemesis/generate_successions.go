@@ -24,6 +24,10 @@ import (
 const LongRunElections = 12
 
 const (
+	// successionName is the name of the pattern.
+	successionName = "succession"
+	// installationParts bounds the snapshots of a run that installationFaults disturbs.
+	installationParts = 2
 	// successionWeight is the weight of the pattern in a long run, and shortSuccessionWeight in any other.
 	successionWeight      = 18
 	shortSuccessionWeight = 2
@@ -76,7 +80,7 @@ func (g *generator) isLongRun() bool {
 
 // successionPattern returns the pattern with its weight for this run.
 func (g *generator) successionPattern() pattern {
-	p := pattern{name: "succession", weight: shortSuccessionWeight, excludesBackground: true}
+	p := pattern{name: successionName, weight: shortSuccessionWeight, excludesBackground: true}
 	p.generate = (*generator).successions
 	if g.isLongRun() {
 		p.weight = successionWeight
@@ -400,21 +404,12 @@ func (r *round) catchUp(returns time.Duration) {
 		snapshot.Then, snapshot.Skip = target.MentionsSnapshot, earlier-1
 	}
 	reign := returns + r.logUniform(r.election()/backlogDivisor, r.election())
-	if r.sometimes() { // the store's timeouts expire while it saves the snapshot
-		snapshot.After = 0
-		lasts := r.logUniform(r.election(), absenceElections*r.election())
-		stall := diskFault{Nodes: matchedStore, DiskFault: world.DiskFault{Stalls: true}}
-		r.add(r.length, lasts, When{Cond: snapshot, Fault: stall})
-		r.add(r.length, lasts, When{Cond: snapshot, Fault: separation(matchedStore, rest, false /* oneWay */)})
-		reign += lasts
-	} else {
-		r.add(r.length, r.briefly(), When{Cond: snapshot, Fault: r.pick(
-			weighted(4, r.crash(matchedStore)),
-			weighted(1, r.absence(leaderSelector(0))),
-			weighted[Fault](2, transferLeaderFault{To: r.ordinal()}),
-			weighted(2, r.anyFaultOn(matchedStore)),
-		)})
-	}
+	r.add(r.length, r.briefly(), When{Cond: snapshot, Fault: r.pick(
+		weighted(4, r.crash(matchedStore)),
+		weighted(1, r.absence(leaderSelector(0))),
+		weighted[Fault](2, transferLeaderFault{To: r.ordinal()}),
+		weighted(2, r.anyFaultOn(matchedStore)),
+	)})
 	if r.sometimes() { // the followers must recover from their snapshots, and from what remains of their logs
 		r.add(0, faultDurationMin, r.inTerm(reign, r.crash(Selector{Kind: SelectMajority})))
 		reign += r.election() / backlogDivisor
@@ -489,4 +484,28 @@ func (r *round) disturbedMemberChange() {
 	r.term++
 	r.disturbTerm()
 	r.length += memberChangeElections * r.election()
+}
+
+// installationFaults generates faults that wait for a store to install a snapshot, whatever the cause, in each
+// part of a run with successions. No schedule can tell which absences will need one. The store mostly stalls
+// and hears nothing, so that its timeouts expire while the snapshot is pending.
+func (g *generator) installationFaults(all []Variant, episodes []Episode) (s Schedule) {
+	if !slices.ContainsFunc(episodes, func(e Episode) bool { return e.Pattern == successionName }) {
+		return nil
+	}
+	for part := range time.Duration(installationParts) {
+		r := &round{generator: g, variants: all, from: g.end * part / installationParts, length: g.end / installationParts}
+		installs := target.Condition{State: target.InstallsSnapshot}
+		if r.sometimes() {
+			installs.After = r.soon()
+			r.add(0, r.briefly(), When{Cond: installs, Fault: r.crash(matchedStore)})
+		} else if !r.sometimes() {
+			lasts := r.logUniform(r.election(), absenceElections*r.election())
+			stall := diskFault{Nodes: matchedStore, DiskFault: world.DiskFault{Stalls: true}}
+			r.add(0, lasts, When{Cond: installs, Fault: stall})
+			r.add(0, lasts, When{Cond: installs, Fault: separation(matchedStore, rest, false /* oneWay */)})
+		}
+		s = append(s, r.finish()...)
+	}
+	return s
 }

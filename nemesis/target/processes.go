@@ -168,6 +168,8 @@ const (
 	Leading = "leading"
 	// MemberChange is reached just before a request that adds or removes a member.
 	MemberChange = "member-change"
+	// InstallsSnapshot is reached when a store logs that it receives or restores a snapshot.
+	InstallsSnapshot = "installs-snapshot"
 	// MentionsSnapshot is reached when a store logs a message about a snapshot.
 	MentionsSnapshot = "mentions-snapshot"
 )

@@ -85,6 +85,8 @@ func newStates(sys *Cluster) *states {
 	s := &states{cluster: sys, counts: map[string]int{}}
 	s.addLogged(stateElection, mentions("elect", "candidate", "leader", "failover"))
 	s.addLogged(stateSnapshot, mentions("snapshot", "checkpoint", "catchup", "resync"))
+	isOfSnapshot, isOfReceiver := mentions("snapshot"), mentions("install", "restor", "receiv", "apply", "copied")
+	s.addLogged(target.InstallsSnapshot, func(line string) bool { return isOfSnapshot(line) && isOfReceiver(line) })
 	milestones := process.TraitsOf(sys.cfg.Adapter).Milestones
 	for _, name := range slices.Sorted(maps.Keys(milestones)) {
 		words := stateWordPattern.FindAllString(strings.ToLower(name), -1)
