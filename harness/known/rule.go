@@ -76,6 +76,12 @@ type Rule struct {
 	//
 	// Example: partition
 	Fault string `json:"fault,omitempty" yaml:"fault"`
+	// EarlierFault is a regular expression for a fault that took effect on a node of the failure at any time
+	// before it. It is matched against the fault as schedule.txt spells it, and against its effect as the
+	// report shows it, which names the functions of a held goroutine. Use it for damage that appears late.
+	//
+	// Example: held in .*becomeLeader
+	EarlierFault string `json:"earlier_fault,omitempty" yaml:"earlier_fault"`
 	// Setting lists the values of settings with which the bug occurs, by the setting's name. A changeable
 	// setting matches if the run began with one of them, or a node of the failure has had one since.
 	//
@@ -127,7 +133,10 @@ func (r Rule) validate() error {
 	if len(r.Check) == 0 && len(r.Crash) == 0 && r.Message == "" && r.Pattern == "" {
 		return errors.New("missing check, crash or message")
 	}
-	for _, text := range []string{r.Message, r.Pattern, r.Error, r.Fault, r.Log, r.LogBeforePowerLoss, r.Operation} {
+	patterns := []string{
+		r.Message, r.Pattern, r.Error, r.Fault, r.EarlierFault, r.Log, r.LogBeforePowerLoss, r.Operation,
+	}
+	for _, text := range patterns {
 		if _, err := regexp.Compile(text); err != nil {
 			return err
 		}
@@ -189,6 +198,7 @@ func (r Rule) matchesCircumstances(c Circumstances) bool {
 		(majorityLostPower || !r.MajorityLostPower) &&
 		matchesAny(r.Error, c.errors()...) &&
 		matchesAny(r.Fault, c.activeFaults()...) &&
+		matchesAny(r.EarlierFault, c.earlierFaults()...) &&
 		matchesAny(r.Log, c.recentLog()...) &&
 		matchesAny(r.LogBeforePowerLoss, c.logBeforePowerLoss()...) &&
 		matchesAny(r.Operation, c.Operations...)
@@ -238,6 +248,17 @@ func (c Circumstances) activeFaults() (texts []string) {
 	for _, fault := range active {
 		if fault.HasSource() && c.wasImpairedBy(fault, from, to) {
 			texts = append(texts, fault.Fault)
+		}
+	}
+	return texts
+}
+
+// earlierFaults returns the texts and the effects of the faults that have affected a node of the failure
+// before it was seen.
+func (c Circumstances) earlierFaults() (texts []string) {
+	for _, fault := range c.Faults {
+		if fault.HasSource() && fault.TookEffect && fault.From() <= c.Seen && c.wasImpairedBy(fault, 0, c.Seen) {
+			texts = append(texts, fault.Fault, fault.Evidence)
 		}
 	}
 	return texts

@@ -123,6 +123,34 @@ func TestEachFieldOfARuleMustMatch(t *testing.T) {
 	require.True(t, Rule{MajorityLostPower: true, Fault: "loss"}.Matches(o), "a fault without nodes concerns all")
 }
 
+func TestEarlierFaultMustHaveAffectedTheFailure(t *testing.T) {
+	t.Parallel()
+	hold := world.FaultRecord{
+		Fault:      "hold-goroutine all in rare code pick(3)",
+		Evidence:   "n1 held in main.term < main.lead",
+		Nodes:      []world.NodeID{1},
+		AtS:        1,
+		HealS:      2,
+		TookEffect: true,
+	}
+	c := Circumstances{Seen: 60 * hold.From(), Faults: []world.FaultRecord{hold}}
+	rule := Rule{EarlierFault: `held in .*main\.lead`}
+	require.True(t, rule.Matches(c))
+	require.True(t, Rule{EarlierFault: "^hold-goroutine"}.Matches(c))
+	require.False(t, Rule{EarlierFault: `main\.follow`}.Matches(c))
+
+	elsewhere := c
+	elsewhere.Bystanders = hold.Nodes
+	require.False(t, rule.Matches(elsewhere))
+
+	before := c
+	before.Seen = hold.From() / 2
+	require.False(t, rule.Matches(before))
+
+	c.Faults[0].TookEffect = false
+	require.False(t, rule.Matches(c))
+}
+
 func TestOutageAfterItsFaultMatchesNoRule(t *testing.T) {
 	t.Parallel()
 	down := world.Impairment{Kind: world.NodeDown, Node: 1, FromS: 1, ToS: 60}
