@@ -97,6 +97,12 @@ type Rule struct {
 	//
 	// Example: snapshot is out of date
 	Log string `json:"log,omitempty" yaml:"log"`
+	// LogRepeats is the minimum number of lines that match `log`. It distinguishes an endless loop from a
+	// step that healthy nodes take too.
+	//
+	// Default: 1
+	// Example: 20
+	LogRepeats int `json:"log_repeats,omitempty" yaml:"log_repeats"`
 	// LogBeforePowerLoss is a regular expression for a line that a node involved in the failure
 	// logged up to 2 s before a power loss reverted its writes.
 	//
@@ -132,6 +138,9 @@ func (r Rule) Label() string { return cmp.Or(r.Name, r.String()) }
 func (r Rule) validate() error {
 	if len(r.Check) == 0 && len(r.Crash) == 0 && r.Message == "" && r.Pattern == "" {
 		return errors.New("missing check, crash or message")
+	}
+	if r.LogRepeats < 0 || (r.LogRepeats > 0 && r.Log == "") {
+		return errors.New("log_repeats must be positive, and needs log")
 	}
 	patterns := []string{
 		r.Message, r.Pattern, r.Error, r.Fault, r.EarlierFault, r.Log, r.LogBeforePowerLoss, r.Operation,
@@ -199,7 +208,7 @@ func (r Rule) matchesCircumstances(c Circumstances) bool {
 		matchesAny(r.Error, c.errors()...) &&
 		matchesAny(r.Fault, c.activeFaults()...) &&
 		matchesAny(r.EarlierFault, c.earlierFaults()...) &&
-		matchesAny(r.Log, c.recentLog()...) &&
+		matchesAtLeast(max(1, r.LogRepeats), r.Log, c.recentLog()) &&
 		matchesAny(r.LogBeforePowerLoss, c.logBeforePowerLoss()...) &&
 		matchesAny(r.Operation, c.Operations...)
 }
@@ -277,8 +286,11 @@ func (c Circumstances) wasImpairedBy(fault world.FaultRecord, from, to world.Tim
 
 // matchesAny reports whether the valid regular expression is empty or matches any of the texts. It
 // ignores case, and ^ and $ match at each line.
-func matchesAny(pattern string, texts ...string) bool {
-	return pattern == "" || slices.ContainsFunc(texts, regexp.MustCompile("(?im)"+pattern).MatchString)
+func matchesAny(pattern string, texts ...string) bool { return matchesAtLeast(1, pattern, texts) }
+
+// matchesAtLeast is like matchesAny, but requires n matching texts.
+func matchesAtLeast(n int, pattern string, texts []string) bool {
+	return pattern == "" || xslices.Count(texts, regexp.MustCompile("(?im)"+pattern).MatchString) >= n
 }
 
 // Validate returns an error for the first invalid rule.

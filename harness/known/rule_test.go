@@ -67,6 +67,8 @@ func TestRulesSurvivePrinting(t *testing.T) {
 		Crash:             List{"store/apply.go:apply"},
 		Message:           `^a\d+ is [xy]{2}, and then goes on for much longer than a line of YAML usually does #1`,
 		Setting:           map[string]List{"sync": {"2s"}, "size": {"1", "2"}},
+		Log:               "retry",
+		LogRepeats:        20,
 		MajorityLostPower: true,
 	}
 	require.NotContains(t, r.String(), "\n")
@@ -149,6 +151,19 @@ func TestEarlierFaultMustHaveAffectedTheFailure(t *testing.T) {
 
 	c.Faults[0].TookEffect = false
 	require.False(t, rule.Matches(c))
+}
+
+func TestLogRepeatsCountsMatchingLines(t *testing.T) {
+	t.Parallel()
+	c := Circumstances{
+		Nodes: []world.NodeID{1},
+		Log:   func(world.NodeID, world.Time, world.Time) []string { return []string{"retry", "other", "retry"} },
+	}
+	require.True(t, Rule{Log: "retry", LogRepeats: 2}.Matches(c))
+	require.False(t, Rule{Log: "retry", LogRepeats: 3}.Matches(c))
+
+	_, err := ParseRule("{check: a, log_repeats: 2}")
+	require.ErrorContains(t, err, "needs log")
 }
 
 func TestOutageAfterItsFaultMatchesNoRule(t *testing.T) {
