@@ -238,10 +238,14 @@ func (cmd *Command) probeFaults(ctx context.Context) (*harness.Summary, error) {
 	return s, errors.Join(err, run.Close())
 }
 
-// printFamilies prints one line for each family, given the result of probeFaults.
+// familiesWidth is the width at which the variants of a family are wrapped.
+const familiesWidth = 100
+
+// printFamilies prints one row for each family, given the result of probeFaults.
 func (cmd *Command) printFamilies(s *harness.Summary) {
 	const row = "%-15s  %-26s  %s"
 	fmt.Fprintf(cmd.Stdout, row+"\n", "FAMILY", "EFFECT", "VARIANTS")
+	indent := len(fmt.Sprintf(row, "", "", ""))
 	for _, f := range nemesis.Families() {
 		var variants []string
 		for _, v := range f.Variants {
@@ -251,7 +255,8 @@ func (cmd *Command) printFamilies(s *harness.Summary) {
 			}
 			variants = append(variants, name)
 		}
-		fmt.Fprintln(cmd.Stdout, strings.TrimSpace(fmt.Sprintf(row, f.Name, f.About, strings.Join(variants, " "))))
+		wrapped := driver.Wrap(strings.Join(variants, " "), familiesWidth-indent, indent)
+		fmt.Fprintln(cmd.Stdout, strings.TrimSpace(fmt.Sprintf(row, f.Name, f.About, wrapped)))
 	}
 	fmt.Fprintln(cmd.Stdout, "\nSelect families or single variants, as in -nemesis=kill,conf-change/joint.")
 	fmt.Fprintln(cmd.Stdout, "Those in parentheses are unavailable here; -v gives the reasons, and examples.")
