@@ -2,6 +2,7 @@ package process
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"os/exec"
 
@@ -62,6 +63,10 @@ type Gateways interface {
 	// Gateway returns the node to which the clients of the store n connect, which may be n.
 	Gateway(n *Node) *Node
 }
+
+// ErrNotLeader marks an error of Leads or LeadsService that only describes the response of a node that
+// does not lead. After any other error, the node's role is unknown.
+var ErrNotLeader = errors.New("not the leader")
 
 // LeaderReporter is implemented by an adapter that can report whether a node is the leader. Faults
 // can then target the leader.

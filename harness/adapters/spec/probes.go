@@ -51,13 +51,30 @@ func (c *call) parseForNode(name string, node *yaml.Node, example scope, m *mist
 	c.parse(name, node, example, m, c.On)
 }
 
-// run returns nil if the probe succeeds on the node of s. Only ctx bounds the call. A probe for the leader
-// must follow no redirects, because the leader would otherwise respond for every node.
-func (p *probe) run(ctx context.Context, s scope, redirects int) error {
-	r, err := p.Request.sendToNode(ctx, s, redirects)
+// run returns nil if the probe succeeds on the node of s. Only ctx bounds the call.
+func (p *probe) run(ctx context.Context, s scope) error {
+	r, err := p.Request.sendToNode(ctx, s, redirectsMax)
 	if err != nil {
 		return err
 	}
+	return p.match(r, s)
+}
+
+// leads is like run, for a probe for the leader. It follows no redirects, because the leader would
+// otherwise respond for every node.
+func (p *probe) leads(ctx context.Context, s scope) (bool, error) {
+	r, err := p.Request.sendToNode(ctx, s, 0 /* redirects */)
+	if err != nil {
+		return false, err
+	}
+	if err := p.match(r, s); err != nil {
+		return false, fmt.Errorf("%w: %w", process.ErrNotLeader, err)
+	}
+	return true, nil
+}
+
+// match returns an error unless r is a response that the probe accepts.
+func (p *probe) match(r response, s scope) error {
 	if !r.ok {
 		return r.asError()
 	}
@@ -71,7 +88,7 @@ func (p *probe) run(ctx context.Context, s scope, redirects int) error {
 // read, and a service is always ready.
 func (a *Adapter) Ready(ctx context.Context, n *process.Node) error {
 	if p := a.serviceOf(n).Ready; p != nil {
-		return p.run(ctx, a.newScope(n), redirectsMax)
+		return p.run(ctx, a.newScope(n))
 	}
 	return process.ProbeClient(ctx, a, n)
 }
@@ -100,8 +117,7 @@ func (l leaderProbe) Leads(ctx context.Context, n *process.Node) (bool, error) {
 	if n.Service != process.Server {
 		return false, nil
 	}
-	err := l.a.file.Server.Leader.run(ctx, l.a.newScope(n), 0 /* redirects */)
-	return err == nil, err
+	return l.a.file.Server.Leader.leads(ctx, l.a.newScope(n))
 }
 
 // coordinatorProbe implements process.Coordinator for the key leader of a service.
@@ -113,8 +129,7 @@ func (c coordinatorProbe) LeadsService(ctx context.Context, n *process.Node) (bo
 	if p == nil {
 		return false, nil
 	}
-	err := p.run(ctx, c.a.newScope(n), 0 /* redirects */)
-	return err == nil, err
+	return p.leads(ctx, c.a.newScope(n))
 }
 
 // coordinatorTransfer implements process.CoordinatorTransfer for the key transfer of a service.

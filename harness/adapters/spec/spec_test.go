@@ -291,9 +291,16 @@ func TestProbes(t *testing.T) {
 		require.Equal(t, i == 1, leads)
 		if !leads {
 			require.ErrorContains(t, err, `does not contain "leader n1"`)
+			require.ErrorIs(t, err, process.ErrNotLeader)
 		}
 		require.Equal(t, i == 0, a.Ready(t.Context(), n) == nil)
 	}
+
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err = reporter.Leads(canceled, a.exampleNodes()[0])
+	require.Error(t, err)
+	require.NotErrorIs(t, err, process.ErrNotLeader, "a node that does not respond may still lead")
 }
 
 // TestClientProgramExamples loads the examples of docs/guides/client-programs.md.

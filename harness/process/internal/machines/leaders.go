@@ -163,7 +163,8 @@ func (l *leaderTracker) poll(c *candidate) time.Duration {
 	var claims, responds bool
 	if c.IsUp() {
 		leads, err := QueryNode(l.leads, c.Node)
-		claims, responds = leads && err == nil, err == nil
+		claims = leads && err == nil
+		responds = err == nil || errors.Is(err, process.ErrNotLeader)
 	}
 	isUp := c.IsUp()
 

@@ -1,10 +1,14 @@
 package machines
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/harness/process"
+	"ordeal/harness/process/internal/fake"
 	"ordeal/world"
 )
 
@@ -25,6 +29,23 @@ func TestLoggedElectionIsReportedButNamesNoLeader(t *testing.T) {
 		require.Equal(t, announces, elected == s.nodes[1], line)
 		require.Zero(t, l.current.Load())
 	}
+}
+
+func TestOnlyAResponseEndsAClaim(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startInMemory(t, new(fake.Counter))
+		for between, want := range map[error]int{process.ErrNotLeader: 2, context.DeadlineExceeded: 1} {
+			l := newLeaderTracker(nil /* leads */, s.nodes, stoppedAt(0))
+			elections := 0
+			l.elected = func(*Machine) { elections++ }
+			for _, err := range []error{nil, between, nil} {
+				l.leads = func(context.Context, *process.Node) (bool, error) { return err == nil, err }
+				l.poll(l.candidates[0])
+			}
+			require.Equal(t, want, elections, between)
+		}
+	})
 }
 
 func TestNewestClaimThatRespondsLeads(t *testing.T) {
