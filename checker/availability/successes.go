@@ -32,9 +32,13 @@ const (
 	// A history ends in an outage if its last failures without a fault span one in finalOutageOdds parts
 	// of its time.
 	finalOutageOdds = 5
+	// Rejections are quick, so they outnumber the successes of a run with many elections. That causes no
+	// warning if there are ampleSuccessesMin successes, and one in ampleSuccessOdds requests is one.
+	ampleSuccessesMin = 200
+	ampleSuccessOdds  = 5
 )
 
-// MostFailed begins the warning that over half of the operations have failed.
+// MostFailed begins the warning that over half of the operations have failed, and few have succeeded.
 const MostFailed = "most operations failed, so little was tested"
 
 // tally counts requests.
@@ -335,7 +339,9 @@ func (s *successes) untestedKeysError(untested []*keyTallies) error {
 
 // warnings returns Result.Warnings.
 func (s *successes) warnings() (warnings []string) {
-	if failed, total := len(s.all.errs), s.all.total(); 2*failed > total {
+	failed, total := len(s.all.errs), s.all.total()
+	isAmple := s.all.succeeded >= ampleSuccessesMin && s.all.succeeded*ampleSuccessOdds >= total
+	if 2*failed > total && !isAmple {
 		warnings = append(warnings, fmt.Sprintf("%s: %d of %d%s", MostFailed, failed, total, s.all.describeErrors(",")))
 	}
 	if untested := s.untestedKeys(); len(untested) > 0 && !s.areTooMany(untested) {

@@ -92,6 +92,17 @@ func TestMostOperationsFailed(t *testing.T) {
 	require.Equal(t, "a", checker.MostFrequent([]string{"a", "b"}), "the first wins a tie")
 }
 
+func TestAmpleSuccessesCauseNoWarning(t *testing.T) {
+	t.Parallel()
+	warnings := func(succeeded, failed int) []string {
+		rejections := repeated(failed, checker.Put, checker.Failed, "no leader")
+		return successesOf(rejections, repeated(succeeded, checker.Put, checker.Ok, "")).Warnings
+	}
+	require.Empty(t, warnings(200, 800))
+	require.NotEmpty(t, warnings(200, 801))
+	require.NotEmpty(t, warnings(199, 200))
+}
+
 // parseRefusals returns a history of one object, with an operation for each word. A word is a kind, or
 // "cas" followed by the expected and the new value, or "put" or "cad" followed by a value. A prefix gives the
 // outcome: ! for Failed, ? for Unknown, and ~ for a mismatch. The suffix + makes an operation overlap the next.
