@@ -191,11 +191,12 @@ func appendSpan(spans []figure.Span, next figure.Span) []figure.Span {
 	return append(spans, next)
 }
 
-// impairmentLabels describes a node with each kind of impairment. The lanes omit the other kinds,
-// such as an armed failpoint, during which a node may well have worked normally.
+// impairmentLabels describes a node with each kind of impairment. During the other kinds, such as
+// an armed failpoint, a node may well have worked normally, so its lane only calls the fault active.
 var impairmentLabels = map[world.ImpairmentKind]string{
 	world.NodeDown:      "down",
 	world.NodePaused:    "paused",
+	world.NodeSlowed:    "slow",
 	world.LinksCut:      "cut off",
 	world.LinksDegraded: "bad network",
 	world.DiskImpaired:  "bad disk",
@@ -209,6 +210,7 @@ func (il *illustrator) addImpairments(s step) {
 	for position, index := range il.lanesOf(s) {
 		lane := &il.figure.Lanes[index]
 		own := xslices.Filter(visibleImpairments(s), func(i world.Impairment) bool { return i.Node == il.nodes[index] })
+		own = xslices.Filter(own, func(i world.Impairment) bool { return impairmentLabels[i.Kind] != "" })
 		if position == 0 && len(own) == 0 && il.overlapsEvidence(s) {
 			labels := []string{s.Label + " in progress", s.Label}
 			if s.Kind == stepFault {
@@ -216,7 +218,6 @@ func (il *illustrator) addImpairments(s step) {
 			}
 			lane.Faults = append(lane.Faults, figure.Span{From: s.from, To: s.to, Class: s.Kind, Labels: labels})
 		}
-		own = xslices.Filter(own, func(i world.Impairment) bool { return impairmentLabels[i.Kind] != "" })
 		for _, kind := range distinct(own, func(i *world.Impairment) world.ImpairmentKind { return i.Kind }) {
 			ofKind := xslices.Filter(own, func(i world.Impairment) bool { return i.Kind == kind })
 			lane.Faults = append(lane.Faults, il.impairmentSpan(ofKind))

@@ -104,6 +104,20 @@ func TestPictureInventsNoTime(t *testing.T) {
 	require.Empty(t, f.FormatTime(card.From))
 }
 
+func TestPictureShowsWhereAndHowLongAGoroutineIsHeld(t *testing.T) {
+	t.Parallel()
+	d := readFromDeposedLeader(1)
+	hold := &d.Faults[0]
+	hold.Kind, hold.Nodes = "pause", []world.NodeID{1}
+	hold.Description = "replication.(*replicatedStateMachine).prepareTheStateOfANewLeader"
+	hold.Impairments = []world.Impairment{{Kind: world.NodeDisturbed, Node: 1, FromS: 2, ToS: 5}}
+	f := figureOf(d)
+	strips := f.Lanes[f.Causes[0].Lanes[0]].Faults
+	require.Len(t, strips, 1)
+	require.Equal(t, hold.To(), strips[0].To)
+	require.Contains(t, f.SVG(), ">prepareTheStateOfANewLeader<")
+}
+
 func TestEventWithoutTimePrecedesTheFailure(t *testing.T) {
 	t.Parallel()
 	d := readFromDeposedLeader(1) // its partition outlasts the failure

@@ -287,6 +287,14 @@ func TestOldChangeIsNoPadding(t *testing.T) {
 	require.Len(t, d.StepLines(100), len(d.Violations[0].Ops))
 }
 
+func TestLongFaultGetsASecondLine(t *testing.T) {
+	t.Parallel()
+	s := step{Kind: stepFault, Text: "holds n1 in db.lastIndex under db.lead"}
+	require.Equal(t, []string{"fault: " + s.Text}, s.lines(45))
+	require.Equal(t, []string{"fault: holds n1 in db.lastIndex under", "db.lead"}, s.lines(44))
+	require.Equal(t, []string{"fault: holds n1 in", "db.lastIndex under db…"}, s.lines(22))
+}
+
 func TestLongRequestLineKeepsWhatMatters(t *testing.T) {
 	t.Parallel()
 	s := step{Kind: stepRequest, Actor: "c1", Code: `cas k from "old" to "new"`, Result: "swapped"}

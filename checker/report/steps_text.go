@@ -3,6 +3,7 @@ package report
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"strings"
 	"unicode/utf8"
 
@@ -16,7 +17,8 @@ const wrongMark = "  ← WRONG"
 const shortRemarkMax = 24
 
 // StepLines returns the steps of the first violation for a terminal, with the numbers that they have in
-// the page. Each is one line of at most width characters. It returns nil if there is no violation.
+// the page. Each is one line of at most width characters, or two for a long fault. It returns nil if
+// there is no violation.
 func (d *Data) StepLines(width int) (lines []string) {
 	if len(d.Violations) == 0 {
 		return nil
@@ -28,9 +30,25 @@ func (d *Data) StepLines(width int) (lines []string) {
 	}
 	for _, s := range steps {
 		prefix := fmt.Sprintf("%2d. %-*s  ", s.Number, timeWidth, s.When())
-		lines = append(lines, prefix+s.line(width-utf8.RuneCountInString(prefix)))
+		indent := utf8.RuneCountInString(prefix)
+		for _, line := range s.lines(width - indent) {
+			lines = append(lines, prefix+line)
+			prefix = strings.Repeat(" ", indent)
+		}
 	}
 	return lines
+}
+
+// lines is like line, but continues a long fault on a second line. The end of a fault often matters
+// most, as does the caller of a function in which a goroutine is held.
+func (s step) lines(width int) []string {
+	line := s.line(width)
+	space := strings.LastIndexByte(line, ' ')
+	whole := s.line(math.MaxInt)
+	if s.Kind != stepFault || line == whole || space < 0 {
+		return []string{line}
+	}
+	return []string{line[:space], phrase.Clip(whole[space+1:], width)}
 }
 
 // line describes a step in at most width characters.

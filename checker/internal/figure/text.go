@@ -74,7 +74,7 @@ func (f Font) measure(line string) int {
 }
 
 // breakLine returns the first line of a text, which is at most limit pixels wide, and the rest. It
-// breaks a word only if that fills the whole line.
+// breaks a word only if that fills the whole line, and then after a dot if possible.
 func (f Font) breakLine(text string, limit int) (line, rest string) {
 	if f.measure(text) <= limit {
 		return text, ""
@@ -89,6 +89,9 @@ func (f Font) breakLine(text string, limit int) (line, rest string) {
 	}
 	if space := strings.LastIndexByte(text[:min(end+1, len(text))], ' '); space > 0 {
 		return text[:space], text[space+1:]
+	}
+	if dot := strings.LastIndexByte(text[:end], '.'); dot > end/3 {
+		end = dot + 1
 	}
 	return text[:end], text[end:]
 }
