@@ -59,6 +59,9 @@ func (t Tester) Ask(ctx context.Context, question Question) (Answer, error) {
 	if err := k.attemptTimeline(ctx); err != nil {
 		return Answer{}, err
 	}
+	if err := k.attemptMovedHolds(ctx); err != nil {
+		return Answer{}, err
+	}
 	if err := k.attemptOriginal(ctx); err != nil {
 		return Answer{}, err
 	}

@@ -3,6 +3,7 @@ package cases
 import (
 	"context"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"ordeal/checker/availability"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/nemesis"
 	"ordeal/world"
 )
 
@@ -117,6 +119,35 @@ func TestFixedNeedsTheCheckAndTheOriginalLoad(t *testing.T) {
 		a, err := testerOf(c.change.when(c.when)).Ask(t.Context(), Question{Case: asked})
 		require.NoError(t, err, name)
 		require.Regexp(t, c.want, a.String(), name)
+	}
+}
+
+func TestEditThatMovesAHoldIsNoFix(t *testing.T) {
+	t.Parallel()
+	plan, err := nemesis.ParsePlan("+1s for 2s when leading within 1s: hold-goroutine all at a.b before lock skip(2)")
+	require.NoError(t, err)
+	hold := nemesis.Text(plan.Schedule[0].Fault)
+	asked := auditedCase(t)
+	asked.Plan, asked.Needs = plan, []string{hold}
+	for name, c := range map[string]struct {
+		race      string
+		isReached bool
+		want      Outcome
+	}{
+		"added lock":       {race: "skip(3)", isReached: true, want: StillFails},
+		"removed lock":     {race: "skip(1)", isReached: true, want: StillFails},
+		"renamed function": {race: "at a.c", want: CannotTell},
+		"fix":              {race: "nowhere", isReached: true, want: Fixed},
+	} {
+		build := auditedBuild(func(s *harness.Summary) {
+			s.Faults = []world.FaultRecord{{Fault: hold, TookEffect: c.isReached}}
+			if strings.Contains(s.Config.Schedule, c.race) {
+				lose(s)
+			}
+		})
+		a, err := testerOf(build).Ask(t.Context(), Question{Case: asked})
+		require.NoError(t, err, name)
+		require.Equal(t, c.want, a.Outcome, "%s: %v", name, a)
 	}
 }
 

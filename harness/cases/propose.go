@@ -85,7 +85,7 @@ func startingTimelines(original, small *harness.Summary) ([]Timeline, error) {
 func awaitedBy(plan nemesis.Plan) (texts []string) {
 	for _, e := range plan.Schedule {
 		switch e.Fault.(type) {
-		case nemesis.Await, nemesis.PauseGoroutine:
+		case nemesis.Await, nemesis.PauseGoroutine, nemesis.HoldGoroutine:
 			texts = append(texts, nemesis.Text(e.Fault))
 		}
 	}
