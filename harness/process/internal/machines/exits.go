@@ -301,7 +301,8 @@ func (v *Supervisor) Assertions() []checker.CheckCount {
 
 // incidentsOfNodes returns the incidents of all nodes. A node that depends on another kind of node
 // may exit when it loses contact, for example because its lease has expired. In a system with
-// services, any recent fault therefore explains an orderly exit.
+// services, any recent fault therefore explains an orderly exit. In any system, so does a held goroutine,
+// which a watchdog cannot tell from a stalled disk or a deadlock.
 func (v *Supervisor) incidentsOfNodes(faults []world.FaultRecord) (all []incident) {
 	for _, m := range v.cluster.nodes {
 		m.causesMu.Lock()
@@ -314,8 +315,12 @@ func (v *Supervisor) incidentsOfNodes(faults []world.FaultRecord) (all []inciden
 		recent := func(f world.FaultRecord) bool {
 			return !isStoreRollout(f) && disturbsNodes(f, in.At.Add(-window), in.At)
 		}
-		unexplainedExit := in.cause == "" && strings.HasPrefix(in.Check, known.KindExit)
-		if unexplainedExit && len(v.cluster.services()) > 0 && slices.ContainsFunc(faults, recent) {
+		switch {
+		case in.cause != "" || !strings.HasPrefix(in.Check, known.KindExit):
+		case slices.ContainsFunc(faults, in.isDuringHold):
+			all[i].Check = known.KindExit
+			all[i].cause = "held goroutine"
+		case len(v.cluster.services()) > 0 && slices.ContainsFunc(faults, recent):
 			all[i].Check = known.KindExit
 			all[i].cause = "fault in a system with services"
 		}
@@ -323,9 +328,32 @@ func (v *Supervisor) incidentsOfNodes(faults []world.FaultRecord) (all []inciden
 	return all
 }
 
+const (
+	// goroutineVariant is the variant of the holds. Unlike its pauses, they have FaultRecord.Resolved.
+	goroutineVariant = "pause/goroutine"
+	// watchdogMin is the time for which a goroutine must have been held before that explains an exit.
+	// Random pauses are as long, and explain nothing.
+	watchdogMin = 256 * time.Millisecond
+	// exitLagMax bounds the time from the stop of a node, which ends its holds, to its incident.
+	exitLagMax = time.Microsecond
+)
+
+// isDuringHold reports whether a fault was holding a goroutine of the incident's node, and had done so
+// for watchdogMin. An exit after the release is not excused, because it may reveal the damage of a race.
+func (in incident) isDuringHold(f world.FaultRecord) bool {
+	isHold := f.Variant == goroutineVariant && f.Resolved != ""
+	return isHold && slices.ContainsFunc(f.Impairments, func(i world.Impairment) bool {
+		isOfNode := slices.Contains(in.Concerns.Nodes, i.Node)
+		return isOfNode && in.At.Sub(i.From()) >= watchdogMin && in.At.Sub(i.To()) <= exitLagMax
+	})
+}
+
 // disturbsNodes reports whether a fault may have disturbed the nodes at any moment of [from, to].
 func disturbsNodes(f world.FaultRecord, from, to world.Time) bool {
-	if slices.ContainsFunc(f.Impairments, func(i world.Impairment) bool { return i.Kind == world.ClientImpaired }) {
+	isHarmless := func(i world.Impairment) bool {
+		return i.Kind == world.ClientImpaired || (i.Kind == world.NodeSlowed && i.Mild)
+	}
+	if f.Skipped != "" || slices.ContainsFunc(f.Impairments, isHarmless) {
 		return false
 	}
 	holds := func(i world.Impairment) bool { return i.During(from, to) }

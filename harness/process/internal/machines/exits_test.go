@@ -212,9 +212,34 @@ func TestFaultExplainsOrderlyExitWithServices(t *testing.T) {
 		{impairment: world.Impairment{Kind: world.NodeDown}, excuses: true}, // by a step
 		{impairment: world.Impairment{Kind: world.NodeDown, FromS: -60, ToS: -59}},
 		{fault: "kill client(1)", impairment: world.Impairment{Kind: world.ClientImpaired}},
+		{fault: "slow syncs all by 0.01s", impairment: world.Impairment{Kind: world.NodeSlowed, Mild: true}},
+		{fault: "slow syncs all by 1s", impairment: world.Impairment{Kind: world.NodeSlowed}, excuses: true},
 	} {
 		all := s.Supervisor.incidentsOfNodes([]world.FaultRecord{{Fault: c.fault, Impairments: []world.Impairment{c.impairment}}})
 		require.Equal(t, c.excuses, all[0].cause != "", "%+v", c)
+	}
+}
+
+func TestHoldExplainsExitOfWatchdog(t *testing.T) {
+	t.Parallel()
+	s, m := newScriptSystem(t, &scriptAdapter{})
+	m.served.Store(true)
+	m.classifyExit("exit status 1", false /* killed */)
+	m.classifyExit("signal: aborted", false /* killed */)
+	for name, c := range map[string]struct {
+		held    world.Impairment
+		excuses bool
+	}{
+		"held":       {held: world.Impairment{Node: 1, FromS: -3}, excuses: true},
+		"other node": {held: world.Impairment{Node: 2, FromS: -3}},
+		"just held":  {held: world.Impairment{Node: 1, FromS: -0.1}},
+		"released":   {held: world.Impairment{Node: 1, FromS: -3, ToS: -0.001}},
+	} {
+		c.held.Origin = m.incidents[0].At
+		hold := world.FaultRecord{Variant: goroutineVariant, Resolved: "hold", Impairments: []world.Impairment{c.held}}
+		all := s.Supervisor.incidentsOfNodes([]world.FaultRecord{hold})
+		require.Equal(t, c.excuses, all[0].cause != "", name)
+		require.Empty(t, all[1].cause, name)
 	}
 }
 
