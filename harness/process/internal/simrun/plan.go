@@ -1,6 +1,7 @@
 package simrun
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -76,7 +77,8 @@ func (s *Executor) DefaultDuration(c harness.Config) time.Duration {
 	isLate := func(e nemesis.Entry) bool { return e.At > c.Duration }
 	mayBeLong := s.Upgrade == nil && (c.Schedule == "" || slices.ContainsFunc(plan.Schedule, isLate))
 	if mayBeLong && s.testsElections(c) && s.hasBursts(c) {
-		return max(c.Duration, electingRunElections*machines.ElectionMax(s.Adapter))
+		election := cmp.Or(ElectionOf(c, s.Election), machines.ElectionMax(s.Adapter))
+		return max(c.Duration, electingRunElections*election)
 	}
 	return c.Duration
 }

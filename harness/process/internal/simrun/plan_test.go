@@ -2,6 +2,7 @@ package simrun
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -25,4 +26,19 @@ func TestOptionsHoldForBothVersions(t *testing.T) {
 	require.Equal(t, []string{"--safe"}, p.Settings.Args)
 	require.Equal(t, p.Settings, p.Upgrade.Settings)
 	require.Equal(t, s.Settings, s.Upgrade.Settings, "other runs must not be affected")
+}
+
+func TestLongRunsFollowTheMeasuredElection(t *testing.T) {
+	t.Parallel()
+	s := new(Executor)
+	s.Nodes = 3
+	s.Adapter = struct {
+		process.Adapter
+		process.LeaderReporter
+	}{}
+	c := harness.Config{Workload: "register", Options: map[string]string{ElectionOption: "5s"}}
+	for !s.hasBursts(c) {
+		c.Seed++
+	}
+	require.Equal(t, electingRunElections*5*time.Second, s.DefaultDuration(c))
 }
