@@ -154,7 +154,8 @@ func (rec *record) lacksFaults() bool {
 	}
 	records := rec.faults()
 	if len(rec.plan.Schedule) > 0 {
-		// Most plans have an unreliable network, which does not make up for their other faults.
+		// Most plans have an unreliable network or slowdowns, which do not make up for their other faults.
+		hasOthers := slices.ContainsFunc(rec.plan.Schedule, func(e nemesis.Entry) bool { return !nemesis.IsSlowdown(e.Fault) })
 		return !slices.ContainsFunc(records, func(r world.FaultRecord) bool {
 			schedule := rec.plan.whole.Schedule
 			if r.Step == nemesis.StartStep {
@@ -164,6 +165,9 @@ func (rec *record) lacksFaults() bool {
 				return false
 			}
 			f := schedule[r.Entry].Fault
+			if nemesis.IsSlowdown(f) {
+				return !hasOthers
+			}
 			return !nemesis.IsMessageFault(f) || nemesis.IsSingleMessage(f)
 		})
 	}

@@ -53,6 +53,19 @@ type upgradable struct {
 	target.Upgrades
 }
 
+func TestSlowdownDoesNotMakeUpForOtherFaults(t *testing.T) {
+	t.Parallel()
+	const slowdown = "+0s for 1s slow syncs all by 0.01s\n"
+	for text, lacksFaults := range map[string]bool{slowdown: false, slowdown + "+0s for 1s kill leader(0)": true} {
+		schedule, err := nemesis.ParseSchedule(text)
+		require.NoError(t, err)
+		rec := passingRun(t).record
+		rec.plan.Schedule, rec.plan.whole.Schedule = schedule, schedule
+		rec.actions.actions = []world.FaultRecord{{Entry: 0, TookEffect: true}}
+		require.Equal(t, lacksFaults, rec.lacksFaults(), text)
+	}
+}
+
 func TestConclusionOfARun(t *testing.T) {
 	t.Parallel()
 	reads := opsOf(30, checker.Get, checker.Ok, "")

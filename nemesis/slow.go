@@ -99,6 +99,12 @@ type slowdown struct {
 	By time.Duration
 }
 
+// IsSlowdown reports whether a fault only makes packets, syncs or goroutines slow. It always takes effect.
+func IsSlowdown(f Fault) bool {
+	_, ok := f.(slowdown)
+	return ok
+}
+
 // apply slows the nodes down until the fault is healed. The longest delay of all faults applies.
 func (f slowdown) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	nodes := f.Nodes.resolve(t)
