@@ -45,7 +45,7 @@ func (c layerCheck) measureElection(ctx context.Context) error {
 		return nil
 	}
 	d.Options[simrun.ElectionOption] = c.Election.String()
-	fmt.Fprintf(c.status, "measured an election time of about %v (the key `election` declares it)\n", c.Election)
+	fmt.Fprintf(c.status, "measured an election time of about %v (to declare it instead, set the key `election`)\n", c.Election)
 	return nil
 }
 
