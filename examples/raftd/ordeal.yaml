@@ -34,7 +34,12 @@ views:
   status: {get: "http://$HOST:8080/status?checksum", except: [role, term]}
 rollback: always
 known:
+  - name: a stalled leader writes in its successor's term
+    link: https://github.com/hashicorp/raft/issues/695
+    check: [linearizability, replicas diverged]
+    earlier_fault: 'held in (.*(setupLeaderState|startStopReplication) < )?\S+\.runLeader < '
   - name: a follower never catches up after a compaction
     link: https://github.com/hashicorp/raft/issues/86
-    check: replica does not catch up
-    log: "failed to get (log entry|previous log): .*log not found"
+    check: [replica does not catch up, healthy majority does not serve, the system does not recover]
+    log: "Installed remote snapshot|failed to restore snapshot|failed to get log entry"
+    log_repeats: 8
