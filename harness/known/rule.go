@@ -23,8 +23,9 @@ import (
 // A rule needs a symptom: Check, Crash, Message or Pattern. Circumstances alone, such as a
 // partition, would match every bug that they bring out.
 //
-// A circumstance counts only if it has preceded the failure on a node of the failure. Those are the nodes
-// that have served its operations or that its message names, the recent leaders, and the services.
+// Except for EarlierFault, a circumstance counts only if it has preceded the failure on a node of the
+// failure. Those are the nodes that have served its operations or that its message names, the recent
+// leaders, and the services.
 type Rule struct {
 	// Name names the bug. Ordeal reports all runs that match rules of one name together.
 	//
@@ -76,8 +77,8 @@ type Rule struct {
 	//
 	// Example: partition
 	Fault string `json:"fault,omitempty" yaml:"fault"`
-	// EarlierFault is a regular expression for a fault that took effect on a node of the failure at any time
-	// before it. It is matched against the fault as schedule.txt spells it, and against its effect as the
+	// EarlierFault is a regular expression for a fault that took effect on any node, at any time before the
+	// failure. It is matched against the fault as schedule.txt spells it, and against its effect as the
 	// report shows it, which names the functions of a held goroutine. Use it for damage that appears late.
 	//
 	// Example: held in .*becomeLeader
@@ -262,11 +263,11 @@ func (c Circumstances) activeFaults() (texts []string) {
 	return texts
 }
 
-// earlierFaults returns the texts and the effects of the faults that have affected a node of the failure
-// before it was seen.
+// earlierFaults returns the texts and the effects of the faults that took effect before the failure was
+// seen. Bystanders count, because an earlier leader may have passed its damage on to the other nodes.
 func (c Circumstances) earlierFaults() (texts []string) {
 	for _, fault := range c.Faults {
-		if fault.HasSource() && fault.TookEffect && fault.From() <= c.Seen && c.wasImpairedBy(fault, 0, c.Seen) {
+		if fault.HasSource() && fault.TookEffect && fault.From() <= c.Seen {
 			texts = append(texts, fault.Fault, fault.Evidence)
 		}
 	}

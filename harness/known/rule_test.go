@@ -125,7 +125,7 @@ func TestEachFieldOfARuleMustMatch(t *testing.T) {
 	require.True(t, Rule{MajorityLostPower: true, Fault: "loss"}.Matches(o), "a fault without nodes concerns all")
 }
 
-func TestEarlierFaultMustHaveAffectedTheFailure(t *testing.T) {
+func TestEarlierFaultMustHaveTakenEffectBefore(t *testing.T) {
 	t.Parallel()
 	hold := world.FaultRecord{
 		Fault:      "hold-goroutine all in rare code pick(3)",
@@ -143,7 +143,7 @@ func TestEarlierFaultMustHaveAffectedTheFailure(t *testing.T) {
 
 	elsewhere := c
 	elsewhere.Bystanders = hold.Nodes
-	require.False(t, rule.Matches(elsewhere))
+	require.True(t, rule.Matches(elsewhere), "damage spreads")
 
 	before := c
 	before.Seen = hold.From() / 2
