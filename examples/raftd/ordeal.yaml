@@ -41,5 +41,9 @@ known:
   - name: a follower never catches up after a compaction
     link: https://github.com/hashicorp/raft/issues/86
     check: [replica does not catch up, healthy majority does not serve, the system does not recover]
-    log: "Installed remote snapshot|failed to restore snapshot|failed to get log entry"
+    log: "failed to get log entry: .*log not found|failed to restore snapshot: .*no such file"
+  - name: a follower never catches up after a compaction
+    link: https://github.com/hashicorp/raft/issues/86
+    check: [replica does not catch up, healthy majority does not serve, the system does not recover]
+    log: Installed remote snapshot
     log_repeats: 8
