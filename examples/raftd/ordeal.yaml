@@ -36,8 +36,8 @@ rollback: always
 known:
   - name: a stalled leader writes in its successor's term
     link: https://github.com/hashicorp/raft/issues/695
-    check: [linearizability, replicas diverged]
-    earlier_fault: 'held in (.*(setupLeaderState|startStopReplication) < )?\S+\.runLeader < '
+    check: [linearizability, replicas diverged, replicas differ]
+    earlier_fault: 'held in (.*(Info|setupLeaderState|startStopReplication) < )?\S+\.runLeader < '
   - name: a follower never catches up after a compaction
     link: https://github.com/hashicorp/raft/issues/86
     check: [replica does not catch up, healthy majority does not serve, the system does not recover]
