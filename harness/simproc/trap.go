@@ -115,7 +115,7 @@ func (n *Node) sendTrap(kind byte, data []byte) {
 }
 
 // ErrorTrap makes one file operation fail, and calls Command.OnFileError. The operation has no effect,
-// except that a write may store a prefix. The data of a failed sync stays dirty, so that a later sync can
+// except that a write may store its first pages. The data of a failed sync stays dirty, so that a later sync can
 // still make it durable. The zero value never triggers.
 type ErrorTrap struct {
 	// Trap selects the operation. Its CutsPower and Hold do not apply.

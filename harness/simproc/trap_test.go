@@ -68,6 +68,23 @@ func checkTraps(t *testing.T, program string) {
 	require.InDelta(t, 10, rare, 8)
 	checkHold(t, program)
 	checkErrorTraps(t, program)
+	checkFailedWrites(t, program)
+}
+
+// checkFailedWrites checks that a failed write never ends within a page.
+func checkFailedWrites(t *testing.T, program string) {
+	t.Helper()
+	want := []string{"0", "4096", "8192"}
+	sizes := map[string]bool{}
+	for seed := uint64(0); seed < seedsMax && len(sizes) < len(want); seed++ {
+		n := newNode(t, seed)
+		var output strings.Builder
+		n.SetErrorTrap(ErrorTrap{Trap: Trap{Ops: Writes}, Errno: syscall.EIO, Dir: n.Dir()})
+		require.NoError(t, n.Start(Command{Path: program, Args: []string{"long write"}, Output: &output}))
+		require.NoError(t, n.w.Run(time.Second))
+		sizes[strings.TrimSuffix(output.String(), "\ndone\n")] = true
+	}
+	require.Equal(t, want, slices.Sorted(maps.Keys(sizes)))
 }
 
 // checkErrorTraps checks that exactly the reported operation fails, even in the first turn of a process.

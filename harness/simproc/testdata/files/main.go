@@ -102,6 +102,15 @@ var ways = map[string]func(){
 			}
 		}
 	},
+	// A write spans three pages. The size of the file shows where it has ended.
+	"long write": func() {
+		f, err := os.Create("f")
+		check(err)
+		_, _ = f.WriteAt(make([]byte, 10_000), 100)
+		info, err := f.Stat()
+		check(err)
+		fmt.Println(info.Size())
+	},
 	"replace": func() {
 		disktest.Run("create f old")
 		time.Sleep(time.Second)

@@ -94,11 +94,6 @@ func simWriteFile(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno
 	d := simDescribed(fd)
 	f := d.file
 	if f != nil && n > 0 {
-		var err Errno
-		if n, err = f.failWrite(n); err != 0 {
-			return 0, err
-		}
-		defer simAfter(simBefore(simOpWrite, f.path))
 		at := offset
 		if d.flags&O_APPEND != 0 {
 			at = f.size
@@ -111,6 +106,11 @@ func simWriteFile(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno
 			}
 			at = d.offset
 		}
+		var err Errno
+		if n, err = f.failWrite(at, n); err != 0 {
+			return 0, err
+		}
+		defer simAfter(simBefore(simOpWrite, f.path))
 		if fits := f.allocated() - at; simDisk.faults&simDiskFull != 0 && 0 < fits && fits < int64(n) {
 			simCountAffected()
 			n = int(fits) // the error follows when the program writes the rest

@@ -97,17 +97,20 @@ func simFailOpen(dir int, name *byte) Errno {
 	return simFail(simOpOpen, path)
 }
 
-// failWrite is simFail for a write of n bytes, and returns how many of them may be written. Half of the
-// failed writes store a prefix. As on Linux, the error then follows when the program writes the rest.
-func (f *simFile) failWrite(n int) (int, Errno) {
+// failWrite is simFail for a write of n bytes at an offset, and returns how many of them may be written.
+// Half of the failed writes that span pages store a prefix. As on Linux, it ends with a page, and the error
+// follows when the program writes the rest. A log may rely on that to recognize a torn record.
+func (f *simFile) failWrite(offset int64, n int) (int, Errno) {
 	if err := f.nextWriteError; err != 0 {
 		f.nextWriteError = 0
 		return 0, err
 	}
 	err := simFail(simOpWrite, f.path)
-	if err != 0 && n > 1 && simDraw()%2 == 0 {
+	firstPage, lastPage := offset/simPage, (offset+int64(n)-1)/simPage
+	if err != 0 && lastPage > firstPage && simDraw()%2 == 0 {
 		f.nextWriteError = err
-		return 1 + int(simDraw()%uint64(n-1)), 0
+		failedPage := lastPage - int64(simDraw()%uint64(lastPage-firstPage))
+		return int(failedPage*simPage - offset), 0
 	}
 	return n, err
 }
