@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/harness/process/internal/serverlog"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -36,6 +37,8 @@ type exitHistory struct {
 	// hadServed is set if no start has failed yet. The details below are then those of the process
 	// that exited after serving.
 	hadServed bool
+	// hadFileError is set if an injected error explains that exit, and so not the later ones.
+	hadFileError bool
 	// status is the process's exit status.
 	status string
 	// line is the line of its log that most likely explains the exit.
@@ -58,14 +61,14 @@ func (m *Machine) Exits() exitHistory {
 }
 
 // recordExit records an unexpected exit of the process that was started at the given time.
-func (m *Machine) recordExit(startedAt world.Time, status string) {
+func (m *Machine) recordExit(startedAt world.Time, status string, cause target.StopCause) {
 	e := m.Exits()
 	if !e.isRecent() {
 		e.recent = 0
 	}
 	// The details are replaced until they are those of a failed start. A panic replaces those of an
 	// orderly exit too, which may only have been a start before the peers were ready.
-	if e.consecutive == 0 || e.hadServed || (status == goPanicStatus && e.status != goPanicStatus) {
+	if e.consecutive == 0 || e.hadServed || e.hadFileError || (status == goPanicStatus && e.status != goPanicStatus) {
 		output := m.recentOutput()
 		e = exitHistory{
 			recent:    e.recent,
@@ -76,6 +79,7 @@ func (m *Machine) recordExit(startedAt world.Time, status string) {
 			startedAt: startedAt,
 			failedAt:  m.log.Now(),
 		}
+		e.hadFileError = cause == target.StopAtFileError
 		for _, l := range m.log.LastLines() {
 			if l.Text == e.line {
 				e.failedAt = l.At

@@ -187,11 +187,12 @@ func (m *Machine) awaitExit(run *incarnation, started world.Time, assertions *as
 		run.killed.Store(true)
 		run.cause.Store(target.StopAtEvent)
 	}
-	m.reportStop(m.stopCause(run))
+	cause := m.stopCause(run)
+	m.reportStop(cause)
 	killed := run.killed.Load()
 	if !killed {
 		m.log.Note("process exited: " + run.status)
-		m.recordExit(started, run.status)
+		m.recordExit(started, run.status, cause)
 	}
 	m.classifyExit(run.status, killed)
 	close(run.exited)

@@ -161,9 +161,18 @@ func TestPanicReplacesAnEarlierFailedStart(t *testing.T) {
 	m := prepare(t, Config{Nodes: 1}, stoppedAt(0)).nodes[0]
 	m.served.Store(false)
 	for _, status := range []string{"exit status 1", goPanicStatus, goPanicStatus} {
-		m.recordExit(0 /* started */, status)
+		m.recordExit(0 /* started */, status, target.StopByItself)
 	}
 	require.Contains(t, m.Exits().String(), "exited 2 times in a row, first with "+goPanicStatus)
+}
+
+func TestInjectedErrorIsNotBlamedForACrashLoop(t *testing.T) {
+	t.Parallel()
+	m := prepare(t, Config{Nodes: 1}, stoppedAt(0)).nodes[0]
+	m.served.Store(false)
+	m.recordExit(0 /* started */, goPanicStatus, target.StopAtFileError)
+	m.recordExit(0 /* started */, "exit status 1", target.StopByItself)
+	require.Contains(t, m.Exits().String(), "exited with exit status 1")
 }
 
 func TestDamageExcusesANodeThatDoesNotStart(t *testing.T) {
