@@ -33,8 +33,9 @@ type Command struct {
 	OnExit func(status string)
 	// TurnMax, if not 0, overrides Config.TurnMax.
 	TurnMax time.Duration
-	// WindowMax, if not 0, is the processor time that the process may use within one Window
-	// before it counts as hung. It detects a loop that polls even if pauses let the clock creep.
+	// WindowMax is the processor time that the process may use within one Window before it counts as
+	// hung. It detects a loop that polls even if pauses let the clock creep. The default is five
+	// minutes, or the limit of a turn if that is longer.
 	WindowMax time.Duration
 	// GoroutinePauses, if not 0, delays a goroutine at one in this many allocations, lock
 	// acquisitions and channel operations, which exposes races within the process. Most delays are
@@ -87,7 +88,7 @@ func (n *Node) environment(c Command) []string {
 	settings := []string{
 		"GOMAXPROCS=1",
 		"GOGC=off",
-		fmt.Sprintf("GOMEMLIMIT=%dMiB", memoryMax),
+		"GOMEMLIMIT=off",
 		"PWD=" + c.Dir,
 		fmt.Sprint("SIM=", seed, " ", n.w.now, " ", c.GoroutinePauses, " ", notes, " ", observes),
 		"SIM_IP=" + n.IP(),

@@ -137,10 +137,6 @@ func (n *Node) Up() bool { return n.run != nil }
 // ExitStatus returns the exit status of the latest process, or "" while it is running.
 func (n *Node) ExitStatus() string { return n.exitStatus }
 
-// memoryMax is the heap size, in MiB, that triggers garbage collection before the end of a
-// simulated second.
-const memoryMax = 2048
-
 // Start starts a process and runs it until it first blocks. It returns an error if the node already
 // has a process.
 func (n *Node) Start(c Command) error {
@@ -162,7 +158,8 @@ func (n *Node) Start(c Command) error {
 	if err != nil {
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
-	run.watch(cmp.Or(c.TurnMax, w.cfg.TurnMax), c.WindowMax, &w.window)
+	turnMax := cmp.Or(c.TurnMax, w.cfg.TurnMax)
+	run.watch(turnMax, cmp.Or(c.WindowMax, max(turnMax, windowMaxDefault)), &w.window)
 	n.run = run
 	n.command = c
 	n.exitStatus = ""

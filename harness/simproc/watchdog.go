@@ -13,6 +13,10 @@ const HungStatus = "hung without ending its turn; see the goroutine dump in its 
 // Window is the length of the consecutive periods of simulated time to which Command.WindowMax applies.
 const Window = 5 * time.Second
 
+// windowMaxDefault is the default of Command.WindowMax. A process that needs more is 60 times slower
+// than real time.
+const windowMaxDefault = 5 * time.Minute
+
 // watchdogInterval is the watchdog's polling interval.
 const watchdogInterval = time.Second
 

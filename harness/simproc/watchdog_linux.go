@@ -48,7 +48,7 @@ func (p *process) watch(turnMax, windowMax time.Duration, window *atomic.Uint64)
 			return false
 		}
 		pace.add(2*window.Load()+1, now) // it measures each window like one turn
-		isCreeping := windowMax > 0 && pace.used >= windowMax && !now.asleep
+		isCreeping := pace.used >= windowMax && !now.asleep
 		if !isCreeping && (p.phase.Load() != phase || turn.add(phase, now) < turnMax) {
 			return false
 		}

@@ -154,7 +154,7 @@ var edits = []edit{
 		file: "runtime/sigqueue.go", decl: "signalWaitUntilIdle", at: entry, code: "if simOn { return }",
 		effect: "signals",
 	},
-	// Only simCollect starts collections.
+	// Only simCollect starts collections, unless the heap grows enormously within one turn.
 	{
 		file: "runtime/mgcpacer.go", decl: "setGCPercent", at: entry, code: "if simOn { return simSetGCPercent(in) }",
 		effect: "gc-settings",
@@ -163,6 +163,11 @@ var edits = []edit{
 		file: "runtime/mgcpacer.go", decl: "setMemoryLimit", at: entry,
 		code:   "if simOn { return simSetMemoryLimit(in) }",
 		effect: "gc-settings",
+	},
+	{
+		file: "runtime/mgcpacer.go", decl: "gcControllerState.trigger", at: entry,
+		code:   "if simOn { return simForcedHeap(), simForcedHeap() }",
+		effect: "large-heap",
 	},
 	// The scavenger runs in real time and allocates.
 	{

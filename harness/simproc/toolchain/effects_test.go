@@ -46,6 +46,7 @@ var effects = map[string]effect{
 	"idle-descriptors":  {output: "time has passed:\n$"},
 	"idle-locks":        {output: "time has passed:\n$"},
 	"interfaces":        {output: `interfaces: 2 \[127.0.0.1/8 10.0.0.1/24\]\n$`},
+	"large-heap":        {output: "collections: 1\n$"},
 	"main-thread":       {output: "locked: false\n$"},
 	"mapped-files":      {output: "stored: 7\n$"},
 	"names":             {output: "host: lookup nobody: no such host\naddress: lookup 10.9.9.9: no such host\n$"},

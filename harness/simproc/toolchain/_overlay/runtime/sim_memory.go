@@ -23,6 +23,13 @@ func simCollect() {
 // collections. With Go's 4 MiB, they took 7% of the time of a run of a small server.
 const simHeapMin = 16 << 20
 
+// simForcedHeapMin is the size below which the heap is collected only between turns.
+const simForcedHeapMin = 2 << 30
+
+// simForcedHeap returns the size at which an allocation starts a collection without waiting for the
+// end of the turn. It follows the live heap, or a program with more live data would only collect.
+func simForcedHeap() uint64 { return max(simForcedHeapMin, 3*gcController.heapMarked) }
+
 // simLive is the size of the live heap after the last collection, in bytes.
 var simLive uint64
 

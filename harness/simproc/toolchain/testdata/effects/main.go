@@ -24,6 +24,7 @@ var probes = map[string]func(){
 	"idle-descriptors":  idleDescriptors,
 	"idle-locks":        idleLocks,
 	"interfaces":        interfaces,
+	"large-heap":        largeHeap,
 	"main-thread":       mainThread,
 	"mapped-files":      mappedFiles,
 	"names":             names,

@@ -100,6 +100,19 @@ func gcSettings() {
 	show("settings", debug.SetGCPercent(100), debug.SetMemoryLimit(-1))
 }
 
+// largeHeap keeps 3 GiB that it never touches, and reports how many collections interrupt its allocations.
+func largeHeap() {
+	simHold(true) // as in gcSettings
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	sink = make([]byte, 3<<30)
+	for range 32 {
+		bytesSink = make([]byte, 1<<20)
+	}
+	runtime.ReadMemStats(&after)
+	show("collections", after.NumGC-before.NumGC)
+}
+
 // arenas allocates a large buffer in place of one that it has freed. It reports whether the old content is
 // gone, and whether most of the untouched buffer is resident.
 func arenas() {
