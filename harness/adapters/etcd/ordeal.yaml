@@ -89,6 +89,17 @@ known:
     versions: *tested
     crash: downgradeCancel
     message: nil pointer
+  - name: panic in allowedDowngradeVersion
+    link: *bugs
+    versions: *tested
+    crash: allowedDowngradeVersion
+    message: nil pointer
+  - name: a member keeps a log whose sync has failed
+    link: *bugs
+    versions: *tested
+    check: the system does not recover
+    message: "walpb: crc mismatch"
+    earlier_fault: 'disk \S+ fails'
   - name: panic in bbolt's Bucket
     link: *bugs
     versions: *tested
@@ -133,6 +144,10 @@ known:
       - revision reused
       - two commits at one revision
       - a consumer does not catch up
+      - event at the wrong revision
+      - wrong previous value
+      - missing put at the start of a watch
+      - missing put in the middle of a watch
     log_before_power_loss: reverted unsynced changes of .*\.snap\.db, \S+/snap/db\b
   - name: a new watch omits previous values
     link: findings/etcd-new-watch-omits-previous-values.sh
