@@ -88,7 +88,7 @@ func entriesArg(after ID, args []datadriven.CmdArg, name string) []*Entry {
 // step delivers a message to a peer:
 //
 //	step N MsgType from=N term=N [after=INDEX/TERM] [entries=(TERM,...)] [commit=N] [reject]
-//	[voters=(N,...)]
+//	[hint=N] [voters=(N,...)]
 //
 // voters applies to a snapshot at position after. Responses are printed but not delivered.
 func (s *script) step(m *member, d *datadriven.TestData) {
@@ -106,6 +106,7 @@ func (s *script) step(m *member, d *datadriven.TestData) {
 		Entries: entriesArg(after, args, "entries"),
 		Reject:  new(d.HasArg("reject")),
 	}
+	msg.RejectHint = new(uintArg(args, "hint"))
 	if msg.GetType() == raftpb.MsgSnap {
 		conf := &ConfState{}
 		for _, v := range argValues(args, "voters") {
