@@ -149,6 +149,9 @@ func (c *Client) DeleteRange(start, end []byte) (done []byte, positions []*ordea
 		positions = append(positions, resp.GetServedAt())
 		cursor = to
 		done = to
+		if c.opts.TimeoutPerRegion {
+			o.deadline = c.deadline()
+		}
 	}
 	return done, positions, nil
 }

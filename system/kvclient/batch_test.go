@@ -175,6 +175,21 @@ func TestReverseScan(t *testing.T) {
 	}
 }
 
+func TestDeleteRangeWithTimeoutPerRegion(t *testing.T) {
+	t.Parallel()
+	var splitKeys [][]byte
+	for i := range 200 {
+		splitKeys = append(splitKeys, key(i+1))
+	}
+	for _, perRegion := range []bool{false, true} {
+		options := kvclient.Options{OpTimeout: 50 * time.Millisecond, TimeoutPerRegion: perRegion}
+		newCluster(t, 1, 4, splitKeys...).run(options, func(_ world.Proc, cl *kvclient.Client) {
+			_, _, err := cl.DeleteRange(nil, nil)
+			require.Equal(t, perRegion, err == nil, "%v", err)
+		})
+	}
+}
+
 // TestDeleteRange checks that DeleteRange works across region boundaries and reports its progress
 // correctly.
 func TestDeleteRange(t *testing.T) {

@@ -56,6 +56,9 @@ type Options struct {
 	// OpTimeout is the timeout for a whole operation, including lookups and retries. The default is
 	// 5s.
 	OpTimeout time.Duration
+	// TimeoutPerRegion restarts the timeout of DeleteRange after each region. A short timeout could otherwise
+	// never suffice for a range with many regions.
+	TimeoutPerRegion bool
 	// AttemptMin is the minimum remaining time needed to start an attempt. With less time left, the
 	// operation fails with ErrNotExecuted instead of risking an unknown outcome. The default is
 	// 1/20 of the smaller of CallTimeout and OpTimeout, and it never exceeds either.

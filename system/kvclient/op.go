@@ -73,18 +73,20 @@ const notFoundMax = 3
 
 // newOp starts an operation, whose timeout runs from now. label and key appear in its errors.
 func (c *Client) newOp(cl opClass, label string, key []byte) *op {
-	now := c.p.Now()
 	c.last = &op{
 		c:        c,
 		class:    cl,
 		label:    label,
 		key:      key,
-		start:    now,
-		deadline: now.Add(cmp.Or(c.patience, c.opts.OpTimeout)),
+		start:    c.p.Now(),
+		deadline: c.deadline(),
 		backoff:  c.opts.BackoffMin,
 	}
 	return c.last
 }
+
+// deadline returns the time at which an operation that starts now fails.
+func (c *Client) deadline() world.Time { return c.p.Now().Add(cmp.Or(c.patience, c.opts.OpTimeout)) }
 
 // sendToKey sends a call to the region that contains key until it succeeds or the operation fails.
 // build creates the call for each attempt from the current cache entry.
