@@ -58,6 +58,8 @@ type Command struct {
 	// Attach, if not nil, makes Start hold the process before any of its packages is initialized; see
 	// Node.Hold.
 	Attach Attacher
+	// Standalone, if not nil, gives the process the timing of an idle machine. It requires GoroutinePauses.
+	Standalone *Standalone
 }
 
 // resolveExecutable makes c.Path absolute and sets c.File. It returns an error unless that file was
@@ -100,6 +102,9 @@ func (n *Node) environment(c Command) []string {
 		fmt.Sprintf("SIM_ERROR_TRAP=%x", n.errorTrap),
 		"SIM_HOSTS=" + n.w.hostsPath(),
 		"SIM_STDIO=" + c.Stdio,
+	}
+	if c.Standalone != nil {
+		settings = append(settings, c.Standalone.setting(n.w.cfg.Dir))
 	}
 	return slices.Concat(defaults, c.Env, settings)
 }

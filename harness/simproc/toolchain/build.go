@@ -30,7 +30,7 @@ import (
 type Options struct {
 	// Dir is a directory in the module; "" is the current directory.
 	Dir string
-	// Package is the main package, in the form that `go build` accepts.
+	// Package is the main package or, with Test, any package, in the form that `go build` accepts.
 	Package string
 	// Out is the path of the executable to write.
 	Out string
@@ -43,13 +43,17 @@ type Options struct {
 	Env []string
 	// Stripped omits the debug information, which saves time in linking. The program behaves the same.
 	Stripped bool
+	// Test builds the tests of the package, as `go test -c` does.
+	Test bool
+	// Race enables the race detector. It requires Test.
+	Race bool
 }
 
 // Build writes an executable that runs as a simulated process if the environment variable SIM is
 // set, and normally otherwise. It leaves an up-to-date executable unchanged.
 //
-// It returns an error for an unsupported Go version or platform, and for a build with the race
-// detector.
+// It returns an error for an unsupported Go version or platform, and for a server with the race
+// detector. If the go command fails, the error wraps a [GoError].
 func Build(ctx context.Context, options Options) (err error) {
 	b := builder{ctx: ctx, Options: options}
 	b.Out, err = filepath.Abs(b.Out)
@@ -78,7 +82,32 @@ func (o Options) Flags() []string {
 	if len(o.Tags) > 0 {
 		flags = append(flags, "-tags="+strings.Join(o.Tags, ","))
 	}
+	if o.Race {
+		// The simulated kernel has no locks, so the detector must not see its memory.
+		flags = append(flags, "-race", "-gcflags=syscall=-race=false")
+	}
 	return flags
+}
+
+// GoError is the failure of a go command.
+type GoError struct {
+	// Command is its first argument, such as "build".
+	Command string
+	// Output is its standard error.
+	Output string
+	// Err is the error of its process.
+	Err error
+}
+
+// Error implements error.
+func (e *GoError) Error() string { return fmt.Sprintf("go %s: %v\n%s", e.Command, e.Err, e.Output) }
+
+// Unwrap returns e.Err.
+func (e *GoError) Unwrap() error { return e.Err }
+
+// Go runs the go command in a directory, and returns its output. The error is a [GoError].
+func Go(ctx context.Context, dir string, args ...string) ([]byte, error) {
+	return builder{ctx: ctx, Options: Options{Dir: dir}}.goCommand(args...)
 }
 
 // goCommand runs the go command in b.Dir and returns its output. Its error includes the command's
@@ -98,7 +127,7 @@ func (b builder) goCommand(args ...string) ([]byte, error) {
 	command.Stdout = &out
 	command.Stderr = &errs
 	if err := command.Run(); err != nil {
-		return nil, fmt.Errorf("go %s: %w\n%s", args[0], err, errs.Bytes())
+		return nil, &GoError{Command: args[0], Output: errs.String(), Err: err}
 	}
 	return out.Bytes(), nil
 }
@@ -158,7 +187,11 @@ func (b *builder) build() error {
 	if err != nil {
 		return err
 	}
-	args := []string{"build", "-ldflags=" + ldflags, "-o", b.Out}
+	args := []string{"build"}
+	if b.Test {
+		args = []string{"test", "-c", "-vet=off"}
+	}
+	args = append(args, "-ldflags="+ldflags, "-o", b.Out)
 	_, err = b.goCommand(slices.Concat(args, b.Flags(), []string{b.Package})...)
 	return err
 }
@@ -167,6 +200,9 @@ func (b *builder) build() error {
 // can be simulated.
 func (b builder) linkerFlags() (string, error) {
 	args := []string{"list", "-json=Name,Deps,DefaultGODEBUG"}
+	if b.Test {
+		args = append(args, "-test", "-e") // the build reports errors as `go test` does
+	}
 	text, err := b.goCommand(slices.Concat(args, b.Flags(), []string{b.Package})...)
 	if err != nil {
 		return "", err
@@ -176,13 +212,16 @@ func (b builder) linkerFlags() (string, error) {
 		Deps           []string
 		DefaultGODEBUG string
 	}
-	if err := json.Unmarshal(text, &p); err != nil {
-		return "", err
+	// With -test, the generated main package is one of several, and has the last default.
+	for decoder := json.NewDecoder(bytes.NewReader(text)); decoder.More(); {
+		if err := decoder.Decode(&p); err != nil {
+			return "", err
+		}
 	}
-	if p.Name != "main" {
+	if p.Name != "main" && !b.Test {
 		return "", errors.New("the package must be a main package")
 	}
-	if slices.Contains(p.Deps, "runtime/race") {
+	if slices.Contains(p.Deps, "runtime/race") && !b.Test {
 		return "", errors.New("the race detector is not supported: build without -race")
 	}
 

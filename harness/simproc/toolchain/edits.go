@@ -113,7 +113,7 @@ var edits = []edit{
 		effect: "clocks",
 	},
 	{
-		file: "runtime/time.go", decl: "time_runtimeNow", at: entry, code: "if simOn { return simTime() }",
+		file: "runtime/time.go", decl: "time_runtimeNow", at: entry, code: "if simOn { simReadClock(); return simTime() }",
 		effect: "clocks",
 	},
 	// Computation takes no simulated time, but programs rely on a measured duration being positive.
@@ -176,10 +176,10 @@ var edits = []edit{
 		effect: "scavenger",
 	},
 	// Short-lived processes mostly touch fresh memory, and a fault per page costs more than zeroing
-	// a huge page.
+	// a huge page. That does not hold for arenas.
 	{
 		file: "runtime/mem_linux.go", decl: "sysMapOS", at: after, anchor: "mmap",
-		code:   "if simOn { sysHugePageOS(v, n) }",
+		code:   "if simOn && n < simArenaMin { sysHugePageOS(v, n) }",
 		effect: "huge-pages",
 	},
 	{
@@ -302,3 +302,52 @@ var edits = []edit{
 		effect: "names",
 	},
 }
+
+// testEdits lists the patches that only Go tests need. The tests of package stress notice their effects.
+var testEdits = []edit{
+	// The clock advances during computations, so timers may be overdue. They must not keep a turn from ending.
+	{file: "runtime/synctest.go", decl: "synctestRun", at: after, anchor: "next wakeTime", code: "next = simWakeTime(next)"},
+	{
+		file: "runtime/synctest.go", decl: "synctestBubble.maybeWakeLocked", at: after, anchor: "next wakeTime",
+		code: "if simStandalone { next = 0 }",
+	},
+	{file: "runtime/time.go", decl: "time_runtimeNano", at: entry, code: "simSpend(simClockCost)"},
+	{file: "runtime/proc.go", decl: "Gosched", at: entry, code: "if simYieldsStandalone() { return }"},
+	{file: "testing/testing.go", decl: "tRunner", at: after, anchor: "resetRaces", code: "simTestStarts(t.name)"},
+	// Only one thread runs at a time. Switching to a locked one took a third of the time of tests with Badger.
+	{file: "runtime/proc.go", decl: "LockOSThread", at: entry, code: "if simStandalone { return }"},
+
+	// A test may count its goroutines and its allocations.
+	{file: "runtime/traceback.go", decl: "tracebacksomeothers", at: before, anchor: "showf", code: "if simHides(gp) { return }"},
+	{file: "testing/allocs.go", decl: "AllocsPerRun", at: entry, code: "simHold(true); defer simHold(false)"},
+
+	// The first failure is reported with its message and its stack.
+	{file: "runtime/runtime2.go", decl: "g", at: field, code: "simLogged string"},
+	{file: "testing/testing.go", decl: "common.log", at: after, anchor: "callSite", code: "simTestLogs(s)"},
+	{file: "testing/testing.go", decl: "common.Fail", at: entry, code: "simTestFails(c.name)"},
+
+	// So is the use of what the simulation lacks. The search for a program may fail before it is started.
+	{
+		file: "runtime/synctest.go", decl: "synctestRun", at: entry,
+		code: `if simBubble != nil { simFatal("testing/synctest") }`,
+	},
+	{
+		file: "net/sock_posix.go", decl: "socket", at: entry,
+		code: `if family == syscall.AF_INET6 { syscall.SimLacks("IPv6") }`,
+	},
+	{
+		file: "os/exec/exec.go", decl: "Cmd.Start", at: entry,
+		code: `syscall.SimLacks("starting another program (os/exec)")`,
+	},
+
+	// With the race detector, the scheduler would shuffle its queues with numbers that are not seeded.
+	{file: "runtime/proc.go", decl: "runqput", at: entry, code: keepQueues},
+	{file: "runtime/proc.go", decl: "runqputslow", at: entry, code: keepQueues},
+	{file: "runtime/proc.go", decl: "runqputbatch", at: entry, code: keepQueues},
+	// The runtime tells the detector about the slices that it copies for the simulated kernel.
+	{file: "runtime/race.go", decl: "racereadrangepc", at: entry, code: "if simIgnoresRaces() { return }"},
+	{file: "runtime/race.go", decl: "racewriterangepc", at: entry, code: "if simIgnoresRaces() { return }"},
+}
+
+// keepQueues is the code that turns that shuffling off.
+const keepQueues = "randomizeScheduler := randomizeScheduler && !simOn"

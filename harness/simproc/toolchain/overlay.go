@@ -106,7 +106,7 @@ func (g *goInstallation) linkOutsideModuleCache() error {
 // edit does not match the installation's source. It writes nothing.
 func (g goInstallation) patchedSources() (map[string][]byte, error) {
 	byFile := make(map[string][]edit)
-	for _, e := range edits {
+	for _, e := range slices.Concat(edits, testEdits) {
 		byFile[e.file] = append(byFile[e.file], e)
 	}
 	sources := make(map[string][]byte)

@@ -46,10 +46,7 @@ func (h *Host) nextAttacher(n *simproc.Node) simproc.Attacher {
 		return nil
 	}
 	h.holding = in.Hold.Node == ""
-	return func(pid int) error {
-		origin := simproc.Origin(in.Origin)
-		return in.Attach(harness.HeldProcess{PID: pid, Node: n.Name(), Origin: origin, Entries: []string{simproc.HeldFunction}})
-	}
+	return n.AttacherFor(in)
 }
 
 // dumpGoroutines sets h.goroutines.

@@ -231,6 +231,7 @@ const simExitUnsupported = 97
 // simFatal exits because the program used an unsupported feature. The scheduler recognizes the exit
 // code.
 func simFatal(feature string) {
+	simRemark(simRemarkUnsupported, feature, "")
 	print("simproc: ", feature, " is not simulated. It was called from:\n")
 	pc := sys.GetCallerPC()
 	sp := sys.GetCallerSP()
@@ -252,6 +253,7 @@ func simEnd() {
 	gp := getg()
 	if f := simEnding; f != nil && !simCrashed && gp == gp.m.curg && gp.m.mallocing == 0 {
 		simEnding = nil
+		simRemark(simRemarkExit, "", "")
 		f()
 	}
 }
@@ -273,6 +275,11 @@ func simHold(held bool) {
 // allocation, where the garbage collector could also delay it.
 func simPause() {
 	if !simMayPause() {
+		return
+	}
+	if simStandalone {
+		simSpend(simAllocationCost)
+		simPreempt(simAtAllocation)
 		return
 	}
 	simPauseIfChosen(simAtAllocation)

@@ -55,7 +55,7 @@ func simInspect(kind int64) {
 	}
 	systemstack(simAwaitDebugger)
 	simHeldHere()
-	systemstack(func() { simRespond(0) })
+	systemstack(func() { simRespond(simTimerInspected, 0) })
 }
 
 // simHeldHere is where a debugger stops a process that it has released. All goroutines of the program
@@ -65,17 +65,17 @@ func simInspect(kind int64) {
 //go:nosplit
 func simHeldHere() {}
 
-// simResponse is the buffer of the response to an inspection. Further text is dropped.
+// simResponse is the buffer of the response to an inspection, and of a remark. Further text is dropped.
 var simResponse struct {
 	// timer, size and draw are the header of any report.
 	timer, size, draw uint64
 	text              [16 << 20]byte
 }
 
-// simRespond sends the first size bytes of simResponse.text to the scheduler.
-func simRespond(size int) {
+// simRespond sends the first size bytes of simResponse.text to the scheduler. timer marks the report.
+func simRespond(timer uint64, size int) {
 	r := &simResponse
-	r.timer = simTimerInspected
+	r.timer = timer
 	r.size = uint64(size)
 	for sent, total := 0, int(unsafe.Offsetof(r.text))+size; sent < total; {
 		n := write1(simReportsFD, add(unsafe.Pointer(r), uintptr(sent)), int32(total-sent))
@@ -101,7 +101,7 @@ func simReportGoroutines() {
 	})
 	size := len(g0.writebuf)
 	g0.writebuf = nil
-	simRespond(size)
+	simRespond(simTimerInspected, size)
 }
 
 // simAwaitDebugger tells the scheduler that a debugger may attach, and waits until one has.
@@ -109,7 +109,7 @@ func simAwaitDebugger() {
 	// With Yama, only an ancestor may trace a process unless that process allows more. See prctl(2).
 	const sysPrctl, setTracer, anyTracer = 157, 0x59616d61, ^uintptr(0)
 	linux.Syscall6(sysPrctl, setTracer, anyTracer, 0, 0, 0, 0)
-	simRespond(0)
+	simRespond(simTimerInspected, 0)
 	const pollMicroseconds = 1000
 	for !simReleased {
 		usleep(pollMicroseconds)

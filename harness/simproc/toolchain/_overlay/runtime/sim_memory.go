@@ -8,7 +8,8 @@ func simCollect() {
 	if 0 <= simGCPercent && simGCPercent < 100 {
 		percent, heapMin = uint64(simGCPercent), defaultHeapMinimum
 	}
-	if gcController.heapLive.Load() < max(simLive+simLive*percent/100, heapMin) {
+	growth := min(simLive*percent/100, simGrowthMin+2*gcController.lastHeapScan)
+	if gcController.heapLive.Load() < max(simLive+growth, heapMin) {
 		return
 	}
 	GC()
@@ -22,6 +23,10 @@ func simCollect() {
 // simHeapMin is the size below which the heap is not collected, unless the program has asked for frequent
 // collections. With Go's 4 MiB, they took 7% of the time of a run of a small server.
 const simHeapMin = 16 << 20
+
+// simGrowthMin is the garbage that a large heap may have in addition to twice its data with pointers. Gigabytes
+// of untouched arenas cost a collection nothing, and must not justify gigabytes of garbage.
+const simGrowthMin = 128 << 20
 
 // simForcedHeapMin is the size below which the heap is collected only between turns.
 const simForcedHeapMin = 2 << 30
@@ -57,12 +62,14 @@ func simSetMemoryLimit(limit int64) (previous int64) {
 	return previous
 }
 
+// simArenaMin is the size from which on an allocation is probably an arena.
+const simArenaMin = 16 << 20
+
 // simRelease zeroes a huge allocation by returning its pages to the kernel, and reports whether it
 // did. Storage engines allocate arenas of which they touch little. The runtime clears such an arena,
 // and thereby makes all of it resident, only if it reuses freed memory. That is more likely here,
 // because simCollect frees memory at other times than the concurrent collector would.
 func simRelease(x unsafe.Pointer, size uintptr) bool {
-	const sizeMin = 16 << 20
 	wholePages := (uintptr(x)|size)%physPageSize == 0
-	return size >= sizeMin && wholePages && madvise(x, size, _MADV_DONTNEED) == 0
+	return size >= simArenaMin && wholePages && madvise(x, size, _MADV_DONTNEED) == 0
 }

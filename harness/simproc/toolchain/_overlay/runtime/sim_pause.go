@@ -56,6 +56,11 @@ func simPauseAtSync(point int) {
 	if (simArgs.pause == 0 && !simHasFaults) || !simMayPause() {
 		return
 	}
+	if simStandalone {
+		simSpend(simSyncCost)
+		simPreempt(point)
+		return
+	}
 	simPauseIfChosen(point)
 	site := simHashCallers(sys.GetCallerPC(), sys.GetCallerSP(), simSiteFrames)
 	simReach(point, site, simSiteFrames)

@@ -167,7 +167,11 @@ func (f *simFile) change(offset, n, size int64) Errno {
 	defer simHold(false)
 	f.collectStores()
 	c := simChange{at: simNow(), offset: offset, size: -1, end: offset + n}
-	simEachPiece(f.fd, offset, min(c.end, f.size), func(p simPiece) { c.old = append(c.old, p.clone()) })
+	if simStandalone {
+		f.drop(len(f.changes)) // it never loses power
+	} else {
+		simEachPiece(f.fd, offset, min(c.end, f.size), func(p simPiece) { c.old = append(c.old, p.clone()) })
+	}
 	if size > f.size {
 		c.size, f.size, f.names = f.size, size, simNamesGone+len(simNames)
 		f.resized = f.resized || c.grows()

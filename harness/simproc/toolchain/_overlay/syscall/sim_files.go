@@ -70,6 +70,7 @@ func simOpenToChange(dir int, path *byte, flags int, mode uintptr) (uintptr, Err
 	if flags&O_CREAT != 0 {
 		_, _, err := simKernel(SYS_FACCESSAT, uintptr(dir), uintptr(unsafe.Pointer(path)), 0, 0, 0, 0)
 		if creates = err == ENOENT; creates {
+			simSpend(simNameCost)
 			resolved := simResolve(dir, path)
 			if err := simFail(simOpCreate, resolved); err != 0 {
 				return 0, err
@@ -78,8 +79,11 @@ func simOpenToChange(dir int, path *byte, flags int, mode uintptr) (uintptr, Err
 		}
 	}
 	// The kernel must not truncate the file before its content is saved, so simTruncate does it
-	// below.
-	kept := uintptr(flags &^ O_TRUNC)
+	// below. Syncs are simulated, so a write need not wait for the real disk.
+	kept := uintptr(flags &^ (O_TRUNC | O_SYNC))
+	if simStandalone {
+		kept &^= O_DIRECT
+	}
 	opened, _, err := simKernel(SYS_OPENAT, uintptr(dir), uintptr(unsafe.Pointer(path)), kept, mode, 0, 0)
 	if err != 0 {
 		return 0, err

@@ -79,12 +79,14 @@ func simRecordCreation(dir int, name *byte, err Errno) Errno {
 
 // simMakeName implements mkdirat and mknodat, which trap distinguishes.
 func simMakeName(trap uintptr, dir int, name *byte, mode, device uintptr) Errno {
+	simBeforeNameChange(dir, name)
 	_, _, err := simKernel(trap, uintptr(dir), uintptr(unsafe.Pointer(name)), mode, device, 0, 0)
 	return simRecordCreation(dir, name, err)
 }
 
 // simLink implements linkat.
 func simLink(oldDir int, old *byte, dir int, name *byte, flags uintptr) Errno {
+	simBeforeNameChange(dir, name)
 	_, _, err := simKernel(SYS_LINKAT, uintptr(oldDir), uintptr(unsafe.Pointer(old)),
 		uintptr(dir), uintptr(unsafe.Pointer(name)), flags, 0)
 	return simRecordCreation(dir, name, err)
@@ -92,6 +94,7 @@ func simLink(oldDir int, old *byte, dir int, name *byte, flags uintptr) Errno {
 
 // simSymlink implements symlinkat.
 func simSymlink(target *byte, dir int, name *byte) Errno {
+	simBeforeNameChange(dir, name)
 	_, _, err := simKernel(SYS_SYMLINKAT, uintptr(unsafe.Pointer(target)), uintptr(dir),
 		uintptr(unsafe.Pointer(name)), 0, 0, 0)
 	return simRecordCreation(dir, name, err)
@@ -99,6 +102,7 @@ func simSymlink(target *byte, dir int, name *byte) Errno {
 
 // simUnlink implements unlinkat.
 func simUnlink(dir int, name *byte, flags uintptr) Errno {
+	simBeforeNameChange(dir, name)
 	simBeforeFileChange()
 	simHold(true)
 	defer simHold(false)
@@ -125,6 +129,7 @@ const simRenameExchange = 2
 
 // simRename implements renameat2.
 func simRename(dir int, name *byte, newDir int, newName *byte, flags uintptr) Errno {
+	simBeforeNameChange(dir, name)
 	simBeforeFileChange()
 	simHold(true)
 	defer simHold(false)

@@ -56,6 +56,7 @@ var SimSignal func(int) bool
 //go:nosplit
 //go:norace
 func simSyscall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) {
+	simSpend(simCallCost)
 	trap, a1, a2, a3, a4, a5 = simNewForm(trap, a1, a2, a3, a4, a5)
 	p1, p2, p4 := a1, a2, a4
 	switch trap {

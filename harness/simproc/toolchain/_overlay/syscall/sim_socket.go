@@ -255,6 +255,7 @@ func simBind(fd int, p unsafe.Pointer, size int) Errno {
 		return EADDRNOTAVAIL
 	}
 	if at.path != "" { // create the socket file
+		simBeforeChangeOf(at.path)
 		if _, _, err := simKernel(SYS_BIND, uintptr(fd), uintptr(p), uintptr(size), 0, 0, 0); err != 0 {
 			return err
 		}

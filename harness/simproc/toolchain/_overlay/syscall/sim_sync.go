@@ -65,6 +65,9 @@ func simDiskSyncs() Errno {
 		affect()
 	}
 	length := 100_000<<(simDraw()%8) + int64(simDraw()%100_000) + simDisk.slow
+	if simStandalone {
+		length = simQuickSyncMin + int64(simDraw()%(simQuickSyncMax-simQuickSyncMin))
+	}
 	if simSyncDelayMax > 0 {
 		length += simDelayUpTo(simSyncDelayMax)
 	}

@@ -107,6 +107,9 @@ func (t *simTrapData) selects(op int, path string, idle int64) bool {
 //
 //	defer simAfter(simBefore(simOpWrite, path))
 func simBefore(op int, path string) (after string) {
+	if op != simOpSync {
+		simBeforeChangeOf(path)
+	}
 	t, last := &simTrap, simLastOp(op, path)
 	idle := simNow() - *last
 	*last = simNow()

@@ -177,10 +177,14 @@ func init() {
 		simLoadUnsynced()
 	}
 	simLoadErrorTrap()
+	simLoadStandalone()
 
 	simAtEnd(simEnd)
 	simAtStore(simStore)
 	go simDrive()
+	if simStandalone {
+		simSleep(1) // the driver is hidden from the program only once it has run
+	}
 	if stdio, _ := Getenv("SIM_STDIO"); stdio != "" {
 		simConnectStdio(simParseAddress(stdio))
 	}

@@ -1,0 +1,87 @@
+package simproc
+
+import (
+	"encoding/binary"
+	"path/filepath"
+	"time"
+)
+
+// Standalone configures a process that is alone in its world and that judges its own timing, as a Go
+// test does. Such a process has the timing of an idle machine:
+//
+//   - Allocations, synchronizations, system calls and readings of the clock take simulated time.
+//     The clock of the process may therefore be ahead of World.Now. They take four times as long
+//     under a load that has lasted for over 0.1 s.
+//   - Timers fire up to 0.1 ms late, and a sync takes 0.4 to 1 ms.
+//   - The pauses of Command.GoroutinePauses last at most 1 ms. Together they take at most a quarter
+//     of any period, plus 3 ms.
+type Standalone struct {
+	// Confined ends the process, with the remark SharedFile, before it changes a file outside of
+	// Config.Dir. It does not affect the process until then.
+	Confined bool
+	// OnRemark is called for each remark, before the end of its turn. It is required.
+	OnRemark func(Remark)
+}
+
+// RemarkKind is the kind of a Remark.
+type RemarkKind int
+
+// The kinds of remarks. The runtime's overlay shares these values.
+const (
+	// TestFailed is the first failure of a Go test. The subject is the name of the test or subtest,
+	// and the text is the last line that the goroutine has logged through package testing.
+	TestFailed RemarkKind = iota + 1
+	// Exiting precedes an exit, a fatal panic or a fatal error of the runtime.
+	Exiting
+	// Lacking is a request for a feature that the simulated machine lacks, which is the subject. The
+	// request fails, and the process continues.
+	Lacking
+	// SharedFile ends a confined process. The subject is the path.
+	SharedFile
+	// Unsupported ends a process that cannot continue without the feature that is the subject.
+	Unsupported
+)
+
+// FailureFunction is the function that a process calls after the remarks TestFailed and Exiting.
+const FailureFunction = "runtime.simFailedHere"
+
+// A Remark is an event within a standalone process.
+type Remark struct {
+	Kind RemarkKind
+	// At is the time on the clock of World.Now.
+	At time.Duration
+	// Subject and Text depend on the kind. Text has at most 64 KiB.
+	Subject, Text string
+	// Stack has the frames of the goroutine, in the format of a panic.
+	Stack string
+}
+
+// setting returns the environment variable for a process in a world with the given directory. Its size does
+// not depend on s, so neither does the layout of the heap.
+func (s *Standalone) setting(dir string) string {
+	if resolved, err := filepath.EvalSymlinks(dir); err == nil { // the process sees resolved paths
+		dir = resolved
+	}
+	confined := "0"
+	if s.Confined {
+		confined = "1"
+	}
+	return "SIM_STANDALONE=" + confined + dir + "/"
+}
+
+// noteRemark passes the report of a remark to Standalone.OnRemark. Its data is:
+//
+//	[8] kind [8] time [8] size of the subject [8] size of the text, subject, text, stack
+func (n *Node) noteRemark(data []byte) {
+	const words = 4
+	word := func(i int) int64 { return int64(binary.LittleEndian.Uint64(data[8*i:])) }
+	texts := string(data[8*words:])
+	textStart, stackStart := word(2), word(2)+word(3)
+	n.command.Standalone.OnRemark(Remark{
+		Kind:    RemarkKind(word(0)),
+		At:      time.Duration(word(1) - epoch),
+		Subject: texts[:textStart],
+		Text:    texts[textStart:stackStart],
+		Stack:   texts[stackStart:],
+	})
+}

@@ -1,0 +1,19 @@
+// Package testing is patched to report where a test first fails. Its output does not distinguish a
+// failure from a line of the log.
+package testing
+
+import _ "unsafe" // for go:linkname
+
+// These functions are implemented and documented in the overlay of package runtime.
+
+//go:linkname simTestStarts runtime.simTestStarts
+func simTestStarts(name string)
+
+//go:linkname simTestLogs runtime.simTestLogs
+func simTestLogs(line string)
+
+//go:linkname simTestFails runtime.simTestFails
+func simTestFails(name string)
+
+//go:linkname simHold runtime.simHold
+func simHold(held bool)
