@@ -34,6 +34,8 @@ type Config struct {
 	Settings map[string]string `json:"settings,omitempty"`
 	// Workload is the name of one of workloads.Names. The default is register.
 	Workload string `json:"workload"`
+	// GoTest, if not nil, replaces the system and its clients. Workload is then any name for the test.
+	GoTest *GoTest `json:"go_test,omitempty"`
 	// Companions names workloads that run on the same cluster, each with Clients clients and a history
 	// of its own. The faults and the system's settings depend only on Workload.
 	Companions []string `json:"companions,omitempty"`
@@ -265,6 +267,10 @@ func (c Config) check() error {
 		return fmt.Errorf("unknown checks %q: want %s, or none for all", c.Checks, HistoryChecks)
 	case c.Clients < 0 || c.Clients > ClientsMax:
 		return fmt.Errorf("invalid number of clients %d: want 1 to %d", c.Clients, ClientsMax)
+	}
+	if c.GoTest != nil {
+		_, err := nemesis.ParsePlan(c.Schedule)
+		return err
 	}
 	loads, err := c.Loads()
 	if err != nil {

@@ -117,7 +117,7 @@ func libraryFrames(stack string) []report.Frame {
 // main package. A project is what the first two elements of an import path name, as for coverage.
 func ownFrames(stack, main string) []report.Frame {
 	project := func(pkg string) string {
-		elements := strings.Split(pkg, "/")
+		elements := strings.Split(strings.TrimSuffix(pkg, "_test"), "/")
 		if !strings.Contains(elements[0], ".") { // a module without a domain
 			return elements[0]
 		}

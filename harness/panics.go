@@ -15,6 +15,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness/known"
 	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 	"ordeal/world/sim"
 )
@@ -62,11 +63,11 @@ func summarizePanic(message string) string {
 }
 
 // framePattern matches the two lines of a stack frame and captures its package, function, file and line.
-var framePattern = regexp.MustCompile(`(?m)^([\w./-]+?)\.` + // package
+var framePattern = regexp.MustCompile(`(?m)^([\w./%-]+?)\.` + // package
 	`(?:\(\*[^/\n)]+\)\.|\w+\.)??` + // receiver
 	`(\w+)(?:\[\.\.\.])?` + // function and type arguments
 	`(?:[.-](?:func|range|deferwrap|gowrap|fm)[\d.]*)*` + // suffixes of closures and method values
-	`\(.*\)\n\t(\S+\.go):(\d+)`) // arguments, file and line
+	`\(.*\)\n\t(\S.*\.go):(\d+)`) // arguments, file and line
 
 // unblamedPackages lists the packages that, with their subpackages, are never blamed for a panic:
 // they only propagate it, or call the code that panics.
@@ -75,7 +76,7 @@ var unblamedPackages = []string{
 	"archive", "bufio", "bytes", "cmp", "compress", "container", "context", "crypto", "database/sql", "encoding",
 	"errors", "expvar", "flag", "fmt", "hash", "html", "internal", "io", "iter", "log", "maps", "math", "mime", "net",
 	"os", "panic", "path", "reflect", "regexp", "runtime", "slices", "sort", "strconv", "strings", "sync", "syscall",
-	"text", "time", "unicode", "unique", "vendor", "weak", "golang.org/x",
+	"testing", "text", "time", "unicode", "unique", "vendor", "weak", "golang.org/x",
 	"go.uber.org/zap", "github.com/sirupsen/logrus", "github.com/rs/zerolog",
 	modulePrefix + "harness", modulePrefix + "cluster/simtest", modulePrefix + "world",
 }
@@ -136,15 +137,27 @@ func BlamedFrame(stack string) (_ report.Frame, found bool) {
 	return f.Frame, found
 }
 
+// BlamedFrames returns the frame of BlamedFrame and those of its callers that could be blamed too, given the
+// stack of one goroutine.
+func BlamedFrames(stack string) []report.Frame {
+	return xslices.Select(panicFrames(stack), stackFrame.canBeBlamed, func(f stackFrame) report.Frame { return f.Frame })
+}
+
 // blamedFrame implements PanicSite and BlamedFrame.
 func blamedFrame(stack string) (_ stackFrame, found bool) {
-	for _, f := range panicFrames(stack) {
-		isHelper := path.Base(f.File) == "logger.go" || helperPattern.MatchString(f.function)
-		if !isHelper && !inPackages(f.pkg, unblamedPackages...) {
-			return f, true
-		}
-	}
-	return stackFrame{}, false
+	f := xslices.Find(panicFrames(stack), stackFrame.canBeBlamed)
+	return f, f != stackFrame{}
+}
+
+// canBeBlamed reports whether a frame is in the tested code, and does not merely report the failure of its caller.
+func (f stackFrame) canBeBlamed() bool {
+	isHelper := path.Base(f.File) == "logger.go" || helperPattern.MatchString(f.function)
+	return !isHelper && (!inPackages(f.pkg, unblamedPackages...) || f.isInUsersTest())
+}
+
+// isInUsersTest reports whether a frame is in a test of another module, whose path may resemble a standard one.
+func (f stackFrame) isInUsersTest() bool {
+	return strings.HasSuffix(f.File, "_test.go") && !strings.HasPrefix(f.pkg, modulePrefix)
 }
 
 // crashedGoroutine matches the first stack in the output of a Go program that has crashed.

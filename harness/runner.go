@@ -44,8 +44,8 @@ type Runner struct {
 	// Around, if not nil, receives each configuration of Each, with a function that performs the run
 	// and passes on its summary. It omits the run by not calling that function.
 	Around func(c Config, perform func())
-	// Build, if not nil, returns Summary.Build. It may be called concurrently.
-	Build func() Build
+	// Build, if not nil, returns Summary.Build for a run. It may be called concurrently.
+	Build func(Config) Build
 	// Interrupted, if not nil, is closed when the program receives a signal.
 	Interrupted <-chan struct{}
 }
@@ -169,7 +169,10 @@ func (r Runner) Record(c Config, s *Summary) error {
 		return nil
 	}
 	if s.Verdict == checker.FAIL && r.Build != nil {
-		s.Build = r.Build()
+		s.Build = r.Build(c)
+	}
+	if c.GoTest != nil { // its log takes the place of a report
+		return WriteSummary(c.Out, s)
 	}
 	if s.Schedule == "" { // the process may have exited after writing the file
 		text, _ := os.ReadFile(filepath.Join(c.Out, ScheduleFile))

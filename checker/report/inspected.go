@@ -92,8 +92,11 @@ type WaitingGroup struct {
 
 // String describes the group in one line.
 func (g WaitingGroup) String() string {
-	return fmt.Sprintf("%s on %s waited up to %v in %s at %v", plural(g.Count, "goroutine"),
-		strings.Join(g.Nodes, ", "), g.Longest.Round(time.Millisecond), g.Reason, g.Frames[0])
+	subject := plural(g.Count, "goroutine")
+	if len(g.Nodes) > 0 {
+		subject += " on " + strings.Join(g.Nodes, ", ")
+	}
+	return fmt.Sprintf("%s waited up to %v in %s at %v", subject, g.Longest.Round(time.Millisecond), g.Reason, g.Frames[0])
 }
 
 const (

@@ -15,6 +15,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/harness/driver/cli"
+	"ordeal/harness/stress"
 )
 
 // replayCommand is `ordeal replay`. It finds out which system a run has tested, and passes its flags
@@ -32,7 +33,8 @@ failure's case, DIR/case.yaml, which it first makes if necessary. Its answer is 
 code 1), "fixed" (0) or "cannot tell" (3). CASE is a copy of such a file.
 
 SYSTEM replaces the system of a run of ` + "`ordeal test`" + `: with another version, or with your copy of its
-ordeal.yaml. Likewise, a flag of the system replaces the recorded value.
+ordeal.yaml. Likewise, a flag of the system replaces the recorded value. For a Go test, SYSTEM is a
+directory in your copy of its module.
 
 -print and -capture observe the recorded run itself, on the build that has performed it. The printed
 values also appear in the logs and the report in DIR/replay. They end with the failure, unless -at
@@ -168,6 +170,10 @@ func replayRun(command string, args []string, fs *flag.FlagSet) error {
 		d = storeReplayDriver()
 		others := cli.FlagsExcept(fs, storeReplayFlags(d).Names()...)
 		err = cli.RejectFlags(fs, command == replayCommand.name, "to runs recorded by ordeal run", others...)
+	case system == stress.Program:
+		d = stressReplayDriver(args[1:])
+		others := cli.FlagsExcept(fs, d.ReplayFlagList().Names()...)
+		err = cli.RejectFlags(fs, command == replayCommand.name, "to runs recorded by "+stress.Program, others...)
 	case isAdapter(name):
 		return execAdapter(name, version, passed)
 	default:
@@ -196,6 +202,8 @@ func systemToReplay(dir string, named []string) (string, error) {
 	}
 	system, isTest := strings.CutPrefix(summary.Program, testPrefix)
 	switch {
+	case summary.Program == stress.Program:
+		return stress.Program, nil
 	case !isTest && summary.Program != runner.Program:
 		return "", harness.Usagef("%s was recorded by another program; replay it with: %s", dir, summary.Replay)
 	case !isTest && len(named) > 0:
@@ -251,7 +259,8 @@ var debugCommand = subcommand{
 	ownSignals: true,
 	short:      "Replay a simulated run until its point of no return, and open a node in the debugger Delve",
 	details: `The point of no return is the time from which on the run fails whatever happens next. Unless
-shrinking has found it, that takes up to 30 replays. -at=failure stops at the failure instead.
+shrinking has found it, that takes up to 30 replays. -at=failure stops at the failure instead. A Go
+test stops at the line that fails.
 
 The whole cluster stands still while the node is stopped, and no watchdog fires. When you quit, the
 run continues to its end, and is compared with the recorded one.

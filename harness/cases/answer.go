@@ -311,7 +311,7 @@ func (q *inquiry) missingRequest() string {
 
 // originalsNeeded returns the number of runs with the original load that must pass.
 func (q *inquiry) originalsNeeded() int {
-	if len(q.Recorded) == 0 {
+	if len(q.Recorded) == 0 || q.GoTest != nil { // every attempt of a Go test has the original load
 		return 0
 	}
 	return max(originalPassesMin, q.needed/originalOdds)
@@ -356,7 +356,7 @@ func (q *inquiry) answer() Answer {
 		a.Caveat = q.caveat()
 		a.Reason = fmt.Sprintf("%s; the unfixed build failed %v, and would pass that many with a chance below %g%%",
 			q.describePassed(), q.Rate, 100*ErrorMax)
-		if a.OriginalPasses > 0 {
+		if a.OriginalPasses > 0 && q.originalsNeeded() > 0 {
 			a.Reason += fmt.Sprintf("; %d runs with the original load passed the check too", a.OriginalPasses)
 		}
 		if a.Caveat != "" {

@@ -54,6 +54,7 @@ type file struct {
 // run holds the fields of a harness.Config that a case has.
 type run struct {
 	Workload     string            `json:"workload"`
+	GoTest       *harness.GoTest   `json:"go_test,omitempty"`
 	Companions   []string          `json:"with,omitempty"`
 	Seed         uint64            `json:"seed"`
 	Nemesis      string            `json:"nemesis"`
@@ -238,6 +239,7 @@ func (c *Case) toFile() file {
 		Recorded: c.Recorded,
 		Run: run{
 			Workload:     c.Workload,
+			GoTest:       c.GoTest,
 			Companions:   c.Companions,
 			Seed:         c.Seed,
 			Nemesis:      c.Nemesis,
@@ -280,6 +282,7 @@ func (f file) toCase() (c *Case, err error) {
 	c.Config = harness.Config{
 		Wall:         f.RealTime,
 		Workload:     f.Run.Workload,
+		GoTest:       f.Run.GoTest,
 		Companions:   f.Run.Companions,
 		Seed:         f.Run.Seed,
 		Nemesis:      f.Run.Nemesis,

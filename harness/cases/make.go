@@ -163,7 +163,7 @@ func (t Tester) Make(
 		return nil, 0, err
 	}
 	m.best = &contender{Timeline: starts[0]}
-	if !small.Config.Wall {
+	if !small.Config.Wall && small.Config.GoTest == nil { // a Go test has only one timeline
 		m.search(ctx, small, starts[1:])
 	}
 

@@ -26,6 +26,9 @@ const (
 
 // TimelineOf returns a failed run without what follows its failure, and without its random numbers.
 func TimelineOf(s *harness.Summary) (Timeline, error) {
+	if s.Config.GoTest != nil {
+		return Timeline{Config: s.Config.WithoutFiles()}, nil
+	}
 	c, plan, err := shrink.Trim(s, caseLag)
 	if err != nil {
 		return Timeline{}, err

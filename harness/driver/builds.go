@@ -52,12 +52,14 @@ func newFileHashes() *fileHashes {
 	return &fileHashes{hashes: map[string]string{}, kept: map[harness.BuildFile]bool{}}
 }
 
-// identifyBuild returns the build under test. A file that cannot be read has no hash.
-func (d verifier) identifyBuild() harness.Build {
+// identifyBuild returns the build under test.
+func (d verifier) identifyBuild() harness.Build { return d.identify(d.Build) }
+
+// identify adds the hashes and the terms to a build. A file that cannot be read has no hash.
+func (d verifier) identify(b harness.Build) harness.Build {
 	if d.files == nil {
 		return harness.Build{}
 	}
-	b := d.Build
 	b.Files = slices.Clone(b.Files)
 	if len(b.Files) == 0 {
 		b.Files = []harness.BuildFile{{Path: OwnExecutable()}}
@@ -96,9 +98,13 @@ func termsOf(b harness.Build) *harness.Terms {
 	return &terms
 }
 
-// keepBuild returns the build under test, after keeping its executables.
-func (d verifier) keepBuild() harness.Build {
-	b := d.identifyBuild()
+// keepBuild returns the build of a run, after keeping its executables.
+func (d verifier) keepBuild(c harness.Config) harness.Build {
+	b := d.Build
+	if d.BuildOf != nil {
+		b = d.BuildOf(c)
+	}
+	b = d.identify(b)
 	if d.files == nil {
 		return b
 	}

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime" //tidy:sync runs are performed in parallel, each in a world of its own
+	"slices"
 	"time"
 
 	"ordeal/harness"
@@ -52,6 +54,8 @@ type Driver struct {
 	// Opening, if not "", is the plan of a run that follows those of Baseline, and counts like the others.
 	// It is for faults that a search must try even if its first seed fails.
 	Opening string
+	// Tests, if not nil, holds the Go tests that take the place of the workloads, by the names of their runs.
+	Tests map[string]harness.GoTest
 	// SharesCluster is set if the system supports companions, which an open-ended search then adds.
 	SharesCluster bool
 
@@ -71,6 +75,8 @@ type Driver struct {
 
 	// Build lists the files of the code under test, without their hashes. The default is this program.
 	Build harness.Build
+	// BuildOf, if not nil, replaces Build in a search whose runs have different executables.
+	BuildOf func(harness.Config) harness.Build
 	// OpenBuild, if not nil, returns an Executor for the Build of an earlier run. paths maps the path of
 	// each needed file to where that file is now. The Executor is closed if it is an io.Closer.
 	OpenBuild func(b harness.Build, paths map[string]string) (harness.Executor, error)
@@ -155,8 +161,13 @@ func New(name string, c harness.Config) *Driver {
 	}
 }
 
-// Workloads returns the names that -workload selects.
-func (d *Driver) Workloads() []string { return workloads.Select(d.Workload) }
+// Workloads returns the names that -workload selects, or those of Tests.
+func (d *Driver) Workloads() []string {
+	if d.Tests != nil {
+		return slices.Sorted(maps.Keys(d.Tests))
+	}
+	return workloads.Select(d.Workload)
+}
 
 // Close releases the Executor and Base.
 func (d *Driver) Close() (err error) {
@@ -174,6 +185,9 @@ func (d *Driver) ConfigFor(workload string, seed uint64) harness.Config {
 	c := d.Config
 	c.Workload = workload
 	c.Seed = seed
+	if test, ok := d.Tests[workload]; ok {
+		c.GoTest = &test
+	}
 	if d.DurationOf != nil {
 		c.Duration = d.DurationOf(c)
 	}

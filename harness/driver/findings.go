@@ -286,6 +286,9 @@ func (d printer) printTally(r *Results, elapsed time.Duration, notes []string) F
 
 	findings := r.Findings.Sorted()
 	open := slices.DeleteFunc(slices.Clone(findings), func(f *Finding) bool { return !f.affectsVerdict() })
+	if d.Tests != nil {
+		return open // printTestFindings lists them with their rates
+	}
 	// The table would only repeat the description of a single new finding.
 	if len(findings) > 1 || (len(findings) == 1 && findings[0].Label() != string(known.StatusNew)) {
 		findings.printTable(w, d.Verbose)
@@ -384,7 +387,12 @@ func (f *Finding) print(w io.Writer, steps []string, verbose bool) {
 		where += " and " + plural(f.Runs-1, "more run")
 	}
 	fmt.Fprintf(w, "\n%s in %s:\n", Colored(w, f.Verdict), where)
+	f.printDescription(w, steps, verbose)
+}
 
+// printDescription prints the lines that follow the heading of a finding.
+func (f *Finding) printDescription(w io.Writer, steps []string, verbose bool) {
+	e := f.Example
 	lines := slices.Concat(wrapLines(describeFailure(e)), steps, wrapLines(f.remarks(verbose)...))
 	if verbose {
 		lines = append(lines, e.Advice...)
@@ -464,8 +472,11 @@ func (d printer) printPage(e Example) {
 	}
 	label := "report:"
 	file := pageOf(e.Dir, e.Kind)
-	if file == harness.CrashFile {
+	switch file {
+	case harness.CrashFile:
 		label = "stacks:"
+	case harness.TestLogFile:
+		label = "log:"
 	}
 	fmt.Fprintln(d.Stdout, label, filepath.Join(e.Dir, file))
 }
@@ -473,7 +484,7 @@ func (d printer) printPage(e Example) {
 // pageOf returns the name of the most informative file in the directory of a run with the given
 // Summary.Kind. A run whose process died has no report, but may have left its stacks or an issue.
 func pageOf(dir, kind string) string {
-	files := []string{harness.ReportFile, harness.CrashFile, harness.IssueFile}
+	files := []string{harness.ReportFile, harness.CrashFile, harness.IssueFile, harness.TestLogFile}
 	if kind == known.KindInternal {
 		files = []string{harness.CrashFile, harness.ReportFile}
 	}

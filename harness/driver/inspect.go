@@ -63,6 +63,8 @@ func (d *Replayer) checkInspectFlags() (err error) {
 	case d.recorded.TraceHash == "" && d.recorded.HistoryHash != "":
 		return harness.Usagef("%s ran in real time, so it cannot be repeated exactly; for a server in Go, find the "+
 			"failure again with -simulated", d.ReplayPath)
+	case f.Capture != "" && d.GoTest != nil:
+		return harness.Usagef("-capture does not apply to a Go test, whose sockets are within one process; remove it")
 	case wouldLoseData(f.Capture):
 		return harness.Usagef("-capture would overwrite %s; remove that file, or use a name that ends in .pcap", f.Capture)
 	case len(d.overrides) > 0:
@@ -94,21 +96,29 @@ func (d *Replayer) chosenMoment() (m report.Moment, err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return m, harness.Usagef("%w", err)
 	}
-	if err != nil && f.Debugs && d.recorded.Verdict == checker.FAIL && f.Node == "" {
+	if err != nil && f.Debugs && d.recorded.Verdict == checker.FAIL && f.Node == "" && d.GoTest == nil {
 		return m, NoDetailsError(d.ReplayPath)
 	}
 	page.Verdict = d.recorded.Verdict
+	if d.GoTest != nil {
+		page.Nodes = []report.Node{{Name: harness.TestNode}}
+		page.Violations = []checker.Violation{{At: d.recorded.Times.Failure}}
+	}
 	failure := page.FailureMoment()
 	step, notStep := strconv.Atoi(f.At)
 	at, notTime := time.ParseDuration(f.At)
 	switch {
 	case f.At == "" && !f.Debugs:
+	case f.At == "" && f.BreakAt != "" && d.GoTest != nil:
+		m.Node = failure.Node
 	case (f.At == "" || f.At == AtFailure) && failure.At == 0:
 		return m, harness.Usagef("the run in %s has no failure with a known time; choose a time with -at", d.ReplayPath)
 	case f.At == "":
 		m = page.NoReturnMoment()
 	case f.At == AtFailure:
 		m = failure
+	case notStep == nil && step != 0 && d.GoTest != nil:
+		return m, harness.Usagef("-at=%d: a Go test has no steps; for a time, add its unit: -at=%[1]ds", step)
 	case notStep == nil && step != 0:
 		if m, err = page.StepMoment(step); err != nil {
 			return m, harness.Usagef("-at=%d %w; for a time, add its unit: -at=%[1]ds", step, err)
@@ -308,13 +318,19 @@ func (d *Replayer) runWithDebugger(ctx context.Context, on *Driver, c harness.Co
 	if moment.Crash && !d.Captures {
 		session.Break = cmp.Or(session.Break, crashLocation)
 	}
-	if (d.inspect.At == "" || d.inspect.At == AtFailure) && d.Captures {
+	atFailure := d.inspect.At == "" || d.inspect.At == AtFailure
+	if atFailure && d.Captures {
 		moment.At = max(0, moment.At.Add(-noticeDelayMax))
+	}
+	holdAt := moment.At
+	if stop := d.recorded.Breakpoint; atFailure && session.Break == "" && stop.Function != "" {
+		session.Break, session.Caller = stop.Function, stop.Line
+		holdAt = 0
 	}
 
 	runEnded := make(chan struct{})
 	wait := func() error { return fmt.Errorf("%s has no process from then on", moment.Node) }
-	c.Inspection.Hold = &harness.Hold{At: moment.At, Node: moment.Node}
+	c.Inspection.Hold = &harness.Hold{At: holdAt, Node: moment.Node}
 	c.Inspection.Attach = func(p harness.HeldProcess) error {
 		if p.Node == "" {
 			session.Node = moment.Node
@@ -340,7 +356,11 @@ func (d *Replayer) runWithDebugger(ctx context.Context, on *Driver, c harness.Co
 // printWelcome tells the user where the process p has stopped, and what a simulation adds to Delve.
 func (d *Replayer) printWelcome(moment string, session delve.Session, p harness.HeldProcess, address string) {
 	w := d.Stdout
-	fmt.Fprintf(w, "stopped %s; the whole cluster stands still until you continue\n", moment)
+	stopped := "the whole cluster"
+	if d.GoTest != nil {
+		stopped = "simulated time"
+	}
+	fmt.Fprintf(w, "stopped %s; %s stands still until you continue\n", moment, stopped)
 	switch {
 	case session.AtCrash && d.inspect.BreakAt == "":
 		fmt.Fprintln(w, "the node is crashing; `bt` lists the frames, and `frame N` selects one")
@@ -352,6 +372,8 @@ func (d *Replayer) printWelcome(moment string, session delve.Session, p harness.
 		fmt.Fprintln(w, `all nodes share this process; conditions can use sim.Node == "s1" and sim.Seconds > 11.3`)
 	} else {
 		fmt.Fprintln(w, "conditions can use the simulated time: break FILE:LINE if sim.Seconds > 11.3")
+	}
+	if p.Node != "" && d.GoTest == nil {
 		fmt.Fprintln(w, "the session ends if a fault kills the process; for the next one, add a later -at")
 	}
 	fmt.Fprintln(w, "to go back, quit and add -at=TIME, and perhaps -break=FILE:LINE")

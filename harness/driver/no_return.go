@@ -109,6 +109,9 @@ func earlierFutures(f *report.Futures) (times []world.Time) {
 // later than the precision of the search, and can be repeated exactly.
 func hasFutures(s *harness.Summary) bool {
 	isExact := !s.Config.Wall && s.TraceHash != "" && s.Divergence == ""
+	if s.Config.GoTest != nil {
+		return false // it has no faults that could end
+	}
 	return s.Verdict == checker.FAIL && isExact && s.Times.Failure > world.Time(noReturnPrecision)
 }
 

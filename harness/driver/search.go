@@ -70,6 +70,8 @@ type search struct {
 	caseNotes []string
 	// omissions has a line for each of Driver.Optional that the search has left out.
 	omissions []string
+	// skipped has the reason for each of Driver.Tests that has skipped itself.
+	skipped map[string]string
 	// casesPassed counts the cases whose failures are fixed.
 	casesPassed int
 	// comparison holds what is known about the revision of -base.
@@ -100,6 +102,7 @@ func newSearch(d *Driver, results *Results, series Series) *search {
 		series:     series,
 		comparison: baseComparison{failures: map[string]*baseRecord{}},
 		matches:    map[string]int{},
+		skipped:    map[string]string{},
 		began:      time.Now(),
 		planned:    d.Seeds * len(d.Workloads()) * d.Repetitions,
 	}
@@ -213,6 +216,7 @@ func (s *search) runSeeds(ctx context.Context) error {
 	runner := s.Runner()
 	runner.Around = s.hooks.AroundRun
 	err := runner.Each(ctx, configs, func(_ int, sum *harness.Summary) bool {
+		s.retireTest(selector, sum)
 		s.compareWithBase(ctx, sum)
 		ends := s.UntilFail && sum.HasNewFailure()
 		if ends && s.workers() > 1 {
@@ -306,6 +310,9 @@ func (s *search) addBaseline(ctx context.Context, sum *harness.Summary, failed b
 // add counts, records and prints a finished run. An error does not stop the remaining steps; add
 // returns the first one.
 func (s *search) add(ctx context.Context, sum *harness.Summary) error {
+	if isSkipped(sum) {
+		return s.addSkipped(sum)
+	}
 	s.results.Tally.Add(sum)
 	s.verdicts.Add(&harness.Summary{Verdict: sum.Verdict})
 	s.noteUnavailable(sum)

@@ -35,6 +35,9 @@ func (d *Driver) SearchAndReport(ctx context.Context, hooks Hooks) (checker.Verd
 	if err != nil && runs == 0 {
 		return "", err
 	}
+	if s.Tests != nil && runs+len(s.skipped) == 0 && ctx.Err() == nil {
+		return "", harness.Usagef("no subtest matches -run and -skip; `go test -v` prints their names")
+	}
 
 	verdict := s.results.Findings.Verdict()
 	onlyCasesPassed := s.Seeds == 0 && s.casesPassed > 0 && ctx.Err() == nil
@@ -43,7 +46,11 @@ func (d *Driver) SearchAndReport(ctx context.Context, hooks Hooks) (checker.Verd
 	}
 	notes := s.notes()
 	junit := JUnit{Name: s.Name}
-	junit.addPassed(&s.results.Tally)
+	if s.Tests != nil {
+		junit.addTests(s)
+	} else {
+		junit.addPassed(&s.results.Tally)
+	}
 	junit.AddFindings(s.results.Findings)
 	// A signal is a normal way to end an open-ended search, but it leaves a fixed one incomplete.
 	openEnded := s.UntilFail || s.For > 0
@@ -81,7 +88,9 @@ func (s *search) printOutcome(
 		notes = append(notes, "coverage: "+filepath.Join(s.Out, harness.CoveragePage))
 	}
 	open := s.printer().printTally(s.results, elapsed, notes)
-	if len(open) > 0 {
+	if s.Tests != nil {
+		s.printer().printTestFindings(s.results)
+	} else if len(open) > 0 {
 		open[1:].print(s.Stdout, s.Verbose)
 		first := *open[0]
 		if mayShrink {
@@ -95,7 +104,7 @@ func (s *search) printOutcome(
 	switch {
 	case page != "":
 		fmt.Fprintln(s.Stdout, "report:", page)
-	case len(s.kept) == 1:
+	case len(s.kept) == 1 && verdict != checker.FAIL:
 		s.printer().printPage(s.kept[0].Example)
 	}
 }
@@ -103,6 +112,7 @@ func (s *search) printOutcome(
 // notes returns lines about the cases and the unavailable faults, and one line for each -known flag.
 func (s *search) notes() []string {
 	lines := slices.Concat(s.caseNotes, s.omissions, s.printer().describeUnavailable(s.unavailable), s.comparison.notes)
+	lines = append(lines, s.describeSkipped()...)
 	for _, name := range s.KnownLabels {
 		if s.matches[name] == 0 {
 			lines = append(lines, "known failure: "+name+": never matched")
@@ -127,7 +137,8 @@ func (s *search) noteUnavailable(sum *harness.Summary) {
 // so for all rules, and for the first run of a documented finding. f is the finding of the run, or nil.
 //
 // To bound the disk space, noteKnown removes the directory of a run that only repeats a known or
-// documented failure, as if the run had passed. The error is that of the removal.
+// documented failure, or a frequent failure of a Go test, as if the run had passed. The error is that of
+// the removal.
 func (s *search) noteKnown(sum *harness.Summary, f *Finding) (err error) {
 	if f == nil {
 		return nil
@@ -136,7 +147,8 @@ func (s *search) noteKnown(sum *harness.Summary, f *Finding) (err error) {
 	if sum.RunDir != "" {
 		where += " (" + filepath.Join(sum.RunDir, harness.ReportFile) + ")"
 	}
-	needed := f.Status == known.StatusNew || filepath.Base(f.Example.Dir) == filepath.Base(sum.RunDir)
+	isAbundant := s.Tests != nil && f.Runs > testRunsKeptMax
+	needed := (f.Status == known.StatusNew && !isAbundant) || filepath.Base(f.Example.Dir) == filepath.Base(sum.RunDir)
 	for _, name := range sum.Failures.Rules() {
 		s.matches[name]++
 		if s.matches[name] > 1 {
@@ -274,6 +286,7 @@ func (s *search) writePage(verdict checker.Verdict, notes []string) (path string
 			"Unlisted":    s.verdicts.Count() - len(s.kept),
 			"Details":     strings.TrimSpace(details.String()),
 			"Unavailable": s.unavailable,
+			"HasGoTests":  s.Tests != nil,
 		})
 	})
 	if err != nil {

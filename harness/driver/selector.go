@@ -8,6 +8,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/workloads"
 )
 
@@ -74,7 +75,7 @@ func newSelector(d *Driver, series Series) *selector {
 	keyValue := new(workloadGroup)
 	for _, name := range d.Workloads() {
 		group := new(workloadGroup)
-		if load := workloadNamed(name); d.IsOpenEnded() && (load.IsKeyValue() || !load.HasClients()) {
+		if load := workloadNamed(name); d.Tests == nil && d.IsOpenEnded() && (load.IsKeyValue() || !load.HasClients()) {
 			group = keyValue
 		}
 		if len(group.members) == 0 {
@@ -145,6 +146,14 @@ func (s *selector) firstUntested() *seedSource {
 
 // hasSeeds reports whether a source has seeds left to offer.
 func (s *selector) hasSeeds(source *seedSource) bool { return source.offered < s.Seeds }
+
+// retire ends the runs of a workload, and returns the number of its seeds that will not be run.
+func (s *selector) retire(workload string) (omitted int) {
+	source := xslices.Find(s.sources, func(source *seedSource) bool { return source.workload == workload })
+	omitted = s.Seeds - source.offered
+	source.offered = s.Seeds
+	return omitted
+}
 
 // offer is a candidate for a run.
 type offer struct {

@@ -29,6 +29,9 @@ func (d *Driver) Shrink(ctx context.Context, s *harness.Summary, budget time.Dur
 func (d *Driver) shrink(
 	ctx context.Context, s *harness.Summary, budget time.Duration,
 ) (*harness.Summary, shrink.Effort, error) {
+	if s.Config.GoTest != nil { // it has no faults and no calls to remove
+		return s, shrink.Effort{}, nil
+	}
 	defer d.Console.Done()
 	return shrink.Run(ctx, s, shrink.Options{
 		Runner:  d.Runner(),
@@ -59,13 +62,16 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harnes
 	if s.Config.Wall {
 		limit = d.ShrinkBudget.String()
 	}
-	d.Console.Line("shrinking %s for at most %s (-shrink=0 skips this)", s.Title(), limit)
+	if s.Config.GoTest == nil {
+		d.Console.Line("shrinking %s for at most %s (-shrink=0 skips this)", s.Title(), limit)
+	}
 	small, effort, err := d.shrink(ctx, s, d.ShrinkBudget)
 	switch {
 	case errors.Is(err, harness.ErrInternal):
 		fmt.Fprintf(w, "shrinking failed: %v\n%s\n", err, harness.InternalAdvice)
 	case err != nil:
 		fmt.Fprintf(w, "shrinking failed: %v\n", err)
+	case s.Config.GoTest != nil:
 	case small == s:
 		fmt.Fprintf(w, "found no smaller run with the same failure in %s\n", plural(effort.Attempts, "attempt"))
 	case small.Ops.All() == s.Ops.All() && len(small.Faults) == len(s.Faults):

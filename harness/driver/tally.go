@@ -256,6 +256,12 @@ var changeKinds = []string{harness.LeaderTransfer, harness.ConfChange, harness.S
 
 // describeTally returns the lines that state what the runs have tested, followed by the warnings.
 func (d printer) describeTally(t *Tally) (lines []string) {
+	switch {
+	case d.Tests != nil:
+		return []string{describeTests(t)}
+	case d.GoTest != nil: // the replay of one test
+		return nil
+	}
 	if system := strings.TrimSuffix(t.System.String(), " (devel)"); system != "" {
 		lines = append(lines, "system: "+system)
 	}

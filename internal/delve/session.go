@@ -22,6 +22,8 @@ type Session struct {
 	Node string
 	// Break is the location at which the process stops, or "" for one of its entries.
 	Break string
+	// Caller, if not "", is a position such as "/src/read.go:41". The terminal selects the frame that is there.
+	Caller string
 	// AtCrash makes a process without Break stop only at an unrecovered panic or a fatal error.
 	AtCrash bool
 	// Listen is the TCP address for editors, or "" for a terminal.
@@ -118,8 +120,36 @@ func (c Session) perform(ctx context.Context, s *server, breakpoints []int, runE
 	return nil
 }
 
+// callerDepthMax bounds the frames in which Session.Caller is searched.
+const callerDepthMax = 100
+
+// firstCommand returns the command of the terminal that shows where the process has stopped.
+func (c Session) firstCommand(s *server) (string, error) {
+	var stack struct {
+		Locations []struct {
+			File string
+			Line int
+		}
+	}
+	if c.Caller != "" {
+		if err := s.call("Stacktrace", object{"Id": -1, "Depth": callerDepthMax}, &stack); err != nil {
+			return "", err
+		}
+	}
+	for i, frame := range stack.Locations {
+		if fmt.Sprintf("%s:%d", frame.File, frame.Line) == c.Caller {
+			return fmt.Sprint("frame ", i), nil
+		}
+	}
+	return "list", nil
+}
+
 // runTerminal runs Delve's terminal client on the connection to the server, until the user quits.
 func (c Session) runTerminal(ctx context.Context, s *server) error {
+	firstCommand, err := c.firstCommand(s)
+	if err != nil {
+		return err
+	}
 	socket := filepath.Join(s.dir, "client")
 	listener, err := net.Listen("unix", socket)
 	if err != nil {
@@ -138,7 +168,7 @@ func (c Session) runTerminal(ctx context.Context, s *server) error {
 	args := []string{"connect", "unix:" + socket}
 	if showsSource := c.Break != "" || c.Node != ""; showsSource {
 		script := filepath.Join(s.dir, "init")
-		if err := os.WriteFile(script, []byte("list\n"), 0o600); err != nil {
+		if err := os.WriteFile(script, []byte(firstCommand+"\n"), 0o600); err != nil {
 			return err
 		}
 		args = append(args, "--init="+script)

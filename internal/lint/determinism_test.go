@@ -21,6 +21,7 @@ var exemptPackages = []struct{ pkg, why string }{
 	{pkg: "harness/nightly", why: "schedules runs but is not part of one"},
 	{pkg: "harness/results", why: "reads the files of finished runs"},
 	{pkg: "harness/ordealtest", why: "starts the command from a test"},
+	{pkg: "harness/stress", why: "manages real processes"},
 	{pkg: "harness/process/...", why: "manages real processes"},
 	{pkg: "harness/adapters/...", why: "manages real processes"},
 	{pkg: "harness/internal/...", why: "manages real processes"},

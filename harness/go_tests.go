@@ -1,0 +1,31 @@
+package harness
+
+// GoTest identifies one of a project's own Go tests. A run of such a test has no workload, no faults and
+// no history: the test is its only check. Package stress performs these runs.
+type GoTest struct {
+	// Package is the import path of the test's package.
+	Package string `json:"package"`
+	// Dir is the directory that the package had when the run was first performed.
+	Dir string `json:"dir"`
+	// Name is the name of the function, such as "TestSplit".
+	Name string `json:"name"`
+	// Run and Skip are the values of -test.run and -test.skip. They select this test, or some of its subtests.
+	Run  string `json:"run"`
+	Skip string `json:"skip,omitempty"`
+}
+
+const (
+	// TestNode is the name of the only node of such a run.
+	TestNode = "test"
+	// TestLogFile holds the output of the test, in the directory of its run.
+	TestLogFile = TestNode + ".log"
+)
+
+// Breakpoint specifies where a debugger finds the failure of a Go test.
+type Breakpoint struct {
+	// Function is a location of Delve that the test first reaches at its failure. If it is "", only the time
+	// of the failure is known.
+	Function string `json:"function,omitempty"`
+	// Line is the position of the caller that has failed, such as "/src/split_test.go:41", or "".
+	Line string `json:"line,omitempty"`
+}

@@ -1,0 +1,145 @@
+// Package sound has tests that pass on any idle machine, but that a naive simulation would fail.
+package sound
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+var sink any
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// takes fails the test unless f takes longer than least, and less than most.
+func takes(t *testing.T, least, most time.Duration, f func()) {
+	t.Helper()
+	began := time.Now()
+	f()
+	if elapsed := time.Now().Sub(began); elapsed <= least || elapsed >= most {
+		t.Fatalf("took %v", elapsed)
+	}
+}
+
+func TestAllocationsTakeLittleTime(t *testing.T) {
+	takes(t, time.Millisecond, 50*time.Millisecond, func() {
+		for range 100_000 {
+			sink = new([64]byte)
+		}
+	})
+}
+
+func TestYieldsTakeLittleTime(t *testing.T) {
+	takes(t, 0, 20*time.Millisecond, func() {
+		for range 30_000 {
+			runtime.Gosched()
+		}
+	})
+}
+
+func TestSyncsTakeLittleTime(t *testing.T) {
+	f, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	check(t, err)
+	defer f.Close()
+	takes(t, 0, 150*time.Millisecond, func() {
+		for range 100 {
+			check(t, f.Sync())
+		}
+	})
+}
+
+func TestSleepIsNotExact(t *testing.T) {
+	takes(t, 5*time.Minute, 5*time.Minute+10*time.Millisecond, func() { time.Sleep(5 * time.Minute) })
+}
+
+func TestTimestampsDiffer(t *testing.T) {
+	if first, second := time.Now(), time.Now(); first.UnixNano() >= second.UnixNano() {
+		t.Fatal(first, second)
+	}
+}
+
+func TestPollingLoops(t *testing.T) {
+	var done atomic.Bool
+	time.AfterFunc(time.Millisecond, func() { done.Store(true) })
+	for deadline := time.Now().Add(time.Second); !done.Load(); {
+		if time.Now().After(deadline) {
+			t.Fatal("the timer has not fired")
+		}
+	}
+}
+
+func TestNoAllocations(t *testing.T) {
+	var mu sync.Mutex
+	lockOften := func() {
+		for range 100 {
+			mu.Lock()
+			sink = nil
+			mu.Unlock()
+		}
+	}
+	if n := testing.AllocsPerRun(1, lockOften); n != 0 {
+		t.Fatal(n)
+	}
+}
+
+func TestNoLeakedGoroutines(t *testing.T) {
+	stacks := make([]byte, 1<<16)
+	stacks = stacks[:runtime.Stack(stacks, true)]
+	if others := strings.Count(string(stacks), "\n\ngoroutine "); others != 1 {
+		t.Fatalf("%s", stacks)
+	}
+}
+
+func TestParallelSubtests(t *testing.T) {
+	runtime.GOMAXPROCS(4)
+	meeting := make(chan bool)
+	t.Run("send", func(t *testing.T) { t.Parallel(); meeting <- true })
+	t.Run("receive", func(t *testing.T) { t.Parallel(); <-meeting })
+}
+
+func TestFixedPort(t *testing.T) {
+	listener, err := net.Listen("tcp", "localhost:7070")
+	check(t, err)
+	defer listener.Close()
+	go func() {
+		if conn, err := listener.Accept(); err == nil {
+			io.Copy(conn, conn)
+		}
+	}()
+	conn, err := net.Dial("tcp", "localhost:7070")
+	check(t, err)
+	defer conn.Close()
+	go conn.Write(make([]byte, 100_000))
+	_, err = io.ReadFull(conn, make([]byte, 100_000))
+	check(t, err)
+}
+
+func TestFixedDirectory(t *testing.T) {
+	check(t, os.Mkdir("data", 0o755))
+	for range 200 {
+		time.Sleep(time.Second)
+	}
+	check(t, os.Remove("data"))
+}
+
+func TestMockFails(t *testing.T) { new(testing.T).Fail() }
+
+func TestSkipsItself(t *testing.T) { t.Skip("not today") }
+
+func Example() {
+	fmt.Println("hello")
+	// Output: hello
+}

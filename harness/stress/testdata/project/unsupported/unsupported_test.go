@@ -1,0 +1,50 @@
+// Package unsupported has sound tests that cannot be simulated.
+package unsupported
+
+import (
+	"net"
+	"os"
+	"os/exec"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+)
+
+func TestChild(t *testing.T) { _ = exec.Command("true").Run() }
+
+func TestChildOutsidePath(t *testing.T) {
+	if err := exec.Command("only-in-the-path-of-the-user").Run(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestIPv6(t *testing.T) {
+	if _, err := net.Listen("tcp", "[::1]:0"); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestOptionalIPv6(t *testing.T) {
+	if _, err := net.Listen("tcp6", ":0"); err != nil {
+		t.Skip(err)
+	}
+}
+
+func TestBubble(t *testing.T) { synctest.Test(t, func(*testing.T) {}) }
+
+func TestSpin(t *testing.T) {
+	var started, done atomic.Bool
+	go func() {
+		for !started.Load() {
+		}
+		done.Store(true)
+	}()
+	for started.Store(true); !done.Load(); {
+	}
+}
+
+func TestProc(t *testing.T) {
+	if _, err := os.ReadFile("/proc/self/status"); err != nil {
+		t.Fatal(err)
+	}
+}
