@@ -42,6 +42,7 @@ var simReleased bool
 func simNoteRun(gp *g) {
 	simNoteBirth(gp)
 	gp.simRanAt = simNow()
+	simHasWoken = true
 	simSeconds = float64(gp.simRanAt-simOrigin) / 1e9
 }
 

@@ -103,7 +103,7 @@ func simWakeTime(timer int64) int64 {
 const (
 	// simStallMax bounds the time for which a preempted goroutine loses its processor.
 	simStallMax = 1_000_000
-	// The stalls of all goroutines together take one in simStallShare parts of the time, and at most
+	// The periods in which any goroutine is stalled take one in simStallShare parts of the time, and at most
 	// simStallBurst more. No computation is therefore delayed by much more than that burst.
 	simStallShare = 4
 	simStallBurst = 3_000_000
@@ -115,8 +115,30 @@ const (
 	simSyncPreference = 4
 )
 
-// simStallsPaidAt is the time from which on the earlier stalls no longer limit the next ones.
-var simStallsPaidAt int64
+var (
+	// simStalledUntil is the latest end of any stall.
+	simStalledUntil int64
+	// simStallsPaidAt is the time from which on the earlier stalls no longer limit the next ones.
+	simStallsPaidAt int64
+)
+
+// simHasWoken is set from the moment at which a goroutine is scheduled until its next call of simPreempt.
+var simHasWoken bool
+
+const (
+	// One in simLaggardOdds goroutines is often late when it is woken, as if its processor were busy. Independent
+	// delays would seldom let the others get several steps ahead of it.
+	simLaggardOdds = 6
+	// Laggards exist only if simArgs.pause is at most simLaggardPauseMax.
+	simLaggardPauseMax = 1000
+)
+
+// simIsLaggard reports whether the calling goroutine is such a one.
+func simIsLaggard() bool {
+	hash := (getg().goid + simArgs.seed) * 0x9e3779b97f4a7c15
+	hash = (hash ^ hash>>32) * 0xbf58476d1ce4e5b9
+	return simArgs.pause <= simLaggardPauseMax && (hash>>32)%simLaggardOdds == 0
+}
 
 // simPreempt occasionally lets the other goroutines of a standalone process run first, as they would on
 // other processors. simMayPause must be true.
@@ -128,22 +150,35 @@ func simPreempt(point int) {
 	if point != simAtAllocation {
 		odds /= simSyncPreference
 	}
-	if odds == 0 || simRandn(uint32(odds)) != 0 {
-		return
+	switch {
+	case simHasWoken && simIsLaggard():
+		simStall(point)
+	case simRandn(uint32(odds)) == 0:
+		// The site has one more frame, because this function has the usual callers of simHashCallers.
+		idleMs := simVisit(simHashCallers(sys.GetCallerPC(), sys.GetCallerSP(), simSiteFrames+1))
+		isCold := idleMs >= simStallColdMs || idleMs == simUptimeMs()
+		if !isCold || !simStall(point) {
+			timeSleep(1)
+		}
 	}
-	// The site has one more frame, because this function has the usual callers of simHashCallers.
-	site := simHashCallers(sys.GetCallerPC(), sys.GetCallerSP(), simSiteFrames+1)
-	idleMs := simVisit(site)
-	isCold := idleMs >= simStallColdMs || idleMs == simUptimeMs()
-	stall := int64(simStallMax) >> (simDraw() % 4)
+	simHasWoken = false
+}
+
+// simStall delays the calling goroutine unless the stalls have had their share, and reports whether it did.
+func simStall(point int) bool {
+	stall := int64(simStallMax) >> (simDraw() % 3)
 	stall -= int64(simDraw() % uint64(stall))
-	paidAt := max(simStallsPaidAt, simNow()) + simStallShare*stall
-	if !isCold || paidAt > simNow()+simStallShare*simStallBurst {
-		timeSleep(1)
-		return
+	now := simNow()
+	extension := max(0, now+stall-max(simStalledUntil, now))
+	paidAt := max(simStallsPaidAt, now) + simStallShare*extension
+	if paidAt > now+simStallShare*simStallBurst {
+		return false
 	}
 	simStallsPaidAt = paidAt
+	simStalledUntil = max(simStalledUntil, now+stall)
+	simHasWoken = false // the first sleep of a goroutine allocates its timer
 	simDelay(point, stall)
+	return true
 }
 
 // simHides reports whether a goroutine belongs to the simulation, so that a test which looks for
