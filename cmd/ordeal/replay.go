@@ -37,8 +37,8 @@ ordeal.yaml. Likewise, a flag of the system replaces the recorded value. For a G
 directory in your copy of its module.
 
 -print and -capture observe the recorded run itself, on the build that has performed it. The printed
-values also appear in the logs and the report in DIR/replay. They end with the failure, unless -at
-is later. Each execution of the line takes about 3 ms, so use -at for a line that runs often.`,
+values also appear in the logs and the report in DIR/replay. They end soon after the failure, unless
+-at is later. Each execution of the line takes about 3 ms, so use -at for a line that runs often.`,
 	examples: `  ordeal replay out/register-7
   ordeal replay out/register-7 -shrink=5m
   ordeal replay out/register-7 -print='kv.go:120 req.Key, s.term if req.Key == "k3"'

@@ -20,11 +20,22 @@ import (
 // times per second.
 const testRunsKeptMax = 10
 
-// retireTest ends the runs of a test whose first result shows that it skips itself, or cannot be simulated.
+// skipsMax is the number of runs after which a test that has only skipped itself gets no more. Some tests skip
+// themselves at random, for example when no leader is elected in time.
+const skipsMax = 50
+
+// skipRecord describes the runs in which a test has skipped itself.
+type skipRecord struct {
+	runs   int
+	reason string
+}
+
+// retireTest ends the runs of a test whose first results show that it tests nothing, or cannot be simulated.
 func (s *search) retireTest(selector *selector, sum *harness.Summary) {
 	counts := s.results.Tally.Runs[sum.Workload]
 	hasRun := counts[checker.OK]+counts[checker.FAIL] > 0
-	if !hasRun && (isSkipped(sum) || sum.Kind == known.KindUnsupported) {
+	isFutile := sum.Kind == known.KindNoSubtests || sum.Kind == known.KindUnsupported || s.skipped[sum.Workload].runs >= skipsMax
+	if !hasRun && isFutile {
 		s.planned -= selector.retire(sum.Workload)
 	}
 }
@@ -38,7 +49,7 @@ func isSkipped(sum *harness.Summary) bool {
 func (s *search) addSkipped(sum *harness.Summary) error {
 	s.planned--
 	if sum.Kind == known.KindSkipped {
-		s.skipped[sum.Workload] = sum.Reason()
+		s.skipped[sum.Workload] = skipRecord{runs: s.skipped[sum.Workload].runs + 1, reason: sum.Reason()}
 	}
 	if sum.RunDir != "" {
 		if err := harness.RemoveRun(sum.RunDir); err != nil {
@@ -62,6 +73,9 @@ func (s *search) describeSkipped() []string {
 		return nil
 	}
 	line := fmt.Sprintf("%s skipped: %s", plural(len(names), "test"), strings.Join(names, ", "))
+	if len(names) == 1 {
+		line += " (" + s.skipped[names[0]].reason + ")"
+	}
 	return []string{phrase.Clip(line, headlineMax)}
 }
 
@@ -128,7 +142,7 @@ func (j *JUnit) addTests(s *search) {
 	}
 	for _, name := range s.skippedTests() {
 		test := s.Tests[name]
-		reason := &junitResult{Message: s.skipped[name]}
+		reason := &junitResult{Message: s.skipped[name].reason}
 		j.addCase(junitCase{Class: test.Package, Name: test.Name, Skipped: reason}, 0 /* seconds */)
 	}
 }

@@ -71,7 +71,7 @@ type search struct {
 	// omissions has a line for each of Driver.Optional that the search has left out.
 	omissions []string
 	// skipped has the reason for each of Driver.Tests that has skipped itself.
-	skipped map[string]string
+	skipped map[string]skipRecord
 	// casesPassed counts the cases whose failures are fixed.
 	casesPassed int
 	// comparison holds what is known about the revision of -base.
@@ -102,7 +102,7 @@ func newSearch(d *Driver, results *Results, series Series) *search {
 		series:     series,
 		comparison: baseComparison{failures: map[string]*baseRecord{}},
 		matches:    map[string]int{},
-		skipped:    map[string]string{},
+		skipped:    map[string]skipRecord{},
 		began:      time.Now(),
 		planned:    d.Seeds * len(d.Workloads()) * d.Repetitions,
 	}

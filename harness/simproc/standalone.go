@@ -14,7 +14,7 @@ import (
 //     under a load that has lasted for over 0.1 s.
 //   - Timers fire up to 0.1 ms late, and a sync takes 0.4 to 1 ms.
 //   - The pauses of Command.GoroutinePauses last at most 1 ms. Together they take at most a quarter
-//     of any period, plus 3 ms.
+//     of any period, plus 3 ms. With odds above 1,000, a pause only lets the other goroutines run.
 type Standalone struct {
 	// Confined ends the process, with the remark SharedFile, before it changes a file outside of
 	// Config.Dir. It does not affect the process until then.
@@ -38,8 +38,13 @@ const (
 	Lacking
 	// SharedFile ends a confined process. The subject is the path.
 	SharedFile
-	// Unsupported ends a process that cannot continue without the feature that is the subject.
+	// Unsupported is the use of a feature that no real machine lacks, which is the subject. The process
+	// ends, unless that use can return an error.
 	Unsupported
+	// TestStarted and TestSkipped are made for each test and subtest, whose name is the subject. The text of
+	// the latter is as for TestFailed.
+	TestStarted
+	TestSkipped
 )
 
 // FailureFunction is the function that a process calls after the remarks TestFailed and Exiting.

@@ -121,7 +121,8 @@ func checkFailures(t *testing.T) {
 	p := newProject(t)
 	text := p.stress(cli.ExitFail, "./faulty", "-seeds=20", "-skip=Counter|Race")
 	for _, want := range []string{
-		`5 tests: 0 passed, 5 failed`,
+		`7 tests: 0 passed, 7 failed`,
+		`FAIL in \d+ of 20 runs: TestWithSkippedSubtest`,
 		`FAIL in \d+ of 20 runs: TestPanic, panic at faulty_test.go:38 panic: on purpose after`,
 		`TestPanicInBackground, panic at faulty_test.go:44 panic: in the background`,
 		`TestExit, exit at faulty_test.go:51 the process has ended with exit status 1.* giving up`,
@@ -146,7 +147,8 @@ func checkUnsupported(t *testing.T) {
 	p.turnMax = time.Second / 2
 	text := p.stress(cli.ExitInconclusive, "./unsupported", "-seeds=1")
 	for _, want := range []string{
-		"0 passed, 0 failed, 7 without a verdict",
+		"0 passed, 0 failed, 9 without a verdict",
+		"unsupported: TestOptionalProc: it skips itself only in the simulation: unsupported_test.go:54: no status",
 		"unsupported: TestBubble: testing/synctest is not simulated, at unsupported_test.go:33",
 		"unsupported: TestChild: starting another program",
 		"unsupported: TestChildOutsidePath: starting another program",
@@ -157,6 +159,7 @@ func checkUnsupported(t *testing.T) {
 	} {
 		require.Contains(t, text, want)
 	}
+	require.NoDirExists(t, filepath.Join(p.dir, "unsupported", "scratch"))
 	p.stress(cli.ExitInconclusive, "./unsupported", "-run=Bubble", "-until-fail") // it must end
 }
 

@@ -30,7 +30,7 @@ const (
 	creepMax = 2 * time.Minute
 	// raceSlowdown multiplies both with the race detector.
 	raceSlowdown = 4
-	// aftermathMax is the simulated time for which a test may continue after its first failure.
+	// aftermathMax is the simulated time for which a test may continue once its verdict is certain.
 	aftermathMax = time.Minute
 	// clockOffsetMax bounds the random offset of the wall clock, which would otherwise start at a full second.
 	clockOffsetMax = time.Hour
@@ -48,7 +48,7 @@ type execution struct {
 	harness.Config
 	options
 	program
-	// calm makes pauses rare.
+	// calm makes pauses rare and instant.
 	calm bool
 	// confined is simproc.Standalone.Confined.
 	confined bool
@@ -62,6 +62,10 @@ type record struct {
 	status string
 	// remarks holds the first remark of each kind.
 	remarks map[simproc.RemarkKind]simproc.Remark
+	// started names the tests and subtests that have started. skipped has the messages of those that have
+	// then skipped themselves.
+	started []string
+	skipped map[string]string
 	output  output
 	// goroutines holds the stacks of a process that has not ended by itself.
 	goroutines string
@@ -74,6 +78,25 @@ type record struct {
 
 // has reports whether the process has made a remark of some kind.
 func (r *record) has(kind simproc.RemarkKind) bool { return r.remarks[kind].Kind == kind }
+
+// add records a remark.
+func (r *record) add(remark simproc.Remark) {
+	switch {
+	case r.has(simproc.Unsupported): // all that follows may be its consequence
+	case remark.Kind == simproc.TestStarted:
+		r.started = append(r.started, remark.Subject)
+	case remark.Kind == simproc.TestSkipped:
+		r.skipped[remark.Subject] = remark.Text
+	case !r.has(remark.Kind):
+		r.remarks[remark.Kind] = remark
+	}
+}
+
+// hasSkipped reports whether a test or a subtest has skipped itself.
+func (r *record) hasSkipped(test string) bool {
+	_, found := r.skipped[test]
+	return found
+}
 
 // perform runs the test to its end. The error is that of ctx, of a debugger or of the simulation itself.
 func (x execution) perform(ctx context.Context) (_ *record, err error) {
@@ -91,7 +114,7 @@ func (x execution) perform(ctx context.Context) (_ *record, err error) {
 	n := w.AddNode(harness.TestNode)
 	n.SetClock(time.Duration(seed % uint64(clockOffsetMax)))
 
-	r := &record{remarks: map[simproc.RemarkKind]simproc.Remark{}, output: output{now: w.Now}}
+	r := &record{remarks: map[simproc.RemarkKind]simproc.Remark{}, skipped: map[string]string{}, output: output{now: w.Now}}
 	command := x.command(r)
 	// The attempts of a case keep the odds, because they differ only in their second seeds.
 	command.GoroutinePauses = xrand.Pick(rand.New(rand.NewPCG(x.Seed, nameHash)), pauseOdds...)
@@ -118,11 +141,6 @@ func (x execution) command(r *record) simproc.Command {
 	if x.race {
 		slowdown = raceSlowdown
 	}
-	keepFirst := func(remark simproc.Remark) {
-		if !r.has(remark.Kind) {
-			r.remarks[remark.Kind] = remark
-		}
-	}
 	return simproc.Command{
 		Path:       "/" + filepath.Base(x.file), // the test must not see where its executable is
 		File:       x.file,
@@ -132,14 +150,15 @@ func (x execution) command(r *record) simproc.Command {
 		Output:     &r.output,
 		TurnMax:    slowdown * x.turnMax,
 		WindowMax:  slowdown * creepMax,
-		Standalone: &simproc.Standalone{Confined: x.confined, OnRemark: keepFirst},
+		Standalone: &simproc.Standalone{Confined: x.confined, OnRemark: r.add},
 	}
 }
 
 // await advances the world until the process has ended or has had its time, and sets r.goroutines.
 func (x execution) await(ctx context.Context, w *simproc.World, n *simproc.Node, r *record) (err error) {
 	continues := func() bool {
-		isOver := r.has(simproc.TestFailed) && w.Now() > r.remarks[simproc.TestFailed].At+aftermathMax
+		decisive := cmp.Or(r.remarks[simproc.TestFailed], r.remarks[simproc.Unsupported])
+		isOver := decisive.Kind != 0 && w.Now() > decisive.At+aftermathMax
 		return n.Up() && ctx.Err() == nil && !isOver
 	}
 	if _, err := w.RunWhile(continues, x.timeout); err != nil {
@@ -241,13 +260,4 @@ func (o *output) Write(text []byte) (int, error) {
 		o.text = append(o.text, line...)
 	}
 	return len(text), nil
-}
-
-// linesAfter returns the rest of each line in which a marker occurs.
-func (o *output) linesAfter(marker string) (lines []string) {
-	for _, part := range bytes.Split(o.text, []byte(marker))[1:] {
-		line, _, _ := bytes.Cut(part, []byte("\n"))
-		lines = append(lines, string(line))
-	}
-	return lines
 }

@@ -40,18 +40,16 @@ type executor struct {
 type testState struct {
 	// sharesFiles is set if the test needs executor.files for itself.
 	sharesFiles atomic.Bool
-	// hasPassed is set once it has passed in the simulation.
-	hasPassed atomic.Bool
 
-	// mu guards control, and is held during the control runs.
+	// mu guards controls, and is held during the control runs.
 	mu sync.Mutex
-	// control is nil until they have been performed.
-	control *controlResult
+	// controls holds their results, by the verdict that they have examined.
+	controls map[checker.Verdict]controlResult
 }
 
 // stateOf returns the state of a test.
 func (e *executor) stateOf(test *harness.GoTest) *testState {
-	state, _ := e.tests.LoadOrStore(*test, new(testState))
+	state, _ := e.tests.LoadOrStore(*test, &testState{controls: map[checker.Verdict]controlResult{}})
 	return state.(*testState)
 }
 
@@ -70,7 +68,7 @@ func (e *executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 	if err != nil {
 		return nil, err
 	}
-	if s.Verdict == checker.FAIL && !e.trustsFailures {
+	if needsControls(s) && !e.trustsFailures {
 		if err := e.confirm(ctx, x, r, s); err != nil {
 			return nil, err
 		}
@@ -98,11 +96,7 @@ func (e *executor) simulate(ctx context.Context, x execution) (*record, *harness
 		state.sharesFiles.Store(true)
 		return e.simulate(ctx, x)
 	}
-	s := x.judge(r)
-	if s.Verdict == checker.OK {
-		state.hasPassed.Store(true)
-	}
-	return r, s, nil
+	return r, x.judge(r), nil
 }
 
 // lockFiles locks e.files.

@@ -70,7 +70,7 @@ func (x execution) judge(r *record) *harness.Summary {
 		Events:     r.turns,
 		TraceHash:  fmt.Sprintf("%016x", r.traceHash),
 	}
-	passed, skipped := r.testsWith("PASS"), r.testsWith("SKIP")
+	passed := slices.DeleteFunc(slices.Clone(r.started), r.hasSkipped)
 	hasFailed := r.has(simproc.TestFailed) && r.status != passedStatus
 	switch {
 	case hasFailed:
@@ -84,16 +84,14 @@ func (x execution) judge(r *record) *harness.Summary {
 		markInconclusive(s, known.KindUnfinished, "the process was killed, perhaps for lack of memory")
 	case r.status != passedStatus:
 		x.describe(x.failureOf(r), s)
-	case len(skipped) > 0 && r.has(simproc.Lacking):
+	case len(r.skipped) > 0 && r.has(simproc.Lacking):
 		markInconclusive(s, known.KindUnsupported, describeFeature(r.remarks[simproc.Lacking]))
-	case slices.Contains(skipped, x.GoTest.Name):
-		markInconclusive(s, known.KindSkipped, "the test has skipped itself")
+	case r.hasSkipped(x.GoTest.Name):
+		markInconclusive(s, known.KindSkipped, cmp.Or(strings.TrimSpace(r.skipped[x.GoTest.Name]), "the test has skipped itself"))
 	case !slices.Contains(passed, x.GoTest.Name):
 		markInconclusive(s, known.KindSkipped, "TestMain has not run the test")
-	case len(r.output.linesAfter("testing: warning: no tests to run")) > 0:
+	case bytes.Contains(r.output.text, []byte("testing: warning: no tests to run")):
 		markInconclusive(s, known.KindNoSubtests, "the patterns select none of its subtests")
-	case len(passed) == 1 && len(skipped) > 0:
-		markInconclusive(s, known.KindSkipped, "all its subtests have skipped themselves")
 	}
 	if s.Verdict == checker.OK {
 		// A case demands the subtest that has failed, so skipping that one is no fix.
@@ -129,14 +127,6 @@ func describePlace(stack string) string {
 
 // position returns the line of a frame as package testing prints it.
 func position(f report.Frame) string { return fmt.Sprintf("%s:%d", filepath.Base(f.File), f.Line) }
-
-// testsWith returns the tests and subtests for which the process has printed a result, such as "PASS".
-func (r *record) testsWith(result string) []string {
-	return xslices.Map(r.output.linesAfter("--- "+result+": "), func(line string) string {
-		name, _, _ := strings.Cut(line, " ")
-		return name
-	})
-}
 
 // failureOf returns the failure of an execution that has not passed.
 func (x execution) failureOf(r *record) failure {

@@ -3,6 +3,7 @@ package delve
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -72,6 +73,9 @@ func (s *server) resolveFile(end string) (string, error) {
 	var result struct{ Sources []string }
 	if err := s.call("ListSources", object{}, &result); err != nil {
 		return "", err
+	}
+	if local, err := filepath.Abs(end); err == nil && slices.Contains(result.Sources, local) {
+		return local, nil
 	}
 	end = strings.TrimPrefix(end, "./")
 	matches := xslices.Filter(result.Sources, func(path string) bool {

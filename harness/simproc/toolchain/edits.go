@@ -169,6 +169,12 @@ var edits = []edit{
 		code:   "if simOn { return simForcedHeap(), simForcedHeap() }",
 		effect: "large-heap",
 	},
+	// Finalizers and cleanups are part of the program.
+	{file: "runtime/runtime2.go", decl: "g", at: field, code: "simIsGuest bool", effect: "finalizers"},
+	{file: "runtime/mfinal.go", decl: "runFinalizers", at: before, anchor: "reflectcall", code: "simJoin()", effect: "finalizers"},
+	{file: "runtime/mfinal.go", decl: "runFinalizers", at: after, anchor: "reflectcall", code: "simLeave()", effect: "finalizers"},
+	{file: "runtime/mcleanup.go", decl: "runCleanups", at: before, anchor: "call fn", code: "simJoin()", effect: "finalizers"},
+	{file: "runtime/mcleanup.go", decl: "runCleanups", at: after, anchor: "call fn", code: "simLeave()", effect: "finalizers"},
 	// The scavenger runs in real time and allocates.
 	{
 		file: "runtime/mgcscavenge.go", decl: "bgscavenge", at: before, anchor: "scavenger run",
@@ -259,7 +265,7 @@ var edits = []edit{
 	},
 	{
 		file: "syscall/exec_unix.go", decl: "forkExec", at: entry,
-		code:   "if simOn { simFatal(\"starting another program (os/exec)\") }",
+		code:   "if simOn { simRefuse(\"starting another program (os/exec)\"); return 0, ENOSYS }",
 		effect: "exec",
 	},
 	// Package os gets the PID without calling any Go function that is not inlined. 39 is
@@ -313,13 +319,18 @@ var testEdits = []edit{
 	},
 	{file: "runtime/time.go", decl: "time_runtimeNano", at: entry, code: "simSpend(simClockCost)"},
 	{file: "runtime/proc.go", decl: "Gosched", at: entry, code: "if simYieldsStandalone() { return }"},
-	{file: "testing/testing.go", decl: "tRunner", at: after, anchor: "resetRaces", code: "simTestStarts(t.name)"},
 	// Only one thread runs at a time. Switching to a locked one took a third of the time of tests with Badger.
 	{file: "runtime/proc.go", decl: "LockOSThread", at: entry, code: "if simStandalone { return }"},
 
 	// A test may count its goroutines and its allocations.
 	{file: "runtime/traceback.go", decl: "tracebacksomeothers", at: before, anchor: "showf", code: "if simHides(gp) { return }"},
 	{file: "testing/allocs.go", decl: "AllocsPerRun", at: entry, code: "simHold(true); defer simHold(false)"},
+
+	// The output cannot tell which tests have run, because TestMain may redirect it.
+	{file: "testing/testing.go", decl: "tRunner", at: after, anchor: "resetRaces", code: "simTestStarts(t.name)"},
+	{file: "testing/fuzz.go", decl: "fRunner", at: entry, code: "simTestStarts(f.name)"},
+	{file: "testing/run_example.go", decl: "runExample", at: entry, code: "simTestStarts(eg.Name)"},
+	{file: "testing/testing.go", decl: "common.SkipNow", at: entry, code: "simTestSkips(c.name)"},
 
 	// The first failure is reported with its message and its stack.
 	{file: "runtime/runtime2.go", decl: "g", at: field, code: "simLogged string"},

@@ -40,6 +40,7 @@ var effects = map[string]effect{
 	"end-at-panic":      {output: "at the end\npanic: on purpose"},
 	"end-at-throw":      {output: "fatal error: on purpose\nat the end\n"},
 	"exec":              {output: `simproc: starting another program \(os/exec\) is not simulated`},
+	"finalizers":        {output: "finalized: 2\n$"},
 	"gc-settings":       {output: "collections: 0\nsettings: 1 1048576\n$"},
 	"global-queue":      {output: "ran first: 200\n$"},
 	"huge-pages":        {output: "huge: true\n$"},

@@ -20,6 +20,23 @@ func simCollect() {
 	simLive = gcController.heapLive.Load()
 }
 
+// simJoin moves a goroutine of the runtime into the bubble, while it runs a finalizer or a cleanup. From
+// outside, the use of any of the program's channels would be fatal.
+func simJoin() {
+	if gp := getg(); simBubble != nil {
+		gp.bubble, gp.simIsGuest = simBubble, true
+		simBubble.changegstatus(gp, _Gdead, _Grunning)
+	}
+}
+
+// simLeave undoes simJoin.
+func simLeave() {
+	if gp := getg(); gp.simIsGuest {
+		gp.bubble, gp.simIsGuest = nil, false
+		simBubble.changegstatus(gp, _Grunning, _Gdead)
+	}
+}
+
 // simHeapMin is the size below which the heap is not collected, unless the program has asked for frequent
 // collections. With Go's 4 MiB, they took 7% of the time of a run of a small server.
 const simHeapMin = 16 << 20

@@ -6,7 +6,7 @@ import "internal/runtime/sys"
 // channel on the system stack.
 func simMayPause() bool {
 	gp := getg()
-	inProgram := gp.bubble != nil && gp != simDriver && gp == gp.m.curg
+	inProgram := gp.bubble != nil && gp != simDriver && !gp.simIsGuest && gp == gp.m.curg
 	return inProgram && simHeld <= 0 && gp.m.locks == 0 && gp.m.preemptoff == ""
 }
 

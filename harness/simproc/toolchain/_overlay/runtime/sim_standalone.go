@@ -129,15 +129,15 @@ const (
 	// One in simLaggardOdds goroutines is often late when it is woken, as if its processor were busy. Independent
 	// delays would seldom let the others get several steps ahead of it.
 	simLaggardOdds = 6
-	// Laggards exist only if simArgs.pause is at most simLaggardPauseMax.
-	simLaggardPauseMax = 1000
+	// Goroutines stall only if simArgs.pause is at most simStallOddsMax.
+	simStallOddsMax = 1000
 )
 
 // simIsLaggard reports whether the calling goroutine is such a one.
 func simIsLaggard() bool {
 	hash := (getg().goid + simArgs.seed) * 0x9e3779b97f4a7c15
 	hash = (hash ^ hash>>32) * 0xbf58476d1ce4e5b9
-	return simArgs.pause <= simLaggardPauseMax && (hash>>32)%simLaggardOdds == 0
+	return (hash>>32)%simLaggardOdds == 0
 }
 
 // simPreempt occasionally lets the other goroutines of a standalone process run first, as they would on
@@ -171,7 +171,7 @@ func simStall(point int) bool {
 	now := simNow()
 	extension := max(0, now+stall-max(simStalledUntil, now))
 	paidAt := max(simStallsPaidAt, now) + simStallShare*extension
-	if paidAt > now+simStallShare*simStallBurst {
+	if simArgs.pause > simStallOddsMax || paidAt > now+simStallShare*simStallBurst {
 		return false
 	}
 	simStallsPaidAt = paidAt
@@ -203,6 +203,8 @@ const (
 	simRemarkLacks
 	simRemarkSharedFile
 	simRemarkUnsupported
+	simRemarkTestStarted
+	simRemarkTestSkipped
 )
 
 // simRemarkTextMax bounds the text of a remark, in bytes.
@@ -240,13 +242,20 @@ func simFailedHere() {}
 // simTestHasStarted is set once simTestStarts has seen a test.
 var simTestHasStarted bool
 
-// simTestStarts gives the first test the stalls that package testing has used up.
+// simTestStarts reports a test or a subtest. The first one gets the stalls that package testing has used up.
 func simTestStarts(name string) {
-	if name != "" && !simTestHasStarted {
+	if name == "" {
+		return
+	}
+	simRemark(simRemarkTestStarted, name, "")
+	if !simTestHasStarted {
 		simTestHasStarted = true
 		simStallsPaidAt = 0
 	}
 }
+
+// simTestSkips reports that a test or a subtest skips itself.
+func simTestSkips(name string) { simRemark(simRemarkTestSkipped, name, getg().simLogged) }
 
 // simTestLogs records a line that the calling goroutine logs through package testing.
 func simTestLogs(line string) { getg().simLogged = line }
@@ -264,6 +273,15 @@ func simTestFails(name string) {
 
 // simLacks reports that the program has asked for a feature that the simulated machine lacks.
 func simLacks(feature string) { simRemark(simRemarkLacks, feature, "") }
+
+// simRefuse is simFatal for a feature whose use can return an error. A test continues, so that it removes
+// its files.
+func simRefuse(feature string) {
+	if !simStandalone {
+		simFatal(feature)
+	}
+	simRemark(simRemarkUnsupported, feature, "")
+}
 
 // simRefuseSharedFile ends a process that is about to change a file outside of its own directory.
 func simRefuseSharedFile(path string) {

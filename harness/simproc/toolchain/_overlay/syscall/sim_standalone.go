@@ -13,6 +13,9 @@ func simSpend(ns int64)
 //go:linkname simLacks runtime.simLacks
 func simLacks(feature string)
 
+//go:linkname simRefuse runtime.simRefuse
+func simRefuse(feature string)
+
 //go:linkname simRefuseSharedFile runtime.simRefuseSharedFile
 func simRefuseSharedFile(path string)
 

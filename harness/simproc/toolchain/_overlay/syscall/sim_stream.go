@@ -244,7 +244,10 @@ func (s *simSocket) writeStream(p unsafe.Pointer, n int) (uintptr, Errno) {
 		s.mate.in = append(s.mate.in, data...)
 		s.mate.ready('r')
 		simHold(false)
-		simSleep(simLocalDelay)
+		// Time passes for a standalone process anyway, so its reader need not always come first.
+		if !simStandalone || simDraw()%2 == 0 {
+			simSleep(simLocalDelay)
+		}
 		return uintptr(n), 0
 	}
 	simSend(simData, s.side^1, s.id, s.peer, 0, data)

@@ -9,6 +9,9 @@ import _ "unsafe" // for go:linkname
 //go:linkname simTestStarts runtime.simTestStarts
 func simTestStarts(name string)
 
+//go:linkname simTestSkips runtime.simTestSkips
+func simTestSkips(name string)
+
 //go:linkname simTestLogs runtime.simTestLogs
 func simTestLogs(line string)
 

@@ -18,6 +18,7 @@ var probes = map[string]func(){
 	"end-at-panic":      func() { atEnd(func() { panic("on purpose") }) },
 	"end-at-throw":      func() { atEnd(func() { throw("on purpose") }) },
 	"exec":              execute,
+	"finalizers":        finalizers,
 	"gc-settings":       gcSettings,
 	"global-queue":      globalQueue,
 	"huge-pages":        hugePages,

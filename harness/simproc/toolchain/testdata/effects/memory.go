@@ -180,3 +180,12 @@ func overlaySignal() {
 	page := protectedPage()
 	systemstack(func() { simRandomBytes(unsafe.Pointer(&page[0]), 1) })
 }
+
+// finalizers lets a finalizer and a cleanup use a channel of the program.
+func finalizers() {
+	done := make(chan int)
+	runtime.SetFinalizer(new([64]int), func(*[64]int) { done <- 1 })
+	runtime.AddCleanup(new([64]int), func(n int) { done <- n }, 1)
+	runtime.GC()
+	show("finalized", <-done+<-done)
+}

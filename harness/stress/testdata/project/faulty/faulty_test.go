@@ -69,3 +69,17 @@ func TestRace(t *testing.T) {
 	wg.Go(func() { c.n++ })
 	wg.Wait()
 }
+
+func TestSkipsOrFails(t *testing.T) {
+	if sometimes() {
+		t.SkipNow()
+	}
+	t.Fail()
+}
+
+func TestWithSkippedSubtest(t *testing.T) {
+	t.Run("optional", (*testing.T).SkipNow)
+	if sometimes() {
+		t.Fail()
+	}
+}

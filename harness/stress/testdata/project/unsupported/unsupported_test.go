@@ -48,3 +48,17 @@ func TestProc(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestOptionalProc(t *testing.T) {
+	if _, err := os.ReadFile("/proc/self/status"); err != nil {
+		t.Skip("no status")
+	}
+}
+
+func TestChildWithFiles(t *testing.T) {
+	_ = os.Mkdir("scratch", 0o755)
+	defer os.Remove("scratch")
+	if err := exec.Command("/bin/true").Run(); err != nil {
+		t.Fatal(err)
+	}
+}
