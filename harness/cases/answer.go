@@ -213,6 +213,15 @@ func (q *inquiry) setCase(c *Case, attemptsMax int) {
 	}
 }
 
+// costMax returns the cost that ends the attempts. It doubles once half of the needed ones have passed, because
+// a user who asks again would have to repeat all of those.
+func (q *inquiry) costMax() time.Duration {
+	if q.budget == answerBudget && q.Rate.Failures > 0 && q.passes > q.needed/2 {
+		return 2 * answerBudget
+	}
+	return q.budget
+}
+
 // noteFailure keeps a run that has the failure, or one that may be the same bug in another form.
 func (q *inquiry) noteFailure(s *harness.Summary, name string) {
 	isSuspect := func(f known.Failure) bool {
@@ -321,7 +330,7 @@ func (q *inquiry) originalsNeeded() int {
 func (q *inquiry) isOver() bool {
 	isWasteful := q.attempts >= wasteMin && q.passes*wasteMax < q.attempts
 	isPointless := q.attempts >= serialAttempts && len(q.changes.Weakened) > 0
-	isSpent := q.attempts >= q.attemptsMax || q.spent >= q.budget
+	isSpent := q.attempts >= q.attemptsMax || q.spent >= q.costMax()
 	return q.failed != nil || q.passes >= q.needed || isSpent || isWasteful || isPointless
 }
 

@@ -157,6 +157,16 @@ func TestOnlyAttemptsEndWithTheStageOfTheFailure(t *testing.T) {
 	require.Equal(t, Fixed, a.Outcome, "whole runs replace those that are too short for the check")
 }
 
+func TestAnswerThatIsHalfDoneExceedsItsBudget(t *testing.T) {
+	t.Parallel()
+	for seconds, want := range map[float64]Outcome{60: Fixed, 200: CannotTell} {
+		tester := testerOf(auditedBuild(func(s *harness.Summary) { s.WallS, s.ProcessorS = seconds, seconds }))
+		a, err := tester.Ask(t.Context(), Question{Case: auditedCase(t)})
+		require.NoError(t, err)
+		require.Equal(t, want, a.Outcome, a.Reason)
+	}
+}
+
 func TestProgressHasTheFailuresAndTheTimeLeft(t *testing.T) {
 	t.Parallel()
 	var announced []string

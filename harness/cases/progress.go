@@ -30,7 +30,7 @@ func (q *inquiry) timeLeft(workers int) time.Duration {
 		attempts = min(attempts, float64(serialAttempts-q.attempts))
 	}
 	if q.spent > 0 {
-		attempts = min(attempts, float64(q.attempts)*float64(q.budget-q.spent)/float64(q.spent))
+		attempts = min(attempts, float64(q.attempts)*float64(q.costMax()-q.spent)/float64(q.spent))
 	}
 	if q.Wall {
 		workers = 1
