@@ -83,7 +83,8 @@ func NewCommand() *Command {
 
 // SearchFlags returns the flags that a search accepts.
 func (c *Command) SearchFlags() cli.FlagList {
-	return cli.FlagList{FlagSet: c.FlagSet, Groups: searchFlags}
+	short := []string{"run", "skip", "race", "tags", "timeout", "seed", "seeds", "for", "until-fail", "json", "junit"}
+	return cli.FlagList{FlagSet: c.FlagSet, Groups: searchFlags, Short: short}
 }
 
 // validate rejects the flags of other searches, and applies the defaults of the runs.
