@@ -117,6 +117,16 @@ func ReplaceFile(name string, write func(io.Writer) error) error {
 	return replaceFile(name, 0o644, write)
 }
 
+// ReplaceSyncedFile is like ReplaceFile, but the file has its old or its new contents after a power loss too.
+func ReplaceSyncedFile(name string, write func(io.Writer) error) error {
+	return ReplaceFile(name, func(w io.Writer) error {
+		if err := write(w); err != nil {
+			return err
+		}
+		return w.(*os.File).Sync()
+	})
+}
+
 // replaceFile is ReplaceFile for a file with the given permissions.
 func replaceFile(name string, mode fs.FileMode, write func(io.Writer) error) error {
 	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*"+partSuffix)

@@ -1,6 +1,6 @@
 # The searches that are too long for ci.yml. Each shard of "seeds" has its own seeds and uploads its
-# state and its failures; "merge" combines them into one page, JUnit file and result. The fuzzing
-# corpus is kept in the cache between runs; a failing input is uploaded, to be committed to
+# state and its failures; "merge" combines them into one page, JUnit file and result. The cache keeps
+# the shards' states and the fuzzing corpus between nights. A failing input is uploaded, to be committed to
 # testdata/fuzz with the fix.
 name: nightly
 on:
@@ -22,7 +22,20 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - run: go run -buildvcs=true ./cmd/ordeal nightly -cover -for=5h -shard=${{ matrix.shard }}/10
+      # Raise the number after "state" in all three keys when the command's flags or their defaults change.
+      - uses: actions/cache/restore@v4
+        with:
+          path: out/nightly/shard-${{ matrix.shard }}
+          key: state1-${{ matrix.shard }}-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: state1-${{ matrix.shard }}-
+      # Checking the failures of earlier nights takes up to a quarter of -for in addition.
+      - run: go run -buildvcs=true ./cmd/ordeal nightly -cover -for=4h20m -shard=${{ matrix.shard }}/10 -id=$GITHUB_RUN_ID
+      # The plain cache action would not save the state of a night with a failure.
+      - uses: actions/cache/save@v4
+        if: always()
+        with:
+          path: out/nightly/shard-${{ matrix.shard }}
+          key: state1-${{ matrix.shard }}-${{ github.run_id }}-${{ github.run_attempt }}
       - uses: actions/upload-artifact@v4
         if: always()
         with:
@@ -42,7 +55,7 @@ jobs:
         with:
           pattern: shard-*
           path: out/nightly
-      - run: go run -buildvcs=true ./cmd/ordeal nightly -merge
+      - run: go run -buildvcs=true ./cmd/ordeal nightly -merge -id=$GITHUB_RUN_ID
       - uses: actions/upload-artifact@v4
         if: always()
         with:
@@ -57,6 +70,15 @@ jobs:
         with:
           go-version-file: go.mod
       - run: bash .ci/run long
+  slurm:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: sudo env "PATH=$PATH" bash tools/slurm-check.sh
   # Correct servers on common storage engines; see docs/TESTING.md.
   engines:
     runs-on: ubuntu-latest

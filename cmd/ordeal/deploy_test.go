@@ -33,6 +33,7 @@ type workflow struct {
 			}
 		}
 		Steps []struct {
+			If   string
 			Uses string
 			Run  string
 			With map[string]any
@@ -114,12 +115,12 @@ func TestKubernetesManifest(t *testing.T) {
 	require.Equal(t, spec.Completions, spec.Parallelism, "all shards must run concurrently")
 	require.Len(t, spec.Template.Spec.Containers, 1)
 	c := spec.Template.Spec.Containers[0]
-	require.Equal(t, "SHARD", c.Env[0].Name)
-	require.Contains(t, c.Args, fmt.Sprintf("-shard=$(SHARD)/%d", spec.Completions))
+	require.Equal(t, "JOB", c.Env[0].Name)
+	require.Contains(t, c.Args, fmt.Sprintf("-shard=auto/%d", spec.Completions))
 	for _, shard := range []int{0, spec.Completions - 1} {
 		args := slices.Clone(c.Args)
 		for i := range args {
-			args[i] = strings.ReplaceAll(args[i], "$(SHARD)", fmt.Sprint(shard))
+			args[i] = strings.ReplaceAll(args[i], "auto", fmt.Sprint(shard))
 		}
 		requireValidArgs(t, args)
 	}
@@ -167,9 +168,22 @@ func TestWorkflows(t *testing.T) {
 	require.Equal(t, 2, commands)
 	require.Equal(t, "seeds", w.Jobs["merge"].Needs)
 	require.Equal(t, "always()", w.Jobs["merge"].If, "the merge must also run after a shard has failed")
-	require.Equal(t, 9, scripts)
+	require.Equal(t, 10, scripts)
 	require.Equal(t, "bash .ci/run long", w.commands("long-tests"))
 	require.Equal(t, "bash .ci/run", readWorkflow(t, workflows, "ci.yml").commands("ci"))
+}
+
+func TestWorkflowKeepsTheStateOfEachShard(t *testing.T) {
+	t.Parallel()
+	steps := readWorkflow(t, workflows, "nightly.yml").Jobs["seeds"].Steps
+	restore, search, save := steps[2], steps[3], steps[4]
+	require.Contains(t, restore.Uses, "actions/cache/restore@")
+	require.Contains(t, search.Run, "ordeal nightly")
+	require.Contains(t, save.Uses, "actions/cache/save@")
+	require.Equal(t, "always()", save.If, "a shard with a finding fails")
+	require.Equal(t, "out/nightly/shard-${{ matrix.shard }}", save.With["path"])
+	require.Equal(t, save.With["path"], restore.With["path"])
+	require.True(t, strings.HasPrefix(save.With["key"].(string), restore.With["restore-keys"].(string)))
 }
 
 // commands returns the shell commands of a job, one per line.

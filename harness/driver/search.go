@@ -34,6 +34,8 @@ type Results struct {
 type Series interface {
 	// IsDone reports whether an earlier search has performed a run.
 	IsDone(c harness.Config) bool
+	// Admit reports whether a finished run should be added to the Results. An error ends the search.
+	Admit(ctx context.Context, s *harness.Summary) (bool, error)
 	// Record is called once a run has been added to the Results. f is its finding, or nil if the run
 	// is OK. If Record removes the directory of the run, it must clear s.RunDir. An error ends the
 	// search.
@@ -44,6 +46,8 @@ type Series interface {
 type noSeries struct{}
 
 func (noSeries) IsDone(harness.Config) bool { return false }
+
+func (noSeries) Admit(context.Context, *harness.Summary) (bool, error) { return true, nil }
 
 func (noSeries) Record(context.Context, *harness.Summary, *Finding) error { return nil }
 
@@ -312,6 +316,9 @@ func (s *search) addBaseline(ctx context.Context, sum *harness.Summary, failed b
 func (s *search) add(ctx context.Context, sum *harness.Summary) error {
 	if isSkipped(sum) {
 		return s.addSkipped(sum)
+	}
+	if isAdmitted, err := s.series.Admit(ctx, sum); !isAdmitted {
+		return err
 	}
 	s.results.Tally.Add(sum)
 	s.verdicts.Add(&harness.Summary{Verdict: sum.Verdict})

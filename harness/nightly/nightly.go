@@ -18,7 +18,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
@@ -34,8 +33,9 @@ import (
 const (
 	// defaultLength is the default of -for.
 	defaultLength = 8 * time.Hour
-	// seedsPerDay is the distance between the default first seeds of two days.
-	seedsPerDay = 1_000_000_000
+	// seedsPerDay is the distance between the default first seeds of two days. It keeps them below 2^53,
+	// beyond which JavaScript rounds the numbers in JSON.
+	seedsPerDay = 100_000_000
 	// staleAfter is the age at which -merge treats a shard's results as stale.
 	staleAfter = 24 * time.Hour
 	// lockTimeout bounds the attempts to take a shard's lock, which readers hold briefly.
@@ -47,6 +47,10 @@ const (
 // command holds the state of one invocation.
 type command struct {
 	*cli.Command
+	// shardText is the value of -shard.
+	shardText string
+	// id is results.NightlyRun.ID.
+	id string
 	// index is the i of -shard=i/n.
 	index int
 	// count is the n of -shard=i/n.
@@ -81,7 +85,10 @@ func Configure(d *cli.Command, inner bool) (release func()) {
 	c.defineFlags(time.Now())
 	validate := d.Validate
 	prepare := d.Prepare
-	d.Job = c.run
+	d.Job = func(ctx context.Context) (checker.Verdict, error) {
+		verdict, err := c.run(ctx)
+		return verdict, c.explainFullDisk(err)
+	}
 	d.Validate = func() error {
 		if err := c.checkFlags(); err != nil || validate == nil {
 			return err
@@ -91,7 +98,7 @@ func Configure(d *cli.Command, inner bool) (release func()) {
 	d.Prepare = func(ctx context.Context) error {
 		if c.searches() {
 			if err := c.open(inner); err != nil {
-				return err
+				return c.explainFullDisk(err)
 			}
 		}
 		return prepare(ctx)
@@ -106,24 +113,34 @@ func (c *command) searches() bool { return c.ReplayPath == "" && c.Nemesis != cl
 func (c *command) checkFlags() error {
 	fs := c.FlagSet
 	if !c.searches() {
-		return cli.RejectFlags(fs, true, "to a replay or with -nemesis=list", "shard", "runs", "merge", "notify")
+		return cli.RejectFlags(fs, true, "to a replay or with -nemesis=list", "shard", "id", "runs", "merge", "notify")
 	}
 	if c.Out == "" || c.For == 0 {
 		return harness.Usagef("-for=%v -out=%s: a nightly run requires a positive duration and a directory",
 			c.For, c.Out)
 	}
+	if !c.merge {
+		var err error
+		if c.index, c.count, err = parseShard(c.shardText, os.Getenv); err != nil {
+			return harness.Usagef("-shard=%s: %w", c.shardText, err)
+		}
+		c.id = cmp.Or(c.id, os.Getenv(slurmJob))
+	}
 	return cmp.Or(
-		cli.RejectFlags(fs, c.merge, "with -merge", cli.FlagsExcept(fs, "merge", "out", "junit", "v")...),
+		cli.RejectFlags(fs, c.merge, "with -merge", cli.FlagsExcept(fs, "merge", "id", "out", "junit", "v")...),
 		cli.RejectFlags(fs, true, "to a nightly run, which runs each seed once", "repeat"),
 		cli.RejectFlags(fs, true, "to a nightly run, which remembers earlier failures by itself", "base"))
 }
 
 // defineFlags adds the flags of a nightly run, and changes the defaults of the common ones. The
-// default seed of 1 March 2025 (UTC) is 20250301000000000, so that a series that starts on another
+// default seed of 1 March 2025 (UTC) is 2025030100000000, so that a series that starts on another
 // day tests other seeds.
 func (c *command) defineFlags(now time.Time) {
 	fs := c.FlagSet
-	cli.DefineFlag(fs, "shard", "0/1", "run shard `i/n` (i counts from 0); shards use disjoint seeds", c.setShard)
+	fs.StringVar(&c.shardText, "shard", autoIndex, "run shard `i/n` of the seeds (i counts from 0); "+
+		"auto asks Slurm, and auto/n also Kubernetes")
+	fs.StringVar(&c.id, "id", "", "`name` of this nightly run, by default the ID of Slurm's job array: a shard "+
+		"performs it only once, and -merge accepts no other")
 	cli.DefineFlag(fs, "runs", 0, "maximum `number` of runs that this shard performs per nightly run",
 		cli.Number(&c.runs, 0, math.MaxInt32))
 	fs.BoolVar(&c.merge, "merge", false,
@@ -140,26 +157,13 @@ func (c *command) defineFlags(now time.Time) {
 	year, month, day := now.UTC().Date()
 	yyyymmdd := year*10_000 + int(month)*100 + day
 	c.SetDefault("seed", uint64(yyyymmdd)*seedsPerDay)
-	fs.Lookup("seed").Usage = "first `seed` of the first nightly run; the default is the date followed by nine zeros"
+	fs.Lookup("seed").Usage = "first `seed` of the first nightly run; the default is the date followed by eight zeros"
 	c.SetDefault("seeds", cli.SeedsMax)
 	c.SetDefault("for", defaultLength)
 	c.SetDefault("workload", "all")
 	c.SetDefault("out", filepath.Join(harness.DefaultOut, "nightly"))
 	c.SetDefault("keep", 0)
 	c.SetDefault("shrink", time.Duration(0))
-}
-
-// setShard parses the value of -shard. Its form is i/n, where i counts from 0.
-func (c *command) setShard(text string) error {
-	first, second, _ := strings.Cut(text, "/")
-	var errIndex, errCount error
-	c.index, errIndex = strconv.Atoi(first)
-	c.count, errCount = strconv.Atoi(second)
-	inRange := 0 <= c.index && c.index < c.count && c.count <= results.ShardsMax
-	if errIndex != nil || errCount != nil || !inRange {
-		return fmt.Errorf("want i/n, where n is 1 to %d and i is 0 to n-1, such as 3/10", results.ShardsMax)
-	}
-	return nil
 }
 
 // open merges the shards or takes the shard's lock. The lock comes before the
@@ -171,10 +175,11 @@ func (c *command) setShard(text string) error {
 func (c *command) open(inner bool) error {
 	c.root = c.Out
 	c.name = fmt.Sprint("shard-", c.index)
-	switch {
-	case c.merge:
+	if c.merge {
 		return c.mergeShards()
-	case inner:
+	}
+	c.Out = filepath.Join(c.root, c.name) // a server's data and the check of its setup also go there
+	if inner {
 		return nil
 	}
 
@@ -197,7 +202,7 @@ func (c *command) open(inner bool) error {
 		}
 		lock.Close()
 	}
-	return nil
+	return checkSpace(c.Out)
 }
 
 // checkRoot returns an error if -out holds something other than a nightly run. An empty or missing
@@ -239,7 +244,7 @@ func (c *command) lock() (*flock.Flock, error) {
 	case errors.Is(err, context.DeadlineExceeded):
 		return nil, harness.Usagef("shard %d is already running in %s: give each process its own -shard", c.index, dir)
 	case err != nil:
-		return nil, harness.Usagef("%v; choose another -out", cmp.Or(mkdirErr, err))
+		return nil, harness.Usagef("%w; choose another -out", cmp.Or(mkdirErr, err))
 	}
 	return lock, nil
 }
@@ -287,7 +292,10 @@ func (c *command) mergeShards() error {
 
 	r := p.Nightly
 	for _, s := range r.Shards {
-		if s.Status == results.Finished && time.Since(s.Updated) > staleAfter {
+		switch {
+		case c.id != "" && s.Status != results.Missing && s.Latest().ID != c.id:
+			s.Status = results.Missing
+		case c.id == "" && s.Status == results.Finished && time.Since(s.Updated) > staleAfter:
 			s.Status = results.Stale
 		}
 	}

@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 
 // fixture is a directory of shards with a fake executor.
 type fixture struct {
-	t   *testing.T
+	t   testing.TB
 	dir string
 	// kinds maps each failing seed to its kind of failure.
 	kinds map[uint64]string
@@ -53,7 +53,7 @@ type fixture struct {
 	performed []string
 }
 
-func newFixture(t *testing.T, kinds map[uint64]string) *fixture {
+func newFixture(t testing.TB, kinds map[uint64]string) *fixture {
 	return &fixture{t: t, dir: filepath.Join(t.TempDir(), "night"), kinds: kinds}
 }
 
@@ -187,7 +187,8 @@ func TestDefaultSeedIsTheDate(t *testing.T) {
 	t.Parallel()
 	d, _ := newFixture(t, nil).driver()
 	(&command{Command: d}).defineFlags(time.Date(2026, 11, 28, 23, 0, 0, 0, time.UTC))
-	require.Equal(t, uint64(20261128_000000000), d.Seed)
+	require.Equal(t, uint64(20261128_00000000), d.Seed)
+	require.Less(t, d.Seed, uint64(1)<<53, "JavaScript would read another seed")
 }
 
 func TestOneRunOfEachKindIsKept(t *testing.T) {
@@ -569,7 +570,7 @@ func TestStateOfEarlierBuildIsRefused(t *testing.T) {
 	before := s.files()
 	for _, args := range []string{"-runs=1", "-merge"} {
 		text := s.main(cli.ExitUsage, args)
-		require.Contains(t, text, "unsupported format version 3, want 5")
+		require.Contains(t, text, "unsupported format version 3, want 6")
 		require.Contains(t, text, "elsewhere")
 	}
 	require.Equal(t, before, s.files())

@@ -124,19 +124,22 @@ func TestInternalErrorsKeepTheirRuns(t *testing.T) {
 	require.Contains(t, s.read("shard-0/runs/register-102/crash.txt"), "finish run: planted")
 }
 
+// checkSetup makes the preparation of a system perform a run.
+func checkSetup(d *cli.Command) {
+	d.Prepare = func(ctx context.Context) (err error) {
+		c := d.ConfigFor("register", d.Seed)
+		c = c.WithSchedule("")
+		c.Out = filepath.Join(d.Out, "check")
+		d.Failed, err = d.Run(ctx, c)
+		return err
+	}
+}
+
 // TestFailedCheckBecomesFinding has a system whose preparation performs a run that fails.
 func TestFailedCheckBecomesFinding(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "panic at the first start"})
-	s.prepare = func(d *cli.Command) {
-		d.Prepare = func(ctx context.Context) (err error) {
-			c := d.ConfigFor("register", d.Seed)
-			c = c.WithSchedule("")
-			c.Out = filepath.Join(d.Out, "check")
-			d.Failed, err = d.Run(ctx, c)
-			return err
-		}
-	}
+	s.prepare = checkSetup
 	s.main(cli.ExitFail, "-shard=1/2 -runs=5")
 	text := s.main(cli.ExitFail, "-shard=1/2 -runs=5")
 	require.Regexp(t, `2  FAIL +seen before +check-1 +panic at the first start`, text)

@@ -38,6 +38,8 @@ const (
 	// internalRunsKept is the number of runs with an internal error that keep their directories, per
 	// nightly run. They share one finding, but may have different causes.
 	internalRunsKept = 20
+	// signalDelayMax is the time that a scheduler may take to signal all processes of a job.
+	signalDelayMax = 50 * time.Millisecond
 )
 
 // shard is the state of a running shard. It implements driver.Series.
@@ -119,27 +121,49 @@ func (c *command) load(now time.Time) (*shard, error) {
 	}
 
 	s := &shard{Shard: state, c: c}
-	// Join the nightly run that another shard has recently begun, or begin the next one. If neither
-	// case applies, the shard resumes its own interrupted run.
-	behind := len(s.NightlyRuns) == 0 || s.Latest().Number < latest.Number
-	switch {
-	case behind && now.Sub(latest.Begun) < resumeWithin:
-		s.startNightlyRun(latest.Number, now)
-	case behind || s.Status == results.Finished || now.Sub(s.Updated) >= resumeWithin:
-		s.startNightlyRun(latest.Number+1, now)
-	}
+	s.chooseNightlyRun(latest, now)
 	s.States = c.States
-	s.Status = results.Running
 	s.resumed = now.Add(-s.Latest().Elapsed)
 	return s, nil
 }
 
+// chooseNightlyRun resumes the shard's own nightly run, joins the latest one of any shard, or begins the next.
+// Without -id, their ages decide.
+func (s *shard) chooseNightlyRun(latest results.NightlyRun, now time.Time) {
+	isBehind := len(s.NightlyRuns) == 0 || s.Latest().Number < latest.Number
+	resumes := !isBehind && s.Status != results.Finished && now.Sub(s.Updated) < resumeWithin
+	joins := isBehind && now.Sub(latest.Begun) < resumeWithin
+	if id := s.c.id; id != "" {
+		resumes = len(s.NightlyRuns) > 0 && s.Latest().ID == id
+		joins = isBehind && latest.ID == id
+	}
+	switch {
+	case resumes && s.Status == results.Finished:
+		s.c.Console.Line("this shard has already finished the nightly run with -id=%s", s.c.id)
+		return
+	case resumes:
+		s.c.Console.Line("resuming %s so far", describeNightlyRun(*s.Latest()))
+	case joins:
+		s.startNightlyRun(latest.Number, now)
+		s.Latest().ID = latest.ID
+	default:
+		s.startNightlyRun(latest.Number+1, now)
+		s.Latest().ID = s.c.id
+	}
+	s.Status = results.Running
+}
+
 // startNightlyRun appends a nightly run to the history, and drops the oldest one beyond
-// results.NightlyRunsMax. The new one begins after the highest seed that any workload has had.
+// results.NightlyRunsMax. The new one begins after the highest seed that any workload has had,
+// or continues with the seeds that an unfinished one has left.
 func (s *shard) startNightlyRun(number int, now time.Time) {
 	kept := s.NightlyRuns[max(0, len(s.NightlyRuns)-results.NightlyRunsMax+1):]
 	s.NightlyRuns = append(kept, results.NightlyRun{Number: number, Begun: now})
 	s.Seen = map[string]bool{}
+	s.Preliminary = nil
+	if len(kept) > 0 && s.Status != results.Finished {
+		return
+	}
 
 	var steps uint64
 	for _, done := range s.Done {
@@ -197,6 +221,9 @@ func (s *shard) finish(ctx context.Context) error {
 // search continues the current nightly run. The limits of -runs and -for include what the shard did
 // before an interruption.
 func (s *shard) search(ctx context.Context) (notes []string, err error) {
+	if s.Status == results.Finished {
+		return nil, nil
+	}
 	s.verifyExamples(ctx)
 	d := s.c.Driver
 	d.Seed = s.First
@@ -243,6 +270,35 @@ func (s *shard) IsDone(c harness.Config) bool { return s.Done[c.Workload].Contai
 // markDone records that a run has finished.
 func (s *shard) markDone(c harness.Config) { s.Done[c.Workload] = s.Done[c.Workload].With(s.step(c)) }
 
+// Admit implements driver.Series. It refuses a run whose end may be due to a full disk or to the scheduler, which
+// also signals the servers. The shard repeats such a run when it resumes.
+func (s *shard) Admit(ctx context.Context, sum *harness.Summary) (bool, error) {
+	if sum.HasNewFailure() || sum.Verdict == checker.INCONCLUSIVE {
+		select {
+		case <-ctx.Done():
+		case <-time.After(signalDelayMax):
+		}
+	}
+	if err := checkSpace(s.path("")); err != nil || ctx.Err() != nil {
+		return false, err
+	}
+	if !s.isPreliminary(sum) {
+		return true, nil
+	}
+	name := filepath.Base(sum.RunDir)
+	if slices.Contains(s.Preliminary, name) {
+		return false, nil
+	}
+	s.Preliminary = append(s.Preliminary, name)
+	return true, nil
+}
+
+// isPreliminary reports whether a run precedes the search, and has none of the shard's seeds. The check of the
+// setup has a plan of its own.
+func (s *shard) isPreliminary(sum *harness.Summary) bool {
+	return isFromCase(sum) || sum.Config.Schedule != s.Schedule
+}
+
 // Record implements driver.Series. It saves the state when that is due, and then removes the directory
 // that the run has made obsolete, if any.
 func (s *shard) Record(ctx context.Context, sum *harness.Summary, f *driver.Finding) error {
@@ -272,7 +328,7 @@ func (s *shard) Record(ctx context.Context, sum *harness.Summary, f *driver.Find
 
 // countRun adds a finished run to the current nightly run.
 func (s *shard) countRun(sum *harness.Summary) {
-	if sum.Config.Schedule == s.Schedule { // the check of the setup has a plan of its own, and none of the shard's seeds
+	if !s.isPreliminary(sum) {
 		s.markDone(sum.Config)
 	}
 	for state, times := range sum.Reached {
@@ -319,12 +375,12 @@ func (s *shard) chooseExample(ctx context.Context, sum *harness.Summary, f *driv
 // save replaces the state file, and refreshes the page if that is due or requested. The page is
 // left alone while any state is unusable, so that it never shows a partial result as complete.
 //
-// The state file is replaced atomically.
+// The state file is replaced atomically, even if the machine loses power.
 func (s *shard) save(publish bool) error {
 	s.saved = time.Now()
 	s.Updated = s.saved
 	s.Latest().Elapsed = s.saved.Sub(s.resumed)
-	err := harness.ReplaceFile(s.path(results.StateFile), func(w io.Writer) error {
+	err := harness.ReplaceSyncedFile(s.path(results.StateFile), func(w io.Writer) error {
 		return json.NewEncoder(w).Encode(s.Shard)
 	})
 	if err != nil {

@@ -75,9 +75,8 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 		} else if twin := r.Shards[s.Index]; twin != nil {
 			problems = append(problems,
 				fmt.Errorf("%s and %s are both shard %d of %d", twin.Dir, s.Dir, s.Index, s.Count))
-		} else if s.Updated.After(latest.Begun) {
-			// The shard took part in the latest nightly run, but may number it differently if it
-			// cannot see the other shards.
+		} else if s.tookPartIn(latest) {
+			// The shard may number that nightly run differently if it cannot see the other shards.
 			r.add(s, latest.Number-s.Latest().Number)
 		} else {
 			r.add(s, 0)
@@ -99,6 +98,14 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 	}
 	r.Findings = r.Findings.Sorted()
 	return r, problems
+}
+
+// tookPartIn reports whether the shard's latest nightly run is one that another shard has recorded.
+func (s *Shard) tookPartIn(n NightlyRun) bool {
+	if n.ID != "" && s.Latest().ID != "" {
+		return s.Latest().ID == n.ID
+	}
+	return s.Updated.After(n.Begun)
 }
 
 // add adds a shard, increasing its nightly run numbers by shift.

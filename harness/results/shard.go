@@ -36,8 +36,8 @@ const (
 
 const (
 	// Format is the version of StateFile. Versions before formatWithoutCases cannot be converted, because
-	// their groups mix new failures with known ones.
-	Format = 5
+	// their groups mix new failures with known ones. Version 5 only lacks NightlyRun.ID and Shard.Preliminary.
+	Format = 6
 	// formatWithoutCases is the version in which one passing replay counted as a fix.
 	formatWithoutCases = 4
 	// ShardsMax bounds the number of shards.
@@ -82,6 +82,9 @@ type Shard struct {
 	First uint64 `json:"first"`
 	// Done holds, by workload, the seeds of the current nightly run that need no more runs.
 	Done map[string]SeedSet `json:"done"`
+	// Preliminary names the other runs that the current nightly run has counted, such as those of failed cases.
+	// A shard that resumes performs them again.
+	Preliminary []string `json:"preliminary,omitempty"`
 
 	// Status is Running, Interrupted or Finished in the file. Readers may infer another.
 	Status string `json:"status"`
@@ -105,6 +108,8 @@ type Shard struct {
 type NightlyRun struct {
 	// Number counts from 1, and is the same in all shards.
 	Number int `json:"number"`
+	// ID is the name that the scheduler or the user has given the nightly run, or "".
+	ID string `json:"id,omitempty"`
 	// Begun is when the nightly run started.
 	Begun time.Time `json:"begun"`
 	// Elapsed is its duration, without interruptions.
@@ -197,7 +202,7 @@ func decodeShard(text []byte) (*Shard, error) {
 	if err := json.Unmarshal(text, &header); err != nil {
 		return nil, err
 	}
-	if header.Format != Format && header.Format != formatWithoutCases {
+	if header.Format < formatWithoutCases || header.Format > Format {
 		return nil, fmt.Errorf("unsupported format version %d, want %d", header.Format, Format)
 	}
 	s := &Shard{}
@@ -206,8 +211,8 @@ func decodeShard(text []byte) (*Shard, error) {
 	if err := dec.Decode(s); err != nil {
 		return nil, err
 	}
-	if s.Format == formatWithoutCases {
-		s.Format = Format
+	s.Format = Format
+	if header.Format == formatWithoutCases {
 		for _, f := range s.Findings {
 			if f != nil && f.Status == known.StatusNew && f.History.Fixed == "its saved run now passes" {
 				f.History.Fixed = ""

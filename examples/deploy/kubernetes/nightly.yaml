@@ -42,7 +42,7 @@ spec:
             onPodConditions:
               - type: DisruptionTarget
                 status: "True"
-          # These are Ordeal's own exit codes. A retry would start a new nightly run.
+          # These are Ordeal's own exit codes. A retry would only repeat them.
           - action: FailIndex
             onExitCodes: {operator: In, values: [1, 2, 3]}
       # Ten hours: eight for the run, and two for scheduling and restarts.
@@ -56,12 +56,12 @@ spec:
           containers:
             - name: ordeal
               image: registry.example.com/ordeal:latest
-              args: [nightly, -for=8h, -shard=$(SHARD)/10, -out=/data/nightly]
+              args: [nightly, -for=8h, -shard=auto/10, -id=$(JOB), -out=/data/nightly]
               env:
-                - name: SHARD
+                - name: JOB
                   valueFrom:
                     fieldRef:
-                      fieldPath: metadata.annotations['batch.kubernetes.io/job-completion-index']
+                      fieldPath: metadata.labels['batch.kubernetes.io/controller-uid']
               # Ordeal starts one worker per CPU in the limit. Each uses up to about 1 GiB.
               resources:
                 requests: {cpu: "4", memory: 5Gi}

@@ -1,0 +1,138 @@
+package nightly
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/driver/cli"
+	"ordeal/harness/results"
+)
+
+func TestParseShard(t *testing.T) {
+	t.Parallel()
+	array := func(task, first, last, count string) map[string]string {
+		return map[string]string{slurmIndex: task, slurmFirstIndex: first, slurmLastIndex: last, slurmCount: count}
+	}
+	pod := map[string]string{kubernetesIndex: "7"}
+	for _, c := range []struct {
+		text string
+		env  map[string]string
+		want string
+	}{
+		{"auto", nil, "0/1 <nil>"},
+		{"auto", array("3", "0", "9", "10"), "3/10 <nil>"},
+		{"auto", array("10", "1", "10", "10"), "9/10 <nil>"},
+		{"auto", array("3", "3", "7", "2"), "not a range"},
+		{"auto/10", array("3", "3", "7", "2"), "3/10 <nil>"},
+		{"auto", pod, "pass -shard=auto/n"},
+		{"auto/10", pod, "7/10 <nil>"},
+		{"auto/7", pod, `i is "7"`},
+		{"auto/10", nil, "pass the index"},
+		{"1/2", pod, "1/2 <nil>"},
+	} {
+		index, count, err := parseShard(c.text, func(name string) string { return c.env[name] })
+		require.Contains(t, fmt.Sprintf("%d/%d %v", index, count, err), c.want, c)
+	}
+}
+
+func TestIDNamesOneNightlyRun(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	s.main(cli.ExitOK, "-shard=0/2 -runs=1 -id=monday")
+	require.Contains(t, s.main(cli.ExitOK, "-shard=0/2 -runs=1 -id=monday"), "has already finished")
+	s.main(cli.ExitOK, "-shard=1/2 -runs=1 -id=monday")
+	require.Contains(t, s.main(cli.ExitOK, "-merge -id=monday"), "nightly run 1: 2 runs; 2 of 2")
+	require.Contains(t, s.main(cli.ExitInconclusive, "-merge -id=tuesday"), "0 of 2 shards finished")
+
+	s.main(cli.ExitOK, "-shard=0/2 -runs=1 -id=tuesday")
+	s.main(cli.ExitOK, "-shard=1/2 -runs=1 -id=wednesday")
+	s.main(cli.ExitOK, "-shard=0/2 -runs=1 -id=wednesday")
+	require.Contains(t, s.main(cli.ExitOK, "-merge -id=wednesday"), "nightly run 3: 2 runs; 2 of 2")
+}
+
+func TestNextNightTakesOverUnfinishedSeeds(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	s.hook = func(harness.Config, *harness.Summary) error { return syscall.ENOSPC }
+	require.Contains(t, s.main(cli.ExitInconclusive, "-id=monday"), "is full; free some space")
+	s.edit("shard-0", func(state *results.Shard) { state.Done["register"] = results.SeedSet{Ahead: []uint64{1}} })
+	s.hook = nil
+	s.main(cli.ExitOK, "-runs=2 -id=tuesday")
+	require.Equal(t, []string{"register-100", "register-102"}, s.performed)
+}
+
+func TestRunThatEndsWithTheJobIsRepeated(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, map[uint64]string{100: "node exited"})
+	ctx, signal := context.WithCancel(t.Context())
+	s.hook = func(harness.Config, *harness.Summary) error {
+		signal()
+		return nil
+	}
+	s.prepare = func(d *cli.Command) {
+		d.Prepare = func(context.Context) error {
+			job := d.Job
+			d.Job = func(context.Context) (checker.Verdict, error) { return job(ctx) }
+			return nil
+		}
+	}
+	s.main(cli.ExitInconclusive, "-runs=1")
+	s.kinds, s.prepare = nil, nil
+	s.main(cli.ExitOK, "-runs=1")
+	require.Equal(t, []string{"register-100", "register-100"}, s.performed)
+}
+
+func TestFailedCheckCountsOncePerNight(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, map[uint64]string{100: "panic at the first start"})
+	s.prepare = checkSetup
+	s.main(cli.ExitFail, "-runs=5")
+	s.edit("shard-0", func(state *results.Shard) { state.Status = results.Running })
+	s.main(cli.ExitFail, "-runs=5")
+	require.Equal(t, 1, s.report().Findings[0].Runs)
+}
+
+func TestShardStartsWhileAnotherPrepares(t *testing.T) {
+	t.Parallel()
+	first := newFixture(t, nil)
+	second := &fixture{t: t, dir: first.dir}
+	first.prepare = func(d *cli.Command) {
+		d.Prepare = func(context.Context) error {
+			err := os.Mkdir(filepath.Join(d.Out, "data of the servers"), 0o755)
+			second.main(cli.ExitOK, "-shard=1/2 -runs=1")
+			return err
+		}
+	}
+	first.main(cli.ExitOK, "-shard=0/2 -runs=1")
+}
+
+// BenchmarkMerge merges shards that each have a finding of their own, and one that all share.
+func BenchmarkMerge(b *testing.B) {
+	for _, count := range []int{100, 1000} {
+		b.Run(fmt.Sprint("shards=", count), func(b *testing.B) {
+			s := newFixture(b, map[uint64]string{100: "common", 101: "rare"})
+			s.main(cli.ExitFail, "-runs=10")
+			for i := range count {
+				name := fmt.Sprint("shard-", i)
+				if i > 0 {
+					require.NoError(b, os.CopyFS(filepath.Join(s.dir, name), os.DirFS(filepath.Join(s.dir, "shard-0"))))
+				}
+				s.edit(name, func(state *results.Shard) {
+					state.Index, state.Count = i, count
+					state.Findings[1].Name = name
+				})
+			}
+			for b.Loop() {
+				s.main(cli.ExitFail, "-merge")
+			}
+		})
+	}
+}
