@@ -1,0 +1,35 @@
+#!/usr/bin/env bash
+# Submits one nightly run to Slurm: a job array for the shards, and a job that merges them afterward.
+#
+#   bash nightly.sh SHARDS DIR [ARGUMENTS OF ordeal nightly]
+#   SBATCH_TIMELIMIT=11:00:00 bash nightly.sh 10 /shared/nightly . -for=8h
+#
+# It prints the IDs of the array and of the merge, whose exit code is the result. The report is
+# DIR/index.html, and the output of the jobs is in DIR-logs. Keep DIR from one night to the next.
+#
+# All nodes must see `ordeal`, the current directory and DIR, in which flock must work across nodes.
+# CORES sets the cores of each shard. Slurm's own variables, such as SBATCH_PARTITION, set all else.
+set -euo pipefail
+
+if [[ $# -lt 2 || ! $1 =~ ^[1-9][0-9]*$ ]]; then
+	echo "usage: bash nightly.sh SHARDS DIR [ARGUMENTS OF ordeal nightly]" >&2
+	exit 2
+fi
+shards=$1
+out=$(realpath -m "$2")
+shift 2
+cores=${CORES:-4}
+mkdir -p "$out-logs"
+
+# Each task takes its shard from Slurm's variables, and resumes if it is requeued.
+search=(env "GOMAXPROCS=$cores" ordeal nightly "$@" "-out=$out")
+array=$(sbatch --parsable --job-name=ordeal-nightly --array="0-$((shards - 1))" --requeue \
+	--cpus-per-task="$cores" --mem-per-cpu=2G --output="$out-logs/%A-shard-%a.log" --open-mode=append \
+	--wrap="exec ${search[*]@Q}")
+array=${array%;*} # the name of a cluster may follow
+
+# The merge also runs after a task has failed. With -id, it accepts no results of an earlier night.
+merge=(ordeal nightly -merge "-id=$array" "-out=$out")
+job=$(sbatch --parsable --job-name=ordeal-merge --dependency="afterany:$array" \
+	--mem=1G --output="$out-logs/$array-merge.log" --wrap="exec ${merge[*]@Q}")
+echo "$array ${job%;*}"
