@@ -35,6 +35,8 @@ const (
 	ReportDataFile = "report.gob"
 	// CaseFile holds the case of a failed run, with which other builds can be tested for its failure.
 	CaseFile = "case.yaml"
+	// CauseCaseFile holds the case of Summary.Cause, if CaseFile tests another failure. Only nightly runs make it.
+	CauseCaseFile = "cause.yaml"
 	// CrashFile holds panics with their stacks, failed assertions, and the last output of a process
 	// that crashed during the run.
 	CrashFile = "crash.txt"
@@ -68,7 +70,7 @@ const partSuffix = ".part"
 
 // runFiles are the names that a run writes, in addition to logs.
 var runFiles = []string{
-	SummaryFile, ScheduleFile, HistoryFile, ReportFile, ReportDataFile, IssueFile, CaseFile, CrashFile,
+	SummaryFile, ScheduleFile, HistoryFile, ReportFile, ReportDataFile, IssueFile, CaseFile, CauseCaseFile, CrashFile,
 	MessagesFile, GoroutinesFile, ClientsFile, NodesDir, PrivateFile,
 	HistoryFile + CompressedSuffix, EventsFile + CompressedSuffix,
 }

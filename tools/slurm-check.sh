@@ -14,10 +14,10 @@ set -euo pipefail
 repository=$(realpath "$(dirname "$0")/..")
 
 # seeds is the number of seeds of each of the two shards in the first night.
-seeds=${SEEDS:-12}
+seeds=${SEEDS:-6}
 # wait_max bounds each wait for Slurm or for a task, in seconds.
 wait_max=900
-search=(-workload=register -nemesis=kill -duration=10s)
+search=(-workload=register -nemesis=kill -duration=5s)
 
 fail() {
 	echo "FAILED: $*; see out/slurm-check" >&2
@@ -119,7 +119,7 @@ state_has() { jq --exit-status "$2" "$out/shard-$1/nightly.json"; }
 # submit FLAGS... starts a night, and sets array and merge to its jobs. The merge waits for finish.
 submit() {
 	local jobs
-	jobs=$(CORES=1 bash "$repository/examples/deploy/slurm/nightly.sh" 2 "$out" . "${search[@]}" -seed=1 "$@")
+	jobs=$(CORES=1 bash "$repository/examples/deploy/slurm/nightly.sh" 2 "$out" . "${search[@]}" -seed=1 -shrink=8s "$@")
 	read -r array merge <<<"$jobs"
 	scontrol hold "$merge"
 }
@@ -178,10 +178,14 @@ replay_elsewhere() {
 	local run
 	run=$(jq --raw-output 'first(.findings[] | select(.verdict == "FAIL")).example.dir' "$out/shard-0/nightly.json")
 	cp -r "$out/shard-0/$run" "$work/other checkout/failure"
+	ordeal replay "$out/shard-0/$run" >"$work/logs/exact-replay.log" 2>&1 || true
+	expect "$work/logs/exact-replay.log" "the traces agree"
+
+	# An executable contains the path of its source, so another checkout has another build, and needs the case.
 	mv "$work/server" "$work/hidden"
 	(cd "$work/other checkout" && ordeal replay failure . >"$work/logs/replay.log" 2>&1) || true
 	mv "$work/hidden" "$work/server"
-	expect "$work/logs/replay.log" "the traces agree"
+	expect "$work/logs/replay.log" "^still fails"
 }
 
 night_with_full_disk() {

@@ -36,8 +36,8 @@ const (
 // failed, that takes one exact replay. Otherwise it performs the attempts of the run's case, which it first
 // makes on the kept build if necessary. Answer.Run is written to the subdirectory ReplayDir.
 //
-// Unlike a replay, it answers for the run's cause: the outcome is not Fixed if the case tests only another
-// failure of the run.
+// Unlike a replay, it answers for the run's cause: if the case tests only another failure of the run, the
+// outcome Fixed also needs that of harness.CauseCaseFile.
 //
 // It returns a usage error if dir does not hold a failed run, or if its case is damaged.
 func (d *Driver) Verify(ctx context.Context, dir string) (cases.Answer, error) {
@@ -49,8 +49,8 @@ func (d *Driver) Verify(ctx context.Context, dir string) (cases.Answer, error) {
 		return cases.Answer{}, harness.Usagef("%s holds no failure: its verdict is %s", dir, recorded.Verdict)
 	}
 	a, err := d.verifier().answerFor(ctx, dir, recorded)
-	if slices.Contains(a.Untested, recorded.Cause().Name) {
-		return cannotTell("its case tests only another failure of the same run, which is fixed"), err
+	if err == nil && slices.Contains(a.Untested, recorded.Cause().Name) {
+		a, err = d.verifier().answerForCause(ctx, dir)
 	}
 	if a.Run == nil || !recorded.HasNewFailure() || a.Run.HasNewFailure() {
 		return a, err
@@ -69,9 +69,6 @@ func (d *Driver) Verify(ctx context.Context, dir string) (cases.Answer, error) {
 // time than a search does, because that build may not be available later. It is no error if no attempt fails,
 // and the run remains without a case.
 func (d *Driver) EnsureCase(ctx context.Context, dir string) error {
-	if exists(filepath.Join(dir, harness.CaseFile)) {
-		return nil
-	}
 	recorded, err := harness.ReadSummary(dir)
 	if err != nil {
 		return err
@@ -80,10 +77,46 @@ func (d *Driver) EnsureCase(ctx context.Context, dir string) error {
 	if d.Wall {
 		budget = max(budget, lateCaseBudget)
 	}
-	if _, err = d.verifier().makeCaseLate(ctx, dir, recorded, budget); errors.Is(err, errNoCase) {
+	var c *cases.Case
+	if path := filepath.Join(dir, harness.CaseFile); exists(path) {
+		c, err = cases.Read(path)
+	} else if c, err = d.verifier().makeCaseLate(ctx, dir, recorded, budget); errors.Is(err, errNoCase) {
 		return nil
 	}
-	return err
+	if err != nil || !slices.Contains(c.Untested, recorded.Cause().Name) {
+		return err
+	}
+	return d.verifier().ensureCauseCase(ctx, dir, recorded, budget)
+}
+
+// ensureCauseCase writes harness.CauseCaseFile for the run in dir, unless it exists or the build has changed.
+// Shrinking preserves the clearest failure of a run, whereas a finding is named after the earliest.
+func (d verifier) ensureCauseCase(ctx context.Context, dir string, recorded *harness.Summary, budget time.Duration) error {
+	path := filepath.Join(dir, harness.CauseCaseFile)
+	if exists(path) || d.hasChanged(recorded) {
+		return nil
+	}
+	recorded.Config = d.withUnrecorded(recorded.Config)
+	c, err := d.tester().MeasureWhole(ctx, recorded, recorded.Cause(), budget)
+	if err != nil || ctx.Err() != nil || c.Rate.Failures == 0 {
+		return err
+	}
+	c.Headline, c.Terms = recorded.Cause().Name, recorded.Build.Terms
+	d.makePortable(c)
+	return c.Write(path)
+}
+
+// answerForCause returns the answer for that file.
+func (d verifier) answerForCause(ctx context.Context, dir string) (cases.Answer, error) {
+	path := filepath.Join(dir, harness.CauseCaseFile)
+	if !exists(path) {
+		return cannotTell("its case tests only another failure of the same run, which is fixed"), nil
+	}
+	c, err := cases.Read(path)
+	if err != nil {
+		return cases.Answer{}, err
+	}
+	return d.ask(ctx, c, filepath.Join(dir, harness.ReplayDir))
 }
 
 // verifier is the part of a driver that keeps builds and cases, and decides with them whether a

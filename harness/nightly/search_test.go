@@ -3,6 +3,7 @@ package nightly
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,7 +14,9 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/cases"
 	"ordeal/harness/driver/cli"
+	"ordeal/harness/known"
 	"ordeal/harness/results"
 )
 
@@ -147,4 +150,34 @@ func TestFailedCheckBecomesFinding(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{filepath.Join(s.dir, "shard-1/runs/check-1", harness.SummaryFile)}, kept)
 	require.EqualValues(t, 101, s.report().Shards[1].First)
+}
+
+// A finding is named after the earliest failure of its run, which shrinking may lose.
+func TestFindingIsFixedByTheCaseOfItsCause(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	build := func(symptoms ...string) {
+		s.rebuild(fmt.Sprint(symptoms))
+		s.hook = func(_ harness.Config, sum *harness.Summary) error {
+			for i, symptom := range symptoms {
+				sum.Verdict, sum.Kind, sum.Reasons = checker.FAIL, symptoms[0], symptoms
+				f := known.Failure{Name: symptom, Symptom: symptom, Status: known.StatusNew, AtS: float64(9 - i)}
+				sum.Failures = append(sum.Failures, f)
+			}
+			return nil
+		}
+	}
+	build("stale read", "lost write")
+	s.main(cli.ExitFail, "-runs=1")
+	path := filepath.Join(s.dir, "shard-0/runs/register-100", harness.CaseFile)
+	c, err := cases.Read(path)
+	require.NoError(t, err)
+	c.Untested = []string{"lost write"}
+	require.NoError(t, c.Write(path))
+	s.main(cli.ExitFail, "-runs=1")
+
+	build("lost write")
+	require.Regexp(t, `seen before +register-100 +lost write`, s.main(cli.ExitFail, "-runs=1"))
+	build()
+	require.Regexp(t, `fixed +register-100 +lost write`, s.main(cli.ExitOK, "-runs=1"))
 }
