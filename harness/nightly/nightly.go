@@ -119,6 +119,9 @@ func (c *command) checkFlags() error {
 		return harness.Usagef("-for=%v -out=%s: a nightly run requires a positive duration and a directory",
 			c.For, c.Out)
 	}
+	if c.Seed > math.MaxInt64 {
+		return harness.Usagef("-seed=%d: want less than 2^63, so that the following nights have seeds too", c.Seed)
+	}
 	if !c.merge {
 		var err error
 		if c.index, c.count, err = parseShard(c.shardText, os.Getenv); err != nil {

@@ -60,7 +60,7 @@ func shardOfArray(getenv func(string) string) (index, count int, err error) {
 	count, countErr := strconv.Atoi(getenv(slurmCount))
 	if cmp.Or(taskErr, firstErr, lastErr, countErr) != nil || last-first+1 != count || !isShard(task-first, count) {
 		return 0, 0, fmt.Errorf("the job array is not a range of at most %d tasks, such as 0-9; "+
-			"to run only some of n shards, pass -shard=auto/n", results.ShardsMax)
+			"to repeat some of n shards, pass -shard=auto/n and the -id of their first array", results.ShardsMax)
 	}
 	return task - first, count, nil
 }

@@ -56,6 +56,20 @@ func TestIDNamesOneNightlyRun(t *testing.T) {
 	s.main(cli.ExitOK, "-shard=1/2 -runs=1 -id=wednesday")
 	s.main(cli.ExitOK, "-shard=0/2 -runs=1 -id=wednesday")
 	require.Contains(t, s.main(cli.ExitOK, "-merge -id=wednesday"), "nightly run 3: 2 runs; 2 of 2")
+	require.Contains(t, s.main(cli.ExitUsage, "-shard=1/2 -runs=1 -id=tuesday"), "names an earlier nightly run")
+
+	s.edit("shard-0", func(state *results.Shard) { state.Updated = state.Updated.Add(-2 * staleAfter) })
+	require.Contains(t, s.main(cli.ExitUsage, "-shard=0/2 -runs=1 -id=wednesday"), "each night needs a new one")
+}
+
+func TestMergeOfSeparateDirectoriesComparesIDs(t *testing.T) {
+	t.Parallel()
+	old, current := newFixture(t, nil), newFixture(t, nil)
+	old.main(cli.ExitOK, "-shard=0/2 -runs=1 -id=sunday")
+	old.main(cli.ExitOK, "-shard=0/2 -runs=1 -id=monday")
+	current.main(cli.ExitOK, "-shard=1/2 -runs=1 -id=tuesday")
+	require.NoError(t, os.Rename(filepath.Join(old.dir, "shard-0"), filepath.Join(current.dir, "shard-0")))
+	require.Contains(t, current.main(cli.ExitInconclusive, "-merge"), "1 run; 1 of 2 shards finished; shard 0: missing")
 }
 
 func TestNextNightTakesOverUnfinishedSeeds(t *testing.T) {
@@ -63,10 +77,10 @@ func TestNextNightTakesOverUnfinishedSeeds(t *testing.T) {
 	s := newFixture(t, nil)
 	s.hook = func(harness.Config, *harness.Summary) error { return syscall.ENOSPC }
 	require.Contains(t, s.main(cli.ExitInconclusive, "-id=monday"), "is full; free some space")
-	s.edit("shard-0", func(state *results.Shard) { state.Done["register"] = results.SeedSet{Ahead: []uint64{1}} })
+	s.edit("shard-0", func(state *results.Shard) { state.Done["register"] = results.SeedSet{Next: 5, Ahead: []uint64{6}} })
 	s.hook = nil
-	s.main(cli.ExitOK, "-runs=2 -id=tuesday")
-	require.Equal(t, []string{"register-100", "register-102"}, s.performed)
+	s.main(cli.ExitOK, "-seeds=3 -id=tuesday")
+	require.Equal(t, []string{"register-105", "register-107"}, s.performed)
 }
 
 func TestRunThatEndsWithTheJobIsRepeated(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"math"
 	"os"
 	"path"
@@ -53,6 +54,8 @@ type shard struct {
 	saved time.Time
 	// published is when the page was last written.
 	published time.Time
+	// wasFinished is set if an earlier process has finished the nightly run, whose times then remain.
+	wasFinished bool
 }
 
 // newState returns the state of a shard that has not run yet.
@@ -111,6 +114,9 @@ func (c *command) load(now time.Time) (*shard, error) {
 		}
 	}
 
+	if err := c.checkID(all, latest, now); err != nil {
+		return nil, err
+	}
 	for _, err := range damaged { // errors in other shards must not stop this one
 		c.Console.Line("ordeal: in %s: %v; %s and %s will not be updated until it is moved elsewhere",
 			c.root, err, results.IndexFile, results.JUnitFile)
@@ -127,6 +133,19 @@ func (c *command) load(now time.Time) (*shard, error) {
 	return s, nil
 }
 
+// checkID returns a usage error if -id names a nightly run that is over. A constant one would otherwise pass each
+// night without testing anything.
+func (c *command) checkID(all []*results.Shard, latest results.NightlyRun, now time.Time) error {
+	isNamed := func(n results.NightlyRun) bool { return c.id != "" && n.ID == c.id }
+	for _, s := range all {
+		isStale := s.Index == c.index && s.Status == results.Finished && now.Sub(s.Updated) > staleAfter
+		if slices.ContainsFunc(s.NightlyRuns, isNamed) && (isStale || !isNamed(latest)) {
+			return harness.Usagef("-id=%s names an earlier nightly run; each night needs a new one", c.id)
+		}
+	}
+	return nil
+}
+
 // chooseNightlyRun resumes the shard's own nightly run, joins the latest one of any shard, or begins the next.
 // Without -id, their ages decide.
 func (s *shard) chooseNightlyRun(latest results.NightlyRun, now time.Time) {
@@ -140,6 +159,7 @@ func (s *shard) chooseNightlyRun(latest results.NightlyRun, now time.Time) {
 	switch {
 	case resumes && s.Status == results.Finished:
 		s.c.Console.Line("this shard has already finished the nightly run with -id=%s", s.c.id)
+		s.wasFinished = true
 		return
 	case resumes:
 		s.c.Console.Line("resuming %s so far", describeNightlyRun(*s.Latest()))
@@ -161,7 +181,8 @@ func (s *shard) startNightlyRun(number int, now time.Time) {
 	s.NightlyRuns = append(kept, results.NightlyRun{Number: number, Begun: now})
 	s.Seen = map[string]bool{}
 	s.Preliminary = nil
-	if len(kept) > 0 && s.Status != results.Finished {
+	if len(s.Done) > 0 && s.Status != results.Finished {
+		s.dropDoneSeeds()
 		return
 	}
 
@@ -171,6 +192,18 @@ func (s *shard) startNightlyRun(number int, now time.Time) {
 	}
 	s.First += steps * uint64(s.Count)
 	s.Done = map[string]results.SeedSet{}
+}
+
+// dropDoneSeeds advances First to the lowest seed that some workload still needs.
+func (s *shard) dropDoneSeeds() {
+	steps := uint64(math.MaxUint64)
+	for _, workload := range slices.AppendSeq(s.c.Workloads(), maps.Keys(s.Done)) {
+		steps = min(steps, s.Done[workload].Next)
+	}
+	s.First += steps * uint64(s.Count)
+	for workload, done := range s.Done {
+		s.Done[workload] = done.Shifted(steps)
+	}
 }
 
 // run performs the shard's runs until the nightly run is over or ctx ends. The verdict covers the
@@ -221,7 +254,7 @@ func (s *shard) finish(ctx context.Context) error {
 // search continues the current nightly run. The limits of -runs and -for include what the shard did
 // before an interruption.
 func (s *shard) search(ctx context.Context) (notes []string, err error) {
-	if s.Status == results.Finished {
+	if s.wasFinished {
 		return nil, nil
 	}
 	s.verifyExamples(ctx)
@@ -265,7 +298,11 @@ func (s *shard) path(name string) string { return filepath.Join(s.c.root, s.Dir,
 func (s *shard) step(c harness.Config) uint64 { return (c.Seed - s.First) / uint64(s.Count) }
 
 // IsDone implements driver.Series.
-func (s *shard) IsDone(c harness.Config) bool { return s.Done[c.Workload].Contains(s.step(c)) }
+func (s *shard) IsDone(c harness.Config) bool {
+	// Each nightly run begins without faults, even if it has taken over the seeds of an unfinished one.
+	isFirstBaseline := c.Nemesis == driver.NoFaults && s.c.Nemesis != driver.NoFaults && s.Latest().Runs == 0
+	return !isFirstBaseline && s.Done[c.Workload].Contains(s.step(c))
+}
 
 // markDone records that a run has finished.
 func (s *shard) markDone(c harness.Config) { s.Done[c.Workload] = s.Done[c.Workload].With(s.step(c)) }
@@ -285,7 +322,7 @@ func (s *shard) Admit(ctx context.Context, sum *harness.Summary) (bool, error) {
 	if !s.isPreliminary(sum) {
 		return true, nil
 	}
-	name := filepath.Base(sum.RunDir)
+	name := filepath.Base(sum.RunDir) + ": " + sum.Cause().Name
 	if slices.Contains(s.Preliminary, name) {
 		return false, nil
 	}
@@ -378,8 +415,10 @@ func (s *shard) chooseExample(ctx context.Context, sum *harness.Summary, f *driv
 // The state file is replaced atomically, even if the machine loses power.
 func (s *shard) save(publish bool) error {
 	s.saved = time.Now()
-	s.Updated = s.saved
-	s.Latest().Elapsed = s.saved.Sub(s.resumed)
+	if !s.wasFinished {
+		s.Updated = s.saved
+		s.Latest().Elapsed = s.saved.Sub(s.resumed)
+	}
 	err := harness.ReplaceSyncedFile(s.path(results.StateFile), func(w io.Writer) error {
 		return json.NewEncoder(w).Encode(s.Shard)
 	})

@@ -67,8 +67,7 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 		return nil, nil
 	}
 	r = &Report{Shards: make([]*Shard, shards[0].Count), Flags: shards[0].Flags(), States: map[string]string{}}
-	newest := slices.MaxFunc(shards, func(a, b *Shard) int { return a.Latest().Number - b.Latest().Number })
-	latest := *newest.Latest()
+	latest := latestOf(shards)
 	for _, s := range shards {
 		if err := s.Compatible(shards[0]); err != nil {
 			problems = append(problems, err)
@@ -98,6 +97,27 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 	}
 	r.Findings = r.Findings.Sorted()
 	return r, problems
+}
+
+// latestOf returns the latest nightly run of any shard, with a number above that of each shard that has missed it.
+func latestOf(shards []*Shard) NightlyRun {
+	latest := *slices.MaxFunc(shards, func(a, b *Shard) int {
+		if a.Latest().differsFrom(*b.Latest()) {
+			return a.Latest().Begun.Compare(b.Latest().Begun)
+		}
+		return a.Latest().Number - b.Latest().Number
+	}).Latest()
+	for _, s := range shards {
+		if s.Latest().differsFrom(latest) {
+			latest.Number = max(latest.Number, s.Latest().Number+1)
+		}
+	}
+	return latest
+}
+
+// differsFrom reports whether the IDs of two nightly runs show that they are not the same.
+func (n NightlyRun) differsFrom(other NightlyRun) bool {
+	return n.ID != "" && other.ID != "" && n.ID != other.ID
 }
 
 // tookPartIn reports whether the shard's latest nightly run is one that another shard has recorded.

@@ -151,6 +151,15 @@ func (s SeedSet) With(step uint64) SeedSet {
 	return s
 }
 
+// Shifted returns the set for a Shard.First that is some steps higher. Their number is at most Next.
+func (s SeedSet) Shifted(steps uint64) SeedSet {
+	shifted := SeedSet{Next: s.Next - steps}
+	for _, step := range s.Ahead {
+		shifted.Ahead = append(shifted.Ahead, step-steps)
+	}
+	return shifted
+}
+
 // End returns the step after the highest one in the set, or 0 if the set is empty.
 func (s SeedSet) End() uint64 {
 	if len(s.Ahead) > 0 {
