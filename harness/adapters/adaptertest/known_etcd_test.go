@@ -34,6 +34,16 @@ func etcdCrashes() []ruleCase {
 			similar: crash(server+"v3_server.go:downgradeEnable", nilPointer),
 		},
 		{
+			name:    "panic in allowedDowngradeVersion",
+			bug:     crash(server+"version/downgrade.go:allowedDowngradeVersion", nilPointer),
+			similar: crash(server+"version/downgrade.go:allowedDowngradeVersion", "index out of range"),
+		},
+		{
+			name:    "a member keeps a log whose sync has failed",
+			bug:     failure(known.KindNoRecovery, "walpb: crc mismatch").afterFault("disk n1 fails"),
+			similar: failure(known.KindNoRecovery, "walpb: crc mismatch").afterFault("kill n1"),
+		},
+		{
 			name:    "panic in bbolt's Bucket",
 			bug:     crash("go.etcd.io/bbolt/tx.go:Bucket", nilPointer),
 			similar: crash("go.etcd.io/bbolt/tx.go:CreateBucket", nilPointer),

@@ -41,6 +41,11 @@ func (o observed) during(fault string) observed {
 	return o
 }
 
+func (o observed) afterFault(fault string) observed {
+	o.Faults = []world.FaultRecord{{Fault: fault, AtS: 0.1, HealS: 0.2, TookEffect: true}}
+	return o
+}
+
 func (o observed) refused(err string) observed {
 	o.Ops = []checker.Op{{Invoke: o.At, Return: o.At, Outcome: checker.Failed, Err: err}}
 	return o
