@@ -105,7 +105,7 @@ func TestImage(t *testing.T) {
 		t.Parallel()
 		d := newDeployment(t, image)
 		out := d.wait(d.start("run -v -workload=register -seeds=1 -nemesis=crash/at -duration=10s"), cli.ExitOK)
-		require.Regexp(t, `(?m)^crash-at +[1-9]`, out, "a failpoint has fired")
+		require.Regexp(t, `(?m)^crash/at +[1-9]`, out, "a failpoint has fired")
 		require.Contains(t, d.wait(d.start("replay out/register-1"), cli.ExitOK), "the traces agree")
 		out = d.wait(d.start("run -bug=stale-read"), cli.ExitUsage)
 		require.Contains(t, out, "requires Go")
