@@ -120,7 +120,7 @@ func (c *command) checkFlags() error {
 			c.For, c.Out)
 	}
 	if c.Seed > math.MaxInt64 {
-		return harness.Usagef("-seed=%d: want less than 2^63, so that the following nights have seeds too", c.Seed)
+		return harness.Usagef("-seed=%d: want less than 2^63, so that later seeds do not overflow", c.Seed)
 	}
 	if !c.merge {
 		var err error

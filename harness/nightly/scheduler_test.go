@@ -59,7 +59,7 @@ func TestIDNamesOneNightlyRun(t *testing.T) {
 	require.Contains(t, s.main(cli.ExitUsage, "-shard=1/2 -runs=1 -id=tuesday"), "names an earlier nightly run")
 
 	s.edit("shard-0", func(state *results.Shard) { state.Updated = state.Updated.Add(-2 * staleAfter) })
-	require.Contains(t, s.main(cli.ExitUsage, "-shard=0/2 -runs=1 -id=wednesday"), "each night needs a new one")
+	require.Contains(t, s.main(cli.ExitUsage, "-shard=0/2 -runs=1 -id=wednesday"), "choose a new ID")
 }
 
 func TestMergeOfSeparateDirectoriesComparesIDs(t *testing.T) {

@@ -133,14 +133,14 @@ func (c *command) load(now time.Time) (*shard, error) {
 	return s, nil
 }
 
-// checkID returns a usage error if -id names a nightly run that is over. A constant one would otherwise pass each
-// night without testing anything.
+// checkID returns a usage error if -id names a nightly run that is over. A constant one would otherwise keep
+// passing without testing anything.
 func (c *command) checkID(all []*results.Shard, latest results.NightlyRun, now time.Time) error {
 	isNamed := func(n results.NightlyRun) bool { return c.id != "" && n.ID == c.id }
 	for _, s := range all {
 		isStale := s.Index == c.index && s.Status == results.Finished && now.Sub(s.Updated) > staleAfter
 		if slices.ContainsFunc(s.NightlyRuns, isNamed) && (isStale || !isNamed(latest)) {
-			return harness.Usagef("-id=%s names an earlier nightly run; each night needs a new one", c.id)
+			return harness.Usagef("-id=%s names an earlier nightly run; choose a new ID", c.id)
 		}
 	}
 	return nil

@@ -80,7 +80,7 @@ func (e *executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 	return s, r.write(c.Out)
 }
 
-// simulate performs and judges an execution. If the test turns out to need shared files, it starts again
+// simulate performs and summarizes an execution. If the test turns out to need shared files, it starts again
 // once no other test runs.
 func (e *executor) simulate(ctx context.Context, x execution) (*record, *harness.Summary, error) {
 	state := e.stateOf(x.GoTest)
@@ -96,7 +96,7 @@ func (e *executor) simulate(ctx context.Context, x execution) (*record, *harness
 		state.sharesFiles.Store(true)
 		return e.simulate(ctx, x)
 	}
-	return r, x.judge(r), nil
+	return r, x.summarize(r), nil
 }
 
 // lockFiles locks e.files.

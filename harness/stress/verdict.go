@@ -60,8 +60,8 @@ type failure struct {
 	stop string
 }
 
-// judge returns the summary of an execution.
-func (x execution) judge(r *record) *harness.Summary {
+// summarize returns the summary of an execution.
+func (x execution) summarize(r *record) *harness.Summary {
 	s := &harness.Summary{
 		Verdict:    checker.OK,
 		Faults:     []world.FaultRecord{},
