@@ -307,6 +307,10 @@ func (m *maker) challenge(ctx context.Context, proposal Timeline, goal float64) 
 func (m *maker) beatsBest(ctx context.Context, challenger *contender, goal float64) bool {
 	for challenger.rate.Attempts < challengeAttemptsMax && m.maySearch(ctx) {
 		m.extend(ctx, challenger, true /* observe */)
+		if harness.IsUsage(m.err) { // a proposal is a guess, whose plan the system may refuse
+			m.err = nil
+			return false
+		}
 		m.staked += attemptsPerBatch * challenger.cost()
 		m.keepUpWith(ctx, challenger)
 		// The proposal is as good as the best timeline at the rate even, and clearly better at the rate

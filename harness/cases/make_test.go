@@ -1,6 +1,7 @@
 package cases
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -129,6 +130,42 @@ func TestCaseIsChosenByTheCostOfItsAnswer(t *testing.T) {
 		c, _ = makeWith(t, seed, load{rate: 0.005}, load{rate: 1, events: startEvents})
 		require.Greater(t, c.Clients, 1)
 	}
+}
+
+// refusingBuild refuses all runs with more than one client.
+type refusingBuild struct {
+	auditedBuild
+	refusals int
+}
+
+// Run implements harness.Executor.
+func (b *refusingBuild) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+	if c.Clients > 1 {
+		b.refusals++
+		return nil, harness.Usagef("too many clients")
+	}
+	return b.auditedBuild.Run(ctx, c)
+}
+
+func TestRefusedProposalOnlyLosesItsChallenge(t *testing.T) {
+	t.Parallel()
+	original := auditedRun(harness.Config{Clients: 8}.WithDefaults())
+	small := auditedRun(harness.Config{Clients: 1}.WithDefaults())
+	lose(original)
+	lose(small)
+	runs := 0
+	build := &refusingBuild{auditedBuild: func(s *harness.Summary) {
+		if runs++; runs%10 == 0 {
+			lose(s)
+		}
+	}}
+	c, _, err := testerOf(build).Make(t.Context(), original, small, time.Minute)
+	require.NoError(t, err)
+	require.Positive(t, build.refusals)
+	require.Positive(t, c.Rate.Failures)
+
+	_, _, err = testerOf(build).Make(t.Context(), original, original, time.Minute)
+	require.ErrorContains(t, err, "too many clients", "the failed run itself is no guess")
 }
 
 func TestShrunkPlanIsTriedWithTheOriginalLoad(t *testing.T) {
