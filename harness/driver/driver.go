@@ -37,8 +37,10 @@ type Driver struct {
 	ReplayCommand func(dir string) string
 
 	// Failed, if not nil, is a run that has failed while the system was prepared. Unless its
-	// failure is known, a search reports it instead of performing further runs.
+	// failure is known, a search reports it. See also FailedEndsSearch.
 	Failed *harness.Summary
+	// Unattended is set for a search whose user does not wait for its first failure.
+	Unattended bool
 	// Stride is the distance between two seeds of a workload; 0 means 1.
 	Stride uint64
 	// RunsMax, if not 0, bounds the runs that a search starts, apart from those without faults.

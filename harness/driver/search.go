@@ -139,8 +139,14 @@ func (s *search) run(ctx context.Context) error {
 		s.compareWithBase(ctx, s.Failed)
 	}
 	if s.Failed != nil && s.Failed.HasNewFailure() {
-		s.planned = 1
-		return s.add(ctx, s.clearestFailure(ctx))
+		if s.FailedEndsSearch() {
+			s.planned = 1
+			return s.add(ctx, s.clearestFailure(ctx))
+		}
+		s.planned++
+		if err := s.add(ctx, s.Failed); err != nil {
+			return err
+		}
 	}
 	if ends, err := s.runCorpus(ctx); err != nil || ends || s.Seeds == 0 {
 		return err
@@ -156,6 +162,15 @@ func (s *search) run(ctx context.Context) error {
 	}
 	s.comparison.notes = s.compareRates(ctx)
 	return nil
+}
+
+// FailedEndsSearch reports whether a search will perform no runs if the failure of Failed is new. An
+// unattended search continues if that run had successes and faults, because its failure may be a rare one.
+func (d *Driver) FailedEndsSearch() bool {
+	if d.Failed == nil {
+		return false
+	}
+	return !d.Unattended || d.UntilFail || d.Failed.Ops.OK == 0 || d.Failed.Attempted() == 0
 }
 
 // clearestFailure returns Failed or, if that has a wrong result without any fault, a run of Baseline that

@@ -83,6 +83,7 @@ func Main(d *cli.Command, args []string, inner bool) int {
 func Configure(d *cli.Command, inner bool) (release func()) {
 	c := &command{Command: d, release: func() {}}
 	c.defineFlags(time.Now())
+	d.Unattended = true
 	validate := d.Validate
 	prepare := d.Prepare
 	d.Job = func(ctx context.Context) (checker.Verdict, error) {

@@ -18,6 +18,7 @@ import (
 	"ordeal/harness/driver/cli"
 	"ordeal/harness/known"
 	"ordeal/harness/results"
+	"ordeal/world"
 )
 
 // TestNewFailureDoesNotJoinKnownOne has two failures of one kind, of which -known matches only the
@@ -150,6 +151,22 @@ func TestFailedCheckBecomesFinding(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{filepath.Join(s.dir, "shard-1/runs/check-1", harness.SummaryFile)}, kept)
 	require.EqualValues(t, 101, s.report().Shards[1].First)
+}
+
+// The check has the same seed in each nightly run, so a rare failure in it would end all of them.
+func TestSearchContinuesAfterCheckFailsUnderFaults(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, map[uint64]string{100: "stale read"})
+	s.prepare = checkSetup
+	s.hook = func(_ harness.Config, sum *harness.Summary) error {
+		sum.Ops.OK = 100
+		sum.Faults = []world.FaultRecord{{Kind: "kill", TookEffect: true}}
+		return nil
+	}
+	s.main(cli.ExitFail, "-shard=1/2 -seeds=2")
+	require.Subset(t, s.performed, []string{"check", "register-101", "register-103"})
+	s.main(cli.ExitFail, "-shard=1/2 -seeds=2")
+	require.Subset(t, s.performed, []string{"register-105", "register-107"})
 }
 
 // A finding is named after the earliest failure of its run, which shrinking may lose.

@@ -30,7 +30,7 @@ func (c layerCheck) measureElection(ctx context.Context) error {
 	if !cli.IsSet(c.flags, "duration") {
 		d.Measured = append(d.Measured, "duration")
 	}
-	if d.Failed != nil {
+	if d.FailedEndsSearch() {
 		return nil
 	}
 

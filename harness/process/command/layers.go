@@ -316,7 +316,10 @@ func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Dur
 	isServers := isServerFailure(s, facts)
 	if isServers && s.HasNewFailure() {
 		d.Failed = s // the driver prints its warnings
-		return facts, nil
+		if d.FailedEndsSearch() {
+			return facts, nil
+		}
+		return facts, c.dropWorkloads(facts.Lacks)
 	}
 	c.printWarnings(s, facts)
 	if err := checkError(s); err != nil && !isServers {
