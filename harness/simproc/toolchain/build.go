@@ -24,6 +24,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/gofrs/flock"
 )
 
 // Options configures Build.
@@ -172,6 +175,8 @@ func (b *builder) build() error {
 	if err != nil {
 		return err
 	}
+	finish := awaitFirstBuild(b.ctx, filepath.Dir(overlay))
+	defer finish()
 	if b.Overlay != "" {
 		overlay, err = mergeOverlays(overlay, b.Overlay)
 		if err != nil {
@@ -194,6 +199,28 @@ func (b *builder) build() error {
 	args = append(args, "-ldflags="+ldflags, "-o", b.Out)
 	_, err = b.goCommand(slices.Concat(args, b.Flags(), []string{b.Package})...)
 	return err
+}
+
+// firstBuildPollInterval is the interval at which a build checks whether the first one has ended.
+const firstBuildPollInterval = 100 * time.Millisecond
+
+// awaitFirstBuild waits while another build is the first with the overlay in dir. Concurrent go commands share
+// no work, so each of them would compile the patched standard library. The caller must call finish after its
+// build. Errors are ignored, because they only cost time.
+func awaitFirstBuild(ctx context.Context, dir string) (finish func()) {
+	lock := flock.New(filepath.Join(dir, "first-build.lock"))
+	marker := filepath.Join(dir, "first-build.done")
+	if _, err := os.Stat(marker); err != nil {
+		_, _ = lock.TryLockContext(ctx, firstBuildPollInterval)
+	}
+	if _, err := os.Stat(marker); err == nil {
+		lock.Close()
+		return func() {}
+	}
+	return func() {
+		_ = os.WriteFile(marker, nil, 0o644)
+		lock.Close()
+	}
 }
 
 // linkerFlags returns the value of -ldflags. It returns an error unless b.Package is a program that
