@@ -18,6 +18,8 @@ seeds=${SEEDS:-6}
 # wait_max bounds each wait for Slurm or for a task, in seconds.
 wait_max=900
 search=(-workload=register -nemesis=kill -duration=5s)
+# The setup check may find the bug too, which would add a run. Only the fixed server gets that check.
+check=false
 
 fail() {
 	echo "FAILED: $*; see out/slurm-check" >&2
@@ -50,11 +52,12 @@ install_packages() {
 		apt-get -qq install -y --no-install-recommends slurm-wlm munge jq iproute2 >/dev/null
 }
 
-# copy_server DIR makes a checkout of the server whose leader serves stale reads.
+# copy_server DIR makes a checkout of the server with a bug that nearly every kill reveals: a node that knows
+# no leader serves reads from its memory.
 copy_server() {
 	mkdir "$1"
 	cp -r "$repository"/examples/raftd/{go.*,ordeal.yaml,raftd.go,server} "$1"
-	sed -i 's/"fast-reads", false/"fast-reads", true/' "$1/server/server.go"
+	sed -i 's/if s.fastReads .*/if r.Kind == "get" \&\& s.raft.Leader() == "" {/' "$1/server/keys.go"
 }
 
 # prepare does all that needs the network.
@@ -67,7 +70,7 @@ prepare() {
 
 	step "a plain search, for comparison"
 	cd "$work/server"
-	ordeal test -simulated "${search[@]}" -seed=1 -seeds=$((2 * seeds)) -shrink=0 -keep=0 -json \
+	ordeal test -simulated "${search[@]}" -check=$check -seed=1 -seeds=$((2 * seeds)) -shrink=0 -keep=0 -json \
 		-out="$work/plain" >"$work/logs/plain.json" || true
 	grep -q '"verdict":"FAIL"' "$work/logs/plain.json" || fail "the plain search has not found the bug"
 }
@@ -119,7 +122,8 @@ state_has() { jq --exit-status "$2" "$out/shard-$1/nightly.json"; }
 # submit FLAGS... starts a night, and sets array and merge to its jobs. The merge waits for finish.
 submit() {
 	local jobs
-	jobs=$(CORES=1 bash "$repository/examples/deploy/slurm/nightly.sh" 2 "$out" . "${search[@]}" -seed=1 -shrink=8s "$@")
+	jobs=$(CORES=1 bash "$repository/examples/deploy/slurm/nightly.sh" 2 "$out" . \
+		"${search[@]}" -check=$check -seed=1 -shrink=8s "$@")
 	read -r array merge <<<"$jobs"
 	scontrol hold "$merge"
 }
@@ -221,7 +225,8 @@ nights() {
 	finish 1 "nightly run 2: 4 runs; 2 of 2 shards finished" "FAIL +seen before"
 
 	step "night 3: its fix"
-	cp "$repository/examples/raftd/server/server.go" server/server.go
+	cp "$repository/examples/raftd/server/keys.go" server/keys.go
+	check=true
 	submit -seeds=2
 	finish 0 "nightly run 3: 4 runs; 2 of 2 shards finished" "FAIL +fixed" "verdict: OK"
 
