@@ -3,6 +3,7 @@ package engine
 import (
 	"bytes"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -64,12 +65,12 @@ func commit(e *Engine, pairs ...[2]string) {
 
 // dump formats the pairs in [start, end).
 func dump(e *Engine, start, end string) string {
-	out := ""
+	var out strings.Builder
 	e.Scan([]byte(start), []byte(end), func(k, v []byte) bool {
-		out += fmt.Sprintf("%s=%s ", k, v)
+		fmt.Fprintf(&out, "%s=%s ", k, v)
 		return true
 	})
-	return out
+	return out.String()
 }
 
 // TestBatch checks that the operations of a batch take effect in order at the commit, and that only

@@ -1,20 +1,22 @@
-package version
+package version_test
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/version"
 )
 
 func TestCheck(t *testing.T) {
 	t.Parallel()
-	require.True(t, Supported().IsValid())
-	build := Range{Oldest: 2, Newest: 3}
+	require.True(t, version.Supported().IsValid())
+	build := version.Range{Oldest: 2, Newest: 3}
 	require.NoError(t, build.Check("the cluster", 2))
 	require.NoError(t, build.Check("the cluster", 3))
 	for _, tc := range []struct {
 		name    string
-		version Version
+		version version.Version
 		want    string
 	}{
 		{name: "before versions", version: 0, want: "has version 0, .* supports version 2-3: .*backup.*restore"},
@@ -23,7 +25,7 @@ func TestCheck(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			err := build.Check("the cluster", tc.version)
-			require.ErrorIs(t, err, ErrIncompatible)
+			require.ErrorIs(t, err, version.ErrIncompatible)
 			require.Regexp(t, tc.want, err.Error())
 		})
 	}
