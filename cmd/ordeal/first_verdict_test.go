@@ -25,6 +25,7 @@ import (
 
 // TestPlainTestFindsMissingSync also replays the simulated run from another directory.
 func TestPlainTestFindsMissingSync(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := writeTinyServer(t, "must(f.Sync())", "", "nodes: 1", "nodes: 1\nversion: echo tiny v1.2.3")
 	code, stdout, stderr := ordeal(t, dir, "test", "-shrink=0")
@@ -116,6 +117,7 @@ func requireCutKeepsHistory(t *testing.T, dir, runDir string) {
 }
 
 func TestErrorOfClientKeepsSimulatedTime(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	follower := `err != nil || os.Args[1] != "10.0.0.1:8080" {`
 	dir := writeTinyServer(t, "nodes: 1", "nodes: 2\nstart_timeout: 5s", "]; err != nil {", "]; "+follower)
@@ -147,6 +149,7 @@ func TestLayerThatMattersIsNamed(t *testing.T) {
 // TestSimulatedRuntimeIsNotBlamedOnServer uses a server that, depending on its last argument, does
 // not start with pauses, or makes the simulated kernel crash at each request.
 func TestSimulatedRuntimeIsNotBlamedOnServer(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	const refusal = `began := time.Now()
 		for range 1000 { sink = make([]byte, 100) }

@@ -34,8 +34,11 @@ const (
 	exampleServer = "examples/raftd"
 )
 
-// slowPages lists the pages whose commands compile a program or search for a while.
-var slowPages = []string{tutorial, chapters, "docs/guides/known-failures.md", "docs/guides/check-a-fix.md"}
+// slowPages lists the pages whose commands compile a program.
+var slowPages = []string{"docs/guides/debug-a-failure.md", "docs/guides/replay-and-shrink.md", "docs/guides/go-adapters.md"}
+
+// longPages lists the pages whose commands search for minutes.
+var longPages = []string{tutorial, chapters, "docs/guides/known-failures.md", "docs/guides/check-a-fix.md"}
 
 // sample is one step of a page: a command to run, or an edit of a file.
 type sample struct {
@@ -229,6 +232,9 @@ func TestSamples(t *testing.T) {
 		t.Run(path.Base(path.Dir(name))+"-"+path.Base(name), func(t *testing.T) {
 			t.Parallel()
 			if slices.Contains(slowPages, name) {
+				testutil.OnlySlow(t)
+			}
+			if slices.Contains(longPages, name) {
 				testutil.OnlyLong(t)
 			}
 			r := newReader(t)
