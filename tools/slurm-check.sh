@@ -57,7 +57,7 @@ install_packages() {
 copy_server() {
 	mkdir "$1"
 	cp -r "$repository"/examples/raftd/{go.*,ordeal.yaml,raftd.go,server} "$1"
-	sed -i 's/if s.fastReads .*/if r.Kind == "get" \&\& s.raft.Leader() == "" {/' "$1/server/keys.go"
+	sed -i 's/if s.fastReads .*/if r.Kind == "get" \&\& s.raft.Leader() == raft.ServerAddress("") {/' "$1/server/keys.go"
 }
 
 # prepare does all that needs the network.
