@@ -31,21 +31,81 @@ const (
 	reachRunsMax = 1600
 )
 
-// reachAPIs lists the workloads of each API, and the kinds that belong to the other one.
-var reachAPIs = []struct {
+// reach holds what one run has reached. Thousands of whole summaries would take too much memory.
+type reach struct {
+	// events is the result of Summary.EventCounts.
+	events map[string]uint64
+	// states is Summary.Reached.
+	states map[string]uint64
+	// checks counts the evaluations of each check, by its title.
+	checks map[string]uint64
+	// available is Summary.Available.
+	available nemesis.Selection
+	// effective is the set of the families and variants of the faults that took effect.
+	effective []string
+}
+
+// searchReach performs the runs of a search, all of which must pass.
+func searchReach(t *testing.T, flags ...string) (runs []reach) {
+	code, stdout, stderr := ordeal(t, t.TempDir(), append([]string{"run", "-json", "-keep=0", "-shrink=0"}, flags...)...)
+	for line := range strings.Lines(stdout) {
+		var s harness.Summary
+		require.NoError(t, json.Unmarshal([]byte(line), &s))
+		if err := s.Err(); err != nil {
+			t.Errorf("%s seed %d: %v", s.Workload, s.Seed, err)
+		}
+		r := reach{events: s.EventCounts(), states: s.Reached, checks: map[string]uint64{}, available: s.Available}
+		for _, c := range s.Checks {
+			r.checks[c.Title] += c.Times
+		}
+		for _, f := range s.Faults {
+			if f.TookEffect {
+				r.effective = append(r.effective, f.Kind, f.Variant)
+			}
+		}
+		r.effective = xslices.SortedSet(r.effective)
+		runs = append(runs, r)
+	}
+	if code != cli.ExitOK {
+		t.Errorf("exit code %d: %s", code, stderr)
+	}
+	require.NotEmpty(t, runs)
+	return runs
+}
+
+// A reachAPI holds the default runs of one API of the store. The tests of this file share them, and so must
+// not run in parallel.
+type reachAPI struct {
 	name      string
 	workloads []string
-	foreign   []string
-}{
-	{name: "transactions", workloads: []string{"txn"}},
-	{
+	// foreign lists the kinds of events that belong to the other API.
+	foreign []string
+	// runs holds the batches so far.
+	runs []reach
+}
+
+var (
+	txnAPI = &reachAPI{name: "transactions", workloads: []string{"txn"}}
+	rawAPI = &reachAPI{
 		name:      "raw",
 		workloads: []string{"register", "scan", "churn", "batch"},
 		foreign: []string{
 			"request to PD tso", "store event GarbageRemoved", "store event GarbageScanned", "store event TxnApplied",
 			"store event TxnRead",
 		},
-	},
+	}
+)
+
+// batch returns the reachBatch runs that follow the given number of earlier ones. It performs them unless
+// another test has.
+func (api *reachAPI) batch(t *testing.T, earlier int) []reach {
+	if len(api.runs) == earlier {
+		runs := searchReach(t, "-workload="+strings.Join(api.workloads, ","),
+			fmt.Sprint("-seed=", 1+earlier/len(api.workloads)), fmt.Sprint("-seeds=", reachBatch/len(api.workloads)))
+		require.Equal(t, reachBatch, len(runs))
+		api.runs = append(api.runs, runs...)
+	}
+	return api.runs[earlier : earlier+reachBatch]
 }
 
 // impossibleKinds lists the topics on which a correct store never publishes. The last three belong to PD.
@@ -72,32 +132,21 @@ func TestShortfalls(t *testing.T) {
 		shortfalls(reached, 100, []string{"state d"}))
 }
 
-// addReach performs a batch of runs of some workloads, and counts them in reached. It follows the given number
-// of earlier runs.
-func addReach(t *testing.T, reached map[string]int, workloads []string, earlier int) {
-	code, stdout, stderr := ordeal(t, t.TempDir(), "run", "-nemesis=all", "-json", "-keep=0", "-shrink=0",
-		"-workload="+strings.Join(workloads, ","),
-		fmt.Sprint("-seed=", 1+earlier/len(workloads)), fmt.Sprint("-seeds=", reachBatch/len(workloads)))
-	require.Equal(t, cli.ExitOK, code, stderr)
-	for line := range strings.Lines(stdout) {
-		var s harness.Summary
-		require.NoError(t, json.Unmarshal([]byte(line), &s))
-		for kind, n := range s.EventCounts() {
-			reached[kind] += int(min(n, 1))
-		}
-	}
-}
-
 func TestRunsReachEveryKindOfEvent(t *testing.T) {
 	testutil.OnlyLong(t)
-	for _, api := range reachAPIs {
+	for _, api := range []*reachAPI{txnAPI, rawAPI} {
 		reached := map[string]int{}
 		var short []string
 		runs := 0
 		for runs == 0 || (len(short) > 0 && runs < reachRunsMax) {
-			addReach(t, reached, api.workloads, runs)
+			for _, r := range api.batch(t, runs) {
+				for kind, n := range r.events {
+					reached[kind] += int(min(n, 1))
+				}
+			}
 			runs += reachBatch
 			short = shortfalls(reached, runs, slices.Concat(api.foreign, impossibleKinds))
+			t.Logf("%s, after %d runs: %q", api.name, runs, short)
 		}
 		if len(short) > 0 {
 			t.Errorf("%s: fewer than %d%% of the runs have:\n%s", api.name, reachPercentMin, strings.Join(short, "\n"))
@@ -112,18 +161,11 @@ const pairsPercentMin = 95
 // the store prevents that. If a pair is missing, improve its construction in the step pairs.
 func TestRunsReachEveryPair(t *testing.T) {
 	testutil.OnlyLong(t)
-	workloads := []string{"register", "scan", "churn", "batch"}
 	counts := map[string]uint64{}
 	var missing []string
 	for runs := 0; runs == 0 || (len(missing) > 0 && runs < reachRunsMax); runs += reachBatch {
-		code, stdout, stderr := ordeal(t, t.TempDir(), "run", "-json", "-keep=0", "-shrink=0",
-			"-workload="+strings.Join(workloads, ","),
-			fmt.Sprint("-seed=", 1+runs/len(workloads)), fmt.Sprint("-seeds=", reachBatch/len(workloads)))
-		require.Equal(t, cli.ExitOK, code, stderr)
-		for line := range strings.Lines(stdout) {
-			var s harness.Summary
-			require.NoError(t, json.Unmarshal([]byte(line), &s))
-			for name, n := range s.Reached {
+		for _, r := range rawAPI.batch(t, runs) {
+			for name, n := range r.states {
 				if pair, ok := strings.CutPrefix(name, "pairs"+harness.SituationSeparator); ok {
 					counts[pair] += n
 				}
@@ -141,22 +183,11 @@ const familyPercentMin = 10
 
 func TestRunsReachEveryFault(t *testing.T) {
 	testutil.OnlyLong(t)
-	code, stdout, stderr := ordeal(t, t.TempDir(), "run", "-json", "-keep=0", "-shrink=0", "-workload=register",
-		fmt.Sprint("-seeds=", reachBatch))
-	require.Equal(t, cli.ExitOK, code, stderr)
 	var available nemesis.Selection
 	runsWith := map[string]int{}
-	for line := range strings.Lines(stdout) {
-		var s harness.Summary
-		require.NoError(t, json.Unmarshal([]byte(line), &s))
-		available = xslices.SortedSet(append(available, s.Available...))
-		var effective []string
-		for _, f := range s.Faults {
-			if f.TookEffect {
-				effective = append(effective, f.Kind, f.Variant)
-			}
-		}
-		for _, name := range xslices.SortedSet(effective) {
+	for _, r := range rawAPI.batch(t, 0) {
+		available = xslices.SortedSet(append(available, r.available...))
+		for _, name := range r.effective {
 			runsWith[name]++
 		}
 	}
@@ -186,24 +217,22 @@ func TestRunsReachEveryCheck(t *testing.T) {
 	require.NotEmpty(t, evaluations)
 
 	runs := 0
-	search := func(flags ...string) (unreached []string) {
-		code, stdout, stderr := ordeal(t, t.TempDir(), append([]string{"run", "-json", "-keep=0", "-shrink=0"}, flags...)...)
-		require.Equal(t, cli.ExitOK, code, stderr)
-		for line := range strings.Lines(stdout) {
-			runs++
-			var s harness.Summary
-			require.NoError(t, json.Unmarshal([]byte(line), &s))
-			for _, c := range s.Checks {
-				evaluations[c.Title] += c.Times
+	add := func(batch []reach) (unreached []string) {
+		runs += len(batch)
+		for _, r := range batch {
+			for title, times := range r.checks {
+				evaluations[title] += times
 			}
 		}
 		return xslices.Filter(slices.Sorted(maps.Keys(evaluations)), func(name string) bool { return evaluations[name] == 0 })
 	}
 	// The checks of balancing need stores that join, which no seed chooses.
-	unreached := search("-workload=register", "-nodes=5", "-joining-nodes=2", "-regions=16", "-seeds=3")
-	const seeds = 5
-	for seed := 1; len(unreached) > 0 && runs < reachRunsMax; seed += seeds {
-		unreached = search(fmt.Sprint("-seed=", seed), fmt.Sprint("-seeds=", seeds))
+	unreached := add(searchReach(t, "-workload=register", "-nodes=5", "-joining-nodes=2", "-regions=16", "-seeds=3"))
+	const pdSeeds = 40
+	for i := 0; len(unreached) > 0 && runs < reachRunsMax; i++ {
+		add(txnAPI.batch(t, i*reachBatch))
+		add(rawAPI.batch(t, i*reachBatch))
+		unreached = add(searchReach(t, "-workload=pd", fmt.Sprint("-seed=", 1+i*pdSeeds), fmt.Sprint("-seeds=", pdSeeds)))
 	}
 	require.Empty(t, unreached, "none of %d runs has evaluated these checks", runs)
 }
