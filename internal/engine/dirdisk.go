@@ -206,7 +206,8 @@ func (d *DirDisk) guardSpace(memTableBytes uint64) *spaceGuardFS {
 // release closes everything that acquire opened.
 func (d *DirDisk) release() (err error) {
 	if d.reclaimer != nil {
-		d.reclaimer.stop()
+		d.reclaimer.stop() // first, because its flushes may wait for compactions
+		d.reclaimer.fs.closing.Store(true)
 		d.reclaimer = nil
 	}
 	if d.db != nil {

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -156,7 +157,7 @@ const (
 
 // spaceGuardFS makes compactions fail before they fill the disk, which would stop the node. The
 // size of a compaction's output is not known in advance. Pebble removes the output of a failed
-// compaction.
+// compaction. Closing the disk ends compactions in the same way.
 type spaceGuardFS struct {
 	vfs.FS
 	// dir is the disk's directory.
@@ -167,6 +168,9 @@ type spaceGuardFS struct {
 	space *diskSpace
 	// failed is set if a compaction has failed and no other has paused since.
 	failed atomic.Bool
+	// closing cancels the compactions, for which Pebble's Close would wait. Its limits on their size ignore
+	// the values in blob files, so a single one may rewrite gigabytes.
+	closing atomic.Bool
 }
 
 // Unwrap implements vfs.FS.
@@ -218,6 +222,9 @@ type compactionOutput struct {
 func (f *compactionOutput) Write(p []byte) (int, error) {
 	f.unchecked -= len(p)
 	if f.unchecked < 0 {
+		if f.fs.closing.Load() {
+			return 0, pebble.ErrCancelledCompaction
+		}
 		if f.fs.freeBytes() < f.fs.floorBytes()+uint64(len(p)) {
 			f.fs.failed.Store(true)
 			return 0, errLowSpace

@@ -6,8 +6,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -95,4 +97,59 @@ func TestFreeBytesExcludePendingFlushes(t *testing.T) {
 	require.Less(t, e.FreeBytes(), before-20*1000)
 	require.NoError(t, d.db.Flush())
 	require.Equal(t, before, e.FreeBytes(), "the fake file system does not count the table")
+}
+
+// creationFS calls a function before it creates a file.
+type creationFS struct {
+	vfs.FS
+	before func(path string, c vfs.DiskWriteCategory)
+}
+
+func (fs creationFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	fs.before(path, c)
+	return fs.FS.Create(path, c)
+}
+
+func TestCloseCancelsCompactions(t *testing.T) {
+	t.Parallel()
+	for _, category := range []vfs.DiskWriteCategory{compactionWrites, blobRewrites} {
+		t.Run(string(category), func(t *testing.T) {
+			t.Parallel()
+			// Once guard is set, the next output of the category waits until the disk is being closed.
+			var guard atomic.Pointer[spaceGuardFS]
+			outputs := make(chan string, 1)
+			d := NewDirDisk(t.TempDir())
+			d.baseFS = creationFS{FS: vfs.Default, before: func(path string, c vfs.DiskWriteCategory) {
+				if c != category || filepath.Ext(path) != blobSuffix {
+					return
+				}
+				if g := guard.Swap(nil); g != nil {
+					outputs <- path
+					assert.Eventually(t, g.closing.Load, time.Minute, time.Millisecond)
+				}
+			}}
+			e := open(t, d)
+			b := e.NewBatch()
+			for i := range 4 * spaceCheckBytes / reclaimValueBytes {
+				putRandom(b, i)
+			}
+			e.Commit(b)
+			require.NoError(t, d.Compact())
+			b.Delete(reclaimKey(0))
+			e.Commit(b)
+			want := dump(e, "", "")
+
+			d.reclaimer.blobs.rewritesAll.Store(category == compactionWrites)
+			guard.Store(d.reclaimer.fs)
+			compacted := make(chan error)
+			go func() { compacted <- d.Compact() }()
+			output := <-outputs
+			require.NoError(t, d.Close())
+			require.Error(t, <-compacted)
+			require.NoFileExists(t, output)
+
+			require.Equal(t, want, dump(open(t, d), "", ""))
+			require.NoError(t, d.Close())
+		})
+	}
 }
