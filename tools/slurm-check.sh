@@ -52,7 +52,7 @@ install_packages() {
 		apt-get -qq install -y --no-install-recommends slurm-wlm munge jq iproute2 >/dev/null
 }
 
-# copy_server DIR makes a checkout of the server with a bug that nearly every kill reveals: a node that knows
+# copy_server DIR makes a checkout of the server with a bug that most runs with kills reveal: a node that knows
 # no leader serves reads from its memory.
 copy_server() {
 	mkdir "$1"
