@@ -175,7 +175,7 @@ var modulePrefix = strings.TrimSuffix(reflect.TypeFor[harness.Block]().PkgPath()
 // must be called before the first Run. Go writes its counters when a process exits, so each run
 // gets a new process.
 func (p *Pool) MeasureCoverage(ctx context.Context, console *driver.Console) (err error) {
-	p.jobsPerWorker = 1
+	p.workerLifetime = 0
 	p.covered, err = findTree("-cover")
 	if err != nil {
 		return err

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// recycleAfter is the number of runs after which a worker is replaced, which bounds any leak.
-	recycleAfter = 500
+	// defaultWorkerLifetime bounds the growth of a worker, which keeps the memory of its largest run.
+	defaultWorkerLifetime = time.Minute
 	// defaultStallTimeout is how long a worker may report no progress before it counts as stuck.
 	// Checking a long history can take a while.
 	defaultStallTimeout = 2 * time.Minute
@@ -26,8 +26,8 @@ type Pool struct {
 	path string
 	// stallTimeout is how long a worker may go without reporting progress.
 	stallTimeout time.Duration
-	// jobsPerWorker is the number of runs after which a worker is replaced.
-	jobsPerWorker int
+	// workerLifetime is the age after which a worker is replaced at the end of a run.
+	workerLifetime time.Duration
 	// covered is the source tree of a worker that measures coverage, or nil.
 	covered *tree
 	// idle holds the idle workers. A nil element is a worker that has not been started.
@@ -50,10 +50,10 @@ func NewPool(ctx context.Context, console *driver.Console, bugs bool) (*Pool, er
 // newPoolOf returns a pool whose workers run the given executable.
 func newPoolOf(path string) *Pool {
 	p := &Pool{
-		path:          path,
-		stallTimeout:  defaultStallTimeout,
-		jobsPerWorker: recycleAfter,
-		idle:          make(chan *process, driver.Parallel()),
+		path:           path,
+		stallTimeout:   defaultStallTimeout,
+		workerLifetime: defaultWorkerLifetime,
+		idle:           make(chan *process, driver.Parallel()),
 	}
 	for range cap(p.idle) {
 		p.idle <- nil
@@ -103,7 +103,7 @@ func (p *Pool) Run(ctx context.Context, c harness.Config) (s *harness.Summary, e
 	s, err = w.run(ctx, c, p.stallTimeout)
 	// A debugger waits for its next breakpoint until the process ends.
 	wasHeld := c.Inspection != nil && c.Inspection.Hold != nil
-	if err != nil || w.jobs >= p.jobsPerWorker || wasHeld {
+	if err != nil || time.Since(w.started) >= p.workerLifetime || wasHeld {
 		w.stop()
 		w = nil
 	}

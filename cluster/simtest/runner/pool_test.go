@@ -196,9 +196,9 @@ func TestUsageErrorAndCancellationLeaveNoDirectory(t *testing.T) {
 func TestWorkersAreReplaced(t *testing.T) {
 	t.Parallel()
 	d, p := fakeDriver(t)
-	p.jobsPerWorker = 2
 	pids := map[string]bool{}
-	for range 6 {
+	for _, lifetime := range []time.Duration{time.Hour, 0, time.Hour, 0, time.Hour, 0} {
+		p.workerLifetime = lifetime
 		s, err := d.Run(t.Context(), d.ConfigFor("register", seedOK))
 		require.NoError(t, err)
 		pids[s.TraceHash] = true

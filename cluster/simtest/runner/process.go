@@ -48,6 +48,8 @@ type process struct {
 	stderr *capture
 	// reports is closed when the worker closes its output, usually by exiting.
 	reports chan report
+	// started is the time at which the worker was started.
+	started time.Time
 	// stopped is true once stop has been called.
 	stopped bool
 	// jobs counts the jobs sent to the worker, and so is the current job's ID.
@@ -63,6 +65,7 @@ func startProcess(path, counters string) (*process, error) {
 		cmd:     exec.Command(path),
 		stderr:  &capture{},
 		reports: make(chan report),
+		started: time.Now(),
 	}
 	p.cmd.Args[0] = os.Args[0] // for ps
 	// The user's environment comes later and takes precedence. This makes it possible to test that
