@@ -198,6 +198,7 @@ var plantedBugs = []testutil.PlantedBug{
 // TestPlantedBugs checks that TestEnginesAgree finds every bug of the list. The short form tries a
 // sample.
 func TestPlantedBugs(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	if testutil.IsPlantedBinary() {
 		t.Skip("running inside a binary with planted bugs")

@@ -213,6 +213,7 @@ var plantedBugs = []testutil.PlantedBug{
 // TestPlantedBugs checks that the comparison with the oracle finds every planted bug. The short
 // form tries a sample.
 func TestPlantedBugs(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	if testutil.IsPlantedBinary() {
 		t.Skip("running inside a binary with planted bugs")

@@ -24,6 +24,7 @@ const memoryMax = 4 << 30
 // TestThousandRegions checks that a thousand regions start, hibernate, wake up and pass a run with
 // all faults.
 func TestThousandRegions(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	for _, load := range testutil.Size([]string{"churn"}, workloads.Defaults()) {
 		t.Run(load, func(t *testing.T) { runMany(t, load, 1000, 2*time.Second) })

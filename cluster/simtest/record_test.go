@@ -23,6 +23,7 @@ const observedShareMin = 0.8
 // TestRecordOfWholeRunsIsTrue compares the record of default runs, with all of their steps and checks, with
 // the state of the world. Its long form also checks that the clients observe most changes of regions.
 func TestRecordOfWholeRunsIsTrue(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	var search driver.Tally
 	for seed := range testutil.Size[uint64](3, 200) {

@@ -58,6 +58,7 @@ func TestRemoveFailedStores(t *testing.T) {
 }
 
 func TestRebuildPD(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	c := startCluster(t, dir, "-api=txn")

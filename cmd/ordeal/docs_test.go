@@ -118,6 +118,7 @@ func TestDocumentedCommandsExist(t *testing.T) {
 
 // TestReadmeCommands runs shortened versions of the README's first commands.
 func TestReadmeCommands(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	text := documents(t)["README.md"]
 	short := []string{"-seeds=1", "-duration=1s", "-out=" + t.TempDir()}

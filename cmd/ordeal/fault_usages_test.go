@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
+	"ordeal/internal/testutil"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -91,6 +92,7 @@ func TestEveryUsageTakesEffect(t *testing.T) {
 
 // TestCrashOnNewLeaderOfRegions checks the fault on a system whose leaders belong to regions.
 func TestCrashOnNewLeaderOfRegions(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	matrix := usageMatrix{t: t, system: []string{"ordeal", "-nodes=1"}}
 	schedule, err := nemesis.ParseSchedule("+0.000s for 1.000s crash-on new-leader all process")

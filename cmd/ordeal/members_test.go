@@ -14,10 +14,12 @@ import (
 	"ordeal/cluster/daemon"
 	"ordeal/cluster/daemon/local"
 	"ordeal/harness/driver/cli"
+	"ordeal/internal/testutil"
 )
 
 // TestPDMembershipChange adds one PD member to a running cluster and removes another.
 func TestPDMembershipChange(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	type member struct {

@@ -34,8 +34,11 @@ const (
 	exampleServer = "examples/raftd"
 )
 
-// slowPages lists the pages whose commands compile a program.
-var slowPages = []string{"docs/guides/debug-a-failure.md", "docs/guides/replay-and-shrink.md", "docs/guides/go-adapters.md"}
+// slowPages lists the pages whose commands compile a program, or perform runs of full length.
+var slowPages = []string{
+	"docs/guides/debug-a-failure.md", "docs/guides/replay-and-shrink.md", "docs/guides/go-adapters.md",
+	"docs/guides/searches.md", "docs/start/install.md",
+}
 
 // longPages lists the pages whose commands search for minutes.
 var longPages = []string{tutorial, chapters, "docs/guides/known-failures.md", "docs/guides/check-a-fix.md"}

@@ -84,6 +84,7 @@ func TestUpgradeFromRevision(t *testing.T) {
 }
 
 func TestUpgradeUsageErrors(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	dir, _ := newTinyRepository(t, "", "")
 	for _, c := range []struct {

@@ -29,6 +29,7 @@ const hangTimeout = 5 * time.Second
 // TestPowerLoss checks that the files left after a power loss are exactly the outcomes that ext4
 // allows. Any difference would cause false positives or false negatives.
 func TestPowerLoss(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "files")
 	require.NoError(t, toolchain.Build(t.Context(), toolchain.Options{Package: "./testdata/files", Out: program}))

@@ -44,6 +44,7 @@ func runGreet(t *testing.T, program string, seed uint64) (string, uint64) {
 // TestSeedDeterminesRun checks that the same seed yields the same output and trace, and another
 // seed different output. The subtests are here to share the build of the program.
 func TestSeedDeterminesRun(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "greet")
 	require.NoError(t, toolchain.Build(t.Context(), toolchain.Options{Package: "./testdata/greet", Out: program}))
@@ -223,6 +224,7 @@ func TestOrdinaryProgramsAreRejected(t *testing.T) {
 }
 
 func TestUnsupportedFeatureFailsWorld(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "refused")
 	require.NoError(t, toolchain.Build(t.Context(), toolchain.Options{

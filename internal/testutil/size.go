@@ -11,8 +11,8 @@ func Size[T any](short, long T) T {
 	return short
 }
 
-// OnlySlow skips a test unless Slow is set. It is for tests that build programs or wait for real
-// servers, and so take more than about five seconds.
+// OnlySlow skips a test unless Slow is set. It is for tests that take more than about five seconds,
+// usually because they build programs or wait for real servers.
 func OnlySlow(t *testing.T) {
 	t.Helper()
 	if !Slow {

@@ -56,6 +56,7 @@ func TestAllocationsAndRandomnessAreDeterministic(t *testing.T) {
 }
 
 func TestModuleForOldGoRuns(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, os.DirFS("testdata/echo")))
@@ -69,6 +70,7 @@ func TestModuleForOldGoRuns(t *testing.T) {
 }
 
 func TestUpToDateProgramIsKept(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	options := Options{Package: "./testdata/echo", Out: filepath.Join(t.TempDir(), "echo")}
 	require.NoError(t, Build(t.Context(), options))
@@ -155,6 +157,7 @@ func TestPowerLossRejectsUntrackedFiles(t *testing.T) {
 
 func build(t *testing.T, name string) string {
 	t.Helper()
+	testutil.OnlySlow(t)
 	program := filepath.Join(t.TempDir(), name)
 	require.NoError(t, Build(t.Context(), Options{Package: "./testdata/" + name, Out: program}))
 	return program

@@ -81,6 +81,7 @@ func TestEveryEditHasAnEffect(t *testing.T) {
 
 // TestEffectsOfEdits notices an edit that still applies, but that a release of Go bypasses.
 func TestEffectsOfEdits(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	releases := []string{runtime.Version()}
 	if testutil.Long {
