@@ -57,7 +57,7 @@ func TestReadLevelsAreOrdered(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(3, 4))
 	failed := 0
-	histories := testutil.Size(1000, 20_000)
+	histories := testutil.Seeds(1000, 20_000)
 	for n := range histories {
 		h := randomHistory(r, shape{
 			ops:     4 + r.IntN(30),

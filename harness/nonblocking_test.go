@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/internal/testutil"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -31,6 +32,7 @@ func (c nonblockingClient) CompareAndSwap(context.Context, string, workloads.Val
 
 // TestNonblockingClientsStop checks that clients that never block still stop.
 func TestNonblockingClientsStop(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	system := configurableSystem{client: func(world.Proc) workloads.KV {
 		return nonblockingClient{errors.New("out of order")}

@@ -95,7 +95,7 @@ func TestIndependentIsolationsVary(t *testing.T) {
 func TestIndependentFaultsKeepAMajorityUp(t *testing.T) {
 	t.Parallel()
 	for _, stores := range []int{3, 4, 5, 9} {
-		for seed := range testutil.Size[uint64](15, 300) {
+		for seed := range testutil.Seeds[uint64](15, 300) {
 			g := newGenerator(rand.New(rand.NewPCG(seed, 1)), All(), 20*time.Second, stores, storeOptions)
 			s := g.independent(simulatedVariants(), 0)
 			for _, e := range s {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/testutil"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -207,7 +208,7 @@ func TestTargetsWithFewCapabilities(t *testing.T) {
 			system, _ := fresh()
 			require.ElementsMatch(t, c.want, filter(availableVariants(system), listed.Includes))
 			took := map[string]bool{}
-			for seed := range uint64(60) {
+			for seed := range testutil.Seeds[uint64](60, 60) {
 				system, f := fresh()
 				own := GenerateFor(rand.New(rand.NewPCG(seed, 1)), All(), 10*time.Second, system)
 				require.NotEmpty(t, own)

@@ -102,7 +102,7 @@ func TestSelectionIsAnUpperBound(t *testing.T) {
 	names := xslices.SortedSet(append(xslices.Map(allVariants, func(v Variant) string { return v.Name }), All()...))
 	rng := rand.New(rand.NewPCG(1, 1))
 	for _, name := range names {
-		for seed := range testutil.Size[uint64](3, 30) {
+		for seed := range testutil.Seeds[uint64](3, 30) {
 			s := Selection{name}
 			for range seed % 3 * 3 {
 				s = append(s, names[rng.IntN(len(names))])

@@ -22,7 +22,7 @@ import (
 )
 
 var (
-	quorumScripts = flag.Int("quorum-scripts", testutil.Size(50, 1500),
+	quorumScripts = flag.Int("quorum-scripts", testutil.Seeds(50, 1500),
 		"number of random scripts that TestMajorityIsKept runs")
 	quorumSeed = flag.Int("quorum-seed", 1, "seed of the first random script")
 )

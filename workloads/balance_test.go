@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster/simtest"
+	"ordeal/internal/testutil"
 	"ordeal/workloads"
 )
 
@@ -24,8 +25,9 @@ import (
 //
 // There is one run per seed. The runs cycle through the workloads and use 60 to 150 regions.
 //
-//	go test ./workloads -nemesis=all -run=TestBalance -seeds=500
+//	go test -tags=slow ./workloads -nemesis=all -run=TestBalance -seeds=500
 func TestBalance(t *testing.T) {
+	testutil.OnlySlow(t)
 	names := slices.DeleteFunc(storeDriver.Workloads(), func(name string) bool { return name == workloads.PD })
 	require.NotEmpty(t, names, "the workload pd has no cluster to balance")
 	for i := range uint64(storeDriver.Seeds) {

@@ -16,28 +16,42 @@ import (
 	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/internal/testutil"
 )
 
-// TestObjects checks that the list, set and counter workloads pass on correct code and find a
-// planted bug, and that `ordeal check` finds the same violation in the failed run's history.
+// objectWorkloads lists the workloads of lists, sets and counters.
+var objectWorkloads = []string{"append", "set", "counter"}
+
+// objectConfig returns the configuration of a short run of such a workload.
+func objectConfig(load string) simtest.Config {
+	return simtest.Config{Workload: load, Stores: 5, Replicas: 3, Regions: 4, Clients: 8, Duration: 5 * time.Second}
+}
+
+// TestObjects checks that those workloads pass on correct code.
 func TestObjects(t *testing.T) {
-	pool, err := runner.NewPool(t.Context(), driver.NewConsole(os.Stderr), true)
-	require.NoError(t, err)
-	buggy := &driver.Driver{Executor: pool}
-	t.Cleanup(func() { require.NoError(t, buggy.Close()) })
-	for _, load := range []string{"append", "set", "counter"} {
-		cfg := simtest.Config{Workload: load, Stores: 5, Replicas: 3, Regions: 4, Clients: 8, Duration: 5 * time.Second}
+	for _, load := range objectWorkloads {
 		t.Run(load, func(t *testing.T) {
 			t.Parallel()
-			c := cfg.Encode()
+			c := objectConfig(load).Encode()
 			c.Nemesis = storeDriver.Nemesis
 			c.Seed = storeDriver.Seed
 			c.Out = t.TempDir()
 			require.NotZero(t, runOne(t, c).Ops.OK)
 		})
-		t.Run(load+" with a bug", func(t *testing.T) {
+	}
+}
+
+// TestObjectsFindPlantedBug also checks that `ordeal check` finds the same violation in the failed run's history.
+func TestObjectsFindPlantedBug(t *testing.T) {
+	testutil.OnlySlow(t)
+	pool, err := runner.NewPool(t.Context(), driver.NewConsole(os.Stderr), true /* bugs */)
+	require.NoError(t, err)
+	buggy := &driver.Driver{Executor: pool}
+	t.Cleanup(func() { require.NoError(t, buggy.Close()) })
+	for _, load := range objectWorkloads {
+		t.Run(load, func(t *testing.T) {
 			t.Parallel()
-			cfg := cfg
+			cfg := objectConfig(load)
 			cfg.Bug, cfg.Nemesis = "stale-read", []string{"partition", "kill", "transfer-leader"}
 			findStaleRead(t, buggy, cfg.Encode())
 		})

@@ -163,7 +163,7 @@ func editedSubset(s *workloads.Script, seed uint64, edit func(*rand.Rand, *workl
 func TestEditedScriptsNeverFail(t *testing.T) {
 	t.Parallel()
 	forEachWorkload(t, func(t *testing.T, c scriptCase) {
-		for seed := range uint64(testutil.Size(4, 40)) {
+		for seed := range uint64(testutil.Seeds(4, 40)) {
 			recorded := c.record(t, seed+1, nil)
 			scripts := map[string]*workloads.Script{"combined": recorded}
 			for _, name := range slices.Sorted(maps.Keys(lineEdits)) {

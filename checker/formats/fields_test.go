@@ -18,7 +18,7 @@ import (
 	"ordeal/world"
 )
 
-var mutatedHistories = flag.Int("misread", testutil.Size(500, 20_000),
+var mutatedHistories = flag.Int("misread", testutil.Seeds(500, 20_000),
 	"number of valid histories to check with renamed, dropped and added fields")
 
 // validHistory returns a linearizable history of a few registers, in which each operation takes

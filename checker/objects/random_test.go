@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	histories = flag.Int("histories", testutil.Size(800, 30_000),
+	histories = flag.Int("histories", testutil.Seeds(800, 30_000),
 		"`number` of random histories to check for each kind of object")
 	historiesSeed = flag.Uint64("histories.seed", 5, "`seed` of random histories")
 )

@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	histories = flag.Int("histories", testutil.Size(15_000, 1_000_000),
+	histories = flag.Int("histories", testutil.Seeds(15_000, 1_000_000),
 		"number of random transaction histories to compare with the oracle, half of them on lists")
 	firstSeed = flag.Uint64("seed", 1, "seed of the random histories")
 )

@@ -79,7 +79,7 @@ func runObserved(t *testing.T, c *Sim, s nemesis.Schedule) (records []world.Faul
 
 func TestRecordMatchesTrueState(t *testing.T) {
 	t.Parallel()
-	for seed := range testutil.Size[uint64](20, 500) {
+	for seed := range testutil.Seeds[uint64](20, 500) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			c := newBusyCluster(t, seed)
 			s := nemesistest.Overlapping(rand.New(rand.NewPCG(seed, 0)), c, 10+int(seed%4)*10, 8*time.Second)

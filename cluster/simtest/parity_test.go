@@ -102,9 +102,10 @@ func parityScenarios() []parityScenario {
 	}
 }
 
-// TestParity runs TinyKV's store tests as simulations: `go test ./cluster/simtest -run=Parity
-// -parity.seeds=50`.
+// TestParity runs TinyKV's store tests as simulations: `go test -tags=slow ./cluster/simtest
+// -run=Parity -parity.seeds=50`.
 func TestParity(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	for _, row := range parityScenarios() {
 		t.Run(row.name, func(t *testing.T) {

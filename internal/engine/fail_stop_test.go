@@ -16,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/testutil"
 	"ordeal/internal/version"
 )
 
@@ -247,6 +248,7 @@ func (s *sweep) recover(files *vfs.MemFS) uint64 {
 // either take its full effect, or stop the node with the disk's error and take its full effect or
 // none.
 func TestEveryOperationMayFail(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	for name, call := range sweptCalls {
 		t.Run(name, func(t *testing.T) {

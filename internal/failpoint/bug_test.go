@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/testutil"
 )
 
 // sampleMain prints line numbers, which planting a bug must preserve.
@@ -48,6 +50,7 @@ func main() {
 // TestPlantedBugs builds sampleMain with four planted changes, and checks that each takes effect
 // only when its failpoint is enabled, without shifting line numbers or modifying the source tree.
 func TestPlantedBugs(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	goBin, gofail := gofailDir(t)
 	files := map[string]string{
@@ -102,6 +105,7 @@ main.go
 
 // TestBugDoesNotCompile checks that compiler errors refer to the line in the bug file.
 func TestBugDoesNotCompile(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	goBin, gofail := gofailDir(t)
 	root := writeModule(t, map[string]string{

@@ -131,7 +131,7 @@ func contents(t *testing.T, j *backup.Job) map[string]string {
 // messages are lost or delayed.
 func TestBackupAndRestoreUnderFaults(t *testing.T) {
 	t.Parallel()
-	for seed := range testutil.Size[uint64](3, 12) {
+	for seed := range testutil.Seeds[uint64](3, 12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, seed, 4, key(300), key(600))

@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	randomScripts = flag.Int("scripts", testutil.Size(40, 2000), "number of scripts that TestRandomScripts runs")
+	randomScripts = flag.Int("scripts", testutil.Seeds(40, 2000), "number of scripts that TestRandomScripts runs")
 	firstSeed     = flag.Int("story", 1, "seed of the first random script")
 )
 

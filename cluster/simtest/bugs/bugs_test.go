@@ -96,7 +96,8 @@ func TestNamedTestFindsBug(t *testing.T) {
 	overlay, points := plantInTests(t, root, dir)
 	runWith := func(enabled []string) (string, error) {
 		pattern := "^" + strings.ReplaceAll(test, "/", "$/^") + "$"
-		cmd := exec.Command("go", "test", "-vet=off", "-count=1", "-v", "-overlay="+overlay, "-run="+pattern, "./"+dir)
+		cmd := exec.Command("go", "test", "-tags=slow", "-vet=off", "-count=1", "-v", "-overlay="+overlay,
+			"-run="+pattern, "./"+dir)
 		cmd.Dir = root
 		cmd.Env = append(cmd.Environ(), "ORDEAL_BUG_POINTS="+strings.Join(enabled, " "))
 		out, err := cmd.CombinedOutput()

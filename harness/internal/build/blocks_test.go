@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/testutil"
 )
 
 // killedProgram enters a block that its argument selects, and then kills itself.
@@ -35,6 +37,7 @@ func main() {
 // TestBlocks checks that the file accumulates exactly the blocks of several killed processes,
 // including those that run before it is mapped.
 func TestBlocks(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "lib"), 0o755))

@@ -9,9 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/simproc/toolchain"
+	"ordeal/internal/testutil"
 )
 
 func TestChooseCgo(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	const usesC = "package z\nimport \"C\"\n"
 	for name, c := range map[string]struct {

@@ -8,11 +8,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/testutil"
 )
 
 // TestAdjustableConstants checks that an environment variable overrides a constant, and that the
 // build falls back to the original values if a constant cannot become a variable.
 func TestAdjustableConstants(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module toy\n\ngo 1.16\n"), 0o644))

@@ -128,7 +128,7 @@ func (p *process) changeRandomly(seed int) (log string) {
 func TestRandomSequences(t *testing.T) {
 	t.Parallel()
 	losses := 0
-	seeds := testutil.Size[uint64](25, 3000)
+	seeds := testutil.Seeds[uint64](25, 3000)
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s, err := disktest.Generate(seed, t.TempDir())
@@ -156,7 +156,7 @@ func TestExt4IsPermitted(t *testing.T) {
 	if e == nil {
 		return
 	}
-	for seed := range testutil.Size[uint64](2, 300) {
+	for seed := range testutil.Seeds[uint64](2, 300) {
 		s, err := disktest.Generate(seed, t.TempDir())
 		require.NoError(t, err)
 		e.wipe()

@@ -344,6 +344,7 @@ func runFaultEvidence(t *testing.T, mode, fault, duration string, wantCode int) 
 // TestTargetedCrashes checks that a targeted crash loses only unacknowledged writes and that the
 // node restarts each time. The store renames files and takes snapshots only on an admin command.
 func TestTargetedCrashes(t *testing.T) {
+	testutil.OnlySlow(t)
 	t.Parallel()
 	for event, want := range map[string]string{
 		"sync":     "before the sync of log",

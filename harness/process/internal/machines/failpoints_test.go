@@ -19,6 +19,7 @@ import (
 	"ordeal/harness/internal/build"
 	"ordeal/harness/internal/network"
 	"ordeal/harness/process"
+	"ordeal/internal/testutil"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -123,6 +124,7 @@ func (toyAdapter) Dial(context.Context, *process.Node) (process.Client, error) {
 // TestFailpointsOfBranch builds a branch of a repository with two modules, and then delays and
 // crashes the result at a failpoint in its dependency.
 func TestFailpointsOfBranch(t *testing.T) {
+	testutil.OnlySlow(t)
 	serveToyModules(t)
 	toy, err := build.Pin(process.GoProgram{Name: "toy", Module: "toy.test/server", Version: "main"}, io.Discard)
 	require.NoError(t, err)
@@ -166,6 +168,7 @@ func TestFailpointsOfBranch(t *testing.T) {
 // TestFailpointsOfDirectory checks that a directory is compiled with the failpoints of its
 // workspace and its dependencies, and that none of its files change.
 func TestFailpointsOfDirectory(t *testing.T) {
+	testutil.OnlySlow(t)
 	serveToyModules(t)
 	dir := t.TempDir()
 	files := map[string]string{

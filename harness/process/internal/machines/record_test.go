@@ -156,7 +156,7 @@ func (twoClients) Holders() []int   { return []int{1} }
 
 func TestRecordMatchesTrueState(t *testing.T) {
 	t.Parallel()
-	for seed := range testutil.Size[uint64](20, 500) {
+	for seed := range testutil.Seeds[uint64](20, 500) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { checkRecord(t, seed) }) })
 	}
 }
