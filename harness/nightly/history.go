@@ -68,7 +68,7 @@ func (s *shard) reopen(f *driver.Finding, revision string) {
 	h.Found = time.Now()
 	h.NightlyRun = s.Latest().Number
 	h.Revision = revision
-	h.Regressed = h.Regressed || (f.IsFixed() && f.Verdict == checker.FAIL)
+	h.Regressed = h.Regressed || (f.IsFixed() && !h.Unproven && f.Verdict == checker.FAIL)
 	h.Fixed = ""
 }
 

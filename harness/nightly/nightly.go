@@ -18,6 +18,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,8 +34,9 @@ import (
 const (
 	// defaultLength is the default of -for.
 	defaultLength = 8 * time.Hour
-	// seedsPerDay is the distance between the default first seeds of two days. It keeps them below 2^53,
-	// beyond which JavaScript rounds the numbers in JSON.
+	// firstSeedMax keeps all seeds of a series below 2^53, beyond which JavaScript rounds the numbers in JSON.
+	firstSeedMax = 9_000_000_000_000_000
+	// seedsPerDay is the distance between the default first seeds of two days. It keeps them below firstSeedMax.
 	seedsPerDay = 100_000_000
 	// staleAfter is the age at which -merge treats a shard's results as stale.
 	staleAfter = 24 * time.Hour
@@ -55,6 +57,8 @@ type command struct {
 	index int
 	// count is the n of -shard=i/n.
 	count int
+	// requestedWorkloads is the value of -workload before the preparation of the system has expanded "all".
+	requestedWorkloads string
 	// runs bounds the runs of this shard in one nightly run; 0 means no bound.
 	runs int
 	// notify is the shell command of -notify, or "".
@@ -91,6 +95,7 @@ func Configure(d *cli.Command, inner bool) (release func()) {
 		return verdict, c.explainFullDisk(err)
 	}
 	d.Validate = func() error {
+		c.requestedWorkloads = c.Workload
 		if err := c.checkFlags(); err != nil || validate == nil {
 			return err
 		}
@@ -120,8 +125,9 @@ func (c *command) checkFlags() error {
 		return harness.Usagef("-for=%v -out=%s: a nightly run requires a positive duration and a directory",
 			c.For, c.Out)
 	}
-	if c.Seed > math.MaxInt64 {
-		return harness.Usagef("-seed=%d: want less than 2^63, so that later seeds do not overflow", c.Seed)
+	if c.Seed > firstSeedMax {
+		return harness.Usagef("-seed=%d: want at most %d, because readers of JSON round larger numbers",
+			c.Seed, uint64(firstSeedMax))
 	}
 	if !c.merge {
 		var err error
@@ -295,14 +301,7 @@ func (c *command) mergeShards() error {
 	}
 
 	r := p.Nightly
-	for _, s := range r.Shards {
-		switch {
-		case c.id != "" && s.Status != results.Missing && s.Latest().ID != c.id:
-			s.Status = results.Missing
-		case c.id == "" && s.Status == results.Finished && time.Since(s.Updated) > staleAfter:
-			s.Status = results.Stale
-		}
-	}
+	c.markOutdated(r.Shards)
 	if err := c.publish(p); err != nil {
 		return err
 	}
@@ -314,6 +313,21 @@ func (c *command) mergeShards() error {
 	}
 	c.print(r, r.Verdict(), note)
 	return cli.Exit(cli.ExitCode(r.Verdict()))
+}
+
+// markOutdated changes the status of the shards whose results belong to an earlier nightly run than the one
+// that is being merged. A scheduler may start the shards of one ID days apart, so they are stale only if all are.
+func (c *command) markOutdated(shards []*results.Shard) {
+	isRecent := func(s *results.Shard) bool { return time.Since(s.Updated) <= staleAfter }
+	isCurrentID := c.id != "" && slices.ContainsFunc(shards, isRecent)
+	for _, s := range shards {
+		switch {
+		case c.id != "" && s.Status != results.Missing && s.Latest().ID != c.id:
+			s.Status = results.Missing
+		case s.Status == results.Finished && !isRecent(s) && !isCurrentID:
+			s.Status = results.Stale
+		}
+	}
 }
 
 // describeNightlyRun returns a line such as "nightly run 3: 500 runs".

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -72,6 +73,51 @@ func TestMergeOfSeparateDirectoriesComparesIDs(t *testing.T) {
 	require.Contains(t, current.main(cli.ExitInconclusive, "-merge"), "1 run; 1 of 2 shards finished; shard 0: missing")
 }
 
+// age moves the latest nightly run of a shard into the past.
+func (f *fixture) age(dir string, by time.Duration) {
+	f.edit(dir, func(state *results.Shard) {
+		state.Updated = state.Updated.Add(-by)
+		state.Latest().Begun = state.Latest().Begun.Add(-by)
+	})
+}
+
+func TestMergeOfSeparateDirectoriesComparesTimes(t *testing.T) {
+	t.Parallel()
+	old, current := newFixture(t, nil), newFixture(t, nil)
+	old.main(cli.ExitOK, "-shard=0/2 -runs=1")
+	current.main(cli.ExitOK, "-shard=1/2 -runs=1")
+	require.NoError(t, os.Rename(filepath.Join(old.dir, "shard-0"), filepath.Join(current.dir, "shard-0")))
+	current.age("shard-0", 10*time.Hour)
+	current.main(cli.ExitOK, "-merge")
+	current.age("shard-0", 10*time.Hour)
+	require.Contains(t, current.main(cli.ExitInconclusive, "-merge"), "1 run; 1 of 2 shards finished; shard 0: missing")
+}
+
+func TestMergeRefusesAnOldID(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	s.main(cli.ExitOK, "-shard=0/2 -runs=1 -id=monday")
+	s.main(cli.ExitOK, "-shard=1/2 -runs=1 -id=monday")
+	s.age("shard-0", 2*staleAfter)
+	s.main(cli.ExitOK, "-merge -id=monday") // the other shard has waited in a queue
+	s.age("shard-1", 2*staleAfter)
+	require.Contains(t, s.main(cli.ExitInconclusive, "-merge -id=monday"), "shard 0: stale; shard 1: stale")
+}
+
+func TestShardWithoutRunsDoesNotPass(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	s.main(cli.ExitInconclusive, "-shard=0/2 -for=1ns")
+	s.main(cli.ExitOK, "-shard=1/2 -runs=1")
+	require.Contains(t, s.main(cli.ExitInconclusive, "-merge"), "1 of 2 shards finished; shard 0: empty")
+	require.Contains(t, s.read(results.JUnitFile), `errors="1"`)
+}
+
+func TestSeedThatJSONRoundsIsRefused(t *testing.T) {
+	t.Parallel()
+	require.Contains(t, newFixture(t, nil).main(cli.ExitUsage, "-seed=9007199254740993"), "readers of JSON round")
+}
+
 func TestNextNightTakesOverUnfinishedSeeds(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
@@ -112,6 +158,61 @@ func TestFailedCheckCountsOncePerNight(t *testing.T) {
 	s.edit("shard-0", func(state *results.Shard) { state.Status = results.Running })
 	s.main(cli.ExitFail, "-runs=5")
 	require.Equal(t, 1, s.report().Findings[0].Runs)
+}
+
+func TestRepeatedCheckKeepsTheExampleOfAnotherFinding(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	s.prepare = checkSetup
+	for _, kind := range []string{"lost write", "stale read", "stale read"} {
+		s.kinds = map[uint64]string{100: kind}
+		s.main(cli.ExitFail, "-runs=5")
+		s.edit("shard-0", func(state *results.Shard) { state.Status = results.Running })
+	}
+	findings := s.report().Findings
+	require.Len(t, findings, 2)
+	for _, f := range findings {
+		example, err := harness.ReadSummary(filepath.Join(s.dir, f.Example.Dir))
+		require.NoError(t, err)
+		require.Equal(t, f.Name, example.Cause().Name)
+		require.Equal(t, 1, f.Runs)
+	}
+}
+
+// The search replaces a check that has failed without faults with a run of the baseline.
+func TestBaselineAfterFailedCheckCountsOncePerNight(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, map[uint64]string{100: "lost write"})
+	s.prepare = func(d *cli.Command) {
+		checkSetup(d)
+		d.Baseline = time.Second
+	}
+	s.hook = func(_ harness.Config, sum *harness.Summary) error {
+		sum.Ops.OK = 100
+		return nil
+	}
+	s.main(cli.ExitFail, "-runs=5")
+	require.Contains(t, s.performed, "register-100-no-faults")
+	s.edit("shard-0", func(state *results.Shard) { state.Status = results.Running })
+	s.main(cli.ExitFail, "-runs=5")
+	require.Equal(t, 1, s.report().Findings[0].Runs)
+}
+
+func TestSeriesContinuesWhenAllWorkloadsAreOthers(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	supported := "register"
+	s.prepare = func(d *cli.Command) {
+		d.Prepare = func(context.Context) error {
+			d.Workload = supported
+			return nil
+		}
+	}
+	s.main(cli.ExitOK, "-runs=1 -workload=register") // earlier builds have saved this for "all"
+	s.main(cli.ExitOK, "-runs=1 -workload=all")
+	supported = "register,set"
+	require.Contains(t, s.main(cli.ExitOK, "-runs=2 -workload=all"), "nightly run 3: 2 runs")
+	require.Contains(t, s.main(cli.ExitUsage, "-workload=register,set"), "(-workload=all, not -workload=register,set)")
 }
 
 func TestShardStartsWhileAnotherPrepares(t *testing.T) {

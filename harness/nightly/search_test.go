@@ -59,6 +59,10 @@ func TestFindingThatBecomesKnownNoLongerFails(t *testing.T) {
 	s.main(cli.ExitOK, "-runs=1 -known=stale")
 	require.Equal(t, "the failure of its saved run is now known", s.report().Findings[0].History.Fixed)
 	require.Equal(t, "closed", s.report().Findings[0].Label())
+
+	// Without the rule, the failure is no regression, because it has never been fixed.
+	s.main(cli.ExitFail, "-runs=1")
+	require.Equal(t, "new", s.report().Findings[0].Label())
 }
 
 // TestRunWithoutFaultsComesFirst checks that its failure ends a nightly run, and that the next one

@@ -34,7 +34,7 @@ const (
 	saveInterval = 10 * time.Second
 	// publishInterval is how often the page is refreshed, which reads the states of all shards.
 	publishInterval = time.Minute
-	// resumeWithin is the age at which an unfinished nightly run is no longer resumed or joined.
+	// resumeWithin is the age at which an unfinished nightly run is no longer resumed.
 	resumeWithin = 12 * time.Hour
 	// internalRunsKept is the number of runs with an internal error that keep their directories, per
 	// nightly run. They share one finding, but may have different causes.
@@ -58,17 +58,25 @@ type shard struct {
 	wasFinished bool
 }
 
-// newState returns the state of a shard that has not run yet.
-func (c *command) newState() *results.Shard {
-	args := slices.DeleteFunc(c.Config.Args(), func(arg string) bool {
+// commandLine returns the value of results.Shard.Command for a value of -workload.
+func (c *command) commandLine(workloads string) string {
+	config := c.Config
+	config.Workload = workloads
+	args := slices.DeleteFunc(config.Args(), func(arg string) bool {
 		name, _, _ := strings.Cut(strings.TrimPrefix(arg, "-"), "=")
 		return name == "seed" || name == "seeds" || slices.Contains(c.Measured, name)
 	})
+	return c.Name + " " + strings.Join(args, " ")
+}
+
+// newState returns the state of a shard that has not run yet. It names the workloads as the user has, because
+// the meaning of "all" changes with the server, and with the result of its setup check.
+func (c *command) newState() *results.Shard {
 	// The remainder of a seed decides its shard, so shards with different first seeds do not overlap.
 	count := uint64(c.count)
 	fresh := &results.Shard{
 		Format:   results.Format,
-		Command:  c.Name + " " + strings.Join(args, " "),
+		Command:  c.commandLine(c.requestedWorkloads),
 		Schedule: c.Schedule,
 		Count:    c.count,
 		Index:    c.index,
@@ -101,6 +109,12 @@ func (c *command) load(now time.Time) (*shard, error) {
 
 	// Check the other shards, and find the latest nightly run of any of them.
 	all, damaged := results.FindShards(root)
+	expanded := c.commandLine(c.Workload) // as earlier builds have saved it
+	for _, s := range append(slices.Clip(all), state) {
+		if s.Command == expanded {
+			s.Command = fresh.Command
+		}
+	}
 	var latest results.NightlyRun
 	for _, s := range all {
 		if err := s.Compatible(fresh); err != nil {
@@ -151,7 +165,7 @@ func (c *command) checkID(all []*results.Shard, latest results.NightlyRun, now t
 func (s *shard) chooseNightlyRun(latest results.NightlyRun, now time.Time) {
 	isBehind := len(s.NightlyRuns) == 0 || s.Latest().Number < latest.Number
 	resumes := !isBehind && s.Status != results.Finished && now.Sub(s.Updated) < resumeWithin
-	joins := isBehind && now.Sub(latest.Begun) < resumeWithin
+	joins := isBehind && now.Sub(latest.Begun) < results.JoinWithin
 	if id := s.c.id; id != "" {
 		resumes = len(s.NightlyRuns) > 0 && s.Latest().ID == id
 		joins = isBehind && latest.ID == id
@@ -236,6 +250,9 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 	}
 	if !c.JSON {
 		note := fmt.Sprintf("%s; shard %d of %d: %s", describeNightlyRun(*s.Latest()), s.Index, s.Count, s.Status)
+		if s.Status == results.Interrupted {
+			note += "; the same command resumes it"
+		}
 		c.print(r, verdict, append(notes, note)...)
 	}
 	return verdict, err
@@ -276,10 +293,15 @@ func (s *shard) search(ctx context.Context) (notes []string, err error) {
 }
 
 // adopt moves a run that has preceded the search into the shard, under a name that no later nightly run
-// uses.
+// uses. A shard that resumes repeats the run, which may then replace the example of no other finding.
 func (s *shard) adopt(sum *harness.Summary) error {
-	name := fmt.Sprintf("%s-%d", filepath.Base(sum.RunDir), s.Latest().Number)
-	dir := s.path(path.Join(results.RunsDir, name))
+	first := path.Join(results.RunsDir, fmt.Sprintf("%s-%d", filepath.Base(sum.RunDir), s.Latest().Number))
+	name := first
+	isTaken := func(f *driver.Finding) bool { return f.Example.Dir == name && f.Name != sum.Cause().Name }
+	for n := 2; slices.ContainsFunc(s.Findings, isTaken); n++ {
+		name = fmt.Sprintf("%s-%d", first, n)
+	}
+	dir := s.path(name)
 	if err := errors.Join(os.MkdirAll(filepath.Dir(dir), 0o755), harness.RemoveRun(dir)); err != nil {
 		return err
 	}
@@ -300,8 +322,13 @@ func (s *shard) step(c harness.Config) uint64 { return (c.Seed - s.First) / uint
 // IsDone implements driver.Series.
 func (s *shard) IsDone(c harness.Config) bool {
 	// Each nightly run begins without faults, even if it has taken over the seeds of an unfinished one.
-	isFirstBaseline := c.Nemesis == driver.NoFaults && s.c.Nemesis != driver.NoFaults && s.Latest().Runs == 0
+	isFirstBaseline := s.isBaseline(c) && s.Latest().Runs == 0
 	return !isFirstBaseline && s.Done[c.Workload].Contains(s.step(c))
+}
+
+// isBaseline reports whether a run is one of those without faults that precede the runs with faults.
+func (s *shard) isBaseline(c harness.Config) bool {
+	return c.Nemesis == driver.NoFaults && s.c.Nemesis != driver.NoFaults
 }
 
 // markDone records that a run has finished.
@@ -319,7 +346,7 @@ func (s *shard) Admit(ctx context.Context, sum *harness.Summary) (bool, error) {
 	if err := checkSpace(s.path("")); err != nil || ctx.Err() != nil {
 		return false, err
 	}
-	if !s.isPreliminary(sum) {
+	if !s.isPreliminary(sum) && !s.isBaseline(sum.Config) {
 		return true, nil
 	}
 	name := filepath.Base(sum.RunDir) + ": " + sum.Cause().Name

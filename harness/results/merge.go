@@ -89,6 +89,8 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 			r.Shards[i] = &Shard{Index: i, Status: Missing}
 		} else if s.Latest().Number < r.Latest().Number {
 			s.Status = Missing
+		} else if s.Status == Finished && s.Latest().Runs == 0 {
+			s.Status = Empty
 		}
 	}
 
@@ -115,9 +117,13 @@ func latestOf(shards []*Shard) NightlyRun {
 	return latest
 }
 
-// differsFrom reports whether the IDs of two nightly runs show that they are not the same.
+// differsFrom reports whether the IDs of two nightly runs, or else their start times, show that they are not
+// the same. Equal numbers show nothing, because shards in separate directories count by themselves.
 func (n NightlyRun) differsFrom(other NightlyRun) bool {
-	return n.ID != "" && other.ID != "" && n.ID != other.ID
+	if n.ID != "" && other.ID != "" {
+		return n.ID != other.ID
+	}
+	return n.Begun.Sub(other.Begun).Abs() > JoinWithin
 }
 
 // tookPartIn reports whether the shard's latest nightly run is one that another shard has recorded.

@@ -2,6 +2,7 @@ package results
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gofrs/flock"
@@ -44,6 +46,8 @@ const (
 	ShardsMax = 10_000
 	// NightlyRunsMax bounds the history of nightly runs in a shard's state and on the page.
 	NightlyRunsMax = 30
+	// JoinWithin is the time within which shards must begin to belong to one nightly run, unless they have IDs.
+	JoinWithin = 12 * time.Hour
 )
 
 // Statuses of a shard. It saves one of the first three; the others are inferred.
@@ -58,6 +62,8 @@ const (
 	Died = "died"
 	// Missing is the status of a shard that has no state or has not started the latest nightly run.
 	Missing = "missing"
+	// Empty is the status of a shard that has finished the latest nightly run without performing a run.
+	Empty = "empty"
 	// Stale is the status of a finished shard that is too old for the final merge of a nightly run.
 	Stale = "stale"
 )
@@ -176,11 +182,26 @@ func (s *Shard) Flags() string { return fmt.Sprintf("%s (shards: %d)", s.Command
 
 // Compatible returns an error unless the shard belongs to the same series of nightly runs as o.
 func (s *Shard) Compatible(o *Shard) error {
-	if s.Flags() != o.Flags() || s.Schedule != o.Schedule {
-		return fmt.Errorf("%s belongs to a series of nightly runs with different flags (%s, not %s)",
-			path.Join(s.Dir, StateFile), s.Flags(), o.Flags())
+	var difference string
+	switch {
+	case s.Count != o.Count:
+		difference = fmt.Sprintf("%d shards, not %d", s.Count, o.Count)
+	case s.Command != o.Command:
+		difference = fmt.Sprintf("%s, not %s", s.wordsMissingFrom(o), o.wordsMissingFrom(s))
+	case s.Schedule != o.Schedule:
+		difference = "another -schedule"
+	default:
+		return nil
 	}
-	return nil
+	return fmt.Errorf("%s belongs to a series of nightly runs with different flags (%s)",
+		path.Join(s.Dir, StateFile), difference)
+}
+
+// wordsMissingFrom returns the words of the shard's command line that the one of o lacks, or "the default".
+func (s *Shard) wordsMissingFrom(o *Shard) string {
+	others := strings.Fields(o.Command)
+	own := slices.DeleteFunc(strings.Fields(s.Command), func(word string) bool { return slices.Contains(others, word) })
+	return cmp.Or(strings.Join(own, " "), "the default")
 }
 
 // ReadShard reads the state of the shard in dir. The error wraps fs.ErrNotExist if there is none.
