@@ -46,6 +46,8 @@ const (
 	helloMagic uint64 = 0x6f7264_65616c_0003
 	// oldHelloMagic identifies the protocol of builds whose actors negotiate no versions.
 	oldHelloMagic uint64 = 0x6f7264_65616c_0002
+	// probeCall is the call field of a hello that is a probe. Earlier builds ignore that field of a hello.
+	probeCall = 1
 )
 
 // A frame is a header of big-endian fields at these offsets, followed by the payload:
@@ -148,6 +150,8 @@ type hello struct {
 	cluster uint64
 	// old is set if the hello has oldHelloMagic.
 	old bool
+	// probe is set if the dialer has the current protocol, and uses the old one only to identify an old node.
+	probe bool
 }
 
 // frame encodes the hello.
@@ -158,7 +162,11 @@ func (h hello) frame() *frame {
 	}
 	fields := []uint64{magic, uint64(h.from), uint64(h.to), h.cluster}
 	p, _ := binary.Append(nil, binary.BigEndian, fields) // the type is valid
-	return &frame{kind: frameHello, payload: p}
+	f := &frame{kind: frameHello, payload: p}
+	if h.probe {
+		f.call = probeCall
+	}
+	return f
 }
 
 // parseHello decodes the first frame of a connection. It accepts the old protocol too, so that the
@@ -177,6 +185,7 @@ func parseHello(f *frame) (h hello, err error) {
 		to:      world.NodeID(field(2)),
 		cluster: field(3),
 		old:     magic == oldHelloMagic,
+		probe:   f.call == probeCall,
 	}
 	return h, nil
 }

@@ -292,7 +292,7 @@ func (l *link) dial() (*linkConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := l.handshake(conn, false /* old */); err != nil {
+	if err := l.handshake(conn, false /* probe */); err != nil {
 		conn.c.Close()
 		return nil, fmt.Errorf("handshake with node %d at %s: %w", l.to, addr, l.explainHandshakeError(addr, err))
 	}
@@ -307,7 +307,7 @@ func (l *link) acceptsOldProtocol(addr string) bool {
 		return false
 	}
 	defer conn.c.Close()
-	err = l.handshake(conn, true /* old */)
+	err = l.handshake(conn, true /* probe */)
 	return err == nil || errors.As(err, new(otherClusterError))
 }
 
@@ -326,13 +326,13 @@ func (l *link) openConn(addr string) (*linkConn, error) {
 	return &linkConn{c: c, r: bufio.NewReaderSize(c, replyBuffer), w: bufio.NewWriterSize(c, socketBuffer)}, nil
 }
 
-// handshake sends a hello, of the old protocol if old is set, and waits for the welcome.
-func (l *link) handshake(conn *linkConn, old bool) error {
+// handshake sends a hello, of the old protocol if probe is set, and waits for the welcome.
+func (l *link) handshake(conn *linkConn, probe bool) error {
 	stop := context.AfterFunc(l.set.ctx, func() { conn.c.Close() })
 	defer stop()
 
 	conn.cluster = l.set.w.clusterID.Load()
-	first := hello{from: l.set.from, to: l.to, cluster: conn.cluster, old: old}.frame()
+	first := hello{from: l.set.from, to: l.to, cluster: conn.cluster, old: probe, probe: probe}.frame()
 	deadline := time.Now().Add(handshakeTimeout)
 	if err := conn.c.SetDeadline(deadline); err != nil {
 		return err

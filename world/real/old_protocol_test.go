@@ -81,3 +81,14 @@ func TestOldDialerIsRefused(t *testing.T) {
 	require.Empty(t, response)
 	require.ErrorIs(t, <-refused, ErrOldProtocol)
 }
+
+// A node probes a peer that has closed several handshakes, which a slow network can also cause.
+func TestProbeIsNotTakenForAnOldDialer(t *testing.T) {
+	t.Parallel()
+	w, refused := newRefusingWorld(t, nil)
+	boot := func([]world.Env) ([]world.Actor, error) { return []world.Actor{idleActor{}}, nil }
+	require.NoError(t, w.AddNode(world.Node{ID: 1, Name: "n1", Actors: 1, Boot: boot}))
+	l := &link{set: &linkSet{w: w, ctx: t.Context(), from: 2}, to: 1}
+	require.False(t, l.acceptsOldProtocol(w.Addr(1)))
+	require.Empty(t, refused)
+}
