@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -15,7 +16,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
+	"ordeal/harness/driver/cli"
 	"ordeal/internal/testutil"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -107,16 +110,34 @@ type usageMatrix struct {
 	t *testing.T
 	// system holds the arguments of `ordeal test` that select the system.
 	system []string
+	// workload is that of the next runs; "" means register.
+	workload string
 	// runs counts the runs so far.
 	runs int
 	// outcomes describes the attempts without effect, by the name of the usage.
 	outcomes map[string][]string
 }
 
-// check fails the test unless each available usage takes effect.
+// check fails the test unless each available usage takes effect. Those that select the holder of a lock
+// need the workload lock, and so are available only if the system has locks.
 func (m *usageMatrix) check() {
-	pending := m.available()
-	m.t.Logf("%d usages are available", len(pending))
+	all := m.available()
+	m.t.Logf("%d usages are available", len(all))
+	needsLock := func(v nemesis.Usage) bool { return strings.Contains(v.Name, "holder(") }
+	m.checkUsages(slices.DeleteFunc(slices.Clone(all), needsLock))
+
+	m.workload = "lock"
+	args := slices.Concat([]string{"test"}, m.system, []string{"-workload=" + m.workload, "-nemesis=none", "-duration=1s"})
+	if code, _, stderr := ordeal(m.t, m.t.TempDir(), args...); code == cli.ExitUsage {
+		require.Contains(m.t, stderr, "-workload="+m.workload)
+		m.t.Logf("no client can hold a lock: %s", stderr)
+		return
+	}
+	m.checkUsages(xslices.Filter(all, needsLock))
+}
+
+// checkUsages fails the test unless each of the usages takes effect in one of the rounds.
+func (m *usageMatrix) checkUsages(pending []nemesis.Usage) {
 	for round := range usageRounds {
 		var left []nemesis.Usage
 		for batch := range slices.Chunk(pending, usagesPerRun) {
@@ -218,8 +239,8 @@ func (m *usageMatrix) run(schedule nemesis.Schedule, duration time.Duration, fla
 	m.runs++
 	file := filepath.Join(m.t.TempDir(), harness.ScheduleFile)
 	require.NoError(m.t, os.WriteFile(file, []byte(schedule.String()), 0o644))
-	flags = append(flags, "-workload=register", "-schedule="+file, "-duration="+duration.String(),
-		fmt.Sprint("-seed=", m.runs), fmt.Sprint("-rate=", usageRate))
+	flags = append(flags, "-workload="+cmp.Or(m.workload, "register"), "-schedule="+file,
+		"-duration="+duration.String(), fmt.Sprint("-seed=", m.runs), fmt.Sprint("-rate=", usageRate))
 	output, stderr := m.command(flags...)
 	summary := new(harness.Summary)
 	require.NoError(m.t, output.Decode(summary))
