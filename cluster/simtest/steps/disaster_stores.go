@@ -281,6 +281,7 @@ func (d *disaster) reviveBlank(sc state.Script, n world.NodeID) {
 	if !d.Poll(harness.RecoveryTimeout, state.ProgressStep, func() bool { return refused }) {
 		d.Violate(CheckStaysRemoved, "PD has not refused the removed %s in %v", phrase.Store(n), harness.RecoveryTimeout)
 	}
+	sc.Act(DisasterVariant, "cuts the power of the removed %s", phrase.Store(n))
 	_, err := d.Cluster.Crash(n)
 	d.Must(err, "power off %s", phrase.Store(n))
 }
