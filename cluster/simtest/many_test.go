@@ -3,6 +3,7 @@ package simtest
 import (
 	"os"
 	"regexp"
+	"runtime/debug"
 	"strconv"
 	"testing"
 	"time"
@@ -32,10 +33,10 @@ func TestThousandRegions(t *testing.T) {
 }
 
 // TestTenThousandRegions is like TestThousandRegions with ten times as many regions. It takes a few
-// minutes.
+// minutes. It measures the memory of the whole process, so it runs alone, and with the default of GOGC.
 func TestTenThousandRegions(t *testing.T) {
 	testutil.OnlyLong(t)
-	t.Parallel()
+	defer debug.SetGCPercent(debug.SetGCPercent(100))
 	for _, load := range []string{"register", "churn"} {
 		t.Run(load, func(t *testing.T) { runMany(t, load, 10_000, 2*time.Second) })
 	}
