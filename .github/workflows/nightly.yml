@@ -63,7 +63,7 @@ jobs:
           path: out/nightly
   long-tests:
     runs-on: ubuntu-latest
-    timeout-minutes: 180
+    timeout-minutes: 350
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
