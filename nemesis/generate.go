@@ -233,10 +233,10 @@ const fewFaults = 8
 // ensureEffect adds a fault halfway through the run if all faults of s might have no effect. Such a
 // run would test nothing.
 func (g *generator) ensureEffect(variants []Variant, s Schedule) Schedule {
-	isEffective := func(f Fault) bool { return traitsOf(f)&alwaysEffective != 0 }
+	isEffective := func(f Fault) bool { return traitsOf(f)&alwaysEffective != 0 && !needsHeldGoroutine(f) }
 	different := map[string]bool{}
 	for _, e := range s {
-		if !isConditional(e.Fault) {
+		if !isConditional(e.Fault) && !needsHeldGoroutine(e.Fault) {
 			different[Text(e.Fault)] = true
 		}
 	}
@@ -251,6 +251,13 @@ func (g *generator) ensureEffect(variants []Variant, s Schedule) Schedule {
 		s = g.ensureFault(variants, s, needsNoSpareStore)
 	}
 	return s
+}
+
+// needsHeldGoroutine reports whether f holds a goroutine, or is aimed at the node of one. Neither has an effect
+// if no goroutine reaches the place of the hold.
+func needsHeldGoroutine(f Fault) bool {
+	_, isHold := f.(HoldGoroutine)
+	return isHold || targets(f, heldStore)
 }
 
 // ensureTries is the number of faults of each variant among which ensureFault searches. It is large,

@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -93,5 +94,24 @@ func TestHeldRoundsFitTheRunAndTheSelection(t *testing.T) {
 		for _, pattern := range wanted {
 			require.Regexp(t, pattern, all.String())
 		}
+	}
+}
+
+// TestRunsDoNotRelyOnHoldsAlone checks that a run has a fault even if no goroutine is ever held.
+func TestRunsDoNotRelyOnHoldsAlone(t *testing.T) {
+	t.Parallel()
+	system := struct {
+		*serverTarget
+		target.GoroutinePauses
+	}{serverTarget: &serverTarget{processTarget: newProcessTarget(1)}}
+	window, err := ParseSchedule(`
+		+0s for 6s hold-goroutine store(1) in busy code pick(885)
+		+6.001s for 0.05s kill held-store`)
+	require.NoError(t, err)
+	for seed := range uint64(20) {
+		g := newGenerator(rand.New(rand.NewPCG(seed, 1)), mustParseSelection(t, "all"), 8*time.Second, 1, OptionsFor(system))
+		s := g.ensureEffect(g.enabled(), slices.Clone(window))
+		require.Len(t, s, len(window)+1)
+		require.NotRegexp(t, "goroutine|held-store", Text(s[len(window)].Fault))
 	}
 }
