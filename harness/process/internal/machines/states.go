@@ -1,6 +1,7 @@
 package machines
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"math/rand/v2"
@@ -191,7 +192,10 @@ func (s *states) Await(c target.Condition, _ uint64, then func(world.Proc, targe
 	if c.SingleRegion {
 		return nil, errors.New("a server's states belong to no region: omit region(N)")
 	}
+	// Some states need traps on all stores. A match ends the wait too, and must leave none of them behind.
+	traps, removeTraps := context.WithCancel(context.Background())
 	notify := func(seen target.Match) {
+		removeTraps()
 		s.cluster.run.GoFault(func(p world.Proc) { then(p, seen) })
 	}
 	stopWaiting := s.watch(&stateWaiter{state: c.State, notify: notify})
@@ -200,10 +204,9 @@ func (s *states) Await(c target.Condition, _ uint64, then func(world.Proc, targe
 			s.notify(s.cluster.node(leader), target.Leading, target.Match{Store: leader})
 		}
 	}
-	if c.State != stateRareFileOp {
-		return stopWaiting, nil
+	if c.State == stateRareFileOp {
+		s.watchFileOps(traps)
 	}
-	removeTraps := s.watchFileOps()
 	return func() {
 		stopWaiting()
 		removeTraps()

@@ -1,13 +1,18 @@
 package machines
 
 import (
+	"context"
 	"regexp"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/process"
+	"ordeal/harness/process/internal/backend"
+	"ordeal/harness/simproc"
 	"ordeal/nemesis/target"
+	"ordeal/world"
 )
 
 // compactingAdapter has one milestone in its output, and one in its files.
@@ -44,4 +49,45 @@ func TestLoggedStates(t *testing.T) {
 		s.observeLine(m, line) // each wait ends at most once
 		require.Equal(t, want, got, line)
 	}
+}
+
+// trappingBackend has traps that trigger with the locations from a channel.
+type trappingBackend struct {
+	backend.Backend
+	locations <-chan string
+}
+
+func (b trappingBackend) AwaitTrap(ctx context.Context, _ simproc.Trap) string {
+	select {
+	case location := <-b.locations:
+		return location
+	case <-ctx.Done():
+		return ""
+	}
+}
+
+// TestMatchRemovesOtherTraps checks that no store is held for a condition that is already true.
+func TestMatchRemovesOtherTraps(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startInMemory(t, &replaceableAdapter{})
+		s.run.GoFault = func(f func(world.Proc)) { go f(nil) }
+		locations := make(chan string)
+		for _, m := range s.nodes {
+			m.backend = trappingBackend{m.backend, locations}
+		}
+		matches := make(chan target.Match)
+		_, err := s.states.Await(target.Condition{State: stateRareFileOp}, 0 /* region */, func(_ world.Proc, m target.Match) {
+			matches <- m
+		})
+		require.NoError(t, err)
+		synctest.Wait()
+
+		locations <- "at a rename"
+		require.Equal(t, "at a rename", (<-matches).Detail)
+		synctest.Wait()
+		for _, m := range s.nodes {
+			require.False(t, m.hasTrap.Load(), "node %d", m.ID)
+		}
+	})
 }

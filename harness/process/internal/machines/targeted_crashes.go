@@ -365,9 +365,8 @@ const (
 	rareWaitMax = time.Minute
 )
 
-// watchFileOps makes each store reach stateRareFileOp at most once, until cancel is called.
-func (s *states) watchFileOps() (cancel func()) {
-	ctx, cancel := context.WithTimeout(context.Background(), rareWaitMax)
+// watchFileOps makes each store reach stateRareFileOp at most once, until ctx ends.
+func (s *states) watchFileOps(ctx context.Context) {
 	trap := simproc.Trap{
 		Ops:      simproc.AllFileOps,
 		Odds:     2, // so that the later operations of an activity are met too
@@ -377,11 +376,12 @@ func (s *states) watchFileOps() (cancel func()) {
 	}
 	for _, m := range s.cluster.Stores() {
 		go func() {
+			ctx, cancel := context.WithTimeout(ctx, rareWaitMax)
+			defer cancel()
 			if location := awaitTrap(ctx, m, trap, heldOperations); location != "" {
 				m.log.Note("held " + location)
 				s.notify(m, stateRareFileOp, target.Match{Store: world.NodeID(m.ID), Detail: location})
 			}
 		}()
 	}
-	return cancel
 }
