@@ -13,6 +13,8 @@ import (
 	"ordeal/harness/driver/cli"
 	"ordeal/harness/known"
 	"ordeal/internal/testutil"
+	"ordeal/internal/xslices"
+	"ordeal/world"
 )
 
 // newTinyRepository returns a Git repository whose tag v1 has tinyServer, and the hash of that commit.
@@ -74,8 +76,10 @@ func TestUpgradeFromRevision(t *testing.T) {
 	require.Equal(t, cli.ExitFail, code, output)
 	require.Equal(t, "ordeal test "+dir+"/ordeal.yaml@"+commit, s.Program)
 	require.Equal(t, dir, s.Config.Options["upgrade-to"])
-	require.Equal(t, "n1 rolled back to "+commit[:12], s.Faults[1].Evidence)
-	require.Contains(t, s.Faults[2].Evidence, "after healing")
+	faults := xslices.Filter(s.Faults, world.FaultRecord.IsFault) // the record also has the exits
+	require.Len(t, faults, 3)
+	require.Equal(t, "n1 rolled back to "+commit[:12], faults[1].Evidence)
+	require.Contains(t, faults[2].Evidence, "after healing")
 	require.EqualValues(t, 1, s.Reached["upgrade completed"])
 
 	code, output, s = upgradeTiny(t, dir, "+0.100s for 0.100s kill all process\n")
