@@ -108,9 +108,11 @@ func (api *reachAPI) batch(t *testing.T, earlier int) []reach {
 	return api.runs[earlier : earlier+reachBatch]
 }
 
-// impossibleKinds lists the topics on which a correct store never publishes. The last three belong to PD.
+// impossibleKinds lists the topics on which a correct store never publishes. The first two fail a run, and the
+// last three belong to PD.
 var impossibleKinds = []string{
-	"store event Inconsistent", "store event Fenced", "store event LeaderMessage", "store event LeaderReplied",
+	"store event Inconsistent", "store event KeyBroken",
+	"store event Fenced", "store event LeaderMessage", "store event LeaderReplied",
 }
 
 // shortfalls describes each kind that too few of the runs have. reached counts the runs by their kinds.
