@@ -39,7 +39,7 @@ const (
 	// In one of followersOdds cases, the minority is chosen without regard to the leader.
 	followersOdds = 4
 	// In one of pdMinorityOdds cases, it is a member of PD, if PD can spare one.
-	pdMinorityOdds = 5
+	pdMinorityOdds = 3
 	// minorityPollsPerElection is how often Minority.Sustain returns.
 	minorityPollsPerElection = 4
 	// transferAttemptsMin is the number of consecutive transfers that must fail before a system is
@@ -178,7 +178,7 @@ func (m *Minority) pdFaults(member world.NodeID, syncDelay time.Duration) []mino
 		leader := cmp.Or(pdLeader(t), member)
 		slow := m.slowDisks(selectorOf(t, leader), syncDelay)
 		nodes = []world.NodeID{leader}
-		options = append(options, minorityOption{weight: 3, kind: MinoritySlowDisk, nodes: nodes, fault: slow})
+		options = append(options, minorityOption{weight: 6, kind: MinoritySlowDisk, nodes: nodes, fault: slow})
 	}
 	return options
 }

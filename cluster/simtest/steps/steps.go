@@ -132,7 +132,7 @@ var AfterSchedule = []Kind{
 		perform:      (*Set).runRepeatedFailures,
 	},
 	{
-		StepKind:     shared(harness.PartialHealingStep, 0.4),
+		StepKind:     shared(harness.PartialHealingStep, 0.5),
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
 		perform:      (*Set).healPartially,
