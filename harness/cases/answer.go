@@ -256,14 +256,18 @@ func (q *inquiry) take(s *harness.Summary) {
 	if lacking != "" {
 		lacking = fmt.Sprintf("lacked %q", lacking)
 	}
-	flaw := cmp.Or(flawOf(s), lacking, q.demandOf(s, q.Check).missedBy(s))
+	// The only fault of a small plan often has no effect. That hides nothing if all checks have finished.
+	isOnlyIdle := s.Kind == known.KindNoFaults && countUnfinished(s) == 0
+	ofVerdict := flawOf(s)
+	if isOnlyIdle && q.failsWithoutFaults() {
+		ofVerdict = ""
+	}
+	flaw := cmp.Or(ofVerdict, lacking, q.demandOf(s, q.Check).missedBy(s))
 	if flaw == "" {
 		flaw = q.countDoubtful(happened)
 	}
 	q.add(s, flaw)
 	q.noteFailure(s, fmt.Sprint("attempt ", q.attempts))
-	// The only fault of a small plan often has no effect. That hides nothing if all checks have finished.
-	isOnlyIdle := s.Kind == known.KindNoFaults && countUnfinished(s) == 0
 	if s.Verdict != checker.INCONCLUSIVE || isOnlyIdle {
 		return
 	}
@@ -272,6 +276,14 @@ func (q *inquiry) take(s *harness.Summary) {
 	if mayHideFailure && !slices.Contains(q.Also, s.Cause().Name) {
 		q.undecided++
 	}
+}
+
+// failsWithoutFaults reports whether the unfixed build has evidently failed an attempt in which no fault
+// took effect. That is so if the plan has a single fault, which the failed attempts do not share. With
+// several faults, each of those attempts may have had another one.
+func (c *Case) failsWithoutFaults() bool {
+	hasSingleFault := len(c.Plan.Entries()) == 1 && len(c.Plan.Steps) == 0
+	return hasSingleFault && slices.Equal(c.Needs, []string{anySuccess})
 }
 
 // countDoubtful notes the doubtful needs of an attempt that has passed. It returns a flaw unless the

@@ -15,6 +15,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis"
 )
 
 // attemptsOf returns n attempts that have had a successful operation, which the case of newTestInquiry needs.
@@ -87,6 +88,31 @@ func TestAnswers(t *testing.T) {
 		},
 	} {
 		require.Contains(t, newTestInquiry(passes, c.attempts).answer().String(), c.want)
+	}
+}
+
+// TestAttemptsWithoutFaults checks that such attempts count only if the unfixed build has failed one.
+func TestAttemptsWithoutFaults(t *testing.T) {
+	t.Parallel()
+	const kill, pause = "+0s for 1s kill store(1)\n", "+0s for 1s pause store(2)\n"
+	for _, c := range []struct {
+		schedule string
+		needs    []string
+		want     Outcome
+	}{
+		{kill, []string{anySuccess}, Fixed},
+		{kill, []string{anySuccess, "kill store(1)"}, CannotTell},
+		{kill, nil, CannotTell}, // no failed attempt has had records
+		{kill + pause, []string{anySuccess}, CannotTell},
+	} {
+		q := newTestInquiry()
+		schedule, err := nemesis.ParseSchedule(c.schedule)
+		require.NoError(t, err)
+		q.Plan.Schedule, q.Needs = schedule, c.needs
+		for _, s := range attemptsOf(20, checker.INCONCLUSIVE, known.KindNoFaults) {
+			q.take(s)
+		}
+		require.Equal(t, c.want, q.answer().Outcome, "%+v", c)
 	}
 }
 
