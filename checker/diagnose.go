@@ -283,14 +283,37 @@ func (dg *diagnoser) matchWrongRefusal(o *Op) diagnosis {
 // matchBlindRefusal matches a refusal without the current value, if it is the only one of the
 // counterexample and the other operations are linearizable. In each of their orders, its condition held.
 func (dg *diagnoser) matchBlindRefusal(o *Op) diagnosis {
-	others := xslices.Filter(dg.Ops, func(other Op) bool { return !other.ReadUnknown })
-	if !dg.shrunk || !o.ReadUnknown || len(others) != len(dg.Ops)-1 {
+	if !dg.shrunk || !o.ReadUnknown {
+		return diagnosis{}
+	}
+	others := xslices.Filter(dg.weakenedOps(), func(other Op) bool { return !other.ReadUnknown })
+	if len(others) != len(dg.Ops)-1 {
 		return diagnosis{}
 	}
 	if len(others) > 0 && Check(&History{Ops: others}, Options{Repeats: true}).Verdict != OK {
 		return diagnosis{}
 	}
 	return diagnosis{anomaly: anomaly.WrongRefusal, guarantee: atomicCompare, wrong: o}
+}
+
+// weakenedOps returns the operations of a shrunk counterexample without the conditions that the
+// shrinker has dropped. The counterexample may lack the writes that satisfied those conditions.
+func (dg *diagnoser) weakenedOps() []Op {
+	ops := slices.Clone(dg.Ops)
+	for i, note := range dg.Notes {
+		if note != droppedConditionNote {
+			continue
+		}
+		o := &ops[i]
+		o.Expect = nil
+		o.Swapped = false
+		if o.Kind == CAD {
+			o.Kind = Delete
+		} else {
+			o.Kind = Put
+		}
+	}
+	return ops
 }
 
 // matchMissingInLog matches a response that lacks the last write before its own log position.

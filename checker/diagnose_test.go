@@ -450,10 +450,18 @@ func TestPersists(t *testing.T) {
 func TestBlindRefusalIsNamed(t *testing.T) {
 	t.Parallel()
 	refusal := func(expect string) Op { return Op{Kind: CAS, Expect: &expect, Value: "9" + expect, ReadUnknown: true} }
+	swap := func(expect, value string) Op { return Op{Kind: CAS, Expect: &expect, Value: value, Swapped: true} }
 	for name, c := range map[string]struct {
 		ops  []Op
 		want string
 	}{
+		"after a swap, whose condition the counterexample omits": {
+			[]Op{
+				opAt(1, 0, put("1")), opAt(1, 2, swap("1", "2")), opAt(9, 4, refusal("2")),
+				opAt(2, 6, Op{Kind: Get, Found: true, Read: "2"}),
+			},
+			anomaly.WrongRefusal,
+		},
 		"after a put": {[]Op{opAt(1, 0, put("1")), opAt(9, 2, refusal("1"))}, anomaly.WrongRefusal},
 		"absent key":  {[]Op{opAt(9, 2, Op{Kind: CAS, Value: "9", ReadUnknown: true})}, anomaly.WrongRefusal},
 		"either of two": {

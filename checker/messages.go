@@ -347,6 +347,9 @@ func (dg *diagnoser) servedBy(o *Op) (s string) {
 	return s
 }
 
+// droppedConditionNote is the note of a conditional write whose condition the shrinker has dropped.
+const droppedConditionNote = "its condition is irrelevant to the violation"
+
 // note returns a remark about which part of o matters in a counterexample, or "" if the whole
 // operation matters.
 func (k *keyHistory) note(st *step, o *Op) string {
@@ -354,7 +357,7 @@ func (k *keyHistory) note(st *step, o *Op) string {
 	case o.Kind == Scan:
 		return "found " + content{found: st.Value != absent, value: k.values[st.Value]}.format(k.key)
 	case st.Weak:
-		return "its condition is irrelevant to the violation"
+		return droppedConditionNote
 	case st.Open && o.Outcome == Ok:
 		return "still in progress when the violation occurred"
 	}
