@@ -171,7 +171,7 @@ func (dg *diagnoser) diagnose() diagnosis {
 	// by.
 	rules := []func(*Op) diagnosis{
 		dg.matchUnwrittenValue, dg.matchMissedWrite, dg.matchLogRegression, dg.matchLostUpdate, dg.matchWrongRefusal,
-		dg.matchMissingInLog, dg.matchOutdatedRead, dg.matchUnorderedStates, dg.matchBlindRefusal,
+		dg.matchMissingInLog, dg.matchBlindRefusal, dg.matchOutdatedRead, dg.matchUnorderedStates,
 	}
 	switch {
 	case dg.Check == ScanForm:
@@ -290,27 +290,29 @@ func (dg *diagnoser) matchBlindRefusal(o *Op) diagnosis {
 	if len(others) != len(dg.Ops)-1 {
 		return diagnosis{}
 	}
-	if len(others) > 0 && Check(&History{Ops: others}, Options{Repeats: true}).Verdict != OK {
+	anySucceeded := slices.ContainsFunc(others, func(other Op) bool { return other.Outcome == Ok })
+	if anySucceeded && Check(&History{Ops: others}, Options{Repeats: true}).Verdict != OK {
 		return diagnosis{}
 	}
 	return diagnosis{anomaly: anomaly.WrongRefusal, guarantee: atomicCompare, wrong: o}
 }
 
-// weakenedOps returns the operations of a shrunk counterexample without the conditions that the
-// shrinker has dropped. The counterexample may lack the writes that satisfied those conditions.
+// weakenedOps returns the operations of a shrunk counterexample without the conditions and responses
+// that the shrinker has dropped. The counterexample may lack the writes that explained those.
 func (dg *diagnoser) weakenedOps() []Op {
 	ops := slices.Clone(dg.Ops)
 	for i, note := range dg.Notes {
-		if note != droppedConditionNote {
-			continue
-		}
-		o := &ops[i]
-		o.Expect = nil
-		o.Swapped = false
-		if o.Kind == CAD {
-			o.Kind = Delete
-		} else {
-			o.Kind = Put
+		switch o := &ops[i]; note {
+		case inProgressNote:
+			o.Outcome = Unknown
+		case droppedConditionNote:
+			o.Expect = nil
+			o.Swapped = false
+			if o.Kind == CAD {
+				o.Kind = Delete
+			} else {
+				o.Kind = Put
+			}
 		}
 	}
 	return ops

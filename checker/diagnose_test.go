@@ -451,6 +451,8 @@ func TestBlindRefusalIsNamed(t *testing.T) {
 	t.Parallel()
 	refusal := func(expect string) Op { return Op{Kind: CAS, Expect: &expect, Value: "9" + expect, ReadUnknown: true} }
 	swap := func(expect, value string) Op { return Op{Kind: CAS, Expect: &expect, Value: value, Swapped: true} }
+	lasting := opAt(2, 2, swap("4", "5"))
+	lasting.Return = ms(20)
 	for name, c := range map[string]struct {
 		ops  []Op
 		want string
@@ -460,6 +462,10 @@ func TestBlindRefusalIsNamed(t *testing.T) {
 				opAt(1, 0, put("1")), opAt(1, 2, swap("1", "2")), opAt(9, 4, refusal("2")),
 				opAt(2, 6, Op{Kind: Get, Found: true, Read: "2"}),
 			},
+			anomaly.WrongRefusal,
+		},
+		"during a swap, whose value is written later": {
+			[]Op{opAt(1, 0, put("1")), opAt(9, 2, refusal("1")), lasting, opAt(3, 6, put("4"))},
 			anomaly.WrongRefusal,
 		},
 		"after a put": {[]Op{opAt(1, 0, put("1")), opAt(9, 2, refusal("1"))}, anomaly.WrongRefusal},

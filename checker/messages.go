@@ -347,8 +347,11 @@ func (dg *diagnoser) servedBy(o *Op) (s string) {
 	return s
 }
 
-// droppedConditionNote is the note of a conditional write whose condition the shrinker has dropped.
-const droppedConditionNote = "its condition is irrelevant to the violation"
+// The notes of the operations that the shrinker has weakened.
+const (
+	droppedConditionNote = "its condition is irrelevant to the violation"
+	inProgressNote       = "still in progress when the violation occurred"
+)
 
 // note returns a remark about which part of o matters in a counterexample, or "" if the whole
 // operation matters.
@@ -359,7 +362,7 @@ func (k *keyHistory) note(st *step, o *Op) string {
 	case st.Weak:
 		return droppedConditionNote
 	case st.Open && o.Outcome == Ok:
-		return "still in progress when the violation occurred"
+		return inProgressNote
 	}
 	return ""
 }
