@@ -173,6 +173,8 @@ type inquiry struct {
 	unfinished int
 	// undecided counts the unfinished attempts whose reason the recorded build did not have.
 	undecided int
+	// withoutFaults is the worth, in passes, of the attempts without faults that has not been counted yet.
+	withoutFaults float64
 	// original counts the runs with the original load and plan.
 	original tally
 	// requests holds the results of requestsOf for those runs.
@@ -258,11 +260,11 @@ func (q *inquiry) take(s *harness.Summary) {
 	}
 	// The only fault of a small plan often has no effect. That hides nothing if all checks have finished.
 	isOnlyIdle := s.Kind == known.KindNoFaults && countUnfinished(s) == 0
-	ofVerdict := flawOf(s)
-	if isOnlyIdle && q.failsWithoutFaults() {
-		ofVerdict = ""
+	missed := cmp.Or(lacking, q.demandOf(s, q.Check).missedBy(s))
+	flaw := cmp.Or(flawOf(s), missed)
+	if isOnlyIdle && missed == "" && q.countWithoutFaults() {
+		flaw = ""
 	}
-	flaw := cmp.Or(ofVerdict, lacking, q.demandOf(s, q.Check).missedBy(s))
 	if flaw == "" {
 		flaw = q.countDoubtful(happened)
 	}
@@ -278,12 +280,19 @@ func (q *inquiry) take(s *harness.Summary) {
 	}
 }
 
-// failsWithoutFaults reports whether the unfixed build has evidently failed an attempt in which no fault
-// took effect. That is so if the plan has a single fault, which the failed attempts do not share. With
-// several faults, each of those attempts may have had another one.
-func (c *Case) failsWithoutFaults() bool {
-	hasSingleFault := len(c.Plan.Entries()) == 1 && len(c.Plan.Steps) == 0
-	return hasSingleFault && slices.Equal(c.Needs, []string{anySuccess})
+// countWithoutFaults notes an attempt that has passed its checks although no fault took effect, and reports
+// whether it counts as a pass. The failure may be much rarer without faults, so only a share of such
+// attempts counts: they suffice by themselves once there are as many as Case.RateWithoutFaults needs.
+func (q *inquiry) countWithoutFaults() bool {
+	if q.RateWithoutFaults.Failures == 0 {
+		return false
+	}
+	q.withoutFaults += float64(q.needed) / float64(q.RateWithoutFaults.PassesNeeded())
+	if q.withoutFaults < 1 {
+		return false
+	}
+	q.withoutFaults--
+	return true
 }
 
 // countDoubtful notes the doubtful needs of an attempt that has passed. It returns a flaw unless the

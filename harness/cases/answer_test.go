@@ -15,7 +15,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // attemptsOf returns n attempts that have had a successful operation, which the case of newTestInquiry needs.
@@ -91,29 +91,52 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-// TestAttemptsWithoutFaults checks that such attempts count only if the unfixed build has failed one.
+// TestAttemptsWithoutFaults checks that such attempts count only by the rate at which the unfixed build has
+// failed them.
 func TestAttemptsWithoutFaults(t *testing.T) {
 	t.Parallel()
-	const kill, pause = "+0s for 1s kill store(1)\n", "+0s for 1s pause store(2)\n"
+	rare := Rate{Failures: 4, Attempts: 20}
 	for _, c := range []struct {
-		schedule string
-		needs    []string
+		rate     Rate
+		attempts int
 		want     Outcome
 	}{
-		{kill, []string{anySuccess}, Fixed},
-		{kill, []string{anySuccess, "kill store(1)"}, CannotTell},
-		{kill, nil, CannotTell}, // no failed attempt has had records
-		{kill + pause, []string{anySuccess}, CannotTell},
+		{Rate{}, 1000, CannotTell},
+		{Rate{Failures: 12, Attempts: 12}, 20, Fixed},
+		{rare, rare.PassesNeeded() - 1, CannotTell},
+		{rare, rare.PassesNeeded() + 1, Fixed},
 	} {
 		q := newTestInquiry()
-		schedule, err := nemesis.ParseSchedule(c.schedule)
-		require.NoError(t, err)
-		q.Plan.Schedule, q.Needs = schedule, c.needs
-		for _, s := range attemptsOf(20, checker.INCONCLUSIVE, known.KindNoFaults) {
+		q.RateWithoutFaults = c.rate
+		for _, s := range attemptsOf(c.attempts, checker.INCONCLUSIVE, known.KindNoFaults) {
 			q.take(s)
 		}
 		require.Equal(t, c.want, q.answer().Outcome, "%+v", c)
 	}
+}
+
+func TestRateWithoutFaultsOmitsActiveFaults(t *testing.T) {
+	t.Parallel()
+	var m measurement
+	var c Case
+	add := func(verdict checker.Verdict, f world.FaultRecord) {
+		s := attemptsOf(1, verdict, "lost write")[0]
+		s.VirtualS = 1
+		f.Fault = "partition"
+		s.Faults = []world.FaultRecord{f}
+		m.add(s, FailureID{Symptom: "lost write"})
+		m.applyTo(&c)
+	}
+	add(checker.FAIL, world.FaultRecord{TookEffect: true})
+	add(checker.FAIL, world.FaultRecord{Active: true})
+	add(checker.OK, world.FaultRecord{})
+	require.Zero(t, c.RateWithoutFaults)
+	add(checker.FAIL, world.FaultRecord{})
+	require.Equal(t, Rate{Failures: 1, Attempts: 2}, c.RateWithoutFaults)
+
+	read, err := c.toFile().toCase()
+	require.NoError(t, err)
+	require.Equal(t, c.RateWithoutFaults, read.RateWithoutFaults)
 }
 
 func TestAnswerWithTooFewPasses(t *testing.T) {

@@ -59,6 +59,9 @@ type Case struct {
 	Also []string
 	// Rate was measured with the attempts that followed the choice of the timeline.
 	Rate Rate
+	// RateWithoutFaults is the rate among those attempts in which no fault took effect. It is zero if none
+	// of them has failed.
+	RateWithoutFaults Rate
 	// Effort is the processor time that was allowed for making the case. More might yield a higher rate.
 	Effort time.Duration
 }

@@ -23,9 +23,9 @@ import (
 )
 
 // Version is the version of the format of a case's file, and of the meaning of its attempts.
-// Version 2 has added the check, the terms and the recorded runs, and version 3 the last stages and
-// the doubtful needs.
-const Version = 3
+// Version 2 has added the check, the terms and the recorded runs, version 3 the last stages and
+// the doubtful needs, and version 4 the rate without faults.
+const Version = 4
 
 // file is the content of a case's file. The file is YAML, but the types of calls and knobs have only JSON
 // names, so both directions pass through JSON.
@@ -36,6 +36,7 @@ type file struct {
 	Failure  FailureID      `json:"failure"`
 	Check    Check          `json:"check,omitzero"`
 	Rate     Rate           `json:"rate"`
+	IdleRate Rate           `json:"rate_without_faults,omitzero"`
 	Effort   duration       `json:"effort"`
 	Run      run            `json:"run"`
 	Plan     string         `json:"plan"`
@@ -228,6 +229,7 @@ func (c *Case) toFile() file {
 		RealTime: c.Wall,
 		Failure:  c.Failure,
 		Rate:     c.Rate,
+		IdleRate: c.RateWithoutFaults,
 		Effort:   duration(c.Effort),
 		Plan:     c.Plan.String(),
 		Needs:    c.Needs,
@@ -274,6 +276,7 @@ func (c *Case) toFile() file {
 // toCase is the inverse of toFile. It returns an error for an invalid plan, script or rate.
 func (f file) toCase() (c *Case, err error) {
 	c = &Case{Program: f.Program, Failure: f.Failure, Needs: f.Needs, Doubtful: f.Doubtful, Also: f.Also, Rate: f.Rate}
+	c.RateWithoutFaults = f.IdleRate
 	c.Effort = time.Duration(f.Effort)
 	c.Check = f.Check
 	c.Untested = f.Untested
@@ -300,8 +303,10 @@ func (f file) toCase() (c *Case, err error) {
 		Settings:     f.Run.Settings,
 		Refuted:      f.Run.Refuted,
 	}
-	if f.Rate.Failures < 0 || f.Rate.Failures > f.Rate.Attempts {
-		return nil, fmt.Errorf("invalid rate %v", f.Rate)
+	for _, r := range []Rate{c.Rate, c.RateWithoutFaults} {
+		if r.Failures < 0 || r.Failures > r.Attempts {
+			return nil, fmt.Errorf("invalid rate %v", r)
+		}
 	}
 	if err := c.checkFaultNames(); err != nil {
 		return nil, fmt.Errorf("%w; an earlier Ordeal has made this case, so make it again", err)

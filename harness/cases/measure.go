@@ -7,6 +7,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/internal/xslices"
+	"ordeal/world"
 )
 
 // A vague rate does not make an answer less certain, because Rate.PassesNeeded allows for it. It only
@@ -31,6 +32,8 @@ type measurement struct {
 	// missed holds the Happenings of each attempt without the failure. An attempt without a verdict or
 	// with another failure is among them, because it might pass on a changed build.
 	missed [][]string
+	// withoutFaults counts the attempts in which no fault took effect.
+	withoutFaults Rate
 	// also is Case.Also.
 	also []string
 
@@ -43,6 +46,12 @@ type measurement struct {
 // add adds an attempt that may have had the given failure.
 func (m *measurement) add(s *harness.Summary, failure FailureID) {
 	happened := Happenings(s)
+	if !slices.ContainsFunc(s.Faults, mayHaveTakenEffect) {
+		m.withoutFaults.Attempts++
+		if failure.In(s) && s.HasRecords() {
+			m.withoutFaults.Failures++
+		}
+	}
 	if !failure.In(s) {
 		m.missed = append(m.missed, happened)
 		if s.Verdict != checker.OK && !s.HasNewFailure() {
@@ -62,6 +71,10 @@ func (m *measurement) add(s *harness.Summary, failure FailureID) {
 	m.check = m.check.commonWith(checkOf(s, failure))
 	m.needs = xslices.Filter(m.needs, func(need string) bool { return slices.Contains(happened, need) })
 }
+
+// mayHaveTakenEffect reports whether f is a fault that may have caused a failure. If a crash ends a run during
+// a partition, for example, the record has no evidence yet.
+func mayHaveTakenEffect(f world.FaultRecord) bool { return f.IsFault() && (!f.Inert() || f.Active) }
 
 // attempts returns the number of all attempts.
 func (m *measurement) attempts() int { return m.failures + len(m.missed) }
@@ -121,12 +134,16 @@ func (m *measurement) isEnough() bool {
 	return now.PassesNeeded()-next.PassesNeeded() <= next.Attempts-now.Attempts
 }
 
-// applyTo sets the fields Rate, Check, Needs, Doubtful and Also of the case whose timeline was measured.
+// applyTo sets the rates, Check, Needs, Doubtful and Also of the case whose timeline was measured.
 func (m *measurement) applyTo(c *Case) {
 	for _, name := range m.also {
 		if !slices.Contains(c.Also, name) {
 			c.Also = append(c.Also, name)
 		}
+	}
+	c.RateWithoutFaults = Rate{}
+	if m.withoutFaults.Failures > 0 {
+		c.RateWithoutFaults = m.withoutFaults
 	}
 	if m.recorded > 0 {
 		c.Rate = m.rate()
