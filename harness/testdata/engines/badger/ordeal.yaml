@@ -21,3 +21,10 @@ settings:
 reached:
   engine filled a memtable: Flushing memtable, mt.size
   engine compacted: Compaction for level. \d+ DONE
+
+known:
+  - name: a compaction that cannot write deletes its inputs
+    link: findings/badger-loses-data-if-a-compaction-cannot-write.sh
+    check: [lost write, lost write or stale read, resurrected value, lost update]
+    earlier_fault: ^disk .* (fails|keeps-failing|full|low|exhausted)
+    log: Compaction for level. \d+ DONE
