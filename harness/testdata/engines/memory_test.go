@@ -193,11 +193,22 @@ func replay(t *testing.T, url string, operations []operation) {
 		case op.Kind == "delete":
 			method = http.MethodDelete
 		}
-		if err := send(method, url+"/"+hex.EncodeToString([]byte(op.Key)), op.Value); err != nil {
+		if err := send(method, url+"/"+hex.EncodeToString([]byte(op.Key)), expand(op.Value)); err != nil {
 			t.Error(err)
 			return
 		}
 	}
+}
+
+// expand returns the value that a client has sent. A history abbreviates a padded value to its tag, a "+" and
+// the length of the padding, which repeats the tag.
+func expand(value string) string {
+	tag, length, _ := strings.Cut(value, "+")
+	n, err := strconv.Atoi(length)
+	if err != nil {
+		return value
+	}
+	return tag + "+" + strings.Repeat(tag, n/len(tag)+1)[:n]
 }
 
 // client keeps a connection for each of a run's clients.
