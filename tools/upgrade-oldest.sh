@@ -15,7 +15,7 @@ commit=$(git log -1 --format=%H -- "$formats")
 [[ -n $commit ]] || die "no commit has $formats"
 go build -o out/bin/ordeal ./cmd/ordeal
 
-# The builds before 354919e3 log this error about a peer of any version if handshakes take seconds. It has
-# no other effect. A peer that really has version 0 also causes an alarm about "the node at" its address.
+# The builds before 354919e3 log this error about a peer of any version if handshakes take seconds.
+# A peer that really has version 0 also causes an alarm about "the node at" its address.
 old_bug='{name: an old build takes a probe for version 0, message: "the dialing process uses an old protocol"}'
 exec out/bin/ordeal test "ordeal@$commit" -upgrade-to=. -known="$old_bug" "$@"

@@ -30,23 +30,23 @@ const Version = 4
 // file is the content of a case's file. The file is YAML, but the types of calls and knobs have only JSON
 // names, so both directions pass through JSON.
 type file struct {
-	Version  int            `json:"version"`
-	Program  string         `json:"program,omitempty"`
-	RealTime bool           `json:"real_time,omitempty"`
-	Failure  FailureID      `json:"failure"`
-	Check    Check          `json:"check,omitzero"`
-	Rate     Rate           `json:"rate"`
-	IdleRate Rate           `json:"rate_without_faults,omitzero"`
-	Effort   duration       `json:"effort"`
-	Run      run            `json:"run"`
-	Plan     string         `json:"plan"`
-	Calls    *[]call        `json:"calls,omitempty"`
-	Needs    []string       `json:"needs,omitempty"`
-	Doubtful []string       `json:"doubtful,omitempty"`
-	Also     []string       `json:"also,omitempty"`
-	Untested []string       `json:"untested,omitempty"`
-	Terms    *harness.Terms `json:"terms,omitempty"`
-	Recorded []Recorded     `json:"recorded,omitempty"`
+	Version           int            `json:"version"`
+	Program           string         `json:"program,omitempty"`
+	RealTime          bool           `json:"real_time,omitempty"`
+	Failure           FailureID      `json:"failure"`
+	Check             Check          `json:"check,omitzero"`
+	Rate              Rate           `json:"rate"`
+	RateWithoutFaults Rate           `json:"rate_without_faults,omitzero"`
+	Effort            duration       `json:"effort"`
+	Run               run            `json:"run"`
+	Plan              string         `json:"plan"`
+	Calls             *[]call        `json:"calls,omitempty"`
+	Needs             []string       `json:"needs,omitempty"`
+	Doubtful          []string       `json:"doubtful,omitempty"`
+	Also              []string       `json:"also,omitempty"`
+	Untested          []string       `json:"untested,omitempty"`
+	Terms             *harness.Terms `json:"terms,omitempty"`
+	Recorded          []Recorded     `json:"recorded,omitempty"`
 	// Checksum covers all other values, but neither comments nor the layout. It protects the rate, which
 	// would be wrong for a case that has been cut off or edited.
 	Checksum string `json:"checksum,omitempty"`
@@ -224,21 +224,21 @@ func parse(text []byte) (*Case, error) {
 // toFile returns the content of the case's file, without a checksum.
 func (c *Case) toFile() file {
 	f := file{
-		Version:  Version,
-		Program:  c.Program,
-		RealTime: c.Wall,
-		Failure:  c.Failure,
-		Rate:     c.Rate,
-		IdleRate: c.RateWithoutFaults,
-		Effort:   duration(c.Effort),
-		Plan:     c.Plan.String(),
-		Needs:    c.Needs,
-		Doubtful: c.Doubtful,
-		Also:     c.Also,
-		Check:    c.Check,
-		Untested: c.Untested,
-		Terms:    c.Terms,
-		Recorded: c.Recorded,
+		Version:           Version,
+		Program:           c.Program,
+		RealTime:          c.Wall,
+		Failure:           c.Failure,
+		Rate:              c.Rate,
+		RateWithoutFaults: c.RateWithoutFaults,
+		Effort:            duration(c.Effort),
+		Plan:              c.Plan.String(),
+		Needs:             c.Needs,
+		Doubtful:          c.Doubtful,
+		Also:              c.Also,
+		Check:             c.Check,
+		Untested:          c.Untested,
+		Terms:             c.Terms,
+		Recorded:          c.Recorded,
 		Run: run{
 			Workload:     c.Workload,
 			GoTest:       c.GoTest,
@@ -276,7 +276,7 @@ func (c *Case) toFile() file {
 // toCase is the inverse of toFile. It returns an error for an invalid plan, script or rate.
 func (f file) toCase() (c *Case, err error) {
 	c = &Case{Program: f.Program, Failure: f.Failure, Needs: f.Needs, Doubtful: f.Doubtful, Also: f.Also, Rate: f.Rate}
-	c.RateWithoutFaults = f.IdleRate
+	c.RateWithoutFaults = f.RateWithoutFaults
 	c.Effort = time.Duration(f.Effort)
 	c.Check = f.Check
 	c.Untested = f.Untested
