@@ -19,5 +19,5 @@ var (
 
 // recordState publishes a coverage state. region is the affected region, or 0.
 func (r *replica) recordState(st coverage.State, region uint64) {
-	r.cfg.Events.Reached.Publish(event.Reached{Store: r.id(), State: st.Name, Region: region})
+	event.Publish(&r.cfg.Events.Reached, event.Reached{Store: r.id(), State: st.Name, Region: region})
 }

@@ -124,12 +124,12 @@ func (m *Member) source() Source { return Source{Member: m.rep.id(), Now: m.now,
 // publishStoreChanged publishes the new state of a store.
 func (m *Member) publishStoreChanged(s core.StoreInfo) {
 	failed := m.recovery.attempt != 0 && slices.Contains(m.recovery.failed, s.ID())
-	m.cfg.Events.StoreChanged.Publish(StoreChanged{Source: m.source(), Store: s, Failed: failed})
+	event.Publish(&m.cfg.Events.StoreChanged, StoreChanged{Source: m.source(), Store: s, Failed: failed})
 }
 
 // publishDispatched publishes the command for a region, which may be nil.
 func (m *Member) publishDispatched(snap *core.Snapshot, region uint64, cmd *pdpb.RegionHeartbeatResponse) {
-	m.cfg.Events.Dispatched.Publish(Dispatched{
+	event.Publish(&m.cfg.Events.Dispatched, Dispatched{
 		Source:       m.source(),
 		Region:       region,
 		Stores:       snap.Stores(),
@@ -159,11 +159,11 @@ func groupRegion(list *ordealpb.PDMembers) *metapb.Region {
 // lost in a crash.
 func (r *replica) publishStart() {
 	if r.fenced {
-		r.cfg.Events.Fenced.Publish(event.Fenced{Store: r.id()})
+		event.Publish(&r.cfg.Events.Fenced, event.Fenced{Store: r.id()})
 		return
 	}
 	h := r.group.HardState()
-	r.cfg.Events.Started.Publish(event.Started{
+	event.Publish(&r.cfg.Events.Started, event.Started{
 		Store:   r.id(),
 		Region:  &metapb.Region{Id: GroupID},
 		Applied: r.applied.Index,
@@ -172,7 +172,7 @@ func (r *replica) publishStart() {
 		Commit:  h.Commit,
 	})
 	if len(r.members.GetMembers()) > 0 {
-		r.cfg.Events.RegionChanged.Publish(event.RegionChanged{Store: r.id(), Region: groupRegion(r.members)})
+		event.Publish(&r.cfg.Events.RegionChanged, event.RegionChanged{Store: r.id(), Region: groupRegion(r.members)})
 	}
 }
 
@@ -180,16 +180,16 @@ func (r *replica) publishStart() {
 func (r *replica) publishReady(rd *raft.Ready) {
 	events := r.cfg.Events
 	if rd.Snapshot != nil {
-		events.SnapshotApplied.Publish(event.SnapshotApplied{
+		event.Publish(&events.SnapshotApplied, event.SnapshotApplied{
 			Store:  r.id(),
 			Region: groupRegion(r.members),
 			Index:  r.applied.Index,
 			Term:   r.applied.Term,
 		})
 	}
-	if events.Appended.HasSubscribers() {
+	if event.HasSubscribers(&events.Appended) {
 		for _, e := range rd.Appended {
-			events.Appended.Publish(event.Appended{
+			event.Publish(&events.Appended, event.Appended{
 				Store:  r.id(),
 				Region: GroupID,
 				Index:  e.GetIndex(),
@@ -199,9 +199,9 @@ func (r *replica) publishReady(rd *raft.Ready) {
 		}
 	}
 	for _, e := range rd.Appended {
-		if events.ConfChangeProposed.HasSubscribers() && raft.IsConfChange(e) && r.group.IsLeader() {
+		if event.HasSubscribers(&events.ConfChangeProposed) && raft.IsConfChange(e) && r.group.IsLeader() {
 			w, _ := decodeEntry(e)
-			events.ConfChangeProposed.Publish(event.ConfChangeProposed{
+			event.Publish(&events.ConfChangeProposed, event.ConfChangeProposed{
 				Store:         r.id(),
 				Before:        groupRegion(r.members),
 				After:         groupRegion(membersIn(w)),
@@ -214,7 +214,7 @@ func (r *replica) publishReady(rd *raft.Ready) {
 	}
 	if rd.HardStateChanged {
 		h := r.group.HardState()
-		events.HardState.Publish(event.HardState{
+		event.Publish(&events.HardState, event.HardState{
 			Store:  r.id(),
 			Region: GroupID,
 			Term:   h.Term,
@@ -223,9 +223,9 @@ func (r *replica) publishReady(rd *raft.Ready) {
 		})
 	}
 	if rd.LeaderChanged && r.group.IsLeader() {
-		events.Elected.Publish(event.Elected{Store: r.id(), Region: GroupID, Term: r.group.Term()})
+		event.Publish(&events.Elected, event.Elected{Store: r.id(), Region: GroupID, Term: r.group.Term()})
 	} else if rd.LeaderChanged {
-		events.LeaderChanged.Publish(event.LeaderChanged{Store: r.id(), Region: GroupID, Term: r.group.Term()})
+		event.Publish(&events.LeaderChanged, event.LeaderChanged{Store: r.id(), Region: GroupID, Term: r.group.Term()})
 	}
 }
 
@@ -234,6 +234,6 @@ func (r *replica) publishReady(rd *raft.Ready) {
 func (r *replica) publishLeaderMessage(m *raft.Message) {
 	kind := raft.KindOf(m)
 	if kind != raft.KindOther && kind != raft.KindVote && m.GetTerm() >= r.group.Term() {
-		r.cfg.Events.LeaderMessage.Publish(event.LeaderMessage{Store: r.id(), Region: GroupID, Term: m.GetTerm()})
+		event.Publish(&r.cfg.Events.LeaderMessage, event.LeaderMessage{Store: r.id(), Region: GroupID, Term: m.GetTerm()})
 	}
 }

@@ -18,15 +18,15 @@ func TestMemberEvents(t *testing.T) {
 	changes := map[uint64]event.ConfChangeProposed{} // keyed by the resulting conf_ver
 	applied := map[world.NodeID]uint64{}
 	var transfers []event.LeaderTransferStarted
-	events.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
+	event.On(&events.ConfChangeProposed, func(e event.ConfChangeProposed) {
 		require.Greater(t, e.Index, e.Applied)
 		require.NotZero(t, e.Applied)
 		require.EqualValues(t, promoteLagMax, e.PromoteLagMax)
 		changes[e.After.GetRegionEpoch().GetConfVer()] = e
 	})
-	events.LeaderTransferStarted.On(func(e event.LeaderTransferStarted) { transfers = append(transfers, e) })
-	events.Applied.On(func(e event.Applied) { applied[e.Store] = e.Index })
-	events.RegionChanged.On(func(e event.RegionChanged) {
+	event.On(&events.LeaderTransferStarted, func(e event.LeaderTransferStarted) { transfers = append(transfers, e) })
+	event.On(&events.Applied, func(e event.Applied) { applied[e.Store] = e.Index })
+	event.On(&events.RegionChanged, func(e event.RegionChanged) {
 		if c, is := changes[e.Region.GetRegionEpoch().GetConfVer()]; is && applied[e.Store] != 0 {
 			// otherwise the member started from a snapshot
 			require.Equal(t, c.Index, applied[e.Store], "Applied must be published before the entry takes effect")
@@ -56,8 +56,8 @@ func TestMemberEvents(t *testing.T) {
 func TestHeartbeatEvents(t *testing.T) {
 	t.Parallel()
 	events, heartbeats := &Events{}, 0
-	events.RegionHeartbeat.On(func(e event.RegionReported) { heartbeats++ })
-	events.RegionReported.On(func(e event.RegionReported) {
+	event.On(&events.RegionHeartbeat, func(e event.RegionReported) { heartbeats++ })
+	event.On(&events.RegionReported, func(e event.RegionReported) {
 		t.Errorf("published as an event of PD's group: %v", e.Region)
 	})
 	h := newMemberHarness(t, func(c *Config) { c.Events = events })

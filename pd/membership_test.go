@@ -15,7 +15,7 @@ import (
 func TestJoinedMemberWithLostDiskIsFenced(t *testing.T) {
 	t.Parallel()
 	events, fenced := &Events{}, 0
-	events.Fenced.On(func(e event.Fenced) {
+	event.On(&events.Fenced, func(e event.Fenced) {
 		require.Equal(t, memberAddr(3).Node, e.Store)
 		fenced++
 	})

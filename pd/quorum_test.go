@@ -85,7 +85,7 @@ func newQuorumScript(t require.TestingT, seed uint64) *quorumScript {
 		if c.Events == nil {
 			c.Events = &Events{}
 			s.inv = invariants.New(w.Now, &c.Events.Bus)
-			c.Events.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
+			event.On(&c.Events.ConfChangeProposed, func(e event.ConfChangeProposed) {
 				s.lists = append(s.lists, membersOf(e.After))
 			})
 		}

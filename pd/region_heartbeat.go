@@ -34,13 +34,13 @@ func (m *Member) handleRegionHeartbeat(ev *world.Event, req *ordealpb.PDRequest)
 		m.counters.InvalidHeartbeats++
 		return requestErrorf(pdpb.ErrorType_INVALID_VALUE, "heartbeat without a leader or a term: %s", r)
 	}
-	m.cfg.Events.RegionHeartbeat.Publish(event.RegionReported{
+	event.Publish(&m.cfg.Events.RegionHeartbeat, event.RegionReported{
 		PD:     m.rep.id(),
 		Store:  world.NodeID(r.LeaderStore()),
 		Region: r.Region,
 	})
 	change, err := m.cluster.ProcessHeartbeat(r)
-	m.cfg.Events.RegionHandled.Publish(RegionHandled{
+	event.Publish(&m.cfg.Events.RegionHandled, RegionHandled{
 		Source:    m.source(),
 		Heartbeat: req.GetRegionHeartbeat(),
 		Progress:  req.GetPeerProgress(),

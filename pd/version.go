@@ -88,7 +88,7 @@ func (r *replica) adoptVersion(w *ordealpb.PDWrites) {
 			continue
 		}
 		wire.Stop(r.cfg.Versions.Check("the cluster", v))
-		r.cfg.Events.VersionAdopted.Publish(event.VersionAdopted{Store: r.id(), Old: r.version, New: v})
+		event.Publish(&r.cfg.Events.VersionAdopted, event.VersionAdopted{Store: r.id(), Old: r.version, New: v})
 		if r.version != 0 {
 			r.mustSync = true // so that an older build is refused at its start
 		}

@@ -93,14 +93,14 @@ func (n *node) config() cluster.Config {
 	c.Store.Events = stores
 	c.PD.Events = pds
 	j.Listen(stores, pds, func(world.NodeID) string { return n.name() })
-	pds.PeerRemoved.On(func(event.PeerRemoved) { n.stopAsRemoved() })
-	stores.StoreRemoved.On(func(event.StoreRemoved) { n.stopAsRemoved() })
-	stores.PDMembersLearned.On(func(e event.PDMembersLearned) { n.receivedMembers.Store(e.Members) })
-	stores.VersionAdopted.On(n.onVersionAdopted)
-	pds.VersionAdopted.On(n.onVersionAdopted)
+	event.On(&pds.PeerRemoved, func(event.PeerRemoved) { n.stopAsRemoved() })
+	event.On(&stores.StoreRemoved, func(event.StoreRemoved) { n.stopAsRemoved() })
+	event.On(&stores.PDMembersLearned, func(e event.PDMembersLearned) { n.receivedMembers.Store(e.Members) })
+	event.On(&stores.VersionAdopted, n.onVersionAdopted)
+	event.On(&pds.VersionAdopted, n.onVersionAdopted)
 	c.OnIncompatible = func(_ world.NodeID, err error) { n.stopIncompatible(err) }
 	c.StopIfOutdated = true
-	stores.Load.On(func(e event.Load) { n.counts.load = e })
+	event.On(&stores.Load, func(e event.Load) { n.counts.load = e })
 
 	c.Labels = n.storeLabels
 	return c

@@ -14,7 +14,7 @@ func init() { register(watchAdminReplies) }
 // watchAdminReplies checks that the epoch in each response is one that some store has applied.
 func watchAdminReplies(ob *Observer) {
 	// A change that is only proposed could be lost in a leader change.
-	ob.AdminReplied.On(func(e event.AdminReplied) {
+	event.On(&ob.AdminReplied, func(e event.AdminReplied) {
 		ob.countCheck(checkAdminReply)
 		id := e.Region.GetId()
 		epoch := epochOf(e.Region)

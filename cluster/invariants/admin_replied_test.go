@@ -15,24 +15,24 @@ func TestAdminReplied(t *testing.T) {
 			name:  "split acknowledged but not applied",
 			check: checkAdminReply,
 			do: func(v *Observer) {
-				v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, nil, 1, 1, peers)})
-				v.AdminReplied.Publish(event.AdminReplied{Region: regionAt(7, nil, nil, 1, 2, nil)})
+				event.Publish(&v.RegionChanged, event.RegionChanged{Store: 1, Region: regionAt(7, keyA, nil, 1, 1, peers)})
+				event.Publish(&v.AdminReplied, event.AdminReplied{Region: regionAt(7, nil, nil, 1, 2, nil)})
 			},
 		},
 		{
 			name:  "acknowledged child region does not exist",
 			check: checkAdminReply,
 			do: func(v *Observer) {
-				v.AdminReplied.Publish(event.AdminReplied{Region: regionAt(8, nil, nil, 1, 2, nil)})
+				event.Publish(&v.AdminReplied, event.AdminReplied{Region: regionAt(8, nil, nil, 1, 2, nil)})
 			},
 		},
 		{
 			name:  "split acknowledged after one store applied it",
 			check: nil,
 			do: func(v *Observer) {
-				v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, keyB, 1, 2, peers)})
-				v.AdminReplied.Publish(event.AdminReplied{Region: regionAt(7, nil, nil, 1, 2, nil)})
-				v.AdminReplied.Publish(event.AdminReplied{Region: regionAt(7, nil, nil, 1, 1, nil)})
+				event.Publish(&v.RegionChanged, event.RegionChanged{Store: 1, Region: regionAt(7, keyA, keyB, 1, 2, peers)})
+				event.Publish(&v.AdminReplied, event.AdminReplied{Region: regionAt(7, nil, nil, 1, 2, nil)})
+				event.Publish(&v.AdminReplied, event.AdminReplied{Region: regionAt(7, nil, nil, 1, 1, nil)})
 			},
 		},
 	})

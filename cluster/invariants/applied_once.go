@@ -35,8 +35,8 @@ func watchAppliedOnce(ob *Observer) {
 	known := map[uint64]writeLocation{} // the most recent writes, by the hash of key and value
 	var order []uint64                  // the keys of known, oldest first
 	transactional := false              // transactional commands may be retried
-	ob.TxnApplied.On(func(event.TxnApplied) { transactional = true })
-	ob.Wrote.On(func(e event.Wrote) {
+	event.On(&ob.TxnApplied, func(event.TxnApplied) { transactional = true })
+	event.On(&ob.Wrote, func(e event.Wrote) {
 		if len(e.Value) == 0 || transactional {
 			return // such values can be written more than once
 		}

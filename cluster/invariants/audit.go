@@ -16,7 +16,7 @@ func init() { register(watchAudits) }
 
 // watchAudits reports the mismatches that audits of nodes have found.
 func watchAudits(ob *Observer) {
-	ob.Audited.On(func(e event.Audited) {
+	event.On(&ob.Audited, func(e event.Audited) {
 		ob.countCheck(checkSelfConsistent)
 		m := e.Mismatch
 		if m == nil {

@@ -14,12 +14,12 @@ func TestAudits(t *testing.T) {
 		{
 			name:  "two copies of a fact differ",
 			check: checkSelfConsistent,
-			do:    func(v *Observer) { v.Audited.Publish(event.Audited{Store: 1, Mismatch: mismatch}) },
+			do:    func(v *Observer) { event.Publish(&v.Audited, event.Audited{Store: 1, Mismatch: mismatch}) },
 		},
 		{
 			name:  "all copies agree",
 			check: nil,
-			do:    func(v *Observer) { v.Audited.Publish(event.Audited{Store: 1}) },
+			do:    func(v *Observer) { event.Publish(&v.Audited, event.Audited{Store: 1}) },
 		},
 	})
 }

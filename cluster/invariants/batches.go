@@ -36,13 +36,13 @@ func init() { register(watchBatches) }
 // show only in a comparison with the previous state. watchCrashStates covers the states that do not load.
 func watchBatches(ob *Observer) {
 	disks := map[world.NodeID]storedReplicas{}
-	ob.Configured.On(func(e event.Configured) { disks[e.Store] = storedReplicas{} })
-	ob.Started.On(func(e event.Started) {
+	event.On(&ob.Configured, func(e event.Configured) { disks[e.Store] = storedReplicas{} })
+	event.On(&ob.Started, func(e event.Started) {
 		if disk := disks[e.Store]; disk != nil {
 			disk[e.Region.GetId()] = &storedReplica{region: e.Region, applied: e.Applied}
 		}
 	})
-	ob.BatchCommitted.On(func(e event.BatchCommitted) {
+	event.On(&ob.BatchCommitted, func(e event.BatchCommitted) {
 		disk := disks[e.Store]
 		if disk == nil {
 			return

@@ -20,9 +20,9 @@ func TestBatches(t *testing.T) {
 	tombstone := []*ordealpb.RegionLocalState{{State: ordealpb.PeerState_TOMBSTONE, Region: regionOf(7)}}
 	commit := func(b batch) func(*Observer) {
 		return func(v *Observer) {
-			v.Configured.Publish(event.Configured{})
-			v.BatchCommitted.Publish(batch{States: endingAt("m"), Applied: at(10)})
-			v.BatchCommitted.Publish(b)
+			event.Publish(&v.Configured, event.Configured{})
+			event.Publish(&v.BatchCommitted, batch{States: endingAt("m"), Applied: at(10)})
+			event.Publish(&v.BatchCommitted, b)
 		}
 	}
 	runScenarios(t, []scenario{

@@ -13,9 +13,9 @@ func init() { register(watchBrokenKeys) }
 // watchBrokenKeys reports the broken keys that stores find. A store only rejects the requests for such a
 // key, which no history would show as an anomaly.
 func watchBrokenKeys(ob *Observer) {
-	ob.GarbageScanned.On(func(event.GarbageScanned) { ob.countCheck(checkKeyIntact) })
-	ob.TxnRead.On(func(event.TxnRead) { ob.countCheck(checkKeyIntact) })
-	ob.KeyBroken.On(func(e event.KeyBroken) {
+	event.On(&ob.GarbageScanned, func(event.GarbageScanned) { ob.countCheck(checkKeyIntact) })
+	event.On(&ob.TxnRead, func(event.TxnRead) { ob.countCheck(checkKeyIntact) })
+	event.On(&ob.KeyBroken, func(e event.KeyBroken) {
 		ob.countCheck(checkKeyIntact)
 		ob.fail(checkKeyIntact,
 			untimedEvent("no command may break key %q of %s", phrase.Key(e.Key), phrase.Region(e.Region)),

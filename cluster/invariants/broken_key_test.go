@@ -12,7 +12,7 @@ func TestBrokenKey(t *testing.T) {
 		name:  "missing value",
 		check: checkKeyIntact,
 		do: func(v *Observer) {
-			v.KeyBroken.Publish(event.KeyBroken{Store: 1, Region: 7, Key: []byte("a"), Reason: "a value is missing"})
+			event.Publish(&v.KeyBroken, event.KeyBroken{Store: 1, Region: 7, Key: []byte("a"), Reason: "a value is missing"})
 		},
 	}})
 }

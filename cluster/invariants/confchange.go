@@ -20,11 +20,11 @@ func init() { register(watchConfChanges) }
 // term is still unapplied.
 func watchConfChanges(ob *Observer) {
 	changes := map[uint64]logPosition{} // the last proposed change, by region
-	ob.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
+	event.On(&ob.ConfChangeProposed, func(e event.ConfChangeProposed) {
 		changes[e.Before.GetId()] = logPosition{index: e.Index, term: e.Term}
 	})
 	// The pending change may remove the transferee.
-	ob.LeaderTransferStarted.On(func(e event.LeaderTransferStarted) {
+	event.On(&ob.LeaderTransferStarted, func(e event.LeaderTransferStarted) {
 		ob.countCheck(checkTransferDuringChange)
 		if c := changes[e.Region]; c.term == e.Term && c.index > e.Applied {
 			ob.fail(checkTransferDuringChange,
@@ -49,7 +49,7 @@ func init() { register(watchPersistedConfChanges) }
 // watchPersistedConfChanges checks that the commit index that a peer persists with a membership
 // change covers the previous change.
 func watchPersistedConfChanges(ob *Observer) {
-	ob.ConfChangePersisted.On(func(e event.ConfChangePersisted) {
+	event.On(&ob.ConfChangePersisted, func(e event.ConfChangePersisted) {
 		p := ob.peer(e.Store, e.Region)
 		ob.countCheck(checkChangePersisted)
 		if p.confChangeIndex > e.Commit {
@@ -62,7 +62,7 @@ func watchPersistedConfChanges(ob *Observer) {
 		p.confChangeIndex = e.Index
 	})
 	// An entry that is appended at or before the change overwrites it.
-	ob.Appended.On(func(e event.Appended) {
+	event.On(&ob.Appended, func(e event.Appended) {
 		if p := ob.peer(e.Store, e.Region); e.Index <= p.confChangeIndex {
 			p.confChangeIndex = 0
 		}

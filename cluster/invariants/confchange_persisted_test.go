@@ -13,18 +13,18 @@ func TestConfchangePersisted(t *testing.T) {
 			name:  "two changes appear uncommitted after a crash",
 			check: checkChangePersisted,
 			do: func(v *Observer) {
-				v.ConfChangePersisted.Publish(event.ConfChangePersisted{Store: 1, Region: 7, Index: 12})
-				v.ConfChangePersisted.Publish(event.ConfChangePersisted{Store: 1, Region: 7, Index: 14, Commit: 11})
+				event.Publish(&v.ConfChangePersisted, event.ConfChangePersisted{Store: 1, Region: 7, Index: 12})
+				event.Publish(&v.ConfChangePersisted, event.ConfChangePersisted{Store: 1, Region: 7, Index: 14, Commit: 11})
 			},
 		},
 		{
 			name:  "previous change is committed or overwritten",
 			check: nil,
 			do: func(v *Observer) {
-				v.ConfChangePersisted.Publish(event.ConfChangePersisted{Store: 1, Region: 7, Index: 12})
-				v.ConfChangePersisted.Publish(event.ConfChangePersisted{Store: 1, Region: 7, Index: 14, Commit: 12})
-				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 13, Term: 6, Hash: 1})
-				v.ConfChangePersisted.Publish(event.ConfChangePersisted{Store: 1, Region: 7, Index: 15, Commit: 12})
+				event.Publish(&v.ConfChangePersisted, event.ConfChangePersisted{Store: 1, Region: 7, Index: 12})
+				event.Publish(&v.ConfChangePersisted, event.ConfChangePersisted{Store: 1, Region: 7, Index: 14, Commit: 12})
+				event.Publish(&v.Appended, event.Appended{Store: 1, Region: 7, Index: 13, Term: 6, Hash: 1})
+				event.Publish(&v.ConfChangePersisted, event.ConfChangePersisted{Store: 1, Region: 7, Index: 15, Commit: 12})
 			},
 		},
 	})

@@ -15,14 +15,14 @@ func TestConfchange(t *testing.T) {
 			name:  "transfer with a pending change",
 			check: checkTransferDuringChange,
 			do: func(v *Observer) {
-				v.ConfChangeProposed.Publish(event.ConfChangeProposed{
+				event.Publish(&v.ConfChangeProposed, event.ConfChangeProposed{
 					Store:   1,
 					Before:  regionOf(7),
 					Index:   12,
 					Term:    5,
 					Applied: 11,
 				})
-				v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{
+				event.Publish(&v.LeaderTransferStarted, event.LeaderTransferStarted{
 					Store:   1,
 					Region:  7,
 					Term:    5,
@@ -35,21 +35,21 @@ func TestConfchange(t *testing.T) {
 			name:  "transfer after the change is applied or in a later term",
 			check: nil,
 			do: func(v *Observer) {
-				v.ConfChangeProposed.Publish(event.ConfChangeProposed{
+				event.Publish(&v.ConfChangeProposed, event.ConfChangeProposed{
 					Store:   1,
 					Before:  regionOf(7),
 					Index:   12,
 					Term:    5,
 					Applied: 11,
 				})
-				v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{
+				event.Publish(&v.LeaderTransferStarted, event.LeaderTransferStarted{
 					Store:   1,
 					Region:  7,
 					Term:    5,
 					Applied: 12,
 					Peer:    2,
 				})
-				v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{
+				event.Publish(&v.LeaderTransferStarted, event.LeaderTransferStarted{
 					Store:   3,
 					Region:  7,
 					Term:    6,

@@ -13,7 +13,7 @@ func init() { register(watchCrashStates) }
 
 // watchCrashStates reports the states between two commits from which a node could not restart.
 func watchCrashStates(ob *Observer) {
-	ob.CrashStateLoaded.On(func(e event.CrashStateLoaded) {
+	event.On(&ob.CrashStateLoaded, func(e event.CrashStateLoaded) {
 		ob.countCheck(checkCrashStateLoads)
 		if e.Problem == "" {
 			return

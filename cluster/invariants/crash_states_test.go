@@ -10,7 +10,7 @@ func TestCrashStates(t *testing.T) {
 	t.Parallel()
 	load := func(problem string) func(*Observer) {
 		return func(v *Observer) {
-			v.CrashStateLoaded.Publish(event.CrashStateLoaded{Store: 1, Regions: []uint64{7}, Problem: problem})
+			event.Publish(&v.CrashStateLoaded, event.CrashStateLoaded{Store: 1, Regions: []uint64{7}, Problem: problem})
 		}
 	}
 	runScenarios(t, []scenario{

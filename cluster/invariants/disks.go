@@ -137,22 +137,22 @@ var (
 
 // trackDisks maintains the models of the disks. It needs [Observer.WatchDisks].
 func trackDisks(ob *Observer) {
-	ob.KeyWritten.On(ob.onKeyWritten)
-	ob.EntryWritten.On(func(e event.EntryWritten) {
+	event.On(&ob.KeyWritten, ob.onKeyWritten)
+	event.On(&ob.EntryWritten, func(e event.EntryWritten) {
 		r := ob.writeReplica(e.Store, e.Region, e.Commit)
 		r.lastEntry = e.Index
 		if r.firstWritten == 0 || e.Index < r.firstWritten {
 			r.firstWritten = e.Index
 		}
 	})
-	ob.DiskRecovered.On(func(e event.DiskRecovered) {
+	event.On(&ob.DiskRecovered, func(e event.DiskRecovered) {
 		d := ob.disk(e.Store)
 		d.node.rollBack(e.Commit)
 		for _, id := range slices.Sorted(maps.Keys(d.replicas)) {
 			d.replicas[id].rollBack(e.Commit)
 		}
 	})
-	ob.DiskWiped.On(func(e event.DiskWiped) {
+	event.On(&ob.DiskWiped, func(e event.DiskWiped) {
 		delete(ob.disks, e.Store)
 		ob.disk(e.Store).wiped = true
 	})

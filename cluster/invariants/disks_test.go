@@ -19,7 +19,7 @@ import (
 
 // writeKey publishes a write of a message to a store's disk.
 func writeKey(v *Observer, store world.NodeID, commit uint64, key []byte, value proto.Message) {
-	v.KeyWritten.Publish(event.KeyWritten{Store: store, Commit: commit, Key: key, Value: wire.Marshal(value)})
+	event.Publish(&v.KeyWritten, event.KeyWritten{Store: store, Commit: commit, Key: key, Value: wire.Marshal(value)})
 }
 
 // writeRegion publishes a write of the state of a store's peer in r.
@@ -34,7 +34,7 @@ func writeVote(v *Observer, store world.NodeID, commit, region, term, vote uint6
 	for i, n := range []uint64{term, vote} {
 		value = codec.AppendNumber(value, protowire.EncodeTag(protowire.Number(i+1), protowire.VarintType), n)
 	}
-	v.KeyWritten.Publish(event.KeyWritten{Store: store, Commit: commit, Key: engine.HardStateKey(region), Value: value})
+	event.Publish(&v.KeyWritten, event.KeyWritten{Store: store, Commit: commit, Key: engine.HardStateKey(region), Value: value})
 }
 
 // TestDiskModel follows a replica's term through a sync, a power loss and a wipe.
@@ -51,13 +51,13 @@ func TestDiskModel(t *testing.T) {
 	durable = 1
 	require.Equal(t, uint64(11), durableTerm())
 
-	v.DiskRecovered.Publish(event.DiskRecovered{Store: 1, Commit: 2})
+	event.Publish(&v.DiskRecovered, event.DiskRecovered{Store: 1, Commit: 2})
 	require.Equal(t, uint64(12), durableTerm())
 	durable = 3
 	require.Equal(t, uint64(12), durableTerm(), "another commit has reused the number of the lost one")
 
 	require.False(t, v.hasLostDisk(1))
-	v.DiskWiped.Publish(event.DiskWiped{Store: 1})
+	event.Publish(&v.DiskWiped, event.DiskWiped{Store: 1})
 	require.Zero(t, durableTerm())
 	require.True(t, v.hasLostDisk(1))
 }

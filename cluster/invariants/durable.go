@@ -84,11 +84,11 @@ func (l *storedLog) sync(durable uint64) {
 // watchDurableLogs tracks which entries of each peer would survive a crash, and checks each entry
 // when it is first known to be committed. It needs [Observer.WatchDisks], but no actual crash.
 func watchDurableLogs(ob *Observer) {
-	ob.Appended.On(func(e event.Appended) { ob.recordLogWrite(e.Store, e.Region, e.Index, nextCommit) })
-	ob.SnapshotApplied.On(func(e event.SnapshotApplied) {
+	event.On(&ob.Appended, func(e event.Appended) { ob.recordLogWrite(e.Store, e.Region, e.Index, nextCommit) })
+	event.On(&ob.SnapshotApplied, func(e event.SnapshotApplied) {
 		ob.recordLogWrite(e.Store, e.Region.GetId(), e.Index, latestCommit)
 	})
-	ob.Started.On(func(e event.Started) {
+	event.On(&ob.Started, func(e event.Started) {
 		if !ob.watchesDisks() {
 			return
 		}
@@ -99,11 +99,11 @@ func watchDurableLogs(ob *Observer) {
 		p.log.unsynced = nil
 	})
 	// A store may recover entries that it had not reported before it crashed.
-	ob.Recovered.On(func(e event.Data) {
+	event.On(&ob.Recovered, func(e event.Data) {
 		p := ob.peer(e.Store, e.Region)
 		p.log.durableIndex = max(p.log.durableIndex, e.Index)
 	})
-	ob.committed.On(ob.checkDurableOnMajority)
+	event.On(&ob.committed, ob.checkDurableOnMajority)
 }
 
 // These offsets identify an engine commit relative to the number of commits that a store has made.

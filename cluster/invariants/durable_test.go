@@ -21,14 +21,14 @@ func TestDurable(t *testing.T) {
 			do: func(v *Observer) {
 				durable := map[world.NodeID]uint64{1: 4, 2: 5, 3: 4}
 				v.WatchDisks(func(s world.NodeID) (uint64, uint64) { return 4, durable[s] })
-				v.RegionChanged.Publish(event.RegionChanged{
+				event.Publish(&v.RegionChanged, event.RegionChanged{
 					Store:  1,
 					Region: regionAt(7, nil, nil, 1, 1, newVoters(1, 2, 3)),
 				})
 				for s := world.NodeID(1); s <= 3; s++ {
-					v.Appended.Publish(event.Appended{Store: s, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+					event.Publish(&v.Appended, event.Appended{Store: s, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 				}
-				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+				event.Publish(&v.Applied, event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			},
 		},
 		{
@@ -38,15 +38,15 @@ func TestDurable(t *testing.T) {
 				made := uint64(4)
 				durable := uint64(4)
 				v.WatchDisks(func(world.NodeID) (uint64, uint64) { return made, durable })
-				v.RegionChanged.Publish(event.RegionChanged{
+				event.Publish(&v.RegionChanged, event.RegionChanged{
 					Store:  1,
 					Region: regionAt(7, nil, nil, 1, 1, newVoters(1)),
 				})
-				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
-				v.Started.Publish(event.Started{Store: 1, Region: regionOf(7), Applied: 9, Term: 5, Vote: 1, Commit: 9})
+				event.Publish(&v.Appended, event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+				event.Publish(&v.Started, event.Started{Store: 1, Region: regionOf(7), Applied: 9, Term: 5, Vote: 1, Commit: 9})
 				made = 9
 				durable = 9
-				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+				event.Publish(&v.Applied, event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			},
 		},
 		{
@@ -56,18 +56,18 @@ func TestDurable(t *testing.T) {
 				made := map[world.NodeID]uint64{1: 4, 2: 4, 3: 4}
 				durable := map[world.NodeID]uint64{1: 5, 2: 5, 3: 4}
 				v.WatchDisks(func(s world.NodeID) (uint64, uint64) { return made[s], durable[s] })
-				v.RegionChanged.Publish(event.RegionChanged{
+				event.Publish(&v.RegionChanged, event.RegionChanged{
 					Store:  1,
 					Region: regionAt(7, nil, nil, 1, 1, newVoters(1, 2, 3)),
 				})
 				for s := world.NodeID(1); s <= 3; s++ {
-					v.Appended.Publish(event.Appended{Store: s, Region: 7, Index: 10, Term: 5, Hash: 0xa})
-					v.Appended.Publish(event.Appended{Store: s, Region: 7, Index: 11, Term: 5, Hash: 0xb})
+					event.Publish(&v.Appended, event.Appended{Store: s, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+					event.Publish(&v.Appended, event.Appended{Store: s, Region: 7, Index: 11, Term: 5, Hash: 0xb})
 				}
-				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+				event.Publish(&v.Applied, event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 				made[1] = 0
-				v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: 11, Term: 5, Hash: 0xb})
-				v.Applied.Publish(event.Applied{Store: 3, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+				event.Publish(&v.Applied, event.Applied{Store: 2, Region: 7, Index: 11, Term: 5, Hash: 0xb})
+				event.Publish(&v.Applied, event.Applied{Store: 3, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			},
 		},
 		{
@@ -77,15 +77,15 @@ func TestDurable(t *testing.T) {
 				made := uint64(4)
 				durable := uint64(5)
 				v.WatchDisks(func(world.NodeID) (uint64, uint64) { return made, durable })
-				v.RegionChanged.Publish(event.RegionChanged{
+				event.Publish(&v.RegionChanged, event.RegionChanged{
 					Store:  1,
 					Region: regionAt(7, nil, nil, 1, 1, newVoters(1)),
 				})
-				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+				event.Publish(&v.Appended, event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 				made = 1
 				durable = 1
-				v.Loaded.Publish(event.Loaded{Store: 1})
-				v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+				event.Publish(&v.Loaded, event.Loaded{Store: 1})
+				event.Publish(&v.Applied, event.Applied{Store: 2, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			},
 		},
 		{
@@ -93,14 +93,14 @@ func TestDurable(t *testing.T) {
 			check: nil,
 			do: func(v *Observer) {
 				v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, 5 })
-				v.RegionChanged.Publish(event.RegionChanged{
+				event.Publish(&v.RegionChanged, event.RegionChanged{
 					Store:  1,
 					Region: regionAt(7, nil, nil, 1, 1, newVoters(1, 2)),
 				})
-				v.Appended.Publish(event.Appended{Store: 2, Region: 7, Index: 10, Term: 5, Hash: 0xa})
-				v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 2, Region: 7, Peer: 2})
-				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
-				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+				event.Publish(&v.Appended, event.Appended{Store: 2, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+				event.Publish(&v.PeerDestroyed, event.PeerDestroyed{Store: 2, Region: 7, Peer: 2})
+				event.Publish(&v.Appended, event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+				event.Publish(&v.Applied, event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			},
 		},
 		{
@@ -109,18 +109,18 @@ func TestDurable(t *testing.T) {
 			do: func(v *Observer) {
 				durable := uint64(4)
 				v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, durable })
-				v.RegionChanged.Publish(event.RegionChanged{
+				event.Publish(&v.RegionChanged, event.RegionChanged{
 					Store:  1,
 					Region: regionAt(7, nil, nil, 1, 1, newVoters(1)),
 				})
 				for i := uint64(10); i < 20; i++ {
-					v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: i, Term: 5, Hash: i})
+					event.Publish(&v.Appended, event.Appended{Store: 1, Region: 7, Index: i, Term: 5, Hash: i})
 				}
-				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 15, Term: 6, Hash: 0xa})
+				event.Publish(&v.Appended, event.Appended{Store: 1, Region: 7, Index: 15, Term: 6, Hash: 0xa})
 				durable = 5
-				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 14, Term: 5, Hash: 14})
-				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 15, Term: 6, Hash: 0xa})
-				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 16, Term: 6, Hash: 0xb})
+				event.Publish(&v.Applied, event.Applied{Store: 1, Region: 7, Index: 14, Term: 5, Hash: 14})
+				event.Publish(&v.Applied, event.Applied{Store: 1, Region: 7, Index: 15, Term: 6, Hash: 0xa})
+				event.Publish(&v.Applied, event.Applied{Store: 1, Region: 7, Index: 16, Term: 6, Hash: 0xb})
 			},
 		},
 	})

@@ -12,8 +12,8 @@ func Example() {
 	stores := &event.Bus{}
 	observer := invariants.New(nil, stores)
 
-	stores.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
-	stores.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 5})
+	event.Publish(&stores.Elected, event.Elected{Store: 1, Region: 7, Term: 5})
+	event.Publish(&stores.Elected, event.Elected{Store: 2, Region: 7, Term: 5})
 
 	fmt.Println(observer.Result().Verdict, observer.Violations()[0].Check)
 	// Output: FAIL two leaders in one term

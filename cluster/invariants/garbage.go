@@ -181,9 +181,9 @@ func init() { register(watchGarbage) }
 // at the same index as the store's.
 func watchGarbage(ob *Observer) {
 	w := &garbageWatcher{Observer: ob, collectedAt: map[string]uint64{}}
-	ob.TxnApplied.On(w.onTxnApplied)
-	ob.GarbageRemoved.On(w.onGarbageRemoved)
-	ob.GarbageScanned.On(w.onGarbageScanned)
+	event.On(&ob.TxnApplied, w.onTxnApplied)
+	event.On(&ob.GarbageRemoved, w.onGarbageRemoved)
+	event.On(&ob.GarbageScanned, w.onGarbageScanned)
 }
 
 // garbageWatcher is the state of watchGarbage.

@@ -38,7 +38,7 @@ func recordOf(key, suffix string, ts ...uint64) string {
 func newGarbageTest(t *testing.T) *Observer {
 	v := newDataTest(t).v
 	ts := func(ts uint64) string { return string(binary.BigEndian.AppendUint64(nil, ts)) }
-	v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 6, Term: 5, Hash: 6})
+	event.Publish(&v.Applied, event.Applied{Store: 1, Region: 7, Index: 6, Term: 5, Hash: 6})
 	for key, value := range map[string]string{
 		stateA: string(wire.Marshal(&ordealpb.TxnKey{CommitTs: 30, ValueTs: 30})),
 		stateB: string(wire.Marshal(&ordealpb.TxnKey{CommitTs: 9})),
@@ -46,18 +46,18 @@ func newGarbageTest(t *testing.T) *Observer {
 		newA:   ts(19) + "px", visibleA: ts(11) + "r", oldA: ts(5) + "r", lateOutcome: ts(30), oldOutcome: ts(12),
 		visibleValue: "long", oldValue: "long", deletionB: ts(8) + "d", oldB: ts(3) + "px",
 	} {
-		v.Wrote.Publish(event.Wrote{Store: 1, Region: 7, Index: 6, Key: []byte(key), Value: []byte(value)})
+		event.Publish(&v.Wrote, event.Wrote{Store: 1, Region: 7, Index: 6, Key: []byte(key), Value: []byte(value)})
 	}
 	return v
 }
 
 // collect applies an entry that removes records, and reports whether the observer accepts it.
 func collect(v *Observer, records ...string) bool {
-	v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 7, Term: 5, Hash: 7})
+	event.Publish(&v.Applied, event.Applied{Store: 1, Region: 7, Index: 7, Term: 5, Hash: 7})
 	for _, r := range records {
-		v.Deleted.Publish(event.Deleted{Store: 1, Region: 7, Index: 7, Start: []byte(r), End: []byte(r + "\x00")})
+		event.Publish(&v.Deleted, event.Deleted{Store: 1, Region: 7, Index: 7, Start: []byte(r), End: []byte(r + "\x00")})
 	}
-	v.GarbageRemoved.Publish(event.GarbageRemoved{Region: 7, Index: 7, SafePoint: testSafePoint})
+	event.Publish(&v.GarbageRemoved, event.GarbageRemoved{Region: 7, Index: 7, SafePoint: testSafePoint})
 	return v.Count() == 0
 }
 
@@ -86,7 +86,7 @@ func TestGarbageScanIsComplete(t *testing.T) {
 		for _, r := range records {
 			e.Ops = append(e.Ops, &ordealpb.Op{Key: []byte(r)})
 		}
-		v.GarbageScanned.Publish(e)
+		event.Publish(&v.GarbageScanned, e)
 		return v.Count() == 0
 	}
 	require.True(t, accepts("", nil, 24, allGarbage...))
@@ -112,12 +112,12 @@ func TestSafePointStaysWithItsKeys(t *testing.T) {
 	t.Parallel()
 	v := newGarbageTest(t)
 	require.True(t, collect(v, allGarbage...))
-	v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 8, Term: 5, Hash: 8})
+	event.Publish(&v.Applied, event.Applied{Store: 1, Region: 7, Index: 8, Term: 5, Hash: 8})
 	e := event.TxnApplied{Store: 1, Region: 7, Index: 8, SafePoint: testSafePoint,
 		Request: &kvrpcpb.TxnHeartBeatRequest{PrimaryLock: []byte("a")}, Response: &kvrpcpb.TxnHeartBeatResponse{}}
-	v.TxnApplied.Publish(e)
+	event.Publish(&v.TxnApplied, e)
 	require.Zero(t, v.Count())
 	e.SafePoint = 0
-	v.TxnApplied.Publish(e)
+	event.Publish(&v.TxnApplied, e)
 	require.Equal(t, 1, v.Count())
 }

@@ -31,18 +31,18 @@ func init() { register(watchHardStates) }
 // watchHardStates checks the hard state in memory and the durable one separately. A crash may
 // revert the former, but only as far as the latter.
 func watchHardStates(ob *Observer) {
-	ob.HardState.On(func(e event.HardState) {
+	event.On(&ob.HardState, func(e event.HardState) {
 		next := hardState{term: e.Term, vote: e.Vote, commit: e.Commit}
 		ob.checkHardStateOrder(e.Store, e.Region, "had", ob.peer(e.Store, e.Region).hard, next)
 	})
-	ob.HardStateDurable.On(func(e event.HardStateDurable) {
+	event.On(&ob.HardStateDurable, func(e event.HardStateDurable) {
 		p := ob.peer(e.Store, e.Region)
 		// A commit index of 0 leaves the durable one unchanged.
 		next := hardState{term: e.Term, vote: e.Vote, commit: cmp.Or(e.Commit, p.durable.commit)}
 		ob.checkHardStateOrder(e.Store, e.Region, "had persisted", p.durable, next)
 		p.durable = next
 	})
-	ob.Started.On(func(e event.Started) { // state that was not durable may be lost
+	event.On(&ob.Started, func(e event.Started) { // state that was not durable may be lost
 		id := e.Region.GetId()
 		loaded := hardState{term: e.Term, vote: e.Vote, commit: e.Commit}
 		ob.checkHardStateOrder(e.Store, id, "restarted after persisting", ob.peer(e.Store, id).durable, loaded)

@@ -37,7 +37,7 @@ func init() { register(watchHashes) }
 // watchHashes compares the hashes that stores compute for consistency checks. It also fails if a
 // store finds a mismatch itself.
 func watchHashes(ob *Observer) {
-	ob.StateHash.On(func(e event.StateHash) {
+	event.On(&ob.StateHash, func(e event.StateHash) {
 		actual := ReplicaHash(e)
 		known, _ := ob.region(e.Region).hashes.put(e.Index, &indexHash{first: actual}, statesMax, ob.clock())
 		if known.first.Hash != e.Hash || known.first.Pairs != e.Pairs {
@@ -45,14 +45,14 @@ func watchHashes(ob *Observer) {
 		}
 		known.stores = append(known.stores, e.Store)
 	})
-	ob.Inconsistent.On(func(e event.Inconsistent) {
+	event.On(&ob.Inconsistent, func(e event.Inconsistent) {
 		ob.countCheck(checkHashes)
 		ob.fail(checkHashes,
 			untimedEvent("all replicas of %s applied entry %d", phrase.Region(e.Region), e.Index),
 			ob.eventNow("%s found that the majority's hash %016x differs from its own (%016x)",
 				phrase.Store(e.Store), e.Majority, e.Hash))
 	})
-	ob.HashAgreed.On(ob.checkHashMajority)
+	event.On(&ob.HashAgreed, ob.checkHashMajority)
 }
 
 // checkHashMajority checks that a majority of voters computed the hash that a leader accepts. As

@@ -29,19 +29,19 @@ func TestHashes(t *testing.T) {
 			name:  "same applied index, different state",
 			check: checkHashes,
 			do: func(v *Observer) {
-				v.StateHash.Publish(event.StateHash{Store: 1, Region: 7, Index: 10, Hash: 1, Pairs: 2})
-				v.StateHash.Publish(event.StateHash{Store: 2, Region: 7, Index: 9, Hash: 5, Pairs: 5})
-				v.StateHash.Publish(event.StateHash{Store: 3, Region: 7, Index: 10, Hash: 2, Pairs: 2})
+				event.Publish(&v.StateHash, event.StateHash{Store: 1, Region: 7, Index: 10, Hash: 1, Pairs: 2})
+				event.Publish(&v.StateHash, event.StateHash{Store: 2, Region: 7, Index: 9, Hash: 5, Pairs: 5})
+				event.Publish(&v.StateHash, event.StateHash{Store: 3, Region: 7, Index: 10, Hash: 2, Pairs: 2})
 			},
 		},
 		{
 			name:  "equal states",
 			check: nil,
 			do: func(v *Observer) {
-				v.StateHash.Publish(event.StateHash{Store: 1, Region: 7, Index: 10, Hash: 1, Pairs: 2})
-				v.StateHash.Publish(event.StateHash{Store: 2, Region: 7, Index: 10, Hash: 1, Pairs: 2})
-				v.StateHash.Publish(event.StateHash{Store: 2, Region: 8, Index: 10, Hash: 2, Pairs: 2})
-				v.StateHash.Publish(event.StateHash{Store: 2, Region: 7, Index: 11, Hash: 2, Pairs: 2})
+				event.Publish(&v.StateHash, event.StateHash{Store: 1, Region: 7, Index: 10, Hash: 1, Pairs: 2})
+				event.Publish(&v.StateHash, event.StateHash{Store: 2, Region: 7, Index: 10, Hash: 1, Pairs: 2})
+				event.Publish(&v.StateHash, event.StateHash{Store: 2, Region: 8, Index: 10, Hash: 2, Pairs: 2})
+				event.Publish(&v.StateHash, event.StateHash{Store: 2, Region: 7, Index: 11, Hash: 2, Pairs: 2})
 			},
 		},
 		{
@@ -56,35 +56,35 @@ func TestHashes(t *testing.T) {
 			name:  "one store counted twice",
 			check: checkMajority,
 			do: func(v *Observer) {
-				v.StateHash.Publish(event.StateHash{Store: 1, Region: 7, Index: 10, Hash: 1, Pairs: 2})
-				v.StateHash.Publish(event.StateHash{Store: 1, Region: 7, Index: 10, Hash: 1, Pairs: 2})
-				v.HashAgreed.Publish(event.HashAgreed{Store: 1, Region: regionOf(7, peers...), Index: 10})
+				event.Publish(&v.StateHash, event.StateHash{Store: 1, Region: 7, Index: 10, Hash: 1, Pairs: 2})
+				event.Publish(&v.StateHash, event.StateHash{Store: 1, Region: 7, Index: 10, Hash: 1, Pairs: 2})
+				event.Publish(&v.HashAgreed, event.HashAgreed{Store: 1, Region: regionOf(7, peers...), Index: 10})
 			},
 		},
 		{
 			name:  "majority includes a non-voter",
 			check: checkMajority,
 			do: func(v *Observer) {
-				v.StateHash.Publish(event.StateHash{Store: 1, Region: 7, Index: 10, Hash: 1, Pairs: 2})
-				v.StateHash.Publish(event.StateHash{Store: 4, Region: 7, Index: 10, Hash: 1, Pairs: 2})
-				v.HashAgreed.Publish(event.HashAgreed{Store: 1, Region: regionOf(7, peers...), Index: 10})
+				event.Publish(&v.StateHash, event.StateHash{Store: 1, Region: 7, Index: 10, Hash: 1, Pairs: 2})
+				event.Publish(&v.StateHash, event.StateHash{Store: 4, Region: 7, Index: 10, Hash: 1, Pairs: 2})
+				event.Publish(&v.HashAgreed, event.HashAgreed{Store: 1, Region: regionOf(7, peers...), Index: 10})
 			},
 		},
 		{
 			name:  "valid majority",
 			check: nil,
 			do: func(v *Observer) {
-				v.StateHash.Publish(event.StateHash{Store: 1, Region: 7, Index: 10, Hash: 1, Pairs: 2})
-				v.StateHash.Publish(event.StateHash{Store: 2, Region: 7, Index: 10, Hash: 1, Pairs: 2})
-				v.HashAgreed.Publish(event.HashAgreed{Store: 1, Region: regionOf(7, peers...), Index: 10})
-				v.HashAgreed.Publish(event.HashAgreed{Store: 1, Region: regionOf(7, peers...), Index: 9})
+				event.Publish(&v.StateHash, event.StateHash{Store: 1, Region: 7, Index: 10, Hash: 1, Pairs: 2})
+				event.Publish(&v.StateHash, event.StateHash{Store: 2, Region: 7, Index: 10, Hash: 1, Pairs: 2})
+				event.Publish(&v.HashAgreed, event.HashAgreed{Store: 1, Region: regionOf(7, peers...), Index: 10})
+				event.Publish(&v.HashAgreed, event.HashAgreed{Store: 1, Region: regionOf(7, peers...), Index: 9})
 			},
 		},
 		{
 			name:  "majority has a different hash",
 			check: checkHashes,
 			do: func(v *Observer) {
-				v.Inconsistent.Publish(event.Inconsistent{Store: 1, Region: 7, Index: 10, Hash: 1, Majority: 2})
+				event.Publish(&v.Inconsistent, event.Inconsistent{Store: 1, Region: 7, Index: 10, Hash: 1, Majority: 2})
 			},
 		},
 	})

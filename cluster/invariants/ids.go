@@ -36,7 +36,7 @@ func init() { register(watchIDs) }
 // watchIDs records the ID of each region and peer that a store reports. Regions and peers share one
 // sequence of IDs.
 func watchIDs(ob *Observer) {
-	ob.RegionChanged.On(func(e event.RegionChanged) {
+	event.On(&ob.RegionChanged, func(e event.RegionChanged) {
 		for _, m := range e.Region.GetPeers() {
 			ob.RecordID(m.GetId(), e.Region.GetId(), world.NodeID(m.GetStoreId()))
 		}

@@ -1,6 +1,7 @@
 package invariants
 
 import (
+	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/world"
 )
@@ -32,7 +33,7 @@ func watchIsolatedLeaders(ob *Observer) {
 		last  uint64
 	}
 	all := map[leadership]silence{}
-	ob.polled.On(func(ps *pollState) {
+	event.On(&ob.polled, func(ps *pollState) {
 		next := map[leadership]silence{}
 		for _, p := range ps.peers {
 			if p.TicksSinceQuorum == 0 {

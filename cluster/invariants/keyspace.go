@@ -51,7 +51,7 @@ func watchKeySpace(ob *Observer) {
 		delete(regions, region)
 	}
 
-	ob.Split.On(func(e event.Split) {
+	event.On(&ob.Split, func(e event.Split) {
 		updated := false
 		for _, r := range e.Parts {
 			if isNew := learn(r); isNew {
@@ -62,7 +62,7 @@ func watchKeySpace(ob *Observer) {
 			ob.compareKeys(regions)
 		}
 	})
-	ob.MergeCommitted.On(func(e event.MergeCommitted) {
+	event.On(&ob.MergeCommitted, func(e event.MergeCommitted) {
 		newTarget := learn(e.Region)
 		newEnd := ob.MergeTarget(e.Source.GetId()) == 0
 		recordMerge(e.Source.GetId(), e.Region.GetId())
@@ -74,8 +74,8 @@ func watchKeySpace(ob *Observer) {
 	// The first store to apply a split or merge may crash before publishing the event. In that
 	// case, the observer learns of the change from the state that the store loads at restart.
 	var starting *metapb.Region // the descriptor of the peer that has started last
-	ob.Started.On(func(e event.Started) { starting = e.Region })
-	ob.MergeHistory.On(func(e event.MergeHistory) {
+	event.On(&ob.Started, func(e event.Started) { starting = e.Region })
+	event.On(&ob.MergeHistory, func(e event.MergeHistory) {
 		if e.Region != starting {
 			return
 		}

@@ -49,7 +49,7 @@ func TestKeySpace(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			v := New(nil, &event.Bus{})
-			v.Split.Publish(event.Split{Store: 1, Parts: c.regions})
+			event.Publish(&v.Split, event.Split{Store: 1, Parts: c.regions})
 			if c.want == "" {
 				require.Empty(t, v.Violations())
 				return

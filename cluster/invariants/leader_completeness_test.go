@@ -14,9 +14,9 @@ func TestLeaderCompleteness(t *testing.T) {
 			name:  "leader has a longer log from an earlier term",
 			check: checkLeaderCompleteness,
 			do: func(v *Observer) {
-				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
-				v.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 6})
-				v.LastEntryAtElection.Publish(event.LastEntryAtElection{
+				event.Publish(&v.Applied, event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
+				event.Publish(&v.Elected, event.Elected{Store: 2, Region: 7, Term: 6})
+				event.Publish(&v.LastEntryAtElection, event.LastEntryAtElection{
 					Store:     2,
 					Region:    7,
 					Term:      6,
@@ -29,26 +29,26 @@ func TestLeaderCompleteness(t *testing.T) {
 			name:  "leaders with up-to-date logs and a superseded election",
 			check: nil,
 			do: func(v *Observer) {
-				v.LastEntryAtElection.Publish(event.LastEntryAtElection{Store: 2, Region: 7, Term: 4})
-				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
-				v.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 6})
-				v.LastEntryAtElection.Publish(event.LastEntryAtElection{
+				event.Publish(&v.LastEntryAtElection, event.LastEntryAtElection{Store: 2, Region: 7, Term: 4})
+				event.Publish(&v.Applied, event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
+				event.Publish(&v.Elected, event.Elected{Store: 2, Region: 7, Term: 6})
+				event.Publish(&v.LastEntryAtElection, event.LastEntryAtElection{
 					Store:     2,
 					Region:    7,
 					Term:      6,
 					LastIndex: 12,
 					LastTerm:  5,
 				})
-				v.Elected.Publish(event.Elected{Store: 3, Region: 7, Term: 8})
-				v.LastEntryAtElection.Publish(event.LastEntryAtElection{
+				event.Publish(&v.Elected, event.Elected{Store: 3, Region: 7, Term: 8})
+				event.Publish(&v.LastEntryAtElection, event.LastEntryAtElection{
 					Store:     3,
 					Region:    7,
 					Term:      8,
 					LastIndex: 11,
 					LastTerm:  6,
 				})
-				v.Elected.Publish(event.Elected{Store: 4, Region: 7, Term: 7})
-				v.LastEntryAtElection.Publish(event.LastEntryAtElection{
+				event.Publish(&v.Elected, event.Elected{Store: 4, Region: 7, Term: 7})
+				event.Publish(&v.LastEntryAtElection, event.LastEntryAtElection{
 					Store:     4,
 					Region:    7,
 					Term:      7,

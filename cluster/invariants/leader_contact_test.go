@@ -17,8 +17,8 @@ func TestLeaderContact(t *testing.T) {
 			check: checkConfirmed,
 			do: func(v *Observer) {
 				publishThreeVoters(v)
-				v.LeaderMessage.Publish(event.LeaderMessage{Store: 2, Region: 7, Term: 5})
-				v.LeaderReplied.Publish(event.LeaderReplied{Store: 1, Region: 7, Term: 5, ReceivedAt: 20})
+				event.Publish(&v.LeaderMessage, event.LeaderMessage{Store: 2, Region: 7, Term: 5})
+				event.Publish(&v.LeaderReplied, event.LeaderReplied{Store: 1, Region: 7, Term: 5, ReceivedAt: 20})
 			},
 		},
 		{
@@ -26,9 +26,9 @@ func TestLeaderContact(t *testing.T) {
 			check: checkConfirmed,
 			do: func(v *Observer) {
 				publishThreeVoters(v)
-				v.LeaderMessage.Publish(event.LeaderMessage{Store: 2, Region: 7, Term: 6})
-				v.LeaderMessage.Publish(event.LeaderMessage{Store: 3, Region: 7, Term: 6})
-				v.LeaderReplied.Publish(event.LeaderReplied{Store: 1, Region: 7, Term: 5})
+				event.Publish(&v.LeaderMessage, event.LeaderMessage{Store: 2, Region: 7, Term: 6})
+				event.Publish(&v.LeaderMessage, event.LeaderMessage{Store: 3, Region: 7, Term: 6})
+				event.Publish(&v.LeaderReplied, event.LeaderReplied{Store: 1, Region: 7, Term: 5})
 			},
 		},
 		{
@@ -36,8 +36,8 @@ func TestLeaderContact(t *testing.T) {
 			check: checkConfirmed,
 			do: func(v *Observer) {
 				publishThreeVoters(v)
-				v.LeaderMessage.Publish(event.LeaderMessage{Store: 2, Region: 7, Term: 5})
-				v.LeaderReplied.Publish(event.LeaderReplied{Store: 1, Region: 7})
+				event.Publish(&v.LeaderMessage, event.LeaderMessage{Store: 2, Region: 7, Term: 5})
+				event.Publish(&v.LeaderReplied, event.LeaderReplied{Store: 1, Region: 7})
 			},
 		},
 		{
@@ -45,9 +45,9 @@ func TestLeaderContact(t *testing.T) {
 			check: nil,
 			do: func(v *Observer) {
 				publishThreeVoters(v)
-				v.LeaderMessage.Publish(event.LeaderMessage{Store: 2, Region: 7, Term: 5})
-				v.LeaderMessage.Publish(event.LeaderMessage{Store: 2, Region: 7, Term: 6})
-				v.LeaderReplied.Publish(event.LeaderReplied{Store: 1, Region: 7, Term: 5})
+				event.Publish(&v.LeaderMessage, event.LeaderMessage{Store: 2, Region: 7, Term: 5})
+				event.Publish(&v.LeaderMessage, event.LeaderMessage{Store: 2, Region: 7, Term: 6})
+				event.Publish(&v.LeaderReplied, event.LeaderReplied{Store: 1, Region: 7, Term: 5})
 			},
 		},
 		{
@@ -55,9 +55,9 @@ func TestLeaderContact(t *testing.T) {
 			check: nil,
 			do: func(v *Observer) {
 				publishThreeVoters(v)
-				v.LeaderMessage.Publish(event.LeaderMessage{Store: 2, Region: 7, Term: 5})
-				v.Loaded.Publish(event.Loaded{Store: 2})
-				v.LeaderReplied.Publish(event.LeaderReplied{Store: 1, Region: 7, Term: 5})
+				event.Publish(&v.LeaderMessage, event.LeaderMessage{Store: 2, Region: 7, Term: 5})
+				event.Publish(&v.Loaded, event.Loaded{Store: 2})
+				event.Publish(&v.LeaderReplied, event.LeaderReplied{Store: 1, Region: 7, Term: 5})
 			},
 		},
 	})
@@ -66,7 +66,7 @@ func TestLeaderContact(t *testing.T) {
 // publishThreeVoters publishes a region with three voters.
 func publishThreeVoters(v *Observer) {
 	for _, p := range peers {
-		v.RegionChanged.Publish(event.RegionChanged{
+		event.Publish(&v.RegionChanged, event.RegionChanged{
 			Store:  world.NodeID(p.GetStoreId()),
 			Region: regionAt(7, nil, nil, 1, 1, peers),
 		})

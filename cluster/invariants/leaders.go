@@ -19,12 +19,12 @@ func init() { register(watchLeaderCompleteness) }
 // least as up to date as the last committed entry. It skips a leader that was already superseded,
 // because a later leader may have committed more.
 func watchLeaderCompleteness(ob *Observer) {
-	ob.committed.On(func(e entryCommitted) {
+	event.On(&ob.committed, func(e entryCommitted) {
 		if r := ob.region(e.region); e.index > r.lastCommitted.index {
 			r.lastCommitted = logPosition{index: e.index, term: e.term}
 		}
 	})
-	ob.LastEntryAtElection.On(func(e event.LastEntryAtElection) {
+	event.On(&ob.LastEntryAtElection, func(e event.LastEntryAtElection) {
 		r := ob.region(e.Region)
 		last := r.lastCommitted
 		superseded := r.leaders.lastKey() > e.Term
@@ -70,7 +70,7 @@ func init() { register(watchLeaderContact) }
 // watchLeaderContact checks, for each response, that a majority has accepted a message of the
 // leader's term since the request arrived.
 func watchLeaderContact(ob *Observer) {
-	ob.LeaderMessage.On(func(e event.LeaderMessage) {
+	event.On(&ob.LeaderMessage, func(e event.LeaderMessage) {
 		r := ob.region(e.Region)
 		i := slices.IndexFunc(r.contacts, func(c leaderContact) bool { return c.store == e.Store && c.term == e.Term })
 		if i >= 0 {
@@ -80,7 +80,7 @@ func watchLeaderContact(ob *Observer) {
 		contact := leaderContact{store: e.Store, term: e.Term, at: ob.clock()}
 		r.contacts = appendBounded(r.contacts, contact, leaderContactsMax)
 	})
-	ob.LeaderReplied.On(func(e event.LeaderReplied) {
+	event.On(&ob.LeaderReplied, func(e event.LeaderReplied) {
 		ob.countCheck(checkConfirmed)
 		r := ob.region(e.Region)
 		confirmed := xslices.Count(r.contacts, func(c leaderContact) bool {
@@ -113,7 +113,7 @@ func init() { register(watchLeaderless) }
 // and one of its peers would win an election.
 func watchLeaderless(ob *Observer) {
 	since := durationTracker[uint64]{}
-	ob.polled.On(func(ps *pollState) {
+	event.On(&ob.polled, func(ps *pollState) {
 		if !ps.Healthy() {
 			return
 		}
@@ -162,7 +162,7 @@ func init() { register(watchLeaders) }
 // A peer must not win a term twice either, since it could write different entries with the same
 // index and term. That includes a sole voter, whose own vote counts only once it is durable.
 func watchLeaders(ob *Observer) {
-	ob.Elected.On(func(e event.Elected) {
+	event.On(&ob.Elected, func(e event.Elected) {
 		ob.countCheck(checkLeader)
 		leaders := &ob.region(e.Region).leaders
 		_, hadLeader := leaders.find(e.Term)

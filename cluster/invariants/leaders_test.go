@@ -13,26 +13,26 @@ func TestLeaders(t *testing.T) {
 			name:  "two leaders in a term",
 			check: checkLeader,
 			do: func(v *Observer) {
-				v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
-				v.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 5})
+				event.Publish(&v.Elected, event.Elected{Store: 1, Region: 7, Term: 5})
+				event.Publish(&v.Elected, event.Elected{Store: 2, Region: 7, Term: 5})
 			},
 		},
 		{
 			name:  "one peer elected twice in a term",
 			check: checkLeader,
 			do: func(v *Observer) {
-				v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
-				v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
+				event.Publish(&v.Elected, event.Elected{Store: 1, Region: 7, Term: 5})
+				event.Publish(&v.Elected, event.Elected{Store: 1, Region: 7, Term: 5})
 			},
 		},
 		{
 			name:  "leaders of different terms and regions",
 			check: nil,
 			do: func(v *Observer) {
-				v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 4})
-				v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
-				v.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 6})
-				v.Elected.Publish(event.Elected{Store: 2, Region: 8, Term: 5})
+				event.Publish(&v.Elected, event.Elected{Store: 1, Region: 7, Term: 4})
+				event.Publish(&v.Elected, event.Elected{Store: 1, Region: 7, Term: 5})
+				event.Publish(&v.Elected, event.Elected{Store: 2, Region: 7, Term: 6})
+				event.Publish(&v.Elected, event.Elected{Store: 2, Region: 8, Term: 5})
 			},
 		},
 	})

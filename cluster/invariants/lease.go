@@ -21,10 +21,10 @@ func init() { register(watchLeases) }
 // actually been superseded, and checkPromise as soon as it could have been.
 func watchLeases(ob *Observer) {
 	transferred := map[uint64]uint64{} // the latest term with a leader transfer, by region
-	ob.LeaderTransferStarted.On(func(e event.LeaderTransferStarted) {
+	event.On(&ob.LeaderTransferStarted, func(e event.LeaderTransferStarted) {
 		transferred[e.Region] = max(transferred[e.Region], e.Term)
 	})
-	ob.LeaseRead.On(func(e event.LeaseRead) {
+	event.On(&ob.LeaseRead, func(e event.LeaseRead) {
 		id := e.Region.GetId()
 		ob.countCheck(checkPromise)
 		ob.countCheck(checkLease)

@@ -119,9 +119,9 @@ type entryCommitted struct {
 // watchLogs checks Raft's Log Matching and State Machine Safety properties. An entry counts as
 // committed once any store has applied it.
 func watchLogs(ob *Observer) {
-	ob.Appended.On(ob.onAppended)
-	ob.Applied.On(ob.onApplied)
-	ob.SnapshotApplied.On(ob.onSnapshotApplied)
+	event.On(&ob.Appended, ob.onAppended)
+	event.On(&ob.Applied, ob.onApplied)
+	event.On(&ob.SnapshotApplied, ob.onSnapshotApplied)
 }
 
 // onAppended checks an entry that a store appended. The entry's index and term must identify a
@@ -210,7 +210,7 @@ func (ob *Observer) checkSameCommitted(e event.Applied) {
 		s.committedBy = e.Store
 		s.at = ob.clock()
 		s.others = nil
-		ob.committed.Publish(entryCommitted{region: e.Region, index: e.Index, term: e.Term})
+		event.Publish(&ob.committed, entryCommitted{region: e.Region, index: e.Index, term: e.Term})
 		return
 	}
 	ob.countCheck(checkCommitted)

@@ -108,8 +108,8 @@ func TestLogOrderWithObserver(t *testing.T) {
 	for i, at := range []time.Duration{1000, 1200, 5000, 9000} {
 		// the first two are in the same millisecond
 		now = world.Time(at * time.Microsecond)
-		observer.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: uint64(i + 10), Term: 5})
-		observer.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: uint64(i + 10), Term: 5})
+		event.Publish(&observer.Applied, event.Applied{Store: 1, Region: 7, Index: uint64(i + 10), Term: 5})
+		event.Publish(&observer.Applied, event.Applied{Store: 2, Region: 7, Index: uint64(i + 10), Term: 5})
 	}
 	require.Zero(t, observer.appliedBefore(8, now))
 	require.Zero(t, observer.appliedBefore(7, world.Time(1200*time.Microsecond)), "only strictly earlier times count")
@@ -150,7 +150,7 @@ func TestLogOrderWithObserver(t *testing.T) {
 func TestLogOrderAfterMerge(t *testing.T) {
 	t.Parallel()
 	observer := New(nil, &event.Bus{})
-	observer.MergeCommitted.Publish(event.MergeCommitted{
+	event.Publish(&observer.MergeCommitted, event.MergeCommitted{
 		Store:  1,
 		Region: regionOf(8),
 		Source: regionOf(7),

@@ -1,6 +1,9 @@
 package invariants
 
-import "ordeal/world"
+import (
+	"ordeal/internal/event"
+	"ordeal/world"
+)
 
 // LongLogFactor is the factor by which a log may exceed its configured length. A follower that
 // needs a snapshot can delay compaction until the log has four times the configured length.
@@ -29,7 +32,7 @@ func watchLongLogs(ob *Observer) {
 		entries uint64
 	}
 	all := map[log]growth{}
-	ob.polled.On(func(ps *pollState) {
+	event.On(&ob.polled, func(ps *pollState) {
 		next := map[log]growth{}
 		for _, p := range ps.peers {
 			n := p.Applied - min(p.Truncated, p.Applied)

@@ -16,7 +16,7 @@ func init() { register(watchMemory) }
 // watchMemory reports the results of the comparisons between a node's memory and its disk. If the
 // two differ, stray keys are not reported as well.
 func watchMemory(ob *Observer) {
-	ob.MemoryCompared.On(func(e event.MemoryCompared) {
+	event.On(&ob.MemoryCompared, func(e event.MemoryCompared) {
 		ob.countCheck(checkMemoryMatchesDisk)
 		ob.countCheck(checkLeftoverData)
 		loaded := untimedEvent("a copy of %s was loaded from its disk", phrase.Store(e.Store))

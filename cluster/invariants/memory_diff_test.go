@@ -13,20 +13,20 @@ func TestMemoryDiff(t *testing.T) {
 			name:  "memory differs from disk state",
 			check: checkMemoryMatchesDisk,
 			do: func(v *Observer) {
-				v.MemoryCompared.Publish(event.MemoryCompared{Store: 1, Diff: "members differ"})
+				event.Publish(&v.MemoryCompared, event.MemoryCompared{Store: 1, Diff: "members differ"})
 			},
 		},
 		{
 			name:  "store keeps the data of a former region",
 			check: checkLeftoverData,
 			do: func(v *Observer) {
-				v.MemoryCompared.Publish(event.MemoryCompared{Store: 1, Stray: "data of k"})
+				event.Publish(&v.MemoryCompared, event.MemoryCompared{Store: 1, Stray: "data of k"})
 			},
 		},
 		{
 			name:  "memory matches disk",
 			check: nil,
-			do:    func(v *Observer) { v.MemoryCompared.Publish(event.MemoryCompared{Store: 1, Diff: ""}) },
+			do:    func(v *Observer) { event.Publish(&v.MemoryCompared, event.MemoryCompared{Store: 1, Diff: ""}) },
 		},
 	})
 }

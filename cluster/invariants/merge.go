@@ -31,7 +31,7 @@ func (m *mergeModel) mergedEvent(region uint64) step {
 
 // trackMerges records each region's merge for the invariants that need it.
 func trackMerges(ob *Observer) {
-	ob.MergeCommitted.On(func(e event.MergeCommitted) {
+	event.On(&ob.MergeCommitted, func(e event.MergeCommitted) {
 		if m := &ob.region(e.Source.GetId()).merge; m.target == 0 {
 			*m = mergeModel{target: e.Region.GetId(), commit: e.Commit, reporter: e.Store, at: ob.clock()}
 		}
@@ -58,7 +58,7 @@ func watchMergeEnds(ob *Observer) {
 		target  uint64
 	}
 	since := durationTracker[merge]{}
-	ob.polled.On(func(ps *pollState) {
+	event.On(&ob.polled, func(ps *pollState) {
 		if !ps.Healthy() {
 			return
 		}
@@ -119,7 +119,7 @@ func init() { register(watchMergeHistory) }
 // except those that the history declares to have forgotten.
 func watchMergeHistory(ob *Observer) {
 	var merges []mergeRecord
-	ob.MergeCommitted.On(func(e event.MergeCommitted) {
+	event.On(&ob.MergeCommitted, func(e event.MergeCommitted) {
 		merge := mergeRecord{
 			source:  e.Source.GetId(),
 			target:  e.Region.GetId(),
@@ -131,7 +131,7 @@ func watchMergeHistory(ob *Observer) {
 			merges = appendBounded(merges, merge, mergesMax)
 		}
 	})
-	ob.MergeHistory.On(func(e event.MergeHistory) {
+	event.On(&ob.MergeHistory, func(e event.MergeHistory) {
 		if len(merges) > 0 {
 			ob.countCheck(checkMergeHistory)
 		}
@@ -164,7 +164,7 @@ func init() { register(watchMergeLogs) }
 
 // watchMergeLogs checks both proposals of a merge. It needs [Observer.WatchDisks].
 func watchMergeLogs(ob *Observer) {
-	ob.Proposed.On(func(e event.Proposed) {
+	event.On(&ob.Proposed, func(e event.Proposed) {
 		source := e.Region
 		required := e.Command.GetPrepareMerge().GetMinIndex()
 		if c := e.Command.GetCommitMerge(); c != nil {

@@ -16,12 +16,12 @@ func TestMergeHistory(t *testing.T) {
 			name:  "child region forgets a merge",
 			check: checkMergeHistory,
 			do: func(v *Observer) {
-				v.MergeCommitted.Publish(event.MergeCommitted{
+				event.Publish(&v.MergeCommitted, event.MergeCommitted{
 					Store:  1,
 					Region: regionAt(8, nil, nil, 1, 5, nil),
 					Source: regionOf(7),
 				})
-				v.MergeHistory.Publish(event.MergeHistory{
+				event.Publish(&v.MergeHistory, event.MergeHistory{
 					Store:  1,
 					Region: regionAt(9, keyB, nil, 1, 6, nil),
 					Merged: &ordealpb.Merged{},
@@ -32,42 +32,42 @@ func TestMergeHistory(t *testing.T) {
 			name:  "region knows the merge, is disjoint or is older",
 			check: nil,
 			do: func(v *Observer) {
-				v.Split.Publish(event.Split{Store: 1, Parts: []*metapb.Region{
+				event.Publish(&v.Split, event.Split{Store: 1, Parts: []*metapb.Region{
 					regionAt(12, nil, keyA, 1, 4, nil),
 					regionAt(8, keyA, keyB, 1, 4, nil),
 					regionAt(13, keyB, nil, 1, 4, nil),
 				}})
-				v.MergeCommitted.Publish(event.MergeCommitted{
+				event.Publish(&v.MergeCommitted, event.MergeCommitted{
 					Store:  1,
 					Region: regionAt(8, keyA, keyB, 1, 5, nil),
 					Source: regionOf(7),
 				})
-				v.MergeCommitted.Publish(event.MergeCommitted{
+				event.Publish(&v.MergeCommitted, event.MergeCommitted{
 					Store:  1,
 					Region: regionAt(8, keyA, keyB, 1, 5, nil),
 					Source: regionOf(7),
 				})
-				v.MergeHistory.Publish(event.MergeHistory{
+				event.Publish(&v.MergeHistory, event.MergeHistory{
 					Store:  1,
 					Region: regionAt(8, keyA, keyB, 1, 5, nil),
 					Merged: &ordealpb.Merged{Regions: []*ordealpb.MergedRegion{{Id: 7}}},
 				})
-				v.MergeHistory.Publish(event.MergeHistory{
+				event.Publish(&v.MergeHistory, event.MergeHistory{
 					Store:  2,
 					Region: regionAt(8, keyA, keyB, 1, 4, nil),
 					Merged: &ordealpb.Merged{},
 				})
-				v.MergeHistory.Publish(event.MergeHistory{
+				event.Publish(&v.MergeHistory, event.MergeHistory{
 					Store:  1,
 					Region: regionAt(9, keyB, nil, 1, 6, nil),
 					Merged: &ordealpb.Merged{},
 				})
-				v.MergeHistory.Publish(event.MergeHistory{
+				event.Publish(&v.MergeHistory, event.MergeHistory{
 					Store:  1,
 					Region: regionAt(10, nil, keyA, 1, 6, nil),
 					Merged: &ordealpb.Merged{},
 				})
-				v.MergeHistory.Publish(event.MergeHistory{
+				event.Publish(&v.MergeHistory, event.MergeHistory{
 					Store:  1,
 					Region: regionAt(11, nil, nil, 1, 200, nil),
 					Merged: &ordealpb.Merged{Forgotten: 5},

@@ -17,7 +17,7 @@ func TestMergeLog(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, raft.InitialIndex, raft.InitialIndex)
 	prepare := func(v *Observer, stores ...uint64) {
-		v.Proposed.Publish(event.Proposed{
+		event.Publish(&v.Proposed, event.Proposed{
 			Store:  1,
 			Region: regionOf(7, newVoters(stores...)...),
 			Command: &ordealpb.AdminCommand{
@@ -32,8 +32,8 @@ func TestMergeLog(t *testing.T) {
 			do: func(v *Observer) {
 				durable := map[world.NodeID]uint64{1: 4, 2: 5}
 				v.WatchDisks(func(s world.NodeID) (uint64, uint64) { return 4, durable[s] })
-				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
-				v.Appended.Publish(event.Appended{Store: 2, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+				event.Publish(&v.Appended, event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+				event.Publish(&v.Appended, event.Appended{Store: 2, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 				prepare(v, 1, 2)
 			},
 		},
@@ -44,9 +44,9 @@ func TestMergeLog(t *testing.T) {
 				made := map[world.NodeID]uint64{1: 4, 2: 5, 3: 4}
 				durable := uint64(5)
 				v.WatchDisks(func(s world.NodeID) (uint64, uint64) { return made[s], durable })
-				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
-				v.SnapshotApplied.Publish(event.SnapshotApplied{Store: 2, Region: regionOf(7), Index: 10, Term: 5})
-				v.Appended.Publish(event.Appended{Store: 3, Region: 7, Index: 9, Term: 5, Hash: 0xa})
+				event.Publish(&v.Appended, event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+				event.Publish(&v.SnapshotApplied, event.SnapshotApplied{Store: 2, Region: regionOf(7), Index: 10, Term: 5})
+				event.Publish(&v.Appended, event.Appended{Store: 3, Region: 7, Index: 9, Term: 5, Hash: 0xa})
 				made[3] = 0
 				prepare(v, 1, 2, 3)
 			},

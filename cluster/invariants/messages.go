@@ -138,8 +138,8 @@ func init() { register(watchMessages) }
 func watchMessages(ob *Observer) {
 	m := &sentMessage{ob: ob}
 	calls := map[world.CallID]handledCall{}
-	ob.KeyWritten.On(m.pd.onKeyWritten)
-	ob.RequestHandled.On(func(e event.RequestHandled) {
+	event.On(&ob.KeyWritten, m.pd.onKeyWritten)
+	event.On(&ob.RequestHandled, func(e event.RequestHandled) {
 		switch {
 		case e.Format == event.FormatPDRequest:
 			calls[e.Call] = handledCall{
@@ -152,10 +152,10 @@ func watchMessages(ob *Observer) {
 			calls[e.Call] = handledCall{store: e.Store, request: bytes.Clone(e.Payload)}
 		}
 	})
-	ob.DiskRecovered.On(func(e event.DiskRecovered) {
+	event.On(&ob.DiskRecovered, func(e event.DiskRecovered) {
 		maps.DeleteFunc(calls, func(_ world.CallID, c handledCall) bool { return c.store == e.Store })
 	})
-	ob.MessageDeparted.On(func(e event.MessageDeparted) {
+	event.On(&ob.MessageDeparted, func(e event.MessageDeparted) {
 		m.MessageDeparted = e
 		m.call = handledCall{}
 		if e.Call != 0 {

@@ -65,7 +65,7 @@ func (f *messageFixture) setVoters(confVer uint64, ids ...uint64) {
 
 func (f *messageFixture) appendEntry(node world.NodeID, commit, index uint64) {
 	f.recordLogWrite(node, testGroup, index, nextCommit)
-	f.EntryWritten.Publish(event.EntryWritten{Store: node, Commit: commit, Region: testGroup, Index: index})
+	event.Publish(&f.EntryWritten, event.EntryWritten{Store: node, Commit: commit, Region: testGroup, Index: index})
 }
 
 // replicate appends entry 11 on a majority.
@@ -79,7 +79,7 @@ func (f *messageFixture) write(key []byte, value proto.Message) {
 }
 
 func (f *messageFixture) send(format event.Format, m proto.Message) {
-	f.MessageDeparted.Publish(event.MessageDeparted{Store: 1, To: 2, Format: format, Payload: wire.Marshal(m)})
+	event.Publish(&f.MessageDeparted, event.MessageDeparted{Store: 1, To: 2, Format: format, Payload: wire.Marshal(m)})
 }
 
 // sendToPeer sends m from peer 1 in the fixture's region.
@@ -107,8 +107,8 @@ func (f *messageFixture) call(request, response proto.Message) {
 	if _, toPD := request.(*ordealpb.PDRequest); toPD {
 		in, out = event.FormatPDRequest, event.FormatPDResponse
 	}
-	f.RequestHandled.Publish(event.RequestHandled{Store: 1, Call: 9, Format: in, Payload: wire.Marshal(request)})
-	f.MessageDeparted.Publish(event.MessageDeparted{Store: 1, Call: 9, Format: out, Payload: wire.Marshal(response)})
+	event.Publish(&f.RequestHandled, event.RequestHandled{Store: 1, Call: 9, Format: in, Payload: wire.Marshal(request)})
+	event.Publish(&f.MessageDeparted, event.MessageDeparted{Store: 1, Call: 9, Format: out, Payload: wire.Marshal(response)})
 }
 
 func (f *messageFixture) callAdmin(request *ordealpb.AdminRequest, response *ordealpb.AdminResponse) {
@@ -352,7 +352,7 @@ func TestPDResponsesWaitForCommit(t *testing.T) {
 			f := newMessageFixture()
 			f.send(event.FormatStorePacket, &ordealpb.StorePacket{Pd: response})
 			key := engine.PDKey(c.key)
-			f.KeyWritten.Publish(event.KeyWritten{Store: 1, Commit: newCommit, Key: key, Value: c.value})
+			event.Publish(&f.KeyWritten, event.KeyWritten{Store: 1, Commit: newCommit, Key: key, Value: c.value})
 			f.send(event.FormatStorePacket, &ordealpb.StorePacket{Pd: response})
 			f.requireSentEarly(t, "PDResponse."+wire.BodyName(response))
 		})
@@ -369,9 +369,9 @@ func TestClusterVersionWaitsForCommit(t *testing.T) {
 		Store: 1, FromPD: true, Format: event.FormatStorePacket, Payload: wire.Marshal(packet),
 	}
 	f.send(event.FormatStorePacket, packet)
-	f.MessageDeparted.Publish(fromPD)
+	event.Publish(&f.MessageDeparted, fromPD)
 	f.write(engine.PDKey("version"), &ordealpb.ClusterVersion{Version: 2})
-	f.MessageDeparted.Publish(fromPD)
+	event.Publish(&f.MessageDeparted, fromPD)
 	f.requireSentEarly(t, "StorePacket.cluster_version")
 }
 

@@ -16,7 +16,7 @@ func init() { register(watchNotExecuted) }
 
 // watchNotExecuted checks each proposal that a store fails with a definite error although it
 // already had a log position.
-func watchNotExecuted(ob *Observer) { ob.WriteNotExecuted.On(ob.onNotExecuted) }
+func watchNotExecuted(ob *Observer) { event.On(&ob.WriteNotExecuted, ob.onNotExecuted) }
 
 // onNotExecuted checks a store's "not executed" response for an entry that it had appended at the
 // given index and term. The response is valid when the store applies that index, or when the entry

@@ -21,8 +21,8 @@ func TestViolationMentions(t *testing.T) {
 		Store:  func(id world.NodeID) string { return fmt.Sprintf("member %d", id) },
 	}, &event.Bus{})
 	for _, ob := range []*Observer{v, child} {
-		ob.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
-		ob.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 5})
+		event.Publish(&ob.Elected, event.Elected{Store: 1, Region: 7, Term: 5})
+		event.Publish(&ob.Elected, event.Elected{Store: 2, Region: 7, Term: 5})
 	}
 	require.Len(t, v.Violations(), 2)
 

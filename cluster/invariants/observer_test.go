@@ -17,12 +17,12 @@ func TestObserverMemoryIsBounded(t *testing.T) {
 	const entries = 200_000
 	for i := uint64(1); i <= entries; i++ {
 		for _, store := range []world.NodeID{1, 2, 3} {
-			v.Appended.Publish(event.Appended{Store: store, Region: 7, Index: i, Term: 5, Hash: i})
-			v.Applied.Publish(event.Applied{Store: store, Region: 7, Index: i, Term: 5, Hash: i})
+			event.Publish(&v.Appended, event.Appended{Store: store, Region: 7, Index: i, Term: 5, Hash: i})
+			event.Publish(&v.Applied, event.Applied{Store: store, Region: 7, Index: i, Term: 5, Hash: i})
 		}
-		v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: i})
+		event.Publish(&v.Elected, event.Elected{Store: 1, Region: 7, Term: i})
 		if i%100 == 0 {
-			v.RegionChanged.Publish(event.RegionChanged{
+			event.Publish(&v.RegionChanged, event.RegionChanged{
 				Store:  1,
 				Region: regionAt(7, nil, nil, i, i, newVoters(entries+i)),
 			})
@@ -34,26 +34,26 @@ func TestObserverMemoryIsBounded(t *testing.T) {
 	require.LessOrEqual(t, len(r.leaders.keys), termsMax)
 	require.LessOrEqual(t, len(r.ranges.keys), versionsMax)
 
-	v.Started.Publish(event.Started{
+	event.Publish(&v.Started, event.Started{
 		Store:   2,
 		Region:  regionOf(7),
 		Applied: entries - logKeep,
 		Term:    5,
 		Commit:  entries - logKeep,
 	})
-	v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: entries - logKeep + 1, Term: 5, Hash: 666})
+	event.Publish(&v.Applied, event.Applied{Store: 2, Region: 7, Index: entries - logKeep + 1, Term: 5, Hash: 666})
 	require.Equal(t, checkCommitted.Title, v.Violations()[0].Check, "a recent entry is still compared")
 	require.Contains(t, v.Violations()[0].Message, "at 4.210 s: s1 had committed (term 5")
 
 	w := New(nil, &event.Bus{})
-	w.Applied.Publish(event.Applied{Store: 9, Region: 7, Index: 1, Term: 5, Hash: 1}) // this store never reports again
+	event.Publish(&w.Applied, event.Applied{Store: 9, Region: 7, Index: 1, Term: 5, Hash: 1}) // this store never reports again
 	for i := uint64(1); i <= entries; i++ {
-		w.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: i, Term: 5, Hash: i})
+		event.Publish(&w.Applied, event.Applied{Store: 1, Region: 7, Index: i, Term: 5, Hash: i})
 	}
 	require.LessOrEqual(t, len(w.regions[7].log.slots), logMax+2*logKeep, "a lost peer must not prevent pruning")
 	for i := range uint64(100) {
-		w.Elected.Publish(event.Elected{Store: 1, Region: 8, Term: i})
-		w.Elected.Publish(event.Elected{Store: 2, Region: 8, Term: i})
+		event.Publish(&w.Elected, event.Elected{Store: 1, Region: 8, Term: i})
+		event.Publish(&w.Elected, event.Elected{Store: 2, Region: 8, Term: i})
 	}
 	require.Equal(t, 100, w.Count())
 	require.Len(t, w.Violations(), repeatsMax)
@@ -67,12 +67,12 @@ func TestObserverPrunesEndedRegions(t *testing.T) {
 	const regions = 10 * endedMax
 	for r := uint64(1); r <= regions; r++ {
 		for _, store := range []world.NodeID{1, 2} {
-			v.PeerCreated.Publish(event.PeerCreated{Store: store, Region: r, Peer: 10 * r})
-			v.Appended.Publish(event.Appended{Store: store, Region: r, Index: 1, Term: 5, Hash: 1})
-			v.Applied.Publish(event.Applied{Store: store, Region: r, Index: 1, Term: 5, Hash: 1})
+			event.Publish(&v.PeerCreated, event.PeerCreated{Store: store, Region: r, Peer: 10 * r})
+			event.Publish(&v.Appended, event.Appended{Store: store, Region: r, Index: 1, Term: 5, Hash: 1})
+			event.Publish(&v.Applied, event.Applied{Store: store, Region: r, Index: 1, Term: 5, Hash: 1})
 		}
-		v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 1, Region: r, Peer: 10 * r})
-		v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 2, Region: r, Peer: 10 * r})
+		event.Publish(&v.PeerDestroyed, event.PeerDestroyed{Store: 1, Region: r, Peer: 10 * r})
+		event.Publish(&v.PeerDestroyed, event.PeerDestroyed{Store: 2, Region: r, Peer: 10 * r})
 	}
 	require.Len(t, v.endedRegions, endedMax)
 	slots := 0
@@ -82,31 +82,31 @@ func TestObserverPrunesEndedRegions(t *testing.T) {
 	require.Equal(t, endedMax, slots)
 	require.Empty(t, v.Violations())
 
-	v.Appended.Publish(event.Appended{Store: 3, Region: regions, Index: 1, Term: 5, Hash: 666})
+	event.Publish(&v.Appended, event.Appended{Store: 3, Region: regions, Index: 1, Term: 5, Hash: 666})
 	require.Equal(t, checkLogMatch.Title, v.Violations()[0].Check, "recently ended region")
-	v.PeerCreated.Publish(event.PeerCreated{Store: 1, Region: 1, Peer: 10})
+	event.Publish(&v.PeerCreated, event.PeerCreated{Store: 1, Region: 1, Peer: 10})
 	require.Equal(t, checkTombstone.Title, v.Violations()[1].Check, "region that ended long ago")
 
 	// A store that restarts without a peer has lost it in a crash, and no longer keeps that region
 	// alive.
-	v.Applied.Publish(event.Applied{Store: 1, Region: regions + 1, Index: 1, Term: 5, Hash: 1})
-	v.Applied.Publish(event.Applied{Store: 1, Region: regions + 2, Index: 1, Term: 5, Hash: 1})
-	v.Loaded.Publish(event.Loaded{Store: 1, Regions: []uint64{regions + 2}})
+	event.Publish(&v.Applied, event.Applied{Store: 1, Region: regions + 1, Index: 1, Term: 5, Hash: 1})
+	event.Publish(&v.Applied, event.Applied{Store: 1, Region: regions + 2, Index: 1, Term: 5, Hash: 1})
+	event.Publish(&v.Loaded, event.Loaded{Store: 1, Regions: []uint64{regions + 2}})
 	require.Equal(t, uint64(regions+1), v.endedRegions[len(v.endedRegions)-1])
-	v.Loaded.Publish(event.Loaded{Store: 1, Regions: []uint64{regions + 2}})
+	event.Publish(&v.Loaded, event.Loaded{Store: 1, Regions: []uint64{regions + 2}})
 	require.Len(t, v.endedRegions, endedMax)
 	require.NotContains(t, v.endedRegions[:len(v.endedRegions)-1], uint64(regions+1), "a region ends only once")
 	require.Len(t, v.Violations(), 2)
 
 	// An ended region that reappears on another store is kept.
 	w := New(nil, &event.Bus{})
-	w.Applied.Publish(event.Applied{Store: 1, Region: 1, Index: 1, Term: 5, Hash: 1})
-	w.PeerDestroyed.Publish(event.PeerDestroyed{Store: 1, Region: 1, Peer: 10})
-	w.Applied.Publish(event.Applied{Store: 2, Region: 1, Index: 2, Term: 5, Hash: 2})
+	event.Publish(&w.Applied, event.Applied{Store: 1, Region: 1, Index: 1, Term: 5, Hash: 1})
+	event.Publish(&w.PeerDestroyed, event.PeerDestroyed{Store: 1, Region: 1, Peer: 10})
+	event.Publish(&w.Applied, event.Applied{Store: 2, Region: 1, Index: 2, Term: 5, Hash: 2})
 	for r := uint64(2); r <= regions; r++ {
-		w.PeerDestroyed.Publish(event.PeerDestroyed{Store: 1, Region: r, Peer: 10 * r})
+		event.Publish(&w.PeerDestroyed, event.PeerDestroyed{Store: 1, Region: r, Peer: 10 * r})
 	}
-	w.Applied.Publish(event.Applied{Store: 3, Region: 1, Index: 2, Term: 5, Hash: 666})
+	event.Publish(&w.Applied, event.Applied{Store: 3, Region: 1, Index: 2, Term: 5, Hash: 666})
 	require.Equal(t, checkCommitted.Title, w.Violations()[0].Check)
 }
 
@@ -114,8 +114,8 @@ func BenchmarkInvariantsEntry(b *testing.B) {
 	v := New(nil, &event.Bus{})
 	for i := uint64(1); b.Loop(); i++ {
 		for _, store := range []world.NodeID{1, 2, 3} {
-			v.Appended.Publish(event.Appended{Store: store, Region: i % 16, Index: i / 16, Term: 5, Hash: i})
-			v.Applied.Publish(event.Applied{Store: store, Region: i % 16, Index: i / 16, Term: 5, Hash: i})
+			event.Publish(&v.Appended, event.Appended{Store: store, Region: i % 16, Index: i / 16, Term: 5, Hash: i})
+			event.Publish(&v.Applied, event.Applied{Store: store, Region: i % 16, Index: i / 16, Term: 5, Hash: i})
 		}
 	}
 	if v.Count() > 0 {

@@ -31,7 +31,7 @@ func init() { register(watchPDRequests) }
 // earlier ones.
 func watchPDRequests(ob *Observer) {
 	all := map[world.NodeID][]requestIDRange{} // one range per incarnation
-	ob.PDRequestSent.On(func(e event.PDRequestSent) {
+	event.On(&ob.PDRequestSent, func(e event.PDRequestSent) {
 		ob.countCheck(checkRequestID)
 		ranges := all[e.Store]
 		// An ID that does not follow the previous one starts the range of a new incarnation.
@@ -68,7 +68,7 @@ func watchPDPolling(ob *Observer) {
 		previous map[uint64]int
 	}
 	all := map[world.NodeID]streaks{}
-	ob.PDRequestSent.On(func(e event.PDRequestSent) {
+	event.On(&ob.PDRequestSent, func(e event.PDRequestSent) {
 		if e.Lookup == 0 {
 			return
 		}

@@ -13,10 +13,10 @@ func TestPDRequests(t *testing.T) {
 			name:  "store reuses an ID of its previous incarnation",
 			check: checkRequestID,
 			do: func(v *Observer) {
-				v.PDRequestSent.Publish(event.PDRequestSent{Store: 1, ID: 7})
-				v.PDRequestSent.Publish(event.PDRequestSent{Store: 1, ID: 8})
-				v.PDRequestSent.Publish(event.PDRequestSent{Store: 1, ID: 9})
-				v.PDRequestSent.Publish(event.PDRequestSent{Store: 1, ID: 8})
+				event.Publish(&v.PDRequestSent, event.PDRequestSent{Store: 1, ID: 7})
+				event.Publish(&v.PDRequestSent, event.PDRequestSent{Store: 1, ID: 8})
+				event.Publish(&v.PDRequestSent, event.PDRequestSent{Store: 1, ID: 9})
+				event.Publish(&v.PDRequestSent, event.PDRequestSent{Store: 1, ID: 8})
 			},
 		},
 		{
@@ -24,8 +24,8 @@ func TestPDRequests(t *testing.T) {
 			check: nil,
 			do: func(v *Observer) {
 				for _, id := range []uint64{7, 8, 900, 901, 3} {
-					v.PDRequestSent.Publish(event.PDRequestSent{Store: 1, ID: id})
-					v.PDRequestSent.Publish(event.PDRequestSent{Store: 2, ID: id})
+					event.Publish(&v.PDRequestSent, event.PDRequestSent{Store: 1, ID: id})
+					event.Publish(&v.PDRequestSent, event.PDRequestSent{Store: 2, ID: id})
 				}
 			},
 		},
@@ -37,7 +37,7 @@ func TestPDPolling(t *testing.T) {
 	every := func(ticks uint64) func(*Observer) {
 		return func(v *Observer) {
 			for i := range uint64(pollingTicksMax + 1) {
-				v.PDRequestSent.Publish(event.PDRequestSent{Store: 1, ID: i, Lookup: 7, Tick: i * ticks})
+				event.Publish(&v.PDRequestSent, event.PDRequestSent{Store: 1, ID: i, Lookup: 7, Tick: i * ticks})
 			}
 		}
 	}

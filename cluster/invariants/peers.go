@@ -117,7 +117,7 @@ func (ob *Observer) peer(store world.NodeID, region uint64) *peerState {
 // trackPeers maintains the shared state. It subscribes after the invariants, so that they can
 // compare each event with the previous state.
 func (ob *Observer) trackPeers() {
-	ob.Started.On(func(e event.Started) {
+	event.On(&ob.Started, func(e event.Started) {
 		// A restart resets the peer to the state on its disk.
 		p := ob.peer(e.Store, e.Region.GetId())
 		p.hard = hardState{term: e.Term, vote: e.Vote, commit: e.Commit}
@@ -129,10 +129,10 @@ func (ob *Observer) trackPeers() {
 		p.appliedKnown = true
 		p.epoch = epochOf(e.Region)
 	})
-	ob.HardState.On(func(e event.HardState) {
+	event.On(&ob.HardState, func(e event.HardState) {
 		ob.peer(e.Store, e.Region).hard = hardState{term: e.Term, vote: e.Vote, commit: e.Commit}
 	})
-	ob.Applied.On(func(e event.Applied) {
+	event.On(&ob.Applied, func(e event.Applied) {
 		p := ob.peer(e.Store, e.Region)
 		r := ob.region(e.Region)
 		p.applied = e.Index
@@ -141,19 +141,19 @@ func (ob *Observer) trackPeers() {
 		ob.recordApplied(r, e.Store, e.Index)
 		r.prune()
 	})
-	ob.SnapshotApplied.On(func(e event.SnapshotApplied) {
+	event.On(&ob.SnapshotApplied, func(e event.SnapshotApplied) {
 		p := ob.peer(e.Store, e.Region.GetId())
 		p.applied = e.Index
 		p.appliedKnown = true
 		p.destroyed = false
 		p.commit = max(p.commit, e.Index)
 	})
-	ob.RegionChanged.On(func(e event.RegionChanged) {
+	event.On(&ob.RegionChanged, func(e event.RegionChanged) {
 		if isInitialized(e.Region) {
 			ob.peer(e.Store, e.Region.GetId()).epoch = epochOf(e.Region)
 		}
 	})
-	ob.PeerCreated.On(func(e event.PeerCreated) {
+	event.On(&ob.PeerCreated, func(e event.PeerCreated) {
 		p := ob.peer(e.Store, e.Region)
 		// A new peer supersedes all peers with lower IDs on its store.
 		*p = peerState{
@@ -163,7 +163,7 @@ func (ob *Observer) trackPeers() {
 			initialEpoch:     p.epoch,
 		}
 	})
-	ob.PeerDestroyed.On(func(e event.PeerDestroyed) {
+	event.On(&ob.PeerDestroyed, func(e event.PeerDestroyed) {
 		p := ob.peer(e.Store, e.Region)
 		wasDestroyed := p.destroyed
 		dead := max(p.tombstone, e.Peer)
@@ -179,9 +179,9 @@ func (ob *Observer) trackPeers() {
 			ob.onPeerGone(e.Region)
 		}
 	})
-	ob.Loaded.On(ob.onLoaded)
+	event.On(&ob.Loaded, ob.onLoaded)
 	// A member that has lost its disk is like a store that has restarted without any peer.
-	ob.Fenced.On(func(e event.Fenced) { ob.onLoaded(event.Loaded{Store: e.Store}) })
+	event.On(&ob.Fenced, func(e event.Fenced) { ob.onLoaded(event.Loaded{Store: e.Store}) })
 }
 
 // onLoaded records a store's restart. A crash may have undone the creation of a peer, or hidden its

@@ -16,7 +16,7 @@ func init() { register(watchPessimisticLocks) }
 // state of its keys.
 func watchPessimisticLocks(ob *Observer) {
 	checked := map[uint64]uint64{} // the index of the last checked entry, by region
-	ob.TxnApplied.On(func(e event.TxnApplied) {
+	event.On(&ob.TxnApplied, func(e event.TxnApplied) {
 		resp, ok := e.Response.(*kvrpcpb.PessimisticLockResponse)
 		// Only the first store to apply an entry has the tracked state.
 		if !ok || len(resp.GetErrors()) > 0 || e.Index <= checked[e.Region] {

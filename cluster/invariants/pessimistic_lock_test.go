@@ -16,7 +16,7 @@ func TestPessimisticLockConflict(t *testing.T) {
 		return func(v *Observer) {
 			state := wire.Marshal(&ordealpb.TxnKey{CommitTs: 8})
 			v.pairs.Set(string(mvcc.Encode(keyA))+stateSuffix, pair{value: string(state)})
-			v.TxnApplied.Publish(event.TxnApplied{
+			event.Publish(&v.TxnApplied, event.TxnApplied{
 				Region:   7,
 				Index:    6,
 				Request:  &kvrpcpb.PessimisticLockRequest{Mutations: []*kvrpcpb.Mutation{{Key: keyA}}, ForUpdateTs: ts},

@@ -64,11 +64,11 @@ func (ob *Observer) Poll(large bool) {
 	ps.View = ob.View
 	ps.previousAt = ps.at
 	ps.at = ob.clock()
-	ob.anyPolled.Publish(ps)
+	event.Publish(&ob.anyPolled, ps)
 	if !large {
 		ps.peers = ps.Peers(ps.peers[:0])
 		ps.groups = groupsOf(ps.peers, ps.groups)
-		ob.polled.Publish(ps)
+		event.Publish(&ob.polled, ps)
 	}
 }
 

@@ -275,7 +275,7 @@ func (pc *preconditions) adopt(store world.NodeID, desc *metapb.Region) *replica
 
 // trackReplicas maintains the stores and the descriptors of their replicas.
 func (pc *preconditions) trackReplicas() {
-	pc.Configured.On(func(e event.Configured) {
+	event.On(&pc.Configured, func(e event.Configured) {
 		pc.stores[e.Store] = &storeModel{
 			Configured:   e,
 			replicas:     map[uint64]*replica{},
@@ -283,22 +283,22 @@ func (pc *preconditions) trackReplicas() {
 			corruptPeers: map[uint64]uint64{},
 		}
 	})
-	pc.Ticked.On(func(e event.Ticked) { pc.stores[e.Store].ticks++ })
-	pc.Started.On(func(e event.Started) {
+	event.On(&pc.Ticked, func(e event.Ticked) { pc.stores[e.Store].ticks++ })
+	event.On(&pc.Started, func(e event.Started) {
 		if r := pc.adopt(e.Store, e.Region); r != nil {
 			r.applied.index = e.Applied
 			r.truncate(e.Truncated)
 		}
 	})
-	pc.RegionChanged.On(func(e event.RegionChanged) { pc.adopt(e.Store, e.Region) })
-	pc.Elected.On(func(e event.Elected) {
+	event.On(&pc.RegionChanged, func(e event.RegionChanged) { pc.adopt(e.Store, e.Region) })
+	event.On(&pc.Elected, func(e event.Elected) {
 		if r := pc.replica(e.Store, e.Region); r != nil {
 			r.leaderTerm = e.Term
 			r.choices = nil
 		}
 	})
-	pc.PeerSuspected.On(func(e event.PeerSuspected) { pc.stores[e.Store].corruptPeers[e.Region] = e.Peer })
-	pc.Quarantined.On(func(e event.Quarantined) {
+	event.On(&pc.PeerSuspected, func(e event.PeerSuspected) { pc.stores[e.Store].corruptPeers[e.Region] = e.Peer })
+	event.On(&pc.Quarantined, func(e event.Quarantined) {
 		if s := pc.stores[e.Store]; s != nil {
 			delete(s.replicas, e.Region.GetId())
 			s.corruptPeers[e.Region.GetId()] = e.Peer
@@ -308,7 +308,7 @@ func (pc *preconditions) trackReplicas() {
 
 // trackLogs maintains the bounds of the replicas' logs, and the snapshots that they send.
 func (pc *preconditions) trackLogs() {
-	pc.Appended.On(func(e event.Appended) {
+	event.On(&pc.Appended, func(e event.Appended) {
 		r := pc.replica(e.Store, e.Region)
 		if r == nil {
 			return
@@ -319,7 +319,7 @@ func (pc *preconditions) trackLogs() {
 			r.confChange = logPosition{index: e.Index, term: e.Term}
 		}
 	})
-	pc.SnapshotApplied.On(func(e event.SnapshotApplied) {
+	event.On(&pc.SnapshotApplied, func(e event.SnapshotApplied) {
 		if r := pc.replica(e.Store, e.Region.GetId()); r != nil {
 			r.applied = logPosition{index: e.Index, term: e.Term}
 			r.last = e.Index
@@ -327,17 +327,17 @@ func (pc *preconditions) trackLogs() {
 		}
 	})
 	// A leader publishes its unchanged state whenever it builds a snapshot.
-	pc.RegionState.On(func(e event.RegionState) {
+	event.On(&pc.RegionState, func(e event.RegionState) {
 		if r := pc.replica(e.Store, e.Region); r != nil && !e.Changed {
 			r.snapshot = e.Index
 		}
 	})
-	pc.LogOverBudget.On(func(e event.LogOverBudget) {
+	event.On(&pc.LogOverBudget, func(e event.LogOverBudget) {
 		if r := pc.replica(e.Store, e.Region); r != nil {
 			r.overBudget = e.Index
 		}
 	})
-	pc.MessageAccepted.On(func(e event.PeerMessage) {
+	event.On(&pc.MessageAccepted, func(e event.PeerMessage) {
 		r := pc.replica(e.Store, e.Envelope.GetRegionId())
 		m, _ := e.Raft.(*raft.Message)
 		if r == nil || !raft.IsAppendAck(m) {
@@ -347,14 +347,14 @@ func (pc *preconditions) trackLogs() {
 			c.abandoned = logPosition{}
 		}
 	})
-	pc.StreamOpened.On(func(e event.SnapshotStream) {
+	event.On(&pc.StreamOpened, func(e event.SnapshotStream) {
 		if r := pc.replica(e.Store, e.Region); r != nil {
 			c := getOrCreate(r.contacts, e.To)
 			c.stream = logPosition{index: e.Index, term: pc.term(r)}
 			c.streamNeeded = r.truncated
 		}
 	})
-	pc.StreamClosed.On(func(e event.SnapshotStream) {
+	event.On(&pc.StreamClosed, func(e event.SnapshotStream) {
 		if r := pc.replica(e.Store, e.Region); r != nil {
 			getOrCreate(r.contacts, e.To).stream = logPosition{}
 		}
@@ -368,9 +368,9 @@ func (pc *preconditions) trackContacts() {
 			r.activeSince = r.store.ticks
 		}
 	}
-	pc.Elected.On(func(e event.Elected) { activate(e.Store, e.Region) })
-	pc.Woke.On(func(e event.Hibernation) { activate(e.Store, e.Region) })
-	pc.PacketReceived.On(func(e event.PacketReceived) {
+	event.On(&pc.Elected, func(e event.Elected) { activate(e.Store, e.Region) })
+	event.On(&pc.Woke, func(e event.Hibernation) { activate(e.Store, e.Region) })
+	event.On(&pc.PacketReceived, func(e event.PacketReceived) {
 		s := pc.stores[e.Store]
 		for _, m := range e.Packet.GetRaft() {
 			c := s.recordContact(m.GetRegionId(), m.GetFromPeer())

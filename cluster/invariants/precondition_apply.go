@@ -117,17 +117,17 @@ func (r *replica) objectToCommand(c *command) string {
 // watchEntries predicts the outcome of each entry, and compares it with the actual effects. Unlike
 // a comparison of replicas, this finds a mistake that all replicas make.
 func (pc *preconditions) watchEntries() {
-	pc.Applied.On(pc.predict)
+	event.On(&pc.Applied, pc.predict)
 	onEffect := func(store world.NodeID, id uint64) {
 		if r := pc.replica(store, id); r != nil {
 			pc.verify(checkEntryEffect, r, "executed the entry", r.prediction.void)
 		}
 	}
-	pc.Wrote.On(func(e event.Wrote) { onEffect(e.Store, e.Region) })
-	pc.Deleted.On(func(e event.Deleted) { onEffect(e.Store, e.Region) })
-	pc.TxnApplied.On(func(e event.TxnApplied) { onEffect(e.Store, e.Region) })
-	pc.GarbageRemoved.On(func(e event.GarbageRemoved) { onEffect(e.Store, e.Region) })
-	pc.EntryFinished.On(func(e event.EntryFinished) {
+	event.On(&pc.Wrote, func(e event.Wrote) { onEffect(e.Store, e.Region) })
+	event.On(&pc.Deleted, func(e event.Deleted) { onEffect(e.Store, e.Region) })
+	event.On(&pc.TxnApplied, func(e event.TxnApplied) { onEffect(e.Store, e.Region) })
+	event.On(&pc.GarbageRemoved, func(e event.GarbageRemoved) { onEffect(e.Store, e.Region) })
+	event.On(&pc.EntryFinished, func(e event.EntryFinished) {
 		if r := pc.replica(e.Store, e.Region.GetId()); r != nil {
 			pc.verify(checkEntryEffect, r, "reached that state", r.objectToOutcome(e))
 			r.prediction = prediction{}

@@ -24,7 +24,7 @@ type timestampChoice struct {
 
 // watchGarbageScans checks each scan for garbage and old locks.
 func (pc *preconditions) watchGarbageScans() {
-	pc.Appended.On(func(e event.Appended) {
+	event.On(&pc.Appended, func(e event.Appended) {
 		r := pc.replica(e.Store, e.Region)
 		if r == nil || !r.store.Txn || e.Term != r.leaderTerm {
 			return
@@ -34,7 +34,7 @@ func (pc *preconditions) watchGarbageScans() {
 			r.choices = append(r.choices, timestampChoice{index: e.Index, above: ts})
 		}
 	})
-	pc.GarbageScanned.On(func(e event.GarbageScanned) {
+	event.On(&pc.GarbageScanned, func(e event.GarbageScanned) {
 		if r := pc.replica(e.Store, e.Region.GetId()); r != nil {
 			objection := cmp.Or(pc.objectToNewLeader(r), r.objectToGarbageScan(e.Request))
 			pc.verify(checkGarbageScan, r, "scanned for garbage", objection)

@@ -193,14 +193,14 @@ func (pc *preconditions) watchMergeMessages() {
 				pc.eventNow("%s received the message", phrase.Store(store)))
 		}
 	}
-	pc.TurnEnded.On(func(e event.TurnEnded) {
+	event.On(&pc.TurnEnded, func(e event.TurnEnded) {
 		for i := range e.Input {
 			for _, q := range ownQueries(e.Store, &e.Input[i]) {
 				verify(e.Store, q.GetSourceId(), "itself a query", "that query could circulate forever")
 			}
 		}
 	})
-	pc.PacketReceived.On(func(e event.PacketReceived) {
+	event.On(&pc.PacketReceived, func(e event.PacketReceived) {
 		for _, q := range e.Packet.GetMergeQueries() {
 			verify(e.Store, q.GetSourceId(), "a query without a CommitMerge", pc.objectToQuery(q))
 		}

@@ -48,16 +48,16 @@ func (s *storeModel) endpointOf(e event.PeerMessage) *endpoint {
 
 // watchMessages checks the messages between peers.
 func (pc *preconditions) watchMessages() {
-	pc.Load.On(func(e event.Load) {
+	event.On(&pc.Load, func(e event.Load) {
 		if s := pc.stores[e.Store]; s != nil {
 			s.turn++
 			s.turnTick = s.ticks
 		}
 	})
 	// A suspended store publishes no ticks, so the model no longer knows when its promises end.
-	pc.Resumed.On(func(e event.Resumed) { pc.stores[e.Store].LeaseReads = false })
+	event.On(&pc.Resumed, func(e event.Resumed) { pc.stores[e.Store].LeaseReads = false })
 	// The child of a split may replace an uninitialized peer with its ID, and has its own allowance.
-	pc.Split.On(func(e event.Split) {
+	event.On(&pc.Split, func(e event.Split) {
 		s := pc.stores[e.Store]
 		if s == nil {
 			return
@@ -68,12 +68,12 @@ func (pc *preconditions) watchMessages() {
 			}
 		}
 	})
-	pc.MessageCreatedPeer.On(func(e event.PeerMessage) {
+	event.On(&pc.MessageCreatedPeer, func(e event.PeerMessage) {
 		pc.verifyMessage(e, "created the recipient", objectToCreation(e.Raft.(*raft.Message)))
 	})
-	pc.MessageAccepted.On(pc.onMessageAccepted)
-	pc.MessageSent.On(pc.onMessageSent)
-	pc.StreamAccepted.On(func(e event.StreamAccepted) {
+	event.On(&pc.MessageAccepted, pc.onMessageAccepted)
+	event.On(&pc.MessageSent, pc.onMessageSent)
+	event.On(&pc.StreamAccepted, func(e event.StreamAccepted) {
 		pc.verifyStore(checkMessage, pc.stores[e.Store], "started to receive a snapshot", objectToStream(e.Chunk))
 	})
 }

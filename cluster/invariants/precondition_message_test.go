@@ -26,18 +26,18 @@ func TestMessagePreconditions(t *testing.T) {
 		return event.PeerMessage{Store: 1, Peer: 11, Envelope: envelope(from, to), Raft: msg}
 	}
 	accepts := func(from, to uint64, text string) action {
-		return func(f fixture) { f.MessageAccepted.Publish(message(from, to, text)) }
+		return func(f fixture) { event.Publish(&f.MessageAccepted, message(from, to, text)) }
 	}
 	sends := func(text string) action {
-		return func(f fixture) { f.MessageSent.Publish(message(11, 12, text)) }
+		return func(f fixture) { event.Publish(&f.MessageSent, message(11, 12, text)) }
 	}
-	creates := func(f fixture) { f.MessageCreatedPeer.Publish(message(12, 11, "type: MsgApp")) }
+	creates := func(f fixture) { event.Publish(&f.MessageCreatedPeer, message(12, 11, "type: MsgApp")) }
 	expectObjection(t, checkMessage, "lacks the region's range", creates)
 	expectObjection(t, checkMessage, "not addressed", accepts(12, 1, "type: MsgApp"))
 	expectObjection(t, checkMessage, "was removed", accepts(14, 11, "type: MsgApp"), accepts(14, 11, "type: MsgVote"))
 	expectObjection(t, checkMessage, "no snapshot", sends("type: MsgSnap"))
 
-	endsTurn := func(f fixture) { f.Load.Publish(event.Load{Store: 1}) }
+	endsTurn := func(f fixture) { event.Publish(&f.Load, event.Load{Store: 1}) }
 	isSolicited := accepts(12, 11, "type: MsgVote")
 	grants := sends("type: MsgVoteResp")
 	promises := sends("type: MsgHeartbeatResp context: 'round'")
@@ -47,14 +47,16 @@ func TestMessagePreconditions(t *testing.T) {
 	expectObjection(t, nil, "", waits(9), endsTurn, promises, waits(10), isSolicited, grants)
 	expectObjection(t, nil, "", accepts(12, 11, "type: MsgVote context: 'CampaignTransfer'"), grants)
 	expectObjection(t, checkMessage, "per turn", grants, endsTurn, grants, grants, grants)
-	splits := func(f fixture) { f.Split.Publish(event.Split{Store: 1, Parts: []*metapb.Region{regionOf(leftID)}}) }
+	splits := func(f fixture) {
+		event.Publish(&f.Split, event.Split{Store: 1, Parts: []*metapb.Region{regionOf(leftID)}})
+	}
 	expectObjection(t, nil, "", grants, grants, splits, grants)
 
-	hibernates := func(f fixture) { f.Hibernated.Publish(event.Hibernation{Store: 1, Region: leftID}) }
+	hibernates := func(f fixture) { event.Publish(&f.Hibernated, event.Hibernation{Store: 1, Region: leftID}) }
 	requestsHibernation := func(f fixture) {
 		m := envelope(11, 12)
 		m.Extra = wire.Wrap(&ordealpb.ExtraMessage{}, &ordealpb.Hibernate{})
-		f.MessageSent.Publish(event.PeerMessage{Store: 1, Peer: 11, Envelope: m})
+		event.Publish(&f.MessageSent, event.PeerMessage{Store: 1, Peer: 11, Envelope: m})
 	}
 	expectObjection(t, checkMessage, "sender hibernates", hibernates, grants)
 	expectObjection(t, checkHibernation, "lacks entry", requestsHibernation, advances, requestsHibernation)
@@ -63,21 +65,23 @@ func TestMessagePreconditions(t *testing.T) {
 		compacts, endsTurn, requestsHibernation, compacts, requestsHibernation)
 	expectObjection(t, checkHibernation, "silent for 12", waits(12), hibernates)
 	expectObjection(t, nil, "", waits(12), accepts(12, 11, "type: MsgApp"), waits(11), hibernates)
-	abandonsClient := func(f fixture) { f.Hibernated.Publish(event.Hibernation{Store: 1, Region: leftID, Pending: 1}) }
+	abandonsClient := func(f fixture) { event.Publish(&f.Hibernated, event.Hibernation{Store: 1, Region: leftID, Pending: 1}) }
 	expectObjection(t, checkHibernation, "client awaits", abandonsClient)
 
-	suspects := func(f fixture) { f.PeerSuspected.Publish(event.PeerSuspected{Store: 1, Region: leftID, Peer: 11}) }
+	suspects := func(f fixture) {
+		event.Publish(&f.PeerSuspected, event.PeerSuspected{Store: 1, Region: leftID, Peer: 11})
+	}
 	expectObjection(t, checkMessage, "corrupt", grants, suspects, grants)
 	unaddressed := message(11, 12, "type: MsgApp")
 	unaddressed.Envelope.ToPeer = nil
-	expectObjection(t, checkMessage, "recipient is unknown", func(f fixture) { f.MessageSent.Publish(unaddressed) })
+	expectObjection(t, checkMessage, "recipient is unknown", func(f fixture) { event.Publish(&f.MessageSent, unaddressed) })
 }
 
 func TestStreamPreconditions(t *testing.T) {
 	t.Parallel()
 	accepts := func(id uint64) action {
 		e := event.StreamAccepted{Store: 1, Chunk: &ordealpb.SnapshotChunk{Id: id}}
-		return func(f fixture) { f.StreamAccepted.Publish(e) }
+		return func(f fixture) { event.Publish(&f.StreamAccepted, e) }
 	}
 	expectObjection(t, checkMessage, "describes snapshot 0", accepts(0), accepts(1))
 }

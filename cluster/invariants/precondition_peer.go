@@ -25,7 +25,7 @@ var checkReadable = newCheck("read served by an unfit replica",
 
 // watchDestruction checks the destruction of all peers, even uninitialized and quarantined ones.
 func (pc *preconditions) watchDestruction() {
-	pc.TombstoneWritten.On(func(e event.TombstoneWritten) {
+	event.On(&pc.TombstoneWritten, func(e event.TombstoneWritten) {
 		pc.countCheck(checkDestruction)
 		s := pc.stores[e.Store]
 		r := s.replicas[e.Region]
@@ -45,7 +45,7 @@ func (pc *preconditions) watchDestruction() {
 		}
 	})
 	// A source is destroyed just before its target changes, so check at the end of the turn.
-	pc.Load.On(func(e event.Load) {
+	event.On(&pc.Load, func(e event.Load) {
 		s := pc.stores[e.Store]
 		if s == nil {
 			return
@@ -72,13 +72,13 @@ func (r *replica) objectToDroppedSource() string {
 
 // watchService checks the decisions that do not go through the log.
 func (pc *preconditions) watchService() {
-	pc.LeaderTransferStarted.On(func(e event.LeaderTransferStarted) {
+	event.On(&pc.LeaderTransferStarted, func(e event.LeaderTransferStarted) {
 		if r := pc.replica(e.Store, e.Region); r != nil {
 			pc.verify(checkTransfer, r, "started a leader transfer", pc.objectToTransfer(r, e.Peer))
 			r.transfer = transfer{to: e.Peer, term: e.Term, tick: r.store.ticks}
 		}
 	})
-	pc.Hibernated.On(func(e event.Hibernation) {
+	event.On(&pc.Hibernated, func(e event.Hibernation) {
 		if r := pc.replica(e.Store, e.Region); r != nil {
 			objection := cmp.Or(r.objectToService(), pc.objectToHibernation(r, e.Leader))
 			if e.Pending > 0 {
@@ -88,12 +88,12 @@ func (pc *preconditions) watchService() {
 			r.hibernating = true
 		}
 	})
-	pc.Woke.On(func(e event.Hibernation) {
+	event.On(&pc.Woke, func(e event.Hibernation) {
 		if r := pc.replica(e.Store, e.Region); r != nil {
 			r.hibernating = false
 		}
 	})
-	pc.ReadExecuted.On(func(e event.ReadExecuted) {
+	event.On(&pc.ReadExecuted, func(e event.ReadExecuted) {
 		r := pc.replica(e.Store, e.Region)
 		if r == nil {
 			pc.fail(checkReadable,

@@ -25,7 +25,7 @@ const (
 
 // watchProposals checks each proposal that a Raft group accepts.
 func (pc *preconditions) watchProposals() {
-	pc.EntryProposed.On(func(e event.EntryProposed) {
+	event.On(&pc.EntryProposed, func(e event.EntryProposed) {
 		r := pc.replica(e.Store, e.Region)
 		if r == nil {
 			return

@@ -15,9 +15,9 @@ var checkRecoveryStep = newCheck("store ignores the state of a recovery",
 
 // trackRecoveries maintains each store's generation, suspension and removal.
 func (pc *preconditions) trackRecoveries() {
-	pc.Suspended.On(func(e event.Suspended) { pc.stores[e.Store].Attempt = e.Attempt })
-	pc.Resumed.On(func(e event.Resumed) { pc.stores[e.Store].Attempt = 0 })
-	pc.CheckpointAdopted.On(func(e event.CheckpointAdopted) {
+	event.On(&pc.Suspended, func(e event.Suspended) { pc.stores[e.Store].Attempt = e.Attempt })
+	event.On(&pc.Resumed, func(e event.Resumed) { pc.stores[e.Store].Attempt = 0 })
+	event.On(&pc.CheckpointAdopted, func(e event.CheckpointAdopted) {
 		s := pc.stores[e.Store]
 		record := e.Checkpoint.GetRecovery()
 		s.Generation = record.GetGeneration()
@@ -29,27 +29,27 @@ func (pc *preconditions) trackRecoveries() {
 // watchRecoverySteps checks the decisions that depend on a recovery. The checks use only the state
 // of one store, so they hold even after committed entries were lost.
 func (pc *preconditions) watchRecoverySteps() {
-	pc.PacketReceived.On(func(e event.PacketReceived) {
+	event.On(&pc.PacketReceived, func(e event.PacketReceived) {
 		if hasStoreMessages(e.Packet) {
 			s := pc.stores[e.Store]
 			pc.verifyStore(checkRecoveryStep, s, "accepted a packet", s.objectToWork(e.Packet.GetGeneration()))
 		}
 	})
-	pc.Ticked.On(func(e event.Ticked) {
+	event.On(&pc.Ticked, func(e event.Ticked) {
 		s := pc.stores[e.Store]
 		pc.verifyStore(checkRecoveryStep, s, "ticked its peers", s.objectToWork(s.Generation))
 	})
-	pc.Bootstrapped.On(func(e event.Bootstrapped) {
+	event.On(&pc.Bootstrapped, func(e event.Bootstrapped) {
 		s := pc.stores[e.Store]
 		pc.verifyStore(checkRecoveryStep, s, "created the first region", s.objectToWork(0 /* generation */))
 	})
 	// A removed store may finish the work in progress, but its clock stops.
-	pc.PDRequestSent.On(func(e event.PDRequestSent) {
+	event.On(&pc.PDRequestSent, func(e event.PDRequestSent) {
 		if s := pc.stores[e.Store]; s != nil && s.removed && e.Tick > s.checkpointTick {
 			pc.verifyStore(checkRecoveryStep, s, "kept sending requests to PD", "it was removed")
 		}
 	})
-	pc.EntrySalvaged.On(func(e event.EntrySalvaged) {
+	event.On(&pc.EntrySalvaged, func(e event.EntrySalvaged) {
 		pc.verifyStore(checkRecoveryStep, pc.stores[e.Store], "recovered an unapplied entry", objectToSalvage(e))
 	})
 }

@@ -15,7 +15,7 @@ func TestRecoveryPreconditions(t *testing.T) {
 		c := &ordealpb.PDCheckpoint{Recovery: &ordealpb.RecoveryRecord{Generation: 7, RemovedStores: []uint64{store}}}
 		return func(f fixture) {
 			f.AllowLostHistory()
-			f.CheckpointAdopted.Publish(event.CheckpointAdopted{Store: 1, Checkpoint: c, Tick: 3})
+			event.Publish(&f.CheckpointAdopted, event.CheckpointAdopted{Store: 1, Checkpoint: c, Tick: 3})
 		}
 	}
 	accepts := func(generation uint64) action {
@@ -24,15 +24,15 @@ func TestRecoveryPreconditions(t *testing.T) {
 	expectObjection(t, checkRecoveryStep, "to generation 0", accepts(0), learnsOfRemoval(2), accepts(7), accepts(0))
 	expectObjection(t, checkRecoveryStep, "was removed", learnsOfRemoval(1), accepts(7))
 
-	suspends := func(f fixture) { f.Suspended.Publish(event.Suspended{Store: 1, Attempt: 7}) }
-	resumes := func(f fixture) { f.Resumed.Publish(event.Resumed{Store: 1, Attempt: 7}) }
-	bootstraps := func(f fixture) { f.Bootstrapped.Publish(event.Bootstrapped{Store: 1}) }
+	suspends := func(f fixture) { event.Publish(&f.Suspended, event.Suspended{Store: 1, Attempt: 7}) }
+	resumes := func(f fixture) { event.Publish(&f.Resumed, event.Resumed{Store: 1, Attempt: 7}) }
+	bootstraps := func(f fixture) { event.Publish(&f.Bootstrapped, event.Bootstrapped{Store: 1}) }
 	expectObjection(t, checkRecoveryStep, "suspended", suspends, receives(&ordealpb.StorePacket{}), accepts(0))
 	expectObjection(t, checkRecoveryStep, "ticked", suspends, resumes, waits(1), suspends, waits(1))
 	expectObjection(t, checkRecoveryStep, "first region", bootstraps, learnsOfRemoval(2), bootstraps)
 
 	callsPD := func(tick uint64) action {
-		return func(f fixture) { f.PDRequestSent.Publish(event.PDRequestSent{Store: 1, Tick: tick}) }
+		return func(f fixture) { event.Publish(&f.PDRequestSent, event.PDRequestSent{Store: 1, Tick: tick}) }
 	}
 	expectObjection(t, checkRecoveryStep, "requests to PD", learnsOfRemoval(1), callsPD(3), callsPD(4))
 
@@ -43,7 +43,7 @@ func TestRecoveryPreconditions(t *testing.T) {
 			Region:    regionAt(leftID, nil, keyB, 1, 1, members),
 			Projected: regionAt(leftID, nil, end, 1, 1, members),
 		}
-		return func(f fixture) { f.EntrySalvaged.Publish(e) }
+		return func(f fixture) { event.Publish(&f.EntrySalvaged, e) }
 	}
 	expectObjection(t, checkRecoveryStep, "holds only", salvages(1, keyA), salvages(1, keyB), salvages(1, nil))
 	expectObjection(t, checkRecoveryStep, "peer was removed", salvages(2, keyB))

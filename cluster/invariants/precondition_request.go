@@ -19,19 +19,19 @@ var checkRetryable = newCheck("futile retry requested",
 
 // watchRequests checks which requests a replica accepts, and how it rejects the others.
 func (pc *preconditions) watchRequests() {
-	pc.DiskMeasured.On(func(e event.DiskMeasured) {
+	event.On(&pc.DiskMeasured, func(e event.DiskMeasured) {
 		pc.stores[e.Store].diskLow = e.FreeBytes < e.ReserveBytes
 		if e.FreeBytes < e.ReserveBytes/4*3 {
 			pc.wasFull[e.Store] = true
 		}
 	})
-	pc.RequestStarted.On(func(e event.RequestStarted) {
+	event.On(&pc.RequestStarted, func(e event.RequestStarted) {
 		if r := pc.replica(e.Store, e.Context.GetRegionId()); r != nil {
 			pc.verify(checkRequest, r, "accepted a request", pc.objectToRequest(r, e))
 			r.store.recordMergeTarget(e.Request.GetAdmin().GetMerge().GetTarget())
 		}
 	})
-	pc.RequestFailed.On(func(e event.RequestFailed) {
+	event.On(&pc.RequestFailed, func(e event.RequestFailed) {
 		// An overloaded store, which suggests a backoff, has not examined the request.
 		if busy := e.Error.GetServerIsBusy(); busy != nil && busy.GetBackoffMs() == 0 {
 			if r := pc.replica(e.Store, wire.Context(e.Request).GetRegionId()); r != nil {

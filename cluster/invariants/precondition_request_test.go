@@ -18,7 +18,7 @@ func TestRequestPreconditions(t *testing.T) {
 	accepts := func(peer, version uint64) action {
 		epoch := &metapb.RegionEpoch{Version: version}
 		ctx := &kvrpcpb.Context{RegionId: leftID, Peer: peerOn(1, peer), RegionEpoch: epoch}
-		return func(f fixture) { f.RequestStarted.Publish(event.RequestStarted{Store: 1, Context: ctx}) }
+		return func(f fixture) { event.Publish(&f.RequestStarted, event.RequestStarted{Store: 1, Context: ctx}) }
 	}
 	expectObjection(t, checkRequest, "not the leader", accepts(11, 1), follows, accepts(11, 1))
 	expectObjection(t, checkRequest, "for peer 1", accepts(1, 1))
@@ -30,13 +30,13 @@ func TestDiskSpacePreconditions(t *testing.T) {
 	t.Parallel()
 	measures := func(free uint64) action {
 		return func(f fixture) {
-			f.DiskMeasured.Publish(event.DiskMeasured{Store: 1, FreeBytes: free, ReserveBytes: 8})
+			event.Publish(&f.DiskMeasured, event.DiskMeasured{Store: 1, FreeBytes: free, ReserveBytes: 8})
 		}
 	}
 	ctx := &kvrpcpb.Context{RegionId: leftID, Peer: peerOn(1, 11), RegionEpoch: &metapb.RegionEpoch{Version: 1}}
 	accepts := func(call proto.Message) action {
 		e := event.RequestStarted{Store: 1, Context: ctx, Request: wire.Wrap(&ordealpb.Request{}, call)}
-		return func(f fixture) { f.RequestStarted.Publish(e) }
+		return func(f fixture) { event.Publish(&f.RequestStarted, e) }
 	}
 	puts := accepts(&kvrpcpb.RawBatchPutRequest{})
 	deletes := accepts(&kvrpcpb.RawCASRequest{Delete: true})
@@ -48,7 +48,7 @@ func TestRetryPreconditions(t *testing.T) {
 	ctx := &kvrpcpb.Context{RegionId: leftID}
 	delays := func(call proto.Message) action {
 		e := event.RequestFailed{Store: 1, Request: wire.Wrap(&ordealpb.Request{}, call), Error: region.ServerIsBusy("")}
-		return func(f fixture) { f.RequestFailed.Publish(e) }
+		return func(f fixture) { event.Publish(&f.RequestFailed, e) }
 	}
 	delaysWrite := delays(&kvrpcpb.RawPutRequest{Context: ctx})
 	expectObjection(t, checkRetryable, "must redirect", delaysWrite, follows, delaysWrite)
@@ -67,12 +67,12 @@ func TestGarbageScanPreconditions(t *testing.T) {
 	scans := func(start []byte, locksUntil uint64) action {
 		req := &ordealpb.CollectGarbageRequest{StartKey: start, LocksUntil: locksUntil}
 		return func(f fixture) {
-			f.GarbageScanned.Publish(event.GarbageScanned{Store: 1, Region: regionOf(leftID), Request: req})
+			event.Publish(&f.GarbageScanned, event.GarbageScanned{Store: 1, Region: regionOf(leftID), Request: req})
 		}
 	}
 	prewrites := func(f fixture) {
 		p := event.Payload{Data: wire.Marshal(&ordealpb.Command{Ops: []*ordealpb.Op{{MaxTs: 8}}})}
-		f.Appended.Publish(event.Appended{Store: 1, Region: leftID, Index: 7, Term: 6, Hash: 1, Payload: p})
+		event.Publish(&f.Appended, event.Appended{Store: 1, Region: leftID, Index: 7, Term: 6, Hash: 1, Payload: p})
 	}
 	isRaw := func(f fixture) { f.stores[1].Txn = false }
 	expectObjection(t, checkGarbageScan, "may commit at timestamp 9", prewrites, scans(nil, 8), scans(nil, 9))

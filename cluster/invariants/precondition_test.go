@@ -35,7 +35,7 @@ func newFixture() fixture {
 	f := fixture{preconditions: newPreconditions(ob)}
 	bounds := [][]byte{nil, keyA, keyB, nil}
 	for s := world.NodeID(1); s <= 3; s++ {
-		f.Configured.Publish(event.Configured{
+		event.Publish(&f.Configured, event.Configured{
 			Store:              s,
 			ElectionTicks:      10,
 			LogEntriesMax:      4,
@@ -48,11 +48,11 @@ func newFixture() fixture {
 		for id := uint64(leftID); id <= rightID; id++ {
 			members := []*metapb.Peer{peerOn(1, 10*id+1), peerOn(2, 10*id+2), peerOn(3, 10*id+3)}
 			desc := regionAt(id, bounds[id-1], bounds[id], 1, 1, members)
-			f.RegionChanged.Publish(event.RegionChanged{Store: s, Region: desc})
+			event.Publish(&f.RegionChanged, event.RegionChanged{Store: s, Region: desc})
 			f.peer(s, id).hard.term = 6
-			f.Elected.Publish(event.Elected{Store: 1, Region: id, Term: 6})
-			f.Appended.Publish(event.Appended{Store: s, Region: id, Index: 6, Term: 6})
-			f.Applied.Publish(event.Applied{Store: s, Region: id, Index: 6, Term: 6})
+			event.Publish(&f.Elected, event.Elected{Store: 1, Region: id, Term: 6})
+			event.Publish(&f.Appended, event.Appended{Store: s, Region: id, Index: 6, Term: 6})
+			event.Publish(&f.Applied, event.Applied{Store: s, Region: id, Index: 6, Term: 6})
 		}
 	}
 	return f
@@ -78,13 +78,13 @@ func (f fixture) begin(id uint64, p event.Payload) {
 	index := f.replica(1, id).applied.index + 1
 	e := event.Appended{Store: 1, Region: id, Index: index, Term: 6, Hash: xxhash.Sum64(p.Data), Payload: p}
 	f.onAppended(e)
-	f.Appended.Publish(e)
-	f.Applied.Publish(event.Applied(e))
+	event.Publish(&f.Appended, e)
+	event.Publish(&f.Applied, event.Applied(e))
 }
 
 func proposes(id uint64, body proto.Message) action {
 	return func(f fixture) {
-		f.EntryProposed.Publish(event.EntryProposed{Store: 1, Region: id, Payload: f.payload(id, body)})
+		event.Publish(&f.EntryProposed, event.EntryProposed{Store: 1, Region: id, Payload: f.payload(id, body)})
 	}
 }
 
@@ -114,13 +114,13 @@ func commits(how func(uint64, proto.Message) action, indexes ...uint64) action {
 }
 
 func receives(p *ordealpb.StorePacket) action {
-	return func(f fixture) { f.PacketReceived.Publish(event.PacketReceived{Store: 1, Packet: p}) }
+	return func(f fixture) { event.Publish(&f.PacketReceived, event.PacketReceived{Store: 1, Packet: p}) }
 }
 
 func destroys(store world.NodeID) action {
 	return func(f fixture) {
-		f.TombstoneWritten.Publish(event.TombstoneWritten{Store: store, Region: leftID, Peer: 10 + uint64(store)})
-		f.Load.Publish(event.Load{Store: store})
+		event.Publish(&f.TombstoneWritten, event.TombstoneWritten{Store: store, Region: leftID, Peer: 10 + uint64(store)})
+		event.Publish(&f.Load, event.Load{Store: store})
 	}
 }
 
@@ -131,7 +131,7 @@ func limitsMerges(size uint64) action {
 func waits(ticks int) action {
 	return func(f fixture) {
 		for range ticks {
-			f.Ticked.Publish(event.Ticked{Store: 1})
+			event.Publish(&f.Ticked, event.Ticked{Store: 1})
 		}
 	}
 }
@@ -241,7 +241,7 @@ func TestMergeOutcomePreconditions(t *testing.T) {
 	expectObjection(t, checkMergeMessage, "itself a query", func(f fixture) {
 		payload := wire.Marshal(&ordealpb.StorePacket{MergeQueries: queries})
 		in := world.Event{Kind: world.EventMessage, From: world.Addr{Node: 1}, Payload: payload}
-		f.TurnEnded.Publish(event.TurnEnded{Store: 1, Input: []world.Event{in}})
+		event.Publish(&f.TurnEnded, event.TurnEnded{Store: 1, Input: []world.Event{in}})
 	})
 }
 
@@ -250,7 +250,7 @@ func TestConfChangePreconditions(t *testing.T) {
 	remove := proposes(leftID, changeOf(removePeer, 13))
 	appendsChange := func(f fixture) {
 		change := event.Payload{ConfChange: true}
-		f.Appended.Publish(event.Appended{Store: 1, Region: leftID, Index: 7, Term: 6, Payload: change})
+		event.Publish(&f.Appended, event.Appended{Store: 1, Region: leftID, Index: 7, Term: 6, Payload: change})
 	}
 	expectObjection(t, nil, "", waits(10), remove)
 	expectObjection(t, checkProposal, "no healthy quorum", waits(11), remove)
@@ -274,12 +274,14 @@ func TestConfChangePreconditions(t *testing.T) {
 	expectObjection(t, checkProposal, "learner 13 is silent", demoted, waits(7), promote)
 
 	transfer := func(f fixture) {
-		f.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 1, Region: leftID, Term: 6, Peer: 13})
+		event.Publish(&f.LeaderTransferStarted, event.LeaderTransferStarted{Store: 1, Region: leftID, Term: 6, Peer: 13})
 	}
 	expectObjection(t, nil, "", transfer)
 	expectObjection(t, checkTransfer, "not a voter", demoted, transfer)
 	expectObjection(t, checkTransfer, "lost contact", waits(11), transfer)
-	hibernates := func(f fixture) { f.Hibernated.Publish(event.Hibernation{Store: 1, Region: leftID, Leader: true}) }
+	hibernates := func(f fixture) {
+		event.Publish(&f.Hibernated, event.Hibernation{Store: 1, Region: leftID, Leader: true})
+	}
 	expectObjection(t, nil, "", hibernates, waits(11), transfer)
 	expectObjection(t, checkTransfer, "no entry of its term", isReelected, transfer)
 	expectObjection(t, checkTransfer, "not the leader", follows, transfer)
@@ -305,14 +307,16 @@ func TestSplitAndCompactionPreconditions(t *testing.T) {
 	compacted := applies(leftID, compactTo(7))
 	compact := proposes(leftID, compactTo(8))
 	sends := func(f fixture) {
-		f.StreamOpened.Publish(event.SnapshotStream{Store: 1, Region: leftID, Index: 7, To: 12})
+		event.Publish(&f.StreamOpened, event.SnapshotStream{Store: 1, Region: leftID, Index: 7, To: 12})
 	}
 	expectObjection(t, checkProposal, "not applied", compact)
 	expectObjection(t, checkProposal, "which is recent", advances, compacted, compact)
 	expectObjection(t, nil, "", advances, compacted, advances, advances, compact)
 	expectObjection(t, checkProposal, "after its snapshot", advances, compacted, sends, advances, advances, compact)
 
-	overBudget := func(f fixture) { f.LogOverBudget.Publish(event.LogOverBudget{Store: 1, Region: leftID, Index: 8}) }
+	overBudget := func(f fixture) {
+		event.Publish(&f.LogOverBudget, event.LogOverBudget{Store: 1, Region: leftID, Index: 8})
+	}
 	expectObjection(t, nil, "", advances, compacted, overBudget, compact)
 	abandons := func(f fixture) {
 		for _, act := range []action{advances, compacted, advances, advances, compact} {
@@ -325,7 +329,7 @@ func TestSplitAndCompactionPreconditions(t *testing.T) {
 
 	// A later snapshot ends the abandonment, unless it is left over from an earlier term.
 	sendsLater := func(f fixture) {
-		f.StreamOpened.Publish(event.SnapshotStream{Store: 1, Region: leftID, Index: 9, To: 12})
+		event.Publish(&f.StreamOpened, event.SnapshotStream{Store: 1, Region: leftID, Index: 9, To: 12})
 	}
 	expectObjection(t, checkProposal, "peer 12", abandons, sendsLater, compactAll)
 	expectObjection(t, nil, "", sendsLater, isReelected, abandons, compactAll)
@@ -342,9 +346,9 @@ func TestEntryEffects(t *testing.T) {
 	}
 	finishesUnchanged := func(f fixture) {
 		unchanged := f.replica(2, leftID).region
-		f.EntryFinished.Publish(event.EntryFinished{Store: 1, Region: unchanged, Truncated: raft.InitialIndex})
+		event.Publish(&f.EntryFinished, event.EntryFinished{Store: 1, Region: unchanged, Truncated: raft.InitialIndex})
 	}
-	writes := func(f fixture) { f.Wrote.Publish(event.Wrote{Store: 1, Region: leftID}) }
+	writes := func(f fixture) { event.Publish(&f.Wrote, event.Wrote{Store: 1, Region: leftID}) }
 	expectObjection(t, nil, "", advances, writes, finishesUnchanged)
 	expectObjection(t, checkEntryEffect, "must result in", begins, finishesUnchanged)
 	expectObjection(t, checkEntryEffect, "must have no effect", beginsStale, finishesUnchanged)
@@ -361,8 +365,10 @@ func TestPeerPreconditions(t *testing.T) {
 	expectObjection(t, checkDestruction, "which is a member", freezes, destroys(1))
 	expectObjection(t, checkDestruction, "yet to absorb", freezes, commits(applies), destroys(1), destroys(2))
 
-	hibernates := func(f fixture) { f.Hibernated.Publish(event.Hibernation{Store: 1, Region: leftID, Leader: true}) }
-	appends := func(f fixture) { f.Appended.Publish(event.Appended{Store: 1, Region: leftID, Index: 7}) }
+	hibernates := func(f fixture) {
+		event.Publish(&f.Hibernated, event.Hibernation{Store: 1, Region: leftID, Leader: true})
+	}
+	appends := func(f fixture) { event.Publish(&f.Appended, event.Appended{Store: 1, Region: leftID, Index: 7}) }
 	expectObjection(t, checkHibernation, "frozen", hibernates, freezes, hibernates)
 	expectObjection(t, checkHibernation, "not applied", appends, hibernates)
 	expectObjection(t, checkHibernation, "joint", becomesJoint, hibernates)
@@ -371,7 +377,7 @@ func TestPeerPreconditions(t *testing.T) {
 
 	reads := func(f fixture) {
 		get := &kvrpcpb.RawGetRequest{Context: &kvrpcpb.Context{RegionEpoch: &metapb.RegionEpoch{Version: 1}}}
-		f.ReadExecuted.Publish(event.ReadExecuted{Store: 1, Region: leftID, Request: wire.Wrap(&ordealpb.Request{}, get)})
+		event.Publish(&f.ReadExecuted, event.ReadExecuted{Store: 1, Region: leftID, Request: wire.Wrap(&ordealpb.Request{}, get)})
 	}
 	expectObjection(t, checkReadable, "is for version 1", reads, freezes, reads)
 	expectObjection(t, checkReadable, "was removed", removed, reads)

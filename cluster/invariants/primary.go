@@ -23,7 +23,7 @@ func init() { register(watchPrimaries) }
 // wrong even if the primary happens to agree, in which case watchTransactions sees nothing.
 func watchPrimaries(ob *Observer) {
 	var primaries boundedMap[string] // by start timestamp
-	ob.TxnApplied.On(func(e event.TxnApplied) {
+	event.On(&ob.TxnApplied, func(e event.TxnApplied) {
 		switch r := e.Request.(type) {
 		case *kvrpcpb.PrewriteRequest:
 			if mutations := r.GetMutations(); len(mutations) > 0 && !isGeneratedKey(mutations[0].GetKey()) {

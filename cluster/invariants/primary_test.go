@@ -12,7 +12,7 @@ func TestPrimaries(t *testing.T) {
 	t.Parallel()
 	checkStatus := func(key string, action kvrpcpb.Action) func(*Observer) {
 		return func(v *Observer) {
-			v.TxnApplied.Publish(event.TxnApplied{
+			event.Publish(&v.TxnApplied, event.TxnApplied{
 				Request: &kvrpcpb.PrewriteRequest{
 					StartVersion: 5,
 					PrimaryLock:  []byte("y"),
@@ -20,7 +20,7 @@ func TestPrimaries(t *testing.T) {
 				},
 				Response: &kvrpcpb.PrewriteResponse{},
 			})
-			v.TxnApplied.Publish(event.TxnApplied{
+			event.Publish(&v.TxnApplied, event.TxnApplied{
 				Request:  &kvrpcpb.CheckTxnStatusRequest{LockTs: 5, PrimaryKey: []byte(key)},
 				Response: &kvrpcpb.CheckTxnStatusResponse{Action: action},
 			})

@@ -22,12 +22,12 @@ func init() { register(watchPromotions) }
 func watchPromotions(ob *Observer) {
 	// A replica that a split creates has the initial log, without having written an entry.
 	createdBySplit := map[peerKey]bool{}
-	ob.Split.On(func(e event.Split) {
+	event.On(&ob.Split, func(e event.Split) {
 		for _, part := range e.Parts {
 			createdBySplit[peerKey{store: e.Store, region: part.GetId()}] = true
 		}
 	})
-	ob.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
+	event.On(&ob.ConfChangeProposed, func(e event.ConfChangeProposed) {
 		for _, m := range e.After.GetPeers() {
 			previous := region.FindPeerByID(e.Before, m.GetId())
 			if !ob.watchesDisks() || !region.IsVoter(m) || previous.GetRole() != metapb.PeerRole_Learner {

@@ -14,7 +14,7 @@ func TestPromotions(t *testing.T) {
 	t.Parallel()
 	promote := func(v *Observer, applied uint64) {
 		learner := &metapb.Peer{Id: 2, StoreId: 2, Role: metapb.PeerRole_Learner}
-		v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 1, Before: regionOf(7, peerOn(1, 1), learner),
+		event.Publish(&v.ConfChangeProposed, event.ConfChangeProposed{Store: 1, Before: regionOf(7, peerOn(1, 1), learner),
 			After: regionOf(7, newVoters(1, 2)...), Applied: applied, PromoteLagMax: 64})
 	}
 	disks := func(world.NodeID) (made, durable uint64) { return 4, 4 }
@@ -32,7 +32,7 @@ func TestPromotions(t *testing.T) {
 			check: nil,
 			do: func(v *Observer) {
 				v.WatchDisks(disks)
-				v.SnapshotApplied.Publish(event.SnapshotApplied{Store: 2, Region: regionOf(7), Index: 36, Term: 5})
+				event.Publish(&v.SnapshotApplied, event.SnapshotApplied{Store: 2, Region: regionOf(7), Index: 36, Term: 5})
 				promote(v, 100)
 				promote(v, 20)
 			},
@@ -42,7 +42,7 @@ func TestPromotions(t *testing.T) {
 			check: nil,
 			do: func(v *Observer) {
 				v.WatchDisks(disks)
-				v.Split.Publish(event.Split{Store: 2, Region: regionOf(7), Parts: []*metapb.Region{regionOf(7)}})
+				event.Publish(&v.Split, event.Split{Store: 2, Region: regionOf(7), Parts: []*metapb.Region{regionOf(7)}})
 				promote(v, 64+raft.InitialIndex)
 			},
 		},
@@ -51,7 +51,7 @@ func TestPromotions(t *testing.T) {
 			check: nil,
 			do: func(v *Observer) {
 				v.WatchDisks(disks)
-				v.Recovered.Publish(event.Data{Store: 2, Region: 7, Index: 99, Pairs: pairsOf()})
+				event.Publish(&v.Recovered, event.Data{Store: 2, Region: 7, Index: 99, Pairs: pairsOf()})
 				promote(v, 100)
 			},
 		},

@@ -17,7 +17,7 @@ func init() { register(watchQuarantines) }
 // watchQuarantines checks that a store quarantines a replica only if a fault has corrupted a block
 // in the replica's range. Otherwise a quarantine would hide a bug by replacing its traces.
 func watchQuarantines(ob *Observer) {
-	ob.Quarantined.On(func(e event.Quarantined) {
+	event.On(&ob.Quarantined, func(e event.Quarantined) {
 		id := e.Region.GetId()
 		ob.countCheck(checkIntact)
 		if ob.View != nil && !ob.View.MayReadCorruption(e.Store, e.Region) {

@@ -16,7 +16,7 @@ func TestQuarantine(t *testing.T) {
 			check: checkIntact,
 			do: func(v *Observer) {
 				v.View = fakeView{}
-				v.Quarantined.Publish(event.Quarantined{
+				event.Publish(&v.Quarantined, event.Quarantined{
 					Store:  1,
 					Region: regionOf(7),
 					Peer:   2001,
@@ -29,7 +29,7 @@ func TestQuarantine(t *testing.T) {
 			check: nil,
 			do: func(v *Observer) {
 				v.View = fakeView{damaged: true}
-				v.Quarantined.Publish(event.Quarantined{
+				event.Publish(&v.Quarantined, event.Quarantined{
 					Store:  1,
 					Region: regionOf(7),
 					Peer:   2001,

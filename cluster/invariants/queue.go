@@ -14,7 +14,7 @@ func init() { register(watchQueues) }
 // watchQueues checks the queue lengths that a store reports against the bounds that it reports with
 // them.
 func watchQueues(ob *Observer) {
-	ob.Load.On(func(e event.Load) {
+	event.On(&ob.Load, func(e event.Load) {
 		ob.CheckQueue(e.Store, "client requests", e.Requests, e.RequestsMax)
 		ob.CheckQueue(e.Store, "bytes of client requests", e.Bytes, e.BytesMax)
 		ob.CheckQueue(e.Store, "barriers", e.Barriers, e.BarriersMax)
@@ -22,10 +22,10 @@ func watchQueues(ob *Observer) {
 		ob.CheckQueue(e.Store, "early vote requests", e.Votes, e.VotesMax)
 		ob.CheckQueue(e.Store, "incoming snapshots", e.Snapshots, e.SnapshotsMax)
 	})
-	ob.ReadReceived.On(func(e event.ReadReceived) {
+	event.On(&ob.ReadReceived, func(e event.ReadReceived) {
 		ob.CheckQueue(e.Store, "unconfirmed reads of one region", e.Waiting, e.WaitingMax)
 	})
-	ob.RequestStarted.On(func(e event.RequestStarted) {
+	event.On(&ob.RequestStarted, func(e event.RequestStarted) {
 		ob.CheckQueue(e.Store, "client requests for one region", e.Pending, e.PendingMax)
 	})
 }

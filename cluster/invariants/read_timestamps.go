@@ -96,13 +96,13 @@ func watchReadTimestamps(ob *Observer) {
 		checked:     map[uint64]uint64{},
 		checkpoints: map[world.NodeID]*ordealpb.PDCheckpoint{},
 	}
-	ob.CheckpointAdopted.On(func(e event.CheckpointAdopted) {
+	event.On(&ob.CheckpointAdopted, func(e event.CheckpointAdopted) {
 		w.checkpoints[e.Store] = e.Checkpoint
 		w.rebuiltAt = max(w.rebuiltAt, e.Checkpoint.GetRebuiltAt())
 	})
-	ob.TxnRead.On(w.onTxnRead)
-	ob.Wrote.On(w.onWrote)
-	ob.TxnApplied.On(w.onTxnApplied)
+	event.On(&ob.TxnRead, w.onTxnRead)
+	event.On(&ob.Wrote, w.onWrote)
+	event.On(&ob.TxnApplied, w.onTxnApplied)
 }
 
 // onTxnRead remembers the keys of a read.

@@ -15,13 +15,13 @@ func TestCommitAboveReads(t *testing.T) {
 	t.Parallel()
 	key := []byte("k")
 	read := func(v *Observer, ts uint64, err *kvrpcpb.KeyError) {
-		v.TxnRead.Publish(event.TxnRead{
+		event.Publish(&v.TxnRead, event.TxnRead{
 			Request:  &kvrpcpb.GetRequest{Key: key, Version: ts},
 			Response: &kvrpcpb.GetResponse{Error: err},
 		})
 	}
 	commit := func(v *Observer, ts uint64) {
-		v.Wrote.Publish(event.Wrote{
+		event.Publish(&v.Wrote, event.Wrote{
 			Value:  append(make([]byte, timestampBytes), deletionKind),
 			Store:  1,
 			Region: 7,
@@ -29,15 +29,15 @@ func TestCommitAboveReads(t *testing.T) {
 		})
 	}
 	readUnverified := func(v *Observer, ts uint64) {
-		v.TxnRead.Publish(event.TxnRead{
+		event.Publish(&v.TxnRead, event.TxnRead{
 			Request:    &kvrpcpb.GetRequest{Key: key, Version: ts},
 			Response:   &kvrpcpb.GetResponse{},
 			Unverified: true,
 		})
 	}
 	rebuild := func(v *Observer) {
-		v.Configured.Publish(event.Configured{Store: 1})
-		v.CheckpointAdopted.Publish(event.CheckpointAdopted{Store: 1, Checkpoint: &ordealpb.PDCheckpoint{RebuiltAt: 5}})
+		event.Publish(&v.Configured, event.Configured{Store: 1})
+		event.Publish(&v.CheckpointAdopted, event.CheckpointAdopted{Store: 1, Checkpoint: &ordealpb.PDCheckpoint{RebuiltAt: 5}})
 	}
 	runScenarios(t, []scenario{
 		{
@@ -89,7 +89,7 @@ func TestCommitAboveReads(t *testing.T) {
 			check: checkCommitAboveReads,
 			do: func(v *Observer) {
 				read(v, 8, nil)
-				v.TxnApplied.Publish(event.TxnApplied{Region: 7, Index: 6, Response: &kvrpcpb.PrewriteResponse{},
+				event.Publish(&v.TxnApplied, event.TxnApplied{Region: 7, Index: 6, Response: &kvrpcpb.PrewriteResponse{},
 					Request: &kvrpcpb.PrewriteRequest{UseAsyncCommit: true, MinCommitTs: 8, MaxCommitTs: 20}})
 			},
 		},

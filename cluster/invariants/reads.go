@@ -35,7 +35,7 @@ func init() { register(watchReads) }
 // watchReads notes the highest applied index of a region when a read arrives, and compares it with
 // the read index once that is confirmed.
 func watchReads(ob *Observer) {
-	ob.ReadReceived.On(func(e event.ReadReceived) {
+	event.On(&ob.ReadReceived, func(e event.ReadReceived) {
 		r := ob.region(e.Region)
 		p := ob.peer(e.Store, e.Region)
 		if len(r.applyProgress) == 0 {
@@ -47,7 +47,7 @@ func watchReads(ob *Observer) {
 		}
 		p.reads = appendBounded(p.reads, readBound{token: e.Token, applyRecord: latest}, readBoundsMax)
 	})
-	ob.ReadConfirmed.On(func(e event.ReadConfirmed) {
+	event.On(&ob.ReadConfirmed, func(e event.ReadConfirmed) {
 		p := ob.peer(e.Store, e.Region)
 		i := sort.Search(len(p.reads), func(i int) bool { return p.reads[i].token > e.Token })
 		if i == 0 {
@@ -62,7 +62,7 @@ func watchReads(ob *Observer) {
 		}
 	})
 	// A leader's commit index is current only after it has committed an entry of its own term.
-	ob.ReadIndexServed.On(func(e event.ReadIndexServed) {
+	event.On(&ob.ReadIndexServed, func(e event.ReadIndexServed) {
 		s := ob.region(e.Region).log.peek(e.Index)
 		if s == nil {
 			return

@@ -18,23 +18,23 @@ func TestReads(t *testing.T) {
 			name:  "reads served before the leader's first entry commits",
 			check: checkOwnTerm,
 			do: func(v *Observer) {
-				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
-				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 13, Term: 6, Hash: 2})
-				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
-				v.ReadIndexServed.Publish(event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 12})
+				event.Publish(&v.Appended, event.Appended{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
+				event.Publish(&v.Appended, event.Appended{Store: 1, Region: 7, Index: 13, Term: 6, Hash: 2})
+				event.Publish(&v.Applied, event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
+				event.Publish(&v.ReadIndexServed, event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 12})
 			},
 		},
 		{
 			name:  "reads served after the leader's first entry commits",
 			check: nil,
 			do: func(v *Observer) {
-				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
-				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 13, Term: 6, Hash: 2})
-				v.ReadIndexServed.Publish(event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 13})
-				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
-				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 13, Term: 6, Hash: 2})
-				v.ReadIndexServed.Publish(event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 13})
-				v.ReadIndexServed.Publish(event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 1000})
+				event.Publish(&v.Appended, event.Appended{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
+				event.Publish(&v.Appended, event.Appended{Store: 1, Region: 7, Index: 13, Term: 6, Hash: 2})
+				event.Publish(&v.ReadIndexServed, event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 13})
+				event.Publish(&v.Applied, event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
+				event.Publish(&v.Applied, event.Applied{Store: 1, Region: 7, Index: 13, Term: 6, Hash: 2})
+				event.Publish(&v.ReadIndexServed, event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 13})
+				event.Publish(&v.ReadIndexServed, event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 1000})
 			},
 		},
 	})
@@ -45,26 +45,26 @@ func TestReads(t *testing.T) {
 func TestReadIndex(t *testing.T) {
 	t.Parallel()
 	v := New(func() world.Time { return 4_210_000_000 }, &event.Bus{})
-	v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
-	v.ReadReceived.Publish(event.ReadReceived{Store: 2, Region: 7, Token: 3})
-	v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 13, Term: 5, Hash: 2})
-	v.ReadReceived.Publish(event.ReadReceived{Store: 2, Region: 7, Token: 5})
-	v.ReadConfirmed.Publish(event.ReadConfirmed{Store: 2, Region: 7, Token: 4, Index: 12})
-	v.ReadConfirmed.Publish(event.ReadConfirmed{Store: 2, Region: 7, Token: 2, Index: 1}) // requested before any record
-	v.ReadConfirmed.Publish(event.ReadConfirmed{Store: 2, Region: 8, Token: 5, Index: 1})
+	event.Publish(&v.Applied, event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
+	event.Publish(&v.ReadReceived, event.ReadReceived{Store: 2, Region: 7, Token: 3})
+	event.Publish(&v.Applied, event.Applied{Store: 1, Region: 7, Index: 13, Term: 5, Hash: 2})
+	event.Publish(&v.ReadReceived, event.ReadReceived{Store: 2, Region: 7, Token: 5})
+	event.Publish(&v.ReadConfirmed, event.ReadConfirmed{Store: 2, Region: 7, Token: 4, Index: 12})
+	event.Publish(&v.ReadConfirmed, event.ReadConfirmed{Store: 2, Region: 7, Token: 2, Index: 1}) // requested before any record
+	event.Publish(&v.ReadConfirmed, event.ReadConfirmed{Store: 2, Region: 8, Token: 5, Index: 1})
 	require.Empty(t, v.Violations())
 
-	v.ReadConfirmed.Publish(event.ReadConfirmed{Store: 2, Region: 7, Token: 5, Index: 12})
+	event.Publish(&v.ReadConfirmed, event.ReadConfirmed{Store: 2, Region: 7, Token: 5, Index: 12})
 	require.Equal(t, 1, v.Count())
 	require.Equal(t, checkReadIndex.Title, v.Violations()[0].Check)
 	requireWellFormed(t, v.Violations()[0])
 
-	v.Started.Publish(event.Started{Store: 2, Region: regionOf(7), Applied: 12})
-	v.ReadConfirmed.Publish(event.ReadConfirmed{Store: 2, Region: 7, Token: 5, Index: 12})
+	event.Publish(&v.Started, event.Started{Store: 2, Region: regionOf(7), Applied: 12})
+	event.Publish(&v.ReadConfirmed, event.ReadConfirmed{Store: 2, Region: 7, Token: 5, Index: 12})
 	require.Equal(t, 1, v.Count(), "tokens reset at a restart")
 	for i := range uint64(10 * readBoundsMax) {
-		v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 14 + i, Term: 5, Hash: i})
-		v.ReadReceived.Publish(event.ReadReceived{Store: 2, Region: 7, Token: 10 + i})
+		event.Publish(&v.Applied, event.Applied{Store: 1, Region: 7, Index: 14 + i, Term: 5, Hash: i})
+		event.Publish(&v.ReadReceived, event.ReadReceived{Store: 2, Region: 7, Token: 10 + i})
 	}
 	require.LessOrEqual(t, len(v.peer(2, 7).reads), readBoundsMax)
 }

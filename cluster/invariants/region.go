@@ -81,7 +81,7 @@ func countVoters(peers []RegionPeer) int {
 // watchRegions checks each descriptor that a store adopts. The version counts splits and merges,
 // and conf_ver counts membership changes, so each must identify one range or one set of peers.
 func watchRegions(ob *Observer) {
-	ob.RegionChanged.On(func(e event.RegionChanged) {
+	event.On(&ob.RegionChanged, func(e event.RegionChanged) {
 		if isInitialized(e.Region) {
 			ob.compareRegion(e.Store, e.Region)
 		}

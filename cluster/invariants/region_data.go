@@ -73,15 +73,15 @@ func hashPair(key, value []byte) uint64 { return xxhash.Sum64(key) * (xxhash.Sum
 // compares the result with each copy of a region's data that a store publishes. All regions share
 // those pairs, so a split or merge moves nothing and only recomputes a checksum.
 func watchRegionData(ob *Observer) {
-	ob.Started.On(func(e event.Started) { ob.recordKeyRange(e.Store, e.Region) })
-	ob.RegionChanged.On(func(e event.RegionChanged) { ob.recordKeyRange(e.Store, e.Region) })
-	ob.Applied.On(func(e event.Applied) { ob.region(e.Region).advanceData(ob.peer(e.Store, e.Region), e.Index) })
-	ob.Wrote.On(ob.onWrote)
-	ob.Deleted.On(ob.onDeleted)
-	ob.Recovered.On(ob.compareData(checkRecovered, "%s restarted with %s at applied index %d"))
-	ob.DataInspected.On(ob.compareData(checkLiveData, "%s has %s at applied index %d"))
-	ob.SnapshotBuilt.On(ob.compareData(checkSnapshot, "%s built a snapshot of %s at index %d"))
-	ob.SnapshotDataApplied.On(ob.compareData(checkSnapshot, "%s applied a snapshot of %s at index %d"))
+	event.On(&ob.Started, func(e event.Started) { ob.recordKeyRange(e.Store, e.Region) })
+	event.On(&ob.RegionChanged, func(e event.RegionChanged) { ob.recordKeyRange(e.Store, e.Region) })
+	event.On(&ob.Applied, func(e event.Applied) { ob.region(e.Region).advanceData(ob.peer(e.Store, e.Region), e.Index) })
+	event.On(&ob.Wrote, ob.onWrote)
+	event.On(&ob.Deleted, ob.onDeleted)
+	event.On(&ob.Recovered, ob.compareData(checkRecovered, "%s restarted with %s at applied index %d"))
+	event.On(&ob.DataInspected, ob.compareData(checkLiveData, "%s has %s at applied index %d"))
+	event.On(&ob.SnapshotBuilt, ob.compareData(checkSnapshot, "%s built a snapshot of %s at index %d"))
+	event.On(&ob.SnapshotDataApplied, ob.compareData(checkSnapshot, "%s applied a snapshot of %s at index %d"))
 }
 
 // compareData returns a subscriber that compares pairs with their region's data at the same index,

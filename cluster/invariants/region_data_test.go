@@ -27,7 +27,7 @@ func newDataTest(t *testing.T) dataTest {
 // publishRange publishes the key range of a store's peer.
 func (s dataTest) publishRange(store world.NodeID, region uint64, start, end []byte, version uint64) {
 	peers := []*metapb.Peer{peerOn(1, 10*region+1), peerOn(2, 10*region+2)}
-	s.v.RegionChanged.Publish(event.RegionChanged{
+	event.Publish(&s.v.RegionChanged, event.RegionChanged{
 		Store:  store,
 		Region: regionAt(region, start, end, 1, version, peers),
 	})
@@ -45,15 +45,15 @@ func pairsOf(pairs ...string) event.Pairs {
 
 // put publishes that a store applied an entry that writes a pair.
 func (s dataTest) put(store world.NodeID, region, index uint64, key, value string) {
-	s.v.Applied.Publish(event.Applied{Store: store, Region: region, Index: index, Term: 5, Hash: index})
-	s.v.Wrote.Publish(event.Wrote{Store: store, Region: region, Index: index, Key: []byte(key), Value: []byte(value)})
+	event.Publish(&s.v.Applied, event.Applied{Store: store, Region: region, Index: index, Term: 5, Hash: index})
+	event.Publish(&s.v.Wrote, event.Wrote{Store: store, Region: region, Index: index, Key: []byte(key), Value: []byte(value)})
 }
 
 // acceptsRecovered publishes that store 2 recovered the given keys and values, and reports whether
 // the observer accepts them.
 func (s dataTest) acceptsRecovered(region, applied uint64, pairs ...string) bool {
 	before := s.v.Count()
-	s.v.Recovered.Publish(event.Data{Store: 2, Region: region, Index: applied, Pairs: pairsOf(pairs...)})
+	event.Publish(&s.v.Recovered, event.Data{Store: 2, Region: region, Index: applied, Pairs: pairsOf(pairs...)})
 	return s.v.Count() == before
 }
 
@@ -66,8 +66,8 @@ func TestSnapshotData(t *testing.T) {
 	s.put(1, 7, 7, "b", "1")
 	made := func(index uint64, pairs ...string) int {
 		before := s.v.Count()
-		s.v.SnapshotBuilt.Publish(event.Data{Store: 1, Region: 7, Index: index, Pairs: pairsOf(pairs...)})
-		s.v.SnapshotDataApplied.Publish(event.Data{Store: 2, Region: 7, Index: index, Pairs: pairsOf(pairs...)})
+		event.Publish(&s.v.SnapshotBuilt, event.Data{Store: 1, Region: 7, Index: index, Pairs: pairsOf(pairs...)})
+		event.Publish(&s.v.SnapshotDataApplied, event.Data{Store: 2, Region: 7, Index: index, Pairs: pairsOf(pairs...)})
 		return s.v.Count() - before
 	}
 	require.Zero(t, made(7, "a", "1", "b", "1"))
@@ -88,8 +88,8 @@ func TestRecoveredData(t *testing.T) {
 	s.put(1, 7, 7, "b", "1")
 	s.put(2, 7, 6, "a", "1") // a lagging store repeats a known entry
 	s.put(1, 7, 8, "a", "2")
-	s.v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9})
-	s.v.Deleted.Publish(event.Deleted{Store: 1, Region: 7, Index: 9, Start: []byte("a"), End: []byte("a\x00")})
+	event.Publish(&s.v.Applied, event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9})
+	event.Publish(&s.v.Deleted, event.Deleted{Store: 1, Region: 7, Index: 9, Start: []byte("a"), End: []byte("a\x00")})
 	require.True(t, s.acceptsRecovered(7, 5))
 	require.True(t, s.acceptsRecovered(7, 6, "a", "1"))
 	require.True(t, s.acceptsRecovered(7, 7, "a", "1", "b", "1"))
@@ -110,7 +110,7 @@ func TestRecoveredDataAfterPartialApply(t *testing.T) {
 	s := newDataTest(t)
 	s.put(1, 7, 6, "a", "1")
 	s.put(2, 7, 6, "a", "1")
-	s.v.Wrote.Publish(event.Wrote{Store: 2, Region: 7, Index: 6, Key: []byte("b"), Value: []byte("1")})
+	event.Publish(&s.v.Wrote, event.Wrote{Store: 2, Region: 7, Index: 6, Key: []byte("b"), Value: []byte("1")})
 	s.put(2, 7, 7, "c", "1")
 	require.True(t, s.acceptsRecovered(7, 6, "a", "1", "b", "1"))
 }
@@ -122,7 +122,7 @@ func TestRecoveredDataAfterSplitsAndMerges(t *testing.T) {
 	s := newDataTest(t)
 	s.put(1, 7, 6, "a", "1")
 	s.put(1, 7, 7, "b", "1")
-	s.v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 8, Term: 5, Hash: 8})
+	event.Publish(&s.v.Applied, event.Applied{Store: 1, Region: 7, Index: 8, Term: 5, Hash: 8})
 	s.publishRange(1, 7, nil, keyB, 2)
 	s.publishRange(1, 9, keyB, nil, 2)
 	s.put(1, 9, 6, "b", "2")
@@ -131,9 +131,9 @@ func TestRecoveredDataAfterSplitsAndMerges(t *testing.T) {
 	require.True(t, s.acceptsRecovered(9, 5, "b", "1"))
 	require.True(t, s.acceptsRecovered(9, 6, "b", "2"))
 
-	s.v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9})
+	event.Publish(&s.v.Applied, event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9})
 	s.publishRange(1, 7, nil, nil, 3)
-	s.v.MergeCommitted.Publish(event.MergeCommitted{Store: 1, Region: regionOf(7), Source: regionOf(9), Commit: 6})
+	event.Publish(&s.v.MergeCommitted, event.MergeCommitted{Store: 1, Region: regionOf(7), Source: regionOf(9), Commit: 6})
 	s.put(1, 7, 10, "b", "3")
 	s.publishRange(2, 9, keyB, nil, 2) // a lagging store
 	require.True(t, s.acceptsRecovered(9, 5, "b", "1"))
@@ -147,15 +147,15 @@ func TestRecoveredDataOfRemovedPeer(t *testing.T) {
 	t.Parallel()
 	s := newDataTest(t)
 	s.put(1, 7, 6, "a", "1")
-	s.v.RegionChanged.Publish(event.RegionChanged{
+	event.Publish(&s.v.RegionChanged, event.RegionChanged{
 		Store:  2,
 		Region: regionAt(7, nil, nil, 2, 1, []*metapb.Peer{peerOn(1, 71)}),
 	})
-	s.v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: 7, Term: 5, Hash: 7})
-	s.v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: 8, Term: 5, Hash: 8})
+	event.Publish(&s.v.Applied, event.Applied{Store: 2, Region: 7, Index: 7, Term: 5, Hash: 7})
+	event.Publish(&s.v.Applied, event.Applied{Store: 2, Region: 7, Index: 8, Term: 5, Hash: 8})
 	s.put(1, 7, 7, "a", "2")
 	require.True(t, s.acceptsRecovered(7, 7, "a", "2"))
-	s.v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9}) // an entry was skipped
+	event.Publish(&s.v.Applied, event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9}) // an entry was skipped
 	require.True(t, s.acceptsRecovered(7, 7, "b", "2"))
 }
 
@@ -165,11 +165,11 @@ func TestLiveData(t *testing.T) {
 	t.Parallel()
 	s := newDataTest(t)
 	s.put(1, 7, 6, "a", "1")
-	s.v.Wrote.Publish(event.Wrote{Store: 1, Region: 7, Index: 6, Key: []byte("a"), Value: []byte("2")})
+	event.Publish(&s.v.Wrote, event.Wrote{Store: 1, Region: 7, Index: 6, Key: []byte("a"), Value: []byte("2")})
 	s.put(2, 7, 6, "a", "1")
-	s.v.DataInspected.Publish(event.Data{Store: 1, Region: 7, Index: 6, Pairs: pairsOf("a", "2")})
+	event.Publish(&s.v.DataInspected, event.Data{Store: 1, Region: 7, Index: 6, Pairs: pairsOf("a", "2")})
 	require.Zero(t, s.v.Count())
-	s.v.DataInspected.Publish(event.Data{Store: 1, Region: 7, Index: 6, Pairs: pairsOf()})
+	event.Publish(&s.v.DataInspected, event.Data{Store: 1, Region: 7, Index: 6, Pairs: pairsOf()})
 	require.Equal(t, checkLiveData.Title, s.v.Violations()[0].Check)
 }
 

@@ -23,7 +23,7 @@ func init() { register(watchRegionStates) }
 
 // watchRegionStates compares the replicated state that the data hashes do not cover, such as a
 // prepared merge and the merge history.
-func watchRegionStates(ob *Observer) { ob.RegionState.On(ob.compareState) }
+func watchRegionStates(ob *Observer) { event.On(&ob.RegionState, ob.compareState) }
 
 // compareState checks a peer's region state at e.Index. If e.Changed is set, that entry produced
 // the state. Otherwise the peer loaded the state from disk or a snapshot, and it must equal the

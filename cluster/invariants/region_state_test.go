@@ -15,8 +15,8 @@ func TestRegionState(t *testing.T) {
 			name:  "one entry yields different states",
 			check: checkState,
 			do: func(v *Observer) {
-				v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "frozen"})
-				v.RegionState.Publish(event.RegionState{
+				event.Publish(&v.RegionState, event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "frozen"})
+				event.Publish(&v.RegionState, event.RegionState{
 					Store:   2,
 					Region:  7,
 					Index:   10,
@@ -29,15 +29,15 @@ func TestRegionState(t *testing.T) {
 			name:  "snapshot omits the merge state",
 			check: checkState,
 			do: func(v *Observer) {
-				v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "frozen"})
-				v.RegionState.Publish(event.RegionState{
+				event.Publish(&v.RegionState, event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "frozen"})
+				event.Publish(&v.RegionState, event.RegionState{
 					Store:   1,
 					Region:  7,
 					Index:   12,
 					Changed: false,
 					State:   "frozen",
 				})
-				v.RegionState.Publish(event.RegionState{
+				event.Publish(&v.RegionState, event.RegionState{
 					Store:   2,
 					Region:  7,
 					Index:   12,
@@ -50,22 +50,22 @@ func TestRegionState(t *testing.T) {
 			name:  "state on disk is older than the applied index",
 			check: checkState,
 			do: func(v *Observer) {
-				v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "v2"})
-				v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 20, Changed: true, State: "v3"})
-				v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 20, Changed: false, State: "v2"})
+				event.Publish(&v.RegionState, event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "v2"})
+				event.Publish(&v.RegionState, event.RegionState{Store: 1, Region: 7, Index: 20, Changed: true, State: "v3"})
+				event.Publish(&v.RegionState, event.RegionState{Store: 1, Region: 7, Index: 20, Changed: false, State: "v2"})
 			},
 		},
 		{
 			name:  "states match their entries",
 			check: nil,
 			do: func(v *Observer) {
-				v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 9, Changed: false, State: "v1"})
-				v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "v2"})
-				v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 20, Changed: true, State: "v3"})
-				v.RegionState.Publish(event.RegionState{Store: 2, Region: 7, Index: 19, Changed: false, State: "v2"})
-				v.RegionState.Publish(event.RegionState{Store: 2, Region: 7, Index: 20, Changed: true, State: "v3"})
-				v.RegionState.Publish(event.RegionState{Store: 2, Region: 7, Index: 8, Changed: false, State: "v1"})
-				v.RegionState.Publish(event.RegionState{Store: 2, Region: 8, Index: 20, Changed: false, State: "v8"})
+				event.Publish(&v.RegionState, event.RegionState{Store: 1, Region: 7, Index: 9, Changed: false, State: "v1"})
+				event.Publish(&v.RegionState, event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "v2"})
+				event.Publish(&v.RegionState, event.RegionState{Store: 1, Region: 7, Index: 20, Changed: true, State: "v3"})
+				event.Publish(&v.RegionState, event.RegionState{Store: 2, Region: 7, Index: 19, Changed: false, State: "v2"})
+				event.Publish(&v.RegionState, event.RegionState{Store: 2, Region: 7, Index: 20, Changed: true, State: "v3"})
+				event.Publish(&v.RegionState, event.RegionState{Store: 2, Region: 7, Index: 8, Changed: false, State: "v1"})
+				event.Publish(&v.RegionState, event.RegionState{Store: 2, Region: 8, Index: 20, Changed: false, State: "v8"})
 			},
 		},
 	})

@@ -13,7 +13,7 @@ func init() { register(watchRemovals) }
 // watchRemovals checks that a delayed notice of an earlier removal does not destroy a peer that has
 // joined the region since.
 func watchRemovals(ob *Observer) {
-	ob.PeerRemoved.On(func(e event.PeerRemoved) {
+	event.On(&ob.PeerRemoved, func(e event.PeerRemoved) {
 		ob.countCheck(checkRemoved)
 		if p := ob.peer(e.Store, e.Region); e.ConfVer < p.epoch.ConfVer {
 			ob.fail(checkRemoved,

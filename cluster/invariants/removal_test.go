@@ -13,17 +13,17 @@ func TestRemoval(t *testing.T) {
 			name:  "peer destroyed based on an older epoch",
 			check: checkRemoved,
 			do: func(v *Observer) {
-				v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 2, 1, peers)})
-				v.PeerRemoved.Publish(event.PeerRemoved{Store: 1, Region: 7, ConfVer: 1})
+				event.Publish(&v.RegionChanged, event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 2, 1, peers)})
+				event.Publish(&v.PeerRemoved, event.PeerRemoved{Store: 1, Region: 7, ConfVer: 1})
 			},
 		},
 		{
 			name:  "peer destroyed based on a current epoch",
 			check: nil,
 			do: func(v *Observer) {
-				v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 2, 1, peers)})
-				v.PeerRemoved.Publish(event.PeerRemoved{Store: 1, Region: 7, ConfVer: 3})
-				v.PeerRemoved.Publish(event.PeerRemoved{Store: 2, Region: 7, ConfVer: 3})
+				event.Publish(&v.RegionChanged, event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 2, 1, peers)})
+				event.Publish(&v.PeerRemoved, event.PeerRemoved{Store: 1, Region: 7, ConfVer: 3})
+				event.Publish(&v.PeerRemoved, event.PeerRemoved{Store: 2, Region: 7, ConfVer: 3})
 			},
 		},
 	})

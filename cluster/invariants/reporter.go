@@ -15,7 +15,7 @@ func init() { register(watchReporters) }
 // leader can outlast its own removal, and PD would take its heartbeat for that of the region's
 // leader.
 func watchReporters(ob *Observer) {
-	ob.RegionReported.On(func(e event.RegionReported) {
+	event.On(&ob.RegionReported, func(e event.RegionReported) {
 		ob.countCheck(checkReporter)
 		if region.FindPeer(e.Region, uint64(e.Store)) == nil {
 			ob.fail(checkReporter,

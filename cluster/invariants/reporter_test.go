@@ -12,13 +12,15 @@ func TestReporter(t *testing.T) {
 		{
 			name:  "region reported by a removed peer",
 			check: checkReporter,
-			do:    func(v *Observer) { v.RegionReported.Publish(event.RegionReported{Store: 1, Region: regionOf(7)}) },
+			do: func(v *Observer) {
+				event.Publish(&v.RegionReported, event.RegionReported{Store: 1, Region: regionOf(7)})
+			},
 		},
 		{
 			name:  "a region is reported by a member",
 			check: nil,
 			do: func(v *Observer) {
-				v.RegionReported.Publish(event.RegionReported{Store: 1, Region: regionOf(7, newVoters(1)...)})
+				event.Publish(&v.RegionReported, event.RegionReported{Store: 1, Region: regionOf(7, newVoters(1)...)})
 			},
 		},
 	})

@@ -38,10 +38,10 @@ func init() { register(watchResponses) }
 // missing response, because the network may lose any.
 func watchResponses(ob *Observer) {
 	stores := map[world.NodeID]*openCalls{}
-	ob.Configured.On(func(e event.Configured) {
+	event.On(&ob.Configured, func(e event.Configured) {
 		stores[e.Store] = &openCalls{Configured: e, received: map[callKey]uint64{}}
 	})
-	ob.TurnEnded.On(func(e event.TurnEnded) {
+	event.On(&ob.TurnEnded, func(e event.TurnEnded) {
 		s := stores[e.Store]
 		s.record(e)
 		ob.countCheck(checkResponse)
@@ -52,7 +52,7 @@ func watchResponses(ob *Observer) {
 			s.count = e.Pending
 		}
 	})
-	ob.Ticked.On(func(e event.Ticked) {
+	event.On(&ob.Ticked, func(e event.Ticked) {
 		s := stores[e.Store]
 		s.ticks++
 		if s.ticks%s.ElectionTicks != 0 {

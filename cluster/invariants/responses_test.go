@@ -12,12 +12,12 @@ func TestResponses(t *testing.T) {
 	// handles receives one request, ends the turn as given, and waits for a number of ticks.
 	handles := func(turn event.TurnEnded, ticks int) func(*Observer) {
 		return func(v *Observer) {
-			v.Configured.Publish(event.Configured{Store: 1, ElectionTicks: 10, RequestTicksMax: 80})
+			event.Publish(&v.Configured, event.Configured{Store: 1, ElectionTicks: 10, RequestTicksMax: 80})
 			turn.Store = 1
 			turn.Input = []world.Event{{Kind: world.EventRequest, Call: 7}}
-			v.TurnEnded.Publish(turn)
+			event.Publish(&v.TurnEnded, turn)
 			for range ticks {
-				v.Ticked.Publish(event.Ticked{Store: 1})
+				event.Publish(&v.Ticked, event.Ticked{Store: 1})
 			}
 		}
 	}

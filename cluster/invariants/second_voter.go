@@ -13,7 +13,7 @@ var checkSecondVoter = newCheck("second voter destroyed too early",
 func init() { register(watchSecondVoters) }
 
 // watchSecondVoters checks each destruction of a peer. It needs [Observer.WatchDisks].
-func watchSecondVoters(ob *Observer) { ob.PeerDestroyed.On(ob.checkSecondVoterRemoval) }
+func watchSecondVoters(ob *Observer) { event.On(&ob.PeerDestroyed, ob.checkSecondVoterRemoval) }
 
 // checkSecondVoterRemoval checks that when one of two voters is destroyed, the remaining voter has
 // durably applied the removal. Otherwise, after a crash, the remaining voter would wait forever for

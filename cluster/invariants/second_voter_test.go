@@ -19,20 +19,20 @@ func TestSecondVoter(t *testing.T) {
 			check: checkSecondVoter,
 			do: func(v *Observer) {
 				v.WatchDisks(func(world.NodeID) (made, durable uint64) { return 4, 4 })
-				v.RegionChanged.Publish(event.RegionChanged{
+				event.Publish(&v.RegionChanged, event.RegionChanged{
 					Store:  1,
 					Region: regionAt(7, nil, nil, 2, 1, newVoters(1, 2)),
 				})
-				v.RegionChanged.Publish(event.RegionChanged{
+				event.Publish(&v.RegionChanged, event.RegionChanged{
 					Store:  2,
 					Region: regionAt(7, nil, nil, 2, 1, newVoters(1, 2)),
 				})
-				v.RegionChanged.Publish(event.RegionChanged{
+				event.Publish(&v.RegionChanged, event.RegionChanged{
 					Store:  1,
 					Region: regionAt(7, nil, nil, 3, 1, newVoters(1)),
 				})
 				writeRegion(v, 1, 5, regionAt(7, nil, nil, 3, 1, newVoters(1)))
-				v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 2, Region: 7, Peer: 2})
+				event.Publish(&v.PeerDestroyed, event.PeerDestroyed{Store: 2, Region: 7, Peer: 2})
 			},
 		},
 		{
@@ -41,22 +41,22 @@ func TestSecondVoter(t *testing.T) {
 			do: func(v *Observer) {
 				durable := uint64(4)
 				v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, durable })
-				v.RegionChanged.Publish(event.RegionChanged{
+				event.Publish(&v.RegionChanged, event.RegionChanged{
 					Store:  1,
 					Region: regionAt(7, nil, nil, 1, 1, newVoters(1, 2, 3)),
 				})
-				v.RegionChanged.Publish(event.RegionChanged{
+				event.Publish(&v.RegionChanged, event.RegionChanged{
 					Store:  1,
 					Region: regionAt(7, nil, nil, 2, 1, newVoters(1, 2)),
 				})
-				v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 3, Region: 7, Peer: 3})
-				v.RegionChanged.Publish(event.RegionChanged{
+				event.Publish(&v.PeerDestroyed, event.PeerDestroyed{Store: 3, Region: 7, Peer: 3})
+				event.Publish(&v.RegionChanged, event.RegionChanged{
 					Store:  1,
 					Region: regionAt(7, nil, nil, 3, 1, newVoters(1)),
 				})
 				writeRegion(v, 1, 5, regionAt(7, nil, nil, 3, 1, newVoters(1)))
 				durable++
-				v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 2, Region: 7, Peer: 2})
+				event.Publish(&v.PeerDestroyed, event.PeerDestroyed{Store: 2, Region: 7, Peer: 2})
 			},
 		},
 		{
@@ -64,18 +64,18 @@ func TestSecondVoter(t *testing.T) {
 			check: nil,
 			do: func(v *Observer) {
 				v.WatchDisks(func(world.NodeID) (made, durable uint64) { return 4, 4 })
-				v.RegionChanged.Publish(event.RegionChanged{
+				event.Publish(&v.RegionChanged, event.RegionChanged{
 					Store: 1,
 					Region: regionAt(7, nil, nil, 2, 1, []*metapb.Peer{
 						peerOn(1, 1),
 						{Id: 2, StoreId: 2, Role: metapb.PeerRole_Learner},
 					}),
 				})
-				v.RegionChanged.Publish(event.RegionChanged{
+				event.Publish(&v.RegionChanged, event.RegionChanged{
 					Store:  1,
 					Region: regionAt(7, nil, nil, 3, 1, newVoters(1)),
 				})
-				v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 2, Region: 7, Peer: 2})
+				event.Publish(&v.PeerDestroyed, event.PeerDestroyed{Store: 2, Region: 7, Peer: 2})
 			},
 		},
 	})

@@ -21,7 +21,7 @@ func init() { register(watchStaleHibernation) }
 // depends is down. Only the time for which the peer's own store was responsive counts.
 func watchStaleHibernation(ob *Observer) {
 	var peers []event.Peer // reused
-	ob.anyPolled.On(func(ps *pollState) {
+	event.On(&ob.anyPolled, func(ps *pollState) {
 		down := ps.Down()
 		if len(down) == 0 {
 			return
@@ -80,7 +80,7 @@ func watchStaleViews(ob *Observer) {
 		target uint64
 	}
 	since := durationTracker[staleView]{}
-	ob.polled.On(func(ps *pollState) {
+	event.On(&ob.polled, func(ps *pollState) {
 		pd, known := ps.PDRegions()
 		if pd == 0 || !ps.LinksHealthy() {
 			return
@@ -165,7 +165,7 @@ func init() { register(watchStaleWaiters) }
 
 // watchStaleWaiters checks that a peer has no pending writes once it has applied a snapshot.
 func watchStaleWaiters(ob *Observer) {
-	ob.SnapshotApplied.On(func(e event.SnapshotApplied) {
+	event.On(&ob.SnapshotApplied, func(e event.SnapshotApplied) {
 		if ob.View == nil || ob.parent != nil {
 			return
 		}

@@ -11,7 +11,7 @@ import (
 func TestStaleViews(t *testing.T) {
 	t.Parallel()
 	merge := func(v *Observer) {
-		v.MergeCommitted.Publish(event.MergeCommitted{
+		event.Publish(&v.MergeCommitted, event.MergeCommitted{
 			Store:  1,
 			Region: regionAt(8, nil, nil, 1, 2, nil),
 			Source: regionOf(7),

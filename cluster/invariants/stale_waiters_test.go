@@ -17,7 +17,7 @@ func TestStaleWaiters(t *testing.T) {
 			check: checkStaleWaiters,
 			do: func(v *Observer) {
 				v.View = fakeView{waiting: 2}
-				v.SnapshotApplied.Publish(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
+				event.Publish(&v.SnapshotApplied, event.SnapshotApplied{Store: 1, Region: regionOf(7)})
 			},
 		},
 		{
@@ -25,7 +25,7 @@ func TestStaleWaiters(t *testing.T) {
 			check: nil,
 			do: func(v *Observer) {
 				v.View = fakeView{}
-				v.SnapshotApplied.Publish(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
+				event.Publish(&v.SnapshotApplied, event.SnapshotApplied{Store: 1, Region: regionOf(7)})
 			},
 		},
 	})
@@ -38,7 +38,7 @@ func TestNoWaitersInPD(t *testing.T) {
 	v := New(nil, &event.Bus{})
 	members := v.NewChild(phrase.Names{}, &event.Bus{})
 	members.View = fakeView{}
-	members.SnapshotApplied.Publish(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
+	event.Publish(&members.SnapshotApplied, event.SnapshotApplied{Store: 1, Region: regionOf(7)})
 	for _, c := range v.CheckCounts() {
 		require.False(t, c.Title == checkStaleWaiters.Title && c.Times > 0)
 	}

@@ -42,7 +42,7 @@ func watchStalledWrites(ob *Observer) {
 		reason string
 	}
 	all := map[uint64]wanted{}
-	ob.WriteReplied.On(func(e event.WriteReplied) {
+	event.On(&ob.WriteReplied, func(e event.WriteReplied) {
 		if e.RegionError == nil {
 			delete(all, e.Region)
 		} else if e.RegionError.GetServerIsBusy() != nil {
@@ -56,7 +56,7 @@ func watchStalledWrites(ob *Observer) {
 			all[e.Region] = w
 		}
 	})
-	ob.polled.On(func(ps *pollState) {
+	event.On(&ob.polled, func(ps *pollState) {
 		next := map[uint64]wanted{}
 		for _, g := range ps.groups {
 			leader, writable := ps.writability(g)

@@ -30,10 +30,10 @@ func TestStalledWrites(t *testing.T) {
 		return func(v *Observer) {
 			pollView(v, func(s int) fakeView {
 				if refused != nil {
-					v.WriteReplied.Publish(event.WriteReplied{Region: 7, RegionError: refused})
+					event.Publish(&v.WriteReplied, event.WriteReplied{Region: 7, RegionError: refused})
 				}
 				if executed {
-					v.WriteReplied.Publish(event.WriteReplied{Region: 7})
+					event.Publish(&v.WriteReplied, event.WriteReplied{Region: 7})
 				}
 				return see(s)
 			})

@@ -15,7 +15,7 @@ func init() { register(watchTombstones) }
 func watchTombstones(ob *Observer) {
 	// Creating a peer implies that all peers with lower IDs are destroyed. The store publishes no
 	// event for a peer that was replaced in the same step.
-	ob.PeerCreated.On(func(e event.PeerCreated) {
+	event.On(&ob.PeerCreated, func(e event.PeerCreated) {
 		dead := ob.peer(e.Store, e.Region).tombstone
 		if dead == 0 {
 			return

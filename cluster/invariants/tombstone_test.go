@@ -14,46 +14,46 @@ func TestTombstone(t *testing.T) {
 			name:  "tombstoned peer is recreated",
 			check: checkTombstone,
 			do: func(v *Observer) {
-				v.PeerCreated.Publish(event.PeerCreated{Store: 1, Region: 7, Peer: 100})
-				v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 1, Region: 7, Peer: 100})
-				v.PeerCreated.Publish(event.PeerCreated{Store: 1, Region: 7, Peer: 100})
+				event.Publish(&v.PeerCreated, event.PeerCreated{Store: 1, Region: 7, Peer: 100})
+				event.Publish(&v.PeerDestroyed, event.PeerDestroyed{Store: 1, Region: 7, Peer: 100})
+				event.Publish(&v.PeerCreated, event.PeerCreated{Store: 1, Region: 7, Peer: 100})
 			},
 		},
 		{
 			name:  "older peer is created",
 			check: checkTombstone,
 			do: func(v *Observer) {
-				v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 1, Region: 7, Peer: 100})
-				v.PeerCreated.Publish(event.PeerCreated{Store: 1, Region: 7, Peer: 99})
+				event.Publish(&v.PeerDestroyed, event.PeerDestroyed{Store: 1, Region: 7, Peer: 100})
+				event.Publish(&v.PeerCreated, event.PeerCreated{Store: 1, Region: 7, Peer: 99})
 			},
 		},
 		{
 			name:  "tombstoned peer is recreated after a crash",
 			check: checkTombstone,
 			do: func(v *Observer) {
-				v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 1, Region: 7, Peer: 100})
-				v.PeerCreated.Publish(event.PeerCreated{Store: 1, Region: 7, Peer: 110})
-				v.Loaded.Publish(event.Loaded{Store: 1})
-				v.PeerCreated.Publish(event.PeerCreated{Store: 1, Region: 7, Peer: 100})
+				event.Publish(&v.PeerDestroyed, event.PeerDestroyed{Store: 1, Region: 7, Peer: 100})
+				event.Publish(&v.PeerCreated, event.PeerCreated{Store: 1, Region: 7, Peer: 110})
+				event.Publish(&v.Loaded, event.Loaded{Store: 1})
+				event.Publish(&v.PeerCreated, event.PeerCreated{Store: 1, Region: 7, Peer: 100})
 			},
 		},
 		{
 			name:  "older peer is created after a crash undid a newer one",
 			check: nil,
 			do: func(v *Observer) {
-				v.PeerCreated.Publish(event.PeerCreated{Store: 1, Region: 7, Peer: 110})
-				v.Loaded.Publish(event.Loaded{Store: 1})
-				v.PeerCreated.Publish(event.PeerCreated{Store: 1, Region: 7, Peer: 100})
+				event.Publish(&v.PeerCreated, event.PeerCreated{Store: 1, Region: 7, Peer: 110})
+				event.Publish(&v.Loaded, event.Loaded{Store: 1})
+				event.Publish(&v.PeerCreated, event.PeerCreated{Store: 1, Region: 7, Peer: 100})
 			},
 		},
 		{
 			name:  "a newer peer and other stores' peers",
 			check: nil,
 			do: func(v *Observer) {
-				v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 1, Region: 7, Peer: 100})
-				v.PeerCreated.Publish(event.PeerCreated{Store: 1, Region: 7, Peer: 101})
-				v.PeerCreated.Publish(event.PeerCreated{Store: 2, Region: 7, Peer: 90})
-				v.PeerCreated.Publish(event.PeerCreated{Store: 1, Region: 8, Peer: 90})
+				event.Publish(&v.PeerDestroyed, event.PeerDestroyed{Store: 1, Region: 7, Peer: 100})
+				event.Publish(&v.PeerCreated, event.PeerCreated{Store: 1, Region: 7, Peer: 101})
+				event.Publish(&v.PeerCreated, event.PeerCreated{Store: 2, Region: 7, Peer: 90})
+				event.Publish(&v.PeerCreated, event.PeerCreated{Store: 1, Region: 8, Peer: 90})
 			},
 		},
 	})

@@ -108,7 +108,7 @@ func init() { register(watchTransactions) }
 // outcome, in whichever regions they are applied.
 func watchTransactions(ob *Observer) {
 	w := &txnWatcher{Observer: ob}
-	ob.TxnApplied.On(w.onTxnApplied)
+	event.On(&ob.TxnApplied, w.onTxnApplied)
 }
 
 // onTxnApplied checks each outcome that a command shows.

@@ -14,7 +14,7 @@ func TestTransactions(t *testing.T) {
 	t.Parallel()
 	commit := func(at uint64) proto.Message { return &kvrpcpb.CommitRequest{StartVersion: 5, CommitVersion: at} }
 	commitInOnePhase := func(v *Observer, key string) {
-		v.TxnApplied.Publish(event.TxnApplied{
+		event.Publish(&v.TxnApplied, event.TxnApplied{
 			Region:   1,
 			Index:    7,
 			Request:  &kvrpcpb.PrewriteRequest{StartVersion: 5, Mutations: []*kvrpcpb.Mutation{{Key: []byte(key)}}},
@@ -42,13 +42,13 @@ func TestTransactions(t *testing.T) {
 			name:  "a key of a committed transaction is rolled back",
 			check: checkOneOutcome,
 			do: func(v *Observer) {
-				v.TxnApplied.Publish(event.TxnApplied{
+				event.Publish(&v.TxnApplied, event.TxnApplied{
 					Region:   1,
 					Index:    7,
 					Request:  commit(9),
 					Response: &kvrpcpb.CommitResponse{},
 				})
-				v.TxnApplied.Publish(event.TxnApplied{
+				event.Publish(&v.TxnApplied, event.TxnApplied{
 					Region:   2,
 					Index:    8,
 					Request:  &kvrpcpb.CheckTxnStatusRequest{LockTs: 5},
@@ -60,13 +60,13 @@ func TestTransactions(t *testing.T) {
 			name:  "two keys are committed at two timestamps",
 			check: checkOneOutcome,
 			do: func(v *Observer) {
-				v.TxnApplied.Publish(event.TxnApplied{
+				event.Publish(&v.TxnApplied, event.TxnApplied{
 					Region:   1,
 					Index:    7,
 					Request:  commit(9),
 					Response: &kvrpcpb.CommitResponse{},
 				})
-				v.TxnApplied.Publish(event.TxnApplied{
+				event.Publish(&v.TxnApplied, event.TxnApplied{
 					Region:   2,
 					Index:    8,
 					Request:  commit(10),
@@ -78,13 +78,13 @@ func TestTransactions(t *testing.T) {
 			name:  "a transaction is rolled back after the record of its commit was removed",
 			check: nil,
 			do: func(v *Observer) {
-				v.TxnApplied.Publish(event.TxnApplied{
+				event.Publish(&v.TxnApplied, event.TxnApplied{
 					Region:   1,
 					Index:    7,
 					Request:  commit(9),
 					Response: &kvrpcpb.CommitResponse{},
 				})
-				v.TxnApplied.Publish(event.TxnApplied{
+				event.Publish(&v.TxnApplied, event.TxnApplied{
 					Region:    1,
 					Index:     8,
 					Request:   &kvrpcpb.CheckTxnStatusRequest{LockTs: 5},
@@ -97,20 +97,20 @@ func TestTransactions(t *testing.T) {
 			name:  "rollback reaches a region with an older safe point",
 			check: nil,
 			do: func(v *Observer) {
-				v.TxnApplied.Publish(event.TxnApplied{
+				event.Publish(&v.TxnApplied, event.TxnApplied{
 					Region:   1,
 					Index:    7,
 					Request:  commit(9),
 					Response: &kvrpcpb.CommitResponse{},
 				})
-				v.TxnApplied.Publish(event.TxnApplied{
+				event.Publish(&v.TxnApplied, event.TxnApplied{
 					Region:    1,
 					Index:     8,
 					Request:   &kvrpcpb.CheckTxnStatusRequest{LockTs: 5},
 					SafePoint: 10,
 					Response:  &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_LockNotExistRollback},
 				})
-				v.TxnApplied.Publish(event.TxnApplied{
+				event.Publish(&v.TxnApplied, event.TxnApplied{
 					Region:  2,
 					Index:   3,
 					Request: &kvrpcpb.ResolveLockRequest{StartVersion: 5},
@@ -122,33 +122,33 @@ func TestTransactions(t *testing.T) {
 			check: nil,
 			do: func(v *Observer) {
 				done := &kvrpcpb.CommitResponse{CommitVersion: 9}
-				v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 7, Request: commit(9), Response: done})
-				v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 8, Request: commit(8), Response: done})
+				event.Publish(&v.TxnApplied, event.TxnApplied{Region: 1, Index: 7, Request: commit(9), Response: done})
+				event.Publish(&v.TxnApplied, event.TxnApplied{Region: 1, Index: 8, Request: commit(8), Response: done})
 			},
 		},
 		{
 			name:  "commit is rejected, retried and then observed",
 			check: nil,
 			do: func(v *Observer) {
-				v.TxnApplied.Publish(event.TxnApplied{
+				event.Publish(&v.TxnApplied, event.TxnApplied{
 					Region:   1,
 					Index:    6,
 					Request:  commit(8),
 					Response: &kvrpcpb.CommitResponse{Error: &kvrpcpb.KeyError{}},
 				})
-				v.TxnApplied.Publish(event.TxnApplied{
+				event.Publish(&v.TxnApplied, event.TxnApplied{
 					Region:   1,
 					Index:    7,
 					Request:  commit(9),
 					Response: &kvrpcpb.CommitResponse{},
 				})
-				v.TxnApplied.Publish(event.TxnApplied{
+				event.Publish(&v.TxnApplied, event.TxnApplied{
 					Region:   1,
 					Index:    9,
 					Request:  &kvrpcpb.CheckTxnStatusRequest{LockTs: 5},
 					Response: &kvrpcpb.CheckTxnStatusResponse{CommitVersion: 9},
 				})
-				v.TxnApplied.Publish(event.TxnApplied{
+				event.Publish(&v.TxnApplied, event.TxnApplied{
 					Region:   2,
 					Index:    8,
 					Request:  &kvrpcpb.CheckTxnStatusRequest{LockTs: 5},

@@ -18,9 +18,9 @@ func init() { register(watchTurnWork) }
 // never notice a long turn.
 func watchTurnWork(ob *Observer) {
 	reads := map[world.NodeID]int{} // of each store's current turn
-	ob.Loaded.On(func(e event.Loaded) { delete(reads, e.Store) })
-	ob.TurnEnded.On(func(e event.TurnEnded) { delete(reads, e.Store) })
-	ob.Scanned.On(func(e event.Scanned) {
+	event.On(&ob.Loaded, func(e event.Loaded) { delete(reads, e.Store) })
+	event.On(&ob.TurnEnded, func(e event.TurnEnded) { delete(reads, e.Store) })
+	event.On(&ob.Scanned, func(e event.Scanned) {
 		ob.countCheck(checkTurnWork)
 		earlier := reads[e.Store]
 		reads[e.Store] += e.Reads

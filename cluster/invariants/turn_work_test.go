@@ -11,7 +11,7 @@ func TestTurnWork(t *testing.T) {
 	scans := func(resumable bool, reads ...int) func(*Observer) {
 		return func(v *Observer) {
 			for _, n := range reads {
-				v.Scanned.Publish(event.Scanned{Store: 1, Region: 7, Reads: n, Budget: 100, Resumable: resumable})
+				event.Publish(&v.Scanned, event.Scanned{Store: 1, Region: 7, Reads: n, Budget: 100, Resumable: resumable})
 			}
 		}
 	}

@@ -17,6 +17,6 @@ func Example() {
 	stores := &event.Bus{}
 	j.Listen(stores, &pd.Events{}, func(world.NodeID) string { return "pd" })
 
-	stores.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 5})
+	event.Publish(&stores.Elected, event.Elected{Store: 2, Region: 7, Term: 5})
 	// Output: s2 elected term=5
 }

@@ -3,6 +3,7 @@ package journal
 import (
 	"fmt"
 
+	"ordeal/internal/event"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
@@ -13,7 +14,7 @@ import (
 // ListenToHeartbeats also logs every region heartbeat, and every command with which PD responds. That
 // suits only a short run with few regions. The name function is that of Listen.
 func (j *Journal) ListenToHeartbeats(pds *pd.Events, name func(world.NodeID) string) {
-	pds.RegionHandled.On(func(e pd.RegionHandled) {
+	event.On(&pds.RegionHandled, func(e pd.RegionHandled) {
 		hb := e.Heartbeat
 		epoch := hb.GetRegion().GetRegionEpoch()
 		text := fmt.Sprintf("leader=s%d term=%d version=%d conf_ver=%d peers=%s", hb.GetLeader().GetStoreId(),
@@ -26,7 +27,7 @@ func (j *Journal) ListenToHeartbeats(pds *pd.Events, name func(world.NodeID) str
 		}
 		j.write(name(e.Member), hb.GetRegion().GetId(), Heartbeat, "%s", text)
 	})
-	pds.Dispatched.On(func(e pd.Dispatched) {
+	event.On(&pds.Dispatched, func(e pd.Dispatched) {
 		if e.Command != nil {
 			j.write(name(e.Member), e.Region, Command, "%s", formatCommand(e.Command))
 		}

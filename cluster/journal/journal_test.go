@@ -35,7 +35,7 @@ func TestJournalWritesLines(t *testing.T) {
 	l, _ := listen(j)
 	for term := range uint64(5) {
 		now = world.Time(term) * world.Time(time.Second)
-		l.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: term})
+		event.Publish(&l.Elected, event.Elected{Store: 2, Region: 7, Term: term})
 	}
 	require.Len(t, *written, 5)
 	var lines []string
@@ -58,8 +58,8 @@ func TestJournalDeduplicates(t *testing.T) {
 	s, d := listen(j)
 	r := &metapb.Region{Id: 7, RegionEpoch: &metapb.RegionEpoch{Version: 3, ConfVer: 2}}
 	for ; now < 2*stateLogInterval; now += stateLogInterval / 10 {
-		s.Reached.Publish(event.Reached{Store: 1, State: "joint", Region: 7})
-		d.RegionHeartbeat.Publish(event.RegionReported{Store: 1, Region: r})
+		event.Publish(&s.Reached, event.Reached{Store: 1, State: "joint", Region: 7})
+		event.Publish(&d.RegionHeartbeat, event.RegionReported{Store: 1, Region: r})
 	}
 	var events []string
 	for _, x := range *written {
@@ -75,7 +75,7 @@ func TestJournalLogsProposals(t *testing.T) {
 		{SplitKey: []byte("k1"), RegionId: 8}, {SplitKey: []byte("k2"), RegionId: 9},
 	}}
 	s, _ := listen(j)
-	s.Proposed.Publish(event.Proposed{Store: 1, Region: &metapb.Region{Id: 7},
+	event.Publish(&s.Proposed, event.Proposed{Store: 1, Region: &metapb.Region{Id: 7},
 		Command: &ordealpb.AdminCommand{Body: &ordealpb.AdminCommand_Split{Split: split}}})
 	require.Equal(t, "split-proposed new=8@k1,9@k2", (*written)[0].Message())
 }
@@ -86,9 +86,9 @@ func TestJournalForgetsRegions(t *testing.T) {
 	j := New(func() world.Time { return 0 }, func(nodelog.Line) {})
 	s, d := listen(j)
 	for id := range uint64(mapSizeMax + 10) {
-		s.Reached.Publish(event.Reached{Store: 1, State: "joint", Region: id})
-		s.Campaigned.Publish(event.Campaigned{Store: 1, Region: id, Term: 5})
-		d.RegionHeartbeat.Publish(event.RegionReported{
+		event.Publish(&s.Reached, event.Reached{Store: 1, State: "joint", Region: id})
+		event.Publish(&s.Campaigned, event.Campaigned{Store: 1, Region: id, Term: 5})
+		event.Publish(&d.RegionHeartbeat, event.RegionReported{
 			Store:  1,
 			Region: &metapb.Region{Id: id, RegionEpoch: &metapb.RegionEpoch{Version: 1}},
 		})

@@ -20,7 +20,7 @@ func TestRealStoreWithEmptyDataDir(t *testing.T) {
 	refused := make(chan string, 1)
 	cfg := cluster.DefaultRealConfig()
 	cfg.Store.Events = &event.Bus{}
-	cfg.Store.Events.RegistrationRefused.On(func(e event.RegistrationRefused) {
+	event.On(&cfg.Store.Events.RegistrationRefused, func(e event.RegistrationRefused) {
 		if e.Store != 2 {
 			panic("a store with intact data was rejected")
 		}

@@ -36,7 +36,7 @@ type localPeer struct {
 
 // subscribeAudits starts to audit the stores, if the results have a subscriber.
 func (a *audits) subscribeAudits(stores *event.Bus) {
-	if !stores.Audited.HasSubscribers() {
+	if !event.HasSubscribers(&stores.Audited) {
 		return
 	}
 	onChange := func(store world.NodeID, region uint64) {
@@ -45,10 +45,10 @@ func (a *audits) subscribeAudits(stores *event.Bus) {
 			a.changed = append(a.changed, changed)
 		}
 	}
-	stores.RegionChanged.On(func(e event.RegionChanged) { onChange(e.Store, e.Region.GetId()) })
-	stores.Elected.On(func(e event.Elected) { onChange(e.Store, e.Region) })
-	stores.Reached.On(func(e event.Reached) { onChange(e.Store, e.Region) })
-	stores.TurnEnded.On(func(e event.TurnEnded) { a.afterTurn(a.sim.store(e.Store), stores) })
+	event.On(&stores.RegionChanged, func(e event.RegionChanged) { onChange(e.Store, e.Region.GetId()) })
+	event.On(&stores.Elected, func(e event.Elected) { onChange(e.Store, e.Region) })
+	event.On(&stores.Reached, func(e event.Reached) { onChange(e.Store, e.Region) })
+	event.On(&stores.TurnEnded, func(e event.TurnEnded) { a.afterTurn(a.sim.store(e.Store), stores) })
 }
 
 // afterTurn audits the peers that a store's turn has changed, and the whole store if that is due.
@@ -90,7 +90,7 @@ func (a *audits) withSizeAudit(s *simStore, data event.Data) event.Data {
 // nothing.
 func publishAudit(bus *event.Bus, n world.NodeID, report *audit.Report) {
 	if report != nil && report.Work > 0 {
-		bus.Audited.Publish(event.Audited{Store: n, Mismatch: report.Mismatch})
+		event.Publish(&bus.Audited, event.Audited{Store: n, Mismatch: report.Mismatch})
 	}
 }
 
@@ -148,7 +148,7 @@ func (cm *comparisons) CompareMemory(all bool) {
 			if all || newInterval {
 				e.Stray = t.Stray()
 			}
-			bus.MemoryCompared.Publish(e)
+			event.Publish(&bus.MemoryCompared, e)
 		})
 	}
 }
@@ -189,7 +189,7 @@ func (cm *comparisons) withTwin(n world.NodeID, f func(*restart.Twin, *event.Bus
 		var err error
 		cm.sim.World.Execute(n, func() { t, err = load() })
 		if err != nil {
-			bus.MemoryCompared.Publish(event.MemoryCompared{Store: n, Diff: "a restart would fail: " + err.Error()})
+			event.Publish(&bus.MemoryCompared, event.MemoryCompared{Store: n, Diff: "a restart would fail: " + err.Error()})
 			return
 		}
 		if t != nil {

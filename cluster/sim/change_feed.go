@@ -55,23 +55,23 @@ func (cf *changeFeed) KeysOf(r target.Region) target.Change {
 
 // subscribeChanges subscribes to the events that precede, accompany and complete changes.
 func (cf *changeFeed) subscribeChanges(stores *event.Bus, pds *pd.Events) {
-	pds.OperatorStarted.On(func(e pd.OperatorStarted) {
+	event.On(&pds.OperatorStarted, func(e pd.OperatorStarted) {
 		cf.report(target.Change{Kind: target.Disturbance}, cf.changesOf(e.Operator.Region).newest)
 	})
-	stores.Proposed.On(cf.onProposed)
-	stores.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
+	event.On(&stores.Proposed, cf.onProposed)
+	event.On(&stores.ConfChangeProposed, func(e event.ConfChangeProposed) {
 		cf.report(target.Change{Kind: target.MembershipChange, Proposed: true, Nodes: []world.NodeID{e.Store}}, e.Before)
 	})
-	stores.LeaderTransferStarted.On(cf.onTransferStarted)
-	stores.Elected.On(cf.onElected)
-	stores.RegionChanged.On(func(e event.RegionChanged) { cf.onRegion(e.Store, e.Region) })
-	stores.Split.On(cf.onSplit)
-	stores.MergeCommitted.On(cf.onMerge)
-	stores.Started.On(cf.onStarted)
-	stores.SnapshotApplied.On(func(e event.SnapshotApplied) {
+	event.On(&stores.LeaderTransferStarted, cf.onTransferStarted)
+	event.On(&stores.Elected, cf.onElected)
+	event.On(&stores.RegionChanged, func(e event.RegionChanged) { cf.onRegion(e.Store, e.Region) })
+	event.On(&stores.Split, cf.onSplit)
+	event.On(&stores.MergeCommitted, cf.onMerge)
+	event.On(&stores.Started, cf.onStarted)
+	event.On(&stores.SnapshotApplied, func(e event.SnapshotApplied) {
 		cf.report(target.Change{Kind: target.Recovery, Nodes: []world.NodeID{e.Store}}, e.Region)
 	})
-	stores.Reached.On(func(e event.Reached) { cf.reportActivity(e.State, e.Region, e.Other) })
+	event.On(&stores.Reached, func(e event.Reached) { cf.reportActivity(e.State, e.Region, e.Other) })
 }
 
 // changesOf returns the knowledge about the region with an ID, and creates it on first use.

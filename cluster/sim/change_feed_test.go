@@ -39,28 +39,28 @@ func TestChangesTakeEffectOnce(t *testing.T) {
 		}
 		return r
 	}
-	bus.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionOf(1, 1, 1, "a", "z", 1, 2)})
-	bus.Elected.Publish(event.Elected{Region: 1, Term: 5, Store: 1})
+	event.Publish(&bus.RegionChanged, event.RegionChanged{Store: 1, Region: regionOf(1, 1, 1, "a", "z", 1, 2)})
+	event.Publish(&bus.Elected, event.Elected{Region: 1, Term: 5, Store: 1})
 	grown := regionOf(1, 2, 1, "a", "z", 1, 2, 3)
 	left, right := regionOf(1, 2, 2, "a", "m", 1, 2, 3), regionOf(2, 2, 2, "m", "z", 1, 2, 3)
 	frozen, merged := regionOf(2, 3, 3, "m", "z", 1, 2, 3), regionOf(1, 2, 4, "a", "z", 1, 2, 3)
 	for _, store := range []world.NodeID{2, 1, 3} {
-		bus.RegionChanged.Publish(event.RegionChanged{Store: store, Region: grown})
-		bus.Split.Publish(event.Split{Store: store, Region: grown, Parts: []*metapb.Region{left, right}})
-		bus.RegionChanged.Publish(event.RegionChanged{Store: store, Region: frozen})
-		bus.MergeCommitted.Publish(event.MergeCommitted{Store: store, Source: frozen, Region: merged})
+		event.Publish(&bus.RegionChanged, event.RegionChanged{Store: store, Region: grown})
+		event.Publish(&bus.Split, event.Split{Store: store, Region: grown, Parts: []*metapb.Region{left, right}})
+		event.Publish(&bus.RegionChanged, event.RegionChanged{Store: store, Region: frozen})
+		event.Publish(&bus.MergeCommitted, event.MergeCommitted{Store: store, Source: frozen, Region: merged})
 	}
-	bus.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Region: 1, Term: 5, Peer: 12})
-	bus.Elected.Publish(event.Elected{Region: 1, Term: 6, Store: 2})
+	event.Publish(&bus.LeaderTransferStarted, event.LeaderTransferStarted{Region: 1, Term: 5, Peer: 12})
+	event.Publish(&bus.Elected, event.Elected{Region: 1, Term: 6, Store: 2})
 	// Another store wins after this transfer, and the transferee only later.
-	bus.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Region: 1, Term: 6, Peer: 13})
-	bus.Elected.Publish(event.Elected{Region: 1, Term: 7, Store: 1})
-	bus.Elected.Publish(event.Elected{Region: 1, Term: 8, Store: 3})
+	event.Publish(&bus.LeaderTransferStarted, event.LeaderTransferStarted{Region: 1, Term: 6, Peer: 13})
+	event.Publish(&bus.Elected, event.Elected{Region: 1, Term: 7, Store: 1})
+	event.Publish(&bus.Elected, event.Elected{Region: 1, Term: 8, Store: 3})
 	require.Empty(t, done, "watchers are called only after the step")
 	w.Run(w.Now().Add(time.Millisecond))
 
 	cancel()
-	bus.Elected.Publish(event.Elected{Region: 1, Term: 9, Store: 1})
+	event.Publish(&bus.Elected, event.Elected{Region: 1, Term: 9, Store: 1})
 	w.Run(w.Now().Add(time.Millisecond))
 
 	type nodes = []world.NodeID

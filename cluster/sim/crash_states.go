@@ -47,7 +47,7 @@ type crashStates struct {
 func (c *Sim) watchCrashStates(
 	node world.NodeID, eng *engine.Engine, bus *event.Bus, load func(engine.Footprint) (*restart.Twin, error),
 ) {
-	if bus.CrashStateLoaded.HasSubscribers() {
+	if event.HasSubscribers(&bus.CrashStateLoaded) {
 		states := &crashStates{sim: c, node: node, bus: bus, load: load}
 		eng.BeforeCommit(states.beforeCommit)
 	}
@@ -59,7 +59,7 @@ func (cs *crashStates) beforeCommit(b *engine.Batch) {
 	if cs.selects(now) {
 		e := event.CrashStateLoaded{Store: cs.node, Committed: cs.lastAt, Regions: cs.last.Regions}
 		cs.sim.disk(cs.node).WithoutFaults(func() { e.Problem = cs.findProblem() })
-		cs.bus.CrashStateLoaded.Publish(e)
+		event.Publish(&cs.bus.CrashStateLoaded, e)
 	}
 	cs.hasCommitted = true
 	cs.last.Measure(b)

@@ -39,7 +39,7 @@ func TestTornStatesAreReported(t *testing.T) {
 			cfg.Stores, cfg.Replicas = 1, 1
 			cfg.Store.Events = &event.Bus{}
 			problems := ""
-			cfg.Store.Events.CrashStateLoaded.On(func(e event.CrashStateLoaded) { problems += e.Problem })
+			event.On(&cfg.Store.Events.CrashStateLoaded, func(e event.CrashStateLoaded) { problems += e.Problem })
 			c, err := New(w, cfg)
 			require.NoError(t, err)
 			require.NoError(t, c.Start())

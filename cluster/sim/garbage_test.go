@@ -29,8 +29,8 @@ func TestOldVersionsAreCollected(t *testing.T) {
 	cfg.SplitKeys = [][]byte{mvcc.Encode([]byte("k3"))}
 	records := map[world.NodeID]map[string]bool{1: {}, 2: {}, 3: {}}
 	cfg.Store.Events = &event.Bus{}
-	cfg.Store.Events.Wrote.On(func(e event.Wrote) { records[e.Store][string(e.Key)] = true })
-	cfg.Store.Events.Deleted.On(func(e event.Deleted) {
+	event.On(&cfg.Store.Events.Wrote, func(e event.Wrote) { records[e.Store][string(e.Key)] = true })
+	event.On(&cfg.Store.Events.Deleted, func(e event.Deleted) {
 		for k := range records[e.Store] {
 			if region.InRange([]byte(k), e.Start, e.End) {
 				delete(records[e.Store], k)

@@ -15,18 +15,18 @@ type diskPublisher struct {
 }
 
 func (p diskPublisher) Put(commit uint64, key, value []byte) {
-	p.bus.KeyWritten.Publish(event.KeyWritten{Store: p.node, Commit: commit, Key: key, Value: value})
+	event.Publish(&p.bus.KeyWritten, event.KeyWritten{Store: p.node, Commit: commit, Key: key, Value: value})
 }
 
 func (p diskPublisher) PutEntry(commit, region, index uint64) {
-	p.bus.EntryWritten.Publish(event.EntryWritten{Store: p.node, Commit: commit, Region: region, Index: index})
+	event.Publish(&p.bus.EntryWritten, event.EntryWritten{Store: p.node, Commit: commit, Region: region, Index: index})
 }
 
 func (p diskPublisher) Recovered(commit uint64) {
-	p.bus.DiskRecovered.Publish(event.DiskRecovered{Store: p.node, Commit: commit})
+	event.Publish(&p.bus.DiskRecovered, event.DiskRecovered{Store: p.node, Commit: commit})
 }
 
-func (p diskPublisher) Wiped() { p.bus.DiskWiped.Publish(event.DiskWiped{Store: p.node}) }
+func (p diskPublisher) Wiped() { event.Publish(&p.bus.DiskWiped, event.DiskWiped{Store: p.node}) }
 
 // machineKind describes the stores, or the PD members.
 type machineKind struct {
@@ -66,7 +66,7 @@ func (c *Sim) publishRequests(n world.NodeID, in []world.Event) {
 			continue
 		}
 		if kind, ok := c.kindOfMachine(n); ok {
-			kind.bus.RequestHandled.Publish(event.RequestHandled{
+			event.Publish(&kind.bus.RequestHandled, event.RequestHandled{
 				Store:   n,
 				Call:    ev.Call,
 				Format:  kind.request,
@@ -98,5 +98,5 @@ func (c *Sim) publishDeparture(d worldsim.Departure) {
 		}
 		e.Format = receiver.message
 	}
-	sender.bus.MessageDeparted.Publish(e)
+	event.Publish(&sender.bus.MessageDeparted, e)
 }

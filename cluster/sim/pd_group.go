@@ -8,6 +8,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/internal/engine"
 	"ordeal/internal/engine/simdisk"
+	"ordeal/internal/event"
 	"ordeal/internal/restart"
 	"ordeal/pd"
 	"ordeal/world"
@@ -82,7 +83,7 @@ func (g *pdGroup) bootPD(
 		return nil, err
 	}
 	g.pds[id-cluster.PDNode] = m
-	if !cfg.Events.LeaderReplied.HasSubscribers() {
+	if !event.HasSubscribers(&cfg.Events.LeaderReplied) {
 		return m, nil
 	}
 	return &watchedPD{Member: m, c: g.sim, id: id, pending: map[world.CallID]pendingRequest{}}, nil

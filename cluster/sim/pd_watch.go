@@ -53,7 +53,7 @@ func (w *watchedPD) Step(now world.Time, in []world.Event, out *world.Effects) {
 	for _, r := range out.Replies {
 		if isLeaderResponse(r.Payload) {
 			request := w.pending[r.Call]
-			w.c.cfg.PD.Events.LeaderReplied.Publish(event.LeaderReplied{
+			event.Publish(&w.c.cfg.PD.Events.LeaderReplied, event.LeaderReplied{
 				Store:      w.id,
 				Region:     pd.GroupID,
 				Term:       request.term,

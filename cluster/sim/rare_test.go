@@ -36,7 +36,7 @@ func TestRareStates(t *testing.T) {
 			cfg.Stores = 4
 			cfg.Clients = 4
 			cfg.Store.Events = &event.Bus{}
-			cfg.Store.Events.Reached.On(func(e event.Reached) {
+			event.On(&cfg.Store.Events.Reached, func(e event.Reached) {
 				if e.State == state {
 					times++
 				}

@@ -11,11 +11,11 @@ import (
 // publishRecovered publishes the replicas that a starting store has recovered from its disk. It
 // does nothing without subscribers, and panics if the disk cannot be inspected.
 func (c *Sim) publishRecovered(s *simStore) {
-	if !c.cfg.Store.Events.Recovered.HasSubscribers() || len(s.store.Peers()) == 0 {
+	if !event.HasSubscribers(&c.cfg.Store.Events.Recovered) || len(s.store.Peers()) == 0 {
 		return
 	}
 	err := s.disk.Inspect(func(g *engine.DiskReader) error {
-		s.eachReplica(g.Scan, c.cfg.Store.Events.Recovered.Publish)
+		s.eachReplica(g.Scan, func(e event.Data) { event.Publish(&c.cfg.Store.Events.Recovered, e) })
 		return nil
 	})
 	if err != nil {
@@ -58,7 +58,7 @@ func (c *Sim) InspectData() {
 		s.inspectIn = inspectEvery
 		s.inspectedAt = s.disk.Position()
 		view := s.engine.View()
-		publish := func(e event.Data) { c.cfg.Store.Events.DataInspected.Publish(c.withSizeAudit(s, e)) }
+		publish := func(e event.Data) { event.Publish(&c.cfg.Store.Events.DataInspected, c.withSizeAudit(s, e)) }
 		s.disk.WithoutFaults(func() { s.eachReplica(view.Scan, publish) })
 		view.Close()
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
+	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/nemesis/target"
 	"ordeal/pd"
@@ -126,7 +127,7 @@ func TestMoveLeaderReplica(t *testing.T) {
 	cfg.Stores = 4
 	var ends []schedule.OperatorRecord
 	cfg.PD.Events = &pd.Events{}
-	cfg.PD.Events.OperatorEnded.On(func(e pd.OperatorEnded) { ends = append(ends, e.OperatorRecord) })
+	event.On(&cfg.PD.Events.OperatorEnded, func(e pd.OperatorEnded) { ends = append(ends, e.OperatorRecord) })
 	w := worldsim.New(worldsim.Config{Seed: 1})
 	c, err := New(w, cfg)
 	require.NoError(t, err)

@@ -158,7 +158,7 @@ func (c *Sim) subscribe() {
 	if c.cfg.Journal != nil {
 		c.cfg.Journal.Listen(stores, pds, cluster.PDName)
 	}
-	stores.Quarantined.On(c.countQuarantined)
+	event.On(&stores.Quarantined, c.countQuarantined)
 
 	// A change of a peer's range or existence makes its store due for a comparison of memory and
 	// disk, and for an inspection of its data.
@@ -166,22 +166,22 @@ func (c *Sim) subscribe() {
 		c.markChanged(n)
 		c.store(n).inspectIn = 0
 	}
-	stores.RegionChanged.On(func(e event.RegionChanged) { reshaped(e.Store) })
-	stores.PeerDestroyed.On(func(e event.PeerDestroyed) { reshaped(e.Store) })
-	stores.SnapshotApplied.On(func(e event.SnapshotApplied) { c.store(e.Store).inspectIn = 0 })
-	stores.Quarantined.On(func(e event.Quarantined) { c.markChanged(e.Store) })
-	pds.Applied.On(func(e event.Applied) { c.markChanged(e.Store) })
+	event.On(&stores.RegionChanged, func(e event.RegionChanged) { reshaped(e.Store) })
+	event.On(&stores.PeerDestroyed, func(e event.PeerDestroyed) { reshaped(e.Store) })
+	event.On(&stores.SnapshotApplied, func(e event.SnapshotApplied) { c.store(e.Store).inspectIn = 0 })
+	event.On(&stores.Quarantined, func(e event.Quarantined) { c.markChanged(e.Store) })
+	event.On(&pds.Applied, func(e event.Applied) { c.markChanged(e.Store) })
 
-	stores.Load.On(c.recordDiskStall)
+	event.On(&stores.Load, c.recordDiskStall)
 	c.pairs = situations.WatchPairs(stores, c)
 	c.subscribeAudits(stores)
 	c.subscribeChanges(stores, pds)
-	stores.RegistrationRefused.On(c.onRegistrationRefused)
-	stores.Reached.On(func(e event.Reached) {
+	event.On(&stores.RegistrationRefused, c.onRegistrationRefused)
+	event.On(&stores.Reached, func(e event.Reached) {
 		match := target.Match{Store: e.Store, Region: e.Region, Other: e.Other}
 		c.notifyWaiters(target.Condition{State: e.State}, match)
 	})
-	pds.Reached.On(func(e event.Reached) {
+	event.On(&pds.Reached, func(e event.Reached) {
 		c.notifyWaiters(target.Condition{State: e.State}, target.Match{Region: e.Region})
 	})
 }

@@ -60,8 +60,8 @@ func newDiskTrial(t *testing.T, options ...func(*cluster.Config)) *diskTrial {
 		}
 	})
 	trial.wait(15 * time.Second) // for PD to balance the leaders
-	c.cfg.Store.Events.Elected.On(func(event.Elected) { trial.elections++ })
-	c.cfg.PD.Events.Elected.On(func(event.Elected) { trial.elections++ })
+	event.On(&c.cfg.Store.Events.Elected, func(event.Elected) { trial.elections++ })
+	event.On(&c.cfg.PD.Events.Elected, func(event.Elected) { trial.elections++ })
 	return trial
 }
 

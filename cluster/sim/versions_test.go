@@ -62,8 +62,8 @@ func newMixedCluster(t *testing.T) *mixedCluster {
 	cfg.Store.Events = &event.Bus{}
 	cfg.PD.Events = &pd.Events{}
 	record := func(e event.VersionAdopted) { c.adopted[e.Store] = e.New }
-	cfg.Store.Events.VersionAdopted.On(record)
-	cfg.PD.Events.VersionAdopted.On(record)
+	event.On(&cfg.Store.Events.VersionAdopted, record)
+	event.On(&cfg.PD.Events.VersionAdopted, record)
 	var err error
 	c.Sim, err = New(w, cfg)
 	require.NoError(t, err)

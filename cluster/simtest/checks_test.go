@@ -201,7 +201,7 @@ func TestChecksOfPDLeaders(t *testing.T) {
 		}},
 		{check: "PD loses the cancellation of a store removal", before: step, do: func(r saboteur) {
 			var changed uint64
-			r.Observer.PDs.StoreChanged.On(func(e pd.StoreChanged) { changed = e.Store.ID() })
+			event.On(&r.Observer.PDs.StoreChanged, func(e pd.StoreChanged) { changed = e.Store.ID() })
 			r.every(r.Knobs.Ticks(1), func(p world.Proc) { _ = r.Cluster.Client(p).RemoveStore(changed, false /* cancel */) })
 		}},
 	})
@@ -356,7 +356,7 @@ func TestChecksOfDisasters(t *testing.T) {
 		}},
 		{check: "rebuilt PD contradicts the lost one", before: step, do: func(r saboteur) { r.repeatIDs(cluster.SetupNode) }},
 		{check: "gap or overlap after a disaster", before: step, do: func(r saboteur) {
-			r.Observer.Stores.Resumed.On(func(event.Resumed) {
+			event.On(&r.Observer.Stores.Resumed, func(event.Resumed) {
 				r.World.RunAfterStep(func() {
 					for _, p := range r.Cluster.Peers(nil) {
 						if len(p.Region.StartKey) == 0 {
@@ -367,7 +367,7 @@ func TestChecksOfDisasters(t *testing.T) {
 			})
 		}},
 		{check: "invalid recovery plan accepted", before: step, do: func(r saboteur) {
-			r.Observer.Stores.PlanPrepared.On(func(e event.PlanPrepared) {
+			event.On(&r.Observer.Stores.PlanPrepared, func(e event.PlanPrepared) {
 				// The check subscribes later, and so sees the plan of an earlier attempt.
 				e.Plan.Attempt--
 				r.World.RunAfterStep(func() { e.Plan.Attempt++ })
@@ -397,11 +397,11 @@ func TestChecksAtRealSize(t *testing.T) {
 		}},
 		{check: "restarted store does not catch up", before: step, do: func(r saboteur) {
 			var restarted world.NodeID
-			r.Observer.Stores.Loaded.On(func(e event.Loaded) { restarted = e.Store })
+			event.On(&r.Observer.Stores.Loaded, func(e event.Loaded) { restarted = e.Store })
 			r.drop(func(p world.Packet) bool { return p.To == restarted && p.Kind == world.PacketMessage })
 		}},
 		{check: "move sends too many bytes", before: step, do: func(r saboteur) {
-			r.Observer.Stores.SnapshotBuilt.On(func(event.Data) { r.World.RunAfterStep(r.repeatMessages) })
+			event.On(&r.Observer.Stores.SnapshotBuilt, func(event.Data) { r.World.RunAfterStep(r.repeatMessages) })
 		}},
 		{check: "PD abandons a move that makes progress", before: step, do: func(r saboteur) {
 			r.Knobs.Store.RegionHeartbeatTicks = 1 // the check expects PD to learn of progress at once

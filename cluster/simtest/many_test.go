@@ -63,7 +63,7 @@ func runMany(t *testing.T, load string, regions int, d time.Duration) {
 	require.NoError(t, r.Prepare())
 	defer r.Close()
 	hibernations := 0
-	r.Observer.Stores.Reached.On(func(e event.Reached) {
+	event.On(&r.Observer.Stores.Reached, func(e event.Reached) {
 		if e.State == "hibernating" {
 			hibernations++
 		}

@@ -26,7 +26,7 @@ func TestHarnessPanicIsNotBlamedOnStore(t *testing.T) {
 		"in an accessor": func(r *testRun) { r.onProgress = func() { down.Counters() } },
 		"in a proc":      func(r *testRun) { r.World.Go(cluster.NemesisNode, "bug", func(world.Proc) { down.Counters() }) },
 		"in an event handler": func(r *testRun) {
-			r.Observer.Stores.WriteReplied.On(func(event.WriteReplied) { panic("boom") })
+			event.On(&r.Observer.Stores.WriteReplied, func(event.WriteReplied) { panic("boom") })
 		},
 	} {
 		r := shortRun(t, 3)

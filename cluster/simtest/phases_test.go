@@ -205,7 +205,7 @@ func TestHibernatingRegionReachesPD(t *testing.T) {
 	require.NoError(t, r.Prepare())
 	require.NoError(t, r.start())
 	pdNode := r.Cluster.PDs()[0]
-	r.Observer.Stores.Proposed.On(func(event.Proposed) { // the split has obtained its IDs
+	event.On(&r.Observer.Stores.Proposed, func(event.Proposed) { // the split has obtained its IDs
 		r.World.RunAfterStep(func() {
 			for _, n := range r.Cluster.Stores() {
 				r.Cluster.Cut(n, pdNode)

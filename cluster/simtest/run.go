@@ -98,7 +98,7 @@ func (r *run) delaySnapshots() error {
 		return nil
 	}
 	applied := map[state.PeerKey]world.Time{} // time of the last apply, which identifies the step
-	r.Observer.Stores.Applied.On(func(e event.Applied) {
+	event.On(&r.Observer.Stores.Applied, func(e event.Applied) {
 		applied[state.PeerKey{Store: e.Store, Region: e.Region}] = r.World.Now()
 	})
 	// tries counts the consecutive refusals for each peer.

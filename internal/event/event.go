@@ -1,5 +1,5 @@
 // Package event defines the typed events that nodes publish about their own activity. Invariants,
-// the journal, metrics and reports all subscribe to them with [Topic.On] before the cluster starts.
+// the journal, metrics and reports all subscribe to them with [On] before the cluster starts.
 //
 // # Fields
 //
@@ -15,23 +15,35 @@ import "reflect"
 
 // Topic delivers events of one type to its subscribers. The zero value has no subscribers, and
 // publishing to it is nearly free.
-type Topic[E any] struct{ subscribers []func(E) }
+//
+// Topic must not have methods. The compiler would instantiate each method for each of the hundred
+// topics, in every package that can reach a [Bus]. It instantiates a function only where it is called.
+// The fields are exported only because [OnAll] and [CountAll] set them by reflection.
+type Topic[E any] struct {
+	// Subscribers are called for each event, in this order.
+	Subscribers []func(E)
+	// Count is incremented for each event, unless it is nil.
+	Count *uint64
+}
 
-// On adds a subscriber. Subscribers are called synchronously on the publishing node's event loop,
-// in the order in which they were added. f must not block or retain memory that the event points
-// to.
-func (t *Topic[E]) On(f func(E)) { t.subscribers = append(t.subscribers, f) }
+// On adds a subscriber to t. Subscribers are called synchronously on the publishing node's event
+// loop, in the order in which they were added. f must not block or retain memory that the event
+// points to.
+func On[E any](t *Topic[E], f func(E)) { t.Subscribers = append(t.Subscribers, f) }
 
-// Publish delivers e to all subscribers.
-func (t *Topic[E]) Publish(e E) {
-	for _, f := range t.subscribers {
+// Publish delivers e to all subscribers of t.
+func Publish[E any](t *Topic[E], e E) {
+	if t.Count != nil {
+		*t.Count++
+	}
+	for _, f := range t.Subscribers {
 		f(e)
 	}
 }
 
-// HasSubscribers reports whether the topic has subscribers. Publishers use it to skip building
-// expensive events.
-func (t *Topic[E]) HasSubscribers() bool { return len(t.subscribers) > 0 }
+// HasSubscribers reports whether the events of t are received or counted. Publishers use it to skip
+// building expensive events.
+func HasSubscribers[E any](t *Topic[E]) bool { return len(t.Subscribers) > 0 || t.Count != nil }
 
 // Bus holds the topics of all stores, or of all PD members. PD's Raft group publishes the same
 // events as a region's.
@@ -44,51 +56,46 @@ type Bus struct {
 	MachineTopics
 }
 
-// anyTopic is implemented by a pointer to any Topic.
-type anyTopic interface {
-	onAny(wanted func() bool, f func(event any))
-	count(n *uint64)
-}
-
-func (t *Topic[E]) count(n *uint64) { t.On(func(E) { *n++ }) }
-
-func (t *Topic[E]) onAny(wanted func() bool, f func(event any)) {
-	t.On(func(e E) {
+// OnAll subscribes to all topics in the struct that topics points to, including those of its nested
+// structs. For each event, it calls wanted and then, if that returns true, f. Each event passes
+// through reflection, which is too slow for the runs of a search.
+func OnAll(topics any, wanted func() bool, f func(event any)) {
+	deliver := func(args []reflect.Value) []reflect.Value {
 		if wanted() {
-			f(e)
+			f(args[0].Interface())
 		}
+		return nil
+	}
+	eachTopic(reflect.ValueOf(topics).Elem(), func(_ string, topic reflect.Value) {
+		subscribers := topic.FieldByName("Subscribers")
+		subscriber := reflect.MakeFunc(subscribers.Type().Elem(), deliver)
+		subscribers.Set(reflect.Append(subscribers, subscriber))
 	})
 }
 
-// OnAll subscribes to all topics in the struct that topics points to, including those of its nested
-// structs. For each event, it calls wanted and then, if that returns true, f.
-func OnAll(topics any, wanted func() bool, f func(event any)) {
-	if topic, ok := topics.(anyTopic); ok {
-		topic.onAny(wanted, f)
-		return
-	}
-	v := reflect.ValueOf(topics).Elem()
-	for i := range v.NumField() {
-		if field := v.Field(i); field.Kind() == reflect.Struct && field.CanInterface() {
-			OnAll(field.Addr().Interface(), wanted, f)
+// CountAll counts the events of all topics in the struct that topics points to, including those of
+// its nested structs. For each topic, it calls counter with the name of its field, and increments the
+// result for each event. It panics if a topic is already being counted.
+func CountAll(topics any, counter func(name string) *uint64) {
+	eachTopic(reflect.ValueOf(topics).Elem(), func(name string, topic reflect.Value) {
+		count := topic.FieldByName("Count")
+		if !count.IsNil() {
+			panic("event: topic " + name + " is already being counted")
 		}
-	}
+		count.Set(reflect.ValueOf(counter(name)))
+	})
 }
 
-// CountAll counts the events of all topics in the struct that topics points to, including those of its nested
-// structs. For each topic, it calls counter with the name of its field, and increments the result for each
-// event.
-func CountAll(topics any, counter func(name string) *uint64) {
-	v := reflect.ValueOf(topics).Elem()
-	for i := range v.NumField() {
-		field := v.Field(i)
-		if field.Kind() != reflect.Struct || !field.CanInterface() {
+// eachTopic calls f for each exported topic in the struct v, including those of its nested structs.
+func eachTopic(v reflect.Value, f func(name string, topic reflect.Value)) {
+	for field, value := range v.Fields() {
+		if value.Kind() != reflect.Struct || !field.IsExported() {
 			continue
 		}
-		if topic, ok := field.Addr().Interface().(anyTopic); ok {
-			topic.count(counter(v.Type().Field(i).Name))
+		if value.FieldByName("Subscribers").IsValid() {
+			f(field.Name, value)
 		} else {
-			CountAll(field.Addr().Interface(), counter)
+			eachTopic(value, f)
 		}
 	}
 }

@@ -69,7 +69,7 @@ func newCluster(t *testing.T, seed uint64, stores int, splitKeys ...[]byte) *tes
 	cfg.SplitKeys = splitKeys
 	cfg.PD.Schedulers = nil
 	cfg.Store.Events = &event.Bus{}
-	cfg.Store.Events.Wrote.On(func(e event.Wrote) {
+	event.On(&cfg.Store.Events.Wrote, func(e event.Wrote) {
 		if c.applied[string(e.Value)] == nil {
 			c.applied[string(e.Value)] = map[logPosition]bool{}
 		}

@@ -41,7 +41,7 @@ func (s *Store) recordBrokenKey(p *peer, broken *mvcc.BrokenError) {
 		s.brokenKeys = s.brokenKeys[1:]
 	}
 	s.brokenKeys = append(s.brokenKeys, broken)
-	s.cfg.Events.KeyBroken.Publish(event.KeyBroken{
+	event.Publish(&s.cfg.Events.KeyBroken, event.KeyBroken{
 		Store:  s.id(),
 		Region: p.region.GetId(),
 		Key:    broken.Key(),

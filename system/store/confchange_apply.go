@@ -123,7 +123,7 @@ func (s *membership) lingerAfterRemoval(p *peer, r *metapb.Region) {
 // destroyWithData removes a peer and its data from this store and leaves a tombstone. r is a
 // version of the region that no longer includes the peer.
 func (s *Store) destroyWithData(p *peer, r *metapb.Region, reason string) {
-	s.cfg.Events.PeerRemoved.Publish(event.PeerRemoved{
+	event.Publish(&s.cfg.Events.PeerRemoved, event.PeerRemoved{
 		Store:   s.id(),
 		Region:  p.region.GetId(),
 		ConfVer: r.GetRegionEpoch().GetConfVer(),
@@ -176,6 +176,6 @@ func (s *Store) createByMessage(m *ordealpb.RaftMessage, kind raft.Kind) *peer {
 	}
 	s.recordPeerState(p, statePeerByMessage)
 	s.addPeer(p)
-	s.cfg.Events.PeerCreated.Publish(event.PeerCreated{Store: s.id(), Region: id, Peer: to.GetId()})
+	event.Publish(&s.cfg.Events.PeerCreated, event.PeerCreated{Store: s.id(), Region: id, Peer: to.GetId()})
 	return p
 }

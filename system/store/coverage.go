@@ -84,7 +84,7 @@ var (
 // recordState publishes that a region reached a coverage state. other is a second region involved,
 // such as a merge target or a split child, or 0.
 func (s *Store) recordState(st coverage.State, region, other uint64) {
-	s.cfg.Events.Reached.Publish(event.Reached{Store: s.id(), State: st.Name, Region: region, Other: other})
+	event.Publish(&s.cfg.Events.Reached, event.Reached{Store: s.id(), State: st.Name, Region: region, Other: other})
 }
 
 // recordPeerState calls recordState for p's region.

@@ -30,11 +30,11 @@ func (s *Store) publishPersisting(p *peer, rd *raft.Ready) {
 	id := p.region.GetId()
 	bus := s.cfg.Events
 	if rd.LeaderChanged && !p.group.IsLeader() {
-		bus.LeaderChanged.Publish(event.LeaderChanged{Store: s.id(), Region: id, Term: p.group.Term()})
+		event.Publish(&bus.LeaderChanged, event.LeaderChanged{Store: s.id(), Region: id, Term: p.group.Term()})
 	}
-	if bus.Appended.HasSubscribers() {
+	if event.HasSubscribers(&bus.Appended) {
 		for _, e := range rd.Appended {
-			bus.Appended.Publish(event.Appended{
+			event.Publish(&bus.Appended, event.Appended{
 				Store:   s.id(),
 				Region:  id,
 				Index:   e.GetIndex(),
@@ -51,11 +51,11 @@ func (s *Store) publishPersisting(p *peer, rd *raft.Ready) {
 	}
 	hs := p.group.HardState()
 	if hs.Vote == p.meta.GetId() {
-		bus.Campaigned.Publish(event.Campaigned{Store: s.id(), Region: id, Term: hs.Term})
+		event.Publish(&bus.Campaigned, event.Campaigned{Store: s.id(), Region: id, Term: hs.Term})
 	}
 	state := event.HardState{Store: s.id(), Region: id, Term: hs.Term, Vote: hs.Vote, Commit: hs.Commit}
-	bus.HardState.Publish(state)
-	if bus.HardStateDurable.HasSubscribers() && rd.Persisted != nil {
+	event.Publish(&bus.HardState, state)
+	if event.HasSubscribers(&bus.HardStateDurable) && rd.Persisted != nil {
 		// The term and vote may have been written earlier, but the messages after this barrier
 		// still depend on them.
 		if !rd.HardStateWritten {
@@ -63,7 +63,7 @@ func (s *Store) publishPersisting(p *peer, rd *raft.Ready) {
 		}
 		s.turn.whenDurable(func() {
 			if !p.destroyed {
-				bus.HardStateDurable.Publish(event.HardStateDurable(state))
+				event.Publish(&bus.HardStateDurable, event.HardStateDurable(state))
 			}
 		})
 	}
@@ -73,10 +73,10 @@ func (s *Store) publishPersisting(p *peer, rd *raft.Ready) {
 func (s *Store) publishReads(p *peer, rd *raft.Ready) {
 	id := p.region.GetId()
 	served := func(term, index uint64) {
-		s.cfg.Events.ReadIndexServed.Publish(event.ReadIndexServed{Store: s.id(), Region: id, Term: term, Index: index})
+		event.Publish(&s.cfg.Events.ReadIndexServed, event.ReadIndexServed{Store: s.id(), Region: id, Term: term, Index: index})
 	}
 	for _, c := range rd.Reads {
-		s.cfg.Events.ReadConfirmed.Publish(event.ReadConfirmed{
+		event.Publish(&s.cfg.Events.ReadConfirmed, event.ReadConfirmed{
 			Store:  s.id(),
 			Region: id,
 			Token:  c.Token,
@@ -104,10 +104,10 @@ func (s *Store) publishConfChanges(p *peer, rd *raft.Ready) {
 		if rd.HardStateWritten {
 			persisted.Commit = p.group.CommitIndex()
 		}
-		s.cfg.Events.ConfChangePersisted.Publish(persisted)
-		if s.cfg.Events.ConfChangeProposed.HasSubscribers() && p.group.IsLeader() {
+		event.Publish(&s.cfg.Events.ConfChangePersisted, persisted)
+		if event.HasSubscribers(&s.cfg.Events.ConfChangeProposed) && p.group.IsLeader() {
 			_, c, _ := s.membership.decodeChange(p, e)
-			s.cfg.Events.ConfChangeProposed.Publish(event.ConfChangeProposed{
+			event.Publish(&s.cfg.Events.ConfChangeProposed, event.ConfChangeProposed{
 				Store:         s.id(),
 				Before:        p.region,
 				After:         regionAfterChange(p.region, c),
@@ -122,8 +122,8 @@ func (s *Store) publishConfChanges(p *peer, rd *raft.Ready) {
 
 // publishApplied publishes an entry that is about to be applied.
 func (s *Store) publishApplied(p *peer, e *raft.Entry) {
-	if s.cfg.Events.Applied.HasSubscribers() {
-		s.cfg.Events.Applied.Publish(event.Applied{
+	if event.HasSubscribers(&s.cfg.Events.Applied) {
+		event.Publish(&s.cfg.Events.Applied, event.Applied{
 			Store:   s.id(),
 			Region:  p.region.GetId(),
 			Index:   p.applied.Index,
@@ -139,7 +139,7 @@ func (s *Store) publishApplied(p *peer, e *raft.Entry) {
 // the condition of a compare-and-swap.
 func (s *Store) publishWrites(p *peer, op *ordealpb.Op) {
 	wrote := func(key, value []byte) {
-		s.cfg.Events.Wrote.Publish(event.Wrote{
+		event.Publish(&s.cfg.Events.Wrote, event.Wrote{
 			Store:  s.id(),
 			Region: p.region.GetId(),
 			Index:  p.applied.Index,
@@ -148,7 +148,7 @@ func (s *Store) publishWrites(p *peer, op *ordealpb.Op) {
 		})
 	}
 	deleted := func(start, end []byte) {
-		s.cfg.Events.Deleted.Publish(event.Deleted{
+		event.Publish(&s.cfg.Events.Deleted, event.Deleted{
 			Store:  s.id(),
 			Region: p.region.GetId(),
 			Index:  p.applied.Index,
@@ -164,7 +164,7 @@ func (s *Store) publishWrites(p *peer, op *ordealpb.Op) {
 			wrote(kv.GetKey(), kv.GetValue())
 		}
 	case ordealpb.Op_DELETE, ordealpb.Op_COMPARE_AND_DELETE:
-		if s.cfg.Events.Deleted.HasSubscribers() {
+		if event.HasSubscribers(&s.cfg.Events.Deleted) {
 			deleted(op.GetKey(), append(bytes.Clone(op.GetKey()), 0))
 		}
 	case ordealpb.Op_DELETE_RANGE:
@@ -175,14 +175,14 @@ func (s *Store) publishWrites(p *peer, op *ordealpb.Op) {
 // publishStateHash publishes the hash of a peer's data at its applied index. The batch must have
 // been committed.
 func (s *Store) publishStateHash(p *peer) {
-	if s.cfg.Events.StateHash.HasSubscribers() {
+	if event.HasSubscribers(&s.cfg.Events.StateHash) {
 		hash, pairs, err := s.HashRegion(p.region)
 		if err != nil {
 			// Only observed stores compute this hash. Handling the error here would hide the
 			// corruption from the code that has to detect it in production.
 			return
 		}
-		s.cfg.Events.StateHash.Publish(event.StateHash{
+		event.Publish(&s.cfg.Events.StateHash, event.StateHash{
 			Store:  s.id(),
 			Region: p.region.GetId(),
 			Index:  p.applied.Index,
@@ -195,8 +195,8 @@ func (s *Store) publishStateHash(p *peer) {
 // publishRegionState publishes a peer's replicated state other than its data. The state is a string
 // that covers the descriptor, auto-leave, any prepared merge and the merge history.
 func (s *Store) publishRegionState(p *peer, changed bool) {
-	s.cfg.Events.MergeHistory.Publish(event.MergeHistory{Store: s.id(), Region: p.region, Merged: p.merge.history})
-	if !s.cfg.Events.RegionState.HasSubscribers() {
+	event.Publish(&s.cfg.Events.MergeHistory, event.MergeHistory{Store: s.id(), Region: p.region, Merged: p.merge.history})
+	if !event.HasSubscribers(&s.cfg.Events.RegionState) {
 		return
 	}
 	state := region.Format(p.region)
@@ -213,7 +213,7 @@ func (s *Store) publishRegionState(p *peer, changed bool) {
 	if v := p.merge.history.GetForgotten(); v > 0 {
 		state += fmt.Sprintf(", history evicted up to v%d", v)
 	}
-	s.cfg.Events.RegionState.Publish(event.RegionState{
+	event.Publish(&s.cfg.Events.RegionState, event.RegionState{
 		Store:   s.id(),
 		Region:  p.region.GetId(),
 		Index:   p.applied.Index,
@@ -229,7 +229,7 @@ func payloadOf(e *raft.Entry) event.Payload {
 
 // publishConfig publishes the settings on which the store's decisions depend.
 func (s *Store) publishConfig() {
-	s.cfg.Events.Configured.Publish(event.Configured{
+	event.Publish(&s.cfg.Events.Configured, event.Configured{
 		Store:              s.id(),
 		ElectionTicks:      uint64(s.cfg.ElectionTicks),
 		LogEntriesMax:      s.cfg.LogEntriesMax,
@@ -246,7 +246,7 @@ func (s *Store) publishConfig() {
 
 // publishFinished publishes p's state after an entry.
 func (s *Store) publishFinished(p *peer) {
-	s.cfg.Events.EntryFinished.Publish(event.EntryFinished{
+	event.Publish(&s.cfg.Events.EntryFinished, event.EntryFinished{
 		Store:     s.id(),
 		Region:    p.region,
 		Truncated: p.group.Truncated().Index,
@@ -270,8 +270,8 @@ func (s *Store) messageEvent(p *peer, m *ordealpb.RaftMessage, msg proto.Message
 
 // publishRequest publishes a request that p has accepted.
 func (s *Store) publishRequest(p *peer, req *request, ctx *kvrpcpb.Context) {
-	if s.cfg.Events.RequestStarted.HasSubscribers() {
-		s.cfg.Events.RequestStarted.Publish(event.RequestStarted{
+	if event.HasSubscribers(&s.cfg.Events.RequestStarted) {
+		event.Publish(&s.cfg.Events.RequestStarted, event.RequestStarted{
 			Store:      s.id(),
 			Request:    req.body,
 			Context:    ctx,
@@ -284,7 +284,7 @@ func (s *Store) publishRequest(p *peer, req *request, ctx *kvrpcpb.Context) {
 
 // publishBatch publishes the contents of the batch that is about to be committed.
 func (s *Store) publishBatch() {
-	if !s.cfg.Events.BatchCommitted.HasSubscribers() {
+	if !event.HasSubscribers(&s.cfg.Events.BatchCommitted) {
 		return
 	}
 	e := event.BatchCommitted{Store: s.id(), Suspended: s.recovery.isSuspended()}
@@ -298,5 +298,5 @@ func (s *Store) publishBatch() {
 		},
 		Data: func(start, end []byte) { e.Data = append(e.Data, event.KeyRange{Start: start, End: end}) },
 	})
-	s.cfg.Events.BatchCommitted.Publish(e)
+	event.Publish(&s.cfg.Events.BatchCommitted, e)
 }

@@ -148,7 +148,7 @@ func (s *operations) rejectWhileStalled(ev *world.Event) {
 
 // publishLoad publishes the store's queue lengths and their limits.
 func (s *operations) publishLoad() {
-	s.cfg.Events.Load.Publish(event.Load{
+	event.Publish(&s.cfg.Events.Load, event.Load{
 		Store:        s.id(),
 		Requests:     uint64(s.load.requests),
 		RequestsMax:  uint64(s.cfg.WaitingMax),
@@ -168,7 +168,7 @@ func (s *operations) publishLoad() {
 
 // publishTurn publishes the end of a turn with the given input.
 func (s *operations) publishTurn(in []world.Event) {
-	s.cfg.Events.TurnEnded.Publish(event.TurnEnded{
+	event.Publish(&s.cfg.Events.TurnEnded, event.TurnEnded{
 		Store:   s.id(),
 		Input:   in,
 		Replies: s.out.Replies,

@@ -85,7 +85,7 @@ func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGa
 		s.quarantines.handleReadError(p, err)
 		return regionError{err: region.ServerIsBusy("failed to read region data")}
 	}
-	s.cfg.Events.GarbageScanned.Publish(event.GarbageScanned{
+	event.Publish(&s.cfg.Events.GarbageScanned, event.GarbageScanned{
 		Store:   s.id(),
 		Region:  p.region,
 		Index:   p.applied.Index,
@@ -167,7 +167,7 @@ func (s *applier) applyGarbage(p *peer, epoch *metapb.RegionEpoch, c *ordealpb.C
 			s.recordWrite(p, op)
 		}
 	}
-	s.cfg.Events.GarbageRemoved.Publish(event.GarbageRemoved{
+	event.Publish(&s.cfg.Events.GarbageRemoved, event.GarbageRemoved{
 		Store:      s.id(),
 		Region:     p.region.GetId(),
 		Index:      p.applied.Index,

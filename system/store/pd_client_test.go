@@ -174,7 +174,7 @@ func TestPDMemberUpdateInCommand(t *testing.T) {
 	t.Parallel()
 	l := newManualStore(t)
 	var learned uint64
-	l.s.cfg.Events.PDMembersLearned.On(func(e event.PDMembersLearned) {
+	event.On(&l.s.cfg.Events.PDMembersLearned, func(e event.PDMembersLearned) {
 		learned = e.Members.GetVersion()
 	})
 	payload, err := proto.Marshal(&ordealpb.StorePacket{Pd: &ordealpb.PDResponse{

@@ -89,7 +89,7 @@ func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse) {
 		s.permanentlyRejected = refusal.GetType() == pdpb.ErrorType_STORE_TOMBSTONE ||
 			refusal.GetType() == pdpb.ErrorType_DUPLICATED_ENTRY
 		if !s.isAdmitted() {
-			s.cfg.Events.RegistrationRefused.Publish(event.RegistrationRefused{
+			event.Publish(&s.cfg.Events.RegistrationRefused, event.RegistrationRefused{
 				Store:  s.id(),
 				Reason: refusal.GetMessage(),
 			})

@@ -33,7 +33,7 @@ func (es *emptyStore) boot() {
 	cfg.StoreID = 3
 	cfg.PD = []world.Addr{{Node: pdNode}}
 	cfg.Events = &event.Bus{}
-	cfg.Events.RegistrationRefused.On(func(e event.RegistrationRefused) { es.refused = append(es.refused, e.Reason) })
+	event.On(&cfg.Events.RegistrationRefused, func(e event.RegistrationRefused) { es.refused = append(es.refused, e.Reason) })
 	if es.configure != nil {
 		es.configure(&cfg)
 	}

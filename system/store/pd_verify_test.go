@@ -32,7 +32,7 @@ func (s *script) readAt(ts uint64) string {
 // falls back to two phases.
 func (s *script) commitInOnePhase(key string) (ts uint64) {
 	m := s.machine(1)
-	s.cfg.Events.TxnApplied.On(func(e event.TxnApplied) {
+	event.On(&s.cfg.Events.TxnApplied, func(e event.TxnApplied) {
 		if resp, ok := e.Response.(*kvrpcpb.PrewriteResponse); ok {
 			require.Empty(s.t, resp.GetErrors())
 			ts = resp.GetOnePcCommitTs()
@@ -53,7 +53,7 @@ func (s *script) commitInOnePhase(key string) (ts uint64) {
 // servedReads returns a counter of the transactional reads that the stores serve.
 func (s *script) servedReads() *int {
 	n := new(int)
-	s.cfg.Events.TxnRead.On(func(event.TxnRead) { *n++ })
+	event.On(&s.cfg.Events.TxnRead, func(event.TxnRead) { *n++ })
 	return n
 }
 
@@ -148,7 +148,7 @@ func (s *script) write(call wire.Call) string {
 // appliedWrites returns a counter of the transactional commands that the stores apply.
 func (s *script) appliedWrites() *int {
 	n := new(int)
-	s.cfg.Events.TxnApplied.On(func(event.TxnApplied) { *n++ })
+	event.On(&s.cfg.Events.TxnApplied, func(event.TxnApplied) { *n++ })
 	return n
 }
 

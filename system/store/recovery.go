@@ -137,12 +137,12 @@ func (s *recovery) onCheckpoint(c *ordealpb.PDCheckpoint) {
 		return
 	}
 	s.state.Checkpoint = c
-	s.cfg.Events.CheckpointAdopted.Publish(event.CheckpointAdopted{Store: s.id(), Checkpoint: c, Tick: s.ticks})
+	event.Publish(&s.cfg.Events.CheckpointAdopted, event.CheckpointAdopted{Store: s.id(), Checkpoint: c, Tick: s.ticks})
 	switch {
 	case s.isRemovedIn(c):
 		s.removed = true
 		s.pd.failAllCalls()
-		s.turn.whenDurable(func() { s.cfg.Events.StoreRemoved.Publish(event.StoreRemoved{Store: s.id()}) })
+		s.turn.whenDurable(func() { event.Publish(&s.cfg.Events.StoreRemoved, event.StoreRemoved{Store: s.id()}) })
 	case s.state.GetPlan() != nil && s.state.GetAttempt() == s.generation():
 		s.execute(s.state.GetPlan())
 	}
@@ -202,7 +202,7 @@ func (s *recovery) suspend(attempt uint64) error {
 		s.state.Attempt = attempt
 		s.save()
 		s.pd.failAllCalls() // their responses could split or destroy replicas
-		s.cfg.Events.Suspended.Publish(event.Suspended{Store: s.id(), Attempt: attempt})
+		event.Publish(&s.cfg.Events.Suspended, event.Suspended{Store: s.id(), Attempt: attempt})
 	case current < attempt:
 		return errBusy("the store has yet to learn the outcome of an earlier attempt from PD")
 	}
@@ -224,7 +224,7 @@ func (s *recovery) prepare(plan *ordealpb.RecoveryPlan) (*ordealpb.AdminResponse
 		}
 		s.state.Plan = proto.CloneOf(plan)
 		s.save()
-		s.cfg.Events.PlanPrepared.Publish(event.PlanPrepared{Store: s.id(), Plan: s.state.GetPlan()})
+		event.Publish(&s.cfg.Events.PlanPrepared, event.PlanPrepared{Store: s.id(), Plan: s.state.GetPlan()})
 	}
 	if settled := s.turn.settle(); !settled {
 		return nil, errBusy("the store has yet to sync the plan")
@@ -267,7 +267,7 @@ func isAborted(attempt uint64, resp *ordealpb.RecoveryResponse) bool {
 
 // resume ends the suspension. executed is the plan that was executed, or nil.
 func (s *recovery) resume(executed *ordealpb.RecoveryPlan) {
-	s.cfg.Events.Resumed.Publish(event.Resumed{Store: s.id(), Attempt: s.state.GetAttempt(), Plan: executed})
+	event.Publish(&s.cfg.Events.Resumed, event.Resumed{Store: s.id(), Attempt: s.state.GetAttempt(), Plan: executed})
 	s.state.Attempt = 0
 	s.state.Plan = nil
 	s.saveDurably()

@@ -136,8 +136,8 @@ func (s *Store) openSoleVoter(r *metapb.Region) *peer {
 	meta := r.GetPeers()[0]
 	p := s.openPeer(r, meta)
 	s.addPeer(p)
-	s.cfg.Events.PeerCreated.Publish(event.PeerCreated{Store: s.id(), Region: r.GetId(), Peer: meta.GetId()})
-	s.cfg.Events.RegionChanged.Publish(event.RegionChanged{Store: s.id(), Region: r})
+	event.Publish(&s.cfg.Events.PeerCreated, event.PeerCreated{Store: s.id(), Region: r.GetId(), Peer: meta.GetId()})
+	event.Publish(&s.cfg.Events.RegionChanged, event.RegionChanged{Store: s.id(), Region: r})
 	p.group.Campaign()
 	s.markReady(p)
 	return p
@@ -201,7 +201,7 @@ func (s *recovery) applyRemainingWrites(p *peer, carried []*raft.Entry) {
 		if cmd.GetAdmin().GetCommitMerge() != nil {
 			return
 		}
-		s.cfg.Events.EntrySalvaged.Publish(event.EntrySalvaged{
+		event.Publish(&s.cfg.Events.EntrySalvaged, event.EntrySalvaged{
 			Store:     s.id(),
 			Region:    p.region,
 			Index:     e.GetIndex(),

@@ -78,7 +78,7 @@ func (s *space) tick() {
 func (s *space) measure() {
 	s.measured = s.eng.FreeBytes()
 	s.committed = 0
-	s.cfg.Events.DiskMeasured.Publish(event.DiskMeasured{
+	event.Publish(&s.cfg.Events.DiskMeasured, event.DiskMeasured{
 		Store:        s.id(),
 		FreeBytes:    s.measured,
 		ReserveBytes: s.cfg.ReserveBytes,

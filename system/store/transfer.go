@@ -49,7 +49,7 @@ func (s *membership) transferLeader(p *peer, to *metapb.Peer) error {
 		return regionError{err: s.ops.groupError(p, err)}
 	}
 
-	s.cfg.Events.LeaderTransferStarted.Publish(event.LeaderTransferStarted{
+	event.Publish(&s.cfg.Events.LeaderTransferStarted, event.LeaderTransferStarted{
 		Store:   s.id(),
 		Region:  p.region.GetId(),
 		Term:    p.group.Term(),

@@ -110,7 +110,7 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 	if len(writes) > 0 {
 		s.recovery.observeTimestamp(mvcc.WriteTimestamp(inner))
 	}
-	s.cfg.Events.TxnApplied.Publish(event.TxnApplied{
+	event.Publish(&s.cfg.Events.TxnApplied, event.TxnApplied{
 		Store:     s.id(),
 		Region:    p.region.GetId(),
 		Index:     p.applied.Index,
@@ -177,7 +177,7 @@ func (s *operations) readTxn(p *peer, req *request, reader *regionReader) (*orde
 		}
 		return wire.Wrap(&ordealpb.Response{}, rejection), nil
 	}
-	s.cfg.Events.TxnRead.Publish(event.TxnRead{
+	event.Publish(&s.cfg.Events.TxnRead, event.TxnRead{
 		Store:      s.id(),
 		Request:    wire.Inner(call),
 		Response:   resp,

@@ -91,7 +91,7 @@ func (a *Admin) AdminClient(p world.Proc) *kvclient.Client {
 // publishRegion publishes the region of a successful response. It does nothing if r is nil.
 func (a *Admin) publishRegion(r *metapb.Region) {
 	if r != nil && a.cfg.Replies != nil {
-		a.cfg.Replies.Publish(event.AdminReplied{Region: r})
+		event.Publish(a.cfg.Replies, event.AdminReplied{Region: r})
 	}
 }
 

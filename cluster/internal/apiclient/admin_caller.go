@@ -187,7 +187,7 @@ func (c *AdminCaller) send(p world.Proc, to event.Peer, req *ordealpb.AdminReque
 			epoch.GetConfVer(), epoch.GetVersion(), names.Region(to.Region))
 	}
 	for _, r := range resp.GetAdmin().GetRegions() {
-		c.Env.StoreEvents.AdminReplied.Publish(event.AdminReplied{Region: r})
+		event.Publish(&c.Env.StoreEvents.AdminReplied, event.AdminReplied{Region: r})
 	}
 	return nil
 }

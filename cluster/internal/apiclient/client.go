@@ -129,7 +129,7 @@ func New(p world.Proc, env Env, seed uint64, splits int) *Client {
 		splitsLeft: splits,
 	}
 	c.gen = apigen.New(apigen.Swarm(seed), c.pools()...)
-	env.StoreEvents.TxnApplied.On(c.onTxnApplied)
+	event.On(&env.StoreEvents.TxnApplied, c.onTxnApplied)
 	for _, k := range wire.Kinds {
 		switch {
 		case k.Method == "" || k.Method == "SplitRegion":

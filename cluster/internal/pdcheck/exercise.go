@@ -10,6 +10,7 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster"
 	"ordeal/harness"
+	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/pd"
@@ -213,9 +214,9 @@ func Exercise(env Env) error {
 		link.receive(out)
 	}
 	Watch(e.Events, e.report)
-	e.Events.RegionHandled.On(func(pd.RegionHandled) { e.Checked(View, Repair) })
-	e.Events.OperatorStarted.On(func(pd.OperatorStarted) { e.Checked(Operator) })
-	e.Events.StoreChanged.On(func(pd.StoreChanged) { e.Checked(StoreRemoval) })
+	event.On(&e.Events.RegionHandled, func(pd.RegionHandled) { e.Checked(View, Repair) })
+	event.On(&e.Events.OperatorStarted, func(pd.OperatorStarted) { e.Checked(Operator) })
+	event.On(&e.Events.StoreChanged, func(pd.StoreChanged) { e.Checked(StoreRemoval) })
 	mock := newMockCluster(e, st.cfg.Replicas)
 	e.act(changeAction, func() { e.inject(unreliable, memberNode, rounds+1) })
 	return e.run(st, rounds, func() error {

@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/wire"
@@ -75,8 +76,8 @@ type mockGroup struct {
 func ExerciseGroup(env Env) error {
 	e := newExercise(env)
 	g := &mockGroup{exercise: e, model: newGroupModel(e.report)}
-	e.Events.RegionChanged.On(g.model.onApplied)
-	e.Events.ConfChangeProposed.On(g.model.onProposed)
+	event.On(&e.Events.RegionChanged, g.model.onApplied)
+	event.On(&e.Events.ConfChangeProposed, g.model.onProposed)
 	st := newStepper(e, g.configure())
 	st.beforeStep = func(events []world.Event) { g.model.beforeStep(events, st.member.Term() != 0) }
 	st.afterStep = func(out *world.Effects) { g.receive(st.member, out) }

@@ -12,6 +12,7 @@ package pdcheck
 
 import (
 	"ordeal/checker"
+	"ordeal/internal/event"
 	"ordeal/internal/ordered"
 	"ordeal/pd"
 	"ordeal/pd/core"
@@ -126,20 +127,20 @@ func Watch(events *pd.Events, report func(*checker.Violation)) {
 		l.now = now
 		return l
 	}
-	events.TookOver.On(func(e pd.TookOver) { byMember[e.Member] = newLeader(e, report) })
-	events.Paused.On(func(e pd.Paused) {
+	event.On(&events.TookOver, func(e pd.TookOver) { byMember[e.Member] = newLeader(e, report) })
+	event.On(&events.Paused, func(e pd.Paused) {
 		if l := byMember[e.Member]; l != nil {
 			l.onPaused(e.Duration)
 		}
 	})
-	events.StoreHeartbeat.On(func(e pd.StoreHeartbeat) { leaderAt(e.Member, e.Now).onStoreHeartbeat(e.Stats) })
-	events.StoreChanged.On(func(e pd.StoreChanged) { leaderAt(e.Member, e.Now).onStoreChanged(e) })
-	events.RegionHandled.On(func(e pd.RegionHandled) { leaderAt(e.Member, e.Now).onRegionHandled(e) })
-	events.OperatorStarted.On(func(e pd.OperatorStarted) {
+	event.On(&events.StoreHeartbeat, func(e pd.StoreHeartbeat) { leaderAt(e.Member, e.Now).onStoreHeartbeat(e.Stats) })
+	event.On(&events.StoreChanged, func(e pd.StoreChanged) { leaderAt(e.Member, e.Now).onStoreChanged(e) })
+	event.On(&events.RegionHandled, func(e pd.RegionHandled) { leaderAt(e.Member, e.Now).onRegionHandled(e) })
+	event.On(&events.OperatorStarted, func(e pd.OperatorStarted) {
 		leaderAt(e.Member, e.Input.Snapshot.Now()).onStarted(e)
 	})
-	events.Dispatched.On(func(e pd.Dispatched) { leaderAt(e.Member, e.Now).onDispatched(e) })
-	events.OperatorEnded.On(func(e pd.OperatorEnded) { leaderAt(e.Member, e.At).onEnded(e.OperatorRecord) })
+	event.On(&events.Dispatched, func(e pd.Dispatched) { leaderAt(e.Member, e.Now).onDispatched(e) })
+	event.On(&events.OperatorEnded, func(e pd.OperatorEnded) { leaderAt(e.Member, e.At).onEnded(e.OperatorRecord) })
 }
 
 // verify reports a violation unless problem is empty. The format describes the decision.

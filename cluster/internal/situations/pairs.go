@@ -71,25 +71,25 @@ type succession struct {
 // WatchPairs counts the pairs of a cluster whose stores publish on bus.
 func WatchPairs(bus *event.Bus, cluster Cluster) *Pairs {
 	p := &Pairs{cluster: cluster, counts: map[pair]uint64{}, regions: map[uint64]*history{}}
-	bus.Started.On(func(e event.Started) {
+	event.On(&bus.Started, func(e event.Started) {
 		if h := p.historyOf(e.Region.GetId()); h.newest == nil && len(e.Region.GetPeers()) > 0 {
 			h.newest = e.Region
 		}
 	})
-	bus.RegionChanged.On(p.onRegionChanged)
-	bus.MergeCommitted.On(func(e event.MergeCommitted) {
+	event.On(&bus.RegionChanged, p.onRegionChanged)
+	event.On(&bus.MergeCommitted, func(e event.MergeCommitted) {
 		if h := p.historyOf(e.Source.GetId()); !h.merged {
 			h.merged = true
 			p.count(mergeOut, p.statesOfAll(h, e.Store))
 		}
 	})
-	bus.EntryFinished.On(func(e event.EntryFinished) {
+	event.On(&bus.EntryFinished, func(e event.EntryFinished) {
 		if h := p.historyOf(e.Region.GetId()); e.Truncated > h.truncated {
 			p.count(compaction, p.statesOfAll(h, e.Store))
 			h.truncated = e.Truncated
 		}
 	})
-	bus.SnapshotApplied.On(func(e event.SnapshotApplied) {
+	event.On(&bus.SnapshotApplied, func(e event.SnapshotApplied) {
 		h := p.historyOf(e.Region.GetId())
 		h.truncated = max(h.truncated, e.Index)
 	})
@@ -130,7 +130,7 @@ func (p *Pairs) count(c change, found []target.ReplicaState) {
 
 // watchLeaders counts transfers and elections. The first election of a region changes no leader.
 func (p *Pairs) watchLeaders(bus *event.Bus) {
-	bus.LeaderTransferStarted.On(func(e event.LeaderTransferStarted) {
+	event.On(&bus.LeaderTransferStarted, func(e event.LeaderTransferStarted) {
 		h := p.historyOf(e.Region)
 		to := world.NodeID(region.FindPeerByID(h.newest, e.Peer).GetStoreId())
 		h.succession = succession{term: e.Term + 1, transferee: to, states: p.statesOfAll(h, 0 /* applier */)}
@@ -139,12 +139,12 @@ func (p *Pairs) watchLeaders(bus *event.Bus) {
 		others := xslices.Filter(p.cluster.Stores(), func(n world.NodeID) bool { return n != candidate })
 		return p.statesOn(others, h, 0 /* applier */)
 	}
-	bus.Campaigned.On(func(e event.Campaigned) {
+	event.On(&bus.Campaigned, func(e event.Campaigned) {
 		if h := p.historyOf(e.Region); h.term > 0 && e.Term > max(h.term, h.succession.term) {
 			h.succession = succession{term: e.Term, states: ofOthers(h, e.Store)}
 		}
 	})
-	bus.Elected.On(func(e event.Elected) {
+	event.On(&bus.Elected, func(e event.Elected) {
 		h := p.historyOf(e.Region)
 		if e.Term == h.succession.term {
 			kind := election

@@ -67,24 +67,24 @@ func WatchRetries(stores *event.Bus, pds *pd.Events, now func() world.Time, gapM
 
 // watchGroups watches the operations of a Raft group.
 func (r *Retries) watchGroups(bus *event.Bus) {
-	bus.StreamOpened.On(func(e event.SnapshotStream) { r.attempt("snapshot", e.Region) })
-	bus.SnapshotApplied.On(func(e event.SnapshotApplied) { r.succeed("snapshot", e.Region.GetId()) })
+	event.On(&bus.StreamOpened, func(e event.SnapshotStream) { r.attempt("snapshot", e.Region) })
+	event.On(&bus.SnapshotApplied, func(e event.SnapshotApplied) { r.succeed("snapshot", e.Region.GetId()) })
 
 	// A peer publishes Campaigned whenever its hard state changes while it has its own vote.
 	terms := map[uint64]uint64{}
-	bus.Campaigned.On(func(e event.Campaigned) {
+	event.On(&bus.Campaigned, func(e event.Campaigned) {
 		if e.Term > terms[e.Region] {
 			terms[e.Region] = e.Term
 			r.attempt("election", e.Region)
 		}
 	})
-	bus.LeaderTransferStarted.On(func(e event.LeaderTransferStarted) { r.attempt("transfer", e.Region) })
-	bus.Elected.On(func(e event.Elected) {
+	event.On(&bus.LeaderTransferStarted, func(e event.LeaderTransferStarted) { r.attempt("transfer", e.Region) })
+	event.On(&bus.Elected, func(e event.Elected) {
 		r.succeed("election", e.Region)
 		r.succeed("transfer", e.Region)
 	})
 
-	bus.WriteReplied.On(func(e event.WriteReplied) {
+	event.On(&bus.WriteReplied, func(e event.WriteReplied) {
 		switch {
 		case e.RegionError == nil:
 			r.succeed("write", e.Region)
@@ -92,20 +92,20 @@ func (r *Retries) watchGroups(bus *event.Bus) {
 			r.attempt("write", e.Region)
 		}
 	})
-	bus.RequestFailed.On(func(e event.RequestFailed) {
+	event.On(&bus.RequestFailed, func(e event.RequestFailed) {
 		if notReady := e.Error.GetReadIndexNotReady(); notReady != nil {
 			r.attempt("read-index", notReady.GetRegionId())
 		}
 	})
-	bus.ReadConfirmed.On(func(e event.ReadConfirmed) { r.succeed("read-index", e.Region) })
+	event.On(&bus.ReadConfirmed, func(e event.ReadConfirmed) { r.succeed("read-index", e.Region) })
 }
 
 // watchRanges watches splits and merges.
 func (r *Retries) watchRanges(bus *event.Bus) {
-	bus.SplitIDsRequested.On(func(e event.SplitIDsRequested) { r.attempt("split", e.Region.GetId()) })
-	bus.Split.On(func(e event.Split) { r.succeed("split", e.Region.GetId()) })
+	event.On(&bus.SplitIDsRequested, func(e event.SplitIDsRequested) { r.attempt("split", e.Region.GetId()) })
+	event.On(&bus.Split, func(e event.Split) { r.succeed("split", e.Region.GetId()) })
 
-	bus.Proposed.On(func(e event.Proposed) {
+	event.On(&bus.Proposed, func(e event.Proposed) {
 		switch {
 		case e.Command.GetPrepareMerge() != nil:
 			r.attempt("merge", e.Region.GetId())
@@ -115,11 +115,11 @@ func (r *Retries) watchRanges(bus *event.Bus) {
 			r.attempt("merge-rollback", e.Region.GetId())
 		}
 	})
-	bus.MergeRolledBack.On(func(e event.MergeRolledBack) {
+	event.On(&bus.MergeRolledBack, func(e event.MergeRolledBack) {
 		r.succeed("merge-commit", e.Region.GetId())
 		r.succeed("merge-rollback", e.Region.GetId())
 	})
-	bus.MergeCommitted.On(func(e event.MergeCommitted) {
+	event.On(&bus.MergeCommitted, func(e event.MergeCommitted) {
 		r.succeed("merge", e.Source.GetId())
 		r.succeed("merge-commit", e.Source.GetId())
 	})
@@ -127,18 +127,18 @@ func (r *Retries) watchRanges(bus *event.Bus) {
 
 // watchPD watches PD's operators, and each kind of request from a store to PD.
 func (r *Retries) watchPD(stores *event.Bus, pds *pd.Events) {
-	pds.OperatorStarted.On(func(e pd.OperatorStarted) { r.attempt("operator", e.Operator.Region) })
-	pds.OperatorEnded.On(func(e pd.OperatorEnded) {
+	event.On(&pds.OperatorStarted, func(e pd.OperatorStarted) { r.attempt("operator", e.Operator.Region) })
+	event.On(&pds.OperatorEnded, func(e pd.OperatorEnded) {
 		if e.Outcome == schedule.OutcomeFinished {
 			r.succeed("operator", e.Operator.Region)
 		}
 	})
 
 	operation := func(body string) string { return "pd-" + strings.ReplaceAll(body, "_", "-") }
-	stores.PDRequestSent.On(func(e event.PDRequestSent) {
+	event.On(&stores.PDRequestSent, func(e event.PDRequestSent) {
 		r.attempt(operation(wire.BodyName(e.Request)), uint64(e.Store))
 	})
-	stores.PacketReceived.On(func(e event.PacketReceived) {
+	event.On(&stores.PacketReceived, func(e event.PacketReceived) {
 		if resp := e.Packet.GetPd(); resp.GetId() != 0 {
 			r.succeed(operation(wire.BodyName(resp)), uint64(e.Store))
 		}

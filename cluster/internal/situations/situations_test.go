@@ -43,7 +43,7 @@ func descriptor(end string, version uint64) *metapb.Region {
 // apply publishes that a store has applied an entry that results in r.
 func (f *fixture) apply(store world.NodeID, r *metapb.Region) {
 	f.peers[store].Region, f.peers[store].Peer = r, 10+uint64(store)
-	f.RegionChanged.Publish(event.RegionChanged{Store: store, Region: r})
+	event.Publish(&f.RegionChanged, event.RegionChanged{Store: store, Region: r})
 }
 
 // newPairsFixture returns a fixture whose stores both have the first descriptor.
@@ -85,21 +85,21 @@ func TestResultOfAChangeIsNotItsState(t *testing.T) {
 	f.apply(1, frozen)
 	require.Empty(t, reached(p.Counts()))
 
-	f.MergeCommitted.Publish(event.MergeCommitted{Store: 1, Source: frozen})
-	f.MergeCommitted.Publish(event.MergeCommitted{Store: 2, Source: frozen})
+	event.Publish(&f.MergeCommitted, event.MergeCommitted{Store: 1, Source: frozen})
+	event.Publish(&f.MergeCommitted, event.MergeCommitted{Store: 2, Source: frozen})
 	require.Equal(t, map[string]uint64{"frozen/merge-out": 1}, reached(p.Counts()))
 }
 
 func TestTransferCountsOnlyIfItSucceeds(t *testing.T) {
 	t.Parallel()
 	f, p := newPairsFixture()
-	f.Elected.Publish(event.Elected{Store: 1, Region: 1, Term: 6})
+	event.Publish(&f.Elected, event.Elected{Store: 1, Region: 1, Term: 6})
 	f.peers[1].Sending = true
-	f.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 1, Region: 1, Term: 6, Peer: 12})
+	event.Publish(&f.LeaderTransferStarted, event.LeaderTransferStarted{Store: 1, Region: 1, Term: 6, Peer: 12})
 	require.Empty(t, reached(p.Counts()))
 
 	f.peers[1].Sending, f.peers[2].NewLeader = false, true
-	f.Elected.Publish(event.Elected{Store: 2, Region: 1, Term: 7})
+	event.Publish(&f.Elected, event.Elected{Store: 2, Region: 1, Term: 7})
 	require.Equal(t, map[string]uint64{"sending-snapshot/transfer": 1}, reached(p.Counts()))
 }
 
@@ -109,10 +109,10 @@ func TestRetriesCountConsecutiveFailures(t *testing.T) {
 	r := WatchRetries(&f.Bus, &pd.Events{}, f.clock, time.Second)
 	attempt := func(times int, gap time.Duration) {
 		for range times {
-			f.StreamOpened.Publish(event.SnapshotStream{Store: 1, Region: 1})
+			event.Publish(&f.StreamOpened, event.SnapshotStream{Store: 1, Region: 1})
 			f.advance(gap)
 		}
-		f.SnapshotApplied.Publish(event.SnapshotApplied{Store: 2, Region: descriptor("", 1)})
+		event.Publish(&f.SnapshotApplied, event.SnapshotApplied{Store: 2, Region: descriptor("", 1)})
 	}
 
 	attempt(2, time.Second)

@@ -422,7 +422,7 @@ type planMutator struct {
 // newPlanMutator returns a planMutator for p, and checks that no store accepts its variants.
 func (d *disaster) newPlanMutator(p world.Proc) planMutator {
 	m := planMutator{Caller: kvclient.ProcCaller(p), sent: map[world.NodeID][]*ordealpb.RecoveryPlan{}}
-	d.Observer.Stores.PlanPrepared.On(func(e event.PlanPrepared) {
+	event.On(&d.Observer.Stores.PlanPrepared, func(e event.PlanPrepared) {
 		d.CountChecks(checkInvalidPlan, len(m.sent[e.Store]))
 		i := slices.IndexFunc(m.sent[e.Store], func(plan *ordealpb.RecoveryPlan) bool { return proto.Equal(plan, e.Plan) })
 		if i >= 0 {

@@ -94,10 +94,10 @@ func newLedger(d *disaster) *ledger {
 		beforeDisaster: true,
 		committed:      map[uint64]bool{},
 	}
-	d.Observer.Stores.PlanPrepared.On(func(e event.PlanPrepared) {
+	event.On(&d.Observer.Stores.PlanPrepared, func(e event.PlanPrepared) {
 		d.World.RunAfterStep(func() { l.recordPlan(e.Store, e.Plan) })
 	})
-	d.Observer.Stores.Resumed.On(func(e event.Resumed) {
+	event.On(&d.Observer.Stores.Resumed, func(e event.Resumed) {
 		if e.Plan != nil {
 			l.committed[e.Attempt] = true
 		}

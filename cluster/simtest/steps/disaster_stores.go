@@ -210,9 +210,9 @@ func (d *disaster) crashDuringRemoval() (stop func()) {
 	}
 
 	bus := d.Observer.Stores
-	bus.Suspended.On(func(e event.Suspended) { onStep(e.Store) })
-	bus.PlanPrepared.On(func(e event.PlanPrepared) { onStep(e.Store) })
-	bus.Resumed.On(func(e event.Resumed) { onStep(e.Store) })
+	event.On(&bus.Suspended, func(e event.Suspended) { onStep(e.Store) })
+	event.On(&bus.PlanPrepared, func(e event.PlanPrepared) { onStep(e.Store) })
+	event.On(&bus.Resumed, func(e event.Resumed) { onStep(e.Store) })
 	return func() { crashesLeft = 0 }
 }
 
@@ -275,7 +275,7 @@ func (d *disaster) reviveFailedStores() {
 // Only PD still knows of the removal, and must refuse the store.
 func (d *disaster) reviveBlank(sc state.Script, n world.NodeID) {
 	refused := false
-	d.Observer.Stores.RegistrationRefused.On(func(e event.RegistrationRefused) { refused = refused || e.Store == n })
+	event.On(&d.Observer.Stores.RegistrationRefused, func(e event.RegistrationRefused) { refused = refused || e.Store == n })
 	sc.Act(DisasterVariant, "starts the removed %s with an empty disk", phrase.Store(n))
 	d.Must(d.Cluster.ReviveBlank(n), "start %s with an empty disk", phrase.Store(n))
 	if !d.Poll(harness.RecoveryTimeout, state.ProgressStep, func() bool { return refused }) {

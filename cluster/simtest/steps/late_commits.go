@@ -38,13 +38,13 @@ const lateCommitSlot = 50 * time.Millisecond
 func startLateCommits(tx *checks.Transactions, step *harness.StepRun) {
 	// due queues the leaders that have not received their late commit yet.
 	var due []state.PeerKey
-	tx.Observer.Stores.TxnRead.On(func(e event.TxnRead) {
+	event.On(&tx.Observer.Stores.TxnRead, func(e event.TxnRead) {
 		tx.LastRead = max(tx.LastRead, mvcc.ReadTimestamp(e.Request))
 	})
-	tx.Observer.Stores.Elected.On(func(e event.Elected) {
+	event.On(&tx.Observer.Stores.Elected, func(e event.Elected) {
 		due = append(due, state.PeerKey{Store: e.Store, Region: e.Region})
 	})
-	tx.Observer.Stores.MergeCommitted.On(func(e event.MergeCommitted) {
+	event.On(&tx.Observer.Stores.MergeCommitted, func(e event.MergeCommitted) {
 		due = append(due, state.PeerKey{Store: e.Store, Region: e.Region.GetId()})
 	})
 

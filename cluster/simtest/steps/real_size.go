@@ -235,10 +235,10 @@ func (rs *realSize) watchAbsence(store world.NodeID) *absence {
 		}
 	}
 
-	rs.Observer.Stores.EntryProposed.On(func(e event.EntryProposed) {
+	event.On(&rs.Observer.Stores.EntryProposed, func(e event.EntryProposed) {
 		a.missed[e.Region] += uint64(len(e.Payload.Data))
 	})
-	rs.Observer.Stores.SnapshotApplied.On(func(e event.SnapshotApplied) {
+	event.On(&rs.Observer.Stores.SnapshotApplied, func(e event.SnapshotApplied) {
 		id := e.Region.GetId()
 		p, isCurrent := a.current[id]
 		switch {

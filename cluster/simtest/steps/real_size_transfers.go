@@ -94,30 +94,30 @@ func watchTransfers(sc state.Script, costs *checks.CostMeter) *transfers {
 		lastData:    map[world.NodeID]world.Time{},
 	}
 	stores := sc.Observer.Stores
-	stores.SnapshotBuilt.On(ts.onBuilt)
-	stores.Elected.On(func(e event.Elected) { ts.disruptions[e.Region]++ })
-	stores.Split.On(func(e event.Split) {
+	event.On(&stores.SnapshotBuilt, ts.onBuilt)
+	event.On(&stores.Elected, func(e event.Elected) { ts.disruptions[e.Region]++ })
+	event.On(&stores.Split, func(e event.Split) {
 		for _, part := range e.Parts {
 			ts.disruptions[part.GetId()]++
 		}
 	})
-	stores.PacketReceived.On(func(e event.PacketReceived) {
+	event.On(&stores.PacketReceived, func(e event.PacketReceived) {
 		for _, c := range e.Packet.GetSnapshotChunks() {
 			ts.onChunk(e.Store, c)
 		}
 	})
-	stores.SnapshotApplied.On(func(e event.SnapshotApplied) {
+	event.On(&stores.SnapshotApplied, func(e event.SnapshotApplied) {
 		if t := ts.current[state.PeerKey{Store: e.Store, Region: e.Region.GetId()}]; t != nil {
 			t.applied = true
 		}
 	})
-	stores.PeerDestroyed.On(func(e event.PeerDestroyed) {
+	event.On(&stores.PeerDestroyed, func(e event.PeerDestroyed) {
 		key := state.PeerKey{Store: e.Store, Region: e.Region}
 		if t := ts.current[key]; t != nil && t.applied {
 			delete(ts.current, key) // the region may return in a move of its own
 		}
 	})
-	sc.Observer.PDs.OperatorEnded.On(ts.onOperatorEnded)
+	event.On(&sc.Observer.PDs.OperatorEnded, ts.onOperatorEnded)
 	return ts
 }
 

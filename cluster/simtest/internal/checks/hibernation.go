@@ -95,7 +95,7 @@ func (h *hibernation) AwaitAllHibernate() {
 // A region that stayed silent would keep a new PD leader from ever learning its state.
 func (h *hibernation) AwaitIdleReports() {
 	reported := map[uint64]bool{}
-	h.Observer.PDs.RegionHeartbeat.On(func(e event.RegionReported) { reported[e.Region.GetId()] = true })
+	event.On(&h.Observer.PDs.RegionHeartbeat, func(e event.RegionReported) { reported[e.Region.GetId()] = true })
 	interval := h.Knobs.Ticks(max(h.Knobs.Store.HibernateReportTicks, h.Knobs.Store.RegionHeartbeatTicks))
 	limit := knobs.ReportsMax * interval
 	h.CountChecks(checkIdleReports, len(h.Cluster.Regions()))

@@ -33,15 +33,15 @@ type Rest struct {
 // Watch starts to record the reactions.
 func (r *Rest) Watch() {
 	pds := r.Observer.PDs
-	r.Observer.Stores.RequestStarted.On(func(event.RequestStarted) { r.usedAt = r.World.Now() })
+	event.On(&r.Observer.Stores.RequestStarted, func(event.RequestStarted) { r.usedAt = r.World.Now() })
 	r.Cluster.WatchChanges(r.onChange)
-	pds.OperatorStarted.On(func(e pd.OperatorStarted) {
+	event.On(&pds.OperatorStarted, func(e pd.OperatorStarted) {
 		kind := cmp.Or(reactionOfOperator[e.Operator.Kind], reactions.Request)
 		r.add(reactions.Reaction{Kind: kind, Region: e.Operator.Region})
 	})
 	var transferredTerm uint64 // the term that the latest transfer in PD's group is to begin
-	pds.LeaderTransferStarted.On(func(e event.LeaderTransferStarted) { transferredTerm = e.Term + 1 })
-	pds.Elected.On(func(e event.Elected) {
+	event.On(&pds.LeaderTransferStarted, func(e event.LeaderTransferStarted) { transferredTerm = e.Term + 1 })
+	event.On(&pds.Elected, func(e event.Elected) {
 		kind := reactions.Election
 		if e.Term == transferredTerm {
 			kind = reactions.Transfer

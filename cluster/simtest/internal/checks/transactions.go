@@ -426,7 +426,7 @@ func (tx *Transactions) callBelowSafePoints(bucket int) {
 // to an encoded key, or 0.
 func (tx *Transactions) trackSafePoint(key []byte) func() uint64 {
 	var safePoint uint64
-	tx.Observer.Stores.GarbageRemoved.On(func(e event.GarbageRemoved) {
+	event.On(&tx.Observer.Stores.GarbageRemoved, func(e event.GarbageRemoved) {
 		if region.Contains(e.Descriptor, key) {
 			safePoint = max(safePoint, e.SafePoint)
 		}

@@ -90,52 +90,52 @@ func NewObserver(w *sim.World, regions int) *Observer {
 // The invariants have subscribed before, so these handlers see their updated state.
 func (ob *Observer) subscribe() {
 	// The invariants listen on the stores' bus, so forward the heartbeats that PD receives.
-	ob.PDs.RegionHeartbeat.On(func(e event.RegionReported) {
+	event.On(&ob.PDs.RegionHeartbeat, func(e event.RegionReported) {
 		if e.Store != apiclient.UnknownID { // such a heartbeat is forged by apiclient.PDCaller
-			ob.Stores.RegionReported.Publish(e)
+			event.Publish(&ob.Stores.RegionReported, e)
 		}
 	})
-	ob.Stores.Load.On(func(e event.Load) { ob.Waiting[e.Store] = e.Requests })
+	event.On(&ob.Stores.Load, func(e event.Load) { ob.Waiting[e.Store] = e.Requests })
 
 	// A state that is never reached must appear in the summary too.
 	for _, s := range clustersim.States() {
 		ob.Reached[s.Name] = 0
 	}
-	ob.Stores.Reached.On(func(e event.Reached) { ob.noteReached(e.State, e.Store) })
-	ob.PDs.Reached.On(func(e event.Reached) { ob.noteReached(e.State, 0 /* store */) })
+	event.On(&ob.Stores.Reached, func(e event.Reached) { ob.noteReached(e.State, e.Store) })
+	event.On(&ob.PDs.Reached, func(e event.Reached) { ob.noteReached(e.State, 0 /* store */) })
 
-	ob.Stores.RegionChanged.On(func(e event.RegionChanged) {
+	event.On(&ob.Stores.RegionChanged, func(e event.RegionChanged) {
 		// A lagging replica may still report a region that has been merged away.
 		if ob.Invariants.MergeTarget(e.Region.GetId()) == 0 {
 			ob.Placement.onRegionChanged(e.Region)
 		}
 		ob.Timeline.recordRange(e.Region)
 	})
-	ob.Stores.Split.On(func(e event.Split) {
+	event.On(&ob.Stores.Split, func(e event.Split) {
 		for _, r := range e.Parts {
 			ob.Timeline.recordRange(r)
 		}
 	})
-	ob.Stores.MergeCommitted.On(func(e event.MergeCommitted) {
+	event.On(&ob.Stores.MergeCommitted, func(e event.MergeCommitted) {
 		ob.onMerged(e.Source.GetId())
 		ob.Timeline.recordRange(e.Region)
 	})
-	ob.Stores.MergeHistory.On(func(e event.MergeHistory) {
+	event.On(&ob.Stores.MergeHistory, func(e event.MergeHistory) {
 		for _, m := range e.Merged.GetRegions() {
 			ob.onMerged(m.GetId())
 		}
 	})
 
-	ob.PDs.TookOver.On(func(e pd.TookOver) {
+	event.On(&ob.PDs.TookOver, func(e pd.TookOver) {
 		ob.Placement.onNewLeader(e.Cluster.View(e.Now))
 		ob.Timeline.onNewLeader()
 	})
 	pdcheck.Watch(ob.PDs, ob.Placement.fail)
-	ob.PDs.OperatorStarted.On(func(e pd.OperatorStarted) {
+	event.On(&ob.PDs.OperatorStarted, func(e pd.OperatorStarted) {
 		ob.Placement.onOperatorStarted(e.Operator)
 		ob.Timeline.onOperatorStarted(e.Operator)
 	})
-	ob.PDs.OperatorEnded.On(func(e pd.OperatorEnded) {
+	event.On(&ob.PDs.OperatorEnded, func(e pd.OperatorEnded) {
 		ob.Placement.onOperatorEnded(e.OperatorRecord)
 		ob.Timeline.onOperatorEnded(e.OperatorRecord)
 	})
@@ -205,13 +205,13 @@ func countEvents(stores *event.Bus, pds *pd.Events) *eventCounts {
 	event.CountAll(stores, func(name string) *uint64 { return c.counter("store event", name) })
 	event.CountAll(pds, func(name string) *uint64 { return c.counter("PD event", name) })
 
-	stores.MessageSent.On(func(e event.PeerMessage) {
+	event.On(&stores.MessageSent, func(e event.PeerMessage) {
 		if m, ok := e.Raft.(*raft.Message); ok && m != nil {
 			*c.counter(groupOf(m), m.GetType().String())++
 		}
 	})
-	stores.PDRequestSent.On(func(e event.PDRequestSent) { *c.counter("request to PD", wire.BodyName(e.Request))++ })
-	pds.OperatorStarted.On(func(e pd.OperatorStarted) { *c.counter("PD operator", string(e.Operator.Kind))++ })
+	event.On(&stores.PDRequestSent, func(e event.PDRequestSent) { *c.counter("request to PD", wire.BodyName(e.Request))++ })
+	event.On(&pds.OperatorStarted, func(e pd.OperatorStarted) { *c.counter("PD operator", string(e.Operator.Kind))++ })
 	return c
 }
 

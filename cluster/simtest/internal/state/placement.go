@@ -5,6 +5,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/internal/pdcheck"
+	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
@@ -39,11 +40,11 @@ var (
 // CountDecisions counts the evaluations of the checks above from now on.
 func (rs *Run) CountDecisions() {
 	events := rs.Observer.PDs
-	events.TookOver.On(func(pd.TookOver) { rs.CountChecks(checkNewPDLeader, 1) })
-	events.RegionHandled.On(func(pd.RegionHandled) { rs.CountChecks(checkHeartbeats, 1) })
-	events.Dispatched.On(func(pd.Dispatched) { rs.CountChecks(checkRepairs, 1) })
-	events.StoreChanged.On(func(pd.StoreChanged) { rs.CountChecks(checkTombstones, 1) })
-	events.OperatorStarted.On(func(e pd.OperatorStarted) {
+	event.On(&events.TookOver, func(pd.TookOver) { rs.CountChecks(checkNewPDLeader, 1) })
+	event.On(&events.RegionHandled, func(pd.RegionHandled) { rs.CountChecks(checkHeartbeats, 1) })
+	event.On(&events.Dispatched, func(pd.Dispatched) { rs.CountChecks(checkRepairs, 1) })
+	event.On(&events.StoreChanged, func(pd.StoreChanged) { rs.CountChecks(checkTombstones, 1) })
+	event.On(&events.OperatorStarted, func(e pd.OperatorStarted) {
 		rs.CountChecks(checkOperators, 1)
 		if rs.Observer.Placement.IsCounting() && isBalanceOperator(e.Operator) {
 			rs.CountChecks(checkMovesBack, 1)

@@ -19,12 +19,12 @@ type roleWatcher struct {
 // boundaries of regions, which may be encoded.
 func watchRoles(w *sim.World, bus *event.Bus) *report.RoleLog {
 	rw := &roleWatcher{now: w.Now}
-	bus.Started.On(func(e event.Started) { rw.onRegion(e.Store, e.Region) })
-	bus.RegionChanged.On(func(e event.RegionChanged) { rw.onRegion(e.Store, e.Region) })
-	bus.Elected.On(rw.onElected)
-	bus.LeaderChanged.On(rw.onLeaderChanged)
-	bus.TombstoneWritten.On(func(e event.TombstoneWritten) { rw.log.End(w.Now(), e.Store, e.Region) })
-	bus.Quarantined.On(func(e event.Quarantined) { rw.log.End(w.Now(), e.Store, e.Region.GetId()) })
+	event.On(&bus.Started, func(e event.Started) { rw.onRegion(e.Store, e.Region) })
+	event.On(&bus.RegionChanged, func(e event.RegionChanged) { rw.onRegion(e.Store, e.Region) })
+	event.On(&bus.Elected, rw.onElected)
+	event.On(&bus.LeaderChanged, rw.onLeaderChanged)
+	event.On(&bus.TombstoneWritten, func(e event.TombstoneWritten) { rw.log.End(w.Now(), e.Store, e.Region) })
+	event.On(&bus.Quarantined, func(e event.Quarantined) { rw.log.End(w.Now(), e.Store, e.Region.GetId()) })
 	w.OnPower(func(node world.NodeID, up bool, _ *world.Crash) {
 		if !up {
 			rw.log.EndNode(w.Now(), node)
