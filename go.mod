@@ -20,7 +20,6 @@ require (
 	github.com/go-sql-driver/mysql v1.11.0
 	github.com/gofrs/flock v0.13.2
 	github.com/gomodule/redigo v1.9.3
-	github.com/gopacket/gopacket v1.8.0
 	github.com/invopop/jsonschema v0.14.0
 	github.com/jba/templatecheck v0.7.1
 	github.com/klauspost/compress v1.20.5

@@ -29,8 +29,6 @@ type Inspection struct {
 	FailedAt world.Time
 	// Citations lists the events and operations whose stacks are wanted.
 	Citations []report.Citation
-	// Capture names a file that receives the packets between processes in the format pcap; "" for none.
-	Capture string
 	// Hold, if not nil, makes processes wait for a debugger.
 	Hold *Hold
 	// Attach is called for each process that waits, and must then arrange its release. An error ends the run.

@@ -24,7 +24,7 @@ func TestSystemPanicked(t *testing.T) {
 		"main.(*client).Get @workloads.get @harness/process.(*client).Request":                    false,
 		"slices.Max @workloads.register":                                                          false,
 		"@pd.(*Member).Counters @cluster/simtest.(*run).pdLeaderRotation":                         false,
-		"@cluster/invariants.watch @internal/event.Publish[...] @pd.(*Member).Step " + turn:      false,
+		"@cluster/invariants.watch @internal/event.Publish[...] @pd.(*Member).Step " + turn:       false,
 		"google.golang.org/protobuf/proto.Equal @cluster/simtest.(*run).compare":                  false,
 		"@nemesis.Partition.Apply @harness.(*injector).injectFaults main.main":                    false,
 		"@harness/adapters/etcd.(*client).Get @harness/process.(*client).Get @workloads.register": false,

@@ -80,7 +80,7 @@ func sampleFlag(f *flag.Flag, dir string) string {
 	switch {
 	case isBoolFlag(f):
 		value = "true"
-	case slices.Contains([]string{"out", "junit", "trace", "schedule", "data", "capture"}, f.Name):
+	case slices.Contains([]string{"out", "junit", "trace", "schedule", "data"}, f.Name):
 		value = filepath.Join(dir, f.Name)
 	}
 	return "-" + f.Name + "=" + value

@@ -36,7 +36,7 @@ SYSTEM replaces the system of a run of ` + "`ordeal test`" + `: with another ver
 ordeal.yaml. Likewise, a flag of the system replaces the recorded value. For a Go test, SYSTEM is a
 directory in your copy of its module.
 
--print and -capture observe the recorded run itself, on the build that has performed it. The printed
+-print observes the recorded run itself, on the build that has performed it. The printed
 values also appear in the logs and the report in DIR/replay. They end soon after the failure, unless
 -at is later. Each execution of the line takes about 3 ms, so use -at for a line that runs often.`,
 	examples: `  ordeal replay out/register-7
@@ -107,7 +107,7 @@ func replayFlags() cli.FlagList {
 			fs.String(name, "", usage)
 		}
 	}
-	short := []string{"shrink", "print", "at", "capture", "v", "json", "bug", "trace", "repeat", "bin", "upgrade-to"}
+	short := []string{"shrink", "print", "at", "v", "json", "bug", "trace", "repeat", "bin", "upgrade-to"}
 	return cli.FlagList{FlagSet: fs, Groups: []cli.FlagGroup{common, storeOnly, fileOnly}, Short: short}
 }
 

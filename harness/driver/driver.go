@@ -85,8 +85,8 @@ type Driver struct {
 	// OpenDebugBuild, if not nil, returns the Executor for runs with a debugger, whose processes must have
 	// debug information. It is closed if it is an io.Closer. Otherwise those runs use Executor.
 	OpenDebugBuild func(context.Context) (harness.Executor, error)
-	// Captures is set if Executor supports harness.Inspection.Capture.
-	Captures bool
+	// SimulatesProcesses is set if each node is a simulated process of its own.
+	SimulatesProcesses bool
 	// Defaults has the original default of each of the system's options, by name.
 	Defaults map[string]string
 	// BuildOptions names the system's options that select a build, and so do not belong to a case.

@@ -38,22 +38,17 @@ type InspectFlags struct {
 	Node, BreakAt, Listen string
 	// Prints holds the print statements.
 	Prints []delve.Print
-	// Capture is the file that receives the packets, or "".
-	Capture string
 }
 
-// needsDebugger reports whether the replay attaches Delve to processes.
-func (f *InspectFlags) needsDebugger() bool { return f.Debugs || len(f.Prints) > 0 }
-
-// IsRequested reports whether the user wants to observe exactly the recorded run.
-func (f *InspectFlags) IsRequested() bool { return f.needsDebugger() || f.Capture != "" }
+// IsRequested reports whether the user wants to observe exactly the recorded run, which requires Delve.
+func (f *InspectFlags) IsRequested() bool { return f.Debugs || len(f.Prints) > 0 }
 
 // checkInspectFlags returns a usage error if the recorded run cannot be observed as the flags request. It
 // finds Delve, so that a missing one is reported before anything is built.
 func (d *Replayer) checkInspectFlags() (err error) {
 	f := &d.inspect
 	switch {
-	case f.At != "" && !f.needsDebugger():
+	case f.At != "" && !f.IsRequested():
 		return harness.Usagef("-at does not apply without -print; remove it, or use the command debug")
 	case !f.IsRequested():
 		return nil
@@ -63,15 +58,8 @@ func (d *Replayer) checkInspectFlags() (err error) {
 	case d.recorded.TraceHash == "" && d.recorded.HistoryHash != "":
 		return harness.Usagef("%s ran in real time, so it cannot be repeated exactly; for a server in Go, find the "+
 			"failure again with -simulated", d.ReplayPath)
-	case f.Capture != "" && d.GoTest != nil:
-		return harness.Usagef("-capture does not apply to a Go test, whose sockets are within one process; remove it")
-	case wouldLoseData(f.Capture):
-		return harness.Usagef("-capture would overwrite %s; remove that file, or use a name that ends in .pcap", f.Capture)
 	case len(d.overrides) > 0:
 		return harness.Usagef("-%s would change the run that is to be observed; remove it", d.overrides[0])
-	}
-	if !f.needsDebugger() {
-		return nil
 	}
 	if _, err := d.chosenMoment(); err != nil {
 		return err
@@ -80,12 +68,6 @@ func (d *Replayer) checkInspectFlags() (err error) {
 		return harness.Usagef("%w", err)
 	}
 	return nil
-}
-
-// wouldLoseData reports whether path is a regular file with contents that is not named like a capture.
-func wouldLoseData(path string) bool {
-	info, err := os.Stat(path)
-	return err == nil && info.Mode().IsRegular() && info.Size() > 0 && filepath.Ext(path) != ".pcap"
 }
 
 // chosenMoment returns the moment that the flags select. Without -at, print statements begin with the run, and
@@ -156,14 +138,10 @@ func NoDetailsError(dir string) error {
 	return harness.Usagef("%s has only the summary of its run; replay it once to add the details", dir)
 }
 
-// replayObserved repeats the recorded run with a debugger, print statements or a capture, and compares the two
+// replayObserved repeats the recorded run with a debugger or print statements, and compares the two
 // runs. Unlike a plain replay, it never performs attempts of a case.
 func (d *Replayer) replayObserved(ctx context.Context) (_ checker.Verdict, err error) {
 	f := &d.inspect
-	if f.Capture != "" && !d.Captures {
-		return "", harness.Usagef("-capture does not apply to nodes without sockets; their messages are in %s",
-			filepath.Join(d.ReplayPath, harness.MessagesFile))
-	}
 	if d.Executor == nil || d.Wall {
 		return "", harness.Usagef("the nodes of this run are not in simulated processes of their own, so no debugger " +
 			"can hold them; start this program's replay under `dlv exec` instead")
@@ -186,21 +164,13 @@ func (d *Replayer) replayObserved(ctx context.Context) (_ checker.Verdict, err e
 	if c.Inspection, err = harness.NewInspection(d.ReplayPath, d.recorded); err != nil {
 		return "", err
 	}
-	c.Inspection.Capture = f.Capture
-	var s *harness.Summary
-	switch {
-	case f.Debugs:
-		s, err = d.runWithDebugger(ctx, observed, c)
-	case len(f.Prints) > 0:
-		s, err = d.runWithPrints(ctx, observed, c)
-	default:
-		s, err = observed.Run(ctx, c)
+	run := d.runWithPrints
+	if f.Debugs {
+		run = d.runWithDebugger
 	}
+	s, err := run(ctx, observed, c)
 	if err != nil {
 		return "", err
-	}
-	if f.Capture != "" {
-		d.Console.Line("capture: %s", f.Capture)
 	}
 	if d.JSON {
 		return d.reportReplay(ctx, s)
@@ -315,11 +285,11 @@ func (d *Replayer) runWithDebugger(ctx context.Context, on *Driver, c harness.Co
 	session.Stdin = os.Stdin
 	session.Stdout = d.Stdout
 	session.AtCrash = moment.Crash
-	if moment.Crash && !d.Captures {
+	if moment.Crash && !d.SimulatesProcesses {
 		session.Break = cmp.Or(session.Break, crashLocation)
 	}
 	atFailure := d.inspect.At == "" || d.inspect.At == AtFailure
-	if atFailure && d.Captures {
+	if atFailure && d.SimulatesProcesses {
 		moment.At = max(0, moment.At.Add(-noticeDelayMax))
 	}
 	holdAt := moment.At

@@ -125,14 +125,8 @@ type PacketKind byte
 
 // The kinds of packets that a Tap receives.
 const (
-	// Connect opens a connection, and Accept completes it.
-	Connect PacketKind = kindConnect
-	Accept  PacketKind = 'K'
 	// Data carries the bytes of one write to a connection.
-	Data PacketKind = 'D'
-	// Finish ends one direction of a connection, and Reset both.
-	Finish PacketKind = 'F'
-	Reset  PacketKind = kindReset
+	Data PacketKind = kindData
 	// Datagram belongs to no connection.
 	Datagram PacketKind = kindDatagram
 )
@@ -145,8 +139,6 @@ type Packet struct {
 	// At is the time at which it was sent, on the clock of World.Now.
 	At       time.Duration
 	From, To *Node
-	// SourcePort and Port are the ports of From and To. Only Connect and Datagram have them.
-	SourcePort, Port int
 	// Connection identifies the connection within the world.
 	Connection uint64
 	// FromDialer is set if From has opened the connection.
@@ -166,7 +158,7 @@ type Tap interface {
 // tapSent passes a packet that was sent at the given time to Config.Tap, if its kind is a PacketKind.
 func (w *World) tapSent(p packet, at int64) {
 	kind := PacketKind(p.kind())
-	if !slices.Contains([]PacketKind{Connect, Accept, Data, Finish, Reset, Datagram}, kind) {
+	if kind != Data && kind != Datagram {
 		return
 	}
 	const listenerSide = 1
@@ -176,8 +168,6 @@ func (w *World) tapSent(p packet, at int64) {
 		At:         time.Duration(at - epoch),
 		From:       p.from,
 		To:         p.to,
-		SourcePort: int(binary.LittleEndian.Uint16(p.b[offsetSourcePort:])),
-		Port:       int(binary.LittleEndian.Uint16(p.b[offsetPort:])),
 		Connection: p.stream().connection,
 		FromDialer: p.stream().side == listenerSide,
 		Data:       p.b[headerSize:],

@@ -22,7 +22,7 @@ const (
 
 // The names of the flags that only a replay has, and of those of the command debug.
 var (
-	observingFlags = []string{"print", "at", "capture"}
+	observingFlags = []string{"print", "at"}
 	debugFlags     = []string{"at", "node", "break", "listen"}
 )
 
@@ -39,7 +39,6 @@ func (cmd *Command) defineInspectFlags(names []string) {
 		})
 	all.StringVar(&f.At, "at", "", "`moment` at which to begin: the number of a step of the report, a time such as 11.3s, or "+
 		driver.AtFailure)
-	all.StringVar(&f.Capture, "capture", "", "write the packets between simulated servers to this `file`, for Wireshark")
 	all.StringVar(&f.Node, "node", "", "`name` of the node to debug; the default is the one that the step concerns")
 	all.StringVar(&f.BreakAt, "break", "", "continue from that moment until the node reaches this `location`, "+
 		"which is FILE:LINE or a function")

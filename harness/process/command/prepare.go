@@ -181,7 +181,7 @@ func (c *command) offerBuilds(d *cli.Command, box *sandbox.Sandbox) {
 	d.RunOptions = []string{simrun.ElectionOption}
 	if c.simulated {
 		d.RunOptions = simrun.RunOptions
-		d.Captures = true
+		d.SimulatesProcesses = true
 	}
 	if c.base != nil {
 		d.Base = c.baseExecutor(box)

@@ -150,9 +150,7 @@ func (s *Executor) Run(ctx context.Context, t harness.Config) (*harness.Summary,
 	}
 	r.WallS = time.Since(began).Seconds()
 	r.ProcessorS = w.ProcessorTime().Seconds()
-	if err := in.writeCapture(r); err != nil {
-		return nil, err
-	}
+	in.warnOfMissingPackets(r)
 	if t.Out == "" || (t.FailedOnly && r.Verdict == checker.OK) {
 		return r, nil
 	}

@@ -1,8 +1,6 @@
 package simrun
 
 import (
-	"bufio"
-	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -39,27 +37,15 @@ func (in *inspector) tap() simproc.Tap {
 	return &in.packets
 }
 
-// writeCapture writes the capture of the run r, if one is wanted. It adds a warning to r if packets are missing.
-func (in *inspector) writeCapture(r *harness.Summary) error {
+// warnOfMissingPackets adds a warning to the run r if some of its packets were not recorded.
+func (in *inspector) warnOfMissingPackets(r *harness.Summary) {
 	if in == nil {
-		return nil
+		return
 	}
 	if full := in.packets.FullAt(); full != 0 {
 		warning := fmt.Sprintf("the packets after %v were too many to record", full-r.Times.Origin)
 		r.Warnings = append(r.Warnings, warning)
 	}
-	if in.Capture == "" {
-		return nil
-	}
-	f, err := os.Create(in.Capture) // it may be a pipe to Wireshark
-	if err == nil {
-		out := bufio.NewWriter(f)
-		err = cmp.Or(in.packets.WriteCapture(out, r.Times.Origin), out.Flush(), f.Close())
-	}
-	if err != nil {
-		return harness.Usagef("capture: %w", err)
-	}
-	return nil
 }
 
 // addTo adds the messages and the goroutines of the run r to its report, and to its directory dir.

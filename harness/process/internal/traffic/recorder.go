@@ -105,8 +105,6 @@ func (r *Recorder) Messages(origin time.Duration, party func(*simproc.Node) stri
 	for _, p := range r.packets {
 		if p.Kind == simproc.Datagram {
 			emit(p, describeBytes(p.Data))
-		}
-		if p.Kind != simproc.Data {
 			continue
 		}
 		c := byID[p.Connection]

@@ -4,14 +4,10 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"io"
 	"slices"
 	"testing"
 	"time"
 
-	"github.com/gopacket/gopacket"
-	"github.com/gopacket/gopacket/layers"
-	"github.com/gopacket/gopacket/pcapgo"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
@@ -21,6 +17,9 @@ import (
 	"ordeal/harness/simproc"
 	"ordeal/internal/xslices"
 )
+
+// handshakePackets is the number of packets that open a connection. A Tap does not receive them.
+const handshakePackets = 2
 
 // wire records one connection from node a to node b. Packet i is sent after i seconds.
 type wire struct {
@@ -36,14 +35,11 @@ func newWire(t *testing.T) *wire {
 		t.Skip(err) // only Linux has simulated nodes
 	}
 	t.Cleanup(func() { require.NoError(t, world.Close()) })
-	w := &wire{a: world.AddNode("a"), b: world.AddNode("b")}
-	w.send(simproc.Packet{Kind: simproc.Connect, FromDialer: true, SourcePort: 40000, Port: 2380})
-	w.send(simproc.Packet{Kind: simproc.Accept})
-	return w
+	return &wire{a: world.AddNode("a"), b: world.AddNode("b")}
 }
 
 func (w *wire) send(p simproc.Packet) {
-	p.ID = uint64(len(w.packets))
+	p.ID = uint64(handshakePackets + len(w.packets))
 	p.At = time.Duration(p.ID) * time.Second
 	p.From, p.To = w.b, w.a
 	if p.FromDialer {
@@ -183,40 +179,6 @@ func TestOtherProtocolsShowTheirText(t *testing.T) {
 	w.request([]byte("PUB logs.a 2\r\nhi\r\n"))
 	w.respond([]byte{1, 2, 3, 'x'})
 	require.Equal(t, []string{"2 a>b PUB logs.a 2 hi", "3 b>a 4 bytes"}, w.messages())
-}
-
-func TestCaptureHasWhatHasArrived(t *testing.T) {
-	t.Parallel()
-	w := newWire(t)
-	large := bytes.Repeat([]byte("x"), segmentBytesMax+1)
-	w.request(large)
-	w.respond([]byte("ok"))
-	w.cut = true
-	w.request([]byte("lost"))
-
-	var file bytes.Buffer
-	require.NoError(t, w.WriteCapture(&file, 0))
-	in, err := pcapgo.NewReader(&file)
-	require.NoError(t, err)
-	var segments []string
-	for {
-		data, info, err := in.ReadPacketData()
-		if err == io.EOF {
-			break
-		}
-		require.NoError(t, err)
-		p := gopacket.NewPacket(data, layers.LayerTypeIPv4, gopacket.Default)
-		tcp := p.TransportLayer().(*layers.TCP)
-		segments = append(segments, fmt.Sprintf("%d %v:%d seq %d ack %d, %d bytes", info.Timestamp.Unix(),
-			p.NetworkLayer().NetworkFlow().Src(), tcp.SrcPort, tcp.Seq, tcp.Ack, len(tcp.Payload)))
-	}
-	require.Equal(t, []string{
-		"0 10.0.0.1:40000 seq 0 ack 0, 0 bytes",
-		"1 10.0.0.2:2380 seq 0 ack 1, 0 bytes",
-		"2 10.0.0.1:40000 seq 1 ack 1, 60000 bytes",
-		"2 10.0.0.1:40000 seq 60001 ack 1, 1 bytes",
-		"3 10.0.0.2:2380 seq 1 ack 60002, 2 bytes",
-	}, segments)
 }
 
 func TestHarnessIsAProxyIfANodeDialsIt(t *testing.T) {
