@@ -252,6 +252,10 @@ var removedVerbs = map[string]string{"snapshot-crash": `"partition isolate", fol
 func (s *scanner) fault() (Fault, bool) {
 	s.skipSpace()
 	start := s.pos
+	// The cases of earlier builds must still load. Both spellings have the same length.
+	if rest, isOld := strings.CutPrefix(s.text[start:], "pd-leader-transfer"); isOld {
+		s.text = s.text[:start] + "transfer-leader pd" + rest
+	}
 	verb := s.word()
 	body := s.pos
 	if advice, isRemoved := removedVerbs[verb]; isRemoved {

@@ -251,7 +251,7 @@ func TestFaultText(t *testing.T) {
 		"pd-partition leader members":                                 pdPartition(Selector{Kind: SelectPDLeader}, true, 0),
 		"pd-partition any(1) members stores=0x5 oneway":               Partition{First: pdMemberSelector(1), Second: Stores(5), OneWay: true, PD: SideOut, Clients: SideBoth},
 		"pd-partition all stores=0x3":                                 pdPartition(everyPDMember, false, 3),
-		"pd-leader-transfer to(2)":                                    transferPDFault{To: 2},
+		"transfer-leader pd to(2)":                                    transferPDFault{To: 2},
 		"crash-at crashAfterApply leader(4)":                          crashAt{Point: "crashAfterApply", Nodes: leaderSelector(4)},
 		"transfer-leader region(1) to(2)":                             transferLeaderFault{1, 2},
 		"conf-change add region(1) on(2)":                             ConfChange{Kind: AddReplica, Region: 1, To: 2},
@@ -414,7 +414,7 @@ func TestMalformedSchedules(t *testing.T) {
 		"+1s for 1s pd-partition leader oneway":                                `column 32: want members, stores or from, found "oneway"`,
 		"+1s for 1s pd-partition leader stores=0x0":                            `column 39: want a mask of up to 64 nodes such as 0x15, found "0x0"`,
 		"+1s for 1s pd-partition leader stores=3":                              `want a mask`,
-		"+1s pd-leader-transfer from(1)":                                       `column 24: want to, found "from(1)"`,
+		"+1s transfer-leader pd from(1)":                                       `column 24: want to, found "from(1)"`,
 		"+1s transfer-leader region(1)":                                        `column 30: want to, found the end of the line`,
 		"+1s conf-change swap region(1)":                                       `line 1, column 17: want add, remove, shrink or replace, found "swap region(1)"`,
 		"+1s conf-change add region(1) from(2)":                                `column 31: want on, found "from(2)"`,
@@ -475,4 +475,11 @@ func (s Schedule) Duration() (end time.Duration) {
 		end = max(end, e.end())
 	}
 	return end
+}
+
+func TestEarlierSpellingOfPDTransfersParses(t *testing.T) {
+	t.Parallel()
+	f, err := ParseFault("pd-leader-transfer to(2)")
+	require.NoError(t, err)
+	require.Equal(t, "transfer-leader pd to(2)", Text(f))
 }

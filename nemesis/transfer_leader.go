@@ -163,14 +163,14 @@ var pdTransfers = Variant{
 	traits:    changesReplicas,
 	forms: []form{
 		{
-			text:      "pd-leader-transfer to({To})",
+			text:      "transfer-leader pd to({To})",
 			prototype: transferPDFault{},
 			needs:     []requirement{needPDMembers},
 			about:     "transfers PD's leadership to another member",
 			step:      "transfers {Service}'s leadership[ to {To}]",
 		},
 		{
-			text:      "pd-leader-transfer to({To}) unheard",
+			text:      "transfer-leader pd to({To}) unheard",
 			prototype: transferPDFault{DropRequest: true},
 			needs:     []requirement{needPDMembers, needLinks},
 			about:     "drops the transfer request to the new leader, so that the transfer times out",

@@ -9,7 +9,7 @@ import (
 // A leader transfer hands leadership to a chosen voter without waiting for an election timeout. The
 // library does the work: the leader drops proposals, replicates the rest of its log, and sends
 // MsgTimeoutNow, which makes the voter campaign at once. This file adds the conditions that the
-// library does not check. See docs/store/leader-transfer.md.
+// library does not check. See docs/store/transfer-leader.md.
 
 // TransferLeader starts transferring leadership to peer, which takes over once it has caught up.
 // Proposals fail with ErrBusy in the meantime. The transfer is aborted after an election timeout or

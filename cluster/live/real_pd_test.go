@@ -30,7 +30,7 @@ func TestRealThreeMemberPD(t *testing.T) {
 
 	nemesisDone := startNemesis(t, c, time.Minute, `
 +0.1s for 1s kill pd leader
-+1.500s pd-leader-transfer to(0)
++1.500s transfer-leader pd to(0)
 +2s for 1s pd-partition leader members`)
 	for done := false; !done; {
 		select {

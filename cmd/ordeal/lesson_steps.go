@@ -151,7 +151,7 @@ var confChangeAppliedStep = step{
 		"entry. It increases conf_ver, so commands for the earlier membership are rejected.",
 }
 
-// transferSteps is for the lesson leader-transfer.
+// transferSteps is for the lesson transfer-leader.
 var transferSteps = map[string]step{
 	journal.Campaigned: transferCampaignStep,
 	journal.Heartbeat: {

@@ -63,7 +63,7 @@ var heartbeatEvents = []string{journal.Heartbeat, journal.Command}
 // that it follows the code.
 var lessons = []lesson{
 	{
-		Name:     "leader-transfer",
+		Name:     "transfer-leader",
 		About:    "a leader hands its region to a follower",
 		regions:  1,
 		schedule: "+0.300s transfer-leader region(0) to(0)\n",
@@ -72,7 +72,7 @@ var lessons = []lesson{
 		toFirst:  true,
 		duration: 100 * time.Millisecond,
 		steps:    transferSteps,
-		page:     "docs/store/leader-transfer.md",
+		page:     "docs/store/transfer-leader.md",
 	},
 	{
 		Name:     "conf-change",
@@ -265,7 +265,7 @@ var explainCommand = subcommand{
 	details: "Without TOPIC, the topics are listed. TOPIC is one of:\n" + strings.TrimRight(listLessons(), "\n"),
 	short:   "Walk through a cluster operation in a small simulated run, step by step, with pointers to the source",
 	examples: `  ordeal explain split
-  ordeal explain leader-transfer`,
+  ordeal explain transfer-leader`,
 	flags: func(*flag.FlagSet) func(context.Context, []string) error {
 		return func(_ context.Context, args []string) error {
 			if len(args) == 0 {

@@ -15,7 +15,7 @@ func TestLessons(t *testing.T) {
 	t.Parallel()
 	// The events that each lesson must show, in order.
 	want := map[string][]string{
-		"leader-transfer":   {"leader-transfer", "campaigns", "elected", "heartbeat"},
+		"transfer-leader":   {"transfer-leader", "campaigns", "elected", "heartbeat"},
 		"conf-change":       {"change-proposed", "peer-removed", "snapshot-applied", "change-proposed", "operator-ended"},
 		"region-heartbeats": {"heartbeat", "operator-started", "command", "elected", "heartbeat", "operator-ended"},
 		"balance-region":    {"balance-region", "command", "snapshot-applied", "command", "operator-ended"},
@@ -37,7 +37,7 @@ func TestLessons(t *testing.T) {
 		require.Less(t, strings.Count(text.String(), "\n"), 100, "lesson is too long:\n%s", text.String())
 		t.Log("\n" + text.String())
 	}
-	require.ErrorContains(t, showLesson("magic", &strings.Builder{}), "(valid: leader-transfer, conf-change, split, ")
+	require.ErrorContains(t, showLesson("magic", &strings.Builder{}), "(valid: transfer-leader, conf-change, split, ")
 }
 
 // TestLessonSourceLocations checks that the functions that lessons refer to exist in the named

@@ -14,7 +14,7 @@ import (
 // A leader transfers its leadership when PD or a client requests it, when a conf change is about to
 // take its vote, when its disk is almost full, and when a follower is healthier (see health.go). All
 // of these call transferLeader, which refuses a transfer that would only block writes. See
-// docs/store/leader-transfer.md.
+// docs/store/transfer-leader.md.
 
 // transferLeader starts a leader transfer. The request is not replicated, and success means only
 // that the attempt has started.

@@ -179,7 +179,7 @@ func (c *cluster) countElections() (count int, err error) {
 				count++
 			}
 			hasLeader[entry.Region] = true
-		case "leader-transfer":
+		case "transfer-leader", "leader-transfer": // a baseline may log the earlier name
 			hasLeader[entry.Region] = false
 		}
 	}
