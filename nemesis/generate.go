@@ -96,6 +96,12 @@ func GenerateEpisodes(
 	if g.end < time.Millisecond {
 		return nil, nil
 	}
+	s, episodes := g.allFaults()
+	return g.ensureCrash(s), episodes
+}
+
+// allFaults generates the episodes, and the faults that belong to none.
+func (g *generator) allFaults() (Schedule, []Episode) {
 	enabled := g.enabled()
 	if s := g.heldRun(enabled); len(s) > 0 {
 		return s, []Episode{{Pattern: windowPattern}}
@@ -121,9 +127,9 @@ func GenerateEpisodes(
 	s = append(s, g.lateConnections(enabled, s)...)
 	s = append(g.slow, s...)
 	// A user who names few families expects all their faults, and so does one who has no others.
-	isCertain := len(s) == 0 || (g.opts.supports(needProcesses) && hasFewFamilies(selection.Variants()))
+	isCertain := len(s) == 0 || (g.opts.supports(needProcesses) && hasFewFamilies(g.selection.Variants()))
 	ofClients := g.clientFaults(enabled, isCertain)
-	maySpareNodes := opts.Lease > 0 && len(ofClients) > 0 && !includes(enabled, upgrades.Name)
+	maySpareNodes := g.opts.Lease > 0 && len(ofClients) > 0 && !includes(enabled, upgrades.Name)
 	if maySpareNodes && xrand.OneIn(g.rng, sparedNodesOdds) {
 		return ofClients, nil
 	}
@@ -203,7 +209,7 @@ const noExitOdds = 4
 // variants that remain. Those faults mask other bugs: a restart erases wrong state in memory and
 // closes the clients' streams.
 func (g *generator) omitExits(all []Variant) []Variant {
-	g.noExits = g.opts.supports(needProcesses) && xrand.OneIn(g.rng, noExitOdds)
+	g.noExits = g.opts.supports(needProcesses) && xrand.OneIn(g.rng, noExitOdds) && !g.mustCrash()
 	remaining := filter(all, func(v Variant) bool { return !g.noExits || g.fault(v) != nil })
 	if len(remaining) > 0 {
 		return remaining
@@ -251,6 +257,22 @@ func (g *generator) ensureEffect(variants []Variant, s Schedule) Schedule {
 		s = g.ensureFault(variants, s, needsNoSpareStore)
 	}
 	return s
+}
+
+// mustCrash reports whether the user has named the family crash, and so expects a crash in every run.
+func (g *generator) mustCrash() bool {
+	return slices.Contains(g.selection, crashFamily) && !g.selection.IsAll()
+}
+
+// ensureCrash adds a power loss of all stores if the run must have a crash, and s has no such power loss.
+// Any other crash may not happen: its event may not occur, or its node may be unknown or already down.
+func (g *generator) ensureCrash(s Schedule) Schedule {
+	blackout := g.lastBlackout()
+	isBlackout := func(e Entry) bool { return Text(e.Fault) == Text(blackout.Fault) }
+	if !g.mustCrash() || slices.ContainsFunc(s, isBlackout) {
+		return s
+	}
+	return append(s, blackout)
 }
 
 // needsHeldGoroutine reports whether f holds a goroutine, or is aimed at the node of one. Neither has an effect

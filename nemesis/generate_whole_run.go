@@ -27,17 +27,21 @@ func (g *generator) blackout(variants []Variant, earlier Schedule) Schedule {
 	if many && xrand.OneIn(g.rng, 2) && !hidesLoss {
 		return nil
 	}
-	killAll := killFault{Nodes: everyStore}
-	last := Entry{At: g.end + g.quiet/2, For: min(blackoutDuration, g.quiet/2), Fault: killAll}
+	last := g.lastBlackout()
 	if many || g.end < earlyBlackoutsPhaseMin {
 		return Schedule{last}
 	}
 	var s Schedule
 	for i := range time.Duration(earlyBlackouts) {
 		at := (g.end * (i + 1) / (earlyBlackouts + 1)).Truncate(time.Millisecond)
-		s = append(s, Entry{At: at, For: blackoutDuration, Fault: killAll})
+		s = append(s, Entry{At: at, For: blackoutDuration, Fault: last.Fault})
 	}
 	return append(s, last)
+}
+
+// lastBlackout returns the power loss of all stores in the quiet period, which overlaps no other fault.
+func (g *generator) lastBlackout() Entry {
+	return Entry{At: g.end + g.quiet/2, For: min(blackoutDuration, g.quiet/2), Fault: killFault{Nodes: everyStore}}
 }
 
 const (

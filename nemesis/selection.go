@@ -6,12 +6,14 @@ import (
 	"slices"
 	"strings"
 
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 )
 
 // Selection is a set of variants, and an upper bound on the faults of a run or a step. Each element
-// names a variant, or a family with all of its variants.
+// names a variant, or a family with all of its variants. The family crash also selects the kills of
+// nodes, which are the ordinary crashes.
 //
 // The method permits defines the bound. The generator of schedules and the [Injector] of steps ask it
 // about each fault.
@@ -81,19 +83,31 @@ var replacements = map[string]string{
 // Check returns an error if an element is neither a family nor a variant.
 func (s Selection) Check() error {
 	for _, name := range s {
-		siblings := Selection{FamilyOf(name)}.Variants()
 		switch {
 		case All().Includes(name):
 		case replacements[name] != "":
 			return fmt.Errorf("nemesis %q is no longer a family: use %s", name, replacements[name])
-		case len(siblings) > 0:
-			valid := xslices.Join(siblings, ", ", func(v Variant) string { return v.Name })
-			return fmt.Errorf("unknown nemesis %q: the variants of %s are %s", name, FamilyOf(name), valid)
 		default:
-			return fmt.Errorf("unknown nemesis %q: want all, none, or a list of %s", name, strings.Join(All(), ","))
+			return fmt.Errorf("unknown nemesis %q %s", name, suggestNemesis(name))
 		}
 	}
 	return nil
+}
+
+// suggestNemesis is [phrase.Suggest] for a name that is neither a family nor a variant. There are too many
+// variants to list, so it offers them only if the name resembles one or begins with their family.
+func suggestNemesis(name string) string {
+	nameOf := func(v Variant) string { return v.Name }
+	families := slices.Concat([]string{allWord, noneWord}, All())
+	variants := xslices.Map(allVariants, nameOf)
+	siblings := xslices.Map(Selection{FamilyOf(name)}.Variants(), nameOf)
+	switch {
+	case len(siblings) > 0:
+		return phrase.Suggest(name, siblings)
+	case len(phrase.Similar(name, families)) == 0 && len(phrase.Similar(name, variants)) > 0:
+		return phrase.Suggest(name, variants)
+	}
+	return phrase.Suggest(name, families)
 }
 
 // String is the inverse of [ParseSelection].
@@ -106,7 +120,14 @@ func (s Selection) String() string {
 
 // has reports whether a variant is selected.
 func (s Selection) has(v Variant) bool {
-	return slices.Contains(s, v.Name) || slices.Contains(s, FamilyOf(v.Name))
+	return slices.Contains(s, v.Name) || slices.Contains(s, FamilyOf(v.Name)) || s.borrows(v.Name)
+}
+
+// borrows reports whether a family of the selection selects the named variant of another family.
+func (s Selection) borrows(variant string) bool {
+	return slices.ContainsFunc(allFamilies, func(f Family) bool {
+		return includes(f.borrowed, variant) && slices.Contains(s, f.Name)
+	})
 }
 
 // Variants returns the selected variants, in the order of [Families].
@@ -119,7 +140,7 @@ func (s Selection) IsAll() bool { return xslices.Count(allVariants, s.has) == le
 func (s Selection) Includes(name string) bool {
 	for _, f := range allFamilies {
 		if f.Name == name {
-			return xslices.Count(f.Variants, s.has) == len(f.Variants)
+			return xslices.Count(f.selected(), s.has) == len(f.selected())
 		}
 	}
 	return includes(allVariants, name) && s.has(Variant{Name: name})
@@ -132,22 +153,25 @@ func (s Selection) filter(keep func(Variant) bool) Selection {
 	isKept := func(v Variant) bool { return s.has(v) && keep(v) }
 	for _, f := range allFamilies {
 		names := xslices.Select(f.Variants, isKept, func(v Variant) string { return v.Name })
-		if len(names) == len(f.Variants) {
+		if xslices.Count(f.selected(), isKept) == len(f.selected()) {
 			names = []string{f.Name}
 		}
 		kept = append(kept, names...)
 	}
-	return kept
+	return slices.DeleteFunc(slices.Clone(kept), kept.borrows)
 }
 
 // Intersect returns the variants that both selections have, as filter does.
 func (s Selection) Intersect(other Selection) Selection { return s.filter(other.has) }
 
-// NameFor returns the name under which a variant's faults are counted: its own if the selection lists
-// it separately, and otherwise that of its family.
+// NameFor returns the name under which a variant's faults are counted: the element of the selection that
+// selects it, and otherwise its family.
 func (s Selection) NameFor(variant string) string {
-	if slices.Contains(s, variant) {
+	switch {
+	case slices.Contains(s, variant):
 		return variant
+	case s.borrows(variant) && !slices.Contains(s, FamilyOf(variant)):
+		return crashFamily
 	}
 	return FamilyOf(variant)
 }

@@ -148,3 +148,29 @@ func TestRecordsKeepTheirVerbs(t *testing.T) {
 		require.NotContains(t, record.Fault, record.Kind)
 	}
 }
+
+func TestCrashSelectsTheKillsOfNodes(t *testing.T) {
+	t.Parallel()
+	crash := mustParseSelection(t, "crash,kill/store")
+	require.Equal(t, "crash", crash.String())
+	require.True(t, crash.Includes("kill/store") && crash.Includes("kill/pd"))
+	require.False(t, crash.Includes("kill/client"))
+	require.Equal(t, "crash", crash.NameFor("kill/store"))
+	require.Equal(t, "kill", All().NameFor("kill/store"))
+
+	targeted := mustParseSelection(t, "crash/at,crash/on")
+	require.Equal(t, "crash/at,crash/on", targeted.String())
+	require.False(t, targeted.Includes("kill/store"))
+}
+
+func TestNamingCrashPlansOneInEveryRun(t *testing.T) {
+	t.Parallel()
+	for _, opts := range []Options{{}, {Light: true}, OptionsFor(newProcessTarget(3))} {
+		for _, list := range []string{"crash", "partition,crash,pause,net,disk,clock"} {
+			for seed := range uint64(30) {
+				s := Generate(rand.New(rand.NewPCG(seed, 0)), mustParseSelection(t, list), 4*time.Second, 3, opts)
+				require.Regexp(t, `(?m)s kill all$`, s.String(), "%s, seed %d", list, seed)
+			}
+		}
+	}
+}
