@@ -7,6 +7,7 @@ import (
 	"ordeal/checker/internal/ddmin"
 	"ordeal/checker/internal/reads"
 	"ordeal/checker/internal/register"
+	"ordeal/internal/phrase"
 )
 
 // Reads is the consistency level required of gets and scans. The zero value requires
@@ -59,7 +60,8 @@ func ParseReads(name string) (Reads, error) {
 	case linearizableReads, OwnWrites, MonotonicReads, StaleReads, EventualReads:
 		return r, nil
 	}
-	return "", fmt.Errorf("unknown read level %q (valid: linearizable, own-writes, monotonic, stale, eventual)", name)
+	valid := []string{"linearizable", string(OwnWrites), string(MonotonicReads), string(StaleReads), string(EventualReads)}
+	return "", fmt.Errorf("unknown read level %q %s", name, phrase.Suggest(name, valid))
 }
 
 // lookup returns the entry of r in readsLevels. It panics if Check does not support r.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -159,8 +160,8 @@ func checkPlan(p nemesis.Plan, kinds []StepKind) error {
 	for position, step := range p.Steps {
 		i := kindIndex(step.Name, kinds)
 		if i < 0 {
-			valid := xslices.Join(kinds, ", ", func(k StepKind) string { return k.Name })
-			return fmt.Errorf("schedule: unknown step %q (valid: %s)", step.Name, cmp.Or(valid, "none for this system"))
+			valid := xslices.Map(kinds, func(k StepKind) string { return k.Name })
+			return fmt.Errorf("schedule: unknown step %q %s", step.Name, phrase.Suggest(step.Name, valid))
 		}
 		if err := kinds[i].check(step); err != nil {
 			return fmt.Errorf("schedule: %v: %w", step, err)

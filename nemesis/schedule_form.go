@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 )
 
@@ -272,6 +273,10 @@ func (s *scanner) fault() (Fault, bool) {
 		if s.read(f, m.parts[1:]) && s.atEnd() {
 			return f.Interface().(Fault), true
 		}
+	}
+	verbs := xslices.SortedSet(xslices.Map(allForms, func(m *form) string { return m.parts[0].text }))
+	if !slices.Contains(verbs, verb) && len(phrase.Similar(verb, verbs)) > 0 {
+		s.faultErr = s.errorAt(start, "unknown fault %q %s", verb, phrase.Suggest(verb, verbs))
 	}
 	return nil, false
 }

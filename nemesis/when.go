@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis/target"
 	"ordeal/world"
@@ -163,7 +164,7 @@ func UnsupportedCondition(c target.Condition, t target.Target) string {
 	case len(names) == 0:
 		return "states can only be observed in simulation"
 	}
-	return fmt.Sprintf("unknown %s %s (valid: %s)", what, c.State, strings.Join(names, ", "))
+	return fmt.Sprintf("unknown %s %s %s", what, c.State, phrase.Suggest(c.State, names))
 }
 
 // unsupportedEnd returns the reason why Until cannot end the fault on t, or "".

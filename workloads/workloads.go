@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/internal/phrase"
 	"ordeal/workloads/internal/keyspace"
 )
 
@@ -305,5 +306,5 @@ func ByName(name string) (Workload, error) {
 			return w, nil
 		}
 	}
-	return Workload{}, fmt.Errorf("unknown workload %q (valid: %s)", name, strings.Join(Names(), ", "))
+	return Workload{}, fmt.Errorf("unknown workload %q %s", name, phrase.Suggest(name, Names()))
 }

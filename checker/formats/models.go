@@ -7,6 +7,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/objects"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 )
 
@@ -54,7 +55,8 @@ func ParseModel(name string) (*Model, error) {
 	if m := lookupModel(name); m != nil || name == "" {
 		return m, nil
 	}
-	return nil, fmt.Errorf("unknown model %q: want one of %s", name, modelNames())
+	valid := xslices.Map(Models, func(m *Model) string { return m.Name })
+	return nil, fmt.Errorf("unknown model %q %s", name, phrase.Suggest(name, valid))
 }
 
 // modelOf returns the first model with the given operation, or nil for an operation of registers.

@@ -17,6 +17,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"ordeal/cluster"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 )
@@ -287,8 +288,13 @@ func (o Overrides) checkNames(roles ...Role) error {
 		case accepts(RolePD):
 			errs = append(errs, fmt.Errorf("%s: %s has no effect on a store; pass it to PD's members", setFlag, name))
 		default:
-			errs = append(errs, fmt.Errorf("%s: unknown setting %q; `ordeal store -%s` and `ordeal pd -%s` list them",
-				setFlag, name, printFlag, printFlag))
+			var valid []string
+			for _, role := range roles {
+				valid = slices.AppendSeq(valid, maps.Keys(accepted[role]))
+			}
+			advice := fmt.Sprintf("`ordeal store -%s` and `ordeal pd -%s` list them", printFlag, printFlag)
+			errs = append(errs, fmt.Errorf("%s: unknown setting %q %s",
+				setFlag, name, phrase.SuggestOr(name, xslices.SortedSet(valid), advice)))
 		}
 	}
 	return errors.Join(errs...)

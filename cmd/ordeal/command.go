@@ -14,8 +14,8 @@ import (
 	urfave "github.com/urfave/cli/v3"
 
 	"ordeal/harness"
-	"ordeal/harness/driver"
 	"ordeal/harness/driver/cli"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 )
 
@@ -149,7 +149,7 @@ func wantsHelp(cmd *urfave.Command) bool {
 func unknownCommand(parent *urfave.Command, name string) error {
 	valid := xslices.Map(parent.VisibleCommands(), func(c *urfave.Command) string { return c.Name })
 	words := strings.TrimSpace(pageOf(parent).name + " " + name)
-	return harness.Usagef("unknown command %q %s", words, driver.Suggest(name, valid))
+	return harness.Usagef("unknown command %q %s", words, phrase.Suggest(name, valid))
 }
 
 // oneArgument returns the only element of args, or a usage error that describes the expected

@@ -15,8 +15,8 @@ import (
 	"ordeal/checker/txn"
 	"ordeal/cluster/simtest/bugs"
 	"ordeal/harness"
-	"ordeal/harness/driver"
 	"ordeal/harness/driver/cli"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -63,7 +63,7 @@ func configureCompletion(cmd *urfave.Command) {
 			case err != nil:
 				return err
 			case !slices.Contains(shells, shell):
-				return harness.Usagef("unknown shell %q %s", shell, driver.Suggest(shell, shells))
+				return harness.Usagef("unknown shell %q %s", shell, phrase.Suggest(shell, shells))
 			case shell == "bash":
 				_, err = io.WriteString(cmd.Root().Writer, bashCompletion)
 				return err

@@ -15,6 +15,7 @@ import (
 
 	"ordeal/cmd/internal/scaffold"
 	"ordeal/cmd/internal/systems"
+	"ordeal/internal/phrase"
 )
 
 // clientTemplates holds the files that -client writes. The underscore hides their directory from the
@@ -111,7 +112,7 @@ func clientFiles(ctx context.Context, language string) (files map[string]string,
 			files["testclient/go.mod"] = "module testclient\n\ngo 1.26\n"
 		}
 	default:
-		return nil, "", fmt.Errorf("unknown client language %q (valid: go, python)", language)
+		return nil, "", fmt.Errorf("unknown client language %q %s", language, phrase.Suggest(language, []string{"go", "python"}))
 	}
 	return files, client, nil
 }

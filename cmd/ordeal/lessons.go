@@ -17,6 +17,7 @@ import (
 	"ordeal/harness/driver"
 	"ordeal/harness/driver/cli"
 	"ordeal/internal/nodelog"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 )
 
@@ -190,7 +191,7 @@ func (l *lesson) config() simtest.Config {
 func showLesson(name string, w io.Writer) error {
 	i := slices.Index(lessonNames, name)
 	if i < 0 {
-		return harness.Usagef("explain: unknown topic %q (valid: %s)", name, strings.Join(lessonNames, ", "))
+		return harness.Usagef("explain: unknown topic %q %s", name, phrase.Suggest(name, lessonNames))
 	}
 	l := &lessons[i]
 	lines, firstFault, err := simtest.RunLogged(l.config())

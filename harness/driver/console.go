@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -143,19 +142,3 @@ func Wrap(text string, width, indent int) string {
 
 // plural returns a count with its noun, such as "1 run" or "2 runs".
 func plural(n int, noun string) string { return nemesis.Plural(uint64(n), noun) }
-
-// lettersPerTypo is the length of a name for which Suggest tolerates one more typing error.
-const lettersPerTypo = 5
-
-// Suggest returns a remark in parentheses for a name that is not among the valid ones. The remark
-// has the valid names that begin with it or differ from it by a typing error, or else all of them.
-func Suggest(name string, valid []string) string {
-	similar := slices.DeleteFunc(slices.Clone(valid), func(candidate string) bool {
-		isTypo := phrase.EditDistance(name, candidate) <= max(1, len(name)/lettersPerTypo)
-		return !isTypo && !strings.HasPrefix(candidate, name)
-	})
-	if len(similar) == 0 {
-		return "(valid: " + strings.Join(valid, ", ") + ")"
-	}
-	return "(did you mean " + strings.Join(similar, " or ") + "?)"
-}

@@ -19,6 +19,7 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/delve"
 	"ordeal/internal/nodelog"
+	"ordeal/internal/phrase"
 	"ordeal/internal/secret"
 	"ordeal/internal/xslices"
 	"ordeal/world"
@@ -122,7 +123,7 @@ func (d *Replayer) chosenMoment() (m report.Moment, err error) {
 	case m.Node == "":
 		return m, harness.Usagef("choose a node with -node")
 	case f.Node != "" && len(names) > 0 && !slices.Contains(names, f.Node):
-		return m, harness.Usagef("unknown node %q %s", f.Node, Suggest(f.Node, names))
+		return m, harness.Usagef("unknown node %q %s", f.Node, phrase.Suggest(f.Node, names))
 	}
 	m.Line = cmp.Or(f.BreakAt, m.Line)
 	return m, nil

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"ordeal/internal/phrase"
+
 	"go.yaml.in/yaml/v3"
 )
 
@@ -80,7 +82,7 @@ func decodeRule(node *yaml.Node) (Rule, error) {
 		key, value := pair[0].Value, pair[1]
 		i := slices.Index(keys, key)
 		if i < 0 {
-			return r, fmt.Errorf("unknown key %q (valid: %s)", key, strings.Join(keys, ", "))
+			return r, fmt.Errorf("unknown key %q %s", key, phrase.Suggest(key, keys))
 		}
 		if !fields[i].IsZero() {
 			return r, fmt.Errorf("duplicate key %q", key)

@@ -19,6 +19,7 @@ import (
 	"ordeal/harness/adapters/tinykv"
 	"ordeal/harness/adapters/zookeeper"
 	"ordeal/harness/process"
+	"ordeal/internal/phrase"
 )
 
 // FileName is the name of the file that describes the system in a directory.
@@ -89,9 +90,9 @@ func Load(system string, extra ...spec.Protocol) (process.Adapter, error) {
 	}
 	newAdapter, ok := bundled[system]
 	if !ok {
-		names := strings.Join(Bundled(), ", ")
-		return nil, fmt.Errorf("unknown system %q: want %s, ordeal, a YAML file (see `ordeal init`), or a "+
-			"directory, such as ./mine", system, names)
+		valid := append(Bundled(), "ordeal")
+		advice := "want " + strings.Join(valid, ", ") + ", a YAML file from `ordeal init`, or a directory, such as ./mine"
+		return nil, fmt.Errorf("unknown system %q %s", system, phrase.SuggestOr(system, valid, advice))
 	}
 	return newAdapter(), nil
 }

@@ -15,6 +15,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"ordeal/internal/phrase"
 )
 
 // Templates describes the requests of an API and the meaning of its responses.
@@ -171,7 +173,7 @@ func (t Templates) compile(
 	os.Expand(r.Path+" "+r.Body, func(v string) string {
 		used[v] = true
 		check(v == "$" || slices.Contains(variables, v),
-			"unknown variable $%s (valid: %s)", v, strings.Join(variables, ", "))
+			"unknown variable $%s %s", v, phrase.Suggest(v, variables))
 		return ""
 	})
 	for _, v := range variables {

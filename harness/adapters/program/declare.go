@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"ordeal/internal/phrase"
 )
 
 // kind is a kind of operation.
@@ -111,8 +113,8 @@ func checkDeclaration(operations []string) error {
 	for _, name := range operations {
 		i := slices.Index(valid, name)
 		if i < 0 {
-			return fmt.Errorf("client program declares the unknown operation %q (valid: %s)",
-				name, strings.Join(valid, ", "))
+			return fmt.Errorf("client program declares the unknown operation %q %s",
+				name, phrase.Suggest(name, valid))
 		}
 		for _, needed := range kinds[i].needs {
 			if !slices.Contains(operations, needed) {

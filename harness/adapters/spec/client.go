@@ -16,6 +16,7 @@ import (
 	"ordeal/checker/txn"
 	"ordeal/harness"
 	"ordeal/harness/process"
+	"ordeal/internal/phrase"
 )
 
 // Protocol is a client that a file can select.
@@ -211,7 +212,7 @@ func choose[T any](node *yaml.Node, kind string, choices []T, name func(T) strin
 		}
 		valid = append(valid, name(choice))
 	}
-	return none, errorAt(node.Line, "unknown %s %q (valid: %s)", kind, node.Value, strings.Join(valid, ", "))
+	return none, errorAt(node.Line, "unknown %s %q %s", kind, node.Value, phrase.Suggest(node.Value, valid))
 }
 
 // readModes returns the client's read modes, without those that its other keys rule out.

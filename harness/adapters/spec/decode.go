@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"ordeal/internal/phrase"
+
 	"go.yaml.in/yaml/v3"
 )
 
@@ -91,7 +93,7 @@ func checkKeys(node *yaml.Node, t reflect.Type) (err error) {
 		} else if fields := fieldsOf(t); fields[key.Value] != nil {
 			err = errors.Join(err, checkKeys(value, fields[key.Value]))
 		} else {
-			err = errors.Join(err, errorAt(key.Line, "unknown key %q (valid: %s)", key.Value, names(fields)))
+			err = errors.Join(err, errorAt(key.Line, "unknown key %q %s", key.Value, suggestKey(key.Value, fields)))
 		}
 	}
 	return err
@@ -114,6 +116,11 @@ func fieldsOf(t reflect.Type) map[string]reflect.Type {
 
 // names lists the keys of a map for an error message.
 func names[V any](m map[string]V) string { return strings.Join(slices.Sorted(maps.Keys(m)), ", ") }
+
+// suggestKey is [phrase.Suggest] for a name that is no key of m.
+func suggestKey[V any](name string, m map[string]V) string {
+	return phrase.Suggest(name, slices.Sorted(maps.Keys(m)))
+}
 
 // list is a list of strings.
 type list []string

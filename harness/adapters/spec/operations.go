@@ -14,6 +14,7 @@ import (
 	"ordeal/harness/calls"
 	"ordeal/harness/process"
 	"ordeal/internal/apigen"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/workloads"
 )
@@ -148,7 +149,7 @@ func (a loader) parseOperation(o *operation, node *yaml.Node, m *mistakes) {
 	m.require(o.Role != "" || !o.hasTarget, node, "%s has a target, so it needs a role (valid: %s)", o.name, valid)
 	o.Role = cmp.Or(o.Role, roleNone)
 	m.require(slices.Contains(operationRoles, o.Role), child(node, "role"),
-		"unknown role %q (valid: %s)", o.Role, valid)
+		"unknown role %q %s", o.Role, phrase.Suggest(o.Role, operationRoles))
 	m.require(!o.BeforeStart || o.Role == roleAdd, child(node, "before_start"), "before_start needs the role add")
 
 	if slices.Contains(clusterRoles, o.Role) || a.changesShard(o) {
@@ -304,7 +305,7 @@ func (d declaredMaintenance) Do(ctx context.Context, n *process.Node, command st
 		return d.a.perform(ctx, o, n, nil /* target */)
 	}
 	if d.stock == nil {
-		return fmt.Errorf("unknown admin command %q (valid: %s)", command, strings.Join(d.AdminCommands(), ", "))
+		return fmt.Errorf("unknown admin command %q %s", command, phrase.Suggest(command, d.AdminCommands()))
 	}
 	return d.stock.Do(ctx, n, command)
 }

@@ -82,7 +82,7 @@ func (a loader) parseShards(root *yaml.Node, m *mistakes) {
 		"replicas: want 1 to %d", process.NodesMax)
 	m.require(l.Slots >= 0 && l.Slots <= slotsMax, child(node, "slots"), "slots: want 1 to %d", slotsMax)
 	if l.Hash != "" {
-		m.require(hashes[l.Hash] != nil, child(node, "hash"), "unknown hash %q (valid: %s)", l.Hash, names(hashes))
+		m.require(hashes[l.Hash] != nil, child(node, "hash"), "unknown hash %q %s", l.Hash, suggestKey(l.Hash, hashes))
 		m.require(l.Slots > 0, child(node, "hash"), "hash needs the key slots, such as slots: 16384")
 	}
 	fields := child(node, "fields")
@@ -228,7 +228,7 @@ func (s scope) keyEncoding() (keyEncoding, error) {
 	}
 	encoding, ok := keyEncodings[name]
 	if !ok {
-		return encoding, fmt.Errorf("keys: unknown encoding %q (valid: %s)", name, names(keyEncodings))
+		return encoding, fmt.Errorf("keys: unknown encoding %q %s", name, suggestKey(name, keyEncodings))
 	}
 	return encoding, nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -13,7 +14,9 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"ordeal/harness/process"
+	"ordeal/internal/phrase"
 	"ordeal/internal/secret"
+	"ordeal/internal/xslices"
 	"ordeal/workloads"
 )
 
@@ -249,14 +252,13 @@ func (s scope) variable(name, port string) (string, error) {
 	} else if added := s.protocol.variables[name]; added != nil {
 		value, err = added(s.node)
 	} else if !isSetting {
-		valid := names(s.addresses()) + ", " + names(variables)
-		if len(s.settings) > 0 {
-			valid += ", " + strings.ToUpper(names(s.settings))
-		}
-		if len(s.parameters) > 0 {
-			valid += ", " + names(s.parameters)
-		}
-		return "", fmt.Errorf("unknown variable (valid: %s); write $$ for a dollar sign", valid)
+		valid := slices.Concat(
+			slices.Sorted(maps.Keys(s.addresses())),
+			slices.Sorted(maps.Keys(variables)),
+			xslices.Map(slices.Sorted(maps.Keys(s.settings)), strings.ToUpper),
+			slices.Sorted(maps.Keys(s.parameters)),
+		)
+		return "", fmt.Errorf("unknown variable %s; write $$ for a dollar sign", phrase.Suggest(name, valid))
 	}
 	value = s.protect(value)
 	if port != "" {
@@ -347,7 +349,7 @@ func (s scope) evaluate(function string, argument template) string {
 	default:
 		if _, isService := s.file.Services[function]; !isService {
 			valid := slices.Concat(functions, s.file.helperNames())
-			return fail(fmt.Errorf("unknown function (valid: %s)", strings.Join(valid, ", ")))
+			return fail(fmt.Errorf("unknown function %s", phrase.Suggest(function, valid)))
 		}
 		return s.expandEach(nodesOf(function, s.node), argument)
 	}

@@ -61,7 +61,7 @@ func (v *view) parse(name string, node *yaml.Node, example scope, m *mistakes) {
 	v.Request.parse(name, node, example, m)
 	v.Lifetime = cmp.Or(v.Lifetime, "durable")
 	_, known := lifetimes[v.Lifetime]
-	m.require(known, child(node, "lifetime"), "unknown lifetime %q (valid: %s)", v.Lifetime, names(lifetimes))
+	m.require(known, child(node, "lifetime"), "unknown lifetime %q %s", v.Lifetime, suggestKey(v.Lifetime, lifetimes))
 	ok := v.Request.OK.compiled
 	m.require(ok == nil || ok.NumSubexp() <= 1, child(node, "ok"), "ok: want at most one group, which is the view")
 	v.only = compileFields(v.Only)

@@ -13,6 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/txn"
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 )
 
 // Parse parses the arguments of a program that has only this driver: flags, or "replay DIR" with
@@ -66,6 +67,16 @@ func (cmd *Command) flagListFor(args []string) FlagList {
 	return cmd.ReplayFlagList()
 }
 
+// unknownLevel returns the error for a name that is neither a level of reads nor an isolation level.
+func unknownLevel(name string) error {
+	valid := []string{"linearizable", "own-writes", "monotonic", "stale", "eventual"}
+	advice := fmt.Sprintf("for reads, want %s; for transactions, want %s", strings.Join(valid, ", "), txn.LevelNames())
+	for level := txn.StrictSerializable; level <= txn.ReadUncommitted; level++ {
+		valid = append(valid, level.String())
+	}
+	return fmt.Errorf("unknown level %q %s", name, phrase.SuggestOr(name, valid, advice))
+}
+
 // ParseConsistency parses a value of -consistency: a level of reads, an isolation level, or one of
 // each with a comma between them. It returns the names, or "" for a level that is not given.
 func ParseConsistency(list string) (reads, isolation string, err error) {
@@ -74,8 +85,7 @@ func ParseConsistency(list string) (reads, isolation string, err error) {
 		if _, err := checker.ParseReads(name); err == nil {
 			level = &reads
 		} else if _, err := txn.ParseLevel(name); err != nil {
-			return "", "", fmt.Errorf("unknown level %q: for reads, want linearizable, own-writes, monotonic, "+
-				"stale or eventual; for transactions, want %s", name, txn.LevelNames())
+			return "", "", unknownLevel(name)
 		}
 		if *level != "" {
 			return "", "", errors.New("want at most one level of reads and one isolation level")

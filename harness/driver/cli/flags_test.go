@@ -18,6 +18,7 @@ import (
 	"ordeal/harness/driver"
 	"ordeal/harness/driver/cli"
 	"ordeal/harness/internal/toytest"
+	"ordeal/internal/phrase"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -136,7 +137,7 @@ func TestSuggest(t *testing.T) {
 		"-see":    "(did you mean -seed or -seeds?)",
 		"-stores": "(valid: -nodes, -read-mode, -seed, -seeds)",
 	} {
-		require.Equal(t, want, driver.Suggest(name, valid), name)
+		require.Equal(t, want, phrase.Suggest(name, valid), name)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/harness/known"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 )
@@ -112,7 +113,7 @@ func (l FlagList) UsageError(err error) error {
 		valid = append(valid, "-"+known)
 	}
 	slices.Sort(valid)
-	return harness.Usagef("unknown flag %s %s", name, driver.Suggest(name, valid))
+	return harness.Usagef("unknown flag %s %s", name, phrase.Suggest(name, valid))
 }
 
 // commonFlags lists the flags of every Command.

@@ -15,6 +15,8 @@ import (
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/harness/driver/cli"
+	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 )
@@ -241,7 +243,8 @@ func (c *Config) setDefaults(list string) error {
 	}
 	for _, name := range c.Defaults {
 		if !slices.Contains(valid, name) {
-			return fmt.Errorf("unknown group %q: want all, none, or a list of %s", name, strings.Join(valid, ","))
+			advice := "want all, none, or a list of " + strings.Join(valid, ",")
+			return fmt.Errorf("unknown group %q %s", name, phrase.SuggestOr(name, valid, advice))
 		}
 	}
 	return nil
@@ -263,11 +266,14 @@ func (c *Config) setSize(size string) error {
 // setBug parses the value of -bug.
 func (c *Config) setBug(name string) error {
 	c.Bug = name
-	isKnown := func(b bugs.Bug) bool { return b.Name == name }
-	if name == "" || name == cli.ListValue || slices.ContainsFunc(bugs.All(), isKnown) {
+	if name == "" || name == cli.ListValue {
 		return nil
 	}
-	return fmt.Errorf("unknown bug %q: -bug=list prints the names", name)
+	valid := xslices.Map(bugs.All(), func(b bugs.Bug) string { return b.Name })
+	if !slices.Contains(valid, name) {
+		return fmt.Errorf("unknown bug %q %s", name, phrase.SuggestOr(name, valid, "-bug=list prints the names"))
+	}
+	return nil
 }
 
 // KnobParams returns the parts of c that the knobs depend on.

@@ -10,6 +10,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/process"
+	"ordeal/internal/phrase"
 	"ordeal/internal/secret"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
@@ -144,6 +145,9 @@ func ApplyPins(all []process.Tunable, names, pins []string) error {
 			return fmt.Errorf("-set=%s: %w", pin, err)
 		}
 		i := slices.Index(names, name)
+		if i < 0 && len(phrase.Similar(name, names)) > 0 {
+			return fmt.Errorf("-set=%s: unknown setting %q %s", pin, name, phrase.Suggest(name, names))
+		}
 		if i < 0 || value == "" {
 			return fmt.Errorf("-set=%s: want NAME=VALUE for one of the system's settings (%s)",
 				pin, strings.Join(names, ", "))
