@@ -94,7 +94,12 @@ func buildWithBugs(ctx context.Context, console *driver.Console) (string, error)
 		if err != nil {
 			return err
 		}
-		_, err = t.build(ctx, console, "the planted bugs", "-overlay="+overlay)
+		// These packages are compiled again anyway, and the linker would discard their debug information.
+		flags := []string{"-overlay=" + overlay, "-gcflags=./cluster/...=-dwarf=false"}
+		for _, pattern := range storePackages {
+			flags = append(flags, "-gcflags="+pattern+"=-dwarf=false")
+		}
+		_, err = t.build(ctx, console, "the planted bugs", flags...)
 		return err
 	})
 	return o.Out, err
@@ -165,8 +170,11 @@ func (t *tree) buildAs(ctx context.Context, console *driver.Console, worker, fea
 	return nil
 }
 
-// coveredPackages are the patterns of the packages whose statement coverage -cover measures.
-const coveredPackages = "./system/...,./raft/...,./pd/...,./internal/engine/..."
+// storePackages are the patterns of the packages of the store and of PD.
+var storePackages = []string{"./system/...", "./raft/...", "./pd/...", "./internal/engine/..."}
+
+// coveredPackages lists the packages whose statement coverage -cover measures.
+var coveredPackages = strings.Join(storePackages, ",")
 
 // modulePrefix starts the file names in a cover profile.
 var modulePrefix = strings.TrimSuffix(reflect.TypeFor[harness.Block]().PkgPath(), "harness")
@@ -266,10 +274,6 @@ func (t *tree) readSource(file string) (source sourceFile, err error) {
 // stepFunctions lists the functions in which the turns of the nodes begin, as locations of Delve.
 var stepFunctions = []string{"store.(*Store).Step", "pd.(*Member).Step"}
 
-// unoptimizedPackages lists the packages whose lines and variables a debugger must all see. The machine code
-// does not affect a trace. The others stay optimized, because they take most of a run's time.
-var unoptimizedPackages = []string{"./system/...", "./pd/...", "./raft", "./internal/engine/..."}
-
 // newDebugPool builds a worker for a debugger, and returns a pool of such workers. With bugs, the worker has
 // the planted bugs.
 func newDebugPool(ctx context.Context, console *driver.Console, bugs bool) (harness.Executor, error) {
@@ -280,7 +284,9 @@ func newDebugPool(ctx context.Context, console *driver.Console, bugs bool) (harn
 	o := toolchain.Options{Dir: t.root, Package: workerPackage, Env: ownModule}
 	o.Out = filepath.Join(t.cache, workerName+"-debug")
 	flags := []string{"-ldflags=-compressdwarf=false"}
-	for _, pattern := range unoptimizedPackages {
+	// A debugger must see all lines and variables of these packages. The machine code does not affect a
+	// trace. The others stay optimized, because they take most of a run's time.
+	for _, pattern := range storePackages {
 		flags = append(flags, "-gcflags="+pattern+"=-N -l")
 	}
 	if bugs {
