@@ -6,10 +6,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"ordeal/internal/xslices"
 )
 
 // largeGenerics lists the prefixes of the packages whose generic types have many methods.
 var largeGenerics = []string{"github.com/cockroachdb/", "github.com/RaduBerinde/", "github.com/tidwall/btree"}
+
+// instantiatedMethodsMax bounds the methods of all reachable instances of any other generic type. A small
+// type is as costly as a large one if it has many instances, as event.Topic does.
+const instantiatedMethodsMax = 80
 
 // TestGenericTypesStayHidden keeps the build short. The compiler instantiates each generic type that
 // is reachable from an imported name, even through unexported fields and methods. One method that
@@ -17,7 +23,7 @@ var largeGenerics = []string{"github.com/cockroachdb/", "github.com/RaduBerinde/
 func TestGenericTypesStayHidden(t *testing.T) {
 	t.Parallel()
 	repo := loadTypes(t)
-	w := typeWalker{seen: map[*types.Named]bool{}}
+	w := typeWalker{seen: map[*types.Named]bool{}, instances: map[*types.Named][]string{}}
 	w.report = func(route []string) {
 		t.Errorf("%s: hide the generic type behind an interface, or make the method a function",
 			strings.Join(route, " > "))
@@ -30,11 +36,19 @@ func TestGenericTypesStayHidden(t *testing.T) {
 			}
 		}
 	}
+	for generic, instances := range w.instances {
+		if n := len(xslices.SortedSet(instances)); n*generic.NumMethods() > instantiatedMethodsMax {
+			t.Errorf("%v has %d methods and %d reachable instances: make the methods functions",
+				generic, generic.NumMethods(), n)
+		}
+	}
 }
 
 // typeWalker visits each named type that is reachable from the types that it is given, once.
 type typeWalker struct {
 	seen map[*types.Named]bool
+	// instances lists the visited instances of each generic type.
+	instances map[*types.Named][]string
 	// report is called with the names that lead to an instance of one of largeGenerics.
 	report func(route []string)
 }
@@ -74,6 +88,7 @@ func (w typeWalker) walkNamed(t *types.Named, route []string) {
 	w.seen[t] = true
 	isLarge := slices.ContainsFunc(largeGenerics, func(prefix string) bool { return strings.HasPrefix(pkg.Path(), prefix) })
 	if t.TypeArgs().Len() > 0 {
+		w.instances[t.Origin()] = append(w.instances[t.Origin()], t.String())
 		if isLarge {
 			w.report(route)
 		}
