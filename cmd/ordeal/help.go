@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -28,9 +29,9 @@ Usage:
 Examples:
 {{.}}
 {{end}}
-{{- with .VisibleCommands}}
-Commands:
-{{range .}}{{row (print .Name " " .ArgsUsage) .Usage}}{{end}}
+{{- range groups .VisibleCommands}}
+{{.Title}}:
+{{range .Commands}}{{row (print .Name " " .ArgsUsage) .Usage}}{{end}}
 {{- end}}
 {{- flags}}
 {{exitCodes}}`
@@ -42,10 +43,39 @@ func printHelp(w io.Writer, cmd *urfave.Command, full bool) {
 		"summary":   func() string { return driver.Wrap(p.short, helpWidth, 0) },
 		"synopsis":  p.synopsis,
 		"examples":  func() string { return p.examples },
+		"groups":    groupsOf,
 		"row":       cli.HelpRow,
 		"flags":     func() string { return p.list.Help(full, "ordeal help "+p.name) },
 		"exitCodes": func() string { return cli.ExitCodesHelp },
 	})
+}
+
+// commandGroup is a part of a list of commands.
+type commandGroup struct {
+	Title    string
+	Commands []*urfave.Command
+}
+
+// inGroup lists commands under a title in the help, and returns them.
+func inGroup(title string, commands ...*urfave.Command) []*urfave.Command {
+	for _, cmd := range commands {
+		cmd.Category = title
+	}
+	return commands
+}
+
+// groupsOf divides commands by the titles of inGroup. Unlike package urfave, it keeps their order.
+func groupsOf(commands []*urfave.Command) (groups []commandGroup) {
+	untitled := "Commands"
+	for i, cmd := range commands {
+		if i == 0 || cmd.Category != commands[i-1].Category {
+			groups = append(groups, commandGroup{Title: cmp.Or(cmd.Category, untitled)})
+			untitled = "Other commands"
+		}
+		last := &groups[len(groups)-1]
+		last.Commands = append(last.Commands, cmd)
+	}
+	return groups
 }
 
 // synopsis returns the usage line, such as "ordeal ctl get KEY [flags]".
