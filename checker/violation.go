@@ -189,6 +189,8 @@ func (v *Violation) Error() string { return v.Check + ": " + v.Message }
 type CheckCount struct {
 	Property
 	Times uint64 `json:"times"`
+	// Invariant is set for a property of the nodes' own state, which clients do not observe.
+	Invariant bool `json:"invariant,omitempty"`
 }
 
 // Event is one step in the sequence that led to a violation.

@@ -113,6 +113,9 @@ func (rec *record) countChanges() (observed, unobserved map[string]int) {
 	successes := rec.successfulOps()
 	span := spanOf(rec.env.target)
 	for _, c := range rec.changes() {
+		if !rec.duringWorkload(c.to) {
+			continue
+		}
 		if c.isObserved(successes, span) {
 			observed[string(c.Kind)]++
 		} else {
@@ -121,6 +124,18 @@ func (rec *record) countChanges() (observed, unobserved map[string]int) {
 		}
 	}
 	return observed, unobserved
+}
+
+// ChangeCounts is like [FaultCounts], for the sum of a Summary.Changes and a Summary.Unobserved. It omits
+// the kinds that the runs could not have had.
+func ChangeCounts(observed, unobserved map[string]int) (counts []report.Count) {
+	for _, kind := range countedKinds {
+		name := string(kind)
+		if n, isPossible := observed[name]; isPossible {
+			counts = append(counts, report.Count{N: n + unobserved[name], One: name, Many: name + "s"})
+		}
+	}
+	return counts
 }
 
 // successfulOps returns the successful operations of all workloads in the order of their invocation.

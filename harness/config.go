@@ -46,7 +46,7 @@ type Config struct {
 	Seed uint64 `json:"seed"`
 	// SecondSeed changes all random choices except the plan and the system's settings.
 	SecondSeed uint64 `json:"second_seed,omitempty"`
-	// Duration is the length of the phase in which faults are injected. The default is 10 s.
+	// Duration is the length of the schedule of faults, which the steps follow. The default is 10 s.
 	Duration time.Duration `json:"duration_ns"`
 	// Clients is the number of concurrent clients. The default is 5.
 	Clients int `json:"clients"`

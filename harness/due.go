@@ -113,3 +113,19 @@ func (s *Summary) DescribeChecks() (lines []string) {
 	}
 	return slices.Insert(lines, 0, fmt.Sprintf("%s: %s", checker.Passed, strings.Join(passed, ", ")))
 }
+
+// CommonChecks describes those checks of all systems that the run has exercised, other than that of its
+// history. The words are for a reader who does not know Ordeal.
+func (s *Summary) CommonChecks() (checks []string) {
+	descriptions := map[string]string{
+		availabilityCheck: "availability",
+		finalReadsCheck:   "final reads",
+		incidentsCheck:    "unexpected exits",
+	}
+	for _, c := range s.Due {
+		if text := descriptions[c.Name]; text != "" && (c.State == checker.Passed || c.State == checker.Violated) {
+			checks = append(checks, text)
+		}
+	}
+	return checks
+}

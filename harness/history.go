@@ -25,6 +25,32 @@ type historyChecker struct {
 	// result and err are zero until check has been called, and then hold its results.
 	result checker.Result
 	err    error
+	// checked becomes Summary.Histories.
+	checked []CheckedHistory
+}
+
+// CheckedHistory is the result of checking the history of one workload.
+type CheckedHistory struct {
+	// Guarantee is Linearizability, an isolation level, or a phrase such as "the read level monotonic".
+	Guarantee string `json:"guarantee"`
+	// Holds is set if the history satisfies the guarantee.
+	Holds bool `json:"holds"`
+}
+
+// Linearizability is the guarantee of registers, unless their reads are declared to be weaker.
+const Linearizability = "linearizability"
+
+// guaranteeOf returns CheckedHistory.Guarantee for a workload. It follows the choice of checkTraffic.
+func (hc *historyChecker) guaranteeOf(load workloads.Workload) string {
+	switch {
+	case load.Transactions:
+		return hc.level.String()
+	case objects.ByName(load.Model) != nil:
+		return "the workload's model"
+	case hc.reads != "":
+		return "the read level " + string(hc.reads)
+	}
+	return Linearizability
 }
 
 // newHistoryChecker returns a checker, without a record, for the consistency that c requests. It
@@ -53,6 +79,10 @@ func (hc *historyChecker) check() (checker.Result, error) {
 		result, err := hc.checkTraffic(t, checker.Options{Engine: hc.engine})
 		t.abridged = result.Abridged
 		hc.err = errors.Join(hc.err, err)
+		if err == nil && result.Verdict != checker.INCONCLUSIVE && t.counts.Ok > 0 {
+			checked := CheckedHistory{Guarantee: hc.guaranteeOf(t.Load), Holds: result.Verdict == checker.OK}
+			hc.checked = append(hc.checked, checked)
+		}
 		hc.explain(t, &result)
 		t.addRequests(result.Violations)
 		if i == 0 {

@@ -1,6 +1,7 @@
 package harness_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -33,4 +34,17 @@ func TestFaultsMeetChangesAtTheirTimeAndOnTheirNodes(t *testing.T) {
 	require.NoError(t, s.Err())
 	want := harness.Overlap{Faults: 1, Changes: map[string]int{harness.LeaderTransfer: 2, harness.ConfChange: 1}}
 	require.Equal(t, map[string]harness.Overlap{"pause": want, harness.AnyFamily: want}, s.Overlaps)
+}
+
+func TestEachCrashOfANodeCounts(t *testing.T) {
+	t.Parallel()
+	c := harness.Config{System: toy{}, Duration: time.Second, Clients: 2}
+	s, err := harness.Run(c.WithSchedule(`+0.1s for 0.1s kill all
++0.3s for 0.2s kill store(2)
++0.4s for 0.1s pause store(2)
++0.6s for 0.1s kill client(0)`))
+	require.NoError(t, err)
+	counts, others := harness.FaultCounts(s.Overlaps)
+	require.Equal(t, "[0 partitions 3 crashes 1 other fault]", fmt.Sprint(counts), "the pause is skipped")
+	require.Equal(t, []string{"kill/client"}, others)
 }

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/checker/objects"
 	"ordeal/checker/report"
 	"ordeal/harness/known"
 	"ordeal/internal/secret"
@@ -77,6 +76,7 @@ func (res *results) completePage(sum *Summary) report.Data {
 		page.Warnings = append(slices.Clone(page.Warnings), warning)
 	}
 	page.NeedsNoFault = len(res.triage.Violations()) > 0 && res.record.hadNoFaults()
+	page.Counts = sum.WorkloadCounts()
 	page.Conditions = sum.Conditions
 	page.Requests = requestsOf(res.recordedScript())
 	page.Outages = res.record.outages
@@ -135,9 +135,8 @@ func (res *results) page() report.Data {
 		Virtual:      res.env.Now().Sub(0),
 		History:      t.history,
 		Excused:      FormatCounts(res.verdict.excused),
-		Linearizable: !t.Load.Transactions && res.verdict.histories.reads == "" && objects.ByName(t.Load.Model) == nil,
+		Linearizable: t.Load.HasClients() && res.verdict.histories.guaranteeOf(t.Load) == Linearizability,
 	}
-	d.Linearizable = d.Linearizable && t.Load.HasClients()
 	if len(d.Violations) > 0 {
 		d.Cause = res.triage.Precursor(d.Violations)
 		d.DetectedBy = res.triage.DetectedBy(&d.Violations[0])

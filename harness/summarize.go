@@ -25,6 +25,7 @@ func (res *results) summary() *Summary {
 		Background:  background,
 		Due:         slices.Clone(res.verdict.due),
 		Checks:      res.verdict.checkCounts(),
+		Histories:   res.verdict.histories.checked,
 		Kind:        res.kind(),
 		Failures:    failures,
 		Times:       res.times(),
@@ -52,7 +53,7 @@ func (res *results) summary() *Summary {
 	}
 	sum.Changes, sum.Unobserved = res.record.countChanges()
 	sum.LeaderChanges = res.record.countLeaderChanges()
-	sum.Overlaps = countOverlaps(sum.Faults, res.record.completedChanges())
+	sum.Overlaps = res.record.countOverlaps()
 	sum.Outage, sum.MajorityOutage = res.record.longestOutages()
 	sum.FailedIn = sum.failedStage()
 	if res.reported().Load.Transactions {

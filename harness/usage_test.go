@@ -30,15 +30,15 @@ func (r rangesOnlySystem) Client(p world.Proc, i int) workloads.KV {
 func TestInvalidConfigIsUsageError(t *testing.T) {
 	t.Parallel()
 	for want, cfg := range map[string]harness.Config{
-		"invalid config: missing System":             {},
-		`unknown workload "nonsense" (valid:`:        {System: toy{}, Workload: "nonsense"},
-		`unknown nemesis "nonsense": want all, none`: {System: toy{}, Nemesis: "nonsense"},
-		"schedule, line 1, column 1: want a time":    {System: toy{}, Schedule: "nonsense"},
-		"invalid duration -1s: want 0 to":            {System: toy{}, Duration: -time.Second},
-		"invalid number of clients -1: want 1 to":    {System: toy{}, Clients: -1},
-		"invalid number of clients 1001: want 1 to":  {System: toy{}, Clients: 1001},
-		"this system does not support PD faults":     {System: toy{}, Nemesis: "kill/pd"},
-		"workload scan needs a client that scans":    {System: toy{}, Workload: "scan"},
+		"invalid config: missing System":               {},
+		`unknown workload "nonsense" (valid:`:          {System: toy{}, Workload: "nonsense"},
+		`unknown nemesis "nonsense" (valid: all, none`: {System: toy{}, Nemesis: "nonsense"},
+		"schedule, line 1, column 1: want a time":      {System: toy{}, Schedule: "nonsense"},
+		"invalid duration -1s: want 0 to":              {System: toy{}, Duration: -time.Second},
+		"invalid number of clients -1: want 1 to":      {System: toy{}, Clients: -1},
+		"invalid number of clients 1001: want 1 to":    {System: toy{}, Clients: 1001},
+		"this system does not support PD faults":       {System: toy{}, Nemesis: "kill/pd"},
+		"workload scan needs a client that scans":      {System: toy{}, Workload: "scan"},
 		"workload batch needs a client that reads and": {
 			System:   rangesOnlySystem{newInstant()},
 			Workload: "batch",

@@ -349,7 +349,10 @@ func (vd *verdict) checkCounts() []checker.CheckCount {
 		all = nil
 	}
 	if vd.monitor != nil {
-		all = append(all, vd.monitor.CheckCounts()...)
+		for _, c := range vd.monitor.CheckCounts() {
+			c.Invariant = true
+			all = append(all, c)
+		}
 	}
 	return slices.Concat(all, vd.counted, vd.assertions)
 }

@@ -259,9 +259,11 @@ func (g *generator) ensureEffect(variants []Variant, s Schedule) Schedule {
 	return s
 }
 
-// mustCrash reports whether the user has named the family crash, and so expects a crash in every run.
+// mustCrash reports whether the user has chosen the family crash over others, and so expects a crash in every
+// run. The family upgrade is no such choice, because adding it must leave the other faults unchanged.
 func (g *generator) mustCrash() bool {
-	return slices.Contains(g.selection, crashFamily) && !g.selection.IsAll()
+	hasAll := slices.Concat(g.selection, Selection{upgrades.Name}).IsAll()
+	return slices.Contains(g.selection, crashFamily) && !hasAll
 }
 
 // ensureCrash adds a power loss of all stores if the run must have a crash, and s has no such power loss.

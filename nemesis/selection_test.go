@@ -27,13 +27,15 @@ func TestParseSelection(t *testing.T) {
 		require.Equal(t, want, mustParseSelection(t, list).String())
 	}
 	for list, want := range map[string]string{
-		"kill,fire":    `unknown nemesis "fire": want all, none, or a list of partition,kill,`,
-		"":             `unknown nemesis "": want all`,
-		"kill,all":     `nemesis "all" cannot be combined with others in "kill,all"`,
-		"split/fire":   "the variants of split are split/single, split/batch",
-		"joint":        `nemesis "joint" is no longer a family: use conf-change/joint`,
-		"when":         "may get a condition",
-		conditionsName: "unknown nemesis",
+		"kill,fire":       `unknown nemesis "fire" (valid: all, none, partition, kill,`,
+		"":                `unknown nemesis "" (valid: all`,
+		"leader-transfer": "(did you mean transfer-leader?)",
+		"rot":             "(did you mean corrupt/bit-rot?)",
+		"kill,all":        `nemesis "all" cannot be combined with others in "kill,all"`,
+		"split/fire":      "(valid: split/single, split/batch)",
+		"joint":           `nemesis "joint" is no longer a family: use conf-change/joint`,
+		"when":            "may get a condition",
+		conditionsName:    "unknown nemesis",
 	} {
 		_, err := ParseSelection(list)
 		require.ErrorContains(t, err, want)

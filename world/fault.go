@@ -313,6 +313,8 @@ type FaultRecord struct {
 	TookEffect bool `json:"took_effect"`
 	// Unknown is set instead for a request that may or may not have been executed.
 	Unknown bool `json:"unknown,omitempty"`
+	// Graceful is set if the fault has shut its nodes down with SIGTERM, which is no crash.
+	Graceful bool `json:"graceful,omitempty"`
 	// Lost is the kind of data that the only one of Nodes has lost, or "" if the record is no such loss.
 	Lost LostData `json:"lost,omitempty"`
 	// Files names the files that have lost it, relative to the node's directory, if they are known.
@@ -336,6 +338,12 @@ const (
 
 // IsFault reports whether the record counts as a fault.
 func (r FaultRecord) IsFault() bool { return r.Kind != "" || r.HasSource() }
+
+// WasAttempted reports whether the record counts as an injected fault, with or without effect. A request of
+// a step counts only if the system has executed it, because steps send many that must be rejected.
+func (r FaultRecord) WasAttempted() bool {
+	return r.IsFault() && r.Skipped == "" && (r.HasSource() || r.TookEffect)
+}
 
 // HasSource reports whether a schedule can spell the fault. Only such a fault may excuse a failure:
 // steps send so many requests that one of them would precede any failure.

@@ -121,7 +121,7 @@ func headline(d *Data) string {
 		switch {
 		case !d.Linearizable:
 			return "No violation was found."
-		case d.Source != "": // an imported history has no invariants
+		case !slices.ContainsFunc(d.Checked, func(c checker.CheckCount) bool { return c.Invariant && c.Times > 0 }):
 			return "The history is linearizable."
 		}
 		return "The history is linearizable and all invariants held."

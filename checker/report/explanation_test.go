@@ -80,9 +80,13 @@ func TestHeadlines(t *testing.T) {
 func TestPassingHeadlines(t *testing.T) {
 	t.Parallel()
 	for want, d := range map[string]Data{
-		"The history is linearizable and all invariants held.": {Linearizable: true},
-		"The history is linearizable.":                         {Linearizable: true, Source: "history.edn"},
-		"No violation was found.":                              {},
+		"The history is linearizable and all invariants held.": {
+			Linearizable: true, Checked: []checker.CheckCount{{Invariant: true, Times: 1}},
+		},
+		"The history is linearizable.": {
+			Linearizable: true, Checked: []checker.CheckCount{{Times: 1}, {Invariant: true}},
+		},
+		"No violation was found.": {},
 	} {
 		d.Verdict = checker.OK
 		require.Equal(t, want, headline(&d))

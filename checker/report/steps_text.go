@@ -17,8 +17,8 @@ const wrongMark = "  ← WRONG"
 const shortRemarkMax = 24
 
 // StepLines returns the steps of the first violation for a terminal, with the numbers that they have in
-// the page. Each is one line of at most width characters, or two for a long fault. It returns nil if
-// there is no violation.
+// the page. Each is one line of at most width characters, except for a long fault or failure. It returns
+// nil if there is no violation.
 func (d *Data) StepLines(width int) (lines []string) {
 	if len(d.Violations) == 0 {
 		return nil
@@ -39,16 +39,32 @@ func (d *Data) StepLines(width int) (lines []string) {
 	return lines
 }
 
-// lines is like line, but continues a long fault on a second line. The end of a fault often matters
-// most, as does the caller of a function in which a goroutine is held.
+// Bounds on the lines of one step. The end of a fault often matters most, as does the caller of a function in
+// which a goroutine is held. The failure is what the reader has come for.
+const (
+	faultLinesMax   = 2
+	failureLinesMax = 6
+)
+
+// lines is like line, but continues a long fault or failure on further lines.
 func (s step) lines(width int) []string {
-	line := s.line(width)
+	switch s.Kind {
+	case stepFault:
+		return breakLines(s.line(math.MaxInt), width, faultLinesMax)
+	case stepFailure, stepInvariant:
+		return breakLines(s.line(math.MaxInt), width, failureLinesMax)
+	}
+	return []string{s.line(width)}
+}
+
+// breakLines breaks text at spaces into at most n lines of at most width characters, and clips the last.
+func breakLines(text string, width, n int) []string {
+	line := phrase.Clip(text, width)
 	space := strings.LastIndexByte(line, ' ')
-	whole := s.line(math.MaxInt)
-	if s.Kind != stepFault || line == whole || space < 0 {
+	if n == 1 || line == text || space < 0 {
 		return []string{line}
 	}
-	return []string{line[:space], phrase.Clip(whole[space+1:], width)}
+	return append([]string{line[:space]}, breakLines(text[space+1:], width, n-1)...)
 }
 
 // line describes a step in at most width characters.

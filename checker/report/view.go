@@ -302,7 +302,7 @@ func (v *view) addRunSummary(d *Data) {
 		return
 	}
 
-	faults := d.countedFaults()
+	faults := xslices.Filter(d.Faults, world.FaultRecord.WasAttempted)
 	tookEffect := xslices.Count(faults, func(f world.FaultRecord) bool { return f.TookEffect })
 	clock := "virtual time"
 	if d.Events == 0 {
@@ -320,10 +320,13 @@ func (v *view) addRunSummary(d *Data) {
 	v.Chips = slices.Clone(v.Run)
 	v.Chips = append(v.Chips, pair{Name: clock, Text: fmt.Sprintf("%.1f s", d.Virtual.Seconds())})
 	v.Chips = append(v.Chips, counts...)
-	v.Chips = append(v.Chips, pair{Name: "faults that took effect", Text: effective})
+	for _, c := range d.Counts {
+		v.Chips = append(v.Chips, pair{Name: c.Many, Text: formatCount(c.N)})
+	}
 
 	v.Run = append(v.Run, pair{Name: "flags", Text: clip(d.Flags)})
 	v.Run = append(v.Run, pair{Name: clock, Text: fmt.Sprintf("%.3f s", d.Virtual.Seconds())})
+	v.Run = append(v.Run, pair{Name: "faults and requests that took effect", Text: effective})
 	add := func(known bool, name, text string) {
 		if known {
 			v.Run = append(v.Run, pair{Name: name, Text: clip(text)})

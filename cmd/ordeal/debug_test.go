@@ -178,8 +178,8 @@ func TestDebuggingExplainsWhatIsMissing(t *testing.T) {
 		"-at=3 is no step, because the verdict was OK":       {"debug", dir, "-at=3"},
 		"want the number of a step, a time from 0s to 10.00": {"debug", dir, "-at=11s"},
 		"-at does not apply without -print":                  {"replay", dir, "-at=1s"},
-		"keeps no story": {"story", dir},
-		"install it with: go install github.com/go-delve": {"debug", dir, "-at=1s", "-node=s1"},
+		"keeps no story":                                     {"story", dir},
+		"install it with: go install github.com/go-delve":    {"debug", dir, "-at=1s", "-node=s1"},
 	} {
 		cmd := exec.Command(binary, args...)
 		cmd.Env = append(os.Environ(), "PATH=")

@@ -51,7 +51,7 @@ func TestDefaultsOfTinyKV(t *testing.T) {
 	const changes = "+1s transfer-leader region(0) to(0)\n+3s conf-change add region(0) on(0)\n+5s split region(0)\n"
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "changes"), []byte(changes), 0o644))
 	code, stdout, stderr = ordeal(t, dir, "test", "-schedule=changes", "-workload=register", "-duration=8s",
-		"-simulated", "-check=false")
+		"-simulated", "-check=false", "-v")
 	require.Equal(t, cli.ExitOK, code, stdout+stderr)
-	require.Contains(t, stdout, "faults: 3 of 3 took effect")
+	require.Contains(t, stdout, "3 of 3 faults took effect")
 }

@@ -118,7 +118,10 @@ func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err erro
 	}
 	if a.Outcome == cases.Fixed {
 		s.casesPassed++
-		s.caseNotes = append(s.caseNotes, fmt.Sprintf("case %s: passed %s", c.path, a.DescribePasses()))
+		s.results.Tally.Checked.merge(checkTally{Cases: s.casesPassed})
+		if s.Verbose || s.Seeds == 0 {
+			s.caseNotes = append(s.caseNotes, fmt.Sprintf("case %s: passed %s", c.path, a.DescribePasses()))
+		}
 		if a.Caveat != "" {
 			s.Console.Line("%s", Wrap(fmt.Sprintf("warning: case %s: %s", c.path, a.Caveat), LineWidth, 2 /* indent */))
 		}

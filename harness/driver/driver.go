@@ -35,6 +35,8 @@ type Driver struct {
 	// ReplayCommand returns the command that repeats the run in a directory. The default is
 	// "NAME replay DIR".
 	ReplayCommand func(dir string) string
+	// FailingCommand, if not "", is a command that shows a failure. A search that passes suggests it.
+	FailingCommand string
 
 	// Failed, if not nil, is a run that has failed while the system was prepared. Unless its
 	// failure is known, a search reports it. See also FailedEndsSearch.

@@ -50,12 +50,15 @@ type fakeExecutor func(context.Context, harness.Config, *harness.Summary) error
 func (f fakeExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
 	s := &harness.Summary{
 		Verdict: checker.OK, TraceHash: "c0ffee", VirtualS: 20, Ops: harness.Ops{OK: 7, Failed: 2, Unknown: 1},
-		Changes: map[string]int{harness.LeaderTransfer: 3, harness.Split: 0},
-		Reached: map[string]uint64{"split": 2, "merging": 0},
+		Changes:   map[string]int{harness.LeaderTransfer: 3, harness.Split: 0},
+		Overlaps:  map[string]harness.Overlap{harness.AnyFamily: {Faults: 4}, "crash": {Faults: 3}, "disk": {Faults: 1}},
+		Histories: []harness.CheckedHistory{{Guarantee: harness.Linearizability, Holds: true}},
+		Reached:   map[string]uint64{"split": 2, "merging": 0},
 		Faults: []world.FaultRecord{
 			{Kind: "split", Skipped: "too little data"},
 			{Kind: "kill", Fault: "kill all", TookEffect: true, Evidence: strings.Repeat("cut ", 50)},
-			{Kind: "kill"},
+			{Kind: "kill", Fault: "kill store(1)"},
+			{Kind: "split", Description: "requests a stale split"},
 		},
 	}
 	if err := f(ctx, c, s); err != nil {
@@ -102,15 +105,19 @@ func TestOutputOfPassingRuns(t *testing.T) {
 	code, text, dir := passingExecutor.main(t, "-seeds=200", "-keep=2")
 	require.Equal(t, cli.ExitOK, code)
 	require.Equal(t, `200 runs in 0s: 200 OK
-workloads: register
-operations: 1400 ok, 400 failed, 200 unknown
-faults: 200 of 400 took effect; no effect from split
-observed by clients: 600 leader transfers, 0 splits
+workloads: register (1h6m40s of test time)
+operations: 1400 ok, 400 without effect, 200 with unknown outcome (normal under faults)
+faults under load: 0 partitions, 600 crashes, 200 other faults (disk)
+changes under load: 600 leader transfers, 0 splits
+histories checked: 200 of 200 are linearizable
 verdict: OK
 report: out/runs.html
 `, text)
 	page, err := os.ReadFile(filepath.Join(dir, "runs.html"))
 	require.NoError(t, err)
+	for _, line := range strings.Split(text, "\n")[:6] {
+		require.Contains(t, string(page), line)
+	}
 	links := regexp.MustCompile(`href="(.*?)"`).FindAllStringSubmatch(string(page), -1)
 	require.Len(t, links, 2)
 	for _, link := range links {
@@ -118,6 +125,8 @@ report: out/runs.html
 	}
 
 	_, text, _ = passingExecutor.main(t, "-seeds=2", "-v")
+	require.Contains(t, text, "\nno effect from split\n")
+	require.Contains(t, text, "\nobserved by clients: 6 leader transfers, 0 splits\n")
 	require.Contains(t, text, "states: 1 of 2 reached; never: merging\n")
 	require.Contains(t, text, "register seed 2: OK, 10 operations (1 unknown), 1 of 2 faults took effect")
 	require.Regexp(t, `\nkill +2 +4 +0 +cut cut .*…\nsplit +0 +0 +2 *\n`, text)
@@ -315,7 +324,7 @@ func TestReplay(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, harness.ScheduleFile), nil, 0o644))
 	code, text = runMain(c, "replay", dir)
 	require.Equal(t, cli.ExitInconclusive, code, text)
-	require.Contains(t, text, "faults: none")
+	require.Contains(t, text, "faults under load: none")
 	require.Contains(t, text, "replay diverged")
 }
 
@@ -417,7 +426,7 @@ func TestFamilyWithoutEffectIsNamed(t *testing.T) {
 	t.Parallel()
 	_, text := runMain(harness.Config{System: toytest.System{}},
 		"-nemesis=partition,pause,net,disk,clock", "-duration=20ms", "-seeds=1", "-out="+t.TempDir())
-	require.Regexp(t, `took effect; no effect from \w+, \w+`, text)
+	require.Regexp(t, `\nno effect from \w+, \w+`, text)
 }
 
 // TestSameHistoryIsNoDivergence gives each execution of a failed run its own trace.

@@ -19,6 +19,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
 )
 
 const (
@@ -142,6 +143,14 @@ func (f *Finding) IsFixed() bool { return f.History.Fixed != "" }
 
 // affectsVerdict reports whether the finding is neither known, documented nor fixed.
 func (f *Finding) affectsVerdict() bool { return f.Status == known.StatusNew && !f.IsFixed() }
+
+// Outcome is like [harness.Summary.Outcome], for the runs of the finding.
+func (f *Finding) Outcome() string {
+	if f.Status == known.StatusNew {
+		return string(f.Verdict)
+	}
+	return fmt.Sprintf("%s (%s)", f.Verdict, f.Status)
+}
 
 // Label returns the status of the finding, "seen before", "regression", "fixed" or "closed".
 func (f *Finding) Label() string {
@@ -289,6 +298,13 @@ func (d printer) printTally(r *Results, elapsed time.Duration, notes []string) F
 	if d.Tests != nil {
 		return open // printTestFindings lists them with their rates
 	}
+	isKnown := func(f *Finding) bool {
+		return (f.Status == known.StatusKnown || f.Status == known.StatusDocumented) && !f.IsFixed()
+	}
+	if len(findings) > 0 && xslices.Count(findings, isKnown) == len(findings) && !d.Verbose {
+		fmt.Fprintln(w, Wrap(findings.describeKnown(), LineWidth, 2 /* indent */))
+		return open
+	}
 	// The table would only repeat the description of a single new finding.
 	if len(findings) > 1 || (len(findings) == 1 && findings[0].Label() != string(known.StatusNew)) {
 		findings.printTable(w, d.Verbose)
@@ -301,6 +317,20 @@ func (d printer) printTally(r *Results, elapsed time.Duration, notes []string) F
 		fmt.Fprintln(w, excused, "do not affect the verdict")
 	}
 	return open
+}
+
+// knownNamedMax bounds the findings that describeKnown names.
+const knownNamedMax = 2
+
+// describeKnown returns one line for findings that are all known or documented.
+func (all Findings) describeKnown() string {
+	line := "not counted: " + xslices.Join(all[:min(len(all), knownNamedMax)], ", ", func(f *Finding) string {
+		return fmt.Sprintf("%s (%s, %s)", f.Name, f.Status, plural(f.Runs, "run"))
+	})
+	if more := len(all) - knownNamedMax; more > 0 {
+		line += fmt.Sprintf(", and %d more", more)
+	}
+	return line
 }
 
 // printVerdict prints the line with the verdict.
@@ -386,18 +416,20 @@ func (f *Finding) print(w io.Writer, steps []string, verbose bool) {
 	if f.Runs > 1 {
 		where += " and " + plural(f.Runs-1, "more run")
 	}
-	fmt.Fprintf(w, "\n%s in %s:\n", Colored(w, f.Verdict), where)
+	fmt.Fprintf(w, "\n%s in %s:\n", Colored(w, checker.Verdict(f.Outcome())), where)
 	f.printDescription(w, steps, verbose)
 }
 
 // printDescription prints the lines that follow the heading of a finding.
 func (f *Finding) printDescription(w io.Writer, steps []string, verbose bool) {
 	e := f.Example
-	lines := slices.Concat(wrapLines(describeFailure(e)), steps, wrapLines(f.remarks(verbose)...))
+	lines := slices.Concat(wrapLines(describeFailure(e)), steps)
+	// The last step is the failure, so the steps are never cut.
+	kept := max(len(lines), findingLinesMax-1)
+	lines = append(lines, wrapLines(f.remarks(verbose)...)...)
 	if verbose {
 		lines = append(lines, e.Advice...)
-	} else if len(lines) > findingLinesMax {
-		kept := findingLinesMax - 1
+	} else if len(lines) > kept+1 {
 		lines = append(lines[:kept], fmt.Sprintf("(-v prints %d more lines)", len(lines)-kept))
 	}
 	for _, line := range lines {

@@ -176,7 +176,7 @@ func (d *Replayer) replayObserved(ctx context.Context) (_ checker.Verdict, err e
 	if d.JSON {
 		return d.reportReplay(ctx, s)
 	}
-	fmt.Fprintf(d.Stdout, "replayed %s: %s\n", s.Title(), s.Verdict)
+	fmt.Fprintf(d.Stdout, "replayed %s: %s\n", s.Title(), s.Outcome())
 	result, verdict := d.compare(s)
 	d.printAgreement(result)
 	return verdict, nil

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"ordeal/checker/report"
 	"ordeal/harness"
 )
 
@@ -20,15 +21,9 @@ var overlapsTemplate = template.Must(template.New("overlaps").Parse(overlapsText
 
 // overlapPicture has a row for each fault family, and a column for each kind of change.
 type overlapPicture struct {
-	Columns []overlapColumn
+	Columns []report.Count
 	// Rows begins with harness.AnyFamily. The families with the most faults follow.
 	Rows []overlapRow
-}
-
-// overlapColumn is a kind of change, with the number of those that took effect.
-type overlapColumn struct {
-	Kind  string
-	Total int
 }
 
 // overlapRow has the bars of one fault family.
@@ -58,17 +53,12 @@ func (t *Tally) mergeOverlaps(overlaps map[string]harness.Overlap) {
 }
 
 // DrawOverlaps returns a section of a page that shows which faults have met which changes. It is empty if no
-// fault has impaired anything.
+// fault has taken effect during a workload.
 func (t *Tally) DrawOverlaps() (template.HTML, error) {
 	if len(t.Overlaps) == 0 {
 		return "", nil
 	}
-	var picture overlapPicture
-	for _, kind := range changeKinds {
-		if observed, possible := t.Changes[kind]; possible {
-			picture.Columns = append(picture.Columns, overlapColumn{Kind: kind, Total: observed + t.Unobserved[kind]})
-		}
-	}
+	picture := overlapPicture{Columns: harness.ChangeCounts(t.Changes, t.Unobserved)}
 	families := slices.SortedFunc(maps.Keys(t.Overlaps), func(a, b string) int {
 		return cmp.Or(t.Overlaps[b].Faults-t.Overlaps[a].Faults, cmp.Compare(a, b))
 	})
@@ -77,7 +67,7 @@ func (t *Tally) DrawOverlaps() (template.HTML, error) {
 		o := t.Overlaps[family]
 		row := overlapRow{Family: family, Faults: bar{Count: o.Faults, Total: t.Overlaps[harness.AnyFamily].Faults}}
 		for _, column := range picture.Columns {
-			row.Changes = append(row.Changes, bar{Count: o.Changes[column.Kind], Total: column.Total})
+			row.Changes = append(row.Changes, bar{Count: o.Changes[column.One], Total: column.N})
 		}
 		picture.Rows = append(picture.Rows, row)
 	}

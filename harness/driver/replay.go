@@ -271,7 +271,7 @@ func (d *Replayer) reportReplay(ctx context.Context, s *harness.Summary) (checke
 	}
 	s.RunDir = d.ReplayPath // store the shrunk run under the recorded one
 	shrunk := d.shrinkExample(ctx, *f, s)
-	d.printer().printVerdict(s.Verdict)
+	d.printer().printVerdict(checker.Verdict(s.Outcome()))
 	d.printer().printEnding(shrunk)
 	return verdict, nil
 }
@@ -379,7 +379,7 @@ func (d *Replayer) repeatRecorded(ctx context.Context) (s *harness.Summary, err 
 		if d.Verbose {
 			fmt.Fprintln(d.Stdout, s)
 		} else if !d.JSON {
-			fmt.Fprintf(d.Stdout, "replayed %s in %.1fs: %s\n", s.Title(), s.WallS, s.Verdict)
+			fmt.Fprintf(d.Stdout, "replayed %s in %.1fs: %s\n", s.Title(), s.WallS, s.Outcome())
 		}
 		if s.Verdict == checker.FAIL {
 			break

@@ -70,7 +70,7 @@ type search struct {
 	results *Results
 	series  Series
 	hooks   Hooks
-	// caseNotes has a line for each case.
+	// caseNotes has a line for each case that has not passed or, on request, for each case.
 	caseNotes []string
 	// omissions has a line for each of Driver.Optional that the search has left out.
 	omissions []string
@@ -336,7 +336,7 @@ func (s *search) add(ctx context.Context, sum *harness.Summary) error {
 		return err
 	}
 	s.results.Tally.Add(sum)
-	s.verdicts.Add(&harness.Summary{Verdict: sum.Verdict})
+	s.verdicts.Add(&harness.Summary{Verdict: sum.Verdict, Failures: sum.Failures})
 	s.noteUnavailable(sum)
 	f := s.results.Findings.Add(sum)
 	if f != nil && f.Runs == 1 {

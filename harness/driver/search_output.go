@@ -66,7 +66,7 @@ func (d *Driver) SearchAndReport(ctx context.Context, hooks Hooks) (checker.Verd
 
 	elapsed := time.Since(s.began)
 	coverageErr := s.results.Tally.Coverage.Write(s.Out)
-	page, pageErr := s.writePage(verdict, notes)
+	page, pageErr := s.writePage(verdict, elapsed, notes)
 	var junitErr error
 	if s.JUnit != "" {
 		junit.seconds = elapsed.Seconds()
@@ -101,6 +101,9 @@ func (s *search) printOutcome(
 		return
 	}
 	s.printer().printVerdict(verdict)
+	if verdict == checker.OK && s.FailingCommand != "" && s.Seeds > 0 {
+		fmt.Fprintln(s.Stdout, "to see a failure, plant a bug:", s.FailingCommand)
+	}
 	switch {
 	case page != "":
 		fmt.Fprintln(s.Stdout, "report:", page)
@@ -239,30 +242,58 @@ var searchPageText string
 // keptRun is a run whose directory remains, as the page of a search lists it.
 type keptRun struct {
 	Example
-	Verdict checker.Verdict
+	// Outcome is Summary.Outcome.
+	Outcome string
 	// Operations counts the operations of all clients.
 	Operations int
-	// Faults counts the faults that took effect.
-	Faults int
+	// Counts holds Summary.WorkloadCounts by their names in the plural.
+	Counts map[string]int
 }
 
 // keep records that the directory of a run remains.
 func (s *search) keep(sum *harness.Summary) {
-	if len(s.kept) < pageRunsMax {
-		run := keptRun{Example: exampleOf(sum), Verdict: sum.Verdict, Operations: sum.Ops.All(), Faults: sum.TookEffect()}
-		s.kept = append(s.kept, run)
+	if len(s.kept) == pageRunsMax {
+		return
 	}
+	run := keptRun{Example: exampleOf(sum), Outcome: sum.Outcome(), Operations: sum.Ops.All(), Counts: map[string]int{}}
+	for _, c := range sum.WorkloadCounts() {
+		run.Counts[c.Many] = c.N
+	}
+	s.kept = append(s.kept, run)
+}
+
+// keptInOrder returns the kept runs by workload and seed. Those without operations come last, because their
+// reports show the least.
+func (s *search) keptInOrder() []keptRun {
+	return slices.SortedStableFunc(slices.Values(s.kept), func(a, b keptRun) int {
+		return cmp.Or(
+			cmp.Compare(min(b.Operations, 1), min(a.Operations, 1)),
+			cmp.Compare(a.Workload, b.Workload),
+			cmp.Compare(a.Seed, b.Seed),
+		)
+	})
+}
+
+// BadgeClass returns the CSS class for a verdict, or for a result of Summary.Outcome or Finding.Outcome. A
+// known failure has none, and so does not get the color of FAIL.
+func BadgeClass(outcome any) string {
+	verdict := checker.Verdict(fmt.Sprint(outcome))
+	if !slices.Contains(harness.Verdicts, verdict) {
+		return ""
+	}
+	return strings.ToLower(string(verdict))
 }
 
 // writePage writes the page of the search, which has its results and links to the reports of its
 // runs. It returns the path of the page, or "" if the search needs none, because it has kept no run
 // or has performed only one.
-func (s *search) writePage(verdict checker.Verdict, notes []string) (path string, err error) {
+func (s *search) writePage(verdict checker.Verdict, elapsed time.Duration, notes []string) (path string, err error) {
 	if len(s.kept) == 0 || s.verdicts.Count() == 1 {
 		return "", nil
 	}
 	page := template.Must(template.New("").Funcs(template.FuncMap{
-		"class": func(v checker.Verdict) string { return strings.ToLower(string(v)) },
+		"class":      BadgeClass,
+		"hasClients": hasClients,
 		"link": func(e Example) string {
 			address := url.URL{Path: filepath.Base(e.Dir) + "/" + pageOf(e.Dir, e.Kind)}
 			return address.String()
@@ -270,6 +301,7 @@ func (s *search) writePage(verdict checker.Verdict, notes []string) (path string
 	}).Parse(searchPageText))
 
 	tally := &s.results.Tally
+	faults, _ := harness.FaultCounts(tally.Overlaps)
 	var details strings.Builder
 	s.printer().printDetails(&details, tally)
 	path = filepath.Join(s.Out, searchPageFile)
@@ -277,12 +309,13 @@ func (s *search) writePage(verdict checker.Verdict, notes []string) (path string
 		return page.Execute(w, map[string]any{
 			"CSS":         template.CSS(report.BaseCSS()),
 			"Verdict":     verdict,
-			"Headline":    tally.Headline(time.Since(s.began)),
+			"Headline":    tally.Headline(elapsed),
 			"Began":       s.began.UTC().Format("2006-01-02 15:04 UTC"),
 			"Lines":       append(s.printer().describeTally(tally), notes...),
 			"Findings":    s.results.Findings.Sorted(),
 			"Tally":       tally,
-			"Runs":        s.kept,
+			"Columns":     append(faults, harness.ChangeCounts(tally.Changes, tally.Unobserved)...),
+			"Runs":        s.keptInOrder(),
 			"Unlisted":    s.verdicts.Count() - len(s.kept),
 			"Details":     strings.TrimSpace(details.String()),
 			"Unavailable": s.unavailable,

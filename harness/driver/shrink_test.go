@@ -112,8 +112,15 @@ func TestMainShrinksFirstFailure(t *testing.T) {
 	out := t.TempDir()
 	text := run("-out="+out, "-seeds=2", "-duration=3s", "-shrink=1m")
 	t.Log(text)
-	require.Regexp(t, `shrunk to \d operations of [12] clients? and 1 fault in \d+ms, `+
-		`from \d+ operations of 5 clients and \d+ faults in 3s`, text)
+	require.Regexp(t, `shrunk to \d operations and 1 fault, from \d+ operations and \d+ faults\n`, text)
+	shrunk, err := harness.ReadSummary(filepath.Join(out, "register-1", harness.ShrunkDir))
+	require.NoError(t, err)
+	require.Less(t, shrunk.Times.Failure.Sub(shrunk.Times.FaultsStart), time.Second)
+	clients := map[int]bool{}
+	for _, call := range shrunk.Config.Script.Lines {
+		clients[call.Client] = true
+	}
+	require.LessOrEqual(t, len(clients), 2)
 	require.Equal(t, 1, strings.Count(text, "shrunk to"), "only the first failure is shrunk")
 	small, err := os.ReadFile(filepath.Join(out, "register-1", harness.ShrunkDir, harness.SummaryFile))
 	require.NoError(t, err)
@@ -176,7 +183,7 @@ func TestShrinkToSingleMessage(t *testing.T) {
 				"-out="+out, "-seeds=1", "-duration=3s", "-schedule="+path, "-shrink=1m")
 			t.Log(text)
 			require.Equal(t, cli.ExitFail, code)
-			require.Regexp(t, `shrunk to \d+ operations of \d clients? and 1 fault in`, text)
+			require.Regexp(t, `shrunk to \d+ operations and 1 fault,`, text)
 			require.Regexp(t, `fault: drops the next reply from first to c\d\n`, text)
 
 			dir := filepath.Join(out, "register-1")

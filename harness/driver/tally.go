@@ -12,17 +12,18 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/availability"
+	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
-	"ordeal/workloads"
 )
 
 // FaultCount counts the faults of a family.
 type FaultCount struct {
 	// TookEffect counts the applied faults that have evidence of an effect.
 	TookEffect int `json:"took_effect"`
-	// Applied counts the faults that were not skipped.
+	// Applied counts the faults that were neither skipped nor rejected requests.
 	Applied int `json:"applied"`
 	// Skipped counts the faults that could not be injected.
 	Skipped int `json:"skipped"`
@@ -36,6 +37,10 @@ type Tally struct {
 	System harness.Subject `json:"system,omitzero"`
 	// Runs counts the runs by workload and verdict.
 	Runs map[string]map[checker.Verdict]int `json:"runs"`
+	// Known counts, by workload, those of the failed runs that have only known or documented failures.
+	Known map[string]int `json:"known,omitempty"`
+	// Checked counts what the runs have checked.
+	Checked checkTally `json:"checked,omitzero"`
 	// Ops is the sum of Summary.Ops.
 	Ops harness.Ops `json:"ops"`
 	// VirtualS is the total duration of the runs on their own clocks, in seconds.
@@ -107,11 +112,15 @@ func (t *Tally) Add(s *harness.Summary) {
 		Excused:    s.Excused,
 		Warnings:   warnings,
 		Coverage:   s.Coverage,
+		Checked:    checksOf(s),
 
 		LeaderChanges:  s.LeaderChanges,
 		Outage:         LongestOutage{Length: s.Outage.Length(), Run: s.Title()},
 		MajorityOutage: LongestOutage{Length: s.MajorityOutage.Length(), Run: s.Title()},
 	})
+	if s.HasOnlyKnownFailures() {
+		t.Known = addCounts(t.Known, map[string]int{s.Workload: 1})
+	}
 	selection, _ := nemesis.ParseSelection(s.Config.Nemesis) // without one, faults count by family
 	for _, f := range s.Faults {
 		name := selection.NameFor(cmp.Or(f.Variant, f.Kind))
@@ -119,7 +128,8 @@ func (t *Tally) Add(s *harness.Summary) {
 		case !f.IsFault():
 		case f.Skipped != "":
 			t.addFaults(name, FaultCount{Skipped: 1})
-		case f.TookEffect && !f.HasSource(): // its evidence is a mere response
+		case !f.WasAttempted():
+		case !f.HasSource(): // its evidence is a mere response
 			t.addFaults(name, FaultCount{Applied: 1, TookEffect: 1})
 		case f.TookEffect:
 			t.addFaults(name, FaultCount{Applied: 1, TookEffect: 1, Example: f.Evidence})
@@ -154,6 +164,8 @@ func (t *Tally) Merge(o Tally) {
 		}
 	}
 	t.System = cmp.Or(o.System, t.System)
+	t.Known = addCounts(t.Known, o.Known)
+	t.Checked.merge(o.Checked)
 	t.Changes = addCounts(t.Changes, o.Changes)
 	t.Unobserved = addCounts(t.Unobserved, o.Unobserved)
 	if o.LeaderChanges != nil {
@@ -216,14 +228,37 @@ func (t *Tally) Count(verdicts ...checker.Verdict) (runs int) {
 	return runs
 }
 
-// Headline returns a line such as "12 runs in 3s: 11 OK, 1 FAIL". Verdicts without runs are
-// omitted.
+// CountNew returns the number of runs with a verdict, without those of Known. The workload "" stands for all.
+func (t *Tally) CountNew(v checker.Verdict, workload string) int {
+	runs, known := t.Runs[workload][v], t.Known[workload]
+	if workload == "" {
+		runs, known = t.Count(v), t.CountKnown()
+	}
+	if v == checker.FAIL {
+		return runs - known
+	}
+	return runs
+}
+
+// CountKnown returns the number of runs that have only known or documented failures.
+func (t *Tally) CountKnown() (runs int) {
+	for _, n := range t.Known {
+		runs += n
+	}
+	return runs
+}
+
+// Headline returns a line such as "12 runs in 3s: 9 OK, 1 FAIL, 2 with known failures". Verdicts without
+// runs are omitted.
 func (t *Tally) Headline(elapsed time.Duration) string {
 	var counts []string
 	for _, v := range harness.Verdicts {
-		if n := t.Count(v); n > 0 {
+		if n := t.CountNew(v, ""); n > 0 {
 			counts = append(counts, fmt.Sprint(n, " ", v))
 		}
+	}
+	if n := t.CountKnown(); n > 0 {
+		counts = append(counts, fmt.Sprint(n, " with known failures"))
 	}
 	line := fmt.Sprintf("%s in %v", plural(t.Count(), "run"), elapsed.Round(time.Second))
 	if len(counts) > 0 {
@@ -251,9 +286,6 @@ const (
 	outageOdds = 20
 )
 
-// changeKinds lists the keys of Tally.Changes in the order in which they are printed.
-var changeKinds = []string{harness.LeaderTransfer, harness.ConfChange, harness.Split, harness.Merge, harness.Move}
-
 // describeTally returns the lines that state what the runs have tested, followed by the warnings.
 func (d printer) describeTally(t *Tally) (lines []string) {
 	switch {
@@ -262,30 +294,7 @@ func (d printer) describeTally(t *Tally) (lines []string) {
 	case d.GoTest != nil: // the replay of one test
 		return nil
 	}
-	if system := strings.TrimSuffix(t.System.String(), " (devel)"); system != "" {
-		lines = append(lines, "system: "+system)
-	}
-	if len(t.Runs) > 0 {
-		lines = append(lines, "workloads: "+strings.Join(slices.Sorted(maps.Keys(t.Runs)), ", "))
-	}
-	if t.Ops.All() > 0 || slices.ContainsFunc(slices.Sorted(maps.Keys(t.Runs)), hasClients) {
-		lines = append(lines, fmt.Sprintf("operations: %d ok, %d failed, %d unknown", t.Ops.OK, t.Ops.Failed, t.Ops.Unknown))
-	}
-	lines = append(lines, d.describeFaults(t))
-
-	var changes []string
-	for _, kind := range changeKinds {
-		if n, possible := t.Changes[kind]; possible {
-			text := plural(n+t.Unobserved[kind], kind)
-			if t.Unobserved[kind] > 0 {
-				text = fmt.Sprintf("%d of %s", n, text)
-			}
-			changes = append(changes, text)
-		}
-	}
-	if len(changes) > 0 {
-		lines = append(lines, "observed by clients: "+strings.Join(changes, ", "))
-	}
+	lines = append(t.Describe(), d.describeIneffective(t)...)
 	if t.Outage.Length > 0 {
 		line := fmt.Sprintf("longest outage: %.1f s (%s)", t.Outage.Length.Seconds(), t.Outage.Run)
 		if o := t.MajorityOutage; o.Length > 0 {
@@ -313,12 +322,6 @@ func (d printer) describeTally(t *Tally) (lines []string) {
 	return lines
 }
 
-// hasClients reports whether the runs of a workload are expected to have operations.
-func hasClients(workload string) bool {
-	load, _ := workloads.ByName(workload) // a run has used it
-	return load.HasClients()
-}
-
 // describeExcuses returns a line with the counts of the excuses. Without -v, it omits the rarest reasons
 // until the line fits.
 func (d printer) describeExcuses(counts map[string]int) string {
@@ -338,40 +341,35 @@ func (d printer) describeExcuses(counts map[string]int) string {
 	return line
 }
 
-// describeFaults returns a line with the number of faults that took effect, and with the families of
-// which none did.
-func (d printer) describeFaults(t *Tally) string {
-	var total FaultCount
-	var ineffective []string
-	for _, family := range slices.Sorted(maps.Keys(t.Faults)) {
-		n := t.Faults[family]
-		total.TookEffect += n.TookEffect
-		total.Applied += n.Applied
-		if n.TookEffect == 0 {
-			ineffective = append(ineffective, family)
-		}
+// describeIneffective returns a line with the families of which no fault took effect, if there are any. A
+// few runs cannot have all families, so this needs -v unless the user has chosen the faults.
+func (d printer) describeIneffective(t *Tally) []string {
+	tookEffect := func(family string) bool { return t.Faults[family].TookEffect > 0 }
+	ineffective := slices.DeleteFunc(slices.Sorted(maps.Keys(t.Faults)), tookEffect)
+	areChosen := d.Nemesis != harness.DefaultNemesis || d.Schedule != ""
+	if len(ineffective) == 0 || (!areChosen && !d.Verbose) {
+		return nil
 	}
-	if len(t.Faults) == 0 {
-		return "faults: none"
-	}
+	return []string{"no effect from " + strings.Join(ineffective, ", ")}
+}
 
-	line := fmt.Sprintf("faults: %d of %d took effect", total.TookEffect, total.Applied)
-	if len(ineffective) == 0 {
-		return line
-	}
-	listed := line + "; no effect from " + strings.Join(ineffective, ", ")
-	// A few runs cannot have all families, so a long list matters only if the user has named them.
-	if len(listed) > LineWidth && d.Nemesis == harness.DefaultNemesis {
-		return fmt.Sprintf("%s; no effect from %d of %d fault families (-v lists them)",
-			line, len(ineffective), len(t.Faults))
-	}
-	return listed
+// describeObserved describes how many of the changes the clients have observed, or returns "".
+func describeObserved(t *Tally) string {
+	return xslices.Join(harness.ChangeCounts(t.Changes, t.Unobserved), ", ", func(all report.Count) string {
+		if observed := t.Changes[all.One]; observed < all.N {
+			return fmt.Sprintf("%d of %v", observed, all)
+		}
+		return all.String()
+	})
 }
 
 // printDetails prints what only -v shows of a series of runs.
 func (d printer) printDetails(w io.Writer, t *Tally) {
 	d.printTables(w, t)
 	fmt.Fprintf(w, "test time: %.0f s\n", t.VirtualS)
+	if observed := describeObserved(t); observed != "" {
+		fmt.Fprintln(w, Wrap("observed by clients: "+observed, LineWidth, 2 /* indent */))
+	}
 	if t.LeaderChanges != nil {
 		fmt.Fprintf(w, "changes of leader: %d\n", *t.LeaderChanges)
 	}

@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -51,4 +52,29 @@ func TestEndingFitsATerminal(t *testing.T) {
 	annotations := strings.Count(out.String(), "::error") // GitHub Actions hides these lines
 	require.Equal(t, 25, strings.Count(out.String(), "\n")-annotations)
 	require.Contains(t, out.String(), "-v prints")
+}
+
+func TestLastStepIsNeverCut(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	f := Finding{Verdict: checker.FAIL, Example: Example{Context: []string{"one", "two"}}}
+	steps := append(slices.Repeat([]string{"a step"}, findingLinesMax), "FAILURE")
+	f.printDescription(&out, steps, false /* verbose */)
+	require.Contains(t, out.String(), "FAILURE\n  (-v prints 2 more lines)")
+}
+
+func TestOnlyExercisedChecksAreListed(t *testing.T) {
+	t.Parallel()
+	var tally Tally
+	for _, state := range []checker.CheckState{checker.Passed, checker.NotExercised, checker.Unfinished} {
+		tally.Add(&harness.Summary{
+			Ops: harness.Ops{OK: 1},
+			Due: []checker.DueCheck{{Name: "availability", State: state}, {Name: "final reads", State: checker.Unfinished}},
+			Checks: []checker.CheckCount{
+				{Property: checker.Property{Title: "evaluated"}, Invariant: true, Times: 5},
+				{Property: checker.Property{Title: "idle"}, Invariant: true},
+			},
+		})
+	}
+	require.Equal(t, []string{"checked: 1 invariant of the nodes' state, availability (in 1 run)"}, tally.Checked.describe())
 }

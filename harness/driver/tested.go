@@ -58,9 +58,10 @@ func (t *Tally) describeSubject(names []string) string {
 
 // describeOperations returns the line with the outcomes of the clients' operations.
 func (t *Tally) describeOperations() string {
-	line := fmt.Sprintf("operations: %d ok, %d rejected, %d with unknown outcome", t.Ops.OK, t.Ops.Failed, t.Ops.Unknown)
+	line := fmt.Sprintf("operations: %d ok, %d without effect, %d with unknown outcome",
+		t.Ops.OK, t.Ops.Failed, t.Ops.Unknown)
 	if len(t.Overlaps) > 0 && t.Ops.OK > 0 && t.Ops.OK < t.Ops.All() {
-		line += " (faults cause such errors)"
+		line += " (normal under faults)"
 	}
 	return line
 }

@@ -174,8 +174,8 @@ func TestCasesRunFirst(t *testing.T) {
 	require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o755))
 	require.NoError(t, os.Rename(made, file))
 
-	require.Contains(t, p.ordeal("fixed", cli.ExitOK), "lost-write.yaml: passed 20 attempts")
-	p.ordeal("fixed", cli.ExitOK, "-seeds=0")
+	require.Contains(t, p.ordeal("fixed", cli.ExitOK), "checked: 1 regression test")
+	require.Contains(t, p.ordeal("fixed", cli.ExitOK, "-seeds=0"), "lost-write.yaml: passed 20 attempts")
 	require.Contains(t, p.ordeal("logs more", cli.ExitFail, "-until-fail"), "1 run in")
 	p.ordeal("logs more", cli.ExitFail, "replay", p.path("out/case-lost-write"))
 	p.ordeal("logs more", cli.ExitFail, "replay", file)

@@ -36,7 +36,9 @@ func TestNewFailureDoesNotJoinKnownOne(t *testing.T) {
 	notified := filepath.Join(t.TempDir(), "notified")
 	flags := []string{"-known=of k1", `-notify=echo "$ORDEAL_REPLAY" >> ` + harness.ShellQuote(notified)}
 	text := s.main(cli.ExitOK, "-runs=3", flags...)
-	require.Regexp(t, `2  FAIL +known +register-100 +stale read`, text)
+	require.Contains(t, text, ": 1 OK, 2 with known failures\n")
+	require.Contains(t, text, "not counted: stale read (known, 2 runs)\n")
+	require.NotContains(t, text, "FAIL")
 	require.NoFileExists(t, notified)
 	require.Contains(t, s.read(results.JUnitFile), `failures="0"`)
 	s.main(cli.ExitOK, "-merge")

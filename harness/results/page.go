@@ -14,6 +14,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 var (
@@ -25,7 +26,7 @@ var (
 
 var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
 	"css":      func() template.CSS { return template.CSS(report.BaseCSS() + pageCSS) },
-	"class":    func(v checker.Verdict) string { return strings.ToLower(string(v)) },
+	"class":    driver.BadgeClass,
 	"slug":     func(label string) string { return strings.ReplaceAll(label, " ", "-") },
 	"isURL":    func(link string) bool { return strings.Contains(link, "://") },
 	"round":    func(d time.Duration) time.Duration { return d.Round(time.Second) },

@@ -39,7 +39,10 @@ const (
 const (
 	// Format is the version of StateFile. Versions before formatWithoutCases cannot be converted, because
 	// their groups mix new failures with known ones. Version 5 only lacks NightlyRun.ID and Shard.Preliminary.
-	Format = 6
+	// Version 6 lacks Tally.Known and Tally.Checked, and has counted faults and changes differently.
+	Format = 7
+	// formatWithoutChecks is that version.
+	formatWithoutChecks = 6
 	// formatWithoutCases is the version in which one passing replay counted as a fix.
 	formatWithoutCases = 4
 	// ShardsMax bounds the number of shards.
@@ -242,6 +245,9 @@ func decodeShard(text []byte) (*Shard, error) {
 		return nil, err
 	}
 	s.Format = Format
+	if header.Format <= formatWithoutChecks {
+		s.Tally.Overlaps, s.Tally.Changes, s.Tally.Unobserved = nil, nil, nil // these totals begin again
+	}
 	if header.Format == formatWithoutCases {
 		for _, f := range s.Findings {
 			if f != nil && f.Status == known.StatusNew && f.History.Fixed == "its saved run now passes" {

@@ -28,7 +28,7 @@ const (
 	defaultSeeds   = 5
 	defaultClients = 8
 	// defaultDuration is the part of the workload that has a schedule. The clients then continue through the
-	// steps, which take about three times as long.
+	// steps, which take much longer.
 	defaultDuration = 4 * time.Second
 )
 
@@ -70,6 +70,9 @@ func NewDriver(fs *flag.FlagSet) *cli.Command {
 	d.ShortHelp = append(d.ShortHelp, "nodes", "bug")
 	d.Validate = func() error {
 		selectWorkloads(d)
+		if options.Bug == "" {
+			d.FailingCommand = command() + " run -bug=stale-read -workload=register -seeds=1"
+		}
 		if d.UntilFail && !cli.IsSet(fs, "keep") {
 			d.Keep = 0 // the user is after a failure, and any seed can be repeated
 		}

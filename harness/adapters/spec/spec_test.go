@@ -62,7 +62,8 @@ func TestMistakesHaveLines(t *testing.T) {
 		"- a\n":                       ":1: want keys and values",
 		start:                         ":1: missing key client",
 		validClient:                   ":1: missing start",
-		start + "node: 3\n":           `:2: unknown key "node" (valid: bin, bootstrap, build, client,`,
+		start + "node: 3\n":           `:2: unknown key "node" (did you mean nodes?)`,
+		start + "size: 3\n":           `:2: unknown key "size" (valid: bin, bootstrap, build, client,`,
 		start + start:                 `:2: mapping key "start" already defined`,
 		start + "nodes: x\n":          ":2: cannot unmarshal",
 		start + "nodes: 0\n":          ":2: nodes: want 1 to 15",
@@ -80,7 +81,8 @@ func TestMistakesHaveLines(t *testing.T) {
 		validClient + "start: $BIN\n":               ":2: $BIN: the file needs build or bin",
 
 		validClient + "start: >\n  a $DIR\n  $HOTS:1\n": ":4: $HOTS:1: unknown variable " +
-			"(valid: ADDR, FIRST, HOST, PEER, BIN,",
+			"(did you mean HOST?)",
+		validClient + "start: a $WHERE\n": ":2: $WHERE: unknown variable (valid: ADDR, FIRST, HOST, PEER, BIN,",
 
 		validClient + "start: a $HOST:70000\n":             ":2: $HOST:70000: want a port",
 		validClient + "start: a ${every $ID}\n":            ":2: ${every: unknown function",

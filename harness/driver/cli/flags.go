@@ -72,7 +72,9 @@ func (cmd *Command) defineRunFlags(fs *flag.FlagSet) {
 	DefineFlag(fs, "seeds", 1, "`number` of consecutive seeds to run for each workload; 0 runs only the cases",
 		Number(&cmd.Seeds, 0, SeedsMax))
 	DefineFlag(fs, "duration", cmd.Duration,
-		"`duration` of fault injection in each run", timeFlag(&cmd.Duration, harness.DurationMin, harness.DurationMax))
+		"`length` of the schedule of random faults with which each run begins, on the cluster's clock; "+
+			"the steps that follow inject further faults, and may take much longer",
+		timeFlag(&cmd.Duration, harness.DurationMin, harness.DurationMax))
 	DefineFlag(fs, "clients", cmd.Clients, "`number` of concurrent clients", Number(&cmd.Clients, 1, harness.ClientsMax))
 }
 

@@ -64,7 +64,8 @@ func TestCommandLineOverridesSettings(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"-count", "8"}, Choose(s, 1, "").Args)
 	for pins, want := range map[string]string{
-		"cuont=1":    "(count, sync, new)",
+		"cuont=1":    "(did you mean count?)",
+		"other=1":    "(count, sync, new)",
 		"count":      "NAME=VALUE",
 		"count=9..1": "invalid range",
 		"new=1":      "too old",
