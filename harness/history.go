@@ -31,14 +31,15 @@ type historyChecker struct {
 
 // CheckedHistory is the result of checking the history of one workload.
 type CheckedHistory struct {
-	// Guarantee is Linearizability, an isolation level, or a phrase such as "the read level monotonic".
+	// Guarantee is "linearizable", an isolation level, a phrase such as "at read level monotonic", or "valid"
+	// for the model of another object, such as a queue.
 	Guarantee string `json:"guarantee"`
 	// Holds is set if the history satisfies the guarantee.
 	Holds bool `json:"holds"`
 }
 
-// Linearizability is the guarantee of registers, unless their reads are declared to be weaker.
-const Linearizability = "linearizability"
+// linearizable is the guarantee of registers, unless their reads are declared to be weaker.
+const linearizable = "linearizable"
 
 // guaranteeOf returns CheckedHistory.Guarantee for a workload. It follows the choice of checkTraffic.
 func (hc *historyChecker) guaranteeOf(load workloads.Workload) string {
@@ -46,11 +47,11 @@ func (hc *historyChecker) guaranteeOf(load workloads.Workload) string {
 	case load.Transactions:
 		return hc.level.String()
 	case objects.ByName(load.Model) != nil:
-		return "the workload's model"
+		return "valid"
 	case hc.reads != "":
-		return "the read level " + string(hc.reads)
+		return "at read level " + string(hc.reads)
 	}
-	return Linearizability
+	return linearizable
 }
 
 // newHistoryChecker returns a checker, without a record, for the consistency that c requests. It

@@ -19,6 +19,8 @@ const (
 	// crashFamily counts each crash of a node, by a fault of that family or of killFamily.
 	crashFamily = "crash"
 	killFamily  = "kill"
+	// adminFamily counts all scheduled requests that are neither a change nor impair a node.
+	adminFamily = "admin"
 )
 
 // Overlap counts the changes that the faults of one family have met. A fault meets a change if it impairs
@@ -80,6 +82,12 @@ func (rec *record) countOverlaps() map[string]Overlap {
 // countFault returns the key of Summary.Overlaps for a fault, and a record for each time that it counts.
 func countFault(f world.FaultRecord) (family string, counted []world.FaultRecord) {
 	family = f.Kind
+	if len(f.Impairments) == 0 {
+		if !f.HasSource() {
+			return "", nil // the requests of steps are mere load
+		}
+		family = adminFamily
+	}
 	if family == crashFamily || family == killFamily {
 		if crashes := crashesOf(f); len(crashes) > 0 {
 			return crashFamily, crashes

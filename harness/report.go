@@ -76,7 +76,10 @@ func (res *results) completePage(sum *Summary) report.Data {
 		page.Warnings = append(slices.Clone(page.Warnings), warning)
 	}
 	page.NeedsNoFault = len(res.triage.Violations()) > 0 && res.record.hadNoFaults()
-	page.Counts = sum.WorkloadCounts()
+	if res.record.hadClients() {
+		page.FaultCounts, _ = FaultCounts(sum.Overlaps)
+		page.ChangeCounts = ChangeCounts(sum.Changes, sum.Unobserved)
+	}
 	page.Conditions = sum.Conditions
 	page.Requests = requestsOf(res.recordedScript())
 	page.Outages = res.record.outages
@@ -135,7 +138,7 @@ func (res *results) page() report.Data {
 		Virtual:      res.env.Now().Sub(0),
 		History:      t.history,
 		Excused:      FormatCounts(res.verdict.excused),
-		Linearizable: t.Load.HasClients() && res.verdict.histories.guaranteeOf(t.Load) == Linearizability,
+		Linearizable: t.Load.HasClients() && res.verdict.histories.guaranteeOf(t.Load) == linearizable,
 	}
 	if len(d.Violations) > 0 {
 		d.Cause = res.triage.Precursor(d.Violations)

@@ -14,10 +14,10 @@ go build -o "$out/ordeal" ./cmd/ordeal
 PATH=$PWD/$out:$PATH
 shoot() { chromium --headless --no-sandbox --hide-scrollbars --screenshot="$1" --window-size="$2" "${@:3}" 2>/dev/null; }
 
-# The search has its default workloads, faults and clusters. An invariant would stop the run before a
-# client sees the bug, so only the history is checked. Other seeds may show another symptom.
-ordeal run -bug=read-after-split -checks=history -until-fail -cases= -seed=31120003 \
-	-out="$out" >"$out/run.log" || (($? == 1))
+# The command is that of the README. An invariant would stop the run before a client sees the bug, so
+# it checks only the history.
+read -ra arguments < <(sed -n 's|^go run ./cmd/ordeal \(run -bug=.*\)|\1|p' README.md)
+ordeal "${arguments[@]}" -out="$out" >"$out/run.log" || (($? == 1))
 reports=("$out"/*/shrunk/report.html)
 sed "s|$PWD/||g; s|$out/|out/|g" "${reports[0]}" >"$out/run.html" # hides this machine's paths
 echo '<style>main > :not(header) { display: none; }</style>' >>"$out/run.html"

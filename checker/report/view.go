@@ -320,7 +320,7 @@ func (v *view) addRunSummary(d *Data) {
 	v.Chips = slices.Clone(v.Run)
 	v.Chips = append(v.Chips, pair{Name: clock, Text: fmt.Sprintf("%.1f s", d.Virtual.Seconds())})
 	v.Chips = append(v.Chips, counts...)
-	for _, c := range d.Counts {
+	for _, c := range d.FaultCounts {
 		v.Chips = append(v.Chips, pair{Name: c.Many, Text: formatCount(c.N)})
 	}
 
@@ -333,6 +333,7 @@ func (v *view) addRunSummary(d *Data) {
 		}
 	}
 
+	add(len(d.ChangeCounts) > 0, "changes under load", xslices.Join(d.ChangeCounts, ", ", Count.String))
 	add(len(d.Settings) > 0, "settings", strings.Join(d.Settings, " "))
 	add(d.Events > 0, "trace hash", d.TraceHash)
 	add(d.Events > 0, "events", formatCount(d.Events))

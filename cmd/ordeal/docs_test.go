@@ -127,6 +127,20 @@ func TestReadmeCommands(t *testing.T) {
 	require.Contains(t, text, "\n"+job)
 	code, out, stderr := ordeal(t, t.TempDir(), append(ordealArgs(job), short...)...)
 	require.Equal(t, cli.ExitOK, code, "%s%s", out, stderr)
+	const outputLinesMax = 12
+	require.LessOrEqual(t, strings.Count(out, "\n"), outputLinesMax, out)
+	_, shown, _ := strings.Cut(text, "```text\n")
+	shown, _, _ = strings.Cut(shown, "```")
+	for _, label := range []string{"faults under load", "changes under load", "histories checked", "also checked"} {
+		require.Contains(t, out, "\n"+label+": ")
+		require.Contains(t, shown, "\n"+label+": ")
+	}
+
+	// If a change of the runs breaks this, choose another seed, and run tools/picture.sh.
+	picture := regexp.MustCompile(`(?m)^go run ./cmd/ordeal run -bug=.*`).FindString(text)
+	code, out, stderr = ordeal(t, root, append(ordealArgs(picture), "-shrink=0", "-out="+t.TempDir())...)
+	require.Equal(t, cli.ExitFail, code, "%s%s", out, stderr)
+	require.Contains(t, out, "Incomplete scan")
 
 	const tests = "go test ./workloads -nemesis=all "
 	require.Contains(t, text, "\n"+tests)

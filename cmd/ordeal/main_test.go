@@ -95,7 +95,7 @@ func TestUsageErrorsAreOneLine(t *testing.T) {
 	}{
 		{
 			args: "fly",
-			want: []string{`unknown command "fly"`, "(valid: run, init, test, stress, nightly, replay, story, debug, check, serve, "},
+			want: []string{`unknown command "fly"`, "(valid: run, init, test, stress, nightly, check, replay, story, debug, serve, "},
 		},
 		{args: "tset etcd", want: []string{`unknown command "tset" (did you mean test?)`}},
 		{args: "help fly", want: []string{`unknown command "fly"`}},

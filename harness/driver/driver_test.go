@@ -52,7 +52,7 @@ func (f fakeExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summa
 		Verdict: checker.OK, TraceHash: "c0ffee", VirtualS: 20, Ops: harness.Ops{OK: 7, Failed: 2, Unknown: 1},
 		Changes:   map[string]int{harness.LeaderTransfer: 3, harness.Split: 0},
 		Overlaps:  map[string]harness.Overlap{harness.AnyFamily: {Faults: 4}, "crash": {Faults: 3}, "disk": {Faults: 1}},
-		Histories: []harness.CheckedHistory{{Guarantee: harness.Linearizability, Holds: true}},
+		Histories: []harness.CheckedHistory{{Guarantee: "linearizable", Holds: true}},
 		Reached:   map[string]uint64{"split": 2, "merging": 0},
 		Faults: []world.FaultRecord{
 			{Kind: "split", Skipped: "too little data"},
@@ -105,17 +105,17 @@ func TestOutputOfPassingRuns(t *testing.T) {
 	code, text, dir := passingExecutor.main(t, "-seeds=200", "-keep=2")
 	require.Equal(t, cli.ExitOK, code)
 	require.Equal(t, `200 runs in 0s: 200 OK
-workloads: register (1h6m40s of test time)
+workloads: register
 operations: 1400 ok, 400 without effect, 200 with unknown outcome (normal under faults)
 faults under load: 0 partitions, 600 crashes, 200 other faults (disk)
 changes under load: 600 leader transfers, 0 splits
-histories checked: 200 of 200 are linearizable
+histories checked: 200 of 200 linearizable
 verdict: OK
 report: out/runs.html
 `, text)
 	page, err := os.ReadFile(filepath.Join(dir, "runs.html"))
 	require.NoError(t, err)
-	for _, line := range strings.Split(text, "\n")[:6] {
+	for _, line := range strings.Split(text, "\n")[1:6] {
 		require.Contains(t, string(page), line)
 	}
 	links := regexp.MustCompile(`href="(.*?)"`).FindAllStringSubmatch(string(page), -1)

@@ -246,7 +246,7 @@ type keptRun struct {
 	Outcome string
 	// Operations counts the operations of all clients.
 	Operations int
-	// Counts holds Summary.WorkloadCounts by their names in the plural.
+	// Counts holds the numbers of faults and changes under load, by their names in the plural.
 	Counts map[string]int
 }
 
@@ -256,7 +256,8 @@ func (s *search) keep(sum *harness.Summary) {
 		return
 	}
 	run := keptRun{Example: exampleOf(sum), Outcome: sum.Outcome(), Operations: sum.Ops.All(), Counts: map[string]int{}}
-	for _, c := range sum.WorkloadCounts() {
+	faults, _ := harness.FaultCounts(sum.Overlaps)
+	for _, c := range append(faults, harness.ChangeCounts(sum.Changes, sum.Unobserved)...) {
 		run.Counts[c.Many] = c.N
 	}
 	s.kept = append(s.kept, run)

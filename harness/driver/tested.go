@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"ordeal/checker/report"
 	"ordeal/harness"
@@ -46,10 +45,9 @@ func hasClients(workload string) bool {
 	return load.HasClients()
 }
 
-// describeSubject returns the line with the system, the named workloads, and the total length of the runs.
+// describeSubject returns the line with the system and the named workloads.
 func (t *Tally) describeSubject(names []string) string {
-	length := time.Duration(t.VirtualS * float64(time.Second)).Round(time.Second)
-	line := fmt.Sprintf("workloads: %s (%v of test time)", strings.Join(names, ", "), length)
+	line := "workloads: " + strings.Join(names, ", ")
 	if system := strings.TrimSuffix(t.System.String(), " (devel)"); system != "" {
 		return "system: " + system + "; " + line
 	}
@@ -162,15 +160,7 @@ func (c checkTally) describe() (lines []string) {
 	return lines
 }
 
-// describeHistories returns a text such as "19 of 20 are linearizable".
+// describeHistories returns a text such as "19 of 20 linearizable".
 func (c checkTally) describeHistories(guarantee string) string {
-	one, many := "satisfies "+guarantee, "satisfy "+guarantee
-	if guarantee == harness.Linearizability {
-		one, many = "is linearizable", "are linearizable"
-	}
-	predicate := many
-	if c.Held[guarantee] == 1 {
-		predicate = one
-	}
-	return fmt.Sprintf("%d of %d %s", c.Held[guarantee], c.Histories[guarantee], predicate)
+	return fmt.Sprintf("%d of %d %s", c.Held[guarantee], c.Histories[guarantee], guarantee)
 }

@@ -13,7 +13,7 @@ import (
 // largeGenerics lists the prefixes of the packages whose generic types have many methods.
 var largeGenerics = []string{"github.com/cockroachdb/", "github.com/RaduBerinde/", "github.com/tidwall/btree"}
 
-// instantiatedMethodsMax bounds the methods of all reachable instances of any other generic type. A small
+// instantiatedMethodsMax bounds the methods of all reachable instances of one of our own types. A small
 // type is as costly as a large one if it has many instances, as event.Topic does.
 const instantiatedMethodsMax = 80
 
@@ -28,7 +28,9 @@ func TestGenericTypesStayHidden(t *testing.T) {
 		t.Errorf("%s: hide the generic type behind an interface, or make the method a function",
 			strings.Join(route, " > "))
 	}
+	var own []*types.Package
 	for _, dir := range slices.Sorted(maps.Keys(repo.packages)) {
+		own = append(own, repo.packages[dir].pkg)
 		scope := repo.packages[dir].pkg.Scope()
 		for _, name := range scope.Names() {
 			if object := scope.Lookup(name); object.Exported() {
@@ -37,7 +39,8 @@ func TestGenericTypesStayHidden(t *testing.T) {
 		}
 	}
 	for generic, instances := range w.instances {
-		if n := len(xslices.SortedSet(instances)); n*generic.NumMethods() > instantiatedMethodsMax {
+		isOwn := slices.Contains(own, generic.Obj().Pkg())
+		if n := len(xslices.SortedSet(instances)); isOwn && n*generic.NumMethods() > instantiatedMethodsMax {
 			t.Errorf("%v has %d methods and %d reachable instances: make the methods functions",
 				generic, generic.NumMethods(), n)
 		}
