@@ -32,8 +32,8 @@ type process struct {
 	hung atomic.Pointer[dumpLocation]
 }
 
-// supported returns nil if processes can be simulated on this operating system.
-func supported() error { return nil }
+// Supported returns nil if processes can be simulated on this operating system.
+func Supported() error { return nil }
 
 // pipe is a descriptor with blocking reads. Go's poller would double the system calls per turn.
 type pipe int

@@ -12,7 +12,7 @@ import (
 )
 
 // errLinux is returned by New. The rest of this file only lets the package compile.
-var errLinux = errors.New("process simulation requires Linux")
+var errLinux = errors.New("process simulation requires Linux: use a container or a virtual machine")
 
 type process struct {
 	watchdog
@@ -20,7 +20,8 @@ type process struct {
 	from *bufio.Reader
 }
 
-func supported() error { return errLinux }
+// Supported returns an error on this platform.
+func Supported() error { return errLinux }
 
 type core struct{}
 

@@ -102,7 +102,7 @@ func New(cfg Config) (*World, error) {
 	if cfg.Latency < 0 {
 		return nil, fmt.Errorf("invalid config: negative Latency %v", cfg.Latency)
 	}
-	if err := supported(); err != nil {
+	if err := Supported(); err != nil {
 		return nil, err
 	}
 	dir, err := filepath.Abs(cfg.Dir) // processes have other working directories

@@ -17,6 +17,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/harness/driver/cli"
+	"ordeal/harness/simproc"
 	"ordeal/harness/simproc/toolchain"
 	"ordeal/internal/phrase"
 )
@@ -108,6 +109,9 @@ func (c *Command) validate() error {
 
 // prepare builds the tests, and completes the driver.
 func (c *Command) prepare(ctx context.Context) (err error) {
+	if err := simproc.Supported(); err != nil {
+		return harness.Usagef("%w", err)
+	}
 	e := c.executor
 	e.status = func(text string) { c.Console.Line("%s", text) }
 	if c.ReplayPath != "" {

@@ -15,6 +15,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// Supported returns nil if this operating system can run a sandbox.
+func Supported() error { return nil }
+
 // Enter re-executes this program with the same arguments in a new sandbox. In the outer process, it
 // returns a nil sandbox and the inner exit code after cleanup has finished. In the inner process,
 // it returns the sandbox immediately. The sandbox may have no external network access, so download

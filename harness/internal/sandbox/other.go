@@ -19,6 +19,12 @@ func (*cleanupList) add(string) error { return errLinux }
 
 func (*cleanupList) forget(string) error { return errLinux }
 
+// Supported returns an error on this platform.
+func Supported() error { return errLinux }
+
+// ProcPath returns "", which names no file, because this platform has no /proc.
+func ProcPath(int, string) string { return "" }
+
 // Child does nothing on this platform.
 func Child() {}
 

@@ -86,6 +86,9 @@ func (c *command) validate(d *cli.Command) error {
 // returns nil, so that the driver performs the runs. In real time, the process of each run makes a third
 // call, which performs that run; see realExecutor.
 func (c *command) prepare(ctx context.Context, d *cli.Command) (err error) {
+	if err := sandbox.Supported(); err != nil { // before the build, which can take minutes
+		return harness.Usagef("%w", err)
+	}
 	c.DryRun = d.Nemesis == cli.ListValue
 	c.listsVariants = c.DryRun && (d.Verbose || d.JSON)
 	requested := "@" + c.version
