@@ -1,6 +1,9 @@
+//go:build unix
+
 package registertest
 
 import (
+	"runtime"
 	"syscall"
 	"testing"
 	"time"
@@ -19,7 +22,11 @@ func (m Meter) Report(b *testing.B, ops int) {
 	all := float64(ops) * float64(b.N)
 	b.ReportMetric(all/b.Elapsed().Seconds(), "ops/s")
 	b.ReportMetric(all/(cpuTime(b)-m.startCPU).Seconds(), "ops/core-s")
-	b.ReportMetric(float64(resourceUsage(b).Maxrss)/(1<<20), "peak-GiB") // Linux reports Maxrss in KiB
+	peakBytes := float64(resourceUsage(b).Maxrss)
+	if runtime.GOOS != "darwin" { // the other systems report KiB
+		peakBytes *= 1 << 10
+	}
+	b.ReportMetric(peakBytes/(1<<30), "peak-GiB")
 }
 
 func cpuTime(b *testing.B) time.Duration {
