@@ -18,6 +18,7 @@ import (
 // TestRaceIsFoundOnOtherBuilds follows a race of a simulated server from its first failure to a regression
 // test. The run is not shrunk, so its case is made on the kept build.
 func TestRaceIsFoundOnOtherBuilds(t *testing.T) {
+	testutil.OnlyLinux(t)
 	t.Parallel()
 	testutil.OnlyLong(t)
 	dir := filepath.Join(t.TempDir(), "racy")

@@ -63,6 +63,7 @@ func lineOf(t *testing.T, file, text string) string {
 }
 
 func TestDelveOnASimulatedServer(t *testing.T) {
+	testutil.OnlyLinux(t)
 	requireDelve(t)
 	t.Parallel()
 	source := filepath.Join(t.TempDir(), "racy")

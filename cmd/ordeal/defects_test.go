@@ -130,6 +130,7 @@ func (d serverDefect) setupNames() []string {
 // TestGeneratedDefects tolerates a few misses, because any change of Ordeal's random choices changes
 // which rare defects a search meets. It tolerates no wrong name.
 func TestGeneratedDefects(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlySlow(t)
 	t.Parallel()
 	defects := serverDefects()
@@ -182,6 +183,7 @@ func findsDefect(t *testing.T, d serverDefect) bool {
 
 // TestCorrectStyles is the control of TestGeneratedDefects.
 func TestCorrectStyles(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlyLong(t)
 	t.Parallel()
 	for _, style := range serverStyles {

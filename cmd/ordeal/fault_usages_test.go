@@ -69,6 +69,7 @@ const (
 // must take effect or be declared unavailable, and none may cause an error of the harness. Debian's
 // packages redis-server, redis-sentinel, postgresql and zookeeper must be installed.
 func TestEveryUsageTakesEffect(t *testing.T) {
+	testutil.OnlyLinux(t)
 	t.Parallel()
 	if !*testsSystems {
 		t.Skip("takes over an hour, and needs other servers; run it with -systems, as the nightly workflow does")
@@ -95,6 +96,7 @@ func TestEveryUsageTakesEffect(t *testing.T) {
 
 // TestCrashOnNewLeaderOfRegions checks the fault on a system whose leaders belong to regions.
 func TestCrashOnNewLeaderOfRegions(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlySlow(t)
 	t.Parallel()
 	matrix := usageMatrix{t: t, system: []string{"ordeal", "-nodes=1"}}

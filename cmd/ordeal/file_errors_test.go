@@ -17,6 +17,7 @@ import (
 // TestIgnoredReadErrorIsFound checks that a server may exit after a failed file operation, but must not take
 // a failed read for the end of a file.
 func TestIgnoredReadErrorIsFound(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlyLong(t)
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "racy")

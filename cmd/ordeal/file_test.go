@@ -92,6 +92,7 @@ func writeTinyServer(t *testing.T, replacements ...string) (dir string) {
 
 // TestFile tests a server from its ordeal.yaml in real time, directly and in a nightly run.
 func TestFile(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := writeTinyServer(t)
@@ -111,6 +112,7 @@ func TestFile(t *testing.T) {
 // TestRepeatedWriteFails checks that an append or an increment in the file is used even by a single
 // seed, and reveals a server that applies it twice.
 func TestRepeatedWriteFails(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlyLong(t)
 	t.Parallel()
 	for defect, verdict := range map[string]string{"none": "OK", "repeats": "FAIL"} {

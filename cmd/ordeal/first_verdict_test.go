@@ -25,6 +25,7 @@ import (
 
 // TestPlainTestFindsMissingSync also replays the simulated run from another directory.
 func TestPlainTestFindsMissingSync(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := writeTinyServer(t, "must(f.Sync())", "", "nodes: 1", "nodes: 1\nversion: echo tiny v1.2.3")
@@ -117,6 +118,7 @@ func requireCutKeepsHistory(t *testing.T, dir, runDir string) {
 }
 
 func TestErrorOfClientKeepsSimulatedTime(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlySlow(t)
 	t.Parallel()
 	follower := `err != nil || os.Args[1] != "10.0.0.1:8080" {`
@@ -130,6 +132,7 @@ func TestErrorOfClientKeepsSimulatedTime(t *testing.T) {
 // TestLayerThatMattersIsNamed uses a server that refuses to start both in the simulation and with
 // the high descriptors of the disk layer.
 func TestLayerThatMattersIsNamed(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlyLong(t)
 	t.Parallel()
 	const refusal = `if f, _ := os.Create("f"); f.Fd() > 100 || os.Getenv("SIM_IP") != "" { log.Fatal("refused") }`
@@ -149,6 +152,7 @@ func TestLayerThatMattersIsNamed(t *testing.T) {
 // TestSimulatedRuntimeIsNotBlamedOnServer uses a server that, depending on its last argument, does
 // not start with pauses, or makes the simulated kernel crash at each request.
 func TestSimulatedRuntimeIsNotBlamedOnServer(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlySlow(t)
 	t.Parallel()
 	const refusal = `began := time.Now()
@@ -189,6 +193,7 @@ func TestHelpOfTestListsFlags(t *testing.T) {
 
 // TestFromGoTest tests a server from a module of its own, as its author would.
 func TestFromGoTest(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlyLong(t)
 	t.Parallel()
 	dir := writeTinyServer(t, "./used\n", "./used\n"+harness.Absolute(root)+"\n", "go 1.26\nuse", "go 1.26.0\nuse")
@@ -216,6 +221,7 @@ func TestTwoNodes(t *testing.T) { ordealtest.Run(t, "../ordeal.yaml", 1, "-nodes
 
 // TestCrashDuringTheCheckFails uses a server that starts and answers reads, but ends at each write.
 func TestCrashDuringTheCheckFails(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlySlow(t)
 	t.Parallel()
 	const crash = `if r.Method != "GET" && os.Args[2] == "panic" { go func() { panic("out of ink") }() }

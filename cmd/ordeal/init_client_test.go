@@ -28,6 +28,7 @@ import (
 // It is not parallel, because the processes of other tests could join the family of a client; see
 // sandbox.StartFamily.
 func TestInitClient(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlySlow(t)
 	for language, c := range map[string]struct{ file, command string }{
 		"python": {file: "client.py", command: "python3 client.py"},

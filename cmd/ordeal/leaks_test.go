@@ -14,6 +14,7 @@ import (
 
 // TestLeaksAreReported checks that leaks are reported, and that pools and sessions with a timeout are not.
 func TestLeaksAreReported(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlyLong(t)
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "leaky")

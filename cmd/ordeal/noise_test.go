@@ -26,6 +26,7 @@ if mode := os.Args[3]; mode == "wait" {
 value, err := io.ReadAll(r.Body)`
 
 func TestSimulatedServerWithQuirks(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := writeTinyServer(t, "value, err := io.ReadAll(r.Body)", noisyHandler, `"sync";`, `"os/exec"; "sync"; "time";`)

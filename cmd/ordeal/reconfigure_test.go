@@ -22,6 +22,7 @@ import (
 // TestChangeableSetting tests a server that exits unless its arguments, its environment and its file agree
 // on a setting, and unless it is given the value with which it has last run.
 func TestChangeableSetting(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlySlow(t)
 	t.Parallel()
 	const checks = `

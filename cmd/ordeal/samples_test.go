@@ -202,7 +202,7 @@ func (r *reader) run(t *testing.T, command string, want []string) {
 	}
 	cmd := exec.Command("sh", "-c", command)
 	cmd.Dir = r.dir
-	cmd.Env = append(os.Environ(),
+	cmd.Env = append(cmd.Environ(), // it sets PWD, so printed paths keep the symbolic links of r.dir
 		"PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"),
 		"GITHUB_ACTIONS=", // it would add annotations to the output
 		"GIT_AUTHOR_NAME=Reader", "GIT_AUTHOR_EMAIL=reader@example.com",
@@ -239,6 +239,9 @@ func TestSamples(t *testing.T) {
 			}
 			if slices.Contains(longPages, name) {
 				testutil.OnlyLong(t)
+			}
+			if name == chapters {
+				testutil.OnlyLinux(t)
 			}
 			r := newReader(t)
 			if name == tutorial {

@@ -38,6 +38,7 @@ var (
 // TestSecretsStayAtHome plants secrets in each place that can have one, lets a server echo them, and
 // searches all output.
 func TestSecretsStayAtHome(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := t.TempDir()

@@ -14,6 +14,7 @@ import (
 // TestSimulatedProcessesReplay runs the store's real processes in simulated time and replays the
 // run. That compiles the whole store again; TestPlainTestFindsMissingSync is the short form.
 func TestSimulatedProcessesReplay(t *testing.T) {
+	testutil.OnlyLinux(t)
 	t.Parallel()
 	testutil.OnlyLong(t)
 	run := func(args ...string) string {

@@ -41,6 +41,7 @@ func writeFakeTinyKV(t *testing.T) string {
 // TestDefaultsOfTinyKV checks that a correct TinyKV passes with the defaults of its protocol, which must
 // suit the values that runs write, and that its regions change as the faults request.
 func TestDefaultsOfTinyKV(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := writeFakeTinyKV(t)

@@ -21,6 +21,7 @@ import (
 // In the working copy, before is replaced with after in the server's source.
 func newTinyRepository(t *testing.T, before, after string) (dir, commit string) {
 	t.Helper()
+	testutil.OnlyLinux(t)
 	for _, tool := range []string{"cc", "git"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skip("the test needs " + tool)

@@ -30,6 +30,7 @@ type project struct {
 }
 
 func newProject(t *testing.T) *project {
+	testutil.OnlyLinux(t)
 	testutil.OnlySlow(t) // it compiles the standard library
 	if runtime.GOOS != "linux" || runtime.GOARCH != "amd64" {
 		t.Skip("simulation requires linux/amd64")

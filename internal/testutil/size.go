@@ -39,3 +39,12 @@ func OnlyLong(t *testing.T) {
 		t.Skip("needs -tags=long")
 	}
 }
+
+// OnlyLinux skips a test unless Linux is set. It is for tests that run programs in the sandbox or in
+// simulated time.
+func OnlyLinux(t *testing.T) {
+	t.Helper()
+	if !Linux {
+		t.Skip("needs Linux")
+	}
+}

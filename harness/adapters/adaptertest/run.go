@@ -13,6 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/internal/network"
+	"ordeal/harness/internal/sandbox"
 	"ordeal/harness/process"
 	"ordeal/harness/process/servers"
 )
@@ -32,8 +33,11 @@ const (
 )
 
 // Run tests an adapter against clusters of its system. It skips the test if the system's executable
-// is missing. It takes six cluster starts plus a few seconds.
+// is missing, or on a system other than Linux. It takes six cluster starts plus a few seconds.
 func Run(t *testing.T, a process.Adapter, s process.Settings) {
+	if err := sandbox.Supported(); err != nil {
+		t.Skip(err)
+	}
 	skipUnlessInstalled(t, a, s)
 	for name, cfg := range map[string]servers.Config{
 		"calls": {Nodes: clusterSize, Network: network.NewPlain},

@@ -7,9 +7,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/process"
+	"ordeal/internal/testutil"
 )
 
 func TestPoolForgetsEndedRuns(t *testing.T) {
+	testutil.OnlyLinux(t)
 	t.Parallel()
 	var pool Pool
 	for range 3 {

@@ -13,6 +13,7 @@ import (
 
 	"ordeal/harness/adapters/program"
 	"ordeal/harness/process"
+	"ordeal/internal/testutil"
 	"ordeal/workloads"
 )
 
@@ -44,6 +45,7 @@ func within(t *testing.T, d time.Duration) context.Context {
 // TestOperationsAndOutcomes checks both directions of the line protocol: the result that each
 // response yields, and the requests that the program receives.
 func TestOperationsAndOutcomes(t *testing.T) {
+	testutil.OnlyLinux(t)
 	t.Parallel()
 	c, requests := replying(t,
 		`{"id":1,"outcome":"ok"}`,
@@ -94,6 +96,7 @@ func TestOperationsAndOutcomes(t *testing.T) {
 }
 
 func TestInvalidLines(t *testing.T) {
+	testutil.OnlyLinux(t)
 	t.Parallel()
 	for line, want := range map[string]string{
 		`connecting`:                                       "want one JSON object per line",
@@ -117,6 +120,7 @@ func TestInvalidLines(t *testing.T) {
 }
 
 func TestInvalidResults(t *testing.T) {
+	testutil.OnlyLinux(t)
 	t.Parallel()
 	node := process.NodeFor(process.Node{Settings: process.Settings{Operations: []string{"pipeline"}}}, nil)
 	for results, want := range map[string]string{
@@ -152,6 +156,7 @@ func (e expiring) Done() <-chan struct{} {
 
 // TestLateResponseIsDiscarded also checks that the next client of the node reuses the process.
 func TestLateResponseIsDiscarded(t *testing.T) {
+	testutil.OnlyLinux(t)
 	t.Parallel()
 	gate := filepath.Join(t.TempDir(), "gate")
 	require.NoError(t, syscall.Mkfifo(gate, 0o600))
@@ -171,6 +176,7 @@ func TestLateResponseIsDiscarded(t *testing.T) {
 }
 
 func TestHungProcessIsReplaced(t *testing.T) {
+	testutil.OnlyLinux(t)
 	t.Parallel()
 	scripts := []string{`read op; echo '{"id":1,"outcome":"ok"}'`, `read op; echo '{"id":1,"outcome":"ok"}'`}
 	c := new(program.Pool).Client(newNode(), func() *exec.Cmd {
@@ -185,6 +191,7 @@ func TestHungProcessIsReplaced(t *testing.T) {
 }
 
 func TestProcessThatNeverRespondsIsAnError(t *testing.T) {
+	testutil.OnlyLinux(t)
 	t.Parallel()
 	c := new(program.Pool).Client(newNode(), shell(""))
 	past := time.Now().Add(-time.Hour)

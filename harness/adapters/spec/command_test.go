@@ -4,12 +4,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/process"
+	"ordeal/internal/testutil"
 )
 
 // commandIn loads a file with the given keys in dir, and returns the command of its first node.
@@ -45,7 +45,7 @@ func TestUnprivileged(t *testing.T) {
 	const keys = "start: sh\nunprivileged: true"
 	cmd, err := commandIn(t, t.TempDir(), keys, process.Settings{})
 	require.NoError(t, err)
-	require.Equal(t, runtime.GOOS == "linux" && os.Geteuid() == 0, cmd.SysProcAttr != nil)
+	require.Equal(t, testutil.Linux && os.Geteuid() == 0, cmd.SysProcAttr != nil)
 	_, err = commandIn(t, t.TempDir(), keys, process.Settings{Simulated: true})
 	require.EqualError(t, err, noSimulatedUsers)
 }

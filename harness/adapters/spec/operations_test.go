@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/process"
+	"ordeal/internal/testutil"
 	"ordeal/workloads"
 )
 
@@ -83,6 +84,7 @@ func performGenerated(t *testing.T, a *Adapter) error {
 }
 
 func TestOutcomesOfOperations(t *testing.T) {
+	testutil.OnlyLinux(t)
 	t.Parallel()
 	for keys, want := range map[string]string{
 		"post: 'URL?201'":                                    "ok",

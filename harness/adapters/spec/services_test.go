@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/process"
+	"ordeal/internal/testutil"
 	"ordeal/nemesis/target"
 )
 
@@ -51,6 +52,7 @@ services:
 }
 
 func TestLeaderOfAService(t *testing.T) {
+	testutil.OnlyLinux(t)
 	t.Parallel()
 	a, requests := loadWithServer(t, `
 services:

@@ -9,11 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/process"
+	"ordeal/internal/testutil"
 )
 
 // listShards returns the shards of a server whose list is the given response. keys follows the call in
 // the key shards.
 func listShards(t *testing.T, keys, response string) ([]process.Shard, []*process.Node, error) {
+	testutil.OnlyLinux(t)
 	a, err := load(t, minimalFile+"shards: {run: cat list, "+keys+"}")
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(a.dir, "list"), []byte(response), 0o644))
@@ -179,6 +181,7 @@ func (shardedClient) CoordinatorLeads(_ context.Context, n *process.Node) (bool,
 }
 
 func TestStockClientListsShards(t *testing.T) {
+	testutil.OnlyLinux(t)
 	t.Parallel()
 	protocol := NewProtocol("fake", func(string, struct{}) (shardedClient, error) { return shardedClient{}, nil })
 	a := Embedded(minimalFile+"services: {meta: {nodes: 2, start: meta}}\noperations: {split: {run: 'true'}}", protocol)

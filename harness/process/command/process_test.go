@@ -285,6 +285,7 @@ func (c *client) CompareAndSwap(
 // runCommand runs the command as a user would.
 func runCommand(t *testing.T, mode string, arguments ...string) (code int, output, out string) {
 	t.Helper()
+	testutil.OnlyLinux(t)
 	out = t.TempDir()
 	cmd := exec.Command(os.Args[0], append([]string{"-nodes=1", "-shrink=0", "-out=" + out}, arguments...)...)
 	cmd.Env = append(os.Environ(), commandVariable+"="+mode)

@@ -56,6 +56,7 @@ func TestAllocationsAndRandomnessAreDeterministic(t *testing.T) {
 }
 
 func TestModuleForOldGoRuns(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := t.TempDir()
@@ -70,6 +71,7 @@ func TestModuleForOldGoRuns(t *testing.T) {
 }
 
 func TestUpToDateProgramIsKept(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlySlow(t)
 	t.Parallel()
 	options := Options{Package: "./testdata/echo", Out: filepath.Join(t.TempDir(), "echo")}
@@ -157,6 +159,7 @@ func TestPowerLossRejectsUntrackedFiles(t *testing.T) {
 
 func build(t *testing.T, name string) string {
 	t.Helper()
+	testutil.OnlyLinux(t)
 	testutil.OnlySlow(t)
 	program := filepath.Join(t.TempDir(), name)
 	require.NoError(t, Build(t.Context(), Options{Package: "./testdata/" + name, Out: program}))

@@ -81,6 +81,7 @@ func TestEveryEditHasAnEffect(t *testing.T) {
 
 // TestEffectsOfEdits notices an edit that still applies, but that a release of Go bypasses.
 func TestEffectsOfEdits(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlySlow(t)
 	t.Parallel()
 	releases := []string{runtime.Version()}

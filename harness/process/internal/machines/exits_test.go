@@ -11,6 +11,7 @@ import (
 	"ordeal/harness/known"
 	"ordeal/harness/process/internal/backend"
 	"ordeal/harness/simproc"
+	"ordeal/internal/testutil"
 	"ordeal/world"
 )
 
@@ -253,6 +254,7 @@ func TestHungNodeIsNoPass(t *testing.T) {
 }
 
 func TestSurvivorOfDiskErrorsIsRestarted(t *testing.T) {
+	testutil.OnlyLinux(t)
 	s, m := newScriptSystem(t, &scriptAdapter{script: "exec sleep 600"})
 	m.backend = faultyBackend{m.backend}
 	require.NoError(t, m.Start())
@@ -269,6 +271,7 @@ func TestSurvivorOfDiskErrorsIsRestarted(t *testing.T) {
 }
 
 func TestSurvivorOfDiskErrorsMayKeepRunning(t *testing.T) {
+	testutil.OnlyLinux(t)
 	s, m := newScriptSystem(t, &scriptAdapter{script: "exec sleep 600"})
 	m.backend = faultyBackend{m.backend}
 	require.NoError(t, m.Start())
@@ -288,6 +291,7 @@ func TestSurvivorOfDiskErrorsMayKeepRunning(t *testing.T) {
 // TestAssertions checks which records of the Antithesis SDK become incidents, and how often each
 // assertion counts as checked. Records without a file come from the SDK itself and are ignored.
 func TestAssertions(t *testing.T) {
+	testutil.OnlyLinux(t)
 	a := &scriptAdapter{}
 	for _, line := range []struct {
 		message   string

@@ -124,6 +124,7 @@ func (toyAdapter) Dial(context.Context, *process.Node) (process.Client, error) {
 // TestFailpointsOfBranch builds a branch of a repository with two modules, and then delays and
 // crashes the result at a failpoint in its dependency.
 func TestFailpointsOfBranch(t *testing.T) {
+	testutil.OnlyLinux(t)
 	testutil.OnlySlow(t)
 	serveToyModules(t)
 	toy, err := build.Pin(process.GoProgram{Name: "toy", Module: "toy.test/server", Version: "main"}, io.Discard)

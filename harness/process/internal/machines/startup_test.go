@@ -16,6 +16,7 @@ import (
 
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/fake"
+	"ordeal/internal/testutil"
 )
 
 // serialSystem never responds to a probe that arrives while another is in progress.
@@ -66,6 +67,7 @@ func TestDiagnosePorts(t *testing.T) {
 }
 
 func TestListeners(t *testing.T) {
+	testutil.OnlyLinux(t)
 	t.Parallel()
 	if _, err := os.Stat("/proc/self/net/tcp"); err != nil {
 		t.Skip("this machine has no socket tables")

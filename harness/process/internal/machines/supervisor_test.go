@@ -20,6 +20,7 @@ import (
 	"ordeal/harness/process/internal/backend"
 	"ordeal/harness/process/internal/fake"
 	"ordeal/harness/process/internal/serverlog"
+	"ordeal/internal/testutil"
 	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -58,6 +59,7 @@ func newScriptSystem(t *testing.T, a *scriptAdapter) (*Cluster, *Machine) {
 var oneService = []process.Helper{{Name: "s3", Role: target.RolePD}}
 
 func TestDiagnoseShowsFirstFailedStart(t *testing.T) {
+	testutil.OnlyLinux(t)
 	a := &scriptAdapter{}
 	s, m := newScriptSystem(t, a)
 	for i, script := range []string{
@@ -83,6 +85,7 @@ func TestDiagnoseShowsFirstFailedStart(t *testing.T) {
 }
 
 func TestSuperviseBacksOffInCrashLoop(t *testing.T) {
+	testutil.OnlyLinux(t)
 	t.Parallel()
 	s, m := newScriptSystem(t, &scriptAdapter{script: "exit 1"})
 	require.NoError(t, m.Start())
@@ -102,6 +105,7 @@ func TestSuperviseBacksOffInCrashLoop(t *testing.T) {
 // TestDiagnoseNamesService checks that a service that keeps exiting is named first, although it
 // counts as serving whenever it runs.
 func TestDiagnoseNamesService(t *testing.T) {
+	testutil.OnlyLinux(t)
 	s, _ := newScriptSystem(t, &scriptAdapter{script: "echo fatal: no bucket; exit 1", helpers: oneService})
 	service := s.nodes[1]
 	for range 2 {
@@ -122,6 +126,7 @@ func (powerCutBackend) CutPower(p backend.Program, _ world.DiskFault, _ func() t
 }
 
 func TestKilledNodeHasNotExited(t *testing.T) {
+	testutil.OnlyLinux(t)
 	s, m := newScriptSystem(t, &scriptAdapter{script: "exec sleep 600"})
 	m.backend = powerCutBackend{m.backend}
 	require.NoError(t, m.Start())
@@ -146,6 +151,7 @@ func (noQuorumClient) Get(context.Context, string) (workloads.Value, error) {
 }
 
 func TestLogOfRunningNodeIsNotBlamed(t *testing.T) {
+	testutil.OnlyLinux(t)
 	_, m := newScriptSystem(t, &scriptAdapter{script: "exec sleep 600"})
 	require.NoError(t, m.Start())
 	m.log.Print("error: first attempt to join failed")
