@@ -1,4 +1,5 @@
-# Runs the gate, .ci/run, on every push to main and on every pull request.
+# Runs the gate, .ci/run, on every push to main and on every pull request. Two shorter jobs run the
+# README's commands on macOS and on linux/arm64.
 name: ci
 on:
   push:
@@ -24,3 +25,25 @@ jobs:
             out
             !out/bin
             !out/**/private.json
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: go run ./cmd/ordeal run -nemesis=all
+      - run: go test ./workloads -nemesis=all
+      - run: go test ./...
+  arm64:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: go run ./cmd/ordeal run -nemesis=all
+      - run: go test ./workloads -nemesis=all
+      - run: bash tools/arm64.sh
