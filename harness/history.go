@@ -73,6 +73,7 @@ func (hc *historyChecker) check() (checker.Result, error) {
 	if hc.record.main().history != nil {
 		return hc.result, hc.err
 	}
+	hc.checked = nil // the histories are checked again if the clients have resumed
 	for i, t := range hc.record.traffic {
 		t.history = checker.Merge(t.recs...)
 		t.counts = t.history.Count()

@@ -14,13 +14,12 @@ import (
 const (
 	// AnyFamily stands for all fault families together.
 	AnyFamily = "any"
-	// partitionFamily is counted like any other family, but is reported by name.
+	// partitionFamily counts the faults of any family that have cut links.
 	partitionFamily = "partition"
-	// crashFamily counts each crash of a node, by a fault of that family or of killFamily.
+	// crashFamily counts each crash of a node, whichever fault has caused it.
 	crashFamily = "crash"
-	killFamily  = "kill"
-	// adminFamily counts all scheduled requests that are neither a change nor impair a node.
-	adminFamily = "admin"
+	// shutdownFamily counts the faults that have stopped nodes gracefully.
+	shutdownFamily = "shutdown"
 )
 
 // Overlap counts the changes that the faults of one family have met. A fault meets a change if it impairs
@@ -44,24 +43,28 @@ func (rec *record) completedChanges() []datedChange {
 	return xslices.Filter(joinProposals(rec.changeLog.list(), nil /* violations */), isCounted)
 }
 
-// duringWorkload reports whether the clients of a workload were running at the given time. The workload
-// ends when the final reads begin.
+// duringWorkload reports whether the clients of a workload were running at the given time. They stop for the
+// final reads, but a later step may resume them.
 func (rec *record) duringWorkload(at world.Time) bool {
-	hasBegun := rec.main().Load.HasClients() && at >= rec.faultsStart
-	return hasBegun && (rec.finalReadsStart == 0 || at < rec.finalReadsStart)
+	if !rec.main().Load.HasClients() || at < rec.faultsStart {
+		return false
+	}
+	if rec.finalReadsStart == 0 || at < rec.finalReadsStart {
+		return true
+	}
+	return slices.ContainsFunc(rec.resumed, func(r *resumption) bool { return r.from <= at && at <= r.to })
 }
 
 // countOverlaps returns Summary.Overlaps.
 func (rec *record) countOverlaps() map[string]Overlap {
 	byFamily := map[string][]world.FaultRecord{}
 	for _, f := range rec.faults() {
-		_, isChange := changeByVariant[f.Variant] // it would always meet itself
-		if f.Kind == "" || isChange || !rec.duringWorkload(f.From()) {
+		if f.Kind == "" || !rec.duringWorkload(f.From()) {
 			continue
 		}
-		if family, counted := countFault(f); len(counted) > 0 {
-			byFamily[family] = append(byFamily[family], counted...)
-			byFamily[AnyFamily] = append(byFamily[AnyFamily], counted...)
+		for _, effect := range countedEffects(f) {
+			byFamily[effect.Kind] = append(byFamily[effect.Kind], effect)
+			byFamily[AnyFamily] = append(byFamily[AnyFamily], effect)
 		}
 	}
 	changes := xslices.Filter(rec.completedChanges(), func(c datedChange) bool { return rec.duringWorkload(c.to) })
@@ -79,38 +82,42 @@ func (rec *record) countOverlaps() map[string]Overlap {
 	return overlaps
 }
 
-// countFault returns the key of Summary.Overlaps for a fault, and a record for each time that it counts.
-func countFault(f world.FaultRecord) (family string, counted []world.FaultRecord) {
-	family = f.Kind
-	if len(f.Impairments) == 0 {
-		if !f.HasSource() {
-			return "", nil // the requests of steps are mere load
+// countedEffects returns a record for each time that a fault counts, whose Kind is a key of Summary.Overlaps.
+// A fault counts once for each node that it has crashed, and once for whatever else it has done.
+func countedEffects(f world.FaultRecord) (effects []world.FaultRecord) {
+	var others []world.Impairment
+	for _, i := range f.Impairments {
+		// A member that is removed is down too, but has not crashed.
+		if i.Kind == world.NodeDown && !f.Graceful && f.Kind != "member" {
+			effects = append(effects, world.FaultRecord{Kind: crashFamily, Impairments: []world.Impairment{i}})
+		} else {
+			others = append(others, i)
 		}
-		family = adminFamily
 	}
-	if family == crashFamily || family == killFamily {
-		if crashes := crashesOf(f); len(crashes) > 0 {
-			return crashFamily, crashes
-		}
-		family = f.Variant // it has killed a client, for example, or stalled a node at a failpoint
+	// Such an impairment may be a mere opportunity for a crash, such as an armed failpoint.
+	hasImpaired := slices.ContainsFunc(others, func(i world.Impairment) bool { return i.Kind != world.NodeDisturbed })
+	// Most evidence is taken when a fault ends, and a failure may end the run before that.
+	tookEffect := f.TookEffect || (f.Active && hasImpaired)
+	hasOnlyCrashed := len(effects) > 0 && !hasImpaired
+	isRequestOfStep := len(f.Impairments) == 0 && !f.HasSource()
+	_, isChange := changeByVariant[f.Variant] // it would always meet itself
+	if !tookEffect || hasOnlyCrashed || isRequestOfStep || isChange {
+		return effects
 	}
-	// Most evidence is taken when a fault ends, and a failure may end the run before that. A failpoint
-	// that is merely armed is no evidence.
-	isCertain := func(i world.Impairment) bool { return i.Kind != world.NodeDisturbed }
-	if f.TookEffect || (f.Active && slices.ContainsFunc(f.Impairments, isCertain)) {
-		counted = append(counted, f)
-	}
-	return family, counted
+	return append(effects, world.FaultRecord{Kind: countedFamily(f), Impairments: others})
 }
 
-// crashesOf returns a record for each time that a fault has crashed a node.
-func crashesOf(f world.FaultRecord) (crashes []world.FaultRecord) {
-	for _, i := range f.Impairments {
-		if i.Kind == world.NodeDown && !f.Graceful {
-			crashes = append(crashes, world.FaultRecord{Impairments: []world.Impairment{i}})
-		}
+// countedFamily returns the key of Summary.Overlaps for what a fault has done, other than crashing nodes.
+func countedFamily(f world.FaultRecord) string {
+	switch {
+	case slices.ContainsFunc(f.Impairments, func(i world.Impairment) bool { return i.Kind == world.LinksCut }):
+		return partitionFamily
+	case f.Graceful && f.Kind == "kill":
+		return shutdownFamily
+	case slices.Contains([]string{crashFamily, "kill", "transfer-leader"}, f.Kind):
+		return f.Variant // the family would be mistaken for the count of crashes or of transfers
 	}
-	return crashes
+	return f.Kind
 }
 
 // FaultCounts returns the numbers of partitions, of crashes and of all other faults in a Summary.Overlaps, or

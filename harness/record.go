@@ -47,6 +47,8 @@ type record struct {
 	faultsEnd world.Time
 	// finalReadsStart is when the final reads have begun, or 0.
 	finalReadsStart world.Time
+	// resumed lists the later periods in which the clients have run again.
+	resumed []*resumption
 	// homes lists the nodes to which the clients are bound round-robin. It is empty if they may use any.
 	homes []world.NodeID
 	// futureStart is when Config.Future has begun, or 0.
@@ -54,6 +56,9 @@ type record struct {
 	// startUsage is the processor time that this process had used before the run.
 	startUsage time.Duration
 }
+
+// resumption is a period of Handle.ResumeClients. It ends at checker.Never while the clients run.
+type resumption struct{ from, to world.Time }
 
 // newRecord returns the empty record of a run with the given workloads, the main one first.
 func newRecord(c Config, env *environment, loads []workloads.Workload) *record {

@@ -80,6 +80,9 @@ func (res *results) completePage(sum *Summary) report.Data {
 		page.FaultCounts, _ = FaultCounts(sum.Overlaps)
 		page.ChangeCounts = ChangeCounts(sum.Changes, sum.Unobserved)
 	}
+	if sum.HasOnlyKnownFailures() {
+		page.Outcome = sum.Outcome()
+	}
 	page.Conditions = sum.Conditions
 	page.Requests = requestsOf(res.recordedScript())
 	page.Outages = res.record.outages

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"ordeal/internal/phrase"
@@ -80,7 +79,7 @@ func (f adminCommandAt) apply(_ world.Proc, t target.Target) (Evidence, error) {
 func requireAdminCommand(t target.Target, name string) {
 	all := capability[target.AdminCommands](t).AdminCommands()
 	if !slices.Contains(all, name) {
-		skipf("unknown command %s (valid: %s)", name, strings.Join(all, ", "))
+		skipf("unknown command %s %s", name, phrase.Suggest(name, all))
 	}
 }
 

@@ -266,12 +266,20 @@ func (g *generator) mustCrash() bool {
 	return slices.Contains(g.selection, crashFamily) && !hasAll
 }
 
-// ensureCrash adds a power loss of all stores if the run must have a crash, and s has no such power loss.
-// Any other crash may not happen: its event may not occur, or its node may be unknown or already down.
+// ensureCrash adds a power loss of all stores if the run must have a crash. Any other crash may not happen:
+// its event may not occur, or its node may be unknown or already down.
 func (g *generator) ensureCrash(s Schedule) Schedule {
+	if !g.mustCrash() {
+		return s
+	}
 	blackout := g.lastBlackout()
-	isBlackout := func(e Entry) bool { return Text(e.Fault) == Text(blackout.Fault) }
-	if !g.mustCrash() || slices.ContainsFunc(s, isBlackout) {
+	if g.opts.supports(needProcesses) {
+		// Faults of processes can take so long that all later ones are skipped, so this one comes first. It
+		// waits by itself until the clients have written something.
+		blackout.At = 0
+		return slices.Insert(s, 0, blackout)
+	}
+	if slices.ContainsFunc(s, func(e Entry) bool { return Text(e.Fault) == Text(blackout.Fault) }) {
 		return s
 	}
 	return append(s, blackout)

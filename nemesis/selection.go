@@ -101,10 +101,11 @@ func suggestNemesis(name string) string {
 	families := slices.Concat([]string{allWord, noneWord}, All())
 	variants := xslices.Map(allVariants, nameOf)
 	siblings := xslices.Map(Selection{FamilyOf(name)}.Variants(), nameOf)
+	mayBeVariant := strings.Contains(name, "/") || len(phrase.Similar(name, families)) == 0
 	switch {
 	case len(siblings) > 0:
 		return phrase.Suggest(name, siblings)
-	case len(phrase.Similar(name, families)) == 0 && len(phrase.Similar(name, variants)) > 0:
+	case mayBeVariant && len(phrase.Similar(name, variants)) > 0:
 		return phrase.Suggest(name, variants)
 	}
 	return phrase.Suggest(name, families)

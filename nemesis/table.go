@@ -114,6 +114,9 @@ func (w *row) hasStoppedNode() (stopped bool) {
 	return stopped
 }
 
+// markGraceful records that the fault shuts its nodes down, instead of crashing them.
+func (w *row) markGraceful() { w.table.locked(func() { w.record.Graceful = true }) }
+
 // notEnded is the end of an impairment that lasts.
 const notEnded = -1
 

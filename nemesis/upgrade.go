@@ -167,6 +167,7 @@ func (f upgradeFault) replace(t target.Target, u target.Upgrades, n world.NodeID
 	_, err := takeDown(t, []world.NodeID{n}, func([]world.NodeID) (_ Evidence, err error) {
 		switch f.How {
 		case endGracefully:
+			rowOf(t).markGraceful()
 			_, err = u.StopGracefully([]world.NodeID{n})
 		case endProcess:
 			err = u.Kill(n)

@@ -306,5 +306,6 @@ func ByName(name string) (Workload, error) {
 			return w, nil
 		}
 	}
-	return Workload{}, fmt.Errorf("unknown workload %q %s", name, phrase.Suggest(name, Names()))
+	advice := phrase.SuggestOr(name, append(Names(), PD), "valid: "+strings.Join(Names(), ", "))
+	return Workload{}, fmt.Errorf("unknown workload %q %s", name, advice)
 }

@@ -160,7 +160,7 @@ func TestUsageErrorsAreOneLine(t *testing.T) {
 		},
 		{args: "check -out=x.txt cut.jsonl", want: []string{"-out=x.txt", ".edn or .jsonl"}},
 		{args: "check -out=cut.jsonl cut.jsonl", want: []string{"-out=cut.jsonl", "exists", "new file"}},
-		{args: "check -consistency=fresh cut.jsonl", want: []string{`"fresh"`, "own-writes, monotonic, stale or eventual"}},
+		{args: "check -consistency=fresh cut.jsonl", want: []string{`"fresh"`, "own-writes, monotonic, stale, eventual"}},
 		{args: "check -consistency=stale txn.edn", want: []string{"-consistency=stale", "for transactions"}},
 		{
 			args: "check -consistency=stale -model=set cut.jsonl",
@@ -462,4 +462,13 @@ func TestNightly(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(dir, "night", "index.html"))
 	require.NoError(t, err)
 	require.Contains(t, string(page), "</span> Nightly run 2: 3 runs")
+}
+
+// TestDisasterCountsAsLoad uses the one step that resumes the clients after their history was checked.
+func TestDisasterCountsAsLoad(t *testing.T) {
+	t.Parallel()
+	code, stdout, stderr := ordeal(t, t.TempDir(), "run", "-workload=register", "-seeds=1", "-nemesis=disaster")
+	require.Equal(t, cli.ExitOK, code, stdout+stderr)
+	require.Regexp(t, `faults under load: .* [1-9]\d* crash`, stdout)
+	require.Contains(t, stdout, "histories checked: 1 of 1 linearizable")
 }

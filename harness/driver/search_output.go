@@ -101,7 +101,8 @@ func (s *search) printOutcome(
 		return
 	}
 	s.printer().printVerdict(verdict)
-	if verdict == checker.OK && s.FailingCommand != "" && s.Seeds > 0 {
+	// The suggestion gives way to anything else that the reader should see, so that the results stay short.
+	if s.FailingCommand != "" && verdict == checker.OK && s.isUneventful(notes) {
 		fmt.Fprintln(s.Stdout, "to see a failure, plant a bug:", s.FailingCommand)
 	}
 	switch {
@@ -110,6 +111,11 @@ func (s *search) printOutcome(
 	case len(s.kept) == 1 && verdict != checker.FAIL:
 		s.printer().printPage(s.kept[0].Example)
 	}
+}
+
+// isUneventful reports whether the results have no notes, findings or warnings.
+func (s *search) isUneventful(notes []string) bool {
+	return len(notes) == 0 && len(s.results.Findings) == 0 && len(s.printer().describeWarnings(&s.results.Tally)) == 0
 }
 
 // notes returns lines about the cases and the unavailable faults, and one line for each -known flag.

@@ -309,6 +309,11 @@ func (d printer) describeTally(t *Tally) (lines []string) {
 	for _, p := range t.Coverage.Packages() {
 		lines = append(lines, fmt.Sprintf("coverage: %s of %d statements in %s", p.Percent(), p.Statements, p.Path))
 	}
+	return append(lines, d.describeWarnings(t)...)
+}
+
+// describeWarnings returns a line for each kind of warning.
+func (d printer) describeWarnings(t *Tally) (lines []string) {
 	if t.LeaderChanges != nil && *t.LeaderChanges == 0 && t.Count(checker.OK) > 1 {
 		lines = append(lines, "warning: no run saw a change of leader, so failover was not tested")
 	}

@@ -67,6 +67,9 @@ func (t *Tally) describeOperations() string {
 // describeFaults returns the line with the faults during the workloads.
 func (t *Tally) describeFaults() string {
 	if len(t.Overlaps) == 0 {
+		if len(t.Faults) > 0 && len(t.Changes) > 0 {
+			return "faults under load: none but requests for changes"
+		}
 		return "faults under load: none"
 	}
 	counts, others := harness.FaultCounts(t.Overlaps)

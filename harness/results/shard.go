@@ -245,9 +245,6 @@ func decodeShard(text []byte) (*Shard, error) {
 		return nil, err
 	}
 	s.Format = Format
-	if header.Format <= formatWithoutChecks {
-		s.Tally.Overlaps, s.Tally.Changes, s.Tally.Unobserved = nil, nil, nil // these totals begin again
-	}
 	if header.Format == formatWithoutCases {
 		for _, f := range s.Findings {
 			if f != nil && f.Status == known.StatusNew && f.History.Fixed == "its saved run now passes" {
@@ -259,7 +256,25 @@ func decodeShard(text []byte) (*Shard, error) {
 		return nil, err
 	}
 	s.mergeStoredVerdicts()
+	if header.Format <= formatWithoutChecks && s.Tally.Count() > 0 {
+		s.convertTally()
+	}
 	return s, nil
+}
+
+// convertTally converts the totals of formatWithoutChecks. It replaces those that cannot be converted with a
+// warning, and attributes all runs of a known finding to the workload of its example.
+func (s *Shard) convertTally() {
+	s.Tally.Overlaps, s.Tally.Changes, s.Tally.Unobserved = nil, nil, nil
+	const topic = "recorded by an earlier build"
+	warning := driver.WarningCount{Runs: s.Tally.Count(), Example: topic + ": the totals omit their faults, changes and checks"}
+	added := driver.Tally{Known: map[string]int{}, Warnings: map[string]driver.WarningCount{topic: warning}}
+	for _, f := range s.Findings {
+		if workload := f.Example.Workload; f.Status != known.StatusNew {
+			added.Known[workload] = min(added.Known[workload]+f.Runs, s.Tally.Runs[workload][checker.FAIL])
+		}
+	}
+	s.Tally.Merge(added)
 }
 
 // mergeStoredVerdicts joins the counts and the findings that an earlier build has kept apart only by
