@@ -41,7 +41,7 @@ type Program struct {
 	// Constants lists the constants that the build makes adjustable.
 	Constants []Constant
 	// RecordsBlocks makes the program record the basic blocks of its own packages that it enters; see
-	// BlocksVariable. It requires linux/amd64. The harness sets it for a simulated server.
+	// BlocksVariable. It requires 64-bit Linux. The harness sets it for a simulated server.
 	RecordsBlocks bool
 }
 
