@@ -15,7 +15,7 @@ import (
 )
 
 // A server loses power while a client sends it requests. The example has no checked output, because
-// the build takes seconds and requires Linux on amd64.
+// the build takes seconds and requires Linux on amd64 or arm64.
 func Example() {
 	check := func(err error) {
 		if err != nil {

@@ -32,8 +32,8 @@ type project struct {
 func newProject(t *testing.T) *project {
 	testutil.OnlyLinux(t)
 	testutil.OnlySlow(t) // it compiles the standard library
-	if runtime.GOOS != "linux" || runtime.GOARCH != "amd64" {
-		t.Skip("simulation requires linux/amd64")
+	if runtime.GOOS != "linux" || (runtime.GOARCH != "amd64" && runtime.GOARCH != "arm64") {
+		t.Skip("simulation requires linux/amd64 or linux/arm64")
 	}
 	p := &project{t: t, dir: t.TempDir()}
 	require.NoError(t, os.CopyFS(p.dir, os.DirFS("testdata/project")))

@@ -91,6 +91,8 @@ func TestOtherVersionsOfGoAreRefused(t *testing.T) {
 	require.Error(t, goInstallation{GOVERSION: supportedVersions[0] + "1", GOOS: "linux", GOARCH: "amd64"}.check())
 	require.Error(t, goInstallation{GOVERSION: supportedVersions[0], GOOS: "darwin", GOARCH: "arm64"}.check())
 	require.NoError(t, goInstallation{GOVERSION: supportedVersions[0] + ".3", GOOS: "linux", GOARCH: "amd64"}.check())
+	require.NoError(t, goInstallation{GOVERSION: supportedVersions[0], GOOS: "linux", GOARCH: "arm64"}.check())
+	require.Error(t, goInstallation{GOVERSION: supportedVersions[0], GOOS: "linux", GOARCH: "riscv64"}.check())
 }
 
 func TestMachineIsTheSameEverywhere(t *testing.T) {

@@ -3,6 +3,8 @@ package toolchain
 // edits lists all patches to Go's sources. The functions that they call are defined in the overlay
 // files. An edit may still apply to a new release that no longer executes it, so each names the effect by
 // which TestEffectsOfEdits notices that.
+//
+// One overlay serves all architectures, because the go command selects files by their names.
 var edits = []edit{
 	// Random values from before the bubble exists (hash keys, the heap base) are fixed.
 	{file: "runtime/os_linux.go", decl: "osinit", at: entry, code: "simReadEnvironment()", effect: "clocks"},
@@ -59,7 +61,7 @@ var edits = []edit{
 	{file: "runtime/panic.go", decl: "fatalpanic", at: entry, code: "if simOn { simEnd() }", effect: "end-at-panic"},
 	{
 		file: "runtime/panic.go", decl: "fatalthrow", at: entry,
-		code:   "if simOn { simCheckCrash(sys.GetCallerPC(), sys.GetCallerSP(), getg()); simEnd() }",
+		code:   "if simOn { simCheckCrash(sys.GetCallerPC(), sys.GetCallerSP(), simLink{}, getg()); simEnd() }",
 		effect: "end-at-throw",
 	},
 	// The global queue has priority on every 61st tick, but ticks outside the bubble count too.
@@ -228,7 +230,7 @@ var edits = []edit{
 	},
 	{
 		file: "runtime/signal_unix.go", decl: "fatalsignal", at: entry,
-		code:   "if simOn && !c.sigFromUser() && sig != _SIGQUIT { simCheckCrash(c.sigpc(), c.sigsp(), gp) }",
+		code:   "if simOn && !c.sigFromUser() && sig != _SIGQUIT { simCheckCrash(c.sigpc(), c.sigsp(), simLinkAt(c), gp) }",
 		effect: "overlay-signal",
 	},
 	// The simulated disk write-protects mapped files to see the stores to them.
@@ -268,15 +270,21 @@ var edits = []edit{
 		code:   "if simOn { simRefuse(\"starting another program (os/exec)\"); return 0, ENOSYS }",
 		effect: "exec",
 	},
-	// Package os gets the PID without calling any Go function that is not inlined. 39 is
-	// SYS_GETPID.
+	// Package os gets the PID without calling any Go function that is not inlined. SYS_GETPID is 39
+	// on amd64, and 172 on arm64.
 	{
 		file: "syscall/asm_linux_amd64.s", decl: "rawSyscallNoError", at: before, anchor: "SYSCALL",
 		code: "\tCMPQ\tAX, $39\n\tJNE\treal\n\tCMPB\t·simOn(SB), $1\n\tJNE\treal\n" +
 			"\tMOVQ\t$1, r1+32(FP)\n\tRET\nreal:\n",
 		effect: "system-calls",
 	},
-	// Gettimeofday would read the real clock through the vDSO, without a system call.
+	{
+		file: "syscall/asm_linux_arm64.s", decl: "rawSyscallNoError", at: before, anchor: "SVC",
+		code: "\tCMP\t$172, R8\n\tBNE\treal\n\tMOVBU\t·simOn(SB), R9\n\tCBZ\tR9, real\n" +
+			"\tMOVD\t$1, R0\n\tMOVD\tR0, r1+32(FP)\n\tRET\nreal:\n",
+		effect: "system-calls",
+	},
+	// On amd64, Gettimeofday would read the real clock through the vDSO, without a system call.
 	{
 		file: "syscall/asm_linux_amd64.s", decl: "gettimeofday", at: before,
 		anchor: "MOVQ\truntime·vdsoGettimeofdaySym(SB), AX",

@@ -60,8 +60,8 @@ func (g goInstallation) check() error {
 		return fmt.Errorf("unsupported Go version %s for simulation (supported: %s); select one with GOTOOLCHAIN",
 			version, strings.Join(supportedVersions, ", "))
 	}
-	if g.GOOS != "linux" || g.GOARCH != "amd64" {
-		return fmt.Errorf("simulation requires linux/amd64, got %s/%s", g.GOOS, g.GOARCH)
+	if g.GOOS != "linux" || (g.GOARCH != "amd64" && g.GOARCH != "arm64") {
+		return fmt.Errorf("simulation requires linux/amd64 or linux/arm64, got %s/%s", g.GOOS, g.GOARCH)
 	}
 	return nil
 }

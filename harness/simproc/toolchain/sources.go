@@ -103,7 +103,7 @@ func IfChanged(o Options, key string, build func() error) error {
 	began := time.Now()
 	b := builder{ctx: context.Background(), Options: o}
 	env, err := b.goCommand("env", "GOWORK", "GOMOD", "GOVERSION", "GOROOT", "GOFLAGS",
-		"GOOS", "GOARCH", "GOAMD64", "GOEXPERIMENT", "GOMODCACHE", "CGO_ENABLED", "CC")
+		"GOOS", "GOARCH", "GOAMD64", "GOARM64", "GOEXPERIMENT", "GOMODCACHE", "CGO_ENABLED", "CC")
 	if err != nil {
 		return build() // which explains the problem
 	}

@@ -12,6 +12,8 @@ import (
 	"time"
 	"unsafe"
 
+	"golang.org/x/sys/unix"
+
 	"ordeal/harness/internal/disk/disktest"
 )
 
@@ -67,7 +69,8 @@ var ways = map[string]func(){
 	"unseen entry": func() {
 		disktest.Run("mkdir a")
 		name := []byte("a/unseen\x00")
-		syscall.RawSyscall6(syscall.SYS_MKDIR, uintptr(unsafe.Pointer(&name[0])), 0o700, 0, 0, 0, 0)
+		here := unix.AT_FDCWD
+		syscall.RawSyscall6(syscall.SYS_MKDIRAT, uintptr(here), uintptr(unsafe.Pointer(&name[0])), 0o700, 0, 0, 0)
 	},
 	"nil": func() { sink = *(*[]byte)(nil) },
 	"closed channel": func() {
@@ -159,10 +162,10 @@ func checkpoint() { flush() }
 // sink makes allocations escape to the heap.
 var sink []byte
 
-// setFramePointer overwrites the register BP, as older assembly does.
+// setFramePointer overwrites the frame pointer, as older assembly does.
 func setFramePointer(value uintptr)
 
-// useFramePointer allocates and locks with garbage in the register BP, including addresses in the
+// useFramePointer allocates and locks with garbage in the frame pointer, including addresses in the
 // stack. The garbage depends on the second argument, and must not affect the run.
 func useFramePointer() {
 	var mu sync.Mutex
@@ -190,8 +193,7 @@ func pauseWith(framePointer uintptr, mu *sync.Mutex) {
 
 // fillRandomly makes the overlay write to an address. A real kernel would return EFAULT.
 func fillRandomly(address uintptr) {
-	const getrandom = 318
-	syscall.Syscall(getrandom, address, 1, 0)
+	syscall.Syscall(unix.SYS_GETRANDOM, address, 1, 0)
 }
 
 // recurse overflows the stack, probably within a pause.

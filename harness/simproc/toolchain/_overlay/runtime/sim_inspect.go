@@ -108,8 +108,8 @@ func simReportGoroutines() {
 // simAwaitDebugger tells the scheduler that a debugger may attach, and waits until one has.
 func simAwaitDebugger() {
 	// With Yama, only an ancestor may trace a process unless that process allows more. See prctl(2).
-	const sysPrctl, setTracer, anyTracer = 157, 0x59616d61, ^uintptr(0)
-	linux.Syscall6(sysPrctl, setTracer, anyTracer, 0, 0, 0, 0)
+	const setTracer, anyTracer = 0x59616d61, ^uintptr(0)
+	linux.Syscall6(linux.SYS_PRCTL, setTracer, anyTracer, 0, 0, 0, 0)
 	simRespond(simTimerInspected, 0)
 	const pollMicroseconds = 1000
 	for !simReleased {

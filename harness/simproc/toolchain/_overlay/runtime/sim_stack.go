@@ -2,7 +2,6 @@ package runtime
 
 import (
 	"internal/abi"
-	"internal/goarch"
 	"internal/runtime/sys"
 	"internal/stringslite"
 	"unsafe"
@@ -14,6 +13,8 @@ import (
 //
 // The stack must not move during a walk, so callers are nosplit or run on the system stack.
 type simFrame struct {
+	// link is set only if a signal has interrupted the function.
+	link simLink
 	// pc is the address at which the function continues, or 0 at the end of the walk.
 	pc uintptr
 	sp uintptr
@@ -24,31 +25,7 @@ type simFrame struct {
 // simFrameSizeBits is the logarithm of the size of simFrameSizes.
 const simFrameSizeBits = 13
 
-// simFrameSizes caches the results of simFrameSize, by a hash of the address.
-var simFrameSizes [1 << simFrameSizeBits]struct {
-	pc   uintptr
-	size int
-}
-
-// caller returns the frame of the function's caller. f.pc must not be 0.
-//
-//go:nosplit
-func (f simFrame) caller() simFrame {
-	pc := f.pc
-	cached := &simFrameSizes[pc*0x9e3779b97f4a7c15>>(64-simFrameSizeBits)]
-	if cached.pc != pc {
-		// The lookup has a random cache, so it must not be able to grow the goroutine's stack.
-		systemstack(func() { cached.size = simFrameSize(pc) })
-		cached.pc = pc
-	}
-	sp := f.sp + uintptr(cached.size) + goarch.PtrSize
-	if cached.size < 0 || sp > f.top {
-		return simFrame{}
-	}
-	return simFrame{pc: *(*uintptr)(unsafe.Pointer(sp - goarch.PtrSize)), sp: sp, top: f.top}
-}
-
-// simFrameSize returns the distance from the stack pointer to the return address while pc executes.
+// simFrameSize returns the number of bytes by which the function at pc has lowered the stack pointer.
 // It returns -1 if the caller cannot be found, as in C code or in a function that switches stacks.
 func simFrameSize(pc uintptr) int {
 	f := findfunc(pc)
@@ -72,7 +49,7 @@ var simCrashed bool
 
 // simCheckPanic is called at the start of each panic. It makes a panic of the overlay fatal.
 func simCheckPanic(value any) {
-	simCheckCrash(sys.GetCallerPC(), sys.GetCallerSP(), getg())
+	simCheckCrash(sys.GetCallerPC(), sys.GetCallerSP(), simLink{}, getg())
 	if !simCrashed {
 		return
 	}
@@ -87,16 +64,16 @@ func simCheckPanic(value any) {
 	throw(message)
 }
 
-// simCheckCrash notifies the scheduler if the overlay has caused a crash. pc and sp locate the
+// simCheckCrash notifies the scheduler if the overlay has caused a crash. pc, sp and link locate the
 // innermost frame, which is on the stack of gp.
 //
 //go:nosplit
-func simCheckCrash(pc, sp uintptr, gp *g) {
+func simCheckCrash(pc, sp uintptr, link simLink, gp *g) {
 	systemstack(func() {
 		if simCrashed || sp < gp.stack.lo {
 			return
 		}
-		if simInOverlay(simFrame{pc: pc, sp: sp, top: gp.stack.hi}) {
+		if simInOverlay(simFrame{link: link, pc: pc, sp: sp, top: gp.stack.hi}) {
 			simCrashed = true
 			header := [3]uint64{simTimerCrashed}
 			write1(simReportsFD, unsafe.Pointer(&header), int32(unsafe.Sizeof(header)))

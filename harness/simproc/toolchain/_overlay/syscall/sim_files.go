@@ -151,7 +151,7 @@ func simStat(dir int, path *byte, st *Stat_t, flags uintptr) Errno {
 	if simHidden(unsafe.String(path, simLength(path))) {
 		return ENOENT
 	}
-	_, _, err := simKernel(SYS_NEWFSTATAT, uintptr(dir), uintptr(unsafe.Pointer(path)),
+	_, _, err := simKernel(simFstatat, uintptr(dir), uintptr(unsafe.Pointer(path)),
 		uintptr(unsafe.Pointer(st)), flags, 0, 0)
 	if err == 0 {
 		simDate(st)
@@ -208,7 +208,7 @@ func simRemember(fd int) *simFile {
 	known := simKnown([2]uint64{st.Dev, st.Ino})
 	f := *known
 	if f == nil || f.fd < 0 {
-		copied, err := simPathCall(SYS_OPEN, simDescriptorPath(fd), O_RDWR|O_CLOEXEC, 0)
+		copied, err := simPathCall(simLegacyOpen, simDescriptorPath(fd), O_RDWR|O_CLOEXEC, 0)
 		if err != 0 {
 			return nil
 		}

@@ -210,8 +210,8 @@ func (c *simNameChange) undo() {
 	var err Errno
 	switch c.kind {
 	case simCreation:
-		if _, err = simPathCall(SYS_UNLINK, c.path, 0, 0); err == EISDIR {
-			_, err = simPathCall(SYS_RMDIR, c.path, 0, 0)
+		if _, err = simPathCall(simLegacyUnlink, c.path, 0, 0); err == EISDIR {
+			_, err = simPathCall(simLegacyRmdir, c.path, 0, 0)
 		}
 		if err == ENOENT { // another process has removed it
 			err = 0

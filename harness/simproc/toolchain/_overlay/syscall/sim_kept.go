@@ -32,7 +32,7 @@ func simKeepUnsynced() {
 	for _, f := range simWritten {
 		out = f.keep(out)
 	}
-	fd, err := simPathCall(SYS_OPEN, simKeptFile, O_CREAT|O_TRUNC|O_WRONLY|O_CLOEXEC, 0o600)
+	fd, err := simPathCall(simLegacyOpen, simKeptFile, O_CREAT|O_TRUNC|O_WRONLY|O_CLOEXEC, 0o600)
 	for err == 0 && len(out) > 0 {
 		var n uintptr
 		n, _, err = simKernel(SYS_WRITE, fd, uintptr(unsafe.Pointer(&out[0])), uintptr(len(out)), 0, 0, 0)
@@ -125,7 +125,7 @@ func simTake(in *[]byte, numbers ...*int64) []byte {
 // simLoadUnsynced loads the undo state of the node's previous process. It removes the file, so that
 // the state is never applied twice.
 func simLoadUnsynced() {
-	fd, err := simPathCall(SYS_OPEN, simKeptFile, O_RDONLY|O_CLOEXEC, 0)
+	fd, err := simPathCall(simLegacyOpen, simKeptFile, O_RDONLY|O_CLOEXEC, 0)
 	if err != 0 {
 		return
 	}
@@ -140,7 +140,7 @@ func simLoadUnsynced() {
 		got += int(n)
 	}
 	simKernel(SYS_CLOSE, fd, 0, 0, 0, 0, 0)
-	simPathCall(SYS_UNLINK, simKeptFile, 0, 0)
+	simPathCall(simLegacyUnlink, simKeptFile, 0, 0)
 	for in = in[:st.Size]; len(in) > 0; {
 		simLoadFile(&in)
 	}
@@ -161,7 +161,7 @@ func simLoadFile(in *[]byte) {
 		kept.lost[i].old = simTake(in, &kept.lost[i].number)
 	}
 
-	fd, err := simPathCall(SYS_OPEN, path, O_RDONLY|O_CLOEXEC, 0)
+	fd, err := simPathCall(simLegacyOpen, path, O_RDONLY|O_CLOEXEC, 0)
 	if err != 0 {
 		return
 	}

@@ -74,10 +74,10 @@ func simSyscall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno
 		r1, err = simPwrite(int(a1), unsafe.Pointer(p2), int(a3), int64(a4))
 	case SYS_CLOSE:
 		r1, err = simClose(int(a1))
-	case SYS_SOCKET, SYS_PIPE, SYS_PIPE2, SYS_SOCKETPAIR, SYS_CONNECT, SYS_BIND, SYS_LISTEN, SYS_ACCEPT, SYS_ACCEPT4,
-		SYS_SENDTO, SYS_RECVFROM, SYS_SENDMSG, SYS_RECVMSG, SYS_SHUTDOWN, SYS_GETSOCKNAME, SYS_GETPEERNAME,
-		SYS_GETSOCKOPT, SYS_SETSOCKOPT,
-		SYS_FCNTL, SYS_DUP, SYS_DUP2, SYS_DUP3:
+	case SYS_SOCKET, simLegacyPipe, SYS_PIPE2, SYS_SOCKETPAIR, SYS_CONNECT, SYS_BIND, SYS_LISTEN,
+		SYS_ACCEPT, SYS_ACCEPT4, SYS_SENDTO, SYS_RECVFROM, SYS_SENDMSG, SYS_RECVMSG, SYS_SHUTDOWN,
+		SYS_GETSOCKNAME, SYS_GETPEERNAME, SYS_GETSOCKOPT, SYS_SETSOCKOPT,
+		SYS_FCNTL, SYS_DUP, simLegacyDup2, SYS_DUP3:
 		return simSocketCall(trap, a1, a2, a3, a4, a5, a6)
 	case SYS_OPENAT:
 		r1, err = simOpen(int(a1), (*byte)(unsafe.Pointer(p2)), int(a3), a4)
@@ -102,11 +102,11 @@ func simSyscall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno
 		r1, err = simTruncatePath((*byte)(unsafe.Pointer(p1)), int64(a2))
 	case SYS_FALLOCATE:
 		r1, err = simAllocate(int(a1), a2, int64(a3), int64(a4))
-	case SYS_FSTAT, SYS_STAT, SYS_LSTAT:
+	case SYS_FSTAT, simLegacyStat, simLegacyLstat:
 		if r1, _, err = simKernel(trap, a1, a2, a3, a4, a5, a6); err == 0 {
 			simDate((*Stat_t)(unsafe.Pointer(p2)))
 		}
-	case SYS_NEWFSTATAT:
+	case simFstatat:
 		p3 := a3
 		err = simStat(int(a1), (*byte)(unsafe.Pointer(p2)), (*Stat_t)(unsafe.Pointer(p3)), a4)
 	case SYS_MMAP:
@@ -123,7 +123,7 @@ func simSyscall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno
 	if err != 0 {
 		r1 = ^uintptr(0)
 	}
-	return r1, a3, err // the kernel preserves this register, and some callers read it
+	return r1, simSecondResult(a2, a3), err
 }
 
 // simNewForm converts the legacy file system calls of C to the forms that Go uses. C code
@@ -135,25 +135,25 @@ func simNewForm(trap, a1, a2, a3, a4, a5 uintptr) (newTrap, b1, b2, b3, b4, b5 u
 	at := simCurrentDir
 	cwd := uintptr(at)
 	switch trap {
-	case SYS_OPEN:
+	case simLegacyOpen:
 		return SYS_OPENAT, cwd, a1, a2, a3, 0
-	case SYS_CREAT:
+	case simLegacyCreat:
 		return SYS_OPENAT, cwd, a1, O_CREAT | O_WRONLY | O_TRUNC, a2, 0
-	case SYS_MKDIR:
+	case simLegacyMkdir:
 		return SYS_MKDIRAT, cwd, a1, a2, 0, 0
-	case SYS_UNLINK:
+	case simLegacyUnlink:
 		return SYS_UNLINKAT, cwd, a1, 0, 0, 0
-	case SYS_RMDIR:
+	case simLegacyRmdir:
 		return SYS_UNLINKAT, cwd, a1, simRemoveDir, 0, 0
-	case SYS_RENAME:
+	case simLegacyRename:
 		return simRenameat2, cwd, a1, cwd, a2, 0
 	case SYS_RENAMEAT:
 		return simRenameat2, a1, a2, a3, a4, 0
-	case SYS_MKNOD:
+	case simLegacyMknod:
 		return SYS_MKNODAT, cwd, a1, a2, a3, 0
-	case SYS_LINK:
+	case simLegacyLink:
 		return SYS_LINKAT, cwd, a1, cwd, a2, 0
-	case SYS_SYMLINK:
+	case simLegacySymlink:
 		return SYS_SYMLINKAT, a1, cwd, a2, 0, 0
 	}
 	return trap, a1, a2, a3, a4, a5
@@ -169,20 +169,37 @@ func simNewForm(trap, a1, a2, a3, a4, a5 uintptr) (newTrap, b1, b2, b3, b4, b5 u
 //go:nosplit
 //go:norace
 func simKernel(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) {
+	if !simHasLegacyCalls {
+		trap, a1, a2, a3, a4, a5 = simWithoutLegacy(trap, a1, a2, a3, a4, a5)
+	}
 	return RawSyscall6(trap, a1, a2, a3, a4, a5, a6)
 }
 
-// System call numbers and constants that package syscall lacks.
+// simWithoutLegacy converts a legacy call of the overlay for a kernel that lacks it. It extends simNewForm by
+// the calls that change no name.
+//
+//go:nosplit
+//go:norace
+func simWithoutLegacy(trap, a1, a2, a3, a4, a5 uintptr) (newTrap, b1, b2, b3, b4, b5 uintptr) {
+	at := simCurrentDir
+	cwd := uintptr(at)
+	switch trap {
+	case simLegacyAccess:
+		return SYS_FACCESSAT, cwd, a1, a2, 0, 0
+	case simLegacyChmod:
+		return SYS_FCHMODAT, cwd, a1, a2, 0, 0
+	case simLegacyLstat:
+		return simFstatat, cwd, a1, a2, _AT_SYMLINK_NOFOLLOW, 0
+	case simLegacyReadlink:
+		return SYS_READLINKAT, cwd, a1, a2, a3, 0
+	}
+	return simNewForm(trap, a1, a2, a3, a4, a5)
+}
+
+// Constants that package syscall lacks.
 const (
-	simSyncfs        = 306
-	simGetrandom     = 318
-	simRenameat2     = 316
-	simCopyFileRange = 326
-	simPreadv2       = 327
-	simPwritev2      = 328
-	simStatx         = 332   // this and later calls are missing, as in Linux 4.10
-	simCurrentDir    = -100  // AT_FDCWD
-	simRemoveDir     = 0x200 // AT_REMOVEDIR
+	simCurrentDir = -100  // AT_FDCWD
+	simRemoveDir  = 0x200 // AT_REMOVEDIR
 )
 
 // simRandomDevice is the descriptor kind of /dev/urandom.
@@ -210,7 +227,7 @@ func simOther(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) 
 		return failed, 0, EINVAL // programs fall back to read and write
 	case SYS_LSEEK:
 		simMoved(int(a1))
-	case SYS_INOTIFY_INIT, SYS_INOTIFY_INIT1, SYS_IO_SETUP, SYS_TIMERFD_CREATE:
+	case simLegacyInotifyInit, SYS_INOTIFY_INIT1, SYS_IO_SETUP, SYS_TIMERFD_CREATE:
 		return failed, 0, ENOSYS
 	case SYS_IOCTL:
 		const (
@@ -245,9 +262,9 @@ func simOther(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) 
 		}
 		simSleep(ns)
 		return 0, 0, 0
-	case SYS_EPOLL_WAIT, SYS_EPOLL_PWAIT, SYS_POLL, SYS_PPOLL, SYS_SELECT, SYS_PSELECT6:
+	case simLegacyEpollWait, SYS_EPOLL_PWAIT, simLegacyPoll, SYS_PPOLL, simLegacySelect, SYS_PSELECT6:
 		simFatal("waiting for descriptors by epoll, poll or select")
-	case SYS_FORK, SYS_VFORK, SYS_CLONE, SYS_EXECVE, SYS_WAIT4, SYS_WAITID:
+	case simLegacyFork, simLegacyVfork, SYS_CLONE, SYS_EXECVE, SYS_WAIT4, SYS_WAITID:
 		simFatal("another process")
 	}
 	r1, r2, err = simKernel(trap, a1, a2, a3, a4, a5, a6)
@@ -309,8 +326,8 @@ func simClock(id uintptr) int64 {
 // simTimeOfDay is the result of gettimeofday, which calls simGetTimeOfDay first.
 var simTimeOfDay Timeval
 
-// simGetTimeOfDay is called from the patched assembly of gettimeofday, which would otherwise read
-// the real clock through the vDSO.
+// simGetTimeOfDay is called from the patched assembly of gettimeofday on amd64, which would otherwise
+// read the real clock through the vDSO.
 //
 //go:nosplit
 func simGetTimeOfDay() {

@@ -11,7 +11,7 @@ import "unsafe"
 // simMapping is a shared mapping of a tracked file. It counts as a use of the file.
 type simMapping struct {
 	address uintptr
-	// size is a multiple of simPage.
+	// size is a multiple of simMemoryPage.
 	size uintptr
 	// offset is the position in the file at which the mapping starts.
 	offset int64
@@ -75,8 +75,10 @@ func simMap(address, size, protection, flags uintptr, fd int, offset int64) (uin
 	return at, 0
 }
 
-// simWholePages rounds a size up to a multiple of simPage.
-func simWholePages(size uintptr) uintptr { return (size + simPage - 1) / simPage * simPage }
+// simWholePages rounds a size up to a multiple of simMemoryPage.
+func simWholePages(size uintptr) uintptr {
+	return (size + simMemoryPage - 1) / simMemoryPage * simMemoryPage
+}
 
 // simMappingAt returns the latest mapping that contains an address, or nil.
 func simMappingAt(address uintptr) *simMapping {
@@ -109,7 +111,10 @@ func simStore(address uintptr) bool {
 	if m == nil || m.dirty == nil || m.overflowed {
 		return false
 	}
-	offset := (address - m.address) / simPage * simPage
+	offset := (address - m.address) / simMemoryPage * simMemoryPage
+	if simMemoryPage > simPage {
+		return simStoreInLargePage(m, offset)
+	}
 	if m.dirtyCount == simDirtyMax || !m.unprotect(offset, simPage) {
 		m.overflowed = true
 		return m.unprotect(0, m.size)
@@ -127,6 +132,28 @@ func simStore(address uintptr) bool {
 	return true
 }
 
+// simStoreInLargePage is simStore for a page of memory that spans several pages of the disk. It saves all of
+// them, because further stores to them raise no signal. start is the position of the first in the mapping.
+func simStoreInLargePage(m *simMapping, start uintptr) bool {
+	if m.dirtyCount+int(simMemoryPage/simPage) > simDirtyMax || !m.unprotect(start, simMemoryPage) {
+		m.overflowed = true
+		return m.unprotect(0, m.size)
+	}
+	for offset := start; offset < start+simMemoryPage; offset += simPage {
+		page := &m.dirty[m.dirtyCount]
+		n, _, err := simKernel(SYS_PREAD64, uintptr(m.file.fd), uintptr(unsafe.Pointer(&page.old)), simPage,
+			uintptr(m.offset)+offset, 0, 0)
+		if err != 0 {
+			break
+		}
+		clear(page.old[n:])
+		page.at = simNow()
+		page.offset = offset
+		m.dirtyCount++
+	}
+	return true
+}
+
 // simPrepareBuffer must be called before the kernel writes to a buffer of the program. If the
 // buffer is in a protected page, the kernel would fail instead of raising a signal.
 func simPrepareBuffer(p unsafe.Pointer, n int) {
@@ -134,7 +161,7 @@ func simPrepareBuffer(p unsafe.Pointer, n int) {
 		return
 	}
 	start := uintptr(p)
-	for at := start / simPage * simPage; at < start+uintptr(n); at += simPage {
+	for at := start / simMemoryPage * simMemoryPage; at < start+uintptr(n); at += simMemoryPage {
 		if protected := simStore(at); !protected {
 			return
 		}
@@ -173,8 +200,8 @@ func (m *simMapping) collectStores() {
 	}
 	for i := range m.dirtyCount {
 		page := &m.dirty[i]
-		if !m.overflowed {
-			m.protect(page.offset, simPage)
+		if !m.overflowed && (simMemoryPage == simPage || page.offset%simMemoryPage == 0) {
+			m.protect(page.offset, simMemoryPage)
 		}
 		offset := m.offset + int64(page.offset)
 		if offset >= f.size {
@@ -250,7 +277,7 @@ func simReleaseRange(address, size uintptr, unmaps bool) {
 func simChangeMapping(trap, address, size, protection uintptr) (uintptr, Errno) {
 	simHold(true)
 	defer simHold(false)
-	if address%simPage == 0 { // otherwise the call fails
+	if address%simMemoryPage == 0 { // otherwise the call fails
 		simReleaseRange(address, size, trap == SYS_MUNMAP)
 	}
 	n, _, err := simKernel(trap, address, size, protection, 0, 0, 0)

@@ -20,7 +20,7 @@ func simDescriptorPath(fd int) string { return "/proc/self/fd/" + simItoa(fd) }
 func simReadLink(path string) string {
 	var target [4096]byte
 	link := simCString(path)
-	n, _, err := simKernel(SYS_READLINK, uintptr(unsafe.Pointer(link)), uintptr(unsafe.Pointer(&target)),
+	n, _, err := simKernel(simLegacyReadlink, uintptr(unsafe.Pointer(link)), uintptr(unsafe.Pointer(&target)),
 		uintptr(len(target)), 0, 0, 0)
 	if err != 0 {
 		return ""
@@ -66,14 +66,14 @@ func simPathCall(trap uintptr, path string, a2, a3 uintptr) (uintptr, Errno) {
 
 // simExists reports whether a file exists. It follows symbolic links.
 func simExists(path string) bool {
-	_, err := simPathCall(SYS_ACCESS, path, 0, 0)
+	_, err := simPathCall(simLegacyAccess, path, 0, 0)
 	return err == 0
 }
 
 // simLstat returns the real status of a name. Its mode is 0 if the name does not exist.
 func simLstat(path string) (st Stat_t) {
 	p := simCString(path)
-	simKernel(SYS_LSTAT, uintptr(unsafe.Pointer(p)), uintptr(unsafe.Pointer(&st)), 0, 0, 0, 0)
+	simKernel(simLegacyLstat, uintptr(unsafe.Pointer(p)), uintptr(unsafe.Pointer(&st)), 0, 0, 0, 0)
 	return st
 }
 
@@ -97,7 +97,7 @@ func simKeepEntry(path string) simEntry {
 	e := simEntry{mode: st.Mode, key: [2]uint64{st.Dev, st.Ino}, fd: -1}
 	switch st.Mode & S_IFMT {
 	case S_IFREG:
-		if fd, err := simPathCall(SYS_OPEN, path, O_RDONLY|O_CLOEXEC, 0); err == 0 {
+		if fd, err := simPathCall(simLegacyOpen, path, O_RDONLY|O_CLOEXEC, 0); err == 0 {
 			e.fd = int(fd)
 		}
 	case S_IFLNK:
@@ -126,12 +126,12 @@ func (e *simEntry) restore(path string) (err Errno) {
 	switch e.mode & S_IFMT {
 	case S_IFDIR:
 		// The mode is set separately, because mkdir applies the umask.
-		if _, err = simPathCall(SYS_MKDIR, path, 0o700, 0); err == 0 {
-			_, err = simPathCall(SYS_CHMOD, path, uintptr(e.mode&simPermissions), 0)
+		if _, err = simPathCall(simLegacyMkdir, path, 0o700, 0); err == 0 {
+			_, err = simPathCall(simLegacyChmod, path, uintptr(e.mode&simPermissions), 0)
 		}
 	case S_IFLNK:
 		target, name := simCString(e.target), simCString(path)
-		_, _, err = simKernel(SYS_SYMLINK, uintptr(unsafe.Pointer(target)), uintptr(unsafe.Pointer(name)), 0, 0, 0, 0)
+		_, _, err = simKernel(simLegacySymlink, uintptr(unsafe.Pointer(target)), uintptr(unsafe.Pointer(name)), 0, 0, 0, 0)
 	case S_IFREG:
 		const follow = 0x400 // AT_SYMLINK_FOLLOW
 		cwd := simCurrentDir
@@ -149,7 +149,7 @@ func (e *simEntry) restore(path string) (err Errno) {
 func (e *simEntry) copyTo(path string) Errno {
 	var st Stat_t
 	simKernel(SYS_FSTAT, uintptr(e.fd), uintptr(unsafe.Pointer(&st)), 0, 0, 0, 0)
-	out, err := simPathCall(SYS_OPEN, path, O_CREAT|O_EXCL|O_RDWR|O_CLOEXEC, 0o600)
+	out, err := simPathCall(simLegacyOpen, path, O_CREAT|O_EXCL|O_RDWR|O_CLOEXEC, 0o600)
 	if err != 0 {
 		return err
 	}

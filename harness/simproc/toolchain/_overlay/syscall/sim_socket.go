@@ -141,7 +141,7 @@ func simSocketCall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Er
 	switch trap {
 	case SYS_SOCKET:
 		r1, err = simNewSocket(int(a1), int(a2), int(a3))
-	case SYS_PIPE, SYS_PIPE2:
+	case simLegacyPipe, SYS_PIPE2:
 		err = simNewPipe((*[2]int32)(unsafe.Pointer(a1)), a2)
 	case SYS_SOCKETPAIR:
 		err = EOPNOTSUPP
@@ -209,7 +209,7 @@ func simCopies(trap, command uintptr) bool {
 	if trap == SYS_FCNTL {
 		return command == F_DUPFD || command == F_DUPFD_CLOEXEC
 	}
-	return trap == SYS_DUP || trap == SYS_DUP2 || trap == SYS_DUP3
+	return trap == SYS_DUP || trap == simLegacyDup2 || trap == SYS_DUP3
 }
 
 // simNewSocket implements socket. kind may include flags such as SOCK_NONBLOCK. Other domains than

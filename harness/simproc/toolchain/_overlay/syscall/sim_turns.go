@@ -115,7 +115,7 @@ func (p simPacket) port() int { return int(p[simOffsetPort]) | int(p[simOffsetPo
 // data returns the bytes after the header, without copying them.
 func (p simPacket) data() []byte { return p[simHeader:] }
 
-// simPut64 stores v in the byte order of amd64, the only supported architecture. It panics if b has
+// simPut64 stores v in little-endian order, like all supported architectures. It panics if b has
 // fewer than 8 bytes.
 func simPut64(b []byte, v uint64) { *(*uint64)(unsafe.Pointer(&b[:8][0])) = v }
 
@@ -211,7 +211,8 @@ func simParseAddress(s string) (a SockaddrInet4) {
 // nonblocking, so package os, which is initialized later, waits for it in the poller.
 func simConnectStdio(to SockaddrInet4) {
 	fd, err := Socket(AF_INET, SOCK_STREAM|SOCK_NONBLOCK, 0)
-	if err != nil || Connect(fd, &to) != EINPROGRESS || Dup2(fd, Stdin) != nil || Dup2(fd, Stdout) != nil {
+	if err != nil || Connect(fd, &to) != EINPROGRESS ||
+		simDuplicate(fd, Stdin) != nil || simDuplicate(fd, Stdout) != nil {
 		simFatal("standard input without a connection")
 	}
 	for s := simSocketOf(fd); !s.up && !s.broken; {

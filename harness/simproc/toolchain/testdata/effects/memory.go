@@ -132,7 +132,8 @@ func arenas() {
 // readReally returns the start of a file of the real machine, or "" if it has none.
 func readReally(path string) string {
 	name := append([]byte(path), 0)
-	fd := kernel(syscall.SYS_OPEN, uintptr(unsafe.Pointer(&name[0])), syscall.O_RDONLY, 0, 0)
+	here := -100 // AT_FDCWD
+	fd := kernel(syscall.SYS_OPENAT, uintptr(here), uintptr(unsafe.Pointer(&name[0])), syscall.O_RDONLY, 0)
 	var text []byte
 	part := make([]byte, 1<<16)
 	for fd >= 0 {

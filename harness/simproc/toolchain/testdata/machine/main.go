@@ -76,25 +76,27 @@ func heapAfterGarbage() uint64 {
 	return stats.HeapSys
 }
 
-// callsOfC makes legacy system calls that only C code uses, including SQLite translated to Go.
+// path returns the address of a C string.
+func path(name string) uintptr {
+	p, err := syscall.BytePtrFromString(name)
+	check(err)
+	return uintptr(unsafe.Pointer(p))
+}
+
+// call makes a system call that must succeed.
+//
+//go:uintptrescapes
+func call(trap, a1, a2, a3, a4 uintptr) uintptr {
+	n, _, err := syscall.Syscall6(trap, a1, a2, a3, a4, 0, 0)
+	if err != 0 {
+		panic(err)
+	}
+	return n
+}
+
+// callsOfC makes system calls as C code does, including SQLite translated to Go.
 func callsOfC() (names []string, process uintptr, slept time.Duration) {
-	path := func(name string) uintptr {
-		p, err := syscall.BytePtrFromString(name)
-		check(err)
-		return uintptr(unsafe.Pointer(p))
-	}
-	call := func(trap, a1, a2, a3, a4 uintptr) uintptr {
-		n, _, err := syscall.Syscall6(trap, a1, a2, a3, a4, 0, 0)
-		if err != 0 {
-			panic(err)
-		}
-		return n
-	}
-	call(syscall.SYS_MKDIR, path("folder"), 0o700, 0, 0)
-	call(syscall.SYS_CREAT, path("folder/a"), 0o600, 0, 0)
-	call(syscall.SYS_LINK, path("folder/a"), path("folder/b"), 0, 0)
-	call(syscall.SYS_RENAME, path("folder/b"), path("folder/c"), 0, 0)
-	call(syscall.SYS_UNLINK, path("folder/a"), 0, 0, 0)
+	changeNames()
 	entries, err := os.ReadDir("folder")
 	check(err)
 	for _, e := range entries {
