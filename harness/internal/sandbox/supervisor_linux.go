@@ -129,5 +129,13 @@ func killAll(spare []int) {
 	}
 }
 
-// adoptOrphans makes this process the subreaper of its descendants.
-func adoptOrphans() error { return unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
+// adoptOrphans makes this process the subreaper of its descendants. It does nothing where that
+// feature is missing, as under QEMU 7.2. Without a PID namespace, a server that detaches itself from its
+// parent can then outlive the sandbox. A simulated server cannot detach itself.
+func adoptOrphans() error {
+	err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+	if err == unix.EINVAL {
+		return nil
+	}
+	return err
+}
