@@ -226,7 +226,8 @@ func (t Timeline) Attempt(n uint64) Timeline {
 	if rng.IntN(longLeadOdds) == 0 {
 		lead = time.Duration(rng.Int64N(int64(longLeadMax)))
 	}
-	pace := paceMin + (paceMax-paceMin)*rng.Float64()
+	// The conversion prevents a fused operation, whose rounding depends on the processor.
+	pace := paceMin + float64((paceMax-paceMin)*rng.Float64())
 	t.Plan.Steps = slices.Clone(t.Plan.Steps)
 	for i, step := range t.Plan.Steps {
 		if step.Seed == AnySeed {

@@ -88,7 +88,8 @@ func addGarbage(spans []span, t table) {
 		garbage = max(garbage, float64(t.TableStats.NumEntries)*size/entries)
 	}
 	// Pebble's estimate for range deletions omits the values in blob files.
-	rangeDeleted := float64(t.TableStats.RangeDeletionsBytesEstimate) * max(1, size/max(tableBytes, 1))
+	// The outer conversion prevents a fused operation, whose rounding depends on the processor.
+	rangeDeleted := float64(float64(t.TableStats.RangeDeletionsBytesEstimate) * max(1, size/max(tableBytes, 1)))
 	// Each span gets a share in proportion to its size, plus one byte so that an empty span counts.
 	for i := range spans {
 		share := (spans[i].bytes + 1) / (size + float64(len(spans)))

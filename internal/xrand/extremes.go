@@ -19,7 +19,8 @@ const (
 
 // Fraction returns a number in [0, 1] that is often exactly 0 or 1, and otherwise uniform.
 func Fraction(r *rand.Rand) float64 {
-	x := r.Float64() * (endWeight + insideWeight + endWeight)
+	// The conversion prevents a fused operation, whose rounding depends on the processor.
+	x := float64(r.Float64() * (endWeight + insideWeight + endWeight))
 	return min(max(0, (x-endWeight)/insideWeight), 1)
 }
 
