@@ -45,6 +45,7 @@ func checkOverlayCrashes(t *testing.T, program string) {
 		"overlay panic":                "syscall.simRandomBytes",
 		"overlay signal":               "syscall.simRandomBytes",
 		"overlay panic in the runtime": "syscall.simVector",
+		"overlay panic in a leaf":      "runtime.memmove",
 	} {
 		_, _, err := runWithPauses(t, program, 1, scenario)
 		require.ErrorIs(t, err, harness.ErrInternal, scenario)

@@ -65,6 +65,14 @@ var ways = map[string]func(){
 		check(err)
 		syscall.Syscall(syscall.SYS_READV, uintptr(random), 0, 1)
 	},
+	// The fault is in memmove, which has no frame. On arm64, only a register then identifies its caller.
+	"overlay panic in a leaf": func() {
+		var pipe [2]int
+		check(syscall.Pipe(pipe[:]))
+		_, err := syscall.Write(pipe[1], []byte("text"))
+		check(err)
+		syscall.Syscall(syscall.SYS_READ, uintptr(pipe[0]), 8, 4)
+	},
 	// The model cannot revert the creation of a directory with an entry that it has not seen.
 	"unseen entry": func() {
 		disktest.Run("mkdir a")
