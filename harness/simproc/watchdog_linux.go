@@ -93,8 +93,14 @@ func (p *process) requestDump() {
 // isIdle reports whether a sleeping thread waits in futex, as the runtime's spare threads do. It
 // returns true if the system call is unknown.
 func (p *process) isIdle(tid int) bool {
-	call, err := os.ReadFile(p.procPath("task/" + strconv.Itoa(tid) + "/syscall"))
-	return err != nil || strings.HasPrefix(string(call), strconv.Itoa(unix.SYS_FUTEX)+" ")
+	dir := p.procPath("task/" + strconv.Itoa(tid))
+	call, err := os.ReadFile(dir + "/syscall")
+	if err != nil || strings.HasPrefix(string(call), strconv.Itoa(unix.SYS_FUTEX)+" ") {
+		return true
+	}
+	// Under an emulator, the number is that of another architecture.
+	function, _ := os.ReadFile(dir + "/wchan") // some kernels do not name the function that waits
+	return bytes.Contains(function, []byte("futex"))
 }
 
 // locateDump returns the current end of the process's standard error.

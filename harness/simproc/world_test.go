@@ -177,7 +177,8 @@ func checkHang(t *testing.T, program, mode string) {
 	first, rest, _ := strings.Cut(n.HangDump(), "\n\n")
 	require.Contains(t, first, "main.main()")
 	require.Contains(t, rest, "goroutine ")
-	require.Contains(t, rest, "\nrip ", "the registers end a complete dump")
+	programCounter := map[string]string{"amd64": "rip", "arm64": "pc"}[runtime.GOARCH]
+	require.Contains(t, rest, "\n"+programCounter+" ", "the registers end a complete dump")
 }
 
 // checkStdio checks that a process's standard input and output are the connection, and that a cut
