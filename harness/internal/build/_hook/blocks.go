@@ -25,19 +25,9 @@ func init() {
 		return
 	}
 	path := []byte(name + "\x00")
-	var fd uintptr
-	var errno ordealSyscall.Errno
-	const openatOfAMD64 = 257 // an import of runtime would change the order in which packages are linked
-	if ordealSyscall.SYS_OPENAT == openatOfAMD64 {
-		// Openat would work too, but its longer code would move the server's, and so change the run of a seed.
-		const open = 2 // SYS_OPEN, which arm64 lacks
-		fd, _, errno = ordealSyscall.RawSyscall6(open,
-			uintptr(ordealUnsafe.Pointer(&path[0])), ordealSyscall.O_RDWR, 0, 0, 0, 0)
-	} else {
-		const currentDir = ^uintptr(99) // AT_FDCWD
-		fd, _, errno = ordealSyscall.RawSyscall6(ordealSyscall.SYS_OPENAT, currentDir,
-			uintptr(ordealUnsafe.Pointer(&path[0])), ordealSyscall.O_RDWR, 0, 0, 0)
-	}
+	const currentDir = ^uintptr(99) // AT_FDCWD
+	fd, _, errno := ordealSyscall.RawSyscall6(ordealSyscall.SYS_OPENAT, currentDir,
+		uintptr(ordealUnsafe.Pointer(&path[0])), ordealSyscall.O_RDWR, 0, 0, 0)
 	if errno != 0 {
 		panic("ordeal: open " + name + ": " + errno.Error())
 	}

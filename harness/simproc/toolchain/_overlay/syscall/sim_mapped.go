@@ -111,36 +111,15 @@ func simStore(address uintptr) bool {
 	if m == nil || m.dirty == nil || m.overflowed {
 		return false
 	}
-	offset := (address - m.address) / simMemoryPage * simMemoryPage
-	if simMemoryPage > simPage {
-		return simStoreInLargePage(m, offset)
-	}
-	if m.dirtyCount == simDirtyMax || !m.unprotect(offset, simPage) {
-		m.overflowed = true
-		return m.unprotect(0, m.size)
-	}
-	page := &m.dirty[m.dirtyCount]
-	// The mapping itself cannot be read beyond the end of the file.
-	n, _, err := simKernel(SYS_PREAD64, uintptr(m.file.fd), uintptr(unsafe.Pointer(&page.old)), simPage,
-		uintptr(m.offset)+offset, 0, 0)
-	if err == 0 {
-		clear(page.old[n:])
-		page.at = simNow()
-		page.offset = offset
-		m.dirtyCount++
-	}
-	return true
-}
-
-// simStoreInLargePage is simStore for a page of memory that spans several pages of the disk. It saves all of
-// them, because further stores to them raise no signal. start is the position of the first in the mapping.
-func simStoreInLargePage(m *simMapping, start uintptr) bool {
+	// A page of memory may span several pages of the disk. Further stores to any of them raise no signal.
+	start := (address - m.address) / simMemoryPage * simMemoryPage
 	if m.dirtyCount+int(simMemoryPage/simPage) > simDirtyMax || !m.unprotect(start, simMemoryPage) {
 		m.overflowed = true
 		return m.unprotect(0, m.size)
 	}
 	for offset := start; offset < start+simMemoryPage; offset += simPage {
 		page := &m.dirty[m.dirtyCount]
+		// The mapping itself cannot be read beyond the end of the file.
 		n, _, err := simKernel(SYS_PREAD64, uintptr(m.file.fd), uintptr(unsafe.Pointer(&page.old)), simPage,
 			uintptr(m.offset)+offset, 0, 0)
 		if err != 0 {
@@ -200,7 +179,7 @@ func (m *simMapping) collectStores() {
 	}
 	for i := range m.dirtyCount {
 		page := &m.dirty[i]
-		if !m.overflowed && (simMemoryPage == simPage || page.offset%simMemoryPage == 0) {
+		if !m.overflowed && page.offset%simMemoryPage == 0 {
 			m.protect(page.offset, simMemoryPage)
 		}
 		offset := m.offset + int64(page.offset)
