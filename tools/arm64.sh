@@ -2,7 +2,7 @@
 # Tests the simulation on linux/arm64: `ordeal stress`, a simulated server and its replays, the edits of Go's
 # runtime, and that the store performs the same runs as on amd64. The results are in out/arm64.
 #
-# On amd64, the programs run under QEMU, which is installed if it is missing (as root, on Debian). On arm64
+# On amd64, the programs run under QEMU, which is installed if it is missing (with sudo and apt-get). On arm64
 # they run natively, and nothing is compared with amd64.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -24,11 +24,11 @@ can_execute() { "$ordeal" -h >/dev/null 2>&1; }
 enable_emulation() {
 	local format=/usr/lib/binfmt.d/qemu-aarch64.conf formats=/proc/sys/fs/binfmt_misc
 	if [[ ! -f $format ]]; then
-		if ! command -v apt-get >/dev/null || ((EUID != 0)); then
-			fail "qemu-user-static is missing, and installing it needs root and apt-get"
-		fi
-		apt-get -qq update || echo "apt-get update failed; using the existing package lists" >&2
-		DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends qemu-user-static >/dev/null
+		command -v apt-get >/dev/null || fail "qemu-user-static is missing, and installing it needs apt-get"
+		local apt=(env DEBIAN_FRONTEND=noninteractive apt-get -qq)
+		((EUID == 0)) || apt=(sudo "${apt[@]}")
+		"${apt[@]}" update || echo "apt-get update failed; using the existing package lists" >&2
+		"${apt[@]}" install -y --no-install-recommends qemu-user-static >/dev/null
 		if can_execute; then
 			return
 		fi

@@ -69,7 +69,6 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - run: sudo apt-get update && sudo apt-get install -y qemu-user-static
       - run: bash .ci/run long
   slurm:
     runs-on: ubuntu-latest
