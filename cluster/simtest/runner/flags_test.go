@@ -76,7 +76,7 @@ func TestInvalidFlags(t *testing.T) {
 		{args: "-workload=foo", want: `-workload=foo: unknown workload "foo" (valid: `},
 		{args: "-workload=", want: `unknown workload ""`},
 		{args: "-workload=register,all", want: `unknown workload "all"`},
-		{args: "-nemesis=partition,foo", want: `unknown nemesis "foo": want all, none, or a list of partition,kill,`},
+		{args: "-nemesis=partition,foo", want: `unknown nemesis "foo" (valid: all, none, partition, kill,`},
 		{args: "-nemesis=none,kill", want: "-nemesis=none,kill: "},
 		{args: "-seed=-1", want: "-seed=-1: want an integer from 0 to 18446744073709551615"},
 		{args: "-seed=x", want: "-seed=x: want an integer"},
@@ -94,7 +94,8 @@ func TestInvalidFlags(t *testing.T) {
 		{args: "-regions=0", want: "-regions=0: want"},
 		{args: "-clients=0", want: "-clients=0: want"},
 		{args: "-joining-nodes=3", want: "-joining-nodes=3: want an integer from 0 to 2"},
-		{args: "-bug=foo", want: `-bug=foo: unknown bug "foo": -bug=list prints`},
+		{args: "-bug=foo", want: `-bug=foo: unknown bug "foo" (-bug=list prints`},
+		{args: "-bug=stale-raed", want: "(did you mean stale-read?)"},
 		{
 			args: "-checker=knossos",
 			want: `-checker=knossos: unknown checker "knossos" (valid: auto, porcupine, frontier, fast)`,
