@@ -49,6 +49,8 @@ type Unchecked struct {
 	text string
 	// varies is set if the field has had a value other than sample.
 	varies bool
+	// confirms is set if sample is a value such as "ok".
+	confirms bool
 }
 
 // String formats u as one line of output, with its count and the line of its first occurrence.
@@ -116,6 +118,7 @@ func (f *File) skipField(name string, means field, v *value, line int, source st
 		if total.Count == 1 {
 			total.unknown = strings.Clone(name)
 			total.sample = strings.Clone(v.String())
+			total.confirms = v.isConfirmation()
 			total.text = quote(source)
 		}
 		total.varies = total.varies || v.String() != total.sample
@@ -138,8 +141,11 @@ func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 	independent := f.hasIndependentViolation(r, h)
 	for i := range f.unchecked {
 		u := &f.unchecked[i]
-		if u.unknown != "" { // a field that is constant on every line is neither a key nor a result
-			u.CouldHide = u.varies || u.Count < f.rows
+		if u.unknown != "" {
+			// A field that is constant on every line is neither a key nor a result. But it may be the only
+			// sign that an operation has succeeded.
+			isOpen := func(c *call) bool { return c.outcome == checker.Unknown }
+			u.CouldHide = u.varies || u.Count < f.rows || (u.confirms && slices.ContainsFunc(f.calls, isOpen))
 		}
 		explains := u.CouldExplain && !(u.keyLocal && independent)
 		if (failed && explains) || (!failed && u.CouldHide) {
