@@ -35,6 +35,8 @@ type FaultCount struct {
 type Tally struct {
 	// System is the system of the latest run that has named one.
 	System harness.Subject `json:"system,omitzero"`
+	// Simulated is set if any run has used simulated time.
+	Simulated bool `json:"simulated,omitempty"`
 	// Runs counts the runs by workload and verdict.
 	Runs map[string]map[checker.Verdict]int `json:"runs"`
 	// Known counts, by workload, those of the failed runs that have only known or documented failures.
@@ -103,6 +105,7 @@ func (t *Tally) Add(s *harness.Summary) {
 	}
 	t.Merge(Tally{
 		System:     s.System,
+		Simulated:  s.TraceHash != "",
 		Changes:    s.Changes,
 		Unobserved: s.Unobserved,
 		Overlaps:   s.Overlaps,
@@ -164,6 +167,7 @@ func (t *Tally) Merge(o Tally) {
 		}
 	}
 	t.System = cmp.Or(o.System, t.System)
+	t.Simulated = t.Simulated || o.Simulated
 	t.Known = addCounts(t.Known, o.Known)
 	t.Checked.merge(o.Checked)
 	t.Changes = addCounts(t.Changes, o.Changes)

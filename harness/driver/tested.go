@@ -47,11 +47,20 @@ func hasClients(workload string) bool {
 
 // describeSubject returns the line with the system and the named workloads.
 func (t *Tally) describeSubject(names []string) string {
-	line := "workloads: " + strings.Join(names, ", ")
-	if system := strings.TrimSuffix(t.System.String(), " (devel)"); system != "" {
-		return "system: " + system + "; " + line
+	line := "workloads: " + xslices.Join(names, ", ", func(name string) string {
+		if !hasClients(name) {
+			return name + " (no history)"
+		}
+		return name
+	})
+	system := strings.TrimSuffix(t.System.String(), " (devel)")
+	if system == "" {
+		return line
 	}
-	return line
+	if t.Simulated {
+		system += " (simulated)"
+	}
+	return "system: " + system + "; " + line
 }
 
 // describeOperations returns the line with the outcomes of the clients' operations.

@@ -52,6 +52,7 @@ func NewDriver(fs *flag.FlagSet) *cli.Command {
 		"), or \"all\""
 	fs.Lookup("keep").Usage += "; with -until-fail, none by default"
 	d.ReplayCommand = ReplayCommand
+	d.OwnWorkloads = state.Workloads()
 	d.Passes = simtest.Passes
 	d.BuildOptions = []string{"bug"}
 	d.RunOptions = optionNames

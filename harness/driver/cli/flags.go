@@ -19,6 +19,7 @@ import (
 	"ordeal/harness/cases"
 	"ordeal/harness/driver"
 	"ordeal/harness/known"
+	"ordeal/internal/phrase"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 )
@@ -411,6 +412,9 @@ func (cmd *Command) CheckWorkloads() error {
 	keyValue := false
 	for i, name := range cmd.Workloads() {
 		load, err := workloads.ByName(name)
+		if err != nil && cmd.OwnWorkloads != nil {
+			err = fmt.Errorf("unknown workload %q %s", name, phrase.Suggest(name, cmd.OwnWorkloads))
+		}
 		if err != nil {
 			return fmt.Errorf("-workload=%s: %w", cmd.Workload, err)
 		}

@@ -47,6 +47,8 @@ type Command struct {
 	Prepare func(context.Context) error
 	// Job, if not nil, is called by Main in place of the search.
 	Job func(context.Context) (checker.Verdict, error)
+	// OwnWorkloads, if not nil, lists the workloads of the system, for the error of an unknown one.
+	OwnWorkloads []string
 	// ChoosesWorkload is set if Prepare replaces the default workload, and calls CheckWorkloads.
 	ChoosesWorkload bool
 	// DefaultSearch, if not 0, is how long to search for a failure unless flags select the runs.
