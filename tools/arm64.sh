@@ -10,6 +10,11 @@ out=$PWD/out/arm64
 ordeal=$out/ordeal
 host=$(go env GOHOSTOS)/$(go env GOHOSTARCH)
 replays=20
+# The longest time for one command, including its builds.
+command_limit=20m
+
+# QEMU 7.2 has hung once in this script. This is the known workaround; see issue 285 of QEMU.
+export G_SLICE=always-malloc
 
 fail() {
 	echo "arm64: $*" >&2
@@ -56,7 +61,7 @@ build_for_arm64() {
 # expect CODE DIR ARGUMENT... runs ordeal in a directory, and fails unless it exits with that code.
 expect() {
 	local code=0
-	(cd "$2" && "$ordeal" "${@:3}") >"$out/log" 2>&1 || code=$?
+	(cd "$2" && timeout --kill-after=10s $command_limit "$ordeal" "${@:3}") >"$out/log" 2>&1 || code=$?
 	if ((code != $1)); then
 		cat "$out/log" >&2
 		fail "ordeal ${*:3}: exit code $code, want $1"
@@ -124,7 +129,7 @@ check_server() {
 
 check_store() {
 	local command=(hashes -workload=register,txn -nemesis=all -seeds=1)
-	"$ordeal" "${command[@]}" | tee "$out/hashes"
+	timeout --kill-after=10s $command_limit "$ordeal" "${command[@]}" | tee "$out/hashes"
 	(($(wc -l <"$out/hashes") == 2)) || fail "want two trace hashes"
 	if [[ $host == linux/arm64 ]]; then
 		echo "the hashes are not compared with those of amd64, because this machine is arm64"
