@@ -113,9 +113,11 @@ func (s *search) printOutcome(
 	}
 }
 
-// isUneventful reports whether the results have no notes, findings or warnings.
+// isUneventful reports whether the results have no notes, findings, excuses or warnings.
 func (s *search) isUneventful(notes []string) bool {
-	return len(notes) == 0 && len(s.results.Findings) == 0 && len(s.printer().describeWarnings(&s.results.Tally)) == 0
+	tally := &s.results.Tally
+	warnings := s.printer().describeWarnings(tally)
+	return len(notes) == 0 && len(s.results.Findings) == 0 && len(tally.Excused) == 0 && len(warnings) == 0
 }
 
 // notes returns lines about the cases and the unavailable faults, and one line for each -known flag.
