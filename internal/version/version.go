@@ -39,13 +39,15 @@ const (
 	// V4 refuses the transactional commands that would commit a key out of order, or let a secondary
 	// key decide its transaction; see mvcc.Layout.Lenient.
 	V4 Version = 4
+	// V5 enables the following changes:
+	V5 Version = 5
 )
 
 const (
 	// Oldest is the lowest cluster version at which this build can run.
 	Oldest = V1
 	// Current is the highest cluster version at which this build can run.
-	Current = V4
+	Current = V5
 )
 
 // ErrIncompatible is wrapped by the errors of a node that must stop, because its cluster or its
