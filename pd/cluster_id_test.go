@@ -43,7 +43,7 @@ func TestClusterIDIsGeneratedOnce(t *testing.T) {
 	m := d.members[0]
 	term := m.rep.group.Term()
 	foreign := &ordealpb.PDPacket{ClusterId: id + 1, Members: &ordealpb.PDMembers{Version: 1, LastId: 999}}
-	m.rep.step(memberAddr(1), foreign)
+	m.rep.step(memberAddr(1), foreign, m.ClusterVersion())
 	require.Nil(t, m.rep.quorum.received)
 	require.Equal(t, term, m.rep.group.Term())
 

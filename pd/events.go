@@ -162,6 +162,13 @@ func (r *replica) publishStart() {
 		event.Publish(&r.cfg.Events.Fenced, event.Fenced{Store: r.id()})
 		return
 	}
+	if r.isWaiting() {
+		// A founder starts when it is admitted. A joining member has no replica until then.
+		if r.isEmpty() {
+			event.Publish(&r.cfg.Events.Loaded, event.Loaded{Store: r.id()})
+		}
+		return
+	}
 	h := r.group.HardState()
 	event.Publish(&r.cfg.Events.Started, event.Started{
 		Store:   r.id(),

@@ -37,6 +37,10 @@ func (m *Member) Contacts() *ordealpb.PDMembers { return m.rep.contacts() }
 // removed.
 func (m *Member) Fenced() bool { return m.rep.fenced }
 
+// AwaitedMembers returns the IDs of the members that have yet to register this member's empty disk. It
+// returns nil once the disk is admitted or refused, and is also valid on followers.
+func (m *Member) AwaitedMembers() []uint64 { return m.rep.awaitedWitnesses() }
+
 // Applied returns the applied index.
 func (m *Member) Applied() uint64 { return m.rep.applied.Index }
 

@@ -81,6 +81,7 @@ func newQuorumScript(t require.TestingT, seed uint64) *quorumScript {
 		KindOf: func([]byte) uint64 { return 1 },
 	})
 	s.pdGroup = newPDGroupIn(t, w, 2+s.rng.IntN(4), func(c *Config) {
+		c.Versions.Oldest = c.Versions.Newest // without stores, the version would never rise
 		c.LogEntriesMax = 1 + s.rng.Uint64N(20)
 		if c.Events == nil {
 			c.Events = &Events{}
@@ -249,11 +250,9 @@ func (s *quorumScript) boot(i int) {
 	if s.w.Up(memberAddr(i).Node) || s.shutDown[id] {
 		return
 	}
-	s.cfg.DiskReplaced = s.lostDisk[id]
 	if err := s.w.Restart(memberAddr(i).Node); err != nil {
 		require.ErrorIs(s.t, err, ErrRemoved)
 	}
-	s.cfg.DiskReplaced = false
 }
 
 // finish heals all faults and requires that a leader is elected.

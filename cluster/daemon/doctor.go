@@ -45,6 +45,7 @@ func (c *StatusClient) Diagnose(
 	// Stores may have joined, left or moved.
 	nodes.Stores = xslices.Map(v.Stores, func(s StoreView) NodeAddrs { return NodeAddrs{ID: s.ID, Clients: s.Clients} })
 	seen := c.checkNodes(ctx, nodes)
+	seen.down = append(seen.down, c.unreadyMembers(ctx, seen.runningMembers)...)
 	isDown := func(at NodeAddrs) bool { return slices.Contains(seen.downStores, at.ID) }
 	reachable := slices.DeleteFunc(nodes.Stores, isDown)
 	seen.splitBytes = c.splitSizes(ctx, reachable)
@@ -62,6 +63,8 @@ type findings struct {
 	down []string
 	// downStores holds the IDs of the unreachable stores.
 	downStores []uint64
+	// runningMembers holds the PD members that pass their health check.
+	runningMembers []NodeAddrs
 	// readErrors holds the read errors by region ID. It is nil if no region was probed.
 	readErrors map[uint64]error
 	// splitBytes holds the size at which each reachable store splits regions, or 0, by store ID.
@@ -84,6 +87,9 @@ func (c *StatusClient) checkNodes(ctx context.Context, nodes Topology) (seen fin
 	wg.Wait()
 	for i, at := range all {
 		if errs[i] == nil {
+			if i < len(nodes.PD) {
+				seen.runningMembers = append(seen.runningMembers, at)
+			}
 			continue
 		}
 		role := "Member pd"
@@ -98,6 +104,18 @@ func (c *StatusClient) checkNodes(ctx context.Context, nodes Topology) (seen fin
 		seen.down = append(seen.down, fmt.Sprintf(format, role, at.ID, at.Clients, errs[i]))
 	}
 	return seen
+}
+
+// unreadyMembers describes the running members that do not count toward the quorum of PD, which must
+// have a leader.
+func (c *StatusClient) unreadyMembers(ctx context.Context, members []NodeAddrs) (problems []string) {
+	for _, at := range members {
+		if _, err := c.get(ctx, at.Clients, "/readyz"); err != nil {
+			problems = append(problems, fmt.Sprintf("Member pd%d is running at %s, but is not ready: %v.",
+				at.ID, at.Clients, err))
+		}
+	}
+	return problems
 }
 
 // examplesMax is the maximum number of region IDs listed in a finding.

@@ -94,6 +94,7 @@ func (n *node) config() cluster.Config {
 	c.PD.Events = pds
 	j.Listen(stores, pds, func(world.NodeID) string { return n.name() })
 	event.On(&pds.PeerRemoved, func(event.PeerRemoved) { n.stopAsRemoved() })
+	event.On(&pds.Fenced, func(event.Fenced) { n.stopAsFenced() })
 	event.On(&stores.StoreRemoved, func(event.StoreRemoved) { n.stopAsRemoved() })
 	event.On(&stores.PDMembersLearned, func(e event.PDMembersLearned) { n.receivedMembers.Store(e.Members) })
 	event.On(&stores.VersionAdopted, n.onVersionAdopted)

@@ -43,7 +43,6 @@ var reservedTunables = map[string]string{
 	"pd.initial-cluster": "use -pd",
 	"pd.members":         "use -pd",
 	"pd.join":            "use -join",
-	"pd.disk-replaced":   "remove the member, and add a new one",
 	"pd.rebuild":         "use -rebuild",
 	"pd.replicas":        "use -replicas",
 	"pd.clock-origin":    "PD reads the clock",

@@ -90,6 +90,8 @@ type diskNode struct {
 	hasPlan bool
 	// membersVersion is the version of a PD member's list of members.
 	membersVersion uint64
+	// admission is a PD member's record of disks, or nil.
+	admission *ordealpb.PDAdmission
 }
 
 // diskReplica is the state that concerns one region on one node.
@@ -129,6 +131,7 @@ var (
 	identityKey          = engine.StoreIdentKey()
 	recoveryKey          = engine.StoreRecoveryKey()
 	regionStatePrefix, _ = engine.RegionStateRange()
+	pdAdmissionKey       = engine.PDAdmissionKey()
 	pdMembersKey         = engine.PDKey("members")
 
 	appliedIndexField  = fieldNumber(&ordealpb.ApplyState{}, "applied_index")
@@ -181,6 +184,9 @@ func (ob *Observer) onKeyWritten(e event.KeyWritten) {
 		n, _ := ob.nodeOnDisk(e.Store).write(e.Commit)
 		n.attempt = state.GetAttempt()
 		n.hasPlan = state.GetPlan() != nil
+	case bytes.Equal(e.Key, pdAdmissionKey):
+		n, _ := ob.nodeOnDisk(e.Store).write(e.Commit)
+		n.admission = decode[ordealpb.PDAdmission](e.Value)
 	case bytes.Equal(e.Key, pdMembersKey):
 		node := ob.nodeOnDisk(e.Store)
 		n, _ := node.write(e.Commit)

@@ -97,6 +97,11 @@ var pdPacketRules = newMessageTable(&ordealpb.PDPacket{}, []messageRule{
 	},
 	{kinds: []string{"members"}, restsOn: "the committed member list", check: checkMemberList},
 	{
+		kinds:   []string{"register_disk", "disk_registered"},
+		restsOn: "the sender's record of that disk, unless it refuses the disk. A member may only ever have one",
+		check:   checkDiskRecorded,
+	},
+	{
 		kinds:  []string{"question", "members_version"},
 		exempt: "without `answer`, it only selects the response. Each incarnation numbers its queries differently",
 	},
@@ -342,4 +347,16 @@ func checkMemberChange(m *sentMessage, f codec.Field) {
 	}
 	m.fail(phrase.Format("no majority of PD's voters had synced the change of %s", phrase.Store(id)),
 		phrase.Format("that change"))
+}
+
+// checkDiskRecorded checks that a PD member has synced the ID of the disk that it names.
+func checkDiskRecorded(m *sentMessage, f codec.Field) {
+	disk := decode[ordealpb.PDDisk](f.Content)
+	record := m.node().admission
+	isNamed := func(other *ordealpb.PDDisk) bool { return other.GetDiskId() == disk.GetDiskId() }
+	if disk.GetRefused() || record.GetDiskId() == disk.GetDiskId() || slices.ContainsFunc(record.GetOthers(), isNamed) {
+		return
+	}
+	m.fail(phrase.Format("%s had not synced a record of disk %d", phrase.Store(m.Store), disk.GetDiskId()),
+		phrase.Format("that record"))
 }

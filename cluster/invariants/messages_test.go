@@ -269,6 +269,16 @@ func TestMessagesWaitForSync(t *testing.T) {
 			send: func(f *messageFixture) { f.callAdmin(prepareRequest, &ordealpb.AdminResponse{}) },
 		},
 		{
+			name: "registered disk", kind: "PDPacket.disk_registered",
+			write: func(f *messageFixture) {
+				f.write(pdAdmissionKey, &ordealpb.PDAdmission{Others: []*ordealpb.PDDisk{{DiskId: 7}}})
+			},
+			send: func(f *messageFixture) {
+				packet := &ordealpb.PDPacket{DiskRegistered: &ordealpb.PDDisk{DiskId: 7}}
+				f.send(event.FormatPDRequest, &ordealpb.PDRequest{PdPacket: packet})
+			},
+		},
+		{
 			name: "quorum response", kind: "PDPacket.answer",
 			write: func(f *messageFixture) { f.write(pdMembersKey, &ordealpb.PDMembers{Version: 1}) },
 			send: func(f *messageFixture) {

@@ -61,7 +61,6 @@ func (g *pdGroup) bootPD(
 	// result nonnegative.
 	jitter := env.Rand.Uint64()
 	cfg.Jitter = func(member, term uint64) int { return int(raftjitter.Hash(jitter, member, term) >> 1) }
-	cfg.DiskReplaced = g.fencedPDs[id]
 	cfg.Join = join
 	rebuilt := slices.Contains(g.rebuiltPDs, id)
 	if rebuilt {

@@ -10,6 +10,7 @@ import (
 //	0x01 0x01               store identity
 //	0x01 0x02               a store's state for disaster recovery
 //	0x01 0x03               the tables of an unfinished ingestion
+//	0x01 0x10               the disks that a PD member has registered
 //	0x02 region 0x01 index  Raft log entry
 //	0x02 region 0x02        Raft hard state
 //	0x02 region 0x03        apply state
@@ -30,6 +31,7 @@ const (
 	storeIdent     = 0x01
 	storeRecovery  = 0x02
 	storeIngestion = 0x03
+	pdAdmission    = 0x10
 
 	raftLog        = 0x01
 	raftHardState  = 0x02
@@ -57,6 +59,9 @@ func StoreRecoveryKey() []byte { return []byte{spaceStore, storeRecovery} }
 
 // IngestionKey returns the key that lists the tables of an unfinished ingestion; see ingest.go.
 func IngestionKey() []byte { return []byte{spaceStore, storeIngestion} }
+
+// PDAdmissionKey returns the key of a PD member's record of its own disk and of the other members'.
+func PDAdmissionKey() []byte { return []byte{spaceStore, pdAdmission} }
 
 // RaftLogKey returns the key of an entry in a region's Raft log.
 func RaftLogKey(region, index uint64) []byte {

@@ -40,6 +40,8 @@ const (
 	// key decide its transaction; see mvcc.Layout.Lenient.
 	V4 Version = 4
 	// V5 enables the following changes:
+	//   - A member joins PD only once the voters have registered its disk; see pd/admission.go. The
+	//     record of that is also written at lower versions, under a key that older builds never read.
 	V5 Version = 5
 )
 

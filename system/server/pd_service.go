@@ -74,6 +74,10 @@ func (svc *pdService) getMembers(ctx context.Context, req *pdpb.GetMembersReques
 		return nil, unavailable(err)
 	}
 	got := resp.GetGetMembers()
+	// TiKV's client skips a member that fails, but does not start if two report different IDs.
+	if got.GetHeader().GetClusterId() == 0 {
+		return nil, unavailable(errors.New("this member has not joined a cluster yet"))
+	}
 	for _, m := range got.GetMembers() {
 		svc.setClientURL(m)
 	}

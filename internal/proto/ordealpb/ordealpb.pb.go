@@ -358,7 +358,7 @@ func (x Op_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Op_Kind.Descriptor instead.
 func (Op_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{60, 0}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{62, 0}
 }
 
 // RaftMessage is a message from one peer of a Raft group to another.
@@ -3847,10 +3847,14 @@ type PDPacket struct {
 	// A committed member list that is newer than the receiver's.
 	Members *PDMembers `protobuf:"bytes,7,opt,name=members,proto3" json:"members,omitempty"`
 	// As in RaftMessage. Older builds set neither.
-	SyncMillis    uint32     `protobuf:"varint,8,opt,name=sync_millis,json=syncMillis,proto3" json:"sync_millis,omitempty"`
-	DiskHealth    DiskHealth `protobuf:"varint,9,opt,name=disk_health,json=diskHealth,proto3,enum=ordeal.ordealpb.DiskHealth" json:"disk_health,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SyncMillis uint32     `protobuf:"varint,8,opt,name=sync_millis,json=syncMillis,proto3" json:"sync_millis,omitempty"`
+	DiskHealth DiskHealth `protobuf:"varint,9,opt,name=disk_health,json=diskHealth,proto3,enum=ordeal.ordealpb.DiskHealth" json:"disk_health,omitempty"`
+	// The sender's disk, which the receiver should register; see pd/admission.go.
+	RegisterDisk *PDDisk `protobuf:"bytes,10,opt,name=register_disk,json=registerDisk,proto3" json:"register_disk,omitempty"`
+	// The response to register_disk.
+	DiskRegistered *PDDisk `protobuf:"bytes,11,opt,name=disk_registered,json=diskRegistered,proto3" json:"disk_registered,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PDPacket) Reset() {
@@ -3939,6 +3943,183 @@ func (x *PDPacket) GetDiskHealth() DiskHealth {
 	return DiskHealth_DISK_SOUND
 }
 
+func (x *PDPacket) GetRegisterDisk() *PDDisk {
+	if x != nil {
+		return x.RegisterDisk
+	}
+	return nil
+}
+
+func (x *PDPacket) GetDiskRegistered() *PDDisk {
+	if x != nil {
+		return x.DiskRegistered
+	}
+	return nil
+}
+
+// PDDisk identifies the disk of a PD member.
+type PDDisk struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	MemberId uint64                 `protobuf:"varint,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// A random number, which is not 0.
+	DiskId uint64 `protobuf:"varint,2,opt,name=disk_id,json=diskId,proto3" json:"disk_id,omitempty"`
+	// The number of the rebuild that created the member's group, or 0.
+	Rebuild uint32 `protobuf:"varint,3,opt,name=rebuild,proto3" json:"rebuild,omitempty"`
+	// In a request: the member is not a founder of that group.
+	Joining bool `protobuf:"varint,4,opt,name=joining,proto3" json:"joining,omitempty"`
+	// The witness was not admitted itself when it registered the disk.
+	WitnessWaited bool `protobuf:"varint,5,opt,name=witness_waited,json=witnessWaited,proto3" json:"witness_waited,omitempty"`
+	// In a response: the member may have had another disk.
+	Refused       bool `protobuf:"varint,6,opt,name=refused,proto3" json:"refused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PDDisk) Reset() {
+	*x = PDDisk{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PDDisk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PDDisk) ProtoMessage() {}
+
+func (x *PDDisk) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PDDisk.ProtoReflect.Descriptor instead.
+func (*PDDisk) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *PDDisk) GetMemberId() uint64 {
+	if x != nil {
+		return x.MemberId
+	}
+	return 0
+}
+
+func (x *PDDisk) GetDiskId() uint64 {
+	if x != nil {
+		return x.DiskId
+	}
+	return 0
+}
+
+func (x *PDDisk) GetRebuild() uint32 {
+	if x != nil {
+		return x.Rebuild
+	}
+	return 0
+}
+
+func (x *PDDisk) GetJoining() bool {
+	if x != nil {
+		return x.Joining
+	}
+	return false
+}
+
+func (x *PDDisk) GetWitnessWaited() bool {
+	if x != nil {
+		return x.WitnessWaited
+	}
+	return false
+}
+
+func (x *PDDisk) GetRefused() bool {
+	if x != nil {
+		return x.Refused
+	}
+	return false
+}
+
+// PDAdmission is a PD member's own record of its disk and of the others'. It is not replicated.
+type PDAdmission struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ID of the member's disk, or 0 if a build before cluster version 5 has created it.
+	DiskId uint64 `protobuf:"varint,1,opt,name=disk_id,json=diskId,proto3" json:"disk_id,omitempty"`
+	// Too few witnesses have registered the disk so far.
+	Waiting bool `protobuf:"varint,2,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	// The member may have had another disk, and must never take part again.
+	Refused bool `protobuf:"varint,3,opt,name=refused,proto3" json:"refused,omitempty"`
+	// The disks that this member has registered: at most one for each member ID and rebuild.
+	Others        []*PDDisk `protobuf:"bytes,4,rep,name=others,proto3" json:"others,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PDAdmission) Reset() {
+	*x = PDAdmission{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PDAdmission) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PDAdmission) ProtoMessage() {}
+
+func (x *PDAdmission) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PDAdmission.ProtoReflect.Descriptor instead.
+func (*PDAdmission) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *PDAdmission) GetDiskId() uint64 {
+	if x != nil {
+		return x.DiskId
+	}
+	return 0
+}
+
+func (x *PDAdmission) GetWaiting() bool {
+	if x != nil {
+		return x.Waiting
+	}
+	return false
+}
+
+func (x *PDAdmission) GetRefused() bool {
+	if x != nil {
+		return x.Refused
+	}
+	return false
+}
+
+func (x *PDAdmission) GetOthers() []*PDDisk {
+	if x != nil {
+		return x.Others
+	}
+	return nil
+}
+
 // PDMember describes a PD member.
 type PDMember struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3955,7 +4136,7 @@ type PDMember struct {
 
 func (x *PDMember) Reset() {
 	*x = PDMember{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3967,7 +4148,7 @@ func (x *PDMember) String() string {
 func (*PDMember) ProtoMessage() {}
 
 func (x *PDMember) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3980,7 +4161,7 @@ func (x *PDMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDMember.ProtoReflect.Descriptor instead.
 func (*PDMember) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{35}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PDMember) GetId() uint64 {
@@ -4026,7 +4207,7 @@ type PDMembers struct {
 
 func (x *PDMembers) Reset() {
 	*x = PDMembers{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4038,7 +4219,7 @@ func (x *PDMembers) String() string {
 func (*PDMembers) ProtoMessage() {}
 
 func (x *PDMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4051,7 +4232,7 @@ func (x *PDMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDMembers.ProtoReflect.Descriptor instead.
 func (*PDMembers) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{36}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *PDMembers) GetMembers() []*PDMember {
@@ -4090,7 +4271,7 @@ type ChangePDMemberRequest struct {
 
 func (x *ChangePDMemberRequest) Reset() {
 	*x = ChangePDMemberRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4102,7 +4283,7 @@ func (x *ChangePDMemberRequest) String() string {
 func (*ChangePDMemberRequest) ProtoMessage() {}
 
 func (x *ChangePDMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4115,7 +4296,7 @@ func (x *ChangePDMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePDMemberRequest.ProtoReflect.Descriptor instead.
 func (*ChangePDMemberRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{37}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ChangePDMemberRequest) GetHeader() *pdpb.RequestHeader {
@@ -4178,7 +4359,7 @@ type ChangePDMemberResponse struct {
 
 func (x *ChangePDMemberResponse) Reset() {
 	*x = ChangePDMemberResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4190,7 +4371,7 @@ func (x *ChangePDMemberResponse) String() string {
 func (*ChangePDMemberResponse) ProtoMessage() {}
 
 func (x *ChangePDMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4203,7 +4384,7 @@ func (x *ChangePDMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePDMemberResponse.ProtoReflect.Descriptor instead.
 func (*ChangePDMemberResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{38}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ChangePDMemberResponse) GetHeader() *pdpb.ResponseHeader {
@@ -4225,7 +4406,7 @@ type TransferPDLeaderRequest struct {
 
 func (x *TransferPDLeaderRequest) Reset() {
 	*x = TransferPDLeaderRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4237,7 +4418,7 @@ func (x *TransferPDLeaderRequest) String() string {
 func (*TransferPDLeaderRequest) ProtoMessage() {}
 
 func (x *TransferPDLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4250,7 +4431,7 @@ func (x *TransferPDLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferPDLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferPDLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{39}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TransferPDLeaderRequest) GetHeader() *pdpb.RequestHeader {
@@ -4277,7 +4458,7 @@ type TransferPDLeaderResponse struct {
 
 func (x *TransferPDLeaderResponse) Reset() {
 	*x = TransferPDLeaderResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4289,7 +4470,7 @@ func (x *TransferPDLeaderResponse) String() string {
 func (*TransferPDLeaderResponse) ProtoMessage() {}
 
 func (x *TransferPDLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4302,7 +4483,7 @@ func (x *TransferPDLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferPDLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferPDLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{40}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *TransferPDLeaderResponse) GetHeader() *pdpb.ResponseHeader {
@@ -4326,7 +4507,7 @@ type RemoveStoreRequest struct {
 
 func (x *RemoveStoreRequest) Reset() {
 	*x = RemoveStoreRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4338,7 +4519,7 @@ func (x *RemoveStoreRequest) String() string {
 func (*RemoveStoreRequest) ProtoMessage() {}
 
 func (x *RemoveStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4351,7 +4532,7 @@ func (x *RemoveStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveStoreRequest.ProtoReflect.Descriptor instead.
 func (*RemoveStoreRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{41}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RemoveStoreRequest) GetHeader() *pdpb.RequestHeader {
@@ -4384,7 +4565,7 @@ type RemoveStoreResponse struct {
 
 func (x *RemoveStoreResponse) Reset() {
 	*x = RemoveStoreResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4396,7 +4577,7 @@ func (x *RemoveStoreResponse) String() string {
 func (*RemoveStoreResponse) ProtoMessage() {}
 
 func (x *RemoveStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4409,7 +4590,7 @@ func (x *RemoveStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveStoreResponse.ProtoReflect.Descriptor instead.
 func (*RemoveStoreResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{42}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RemoveStoreResponse) GetHeader() *pdpb.ResponseHeader {
@@ -4461,7 +4642,7 @@ type PDResponse struct {
 
 func (x *PDResponse) Reset() {
 	*x = PDResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4473,7 +4654,7 @@ func (x *PDResponse) String() string {
 func (*PDResponse) ProtoMessage() {}
 
 func (x *PDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4486,7 +4667,7 @@ func (x *PDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDResponse.ProtoReflect.Descriptor instead.
 func (*PDResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{43}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *PDResponse) GetId() uint64 {
@@ -4887,7 +5068,7 @@ type NotPDLeader struct {
 
 func (x *NotPDLeader) Reset() {
 	*x = NotPDLeader{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4899,7 +5080,7 @@ func (x *NotPDLeader) String() string {
 func (*NotPDLeader) ProtoMessage() {}
 
 func (x *NotPDLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4912,7 +5093,7 @@ func (x *NotPDLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotPDLeader.ProtoReflect.Descriptor instead.
 func (*NotPDLeader) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{44}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *NotPDLeader) GetLeader() string {
@@ -4939,7 +5120,7 @@ type PDWrites struct {
 
 func (x *PDWrites) Reset() {
 	*x = PDWrites{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4951,7 +5132,7 @@ func (x *PDWrites) String() string {
 func (*PDWrites) ProtoMessage() {}
 
 func (x *PDWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4964,7 +5145,7 @@ func (x *PDWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDWrites.ProtoReflect.Descriptor instead.
 func (*PDWrites) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{45}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PDWrites) GetWrites() []*PDWrite {
@@ -4986,7 +5167,7 @@ type PDWrite struct {
 
 func (x *PDWrite) Reset() {
 	*x = PDWrite{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4998,7 +5179,7 @@ func (x *PDWrite) String() string {
 func (*PDWrite) ProtoMessage() {}
 
 func (x *PDWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5011,7 +5192,7 @@ func (x *PDWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDWrite.ProtoReflect.Descriptor instead.
 func (*PDWrite) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{46}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *PDWrite) GetKey() []byte {
@@ -5050,7 +5231,7 @@ type PDIdentity struct {
 
 func (x *PDIdentity) Reset() {
 	*x = PDIdentity{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5062,7 +5243,7 @@ func (x *PDIdentity) String() string {
 func (*PDIdentity) ProtoMessage() {}
 
 func (x *PDIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5075,7 +5256,7 @@ func (x *PDIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDIdentity.ProtoReflect.Descriptor instead.
 func (*PDIdentity) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{47}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *PDIdentity) GetClusterId() uint64 {
@@ -5120,7 +5301,7 @@ type SafePointsRequest struct {
 
 func (x *SafePointsRequest) Reset() {
 	*x = SafePointsRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5132,7 +5313,7 @@ func (x *SafePointsRequest) String() string {
 func (*SafePointsRequest) ProtoMessage() {}
 
 func (x *SafePointsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5145,7 +5326,7 @@ func (x *SafePointsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafePointsRequest.ProtoReflect.Descriptor instead.
 func (*SafePointsRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{48}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SafePointsRequest) GetHeader() *pdpb.RequestHeader {
@@ -5181,7 +5362,7 @@ type WaitForRequest struct {
 
 func (x *WaitForRequest) Reset() {
 	*x = WaitForRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5193,7 +5374,7 @@ func (x *WaitForRequest) String() string {
 func (*WaitForRequest) ProtoMessage() {}
 
 func (x *WaitForRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5206,7 +5387,7 @@ func (x *WaitForRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitForRequest.ProtoReflect.Descriptor instead.
 func (*WaitForRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{49}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *WaitForRequest) GetHeader() *pdpb.RequestHeader {
@@ -5242,7 +5423,7 @@ type WaitForResponse struct {
 
 func (x *WaitForResponse) Reset() {
 	*x = WaitForResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5254,7 +5435,7 @@ func (x *WaitForResponse) String() string {
 func (*WaitForResponse) ProtoMessage() {}
 
 func (x *WaitForResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5267,7 +5448,7 @@ func (x *WaitForResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitForResponse.ProtoReflect.Descriptor instead.
 func (*WaitForResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{50}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *WaitForResponse) GetHeader() *pdpb.ResponseHeader {
@@ -5302,7 +5483,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5314,7 +5495,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5327,7 +5508,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{51}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PolicyRequest) GetHeader() *pdpb.RequestHeader {
@@ -5422,7 +5603,7 @@ type PolicyResponse struct {
 
 func (x *PolicyResponse) Reset() {
 	*x = PolicyResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5434,7 +5615,7 @@ func (x *PolicyResponse) String() string {
 func (*PolicyResponse) ProtoMessage() {}
 
 func (x *PolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5447,7 +5628,7 @@ func (x *PolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyResponse.ProtoReflect.Descriptor instead.
 func (*PolicyResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{52}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *PolicyResponse) GetHeader() *pdpb.ResponseHeader {
@@ -5475,7 +5656,7 @@ type SchedulerPause struct {
 
 func (x *SchedulerPause) Reset() {
 	*x = SchedulerPause{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5487,7 +5668,7 @@ func (x *SchedulerPause) String() string {
 func (*SchedulerPause) ProtoMessage() {}
 
 func (x *SchedulerPause) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5500,7 +5681,7 @@ func (x *SchedulerPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchedulerPause.ProtoReflect.Descriptor instead.
 func (*SchedulerPause) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{53}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SchedulerPause) GetName() string {
@@ -5530,7 +5711,7 @@ type PlacementPolicy struct {
 
 func (x *PlacementPolicy) Reset() {
 	*x = PlacementPolicy{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5542,7 +5723,7 @@ func (x *PlacementPolicy) String() string {
 func (*PlacementPolicy) ProtoMessage() {}
 
 func (x *PlacementPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5555,7 +5736,7 @@ func (x *PlacementPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementPolicy.ProtoReflect.Descriptor instead.
 func (*PlacementPolicy) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{54}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *PlacementPolicy) GetSchedulers() []string {
@@ -5597,7 +5778,7 @@ type PlacementRules struct {
 
 func (x *PlacementRules) Reset() {
 	*x = PlacementRules{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5609,7 +5790,7 @@ func (x *PlacementRules) String() string {
 func (*PlacementRules) ProtoMessage() {}
 
 func (x *PlacementRules) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5622,7 +5803,7 @@ func (x *PlacementRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementRules.ProtoReflect.Descriptor instead.
 func (*PlacementRules) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{55}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *PlacementRules) GetLocationLabels() []string {
@@ -5695,7 +5876,7 @@ type OperatorRequest struct {
 
 func (x *OperatorRequest) Reset() {
 	*x = OperatorRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5707,7 +5888,7 @@ func (x *OperatorRequest) String() string {
 func (*OperatorRequest) ProtoMessage() {}
 
 func (x *OperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5720,7 +5901,7 @@ func (x *OperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorRequest.ProtoReflect.Descriptor instead.
 func (*OperatorRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{56}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *OperatorRequest) GetHeader() *pdpb.RequestHeader {
@@ -5873,7 +6054,7 @@ type OperatorResponse struct {
 
 func (x *OperatorResponse) Reset() {
 	*x = OperatorResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5885,7 +6066,7 @@ func (x *OperatorResponse) String() string {
 func (*OperatorResponse) ProtoMessage() {}
 
 func (x *OperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5898,7 +6079,7 @@ func (x *OperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse.ProtoReflect.Descriptor instead.
 func (*OperatorResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{57}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *OperatorResponse) GetHeader() *pdpb.ResponseHeader {
@@ -5940,7 +6121,7 @@ type PeerMove struct {
 
 func (x *PeerMove) Reset() {
 	*x = PeerMove{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5952,7 +6133,7 @@ func (x *PeerMove) String() string {
 func (*PeerMove) ProtoMessage() {}
 
 func (x *PeerMove) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5965,7 +6146,7 @@ func (x *PeerMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerMove.ProtoReflect.Descriptor instead.
 func (*PeerMove) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{58}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *PeerMove) GetFromStore() uint64 {
@@ -5996,7 +6177,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6008,7 +6189,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6021,7 +6202,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{59}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Command) GetEpoch() *metapb.RegionEpoch {
@@ -6067,7 +6248,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6079,7 +6260,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6092,7 +6273,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{60}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Op) GetKind() Op_Kind {
@@ -6179,7 +6360,7 @@ type AdminCommand struct {
 
 func (x *AdminCommand) Reset() {
 	*x = AdminCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6191,7 +6372,7 @@ func (x *AdminCommand) String() string {
 func (*AdminCommand) ProtoMessage() {}
 
 func (x *AdminCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6204,7 +6385,7 @@ func (x *AdminCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminCommand.ProtoReflect.Descriptor instead.
 func (*AdminCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{61}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *AdminCommand) GetBody() isAdminCommand_Body {
@@ -6380,7 +6561,7 @@ type CollectGarbageCommand struct {
 
 func (x *CollectGarbageCommand) Reset() {
 	*x = CollectGarbageCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6392,7 +6573,7 @@ func (x *CollectGarbageCommand) String() string {
 func (*CollectGarbageCommand) ProtoMessage() {}
 
 func (x *CollectGarbageCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6405,7 +6586,7 @@ func (x *CollectGarbageCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectGarbageCommand.ProtoReflect.Descriptor instead.
 func (*CollectGarbageCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{62}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *CollectGarbageCommand) GetSafePoint() uint64 {
@@ -6434,7 +6615,7 @@ type SplitCommand struct {
 
 func (x *SplitCommand) Reset() {
 	*x = SplitCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6446,7 +6627,7 @@ func (x *SplitCommand) String() string {
 func (*SplitCommand) ProtoMessage() {}
 
 func (x *SplitCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6459,7 +6640,7 @@ func (x *SplitCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitCommand.ProtoReflect.Descriptor instead.
 func (*SplitCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{63}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SplitCommand) GetRegions() []*NewRegion {
@@ -6489,7 +6670,7 @@ type NewRegion struct {
 
 func (x *NewRegion) Reset() {
 	*x = NewRegion{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6501,7 +6682,7 @@ func (x *NewRegion) String() string {
 func (*NewRegion) ProtoMessage() {}
 
 func (x *NewRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6514,7 +6695,7 @@ func (x *NewRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewRegion.ProtoReflect.Descriptor instead.
 func (*NewRegion) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{64}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *NewRegion) GetSplitKey() []byte {
@@ -6550,7 +6731,7 @@ type PrepareMergeCommand struct {
 
 func (x *PrepareMergeCommand) Reset() {
 	*x = PrepareMergeCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6562,7 +6743,7 @@ func (x *PrepareMergeCommand) String() string {
 func (*PrepareMergeCommand) ProtoMessage() {}
 
 func (x *PrepareMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6575,7 +6756,7 @@ func (x *PrepareMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareMergeCommand.ProtoReflect.Descriptor instead.
 func (*PrepareMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{65}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *PrepareMergeCommand) GetMinIndex() uint64 {
@@ -6608,7 +6789,7 @@ type CommitMergeCommand struct {
 
 func (x *CommitMergeCommand) Reset() {
 	*x = CommitMergeCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6620,7 +6801,7 @@ func (x *CommitMergeCommand) String() string {
 func (*CommitMergeCommand) ProtoMessage() {}
 
 func (x *CommitMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6633,7 +6814,7 @@ func (x *CommitMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitMergeCommand.ProtoReflect.Descriptor instead.
 func (*CommitMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{66}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *CommitMergeCommand) GetSource() *metapb.Region {
@@ -6675,7 +6856,7 @@ type RollbackMergeCommand struct {
 
 func (x *RollbackMergeCommand) Reset() {
 	*x = RollbackMergeCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6687,7 +6868,7 @@ func (x *RollbackMergeCommand) String() string {
 func (*RollbackMergeCommand) ProtoMessage() {}
 
 func (x *RollbackMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6700,7 +6881,7 @@ func (x *RollbackMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackMergeCommand.ProtoReflect.Descriptor instead.
 func (*RollbackMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{67}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RollbackMergeCommand) GetCommitIndex() uint64 {
@@ -6722,7 +6903,7 @@ type RefuseMergeCommand struct {
 
 func (x *RefuseMergeCommand) Reset() {
 	*x = RefuseMergeCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6734,7 +6915,7 @@ func (x *RefuseMergeCommand) String() string {
 func (*RefuseMergeCommand) ProtoMessage() {}
 
 func (x *RefuseMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6747,7 +6928,7 @@ func (x *RefuseMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefuseMergeCommand.ProtoReflect.Descriptor instead.
 func (*RefuseMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{68}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RefuseMergeCommand) GetSourceId() uint64 {
@@ -6766,7 +6947,7 @@ type ComputeHashCommand struct {
 
 func (x *ComputeHashCommand) Reset() {
 	*x = ComputeHashCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6778,7 +6959,7 @@ func (x *ComputeHashCommand) String() string {
 func (*ComputeHashCommand) ProtoMessage() {}
 
 func (x *ComputeHashCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6791,7 +6972,7 @@ func (x *ComputeHashCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComputeHashCommand.ProtoReflect.Descriptor instead.
 func (*ComputeHashCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{69}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{71}
 }
 
 // VerifyHashCommand gives every replica the hash that a majority of voters computed for the
@@ -6806,7 +6987,7 @@ type VerifyHashCommand struct {
 
 func (x *VerifyHashCommand) Reset() {
 	*x = VerifyHashCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6818,7 +6999,7 @@ func (x *VerifyHashCommand) String() string {
 func (*VerifyHashCommand) ProtoMessage() {}
 
 func (x *VerifyHashCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6831,7 +7012,7 @@ func (x *VerifyHashCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyHashCommand.ProtoReflect.Descriptor instead.
 func (*VerifyHashCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{70}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *VerifyHashCommand) GetIndex() uint64 {
@@ -6858,7 +7039,7 @@ type CompactLogCommand struct {
 
 func (x *CompactLogCommand) Reset() {
 	*x = CompactLogCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6870,7 +7051,7 @@ func (x *CompactLogCommand) String() string {
 func (*CompactLogCommand) ProtoMessage() {}
 
 func (x *CompactLogCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6883,7 +7064,7 @@ func (x *CompactLogCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactLogCommand.ProtoReflect.Descriptor instead.
 func (*CompactLogCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{71}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *CompactLogCommand) GetCompactIndex() uint64 {
@@ -6917,7 +7098,7 @@ type TxnKey struct {
 
 func (x *TxnKey) Reset() {
 	*x = TxnKey{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6929,7 +7110,7 @@ func (x *TxnKey) String() string {
 func (*TxnKey) ProtoMessage() {}
 
 func (x *TxnKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6942,7 +7123,7 @@ func (x *TxnKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnKey.ProtoReflect.Descriptor instead.
 func (*TxnKey) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{72}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *TxnKey) GetLock() *kvrpcpb.LockInfo {
@@ -7022,7 +7203,7 @@ type StoreIdent struct {
 
 func (x *StoreIdent) Reset() {
 	*x = StoreIdent{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7034,7 +7215,7 @@ func (x *StoreIdent) String() string {
 func (*StoreIdent) ProtoMessage() {}
 
 func (x *StoreIdent) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7047,7 +7228,7 @@ func (x *StoreIdent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreIdent.ProtoReflect.Descriptor instead.
 func (*StoreIdent) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{73}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *StoreIdent) GetClusterId() uint64 {
@@ -7107,7 +7288,7 @@ type MergeState struct {
 
 func (x *MergeState) Reset() {
 	*x = MergeState{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[74]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7119,7 +7300,7 @@ func (x *MergeState) String() string {
 func (*MergeState) ProtoMessage() {}
 
 func (x *MergeState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[74]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7132,7 +7313,7 @@ func (x *MergeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeState.ProtoReflect.Descriptor instead.
 func (*MergeState) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{74}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *MergeState) GetMinIndex() uint64 {
@@ -7177,7 +7358,7 @@ type Merged struct {
 
 func (x *Merged) Reset() {
 	*x = Merged{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[75]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7189,7 +7370,7 @@ func (x *Merged) String() string {
 func (*Merged) ProtoMessage() {}
 
 func (x *Merged) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[75]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7202,7 +7383,7 @@ func (x *Merged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Merged.ProtoReflect.Descriptor instead.
 func (*Merged) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{75}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Merged) GetRegions() []*MergedRegion {
@@ -7235,7 +7416,7 @@ type MergedRegion struct {
 
 func (x *MergedRegion) Reset() {
 	*x = MergedRegion{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[76]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7247,7 +7428,7 @@ func (x *MergedRegion) String() string {
 func (*MergedRegion) ProtoMessage() {}
 
 func (x *MergedRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[76]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7260,7 +7441,7 @@ func (x *MergedRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergedRegion.ProtoReflect.Descriptor instead.
 func (*MergedRegion) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{76}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *MergedRegion) GetId() uint64 {
@@ -7318,7 +7499,7 @@ type RegionLocalState struct {
 
 func (x *RegionLocalState) Reset() {
 	*x = RegionLocalState{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[77]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7330,7 +7511,7 @@ func (x *RegionLocalState) String() string {
 func (*RegionLocalState) ProtoMessage() {}
 
 func (x *RegionLocalState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[77]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7343,7 +7524,7 @@ func (x *RegionLocalState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionLocalState.ProtoReflect.Descriptor instead.
 func (*RegionLocalState) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{77}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *RegionLocalState) GetState() PeerState {
@@ -7404,7 +7585,7 @@ type ApplyState struct {
 
 func (x *ApplyState) Reset() {
 	*x = ApplyState{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[78]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7416,7 +7597,7 @@ func (x *ApplyState) String() string {
 func (*ApplyState) ProtoMessage() {}
 
 func (x *ApplyState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[78]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7429,7 +7610,7 @@ func (x *ApplyState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyState.ProtoReflect.Descriptor instead.
 func (*ApplyState) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{78}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ApplyState) GetAppliedIndex() uint64 {
@@ -7477,7 +7658,7 @@ type KeyValue struct {
 
 func (x *KeyValue) Reset() {
 	*x = KeyValue{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7489,7 +7670,7 @@ func (x *KeyValue) String() string {
 func (*KeyValue) ProtoMessage() {}
 
 func (x *KeyValue) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7502,7 +7683,7 @@ func (x *KeyValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyValue.ProtoReflect.Descriptor instead.
 func (*KeyValue) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{79}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *KeyValue) GetKey() []byte {
@@ -7536,7 +7717,7 @@ type SnapshotData struct {
 
 func (x *SnapshotData) Reset() {
 	*x = SnapshotData{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7548,7 +7729,7 @@ func (x *SnapshotData) String() string {
 func (*SnapshotData) ProtoMessage() {}
 
 func (x *SnapshotData) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7561,7 +7742,7 @@ func (x *SnapshotData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotData.ProtoReflect.Descriptor instead.
 func (*SnapshotData) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{80}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *SnapshotData) GetRegion() *metapb.Region {
@@ -7617,7 +7798,7 @@ type RecoveryRequest struct {
 
 func (x *RecoveryRequest) Reset() {
 	*x = RecoveryRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7629,7 +7810,7 @@ func (x *RecoveryRequest) String() string {
 func (*RecoveryRequest) ProtoMessage() {}
 
 func (x *RecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7642,7 +7823,7 @@ func (x *RecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryRequest.ProtoReflect.Descriptor instead.
 func (*RecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{81}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RecoveryRequest) GetHeader() *pdpb.RequestHeader {
@@ -7735,7 +7916,7 @@ type StoreIDs struct {
 
 func (x *StoreIDs) Reset() {
 	*x = StoreIDs{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7747,7 +7928,7 @@ func (x *StoreIDs) String() string {
 func (*StoreIDs) ProtoMessage() {}
 
 func (x *StoreIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7760,7 +7941,7 @@ func (x *StoreIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreIDs.ProtoReflect.Descriptor instead.
 func (*StoreIDs) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{82}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *StoreIDs) GetIds() []uint64 {
@@ -7782,7 +7963,7 @@ type RecoveryCommit struct {
 
 func (x *RecoveryCommit) Reset() {
 	*x = RecoveryCommit{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7794,7 +7975,7 @@ func (x *RecoveryCommit) String() string {
 func (*RecoveryCommit) ProtoMessage() {}
 
 func (x *RecoveryCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7807,7 +7988,7 @@ func (x *RecoveryCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryCommit.ProtoReflect.Descriptor instead.
 func (*RecoveryCommit) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{83}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RecoveryCommit) GetAttempt() uint64 {
@@ -7838,7 +8019,7 @@ type RecoveryResponse struct {
 
 func (x *RecoveryResponse) Reset() {
 	*x = RecoveryResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7850,7 +8031,7 @@ func (x *RecoveryResponse) String() string {
 func (*RecoveryResponse) ProtoMessage() {}
 
 func (x *RecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7863,7 +8044,7 @@ func (x *RecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryResponse.ProtoReflect.Descriptor instead.
 func (*RecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{84}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RecoveryResponse) GetHeader() *pdpb.ResponseHeader {
@@ -7907,7 +8088,7 @@ type RecoveryRecord struct {
 
 func (x *RecoveryRecord) Reset() {
 	*x = RecoveryRecord{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7919,7 +8100,7 @@ func (x *RecoveryRecord) String() string {
 func (*RecoveryRecord) ProtoMessage() {}
 
 func (x *RecoveryRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7932,7 +8113,7 @@ func (x *RecoveryRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryRecord.ProtoReflect.Descriptor instead.
 func (*RecoveryRecord) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{85}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RecoveryRecord) GetGeneration() uint64 {
@@ -7963,7 +8144,7 @@ type ReportReplicasRequest struct {
 
 func (x *ReportReplicasRequest) Reset() {
 	*x = ReportReplicasRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7975,7 +8156,7 @@ func (x *ReportReplicasRequest) String() string {
 func (*ReportReplicasRequest) ProtoMessage() {}
 
 func (x *ReportReplicasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7988,7 +8169,7 @@ func (x *ReportReplicasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportReplicasRequest.ProtoReflect.Descriptor instead.
 func (*ReportReplicasRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{86}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ReportReplicasRequest) GetAttempt() uint64 {
@@ -8026,7 +8207,7 @@ type ReplicaReports struct {
 
 func (x *ReplicaReports) Reset() {
 	*x = ReplicaReports{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8038,7 +8219,7 @@ func (x *ReplicaReports) String() string {
 func (*ReplicaReports) ProtoMessage() {}
 
 func (x *ReplicaReports) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8051,7 +8232,7 @@ func (x *ReplicaReports) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReports.ProtoReflect.Descriptor instead.
 func (*ReplicaReports) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{87}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ReplicaReports) GetGeneration() uint64 {
@@ -8100,7 +8281,7 @@ type ReplicaReport struct {
 
 func (x *ReplicaReport) Reset() {
 	*x = ReplicaReport{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8112,7 +8293,7 @@ func (x *ReplicaReport) String() string {
 func (*ReplicaReport) ProtoMessage() {}
 
 func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8125,7 +8306,7 @@ func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReport.ProtoReflect.Descriptor instead.
 func (*ReplicaReport) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{88}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ReplicaReport) GetRegion() *metapb.Region {
@@ -8194,7 +8375,7 @@ type LogPosition struct {
 
 func (x *LogPosition) Reset() {
 	*x = LogPosition{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8206,7 +8387,7 @@ func (x *LogPosition) String() string {
 func (*LogPosition) ProtoMessage() {}
 
 func (x *LogPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8219,7 +8400,7 @@ func (x *LogPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPosition.ProtoReflect.Descriptor instead.
 func (*LogPosition) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{89}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *LogPosition) GetIndex() uint64 {
@@ -8250,7 +8431,7 @@ type RecoveryPlan struct {
 
 func (x *RecoveryPlan) Reset() {
 	*x = RecoveryPlan{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8262,7 +8443,7 @@ func (x *RecoveryPlan) String() string {
 func (*RecoveryPlan) ProtoMessage() {}
 
 func (x *RecoveryPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8275,7 +8456,7 @@ func (x *RecoveryPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPlan.ProtoReflect.Descriptor instead.
 func (*RecoveryPlan) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{90}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *RecoveryPlan) GetAttempt() uint64 {
@@ -8310,7 +8491,7 @@ type RecoveredRegion struct {
 
 func (x *RecoveredRegion) Reset() {
 	*x = RecoveredRegion{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8322,7 +8503,7 @@ func (x *RecoveredRegion) String() string {
 func (*RecoveredRegion) ProtoMessage() {}
 
 func (x *RecoveredRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8335,7 +8516,7 @@ func (x *RecoveredRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveredRegion.ProtoReflect.Descriptor instead.
 func (*RecoveredRegion) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{91}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RecoveredRegion) GetRegion() *metapb.Region {
@@ -8372,7 +8553,7 @@ type PDCheckpoint struct {
 
 func (x *PDCheckpoint) Reset() {
 	*x = PDCheckpoint{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[92]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8384,7 +8565,7 @@ func (x *PDCheckpoint) String() string {
 func (*PDCheckpoint) ProtoMessage() {}
 
 func (x *PDCheckpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[92]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8397,7 +8578,7 @@ func (x *PDCheckpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDCheckpoint.ProtoReflect.Descriptor instead.
 func (*PDCheckpoint) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{92}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *PDCheckpoint) GetIndex() uint64 {
@@ -8458,7 +8639,7 @@ type StoreRecoveryState struct {
 
 func (x *StoreRecoveryState) Reset() {
 	*x = StoreRecoveryState{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[93]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8470,7 +8651,7 @@ func (x *StoreRecoveryState) String() string {
 func (*StoreRecoveryState) ProtoMessage() {}
 
 func (x *StoreRecoveryState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[93]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8483,7 +8664,7 @@ func (x *StoreRecoveryState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreRecoveryState.ProtoReflect.Descriptor instead.
 func (*StoreRecoveryState) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{93}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *StoreRecoveryState) GetCheckpoint() *PDCheckpoint {
@@ -8797,7 +8978,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\amembers\x18\x04 \x03(\v2\x1e.ordeal.ordealpb.VersionReportR\amembers\"Z\n" +
 	"\rVersionReport\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x129\n" +
-	"\bversions\x18\x02 \x01(\v2\x1d.ordeal.ordealpb.NodeVersionsR\bversions\"\xb5\x02\n" +
+	"\bversions\x18\x02 \x01(\v2\x1d.ordeal.ordealpb.NodeVersionsR\bversions\"\xb5\x03\n" +
 	"\bPDPacket\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\x04R\tclusterId\x12\x12\n" +
@@ -8809,7 +8990,22 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\vsync_millis\x18\b \x01(\rR\n" +
 	"syncMillis\x12<\n" +
 	"\vdisk_health\x18\t \x01(\x0e2\x1b.ordeal.ordealpb.DiskHealthR\n" +
-	"diskHealthJ\x04\b\x03\x10\x04\"d\n" +
+	"diskHealth\x12<\n" +
+	"\rregister_disk\x18\n" +
+	" \x01(\v2\x17.ordeal.ordealpb.PDDiskR\fregisterDisk\x12@\n" +
+	"\x0fdisk_registered\x18\v \x01(\v2\x17.ordeal.ordealpb.PDDiskR\x0ediskRegisteredJ\x04\b\x03\x10\x04\"\xb3\x01\n" +
+	"\x06PDDisk\x12\x1b\n" +
+	"\tmember_id\x18\x01 \x01(\x04R\bmemberId\x12\x17\n" +
+	"\adisk_id\x18\x02 \x01(\x04R\x06diskId\x12\x18\n" +
+	"\arebuild\x18\x03 \x01(\rR\arebuild\x12\x18\n" +
+	"\ajoining\x18\x04 \x01(\bR\ajoining\x12%\n" +
+	"\x0ewitness_waited\x18\x05 \x01(\bR\rwitnessWaited\x12\x18\n" +
+	"\arefused\x18\x06 \x01(\bR\arefused\"\x8b\x01\n" +
+	"\vPDAdmission\x12\x17\n" +
+	"\adisk_id\x18\x01 \x01(\x04R\x06diskId\x12\x18\n" +
+	"\awaiting\x18\x02 \x01(\bR\awaiting\x12\x18\n" +
+	"\arefused\x18\x03 \x01(\bR\arefused\x12/\n" +
+	"\x06others\x18\x04 \x03(\v2\x17.ordeal.ordealpb.PDDiskR\x06others\"d\n" +
 	"\bPDMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05peers\x18\x02 \x01(\tR\x05peers\x12\x18\n" +
@@ -9184,7 +9380,7 @@ func file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP() []byte {
 }
 
 var file_ordeal_ordealpb_ordealpb_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_ordeal_ordealpb_ordealpb_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
+var file_ordeal_ordealpb_ordealpb_proto_msgTypes = make([]protoimpl.MessageInfo, 96)
 var file_ordeal_ordealpb_ordealpb_proto_goTypes = []any{
 	(DiskHealth)(0),                               // 0: ordeal.ordealpb.DiskHealth
 	(DiskState)(0),                                // 1: ordeal.ordealpb.DiskState
@@ -9227,129 +9423,131 @@ var file_ordeal_ordealpb_ordealpb_proto_goTypes = []any{
 	(*VersionsResponse)(nil),                      // 38: ordeal.ordealpb.VersionsResponse
 	(*VersionReport)(nil),                         // 39: ordeal.ordealpb.VersionReport
 	(*PDPacket)(nil),                              // 40: ordeal.ordealpb.PDPacket
-	(*PDMember)(nil),                              // 41: ordeal.ordealpb.PDMember
-	(*PDMembers)(nil),                             // 42: ordeal.ordealpb.PDMembers
-	(*ChangePDMemberRequest)(nil),                 // 43: ordeal.ordealpb.ChangePDMemberRequest
-	(*ChangePDMemberResponse)(nil),                // 44: ordeal.ordealpb.ChangePDMemberResponse
-	(*TransferPDLeaderRequest)(nil),               // 45: ordeal.ordealpb.TransferPDLeaderRequest
-	(*TransferPDLeaderResponse)(nil),              // 46: ordeal.ordealpb.TransferPDLeaderResponse
-	(*RemoveStoreRequest)(nil),                    // 47: ordeal.ordealpb.RemoveStoreRequest
-	(*RemoveStoreResponse)(nil),                   // 48: ordeal.ordealpb.RemoveStoreResponse
-	(*PDResponse)(nil),                            // 49: ordeal.ordealpb.PDResponse
-	(*NotPDLeader)(nil),                           // 50: ordeal.ordealpb.NotPDLeader
-	(*PDWrites)(nil),                              // 51: ordeal.ordealpb.PDWrites
-	(*PDWrite)(nil),                               // 52: ordeal.ordealpb.PDWrite
-	(*PDIdentity)(nil),                            // 53: ordeal.ordealpb.PDIdentity
-	(*SafePointsRequest)(nil),                     // 54: ordeal.ordealpb.SafePointsRequest
-	(*WaitForRequest)(nil),                        // 55: ordeal.ordealpb.WaitForRequest
-	(*WaitForResponse)(nil),                       // 56: ordeal.ordealpb.WaitForResponse
-	(*PolicyRequest)(nil),                         // 57: ordeal.ordealpb.PolicyRequest
-	(*PolicyResponse)(nil),                        // 58: ordeal.ordealpb.PolicyResponse
-	(*SchedulerPause)(nil),                        // 59: ordeal.ordealpb.SchedulerPause
-	(*PlacementPolicy)(nil),                       // 60: ordeal.ordealpb.PlacementPolicy
-	(*PlacementRules)(nil),                        // 61: ordeal.ordealpb.PlacementRules
-	(*OperatorRequest)(nil),                       // 62: ordeal.ordealpb.OperatorRequest
-	(*OperatorResponse)(nil),                      // 63: ordeal.ordealpb.OperatorResponse
-	(*PeerMove)(nil),                              // 64: ordeal.ordealpb.PeerMove
-	(*Command)(nil),                               // 65: ordeal.ordealpb.Command
-	(*Op)(nil),                                    // 66: ordeal.ordealpb.Op
-	(*AdminCommand)(nil),                          // 67: ordeal.ordealpb.AdminCommand
-	(*CollectGarbageCommand)(nil),                 // 68: ordeal.ordealpb.CollectGarbageCommand
-	(*SplitCommand)(nil),                          // 69: ordeal.ordealpb.SplitCommand
-	(*NewRegion)(nil),                             // 70: ordeal.ordealpb.NewRegion
-	(*PrepareMergeCommand)(nil),                   // 71: ordeal.ordealpb.PrepareMergeCommand
-	(*CommitMergeCommand)(nil),                    // 72: ordeal.ordealpb.CommitMergeCommand
-	(*RollbackMergeCommand)(nil),                  // 73: ordeal.ordealpb.RollbackMergeCommand
-	(*RefuseMergeCommand)(nil),                    // 74: ordeal.ordealpb.RefuseMergeCommand
-	(*ComputeHashCommand)(nil),                    // 75: ordeal.ordealpb.ComputeHashCommand
-	(*VerifyHashCommand)(nil),                     // 76: ordeal.ordealpb.VerifyHashCommand
-	(*CompactLogCommand)(nil),                     // 77: ordeal.ordealpb.CompactLogCommand
-	(*TxnKey)(nil),                                // 78: ordeal.ordealpb.TxnKey
-	(*StoreIdent)(nil),                            // 79: ordeal.ordealpb.StoreIdent
-	(*MergeState)(nil),                            // 80: ordeal.ordealpb.MergeState
-	(*Merged)(nil),                                // 81: ordeal.ordealpb.Merged
-	(*MergedRegion)(nil),                          // 82: ordeal.ordealpb.MergedRegion
-	(*RegionLocalState)(nil),                      // 83: ordeal.ordealpb.RegionLocalState
-	(*ApplyState)(nil),                            // 84: ordeal.ordealpb.ApplyState
-	(*KeyValue)(nil),                              // 85: ordeal.ordealpb.KeyValue
-	(*SnapshotData)(nil),                          // 86: ordeal.ordealpb.SnapshotData
-	(*RecoveryRequest)(nil),                       // 87: ordeal.ordealpb.RecoveryRequest
-	(*StoreIDs)(nil),                              // 88: ordeal.ordealpb.StoreIDs
-	(*RecoveryCommit)(nil),                        // 89: ordeal.ordealpb.RecoveryCommit
-	(*RecoveryResponse)(nil),                      // 90: ordeal.ordealpb.RecoveryResponse
-	(*RecoveryRecord)(nil),                        // 91: ordeal.ordealpb.RecoveryRecord
-	(*ReportReplicasRequest)(nil),                 // 92: ordeal.ordealpb.ReportReplicasRequest
-	(*ReplicaReports)(nil),                        // 93: ordeal.ordealpb.ReplicaReports
-	(*ReplicaReport)(nil),                         // 94: ordeal.ordealpb.ReplicaReport
-	(*LogPosition)(nil),                           // 95: ordeal.ordealpb.LogPosition
-	(*RecoveryPlan)(nil),                          // 96: ordeal.ordealpb.RecoveryPlan
-	(*RecoveredRegion)(nil),                       // 97: ordeal.ordealpb.RecoveredRegion
-	(*PDCheckpoint)(nil),                          // 98: ordeal.ordealpb.PDCheckpoint
-	(*StoreRecoveryState)(nil),                    // 99: ordeal.ordealpb.StoreRecoveryState
-	(*metapb.Peer)(nil),                           // 100: ordeal.metapb.Peer
-	(*metapb.RegionEpoch)(nil),                    // 101: ordeal.metapb.RegionEpoch
-	(*metapb.Region)(nil),                         // 102: ordeal.metapb.Region
-	(*kvrpcpb.RawGetRequest)(nil),                 // 103: ordeal.kvrpcpb.RawGetRequest
-	(*kvrpcpb.RawPutRequest)(nil),                 // 104: ordeal.kvrpcpb.RawPutRequest
-	(*kvrpcpb.RawDeleteRequest)(nil),              // 105: ordeal.kvrpcpb.RawDeleteRequest
-	(*kvrpcpb.RawCASRequest)(nil),                 // 106: ordeal.kvrpcpb.RawCASRequest
-	(*kvrpcpb.RawScanRequest)(nil),                // 107: ordeal.kvrpcpb.RawScanRequest
-	(*kvrpcpb.RawBatchGetRequest)(nil),            // 108: ordeal.kvrpcpb.RawBatchGetRequest
-	(*kvrpcpb.RawBatchPutRequest)(nil),            // 109: ordeal.kvrpcpb.RawBatchPutRequest
-	(*kvrpcpb.RawDeleteRangeRequest)(nil),         // 110: ordeal.kvrpcpb.RawDeleteRangeRequest
-	(*tikvpb.BatchCommandsRequest_Request)(nil),   // 111: ordeal.tikvpb.BatchCommandsRequest.Request
-	(*kvrpcpb.RawGetResponse)(nil),                // 112: ordeal.kvrpcpb.RawGetResponse
-	(*kvrpcpb.RawPutResponse)(nil),                // 113: ordeal.kvrpcpb.RawPutResponse
-	(*kvrpcpb.RawDeleteResponse)(nil),             // 114: ordeal.kvrpcpb.RawDeleteResponse
-	(*kvrpcpb.RawCASResponse)(nil),                // 115: ordeal.kvrpcpb.RawCASResponse
-	(*kvrpcpb.RawScanResponse)(nil),               // 116: ordeal.kvrpcpb.RawScanResponse
-	(*kvrpcpb.RawBatchGetResponse)(nil),           // 117: ordeal.kvrpcpb.RawBatchGetResponse
-	(*kvrpcpb.RawBatchPutResponse)(nil),           // 118: ordeal.kvrpcpb.RawBatchPutResponse
-	(*kvrpcpb.RawDeleteRangeResponse)(nil),        // 119: ordeal.kvrpcpb.RawDeleteRangeResponse
-	(*tikvpb.BatchCommandsResponse_Response)(nil), // 120: ordeal.tikvpb.BatchCommandsResponse.Response
-	(*kvrpcpb.Context)(nil),                       // 121: ordeal.kvrpcpb.Context
-	(pdpb.ConfChangeType)(0),                      // 122: ordeal.pdpb.ConfChangeType
-	(*errorpb.Error)(nil),                         // 123: ordeal.errorpb.Error
-	(*kvrpcpb.LockInfo)(nil),                      // 124: ordeal.kvrpcpb.LockInfo
-	(*pdpb.BootstrapRequest)(nil),                 // 125: ordeal.pdpb.BootstrapRequest
-	(*pdpb.IsBootstrappedRequest)(nil),            // 126: ordeal.pdpb.IsBootstrappedRequest
-	(*pdpb.AllocIDRequest)(nil),                   // 127: ordeal.pdpb.AllocIDRequest
-	(*pdpb.PutStoreRequest)(nil),                  // 128: ordeal.pdpb.PutStoreRequest
-	(*pdpb.StoreHeartbeatRequest)(nil),            // 129: ordeal.pdpb.StoreHeartbeatRequest
-	(*pdpb.RegionHeartbeatRequest)(nil),           // 130: ordeal.pdpb.RegionHeartbeatRequest
-	(*pdpb.GetRegionRequest)(nil),                 // 131: ordeal.pdpb.GetRegionRequest
-	(*pdpb.GetRegionByIDRequest)(nil),             // 132: ordeal.pdpb.GetRegionByIDRequest
-	(*pdpb.GetStoreRequest)(nil),                  // 133: ordeal.pdpb.GetStoreRequest
-	(*pdpb.GetAllStoresRequest)(nil),              // 134: ordeal.pdpb.GetAllStoresRequest
-	(*pdpb.AskBatchSplitRequest)(nil),             // 135: ordeal.pdpb.AskBatchSplitRequest
-	(*pdpb.ScanRegionsRequest)(nil),               // 136: ordeal.pdpb.ScanRegionsRequest
-	(*pdpb.TsoRequest)(nil),                       // 137: ordeal.pdpb.TsoRequest
-	(*pdpb.GetMembersRequest)(nil),                // 138: ordeal.pdpb.GetMembersRequest
-	(*pdpb.RequestHeader)(nil),                    // 139: ordeal.pdpb.RequestHeader
-	(*pdpb.ResponseHeader)(nil),                   // 140: ordeal.pdpb.ResponseHeader
-	(*pdpb.BootstrapResponse)(nil),                // 141: ordeal.pdpb.BootstrapResponse
-	(*pdpb.IsBootstrappedResponse)(nil),           // 142: ordeal.pdpb.IsBootstrappedResponse
-	(*pdpb.AllocIDResponse)(nil),                  // 143: ordeal.pdpb.AllocIDResponse
-	(*pdpb.PutStoreResponse)(nil),                 // 144: ordeal.pdpb.PutStoreResponse
-	(*pdpb.StoreHeartbeatResponse)(nil),           // 145: ordeal.pdpb.StoreHeartbeatResponse
-	(*pdpb.RegionHeartbeatResponse)(nil),          // 146: ordeal.pdpb.RegionHeartbeatResponse
-	(*pdpb.GetRegionResponse)(nil),                // 147: ordeal.pdpb.GetRegionResponse
-	(*pdpb.GetStoreResponse)(nil),                 // 148: ordeal.pdpb.GetStoreResponse
-	(*pdpb.GetAllStoresResponse)(nil),             // 149: ordeal.pdpb.GetAllStoresResponse
-	(*pdpb.AskBatchSplitResponse)(nil),            // 150: ordeal.pdpb.AskBatchSplitResponse
-	(*pdpb.ScanRegionsResponse)(nil),              // 151: ordeal.pdpb.ScanRegionsResponse
-	(*pdpb.TsoResponse)(nil),                      // 152: ordeal.pdpb.TsoResponse
-	(*pdpb.GetMembersResponse)(nil),               // 153: ordeal.pdpb.GetMembersResponse
-	(*pdpb.GetGCStateResponse)(nil),               // 154: ordeal.pdpb.GetGCStateResponse
-	(*pdpb.GCState)(nil),                          // 155: ordeal.pdpb.GCState
-	(*pdpb.GCBarrierInfo)(nil),                    // 156: ordeal.pdpb.GCBarrierInfo
-	(*kvrpcpb.WaitForEntry)(nil),                  // 157: ordeal.kvrpcpb.WaitForEntry
-	(pdpb.OperatorStatus)(0),                      // 158: ordeal.pdpb.OperatorStatus
+	(*PDDisk)(nil),                                // 41: ordeal.ordealpb.PDDisk
+	(*PDAdmission)(nil),                           // 42: ordeal.ordealpb.PDAdmission
+	(*PDMember)(nil),                              // 43: ordeal.ordealpb.PDMember
+	(*PDMembers)(nil),                             // 44: ordeal.ordealpb.PDMembers
+	(*ChangePDMemberRequest)(nil),                 // 45: ordeal.ordealpb.ChangePDMemberRequest
+	(*ChangePDMemberResponse)(nil),                // 46: ordeal.ordealpb.ChangePDMemberResponse
+	(*TransferPDLeaderRequest)(nil),               // 47: ordeal.ordealpb.TransferPDLeaderRequest
+	(*TransferPDLeaderResponse)(nil),              // 48: ordeal.ordealpb.TransferPDLeaderResponse
+	(*RemoveStoreRequest)(nil),                    // 49: ordeal.ordealpb.RemoveStoreRequest
+	(*RemoveStoreResponse)(nil),                   // 50: ordeal.ordealpb.RemoveStoreResponse
+	(*PDResponse)(nil),                            // 51: ordeal.ordealpb.PDResponse
+	(*NotPDLeader)(nil),                           // 52: ordeal.ordealpb.NotPDLeader
+	(*PDWrites)(nil),                              // 53: ordeal.ordealpb.PDWrites
+	(*PDWrite)(nil),                               // 54: ordeal.ordealpb.PDWrite
+	(*PDIdentity)(nil),                            // 55: ordeal.ordealpb.PDIdentity
+	(*SafePointsRequest)(nil),                     // 56: ordeal.ordealpb.SafePointsRequest
+	(*WaitForRequest)(nil),                        // 57: ordeal.ordealpb.WaitForRequest
+	(*WaitForResponse)(nil),                       // 58: ordeal.ordealpb.WaitForResponse
+	(*PolicyRequest)(nil),                         // 59: ordeal.ordealpb.PolicyRequest
+	(*PolicyResponse)(nil),                        // 60: ordeal.ordealpb.PolicyResponse
+	(*SchedulerPause)(nil),                        // 61: ordeal.ordealpb.SchedulerPause
+	(*PlacementPolicy)(nil),                       // 62: ordeal.ordealpb.PlacementPolicy
+	(*PlacementRules)(nil),                        // 63: ordeal.ordealpb.PlacementRules
+	(*OperatorRequest)(nil),                       // 64: ordeal.ordealpb.OperatorRequest
+	(*OperatorResponse)(nil),                      // 65: ordeal.ordealpb.OperatorResponse
+	(*PeerMove)(nil),                              // 66: ordeal.ordealpb.PeerMove
+	(*Command)(nil),                               // 67: ordeal.ordealpb.Command
+	(*Op)(nil),                                    // 68: ordeal.ordealpb.Op
+	(*AdminCommand)(nil),                          // 69: ordeal.ordealpb.AdminCommand
+	(*CollectGarbageCommand)(nil),                 // 70: ordeal.ordealpb.CollectGarbageCommand
+	(*SplitCommand)(nil),                          // 71: ordeal.ordealpb.SplitCommand
+	(*NewRegion)(nil),                             // 72: ordeal.ordealpb.NewRegion
+	(*PrepareMergeCommand)(nil),                   // 73: ordeal.ordealpb.PrepareMergeCommand
+	(*CommitMergeCommand)(nil),                    // 74: ordeal.ordealpb.CommitMergeCommand
+	(*RollbackMergeCommand)(nil),                  // 75: ordeal.ordealpb.RollbackMergeCommand
+	(*RefuseMergeCommand)(nil),                    // 76: ordeal.ordealpb.RefuseMergeCommand
+	(*ComputeHashCommand)(nil),                    // 77: ordeal.ordealpb.ComputeHashCommand
+	(*VerifyHashCommand)(nil),                     // 78: ordeal.ordealpb.VerifyHashCommand
+	(*CompactLogCommand)(nil),                     // 79: ordeal.ordealpb.CompactLogCommand
+	(*TxnKey)(nil),                                // 80: ordeal.ordealpb.TxnKey
+	(*StoreIdent)(nil),                            // 81: ordeal.ordealpb.StoreIdent
+	(*MergeState)(nil),                            // 82: ordeal.ordealpb.MergeState
+	(*Merged)(nil),                                // 83: ordeal.ordealpb.Merged
+	(*MergedRegion)(nil),                          // 84: ordeal.ordealpb.MergedRegion
+	(*RegionLocalState)(nil),                      // 85: ordeal.ordealpb.RegionLocalState
+	(*ApplyState)(nil),                            // 86: ordeal.ordealpb.ApplyState
+	(*KeyValue)(nil),                              // 87: ordeal.ordealpb.KeyValue
+	(*SnapshotData)(nil),                          // 88: ordeal.ordealpb.SnapshotData
+	(*RecoveryRequest)(nil),                       // 89: ordeal.ordealpb.RecoveryRequest
+	(*StoreIDs)(nil),                              // 90: ordeal.ordealpb.StoreIDs
+	(*RecoveryCommit)(nil),                        // 91: ordeal.ordealpb.RecoveryCommit
+	(*RecoveryResponse)(nil),                      // 92: ordeal.ordealpb.RecoveryResponse
+	(*RecoveryRecord)(nil),                        // 93: ordeal.ordealpb.RecoveryRecord
+	(*ReportReplicasRequest)(nil),                 // 94: ordeal.ordealpb.ReportReplicasRequest
+	(*ReplicaReports)(nil),                        // 95: ordeal.ordealpb.ReplicaReports
+	(*ReplicaReport)(nil),                         // 96: ordeal.ordealpb.ReplicaReport
+	(*LogPosition)(nil),                           // 97: ordeal.ordealpb.LogPosition
+	(*RecoveryPlan)(nil),                          // 98: ordeal.ordealpb.RecoveryPlan
+	(*RecoveredRegion)(nil),                       // 99: ordeal.ordealpb.RecoveredRegion
+	(*PDCheckpoint)(nil),                          // 100: ordeal.ordealpb.PDCheckpoint
+	(*StoreRecoveryState)(nil),                    // 101: ordeal.ordealpb.StoreRecoveryState
+	(*metapb.Peer)(nil),                           // 102: ordeal.metapb.Peer
+	(*metapb.RegionEpoch)(nil),                    // 103: ordeal.metapb.RegionEpoch
+	(*metapb.Region)(nil),                         // 104: ordeal.metapb.Region
+	(*kvrpcpb.RawGetRequest)(nil),                 // 105: ordeal.kvrpcpb.RawGetRequest
+	(*kvrpcpb.RawPutRequest)(nil),                 // 106: ordeal.kvrpcpb.RawPutRequest
+	(*kvrpcpb.RawDeleteRequest)(nil),              // 107: ordeal.kvrpcpb.RawDeleteRequest
+	(*kvrpcpb.RawCASRequest)(nil),                 // 108: ordeal.kvrpcpb.RawCASRequest
+	(*kvrpcpb.RawScanRequest)(nil),                // 109: ordeal.kvrpcpb.RawScanRequest
+	(*kvrpcpb.RawBatchGetRequest)(nil),            // 110: ordeal.kvrpcpb.RawBatchGetRequest
+	(*kvrpcpb.RawBatchPutRequest)(nil),            // 111: ordeal.kvrpcpb.RawBatchPutRequest
+	(*kvrpcpb.RawDeleteRangeRequest)(nil),         // 112: ordeal.kvrpcpb.RawDeleteRangeRequest
+	(*tikvpb.BatchCommandsRequest_Request)(nil),   // 113: ordeal.tikvpb.BatchCommandsRequest.Request
+	(*kvrpcpb.RawGetResponse)(nil),                // 114: ordeal.kvrpcpb.RawGetResponse
+	(*kvrpcpb.RawPutResponse)(nil),                // 115: ordeal.kvrpcpb.RawPutResponse
+	(*kvrpcpb.RawDeleteResponse)(nil),             // 116: ordeal.kvrpcpb.RawDeleteResponse
+	(*kvrpcpb.RawCASResponse)(nil),                // 117: ordeal.kvrpcpb.RawCASResponse
+	(*kvrpcpb.RawScanResponse)(nil),               // 118: ordeal.kvrpcpb.RawScanResponse
+	(*kvrpcpb.RawBatchGetResponse)(nil),           // 119: ordeal.kvrpcpb.RawBatchGetResponse
+	(*kvrpcpb.RawBatchPutResponse)(nil),           // 120: ordeal.kvrpcpb.RawBatchPutResponse
+	(*kvrpcpb.RawDeleteRangeResponse)(nil),        // 121: ordeal.kvrpcpb.RawDeleteRangeResponse
+	(*tikvpb.BatchCommandsResponse_Response)(nil), // 122: ordeal.tikvpb.BatchCommandsResponse.Response
+	(*kvrpcpb.Context)(nil),                       // 123: ordeal.kvrpcpb.Context
+	(pdpb.ConfChangeType)(0),                      // 124: ordeal.pdpb.ConfChangeType
+	(*errorpb.Error)(nil),                         // 125: ordeal.errorpb.Error
+	(*kvrpcpb.LockInfo)(nil),                      // 126: ordeal.kvrpcpb.LockInfo
+	(*pdpb.BootstrapRequest)(nil),                 // 127: ordeal.pdpb.BootstrapRequest
+	(*pdpb.IsBootstrappedRequest)(nil),            // 128: ordeal.pdpb.IsBootstrappedRequest
+	(*pdpb.AllocIDRequest)(nil),                   // 129: ordeal.pdpb.AllocIDRequest
+	(*pdpb.PutStoreRequest)(nil),                  // 130: ordeal.pdpb.PutStoreRequest
+	(*pdpb.StoreHeartbeatRequest)(nil),            // 131: ordeal.pdpb.StoreHeartbeatRequest
+	(*pdpb.RegionHeartbeatRequest)(nil),           // 132: ordeal.pdpb.RegionHeartbeatRequest
+	(*pdpb.GetRegionRequest)(nil),                 // 133: ordeal.pdpb.GetRegionRequest
+	(*pdpb.GetRegionByIDRequest)(nil),             // 134: ordeal.pdpb.GetRegionByIDRequest
+	(*pdpb.GetStoreRequest)(nil),                  // 135: ordeal.pdpb.GetStoreRequest
+	(*pdpb.GetAllStoresRequest)(nil),              // 136: ordeal.pdpb.GetAllStoresRequest
+	(*pdpb.AskBatchSplitRequest)(nil),             // 137: ordeal.pdpb.AskBatchSplitRequest
+	(*pdpb.ScanRegionsRequest)(nil),               // 138: ordeal.pdpb.ScanRegionsRequest
+	(*pdpb.TsoRequest)(nil),                       // 139: ordeal.pdpb.TsoRequest
+	(*pdpb.GetMembersRequest)(nil),                // 140: ordeal.pdpb.GetMembersRequest
+	(*pdpb.RequestHeader)(nil),                    // 141: ordeal.pdpb.RequestHeader
+	(*pdpb.ResponseHeader)(nil),                   // 142: ordeal.pdpb.ResponseHeader
+	(*pdpb.BootstrapResponse)(nil),                // 143: ordeal.pdpb.BootstrapResponse
+	(*pdpb.IsBootstrappedResponse)(nil),           // 144: ordeal.pdpb.IsBootstrappedResponse
+	(*pdpb.AllocIDResponse)(nil),                  // 145: ordeal.pdpb.AllocIDResponse
+	(*pdpb.PutStoreResponse)(nil),                 // 146: ordeal.pdpb.PutStoreResponse
+	(*pdpb.StoreHeartbeatResponse)(nil),           // 147: ordeal.pdpb.StoreHeartbeatResponse
+	(*pdpb.RegionHeartbeatResponse)(nil),          // 148: ordeal.pdpb.RegionHeartbeatResponse
+	(*pdpb.GetRegionResponse)(nil),                // 149: ordeal.pdpb.GetRegionResponse
+	(*pdpb.GetStoreResponse)(nil),                 // 150: ordeal.pdpb.GetStoreResponse
+	(*pdpb.GetAllStoresResponse)(nil),             // 151: ordeal.pdpb.GetAllStoresResponse
+	(*pdpb.AskBatchSplitResponse)(nil),            // 152: ordeal.pdpb.AskBatchSplitResponse
+	(*pdpb.ScanRegionsResponse)(nil),              // 153: ordeal.pdpb.ScanRegionsResponse
+	(*pdpb.TsoResponse)(nil),                      // 154: ordeal.pdpb.TsoResponse
+	(*pdpb.GetMembersResponse)(nil),               // 155: ordeal.pdpb.GetMembersResponse
+	(*pdpb.GetGCStateResponse)(nil),               // 156: ordeal.pdpb.GetGCStateResponse
+	(*pdpb.GCState)(nil),                          // 157: ordeal.pdpb.GCState
+	(*pdpb.GCBarrierInfo)(nil),                    // 158: ordeal.pdpb.GCBarrierInfo
+	(*kvrpcpb.WaitForEntry)(nil),                  // 159: ordeal.kvrpcpb.WaitForEntry
+	(pdpb.OperatorStatus)(0),                      // 160: ordeal.pdpb.OperatorStatus
 }
 var file_ordeal_ordealpb_ordealpb_proto_depIdxs = []int32{
-	100, // 0: ordeal.ordealpb.RaftMessage.from_peer:type_name -> ordeal.metapb.Peer
-	100, // 1: ordeal.ordealpb.RaftMessage.to_peer:type_name -> ordeal.metapb.Peer
-	101, // 2: ordeal.ordealpb.RaftMessage.region_epoch:type_name -> ordeal.metapb.RegionEpoch
+	102, // 0: ordeal.ordealpb.RaftMessage.from_peer:type_name -> ordeal.metapb.Peer
+	102, // 1: ordeal.ordealpb.RaftMessage.to_peer:type_name -> ordeal.metapb.Peer
+	103, // 2: ordeal.ordealpb.RaftMessage.region_epoch:type_name -> ordeal.metapb.RegionEpoch
 	7,   // 3: ordeal.ordealpb.RaftMessage.extra:type_name -> ordeal.ordealpb.ExtraMessage
 	1,   // 4: ordeal.ordealpb.RaftMessage.disk:type_name -> ordeal.ordealpb.DiskState
 	0,   // 5: ordeal.ordealpb.RaftMessage.disk_health:type_name -> ordeal.ordealpb.DiskHealth
@@ -9357,50 +9555,50 @@ var file_ordeal_ordealpb_ordealpb_proto_depIdxs = []int32{
 	9,   // 7: ordeal.ordealpb.ExtraMessage.wake:type_name -> ordeal.ordealpb.Wake
 	10,  // 8: ordeal.ordealpb.ExtraMessage.quarantined:type_name -> ordeal.ordealpb.Quarantined
 	11,  // 9: ordeal.ordealpb.ExtraMessage.hash_report:type_name -> ordeal.ordealpb.HashReport
-	100, // 10: ordeal.ordealpb.SnapshotChunk.from_peer:type_name -> ordeal.metapb.Peer
-	100, // 11: ordeal.ordealpb.SnapshotChunk.to_peer:type_name -> ordeal.metapb.Peer
-	100, // 12: ordeal.ordealpb.SnapshotAck.from_peer:type_name -> ordeal.metapb.Peer
-	100, // 13: ordeal.ordealpb.SnapshotAck.to_peer:type_name -> ordeal.metapb.Peer
+	102, // 10: ordeal.ordealpb.SnapshotChunk.from_peer:type_name -> ordeal.metapb.Peer
+	102, // 11: ordeal.ordealpb.SnapshotChunk.to_peer:type_name -> ordeal.metapb.Peer
+	102, // 12: ordeal.ordealpb.SnapshotAck.from_peer:type_name -> ordeal.metapb.Peer
+	102, // 13: ordeal.ordealpb.SnapshotAck.to_peer:type_name -> ordeal.metapb.Peer
 	14,  // 14: ordeal.ordealpb.SnapshotAck.gap:type_name -> ordeal.ordealpb.SnapshotGap
-	100, // 15: ordeal.ordealpb.MergeQuery.to_peer:type_name -> ordeal.metapb.Peer
-	100, // 16: ordeal.ordealpb.MergeQuery.from_peer:type_name -> ordeal.metapb.Peer
-	102, // 17: ordeal.ordealpb.MergeQuery.target:type_name -> ordeal.metapb.Region
-	72,  // 18: ordeal.ordealpb.MergeQuery.commit:type_name -> ordeal.ordealpb.CommitMergeCommand
-	100, // 19: ordeal.ordealpb.MergeAnswer.to_peer:type_name -> ordeal.metapb.Peer
+	102, // 15: ordeal.ordealpb.MergeQuery.to_peer:type_name -> ordeal.metapb.Peer
+	102, // 16: ordeal.ordealpb.MergeQuery.from_peer:type_name -> ordeal.metapb.Peer
+	104, // 17: ordeal.ordealpb.MergeQuery.target:type_name -> ordeal.metapb.Region
+	74,  // 18: ordeal.ordealpb.MergeQuery.commit:type_name -> ordeal.ordealpb.CommitMergeCommand
+	102, // 19: ordeal.ordealpb.MergeAnswer.to_peer:type_name -> ordeal.metapb.Peer
 	3,   // 20: ordeal.ordealpb.MergeAnswer.outcome:type_name -> ordeal.ordealpb.MergeAnswer.Outcome
-	102, // 21: ordeal.ordealpb.MergeAnswer.region:type_name -> ordeal.metapb.Region
-	82,  // 22: ordeal.ordealpb.MergeAnswer.end:type_name -> ordeal.ordealpb.MergedRegion
+	104, // 21: ordeal.ordealpb.MergeAnswer.region:type_name -> ordeal.metapb.Region
+	84,  // 22: ordeal.ordealpb.MergeAnswer.end:type_name -> ordeal.ordealpb.MergedRegion
 	6,   // 23: ordeal.ordealpb.StorePacket.raft:type_name -> ordeal.ordealpb.RaftMessage
-	49,  // 24: ordeal.ordealpb.StorePacket.pd:type_name -> ordeal.ordealpb.PDResponse
+	51,  // 24: ordeal.ordealpb.StorePacket.pd:type_name -> ordeal.ordealpb.PDResponse
 	12,  // 25: ordeal.ordealpb.StorePacket.snapshot_chunks:type_name -> ordeal.ordealpb.SnapshotChunk
 	13,  // 26: ordeal.ordealpb.StorePacket.snapshot_acks:type_name -> ordeal.ordealpb.SnapshotAck
 	15,  // 27: ordeal.ordealpb.StorePacket.merge_queries:type_name -> ordeal.ordealpb.MergeQuery
 	16,  // 28: ordeal.ordealpb.StorePacket.merge_answers:type_name -> ordeal.ordealpb.MergeAnswer
 	18,  // 29: ordeal.ordealpb.StorePacket.alive:type_name -> ordeal.ordealpb.StoreAlive
 	0,   // 30: ordeal.ordealpb.StoreAlive.disk_health:type_name -> ordeal.ordealpb.DiskHealth
-	103, // 31: ordeal.ordealpb.Request.get:type_name -> ordeal.kvrpcpb.RawGetRequest
-	104, // 32: ordeal.ordealpb.Request.put:type_name -> ordeal.kvrpcpb.RawPutRequest
-	105, // 33: ordeal.ordealpb.Request.delete:type_name -> ordeal.kvrpcpb.RawDeleteRequest
-	106, // 34: ordeal.ordealpb.Request.cas:type_name -> ordeal.kvrpcpb.RawCASRequest
-	107, // 35: ordeal.ordealpb.Request.scan:type_name -> ordeal.kvrpcpb.RawScanRequest
+	105, // 31: ordeal.ordealpb.Request.get:type_name -> ordeal.kvrpcpb.RawGetRequest
+	106, // 32: ordeal.ordealpb.Request.put:type_name -> ordeal.kvrpcpb.RawPutRequest
+	107, // 33: ordeal.ordealpb.Request.delete:type_name -> ordeal.kvrpcpb.RawDeleteRequest
+	108, // 34: ordeal.ordealpb.Request.cas:type_name -> ordeal.kvrpcpb.RawCASRequest
+	109, // 35: ordeal.ordealpb.Request.scan:type_name -> ordeal.kvrpcpb.RawScanRequest
 	22,  // 36: ordeal.ordealpb.Request.admin:type_name -> ordeal.ordealpb.AdminRequest
-	108, // 37: ordeal.ordealpb.Request.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetRequest
-	109, // 38: ordeal.ordealpb.Request.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutRequest
-	110, // 39: ordeal.ordealpb.Request.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeRequest
-	111, // 40: ordeal.ordealpb.Request.txn:type_name -> ordeal.tikvpb.BatchCommandsRequest.Request
-	112, // 41: ordeal.ordealpb.Response.get:type_name -> ordeal.kvrpcpb.RawGetResponse
-	113, // 42: ordeal.ordealpb.Response.put:type_name -> ordeal.kvrpcpb.RawPutResponse
-	114, // 43: ordeal.ordealpb.Response.delete:type_name -> ordeal.kvrpcpb.RawDeleteResponse
-	115, // 44: ordeal.ordealpb.Response.cas:type_name -> ordeal.kvrpcpb.RawCASResponse
-	116, // 45: ordeal.ordealpb.Response.scan:type_name -> ordeal.kvrpcpb.RawScanResponse
+	110, // 37: ordeal.ordealpb.Request.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetRequest
+	111, // 38: ordeal.ordealpb.Request.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutRequest
+	112, // 39: ordeal.ordealpb.Request.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeRequest
+	113, // 40: ordeal.ordealpb.Request.txn:type_name -> ordeal.tikvpb.BatchCommandsRequest.Request
+	114, // 41: ordeal.ordealpb.Response.get:type_name -> ordeal.kvrpcpb.RawGetResponse
+	115, // 42: ordeal.ordealpb.Response.put:type_name -> ordeal.kvrpcpb.RawPutResponse
+	116, // 43: ordeal.ordealpb.Response.delete:type_name -> ordeal.kvrpcpb.RawDeleteResponse
+	117, // 44: ordeal.ordealpb.Response.cas:type_name -> ordeal.kvrpcpb.RawCASResponse
+	118, // 45: ordeal.ordealpb.Response.scan:type_name -> ordeal.kvrpcpb.RawScanResponse
 	31,  // 46: ordeal.ordealpb.Response.admin:type_name -> ordeal.ordealpb.AdminResponse
-	117, // 47: ordeal.ordealpb.Response.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetResponse
-	118, // 48: ordeal.ordealpb.Response.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutResponse
-	119, // 49: ordeal.ordealpb.Response.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeResponse
-	120, // 50: ordeal.ordealpb.Response.txn:type_name -> ordeal.tikvpb.BatchCommandsResponse.Response
+	119, // 47: ordeal.ordealpb.Response.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetResponse
+	120, // 48: ordeal.ordealpb.Response.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutResponse
+	121, // 49: ordeal.ordealpb.Response.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeResponse
+	122, // 50: ordeal.ordealpb.Response.txn:type_name -> ordeal.tikvpb.BatchCommandsResponse.Response
 	21,  // 51: ordeal.ordealpb.Response.served_at:type_name -> ordeal.ordealpb.ServedAt
-	101, // 52: ordeal.ordealpb.ServedAt.region_epoch:type_name -> ordeal.metapb.RegionEpoch
-	121, // 53: ordeal.ordealpb.AdminRequest.context:type_name -> ordeal.kvrpcpb.Context
+	103, // 52: ordeal.ordealpb.ServedAt.region_epoch:type_name -> ordeal.metapb.RegionEpoch
+	123, // 53: ordeal.ordealpb.AdminRequest.context:type_name -> ordeal.kvrpcpb.Context
 	23,  // 54: ordeal.ordealpb.AdminRequest.split:type_name -> ordeal.ordealpb.SplitRequest
 	28,  // 55: ordeal.ordealpb.AdminRequest.change_peer:type_name -> ordeal.ordealpb.ChangePeerRequest
 	29,  // 56: ordeal.ordealpb.AdminRequest.transfer_leader:type_name -> ordeal.ordealpb.TransferLeaderRequest
@@ -9409,160 +9607,163 @@ var file_ordeal_ordealpb_ordealpb_proto_depIdxs = []int32{
 	25,  // 59: ordeal.ordealpb.AdminRequest.merge:type_name -> ordeal.ordealpb.MergeRequest
 	26,  // 60: ordeal.ordealpb.AdminRequest.consistency_check:type_name -> ordeal.ordealpb.ConsistencyCheckRequest
 	27,  // 61: ordeal.ordealpb.AdminRequest.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageRequest
-	92,  // 62: ordeal.ordealpb.AdminRequest.report_replicas:type_name -> ordeal.ordealpb.ReportReplicasRequest
-	96,  // 63: ordeal.ordealpb.AdminRequest.prepare_recovery:type_name -> ordeal.ordealpb.RecoveryPlan
+	94,  // 62: ordeal.ordealpb.AdminRequest.report_replicas:type_name -> ordeal.ordealpb.ReportReplicasRequest
+	98,  // 63: ordeal.ordealpb.AdminRequest.prepare_recovery:type_name -> ordeal.ordealpb.RecoveryPlan
 	28,  // 64: ordeal.ordealpb.ChangePeerV2Request.changes:type_name -> ordeal.ordealpb.ChangePeerRequest
-	102, // 65: ordeal.ordealpb.MergeRequest.target:type_name -> ordeal.metapb.Region
-	122, // 66: ordeal.ordealpb.ChangePeerRequest.change_type:type_name -> ordeal.pdpb.ConfChangeType
-	100, // 67: ordeal.ordealpb.ChangePeerRequest.peer:type_name -> ordeal.metapb.Peer
-	100, // 68: ordeal.ordealpb.TransferLeaderRequest.peer:type_name -> ordeal.metapb.Peer
-	123, // 69: ordeal.ordealpb.AdminResponse.region_error:type_name -> ordeal.errorpb.Error
-	102, // 70: ordeal.ordealpb.AdminResponse.regions:type_name -> ordeal.metapb.Region
+	104, // 65: ordeal.ordealpb.MergeRequest.target:type_name -> ordeal.metapb.Region
+	124, // 66: ordeal.ordealpb.ChangePeerRequest.change_type:type_name -> ordeal.pdpb.ConfChangeType
+	102, // 67: ordeal.ordealpb.ChangePeerRequest.peer:type_name -> ordeal.metapb.Peer
+	102, // 68: ordeal.ordealpb.TransferLeaderRequest.peer:type_name -> ordeal.metapb.Peer
+	125, // 69: ordeal.ordealpb.AdminResponse.region_error:type_name -> ordeal.errorpb.Error
+	104, // 70: ordeal.ordealpb.AdminResponse.regions:type_name -> ordeal.metapb.Region
 	32,  // 71: ordeal.ordealpb.AdminResponse.status:type_name -> ordeal.ordealpb.RegionStatus
-	124, // 72: ordeal.ordealpb.AdminResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
-	93,  // 73: ordeal.ordealpb.AdminResponse.replica_reports:type_name -> ordeal.ordealpb.ReplicaReports
-	100, // 74: ordeal.ordealpb.RegionStatus.leader:type_name -> ordeal.metapb.Peer
-	125, // 75: ordeal.ordealpb.PDRequest.bootstrap:type_name -> ordeal.pdpb.BootstrapRequest
-	126, // 76: ordeal.ordealpb.PDRequest.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedRequest
-	127, // 77: ordeal.ordealpb.PDRequest.alloc_id:type_name -> ordeal.pdpb.AllocIDRequest
-	128, // 78: ordeal.ordealpb.PDRequest.put_store:type_name -> ordeal.pdpb.PutStoreRequest
-	129, // 79: ordeal.ordealpb.PDRequest.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatRequest
-	130, // 80: ordeal.ordealpb.PDRequest.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatRequest
-	131, // 81: ordeal.ordealpb.PDRequest.get_region:type_name -> ordeal.pdpb.GetRegionRequest
-	132, // 82: ordeal.ordealpb.PDRequest.get_region_by_id:type_name -> ordeal.pdpb.GetRegionByIDRequest
-	133, // 83: ordeal.ordealpb.PDRequest.get_store:type_name -> ordeal.pdpb.GetStoreRequest
-	134, // 84: ordeal.ordealpb.PDRequest.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresRequest
-	135, // 85: ordeal.ordealpb.PDRequest.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitRequest
-	136, // 86: ordeal.ordealpb.PDRequest.scan_regions:type_name -> ordeal.pdpb.ScanRegionsRequest
-	137, // 87: ordeal.ordealpb.PDRequest.tso:type_name -> ordeal.pdpb.TsoRequest
-	47,  // 88: ordeal.ordealpb.PDRequest.remove_store:type_name -> ordeal.ordealpb.RemoveStoreRequest
-	138, // 89: ordeal.ordealpb.PDRequest.get_members:type_name -> ordeal.pdpb.GetMembersRequest
-	45,  // 90: ordeal.ordealpb.PDRequest.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderRequest
-	57,  // 91: ordeal.ordealpb.PDRequest.policy:type_name -> ordeal.ordealpb.PolicyRequest
-	62,  // 92: ordeal.ordealpb.PDRequest.operator:type_name -> ordeal.ordealpb.OperatorRequest
-	43,  // 93: ordeal.ordealpb.PDRequest.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberRequest
-	54,  // 94: ordeal.ordealpb.PDRequest.safe_points:type_name -> ordeal.ordealpb.SafePointsRequest
-	55,  // 95: ordeal.ordealpb.PDRequest.wait_for:type_name -> ordeal.ordealpb.WaitForRequest
+	126, // 72: ordeal.ordealpb.AdminResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
+	95,  // 73: ordeal.ordealpb.AdminResponse.replica_reports:type_name -> ordeal.ordealpb.ReplicaReports
+	102, // 74: ordeal.ordealpb.RegionStatus.leader:type_name -> ordeal.metapb.Peer
+	127, // 75: ordeal.ordealpb.PDRequest.bootstrap:type_name -> ordeal.pdpb.BootstrapRequest
+	128, // 76: ordeal.ordealpb.PDRequest.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedRequest
+	129, // 77: ordeal.ordealpb.PDRequest.alloc_id:type_name -> ordeal.pdpb.AllocIDRequest
+	130, // 78: ordeal.ordealpb.PDRequest.put_store:type_name -> ordeal.pdpb.PutStoreRequest
+	131, // 79: ordeal.ordealpb.PDRequest.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatRequest
+	132, // 80: ordeal.ordealpb.PDRequest.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatRequest
+	133, // 81: ordeal.ordealpb.PDRequest.get_region:type_name -> ordeal.pdpb.GetRegionRequest
+	134, // 82: ordeal.ordealpb.PDRequest.get_region_by_id:type_name -> ordeal.pdpb.GetRegionByIDRequest
+	135, // 83: ordeal.ordealpb.PDRequest.get_store:type_name -> ordeal.pdpb.GetStoreRequest
+	136, // 84: ordeal.ordealpb.PDRequest.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresRequest
+	137, // 85: ordeal.ordealpb.PDRequest.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitRequest
+	138, // 86: ordeal.ordealpb.PDRequest.scan_regions:type_name -> ordeal.pdpb.ScanRegionsRequest
+	139, // 87: ordeal.ordealpb.PDRequest.tso:type_name -> ordeal.pdpb.TsoRequest
+	49,  // 88: ordeal.ordealpb.PDRequest.remove_store:type_name -> ordeal.ordealpb.RemoveStoreRequest
+	140, // 89: ordeal.ordealpb.PDRequest.get_members:type_name -> ordeal.pdpb.GetMembersRequest
+	47,  // 90: ordeal.ordealpb.PDRequest.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderRequest
+	59,  // 91: ordeal.ordealpb.PDRequest.policy:type_name -> ordeal.ordealpb.PolicyRequest
+	64,  // 92: ordeal.ordealpb.PDRequest.operator:type_name -> ordeal.ordealpb.OperatorRequest
+	45,  // 93: ordeal.ordealpb.PDRequest.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberRequest
+	56,  // 94: ordeal.ordealpb.PDRequest.safe_points:type_name -> ordeal.ordealpb.SafePointsRequest
+	57,  // 95: ordeal.ordealpb.PDRequest.wait_for:type_name -> ordeal.ordealpb.WaitForRequest
 	37,  // 96: ordeal.ordealpb.PDRequest.versions:type_name -> ordeal.ordealpb.VersionsRequest
-	87,  // 97: ordeal.ordealpb.PDRequest.recovery:type_name -> ordeal.ordealpb.RecoveryRequest
+	89,  // 97: ordeal.ordealpb.PDRequest.recovery:type_name -> ordeal.ordealpb.RecoveryRequest
 	40,  // 98: ordeal.ordealpb.PDRequest.pd_packet:type_name -> ordeal.ordealpb.PDPacket
 	35,  // 99: ordeal.ordealpb.PDRequest.sender_versions:type_name -> ordeal.ordealpb.NodeVersions
-	98,  // 100: ordeal.ordealpb.PDRequest.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	100, // 100: ordeal.ordealpb.PDRequest.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
 	34,  // 101: ordeal.ordealpb.PDRequest.peer_progress:type_name -> ordeal.ordealpb.PeerProgress
 	4,   // 102: ordeal.ordealpb.PeerProgress.phase:type_name -> ordeal.ordealpb.PeerProgress.Phase
-	139, // 103: ordeal.ordealpb.VersionsRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	140, // 104: ordeal.ordealpb.VersionsResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	141, // 103: ordeal.ordealpb.VersionsRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	142, // 104: ordeal.ordealpb.VersionsResponse.header:type_name -> ordeal.pdpb.ResponseHeader
 	36,  // 105: ordeal.ordealpb.VersionsResponse.cluster:type_name -> ordeal.ordealpb.ClusterVersion
 	39,  // 106: ordeal.ordealpb.VersionsResponse.stores:type_name -> ordeal.ordealpb.VersionReport
 	39,  // 107: ordeal.ordealpb.VersionsResponse.members:type_name -> ordeal.ordealpb.VersionReport
 	35,  // 108: ordeal.ordealpb.VersionReport.versions:type_name -> ordeal.ordealpb.NodeVersions
-	42,  // 109: ordeal.ordealpb.PDPacket.members:type_name -> ordeal.ordealpb.PDMembers
+	44,  // 109: ordeal.ordealpb.PDPacket.members:type_name -> ordeal.ordealpb.PDMembers
 	0,   // 110: ordeal.ordealpb.PDPacket.disk_health:type_name -> ordeal.ordealpb.DiskHealth
-	41,  // 111: ordeal.ordealpb.PDMembers.members:type_name -> ordeal.ordealpb.PDMember
-	139, // 112: ordeal.ordealpb.ChangePDMemberRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	41,  // 113: ordeal.ordealpb.ChangePDMemberRequest.add:type_name -> ordeal.ordealpb.PDMember
-	140, // 114: ordeal.ordealpb.ChangePDMemberResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	139, // 115: ordeal.ordealpb.TransferPDLeaderRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	140, // 116: ordeal.ordealpb.TransferPDLeaderResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	139, // 117: ordeal.ordealpb.RemoveStoreRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	140, // 118: ordeal.ordealpb.RemoveStoreResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	141, // 119: ordeal.ordealpb.PDResponse.bootstrap:type_name -> ordeal.pdpb.BootstrapResponse
-	142, // 120: ordeal.ordealpb.PDResponse.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedResponse
-	143, // 121: ordeal.ordealpb.PDResponse.alloc_id:type_name -> ordeal.pdpb.AllocIDResponse
-	144, // 122: ordeal.ordealpb.PDResponse.put_store:type_name -> ordeal.pdpb.PutStoreResponse
-	145, // 123: ordeal.ordealpb.PDResponse.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatResponse
-	146, // 124: ordeal.ordealpb.PDResponse.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatResponse
-	147, // 125: ordeal.ordealpb.PDResponse.get_region:type_name -> ordeal.pdpb.GetRegionResponse
-	147, // 126: ordeal.ordealpb.PDResponse.get_region_by_id:type_name -> ordeal.pdpb.GetRegionResponse
-	148, // 127: ordeal.ordealpb.PDResponse.get_store:type_name -> ordeal.pdpb.GetStoreResponse
-	149, // 128: ordeal.ordealpb.PDResponse.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresResponse
-	150, // 129: ordeal.ordealpb.PDResponse.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitResponse
-	151, // 130: ordeal.ordealpb.PDResponse.scan_regions:type_name -> ordeal.pdpb.ScanRegionsResponse
-	152, // 131: ordeal.ordealpb.PDResponse.tso:type_name -> ordeal.pdpb.TsoResponse
-	48,  // 132: ordeal.ordealpb.PDResponse.remove_store:type_name -> ordeal.ordealpb.RemoveStoreResponse
-	153, // 133: ordeal.ordealpb.PDResponse.get_members:type_name -> ordeal.pdpb.GetMembersResponse
-	46,  // 134: ordeal.ordealpb.PDResponse.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderResponse
-	58,  // 135: ordeal.ordealpb.PDResponse.policy:type_name -> ordeal.ordealpb.PolicyResponse
-	63,  // 136: ordeal.ordealpb.PDResponse.operator:type_name -> ordeal.ordealpb.OperatorResponse
-	44,  // 137: ordeal.ordealpb.PDResponse.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberResponse
-	154, // 138: ordeal.ordealpb.PDResponse.safe_points:type_name -> ordeal.pdpb.GetGCStateResponse
-	56,  // 139: ordeal.ordealpb.PDResponse.wait_for:type_name -> ordeal.ordealpb.WaitForResponse
-	38,  // 140: ordeal.ordealpb.PDResponse.versions:type_name -> ordeal.ordealpb.VersionsResponse
-	90,  // 141: ordeal.ordealpb.PDResponse.recovery:type_name -> ordeal.ordealpb.RecoveryResponse
-	50,  // 142: ordeal.ordealpb.PDResponse.not_leader:type_name -> ordeal.ordealpb.NotPDLeader
-	42,  // 143: ordeal.ordealpb.PDResponse.pd_members:type_name -> ordeal.ordealpb.PDMembers
-	98,  // 144: ordeal.ordealpb.PDResponse.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	52,  // 145: ordeal.ordealpb.PDWrites.writes:type_name -> ordeal.ordealpb.PDWrite
-	139, // 146: ordeal.ordealpb.SafePointsRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	155, // 147: ordeal.ordealpb.SafePointsRequest.raise:type_name -> ordeal.pdpb.GCState
-	156, // 148: ordeal.ordealpb.SafePointsRequest.barrier:type_name -> ordeal.pdpb.GCBarrierInfo
-	139, // 149: ordeal.ordealpb.WaitForRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	157, // 150: ordeal.ordealpb.WaitForRequest.entry:type_name -> ordeal.kvrpcpb.WaitForEntry
-	140, // 151: ordeal.ordealpb.WaitForResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	157, // 152: ordeal.ordealpb.WaitForResponse.chain:type_name -> ordeal.kvrpcpb.WaitForEntry
-	139, // 153: ordeal.ordealpb.PolicyRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	59,  // 154: ordeal.ordealpb.PolicyRequest.pause:type_name -> ordeal.ordealpb.SchedulerPause
-	61,  // 155: ordeal.ordealpb.PolicyRequest.rules:type_name -> ordeal.ordealpb.PlacementRules
-	140, // 156: ordeal.ordealpb.PolicyResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	60,  // 157: ordeal.ordealpb.PolicyResponse.policy:type_name -> ordeal.ordealpb.PlacementPolicy
-	59,  // 158: ordeal.ordealpb.PlacementPolicy.pauses:type_name -> ordeal.ordealpb.SchedulerPause
-	61,  // 159: ordeal.ordealpb.PlacementPolicy.rules:type_name -> ordeal.ordealpb.PlacementRules
-	139, // 160: ordeal.ordealpb.OperatorRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	64,  // 161: ordeal.ordealpb.OperatorRequest.move:type_name -> ordeal.ordealpb.PeerMove
-	140, // 162: ordeal.ordealpb.OperatorResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	158, // 163: ordeal.ordealpb.OperatorResponse.status:type_name -> ordeal.pdpb.OperatorStatus
-	101, // 164: ordeal.ordealpb.Command.epoch:type_name -> ordeal.metapb.RegionEpoch
-	66,  // 165: ordeal.ordealpb.Command.ops:type_name -> ordeal.ordealpb.Op
-	67,  // 166: ordeal.ordealpb.Command.admin:type_name -> ordeal.ordealpb.AdminCommand
-	5,   // 167: ordeal.ordealpb.Op.kind:type_name -> ordeal.ordealpb.Op.Kind
-	85,  // 168: ordeal.ordealpb.Op.pairs:type_name -> ordeal.ordealpb.KeyValue
-	69,  // 169: ordeal.ordealpb.AdminCommand.split:type_name -> ordeal.ordealpb.SplitCommand
-	77,  // 170: ordeal.ordealpb.AdminCommand.compact_log:type_name -> ordeal.ordealpb.CompactLogCommand
-	24,  // 171: ordeal.ordealpb.AdminCommand.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
-	71,  // 172: ordeal.ordealpb.AdminCommand.prepare_merge:type_name -> ordeal.ordealpb.PrepareMergeCommand
-	72,  // 173: ordeal.ordealpb.AdminCommand.commit_merge:type_name -> ordeal.ordealpb.CommitMergeCommand
-	73,  // 174: ordeal.ordealpb.AdminCommand.rollback_merge:type_name -> ordeal.ordealpb.RollbackMergeCommand
-	75,  // 175: ordeal.ordealpb.AdminCommand.compute_hash:type_name -> ordeal.ordealpb.ComputeHashCommand
-	76,  // 176: ordeal.ordealpb.AdminCommand.verify_hash:type_name -> ordeal.ordealpb.VerifyHashCommand
-	74,  // 177: ordeal.ordealpb.AdminCommand.refuse_merge:type_name -> ordeal.ordealpb.RefuseMergeCommand
-	68,  // 178: ordeal.ordealpb.AdminCommand.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageCommand
-	66,  // 179: ordeal.ordealpb.CollectGarbageCommand.ops:type_name -> ordeal.ordealpb.Op
-	70,  // 180: ordeal.ordealpb.SplitCommand.regions:type_name -> ordeal.ordealpb.NewRegion
-	102, // 181: ordeal.ordealpb.PrepareMergeCommand.target:type_name -> ordeal.metapb.Region
-	102, // 182: ordeal.ordealpb.CommitMergeCommand.source:type_name -> ordeal.metapb.Region
-	124, // 183: ordeal.ordealpb.TxnKey.lock:type_name -> ordeal.kvrpcpb.LockInfo
-	102, // 184: ordeal.ordealpb.MergeState.target:type_name -> ordeal.metapb.Region
-	82,  // 185: ordeal.ordealpb.Merged.regions:type_name -> ordeal.ordealpb.MergedRegion
-	2,   // 186: ordeal.ordealpb.RegionLocalState.state:type_name -> ordeal.ordealpb.PeerState
-	102, // 187: ordeal.ordealpb.RegionLocalState.region:type_name -> ordeal.metapb.Region
-	100, // 188: ordeal.ordealpb.RegionLocalState.peer:type_name -> ordeal.metapb.Peer
-	80,  // 189: ordeal.ordealpb.RegionLocalState.merge:type_name -> ordeal.ordealpb.MergeState
-	81,  // 190: ordeal.ordealpb.RegionLocalState.merged:type_name -> ordeal.ordealpb.Merged
-	102, // 191: ordeal.ordealpb.SnapshotData.region:type_name -> ordeal.metapb.Region
-	80,  // 192: ordeal.ordealpb.SnapshotData.merge:type_name -> ordeal.ordealpb.MergeState
-	81,  // 193: ordeal.ordealpb.SnapshotData.merged:type_name -> ordeal.ordealpb.Merged
-	139, // 194: ordeal.ordealpb.RecoveryRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	88,  // 195: ordeal.ordealpb.RecoveryRequest.check:type_name -> ordeal.ordealpb.StoreIDs
-	88,  // 196: ordeal.ordealpb.RecoveryRequest.begin:type_name -> ordeal.ordealpb.StoreIDs
-	89,  // 197: ordeal.ordealpb.RecoveryRequest.commit:type_name -> ordeal.ordealpb.RecoveryCommit
-	140, // 198: ordeal.ordealpb.RecoveryResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	91,  // 199: ordeal.ordealpb.RecoveryResponse.record:type_name -> ordeal.ordealpb.RecoveryRecord
-	94,  // 200: ordeal.ordealpb.ReplicaReports.replicas:type_name -> ordeal.ordealpb.ReplicaReport
-	102, // 201: ordeal.ordealpb.ReplicaReport.region:type_name -> ordeal.metapb.Region
-	95,  // 202: ordeal.ordealpb.ReplicaReport.applied:type_name -> ordeal.ordealpb.LogPosition
-	95,  // 203: ordeal.ordealpb.ReplicaReport.unapplied:type_name -> ordeal.ordealpb.LogPosition
-	102, // 204: ordeal.ordealpb.ReplicaReport.pending_configurations:type_name -> ordeal.metapb.Region
-	97,  // 205: ordeal.ordealpb.RecoveryPlan.regions:type_name -> ordeal.ordealpb.RecoveredRegion
-	102, // 206: ordeal.ordealpb.RecoveredRegion.region:type_name -> ordeal.metapb.Region
-	51,  // 207: ordeal.ordealpb.PDCheckpoint.state:type_name -> ordeal.ordealpb.PDWrites
-	91,  // 208: ordeal.ordealpb.PDCheckpoint.recovery:type_name -> ordeal.ordealpb.RecoveryRecord
-	98,  // 209: ordeal.ordealpb.StoreRecoveryState.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	96,  // 210: ordeal.ordealpb.StoreRecoveryState.plan:type_name -> ordeal.ordealpb.RecoveryPlan
-	211, // [211:211] is the sub-list for method output_type
-	211, // [211:211] is the sub-list for method input_type
-	211, // [211:211] is the sub-list for extension type_name
-	211, // [211:211] is the sub-list for extension extendee
-	0,   // [0:211] is the sub-list for field type_name
+	41,  // 111: ordeal.ordealpb.PDPacket.register_disk:type_name -> ordeal.ordealpb.PDDisk
+	41,  // 112: ordeal.ordealpb.PDPacket.disk_registered:type_name -> ordeal.ordealpb.PDDisk
+	41,  // 113: ordeal.ordealpb.PDAdmission.others:type_name -> ordeal.ordealpb.PDDisk
+	43,  // 114: ordeal.ordealpb.PDMembers.members:type_name -> ordeal.ordealpb.PDMember
+	141, // 115: ordeal.ordealpb.ChangePDMemberRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	43,  // 116: ordeal.ordealpb.ChangePDMemberRequest.add:type_name -> ordeal.ordealpb.PDMember
+	142, // 117: ordeal.ordealpb.ChangePDMemberResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	141, // 118: ordeal.ordealpb.TransferPDLeaderRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	142, // 119: ordeal.ordealpb.TransferPDLeaderResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	141, // 120: ordeal.ordealpb.RemoveStoreRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	142, // 121: ordeal.ordealpb.RemoveStoreResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	143, // 122: ordeal.ordealpb.PDResponse.bootstrap:type_name -> ordeal.pdpb.BootstrapResponse
+	144, // 123: ordeal.ordealpb.PDResponse.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedResponse
+	145, // 124: ordeal.ordealpb.PDResponse.alloc_id:type_name -> ordeal.pdpb.AllocIDResponse
+	146, // 125: ordeal.ordealpb.PDResponse.put_store:type_name -> ordeal.pdpb.PutStoreResponse
+	147, // 126: ordeal.ordealpb.PDResponse.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatResponse
+	148, // 127: ordeal.ordealpb.PDResponse.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatResponse
+	149, // 128: ordeal.ordealpb.PDResponse.get_region:type_name -> ordeal.pdpb.GetRegionResponse
+	149, // 129: ordeal.ordealpb.PDResponse.get_region_by_id:type_name -> ordeal.pdpb.GetRegionResponse
+	150, // 130: ordeal.ordealpb.PDResponse.get_store:type_name -> ordeal.pdpb.GetStoreResponse
+	151, // 131: ordeal.ordealpb.PDResponse.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresResponse
+	152, // 132: ordeal.ordealpb.PDResponse.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitResponse
+	153, // 133: ordeal.ordealpb.PDResponse.scan_regions:type_name -> ordeal.pdpb.ScanRegionsResponse
+	154, // 134: ordeal.ordealpb.PDResponse.tso:type_name -> ordeal.pdpb.TsoResponse
+	50,  // 135: ordeal.ordealpb.PDResponse.remove_store:type_name -> ordeal.ordealpb.RemoveStoreResponse
+	155, // 136: ordeal.ordealpb.PDResponse.get_members:type_name -> ordeal.pdpb.GetMembersResponse
+	48,  // 137: ordeal.ordealpb.PDResponse.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderResponse
+	60,  // 138: ordeal.ordealpb.PDResponse.policy:type_name -> ordeal.ordealpb.PolicyResponse
+	65,  // 139: ordeal.ordealpb.PDResponse.operator:type_name -> ordeal.ordealpb.OperatorResponse
+	46,  // 140: ordeal.ordealpb.PDResponse.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberResponse
+	156, // 141: ordeal.ordealpb.PDResponse.safe_points:type_name -> ordeal.pdpb.GetGCStateResponse
+	58,  // 142: ordeal.ordealpb.PDResponse.wait_for:type_name -> ordeal.ordealpb.WaitForResponse
+	38,  // 143: ordeal.ordealpb.PDResponse.versions:type_name -> ordeal.ordealpb.VersionsResponse
+	92,  // 144: ordeal.ordealpb.PDResponse.recovery:type_name -> ordeal.ordealpb.RecoveryResponse
+	52,  // 145: ordeal.ordealpb.PDResponse.not_leader:type_name -> ordeal.ordealpb.NotPDLeader
+	44,  // 146: ordeal.ordealpb.PDResponse.pd_members:type_name -> ordeal.ordealpb.PDMembers
+	100, // 147: ordeal.ordealpb.PDResponse.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	54,  // 148: ordeal.ordealpb.PDWrites.writes:type_name -> ordeal.ordealpb.PDWrite
+	141, // 149: ordeal.ordealpb.SafePointsRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	157, // 150: ordeal.ordealpb.SafePointsRequest.raise:type_name -> ordeal.pdpb.GCState
+	158, // 151: ordeal.ordealpb.SafePointsRequest.barrier:type_name -> ordeal.pdpb.GCBarrierInfo
+	141, // 152: ordeal.ordealpb.WaitForRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	159, // 153: ordeal.ordealpb.WaitForRequest.entry:type_name -> ordeal.kvrpcpb.WaitForEntry
+	142, // 154: ordeal.ordealpb.WaitForResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	159, // 155: ordeal.ordealpb.WaitForResponse.chain:type_name -> ordeal.kvrpcpb.WaitForEntry
+	141, // 156: ordeal.ordealpb.PolicyRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	61,  // 157: ordeal.ordealpb.PolicyRequest.pause:type_name -> ordeal.ordealpb.SchedulerPause
+	63,  // 158: ordeal.ordealpb.PolicyRequest.rules:type_name -> ordeal.ordealpb.PlacementRules
+	142, // 159: ordeal.ordealpb.PolicyResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	62,  // 160: ordeal.ordealpb.PolicyResponse.policy:type_name -> ordeal.ordealpb.PlacementPolicy
+	61,  // 161: ordeal.ordealpb.PlacementPolicy.pauses:type_name -> ordeal.ordealpb.SchedulerPause
+	63,  // 162: ordeal.ordealpb.PlacementPolicy.rules:type_name -> ordeal.ordealpb.PlacementRules
+	141, // 163: ordeal.ordealpb.OperatorRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	66,  // 164: ordeal.ordealpb.OperatorRequest.move:type_name -> ordeal.ordealpb.PeerMove
+	142, // 165: ordeal.ordealpb.OperatorResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	160, // 166: ordeal.ordealpb.OperatorResponse.status:type_name -> ordeal.pdpb.OperatorStatus
+	103, // 167: ordeal.ordealpb.Command.epoch:type_name -> ordeal.metapb.RegionEpoch
+	68,  // 168: ordeal.ordealpb.Command.ops:type_name -> ordeal.ordealpb.Op
+	69,  // 169: ordeal.ordealpb.Command.admin:type_name -> ordeal.ordealpb.AdminCommand
+	5,   // 170: ordeal.ordealpb.Op.kind:type_name -> ordeal.ordealpb.Op.Kind
+	87,  // 171: ordeal.ordealpb.Op.pairs:type_name -> ordeal.ordealpb.KeyValue
+	71,  // 172: ordeal.ordealpb.AdminCommand.split:type_name -> ordeal.ordealpb.SplitCommand
+	79,  // 173: ordeal.ordealpb.AdminCommand.compact_log:type_name -> ordeal.ordealpb.CompactLogCommand
+	24,  // 174: ordeal.ordealpb.AdminCommand.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
+	73,  // 175: ordeal.ordealpb.AdminCommand.prepare_merge:type_name -> ordeal.ordealpb.PrepareMergeCommand
+	74,  // 176: ordeal.ordealpb.AdminCommand.commit_merge:type_name -> ordeal.ordealpb.CommitMergeCommand
+	75,  // 177: ordeal.ordealpb.AdminCommand.rollback_merge:type_name -> ordeal.ordealpb.RollbackMergeCommand
+	77,  // 178: ordeal.ordealpb.AdminCommand.compute_hash:type_name -> ordeal.ordealpb.ComputeHashCommand
+	78,  // 179: ordeal.ordealpb.AdminCommand.verify_hash:type_name -> ordeal.ordealpb.VerifyHashCommand
+	76,  // 180: ordeal.ordealpb.AdminCommand.refuse_merge:type_name -> ordeal.ordealpb.RefuseMergeCommand
+	70,  // 181: ordeal.ordealpb.AdminCommand.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageCommand
+	68,  // 182: ordeal.ordealpb.CollectGarbageCommand.ops:type_name -> ordeal.ordealpb.Op
+	72,  // 183: ordeal.ordealpb.SplitCommand.regions:type_name -> ordeal.ordealpb.NewRegion
+	104, // 184: ordeal.ordealpb.PrepareMergeCommand.target:type_name -> ordeal.metapb.Region
+	104, // 185: ordeal.ordealpb.CommitMergeCommand.source:type_name -> ordeal.metapb.Region
+	126, // 186: ordeal.ordealpb.TxnKey.lock:type_name -> ordeal.kvrpcpb.LockInfo
+	104, // 187: ordeal.ordealpb.MergeState.target:type_name -> ordeal.metapb.Region
+	84,  // 188: ordeal.ordealpb.Merged.regions:type_name -> ordeal.ordealpb.MergedRegion
+	2,   // 189: ordeal.ordealpb.RegionLocalState.state:type_name -> ordeal.ordealpb.PeerState
+	104, // 190: ordeal.ordealpb.RegionLocalState.region:type_name -> ordeal.metapb.Region
+	102, // 191: ordeal.ordealpb.RegionLocalState.peer:type_name -> ordeal.metapb.Peer
+	82,  // 192: ordeal.ordealpb.RegionLocalState.merge:type_name -> ordeal.ordealpb.MergeState
+	83,  // 193: ordeal.ordealpb.RegionLocalState.merged:type_name -> ordeal.ordealpb.Merged
+	104, // 194: ordeal.ordealpb.SnapshotData.region:type_name -> ordeal.metapb.Region
+	82,  // 195: ordeal.ordealpb.SnapshotData.merge:type_name -> ordeal.ordealpb.MergeState
+	83,  // 196: ordeal.ordealpb.SnapshotData.merged:type_name -> ordeal.ordealpb.Merged
+	141, // 197: ordeal.ordealpb.RecoveryRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	90,  // 198: ordeal.ordealpb.RecoveryRequest.check:type_name -> ordeal.ordealpb.StoreIDs
+	90,  // 199: ordeal.ordealpb.RecoveryRequest.begin:type_name -> ordeal.ordealpb.StoreIDs
+	91,  // 200: ordeal.ordealpb.RecoveryRequest.commit:type_name -> ordeal.ordealpb.RecoveryCommit
+	142, // 201: ordeal.ordealpb.RecoveryResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	93,  // 202: ordeal.ordealpb.RecoveryResponse.record:type_name -> ordeal.ordealpb.RecoveryRecord
+	96,  // 203: ordeal.ordealpb.ReplicaReports.replicas:type_name -> ordeal.ordealpb.ReplicaReport
+	104, // 204: ordeal.ordealpb.ReplicaReport.region:type_name -> ordeal.metapb.Region
+	97,  // 205: ordeal.ordealpb.ReplicaReport.applied:type_name -> ordeal.ordealpb.LogPosition
+	97,  // 206: ordeal.ordealpb.ReplicaReport.unapplied:type_name -> ordeal.ordealpb.LogPosition
+	104, // 207: ordeal.ordealpb.ReplicaReport.pending_configurations:type_name -> ordeal.metapb.Region
+	99,  // 208: ordeal.ordealpb.RecoveryPlan.regions:type_name -> ordeal.ordealpb.RecoveredRegion
+	104, // 209: ordeal.ordealpb.RecoveredRegion.region:type_name -> ordeal.metapb.Region
+	53,  // 210: ordeal.ordealpb.PDCheckpoint.state:type_name -> ordeal.ordealpb.PDWrites
+	93,  // 211: ordeal.ordealpb.PDCheckpoint.recovery:type_name -> ordeal.ordealpb.RecoveryRecord
+	100, // 212: ordeal.ordealpb.StoreRecoveryState.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	98,  // 213: ordeal.ordealpb.StoreRecoveryState.plan:type_name -> ordeal.ordealpb.RecoveryPlan
+	214, // [214:214] is the sub-list for method output_type
+	214, // [214:214] is the sub-list for method input_type
+	214, // [214:214] is the sub-list for extension type_name
+	214, // [214:214] is the sub-list for extension extendee
+	0,   // [0:214] is the sub-list for field type_name
 }
 
 func init() { file_ordeal_ordealpb_ordealpb_proto_init() }
@@ -9640,11 +9841,11 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 	file_ordeal_ordealpb_ordealpb_proto_msgTypes[31].OneofWrappers = []any{
 		(*VersionsRequest_Hold)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[37].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[39].OneofWrappers = []any{
 		(*ChangePDMemberRequest_Add)(nil),
 		(*ChangePDMemberRequest_Remove)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[43].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[45].OneofWrappers = []any{
 		(*PDResponse_Bootstrap)(nil),
 		(*PDResponse_IsBootstrapped)(nil),
 		(*PDResponse_AllocId)(nil),
@@ -9669,13 +9870,13 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*PDResponse_Versions)(nil),
 		(*PDResponse_Recovery)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[51].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[53].OneofWrappers = []any{
 		(*PolicyRequest_Add)(nil),
 		(*PolicyRequest_Remove)(nil),
 		(*PolicyRequest_Pause)(nil),
 		(*PolicyRequest_Rules)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[56].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[58].OneofWrappers = []any{
 		(*OperatorRequest_LeadFrom)(nil),
 		(*OperatorRequest_Move)(nil),
 		(*OperatorRequest_Split)(nil),
@@ -9684,7 +9885,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*OperatorRequest_Cancel)(nil),
 		(*OperatorRequest_Show)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[61].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[63].OneofWrappers = []any{
 		(*AdminCommand_Split)(nil),
 		(*AdminCommand_CompactLog)(nil),
 		(*AdminCommand_ChangePeerV2)(nil),
@@ -9696,7 +9897,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*AdminCommand_RefuseMerge)(nil),
 		(*AdminCommand_CollectGarbage)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[81].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[83].OneofWrappers = []any{
 		(*RecoveryRequest_Check)(nil),
 		(*RecoveryRequest_Begin)(nil),
 		(*RecoveryRequest_Commit)(nil),
@@ -9708,7 +9909,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_ordealpb_ordealpb_proto_rawDesc), len(file_ordeal_ordealpb_ordealpb_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   94,
+			NumMessages:   96,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

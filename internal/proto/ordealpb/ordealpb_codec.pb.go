@@ -3567,6 +3567,12 @@ func (m *PDPacket) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	if m.DiskRegistered != nil {
+		n += codec.SizeDelimited(11<<3|codec.Delimited, m.DiskRegistered.EncodedSize())
+	}
+	if m.RegisterDisk != nil {
+		n += codec.SizeDelimited(10<<3|codec.Delimited, m.RegisterDisk.EncodedSize())
+	}
 	if m.DiskHealth != 0 {
 		n += codec.SizeNumber(9<<3|codec.Varint, uint64(m.DiskHealth))
 	}
@@ -3601,6 +3607,12 @@ func (m *PDPacket) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.DiskRegistered != nil {
+		b = codec.PrependHeader(m.DiskRegistered.PrependTo(b), b, 11<<3|codec.Delimited)
+	}
+	if m.RegisterDisk != nil {
+		b = codec.PrependHeader(m.RegisterDisk.PrependTo(b), b, 10<<3|codec.Delimited)
 	}
 	if m.DiskHealth != 0 {
 		b = codec.PrependNumber(b, 9<<3|codec.Varint, uint64(m.DiskHealth))
@@ -3653,6 +3665,14 @@ func (m *PDPacket) DecodeKnown(data []byte) bool {
 			m.SyncMillis = uint32(d.Number())
 		case 9<<3 | codec.Varint:
 			m.DiskHealth = DiskHealth(d.Enum(0b111))
+		case 10<<3 | codec.Delimited:
+			v := &PDDisk{}
+			d.Require(m.RegisterDisk == nil && v.DecodeKnown(d.Delimited()))
+			m.RegisterDisk = v
+		case 11<<3 | codec.Delimited:
+			v := &PDDisk{}
+			d.Require(m.DiskRegistered == nil && v.DecodeKnown(d.Delimited()))
+			m.DiskRegistered = v
 		default:
 			return false
 		}
@@ -3670,6 +3690,181 @@ func (m *PDPacket) IsKnown() bool {
 	}
 	if !codec.IsDeclared(0b111, uint64(m.GetDiskHealth())) {
 		return false
+	}
+	if !m.RegisterDisk.IsKnown() {
+		return false
+	}
+	if !m.DiskRegistered.IsKnown() {
+		return false
+	}
+	return len(m.unknownFields) == 0
+}
+
+// EncodedSize implements codec.Message.
+func (m *PDDisk) EncodedSize() int {
+	if m == nil {
+		return 0
+	}
+	n := len(m.unknownFields)
+	if m.Refused {
+		n += codec.SizeNumber(6<<3|codec.Varint, codec.Bool(m.Refused))
+	}
+	if m.WitnessWaited {
+		n += codec.SizeNumber(5<<3|codec.Varint, codec.Bool(m.WitnessWaited))
+	}
+	if m.Joining {
+		n += codec.SizeNumber(4<<3|codec.Varint, codec.Bool(m.Joining))
+	}
+	if m.Rebuild != 0 {
+		n += codec.SizeNumber(3<<3|codec.Varint, uint64(m.Rebuild))
+	}
+	if m.DiskId != 0 {
+		n += codec.SizeNumber(2<<3|codec.Varint, m.DiskId)
+	}
+	if m.MemberId != 0 {
+		n += codec.SizeNumber(1<<3|codec.Varint, m.MemberId)
+	}
+	return n
+}
+
+// PrependTo implements codec.Message.
+func (m *PDDisk) PrependTo(b []byte) []byte {
+	if m == nil {
+		return b
+	}
+	if len(m.unknownFields) > 0 {
+		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.Refused {
+		b = codec.PrependNumber(b, 6<<3|codec.Varint, codec.Bool(m.Refused))
+	}
+	if m.WitnessWaited {
+		b = codec.PrependNumber(b, 5<<3|codec.Varint, codec.Bool(m.WitnessWaited))
+	}
+	if m.Joining {
+		b = codec.PrependNumber(b, 4<<3|codec.Varint, codec.Bool(m.Joining))
+	}
+	if m.Rebuild != 0 {
+		b = codec.PrependNumber(b, 3<<3|codec.Varint, uint64(m.Rebuild))
+	}
+	if m.DiskId != 0 {
+		b = codec.PrependNumber(b, 2<<3|codec.Varint, m.DiskId)
+	}
+	if m.MemberId != 0 {
+		b = codec.PrependNumber(b, 1<<3|codec.Varint, m.MemberId)
+	}
+	return b
+}
+
+// DecodeKnown implements codec.Message.
+func (m *PDDisk) DecodeKnown(data []byte) bool {
+	*m = PDDisk{}
+	d := codec.NewDecoder(data)
+	for d.More() {
+		switch d.Number() {
+		case 1<<3 | codec.Varint:
+			m.MemberId = d.Number()
+		case 2<<3 | codec.Varint:
+			m.DiskId = d.Number()
+		case 3<<3 | codec.Varint:
+			m.Rebuild = uint32(d.Number())
+		case 4<<3 | codec.Varint:
+			m.Joining = d.Number() != 0
+		case 5<<3 | codec.Varint:
+			m.WitnessWaited = d.Number() != 0
+		case 6<<3 | codec.Varint:
+			m.Refused = d.Number() != 0
+		default:
+			return false
+		}
+	}
+	return d.OK()
+}
+
+// IsKnown implements codec.Message.
+func (m *PDDisk) IsKnown() bool {
+	if m == nil {
+		return true
+	}
+	return len(m.unknownFields) == 0
+}
+
+// EncodedSize implements codec.Message.
+func (m *PDAdmission) EncodedSize() int {
+	if m == nil {
+		return 0
+	}
+	n := len(m.unknownFields)
+	for i := len(m.Others) - 1; i >= 0; i-- {
+		n += codec.SizeDelimited(4<<3|codec.Delimited, m.Others[i].EncodedSize())
+	}
+	if m.Refused {
+		n += codec.SizeNumber(3<<3|codec.Varint, codec.Bool(m.Refused))
+	}
+	if m.Waiting {
+		n += codec.SizeNumber(2<<3|codec.Varint, codec.Bool(m.Waiting))
+	}
+	if m.DiskId != 0 {
+		n += codec.SizeNumber(1<<3|codec.Varint, m.DiskId)
+	}
+	return n
+}
+
+// PrependTo implements codec.Message.
+func (m *PDAdmission) PrependTo(b []byte) []byte {
+	if m == nil {
+		return b
+	}
+	if len(m.unknownFields) > 0 {
+		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	for i := len(m.Others) - 1; i >= 0; i-- {
+		b = codec.PrependHeader(m.Others[i].PrependTo(b), b, 4<<3|codec.Delimited)
+	}
+	if m.Refused {
+		b = codec.PrependNumber(b, 3<<3|codec.Varint, codec.Bool(m.Refused))
+	}
+	if m.Waiting {
+		b = codec.PrependNumber(b, 2<<3|codec.Varint, codec.Bool(m.Waiting))
+	}
+	if m.DiskId != 0 {
+		b = codec.PrependNumber(b, 1<<3|codec.Varint, m.DiskId)
+	}
+	return b
+}
+
+// DecodeKnown implements codec.Message.
+func (m *PDAdmission) DecodeKnown(data []byte) bool {
+	*m = PDAdmission{}
+	d := codec.NewDecoder(data)
+	for d.More() {
+		switch d.Number() {
+		case 1<<3 | codec.Varint:
+			m.DiskId = d.Number()
+		case 2<<3 | codec.Varint:
+			m.Waiting = d.Number() != 0
+		case 3<<3 | codec.Varint:
+			m.Refused = d.Number() != 0
+		case 4<<3 | codec.Delimited:
+			v := &PDDisk{}
+			d.Require(v.DecodeKnown(d.Delimited()))
+			m.Others = append(m.Others, v)
+		default:
+			return false
+		}
+	}
+	return d.OK()
+}
+
+// IsKnown implements codec.Message.
+func (m *PDAdmission) IsKnown() bool {
+	if m == nil {
+		return true
+	}
+	for _, v := range m.Others {
+		if !v.IsKnown() {
+			return false
+		}
 	}
 	return len(m.unknownFields) == 0
 }

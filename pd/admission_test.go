@@ -1,0 +1,122 @@
+package pd
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/engine"
+)
+
+// admissionTime is ample time for a member to be admitted or refused, and for an election.
+const admissionTime = 5 * time.Second
+
+// newFounders returns a group of n founders, of which only the first few have been started.
+func newFounders(t *testing.T, n, started int) *pdGroup {
+	g := newPDGroup(t, started, func(c *Config) {
+		c.IDBatch = 1
+		for i := started; i < n; i++ {
+			c.Members = append(c.Members, memberAddr(i))
+		}
+	})
+	t.Cleanup(g.close)
+	g.runFor(admissionTime)
+	return g
+}
+
+// loseDisk restarts a running member with an empty disk and its usual configuration.
+func (g *pdGroup) loseDisk(i int) {
+	g.crash(i)
+	require.NoError(g.t, g.disks[i].Wipe())
+	g.restart(i)
+}
+
+// TestFounderWithLostDiskDoesNotVote checks that an acknowledged entry survives although one of its
+// two copies is lost while the other is down.
+func TestFounderWithLostDiskDoesNotVote(t *testing.T) {
+	t.Parallel()
+	const intact, wiped, lagging = 0, 1, 2
+	for name, found := range map[string]func(*testing.T) *pdGroup{
+		"founders started together": func(t *testing.T) *pdGroup { return newFounders(t, 3, 3) },
+		"lagging founder started late": func(t *testing.T) *pdGroup {
+			g := newFounders(t, 3, 2)
+			g.start(false /* join */)
+			g.runFor(admissionTime)
+			return g
+		},
+		"disks of an older build": func(t *testing.T) *pdGroup {
+			g := newFounders(t, 3, 3)
+			for _, m := range g.members {
+				m.rep.batch.Delete(engine.PDAdmissionKey())
+			}
+			g.mustCall(allocID(1)) // syncs the deletions
+			g.runFor(time.Second)
+			return g
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g := found(t)
+			g.crash(lagging)
+			g.awaitLeader(lagging)
+			id := g.mustCall(allocID(9)).GetAllocId().GetId()
+
+			g.crash(intact)
+			g.loseDisk(wiped)
+			g.restart(lagging)
+			g.runFor(admissionTime)
+			require.Equal(t, -1, g.leader())
+
+			g.restart(intact)
+			g.runFor(admissionTime)
+			require.True(t, g.members[wiped].Fenced())
+			require.Greater(t, g.mustCall(allocID(1)).GetAllocId().GetId(), id)
+		})
+	}
+}
+
+// TestMajorityOfFoundersStarts checks that a new group needs only a majority, and that the other
+// founders can follow later.
+func TestMajorityOfFoundersStarts(t *testing.T) {
+	t.Parallel()
+	for _, n := range []int{2, 3, 4, 5} {
+		t.Run(fmt.Sprint(n), func(t *testing.T) {
+			t.Parallel()
+			g := newFounders(t, n, n/2)
+			require.Len(t, g.members[0].AwaitedMembers(), n-n/2)
+			for len(g.members) < n {
+				g.start(false /* join */)
+				g.runFor(admissionTime)
+				require.NotEqual(t, -1, g.leader())
+			}
+			for _, m := range g.members {
+				require.Equal(t, g.members[g.leader()].Applied(), m.Applied())
+			}
+		})
+	}
+}
+
+// TestWipedMajorityYieldsToRunningFounder checks that empty founders do not start a second group
+// beside a member of the first.
+func TestWipedMajorityYieldsToRunningFounder(t *testing.T) {
+	t.Parallel()
+	g := newFounders(t, 3, 3)
+	g.loseDisk(1)
+	g.loseDisk(2)
+	g.runFor(admissionTime)
+	require.True(t, g.members[1].Fenced())
+	require.True(t, g.members[2].Fenced())
+}
+
+// TestRebuildByMinorityIsIgnored checks that one member cannot replace the state of a healthy group.
+func TestRebuildByMinorityIsIgnored(t *testing.T) {
+	t.Parallel()
+	g := newFounders(t, 3, 3)
+	g.cfg.Rebuild = NextRebuild(g.members[0].ClusterID(), 0)
+	g.loseDisk(2)
+	g.runFor(admissionTime)
+	require.Len(t, g.members[2].AwaitedMembers(), 2)
+	require.NotZero(t, g.mustCall(allocID(1)).GetAllocId().GetId())
+}
