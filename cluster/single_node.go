@@ -64,28 +64,19 @@ func StartSingleNode(cfg Config, dir string, id world.NodeID, net real.Config) (
 	}
 	sn := &SingleNode{World: real.New(net), Disk: disk, inspections: make(chan func())}
 
-	var node world.Node
-	if id >= PDNode && id < FirstClient {
-		node = NewPDNode(cfg, id, disk, inspectable(sn, &sn.pd, pd.New))
-	} else {
+	if !IsPD(id) {
 		disk.ReserveFileBytes = engine.ReserveFileBytes(cfg.Store.ReserveBytes)
-		node = NewStoreNode(cfg, id, disk, inspectable(sn, &sn.store, store.New))
 	}
-	err := sn.World.AddNode(node)
+	err := sn.World.AddNode(NewNode(NodeSpec{ID: id, Disk: disk, Config: cfg.ForNode, Started: sn.onStarted}))
 	return sn, err
 }
 
-// inspectable wraps create so that it saves the actor in a field of sn and makes it inspectable.
-func inspectable[C any, A world.Actor](sn *SingleNode, field *A, create CreateFunc[C, A]) CreateFunc[C, world.Actor] {
-	return func(cfg C, env world.Env, eng *engine.Engine) (world.Actor, error) {
-		actor, err := create(cfg, env, eng)
-		*field = actor
-		if err != nil {
-			return nil, err
-		}
-		sn.World.SetClusterID(sn.clusterID())
-		return inspectableActor{Actor: *field, node: sn}, nil
-	}
+// onStarted makes an incarnation inspectable.
+func (sn *SingleNode) onStarted(inc Incarnation) world.Actor {
+	sn.store = inc.Store
+	sn.pd = inc.Member
+	sn.World.SetClusterID(sn.clusterID())
+	return inspectableActor{Actor: inc.Actor, node: sn}
 }
 
 // clusterID returns the ID of the node's cluster, or 0 if it has not joined one. It must be called

@@ -67,7 +67,6 @@ func (c *testCluster) start(id world.NodeID, at string) {
 		net.Listen[id] = at
 	}
 	cfg := cluster.DefaultRealConfig()
-	cfg.Store.ClusterID = 0
 	cfg.PD.InitialCluster = uint32(c.name[0])
 	cfg.Stores = 2
 	cfg.Replicas = 2

@@ -6,12 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"ordeal/cluster"
 	"ordeal/internal/engine"
-	"ordeal/pd"
-	"ordeal/system/store"
-	"ordeal/world"
 	"ordeal/world/real"
 )
 
@@ -23,8 +21,7 @@ type Real struct{ *Remote }
 
 // NewReal starts a cluster whose nodes store their data in subdirectories of dir: "pd1", "pd2",
 // "s1", "s2" and so on. It creates missing directories and resumes from existing data. Subscribers
-// of cfg.Store.Events are called on the goroutines of all stores. Unless cfg.Store sets the
-// election jitter, the Raft library's own is used.
+// of cfg.Store.Events are called on the goroutines of all stores.
 func NewReal(cfg cluster.Config, dir string) (*Real, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -32,17 +29,10 @@ func NewReal(cfg cluster.Config, dir string) (*Real, error) {
 	w := real.New(real.Config{})
 	c := &Real{Remote: newRemote(cfg, w, w.Up)}
 
-	var nodes []world.Node
-	for _, id := range cfg.PDIDs() {
-		disk := engine.NewDirDisk(filepath.Join(dir, cluster.PDName(id)))
-		nodes = append(nodes, cluster.NewPDNode(cfg, id, disk, pd.New))
-	}
-	for _, id := range cfg.StoreIDs() {
-		disk := engine.NewDirDisk(filepath.Join(dir, cluster.StoreName(id)))
-		nodes = append(nodes, cluster.NewStoreNode(cfg, id, disk, store.New))
-	}
-
-	for _, n := range nodes {
+	for _, id := range slices.Concat(cfg.PDIDs(), cfg.StoreIDs()) {
+		name, _ := cluster.NodeName(id)
+		disk := engine.NewDirDisk(filepath.Join(dir, name))
+		n := cluster.NewNode(cluster.NodeSpec{ID: id, Disk: disk, Config: cfg.ForNode})
 		if err := c.World.AddNode(n); err != nil {
 			closeErr := c.Close() // stops the nodes that have started
 			return nil, errors.Join(fmt.Errorf("cluster: %w", err), closeErr)

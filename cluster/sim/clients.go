@@ -84,7 +84,7 @@ type routedTxnKV struct {
 // until healed returns true.
 func (c *Sim) NewApp(node world.NodeID, seed uint64, faults simrpc.Faults, healed func() bool) *simrpc.App {
 	return simrpc.New(c.World, node, seed, simrpc.Config{
-		ClusterID: c.cfg.Store.ClusterID,
+		ClusterID: c.clusterID(),
 		Faults:    faults,
 		Healed:    healed,
 		PD:        func() []world.Addr { return c.cfg.PDAddrs() }, // members may be replaced

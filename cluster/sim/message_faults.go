@@ -369,7 +369,7 @@ const otherClusterOffset = 1 << 20
 func (c *Sim) SendAsOtherCluster(r target.Region) (sent int) {
 	// The other cluster has a region with the same ID and range, on stores with the same IDs. It is
 	// ahead in every respect, so only the cluster ID is a reason to ignore its messages.
-	id := c.cfg.Store.ClusterID + 1
+	id := c.clusterID() + 1
 	local := c.region(r.ID)
 	foreign := proto.CloneOf(local)
 	foreign.RegionEpoch.ConfVer += otherClusterOffset

@@ -12,12 +12,11 @@ import (
 	"ordeal/internal/restart"
 	"ordeal/pd"
 	"ordeal/world"
-	"ordeal/world/raftjitter"
 )
 
 // pdGroup is the component of [Sim] that creates the PD members and tracks their membership. It
-// keeps Config.PDNodes equal to the current members. Replacements are in pd_replacement.go, and
-// removals in pd_replacement.go.
+// keeps Config.PDNodes equal to the current members. Replacements and removals are in
+// pd_replacement.go.
 type pdGroup struct {
 	sim *Sim
 	// pds holds the latest incarnation of every member ever created, including removed ones. The
@@ -25,7 +24,7 @@ type pdGroup struct {
 	pds []*pd.Member
 	// pdDisks holds the disk of each element of pds.
 	pdDisks []*simdisk.Disk
-	// fencedPDs holds the members that have lost their disks.
+	// fencedPDs holds the members that have lost their disks. The members themselves are not told.
 	fencedPDs map[world.NodeID]bool
 	// pdReplacement is the member replacement in progress, or nil.
 	pdReplacement *memberReplacement
@@ -43,49 +42,59 @@ type pdGroup struct {
 // is true, the member joins the running members. Otherwise it is one of the initial members.
 func (g *pdGroup) addPD(id world.NodeID, join bool) error {
 	disk := g.sim.newDisk(id, &g.sim.cfg.PD.Events.Bus)
-	g.pds = append(g.pds, nil) // set by bootPD
+	g.pds = append(g.pds, nil) // set by onPDStarted
 	g.pdDisks = append(g.pdDisks, disk)
-	boot := func(cfg pd.Config, env world.Env, eng *engine.Engine) (world.Actor, error) {
-		return g.bootPD(id, join, cfg, env, eng)
-	}
-	return g.sim.World.AddNode(cluster.NewPDNode(g.sim.cfg, id, disk, boot))
+	first := g.sim.cfg
+	first.PD.Join = join
+	return g.sim.World.AddNode(cluster.NewNode(cluster.NodeSpec{
+		ID:      id,
+		Disk:    disk,
+		Config:  func(world.NodeID) cluster.Config { return g.memberConfig(id, first) },
+		Opened:  func(inc cluster.Incarnation) { g.onPDOpened(id, inc) },
+		Started: func(inc cluster.Incarnation) world.Actor { return g.onPDStarted(id, inc) },
+	}))
 }
 
-// bootPD creates the next incarnation of a member. If anything observes the responses of leaders,
-// the actor is a watchedPD.
-func (g *pdGroup) bootPD(
-	id world.NodeID, join bool, cfg pd.Config, env world.Env, eng *engine.Engine,
-) (world.Actor, error) {
-	cfg = g.sim.withChanges(id, cluster.Config{PD: cfg}).PD
-	// The Raft library's own election jitter does not depend on the run's seed. The shift keeps the
-	// result nonnegative.
-	jitter := env.Rand.Uint64()
-	cfg.Jitter = func(member, term uint64) int { return int(raftjitter.Hash(jitter, member, term) >> 1) }
-	cfg.Join = join
+// memberConfig returns the settings of a member's next incarnation, given those of its first.
+func (g *pdGroup) memberConfig(id world.NodeID, cfg cluster.Config) cluster.Config {
 	rebuilt := slices.Contains(g.rebuiltPDs, id)
 	if rebuilt {
-		cfg.Rebuild = g.pdRebuild
-		cfg.Members = g.sim.cfg.PDAddrs()
-		cfg.Join = false
+		cfg.PD.Rebuild = g.pdRebuild
+		cfg.PD.Join = false
+		cfg.PDNodes = g.sim.cfg.PDIDs()
 	}
-	if g.sim.cfg.Store.Txn || rebuilt {
+	if cfg.Store.Txn || rebuilt {
 		// Locks expire by timestamp, and timestamps would stall for hours if a previous leader's
 		// clock had been ahead. A rebuilt PD runs on new machines.
-		cfg.ClockOrigin -= g.sim.World.ClockAhead(id)
+		cfg.PD.ClockOrigin -= g.sim.World.ClockAhead(id)
 	}
+	return g.sim.withChanges(id, cfg.ForNode(id))
+}
 
-	g.sim.watchCrashStates(id, eng, &cfg.Events.Bus, func(engine.Footprint) (*restart.Twin, error) {
-		return pd.LoadInert(cfg, env.Addr, eng)
+// onPDOpened starts to observe the disk of a member that is starting.
+func (g *pdGroup) onPDOpened(id world.NodeID, inc cluster.Incarnation) {
+	cfg := inc.Config.PD
+	g.sim.watchCrashStates(id, inc.Engine, &cfg.Events.Bus, func(engine.Footprint) (*restart.Twin, error) {
+		return pd.LoadInert(cfg, world.Addr{Node: id}, inc.Engine)
 	})
-	m, err := pd.New(cfg, env, eng)
-	if err != nil {
-		return nil, err
+}
+
+// onPDStarted records a member's new incarnation. If anything observes the responses of leaders, it
+// returns a watchedPD.
+func (g *pdGroup) onPDStarted(id world.NodeID, inc cluster.Incarnation) world.Actor {
+	g.pds[id-cluster.PDNode] = inc.Member
+	if !event.HasSubscribers(&inc.Config.PD.Events.LeaderReplied) {
+		return inc.Actor
 	}
-	g.pds[id-cluster.PDNode] = m
-	if !event.HasSubscribers(&cfg.Events.LeaderReplied) {
-		return m, nil
+	return &watchedPD{Member: inc.Member, c: g.sim, id: id, pending: map[world.CallID]pendingRequest{}}
+}
+
+// clusterID returns the cluster's ID, or 0 if no member knows it yet.
+func (g *pdGroup) clusterID() (id uint64) {
+	for _, m := range g.pds {
+		id = cmp.Or(id, m.ClusterID())
 	}
-	return &watchedPD{Member: m, c: g.sim, id: id, pending: map[world.CallID]pendingRequest{}}, nil
+	return id
 }
 
 // createdPDs returns the nodes of all members ever created, in ascending order.
@@ -188,7 +197,7 @@ func (g *pdGroup) WipePD(n world.NodeID) (reason string, err error) {
 // be 0. Once restarted, the wiped members rebuild PD. The spared member keeps its data and its
 // settings.
 func (g *pdGroup) LosePD(spared world.NodeID) error {
-	g.pdRebuild = pd.NextRebuild(g.PD().ClusterID(), g.PD().Members().GetVersion())
+	g.pdRebuild = pd.NextRebuild(g.clusterID(), g.PD().Members().GetVersion())
 	members := slices.Clone(g.PDs())
 	g.rebuiltPDs = slices.DeleteFunc(members, func(n world.NodeID) bool { return n == spared })
 	for _, n := range g.rebuiltPDs {

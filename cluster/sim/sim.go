@@ -173,6 +173,7 @@ func (c *Sim) subscribe() {
 	event.On(&pds.Applied, func(e event.Applied) { c.markChanged(e.Store) })
 
 	event.On(&stores.Load, c.recordDiskStall)
+	event.On(&stores.PDMembersLearned, c.recordPDMembers)
 	c.pairs = situations.WatchPairs(stores, c)
 	c.subscribeAudits(stores)
 	c.subscribeChanges(stores, pds)

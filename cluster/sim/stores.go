@@ -10,11 +10,11 @@ import (
 	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/version"
 	"ordeal/internal/xslices"
 	"ordeal/system/store"
 	"ordeal/world"
-	"ordeal/world/raftjitter"
 )
 
 // storeSet is the component of [Sim] that creates the stores and finds them by ID.
@@ -37,6 +37,9 @@ type simStore struct {
 	store *store.Store
 	// engine is the engine of that incarnation.
 	engine *engine.Engine
+	// pds lists the members of PD with which the store starts: those at its creation, until it learns
+	// of others. A real store keeps this list in a file.
+	pds []world.NodeID
 	// labels are the labels of that incarnation.
 	labels []store.Label
 	// relabeled is set once an incarnation has had other labels than its predecessor.
@@ -71,43 +74,58 @@ func (ss *storeSet) AddEmptyStore() (world.NodeID, error) {
 		return 0, fmt.Errorf("cluster: cannot add a store: %d exist, and the limit is %d",
 			len(ss.stores), cluster.StoresMax)
 	}
-	s := &simStore{id: ss.allocStoreID()}
+	s := &simStore{id: ss.allocStoreID(), pds: ss.sim.cfg.PDIDs()}
 	s.disk = ss.sim.newDisk(s.id, ss.sim.cfg.Store.Events)
 	s.disk.Shrink = ss.sim.cfg.DiskShrink
 	ss.stores = append(ss.stores, s)
-	boot := func(cfg store.Config, env world.Env, eng *engine.Engine) (*store.Store, error) {
-		return ss.bootStore(s, cfg, env, eng)
-	}
-	if err := ss.sim.World.AddNode(cluster.NewStoreNode(ss.sim.cfg, s.id, s.disk, boot)); err != nil {
+	node := cluster.NewNode(cluster.NodeSpec{
+		ID:      s.id,
+		Disk:    s.disk,
+		Config:  ss.storeConfig,
+		Opened:  ss.onStoreOpened,
+		Started: ss.onStoreStarted,
+	})
+	if err := ss.sim.World.AddNode(node); err != nil {
 		return s.id, err
 	}
 	ss.sim.includeNewStore(s.disk)
 	return s.id, nil
 }
 
-// bootStore creates the next incarnation of s.
-func (ss *storeSet) bootStore(s *simStore, cfg store.Config, env world.Env, eng *engine.Engine) (*store.Store, error) {
-	cfg = ss.sim.withChanges(s.id, cluster.Config{Store: cfg}).Store
-	// The Raft library's own election jitter does not depend on the run's seed.
-	jitter := env.Rand.Uint64()
-	ticks := uint64(cfg.ElectionTicks)
-	cfg.Jitter = func(peer, term uint64) int { return int(raftjitter.Hash(jitter, peer, term) % ticks) }
-	cfg.PD = ss.sim.cfg.PDAddrs() // members may have been replaced since the store was created
-	cfg.Failpoint = func(point string, region uint64) bool { return ss.sim.onFailpoint(s.id, point, region) }
-	cfg.HoldsApply = func(region uint64, entries int) bool { return ss.sim.holdsApply(s.id, region, entries) }
+// storeConfig returns the settings of a store's next incarnation.
+func (ss *storeSet) storeConfig(id world.NodeID) cluster.Config {
+	cfg := ss.sim.cfg
+	cfg.PDNodes = ss.store(id).pds
+	cfg = ss.sim.withChanges(id, cfg.ForNode(id))
+	cfg.Store.Failpoint = func(point string, region uint64) bool { return ss.sim.onFailpoint(id, point, region) }
+	cfg.Store.HoldsApply = func(region uint64, entries int) bool { return ss.sim.holdsApply(id, region, entries) }
+	return cfg
+}
 
-	ss.sim.watchCrashStates(s.id, eng, cfg.Events, store.NewChangeLoader(cfg, env.Addr, eng).Load)
-	started, err := store.New(cfg, env, eng)
-	if err != nil {
-		return nil, err
-	}
+// onStoreOpened starts to observe the disk of a store that is starting.
+func (ss *storeSet) onStoreOpened(inc cluster.Incarnation) {
+	cfg := inc.Config.Store
+	loader := store.NewChangeLoader(cfg, cfg.Address, inc.Engine)
+	ss.sim.watchCrashStates(cfg.Address.Node, inc.Engine, cfg.Events, loader.Load)
+}
+
+// onStoreStarted records a store's new incarnation.
+func (ss *storeSet) onStoreStarted(inc cluster.Incarnation) world.Actor {
+	cfg := inc.Config.Store
+	s := ss.store(cfg.Address.Node)
 	s.relabeled = s.relabeled || s.store != nil && !slices.Equal(s.labels, cfg.Labels)
-	s.store = started
-	s.engine = eng
+	s.store = inc.Store
+	s.engine = inc.Engine
 	s.labels = cfg.Labels
 	s.upSince = ss.sim.World.Now()
 	ss.sim.publishRecovered(s)
-	return started, nil
+	return inc.Actor
+}
+
+// recordPDMembers keeps the members of PD that a store has learned, for its next start.
+func (ss *storeSet) recordPDMembers(e event.PDMembersLearned) {
+	nodeOf := func(m *ordealpb.PDMember) world.NodeID { return world.NodeID(m.GetId()) }
+	ss.store(e.Store).pds = xslices.Map(e.Members.GetMembers(), nodeOf)
 }
 
 // allStores returns the existing stores, sorted by ID. The caller must not modify the slice.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -76,6 +77,13 @@ func TestPDMembershipChange(t *testing.T) {
 	code, _, errs = ordeal(t, dir, "ctl", "remove-member", "pd1")
 	require.Equal(t, cli.ExitFail, code)
 	require.Contains(t, errs, "member pd1 not found")
+
+	// The killed member returns with its usual settings, but without its data.
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, "ordeal-data", "pd2")))
+	code, _, errs = ordeal(t, dir, "pd", "-config="+filepath.Join("ordeal-data", "pd2.toml"))
+	require.Equal(t, cli.ExitInconclusive, code)
+	require.Contains(t, errs, "may have lost its votes")
+	require.Contains(t, errs, "ordeal ctl remove-member pd2")
 }
 
 // freeAddr returns an unused local address.

@@ -8,7 +8,7 @@
 // that may randomize the timeout again: Tick, Step, Campaign, Advance and ApplyConfChange. The
 // library does so when the role or term changes. An extra call is harmless, and a missing one shows
 // up as two runs of one seed that diverge. Take the seed from world.Env.Rand when the node boots.
-// The package is not needed in the real world.
+// The built-in store also does so in the real world, so that it ships the timeouts that it tests.
 package raftjitter
 
 import (

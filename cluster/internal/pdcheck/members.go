@@ -196,7 +196,7 @@ func (g *groupModel) onSent(to uint64, p *ordealpb.PDPacket) {
 		g.fail("PD sent a Raft message to the removed member %s", mention(to))
 	case p.GetAnswer() != 0 && g.list == nil:
 		g.fail("a PD member with an empty disk responded to a query of member %s", mention(to))
-	case !hasRaft && p.GetQuestion() == 0 && c.solicitedAt != g.step:
+	case !hasRaft && p.GetQuestion() == 0 && p.GetRegisterDisk() == nil && c.solicitedAt != g.step:
 		g.fail("PD responded to member %s, which had sent no query", mention(to))
 	case p.GetAnswer() != 0 && c.outdatedAt == g.step && p.GetMembers() == nil:
 		g.fail("PD responded without the member list to member %s, which has an older one", mention(to))

@@ -208,9 +208,9 @@ func (g *mockGroup) receive(member *pd.Member, out *world.Effects) {
 	}
 }
 
-// respond lets m respond to the Raft messages and the query in p.
+// respond lets m respond to the Raft messages and the query in p, and register the disk in p.
 func (g *mockGroup) respond(m *mockMember, p *ordealpb.PDPacket) {
-	resp := &ordealpb.PDPacket{}
+	resp := &ordealpb.PDPacket{DiskRegistered: p.GetRegisterDisk()}
 	for _, raw := range p.GetRaft() {
 		if message := m.Respond(wire.MustDecode[raft.Message](raw)); message != nil {
 			resp.Raft = append(resp.Raft, wire.Marshal(message))
@@ -223,7 +223,7 @@ func (g *mockGroup) respond(m *mockMember, p *ordealpb.PDPacket) {
 		resp.Answer = p.GetQuestion()
 		resp.MembersVersion = m.version
 	}
-	if len(resp.Raft) > 0 || resp.Answer != 0 {
+	if len(resp.Raft) > 0 || resp.Answer != 0 || resp.DiskRegistered != nil {
 		m.send(resp)
 	}
 }

@@ -3,6 +3,8 @@ package knobs
 import (
 	"flag"
 	"fmt"
+	"maps"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -15,20 +17,14 @@ import (
 	"ordeal/workloads"
 )
 
-const downAfterReason = "a run must replace the replicas of a lost store within its time limits, not after minutes"
-
-// differentKnobs lists the knobs whose production value is not the daemon's default, with the
-// reason.
-var differentKnobs = map[string]string{
-	"scheduling.down": downAfterReason,
-	"gc.life-time":    "a run lasts seconds, so it would never collect garbage",
-}
-
-// differentFields lists the fields of the configurations that may differ, with the reason.
-var differentFields = map[string]string{
-	"PD.StoreDownAfter":   downAfterReason,
-	"PD.ClockOrigin":      "the daemon reads the clock when it starts",
-	"Store.CapacityBytes": "the daemon measures the disk when it starts",
+// differentDefaults returns the knobs and the fields whose production values may differ from the
+// daemon's defaults, with the reasons.
+func differentDefaults(t *testing.T) (knobs, fields map[string]string) {
+	knobs = testutil.Differences(t, "../../..", "Defaults")
+	fields = maps.Clone(knobs)
+	maps.DeleteFunc(knobs, func(name, _ string) bool { return name != strings.ToLower(name) })
+	maps.DeleteFunc(fields, func(name, _ string) bool { return knobs[name] != "" })
+	return knobs, fields
 }
 
 // daemonSettings returns the settings of a node with the given command line.
@@ -77,6 +73,7 @@ func nodeFields(c cluster.Config) map[string]string {
 func TestProductionKnobsAreDaemonDefaults(t *testing.T) {
 	t.Parallel()
 	cfg := Params{Stores: 5, Replicas: 3, Clients: 8, Regions: 4}
+	differentKnobs, _ := differentDefaults(t)
 	simulated := productionKnobs(cfg)
 	shipped := daemonKnobs(t, simulated)
 	require.Equal(t, shipped.Replicas, pd.DefaultConfig().Replicas)
@@ -91,6 +88,7 @@ func TestProductionRunsUseDaemonDefaults(t *testing.T) {
 	base := Params{
 		Stores: 5, Replicas: 3, Clients: 8, Regions: 4, Faults: true, Defaults: []string{Random},
 	}
+	_, differentFields := differentDefaults(t)
 	shipped := nodeFields(daemonKnobs(t, Knobs{}).Config)
 	for seed := uint64(ProductionEvery - 1); seed < 10*ProductionEvery; seed += ProductionEvery {
 		for _, w := range workloads.Defaults() {

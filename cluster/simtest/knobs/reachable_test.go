@@ -31,20 +31,12 @@ func TestOperatorsCanReproduceEveryRun(t *testing.T) {
 			simulated := Generate(base.with(w, seed)).Config
 			storeArgs := commandLine(simulated, daemon.Store)
 			storeArgs = append(storeArgs, fmt.Sprint("-capacity=", simulated.Store.CapacityBytes))
-			storeArgs = append(storeArgs, fmt.Sprint("-lease-reads=", simulated.Store.LeaseReads))
-			if !simulated.Store.LeaseReads {
-				// A daemon reads with a quorum too, but still honors the leases of other stores.
-				simulated.Store.LeaseReads = true
-				simulated.Store.QuorumReads = true
-				storeArgs = append(storeArgs, commandLine(simulated, daemon.Store)...)
-			}
 			configured := cluster.Config{
 				Store: daemonSettings(t, daemon.Store, storeArgs...).ClusterConfig().Store,
 				PD:    daemonSettings(t, daemon.RolePD, commandLine(simulated, daemon.RolePD)...).ClusterConfig().PD,
 			}
 
-			// These are not settings. PD generates the ID, and reads the clock.
-			simulated.Store.ClusterID = 0
+			// This is not a setting: PD reads the clock.
 			simulated.PD.ClockOrigin = 0
 			require.Equal(t, nodeFields(simulated), nodeFields(configured), "%v, seed %d", w, seed)
 		}

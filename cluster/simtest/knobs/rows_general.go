@@ -110,10 +110,10 @@ func (k *Knobs) readRows(cfg Params) []row {
 		},
 		// Without leases, every read is confirmed by a quorum.
 		{
-			name:  "reads.leases",
+			name:  "reads.quorum",
 			group: "reads",
 			set:   "leases",
-			knob:  newKnob(&s.LeaseReads, oneOf(false, true, true)).withSimplest(false),
+			knob:  newKnob(&s.QuorumReads, oneOf(true, false, false)).withSimplest(true),
 		},
 		// Real clocks drift much less, but a large drift exposes an incorrect lease sooner.
 		{

@@ -11,9 +11,8 @@ import (
 // rows in the table.
 
 // pdStreams returns the knobs of PD's own Raft group.
-func (k *Knobs) pdStreams(cfg Params) []knobStream {
+func (k *Knobs) pdStreams() []knobStream {
 	p := &k.PD
-	clusterID := when(cfg.AllowsProductionValues(), maybe(2, fixed[uint64](0)))
 	return []knobStream{
 		// PD's log is short, so that a member needs a snapshot after a long outage.
 		{id: 0x3e3be75, rows: []row{
@@ -37,15 +36,6 @@ func (k *Knobs) pdStreams(cfg Params) []knobStream {
 				group: "pd",
 				set:   "pd",
 				knob:  newKnob(&p.LogEntriesMax, doubled[uint64](4, 7)),
-			},
-		}},
-		// With ID 0, PD generates the cluster ID and the stores learn it, as in a real cluster.
-		{id: 0xc1d, rows: []row{
-			{
-				name:  "pd.cluster-id",
-				group: "pd",
-				set:   "pd",
-				knob:  newKnob(&k.Store.ClusterID, clusterID).withSimplest(1),
 			},
 		}},
 	}

@@ -48,7 +48,7 @@ func (k *Knobs) table(cfg Params) []knobStream {
 		k.sizeStreams(cfg),
 		k.bufferStreams(),
 		k.hibernationStreams(),
-		k.pdStreams(cfg),
+		k.pdStreams(),
 		k.schedulingStreams(cfg),
 		k.mergeStreams(cfg),
 		k.backgroundStreams(cfg),

@@ -1,0 +1,131 @@
+package lint_test
+
+import (
+	"go/ast"
+	"go/token"
+	"go/types"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/testutil"
+)
+
+const knobsPackage = "cluster/simtest/knobs"
+
+// TestDifferencesOfSimulatedNodesAreListed reads the source instead of comparing configurations,
+// because the simulator could set a field only after some rare fault.
+func TestDifferencesOfSimulatedNodesAreListed(t *testing.T) {
+	t.Parallel()
+	repo := loadTypes(t)
+	fields := nodeFields(repo)
+	daemon := repo.packages["cluster/daemon"]
+
+	simulator := map[string]bool{}
+	for path, pkg := range repo.packages {
+		if strings.HasPrefix(path, "cluster/sim") && path != knobsPackage {
+			maps.Copy(simulator, assignedFields(pkg, fields))
+		}
+	}
+	knobs := assignedFields(repo.packages[knobsPackage], fields)
+	shared := assignedFields(repo.packages["cluster"], fields)
+	onlyReal := assignedFields(daemon, fields)
+	maps.DeleteFunc(onlyReal, func(name string, _ bool) bool { return simulator[name] || knobs[name] || shared[name] })
+
+	for section, found := range map[string]map[string]bool{
+		"Fields that the simulator sets":  simulator,
+		"Fields that only real nodes set": onlyReal,
+		"Work that only real nodes do":    procNames(daemon),
+	} {
+		t.Run(section, func(t *testing.T) {
+			listed := testutil.Differences(t, ".", section)
+			require.Equal(t, slices.Sorted(maps.Keys(listed)), slices.Sorted(maps.Keys(found)),
+				"remove the difference, or give its reason in %s", testutil.DifferencesPage)
+		})
+	}
+}
+
+// TestClustersUseNewNode checks that no cluster creates a store or a member of PD in another way.
+func TestClustersUseNewNode(t *testing.T) {
+	t.Parallel()
+	repo := loadTypes(t)
+	constructors := []types.Object{
+		repo.packages["system/store"].pkg.Scope().Lookup("New"),
+		repo.packages["pd"].pkg.Scope().Lookup("New"),
+	}
+	var callers []string
+	for path, pkg := range repo.packages {
+		for _, used := range pkg.info.Uses {
+			if slices.Contains(constructors, used) && used.Pkg() != pkg.pkg {
+				callers = append(callers, path)
+			}
+		}
+	}
+	// The last two run a single member among mocks.
+	require.ElementsMatch(t, []string{"cluster", "cluster/internal/apiclient", "cluster/internal/pdcheck"},
+		slices.Compact(callers))
+}
+
+// nodeFields returns the fields of the configurations of nodes, with names such as "pd.Join".
+func nodeFields(repo *typedRepository) map[types.Object]string {
+	names := map[types.Object]string{}
+	for _, path := range []string{"cluster", "system/store", "pd"} {
+		pkg := repo.packages[path].pkg
+		for field := range pkg.Scope().Lookup("Config").Type().Underlying().(*types.Struct).Fields() {
+			names[field] = pkg.Name() + "." + field.Name()
+		}
+	}
+	return names
+}
+
+// assignedFields returns the names of the fields that a package assigns, initializes or takes the
+// address of. A write to a part of a field counts for the field.
+func assignedFields(pkg *checkedFiles, fields map[types.Object]string) map[string]bool {
+	assigned := map[string]bool{}
+	record := func(target ast.Expr) {
+		for node := range ast.Preorder(target) {
+			if name, ok := node.(*ast.Ident); ok && fields[pkg.info.Uses[name]] != "" {
+				assigned[fields[pkg.info.Uses[name]]] = true
+			}
+		}
+	}
+	for _, file := range pkg.files {
+		for node := range ast.Preorder(file.syntax) {
+			switch node := node.(type) {
+			case *ast.AssignStmt:
+				for _, target := range node.Lhs {
+					record(target)
+				}
+			case *ast.IncDecStmt:
+				record(node.X)
+			case *ast.KeyValueExpr:
+				record(node.Key)
+			case *ast.UnaryExpr:
+				if _, isField := node.X.(*ast.SelectorExpr); isField && node.Op == token.AND {
+					record(node.X)
+				}
+			}
+		}
+	}
+	// These only lead to the fields of the other two configurations.
+	delete(assigned, "cluster.Store")
+	delete(assigned, "cluster.PD")
+	return assigned
+}
+
+// procNames returns the names of the procs that a package starts with World.Go.
+func procNames(pkg *checkedFiles) map[string]bool {
+	names := map[string]bool{}
+	for _, file := range pkg.files {
+		for node := range ast.Preorder(file.syntax) {
+			call, ok := node.(*ast.CallExpr)
+			if ok && len(call.Args) == 3 && strings.HasSuffix(types.ExprString(call.Fun), ".Go") {
+				names[strings.Trim(types.ExprString(call.Args[1]), `"`)] = true
+			}
+		}
+	}
+	return names
+}
