@@ -45,7 +45,7 @@ func (c *StatusClient) Diagnose(
 	// Stores may have joined, left or moved.
 	nodes.Stores = xslices.Map(v.Stores, func(s StoreView) NodeAddrs { return NodeAddrs{ID: s.ID, Clients: s.Clients} })
 	seen := c.checkNodes(ctx, nodes)
-	seen.down = append(seen.down, c.unreadyMembers(ctx, seen.runningMembers)...)
+	seen.down = append(seen.down, c.unreadyMembers(ctx, seen.runningMembers, v.Cluster)...)
 	isDown := func(at NodeAddrs) bool { return slices.Contains(seen.downStores, at.ID) }
 	reachable := slices.DeleteFunc(nodes.Stores, isDown)
 	seen.splitBytes = c.splitSizes(ctx, reachable)
@@ -108,8 +108,15 @@ func (c *StatusClient) checkNodes(ctx context.Context, nodes Topology) (seen fin
 
 // unreadyMembers describes the running members that do not count toward the quorum of PD, which must
 // have a leader.
-func (c *StatusClient) unreadyMembers(ctx context.Context, members []NodeAddrs) (problems []string) {
+func (c *StatusClient) unreadyMembers(ctx context.Context, members []NodeAddrs, cluster uint64) (problems []string) {
 	for _, at := range members {
+		var reported Topology
+		_ = c.GetJSON(ctx, at.Clients, TopologyPath, &reported) // the next request would fail too
+		if isFullClusterID(reported.Cluster) && reported.Cluster != cluster {
+			problems = append(problems, fmt.Sprintf("The process at %s, the address of member pd%d, belongs to "+
+				"cluster %d. Correct its -data, or stop it and replace the member.", at.Clients, at.ID, reported.Cluster))
+			continue
+		}
 		if _, err := c.get(ctx, at.Clients, "/readyz"); err != nil {
 			problems = append(problems, fmt.Sprintf("Member pd%d is running at %s, but is not ready: %v.",
 				at.ID, at.Clients, err))
