@@ -129,16 +129,16 @@ func (s *storeClient) Transact(
 		return nil, workloads.NoEffect(fmt.Errorf("%w with -api=raw", errors.ErrUnsupported))
 	}
 	raw := xslices.Map(keys, func(key string) []byte { return []byte(key) })
-	err = s.c.Transact(ctx, raw, func(values []client.Value) []client.Write {
+	err = s.c.Transact(ctx, raw, func(values []client.Value) ([]client.Write, error) {
 		seen = xslices.Map(values, func(v client.Value) workloads.Value {
 			return workloads.Value{Value: string(v.Value), Found: v.Found}
 		})
 		if change == nil {
-			return nil
+			return nil, nil
 		}
 		return xslices.Map(change(seen), func(w checker.KV) client.Write {
 			return client.Write{Key: []byte(w.Key), Value: []byte(w.Value)}
-		})
+		}), nil
 	})
 	return seen, workloadkv.Classify(err)
 }

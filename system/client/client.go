@@ -48,6 +48,8 @@ var (
 	ErrInvalid = kvclient.ErrInvalid
 	// ErrConflict indicates that a transaction had no effect because it conflicted with another.
 	ErrConflict = kvclient.ErrConflict
+
+	errNilFunction = fmt.Errorf("%w: the function is nil", ErrInvalid)
 )
 
 const (
@@ -55,6 +57,8 @@ const (
 	TimeoutDefault = 10 * time.Second
 	// CallsMaxDefault is the default for Options.CallsMax.
 	CallsMaxDefault = 1024
+	// idleSessionsMax bounds the sessions that are kept for later calls.
+	idleSessionsMax = 1 << 16
 )
 
 // Options configures a Client. The zero value selects the defaults.
@@ -98,28 +102,27 @@ type session struct {
 
 // New returns a client for the cluster with the given PD member addresses (host:port). One
 // reachable member is enough, since the client discovers the others. The client connects on its
-// first call. New returns an error if pdMembers is empty.
+// first call. New returns an error if pdMembers is empty, or an option is negative.
 func New(pdMembers []string, o Options) (*Client, error) {
 	if len(pdMembers) == 0 {
 		return nil, errors.New("client: missing placement driver address (host:port)")
 	}
-	if o.Timeout <= 0 {
-		o.Timeout = TimeoutDefault
+	if o.Timeout < 0 || o.CallsMax < 0 {
+		return nil, fmt.Errorf("client: invalid Timeout %v or CallsMax %d, want 0 or more", o.Timeout, o.CallsMax)
 	}
-	if o.CallsMax <= 0 {
-		o.CallsMax = CallsMaxDefault
-	}
+	o.Timeout = cmp.Or(o.Timeout, TimeoutDefault)
+	o.CallsMax = cmp.Or(o.CallsMax, CallsMaxDefault)
 	return &Client{
 		net:         transport.New(pdMembers, o.ClusterID, o.TLS),
 		timeout:     o.Timeout,
-		idle:        make(chan *session, o.CallsMax),
+		idle:        make(chan *session, min(o.CallsMax, idleSessionsMax)),
 		slots:       make(chan struct{}, o.CallsMax),
 		queuedLocks: map[uint64][]kvclient.Lock{},
 	}, nil
 }
 
 // Close closes all connections, which aborts the calls in progress. It first waits up to a second
-// for committed transactions to release their locks.
+// for committed transactions to release their locks. Later calls fail with ErrNotDone.
 func (c *Client) Close() error {
 	begin := time.Now()
 	for c.isReleasing() && time.Since(begin) < releaseTimeout {
@@ -129,9 +132,12 @@ func (c *Client) Close() error {
 }
 
 // Do runs f as one call, once fewer than Options.CallsMax are in progress. It gives access to reads and
-// writes that have no method here, such as batches. f must not retain its client, and must not make
-// administrative requests. Unlike this package, kvclient may change in any release.
+// writes that have no method here, such as batches. f must not retain its client, whose administrative
+// requests fail with ErrInvalid. Unlike this package, kvclient may change in any release.
 func (c *Client) Do(ctx context.Context, f func(*kvclient.Client) error) error {
+	if f == nil {
+		return errNilFunction
+	}
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.timeout)
@@ -178,18 +184,24 @@ func (c *Client) withSession(ctx context.Context, f func(*kvclient.Client) error
 // run runs f with the deadline of ctx as its timeout. If ctx has ended by then, the error wraps the
 // context's error in addition to the outcome.
 func (s *session) run(ctx context.Context, f func(*kvclient.Client) error) error {
-	end, _ := ctx.Deadline()
-	left := time.Until(end)
-	if ctx.Err() != nil || left <= 0 {
-		return fmt.Errorf("%w: %w", ErrNotDone, cmp.Or(ctx.Err(), context.DeadlineExceeded))
+	if err := checkContext(ctx); err != nil {
+		return err
 	}
-	s.caller.Begin(ctx)
-	s.kv.SetOpTimeout(left)
+	s.kv.SetDeadline(s.caller.Begin(ctx))
 	err := f(s.kv)
-	if err != nil && ctx.Err() != nil {
+	if err != nil && ctx.Err() != nil && !errors.Is(err, ctx.Err()) {
 		return fmt.Errorf("%w: %w", err, ctx.Err())
 	}
 	return err
+}
+
+// checkContext returns ErrNotDone if ctx has ended, or is about to because its deadline has passed.
+func checkContext(ctx context.Context) error {
+	end, hasDeadline := ctx.Deadline()
+	if ctx.Err() != nil || (hasDeadline && time.Until(end) <= 0) {
+		return fmt.Errorf("%w: %w", ErrNotDone, cmp.Or(ctx.Err(), context.DeadlineExceeded))
+	}
+	return nil
 }
 
 // Get returns the value of key. found is false if the key does not exist; an empty value counts as

@@ -162,13 +162,13 @@ func TestTransactions(t *testing.T) {
 	for range clients {
 		work.Go(func() {
 			for done := 0; done < moves; {
-				err := c.Transact(t.Context(), keys, func(v []client.Value) []client.Write {
+				err := c.Transact(t.Context(), keys, func(v []client.Value) ([]client.Write, error) {
 					return []client.Write{
 						{
 							Key:   keys[0],
 							Value: fmt.Append(nil, number(v[0])-1),
 						}, {Key: keys[1], Value: fmt.Append(nil, number(v[1])+1)},
-					}
+					}, nil
 				})
 				if err == nil {
 					done++
@@ -180,9 +180,9 @@ func TestTransactions(t *testing.T) {
 		})
 	}
 	work.Wait()
-	require.NoError(t, c.Transact(t.Context(), keys, func(v []client.Value) []client.Write {
+	require.NoError(t, c.Transact(t.Context(), keys, func(v []client.Value) ([]client.Write, error) {
 		require.Equal(t, []int{-clients * moves, clients * moves}, []int{number(v[0]), number(v[1])})
-		return nil
+		return nil, nil
 	}))
 	require.ErrorContains(t, c.Put(t.Context(), keys[0], nil), "started with -api=txn")
 }
@@ -195,7 +195,7 @@ func TestScanInPages(t *testing.T) {
 	for i := range 30 {
 		want = append(want, client.Write{Key: fmt.Appendf(nil, "k%02d", i), Value: []byte("v")})
 	}
-	require.NoError(t, c.Transact(t.Context(), nil, func([]client.Value) []client.Write { return want }))
+	require.NoError(t, c.Transact(t.Context(), nil, func([]client.Value) ([]client.Write, error) { return want, nil }))
 	require.NoError(t, c.Do(t.Context(), func(kv *kvclient.Client) error {
 		for _, end := range []string{"", "k29\x00"} {
 			for _, limit := range []int{10, 1, 7, 30, 31} {

@@ -51,13 +51,15 @@ func ExampleClient_Transact() {
 	defer c.Close()
 
 	from, to := []byte("draft"), []byte("final")
-	err = c.Transact(context.Background(), [][]byte{from}, func(read []client.Value) []client.Write {
+	err = c.Transact(context.Background(), [][]byte{from}, func(read []client.Value) ([]client.Write, error) {
 		if !read[0].Found {
-			return nil
+			return nil, errors.New("there is no draft")
 		}
-		return []client.Write{{Key: from, Delete: true}, {Key: to, Value: read[0].Value}}
+		return []client.Write{{Key: from, Delete: true}, {Key: to, Value: read[0].Value}}, nil
 	})
 	if errors.Is(err, client.ErrConflict) {
 		fmt.Println("another transaction wrote one of the keys; try again")
+	} else if err != nil {
+		fmt.Println(err)
 	}
 }

@@ -19,10 +19,14 @@ type Write struct {
 // Transact runs a transaction with snapshot isolation on a cluster started with -api=txn. It reads
 // the given keys, if any, passes their values to the change function, and atomically applies the
 // writes that the function returns. It returns ErrConflict if a concurrent transaction wrote one of
-// the same keys; the caller may then retry.
+// the same keys; the caller may then retry. If the function returns an error, Transact writes
+// nothing and returns that error.
 //
 // It uses one-phase or async commit if possible, and releases its locks after it has returned.
-func (c *Client) Transact(ctx context.Context, keys [][]byte, change func([]Value) []Write) error {
+func (c *Client) Transact(ctx context.Context, keys [][]byte, change func([]Value) ([]Write, error)) error {
+	if change == nil {
+		return errNilFunction
+	}
 	return c.Do(ctx, func(kv *kvclient.Client) error {
 		t, err := kv.Begin(kvclient.TxnOptions{})
 		if err != nil {
@@ -32,9 +36,17 @@ func (c *Client) Transact(ctx context.Context, keys [][]byte, change func([]Valu
 		if err != nil {
 			return err
 		}
+		// The transaction has no locks yet, so abandoning it rolls it back.
+		changes, err := change(read)
+		if err != nil || len(changes) == 0 {
+			return err
+		}
+		if err := checkContext(ctx); err != nil {
+			return err
+		}
 
 		var writes []*kvrpcpb.Mutation
-		for _, w := range change(read) {
+		for _, w := range changes {
 			// The key is copied because its lock is released after the call has returned.
 			m := &kvrpcpb.Mutation{Op: kvrpcpb.Op_Put, Key: bytes.Clone(w.Key), Value: w.Value}
 			if w.Delete {

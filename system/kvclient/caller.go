@@ -14,7 +14,7 @@ import (
 
 // Caller provides a client's clock, randomness and transport. It takes messages rather than bytes,
 // so that each transport encodes a call once, in its own format. Its errors are those of
-// world.Proc.
+// world.Proc, or ErrInvalid for a request that the transport cannot carry.
 type Caller interface {
 	Now() world.Time
 	Rand() *rand.Rand

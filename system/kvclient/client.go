@@ -142,6 +142,8 @@ type Client struct {
 	servedBy uint64
 	// contacts is the result of the next TakeContacts.
 	contacts []Contact
+	// end is the argument of SetDeadline, or 0.
+	end world.Time
 	// patience is set by SetPatience.
 	patience time.Duration
 	// follower is the argument of ReadFromFollower.
@@ -196,11 +198,12 @@ func (c *Client) addContact(r *metapb.Region, store uint64) *Contact {
 	return &c.contacts[len(c.contacts)-1]
 }
 
-// SetOpTimeout sets the timeout of subsequent operations, overriding Options.OpTimeout. d must be
-// positive.
-func (c *Client) SetOpTimeout(d time.Duration) {
-	c.opts.OpTimeout = d
-	c.opts.AttemptMin = min(c.opts.CallTimeout, d) / attemptMinDivisor
+// SetDeadline makes all subsequent operations time out at end, instead of after Options.OpTimeout.
+// That time may have passed already.
+func (c *Client) SetDeadline(end world.Time) {
+	c.end = end
+	left := end.Sub(c.p.Now())
+	c.opts.AttemptMin = max(min(c.opts.CallTimeout, left)/attemptMinDivisor, time.Nanosecond)
 }
 
 // SetPatience replaces both the timeout of subsequent operations and Options.WriteTimeout with d. A d of 0
@@ -230,7 +233,7 @@ func (c *Client) ReadFromFollower(store uint64) { c.follower = store }
 
 // Abandon makes the operation in progress time out now. It may be called only by the client's
 // Caller, during a call.
-func (c *Client) Abandon() { c.last.deadline = c.p.Now() }
+func (c *Client) Abandon() { c.last.deadline = c.last.start }
 
 // Get returns the value of key. found is false if the key does not exist. w is the log position at
 // which the read was served.

@@ -86,7 +86,12 @@ func (c *Client) newOp(cl opClass, label string, key []byte) *op {
 }
 
 // deadline returns the time at which an operation that starts now fails.
-func (c *Client) deadline() world.Time { return c.p.Now().Add(cmp.Or(c.patience, c.opts.OpTimeout)) }
+func (c *Client) deadline() world.Time {
+	if c.end != 0 {
+		return c.end
+	}
+	return c.p.Now().Add(cmp.Or(c.patience, c.opts.OpTimeout))
+}
 
 // sendToKey sends a call to the region that contains key until it succeeds or the operation fails.
 // build creates the call for each attempt from the current cache entry.
@@ -110,8 +115,9 @@ func (o *op) run(attempt func() *failure) error {
 	o.parts++
 	for {
 		if left := o.remaining(); left < o.c.attemptMin() {
-			if last == nil && o.attempts > 0 {
-				last = outOfTimeFailure(left) // an earlier part of the operation used up the time
+			if last == nil {
+				// An earlier part has used up the time, or the process has not run since newOp.
+				last = outOfTimeFailure(left)
 			}
 			return o.finalError(ErrNotExecuted, last)
 		}
@@ -221,10 +227,6 @@ func (o *op) finalError(sentinel error, last *failure) error {
 	label := o.label
 	if len(o.key) > 0 {
 		label += " " + region.FormatKey(o.key)
-	}
-	if last == nil {
-		panic(fmt.Sprintf("client: %s failed without an attempt: OpTimeout %v is below AttemptMin %v", label,
-			o.c.opts.OpTimeout, o.c.opts.AttemptMin))
 	}
 	if o.indeterminate {
 		sentinel = ErrOutcomeUnknown
@@ -358,6 +360,7 @@ type OpStats struct {
 	Attempts int
 	// Parts is the number of sub-operations, such as the regions of a scan.
 	Parts int
+	Start world.Time
 	Took  time.Duration
 }
 
@@ -368,7 +371,7 @@ func (c *Client) LastOpStats() OpStats {
 	if o == nil {
 		return OpStats{}
 	}
-	return OpStats{Attempts: o.attempts, Parts: o.parts, Took: c.p.Now().Sub(o.start)}
+	return OpStats{Attempts: o.attempts, Parts: o.parts, Start: o.start, Took: c.p.Now().Sub(o.start)}
 }
 
 // TriesMax returns an upper bound on the number of attempts that an operation with the given number

@@ -1,6 +1,7 @@
 package kvclient
 
 import (
+	"errors"
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
@@ -276,6 +277,9 @@ func attemptPDRequest[B pdBody](o *op, body proto.Message) (got B, f *failure) {
 		return got, f
 	}
 	resp, err := c.p.CallPD(at, req, timeout)
+	if errors.Is(err, ErrInvalid) {
+		return got, fail(pdRejected, err)
+	}
 	if err != nil {
 		return got, fail(pdNoResponse, err)
 	}

@@ -119,6 +119,8 @@ var (
 // may have been executed.
 func transportCause(err error) *failureCause {
 	switch {
+	case errors.Is(err, ErrInvalid):
+		return rejected
 	case errors.Is(err, world.ErrRefused):
 		return refused
 	case errors.Is(err, world.ErrTimeout):

@@ -103,7 +103,7 @@ func (t *TxnClient) write(all ...*kvrpcpb.Mutation) error {
 
 // retryOnConflict runs a transaction, and retries it on conflicts until OpTimeout expires.
 func (t *TxnClient) retryOnConflict(do func(*Txn) error) error {
-	end := t.c.p.Now().Add(t.c.opts.OpTimeout)
+	end := t.c.deadline()
 	for {
 		txn, err := t.c.Begin(TxnOptions{})
 		if err != nil {

@@ -52,7 +52,9 @@ func startLoadedStore(t *testing.T, txn bool) *loadedStore {
 	})
 	s.kv = connect(t, s.cluster, nil)
 	if txn {
-		write := func([]client.Value) []client.Write { return []client.Write{{Key: largeKey, Value: largeValue}} }
+		write := func([]client.Value) ([]client.Write, error) {
+			return []client.Write{{Key: largeKey, Value: largeValue}}, nil
+		}
 		require.NoError(t, s.kv.Transact(t.Context(), nil, write))
 	} else {
 		require.NoError(t, s.kv.Put(t.Context(), largeKey, largeValue))

@@ -39,11 +39,11 @@ func (svc *pdService) splitRegions(
 	_, err := svc.pd.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
 		end := p.Now().Add(tikvrpc.LeaderTimeout)
 		c := svc.pd.newKVClient(p)
+		c.SetDeadline(end)
 		for _, key := range keys {
 			if p.Now() >= end || ctx.Err() != nil {
 				break
 			}
-			c.SetOpTimeout(end.Sub(p.Now()))
 			id, err := splitAtKey(p, c, key, end)
 			switch {
 			case err != nil && done == 0:

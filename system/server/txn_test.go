@@ -251,11 +251,11 @@ func TestClientReleasesLocks(t *testing.T) {
 	var work sync.WaitGroup
 	for txn := range txns {
 		work.Go(func() {
-			err := app.Transact(t.Context(), nil, func([]client.Value) (writes []client.Write) {
+			err := app.Transact(t.Context(), nil, func([]client.Value) (writes []client.Write, _ error) {
 				for i := range keys {
 					writes = append(writes, client.Write{Key: key(txn*keys + i), Value: []byte{1}})
 				}
-				return writes
+				return writes, nil
 			})
 			if err != nil {
 				t.Error(err)
@@ -313,11 +313,11 @@ func TestContendedTransactionsAcrossRegions(t *testing.T) {
 	require.Len(t, connectToLeader(t, cluster).split(false, key(1)).GetRegions(), 2)
 	kv := connect(t, cluster, nil)
 	keys := [][]byte{key(0), key(1)}
-	appendToBoth := func(values []client.Value) (writes []client.Write) {
+	appendToBoth := func(values []client.Value) (writes []client.Write, _ error) {
 		for i, v := range values {
 			writes = append(writes, client.Write{Key: keys[i], Value: append(v.Value, 'x')})
 		}
-		return writes
+		return writes, nil
 	}
 	var work sync.WaitGroup
 	for range clients {
@@ -333,9 +333,9 @@ func TestContendedTransactionsAcrossRegions(t *testing.T) {
 		})
 	}
 	work.Wait()
-	require.NoError(t, kv.Transact(t.Context(), keys, func(values []client.Value) []client.Write {
+	require.NoError(t, kv.Transact(t.Context(), keys, func(values []client.Value) ([]client.Write, error) {
 		require.Len(t, values[0].Value, clients*appends)
 		require.Equal(t, values[0], values[1])
-		return nil
+		return nil, nil
 	}))
 }

@@ -137,10 +137,10 @@ func (c clientConn) Get(_ int, key []byte) ([]byte, error) {
 func (c clientConn) Transact(keys [][]byte, value []byte) error {
 	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
 	defer cancel()
-	return c.c.Transact(ctx, nil, func([]client.Value) (writes []client.Write) {
+	return c.c.Transact(ctx, nil, func([]client.Value) (writes []client.Write, _ error) {
 		for _, key := range keys {
 			writes = append(writes, client.Write{Key: key, Value: value})
 		}
-		return writes
+		return writes, nil
 	})
 }

@@ -45,7 +45,7 @@ const (
 // write performs writes in one transaction, or else one after another.
 func (c *cluster) write(ctx context.Context, writes []client.Write) (err error) {
 	if c.txn {
-		return c.client.Transact(ctx, nil, func([]client.Value) []client.Write { return writes })
+		return c.client.Transact(ctx, nil, func([]client.Value) ([]client.Write, error) { return writes, nil })
 	}
 	for _, w := range writes {
 		if w.Delete {
@@ -172,7 +172,7 @@ func (e *experiment) readLatency(ctx context.Context, key []byte) (time.Duration
 	var all []time.Duration
 	for end := time.Now().Add(queueWindow); time.Now().Before(end); time.Sleep(readPause) {
 		begin := time.Now()
-		err := e.client.Transact(ctx, [][]byte{key}, func([]client.Value) []client.Write { return nil })
+		err := e.client.Transact(ctx, [][]byte{key}, func([]client.Value) ([]client.Write, error) { return nil, nil })
 		if err != nil {
 			return 0, fmt.Errorf("point read: %w", err)
 		}

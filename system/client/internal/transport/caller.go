@@ -3,7 +3,6 @@ package transport
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/tikvpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/system/kvclient"
 	"ordeal/system/kvclient/multiplex"
@@ -30,11 +30,10 @@ type Caller struct {
 	rand *rand.Rand
 	// ctx is the context of the current operation; see Begin.
 	ctx context.Context
-	// expired is set once the operation's context has been observed to be done. From then on, the
-	// Now method returns a time past the deadline.
-	expired bool
-	// skipped is the time of the sleeps that the end of the context has cut short. Now includes it,
-	// because an operation that extends its own deadline would otherwise retry in a busy loop.
+	// deadline is the result of Begin.
+	deadline world.Time
+	// skipped is the time by which Now is ahead after expire. It includes the sleeps that were cut
+	// short, because an operation that extends its own deadline would otherwise retry in a busy loop.
 	skipped time.Duration
 	// timer is reused by successive stream calls.
 	timer *time.Timer
@@ -53,45 +52,43 @@ func (n *Network) NewCaller() *Caller {
 	}
 }
 
-// Begin starts an operation that is limited by ctx, which must have a deadline.
-func (c *Caller) Begin(ctx context.Context) {
+// Begin starts an operation that is limited by ctx, which must have a deadline. It returns that
+// deadline on the clock of Now.
+func (c *Caller) Begin(ctx context.Context) (deadline world.Time) {
 	c.ctx = ctx
-	c.expired = false
 	c.skipped = 0
+	end, _ := ctx.Deadline()
+	c.deadline = min(world.Time(end.Sub(c.net.startTime)), c.Now().Add(Forever))
+	return c.deadline
 }
 
-const (
-	// Forever is longer than any call's timeout.
-	Forever = 1000 * time.Hour
-	// expiryMargin is the minimum time by which Now exceeds the deadline of an expired call.
-	expiryMargin = 10 * time.Millisecond
-)
+// Forever bounds the duration of an operation, so that sums of times cannot overflow.
+const Forever = 1000 * time.Hour
 
 // Now implements kvclient.Caller.
-func (c *Caller) Now() world.Time {
-	now := world.Time(time.Since(c.net.startTime))
-	end, _ := c.ctx.Deadline()
-	switch {
-	case c.expired && errors.Is(c.ctx.Err(), context.DeadlineExceeded):
-		return max(now, world.Time(end.Sub(c.net.startTime)).Add(expiryMargin)).Add(c.skipped)
-	case c.expired:
-		// The context was canceled before its deadline. Jump past any deadline of the operation.
-		return now.Add(Forever + c.skipped)
+func (c *Caller) Now() world.Time { return world.Time(time.Since(c.net.startTime) + c.skipped) }
+
+// expire makes the operation time out, by advancing Now to its deadline.
+func (c *Caller) expire() {
+	if now := c.Now(); now < c.deadline {
+		c.skipped += c.deadline.Sub(now)
 	}
-	return now
 }
 
 // Rand implements kvclient.Caller.
 func (c *Caller) Rand() *rand.Rand { return c.rand }
 
-// Sleep implements kvclient.Caller. It returns early if the operation's context ends.
+// Sleep implements kvclient.Caller. It returns early if the operation's context ends, or the
+// network is closed.
 func (c *Caller) Sleep(d time.Duration) {
 	select {
 	case <-time.After(d):
+		return
 	case <-c.ctx.Done():
-		c.expired = true
-		c.skipped += d
+	case <-c.net.done:
 	}
+	c.expire()
+	c.skipped += d
 }
 
 // call runs the invoke function on the connection to a node, and converts the resulting error to
@@ -106,7 +103,9 @@ func (c *Caller) call(
 	if err == nil {
 		err = invoke(context.WithValue(ctx, sentKey{}, &sent), conn)
 	}
-	c.expired = c.ctx.Err() != nil
+	if c.ctx.Err() != nil {
+		c.expire()
+	}
 	switch {
 	case err == nil:
 		return nil
@@ -131,6 +130,9 @@ func isRejection(err error) bool {
 // CallStore implements kvclient.Caller.
 func (c *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
 	if !multiplex.IsUnary(call) {
+		if !new(tikvpb.BatchCommandsRequest_Request).SetContent(call) {
+			return nil, unsupportedError(call)
+		}
 		calls := []kvclient.StoreCall{{To: to, Call: call}}
 		c.CallStores(calls, timeout)
 		return calls[0].Response, calls[0].Err
@@ -139,8 +141,7 @@ func (c *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 	if _, scan := call.(*kvrpcpb.RawScanRequest); scan {
 		// Scans queue at a store. If all of them timed out early and were retried, none would
 		// finish.
-		end, _ := c.ctx.Deadline()
-		timeout = max(timeout, time.Until(end)/2)
+		timeout = max(timeout, c.deadline.Sub(c.Now())/2)
 	}
 
 	kind := wire.KindOf(call)
@@ -154,6 +155,11 @@ func (c *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 		return err
 	})
 	return multiplex.Result(call, body), err
+}
+
+// unsupportedError returns the error for an administrative request.
+func unsupportedError(request any) error {
+	return fmt.Errorf("%w: this client cannot send %T; use `ordeal ctl`", kvclient.ErrInvalid, request)
 }
 
 // CallPD implements kvclient.Caller for regions, stores and timestamps.
@@ -182,7 +188,7 @@ func (c *Caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Dur
 			respHeader = &got.Header
 			err = c.net.timestampBatcherFor(to.Node).take(ctx, conn, header, got)
 		default:
-			panic(fmt.Sprintf("client: unsupported placement driver request %T", b))
+			return unsupportedError(wire.Inner(req))
 		}
 
 		// Retrying cannot help, so turn the failure into an error that the client treats as final.

@@ -42,6 +42,8 @@ type Network struct {
 	refreshes sync.WaitGroup
 	// clusterID is sent with each request. Unless configured, it is 0 until PD first responds.
 	clusterID atomic.Uint64
+	// done is closed by Close.
+	done chan struct{}
 
 	// mu guards the fields below.
 	mu     sync.Mutex
@@ -66,6 +68,7 @@ func New(pdMembers []string, clusterID uint64, secure *tls.Config) *Network {
 	}
 	n := &Network{
 		startTime:  time.Now(),
+		done:       make(chan struct{}),
 		addrs:      map[world.NodeID]string{},
 		conns:      map[string]*grpc.ClientConn{},
 		streams:    map[*grpc.ClientConn]*stream{},
@@ -154,7 +157,10 @@ func (n *Network) Close() error {
 	defer n.refreshes.Wait() // closing the connections ends the refreshes
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.closed = true
+	if !n.closed {
+		n.closed = true
+		close(n.done)
+	}
 	var errs []error
 	for at, c := range n.conns {
 		errs = append(errs, c.Close())

@@ -136,8 +136,8 @@ func receive[T any](c *Caller, ch <-chan T) (got T, ok bool) {
 	case <-c.timer.C:
 		c.timer.Reset(0) // the other calls have timed out too
 	case <-c.ctx.Done():
+		c.expire()
 	}
-	c.expired = c.ctx.Err() != nil
 	return got, false
 }
 
