@@ -38,6 +38,9 @@ type stepCaller struct {
 	lastStoreCall wire.Call
 }
 
+// Now implements kvclient.Caller. The client may be preempted.
+func (s *stepCaller) Now() world.Time { return s.sim.World.ReadClock() }
+
 // CallStore implements kvclient.Caller.
 func (s *stepCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
 	s.lastStoreCall = call
@@ -77,8 +80,7 @@ func (s *stepCaller) CallPD(
 
 // step makes a call with send, under the control of a fault if one is waiting for it.
 func (s *stepCaller) step(to world.Addr, request proto.Message, match target.Match, send func() error) error {
-	// During an operation, Took is the time since its start.
-	if start := s.Now().Add(-s.client.LastOpStats().Took); start != s.opStart {
+	if start := s.client.LastOpStats().Start; start != s.opStart {
 		s.opStart = start
 		clear(s.positions)
 	}

@@ -26,6 +26,7 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 			unnamed(r.Rest.Watch),
 			unnamed(func() { checks.ObservePD(r.Run) }),
 			unnamed(r.Clients.CoolRegion),
+			unnamed(r.startPreemption),
 			r.Concurrently(steps.DuringSchedule...),
 			r.UnderLoad(steps.AfterSchedule...),
 			unnamed(func() { r.Hibernation.SampleHibernation(checks.SampleChaos) }),

@@ -15,6 +15,7 @@ import (
 	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
+	"ordeal/world/sim"
 )
 
 // run is one simulated run. The harness drives it through type system, whose Extend method lists the
@@ -81,10 +82,23 @@ func (r *run) conditions() (all []string) {
 	}
 	add(k.Disk.Stall > 0, "syncs that stall at times")
 	add(k.Store.ClockDrift > 0, "drifting clocks")
+	add(k.PreemptionOdds > 0, "preempted nodes and clients")
 	add(k.RPCFaults.BreakEvery > 0, "streams of clients that break or stall")
 	add(k.Impatience > 0, "calls with short deadlines")
 	add(k.LateSnapshots, "snapshots that fail at first")
 	return all
+}
+
+// startPreemption lets time pass at readings of clocks until the faults end, if the knob is set. A
+// preempted node counts as healthy, so it loses too little time for an election. Faults stall it longer.
+func (r *run) startPreemption() {
+	election := r.Knobs.Elections(1)
+	r.World.SetPreemption(sim.Preemption{
+		Odds:     r.Knobs.PreemptionOdds,
+		ActorMax: election / 4,
+		ProcMax:  election,
+		Ended:    r.Handle.FaultsEnded,
+	})
 }
 
 // delaySnapshots makes stores generate snapshots in the middle of a step, if the knob is set.

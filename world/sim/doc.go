@@ -20,6 +20,10 @@
 // node share its bandwidth. With DiskConfig.Bandwidth, an fsync takes longer the more bytes were
 // written since the previous one.
 //
+// # Time for computing
+//
+// Code takes no time to run, unless SetPreemption makes it lose the processor when it reads a clock.
+//
 // # Data loss in a crash
 //
 // Commits reach a disk immediately and become durable when a subsequent fsync completes. A crash

@@ -22,6 +22,8 @@ type node struct {
 	links    []*link // by index of the destination; nil if never used
 	// port limits the rate of the links from and to the node.
 	port port
+	// preemptionRand draws the preemptions of the node's actors and procs. It is nil until its first use.
+	preemptionRand *rand.Rand
 
 	// The remaining fields are valid only after AddNode. added is set by AddNode, and stays set
 	// after RemoveNode.
@@ -319,6 +321,7 @@ func (w *World) runTurn(n *node, actorID uint16) {
 	a.inbox = a.inbox[:0]
 	a.sums = a.sums[:0]
 
+	n.stall += w.samplePreemption(n, w.preemption.ActorMax)
 	if n.stall > 0 {
 		w.delayEffects(n, actorID, out)
 	} else {

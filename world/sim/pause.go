@@ -63,9 +63,9 @@ func (w *World) Resume(id world.NodeID) (waiting uint64) {
 	return waiting
 }
 
-// Stall makes a node's current turn take d longer: its effects are delayed by d, and no actor of
-// the node runs before then. Stalls within one turn add up. Stall is meant for failpoints, and
-// panics outside a turn of that node.
+// Stall makes a node's current turn take d longer: its effects other than timers are delayed by d,
+// and no actor of the node runs before then. Stalls within one turn add up. Stall is meant for
+// failpoints, and panics outside a turn of that node.
 func (w *World) Stall(id world.NodeID, d time.Duration) {
 	if w.stepping == nil || w.stepping.id != id || d < 0 {
 		panic(fmt.Sprintf("sim: cannot stall node %d by %v: "+
@@ -83,11 +83,12 @@ func (w *World) RunAfterStep(f func()) {
 // delayEffects delays the effects of a stalled turn until the stall, and any pause in force at that
 // time, has ended. An earlier crash drops them.
 func (w *World) delayEffects(n *node, actorID uint16, out *world.Effects) {
+	// As in the real world, timers count from the turn's reading of the clock.
+	w.applyEffects(n, actorID, &world.Effects{Timers: out.Timers})
 	// The world reuses out for the next turn.
 	late := world.Effects{
 		Sends:    slices.Clone(out.Sends),
 		Replies:  slices.Clone(out.Replies),
-		Timers:   slices.Clone(out.Timers),
 		Barriers: slices.Clone(out.Barriers),
 		Tasks:    slices.Clone(out.Tasks),
 	}

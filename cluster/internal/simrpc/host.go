@@ -79,7 +79,9 @@ func (h host) Start(_ context.Context, to world.Addr, request any, timeout time.
 		reply, err := h.app.w.Current().Call(to, payload, timeout)
 		resp := &ordealpb.Response{}
 		must(wire.Unmarshal(reply, resp))
+		h.app.inReply = true
 		onReply(resp, err)
+		h.app.inReply = false
 	})
 }
 
@@ -110,7 +112,12 @@ func (c *conn) callPDLeader(ctx context.Context, req *ordealpb.PDRequest) (*orde
 }
 
 // Now implements tikvrpc.Host. The simulator's time counts from the Unix epoch.
-func (h host) Now() time.Time { return time.Unix(0, int64(h.app.w.Now())) }
+func (h host) Now() time.Time {
+	if h.app.inReply {
+		return time.Unix(0, int64(h.app.w.Now()))
+	}
+	return time.Unix(0, int64(h.app.w.ReadClock()))
+}
 
 // NewSignal implements tikvrpc.Host.
 func (h host) NewSignal() tikvrpc.Signal { return &signal{w: h.app.w} }

@@ -78,6 +78,8 @@ type Knobs struct {
 	Disk sim.DiskConfig
 	// TurnDelay is the simulator's sim.Config.TurnDelay.
 	TurnDelay time.Duration
+	// PreemptionOdds is the simulator's sim.Preemption.Odds while faults are injected.
+	PreemptionOdds int
 	// Traffic shapes the workload.
 	Traffic workloads.Knobs
 	// Burst makes clients run at full speed only around faults, and pause in between.

@@ -12,6 +12,7 @@ import (
 func (k *Knobs) generalStreams(cfg Params) []knobStream {
 	s := &k.Store
 	bandwidth := when(cfg.AllowsProductionValues(), doubled[uint64](256<<20, 4))
+	mayPreempt := cfg.Faults && cfg.AllowsProductionValues()
 	return []knobStream{
 		{id: 0x0b5e55ed, rows: slices.Concat(k.environmentRows(cfg), k.readRows(cfg))},
 		// With a short timeout, clients often have to report that an operation was not executed.
@@ -30,6 +31,14 @@ func (k *Knobs) generalStreams(cfg Params) []knobStream {
 				group: "reads",
 				set:   "leases",
 				knob:  newKnob(&s.LeasePromise, fixed(time.Duration(0))).withSimplest(0),
+			},
+		}},
+		// Nodes and clients lose the processor at one in 2 to 8 readings of their clocks.
+		{id: 0x57a27e, rows: []row{
+			{
+				name:  "preemption",
+				group: "clocks",
+				knob:  newKnob(&k.PreemptionOdds, when(mayPreempt, maybe(3, doubled(2, 3)))),
 			},
 		}},
 		// Links and disks carry 256 MiB to 2 GiB per second, so large messages and batches take time.
