@@ -2,9 +2,9 @@
 # Runs examples/deploy/slurm/nightly.sh on a real Slurm, with a copy of examples/raftd that has a bug.
 #
 #   night 1  the bug is new; both tasks are killed and requeued, and must still match a plain search
-#   night 2  it is seen before
+#   night 2  it is seen before, on a new controller that reuses the job IDs
 #   night 3  it is fixed
-#   night 4  the disk fills up, and the tasks resume once it has space
+#   night 4  the disk fills up, and the tasks are repeated after Slurm has forgotten them
 #   night 5  a shard's results are deleted before the merge, which must notice
 #
 # It needs root, and installs Debian's slurm-wlm if that is missing. The daemons run in namespaces of
@@ -81,34 +81,51 @@ start_slurm() {
 	ip address add 127.0.0.2/8 dev lo # with only 127.0.0.1, getaddrinfo assumes that there is no IPv4
 	mkdir "$work/slurm"
 	export SLURM_CONF=$work/slurm/slurm.conf
-	# A requeued job waits until its credential has expired, by default for two minutes.
+	# Set only what this machine requires. Slurm's timeouts and limits must keep their defaults, even
+	# though a requeued task then waits for two minutes. Apart from names and paths:
+	#   ProctrackType     the namespaces have no cgroups of their own
+	#   MailProg          no mail program need be installed
+	#   SelectType...     both tasks must share the only node
+	#   SlurmdParameters  the node has the same size on every machine
 	cat >"$SLURM_CONF" <<-END
 		ClusterName=ordeal
 		SlurmctldHost=localhost(127.0.0.1)
-		AuthInfo=socket=$work/slurm/munge.socket,cred_expire=10
+		AuthInfo=socket=$work/slurm/munge.socket
 		StateSaveLocation=$work/slurm/state
 		SlurmdSpoolDir=$work/slurm/spool
 		SlurmctldPidFile=$work/slurm/slurmctld.pid
 		SlurmdPidFile=$work/slurm/slurmd.pid
 		ProctrackType=proctrack/linuxproc
-		TaskPlugin=task/none
-		MpiDefault=none
 		MailProg=/bin/true
 		SelectType=select/cons_tres
-		SelectTypeParameters=CR_CPU
-		SchedulerParameters=sched_interval=1,batch_sched_delay=0
+		SelectTypeParameters=CR_Core_Memory
 		SlurmdParameters=config_overrides
-		MinJobAge=3600
 		NodeName=localhost NodeAddr=127.0.0.1 CPUs=2 RealMemory=8192
 		PartitionName=all Nodes=ALL Default=YES
 	END
 	mungekey --create --keyfile="$work/slurm/munge.key"
 	munged --force --key-file="$work/slurm/munge.key" --socket="$work/slurm/munge.socket" \
 		--pid-file="$work/slurm/munge.pid" --seed-file="$work/slurm/munge.seed" --log-file="$work/logs/munged.log"
+	start_daemons
+	sinfo --version
+}
+
+start_daemons() {
 	slurmctld -L "$work/logs/slurmctld.log"
 	slurmd -L "$work/logs/slurmd.log"
 	wait_max=60 await is_idle
-	sinfo --version
+}
+
+# forget_jobs replaces the cluster with a new one, which knows no job and counts its IDs from 1.
+forget_jobs() {
+	local pid pids
+	pids=$(cat "$work"/slurm/slurm{ctld,d}.pid)
+	scontrol shutdown
+	for pid in $pids; do
+		await test ! -e "/proc/$pid"
+	done
+	rm -r "$work/slurm/state" "$work/slurm/spool"
+	start_daemons
 }
 
 is_idle() { [[ $(sinfo --noheader --format=%T) == idle ]]; }
@@ -119,12 +136,13 @@ has_ended() { [[ -z $(squeue --noheader --jobs="$1" --states=PENDING,RUNNING,COM
 # state_has SHARD CONDITION reports whether a shard's state meets a condition in the language of jq.
 state_has() { jq --exit-status "$2" "$out/shard-$1/nightly.json"; }
 
-# submit FLAGS... starts a night, and sets array and merge to its jobs. The merge waits for finish.
+# submit FLAGS... starts a night, and sets array and merge to its jobs and id to its ID. The merge
+# waits for finish.
 submit() {
 	local jobs
 	jobs=$(CORES=1 bash "$repository/examples/deploy/slurm/nightly.sh" 2 "$out" . \
 		"${search[@]}" -check=$check -seed=1 -shrink=8s "$@")
-	read -r array merge <<<"$jobs"
+	read -r array merge id <<<"$jobs"
 	scontrol hold "$merge"
 }
 
@@ -134,7 +152,7 @@ finish() {
 	scontrol release "$merge"
 	await has_ended "$merge"
 	for pattern in "${@:2}"; do
-		expect "$out-logs/$array-merge.log" "$pattern"
+		expect "$out-logs/$id-merge.log" "$pattern"
 	done
 	scontrol show job "$merge" >"$work/logs/merge-job.txt"
 	expect "$work/logs/merge-job.txt" " ExitCode=$1:0" >/dev/null
@@ -167,7 +185,7 @@ first_night() {
 	finish 1 "nightly run 1: $((2 * seeds)) runs; 2 of 2 shards finished" "FAIL +new"
 	local shard
 	for shard in 0 1; do
-		expect "$out-logs/$array-shard-$shard.log" "resuming nightly run 1"
+		expect "$out-logs/$id-shard-$shard.log" "resuming nightly run 1"
 		state_has $shard ".done.register == {next: $seeds}" >/dev/null || fail "shard $shard has skipped a seed"
 	done
 
@@ -198,10 +216,12 @@ night_with_full_disk() {
 	await state_has 1 '.nightly_runs[-1].number == 4'
 	cat /dev/zero >"$out/filler" 2>/dev/null || true
 	await has_ended "$array"
-	expect "$out-logs/$array-shard-0.log" "is full; free some space"
+	expect "$out-logs/$id-shard-0.log" "is full; free some space"
 	rm "$out/filler"
-	scontrol requeue "$array"
-	await has_ended "$array"
+	forget_jobs # as Slurm does five minutes after the end of a task
+	NIGHTLY_ID=$id REPEAT=1 submit -seeds=4
+	finish 3 "1 of 2 shards finished"
+	NIGHTLY_ID=$id REPEAT=0 submit -seeds=4
 	finish 0 "nightly run 4: 8 runs; 2 of 2 shards finished"
 }
 
@@ -220,7 +240,8 @@ nights() {
 	step "a replay in another checkout"
 	replay_elsewhere
 
-	step "night 2: the same bug"
+	step "night 2: the same bug, and the same job IDs"
+	forget_jobs
 	submit -seeds=2
 	finish 1 "nightly run 2: 4 runs; 2 of 2 shards finished" "FAIL +seen before"
 

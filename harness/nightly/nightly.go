@@ -18,7 +18,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -38,10 +37,14 @@ const (
 	firstSeedMax = 9_000_000_000_000_000
 	// seedsPerDay is the distance between the default first seeds of two days. It keeps them below firstSeedMax.
 	seedsPerDay = 100_000_000
-	// staleAfter is the age at which -merge treats a shard's results as stale.
-	staleAfter = 24 * time.Hour
+	// staleAfter is the age at which -merge treats a shard's results as stale. It is well below a day
+	// less defaultLength, which is their age at the beginning of the next night.
+	staleAfter = 12 * time.Hour
 	// lockTimeout bounds the attempts to take a shard's lock, which readers hold briefly.
 	lockTimeout = time.Second
+	// takeoverTimeout replaces lockTimeout with -id. A scheduler may restart a task while an earlier
+	// copy is still ending, or while a file server keeps the lock of an unresponsive node.
+	takeoverTimeout = 15 * time.Minute
 	// lockRetryInterval is the pause between those attempts.
 	lockRetryInterval = 50 * time.Millisecond
 )
@@ -103,7 +106,7 @@ func Configure(d *cli.Command, inner bool) (release func()) {
 	}
 	d.Prepare = func(ctx context.Context) error {
 		if c.searches() {
-			if err := c.open(inner); err != nil {
+			if err := c.open(ctx, inner); err != nil {
 				return c.explainFullDisk(err)
 			}
 		}
@@ -134,7 +137,6 @@ func (c *command) checkFlags() error {
 		if c.index, c.count, err = parseShard(c.shardText, os.Getenv); err != nil {
 			return harness.Usagef("-shard=%s: %w", c.shardText, err)
 		}
-		c.id = cmp.Or(c.id, os.Getenv(slurmJob))
 	}
 	return cmp.Or(
 		cli.RejectFlags(fs, c.merge, "with -merge", cli.FlagsExcept(fs, "merge", "id", "out", "junit", "v")...),
@@ -149,7 +151,7 @@ func (c *command) defineFlags(now time.Time) {
 	fs := c.FlagSet
 	fs.StringVar(&c.shardText, "shard", autoIndex, "run shard `i/n` of the seeds (i counts from 0); "+
 		"auto asks Slurm, and auto/n also Kubernetes")
-	fs.StringVar(&c.id, "id", "", "`name` of this nightly run, by default the ID of Slurm's job array: a shard "+
+	fs.StringVar(&c.id, "id", "", "unique `name` of this nightly run, such as its date and time: a shard "+
 		"performs it only once, and -merge accepts no other")
 	cli.DefineFlag(fs, "runs", 0, "maximum `number` of runs that this shard performs per nightly run",
 		cli.Number(&c.runs, 0, math.MaxInt32))
@@ -182,7 +184,7 @@ func (c *command) defineFlags(now time.Time) {
 //
 // For -merge, the error is the cli.Exit of mergeShards, which ends the command before the system
 // is prepared.
-func (c *command) open(inner bool) error {
+func (c *command) open(ctx context.Context, inner bool) error {
 	c.root = c.Out
 	c.name = fmt.Sprint("shard-", c.index)
 	if c.merge {
@@ -199,7 +201,7 @@ func (c *command) open(inner bool) error {
 	if err := c.checkRoot(); err != nil {
 		return err
 	}
-	lock, err := c.lock()
+	lock, err := c.lock(ctx)
 	if err != nil {
 		return err
 	}
@@ -242,17 +244,29 @@ func (c *command) checkRoot() error {
 
 // lock takes the lock of the shard. The kernel releases it when the process ends.
 // Closing the result also releases it. If another process still holds the lock after
-// lockTimeout, lock returns a usage error.
-func (c *command) lock() (*flock.Flock, error) {
+// lockTimeout or takeoverTimeout, lock returns a usage error.
+func (c *command) lock(ctx context.Context) (*flock.Flock, error) {
 	dir := filepath.Join(c.root, c.name)
 	mkdirErr := os.MkdirAll(dir, 0o755) // explains a failure to open the file best
 	lock := flock.New(filepath.Join(dir, results.LockFile),
 		flock.SetFlag(os.O_CREATE|os.O_RDWR), flock.SetPermissions(0o644))
-	ctx, cancel := context.WithTimeout(context.Background(), lockTimeout)
-	defer cancel()
-	switch _, err := lock.TryLockContext(ctx, lockRetryInterval); {
+	try := func(timeout time.Duration) error {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		_, err := lock.TryLockContext(ctx, lockRetryInterval)
+		return err
+	}
+	err := try(lockTimeout)
+	if errors.Is(err, context.DeadlineExceeded) && c.id != "" {
+		c.Console.Line("waiting up to %v for an earlier process of shard %d to end", takeoverTimeout, c.index)
+		err = try(takeoverTimeout)
+	}
+	switch {
+	case errors.Is(err, context.Canceled):
+		return nil, err
 	case errors.Is(err, context.DeadlineExceeded):
-		return nil, harness.Usagef("shard %d is already running in %s: give each process its own -shard", c.index, dir)
+		return nil, harness.Usagef("shard %d is already running in %s: end that process and repeat this "+
+			"command, or give each process its own -shard", c.index, dir)
 	case err != nil:
 		return nil, harness.Usagef("%w; choose another -out", cmp.Or(mkdirErr, err))
 	}
@@ -316,15 +330,20 @@ func (c *command) mergeShards() error {
 }
 
 // markOutdated changes the status of the shards whose results belong to an earlier nightly run than the one
-// that is being merged. A scheduler may start the shards of one ID days apart, so they are stale only if all are.
+// that is being merged. A scheduler may start the shards of one nightly run many hours apart, so their age makes
+// them stale only if all are old.
 func (c *command) markOutdated(shards []*results.Shard) {
-	isRecent := func(s *results.Shard) bool { return time.Since(s.Updated) <= staleAfter }
-	isCurrentID := c.id != "" && slices.ContainsFunc(shards, isRecent)
+	anyRecent := false
 	for _, s := range shards {
-		switch {
-		case c.id != "" && s.Status != results.Missing && s.Latest().ID != c.id:
+		if c.id != "" && s.Status != results.Missing && s.Latest().ID != c.id {
 			s.Status = results.Missing
-		case s.Status == results.Finished && !isRecent(s) && !isCurrentID:
+		}
+		if s.Status != results.Missing && time.Since(s.Updated) <= staleAfter {
+			anyRecent = true
+		}
+	}
+	for _, s := range shards {
+		if s.Status == results.Finished && (!anyRecent || s.Latest().IDReused) {
 			s.Status = results.Stale
 		}
 	}

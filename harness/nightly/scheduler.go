@@ -15,7 +15,6 @@ const autoIndex = "auto"
 
 // The variables of a task in a job array of Slurm, and of a pod in an indexed Job of Kubernetes.
 const (
-	slurmJob        = "SLURM_ARRAY_JOB_ID"
 	slurmIndex      = "SLURM_ARRAY_TASK_ID"
 	slurmFirstIndex = "SLURM_ARRAY_TASK_MIN"
 	slurmLastIndex  = "SLURM_ARRAY_TASK_MAX"

@@ -1,6 +1,7 @@
 package nightly
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -9,10 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gofrs/flock"
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/harness/driver/cli"
 	"ordeal/harness/results"
 )
@@ -102,6 +105,56 @@ func TestMergeRefusesAnOldID(t *testing.T) {
 	s.main(cli.ExitOK, "-merge -id=monday") // the other shard has waited in a queue
 	s.age("shard-1", 2*staleAfter)
 	require.Contains(t, s.main(cli.ExitInconclusive, "-merge -id=monday"), "shard 0: stale; shard 1: stale")
+}
+
+func TestReusedJobIDOfSlurmBeginsAnotherNightlyRun(t *testing.T) {
+	t.Setenv("SLURM_ARRAY_JOB_ID", "1")
+	s := newFixture(t, nil)
+	s.main(cli.ExitOK, "-runs=1")
+	s.age("shard-0", 24*time.Hour-defaultLength)
+	require.Contains(t, s.main(cli.ExitOK, "-runs=1"), "nightly run 2: 1 run")
+}
+
+func TestNightWithReusedIDDoesNotPass(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	s.main(cli.ExitOK, "-runs=1 -id=1")
+	s.age("shard-0", 2*time.Hour)
+	s.main(cli.ExitOK, "-merge -id=1")
+	require.Contains(t, s.main(cli.ExitUsage, "-runs=1 -id=1"), "choose a new ID")
+	require.Contains(t, s.main(cli.ExitInconclusive, "-merge -id=1"), "shard 0: stale")
+	s.main(cli.ExitOK, "-runs=1 -id=2")
+	s.main(cli.ExitOK, "-merge -id=2")
+}
+
+func TestNightWithoutAnyShardDoesNotPass(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	s.main(cli.ExitOK, "-runs=1 -id=1")
+	s.age("shard-0", 24*time.Hour-defaultLength)
+	s.main(cli.ExitInconclusive, "-merge -id=1")
+	s.main(cli.ExitInconclusive, "-merge")
+}
+
+// unlocker is an output that releases a lock when a shard reports that it waits.
+type unlocker struct{ lock *flock.Flock }
+
+func (u unlocker) Write(text []byte) (int, error) {
+	if bytes.Contains(text, []byte("waiting up to")) {
+		return len(text), u.lock.Unlock()
+	}
+	return len(text), nil
+}
+
+func TestTaskWaitsForItsEarlierCopy(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	s.main(cli.ExitOK, "-runs=1 -id=monday")
+	earlier := flock.New(filepath.Join(s.dir, "shard-0", results.LockFile))
+	require.NoError(t, earlier.Lock())
+	s.prepare = func(d *cli.Command) { d.Console = driver.NewConsole(unlocker{earlier}) }
+	s.main(cli.ExitOK, "-runs=1 -id=tuesday")
+	require.Len(t, s.performed, 2)
 }
 
 func TestShardWithoutRunsDoesNotPass(t *testing.T) {

@@ -36,6 +36,9 @@ const (
 	publishInterval = time.Minute
 	// resumeWithin is the age at which an unfinished nightly run is no longer resumed.
 	resumeWithin = 12 * time.Hour
+	// restartWithin is the time after the end of a shard in which the same -id counts as a restart of
+	// its task, and not as another night.
+	restartWithin = time.Hour
 	// internalRunsKept is the number of runs with an internal error that keep their directories, per
 	// nightly run. They share one finding, but may have different causes.
 	internalRunsKept = 20
@@ -128,7 +131,7 @@ func (c *command) load(now time.Time) (*shard, error) {
 		}
 	}
 
-	if err := c.checkID(all, latest, now); err != nil {
+	if err := c.checkID(all, latest); err != nil {
 		return nil, err
 	}
 	for _, err := range damaged { // errors in other shards must not stop this one
@@ -147,17 +150,20 @@ func (c *command) load(now time.Time) (*shard, error) {
 	return s, nil
 }
 
-// checkID returns a usage error if -id names a nightly run that is over. A constant one would otherwise keep
-// passing without testing anything.
-func (c *command) checkID(all []*results.Shard, latest results.NightlyRun, now time.Time) error {
+// checkID returns a usage error if -id names a nightly run that another one has followed.
+func (c *command) checkID(all []*results.Shard, latest results.NightlyRun) error {
 	isNamed := func(n results.NightlyRun) bool { return c.id != "" && n.ID == c.id }
 	for _, s := range all {
-		isStale := s.Index == c.index && s.Status == results.Finished && now.Sub(s.Updated) > staleAfter
-		if slices.ContainsFunc(s.NightlyRuns, isNamed) && (isStale || !isNamed(latest)) {
-			return harness.Usagef("-id=%s names an earlier nightly run; choose a new ID", c.id)
+		if slices.ContainsFunc(s.NightlyRuns, isNamed) && !isNamed(latest) {
+			return c.usedIDError()
 		}
 	}
 	return nil
+}
+
+// usedIDError returns the usage error for an -id whose nightly run is over.
+func (c *command) usedIDError() error {
+	return harness.Usagef("-id=%s names an earlier nightly run; choose a new ID, such as the date and time", c.id)
 }
 
 // chooseNightlyRun resumes the shard's own nightly run, joins the latest one of any shard, or begins the next.
@@ -174,6 +180,7 @@ func (s *shard) chooseNightlyRun(latest results.NightlyRun, now time.Time) {
 	case resumes && s.Status == results.Finished:
 		s.c.Console.Line("this shard has already finished the nightly run with -id=%s", s.c.id)
 		s.wasFinished = true
+		s.Latest().IDReused = now.Sub(s.Updated) > restartWithin
 		return
 	case resumes:
 		s.c.Console.Line("resuming %s so far", describeNightlyRun(*s.Latest()))
@@ -229,6 +236,9 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 	}
 	if err := s.save(true /* publish */); err != nil {
 		return "", err
+	}
+	if s.Latest().IDReused {
+		return "", c.usedIDError() // the saved state keeps -merge from passing too
 	}
 	notes, err := s.search(ctx)
 

@@ -119,6 +119,8 @@ type NightlyRun struct {
 	Number int `json:"number"`
 	// ID is the name that the scheduler or the user has given the nightly run, or "".
 	ID string `json:"id,omitempty"`
+	// IDReused is set if the shard was started with this ID again, long after it had finished.
+	IDReused bool `json:"id_reused,omitempty"`
 	// Begun is when the nightly run started.
 	Begun time.Time `json:"begun"`
 	// Elapsed is its duration, without interruptions.

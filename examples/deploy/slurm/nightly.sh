@@ -4,8 +4,11 @@
 #   bash nightly.sh SHARDS DIR [ARGUMENTS OF ordeal nightly]
 #   SBATCH_TIMELIMIT=11:00:00 bash nightly.sh 10 /shared/nightly . -for=8h
 #
-# It prints the IDs of the array and of the merge, whose exit code is the result. The report is
-# DIR/index.html, and the output of the jobs is in DIR-logs. Keep DIR from one night to the next.
+# It prints the job IDs of the array and of the merge, and the ID of the nightly run. The exit code of
+# the merge is the result. The report is DIR/index.html, and the output of the jobs is in DIR-logs.
+# Keep DIR from one night to the next.
+#
+# To repeat the shards 3 and 7 and merge again, put NIGHTLY_ID=ID REPEAT=3,7 before the same command.
 #
 # All nodes must see `ordeal`, the current directory and DIR, in which flock must work across nodes.
 # CORES sets the cores of each shard. Slurm's own variables, such as SBATCH_PARTITION, set all else.
@@ -19,17 +22,24 @@ shards=$1
 out=$(realpath -m "$2")
 shift 2
 cores=${CORES:-4}
+# Slurm reuses its job IDs, so they cannot identify a night.
+id=${NIGHTLY_ID:-$(date -u +%Y%m%dT%H%M%SZ)-$$}
+tasks=0-$((shards - 1))
+if [[ -n ${NIGHTLY_ID-}${REPEAT-} ]]; then
+	: "${NIGHTLY_ID:?must name the nightly run to repeat}"
+	tasks=${REPEAT:?must list the shards to repeat}
+fi
 mkdir -p "$out-logs"
 
 # Each task takes its shard from Slurm's variables, and resumes if it is requeued.
-search=(env "GOMAXPROCS=$cores" ordeal nightly "$@" "-out=$out")
-array=$(sbatch --parsable --job-name=ordeal-nightly --array="0-$((shards - 1))" --requeue \
-	--cpus-per-task="$cores" --mem-per-cpu=2G --output="$out-logs/%A-shard-%a.log" --open-mode=append \
+search=(env "GOMAXPROCS=$cores" ordeal nightly "$@" "-shard=auto/$shards" "-id=$id" "-out=$out")
+array=$(sbatch --parsable --job-name=ordeal-nightly --array="$tasks" --requeue \
+	--cpus-per-task="$cores" --mem-per-cpu=2G --output="$out-logs/$id-shard-%a.log" --open-mode=append \
 	--wrap="exec ${search[*]@Q}")
 array=${array%;*} # the name of a cluster may follow
 
 # The merge also runs after a task has failed. With -id, it accepts no results of an earlier night.
-merge=(ordeal nightly -merge "-id=$array" "-out=$out")
+merge=(ordeal nightly -merge "-id=$id" "-out=$out")
 job=$(sbatch --parsable --job-name=ordeal-merge --dependency="afterany:$array" \
-	--mem=1G --output="$out-logs/$array-merge.log" --wrap="exec ${merge[*]@Q}")
-echo "$array ${job%;*}"
+	--mem=1G --output="$out-logs/$id-merge.log" --wrap="exec ${merge[*]@Q}")
+echo "$array ${job%;*} $id"
