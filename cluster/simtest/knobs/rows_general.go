@@ -38,7 +38,7 @@ func (k *Knobs) generalStreams(cfg Params) []knobStream {
 			{
 				name:  "preemption",
 				group: "clocks",
-				knob:  newKnob(&k.PreemptionOdds, when(mayPreempt, maybe(3, doubled(2, 3)))),
+				knob:  newKnob(&k.PreemptionOdds, when(mayPreempt, maybe(2, doubled(2, 3)))),
 			},
 		}},
 		// Links and disks carry 256 MiB to 2 GiB per second, so large messages and batches take time.
