@@ -10,6 +10,7 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/version"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 	"ordeal/raft"
@@ -25,6 +26,9 @@ type Events struct {
 	// TookOver is published when a member becomes the leader, with its view of the cluster.
 	// Unfinished operators of the previous leader are dropped.
 	TookOver event.Topic[TookOver]
+	// SettingsChanged is published when the leader stores the settings of the cluster, or starts to use
+	// other ones.
+	SettingsChanged event.Topic[SettingsChanged]
 	// StoreChanged is published when the leader changes the state of a store.
 	StoreChanged event.Topic[StoreChanged]
 	// StoreHeartbeat is published when the leader accepts a store heartbeat.
@@ -54,8 +58,20 @@ type Source struct {
 // TookOver reports a new leader.
 type TookOver struct {
 	Source
-	// Config is the leader's configuration.
+	// Config is the leader's configuration, with the settings of the cluster that it has loaded.
 	Config Config
+	// Version is the cluster version, or 0 during a rebuild.
+	Version version.Version
+}
+
+// SettingsChanged reports the settings of the cluster that a leader uses from now on.
+type SettingsChanged struct {
+	Source
+	Settings Settings
+	// Version is the cluster version.
+	Version version.Version
+	// Request is the request that has caused the change, or nil.
+	Request *ordealpb.PolicyRequest
 }
 
 // StoreChanged reports the new administrative state of a store.
@@ -125,6 +141,16 @@ func (m *Member) source() Source { return Source{Member: m.rep.id(), Now: m.now,
 func (m *Member) publishStoreChanged(s core.StoreInfo) {
 	failed := m.recovery.attempt != 0 && slices.Contains(m.recovery.failed, s.ID())
 	event.Publish(&m.cfg.Events.StoreChanged, StoreChanged{Source: m.source(), Store: s, Failed: failed})
+}
+
+// publishSettings publishes the settings in effect. req may be nil.
+func (m *Member) publishSettings(req *ordealpb.PolicyRequest) {
+	event.Publish(&m.cfg.Events.SettingsChanged, SettingsChanged{
+		Source:   m.source(),
+		Settings: m.cfg.Settings,
+		Version:  m.leaderVersion(),
+		Request:  req,
+	})
 }
 
 // publishDispatched publishes the command for a region, which may be nil.

@@ -7,6 +7,7 @@ import (
 	"ordeal/internal/engine"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/restart"
+	"ordeal/internal/setting"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 	"ordeal/world"
@@ -71,8 +72,14 @@ func (m *Member) Region(id uint64) *core.RegionInfo { return m.cluster.Region(id
 // Stores returns all stores as of the last step, sorted by ID.
 func (m *Member) Stores() []core.StoreInfo { return m.cluster.Stores(m.now) }
 
-// Rules returns the placement rules in effect, without those that Config.Merging adds.
-func (m *Member) Rules() schedule.Rules { return m.cfg.Rules }
+// Settings returns the settings of the cluster that are in effect.
+func (m *Member) Settings() Settings { return m.cfg.Settings }
+
+// StoredSettings returns the settings of the cluster as of the applied index, which are empty until PD
+// has stored any. It is also valid on followers.
+func (m *Member) StoredSettings() setting.Values {
+	return setting.Decode(m.storedPolicy().GetSettings())
+}
 
 // Operators returns the running operators, sorted by region ID.
 func (m *Member) Operators() []*schedule.Operator { return m.ctl.Operators() }
@@ -105,7 +112,7 @@ func (m *Member) Twin() (*restart.Twin, error) {
 	eng := m.rep.eng.Inert()
 	cfg := m.cfg
 	cfg.Events = nil // the copy must publish nothing
-	cfg.Rules = m.rules
+	cfg.Settings = m.own
 	loaded, err := open(cfg, world.Env{Addr: m.env.Addr}, eng)
 	removed := m.rep.removed && errors.Is(err, ErrRemoved)
 	lostDisk := m.rep.fenced && !m.rep.removed
@@ -120,6 +127,10 @@ func (m *Member) Twin() (*restart.Twin, error) {
 	loaded.rep.quorum.received = m.rep.quorum.adopted
 	loaded.rep.adoptMembers()
 	loaded.rep.group.ReleaseCache() // as an idle member does
+	if m.provisional != nil && loaded.provisional != nil {
+		// The nodes would repeat their proposals.
+		loaded.useSettings(loaded.provisional.withPolicy(m.cfg.Settings))
+	}
 	t := &restart.Twin{
 		Live:   m,
 		Loaded: loaded,

@@ -12,7 +12,7 @@ import (
 )
 
 var testMerging = Merging{
-	RegionBytesMax: 100, RegionKeysMax: 10, SplitInterval: time.Minute, LoadMax: 5, SplitBytes: 1000, SplitKeys: 100,
+	RegionBytesMax: 100, RegionKeysMax: 10, SplitInterval: time.Minute, LoadMax: 5,
 }
 
 // Heartbeats of a small region, and of its two parts after a split.
@@ -87,7 +87,7 @@ func TestUnmeasuredRegionsAreNotMerged(t *testing.T) {
 }
 
 // TestMergingIgnoresStoredPolicy checks that the configuration decides whether regions merge, even
-// if the policy was stored under another configuration.
+// if the policy was stored under another configuration. That holds until PD stores the settings.
 func TestMergingIgnoresStoredPolicy(t *testing.T) {
 	t.Parallel()
 	h := newMergingHarness(t, Merging{})

@@ -98,13 +98,13 @@ func TestPolicyOfVersion1(t *testing.T) {
 	h.call(allocID(allocCountMax)) // a write, which commits the policy too
 	h.crash(0)
 	require.Equal(t, []string{"replica", "isolation", "balance-region", "hot-region"}, h.m.schedulers.Names())
-	require.Equal(t, DefaultConfig().Rules, h.m.Rules())
+	require.Equal(t, DefaultConfig().Rules, h.m.Settings().Rules)
 
 	h.call(removeSchedulerRequest("hot-region"))
 	h.cfg.Rules.HotBytes = 7
 	h.crash(0)
 	require.Equal(t, []string{"replica", "isolation", "balance-region"}, h.m.schedulers.Names())
-	require.EqualValues(t, 7, h.m.Rules().HotBytes, "a change of the schedulers must not freeze the rules")
+	require.EqualValues(t, 7, h.m.Settings().Rules.HotBytes, "a change of the schedulers must not freeze the rules")
 }
 
 // TestPolicyIsDurableBeforeResponse checks that a policy change is not acknowledged while a crash
@@ -124,6 +124,7 @@ func TestInvalidPolicyChanges(t *testing.T) {
 	h := newMemberHarness(t)
 	h.bootstrapCluster(3)
 	for _, req := range []*ordealpb.PDRequest{
+		removeSchedulerRequest("hot-regoin"), removeSchedulerRequest("evict-leader"),
 		addSchedulerRequest("shuffle"), removeSchedulerRequest("replica"), pauseSchedulerRequest("scatter",
 			time.Second), pauseSchedulerRequest("replica", 2*time.Hour),
 		policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: &ordealpb.PlacementRules{TolerancePercent: 101}}}),

@@ -223,6 +223,8 @@ func (m *Member) advanceRebuild() {
 // writeRebuiltState adds the newest checkpoint to this step's log entry.
 func (m *Member) writeRebuiltState() {
 	c := m.rebuild.newest
+	// Even if the checkpoint predates the bootstrap, a second first region must never be created.
+	m.saveCluster()
 	for _, w := range c.GetState().GetWrites() {
 		m.outbox.put(w.GetKey(), w.GetValue())
 	}
@@ -230,7 +232,5 @@ func (m *Member) writeRebuiltState() {
 	m.saveIDs(idBound)
 	m.saveTSO(int64(m.rebuild.timestampBound + rebuildTimeGap))
 	m.outbox.put(engine.PDKey(keyRebuiltAt), binary.BigEndian.AppendUint64(nil, idBound))
-	// Even if the checkpoint predates the bootstrap, a second first region must never be created.
-	m.saveCluster()
 	m.outbox.remove(engine.PDKey(keyRebuilding))
 }

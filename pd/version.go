@@ -98,7 +98,11 @@ func (r *replica) adoptVersion(w *ordealpb.PDWrites) {
 
 // versionReport returns this member's report for the other members.
 func (r *replica) versionReport() *ordealpb.NodeVersions {
-	return wire.ReportVersions(r.cfg.Versions, r.version)
+	report := wire.ReportVersions(r.cfg.Versions, r.version)
+	if r.version < version.V5 {
+		report.ProposedSettings = r.proposedSettings
+	}
+	return report
 }
 
 // leaderVersion returns the leader's cluster version, which may not be committed yet. Only messages

@@ -153,7 +153,7 @@ func diagnoseSizes(v *View, splitBytes map[uint64]uint64) []string {
 	largest := slices.MaxFunc(oversized, func(a, b RegionView) int { return cmp.Compare(a.Size, b.Size) })
 	regions := xslices.Map(oversized, func(r RegionView) uint64 { return r.ID })
 	return []string{fmt.Sprintf("%s: oversized, and therefore slow to move and to repair. Region %d has %s, but "+
-		"regions should split at %s. Check the log of its leader, store %d, and that store's %s, or use "+
+		"regions should split at %s. Check the log of its leader, store %d, and the setting %s, or use "+
 		"`ordeal ctl split KEY`. The data of a single key cannot be split.", formatRegions(regions), largest.ID,
 		humanize.IBytes(largest.Size), humanize.IBytes(limit(largest)), largest.Leader, splitBytesTunable)}
 }

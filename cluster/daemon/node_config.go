@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -17,7 +18,6 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/proto/region"
 	"ordeal/pd"
-	"ordeal/pd/schedule"
 	"ordeal/system/store"
 	"ordeal/world"
 )
@@ -31,15 +31,16 @@ const scheduleTicks = 5
 const leasePromise = 180 * time.Millisecond
 
 // ClusterConfig returns the part of a node's configuration that depends only on its settings, which
-// must have passed [Settings.Complete]. Every tunable value belongs here, where a test compares it
-// with the value that the simulation uses.
+// must have passed [Settings.Complete], and on the size of its disk. Every tunable value belongs here,
+// where -set overrides it, and where a test compares it with the value that the simulation uses.
 func (s *Settings) ClusterConfig() cluster.Config {
 	c := cluster.DefaultConfig()
 	c.Stores = cluster.StoresMax
-	c.Replicas = max(s.Replicas, 1) // the settings of a store have no replica count
 
 	c.Store.TickInterval = s.Tick
-	c.Store.CapacityBytes = s.Capacity
+	size := diskSize(s.Data)
+	c.Store.CapacityBytes = cmp.Or(s.Capacity, size)
+	c.Store.ReserveBytes = reserveBytes(size)
 	c.Store.MeasureSizes = true
 	c.Store.Txn = s.API == region.APITxn
 	// A store keeps the promise on which the leases of others depend, even if it serves no lease
@@ -55,32 +56,27 @@ func (s *Settings) ClusterConfig() cluster.Config {
 	c.PD.Rebuild = s.Rebuild
 	c.PD.Tick = s.Tick
 	c.PD.ScheduleEvery = scheduleTicks * s.Tick
-	if s.DownAfter > 0 {
-		c.PD.StoreDownAfter = max(s.DownAfter, c.PD.StoreDisconnectAfter)
-	}
-	if s.MovesPerStore > 0 {
+	if s.Role == RolePD {
+		c.PD.BootstrapDelay = s.BootstrapDelay
+		c.PD.Replicas = s.Replicas
+		c.PD.GCLifeTime = s.GCLifeTime
+		c.PD.StoreDownAfter = s.DownAfter
 		c.PD.OperatorsPerStoreMax = s.MovesPerStore
+		c.PD.Merging = s.Merging
 	}
 
-	// Merging depends on the split size, and has tunables of its own, so the overrides apply both
-	// before and after it. Complete reports their errors.
-	_ = s.Overrides.apply(&c, s.Role)
-	c.EnableMerging(s.Merging)
-	_ = s.Overrides.apply(&c, s.Role)
+	_ = s.Overrides.apply(&c, s.Role) // Complete reports the errors
+	c.Replicas = c.PD.Replicas
 	return c
 }
 
-// config returns the ClusterConfig, completed with the node's addresses, disk size, clock and log.
+// config returns the ClusterConfig, completed with the node's addresses, clock and log.
 func (n *node) config() cluster.Config {
 	c := n.ClusterConfig()
 	c.PDNodes = n.pdMembers()
 	c.PD.Addresses = n.pdAddrs
 	c.PD.InitialCluster = n.initialCluster
-	c.PD.BootstrapDelay = n.BootstrapDelay
 	c.PD.OtherCluster = n.callers.otherCluster
-	size := diskSize(n.Data)
-	c.Store.CapacityBytes = cmp.Or(n.Capacity, size)
-	c.Store.ReserveBytes = reserveBytes(size)
 
 	began := time.Now()
 	c.PD.ClockOrigin = time.Duration(began.UnixNano())
@@ -129,7 +125,7 @@ const (
 
 // RegisterMerging sets m to the defaults, and adds the flags that change it to fs.
 func RegisterMerging(fs *flag.FlagSet, m *pd.Merging) {
-	*m = cluster.DefaultMerging()
+	*m = pd.DefaultSettings().Merging
 	fs.Var((*byteSize)(&m.RegionBytesMax), mergeSizeFlag,
 		"`size` up to which a region is merged into a neighbor, with a unit (0: never merge)")
 	fs.Uint64Var(&m.RegionKeysMax, mergeKeysFlag, m.RegionKeysMax,
@@ -138,28 +134,12 @@ func RegisterMerging(fs *flag.FlagSet, m *pd.Merging) {
 		"time after a split, or after the election of a PD leader, during which regions are not merged")
 }
 
-// checkMerging returns an error if the flags of [RegisterMerging] have invalid values. A threshold
-// must be below half of the split threshold, which is the size of a region that was just split.
-// The split thresholds are the defaults, unless -set has raised them.
+// checkMerging returns an error if the flags of [RegisterMerging] have invalid values.
 func (s *Settings) checkMerging() error {
-	m := s.Merging
-	stores := s.ClusterConfig().Store
-	var errs []error
-	defaults := store.DefaultConfig()
-	splitBytes := max(defaults.RegionSplitBytes, stores.RegionSplitBytes)
-	if limit := schedule.MergedSizeMax(splitBytes); m.RegionBytesMax >= limit {
-		errs = append(errs, fmt.Errorf("%s = %s: want less than %s, half the size at which regions split",
-			mergeSizeFlag, humanize.IBytes(m.RegionBytesMax), humanize.IBytes(limit)))
+	if s.Merging.SplitInterval < 0 {
+		return fmt.Errorf("%s = %v: want 0 or more", mergeIntervalFlag, s.Merging.SplitInterval)
 	}
-	splitKeys := max(defaults.RegionSplitKeys, stores.RegionSplitKeys)
-	if limit := schedule.MergedSizeMax(splitKeys); m.RegionKeysMax >= limit {
-		errs = append(errs, fmt.Errorf("%s = %d: want less than %d, half the number at which regions split",
-			mergeKeysFlag, m.RegionKeysMax, limit))
-	}
-	if m.SplitInterval < 0 {
-		errs = append(errs, fmt.Errorf("%s = %v: want 0 or more", mergeIntervalFlag, m.SplitInterval))
-	}
-	return errors.Join(errs...)
+	return pd.Settings{Merging: s.Merging, Stores: s.ClusterConfig().Store.Stores}.CheckMerging()
 }
 
 // AddMergeSettings adds the values of the flags of [RegisterMerging] to a settings file's values.
@@ -246,10 +226,15 @@ func (l SnapshotLimits) apply(c *store.Config, tick time.Duration) {
 	c.SnapshotsReceivingMax = l.Receiving
 }
 
-// diskSize returns the size in bytes of the file system that holds dir, or 0 if it is unknown.
+// diskSize returns the size in bytes of the file system that holds dir or will hold it, or 0 if it
+// is unknown.
 func diskSize(dir string) uint64 {
 	var st syscall.Statfs_t
-	if err := syscall.Statfs(dir, &st); err != nil {
+	err := syscall.Statfs(dir, &st)
+	if parent := filepath.Dir(dir); errors.Is(err, syscall.ENOENT) && parent != dir {
+		return diskSize(parent)
+	}
+	if err != nil {
 		return 0
 	}
 	return st.Blocks * uint64(st.Bsize)

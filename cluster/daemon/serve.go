@@ -196,9 +196,7 @@ func (n *node) httpHandler() http.Handler {
 		topo.Cluster = n.instance.World.ClusterID()
 		writeJSON(w, topo)
 	})
-	mux.HandleFunc("GET "+tunablesPath, func(w http.ResponseWriter, _ *http.Request) {
-		writeJSON(w, Tunables(n.ClusterConfig(), n.Role))
-	})
+	mux.HandleFunc("GET "+tunablesPath, n.serveTunables)
 	mux.HandleFunc("GET "+ViewPath, leaderHandler(n.view))
 	mux.HandleFunc("GET "+heatPath, leaderHandler(n.heatMap))
 	mux.HandleFunc("GET "+doctorPath, func(w http.ResponseWriter, r *http.Request) {
@@ -308,7 +306,6 @@ func (n *node) view(ctx context.Context, forward bool) (*View, error) {
 	})
 	if v != nil {
 		v.Leader = n.name()
-		v.Replicas = n.Replicas
 		return v, nil
 	}
 	if !forward {

@@ -6,26 +6,21 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math"
-	"reflect"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
-
 	"ordeal/cluster"
 	"ordeal/internal/phrase"
+	"ordeal/internal/setting"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
+	"ordeal/system/store"
 )
 
-// Every field of store.Config and pd.Config is a tunable, unless reservedTunables lists it. Its
-// name is its path in lowercase: store.Config.Append.MessageBytes is store.append.message-bytes.
-// Tunables are found by reflection, so an operator can set whatever a simulation varies, and a new
-// field needs no code here. Its validation belongs in the Validate method of its configuration.
+// Every field of store.Config and pd.Config is a tunable, unless reservedTunables lists it. Package
+// setting finds them by reflection, so an operator can set whatever a simulation varies, and a new field
+// needs no code here. Its validation belongs in the Validate method of its configuration.
 
 // reservedTunables maps the fields that -set must not change to advice for the operator.
 var reservedTunables = map[string]string{
@@ -37,169 +32,49 @@ var reservedTunables = map[string]string{
 	"store.txn":            "use -api",
 	"store.labels":         "use -labels",
 	"store.capacity-bytes": "use -capacity",
-	// Without this field, a store would break the leases of the others.
-	"store.lease-reads":  "use -lease-reads",
-	"pd.cluster-id":      "PD generates it",
-	"pd.initial-cluster": "use -pd",
-	"pd.members":         "use -pd",
-	"pd.join":            "use -join",
-	"pd.rebuild":         "use -rebuild",
-	"pd.replicas":        "use -replicas",
-	"pd.clock-origin":    "PD reads the clock",
-	"pd.versions":        "use `ordeal ctl version`",
+	// With other values in these two fields, a store could break a lease.
+	"store.lease-promise": "it is the same on all stores, because their leases rely on each other's promises",
+	"store.lease-reads":   "use -lease-reads",
+	"pd.cluster-id":       "PD generates it",
+	"pd.initial-cluster":  "use -pd",
+	"pd.members":          "use -pd",
+	"pd.join":             "use -join",
+	"pd.rebuild":          "use -rebuild",
+	"pd.clock-origin":     "PD reads the clock",
+	"pd.versions":         "use `ordeal ctl version`",
 }
 
-// These tunables of the stores also apply to PD, which keeps merged regions well below them.
-const (
-	splitBytesTunable = "store.region-split-bytes"
-	splitKeysTunable  = "store.region-split-keys"
+// splitBytesTunable is the size at which regions split.
+const splitBytesTunable = "store.region-split-bytes"
+
+// These tables include the reserved fields.
+var (
+	storeTable = setting.NewTable[store.Config](string(Store))
+	pdTable    = setting.NewTable[pd.Config](string(RolePD))
 )
 
-// tunable is a field of a configuration.
-type tunable struct {
-	// name is the name in -set.
-	name string
-	// goName is the name of the field in its struct.
-	goName string
-	// field can be set.
-	field reflect.Value
-}
-
 // tunablesOf returns the tunables of c that a node with the given role accepts, in the order of
-// their declaration.
-func tunablesOf(c *cluster.Config, role Role) (all []tunable) {
-	stores := appendTunables(nil, string(Store), reflect.ValueOf(&c.Store).Elem())
-	if role == Store {
-		return stores
+// their declaration. PD accepts all settings of the cluster, including those that the stores apply.
+func tunablesOf(c *cluster.Config, role Role) setting.Fields {
+	all := storeTable.Of(&c.Store)
+	if role == RolePD {
+		// PD's copies of the stores' settings are filled in from c.Store.
+		isCopy := func(f setting.Field) bool { return strings.HasPrefix(f.Name, string(Store)) }
+		all = append(c.Store.Stores.Fields(), slices.DeleteFunc(pdTable.Of(&c.PD), isCopy)...)
 	}
-	for _, t := range stores {
-		if t.name == splitBytesTunable || t.name == splitKeysTunable {
-			all = append(all, t)
-		}
-	}
-	return appendTunables(all, string(RolePD), reflect.ValueOf(&c.PD).Elem())
+	return slices.DeleteFunc(all, func(f setting.Field) bool { return reservedTunables[outerField(f.Name)] != "" })
 }
 
-// appendTunables appends the fields of a struct, and those of the structs in it. It skips functions
-// and pointers, which connect a node to its environment.
-func appendTunables(all []tunable, prefix string, config reflect.Value) []tunable {
-	for declared, field := range config.Fields() {
-		name := prefix + "." + kebabCase(declared.Name)
-		switch kind := field.Kind(); {
-		case !declared.IsExported() || reservedTunables[name] != "" || kind == reflect.Func || kind == reflect.Pointer:
-		case kind == reflect.Struct && declared.Anonymous:
-			all = appendTunables(all, prefix, field)
-		case kind == reflect.Struct:
-			all = appendTunables(all, name, field)
-		default:
-			all = append(all, tunable{name: name, goName: declared.Name, field: field})
-		}
-	}
-	return all
-}
-
-// wordStart matches the places in a Go name at which a new word starts. Its groups are the letters
-// before and after such a place, first after a lowercase letter and then after an initialism.
-var wordStart = regexp.MustCompile(`([a-z0-9])([A-Z])|([A-Z])([A-Z][a-z])`)
-
-// kebabCase converts a Go name such as IDBatch to the form id-batch.
-func kebabCase(name string) string {
-	return strings.ToLower(wordStart.ReplaceAllString(name, "$1$3-$2$4"))
+// outerField returns the name of the field of store.Config or pd.Config that contains a tunable.
+func outerField(name string) string {
+	role, path, _ := strings.Cut(name, ".")
+	field, _, _ := strings.Cut(path, ".")
+	return role + "." + field
 }
 
 // Tunables returns the values of the tunables that a node with the given role takes from c, by
 // name and in the syntax of -set.
-func Tunables(c cluster.Config, role Role) map[string]string {
-	values := map[string]string{}
-	for _, t := range tunablesOf(&c, role) {
-		values[t.name] = t.String()
-	}
-	return values
-}
-
-// String formats the value of the field in the syntax that set accepts.
-func (t tunable) String() string {
-	if t.field.Kind() != reflect.Slice {
-		return fmt.Sprint(t.field.Interface())
-	}
-	var elements []string
-	for _, element := range t.field.Seq2() {
-		elements = append(elements, fmt.Sprint(element.Interface()))
-	}
-	return strings.Join(elements, ",")
-}
-
-// set parses text and stores the result in the field. A list is separated by commas.
-func (t tunable) set(text string) error {
-	if t.field.Kind() != reflect.Slice {
-		return t.setValue(t.field, text)
-	}
-	var elements stringList
-	_ = elements.Set(text) // it never fails
-	list := reflect.MakeSlice(t.field.Type(), len(elements), len(elements))
-	for i, element := range elements {
-		if err := t.setValue(list.Index(i), element); err != nil {
-			return err
-		}
-	}
-	t.field.Set(list)
-	return nil
-}
-
-// setValue parses text into v, which is the field or one of its elements. No number may be
-// negative.
-func (t tunable) setValue(v reflect.Value, text string) error {
-	switch {
-	case v.Type() == reflect.TypeFor[time.Duration]():
-		d, err := time.ParseDuration(text)
-		if err != nil || d < 0 {
-			return errors.New("want a duration with a unit, such as 500ms or 2m")
-		}
-		v.SetInt(int64(d))
-	case v.CanInt() || v.CanUint():
-		return t.setInteger(v, text)
-	case v.CanFloat():
-		f, err := strconv.ParseFloat(text, 64)
-		if err != nil || f < 0 || math.IsNaN(f) || math.IsInf(f, 0) {
-			return errors.New("want a number of 0 or more, such as 0.1")
-		}
-		v.SetFloat(f)
-	case v.Kind() == reflect.Bool:
-		b, err := strconv.ParseBool(text)
-		if err != nil {
-			return errors.New("want true or false")
-		}
-		v.SetBool(b)
-	case v.Kind() == reflect.String:
-		v.SetString(text)
-	default:
-		return fmt.Errorf("unsupported type %s", v.Type())
-	}
-	return nil
-}
-
-// setInteger parses text into the integer v. A number of bytes may have a unit.
-func (t tunable) setInteger(v reflect.Value, text string) error {
-	n, err := strconv.ParseUint(text, 10, 64)
-	want := "want an integer of 0 or more"
-	if strings.Contains(t.goName, "Bytes") {
-		want = "want a number of bytes, such as 4096 or 64MiB"
-		if err != nil {
-			n, err = humanize.ParseBytes(text)
-		}
-	}
-	switch {
-	case err != nil:
-		return errors.New(want)
-	case v.CanUint() && !v.OverflowUint(n):
-		v.SetUint(n)
-	case v.CanInt() && n <= math.MaxInt64 && !v.OverflowInt(int64(n)):
-		v.SetInt(int64(n))
-	default:
-		return errors.New("the number is too large")
-	}
-	return nil
-}
+func Tunables(c cluster.Config, role Role) setting.Values { return tunablesOf(&c, role).Values() }
 
 const (
 	// setFlag is the flag that changes tunables.
@@ -248,8 +123,8 @@ func (o Overrides) addDefaults(text string) error {
 func (o Overrides) ForRole(role Role) Overrides {
 	accepted := Overrides{}
 	for _, t := range tunablesOf(&cluster.Config{}, role) {
-		if value, found := o[t.name]; found {
-			accepted[t.name] = value
+		if value, found := o[t.Name]; found {
+			accepted[t.Name] = value
 		}
 	}
 	return accepted
@@ -258,15 +133,10 @@ func (o Overrides) ForRole(role Role) Overrides {
 // apply changes the tunables of c that the role accepts, and returns an error for each malformed
 // value.
 func (o Overrides) apply(c *cluster.Config, role Role) error {
-	var errs []error
-	for _, t := range tunablesOf(c, role) {
-		if value, found := o[t.name]; found {
-			if err := t.set(value); err != nil {
-				errs = append(errs, fmt.Errorf("%s: %s = %q: %w", setFlag, t.name, value, err))
-			}
-		}
+	if err := tunablesOf(c, role).Set(setting.Values(o)); err != nil {
+		return fmt.Errorf("%s: %w", setFlag, err)
 	}
-	return errors.Join(errs...)
+	return nil
 }
 
 // checkNames returns an error for each override that none of the roles accepts.
@@ -289,7 +159,7 @@ func (o Overrides) checkNames(roles ...Role) error {
 		default:
 			var valid []string
 			for _, role := range roles {
-				valid = slices.AppendSeq(valid, maps.Keys(accepted[role]))
+				valid = append(valid, Tunables(cluster.Config{}, role).Names()...)
 			}
 			advice := fmt.Sprintf("`ordeal store -%s` and `ordeal pd -%s` list them", printFlag, printFlag)
 			errs = append(errs, fmt.Errorf("%s: unknown setting %q %s",
@@ -327,28 +197,18 @@ func (s *Settings) checkConfig() error {
 	if err := errors.Join(s.Overrides.checkNames(s.Role), s.Overrides.apply(&c, s.Role)); err != nil {
 		return err
 	}
+	if c.Replicas > pd.ReplicasMax {
+		return fmt.Errorf("%s = %d: want 1 to %d", setting.Replicas, c.Replicas, pd.ReplicasMax)
+	}
 	validate := c.ValidatePD
 	if s.Role == Store {
 		validate = c.ValidateStore
 		c.Labels = s.storeLabels
 	}
 	if err := validate(s.id()); err != nil {
-		return errors.New(useTunableNames(err.Error(), tunablesOf(&c, s.Role)))
+		return errors.New(tunablesOf(&c, s.Role).Rename(err.Error()))
 	}
 	return nil
-}
-
-// goName matches a name in camel case, such as LogEntriesMax.
-var goName = regexp.MustCompile(`\b[A-Z][A-Za-z]+\b`)
-
-// useTunableNames replaces the names of fields in a message with those of their tunables.
-func useTunableNames(message string, tunables []tunable) string {
-	return goName.ReplaceAllStringFunc(message, func(word string) string {
-		if i := slices.IndexFunc(tunables, func(t tunable) bool { return t.goName == word }); i >= 0 {
-			return tunables[i].name
-		}
-		return word
-	})
 }
 
 // PrintTunables writes the node's tunables with the values that result from all settings, one per
@@ -356,6 +216,6 @@ func useTunableNames(message string, tunables []tunable) string {
 func (s *Settings) PrintTunables(w io.Writer) {
 	c := s.ClusterConfig()
 	for _, t := range tunablesOf(&c, s.Role) {
-		fmt.Fprintf(w, "%s=%s\n", t.name, t)
+		fmt.Fprintf(w, "%s=%s\n", t.Name, t)
 	}
 }

@@ -1,49 +1,76 @@
 package daemon
 
 import (
-	"reflect"
+	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/cluster"
+	"ordeal/internal/setting"
+	"ordeal/internal/xslices"
 	"ordeal/pd"
+	"ordeal/system/store"
 )
 
-// TestEveryTunableCanBeChanged parses two different values for each field of the configurations,
-// including those that no simulation varies yet.
-func TestEveryTunableCanBeChanged(t *testing.T) {
+// otherValues returns values in the syntax of the given one, of which at least one should be valid.
+func otherValues(value string) []string {
+	if n, err := strconv.ParseUint(value, 10, 64); err == nil {
+		return []string{fmt.Sprint(n + 1), fmt.Sprint(n - 1)}
+	}
+	if d, err := time.ParseDuration(value); err == nil {
+		return []string{fmt.Sprint(d + time.Second)}
+	}
+	if b, err := strconv.ParseBool(value); err == nil {
+		return []string{fmt.Sprint(!b)}
+	}
+	return []string{"0.5", "7", "scatter"}
+}
+
+// TestEveryTunableTakesEffect changes each tunable, and reads it from the configuration with which the
+// node's actor is created, and from the output of -print-settings.
+func TestEveryTunableTakesEffect(t *testing.T) {
 	t.Parallel()
 	for _, role := range []Role{Store, RolePD} {
-		var c cluster.Config
-		for _, field := range tunablesOf(&c, role) {
-			values := []string{"1", "2"}
-			switch {
-			case field.field.Type() == reflect.TypeFor[time.Duration]():
-				values = []string{"1s", "2s"}
-			case field.field.Kind() == reflect.Bool:
-				values = []string{"true", "false"}
-			}
-			for _, value := range values {
-				require.NoError(t, Overrides{field.name: value}.apply(&c, role))
-				require.Equal(t, value, Tunables(c, role)[field.name], field.name)
-			}
+		plain, err := parseSettings(t, role, "", nil)
+		require.NoError(t, err)
+		for name, usual := range Tunables(plain.ClusterConfig(), role) {
+			var s Settings
+			value := xslices.Find(otherValues(usual), func(value string) bool {
+				s, err = parseSettings(t, role, "", nil, "-set", name+"="+value)
+				return err == nil
+			})
+			require.NoError(t, err, name)
+
+			started := startingValues(t, s)
+			require.Equal(t, value, started[name], name)
+			var printed strings.Builder
+			s.PrintTunables(&printed)
+			require.Contains(t, printed.String(), name+"="+value+"\n")
+			require.Empty(t, setting.Decode(printed.String()).Differing(started), "with %s", name)
 		}
 	}
+}
+
+// startingValues returns the configuration that the actor of a node with the given settings receives.
+func startingValues(t *testing.T, s Settings) setting.Values {
+	n, err := newNode(s)
+	require.NoError(t, err)
+	c := n.config().ForNode(n.id())
+	if s.Role == RolePD {
+		return pdTable.Of(&c.PD).Values()
+	}
+	return storeTable.Of(&c.Store).Values()
 }
 
 // TestReservedTunablesExist checks that a renamed field does not lose its protection.
 func TestReservedTunablesExist(t *testing.T) {
 	t.Parallel()
-	var names []string
-	for _, config := range []string{"Store", "PD"} {
-		declared, _ := reflect.TypeFor[cluster.Config]().FieldByName(config)
-		for field := range declared.Type.Fields() {
-			names = append(names, strings.ToLower(config)+"."+kebabCase(field.Name))
-		}
-	}
+	fields := slices.Concat(storeTable.Of(&store.Config{}), pdTable.Of(&pd.Config{}))
+	names := xslices.Map(fields, func(f setting.Field) string { return outerField(f.Name) })
 	for name := range reservedTunables {
 		require.Contains(t, names, name)
 	}
@@ -67,7 +94,7 @@ pd.rules.location-labels = ["region", "zone"]
 	require.Equal(t, 2, c.RegionsPerTick, "the environment overrides the file")
 	require.Equal(t, 1, c.OperatorsPerStoreMax, "a tunable overrides a flag")
 	require.Equal(t, []string{"region", "zone"}, c.Rules.LocationLabels)
-	require.EqualValues(t, 256<<20, c.Merging.SplitBytes)
+	require.EqualValues(t, 256<<20, s.ClusterConfig().Store.RegionSplitBytes)
 }
 
 func TestInvalidTunables(t *testing.T) {
@@ -76,7 +103,10 @@ func TestInvalidTunables(t *testing.T) {
 		role      Role
 		set, want string
 	}{
-		{role: Store, set: "store.election-tick=5", want: `unknown setting "store.election-tick"`},
+		{role: Store, set: "store.election-tick=5", want: `unknown setting "store.election-tick" (did you mean`},
+		{role: Store, set: "store.lease-promise=900ms", want: "it is the same on all stores"},
+		{role: Store, set: "store.tick-interval=5ms", want: "on which the leases of other stores rely"},
+		{role: RolePD, set: "pd.replicas=8", want: "want 1 to 7"},
 		{role: Store, set: "store.txn=true", want: "store.txn cannot be changed here; use -api"},
 		{role: Store, set: "pd.id-batch=5", want: "has no effect on a store"},
 		{role: RolePD, set: "store.election-ticks=20", want: "has no effect on PD"},
@@ -103,6 +133,8 @@ func TestInvalidTunables(t *testing.T) {
 	require.ErrorContains(t, Overrides{}.CheckAll(defaultTick, large), "half the size at which regions split")
 	require.NoError(t, Overrides{"store.region-split-bytes": "256MiB"}.CheckAll(defaultTick, large))
 
-	_, err := parseSettings(t, Store, "", nil, "-advertise-clients", "no-port")
+	_, err := parseSettings(t, RolePD, "", nil, "-down-after=1s")
+	require.ErrorContains(t, err, "pd.store-down-after must be at least pd.store-disconnect-after")
+	_, err = parseSettings(t, Store, "", nil, "-advertise-clients", "no-port")
 	require.ErrorContains(t, err, `advertise-clients: "no-port"`)
 }

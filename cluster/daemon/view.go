@@ -174,8 +174,9 @@ func (n *node) viewOf(m *pd.Member) *View {
 		Operators: []OperatorView{},
 		Ended:     []OperatorView{},
 	}
-	v.LocationLabels = m.Rules().LocationLabels
-	v.SplitBytes = m.Rules().SplitBytes
+	v.Replicas = m.Settings().Replicas
+	v.LocationLabels = m.Settings().Rules.LocationLabels
+	v.SplitBytes = m.Settings().Rules.SplitBytes
 	for _, s := range m.Stores() {
 		if s.State == core.StoreTombstone {
 			continue

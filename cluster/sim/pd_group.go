@@ -201,6 +201,7 @@ func (g *pdGroup) LosePD(spared world.NodeID) error {
 	members := slices.Clone(g.PDs())
 	g.rebuiltPDs = slices.DeleteFunc(members, func(n world.NodeID) bool { return n == spared })
 	for _, n := range g.rebuiltPDs {
+		g.sim.omitFlags(n)
 		delete(g.fencedPDs, n)
 		if err := g.sim.wipe(n); err != nil {
 			return err

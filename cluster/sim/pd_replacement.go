@@ -63,6 +63,7 @@ func (g *pdGroup) joinPD(old world.NodeID) error {
 	next := cluster.PDNode + world.NodeID(len(g.pds))
 	g.sim.cfg.PDNodes = append(slices.Clone(g.PDs()), next)
 	g.pdReplacement = &memberReplacement{old: old, next: next}
+	g.sim.omitFlags(next)
 	return g.addPD(next, true /* join */)
 }
 

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 
 	"ordeal/cluster/internal/names"
@@ -76,7 +77,7 @@ func isLeaderResponse(payload []byte) bool {
 
 // PDViewDiff describes the first difference between PD's view and the actual regions, or returns ""
 // if there is none. It compares the set of regions and their ranges, epochs, peers and leaders, and
-// the addresses and labels of the stores. PD may lag, but must converge eventually.
+// the addresses, labels and settings of the stores. PD may lag, but must converge eventually.
 func (c *Sim) PDViewDiff() phrase.Text {
 	if c.PDLeader() == 0 {
 		return phrase.Format("PD has no leader")
@@ -108,12 +109,12 @@ func (c *Sim) PDViewDiff() phrase.Text {
 			}
 		}
 	}
-	return c.storeLabelsDiff()
+	return c.storesDiff()
 }
 
-// storeLabelsDiff describes the first running store whose labels differ in PD, or returns "". They
-// include its address. PD accepts no changes from a store that is lost or removed.
-func (c *Sim) storeLabelsDiff() phrase.Text {
+// storesDiff describes the first running store whose labels or settings differ in PD, or returns "". The
+// labels include its address. PD accepts no changes from a store that is lost or removed.
+func (c *Sim) storesDiff() phrase.Text {
 	for _, inPD := range c.PD().Stores() {
 		s := c.store(world.NodeID(inPD.ID()))
 		if s == nil || s.lost || !c.World.Up(s.id) || inPD.State == core.StoreTombstone {
@@ -127,6 +128,10 @@ func (c *Sim) storeLabelsDiff() phrase.Text {
 		}
 		if !slices.Equal(got, s.labels) {
 			return phrase.Format("PD has the labels %v of %s, want %v", got, phrase.Store(s.id), s.labels)
+		}
+		if applied, _ := s.store.Settings(); applied != c.PD().Settings().Stores {
+			return phrase.Format("%s uses the settings %s, but the cluster has %s",
+				phrase.Store(s.id), fmt.Sprintf("%+v", applied), fmt.Sprintf("%+v", c.PD().Settings().Stores))
 		}
 	}
 	return phrase.Text{}

@@ -15,6 +15,8 @@ type reconfigurations struct {
 	sim *Sim
 	// changes holds the latest change of each setting, by node.
 	changes map[world.NodeID][]cluster.Change
+	// settingsStored is true once all stores have had the settings that PD has stored.
+	settingsStored bool
 }
 
 // Changeable implements target.Reconfigurations. No setting must change on all nodes together.
@@ -34,7 +36,7 @@ func (rc *reconfigurations) Reconfigure(nodes []world.NodeID, pick uint64) (all 
 		}
 		current = rc.withChanges(n, current)
 
-		for _, c := range rc.sim.cfg.Changes(n, pick) {
+		for _, c := range slices.Concat(rc.sim.cfg.Changes(n, pick), rc.otherFlags(n, pick)) {
 			from, to := c.Apply(&current)
 			if from == to {
 				continue

@@ -75,6 +75,7 @@ func (ss *storeSet) AddEmptyStore() (world.NodeID, error) {
 			len(ss.stores), cluster.StoresMax)
 	}
 	s := &simStore{id: ss.allocStoreID(), pds: ss.sim.cfg.PDIDs()}
+	ss.sim.omitFlags(s.id)
 	s.disk = ss.sim.newDisk(s.id, ss.sim.cfg.Store.Events)
 	s.disk.Shrink = ss.sim.cfg.DiskShrink
 	ss.stores = append(ss.stores, s)

@@ -274,7 +274,7 @@ func TestChecksOfTransactions(t *testing.T) {
 		workload: "txn",
 		duration: time.Second,
 		plan:     "during old-snapshots seed(SEED)\nduring garbage-collection seed(SEED)",
-		tune:     func(k *knobs.Knobs) { k.GCInterval, k.GCLifeTime = 100*time.Millisecond, 200*time.Millisecond },
+		tune:     func(k *knobs.Knobs) { k.GCInterval, k.PD.GCLifeTime = 100*time.Millisecond, 200*time.Millisecond },
 	}
 	runSabotages(t, sc, []sabotage{
 		{check: "PD's timestamps stall", before: "expiry of locks", do: func(r saboteur) { r.forgeTimestamps(1) }},

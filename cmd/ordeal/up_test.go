@@ -87,12 +87,24 @@ func TestUpWithOneReplica(t *testing.T) {
 	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, errs, "want 1 to 3")
 	startCluster(t, dir, "-replicas=1").stop(t, syscall.SIGINT)
-	startCluster(t, dir) // keeps the number
+	startCluster(t, dir, "-split-merge-interval=2h") // keeps the number
 	code, out, errs := ordeal(t, dir, "ctl", "-timeout=20s", "regions", "-json")
 	require.Equal(t, cli.ExitOK, code, errs)
 	var regions []struct{ Voters []uint64 }
 	require.NoError(t, json.Unmarshal([]byte(out), &regions))
 	require.Len(t, regions[0].Voters, 1)
+
+	_, out, errs = ordeal(t, dir, "ctl", "-timeout=20s", "settings", "pd.merging.split-interval", "pd.store-down-after=1h")
+	require.Equal(t, "pd.merging.split-interval=2h0m0s\npd.store-down-after=1h0m0s\n", out, errs)
+	for command, want := range map[string]string{
+		"settings pd.replica=2":        "did you mean pd.replicas?",
+		"settings pd.replicas=5":       "add stores first",
+		"schedulers remove hot-regoin": "hot-region",
+	} {
+		code, _, errs = ordeal(t, dir, strings.Fields("ctl -timeout=20s "+command)...)
+		require.NotEqual(t, cli.ExitOK, code, command)
+		require.Contains(t, errs, want)
+	}
 }
 
 // TestUp checks that a cluster started by `ordeal up` keeps its data when nodes are killed and when

@@ -100,6 +100,9 @@ func RegionStateRange() (start, end []byte) {
 // PDMembersName is the name under which PD stores its list of members.
 const PDMembersName = "members"
 
+// PDPolicyName is the name under which PD stores its policy, which includes the cluster's settings.
+const PDPolicyName = "policy"
+
 // PDKey returns the key under which PD stores name.
 func PDKey(name string) []byte { return append([]byte{spacePD}, name...) }
 

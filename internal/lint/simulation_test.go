@@ -74,11 +74,19 @@ func nodeFields(repo *typedRepository) map[types.Object]string {
 	names := map[types.Object]string{}
 	for _, path := range []string{"cluster", "system/store", "pd"} {
 		pkg := repo.packages[path].pkg
-		for field := range pkg.Scope().Lookup("Config").Type().Underlying().(*types.Struct).Fields() {
-			names[field] = pkg.Name() + "." + field.Name()
-		}
+		addFields(names, pkg.Name(), pkg.Scope().Lookup("Config").Type())
 	}
 	return names
+}
+
+// addFields adds the fields of a struct to names, including those that it promotes.
+func addFields(names map[types.Object]string, prefix string, config types.Type) {
+	for field := range config.Underlying().(*types.Struct).Fields() {
+		names[field] = prefix + "." + field.Name()
+		if field.Embedded() {
+			addFields(names, prefix, field.Type())
+		}
+	}
 }
 
 // assignedFields returns the names of the fields that a package assigns, initializes or takes the

@@ -42,6 +42,8 @@ const (
 	// V5 enables the following changes:
 	//   - A member joins PD only once the voters have registered its disk; see pd/admission.go. The
 	//     record of that is also written at lower versions, under a key that older builds never read.
+	//   - PD stores the settings of the cluster, and nodes use those instead of their own; see
+	//     pd.Settings.
 	V5 Version = 5
 )
 

@@ -2,6 +2,7 @@ package kvclient
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/setting"
 )
 
 // Split splits the region that contains key at that key and returns both halves, left first. It
@@ -213,6 +215,25 @@ func (c *Client) RemoveStore(id uint64, cancel bool) error {
 func (c *Client) Policy(req *ordealpb.PolicyRequest) (*ordealpb.PlacementPolicy, error) {
 	resp, err := runPDOp[*ordealpb.PolicyResponse](c, "change policy", req)
 	return resp.GetPolicy(), err
+}
+
+// ErrNoSettings indicates that PD's leader runs a build that does not share the cluster's settings.
+var ErrNoSettings = errors.New("PD's leader runs an older build, which takes all settings from its flags")
+
+// Settings applies the given changes, if any, to the settings of the cluster, and returns all of them.
+// They are provisional until PD has stored them. It returns ErrNotExecuted if PD rejects the changes.
+func (c *Client) Settings(changes setting.Values) (all setting.Values, provisional bool, err error) {
+	req := &ordealpb.PolicyRequest{}
+	what := "read settings"
+	if len(changes) > 0 {
+		req.Change = &ordealpb.PolicyRequest_Set{Set: changes.Encode()}
+		what = "change settings"
+	}
+	resp, err := runPDOp[*ordealpb.PolicyResponse](c, what, req)
+	if err == nil && resp.GetSettings() == "" {
+		err = ErrNoSettings
+	}
+	return setting.Decode(resp.GetSettings()), resp.GetProvisional(), err
 }
 
 // AddOperator requests an operator for a region from PD and returns its description. It returns

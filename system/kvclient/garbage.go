@@ -10,6 +10,7 @@ import (
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/setting"
 	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
 )
@@ -23,6 +24,19 @@ func (c *Client) SafePoints(raise *pdpb.GCState, barrier *pdpb.GCBarrierInfo) (*
 		Barrier: barrier,
 	})
 	return resp.GetGcState(), err
+}
+
+// CollectExpired is like CollectGarbage, with the cluster's GC life time as the retention period.
+func (c *Client) CollectExpired() error {
+	settings, _, err := c.Settings(nil)
+	if err != nil {
+		return err
+	}
+	life, err := time.ParseDuration(settings[setting.GCLifeTime])
+	if err != nil {
+		return fmt.Errorf("read %s: %w", setting.GCLifeTime, err)
+	}
+	return c.CollectGarbage(life)
 }
 
 // CollectGarbage removes, one region at a time, the versions that no transaction at or after PD's

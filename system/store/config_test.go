@@ -6,6 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/engine"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
 	"ordeal/world"
 )
 
@@ -32,4 +35,18 @@ func TestLeaseWithinPromise(t *testing.T) {
 	cfg.PD = []world.Addr{{Node: 100}}
 	cfg.LeasePromise = time.Second
 	require.ErrorContains(t, cfg.Validate(), "LeasePromise")
+}
+
+func TestLeasesUseTheClustersClockDrift(t *testing.T) {
+	t.Parallel()
+	cfg := DefaultConfig()
+	cfg.LeaseReads = true
+	cfg.LeasePromise = 180 * time.Millisecond
+	s := &Store{cfg: cfg, leases: newLeases(cfg)}
+	policy := &ordealpb.PDWrite{
+		Key:   engine.PDKey(engine.PDPolicyName),
+		Value: wire.Marshal(&ordealpb.PlacementPolicy{Settings: "store.clock-drift=1"}),
+	}
+	s.adoptSettings(&ordealpb.PDCheckpoint{State: &ordealpb.PDWrites{Writes: []*ordealpb.PDWrite{policy}}}, nil)
+	require.Equal(t, 90*time.Millisecond, s.leases.Length)
 }

@@ -81,8 +81,8 @@ func (s *pdClient) header() *pdpb.RequestHeader {
 func (s *Store) isAdmitted() bool { return s.pd.ident.GetRegistered() || s.pd.ident.GetDiskId() == 0 }
 
 // onRegistered handles PD's response to the store's registration. The first acceptance is recorded
-// on disk, together with the cluster ID if the store had none.
-func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse) {
+// on disk, together with the cluster ID if the store had none, and with PD's checkpoint.
+func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse, checkpoint *ordealpb.PDCheckpoint) {
 	if refusal := resp.GetHeader().GetError(); refusal != nil {
 		s.stopIfIncompatible(refusal)
 		s.retryRegistration = true
@@ -104,6 +104,11 @@ func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse) {
 		id := proto.CloneOf(s.ident)
 		id.Registered = true
 		id.ClusterId = cmp.Or(id.GetClusterId(), resp.GetHeader().GetClusterId())
+		if policyIn(checkpoint) != nil {
+			// The store must never lead a region without the cluster's settings.
+			s.ident = id
+			s.recovery.onCheckpoint(checkpoint)
+		}
 		s.saveIdent(id)
 	}
 	s.register()

@@ -65,6 +65,7 @@ func (s *recovery) load() error {
 	if s.isRemovedIn(s.state.GetCheckpoint()) {
 		return fmt.Errorf("store %d: %w", s.cfg.StoreID, ErrRemoved)
 	}
+	s.adoptSettings(s.state.GetCheckpoint(), nil)
 	return nil
 }
 
@@ -137,6 +138,7 @@ func (s *recovery) onCheckpoint(c *ordealpb.PDCheckpoint) {
 		return
 	}
 	s.state.Checkpoint = c
+	s.adoptSettings(c, old)
 	event.Publish(&s.cfg.Events.CheckpointAdopted, event.CheckpointAdopted{Store: s.id(), Checkpoint: c, Tick: s.ticks})
 	switch {
 	case s.isRemovedIn(c):

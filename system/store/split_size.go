@@ -243,6 +243,17 @@ func (s *sizeState) mayExceedLimit(c *Config) bool {
 	return exceeds(s.bytes, s.scannedBytes, c.RegionSplitBytes) || exceeds(s.keys, s.scannedKeys, c.RegionSplitKeys)
 }
 
+// onLimitsChanged discards the split keys that were chosen for other limits, and requests a scan if the
+// region may be too large now. A hibernating region is scanned when it wakes.
+func (s *sizeState) onLimitsChanged(c *Config) {
+	isLarge := reachesLimit(s.bytes, c.RegionSplitBytes) || reachesLimit(s.keys, c.RegionSplitKeys)
+	if isLarge || s.scan != nil || len(s.cuts) > 0 {
+		s.known = false
+		s.scan = nil
+		s.cuts = nil
+	}
+}
+
 // hasPendingWork reports whether size-related work is pending even without further writes.
 func (s *sizeState) hasPendingWork(c *Config) bool {
 	return s.scan != nil || len(s.cuts) > 0 || s.isScanDue(c) || s.mayHaveShrunk(c) ||

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"text/tabwriter"
 	"time"
 
@@ -22,6 +23,7 @@ import (
 	"ordeal/cluster/daemon"
 	"ordeal/cluster/live"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/setting"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/world"
@@ -70,6 +72,9 @@ type Options struct {
 	// Replicas is the number of replicas per region, from 1 to 3. Zero keeps the number of an
 	// existing cluster, and otherwise means 3.
 	Replicas int
+	// Changes holds new values for the settings of an existing cluster, to which the fields above give
+	// only their first values. [Cluster.Ready] applies them.
+	Changes setting.Values
 	// Rebuild, if not zero, replaces the data of PD with that of a PD rebuilt from the stores.
 	Rebuild pd.Rebuild
 	// Program is the path of the binary to run, normally the current one.
@@ -90,8 +95,8 @@ type Cluster struct {
 	// Topology lists the nodes and their addresses, as written to TopologyFile.
 	Topology daemon.Topology
 	options  Options
-	// replicas is the number of replicas per region.
-	replicas int
+	// replicas is the number of replicas per region. Ready replaces it with the number that PD has.
+	replicas atomic.Int64
 	// lock is the lock on the cluster's directory, which Stop releases.
 	lock io.Closer
 	// nodes holds the started nodes, PD members first.
@@ -153,7 +158,7 @@ func (c *Cluster) prepare(o Options) (err error) {
 	// Errors are ignored: a new cluster has no such file, and the file is about to be replaced.
 	text, _ := os.ReadFile(filepath.Join(o.Dir, daemon.RolePD.NodeName(c.Topology.PD[0].ID)+".toml"))
 	_ = toml.Unmarshal(text, &earlier)
-	c.replicas = cmp.Or(o.Replicas, earlier.Replicas, nodeCount)
+	c.replicas.Store(int64(cmp.Or(o.Replicas, earlier.Replicas, nodeCount)))
 
 	if err := c.resume(o); err != nil {
 		return err
@@ -200,7 +205,7 @@ func (c *Cluster) settings(role daemon.Role, at daemon.NodeAddrs) map[string]any
 		settings["api"] = o.API
 	}
 	if role == daemon.RolePD {
-		settings["replicas"] = c.replicas
+		settings["replicas"] = c.replicas.Load()
 		if c.Topology.Cluster == 0 {
 			settings["bootstrap-delay"] = "0s" // resume has found no earlier cluster
 		}
@@ -256,7 +261,7 @@ func (c *Cluster) Exits() <-chan *Node { return c.exits }
 func (c *Cluster) Connect() *live.Remote {
 	cfg := cluster.DefaultConfig()
 	cfg.Stores = len(c.Topology.Stores)
-	cfg.Replicas = c.replicas
+	cfg.Replicas = int(c.replicas.Load())
 	cfg.PDNodes = c.Topology.PDNodes()
 	cfg.StoreNodes = xslices.Map(c.Topology.Stores, func(at daemon.NodeAddrs) world.NodeID { return daemon.StoreNode(at.ID) })
 	return live.NewRemote(cfg, c.Topology.Listen(), func(world.NodeID) bool { return true })
@@ -270,18 +275,13 @@ var ErrDegraded = errors.New("the cluster is running, but not ready")
 // done, or when a node exits, unless that node is a removed PD member.
 func (c *Cluster) Ready(ctx context.Context) error {
 	if c.degraded {
+		c.reportUnapplied(c.options.Changes)
 		return fmt.Errorf("%w: a store has lost its data", ErrDegraded)
 	}
-	remote := c.Connect()
-	defer remote.Close()
-
-	// Closing the handle interrupts the wait, so that the goroutine ends with this call.
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(ctx) // so that the goroutine ends with this call
 	defer cancel()
-	stopClosing := context.AfterFunc(ctx, func() { remote.Close() })
-	defer stopClosing()
 	settled := make(chan error, 1)
-	go func() { settled <- awaitQuiescent(ctx, remote, c.options.Out) }()
+	go func() { settled <- c.settle(ctx) }()
 
 	for {
 		select {
@@ -307,18 +307,29 @@ func (c *Cluster) Ready(ctx context.Context) error {
 	}
 }
 
-// awaitQuiescent waits up to readyTimeout for a cluster to become quiescent. Meanwhile, it writes
-// the reason for the delay to out, once per progressInterval.
-func awaitQuiescent(ctx context.Context, remote *live.Remote, out io.Writer) (err error) {
+// settle waits up to readyTimeout for the cluster to have its settings and to become quiescent.
+func (c *Cluster) settle(ctx context.Context) error {
 	deadline := time.Now().Add(readyTimeout)
-	for time.Now().Before(deadline) {
-		err = remote.WaitQuiescent(progressInterval)
-		if err == nil || ctx.Err() != nil {
-			break
-		}
-		fmt.Fprintf(out, "still waiting: %v\n", err)
+	if err := c.retry(ctx, deadline, c.applySettings); err != nil {
+		return err
 	}
-	return err
+	return c.retry(ctx, deadline, func(remote *live.Remote) error { return remote.WaitQuiescent(progressInterval) })
+}
+
+// retry repeats attempt until it succeeds, the deadline passes or ctx is done. It reports each failure,
+// which should take about progressInterval.
+func (c *Cluster) retry(ctx context.Context, deadline time.Time, attempt func(*live.Remote) error) error {
+	remote := c.Connect()
+	defer remote.Close()
+	stopClosing := context.AfterFunc(ctx, func() { remote.Close() }) // which interrupts an attempt
+	defer stopClosing()
+	for {
+		err := attempt(remote)
+		if err == nil || ctx.Err() != nil || time.Now().After(deadline) {
+			return err
+		}
+		fmt.Fprintf(c.options.Out, "still waiting: %v\n", err)
+	}
 }
 
 // saveClusterID records the cluster ID in TopologyFile, because another cluster may reuse the ports

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/setting"
 	"ordeal/internal/xslices"
 	"ordeal/pd/schedule"
 )
@@ -27,6 +29,8 @@ type pdModel struct {
 	initial *ordealpb.PlacementPolicy
 	// policy is the policy in the latest response, without the nemesis's schedulers.
 	policy *ordealpb.PlacementPolicy
+	// settings holds the values that PD has acknowledged. It is nil until PD has stored its settings.
+	settings setting.Values
 	// points holds the safe points and barriers in the latest response.
 	points *pdpb.GCState
 	// clusterID is the ID in the header of the latest response.
@@ -79,7 +83,8 @@ func (m *pdModel) step(req *ordealpb.PDRequest, resp *ordealpb.PDResponse) (prob
 	case verdict == invalid:
 		return "PD accepted an invalid request"
 	case req.GetPolicy() != nil:
-		return m.checkPolicy(req.GetPolicy(), resp.GetPolicy().GetPolicy())
+		return cmp.Or(m.checkPolicy(req.GetPolicy(), resp.GetPolicy().GetPolicy()),
+			m.checkSettings(req.GetPolicy(), resp.GetPolicy()))
 	case req.GetSafePoints() != nil:
 		return m.checkSafePoints(req.GetSafePoints(), resp.GetSafePoints().GetGcState())
 	}
@@ -182,6 +187,22 @@ func (m *pdModel) checkPolicy(req *ordealpb.PolicyRequest, now *ordealpb.Placeme
 		return fmt.Sprintf("the policy changed from {%v}", before)
 	case notAdded || notRemoved || wrongPause || wrongRules:
 		return "the policy lacks the change"
+	}
+	return ""
+}
+
+// checkSettings checks that a response has the requested settings, and those that PD has acknowledged
+// before.
+func (m *pdModel) checkSettings(req *ordealpb.PolicyRequest, resp *ordealpb.PolicyResponse) string {
+	if resp.GetProvisional() {
+		return ""
+	}
+	if m.settings == nil || m.policyUnknown {
+		m.settings = setting.Values{}
+	}
+	maps.Copy(m.settings, setting.Decode(req.GetSet()))
+	if lost := m.settings.Differing(setting.Decode(resp.GetSettings())); len(lost) > 0 {
+		return fmt.Sprintf("the settings lack the change %q", lost.Encode())
 	}
 	return ""
 }

@@ -34,6 +34,18 @@ const (
 	unallocatedOdds = 8
 )
 
+var (
+	// harmlessSettings are changes that no bound of a run depends on, so they need not be undone.
+	harmlessSettings = []string{
+		"pd.operators-max=65", "pd.operators-max=128", "pd.leader-transfers-max=17", "pd.leader-transfers-max=32",
+	}
+	// invalidSettings are changes for which PD must reject the whole request.
+	invalidSettings = []string{
+		"pd.replicas=0", "pd.replicas=8", "pd.gc-life-time=-1s", "pd.store-down-after=0s", "pd.tick=1s",
+		"pd.schedulers=unknown", "store.clock-drift=2", "store.region-split-bytes",
+	}
+)
+
 // pools returns the values of the fields that identify something, or that must be constrained.
 func (c *PDCaller) pools() []apigen.Pool {
 	// A value that is listed several times is more likely.
@@ -76,7 +88,7 @@ func (c *PDCaller) pools() []apigen.Pool {
 			return []byte(xrand.Pick(c.rand, "", barrierPrefix+"a", barrierPrefix+"b", barrierPrefix+"c"))
 		}),
 		apigen.Always(`ttl_seconds`, func() any { return number(0, 1, 1<<40, 1<<63-1) }),
-		apigen.Always(`location_labels`, func() any { return []byte(xrand.Pick(c.rand, "zone", "rack", "")) }),
+		apigen.Always(`location_labels`, func() any { return []byte(xrand.Pick(c.rand, "zone", "rack", "zone", "rack", "row", "")) }),
 		apigen.Always(`PolicyRequest\.(add|remove)|SchedulerPause\.name`, func() any {
 			name := xrand.Pick(c.rand, schedule.Schedulers()...).Name
 			// The nemesis owns the schedulers that evict leaders from real stores.
@@ -84,6 +96,10 @@ func (c *PDCaller) pools() []apigen.Pool {
 				name = fmt.Sprint(name, "-", store())
 			}
 			return []byte(name)
+		}),
+		apigen.Always(`PolicyRequest\.set`, func() any {
+			valid := xrand.Pick(c.rand, harmlessSettings...)
+			return []byte(xrand.Pick(c.rand, valid, valid, valid+"\n"+xrand.Pick(c.rand, invalidSettings...)))
 		}),
 		// Only a garbage collector that has resolved the locks may raise the GC safe point.
 		apigen.Always(`gc_safe_point`, func() any { return orUnallocated(number(0, c.points.GetGcSafePoint())) }),

@@ -241,7 +241,14 @@ func (m *pdModel) classifyPolicy(req *ordealpb.PolicyRequest) validity {
 		if change.Remove == string(schedule.KindMerge) {
 			return invalidIf(m.mergesConfigured, valid)
 		}
-		return invalidIf(change.Remove == string(schedule.KindReplica), valid)
+		lacksStore := change.Remove == string(schedule.KindEvictLeader)
+		return invalidIf(change.Remove == string(schedule.KindReplica) || lacksStore, valid)
+	case *ordealpb.PolicyRequest_Set:
+		isInvalid := !slices.Contains(harmlessSettings, change.Set)
+		if m.settings == nil {
+			return invalidIf(isInvalid, undecided) // they may still be provisional
+		}
+		return invalidIf(isInvalid, valid)
 	case *ordealpb.PolicyRequest_Pause:
 		tooLong := change.Pause.GetMilliseconds() > pauseMillisMax
 		if m.policyUnknown {
@@ -250,8 +257,8 @@ func (m *pdModel) classifyPolicy(req *ordealpb.PolicyRequest) validity {
 		return invalidIf(tooLong || !slices.Contains(m.policy.GetSchedulers(), change.Pause.GetName()), valid)
 	}
 	rules := req.GetRules()
-	hasTooManyLabels := len(rules.GetLocationLabels()) > locationLabelsMax
-	return invalidIf(rules.GetTolerancePercent() > tolerancePercentMax || hasTooManyLabels, valid)
+	hasInvalidLabels := len(rules.GetLocationLabels()) > locationLabelsMax || slices.Contains(rules.GetLocationLabels(), "")
+	return invalidIf(rules.GetTolerancePercent() > tolerancePercentMax || hasInvalidLabels, valid)
 }
 
 // classifyRecovery returns the validity of a step of the removal of failed stores.

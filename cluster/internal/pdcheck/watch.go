@@ -47,6 +47,11 @@ var (
 		Title: "PD breaks a rule of its own membership",
 		Text:  "PD changes its members only with confirmed majorities, and ignores removed ones.",
 	}
+	// Settings covers the settings of the cluster.
+	Settings = checker.Property{
+		Title: "cluster setting changes without a request",
+		Text:  "The settings of the cluster change only as requested, whatever flags PD's leader was started with.",
+	}
 	// Traffic covers the decision to send a message to a store.
 	Traffic = checker.Property{
 		Title: "PD sends a needless message",
@@ -127,7 +132,12 @@ func Watch(events *pd.Events, report func(*checker.Violation)) {
 		l.now = now
 		return l
 	}
-	event.On(&events.TookOver, func(e pd.TookOver) { byMember[e.Member] = newLeader(e, report) })
+	var history settingsHistory
+	event.On(&events.TookOver, func(e pd.TookOver) {
+		byMember[e.Member] = newLeader(e, report)
+		history.onTookOver(byMember[e.Member], e)
+	})
+	event.On(&events.SettingsChanged, func(e pd.SettingsChanged) { history.onChanged(leaderAt(e.Member, e.Now), e) })
 	event.On(&events.Paused, func(e pd.Paused) {
 		if l := byMember[e.Member]; l != nil {
 			l.onPaused(e.Duration)

@@ -45,7 +45,6 @@ func daemonKnobs(t *testing.T, base Knobs) Knobs {
 	base.PD = member.ClusterConfig().PD
 	base.Replicas = member.ClusterConfig().Replicas
 	base.merging = member.Merging
-	base.GCLifeTime = member.GCLifeTime
 	return base
 }
 

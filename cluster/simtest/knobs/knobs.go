@@ -100,8 +100,6 @@ type Knobs struct {
 	Cold bool
 	// GCInterval is the minimum pause between garbage collections.
 	GCInterval time.Duration
-	// GCLifeTime is the age at which garbage collection aborts a transaction.
-	GCLifeTime time.Duration
 	// GCFinishes collects all garbage before the final reads. Otherwise those reads resolve the
 	// remaining locks.
 	GCFinishes bool
@@ -161,8 +159,7 @@ func productionKnobs(cfg Params) Knobs {
 		Traffic:    workloads.Knobs{Regions: cfg.Regions},
 		ReadFrom:   make([]kvclient.ReadFrom, cfg.Clients),
 		GCInterval: 200 * ms,
-		GCLifeTime: 10 * time.Second,
-		merging:    cluster.DefaultMerging(),
+		merging:    pd.DefaultSettings().Merging,
 	}
 	k.Stores = cfg.Stores - cfg.Join
 	k.Replicas = cfg.Replicas
@@ -173,6 +170,7 @@ func productionKnobs(cfg Params) Knobs {
 	k.Store.MeasureSizes = true
 	k.Store.CapacityBytes = capacityBytes
 	k.PD.Tick = k.Store.TickInterval
+	k.PD.GCLifeTime = 10 * time.Second
 	k.Client.CallTimeout = time.Second
 	k.Client.TimeoutPerRegion = true // steps split a range into more regions than the shortest timeout allows
 	return k

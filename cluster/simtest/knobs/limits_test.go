@@ -12,23 +12,26 @@ import (
 
 // fixedLimits lists the limits in the configurations that no knob varies, with the reason.
 var fixedLimits = map[string]string{
-	"Store.WaitingBytesMax":                "must hold the largest entry; WaitingMax reaches the same code",
-	"Store.CapacityBytes":                  "describes the disk",
-	"Store.ReserveBytes":                   "faults vary the free space instead",
-	"Store.RegionMergeKeys":                "RegionMergeBytes reaches the same code",
-	"PD.Rules.MergeKeys":                   "MergeBytes reaches the same code",
-	"PD.Rules.MergeLoadMax":                "Merging.LoadMax sets it",
-	"PD.Limits.OperatorsMax":               "the recovery time limits assume it",
-	"PD.Limits.OperatorsPerStoreMax":       "the recovery time limits assume it",
-	"PD.Limits.LeaderTransfersMax":         "the recovery time limits assume it",
-	"PD.Limits.LeaderTransfersPerStoreMax": "the recovery time limits assume it",
-	"PD.SchedulerOperatorsPerTick":         "the recovery time limits assume it",
+	"Store.WaitingBytesMax":                         "must hold the largest entry; WaitingMax reaches the same code",
+	"Store.CapacityBytes":                           "describes the disk",
+	"Store.ReserveBytes":                            "faults vary the free space instead",
+	"Store.Stores.RegionMergeKeys":                  "RegionMergeBytes reaches the same code",
+	"PD.Settings.Rules.MergeKeys":                   "MergeBytes reaches the same code",
+	"PD.Settings.Rules.MergeLoadMax":                "Merging.LoadMax sets it",
+	"PD.Settings.Limits.OperatorsMax":               "the recovery time limits assume it",
+	"PD.Settings.Limits.OperatorsPerStoreMax":       "the recovery time limits assume it",
+	"PD.Settings.Limits.LeaderTransfersMax":         "the recovery time limits assume it",
+	"PD.Settings.Limits.LeaderTransfersPerStoreMax": "the recovery time limits assume it",
+	"PD.Settings.SchedulerOperatorsPerTick":         "the recovery time limits assume it",
 }
 
 var limitField = regexp.MustCompile(`Max$|Bytes|Keys|Batch|Window|PerTick|^Store\.Append\.`)
 
 // visitLimits calls visit for each numeric field of v whose path matches limitField.
 func visitLimits(path string, v reflect.Value, visit func(path string, value any)) {
+	if path == "PD.Settings.Stores" {
+		return // it is filled in from Store
+	}
 	if v.Kind() == reflect.Struct {
 		for i := range v.NumField() {
 			visitLimits(path+"."+v.Type().Field(i).Name, v.Field(i), visit)

@@ -22,8 +22,9 @@ func TestRealSizeKeepsProductionRatios(t *testing.T) {
 	require.True(t, scaled.RealSize.Enabled)
 	require.Equal(t, production.Store.RegionSplitBytes/Scale, scaled.Store.RegionSplitBytes)
 	require.Equal(t, production.Store.Append.MessageBytes/Scale, scaled.Store.Append.MessageBytes)
-	require.Equal(t, production.PD.Merging.SplitBytes/Scale, scaled.PD.Merging.SplitBytes)
+	require.Equal(t, production.PD.Merging.RegionBytesMax/Scale, scaled.PD.Merging.RegionBytesMax)
 
+	scaled.PD.GCLifeTime = production.PD.GCLifeTime // no run has the production value
 	want := nodeFields(production.Config)
 	for path, got := range nodeFields(scaled.Config) {
 		if !amountOfData.MatchString(path) || unscaled[path] != "" {

@@ -29,7 +29,7 @@ func (k *Knobs) gcRows(enabled bool) []row {
 		// A short life time lets the safe point overtake transactions that are still running.
 		{
 			name: "gc.life-time",
-			knob: newKnob(&k.GCLifeTime, oneOf(100*ms, 300*ms, 300*ms, 2*time.Second)),
+			knob: newKnob(&k.PD.GCLifeTime, oneOf(100*ms, 300*ms, 300*ms, 2*time.Second)),
 		},
 		{
 			name: "gc.finishes",

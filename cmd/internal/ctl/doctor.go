@@ -32,6 +32,7 @@ func doctor(inv *invocation, _ []string) error {
 			xslices.Join(inv.Topology.PD, ", ", func(at daemon.NodeAddrs) string { return at.Clients }))}
 	}
 
+	notes := inv.settingNotes(v)
 	printPlain := func() {
 		for _, problem := range found {
 			fmt.Fprintln(inv.Out, "-", problem)
@@ -40,8 +41,15 @@ func doctor(inv *invocation, _ []string) error {
 			fmt.Fprintf(inv.Out, "healthy: %d regions on %d stores, in cluster %d, at %s\n",
 				len(v.Regions), len(v.Stores), inv.c.ClusterID(), formatVersion(v.Versions))
 		}
+		for _, note := range notes {
+			fmt.Fprintln(inv.Out, "note:", note)
+		}
 	}
-	if err := inv.print(map[string][]string{"wrong": found}, printPlain); err != nil {
+	result := map[string][]string{"wrong": found}
+	if len(notes) > 0 {
+		result["notes"] = notes
+	}
+	if err := inv.print(result, printPlain); err != nil {
 		return err
 	}
 	if len(found) > 0 {

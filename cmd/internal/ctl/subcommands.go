@@ -232,6 +232,13 @@ var subcommands = []subcommand{
 		maxArgs: 3,
 		run:     schedulers,
 	},
+	{
+		name:    "settings",
+		args:    "[NAME[=VALUE]...]",
+		help:    "show or change the settings of the cluster, such as its replicas and its GC life time",
+		maxArgs: settingArgsMax,
+		run:     settings,
+	},
 }
 
 // Description describes a subcommand for the help.

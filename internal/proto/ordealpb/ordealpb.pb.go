@@ -3521,9 +3521,12 @@ type NodeVersions struct {
 	Oldest uint32 `protobuf:"varint,1,opt,name=oldest,proto3" json:"oldest,omitempty"`
 	Newest uint32 `protobuf:"varint,2,opt,name=newest,proto3" json:"newest,omitempty"`
 	// The cluster version that the node knows, or 0.
-	Cluster       uint32 `protobuf:"varint,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Cluster uint32 `protobuf:"varint,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// The node's own values for settings of the cluster, one NAME=VALUE per line, until it knows that
+	// PD has stored the settings.
+	ProposedSettings string `protobuf:"bytes,4,opt,name=proposed_settings,json=proposedSettings,proto3" json:"proposed_settings,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *NodeVersions) Reset() {
@@ -3575,6 +3578,13 @@ func (x *NodeVersions) GetCluster() uint32 {
 		return x.Cluster
 	}
 	return 0
+}
+
+func (x *NodeVersions) GetProposedSettings() string {
+	if x != nil {
+		return x.ProposedSettings
+	}
+	return ""
 }
 
 // ClusterVersion is PD's record of the version at which the cluster runs. Its fields must never
@@ -5476,6 +5486,7 @@ type PolicyRequest struct {
 	//	*PolicyRequest_Remove
 	//	*PolicyRequest_Pause
 	//	*PolicyRequest_Rules
+	//	*PolicyRequest_Set
 	Change        isPolicyRequest_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5561,6 +5572,15 @@ func (x *PolicyRequest) GetRules() *PlacementRules {
 	return nil
 }
 
+func (x *PolicyRequest) GetSet() string {
+	if x != nil {
+		if x, ok := x.Change.(*PolicyRequest_Set); ok {
+			return x.Set
+		}
+	}
+	return ""
+}
+
 type isPolicyRequest_Change interface {
 	isPolicyRequest_Change()
 }
@@ -5580,8 +5600,13 @@ type PolicyRequest_Pause struct {
 }
 
 type PolicyRequest_Rules struct {
-	// Empty rules restore those of PD's configuration.
+	// Before cluster version 5, empty rules restore those of the leader's configuration.
 	Rules *PlacementRules `protobuf:"bytes,5,opt,name=rules,proto3,oneof"`
+}
+
+type PolicyRequest_Set struct {
+	// New values for settings of the cluster, one NAME=VALUE per line. All or none take effect.
+	Set string `protobuf:"bytes,6,opt,name=set,proto3,oneof"`
 }
 
 func (*PolicyRequest_Add) isPolicyRequest_Change() {}
@@ -5592,11 +5617,17 @@ func (*PolicyRequest_Pause) isPolicyRequest_Change() {}
 
 func (*PolicyRequest_Rules) isPolicyRequest_Change() {}
 
+func (*PolicyRequest_Set) isPolicyRequest_Change() {}
+
 type PolicyResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *pdpb.ResponseHeader   `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// The policy after the change.
-	Policy        *PlacementPolicy `protobuf:"bytes,2,opt,name=policy,proto3" json:"policy,omitempty"`
+	Policy *PlacementPolicy `protobuf:"bytes,2,opt,name=policy,proto3" json:"policy,omitempty"`
+	// All settings of the cluster after the change, one NAME=VALUE per line. Older builds omit them.
+	Settings string `protobuf:"bytes,3,opt,name=settings,proto3" json:"settings,omitempty"`
+	// True until PD has stored the settings. Meanwhile they follow from the flags of the nodes.
+	Provisional   bool `protobuf:"varint,4,opt,name=provisional,proto3" json:"provisional,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5643,6 +5674,20 @@ func (x *PolicyResponse) GetPolicy() *PlacementPolicy {
 		return x.Policy
 	}
 	return nil
+}
+
+func (x *PolicyResponse) GetSettings() string {
+	if x != nil {
+		return x.Settings
+	}
+	return ""
+}
+
+func (x *PolicyResponse) GetProvisional() bool {
+	if x != nil {
+		return x.Provisional
+	}
+	return false
 }
 
 // SchedulerPause pauses a checker or scheduler for a duration. Zero resumes it.
@@ -5701,10 +5746,13 @@ func (x *SchedulerPause) GetMilliseconds() uint64 {
 // PlacementPolicy is PD's user-defined configuration. It survives restarts and leader changes,
 // which restart the timers of pauses.
 type PlacementPolicy struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Schedulers    []string               `protobuf:"bytes,1,rep,name=schedulers,proto3" json:"schedulers,omitempty"`
-	Pauses        []*SchedulerPause      `protobuf:"bytes,2,rep,name=pauses,proto3" json:"pauses,omitempty"`
-	Rules         *PlacementRules        `protobuf:"bytes,3,opt,name=rules,proto3" json:"rules,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Schedulers []string               `protobuf:"bytes,1,rep,name=schedulers,proto3" json:"schedulers,omitempty"`
+	Pauses     []*SchedulerPause      `protobuf:"bytes,2,rep,name=pauses,proto3" json:"pauses,omitempty"`
+	Rules      *PlacementRules        `protobuf:"bytes,3,opt,name=rules,proto3" json:"rules,omitempty"`
+	// Set only in PD's log, from cluster version 5 on: all settings of the cluster, one NAME=VALUE per
+	// line. They include the schedulers and the rules, whose own fields are then empty.
+	Settings      string `protobuf:"bytes,4,opt,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5758,6 +5806,13 @@ func (x *PlacementPolicy) GetRules() *PlacementRules {
 		return x.Rules
 	}
 	return nil
+}
+
+func (x *PlacementPolicy) GetSettings() string {
+	if x != nil {
+		return x.Settings
+	}
+	return ""
 }
 
 // PlacementRules configures checkers and schedulers. Zero means never or none.
@@ -8959,11 +9014,12 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\n" +
 	"\x06QUEUED\x10\x01\x12\f\n" +
 	"\bSNAPSHOT\x10\x02\x12\a\n" +
-	"\x03LOG\x10\x03\"X\n" +
+	"\x03LOG\x10\x03\"\x85\x01\n" +
 	"\fNodeVersions\x12\x16\n" +
 	"\x06oldest\x18\x01 \x01(\rR\x06oldest\x12\x16\n" +
 	"\x06newest\x18\x02 \x01(\rR\x06newest\x12\x18\n" +
-	"\acluster\x18\x03 \x01(\rR\acluster\">\n" +
+	"\acluster\x18\x03 \x01(\rR\acluster\x12+\n" +
+	"\x11proposed_settings\x18\x04 \x01(\tR\x10proposedSettings\">\n" +
 	"\x0eClusterVersion\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\bR\x04held\"e\n" +
@@ -9097,26 +9153,30 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x05ended\x18\x03 \x01(\bR\x05ended\"z\n" +
 	"\x0fWaitForResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.ordeal.pdpb.ResponseHeaderR\x06header\x122\n" +
-	"\x05chain\x18\x02 \x03(\v2\x1c.ordeal.kvrpcpb.WaitForEntryR\x05chain\"\xed\x01\n" +
+	"\x05chain\x18\x02 \x03(\v2\x1c.ordeal.kvrpcpb.WaitForEntryR\x05chain\"\x81\x02\n" +
 	"\rPolicyRequest\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.ordeal.pdpb.RequestHeaderR\x06header\x12\x12\n" +
 	"\x03add\x18\x02 \x01(\tH\x00R\x03add\x12\x18\n" +
 	"\x06remove\x18\x03 \x01(\tH\x00R\x06remove\x127\n" +
 	"\x05pause\x18\x04 \x01(\v2\x1f.ordeal.ordealpb.SchedulerPauseH\x00R\x05pause\x127\n" +
-	"\x05rules\x18\x05 \x01(\v2\x1f.ordeal.ordealpb.PlacementRulesH\x00R\x05rulesB\b\n" +
-	"\x06change\"\x7f\n" +
+	"\x05rules\x18\x05 \x01(\v2\x1f.ordeal.ordealpb.PlacementRulesH\x00R\x05rules\x12\x12\n" +
+	"\x03set\x18\x06 \x01(\tH\x00R\x03setB\b\n" +
+	"\x06change\"\xbd\x01\n" +
 	"\x0ePolicyResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.ordeal.pdpb.ResponseHeaderR\x06header\x128\n" +
-	"\x06policy\x18\x02 \x01(\v2 .ordeal.ordealpb.PlacementPolicyR\x06policy\"H\n" +
+	"\x06policy\x18\x02 \x01(\v2 .ordeal.ordealpb.PlacementPolicyR\x06policy\x12\x1a\n" +
+	"\bsettings\x18\x03 \x01(\tR\bsettings\x12 \n" +
+	"\vprovisional\x18\x04 \x01(\bR\vprovisional\"H\n" +
 	"\x0eSchedulerPause\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
-	"\fmilliseconds\x18\x02 \x01(\x04R\fmilliseconds\"\xa1\x01\n" +
+	"\fmilliseconds\x18\x02 \x01(\x04R\fmilliseconds\"\xbd\x01\n" +
 	"\x0fPlacementPolicy\x12\x1e\n" +
 	"\n" +
 	"schedulers\x18\x01 \x03(\tR\n" +
 	"schedulers\x127\n" +
 	"\x06pauses\x18\x02 \x03(\v2\x1f.ordeal.ordealpb.SchedulerPauseR\x06pauses\x125\n" +
-	"\x05rules\x18\x03 \x01(\v2\x1f.ordeal.ordealpb.PlacementRulesR\x05rules\"\x83\x02\n" +
+	"\x05rules\x18\x03 \x01(\v2\x1f.ordeal.ordealpb.PlacementRulesR\x05rules\x12\x1a\n" +
+	"\bsettings\x18\x04 \x01(\tR\bsettings\"\x83\x02\n" +
 	"\x0ePlacementRules\x12'\n" +
 	"\x0flocation_labels\x18\x01 \x03(\tR\x0elocationLabels\x12+\n" +
 	"\x11tolerance_percent\x18\x02 \x01(\rR\x10tolerancePercent\x12\x1f\n" +
@@ -9875,6 +9935,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*PolicyRequest_Remove)(nil),
 		(*PolicyRequest_Pause)(nil),
 		(*PolicyRequest_Rules)(nil),
+		(*PolicyRequest_Set)(nil),
 	}
 	file_ordeal_ordealpb_ordealpb_proto_msgTypes[58].OneofWrappers = []any{
 		(*OperatorRequest_LeadFrom)(nil),

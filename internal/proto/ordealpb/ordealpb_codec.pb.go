@@ -3214,6 +3214,9 @@ func (m *NodeVersions) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	if len(m.ProposedSettings) > 0 {
+		n += codec.SizeDelimited(4<<3|codec.Delimited, len(m.ProposedSettings))
+	}
 	if m.Cluster != 0 {
 		n += codec.SizeNumber(3<<3|codec.Varint, uint64(m.Cluster))
 	}
@@ -3233,6 +3236,9 @@ func (m *NodeVersions) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if len(m.ProposedSettings) > 0 {
+		b = codec.PrependString(b, 4<<3|codec.Delimited, m.ProposedSettings)
 	}
 	if m.Cluster != 0 {
 		b = codec.PrependNumber(b, 3<<3|codec.Varint, uint64(m.Cluster))
@@ -3258,6 +3264,8 @@ func (m *NodeVersions) DecodeKnown(data []byte) bool {
 			m.Newest = uint32(d.Number())
 		case 3<<3 | codec.Varint:
 			m.Cluster = uint32(d.Number())
+		case 4<<3 | codec.Delimited:
+			m.ProposedSettings = d.Text()
 		default:
 			return false
 		}
@@ -5278,6 +5286,8 @@ func (m *PolicyRequest) EncodedSize() int {
 		n += codec.SizeDelimited(4<<3|codec.Delimited, v.Pause.EncodedSize())
 	case *PolicyRequest_Rules:
 		n += codec.SizeDelimited(5<<3|codec.Delimited, v.Rules.EncodedSize())
+	case *PolicyRequest_Set:
+		n += codec.SizeDelimited(6<<3|codec.Delimited, len(v.Set))
 	}
 	if m.Header != nil {
 		n += codec.SizeDelimited(1<<3|codec.Delimited, m.Header.EncodedSize())
@@ -5302,6 +5312,8 @@ func (m *PolicyRequest) PrependTo(b []byte) []byte {
 		b = codec.PrependHeader(v.Pause.PrependTo(b), b, 4<<3|codec.Delimited)
 	case *PolicyRequest_Rules:
 		b = codec.PrependHeader(v.Rules.PrependTo(b), b, 5<<3|codec.Delimited)
+	case *PolicyRequest_Set:
+		b = codec.PrependString(b, 6<<3|codec.Delimited, v.Set)
 	}
 	if m.Header != nil {
 		b = codec.PrependHeader(m.Header.PrependTo(b), b, 1<<3|codec.Delimited)
@@ -5331,6 +5343,8 @@ func (m *PolicyRequest) DecodeKnown(data []byte) bool {
 			v := &PlacementRules{}
 			d.Require(m.Change == nil && v.DecodeKnown(d.Delimited()))
 			m.Change = &PolicyRequest_Rules{v}
+		case 6<<3 | codec.Delimited:
+			m.Change = &PolicyRequest_Set{d.Text()}
 		default:
 			return false
 		}
@@ -5382,6 +5396,12 @@ func (m *PolicyResponse) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	if m.Provisional {
+		n += codec.SizeNumber(4<<3|codec.Varint, codec.Bool(m.Provisional))
+	}
+	if len(m.Settings) > 0 {
+		n += codec.SizeDelimited(3<<3|codec.Delimited, len(m.Settings))
+	}
 	if m.Policy != nil {
 		n += codec.SizeDelimited(2<<3|codec.Delimited, m.Policy.EncodedSize())
 	}
@@ -5398,6 +5418,12 @@ func (m *PolicyResponse) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.Provisional {
+		b = codec.PrependNumber(b, 4<<3|codec.Varint, codec.Bool(m.Provisional))
+	}
+	if len(m.Settings) > 0 {
+		b = codec.PrependString(b, 3<<3|codec.Delimited, m.Settings)
 	}
 	if m.Policy != nil {
 		b = codec.PrependHeader(m.Policy.PrependTo(b), b, 2<<3|codec.Delimited)
@@ -5422,6 +5448,10 @@ func (m *PolicyResponse) DecodeKnown(data []byte) bool {
 			v := &PlacementPolicy{}
 			d.Require(m.Policy == nil && v.DecodeKnown(d.Delimited()))
 			m.Policy = v
+		case 3<<3 | codec.Delimited:
+			m.Settings = d.Text()
+		case 4<<3 | codec.Varint:
+			m.Provisional = d.Number() != 0
 		default:
 			return false
 		}
@@ -5506,6 +5536,9 @@ func (m *PlacementPolicy) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	if len(m.Settings) > 0 {
+		n += codec.SizeDelimited(4<<3|codec.Delimited, len(m.Settings))
+	}
 	if m.Rules != nil {
 		n += codec.SizeDelimited(3<<3|codec.Delimited, m.Rules.EncodedSize())
 	}
@@ -5525,6 +5558,9 @@ func (m *PlacementPolicy) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if len(m.Settings) > 0 {
+		b = codec.PrependString(b, 4<<3|codec.Delimited, m.Settings)
 	}
 	if m.Rules != nil {
 		b = codec.PrependHeader(m.Rules.PrependTo(b), b, 3<<3|codec.Delimited)
@@ -5554,6 +5590,8 @@ func (m *PlacementPolicy) DecodeKnown(data []byte) bool {
 			v := &PlacementRules{}
 			d.Require(m.Rules == nil && v.DecodeKnown(d.Delimited()))
 			m.Rules = v
+		case 4<<3 | codec.Delimited:
+			m.Settings = d.Text()
 		default:
 			return false
 		}

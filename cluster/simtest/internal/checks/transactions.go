@@ -120,7 +120,7 @@ func (tx *Transactions) CollectGarbage(step *harness.StepRun) {
 				end := step.Record(state.NewAction(state.NoVariant, pass, phrase.Format("collects garbage in all regions")))
 				seeded := state.SeededProc{Proc: p, Rng: step.Rand(pass)}
 				collector := tx.collector(seeded, tx.Knobs.Client, tx.Handle.FaultsEnded)
-				end(state.ResultOf(collector.CollectGarbage(tx.Knobs.GCLifeTime)))
+				end(state.ResultOf(collector.CollectExpired()))
 				took = p.Now().Sub(began)
 			}
 

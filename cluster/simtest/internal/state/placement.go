@@ -34,13 +34,18 @@ var (
 	checkOperators  = DecisionCheck(pdcheck.Operator)
 	checkRepairs    = DecisionCheck(pdcheck.Repair)
 	checkHeartbeats = DecisionCheck(pdcheck.View)
+	checkSettings   = DecisionCheck(pdcheck.Settings)
 	checkTombstones = DecisionCheck(pdcheck.StoreRemoval)
 )
 
 // CountDecisions counts the evaluations of the checks above from now on.
 func (rs *Run) CountDecisions() {
 	events := rs.Observer.PDs
-	event.On(&events.TookOver, func(pd.TookOver) { rs.CountChecks(checkNewPDLeader, 1) })
+	event.On(&events.TookOver, func(pd.TookOver) {
+		rs.CountChecks(checkNewPDLeader, 1)
+		rs.CountChecks(checkSettings, 1)
+	})
+	event.On(&events.SettingsChanged, func(pd.SettingsChanged) { rs.CountChecks(checkSettings, 1) })
 	event.On(&events.RegionHandled, func(pd.RegionHandled) { rs.CountChecks(checkHeartbeats, 1) })
 	event.On(&events.Dispatched, func(pd.Dispatched) { rs.CountChecks(checkRepairs, 1) })
 	event.On(&events.StoreChanged, func(pd.StoreChanged) { rs.CountChecks(checkTombstones, 1) })
@@ -128,7 +133,7 @@ const reportDelayMax = 2 * time.Second
 
 // fail records a violation. The run reports the first one; see ReportPlacement.
 func (p *placement) fail(v *checker.Violation) {
-	if p.Disabled {
+	if p.Disabled && v.Check != pdcheck.Settings.Title { // the settings must survive a disaster
 		return
 	}
 	v.At = p.now()

@@ -1,0 +1,138 @@
+package daemon
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"ordeal/internal/setting"
+	"ordeal/pd"
+	"ordeal/system/store"
+	"ordeal/world"
+)
+
+// A node's flags give only the first values of the cluster's settings; see pd.Settings. This file tells
+// the operator when a node's own value is not the one in effect.
+
+const (
+	// settingsInterval is the interval at which a node compares its own values with the cluster's.
+	settingsInterval = time.Second
+	// ownParameter makes tunablesPath return the node's own values instead of those in effect.
+	ownParameter = "own"
+)
+
+// clusterSettings returns the settings of the cluster that this node knows, which may be none.
+func (n *node) clusterSettings(ctx context.Context) (setting.Values, error) {
+	var values setting.Values
+	err := n.inspect(ctx, func(s *store.Store, m *pd.Member) {
+		switch {
+		case m == nil:
+			applied, _ := s.Settings()
+			values = applied.Fields().Values()
+		case m.Leads():
+			values = m.Settings().Values()
+		default:
+			values = m.StoredSettings()
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	return values, nil
+}
+
+// serveTunables serves tunablesPath.
+func (n *node) serveTunables(w http.ResponseWriter, r *http.Request) {
+	values := Tunables(n.ClusterConfig(), n.Role)
+	if !r.URL.Query().Has(ownParameter) {
+		inEffect, err := n.clusterSettings(r.Context())
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		maps.Copy(values, inEffect)
+	}
+	writeJSON(w, values)
+}
+
+// watchSettings logs each value of the cluster that replaces one of the node's own. The record is a
+// warning unless the node's value is the default.
+func (n *node) watchSettings(p world.Proc) {
+	own := Tunables(n.ClusterConfig(), n.Role)
+	defaults := pd.DefaultSettings().Values()
+	last := maps.Clone(own)
+	for {
+		p.Sleep(settingsInterval)
+		current, _ := n.clusterSettings(context.Background()) // after an error, the next round retries
+		for _, name := range current.Differing(last).Differing(own).Names() {
+			level := slog.LevelWarn
+			if own[name] == defaults[name] {
+				level = slog.LevelInfo
+			}
+			n.log.Log(context.Background(), level, "using the cluster's value of a setting; `ordeal ctl settings` changes it",
+				"setting", name, "cluster", current[name], "own", own[name])
+		}
+		maps.Copy(last, current)
+	}
+}
+
+// OverriddenFlags describes each value that a reachable node was given for a setting of the cluster, and
+// that differs from the one in effect. It omits default values.
+func (c *StatusClient) OverriddenFlags(ctx context.Context, nodes Topology, inEffect setting.Values) (notes []string) {
+	all := slices.Concat(nodes.PD, nodes.Stores)
+	reports := make([]setting.Values, len(all))
+	var wg sync.WaitGroup
+	for i, at := range all {
+		wg.Go(func() { _ = c.GetJSON(ctx, at.Clients, tunablesPath+"?"+ownParameter, &reports[i]) })
+	}
+	wg.Wait()
+
+	defaults := pd.DefaultSettings().Values()
+	for i, own := range reports {
+		role := RolePD
+		if i >= len(nodes.PD) {
+			role = Store
+		}
+		for _, name := range own.Differing(defaults).Differing(inEffect).Names() {
+			notes = append(notes, fmt.Sprintf("%s was started with %s=%s, but the cluster has %s. "+
+				"Remove the flag, or use `ordeal ctl settings`.", role.NodeName(all[i].ID), name, own[name], inEffect[name]))
+		}
+	}
+	return notes
+}
+
+// settingOfFlag maps the flags that `ordeal up` shares with `ordeal pd` to settings of the cluster.
+var settingOfFlag = map[string]string{
+	"replicas":        setting.Replicas,
+	"gc-life-time":    setting.GCLifeTime,
+	mergeSizeFlag:     "pd.merging.region-bytes-max",
+	mergeKeysFlag:     "pd.merging.region-keys-max",
+	mergeIntervalFlag: "pd.merging.split-interval",
+}
+
+// GivenSettings returns the settings of the cluster that the command line of `ordeal up` sets. flags holds
+// the values of its flags other than -set.
+func GivenSettings(fs *flag.FlagSet, flags pd.Settings, overrides Overrides) setting.Values {
+	all := flags.Values()
+	given := setting.Values{}
+	fs.Visit(func(f *flag.Flag) {
+		if name, found := settingOfFlag[f.Name]; found {
+			given[name] = all[name]
+		}
+	})
+	if flags.Replicas == 0 {
+		delete(given, setting.Replicas) // it stands for the number of the existing cluster
+	}
+	for _, name := range all.Names() {
+		if value, found := overrides[name]; found {
+			given[name] = value
+		}
+	}
+	return given
+}

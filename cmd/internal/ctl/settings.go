@@ -1,0 +1,84 @@
+package ctl
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"ordeal/cluster"
+	"ordeal/cluster/daemon"
+	"ordeal/harness"
+	"ordeal/internal/phrase"
+	"ordeal/internal/setting"
+	"ordeal/internal/xslices"
+	"ordeal/pd"
+)
+
+// settingArgsMax bounds the arguments of settings. It exceeds the number of settings.
+const settingArgsMax = 100
+
+// settings changes the settings of the cluster that args give a value, all at once. It prints the
+// settings that args name, or all of them.
+func settings(inv *invocation, args []string) error {
+	var names []string
+	changes := setting.Values{}
+	for _, arg := range args {
+		name, value, isChange := strings.Cut(arg, "=")
+		if err := checkSettingName(name); err != nil {
+			return err
+		}
+		if slices.Contains(names, name) {
+			return harness.Usagef("setting %s is repeated", name)
+		}
+		names = append(names, name)
+		if isChange {
+			changes[name] = value
+		}
+	}
+	shown, provisional, err := inv.c.Settings(changes)
+	if err != nil {
+		return err
+	}
+	if provisional {
+		fmt.Fprintln(inv.Progress, "These values are provisional until the cluster version rises; see `ordeal ctl version`.")
+	}
+	if len(names) > 0 {
+		maps.DeleteFunc(shown, func(name, _ string) bool { return !slices.Contains(names, name) })
+	}
+	return inv.print(shown, func() { fmt.Fprintln(inv.Out, shown.Encode()) })
+}
+
+// checkSettingName returns a usage error unless name is a setting of the cluster.
+func checkSettingName(name string) error {
+	valid := pd.DefaultSettings().Values().Names()
+	if slices.Contains(valid, name) {
+		return nil
+	}
+	for _, role := range []daemon.Role{daemon.Store, daemon.RolePD} {
+		if _, found := daemon.Tunables(cluster.Config{}, role)[name]; found {
+			return harness.Usagef("%s is a setting of each node: restart the node with -set %[1]s=VALUE", name)
+		}
+	}
+	return harness.Usagef("unknown setting %q %s", name, phrase.SuggestOr(name, valid, "`ordeal ctl settings` lists them"))
+}
+
+// settingNotes returns doctor's remarks on settings, which do not make a cluster unhealthy. v is nil if PD
+// has no leader.
+func (inv *invocation) settingNotes(v *daemon.View) []string {
+	if v == nil || v.Rebuilding || v.Outdated {
+		return nil
+	}
+	inEffect, _, err := inv.c.Settings(nil)
+	if err != nil {
+		return nil // the diagnosis covers a PD that has failed or runs an older build
+	}
+	nodes := inv.Topology
+	nodes.Stores = xslices.Select(v.Stores, func(s daemon.StoreView) bool { return s.Alive },
+		func(s daemon.StoreView) daemon.NodeAddrs { return daemon.NodeAddrs{ID: s.ID, Clients: s.Clients} })
+	notes := inv.status.OverriddenFlags(inv.ctx, nodes, inEffect)
+	if inEffect[setting.GCLifeTime] == "0s" {
+		notes = append(notes, setting.GCLifeTime+" is 0, so old versions remain until a client advances the safe point.")
+	}
+	return notes
+}

@@ -1,0 +1,226 @@
+package pd
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"reflect"
+	"slices"
+	"strconv"
+	"time"
+
+	"ordeal/internal/engine"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/internal/setting"
+	"ordeal/internal/version"
+	"ordeal/internal/xslices"
+	"ordeal/pd/core"
+	"ordeal/pd/schedule"
+)
+
+// PD stores the settings of the cluster in the entry that raises the cluster version to 5. New and
+// upgraded clusters get there in the same way, once every node has reported its versions. Each report
+// also proposes the node's own values, so the first settings do not depend on which member leads:
+//
+//   - A setting that protects data gets the safest of the proposed values.
+//   - Any other setting gets the first value that is not the default, of the stores and then of the
+//     members, in the order of their IDs.
+//
+// Until then the settings are provisional, and the leader derives them in the same way from the reports
+// that it has. Older builds propose nothing, and an operator may omit a flag when replacing them. So a
+// leader also infers the replicas and the GC life time from the state that earlier leaders have left.
+
+const (
+	// gcIntervalMin and gcIntervalMax bound the interval between garbage collections.
+	gcIntervalMin, gcIntervalMax = time.Second, 10 * time.Minute
+	// gcPollInterval is the interval at which the collector polls a safe point that only clients advance.
+	gcPollInterval = time.Minute
+	// gcDelayMax is the time by which a collection may be late without suggesting a longer life time.
+	gcDelayMax = time.Minute
+)
+
+// GCInterval returns the time between two garbage collections.
+func (s Settings) GCInterval() time.Duration {
+	if s.GCLifeTime == 0 {
+		return gcPollInterval
+	}
+	return min(max(s.GCLifeTime, gcIntervalMin), gcIntervalMax)
+}
+
+// provisional holds what a leader knows about the settings before they are stored, apart from proposals.
+type provisional struct {
+	// policy is the record in the format before version 5, or nil. It has the schedulers, and also the
+	// rules if an administrator has set them.
+	policy *ordealpb.PlacementPolicy
+	// foundingReplicas is the number of replicas with which the cluster was bootstrapped.
+	foundingReplicas int
+	// voters is the median number of voters of the regions at the election.
+	voters int
+	// history is the time by which the safe point was then behind the timestamps.
+	history time.Duration
+	// neverCollected is true if an older build has run a transactional cluster without a safe point.
+	neverCollected bool
+}
+
+// storeFirstSettings stores the provisional settings, if the cluster version allows it.
+func (m *Member) storeFirstSettings() {
+	if m.provisional != nil && m.leaderVersion() >= version.V5 {
+		m.provisional = nil
+		m.savePolicy(nil)
+	}
+}
+
+// updateProvisional derives the settings from the latest proposals, unless they are stored.
+func (m *Member) updateProvisional() {
+	if m.provisional == nil {
+		return
+	}
+	chosen := m.chooseProposals()
+	next, err := m.own.With(chosen)
+	if err != nil {
+		// The values of different nodes contradict each other. Those that protect data never do.
+		maps.DeleteFunc(chosen, func(name, _ string) bool { return !setting.IsProtective(name) })
+		if next, err = m.own.With(chosen); err != nil {
+			return
+		}
+	}
+	next = m.provisional.withPolicy(next)
+	next.Replicas = m.provisional.safeReplicas(next.Replicas)
+	next.GCLifeTime = m.provisional.safeLifeTime(next)
+	if !reflect.DeepEqual(next, m.cfg.Settings) {
+		m.useSettings(next)
+		m.publishSettings(nil)
+	}
+}
+
+// chooseProposals returns one value for each setting that a node proposes.
+func (m *Member) chooseProposals() setting.Values {
+	reports := m.Versions()
+	admitted := xslices.Filter(reports.GetStores(), func(r *ordealpb.VersionReport) bool {
+		_, known := m.cluster.Store(r.GetId(), m.now)
+		return known
+	})
+	chosen := setting.Values{}
+	for _, r := range slices.Concat(admitted, reports.GetMembers()) {
+		proposed := setting.Decode(r.GetVersions().GetProposedSettings())
+		for _, name := range proposed.Names() {
+			if earlier, found := chosen[name]; !found || safety(name, proposed[name]) > safety(name, earlier) {
+				chosen[name] = proposed[name]
+			}
+		}
+	}
+	return chosen
+}
+
+// proposal returns the value of NodeVersions.proposed_settings for a member whose own values are s.
+func (s Settings) proposal() string {
+	own := s.Values()
+	if s.Stores.ClockDrift == setting.DefaultStores().ClockDrift {
+		delete(own, setting.ClockDrift) // a flag of all stores may lower it
+	}
+	return setting.Proposal(own, DefaultSettings().Values())
+}
+
+// safety returns a number that is higher for a value that protects data better. It is 0 for a setting
+// that protects none, and for a malformed value.
+func safety(name, value string) float64 {
+	if !setting.IsProtective(name) {
+		return 0
+	}
+	if name != setting.GCLifeTime {
+		number, _ := strconv.ParseFloat(value, 64)
+		return number
+	}
+	life, err := time.ParseDuration(value)
+	if err == nil && life == 0 {
+		return math.Inf(1)
+	}
+	return life.Seconds()
+}
+
+// inferEarlierSettings runs on a new leader. It records what the loaded state shows of the settings of
+// earlier leaders, unless they are stored.
+func (m *Member) inferEarlierSettings() {
+	p := m.provisional
+	if p == nil || !m.bootstrapped {
+		return
+	}
+	raw, _ := m.rep.eng.Get(engine.PDKey(keyCluster))
+	p.foundingReplicas = int(wire.MustDecode[metapb.Cluster](raw).GetMaxPeerCount())
+	p.voters = p.foundingReplicas // a rebuilt PD knows no regions yet
+	voters := xslices.Map(m.Regions(), func(r *core.RegionInfo) int {
+		return xslices.Count(r.Region.GetPeers(), func(p *metapb.Peer) bool { return p.GetRole() == metapb.PeerRole_Voter })
+	})
+	if len(voters) > 0 {
+		slices.Sort(voters)
+		p.voters = min(voters[len(voters)/2], ReplicasMax)
+	}
+
+	// Unlike the clock, the reserved timestamps have not advanced while the cluster was down.
+	_, reserved := m.Reserved()
+	if safePoint := m.safePoints.GetTxnSafePoint(); safePoint != 0 {
+		p.history = time.Duration(reserved-int64(safePoint>>logicalBits)) * time.Millisecond
+	} else if m.leaderVersion() > m.cfg.Versions.Oldest { // which is the version of a new cluster
+		p.neverCollected = slices.ContainsFunc(m.Stores(), func(s core.StoreInfo) bool {
+			return s.Label(region.APILabel) == region.APITxn
+		})
+	}
+	m.updateProvisional()
+}
+
+// safeReplicas returns the proposed number of replicas, or the higher number that the regions have.
+func (p *provisional) safeReplicas(proposed int) int {
+	// A region has one more voter while it is being moved.
+	if p.voters == proposed+1 && p.voters > p.foundingReplicas {
+		return proposed
+	}
+	return max(proposed, p.voters)
+}
+
+// safeLifeTime returns the proposed GC life time, or a longer one if the cluster has more history than
+// the proposal explains.
+func (p *provisional) safeLifeTime(proposed Settings) time.Duration {
+	life := proposed.GCLifeTime
+	switch {
+	case life == 0, p.neverCollected && life == DefaultSettings().GCLifeTime:
+		return 0
+	case p.history-life > proposed.GCInterval()+gcDelayMax:
+		return p.history.Truncate(time.Second)
+	}
+	return life
+}
+
+// setPolicy adopts the record that req has changed. It removes the rules from the record unless an
+// administrator has set them, so that a change of the schedulers does not freeze them.
+func (p *provisional) setPolicy(record *ordealpb.PlacementPolicy, req *ordealpb.PolicyRequest) {
+	if wire.Size(cmp.Or(req.GetRules(), p.policy.GetRules())) == 0 {
+		record.Rules = nil
+	}
+	p.policy = record
+}
+
+// withPolicy returns s with the schedulers and the rules that an administrator has set.
+func (p *provisional) withPolicy(s Settings) Settings {
+	if p.policy == nil {
+		return s
+	}
+	configured := s.Schedulers
+	s.Schedulers = slices.Clone(p.policy.GetSchedulers())
+	switch rules := p.policy.GetRules(); {
+	case wire.Size(rules) > 0:
+		s.Rules = rulesFromProto(rules, s.Rules)
+		s.Rules.LocationLabels = slices.DeleteFunc(slices.Clone(s.Rules.LocationLabels), isMalformedLabel)
+	case rules != nil:
+		// Only builds of version 1 store empty rules. In those builds, these two schedulers had no effect and
+		// were off by default, so their absence is not the administrator's choice.
+		for _, name := range []string{string(schedule.KindIsolation), string(schedule.KindHotRegion)} {
+			if slices.Contains(configured, name) && !slices.Contains(s.Schedulers, name) {
+				s.Schedulers = append(s.Schedulers, name)
+			}
+		}
+	}
+	return s
+}
