@@ -199,7 +199,7 @@ func (n *node) awaitAdmission(p world.Proc) {
 		if err != nil || !wire.ReportedVersions(versions.GetStores(), n.ID).IsValid() {
 			continue
 		}
-		if err := checkClusterVersion(versions); err != nil {
+		if err := errors.Join(checkClusterVersion(versions), n.checkSameAPI(c)); err != nil {
 			n.stopIncompatible(err)
 			return
 		}

@@ -105,6 +105,10 @@ func TestUpWithOneReplica(t *testing.T) {
 		require.NotEqual(t, cli.ExitOK, code, command)
 		require.Contains(t, errs, want)
 	}
+
+	_, _, errs = ordeal(t, dir, "store", "-config="+localDir+"/store1.toml", "-id=4", "-data=store4", "-api=txn",
+		"-listen=127.0.0.1:0", "-clients=127.0.0.1:0")
+	require.Contains(t, errs, "start it with -api=raw")
 }
 
 // TestUp checks that a cluster started by `ordeal up` keeps its data when nodes are killed and when
