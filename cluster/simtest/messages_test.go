@@ -18,7 +18,7 @@ func TestSingleMessagesReplaceUnreliableNetwork(t *testing.T) {
 	t.Parallel()
 	run := func(plan string) *harness.Summary {
 		cfg := simtest.Config{
-			Workload: "register", Seed: 1, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 2, Clients: 4,
+			Workload: "register", Seed: 1, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 2, Clients: 16,
 			Defaults: []string{"rpc"}, Unhealed: true, Schedule: plan,
 		}.Encode()
 		cfg.ListMessages = true
