@@ -31,25 +31,28 @@ func TestSchedulerSetChanges(t *testing.T) {
 	require.Len(t, running(world.Time(time.Second)), 3)
 	old := p
 	require.NoError(t, old.Pause("balance-leader", world.Time(time.Minute)))
-	p, err = NewSchedulerSet("balance-leader", "balance-region")
+	p, err = NewSchedulerSet("balance-leader", "balance-region", "grant-leader-2")
 	require.NoError(t, err)
 	p.InheritPauses(old)
-	require.Equal(t, []string{"balance-region"}, running(0))
+	require.Equal(t, []string{"grant-leader-2", "balance-region"}, running(0))
 	require.NoError(t, p.Pause("balance-leader", 0))
 	require.Empty(t, p.EvictLeaderStores())
-	require.NoError(t, p.Add("grant-leader-2"))
 	require.Equal(t, []string{"grant-leader-2", "balance-region", "balance-leader"}, running(0))
+	add := func(name string) error {
+		_, err := NewSchedulerSet(append(p.Names(), name)...)
+		return err
+	}
 	for _, err := range []error{
-		p.Add("balance-region"),  // already present
-		p.Add("balance"),         // unknown name
-		p.Add("evict-leader"),    // missing store ID
-		p.Add("evict-leader-x"),  // malformed store ID
-		p.Add("evict-leader-0"),  // invalid store ID
+		add("balance-region"),    // already present
+		add("balance"),           // unknown name
+		add("evict-leader"),      // missing store ID
+		add("evict-leader-x"),    // malformed store ID
+		add("evict-leader-0"),    // invalid store ID
 		p.Pause("hot-region", 0), // not present
 	} {
 		require.ErrorIs(t, err, ErrScheduler)
 	}
-	require.EqualError(t, p.Add("balance"),
+	require.EqualError(t, add("balance"),
 		`scheduler: unknown name "balance" (valid: joint-state, replica, isolation, split, `+
 			`merge, balance-region, balance-leader, hot-region, scatter, evict-leader-STORE, grant-leader-STORE)`)
 }
