@@ -90,10 +90,25 @@ func (m *Member) updateProvisional() {
 	next = m.provisional.withPolicy(next)
 	next.Replicas = m.provisional.safeReplicas(next.Replicas)
 	next.GCLifeTime = m.provisional.safeLifeTime(next)
+	if m.lacksProposal() {
+		// The missing flags may be only a little higher, which the inference above tolerates.
+		next.Replicas = max(next.Replicas, m.provisional.voters)
+		if next.GCLifeTime != 0 {
+			next.GCLifeTime = max(next.GCLifeTime, m.provisional.history)
+		}
+	}
 	if !reflect.DeepEqual(next, m.cfg.Settings) {
 		m.useSettings(next)
 		m.publishSettings(nil)
 	}
+}
+
+// lacksProposal reports whether the leader does not know the flags of some member, which is down or runs
+// an older build.
+func (m *Member) lacksProposal() bool {
+	return slices.ContainsFunc(m.rep.members.GetMembers(), func(member *ordealpb.PDMember) bool {
+		return member.GetId() != m.rep.self && m.memberReports[member.GetId()].versions.GetProposedSettings() == ""
+	})
 }
 
 // chooseProposals returns one value for each setting that a node proposes.

@@ -128,3 +128,15 @@ func TestUpgradeKeepsHistory(t *testing.T) {
 		require.Equal(t, c.want, h.m.Settings().GCLifeTime.Truncate(time.Minute), "%+v", c)
 	}
 }
+
+// TestUnknownFlagsLowerNothing gives the leader a state that its own flags could explain, and a member
+// whose flags it does not know.
+func TestUnknownFlagsLowerNothing(t *testing.T) {
+	t.Parallel()
+	g := newFounders(t, 3, 2)
+	leader := g.members[g.leader()]
+	leader.provisional = &provisional{foundingReplicas: 3, voters: 4, history: 15 * time.Minute}
+	leader.updateProvisional()
+	require.Equal(t, 4, leader.Settings().Replicas)
+	require.Equal(t, 15*time.Minute, leader.Settings().GCLifeTime)
+}
