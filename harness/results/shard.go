@@ -40,8 +40,9 @@ const (
 	// Format is the version of StateFile. Versions before formatWithoutCases cannot be converted, because
 	// their groups mix new failures with known ones. Version 5 only lacks NightlyRun.ID and Shard.Preliminary.
 	// Version 6 lacks Tally.Known and Tally.Checked, and has counted faults and changes differently.
-	Format = 7
-	// formatWithoutChecks is that version.
+	// Version 7 only lacks NightlyRun.IDReused.
+	Format = 8
+	// formatWithoutChecks is version 6.
 	formatWithoutChecks = 6
 	// formatWithoutCases is the version in which one passing replay counted as a fix.
 	formatWithoutCases = 4
