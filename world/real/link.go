@@ -115,6 +115,8 @@ type linkConn struct {
 	c net.Conn
 	r *bufio.Reader
 	w *bufio.Writer
+	// addr is the address that was dialed.
+	addr string
 	// cluster is the cluster ID that was sent in the hello.
 	cluster uint64
 }
@@ -258,10 +260,10 @@ func (l *link) connect() (*linkConn, error) {
 	l.mu.Lock()
 	c := l.conn
 	l.mu.Unlock()
-	if c != nil && c.cluster == l.set.w.clusterID.Load() {
+	if c != nil && c.cluster == l.set.w.clusterID.Load() && c.addr == l.set.w.Addr(l.to) {
 		return c, nil
 	}
-	l.closeConn(c) // redial to announce this node's new cluster ID
+	l.closeConn(c) // redial to announce this node's new cluster ID, or to follow the peer's move
 	now := time.Now()
 	if now.Before(l.retryAt) {
 		return nil, fmt.Errorf("node %d is unreachable; backing off", l.to)
@@ -323,7 +325,12 @@ func (l *link) openConn(addr string) (*linkConn, error) {
 		config.ServerName, _, _ = net.SplitHostPort(addr) // cannot fail, since the dial succeeded
 		c = tls.Client(c, config)
 	}
-	return &linkConn{c: c, r: bufio.NewReaderSize(c, replyBuffer), w: bufio.NewWriterSize(c, socketBuffer)}, nil
+	return &linkConn{
+		c:    c,
+		r:    bufio.NewReaderSize(c, replyBuffer),
+		w:    bufio.NewWriterSize(c, socketBuffer),
+		addr: addr,
+	}, nil
 }
 
 // handshake sends a hello, of the old protocol if probe is set, and waits for the welcome.

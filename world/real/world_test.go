@@ -377,3 +377,26 @@ func TestShutdownStopsBlockedProcs(t *testing.T) {
 	require.ErrorIs(t, w.AddNode(world.Node{ID: 3}), errShutdown)
 	require.NoError(t, w.Shutdown())
 }
+
+// TestLinkFollowsNewAddress checks that a node's former address gets no calls, even if a process with
+// the node's ID still runs there.
+func TestLinkFollowsNewAddress(t *testing.T) {
+	t.Parallel()
+	caller := newWorld(t, Config{})
+	for _, name := range []string{"former", "new"} {
+		w := newWorld(t, Config{})
+		addNode(t, w, 1, nil, bootWith(stepFunc(func(now world.Time, in []world.Event, out *world.Effects) {
+			for i := range in {
+				in[i].Payload = []byte(name)
+			}
+			echo(now, in, out)
+		})))
+		caller.SetAddr(1, w.Addr(1))
+		got := make(chan string, 1)
+		caller.Go(clientNode, "c", func(p world.Proc) {
+			reply, _ := p.Call(addr(1), nil, time.Minute)
+			got <- string(reply)
+		})
+		require.Equal(t, name, await(t, got))
+	}
+}
