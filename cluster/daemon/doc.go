@@ -12,6 +12,7 @@
 //	identity.json  the node's role and ID, and the highest cluster version that it has learned
 //	places.json    the last known PD members, once they have changed; only a cache
 //	outdated.json  present only if the node was found to lack writes that it had acknowledged
+//	use-anyway     an operator's consent to that loss, which the next start consumes
 //	probe          the file that health checks write
 //	lock           a lock file with the ID of the process that uses the directory
 //

@@ -267,6 +267,10 @@ func (n *node) checkReady(ctx context.Context) error {
 			cause = checkVoter(m, n.id())
 			return
 		}
+		if s.ClusterID() == 0 {
+			cause = errors.New("PD has not admitted the store")
+			return
+		}
 		cause = s.CheckCaughtUp()
 	})
 	if err := cmp.Or(err, cause); err != nil {

@@ -189,12 +189,16 @@ func checkClusterVersion(versions *ordealpb.VersionsResponse) error {
 	return version.Supported().Check("the cluster", version.Version(versions.GetCluster().GetVersion()))
 }
 
-// awaitAdmission stops a new store if PD refuses its version. PD cannot send the refusal, because
-// it learns only the addresses of registered stores. The store runs until PD has its report, so
-// that doctor can show the refusal.
+// awaitAdmission stops a new store if PD refuses its ID or its version. PD cannot send the refusal,
+// because it learns only the addresses of registered stores. A store of another version runs until
+// PD has its report, so that doctor can show the refusal.
 func (n *node) awaitAdmission(p world.Proc) {
 	c := n.client(p, kvclient.Options{CallTimeout: discoveryInterval, OpTimeout: discoveryTimeout})
 	for ; n.instance.World.ClusterID() == 0; p.Sleep(discoveryInterval) {
+		if err := n.checkIDUnused(c); err != nil {
+			n.stopIncompatible(err)
+			return
+		}
 		versions, err := c.Versions()
 		if err != nil || !wire.ReportedVersions(versions.GetStores(), n.ID).IsValid() {
 			continue

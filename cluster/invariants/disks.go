@@ -92,6 +92,8 @@ type diskNode struct {
 	membersVersion uint64
 	// admission is a PD member's record of disks, or nil.
 	admission *ordealpb.PDAdmission
+	// watermark is the node's own watermark.
+	watermark uint64
 }
 
 // diskReplica is the state that concerns one region on one node.
@@ -130,6 +132,7 @@ func (r *diskReplica) hasEpoch(e checker.Epoch) bool {
 var (
 	identityKey          = engine.StoreIdentKey()
 	recoveryKey          = engine.StoreRecoveryKey()
+	watermarksKey        = engine.WatermarksKey()
 	regionStatePrefix, _ = engine.RegionStateRange()
 	pdAdmissionKey       = engine.PDAdmissionKey()
 	pdMembersKey         = engine.PDKey("members")
@@ -187,6 +190,9 @@ func (ob *Observer) onKeyWritten(e event.KeyWritten) {
 	case bytes.Equal(e.Key, pdAdmissionKey):
 		n, _ := ob.nodeOnDisk(e.Store).write(e.Commit)
 		n.admission = decode[ordealpb.PDAdmission](e.Value)
+	case bytes.Equal(e.Key, watermarksKey):
+		n, _ := ob.nodeOnDisk(e.Store).write(e.Commit)
+		n.watermark = decode[ordealpb.Watermarks](e.Value).GetOwn()
 	case bytes.Equal(e.Key, pdMembersKey):
 		node := ob.nodeOnDisk(e.Store)
 		n, _ := node.write(e.Commit)

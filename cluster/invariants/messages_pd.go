@@ -74,6 +74,7 @@ var pdRequestRules = newMessageTable(&ordealpb.PDRequest{}, []messageRule{
 		kinds:  []string{"members_version", "sender_versions", "checkpoint"},
 		exempt: "it describes the sender's build, or repeats state that PD has committed",
 	},
+	senderWatermarkRule,
 	{kinds: []string{"peer_progress"}, exempt: "it only keeps operators from expiring"},
 })
 
@@ -105,6 +106,8 @@ var pdPacketRules = newMessageTable(&ordealpb.PDPacket{}, []messageRule{
 		kinds:  []string{"question", "members_version"},
 		exempt: "without `answer`, it only selects the response. Each incarnation numbers its queries differently",
 	},
+	senderWatermarkRule,
+	{kinds: []string{"receiver_watermark", "watermarks"}, exempt: "it repeats watermarks that their nodes have announced"},
 	{kinds: []string{"sync_millis", "disk_health"}, exempt: "it only steers the choice of the leader"},
 	{kinds: []string{"cluster_id"}, exempt: "a member learns it from its settings or from a committed entry"},
 })

@@ -58,7 +58,20 @@ var storePacketRules = newMessageTable(&ordealpb.StorePacket{}, []messageRule{
 		kinds:  []string{"cluster_id", "generation"},
 		exempt: "a node learns it only after PD has committed it, and learns the same value again after a crash",
 	},
+	senderWatermarkRule,
+	{kinds: []string{"receiver_watermark"}, exempt: "it repeats a watermark that its node has announced"},
 })
+
+// senderWatermarkRule covers the watermark that a store or a PD member announces.
+var senderWatermarkRule = messageRule{
+	kinds:   []string{"sender_watermark"},
+	restsOn: "the sender's watermark",
+	check: func(m *sentMessage, f codec.Field) {
+		if durable := m.node().watermark; durable < f.Value {
+			m.fail(phrase.Format("the watermark %d was synced", durable), phrase.Format("the watermark %d", f.Value))
+		}
+	},
+}
 
 // raftMessageRules covers the messages between the peers of a region.
 var raftMessageRules = newMessageTable(&ordealpb.RaftMessage{}, []messageRule{

@@ -2,13 +2,16 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/driver/cli"
@@ -31,17 +34,7 @@ func TestDaemonMutualTLS(t *testing.T) {
 	}
 	known := certificates(authority.Issue(t, "node"))
 	start := func(args ...string) *cluster {
-		c := &cluster{cmd: exec.Command(binary, append(append(args, known...), "-tick=20ms", "-pd="+at[0], "-pd-clients="+at[1])...)}
-		c.cmd.Dir = dir
-		c.cmd.Stdout = c
-		c.cmd.Stderr = c
-		require.NoError(t, c.cmd.Start())
-		t.Cleanup(func() {
-			if c.cmd.ProcessState == nil {
-				c.stop(t, syscall.SIGKILL)
-			}
-		})
-		return c
+		return startDaemon(t, dir, slices.Concat(args, known, []string{"-tick=20ms", "-pd=" + at[0], "-pd-clients=" + at[1]})...)
 	}
 	nodes := []*cluster{
 		start("pd", "-replicas=1", "-listen="+at[0], "-clients="+at[1]),
@@ -69,4 +62,49 @@ func TestDaemonMutualTLS(t *testing.T) {
 		require.Equal(t, cli.ExitOK, n.stop(t, syscall.SIGTERM), fmt.Sprint(n))
 		require.True(t, strings.Contains(n.String(), "msg=stopped"), fmt.Sprint(n))
 	}
+}
+
+// startDaemon starts a node that is killed at the end of the test.
+func startDaemon(t *testing.T, dir string, args ...string) *cluster {
+	c := &cluster{cmd: exec.Command(binary, args...)}
+	c.cmd.Dir = dir
+	c.cmd.Stdout = c
+	c.cmd.Stderr = c
+	require.NoError(t, c.cmd.Start())
+	t.Cleanup(func() {
+		if c.cmd.ProcessState == nil {
+			c.stop(t, syscall.SIGKILL)
+		}
+	})
+	return c
+}
+
+// TestReusedStoreID checks that a store is not ready before PD admits it, and that another one with the
+// same ID exits, although PD cannot reach its address.
+func TestReusedStoreID(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	pdPeers, pdClients, clients := freeAddr(t), freeAddr(t), freeAddr(t)
+	start := func(args ...string) *cluster {
+		return startDaemon(t, dir, append(args, "-pd="+pdPeers, "-pd-clients="+pdClients)...)
+	}
+	awaitReadiness := func(want string) {
+		require.EventuallyWithT(t, func(t *assert.CollectT) {
+			resp, err := http.Get("http://" + clients + "/readyz")
+			require.NoError(t, err)
+			defer resp.Body.Close()
+			body, _ := io.ReadAll(resp.Body)
+			require.Equal(t, want+"\n", string(body))
+		}, upTimeout, 50*time.Millisecond)
+	}
+	start("store", "-id=1", "-data=first", "-listen="+freeAddr(t), "-clients="+clients)
+	awaitReadiness("PD has not admitted the store")
+	start("pd", "-listen="+pdPeers, "-clients="+pdClients)
+	awaitReadiness("ok")
+
+	second := start("store", "-id=1", "-data=second", "-listen="+freeAddr(t), "-clients="+freeAddr(t))
+	require.Eventually(t, func() bool {
+		return strings.Contains(second.String(), "the cluster already has a store 1")
+	}, upTimeout, 50*time.Millisecond, "%s", second)
+	require.Error(t, second.cmd.Wait())
 }

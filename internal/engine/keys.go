@@ -11,6 +11,7 @@ import (
 //	0x01 0x02               a store's state for disaster recovery
 //	0x01 0x03               the tables of an unfinished ingestion
 //	0x01 0x10               the disks that a PD member has registered
+//	0x01 0x11               the watermarks of this node and of others
 //	0x02 region 0x01 index  Raft log entry
 //	0x02 region 0x02        Raft hard state
 //	0x02 region 0x03        apply state
@@ -28,10 +29,11 @@ const (
 	spaceSpool       = 0x05
 	spaceData        = 'z'
 
-	storeIdent     = 0x01
-	storeRecovery  = 0x02
-	storeIngestion = 0x03
-	pdAdmission    = 0x10
+	storeIdent      = 0x01
+	storeRecovery   = 0x02
+	storeIngestion  = 0x03
+	pdAdmission     = 0x10
+	storeWatermarks = 0x11
 
 	raftLog        = 0x01
 	raftHardState  = 0x02
@@ -62,6 +64,9 @@ func IngestionKey() []byte { return []byte{spaceStore, storeIngestion} }
 
 // PDAdmissionKey returns the key of a PD member's record of its own disk and of the other members'.
 func PDAdmissionKey() []byte { return []byte{spaceStore, pdAdmission} }
+
+// WatermarksKey returns the key of a node's watermarks; see package watermark.
+func WatermarksKey() []byte { return []byte{spaceStore, storeWatermarks} }
 
 // RaftLogKey returns the key of an entry in a region's Raft log.
 func RaftLogKey(region, index uint64) []byte {

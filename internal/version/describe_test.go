@@ -168,6 +168,7 @@ func describeKeys() []string {
 		fmt.Sprintf("key of the recovery state: %x", engine.StoreRecoveryKey()),
 		fmt.Sprintf("key of an unfinished ingestion: %x", engine.IngestionKey()),
 		fmt.Sprintf("key of a PD member's admission: %x", engine.PDAdmissionKey()),
+		fmt.Sprintf("key of the watermarks: %x", engine.WatermarksKey()),
 		fmt.Sprintf("key of entry 9 of region 7: %x", engine.RaftLogKey(7, 9)),
 		fmt.Sprintf("key of the hard state of region 7: %x", engine.HardStateKey(7)),
 		fmt.Sprintf("key of the apply state of region 7: %x", engine.ApplyStateKey(7)),

@@ -44,6 +44,7 @@ const (
 	//     record of that is also written at lower versions, under a key that older builds never read.
 	//   - PD stores the settings of the cluster, and nodes use those instead of their own; see
 	//     pd.Settings.
+	//   - Nodes keep watermarks, which reveal an older copy of a disk; see package watermark.
 	V5 Version = 5
 )
 

@@ -4,6 +4,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/version"
+	"ordeal/internal/watermark"
 	"ordeal/raft"
 	"ordeal/world"
 )
@@ -99,6 +100,8 @@ type packetHeader struct {
 	clusterVersion version.Version
 	// generation is the sender's recovery generation; see recovery.acceptsPacket.
 	generation uint64
+	// watermarks holds the watermarks of the sender and of the receivers.
+	watermarks watermark.Table
 }
 
 func (s *Store) packetHeader() packetHeader {
@@ -106,6 +109,7 @@ func (s *Store) packetHeader() packetHeader {
 		clusterID:      s.ClusterID(),
 		clusterVersion: s.ClusterVersion(),
 		generation:     s.recovery.generation(),
+		watermarks:     s.watermarks,
 	}
 }
 
@@ -115,6 +119,8 @@ func (o *outbox) take(sends []world.Send, header packetHeader) []world.Send {
 		p.body.ClusterId = header.clusterID
 		p.body.ClusterVersion = uint32(header.clusterVersion)
 		p.body.Generation = header.generation
+		p.body.SenderWatermark = header.watermarks.Durable()
+		p.body.ReceiverWatermark = header.watermarks.Of(p.to.Node)
 		sends = append(sends, world.Send{To: p.to, Payload: wire.Marshal(p.body)})
 		// The payload is a copy, so the body and its slice of messages can be reused.
 		messages := p.body.GetRaft()

@@ -2,14 +2,17 @@ package store
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/engine"
 	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 )
 
@@ -33,7 +36,8 @@ func (s *pdClient) loadIdent() error {
 	id = wire.MustDecode[ordealpb.StoreIdent](v)
 	otherCluster := s.cfg.ClusterID != 0 && id.GetClusterId() != s.cfg.ClusterID
 	if id.GetStoreId() != s.cfg.StoreID || otherCluster {
-		return fmt.Errorf("store %d of cluster %d: the disk belongs to store %d of cluster %d",
+		return fmt.Errorf("store %d of cluster %d: the disk belongs to store %d of cluster %d: "+
+			"start the store with its own data",
 			s.cfg.StoreID, s.cfg.ClusterID, id.GetStoreId(), id.GetClusterId())
 	}
 	if id.GetTxn() != s.cfg.Txn {
@@ -47,6 +51,23 @@ func (s *pdClient) loadIdent() error {
 	// The store may have stopped just after it recorded the version.
 	s.eng.UseVersion(s.ClusterVersion())
 	return nil
+}
+
+// checkNotPDDisk returns an error if the disk has a record of PD, whose members keep an identity of
+// another format under the same key.
+func (s *pdClient) checkNotPDDisk() (err error) {
+	start, end := engine.PDRange("")
+	s.eng.Scan(start, end, func(_, _ []byte) bool {
+		err = errors.New("the disk belongs to a member of PD: start the store with its own data")
+		return false
+	})
+	return err
+}
+
+// HasDiskOf reports whether the store has the disk that is named in a registration at PD.
+func (s *Store) HasDiskOf(registered *metapb.Store) bool {
+	disk := region.Label(registered, region.DiskLabel)
+	return disk == "" || disk == region.Label(s.pd.storeMeta(), region.DiskLabel)
 }
 
 // saveIdent replaces the disk's identity and commits the batch. It does not wait for a sync.

@@ -1114,6 +1114,12 @@ func (m *StorePacket) EncodedSize() int {
 	if m.ClusterVersion != 0 {
 		n += codec.SizeNumber(15<<3|codec.Varint, uint64(m.ClusterVersion))
 	}
+	if m.ReceiverWatermark != 0 {
+		n += codec.SizeNumber(14<<3|codec.Varint, m.ReceiverWatermark)
+	}
+	if m.SenderWatermark != 0 {
+		n += codec.SizeNumber(13<<3|codec.Varint, m.SenderWatermark)
+	}
 	if m.Generation != 0 {
 		n += codec.SizeNumber(9<<3|codec.Varint, m.Generation)
 	}
@@ -1154,6 +1160,12 @@ func (m *StorePacket) PrependTo(b []byte) []byte {
 	}
 	if m.ClusterVersion != 0 {
 		b = codec.PrependNumber(b, 15<<3|codec.Varint, uint64(m.ClusterVersion))
+	}
+	if m.ReceiverWatermark != 0 {
+		b = codec.PrependNumber(b, 14<<3|codec.Varint, m.ReceiverWatermark)
+	}
+	if m.SenderWatermark != 0 {
+		b = codec.PrependNumber(b, 13<<3|codec.Varint, m.SenderWatermark)
 	}
 	if m.Generation != 0 {
 		b = codec.PrependNumber(b, 9<<3|codec.Varint, m.Generation)
@@ -1225,6 +1237,10 @@ func (m *StorePacket) DecodeKnown(data []byte) bool {
 			m.ClusterVersion = uint32(d.Number())
 		case 9<<3 | codec.Varint:
 			m.Generation = d.Number()
+		case 13<<3 | codec.Varint:
+			m.SenderWatermark = d.Number()
+		case 14<<3 | codec.Varint:
+			m.ReceiverWatermark = d.Number()
 		default:
 			return false
 		}
@@ -1267,6 +1283,127 @@ func (m *StorePacket) IsKnown() bool {
 	}
 	if !m.Alive.IsKnown() {
 		return false
+	}
+	return len(m.unknownFields) == 0
+}
+
+// EncodedSize implements codec.Message.
+func (m *Watermarks) EncodedSize() int {
+	if m == nil {
+		return 0
+	}
+	n := len(m.unknownFields)
+	for i := len(m.Others) - 1; i >= 0; i-- {
+		n += codec.SizeDelimited(2<<3|codec.Delimited, m.Others[i].EncodedSize())
+	}
+	if m.Own != 0 {
+		n += codec.SizeNumber(1<<3|codec.Varint, m.Own)
+	}
+	return n
+}
+
+// PrependTo implements codec.Message.
+func (m *Watermarks) PrependTo(b []byte) []byte {
+	if m == nil {
+		return b
+	}
+	if len(m.unknownFields) > 0 {
+		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	for i := len(m.Others) - 1; i >= 0; i-- {
+		b = codec.PrependHeader(m.Others[i].PrependTo(b), b, 2<<3|codec.Delimited)
+	}
+	if m.Own != 0 {
+		b = codec.PrependNumber(b, 1<<3|codec.Varint, m.Own)
+	}
+	return b
+}
+
+// DecodeKnown implements codec.Message.
+func (m *Watermarks) DecodeKnown(data []byte) bool {
+	*m = Watermarks{}
+	d := codec.NewDecoder(data)
+	for d.More() {
+		switch d.Number() {
+		case 1<<3 | codec.Varint:
+			m.Own = d.Number()
+		case 2<<3 | codec.Delimited:
+			v := &NodeWatermark{}
+			d.Require(v.DecodeKnown(d.Delimited()))
+			m.Others = append(m.Others, v)
+		default:
+			return false
+		}
+	}
+	return d.OK()
+}
+
+// IsKnown implements codec.Message.
+func (m *Watermarks) IsKnown() bool {
+	if m == nil {
+		return true
+	}
+	for _, v := range m.Others {
+		if !v.IsKnown() {
+			return false
+		}
+	}
+	return len(m.unknownFields) == 0
+}
+
+// EncodedSize implements codec.Message.
+func (m *NodeWatermark) EncodedSize() int {
+	if m == nil {
+		return 0
+	}
+	n := len(m.unknownFields)
+	if m.Watermark != 0 {
+		n += codec.SizeNumber(2<<3|codec.Varint, m.Watermark)
+	}
+	if m.Node != 0 {
+		n += codec.SizeNumber(1<<3|codec.Varint, m.Node)
+	}
+	return n
+}
+
+// PrependTo implements codec.Message.
+func (m *NodeWatermark) PrependTo(b []byte) []byte {
+	if m == nil {
+		return b
+	}
+	if len(m.unknownFields) > 0 {
+		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.Watermark != 0 {
+		b = codec.PrependNumber(b, 2<<3|codec.Varint, m.Watermark)
+	}
+	if m.Node != 0 {
+		b = codec.PrependNumber(b, 1<<3|codec.Varint, m.Node)
+	}
+	return b
+}
+
+// DecodeKnown implements codec.Message.
+func (m *NodeWatermark) DecodeKnown(data []byte) bool {
+	*m = NodeWatermark{}
+	d := codec.NewDecoder(data)
+	for d.More() {
+		switch d.Number() {
+		case 1<<3 | codec.Varint:
+			m.Node = d.Number()
+		case 2<<3 | codec.Varint:
+			m.Watermark = d.Number()
+		default:
+			return false
+		}
+	}
+	return d.OK()
+}
+
+// IsKnown implements codec.Message.
+func (m *NodeWatermark) IsKnown() bool {
+	if m == nil {
+		return true
 	}
 	return len(m.unknownFields) == 0
 }
@@ -2776,6 +2913,9 @@ func (m *PDRequest) EncodedSize() int {
 	case *PDRequest_Recovery:
 		n += codec.SizeDelimited(29<<3|codec.Delimited, v.Recovery.EncodedSize())
 	}
+	if m.SenderWatermark != 0 {
+		n += codec.SizeNumber(55<<3|codec.Varint, m.SenderWatermark)
+	}
 	for i := len(m.PeerProgress) - 1; i >= 0; i-- {
 		n += codec.SizeDelimited(50<<3|codec.Delimited, m.PeerProgress[i].EncodedSize())
 	}
@@ -2852,6 +2992,9 @@ func (m *PDRequest) PrependTo(b []byte) []byte {
 		b = codec.PrependHeader(v.Versions.PrependTo(b), b, 40<<3|codec.Delimited)
 	case *PDRequest_Recovery:
 		b = codec.PrependHeader(v.Recovery.PrependTo(b), b, 29<<3|codec.Delimited)
+	}
+	if m.SenderWatermark != 0 {
+		b = codec.PrependNumber(b, 55<<3|codec.Varint, m.SenderWatermark)
 	}
 	for i := len(m.PeerProgress) - 1; i >= 0; i-- {
 		b = codec.PrependHeader(m.PeerProgress[i].PrependTo(b), b, 50<<3|codec.Delimited)
@@ -2992,6 +3135,8 @@ func (m *PDRequest) DecodeKnown(data []byte) bool {
 			v := &PeerProgress{}
 			d.Require(v.DecodeKnown(d.Delimited()))
 			m.PeerProgress = append(m.PeerProgress, v)
+		case 55<<3 | codec.Varint:
+			m.SenderWatermark = d.Number()
 		default:
 			return false
 		}
@@ -3575,6 +3720,15 @@ func (m *PDPacket) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	for i := len(m.Watermarks) - 1; i >= 0; i-- {
+		n += codec.SizeDelimited(22<<3|codec.Delimited, m.Watermarks[i].EncodedSize())
+	}
+	if m.ReceiverWatermark != 0 {
+		n += codec.SizeNumber(21<<3|codec.Varint, m.ReceiverWatermark)
+	}
+	if m.SenderWatermark != 0 {
+		n += codec.SizeNumber(20<<3|codec.Varint, m.SenderWatermark)
+	}
 	if m.DiskRegistered != nil {
 		n += codec.SizeDelimited(11<<3|codec.Delimited, m.DiskRegistered.EncodedSize())
 	}
@@ -3615,6 +3769,15 @@ func (m *PDPacket) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	for i := len(m.Watermarks) - 1; i >= 0; i-- {
+		b = codec.PrependHeader(m.Watermarks[i].PrependTo(b), b, 22<<3|codec.Delimited)
+	}
+	if m.ReceiverWatermark != 0 {
+		b = codec.PrependNumber(b, 21<<3|codec.Varint, m.ReceiverWatermark)
+	}
+	if m.SenderWatermark != 0 {
+		b = codec.PrependNumber(b, 20<<3|codec.Varint, m.SenderWatermark)
 	}
 	if m.DiskRegistered != nil {
 		b = codec.PrependHeader(m.DiskRegistered.PrependTo(b), b, 11<<3|codec.Delimited)
@@ -3669,6 +3832,14 @@ func (m *PDPacket) DecodeKnown(data []byte) bool {
 			v := &PDMembers{}
 			d.Require(m.Members == nil && v.DecodeKnown(d.Delimited()))
 			m.Members = v
+		case 20<<3 | codec.Varint:
+			m.SenderWatermark = d.Number()
+		case 21<<3 | codec.Varint:
+			m.ReceiverWatermark = d.Number()
+		case 22<<3 | codec.Delimited:
+			v := &NodeWatermark{}
+			d.Require(v.DecodeKnown(d.Delimited()))
+			m.Watermarks = append(m.Watermarks, v)
 		case 8<<3 | codec.Varint:
 			m.SyncMillis = uint32(d.Number())
 		case 9<<3 | codec.Varint:
@@ -3695,6 +3866,11 @@ func (m *PDPacket) IsKnown() bool {
 	}
 	if !m.Members.IsKnown() {
 		return false
+	}
+	for _, v := range m.Watermarks {
+		if !v.IsKnown() {
+			return false
+		}
 	}
 	if !codec.IsDeclared(0b111, uint64(m.GetDiskHealth())) {
 		return false
