@@ -38,6 +38,15 @@ func TestWipeBlank(t *testing.T) {
 		"decommissioning lost store s2 with 2 replicas", records[0].Evidence)
 }
 
+// TestWrongDisk checks that a disk is copied while its owner is down, and that both stores return.
+func TestWrongDisk(t *testing.T) {
+	t.Parallel()
+	f := newFake(3)
+	records := run(t, f, "+1s wrong-data store(2) swapped\n")
+	require.Equal(t, []string{"crash 1", "copy 1", "restart 1", "crash 2", "restart 2"}, f.calls)
+	require.Equal(t, "s2 started on a copy of the disk of s1, and refused it: wrong disk", records[0].Evidence)
+}
+
 // TestWipeDead checks the evidence for a store that exits and cannot restart, and for one that
 // wrongly keeps running.
 func TestWipeDead(t *testing.T) {

@@ -43,5 +43,7 @@ func TestQuarantine(t *testing.T) {
 			check: checkRepaired,
 			do:    func(v *Observer) { v.CheckRepaired(1, "corrupt block", []uint64{7}) },
 		},
+		{name: "wrong disk refused", do: func(v *Observer) { v.CheckWrongDisk(1, 2, true) }},
+		{name: "wrong disk accepted", check: checkWrongDisk, do: func(v *Observer) { v.CheckWrongDisk(1, 2, false) }},
 	})
 }

@@ -24,6 +24,8 @@ type damage struct {
 	destroyed []*destroyedStore
 	// wiped lists the stores that were restarted with an empty disk and are not yet marked as lost.
 	wiped []target.WipedStore
+	// lastCopy is the latest result of CopyDisk, or nil.
+	lastCopy *diskCopy
 }
 
 // corruption records a corrupted block on a store's disk.

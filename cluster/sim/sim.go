@@ -43,6 +43,9 @@ type Sim struct {
 	// OnFailedRestart, if not nil, is called if a node with a sound disk does not start after a
 	// crash or an error at a file operation. crash describes that operation.
 	OnFailedRestart func(node world.NodeID, crash string, err error)
+	// OnWrongDisk, if not nil, is called after a store was started on a copy of the disk of owner,
+	// which it must refuse.
+	OnWrongDisk func(store, owner world.NodeID, refused bool)
 	// watcher is the argument of target.Traits.WatchNodes, or nil.
 	watcher *target.NodeWatcher
 	// pairs recognizes the unusual states of replicas.

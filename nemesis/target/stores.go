@@ -80,6 +80,8 @@ type Losses interface {
 	WipeAndRestart(n world.NodeID) error
 	// WipedStores returns the stores that are running after WipeAndRestart.
 	WipedStores() []WipedStore
+	// CopyDisk returns a copy of the disk of a store that is down.
+	CopyDisk(n world.NodeID) DiskCopy
 	// FailDisk makes all further reads and writes of a store's disk fail.
 	FailDisk(n world.NodeID) error
 	// RestartFailed tries to restart a store whose disk has failed. The store must have exited when
@@ -154,6 +156,15 @@ type Damage struct {
 	// AwaitingSnapshot is true if a replica with undetected corruption is waiting for a snapshot,
 	// and so cannot apply a consistency check.
 	AwaitingSnapshot bool
+}
+
+// DiskCopy is a copy of a store's disk.
+type DiskCopy interface {
+	// IsWrongFor reports whether store n can tell that the copy is not its latest disk.
+	IsWrongFor(n world.NodeID) bool
+	// Start briefly runs store n on the copy, and returns the error with which the store refuses
+	// it. The store must be down, and IsWrongFor must hold.
+	Start(n world.NodeID) (refusal error)
 }
 
 // WipedStore is a store that restarted with an empty disk.

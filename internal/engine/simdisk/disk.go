@@ -274,6 +274,13 @@ func (d *Disk) Wipe() error {
 	return nil
 }
 
+// Copy returns a new disk with the files of d, which must be closed, and without its faults.
+func (d *Disk) Copy() *Disk {
+	c := New()
+	c.fs.Restore(d.fs.Capture())
+	return c
+}
+
 // FailSync implements world.SyncFailer.
 func (d *Disk) FailSync(durable, upTo uint64) (surviving uint64) {
 	if d.current == nil {

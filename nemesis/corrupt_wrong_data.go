@@ -1,0 +1,85 @@
+package nemesis
+
+import (
+	"fmt"
+	"time"
+
+	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
+
+var wrongDisks = Variant{
+	Name:      "corrupt/wrong-data",
+	About:     "a store is started on a wrong disk",
+	weight:    0.5,
+	busy:      time.Second,
+	storesMin: 2,
+	traits:    takesStore,
+	needs:     []requirement{needDiskDamage},
+	generate: func(g *generator) Fault {
+		return wrongDisk{Nodes: g.store(), Older: xrand.OneIn(g.rng, 2)}
+	},
+	forms: []form{
+		{
+			text:      "wrong-data {Nodes} swapped",
+			prototype: wrongDisk{},
+			about:     "the store must refuse a copy of another store's disk, and then restarts with its own",
+			step:      "starts {Nodes} on the disk of another store",
+		},
+		{
+			text:      "wrong-data {Nodes} older",
+			prototype: wrongDisk{Older: true},
+			about: "on an older copy of its disk, the store must stop at a packet from a store that knows " +
+				"of later writes. It then restarts with its latest disk",
+			step: "starts {Nodes} on an older copy of its disk",
+		},
+	},
+}
+
+// outdatingTimeout bounds the wait until the cluster can tell that a copy of a disk is outdated.
+const outdatingTimeout = 2 * time.Second
+
+// wrongDisk starts a store on a disk that it must refuse, and then on its own disk again.
+type wrongDisk struct {
+	// Nodes selects the store: the first selected one that is not being decommissioned.
+	Nodes Selector
+	// Older selects an older copy of the store's own disk, instead of another store's disk.
+	Older bool
+}
+
+// apply copies a disk during a restart of its owner. The start on that copy counts as the effect.
+func (f wrongDisk) apply(p world.Proc, t target.Target) (Evidence, error) {
+	on := f.Nodes.resolveInService(t)
+	requireAllReplicas(t)
+	others := without(storesOf(t), []world.NodeID{on})
+	if len(others) == 0 {
+		skipf("there is no other store")
+	}
+	owner := others[0]
+	if f.Older {
+		owner = on
+	}
+
+	if _, err := crashNode(t, owner); err != nil {
+		return Evidence{}, err
+	}
+	disk := capability[target.Losses](t).CopyDisk(owner)
+	if err := bringUp(t, owner); err != nil {
+		return Evidence{}, err
+	}
+	isWrong := waitUntil(p, outdatingTimeout, detectionPoll, func() bool { return disk.IsWrongFor(on) })
+	if !isWrong || !t.Up(on) {
+		return withoutEffect("%s restarted, but the copy of its disk was not used", NameOf(t, owner)), nil
+	}
+
+	if _, err := crashNode(t, on); err != nil {
+		return Evidence{}, err
+	}
+	outcome := "accepted it"
+	if refusal := disk.Start(on); refusal != nil {
+		outcome = fmt.Sprintf("refused it: %v", refusal)
+	}
+	evidence := withEffect("%s started on a copy of the disk of %s, and %s", NameOf(t, on), NameOf(t, owner), outcome)
+	return evidence, bringUp(t, on)
+}
