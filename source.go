@@ -38,7 +38,7 @@ import (
 //go:embed harness/internal/build/_hook harness/simproc/toolchain/*.go harness/simproc/toolchain/_overlay
 //go:embed harness/process/*/*.go harness/process/internal/*/*.go harness/results/*.*
 //go:embed internal/*/*.go internal/*/*/*.go internal/webstyle/*.css
-//go:embed nemesis/*.go nemesis/*/*.go pd/*.go pd/*/*.go raft/*.go world/*.go world/*/*.go
+//go:embed nemesis/*.go nemesis/*/*.go pd/*.go pd/*/*.go raft/*.go raft/*/*.go world/*.go world/*/*.go
 //go:embed system/backup/*.go system/client/*.go system/client/internal/*/*.go system/internal/*/*.go
 //go:embed system/kvclient/*.go system/kvclient/*/*.go system/mvcc/*.go system/recovery/*.go
 //go:embed system/server/*.go system/store/*.go system/tikvrpc/*.go

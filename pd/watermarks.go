@@ -3,7 +3,7 @@ package pd
 import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
-	"ordeal/internal/watermark"
+	"ordeal/raft/watermark"
 	"ordeal/world"
 )
 

@@ -10,9 +10,9 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
-	"ordeal/internal/watermark"
 	"ordeal/nemesis/target"
 	"ordeal/raft"
+	"ordeal/raft/watermark"
 	"ordeal/system/store"
 	"ordeal/world"
 )
