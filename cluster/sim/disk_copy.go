@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"ordeal/cluster"
@@ -113,9 +114,10 @@ func (c *diskCopy) Start(n world.NodeID) (refusal error) {
 
 // run boots store n on the copy, and delivers the packet if it is addressed to that store. It returns
 // the error with which the store stops.
-func (c *diskCopy) run(n world.NodeID) (err error) {
-	defer wire.Recover(&err)
+func (c *diskCopy) run(n world.NodeID) (refusal error) {
 	cfg := c.sim.cfg
+	cfg.StopIfOutdated = true
+	cfg.OnIncompatible = func(_ world.NodeID, err error) { refusal = err }
 	cfg.Store.Events = nil // the invariants follow the store's own disk
 	rng := c.sim.World.NewRand("disk copy", n)
 	env := world.Env{Addr: world.Addr{Node: n}, Rand: rng, Nonce: rng.Uint64()}
@@ -124,5 +126,5 @@ func (c *diskCopy) run(n world.NodeID) (err error) {
 	if err == nil && n == c.owner {
 		actors[0].Step(c.sim.World.Now(), []world.Event{*c.packet}, &world.Effects{})
 	}
-	return err
+	return cmp.Or(err, refusal)
 }
