@@ -2,7 +2,7 @@ package sim
 
 import (
 	"bytes"
-	"cmp"
+	"errors"
 	"slices"
 
 	"ordeal/cluster"
@@ -115,9 +115,15 @@ func (c *diskCopy) Start(n world.NodeID) (refusal error) {
 // run boots store n on the copy, and delivers the packet if it is addressed to that store. It returns
 // the error with which the store stops.
 func (c *diskCopy) run(n world.NodeID) (refusal error) {
+	defer func() {
+		panicked := recover()
+		if err, _ := panicked.(error); errors.Is(err, cluster.ErrOutdated) {
+			refusal = err
+		} else if panicked != nil {
+			panic(panicked)
+		}
+	}()
 	cfg := c.sim.cfg
-	cfg.StopIfOutdated = true
-	cfg.OnIncompatible = func(_ world.NodeID, err error) { refusal = err }
 	cfg.Store.Events = nil // the invariants follow the store's own disk
 	rng := c.sim.World.NewRand("disk copy", n)
 	env := world.Env{Addr: world.Addr{Node: n}, Rand: rng, Nonce: rng.Uint64()}
@@ -126,5 +132,5 @@ func (c *diskCopy) run(n world.NodeID) (refusal error) {
 	if err == nil && n == c.owner {
 		actors[0].Step(c.sim.World.Now(), []world.Event{*c.packet}, &world.Effects{})
 	}
-	return cmp.Or(err, refusal)
+	return err
 }

@@ -298,15 +298,15 @@ func TestChecksOfTransactions(t *testing.T) {
 	})
 }
 
-// hideSlowDisks heals each disk after its first delayed sync, so that its node acts as if it did not notice
-// a slow disk.
+// hideSlowDisks makes the delays of each disk negligible after the first one, so that its node acts as if
+// it did not notice a slow disk.
 func (r saboteur) hideSlowDisks() {
 	delayed := map[world.NodeID]uint64{}
 	r.every(10*time.Millisecond, func(world.Proc) {
 		for _, n := range slices.Concat(r.Cluster.Stores(), r.Cluster.PDs()) {
 			if count := r.World.DiskOperationsAffected(n); count > delayed[n] {
 				delayed[n] = count
-				_ = r.World.InjectDiskFault(n, world.DiskFault{})
+				_ = r.World.InjectDiskFault(n, world.DiskFault{Slow: time.Microsecond})
 			}
 		}
 	})

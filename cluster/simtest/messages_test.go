@@ -18,7 +18,7 @@ func TestSingleMessagesReplaceUnreliableNetwork(t *testing.T) {
 	t.Parallel()
 	run := func(plan string) *harness.Summary {
 		cfg := simtest.Config{
-			Workload: "register", Seed: 1, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 2, Clients: 16,
+			Workload: "register", Seed: 1, Duration: 3 * time.Second, Stores: 3, Replicas: 3, Regions: 2, Clients: 4,
 			Defaults: []string{"rpc"}, Unhealed: true, Schedule: plan,
 		}.Encode()
 		cfg.ListMessages = true
@@ -27,7 +27,7 @@ func TestSingleMessagesReplaceUnreliableNetwork(t *testing.T) {
 		require.NotEqual(t, checker.FAIL, s.Verdict, s.Reasons)
 		return s
 	}
-	const network = "for 1s net unreliable loss(2) duplicate(30) reorder(30) late(0.1s)\n"
+	const network = "for 3s net unreliable loss(2) duplicate(30) reorder(30) late(0.1s)\n"
 	random := run("start +0s " + network + "+0s " + network)
 
 	var singles strings.Builder

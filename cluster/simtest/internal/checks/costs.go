@@ -1,6 +1,7 @@
 package checks
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math"
@@ -11,6 +12,7 @@ import (
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/internal/engine"
+	"ordeal/internal/event"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/system/kvclient"
@@ -409,15 +411,21 @@ func (cm *CostMeter) MeasureTimestamps() {
 		rounds     = 2
 	)
 	var commits []uint64 // the commits of all members in each round
+	var saves uint64     // the commits of watermarks, which follow a timer
+	event.On(&cm.Observer.Members.KeyWritten, func(e event.KeyWritten) {
+		if bytes.Equal(e.Key, engine.WatermarksKey()) {
+			saves++
+		}
+	})
 	cm.Do("costs", harness.RecoveryTimeout, func(p world.Proc) {
 		cl := cm.Cluster.Client(p)
 		for range rounds {
-			before := cm.writesOfPD()
+			before := cm.writesOfPD() - saves
 			for range timestamps {
 				_, _ = cl.Timestamp() // a failure adds no cost
 				p.Sleep(apart)
 			}
-			commits = append(commits, cm.writesOfPD()-before)
+			commits = append(commits, cm.writesOfPD()-saves-before)
 		}
 	})
 	if len(commits) == rounds {
