@@ -191,19 +191,12 @@ type garbageWatcher struct {
 	*Observer
 	// collectedAt holds the safe point of the last collection of each encoded key.
 	collectedAt map[string]uint64
-	// rangeDeleted is set once a workload has deleted a range. That removes outcomes too, so a
-	// delayed prewrite may then lock a key again.
-	rangeDeleted bool
 }
 
 // onTxnApplied checks the safe point with which a command is applied. Whichever region holds a key
 // after splits, merges, snapshots and restarts must still reject the transactions that need its
 // collected records.
 func (w *garbageWatcher) onTxnApplied(e event.TxnApplied) {
-	r, ok := e.Request.(*kvrpcpb.DeleteRangeRequest)
-	if ok && !isGeneratedKey(r.GetStartKey()) {
-		w.rangeDeleted = true
-	}
 	for _, key := range mvcc.Keys(e.Request) {
 		collectedAt := w.collectedAt[string(mvcc.Encode(key))]
 		if e.SafePoint < collectedAt && e.Index == w.region(e.Region).data.applied {
@@ -235,7 +228,7 @@ func (w *garbageWatcher) onGarbageRemoved(e event.GarbageRemoved) {
 		}
 	}
 
-	if lock := w.orphanedLock(data.deleted); lock != "" && !w.rangeDeleted {
+	if lock := w.orphanedLock(data.deleted); lock != "" {
 		w.fail(checkGarbageInvisible,
 			untimedEvent("the key %q is still locked by a committed transaction", phrase.Key(lock)),
 			w.eventNow("entry %d of %s collected a record of that commit, at safe point %d",

@@ -67,6 +67,8 @@ type Observer struct {
 	committed event.Topic[entryCommitted]
 	// mergeTargets maps each merged region to its target.
 	mergeTargets map[uint64]uint64
+	// allocated is the highest timestamp that PD has sent, or 0.
+	allocated uint64
 	// ids maps each allocated ID to its user.
 	ids boundedMap[idOwner]
 	// polled publishes each full poll.

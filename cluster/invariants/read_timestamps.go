@@ -63,6 +63,9 @@ type servedRead struct {
 	unverified bool
 	// checkpoint is the store's checkpoint of PD at that time, or nil.
 	checkpoint *ordealpb.PDCheckpoint
+	// byKey, region and term are as in event.TxnRead.
+	byKey        bool
+	region, term uint64
 }
 
 // isLostInRebuild reports whether PD has been rebuilt since the read, and need not know its
@@ -86,6 +89,8 @@ type readWatcher struct {
 	checkpoints map[world.NodeID]*ordealpb.PDCheckpoint
 	// rebuiltAt identifies the last rebuild of PD of which any store knows, or is 0.
 	rebuiltAt uint64
+	// term is the term of the entry that is being applied.
+	term uint64
 }
 
 // watchReadTimestamps checks that no write commits at or below the timestamp of an earlier read of
@@ -100,6 +105,7 @@ func watchReadTimestamps(ob *Observer) {
 		w.checkpoints[e.Store] = e.Checkpoint
 		w.rebuiltAt = max(w.rebuiltAt, e.Checkpoint.GetRebuiltAt())
 	})
+	event.On(&ob.Applied, func(e event.Applied) { w.term = e.Term })
 	event.On(&ob.TxnRead, w.onTxnRead)
 	event.On(&ob.Wrote, w.onWrote)
 	event.On(&ob.TxnApplied, w.onTxnApplied)
@@ -107,6 +113,9 @@ func watchReadTimestamps(ob *Observer) {
 
 // onTxnRead remembers the keys of a read.
 func (w *readWatcher) onTxnRead(e event.TxnRead) {
+	if w.isAheadOfPD(mvcc.ReadTimestamp(e.Request)) {
+		return // a read at an invented timestamp need not be repeatable
+	}
 	for _, key := range keysRead(e) {
 		if isGeneratedKey(key) {
 			continue
@@ -118,6 +127,9 @@ func (w *readWatcher) onTxnRead(e event.TxnRead) {
 			at:         w.clock(),
 			unverified: e.Unverified,
 			checkpoint: w.checkpoints[e.Store],
+			byKey:      e.ByKey,
+			region:     e.Region,
+			term:       e.Term,
 		}
 		w.reads++
 	}
@@ -136,15 +148,16 @@ func (w *readWatcher) onWrote(e event.Wrote) {
 	isVersion := strings.HasPrefix(record[len(key):], versionSuffix)
 	_, repeated := w.pairs.Get(record)
 	if isVersion && !repeated {
-		keys := keyRange{start: key, end: key + endSuffix}
+		binds := func(r servedRead) bool { return r.key == key }
 		commit := decodeVersion(record, string(e.Value)).commitTS
-		w.checkAboveReads(e.Region, e.Index, keys, commit, "committed a write of that key")
+		w.checkAboveReads(e.Region, e.Index, binds, commit, "committed a write of that key")
 	}
 }
 
 // onTxnApplied checks a commit timestamp that a leader has chosen. A leader keeps one maximum for
 // its whole region, so the timestamp must exceed the reads of all keys. That exposes a lost maximum
-// even if the transaction writes other keys.
+// even if the transaction writes other keys. The exception are reads that the same leader has recorded
+// by key.
 func (w *readWatcher) onTxnApplied(e event.TxnApplied) {
 	req, _ := e.Request.(*kvrpcpb.PrewriteRequest)
 	requested := req.GetTryOnePc() || req.GetUseAsyncCommit()
@@ -156,15 +169,21 @@ func (w *readWatcher) onTxnApplied(e event.TxnApplied) {
 	}
 	w.checked[e.Region] = e.Index
 	keys := w.region(e.Region).data.keys
-	w.checkAboveReads(e.Region, e.Index, keys, req.GetMinCommitTs(), "was prepared to commit any of its keys")
+	binds := func(r servedRead) bool {
+		if r.byKey && r.region == e.Region && w.term <= r.term {
+			return slices.ContainsFunc(mvcc.Keys(req), func(key []byte) bool { return string(mvcc.Encode(key)) == r.key })
+		}
+		return keys.contains(r.key)
+	}
+	w.checkAboveReads(e.Region, e.Index, binds, req.GetMinCommitTs(), "was prepared to commit any of its keys")
 }
 
-// checkAboveReads checks that ts exceeds the timestamps of all recent reads in a range. In a
+// checkAboveReads checks that ts exceeds the timestamps of all recent reads that bind it. In a
 // violation, action describes what the entry at index has done at that timestamp.
-func (w *readWatcher) checkAboveReads(region, index uint64, keys keyRange, ts uint64, action string) {
+func (w *readWatcher) checkAboveReads(region, index uint64, binds func(servedRead) bool, ts uint64, action string) {
 	w.countCheck(checkCommitAboveReads)
 	conflicts := func(r servedRead) bool {
-		return r.ts >= ts && keys.contains(r.key) && !r.isLostInRebuild(w.rebuiltAt)
+		return r.ts >= ts && binds(r) && !r.isLostInRebuild(w.rebuiltAt)
 	}
 	i := slices.IndexFunc(w.recent[:], conflicts)
 	if i < 0 {

@@ -4,8 +4,11 @@ import (
 	"testing"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/wire"
 	"ordeal/system/mvcc"
 )
 
@@ -105,5 +108,44 @@ func TestCommitAboveReads(t *testing.T) {
 				commit(v, 9)
 			},
 		},
+	})
+}
+
+func TestCommitAboveReadsByKey(t *testing.T) {
+	t.Parallel()
+	commit := func(region uint64, key string) func(*Observer) {
+		return func(ob *Observer) {
+			event.Publish(&ob.TxnRead, event.TxnRead{
+				Request:  &kvrpcpb.GetRequest{Key: []byte("k"), Version: 8},
+				Response: &kvrpcpb.GetResponse{},
+				ByKey:    true,
+				Region:   7,
+			})
+			req := &kvrpcpb.PrewriteRequest{TryOnePc: true, MinCommitTs: 8, Mutations: []*kvrpcpb.Mutation{{Key: []byte(key)}}}
+			event.Publish(&ob.TxnApplied,
+				event.TxnApplied{Region: region, Index: 6, Request: req, Response: &kvrpcpb.PrewriteResponse{}})
+		}
+	}
+	runScenarios(t, []scenario{
+		{name: "same key", check: checkCommitAboveReads, do: commit(7, "k")},
+		{name: "other leader", check: checkCommitAboveReads, do: commit(8, "other")},
+		{name: "other key", do: commit(7, "other")},
+	})
+}
+
+func TestCommitAheadOfPD(t *testing.T) {
+	t.Parallel()
+	acknowledge := func(ts uint64) func(*Observer) {
+		return func(ob *Observer) {
+			pd := ob.NewChild(phrase.Names{}, &event.Bus{})
+			pd.commits = nil // its disks are not modeled
+			resp := wire.Wrap(&ordealpb.PDResponse{}, &pdpb.TsoResponse{Timestamp: &pdpb.Timestamp{Logical: 8}})
+			event.Publish(&pd.MessageDeparted, event.MessageDeparted{Format: event.FormatPDResponse, Payload: wire.Marshal(resp)})
+			event.Publish(&ob.TxnReplied, event.TxnReplied{Response: &kvrpcpb.PrewriteResponse{OnePcCommitTs: ts}})
+		}
+	}
+	runScenarios(t, []scenario{
+		{name: "at the next timestamp", do: acknowledge(9)},
+		{name: "beyond it", check: checkCommitReached, do: acknowledge(10)},
 	})
 }

@@ -91,7 +91,7 @@ var (
 		workloads: []string{"register", "scan", "churn", "batch"},
 		foreign: []string{
 			"request to PD tso", "store event GarbageRemoved", "store event GarbageScanned", "store event TxnApplied",
-			"store event TxnRead",
+			"store event TxnRead", "store event TxnReplied",
 		},
 	}
 )

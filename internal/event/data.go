@@ -16,6 +16,7 @@ type DataTopics struct {
 	Wrote               Topic[Wrote]
 	TxnApplied          Topic[TxnApplied]
 	TxnRead             Topic[TxnRead]
+	TxnReplied          Topic[TxnReplied]
 	Deleted             Topic[Deleted]
 	WriteReplied        Topic[WriteReplied]
 	WriteNotExecuted    Topic[WriteNotExecuted]
@@ -68,6 +69,18 @@ type TxnRead struct {
 	Response proto.Message
 	// Unverified is true if the store could not confirm that PD has allocated the read's timestamp.
 	Unverified bool
+	// ByKey is true if the leader has recorded the timestamp only for the keys of the read. Its commits
+	// of other keys in Region, up to Term, need not exceed that timestamp.
+	ByKey  bool
+	Region uint64
+	Term   uint64
+}
+
+// TxnReplied reports that a store has sent the response to a transactional call.
+type TxnReplied struct {
+	Store    world.NodeID
+	Request  proto.Message
+	Response proto.Message
 }
 
 // Deleted reports that an entry deleted the keys in [Start, End).

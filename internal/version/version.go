@@ -45,6 +45,7 @@ const (
 	//   - PD stores the settings of the cluster, and nodes use those instead of their own; see
 	//     pd.Settings.
 	//   - Nodes keep watermarks, which reveal an older copy of a disk; see package watermark.
+	//   - A transactional range deletion keeps locks and outcomes; see mvcc.DeleteRange.
 	V5 Version = 5
 )
 

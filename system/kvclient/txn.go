@@ -96,6 +96,23 @@ func (t *TxnClient) BatchPutPart(pairs []*kvrpcpb.KvPair) (done int, err error) 
 	return len(pairs), nil
 }
 
+// PutMissing writes, in one transaction, the pairs whose keys do not exist.
+func (t *TxnClient) PutMissing(pairs []*kvrpcpb.KvPair) error {
+	return t.retryOnConflict(func(txn *Txn) error {
+		current, err := txn.Get(xslices.Map(pairs, (*kvrpcpb.KvPair).GetKey)...)
+		if err != nil {
+			return err
+		}
+		var missing []*kvrpcpb.Mutation
+		for i, p := range pairs {
+			if !current[i].Found {
+				missing = append(missing, &kvrpcpb.Mutation{Op: kvrpcpb.Op_Put, Key: p.GetKey(), Value: p.GetValue()})
+			}
+		}
+		return txn.Commit(missing)
+	})
+}
+
 // write commits mutations, retrying on conflicts.
 func (t *TxnClient) write(all ...*kvrpcpb.Mutation) error {
 	return t.retryOnConflict(func(txn *Txn) error { return txn.Commit(all) })
@@ -181,8 +198,8 @@ func (t *TxnClient) ScanPart(
 	}
 }
 
-// DeleteRange deletes all versions of the keys in [start, end), one region at a time. All keys in
-// [start, done) were deleted.
+// DeleteRange deletes all versions of the keys in [start, end), one part of a region at a time. All
+// keys in [start, done) were deleted. It changes the outcome of no transaction; see [mvcc.DeleteRange].
 func (t *TxnClient) DeleteRange(start, end []byte) (done []byte, positions []*ordealpb.ServedAt, err error) {
 	txn := &Txn{o: t.c.newOp(readOp, "delete range from", start)}
 	for last := false; !last; {
@@ -195,8 +212,12 @@ func (t *TxnClient) DeleteRange(start, end []byte) (done []byte, positions []*or
 			to, last = clampEnd(end, to)
 			return &kvrpcpb.DeleteRangeRequest{Context: p.ctx, StartKey: start, EndKey: to}
 		}
-		if err := txn.sendCommand([][]byte{start}, build, nil); err != nil {
+		p, _, err := txn.send([][]byte{start}, true /* command */, build)
+		if err != nil {
 			return start, nil, err
+		}
+		if p.GetMore() {
+			to, last = p.GetNextKey(), false
 		}
 		start = to
 	}

@@ -18,6 +18,7 @@ import (
 	"ordeal/internal/apigen"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/testutil"
 	"ordeal/internal/xrand"
@@ -207,10 +208,11 @@ func (a *anarchy) execute() error {
 	if (Check(a.call) != nil && !isUnchecked) || CheckSafePoint(a.call, a.safePoint) != nil {
 		return nil
 	}
-	if _, deletesRange := a.call.(*kvrpcpb.DeleteRangeRequest); deletesRange {
-		a.collection = nil // a leader puts no range deletion between a scan and its result
-	}
 	a.log = append(a.log, a.call)
+	if deletion, ok := a.call.(*kvrpcpb.DeleteRangeRequest); ok {
+		a.effects["DeleteRangeRequest"]++
+		return a.data.deleteRange(deletion, a.safePoint, xrand.Pick(a.rand, 0, math.MaxInt))
+	}
 	layout := Layout{InlineBytes: xrand.Pick(a.rand, 512, 16, 0), SafePoint: a.safePoint, Lenient: a.lenient}
 	resp, writes, err := Execute(a.data, layout, a.call)
 	if len(writes) == 0 {
@@ -258,13 +260,14 @@ func (a *anarchy) collect() error {
 
 // checkChange checks that a step has not rewritten the past of a key.
 func (a *anarchy) checkChange(before, after keyRecords) error {
-	if _, deletesRange := a.call.(*kvrpcpb.DeleteRangeRequest); deletesRange {
-		return nil
-	}
 	for start, commit := range before.outcomes {
 		if now, ok := after.outcomes[start]; (!ok || now != commit) && start >= a.safePoint {
 			return fmt.Errorf("transaction %d has lost its outcome %d", start, commit)
 		}
+	}
+	deletion, deletes := a.call.(*kvrpcpb.DeleteRangeRequest)
+	if deletes && region.InRange([]byte(before.key), deletion.GetStartKey(), deletion.GetEndKey()) {
+		return checkDeletion(before, after)
 	}
 	for ts := a.safePoint; ts <= before.state.GetCommitTs(); ts++ {
 		if before.valueAt(ts) != after.valueAt(ts) {
@@ -285,6 +288,17 @@ func (a *anarchy) checkChange(before, after keyRecords) error {
 		return errors.New("a secondary key has decided its transaction")
 	case commit != 0 && lock.GetLockType() != kvrpcpb.Op_Lock && after.valueAt(latestTS) != before.pending():
 		return errors.New("the committed value is not the prewritten one")
+	}
+	return nil
+}
+
+// checkDeletion checks that a range deletion has removed all values of a key, but not its lock.
+func checkDeletion(before, after keyRecords) error {
+	if before.state.GetLock().GetLockVersion() != after.state.GetLock().GetLockVersion() {
+		return errors.New("a range deletion has removed a lock")
+	}
+	if len(after.versions) > 0 || after.pending() != "" {
+		return errors.New("a range deletion has left a value")
 	}
 	return nil
 }

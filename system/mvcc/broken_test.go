@@ -74,7 +74,7 @@ func requireOnlyBIsBroken(t *testing.T, data memSnapshot) {
 		}
 	}
 
-	execute[proto.Message](t, data, &kvrpcpb.DeleteRangeRequest{StartKey: []byte("b"), EndKey: []byte("b\x00")})
+	require.NoError(t, data.deleteRange(&kvrpcpb.DeleteRangeRequest{StartKey: []byte("b"), EndKey: []byte("b\x00")}, 0, 0))
 	require.True(t, broken.IsRepaired(whole))
 }
 

@@ -33,6 +33,6 @@
 // # Evaluation
 //
 // Execute evaluates a command when its log entry is applied. The result depends only on the command
-// and the region's data, so all replicas agree. Execute uses only point reads. Read serves
-// read-only requests.
+// and the region's data, so all replicas agree. Execute uses only point reads. DeleteRange
+// evaluates a range deletion, which needs a scan. Read serves read-only requests.
 package mvcc

@@ -80,7 +80,7 @@ func Execute(data Reader, layout Layout, req proto.Message) (proto.Message, []Wr
 	case *kvrpcpb.ResolveLockRequest:
 		resp = c.resolveLock(r)
 	case *kvrpcpb.DeleteRangeRequest:
-		resp = c.deleteRange(r)
+		resp = c.eraseRange(r)
 	default:
 		panic(fmt.Sprintf("mvcc: %T is not a write command", req))
 	}
@@ -204,9 +204,9 @@ func (c *command) heartbeat(req *kvrpcpb.TxnHeartBeatRequest) *kvrpcpb.TxnHeartB
 	return &kvrpcpb.TxnHeartBeatResponse{LockTtl: r.Lock.GetLockTtl()}
 }
 
-// deleteRange removes all records in a range, including locks and old versions. It is not
-// transactional: reads at earlier timestamps lose the data too.
-func (c *command) deleteRange(req *kvrpcpb.DeleteRangeRequest) *kvrpcpb.DeleteRangeResponse {
+// eraseRange removes all records in a range, even the outcomes that other keys need. Only the log
+// entries of cluster versions 1 to 4 still require it; see [DeleteRange].
+func (c *command) eraseRange(req *kvrpcpb.DeleteRangeRequest) *kvrpcpb.DeleteRangeResponse {
 	if !req.GetNotifyOnly() {
 		c.writes = append(c.writes, Write{
 			// A range deletion carries its end key in Value.

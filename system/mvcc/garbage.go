@@ -197,7 +197,7 @@ func (s *sweep) visitState(k, v []byte) {
 			s.Locks = append(s.Locks, r.lockInfo())
 		}
 	case r.ValueTs != 0:
-	case r.CommitTs <= s.safePoint && (r.EndedTs == 0 || r.EndedTs < s.safePoint):
+	case r.isIdleSince(s.safePoint):
 		// Another transaction may lock the key before this is applied.
 		s.Ops = append(s.Ops, &ordealpb.Op{
 			Kind:   ordealpb.Op_COMPARE_AND_DELETE,
@@ -207,6 +207,11 @@ func (s *sweep) visitState(k, v []byte) {
 	default:
 		s.MoreLater = true
 	}
+}
+
+// isIdleSince reports whether every transaction that has ended on the key precedes the safe point.
+func (r record) isIdleSince(safePoint uint64) bool {
+	return r.CommitTs <= safePoint && (r.EndedTs == 0 || r.EndedTs < safePoint)
 }
 
 // flushDeletion removes a deletion marker after all the versions that it shadows. If the sweep

@@ -45,7 +45,7 @@ func (c *command) loadRecentOutcome(r record, start uint64) (commit uint64, ok b
 
 // finishTxn records a transaction's outcome at a key and releases its lock, if it holds one. commit
 // is 0 for a rollback. The outcome outlives the lock, so that a duplicate or delayed request
-// of the transaction finds the decision. Only garbage collection and range deletions remove it.
+// of the transaction finds the decision. Only garbage collection removes it.
 func (c *command) finishTxn(r record, start, commit uint64) {
 	// EndedTs tells loadRecentOutcome about outcomes that CommitTs does not reveal.
 	if commit == 0 || !r.isPrewrittenBy(start) {

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 
+	"google.golang.org/protobuf/proto"
+
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/wire"
 )
@@ -18,7 +20,7 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 	var errs, assertions keyErrors
 	fresh := make([]record, 0, len(req.GetMutations())) // the keys that this request locks
 	// commit is the timestamp for the fresh locks.
-	commit := max(req.GetMinCommitTs(), start+1, req.GetForUpdateTs()+1)
+	commit := RequestedCommit(req)
 	// minCommitTS is the bound that earlier locks have set.
 	minCommitTS := start + 1
 	onePhase := req.GetTryOnePc()
@@ -131,6 +133,27 @@ func ChooseAbove(req *kvrpcpb.PrewriteRequest, maxTS uint64) {
 	} else {
 		req.MinCommitTs = max(req.GetMinCommitTs(), maxTS+1)
 	}
+}
+
+// RequestedCommit returns the lowest commit timestamp that the timestamps in a prewrite allow. req
+// may be nil.
+func RequestedCommit(req *kvrpcpb.PrewriteRequest) uint64 {
+	return max(req.GetMinCommitTs(), req.GetStartVersion()+1, req.GetForUpdateTs()+1)
+}
+
+// ChosenCommit returns the highest commit timestamp that a client may derive from a response, instead
+// of obtaining one from PD. It returns 0 if there is none.
+func ChosenCommit(resp proto.Message) (ts uint64) {
+	switch r := resp.(type) {
+	case *kvrpcpb.PrewriteResponse:
+		return max(r.GetOnePcCommitTs(), r.GetMinCommitTs())
+	case *kvrpcpb.CheckSecondaryLocksResponse:
+		for _, lock := range r.GetLocks() {
+			ts = max(ts, lock.GetMinCommitTs())
+		}
+		return max(ts, r.GetCommitTs())
+	}
+	return 0
 }
 
 // newLock returns the lock for a mutation. old is the transaction's pessimistic lock, or nil. The

@@ -3,6 +3,10 @@ package mvcc
 import (
 	"maps"
 	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/kvrpcpb"
 )
 
 // memSnapshot holds records in memory.
@@ -11,6 +15,27 @@ type memSnapshot map[string][]byte
 func (m memSnapshot) Read(key []byte) ([]byte, bool, error) {
 	v, ok := m[string(key)]
 	return v, ok, nil
+}
+
+func (m memSnapshot) Scan(start, end []byte, visit func(key, value []byte) bool) error {
+	for _, key := range m.keysIn(start, end) {
+		if !visit([]byte(key), m[key]) {
+			break
+		}
+	}
+	return nil
+}
+
+// deleteRange deletes a range in parts of the given size.
+func (m memSnapshot) deleteRange(req *kvrpcpb.DeleteRangeRequest, safePoint uint64, partBytes int) error {
+	for rest := proto.CloneOf(req); ; {
+		writes, next, err := DeleteRange(m, rest, safePoint, partBytes)
+		m.write(writes)
+		if !next.More {
+			return err
+		}
+		rest.StartKey = next.Key
+	}
 }
 
 // keysIn returns the sorted keys in [start, end).

@@ -142,6 +142,9 @@ func (s *Store) auditLoad(r *audit.Report) {
 	for i := range s.pd.verifier.held {
 		charge(&s.pd.verifier.held[i].req)
 	}
+	for i := range s.pd.verifier.withheld {
+		charge(&s.pd.verifier.withheld[i].req)
+	}
 
 	for _, p := range s.sortedPeers {
 		sum := elsewhere[&p.load]

@@ -97,20 +97,6 @@ func TestBrokenKeyFailsOnlyItsRequests(t *testing.T) {
 	require.Empty(t, s.machine(1).node.BrokenKeys())
 }
 
-// TestGarbageScanWaitsForRangeDeletion checks that no range deletion is applied between a scan and its
-// result.
-func TestGarbageScanWaitsForRangeDeletion(t *testing.T) {
-	t.Parallel()
-	s := &script{t: t}
-	s.do("cluster stores=3 txn")
-	s.do("stall s2")
-	s.do("stall s3")
-	s.write(&kvrpcpb.DeleteRangeRequest{Context: s.context(s.machine(1), 1, nil), StartKey: []byte("a")})
-	require.Contains(t, s.collectGarbage(10), "range deletion is not yet applied")
-	s.do("sync s2")
-	require.NotContains(t, s.collectGarbage(10), "server_is_busy")
-}
-
 // TestLockOfAbsentKeyIsARead checks that no commit appears below a lock request that found no key.
 func TestLockOfAbsentKeyIsARead(t *testing.T) {
 	t.Parallel()

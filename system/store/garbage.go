@@ -3,14 +3,12 @@ package store
 import (
 	"bytes"
 	"errors"
-	"slices"
 
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
-	"ordeal/raft"
 	"ordeal/system/mvcc"
 )
 
@@ -33,15 +31,6 @@ type garbageState struct {
 	scannedClean bool `restart:"volatile"`
 	// next is the resume key of the scan.
 	next []byte `restart:"volatile"`
-	// lastRangeDeletion is the last entry in which this peer, as leader, proposed a range deletion.
-	lastRangeDeletion raft.ID `restart:"volatile"`
-}
-
-// isDeletingRange reports whether the leader p has proposed a range deletion that it has not applied.
-func (p *peer) isDeletingRange() bool {
-	last := p.garbage.lastRangeDeletion
-	isInLog := last.Term == p.group.Term() && last.Index > p.applied.Index
-	return isInLog || slices.ContainsFunc(p.unindexed, func(pr proposal) bool { return pr.deletesRange })
 }
 
 // isClean reports whether a scan would find no garbage at any safe point. It relies on a complete
@@ -63,12 +52,6 @@ func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGa
 	}
 	if p.applied.Term != p.group.Term() {
 		return regionError{err: region.ServerIsBusy("new leader has not yet applied an entry of its term")}
-	}
-
-	// A range deletion also removes outcomes, so a delayed request can write the same records again.
-	// Those would no longer be garbage when the result of this scan is applied.
-	if p.isDeletingRange() {
-		return regionError{err: region.ServerIsBusy("an earlier range deletion is not yet applied")}
 	}
 
 	// The scan counts as a read: a lock that it misses must commit after LocksUntil.

@@ -97,8 +97,8 @@ func (s *pdClient) requestRound(r *timestampRounds, onDone func()) {
 	}
 }
 
-// maxTimestamp returns a timestamp at or above every read of p's region, or 0 if p does not know
-// one.
+// maxTimestamp returns a timestamp at or above every read of p's region, except those in
+// verifier.reads, or 0 if p does not know one.
 func (s *pdClient) maxTimestamp(p *peer) uint64 {
 	if s.rounds.done < p.reads.round {
 		return 0

@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"math"
 	"time"
 
 	"ordeal/internal/proto/ordealpb"
@@ -22,7 +23,8 @@ import (
 // trip to each. Timestamps follow PD's clock, however. For a short time after a response, the store
 // presumes that a timestamp is valid if it is not ahead of that clock. The presumption always
 // starts from a response of PD, so errors do not accumulate: no timestamp in the data is ever more
-// than aheadMax ahead of PD.
+// than aheadMax ahead of PD. No commit is acknowledged on the presumption of another client's
+// timestamp; see pd_commit_wait.go.
 //
 // Stores choose commit timestamps above those of reads and earlier commits, and clients pass them
 // on. A correct client can thus inherit a timestamp that was wrongly presumed valid. A write that
@@ -54,6 +56,11 @@ type verifier struct {
 	unreachable bool
 	// held holds the waiting requests, oldest first. They count as pending; see admit.
 	held []heldRequest
+	// withheld holds the waiting responses, oldest first. Their requests count as pending too.
+	withheld []withheldReply
+	// reads holds the highest presumed timestamp at which each key was read; see pd_commit_wait.go.
+	// Beyond Config.WaitingMax keys, further reads count for their whole regions.
+	reads map[readKey]uint64
 }
 
 // heldRequest is a request that waits for a timestamp from PD.
@@ -87,8 +94,8 @@ func (s *pdClient) holdUnlessVerified(req *request) bool {
 	}
 	if s.isPresumed(req, ts) {
 		// Renew the timestamp early, so that a busy store holds no requests.
-		if s.now.Sub(v.respondedAt) > presumeFor/2 && !v.rounds.pending {
-			s.requestVerification()
+		if s.now.Sub(v.respondedAt) > presumeFor/2 {
+			s.ensureVerification()
 		}
 		return false
 	}
@@ -131,6 +138,8 @@ func (s *pdClient) requestVerification() {
 func (s *pdClient) onVerification() {
 	s.verifier.respondedAt = s.now
 	s.verifier.unreachable = false
+	s.widenReads(s.verifier.rounds.ts)
+	s.releaseWithheld()
 	s.releaseHeld()
 }
 
@@ -141,6 +150,15 @@ func (s *pdClient) tickVerifier() {
 	if len(v.held) > 0 && s.ticks-v.held[0].req.admittedTick >= uint64(s.cfg.ElectionTicks/2) {
 		v.unreachable = true
 		s.releaseHeld()
+	}
+
+	s.releaseWithheld()
+	if len(v.withheld) > 0 {
+		s.ensureVerification()
+	}
+	if s.now.Sub(v.respondedAt) > presumeFor { // an idle store keeps no reads
+		s.widenReads(math.MaxUint64)
+		v.reads = nil
 	}
 }
 

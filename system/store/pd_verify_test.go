@@ -178,7 +178,7 @@ func TestInheritedTimestampsAreNotRejected(t *testing.T) {
 	s.advanceClocks(presumeFor)
 	lastPresumed := atMillis(uint64((presumeFor+presumeSlack).Milliseconds())+1) - 1
 	s.readAt(lastPresumed) // the fake PD's clock never advances
-	chosen := s.commitInOnePhase("a")
+	chosen := s.commitInOnePhase("k")
 	require.Greater(t, chosen, lastPresumed)
 
 	applied := s.appliedWrites()
@@ -197,10 +197,12 @@ func TestRecentWritesNeedNoRequestToPD(t *testing.T) {
 	before := s.pd.timestamps
 	s.advanceClocks(presumeFor / 4)
 	writes := s.writesAt(atMillis(uint64(presumeFor.Milliseconds() / 4)))
-	for _, call := range writes {
+	last := len(writes) - 1
+	for _, call := range writes[:last] {
 		s.write(call)
 	}
 	require.Equal(t, before, s.pd.timestamps)
+	require.Empty(t, s.write(writes[last]), "its response reveals a commit ahead of PD")
 	require.Len(t, writes, *applied)
 }
 

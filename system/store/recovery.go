@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -123,6 +124,7 @@ func (s *recovery) checkpointFor(req *ordealpb.PDRequest) *ordealpb.PDCheckpoint
 	report.TimestampBound = max(have.GetTimestampBound(), s.state.GetTimestampBound())
 	// A leader commits above the reads that it has served, so these must not be in the future
 	// either.
+	s.pd.widenReads(math.MaxUint64)
 	for _, p := range s.sortedPeers {
 		if physical := s.pd.highestTimestamp(p) >> logicalBits; physical < physicalYear2200 {
 			report.TimestampBound = max(report.GetTimestampBound(), physical)

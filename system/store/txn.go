@@ -89,6 +89,9 @@ func storeChoosesTimestamp(call *tikvpb.BatchCommandsRequest_Request) bool {
 // applyTxn evaluates a transactional command and applies its writes.
 func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 	call := wire.MustDecode[tikvpb.BatchCommandsRequest_Request](op.GetValue())
+	if op.GetPartBytes() > 0 {
+		return s.applyRangeDeletion(p, call.GetDeleteRange(), int(op.GetPartBytes()))
+	}
 	inner := wire.Inner(call)
 	if rejection := mvcc.CheckSafePoint(inner, p.garbage.safePoint); rejection != nil {
 		return opResult{txn: rejection}, nil
@@ -110,14 +113,7 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 	if len(writes) > 0 {
 		s.recovery.observeTimestamp(mvcc.WriteTimestamp(inner))
 	}
-	event.Publish(&s.cfg.Events.TxnApplied, event.TxnApplied{
-		Store:     s.id(),
-		Region:    p.region.GetId(),
-		Index:     p.applied.Index,
-		Request:   inner,
-		Response:  resp,
-		SafePoint: p.garbage.safePoint,
-	})
+	s.publishTxnApplied(p, inner, resp)
 
 	if outcomeMayBeCollected(inner, resp, p.garbage.safePoint) {
 		resp = &kvrpcpb.CommitResponse{
@@ -138,6 +134,18 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 	}
 	s.applyTxnWrites(p, writes)
 	return opResult{txn: resp}, nil
+}
+
+// publishTxnApplied publishes a command of the entry that is being applied, before its writes.
+func (s *applier) publishTxnApplied(p *peer, req, resp proto.Message) {
+	event.Publish(&s.cfg.Events.TxnApplied, event.TxnApplied{
+		Store:     s.id(),
+		Region:    p.region.GetId(),
+		Index:     p.applied.Index,
+		Request:   req,
+		Response:  resp,
+		SafePoint: p.garbage.safePoint,
+	})
 }
 
 // outcomeMayBeCollected reports whether a commit may have failed only because it is a duplicate
@@ -182,6 +190,9 @@ func (s *operations) readTxn(p *peer, req *request, reader *regionReader) (*orde
 		Request:    wire.Inner(call),
 		Response:   resp,
 		Unverified: req.unverified,
+		ByKey:      req.recordedByKey,
+		Region:     p.region.GetId(),
+		Term:       p.group.Term(),
 	})
 	return &ordealpb.Response{
 		Body:    &ordealpb.Response_Txn{Txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, resp)},

@@ -118,7 +118,7 @@ func (s *Store) Start(ctx context.Context, req wire.Call, callback func(proto.Me
 		}
 		s.send(ctx, r, func(resp *ordealpb.Response) { callback(wire.Inner(resp)) })
 	case *kvrpcpb.ResolveLockRequest, *kvrpcpb.SplitRegionRequest, *kvrpcpb.PessimisticLockRequest,
-		*kvrpcpb.PessimisticRollbackRequest:
+		*kvrpcpb.PessimisticRollbackRequest, *kvrpcpb.DeleteRangeRequest:
 		s.Host.Go(func() { callback(s.executeInParts(ctx, req)) })
 	default:
 		s.send(ctx, req, func(resp *ordealpb.Response) { callback(wire.Inner(resp)) })

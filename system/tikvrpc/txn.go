@@ -92,6 +92,8 @@ func (s *Store) executeInParts(ctx context.Context, req wire.Call) proto.Message
 		return s.pessimisticLock(ctx, r)
 	case *kvrpcpb.PessimisticRollbackRequest:
 		return s.pessimisticRollback(ctx, r)
+	case *kvrpcpb.DeleteRangeRequest:
+		return s.deleteRange(ctx, r)
 	}
 	panic(fmt.Sprintf("tikvrpc: unexpected multi-part call %T", req))
 }
@@ -119,6 +121,21 @@ func (s *Store) eachPart(ctx context.Context, req wire.Call, reserve Reserve,
 			return err
 		}
 	}
+}
+
+// deleteRange deletes a range of one region. After an error, its first parts may be deleted.
+func (s *Store) deleteRange(ctx context.Context, req *kvrpcpb.DeleteRangeRequest) *kvrpcpb.DeleteRangeResponse {
+	var last *kvrpcpb.DeleteRangeResponse
+	rest := proto.CloneOf(req)
+	err := s.eachPart(ctx, rest, ReserveNothing, func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool {
+		last = part.GetDeleteRange()
+		rest.StartKey = from
+		return true
+	})
+	if err != nil {
+		return &kvrpcpb.DeleteRangeResponse{RegionError: err}
+	}
+	return last
 }
 
 // eachLock calls fn with each batch of the locks that req finds. A limit of 0 means no limit. It

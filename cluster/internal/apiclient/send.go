@@ -206,6 +206,7 @@ func (c *Client) check(step *apimodel.Step, got proto.Message, rejection string,
 		return errors.New("another client has resolved a transaction of the call")
 	}
 	if executed {
+		c.inaccurate = c.inaccurate || (more && step.InParts) // only the first part was executed
 		c.model = step.Next
 		c.executed = append(c.executed, executedCall{at: c.p.Now(), call: c.call, step: step})
 		return nil

@@ -44,11 +44,7 @@ func (s *Step) transactional() proto.Message {
 	case *kv.ScanLockRequest:
 		return s.scanLock(r)
 	case *kv.DeleteRangeRequest:
-		keys := s.wholeRange(r.StartKey, r.EndKey)
-		if !r.NotifyOnly {
-			s.remove(keys...)
-		}
-		return &kv.DeleteRangeResponse{}
+		return s.deleteRange(r)
 	case *kv.PrewriteRequest:
 		return s.prewrite(r)
 	case *kv.PessimisticLockRequest:
@@ -105,6 +101,26 @@ func (s *Step) get(r *kv.GetRequest) *kv.GetResponse {
 	}
 	p := pairs[0]
 	return &kv.GetResponse{Error: p.Error, Value: p.Value, CommitTs: p.CommitTs}
+}
+
+// deleteRange removes the committed and the prewritten values in a range. Locks and outcomes remain,
+// because they decide the fate of keys outside the range.
+func (s *Step) deleteRange(r *kv.DeleteRangeRequest) *kv.DeleteRangeResponse {
+	keys := s.wholeRange(r.StartKey, r.EndKey)
+	if r.NotifyOnly {
+		return &kv.DeleteRangeResponse{}
+	}
+	s.InParts = !s.invalid
+	for _, key := range keys {
+		k := s.key(key)
+		k.versions, k.pending = nil, nil
+		if k.writes() {
+			k.lock = proto.CloneOf(k.lock)
+			k.lock.LockType = kv.Op_Lock
+		}
+		s.Next.keys[string(key)] = k
+	}
+	return &kv.DeleteRangeResponse{}
 }
 
 // pessimisticRollback removes the transaction's pessimistic locks, unless they were taken after

@@ -161,6 +161,7 @@ func (s *Step) adoptChoices(got proto.Message) {
 }
 
 // withBounds returns a model whose unknown minimum commit timestamps are raised to those of locks.
+// No commit was acknowledged at such a bound, so a reader may have pushed it ahead of PD.
 func (m *Model) withBounds(locks []*kv.LockInfo) *Model {
 	next := *m
 	next.keys = maps.Clone(m.keys)
@@ -173,7 +174,6 @@ func (m *Model) withBounds(locks []*kv.LockInfo) *Model {
 		if lock.MinCommitTs > k.lock.MinCommitTs {
 			k.lock = proto.CloneOf(k.lock)
 			k.lock.MinCommitTs = lock.MinCommitTs
-			next.impliedRead = max(next.impliedRead, lock.MinCommitTs-1)
 		}
 		next.keys[string(lock.Key)] = k
 	}

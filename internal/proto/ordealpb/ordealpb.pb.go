@@ -1991,7 +1991,7 @@ type Response struct {
 	// The reason why the request is invalid, for kinds whose response has no such field.
 	Error string `protobuf:"bytes,11,opt,name=error,proto3" json:"error,omitempty"`
 	// A scan stopped at its limit, or at the store's response size limit, before the end of its range
-	// in the region.
+	// in the region. It is also set if a transactional range deletion must continue at next_key.
 	More bool `protobuf:"varint,12,opt,name=more,proto3" json:"more,omitempty"`
 	// The plain key at which an incomplete transactional scan resumes. In a reverse scan, it is the
 	// exclusive end of the next part.
@@ -6456,7 +6456,10 @@ type Op struct {
 	// For a transactional call: mvcc.Layout.InlineBytes. It is 0 before cluster version 3.
 	InlineBytes uint32 `protobuf:"varint,8,opt,name=inline_bytes,json=inlineBytes,proto3" json:"inline_bytes,omitempty"`
 	// For a transactional call: the opposite of mvcc.Layout.Lenient. It is set from cluster version 4 on.
-	Strict        bool `protobuf:"varint,9,opt,name=strict,proto3" json:"strict,omitempty"`
+	Strict bool `protobuf:"varint,9,opt,name=strict,proto3" json:"strict,omitempty"`
+	// For a transactional range deletion: the size of the part that it deletes; see mvcc.DeleteRange.
+	// It is 0 before cluster version 5, and the operation then erases all records of its range.
+	PartBytes     uint64 `protobuf:"varint,10,opt,name=part_bytes,json=partBytes,proto3" json:"part_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6552,6 +6555,13 @@ func (x *Op) GetStrict() bool {
 		return x.Strict
 	}
 	return false
+}
+
+func (x *Op) GetPartBytes() uint64 {
+	if x != nil {
+		return x.PartBytes
+	}
+	return 0
 }
 
 type AdminCommand struct {
@@ -9388,7 +9398,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\aCommand\x120\n" +
 	"\x05epoch\x18\x01 \x01(\v2\x1a.ordeal.metapb.RegionEpochR\x05epoch\x12%\n" +
 	"\x03ops\x18\x02 \x03(\v2\x13.ordeal.ordealpb.OpR\x03ops\x123\n" +
-	"\x05admin\x18\x03 \x01(\v2\x1d.ordeal.ordealpb.AdminCommandR\x05admin\"\x8f\x03\n" +
+	"\x05admin\x18\x03 \x01(\v2\x1d.ordeal.ordealpb.AdminCommandR\x05admin\"\xae\x03\n" +
 	"\x02Op\x12,\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x18.ordeal.ordealpb.Op.KindR\x04kind\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x14\n" +
@@ -9398,7 +9408,10 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x05pairs\x18\x06 \x03(\v2\x19.ordeal.ordealpb.KeyValueR\x05pairs\x12\x15\n" +
 	"\x06max_ts\x18\a \x01(\x04R\x05maxTs\x12!\n" +
 	"\finline_bytes\x18\b \x01(\rR\vinlineBytes\x12\x16\n" +
-	"\x06strict\x18\t \x01(\bR\x06strict\"s\n" +
+	"\x06strict\x18\t \x01(\bR\x06strict\x12\x1d\n" +
+	"\n" +
+	"part_bytes\x18\n" +
+	" \x01(\x04R\tpartBytes\"s\n" +
 	"\x04Kind\x12\a\n" +
 	"\x03PUT\x10\x00\x12\n" +
 	"\n" +

@@ -6247,6 +6247,9 @@ func (m *Op) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	if m.PartBytes != 0 {
+		n += codec.SizeNumber(10<<3|codec.Varint, m.PartBytes)
+	}
 	if m.Strict {
 		n += codec.SizeNumber(9<<3|codec.Varint, codec.Bool(m.Strict))
 	}
@@ -6284,6 +6287,9 @@ func (m *Op) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.PartBytes != 0 {
+		b = codec.PrependNumber(b, 10<<3|codec.Varint, m.PartBytes)
 	}
 	if m.Strict {
 		b = codec.PrependNumber(b, 9<<3|codec.Varint, codec.Bool(m.Strict))
@@ -6341,6 +6347,8 @@ func (m *Op) DecodeKnown(data []byte) bool {
 			m.InlineBytes = uint32(d.Number())
 		case 9<<3 | codec.Varint:
 			m.Strict = d.Number() != 0
+		case 10<<3 | codec.Varint:
+			m.PartBytes = d.Number()
 		default:
 			return false
 		}

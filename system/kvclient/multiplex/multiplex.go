@@ -17,11 +17,12 @@ import (
 )
 
 // IsUnary reports whether a call needs its own gRPC call instead of the shared stream.
-// BatchCommands has no compare-and-swap, and large messages would delay subsequent calls.
+// BatchCommands has no compare-and-swap, and large messages would delay subsequent calls. A
+// transactional range deletion must stop when its caller gives up.
 func IsUnary(call wire.Call) bool {
 	switch call.(type) {
 	case *kvrpcpb.RawCASRequest, *kvrpcpb.RawScanRequest, *kvrpcpb.RawDeleteRangeRequest,
-		*kvrpcpb.RawBatchGetRequest, *kvrpcpb.RawBatchPutRequest:
+		*kvrpcpb.RawBatchGetRequest, *kvrpcpb.RawBatchPutRequest, *kvrpcpb.DeleteRangeRequest:
 		return true
 	}
 	return false

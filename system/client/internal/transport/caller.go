@@ -138,9 +138,10 @@ func (c *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 		return calls[0].Response, calls[0].Err
 	}
 	call.GetContext().ClusterId = c.net.clusterID.Load()
-	if _, scan := call.(*kvrpcpb.RawScanRequest); scan {
-		// Scans queue at a store. If all of them timed out early and were retried, none would
-		// finish.
+	switch call.(type) {
+	case *kvrpcpb.RawScanRequest, *kvrpcpb.DeleteRangeRequest:
+		// Scans queue at a store, and a transactional range deletion reads its range. If they timed out
+		// early and were retried, none would finish.
 		timeout = max(timeout, c.deadline.Sub(c.Now())/2)
 	}
 
