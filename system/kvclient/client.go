@@ -150,6 +150,8 @@ type Client struct {
 	follower uint64
 	// last is the most recently started operation.
 	last *op
+	// locksResolvedBefore is the timestamp before which CollectGarbage has resolved all locks.
+	locksResolvedBefore uint64
 }
 
 // New returns a client that runs on p and uses the given PD members. It panics if pd is empty.

@@ -61,30 +61,43 @@ func (c *Client) CollectGarbage(keep time.Duration) error {
 		return err
 	}
 
-	var next []byte
-	for more := true; more; {
-		next, more, err = c.collectPart(next, points, keep > 0)
-		if err != nil {
+	// Another client may have advanced the safe point without resolving the locks before it. Those
+	// locks need the outcomes that are about to be removed.
+	safePoint := points.GetGcSafePoint()
+	if safePoint > c.locksResolvedBefore {
+		if err := c.collectAll(0, safePoint-1); err != nil {
 			return err
 		}
+		c.locksResolvedBefore = safePoint
+	}
+	if keep <= 0 {
+		return c.collectAll(safePoint, 0)
+	}
+	if err := c.collectAll(safePoint, points.GetTxnSafePoint()); err != nil {
+		return err
 	}
 
 	// All locks before the transaction safe point are now resolved, so its versions may be
 	// collected.
-	if keep > 0 {
-		_, err = c.SafePoints(&pdpb.GCState{GcSafePoint: points.GetTxnSafePoint()}, nil)
+	c.locksResolvedBefore = points.GetTxnSafePoint()
+	_, err = c.SafePoints(&pdpb.GCState{GcSafePoint: points.GetTxnSafePoint()}, nil)
+	return err
+}
+
+// collectAll removes the garbage at safePoint from all regions, and resolves the locks of the
+// transactions that started up to locksUntil.
+func (c *Client) collectAll(safePoint, locksUntil uint64) (err error) {
+	var next []byte
+	for more := true; more && err == nil; {
+		next, more, err = c.collectPart(next, safePoint, locksUntil)
 	}
 	return err
 }
 
-// collectPart collects garbage in part of a region, starting at the encoded key from. If resolve is
-// set, it also resolves the locks up to the transaction safe point. next is the key at which to
-// continue if more is set.
-func (c *Client) collectPart(from []byte, points *pdpb.GCState, resolve bool) (next []byte, more bool, err error) {
-	req := &ordealpb.CollectGarbageRequest{SafePoint: points.GetGcSafePoint(), StartKey: from}
-	if resolve {
-		req.LocksUntil = points.GetTxnSafePoint()
-	}
+// collectPart is like collectAll for part of a region, starting at the encoded key from. next is the
+// key at which to continue if more is set.
+func (c *Client) collectPart(from []byte, safePoint, locksUntil uint64) (next []byte, more bool, err error) {
+	req := &ordealpb.CollectGarbageRequest{SafePoint: safePoint, LocksUntil: locksUntil, StartKey: from}
 	resp, err := c.newOp(readOp, "collect garbage from", from).sendToKey(from, func(e *entry) wire.Call {
 		return &ordealpb.AdminRequest{
 			Context: e.context(),
