@@ -377,3 +377,42 @@ func TestBackupWithoutTimestampIsNotResumed(t *testing.T) {
 		require.ErrorContains(t, err, "has no timestamp")
 	})
 }
+
+func TestRestoreKeepsConcurrentTransaction(t *testing.T) {
+	t.Parallel()
+	afterInterruption(t, func(j *backup.Job, client *kvclient.Client) {
+		_, err := j.Backup(t.Context(), nil, nil)
+		require.NoError(t, err)
+		j.OnPhase = func(phase backup.Phase, _ backup.Total) {
+			if phase == backup.PhaseWrite {
+				_, err := client.Txn().Put(key(1), []byte("concurrent"))
+				require.NoError(t, err)
+			}
+		}
+		_, err = j.Restore(t.Context(), true /* replace */)
+		require.ErrorContains(t, err, "contains other data")
+		value, _, _, err := client.Txn().Get(key(1))
+		require.NoError(t, err)
+		require.Equal(t, "concurrent", string(value))
+	})
+}
+
+func TestRestoreChecksKeysBeforeDeleting(t *testing.T) {
+	t.Parallel()
+	var rawBackup string
+	runJob(t, newCluster(t, 1, 3), func(j *backup.Job) {
+		_, err := j.Client.BatchPutPart([]*kvrpcpb.KvPair{{Key: make([]byte, mvcc.KeySizeMax+1), Value: []byte("v")}})
+		require.NoError(t, err)
+		_, err = j.Backup(t.Context(), nil, nil)
+		require.NoError(t, err)
+		rawBackup = j.Dir
+	})
+	afterInterruption(t, func(j *backup.Job, client *kvclient.Client) {
+		j.Dir = rawBackup
+		_, err := j.Restore(t.Context(), true /* replace */)
+		require.ErrorContains(t, err, "-api=raw")
+		_, found, _, err := client.Txn().Get(key(0))
+		require.NoError(t, err)
+		require.True(t, found)
+	})
+}

@@ -10,6 +10,8 @@ import (
 
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/region"
+	"ordeal/system/kvclient"
+	"ordeal/system/mvcc"
 )
 
 // errStopIteration stops an iteration early.
@@ -87,7 +89,8 @@ const restoreRoundsMax = 5
 // written by an interrupted restore are skipped. Finally, Restore reads the range back, since a
 // deletion whose response was lost may take effect late.
 //
-// No other client should write to the range during the restore.
+// Restore fails if it finds another client's write in the range. In a raw cluster, it may instead
+// overwrite a concurrent write of a key that is in the backup.
 func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
 	m, err := Read(j.Dir)
 	if err != nil {
@@ -95,6 +98,10 @@ func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
 	}
 	j.beginPhase(PhaseVerify, m.Total)
 	m, err = verify(j.Dir, func(seen Total, at []byte) error {
+		if _, isTxn := j.Client.(*kvclient.TxnClient); isTxn && len(at) > mvcc.KeySizeMax {
+			return fmt.Errorf("the backup has a key of %d B, but a transactional cluster allows %d B; "+
+				"restore it into a cluster with -api=raw", len(at), mvcc.KeySizeMax)
+		}
 		j.report(j.CheckProgress, seen, at)
 		return ctx.Err()
 	})
@@ -174,6 +181,10 @@ func (j *Job) writeBatch(ctx context.Context, pairs []*kvrpcpb.KvPair, to []byte
 	}
 	for rest := pairs; len(rest) > 0; {
 		err := j.retry(ctx, rest[0].GetKey(), to, func() error {
+			if txn, ok := j.Client.(*kvclient.TxnClient); ok {
+				rest = nil
+				return txn.PutMissing(pairs) // the next comparison reports another client's value
+			}
 			n, err := j.Client.BatchPutPart(rest)
 			rest = rest[n:]
 			return err
