@@ -39,7 +39,9 @@ func startLateCommits(tx *checks.Transactions, step *harness.StepRun) {
 	// due queues the leaders that have not received their late commit yet.
 	var due []state.PeerKey
 	event.On(&tx.Observer.Stores.TxnRead, func(e event.TxnRead) {
-		tx.LastRead = max(tx.LastRead, mvcc.ReadTimestamp(e.Request))
+		if !e.Unverified { // its timestamp may be far ahead of PD
+			tx.LastRead = max(tx.LastRead, mvcc.ReadTimestamp(e.Request))
+		}
 	})
 	event.On(&tx.Observer.Stores.Elected, func(e event.Elected) {
 		due = append(due, state.PeerKey{Store: e.Store, Region: e.Region})

@@ -63,7 +63,7 @@ var DuringSchedule = []Kind{
 	{
 		StepKind: harness.StepKind{
 			Name:   "abandoned-locks",
-			About:  "clients that often crash or lose their cleanups write keys that no client reads",
+			About:  "clients that often crash or lose their cleanups write keys that no client reads, and delete ranges",
 			PerRun: 1,
 		},
 		requires: []precondition{hasTransactions},
@@ -78,6 +78,18 @@ var DuringSchedule = []Kind{
 		},
 		requires: []precondition{hasTransactions, hasFewRegions},
 		run:      func(r *Set, step *harness.StepRun) { startLateCommits(r.Txns, step) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:      "invented-timestamps",
+			About:     "a client reads at timestamps that it extrapolates with its own clock",
+			PerRun:    0.7,
+			Uses:      []string{"transfer-leader/pd"},
+			Selective: true,
+			Once:      true,
+		},
+		requires: []precondition{hasTransactions},
+		run:      func(r *Set, step *harness.StepRun) { inventTimestamps(r.Txns, step) },
 	},
 	{
 		StepKind: harness.StepKind{

@@ -85,6 +85,8 @@ const (
 	garbageLockTTL = 200 * time.Millisecond
 	// garbageValueMax bounds the size of its values, in bytes.
 	garbageValueMax = 400
+	// A new client takes over before a pass with probability 1/newCollectorOdds, as after an election in PD.
+	newCollectorOdds = 8
 )
 
 // collector returns a client for garbage collection, which has the habits of those of the workload.
@@ -111,6 +113,7 @@ func (tx *Transactions) CollectGarbage(step *harness.StepRun) {
 	tx.callBelowSafePoints(bucket)
 	tx.Handle.Go(cluster.ProbeNode, "garbage", func(p world.Proc) {
 		took := time.Millisecond // the duration of the last pass
+		var collector *kvclient.Client
 		for pass := 2; !tx.Handle.FaultsEnded(); pass += 2 {
 			if step.Performs(pass - 1) {
 				tx.startGarbageWriter(step, pass-1, bucket, min(took, time.Second))
@@ -119,7 +122,9 @@ func (tx *Transactions) CollectGarbage(step *harness.StepRun) {
 				began := p.Now()
 				end := step.Record(state.NewAction(state.NoVariant, pass, phrase.Format("collects garbage in all regions")))
 				seeded := state.SeededProc{Proc: p, Rng: step.Rand(pass)}
-				collector := tx.collector(seeded, tx.Knobs.Client, tx.Handle.FaultsEnded)
+				if collector == nil || xrand.OneIn(seeded.Rng, newCollectorOdds) {
+					collector = tx.collector(seeded, tx.Knobs.Client, tx.Handle.FaultsEnded)
+				}
 				end(state.ResultOf(collector.CollectExpired()))
 				took = p.Now().Sub(began)
 			}
@@ -230,6 +235,8 @@ const (
 	unreadGroupKeys = 6
 	// unreadTxnsMax bounds the transactions in one group.
 	unreadTxnsMax = 32
+	// A range deletion follows a transaction with probability 1/unreadDeletionOdds.
+	unreadDeletionOdds = 4
 )
 
 // AbandonLocks runs transactions that often leave locks behind, at most until the faults end. Each meets
@@ -239,23 +246,29 @@ func (tx *Transactions) AbandonLocks(step *harness.StepRun) {
 	for client := range unreadClients {
 		rng := step.Rand(client)
 		tx.Handle.Go(cluster.ProbeNode, "abandoned locks", func(p world.Proc) {
-			kv := workloadkv.NewTxnKV(tx.Cluster.InterruptibleClient(p), rng, true /* mayCrash */, nil /* onStats */)
+			cl := tx.Cluster.InterruptibleClient(p)
+			kv := workloadkv.NewTxnKV(cl, rng, true /* mayCrash */, nil /* onStats */)
 			kv.Fragile = true
 			for group := range unreadGroups {
-				tx.writeUnread(kv, rng, unreadKeys(rng, client*unreadGroups+group))
+				tx.writeUnread(cl, kv, rng, unreadKeys(rng, client*unreadGroups+group))
 			}
 		})
 	}
 }
 
-// writeUnread runs transactions that each write up to half of the keys, and may lock any of them.
-func (tx *Transactions) writeUnread(kv *workloadkv.TxnKV, rng *rand.Rand, keys [][]byte) {
+// writeUnread runs transactions that each write up to half of the keys, and may lock any of them. In
+// between, it deletes ranges that contain one of the keys.
+func (tx *Transactions) writeUnread(cl *kvclient.Client, kv *workloadkv.TxnKV, rng *rand.Rand, keys [][]byte) {
 	for left := xrand.Between(rng, 1, unreadTxnsMax); left > 0 && !tx.Handle.FaultsEnded(); left-- {
 		written := rng.Perm(len(keys))[:xrand.Between(rng, 1, len(keys)/2)]
 		// Any outcome is valid, as long as all keys share it.
 		_ = kv.Write(keys, xslices.Map(written, func(i int) *kvrpcpb.Mutation {
 			return &kvrpcpb.Mutation{Op: kvrpcpb.Op_Put, Key: keys[i], Value: fmt.Append(nil, left)}
 		}))
+		if xrand.OneIn(rng, unreadDeletionOdds) {
+			key := keys[xrand.Pick(rng, written...)]
+			_, _, _ = cl.Txn().DeleteRange(key, Successor(key))
+		}
 	}
 }
 
