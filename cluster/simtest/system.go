@@ -74,6 +74,10 @@ var _ interface {
 // Isolation implements harness.Isolated.
 func (system) Isolation() txn.Level { return txn.StrongSnapshotIsolation }
 
+// txnDriftMax bounds the drift of clocks in a transactional run. It is about that of a poor real clock.
+// Locks expire by the clocks of PD, so the exaggerated drift of other runs would break the time limits.
+const txnDriftMax = 0.001
+
 // Configure implements harness.Configurer. It generates the knobs.
 func (sys system) Configure(p *harness.Parameters) {
 	r := sys.r
@@ -84,8 +88,7 @@ func (sys system) Configure(p *harness.Parameters) {
 		r.tune(k)
 	}
 	if r.Workload.Transactions {
-		// PD's timestamps follow the wall clock, which must be the same for all members
-		k.Store.ClockDrift = 0
+		k.Store.ClockDrift = min(k.Store.ClockDrift, txnDriftMax)
 	}
 	p.World = sim.Config{
 		Seed:       harness.WorldSeed(cfg.RandSeed(), cfg.SecondSeed),
