@@ -24,6 +24,8 @@ import (
 //   - A majority of the founders suffices if all of those are waiting too, so that a new group can
 //     start while a machine is down. An existing group looks the same only if most of its members
 //     have no data, in which case it must be rebuilt anyway.
+//   - A sole founder has no witnesses. It listens for a while instead, because members that have
+//     joined it would send it Raft messages.
 //   - The witnesses of a joining member are the voters in its first snapshot, and it needs a
 //     majority. The voters cannot change while a member is joining, so two such majorities overlap.
 //
@@ -49,10 +51,11 @@ type admission struct {
 	snapshot *raft.Message `restart:"volatile"`
 }
 
-// initializeAdmission gives an empty disk its ID. A sole founder has no witnesses to wait for.
+// initializeAdmission gives an empty disk its ID. A sole founder listens for an earlier group only
+// if it is also configured to listen for earlier stores.
 func (r *replica) initializeAdmission() {
 	record := &ordealpb.PDAdmission{DiskId: max(r.nonce, 1)}
-	record.Waiting = r.cfg.Join || len(r.cfg.Members) > 1
+	record.Waiting = r.cfg.Join || len(r.cfg.Members) > 1 || r.cfg.BootstrapDelay > 0
 	r.batch.Put(engine.PDAdmissionKey(), wire.Marshal(record))
 }
 
@@ -61,6 +64,10 @@ func (r *replica) initializeAdmission() {
 func (r *replica) loadAdmission() {
 	raw, _ := r.eng.Get(engine.PDAdmissionKey())
 	r.admission.record = wire.MustDecode[ordealpb.PDAdmission](raw)
+	if r.admission.record.GetWaiting() && !r.admission.record.GetRefused() && r.version != 0 {
+		// Such a build has used the disk after a rollback, and has applied entries.
+		r.admission.record = &ordealpb.PDAdmission{}
+	}
 	r.admission.responses = map[uint64]*ordealpb.PDDisk{}
 	r.fenced = r.admission.record.GetRefused()
 }
@@ -202,7 +209,8 @@ func (r *replica) isRegistered() bool {
 
 	founders := 1 + len(witnesses)
 	waited := 1 + xslices.Count(witnesses, func(id uint64) bool { return r.admission.responses[id].GetWitnessWaited() })
-	return registered == len(witnesses) || (waited > founders/2 && r.ticks >= foundingTicks)
+	unanimous := founders > 1 && registered == len(witnesses)
+	return unanimous || (waited > founders/2 && r.ticks >= foundingTicks)
 }
 
 // admitIfRegistered ends the wait if it can.
@@ -253,6 +261,9 @@ func (r *replica) stepWithoutData(m *raft.Message, v version.Version) {
 // indicatesLostVotes reports whether m shows that this member, which is waiting or empty, has had
 // another disk. A joining member becomes a voter only after it has acknowledged a snapshot.
 func (r *replica) indicatesLostVotes(m *raft.Message) bool {
+	if r.isSingleMember() {
+		return true // only this member can have added the sender
+	}
 	switch raft.KindOf(m) {
 	case raft.KindVote:
 		return r.isEmpty()

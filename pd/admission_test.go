@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/engine"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
 )
 
 // admissionTime is ample time for a member to be admitted or refused, and for an election.
@@ -119,4 +121,38 @@ func TestRebuildByMinorityIsIgnored(t *testing.T) {
 	g.runFor(admissionTime)
 	require.Len(t, g.members[2].AwaitedMembers(), 2)
 	require.NotZero(t, g.mustCall(allocID(1)).GetAllocId().GetId())
+}
+
+// TestSoleFounderWithLostDiskIsFenced checks that the founder of a group that has grown does not start
+// a second group, with or without a rebuild.
+func TestSoleFounderWithLostDiskIsFenced(t *testing.T) {
+	t.Parallel()
+	for _, rebuild := range []Rebuild{{}, {ClusterID: 1, Number: 1}} {
+		g := newPDGroup(t, 1, func(c *Config) { c.BootstrapDelay = time.Second })
+		t.Cleanup(g.close)
+		for i := 1; i < 3; i++ {
+			g.start(true /* join */)
+			g.mustChangeMembers(addMember(i))
+			g.runFor(admissionTime)
+		}
+		g.cfg.Rebuild = rebuild
+		g.loseDisk(0)
+		g.runFor(admissionTime)
+		require.True(t, g.members[0].Fenced())
+		require.NotZero(t, g.mustCall(allocID(1)).GetAllocId().GetId())
+	}
+}
+
+// TestWaitEndsInRollback gives a member the record that an older build leaves untouched while it takes
+// part in the group.
+func TestWaitEndsInRollback(t *testing.T) {
+	t.Parallel()
+	g := newFounders(t, 3, 3)
+	g.members[2].rep.batch.Put(engine.PDAdmissionKey(), wire.Marshal(&ordealpb.PDAdmission{DiskId: 7, Waiting: true}))
+	g.mustCall(allocID(1)) // syncs the record
+	g.runFor(time.Second)
+	g.crash(2)
+	g.restart(2)
+	g.runFor(admissionTime)
+	require.True(t, g.members[2].rep.runsRaft())
 }

@@ -57,8 +57,11 @@ type provisional struct {
 	policy *ordealpb.PlacementPolicy
 	// foundingReplicas is the number of replicas with which the cluster was bootstrapped.
 	foundingReplicas int
-	// voters is the median number of voters of the regions at the election.
+	// voters is the median number of voters of the regions at the election. A rebuilt PD knows no
+	// regions then, and takes those that report first.
 	voters int
+	// awaitsRegions is true until then.
+	awaitsRegions bool
 	// history is the time by which the safe point was then behind the timestamps.
 	history time.Duration
 	// neverCollected is true if an older build has run a transactional cluster without a safe point.
@@ -77,6 +80,9 @@ func (m *Member) storeFirstSettings() {
 func (m *Member) updateProvisional() {
 	if m.provisional == nil {
 		return
+	}
+	if m.awaitsRegions() {
+		m.provisional.countVoters(m.Regions())
 	}
 	chosen := m.chooseProposals()
 	next, err := m.own.With(chosen)
@@ -165,14 +171,8 @@ func (m *Member) inferEarlierSettings() {
 	}
 	raw, _ := m.rep.eng.Get(engine.PDKey(keyCluster))
 	p.foundingReplicas = int(wire.MustDecode[metapb.Cluster](raw).GetMaxPeerCount())
-	p.voters = p.foundingReplicas // a rebuilt PD knows no regions yet
-	voters := xslices.Map(m.Regions(), func(r *core.RegionInfo) int {
-		return xslices.Count(r.Region.GetPeers(), func(p *metapb.Peer) bool { return p.GetRole() == metapb.PeerRole_Voter })
-	})
-	if len(voters) > 0 {
-		slices.Sort(voters)
-		p.voters = min(voters[len(voters)/2], ReplicasMax)
-	}
+	p.voters = p.foundingReplicas
+	p.awaitsRegions = true
 
 	// Unlike the clock, the reserved timestamps have not advanced while the cluster was down.
 	_, reserved := m.Reserved()
@@ -184,6 +184,22 @@ func (m *Member) inferEarlierSettings() {
 		})
 	}
 	m.updateProvisional()
+}
+
+// awaitsRegions reports whether the leader has yet to infer the replicas from the regions.
+func (m *Member) awaitsRegions() bool { return m.provisional != nil && m.provisional.awaitsRegions }
+
+// countVoters sets p.voters, if there are any regions.
+func (p *provisional) countVoters(regions []*core.RegionInfo) {
+	if len(regions) == 0 {
+		return
+	}
+	voters := xslices.Map(regions, func(r *core.RegionInfo) int {
+		return xslices.Count(r.Region.GetPeers(), func(p *metapb.Peer) bool { return p.GetRole() == metapb.PeerRole_Voter })
+	})
+	slices.Sort(voters)
+	p.voters = min(voters[len(voters)/2], ReplicasMax)
+	p.awaitsRegions = false
 }
 
 // safeReplicas returns the proposed number of replicas, or the higher number that the regions have.

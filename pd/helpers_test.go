@@ -69,6 +69,9 @@ func (h *memberHarness) boot() {
 	require.NoError(h.t, err)
 	h.barriers = nil
 	h.step()
+	for h.m.rep.isWaiting() {
+		h.step(world.Event{Kind: world.EventTimer, Token: raftTickToken})
+	}
 	for h.m.term == 0 {
 		h.sync() // persist its own vote and the first entry of its term
 	}

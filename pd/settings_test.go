@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/engine"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
@@ -139,4 +140,19 @@ func TestUnknownFlagsLowerNothing(t *testing.T) {
 	leader.updateProvisional()
 	require.Equal(t, 4, leader.Settings().Replicas)
 	require.Equal(t, 15*time.Minute, leader.Settings().GCLifeTime)
+}
+
+// TestReplicasAreInferredFromFirstReports starts a leader of version 4 without regions, as a rebuild does.
+func TestReplicasAreInferredFromFirstReports(t *testing.T) {
+	t.Parallel()
+	h := newMemberHarness(t)
+	h.bootstrapCluster(5)
+	h.raiseTo(version.V4)
+	h.m.rep.batch.DeleteRange(engine.PDRange(prefixRegion))
+	h.call(allocID(1)) // syncs the deletion
+	h.crash(0)
+	require.Empty(t, h.m.Regions())
+	h.sendRegionHeartbeat("r1 [,) v1 c9 {s1:2,s2:3,s3:4,s4:5,s5:6} leader=1 term=5")
+	require.Equal(t, 5, h.m.Settings().Replicas)
+	require.Empty(t, h.m.Operators())
 }
