@@ -39,6 +39,7 @@ func (c *StatusClient) Diagnose(
 		seen := c.checkNodes(ctx, nodes)
 		return append(seen.down, problem), nil
 	}
+	v = c.preferOwnCluster(ctx, nodes, v)
 	if problem := c.diagnoseLostPD(ctx, nodes, v); problem != "" {
 		return []string{problem}, v
 	}
@@ -55,6 +56,20 @@ func (c *StatusClient) Diagnose(
 	}
 	seen.brokenKeys = c.brokenKeys(ctx, reachable)
 	return diagnose(v, seen), v
+}
+
+// preferOwnCluster returns a view of nodes.Cluster if any member has one, and otherwise v. A member that
+// has lost its data may lead an empty PD, although the others are a healthy majority.
+func (c *StatusClient) preferOwnCluster(ctx context.Context, nodes Topology, v *View) *View {
+	if nodes.Cluster == 0 || v.Cluster == nodes.Cluster {
+		return v
+	}
+	for _, at := range nodes.PD {
+		if other, err := c.View(ctx, []NodeAddrs{at}, noForwardQuery); err == nil && other.Cluster == nodes.Cluster {
+			return other
+		}
+	}
+	return v
 }
 
 // findings holds the results of Diagnose's own checks.
@@ -404,7 +419,8 @@ func diagnoseGaps(v *View, down []uint64) string {
 	case len(v.Regions) == 0:
 		return "PD has no regions. If the cluster had data, PD has lost its own, and must be rebuilt: add no store, " +
 			"keep the existing ones running, and " + adviseRebuild(pd.Rebuild{}) +
-			" Only a new cluster needs its first store; check the log of that store if it is running."
+			" Only a new cluster needs its first store; check the log of that store if it is running." +
+			" A new cluster also waits for the -bootstrap-delay of PD."
 	}
 	return "" // after a split, the parts report one after the other
 }

@@ -184,7 +184,7 @@ func TestListedFlagsOfCtlAreAccepted(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	subcommands := buildCtl().Commands
-	require.Len(t, subcommands, 29)
+	require.Len(t, subcommands, 30)
 	for _, sub := range subcommands {
 		args := []string{sub.Name}
 		for sub.Name != benchCommand && ctl.CheckArgs(args) != nil {

@@ -570,7 +570,7 @@ func TestStateOfEarlierBuildIsRefused(t *testing.T) {
 	before := s.files()
 	for _, args := range []string{"-runs=1", "-merge"} {
 		text := s.main(cli.ExitUsage, args)
-		require.Contains(t, text, "unsupported format version 3, want 7")
+		require.Contains(t, text, "unsupported format version 3, want 8")
 		require.Contains(t, text, "elsewhere")
 	}
 	require.Equal(t, before, s.files())

@@ -237,7 +237,7 @@ func TestOtherCluster(t *testing.T) {
 	cluster := servertest.Start(t, nil)
 	err := connect(t, cluster.PDs, client.Options{ClusterID: 2, Timeout: time.Hour}).Put(t.Context(), []byte("a"), nil)
 	require.ErrorIs(t, err, client.ErrNotDone)
-	require.ErrorContains(t, err, "this is cluster 1, the request is for cluster 2")
+	require.Regexp(t, `this is cluster \d+, the request is for cluster 2`, err.Error())
 
 	c := connect(t, cluster.PDs, client.Options{})
 	require.NoError(t, c.Put(t.Context(), []byte("a"), []byte("1")))

@@ -170,6 +170,11 @@ func (c *Cluster) prepare(o Options) (err error) {
 func (c *Cluster) startAll() error {
 	var errs []error
 	for _, at := range c.Topology.PD {
+		if c.hasLostData(at.ID) {
+			fmt.Fprintf(c.options.Out, "%s has lost its data, so PD runs without it; see `ordeal ctl doctor`\n",
+				daemon.RolePD.NodeName(at.ID))
+			continue
+		}
 		err := c.start(daemon.RolePD, at)
 		errs = append(errs, err)
 	}

@@ -55,6 +55,11 @@ func (c *Cluster) hasPDMajority(dir string) bool {
 	return 2*left > len(c.Topology.PD)
 }
 
+// hasLostData reports whether a member of a resumed PD has no data, so that the others would refuse it.
+func (c *Cluster) hasLostData(member uint64) bool {
+	return c.Topology.Cluster != 0 && !c.options.rebuilds() && !hasData(c.options.Dir, daemon.RolePD, member)
+}
+
 // resumePD checks that PD can start. For a rebuild, it moves the members' directories away.
 func (c *Cluster) resumePD(o Options, earlier daemon.Topology) error {
 	var membersVersion uint64

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"strconv"
 	"time"
 
 	"ordeal/cluster"
@@ -34,7 +35,7 @@ func (c *Cluster) applySettings(remote *live.Remote) error {
 
 // changeSettings makes one attempt for applySettings, and reports each setting that it changes.
 func (c *Cluster) changeSettings(client *kvclient.Client) error {
-	before, _, err := client.Settings(nil)
+	before, provisional, err := client.Settings(nil)
 	if errors.Is(err, kvclient.ErrNoSettings) {
 		return nil // Options.Program is an older build, in which the flags apply
 	}
@@ -49,6 +50,12 @@ func (c *Cluster) changeSettings(client *kvclient.Client) error {
 	}
 
 	changes := wanted.Values().Differing(before)
+	if provisional && len(changes) > 0 && isVersionHeld(client) {
+		c.reportUnapplied(changes)
+		replicas, err := strconv.ParseInt(before[setting.Replicas], 10, 64)
+		c.replicas.Store(replicas)
+		return err
+	}
 	if _, _, err := client.Settings(changes); err != nil {
 		return err
 	}
@@ -57,6 +64,13 @@ func (c *Cluster) changeSettings(client *kvclient.Client) error {
 	}
 	c.replicas.Store(int64(wanted.Replicas))
 	return nil
+}
+
+// isVersionHeld reports whether an administrator holds the cluster version. It returns false if PD does
+// not respond.
+func isVersionHeld(client *kvclient.Client) bool {
+	versions, _ := client.Versions()
+	return versions.GetCluster().GetHeld()
 }
 
 // reportUnapplied tells the user that the given settings were not applied.

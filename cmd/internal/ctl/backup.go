@@ -145,6 +145,11 @@ func restore(inv *invocation, args []string) error {
 	if err != nil {
 		return err
 	}
+	if _, isTxn := j.Client.(*kvclient.TxnClient); isTxn && replace {
+		if err := inv.checkMayDeleteRange(); err != nil {
+			return err
+		}
+	}
 	// Warn before anything is changed. Restore reports an unreadable manifest.
 	if m, err := backup.Read(args[0]); err == nil {
 		inv.warnOfBrokenTransactions(m)

@@ -5,11 +5,13 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
 	"ordeal/cluster"
 	"ordeal/cluster/daemon"
+	"ordeal/internal/version"
 	"ordeal/system/mvcc"
 )
 
@@ -105,8 +107,34 @@ func purge(inv *invocation, args []string) error {
 		return fmt.Errorf("%w: no store reports key %s as broken; to remove an intact key, use `ordeal ctl delete`",
 			ErrNegative, formatBytes(key))
 	}
+	if err := inv.checkMayDeleteRange(); err != nil {
+		return err
+	}
 	_, _, err = inv.c.Txn().DeleteRange(key, append(slices.Clip(key), 0))
 	return inv.confirm(err)
+}
+
+const (
+	// versionRiseTimeout is the time that a new cluster gets to reach its version.
+	versionRiseTimeout = 3 * time.Second
+	// versionPollInterval is the pause between two queries meanwhile.
+	versionPollInterval = 100 * time.Millisecond
+)
+
+// checkMayDeleteRange returns an error unless all stores can safely delete a transactional range. During
+// an upgrade, the old builds would delete their parts of the range, and the new ones would refuse.
+func (inv *invocation) checkMayDeleteRange() error {
+	for end := inv.p.Now().Add(versionRiseTimeout); ; inv.p.Sleep(versionPollInterval) {
+		versions, err := inv.c.Versions()
+		current := version.Version(versions.GetCluster().GetVersion())
+		if err != nil || current >= version.V5 {
+			return err
+		}
+		if versions.GetCluster().GetHeld() || inv.p.Now() >= end {
+			return fmt.Errorf("at cluster version %d, deleting a range could roll back transactions outside it: "+
+				"upgrade all nodes, and run `ordeal ctl version release` first. Nothing was changed", current)
+		}
+	}
 }
 
 // keyRange returns the range that the optional arguments FROM and TO select. A missing bound is

@@ -69,9 +69,12 @@ func (inv *invocation) settingNotes(v *daemon.View) []string {
 	if v == nil || v.Rebuilding || v.Outdated {
 		return nil
 	}
-	inEffect, _, err := inv.c.Settings(nil)
+	inEffect, provisional, err := inv.c.Settings(nil)
 	if err != nil {
 		return nil // the diagnosis covers a PD that has failed or runs an older build
+	}
+	if provisional {
+		return nil // the flags still matter
 	}
 	nodes := inv.Topology
 	nodes.Stores = xslices.Select(v.Stores, func(s daemon.StoreView) bool { return s.Alive },
