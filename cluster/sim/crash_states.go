@@ -16,7 +16,8 @@ import (
 //
 //   - each state between two commits of one turn,
 //   - each state after a commit that changes a descriptor, a tombstone or a record of the node, and
-//   - a sample of the states after a turn that has truncated a log or changed a record of PD.
+//   - a sample of the states after a turn that has truncated a log, saved the watermarks or changed a
+//     record of PD.
 //
 // A state is loaded just before the next commit replaces it. It then includes the ingestions and
 // excisions in between, which bypass the log.

@@ -57,9 +57,11 @@ type Footprint struct {
 	// Reshapes is set if a region state or PD's list of members changes. The owner of some user data may
 	// then change too.
 	Reshapes bool
-	// ChangesNode is set if a record of the node itself changes, such as its identity.
+	// ChangesNode is set if a record of the node itself changes, such as its identity. That excludes
+	// its watermarks, which change all the time.
 	ChangesNode bool
-	// ChangesRecords is set if entries or other Raft state are removed, or if a record of PD changes.
+	// ChangesRecords is set if entries or other Raft state are removed, or if the watermarks or a record
+	// of PD change.
 	ChangesRecords bool
 }
 
@@ -87,6 +89,10 @@ func (f *Footprint) Measure(b *Batch) {
 		case spacePD:
 			f.ChangesRecords = true
 			f.Reshapes = f.Reshapes || kind == pebble.InternalKeyKindRangeDelete || string(key[1:]) == PDMembersName
+		case spaceStore:
+			isWatermarks := key[1] == storeWatermarks
+			f.ChangesRecords = f.ChangesRecords || isWatermarks
+			f.ChangesNode = f.ChangesNode || !isWatermarks
 		default:
 			f.ChangesNode = true
 		}
