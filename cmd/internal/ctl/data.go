@@ -92,7 +92,7 @@ func remove(inv *invocation, c cluster.KeyValues, args []string) error {
 	return inv.confirm(err)
 }
 
-// purge removes all records of a broken transactional key. args[0] is the key in hexadecimal,
+// purge removes all values of a broken transactional key. args[0] is the key in hexadecimal,
 // because an argument cannot hold every byte.
 func purge(inv *invocation, args []string) error {
 	key, err := hex.DecodeString(args[0])
