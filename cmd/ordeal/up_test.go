@@ -80,6 +80,16 @@ func (c *cluster) kill(t *testing.T, name string) {
 	require.NoError(t, syscall.Kill(pid, syscall.SIGKILL))
 }
 
+// TestUpWaitsForClusterVersion delays PD's ticks, which raise the version, until the only region has
+// long been ready.
+func TestUpWaitsForClusterVersion(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	startCluster(t, dir, "-replicas=1", "-set=pd.schedule-every=3s")
+	code, _, errs := ordeal(t, dir, "ctl", "-timeout=20s", "settings", "pd.store-down-after=1h")
+	require.Equal(t, cli.ExitOK, code, errs)
+}
+
 func TestUpWithOneReplica(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -276,8 +276,9 @@ func (c *Cluster) Connect() *live.Remote {
 // ready. Such a cluster should keep running, because only a running cluster can be recovered.
 var ErrDegraded = errors.New("the cluster is running, but not ready")
 
-// Ready waits until every region has all its replicas. It gives up after readyTimeout, when ctx is
-// done, or when a node exits, unless that node is a removed PD member.
+// Ready waits until PD has stored the cluster's settings, and every region has all its replicas. It
+// gives up after readyTimeout, when ctx is done, or when a node exits, unless that node is a removed
+// PD member.
 func (c *Cluster) Ready(ctx context.Context) error {
 	if c.degraded {
 		c.reportUnapplied(c.options.Changes)

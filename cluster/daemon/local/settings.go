@@ -18,8 +18,12 @@ import (
 // settingsPollInterval is the pause between two attempts to apply the settings.
 const settingsPollInterval = 100 * time.Millisecond
 
+// errVersionNotRaised indicates that the cluster still refuses some requests, such as changes of its
+// settings. Even a new cluster starts at the oldest version, until all nodes have reported to PD.
+var errVersionNotRaised = errors.New("PD has not raised the cluster version yet; see `ordeal ctl version`")
+
 // applySettings applies Options.Changes, and adopts the cluster's number of replicas. It tries for
-// progressInterval, because PD may have no leader yet, or may be about to finish an upgrade.
+// progressInterval, because PD may have no leader yet, or may be about to raise the cluster version.
 func (c *Cluster) applySettings(remote *live.Remote) error {
 	return remote.Do(cluster.SetupNode, "apply settings", func(p world.Proc) error {
 		deadline := p.Now().Add(progressInterval)
@@ -50,7 +54,10 @@ func (c *Cluster) changeSettings(client *kvclient.Client) error {
 	}
 
 	changes := wanted.Values().Differing(before)
-	if provisional && len(changes) > 0 && isVersionHeld(client) {
+	if provisional {
+		if !isVersionHeld(client) {
+			return errVersionNotRaised
+		}
 		c.reportUnapplied(changes)
 		replicas, err := strconv.ParseInt(before[setting.Replicas], 10, 64)
 		c.replicas.Store(replicas)
