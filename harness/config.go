@@ -77,8 +77,6 @@ type Config struct {
 	CutAt world.Time `json:"cut_at_ns,omitempty"`
 	// Unprobed omits the probes of the healed system, whose check then counts as not exercised.
 	Unprobed bool `json:"unprobed,omitempty"`
-	// Future, if not zero, makes a simulated run continue differently from some time on.
-	Future Future `json:"future,omitzero"`
 	// Known lists known failures. A run with only such failures is still a FAIL, but its cause
 	// has known.StatusKnown.
 	Known []known.Rule `json:"rules,omitempty"`
@@ -130,9 +128,6 @@ type Config struct {
 	Trace string `json:"-"`
 	// Inspection, if not nil, makes a simulated run collect more evidence.
 	Inspection *Inspection `json:"-"`
-	// OnFuture, if not nil, is called when Future begins, to reseed whatever makes random choices
-	// outside this process.
-	OnFuture func() `json:"-"`
 	// DataDir, if not "", is the Testbed.Dir of a run in real time. The run creates it, but leaves it to the
 	// caller to keep or remove the files.
 	DataDir string `json:"-"`

@@ -13,7 +13,6 @@ import (
 //
 // A cut avoids all of that. The run keeps its whole configuration, and only this file acts on
 // Config.CutAt. Up to that time, the run therefore has exactly the events of the uncut one.
-// Config.Future interrupts a run in the same way.
 
 // Times holds the moments of a run, on its own clock, to which shrinking relates its steps. A moment
 // that the run has not reached is 0.
@@ -28,47 +27,37 @@ type Times struct {
 	Origin time.Duration `json:"origin_ns,omitempty"`
 }
 
-// cutReached is the value of the panic with which interrupt ends Play.
+// cutReached is the value of the panic with which stopIfCut ends Play.
 type cutReached struct{}
 
-// interrupt begins a future that is due, and does not return once the clock has reached the cut. It
-// then unwinds the stack to Prepared.recoverPanic, so that no check mistakes the cut for a timeout.
-func (e *environment) interrupt() {
+// stopIfCut does not return once the clock has reached the cut. It then unwinds the stack to
+// Prepared.recoverPanic, so that no check mistakes the cut for a timeout.
+func (e *environment) stopIfCut() {
 	if e.isCut() {
 		panic(cutReached{})
 	}
-	if e.isFutureDue() {
-		e.futureAt = 0
-		e.onFuture()
-	}
 }
 
-// armInterruptions makes a simulated world of actors call interrupt between its events until disarm is called.
-// That includes the times at which a system runs the world by itself, as it may while it starts.
-func (e *environment) armInterruptions() (disarm func()) {
+// armCut makes a simulated world of actors call stopIfCut between its events until disarm is
+// called. That includes the times at which a system runs the world by itself, as it may while it
+// starts.
+func (e *environment) armCut() (disarm func()) {
 	if e.sim == nil {
 		return func() {}
 	}
-	e.sim.BetweenEvents(func() world.Time {
-		e.interrupt()
-		return e.futureAt // an idle world would otherwise skip to its next event
-	})
+	e.sim.BetweenEvents(e.stopIfCut)
 	return func() { e.sim.BetweenEvents(nil) }
 }
 
-// runUntilCut is RunWhile, with the calls of interrupt.
+// runUntilCut is like RunWhile, but does not return once the clock has reached the cut.
 func (e *environment) runUntilCut(cond func() bool, limit world.Time) bool {
 	if e.sim != nil {
-		return e.RunWhile(cond, limit) // see armInterruptions
+		return e.RunWhile(cond, limit) // see armCut
 	}
-	for {
-		// An earlier limit would set another timer, which simulated processes can observe.
-		done := e.RunWhile(func() bool { return !e.isCut() && !e.isFutureDue() && cond() }, limit)
-		if !e.isCut() && !e.isFutureDue() {
-			return done
-		}
-		e.interrupt()
-	}
+	// An earlier limit would set another timer, which simulated processes can observe.
+	done := e.RunWhile(func() bool { return !e.isCut() && cond() }, limit)
+	e.stopIfCut()
+	return done
 }
 
 // isCut reports whether the clock has reached Config.CutAt, or the run has used up its aftermath.

@@ -132,10 +132,6 @@ type environment struct {
 	cutAt world.Time
 	// aftermath is zero until a Monitor has reported a violation.
 	aftermath workLimit
-	// futureAt is the time of Config.Future until that begins, and then 0.
-	futureAt world.Time
-	// onFuture is called at that time.
-	onFuture func()
 	// onPoll is called at each step of waitWhile.
 	onPoll func()
 	// close releases the world.
@@ -144,7 +140,7 @@ type environment struct {
 
 // openEnvironment creates the environment of a run, without any nodes of the system.
 func openEnvironment(c Config, params Parameters, load workloads.Workload) (*environment, error) {
-	e := &environment{nodes: params.NodeIDs, cutAt: c.CutAt, futureAt: c.Future.At, onPoll: func() {}}
+	e := &environment{nodes: params.NodeIDs, cutAt: c.CutAt, onPoll: func() {}}
 	var err error
 	if c.Wall {
 		err = e.openWall(c.Seed, c.DataDir)

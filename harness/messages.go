@@ -26,15 +26,9 @@ func withoutMessageFaults(whole nemesis.Plan) nemesis.Plan {
 }
 
 // armMessageFaults starts the injector of the plan's message faults. They follow the given clock, and
-// end with the fault phase, because the time limits of all that follows assume a reliable network. A
-// future ends them too, since each message that they affect is a fault of its own.
+// end with the fault phase, because the time limits of all that follows assume a reliable network.
 func (rec *record) armMessageFaults(clock *nemesis.Clock) {
-	ended := func() world.Time {
-		if rec.futureStart > 0 && (rec.faultsEnd == 0 || rec.futureStart < rec.faultsEnd) {
-			return max(rec.futureStart, rec.faultsStart)
-		}
-		return rec.faultsEnd
-	}
+	ended := func() world.Time { return rec.faultsEnd }
 	rec.messages = nemesis.NewMessageInjector(rec.env.target, rec.plan.whole, clock, ended)
 	if rec.cfg.ListMessages {
 		rec.messages.ListAffected()

@@ -114,8 +114,6 @@ func (s Steps) perform(p *player) {
 			}
 		case p.ended || p.verdict.violated():
 			return
-		case p.record.futureStart > 0:
-			p.conclude(step.label, Inapplicable("a future omits the remaining steps"))
 		case p.isPastLastStage():
 			p.conclude(step.label, pastLastStage)
 		default:

@@ -80,7 +80,6 @@ func newPlayer(c Config, params Parameters, env *environment, rec *record, vd *v
 		p.injector.election = params.FaultOptions.Election
 	}
 	env.onPoll = p.poll
-	env.onFuture = p.beginFuture
 	return p
 }
 

@@ -51,8 +51,6 @@ type record struct {
 	resumed []*resumption
 	// homes lists the nodes to which the clients are bound round-robin. It is empty if they may use any.
 	homes []world.NodeID
-	// futureStart is when Config.Future has begun, or 0.
-	futureStart world.Time
 	// startUsage is the processor time that this process had used before the run.
 	startUsage time.Duration
 }
@@ -154,9 +152,6 @@ func (rec *record) hadNoFaults() bool {
 // lacksFaults reports whether the run was meant to have faults, but none has taken effect. The faults
 // of steps count only if the schedule has none.
 func (rec *record) lacksFaults() bool {
-	if rec.futureStart > 0 {
-		return false // the future may have omitted them
-	}
 	records := rec.faults()
 	if len(rec.plan.Schedule) > 0 {
 		// Most plans have an unreliable network or slowdowns, which do not make up for their other faults.

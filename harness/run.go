@@ -136,7 +136,7 @@ func (r *Prepared) Play() {
 		r.verdict.expect(availabilityCheck)
 	}
 	defer r.record.stages.end()
-	defer r.env.armInterruptions()()
+	defer r.env.armCut()()
 	defer func() { r.player.clients.stopping = true }() // after a panic, the world cannot wake them
 	if r.planned {
 		r.playErr = r.player.play()

@@ -21,8 +21,6 @@ type scheduler interface {
 	GoBlocking(node world.NodeID, name string, f func(p world.Proc, locked func(func())))
 	// Locked runs f with access to shared state. Only a proc of GoBlocking may call it in real time.
 	Locked(f func())
-	// Reseed makes the later random choices of the procs, and of a simulated world, depend on seed.
-	Reseed(seed uint64)
 }
 
 // simScheduler is the scheduler of a simulated world, which provides all methods but

@@ -227,8 +227,6 @@ type StepRun struct {
 	injector *injector
 	// own is the result of Injector, or nil.
 	own *nemesis.Injector
-	// clock is the clock of the step's schedule.
-	clock nemesis.Clock
 }
 
 // Injector returns the injector of the faults that the step chooses while it runs. They are recorded like

@@ -63,8 +63,6 @@ type Clock struct {
 	// begun is set once the first schedule has begun, at began.
 	begun bool
 	began world.Time
-	// ended is set once End has been called.
-	ended bool
 	// lag is the total length of the waits that have ended.
 	lag time.Duration
 	// stopped is set during a wait, which began at stoppedAt.
@@ -82,24 +80,6 @@ func (c *Clock) begin(now world.Time) {
 		c.begun, c.began = true, now
 	}
 }
-
-// End ends the schedule early: its faults that have not begun are skipped. Active faults last for
-// their whole duration.
-func (c *Clock) End() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.ended = true
-}
-
-// hasEnded reports whether End has been called.
-func (c *Clock) hasEnded() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.ended
-}
-
-// scheduleEnded is the reason for which a fault is skipped after Clock.End.
-const scheduleEnded = "the rest of the schedule was omitted"
 
 // origin returns the start of the first schedule, and reports whether that has begun.
 func (c *Clock) origin() (began world.Time, begun bool) {

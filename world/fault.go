@@ -372,14 +372,6 @@ func (r FaultRecord) Title() string {
 	return cmp.Or(r.Named, r.Fault, strings.TrimSpace(r.StepName+" "+r.Description))
 }
 
-// DelayedTitle is like Title, and adds the times of a fault that has waited for its opportunity.
-func (r FaultRecord) DelayedTitle() string {
-	if r.WaitedS == 0 {
-		return r.Title()
-	}
-	return fmt.Sprintf("%s (armed at %.3f s, struck at %.3f s)", r.Title(), r.AtS-r.WaitedS, r.AtS)
-}
-
 // Armed returns the time from which the fault was certain to strike.
 func (r FaultRecord) Armed() Time {
 	return r.Origin + timeOfSeconds(r.AtS-r.WaitedS)

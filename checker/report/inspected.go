@@ -249,15 +249,14 @@ func (d *Data) FailureMoment() Moment {
 	return m
 }
 
-// NoReturnMoment returns the moment just before the point of no return, on the node of FailureMoment. It
-// returns FailureMoment itself if that point is unknown, or is not known to be earlier.
-func (d *Data) NoReturnMoment() Moment {
+// FirstMoment returns the start of the first step that has a time. It returns FailureMoment if no
+// step precedes that.
+func (d *Data) FirstMoment() Moment {
 	failure := d.FailureMoment()
-	if d.Futures == nil {
-		return failure
-	}
-	if from, to := d.Futures.NoReturn(); from != 0 && to < failure.At {
-		return Moment{At: from, Node: failure.Node}
+	for number := 1; number <= stepsMax; number++ {
+		if m, err := d.StepMoment(number); err == nil && m.At < failure.At {
+			return m
+		}
 	}
 	return failure
 }

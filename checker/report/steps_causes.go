@@ -98,13 +98,11 @@ type ranking struct {
 	moments []timeRange
 	// period extends from the first step of the counterexample to the onset of the violation.
 	period timeRange
-	// inevitable is the time after which the failure has needed no further fault, or Open.
-	inevitable world.Time
 }
 
 // newRanking returns the ranking for a list that has only the steps of the counterexample.
 func newRanking(l *stepList) *ranking {
-	r := &ranking{stepList: l, focus: NewFocus(l.v, l.d.Ranges), period: onset(l.v), inevitable: Open}
+	r := &ranking{stepList: l, focus: NewFocus(l.v, l.d.Ranges), period: onset(l.v)}
 	r.serving = slices.Clone(r.focus.Failed.Nodes)
 	r.moments = []timeRange{instant(r.period.to)}
 	for _, s := range l.steps {
@@ -121,12 +119,6 @@ func newRanking(l *stepList) *ranking {
 	for _, held := range l.d.Ranges {
 		if r.focus.covers(held) && held.From <= l.end {
 			r.holders = append(r.holders, held.Stores...)
-		}
-	}
-	if l.d.Futures != nil {
-		if from, to := l.d.Futures.NoReturn(); from != 0 {
-			r.moments = append(r.moments, timeRange{from: from, to: to})
-			r.inevitable = to
 		}
 	}
 	return r
@@ -154,7 +146,7 @@ func (r *ranking) rateTime(during timeRange) (rating float64) {
 		distance := moment.distance(during).Seconds() / halfRatingDistance.Seconds()
 		rating = max(rating, likely/(1+distance))
 	}
-	if len(r.v.Ops) > 1 && during.to < r.period.from && during.to < r.inevitable.Add(-halfRatingDistance) {
+	if len(r.v.Ops) > 1 && during.to < r.period.from {
 		rating *= plausible // it was over before the counterexample began
 	}
 	return rating
@@ -357,8 +349,6 @@ func (r *ranking) rateRecord(f world.FaultRecord) float64 {
 	switch {
 	case r.reveals(f):
 		return likely
-	case f.HasSource() && f.Armed() > r.inevitable:
-		return unlikely
 	case len(f.Impairments) == 1 && r.isOfOtherClient(f.Impairments[0]):
 		return unlikely
 	case f.Inert():

@@ -243,14 +243,6 @@ func TestStepsAreChosenByCause(t *testing.T) {
 	require.NotRegexp(t, "calls PD|is rejected", Issue(d), "surviving among many is no evidence")
 }
 
-func TestPointOfNoReturnAddsAnEarlyCause(t *testing.T) {
-	t.Parallel()
-	d := staleAfterSplit()
-	d.Futures = &Futures{FailedAt: at(4210), Tried: []Future{{At: at(450)}, {At: at(550), Fails: true}}}
-	require.Contains(t, Issue(d), "kill s1")
-	require.NotContains(t, Issue(d), "isolate s1")
-}
-
 func TestLongCounterexampleKeepsTheWrongResponse(t *testing.T) {
 	t.Parallel()
 	d := staleAfterSplit()

@@ -171,6 +171,7 @@ func TestMoments(t *testing.T) {
 	first, err := d.StepMoment(1)
 	require.NoError(t, err)
 	require.Equal(t, Moment{At: at(300), Node: "s1"}, first)
+	require.Equal(t, first, d.FirstMoment())
 	_, err = d.StepMoment(99)
 	require.ErrorContains(t, err, "which has steps 1 to")
 	require.Equal(t, []string{"s2 at 0.900 s: raft/group.go:41 in raft.(*Group).elect"}, d.Locations())

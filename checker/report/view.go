@@ -51,8 +51,6 @@ type view struct {
 	Explanation *explanation
 	// Story is nil unless a run has failed.
 	Story *story
-	// NoReturn draws Data.Futures, or is nil.
-	NoReturn *futuresChart
 	// Stacks and Waiting show where the code was at the first violation.
 	Stacks  []CallStack
 	Waiting []WaitingGroup
@@ -196,7 +194,6 @@ func (v *view) addDiagnosis(d *Data, size pageLimits) {
 	for i := range steps {
 		steps[i].Diagram = newDiagram(d, steps[i])
 	}
-	v.NoReturn = newFuturesChart(d)
 	if program, dir, ok := strings.Cut(v.Replay, " replay "); ok {
 		v.StoryCommand = program + " story " + dir
 		if d.Events > 0 {

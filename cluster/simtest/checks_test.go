@@ -213,12 +213,11 @@ func TestCheckOfLostResponses(t *testing.T) {
 		{check: "rule change reported as not executed takes effect", before: step, do: func(r saboteur) {
 			// Instead of losing its responses, the leader claims that it has rejected the requests.
 			var until world.Time
-			r.World.BetweenEvents(func() (stop world.Time) {
+			r.World.BetweenEvents(func() {
 				if leader := r.Cluster.PDLeader(); !r.World.Delivers(leader, cluster.SetupNode) {
 					r.World.Uncut(leader, cluster.SetupNode)
 					until = r.World.Now().Add(timeout)
 				}
-				return 0
 			})
 			forge(r, func(resp *ordealpb.PDResponse, to world.NodeID) {
 				if to == cluster.SetupNode && r.World.Now() < until {

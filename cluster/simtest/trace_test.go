@@ -12,8 +12,6 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
-	"ordeal/internal/xslices"
-	"ordeal/world"
 )
 
 // traceOf performs a run that must pass, and returns its summary and trace.
@@ -88,44 +86,4 @@ func TestCutTraceIsPrefix(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, bytes.HasPrefix(wholeTrace, trace))
 	require.Less(t, len(trace), len(wholeTrace))
-}
-
-// TestFutureInStepKeepsPrefix checks the same for a future in a step. The store must pass, although
-// the future omits the rest of that step, and the next.
-func TestFutureInStepKeepsPrefix(t *testing.T) {
-	t.Parallel()
-	cfg := state.Config{
-		Workload: "register",
-		Seed:     3,
-		Duration: 100 * time.Millisecond,
-		Stores:   3,
-		Replicas: 3,
-		Regions:  3,
-		Clients:  2,
-		Schedule: "then contention seed(1)\nthen pairs seed(1)\n",
-	}
-	whole, wholeTrace := traceOf(t, cfg)
-	execute := func(future, cut world.Time) (*harness.Summary, []byte) {
-		h := cfg.Encode()
-		h.Future = harness.Future{At: future, Seed: 9}
-		h.CutAt = cut
-		h.Trace = filepath.Join(t.TempDir(), "trace")
-		s, err := Execute(h)
-		require.NoError(t, err)
-		trace, err := os.ReadFile(h.Trace)
-		require.NoError(t, err)
-		return s, trace
-	}
-	_, start := execute(whole.Times.FaultsStart/2, whole.Times.FaultsStart)
-	require.False(t, bytes.HasPrefix(wholeTrace, start), "the store runs the world itself while it starts")
-
-	isStep := func(s harness.Stage) bool { return s.Step > 0 }
-	at := world.Time((xslices.Find(whole.Stages, isStep).StartS + 1) * float64(time.Second))
-	future, trace := execute(at, 0 /* cut */)
-	require.Equal(t, checker.OK, future.Verdict, "%v", future.Reasons)
-	require.Len(t, xslices.Filter(future.Stages, isStep), 1)
-
-	_, common := execute(at, at)
-	require.True(t, bytes.HasPrefix(wholeTrace, common))
-	require.True(t, bytes.HasPrefix(trace, common))
 }

@@ -160,7 +160,7 @@ func TestDelveOnTheStore(t *testing.T) {
 	_, report, _ := strings.Cut(stdout, "report: ")
 	dir := filepath.Dir(strings.TrimSpace(report))
 	require.Regexp(t, `(?s)stopped (s\d+) at.*\(dlv\) "s\d+".*Step`, debugWith(t, "print sim.Node\nbt\n", dir, "-at=failure"))
-	require.Regexp(t, `(?s)point of no return: .*stopped s\d+ at`, debugWith(t, "quit\n", dir))
+	require.Regexp(t, `stopped s\d+ at`, debugWith(t, "quit\n", dir))
 
 	_, stdout, stderr = ordeal(t, "", "replay", dir, "-print=applySplit p.region.Id")
 	require.Regexp(t, `p.region.Id\n.* s\d+ +applySplit +\d+`, stdout, stderr)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/harness/driver/cli"
@@ -20,7 +19,6 @@ import (
 	"ordeal/harness/ordealtest"
 	"ordeal/internal/failpoint"
 	"ordeal/internal/testutil"
-	"ordeal/world"
 )
 
 // TestPlainTestFindsMissingSync also replays the simulated run from another directory.
@@ -45,48 +43,7 @@ func TestPlainTestFindsMissingSync(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(replay[2], harness.ReportFile))
 	require.NoError(t, err)
 	require.Contains(t, string(page), "tiny v1.2.3")
-	requireFutureKeepsHistory(t, dir, replay[2])
 	requireCutKeepsHistory(t, dir, replay[2])
-}
-
-// requireFutureKeepsHistory replays a simulated server's run with a future in the middle of its faults.
-// The operations before the future must be those of the original run, to the nanosecond.
-func requireFutureKeepsHistory(t *testing.T, dir, runDir string) {
-	t.Helper()
-	summary, err := harness.ReadSummary(runDir)
-	require.NoError(t, err)
-	at := (summary.Times.FaultsStart + summary.Times.FaultsEnd) / 2
-	summary.Config.Future = harness.Future{At: at, Seed: 1}
-	futureDir := t.TempDir()
-	require.NoError(t, harness.WriteSummary(futureDir, summary))
-	_, stdout, stderr := ordeal(t, dir, "replay", futureDir)
-
-	futureDir = filepath.Join(futureDir, harness.ReplayDir)
-	_, err = harness.ReadSummary(futureDir)
-	require.NoError(t, err, stdout+stderr)
-	beforeWhole, afterWhole := returnsAround(t, runDir, at)
-	before, after := returnsAround(t, futureDir, at)
-	require.NotEmpty(t, before)
-	require.Equal(t, beforeWhole, before)
-	require.NotEqual(t, afterWhole, after)
-}
-
-// returnsAround returns the times at which the operations of a run have returned, before and after a time.
-func returnsAround(t *testing.T, runDir string, at world.Time) (before, after []world.Time) {
-	f, err := os.Open(filepath.Join(runDir, harness.HistoryFile))
-	require.NoError(t, err)
-	defer f.Close()
-	history, err := checker.ReadJSONL(f)
-	require.NoError(t, err)
-	var buffer checker.OpBuffer
-	for i := range history.Len() {
-		if op := history.At(i, &buffer); op.Return < at {
-			before = append(before, op.Return)
-		} else {
-			after = append(after, op.Return)
-		}
-	}
-	return before, after
 }
 
 // requireCutKeepsHistory replays a simulated server's run with a cut in the middle of its faults. Each

@@ -257,10 +257,9 @@ var debugCommand = subcommand{
 	name:       "debug",
 	args:       "DIR [SYSTEM]",
 	ownSignals: true,
-	short:      "Replay a simulated run until its point of no return, and open a node in the debugger Delve",
-	details: `The point of no return is the time from which on the run fails whatever happens next. Unless
-shrinking has found it, that takes up to 30 replays. -at=failure stops at the failure instead. A Go
-test stops at the line that fails.
+	short:      "Replay a simulated run until the first step of its failure, and open a node in the debugger Delve",
+	details: `The steps are those of the report. -at=N stops at step N instead, and -at=failure at the failure.
+A Go test stops at the line that fails.
 
 The whole cluster stands still while the node is stopped, and no watchdog fires. When you quit, the
 run continues to its end, and is compared with the recorded one.

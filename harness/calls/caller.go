@@ -45,8 +45,8 @@ type Caller struct {
 // call, unless the step lists them in only(...).
 func (r *Runner) Run(c Caller) {
 	due := r.now()
+	only := r.step.Only
 	for number := c.Index + 1; !c.Stopped(); number += c.Count {
-		only := r.step.Only // a harness.Future empties it
 		if only != nil && (len(only) == 0 || number > only[len(only)-1]) {
 			return
 		}

@@ -17,10 +17,9 @@ import (
 
 // Factors by which a moment is more suspect if something else has happened during it or right after it.
 const (
-	nearNoReturn = 100 // the point of no return
-	nearEvidence = 30  // a call that the violation cites
-	nearFault    = 10  // the start or the end of a fault
-	nearFailure  = 10  // the violation itself
+	nearEvidence = 30 // a call that the violation cites
+	nearFault    = 10 // the start or the end of a fault
+	nearFailure  = 10 // the violation itself
 )
 
 // nearby is how long before or after a moment something still counts as near to it. It covers the
@@ -40,15 +39,9 @@ type mark struct {
 	factor   float64
 }
 
-// marksOf returns the periods in which the evidence, the faults and the failure of a run took place, and
-// that in which the failure became inevitable.
+// marksOf returns the periods in which the evidence, the faults and the failure of a run took place.
 func marksOf(s *harness.Summary) []mark {
 	marks := []mark{{from: s.FailureTime(), to: s.FailureTime(), factor: nearFailure}}
-	if s.Futures != nil {
-		if from, to := s.Futures.NoReturn(); from != 0 {
-			marks = append(marks, mark{from: from, to: to, factor: nearNoReturn})
-		}
-	}
 	for _, f := range s.Faults {
 		for _, at := range []world.Time{f.From(), f.To()} {
 			if f.HasSource() && f.TookEffect {

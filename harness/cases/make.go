@@ -259,7 +259,6 @@ func (m *maker) observe(ctx context.Context, failed *harness.Summary) *witness {
 	if err == nil && m.failure.In(again) {
 		m.spent += again.Cost()
 		again.Schedule = failed.Schedule // a process that has died leaves none
-		again.Futures = failed.Futures
 		failed = again
 	}
 	timeline, _ := TimelineOf(failed) // startingTimelines has parsed the plan

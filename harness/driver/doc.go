@@ -10,6 +10,6 @@
 //     the first difference (difference.go). If the build has changed, it tells whether the failure
 //     is fixed (verify.go).
 //
-// [Driver.ShrinkAndPrint] then shrinks a failure with package shrink, searches its point of no
-// return, and makes its case with package cases.
+// [Driver.ShrinkAndPrint] then shrinks a failure with package shrink, and makes its case with
+// package cases.
 package driver

@@ -72,7 +72,7 @@ func (d *Replayer) checkInspectFlags() (err error) {
 }
 
 // chosenMoment returns the moment that the flags select. Without -at, print statements begin with the run, and
-// a debugger stops at the point of no return, or else just before the failure.
+// a debugger stops at the first step of the report, or else just before the failure.
 func (d *Replayer) chosenMoment() (m report.Moment, err error) {
 	f := &d.inspect
 	page, err := harness.ReadReportData(d.ReplayPath)
@@ -97,7 +97,7 @@ func (d *Replayer) chosenMoment() (m report.Moment, err error) {
 	case (f.At == "" || f.At == AtFailure) && failure.At == 0:
 		return m, harness.Usagef("the run in %s has no failure with a known time; choose a time with -at", d.ReplayPath)
 	case f.At == "":
-		m = page.NoReturnMoment()
+		m = page.FirstMoment()
 	case f.At == AtFailure:
 		m = failure
 	case notStep == nil && step != 0 && d.GoTest != nil:
@@ -147,11 +147,6 @@ func (d *Replayer) replayObserved(ctx context.Context) (_ checker.Verdict, err e
 		return "", harness.Usagef("the nodes of this run are not in simulated processes of their own, so no debugger " +
 			"can hold them; start this program's replay under `dlv exec` instead")
 	}
-	if f.Debugs && f.At == "" {
-		if err := d.locateNoReturn(ctx); err != nil {
-			return "", err
-		}
-	}
 	observed, err := d.observedBuild(ctx)
 	if err != nil {
 		return "", err
@@ -180,23 +175,6 @@ func (d *Replayer) replayObserved(ctx context.Context) (_ checker.Verdict, err e
 	result, verdict := d.compare(s)
 	d.printAgreement(result)
 	return verdict, nil
-}
-
-// locateNoReturn prints the point of no return of the recorded run, and first searches it if necessary.
-func (d *Replayer) locateNoReturn(ctx context.Context) error {
-	s := d.recorded
-	if s.Futures == nil && hasFutures(s) && !s.Edited && !d.verifier().hasChanged(s) {
-		d.Console.Line("searching the point of no return in up to %d runs (-at=%s skips this)", futuresMax, AtFailure)
-		s.Config = d.withUnrecorded(s.Config)
-		s.RunDir = d.ReplayPath
-		if err := d.findNoReturn(ctx, s, futuresMax); err != nil {
-			return err
-		}
-	}
-	if s.Futures != nil {
-		d.Console.Line("%s", describeNoReturn(s))
-	}
-	return nil
 }
 
 // observedBuild returns the driver for an observed run. A seed belongs to one build, so that is the recorded

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/internal/shrink"
 )
@@ -46,8 +45,8 @@ func (d *Driver) shrink(
 const retryFactor = 4
 
 // ShrinkAndPrint shrinks a failed run with the budget of -shrink, and prints the size of
-// the result. It searches the point of no return, and makes the case of the failure with the same budget
-// again. It returns the smaller run, or else s.
+// the result. It then makes the case of the failure, with the same budget again. It returns
+// the smaller run, or else s.
 //
 // It does nothing if that budget is 0 or the run has not failed. Errors are printed instead of
 // returned, so that they do not hide the verdict.
@@ -100,16 +99,11 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harnes
 	if s.RunDir == "" || ctx.Err() != nil {
 		return small
 	}
-	d.printNoReturn(ctx, small)
 	switch _, err := d.verifier().makeAndSaveCase(ctx, s, small, d.ShrinkBudget); {
 	case err == nil:
 		fmt.Fprintln(w, "case:", filepath.Join(s.RunDir, harness.CaseFile))
 	case errors.Is(err, errNoCase):
 		fmt.Fprintf(w, "%v; add -shrink=%v to the replay command to search longer\n", err, retryFactor*d.ShrinkBudget)
-		// The steps in the issue depend on the point of no return. Saving a case would have updated them.
-		if err := harness.UpdateReport(s.RunDir, func(*report.Data) {}); err != nil {
-			fmt.Fprintf(w, "updating the report failed: %v\n", err)
-		}
 	case ctx.Err() == nil:
 		fmt.Fprintf(w, "making a case failed: %v\n", err)
 	}

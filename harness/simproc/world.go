@@ -130,17 +130,6 @@ func New(cfg Config) (*World, error) {
 // Now returns the simulated time since the start.
 func (w *World) Now() time.Duration { return time.Duration(w.now - epoch) }
 
-// Reseed makes all later random choices of the world and of its processes depend on seed. Packets that
-// are in flight keep their arrival times.
-func (w *World) Reseed(seed uint64) {
-	w.rng = rand.New(rand.NewPCG(seed, w.rng.Uint64()))
-	for _, n := range w.nodes {
-		if n.run != nil {
-			n.Reseed(w.rng.Uint64())
-		}
-	}
-}
-
 // TraceHash returns a hash of all packets with their times, and of the processes' random state.
 func (w *World) TraceHash() uint64 { return w.trace.Sum64() }
 

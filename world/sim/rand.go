@@ -24,25 +24,7 @@ func deriveSeed(seed uint64, purpose string, ids ...uint64) uint64 {
 
 // newStream returns an independent random source for one purpose.
 func (w *World) newStream(purpose string, ids ...uint64) *rand.Rand {
-	source := newSource(w.cfg.Seed, purpose, ids...)
-	w.sources = append(w.sources, source)
-	return rand.New(source)
-}
-
-// Reseed makes all later random choices of the world depend on seed too: those of links, disks, actors
-// and procs, and of the results of NewRand. Events that are already scheduled keep their times.
-func (w *World) Reseed(seed uint64) {
-	const purpose = "reseed"
-	w.cfg.Seed = deriveSeed(w.cfg.Seed, purpose, seed)
-	reseed := func(source *rand.PCG) { *source = *newSource(w.cfg.Seed, purpose, source.Uint64()) }
-	for _, source := range w.sources {
-		reseed(source)
-	}
-	for _, p := range w.procs {
-		if p != nil {
-			reseed(p.source)
-		}
-	}
+	return rand.New(newSource(w.cfg.Seed, purpose, ids...))
 }
 
 // NewRand returns a random source that depends only on the world's seed, the purpose and the node.
@@ -59,7 +41,6 @@ type embeddedStream struct {
 // init is like newStream. The stream must not be copied afterward.
 func (s *embeddedStream) init(w *World, purpose string, ids ...uint64) *rand.Rand {
 	s.source = *newSource(w.cfg.Seed, purpose, ids...)
-	w.sources = append(w.sources, &s.source)
 	s.rng = *rand.New(&s.source)
 	return &s.rng
 }

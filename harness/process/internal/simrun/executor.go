@@ -223,7 +223,6 @@ func (s *Executor) newHost(w *simproc.World, p runPlan, dir string, t harness.Co
 	return simulated.NewHost(w, simulated.HostConfig{
 		Nodes:      xslices.Map(nodes, func(n *process.Node) string { return n.Name }),
 		Seed:       p.worldSeed(),
-		FutureSeed: t.Future.Seed,
 		Pauses:     p.Pauses,
 		WindowMax:  windowMax(t),
 		Observe:    t.Observe,

@@ -104,18 +104,16 @@ func runSimulated(a process.Adapter) error {
 	return os.WriteFile(resultsFile, results, 0o644)
 }
 
-// guestExecutor performs the run of a guest. It adds the cut and the future only after the Runner has
-// recorded the configuration, so that they cause no allocation of their own.
+// guestExecutor performs the run of a guest. It adds the cut only after the Runner has recorded
+// the configuration, so that the cut causes no allocation of its own.
 type guestExecutor struct{ host *simulated.Conn }
 
 // Run implements harness.Executor.
 func (e guestExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
-	timing, err := simulated.ParseTiming(os.Getenv(simulated.Variable))
+	cutAt, err := simulated.ParseCut(os.Getenv(simulated.Variable))
 	if err != nil {
 		return nil, err
 	}
-	c.CutAt = timing.CutAt
-	c.Future = timing.Future
-	c.OnFuture = e.host.BeginFuture
+	c.CutAt = cutAt
 	return harness.Execute(c)
 }

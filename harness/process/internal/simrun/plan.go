@@ -19,7 +19,7 @@ import (
 
 // simulatedSetting returns the guest's setting of simulated.Variable.
 func simulatedSetting(t harness.Config) string {
-	return fmt.Sprintf("%s=%v", simulated.Variable, simulated.Timing{CutAt: t.CutAt, Future: t.Future})
+	return simulated.Variable + "=" + simulated.FormatCut(t.CutAt)
 }
 
 // runPlan is the configuration passed to a simulated run. Equal plans produce identical runs.
@@ -92,10 +92,9 @@ func (s *Executor) plan(t harness.Config) runPlan {
 	election := ElectionOf(t, s.Election)
 	pauses := s.pausesOf(t)
 	t.Bursts = s.hasBursts(t)
-	t.Future = harness.Future{} // see simulated.Timing
 	t.Settings = nil
 	t.Options = nil   // the other fields hold the parsed values
-	t.CutAt = 0       // see simulated.Timing
+	t.CutAt = 0       // see simulated.FormatCut
 	t.Observe = false // only the host observes
 	knownFailures{}.applyTo(&t)
 	return runPlan{

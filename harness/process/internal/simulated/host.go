@@ -25,8 +25,6 @@ type HostConfig struct {
 	Nodes []string
 	// Seed seeds the harness process's random numbers.
 	Seed uint64
-	// FutureSeed is the seed of the run's harness.Future.
-	FutureSeed uint64
 	// Pauses is simproc.Command.GoroutinePauses for nodes.
 	Pauses int
 	// WindowMax is simproc.Command.WindowMax for nodes. If it is set, any hang ends the run.
@@ -197,9 +195,6 @@ func (h *Host) do(r request, resp *response) error {
 	case doEndTrace:
 		h.traceHash = h.world.TraceHash()
 		h.turns = h.world.Turns()
-		return nil
-	case doBeginFuture:
-		h.world.Reseed(h.cfg.FutureSeed)
 		return nil
 	case doReseed:
 		h.ready = h.started // the harness reseeds before the first start, and once the system is ready

@@ -89,8 +89,6 @@ const (
 	doClock = "clock"
 	// doReseed resets the randomness of the harness process.
 	doReseed = "draw-anew"
-	// doBeginFuture reseeds the world and all of its processes.
-	doBeginFuture = "begin-future"
 	// doEndTrace excludes the rest of the run from its trace hash.
 	doEndTrace = "end-trace"
 	// doCount returns the effects of the faults of the link from Node to To.
@@ -136,8 +134,8 @@ type response struct {
 	Ended string `json:",omitempty"`
 }
 
-// Variable is set if this program runs as the harness process of a simulation. Its value is a
-// Timing.
+// Variable is set if this program runs as the harness process of a simulation. Its value is the
+// result of FormatCut.
 const Variable = "ORDEAL_SIMULATED"
 
 // SystemFile is the file in the guest's working directory that describes its system. The host writes it.
