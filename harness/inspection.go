@@ -27,8 +27,6 @@ type Inspection struct {
 	Origin time.Duration
 	// FailedAt is the Times.Failure of the recorded run, or 0.
 	FailedAt world.Time
-	// Citations lists the events and operations whose stacks are wanted.
-	Citations []report.Citation
 	// Hold, if not nil, makes processes wait for a debugger.
 	Hold *Hold
 	// Attach is called for each process that waits, and must then arrange its release. An error ends the run.
@@ -70,19 +68,13 @@ func (in *Inspection) KeepsMessagesAt(t world.Time) bool {
 	return in.FailedAt == 0 || t <= in.FailedAt.Add(messagesAfterFailure)
 }
 
-// NewInspection returns the inspection for a replay of a recorded run. dir is that run's directory.
-func NewInspection(dir string, recorded *Summary) (*Inspection, error) {
+// NewInspection returns the inspection for a replay of a recorded run.
+func NewInspection(recorded *Summary) *Inspection {
 	in := &Inspection{Origin: recorded.Times.Origin}
-	if recorded.Edited {
-		return in, nil // its failure says nothing about the new run
+	if !recorded.Edited { // otherwise its failure says nothing about the new run
+		in.FailedAt = recorded.Times.Failure
 	}
-	in.FailedAt = recorded.Times.Failure
-	d, err := ReadReportData(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return in, nil
-	}
-	in.Citations = d.Citations()
-	return in, err
+	return in
 }
 
 // AddMessages writes the messages of an inspected run to the MessagesFile in dir, and adds those that it

@@ -29,8 +29,7 @@ func TestInspectionAddsMessagesAndKeepsTheTrace(t *testing.T) {
 	require.NoFileExists(t, filepath.Join(dir, harness.MessagesFile))
 
 	c.Out = replayDir
-	c.Inspection, err = harness.NewInspection(dir, recorded)
-	require.NoError(t, err)
+	c.Inspection = harness.NewInspection(recorded)
 	replayed, err := harness.Run(c)
 	require.NoError(t, err)
 	require.Equal(t, recorded.TraceHash, replayed.TraceHash)

@@ -50,11 +50,7 @@ func (res *results) write(sum *Summary) error {
 
 	page := res.completePage(sum)
 	if in := res.env.inspector; in != nil {
-		if sum.Times.Failure != in.FailedAt {
-			page.Inspected = nil // the stacks were chosen for another failure
-		}
 		errs = append(errs, AddMessages(res.cfg.Out, &page, in.messages()))
-		sum.Locations = page.Locations()
 	}
 	if res.cfg.DeferReport {
 		errs = append(errs, writeReportData(res.cfg.Out, maskReport(page)))

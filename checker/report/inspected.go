@@ -18,8 +18,6 @@ import (
 type Inspected struct {
 	// Messages holds the result of SelectMessages.
 	Messages []Message
-	// Stacks shows the code behind the events and operations that the first violation cites, in their order.
-	Stacks []CallStack
 	// Waiting lists the goroutines that were blocked at the time of the first violation, the most
 	// suspicious first.
 	Waiting []WaitingGroup
@@ -58,20 +56,6 @@ func (f Frame) Position() string {
 // String returns the position and the name.
 func (f Frame) String() string { return f.Position() + " in " + f.Name() }
 
-// CallStack is the stack with which a node has done something that a violation cites.
-type CallStack struct {
-	// Cited is the text of the event or the operation.
-	Cited string
-	// At is the time of the call.
-	At world.Time
-	// Node is the name of the node.
-	Node string
-	// Event names what the node has reported with this stack, such as "Elected".
-	Event string
-	// Frames begins with the innermost call, and is not empty.
-	Frames []Frame
-}
-
 // WaitingGroup is a set of blocked goroutines with the same innermost line of the server.
 type WaitingGroup struct {
 	// Nodes names the nodes that have such goroutines.
@@ -103,18 +87,7 @@ const (
 	// waitingShownMax and waitingPrintedMax bound the groups of goroutines in a report and in a terminal.
 	waitingShownMax   = 12
 	waitingPrintedMax = 3
-	// stacksPrintedMax bounds the stacks in a terminal and an issue. Only an issue names their callers.
-	stacksPrintedMax = 3
-	callersInIssue   = 2
 )
-
-// stacks returns Inspected.Stacks, if the run was inspected.
-func (d *Data) stacks() []CallStack {
-	if d.Inspected == nil {
-		return nil
-	}
-	return d.Inspected.Stacks
-}
 
 // waiting returns the first groups of Inspected.Waiting if the first violation is a failure of progress.
 // Any server has goroutines that wait for work, so they would only distract from other failures.
@@ -125,68 +98,14 @@ func (d *Data) waiting(limit int) []WaitingGroup {
 	return head(d.Inspected.Waiting, limit)
 }
 
-// Locations returns a few lines that tell where the code was at the first violation. It returns nil
-// unless the run was inspected.
-func (d *Data) Locations() []string { return d.locations(0 /* callersMax */) }
-
-// locations is like Locations, and also names some callers of each function.
-func (d *Data) locations(callersMax int) (lines []string) {
-	for _, s := range tail(d.stacks(), stacksPrintedMax) {
-		line := fmt.Sprintf("%s at %.3f s: %v", s.Node, s.At.Seconds(), s.Frames[0])
-		if callers := head(s.Frames[1:], callersMax); len(callers) > 0 {
-			line += ", called by " + xslices.Join(callers, ", ", Frame.Name)
-		}
-		lines = append(lines, line)
-	}
+// Locations returns a few lines about the goroutines that were blocked at a failure of progress. It
+// returns nil unless the run was inspected.
+func (d *Data) Locations() []string {
 	waiting := xslices.Filter(d.waiting(waitingPrintedMax), func(g WaitingGroup) bool { return !g.Idle })
 	if len(waiting) > 0 && waiting[0].Stuck {
 		waiting = xslices.Filter(waiting, func(g WaitingGroup) bool { return g.Stuck })
 	}
-	return append(lines, xslices.Map(waiting, WaitingGroup.String)...)
-}
-
-// Citation is an event or an operation that a violation cites.
-type Citation struct {
-	// Text describes it.
-	Text string
-	// From and To are the invocation and the response of an operation. For an event, both are its time. If
-	// that is unknown, From is 0 and To is the time of the violation.
-	From, To world.Time
-	// Node has served the operation. It is 0 for an event, and if it is unknown.
-	Node world.NodeID
-	// Key is the key of an operation, or "".
-	Key string
-}
-
-// citationsMax bounds the result of Citations.
-const citationsMax = 12
-
-// Citations returns the last events and operations of the first violation. Unless it has a stack already, a
-// violation that cites nothing at the time of its detection counts as an event itself.
-func (d *Data) Citations() (all []Citation) {
-	if len(d.Violations) == 0 {
-		return nil
-	}
-	v := &d.Violations[0]
-	for _, o := range v.Ops {
-		if o.Return != checker.Never && o.Key != "" {
-			text := o.ClientName() + ": " + o.Call() + " → " + o.Response()
-			all = append(all, Citation{Text: text, From: o.Invoke, To: o.Return, Node: world.NodeID(o.Store), Key: o.Key})
-		}
-	}
-	// An event at the time of a response only retells that operation, whose key finds a better stack.
-	responses := xslices.Map(all, func(c Citation) world.Time { return c.To })
-	for _, e := range v.Events {
-		if !slices.Contains(responses, e.At) {
-			all = append(all, Citation{Text: e.Text, From: e.At, To: cmp.Or(e.At, v.At)})
-		}
-	}
-	citesDetection := slices.Contains(responses, v.At) ||
-		slices.ContainsFunc(all, func(c Citation) bool { return c.From == v.At })
-	if v.At != 0 && !citesDetection && v.Stack == "" {
-		all = append(all, Citation{Text: v.Detail(), From: v.At, To: v.At})
-	}
-	return tail(all, citationsMax)
+	return xslices.Map(waiting, WaitingGroup.String)
 }
 
 // A Moment is a point of a run at which a debugger can stop.
@@ -195,8 +114,6 @@ type Moment struct {
 	At world.Time
 	// Node is the name of the node that is most concerned, or "" if the run has no nodes.
 	Node string
-	// Line is a position such as "/src/read.go:41" that the node executes at that time, or "".
-	Line string
 	// Crash is set if the node is about to panic.
 	Crash bool
 }
@@ -215,27 +132,15 @@ func (d *Data) StepMoment(number int) (Moment, error) {
 	if s.from == 0 {
 		return Moment{}, fmt.Errorf("is a step without a time")
 	}
-	isOfStep := func(stack CallStack) bool { return stack.At == s.from }
-	if i := slices.IndexFunc(d.stacks(), isOfStep); i >= 0 {
-		return momentOf(d.stacks()[i]), nil
-	}
 	return Moment{At: s.from, Node: d.serverName(cmp.Or(s.node, d.failedNode()))}, nil
 }
 
-// momentOf returns the moment of the innermost call of a stack.
-func momentOf(s CallStack) Moment {
-	return Moment{At: s.At, Node: s.Node, Line: fmt.Sprintf("%s:%d", s.Frames[0].File, s.Frames[0].Line)}
-}
-
-// FailureMoment returns the moment just before the first violation: that of its last stack, the invocation
-// of its wrong operation, or its detection. Its time is 0 if the run has none of these.
+// FailureMoment returns the moment just before the first violation: the invocation of its wrong
+// operation, or else its detection. Its time is 0 if the run has neither.
 func (d *Data) FailureMoment() Moment {
 	m := Moment{Node: d.serverName(d.failedNode())}
 	if len(d.Violations) == 0 {
 		return m
-	}
-	if stacks := d.stacks(); len(stacks) > 0 {
-		return momentOf(slices.MaxFunc(stacks, func(a, b CallStack) int { return cmp.Compare(a.At, b.At) }))
 	}
 	v := &d.Violations[0]
 	m.At = v.At

@@ -311,17 +311,6 @@ func TestSwapIsInertUnlessItMayHaveHappened(t *testing.T) {
 	require.False(t, isInert(checker.Op{Kind: checker.CAS, Outcome: checker.Unknown}))
 }
 
-func TestResponseIsCitedOnce(t *testing.T) {
-	t.Parallel()
-	d := staleAfterSplit()
-	v := &d.Violations[0]
-	v.At = v.Ops[1].Return
-	v.Events = []checker.Event{{At: at(4000), Text: "region 4 splits"}, {At: v.At, Text: "c2 found k"}}
-	cited := d.Citations()
-	require.Len(t, cited, len(v.Ops)+1)
-	require.Equal(t, "region 4 splits", cited[len(v.Ops)].Text)
-}
-
 func TestLastingRequestHasTheTimeOfItsResponse(t *testing.T) {
 	t.Parallel()
 	acquire := checker.Op{Client: 1, Kind: checker.Acquire, Key: "x", Invoke: 5 * second, Return: 6 * second, Outcome: checker.Ok}

@@ -50,9 +50,7 @@ func twoLeaders() (Data, []Message) {
 		message(811, "s2", "s3", 7, vote),
 		message(950, "s2", "s3", 7, "MsgApp term 6"),
 	}
-	frames := []Frame{{Function: "example.com/raft.(*Group).elect", File: "/src/raft/group.go", Line: 41}, {Function: "main.step"}}
 	d.Inspected = &Inspected{Messages: SelectMessages(&d, messages)}
-	d.Inspected.Stacks = []CallStack{{Cited: "s2 became leader", At: at(900), Node: "s2", Event: "Elected", Frames: frames}}
 	return d, messages
 }
 
@@ -166,16 +164,13 @@ func TestAppendSeconds(t *testing.T) {
 func TestMoments(t *testing.T) {
 	t.Parallel()
 	d, _ := twoLeaders()
-	elected := Moment{At: at(900), Node: "s2", Line: "/src/raft/group.go:41"}
-	require.Equal(t, elected, d.FailureMoment())
+	require.Equal(t, d.Violations[0].At, d.FailureMoment().At)
 	first, err := d.StepMoment(1)
 	require.NoError(t, err)
 	require.Equal(t, Moment{At: at(300), Node: "s1"}, first)
 	require.Equal(t, first, d.FirstMoment())
 	_, err = d.StepMoment(99)
 	require.ErrorContains(t, err, "which has steps 1 to")
-	require.Equal(t, []string{"s2 at 0.900 s: raft/group.go:41 in raft.(*Group).elect"}, d.Locations())
-	require.Contains(t, Issue(d), "elect, called by main.step")
 }
 
 func TestOnlyFailuresOfProgressShowGoroutines(t *testing.T) {
@@ -217,7 +212,7 @@ func TestBrowserDrawsTheMessages(t *testing.T) {
 	require.NotEqual(t, "none",
 		evaluate[string](b, `getComputedStyle(document.querySelector('.failure .lost line')).strokeDasharray`))
 	text := evaluate[string](b, `document.body.innerText`)
-	for _, want := range []string{"raft/group.go:41", "campaigned", "debug out/register-7", "story out/register-7"} {
+	for _, want := range []string{"campaigned", "debug out/register-7", "story out/register-7"} {
 		require.Contains(t, text, want)
 	}
 	require.Empty(t, b.consoleErrors())

@@ -51,8 +51,7 @@ type view struct {
 	Explanation *explanation
 	// Story is nil unless a run has failed.
 	Story *story
-	// Stacks and Waiting show where the code was at the first violation.
-	Stacks  []CallStack
+	// Waiting lists the goroutines that were blocked at a failure of progress.
 	Waiting []WaitingGroup
 	// DebugCommand and StoryCommand are the commands for this run, or "" if it has none.
 	DebugCommand, StoryCommand string
@@ -188,7 +187,6 @@ func (v *view) addDiagnosis(d *Data, size pageLimits) {
 		return
 	}
 	v.Story = newStory(d)
-	v.Stacks = d.stacks()
 	v.Waiting = d.waiting(waitingShownMax)
 	steps := tail(v.Explanation.Steps, size.diagrams)
 	for i := range steps {

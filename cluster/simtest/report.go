@@ -27,9 +27,6 @@ func (sys system) AddToReport(d *report.Data) {
 	d.Operators = r.Observer.Timeline.Operators
 	d.OperatorsLost = r.Observer.Timeline.Dropped
 	d.Logs = r.log.Since(0)
-	if r.stacks != nil {
-		d.Inspected = &report.Inspected{Stacks: r.stacks.stacks()}
-	}
 	for _, n := range r.Hibernation.Samples {
 		d.Hibernating = append(d.Hibernating, fmt.Sprintf("%d of %d peers (%s)", n.Hibernating, n.Peers, n.When))
 	}

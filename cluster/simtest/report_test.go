@@ -61,37 +61,19 @@ func TestUnavailableRegionIsNamed(t *testing.T) {
 	}
 }
 
-// TestInspectionFindsStacksAndKeepsTheTrace cites the election of a correct run, as a violation would.
-func TestInspectionFindsStacksAndKeepsTheTrace(t *testing.T) {
+func TestInspectionRecordsMessagesAndKeepsTheTrace(t *testing.T) {
 	t.Parallel()
-	h := harness.Config{Duration: 200 * time.Millisecond, Clients: 2, Unhealed: true}.WithDefaults()
-	h = h.WithSchedule("+0.05s for 0.1s partition isolate(store(1))")
-	execute := func(in *harness.Inspection) (*run, *harness.Summary) {
-		cfg, err := Decode(h)
-		require.NoError(t, err)
-		r := assembleRun(cfg)
-		c := h
-		c.System = system{r: r}
-		if c.Inspection = in; in != nil {
-			r.citations = in.Citations
-			c.Out = t.TempDir()
-			defer func() { checkMessages(t, c.Out) }()
-		}
-		s, err := harness.Execute(c)
-		require.NoError(t, err)
-		return r, s
-	}
-	r, recorded := execute(nil)
-	leader := xslices.Find(r.Observer.Roles.Roles(), func(role report.Role) bool { return role.Kind == report.Leading })
-	text := fmt.Sprintf("s%d was elected leader of region %d in term %d", leader.Node, leader.Region, leader.Term)
-	r, replayed := execute(&harness.Inspection{Citations: []report.Citation{{Text: text, From: leader.From, To: leader.From}}})
-	require.Equal(t, recorded.TraceHash, replayed.TraceHash)
+	c := harness.Config{Duration: 200 * time.Millisecond, Clients: 2, Unhealed: true}.WithDefaults()
+	c = c.WithSchedule("+0.05s for 0.1s partition isolate(store(1))")
+	recorded, err := Execute(c)
+	require.NoError(t, err)
 
-	stacks := r.stacks.stacks()
-	require.Len(t, stacks, 1)
-	require.Contains(t, stacks[0].Event, "Elect")
-	require.Equal(t, fmt.Sprint("s", leader.Node), stacks[0].Node)
-	require.Regexp(t, `^(store|raft)\..* store\.\(\*Store\)\.Step$`, xslices.Join(stacks[0].Frames, " ", report.Frame.Name))
+	c.Inspection = new(harness.Inspection)
+	c.Out = t.TempDir()
+	replayed, err := Execute(c)
+	require.NoError(t, err)
+	require.Equal(t, recorded.TraceHash, replayed.TraceHash)
+	checkMessages(t, c.Out)
 }
 
 // checkMessages checks that the messages of the run in dir have their names, and that some were lost.

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"ordeal/checker"
-	"ordeal/checker/report"
 	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/knobs"
@@ -29,10 +28,6 @@ type run struct {
 
 	// log keeps the lines that the nodes log. It is nil until the system has started.
 	log *nodelog.Writer
-	// citations is that field of the run's harness.Inspection, or nil.
-	citations []report.Citation
-	// stacks is nil unless the run has citations, and has started.
-	stacks *stackRecorder
 	// tune, if not nil, modifies the generated knobs. Benchmarks and tests use it.
 	tune func(*knobs.Knobs)
 	// episodes describes how the schedule was generated. It is empty for a given plan.

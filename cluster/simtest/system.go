@@ -41,9 +41,6 @@ func Execute(h harness.Config) (*harness.Summary, error) {
 		return harness.Execute(h)
 	}
 	r := assembleRun(cfg)
-	if h.Inspection != nil {
-		r.citations = h.Inspection.Citations
-	}
 	h.System = system{r: r}
 	return harness.Execute(h)
 }
@@ -184,9 +181,6 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 	}
 	r.Observer.Invariants.View = r.Cluster
 	r.Observer.Members.View = r.Cluster
-	if r.citations != nil {
-		r.stacks = r.recordStacks(r.citations)
-	}
 	return r.delaySnapshots()
 }
 

@@ -125,7 +125,6 @@ func (d *Replayer) chosenMoment() (m report.Moment, err error) {
 	case f.Node != "" && len(names) > 0 && !slices.Contains(names, f.Node):
 		return m, harness.Usagef("unknown node %q %s", f.Node, phrase.Suggest(f.Node, names))
 	}
-	m.Line = cmp.Or(f.BreakAt, m.Line)
 	return m, nil
 }
 
@@ -157,9 +156,7 @@ func (d *Replayer) replayObserved(ctx context.Context) (_ checker.Verdict, err e
 
 	c := d.Config
 	c.Out = filepath.Join(d.ReplayPath, harness.ReplayDir)
-	if c.Inspection, err = harness.NewInspection(d.ReplayPath, d.recorded); err != nil {
-		return "", err
-	}
+	c.Inspection = harness.NewInspection(d.recorded)
 	run := d.runWithPrints
 	if f.Debugs {
 		run = d.runWithDebugger
@@ -260,7 +257,7 @@ const (
 // runWithDebugger performs a run, during which the user debugs one process.
 func (d *Replayer) runWithDebugger(ctx context.Context, on *Driver, c harness.Config) (*harness.Summary, error) {
 	moment, _ := d.chosenMoment() // checkInspectFlags has reported the error
-	session := delve.Session{Delve: d.dlv, Break: moment.Line, Listen: d.inspect.Listen}
+	session := delve.Session{Delve: d.dlv, Break: d.inspect.BreakAt, Listen: d.inspect.Listen}
 	session.Stdin = os.Stdin
 	session.Stdout = d.Stdout
 	session.AtCrash = moment.Crash

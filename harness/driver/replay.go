@@ -146,9 +146,7 @@ func (d *Driver) checkReplay(ctx context.Context, s *harness.Summary) (err error
 	c.Trace = ""
 	c.OnProgress = nil
 	if c.Out != "" {
-		if c.Inspection, err = harness.NewInspection(c.Out, s); err != nil {
-			return err
-		}
+		c.Inspection = harness.NewInspection(s)
 		c.Out = filepath.Join(c.Out, harness.ReplayDir)
 		c.DeferReport = true // the directory is removed unless the replay diverges
 	}
@@ -352,9 +350,7 @@ func (d *Replayer) repeatRecorded(ctx context.Context) (s *harness.Summary, err 
 		tries = replayTries
 	}
 	if !c.Wall {
-		if c.Inspection, err = harness.NewInspection(d.ReplayPath, recorded); err != nil {
-			return nil, err
-		}
+		c.Inspection = harness.NewInspection(recorded)
 	}
 
 	for try := 1; try <= tries; try++ {

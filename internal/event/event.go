@@ -18,10 +18,10 @@ import "reflect"
 //
 // Topic must not have methods. The compiler would instantiate each method for each of the hundred
 // topics, in every package that can reach a [Bus]. It instantiates a function only where it is called.
-// The fields are exported only because [OnAll] and [CountAll] set them by reflection.
+// Count is exported only because [CountAll] sets it by reflection.
 type Topic[E any] struct {
-	// Subscribers are called for each event, in this order.
-	Subscribers []func(E)
+	// subscribers are called for each event, in this order.
+	subscribers []func(E)
 	// Count is incremented for each event, unless it is nil.
 	Count *uint64
 }
@@ -29,21 +29,21 @@ type Topic[E any] struct {
 // On adds a subscriber to t. Subscribers are called synchronously on the publishing node's event
 // loop, in the order in which they were added. f must not block or retain memory that the event
 // points to.
-func On[E any](t *Topic[E], f func(E)) { t.Subscribers = append(t.Subscribers, f) }
+func On[E any](t *Topic[E], f func(E)) { t.subscribers = append(t.subscribers, f) }
 
 // Publish delivers e to all subscribers of t.
 func Publish[E any](t *Topic[E], e E) {
 	if t.Count != nil {
 		*t.Count++
 	}
-	for _, f := range t.Subscribers {
+	for _, f := range t.subscribers {
 		f(e)
 	}
 }
 
 // HasSubscribers reports whether the events of t are received or counted. Publishers use it to skip
 // building expensive events.
-func HasSubscribers[E any](t *Topic[E]) bool { return len(t.Subscribers) > 0 || t.Count != nil }
+func HasSubscribers[E any](t *Topic[E]) bool { return len(t.subscribers) > 0 || t.Count != nil }
 
 // Bus holds the topics of all stores, or of all PD members. PD's Raft group publishes the same
 // events as a region's.
@@ -54,23 +54,6 @@ type Bus struct {
 	RegionTopics
 	DecisionTopics
 	MachineTopics
-}
-
-// OnAll subscribes to all topics in the struct that topics points to, including those of its nested
-// structs. For each event, it calls wanted and then, if that returns true, f. Each event passes
-// through reflection, which is too slow for the runs of a search.
-func OnAll(topics any, wanted func() bool, f func(event any)) {
-	deliver := func(args []reflect.Value) []reflect.Value {
-		if wanted() {
-			f(args[0].Interface())
-		}
-		return nil
-	}
-	eachTopic(reflect.ValueOf(topics).Elem(), func(_ string, topic reflect.Value) {
-		subscribers := topic.FieldByName("Subscribers")
-		subscriber := reflect.MakeFunc(subscribers.Type().Elem(), deliver)
-		subscribers.Set(reflect.Append(subscribers, subscriber))
-	})
 }
 
 // CountAll counts the events of all topics in the struct that topics points to, including those of
@@ -92,7 +75,7 @@ func eachTopic(v reflect.Value, f func(name string, topic reflect.Value)) {
 		if value.Kind() != reflect.Struct || !field.IsExported() {
 			continue
 		}
-		if value.FieldByName("Subscribers").IsValid() {
+		if value.FieldByName("subscribers").IsValid() {
 			f(field.Name, value)
 		} else {
 			eachTopic(value, f)

@@ -282,15 +282,6 @@ func (w *World) scheduleTurn(n *node, to uint16) {
 	w.queue.pushMonotonic(w.timeAfter(w.cfg.TurnDelay), &ev)
 }
 
-// Stepping returns the node whose actor is taking a turn, or has panicked during one. It returns 0
-// between turns.
-func (w *World) Stepping() world.NodeID {
-	if w.stepping == nil {
-		return 0
-	}
-	return w.stepping.id
-}
-
 // runTurn steps an actor with its inbox and converts the effects to events. If a failpoint crashes
 // the node during the step, all of the step's effects are dropped.
 func (w *World) runTurn(n *node, actorID uint16) {
