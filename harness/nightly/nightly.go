@@ -16,7 +16,6 @@ import (
 	"io/fs"
 	"math"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
@@ -64,15 +63,13 @@ type command struct {
 	requestedWorkloads string
 	// runs bounds the runs of this shard in one nightly run; 0 means no bound.
 	runs int
-	// notify is the shell command of -notify, or "".
-	notify string
 	// merge is set by -merge.
 	merge bool
 	// root is the parent directory of the shards.
 	root string
 	// name is this shard's directory within root.
 	name string
-	// release stops the notifications and releases the lock.
+	// release releases the lock.
 	release func()
 }
 
@@ -86,7 +83,7 @@ func Main(d *cli.Command, args []string, inner bool) int {
 
 // Configure makes the driver perform a nightly run instead of its search. The caller must call release
 // once the driver has finished. inner must be set if the driver's Prepare started this process. The
-// lock and the notifications then stay with the outer process, which has network access.
+// lock then stays with the outer process.
 func Configure(d *cli.Command, inner bool) (release func()) {
 	c := &command{Command: d, release: func() {}}
 	c.defineFlags(time.Now())
@@ -122,7 +119,7 @@ func (c *command) searches() bool { return c.ReplayPath == "" && c.Nemesis != cl
 func (c *command) checkFlags() error {
 	fs := c.FlagSet
 	if !c.searches() {
-		return cli.RejectFlags(fs, true, "to a replay or with -nemesis=list", "shard", "id", "runs", "merge", "notify")
+		return cli.RejectFlags(fs, true, "to a replay or with -nemesis=list", "shard", "id", "runs", "merge")
 	}
 	if c.Out == "" || c.For == 0 {
 		return harness.Usagef("-for=%v -out=%s: a nightly run requires a positive duration and a directory",
@@ -157,13 +154,10 @@ func (c *command) defineFlags(now time.Time) {
 		cli.Number(&c.runs, 0, math.MaxInt32))
 	fs.BoolVar(&c.merge, "merge", false,
 		"merge the results of the shards under -out into one report, JUnit file and exit code, without running tests")
-	fs.StringVar(&c.notify, "notify", "", "shell `command` to run for each new finding, with JSON on stdin "+
-		"and ORDEAL_KIND and ORDEAL_REPLAY in its environment")
 
 	c.Unlisted = append(c.Unlisted, "repeat", "base")
 	c.ShortHelp = []string{
 		"workload", "nemesis", "duration", "for", "known", "out", "junit", "nodes", "simulated", "shard", "merge",
-		"notify",
 	}
 
 	year, month, day := now.UTC().Date()
@@ -195,9 +189,6 @@ func (c *command) open(ctx context.Context, inner bool) error {
 		return nil
 	}
 
-	if _, err := exec.LookPath("sh"); err != nil && c.notify != "" {
-		return harness.Usagef("-notify needs a shell: %w", err)
-	}
 	if err := c.checkRoot(); err != nil {
 		return err
 	}
@@ -205,9 +196,7 @@ func (c *command) open(ctx context.Context, inner bool) error {
 	if err != nil {
 		return err
 	}
-	stop := c.startNotifier()
 	c.release = func() {
-		stop()
 		dir := filepath.Dir(lock.Path())
 		if entries, _ := os.ReadDir(dir); len(entries) == 1 { // the shard never started
 			_ = os.RemoveAll(dir)

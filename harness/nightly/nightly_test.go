@@ -287,35 +287,30 @@ func (f *fixture) passIf(condition func(harness.Config) bool) {
 func TestFindingsBecomeSeenBeforeAndFixed(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read", 102: "stale read"})
-	notified := filepath.Join(t.TempDir(), "told")
-	night := func(code, runs int, status string, notifications int) {
+	night := func(code, runs int, status string) {
 		t.Helper()
-		s.main(code, fmt.Sprint("-runs=", runs), `-notify=echo "$ORDEAL_KIND" $(cat) >> `+harness.ShellQuote(notified))
-		text, err := os.ReadFile(notified)
-		require.NoError(t, err)
-		require.Regexp(t, `^stale read \{"kind":"stale read",.*"replay":"toy replay .*register-100"`, string(text))
+		s.main(code, fmt.Sprint("-runs=", runs))
 		require.Equal(t, status, s.report().Findings[0].Label())
-		require.Equal(t, notifications, strings.Count(string(text), "\n"))
 	}
 	s.rebuild("first")
-	night(cli.ExitFail, 100, "new", 1)
+	night(cli.ExitFail, 100, "new")
 	require.FileExists(t, filepath.Join(s.dir, "shard-0/runs/register-100", harness.CaseFile))
-	night(cli.ExitFail, 1, "seen before", 1)
+	night(cli.ExitFail, 1, "seen before")
 
 	s.rebuild("unrelated change")
 	s.passIf(func(c harness.Config) bool { return c.SecondSeed%2 == 0 })
-	night(cli.ExitFail, 1, "seen before", 1)
+	night(cli.ExitFail, 1, "seen before")
 
 	s.rebuild("fix")
 	s.passIf(func(harness.Config) bool { return true })
-	night(cli.ExitOK, 1, "fixed", 1)
+	night(cli.ExitOK, 1, "fixed")
 	require.Contains(t, s.report().Findings[0].History.Fixed, "20 attempts passed")
 	require.Contains(t, s.read(results.IndexFile), `<tr class="fixed">`)
 
 	s.rebuild("fix reverted")
 	s.hook = nil
-	night(cli.ExitFail, 1, "regression", 2)
-	night(cli.ExitFail, 1, "regression", 2)
+	night(cli.ExitFail, 1, "regression")
+	night(cli.ExitFail, 1, "regression")
 }
 
 // TestFailureThatOnlyItsSeedShowsStaysOpen checks a failure whose case never fails. Only as many seeds as
@@ -410,14 +405,6 @@ func TestMergeCountsEachFailureOnce(t *testing.T) {
 
 	require.NoError(t, os.CopyFS(filepath.Join(all.dir, "twice"), os.DirFS(filepath.Join(all.dir, "machine-2"))))
 	require.Contains(t, all.main(cli.ExitUsage, "-merge"), "are both shard 2 of 3")
-}
-
-func TestOnlyTheFirstShardNotifies(t *testing.T) {
-	t.Parallel()
-	s := newFixture(t, map[uint64]string{100: "stale read", 101: "stale read"})
-	require.Contains(t, s.main(cli.ExitFail, "-shard=0/2 -runs=1", "-notify=echo called; false"),
-		"-notify failed: exit status 1: called")
-	require.NotContains(t, s.main(cli.ExitFail, "-shard=1/2 -runs=1", "-notify=false"), "-notify")
 }
 
 // TestMergeMarksIncompleteShards checks that the merged result is inconclusive until every shard

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -33,25 +32,19 @@ func TestNewFailureDoesNotJoinKnownOne(t *testing.T) {
 		}
 		return nil
 	}
-	notified := filepath.Join(t.TempDir(), "notified")
-	flags := []string{"-known=of k1", `-notify=echo "$ORDEAL_REPLAY" >> ` + harness.ShellQuote(notified)}
-	text := s.main(cli.ExitOK, "-runs=3", flags...)
+	text := s.main(cli.ExitOK, "-runs=3", "-known=of k1")
 	require.Contains(t, text, ": 1 OK, 2 with known failures\n")
 	require.Contains(t, text, "not counted: stale read (known, 2 runs)\n")
 	require.NotContains(t, text, "FAIL")
-	require.NoFileExists(t, notified)
 	require.Contains(t, s.read(results.JUnitFile), `failures="0"`)
 	s.main(cli.ExitOK, "-merge")
 
-	text = s.main(cli.ExitFail, "-runs=1", flags...)
+	text = s.main(cli.ExitFail, "-runs=1", "-known=of k1")
 	require.Regexp(t, `1  FAIL +new +register-103 +stale read\n +2  FAIL +known`, text)
 	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100"))
 	require.NoDirExists(t, filepath.Join(s.dir, "shard-0/runs/register-101"))
 	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-103"))
 	require.Contains(t, s.read(results.JUnitFile), `failures="1"`)
-	replays, err := os.ReadFile(notified)
-	require.NoError(t, err)
-	require.Regexp(t, `^toy replay .*register-103\n$`, string(replays))
 }
 
 func TestFindingThatBecomesKnownNoLongerFails(t *testing.T) {

@@ -420,11 +420,10 @@ func (s *shard) countRun(sum *harness.Summary) {
 // It shrinks a new example if -shrink is set. It returns the directory that is no longer needed, or "".
 // That is either the run's own directory, or that of the example that the run replaces.
 func (s *shard) chooseExample(ctx context.Context, sum *harness.Summary, f *driver.Finding) (obsolete string) {
-	// A run whose path was in a notification is not replaced by a faster one.
-	// Neither is a run whose replay diverged, which is the evidence of another bug.
-	// Nor is one with a case, which has taken longer to make than the run.
+	// A faster run does not replace one whose replay has diverged, which is the evidence of another
+	// bug, nor one with a case, which has taken longer to make than the run.
 	_, caseErr := os.Stat(s.path(path.Join(f.Example.Dir, harness.CaseFile)))
-	replaceable := s.c.notify == "" && f.Example.Divergence == "" && caseErr != nil
+	replaceable := f.Example.Divergence == "" && caseErr != nil
 	dir := path.Join(results.RunsDir, filepath.Base(sum.RunDir))
 	occurrences := f.History.ByNightlyRun[s.Latest().Number]
 	switch {
