@@ -1,7 +1,6 @@
 package checker
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,23 +24,6 @@ const (
 
 // verdicts lists the verdicts from best to worst.
 var verdicts = []Verdict{OK, INCONCLUSIVE, FAIL}
-
-// StoredVerdict returns the verdict that a file names. Earlier builds had a fourth verdict, which is
-// now a part of INCONCLUSIVE.
-func StoredVerdict(name string) Verdict {
-	if name == "UNKNOWN" {
-		return INCONCLUSIVE
-	}
-	return Verdict(name)
-}
-
-// UnmarshalJSON implements json.Unmarshaler with StoredVerdict. It does not apply to the keys of maps.
-func (v *Verdict) UnmarshalJSON(data []byte) error {
-	var name string
-	err := json.Unmarshal(data, &name)
-	*v = StoredVerdict(name)
-	return err
-}
 
 // rank orders verdicts: a worse one has a higher rank.
 func (v Verdict) rank() int {

@@ -450,9 +450,6 @@ func (q *inquiry) describePassed() string {
 func (q *inquiry) caveat() string {
 	var all []string
 	switch {
-	case len(q.Recorded) == 0:
-		all = append(all, "this case of version 1 lacks the original run, its check and its build, "+
-			"so it may miss a moved threshold or a weaker test")
 	case q.Terms == nil:
 		all = append(all, "the case does not describe the build that failed, so it may miss a weaker test")
 	case len(q.changes.Names) == 0:

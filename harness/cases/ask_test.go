@@ -186,11 +186,11 @@ func TestInternalErrorsUseUpTheBudgetOfACase(t *testing.T) {
 	require.InDelta(t, internalErrorsMax, runs, attemptsPerBatch)
 }
 
-func TestOldCaseSaysWhatItLacks(t *testing.T) {
+func TestCaseWithOnlyASymptomSaysWhatItLacks(t *testing.T) {
 	t.Parallel()
 	a, err := testerOf(auditedBuild(func(*harness.Summary) {})).Ask(t.Context(), Question{Case: lossCase()})
 	require.NoError(t, err)
-	require.Regexp(t, "^fixed: .* version 1 lacks the original run", a.String())
+	require.Regexp(t, "^fixed: .* does not describe the build that failed", a.String())
 
 	idle := auditedBuild(func(s *harness.Summary) { s.Checks[0].Times = 0 })
 	a, err = testerOf(idle).Ask(t.Context(), Question{Case: lossCase()})

@@ -39,7 +39,7 @@ type Case struct {
 	// Check is the check that the failed attempts have violated.
 	Check Check
 	// Recorded lists runs that have had the failure, beginning with the one that was not shrunk. It is
-	// empty in a case of version 1.
+	// empty in the result of MeasureWhole, whose timeline is that run itself.
 	Recorded []Recorded
 	// Terms are those of the build that had the failure, or nil if they are unknown.
 	Terms *harness.Terms

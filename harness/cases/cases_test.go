@@ -19,9 +19,9 @@ import (
 	"ordeal/world"
 )
 
-// golden is a case that version 1 has written. Every later version must read it, and derive the same
-// attempts from it.
-const golden = "testdata/version-1.yaml"
+// golden is a case of the current Version. A change that derives other attempts from it, or writes
+// it differently, needs a new Version.
+const golden = "testdata/lost-write.yaml"
 
 func TestFileIsStable(t *testing.T) {
 	t.Parallel()
@@ -56,7 +56,7 @@ func TestValuesThatResembleOthersSurvive(t *testing.T) {
 	require.Equal(t, c, again)
 }
 
-func TestDamagedOrNewerFileIsAnError(t *testing.T) {
+func TestDamagedFileOrOtherVersionIsAnError(t *testing.T) {
 	t.Parallel()
 	bytes, err := os.ReadFile(golden)
 	require.NoError(t, err)
@@ -71,7 +71,11 @@ func TestDamagedOrNewerFileIsAnError(t *testing.T) {
 		}
 		return err
 	}
-	require.ErrorContains(t, errorOf(strings.Replace(text, "version: 1", fmt.Sprint("version: ", Version+1), 1)), "upgrade Ordeal")
+	withVersion := func(version int) string {
+		return strings.Replace(text, fmt.Sprint("version: ", Version), fmt.Sprint("version: ", version), 1)
+	}
+	require.ErrorContains(t, errorOf(withVersion(Version+1)), "upgrade Ordeal")
+	require.ErrorContains(t, errorOf(withVersion(Version-1)), "delete the file, and make the case again")
 	require.ErrorContains(t, errorOf(strings.Replace(text, "kill all", "pause all", 1)), "wrong checksum")
 	require.ErrorContains(t, errorOf("nodes: 3\n"), "is not a case")
 	require.NoError(t, errorOf("# See issue 12.\n"+strings.ReplaceAll(text, "\n", "\r\n")))

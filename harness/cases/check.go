@@ -65,7 +65,7 @@ func timesChecked(s *harness.Summary, title string) (times uint64, isListed bool
 // In a run with faults, availability.Majority counts only the requests that have tested a failover. An
 // outage that needs no fault is also ruled out by the requests that were served after the faults.
 func (c *Case) demandOf(s *harness.Summary, failed Check) Check {
-	failed.Property = cmp.Or(failed.Property, c.Failure.Symptom) // version 1 has only the symptom
+	failed.Property = cmp.Or(failed.Property, c.Failure.Symptom) // no failed attempt may have had records
 	needsFault := slices.ContainsFunc(c.Needs, func(need string) bool { return need != anySuccess })
 	served, _ := timesChecked(s, availability.Recovery.Title)
 	if failed.Property == availability.Majority.Title && !needsFault && c.Rate.Failures > 0 && served > 0 {

@@ -22,10 +22,9 @@ import (
 	"ordeal/workloads"
 )
 
-// Version is the version of the format of a case's file, and of the meaning of its attempts.
-// Version 2 has added the check, the terms and the recorded runs, version 3 the last stages and
-// the doubtful needs, and version 4 the rate without faults.
-const Version = 4
+// Version is the version of the format of a case's file, and of the meaning of its attempts. Read
+// refuses all others, because their rates were measured with other attempts.
+const Version = 5
 
 // file is the content of a case's file. The file is YAML, but the types of calls and knobs have only JSON
 // names, so both directions pass through JSON.
@@ -206,6 +205,10 @@ func parse(text []byte) (*Case, error) {
 			version, Version)
 	case version < 1:
 		return nil, errors.New("missing version: the file is damaged, or is not a case")
+	case version < Version:
+		return nil, fmt.Errorf("version %d is older than this Ordeal, which reads version %d; delete the file, "+
+			"and make the case again with `ordeal replay -shrink=1m DIR` on a build that has the failure",
+			version, Version)
 	case values["checksum"] != checksum:
 		return nil, errors.New("wrong checksum: the file is damaged or was edited, so its rate no longer holds; " +
 			restoreAdvice)
@@ -259,9 +262,6 @@ func (c *Case) toFile() file {
 			Settings:     c.Settings,
 			Refuted:      c.Refuted,
 		},
-	}
-	if len(c.Recorded) == 0 {
-		f.Version = 1 // it is a copy of such a case
 	}
 	if c.Script != nil {
 		calls := []call{} // an empty script differs from none

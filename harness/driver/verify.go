@@ -229,12 +229,10 @@ func saveCase(c *cases.Case, dir string) (*cases.Case, error) {
 	return c, c.Write(filepath.Join(dir, harness.CaseFile))
 }
 
-// betterCase returns c, unless the case in a run's directory needs fewer passes, and does not lack the
-// recorded runs.
+// betterCase returns c, unless the case in a run's directory needs fewer passes.
 func betterCase(c *cases.Case, dir string) *cases.Case {
 	earlier, err := cases.Read(filepath.Join(dir, harness.CaseFile))
-	isUsable := err == nil && (len(earlier.Recorded) > 0 || len(c.Recorded) == 0)
-	if isUsable && earlier.Rate.PassesNeeded() < c.Rate.PassesNeeded() {
+	if err == nil && earlier.Rate.PassesNeeded() < c.Rate.PassesNeeded() {
 		earlier.Effort = max(earlier.Effort, c.Effort)
 		return earlier
 	}
@@ -257,10 +255,6 @@ func (d verifier) caseOf(runs []*harness.Summary) (*cases.Case, error) {
 		saved, err := cases.Read(path)
 		if err != nil {
 			return nil, err
-		}
-		if len(saved.Recorded) == 0 {
-			saved.Terms = c.Terms
-			saved.Untested = c.Untested
 		}
 		for _, r := range c.Recorded {
 			saved.Include(r)

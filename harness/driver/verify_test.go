@@ -16,6 +16,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/cases"
 	"ordeal/harness/driver"
 	"ordeal/harness/driver/cli"
 	"ordeal/nemesis"
@@ -184,7 +185,7 @@ func TestCasesRunFirst(t *testing.T) {
 	require.Contains(t, p.ordeal("renamed", cli.ExitInconclusive), "lost-write.yaml: cannot tell")
 
 	damaged := p.path(driver.CasesDir + "/other.txt")
-	require.NoError(t, os.WriteFile(damaged, []byte("version: 1\n"), 0o644))
+	require.NoError(t, os.WriteFile(damaged, fmt.Appendf(nil, "version: %d\n", cases.Version), 0o644))
 	require.Contains(t, p.ordeal("fixed", cli.ExitUsage), damaged)
 	p.ordeal("fixed", cli.ExitUsage, "-cases="+p.path("missing"))
 }

@@ -217,8 +217,7 @@ func (c *command) checkRoot() error {
 	shards, problems := results.FindShards(os.DirFS(c.root))
 	for _, e := range entries {
 		if e.Name() == results.StateFile {
-			return harness.Usagef("%s is a shard directory, or was written by an older version: choose another -out",
-				c.root)
+			return harness.Usagef("%s is the directory of one shard: choose its parent as -out", c.root)
 		}
 		// A shard that is just starting has a directory but no state, and a new volume has
 		// lost+found.

@@ -16,7 +16,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/fstest"
 	"time"
 
 	"github.com/chromedp/chromedp"
@@ -342,35 +341,6 @@ func TestFailureInRealTimeIsFixedByItsRate(t *testing.T) {
 	require.Contains(t, s.report().Findings[0].History.Fixed, "the unfixed build failed 4 of 4 attempts")
 }
 
-func TestFixOfEarlierFormatIsReopened(t *testing.T) {
-	t.Parallel()
-	s := newFixture(t, map[uint64]string{100: "stale read"})
-	s.main(cli.ExitFail, "-runs=1")
-	s.edit("shard-0", func(state *results.Shard) {
-		state.Format = 4
-		state.Findings[0].History.Fixed = "its saved run now passes"
-	})
-	s.main(cli.ExitFail, "-merge")
-}
-
-// TestStateWithFourVerdicts loads the state of a build that had a verdict of its own for undecided runs.
-func TestStateWithFourVerdicts(t *testing.T) {
-	t.Parallel()
-	const finding = `{"verdict": %q, "name": "undecided", "status": "new", "runs": %d,
-		"example": {"dir": "runs/a"}, "history": {"by_nightly_run": {"1": %[2]d}, "fixed": %q}}`
-	text := fmt.Sprintf(`{"format": 5, "shards": 1, "status": "finished", "nightly_runs": [{}], "seen": {}, "done": {},
-		"tally": {"runs": {"set": {"INCONCLUSIVE": 1, "UNKNOWN": 2}}, "faults": {}, "reached": {}},
-		"findings": [%s, %s]}`,
-		fmt.Sprintf(finding, "INCONCLUSIVE", 1, "gone"), fmt.Sprintf(finding, "UNKNOWN", 2, ""))
-	s, err := results.ReadShard(fstest.MapFS{results.StateFile: {Data: []byte(text)}}, ".")
-	require.NoError(t, err)
-	require.Equal(t, map[checker.Verdict]int{checker.INCONCLUSIVE: 3}, s.Tally.Runs["set"])
-	require.Len(t, s.Findings, 1)
-	require.Equal(t, checker.INCONCLUSIVE, s.Findings.Verdict())
-	require.Equal(t, 3, s.Findings[0].Runs)
-	require.Equal(t, map[int]int{1: 3}, s.Findings[0].History.ByNightlyRun)
-}
-
 func TestStateIsBounded(t *testing.T) {
 	t.Parallel()
 	s := &shard{Shard: &results.Shard{Count: 1}}
@@ -547,17 +517,16 @@ func failureReport(t *testing.T) []byte {
 	return text.Bytes()
 }
 
-// TestStateOfEarlierBuildIsRefused uses format 3, whose groups may hide new failures.
 func TestStateOfEarlierBuildIsRefused(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
-	const former = `{"format":3,"program":"toy","shards":1,"shard":0,"next":3,"status":"finished","failures":[]}`
+	const former = `{"format":8,"program":"toy","shards":1,"shard":0,"next":3,"status":"finished","failures":[]}`
 	require.NoError(t, os.MkdirAll(filepath.Join(s.dir, "shard-0"), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "shard-0", results.StateFile), []byte(former), 0o644))
 	before := s.files()
 	for _, args := range []string{"-runs=1", "-merge"} {
 		text := s.main(cli.ExitUsage, args)
-		require.Contains(t, text, "unsupported format version 3, want 8")
+		require.Contains(t, text, "has format 8, but this version of Ordeal reads only")
 		require.Contains(t, text, "elsewhere")
 	}
 	require.Equal(t, before, s.files())

@@ -261,10 +261,9 @@ func TestSeriesContinuesWhenAllWorkloadsAreOthers(t *testing.T) {
 			return nil
 		}
 	}
-	s.main(cli.ExitOK, "-runs=1 -workload=register") // earlier builds have saved this for "all"
 	s.main(cli.ExitOK, "-runs=1 -workload=all")
 	supported = "register,set"
-	require.Contains(t, s.main(cli.ExitOK, "-runs=2 -workload=all"), "nightly run 3: 2 runs")
+	require.Contains(t, s.main(cli.ExitOK, "-runs=2 -workload=all"), "nightly run 2: 2 runs")
 	require.Contains(t, s.main(cli.ExitUsage, "-workload=register,set"), "(-workload=all, not -workload=register,set)")
 }
 

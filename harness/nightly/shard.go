@@ -61,10 +61,11 @@ type shard struct {
 	wasFinished bool
 }
 
-// commandLine returns the value of results.Shard.Command for a value of -workload.
-func (c *command) commandLine(workloads string) string {
+// commandLine returns the value of results.Shard.Command. It names the workloads as the user has,
+// because the meaning of "all" changes with the server, and with the result of its setup check.
+func (c *command) commandLine() string {
 	config := c.Config
-	config.Workload = workloads
+	config.Workload = c.requestedWorkloads
 	args := slices.DeleteFunc(config.Args(), func(arg string) bool {
 		name, _, _ := strings.Cut(strings.TrimPrefix(arg, "-"), "=")
 		return name == "seed" || name == "seeds" || slices.Contains(c.Measured, name)
@@ -72,14 +73,13 @@ func (c *command) commandLine(workloads string) string {
 	return c.Name + " " + strings.Join(args, " ")
 }
 
-// newState returns the state of a shard that has not run yet. It names the workloads as the user has, because
-// the meaning of "all" changes with the server, and with the result of its setup check.
+// newState returns the state of a shard that has not run yet.
 func (c *command) newState() *results.Shard {
 	// The remainder of a seed decides its shard, so shards with different first seeds do not overlap.
 	count := uint64(c.count)
 	fresh := &results.Shard{
 		Format:   results.Format,
-		Command:  c.commandLine(c.requestedWorkloads),
+		Command:  c.commandLine(),
 		Schedule: c.Schedule,
 		Count:    c.count,
 		Index:    c.index,
@@ -112,12 +112,6 @@ func (c *command) load(now time.Time) (*shard, error) {
 
 	// Check the other shards, and find the latest nightly run of any of them.
 	all, damaged := results.FindShards(root)
-	expanded := c.commandLine(c.Workload) // as earlier builds have saved it
-	for _, s := range append(slices.Clip(all), state) {
-		if s.Command == expanded {
-			s.Command = fresh.Command
-		}
-	}
 	var latest results.NightlyRun
 	for _, s := range all {
 		if err := s.Compatible(fresh); err != nil {

@@ -40,7 +40,7 @@ func readCheckedHistory(dir fs.FS, name string) (run Run, ok bool) {
 	}
 	file := strings.Join(parts[2:len(parts)-1], " · ") // its name may contain the separator
 	s := &harness.Summary{
-		Verdict:  checker.StoredVerdict(parts[0]),
+		Verdict:  checker.Verdict(parts[0]),
 		Workload: parts[1],
 		Reasons:  []string{"history " + file},
 	}

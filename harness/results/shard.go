@@ -37,15 +37,8 @@ const (
 )
 
 const (
-	// Format is the version of StateFile. Versions before formatWithoutCases cannot be converted, because
-	// their groups mix new failures with known ones. Version 5 only lacks NightlyRun.ID and Shard.Preliminary.
-	// Version 6 lacks Tally.Known and Tally.Checked, and has counted faults and changes differently.
-	// Version 7 only lacks NightlyRun.IDReused.
-	Format = 8
-	// formatWithoutChecks is version 6.
-	formatWithoutChecks = 6
-	// formatWithoutCases is the version in which one passing replay counted as a fix.
-	formatWithoutCases = 4
+	// Format is the version of StateFile. ReadShard refuses all others.
+	Format = 9
 	// ShardsMax bounds the number of shards.
 	ShardsMax = 10_000
 	// NightlyRunsMax bounds the history of nightly runs in a shard's state and on the page.
@@ -221,7 +214,7 @@ func ReadShard(fsys fs.FS, dir string) (*Shard, error) {
 	}
 	s, err := decodeShard(text)
 	if err != nil {
-		return nil, fmt.Errorf("%s is corrupt or from another version of Ordeal: %w", file, err)
+		return nil, fmt.Errorf("%s %w", file, err)
 	}
 	s.Dir = dir
 	// The lock is tested again, in case the shard has started since the first test.
@@ -232,80 +225,23 @@ func ReadShard(fsys fs.FS, dir string) (*Shard, error) {
 }
 
 // decodeShard parses and checks the text of a StateFile. An unknown key is an error, since the shard's
-// next save would drop it.
+// next save would drop it. The error completes a sentence about the file.
 func decodeShard(text []byte) (*Shard, error) {
 	var header struct{ Format int }
 	if err := json.Unmarshal(text, &header); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("is corrupt: %w", err)
 	}
-	if header.Format < formatWithoutCases || header.Format > Format {
-		return nil, fmt.Errorf("unsupported format version %d, want %d", header.Format, Format)
+	if header.Format != Format {
+		return nil, fmt.Errorf("has format %d, but this version of Ordeal reads only format %d",
+			header.Format, Format)
 	}
 	s := &Shard{}
 	dec := json.NewDecoder(bytes.NewReader(text))
 	dec.DisallowUnknownFields()
-	if err := dec.Decode(s); err != nil {
-		return nil, err
-	}
-	s.Format = Format
-	if header.Format == formatWithoutCases {
-		for _, f := range s.Findings {
-			if f != nil && f.Status == known.StatusNew && f.History.Fixed == "its saved run now passes" {
-				f.History.Fixed = ""
-			}
-		}
-	}
-	if err := s.check(); err != nil {
-		return nil, err
-	}
-	s.mergeStoredVerdicts()
-	if header.Format <= formatWithoutChecks && s.Tally.Count() > 0 {
-		s.convertTally()
+	if err := cmp.Or(dec.Decode(s), s.check()); err != nil {
+		return nil, fmt.Errorf("is corrupt: %w", err)
 	}
 	return s, nil
-}
-
-// convertTally converts the totals of formatWithoutChecks. It replaces those that cannot be converted with a
-// warning, and attributes all runs of a known finding to the workload of its example.
-func (s *Shard) convertTally() {
-	s.Tally.Overlaps, s.Tally.Changes, s.Tally.Unobserved = nil, nil, nil
-	const topic = "recorded by an earlier build"
-	warning := driver.WarningCount{Runs: s.Tally.Count(), Example: topic + ": the totals omit their faults, changes and checks"}
-	added := driver.Tally{Known: map[string]int{}, Warnings: map[string]driver.WarningCount{topic: warning}}
-	for _, f := range s.Findings {
-		if workload := f.Example.Workload; f.Status != known.StatusNew {
-			added.Known[workload] = min(added.Known[workload]+f.Runs, s.Tally.Runs[workload][checker.FAIL])
-		}
-	}
-	s.Tally.Merge(added)
-}
-
-// mergeStoredVerdicts joins the counts and the findings that an earlier build has kept apart only by
-// verdicts that are now the same; see checker.StoredVerdict.
-func (s *Shard) mergeStoredVerdicts() {
-	for workload, stored := range s.Tally.Runs {
-		counts := map[checker.Verdict]int{}
-		for v, n := range stored {
-			counts[checker.StoredVerdict(string(v))] += n
-		}
-		s.Tally.Runs[workload] = counts
-	}
-	var merged driver.Findings
-	for _, f := range s.Findings {
-		first := merged.Find(f)
-		if first == nil {
-			merged = append(merged, f)
-			continue
-		}
-		if first.IsFixed() {
-			*first, *f = *f, *first // an open finding stays open
-		}
-		first.Runs += f.Runs
-		for number, n := range f.History.ByNightlyRun {
-			first.History.ByNightlyRun[number] += n
-		}
-	}
-	s.Findings = merged
 }
 
 // isValidFinding reports whether a shard can use a finding of its saved state.

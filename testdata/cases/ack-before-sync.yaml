@@ -1,7 +1,7 @@
 # Message sent before its state was durable: s1 had synced term 0 of region 1 with no vote; s1 sent Raft.MsgAppResp, which rests on term 6
 # This is a case of Ordeal. `ordeal replay FILE` tells whether the failure is fixed.
 
-version: 2
+version: 5
 program: ordeal run
 failure: {symptom: message sent before its state was durable}
 check: {property: message sent before its state was durable, counted: true}
@@ -57,4 +57,4 @@ recorded:
     failed_at_s: 1.555970925
     trace_hash: de02dbf5387e2aec
     kind: message sent before its state was durable
-checksum: crc32-ed06b992
+checksum: crc32-a2472f55

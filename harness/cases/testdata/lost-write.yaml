@@ -1,7 +1,7 @@
 # Lost write or stale read: n1 found k40/r/4/0 absent, after n1 had acknowledged a put; no later read shows that it survived
 # This is a case of Ordeal. `ordeal replay FILE` tells whether the failure is fixed.
 
-version: 1
+version: 5
 failure: {symptom: lost write or stale read}
 rate: {failures: 13, attempts: 14}
 effort: 20s
@@ -30,4 +30,4 @@ needs:
   - await goroutine-paused on store(1) within 6.000s
   - kill all
   - pause-goroutine store(1) in main.syncPath before sync by 0.060s
-checksum: crc32-7e859eef
+checksum: crc32-1ae95beb
