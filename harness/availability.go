@@ -157,9 +157,7 @@ func (j *judge) conclude(isComplete bool) {
 		j.nameRegions(&result.Violations[0])
 		j.report(&result.Violations[0])
 	}
-	if o := result.Longest; o.Length() > 0 {
-		j.record.addOutage(Outage{From: o.From, To: o.To, What: o.Kind.String() + " requests", HealthyMajority: true})
-	}
+	vd.outage = result.Longest
 	if isComplete && (j.record.cfg.Script == nil || vd.worst != checker.FAIL) {
 		vd.warn(result.Warnings...)
 	}

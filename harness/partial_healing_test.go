@@ -279,9 +279,8 @@ func TestOutagesAreReportedWithTheirFaults(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()
 	s := healPartially(t, &replicated{quirk: failsOverSlowly}, out)
-	require.InDelta(t, 1, s.MajorityOutage.Length().Seconds(), 0.2)
-	require.GreaterOrEqual(t, s.Outage.Length(), s.MajorityOutage.Length())
+	require.InDelta(t, 1, s.Outage.Length().Seconds(), 0.2)
 	page, err := os.ReadFile(filepath.Join(out, harness.ReportFile))
 	require.NoError(t, err)
-	require.Regexp(t, `\(with a healthy majority\)</td>.*<code>kill n\d</code>`, string(page))
+	require.Regexp(t, `Active faults:\s+<code>kill n\d</code>`, string(page))
 }

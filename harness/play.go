@@ -118,7 +118,6 @@ func (p *player) play() (err error) {
 	}
 	p.perform(healed)
 	p.performUntilViolated(quiet)
-	p.record.measureOutages(p.injector.electionTime())
 	return nil
 }
 

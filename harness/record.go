@@ -37,8 +37,6 @@ type record struct {
 	leaderChanges int
 	// quorums holds the nodes of the system, and the quorums that its requests have needed.
 	quorums quorumLog
-	// outages holds the periods without service. It is complete once the plan has been played.
-	outages []Outage
 	// stages divides the run into periods.
 	stages stageLog
 	// faultsStart is the start of the fault phase, or 0 before it.

@@ -81,7 +81,7 @@ func (res *results) completePage(sum *Summary) report.Data {
 	}
 	page.Conditions = sum.Conditions
 	page.Requests = requestsOf(res.recordedScript())
-	page.Outages = res.record.outages
+	page.Outage = sum.Outage
 	page.Stages = reportStages(sum, res.record.steps)
 	page.Known = sum.Failures.ForReport()
 	page.Advice = sum.Advice()

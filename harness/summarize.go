@@ -46,6 +46,7 @@ func (res *results) summary() *Summary {
 		Available:   res.record.plan.available,
 		Warnings:    slices.Concat(res.verdict.warnings, res.record.actions.warnings()),
 		Excused:     res.verdict.excused,
+		Outage:      res.verdict.outage,
 		Reads:       res.verdict.histories.reads,
 	}
 	if sum.Verdict != checker.OK {
@@ -54,7 +55,6 @@ func (res *results) summary() *Summary {
 	sum.Changes, sum.Unobserved = res.record.countChanges()
 	sum.LeaderChanges = res.record.countLeaderChanges()
 	sum.Overlaps = res.record.countOverlaps()
-	sum.Outage, sum.MajorityOutage = res.record.longestOutages()
 	sum.FailedIn = sum.failedStage()
 	if res.reported().Load.Transactions {
 		sum.Consistency = res.verdict.histories.level.String()

@@ -53,6 +53,8 @@ type verdict struct {
 	repeatedIncidents []checker.Violation
 	// excused becomes Summary.Excused.
 	excused map[string]int
+	// outage becomes Summary.Outage.
+	outage availability.Outage
 	// assertions lists the assertions of the nodes.
 	assertions []checker.CheckCount
 	// counted lists the properties that steps of the harness have checked.

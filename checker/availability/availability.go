@@ -165,8 +165,9 @@ type Result struct {
 
 // Outage is a period in which requests of one kind have failed.
 type Outage struct {
-	From, To world.Time
-	Kind     checker.OpKind
+	From world.Time     `json:"from"`
+	To   world.Time     `json:"to"`
+	Kind checker.OpKind `json:"kind"`
 }
 
 // Length returns the duration of the outage.

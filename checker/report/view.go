@@ -92,8 +92,8 @@ type view struct {
 	Steps      []stepRow
 	Faults     []faultRow
 	MoreFaults int
-	// Outages lists the periods without service.
-	Outages []outageRow
+	// Outage is nil unless a healthy majority has had one.
+	Outage *outageView
 	// FinalRegions lists the regions at the end of the run.
 	FinalRegions     []Region
 	MoreFinalRegions int
@@ -147,7 +147,7 @@ func newView(d *Data, size pageLimits) (*view, error) {
 		Faults:           faultRows(d, faultRowsMax),
 		Steps:            stepRows(d, size.actions),
 		MoreFaults:       len(d.countedFaults()) - faultRowsMax,
-		Outages:          outageRows(d),
+		Outage:           newOutageView(d),
 		FinalRegions:     head(d.Regions, regionRowsMax),
 		MoreFinalRegions: len(d.Regions) - regionRowsMax,
 	}

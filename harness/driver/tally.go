@@ -57,9 +57,8 @@ type Tally struct {
 	LeaderChanges *int `json:"leader_changes,omitempty"`
 	// Overlaps is the sum of Summary.Overlaps.
 	Overlaps map[string]harness.Overlap `json:"overlaps,omitempty"`
-	// Outage is the longest of Summary.Outage, and MajorityOutage that of Summary.MajorityOutage.
-	Outage         LongestOutage `json:"outage,omitzero"`
-	MajorityOutage LongestOutage `json:"majority_outage,omitzero"`
+	// Outage is the longest of Summary.Outage.
+	Outage LongestOutage `json:"majority_outage,omitzero"`
 	// Reached is the number of runs that reached each declared state.
 	Reached map[string]int `json:"reached"`
 	// Coverage is the sum of Summary.Coverage.
@@ -117,9 +116,8 @@ func (t *Tally) Add(s *harness.Summary) {
 		Coverage:   s.Coverage,
 		Checked:    checksOf(s),
 
-		LeaderChanges:  s.LeaderChanges,
-		Outage:         LongestOutage{Length: s.Outage.Length(), Run: s.Title()},
-		MajorityOutage: LongestOutage{Length: s.MajorityOutage.Length(), Run: s.Title()},
+		LeaderChanges: s.LeaderChanges,
+		Outage:        LongestOutage{Length: s.Outage.Length(), Run: s.Title()},
 	})
 	if s.HasOnlyKnownFailures() {
 		t.Known = addCounts(t.Known, map[string]int{s.Workload: 1})
@@ -178,7 +176,6 @@ func (t *Tally) Merge(o Tally) {
 	t.mergeOverlaps(o.Overlaps)
 	t.Excused = addCounts(t.Excused, o.Excused)
 	t.Outage = t.Outage.longer(o.Outage)
-	t.MajorityOutage = t.MajorityOutage.longer(o.MajorityOutage)
 	t.Ops.OK += o.Ops.OK
 	t.Ops.Failed += o.Ops.Failed
 	t.Ops.Unknown += o.Ops.Unknown
@@ -299,12 +296,8 @@ func (d printer) describeTally(t *Tally) (lines []string) {
 		return nil
 	}
 	lines = append(t.Describe(), d.describeIneffective(t)...)
-	if t.Outage.Length > 0 {
-		line := fmt.Sprintf("longest outage: %.1f s (%s)", t.Outage.Length.Seconds(), t.Outage.Run)
-		if o := t.MajorityOutage; o.Length > 0 {
-			line += fmt.Sprintf("; with a healthy majority: %.1f s (%s)", o.Length.Seconds(), o.Run)
-		}
-		lines = append(lines, line)
+	if o := t.Outage; o.Length > 0 {
+		lines = append(lines, fmt.Sprintf("longest outage of a healthy majority: %.1f s (%s)", o.Length.Seconds(), o.Run))
 	}
 	if len(t.Excused) > 0 {
 		lines = append(lines, d.describeExcuses(t.Excused))
