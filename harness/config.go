@@ -221,8 +221,14 @@ func (c Config) WithSchedule(text string) Config {
 	return c
 }
 
-// Args returns the flags that select this run, apart from its schedule and script, quoted for a
-// shell. The options have their public values; see PublicOption.
+// isSelectedByArgs reports whether the flags of Args repeat the run. Searches and shrinking also
+// choose values for which there is no flag.
+func (c Config) isSelectedByArgs() bool {
+	return !c.hasGivenPlan() && len(c.Companions) == 0 && c.SecondSeed == 0 && !c.Unhealed
+}
+
+// Args returns the flags of this run, quoted for a shell. The options have their public values; see
+// PublicOption.
 func (c Config) Args() (args []string) {
 	// add appends a flag unless its value equals omit, which must then have the same type. With an
 	// omit of nil, the flag is always present.
@@ -232,17 +238,13 @@ func (c Config) Args() (args []string) {
 		}
 	}
 	add("workload", c.Workload, nil)
-	add("with", strings.Join(c.Companions, ","), "")
 	add("seed", c.Seed, nil)
 	add("seeds", 1, nil)
 	add("nemesis", c.Nemesis, nil)
 	add("duration", c.Duration, nil)
 	add("clients", c.Clients, nil)
-	add("second-seed", c.SecondSeed, uint64(0))
-	add("no-heal", c.Unhealed, false)
 	add("checks", c.Checks, "")
 	add("rate", c.Knobs.Rate, 0)
-	add("readers", c.Knobs.Readers, 0)
 	add("consistency", strings.Trim(string(c.Reads)+","+c.Consistency, ","), "")
 	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
 		add(name, PublicOption(name, c.Options[name]), nil)
@@ -272,7 +274,7 @@ func (c Config) check() error {
 		return err
 	}
 	if !loads[0].HasClients() && (c.Unhealed || c.Checks == HistoryChecks || c.Script != nil) {
-		return fmt.Errorf("workload %s has no history, so -no-heal, -checks and scripts do not apply", c.Workload)
+		return fmt.Errorf("workload %s has no history, so it cannot be unhealed, scripted or limited by -checks", c.Workload)
 	}
 	if _, err := nemesis.ParseSelection(c.Nemesis); err != nil {
 		return err

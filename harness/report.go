@@ -298,7 +298,7 @@ func (c Config) Reproduction() report.Reproduction {
 	if system, ok := strings.CutPrefix(c.Program, "ordeal test "); ok && filepath.IsAbs(strings.Trim(system, "'")) {
 		r.Replay += " " + system
 	}
-	if !c.hasGivenPlan() {
+	if c.isSelectedByArgs() {
 		r.Seed = c.Program + " " + strings.Join(c.Args(), " ")
 	}
 	return r

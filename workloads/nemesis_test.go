@@ -34,7 +34,7 @@ var testOut = filepath.Join(harness.DefaultOut, "test")
 
 // notInTests lists the flags of `ordeal run` that go test already defines, or that control a
 // search.
-var notInTests = []string{"until-fail", "known", "for", "shrink", "repeat", "with", "v", "json", "junit", "base"}
+var notInTests = []string{"until-fail", "known", "for", "shrink", "repeat", "v", "json", "junit", "base"}
 
 // TestMain exposes the flags of storeDriver as test flags. If none is set, the tests use the short
 // defaults.

@@ -147,7 +147,7 @@ func flagCompletions(p *page, word string) (lines []string) {
 // beginning of the value.
 func flagValues(name, typed string) []string {
 	switch name {
-	case "workload", "with":
+	case "workload":
 		return append(workloads.Names(), "all")
 	case "nemesis":
 		if strings.Contains(typed, "/") {

@@ -71,7 +71,6 @@ var sampleValues = map[string]string{
 	"rebuild":     "1-1",
 	"set":         "default",
 	"shrink":      "1s",
-	"with":        "watch",
 }
 
 // sampleFlag returns an argument that sets a flag to a valid value. Any file that it names is in dir.
@@ -161,11 +160,11 @@ func TestListedFlagsOfSearchesAreAccepted(t *testing.T) {
 func TestHelpOmitsInapplicableFlags(t *testing.T) {
 	t.Parallel()
 	for command, names := range map[string][]string{
-		"run":            {"repeat", "with", "simulated"},
-		"nightly":        {"repeat", "with", "trace"},
+		"run":            {"repeat", "simulated"},
+		"nightly":        {"repeat", "trace"},
 		"hashes":         {"out", "keep", "json"},
-		"test ordeal":    {"check", "with", "read-mode"},
-		"test redis":     {"check", "with", "simulated", "pauses", "cover"},
+		"test ordeal":    {"check", "read-mode"},
+		"test redis":     {"check", "simulated", "pauses", "cover"},
 		"test zookeeper": {"set"},
 		"ctl get":        {"bytes", "yes"},
 		"ctl bench":      {"json", "timeout", "yes"},
@@ -285,7 +284,7 @@ func TestSearchesShareFlags(t *testing.T) {
 	t.Parallel()
 	shared := []string{
 		"workload", "nemesis", "seed", "seeds", "duration", "clients", "until-fail", "for", "known", "shrink", "out",
-		"keep", "v", "json", "junit", "schedule", "second-seed", "no-heal", "rate", "readers", "consistency", "nodes",
+		"keep", "v", "json", "junit", "schedule", "rate", "consistency", "nodes",
 		"set", "cover",
 	}
 	for _, command := range []string{"run", "test", "test etcd", "nightly", "nightly etcd"} {

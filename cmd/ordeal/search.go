@@ -105,7 +105,6 @@ func (s search) adapterCommand(dir, version string) *urfave.Command {
 func anyFileDriver() *cli.Command {
 	d := command.NewDriver(anyFile{}, command.Invocation{})
 	d.Unlisted = nil
-	d.FlagSet.Lookup("with").Usage += "; requires \"shared: true\" in the file"
 	return d
 }
 
@@ -113,4 +112,4 @@ func anyFileDriver() *cli.Command {
 type anyFile struct{ process.Adapter }
 
 // Traits implements process.Describer.
-func (anyFile) Traits() process.Traits { return process.Traits{Check: true, SharesCluster: true} }
+func (anyFile) Traits() process.Traits { return process.Traits{Check: true} }

@@ -144,8 +144,8 @@ type Flags struct {
 	// Verbose prints a line for each run, and tables of faults and states.
 	Verbose bool
 
-	// SeedsGiven, RepeatGiven and WithGiven are set if the user has given -seeds, -repeat and -with.
-	SeedsGiven, RepeatGiven, WithGiven bool
+	// SeedsGiven and RepeatGiven are set if the user has given -seeds and -repeat.
+	SeedsGiven, RepeatGiven bool
 }
 
 // NoFaults is the value of -nemesis for runs without faults.

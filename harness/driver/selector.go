@@ -174,7 +174,8 @@ func (s *selector) nextCandidate(sources []*seedSource) (_ offer, found bool) {
 		if s.series.IsDone(c) {
 			continue
 		}
-		if s.IsOpenEnded() && s.SharesCluster && !s.WithGiven {
+		// No flag selects companions, so only its directory can repeat such a run.
+		if s.IsOpenEnded() && s.SharesCluster && s.Out != "" {
 			c.Companions = s.companions(source, c.Seed)
 		}
 		return offer{config: c, source: source}, true

@@ -29,7 +29,7 @@ func searchRuns(t *testing.T, n int, args ...string) (runs []harness.Config) {
 		}
 		return nil
 	})
-	require.Equal(t, cli.ExitFail, d.Main(append(args, "-until-fail", "-out=")))
+	require.Equal(t, cli.ExitFail, d.Main(append([]string{"-until-fail", "-shrink=0", "-out=" + t.TempDir()}, args...)))
 	return runs[:n] // the failed run is replayed
 }
 
@@ -78,7 +78,7 @@ func TestSearchChoosesCompanions(t *testing.T) {
 	require.Subset(t, kinds, [][]string{nil, {"register", "watch"}, {"set", "watch"}})
 
 	isShared := func(c harness.Config) bool { return len(c.Companions) > 0 }
-	require.Zero(t, countRuns(searchRuns(t, 100, mixedWorkloads, "-with="), isShared))
+	require.Zero(t, countRuns(searchRuns(t, 100, mixedWorkloads, "-out="), isShared))
 	require.Zero(t, countRuns(searchRuns(t, 100, mixedWorkloads, "-seeds=20"), isShared))
 }
 
@@ -103,7 +103,7 @@ func TestSearchIsIndependentOfCores(t *testing.T) {
 		runs <- describe(c)
 		return nil
 	})
-	require.Equal(t, cli.ExitOK, d.Main([]string{mixedWorkloads, "-until-fail", "-out="}))
+	require.Equal(t, cli.ExitOK, d.Main([]string{mixedWorkloads, "-until-fail", "-out=" + t.TempDir()}))
 	var performed []string
 	for range n {
 		performed = append(performed, <-runs)

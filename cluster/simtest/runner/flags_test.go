@@ -101,12 +101,11 @@ func TestInvalidFlags(t *testing.T) {
 			want: `-checker=knossos: unknown checker "knossos" (valid: auto, porcupine, frontier, fast)`,
 		},
 		{args: "-out= -keep=1", want: "-keep does not apply with an empty -out"},
-		{args: "-readers=9", want: "-readers=9: want -1 to 8"},
 		{args: "-junit=flags_test.go/junit.xml", want: "not a directory"},
 		{args: "-workload=lock", want: "want all, or a list of register,"},
 		{args: "-workload=set,set", want: "set is listed twice"},
 		{args: "-set=foo", want: `unknown group "foo"`},
-		{args: "-no-heal=perhaps", want: `invalid boolean value "perhaps" for -no-heal`},
+		{args: "-cover=perhaps", want: `invalid boolean value "perhaps" for -cover`},
 		{args: "-fly", want: "unknown flag -fly (valid: -base, -bug, -cases, -checker"},
 		{args: "-nemsis=all", want: "unknown flag -nemsis (did you mean -nemesis?)"},
 		{args: "-seed", want: "flag needs an argument"},
@@ -141,7 +140,7 @@ func TestSearchAndScheduleFlags(t *testing.T) {
 func TestConfigurationRoundTrips(t *testing.T) {
 	t.Parallel()
 	for _, args := range []string{
-		"", "-nemesis=none -seed=0", "-nodes=6 -joining-nodes=3", "-checker=frontier", "-no-heal -set=none",
+		"", "-nemesis=none -seed=0", "-nodes=6 -joining-nodes=3", "-checker=frontier", "-set=none",
 		"-nemesis=kill,split -duration=90s -seed=18446744073709551615 -seeds=1",
 	} {
 		want := decodeArgs(t, strings.Fields(args)...)[0]
@@ -189,7 +188,7 @@ func TestWorkloadPDIsOmittedIfTheFlagsDoNotSuitIt(t *testing.T) {
 		"-workload=all":               true,
 		"-workload=pd -nemesis=none":  true,
 		"-nemesis=split":              false,
-		"-no-heal":                    false,
+		"-checks=history":             false,
 		"-workload=all -nemesis=none": false,
 	} {
 		configs := decodeArgs(t, strings.Fields(args)...)

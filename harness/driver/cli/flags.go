@@ -114,26 +114,13 @@ func (cmd *Command) defineOutputFlags(fs *flag.FlagSet) {
 
 // defineAdvancedFlags defines the run options that most users do not need.
 func (cmd *Command) defineAdvancedFlags(fs *flag.FlagSet) {
-	fs.Func("with", "comma-separated `names` of workloads that share the cluster of each run; "+
-		"an open-ended search chooses them unless this is set, even to nothing",
-		func(list string) error {
-			cmd.Companions = strings.Fields(strings.ReplaceAll(list, ",", " "))
-			return nil
-		})
 	fs.Var(&checkedFlag{set: cmd.readSchedule}, "schedule",
 		"read all faults and steps from this `file`, such as the schedule.txt of an earlier run")
-	DefineFlag(fs, "second-seed", cmd.SecondSeed,
-		"secondary `seed`, which varies all random choices except the configuration and the fault schedule",
-		Number(&cmd.SecondSeed, 0, math.MaxUint64))
-	fs.BoolVar(&cmd.Unhealed, "no-heal", cmd.Unhealed,
-		"end each run after the fault phase, without checking that the system recovers")
 	DefineFlag(fs, "checks", cmp.Or(cmd.Checks, allChecks),
 		"`set` of checks: all, or history, which mutes all but those of histories and panics", cmd.setChecks)
 	fs.IntVar(&cmd.Knobs.Rate, "rate", cmd.Knobs.Rate,
 		fmt.Sprintf("total `operations` per second across all clients, %d to %d (0 uses the system's default)",
 			workloads.RateMin, workloads.RateMax))
-	fs.IntVar(&cmd.Knobs.Readers, "readers", cmd.Knobs.Readers,
-		"`number` of read-only clients (0 uses the system's default, -1 means none)")
 	fs.Var(&checkedFlag{set: cmd.setConsistency}, "consistency",
 		"`level` to check instead of the one that the system declares. For reads of registers: linearizable, "+
 			"own-writes, monotonic or stale. For transactions: "+txn.LevelNames()+
@@ -283,7 +270,6 @@ func (cmd *Command) checkFlags() error {
 	fs := cmd.FlagSet
 	cmd.SeedsGiven = IsSet(fs, "seeds")
 	cmd.RepeatGiven = IsSet(fs, "repeat")
-	cmd.WithGiven = IsSet(fs, "with")
 	if cmd.SearchesByDefault() {
 		cmd.For = cmd.DefaultSearch
 		cmd.TestsEachWorkload = true // a limit that the user has not chosen must leave none untested
@@ -301,15 +287,6 @@ func (cmd *Command) checkFlags() error {
 	// Shrinking prints text and needs a directory, and a replay shrinks only on request.
 	if cmd.JSON || cmd.ReplayPath != "" || cmd.Out == "" {
 		cmd.SetDefault("shrink", time.Duration(0))
-	}
-	tooManyReaders := cmd.Knobs.Readers > cmd.Clients && IsSet(fs, "readers")
-	if cmd.Knobs.Readers < -1 || tooManyReaders {
-		return fmt.Errorf("-readers=%d: want -1 to %d (the number of clients)", cmd.Knobs.Readers, cmd.Clients)
-	}
-
-	err := RejectFlags(fs, !cmd.SharesCluster, "to this system, which does not declare `shared: true`", "with")
-	if err != nil {
-		return err
 	}
 	if !cmd.ChoosesWorkload || IsSet(fs, "workload") {
 		if err := cmd.CheckWorkloads(); err != nil {
@@ -406,10 +383,7 @@ func (cmd *Command) OmitUnsupported(ctx context.Context) error {
 
 // CheckWorkloads validates the selected workloads, and the flags that depend on them.
 func (cmd *Command) CheckWorkloads() error {
-	fs := cmd.FlagSet
-	// An isolation level needs a workload with transactions, and -readers one on keys and values.
 	transactions := cmd.Workload == allWorkloads // includes txn if the system supports it
-	keyValue := false
 	for i, name := range cmd.Workloads() {
 		load, err := workloads.ByName(name)
 		if err != nil && cmd.OwnWorkloads != nil {
@@ -421,14 +395,7 @@ func (cmd *Command) CheckWorkloads() error {
 		if slices.Contains(cmd.Workloads()[:i], name) {
 			return fmt.Errorf("-workload=%s: %s is listed twice", cmd.Workload, name)
 		}
-		if _, err := cmd.ConfigFor(name, cmd.Seed).Loads(); err != nil {
-			return fmt.Errorf("-with=%s: %w", strings.Join(cmd.Companions, ","), err)
-		}
 		transactions = transactions || load.Transactions
-		keyValue = keyValue || load.IsKeyValue()
 	}
-
-	return cmp.Or(
-		RejectFlags(fs, cmd.choseIsolation && !transactions, "without -workload=txn", "consistency"),
-		RejectFlags(fs, !keyValue, "to -workload="+cmd.Workload, "readers"))
+	return RejectFlags(cmd.FlagSet, cmd.choseIsolation && !transactions, "without -workload=txn", "consistency")
 }

@@ -132,7 +132,7 @@ var commonFlags = []FlagGroup{
 	},
 	{
 		Title: "Advanced",
-		Names: []string{"with", "schedule", "second-seed", "no-heal", "checks", "rate", "readers", "consistency"},
+		Names: []string{"schedule", "checks", "rate", "consistency"},
 	},
 }
 
@@ -170,9 +170,7 @@ func (cmd *Command) ReplayFlagList() FlagList {
 
 // accepted returns the groups without the flags that never apply to this command and system.
 func (cmd *Command) accepted(groups []FlagGroup) []FlagGroup {
-	isRejected := func(name string) bool {
-		return slices.Contains(cmd.Unlisted, name) || name == "with" && !cmd.SharesCluster
-	}
+	isRejected := func(name string) bool { return slices.Contains(cmd.Unlisted, name) }
 	for i, g := range groups {
 		groups[i].Names = slices.DeleteFunc(slices.Clone(g.Names), isRejected)
 	}

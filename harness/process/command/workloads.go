@@ -34,9 +34,6 @@ func (c *command) chooseWorkloads(d *cli.Command) error {
 		return errors.New("the client's operations suffice for no workload: it needs get and put, " +
 			"or the operations of queues, streams, watches, locks or elections")
 	}
-	if err := requireSupport(conn, "with", d.Companions); err != nil {
-		return err
-	}
 	if searchesAllWorkloads(d, c.flags) {
 		d.Workload = "all"
 		d.Optional = slices.DeleteFunc(slices.Clone(supported), func(name string) bool {
@@ -60,20 +57,19 @@ func (c *command) chooseWorkloads(d *cli.Command) error {
 	if d.Workload == "all" {
 		d.Workload = strings.Join(supported, ",")
 	}
-	return requireSupport(conn, "workload", d.Workloads())
+	return requireSupport(conn, d.Workloads())
 }
 
-// requireSupport returns an error if the client lacks a call of one of the workloads that a flag
-// names.
-func requireSupport(conn process.Client, flag string, names []string) error {
+// requireSupport returns an error if the client lacks a call of one of the named workloads.
+func requireSupport(conn process.Client, names []string) error {
 	for _, name := range names {
 		load, err := workloads.ByName(name)
 		if err != nil {
-			return fmt.Errorf("-%s=%s: %w", flag, name, err)
+			return fmt.Errorf("-workload=%s: %w", name, err)
 		}
 		if missing := load.MissingFeature(conn); missing != "" {
-			return fmt.Errorf("-%s=%s: unsupported by this system's client (supported: %s): %s",
-				flag, name, strings.Join(workloads.Supported(conn), ", "), missing)
+			return fmt.Errorf("-workload=%s: unsupported by this system's client (supported: %s): %s",
+				name, strings.Join(workloads.Supported(conn), ", "), missing)
 		}
 	}
 	return nil
@@ -82,8 +78,7 @@ func requireSupport(conn process.Client, flag string, names []string) error {
 // searchesAllWorkloads reports whether the default of -workload is "all". That holds for an open-ended
 // search, unless a flag concerns only registers.
 func searchesAllWorkloads(d *cli.Command, flags *flag.FlagSet) bool {
-	isSet := func(name string) bool { return cli.IsSet(flags, name) }
-	restricted := slices.ContainsFunc([]string{"workload", "with", simrun.ReadModeOption}, isSet) || d.Reads != ""
+	restricted := cli.IsSet(flags, "workload") || cli.IsSet(flags, simrun.ReadModeOption) || d.Reads != ""
 	return d.IsOpenEnded() && !restricted
 }
 
@@ -101,11 +96,6 @@ func onePerInterface(names []string) []string {
 // has named one of them, or if none would remain.
 func (c layerCheck) dropWorkloads(lacks map[string]string) error {
 	d := c.driver
-	for _, name := range d.Companions {
-		if lacks[name] != "" {
-			return fmt.Errorf("-with=%s: %s", name, lacks[name])
-		}
-	}
 	all := d.Workloads()
 	rest := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return lacks[name] != "" })
 	for _, name := range all {
