@@ -23,7 +23,7 @@ import (
 //   - no region moves back to its previous store without cause;
 //   - the number of moved peers is close to the minimum that cluster/simtest/internal/checks/joining.go computes.
 //
-// There is one run per seed. The runs cycle through the workloads and use 60 to 150 regions.
+// There is one run per odd seed. The runs cycle through the workloads and use 60 to 150 regions.
 //
 //	go test -tags=slow ./workloads -nemesis=all -run=TestBalance -seeds=500
 func TestBalance(t *testing.T) {
@@ -31,15 +31,14 @@ func TestBalance(t *testing.T) {
 	names := slices.DeleteFunc(storeDriver.Workloads(), func(name string) bool { return name == workloads.PD })
 	require.NotEmpty(t, names, "the workload pd has no cluster to balance")
 	for i := range uint64(storeDriver.Seeds) {
-		seed := storeDriver.Seed + i
-		c := storeDriver.ConfigFor(names[seed%uint64(len(names))], seed)
+		seed := (storeDriver.Seed | 1) + 2*i // stores join only for odd seeds
+		c := storeDriver.ConfigFor(names[seed/2%uint64(len(names))], seed)
 		c.Out, c.Options = filepath.Join(storeDriver.Out, "balance", filepath.Base(c.Out)), maps.Clone(c.Options)
 		regions := balanceRegionsMin + seed*balanceRegionsStep%(balanceRegionsMax-balanceRegionsMin+1)
 		maps.Copy(c.Options, map[string]string{
-			"nodes":         "6",
-			"joining-nodes": "3",
-			"replicas":      "3",
-			"regions":       fmt.Sprint(regions),
+			"nodes":    "6",
+			"replicas": "3",
+			"regions":  fmt.Sprint(regions),
 		})
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()

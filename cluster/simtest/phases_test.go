@@ -24,8 +24,8 @@ func TestEveryQuietCheckIsSelected(t *testing.T) {
 	selected := map[int]bool{}
 	for seed := range uint64(200) {
 		cfg := state.Config{Clients: 8, Regions: 4, Nemesis: []string{"kill", "split"}, Defaults: []string{state.RandomValue}}
-		if seed == 0 {
-			cfg.Join = 1
+		if seed == 1 {
+			cfg.Regions = 20 // stores join
 		}
 		r := newRun(configFor(cfg, []string{"register", "register", "txn"}[seed%7%3], seed))
 		r.Knobs = knobs.Generate(r.Config.KnobParams())

@@ -26,7 +26,7 @@ func TestHealEndsWhilePDIsDown(t *testing.T) {
 	t.Parallel()
 	requireOK(t, simtest.Config{
 		Workload: "register", Seed: 7008, Duration: 10 * time.Second,
-		Stores: 6, Replicas: 3, Regions: 97, Clients: 8, Join: 3,
+		Stores: 6, Replicas: 3, Regions: 97, Clients: 8,
 		Nemesis: []string{"crash/at", "corrupt/bit-rot", "kill/pd"},
 		Schedule: "" +
 			"+0.111s for 0.312s bit-rot leader(31) block(52)\n" +

@@ -36,8 +36,8 @@ func TestEveryStepIsChosen(t *testing.T) {
 	for seed := uint64(0); len(missing) > 0; seed++ {
 		require.Less(t, seed, uint64(300), "never chosen: %v", slices.Sorted(maps.Keys(missing)))
 		cfg := state.Config{Clients: 8, Regions: 4, Duration: time.Second, Nemesis: nemesisNames(), Defaults: []string{state.RandomValue}}
-		if seed == 0 {
-			cfg.Join = 1
+		if seed == 1 {
+			cfg.Regions = 20 // stores join
 		}
 		r := assembleRun(configFor(cfg, []string{"register", "txn"}[seed%2], seed))
 		prepared, err := r.prepare(r.Config.Encode())

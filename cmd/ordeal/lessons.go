@@ -30,8 +30,6 @@ type lesson struct {
 	About string
 	// regions is the initial number of regions.
 	regions int
-	// joining is the number of the four stores that join empty while the client runs.
-	joining int
 	// schedule holds the faults that cause the operation.
 	schedule string
 	// from names the event that starts the excerpt: its first occurrence after the first fault.
@@ -116,7 +114,6 @@ var lessons = []lesson{
 		Name:     "balance-region",
 		About:    "an empty store joins, and the placement driver moves a replica to it",
 		regions:  4,
-		joining:  1,
 		schedule: "during join\n",
 		from:     journal.OperatorStarted,
 		fromText: "balance-region",
@@ -179,7 +176,6 @@ func (l *lesson) config() simtest.Config {
 		Stores:   4,
 		Replicas: 3,
 		Regions:  l.regions,
-		Join:     l.joining,
 		Clients:  1,
 		Defaults: knobs.Groups(),
 		Schedule: l.schedule,

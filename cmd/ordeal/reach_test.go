@@ -228,8 +228,8 @@ func TestRunsReachEveryCheck(t *testing.T) {
 		}
 		return xslices.Filter(slices.Sorted(maps.Keys(evaluations)), func(name string) bool { return evaluations[name] == 0 })
 	}
-	// The checks of balancing need stores that join, which no seed chooses.
-	unreached := add(searchReach(t, "-workload=register", "-nodes=5", "-joining-nodes=2", "-regions=16", "-seeds=3"))
+	// The checks of balancing need stores that join, which seeds choose only with many regions.
+	unreached := add(searchReach(t, "-workload=register", "-regions=20", "-seeds=5"))
 	const pdSeeds = 40
 	for i := 0; len(unreached) > 0 && runs < reachRunsMax; i++ {
 		add(txnAPI.batch(t, i*reachBatch))

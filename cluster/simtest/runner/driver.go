@@ -142,7 +142,7 @@ func selectWorkloads(d *cli.Command) {
 func notePDFlags(d *cli.Command) {
 	var unused []string
 	for _, name := range []string{
-		"duration", "clients", "rate", "nodes", "replicas", "regions", "joining-nodes", "set", "size", "checker",
+		"duration", "clients", "rate", "nodes", "replicas", "regions", "set", "size", "checker",
 	} {
 		if f := d.FlagSet.Lookup(name); f != nil && f.Value.String() != f.DefValue {
 			unused = append(unused, "-"+name)

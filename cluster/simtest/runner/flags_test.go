@@ -93,7 +93,6 @@ func TestInvalidFlags(t *testing.T) {
 		{args: "-replicas=5 -nodes=3", want: "-replicas=5: want at most the number of nodes (3)"},
 		{args: "-regions=0", want: "-regions=0: want"},
 		{args: "-clients=0", want: "-clients=0: want"},
-		{args: "-joining-nodes=3", want: "-joining-nodes=3: want an integer from 0 to 2"},
 		{args: "-bug=foo", want: `-bug=foo: unknown bug "foo" (-bug=list prints`},
 		{args: "-bug=stale-raed", want: "(did you mean stale-read?)"},
 		{
@@ -140,7 +139,7 @@ func TestSearchAndScheduleFlags(t *testing.T) {
 func TestConfigurationRoundTrips(t *testing.T) {
 	t.Parallel()
 	for _, args := range []string{
-		"", "-nemesis=none -seed=0", "-nodes=6 -joining-nodes=3", "-checker=frontier", "-set=none",
+		"", "-nemesis=none -seed=0", "-nodes=6 -regions=20", "-checker=frontier", "-set=none",
 		"-nemesis=kill,split -duration=90s -seed=18446744073709551615 -seeds=1",
 	} {
 		want := decodeArgs(t, strings.Fields(args)...)[0]

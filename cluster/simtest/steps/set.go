@@ -77,11 +77,11 @@ var (
 		holds: func(r *Set) bool { return r.Config.Regions <= knobs.ManyRegions },
 	}
 	hasJoiningStores = precondition{
-		text:  "-joining-nodes",
+		text:  "spare stores that start empty; see `-regions`",
 		holds: func(r *Set) bool { return r.Config.Join > 0 },
 	}
 	hasNoJoiningStores = precondition{
-		text:  "a run without -joining-nodes",
+		text:  "a run in which no stores join",
 		holds: func(r *Set) bool { return r.Config.Join == 0 },
 	}
 	hasSeveralPDMembers = precondition{

@@ -93,8 +93,8 @@ var DuringSchedule = []Kind{
 	},
 	{
 		StepKind: harness.StepKind{
-			Name:   "join",
-			About:  "the empty stores of -joining-nodes join the cluster",
+			Name:   state.JoinStep,
+			About:  "the spare stores join the cluster, without data",
 			PerRun: 1,
 		},
 		requires: []precondition{hasJoiningStores},

@@ -52,7 +52,7 @@ type Config struct {
 	Replicas int
 	// Regions is the initial number of regions.
 	Regions int
-	// Join is the number of stores that join while clients are running.
+	// Join is the number of stores that join while clients are running. GenerateShape sets it.
 	Join int
 	// Bug is the planted bug to enable, "" for none.
 	Bug string
@@ -109,11 +109,9 @@ func (c *Config) DefineOptions(fs *flag.FlagSet) {
 		ReplicasMax, RandomValue, DefaultReplicas, randomReplicasMax)
 	cli.DefineFlag(fs, "replicas", RandomValue, replicasUsage, numberOrRandom(&c.Replicas, ReplicasMax))
 
-	cli.DefineFlag(fs, "regions", defaultRegions, "initial `number` of regions",
-		cli.Number(&c.Regions, 1, workloads.RegionsMax))
-	cli.DefineFlag(fs, "joining-nodes", 0,
-		"`number` of empty nodes that join during the run; also enables strict checks of PD's load balancing",
-		cli.Number(&c.Join, 0, StoresMax))
+	regionsUsage := fmt.Sprintf("initial `number` of regions; with %d to %d, odd seeds start up to %d spare nodes "+
+		"empty, and check how PD fills them", joinRegionsMin, knobs.ManyRegions, joinMax)
+	cli.DefineFlag(fs, "regions", defaultRegions, regionsUsage, cli.Number(&c.Regions, 1, workloads.RegionsMax))
 	cli.DefineFlag(fs, "bug", "",
 		"`name` of a planted bug to enable, or list to print the names; requires Go", c.setBug)
 
@@ -163,10 +161,6 @@ func Decode(h harness.Config) (Config, error) {
 		}
 	}
 
-	// The stores that start the cluster must be able to hold all replicas.
-	stores := cmp.Or(c.Stores, DefaultStores)
-	replicas := cmp.Or(c.Replicas, DefaultReplicas)
-	joinMax := max(stores-replicas, 0)
 	switch {
 	case !slices.Contains(Workloads(), c.Workload):
 		return c, harness.Usagef("-workload=%s: want all, or a list of %s",
@@ -175,8 +169,6 @@ func Decode(h harness.Config) (Config, error) {
 		return c, harness.Usagef("-clients=%d: want an integer from 1 to %d", c.Clients, ClientsMax)
 	case c.Stores > 0 && c.Replicas > c.Stores:
 		return c, harness.Usagef("-replicas=%d: want at most the number of nodes (%d)", c.Replicas, c.Stores)
-	case c.Join > joinMax:
-		return c, harness.Usagef("-joining-nodes=%d: want an integer from 0 to %d", c.Join, joinMax)
 	}
 	c.GenerateShape()
 	if c.Size == knobs.SizeReal && !c.KnobParams().IsRealSize() {
@@ -198,14 +190,13 @@ func (c Config) Encode() harness.Config {
 		Observe:    c.Observe,
 		Nemesis:    c.Nemesis.String(),
 		Options: map[string]string{
-			"nodes":         fmt.Sprint(c.Stores),
-			"replicas":      fmt.Sprint(c.Replicas),
-			"regions":       fmt.Sprint(c.Regions),
-			"joining-nodes": fmt.Sprint(c.Join),
-			"bug":           c.Bug,
-			"size":          c.Size,
-			"checker":       string(c.Checker),
-			"set":           cmp.Or(strings.Join(c.Defaults, ","), noNames),
+			"nodes":    fmt.Sprint(c.Stores),
+			"replicas": fmt.Sprint(c.Replicas),
+			"regions":  fmt.Sprint(c.Regions),
+			"bug":      c.Bug,
+			"size":     c.Size,
+			"checker":  string(c.Checker),
+			"set":      cmp.Or(strings.Join(c.Defaults, ","), noNames),
 		},
 	}
 	// Options with their default values are omitted, which keeps stored runs short.
@@ -314,6 +305,11 @@ const (
 	DefaultStores = 5
 	// DefaultReplicas is the number of replicas per region in such runs.
 	DefaultReplicas = 3
+	// joinRegionsMin is the number of regions from which seeds let stores join. With fewer, a single
+	// move decides whether the stores are balanced.
+	joinRegionsMin = 20
+	// joinMax is the largest number of stores that join.
+	joinMax = 3
 	// shapeRandStream is the random stream that generates the shape.
 	shapeRandStream = 0x5a9e
 )
@@ -326,12 +322,34 @@ func (c Config) RandSeed() uint64 { return harness.WorkloadSeed(c.Seed, c.Worklo
 // Rand returns one of the independent random streams of a run; see knobs.Params.Rand.
 func (c Config) Rand(stream uint64) *rand.Rand { return c.KnobParams().Rand(stream) }
 
-// GenerateShape generates the numbers of stores and replicas if they are 0. If only one of the
-// numbers is given, it bounds the generated number.
+// JoinStep is the name of the step in which the stores of Config.Join join the cluster.
+const JoinStep = "join"
+
+// GenerateShape generates the numbers of stores and replicas if they are 0, and sets Join.
 func (c *Config) GenerateShape() {
-	if c.Stores != 0 && c.Replicas != 0 {
-		return
+	joins := c.startsSpareStoresEmpty()
+	if c.Stores == 0 || c.Replicas == 0 {
+		c.generateNumbers(joins)
 	}
+	c.Join = 0
+	if joins {
+		c.Join = min(c.Stores-c.Replicas, joinMax)
+	}
+}
+
+// startsSpareStoresEmpty reports whether the stores that the replicas do not need join during the
+// run. A given plan decides this, and otherwise the seed.
+func (c Config) startsSpareStoresEmpty() bool {
+	if c.Schedule == "" {
+		return c.Seed%2 == 1 && c.Regions >= joinRegionsMin && c.Regions <= knobs.ManyRegions
+	}
+	plan, _ := nemesis.ParsePlan(c.Schedule) // the run reports the error
+	return slices.ContainsFunc(plan.Steps, func(s nemesis.Step) bool { return s.Name == JoinStep })
+}
+
+// generateNumbers generates the numbers of stores and replicas that are 0. If only one of the
+// numbers is given, it bounds the generated number. joins is set if stores join during the run.
+func (c *Config) generateNumbers(joins bool) {
 	rng := c.Rand(shapeRandStream)
 	// Favor small clusters: a fault affects more of their regions, they have no spare store, and
 	// they are cheaper.
@@ -344,12 +362,11 @@ func (c *Config) GenerateShape() {
 	if rng.IntN(manyReplicasOdds) == 0 {
 		replicas = randomReplicasMax
 	}
-	if c.Join > 0 || c.Regions > knobs.ManyRegions {
+	switch {
+	case joins || c.Regions > knobs.ManyRegions:
 		stores = DefaultStores
 		replicas = DefaultReplicas
-	}
-
-	if c.KnobParams().PrefersRealSize() {
+	case c.KnobParams().PrefersRealSize():
 		// A new store then gets most regions, including the full ones, and the run stays cheap.
 		stores = DefaultReplicas + stores%2
 		replicas = DefaultReplicas
