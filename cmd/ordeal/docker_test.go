@@ -118,8 +118,8 @@ func TestImage(t *testing.T) {
 			return d.start(fmt.Sprintf("nightly -out=nightly -shard=%d/3 %s %s", i, flags, more))
 		}
 		victim := shard(1, "")
-		first := shard(0, "-runs=1")
-		last := shard(2, "-runs=1")
+		first := shard(0, "-seeds=1")
+		last := shard(2, "-seeds=1")
 		d.wait(first, cli.ExitOK)
 		d.wait(last, cli.ExitOK)
 		started := func() bool { return d.read(victim, "nightly/shard-1/nightly.json") != "" }
@@ -133,7 +133,7 @@ func TestImage(t *testing.T) {
 		require.Contains(t, out, "2 of 3 shards finished; shard 1: died")
 		require.Contains(t, d.read(victim, "nightly/index.html"), "Incomplete: shard 1 (died).")
 
-		d.wait(shard(1, "-runs=1"), cli.ExitOK)
+		d.wait(shard(1, "-seeds=1"), cli.ExitOK)
 		out = d.wait(d.start("nightly -merge -out=nightly"), cli.ExitOK)
 		require.Regexp(t, `nightly run 1: \d+ runs; 3 of 3 shards finished`, out)
 		page := d.read(victim, "nightly/index.html")

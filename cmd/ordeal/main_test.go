@@ -449,7 +449,7 @@ func TestNightly(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	flags := []string{
-		"nightly", "-workload=register", "-seed=1", "-runs=3", "-nemesis=none", "-duration=1s", "-out=night",
+		"nightly", "-workload=register", "-seed=1", "-seeds=3", "-nemesis=none", "-duration=1s", "-out=night",
 	}
 	for runs := 3; runs <= 6; runs += 3 {
 		code, stdout, stderr := ordeal(t, dir, flags...)

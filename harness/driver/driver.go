@@ -45,8 +45,6 @@ type Driver struct {
 	Unattended bool
 	// Stride is the distance between two seeds of a workload; 0 means 1.
 	Stride uint64
-	// RunsMax, if not 0, bounds the runs that a search starts, apart from those without faults.
-	RunsMax int
 	// Baseline, if not 0, is the duration of a run without faults that precedes a search, for each
 	// workload. If that run fails, the search ends with it.
 	Baseline time.Duration

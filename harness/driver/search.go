@@ -100,7 +100,7 @@ type search struct {
 
 // newSearch returns a search that has not begun.
 func newSearch(d *Driver, results *Results, series Series) *search {
-	s := &search{
+	return &search{
 		Driver:     d,
 		results:    results,
 		series:     series,
@@ -110,10 +110,6 @@ func newSearch(d *Driver, results *Results, series Series) *search {
 		began:      time.Now(),
 		planned:    d.Seeds * len(d.Workloads()) * d.Repetitions,
 	}
-	if d.RunsMax > 0 {
-		s.planned = min(s.planned, d.RunsMax)
-	}
-	return s
 }
 
 // Search performs the runs that the flags select and that series has not done, and adds them to
@@ -220,12 +216,10 @@ func (s *search) runSeeds(ctx context.Context) error {
 	selector := newSelector(s.Driver, s.series)
 	var addErr, preserveErr error
 	configs := func(yield func(harness.Config) bool) {
-		started := 0
 		for c := range selector.configs {
 			// Save an earlier failure before the new run replaces its directory.
 			preserveErr = preserveFailure(s.Driver, c.Out)
-			started++
-			if preserveErr != nil || !yield(c) || started == s.RunsMax {
+			if preserveErr != nil || !yield(c) {
 				return
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -92,21 +93,26 @@ func TestSearchIsIndependentOfCores(t *testing.T) {
 	d.Console = driver.NewConsole(io.Discard)
 	d.Workers = 2
 	d.SharesCluster = true
-	d.RunsMax = n
-	runs := make(chan string, n)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var mu sync.Mutex
+	var performed []string
 	meeting := make(chan struct{})
 	d.Executor = fakeExecutor(func(_ context.Context, c harness.Config, _ *harness.Summary) error {
+		mu.Lock()
+		performed = append(performed, describe(c))
+		if len(performed) == n {
+			cancel()
+		}
+		mu.Unlock()
 		select {
 		case meeting <- struct{}{}:
 		case <-meeting:
+		case <-ctx.Done():
 		}
-		runs <- describe(c)
 		return nil
 	})
-	require.Equal(t, cli.ExitOK, d.Main([]string{mixedWorkloads, "-until-fail", "-out=" + t.TempDir()}))
-	var performed []string
-	for range n {
-		performed = append(performed, <-runs)
-	}
+	d.Job = func(context.Context) (checker.Verdict, error) { return d.SearchAndReport(ctx, driver.Hooks{}) }
+	d.Main([]string{mixedWorkloads, "-until-fail", "-out=" + t.TempDir()})
 	require.ElementsMatch(t, xslices.Map(searchRuns(t, n, mixedWorkloads), describe), performed)
 }

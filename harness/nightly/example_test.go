@@ -35,9 +35,9 @@ func ExampleMain() {
 		d.Prepare = func(context.Context) error { return nil }
 		return nightly.Main(d, append(args, "-out="+dir), false)
 	}
-	run("-shard=0/2", "-runs=3", "-workload=register")
+	run("-shard=0/2", "-seeds=3", "-workload=register")
 	fmt.Println("one shard missing:", run("-merge"))
-	run("-shard=1/2", "-runs=3", "-workload=register")
+	run("-shard=1/2", "-seeds=3", "-workload=register")
 	fmt.Println("complete:", run("-merge"))
 	// Output:
 	// one shard missing: 3

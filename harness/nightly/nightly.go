@@ -14,7 +14,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -61,8 +60,6 @@ type command struct {
 	count int
 	// requestedWorkloads is the value of -workload before the preparation of the system has expanded "all".
 	requestedWorkloads string
-	// runs bounds the runs of this shard in one nightly run; 0 means no bound.
-	runs int
 	// merge is set by -merge.
 	merge bool
 	// root is the parent directory of the shards.
@@ -119,7 +116,7 @@ func (c *command) searches() bool { return c.ReplayPath == "" && c.Nemesis != cl
 func (c *command) checkFlags() error {
 	fs := c.FlagSet
 	if !c.searches() {
-		return cli.RejectFlags(fs, true, "to a replay or with -nemesis=list", "shard", "id", "runs", "merge")
+		return cli.RejectFlags(fs, true, "to a replay or with -nemesis=list", "shard", "id", "merge")
 	}
 	if c.Out == "" || c.For == 0 {
 		return harness.Usagef("-for=%v -out=%s: a nightly run requires a positive duration and a directory",
@@ -150,8 +147,6 @@ func (c *command) defineFlags(now time.Time) {
 		"auto asks Slurm, and auto/n also Kubernetes")
 	fs.StringVar(&c.id, "id", "", "unique `name` of this nightly run, such as its date and time: a shard "+
 		"performs it only once, and -merge accepts no other")
-	cli.DefineFlag(fs, "runs", 0, "maximum `number` of runs that this shard performs per nightly run",
-		cli.Number(&c.runs, 0, math.MaxInt32))
 	fs.BoolVar(&c.merge, "merge", false,
 		"merge the results of the shards under -out into one report, JUnit file and exit code, without running tests")
 
@@ -165,6 +160,7 @@ func (c *command) defineFlags(now time.Time) {
 	c.SetDefault("seed", uint64(yyyymmdd)*seedsPerDay)
 	fs.Lookup("seed").Usage = "first `seed` of the first nightly run; the default is the date followed by eight zeros"
 	c.SetDefault("seeds", cli.SeedsMax)
+	fs.Lookup("seeds").Usage = "maximum `number` of seeds for each workload, in one shard and one nightly run"
 	c.SetDefault("for", defaultLength)
 	c.SetDefault("workload", "all")
 	c.SetDefault("out", filepath.Join(harness.DefaultOut, "nightly"))

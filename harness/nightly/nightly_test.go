@@ -157,10 +157,10 @@ func TestShardsPartitionTheSeeds(t *testing.T) {
 func TestShardsWithDifferentFirstSeedsDoNotOverlap(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
-	s.main(cli.ExitOK, "-shard=0/2 -runs=2")
-	s.main(cli.ExitOK, "-shard=1/2 -runs=2 -seed=101")
+	s.main(cli.ExitOK, "-shard=0/2 -seeds=2")
+	s.main(cli.ExitOK, "-shard=1/2 -seeds=2 -seed=101")
 	require.Equal(t, []string{"register-100", "register-102", "register-101", "register-103"}, s.performed)
-	require.Contains(t, s.main(cli.ExitOK, "-shard=1/2 -runs=1"), "-seed is ignored")
+	require.Contains(t, s.main(cli.ExitOK, "-shard=1/2 -seeds=1"), "-seed is ignored")
 }
 
 // TestMergeMatchesNightlyRunsByTime checks that nightly runs are matched by time, since machines
@@ -170,9 +170,9 @@ func TestMergeMatchesNightlyRunsByTime(t *testing.T) {
 	all := newFixture(t, nil)
 	a := newFixture(t, nil)
 	b := newFixture(t, nil)
-	a.main(cli.ExitOK, "-shard=0/2 -runs=1")
-	a.main(cli.ExitOK, "-shard=0/2 -runs=1")
-	b.main(cli.ExitOK, "-shard=1/2 -runs=1")
+	a.main(cli.ExitOK, "-shard=0/2 -seeds=1")
+	a.main(cli.ExitOK, "-shard=0/2 -seeds=1")
+	b.main(cli.ExitOK, "-shard=1/2 -seeds=1")
 	require.NoError(t, os.CopyFS(all.dir, os.DirFS(a.dir)))
 	require.NoError(t, os.Symlink(filepath.Join(b.dir, "shard-1"), filepath.Join(all.dir, "shard-1")))
 	require.Contains(t, all.main(cli.ExitOK, "-merge"), "nightly run 2: 2 runs; 2 of 2 shards finished\n")
@@ -193,7 +193,7 @@ func TestDefaultSeedIsTheDate(t *testing.T) {
 func TestOneRunOfEachKindIsKept(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{101: "stale read", 102: "panic", 104: "stale read"})
-	text := s.main(cli.ExitFail, "-runs=8")
+	text := s.main(cli.ExitFail, "-seeds=8")
 	require.Contains(t, text, ": 5 OK, 3 FAIL\n")
 	require.Contains(t, text,
 		"verdict: FAIL\n\nFAIL in register seed 104 and 1 more run:\n  stale read of k1\n\nFAIL in register seed 102")
@@ -228,7 +228,7 @@ func TestRunWhoseReplayDiffers(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read"})
 	s.hook = func(c harness.Config, sum *harness.Summary) error { sum.TraceHash = c.Out; return nil }
-	require.Contains(t, s.main(cli.ExitFail, "-runs=1"), "replay diverged: recorded trace")
+	require.Contains(t, s.main(cli.ExitFail, "-seeds=1"), "replay diverged: recorded trace")
 	require.Contains(t, s.read(results.IndexFile), "replay diverged: recorded trace")
 }
 
@@ -243,7 +243,7 @@ func TestInterruptedShardResumes(t *testing.T) {
 		}
 		return nil
 	}
-	s.main(cli.ExitInconclusive, "-runs=6")
+	s.main(cli.ExitInconclusive, "-seeds=6")
 	require.Equal(t, results.Interrupted, s.report().Shards[0].Status)
 	// Runs finish out of order. Simulate that the fourth has finished and the third has not.
 	s.edit("shard-0", func(state *results.Shard) {
@@ -251,11 +251,11 @@ func TestInterruptedShardResumes(t *testing.T) {
 	})
 	s.hook = nil
 	s.performed = nil
-	require.Contains(t, s.main(cli.ExitOK, "-runs=6"), "nightly run 1: 6 runs")
+	require.Contains(t, s.main(cli.ExitOK, "-seeds=6"), "nightly run 1: 6 runs")
 	require.Equal(t, []string{"register-102", "register-104", "register-105"}, s.performed)
 	require.Empty(t, s.report().Shards[0].Done["register"].Ahead)
 
-	require.Contains(t, s.main(cli.ExitOK, "-runs=1"), "nightly run 2: 1 run;")
+	require.Contains(t, s.main(cli.ExitOK, "-seeds=1"), "nightly run 2: 1 run;")
 	require.Equal(t, "register-106", s.performed[3], "the next nightly run continues with the following seeds")
 	r := s.report()
 	require.Equal(t, []string{"merging", "split"}, r.Tally.RarestStates())
@@ -288,7 +288,7 @@ func TestFindingsBecomeSeenBeforeAndFixed(t *testing.T) {
 	s := newFixture(t, map[uint64]string{100: "stale read", 102: "stale read"})
 	night := func(code, runs int, status string) {
 		t.Helper()
-		s.main(code, fmt.Sprint("-runs=", runs))
+		s.main(code, fmt.Sprint("-seeds=", runs))
 		require.Equal(t, status, s.report().Findings[0].Label())
 	}
 	s.rebuild("first")
@@ -319,13 +319,13 @@ func TestFailureThatOnlyItsSeedShowsStaysOpen(t *testing.T) {
 	s := newFixture(t, map[uint64]string{139: "stale read"})
 	s.rebuild("first")
 	s.passIf(func(c harness.Config) bool { return c.SecondSeed != 0 })
-	s.main(cli.ExitFail, "-runs=40")
+	s.main(cli.ExitFail, "-seeds=40")
 
 	s.rebuild("unrelated change")
 	s.kinds = nil
-	require.Contains(t, s.main(cli.ExitFail, "-runs=120"), "It may have been fixed, but")
+	require.Contains(t, s.main(cli.ExitFail, "-seeds=120"), "It may have been fixed, but")
 	s.edit("shard-0", func(state *results.Shard) { state.Findings[0].History.Last -= 16000 })
-	s.main(cli.ExitOK, "-runs=1")
+	s.main(cli.ExitOK, "-seeds=1")
 	require.Equal(t, "not seen in the last 16121 runs (it took 40 runs to find)", s.report().Findings[0].History.Fixed)
 }
 
@@ -334,10 +334,10 @@ func TestFailureInRealTimeIsFixedByItsRate(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{139: "stale read"})
 	s.wall = true
-	s.main(cli.ExitFail, "-runs=40")
-	s.main(cli.ExitFail, "-runs=200")
+	s.main(cli.ExitFail, "-seeds=40")
+	s.main(cli.ExitFail, "-seeds=200")
 	s.kinds = nil
-	s.main(cli.ExitOK, "-runs=1")
+	s.main(cli.ExitOK, "-seeds=1")
 	require.Contains(t, s.report().Findings[0].History.Fixed, "the unfixed build failed 4 of 4 attempts")
 }
 
@@ -362,7 +362,7 @@ func TestMergeCountsEachFailureOnce(t *testing.T) {
 	all := newFixture(t, nil)
 	for shard, code := range []int{cli.ExitOK, cli.ExitFail, cli.ExitFail} {
 		own := newFixture(t, kinds)
-		own.main(code, fmt.Sprintf("-shard=%d/3 -runs=2", shard))
+		own.main(code, fmt.Sprintf("-shard=%d/3 -seeds=2", shard))
 		require.NoError(t, os.CopyFS(filepath.Join(all.dir, fmt.Sprint("machine-", shard)), os.DirFS(own.dir)))
 	}
 	text := all.main(cli.ExitFail, "-merge")
@@ -382,20 +382,20 @@ func TestMergeCountsEachFailureOnce(t *testing.T) {
 func TestMergeMarksIncompleteShards(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
-	s.main(cli.ExitOK, "-shard=0/3 -runs=1")
-	s.main(cli.ExitOK, "-shard=1/3 -runs=1")
+	s.main(cli.ExitOK, "-shard=0/3 -seeds=1")
+	s.main(cli.ExitOK, "-shard=1/3 -seeds=1")
 	s.edit("shard-1", func(state *results.Shard) { state.Status = results.Running })
 	require.Contains(t, s.main(cli.ExitInconclusive, "-merge"),
 		"1 of 3 shards finished; shard 1: died; shard 2: missing\nverdict: INCONCLUSIVE")
 	require.Contains(t, s.read(results.IndexFile), "Incomplete: shard 1 (died), shard 2 (missing).")
 	require.Contains(t, s.read(results.JUnitFile), `errors="2"`)
-	s.main(cli.ExitOK, "-shard=1/3 -runs=1")
-	s.main(cli.ExitOK, "-shard=2/3 -runs=1")
+	s.main(cli.ExitOK, "-shard=1/3 -seeds=1")
+	s.main(cli.ExitOK, "-shard=2/3 -seeds=1")
 	s.main(cli.ExitOK, "-merge")
 
 	// A shard that skips the second nightly run is missing, although it finished the first.
-	s.main(cli.ExitOK, "-shard=0/3 -runs=1")
-	s.main(cli.ExitOK, "-shard=1/3 -runs=1")
+	s.main(cli.ExitOK, "-shard=0/3 -seeds=1")
+	s.main(cli.ExitOK, "-shard=1/3 -seeds=1")
 	require.Contains(t, s.main(cli.ExitInconclusive, "-merge"),
 		"nightly run 2: 2 runs; 2 of 3 shards finished; shard 2: missing\n")
 
@@ -404,7 +404,7 @@ func TestMergeMarksIncompleteShards(t *testing.T) {
 		s.edit(dir, func(state *results.Shard) { state.Latest().Begun = time.Now().Add(-24 * time.Hour) })
 	}
 	for _, shard := range []int{2, 0, 1} {
-		s.main(cli.ExitOK, fmt.Sprintf("-shard=%d/3 -runs=1", shard))
+		s.main(cli.ExitOK, fmt.Sprintf("-shard=%d/3 -seeds=1", shard))
 	}
 	require.Contains(t, s.main(cli.ExitOK, "-merge"), "nightly run 3: 3 runs; 3 of 3 shards finished\n")
 }
@@ -414,12 +414,12 @@ func TestSameShardTwice(t *testing.T) {
 	s := newFixture(t, nil)
 	s.hook = func(harness.Config, *harness.Summary) error {
 		before := s.files()
-		require.Contains(t, s.main(cli.ExitUsage, "-runs=1"), "shard 0 is already running")
+		require.Contains(t, s.main(cli.ExitUsage, "-seeds=1"), "shard 0 is already running")
 		require.Equal(t, before, s.files())
 		require.Equal(t, results.Running, s.report().Shards[0].Status)
 		return nil
 	}
-	s.main(cli.ExitOK, "-runs=1")
+	s.main(cli.ExitOK, "-seeds=1")
 }
 
 // TestUnusableStateChangesNothing checks that different flags, a corrupt state file and a foreign
@@ -427,7 +427,7 @@ func TestSameShardTwice(t *testing.T) {
 func TestUnusableStateChangesNothing(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read"})
-	s.main(cli.ExitFail, "-shard=0/2 -runs=2")
+	s.main(cli.ExitFail, "-shard=0/2 -seeds=2")
 	refused := func(args, want string) {
 		t.Helper()
 		before := s.files()
@@ -449,7 +449,7 @@ func TestUnusableStateChangesNothing(t *testing.T) {
 		refused("-merge", "shard-0/nightly.json is corrupt")
 	}
 	page := s.read(results.IndexFile)
-	require.Contains(t, s.main(cli.ExitOK, "-shard=1/2 -runs=1"), "shard-0/nightly.json is corrupt",
+	require.Contains(t, s.main(cli.ExitOK, "-shard=1/2 -seeds=1"), "shard-0/nightly.json is corrupt",
 		"other shards run, with a warning")
 	require.Equal(t, page, s.read(results.IndexFile))
 
@@ -464,8 +464,8 @@ func TestUnusableStateChangesNothing(t *testing.T) {
 func TestBrowserPageLinksToViolation(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "two leaders in one term", 101: "two leaders in one term"})
-	s.main(cli.ExitFail, "-shard=1/3 -runs=2")
-	s.main(cli.ExitFail, "-shard=2/3 -runs=2")
+	s.main(cli.ExitFail, "-shard=1/3 -seeds=2")
+	s.main(cli.ExitFail, "-shard=2/3 -seeds=2")
 	// A fake run has no logs, so its report is replaced.
 	reports, err := filepath.Glob(filepath.Join(s.dir, "*", results.RunsDir, "*", harness.ReportFile))
 	require.NoError(t, err)
@@ -524,7 +524,7 @@ func TestStateOfEarlierBuildIsRefused(t *testing.T) {
 	require.NoError(t, os.MkdirAll(filepath.Join(s.dir, "shard-0"), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "shard-0", results.StateFile), []byte(former), 0o644))
 	before := s.files()
-	for _, args := range []string{"-runs=1", "-merge"} {
+	for _, args := range []string{"-seeds=1", "-merge"} {
 		text := s.main(cli.ExitUsage, args)
 		require.Contains(t, text, "has format 8, but this version of Ordeal reads only")
 		require.Contains(t, text, "elsewhere")

@@ -50,28 +50,28 @@ func TestParseShard(t *testing.T) {
 func TestIDNamesOneNightlyRun(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
-	s.main(cli.ExitOK, "-shard=0/2 -runs=1 -id=monday")
-	require.Contains(t, s.main(cli.ExitOK, "-shard=0/2 -runs=1 -id=monday"), "has already finished")
-	s.main(cli.ExitOK, "-shard=1/2 -runs=1 -id=monday")
+	s.main(cli.ExitOK, "-shard=0/2 -seeds=1 -id=monday")
+	require.Contains(t, s.main(cli.ExitOK, "-shard=0/2 -seeds=1 -id=monday"), "has already finished")
+	s.main(cli.ExitOK, "-shard=1/2 -seeds=1 -id=monday")
 	require.Contains(t, s.main(cli.ExitOK, "-merge -id=monday"), "nightly run 1: 2 runs; 2 of 2")
 	require.Contains(t, s.main(cli.ExitInconclusive, "-merge -id=tuesday"), "0 of 2 shards finished")
 
-	s.main(cli.ExitOK, "-shard=0/2 -runs=1 -id=tuesday")
-	s.main(cli.ExitOK, "-shard=1/2 -runs=1 -id=wednesday")
-	s.main(cli.ExitOK, "-shard=0/2 -runs=1 -id=wednesday")
+	s.main(cli.ExitOK, "-shard=0/2 -seeds=1 -id=tuesday")
+	s.main(cli.ExitOK, "-shard=1/2 -seeds=1 -id=wednesday")
+	s.main(cli.ExitOK, "-shard=0/2 -seeds=1 -id=wednesday")
 	require.Contains(t, s.main(cli.ExitOK, "-merge -id=wednesday"), "nightly run 3: 2 runs; 2 of 2")
-	require.Contains(t, s.main(cli.ExitUsage, "-shard=1/2 -runs=1 -id=tuesday"), "names an earlier nightly run")
+	require.Contains(t, s.main(cli.ExitUsage, "-shard=1/2 -seeds=1 -id=tuesday"), "names an earlier nightly run")
 
 	s.edit("shard-0", func(state *results.Shard) { state.Updated = state.Updated.Add(-2 * staleAfter) })
-	require.Contains(t, s.main(cli.ExitUsage, "-shard=0/2 -runs=1 -id=wednesday"), "choose a new ID")
+	require.Contains(t, s.main(cli.ExitUsage, "-shard=0/2 -seeds=1 -id=wednesday"), "choose a new ID")
 }
 
 func TestMergeOfSeparateDirectoriesComparesIDs(t *testing.T) {
 	t.Parallel()
 	old, current := newFixture(t, nil), newFixture(t, nil)
-	old.main(cli.ExitOK, "-shard=0/2 -runs=1 -id=sunday")
-	old.main(cli.ExitOK, "-shard=0/2 -runs=1 -id=monday")
-	current.main(cli.ExitOK, "-shard=1/2 -runs=1 -id=tuesday")
+	old.main(cli.ExitOK, "-shard=0/2 -seeds=1 -id=sunday")
+	old.main(cli.ExitOK, "-shard=0/2 -seeds=1 -id=monday")
+	current.main(cli.ExitOK, "-shard=1/2 -seeds=1 -id=tuesday")
 	require.NoError(t, os.Rename(filepath.Join(old.dir, "shard-0"), filepath.Join(current.dir, "shard-0")))
 	require.Contains(t, current.main(cli.ExitInconclusive, "-merge"), "1 run; 1 of 2 shards finished; shard 0: missing")
 }
@@ -87,8 +87,8 @@ func (f *fixture) age(dir string, by time.Duration) {
 func TestMergeOfSeparateDirectoriesComparesTimes(t *testing.T) {
 	t.Parallel()
 	old, current := newFixture(t, nil), newFixture(t, nil)
-	old.main(cli.ExitOK, "-shard=0/2 -runs=1")
-	current.main(cli.ExitOK, "-shard=1/2 -runs=1")
+	old.main(cli.ExitOK, "-shard=0/2 -seeds=1")
+	current.main(cli.ExitOK, "-shard=1/2 -seeds=1")
 	require.NoError(t, os.Rename(filepath.Join(old.dir, "shard-0"), filepath.Join(current.dir, "shard-0")))
 	current.age("shard-0", 10*time.Hour)
 	current.main(cli.ExitOK, "-merge")
@@ -99,8 +99,8 @@ func TestMergeOfSeparateDirectoriesComparesTimes(t *testing.T) {
 func TestMergeRefusesAnOldID(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
-	s.main(cli.ExitOK, "-shard=0/2 -runs=1 -id=monday")
-	s.main(cli.ExitOK, "-shard=1/2 -runs=1 -id=monday")
+	s.main(cli.ExitOK, "-shard=0/2 -seeds=1 -id=monday")
+	s.main(cli.ExitOK, "-shard=1/2 -seeds=1 -id=monday")
 	s.age("shard-0", 2*staleAfter)
 	s.main(cli.ExitOK, "-merge -id=monday") // the other shard has waited in a queue
 	s.age("shard-1", 2*staleAfter)
@@ -110,27 +110,27 @@ func TestMergeRefusesAnOldID(t *testing.T) {
 func TestReusedJobIDOfSlurmBeginsAnotherNightlyRun(t *testing.T) {
 	t.Setenv("SLURM_ARRAY_JOB_ID", "1")
 	s := newFixture(t, nil)
-	s.main(cli.ExitOK, "-runs=1")
+	s.main(cli.ExitOK, "-seeds=1")
 	s.age("shard-0", 24*time.Hour-defaultLength)
-	require.Contains(t, s.main(cli.ExitOK, "-runs=1"), "nightly run 2: 1 run")
+	require.Contains(t, s.main(cli.ExitOK, "-seeds=1"), "nightly run 2: 1 run")
 }
 
 func TestNightWithReusedIDDoesNotPass(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
-	s.main(cli.ExitOK, "-runs=1 -id=1")
+	s.main(cli.ExitOK, "-seeds=1 -id=1")
 	s.age("shard-0", 2*time.Hour)
 	s.main(cli.ExitOK, "-merge -id=1")
-	require.Contains(t, s.main(cli.ExitUsage, "-runs=1 -id=1"), "choose a new ID")
+	require.Contains(t, s.main(cli.ExitUsage, "-seeds=1 -id=1"), "choose a new ID")
 	require.Contains(t, s.main(cli.ExitInconclusive, "-merge -id=1"), "shard 0: stale")
-	s.main(cli.ExitOK, "-runs=1 -id=2")
+	s.main(cli.ExitOK, "-seeds=1 -id=2")
 	s.main(cli.ExitOK, "-merge -id=2")
 }
 
 func TestNightWithoutAnyShardDoesNotPass(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
-	s.main(cli.ExitOK, "-runs=1 -id=1")
+	s.main(cli.ExitOK, "-seeds=1 -id=1")
 	s.age("shard-0", 24*time.Hour-defaultLength)
 	s.main(cli.ExitInconclusive, "-merge -id=1")
 	s.main(cli.ExitInconclusive, "-merge")
@@ -149,11 +149,11 @@ func (u unlocker) Write(text []byte) (int, error) {
 func TestTaskWaitsForItsEarlierCopy(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
-	s.main(cli.ExitOK, "-runs=1 -id=monday")
+	s.main(cli.ExitOK, "-seeds=1 -id=monday")
 	earlier := flock.New(filepath.Join(s.dir, "shard-0", results.LockFile))
 	require.NoError(t, earlier.Lock())
 	s.prepare = func(d *cli.Command) { d.Console = driver.NewConsole(unlocker{earlier}) }
-	s.main(cli.ExitOK, "-runs=1 -id=tuesday")
+	s.main(cli.ExitOK, "-seeds=1 -id=tuesday")
 	require.Len(t, s.performed, 2)
 }
 
@@ -161,7 +161,7 @@ func TestShardWithoutRunsDoesNotPass(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
 	s.main(cli.ExitInconclusive, "-shard=0/2 -for=1ns")
-	s.main(cli.ExitOK, "-shard=1/2 -runs=1")
+	s.main(cli.ExitOK, "-shard=1/2 -seeds=1")
 	require.Contains(t, s.main(cli.ExitInconclusive, "-merge"), "1 of 2 shards finished; shard 0: empty")
 	require.Contains(t, s.read(results.JUnitFile), `errors="1"`)
 }
@@ -197,9 +197,9 @@ func TestRunThatEndsWithTheJobIsRepeated(t *testing.T) {
 			return nil
 		}
 	}
-	s.main(cli.ExitInconclusive, "-runs=1")
+	s.main(cli.ExitInconclusive, "-seeds=1")
 	s.kinds, s.prepare = nil, nil
-	s.main(cli.ExitOK, "-runs=1")
+	s.main(cli.ExitOK, "-seeds=1")
 	require.Equal(t, []string{"register-100", "register-100"}, s.performed)
 }
 
@@ -207,9 +207,9 @@ func TestFailedCheckCountsOncePerNight(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "panic at the first start"})
 	s.prepare = checkSetup
-	s.main(cli.ExitFail, "-runs=5")
+	s.main(cli.ExitFail, "-seeds=5")
 	s.edit("shard-0", func(state *results.Shard) { state.Status = results.Running })
-	s.main(cli.ExitFail, "-runs=5")
+	s.main(cli.ExitFail, "-seeds=5")
 	require.Equal(t, 1, s.report().Findings[0].Runs)
 }
 
@@ -219,7 +219,7 @@ func TestRepeatedCheckKeepsTheExampleOfAnotherFinding(t *testing.T) {
 	s.prepare = checkSetup
 	for _, kind := range []string{"lost write", "stale read", "stale read"} {
 		s.kinds = map[uint64]string{100: kind}
-		s.main(cli.ExitFail, "-runs=5")
+		s.main(cli.ExitFail, "-seeds=5")
 		s.edit("shard-0", func(state *results.Shard) { state.Status = results.Running })
 	}
 	findings := s.report().Findings
@@ -244,10 +244,10 @@ func TestBaselineAfterFailedCheckCountsOncePerNight(t *testing.T) {
 		sum.Ops.OK = 100
 		return nil
 	}
-	s.main(cli.ExitFail, "-runs=5")
+	s.main(cli.ExitFail, "-seeds=5")
 	require.Contains(t, s.performed, "register-100-no-faults")
 	s.edit("shard-0", func(state *results.Shard) { state.Status = results.Running })
-	s.main(cli.ExitFail, "-runs=5")
+	s.main(cli.ExitFail, "-seeds=5")
 	require.Equal(t, 1, s.report().Findings[0].Runs)
 }
 
@@ -261,9 +261,9 @@ func TestSeriesContinuesWhenAllWorkloadsAreOthers(t *testing.T) {
 			return nil
 		}
 	}
-	s.main(cli.ExitOK, "-runs=1 -workload=all")
+	s.main(cli.ExitOK, "-seeds=1 -workload=all")
 	supported = "register,set"
-	require.Contains(t, s.main(cli.ExitOK, "-runs=2 -workload=all"), "nightly run 2: 2 runs")
+	require.Contains(t, s.main(cli.ExitOK, "-seeds=2 -workload=all"), "nightly run 2: 2 runs")
 	require.Contains(t, s.main(cli.ExitUsage, "-workload=register,set"), "(-workload=all, not -workload=register,set)")
 }
 
@@ -274,11 +274,11 @@ func TestShardStartsWhileAnotherPrepares(t *testing.T) {
 	first.prepare = func(d *cli.Command) {
 		d.Prepare = func(context.Context) error {
 			err := os.Mkdir(filepath.Join(d.Out, "data of the servers"), 0o755)
-			second.main(cli.ExitOK, "-shard=1/2 -runs=1")
+			second.main(cli.ExitOK, "-shard=1/2 -seeds=1")
 			return err
 		}
 	}
-	first.main(cli.ExitOK, "-shard=0/2 -runs=1")
+	first.main(cli.ExitOK, "-shard=0/2 -seeds=1")
 }
 
 // BenchmarkMerge merges shards that each have a finding of their own, and one that all share.
@@ -286,7 +286,7 @@ func BenchmarkMerge(b *testing.B) {
 	for _, count := range []int{100, 1000} {
 		b.Run(fmt.Sprint("shards=", count), func(b *testing.B) {
 			s := newFixture(b, map[uint64]string{100: "common", 101: "rare"})
-			s.main(cli.ExitFail, "-runs=10")
+			s.main(cli.ExitFail, "-seeds=10")
 			for i := range count {
 				name := fmt.Sprint("shard-", i)
 				if i > 0 {

@@ -32,14 +32,14 @@ func TestNewFailureDoesNotJoinKnownOne(t *testing.T) {
 		}
 		return nil
 	}
-	text := s.main(cli.ExitOK, "-runs=3", "-known=of k1")
+	text := s.main(cli.ExitOK, "-seeds=3", "-known=of k1")
 	require.Contains(t, text, ": 1 OK, 2 with known failures\n")
 	require.Contains(t, text, "not counted: stale read (known, 2 runs)\n")
 	require.NotContains(t, text, "FAIL")
 	require.Contains(t, s.read(results.JUnitFile), `failures="0"`)
 	s.main(cli.ExitOK, "-merge")
 
-	text = s.main(cli.ExitFail, "-runs=1", "-known=of k1")
+	text = s.main(cli.ExitFail, "-seeds=1", "-known=of k1")
 	require.Regexp(t, `1  FAIL +new +register-103 +stale read\n +2  FAIL +known`, text)
 	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100"))
 	require.NoDirExists(t, filepath.Join(s.dir, "shard-0/runs/register-101"))
@@ -50,13 +50,13 @@ func TestNewFailureDoesNotJoinKnownOne(t *testing.T) {
 func TestFindingThatBecomesKnownNoLongerFails(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read"})
-	s.main(cli.ExitFail, "-runs=1")
-	s.main(cli.ExitOK, "-runs=1 -known=stale")
+	s.main(cli.ExitFail, "-seeds=1")
+	s.main(cli.ExitOK, "-seeds=1 -known=stale")
 	require.Equal(t, "the failure of its saved run is now known", s.report().Findings[0].History.Fixed)
 	require.Equal(t, "closed", s.report().Findings[0].Label())
 
 	// Without the rule, the failure is no regression, because it has never been fixed.
-	s.main(cli.ExitFail, "-runs=1")
+	s.main(cli.ExitFail, "-seeds=1")
 	require.Equal(t, "new", s.report().Findings[0].Label())
 }
 
@@ -67,8 +67,8 @@ func TestRunWithoutFaultsComesFirst(t *testing.T) {
 	s := newFixture(t, map[uint64]string{100: "stale read"})
 	s.wall = true
 	s.prepare = func(d *cli.Command) { d.Baseline = time.Second }
-	s.main(cli.ExitFail, "-runs=5")
-	s.main(cli.ExitFail, "-runs=1")
+	s.main(cli.ExitFail, "-seeds=5")
+	s.main(cli.ExitFail, "-seeds=1")
 	want := []string{"register-100-no-faults", harness.ReplayDir, "register-101-no-faults", "register-101"}
 	require.Equal(t, want, s.performed)
 	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100-no-faults"))
@@ -85,7 +85,6 @@ func TestRunsAreAllocatedAndShared(t *testing.T) {
 	interruptAt := 10
 	s.hook = func(c harness.Config, _ *harness.Summary) error {
 		if len(runs) == interruptAt {
-			interruptAt = -1
 			return harness.Usagef("%w", errors.ErrUnsupported)
 		}
 		runs[filepath.Base(c.Out)]++
@@ -93,9 +92,10 @@ func TestRunsAreAllocatedAndShared(t *testing.T) {
 		require.EqualValues(t, 1, c.Seed%2, "the seed belongs to this shard")
 		return nil
 	}
-	const args = "-shard=1/2 -workload=register,set,counter,queue -runs=40"
+	const args = "-shard=1/2 -workload=register,set,counter,queue"
 	s.main(cli.ExitUsage, args)
-	s.main(cli.ExitOK, args)
+	interruptAt = 40
+	s.main(cli.ExitUsage, args)
 
 	require.Len(t, runs, 40)
 	require.Equal(t, 40, s.report().Tally.Count(checker.OK))
@@ -119,7 +119,7 @@ func TestInternalErrorsKeepTheirRuns(t *testing.T) {
 		}
 		return nil
 	}
-	text := s.main(cli.ExitInconclusive, "-runs=4")
+	text := s.main(cli.ExitInconclusive, "-seeds=4")
 	require.Contains(t, text, ": 2 OK, 2 INCONCLUSIVE\n")
 	require.Contains(t, text, "shard 0 of 1: finished")
 	require.Contains(t, text, "this is a bug in Ordeal")
@@ -143,8 +143,8 @@ func TestFailedCheckBecomesFinding(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "panic at the first start"})
 	s.prepare = checkSetup
-	s.main(cli.ExitFail, "-shard=1/2 -runs=5")
-	text := s.main(cli.ExitFail, "-shard=1/2 -runs=5")
+	s.main(cli.ExitFail, "-shard=1/2 -seeds=5")
+	text := s.main(cli.ExitFail, "-shard=1/2 -seeds=5")
 	require.Regexp(t, `2  FAIL +seen before +check-1 +panic at the first start`, text)
 	kept, err := filepath.Glob(filepath.Join(s.dir, "shard-1/runs/*", harness.SummaryFile))
 	require.NoError(t, err)
@@ -184,16 +184,16 @@ func TestFindingIsFixedByTheCaseOfItsCause(t *testing.T) {
 		}
 	}
 	build("stale read", "lost write")
-	s.main(cli.ExitFail, "-runs=1")
+	s.main(cli.ExitFail, "-seeds=1")
 	path := filepath.Join(s.dir, "shard-0/runs/register-100", harness.CaseFile)
 	c, err := cases.Read(path)
 	require.NoError(t, err)
 	c.Untested = []string{"lost write"}
 	require.NoError(t, c.Write(path))
-	s.main(cli.ExitFail, "-runs=1")
+	s.main(cli.ExitFail, "-seeds=1")
 
 	build("lost write")
-	require.Regexp(t, `seen before +register-100 +lost write`, s.main(cli.ExitFail, "-runs=1"))
+	require.Regexp(t, `seen before +register-100 +lost write`, s.main(cli.ExitFail, "-seeds=1"))
 	build()
-	require.Regexp(t, `fixed +register-100 +lost write`, s.main(cli.ExitOK, "-runs=1"))
+	require.Regexp(t, `fixed +register-100 +lost write`, s.main(cli.ExitOK, "-seeds=1"))
 }

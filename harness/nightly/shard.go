@@ -272,7 +272,7 @@ func (s *shard) finish(ctx context.Context) error {
 	return nil
 }
 
-// search continues the current nightly run. The limits of -runs and -for include what the shard did
+// search continues the current nightly run. The limits of -seeds and -for include what the shard did
 // before an interruption.
 func (s *shard) search(ctx context.Context) (notes []string, err error) {
 	if s.wasFinished {
@@ -284,8 +284,7 @@ func (s *shard) search(ctx context.Context) (notes []string, err error) {
 	d.Stride = uint64(s.Count)
 	d.Out = s.path(results.RunsDir)
 	d.For -= time.Since(s.resumed)
-	d.RunsMax = cmp.Or(s.c.runs, math.MaxInt) - s.Latest().Runs
-	if d.For <= 0 || d.RunsMax <= 0 {
+	if d.For <= 0 {
 		return nil, nil
 	}
 	if d.Failed != nil {
